@@ -1,11 +1,7 @@
 package agent
 
 import (
-	"fmt"
 	"net/netip"
-	"os"
-	"slices"
-	"strconv"
 	"time"
 
 	"cube/agent/server"
@@ -88,101 +84,4 @@ type ClientConfig struct {
 
 	// Customize, if set, lets tests adjust the configuration that the agent has built for its client.
 	Customize func(*client.Config)
-}
-
-// DevConfig returns the configuration for `cube agent -dev`.
-func DevConfig() Config {
-	return Config{
-		Dev:    true,
-		Bind:   "127.0.0.1",
-		Server: ServerConfig{Enabled: true},
-		Client: ClientConfig{Enabled: true, RawExec: true},
-		Edge:   edge.IngressSettings{Enabled: true},
-	}
-}
-
-// Complete fills in the defaults and validates the configuration. Its only side effect is to create a temporary data
-// directory if Dev is set.
-func (c *Config) Complete() error {
-	if !c.Server.Enabled && !c.Client.Enabled {
-		return fmt.Errorf("an agent must be a server, a client or both: set -server, -client or -dev")
-	}
-	if c.Dev && len(c.Join) > 0 {
-		return fmt.Errorf("-join cannot be used with -dev, which starts a standalone cluster")
-	}
-	if c.Name == "" {
-		host, err := os.Hostname()
-		if err != nil {
-			return fmt.Errorf("failed to get hostname (set -name instead): %w", err)
-		}
-		c.Name = host
-	}
-	if len(c.Name) > 128 || c.Name != printable(c.Name) {
-		return fmt.Errorf("invalid name %.160q: must be printable and at most 128 bytes long", c.Name)
-	}
-	if c.Datacenter == "" {
-		c.Datacenter = api.DefaultDatacenter
-	}
-	if c.LogLevel == "" {
-		c.LogLevel = "info"
-	}
-	if c.Server.BootstrapExpect < 0 || c.Server.BootstrapExpect > 9 {
-		return fmt.Errorf("-bootstrap-expect must be between 1 and 9, got %d", c.Server.BootstrapExpect)
-	}
-	if c.Server.BootstrapExpect > 0 && !c.Server.Enabled {
-		return fmt.Errorf("-bootstrap-expect requires -server")
-	}
-	if err := c.completeScheduler(); err != nil {
-		return err
-	}
-	if err := c.completeEdge(); err != nil {
-		return err
-	}
-	if err := c.completeAddresses(); err != nil {
-		return err
-	}
-	return c.completeDataDir()
-}
-
-func (c *Config) completeScheduler() error {
-	if c.Server.RaftMultiplier == 0 {
-		c.Server.RaftMultiplier = 1
-	}
-	if c.Server.RaftMultiplier < 1 || c.Server.RaftMultiplier > 10 {
-		return fmt.Errorf("raft_multiplier must be between 1 and 10, got %d", c.Server.RaftMultiplier)
-	}
-	if c.Server.Scheduler == "" {
-		c.Server.Scheduler = api.AlgorithmBinpack
-	}
-	for _, t := range c.Server.Preempt {
-		if types := []api.JobType{api.JobService, api.JobBatch, api.JobSystem, api.JobSysbatch}; !slices.Contains(types,
-			t) {
-			return fmt.Errorf("preempt: invalid job type %q: must be one of %v", t, types)
-		}
-	}
-	if b := c.Server.Rebalance; b != nil {
-		if err := b.Check(); err != nil {
-			return fmt.Errorf("rebalance: %w", err)
-		}
-		if b.Per == 0 {
-			return fmt.Errorf("rebalance: per must be a positive duration such as 10m, got 0")
-		}
-	}
-	for _, a := range api.Algorithms() {
-		if a == c.Server.Scheduler {
-			return nil
-		}
-	}
-	return fmt.Errorf("invalid scheduler %q: must be one of %v", c.Server.Scheduler, api.Algorithms())
-}
-
-// printable strips non-printable characters, such as terminal escapes, from s.
-func printable(s string) string {
-	out := make([]rune, 0, len(s))
-	for _, r := range s {
-		if strconv.IsPrint(r) {
-			out = append(out, r)
-		}
-	}
-	return string(out)
 }

@@ -1,11 +1,13 @@
 package agent
 
 import (
+	"net"
 	"net/http"
 	"strings"
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/identity"
 	"cube/website"
 )
 
@@ -62,4 +64,20 @@ func isInternalRoute(path string) bool {
 		}
 	}
 	return false
+}
+
+// isLocalHost reports whether a Host header refers to this machine: an IP address, localhost, cube or the agent's name.
+func isLocalHost(host, name string) bool {
+	if h, _, err := net.SplitHostPort(host); err == nil {
+		host = h
+	}
+	host = strings.Trim(host, "[]")
+	return host == "" || host == "localhost" || host == "cube" || strings.EqualFold(host, name) ||
+		net.ParseIP(host) != nil
+}
+
+// askedForCubeServer reports whether the TLS client expects a Cube server. Such clients can use any DNS name for it.
+// Browsers always send the page's host name instead.
+func askedForCubeServer(r *http.Request) bool {
+	return r.TLS != nil && r.TLS.ServerName == identity.ServerName
 }

@@ -194,3 +194,29 @@ func (a *Agent) discoverServers(ctx context.Context) []string {
 	}
 	return slices.Clone(servers)
 }
+
+// loadJoinSecrets reads the invitation and the founding key. Neither is needed once the agent has joined, so the files
+// can be deleted then.
+func (a *Agent) loadJoinSecrets() (err error) {
+	if a.credentials().Joined() {
+		return nil
+	}
+	if a.cfg.Invitation == nil && a.cfg.InviteFile != "" {
+		text, err := readConfig(a.cfg.InviteFile)
+		if err != nil {
+			return err
+		}
+		invitation, err := identity.ParseInvitation(string(text))
+		if err != nil {
+			return fmt.Errorf("%s: %w", a.cfg.InviteFile, err)
+		}
+		a.cfg.Invitation = &invitation
+	}
+	if a.cfg.Invitation != nil && len(a.cfg.Join) == 0 {
+		return errors.New("an invitation requires -join with the address of a cluster member")
+	}
+	if a.cfg.Server.BootstrapExpect > 1 {
+		a.foundingKey, err = loadFoundingKey(a.cfg.Server.FoundingKeyFile)
+	}
+	return err
+}

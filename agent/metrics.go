@@ -4,12 +4,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/pprof"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"strconv"
-	"strings"
 
 	"cube/internal/version"
 )
@@ -57,29 +55,6 @@ func runtimeMetrics(p *prometheus) {
 	var stats debug.GCStats
 	debug.ReadGCStats(&stats)
 	p.counter("go_gc_pause_seconds_total", "Total time spent in garbage collection pauses.", stats.PauseTotal.Seconds())
-}
-
-// withProfiles serves pprof profiles under /debug/pprof/ if enabled. Profiling is off by default because it uses CPU
-// time and can expose memory contents.
-func withProfiles(enabled bool, next http.Handler) http.Handler {
-	if !enabled {
-		return next
-	}
-	const path = "/debug/pprof/"
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case !strings.HasPrefix(r.URL.Path, path):
-			next.ServeHTTP(w, r)
-		case r.URL.Path == path+"profile":
-			pprof.Profile(w, r)
-		case r.URL.Path == path+"trace":
-			pprof.Trace(w, r)
-		case r.URL.Path == path+"symbol":
-			pprof.Symbol(w, r)
-		default:
-			pprof.Index(w, r)
-		}
-	})
 }
 
 func (a *Agent) serverMetrics(p *prometheus) {
@@ -130,4 +105,17 @@ func boolValue(b bool) float64 {
 		return 1
 	}
 	return 0
+}
+
+// withMetrics serves /v1/metrics locally rather than forwarding it to the leader. All other requests are passed to the
+// next handler. We avoid using a router here because it would answer some of those requests itself with a redirect or
+// an empty response.
+func withMetrics(metrics, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/metrics" {
+			metrics.ServeHTTP(w, r)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }

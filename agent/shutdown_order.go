@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"os"
 	"sync"
 )
 
@@ -49,4 +50,38 @@ func runStages(ctx context.Context, stages ...stage) error {
 		r.wait.Wait()
 	}
 	return errors.Join(errs...)
+}
+
+// Run runs the agent until ctx is done or one of its components fails. On shutdown, the HTTP API stops first so that
+// the agent accepts no new requests. The client is next; with -dev, it also stops its instances. The server then
+// transfers leadership and stops. Gossip stops last because the other components depend on the member list.
+func (a *Agent) Run(ctx context.Context) error {
+	httpAPI := stage{a.serveAPI}
+	var clients, servers stage
+	if a.client != nil {
+		clients = stage{func(ctx context.Context) error {
+			defer a.connector.Wait()
+			return a.client.Run(ctx)
+		}, a.joinAsClient}
+	}
+	if a.server != nil {
+		sessions := sessionHandler(a.server, a.routes())
+		servers = stage{func(ctx context.Context) error { return a.server.Run(ctx, sessions) }, a.joinAsServer}
+	}
+	joining := a.joinAddresses()
+	members := stage{func(ctx context.Context) error { return a.pool.Run(ctx, joining) }}
+	if a.server == nil {
+		if len(joining) == 0 {
+			a.logger.Warn("no known cluster members: restart this client with -join HOST")
+		}
+		// On a client-only agent, nothing else consumes gossip events.
+		members = append(members, func(ctx context.Context) error {
+			return followGossip(ctx, a.pool.Events(), &a.membersChanged)
+		})
+	}
+	err := runStages(ctx, httpAPI, clients, a.edgeStage(), servers, members)
+	if a.cfg.Dev {
+		err = errors.Join(err, os.RemoveAll(a.cfg.DataDir))
+	}
+	return err
 }

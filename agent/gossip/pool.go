@@ -30,29 +30,6 @@ import (
 // DefaultPort is the default gossip port, for TCP and UDP.
 const DefaultPort = 5557
 
-// Timings for a local network with up to a few thousand members.
-const (
-	// probeInterval is how often each member sends a probe. A suspect member has at least 4 intervals to respond, so
-	// small pools detect failures within seconds.
-	probeInterval = 500 * time.Millisecond
-	probeTimeout  = 250 * time.Millisecond
-	// suspicionMaxMult extends the suspicion timeout, up to 8s, when no other member confirms the failure.
-	suspicionMaxMult = 4
-	// streamTimeout is the timeout for dials and state exchanges. The sum of streamTimeout and resolveTimeout is under
-	// 5s, so failed joins are reported quickly.
-	streamTimeout  = 3 * time.Second
-	resolveTimeout = 1500 * time.Millisecond
-	// exchangeInterval is the interval between full state syncs (push/pull), which compensate for lost broadcasts.
-	// memberlist scales it up in pools with more than 32 members.
-	exchangeInterval = 15 * time.Second
-	// quietInterval is the probe and gossip interval when Config.Quiet is set.
-	quietInterval = 5 * time.Second
-	// reclaimAfter is how long a failed member must wait before it can rejoin from another address.
-	reclaimAfter = 30 * time.Second
-	// announceTimeout is the timeout for broadcasting a metadata update or a leave message.
-	announceTimeout = time.Second
-)
-
 // Config configures a Pool.
 type Config struct {
 	Self      api.Member // Role and ID are required; Status and GossipAddr are ignored
@@ -165,31 +142,6 @@ func New(c Config) (*Pool, error) {
 	p.list = list
 	p.addr = list.LocalNode().Address()
 	return p, nil
-}
-
-// memberlistConfig returns the memberlist configuration with the transport left unset.
-func (p *Pool) memberlistConfig() *memberlist.Config {
-	cfg := memberlist.DefaultLANConfig()
-	cfg.Name = memberName(p.self)
-	cfg.BindPort = DefaultPort
-	cfg.AdvertisePort = 0
-	cfg.ProbeInterval = probeInterval
-	cfg.ProbeTimeout = probeTimeout
-	cfg.SuspicionMaxTimeoutMult = suspicionMaxMult
-	cfg.TCPTimeout = streamTimeout
-	cfg.PushPullInterval = exchangeInterval
-	cfg.DeadNodeReclaimTime = reclaimAfter
-	// Compression would account for a third of the CPU time spent on gossip, which isn't worth it on a LAN.
-	cfg.EnableCompression = false
-	cfg.UDPBufferSize -= seal.Overhead
-	cfg.Logger = p.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug})
-	d := &delegate{p}
-	cfg.Delegate = d
-	cfg.Events = d
-	cfg.Alive = d
-	cfg.Merge = d
-	cfg.Conflict = d
-	return cfg
 }
 
 // Addr returns the host:port advertised to other members.
@@ -317,4 +269,15 @@ func (p *Pool) announceChanges(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// Close shuts down the pool and waits for in-flight joins. Unless Leave is called first, other members will consider
+// this agent failed. Run calls Close automatically.
+func (p *Pool) Close() error {
+	err := p.list.Shutdown()
+	p.joins.Wait()
+	if err != nil {
+		return fmt.Errorf("failed to stop gossip: %w", err)
+	}
+	return nil
 }

@@ -52,13 +52,6 @@ func authorizeAdmission(ctx context.Context, role api.Role) error {
 	return api.PermissionsFrom(ctx).Require(needs, api.AllNamespaces)
 }
 
-// withoutRequestID returns the origin for a command that contains random data. A retry would have different contents,
-// so the state machine would reject it for reusing the request ID.
-func withoutRequestID(w api.WriteMeta) origin {
-	w.RequestID = ""
-	return userOrigin(w)
-}
-
 // WaitingMachines implements api.Admissions. The list is empty on followers, and for callers who cannot accept
 // machines.
 func (s *Server) WaitingMachines(ctx context.Context, q api.Query) ([]api.WaitingMachine, api.ReadMeta, error) {

@@ -1,12 +1,14 @@
 package server
 
 import (
+	"cmp"
+
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
 )
 
-// The state stores reasons as codes. The functions in this file return copies for API responses, with the codes
+// The state stores reasons as codes. The views in this file return copies for API responses, with the codes
 // rendered as English text.
 
 func allocationView(s *fsm.Snapshot, id api.ID) (*api.Allocation, bool) {
@@ -47,4 +49,10 @@ func evaluationView(s *fsm.Snapshot, e *api.Evaluation) *api.EvaluationView {
 	v := e.View(s.Text())
 	v.Message, v.Explanations = wording.Reason(v.Message), wording.PlainExplanations(v.Explanations)
 	return v
+}
+
+// pageOf returns the part of a list that q selects.
+func pageOf[T any](all []T, q api.Query) []T {
+	all = all[min(q.Offset, len(all)):]
+	return all[:min(cmp.Or(q.Limit, api.DefaultPageSize), len(all))]
 }

@@ -85,3 +85,6 @@ func (s *Server) advertiseClusterID(ctx context.Context) error {
 		}
 	}
 }
+
+// ClusterID returns the cluster ID, or "" until this server has joined a cluster.
+func (s *Server) ClusterID() string { return s.machine.Snapshot().ClusterID() }

@@ -147,3 +147,13 @@ func (s *Server) checkCertificates(jobs []*api.Job) error {
 	}
 	return nil
 }
+
+// certificateStatus describes a host's certificate. The result is empty while this server is still joining.
+func (s *Server) certificateStatus(snapshot *fsm.Snapshot, h fsm.TLSHost, edges []api.EdgeView) *api.CertificateStatus {
+	key, err := s.clusterKey()
+	if err != nil {
+		return &api.CertificateStatus{}
+	}
+	hasEdge := slices.ContainsFunc(edges, func(e api.EdgeView) bool { return !e.Denied && e.Status != api.EdgeDown })
+	return s.cfg.ACME.Status(snapshot, key, h, hasEdge, time.Now())
+}

@@ -25,18 +25,6 @@ type ownedProblem struct {
 	priority int
 }
 
-// statusCache holds the parts of the cluster status that look at every instance. They are computed for all namespaces
-// and filtered for each caller, so their cost doesn't depend on the number of callers.
-type statusCache struct {
-	nodeLoss *throttled[*api.NodeLossCheck]
-	problems *throttled[[]ownedProblem]
-	fineJobs map[string]uint64 // see jobInspector; only used while problems is being computed
-}
-
-func newStatusCache() *statusCache {
-	return &statusCache{nodeLoss: newThrottled[*api.NodeLossCheck](), problems: newThrottled[[]ownedProblem]()}
-}
-
 // addFindings adds the node-loss check and the problems of jobs, drains and routes to a status.
 func (s *Server) addFindings(ctx context.Context, out *api.ClusterStatus, snapshot *fsm.Snapshot,
 	o scheduler.Options) error {
@@ -61,25 +49,6 @@ func (s *Server) addFindings(ctx context.Context, out *api.ClusterStatus, snapsh
 		}
 	}
 	return err
-}
-
-// isLarge reports whether computing the findings may take more than a few milliseconds. In smaller clusters, the
-// findings are always up to date.
-func isLarge(s *fsm.Snapshot) bool {
-	const nodeCost, jobCost, limit = 50, 5, 5000 // relative to the cost of an instance
-	cost := 0
-	for n := range s.Nodes() {
-		_, live, _ := s.NodeHeld(n.ID)
-		if cost += nodeCost + live; cost > limit {
-			return true
-		}
-	}
-	for range s.Jobs() {
-		if cost += jobCost; cost > limit {
-			return true
-		}
-	}
-	return false
 }
 
 func drainProblems(s *fsm.Snapshot) (found []ownedProblem) {

@@ -90,10 +90,3 @@ func (s *Server) watchLeader(ctx context.Context) error {
 		}
 	}
 }
-
-// removed reports whether this server is absent from its latest Raft configuration. A removed server receives the log
-// entry that removes it but never learns whether the entry was committed. An election could still roll the entry back,
-// so the server keeps running.
-func (s *Server) removed() bool {
-	return len(s.node.Servers()) > 0 && !s.inConfiguration(s.cfg.ID)
-}

@@ -3,6 +3,8 @@ package server
 import (
 	"sync/atomic"
 	"time"
+
+	"cube/api"
 )
 
 // Metrics is a snapshot of a server's metrics. Counters reset when the server restarts.
@@ -58,4 +60,27 @@ func (s *Server) Metrics() Metrics {
 		Reads:      c.reads.Load(), Reports: c.reports.Load(), ReportEntries: c.reportEntries.Load(),
 		Snapshots: c.snapshots.Load(), SnapshotTime: time.Duration(c.snapshotTime.Load()),
 	}
+}
+
+// CertificateMetrics summarizes the certificates that routes use. It omits host names, because all namespaces can read
+// the metrics.
+type CertificateMetrics struct {
+	FirstExpiry time.Time // zero if there are no certificates
+	Pending     int       // hosts for which Cube is trying to get or renew a certificate
+}
+
+// CertificateMetrics returns the current values.
+func (s *Server) CertificateMetrics() (m CertificateMetrics) {
+	snapshot := s.machine.Snapshot()
+	edges := s.edgeViews(snapshot)
+	for _, h := range snapshot.TLSHosts() {
+		c := s.certificateStatus(snapshot, h, edges)
+		if !c.NotAfter.IsZero() && (m.FirstExpiry.IsZero() || c.NotAfter.Before(m.FirstExpiry)) {
+			m.FirstExpiry = c.NotAfter
+		}
+		if !c.Since.IsZero() || c.Code == api.ReasonWaitingForEdge {
+			m.Pending++
+		}
+	}
+	return m
 }

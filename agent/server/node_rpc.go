@@ -68,3 +68,16 @@ func (s *Server) routeTo(nodeID string) (http.RoundTripper, error) {
 	return nil, api.Errorf(api.CodeUnavailable,
 		"node %s is not connected: its logs and live data are unavailable until it reconnects", name)
 }
+
+// relay sends requests to a node via the server that holds the node's session.
+type relay struct {
+	via  http.RoundTripper
+	node string
+}
+
+func (t relay) RoundTrip(r *http.Request) (*http.Response, error) {
+	out := r.Clone(r.Context())
+	out.URL.Path = "/v1/relay/" + t.node + r.URL.Path
+	out.URL.RawPath = ""
+	return t.via.RoundTrip(out)
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"sync"
 	"time"
 
@@ -13,6 +14,9 @@ import (
 	"cube/internal/identity"
 	"cube/internal/session"
 )
+
+// peerCallTimeout limits calls to other servers that a user is waiting for.
+const peerCallTimeout = 5 * time.Second
 
 // dialTimeout is the timeout for opening a session with another server. A leader that doesn't respond in time is
 // considered unreachable.
@@ -203,3 +207,24 @@ func (s *Server) address(id string) string {
 	m, _ := s.roster.Server(id)
 	return m.RPCAddr
 }
+
+// transport sends HTTP requests to another server.
+type transport struct {
+	peers *peers
+	id    string
+}
+
+func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	s, err := t.peers.get(r.Context(), t.id)
+	if err != nil {
+		if r.Body != nil {
+			r.Body.Close() // a RoundTripper must close the body even on errors
+		}
+		return nil, err
+	}
+	return s.Transport().RoundTrip(r)
+}
+
+// Transport returns an HTTP transport for the given server. The transport keeps a session open and reconnects if the
+// session fails. Its errors wrap ErrNotSent if the request definitely did not reach the server.
+func (s *Server) Transport(serverID string) http.RoundTripper { return transport{s.peers, serverID} }

@@ -88,3 +88,30 @@ func (s *Server) asStored(snapshot *fsm.Snapshot, jobs []*api.Job) (err error) {
 	}
 	return s.sealJobs(jobs)
 }
+
+// lostSecrets describes the values that a job needs but that can't be decrypted. Running instances still have them, so
+// the problem would otherwise go unnoticed until an instance has to be replaced.
+func (s *Server) lostSecrets(snapshot *fsm.Snapshot, j *api.Job) (problems []string) {
+	if j.Stopped || !slices.ContainsFunc(j.Tasks, (*api.Task).Confidential) {
+		return nil
+	}
+	key, err := s.clusterKey()
+	if err != nil {
+		return nil // This server is still joining, which is not a problem with the job.
+	}
+	for name, version := range j.SecretVersions() {
+		if _, err := snapshot.Secret(name); err != nil {
+			continue // A secret can only be deleted once the job no longer needs it.
+		}
+		if _, _, err := pinnedValue(snapshot, key, name, version); err != nil {
+			problems = append(problems, err.Error())
+		}
+	}
+	for _, t := range j.Tasks {
+		if _, err := openTask(key, j, t); err != nil {
+			problems = append(problems, err.Error())
+		}
+	}
+	slices.Sort(problems)
+	return problems
+}

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"crypto/subtle"
-	"slices"
 	"time"
 
 	"cube/api"
@@ -104,16 +103,4 @@ func (s *Server) UseToken(id string) error {
 		_, _ = s.proposer.apply(&fsm.RenewLogin{ID: id}, loopOrigin("logins"))
 	}
 	return nil
-}
-
-// tokensAfterRestore returns the tokens that apply after a restore. It keeps the current tokens, so that a restore
-// can't undo a revocation. A new cluster inherits the snapshot's tokens, except for invitations, which may have been
-// used since, and browsers, whose users may have signed out.
-func tokensAfterRestore(current, saved *fsm.Snapshot) []fsm.StoredToken {
-	if current.ClusterID() == saved.ClusterID() {
-		return current.Tokens(time.Now())
-	}
-	return slices.DeleteFunc(saved.Tokens(time.Now()), func(t fsm.StoredToken) bool {
-		return t.Kind == api.TokenInvitation || t.ForBrowser()
-	})
 }

@@ -163,3 +163,82 @@ func (c *volumes) await(ctx context.Context, node string, condition func(*fsm.Sn
 		}
 	}
 }
+
+// CreateVolume implements api.Volumes.
+func (s *Server) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.WriteMeta) (*api.VolumeView, error) {
+	if err := o.Check(); err != nil {
+		return nil, err
+	}
+	if err := s.checkWrite(w); err != nil {
+		return nil, err
+	}
+	if err := api.PermissionsFrom(ctx).Require(api.CapRun, cmp.Or(o.Namespace, api.DefaultNamespace)); err != nil {
+		return nil, err
+	}
+	n, err := s.nodeForVolume(s.machine.Snapshot(), o.Node)
+	if err != nil {
+		return nil, err
+	}
+	w = about(w, o.Name, auditFields("node", n.Name, "namespace", o.Namespace))
+	if err := s.recordChange(ctx, w.Audit); err != nil {
+		return nil, err
+	}
+	created, err := s.volumes().create(ctx, n, o, w)
+	s.recordFailure(ctx, w.Audit, err)
+	return created, err
+}
+
+// nodeForVolume returns the node on which to create a volume. If name is empty and exactly one node is up, it
+// returns that node.
+func (s *Server) nodeForVolume(snapshot *fsm.Snapshot, name string) (*api.Node, error) {
+	if name != "" {
+		return s.findNode(snapshot, name)
+	}
+	all := slices.DeleteFunc(snapshot.FindNodes(""), func(n *api.Node) bool { return n.Status == api.NodeDown })
+	switch len(all) {
+	case 0:
+		return nil, api.Errorf(api.CodeConflict, "no nodes are up")
+	case 1:
+		return all[0], nil
+	default:
+		return nil, api.Errorf(api.CodeInvalid, "%d nodes are up: specify a node, for example -node %s",
+			len(all), all[0].Name)
+	}
+}
+
+// DeleteVolume implements api.Volumes.
+func (s *Server) DeleteVolume(ctx context.Context, name string, r api.VolumeRemoval,
+	w api.WriteMeta) (*api.VolumeView, error) {
+	p := api.PermissionsFrom(ctx)
+	if err := s.checkWrite(w); err != nil {
+		return nil, err
+	}
+	snapshot, node := s.machine.Snapshot(), (*api.Node)(nil)
+	if r.Node != "" {
+		var err error
+		if node, err = s.findNode(snapshot, r.Node); err != nil {
+			return nil, err
+		}
+	}
+	v, err := s.volumes().find(p, snapshot, name, node)
+	if err != nil {
+		return nil, err
+	}
+	if err := authorizeVolumeChange(p, v); err != nil {
+		return nil, err
+	}
+	w = about(w, name, auditFields("node", v.NodeName, "data", r.Data))
+	if err := s.recordChange(ctx, w.Audit); err != nil {
+		return nil, err
+	}
+	deleted, err := s.volumes().delete(ctx, v, r.Data)
+	s.recordFailure(ctx, w.Audit, err)
+	if err != nil || len(v.Bindings) == 0 {
+		return deleted, err
+	}
+	if _, err := s.proposer.apply(&fsm.ReleaseVolume{Node: v.NodeID, Volume: name}, userOrigin(w)); err != nil {
+		return nil, api.Errorf(api.CodeInternal, "the volume was deleted, but instances are still bound to it (%w). "+
+			"Run 'cube volume release -node %s %s'", err, v.NodeName, name)
+	}
+	return deleted, nil
+}

@@ -1,9 +1,7 @@
 package certificates
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"net/http"
 	"time"
 
@@ -16,13 +14,7 @@ import (
 	"cube/internal/version"
 )
 
-const (
-	attemptTimeout = 3 * time.Minute
-	// maxOutageDelay is short, because requests that never reach the CA add no load to it.
-	maxOutageDelay = 45 * time.Second
-	// maxOrderAge is how long to keep resuming an order that makes no progress.
-	maxOrderAge = time.Hour
-)
+const attemptTimeout = 3 * time.Minute
 
 // attempt is a single attempt to obtain a certificate for a host. While it runs, it is the only writer of the host's
 // row.
@@ -109,66 +101,4 @@ func (a *attempt) updateRenewal(ctx context.Context) {
 		a.loop.Logger.Debug("failed to get renewal information", "host", a.row.Host, "error", err)
 	}
 	a.row.Renewal = planRenewal(a.row.Current, a.row.Renewal.At, &info, a.now())
-}
-
-// recordFailure records a failed attempt and schedules a retry. It warns once per certificate, however often the
-// attempts fail.
-func (a *attempt) recordFailure(err error) error {
-	p, now := &a.row.Progress, a.now()
-	p.RetryAfter = now.Add(a.observed.retryAfter)
-	if p.Order != nil && now.Sub(p.Order.Created) > maxOrderAge { // the outage may be limited to this order
-		p.Order, p.Challenge = nil, nil
-	}
-	wait, isPostponed := errors.AsType[*postponed](err)
-	switch {
-	case isPostponed:
-		p.Problem, p.NextAttempt = wait.why, wait.until
-	case a.observed.outage != nil:
-		p.Problem = api.NewReason(api.ReasonAuthorityDown, a.observed.outage)
-		p.NextAttempt = now.Add(min(max(now.Sub(p.Since)/2, time.Second), maxOutageDelay))
-	case a.observed.limited && a.observed.retryAfter > 0:
-		p.Problem = api.NewReason(api.ReasonRateLimited, detailOf(err))
-		p.NextAttempt = p.RetryAfter
-	default:
-		p.Failures++
-		p.Problem = api.NewReason(api.ReasonOrderFailed, detailOf(err))
-		p.NextAttempt = now.Add(backoff(p.Failures, a.row.Current, now))
-		if a.orderIsDead(err) {
-			p.Order, p.Challenge = nil, nil
-		}
-		if errors.Is(err, errRetryable) && p.Failures == 1 {
-			p.NextAttempt = now
-			return a.save(fsm.UpdateACME{})
-		}
-	}
-	// Most rate limits apply to a single domain, and must not delay renewals for other domains.
-	if a.observed.outage != nil || a.observed.limited && a.account.Location == "" {
-		if err := a.loop.pause(latest(p.NextAttempt, p.RetryAfter), p.Problem); err != nil {
-			return err
-		}
-	}
-	if p.Warned || api.HasReason(p.Problem, api.ReasonOrderLimit) {
-		return a.save(fsm.UpdateACME{})
-	}
-	p.Warned = true
-	warning := api.NewReason(api.ReasonIssueFailed, a.row.Host, p.Problem)
-	if a.row.Current != nil {
-		warning = api.NewReason(api.ReasonRenewalFailed, a.row.Host, p.Problem)
-	}
-	a.loop.Logger.Warn(wording.Reason(warning))
-	return a.save(fsm.UpdateACME{Event: warning})
-}
-
-// orderIsDead reports whether the next attempt should start over instead of resuming the order.
-func (a *attempt) orderIsDead(err error) bool {
-	problem, _ := errors.AsType[acme.Problem](err)
-	temporary := a.observed.limited || problem.Status >= 500 || errors.Is(err, context.DeadlineExceeded)
-	// Starting over after each failed download would use up the host's weekly certificate quota within minutes.
-	return a.row.Progress.Order == nil || !temporary && !a.issued || errors.Is(err, errRetryable)
-}
-
-// detailOf returns the CA's own explanation, if err contains one.
-func detailOf(err error) string {
-	problem, _ := errors.AsType[acme.Problem](err)
-	return cmp.Or(problem.Detail, err.Error())
 }

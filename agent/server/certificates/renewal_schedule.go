@@ -83,15 +83,3 @@ func planRenewal(c *fsm.KeyPair, planned time.Time, info *acme.RenewalInfo, now 
 	}
 	return r
 }
-
-// backoff returns the delay after a failed order: a minute, doubling up to a day. It shrinks again as the current
-// certificate nears its expiry, and stays short for a week afterward.
-func backoff(failures int, current *fsm.KeyPair, now time.Time) time.Duration {
-	delay := min(time.Minute<<min(failures-1, 11), day)
-	if current == nil || now.Sub(current.NotAfter) > 7*day {
-		return delay
-	}
-	// Let's Encrypt allows five failed validations per host per hour.
-	shortest := min(max(current.Lifetime()/30, time.Second), 15*time.Minute)
-	return min(delay, max(current.NotAfter.Sub(now).Abs()/10, shortest))
-}

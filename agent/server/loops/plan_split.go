@@ -1,6 +1,15 @@
 package loops
 
-import "cube/api"
+import (
+	"cube/api"
+)
+
+const (
+	// entryChanges and entryBytes limit the size of a single log entry. Larger entries don't improve throughput, and
+	// they delay subsequent writes.
+	entryChanges = 1000
+	entryBytes   = 256 << 10
+)
 
 // split divides a plan into chunks, limiting the number of changes and the approximate size in bytes of each chunk.
 // When an instance is replaced, the stop and the new placement go in the same chunk. If a job spans several chunks, its

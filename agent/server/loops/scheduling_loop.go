@@ -16,10 +16,6 @@ const (
 	// large enough to amortize that cost but small enough that small jobs don't get stuck behind large ones.
 	batchEvaluations = 1000
 	batchChanges     = 16_000
-	// entryChanges and entryBytes limit the size of a single log entry. Larger entries don't improve throughput, and
-	// they delay subsequent writes.
-	entryChanges = 1000
-	entryBytes   = 256 << 10
 )
 
 // Scheduling turns pending evaluations into committed plans, one plan at a time.

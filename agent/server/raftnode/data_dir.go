@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -14,19 +13,9 @@ import (
 	"cube/api"
 )
 
-const (
-	// logCacheSize is the number of recent entries cached in memory for replication. The value comes from
-	// hashicorp/raft's benchmarks.
-	logCacheSize = 512
-	// retainSnapshots is the number of snapshots to keep. The older one is a fallback in case the latest is corrupt.
-	retainSnapshots = 2
-	// writeTimeout is the time limit for a single write to raft.db. A leader with a stalled disk keeps its leadership
-	// but can't commit anything (hashicorp/raft #503, #612, #614), so the server exits when the limit is exceeded.
-	writeTimeout = 5 * time.Second
-)
-
-// serverKey is the raft.db key that holds the server ID. It is used to detect a database copied from another server.
-var serverKey = []byte("cube.server")
+// logCacheSize is the number of recent entries cached in memory for replication. The value comes from
+// hashicorp/raft's benchmarks.
+const logCacheSize = 512
 
 // store is an open data directory.
 type store struct {
@@ -90,45 +79,6 @@ func (s *store) open(id string, noSync bool, logger hclog.Logger) error {
 	return s.verifyOwner(id, m)
 }
 
-// verifyOwner checks that raft.db belongs to the given server and is consistent with the marker. In a new directory, it
-// initializes both files.
-func (s *store) verifyOwner(id string, m *marker) error {
-	path := filepath.Join(s.dir, raftFile)
-	owner, err := s.bolt.Get(serverKey)
-	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		return corruptionError(path, err)
-	}
-	switch {
-	case len(owner) > 0 && string(owner) != id:
-		return api.Errorf(api.CodeConflict,
-			"Raft log %s belongs to server %s, but this is server %s: restore the correct file, or delete %s and "+
-				"rejoin the cluster",
-			path, owner, id, s.dir)
-	case m == nil && s.hadState:
-		return api.Errorf(api.CodeConflict,
-			"%s contains data, but %s is missing: restore the file, or delete %s and rejoin the cluster", path,
-			markerFile, s.dir)
-	case m == nil:
-		if err := s.bolt.Set(serverKey, []byte(id)); err != nil {
-			return fmt.Errorf("failed to write server ID to %s: %w", path, err)
-		}
-		s.marker = marker{Format: formatVersion, ServerID: id}
-		return s.marker.write(s.dir)
-	case len(owner) == 0:
-		return dataLossError(path, "the file was emptied or replaced", s.dir)
-	}
-	lastIndex, err := s.lastIndex()
-	if err != nil {
-		return corruptionError(path, err)
-	}
-	if lastIndex < m.Index {
-		return dataLossError(path, fmt.Sprintf("the log ends at index %d, but this server has already applied index %d",
-			lastIndex, m.Index), s.dir)
-	}
-	s.marker = *m
-	return nil
-}
-
 // lastIndex returns the highest index found in either the log or a snapshot.
 func (s *store) lastIndex() (uint64, error) {
 	last, err := s.bolt.LastIndex()
@@ -143,18 +93,6 @@ func (s *store) lastIndex() (uint64, error) {
 		last = max(last, snaps[0].Index)
 	}
 	return last, nil
-}
-
-// updateMarker rewrites the marker file if any of its values have changed.
-func (s *store) updateMarker(next marker) error {
-	if s.marker == next {
-		return nil
-	}
-	if err := next.write(s.dir); err != nil {
-		return err
-	}
-	s.marker = next
-	return nil
 }
 
 // close closes all files and then releases the lock.

@@ -1,17 +1,25 @@
 package raftnode
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
+
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/atomicfile"
 )
+
+// markerInterval is how often the marker is updated. The marker only has to detect major data loss, so it is
+// allowed to lag behind.
+const markerInterval = 30 * time.Second
 
 // formatVersion is the current format of the data directory. This binary can also read older formats.
 const formatVersion = 1
@@ -69,4 +77,97 @@ func (m *marker) write(dir string) error {
 		return fmt.Errorf("failed to encode marker file: %w", err)
 	}
 	return atomicfile.Write(filepath.Join(dir, markerFile), append(b, '\n'))
+}
+
+// serverKey is the raft.db key that holds the server ID. It is used to detect a database copied from another server.
+var serverKey = []byte("cube.server")
+
+// verifyOwner checks that raft.db belongs to the given server and is consistent with the marker. In a new directory, it
+// initializes both files.
+func (s *store) verifyOwner(id string, m *marker) error {
+	path := filepath.Join(s.dir, raftFile)
+	owner, err := s.bolt.Get(serverKey)
+	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
+		return corruptionError(path, err)
+	}
+	switch {
+	case len(owner) > 0 && string(owner) != id:
+		return api.Errorf(api.CodeConflict,
+			"Raft log %s belongs to server %s, but this is server %s: restore the correct file, or delete %s and "+
+				"rejoin the cluster",
+			path, owner, id, s.dir)
+	case m == nil && s.hadState:
+		return api.Errorf(api.CodeConflict,
+			"%s contains data, but %s is missing: restore the file, or delete %s and rejoin the cluster", path,
+			markerFile, s.dir)
+	case m == nil:
+		if err := s.bolt.Set(serverKey, []byte(id)); err != nil {
+			return fmt.Errorf("failed to write server ID to %s: %w", path, err)
+		}
+		s.marker = marker{Format: formatVersion, ServerID: id}
+		return s.marker.write(s.dir)
+	case len(owner) == 0:
+		return dataLossError(path, "the file was emptied or replaced", s.dir)
+	}
+	lastIndex, err := s.lastIndex()
+	if err != nil {
+		return corruptionError(path, err)
+	}
+	if lastIndex < m.Index {
+		return dataLossError(path, fmt.Sprintf("the log ends at index %d, but this server has already applied index %d",
+			lastIndex, m.Index), s.dir)
+	}
+	s.marker = *m
+	return nil
+}
+
+// updateMarker rewrites the marker file if any of its values have changed.
+func (s *store) updateMarker(next marker) error {
+	if s.marker == next {
+		return nil
+	}
+	if err := next.write(s.dir); err != nil {
+		return err
+	}
+	s.marker = next
+	return nil
+}
+
+func (n *Node) markerLoop(ctx context.Context) error {
+	ticker := time.NewTicker(markerInterval)
+	defer ticker.Stop()
+	for {
+		var changed <-chan struct{}
+		if n.store.marker.ClusterID == "" {
+			changed = n.machine.Watch(fsm.WatchKey{Table: fsm.TableAny})
+		}
+		if err := n.writeMarker(); isFull(err) {
+			n.disk.recordWrite(err) // The error isn't fatal because the marker is allowed to lag behind.
+		} else if err != nil {
+			return err
+		}
+		if n.store.marker.ClusterID != "" {
+			changed = nil
+		}
+		select {
+		case <-changed:
+		case <-ticker.C:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// writeMarker records the current applied index in the marker file. It is not safe for concurrent use.
+func (n *Node) writeMarker() error {
+	s := n.machine.Snapshot()
+	if s.ClusterID() == "" {
+		return nil // nothing has been committed yet
+	}
+	next := n.store.marker
+	next.ClusterID = s.ClusterID()
+	next.Index = max(next.Index, s.Index())
+	next.Rules = max(next.Rules, s.Rules())
+	next.Recovered = n.recovered.Load()
+	return n.store.updateMarker(next)
 }

@@ -10,6 +10,10 @@ import (
 	"cube/api"
 )
 
+// writeTimeout is the time limit for a single write to raft.db. A leader with a stalled disk keeps its leadership
+// but can't commit anything (hashicorp/raft #503, #612, #614), so the server exits when the limit is exceeded.
+const writeTimeout = 5 * time.Second
+
 // watchedStore wraps raft.db with a watchdog that reports a fatal error if a write exceeds the time limit. The write
 // itself stays blocked. Write errors are also passed to diskSpace so that it can detect a full disk.
 type watchedStore struct {

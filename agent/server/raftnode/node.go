@@ -14,19 +14,8 @@ import (
 	"cube/fsm"
 )
 
-const (
-	// trailingLogs is how many entries are kept after a snapshot, so that a follower that was briefly disconnected does
-	// not need the whole snapshot. This is Raft's default. With a much lower number, a slow follower can get stuck in a
-	// loop of installing snapshots (hashicorp/raft #697).
-	trailingLogs = 10240
-	// noSnapshotThreshold disables Raft's automatic snapshots, which are triggered by entry count. See takeSnapshots.
-	noSnapshotThreshold = 1 << 62
-	// markerInterval is how often the marker is updated. The marker only has to detect major data loss, so it is
-	// allowed to lag behind.
-	markerInterval = 30 * time.Second
-	// leadershipChanges is the buffer size of the leadership notification channel. Raft blocks if the buffer fills up.
-	leadershipChanges = 64
-)
+// leadershipChanges is the buffer size of the leadership notification channel. Raft blocks if the buffer fills up.
+const leadershipChanges = 64
 
 // Config configures a Node. All fields except NoSync and AfterApply are required.
 type Config struct {
@@ -155,15 +144,6 @@ func raftConfig(c Config, lead chan<- bool) *raft.Config {
 // the entire state, so rows read earlier may be stale even if their modify index is unchanged.
 func (n *Node) RestoredAt() uint64 { return n.adapter.restored.Load() }
 
-// Recovered reports whether a call to Recover made this server the only voter and a new epoch has yet to be started.
-// The lost servers may have issued IDs that this server never saw, and the new epoch keeps those IDs from being reused.
-// Call ClearRecovered after starting the epoch.
-func (n *Node) Recovered() bool { return n.recovered.Load() }
-
-// ClearRecovered records that a new epoch has started. If the server crashes before this is persisted, it starts
-// another epoch, which is harmless.
-func (n *Node) ClearRecovered() { n.recovered.Store(false) }
-
 // fail reports a fatal error, causing the Run method to return it. Only the first call has an effect.
 func (n *Node) fail(err error) {
 	select {
@@ -204,45 +184,6 @@ func (n *Node) Run(ctx context.Context, snapshot func(time.Duration)) error {
 	g.Go(func() error { return n.takeSnapshots(ctx, snapshot) })
 	g.Go(func() error { return n.watchLeaderExit(ctx) })
 	return g.Wait()
-}
-
-func (n *Node) markerLoop(ctx context.Context) error {
-	ticker := time.NewTicker(markerInterval)
-	defer ticker.Stop()
-	for {
-		var changed <-chan struct{}
-		if n.store.marker.ClusterID == "" {
-			changed = n.machine.Watch(fsm.WatchKey{Table: fsm.TableAny})
-		}
-		if err := n.writeMarker(); isFull(err) {
-			n.disk.recordWrite(err) // The error isn't fatal because the marker is allowed to lag behind.
-		} else if err != nil {
-			return err
-		}
-		if n.store.marker.ClusterID != "" {
-			changed = nil
-		}
-		select {
-		case <-changed:
-		case <-ticker.C:
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
-// writeMarker records the current applied index in the marker file. It is not safe for concurrent use.
-func (n *Node) writeMarker() error {
-	s := n.machine.Snapshot()
-	if s.ClusterID() == "" {
-		return nil // nothing has been committed yet
-	}
-	next := n.store.marker
-	next.ClusterID = s.ClusterID()
-	next.Index = max(next.Index, s.Index())
-	next.Rules = max(next.Rules, s.Rules())
-	next.Recovered = n.recovered.Load()
-	return n.store.updateMarker(next)
 }
 
 // Close stops Raft, writes the marker and releases the data directory.

@@ -56,3 +56,12 @@ func (s *store) recover(logger hclog.Logger) (api.RaftPeer, error) {
 	return api.RaftPeer{}, api.Errorf(api.CodeConflict,
 		"server %s was removed from the cluster: run the recovery on another server", s.marker.ServerID)
 }
+
+// Recovered reports whether a call to Recover made this server the only voter and a new epoch has yet to be started.
+// The lost servers may have issued IDs that this server never saw, and the new epoch keeps those IDs from being reused.
+// Call ClearRecovered after starting the epoch.
+func (n *Node) Recovered() bool { return n.recovered.Load() }
+
+// ClearRecovered records that a new epoch has started. If the server crashes before this is persisted, it starts
+// another epoch, which is harmless.
+func (n *Node) ClearRecovered() { n.recovered.Store(false) }

@@ -4,6 +4,9 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"cube/api"
+	"cube/fsm"
 )
 
 const (
@@ -52,4 +55,35 @@ func (t *throttled[T]) get(ctx context.Context, index uint64, mayLag bool, compu
 	v = compute()
 	t.latest.Store(&timedResult[T]{value: v, index: index, at: time.Now(), took: time.Since(start)})
 	return v, nil
+}
+
+// statusCache holds the parts of the cluster status that look at every instance. They are computed for all namespaces
+// and filtered for each caller, so their cost doesn't depend on the number of callers.
+type statusCache struct {
+	nodeLoss *throttled[*api.NodeLossCheck]
+	problems *throttled[[]ownedProblem]
+	fineJobs map[string]uint64 // see jobInspector; only used while problems is being computed
+}
+
+func newStatusCache() *statusCache {
+	return &statusCache{nodeLoss: newThrottled[*api.NodeLossCheck](), problems: newThrottled[[]ownedProblem]()}
+}
+
+// isLarge reports whether computing the findings may take more than a few milliseconds. In smaller clusters, the
+// findings are always up to date.
+func isLarge(s *fsm.Snapshot) bool {
+	const nodeCost, jobCost, limit = 50, 5, 5000 // relative to the cost of an instance
+	cost := 0
+	for n := range s.Nodes() {
+		_, live, _ := s.NodeHeld(n.ID)
+		if cost += nodeCost + live; cost > limit {
+			return true
+		}
+	}
+	for range s.Jobs() {
+		if cost += jobCost; cost > limit {
+			return true
+		}
+	}
+	return false
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -23,42 +24,6 @@ const (
 	// restoreTimeout is the timeout for restoring a snapshot into Raft.
 	restoreTimeout = time.Minute
 )
-
-// SaveSnapshot implements api.Operator.
-func (s *Server) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
-	t, err := s.currentLeadership()
-	if err != nil {
-		return nil, err
-	}
-	snapshot := s.machine.Snapshot()
-	if err := s.verifyLeadership(ctx, t); err != nil {
-		return nil, err
-	}
-	// Write the snapshot to a file first so that a slow client doesn't block anything else.
-	f, err := s.createTempFile("save")
-	if err != nil {
-		return nil, err
-	}
-	if err := snapshot.Persist(f); err != nil {
-		return nil, errors.Join(fmt.Errorf("failed to write snapshot: %w", err), f.Close())
-	}
-	if err := rewind(f); err != nil {
-		return nil, errors.Join(fmt.Errorf("failed to read snapshot: %w", err), f.Close())
-	}
-	return f, nil
-}
-
-// createTempFile creates an unlinked temporary file in the data directory. Its space is freed when it is closed.
-func (s *Server) createTempFile(what string) (*os.File, error) {
-	f, err := os.CreateTemp(s.cfg.DataDir, what+"-*")
-	if err != nil {
-		return nil, fmt.Errorf("failed to create temporary file for the snapshot: %w", err)
-	}
-	if err := os.Remove(f.Name()); err != nil {
-		return nil, errors.Join(fmt.Errorf("failed to create temporary file for the snapshot: %w", err), f.Close())
-	}
-	return f, nil
-}
 
 // RestoreSnapshot implements api.Operator.
 func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) (err error) {
@@ -147,11 +112,6 @@ func (s *Server) raiseEpoch(f *os.File, o api.RestoreOptions, who string) (*raft
 	return &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: index, Size: size}, errors.Join(err, rewind(f))
 }
 
-func rewind(f *os.File) error {
-	_, err := f.Seek(0, io.SeekStart)
-	return err
-}
-
 // receive validates a snapshot while writing it to f and returns the snapshot header. It stops at the first error to
 // avoid wasting time and disk space on invalid data.
 func receive(f *os.File, r io.Reader) (fsm.Header, error) {
@@ -192,4 +152,16 @@ func (in *snapshotReader) Read(p []byte) (int, error) {
 		in.err = err
 	}
 	return n, err
+}
+
+// tokensAfterRestore returns the tokens that apply after a restore. It keeps the current tokens, so that a restore
+// can't undo a revocation. A new cluster inherits the snapshot's tokens, except for invitations, which may have been
+// used since, and browsers, whose users may have signed out.
+func tokensAfterRestore(current, saved *fsm.Snapshot) []fsm.StoredToken {
+	if current.ClusterID() == saved.ClusterID() {
+		return current.Tokens(time.Now())
+	}
+	return slices.DeleteFunc(saved.Tokens(time.Now()), func(t fsm.StoredToken) bool {
+		return t.Kind == api.TokenInvitation || t.ForBrowser()
+	})
 }

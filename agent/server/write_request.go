@@ -60,3 +60,10 @@ func (s *Server) writeForEvaluation(body fsm.Body, w api.WriteMeta) (*api.Evalua
 	}
 	return &api.EvaluationView{Status: api.EvalComplete, Message: "nothing to change"}, nil
 }
+
+// withoutRequestID returns the origin for a command that contains random data. A retry would have different contents,
+// so the state machine would reject it for reusing the request ID.
+func withoutRequestID(w api.WriteMeta) origin {
+	w.RequestID = ""
+	return userOrigin(w)
+}

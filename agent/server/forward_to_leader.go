@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"net/http"
 	"time"
 
 	"cube/api"
@@ -41,38 +40,4 @@ func callLeader[T any](ctx context.Context, s *Server, retryable func(error) boo
 		return out, ctx.Err()
 	}
 	return out, api.Errorf(api.CodeNoLeader, "the cluster has no leader: nothing was written, try again")
-}
-
-// transport sends HTTP requests to another server.
-type transport struct {
-	peers *peers
-	id    string
-}
-
-func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	s, err := t.peers.get(r.Context(), t.id)
-	if err != nil {
-		if r.Body != nil {
-			r.Body.Close() // a RoundTripper must close the body even on errors
-		}
-		return nil, err
-	}
-	return s.Transport().RoundTrip(r)
-}
-
-// Transport returns an HTTP transport for the given server. The transport keeps a session open and reconnects if the
-// session fails. Its errors wrap ErrNotSent if the request definitely did not reach the server.
-func (s *Server) Transport(serverID string) http.RoundTripper { return transport{s.peers, serverID} }
-
-// relay sends requests to a node via the server that holds the node's session.
-type relay struct {
-	via  http.RoundTripper
-	node string
-}
-
-func (t relay) RoundTrip(r *http.Request) (*http.Response, error) {
-	out := r.Clone(r.Context())
-	out.URL.Path = "/v1/relay/" + t.node + r.URL.Path
-	out.URL.RawPath = ""
-	return t.via.RoundTrip(out)
 }

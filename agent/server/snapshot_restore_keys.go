@@ -3,10 +3,12 @@ package server
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"cube/agent/server/certificates"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/seal"
@@ -102,14 +104,6 @@ func adoptTrust(saved *fsm.Snapshot, current *fsm.TrustState, recoveryKey string
 	return next, clusterKey, nil
 }
 
-// trustAfterRecovery revokes the servers that were dropped when this one was made the only voter.
-func (s *Server) trustAfterRecovery() *fsm.TrustState {
-	next := s.machine.Snapshot().TrustState()
-	next.Trust.Version += lostTrustVersions
-	revokeServers(next, s.cfg.ID)
-	return next
-}
-
 func revokeServers(t *fsm.TrustState, except string) {
 	for i := range t.Members {
 		if m := &t.Members[i]; m.Role == api.RoleServer && m.ID != except {
@@ -117,4 +111,61 @@ func revokeServers(t *fsm.TrustState, except string) {
 			m.ClusterKey = nil
 		}
 	}
+}
+
+// encryptedContents lists what a snapshot's jobs would lose without its key.
+func encryptedContents(saved *fsm.Snapshot) (parts []string) {
+	var secrets, custom, jobs []string
+	for c := range saved.CustomCertificates() {
+		custom = append(custom, c.Name)
+	}
+	for c := range saved.Secrets() {
+		secrets = append(secrets, c.Name)
+	}
+	for j := range saved.Jobs() {
+		found := false
+		j.ReplaceSensitive(func(_, _ string) string { found = true; return "" })
+		if found && j.Parent == "" {
+			jobs = append(jobs, j.Name)
+		}
+	}
+	const listed = 10
+	if len(secrets) > 0 {
+		parts = append(parts, fmt.Sprintf("its secrets (%s)", api.FirstOf(secrets, listed)))
+	}
+	if len(custom) > 0 {
+		parts = append(parts, fmt.Sprintf("its custom certificates (%s)", api.FirstOf(custom, listed)))
+	}
+	if len(jobs) > 0 {
+		parts = append(parts, fmt.Sprintf("the sensitive variables of its jobs (%s)", api.FirstOf(jobs, listed)))
+	}
+	return parts
+}
+
+// checkCiphertexts rejects a snapshot in which encrypted values were modified or swapped. The checksum has already
+// ruled out accidental corruption. Values encrypted with a different key are accepted, since they are merely lost.
+func checkCiphertexts(saved *fsm.Snapshot, key *seal.Key) error {
+	damaged := certificates.Damaged(saved, key)
+	for c := range saved.Secrets() {
+		for _, v := range c.Versions {
+			if _, err := key.Open(secretLabel+c.Name, v.Sealed); errors.Is(err, seal.ErrDamaged) {
+				damaged = append(damaged, fmt.Sprintf("secret %q version %d", c.Name, v.Version))
+			}
+		}
+	}
+	for current := range saved.Jobs() {
+		for _, j := range saved.Versions(current.Name) {
+			j.ReplaceSensitive(func(location, text string) string {
+				if _, err := openSensitive(key, location, text); errors.Is(err, seal.ErrDamaged) {
+					damaged = append(damaged, fmt.Sprintf("%s in job version %d", location, j.Version))
+				}
+				return ""
+			})
+		}
+	}
+	if len(damaged) > 0 {
+		return api.Errorf(api.CodeInvalid, "the snapshot was modified after it was saved: cannot decrypt %s",
+			api.FirstOf(damaged, 5))
+	}
+	return nil
 }

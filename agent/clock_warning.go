@@ -1,0 +1,16 @@
+package agent
+
+import (
+	"time"
+
+	"cube/internal/identity"
+)
+
+// checkClock warns once if the agent's certificate seems to have been issued in the future. This happens when a machine
+// without a real-time clock reboots, or when its clock is set back.
+func (a *Agent) checkClock() {
+	behind := time.Until(a.credentials().Self().Expires) - identity.Lifetime
+	if warned := a.clockBehind.Swap(behind > time.Hour); behind > time.Hour && !warned {
+		a.logger.Warn("this machine's clock is behind the servers' clocks", "by", behind.Round(time.Minute))
+	}
+}

@@ -1,0 +1,72 @@
+package agent
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/go-chi/chi/v5"
+
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/session"
+)
+
+// sessionHandler returns a server's handler for sessions with other agents. In addition to the API routes, it serves
+// internal RPCs and relays requests to nodes.
+func sessionHandler(s serverAPI, routes http.Handler) session.Handler {
+	internal := chi.NewRouter()
+	internal.Handle("/v1/relay/{node}/*", auditNodeRequests(s.RecordRefusal, "relay", relay(s)))
+	internal.Handle("/v1/dispatch/ephemeral-disk/*",
+		auditNodeRequests(s.RecordRefusal, "ephemeral-disk", rest.NewMigrationHandler(s, sender)))
+	routes = authenticateSession(sender, s.RecordRefusal, routes)
+	internal.Mount("/", routes)
+	// If chi doesn't recognize the HTTP method, let the main handler reject the request.
+	internal.MethodNotAllowed(routes.ServeHTTP)
+	dispatch := func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get(headerCaller) != "" { // a user's request never reaches the internal routes, whatever its path
+			routes.ServeHTTP(w, r)
+			return
+		}
+		internal.ServeHTTP(w, r)
+	}
+	calls := auditNodeCalls(s.RecordRefusal, rest.NewRPCHandler(s, s, sender))
+	return session.Handler{HTTP: http.HandlerFunc(dispatch), Call: calls}
+}
+
+// sender returns the role and ID of the agent that opened the request's session. If there is no session, it returns the
+// client role and an empty ID, which doesn't grant access to any node.
+func sender(ctx context.Context) (api.Role, string) {
+	hello, ok := session.From(ctx)
+	if !ok {
+		return api.RoleClient, ""
+	}
+	return hello.Role, hello.Sender
+}
+
+// relay forwards requests from other servers to a node that has a session with this server. The path is
+// /v1/relay/NODE/PATH.
+func relay(s serverAPI) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if role, _ := sender(r.Context()); role != api.RoleServer {
+			rest.WriteError(w, api.Errorf(api.CodeForbidden, "only servers can relay requests"))
+			return
+		}
+		node := chi.URLParam(r, "node")
+		rt, ok := s.NodeTransport(node)
+		if !ok {
+			rest.WriteError(w, api.Errorf(api.CodeUnavailable, "node %s is not connected to this server", node))
+			return
+		}
+		out := outgoingRequest(r, r.Body)
+		out.URL.Path = "/" + chi.URLParam(r, "*")
+		out.URL.RawPath = ""
+		resp, err := rt.RoundTrip(out)
+		if err != nil {
+			abortIfGone(r)
+			rest.WriteError(w, api.Errorf(api.CodeUnavailable, "failed to reach node %s: %w", node, err))
+			return
+		}
+		defer resp.Body.Close()
+		copyResponse(w, r, resp)
+	}
+}
