@@ -59,25 +59,3 @@ $ cube %[1]s -count 2 -for 24h -t '{{.Invitation}}' > invitation`, name),
 			}),
 	}
 }
-
-func newRevokeInvite(m *Meta) *command {
-	var read readFlags
-	return &command{
-		meta: m, name: "operator trust revoke-invite", args: "<id>", min: 1, max: 1,
-		synopsis: "Revoke an invitation for clients or servers",
-		description: `
-Revokes an invitation. Machines that have already used it stay in the cluster. To find the ID, run
-'cube operator trust status'.`,
-		example: "$ cube operator trust revoke-invite 5e7e850c",
-		flags:   read.declareData,
-		run: readAndShow(&read, "revoking invitation %q",
-			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.NodeInvitation, error) {
-				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NodeInvitation, error) {
-					return c.RevokeNodeInvitation(ctx, args[0], w)
-				})
-			},
-			func(s *session, f format, i *api.NodeInvitation) {
-				fmt.Fprintf(s.Stdout, "Revoked invitation %s\n", f.id(i.ID))
-			}),
-	}
-}

@@ -146,13 +146,6 @@ func printNode(s *session, f format, n *api.NodeView) {
 	}
 }
 
-func yesNo(v bool) string {
-	if v {
-		return "yes"
-	}
-	return "no"
-}
-
 // printResources shows the node's capacity, reserved resources and actual usage.
 func printResources(s *session, f format, n *api.NodeView, sum usageSum) {
 	s.section("Resources")

@@ -92,22 +92,24 @@ and offline members when they return. Nothing is restarted, and tokens remain va
 	}
 }
 
-func newRecoveryKey(m *Meta) *command {
+func newRevokeInvite(m *Meta) *command {
 	var read readFlags
 	return &command{
-		meta: m, name: "operator recovery-key", synopsis: "Print the key that decrypts snapshots",
+		meta: m, name: "operator trust revoke-invite", args: "<id>", min: 1, max: 1,
+		synopsis: "Revoke an invitation for clients or servers",
 		description: `
-Prints the recovery key. You need it to restore a snapshot after losing all servers. It doesn't change, so you only have
-to save it once.
-
-Anyone who has both the key and a snapshot can read all secrets and impersonate the servers. Store the key in a password
-manager, not with your snapshots.`,
-		example: "$ cube operator recovery-key",
+Revokes an invitation. Machines that have already used it stay in the cluster. To find the ID, run
+'cube operator trust status'.`,
+		example: "$ cube operator trust revoke-invite 5e7e850c",
 		flags:   read.declareData,
-		run: readAndShow(&read, "reading the recovery key",
-			func(ctx context.Context, _ *session, c api.Cluster, _ []string) (*api.RecoveryKey, error) {
-				return c.RecoveryKey(ctx)
+		run: readAndShow(&read, "revoking invitation %q",
+			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.NodeInvitation, error) {
+				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NodeInvitation, error) {
+					return c.RevokeNodeInvitation(ctx, args[0], w)
+				})
 			},
-			func(s *session, _ format, k *api.RecoveryKey) { s.print(k.Key + "\n") }),
+			func(s *session, f format, i *api.NodeInvitation) {
+				fmt.Fprintf(s.Stdout, "Revoked invitation %s\n", f.id(i.ID))
+			}),
 	}
 }

@@ -219,22 +219,6 @@ func usageCells(before, after *api.Fill, gone string) (cells [3]string) {
 	return cells
 }
 
-// percent formats held/total as an integer percentage. It rounds up so that only an empty node shows 0%.
-func percent(held, total int64) string {
-	if total <= 0 {
-		return "-"
-	}
-	return fmt.Sprintf("%d%%", (100*held+total-1)/total)
-}
-
-// reservedOf formats how much of a resource is reserved: "6.8 GiB (85%)".
-func reservedOf[N int | int64](format func(N) string, held, total N) string {
-	if total <= 0 {
-		return format(held)
-	}
-	return format(held) + " (" + percent(int64(held), int64(total)) + ")"
-}
-
 // predictSimArgs provides shell completion for change types and their arguments.
 func predictSimArgs(m *Meta) complete.Predictor {
 	nodes, jobs, files := predictNodes(m), predictJobs(m), predictTaskFiles(m)

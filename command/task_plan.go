@@ -4,7 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"strings"
 
 	"cube/api"
 )
@@ -112,16 +111,4 @@ func printEffects(s *session, j *api.JobForecast) {
 	if j.Message != "" {
 		s.print(printable(j.Message) + "\n")
 	}
-}
-
-// shellQuote shell-quotes word if necessary.
-func shellQuote(word string) string {
-	plain := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||
-			strings.ContainsRune("-_./+:@%=", r)
-	}
-	if word != "" && strings.IndexFunc(word, func(r rune) bool { return !plain(r) }) < 0 {
-		return word
-	}
-	return printable("'" + strings.ReplaceAll(word, "'", `'\''`) + "'")
 }

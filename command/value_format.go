@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"cube/api"
@@ -94,4 +95,39 @@ func mibShare(used, total int64) string {
 	}
 	gib := func(mib int64) string { return strconv.FormatFloat(float64((mib*10+512)/1024)/10, 'f', -1, 64) }
 	return gib(used) + "/" + gib(total) + " GiB"
+}
+
+// percent formats held/total as an integer percentage. It rounds up so that only an empty node shows 0%.
+func percent(held, total int64) string {
+	if total <= 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%d%%", (100*held+total-1)/total)
+}
+
+// reservedOf formats how much of a resource is reserved: "6.8 GiB (85%)".
+func reservedOf[N int | int64](format func(N) string, held, total N) string {
+	if total <= 0 {
+		return format(held)
+	}
+	return format(held) + " (" + percent(int64(held), int64(total)) + ")"
+}
+
+func yesNo(v bool) string {
+	if v {
+		return "yes"
+	}
+	return "no"
+}
+
+// shellQuote shell-quotes word if necessary.
+func shellQuote(word string) string {
+	plain := func(r rune) bool {
+		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||
+			strings.ContainsRune("-_./+:@%=", r)
+	}
+	if word != "" && strings.IndexFunc(word, func(r rune) bool { return !plain(r) }) < 0 {
+		return word
+	}
+	return printable("'" + strings.ReplaceAll(word, "'", `'\''`) + "'")
 }

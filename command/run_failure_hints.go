@@ -1,0 +1,135 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/api/wording"
+)
+
+// troubleshoot prints hints after a failed run: how to add a client, any driver problems, how to revert, and the last
+// output of failing instances.
+func (m *runMonitor) troubleshoot(ctx context.Context) {
+	var failing []*api.Allocation
+	noNodes, retrying := false, false
+	for _, job := range sortedKeys(m.jobs) {
+		c := m.jobs[job]
+		noNodes = noNodes || c.noNodes
+		retrying = retrying || c.retrying()
+		if c.status != nil {
+			failing = append(failing, failingInstances(api.OnePerSlot(c.status.Allocations, c.version), m.Now())...)
+			failing = append(failing, c.abandoned()...)
+		}
+	}
+	if noNodes {
+		m.explainNoNodes(ctx)
+	} else {
+		m.print(indented(m.driverProblems(ctx)))
+	}
+	if retrying {
+		m.print("    Cube will keep trying to start the missing instances\n")
+	}
+	for _, job := range sortedKeys(m.jobs) {
+		if m.canRevert(ctx, m.jobs[job]) {
+			m.print("    To roll back: cube task revert " + m.hintName(job) + "\n")
+		}
+	}
+	printTails(ctx, m.session, m.cluster, failing)
+}
+
+// adviseOnSecret explains how long the wait can take and how to end it, as soon as an instance fails with a new secret
+// value.
+func (m *runMonitor) adviseOnSecret(c *runCondition) {
+	if m.secret == "" || m.advised || c.status == nil || !c.deploying() {
+		return
+	}
+	if !slices.ContainsFunc(c.status.Allocations, func(a *api.Allocation) bool {
+		return a.JobVersion == c.version && (a.Restarts > 0 || isFailing(a, m.Now()))
+	}) {
+		return
+	}
+	m.advised = true
+	text := fmt.Sprintf("Job %q is failing with the new value", c.name)
+	if left := c.status.Deployment.Deadline.Sub(m.Now()); left > 0 {
+		text += ". Unless it recovers, the deployment fails within " + duration(left)
+	}
+	m.screen.log(false, text)
+	m.screen.log(false, "To undo the change now, press Ctrl-C and run: cube secret revert "+m.hintName(m.secret))
+}
+
+// explainNoNodes prints how to add nodes to an empty cluster.
+func (m *runMonitor) explainNoNodes(ctx context.Context) {
+	if refused := refusedClients(ctx, m.cluster, api.Query{}); len(refused) > 0 {
+		m.print(refusedText(format{}, refused) + "\n")
+		return
+	}
+	m.print("    Start a client on each machine that should run tasks:\n\n")
+	m.print("        cube agent -client -join " + m.joinAddress(ctx) + "\n\n")
+}
+
+// canRevert reports whether an update failed and there is a stable version for 'cube task revert' to restore.
+func (m *runMonitor) canRevert(ctx context.Context, c *runCondition) bool {
+	if c.status == nil || c.status.Job.Version != c.version || c.status.Job.Stopped || c.check(m.Now()).state == met {
+		return false
+	}
+	history, _, err := m.cluster.JobHistory(ctx, c.name, api.Query{})
+	return err == nil && slices.ContainsFunc(history, func(r *api.Revision) bool {
+		return history[0].Job.CanRevertTo(r.Job)
+	})
+}
+
+// joinAddress returns the -join address that a new client should use. This is the leader's gossip address, with the
+// port omitted if it is the default.
+func (m *runMonitor) joinAddress(ctx context.Context) string {
+	const defaultPort = "5557"
+	members, err := m.cluster.Members(ctx)
+	if err != nil {
+		return "<this server's address>"
+	}
+	best := ""
+	for _, member := range members {
+		if member.Role == api.RoleServer && member.Status == api.MemberAlive && (best == "" || member.Leader) {
+			best = member.GossipAddr
+		}
+	}
+	if best == "" {
+		return "<this server's address>"
+	}
+	if host, port, err := net.SplitHostPort(best); err == nil && port == defaultPort && !strings.Contains(host, ":") {
+		return host
+	}
+	return best
+}
+
+// driverProblems returns the problems reported by nodes, but only if a driver is preventing placement.
+func (m *runMonitor) driverProblems(ctx context.Context) []string {
+	missing := false
+	for _, c := range m.jobs {
+		if c.status == nil || c.status.Evaluation == nil {
+			continue
+		}
+		for _, e := range c.status.Evaluation.Explanations {
+			for _, f := range e.Filters {
+				missing = missing || f.Kind == api.FilterDriver
+			}
+		}
+	}
+	if !missing {
+		return nil
+	}
+	nodes, _, err := m.cluster.ListNodes(ctx, api.Query{})
+	if err != nil {
+		return nil // These details are optional, and the placement failure has already been printed.
+	}
+	var out []string
+	for _, n := range nodes {
+		for _, problem := range wording.NodeProblems(&n.Node, !n.Connected) {
+			out = append(out, printable(n.Name+": "+problem))
+		}
+	}
+	return out
+}
