@@ -16,14 +16,6 @@ const (
 	// closes a stream that the client is about to reuse.
 	idleTimeout      = 90 * time.Second
 	serveIdleTimeout = 2 * idleTimeout
-	// headerTimeout is the timeout for reading request headers. There is none for bodies or responses, because log
-	// streams and long polls are long-lived.
-	headerTimeout = 10 * time.Second
-	// backlog is the maximum number of streams waiting to be accepted.
-	backlog = 64
-	// maxMuxChunk is the maximum amount of yamux data per frame. It is kept small so that bulk transfers don't delay
-	// calls.
-	maxMuxChunk = 32 << 10
 )
 
 // transport sends HTTP requests over a session's streams.

@@ -2,6 +2,7 @@ package session
 
 import (
 	"encoding/binary"
+	"errors"
 	"sync"
 	"time"
 )
@@ -17,7 +18,8 @@ const (
 	gracePeriod = 250 * time.Millisecond
 	// writeTimeout is the deadline for each write. It is much longer than pingTimeout, because writes can be slow even
 	// though the peer is alive.
-	writeTimeout = 10 * time.Second
+	writeTimeout    = 10 * time.Second
+	maxPendingPongs = 8
 )
 
 // keepalive decides when to send pings and when to consider the peer dead. All times are relative to the start of the
@@ -106,4 +108,66 @@ func (p *keepalive) ping() []byte {
 		return frame(framePing, 0)
 	}
 	return frame(framePing, 0, binary.BigEndian.AppendUint32(nil, uint32(p.interval/time.Millisecond)))
+}
+
+// errPingTimeout means that the peer didn't respond in time.
+var errPingTimeout = errors.New("ping timed out")
+
+// startKeepalive starts the keepalive timer. The accepting side pings immediately to announce its ping interval.
+func (s *Session) startKeepalive(interval func() time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.reason != nil {
+		return
+	}
+	if !s.keepalive.isServer {
+		s.timer = time.AfterFunc(maxPingInterval+pingTimeout, func() { s.checkKeepalive(nil) })
+		return
+	}
+	s.timer = time.AfterFunc(s.keepalive.setInterval(interval()), func() { s.checkKeepalive(interval) })
+	// The error can be ignored, because a failed write closes the session.
+	s.calls.Go(func() { _ = s.write(s.keepalive.ping()) })
+}
+
+// checkKeepalive runs when the timer fires.
+func (s *Session) checkKeepalive(interval func() time.Duration) {
+	action, next := s.keepalive.check(s.now(), time.Duration(s.lastRead.Load()), time.Duration(s.lastWrite.Load()))
+	if action == actionClose {
+		s.end(errPingTimeout)
+		return
+	}
+	s.scheduleCheck(next)
+	if action == actionPing {
+		s.keepalive.setInterval(interval())
+		_ = s.write(s.keepalive.ping())
+	}
+}
+
+func (s *Session) scheduleCheck(at time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.timer != nil && s.reason == nil {
+		s.timer.Reset(max(0, at-s.now()))
+	}
+}
+
+// Probe sends a ping and closes the session if there is no response within three seconds. Call it when you suspect that
+// the peer is dead. Probing on demand detects failures quickly without the need for frequent regular pings.
+func (s *Session) Probe() {
+	if at, ok := s.keepalive.probe(s.now(), time.Duration(s.lastRead.Load())); ok && !s.ended() {
+		s.scheduleCheck(at)
+		_ = s.write(s.keepalive.ping())
+	}
+}
+
+// pong answers a ping in the background. A peer that floods this side with pings doesn't get an answer to each one.
+func (s *Session) pong() {
+	if s.pongs.Load() >= maxPendingPongs {
+		return
+	}
+	s.pongs.Add(1)
+	s.calls.Go(func() {
+		defer s.pongs.Add(-1)
+		_ = s.write(frame(framePong, 0))
+	})
 }

@@ -118,18 +118,6 @@ func (s *Session) read(base context.Context, h Handler) error {
 	}
 }
 
-// pong answers a ping in the background. A peer that floods this side with pings doesn't get an answer to each one.
-func (s *Session) pong() {
-	if s.pongs.Load() >= maxPendingPongs {
-		return
-	}
-	s.pongs.Add(1)
-	s.calls.Go(func() {
-		defer s.pongs.Add(-1)
-		_ = s.write(frame(framePong, 0))
-	})
-}
-
 // timedReader reads from the connection and records when data arrives.
 type timedReader struct{ *Session }
 
@@ -148,53 +136,6 @@ func (s *Session) write(f []byte) error {
 		return err
 	}
 	return nil
-}
-
-// startKeepalive starts the keepalive timer. The accepting side pings immediately to announce its ping interval.
-func (s *Session) startKeepalive(interval func() time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.reason != nil {
-		return
-	}
-	if !s.keepalive.isServer {
-		s.timer = time.AfterFunc(maxPingInterval+pingTimeout, func() { s.checkKeepalive(nil) })
-		return
-	}
-	s.timer = time.AfterFunc(s.keepalive.setInterval(interval()), func() { s.checkKeepalive(interval) })
-	// The error can be ignored, because a failed write closes the session.
-	s.calls.Go(func() { _ = s.write(s.keepalive.ping()) })
-}
-
-// checkKeepalive runs when the timer fires.
-func (s *Session) checkKeepalive(interval func() time.Duration) {
-	action, next := s.keepalive.check(s.now(), time.Duration(s.lastRead.Load()), time.Duration(s.lastWrite.Load()))
-	if action == actionClose {
-		s.end(errPingTimeout)
-		return
-	}
-	s.scheduleCheck(next)
-	if action == actionPing {
-		s.keepalive.setInterval(interval())
-		_ = s.write(s.keepalive.ping())
-	}
-}
-
-func (s *Session) scheduleCheck(at time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.timer != nil && s.reason == nil {
-		s.timer.Reset(max(0, at-s.now()))
-	}
-}
-
-// Probe sends a ping and closes the session if there is no response within three seconds. Call it when you suspect that
-// the peer is dead. Probing on demand detects failures quickly without the need for frequent regular pings.
-func (s *Session) Probe() {
-	if at, ok := s.keepalive.probe(s.now(), time.Duration(s.lastRead.Load())); ok && !s.ended() {
-		s.scheduleCheck(at)
-		_ = s.write(s.keepalive.ping())
-	}
 }
 
 // Heard returns the time at which data was last received, or the session's start time if nothing has been received yet.
@@ -218,9 +159,6 @@ func (s *Session) ended() bool {
 		return false
 	}
 }
-
-// errPingTimeout means that the peer didn't respond in time.
-var errPingTimeout = errors.New("ping timed out")
 
 // Err returns nil while the session is open. Afterwards, it returns an *api.Error with CodeUnavailable that explains
 // why the session ended.

@@ -2,7 +2,6 @@ package local
 
 import (
 	"net"
-	"os"
 	"os/user"
 	"strconv"
 )
@@ -17,12 +16,6 @@ func PeerUID(c net.Conn) (uid int, ok bool) {
 		return c.PeerUID(), true
 	}
 	return 0, false
-}
-
-// IsOwner reports whether uid already controls this process, meaning that it is root, the current user, or the user who
-// ran sudo.
-func IsOwner(uid int) bool {
-	return uid == 0 || uid == os.Geteuid() || os.Getenv("SUDO_UID") == strconv.Itoa(uid)
 }
 
 // UserName returns the login name for uid, or the number if the user has no name.

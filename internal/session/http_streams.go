@@ -15,6 +15,17 @@ import (
 	"cube/api"
 )
 
+const (
+	// headerTimeout is the timeout for reading request headers. There is none for bodies or responses, because log
+	// streams and long polls are long-lived.
+	headerTimeout = 10 * time.Second
+	// backlog is the maximum number of streams waiting to be accepted.
+	backlog = 64
+	// maxMuxChunk is the maximum amount of yamux data per frame. It is kept small so that bulk transfers don't delay
+	// calls.
+	maxMuxChunk = 32 << 10
+)
+
 // streams multiplexes HTTP streams over a session. yamux is started lazily, when either side makes an HTTP request.
 type streams struct {
 	session *Session
