@@ -76,6 +76,9 @@ func (c *Conn) Closed() <-chan struct{} { return c.closed }
 func (c *Credentials) Connect(ctx context.Context, conn net.Conn, protocol string,
 	verify func(Peer) error) (*Conn, error) {
 	config := baseTLS(protocol)
+	// This post-quantum key exchange is as strong as the default, X25519MLKEM768. It takes less CPU time, because Go
+	// implements P-256 in assembly. That matters when thousands of nodes reconnect at once.
+	config.CurvePreferences = []tls.CurveID{tls.SecP256r1MLKEM768}
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		return c.certificate(), nil
 	}
