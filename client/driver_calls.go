@@ -139,9 +139,12 @@ func (r *runner) start(a *allocation, d *managedDriver) {
 	r.cancels[ref] = cancel
 	// Pass copies to the background call, because the runner may modify the originals while the call is in progress.
 	main := *r.allocs[ref.ID]
-	instance := *r.find(ref)
+	instance := &main
+	if ref.Part != "" {
+		instance = new(*r.find(ref))
+	}
 	request := startRequest{
-		main: &main, instance: &instance, spec: r.spec(&main), driver: d.Driver,
+		main: &main, instance: instance, spec: r.spec(&main), driver: d.Driver,
 		id: r.text.Format(ref.ID), previous: r.previousData(&main), inputs: r.inputs[ref.ID], progress: r.progress(ref),
 	}
 	if request.inputs != nil {

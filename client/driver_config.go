@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -125,24 +124,17 @@ func configure(j *api.Job, a *allocation, t *api.Task, p placement) (*driver.Con
 		Image: images[0].Name, Command: i.text(t.Command), Args: i.list(t.Args), User: i.text(t.User),
 		WorkDir: i.text(t.WorkDir), Images: images,
 		Network: driver.Network{Address: n.Address, Alias: n.LoopbackAlias(), Ports: a.Ports},
-		Devices: devices, Volumes: volumes, Resources: t.Resources, Dir: p.dir,
-		Env: make(map[string]string, len(env)+len(t.Env)),
+		Devices: devices, Volumes: volumes, Resources: t.Resources, Dir: p.dir, Env: env,
 	}
 	for _, port := range t.Ports {
 		if port.UDP() {
 			c.UDP = append(c.UDP, port.Label)
 		}
 	}
-	if p.env == nil {
-		for k, v := range t.Env {
-			c.Env[k] = i.text(v)
-		}
-	}
-	maps.Copy(c.Env, p.env)
-	maps.Copy(c.Env, env)
 	if len(t.Config) > 0 {
 		c.Options = i.value(t.Config).(map[string]any)
 	}
+	addTaskEnv(env, t, p.env, &i) // last, so that nothing can refer to the task's own variables
 	if i.tooLarge() {
 		return nil, errRenderedTooLarge
 	}

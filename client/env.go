@@ -81,3 +81,19 @@ func runtimeEnv(j *api.Job, a *allocation, t *api.Task, p placement) (env map[st
 	}
 	return env, dirs
 }
+
+// addTaskEnv adds a task's own variables to env, unless Cube has already set them. If rendered is nil, the values are
+// taken from the task and interpolated.
+func addTaskEnv(env map[string]string, t *api.Task, rendered map[string]string, i *interpolator) {
+	if rendered == nil {
+		rendered = make(map[string]string, len(t.Env))
+		for k, v := range t.Env {
+			rendered[k] = i.text(v)
+		}
+	}
+	for k, v := range rendered {
+		if _, set := env[k]; !set {
+			env[k] = v
+		}
+	}
+}

@@ -127,8 +127,8 @@ func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []
 	t.allocations = s.index
 	s.jobs.counters.Set(t)
 	s.allocations.rows.Load(a) // faster than Set, because a new ID is always the highest
-	s.allocations.bySlot.Set(a.slotKey())
-	s.allocations.byNode.Set(a.nodeKey())
+	s.allocations.bySlot.SetHint(a.slotKey(), &s.slotHint)
+	s.allocations.byNode.SetHint(a.nodeKey(), &s.nodeHint)
 	s.bindPorts(a, ports)
 	s.addToNode(a)
 	s.chargeQuota(j, a.held, 1)
@@ -152,8 +152,8 @@ func (s *state) change(j *job, old, a allocation) {
 		after = s.allocations.representativeOf(a.position)
 	}
 	if a.modify != old.modify {
-		s.allocations.byNode.Delete(old.nodeKey())
-		s.allocations.byNode.Set(a.nodeKey())
+		s.allocations.byNode.DeleteHint(old.nodeKey(), &s.nodeHint)
+		s.allocations.byNode.SetHint(a.nodeKey(), &s.nodeHint)
 	}
 	t := s.counters(a.job)
 	t.countLive(j, old, -1)

@@ -130,6 +130,9 @@ type state struct {
 	systemJobs *btree.BTreeG[string] // system jobs to evaluate when a node becomes available
 	events     []api.Event           // events emitted by the current entry
 	by         string                // user who requested the current entry; "" if a server created it
+
+	// These hints speed up writes to the allocation indexes, which tend to be close together. They don't affect results.
+	slotHint, nodeHint btree.PathHint
 }
 
 func newState() *state {
