@@ -1,21 +1,17 @@
 package agent
 
 import (
-	"net"
 	"net/http"
 	"strings"
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/identity"
-	"cube/website"
 )
 
 const maxPostBytes = 4 << 20 // upper limit for POST bodies; routes can set lower limits
 
-// restrictAccess is middleware for all HTTP API requests. It rejects requests from other websites, including those that
-// use DNS rebinding. It blocks the internal routes and headers used between agents. It also enforces a size limit and a
-// read timeout on request bodies.
+// restrictAccess is middleware for all HTTP API requests. It rejects requests from other websites, and blocks the
+// internal routes and headers used between agents. It also enforces a size limit and a read timeout on request bodies.
 func restrictAccess(next http.Handler, name string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// Disable keep-alive for unauthenticated clients. A valid token removes this header.
@@ -30,13 +26,9 @@ func restrictAccess(next http.Handler, name string) http.Handler {
 		} else if r.ContentLength != 0 {
 			r.Body = http.MaxBytesReader(w, newTimedBody(w, r.Body, false), maxPostBytes)
 		}
-		switch {
-		case !isLocalHost(r.Host, name) && !askedForCubeServer(r) && !cameThroughEdge(r):
-			rest.WriteError(w, api.Errorf(api.CodeForbidden,
-				"host name %.80q is not allowed: use localhost or an IP address", r.Host))
-			return
-		case rest.IsCrossOrigin(r) && !website.FollowsLink(r):
-			rest.WriteError(w, api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed"))
+		switch err := checkHostAndOrigin(r, name); {
+		case err != nil:
+			rest.WriteError(w, err)
 			return
 		case hasTokenInURL(r):
 			rest.WriteError(w, api.Errorf(api.CodeInvalid,
@@ -64,20 +56,4 @@ func isInternalRoute(path string) bool {
 		}
 	}
 	return false
-}
-
-// isLocalHost reports whether a Host header refers to this machine: an IP address, localhost, cube or the agent's name.
-func isLocalHost(host, name string) bool {
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		host = h
-	}
-	host = strings.Trim(host, "[]")
-	return host == "" || host == "localhost" || host == "cube" || strings.EqualFold(host, name) ||
-		net.ParseIP(host) != nil
-}
-
-// askedForCubeServer reports whether the TLS client expects a Cube server. Such clients can use any DNS name for it.
-// Browsers always send the page's host name instead.
-func askedForCubeServer(r *http.Request) bool {
-	return r.TLS != nil && r.TLS.ServerName == identity.ServerName
 }

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"strings"
 	"time"
@@ -12,9 +11,6 @@ import (
 	"cube/internal/identity"
 	"cube/internal/signal"
 )
-
-// tokenCheckInterval is how long an open request can outlive its token.
-const tokenCheckInterval = time.Second
 
 // tokenVerifier is the part of the server that validates tokens.
 type tokenVerifier interface {
@@ -67,34 +63,6 @@ func acceptedFor(r *http.Request, token api.Token) bool {
 		return token.ForBrowser()
 	}
 	return token.Kind != api.TokenInvitation || rest.IsLogin(r)
-}
-
-// abortWhenInvalid ends a request once its token is revoked or expires. It closes the connection, because canceling the
-// context wouldn't interrupt a slow upload or download.
-func (a *authenticator) abortWhenInvalid(ctx context.Context, cancel context.CancelFunc, id string) {
-	for a.tokens.TokenValid(id) {
-		if !signal.Pause(ctx, tokenCheckInterval) {
-			return
-		}
-	}
-	if conn, ok := ctx.Value(connKey{}).(net.Conn); ok {
-		conn.Close()
-	}
-	cancel()
-}
-
-// recheckToken validates the token again on the server that ultimately handles the request; see Server.UseToken.
-func recheckToken(tokens tokenVerifier, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if caller, _ := api.CallerFrom(r.Context()); caller.Method == api.AuthToken {
-			if err := tokens.UseToken(caller.TokenID); err != nil {
-				tokens.RecordRefusal(api.NewAuditEntry(caller, "authenticate", ""))
-				writeUnauthenticated(w, err)
-				return
-			}
-		}
-		next.ServeHTTP(w, r)
-	})
 }
 
 // hasTokenInURL reports whether r has a token in its URL, where proxies and shell histories would record it.

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"net/http"
+	"time"
 
 	"cube/api"
 	"cube/api/rest"
@@ -12,6 +13,7 @@ import (
 const (
 	maxAnonymousSockets          = 512
 	maxAnonymousSocketsPerSource = 128
+	socketTokenTimeout           = 5 * time.Second // matches the timeout for request headers
 )
 
 // serveWebSocket serves a WebSocket as if the token in its first message had been in the Authorization header.
@@ -24,7 +26,7 @@ func (a *authenticator) serveWebSocket(w http.ResponseWriter, r *http.Request) {
 		rest.WriteError(w, api.Errorf(api.CodeBusy, "too many WebSockets are waiting to authenticate: try again later"))
 		return
 	}
-	socket, token, err := rest.AcceptWebSocket(w, r)
+	socket, token, err := rest.AcceptWebSocket(w, r, socketTokenTimeout)
 	slots.Release(source)
 	if err != nil {
 		a.recordFailure(r, "no credentials")

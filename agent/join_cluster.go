@@ -5,14 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
-	"net/http"
 	"slices"
 	"time"
 
 	"cube/agent/join"
 	"cube/api"
-	"cube/api/rest"
 	"cube/internal/identity"
 	"cube/internal/signal"
 )
@@ -90,18 +87,6 @@ func (a *Agent) joinAsClient(ctx context.Context) error {
 	}
 }
 
-func (a *Agent) joinOwnServer(ctx context.Context) error {
-	for {
-		changed := a.server.LeaderChanged()
-		if _, _, known := a.server.LeaderInfo(); known {
-			return a.server.JoinOwnClient(ctx, a.connector.Credentials)
-		}
-		if !signal.Wait(ctx, changed, time.Time{}) {
-			return ctx.Err()
-		}
-	}
-}
-
 // retryJoin calls attempt until it succeeds or fails permanently. It returns nil if ctx is done.
 func (a *Agent) retryJoin(ctx context.Context, c *identity.Credentials, attempt func() error) error {
 	logged := ""
@@ -147,34 +132,6 @@ func (a *Agent) joiner(c *identity.Credentials) *join.Joiner {
 			a.cfg.Announce(fmt.Sprintf("Waiting to be accepted. On a server, run: %s %s", command, code))
 		},
 	}
-}
-
-// localInvitation implements join.Joiner.LocalInvitation. The server identifies this agent's user from the socket's
-// peer credentials.
-func (a *Agent) localInvitation(ctx context.Context, addr string, role api.Role) (*identity.Invitation, error) {
-	if a.showedCode.Load() {
-		return nil, nil // retrying every second would only fill the audit log with denied requests
-	}
-	conn, err := a.cfg.Network.DialLocal(ctx, addr)
-	if err != nil {
-		return nil, nil
-	}
-	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, join.RequestTimeout)
-	defer cancel()
-	server := rest.NewTransportClient(&http.Transport{DisableKeepAlives: true,
-		DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil }})
-	// A server's machine already holds all keys, so clients on that machine are allowed to be edges.
-	request := api.NodeInvitationRequest{Role: role, For: 5 * time.Minute, Edge: role == api.RoleClient}
-	created, err := server.InviteMachines(ctx, request, api.WriteMeta{})
-	if api.CodeOf(err) == api.CodeForbidden {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	invitation, err := identity.ParseInvitation(created.Invitation)
-	return &invitation, err
 }
 
 // joinAddresses returns the gossip addresses to contact. A client with a new identity ignores its cached server

@@ -193,30 +193,6 @@ type DriverInfo struct {
 // Ready reports whether new instances can be placed on the node.
 func (n *Node) Ready() bool { return n.Status == NodeReady && !n.Ineligible }
 
-// Attribute looks up a node attribute for use in constraints and interpolation. Valid names are node.id, node.name,
-// node.datacenter, node.address, attr.KEY and meta.KEY. ok is false if the node has no such attribute.
-func (n *Node) Attribute(name string) (value string, ok bool) {
-	root, key, _ := strings.Cut(name, ".")
-	switch root {
-	case "node":
-		switch key {
-		case "id":
-			return n.ID, true
-		case "name":
-			return n.Name, true
-		case "datacenter":
-			return n.Datacenter, true
-		case "address":
-			return n.Address, true
-		}
-	case "attr":
-		value, ok = n.Attributes[key]
-	case "meta":
-		value, ok = n.Meta[key]
-	}
-	return value, ok
-}
-
 // NodeLoad is a machine's measured resource usage. It is kept only in memory on the leader. The scheduler may use it to
 // rank nodes but not to exclude them.
 type NodeLoad struct {

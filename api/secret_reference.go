@@ -49,6 +49,15 @@ func secretsIn(text string) (names []string) {
 	return names
 }
 
+// checkNoSecrets rejects secrets in a field other than env and templates, such as command or args. Every user on the
+// node can see a process's arguments.
+func checkNoSecrets(key, text string) error {
+	if len(secretsIn(text)) > 0 {
+		return errorAt(key, "%s: secrets are only allowed in env and templates, where other users can't see them", key)
+	}
+	return nil
+}
+
 // SecretVersions maps the names of secrets to the versions that a job uses. Canonicalize derives the names from the
 // placeholders, and the servers fill in the versions when the job is registered.
 type SecretVersions map[string]uint64

@@ -16,15 +16,6 @@ const (
 	TokenBrowser    TokenKind = "browser"    // for the web UI; expires after BrowserLifetime
 )
 
-// Token lifetimes.
-const (
-	LoginLifetime         = 30 * 24 * time.Hour
-	defaultTokenLifetime  = 90 * 24 * time.Hour
-	maxTokenLifetime      = 10 * 365 * 24 * time.Hour
-	defaultUserInvitation = time.Hour
-	maxUserInvitation     = 7 * 24 * time.Hour
-)
-
 // Token describes a credential for the API. It does not contain the secret.
 type Token struct {
 	ID        string
@@ -83,26 +74,9 @@ type TokenRequest struct {
 	Browser   bool          `json:",omitempty"` // invite the user with a code for the web UI
 }
 
-// Complete fills in the default lifetime and validates the name and lifetime.
-func (r *TokenRequest) Complete(kind TokenKind) error {
-	lifetime, limit := defaultTokenLifetime, maxTokenLifetime
-	if kind == TokenInvitation {
-		lifetime, limit = defaultUserInvitation, maxUserInvitation
-	}
-	if r.Browser && kind != TokenInvitation {
-		return Errorf(CodeInvalid, "only invitations can be for a browser")
-	}
-	if r.For == 0 {
-		r.For = lifetime
-	}
-	if r.For < time.Second || r.For > limit {
-		return Errorf(CodeInvalid, "the lifetime must be between 1 second and %d days, got %s", limit/(24*time.Hour),
-			Brief(r.For))
-	}
-	if err := CheckName(r.Name); err != nil {
-		return Errorf(CodeInvalid, "the name %w", err)
-	}
-	return nil
+// CodeRequest asks for a one-time code that signs a browser in.
+type CodeRequest struct {
+	For time.Duration `json:",omitempty"` // default: 1 minute
 }
 
 // IssuedToken is a new token with its secret. The servers don't store the secret and can't show it again.

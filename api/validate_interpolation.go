@@ -78,9 +78,8 @@ func (j *Job) checkVariables(t *Task) error {
 		return errorAt(key, "%s: unknown variable ${%s}: %s", key, unknown[0], suggestVariables(unknown[0], known))
 	}
 	check := func(key, text string) error {
-		if len(secretsIn(text)) > 0 {
-			return errorAt(key, "%s: secrets are only allowed in env and templates, where other users can't see them",
-				key)
+		if err := checkNoSecrets(key, text); err != nil {
+			return err
 		}
 		return checkInput(key, text, false)
 	}

@@ -56,31 +56,6 @@ func (a Affinity) validate() error {
 	return Constraint{a.Attribute, a.Operator, a.Value}.Validate()
 }
 
-// CheckAttribute checks the name of a node attribute.
-func CheckAttribute(name string) error {
-	root, key, dotted := strings.Cut(name, ".")
-	if len(name) > maxKey || !printable(name) || dotted && key == "" {
-		return fmt.Errorf("invalid attribute %.80q: use a name such as node.name, attr.KEY or meta.KEY", name)
-	}
-	switch {
-	case !dotted && (name == "id" || name == "name" || name == "datacenter" || name == "address"):
-		return fmt.Errorf("unknown attribute %q; did you mean node.%s?", name, name)
-	case !dotted:
-		return fmt.Errorf("unknown attribute %.80q; did you mean meta.%.80s?", name, name)
-	case root == "attr" || root == "meta":
-		return nil
-	case root == "node" && slices.Contains([]string{"id", "name", "datacenter", "address"}, key):
-		return nil
-	case root == "device":
-		return fmt.Errorf("%.80q is a device attribute, "+
-			"which belongs in resources { device \"type\" { constraint { ... } } }", name)
-	case root == "node":
-		return fmt.Errorf("unknown attribute %.80q: must be one of node.id, node.name, node.datacenter, node.address",
-			name)
-	}
-	return fmt.Errorf("unknown attribute %.80q: must start with node., attr. or meta.", name)
-}
-
 // Validate checks a canonicalized constraint. Version strings are validated by package jobspec instead.
 func (c Constraint) Validate() error { return c.validate(CheckAttribute) }
 

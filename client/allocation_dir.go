@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"path"
 
 	"cube/api"
 	"cube/client/driver"
@@ -39,14 +38,5 @@ func mountAllocationDir(j *api.Job, t *api.Task, dir string, env map[string]stri
 			volumes = append(volumes, driver.Volume{Name: "ephemeral_disk", Path: data, Destination: d.Destination})
 		}
 	}
-	if p := t.DispatchPayload; p != nil && j.Dispatched != nil {
-		where := payloadDir(dir)
-		if !api.TraitsOf(t.Driver).HostFiles {
-			volumes = append(volumes, driver.Volume{Name: "dispatch", Path: where, Destination: api.PayloadDirectory,
-				ReadOnly: true})
-			where = api.PayloadDirectory
-		}
-		env[payloadVariable] = path.Join(where, p.File)
-	}
-	return volumes
+	return append(volumes, mountPayload(j, t, dir, env)...)
 }

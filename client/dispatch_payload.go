@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 
 	"cube/api"
+	"cube/client/driver"
 )
 
 // payloadVariable is the environment variable that contains the path of the payload file.
@@ -29,6 +31,21 @@ func writePayload(allocation string, j *api.Job, t *api.Task) error {
 		return fmt.Errorf("failed to write payload to %s: %w", file, err)
 	}
 	return nil
+}
+
+// mountPayload returns the mount for a dispatched job's payload, and adds the file's path to env. Programs that run on
+// the host need no mount.
+func mountPayload(j *api.Job, t *api.Task, allocation string, env map[string]string) (volumes []driver.Volume) {
+	if t.DispatchPayload == nil || j.Dispatched == nil {
+		return nil
+	}
+	where := payloadDir(allocation)
+	if !api.TraitsOf(t.Driver).HostFiles {
+		volumes = []driver.Volume{{Name: "dispatch", Path: where, Destination: api.PayloadDirectory, ReadOnly: true}}
+		where = api.PayloadDirectory
+	}
+	env[payloadVariable] = path.Join(where, t.DispatchPayload.File)
+	return volumes
 }
 
 // replaceFile writes content to the named file in dir, unless the file is already up to date. Temporary files are

@@ -79,6 +79,19 @@ func (s *state) revokeRoles(b *RevokeRoles) Result {
 	return s.done()
 }
 
+// logOutIfNoRole deletes the logins and invitations of a user who has no role, so that they can't inherit a role that
+// is later granted to the same name.
+func (s *state) logOutIfNoRole(subject string) {
+	if len(unexpiredGrants(s.grantsOf(subject), s.time())) > 0 {
+		return
+	}
+	for _, t := range s.tokens.Items() {
+		if t.Subject() == subject && t.Kind != api.TokenService {
+			s.deleteToken(t)
+		}
+	}
+}
+
 // deleteGrants deletes all grants of a subject.
 func (s *state) deleteGrants(subject string) {
 	for _, g := range s.grantsOf(subject) {

@@ -90,19 +90,6 @@ func (s *state) prepareSubject(t StoredToken) {
 	}
 }
 
-// logOutIfNoRole deletes the logins and invitations of a user who has no role, so that they can't inherit a role that
-// is later granted to the same name.
-func (s *state) logOutIfNoRole(subject string) {
-	if len(unexpiredGrants(s.grantsOf(subject), s.time())) > 0 {
-		return
-	}
-	for _, t := range s.tokens.Items() {
-		if t.Subject() == subject && t.Kind != api.TokenService {
-			s.deleteToken(t)
-		}
-	}
-}
-
 // RevokeTokens deletes the tokens of a subject. They are selected when the entry is applied, so a concurrent login
 // can't avoid revocation.
 type RevokeTokens struct {

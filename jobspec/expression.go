@@ -210,7 +210,7 @@ func (p *parser) evaluate(x hclsyntax.Expression, opts evalOptions) (v cty.Value
 	}
 	e := &expression{p: p, refs: map[string]map[string]cty.Value{}}
 	_ = hclsyntax.Walk(x, e) // the walker reports errors itself
-	if e.withinLimits(x, opts) {
+	if e.withinLimits(x) && e.checkSecretsAllowed(x, opts) && e.checkRuntimeAllowed(x, opts) {
 		v, ok = p.evalChecked(x, e)
 	}
 	if ok && opts&keepMarks == 0 {

@@ -22,7 +22,7 @@ const (
 )
 
 // withinLimits reports whether the expression is within the evaluation limits.
-func (e *expression) withinLimits(x hclsyntax.Expression, opts evalOptions) bool {
+func (e *expression) withinLimits(x hclsyntax.Expression) bool {
 	operands := len(e.numbers) + len(e.keys)
 	// checkOperands evaluates each operand separately, so charge for those evaluations too.
 	e.p.work += e.cost * (1 + operands)
@@ -36,12 +36,6 @@ func (e *expression) withinLimits(x hclsyntax.Expression, opts evalOptions) bool
 			e.addf(x.Range(), "the values in this file are too large: the limit is %d MiB", maxWork>>20)
 		}
 		e.p.exhausted = true
-	case e.secret && opts&(sensitiveValues|keepMarks) == 0:
-		e.addf(x.Range(), "secrets are only allowed in env and templates")
-	case e.runtime && opts&runtimeNames == 0:
-		e.addf(x.Range(),
-			"runtime variables such as ${node.name} are only allowed in image, command, args, user, work_dir, "+
-				"env, config and templates")
 	}
 	return !e.failed
 }

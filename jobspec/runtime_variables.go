@@ -39,6 +39,16 @@ func (e *expression) deferRuntimeName(part hclsyntax.Expression) hclsyntax.Expre
 	return kept
 }
 
+// checkRuntimeAllowed rejects runtime names in a field that the client doesn't interpolate.
+func (e *expression) checkRuntimeAllowed(x hclsyntax.Expression, opts evalOptions) bool {
+	if e.runtime && opts&runtimeNames == 0 {
+		e.addf(x.Range(),
+			"runtime variables such as ${node.name} are only allowed in image, command, args, user, work_dir, "+
+				"env, config and templates")
+	}
+	return !e.failed
+}
+
 func runtimeRoot(root string) bool { return api.IsRuntimeName(root) || api.IsRuntimeName(root+".x") }
 
 // dotted formats a traversal as "a.b.c". It returns false if the traversal contains an index.

@@ -33,6 +33,14 @@ func (e *expression) deferSecret(call *hclsyntax.FunctionCallExpr) {
 	}
 }
 
+// checkSecretsAllowed rejects a call to secret() outside env and templates.
+func (e *expression) checkSecretsAllowed(x hclsyntax.Expression, opts evalOptions) bool {
+	if e.secret && opts&(sensitiveValues|keepMarks) == 0 {
+		e.addf(x.Range(), "secrets are only allowed in env and templates")
+	}
+	return !e.failed
+}
+
 // readTemplates reads the secret and template blocks of a task, sidecar or hook. t provides the driver and the mounts.
 func (p *parser) readTemplates(b *body, t *api.Task) (list []api.Template) {
 	// add reads the keys that secret and template blocks share. pathKey is the block's name for the destination.

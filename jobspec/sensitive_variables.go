@@ -38,6 +38,15 @@ func (p *parser) checkSensitiveAllowed(at hcl.Range, v cty.Value, opts evalOptio
 	return true
 }
 
+// checkDefaultAllowed rejects a default in a sensitive variable.
+func (p *parser) checkDefaultAllowed(v *variable, name string, at hcl.Range) bool {
+	if v.sensitive {
+		p.addf(at, "default is not allowed in a sensitive variable, because the file is stored with the job: "+
+			"set the value with CUBE_VAR_%s", name)
+	}
+	return !v.sensitive
+}
+
 // errorDetail formats err as a message suffix. It returns "" for sensitive variables, to avoid leaking their values.
 func errorDetail(err error, secret bool) string {
 	if secret {

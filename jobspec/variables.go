@@ -75,11 +75,7 @@ func (p *parser) declareDefault(v *variable, name string, a *hclsyntax.Attribute
 		return
 	case defaultValue.IsNull():
 		p.addf(a.Expr.Range(), "default must not be null; remove it to make the variable required")
-	case v.sensitive:
-		p.addf(a.NameRange,
-			"default is not allowed in a sensitive variable, because the file is stored with the job: "+
-				"set the value with CUBE_VAR_%s", name)
-	default:
+	case p.checkDefaultAllowed(v, name, a.NameRange):
 		if v.typ == cty.NilType {
 			if v.typ, ok = inferType(defaultValue); !ok {
 				p.addf(a.Expr.Range(), "default must be a string, number or bool, or a list or map of those types")

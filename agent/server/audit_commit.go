@@ -7,25 +7,6 @@ import (
 	"cube/fsm"
 )
 
-// RecordAccess adds e to the audit log before sensitive data is disclosed. It fails unless the entry is both committed
-// and in this server's files.
-func (s *Server) RecordAccess(ctx context.Context, e api.AuditEntry) error {
-	// Check the disk first, so that the log doesn't show each rejected attempt as allowed.
-	_, err := s.awaitAuditFiles(ctx, 0)
-	if err == nil {
-		var head *api.AuditHead
-		if head, err = s.commitAuditOnLeader(ctx, &e); err != nil {
-			return err
-		}
-		_, err = s.awaitAuditFiles(ctx, head.Seq)
-	}
-	if err != nil {
-		return api.Errorf(api.CodeUnavailable, "this request must be audited, but server %s cannot write its audit "+
-			"log: %w", s.cfg.Name, err)
-	}
-	return nil
-}
-
 // recordChange audits a change that is not made by a command. Unlike RecordAccess, it doesn't depend on the audit
 // files, so operators can still repair the cluster. e is nil for calls from within the process.
 func (s *Server) recordChange(ctx context.Context, e *api.AuditEntry) error {

@@ -29,9 +29,8 @@ type auditFiles struct {
 
 func newAuditFiles(cfg *Config) *auditFiles {
 	dir := filepath.Join(cfg.DataDir, "audit")
-	// A file is about 3 MiB, which is small enough to read into memory.
-	entries := auditlog.Layout{Dir: dir, Name: "audit", PerFile: 10_000, Keep: 100, MinAge: 30 * 24 * time.Hour}
-	refusals := auditlog.Layout{Dir: dir, Name: "denied", PerFile: 10_000, Keep: 10}
+	entries := auditlog.EntriesLayout(dir)
+	refusals := auditlog.RefusalsLayout(dir)
 	return &auditFiles{layout: entries, writer: auditlog.Writer{Layout: entries, NoSync: cfg.Dev},
 		refusals: auditlog.NewRefusals(auditlog.Writer{Layout: refusals, NoSync: cfg.Dev})}
 }
@@ -49,23 +48,6 @@ func (f *auditFiles) write(tail fsm.AuditTail, skip bool) (uint64, error) {
 		return written.Seq, errAuditBehind
 	}
 	return written.Seq, f.writer.Append(tail.Lines, tail.Head)
-}
-
-// awaitAuditFiles waits until both the state and the audit files include entry seq, and returns the tail of the audit
-// log.
-func (s *Server) awaitAuditFiles(ctx context.Context, seq uint64) (fsm.AuditTail, error) {
-	ctx, cancel := context.WithTimeout(ctx, peerCallTimeout)
-	defer cancel()
-	for {
-		changed := s.machine.Watch(fsm.WatchKey{Table: fsm.TableAudit})
-		tail := s.machine.Snapshot().AuditTail()
-		if _, err := s.audit.write(tail, false); tail.Head.Seq >= seq && !errors.Is(err, errAuditBehind) {
-			return tail, err
-		}
-		if !signal.Wait(ctx, changed, time.Now().Add(auditWriteInterval)) {
-			return tail, errAuditBehind
-		}
-	}
 }
 
 // writeAuditFiles copies new audit entries from the state to the files until ctx is done. Errors don't stop the server.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -85,14 +84,6 @@ type Membership interface {
 	Update(func(self *api.Member))
 }
 
-const (
-	// DefaultNodeGrace is how long a node has to reconnect once its session has closed and gossip has reported it as
-	// failed. It is long enough to cover an agent restart.
-	DefaultNodeGrace = 5 * time.Second
-	// DefaultDisconnectAfter is how long a node has to reconnect if gossip has not reported it as failed.
-	DefaultDisconnectAfter = 30 * time.Second
-)
-
 // complete sets the defaults and returns an error if a required field is missing.
 func (c *Config) complete() error {
 	switch {
@@ -116,8 +107,8 @@ func (c *Config) complete() error {
 		c.Name = c.ID
 	}
 	c.Policy.Algorithm = cmp.Or(c.Policy.Algorithm, api.AlgorithmBinpack)
-	c.GracePeriods.Node = cmp.Or(c.GracePeriods.Node, DefaultNodeGrace)
-	c.GracePeriods.Disconnect = cmp.Or(c.GracePeriods.Disconnect, DefaultDisconnectAfter)
+	c.GracePeriods.Node = cmp.Or(c.GracePeriods.Node, loops.DefaultNodeGrace)
+	c.GracePeriods.Disconnect = cmp.Or(c.GracePeriods.Disconnect, loops.DefaultDisconnectAfter)
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}

@@ -92,24 +92,6 @@ func (s *Server) checkApplicant(a *api.Applicant) error {
 	return a.Check()
 }
 
-// renewMember issues credentials if the requester's key belongs to a member. Its certificate is not checked, so that a
-// machine can rejoin after any length of time.
-func (s *Server) renewMember(a *api.Applicant) (*api.JoinAnswer, error) {
-	k, err := s.keys()
-	if err != nil {
-		return nil, err
-	}
-	m, err := s.memberWithKey(a.Role, a.ID, a.PublicKey)
-	if err != nil {
-		return nil, err
-	}
-	if m == nil {
-		return nil, errNotMember
-	}
-	credentials, err := k.issue(m)
-	return &api.JoinAnswer{Credentials: credentials}, err
-}
-
 // Admit implements api.Peer.
 func (s *Server) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
 	l, err := s.currentLeadership()

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/agent/server/loops"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/memnet"
@@ -52,8 +53,8 @@ func TestNodeFails(t *testing.T) {
 		one.disconnect()
 		c.board.setStatus(one.row.ID, api.MemberFailed)
 		after := two.poll()
-		if took := time.Since(start); len(after.Assignments) != 2 || took < DefaultNodeGrace ||
-			took > DefaultNodeGrace+2*time.Second {
+		if took := time.Since(start); len(after.Assignments) != 2 || took < loops.DefaultNodeGrace ||
+			took > loops.DefaultNodeGrace+2*time.Second {
 			t.Errorf("%d instances moved after %s, want 2 after the grace period", len(after.Assignments), took)
 		}
 		_, err = leader.Logs(context.Background(), leader.machine.Snapshot().Text().Format(before.Assignments[0].ID),
@@ -86,7 +87,7 @@ func TestNodeFails(t *testing.T) {
 }
 
 // TestDisconnectedNode checks that a node whose session is lost, but which gossip still sees, goes down only after
-// DefaultDisconnectAfter.
+// loops.DefaultDisconnectAfter.
 func TestDisconnectedNode(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := newCluster(t)
@@ -102,7 +103,8 @@ func TestDisconnectedNode(t *testing.T) {
 		start := time.Now()
 		n.disconnect()
 		m.until("down", func(s *fsm.Snapshot) bool { return s.Node(n.row.ID).Status == api.NodeDown })
-		if took := time.Since(start); took < DefaultDisconnectAfter || took > DefaultDisconnectAfter+2*time.Second {
+		if took := time.Since(start); took < loops.DefaultDisconnectAfter ||
+			took > loops.DefaultDisconnectAfter+2*time.Second {
 			t.Errorf("the node went down after %s", took)
 		}
 	})

@@ -124,6 +124,24 @@ func (s *Server) sendCredentials(ctx context.Context, c *memberConn, k *clusterK
 	return nil
 }
 
+// renewMember issues credentials if the requester's key belongs to a member. Its certificate is not checked, so that a
+// machine can rejoin after any length of time.
+func (s *Server) renewMember(a *api.Applicant) (*api.JoinAnswer, error) {
+	k, err := s.keys()
+	if err != nil {
+		return nil, err
+	}
+	m, err := s.memberWithKey(a.Role, a.ID, a.PublicKey)
+	if err != nil {
+		return nil, err
+	}
+	if m == nil {
+		return nil, errNotMember
+	}
+	credentials, err := k.issue(m)
+	return &api.JoinAnswer{Credentials: credentials}, err
+}
+
 // auditRenewal records that a member has used its key to get a new certificate. Connected members never need to, so
 // either the machine was offline or its key was stolen. The renewal succeeds even if the entry can't be written,
 // because it has to work without a leader.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -91,11 +90,10 @@ func (s *Server) raiseEpoch(f *os.File, o api.RestoreOptions, who string) (*raft
 	}
 	audit := now.AuditTail() // keep the current chain, which must match the servers' audit files
 	raise := &fsm.RaiseEpoch{Above: now.Epoch(), Trust: trust, Audit: &audit}
+	raise.Grants = grantsAfterRestore(now, m.Snapshot())
 	raise.Tokens = new(tokensAfterRestore(now, m.Snapshot()))
 	if now.ClusterID() == m.Snapshot().ClusterID() {
 		raise.Bindings = now.AllVolumeBindings()
-		grants := now.Grants(time.Now())
-		raise.Grants = &grants
 	} else {
 		// Other servers may have restored this snapshot before, and the nodes would remember their epoch. Skip an
 		// arbitrary number of epochs to make reuse very unlikely.
@@ -152,16 +150,4 @@ func (in *snapshotReader) Read(p []byte) (int, error) {
 		in.err = err
 	}
 	return n, err
-}
-
-// tokensAfterRestore returns the tokens that apply after a restore. It keeps the current tokens, so that a restore
-// can't undo a revocation. A new cluster inherits the snapshot's tokens, except for invitations, which may have been
-// used since, and browsers, whose users may have signed out.
-func tokensAfterRestore(current, saved *fsm.Snapshot) []fsm.StoredToken {
-	if current.ClusterID() == saved.ClusterID() {
-		return current.Tokens(time.Now())
-	}
-	return slices.DeleteFunc(saved.Tokens(time.Now()), func(t fsm.StoredToken) bool {
-		return t.Kind == api.TokenInvitation || t.ForBrowser()
-	})
 }

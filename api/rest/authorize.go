@@ -2,14 +2,12 @@ package rest
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"cube/api"
-	"cube/internal/signal"
 )
 
 // Authority looks up permissions and maintains the audit log.
@@ -23,10 +21,6 @@ type Authority interface {
 	// RecordRefusal records a denied request. It does not block.
 	RecordRefusal(api.AuditEntry)
 }
-
-// watchAfter is how long a request runs before it starts watching its caller's grants. Most requests finish much
-// sooner.
-const watchAfter = 250 * time.Millisecond
 
 // Guard passes a request to next only if the route allows it. If the caller loses any permission while the request is
 // running, its context is canceled. This ends event streams, logs, exec sessions and blocking queries.
@@ -70,35 +64,11 @@ func serveRestricted(a Authority, route Route, caller api.Caller, next http.Hand
 	}
 	ctx, cancel := context.WithCancelCause(api.WithPermissions(r.Context(), p))
 	defer cancel(nil)
-	watch := time.AfterFunc(watchAfter, func() {
-		defer cancel(api.Errorf(api.CodeRoleEnded, "a role of %s was revoked or has expired", p.Who))
-		for {
-			changed := a.GrantsChanged()
-			current := a.Permissions(caller)
-			if !current.Includes(p.Grants) || !signal.Wait(ctx, changed, current.NextExpiry()) {
-				return
-			}
-		}
-	})
+	watch := time.AfterFunc(watchAfter, func() { cancelWhenRoleEnds(ctx, cancel, a, caller, p) })
 	defer watch.Stop()
 	r = r.WithContext(api.WithAuditObject(ctx, &object))
 	r.Body = revocableBody{r.Body, ctx}
 	next.ServeHTTP(w, r)
-}
-
-// revocableBody is a request body that fails once the request is canceled. Otherwise, a caller could keep an upload
-// open and finish it long after losing permission.
-type revocableBody struct {
-	io.ReadCloser
-	ctx context.Context
-}
-
-func (b revocableBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	if cause := context.Cause(b.ctx); cause != nil {
-		return 0, cause
-	}
-	return n, err
 }
 
 func (r Route) authorize(p *api.Permissions, req *http.Request) error {

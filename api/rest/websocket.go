@@ -16,8 +16,6 @@ import (
 )
 
 const (
-	// tokenTimeout is how long an anonymous client may hold a WebSocket. It matches the timeout for request headers.
-	tokenTimeout = 5 * time.Second
 	// maxTokenMessage is the size limit for the first message. Tokens are shorter than 100 bytes.
 	maxTokenMessage = 1 << 10
 	// failTimeout is how long to try to tell a client why its WebSocket is being closed.
@@ -42,16 +40,17 @@ type WebSocket struct {
 	*websocket.Conn
 }
 
-// AcceptWebSocket completes the handshake and returns the token from the first message. It rejects other origins. If it
-// returns an error, it has already responded. Otherwise, the caller must call Serve.
-func AcceptWebSocket(w http.ResponseWriter, r *http.Request) (s *WebSocket, token string, err error) {
+// AcceptWebSocket completes the handshake and returns the token from the first message, which must arrive within wait.
+// It rejects other origins. If it returns an error, it has already responded. Otherwise, the caller must call Serve.
+func AcceptWebSocket(w http.ResponseWriter, r *http.Request,
+	wait time.Duration) (s *WebSocket, token string, err error) {
 	conn, err := websocket.Accept(w, r, nil)
 	if err != nil {
 		return nil, "", err
 	}
 	s = &WebSocket{conn}
 	s.SetReadLimit(maxTokenMessage)
-	ctx, cancel := context.WithTimeout(r.Context(), tokenTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
 	var first struct{ Token string }
 	if err := s.ReadJSON(ctx, &first); err != nil {

@@ -40,7 +40,8 @@ func (p Peer) RootPin() string {
 }
 
 // VerifyServer checks that the peer is a server of the cluster whose current or former root CA has the given pin. It
-// accepts certificates that aren't valid yet, because machines without a real-time clock start in 1970.
+// accepts certificates that aren't valid yet, because machines without a real-time clock start in 1970. This
+// machine's clock can also be three days ahead, because servers renew their certificates with half of Lifetime left.
 func (p Peer) VerifyServer(pin string, now time.Time) error {
 	root := slices.IndexFunc(p.chain, func(c *x509.Certificate) bool { return pinOf(c) == pin })
 	if root < 1 {

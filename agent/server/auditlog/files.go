@@ -35,27 +35,6 @@ func (l Layout) path(file uint64) string {
 	return filepath.Join(l.Dir, fmt.Sprintf("%s-%012d.jsonl", l.Name, file))
 }
 
-// Oldest returns the Seq of the oldest entry that must exist given the Seq of the last entry.
-func (l Layout) Oldest(last uint64) uint64 {
-	file := l.fileOf(last)
-	return file - min(file-1, l.Keep*l.PerFile)
-}
-
-// recent reports whether a file exists and is protected by MinAge.
-func (l Layout) recent(file uint64) bool {
-	info, err := os.Stat(l.path(file))
-	return err == nil && l.MinAge > 0 && time.Since(info.ModTime()) < l.MinAge
-}
-
-// oldestAvailable is like Oldest, but includes the files that are protected by MinAge.
-func (l Layout) oldestAvailable(last uint64) uint64 {
-	file := l.Oldest(last)
-	for file > 1 && l.recent(file-l.PerFile) {
-		file -= l.PerFile
-	}
-	return file
-}
-
 // files lists the existing files, oldest first.
 func (l Layout) files() (out []uint64, err error) {
 	entries, err := os.ReadDir(l.Dir)
@@ -172,15 +151,4 @@ func (w *Writer) write(file uint64, lines []string) error {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
-}
-
-// prune deletes old files. It keeps one more than required, because a verification may be about to read it.
-func (w *Writer) prune() error {
-	files, err := w.files()
-	for _, file := range files {
-		if file+w.PerFile < w.Oldest(w.head.Seq) && !w.recent(file) {
-			err = errors.Join(err, os.Remove(w.path(file)))
-		}
-	}
-	return err
 }

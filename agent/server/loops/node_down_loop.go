@@ -14,6 +14,14 @@ import (
 // livenessInterval limits how often all nodes are scanned while nodes are connecting or disconnecting.
 const livenessInterval = 250 * time.Millisecond
 
+const (
+	// DefaultNodeGrace is how long a node has to reconnect once its session has closed and gossip has reported it as
+	// failed. It is long enough to cover an agent restart.
+	DefaultNodeGrace = 5 * time.Second
+	// DefaultDisconnectAfter is how long a node has to reconnect if gossip has not reported it as failed.
+	DefaultDisconnectAfter = 30 * time.Second
+)
+
 // GracePeriods defines how long a node can be out of contact before it is marked as down.
 type GracePeriods struct {
 	// Node is the grace period used when the session has closed and gossip reports the agent as failed.

@@ -41,17 +41,7 @@ func newEvent() event {
 }
 
 func (b *Backend) update(e api.Endpoint, port api.ServicePort, now time.Time) {
-	switch {
-	case e.State == api.EndpointUnhealthy:
-		b.unhealthy.fire()
-		b.usable = b.usable && !port.CloseUnhealthy
-	case !b.usable || b.state == api.EndpointUnhealthy:
-		b.usable = true
-		b.healthyAt = now
-		b.unhealthy = newEvent()
-		b.ejectedUntil = time.Time{}
-	}
-	b.state = e.State
+	b.setState(e.State, port, now)
 	b.distance = e.Distance
 	b.canary = e.Canary
 }
@@ -65,10 +55,3 @@ func (b *Backend) Release() {
 // Removed returns a context that is canceled when the backend leaves the table. Its idle connections should then be
 // closed, because a stopping instance waits for them to close.
 func (b *Backend) Removed() context.Context { return b.removed.Context }
-
-// Unhealthy returns a context that is canceled as soon as the instance is unhealthy.
-func (b *Backend) Unhealthy() context.Context {
-	b.service.mu.Lock()
-	defer b.service.mu.Unlock()
-	return b.unhealthy.Context
-}

@@ -52,7 +52,7 @@ func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
 	cs.all[conn] = c
 	c.waiting = cs.waiting.PushBack(c)
 	limit := cs.limit()
-	cs.perClient.Store(int64(limit * 4 / 5))
+	cs.perClient.Store(requestLimit(limit))
 	if len(cs.all) > limit {
 		cs.close(cs.waiting.Front().Value.(*clientConn))
 		cs.log.log(hclog.Warn, "too many connections, closing some; raise the open file limit", "connections", limit)

@@ -4,24 +4,12 @@ import (
 	"cmp"
 	"net/http"
 	"net/http/httputil"
-	"net/netip"
 	"strings"
 	"sync"
-
-	"github.com/hashicorp/go-hclog"
 )
 
 // forward sends the request to an instance and copies the response to the client.
 func (x *exchange) forward() {
-	if !x.origin.trusted {
-		defer x.proxy.inFlight.add(x.origin.peer, -1)
-		if int64(x.proxy.inFlight.add(x.origin.peer, 1)) > x.proxy.clients.perClient.Load() {
-			x.proxy.log.log(hclog.Warn, "too many requests from one address; if it is a load balancer, add it to "+
-				"trusted_proxies", "client", x.origin.peer)
-			x.respond(http.StatusTooManyRequests)
-			return
-		}
-	}
 	defer x.finish()
 	if err := x.readBody(); err != nil {
 		x.fail(x.w, x.in, err)
@@ -108,28 +96,3 @@ func (p *bufferPool) Get() []byte {
 }
 
 func (p *bufferPool) Put(b []byte) { p.pool.Put((*[copyBufferSize]byte)(b)) }
-
-// requestCounts counts the requests in flight by client. The zero value is ready for use.
-type requestCounts struct {
-	mu       sync.Mutex
-	byClient map[netip.Addr]int
-}
-
-// add adjusts a client's request count and returns the new count.
-func (c *requestCounts) add(client netip.Addr, delta int) int {
-	if client.Is6() {
-		client = netip.PrefixFrom(client, 64).Masked().Addr() // Each IPv6 client has at least a /64.
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.byClient == nil {
-		c.byClient = map[netip.Addr]int{}
-	}
-	n := c.byClient[client] + delta
-	if n == 0 {
-		delete(c.byClient, client)
-	} else {
-		c.byClient[client] = n
-	}
-	return n
-}

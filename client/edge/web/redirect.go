@@ -30,7 +30,7 @@ func (x *exchange) followRoute(host string, certificates *certificateIndex) {
 		applyHeaderRules(x.w.Header(), x.route.Headers)
 		x.redirect(x.route.Redirect, x.escapedRest)
 	default:
-		x.forward()
+		x.forwardWithinLimit()
 	}
 }
 

@@ -1,8 +1,8 @@
 package rest
 
 import (
+	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,8 +11,6 @@ import (
 	"reflect"
 	"strings"
 	"unicode/utf8"
-
-	"bytes"
 
 	"cube/api"
 )
@@ -108,44 +106,4 @@ func checkDuplicateKeys(b []byte) error {
 		}
 		isValue = false
 	}
-}
-
-func encodeJSON(v any) ([]byte, error) {
-	b, err := json.Marshal(v)
-	if err != nil {
-		return nil, fmt.Errorf("failed to encode the response: %w", err)
-	}
-	return append(b, '\n'), nil
-}
-
-func writeJSON(w http.ResponseWriter, status int, v any) {
-	b, err := encodeJSON(v)
-	if err != nil {
-		writeError(w, err)
-		return
-	}
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	w.Write(b) // an error only means that the client has disconnected
-}
-
-// WriteError writes an error response in the format used by this package's handlers.
-func WriteError(w http.ResponseWriter, err error) { writeError(w, err) }
-
-func writeError(w http.ResponseWriter, err error) {
-	code := api.CodeOf(err)
-	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		code = api.CodeUnavailable
-	}
-	if recorder, ok := w.(*refusalRecorder); ok && code == api.CodeForbidden {
-		recorder.record(err.Error())
-	}
-	writeStatus(w, code.HTTPStatus(), &api.Error{Code: code, Message: err.Error(), Details: api.DetailsOf(err)})
-}
-
-func writeStatus(w http.ResponseWriter, status int, e *api.Error) {
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set(HeaderCode, string(e.Code))
-	w.WriteHeader(status)
-	json.NewEncoder(w).Encode(e) // an error only means that the client has disconnected
 }

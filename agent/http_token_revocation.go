@@ -1,0 +1,42 @@
+package agent
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"time"
+
+	"cube/api"
+	"cube/internal/signal"
+)
+
+// tokenCheckInterval is how long an open request can outlive its token.
+const tokenCheckInterval = time.Second
+
+// abortWhenInvalid ends a request once its token is revoked or expires. It closes the connection, because canceling the
+// context wouldn't interrupt a slow upload or download.
+func (a *authenticator) abortWhenInvalid(ctx context.Context, cancel context.CancelFunc, id string) {
+	for a.tokens.TokenValid(id) {
+		if !signal.Pause(ctx, tokenCheckInterval) {
+			return
+		}
+	}
+	if conn, ok := ctx.Value(connKey{}).(net.Conn); ok {
+		conn.Close()
+	}
+	cancel()
+}
+
+// recheckToken validates the token again on the server that ultimately handles the request; see Server.UseToken.
+func recheckToken(tokens tokenVerifier, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if caller, _ := api.CallerFrom(r.Context()); caller.Method == api.AuthToken {
+			if err := tokens.UseToken(caller.TokenID); err != nil {
+				tokens.RecordRefusal(api.NewAuditEntry(caller, "authenticate", ""))
+				writeUnauthenticated(w, err)
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}

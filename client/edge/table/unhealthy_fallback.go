@@ -1,0 +1,31 @@
+package table
+
+import (
+	"context"
+	"time"
+
+	"cube/api"
+)
+
+// setState records the instance's health. An instance that was healthy before stays usable as a last resort, so that a
+// broken check doesn't take the service down. A port with on_unhealthy = "close" has no such fallback.
+func (b *Backend) setState(state api.EndpointState, port api.ServicePort, now time.Time) {
+	switch {
+	case state == api.EndpointUnhealthy:
+		b.unhealthy.fire()
+		b.usable = b.usable && !port.CloseUnhealthy
+	case !b.usable || b.state == api.EndpointUnhealthy:
+		b.usable = true
+		b.healthyAt = now
+		b.unhealthy = newEvent()
+		b.ejectedUntil = time.Time{}
+	}
+	b.state = state
+}
+
+// Unhealthy returns a context that is canceled as soon as the instance is unhealthy.
+func (b *Backend) Unhealthy() context.Context {
+	b.service.mu.Lock()
+	defer b.service.mu.Unlock()
+	return b.unhealthy.Context
+}
