@@ -130,11 +130,12 @@ func (c Churn) resubmit(ctx context.Context, j Job) (time.Time, error) {
 	// running.
 	q := api.Query{Index: registered.Index - 1, Wait: time.Minute, Stale: true}
 	for {
-		status, meta, err := c.Reader.Job(ctx, j.Name, q)
+		// Unlike the full status, the overview is small. Encoding the status would take a fifth of the CPU time.
+		job, meta, err := c.Reader.JobOverview(ctx, j.Name, q)
 		if err != nil {
 			return time.Time{}, fmt.Errorf("failed to watch %s: %w", j.Name, err)
 		}
-		if meta.Index >= registered.Index && !status.Summary.Stopped && status.Summary.Counts.Running >= j.Count {
+		if meta.Index >= registered.Index && !job.Stopped && job.Counts.Running >= j.Count {
 			return time.Now(), nil
 		}
 		q.Index = meta.Index

@@ -54,12 +54,16 @@ func (s *testbed) awaitFollowers(ctx context.Context, jobs []load.Job) (fleet.Fo
 		if err != nil {
 			return err
 		}
+		summaries, _, err := s.apiClient.ListJobs(ctx, api.Query{})
+		if err != nil {
+			return err
+		}
+		stopped := map[string]bool{}
+		for _, j := range summaries {
+			stopped[j.Name] = j.Stopped
+		}
 		for _, j := range jobs {
-			status, _, err := s.apiClient.Job(ctx, j.Name, api.Query{})
-			if err != nil {
-				return err
-			}
-			if status.Summary.Stopped {
+			if stopped[j.Name] {
 				j.Count = 0
 			}
 			wrong := func(n int) bool { return n < min(j.Count, subsetSize) || n > j.Count }
