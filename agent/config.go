@@ -34,7 +34,7 @@ type Config struct {
 	Join      []string // host[:port] of one or more cluster members
 
 	Invitation *identity.Invitation // lets the agent join without manual approval
-	InviteFile string               // where to read Invitation from if it is nil
+	InviteFile string               // the file to read if Invitation is nil
 	// Announce shows the user a message that needs their attention. By default, the message is logged.
 	Announce func(message string)
 

@@ -71,8 +71,9 @@ func (a *Agent) gossipKeys() []*seal.Key {
 	return []*seal.Key{a.foundingKey}
 }
 
-// foundExistingCluster reports whether the discovered servers form a cluster that this server has to join. If not, it
-// enables the founding key. Checking first prevents new servers from founding a second cluster next to an existing one.
+// foundExistingCluster reports whether the discovered servers form a cluster that this server has to join. If they
+// don't, it enables the founding key. Checking first prevents new servers from founding a second cluster next to an
+// existing one.
 func (a *Agent) foundExistingCluster(discovered []string) bool {
 	founders := a.pool.Servers()
 	// The first leader announces the cluster a moment before the other founding servers learn about it.

@@ -15,12 +15,12 @@ import (
 	"cube/internal/signal"
 )
 
-// headerClientOnly tells the UI's sign-in page not to ask for a code, because root on this node could read it.
+// headerClientOnly tells the UI's sign-in page not to ask for a code, because root on this node could read the code.
 const headerClientOnly = "X-Cube-Client-Only"
 
 // clientAPI is the HTTP API of a client-only agent. It never makes requests on behalf of users: if it could, root on
-// any node would control the cluster. Instead, it tells the CLI where the servers are, and passes TLS
-// connections to a server without being able to read them.
+// any node would control the cluster. Instead, it tells the CLI where the servers are, and tunnels TLS connections to a
+// server without decrypting them.
 type clientAPI struct {
 	name, node  string
 	current     func() (addr string, connected bool) // RPC address of the server that the client is connected to

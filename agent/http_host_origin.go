@@ -33,8 +33,8 @@ func isLocalHost(host, name string) bool {
 		net.ParseIP(host) != nil
 }
 
-// askedForCubeServer reports whether the TLS client expects a Cube server. Such clients can use any DNS name for it.
-// Browsers always send the page's host name instead.
+// askedForCubeServer reports whether the TLS client expects a Cube server. Such clients can use any DNS name to reach
+// the server. Browsers always send the page's host name instead.
 func askedForCubeServer(r *http.Request) bool {
 	return r.TLS != nil && r.TLS.ServerName == identity.ServerName
 }

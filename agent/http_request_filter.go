@@ -14,13 +14,13 @@ const maxPostBytes = 4 << 20 // upper limit for POST bodies; routes can set lowe
 // internal routes and headers used between agents. It also enforces a size limit and a read timeout on request bodies.
 func restrictAccess(next http.Handler, name string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// Disable keep-alive for unauthenticated clients. A valid token removes this header.
+		// Disable keep-alive for unauthenticated clients. The header is removed once a token has been validated.
 		if _, isLocal := localPeerFrom(r.Context()); !isLocal {
 			w.Header().Set("Connection", "close")
 		}
 		// Work on a copy: net/http needs the original body to close the connection without losing the response.
 		r = r.WithContext(r.Context())
-		// Limit the body first, because net/http reads the rest of it even if the request is rejected.
+		// Limit the body first, because net/http reads the remainder of the body even if the request is rejected.
 		if r.Method == http.MethodPut {
 			r.Body = newTimedBody(w, r.Body, true)
 		} else if r.ContentLength != 0 {

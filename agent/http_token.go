@@ -49,7 +49,7 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 	w.Header().Del("Connection") // see restrictAccess
 	ctx, cancel := context.WithCancel(api.WithCaller(r.Context(), token.Caller(a.source(r))))
 	defer cancel()
-	if !rest.IsLogin(r) && !rest.IsSignIn(r) && !rest.IsLogout(r) { // These revoke the token they use.
+	if !rest.IsLogin(r) && !rest.IsSignIn(r) && !rest.IsLogout(r) { // These requests revoke their own token.
 		watch := time.AfterFunc(tokenCheckInterval, func() { a.abortWhenInvalid(ctx, cancel, token.ID) })
 		defer watch.Stop()
 	}
@@ -57,7 +57,7 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 }
 
 // acceptedFor reports whether a valid token is the right kind for r. The UI's host name is reachable from the Internet
-// and edges can read its traffic, so only short-lived browser tokens are accepted there.
+// and edges can read the traffic to that host, so only short-lived browser tokens are accepted there.
 func acceptedFor(r *http.Request, token api.Token) bool {
 	if cameThroughEdge(r) {
 		return token.ForBrowser()

@@ -31,7 +31,8 @@ func acceptEdges(uiHostFor func(edgeKey string) string, next http.Handler) http.
 		if err != nil || r.TLS == nil || !isForUIHost(r, uiHostFor(key)) {
 			w.Header().Set("Connection", "close")                         // see restrictAccess
 			_ = http.NewResponseController(w).SetReadDeadline(time.Now()) // Otherwise net/http waits for the body.
-			rest.WriteError(w, api.Errorf(api.CodeForbidden, "this request is not from or for the web UI's host"))
+			rest.WriteError(w, api.Errorf(api.CodeForbidden,
+				"the request must come from an authorized edge over TLS and be addressed to the web UI's host"))
 			return
 		}
 		r = r.WithContext(context.WithValue(r.Context(), throughEdgeKey{}, true))

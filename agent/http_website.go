@@ -19,7 +19,7 @@ func withWebsite(site http.Handler, apiRequiresTLS bool, next http.Handler) http
 			http.Redirect(w, r, "https://"+r.Host+r.URL.RequestURI(), http.StatusTemporaryRedirect)
 		default:
 			if r.ContentLength == 0 {
-				w.Header().Del("Connection") // A page needs several files; see restrictAccess.
+				w.Header().Del("Connection") // Allow keep-alive for page assets; see restrictAccess.
 			}
 			site.ServeHTTP(w, r)
 		}

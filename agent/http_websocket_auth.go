@@ -8,7 +8,7 @@ import (
 	"cube/api/rest"
 )
 
-// Limits for WebSockets that haven't sent their token yet. Browsers send it right away, so they only hold a slot
+// Limits for WebSockets that haven't sent their token yet. Browsers send the token right away, so they hold a slot only
 // briefly.
 const (
 	maxAnonymousSockets          = 512

@@ -48,8 +48,8 @@ func (a *Agent) joinAsServer(ctx context.Context) error {
 	return err
 }
 
-// joinAsClient gets the client's first certificate, and a new one whenever a server rejects it. It runs until ctx is
-// done.
+// joinAsClient gets the client's first certificate, and requests a new certificate whenever a server rejects the
+// current one. It runs until ctx is done.
 func (a *Agent) joinAsClient(ctx context.Context) error {
 	j := a.joiner(a.connector.Credentials)
 	attempt := func(servers ...string) error {
@@ -153,7 +153,7 @@ func (a *Agent) discoverServers(ctx context.Context) []string {
 }
 
 // loadJoinSecrets reads the invitation and the founding key. Neither is needed once the agent has joined, so the files
-// can be deleted then.
+// can be deleted after that.
 func (a *Agent) loadJoinSecrets() (err error) {
 	if a.credentials().Joined() {
 		return nil

@@ -9,7 +9,7 @@ import (
 )
 
 // A node that makes requests on behalf of other machines has probably been compromised, so operators need to know. The
-// entries contain nothing that the node chooses, so repeated attempts are merged into one line.
+// entries contain no node-controlled data, so repeated attempts are merged into one line.
 
 // auditNodeCalls records the RPCs that nodes are not allowed to make.
 func auditNodeCalls(record func(api.AuditEntry), next rest.CallFunc) rest.CallFunc {

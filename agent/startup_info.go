@@ -51,11 +51,11 @@ func (a *Agent) Notes() []string {
 	case a.server == nil || a.cfg.Dev:
 	case a.foundingKey != nil && a.cfg.Server.FoundingKeyFile == "" && !loopback:
 		notes = append(notes, "To form a cluster across machines, pass the same -founding-key file to all servers. "+
-			"Or start one server without -bootstrap-expect and -join, and let the others join it")
+			"Alternatively, start one server without -bootstrap-expect and -join, and let the others join it")
 	case loopback:
 		notes = append(notes, "Only agents on this machine can join. To change that, set -bind to another address")
 	case len(a.cfg.Join) == 0:
-		notes = append(notes, "Traffic between agents is encrypted. To add a machine, run this on it: "+
+		notes = append(notes, "Traffic between agents is encrypted. To add a machine, run this on that machine: "+
 			"cube agent -client -join "+a.cfg.Advertise)
 	}
 	if address := commandAddress(a.http.Addr().String()); address != rest.DefaultAddress {

@@ -113,8 +113,8 @@ type AllocationStatus struct {
 	Message    Reason // what the instance is waiting for, or why it exited
 	StartedAt  int64  // last start time in Unix milliseconds (node's clock)
 	FinishedAt int64  // last exit time in Unix milliseconds (node's clock)
-	// ProvenVersion is the latest job version with whose files the instance has stayed healthy for min_healthy_time. It
-	// is 0 unless the task is Reloadable.
+	// ProvenVersion is the job version of the instance's files when it last stayed healthy for min_healthy_time. The
+	// field is 0 unless the task is Reloadable.
 	ProvenVersion uint64 `json:",omitempty"`
 }
 
@@ -143,12 +143,12 @@ type AllocationRow struct {
 	Version           uint64 // job version the instance is running; bumped by in-place updates
 	Node              string // node ID
 	NodeOrdinal       int    // index into this snapshot's State.Nodes; -1 if the node no longer exists
-	Replaces          ID     // the allocation that this one replaces; 0 if none
+	Replaces          ID     // the allocation being replaced; 0 if none
 	Evaluation        ID     // the evaluation that placed this allocation
 	Desired           Desired
 	SkipShutdownDelay bool // stop without waiting for the task's ShutdownDelay
 	Disconnected      bool // the node is disconnected; Phase and Health are the last known values
-	Reloading         bool // the node has yet to report that the instance is healthy with its new files
+	Reloading         bool // the instance is not yet known to be healthy after a reload
 	Phase             Phase
 	Health            HealthStatus
 	Failure           Failure

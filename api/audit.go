@@ -20,7 +20,7 @@ const (
 
 // AuditEntry records who did what. It never contains request bodies, secret values or tokens.
 type AuditEntry struct {
-	Seq     uint64 // position in the chain, starting at 1; each server numbers denials separately
+	Seq     uint64 // position in the chain, from 1; denied requests are numbered per server
 	Index   uint64 `json:",omitempty"` // Raft index; 0 for denied requests
 	At      time.Time
 	Who     string     `json:",omitempty"` // "" if the caller is unknown
@@ -64,7 +64,8 @@ func WithAuditObject(ctx context.Context, object *atomic.Pointer[string]) contex
 	return context.WithValue(ctx, auditObjectKey{}, object)
 }
 
-// SetAuditObject sets the object name to log if the request is denied. Use it if the name is not in the request's path.
+// SetAuditObject sets the object name to log if the request is denied. Call SetAuditObject if the name is not in the
+// request's path.
 func SetAuditObject(ctx context.Context, name string) {
 	if object, ok := ctx.Value(auditObjectKey{}).(*atomic.Pointer[string]); ok {
 		object.Store(&name)
@@ -96,7 +97,7 @@ func (q *AuditQuery) Check() error {
 	case q.Limit < 0 || q.Limit > MaxAuditLimit:
 		return Errorf(CodeInvalid, "limit must be between 1 and %d, got %d", MaxAuditLimit, q.Limit)
 	case q.After != nil && q.Result == AuditDenied:
-		return Errorf(CodeInvalid, "after cannot select denied requests, which have no cluster-wide number: use since")
+		return Errorf(CodeInvalid, "denied requests have no cluster-wide number: use 'since' instead of 'after'")
 	case q.Result == "":
 		return nil
 	}

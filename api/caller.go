@@ -18,12 +18,12 @@ const (
 // caller. Handlers get the result from CallerFrom and never look at headers.
 type Caller struct {
 	Name    string // recorded with every change, for example "alice" or "root@s1"
-	Subject string // what roles are granted to; unlike Name, it is unique across methods and servers
+	Subject string // the ID used in grants; unlike Name, it is unique across methods and servers
 	Method  AuthMethod
 	TokenID string `json:",omitempty"` // set if Method is AuthToken
 	From    string `json:",omitempty"` // source IP address, or the server's name if Method is AuthSocket
-	// Owner is true for callers who are administrators without needing a grant. These are the servers themselves, and
-	// root and the agent's user on a server's machine, including their browser sessions.
+	// Owner is true for callers who are administrators without needing a grant. The servers themselves are owners. On a
+	// server's machine, so are root and the user who runs the agent, including when they use a browser.
 	Owner bool `json:",omitempty"`
 	// Browser is true if the token is a browser token, which can't be used to get other credentials.
 	Browser bool `json:",omitempty"`

@@ -12,9 +12,10 @@ import (
 type Certificates interface {
 	// ListCertificates returns the custom certificates that the caller may see, sorted by name.
 	ListCertificates(ctx context.Context, q Query) ([]*Certificate, ReadMeta, error)
-	// SetCertificate creates or replaces a custom certificate. It must cover the hosts of all routes that use it.
+	// SetCertificate creates or replaces a custom certificate. The certificate must cover the hosts of all routes that
+	// use it.
 	SetCertificate(ctx context.Context, name string, r CertificateRequest, w WriteMeta) (*Certificate, error)
-	// DeleteCertificate deletes a custom certificate. It returns CodeConflict if a route uses it.
+	// DeleteCertificate deletes a custom certificate. It returns CodeConflict if a route uses the certificate.
 	DeleteCertificate(ctx context.Context, name string, w WriteMeta) error
 	// RenewCertificate requests a new automatic certificate for a host. It doesn't wait for the result.
 	RenewCertificate(ctx context.Context, host string, w WriteMeta) error
@@ -42,7 +43,8 @@ func (c *CertificateInfo) Covers(host string) bool {
 // Lifetime returns the length of the validity period.
 func (c *CertificateInfo) Lifetime() time.Duration { return c.NotAfter.Sub(c.NotBefore) }
 
-// CertificateSecrets names the secrets that a certificate is loaded from. They are in the certificate's namespace.
+// CertificateSecrets names the secrets that a certificate is loaded from. The secrets must be in the certificate's
+// namespace.
 type CertificateSecrets struct {
 	ChainSecret string `json:",omitempty"`
 	KeySecret   string `json:",omitempty"`

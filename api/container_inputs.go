@@ -64,8 +64,8 @@ func (in Inputs) clone() Inputs {
 	return out
 }
 
-// editInputs returns a copy of the job after letting edit modify the inputs of its confidential tasks. If there are no
-// such tasks, it returns j itself.
+// editInputs copies the job and calls edit on the inputs of each confidential task in the copy. If there are no such
+// tasks, it returns j itself.
 func (j *Job) editInputs(edit func(task, part string, in Inputs)) *Job {
 	if !slices.ContainsFunc(j.Tasks, (*Task).Confidential) {
 		return j

@@ -64,8 +64,8 @@ type DeploymentTask struct {
 	Placed    int  // instances running the new version
 	Healthy   int  // placed instances that are healthy
 	Unhealthy int  // new instances that failed or did not become healthy in time
-	// Unproven is set if the task was scaled to 0 before any instance became healthy. It prevents the version from
-	// being marked as stable.
+	// Unproven is set if the task was scaled to 0 before any instance became healthy. This flag prevents the version
+	// from being marked as stable.
 	Unproven bool `json:",omitempty"`
 }
 

@@ -214,8 +214,8 @@ func redact(s string) string {
 	return RedactedValue
 }
 
-// secretsOf returns the environment variables that are sensitive in either version. An old secret stays secret even if
-// the new version no longer marks it as sensitive.
+// secretsOf returns the environment variables that are sensitive in either version. The old value stays hidden even if
+// the new version no longer marks the variable as sensitive.
 func secretsOf(a, b reflect.Value) map[string]bool {
 	out := map[string]bool{}
 	for _, v := range [2]reflect.Value{a, b} {

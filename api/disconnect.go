@@ -28,8 +28,8 @@ type Disconnect struct {
 	Replace bool
 	// Reconcile determines whether the original instance or its replacement is kept when the node reconnects.
 	Reconcile string
-	// StopOnClientAfter is how long a client can be out of contact with the servers before it stops the instances
-	// itself. Zero disables this behavior.
+	// StopOnClientAfter is how long a client can be out of contact with the servers before the client itself stops the
+	// instances. Zero disables this behavior.
 	StopOnClientAfter time.Duration `json:",omitempty"`
 }
 

@@ -26,7 +26,7 @@ const (
 	CodeIncompatible Code = "incompatible"  // the format or protocol is too new for this binary
 
 	CodeUnauthenticated Code = "unauthenticated" // the credentials are missing, invalid or expired
-	CodeRoleEnded       Code = "role_ended"      // the caller lost a role mid-request; a retry uses the other roles
+	CodeRoleEnded       Code = "role_ended"      // a role was revoked mid-request; a retry uses the remaining roles
 	CodeNodeRemoved     Code = "node_removed"    // a removed node has tried to connect; never sent to users
 )
 

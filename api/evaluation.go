@@ -84,8 +84,8 @@ func (e *Evaluation) NumReserved() int {
 }
 
 // UnrelatedTo reports whether the given allocation is being replaced for a reason other than the event that triggered
-// the evaluation. For example, an event on another node can trigger an evaluation during a rolling update. The
-// allocation is then replaced because it is older than the given version, not because of that event.
+// the evaluation. For example, an event on another node can trigger an evaluation during a rolling update. In that
+// case, the allocation is replaced because it is older than the given version, not because of the event.
 func (e *Evaluation) UnrelatedTo(last *AllocationRow, version uint64) bool {
 	switch e.Cause {
 	case CauseNodeDown, CauseNodeUp, CauseReconnect, CauseDrain, CauseRebalance:

@@ -74,7 +74,8 @@ func (e *Expose) validateNumber(t *Task) error {
 		return errorAt("", "port %d is in the dynamic port range (%d to %d): choose another port", n, MinDynamicPort,
 			MaxDynamicPort)
 	case slices.ContainsFunc(t.Ports, func(p Port) bool { return p.Static == n && p.Protocol == port.Protocol }):
-		return errorAt("", "port %d is also a static port, and an edge node cannot open both: remove static", n)
+		return errorAt("", "port %d is also a static port, and an edge node cannot open both: "+
+			"remove the \"static\" attribute", n)
 	}
 	return nil
 }

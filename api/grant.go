@@ -41,7 +41,7 @@ func inNamespace(namespace string) string {
 
 // Grantee returns the name under which roles are granted to the caller.
 func (c Caller) Grantee() string {
-	if c.Method == AuthSocket || strings.HasPrefix(c.Subject, "unix:") { // a local user's browser has a token
+	if c.Method == AuthSocket || strings.HasPrefix(c.Subject, "unix:") { // a local user may use a browser token
 		return "unix:" + c.Name
 	}
 	return strings.TrimPrefix(c.Subject, "user:")
@@ -77,8 +77,8 @@ func checkGrantNamespace(namespace string) error {
 	return checkName("namespace", namespace)
 }
 
-// MayGrant returns an error unless the caller may create g. Temporary administrators cannot create grants that outlast
-// their own.
+// MayGrant returns an error unless the caller may create g. Temporary administrators cannot create a grant that expires
+// after their own access does.
 func (p *Permissions) MayGrant(g Grant) error {
 	if err := p.Require(CapAccess, AllNamespaces); err != nil {
 		return err

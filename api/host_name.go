@@ -46,7 +46,7 @@ func checkHost(host string) error {
 	case strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }):
 		return errors.New("write international names in Punycode (xn--...)")
 	case strings.HasSuffix("."+name, "."+Zone):
-		return fmt.Errorf("%s is reserved for the names of tasks", Zone)
+		return fmt.Errorf("%s is reserved for task names", Zone)
 	}
 	for _, label := range labels {
 		if err := CheckName(label); err != nil {

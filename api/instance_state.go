@@ -1,12 +1,12 @@
 package api
 
-// InstanceState sums up an instance's phase, health and desired state in one word.
+// InstanceState summarizes an instance's phase, health and desired state in one word.
 type InstanceState string
 
 const (
 	StateFailed       InstanceState = "failed"
 	StateLost         InstanceState = "lost"
-	StateFailing      InstanceState = "failing" // the instance crashed or can't start, and its node keeps trying
+	StateFailing      InstanceState = "failing" // the instance crashed or failed to start, and the node is retrying
 	StateUnhealthy    InstanceState = "unhealthy"
 	StateUnplaced     InstanceState = "unplaced" // the slot needs an instance, but none has been placed
 	StateDisconnected InstanceState = "disconnected"

@@ -65,8 +65,8 @@ type Job struct {
 	// NoRevertTo lists the earlier versions that this version's submitter was not allowed to run. A failed deployment
 	// is never reverted to them.
 	NoRevertTo []uint64 `json:",omitempty"`
-	// NoHostVolumes is set if this version's submitter lacked CapHost. The job can then only use volumes created
-	// through the API, even if a node later configures a host volume with the same name.
+	// NoHostVolumes is set if this version's submitter lacked CapHost. In that case, the job can only use volumes
+	// created through the API, even if a node later configures a host volume with the same name.
 	NoHostVolumes bool `json:",omitempty"`
 	// Stable is true if this version was deployed successfully, which allows auto_revert to roll back to it.
 	Stable      bool     `json:",omitempty"`

@@ -68,7 +68,7 @@ type JobOverview struct {
 	Origin        string          `json:",omitempty"` // file name, or how the version was derived from another one
 	Tasks         []TaskOverview  // sorted by name; includes removed tasks that still have instances
 	Deployment    *DeploymentView `json:",omitempty"` // deployment of the current version
-	RevertTo      uint64          `json:",omitempty"` // default revert target, if any
+	RevertTo      uint64          `json:",omitempty"` // version to revert to by default, if any
 	Addresses     []JobAddress    `json:",omitempty"`
 	Periodic      *Periodic       `json:",omitempty"`
 	Parameterized *Parameterized  `json:",omitempty"`

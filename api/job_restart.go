@@ -117,8 +117,8 @@ func (r *Restarted) Pending(needed func(Renewal) bool) *Restarted {
 }
 
 // CheckRestart validates r and returns the instance numbers to restart, sorted and deduplicated. It has no access to
-// the state store, so it can't tell which instances have completed. For system jobs, it also can't tell whether the
-// instances exist.
+// the state store, so it can't tell which instances have completed. For system jobs, CheckRestart also can't tell
+// whether the instances exist.
 func (j *Job) CheckRestart(r RestartRequest) ([]int, error) {
 	var names []string
 	for _, t := range j.Tasks {

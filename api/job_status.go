@@ -81,7 +81,7 @@ type JobStatus struct {
 	Deployment  *DeploymentView `json:",omitempty"` // deployment of the current version
 	Launches    *LaunchStatus   `json:",omitempty"` // only set for periodic and parameterized jobs
 	Routes      []*RouteView    `json:",omitempty"`
-	Services    []*ServiceView  `json:",omitempty"` // without their instances
+	Services    []*ServiceView  `json:",omitempty"` // the Instances field of each service is omitted
 	// LostSecrets explains which of the job's secrets and sensitive values can't be decrypted, and how to replace them.
 	LostSecrets []string `json:",omitempty"`
 }

@@ -72,7 +72,7 @@ type WaitingMachine struct {
 	Role    Role
 	Address string
 	Since   time.Time
-	Edge    bool `json:",omitempty"` // accepting the machine gives it the private keys for HTTPS
+	Edge    bool `json:",omitempty"` // if accepted, the machine receives the private keys for HTTPS
 }
 
 // AcceptRequest is the body of POST /v1/trust/accept.

@@ -18,8 +18,8 @@ type LogRequest struct {
 	Timestamps bool
 	// Part selects a sidecar or hook by name. If empty, the main container's logs are returned.
 	Part string
-	// Runs is set by clients to follow an allocation across restarts. If nil, all runs are selected. This field is not
-	// part of the HTTP API.
+	// Runs is set by client agents to follow an allocation across restarts. If nil, all runs are selected. This field
+	// is not part of the HTTP API.
 	Runs *LogRuns
 }
 

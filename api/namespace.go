@@ -14,7 +14,7 @@ const DefaultNamespace = "default"
 type Namespaces interface {
 	ListNamespaces(ctx context.Context, q Query) ([]*Namespace, ReadMeta, error) // sorted by name
 	Namespace(ctx context.Context, name string, q Query) (*Namespace, ReadMeta, error)
-	// SetQuota changes the limits that are set in change and keeps the others. It never stops instances.
+	// SetQuota updates only the limits that are set in the change argument. It never stops instances.
 	SetQuota(ctx context.Context, name string, change Quota, w WriteMeta) (*Namespace, error)
 }
 

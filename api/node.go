@@ -61,7 +61,7 @@ type Node struct {
 // NodeState combines a node's status and eligibility in one word.
 type NodeState string
 
-// A node that is initializing or down has its NodeStatus as its state.
+// If a node is initializing or down, its state is the same as its NodeStatus.
 const (
 	NodeStateReady      NodeState = "ready"
 	NodeStateDraining   NodeState = "draining"
@@ -69,7 +69,8 @@ const (
 	NodeStateIneligible NodeState = "ineligible"
 )
 
-// State returns the node's state. The status takes precedence over a drain, and a drain over eligibility.
+// State returns the node's state. The node's status takes precedence over a drain, and a drain takes precedence over
+// eligibility.
 func (n *Node) State() NodeState {
 	switch {
 	case n.Status != NodeReady:
@@ -193,8 +194,8 @@ type DriverInfo struct {
 // Ready reports whether new instances can be placed on the node.
 func (n *Node) Ready() bool { return n.Status == NodeReady && !n.Ineligible }
 
-// NodeLoad is a machine's measured resource usage. It is kept only in memory on the leader. The scheduler may use it to
-// rank nodes but not to exclude them.
+// NodeLoad is a machine's measured resource usage. It is kept only in memory on the leader. The scheduler may use the
+// load to rank nodes but not to exclude them.
 type NodeLoad struct {
 	CPU          int64 // machine-wide CPU usage, in thousandths of a core
 	CPUTotal     int64 // in thousandths of a core

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// NodeInvitation lets a limited number of machines join without being accepted one by one.
+// NodeInvitation lets a limited number of machines join without individual approval.
 type NodeInvitation struct {
 	ID        string // hash of the invitation's secret
 	Role      Role

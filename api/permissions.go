@@ -23,8 +23,8 @@ func WithPermissions(ctx context.Context, p *Permissions) context.Context {
 	return context.WithValue(ctx, permissionsKey{}, p)
 }
 
-// PermissionsFrom returns the permissions of a request. Without WithPermissions, owners and calls from within the
-// process have full access, and all other callers have none.
+// PermissionsFrom returns the permissions of a request. If WithPermissions was not called, owners and calls from within
+// the process have full access, and all other callers have none.
 func PermissionsFrom(ctx context.Context) *Permissions {
 	if p, ok := ctx.Value(permissionsKey{}).(*Permissions); ok {
 		return p
@@ -154,13 +154,13 @@ func (p *Permissions) NextExpiry() (first time.Time) {
 	return first
 }
 
-// Key returns a key that two callers share only if they would get the same response to the same read.
+// Key returns a cache key. Two callers have the same key only if identical reads give them identical responses.
 func (p *Permissions) Key() string {
 	if p.Owner {
 		return ""
 	}
 	var key strings.Builder
-	key.WriteString(p.Who + "\n") // error messages name the caller
+	key.WriteString(p.Who + "\n") // error messages include the caller's name
 	for _, g := range p.Grants {
 		key.WriteString(string(g.Role) + " " + g.Namespace + "\n")
 	}
@@ -170,8 +170,8 @@ func (p *Permissions) Key() string {
 // HiddenName replaces the name of a job or instance that belongs to another namespace.
 const HiddenName = "(other namespace)"
 
-// NameSeenBy returns name if it is in the same namespace as job, and HiddenName otherwise. Use it for reasons that are
-// stored with job, because everyone with access to the job can read them.
+// NameSeenBy returns name if it is in the same namespace as job, and HiddenName otherwise. Use NameSeenBy when building
+// a reason that is stored with the job, because everyone with access to the job can read such reasons.
 func NameSeenBy(job, name string) string {
 	own, _ := SplitName(job)
 	if other, _ := SplitName(name); other != own {

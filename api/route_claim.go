@@ -51,7 +51,8 @@ func (e *RouteError) WithoutOwner() *RouteError {
 	return e.Claim.Errorf("host %s is already used by another namespace: choose another host", e.Claim.Host)
 }
 
-// ConflictWith returns the error for a claim that RouteClaimSet found to conflict with held.
+// ConflictWith returns the error to report when RouteClaimSet finds that the claim conflicts with held, an existing
+// claim.
 func (c RouteClaim) ConflictWith(held RouteClaim) (err *RouteError) {
 	owner := fmt.Sprintf("job %q", held.Job)
 	if held.Job == c.Job {
@@ -59,14 +60,15 @@ func (c RouteClaim) ConflictWith(held RouteClaim) (err *RouteError) {
 	}
 	switch {
 	case c.Host == "":
-		err = c.Errorf("port %s is already exposed by %s: remove it there, or choose another port", c.Name, owner)
+		err = c.Errorf("port %s is already exposed by %s: remove that expose block, or choose another port",
+			c.Name, owner)
 	case c.Name == held.Name:
-		err = c.Errorf("%s is already routed to %s: remove it there, or choose another host", c.Name, owner)
+		err = c.Errorf("%s is already routed to %s: remove that route, or choose another host", c.Name, owner)
 	case NamespaceOf(c.Job) != NamespaceOf(held.Job):
 		err = c.Errorf("%s already uses %s, and namespaces cannot share a host: choose another host", owner, held.Host)
 	default:
-		err = c.Errorf("all routes for %s must have the same tls, but %s of %s has tls = %q", c.Host, held.Block,
-			owner, cmp.Or(held.TLS, routeTLSAuto))
+		err = c.Errorf("all routes for %s must have the same tls setting, but %s of %s has tls = %q", c.Host,
+			held.Block, owner, cmp.Or(held.TLS, routeTLSAuto))
 	}
 	err.Owner = held.Job
 	return err
@@ -77,8 +79,8 @@ func (c RouteClaim) ConflictWith(held RouteClaim) (err *RouteError) {
 // the same host. Paths on the same host share cookies and a certificate, so they can't be isolated from each other.
 type RouteClaimSet struct {
 	byName, byHost map[string]RouteClaim
-	// byWildcard maps each wildcard to the claims whose hosts it would match. It keeps at most two claims, from
-	// different namespaces, which is enough to find a claim outside any given namespace.
+	// byWildcard maps each wildcard to the claims whose hosts it would match. Each entry holds at most two claims, from
+	// different namespaces. Two are enough, because at least one of them is outside any given namespace.
 	byWildcard map[string][]RouteClaim
 }
 

@@ -1,6 +1,7 @@
 package api
 
-// Subscription lists what a node's routing table needs, and which versions it already has. A version of 0 means none.
+// Subscription lists the routing data that a node needs and the versions that the node already has. A version of 0
+// means that the node has no copy yet.
 type Subscription struct {
 	Epoch uint32 // from the latest update
 	Index uint64 // from the latest update; servers with an older state must not answer
@@ -18,7 +19,8 @@ type FollowedName struct {
 	Version uint64
 }
 
-// MaxFollowedNames limits the names that a node follows, not counting those that the ingress refers to.
+// MaxFollowedNames is the maximum number of service names that a node can subscribe to. Names that the ingress refers
+// to don't count toward the limit.
 const MaxFollowedNames = 1000
 
 // RoutingUpdate contains the changes since the versions in a Subscription. Receivers must not modify it.

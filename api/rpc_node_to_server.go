@@ -8,9 +8,9 @@ import (
 // Dispatcher is the API that servers provide to nodes. The server implements it in process, and package rest implements
 // it over a node's session. All methods are safe for concurrent use.
 type Dispatcher interface {
-	// Register registers the node and tells it what to do with the instances it already has. If the node has instances
-	// to stop, it stays in the initializing state until it reports Ready. Register returns CodeConflict if another
-	// process with the same node ID is connected.
+	// Register registers the node and returns a directive for each instance that is already on the node. If the node
+	// has instances to stop, it stays in the initializing state until it reports Ready. Register returns CodeConflict
+	// if another process with the same node ID is connected.
 	Register(ctx context.Context, r *Registration) (*RegistrationAnswer, error)
 	// Poll is a long poll. It returns when something changes for the node after r.Index, or after about a minute. If
 	// the server's state is older than r.Index or r.Seen, Poll waits for the server to catch up, or returns
@@ -101,7 +101,8 @@ type PollAnswer struct {
 	Excess      float64   // fraction of this server's sessions that should move to other servers
 	// Redirect, if true, asks the node to switch servers immediately, provided that it knows of another server.
 	Redirect bool
-	// Avoid is the address of a server that would redirect the node, or "". The node tries it last when it reconnects.
+	// Avoid is the address of a server that would redirect the node, or "". When reconnecting, the node tries that
+	// server last.
 	Avoid string
 }
 

@@ -14,8 +14,8 @@ type Worker interface {
 	Exec(ctx context.Context, allocation ID, r ExecRequest) (io.ReadWriteCloser, error)
 	// Stats returns the machine's current load.
 	Stats(ctx context.Context) (*NodeLoad, error)
-	// Usage returns resource usage and health check status for the given allocations. Those that are not running or
-	// have nothing to report are omitted.
+	// Usage returns resource usage and health check status for the given allocations. Allocations that are not running
+	// or have nothing to report are omitted.
 	Usage(ctx context.Context, allocations []ID) ([]AllocationUsage, error)
 	// EphemeralDisk streams a terminal allocation's sticky directory. If the taken argument is true, it deletes the
 	// directory instead and returns nil. See DataMigrator.

@@ -16,7 +16,7 @@ type Secrets interface {
 	// ListSecrets returns the secrets that the caller may see, sorted by name.
 	ListSecrets(ctx context.Context, q Query) ([]*Secret, ReadMeta, error)
 	Secret(ctx context.Context, name string, q Query) (*Secret, ReadMeta, error)
-	// SecretValue returns the value of a version. Version 0 selects the current one.
+	// SecretValue returns the value of a version. Version 0 selects the current version.
 	SecretValue(ctx context.Context, name string, version uint64) (*SecretValue, error)
 	// SetSecret stores a value and rolls it out to the jobs that use the secret. Setting the current value again does
 	// not create a version.
@@ -39,7 +39,7 @@ type SecretVersion struct {
 	SetAt   time.Time
 	SetBy   string
 	CopyOf  uint64   `json:",omitempty"` // the version that was reverted to, if any
-	UsedBy  []string `json:",omitempty"` // jobs that use it in their current version or in a live instance
+	UsedBy  []string `json:",omitempty"` // jobs whose current version or live instances use this version
 	Lost    bool     `json:",omitempty"` // the version was restored from a snapshot and cannot be decrypted
 }
 
@@ -88,7 +88,8 @@ func checkBareSecretName(name string) error {
 	return nil
 }
 
-// CheckSecretValue rejects values that are too large, and empty ones, which usually come from an unset shell variable.
+// CheckSecretValue rejects values that are empty or too large. An empty value usually comes from an unset shell
+// variable.
 func CheckSecretValue(value []byte) error {
 	switch {
 	case len(value) == 0:

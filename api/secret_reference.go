@@ -11,8 +11,8 @@ const maxSecretReferences = 256
 // SecretReference is a ${secret("name")} placeholder in an environment variable or template.
 type SecretReference struct {
 	Name string // unqualified, because a job can only use secrets in its own namespace
-	// JSON is set if the placeholder has passed through jsonencode, which escapes its quotes. The value then has to be
-	// escaped as well.
+	// JSON is set if the placeholder has passed through jsonencode, which escapes its quotes. In that case, the
+	// secret's value must also be escaped.
 	JSON bool
 }
 

@@ -18,8 +18,8 @@ func JobDomain(job string) string {
 	return name + "." + namespace + ".ns"
 }
 
-// Service holds the ports and endpoints that a service name resolves to, as seen from one node. Servers derive it from
-// the allocations and never store it.
+// Service holds the ports and endpoints that a service name resolves to, as seen from one node. Servers derive services
+// from the allocations and never store them.
 type Service struct {
 	// Name is relative to Zone and in lower case. It names a job ("web"), a task ("db.web") or a slot ("0.db.web").
 	Name string
@@ -53,15 +53,17 @@ type Endpoint struct {
 	Canary   bool `json:",omitempty"` // not yet promoted
 }
 
-// EndpointState determines when an endpoint receives traffic. Endpoints in a given state are only used if none are
-// available in an earlier state.
+// EndpointState determines when an endpoint receives traffic. The states are listed in order of preference. An endpoint
+// is only used if no endpoint is available in a more preferred state.
 type EndpointState uint8
 
 const (
 	EndpointHealthy EndpointState = iota
-	// The instance was healthy when its node lost contact with the servers. Other nodes may still reach it.
+	// The instance was healthy when its node lost contact with the servers. Other nodes may still be able to reach the
+	// instance.
 	EndpointDisconnected
-	// The instance is failing its checks. An edge only uses the instance if it previously saw it as healthy.
+	// The instance is failing its checks. An edge node only uses such an instance if the edge previously saw it pass
+	// its checks.
 	EndpointUnhealthy
 	// The instance is starting or unhealthy, but receives connections anyway. Only slot names have such endpoints,
 	// because replicas may have to reach each other before they can pass their checks.

@@ -34,8 +34,8 @@ type Task struct {
 	// ShutdownDelay is the time between taking an instance out of rotation and sending it KillSignal.
 	ShutdownDelay time.Duration `json:",omitempty"`
 	// MaxRunDuration limits how long a batch instance may run. Zero means no limit. An instance that times out is
-	// stopped and marked as failed. It is restarted only if the restart policy limits the number of attempts and that
-	// limit has not been reached.
+	// stopped and marked as failed. The instance is restarted only if the restart policy limits the number of attempts
+	// and that limit has not been reached.
 	MaxRunDuration time.Duration `json:",omitempty"`
 
 	Routes  []Route  `json:",omitempty"` // sorted by pattern

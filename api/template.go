@@ -107,8 +107,8 @@ func (t *Task) checkDestination(f Template, others []Template) error {
 	case !path.IsAbs(file) || path.Clean(file) != file || file == "/" || file == SecretsDirectory:
 		return fmt.Errorf(`must be the absolute path of a file, without "..", such as %s/app.conf`, SecretsDirectory)
 	case TraitsOf(t.Driver).HostFiles && !f.InSecretsDirectory():
-		return fmt.Errorf("the %s driver only supports files in %s, which the program finds in ${%s}", t.Driver,
-			SecretsDirectory, SecretsVariable)
+		return fmt.Errorf("the %s driver only supports files in %s, which is available to the program as ${%s}",
+			t.Driver, SecretsDirectory, SecretsVariable)
 	}
 	for _, reserved := range []string{"/proc", "/sys", "/dev", "/etc/passwd", "/etc/group", "/etc/shadow", "/etc/hosts",
 		"/etc/hostname", "/etc/resolv.conf", PayloadDirectory} {
@@ -124,7 +124,8 @@ func (t *Task) checkDestination(f Template, others []Template) error {
 	if f.InSecretsDirectory() {
 		file = SecretsDirectory // the whole directory is mounted
 	}
-	// Docker would create the mount point inside the volume, where other tasks could replace it with a link.
+	// Docker would create the mount point inside the volume, where other tasks could replace the mount point with a
+	// symlink.
 	for _, v := range t.Volumes {
 		if pathsOverlap(file, v.Destination) {
 			return fmt.Errorf("conflicts with volume %q, which is mounted at %s", v.Name, v.Destination)

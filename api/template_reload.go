@@ -9,7 +9,7 @@ import (
 func (t *Task) Reloadable() bool { return len(t.liveTemplates()) > 0 }
 
 // NeedsReload reports whether an in-place update from task a to task b changes the files of a running instance. Such an
-// update is called a reload. It can break the instance, so it is rolled out gradually.
+// update is called a reload. A reload can break the instance, so reloads are rolled out gradually.
 func NeedsReload(a, b *Task) bool {
 	return !slices.EqualFunc(a.liveTemplates(), b.liveTemplates(), func(x, y Template) bool {
 		return x.Data == y.Data && maps.Equal(x.Secrets, y.Secrets)
@@ -32,6 +32,7 @@ func (t *Task) liveTemplates() (live []Template) {
 	return live
 }
 
-// Proven reports whether the instance is healthy and has finished its latest reload, if any. Updates wait for this.
-// Routing only considers Health, so an instance keeps receiving requests during a reload.
+// Proven reports whether the instance is healthy and has finished its latest reload, if any. A rolling update waits for
+// this condition before it proceeds. Routing only considers Health, so an instance keeps receiving requests during a
+// reload.
 func (r *AllocationRow) Proven() bool { return r.Health == HealthHealthy && !r.Reloading }

@@ -28,7 +28,8 @@ type Token struct {
 	// Offer is the role that an invitation grants when it is used. Until then, the user doesn't have the role.
 	Offer *Grant `json:",omitempty"`
 
-	// Callers can create a code for their own browser. The code and its browser token then act as that caller.
+	// Callers can create a code for their own browser. The code, and the browser token that it is exchanged for, then
+	// have that caller's identity.
 	ActsAs string `json:",omitempty"` // see Caller.Subject
 	Owner  bool   `json:",omitempty"` // see Caller.Owner
 	Parent string `json:",omitempty"` // ID of the caller's token, if any; this token is only valid while its parent is
@@ -113,7 +114,8 @@ type Tokens interface {
 	Logout(ctx context.Context, w WriteMeta) error
 }
 
-// AuthenticationRequired returns the error for all missing and invalid credentials. It doesn't reveal what was wrong.
+// AuthenticationRequired returns the error for all missing and invalid credentials. The error doesn't reveal why
+// authentication failed.
 func AuthenticationRequired() error {
 	return Errorf(CodeUnauthenticated, "the credentials are missing, invalid or expired: "+
 		"ask an administrator to run 'cube access invite' or 'cube token create'")

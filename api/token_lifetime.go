@@ -27,7 +27,7 @@ func (r *TokenRequest) Complete(kind TokenKind) error {
 		lifetime, limit = defaultUserInvitation, maxUserInvitation
 	}
 	if r.Browser && kind != TokenInvitation {
-		return Errorf(CodeInvalid, "only invitations can be for a browser")
+		return Errorf(CodeInvalid, "the browser option is only allowed for invitations")
 	}
 	if r.For == 0 {
 		r.For = lifetime
@@ -42,7 +42,7 @@ func (r *TokenRequest) Complete(kind TokenKind) error {
 	return nil
 }
 
-// Complete fills in the default lifetime and validates it.
+// Complete fills in the default lifetime and validates the request.
 func (r *CodeRequest) Complete() error {
 	if r.For == 0 {
 		r.For = defaultCodeLifetime

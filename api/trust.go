@@ -12,8 +12,8 @@ type Trust struct {
 	Version uint64
 
 	Root []byte // current root certificate, self-signed, in DER
-	// Chain holds a certificate for each recent root CA, newest first, each signed by the next one in the list. It
-	// allows a member that only trusts an old root CA to verify the current one.
+	// Chain holds a certificate for each recent root CA, newest first, each signed by the next one in the list. The
+	// chain lets a member that only trusts an old root CA verify the current root CA.
 	Chain       [][]byte
 	RootKey     []byte
 	RootCreated time.Time
@@ -35,8 +35,8 @@ type GossipKeys struct {
 	Urgent bool `json:",omitempty"`
 }
 
-// MemberKey records that a server or client was accepted into the cluster. It is separate from the Node, because nodes
-// that stay offline are garbage collected but must still be able to return.
+// MemberKey records that a server or client was accepted into the cluster. This record is separate from the Node,
+// because nodes that stay offline are garbage collected but must still be able to return.
 type MemberKey struct {
 	ID         string
 	Role       Role
@@ -48,8 +48,8 @@ type MemberKey struct {
 	// Edge allows a client to receive the private keys for HTTPS. Unlike Node.Edge, this field cannot be set by the
 	// node.
 	Edge bool `json:",omitempty"`
-	// Leaving marks a server that is being removed from Raft. Its key is only revoked afterward, because the removal
-	// may need the server's vote.
+	// Leaving marks a server that is being removed from Raft. The server's key is not revoked until the removal is
+	// complete, because the removal may need the server's vote.
 	Leaving bool `json:",omitempty"`
 	Revoked bool `json:",omitempty"`
 }

@@ -2,10 +2,10 @@ package api
 
 import "context"
 
-// UIHost is the host name under which edge nodes serve the web UI. The zero value means that there is none.
+// UIHost is the host name under which edge nodes serve the web UI. The zero value means that no host name is set.
 type UIHost struct {
 	Host        string
-	Certificate string `json:",omitempty"` // name of a custom certificate; default: an automatic one
+	Certificate string `json:",omitempty"` // name of a custom certificate; if empty, one is obtained automatically
 }
 
 // Complete canonicalizes and validates the names.
@@ -36,7 +36,7 @@ type UIBackend struct {
 
 // UIHosts is the API for giving the web UI a host name. Routing.ListRoutes shows the result.
 type UIHosts interface {
-	// SetUIHost returns CodeConflict if a job has a route for the host. If it replaces or removes a host, all browsers
-	// are signed out.
+	// SetUIHost returns CodeConflict if a job has a route for the host. If the call replaces or removes a host, all
+	// browsers are signed out.
 	SetUIHost(ctx context.Context, u UIHost, w WriteMeta) (*UIHost, error)
 }

@@ -105,9 +105,9 @@ type Nodes interface {
 	// NodeAllocations is paged like Allocations.ListAllocations.
 	NodeAllocations(ctx context.Context, id string, q Query) ([]*Allocation, ReadMeta, error)
 	SetNodeEligibility(ctx context.Context, id string, r EligibilityRequest, w WriteMeta) (*NodeView, error)
-	// RemoveNode deletes a node, revokes its key and returns its last known state. If the node has been replaced by a
-	// new one with the same name, RemoveNode resolves the name to the old node. All other methods resolve it to the new
-	// one.
+	// RemoveNode deletes a node, revokes its key and returns its last known state. If an old node and its replacement
+	// have the same name, RemoveNode resolves the name to the old node. All other methods resolve the name to the
+	// replacement.
 	RemoveNode(ctx context.Context, id string, r NodeRemoval, w WriteMeta) (*NodeView, error)
 	// RefusedClients lists clients that tried to connect within the last minute but belong to a different cluster. It
 	// never blocks.

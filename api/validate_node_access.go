@@ -6,8 +6,8 @@ import (
 	"iter"
 )
 
-// CheckNodeAccess returns a FieldError if the job needs a volume, driver or image that exists in the cluster, but that
-// no node allows the job's namespace to use. A missing resource is not an error, because it may be added later.
+// CheckNodeAccess returns a FieldError if the job needs a volume, driver or image that exists in the cluster but is not
+// available to the job's namespace on any node. A missing resource is not an error, because it may be added later.
 func (j *Job) CheckNodeAccess(nodes iter.Seq2[*Node, Resources]) error {
 	for _, t := range j.Tasks {
 		if err := t.checkNodeAccess(j.Namespace(), nodes); err != nil {

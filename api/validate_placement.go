@@ -25,7 +25,8 @@ func (t *Task) validatePlacement() error {
 		if o := slices.IndexFunc(t.Constraints[:i], c.Excludes); o >= 0 {
 			return in(fmt.Sprintf("constraint %d", i+1),
 				errorAt("value", "%s must be %.80q here, but %.80q in another constraint, so no node can match. To "+
-					"allow multiple values, use regexp", c.Attribute, c.Value, t.Constraints[o].Value))
+					"allow multiple values, use the regexp operator",
+					c.Attribute, c.Value, t.Constraints[o].Value))
 		}
 	}
 	for i, a := range t.Affinities {

@@ -45,7 +45,8 @@ func (p Port) validate() error {
 		return notOneOf("on_unhealthy", p.OnUnhealthy, portKeep, PortClose)
 	case p.Static >= MinDynamicPort && p.Static <= MaxDynamicPort:
 		return errorAt("static",
-			"static port %d is in the dynamic port range (%d to %d): choose another port, or remove static",
+			"static port %d is in the dynamic port range (%d to %d): choose another port, "+
+				"or remove the \"static\" attribute",
 			p.Static, MinDynamicPort, MaxDynamicPort)
 	}
 	return nil
@@ -54,13 +55,14 @@ func (p Port) validate() error {
 func (p Port) validateAt(all []Port) error {
 	for _, other := range all {
 		if p.At != 0 && other.Label != p.Label && other.Protocol == p.Protocol && other.ServicePort() == p.At {
-			return errorAt("at", "other tasks already reach port %q at %d", other.Label, p.At)
+			return errorAt("at", "other tasks already reach port %q at %d: choose another port number",
+				other.Label, p.At)
 		}
 	}
 	return nil
 }
 
-// checkPortLabel checks that label refers to one of the ports. user is the block that needs the port.
+// checkPortLabel checks that label refers to one of the ports. The user argument names the block that needs the port.
 func checkPortLabel(user, label string, ports []Port) error {
 	var labels []string
 	for _, p := range ports {

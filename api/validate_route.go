@@ -15,7 +15,7 @@ func (j *Job) validateRouting() error {
 	case len(claims) == 0:
 		return nil
 	case j.Type.Completes() || j.Launches():
-		return claims[0].Errorf("route and expose are only allowed in service and system jobs, which keep running")
+		return claims[0].Errorf("route and expose blocks are only allowed in service and system jobs")
 	case len(claims) > MaxJobRoutes:
 		return claims[MaxJobRoutes].Errorf("a job can have at most %d routes and exposed ports, got %d", MaxJobRoutes,
 			len(claims))
@@ -99,7 +99,7 @@ func (r *Route) validateRedirect() error {
 	return nil
 }
 
-// checkRouteHeaders rejects headers that could split a message or change where it ends.
+// checkRouteHeaders rejects headers that could split an HTTP message or change its framing.
 func checkRouteHeaders(key string, headers map[string]string) error {
 	reserved := []string{"connection", "content-length", "http2-settings", "keep-alive", "proxy-authenticate",
 		"proxy-authorization", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade",

@@ -64,8 +64,8 @@ func (j *Job) BoundVolumes(t *Task) (names []string) {
 }
 
 // BindingOf selects the named task's binding from the given candidates, which must be the job's bindings for a single
-// volume and slot number. If the task has no binding of its own, it inherits one from a task that no longer writes to
-// the volume. This lets a task keep its data when it is renamed.
+// volume and slot number. If the task has no binding of its own, the task inherits a binding from another task that no
+// longer writes to the volume. This lets a task keep its data when it is renamed.
 func (j *Job) BindingOf(task string, candidates []VolumeBinding) (b VolumeBinding, ok bool) {
 	i := slices.IndexFunc(candidates, func(b VolumeBinding) bool { return b.Task == task })
 	if i < 0 {

@@ -46,7 +46,7 @@ type Config struct {
 
 	// NewDrivers creates the drivers. On a new node, it is called twice. The first call has an empty ClusterID and is
 	// only used for fingerprinting. The second happens once registration has provided the cluster ID. If the node has
-	// been given a new identity (see NewIdentity), NewDrivers is also called with the previous one.
+	// been given a new identity (see NewIdentity), NewDrivers is also called with the previous identity.
 	NewDrivers func(driver.Owner) ([]driver.Driver, error)
 	// Connect opens a session with the server at addr. It must return when ctx is done.
 	Connect func(ctx context.Context, addr string, h Hello) (Conn, error)
@@ -56,8 +56,7 @@ type Config struct {
 	// ServersChanged returns a channel that is closed when the list of discovered servers changes. The function is
 	// optional. Without it, the client takes longer to notice new servers.
 	ServersChanged func() <-chan struct{}
-	// Joined, if set, reports whether the client has a certificate. The client waits on ServersChanged until it has
-	// one.
+	// Joined, if set, reports whether the client has a certificate. Until then, the client waits on ServersChanged.
 	Joined func() bool
 	// DecodeJob decodes api.JobSpec.Body.
 	DecodeJob func([]byte) (*api.Job, error)
@@ -80,7 +79,7 @@ type Tuning struct {
 	// other reports.
 	LoadInterval time.Duration
 	// Starts is the maximum number of instances that each driver may start concurrently. The default is 64. A higher
-	// limit would only make each instance take longer to start. See gate for how namespaces share it.
+	// limit would only make each instance take longer to start. See the gate type for how namespaces share this limit.
 	Starts int
 	// Fingerprint is how often healthy drivers are checked. The default is 30 seconds. Unhealthy drivers are checked
 	// six times as often.

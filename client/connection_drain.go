@@ -23,8 +23,7 @@ type evCounted struct {
 }
 
 // stopGracefully stops the allocation once its shutdown delay has elapsed and its connections have drained. The servers
-// have already taken it out of rotation. StopAt becomes the deadline, and a connection count of zero ends the wait
-// early.
+// have already taken it out of rotation. The wait ends at StopAt, or earlier if no connections remain.
 func (a *allocation) stopGracefully(p *policy, reason api.Reason, now time.Time) {
 	delay := p.shutdownDelay()
 	if a.Status.Health == api.HealthUnhealthy {

@@ -73,7 +73,7 @@ func (r *runner) call(a, m *allocation, now time.Time, mayStart, mayRemove bool)
 		return true
 	}
 	if !d.gate(do).enter(m) {
-		return false // m was queued
+		return false // the gate is full, so m has been queued
 	}
 	switch do {
 	case opStart:
@@ -148,7 +148,7 @@ func (r *runner) start(a *allocation, d *managedDriver) {
 		id: r.text.Format(ref.ID), previous: r.previousData(&main), inputs: r.inputs[ref.ID], progress: r.progress(ref),
 	}
 	if request.inputs != nil {
-		request.inputs.version = 0 // Check the files again afterward, in case a concurrent refresh overwrites them.
+		request.inputs.version = 0 // Recheck the files after the start, in case a concurrent refresh overwrites them.
 	}
 	r.inBackground(ref, d, opStart, func() any {
 		defer cancel()

@@ -134,7 +134,7 @@ func configure(j *api.Job, a *allocation, t *api.Task, p placement) (*driver.Con
 	if len(t.Config) > 0 {
 		c.Options = i.value(t.Config).(map[string]any)
 	}
-	addTaskEnv(env, t, p.env, &i) // last, so that nothing can refer to the task's own variables
+	addTaskEnv(env, t, p.env, &i) // do this last so that the task's own variables can't be referenced
 	if i.tooLarge() {
 		return nil, errRenderedTooLarge
 	}

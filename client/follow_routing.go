@@ -18,7 +18,7 @@ const (
 )
 
 // follow relays routing updates from the server to Config.Edge until ctx is done or the client should switch servers.
-// It doesn't wait for the registration, so new names can still be resolved while the cluster has no leader.
+// It doesn't wait for the node to register, so new names can still be resolved while the cluster has no leader.
 func (s *session) follow(ctx context.Context) error {
 	for failures := 0; ; {
 		next := time.Now().Add(followSpacing)
@@ -75,14 +75,15 @@ func (s *session) followOnce(ctx context.Context) error {
 	}
 	if c := u.Certificates; c != nil && c.Denied != s.keysDenied {
 		if s.keysDenied = c.Denied; c.Denied {
-			s.log.Warn("this edge may not serve HTTPS. To allow it, run: cube node edge -allow " + s.c.cfg.Name)
+			s.log.Warn("this edge is not allowed to serve HTTPS. To allow it, run: cube node edge -allow " +
+				s.c.cfg.Name)
 		}
 	}
 	return nil
 }
 
-// watchFollow blocks until a request has ended or should be replaced. Meanwhile, it checks that the server is alive if
-// a response is overdue or this node is an edge.
+// watchFollow blocks until a request has ended or should be replaced. While waiting, it probes the server if a response
+// is overdue or if this is an edge node.
 func (s *session) watchFollow(ctx context.Context, sub *api.Subscription, changed <-chan struct{}) {
 	answerDue := slices.ContainsFunc(sub.Names, func(n api.FollowedName) bool { return n.Version == 0 })
 	if answerDue {

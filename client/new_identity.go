@@ -24,8 +24,9 @@ const (
 )
 
 // previousIdentity is a node identity that was replaced using Config.NewIdentity. Instances started under that identity
-// are no longer managed by any server, but they still use ports and write to volumes. The client removes them after it
-// joins a cluster and before their driver starts any new instances. The identity is kept on disk until they are gone.
+// are no longer managed by any server, but they still use ports and write to volumes. The client removes these
+// instances after joining a cluster and before their driver starts any new instances. The identity is kept on disk
+// until all of its instances are gone.
 type previousIdentity struct {
 	driver.Owner
 	// Copied is true if the data directory's path has changed, which suggests that it is a copy. Another agent on this
@@ -81,7 +82,7 @@ func (d *dataDir) previousIdentities() (all []previousIdentity, err error) {
 		err = json.Unmarshal(b, &all)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("failed to read %s: %w. Delete the file, and check for old containers", name, err)
+		return nil, fmt.Errorf("failed to read %s: %w. Delete the file and check for leftover containers", name, err)
 	}
 	return all, nil
 }

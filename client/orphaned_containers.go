@@ -14,7 +14,8 @@ import (
 const maxNamedOrphans = 20
 
 // fingerprintOrphans looks for containers that the agent started before it lost its data directory. It never stops
-// them, because they may have the only copy of their data. The result is published by the next call to updateNode.
+// these containers, because they may have the only copy of their data. The result is published by the next call to
+// updateNode.
 //
 // New orphans cannot appear while the agent is running. Once a search comes up empty, all later searches are skipped.
 func (c *Client) fingerprintOrphans(ctx context.Context) {

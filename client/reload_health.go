@@ -14,7 +14,8 @@ type reloadState struct {
 	since   time.Time // start of the current failure-free period with those files; zero while failing
 }
 
-// reloading reports whether the instance has its version's files, but has yet to prove that it is healthy with them.
+// reloading reports whether the instance has received the files of its job version but has not yet stayed healthy for
+// long enough since then.
 func (a *allocation) reloading() bool {
 	return a.reload.version == a.Version && a.Status.ProvenVersion != a.Version
 }

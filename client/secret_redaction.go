@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// Values shorter than minRedacted can appear by chance, and masking one in a well-known message would reveal it.
+	// Values shorter than minRedacted are not masked, because they can appear by chance. Masking such a value in a
+	// well-known message would reveal the value.
 	minRedacted = 6
 	// minRedactedPrefix is the shortest prefix of a value that is recognized in truncated output.
 	minRedactedPrefix = 16
@@ -62,7 +63,7 @@ func (c *cachedSecrets) redact(text string) string {
 
 // redactOutput removes the allocation's secrets from a check's output, which ends up in the cluster state.
 func (s *inputState) redactOutput(text string) string {
-	if s == nil || s.secrets.Load() == nil { // The agent has restarted.
+	if s == nil || s.secrets.Load() == nil { // The secrets are unknown after an agent restart.
 		return "output hidden until the node has fetched the instance's secrets"
 	}
 	return s.secrets.Load().redact(text)

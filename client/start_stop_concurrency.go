@@ -16,7 +16,7 @@ const maxStops = 64
 type gate struct {
 	limit    int
 	inFlight int
-	shares   []*gateShare // idle shares are dropped when one is added, so the list stays short
+	shares   []*gateShare // stays short because idle shares are dropped whenever a share is added
 }
 
 // gateShare tracks one namespace's use of a gate.

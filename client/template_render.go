@@ -19,7 +19,7 @@ type rendered struct {
 	files  []api.Template // Data is the content of the file
 	dir    *memfile.Dir   // nil if there are no files
 	mounts []driver.Volume
-	// substituted is set if the files may contain different secret versions than the job specifies.
+	// substituted is set if the files may contain secret versions other than those that the job specifies.
 	substituted bool
 
 	inputs    api.Inputs
@@ -51,7 +51,8 @@ func (c *Client) configureWithInputs(ctx context.Context, r *startRequest, t *ap
 }
 
 // renderFiles renders a container's files without writing them. It doesn't check whether the container could start,
-// because one that is already running needs new secrets even if the node no longer offers its volumes or devices.
+// because a container that is already running needs new secrets even if the node no longer offers its volumes or
+// devices.
 func (c *Client) renderFiles(ctx context.Context, r *startRequest, t *api.Task, dir string) (_ *rendered, err error) {
 	if hook := t.Part(r.instance.Part); hook != nil {
 		t = hook.AsTask(t)
@@ -139,7 +140,7 @@ func (out *rendered) writeForStart() error {
 }
 
 // renderer expands the secrets and runtime variables in a container's environment and templates. It does so in a
-// single pass, so a value that looks like a placeholder is left alone. Its errors never contain a value.
+// single pass, so a value that looks like a placeholder is left alone. Its errors never contain secret values.
 type renderer struct {
 	variables func(string) (string, bool)
 	secrets   map[string][]byte

@@ -68,12 +68,12 @@ func (c *Client) registerVolumes() {
 	c.link.registerIfChanged(c.describe())
 }
 
-// checkNameUnmounted prevents a new volume from reusing the name of a removed one that is still mounted. Otherwise, the
-// servers would mistake the mounted host directory for the new volume and let users without api.CapHost run commands in
-// the instance.
+// checkNameUnmounted prevents a new volume from reusing the name of a removed volume that is still mounted. Otherwise,
+// the servers would mistake the mounted host directory for the new volume and let users without api.CapHost run
+// commands in the instance.
 func (c *Client) checkNameUnmounted(ctx context.Context, name string) error {
 	if c.describe().Volume(name) != nil {
-		return nil // The store distinguishes retries from conflicts.
+		return nil // Let the store decide whether this is a retry or a name conflict.
 	}
 	started := func(a allocation) bool { return a.Stage != stagePending && a.Stage != stageTerminal }
 	mounted := false
@@ -87,7 +87,7 @@ func (c *Client) checkNameUnmounted(ctx context.Context, name string) error {
 	}
 	// Don't name the instance, which may belong to another namespace.
 	return api.Errorf(api.CodeConflict,
-		"an instance is still using an earlier volume named %s: stop it first, or choose another name", name)
+		"an instance is still using an earlier volume named %s: stop the instance or choose another name", name)
 }
 
 func (c *Client) checkVolumeUnused(ctx context.Context, name string) error {

@@ -18,7 +18,7 @@ func newAccessGrant(m *Meta) *command {
 		meta: m, name: "access grant", args: "<who> <role>", min: 2, max: 2,
 		synopsis: "Give someone a role",
 		description: `
-Gives a role to a person (alice), a token (token:ci) or a server's local user (unix:bob). A local user only has the
+Grants a role to a person (alice), a token (token:ci) or a server's local user (unix:bob). A local user only has the
 role on the server that you run the command on. To choose another server, use unix:bob@<server>.
 
 A viewer can see jobs and their logs. The ci role can see and run jobs. A developer can do both, and can also run
@@ -62,8 +62,8 @@ $ cube access grant alice developer -namespace shop -for 8h`,
 const roleNamespaceUsage = "Limit the role to this `namespace`. Default: the " + namespaceVariable +
 	" environment variable, or all namespaces if it is not set."
 
-// roleNamespace returns the namespace for a new role. Revocations don't use it, because a stray CUBE_NAMESPACE could
-// otherwise leave a role in place.
+// roleNamespace returns the namespace for a new role. Revocations don't call this function, because a stray
+// CUBE_NAMESPACE could otherwise leave a role in place.
 func (s *session) roleNamespace(flagValue string) string {
 	return cmp.Or(flagValue, s.Getenv(namespaceVariable))
 }

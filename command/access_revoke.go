@@ -16,8 +16,8 @@ func newAccessRevoke(m *Meta) *command {
 		meta: m, name: "access revoke", args: "<who> [<role>]", min: 1, max: 2,
 		synopsis: "Take roles away from someone",
 		description: `
-Revokes all roles of a person, token or local user, or only the given role. Their open event streams, log streams and
-exec sessions are closed. Their jobs keep running.
+Revokes all roles of a person, token or local user, or only the given role. That user's open event streams, log streams
+and exec sessions are closed. The user's jobs keep running.
 
 Unused invitations for these roles are revoked too. A person who loses their last role also loses their logins, and
 needs a new invitation. To change someone's role, grant the new one first.`,

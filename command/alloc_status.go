@@ -85,7 +85,7 @@ func listAllocations(ctx context.Context, s *session, cluster api.Cluster, read 
 type allocationReport struct {
 	*api.Allocation
 	Usage *api.InstanceUsage `json:",omitempty"`
-	// Others lists the slot's other allocations, starting with the current one.
+	// Others lists the slot's other allocations, starting with the slot's current allocation.
 	Others []*api.Allocation `json:",omitempty"`
 }
 

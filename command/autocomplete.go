@@ -91,7 +91,8 @@ func predictJobs(m *Meta) complete.Predictor {
 			switch {
 			case !strings.HasPrefix(name, a.Last):
 			case prefixed && m.Getenv("COMP_TYPE") != "":
-				// Bash only replaces the text after the colon. The library would drop such a partial match.
+				// Bash only replaces the text after the colon, but the completion library would discard a match that
+				// contains only that part.
 				fmt.Fprintln(m.Stdout, api.ShortName(name))
 			default:
 				names = append(names, name)

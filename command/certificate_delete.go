@@ -15,7 +15,8 @@ func newCertificateDelete(m *Meta) *command {
 		secretArg: true,
 		synopsis:  "Delete a custom certificate",
 		description: `
-Deletes a certificate and its private key. It must not be in use. In a terminal, asks for confirmation first.`,
+Deletes a certificate and its private key. The certificate must not be in use. In a terminal, asks for confirmation
+first.`,
 		example: "$ cube certificate delete shop",
 		flags:   func(f *flag.FlagSet) { f.BoolVar(&yes, "yes", false, "Skip the confirmation prompt.") },
 		run: func(ctx context.Context, s *session, args []string) error {

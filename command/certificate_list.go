@@ -27,7 +27,7 @@ func newCertificateList(m *Meta) *command {
 
 func printCertificates(s *session, f format, all []*api.Certificate) {
 	if len(all) == 0 {
-		s.print("No custom certificates. To see automatic ones: cube route\n")
+		s.print("No custom certificates. To see automatic certificates: cube route\n")
 		return
 	}
 	t := newTable("Name", "Hosts", "Expires", "Issuer", "Secrets", "Used By")

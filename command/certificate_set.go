@@ -23,8 +23,8 @@ func newCertificateSet(m *Meta) *command {
 Stores a certificate and its private key. Routes in the same namespace can then use it with tls = "<name>". If you
 replace a certificate, the edges switch to the new one without closing any connections.
 
-Both must be in PEM format. Put any intermediate certificates after your own. If you name secrets instead of files, the
-certificate is updated whenever the secrets change.`,
+The certificate and the key must be in PEM format. Put any intermediate certificates after your own. If you specify
+secrets instead of files, the certificate is updated whenever the secrets change.`,
 		example: `
 $ cube certificate set shop -cert fullchain.pem -key privkey.pem
 $ cube certificate set shop -cert-secret tls.crt -key-secret tls.key`,

@@ -43,9 +43,9 @@ func (m *Meta) connect(address string) (api.Cluster, error) {
 	return client, err
 }
 
-// chooseLogin returns the login to use for an address, which may be empty, or nil to use the local socket. A server on
-// this machine takes precedence over logins to other clusters. Otherwise, commands meant for 'cube agent -dev' could
-// end up in production.
+// chooseLogin returns the login to use for an address, which may be empty. It returns nil if the local socket should be
+// used instead. A server on this machine takes precedence over logins to other clusters. Otherwise, commands meant for
+// 'cube agent -dev' could end up in production.
 func chooseLogin(ctx context.Context, logins []savedLogin, address string) *savedLogin {
 	if len(logins) == 0 || strings.HasPrefix(address, "unix://") {
 		return nil
@@ -53,8 +53,8 @@ func chooseLogin(ctx context.Context, logins []savedLogin, address string) *save
 	if cluster, isLocal := rest.LocalCluster(ctx, address); isLocal {
 		return findLogin(logins, func(l savedLogin) bool { return l.Cluster == cluster })
 	}
-	// An unknown address may belong to the same cluster as the most recent login. If it turns out not to, the token is
-	// not sent.
+	// An unknown address may belong to the same cluster as the most recent login. If the address turns out to belong to
+	// another cluster, the token is not sent.
 	return cmp.Or(loginForAddress(logins, address), &logins[0])
 }
 

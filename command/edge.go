@@ -25,7 +25,7 @@ func newEdgeCommand(m *Meta) cli.Command {
 Stops the process that serves routes and service names on this machine, and removes its nftables rules. This process
 keeps running when its agent stops, so that restarting the agent doesn't interrupt traffic.
 
-Stop the agent first. Until it starts again, any remaining containers can't resolve names.`,
+Stop the agent first. Until the agent starts again, any remaining containers can't resolve names.`,
 		example: `
 $ cube edge stop -data-dir /var/lib/cube`,
 		flags: func(f *flag.FlagSet) {

@@ -61,7 +61,7 @@ func newestFailing(allocs []*api.Allocation, now time.Time) (shown []*api.Alloca
 // as failing until its replacement is healthy. The slot's current instance must be listed first.
 func failingInSlot(slot []*api.Allocation, now time.Time) *api.Allocation {
 	// Check the newest version first. After a failed update, the old instance may still be healthy, but the user needs
-	// to see the one that failed.
+	// to see the failed instance.
 	slot = slices.SortedStableFunc(slices.Values(slot), func(a, b *api.Allocation) int {
 		return cmp.Compare(b.JobVersion, a.JobVersion)
 	})

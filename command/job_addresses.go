@@ -19,7 +19,7 @@ const (
 	edgePoll = 100 * time.Millisecond
 )
 
-// addAddresses adds the job's URLs, and the addresses at which other tasks reach it.
+// addAddresses adds the job's URLs, and the addresses at which other tasks reach the job.
 func addAddresses(b *block, status *api.JobStatus) {
 	for _, v := range status.Services {
 		for _, p := range v.Ports {

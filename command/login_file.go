@@ -46,7 +46,7 @@ func (m *Meta) loadLogins() (logins []savedLogin, err error) {
 	return logins, nil
 }
 
-// saveLogins atomically replaces the login file. Only its owner can read it.
+// saveLogins atomically replaces the login file. Only the file's owner can read it.
 func (m *Meta) saveLogins(logins []savedLogin) error {
 	path := m.loginFile()
 	if path == "" {
@@ -65,8 +65,8 @@ func (m *Meta) saveLogins(logins []savedLogin) error {
 	return nil
 }
 
-// updatePin saves a cluster's new pin, so that its previous root CA is no longer trusted. Errors are ignored, because
-// the next command tries again.
+// updatePin saves a cluster's new pin, so that the cluster's previous root CA is no longer trusted. Errors are ignored,
+// because the next command tries again.
 func (m *Meta) updatePin(cluster, pin string) {
 	logins, _ := m.loadLogins()
 	if login := findLogin(logins, func(l savedLogin) bool { return l.Cluster == cluster }); login != nil {

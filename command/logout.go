@@ -16,7 +16,7 @@ func newLogout(m *Meta) *command {
 		synopsis: "Log out of a cluster",
 		description: `
 Revokes the token that 'cube login' saved, and deletes it from this machine. If you are logged in to several clusters,
-the default is the one at CUBE_ADDR, or else the latest.`,
+the default is the one at CUBE_ADDR, or else the one that you logged in to most recently.`,
 		example: "$ cube logout",
 		flags: func(f *flag.FlagSet) {
 			f.BoolVar(&force, "force", false, "Delete the token even if it can't be revoked.")

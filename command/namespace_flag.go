@@ -50,7 +50,7 @@ func (c *command) applyNamespace(s *session, args []string) (err error) {
 }
 
 // qualify returns the canonical form of a job or job/task argument. A prefix overrides CUBE_NAMESPACE, but must not
-// contradict -namespace. An empty name stays empty.
+// conflict with -namespace. An empty name stays empty.
 func (s *session) qualify(name string) (string, error) {
 	if name == "" {
 		return "", nil
@@ -71,7 +71,7 @@ func (s *session) checkNamespaceFlag(name string) error {
 	return nil
 }
 
-// checkFileNamespaces returns an error if a job in the file contradicts -namespace.
+// checkFileNamespaces returns an error if the namespace of a job in the file conflicts with -namespace.
 func (s *session) checkFileNamespaces(sub api.Submission) error {
 	if !s.general.explicitNamespace {
 		return nil
@@ -91,8 +91,8 @@ func (s *session) inNamespace(name string) bool {
 	return s.general.namespace == "" || api.NamespaceOf(name) == s.general.namespace
 }
 
-// queryList is like query, but fails if the caller lacks a capability in the selected namespace. The servers omit what
-// the caller may not see, so the namespace would otherwise look empty.
+// queryList is like query, but fails if the caller lacks a capability in the selected namespace. The servers omit
+// objects that the caller isn't allowed to see, so the namespace would otherwise look empty.
 func queryList[T any](ctx context.Context, s *session, read *readFlags, c api.Cluster, need api.Capability,
 	list func(context.Context, api.Query) ([]T, api.ReadMeta, error)) ([]T, error) {
 	if s.general.namespace != "" && !read.stale { // WhoAmI needs a leader.
@@ -108,7 +108,7 @@ func queryList[T any](ctx context.Context, s *session, read *readFlags, c api.Cl
 	return query(ctx, s, read, list)
 }
 
-// jobsInNamespace removes the jobs that lists should not include.
+// jobsInNamespace filters out the jobs that are not in the selected namespace.
 func (s *session) jobsInNamespace(jobs []*api.JobSummary) []*api.JobSummary {
 	return slices.DeleteFunc(jobs, func(j *api.JobSummary) bool { return !s.inNamespace(j.Name) })
 }

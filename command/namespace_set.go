@@ -22,22 +22,22 @@ func newNamespaceSet(m *Meta) *command {
 Limits what all instances in a namespace can reserve together. Instances that would exceed a limit wait until there is
 enough quota. Lowering a limit does not stop running instances.
 
-Limits that you don't specify stay the same. To remove a limit, set it to none.
+Limits that you don't specify stay the same. To remove a limit, set it to 'none'.
 
--hosts limits which host names the namespace's routes can use. *.example.com allows all names below example.com. Use any
-to remove this limit, or none to allow no routes. Running jobs keep the routes that they already have.`,
+-hosts limits which host names the namespace's routes can use. *.example.com allows all names below example.com. Use
+'any' to remove this limit, or 'none' to allow no routes. Running jobs keep the routes that they already have.`,
 		example: `
 $ cube namespace set shop -cpu 20 -memory 64GiB -instances 200
 $ cube namespace set shop -cpu none
 $ cube namespace set shop -hosts 'shop.example.com,*.shop.example.com'`,
 		flags: func(f *flag.FlagSet) {
-			f.Func("cpu", "Maximum number of `cores`, or none.",
+			f.Func("cpu", "Maximum number of `cores`, or 'none'.",
 				limitFlag(&change.CPU, parseCoreLimit, "a number of cores such as 20 or 0.5"))
-			f.Func("memory", "Maximum memory `size`, such as 64GiB, or none.",
+			f.Func("memory", "Maximum memory `size`, such as 64GiB, or 'none'.",
 				limitFlag(&change.Memory, parseMemoryLimit, "a size in MiB, GiB or TiB such as 64GiB"))
-			f.Func("instances", "Maximum `number` of instances, or none.",
+			f.Func("instances", "Maximum `number` of instances, or 'none'.",
 				limitFlag(&change.Instances, parseInstanceLimit, "a whole number such as 200"))
-			f.Func("hosts", "Comma-separated host `names` that routes can use, or any, or none.",
+			f.Func("hosts", "Comma-separated host `names` that routes can use, 'any' or 'none'.",
 				hostsFlag(&change.Hosts))
 			read.declareData(f)
 		},

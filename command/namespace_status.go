@@ -47,7 +47,8 @@ func printNamespace(s *session, _ format, n *api.Namespace) {
 	}
 }
 
-// quotaUsage formats each resource as "2 of 20". For a resource without a limit, it appends unlimited to the usage.
+// quotaUsage formats each resource as "2 of 20". For a resource without a limit, it returns the usage followed by the
+// "unlimited" argument.
 func quotaUsage(n *api.Namespace, unlimited string) (instances, cpu, memory string) {
 	usage := func(used int64, limit *int64, format func(int64) string) string {
 		if limit == nil {

@@ -13,15 +13,15 @@ func newNodeAccept(m *Meta) *command {
 A new client shows a code when it starts with -join. Enter that code to add the machine to the cluster. The code only
 works for that machine, and it also proves to the machine that it has reached the right cluster.
 
-If the agent was started with -edge, accepting it also gives it the private keys for HTTPS.
+If the agent was started with -edge, the accepted node also receives the private keys for HTTPS.
 
 To add machines without entering a code for each one, use 'cube node invite'.`)
 }
 
 func newServerAccept(m *Meta) *command {
 	return newAccept(m, api.RoleServer, "Accept a server that is waiting to join", `
-A new server shows a code when it starts with -join. Enter that code to add it to the cluster. A server can read all
-secrets, and anyone who has root access to it is an administrator of the cluster.`)
+A new server shows a code when it starts with -join. Enter that code to add the server to the cluster. A server can read
+all secrets, and anyone who has root access to a server is an administrator of the cluster.`)
 }
 
 // groupOf returns the command group that manages agents with the given role.
@@ -55,7 +55,7 @@ func newAccept(m *Meta, role api.Role, synopsis, description string) *command {
 			func(s *session, _ format, m *api.WaitingMachine) {
 				fmt.Fprintf(s.Stdout, "Accepted %s %s (%s)\n", m.Role, printable(m.Name), m.Address)
 				if m.Edge {
-					fmt.Fprintf(s.Stdout, "It is an edge, so it receives the private keys for HTTPS. "+
+					fmt.Fprintf(s.Stdout, "This node is an edge, so it receives the private keys for HTTPS. "+
 						"To undo that: cube node edge -deny %.8s\n", m.ID)
 				}
 			}),

@@ -13,11 +13,11 @@ func newNodeEdge(m *Meta) *command {
 	var allow, deny bool
 	return &command{
 		meta: m, name: "node edge", args: "<node>", min: 1, max: 1, predict: predictNodes,
-		synopsis: "Allow or deny a node the private keys for HTTPS",
+		synopsis: "Allow or deny a node access to HTTPS private keys",
 		description: `
 To serve HTTPS, an edge needs the private keys of all namespaces' certificates. Starting an agent with -edge is not
 enough to get them. A node already has permission if it was accepted or invited as an edge, or joined through a server
-on its own machine. Use this command for any other node, or to take the permission away.`,
+on its own machine. Use this command for any other node, or to revoke the permission.`,
 		example: `
 $ cube node edge -allow n2
 $ cube node edge -deny n2`,

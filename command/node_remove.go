@@ -18,11 +18,12 @@ func newNodeRemove(m *Meta) *command {
 Removes a node from the cluster, along with the records of its instances. The machine is disconnected and can only
 rejoin as a new node, with -new-identity. Its volumes are not deleted.
 
-If a new node has the same name as the old one, this command removes the old one. With -force, use the ID.
+If a new node has the same name as the old one, the name refers to the old node. With -force, you must specify the
+node's ID.
 
 To retire a running machine, drain it first. To cut off a compromised machine immediately, use -force. Cube replaces
-its instances on other nodes. The removed agent stops its own as soon as a server turns it away, but don't rely on
-that if the machine is compromised.`,
+its instances on other nodes. The removed agent stops its local instances as soon as a server rejects the connection,
+but don't rely on that if the machine is compromised.`,
 		example: `
 $ cube node remove n2
 $ cube node remove -force 5e7e850c`,

@@ -88,14 +88,14 @@ func openThroughRedirect(ctx context.Context, link string) error {
 	case err := <-failed:
 		return err
 	case <-ctx.Done():
-		return errors.New("timed out waiting for it to load the page")
+		return errors.New("timed out waiting for the browser to load the page")
 	}
 }
 
 // isOwnConnection reports whether the client's end of an IPv4 connection on this machine belongs to this user.
 func isOwnConnection(client, server string) bool {
 	const established = "01"                 // Linux reports root as the owner of connections that have been closed.
-	table, _ := os.ReadFile("/proc/net/tcp") // Without the table, no connection is trusted.
+	table, _ := os.ReadFile("/proc/net/tcp") // If the connection table can't be read, no connection is trusted.
 	for line := range strings.Lines(string(table)) {
 		f := strings.Fields(line)
 		if len(f) > 7 && f[1] == procAddress(client) && f[2] == procAddress(server) && f[3] == established {

@@ -46,8 +46,8 @@ func newRaftRemovePeer(m *Meta) *command {
 		synopsis: "Remove a failed Raft peer",
 		description: `
 Removes a permanently failed server from the Raft configuration, so that it no longer counts toward the quorum.
-<server> is its name, ID or ID prefix. If a new server has the same name, the name refers to the dead one. To remove
-a running server, use 'cube server leave'.`,
+<server> is its name, ID or ID prefix. If a new server has the same name, the name refers to the failed server. To
+remove a running server, use 'cube server leave'.`,
 		example: "$ cube operator raft remove-peer 8c1d22e0",
 		run: func(ctx context.Context, s *session, args []string) error {
 			cluster, err := s.cluster()
@@ -72,7 +72,7 @@ a running server, use 'cube server leave'.`,
 				return failed(err, "removing server %q", args[0])
 			}
 			fmt.Fprintf(s.Stdout, "Removed server %s\n", printable(id))
-			s.print("Its disk still holds the cluster's keys. If someone else could get them, run " +
+			s.print("The server's disk still holds the cluster's keys. If someone else could read the disk, run " +
 				"'cube operator trust rotate' and change your secrets.\n")
 			return nil
 		},

@@ -25,7 +25,7 @@ func newSnapshotRestore(m *Meta) *command {
 		synopsis:   "Restore the cluster's state from a file",
 		description: `
 Replaces the state of the cluster with a snapshot. Use - for standard input. All changes made after the snapshot are
-lost, except for changes to who has access. If the snapshot is corrupt or uses a newer format, nothing is changed.
+lost, except for access control changes. If the snapshot is corrupt or uses a newer format, nothing is changed.
 
 To restore a snapshot on new servers, you need the old cluster's recovery key. The old nodes then reconnect on their
 own.`,
@@ -55,7 +55,8 @@ func (r *restoreFlags) run(ctx context.Context, s *session, path string) error {
 	var noKey *api.Error
 	if errors.As(err, &noKey) && noKey.Code == api.CodeConflict {
 		if r.yes || path == "-" {
-			return failed(fmt.Errorf("%w. Use -recovery-key, or -without-recovery-key to restore the rest", noKey),
+			return failed(fmt.Errorf("%w. Use -recovery-key, or use -without-recovery-key to restore everything else",
+				noKey),
 				"restoring %q", path)
 		}
 		fmt.Fprintf(s.Stdout, "Warning: %s. If you have the key, use -recovery-key.\n", printable(noKey.Message))

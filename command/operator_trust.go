@@ -73,8 +73,8 @@ func newTrustRotate(m *Meta) *command {
 	return &command{
 		meta: m, name: "operator trust rotate", synopsis: "Replace the root certificate",
 		description: `
-Creates a new root and deletes the private key of the old one. Connected members get new certificates within seconds,
-and offline members when they return. Nothing is restarted, and tokens remain valid.`,
+Creates a new root certificate and deletes the old root's private key. Connected members get new certificates within
+seconds, and offline members get theirs when they reconnect. Nothing is restarted, and tokens remain valid.`,
 		example: "$ cube operator trust rotate",
 		flags:   read.declareData,
 		run: readAndShow(&read, "rotating the root",
@@ -84,10 +84,10 @@ and offline members when they return. Nothing is restarted, and tokens remain va
 			func(s *session, _ format, t *api.TrustStatus) {
 				fmt.Fprintf(s.Stdout, "Created the new root %s\n", t.RootPin)
 				if len(t.Offline) > 0 {
-					fmt.Fprintf(s.Stdout, "%s will switch to it after reconnecting\n",
+					fmt.Fprintf(s.Stdout, "%s will switch to the new root after reconnecting\n",
 						countOf(len(t.Offline), "offline member"))
 				}
-				s.print("Save a new snapshot now: nodes no longer trust the root in older ones\n")
+				s.print("Save a new snapshot now: nodes no longer trust the root in older snapshots\n")
 			}),
 	}
 }

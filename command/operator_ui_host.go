@@ -19,7 +19,7 @@ func newUIHost(m *Meta) *command {
 Makes the edge nodes serve the web UI and the documentation over HTTPS, so that people can sign in without the CLI. The
 host gets a certificate like any route, and 'cube route' shows its status. No job can use the host.
 
-Edge nodes can read this traffic, including the tokens of browsers. Changing or removing the host signs out all
+Edge nodes can read this traffic, including browser session tokens. Changing or removing the host signs out all
 browsers.`,
 		example: `
 $ cube operator ui-host cube.example.com

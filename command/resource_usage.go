@@ -117,8 +117,8 @@ func (u usage) notes() (lines []string) {
 		lines = append(lines, printable(fmt.Sprintf("%s: usage not available: %s", n.Name, n.Reason)))
 	}
 	if u.Omitted > 0 {
-		lines = append(lines, fmt.Sprintf("%s not measured: the limit is %d", countOf(u.Omitted, "more instance"),
-			api.MaxUsage))
+		lines = append(lines, fmt.Sprintf("%s not measured: usage is reported for at most %d instances",
+			countOf(u.Omitted, "more instance"), api.MaxUsage))
 	}
 	return lines
 }

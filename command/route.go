@@ -18,10 +18,11 @@ func newRoute(m *Meta) *command {
 	unchecked := uncheckedTasks{}
 	return &command{
 		meta: m, name: "route", args: "[host]", max: 1, namespaced: true, predict: predictRoutes,
-		synopsis: "Show where hosts and exposed ports lead",
+		synopsis: "List routes and exposed ports",
 		description: `
-Lists the routes and exposed ports, with the task that each one leads to, its healthy instances, how many edge nodes
-serve it, and how long its certificate is valid. Anything that a route is waiting for is listed below the table.
+Lists the routes and exposed ports, with their target tasks, the number of healthy instances, the number of edge nodes
+that serve them, and how long their certificates are valid. Anything that a route is waiting for is listed below the
+table.
 
 With a host, a URL or a port number, shows the matching routes in detail, and the addresses of the edge nodes.`,
 		example: `

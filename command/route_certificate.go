@@ -61,7 +61,7 @@ func plainLocalhost(v *api.RouteView) bool {
 	return v.Certificate.Name == "" && strings.HasSuffix("."+v.Route.Host, ".localhost")
 }
 
-// httpsProblems says what a route's certificate is waiting for, and which edges can't serve it.
+// httpsProblems describes what a route's certificate is waiting for, and which edges can't serve HTTPS.
 func httpsProblems(f format, v *api.RouteView) (problems []string) {
 	c := v.Certificate
 	if c == nil || plainLocalhost(v) {
@@ -84,7 +84,8 @@ func httpsProblems(f format, v *api.RouteView) (problems []string) {
 				name = "NODE" // The node picks its own name, which may not be safe to paste into a shell.
 			}
 			problems = append(problems, fmt.Sprintf(
-				"edge %s may not serve HTTPS. If you trust it, run 'cube node edge -allow %s'", e.Name, name))
+				"edge %s is not allowed to serve HTTPS. If you trust the node, run 'cube node edge -allow %s'",
+				e.Name, name))
 		}
 	}
 	return problems

@@ -9,7 +9,7 @@ import (
 	"cube/jobspec"
 )
 
-// warnAboutRoutes points out routing settings that are valid but have no effect.
+// warnAboutRoutes warns about routing settings that are valid but have no effect.
 func (s *session) warnAboutRoutes(sub api.Submission) {
 	if !strings.Contains(sub.Source, "canary") && !strings.Contains(sub.Source, "traefik.") {
 		return // Skip parsing, which is slow for large files.
@@ -29,7 +29,8 @@ func (s *session) warnAboutRoutes(sub api.Submission) {
 
 func routeWarnings(t *api.Task) (warnings []string) {
 	if t.Update.Canary == 0 && slices.ContainsFunc(t.Routes, func(r api.Route) bool { return r.Canary != nil }) {
-		warnings = append(warnings, "canary in a route has no effect without canaries. Add update { canary = 1 }")
+		warnings = append(warnings,
+			`a route's "canary" attribute has no effect without canaries. Add update { canary = 1 }`)
 	}
 	labels, _ := t.Config["labels"].(map[string]any)
 	for name := range labels {

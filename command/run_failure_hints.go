@@ -41,8 +41,8 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 	printTails(ctx, m.session, m.cluster, failing)
 }
 
-// adviseOnSecret explains how long the wait can take and how to end it, as soon as an instance fails with a new secret
-// value.
+// adviseOnSecret prints advice as soon as an instance fails with a new secret value. It tells the user when the
+// deployment will time out and how to revert the secret.
 func (m *runMonitor) adviseOnSecret(c *runCondition) {
 	if m.secret == "" || m.advised || c.status == nil || !c.deploying() {
 		return
@@ -55,7 +55,7 @@ func (m *runMonitor) adviseOnSecret(c *runCondition) {
 	m.advised = true
 	text := fmt.Sprintf("Job %q is failing with the new value", c.name)
 	if left := c.status.Deployment.Deadline.Sub(m.Now()); left > 0 {
-		text += ". Unless it recovers, the deployment fails within " + duration(left)
+		text += ". Unless the job recovers, the deployment will fail within " + duration(left)
 	}
 	m.screen.log(false, text)
 	m.screen.log(false, "To undo the change now, press Ctrl-C and run: cube secret revert "+m.hintName(m.secret))

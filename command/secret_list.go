@@ -44,8 +44,8 @@ func printSecrets(s *session, f format, all []*api.Secret) {
 	}
 }
 
-// secretUsers lists the jobs that use a secret. It includes the secret's versions unless a job only uses the current
-// one.
+// secretUsers lists the jobs that use a secret. If a job uses an older version of the secret, its entry also lists the
+// versions that the job uses.
 func secretUsers(c *api.Secret) (users []string) {
 	versions := map[string][]string{}
 	for _, v := range slices.Backward(c.Versions) {

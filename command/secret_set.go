@@ -108,7 +108,7 @@ func promptSecret(terminal *os.File, out io.Writer, prompt string) ([]byte, erro
 	return []byte(string(line)), nil
 }
 
-// changeSecret submits a change to a secret and waits for the jobs that roll it out.
+// changeSecret submits a change to a secret and waits for the affected jobs to roll out the new value.
 func changeSecret(ctx context.Context, s *session, o *runFlags, action, name string,
 	change func(context.Context, api.Cluster, api.WriteMeta) (*api.SecretChange, error)) error {
 	cluster, err := s.cluster()
@@ -138,7 +138,7 @@ func changeSecret(ctx context.Context, s *session, o *runFlags, action, name str
 	s.print(printable(text) + "\n")
 	for _, job := range c.Skipped {
 		fmt.Fprintf(s.Stderr, "Warning: job %q keeps the old value because its deployment is paused or has failed. "+
-			"Run its task file, or resume or revert the job and set the secret again\n", job)
+			"Run the job's task file, or resume or revert the job and set the secret again\n", job)
 	}
 	if o.detach || len(jobs) == 0 {
 		return nil

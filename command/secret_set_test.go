@@ -58,6 +58,6 @@ func TestAdviceOnFailingSecret(t *testing.T) {
 				t.Errorf("after %d restarts:\n%s", a.Restarts, &p.stdout)
 			}
 		}
-		p.shows("fails within 10m")
+		p.shows("will fail within 10m")
 	})
 }

@@ -20,7 +20,7 @@ func newService(m *Meta) *command {
 		meta: m, name: "service", args: "[name]", max: 1, namespaced: true, predict: predictJobs,
 		synopsis: "Show task names and which instances get traffic",
 		description: `
-Lists the names at which tasks reach each other. Every task with a port has one.
+Lists the DNS names that tasks use to reach each other. Every task with a port has a DNS name.
 
 With a job, job/task or DNS name, shows which instances receive traffic, and why the others don't.`,
 		example: `
@@ -76,7 +76,7 @@ func findServices(ctx context.Context, s *session, read *readFlags, c api.Cluste
 	}
 	found, err := query(ctx, s, read, ofJob)
 	if api.CodeOf(err) == api.CodeNotFound && task == "" {
-		// Within its job, a task is known by its bare name, so accept that too.
+		// Tasks in the same job reach each other by task name alone, so accept that form too.
 		task = api.ShortName(job)
 		if job, err = jobOfService(ctx, s, read, c, job); err == nil {
 			found, err = query(ctx, s, read, ofJob)
@@ -115,7 +115,7 @@ func noService(name string) error {
 
 func printServices(s *session, f format, services []*api.ServiceView) {
 	if len(services) == 0 {
-		s.print("No services. Every task with a port block has one\n")
+		s.print("No services. Cube creates a service for every task that has a port block\n")
 		return
 	}
 	t := newTable("Name", "Task", "Ports", "Healthy")

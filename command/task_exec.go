@@ -116,7 +116,8 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 	running := slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
 		return a.Phase != api.PhaseRunning
 	})
-	// After an update, an old instance can still be shutting down. Only use it if there is no other.
+	// After an update, an old instance can still be shutting down. Only use that instance if no other instance is
+	// running.
 	slices.SortStableFunc(running, func(a, b *api.Allocation) int {
 		switch {
 		case (a.Desired == api.DesiredRun) == (b.Desired == api.DesiredRun):

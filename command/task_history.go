@@ -43,7 +43,7 @@ $ cube task history -version stable web`,
 	}
 }
 
-// readHistory returns the given version of a job, or all versions if version is empty.
+// readHistory returns the given version of a job, or all versions if no version is given.
 func readHistory(ctx context.Context, s *session, c api.Cluster, read *readFlags,
 	job, version string) ([]*api.Revision, error) {
 	history, err := query(ctx, s, read, func(ctx context.Context, q api.Query) ([]*api.Revision, api.ReadMeta, error) {

@@ -47,7 +47,7 @@ $ cube task run -var version=1.28 web.hcl`,
 				return failed(err, "running %q", args[0])
 			}
 			for _, name := range registered.OutdatedSecrets {
-				fmt.Fprintf(s.Stderr, "Warning: using an earlier value of secret %q, because the current one was "+
+				fmt.Fprintf(s.Stderr, "Warning: using an earlier value of secret %q, because the current value was "+
 					"rolled back. To try again, run 'cube secret set %s'\n", name, printable(s.hintName(name)))
 			}
 			if o.detach {

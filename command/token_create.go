@@ -16,9 +16,9 @@ func newTokenCreate(m *Meta) *command {
 		meta: m, name: "token create", args: "<name>", min: 1, max: 1,
 		synopsis: "Create a token for a CI job or another service",
 		description: `
-Creates a token and prints it to standard output. It can't be shown again. To use it, set CUBE_ADDR to a server, and
-either set CUBE_TOKEN to the token or CUBE_TOKEN_FILE to a file that contains it. The token also identifies the cluster,
-so no certificate is needed.
+Creates a token and prints it to standard output. The token can't be shown again. To use it, set CUBE_ADDR to a server,
+and either set CUBE_TOKEN to the token or CUBE_TOKEN_FILE to a file that contains it. The token also identifies the
+cluster, so no certificate is needed.
 
 For people, use 'cube access invite' instead.`,
 		example: `

@@ -14,8 +14,8 @@ func newTokenRevoke(m *Meta) *command {
 		synopsis: "Revoke a token, login or invitation",
 		description: `
 Revokes a token and ends the log streams and exec sessions that use it. If you give a person's name, all of their logins
-and invitations are revoked. People keep their roles until you run 'cube access revoke'. An unused invitation leaves no
-role behind.`,
+and invitations are revoked. People keep their roles until you run 'cube access revoke'. If you revoke an unused
+invitation, its role is never granted.`,
 		example: `
 $ cube token revoke deploy
 $ cube token revoke 5e7e850c`,

@@ -28,11 +28,11 @@ func newUI(m *Meta) *command {
 		meta: m, name: "ui", args: "[job]", max: 1, jobArg: true, predict: predictJobs,
 		synopsis: "Open the web UI in your browser",
 		description: `
-Opens the web UI and signs you in with your current name and roles, for 12 hours. The link that it prints works once,
-within a minute.
+Opens the web UI and signs you in with your current name and roles, for 12 hours. The printed link works once and
+expires after a minute.
 
 On a server's machine, the browser connects to the agent and the command exits. Anywhere else, the command keeps running
-and passes the browser's requests to the servers. Stopping it signs the browser out.
+and passes the browser's requests to the servers. Stopping the command signs the browser out.
 
 To sign in on a phone or on a page that is already open, use -code.`,
 		example: `
@@ -56,7 +56,7 @@ func (o *uiOptions) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.print, "print", false, "Print the link, but don't open a browser.")
 	f.BoolVar(&o.code, "code", false, "Only print a code to type into the sign-in page.")
 	f.IntVar(&o.port, "port", 0, "Keep running and serve the UI on this loopback `port`, even on a server's machine.")
-	f.Var((*lifetimeFlag)(&o.request.For), "for", "Let the link or code work for this `duration`, "+
+	f.Var((*lifetimeFlag)(&o.request.For), "for", "Keep the link or code valid for this `duration`, "+
 		"up to 10m. Default: 1m.")
 }
 
@@ -135,7 +135,7 @@ func (s *session) showLink(ctx context.Context, o uiOptions, address, page strin
 	case !s.hasDisplay():
 		fmt.Fprintln(s.Stderr, printable(remoteBrowserHint(address, code.UI)))
 	case s.Getenv("SUDO_USER") != "":
-		fmt.Fprintln(s.Stderr, "Open it in your browser. Cube doesn't start a browser under sudo")
+		fmt.Fprintln(s.Stderr, "Open the link in your browser. Cube doesn't start a browser under sudo")
 	default:
 		ctx, cancel := context.WithTimeout(ctx, lifetime)
 		defer cancel()

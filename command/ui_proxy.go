@@ -19,11 +19,12 @@ import (
 	"cube/website"
 )
 
-// signOutTimeout is how long to wait for the servers after Ctrl-C. It allows for one unresponsive server.
+// signOutTimeout is how long to wait for the servers after Ctrl-C. It is long enough to try another server if the first
+// is unresponsive.
 const signOutTimeout = 8 * time.Second
 
 // uiProxy serves the web UI to a browser that can't verify the servers' certificates itself. Any user of the machine
-// can connect to it, so it has no credentials of its own: each request needs the browser's token.
+// can connect to the proxy, so the proxy has no credentials of its own. Each request must carry the browser's token.
 type uiProxy struct {
 	files   http.Handler // embedded, so that the UI loads even if no server responds
 	servers *http.Transport
@@ -51,7 +52,7 @@ func newUIProxy(servers *http.Transport) *uiProxy {
 	return p
 }
 
-// run serves l until ctx is done. It calls started once browsers can connect.
+// run serves l until ctx is done. It calls the "started" callback once browsers can connect.
 func (p *uiProxy) run(ctx context.Context, l net.Listener, warnings io.Writer, started func()) error {
 	server := &http.Server{Handler: p, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: 2 * time.Minute,
 		BaseContext: func(net.Listener) context.Context { return ctx }}
@@ -73,7 +74,7 @@ func (p *uiProxy) run(ctx context.Context, l net.Listener, warnings io.Writer, s
 
 func (p *uiProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch host := (&url.URL{Host: r.Host}).Hostname(); {
-	case host != "127.0.0.1" && host != "localhost": // Any other name indicates DNS rebinding.
+	case host != "127.0.0.1" && host != "localhost": // Any other host name indicates a DNS rebinding attack.
 		rest.WriteError(w, api.Errorf(api.CodeForbidden, "host name %.80q is not allowed: use 127.0.0.1", r.Host))
 	case rest.IsCrossOrigin(r) && !website.FollowsLink(r):
 		rest.WriteError(w, api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed"))

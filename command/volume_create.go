@@ -56,8 +56,8 @@ $ cube volume create -node n1 -access single-writer queue`,
 			if v.Kept {
 				with = "with data from a previous volume"
 			}
-			s.print(printable(fmt.Sprintf("Created volume %s on node %s, %s: %s", v.Name, v.NodeName, with, v.Path)) +
-				"\n")
+			s.print(printable(fmt.Sprintf("Created volume %s on node %s at %s (%s)",
+				v.Name, v.NodeName, v.Path, with)) + "\n")
 			return nil
 		},
 	}

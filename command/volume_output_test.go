@@ -19,7 +19,7 @@ func TestVolumes(t *testing.T) {
 		c.allocs[1].NodeID, c.allocs[4].NodeID = c.nodes[0].ID, c.nodes[0].ID
 
 		p.cube(0, "volume", "create", "db-data", "-node", c.nodes[0].ID, "-access", "single-writer")
-		p.shows("Created volume db-data on node n1, empty: /var/lib/cube/client/volumes/db-data")
+		p.shows("Created volume db-data on node n1 at /var/lib/cube/client/volumes/db-data (empty)")
 		c.nodes[0].Volumes[1].Made = &api.VolumeOrigin{By: "ann@host", At: time.Now().Add(-time.Hour)}
 		p.fresh()
 		p.cube(0, "volume", "list")

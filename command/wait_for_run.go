@@ -100,7 +100,7 @@ func (c *runCondition) check(now time.Time) outcome {
 	return instances
 }
 
-// evaluated reports whether the scheduler has finished with this version.
+// evaluated reports whether the scheduler has finished evaluating this version.
 func (c *runCondition) evaluated() bool {
 	e := c.status.Evaluation
 	return e == nil || e.JobVersion >= c.version && !e.Status.Open()

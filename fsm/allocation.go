@@ -46,7 +46,8 @@ func (a *allocation) live() bool { return !a.phase.Terminal() }
 // wanted reports whether the instance should be running (see api.AllocationRow.Wanted).
 func (a *allocation) wanted() bool { return a.live() && a.desired == api.DesiredRun }
 
-// proven reports whether an update can move on from the instance (see api.AllocationRow.Proven).
+// proven reports whether the instance is healthy and not reloading, so that a rolling update can proceed (see
+// api.AllocationRow.Proven).
 func (a *allocation) proven() bool { return a.health == api.HealthHealthy && !a.reloading }
 
 // nodeKey orders a node's allocations by modify index so that polls only read the rows that have changed.

@@ -6,8 +6,9 @@ import (
 	"cube/api"
 )
 
-// AuditWindow is the number of recent audit entries in the state. Servers copy them to their files in the background,
-// so Apply never waits for the disk. The window covers a few seconds at the highest write rate, and takes about 3 MiB.
+// AuditWindow is the number of recent audit entries in the state. Each server copies the entries to its audit log file
+// in the background, so Apply never waits for the disk. The window covers a few seconds at the highest write rate, and
+// takes about 3 MiB.
 const AuditWindow = 8192
 
 // AuditTail holds the most recent entries in the audit log.

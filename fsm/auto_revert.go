@@ -15,8 +15,9 @@ func (j *job) lastStable() int {
 	})
 }
 
-// revertsOnFailure reports whether a failed deployment of the current version should be reverted. A new secret is
-// reverted even without auto_revert, because the user who set it may know nothing about the job.
+// revertsOnFailure reports whether a failed deployment of the current version should be reverted. A deployment caused
+// by a secret change is reverted even without auto_revert, because the user who set the secret may know nothing about
+// the job.
 func (j *job) revertsOnFailure() bool {
 	if slices.ContainsFunc(j.current().Tasks, func(t *api.Task) bool { return t.Update.AutoRevert }) {
 		return true

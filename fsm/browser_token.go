@@ -7,7 +7,7 @@ import (
 )
 
 // maxBrowserTokens is the maximum number of browser tokens per subject. The same limit applies separately to codes.
-// Anyone with a role can create both, so the table would otherwise be unbounded.
+// Any user with a role can create tokens and codes, so the table would otherwise be unbounded.
 const maxBrowserTokens = 50
 
 // tokenValid reports whether a stored token can be used. A browser token is only valid as long as the credential used

@@ -9,8 +9,8 @@ import (
 // SetCertificate creates or replaces a custom certificate.
 type SetCertificate struct {
 	Certificate CustomCertificate
-	// IfIndex, if set, makes the command a no-op unless the row has this ModifyIndex. It keeps the leader's loop from
-	// undoing a user's change.
+	// IfIndex, if set, makes the command a no-op unless the row has this ModifyIndex. This prevents the leader's
+	// background loop from undoing a user's change.
 	IfIndex uint64     `json:",omitempty"`
 	Event   api.Reason `json:",omitempty"` // added to the timelines of jobs that use the certificate
 }
@@ -47,7 +47,7 @@ func (s *state) setCertificate(b *SetCertificate, who string) Result {
 	if b.IfIndex == 0 {
 		if host := s.UncoveredHost(c.Name, &c.CertificateInfo); host != "" {
 			return refused(s.index, api.Errorf(api.CodeConflict,
-				"certificate %q is in use for %s, but the new one only covers %s", c.Name, host,
+				"certificate %q is in use for %s, but the new certificate only covers %s", c.Name, host,
 				api.FirstOf(c.Hosts, 5)))
 		}
 		c.SetBy = who

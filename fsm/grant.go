@@ -17,8 +17,8 @@ func newGrants() *btree.BTreeG[api.Grant] {
 	})
 }
 
-// GrantRole creates or replaces a grant. Its times are set when the entry is applied, so that a retried request is
-// identical to the original.
+// GrantRole creates or replaces a grant. The grant's timestamps are set when the entry is applied, so that a retried
+// request is identical to the original.
 type GrantRole struct {
 	Subject string
 	api.GrantRequest
@@ -79,8 +79,8 @@ func (s *state) revokeRoles(b *RevokeRoles) Result {
 	return s.done()
 }
 
-// logOutIfNoRole deletes the logins and invitations of a user who has no role, so that they can't inherit a role that
-// is later granted to the same name.
+// logOutIfNoRole deletes the logins and invitations of a user who has no role, so that these credentials can't inherit
+// a role that is later granted to the same name.
 func (s *state) logOutIfNoRole(subject string) {
 	if len(unexpiredGrants(s.grantsOf(subject), s.time())) > 0 {
 		return

@@ -49,7 +49,7 @@ func (s *state) removeChild(name string) {
 	}
 	if len(ended) <= maxReaped {
 		s.deleteJob(j)
-		s.timeline.Delete(name) // A deleted child job leaves no timeline behind.
+		s.timeline.Delete(name) // Deleting a child job also deletes its timeline.
 		s.jobs.rows.Delete(j)
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// keyedTree is a copy-on-write table whose rows have a single key. The busiest tables use it because it compares keys
-// directly, whereas a tree from newTree copies two whole rows for every comparison.
+// keyedTree is a copy-on-write table whose rows have a single key. The most frequently updated tables use keyedTree
+// because it compares keys directly, whereas a tree from newTree copies two whole rows for every comparison.
 type keyedTree[K cmp.Ordered, T interface{ key() K }] struct{ rows *btree.Map[K, T] }
 
 func newKeyedTree[K cmp.Ordered, T interface{ key() K }]() keyedTree[K, T] {

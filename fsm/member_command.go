@@ -19,7 +19,7 @@ func (s *state) acceptMember(b *AcceptMember, who string) Result {
 	if old := s.trust.member(m.ID); old != nil {
 		if old.Revoked || old.Role != m.Role || !bytes.Equal(old.PublicKey, m.PublicKey) {
 			return refused(s.index, api.Errorf(api.CodeConflict, "the ID %.8s is taken or has been revoked. "+
-				"Start the client with -new-identity, or the server with an empty data directory", m.ID))
+				"Restart the agent with -new-identity (for a client) or an empty data directory (for a server)", m.ID))
 		}
 		return s.done()
 	}

@@ -12,7 +12,8 @@ func (s *state) intern(name string) uint32 {
 		return h
 	}
 	h := uint32(len(s.names))
-	// Appending is safe even though snapshots share the backing array, because they never read past their own length.
+	// Appending is safe even though snapshots share the backing array, because a snapshot never reads past the length
+	// of its own slice.
 	s.names = append(s.names, name)
 	s.handles[name] = h
 	return h

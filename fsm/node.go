@@ -100,7 +100,8 @@ func (s *state) putNode(n nodeRow) {
 		s.nodeUnavailable()
 	}
 	if len(n.node.Volumes) > 0 || known && len(old.node.Volumes) > 0 {
-		// Wake blocked evaluations. This node's volumes may have prevented them from using volumes on other nodes.
+		// Wake blocked evaluations. This node's volumes may have prevented their jobs from using volumes on other
+		// nodes.
 		s.resourcesFreed()
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// RemoveNode deletes a node and its allocations, and revokes its key. For Force, see api.NodeRemoval.
+// RemoveNode deletes a node and its allocations, and revokes its key. See api.NodeRemoval for the meaning of Force.
 type RemoveNode struct {
 	Node  string
 	Force bool `json:",omitempty"`
@@ -50,18 +50,18 @@ func (t *tables) checkUnneeded(n nodeRow) error {
 		switch {
 		case a.live() && n.node.Status != api.NodeDown:
 			return api.Errorf(api.CodeConflict, "%s is still running on node %s. Drain the node first, or use -force "+
-				"to cut it off now", api.InstanceName(j.name, t.names[a.task], a.slot), n.node.Name)
+				"to remove the node immediately", api.InstanceName(j.name, t.names[a.task], a.slot), n.node.Name)
 		case a.live():
 			return api.Errorf(api.CodeConflict, "%s may still be running on the disconnected node. If you are sure "+
 				"that the machine is off, use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
 		case !j.current().Stopped && t.latestFailure(j, &a):
-			return api.Errorf(api.CodeConflict, "%s failed on this node and would start again on another one. Stop "+
-				"its job first, or use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
+			return api.Errorf(api.CodeConflict, "%s failed on this node and would start again on another node. Stop "+
+				"the job first, or use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
 		}
 	}
 	if len(n.node.Volumes) > 0 {
-		return api.Errorf(api.CodeConflict, "node %s (%.8s) has the volume %s. If its data is lost or no longer "+
-			"needed, use -force", n.node.Name, n.id, n.node.Volumes[0].Name)
+		return api.Errorf(api.CodeConflict, "node %s (%.8s) still has volume %s. If the volume's data is lost or no "+
+			"longer needed, use -force", n.node.Name, n.id, n.node.Volumes[0].Name)
 	}
 	return nil
 }

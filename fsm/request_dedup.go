@@ -12,7 +12,7 @@ import (
 
 // request records an applied API request, so that retries can be deduplicated.
 type request struct {
-	index      uint64 // index uniquely identifies the request, because a log entry contains at most one.
+	index      uint64 // index uniquely identifies the request, because each log entry contains at most one request.
 	id         string
 	body       [sha256.Size]byte
 	registered []RegisteredJob
@@ -20,7 +20,7 @@ type request struct {
 }
 
 // rememberedRequests is the size of the deduplication window. Clients stop retrying long before a request drops out of
-// it.
+// the window.
 const rememberedRequests = 1 << 16
 
 // maxRequestID is the maximum length of a request ID in bytes.

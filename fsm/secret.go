@@ -16,8 +16,8 @@ type Secret struct {
 	Name     string
 	Last     uint64          // the last version number used; preserved when the secret is deleted
 	Versions []SecretVersion // newest first; empty if the secret was deleted
-	// RolledBack lists the jobs that failed with the current version and were rolled back to an earlier one. They keep
-	// that version until the secret is set again.
+	// RolledBack lists the jobs that failed with the current version and were rolled back to an earlier one. These jobs
+	// keep the earlier version until the secret is set again.
 	RolledBack []string `json:",omitempty"`
 }
 

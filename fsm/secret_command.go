@@ -51,7 +51,7 @@ func (s *state) setSecret(name string, v SecretVersion) Result {
 	}
 	r := s.done()
 	r.Registered = []RegisteredJob{{Name: name, Version: c.Last, Changed: changed}}
-	// Do this even if the value is unchanged, so that setting it again retries a rollout that was reverted.
+	// Do this even if the value is unchanged, so that setting the secret again retries a rollout that was reverted.
 	for _, row := range users {
 		switch spec := rotated(row.current(), c); {
 		case spec == nil:

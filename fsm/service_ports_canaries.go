@@ -7,7 +7,8 @@ func (s *Snapshot) ServicePorts(job, task string) []api.ServicePort {
 	return ServicePortsOf(s.Job(job), task)
 }
 
-// ServicePortsOf returns the ports of a task in one version of a job. It returns nil if either doesn't exist.
+// ServicePortsOf returns the ports of a task in one version of a job. It returns nil if the version or the task doesn't
+// exist.
 func ServicePortsOf(job *api.Job, task string) (ports []api.ServicePort) {
 	if job == nil || job.Task(task) == nil {
 		return nil
@@ -32,8 +33,8 @@ func (s *Snapshot) IsCanary(row *api.AllocationRow) bool {
 	return row.Version == s.CanaryVersion(row.Job, row.Task)
 }
 
-// ServedTask returns the task whose service an instance belongs to. That is its own task, unless the current version of
-// the job has renamed it (see api.Job.RenamedIn).
+// ServedTask returns the task whose service an instance belongs to. This is the instance's own task, unless the current
+// version of the job has renamed that task (see api.Job.RenamedIn).
 func (s *Snapshot) ServedTask(row *api.AllocationRow) string {
 	j := s.jobs.get(row.Job)
 	if v := j.version(row.Version); v != nil {

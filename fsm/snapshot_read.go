@@ -207,8 +207,8 @@ func (s *state) restoreState(r *reader) {
 	s.epoch, s.counter, s.rules = r.Uvarint32(), r.Uvarint32(), r.Uvarint16()
 	s.now, s.freed = r.Varint(), r.Uvarint()
 	if s.rules > RulesVersion {
-		r.Fail("its rules version is %d, but this version supports up to %d: it was %w", s.rules, RulesVersion,
-			ErrNewer)
+		r.Fail("unsupported rules version %d (this version of Cube supports up to %d): the snapshot was %w",
+			s.rules, RulesVersion, ErrNewer)
 	}
 	for i := range r.Count(2) {
 		changed, deleted := r.Uvarint(), r.Uvarint()

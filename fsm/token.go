@@ -22,8 +22,8 @@ func newTokens() *btree.BTreeG[StoredToken] {
 
 func tokenKey(id string) StoredToken { return StoredToken{Token: api.Token{ID: id}} }
 
-// IssueToken stores a new token. The secret is random, so a retried request can't get the original response. It
-// replaces the token from the earlier attempt instead.
+// IssueToken stores a new token. The secret is random, so a retry can't return the original response. Instead, the
+// retry replaces the token from the earlier attempt.
 type IssueToken struct {
 	Token      StoredToken
 	Grant      *GrantRole `json:",omitempty"` // for a service token
@@ -46,7 +46,7 @@ func (s *state) issueToken(b *IssueToken) Result {
 			invitation = &old
 		case sameHolder && t.Kind == api.TokenService:
 			return refused(s.index, api.Errorf(api.CodeConflict,
-				"the name is in use: choose another, or run 'cube token revoke %s' first", t.Name))
+				"the name is in use: choose another name, or run 'cube token revoke %s' first", t.Name))
 		}
 	}
 	if exchangedFor(t.Kind) != "" && invitation == nil {
@@ -83,15 +83,15 @@ func (s *state) prepareSubject(t StoredToken) {
 	case t.Kind == api.TokenService:
 		s.deleteGrants(t.Subject()) // A new token must not inherit roles from an old one with the same name.
 	case t.Kind == api.TokenInvitation, t.Offer != nil:
-		s.logOutIfNoRole(t.Subject()) // The name may now belong to someone else.
+		s.logOutIfNoRole(t.Subject()) // The user name may now belong to a different person.
 	}
 	if t.ForBrowser() {
 		s.makeRoomForBrowser(t)
 	}
 }
 
-// RevokeTokens deletes the tokens of a subject. They are selected when the entry is applied, so a concurrent login
-// can't avoid revocation.
+// RevokeTokens deletes the tokens of a subject. The tokens are selected when the entry is applied, so a concurrent
+// login can't avoid revocation.
 type RevokeTokens struct {
 	Subject string
 	ID      string `json:",omitempty"` // if empty, all of the subject's tokens are revoked

@@ -19,7 +19,8 @@ func (s *state) setUIHost(b *SetUIHost) Result {
 		}
 	}
 	if old := s.UIHost().Host; old != "" && old != b.Host {
-		s.signOutBrowsers() // A job can now claim the old host, and open tabs would send their tokens to it.
+		// A job can now claim the old host name, and open browser tabs would then send their tokens to that job.
+		s.signOutBrowsers()
 	}
 	s.certificates.ui = b.UIHost
 	s.touch(WatchKey{Table: TableRoutes})

@@ -126,8 +126,8 @@ func (s *state) advanceVolumeMove(c *AdvanceVolumeMove) Result {
 func (t *tables) mayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
 	switch to {
 	case api.MoveCopying:
-		// The source node must be ready. If it is down, its instances may still be writing to the volume even though
-		// they are marked lost.
+		// The source node must be ready. If the node is down, its instances may still be writing to the volume even
+		// though they are marked lost.
 		n, ok := t.nodes.get(m.From)
 		return m.Undecided() && ok && n.node.Status == api.NodeReady &&
 			t.volumeUsers(n.handle)[m.Volume.Name] == api.VolumeUsers{}

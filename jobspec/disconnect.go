@@ -21,6 +21,6 @@ func (p *parser) readDisconnect(r *body, t *api.Task, kind api.JobType) {
 		}
 	}
 	if d.LostAfter == 0 && d.StopOnClientAfter == 0 && !r.hasErrors() {
-		p.addf(r.block.DefRange(), "disconnect is empty: set lost_after, stop_on_client_after or both")
+		p.addf(r.block.DefRange(), "the disconnect block is empty: set lost_after, stop_on_client_after or both")
 	}
 }

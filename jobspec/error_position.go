@@ -70,8 +70,8 @@ func (p *parser) pathStep(block *hclsyntax.Block) string {
 }
 
 // reportError records a validation error from package api at the position of the invalid value. The error's field path
-// starts with the path to this block, which is skipped when locating the value. The outer argument is the length of
-// that prefix.
+// starts with the path to this block. That prefix is skipped when locating the value, and the "outer" argument is its
+// length.
 func (b *body) reportError(err error, outer int) {
 	code := api.CodeInvalid
 	if api.CodeOf(err) == api.CodeNotSupported {

@@ -33,7 +33,7 @@ func Format(src []byte, fileName string) ([]byte, error) {
 	return hclwrite.Format(src), nil
 }
 
-// limitedDiscard is a writer that discards its input and fails once it has received too much.
+// limitedDiscard is a writer that discards its input and fails once the size limit is exceeded.
 type limitedDiscard struct{ remaining int }
 
 func (w *limitedDiscard) Write(p []byte) (int, error) {

@@ -32,10 +32,10 @@ func (p *parser) readReschedule(b *body, t *api.Task, kind api.JobType) {
 		if a := r.attr("unlimited"); a != nil && !r.hasErrors() {
 			switch {
 			case unlimited && attempts != nil:
-				p.addf(a.NameRange, "unlimited = true is not allowed with attempts; remove one of them")
+				p.addf(a.NameRange, `unlimited = true cannot be combined with "attempts"; remove one of them`)
 			case !unlimited && attempts == nil:
 				p.addf(a.NameRange,
-					"unlimited = false requires attempts, the number of attempts allowed within interval")
+					`unlimited = false requires "attempts", the number of attempts allowed within "interval"`)
 			}
 		}
 		switch {

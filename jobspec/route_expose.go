@@ -35,11 +35,11 @@ func readRoutes(b *body, t *api.Task) {
 func readRoutePattern(r *body) string {
 	label := r.block.Labels[0]
 	if r.attr("host") == nil {
-		r.hints["path"] = `; set host too, or write both in the label, as in route "example.com/shop"`
+		r.hints["path"] = `; set "host" too, or write the host and path in the label, as in route "example.com/shop"`
 		return label
 	}
 	if strings.ContainsAny(label, "./") {
-		r.p.addf(r.block.LabelRanges[0], `host is set, so the label must be a plain name, as in route "main"`)
+		r.p.addf(r.block.LabelRanges[0], `"host" is set, so the label must be a plain name, as in route "main"`)
 	}
 	var host, path string
 	if r.text("host", &host) && strings.Contains(host, "/") {
@@ -63,7 +63,7 @@ func readExposes(b *body, t *api.Task) {
 		r.boolean("proxy_protocol", &e.ProxyProtocol)
 		r.stringList("from", &e.From, 0)
 		if a := r.attr("from"); a != nil && len(e.From) == 0 && !r.hasErrors() {
-			r.p.addf(a.Expr.Range(), "from must not be empty; remove it to allow every address")
+			r.p.addf(a.Expr.Range(), `"from" must not be empty; remove it to allow every address`)
 		}
 		t.Exposes = append(t.Exposes, e)
 	})
@@ -80,7 +80,8 @@ func (b *body) textOr(name string, to *string, advice string) {
 	}
 }
 
-// percentage reads a value such as "5%". It refuses plain numbers, because canary = 1 in an update block is a count.
+// percentage reads a value such as "5%". It rejects plain numbers, which would be ambiguous: in an update block,
+// canary = 1 is a number of instances.
 func (b *body) percentage(name string) *float64 {
 	v, rng, ok := b.value(name, 0)
 	if !ok {

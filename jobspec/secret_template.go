@@ -10,7 +10,8 @@ import (
 	"cube/api"
 )
 
-// secretFunction implements secret("name"). It returns a placeholder, because only the node gets the value.
+// secretFunction implements secret("name"). It returns a placeholder, because the secret's value is only sent to the
+// node.
 func secretFunction() function.Function {
 	return function.New(&function.Spec{
 		Params: []function.Parameter{{Name: "name", Type: cty.String, AllowMarked: true}},
@@ -43,15 +44,16 @@ func (e *expression) checkSecretsAllowed(x hclsyntax.Expression, opts evalOption
 
 // readTemplates reads the secret and template blocks of a task, sidecar or hook. t provides the driver and the mounts.
 func (p *parser) readTemplates(b *body, t *api.Task) (list []api.Template) {
-	// add reads the keys that secret and template blocks share. pathKey is the block's name for the destination.
+	// add reads the keys that secret and template blocks share. pathKey is the name of the attribute that holds the
+	// destination path.
 	add := func(r *body, f api.Template, pathKey string) {
 		r.text("change_mode", &f.ChangeMode)
 		r.text("change_signal", &f.ChangeSignal)
 		if r.finish(); r.hasErrors() {
 			return
 		}
-		// The list is checked again with the task. Comparing only the first few entries keeps parsing fast for very
-		// large files.
+		// The full list is checked later, when the task is validated. Comparing only the first few entries keeps
+		// parsing fast for very large files.
 		const compared = 64
 		var fault *api.FieldError
 		if errors.As(t.CheckTemplate(f, list[:min(len(list), compared)]), &fault) {
@@ -83,7 +85,7 @@ func (p *parser) readTemplates(b *body, t *api.Task) (list []api.Template) {
 			f.Data = v.AsString()
 		}
 		if r.attr("data") == nil || r.attr("destination") == nil {
-			p.addf(r.block.DefRange(), "template requires data and destination")
+			p.addf(r.block.DefRange(), `template requires the "data" and "destination" attributes`)
 		}
 		add(r, f, "destination")
 	})

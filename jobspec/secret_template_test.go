@@ -43,7 +43,7 @@ func TestAttackSecretsInTaskFiles(t *testing.T) {
 		{templateBlock("/x", `var.v`, ""), `the sensitive value refers to an unknown`},
 		{templateBlock("/x", `"`+strings.Repeat("${local.s}", 257)+`"`, ""), `at most 256 references`},
 		{"driver = \"raw_exec\"\ncommand = \"x\"\n" + templateBlock("/etc/x", `""`, ""), `only supports files in`},
-		{`template {}`, `requires data and destination`},
+		{`template {}`, `requires the "data" and "destination" attributes`},
 		{`env = { A = var.v }`, `the sensitive value refers to an unknown`},
 		{`env = { A = secret("shop:db") }`, `its own namespace`},
 		{`env = { A = "$${secret(\"shop:db\")}" }`, `its own namespace`},

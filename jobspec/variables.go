@@ -246,8 +246,8 @@ func ParseVariables(src []byte, fileName string) (map[string]string, error) {
 	return out, nil
 }
 
-// Declared returns the variables that a task file declares, in source order. It only fails if src is not valid HCL, so
-// that callers can ask for the values before they parse the file.
+// Declared returns the variables that a task file declares, in source order. Callers use it to collect the variables'
+// values before they parse the file, so it only fails if src is not valid HCL.
 func Declared(src []byte, fileName string) ([]api.Variable, error) {
 	p := newParser(src, fileName, nil)
 	body := p.parse()

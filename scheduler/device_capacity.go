@@ -14,7 +14,7 @@ import (
 //	the groups of node i     groups[i] <= g < groups[i+1]
 //	the devices of group g   first[g] <= d < first[g+1]
 //
-// It is nil if no node has devices.
+// A nil *devices means that no node has devices.
 type devices struct {
 	groups []int32      // index of each node's first group, followed by the total number of groups
 	first  []int32      // index of each group's first device, followed by the total number of devices

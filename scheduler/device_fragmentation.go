@@ -34,7 +34,7 @@ func quarters() [assumedAmounts]int64 { return [assumedAmounts]int64{1, 2, 3, 4,
 // fitEstimate measures the fragmentation of one device type. For each task in the synthetic workload, it computes how
 // much of a node's free device capacity is usable, given the node's free CPU and memory.
 //
-// Usable capacity is weighted by a price, which is higher the scarcer that capacity is in the cluster. For example, if
+// Usable capacity is weighted by a price that rises as the capacity becomes scarcer in the cluster. For example, if
 // only a few nodes can still run an eight-device task, fragmenting one of them is expensive. Prices stay fixed during a
 // batch, so placing an instance doesn't affect the scores of other nodes.
 type fitEstimate struct {
@@ -181,7 +181,7 @@ func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 	if p.memory > 0 {
 		affordable = min(affordable, max(memory, 0)*4*api.WholeDevice/p.memory)
 	}
-	var most [assumedAmounts]int64 // most holds the same limit for each task size.
+	var most [assumedAmounts]int64 // the corresponding limit for each task size.
 	for i, q := range quarters() {
 		most[i] = affordable / q
 	}

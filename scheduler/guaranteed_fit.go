@@ -61,7 +61,7 @@ func NewHeadroom(s State) *Headroom {
 // placed, the other instances cannot fill all the nodes, so at least one must have room.
 //
 // An instance can also make a node unusable without filling it, through distinct_hosts, a static port or a device. Each
-// such instance blocks at most one node. Suffices assumes the worst case and discounts one node for each of them.
+// such instance blocks at most one node. Suffices assumes the worst case and excludes one node per instance.
 func (r *Headroom) Suffices(wants []Demand, without int) bool {
 	var load api.Resources
 	instances, withPorts, withDevices := 0, 0, 0

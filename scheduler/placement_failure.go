@@ -128,7 +128,7 @@ func (r *request) explainAmong(e *api.Explanation, nodes iter.Seq[int]) {
 	}
 }
 
-// refusals counts the nodes that fail the same filter.
+// refusals counts the nodes rejected by a single filter.
 type refusals struct {
 	refusal
 	nodes     int

@@ -29,7 +29,8 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 		c.quota.Used = c.quota.Used.AddInstances(1, r.task.Reserved())
 		c.result.Reservations = append(c.result.Reservations,
 			api.Reservation{Node: c.view.nodes[node].ID, Resources: r.task.Reserved()})
-		// The view only reserves what is free right now. Resources that will be freed later are tracked by c.capacity.
+		// The view only reserves resources that are currently free. Resources that will be freed later are tracked by
+		// c.capacity.
 		c.view.reserve(node, r.task.Reserved())
 		c.view.reserveClaims(node, r.task)
 		c.view.counts.touch(node)

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// quotaOf returns a namespace's quota. Its usage includes the jobs that this batch has already processed.
+// quotaOf returns a namespace's quota. The quota's usage includes the jobs that this batch has already processed.
 func (b *batch) quotaOf(namespace string) api.QuotaStatus {
 	if q, ok := b.quotas[namespace]; ok {
 		return q
@@ -27,7 +27,7 @@ func (c *reconciler) withinQuota(r *request, s *slot) bool {
 // quotaAllowsMove reports whether a drain can replace the slot's instance in the given order.
 func (c *reconciler) quotaAllowsMove(r *request, s *slot, order string) bool {
 	switch {
-	case s.isUpdating(): // The drain only stops the canary for now.
+	case s.isUpdating(): // At this step, the drain only stops the canary and places nothing.
 		return true
 	case order == api.OrderStopFirst:
 		freed := quotaWithout(c.quota, s.last)

@@ -26,7 +26,7 @@ import (
 	"cube/scheduler/preempt"
 )
 
-// State is an immutable view of the cluster. Its methods never fail. It is implemented by *fsm.Snapshot, and by
+// State is an immutable view of the cluster. Its methods never fail. State is implemented by *fsm.Snapshot, and by
 // schedtest.World for tests.
 type State interface {
 	// Index returns the log index of the view. It becomes the plan's BaseIndex.
@@ -90,7 +90,8 @@ type Options struct {
 	// whether an instance fits. Its results must not change during a call to Schedule. If Load is nil, every node's
 	// load is treated as unknown.
 	Load func(nodeID string) (api.NodeLoad, bool)
-	// Now is the current time in Unix nanoseconds, used for delays and deadlines. If Now is 0, they never expire.
+	// Now is the current time in Unix nanoseconds, used for delays and deadlines. If Now is 0, delays and deadlines
+	// never expire.
 	Now int64
 	// MaxPlacements limits the number of changes in a plan so that it fits in a single log entry. Placements, stops and
 	// in-place updates all count. Zero means no limit. Evaluations that do not fit are left out of the plan, and a
@@ -106,7 +107,8 @@ type Options struct {
 
 // Schedule returns a plan for a batch of evaluations, which are processed in order of priority, then age. The result is
 // deterministic. Earlier evaluations may consume resources that later ones need. Only the first evaluation for each job
-// is processed, because subsequent ones would not see its changes. The rest remain open.
+// is processed, because later evaluations would not see the changes made by the first. The later evaluations remain
+// open.
 //
 // If the scheduler panics while processing an evaluation, that evaluation fails with the panic as its reason. Other
 // evaluations are not affected. Schedule does not modify any value returned by s.

@@ -40,8 +40,8 @@ func (c *reconciler) freesRoomSoon(t *api.Task) bool {
 }
 
 // reclaimRoom makes room for a missing instance of r's task by stopping outdated instances of the job's other tasks
-// early. Normally, these keep running until their replacements are healthy. But the replacements may depend on the
-// missing instance, in which case the update would deadlock.
+// early. Normally, those instances keep running until their replacements are healthy. But the replacements may depend
+// on the missing instance, in which case the update would deadlock.
 func (c *reconciler) reclaimRoom(r *request) {
 	holders := c.optionalHolders(r)
 	if len(holders) == 0 || slices.ContainsFunc(c.job.Tasks, c.freesRoomSoon) {
@@ -66,8 +66,9 @@ func (c *reconciler) stopEarly(r *request, rows []*api.AllocationRow) {
 	}
 }
 
-// optionalHolders returns the outdated instances that reclaimRoom may stop early, keyed by node ordinal. These belong
-// to the job's other tasks and already have a replacement. Tasks with an explicit update order are excluded.
+// optionalHolders returns the outdated instances that reclaimRoom may stop early, keyed by node ordinal. These
+// instances belong to the job's other tasks and already have a replacement. Tasks with an explicit update order are
+// excluded.
 func (c *reconciler) optionalHolders(r *request) (holders map[int][]*api.AllocationRow) {
 	d := c.state.Deployment(c.job.Name)
 	for _, t := range c.job.Tasks {

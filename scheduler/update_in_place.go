@@ -3,8 +3,8 @@ package scheduler
 import "cube/api"
 
 // updateInPlace updates instances from older job versions to the current version without restarting them. An instance
-// qualifies if its configuration is unchanged and it can stay on its node. The rest must be replaced. Reloads are
-// only noted here, and carried out by the rolling update.
+// qualifies if its configuration is unchanged and it can stay on its node. The rest must be replaced. This function
+// only records which instances need a reload. The rolling update performs the reloads.
 func (c *reconciler) updateInPlace(r *request) {
 	for _, rows := range c.heldSlots(r.task) {
 		for i := range rows {

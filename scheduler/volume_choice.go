@@ -11,7 +11,7 @@ import (
 //
 //   - An empty volume is ruled out while another one has data that no active job is bound to. This may be the slot's
 //     own data, if the job was renamed or the servers lost their state.
-//   - Another job's volume is ruled out while there is an unbound one.
+//   - Another job's volume is ruled out while there is an unbound volume.
 //
 // If the choice is between an empty volume and a stopped job's data, both rules apply, and the user has to decide.
 type volumeChoice struct {
@@ -22,8 +22,8 @@ type volumeChoice struct {
 	otherJob map[string]string // maps node ID to the job that the volume is bound to
 }
 
-// newVolumeChoice classifies the volumes on the nodes that the task's constraints allow. It returns nil if none of them
-// is ruled out.
+// newVolumeChoice classifies the volumes on the nodes that the task's constraints allow. It returns nil if no volume is
+// ruled out.
 func (r *request) newVolumeChoice(volume string) *volumeChoice {
 	c := &volumeChoice{volume: volume}
 	i := slices.IndexFunc(r.task.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume })
@@ -85,7 +85,7 @@ func (c *volumeChoice) rulesOut(n *api.Node) api.Reason {
 }
 
 // claimVolumes records a placement on the node. Once the preferred volumes are taken, the task's remaining slots may
-// use the others.
+// use the other volumes.
 func (r *request) claimVolumes(node int) {
 	for _, c := range r.bound.choices {
 		for _, preferred := range []*[]*api.Node{&c.orphaned, &c.unbound} {
@@ -99,7 +99,7 @@ func (r *request) claimVolumes(node int) {
 }
 
 // choiceAdvice returns advice for slots that can't use an empty volume because another volume holds orphaned data. The
-// advice explains how to use or ignore that data. It is "" if there is no such data.
+// advice explains how to use or ignore that data. The result is "" if there is no orphaned data.
 func (r *request) choiceAdvice() api.Reason {
 	for _, c := range r.bound.choices {
 		if i := slices.IndexFunc(c.orphaned, func(n *api.Node) bool { return c.otherJob[n.ID] == "" }); i >= 0 {

@@ -17,7 +17,7 @@ type page struct {
 	Sections []section
 
 	Parent         *page   // for a command, the page that lists all commands
-	Related        []*page // for a command, all commands with the same noun, including itself
+	Related        []*page // for a command, all commands in the same group, including this command
 	Previous, Next *page
 }
 

@@ -18,8 +18,8 @@ type view struct {
 	Results []searchResult
 }
 
-// docsAsset returns the file for a path below /docs/assets/. The documentation shares the UI's colors and icon, but has
-// its own URLs for them because the UI may be turned off or require TLS.
+// docsAsset returns the file for a path below /docs/assets/. The documentation shares the UI's colors and icon, but
+// serves them from its own URLs because the UI may be turned off or require TLS.
 func docsAsset(urlPath string) string {
 	switch name := strings.TrimPrefix(urlPath, "/docs/assets/"); name {
 	case "docs.css", "docs.js":
@@ -69,7 +69,7 @@ func (s *Site) serveSearch(w http.ResponseWriter, r *http.Request, d *documentat
 	w.Header().Set("Vary", "Accept")
 	if strings.Contains(r.Header.Get("Accept"), "application/json") {
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(results) // This only fails if the browser is gone.
+		_ = json.NewEncoder(w).Encode(results) // This only fails if the browser has disconnected.
 		return
 	}
 	s.serveUncached(w, http.StatusOK, d, "search", view{Title: "Search", Query: query, Results: results})
@@ -96,7 +96,7 @@ func (s *Site) serveUncached(w http.ResponseWriter, status int, d *documentation
 	}
 	w.Header().Set("Content-Type", contentType(".html"))
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // This only fails if the browser is gone.
+	_, _ = w.Write(body) // This only fails if the browser has disconnected.
 }
 
 func (s *Site) execute(d *documentation, template string, v view) ([]byte, error) {

@@ -1,12 +1,14 @@
 package website
 
 // navigation lists every page in docs/, in reading order. The sidebar, the start page and the links to the previous and
-// next page are all built from it. It is a function so that nothing is allocated until somebody opens the docs.
+// next page are all built from it. The list is returned by a function so that nothing is allocated until the docs are
+// first requested.
 func navigation() []group {
 	return []group{
 		{Title: "Start here", entries: []entry{
 			{"getting-started", "Getting started", "Start a cluster and run your first task in ten minutes."},
-			{"comparison", "Is Cube right for you?", "How it compares to Kubernetes, Nomad, Swarm, Compose and Kamal."},
+			{"comparison", "Is Cube right for you?",
+				"How Cube compares to Kubernetes, Nomad, Swarm, Compose and Kamal."},
 			{"converting", "From Compose or Nomad", "Convert the files that you already have."},
 			{"from-traefik", "From Traefik", "Replace labels and ingress rules with routes."},
 		}},

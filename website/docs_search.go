@@ -8,13 +8,13 @@ import (
 )
 
 const (
-	maxQueryBytes = 200 // Anyone can search, so a query must be cheap.
+	maxQueryBytes = 200 // Search requires no authentication, so queries must be cheap.
 	maxResults    = 20
-	maxPerPage    = 3 // Otherwise, one long page can push out all the others.
+	maxPerPage    = 3 // Without a per-page limit, one long page could fill all the results.
 	snippetWords  = 30
 )
 
-// searchResult is a section that matches a query. The UI's palette reads it as JSON.
+// searchResult is a section that matches a query. The UI's command palette receives the results as JSON.
 type searchResult struct {
 	Title   string // page title
 	Section string // empty for the top of the page
@@ -131,7 +131,7 @@ func (s *indexedSection) score(terms []string, phrase string) (total float64) {
 		total += 8
 	}
 	if s.page.Parent != nil {
-		total *= 0.8 // A guide is a better answer than the many commands that share its noun.
+		total *= 0.8 // A guide is a better answer than the many command pages whose titles contain the same word.
 	}
 	return total
 }

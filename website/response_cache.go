@@ -22,7 +22,7 @@ type resource struct {
 }
 
 // resourceCache holds the resources that have been requested. Failures aren't cached, so requests for made-up names
-// can't make it grow.
+// can't make the cache grow.
 type resourceCache struct {
 	mu     sync.Mutex
 	byName map[string]*resource
@@ -70,7 +70,7 @@ func (f *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		body, tag = f.gzipped, f.hash+"-gzip"
 	}
 	h.Set("ETag", `"`+tag+`"`)
-	h.Set("Content-Length", strconv.Itoa(len(body))) // ServeContent leaves it out for encoded content.
+	h.Set("Content-Length", strconv.Itoa(len(body))) // ServeContent omits this header for encoded content.
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
 }
 

@@ -12,9 +12,9 @@ import (
 	"cube/internal/seal"
 )
 
-// Gossip is encrypted in the transport rather than with memberlist's keyring, for two reasons. The filters need to see
-// the plaintext, because a compromised node has the key too. And memberlist's 96-bit random nonces are only safe for
-// 2^32 messages, which 5,000 members send within days.
+// Gossip is encrypted in the transport rather than with memberlist's keyring, for two reasons. First, the filters need
+// to see the plaintext, because a compromised node has the key too. Second, memberlist's 96-bit random nonces are only
+// safe for 2^32 messages, which 5,000 members send within days.
 
 const (
 	packetLabel = "gossip packet"
@@ -29,10 +29,10 @@ const (
 
 var (
 	errNoKey    = errors.New("this agent has no gossip key yet")
-	errWrongKey = errors.New("it has a different gossip key or founding key")
+	errWrongKey = errors.New("the peer has a different gossip key or founding key")
 )
 
-// keyring returns the current keys. The first one is used to encrypt.
+// keyring returns the current keys. The first key is used for encryption.
 type keyring func() []*seal.Key
 
 func (k keyring) seal(label string, plaintext []byte) ([]byte, error) {

@@ -158,7 +158,7 @@ func (g *filteredTransport) DialTimeout(addr string, timeout time.Duration) (net
 	return g.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
 }
 
-// DialAddressTimeout connects to a member. Its responses are validated in the same way as incoming streams.
+// DialAddressTimeout connects to a member. The member's responses are validated in the same way as incoming streams.
 func (g *filteredTransport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	conn, err := g.dial(a, timeout)
 	if err != nil {

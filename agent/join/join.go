@@ -40,8 +40,8 @@ type Joiner struct {
 	code shownCode
 }
 
-// Join makes one attempt to get a certificate from one of the servers. The caller should try again later unless the
-// error is Permanent.
+// Join makes one attempt to get a certificate from one of the servers. The caller should try again later unless
+// Permanent returns true for the error.
 func (j *Joiner) Join(ctx context.Context, servers []string) error {
 	if j.Credentials.Joined() {
 		// A restored cluster may not have a record of this machine. In that case, the machine has to join again.
@@ -69,7 +69,7 @@ func (j *Joiner) Join(ctx context.Context, servers []string) error {
 	return j.withCode(ctx, servers)
 }
 
-// Permanent reports whether trying again can't fix err.
+// Permanent reports whether err is an error that retrying cannot fix.
 func Permanent(err error) bool {
 	code := api.CodeOf(err)
 	return code == api.CodeForbidden || code == api.CodeConflict || code == api.CodeInvalid

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// codeLifetime is how long a join code is shown before it is replaced. It limits the time available to guess the
-	// code.
+	// codeLifetime is how long a join code is shown before it is replaced. This limits the time that an attacker has to
+	// guess the code.
 	codeLifetime = 10 * time.Minute
 	// maxRootChanges is how many times the cluster's root CA may be replaced by an unrelated one while a machine waits.
 	// An operator may recreate a cluster once or twice, but more changes suggest an attack.

@@ -25,8 +25,8 @@ func (s *Server) AcceptMachine(ctx context.Context, r api.AcceptRequest, w api.W
 	m, confirm := l.waiting.find(code, time.Now())
 	switch {
 	case m == nil:
-		return nil, api.Errorf(api.CodeNotFound, "no machine is waiting with this code. Use the latest code that its "+
-			"agent shows. If you did, the machine is talking to a different cluster or to an impostor")
+		return nil, api.Errorf(api.CodeNotFound, "no machine is waiting with this code. Use the latest code shown by "+
+			"the machine's agent. If the code is correct, the machine is connected to another cluster or an impostor")
 	case m.Role != role && m.Role == api.RoleServer:
 		return nil, api.Errorf(api.CodeConflict, "%s (%s) wants to join as a server, which can read all secrets. "+
 			"To allow that, run 'cube server accept %s'", m.Name, m.Address, r.Code)

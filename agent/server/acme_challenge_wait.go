@@ -38,7 +38,7 @@ func (s *Server) awaitEdges(ctx context.Context) {
 			return
 		}
 		if time.Now().After(deadline) {
-			s.logger.Warn("some edges have not received an ACME challenge; continuing without them",
+			s.logger.Warn("some edges have not received an ACME challenge; continuing without those edges",
 				"nodes", api.FirstOf(behind, 5))
 			return
 		}

@@ -41,7 +41,8 @@ func allocationPage(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow], q 
 	return allocations(snapshot, slices.Values(page)), nil
 }
 
-// allocationsOfJob returns a job's allocations, sorted by task and instance number, current first.
+// allocationsOfJob returns a job's allocations, sorted by task and instance number, with the current allocation of each
+// slot first.
 func allocationsOfJob(snapshot *fsm.Snapshot, job string) []*api.Allocation {
 	rows := slices.SortedFunc(snapshot.JobAllRows(job), func(a, b api.AllocationRow) int {
 		if c := strings.Compare(a.Task, b.Task); c != 0 {

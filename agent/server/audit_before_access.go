@@ -10,8 +10,8 @@ import (
 	"cube/internal/signal"
 )
 
-// RecordAccess adds e to the audit log before sensitive data is disclosed. It fails unless the entry is both committed
-// and in this server's files.
+// RecordAccess adds e to the audit log before sensitive data is disclosed. It fails unless the entry has been committed
+// and written to this server's audit files.
 func (s *Server) RecordAccess(ctx context.Context, e api.AuditEntry) error {
 	// Check the disk first, so that the log doesn't show each rejected attempt as allowed.
 	_, err := s.awaitAuditFiles(ctx, 0)

@@ -16,7 +16,7 @@ import (
 const auditWriteInterval = 200 * time.Millisecond
 
 // errAuditBehind means that the next entries for the audit files are not in this server's state.
-var errAuditBehind = errors.New("it is still catching up with the other servers")
+var errAuditBehind = errors.New("the audit log is still catching up with the other servers")
 
 // auditFiles is this server's copy of the audit log.
 type auditFiles struct {
@@ -67,7 +67,8 @@ func (s *Server) writeAuditFiles(ctx context.Context) error {
 			}
 		}
 		if err != nil && !failing && !errors.Is(err, errAuditBehind) {
-			s.logger.Error("failed to write the audit log: refusing exec, secret reads and snapshots", "error", err)
+			s.logger.Error("failed to write the audit log: exec, secret reads and snapshots will be refused",
+				"error", err)
 			failing = true
 		}
 		if err == nil {

@@ -72,7 +72,8 @@ func (c *hostCheck) routes(j *api.Job) error {
 }
 
 // secretUsers checks the jobs that use a secret. The secret's value can control their behavior, for example as part of
-// a script. Old versions are also checked, because they get the current value if theirs has been deleted.
+// a script. Old versions are also checked, because they fall back to the secret's current value if their pinned value
+// has been deleted.
 func (c *hostCheck) secretUsers(secret string) error {
 	if c.exempt(secret) {
 		return nil
@@ -84,7 +85,7 @@ func (c *hostCheck) secretUsers(secret string) error {
 		}
 		_, rollsOut := j.SecretVersions()[secret]
 		versions := snapshot.Versions(j.Name)
-		// If the rollout fails, it can revert to the latest stable version.
+		// If the deployment fails, the job may be reverted to the latest stable version.
 		stable := slices.IndexFunc(versions, func(v *api.Job) bool { return v.Stable })
 		for i, v := range versions {
 			if _, uses := v.SecretVersions()[secret]; uses || rollsOut && i == stable {

@@ -24,7 +24,8 @@ func (s *Server) parseAuthorized(ctx context.Context, sub api.Submission) ([]*ap
 		if err := check.newVersion(j); err != nil {
 			return nil, explainRouteError(ctx, err, j)
 		}
-		// Also authorize the current version: the new one inherits its sticky disks, and the job can be reverted to it.
+		// Also authorize the current version. The new version inherits its sticky disks, and the job can later be
+		// reverted to the current version.
 		if err := check.currentVersion(j.Name); err != nil {
 			return nil, err
 		}
@@ -36,8 +37,8 @@ func (s *Server) parseAuthorized(ctx context.Context, sub api.Submission) ([]*ap
 	return jobs, s.checkCertificates(jobs)
 }
 
-// authorizePriority keeps one namespace from preempting another's ordinary jobs. A job may keep a priority that it
-// already has, so that CI can deploy it. Callers who can stop every job anyway are not restricted.
+// authorizePriority prevents jobs in one namespace from preempting normal-priority jobs in another. An existing job may
+// keep its current priority so that CI can redeploy it. Callers who can already stop any job are exempt.
 func (s *Server) authorizePriority(p *api.Permissions, j *api.Job) error {
 	limit := api.DefaultPriority
 	if current := s.machine.Snapshot().Job(j.Name); current != nil && current.Type == j.Type {
@@ -48,7 +49,8 @@ func (s *Server) authorizePriority(p *api.Permissions, j *api.Job) error {
 		return nil
 	}
 	if err := p.RequireFor(api.CapHost, j.Name); err != nil {
-		return fmt.Errorf("job %q could preempt other namespaces with a priority above %d: %w", j.Name, limit, err)
+		return fmt.Errorf("job %q has a priority above %d and could preempt jobs in other namespaces: %w",
+			j.Name, limit, err)
 	}
 	return nil
 }

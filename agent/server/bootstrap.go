@@ -22,7 +22,8 @@ func (s *Server) maybeBootstrap(ctx context.Context) error {
 		self := api.Member{ID: s.cfg.ID, Name: s.cfg.Name, RPCAddr: s.cfg.Advertise, Expect: s.cfg.BootstrapExpect}
 		peers, reason := members.BootstrapPeers(self, s.cfg.Joining, s.roster.Servers())
 		if s.cfg.Credentials.Joined() {
-			// This server has been accepted into a cluster, so it can no longer trust gossip, which any node can send.
+			// This server has been accepted into a cluster, so it can no longer trust gossip: any node can send gossip
+			// messages.
 			peers, reason = nil, "waiting for the leader to add this server to the cluster"
 		}
 		if len(peers) != 1 && s.refusedByAny(ctx) {

@@ -101,7 +101,7 @@ func (s *Server) RenewCertificate(ctx context.Context, host string, w api.WriteM
 	needs := api.CapRun
 	if hosts[i].Job == "" { // the UI's host
 		if caller, _ := api.CallerFrom(ctx); caller.Browser {
-			return api.Errorf(api.CodeForbidden, "a browser cannot renew this certificate: use the CLI")
+			return api.Errorf(api.CodeForbidden, "this certificate cannot be renewed from a browser: use the CLI")
 		}
 		needs = api.CapOperator
 	}
@@ -139,7 +139,7 @@ func (s *Server) checkCertificates(jobs []*api.Job) error {
 				path := []string{fmt.Sprintf("task %q", claim.Task), claim.Block, "tls"}
 				message := wording.Reason(why)
 				if api.HasReason(why, api.ReasonCertificateUnknown) {
-					message += ". For an automatic certificate, which is the default, remove tls"
+					message += ". To use an automatic certificate (the default), remove the tls setting"
 				}
 				return errorInFile(api.CodeInvalid, j, &api.FieldError{Path: path, Err: errors.New(message)})
 			}

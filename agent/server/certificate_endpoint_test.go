@@ -75,7 +75,7 @@ func TestCustomCertificateRefusals(t *testing.T) {
 		wantWords(t, m.submitTLSRoute("", "b.test", "site"), "site.hcl:5:")
 		wantWords(t, m.submitTLSRoute("", "b.test", "site"), "does not cover b.test")
 		wantWords(t, m.submitTLSRoute("shop", "b.test", "site"), "certificate shop:site does not exist")
-		wantWords(t, m.submitTLSRoute("", "b.test", "letsencrypt"), "remove tls")
+		wantWords(t, m.submitTLSRoute("", "b.test", "letsencrypt"), "remove the tls setting")
 		m.granted("eve", api.RoleAdmin, "shop").expect(200, "[]", "GET /v1/certificates", "")
 
 		time.Sleep(5 * time.Minute)

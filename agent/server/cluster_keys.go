@@ -23,7 +23,7 @@ type clusterKeys struct {
 }
 
 // keys decrypts the cluster's keys with this server's private key. It returns CodeUnavailable until this server has
-// applied the log entry that made it a member.
+// applied the log entry that added it to the cluster.
 func (s *Server) keys() (*clusterKeys, error) {
 	snapshot := s.machine.Snapshot()
 	if k := s.cachedKeys.Load(); k != nil && k.trust == snapshot.Trust() {

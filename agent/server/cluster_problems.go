@@ -64,8 +64,8 @@ func drainProblems(s *fsm.Snapshot) (found []ownedProblem) {
 	return found
 }
 
-// routeProblems returns the problems with routes. A lack of healthy instances isn't included, because it is already
-// reported for the job.
+// routeProblems returns the problems with routes. It omits routes that only lack healthy instances, because that
+// problem is already reported for the job.
 func (s *Server) routeProblems(snapshot *fsm.Snapshot) (found []ownedProblem) {
 	edges := s.edgeViews(snapshot)
 	served := slices.ContainsFunc(edges, func(e api.EdgeView) bool {

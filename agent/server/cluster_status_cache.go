@@ -13,8 +13,8 @@ const (
 	// resultLifetime is how long a result is reused if the state hasn't changed. Results must expire because they also
 	// depend on the clock and on connections.
 	resultLifetime = time.Second
-	// restRatio is how long to reuse a result, as a multiple of the time it took to compute. It limits the work to 5%
-	// of a core.
+	// restRatio is how long to reuse a result, as a multiple of the time it took to compute. This limits the
+	// computation to 5% of a core.
 	restRatio = 20
 )
 
@@ -57,8 +57,8 @@ func (t *throttled[T]) get(ctx context.Context, index uint64, mayLag bool, compu
 	return v, nil
 }
 
-// statusCache holds the parts of the cluster status that look at every instance. They are computed for all namespaces
-// and filtered for each caller, so their cost doesn't depend on the number of callers.
+// statusCache holds the parts of the cluster status that require scanning every instance. They are computed for all
+// namespaces and filtered for each caller, so their cost doesn't depend on the number of callers.
 type statusCache struct {
 	nodeLoss *throttled[*api.NodeLossCheck]
 	problems *throttled[[]ownedProblem]

@@ -19,7 +19,7 @@ const (
 )
 
 // followAsEdge serves a Follow call from an edge, which also waits for changes to the ingress and the certificates.
-// Edges are not paced.
+// Responses to edges are not subject to the routing update rate limit.
 func (s *Server) followAsEdge(ctx context.Context, call *routing.Call, r *api.FollowRequest,
 	timeout <-chan time.Time) (*api.RoutingUpdate, error) {
 	if err := call.AdmitEdge(ctx); err != nil {
@@ -55,8 +55,8 @@ func (s *Server) followAsEdge(ctx context.Context, call *routing.Call, r *api.Fo
 }
 
 // consistentEdgeChanges is like edgeChanges, but starts over if the routes change in the meantime. Otherwise, an edge
-// could learn that a renamed service is gone before it gets the route to the new one. It gives up after a few attempts,
-// so that constant changes can't stall it.
+// could learn that a renamed service is gone before it gets the route to the new service. The number of attempts is
+// limited so that constant changes can't stall the response.
 func (s *Server) consistentEdgeChanges(ctx context.Context, call *routing.Call, r *api.FollowRequest,
 	first bool) (*api.RoutingUpdate, error) {
 	routes := fsm.WatchKey{Table: fsm.TableRoutes}
@@ -131,7 +131,7 @@ func routedNames(ingress *api.Ingress) (names []api.FollowedName) {
 }
 
 // connectedEdges returns the versions that each connected edge has acknowledged, by node ID. It only works on the
-// leader, whose session directory notifies Changed when they change.
+// leader, whose session directory signals its Changed notifier when the versions change.
 func (s *Server) connectedEdges(snapshot *fsm.Snapshot) (map[string]api.EdgeVersions, error) {
 	t, err := s.currentLeadership()
 	if err != nil {

@@ -31,8 +31,8 @@ func defaultJournalLimits() journalLimits {
 type pacedEventsKey struct{}
 
 // WithPacedEvents returns a context for event streams that people read, such as those of the web UI. Such a stream gets
-// one batch per pacedInterval at most, so its cost is bounded however busy the cluster is. In return, it doesn't count
-// against the limits on readers. The caller must limit the number of these streams.
+// at most one batch per pacedInterval, so its cost is bounded even in a busy cluster. It therefore doesn't count toward
+// the reader limits. The caller must limit the number of these streams.
 func WithPacedEvents(ctx context.Context) context.Context {
 	return context.WithValue(ctx, pacedEventsKey{}, true)
 }
@@ -53,8 +53,8 @@ func (j *journal) addReader(p *api.Permissions) error {
 			"too many event subscribers on this server (%d): try another server", j.readers)
 	}
 	if !p.Owner && j.readersOf[p.Who] >= maxReadersPerCaller {
-		return api.Errorf(api.CodeBusy, "%s already has %d event streams on this server: close one first", p.Who,
-			maxReadersPerCaller)
+		return api.Errorf(api.CodeBusy, "%s already has %d event streams on this server: close a stream first",
+			p.Who, maxReadersPerCaller)
 	}
 	j.readers++
 	j.readersOf[p.Who]++

@@ -41,8 +41,8 @@ func (s *Server) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosis
 }
 
 // instanceReasons explains why each of a task's instances was placed on its node, including failed instances that
-// haven't been replaced. If only is not nil, it selects one slot. The second result is the number of instances that
-// were omitted because of the limit.
+// haven't been replaced. If the "only" argument is not nil, the result is limited to that slot. The second result is
+// the number of instances that were omitted because of the limit.
 func instanceReasons(snapshot *fsm.Snapshot, job, task string, only *int,
 	limit int) (out []api.InstanceReason, more int) {
 	rows := rowsToExplain(snapshot, job, task, only)

@@ -36,7 +36,7 @@ func (s *Server) ListGrants(ctx context.Context, q api.Query) ([]api.Grant, api.
 	})
 }
 
-// newGrant validates and authorizes a request, and returns the grant that it asks for.
+// newGrant validates and authorizes a request, and returns the requested grant.
 func (s *Server) newGrant(ctx context.Context, r api.GrantRequest, w api.WriteMeta) (api.Grant, error) {
 	if err := cmp.Or(r.Check(), s.checkWrite(w)); err != nil {
 		return api.Grant{}, err
@@ -132,7 +132,8 @@ func (s *Server) ExplainAccess(ctx context.Context, q api.AccessQuery) (d *api.A
 	about, _ := api.CallerFrom(ctx)
 	if own := about.Grantee(); q.Who != own && q.Who+"@"+about.From != own {
 		if about.Browser {
-			return nil, api.Errorf(api.CodeForbidden, "a browser can only check its own access: use 'cube access why'")
+			return nil, api.Errorf(api.CodeForbidden,
+				"you can only check your own access from a browser: use 'cube access why'")
 		}
 		if err := api.PermissionsFrom(ctx).Require(api.CapAccess, api.AllNamespaces); err != nil {
 			return nil, err

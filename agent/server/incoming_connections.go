@@ -17,7 +17,7 @@ import (
 
 // These limits keep a compromised node from exhausting a server's memory.
 const (
-	maxNodeSessions  = 8        // a node needs one, but broken connections take a while to time out
+	maxNodeSessions  = 8        // a node needs only one connection, but broken ones are slow to time out
 	maxNodeCallBytes = 16 << 20 // three times the size of the largest inventory
 )
 

@@ -18,8 +18,8 @@ type instance struct {
 	node    string // node ID
 }
 
-// jobInstances yields what people think of as the instances of a job: those that are live, those that ended and have
-// not been replaced, and the slots that are waiting for one. It yields the slots of each task in order.
+// jobInstances yields a job's instances as users see them: live instances, terminal instances that have not
+// been replaced, and slots that are waiting for an instance. It yields the slots of each task in order.
 func jobInstances(snapshot *fsm.Snapshot, job *api.Job) iter.Seq[instance] {
 	return func(yield func(instance) bool) {
 		next := map[string]uint32{} // the first slot of each task that has not been yielded
@@ -62,8 +62,8 @@ func needsInstance(job *api.Job, task string, slot uint32) bool {
 	return t != nil && int(slot) < t.Count && !job.Stopped && !job.Launches() && !job.Type.EveryNode()
 }
 
-// shownRows returns the rows of a slot that count as instances, the current one first. A stopped job keeps its last
-// instances, so that people can still find their logs.
+// shownRows returns the rows of a slot that count as instances, starting with the current instance. A stopped job keeps
+// its last instances, so that people can still find their logs.
 func shownRows(job *api.Job, rows []api.AllocationRow) []api.AllocationRow {
 	rows = slices.DeleteFunc(rows, func(r api.AllocationRow) bool {
 		if r.Live() {

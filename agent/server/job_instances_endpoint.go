@@ -32,7 +32,7 @@ func jobStatusKeys(name string) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
 	own := jobKeys(name, fsm.TableJobs, fsm.TableJobAllocations, fsm.TableJobEvaluations, fsm.TableDeployments)
 	return func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
 		if j := snapshot.Job(name); j != nil && j.Launches() {
-			return anyJobKeys(), nil // There is no key for the jobs that a job has launched.
+			return anyJobKeys(), nil // There is no watch key for a job's child jobs.
 		}
 		return own(snapshot)
 	}
@@ -103,7 +103,7 @@ func selectInstances(snapshot *fsm.Snapshot, job *api.Job,
 	if f.Sort == api.SortName {
 		return matches, counts
 	}
-	// There are few states, so one pass for each is faster than sorting.
+	// There are few states, so making one pass per state is faster than sorting.
 	worstFirst := make([]instance, 0, len(matches))
 	for _, state := range api.InstanceStates() {
 		for i := 0; i < len(matches) && counts[state] > 0; i++ {
@@ -115,8 +115,8 @@ func selectInstances(snapshot *fsm.Snapshot, job *api.Job,
 	return worstFirst, counts
 }
 
-// nodesNamed returns the IDs of the nodes with the given name or, if there are none, of those whose name contains it.
-// It returns nil if the name is empty.
+// nodesNamed returns the IDs of the nodes with the given name. If there is no exact match, it falls back to a substring
+// match. It returns nil if the name is empty.
 func nodesNamed(snapshot *fsm.Snapshot, name string) map[string]bool {
 	if name == "" {
 		return nil

@@ -22,7 +22,7 @@ func (s *Server) JobPlacement(ctx context.Context, name string, f api.InstanceFi
 			return append(keys, fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableAllocations}), err
 		},
 		get: func(*fsm.Snapshot) (*api.PlacementReport, error) {
-			var loads map[string]api.NodeLoad // Only the leader knows them.
+			var loads map[string]api.NodeLoad // Only the leader knows the node loads.
 			if t, err := s.currentLeadership(); err == nil {
 				loads = t.directory.Loads(time.Now())
 			}

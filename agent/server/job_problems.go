@@ -15,15 +15,16 @@ import (
 const (
 	// normalWait is how long an instance can be waiting or starting before that counts as a problem.
 	normalWait = time.Minute
-	// crashMemory is how long a restarted instance must run before its crash is forgotten. Without it, a crash loop
-	// would appear and disappear with every restart.
+	// crashMemory is how long a restarted instance must run before its crash is forgotten. Without this delay, the
+	// problem reported for a crash loop would appear and disappear with every restart.
 	crashMemory = time.Minute
-	// failedBatchMemory is how long a failed batch job counts as a problem. It stays in the job list for much longer.
+	// failedBatchMemory is how long a failed batch job counts as a problem. The job itself stays in the job list for
+	// much longer.
 	failedBatchMemory = 24 * time.Hour
-	// maxDiagnoses limits how many jobs get a full diagnosis, which checks every node. The others rely on what the
-	// scheduler recorded, which only names the first filter that the closest match fails.
+	// maxDiagnoses limits how many jobs get a full diagnosis, which checks every node. The remaining jobs use the
+	// reason recorded by the scheduler, which names only the first filter that rejected the closest matching node.
 	maxDiagnoses = 2 * api.MaxProblems
-	// minRemembered is the minimum job size at which it is worth caching the fact that all instances are fine.
+	// minRemembered is the minimum job size at which it is worth caching the fact that no instance has a problem.
 	minRemembered = 64
 )
 
@@ -33,8 +34,8 @@ type jobInspector struct {
 	options   scheduler.Options
 	now       time.Time
 	diagnoses int
-	// These map jobs whose instances are all fine to the index of their last change, so that only changed jobs have to
-	// be scanned again. wasFine is from the previous inspection.
+	// These maps hold the index of the last change for each job that has no instance problems, so that only changed
+	// jobs are scanned again. wasFine is from the previous inspection.
 	wasFine, fine map[string]uint64
 }
 

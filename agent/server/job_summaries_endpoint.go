@@ -17,8 +17,8 @@ func anyJobKeys() []fsm.WatchKey {
 		{Table: fsm.TableEvaluations}}
 }
 
-// problemRefresh is the longest that a query for a job's problem blocks. Some problems begin or end only because time
-// passes.
+// problemRefresh is the maximum time that a query for a job's problem can block. Some problems begin or end only
+// because time passes.
 const problemRefresh = 30 * time.Second
 
 // listedJob holds the fields needed to filter and sort a job.
@@ -75,7 +75,7 @@ func listedUnder(snapshot *fsm.Snapshot, j *api.Job) string {
 func listJob(in *jobInspector, j *api.Job) listedJob {
 	summary := in.Summary(j.Name)
 	l := listedJob{job: j, status: summary.Status}
-	// Most jobs are entirely healthy, and their counters are enough to tell.
+	// Most jobs are entirely healthy, which their counters show without a scan of their instances.
 	if summary.Status != api.JobRunning || summary.Healthy < summary.Desired {
 		if l.problem = problemOf(in, j); l.problem != nil {
 			l.problem.Hint = ""
@@ -90,7 +90,7 @@ func (s *Server) newJobInspector(snapshot *fsm.Snapshot) *jobInspector {
 }
 
 // problemOf returns the job's problem, or nil if there is none. For a job that launches child jobs, it checks the most
-// recent one.
+// recent child.
 func problemOf(in *jobInspector, j *api.Job) *api.Problem {
 	if last := lastRun(in.Snapshot, j); last != nil && !j.Stopped {
 		j = in.Job(last.Name)
@@ -101,7 +101,7 @@ func problemOf(in *jobInspector, j *api.Job) *api.Problem {
 	return nil
 }
 
-// sortJobs sorts jobs that are already sorted by name.
+// sortJobs puts jobs in the requested order. The input must be sorted by name.
 func sortJobs(jobs []listedJob, order string) {
 	statuses := api.JobStatuses()
 	switch order {
@@ -140,7 +140,7 @@ func lastRun(snapshot *fsm.Snapshot, j *api.Job) (last *api.JobSummary) {
 func jobRow(snapshot *fsm.Snapshot, j *api.Job, problem *api.Problem) api.JobRow {
 	row := api.JobRow{JobSummary: snapshot.Summary(j.Name), Problem: problem, LastRun: lastRun(snapshot, j)}
 	if j.Periodic != nil && !j.Stopped {
-		row.NextRun, _ = j.Periodic.Next(time.Now()) // If the time zone is unknown here, there is no time to show.
+		row.NextRun, _ = j.Periodic.Next(time.Now()) // NextRun stays unset if the time zone is unknown.
 	}
 	return row
 }

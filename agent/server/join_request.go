@@ -59,7 +59,7 @@ func (s *Server) JoinOwnClient(ctx context.Context, client *identity.Credentials
 	return client.Install(answer.Credentials)
 }
 
-// join renews a member's certificate, or forwards the request to the leader if it comes from a new machine.
+// join renews a member's certificate, or forwards a new machine's request to the leader.
 func (s *Server) join(ctx context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
 	if err := s.checkApplicant(a); err != nil {
 		return nil, err

@@ -6,8 +6,8 @@ import (
 )
 
 // clock provides timestamps for log entries. It follows the wall clock but never goes backward. If the previous
-// leader's clock was ahead of ours, it keeps advancing from that leader's last timestamp rather than freezing until the
-// wall clock catches up.
+// leader's clock was ahead of ours, this clock keeps advancing from that leader's last timestamp rather than freezing
+// until the wall clock catches up.
 type clock struct {
 	mu    sync.Mutex
 	floor int64     // most recent timestamp, in Unix nanoseconds

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// allocationRow looks up an allocation by ID prefix and checks that the caller has the capability for it.
+// allocationRow looks up an allocation by ID prefix and checks that the caller has the required capability.
 func (s *Server) allocationRow(p *api.Permissions, c api.Capability, id string) (row api.AllocationRow, err error) {
 	snapshot := s.machine.Snapshot()
 	key, err := findAllocation(p, snapshot, id)

@@ -97,8 +97,8 @@ func (s *Server) authenticateServer(p identity.Peer) error {
 	return nil
 }
 
-// checkInConfiguration rejects servers that are not in the Raft configuration, unless this server has no leader. In
-// that case, its configuration may be out of date.
+// checkInConfiguration rejects servers that are not in the Raft configuration, unless this server has no leader.
+// Without a leader, the local configuration may be out of date.
 func (s *Server) checkInConfiguration(id string) error {
 	if _, leader := s.node.LeaderWithID(); leader == "" || s.isPeer(id) {
 		return nil

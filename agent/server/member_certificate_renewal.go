@@ -44,8 +44,8 @@ type certificateSigner struct {
 	ownExpires time.Time // guarded by ownMu; detects a certificate that another server has signed
 }
 
-// renewOwnCertificate signs a new certificate for this server if one is due. One is always due after startup, since the
-// server's address may have changed.
+// renewOwnCertificate signs a new certificate for this server if a renewal is due. A renewal is always due after
+// startup, since the server's address may have changed.
 func (s *Server) renewOwnCertificate() {
 	s.signer.ownMu.Lock()
 	defer s.signer.ownMu.Unlock()
@@ -99,8 +99,8 @@ func (s *Server) renewClientCertificate(ctx context.Context, c *memberConn) {
 }
 
 func (s *Server) sendCredentials(ctx context.Context, c *memberConn, k *clusterKeys) error {
-	// Look up the member after the keys, or a revoked member could get the gossip key that was created because of its
-	// revocation.
+	// Look up the member after reading the keys. Otherwise, a revoked member could receive the gossip key that was
+	// created to lock it out.
 	m, _ := s.memberWithKey(c.Peer.Role, c.Peer.ID, c.Peer.PublicKey)
 	if m == nil {
 		return errNotMember
@@ -124,8 +124,8 @@ func (s *Server) sendCredentials(ctx context.Context, c *memberConn, k *clusterK
 	return nil
 }
 
-// renewMember issues credentials if the requester's key belongs to a member. Its certificate is not checked, so that a
-// machine can rejoin after any length of time.
+// renewMember issues credentials if the requester's key belongs to a member. The requester's certificate is not
+// checked, so that a machine can rejoin after any length of time.
 func (s *Server) renewMember(a *api.Applicant) (*api.JoinAnswer, error) {
 	k, err := s.keys()
 	if err != nil {
@@ -142,9 +142,9 @@ func (s *Server) renewMember(a *api.Applicant) (*api.JoinAnswer, error) {
 	return &api.JoinAnswer{Credentials: credentials}, err
 }
 
-// auditRenewal records that a member has used its key to get a new certificate. Connected members never need to, so
-// either the machine was offline or its key was stolen. The renewal succeeds even if the entry can't be written,
-// because it has to work without a leader.
+// auditRenewal records that a member has used its key to get a new certificate. Connected members never need to do
+// this, so either the machine was offline or its key was stolen. The renewal succeeds even if the entry can't be
+// written, because renewals must work without a leader.
 func (s *Server) auditRenewal(ctx context.Context, m *api.MemberKey, conn *identity.Conn) {
 	if s.renewals.Add(m.ID, time.Now()) > 1 {
 		return // A compromised node must not be able to flood the log.

@@ -96,7 +96,7 @@ func (s *Server) watchMembers(ctx context.Context) error {
 // checkConnection disconnects the member if it has been revoked, and otherwise renews its certificate if necessary.
 func (s *Server) checkConnection(ctx context.Context, c *memberConn) {
 	m, err := s.memberWithKey(c.Peer.Role, c.Peer.ID, c.Peer.PublicKey)
-	if m == nil && c.Peer.Role == api.RoleServer { // it may have been admitted while there was no leader
+	if m == nil && c.Peer.Role == api.RoleServer { // the peer may have been admitted while there was no leader
 		err = cmp.Or(s.authenticateServer(c.Peer), s.checkInConfiguration(c.Peer.ID))
 	}
 	switch {
@@ -134,7 +134,7 @@ func (s *Server) onlyFromPeer(id string, next session.Handler) session.Handler {
 	return h
 }
 
-// findMemberKey looks up a member that hasn't been revoked by its name or ID prefix.
+// findMemberKey looks up a member by name or ID prefix, ignoring revoked members.
 func (s *Server) findMemberKey(role api.Role, text string) (*api.MemberKey, error) {
 	var found []*api.MemberKey
 	for m := range s.machine.Snapshot().MemberKeys() {

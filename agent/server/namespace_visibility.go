@@ -8,7 +8,7 @@ import (
 )
 
 // Nodes are shared by all namespaces. The functions in this file remove the jobs, instances and volumes of other
-// namespaces from responses about them. Totals, such as a node's reserved memory, are not filtered.
+// namespaces from responses about nodes. Totals, such as a node's reserved memory, are not filtered.
 
 func visibleRows(p *api.Permissions, rows iter.Seq[api.AllocationRow]) iter.Seq[api.AllocationRow] {
 	if p.SeesAll() {

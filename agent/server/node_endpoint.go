@@ -108,7 +108,8 @@ func (s *Server) RemoveNode(_ context.Context, id string, r api.NodeRemoval, w a
 	snapshot := s.machine.Snapshot()
 	n, err := s.findNodeToRemove(snapshot, id, r.Force)
 	if api.CodeOf(err) == api.CodeNotFound {
-		// The node may have changed its name, or may have been offline for so long that only its key is left.
+		// The node may have changed its name, or may have been offline for so long that only its member key remains in
+		// the state.
 		if m, keyErr := s.findMemberKey(api.RoleClient, id); keyErr == nil {
 			if n, err = snapshot.Node(m.ID), nil; n == nil {
 				gone := api.Node{ID: m.ID, Name: m.Name, Status: api.NodeDown}

@@ -67,7 +67,7 @@ func nodeMap(s *fsm.Snapshot, job string) (*api.NodeMap, error) {
 	return m, nil
 }
 
-// instancesPerNode returns how many of the job's non-terminal instances each of the nodes has.
+// instancesPerNode returns the number of the job's non-terminal instances on each node.
 func instancesPerNode(s *fsm.Snapshot, job string, nodes []*api.Node) []int {
 	byID := map[string]int{}
 	for row := range s.JobRows(job) {

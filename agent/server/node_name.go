@@ -16,7 +16,7 @@ func (s *Server) findNode(snapshot *fsm.Snapshot, text string) (*api.Node, error
 }
 
 // findNodeToRemove is like findNode, except that if several nodes share a name, it picks the node that was replaced.
-// With force, it does not guess, because the user may be trying to revoke the live node.
+// If force is set, it does not guess, because the user may be trying to revoke the live node.
 func (s *Server) findNodeToRemove(snapshot *fsm.Snapshot, text string, force bool) (*api.Node, error) {
 	return matchNode(snapshot, text, func(named []*api.Node) []*api.Node {
 		current := s.currentNodes(named)

@@ -111,7 +111,7 @@ func (s *Server) shouldRedirectNodes() bool {
 }
 
 // serverToAvoid returns the leader's address if it would redirect nodes, or "". Without this hint, half the nodes of a
-// failed follower would make the leader do a TLS handshake just to be sent away.
+// failed follower would complete a TLS handshake with the leader only to be redirected.
 func (s *Server) serverToAvoid() string {
 	if !s.registry.AvoidLeader() {
 		return ""

@@ -155,7 +155,7 @@ func (s *Server) dialRaft(ctx context.Context, address, id string) (net.Conn, er
 }
 
 // connect opens a TLS connection and checks that the server at the other end has the given ID. If id is empty, any
-// server of this cluster is accepted. Raft uses that to tell a server that it has been removed.
+// server of this cluster is accepted. Raft uses an empty ID to tell a server that it has been removed.
 func (s *Server) connect(ctx context.Context, id, address string) (*identity.Conn, error) {
 	conn, err := s.cfg.Dial(ctx, address)
 	if err != nil {

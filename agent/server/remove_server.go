@@ -40,12 +40,13 @@ func (s *Server) RemovePeer(_ context.Context, id string, w api.WriteMeta) error
 		return err
 	}
 	if string(peer.ID) == s.cfg.ID {
-		return api.Errorf(api.CodeInvalid, "server %s is the leader: run 'cube server leave' on it instead", peer.ID)
+		return api.Errorf(api.CodeInvalid, "server %s is the leader: run 'cube server leave' on that server instead",
+			peer.ID)
 	}
 	if err := s.checkQuorumWithout(string(peer.ID)); err != nil {
 		return err
 	}
-	// Record the decision first, so that the next leader can finish the removal if this one fails.
+	// Record the decision first, so that the next leader can finish the removal if the current leader fails.
 	leaving := &fsm.RevokeMember{ID: string(peer.ID), Later: true}
 	if _, err := s.proposer.apply(leaving, userOrigin(about(w, s.serverName(leaving.ID), ""))); err != nil {
 		return err
@@ -96,7 +97,7 @@ func (s *Server) checkQuorumWithout(id string) error {
 	}
 	if alive <= voters/2 {
 		return api.Errorf(api.CodeForbidden, "only %d of the remaining %d servers are alive, which is not a majority. "+
-			"Start the others, or remove lost servers with 'cube operator raft remove-peer'", alive, voters)
+			"Start the other servers, or remove lost servers with 'cube operator raft remove-peer'", alive, voters)
 	}
 	return nil
 }

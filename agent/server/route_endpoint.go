@@ -116,7 +116,8 @@ func exposeProblem(snapshot *fsm.Snapshot, v *api.RouteView) string {
 	return strings.Join(problems, "; ")
 }
 
-// urlOf returns the value of api.RouteView.URL. Edges can listen on different ports, so it prefers one that is ready.
+// urlOf returns the value of api.RouteView.URL. Edges can listen on different ports, so urlOf uses the port of a ready
+// edge if possible.
 func urlOf(v *api.RouteView) string {
 	i := slices.IndexFunc(v.Edges, func(e api.EdgeView) bool { return e.Status == api.EdgeReady })
 	if i < 0 {

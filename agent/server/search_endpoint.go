@@ -10,7 +10,7 @@ import (
 	"cube/fsm"
 )
 
-// minSearchPrefix is the shortest ID prefix to search for. Shorter ones match too much to be useful.
+// minSearchPrefix is the shortest ID prefix to search for. Shorter prefixes match too many IDs to be useful.
 const minSearchPrefix = 4
 
 // Search implements api.Searcher.

@@ -43,7 +43,7 @@ func findSecret(snapshot *fsm.Snapshot, name string) (*fsm.Secret, error) {
 	return snapshot.Secret(name)
 }
 
-// readSecrets describes the secrets that find selects.
+// readSecrets describes the secrets selected by the find callback.
 func (s *Server) readSecrets(ctx context.Context, q api.Query,
 	find func(*fsm.Snapshot) ([]*fsm.Secret, error)) ([]*api.Secret, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.Secret]{
@@ -149,8 +149,8 @@ func (s *Server) RevertSecret(ctx context.Context, name string, r api.SecretReve
 	if err != nil {
 		return nil, err
 	}
-	// Check that the value can be decrypted. The state machine has no key, so it would roll out a lost value. Missing
-	// versions are left for the state machine to report.
+	// Check that the value can be decrypted. The state machine has no key to check this, so it would roll out a value
+	// that has been lost. Missing versions are left for the state machine to report.
 	if to, err := c.RevertTarget(r); err == nil {
 		if _, err := openSecret(key, c.Name, to); err != nil {
 			return nil, err

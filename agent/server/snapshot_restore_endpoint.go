@@ -95,8 +95,8 @@ func (s *Server) raiseEpoch(f *os.File, o api.RestoreOptions, who string) (*raft
 	if now.ClusterID() == m.Snapshot().ClusterID() {
 		raise.Bindings = now.AllVolumeBindings()
 	} else {
-		// Other servers may have restored this snapshot before, and the nodes would remember their epoch. Skip an
-		// arbitrary number of epochs to make reuse very unlikely.
+		// Other servers may have restored this snapshot before, and the nodes would remember the epoch from that
+		// restore. Skip an arbitrary number of epochs to make reuse very unlikely.
 		raise.Above = max(raise.Above, m.Snapshot().Epoch()) + uint32(time.Now().Unix()%maxSkippedEpochs)
 	}
 	c := &fsm.Command{At: s.proposer.clock.now(), Who: who, Why: "snapshot restore", Body: raise}

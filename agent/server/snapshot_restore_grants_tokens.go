@@ -18,8 +18,8 @@ func grantsAfterRestore(current, saved *fsm.Snapshot) *[]api.Grant {
 }
 
 // tokensAfterRestore returns the tokens that apply after a restore. It keeps the current tokens, so that a restore
-// can't undo a revocation. A new cluster inherits the snapshot's tokens, except for invitations, which may have been
-// used since, and browsers, whose users may have signed out.
+// can't undo a revocation. A new cluster inherits the snapshot's tokens, except for invitations and browser tokens.
+// Since the snapshot was taken, the invitations may have been used and the users may have signed out.
 func tokensAfterRestore(current, saved *fsm.Snapshot) []fsm.StoredToken {
 	if current.ClusterID() == saved.ClusterID() {
 		return current.Tokens(time.Now())

@@ -36,8 +36,8 @@ func (s *Server) trustAfterRestore(saved *fsm.Snapshot, o api.RestoreOptions) (*
 			return nil, nil, err
 		}
 	case !o.WithoutKey:
-		return nil, nil, api.Errorf(api.CodeConflict, "the snapshot was encrypted by a different cluster. Without its "+
-			"recovery key, %s", lostWithoutKey(saved))
+		return nil, nil, api.Errorf(api.CodeConflict, "the snapshot was encrypted by a different cluster. "+
+			"Without that cluster's recovery key, %s", lostWithoutKey(saved))
 	}
 	next.Trust.Version = max(current.Trust.Version, saved.TrustState().Trust.Version) + lostTrustVersions
 	// The clock keeps the version increasing even if other servers have restored the same snapshot before.
@@ -47,7 +47,7 @@ func (s *Server) trustAfterRestore(saved *fsm.Snapshot, o api.RestoreOptions) (*
 
 // lostWithoutKey describes what can't be restored without the recovery key.
 func lostWithoutKey(saved *fsm.Snapshot) string {
-	lost := "its certificates are lost and all of its nodes must be accepted again"
+	lost := "its certificates will be lost and all of its nodes must be accepted again"
 	if values := encryptedContents(saved); len(values) > 0 {
 		lost += ". You will also lose " + strings.Join(values, " and ")
 	}
@@ -89,7 +89,7 @@ func adoptTrust(saved *fsm.Snapshot, current *fsm.TrustState, recoveryKey string
 		return nil, nil, api.Errorf(api.CodeInvalid, "%w", err)
 	}
 	next := saved.TrustState()
-	next.Invitations = nil // they may have been used since the snapshot was taken
+	next.Invitations = nil // invitations may have been used since the snapshot was taken
 	revokeServers(next, "")
 	for _, m := range current.Members {
 		if m.Role != api.RoleServer && !m.Revoked {
@@ -143,7 +143,8 @@ func encryptedContents(saved *fsm.Snapshot) (parts []string) {
 }
 
 // checkCiphertexts rejects a snapshot in which encrypted values were modified or swapped. The checksum has already
-// ruled out accidental corruption. Values encrypted with a different key are accepted, since they are merely lost.
+// ruled out accidental corruption. Values encrypted with a different key are accepted, since they indicate a lost key
+// rather than tampering.
 func checkCiphertexts(saved *fsm.Snapshot, key *seal.Key) error {
 	damaged := certificates.Damaged(saved, key)
 	for c := range saved.Secrets() {

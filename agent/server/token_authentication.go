@@ -16,8 +16,9 @@ const (
 	// loginRenewalInterval limits how often using a login token writes a log entry.
 	loginRenewalInterval = 24 * time.Hour
 	catchUpPollInterval  = 10 * time.Millisecond
-	// maxTokenStaleness is how long a server without a leader keeps accepting tokens, which may have been revoked in
-	// the meantime. It is long enough for alerts to fire and for operators to start investigating the outage.
+	// maxTokenStaleness is how long a server without a leader keeps accepting tokens, even though they may have been
+	// revoked in the meantime. The period is long enough for alerts to fire and for operators to start investigating
+	// the outage.
 	maxTokenStaleness = 15 * time.Minute
 )
 
@@ -82,16 +83,16 @@ func (s *Server) catchUpWithLeader(ctx context.Context) bool {
 	return ok
 }
 
-// TokenValid reports whether a token is still valid, as far as this server knows. It returns false if the server
-// has been without a leader for too long to tell.
+// TokenValid reports whether a token is still valid, as far as this server knows. It returns false if the server has
+// had no leader for so long that it may have missed a revocation.
 func (s *Server) TokenValid(id string) bool {
 	_, valid := s.machine.Snapshot().Token(id, time.Now())
 	return valid && s.leader.seenWithin(maxTokenStaleness)
 }
 
 // UseToken revalidates a token and must be called right before a request is served. The second check is needed because
-// the server that authenticated the request may have missed a revocation. On the leader, it also keeps a login from
-// expiring.
+// the server that authenticated the request may have missed a revocation. On the leader, UseToken also extends the
+// lifetime of a login token.
 func (s *Server) UseToken(id string) error {
 	t, valid := s.machine.Snapshot().Token(id, time.Now())
 	if !valid {

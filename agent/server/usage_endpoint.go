@@ -14,8 +14,8 @@ import (
 
 const (
 	// usageTimeout is the timeout for querying a node's resource usage. It is short because a user is waiting for the
-	// result. It can't be much shorter, because the node needs two samples and some container engines only collect
-	// stats once per second.
+	// result. The timeout can't be much shorter, because the node needs two samples and some container engines only
+	// collect stats once per second.
 	usageTimeout = 2500 * time.Millisecond
 	// maxConcurrentUsage limits the number of nodes queried concurrently.
 	maxConcurrentUsage = 64

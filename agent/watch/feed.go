@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	readInterval = time.Second     // minimum time between two reads; people can't follow anything faster
+	readInterval = time.Second     // minimum time between two reads; users can't follow faster updates
 	mapInterval  = 2 * time.Second // replaces readInterval for the map, which covers every node
 	pollInterval = 3 * time.Second // for routes that don't block
 	// refusedInterval applies after errors that are unlikely to go away. Each denied request is audited.
@@ -23,7 +23,7 @@ const (
 	// blockFor limits each blocking query, because some responses change without a new index.
 	blockFor = 10 * time.Second
 	// electionWait is how long to wait for a new leader before falling back to stale reads. Most elections are faster,
-	// and users shouldn't see a warning for those.
+	// and shouldn't cause a warning in the UI.
 	electionWait = time.Second
 )
 
@@ -133,7 +133,7 @@ func (f *feed) read(ctx context.Context, index uint64, stale bool) (result, uint
 	if err != nil {
 		return result{code: api.CodeOf(err), failure: err.Error()}, 0
 	}
-	index, _ = strconv.ParseUint(header.Get(rest.HeaderIndex), 10, 64) // Routes that don't block may omit it.
+	index, _ = strconv.ParseUint(header.Get(rest.HeaderIndex), 10, 64) // Routes that don't block may omit the index.
 	return result{body: f.hub.bodies.acquire(buffer.Bytes()), stale: stale}, index
 }
 

@@ -1,12 +1,12 @@
 // Package watch serves GET /v1/watch, the WebSocket that carries all live data for one tab of the web UI. Blocking
-// queries won't do, because a browser opens only six connections to a server for all its tabs. The protocol is
-// described in website/docs/api.md.
+// queries are not sufficient, because a browser shares a limit of six connections per server across all tabs. The
+// protocol is described in website/docs/api.md.
 //
 // The package knows nothing about jobs, nodes or roles. Each subscription is an ordinary GET request to the server's
 // own handler, which authorizes it and forwards it to the leader.
 //
-// Each socket has a goroutine that reads, one for heartbeats, and one for each subscription. Identical subscriptions to
-// a read share a feed, whose goroutine is stopped by the last subscriber.
+// Each socket has a reader goroutine, a heartbeat goroutine and one goroutine per subscription. Identical read
+// subscriptions share a feed, whose goroutine stops when the last subscriber leaves.
 package watch
 
 import (
@@ -67,7 +67,7 @@ func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	caller, _ := api.CallerFrom(r.Context())
 	if !h.sockets.TryAcquire(caller.Subject, maxSocketsPerCaller, maxSockets) {
 		rest.WriteError(w, api.Errorf(api.CodeBusy,
-			"too many tabs are connected to this server: close some, or use another server"))
+			"too many tabs are connected to this server: close some tabs, or use another server"))
 		return
 	}
 	defer h.sockets.Release(caller.Subject)

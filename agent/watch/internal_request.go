@@ -16,7 +16,7 @@ const (
 )
 
 // get sends a GET request to the server's handler and passes the response body to receive, piece by piece. It returns
-// an error if the request fails, the response has another content type, or receive returns one.
+// an error if the request fails, the response has another content type, or the callback fails.
 func (h *Hub) get(ctx context.Context, caller api.Caller, target *url.URL, contentType string,
 	receive func([]byte) error) (_ http.Header, err error) {
 	// Inherit only cancellation from ctx. Handlers must not see the socket or the permissions it was opened with.

@@ -61,7 +61,7 @@ type subscription struct {
 func newSocket(h *Hub, conn *rest.WebSocket, caller api.Caller, p *api.Permissions) *socket {
 	s := &socket{hub: h, conn: conn, caller: caller, permissions: p, writing: make(chan struct{}, 1),
 		subscriptions: map[uint32]subscription{}}
-	// Canceled subscriptions take a moment to stop. The limit keeps a client from piling them up.
+	// Canceled subscriptions take a moment to stop. The limit keeps a client from accumulating them.
 	s.workers.SetLimit(2 * maxSubscriptions)
 	conn.SetReadLimit(maxRequestSize)
 	return s

@@ -13,8 +13,8 @@ import (
 // Relay copies frames between a client and a command, with one Write per frame. It ends when the command exits, either
 // side disconnects, ctx is done, or there has been no input or output for maxIdle.
 //
-// Relay then closes the connection to the command, and calls hangUp with the reason, which is nil if the client has
-// received the exit status. hangUp must close the connection to the client.
+// Relay then closes the connection to the command, and calls hangUp with the reason for stopping. The reason is nil if
+// the client has received the exit status. hangUp must close the connection to the client.
 func Relay(ctx context.Context, client io.ReadWriter, command io.ReadWriteCloser, maxIdle time.Duration,
 	hangUp func(reason error)) {
 	ctx, end := context.WithCancelCause(ctx)

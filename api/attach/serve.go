@@ -68,7 +68,7 @@ func exitFrame(code int, err error) []byte {
 	case errors.As(err, &known):
 		e.Error = &api.Error{Code: known.Code, Message: err.Error()}
 	case errors.Is(err, context.Canceled):
-		e.Error = api.Errorf(api.CodeUnavailable, "the command was stopped because its agent is shutting down")
+		e.Error = api.Errorf(api.CodeUnavailable, "the command was stopped because the agent is shutting down")
 	default:
 		e.Error = api.Errorf(api.CodeInternal, "%s", err.Error())
 	}

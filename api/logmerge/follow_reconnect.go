@@ -23,7 +23,7 @@ type Follower struct {
 	Notify  func(Notice)
 
 	// resume returns the request to send after reconnecting and reports whether the stream can continue without losing
-	// any lines. If it is nil, the stream resumes at the end of the log.
+	// any lines. If the function is nil, the stream resumes at the end of the log.
 	resume       func(r api.LogRequest) (next api.LogRequest, lossless bool)
 	endReported  bool // true once the instance's exit has been reported
 	receivedData bool // true if the last connection received any data

@@ -183,8 +183,8 @@ func (s *stream) enqueue(line []byte, omitted int) error {
 		return nil
 	}
 	if s.skip > 0 && s.skip == s.repeated && at.After(s.last) {
-		// After a reconnect, the node should resend the last lines we received. If it doesn't, they have been deleted,
-		// and later lines may be missing too.
+		// After a reconnect, the node should resend the last lines we received. If the node doesn't resend them, those
+		// lines have been deleted, and later lines may be missing too.
 		s.gap()
 	}
 	s.seen, s.skip, s.untimed = true, 0, s.untimed || at.IsZero()
@@ -211,7 +211,7 @@ func (s *stream) enqueue(line []byte, omitted int) error {
 }
 
 // advance records where to resume. Docker reads stdout and stderr concurrently, so a line can be slightly older than
-// the one before it. Resuming from such a line would repeat the newer one.
+// the previous line. Resuming from the older timestamp would repeat the previous line.
 func (s *stream) advance(at time.Time) {
 	s.skipLate = nil
 	switch {

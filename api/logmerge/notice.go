@@ -3,7 +3,7 @@ package logmerge
 // Notice informs the reader about a change in the log streams, such as an instance exiting.
 type Notice struct {
 	Kind     NoticeKind
-	ID, Name string // the instance, if the notice is about one
+	ID, Name string // the affected instance, if any
 	Message  string // may contain control characters from a node
 }
 

@@ -17,7 +17,7 @@ import (
 // MaxInstances limits the number of instances that are read at the same time, since each needs its own connection.
 const MaxInstances = 256
 
-// ErrIncomplete means that the logs of some instances could not be read. Each of them was reported in a notice.
+// ErrIncomplete means that the logs of some instances could not be read. A notice was sent for each affected instance.
 var ErrIncomplete = errors.New("the logs of some instances could not be read")
 
 // Source is the part of api.Cluster that provides the logs.
@@ -112,7 +112,7 @@ func (r *Reader) latestChild(ctx context.Context, parent *api.JobStatus) (*api.J
 	return r.status(ctx, 0)
 }
 
-// Instances returns the instances that matched the request when the reader was opened. Don't call it after Run.
+// Instances returns the instances that matched the request when the reader was opened. It must not be called after Run.
 func (r *Reader) Instances() []*api.Allocation { return r.initial.Allocations }
 
 // Run writes the logs to out. When following, it returns once the job has finished. It must only be called once.

@@ -22,8 +22,9 @@ type Authority interface {
 	RecordRefusal(api.AuditEntry)
 }
 
-// Guard passes a request to next only if the route allows it. If the caller loses any permission while the request is
-// running, its context is canceled. This ends event streams, logs, exec sessions and blocking queries.
+// Guard passes a request to next only if the caller has the capability that the route requires. If the caller loses any
+// permission while the request is running, the request's context is canceled. This ends event streams, logs, exec
+// sessions and blocking queries.
 func Guard(a Authority, route Route, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		caller, known := api.CallerFrom(r.Context())

@@ -16,7 +16,7 @@ func (h *handler) browserRoutes(r *router) {
 }
 
 // deniedToBrowsers reports whether the route could be used to gain access that outlasts a browser token. Browser tokens
-// are more exposed than other tokens, and such routes would defeat their short lifetime.
+// are more exposed than other tokens, so they expire quickly. These routes would let an attacker get around that limit.
 func (r Route) deniedToBrowsers() bool {
 	switch r {
 	case routeCreateCode, routeAccept, routeInvite, routeAllowEdge:

@@ -20,7 +20,8 @@ import (
 
 const (
 	dialTimeout = 5 * time.Second
-	// handshakeTimeout allows for a client agent that has to fail over before it can forward the connection.
+	// handshakeTimeout is long enough for a client agent to fail over to another server before forwarding the
+	// connection.
 	handshakeTimeout = 20 * time.Second
 
 	howToLogIn = "run 'cube access invite' on a server and then 'cube login' here, or set CUBE_TOKEN"
@@ -147,7 +148,8 @@ func (d *dialer) probe(ctx context.Context) error {
 	if code := api.CodeOf(err); code == api.CodeUnauthenticated || code == api.CodeInvalid {
 		return nil
 	}
-	// The RPC port only speaks TLS. No certificate matches an empty pin, so this never gets past the handshake.
+	// The RPC port only speaks TLS. No certificate matches an empty pin, so the handshake always fails and no data is
+	// sent.
 	if _, tlsErr := dialTLS(ctx, d.host, identity.ClientTLS("", nil)); api.CodeOf(tlsErr) == api.CodeForbidden {
 		return nil
 	}
@@ -176,7 +178,8 @@ func dialTLS(ctx context.Context, addr string, config *tls.Config) (net.Conn, er
 			"so they were not sent: check the address", addr)
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-		return nil, errors.New("it closed the connection. If it is a client, check that it can reach a server")
+		return nil, errors.New("the agent closed the connection. If the agent is a client, " +
+			"check that it can reach a server")
 	}
 	return nil, fmt.Errorf("TLS handshake failed: %w", err)
 }

@@ -35,7 +35,7 @@ func (t *otherUserTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	if mayContainSecrets(r) {
 		return nil, api.Errorf(api.CodeForbidden, "this request can contain secrets, and %w", err)
 	}
-	if r = r.Clone(r.Context()); r.GetBody != nil { // The first attempt has closed the body.
+	if r = r.Clone(r.Context()); r.GetBody != nil { // The first attempt closed the request body.
 		if r.Body, err = r.GetBody(); err != nil {
 			return nil, err
 		}

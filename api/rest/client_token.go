@@ -46,7 +46,8 @@ type bearerTransport struct {
 func (t bearerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", "Bearer "+t.secret)
-	if r.URL.Path == routeLeave.path() { // This request removes whichever server receives it.
+	// This request removes whichever server receives it, so it must not fall back to another server.
+	if r.URL.Path == routeLeave.path() {
 		return t.exact.RoundTrip(r)
 	}
 	return t.next.RoundTrip(r)

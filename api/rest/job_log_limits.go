@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// A single request for a job's logs opens a stream to each instance, and with a slow reader each stream can buffer
+	// A single request for a job's logs opens a stream to each instance. If the reader is slow, each stream can buffer
 	// about 400 KiB. The per-caller limit keeps one caller from using up all of the server's streams.
 	maxLogStreams          = 8 * logmerge.MaxInstances
 	maxLogStreamsPerCaller = 4 * logmerge.MaxInstances

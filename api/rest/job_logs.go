@@ -13,8 +13,8 @@ import (
 	"cube/api/logmerge"
 )
 
-// maxJobLogLine is the number of bytes to keep from each line. The server buffers a line for each instance, so it can't
-// afford the 16 MiB that is allowed when reading a single instance's log.
+// maxJobLogLine is the number of bytes to keep from each line. The server buffers a line for each instance, so this
+// limit is much lower than the 16 MiB allowed for a single instance's log.
 const maxJobLogLine = 16 << 10
 
 // JobLogLine is a line in a job's merged logs. It holds a line of output, a notice, or an error that ends the stream.

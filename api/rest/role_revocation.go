@@ -9,12 +9,12 @@ import (
 	"cube/internal/signal"
 )
 
-// watchAfter is how long a request runs before it starts watching its caller's grants. Most requests finish much
-// sooner.
+// watchAfter is how long a request runs before the server starts watching the caller's grants. Most requests finish
+// much sooner.
 const watchAfter = 250 * time.Millisecond
 
-// cancelWhenRoleEnds cancels a request once its caller has lost any of the permissions p, with which it started. It
-// returns early if ctx is done.
+// cancelWhenRoleEnds cancels a request if the caller loses any of the permissions in p, which are those that the caller
+// had when the request started. The function returns early if ctx is done.
 func cancelWhenRoleEnds(ctx context.Context, cancel context.CancelCauseFunc, a Authority, caller api.Caller,
 	p *api.Permissions) {
 	defer cancel(api.Errorf(api.CodeRoleEnded, "a role of %s was revoked or has expired", p.Who))

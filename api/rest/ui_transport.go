@@ -12,8 +12,9 @@ import (
 const HeaderEdgeKey = "X-Cube-Edge-Key"
 
 // NewServerTransport returns a transport for forwarding browser requests. It ignores the host in the request's http://
-// URL and connects over TLS to the first available server that matches the given root CA pin. It adds no credentials,
-// and it never uses a Unix socket, where the connection itself is a credential. servers must not be empty.
+// URL and connects over TLS to the first available server that matches the given root CA pin. The transport adds no
+// credentials. It never uses a Unix socket, because the server would authenticate the request as the local user.
+// servers must not be empty.
 func NewServerTransport(pin string, servers []string) *http.Transport {
 	d := &dialer{host: servers[0], fallbacks: servers, tls: identity.ClientTLS(pin, nil)}
 	return &http.Transport{DialContext: d.dial, DisableCompression: true, MaxIdleConnsPerHost: 16,

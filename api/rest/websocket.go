@@ -35,13 +35,14 @@ func IsWebSocket(r *http.Request) bool {
 // WebSocket is a connection from a browser. Browsers can't set headers on a WebSocket, and URLs end up in logs, so the
 // token arrives in the first message.
 //
-// Canceling the context of a read or write closes the connection without an explanation. Use Fail instead.
+// Canceling the context of a read or write closes the connection without telling the client why. Use Fail instead.
 type WebSocket struct {
 	*websocket.Conn
 }
 
 // AcceptWebSocket completes the handshake and returns the token from the first message, which must arrive within wait.
-// It rejects other origins. If it returns an error, it has already responded. Otherwise, the caller must call Serve.
+// Cross-origin requests are rejected. If AcceptWebSocket returns an error, a response has already been sent. Otherwise,
+// the caller must call Serve.
 func AcceptWebSocket(w http.ResponseWriter, r *http.Request,
 	wait time.Duration) (s *WebSocket, token string, err error) {
 	conn, err := websocket.Accept(w, r, nil)
@@ -85,7 +86,8 @@ func WebSocketFrom(r *http.Request) (*WebSocket, error) {
 	return nil, api.Errorf(api.CodeInvalid, "%.80s requires a WebSocket", r.URL.Path)
 }
 
-// ReadJSON decodes the next message into v, as strictly as a request body. A malformed message is a CodeInvalid error.
+// ReadJSON decodes the next message into v, with the same strict rules as for a request body. A malformed message is a
+// CodeInvalid error.
 func (s *WebSocket) ReadJSON(ctx context.Context, v any) error {
 	kind, message, err := s.Read(ctx)
 	if err != nil {

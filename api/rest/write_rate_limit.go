@@ -18,7 +18,8 @@ const (
 // writeLimiter is a token bucket per caller for requests that can add to the audit log. The zero value is ready to use.
 type writeLimiter struct {
 	mu sync.Mutex
-	// fullAt is when each subject's bucket will be full again. Callers can't create subjects, so the map remains small.
+	// fullAt is when each subject's bucket will be full again. The map stays small because rate-limited callers can't
+	// create new subjects.
 	fullAt map[string]time.Time
 }
 

@@ -16,7 +16,7 @@ func NodeDownProblem(n *api.Node) api.Problem {
 		Hint: fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run 'cube node remove %s'.",
 			n.Name)}
 	if n.Drain != nil && !n.Drain.Active() {
-		p.Severity = api.SeverityWarning // It was drained first, so this is probably maintenance.
+		p.Severity = api.SeverityWarning // The node was drained first, so this is probably maintenance.
 	}
 	return p
 }
@@ -33,7 +33,7 @@ func NodeDisconnectedProblem(n *api.Node) api.Problem {
 func StuckDrainProblem(n *api.Node, stuck *api.DrainingInstance) api.Problem {
 	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning, Summary: "Drain is stuck",
 		Reason: "An instance can't move: " + stuck.Waits + ".",
-		Hint: fmt.Sprintf("Unless it can move by %s, it will be stopped. To cancel the drain, run "+
+		Hint: fmt.Sprintf("If the instance can't move by %s, it will be stopped. To cancel the drain, run "+
 			"'cube node drain -cancel %s'.", n.Drain.Deadline.UTC().Format("2006-01-02 15:04 MST"), n.Name)}
 }
 
@@ -59,10 +59,10 @@ func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
 		return problems
 	}
 	p := api.Problem{Kind: api.ProblemServer, Severity: api.SeverityError, Summary: "The cluster has no leader",
-		Reason: "The servers are electing one.",
+		Reason: "The servers are electing a leader.",
 		Hint:   "Running instances are not affected, but nothing can be changed."}
 	if len(missing) > 0 {
-		p.Reason = fmt.Sprintf("Electing a leader takes %d of %s. Not responding: %s.", c.Voters/2+1,
+		p.Reason = fmt.Sprintf("Electing a leader requires %d of %s. Not responding: %s.", c.Voters/2+1,
 			count(c.Voters, "server"), strings.Join(missing, ", "))
 		p.Hint += " Start the missing servers. If they are lost, see 'cube operator raft recover -h'."
 	}
@@ -84,7 +84,7 @@ func NoEdgeProblem(route, job string, edges []api.EdgeView) api.Problem {
 	return p
 }
 
-// CertificateProblem describes a route's certificate. ok is false if it needs no attention.
+// CertificateProblem describes a route's certificate. ok is false if the certificate needs no attention.
 func CertificateProblem(route string, c *api.CertificateStatus, now time.Time) (_ api.Problem, ok bool) {
 	switch c.Code {
 	case "", api.ReasonOrdering, api.ReasonACMEDev, api.ReasonACMEDisabled, api.ReasonHostNotPublic:

@@ -101,7 +101,7 @@ func volumeLimit(d *api.TaskDiagnosis) string {
 	slices.Sort(left)
 	switch {
 	case len(left) == 0 && d.Filters[0].Kind == api.FilterVolumeData:
-		// Don't claim that no node has the volume. Other nodes may have one with the same name but different data.
+		// Don't claim that no node has the volume. Other nodes may have a volume with the same name but different data.
 		return ""
 	case len(left) == 0:
 		return "No node has " + by

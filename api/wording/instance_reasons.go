@@ -34,7 +34,7 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonShutdownDelay:   "stopping after a shutdown delay of {1}",
 	api.ReasonLeavingRotation: "stopping: taken out of rotation",
 	api.ReasonStopFailed:      "stop failed: {1}; retrying in {2}",
-	api.ReasonHookStopped:     "stopped because its instance stopped",
+	api.ReasonHookStopped:     "the hook was stopped along with its instance",
 	api.ReasonEndedElsewhere:  "stopped: the servers have marked this instance as {1}",
 	api.ReasonUnknown:         "stopped: unknown to the servers",
 	api.ReasonOrphan:          "stopped: not in the restored snapshot",

@@ -26,9 +26,9 @@ func NotPlacedProblem(j *api.Job, e *api.Explanation, nearest *api.NodeDiagnosis
 	switch {
 	case api.HasReason(e.Note, api.ReasonNoNodes):
 		p.Severity = api.SeverityError
-		p.Hint = "Add a machine to run it on. 'cube node invite' prints the command to run there."
+		p.Hint = "Add a machine to the cluster. 'cube node invite' prints the command to run on that machine."
 	case missing <= 0:
-		p.Summary = "Waiting to change its instances"
+		p.Summary = "Waiting to apply changes to instances"
 	case nearest != nil:
 		p.Hint = whatWouldFit(nearest)
 	}
@@ -144,7 +144,7 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 		return f.describe(severity, state, verb, cmp.Or(message, "it ran for too long"),
 			"Raise max_run_duration, or find out why it is slow with "+logs+".")
 	}
-	hint := "The program's output usually says why: run " + logs + "."
+	hint := "The program's output usually shows the cause: run " + logs + "."
 	if f.Status.ExitCode == 0 && api.HasReason(f.Status.Message, api.ReasonServiceExit) {
 		hint = `If the program is meant to finish, set type = "batch". To see its output, run ` + logs + "."
 	}

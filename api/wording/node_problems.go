@@ -7,7 +7,8 @@ import (
 	"cube/api"
 )
 
-// NodeProblems lists any problems with the node. disconnected means that the node is known to have no session.
+// NodeProblems lists any problems with the node. The disconnected argument is true if the node is known to have no
+// session.
 func NodeProblems(n *api.Node, disconnected bool) []string {
 	var out []string
 	if n.StatusReason != "" && n.Status != api.NodeReady {

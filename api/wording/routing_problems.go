@@ -7,22 +7,22 @@ import (
 )
 
 // ServiceProblem describes where traffic goes when a service has no healthy instance. It returns "" if the service has
-// one. failsOpen specifies whether unhealthy instances can be used as a last resort.
+// a healthy instance. failsOpen specifies whether unhealthy instances can be used as a last resort.
 func ServiceProblem(c api.EndpointCounts, failsOpen bool) string {
 	switch {
 	case c.Healthy > 0:
 		return ""
 	case c.Disconnected > 0:
-		return "no healthy instance is connected, so traffic goes to those on disconnected nodes"
+		return "no healthy instance is connected, so traffic goes to instances on disconnected nodes"
 	case c.Unhealthy > 0 && failsOpen:
-		return "all instances are unhealthy, so traffic goes to those that were healthy before, if there are any"
+		return "all instances are unhealthy, so traffic goes to any instances that were previously healthy"
 	case c.Total > 0:
 		return "waiting for an instance to become healthy"
 	}
 	return "no instances are running"
 }
 
-// EdgeProblem explains why no edge serves the latest routes, or returns "" if one does.
+// EdgeProblem explains why no edge serves the latest routes, or returns "" if at least one edge serves them.
 func EdgeProblem(edges []api.EdgeView) string {
 	has := func(status string) bool {
 		return slices.ContainsFunc(edges, func(e api.EdgeView) bool { return e.Status == status })

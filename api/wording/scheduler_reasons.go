@@ -109,7 +109,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonNewFailed:      "its replacement failed",
 	api.ReasonReconnected:    "{1} reconnected on {2}: waiting for it or its replacement to become healthy",
 	api.ReasonContinued:      "the next plan will contain the remaining changes",
-	api.ReasonPlansRejected:  "the last {1} plans were rejected; backing off for {2} if this one is also rejected",
+	api.ReasonPlansRejected:  "the last {1} plans were rejected; backing off for {2} if this plan is also rejected",
 	api.ReasonSchedulerPanic: "scheduler panic: {1} (in {2})",
 
 	api.ReasonAwaitStop:      "waiting for {1} to stop",
@@ -136,7 +136,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonBeingDeployed:   "the job is being deployed",
 	api.ReasonJobUnsettled:    "some of the job's instances are unhealthy or outdated",
 	api.ReasonJobWrongCount:   "the job is not at its desired count",
-	api.ReasonStickyDisk:      "sticky disk: its data moves only after the instance has stopped",
+	api.ReasonStickyDisk:      "the sticky disk can only be moved after the instance has stopped",
 	api.ReasonStopFirst:       "migrate order is stop-first: two instances must not run at the same time",
 	api.ReasonUsesVolumes:     "uses volumes on its node",
 	api.ReasonUsesDevices:     "uses devices on its node",
@@ -152,7 +152,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonNeverRuns:    "Never runs: the schedule does not match any future date",
 	api.ReasonFirstRun:     "First run: {1}",
 
-	api.ReasonAgentFailed:    "connection lost and agent failed",
+	api.ReasonAgentFailed:    "connection lost, and other agents cannot reach the node",
 	api.ReasonNodeRemoved:    "removed from the cluster",
 	api.ReasonConnectionLost: "connection lost for {1}",
 	api.ReasonNoConnection:   "no server has reported a connection for {1}",

@@ -17,9 +17,9 @@ import (
 const (
 	socketFile     = "control.sock" // points to the current process; all processes exit when it is deleted
 	nextSocketFile = "control.next" // points to a process that is starting
-	tableFile      = "table"        // see savedTable; exists for as long as the node needs the process
+	tableFile      = "table"        // see savedTable; exists while the node needs an edge process
 	logFile        = "edge.log"
-	pidFile        = "pid" // only for operators
+	pidFile        = "pid" // not read by Cube; written for operators
 	workDir        = "work"
 )
 
@@ -52,8 +52,8 @@ type IngressSettings struct {
 	ProxyProtocol  bool // connections from TrustedProxies start with a PROXY protocol header
 }
 
-// buildID identifies a binary. Hashing the file would slow down every start, and replacing the process unnecessarily is
-// harmless.
+// buildID identifies a binary. Hashing the file would slow down every start, so a cheaper ID is used. At worst, the
+// process is replaced unnecessarily, which is harmless.
 func buildID(executable string) (string, error) {
 	info, err := os.Stat(executable)
 	if err != nil {

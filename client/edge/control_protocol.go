@@ -38,7 +38,7 @@ const readyMessage = "ready"
 type startup struct {
 	Settings Settings
 	Build    string       // see buildID
-	Block    netip.Prefix // see vip.Block; invalid if the node has none
+	Block    netip.Prefix // see vip.Block; invalid if no block was claimed
 	Sockets  []string     // keys of the inherited sockets, starting at firstSocketFD
 	Table    savedTable
 	// RequireNames makes startup fail if service names are not available, because the previous process is serving them.
@@ -98,8 +98,8 @@ func call(ctx context.Context, dir string, r request, out any) error {
 	return json.NewDecoder(conn).Decode(out)
 }
 
-// send writes a request without a trailing newline. If the process closed the connection with the newline still unread,
-// the connection would be reset.
+// send writes a request without a trailing newline. A newline could still be unread when the process closes the
+// connection, which would cause a connection reset.
 func send(conn net.Conn, r request) error {
 	encoded, err := json.Marshal(r)
 	if err == nil {

@@ -42,7 +42,7 @@ func (s *Supervisor) listenHTTP() (err error) {
 	return err
 }
 
-// choosePort opens the configured port. If there is none, it tries the standard port and then the fallbacks.
+// choosePort opens the configured port. If no port is configured, it tries the standard port and then the fallbacks.
 func (s *Supervisor) choosePort(scheme string, configured, standard int, running socketFiles) (int, error) {
 	if configured != 0 {
 		if err := s.openPort(scheme, configured, running); err != nil {
@@ -66,7 +66,7 @@ func (s *Supervisor) choosePort(scheme string, configured, standard int, running
 			return port, nil
 		}
 		if err := errors.Join(s.makeDir(), atomicfile.Write(saved, []byte(strconv.Itoa(port)))); err != nil {
-			s.log.Warn("the edge may use another port after a restart", "error", err)
+			s.log.Warn("failed to save the edge's port; the port may change after a restart", "error", err)
 		}
 		return port, nil
 	}

@@ -10,7 +10,8 @@ import (
 
 const (
 	heartbeatInterval = time.Second
-	// maxMissedHeartbeats is high enough that a process isn't killed for being busy, which would drop its connections.
+	// maxMissedHeartbeats is high enough that a process isn't killed just because it is busy. Killing it would drop its
+	// connections.
 	maxMissedHeartbeats = 5
 )
 

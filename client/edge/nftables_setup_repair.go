@@ -36,7 +36,8 @@ type namesConfig struct {
 // serviceNames makes services reachable by name. It connects the DNS server, the proxy and the kernel's rules.
 type serviceNames struct {
 	namesConfig
-	// These stay open until the process exits, because accepted connections still need them after run has returned.
+	// These stay open until the process exits, because accepted connections still need them after the run method
+	// returns.
 	destinations struct {
 		*vip.Addresses
 		*vip.Conntrack
@@ -77,7 +78,7 @@ func listenNames(c namesConfig) (*serviceNames, error) {
 	return n, nil
 }
 
-// run serves until ctx is done. It leaves the rules in place for the next process.
+// run serves DNS queries and service traffic until ctx is done. It leaves the rules in place for the next process.
 func (n *serviceNames) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -99,7 +100,7 @@ func (n *serviceNames) run(ctx context.Context) {
 		}
 		err := n.reconcile()
 		if err != nil && !failing {
-			n.Logger.Error("service names may not work, retrying", "error", err)
+			n.Logger.Error("failed to set up service names, retrying", "error", err)
 		}
 		failing = err != nil
 	}

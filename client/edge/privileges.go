@@ -71,7 +71,8 @@ func permitted(capabilities ...uintptr) (have []uintptr) {
 }
 
 // startWithoutNewPrivileges starts a command that can't gain privileges from setuid programs. The child inherits this
-// flag from the thread that starts it. The flag can't be cleared, so the thread stays locked and ends afterward.
+// flag from the thread that starts it. The flag can't be cleared, so the thread is left locked, which makes the runtime
+// discard it afterward.
 func startWithoutNewPrivileges(cmd *exec.Cmd) error {
 	started := make(chan error)
 	go func() {
@@ -88,7 +89,7 @@ func startWithoutNewPrivileges(cmd *exec.Cmd) error {
 // runtimeEnv returns the environment variables that the process inherits. All others are dropped because they may
 // contain tokens and invitations.
 func runtimeEnv() []string {
-	env := []string{} // nil would mean all variables
+	env := []string{} // nil would make the process inherit all variables
 	for _, name := range []string{"GOGC", "GOMAXPROCS", "GOMEMLIMIT", "GODEBUG", "TZ"} {
 		if value, ok := os.LookupEnv(name); ok {
 			env = append(env, name+"="+value)

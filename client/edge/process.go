@@ -193,6 +193,6 @@ func (p *process) apply(u *api.RoutingUpdate, bridge string) {
 		p.table.Apply(u)
 	}
 	if p.web != nil {
-		p.web.SetReady(p.table.Ingress().Version != 0) // until then, every route would return 404
+		p.web.SetReady(p.table.Ingress().Version != 0) // without an ingress, every route would return 404
 	}
 }

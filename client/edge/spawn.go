@@ -93,7 +93,7 @@ func (s *Supervisor) startAndWait(ctx context.Context, cmd exec.Cmd, in *startup
 	answer, _ := io.ReadAll(io.LimitReader(output, 1024))
 	if string(answer) != readyMessage {
 		_ = cmd.Process.Kill() // the process has usually exited already
-		return nil, errors.New(cmp.Or(string(answer), "it exited or hung during startup"))
+		return nil, errors.New(cmp.Or(string(answer), "the process exited or hung during startup"))
 	}
 	return cmd.Process, nil
 }

@@ -46,14 +46,15 @@ type Supervisor struct {
 	mu            sync.Mutex // guards the fields below
 	needed        bool
 	running       bool
-	status        *status // from the latest process, even if it has died; nil if there hasn't been one
+	status        *status // from the latest process, even if it has died; nil before the first start
 	table         savedTable
 	startProblem  string
 	blockProblem  string // see claimBlock
 	driverProblem string // see SetNamesProblem
 }
 
-// Open adopts the running process, if any, and opens an edge node's ports. The caller must have locked the directory.
+// Open reattaches to the edge process if one is running and, on an edge node, opens the listening ports. The caller
+// must hold the directory lock.
 func (s *Supervisor) Open(cfg Config) (err error) {
 	if s.build, err = buildID(cfg.Executable); err != nil {
 		return fmt.Errorf("failed to find the binary for the edge process: %w", err)
@@ -185,7 +186,7 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 // replace starts a process that shares the listening sockets of the current one.
 func (s *Supervisor) replace(ctx context.Context, in startup) error {
 	if in.RequireNames && !in.Block.IsValid() {
-		return errors.New("it has no addresses for service names")
+		return errors.New("no addresses are available for service names")
 	}
 	running := socketFiles{}
 	defer running.close()
@@ -252,7 +253,7 @@ func (s *Supervisor) change(f func()) {
 	s.changed.Notify()
 }
 
-// waitFor blocks until done, which is called with s.mu held, returns true, or until ctx is done.
+// waitFor blocks until the callback returns true or ctx is done. The callback runs with s.mu held.
 func (s *Supervisor) waitFor(ctx context.Context, done func() bool) {
 	for {
 		s.mu.Lock()

@@ -24,7 +24,8 @@ func (s *Supervisor) Subscription() (*api.Subscription, <-chan struct{}) {
 	return &subscription, changed
 }
 
-// Apply passes an update to the process. When it returns nil, the process uses the update and Subscription reflects it.
+// Apply passes an update to the process. If Apply returns nil, the update has taken effect and is reflected in
+// Subscription.
 func (s *Supervisor) Apply(ctx context.Context, u *api.RoutingUpdate) error {
 	return s.apply(ctx, request{Method: methodApply, Update: u})
 }
@@ -72,7 +73,7 @@ func (s *Supervisor) ContainerDNS(ctx context.Context, job, bridge string) *driv
 		return nil
 	}
 	if bridge != previous {
-		_ = s.apply(ctx, request{Method: methodApply, Bridge: bridge}) // a restarted process reads it from the table
+		_ = s.apply(ctx, request{Method: methodApply, Bridge: bridge}) // after a restart, the saved table supplies it
 	}
 	return &driver.DNS{Server: latest.DNS, Range: latest.Settings.ServiceRange, Search: dns.SearchList(job),
 		Options: dns.Options()}

@@ -89,7 +89,7 @@ func (s *Store) Remove(id api.ID) error {
 		return nil
 	}
 	err := os.RemoveAll(allocationDir(root, id))
-	_ = os.Remove(root) // this only succeeds after the last allocation
+	_ = os.Remove(root) // this only succeeds once no allocations are left
 	return err
 }
 
@@ -152,8 +152,8 @@ func (d *Dir) Differs(destination string, content []byte) bool {
 	return err == nil && !bytes.Equal(old, content)
 }
 
-// Write creates or updates a file. Files in api.SecretsDirectory are replaced atomically. Other files are mounted one
-// by one and have to be overwritten, because a mount keeps referring to the original file.
+// Write creates or updates a file. Files in api.SecretsDirectory are replaced atomically. Other files are mounted
+// individually and have to be overwritten in place, because a mount keeps referring to the original file.
 func (d *Dir) Write(destination string, content []byte) error {
 	d.store.mu.Lock()
 	defer d.store.mu.Unlock()

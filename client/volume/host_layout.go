@@ -35,7 +35,8 @@ func inspectHost(private []string) (*host, error) {
 	return h, nil
 }
 
-// aliases returns path along with the other paths at which bind mounts make it, or part of it, visible.
+// aliases returns path along with the other paths at which all or part of the same directory is visible through bind
+// mounts.
 func (h *host) aliases(path string) []string {
 	var home hostMount
 	for _, m := range h.mounts {
@@ -74,7 +75,8 @@ func runningAgentDirs() (dirs []string) {
 		files, _ := filepath.Glob("/proc/" + f[4] + "/fd/*")
 		for _, fd := range files {
 			path, _ := os.Readlink(fd)
-			// A process in a container could report any path, so make sure that it refers to the same file.
+			// A process in a container could report any path, so make sure that the path refers to the same file on the
+			// host.
 			if (strings.HasSuffix(path, "/server/lock") || strings.HasSuffix(path, "/client/lock")) &&
 				sameFile(fd, path) {
 				dirs = append(dirs, filepath.Dir(path))

@@ -18,8 +18,8 @@ type Guard struct {
 	static  []api.NodeVolume
 }
 
-// NewGuard returns a Guard for the given configured volumes. private lists the directories that must remain
-// inaccessible to tasks. The last element of each can be a pattern.
+// NewGuard returns a Guard for the given configured volumes. The "private" argument lists the directories that must
+// remain inaccessible to tasks. The last element of each path can be a pattern.
 func NewGuard(private []string, static []api.NodeVolume) *Guard { return &Guard{private, static} }
 
 // Mounts checks a volume's path and returns the mounts for it, with symbolic links resolved.
@@ -77,7 +77,7 @@ func (g *Guard) check(h *host, path string) error {
 	}
 	for _, system := range unnamed {
 		if overlap(real, resolve(system)) {
-			return fmt.Errorf("%s would expose %s: to allow this, use that exact path", path, system)
+			return fmt.Errorf("%s would expose %s: to mount %[2]s, use that exact path", path, system)
 		}
 	}
 	return g.checkParents(h, path)
@@ -94,8 +94,8 @@ func (g *Guard) checkParents(h *host, path string) error {
 		for _, start := range []string{path, resolve(path)} {
 			for dir := filepath.Dir(start); dir != "/"; dir = filepath.Dir(dir) {
 				if within(resolve(dir), writable) {
-					return fmt.Errorf("%s is inside volume %s, whose tasks could redirect it: move it, or set "+
-						"read_only for %[2]s", path, outer.Name)
+					return fmt.Errorf("%s is inside volume %s, where tasks could replace it with a symlink: "+
+						"use another path, or set read_only on volume %[2]s", path, outer.Name)
 				}
 			}
 		}

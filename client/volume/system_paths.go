@@ -33,7 +33,7 @@ func (h *host) privateFor(path string) []string {
 			return slices.ContainsFunc(h.mounts, func(m hostMount) bool {
 				return strings.HasPrefix(m.point, "/dev/") && within(dir, m.point)
 			})
-		case "/tmp": // Only development agents and those that don't run as root keep files here.
+		case "/tmp": // Only agents that run in dev mode or without root keep files here.
 			files, _ := filepath.Glob(filepath.Join(dir, "*"))
 			return strings.HasSuffix(dir, "*") && len(files) == 0
 		}

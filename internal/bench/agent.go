@@ -80,7 +80,7 @@ func measureStartup(ctx context.Context, cube string, row addRow) error {
 			return err
 		}
 	}
-	row("agent -dev start to leader, p50 (p90)", formatPercentiles(took), "<= 300ms")
+	row("time until a -dev agent is leader, p50 (p90)", formatPercentiles(took), "<= 300ms")
 	return nil
 }
 
@@ -170,8 +170,8 @@ func measureIdleAgent(ctx context.Context, cube string, row addRow) error {
 	if err != nil {
 		return err
 	}
-	row("idle agent -dev, resident memory", fmt.Sprintf("%.1f MB", float64(after.RSS)/1e6), "<= 40 MB")
-	row("idle agent -dev, share of a core",
+	row("resident memory of an idle -dev agent", fmt.Sprintf("%.1f MB", float64(after.RSS)/1e6), "<= 40 MB")
+	row("CPU usage of an idle -dev agent",
 		fmt.Sprintf("%.2f %%", 100*float64(after.CPU-before.CPU)/float64(watch)), "<= 0.5 %")
 	return nil
 }

@@ -16,8 +16,8 @@ func measureEdge(ctx context.Context, args []string) error {
 	f.StringVar(&o.json, "json", "", "also write the result to this file")
 	f.StringVar(&cfg.Cube, "cube", "bin/cube", "binary to measure")
 	f.StringVar(&cfg.CoreDNS, "coredns", "bin/coredns", "CoreDNS binary, as built by .ci/bench-tools")
-	f.IntVar(&cfg.Rounds, "rounds", 5, "number of turns that each program gets")
-	f.Float64Var(&cfg.Scale, "scale", 1, "multiply the number of requests per turn by this factor")
+	f.IntVar(&cfg.Rounds, "rounds", 5, "number of times to measure each program")
+	f.Float64Var(&cfg.Scale, "scale", 1, "multiply the number of requests per round by this factor")
 	f.StringVar(&cfg.Only, "only", "", "only run the workloads whose name contains this text, such as DNS")
 	if err := f.Parse(args); err != nil {
 		return err

@@ -271,14 +271,14 @@ func oneshot(ctx context.Context, cube string, runs int) (_ *result.Result, err 
 	r.AtMost("time added by Cube, p50", ms(overhead, 50), "ms",
 		float64(overheadTarget.Milliseconds()))
 	r.Add("time added by Cube, p90", ms(overhead, 90), "ms")
-	r.AtMost("container start to running in the API, p50", ms(shown, 50), "ms",
+	r.AtMost("time until the API shows a started container, p50", ms(shown, 50), "ms",
 		float64(visibilityTarget.Milliseconds()))
-	r.Add("container start to running in the API, p90", ms(shown, 90), "ms")
+	r.Add("time until the API shows a started container, p90", ms(shown, 90), "ms")
 	r.Add("Docker alone: create and start, p50", ms(bare, 50), "ms")
 	r.Add("with Cube: submit to container start, p50", ms(with, 50), "ms")
-	r.Add("difference of each pair, p50", ms(diffs, 50), "ms")
+	r.Add("pairwise difference between Cube and Docker, p50", ms(diffs, 50), "ms")
 	r.Note("Runs alternate between Docker alone and a single -dev agent.")
-	r.Note("Cube's overhead is smaller than Docker's jitter, so it is measured by a proxy between the two.")
+	r.Note("Cube's overhead is smaller than Docker's jitter, so a proxy between Cube and Docker measures it.")
 	r.Note("The pairwise difference includes Docker's jitter.")
 	return r, nil
 }

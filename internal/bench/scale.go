@@ -91,9 +91,9 @@ func churn(ctx context.Context, args []string) error {
 	f.IntVar(&c.Instances, "instances", 200_000, "running instances")
 	f.IntVar(&c.Rate, "rate", 500, "instances to stop and replace per second")
 	f.IntVar(&c.Count, "count", 10, "number of instances per short-lived job")
-	f.IntVar(&c.Followers.Names, "follow", 20, "service names that each node follows; with 0, jobs have no ports")
-	f.IntVar(&c.Followers.Churning, "follow-churning", 2, "how many of these names belong to short-lived jobs")
-	f.IntVar(&c.Followers.Edges, "edges", 3, "number of nodes that are edges")
+	f.IntVar(&c.Followers.Names, "follow", 20, "service names to watch per node; if 0, jobs have no ports")
+	f.IntVar(&c.Followers.Churning, "follow-churning", 2, "number of watched names that belong to short-lived jobs")
+	f.IntVar(&c.Followers.Edges, "edges", 3, "number of edge nodes")
 	f.DurationVar(&c.Lifetime, "lifetime", 20*time.Second, "lifetime of each short-lived job")
 	f.DurationVar(&c.Duration, "duration", time.Minute, "duration of the measurement")
 	return f.measure(ctx, args,

@@ -14,7 +14,7 @@ import (
 	"cube/internal/memnet"
 )
 
-// socketPortOffset maps a Unix socket to a memnet port, so that it goes down with its host.
+// socketPortOffset maps a Unix socket to a memnet port, so that the socket closes when its host goes down.
 const socketPortOffset = 10000
 
 // host implements the agent's network on a memnet host.

@@ -32,7 +32,7 @@ func (c *stateChecker) forServer(server string) func(*fsm.Snapshot) {
 			c.states[s.Index()] = fingerprint
 		case first != fingerprint:
 			c.violations = append(c.violations,
-				fmt.Sprintf("at index %d, the state of %s differs from the others", s.Index(), server))
+				fmt.Sprintf("at index %d, the state of %s differs from that of the other servers", s.Index(), server))
 		default:
 			c.compared++
 		}

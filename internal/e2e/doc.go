@@ -2,7 +2,7 @@
 // compares what the servers report with what Docker reports.
 //
 // The routing tests run on machines made of Linux namespaces, each with its own Docker engine. With -v, they print the
-// measured latencies. To run the long ones at full length:
+// measured latencies. To run the long tests at full length:
 //
 //	go test ./internal/e2e -run TestRouting -v -timeout 1h -full
 package e2e

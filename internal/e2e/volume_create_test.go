@@ -40,7 +40,7 @@ func TestCreateVolume(t *testing.T) {
 }
 `, open, image))
 	}
-	f.says(0, "Created volume db-data on node n1, empty: ", "volume", "create", "-node", "n1", "db-data")
+	f.says(0, "Created volume db-data on node n1 at ", "volume", "create", "-node", "n1", "db-data")
 	f.says(1, "volume db-data already exists", "volume", "create", "-node", "n1", "db-data")
 	f.says(1, "no node matches \"nowhere\" (name or ID prefix)", "volume", "create",
 		"-node", "nowhere", "db-data")

@@ -87,7 +87,7 @@ func TestVolumeMove(t *testing.T) {
 	if got, err := os.ReadFile(rows(n2)); string(got) != "precious" {
 		t.Errorf("the moved file contains %q, %v", got, err)
 	}
-	f.comesToSay(patience, "on node n1, empty", "volume", "create", "-node", "n1", "dbdata")
+	f.comesToSay(patience, "(empty)", "volume", "create", "-node", "n1", "dbdata")
 
 	// According to the snapshot, the instance runs on n1.
 	f.does("operator", "snapshot", "restore", "-yes", backup)

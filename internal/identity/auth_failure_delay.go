@@ -32,7 +32,7 @@ func (a *Attempts) Add(source string, now time.Time) int {
 		a.counts = map[string]int{}
 	}
 	if a.counts[source] == 0 && len(a.counts) >= maxSources {
-		source = "" // All further sources share a counter.
+		source = "" // Once the limit is reached, all new sources share one counter.
 	}
 	a.counts[source]++
 	return a.counts[source]

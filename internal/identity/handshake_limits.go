@@ -15,8 +15,9 @@ const maxPending = 6000
 
 // Acceptor performs the server side of TLS handshakes. It is safe for concurrent use.
 //
-// When a server fails, thousands of nodes connect to the others at once. Their handshakes must not starve Raft, so each
-// protocol can use at most half of the CPUs. The limits are separate so that servers never queue behind clients.
+// When a server fails, thousands of nodes connect to the others at once. These handshakes must not starve Raft, so the
+// handshakes for each protocol can use at most half of the CPUs. The limits are separate so that servers never queue
+// behind clients.
 type Acceptor struct {
 	configs map[string]*tls.Config     // by protocol
 	cpus    map[string]*handshakeQueue // by protocol
@@ -47,7 +48,7 @@ func (a *Acceptor) Accept(ctx context.Context, conn net.Conn) (*Conn, error) {
 				return config, limited.throttle(hello.Context(), a.cpus[protocol])
 			}
 		}
-		return nil, errors.New("the peer did not ask for any of Cube's protocols")
+		return nil, errors.New("the peer did not request any of Cube's protocols")
 	}
 	return handshake(ctx, tls.Server(limited, config))
 }
@@ -92,7 +93,8 @@ func (c *throttledConn) unthrottle() {
 	}
 }
 
-// Read releases the semaphore while it blocks. Writes don't need to, because a handshake fits in the socket's buffer.
+// Read releases the semaphore while it blocks. Write doesn't need to release it, because a handshake fits in the
+// socket's buffer.
 func (c *throttledConn) Read(p []byte) (int, error) {
 	cpus := c.cpus
 	if cpus == nil {

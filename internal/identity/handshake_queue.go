@@ -6,12 +6,13 @@ import (
 	"sync"
 )
 
-// handshakeQueue is a semaphore for handshakes. Those that have already started go first, followed by the newest.
+// handshakeQueue is a semaphore for handshakes. Handshakes that have already started go first, followed by the newest
+// waiting handshakes.
 //
 // If handshakes were served in arrival order, an overloaded server would only work on those that are about to time out.
 // None would finish, and the retries would keep the queue full forever. The newest handshake has the most time left, so
-// the server keeps making progress, and those that time out in the queue have cost it nothing (Maurer, "Fail at Scale",
-// ACM Queue 2015).
+// the server keeps making progress. Handshakes that time out in the queue cost the server nothing (Maurer, "Fail at
+// Scale", ACM Queue 2015).
 type handshakeQueue struct {
 	mu             sync.Mutex
 	free           int
@@ -42,7 +43,7 @@ func (q *handshakeQueue) acquire(ctx context.Context, started bool) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	select {
-	case <-turn: // The turn came just in time, so the caller still has to release it.
+	case <-turn: // The semaphore was acquired just as ctx was canceled, so the caller must still call release.
 		return nil
 	default:
 		waiting.Remove(entry)

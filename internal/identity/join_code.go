@@ -22,10 +22,10 @@ const (
 // JoinCode lets a new machine and a cluster verify each other, with the help of a user who copies twelve characters
 // from one to the other.
 //
-// The code is a hash of the cluster's root CA, the machine's key and role, and a random receipt. It therefore can't
-// admit any other machine. The machine sends a ticket, which is the receipt encrypted with the code. A server can only
-// return the receipt after a user has entered the code there, so an impostor can't pretend to have accepted the
-// machine.
+// The code is a hash of the cluster's root CA, the machine's key and role, and a random receipt. The code therefore
+// can't be used to admit any other machine. The machine sends a ticket, which is the receipt encrypted with the code. A
+// server can only return the receipt after a user has entered the code there, so an impostor can't pretend to have
+// accepted the machine.
 type JoinCode struct {
 	Text    string // to show to the user
 	Ticket  []byte // to send to the server
@@ -66,7 +66,7 @@ func EnterCode(text, pin string) (*EnteredCode, error) {
 	code := canonicalCode(text)
 	if len(code) != codeLength {
 		return nil, api.Errorf(api.CodeInvalid,
-			"invalid code: enter the code that the new machine's agent shows, such as k7fd-29qa-xtmw")
+			"invalid code: enter the code shown by the agent on the new machine, such as k7fd-29qa-xtmw")
 	}
 	key, err := pbkdf2.Key(sha256.New, code, []byte(pin), codeRounds, sha256.Size)
 	return &EnteredCode{code: code, pin: pin, key: key}, err

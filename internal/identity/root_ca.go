@@ -15,7 +15,7 @@ import (
 
 const (
 	// maxRoots limits the length of api.Trust.Chain, which is sent in every handshake. A machine that has missed more
-	// rotations must be accepted again.
+	// root CA rotations than this must be accepted again.
 	maxRoots     = 10
 	rootKeyLabel = "root key"
 )
@@ -44,7 +44,7 @@ func OpenRoot(t *api.Trust, clusterKey *seal.Key) (*Root, error) {
 }
 
 // WithNewRoot returns the next version of t, with a new root CA. If t already has a root CA, the old CA signs the new
-// one.
+// CA's certificate.
 func WithNewRoot(t api.Trust, clusterKey *seal.Key, now time.Time) (api.Trust, error) {
 	key, err := newKey()
 	if err != nil {

@@ -2,8 +2,8 @@ package identity
 
 import "crypto/rand"
 
-// NewSignInCode returns a random code that is short enough to type, such as k7fd-29qa-xtmw-4hc8. Its 80 bits can't be
-// guessed before it expires, not even offline by someone who can read its hash in the audit log.
+// NewSignInCode returns a random code that is short enough to type, such as k7fd-29qa-xtmw-4hc8. The code has 80 bits,
+// so it can't be guessed before it expires. This holds even for an offline attack on the hash in the audit log.
 func NewSignInCode() string {
 	var secret [10]byte
 	rand.Read(secret[:]) // never fails

@@ -71,8 +71,8 @@ func (c *Conn) Closed() <-chan struct{} { return c.closed }
 
 // Connect starts TLS on an outgoing connection, and returns it if verify accepts the peer. Otherwise, it closes conn.
 //
-// The peer is verified after the handshake, so it sees this agent's certificate, but nothing else. This lets a new
-// cluster warn its operator about clients that still belong to the old one.
+// The peer is verified after the handshake. An unverified peer therefore sees this agent's certificate, but no other
+// data. This lets a new cluster warn its operator about clients that still belong to the old one.
 func (c *Credentials) Connect(ctx context.Context, conn net.Conn, protocol string,
 	verify func(Peer) error) (*Conn, error) {
 	config := baseTLS(protocol)

@@ -18,7 +18,7 @@ const tokenPattern = `cube_[0-9a-z]{26}_[0-9a-z]{60}`
 
 var tokenRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(tokenPattern) })
 
-// NewToken returns a random API token. It includes the root CA's pin, so its holder needs nothing else to verify a
+// NewToken returns a random API token. The token includes the root CA's pin, so a client needs nothing else to verify a
 // server.
 func NewToken(pin string) string {
 	var secret [32]byte

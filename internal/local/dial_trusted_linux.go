@@ -18,7 +18,8 @@ func Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return dial(ctx, addr, func(uid int) bool { return IsOwner(uid) || controlsDocker(uid) })
 }
 
-// DialAnyUser is like Dial, but accepts any user's agent. Don't send it secrets or run anything on its behalf.
+// DialAnyUser is like Dial, but accepts any user's agent. Don't send secrets to such an agent or run anything on its
+// behalf.
 func DialAnyUser(ctx context.Context, addr string) (net.Conn, error) {
 	return dial(ctx, addr, func(int) bool { return true })
 }
@@ -58,7 +59,7 @@ func dialFirst(ctx context.Context, dirs, names []string, trusted func(uid int) 
 func dialTrusted(ctx context.Context, dir, name string, trusted func(uid int) bool) (net.Conn, error) {
 	owner, err := dirOwner(dir)
 	if err != nil {
-		return nil, ErrNoSocket // Agents refuse to use such a directory.
+		return nil, ErrNoSocket // Agents refuse to use an unsafe directory, so skip it.
 	}
 	path := filepath.Join(dir, name)
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)

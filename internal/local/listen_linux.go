@@ -61,7 +61,7 @@ func removeIfStale(path string) {
 	if err == nil {
 		conn.Close()
 	} else if !isBusy(err) {
-		os.Remove(path) // If this fails, so does the attempt to create the file.
+		os.Remove(path) // The error can be ignored, because creating the file would then fail too.
 	}
 }
 

@@ -13,23 +13,23 @@ import (
 )
 
 const (
-	// Only root can create systemDir. It may transfer ownership to a service account, as systemd's RuntimeDirectory
+	// Only root can create systemDir. Root may transfer ownership to a service account, as systemd's RuntimeDirectory
 	// does.
 	systemDir     = "/run/cube"
 	userDirPrefix = "/tmp/cube-"
 )
 
 // Dir returns the current user's socket directory and creates it if necessary. It is /run/cube for root and for the
-// user who owns that directory, and normally /tmp/cube-UID for everyone else. Other users can enter it but not write
-// to it.
+// user who owns that directory, and normally /tmp/cube-UID for everyone else. Other users can access the directory but
+// can't write to it.
 func Dir() (string, error) {
 	owner, err := dirOwner(systemDir)
 	canCreate := os.Geteuid() == 0 && unix.Access(filepath.Dir(systemDir), unix.W_OK) == nil
 	if canCreate || err == nil && owner == os.Geteuid() {
 		return systemDir, prepareDir(systemDir)
 	}
-	// Any user can claim a name in /tmp. Try alternatives in a fixed order, so that all of a user's agents agree on
-	// one.
+	// Any user can claim a name in /tmp. Try alternatives in a fixed order, so that all of a user's agents choose the
+	// same directory.
 	for dir, n := userDir(), 1; ; n++ {
 		if err := prepareDir(dir); err == nil || !belongsToOtherUser(dir) {
 			return dir, err

@@ -36,7 +36,7 @@ func Rerun(t *testing.T) bool {
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil {
-		t.Fatalf("failed in its network namespace (which needs root): %v", err)
+		t.Fatalf("the test failed in its network namespace (creating the namespace requires root): %v", err)
 	}
 	return true
 }
@@ -52,7 +52,7 @@ func Sh(t *testing.T, format string, args ...any) string {
 	return string(out)
 }
 
-// Eventually waits until check succeeds. It is for changes that the kernel doesn't send notifications for.
+// Eventually waits until check succeeds. Use it for changes that trigger no kernel notification.
 func Eventually(t *testing.T, what string, check func() error) {
 	t.Helper()
 	deadline := time.Now().Add(Patience)

@@ -29,8 +29,8 @@ const (
 
 // Errors returned by Key.Open.
 var (
-	ErrWrongKey = errors.New("it was encrypted with a different key")
-	ErrDamaged  = errors.New("it is damaged or was encrypted under a different name")
+	ErrWrongKey = errors.New("the data was encrypted with a different key")
+	ErrDamaged  = errors.New("the data is damaged or was encrypted under a different name")
 )
 
 // Key is a symmetric key. It is safe for concurrent use.

@@ -75,7 +75,7 @@ func (s *Session) handleCall(base context.Context, h Handler, number uint32, bod
 	method, body := string(body[1:1+int(body[0])]), body[1+int(body[0]):]
 	size := int64(len(body) + callOverhead)
 	if h.MaxCallBytes > 0 && s.callBytes.Load()+size > h.MaxCallBytes {
-		return fmt.Errorf("%w: its unanswered calls exceed %d bytes", errProtocol, h.MaxCallBytes)
+		return fmt.Errorf("%w: the peer's pending calls exceed %d bytes", errProtocol, h.MaxCallBytes)
 	}
 	ctx, cancel := context.WithCancel(base)
 	switch err := s.incoming.start(number, cancel); {

@@ -160,7 +160,7 @@ func (s *Session) Probe() {
 	}
 }
 
-// pong answers a ping in the background. A peer that floods this side with pings doesn't get an answer to each one.
+// pong answers a ping in the background. If the peer sends a flood of pings, some of them go unanswered.
 func (s *Session) pong() {
 	if s.pongs.Load() >= maxPendingPongs {
 		return

@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// maxIncomingCalls limits the number of concurrent calls handled per session. Nodes only make a few, but a server
-// forwards hundreds when all of its nodes register at once.
+// maxIncomingCalls limits the number of concurrent calls handled per session. Nodes only make a few calls at a time,
+// but a server forwards hundreds when all of its nodes register at once.
 const maxIncomingCalls = 8192
 
 // outgoingCalls tracks the calls that are waiting for a response from the peer.

@@ -56,7 +56,7 @@ func Wait(ctx context.Context, changed <-chan struct{}, deadline time.Time) bool
 // Pause waits for d. It returns false if ctx is done.
 func Pause(ctx context.Context, d time.Duration) bool { return Wait(ctx, nil, time.Now().Add(d)) }
 
-// retryDelay is the delay before retrying a rejected request. It is short because the right server is usually
+// retryDelay is the delay before retrying a rejected request. The delay is short because the right server is usually
 // discovered quickly.
 const retryDelay = 50 * time.Millisecond
 

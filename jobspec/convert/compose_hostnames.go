@@ -41,8 +41,8 @@ func (s *service) findHostNames() {
 	}
 }
 
-// findHostName checks whether the text uses one of the other service's names as a hostname. If so, it declares the
-// port, and records a finding if the name still won't work. The two services may be the same.
+// findHostName checks whether the text uses one of the other service's names as a hostname. If so, it declares the port
+// on that service. It records a finding if the name still won't work. The two services may be the same.
 func (s *service) findHostName(line int, key, text string, other *service) {
 	variable := key
 	if other == s {

@@ -174,7 +174,7 @@ func (s *service) ensurePort(p port) int {
 	return len(s.ports) - 1
 }
 
-// writePorts assigns labels to the ports, adds them to the task, and updates the checks and routes.
+// writePorts labels the ports, adds the ports to the task, and updates the checks and routes.
 func (s *service) writePorts() {
 	labels := nameSet{}
 	fixed := false
@@ -206,6 +206,6 @@ func (s *service) writePorts() {
 	}
 	if count := s.task.find("count"); count != nil && count.value != "0" && fixed {
 		s.warn(count.origin, "ports", "only one instance per node can use a static port",
-			"remove static to use dynamic ports")
+			`remove the "static" attribute to use dynamic ports`)
 	}
 }

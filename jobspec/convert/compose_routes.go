@@ -29,7 +29,7 @@ func (s *service) labelsAndRoutes(e entry, key string) []pair {
 	})
 }
 
-// routePort returns the index of a route's port. writePorts replaces it with the label.
+// routePort returns the index of a route's port. writePorts later replaces the index with the port's label.
 func (s *service) routePort(number string, line int) string {
 	if to, err := strconv.Atoi(number); err == nil {
 		return strconv.Itoa(s.portIndex(to, line))

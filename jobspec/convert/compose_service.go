@@ -150,12 +150,12 @@ func (s *service) jobName() string {
 	return s.Name
 }
 
-// readProfiles converts a service with profiles. Compose starts it only if one of its profiles is selected.
+// readProfiles converts a service with profiles. Compose starts such a service only if one of its profiles is selected.
 func (s *service) readProfiles(e entry) {
 	if len(e.value.items) > 0 {
 		count := s.task.attr("count", "0", e.line)
 		s.annotate(count, e.line, "profiles", "services with profiles are not started by default",
-			"set count, or use 'cube task scale'")
+			`set "count", or use 'cube task scale'`)
 	}
 }
 

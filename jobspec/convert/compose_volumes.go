@@ -47,7 +47,7 @@ func (s *service) readMount(t *tree) mount {
 		default:
 			for _, option := range o.value.entries {
 				if option.key != "nocopy" {
-					// Report every option except "nocopy". That one has no effect, because Cube never copies image
+					// Report every option except "nocopy". That option has no effect, because Cube never copies image
 					// contents into a volume.
 					s.drop(option.line, "volumes."+short(o.key+"."+option.key), "", "")
 				}

@@ -47,8 +47,8 @@ func (c *conversion) renderValid(values map[string]string) ([]byte, error) {
 }
 
 // nodeToRemove decides what to remove when the last node in path is invalid. If dropping only that node would change
-// the meaning of an enclosing block, the whole block is removed. For example, a check can do without its timeout, but a
-// constraint can't do without its operator.
+// the meaning of an enclosing block, the whole block is removed. For example, a check still works without its timeout,
+// but a constraint changes meaning without its operator.
 func nodeToRemove(path []*node) *node {
 	optional := map[string][]string{
 		"route": {}, "constraint": {}, "volume": {}, "periodic": {}, "parameterized": {}, "dispatch_payload": {},

@@ -134,7 +134,7 @@ func (n *nomad) readPart(b *hclsyntax.Block, g *group, main *nomadTask, taken na
 				t.drop(c.origin, t.path+".volume_mount",
 					"sidecars and hooks must mount volumes at the same path as the task", "")
 			}
-		case "port": // Move the port to the main task, unless that task already got it from the group.
+		case "port": // Move the port to the main task, unless that task already inherited the port from the group.
 			if main.port(c.label) == nil {
 				main.out.children = append(main.out.children, c)
 			}

@@ -20,7 +20,7 @@ func (t traefik) add(key, value string, line int) {
 	}
 }
 
-// under returns the settings below a prefix, without the prefix.
+// under returns the settings whose keys start with a prefix, and strips that prefix from the keys.
 func (t traefik) under(prefix string) traefik {
 	out := traefik{}
 	for key, p := range t {
@@ -58,11 +58,11 @@ func (t traefik) router(name string) (*traefikRouter, error) {
 	r, settings := &traefikRouter{}, t.under("http.routers."+name)
 	for _, entry := range commaList(settings["entrypoints"].value) {
 		if !slices.Contains([]string{"web", "websecure", "web-secure", "http", "https"}, entry) {
-			return nil, fmt.Errorf("entry point %s may not be public, but routes are", short(entry))
+			return nil, fmt.Errorf("entry point %s might be private, but Cube routes are always public", short(entry))
 		}
 	}
 	if settings["tls.options"].value != "" {
-		return nil, errors.New("routes have no TLS options")
+		return nil, errors.New("routes do not support TLS options")
 	}
 	if err := r.readRule(settings["rule"].value); err != nil {
 		return nil, err
@@ -129,10 +129,10 @@ func (r *traefikRouter) readService(services traefik, name string) error {
 func commaList(s string) []string { return strings.Fields(strings.ReplaceAll(s, ",", " ")) }
 
 // writeRoutes adds routes to a task, and reports whether they replace the Traefik settings. portOf returns the value of
-// the port attribute for traefikRouter.port, or "" to leave it out.
+// the port attribute for traefikRouter.port, or "" to omit the attribute.
 //
-// It converts either all routers or none. Otherwise, a route for the whole host would also serve a path that a dropped
-// router protects.
+// writeRoutes converts either all routers or none. Otherwise, a route for the whole host would also serve a path that a
+// dropped router protects.
 func (c *conversion) writeRoutes(task *node, t traefik, what string, portOf func(port string, line int) string) bool {
 	if t["enable"].value == "false" {
 		return false
@@ -147,7 +147,7 @@ func (c *conversion) writeRoutes(task *node, t traefik, what string, portOf func
 			}
 			if err != nil {
 				c.warn(line, what, "no routes were created because of router "+short(name)+": "+err.Error(),
-					"add them yourself")
+					"add the routes manually")
 				return false
 			}
 			r.line = line

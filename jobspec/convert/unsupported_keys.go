@@ -27,7 +27,7 @@ func unsupported() map[string]string {
 		{"domainname", "use hostname"},
 		{"group_add", `use user = "user:group"`},
 		{"network_aliases", "Cube does not support container networks"},
-		{"external_links links connect", "set the address in env"},
+		{"external_links links connect", "set the address in the env block"},
 		{"isolation credential_spec", "Cube does not run Windows containers"},
 		{"load", "push the image to a registry"},
 		{"auth", "run 'docker login' as the user that runs the agent"},

@@ -22,8 +22,8 @@ type Outcome struct {
 	// Next is the time by which the deployment must be reassessed. It is always set for an active deployment.
 	Next     time.Time
 	Deadline time.Time // Deadline is the time at which the deployment will fail unless it makes progress.
-	// AwaitsDependent is set if a task hasn't been placed even though its dependency is ready. Its depends_on timeout
-	// still applies, so any change to the dependency's instances can fail the deployment.
+	// AwaitsDependent is set if a task hasn't been placed even though its dependency is ready. The task's depends_on
+	// timeout still applies, so any change to the dependency's instances can fail the deployment.
 	AwaitsDependent bool
 }
 
@@ -95,7 +95,7 @@ type count struct {
 }
 
 func (j *assessment) count(c *count, row *api.AllocationRow) {
-	row.CreatedAt = max(row.CreatedAt, row.ReloadedAt) // For all deadlines, a reload counts as a placement.
+	row.CreatedAt = max(row.CreatedAt, row.ReloadedAt) // A reload restarts all deadlines, just as a placement does.
 	ours, wanted := row.Version == j.d.Version, row.Wanted()
 	if placed := time.Unix(0, row.CreatedAt); ours && placed.After(c.newest) {
 		c.newest = placed

@@ -30,7 +30,7 @@ type Step struct {
 // Simulate predicts the effect of the steps on the cluster. It returns an error if a step is impossible, such as
 // scaling a job that does not exist.
 //
-// Like Plan, Simulate runs the scheduler twice. The first pass includes only changed jobs. The second assumes that
+// Like Plan, Simulate runs the scheduler twice. The first pass includes only changed jobs. The second pass assumes that
 // every instance due for replacement has stopped. That pass also includes jobs that lose instances, jobs with pending
 // evaluations and, if any capacity is freed, jobs blocked on resources.
 func Simulate(s State, steps []Step, o scheduler.Options) (*api.Simulation, error) {

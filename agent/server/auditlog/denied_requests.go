@@ -14,8 +14,8 @@ const (
 	// authenticated and anonymous callers, so that anonymous traffic cannot crowd out the entries for authenticated
 	// users. Requests over the limit are only counted.
 	maxPending = 100
-	// Denied requests are written after minDelay. The delay doubles while they keep coming, so that even a constant
-	// flood takes days to push older entries out of the files.
+	// Denied requests are written after minDelay. The delay doubles as long as more of them arrive, so that even a
+	// constant flood takes days to push older entries out of the files.
 	minDelay = 5 * time.Second
 	maxDelay = 10 * time.Minute
 )
@@ -50,7 +50,7 @@ func (r *Refusals) Add(e api.AuditEntry) {
 	defer r.mu.Unlock()
 	if _, seen := r.position[e]; !seen && r.distinct[known] >= maxPending {
 		e = api.AuditEntry{Who: e.Who, Server: e.Server, Result: e.Result, Action: "other",
-			Detail: "too many different refusals to list"}
+			Detail: "too many distinct denied requests to list individually"}
 		if _, seen := r.position[e]; !seen && r.distinct[known] >= 2*maxPending {
 			e.Who = ""
 		}
@@ -74,7 +74,8 @@ func (r *Refusals) Add(e api.AuditEntry) {
 func (r *Refusals) Flush() (api.AuditHead, error) {
 	r.writing.Lock()
 	defer r.writing.Unlock()
-	// Retry a failed write first. Until it succeeds, new denied requests stay in pending, whose size is limited.
+	// Retry a failed write first. Until the write succeeds, new denied requests stay in the pending list, which has a
+	// size limit.
 	err := r.files.Append(r.lines, r.head)
 	if err != nil {
 		return r.head, err

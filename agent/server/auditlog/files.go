@@ -51,7 +51,7 @@ func (l Layout) files() (out []uint64, err error) {
 	return out, err
 }
 
-// lines returns the complete lines of a file. A missing file has none.
+// lines returns the complete lines of a file. A missing file is treated as empty.
 func (l Layout) lines(file uint64) ([]string, error) {
 	b, err := os.ReadFile(l.path(file))
 	if errors.Is(err, fs.ErrNotExist) {

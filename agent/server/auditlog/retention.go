@@ -15,7 +15,7 @@ func EntriesLayout(dir string) Layout {
 	return Layout{Dir: dir, Name: "audit", PerFile: entriesPerFile, Keep: 100, MinAge: 30 * 24 * time.Hour}
 }
 
-// RefusalsLayout returns the layout of a server's denied requests in dir. It keeps the latest 100,000.
+// RefusalsLayout returns the layout of a server's denied requests in dir. It keeps the latest 100,000 entries.
 func RefusalsLayout(dir string) Layout {
 	return Layout{Dir: dir, Name: "denied", PerFile: entriesPerFile, Keep: 10}
 }
@@ -41,7 +41,7 @@ func (l Layout) oldestAvailable(last uint64) uint64 {
 	return file
 }
 
-// prune deletes old files. It keeps one more than required, because a verification may be about to read it.
+// prune deletes old files. It keeps one extra file, because a verification may be about to read that file.
 func (w *Writer) prune() error {
 	files, err := w.files()
 	for _, file := range files {

@@ -68,7 +68,7 @@ func (l Layout) verifyLine(line string, previous api.AuditHead, trusted map[uint
 	case previous.Hash != "" && e.Prev != previous.Hash:
 		return previous, l.damage(seq, "does not follow from the previous entry")
 	case trusted[seq] != "" && trusted[seq] != e.Hash:
-		return previous, l.damage(seq, "or an earlier one was replaced")
+		return previous, l.damage(seq, "or an earlier entry was replaced")
 	}
 	return e.Head(), nil
 }

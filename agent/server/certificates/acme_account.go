@@ -67,7 +67,8 @@ func (a *attempt) register(ctx context.Context, account acme.Account) (acme.Acco
 // accountIsGone reports whether err means that the CA has lost or closed the account.
 func accountIsGone(err error) bool {
 	p, _ := errors.AsType[acme.Problem](err)
-	// A failed validation has a Resource. Its error message can come from whoever controls the host.
+	// Errors from failed validations have a Resource. Their text can't be trusted, because the host's owner may control
+	// it.
 	return p.Type == acme.ProblemTypeAccountDoesNotExist ||
 		p.Type == acme.ProblemTypeUnauthorized && p.Resource == nil && strings.Contains(p.Detail, "deactivated")
 }

@@ -16,8 +16,8 @@ import (
 
 const attemptTimeout = 3 * time.Minute
 
-// attempt is a single attempt to obtain a certificate for a host. While it runs, it is the only writer of the host's
-// row.
+// attempt is a single attempt to obtain a certificate for a host. Nothing else writes the host's row while the attempt
+// is running.
 type attempt struct {
 	loop       *ACMELoop
 	clusterKey *seal.Key
@@ -90,7 +90,8 @@ func (a *attempt) run(leadership context.Context) error {
 	return a.save(fsm.UpdateACME{Event: event})
 }
 
-// updateRenewal asks whether the CA wants an earlier renewal, as it does before revoking a certificate.
+// updateRenewal asks whether the CA wants an earlier renewal, which happens when the CA is about to revoke a
+// certificate.
 func (a *attempt) updateRenewal(ctx context.Context) {
 	var info acme.RenewalInfo
 	leaf, _, err := parseChain(a.row.Current.Chain)

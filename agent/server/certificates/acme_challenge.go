@@ -52,7 +52,7 @@ func (a *attempt) startChallenge(ctx context.Context, offered []acme.Challenge) 
 		}
 		return err
 	}
-	return errors.New("the authority offers neither TLS-ALPN-01 nor HTTP-01")
+	return errors.New("the CA offers neither TLS-ALPN-01 nor HTTP-01")
 }
 
 func (a *attempt) publish(ctx context.Context, token, answer string) error {

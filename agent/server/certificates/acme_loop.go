@@ -31,7 +31,7 @@ type ACMELoop struct {
 	loops.State
 	Authority  Authority
 	ClusterKey func() (*seal.Key, error)
-	// AwaitEdges returns once the edges have all challenges that are in the state, or have had enough time to get them.
+	// AwaitEdges returns once the edges have received all challenges in the state, or after a timeout.
 	AwaitEdges func(context.Context)
 
 	transport *http.Transport

@@ -18,7 +18,7 @@ import (
 // errRetryable marks failures after which a new order can succeed immediately, for example with another challenge type.
 var errRetryable = errors.New("a new order is needed")
 
-// obtain places an order or resumes the open one, and drives it to completion.
+// obtain places an order or resumes the pending order, and drives it to completion.
 func (a *attempt) obtain(ctx context.Context) (*fsm.KeyPair, *acme.RenewalInfo, error) {
 	resuming := a.row.Progress.Order != nil
 	if !resuming {
@@ -119,7 +119,7 @@ func (a *attempt) advance(ctx context.Context) (acme.Order, error) {
 		}
 	}
 	if order.Status != acme.StatusPending {
-		return order, fmt.Errorf("%w: the previous one is %s", errRetryable, order.Status)
+		return order, fmt.Errorf("%w: the previous order is %s", errRetryable, order.Status)
 	}
 	return order, nil
 }

@@ -20,8 +20,8 @@ func newTransport(roots *x509.CertPool) *http.Transport {
 		TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: time.Minute}
 }
 
-// observer records response details that the ACME library omits from its errors. It serves one attempt, and one request
-// at a time.
+// observer records response details that the ACME library omits from its errors. Each observer belongs to a single
+// attempt and handles one request at a time.
 type observer struct {
 	next       http.RoundTripper
 	outage     error         // set if the last request found the CA unavailable
@@ -31,7 +31,7 @@ type observer struct {
 
 func (o *observer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if o.retryAfter > 0 { // the library retries some requests immediately
-		return nil, errors.New("the authority has asked for a pause")
+		return nil, errors.New("the CA has asked Cube to wait before retrying")
 	}
 	resp, err := o.next.RoundTrip(r)
 	if o.outage = err; err != nil {

@@ -21,7 +21,7 @@ func NewCustom(name string, r api.CertificateRequest, read SecretReader, cluster
 	chain, key := []byte(r.Chain), []byte(r.Key)
 	if r.CertificateSecrets != (api.CertificateSecrets{}) {
 		if r.Chain != "" || r.Key != "" || r.ChainSecret == "" || r.KeySecret == "" {
-			return nil, errors.New("specify either a chain and a key, or a secret for each of them")
+			return nil, errors.New("specify either a chain and a key, or the two secrets that contain them")
 		}
 		var chainErr, keyErr error
 		chain, chainErr = read.in(api.NamespaceOf(name), r.ChainSecret)

@@ -62,7 +62,7 @@ func (l *CustomLoop) refresh(snapshot *fsm.Snapshot, old *fsm.CustomCertificate)
 }
 
 // followSecrets copies the secrets' values into c if they are usable. The chain and the key are set one after the
-// other, so they don't match for a moment. Until they do, the edges keep the previous pair.
+// other, so they don't match for a moment. Until they match, the edges keep the previous pair.
 func (l *CustomLoop) followSecrets(snapshot *fsm.Snapshot, clusterKey *seal.Key, c *fsm.CustomCertificate) {
 	request := api.CertificateRequest{CertificateSecrets: c.CertificateSecrets}
 	next, err := NewCustom(c.Name, request, l.ReadSecret, clusterKey, l.Now())

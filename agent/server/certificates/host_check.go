@@ -29,7 +29,7 @@ const (
 )
 
 // checkHost postpones the order unless the host points to one of the cluster's edges, because failed validations count
-// toward the CA's rate limits. Renewals skip the check, so that it can never cause a certificate to expire.
+// toward the CA's rate limits. Renewals skip the check, so that a failed check can never cause a certificate to expire.
 func (a *attempt) checkHost(ctx context.Context) error {
 	if a.loop.Authority.SkipHostCheck || valid(&a.row, a.now()) {
 		return nil
@@ -107,7 +107,7 @@ type probeTarget struct {
 }
 
 // probeTargets returns the standard ports and the edges' ports at each address. It excludes link-local addresses, where
-// cloud providers run their metadata services, and loopback addresses unless the edge itself has one.
+// cloud providers run their metadata services, and loopback addresses unless the edge itself has a loopback address.
 func probeTargets(addresses []netip.Addr, edges []*api.Node) (targets []probeTarget) {
 	add := func(address netip.Addr, port int, tls bool) {
 		if t := (probeTarget{netip.AddrPortFrom(address, uint16(port)), tls}); !slices.Contains(targets, t) {

@@ -55,7 +55,8 @@ func readable(clusterKey *seal.Key, label string, sealed []byte) bool {
 	return err == nil
 }
 
-// Damaged lists the certificates whose keys were modified or swapped. Keys that are merely lost are not included.
+// Damaged lists the certificates whose keys were modified or swapped. Keys that were lost in a restore are not
+// included.
 func Damaged(snapshot *fsm.Snapshot, clusterKey *seal.Key) (names []string) {
 	check := func(label, name string, pair *fsm.KeyPair) {
 		if _, err := clusterKey.Open(label+name, pair.SealedKey); errors.Is(err, seal.ErrDamaged) {

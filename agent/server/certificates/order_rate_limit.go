@@ -11,8 +11,8 @@ import (
 const (
 	// ordersPerHour keeps a misconfiguration from exhausting the CA's rate limits. Scheduled renewals don't count.
 	ordersPerHour = 20
-	// reservedOrders is how many orders per hour a namespace can place even if others have reached the limit, as long
-	// as the total stays below twice the limit.
+	// reservedOrders is how many orders per hour a namespace can place even if other namespaces have used up the hourly
+	// limit. The total must still stay below twice that limit.
 	reservedOrders = 2
 )
 

@@ -31,7 +31,7 @@ func (a *Authority) load(snapshot *fsm.Snapshot, clusterKey *seal.Key, host stri
 	}
 	if row.Handled != row.Requested {
 		row.Handled = row.Requested
-		row.Renewal.At = time.Time{} // CheckAt stays, so that the order still names the certificate that it replaces
+		row.Renewal.At = time.Time{} // keep CheckAt so that the order still names the old certificate
 		row.Progress.NextAttempt = time.Time{}
 	}
 	row.UnusedSince = time.Time{}

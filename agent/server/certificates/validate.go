@@ -17,7 +17,7 @@ import (
 	"cube/internal/seal"
 )
 
-// RSA keys below this range are insecure. Larger ones would let one namespace exhaust the edges' CPU with handshakes.
+// RSA keys below this range are insecure. Keys above it would let one namespace exhaust the edges' CPU with handshakes.
 const minRSABits, maxRSABits = 2048, 4096
 
 // parseChain returns the first certificate, and the chain with all other content removed. Many files hold the private
@@ -59,7 +59,7 @@ func sealPair(clusterKey *seal.Key, label string, chain, key []byte, now time.Ti
 	case !bytes.Contains(key, []byte("PRIVATE KEY-----")):
 		return nil, errors.New("no private key found: expected PEM data with a BEGIN PRIVATE KEY line")
 	case bytes.Contains(key, []byte("ENCRYPTED")):
-		return nil, errors.New("the private key has a passphrase. To remove it, use 'openssl pkey'")
+		return nil, errors.New("the private key has a passphrase. To remove the passphrase, use 'openssl pkey'")
 	default:
 		return nil, errors.New("the private key does not match the certificate")
 	}

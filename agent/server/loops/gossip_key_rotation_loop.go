@@ -12,12 +12,13 @@ import (
 
 const (
 	gossipKeyLifetime = 30 * 24 * time.Hour
-	// gossipKeyStep is the time between the steps of a rotation. Connected members get each change within seconds. The
-	// others get the latest keys when they reconnect, so there is no need to wait for them.
+	// gossipKeyStep is the time between the steps of a rotation. Connected members get each change within seconds.
+	// Disconnected members get the latest keys when they reconnect, so there is no need to wait for them.
 	gossipKeyStep = time.Minute
 	// After a node has been removed, a step only lasts as long as it takes to send each member its new credentials.
 	// A member that falls two steps behind misses gossip until it catches up, which doesn't affect its instances.
-	// Removing a server doesn't shorten the steps, because it needs the old key to announce that it is leaving.
+	// Removing a server doesn't shorten the steps, because the removed server needs the old key to announce that it is
+	// leaving.
 	urgentStep          = 200 * time.Millisecond
 	urgentStepPerMember = 2 * time.Millisecond
 
@@ -89,7 +90,7 @@ func NewGossipKey(clusterKey *seal.Key) []byte {
 	return clusterKey.Seal(gossipKeyLabel, seal.NewKey().Bytes())
 }
 
-// OpenGossipKeys decrypts the keys and returns the current one first.
+// OpenGossipKeys decrypts the keys and returns them, starting with the current key.
 func OpenGossipKeys(keys api.GossipKeys, clusterKey *seal.Key) ([][]byte, error) {
 	var out [][]byte
 	for _, sealed := range [][]byte{keys.Current, keys.Next, keys.Previous} {

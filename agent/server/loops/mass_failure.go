@@ -15,7 +15,7 @@ const (
 // massFailureDetector delays marking nodes as down when many of them fail at once.
 type massFailureDetector struct {
 	until      time.Time   // end of the current delay; zero if there is none
-	recovering bool        // most nodes have returned, and the delay is now for the rest
+	recovering bool        // most nodes have reconnected, so the delay now covers the remaining nodes
 	recent     []downEvent // events within the last massFailureWindow
 }
 

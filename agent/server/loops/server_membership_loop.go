@@ -120,9 +120,9 @@ func (m *Membership) unfinishedRemoval() *members.Change {
 	return nil
 }
 
-// verifiedServers returns the servers in gossip, except for live ones that can't be verified. Every node has the gossip
-// key, so gossip alone must never add a server or change its address. If a server didn't respond, retry is the time at
-// which to try again.
+// verifiedServers returns the servers known through gossip, except for live servers that can't be verified. Every node
+// has the gossip key, so gossip alone must never add a server or change its address. If a server didn't respond, retry
+// is the time at which to try again.
 func (m *Membership) verifiedServers() (servers []members.MemberState, retry time.Time) {
 	snapshot, config := m.Machine.Snapshot(), m.Node.Servers()
 	servers = slices.DeleteFunc(m.Roster.Servers(), func(s members.MemberState) bool {

@@ -1,8 +1,8 @@
 // Package routing sends nodes the endpoints of the services that they follow.
 //
-// Each server derives this from its own state. It caches the endpoints of followed jobs, patches them as the state
-// changes, and only wakes the nodes whose subset of a service is affected. Versions are hashes of the content, so they
-// stay valid when a node switches servers or a snapshot is restored.
+// Each server derives the endpoints from its own state. It caches the endpoints of followed jobs, patches them as the
+// state changes, and only wakes the nodes whose subset of a service is affected. Versions are hashes of the content, so
+// they stay valid when a node switches servers or a snapshot is restored.
 package routing
 
 import (

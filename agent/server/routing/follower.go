@@ -41,7 +41,8 @@ type Call struct {
 	urgent   bool // the node is waiting for its first response about a name
 }
 
-// Begin starts a call, which the caller must Close. If the node already has a call, that one fails with CodeBusy.
+// Begin starts a call, which the caller must Close. If the node already has a call in progress, the older call fails
+// with CodeBusy.
 func (c *Cache) Begin(node string) *Call {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,14 +70,15 @@ func (c *Call) Close() {
 // Changed returns a channel that is signaled when the node changes or when Changes may have something to return.
 func (c *Call) Changed() <-chan struct{} { return c.changed }
 
-// Pace delays the node's next changes for d, unless it asks for a new name.
+// Pace delays the node's next changes for d, unless the node subscribes to a new name.
 func (c *Call) Pace(d time.Duration) {
 	c.cache.mu.Lock()
 	defer c.cache.mu.Unlock()
 	c.follower.pacedUntil = time.Now().Add(d)
 }
 
-// inTurn waits until the time returned by turn, and then runs work. It calls both with the cache locked.
+// inTurn waits until the time returned by the turn callback, and then calls the work callback. Both callbacks run with
+// the cache locked.
 func (c *Call) inTurn(ctx context.Context, turn func() time.Time, work func()) error {
 	c.cache.mu.Lock()
 	defer c.cache.mu.Unlock()
@@ -126,7 +128,7 @@ func (c *Call) Subscribe(ctx context.Context, names []api.FollowedName) error {
 }
 
 // Changes returns the services that differ from what the node has, and the snapshot that they were derived from. It
-// waits for the node's turn, but not for changes.
+// blocks while the node is throttled, but does not wait for changes.
 func (c *Call) Changes(ctx context.Context, node *api.Node, edge bool) (services []*api.Service,
 	snapshot *fsm.Snapshot, err error) {
 	f := c.follower

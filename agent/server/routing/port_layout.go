@@ -9,8 +9,9 @@ import (
 	"cube/fsm"
 )
 
-// portLayout maps a service's ports to those of its instances. They differ during a deployment that renames, renumbers
-// or removes a port. Routes switch to the new version immediately, and the old instances have to keep serving them.
+// portLayout maps a service's ports to those of its instances. The two sets of ports differ during a deployment that
+// renames, renumbers or removes a port. Routes switch to the new version immediately, and the old instances have to
+// keep serving those routes.
 type portLayout struct {
 	ports  []api.ServicePort
 	labels map[uint64][]string // per job version, the instance label for each port; "" if there is none
@@ -38,7 +39,7 @@ func newPortLayout(snapshot *fsm.Snapshot, s *service) *portLayout {
 			l.labels[version] = append(l.labels[version], servingLabel(p, has, i == 0 && len(current) == 1))
 		}
 	}
-	// Labels must be unique within a service, and no task file can use one that contains a slash.
+	// Labels must be unique within a service, and labels in task files cannot contain a slash.
 	for i := len(current); i < len(l.ports); i++ {
 		l.ports[i].Label = fmt.Sprintf("%s/%d", l.ports[i].Label, i)
 	}
@@ -49,8 +50,8 @@ func sameNumber(p api.ServicePort) func(api.ServicePort) bool {
 	return func(other api.ServicePort) bool { return p.At != 0 && other.At == p.At && other.UDP == p.UDP }
 }
 
-// servingLabel returns which of an instance's ports serves p: the one with the same label, or else the same number. If
-// both the service and the instance have only one port, they match regardless.
+// servingLabel returns the label of the instance port that serves p. Ports are matched by label first, and then by
+// number. If both the service and the instance have only one port, those two ports always match.
 func servingLabel(p api.ServicePort, has []api.ServicePort, onlyPort bool) string {
 	if slices.ContainsFunc(has, func(o api.ServicePort) bool { return o.Label == p.Label && o.UDP == p.UDP }) {
 		return p.Label

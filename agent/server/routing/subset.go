@@ -9,17 +9,20 @@ import (
 )
 
 const (
-	// subsetSize is enough to balance one node's load. It keeps a change in a large service from waking every node.
+	// subsetSize is large enough to balance one node's traffic. Limiting the size keeps a change in a large service
+	// from waking every node.
 	subsetSize = 32
 	// edgeSubsetSize is much larger because a few edges have to spread all external traffic.
 	edgeSubsetSize = 4096
-	// edgeCanaries is how many healthy canaries an edge always gets, so that it can give them their share of a route's
-	// traffic. Other nodes get canaries like any other instance. A canary that was in every subset would be overloaded.
+	// edgeCanaries is how many healthy canaries an edge always gets, so that the canaries receive their share of a
+	// route's traffic. Other nodes get canaries like any other instance. A canary that was in every subset would be
+	// overloaded.
 	edgeCanaries = 32
 )
 
-// subset selects the endpoints that one node gets. Each node ranks them by distance and then by rendezvous hashing
-// (Thaler and Ravishankar, 1998), which spreads the nodes evenly and changes as few subsets as possible.
+// subset selects the endpoints that one node gets. The endpoints are ranked for each node by distance and then by
+// rendezvous hashing (Thaler and Ravishankar, 1998), which spreads the nodes evenly and changes as few subsets as
+// possible.
 //
 // The best-ranked endpoints stay in the subset while they are unhealthy, because a node can only fall back to instances
 // that it has seen healthy. If fewer than half of them are healthy, the next healthy ones are added.
@@ -67,7 +70,8 @@ func (s *subset) rank(e *instance) uint64 {
 	return uint64(s.from.distance(e.location))<<62 | mix(s.from.node, uint64(e.id))>>2
 }
 
-// contains reports whether an endpoint is in the subset or, if it is new, would change it.
+// contains reports whether an endpoint is in the subset. For a new endpoint, it reports whether adding the endpoint
+// would change the subset.
 func (s *subset) contains(e *instance) bool {
 	if s.slot != fsm.AllSlots {
 		return int(e.slot) == s.slot

@@ -37,7 +37,7 @@ func (c *Cache) addView(f *follower, name string) *view {
 	return v
 }
 
-// dropView removes a view. It leaves a loaded job for the next sweep, so that a node can't make the server reload the
+// dropView removes a view. The job stays cached until the next sweep, so that a node can't make the server reload the
 // job repeatedly.
 func (c *Cache) dropView(v *view) {
 	v.detach()
@@ -65,7 +65,7 @@ func (v *view) invalidate() {
 	}
 }
 
-// render makes an invalid view valid. It returns the content, without a version, and the estimated cost.
+// render recomputes an invalidated view. It returns the content, without a version, and the estimated cost.
 func (c *Cache) render(v *view) (*api.Service, time.Duration) {
 	v.invalid = false
 	cost := costPerView

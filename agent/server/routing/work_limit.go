@@ -44,7 +44,8 @@ func (f *follower) charge(cost time.Duration) {
 // rested returns the time at which the node is no longer throttled.
 func (f *follower) rested() time.Time { return f.restUntil.Add(-restAllowance) }
 
-// AdmitEdge waits for the node's turn, and charges it for the extra work of an edge's call.
+// AdmitEdge waits until the node is no longer throttled, and then charges the node for the extra work of an edge's
+// call.
 func (c *Call) AdmitEdge(ctx context.Context) error {
 	return c.inTurn(ctx, c.follower.rested, func() { c.follower.charge(costPerEdgeCall) })
 }

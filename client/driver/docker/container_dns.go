@@ -17,7 +17,7 @@ import (
 
 // serviceNames tracks whether containers can use the node's DNS server.
 type serviceNames struct {
-	server  driver.ServiceNames    // nil if the node has none
+	server  driver.ServiceNames    // nil if the node has no DNS server
 	bridge  atomic.Pointer[string] // see localBridge; nil until it has been found
 	blocked atomic.Bool            // see firewallCheck
 	started chan struct{}          // signals that a container has started
@@ -26,7 +26,7 @@ type serviceNames struct {
 // containerDNS returns the resolver settings for a new container, or nil if it should keep Docker's defaults. An
 // unreachable DNS server would also break resolution of external names.
 func (d *Driver) containerDNS(ctx context.Context, c *driver.Config) (*driver.DNS, error) {
-	// A container that joins the network of another one shares its resolv.conf.
+	// A container that joins another container's network also shares that container's resolv.conf.
 	if d.names.server == nil || c.NetworkOf != "" || d.names.blocked.Load() {
 		return nil, nil
 	}
@@ -68,7 +68,7 @@ func (d *Driver) localBridge(ctx context.Context) (string, error) {
 	case isRemote(d.engine.DaemonHost()) || strings.Contains(info.OperatingSystem, "Docker Desktop"):
 		problem = "Docker runs on another machine or in a VM. Run the agent on the same machine as Docker Engine"
 	case !hasInterface(name, bridge.IPAM.Config):
-		problem = "Docker's bridge is not in the agent's network namespace. Run the agent in the same one as Docker"
+		problem = "Docker's bridge is not in the agent's network namespace. Run the agent in Docker's network namespace"
 	}
 	d.names.server.SetNamesProblem(problem)
 	if problem != "" {

@@ -43,7 +43,8 @@ func nvidiaIDs(c *driver.Config) []string {
 
 // environment returns the container's environment variables. Images often set NVIDIA_VISIBLE_DEVICES themselves, so it
 // is overridden with the devices assigned to the instance. If NVIDIA's runtime is Docker's default, the variable alone
-// gives access to GPUs. An instance with no assigned GPUs may therefore set it only in the default namespace.
+// gives access to GPUs. An instance with no assigned GPUs may therefore set the variable only if its job is in the
+// default namespace.
 func environment(c *driver.Config) map[string]string {
 	ids := nvidiaIDs(c)
 	if len(ids) == 0 && api.NamespaceOf(c.Job) == api.DefaultNamespace {

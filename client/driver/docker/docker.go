@@ -39,7 +39,7 @@ type Config struct {
 	Agent string // Agent identifies the agent even if its node ID changes. If it is empty, no orphans are reported.
 	// DataDir holds the list of pulled images and links to saved output. It must not be shared with another driver.
 	DataDir string
-	Names   driver.ServiceNames // If it is nil, containers keep Docker's DNS settings.
+	Names   driver.ServiceNames // If Names is nil, containers keep Docker's DNS settings.
 	Logger  hclog.Logger
 }
 

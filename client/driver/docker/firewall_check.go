@@ -23,17 +23,17 @@ import (
 	"cube/client/driver"
 )
 
-// firewallCheckInterval is the maximum time to detect that a firewall was enabled or opened.
+// firewallCheckInterval limits how long a change to the firewall can go unnoticed.
 const firewallCheckInterval = 10 * time.Second
 
 // firewallCheck tests whether containers can reach the node's DNS server. Host firewalls such as ufw block this by
-// default. The test needs a running container, so it also updates the resolver settings of containers that are already
-// running.
+// default. The test can only run after a container has started, so firewallCheck also updates the resolver settings of
+// running containers.
 type firewallCheck struct {
 	d       *Driver
 	passed  bool            // whether the latest test reached the server
 	usable  bool            // whether containers should use the server
-	updated map[string]bool // containers whose resolver matches usable
+	updated map[string]bool // containers whose resolver settings are up to date
 }
 
 // watchFirewall runs the check until ctx is done.
@@ -139,8 +139,8 @@ const (
 	probeTimeout  = 700 * time.Millisecond
 )
 
-// reaches reports whether the DNS server answers queries from the container's network namespace. It returns an error
-// if it can't tell, for example because the server doesn't answer the host either.
+// reaches reports whether the DNS server answers queries from the container's network namespace. It returns an error if
+// the result is inconclusive, for example because the server doesn't answer the host either.
 func (d *Driver) reaches(ctx context.Context, id string, server netip.Addr) (bool, error) {
 	namespace, err := d.openNetworkNamespace(ctx, id)
 	if err != nil {
@@ -192,7 +192,7 @@ func (d *Driver) openNetworkNamespace(ctx context.Context, id string) (*os.File,
 func inNamespace(namespace *os.File, f func()) error {
 	result := make(chan error)
 	go func() {
-		runtime.LockOSThread() // If the thread can't return to its own namespace, it ends with this goroutine.
+		runtime.LockOSThread() // If the namespace can't be restored, the thread exits with this goroutine.
 		own, err := os.Open("/proc/thread-self/ns/net")
 		defer own.Close()
 		if err == nil {

@@ -70,7 +70,7 @@ func (d *Driver) restoreAlias(ctx context.Context, containers []container.Summar
 				continue
 			}
 			if err := d.ensureAlias(ctx, p.IP); err != nil {
-				d.log.Warn("failed to restore network", "network", aliasNetwork(p.IP), "error", d.reason(err))
+				d.log.Warn("failed to restore Docker network", "network", aliasNetwork(p.IP), "error", d.reason(err))
 			}
 			return
 		}
@@ -90,6 +90,6 @@ func (d *Driver) releaseAlias() {
 		err = d.engine.NetworkRemove(ctx, aliasNetwork(*alias))
 	}
 	if err != nil && !isNotFound(err) {
-		d.log.Warn("failed to remove network", "network", aliasNetwork(*alias), "error", d.reason(err))
+		d.log.Warn("failed to remove Docker network", "network", aliasNetwork(*alias), "error", d.reason(err))
 	}
 }

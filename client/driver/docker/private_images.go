@@ -59,7 +59,7 @@ func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, 
 		if !mayBePrivate(ctx, name, len(i.RepoDigests) > 0, ours) {
 			return nil
 		}
-		// A pull would prove nothing, because Docker can serve it from its cache.
+		// A successful pull would not prove access, because Docker can serve the image from its cache.
 		if _, err := d.engine.DistributionInspect(ctx, name, ""); err != nil {
 			return withLoginHint(c, name, pullError(name, err, d.reason(err)))
 		}

@@ -90,7 +90,8 @@ func (p *pulledImages) addTemplate(id string, use driver.ImageUse) {
 	}
 }
 
-// markPublic records that anyone can pull an image by the given name, so that later starts don't need the registry.
+// markPublic records that anyone can pull an image by the given name, so that later starts don't have to contact the
+// registry.
 func (p *pulledImages) markPublic(id, name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -16,8 +16,8 @@ import (
 const resolvConfHeader = "# Written by Cube\n"
 
 // updateResolvConf points a running container to the given DNS server, or to the host's name servers if dns is nil.
-// created lists the servers that the container was created with. If they are still correct, the file is left as Docker
-// or the task wrote it.
+// The "created" argument lists the servers that the container was created with. If they are still correct, the file is
+// left as Docker or the task wrote it.
 func updateResolvConf(id, path string, created []string, dns *driver.DNS) error {
 	// If something is mounted at /etc/resolv.conf, Docker reports the source of that mount instead of its own file.
 	if !strings.Contains(path, "/"+id+"/") {
@@ -30,7 +30,7 @@ func updateResolvConf(id, path string, created []string, dns *driver.DNS) error 
 	}
 	defer f.Close()
 	header := make([]byte, len(resolvConfHeader))
-	_, _ = f.ReadAt(header, 0) // a shorter file has no header
+	_, _ = f.ReadAt(header, 0) // a short read means that the file has no header
 	var servers []string
 	var content string
 	if dns == nil {

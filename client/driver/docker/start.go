@@ -178,7 +178,7 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, na
 	if err := checkHostConfig(host, c); err != nil {
 		return "", fmt.Errorf("%w: %w", errdefs.ErrInvalidArgument, err)
 	}
-	setDNS(host, dns) // after the check, because only the node may choose the DNS server
+	setDNS(host, dns) // set after the check, which rejects any DNS settings
 	created, err := d.engine.ContainerCreate(ctx, d.containerConfig(c, o), host, nil, nil, name)
 	return created.ID, err
 }

@@ -82,7 +82,7 @@ func execIgnoresStdin(b *bench) {
 		b.Errorf("exit code = %d, want 6", code)
 	}
 	if _, err := write.Write([]byte("late")); !errors.Is(err, io.ErrClosedPipe) {
-		b.Errorf("writing to stdin after the exit returned %v, want an error", err)
+		b.Errorf("writing to stdin after the process exited returned %v, want an error", err)
 	}
 }
 
@@ -148,7 +148,7 @@ func execInTheEnded(b *bench) {
 		b.Helper()
 		code, err := d.Exec(b.ctx, h, &driver.ExecRequest{Command: b.h.Command(Program{Ends: true})})
 		if code != -1 || api.CodeOf(err) != api.CodeConflict {
-			b.Errorf("exec in an instance that %s returns %d, %v (%s)", when, code, err, api.CodeOf(err))
+			b.Errorf("Exec in an instance that %s returned %d, %v (%s)", when, code, err, api.CodeOf(err))
 		}
 		b.Logf("got error: %v", err)
 	}

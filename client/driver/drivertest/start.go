@@ -156,6 +156,6 @@ func idleInstancesOwnNoGoroutine(b *bench) {
 		b.start(d, b.config(Program{}))
 	}
 	if after := runtime.NumGoroutine(); after-before >= n {
-		b.Errorf("%d goroutines with one instance, %d with %d", before, after, n+1)
+		b.Errorf("got %d goroutines with one instance and %d with %d instances", before, after, n+1)
 	}
 }

@@ -51,7 +51,7 @@ func (c *cache) get(q question) *dns.Msg {
 func (c *cache) put(q question, answer *dns.Msg) {
 	ttl := uint32(maxCacheTTL)
 	if answer.Rcode != dns.RcodeSuccess || len(answer.Answer) == 0 {
-		ttl = 0 // don't cache it without an SOA record (RFC 2308, section 5)
+		ttl = 0 // cache a negative answer only if it has an SOA record (RFC 2308, section 5)
 	}
 	for _, r := range answer.Ns {
 		if soa, ok := r.(*dns.SOA); ok {

@@ -18,7 +18,7 @@ const (
 	clientNameRate, clientNameBurst = 20, 40
 	// Each forwarded query holds sockets until it is answered.
 	nodeForwards, clientForwards = 1024, 256
-	// maxClients is the number of containers that fit on a Linux bridge.
+	// maxClients is the maximum number of containers that can be attached to a Linux bridge.
 	maxClients = 1024
 )
 

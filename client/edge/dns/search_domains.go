@@ -12,7 +12,7 @@ import (
 const maxSearchLength = 255 - len("search \n")
 
 // SearchList returns the search domains for a job's containers: the job, its namespace, and as many of the node's own
-// domains as fit. It never contains another namespace.
+// domains as fit. The list never includes the domain of another namespace.
 func SearchList(job string) []string { return searchList(job, resolvConf) }
 
 func searchList(job, path string) []string {

@@ -54,7 +54,7 @@ func (s *Server) Serve(ctx context.Context, udp net.PacketConn, tcp net.Listener
 	group, ctx := errgroup.WithContext(ctx)
 	for _, server := range []*dns.Server{{PacketConn: udp, UDPSize: maxUDPSize}, {Listener: deadlineListener{tcp}}} {
 		server.Handler = dns.HandlerFunc(s.handle)
-		server.NotifyStartedFunc = func() { // Shutdown has no effect before this point.
+		server.NotifyStartedFunc = func() { // Calling Shutdown before this point would have no effect.
 			group.Go(func() error {
 				<-ctx.Done()
 				return server.Shutdown()
@@ -79,7 +79,7 @@ func (s *Server) handle(w dns.ResponseWriter, query *dns.Msg) {
 		size = dns.MaxMsgSize
 	}
 	reply.Truncate(size)
-	_ = w.WriteMsg(reply) // The client retries.
+	_ = w.WriteMsg(reply) // If the write fails, the client retries.
 }
 
 // answer adds records to reply and returns the response code.

@@ -11,7 +11,7 @@ import (
 
 const (
 	resolvConf = "/etc/resolv.conf"
-	// reloadInterval is the maximum time to detect that DHCP or a VPN has changed the name servers.
+	// reloadInterval limits how long it takes to notice that DHCP or a VPN has changed the name servers.
 	reloadInterval = time.Second
 )
 
@@ -49,7 +49,7 @@ func (u *upstreams) read() (servers []string) {
 		return nil
 	}
 	for _, server := range config.Servers {
-		// The node may list this server too, so that its own programs can resolve service names.
+		// The node's resolv.conf may also list this DNS server, so that programs on the host can resolve service names.
 		if addr, err := netip.ParseAddr(server); err == nil && !u.ours(addr) {
 			servers = append(servers, netip.AddrPortFrom(addr, 53).String())
 		}

@@ -20,7 +20,7 @@ import (
 // listenInterval is how often to retry a port that couldn't be opened.
 const listenInterval = time.Second
 
-var errNotAllowed = errors.New("the address is not listed in from")
+var errNotAllowed = errors.New("the address is not allowed by the port's 'from' setting")
 
 // ExposeConfig describes how to open exposed ports.
 type ExposeConfig struct {

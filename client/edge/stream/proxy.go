@@ -20,8 +20,8 @@ const errorPause = 50 * time.Millisecond
 
 var errNoPort = errors.New("the service has no such port")
 
-// Sockets opens listening sockets. If a previous process handed over a socket with the same name, it returns that one.
-// The results must be of type *net.TCPListener and *net.UDPConn.
+// Sockets opens listening sockets. If a previous process handed over a socket with the same name, that socket is
+// reused. The results must be of type *net.TCPListener and *net.UDPConn.
 type Sockets interface {
 	Listen(name, network, address string) (net.Listener, error)
 	ListenPacket(name, network, address string) (net.PacketConn, error)
@@ -81,7 +81,8 @@ func (p *Proxy) Shutdown(ctx context.Context) error {
 	return nil
 }
 
-// accept calls open for each connection until l is closed, and relays the data unless open fails.
+// accept accepts connections until l is closed. It calls the open callback for each connection and relays the data if
+// the callback succeeds.
 func (p *Proxy) accept(l net.Listener, open func(*connection) error) {
 	p.mu.Lock()
 	if p.shuttingDown {

@@ -18,8 +18,9 @@ const headerTimeout = 10 * time.Second
 var errForgedHeader = errors.New("PROXY header from an untrusted address")
 
 // AcceptProxyHeader returns a listener whose connections from trusted networks must begin with a PROXY header, version
-// 1 or 2. They report the addresses in the header, so their RemoteAddr and LocalAddr methods block until it has
-// arrived. Other connections are passed on unchanged, which makes a forged header a malformed request.
+// 1 or 2. These connections report the addresses from the header, so their RemoteAddr and LocalAddr methods block until
+// the header has arrived. Other connections are passed on unchanged, so a forged header is treated as a malformed
+// request.
 func AcceptProxyHeader(l net.Listener, trusted []netip.Prefix) net.Listener {
 	return &proxyproto.Listener{Listener: l, ReadHeaderTimeout: headerTimeout, ValidateHeader: checkHeader,
 		ConnPolicy: func(o proxyproto.ConnPolicyOptions) (proxyproto.Policy, error) {

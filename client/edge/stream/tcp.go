@@ -28,7 +28,7 @@ type connection struct {
 	halfClosed       atomic.Bool // one direction has ended
 }
 
-// start calls open, which must call dial, and then begins to relay data.
+// start runs the open callback and then begins to relay data. The callback must call c.dial.
 func (c *connection) start(open func(*connection) error) {
 	stop := context.AfterFunc(c.proxy.aborted, func() { reset(c.client) })
 	err := open(c)
@@ -69,7 +69,7 @@ func (c *connection) dial(t target) error {
 	return nil
 }
 
-// when calls f if event happens while the connection is open.
+// when arranges for f to be called if the given event occurs while the connection is open.
 func (c *connection) when(event context.Context, f func()) {
 	stop := context.AfterFunc(event, f)
 	c.cleanups = append(c.cleanups, func() { stop() })

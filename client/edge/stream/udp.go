@@ -148,7 +148,7 @@ func (u *udpProxy) flush(f *flow, instance *net.UDPConn) {
 
 // run chooses the instance and forwards its replies.
 func (u *udpProxy) run(ctx context.Context, f *flow) {
-	// The client's next datagram then starts a new flow, while this one still delivers outstanding replies.
+	// The client's next datagram then starts a new flow, while the old flow still delivers outstanding replies.
 	detach := func() { u.flows.CompareAndDelete(f.flowKey, f) }
 	defer detach()
 	var instance *net.UDPConn
@@ -167,7 +167,7 @@ func (u *udpProxy) run(ctx context.Context, f *flow) {
 	if unhealthy := backend.Unhealthy(); unhealthy.Err() == nil {
 		defer context.AfterFunc(unhealthy, detach)()
 	} else {
-		defer time.AfterFunc(holdTime, detach).Stop() // This backend was a last resort, so look for a better one soon.
+		defer time.AfterFunc(holdTime, detach).Stop() // This backend was a last resort, so choose again soon.
 	}
 	if err := u.relayReplies(f, instance); ctx.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 		backend.Eject()

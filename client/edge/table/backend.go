@@ -29,7 +29,7 @@ type Backend struct {
 	ejectedUntil time.Time
 }
 
-// event is a one-time notification. It is a context so that callers can wait for it without a goroutine.
+// event is a one-time notification. It is implemented as a context so that callers can wait without a goroutine.
 type event struct {
 	context.Context
 	fire context.CancelFunc
@@ -52,6 +52,6 @@ func (b *Backend) Release() {
 	b.service.active.Add(-1)
 }
 
-// Removed returns a context that is canceled when the backend leaves the table. Its idle connections should then be
-// closed, because a stopping instance waits for them to close.
+// Removed returns a context that is canceled when the backend leaves the table. The caller should then close its idle
+// connections to the backend, because a stopping instance waits for them to close.
 func (b *Backend) Removed() context.Context { return b.removed.Context }

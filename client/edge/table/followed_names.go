@@ -11,7 +11,8 @@ import (
 	"cube/api"
 )
 
-// followFor is how long a name is followed after its last use. After that, the next lookup has to query a server.
+// followFor is how long the table stays subscribed to a name after the name's last use. After that, the next lookup has
+// to query a server.
 const followFor = 10 * time.Minute
 
 var (

@@ -8,8 +8,9 @@ import (
 	"cube/api"
 )
 
-// bestRanked appends the backends with the lowest penalty to best. In a large service, the scan stops as soon as best
-// is full of backends with no penalty. It starts at a random position to avoid favoring the first backends.
+// bestRanked appends the backends with the lowest penalty to the given slice. In a large service, the scan stops as
+// soon as the slice is full of backends with no penalty. The scan starts at a random position to avoid favoring the
+// first backends.
 func bestRanked(best, all []*Backend, r *Request, now time.Time) []*Backend {
 	wantCanary := r.Canary != nil && rand.Float64()*100 < *r.Canary
 	lowest, start := 0, rand.IntN(max(1, len(all)))
@@ -33,8 +34,8 @@ func bestRanked(best, all []*Backend, r *Request, now time.Time) []*Backend {
 	return best
 }
 
-// Each penalty outweighs the sum of those above it. Since an ejection is only a penalty, it never leaves a service
-// without backends.
+// Each penalty outweighs all of the preceding penalties combined. An ejected backend is only penalized, not excluded,
+// so ejections never leave a service without backends.
 const (
 	penaltyOtherNode = 1 << iota
 	penaltyOtherDatacenter

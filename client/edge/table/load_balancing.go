@@ -15,7 +15,7 @@ const (
 	// maxWaiting limits the memory that requests use while a service has no instances. It is enough for 500
 	// requests per second to wait ten seconds.
 	maxWaiting = 5000
-	// retryPause is how long Pick waits for a new instance before it returns one that has already been tried.
+	// retryPause is how long Pick waits for a new instance before it falls back to an instance that was already tried.
 	retryPause = 250 * time.Millisecond
 )
 

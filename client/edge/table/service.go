@@ -79,9 +79,9 @@ func (s *Service) update(spec *api.Service, now time.Time) {
 	s.changed.Notify()
 }
 
-// addressOf returns the address to dial for an endpoint. It prefers a loopback node's alias if this machine has it.
-// Connections to the loopback address go through docker-proxy, which accepts them even if the container is dead, so a
-// POST could not be retried.
+// addressOf returns the address to dial for an endpoint. For a node on a loopback address, it prefers the node's alias
+// if the alias exists on this machine. Connections to the loopback address go through docker-proxy, which accepts them
+// even if the container is dead. A POST would then appear to have been sent and could not be retried.
 func addressOf(e api.Endpoint) netip.Addr {
 	if e.Alias.IsValid() {
 		if c, err := net.ListenUDP("udp", &net.UDPAddr{IP: e.Alias.AsSlice()}); err == nil {

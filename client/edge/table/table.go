@@ -12,7 +12,7 @@ import (
 	"cube/internal/signal"
 )
 
-// Table holds the latest routing data from the servers. The data never expires while they are unreachable.
+// Table holds the latest routing data from the servers. The data never expires while the servers are unreachable.
 type Table struct {
 	edge      bool
 	updated   signal.Broadcast

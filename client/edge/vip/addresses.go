@@ -18,7 +18,7 @@ import (
 const (
 	reserved = 2 // the block's first address and the DNS server
 	capacity = blockSize - reserved
-	// recordSize divides the sector size, so a power failure can't leave a partial record.
+	// The sector size is a multiple of recordSize, so a power failure can't leave a partial record.
 	recordSize = 256
 	timeSize   = 8
 	// touchInterval limits how often an address's last-used time is written to disk.
@@ -37,8 +37,8 @@ func (r *record) name() []byte {
 	return name
 }
 
-// Addresses assigns the addresses of a block to names. A name keeps its address until the block is full and the name is
-// the least recently used one.
+// Addresses assigns the addresses of a block to names. When the block is full, the address of the least recently used
+// name is reassigned.
 //
 // Addresses is safe for concurrent use, even by several processes, as happens during an upgrade. To support this, each
 // lookup reads the file, which takes about a microsecond.

@@ -65,7 +65,8 @@ func (c *Conntrack) TCPDestination(conn *net.TCPConn) (netip.AddrPort, error) {
 	return addrPort(option.Multiaddr[4:8], option.Multiaddr[2:4]), nil
 }
 
-// UDPDestination returns the address to which client sent a datagram that arrived at local.
+// UDPDestination returns the original destination of a datagram, given the client's address and the local address at
+// which the datagram arrived.
 func (c *Conntrack) UDPDestination(client, local netip.AddrPort) (netip.AddrPort, error) {
 	return c.destination(tuple{unix.IPPROTO_UDP, local, client})
 }

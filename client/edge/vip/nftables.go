@@ -113,7 +113,7 @@ func (b *Block) chains(r Redirect) []chain {
 		to(netip.PrefixFrom(local, 32)).protocol(unix.IPPROTO_TCP).port(53).dnat(local, r.DNS.TCP),
 		to(v4).protocol(unix.IPPROTO_TCP).dnat(local, r.Proxy.TCP),
 		to(v4).protocol(unix.IPPROTO_UDP).dnat(local, r.Proxy.UDP),
-		to(v4).protocol(unix.IPPROTO_ICMP).dnat(local, 0), // Users often test with ping.
+		to(v4).protocol(unix.IPPROTO_ICMP).dnat(local, 0), // Answer pings, which users often try.
 	}
 	if r.Proxy6 != (Ports{}) {
 		nat = append(nat,
@@ -135,7 +135,7 @@ func (b *Block) chains(r Redirect) []chain {
 
 type rule []expr.Any
 
-// to begins a rule that matches packets by their destination address.
+// The "to" function begins a rule that matches packets by their destination address.
 func to(p netip.Prefix) rule {
 	offset, size := uint32(16), uint32(4)
 	if p.Addr().Is6() {
@@ -169,7 +169,7 @@ func (r rule) notFrom(device string) rule {
 
 func (r rule) drop() rule { return append(r, &expr.Verdict{Kind: expr.VerdictDrop}) }
 
-// dnat rewrites the destination address, and the port unless it is 0.
+// dnat rewrites the destination address. It also rewrites the port unless the given port is 0.
 func (r rule) dnat(addr netip.Addr, port uint16) rule {
 	nat := &expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(family(addr)), RegAddrMin: 1}
 	r = append(r, &expr.Immediate{Register: 1, Data: addr.AsSlice()})

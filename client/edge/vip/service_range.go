@@ -33,7 +33,7 @@ const (
 
 // Config identifies a client.
 type Config struct {
-	// Dir is an existing directory in the client's data directory. Once it is deleted, other clients may claim the
+	// Dir is an existing directory in the client's data directory. Once Dir is deleted, other clients may claim the
 	// block.
 	Dir   string
 	Range netip.Prefix
@@ -70,8 +70,8 @@ func CheckRange(r netip.Prefix) error {
 	return nil
 }
 
-// Claim returns the client's block, and reserves one if it has none in the range. It also cleans up after clients whose
-// directory no longer exists. Any number of processes may call it concurrently.
+// Claim returns the client's block. If the client has no block in the range, Claim reserves a new block. It also cleans
+// up after clients whose directory no longer exists. Any number of processes may call it concurrently.
 func Claim(c Config) (*Block, error) {
 	if err := CheckRange(c.Range); err != nil {
 		return nil, fmt.Errorf("service range %w", err)
@@ -173,8 +173,9 @@ func (r *registry) free(match func(first netip.Addr, owner string) bool) error {
 	return nil
 }
 
-// reserve reserves a block for the client. It prefers the client's previous block, because its containers still use
-// that DNS address. This matters if the data directory was moved, or wasn't mounted while another client started.
+// reserve reserves a block for the client. It prefers the client's previous block, because existing containers still
+// use that block's DNS address. This matters if the data directory was moved, or wasn't mounted while another client
+// started.
 func (r *registry) reserve(within netip.Prefix) (*Block, error) {
 	memo := filepath.Join(r.caller, "address-block")
 	text, _ := os.ReadFile(memo)

@@ -17,7 +17,8 @@ import (
 type clientConns struct {
 	limit func() int // can be raised while the process runs
 	log   *limitedLog
-	// perClient limits the requests in flight from one address, so that it can't keep all connections busy.
+	// perClient limits the requests in flight from one address, so that a single client can't keep all connections
+	// busy.
 	perClient atomic.Int64
 
 	mu      sync.Mutex
@@ -43,7 +44,8 @@ type clientConnKey struct{}
 func clientOf(r *http.Request) *clientConn { return r.Context().Value(clientConnKey{}).(*clientConn) }
 
 // add registers a new connection. At the limit, it closes the connection that has gone longest without a request, so
-// that idle connections can't lock out legitimate clients. If all other connections are busy, it closes the new one.
+// that idle connections can't lock out legitimate clients. If all other connections are busy, the new connection is
+// closed instead.
 func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
 	c := &clientConn{conn: conn}
 	ctx, c.cancel = context.WithCancel(ctx)
@@ -55,7 +57,7 @@ func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
 	cs.perClient.Store(requestLimit(limit))
 	if len(cs.all) > limit {
 		cs.close(cs.waiting.Front().Value.(*clientConn))
-		cs.log.log(hclog.Warn, "too many connections, closing some; raise the open file limit", "connections", limit)
+		cs.log.log(hclog.Warn, "closing excess connections; raise the open file limit", "connections", limit)
 	}
 	return context.WithValue(ctx, clientConnKey{}, c)
 }
@@ -96,7 +98,7 @@ func (cs *clientConns) close(c *clientConn) {
 	delete(cs.all, c.conn)
 	conn := c.conn
 	if encrypted, ok := conn.(*tls.Conn); ok {
-		conn = encrypted.NetConn() // Sending the closing alert could block.
+		conn = encrypted.NetConn() // Sending the TLS close_notify alert could block.
 	}
 	_ = conn.Close()
 	c.cancel()

@@ -43,8 +43,8 @@ func (x *exchange) rewriteRequest(r *httputil.ProxyRequest) {
 	out.URL.RawQuery = x.in.URL.RawQuery // Routes ignore the query, so there is no reason to normalize it.
 	out.Trailer = nil                    // Trailers would bypass the checks on headers.
 	delete(out.Header, "Expect")         // The server sends 100 Continue when we read the body.
-	// After an upgrade to HTTP/2, the client could send the instance requests that we never see. With a streamed body,
-	// two goroutines would read from the client's connection.
+	// Refuse two kinds of upgrade. An upgrade to HTTP/2 would let the client send requests to the instance that we
+	// never see. An upgrade with a streamed body would make two goroutines read from the client's connection.
 	upgrade := out.Header["Upgrade"]
 	if upgrade != nil && (strings.Contains(strings.ToLower(upgrade[0]), "h2") || x.body.streamed()) {
 		delete(out.Header, "Upgrade")
@@ -72,7 +72,8 @@ func (x *exchange) rewriteResponse(res *http.Response) error {
 		x.w.Header()["Content-Type"] = nil // Otherwise the server guesses the content type.
 	}
 	x.announceClose()
-	// A deadline is expensive in HTTP/2, and a small response doesn't tie up the instance.
+	// Small HTTP/2 responses get no write deadline. Deadlines are expensive in HTTP/2, and a small response doesn't tie
+	// up the instance.
 	small := x.in.ProtoMajor == 2 && res.ContentLength >= 0 && res.ContentLength <= copyBufferSize
 	res.Body = &x.response
 	if x.isGRPC() {

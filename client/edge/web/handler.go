@@ -27,7 +27,7 @@ func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
 	if r.ProtoMajor == 2 {
 		clientOf(r).http2.Store(true)
 	} else if r.ContentLength != 0 {
-		// The server reads the body even if the request is rejected.
+		// Set a deadline, because net/http reads the body even if the request is rejected.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(idleTimeout))
 	}
 	host := canonicalHost(r.Host)

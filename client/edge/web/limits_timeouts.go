@@ -25,8 +25,8 @@ const (
 	resetWindow = 10 * time.Second
 )
 
-// connectionLimit gives clients a third of the file descriptors. Their requests need another third to reach the
-// instances, and the rest is for DNS and TCP traffic.
+// connectionLimit gives clients a third of the file descriptors. Connections to the instances need another third, and
+// the rest is for DNS and TCP traffic.
 func connectionLimit() int { return fileLimit() / 3 }
 
 func fileLimit() int {

@@ -21,7 +21,7 @@ func (x *exchange) followRoute(host string, certificates *certificateIndex) {
 	case !ok:
 		x.respond(http.StatusBadRequest)
 	case !x.origin.https && port != 0 && x.route.TLS != api.RouteTLSOff && certificates.find(host) != nil:
-		// Behind a load balancer, clients connect to its port rather than ours.
+		// If we are behind a load balancer, clients connect to the load balancer's port rather than ours.
 		if port != 443 && !x.origin.trusted {
 			host += ":" + strconv.Itoa(port)
 		}

@@ -33,8 +33,8 @@ func refusal(r *http.Request) int {
 	return 0
 }
 
-// hasDotSegment reports whether an instance might resolve a decoded path to one outside its route. Some servers treat a
-// backslash as a slash, and some ignore what follows a semicolon.
+// hasDotSegment reports whether an instance might resolve a decoded path to a location outside the route. Some servers
+// treat a backslash as a slash, and some ignore what follows a semicolon.
 func hasDotSegment(path string) bool {
 	for segment := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == '/' || r == '\\' }) {
 		if name, _, _ := strings.Cut(segment, ";"); name == "." || name == ".." {

@@ -11,7 +11,8 @@ import (
 // requestLimit returns how many requests one address can have in flight, given the limit on connections.
 func requestLimit(connections int) int64 { return int64(connections * 4 / 5) }
 
-// forwardWithinLimit forwards the request unless its address has too many in flight. Trusted proxies are exempt.
+// forwardWithinLimit forwards the request unless the client's address has too many requests in flight. Trusted proxies
+// are exempt.
 func (x *exchange) forwardWithinLimit() {
 	if !x.origin.trusted {
 		defer x.proxy.inFlight.add(x.origin.peer, -1)

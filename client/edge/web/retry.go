@@ -27,13 +27,13 @@ const (
 
 var (
 	errNotSent         = errors.New("failed to connect")                   // safe to retry with any method
-	errNoResponse      = errors.New("connection lost before the response") // the instance may have acted on it
+	errNoResponse      = errors.New("connection lost before the response") // the request may have been processed
 	errResponseTimeout = errors.New("timed out waiting for the response")
 	errUnavailable     = errors.New("service unavailable")
 )
 
-// RoundTrip tries instances until one responds or another attempt would be unsafe. Attempts that sent nothing put no
-// load on an instance, so only instanceWait limits them.
+// RoundTrip tries instances until one responds or another attempt would be unsafe. An attempt that sends nothing puts
+// no load on an instance, so such attempts are limited only by instanceWait.
 func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 	if x.route.ui {
 		return x.sendToServers(out)
@@ -113,7 +113,7 @@ func (x *exchange) lookup(ctx context.Context) (*table.Service, error) {
 	return t.Lookup(ctx, x.route.Service)
 }
 
-// attempt sends the request to one instance. If it succeeds, x.response releases the backend.
+// attempt sends the request to one instance. On success, x.response is responsible for releasing the backend.
 func (x *exchange) attempt(out *http.Request, p *pool, service *api.Service) (res *http.Response, err error) {
 	cancel := func() {}
 	for _, port := range service.Ports {

@@ -9,8 +9,8 @@ import (
 	"cube/api"
 )
 
-// cookieIndex maps the values of a sticky cookie to instances. Values are hashes, so all edges agree on them without
-// sharing a key, and they don't reveal an address.
+// cookieIndex maps the values of a sticky cookie to instances. The values are hashes, so they don't reveal an
+// instance's address and all edges can compute them without sharing a key.
 type cookieIndex struct {
 	source    *api.Service
 	name      string
@@ -22,8 +22,8 @@ func cookieValue(service string, id api.ID) string {
 	return hex.EncodeToString(sum[:12])
 }
 
-// cookieName returns the name of the sticky cookie. Each service has its own, because several services can share a
-// host.
+// cookieName returns the name of the sticky cookie. Each service has its own cookie, because several services can share
+// a host.
 func cookieName(service string) string { return "sticky_" + cookieValue(service, 0)[:8] }
 
 // stickyInstance returns the instance that the request's cookie refers to, or 0.

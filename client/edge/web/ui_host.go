@@ -49,12 +49,12 @@ func (x *exchange) sendToServers(out *http.Request) (res *http.Response, err err
 	case !x.origin.https:
 		return nil, fmt.Errorf("%w: the web UI requires HTTPS, and this edge has no certificate for it", errUnavailable)
 	case t == nil:
-		return nil, fmt.Errorf("%w: this edge may not serve the web UI", errUnavailable)
+		return nil, fmt.Errorf("%w: this edge is not allowed to serve the web UI", errUnavailable)
 	}
 	if out.Body, err = x.body.open(); err != nil {
 		return nil, err
 	}
-	out.URL.Scheme = "http" // The transport adds TLS.
+	out.URL.Scheme = "http" // The connection still uses TLS, which the transport adds.
 	out.URL.Host = "cube"
 	out.Header.Set(rest.HeaderEdgeKey, t.source.Key)
 	if res, err = t.RoundTrip(out); err != nil {

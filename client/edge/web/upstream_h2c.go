@@ -75,7 +75,7 @@ func (p *pool) sendH2C(out *http.Request, x *exchange) (*http.Response, error) {
 }
 
 // pipedBody is a streamed HTTP/1 body whose Close interrupts Read. Without that, the transport would not report an
-// error until the client sent more.
+// error until the client sent more data.
 type pipedBody struct {
 	*io.PipeReader
 	start func()

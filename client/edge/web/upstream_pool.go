@@ -17,7 +17,7 @@ import (
 
 // reuseFor is how long an idle connection to an instance can be reused. A POST is lost if the instance closes the
 // connection just as we send it, so this must be shorter than any server's keep-alive timeout (gunicorn: 2 s, Node.js:
-// 5 s). A busy route reuses its connections much sooner, and a quiet one can afford new ones.
+// 5 s). A busy route reuses its connections much sooner, and a quiet route can afford to open new connections.
 const reuseFor = 750 * time.Millisecond
 
 // pool holds the connections to one backend.
@@ -58,7 +58,7 @@ func (p *Proxy) closePools() {
 	}
 }
 
-// close closes idle connections now, and busy ones after their requests finish.
+// close closes idle connections now, and busy connections after their requests finish.
 func (p *pool) close() {
 	p.closed.Store(true)
 	p.closeIdle()

@@ -83,7 +83,7 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 	for _, b := range limits {
 		v, ok := metrics[b.Metric]
 		if !ok {
-			return nil, fmt.Errorf("limits.json has a limit for %q, but nothing measures it", b.Metric)
+			return nil, fmt.Errorf("limits.json has a limit for %q, but no benchmark measures that metric", b.Metric)
 		}
 		r.AtMost(b.Metric, v, b.Unit, b.AtMost)
 		delete(metrics, b.Metric)

@@ -15,7 +15,7 @@ func checkFollowers(ctx context.Context, cfg Config, _ map[string]float64) error
 	sc := cfg.Scale
 	sc.Cluster, sc.Progress = cfg.Cluster, cfg.Progress
 	sc.Cluster.Extra = cluster.StableLeader
-	// The run is too short for any job to be both stopped and submitted, so a stall can't reorder the two.
+	// The run is too short for any job to be both stopped and resubmitted, so a stall can't reorder those requests.
 	c := scale.Churn{Steady: scale.Steady{Instances: 2300}, Rate: 100, Count: 10, Lifetime: 3 * time.Second,
 		Duration: 3 * time.Second, Followers: scale.Followers{Names: 20, Churning: 18, Edges: 2}}
 	r, err := c.Run(ctx, sc)

@@ -39,8 +39,8 @@ func Start(cfg Config, logPath string) (*Fleet, error) {
 	f := &Fleet{}
 	var out io.ReadCloser
 	f.process, err = process.Start(self, []string{Command}, logPath, func(c *exec.Cmd) {
-		// StdoutPipe requires Stdout to be nil. The pipe methods also fail if the process has already started. It
-		// hasn't, so their errors are ignored.
+		// StdoutPipe requires Stdout to be nil. The pipe methods also fail if the process has already started. The
+		// process has not started yet, so their errors can be ignored.
 		c.Stdout = nil
 		f.in, _ = c.StdinPipe()
 		out, _ = c.StdoutPipe()

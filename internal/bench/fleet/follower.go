@@ -40,7 +40,7 @@ type followers struct {
 	stats     FollowStats
 }
 
-// follower is a minimal routing table, because thousands of real ones would need more CPU than the servers.
+// follower is a minimal routing table, because thousands of real routing tables would need more CPU than the servers.
 type follower struct {
 	*followers
 	sub       api.Subscription

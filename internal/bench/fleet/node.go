@@ -114,7 +114,8 @@ func (n *nodes) node(i int, connector *agent.Connector) (*client.Client, *fake.E
 		Connect:    connector.Connect,
 		Servers:    func() []string { return n.cfg.Servers },
 		DecodeJob:  n.jobs.decode, Logger: logger,
-		// Simulated hardware never changes, and checking it causes no traffic. It would only take CPU from the servers.
+		// Simulated hardware never changes, and checking it causes no traffic. The checks would only take CPU time away
+		// from the servers.
 		Tuning: client.Tuning{Fingerprint: 24 * time.Hour},
 	}
 	if n.cfg.Following != nil {

@@ -160,7 +160,7 @@ func (t *Trace) readTask(r row) error {
 		return fmt.Errorf("num_gpu is %d; the limit is %d", gpus, maxGPUs)
 	}
 	if share > wholeGPU {
-		return fmt.Errorf("gpu_milli is %d, more than one GPU", share)
+		return fmt.Errorf("gpu_milli is %d, which is more than one GPU", share)
 	}
 	if gpus > 0 && (share == 0 || gpus > 1) {
 		share = wholeGPU // multi-GPU tasks always use whole GPUs

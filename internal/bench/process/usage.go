@@ -45,7 +45,7 @@ func ReadUsage(pid int) (Usage, error) {
 func parseUsage(stat, status string) (u Usage, err error) {
 	fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:]) // the command name may contain spaces
 	if len(fields) < 13 {
-		return u, fmt.Errorf("stat has %d fields after the name", len(fields))
+		return u, fmt.Errorf("/proc/PID/stat has %d fields after the name", len(fields))
 	}
 	for _, f := range fields[11:13] {
 		n, err := strconv.ParseInt(f, 10, 64)
@@ -78,7 +78,7 @@ func parseUsage(stat, status string) (u Usage, err error) {
 		}
 	}
 	if u.RSS == 0 || u.PeakRSS == 0 {
-		return u, fmt.Errorf("VmRSS or VmHWM is missing from status: the process has exited")
+		return u, fmt.Errorf("VmRSS or VmHWM is missing from /proc/PID/status: the process has exited")
 	}
 	return u, nil
 }

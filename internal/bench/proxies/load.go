@@ -17,7 +17,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// load makes a program perform n operations. It fails unless all of them succeed, since errors are cheap to serve.
+// load makes a program perform n operations. It fails if any operation fails, because error responses are cheap and
+// would skew the result.
 type load func(ctx context.Context, p *program, n int) error
 
 func h2load(scheme string, port int, args ...string) load {

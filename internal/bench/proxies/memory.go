@@ -19,8 +19,8 @@ func (b *testbed) measureMemory(ctx context.Context, r *result.Result) error {
 	if err != nil {
 		return err
 	}
-	r.AtMost("private memory at rest", float64(usage.AnonRSS)/1e6, "MB", 20)
-	r.Add("with the binary, which the agent shares", float64(usage.RSS)/1e6, "MB")
+	r.AtMost("private memory when idle", float64(usage.AnonRSS)/1e6, "MB", 20)
+	r.Add("idle memory including the binary (shared with the agent)", float64(usage.RSS)/1e6, "MB")
 	sendHalf := func(conn net.Conn) error {
 		_, err := io.WriteString(conn, halfHeader)
 		return err

@@ -1,7 +1,8 @@
 package proxies
 
-// The peers do the same work as the edge: they keep connections to the backend open, add forwarding headers and write
-// no access log. Each runs as a single process. nginx and HAProxy use one thread, which is their cheapest setting.
+// The other proxies are configured to do the same work as the edge: they keep connections to the backend open, add
+// forwarding headers and write no access log. Each runs as a single process. nginx and HAProxy use one thread, which is
+// their cheapest setting.
 
 const nginxCommon = `
 daemon off;

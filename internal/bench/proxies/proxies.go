@@ -79,7 +79,7 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 			}
 		}
 	}
-	r.Note("Times are the CPU time of the proxy or server alone. Times and ratios are medians of the rounds.")
+	r.Note("All times are CPU times of the proxy or server only. Times and ratios are medians across all rounds.")
 	return r, nil
 }
 

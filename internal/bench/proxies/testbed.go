@@ -78,7 +78,7 @@ func (b *testbed) start(ctx context.Context) (err error) {
 		return err
 	}
 	b.cleanups = append(b.cleanups, func() { _ = os.RemoveAll(b.dir) })
-	// Go raises its own limit on open files, but children only inherit it if it is set explicitly.
+	// Go raises its own limit on open files, but child processes only inherit a limit that is set explicitly.
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) == nil {
 		_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)

@@ -147,8 +147,8 @@ func (b Burst) reportRates(r *result.Result, t *load.Tracker) {
 	}
 	n := float64(b.Jobs * b.Count)
 	all := lastRunning.Sub(first).Seconds()
-	r.Add("all jobs accepted after", lastAccepted.Sub(first).Seconds(), "s")
-	r.Add("all instances placed after", lastPlaced.Sub(first).Seconds(), "s")
+	r.Add("time until all jobs are accepted", lastAccepted.Sub(first).Seconds(), "s")
+	r.Add("time until all instances are placed", lastPlaced.Sub(first).Seconds(), "s")
 	if b.TimeTarget > 0 {
 		r.AtMost("all instances running after", all, "s", b.TimeTarget.Seconds())
 	} else {

@@ -75,10 +75,10 @@ func (l NodeLoss) Run(ctx context.Context, cfg Config) (_ *result.Result, err er
 	}
 	r.Add("instances lost", float64(st.Running), "")
 	r.Add("kill to first node declared down", first.Sub(gone).Seconds(), "s")
-	r.Add("kill to last node declared down", last.Sub(gone).Seconds(), "s")
+	r.Add("time until the last node is declared down", last.Sub(gone).Seconds(), "s")
 	r.AtMost("first node declared down to all instances replaced", back.Sub(first).Seconds(), "s", 5)
-	r.Add("last node declared down to all instances replaced", back.Sub(last).Seconds(), "s")
-	r.Add("kill to all instances replaced", back.Sub(gone).Seconds(), "s")
+	r.Add("replacement time after the last node is declared down", back.Sub(last).Seconds(), "s")
+	r.Add("time until all instances are replaced", back.Sub(gone).Seconds(), "s")
 	return r, s.reportUsage(ctx, r, before, after, l.Instances)
 }
 

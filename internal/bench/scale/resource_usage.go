@@ -74,12 +74,12 @@ func (s *testbed) reportUsage(ctx context.Context, r *result.Result, before, aft
 	}
 	r.Add("CPU of the simulated nodes", (after.fleet.CPU - before.fleet.CPU).Seconds(), "s")
 	r.Add("CPU of the load generator", (after.self.CPU - before.self.CPU).Seconds(), "s")
-	r.Add("peak RSS of a follower, largest", followersPeak, "GiB")
+	r.Add("highest peak RSS of any follower", followersPeak, "GiB")
 	r.Add("peak RSS of the simulated nodes", float64(after.fleet.PeakRSS)/gib, "GiB")
 	more := func(name string) float64 { return after.metrics[s.leader][name] - before.metrics[s.leader][name] }
-	r.Add("GC of the leader: CPU time", more("go_gc_cpu_seconds_total"), "s")
-	r.Add("GC of the leader: total pauses", more("go_gc_pause_seconds_total")*1000, "ms")
-	r.Add("GC of the leader: cycles", more("go_gc_cycles_total"), "")
+	r.Add("leader GC CPU time", more("go_gc_cpu_seconds_total"), "s")
+	r.Add("leader GC pause time", more("go_gc_pause_seconds_total")*1000, "ms")
+	r.Add("leader GC cycles", more("go_gc_cycles_total"), "")
 	r.Add("plans", more("cube_plans_total"), "")
 	r.Add("placements rejected at commit", more("cube_rejections_total"), "")
 	r.Add("node reports", more("cube_reports_total"), "")

@@ -90,8 +90,8 @@ func (b Restart) phase(ctx context.Context, s *testbed, server int, r *result.Re
 		within = replayTarget
 	}
 	r.AtMost(name+": first stale read with all jobs, p50", percentile(stale, 50, time.Second), "s", within.Seconds())
-	r.AtMost(name+": log replayed, p50", percentile(tail, 50, time.Second), "s", replayTarget.Seconds())
-	r.Add(name+": log replayed, slowest", percentile(tail, 100, time.Second), "s")
+	r.AtMost(name+": time to replay the log, p50", percentile(tail, 50, time.Second), "s", replayTarget.Seconds())
+	r.Add(name+": time to replay the log, slowest", percentile(tail, 100, time.Second), "s")
 	r.Add(name+": replayed log entries", float64(last.entries), "")
 	r.Add(name+": log on disk", float64(log)/(1<<20), "MiB")
 	r.Add(name+": snapshots on disk", float64(snapshots)/(1<<20), "MiB")

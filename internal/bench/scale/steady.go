@@ -118,7 +118,7 @@ func (s *testbed) reportOtherCPU(r *result.Result, before, after sample) {
 			most = max(most, s.cpuPercent(before, after, i))
 		}
 	}
-	r.Add("follower's share of a core, highest", most, "%")
+	r.Add("highest CPU usage of any follower", most, "%")
 	r.Add("simulated nodes' share of a core",
 		100*(after.fleet.CPU-before.fleet.CPU).Seconds()/after.at.Sub(before.at).Seconds(), "%")
 }

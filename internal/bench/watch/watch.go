@@ -145,10 +145,10 @@ func measureChanges(ctx context.Context, cfg Config, apiClient api.Jobs, w *watc
 			return err
 		}
 	}
-	r.AtMost("change to last client, p50", percentile(last, 0.5), "ms", 250)
-	r.Add("change to last client, slowest", percentile(last, 1), "ms")
+	r.AtMost("time until a change reaches all clients, p50", percentile(last, 0.5), "ms", 250)
+	r.Add("time until a change reaches all clients, slowest", percentile(last, 1), "ms")
 	r.Add("change to any client, p50", percentile(each, 0.5), "ms")
-	r.Add("change to any client, p99", percentile(each, 0.99), "ms")
+	r.Add("notification latency per client, p99", percentile(each, 0.99), "ms")
 	r.Add("write, p50", percentile(written, 0.5), "ms")
 	r.Add("response size", float64(length), "B")
 	return nil

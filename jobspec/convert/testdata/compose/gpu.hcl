@@ -30,7 +30,7 @@ job "shop" {
 
   task "webui" {
     image = "open-webui:0.6"
-    # services with profiles are not started by default; set count, or use 'cube task scale'
+    # services with profiles are not started by default; set "count", or use 'cube task scale'
     count = 0
 
     port "http" {
