@@ -131,7 +131,7 @@ type state struct {
 	events     []api.Event           // events emitted by the current entry
 	by         string                // user who requested the current entry; "" if a server created it
 
-	// These hints speed up writes to the allocation indexes, which tend to be close together. They don't affect results.
+	// These hints speed up nearby writes to the allocation indexes. They don't affect the results.
 	slotHint, nodeHint btree.PathHint
 }
 
