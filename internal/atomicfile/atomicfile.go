@@ -1,4 +1,4 @@
-// Package atomicfile writes small files so that a crash can't leave them incomplete.
+// Package atomicfile writes files so that a crash can't leave them incomplete.
 package atomicfile
 
 import (
@@ -12,7 +12,9 @@ import (
 // concurrently for the same path.
 func Write(path string, content []byte) error {
 	temp := path + ".new"
-	f, err := os.OpenFile(temp, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	// Never reuse an existing file: it could have another mode or be a symbolic link.
+	_ = os.Remove(temp)
+	f, err := os.OpenFile(temp, os.O_CREATE|os.O_WRONLY|os.O_EXCL, 0o600)
 	if err == nil {
 		_, err = f.Write(content)
 		err = errors.Join(err, f.Sync(), f.Close())
@@ -24,6 +26,7 @@ func Write(path string, content []byte) error {
 		err = syncDir(filepath.Dir(path))
 	}
 	if err != nil {
+		_ = os.Remove(temp) // The disk may be full.
 		return fmt.Errorf("failed to write %s: %w", path, err)
 	}
 	return nil
