@@ -39,6 +39,7 @@ test: test-go test-ui ## run all tests; installs Docker and Chromium if necessar
 
 .PHONY: test-go
 test-go: docker ## run the Go tests, or some: PKGS=./fsm
+	@./.ci/rclone
 	$(GO) test $(TAGS) -timeout 70m $(PKGS)
 
 .PHONY: test-ui
@@ -57,6 +58,7 @@ $(UI_PACKAGES): website/ui/package-lock.json
 # This skips a test with a time limit that is too short for the race detector, and internal/e2e, which builds its own binary.
 .PHONY: test-race
 test-race: docker ## run the tests under the race detector
+	@./.ci/rclone
 	CGO_ENABLED=1 $(GO) test $(TAGS) -race -skip TestHostileText $$($(GO) list ./... | grep -v /internal/e2e)
 
 .PHONY: check

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/agent/server"
+	"cube/agent/server/backup"
 	"cube/agent/server/certificates"
 	"cube/api"
 	"cube/client"
@@ -62,7 +63,8 @@ type ServerConfig struct {
 	GracePeriods    server.GracePeriods  // how long a disconnected node has before it is marked as down
 	AfterApply      server.AfterApply    // test hook, called with the state after every log entry
 
-	ACME certificates.Authority
+	ACME    certificates.Authority
+	Backups []backup.Target
 }
 
 // ClientConfig holds the client-specific configuration.

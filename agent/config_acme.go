@@ -62,24 +62,29 @@ func (f *acmeFile) applyResolvers(a *certificates.Authority) error {
 	return nil
 }
 
-func (f *acmeFile) loadRoots(a *certificates.Authority) error {
-	if f.CAFile == nil {
-		return nil
+func (f *acmeFile) loadRoots(a *certificates.Authority) (err error) {
+	if f.CAFile != nil {
+		a.Roots, err = readCAFile(*f.CAFile)
 	}
+	return err
+}
+
+func readCAFile(path string) (*x509.CertPool, error) {
 	const maxBundle = 4 << 20
-	file, err := os.Open(*f.CAFile)
+	file, err := os.Open(path)
 	if err != nil {
-		return fmt.Errorf("ca_file: %w", err)
+		return nil, fmt.Errorf("ca_file: %w", err)
 	}
 	defer file.Close()
 	text, err := io.ReadAll(io.LimitReader(file, maxBundle))
 	if err != nil {
-		return fmt.Errorf("ca_file: %w", err)
+		return nil, fmt.Errorf("ca_file: %w", err)
 	}
-	if a.Roots = x509.NewCertPool(); !a.Roots.AppendCertsFromPEM(text) {
-		return fmt.Errorf("ca_file: %s contains no PEM certificates", *f.CAFile)
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("ca_file: %s contains no PEM certificates", path)
 	}
-	return nil
+	return roots, nil
 }
 
 func (f *acmeFile) loadBinding(a *certificates.Authority) error {

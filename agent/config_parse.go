@@ -47,6 +47,7 @@ type serverFile struct {
 
 	Rebalance *rebalanceFile `hcl:"rebalance,block"`
 	ACME      *acmeFile      `hcl:"acme,block"`
+	Backups   []backupFile   `hcl:"backup,block"`
 }
 
 // rebalanceFile is the HCL form of api.RebalanceBudget.
@@ -124,7 +125,8 @@ func (c *Config) loadFile(path string) error {
 		}
 		return fmt.Errorf("%s:%d:%d: %s: %s", path, d.Subject.Start.Line, d.Subject.Start.Column, d.Summary, d.Detail)
 	}
-	if err := cmp.Or(f.Edge.apply(&c.Edge), f.Client.applyServiceRange(&c.Client)); err != nil {
+	if err := cmp.Or(f.Edge.apply(&c.Edge), f.Client.applyServiceRange(&c.Client),
+		f.Server.applyBackups(&c.Server)); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	return c.merge(path, &f)

@@ -3,12 +3,15 @@ package agent
 import (
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 	"strconv"
 
+	"cube/api"
 	"cube/internal/version"
 )
 
@@ -23,6 +26,7 @@ func (a *Agent) metrics() http.Handler {
 		p.gauge("cube_build_info", "A constant 1, labeled with the Cube version.", `{version="`+version.Number+`"}`, 1)
 		if a.server != nil {
 			a.serverMetrics(p)
+			backupMetrics(p, a.server.BackupStatus())
 		}
 		if a.client != nil {
 			_, connected := a.client.Current()
@@ -87,6 +91,20 @@ func (a *Agent) serverMetrics(p *prometheus) {
 	}
 }
 
+// backupMetrics omits the targets whose status this server doesn't know, so only the leader reports any.
+func backupMetrics(p *prometheus, targets []api.BackupTarget) {
+	verified, interval := map[string]float64{}, map[string]float64{}
+	for _, t := range targets {
+		if !t.Unknown {
+			verified[t.To] = float64(max(0, t.LastVerified.Unix()))
+			interval[t.To] = t.Every.Seconds()
+		}
+	}
+	p.gauges("cube_backup_verified_timestamp_seconds", "Time of the last verified backup, or 0 if none is known.", "to",
+		verified)
+	p.gauges("cube_backup_interval_seconds", "Configured time between backups.", "to", interval)
+}
+
 // prometheus writes metrics to w. It ignores write errors, which mean that the reader has disconnected.
 type prometheus struct{ w io.Writer }
 
@@ -94,6 +112,16 @@ func (p *prometheus) gauge(name, help, labels string, v float64) {
 	p.write(name, help, "gauge", labels, v)
 }
 func (p *prometheus) counter(name, help string, v float64) { p.write(name, help, "counter", "", v) }
+
+// gauges writes a series for each value of a label. The label values must be printable.
+func (p *prometheus) gauges(name, help, label string, values map[string]float64) {
+	if len(values) > 0 {
+		fmt.Fprintf(p.w, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name)
+	}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		fmt.Fprintf(p.w, "%s{%s=%q} %s\n", name, label, key, strconv.FormatFloat(values[key], 'g', -1, 64))
+	}
+}
 
 func (p *prometheus) write(name, help, kind, labels string, v float64) {
 	fmt.Fprintf(p.w, "# HELP %s %s\n# TYPE %s %s\n%s%s %s\n", name, help, name, kind, name, labels,

@@ -20,7 +20,8 @@ type ClusterStatus struct {
 	Problems      []Problem    // worst first; at most MaxProblems
 	MoreProblems  int          // number of problems that are not listed
 	NodeLossCheck *NodeLossCheck
-	Index         uint64 // Raft index at which the status was read
+	Backups       []BackupTarget `json:",omitempty"` // one for each backup block
+	Index         uint64         // Raft index at which the status was read
 }
 
 // MachineLoad is an amount of CPU, in thousandths of a core, and of memory, in MiB.

@@ -19,6 +19,7 @@ type Cluster interface {
 	Namespaces
 	Routing
 	UIHosts
+	Backups
 	Nodes
 	Admissions
 	Drains

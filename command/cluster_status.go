@@ -45,6 +45,9 @@ func printCluster(s *session, f format, c *api.ClusterStatus) {
 	b.add("Instances", "%s",
 		counts([]labeledCount{{c.Phases.Running, "running"}, {c.Phases.Preparing + c.Phases.Pending, "starting"},
 			{c.Phases.Queued, "not placed"}, {c.Phases.Failed, "failed"}}))
+	for _, t := range c.Backups {
+		b.add("Backup", "%s", backupLine(f, t))
+	}
 	s.print(b.render(s.style))
 	if c.NodeLossCheck != nil {
 		paint := yellow
@@ -139,6 +142,17 @@ func serversLine(c *api.ClusterStatus) string {
 		line += fmt.Sprintf(" (%d not voting yet)", learners)
 	}
 	return line
+}
+
+func backupLine(f format, t api.BackupTarget) string {
+	line := fmt.Sprintf("every %s to %s", api.Brief(t.Every), t.To)
+	switch {
+	case t.Unknown:
+		return line
+	case t.LastVerified.IsZero():
+		return line + ", none verified"
+	}
+	return line + ", last verified " + f.ago(t.LastVerified)
 }
 
 func nodesLine(n *api.NodeCounts) string {

@@ -73,7 +73,7 @@ func (m *Meta) leafCommands() []*command {
 		newTrustStatus(m), newTrustRoot(m), newTrustRotate(m), newRevokeInvite(m), newRecoveryKey(m),
 		newEvalStatus(m), newEvents(m), newDeploymentList(m), newDeploymentStatus(m),
 		newRaftListPeers(m), newRaftRemovePeer(m), newRaftRecover(m),
-		newSnapshotSave(m), newSnapshotRestore(m),
+		newSnapshotSave(m), newSnapshotRestore(m), newBackupList(m), newBackupNow(m), newBackupRestore(m),
 		newTokenCreate(m), newTokenList(m), newTokenRevoke(m), newAccessInvite(m), newLogin(m), newLogout(m),
 		newUI(m), newUIHost(m),
 		newVersion(m),
@@ -98,6 +98,11 @@ func commandGroups(m *Meta) []*commandGroup {
 		{meta: m, name: "operator raft", synopsis: "List and remove Raft peers",
 			description: "Raft peers are the servers that store the cluster's state and vote on changes.",
 			example:     "$ cube operator raft list-peers"},
+		{meta: m, name: "operator backup", synopsis: "List, write and restore verified backups",
+			description: `
+If the servers have a backup block, the leader regularly saves a snapshot to a directory or an S3-compatible store, and
+checks that it can be restored. Backups don't contain volumes or logs.`,
+			example: "$ cube operator backup list"},
 		{meta: m, name: "operator snapshot", synopsis: "Save and restore the cluster's state",
 			description: `
 A snapshot contains the cluster state: jobs, allocations, nodes and evaluations. It does not contain logs or volumes.`,

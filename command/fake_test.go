@@ -29,6 +29,7 @@ type fakeCluster struct {
 	api.Routing
 	api.JobBrowser
 	api.UIHosts
+	api.Backups
 	api.Certificates
 	api.AuditLog
 	api.Searcher

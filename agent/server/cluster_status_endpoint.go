@@ -59,6 +59,7 @@ func (s *Server) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterSt
 	}
 	out.Spare = max(0, out.Healthy-out.Voters/2-1)
 	out.Problems = append(out.Problems, wording.ServerProblems(out)...)
+	s.addBackups(out)
 	keepWorstProblems(out)
 	return out, meta, nil
 }

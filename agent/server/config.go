@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/server/backup"
 	"cube/agent/server/certificates"
 	"cube/agent/server/loops"
 	"cube/agent/server/raftnode"
@@ -39,7 +40,8 @@ type Config struct {
 	Membership Membership
 	Wire
 
-	ACME certificates.Authority // optional
+	ACME    certificates.Authority // optional
+	Backups []backup.Target        // optional
 
 	Policy         Policy       // optional
 	RaftMultiplier int          // optional: multiplier for Raft's timeouts; defaults to 1

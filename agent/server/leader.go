@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"cube/agent/server/backup"
 	"cube/agent/server/sessions"
 	"cube/fsm"
 	"cube/internal/signal"
@@ -26,6 +27,8 @@ type leadership struct {
 	directory *sessions.Directory
 	reports   *batcher[[]fsm.NodeReport, commitResult]
 	waiting   waitingMachines
+	backups   []*backup.Loop // one for each backup block
+	since     time.Time
 }
 
 // currentLeadership returns the leader's state, or a CodeNotLeader error if this server isn't the leader.
@@ -92,13 +95,17 @@ func (s *Server) lead(ctx context.Context) error {
 	defer restart()
 	g, ctx := errgroup.WithContext(ctx)
 	l := &leadership{ctx: ctx, restart: restart, directory: sessions.NewDirectory(s.cfg.ID, time.Now()),
-		reports: newCommitter()}
+		reports: newCommitter(), since: time.Now()}
+	l.backups = s.backupLoops(l)
 	g.Go(func() error { return l.reports.run(ctx, s.commitReports) })
 	g.Go(func() error { return s.raiseRules(ctx) })
 	for _, loop := range s.loops(l) {
 		g.Go(func() error { return loop.Run(ctx) })
 	}
 	s.leadership.Store(l)
+	for _, loop := range l.backups { // These loops verify the leadership, so they must start after it is stored.
+		g.Go(func() error { return loop.Run(ctx) })
+	}
 	s.leader.changed.Notify()
 	s.logger.Info("this server is the leader", "cluster", s.machine.Snapshot().ClusterID(), "index",
 		s.machine.Snapshot().Index())

@@ -10,14 +10,14 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cube/agent/server/backup"
 	"cube/api"
 	"cube/fsm"
 )
 
 const (
-	// maxSnapshot is the largest snapshot that RestoreSnapshot accepts. It is ten times what the largest supported
-	// cluster needs.
-	maxSnapshot = 4 << 30
+	// maxSnapshot is the largest snapshot that RestoreSnapshot accepts.
+	maxSnapshot = backup.MaxSize
 	// maxSkippedEpochs is small because looking up a short ID tries every epoch.
 	maxSkippedEpochs = 4093
 	// restoreTimeout is the timeout for restoring a snapshot into Raft.
@@ -25,7 +25,13 @@ const (
 )
 
 // RestoreSnapshot implements api.Operator.
-func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) (err error) {
+func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
+	return s.restore(ctx, "", r, o, w)
+}
+
+// restore replaces the state with the snapshot in r. The name is for the audit log. It is empty for an uploaded file.
+func (s *Server) restore(ctx context.Context, name string, r io.Reader, o api.RestoreOptions,
+	w api.WriteMeta) (err error) {
 	t, err := s.currentLeadership()
 	if err != nil {
 		return err
@@ -42,7 +48,7 @@ func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, o api.Restore
 	if err != nil {
 		return err
 	}
-	w = about(w, "", auditFields("cluster", header.ClusterID, "index", header.Index))
+	w = about(w, name, auditFields("cluster", header.ClusterID, "index", header.Index))
 	if err := s.recordChange(ctx, w.Audit); err != nil {
 		return err
 	}

@@ -67,6 +67,7 @@ func (h *handler) register(r *router) {
 	h.eventRoutes(r)
 	h.deploymentRoutes(r)
 	h.operatorRoutes(r)
+	h.backupRoutes(r)
 	h.grantRoutes(r)
 	h.tokenRoutes(r)
 	h.browserRoutes(r)

@@ -13,7 +13,7 @@ import (
 // disk.
 const maxSnapshotBody = 4 << 30
 
-// headerRecoveryKey holds the recovery key for an uploaded snapshot, or noRecoveryKey to restore it without one.
+// headerRecoveryKey holds the recovery key for a snapshot or backup, or noRecoveryKey to restore it without one.
 const (
 	headerRecoveryKey = "X-Cube-Recovery-Key"
 	noRecoveryKey     = "none"
@@ -84,14 +84,29 @@ func (h *handler) restoreSnapshot(w http.ResponseWriter, r *http.Request) {
 			return struct{}{}, api.Errorf(api.CodeTooLarge, "the snapshot is %d bytes; the limit is %d",
 				r.ContentLength, int64(maxSnapshotBody))
 		}
-		var o api.RestoreOptions
-		if key := r.Header.Get(headerRecoveryKey); key == noRecoveryKey {
-			o.WithoutKey = true
-		} else {
-			o.RecoveryKey = key
-		}
-		return struct{}{}, h.cluster.RestoreSnapshot(ctx, http.MaxBytesReader(w, r.Body, maxSnapshotBody), o, m)
+		body := http.MaxBytesReader(w, r.Body, maxSnapshotBody)
+		return struct{}{}, h.cluster.RestoreSnapshot(ctx, body, restoreOptions(r), m)
 	})(w, r)
+}
+
+// restoreOptions is the inverse of restoreHeader.
+func restoreOptions(r *http.Request) api.RestoreOptions {
+	key := r.Header.Get(headerRecoveryKey)
+	if key == noRecoveryKey {
+		return api.RestoreOptions{WithoutKey: true}
+	}
+	return api.RestoreOptions{RecoveryKey: key}
+}
+
+func restoreHeader(o api.RestoreOptions, w api.WriteMeta) http.Header {
+	header := http.Header{}
+	setMeta(header, w)
+	if o.RecoveryKey != "" {
+		header.Set(headerRecoveryKey, o.RecoveryKey)
+	} else if o.WithoutKey {
+		header.Set(headerRecoveryKey, noRecoveryKey)
+	}
+	return header
 }
 
 // Leader implements api.Operator.
@@ -140,13 +155,8 @@ func (c *Client) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
 
 // RestoreSnapshot implements api.Operator.
 func (c *Client) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
-	header := http.Header{"Content-Type": {"application/octet-stream"}}
-	setMeta(header, w)
-	if o.RecoveryKey != "" {
-		header.Set(headerRecoveryKey, o.RecoveryKey)
-	} else if o.WithoutKey {
-		header.Set(headerRecoveryKey, noRecoveryKey)
-	}
+	header := restoreHeader(o, w)
+	header.Set("Content-Type", "application/octet-stream")
 	resp, err := c.send(ctx, http.MethodPut, routeRestore.path(), header, r)
 	if err != nil {
 		return err

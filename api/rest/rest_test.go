@@ -28,6 +28,7 @@ type echo struct {
 	api.UIHosts    // nil: tested in internal/e2e
 	api.Access     // nil: tested with a real server
 	api.TaskFiles  // nil: tested in internal/cubetest
+	api.Backups    // nil: tested with a real server
 	api.AuditLog
 	api.Searcher
 	api.JobBrowser

@@ -140,6 +140,12 @@ var (
 	routeSnapshot   = Route{"GET /v1/operator/snapshot", api.CapOperator, ScopeCluster, "snapshot.save"}
 	routeRestore    = Route{"PUT /v1/operator/snapshot", api.CapOperator, ScopeCluster, "snapshot.restore"}
 
+	// Backups
+	routeBackups       = Route{"GET /v1/operator/backups", api.CapOperator, ScopeCluster, "backup.list"}
+	routeBackUp        = Route{"POST /v1/operator/backups", api.CapOperator, ScopeCluster, "backup.now"}
+	routeRestoreBackup = Route{"POST /v1/operator/backups/{name}/restore", api.CapOperator, ScopeCluster,
+		"backup.restore"}
+
 	// Machines and keys. The endpoints also require api.CapOperator for anything that concerns servers.
 	routeTrust       = Route{"GET /v1/trust", api.CapRead, ScopeFiltered, "trust.read"}
 	routeWaiting     = Route{"GET /v1/trust/waiting", api.CapRead, ScopeFiltered, "node.list"}

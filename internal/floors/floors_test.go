@@ -70,10 +70,12 @@ internal/identity          api internal/atomicfile internal/seal internal/signal
 agent/server/auditlog      api internal/signal
 agent/server/certificates  agent/server/loops api api/wording fsm internal/seal internal/signal internal/version
 agent/server/certificates/certtest api
+agent/server/backup/s3test agent/server/certificates/certtest
+agent/server/backup        api fsm internal/atomicfile internal/signal
 agent/server               agent/server/auditlog agent/server/certificates agent/server/loops agent/server/members
                            agent/server/raftnode agent/server/routing agent/server/sessions api api/wording fsm
                            fsm/balance fsm/launch internal/identity internal/local internal/seal internal/session
-                           internal/signal jobspec scheduler scheduler/rollout scheduler/whatif
+                           internal/signal jobspec scheduler scheduler/rollout scheduler/whatif agent/server/backup
 agent/join                 api internal/identity
 website
 agent/watch                api api/rest internal/signal
@@ -81,6 +83,7 @@ agent                      agent/gossip agent/join agent/server agent/server/cer
                            client client/device client/driver client/driver/docker client/driver/raw_exec client/edge
                            client/edge/vip client/volume internal/atomicfile internal/identity internal/local
                            internal/seal internal/session internal/signal internal/version website
+                           agent/server/backup
 command                    agent api api/attach api/logmerge api/rest api/wording fsm internal/identity
                            internal/seal internal/signal internal/version jobspec jobspec/convert website
 internal/hello

@@ -1,0 +1,74 @@
+package backup
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/fsm"
+)
+
+// A backup consists of two files, such as cube-20270104-130000-5e7e850c-0.snap and .json. The name contains the time in
+// UTC, the start of the cluster ID, and the epoch. The second file is the manifest. It is only written once the
+// snapshot has been verified, so a snapshot without a manifest doesn't count.
+const (
+	filePrefix     = "cube-"
+	timeLayout     = "20060102-150405"
+	snapshotSuffix = ".snap"
+	manifestSuffix = ".json"
+)
+
+// series identifies the backups that one cluster writes between two restores. A cluster only ever deletes backups of
+// its current series. This protects the backups of other clusters, and those needed to undo a mistaken restore.
+type series struct{ cluster, epoch string }
+
+func seriesOf(s *fsm.Snapshot) series {
+	return series{fmt.Sprintf("%.8s", s.ClusterID()), fmt.Sprint(s.Epoch())}
+}
+
+// entry is a backup as it appears in the file list of a store.
+type entry struct {
+	series
+	name  string
+	at    time.Time
+	files []string // including unfinished ones
+}
+
+func (e entry) verified() bool {
+	return slices.Contains(e.files, e.name+snapshotSuffix) && slices.Contains(e.files, e.name+manifestSuffix)
+}
+
+// parseFileList groups files into backups, newest first. It ignores all files that Cube didn't name.
+func parseFileList(files []string) (entries []entry) {
+	pattern := regexp.MustCompile(`^(` + filePrefix + `(\d{8}-\d{6})-([0-9a-f]{8})-(\d+))\.(snap|json)(\.new)?$`)
+	for _, file := range slices.Sorted(slices.Values(files)) {
+		m := pattern.FindStringSubmatch(file)
+		if m == nil {
+			continue
+		}
+		at, err := time.Parse(timeLayout, m[2])
+		if err != nil {
+			continue
+		}
+		if len(entries) == 0 || entries[len(entries)-1].name != m[1] {
+			entries = append(entries, entry{series: series{m[3], m[4]}, name: m[1], at: at})
+		}
+		last := &entries[len(entries)-1]
+		last.files = append(last.files, file)
+	}
+	slices.Reverse(entries)
+	return entries
+}
+
+// nextName returns a name that sorts after all existing backups of the cluster, even if the clock has gone backward or
+// the previous backup was written in the same second.
+func nextName(existing []entry, s series, now time.Time) string {
+	for _, e := range existing {
+		if next := e.at.Add(time.Second); e.cluster == s.cluster && next.After(now) {
+			now = next
+		}
+	}
+	return filePrefix + strings.Join([]string{now.UTC().Format(timeLayout), s.cluster, s.epoch}, "-")
+}

@@ -1,0 +1,36 @@
+package backup
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestRetentionOnlyDeletesItsOwnSeries(t *testing.T) {
+	own := series{"aaaaaaaa", "1"}
+	files := []string{
+		"cube-20270101-040000-aaaaaaaa-1.snap.new", "cube-20270101-030000-aaaaaaaa-1.snap", // failed attempts
+		"cube-20270101-010000-aaaaaaaa-1.json", "cube-20270101-010000-aaaaaaaa-1.snap",
+		"cube-20270101-020000-aaaaaaaa-1.json", "cube-20270101-020000-aaaaaaaa-1.snap", // the newest verified backup
+		"cube-20260101-000000-aaaaaaaa-0.json", "cube-20260101-000000-aaaaaaaa-0.snap", // from before a restore
+		"cube-20260101-000000-aaaaaaaa-10.snap", "cube-20260101-000000-bbbbbbbb-1.snap",
+		"cube-20270101-010000-aaaaaaaa-1.snap.gpg", "cube-20279999-000000-aaaaaaaa-1.snap", "cube-notes.json",
+	}
+	for keep, deleted := range map[int]int{1: 6, 2: 4, 3: 2, 48: 2} {
+		got := slices.Sorted(slices.Values(expired(parseFileList(files), own, keep)))
+		if want := slices.Sorted(slices.Values(files[:deleted])); !slices.Equal(got, want) {
+			t.Errorf("keep = %d deletes %q, want %q", keep, got, want)
+		}
+	}
+}
+
+func TestNamesNeverGoBackward(t *testing.T) {
+	existing := parseFileList([]string{"cube-20270101-120000-aaaaaaaa-0.snap", "cube-20990101-000000-bbbbbbbb-0.snap"})
+	noon := time.Date(2027, 1, 1, 12, 0, 0, 500, time.UTC)
+	for offset, want := range map[time.Duration]string{-time.Hour: "120001", 0: "120001", time.Hour: "130000"} {
+		want = "cube-20270101-" + want + "-aaaaaaaa-1"
+		if got := nextName(existing, series{"aaaaaaaa", "1"}, noon.Add(offset)); got != want {
+			t.Errorf("at noon + %s: got %s, want %s", offset, got, want)
+		}
+	}
+}

@@ -1,0 +1,95 @@
+package backup
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+// credentials are the keys for an S3-compatible store.
+type credentials struct {
+	id, secret string
+	token      string // only for temporary credentials
+}
+
+// readCredentials reads lines of the form NAME=VALUE. It accepts both an environment file and an AWS credentials file
+// with a single profile. Errors never quote the file's contents.
+func readCredentials(path string) (c credentials, _ error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return c, fmt.Errorf("credentials_file: %v", err) // not wrapped, so that it can't pass for a missing backup
+	}
+	defer f.Close()
+	text, err := readAtMost(f, 16<<10)
+	if err != nil {
+		return c, fmt.Errorf("credentials_file: cannot read %s: %w", path, err)
+	}
+	fields := map[string]*string{"AWS_ACCESS_KEY_ID": &c.id, "AWS_SECRET_ACCESS_KEY": &c.secret,
+		"AWS_SESSION_TOKEN": &c.token}
+	for line := range strings.Lines(string(text)) {
+		name, value, _ := strings.Cut(strings.TrimPrefix(line, "export "), "=")
+		name = strings.ToUpper(strings.TrimSpace(name))
+		if field := fields[name]; field != nil {
+			if *field != "" {
+				return c, fmt.Errorf("credentials_file: %s sets %s twice: keep only one set of keys", path, name)
+			}
+			*field = strings.Trim(strings.TrimSpace(value), `"'`)
+		}
+	}
+	if c.id == "" || c.secret == "" {
+		return c, fmt.Errorf("credentials_file: %s must set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", path)
+	}
+	return c, nil
+}
+
+// sign adds an AWS Signature Version 4 to r, as described in "Authenticating Requests: Using the Authorization Header"
+// in the Amazon S3 API Reference. The URL must have been encoded with escapePath and escapeQuery.
+func (c credentials) sign(r *http.Request, body []byte, region string, now time.Time) {
+	timestamp, payload := now.UTC().Format("20060102T150405Z"), digest(body)
+	headers := map[string]string{"x-amz-content-sha256": payload, "x-amz-date": timestamp}
+	if c.token != "" {
+		headers["x-amz-security-token"] = c.token
+	}
+	for name, value := range headers {
+		r.Header.Set(name, value)
+	}
+	headers["host"] = r.URL.Host
+	names := slices.Sorted(maps.Keys(headers))
+	signed := strings.Join(names, ";")
+	request := []string{r.Method, r.URL.EscapedPath(), r.URL.RawQuery}
+	for _, name := range names {
+		request = append(request, name+":"+headers[name])
+	}
+	request = append(request, "", signed, payload)
+
+	const algorithm = "AWS4-HMAC-SHA256"
+	scope := timestamp[:8] + "/" + region + "/s3/aws4_request"
+	key := []byte("AWS4" + c.secret)
+	for part := range strings.SplitSeq(scope, "/") {
+		key = mac(key, part)
+	}
+	signature := mac(key, algorithm+"\n"+timestamp+"\n"+scope+"\n"+digest([]byte(strings.Join(request, "\n"))))
+	r.Header.Set("Authorization", fmt.Sprintf("%s Credential=%s/%s, SignedHeaders=%s, Signature=%x",
+		algorithm, c.id, scope, signed, signature))
+}
+
+func mac(key []byte, text string) []byte {
+	h := hmac.New(sha256.New, key)
+	h.Write([]byte(text))
+	return h.Sum(nil)
+}
+
+// escapePath escapes everything except unreserved characters and slashes. url.PathEscape escapes too little for a
+// signature.
+func escapePath(path string) string {
+	return strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape(path))
+}
+
+func escapeQuery(query url.Values) string { return strings.ReplaceAll(query.Encode(), "+", "%20") }

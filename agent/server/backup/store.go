@@ -1,0 +1,42 @@
+// Package backup writes snapshots of the cluster's state to directories and S3-compatible stores, verifies them, and
+// deletes old ones.
+//
+// The store is the only record of which backups exist and when the next one is due. It has to be, because a restore
+// starts with nothing else.
+package backup
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+)
+
+// Target is a backup block from the server's configuration.
+type Target struct {
+	To    string // the store's address, as configured
+	Store Store
+	Every time.Duration
+	Keep  int // number of verified backups to keep; at least 1
+}
+
+// Store is a flat set of files. Its methods are safe for concurrent use and return promptly when ctx is done.
+type Store interface {
+	// List returns the names of the files that start with filePrefix, in any order.
+	List(ctx context.Context) ([]string, error)
+	// Put creates a file. Readers see all of the file or none of it.
+	Put(ctx context.Context, name string, content []byte) error
+	// Get reads a file of at most limit bytes. If the file is missing, the error wraps fs.ErrNotExist.
+	Get(ctx context.Context, name string, limit int64) ([]byte, error)
+	// Delete removes a file. A missing file is not an error.
+	Delete(ctx context.Context, name string) error
+}
+
+// readAtMost is like io.ReadAll, but fails if r has more than limit bytes.
+func readAtMost(r io.Reader, limit int64) ([]byte, error) {
+	content, err := io.ReadAll(io.LimitReader(r, limit+1))
+	if int64(len(content)) > limit {
+		return nil, fmt.Errorf("it is larger than %d bytes", limit)
+	}
+	return content, err
+}

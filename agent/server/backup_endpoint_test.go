@@ -1,0 +1,260 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/agent/server/backup"
+	"cube/api"
+	"cube/internal/memnet"
+)
+
+func directoryTarget(dir string, every time.Duration, keep int) backup.Target {
+	return backup.Target{To: dir, Store: backup.NewDirectory(dir), Every: every, Keep: keep}
+}
+
+// startWithBackups starts a new cluster with a single server and waits until it has tried to write its first backups.
+func startWithBackups(t *testing.T, log hclog.Logger, targets ...backup.Target) *member {
+	m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), func(cfg *Config) {
+		cfg.Backups = targets
+		cfg.Logger = log
+	}))
+	time.Sleep(time.Second)
+	return m
+}
+
+func (m *member) backups() *api.BackupList {
+	m.cluster.t.Helper()
+	list, err := m.ListBackups(context.Background())
+	if err != nil {
+		m.cluster.t.Fatal(err)
+	}
+	return list
+}
+
+func (m *member) backUp() api.Backup {
+	m.cluster.t.Helper()
+	list, err := m.BackUp(context.Background(), api.WriteMeta{})
+	if err != nil || len(list.Errors) > 0 {
+		m.cluster.t.Fatal(list, err)
+	}
+	return list.Backups[0]
+}
+
+// wantBackupProblem checks the cluster's backup problem. An empty severity means that there must be none.
+func (m *member) wantBackupProblem(severity api.Severity, reason string) {
+	m.cluster.t.Helper()
+	status, _, err := m.ClusterStatus(api.WithPermissions(context.Background(), owner), api.Query{})
+	if err != nil {
+		m.cluster.t.Fatal(err)
+	}
+	found := slices.DeleteFunc(status.Problems,
+		func(p api.Problem) bool { return !strings.Contains(p.Summary, "Backup") })
+	if severity == "" && len(found) == 0 {
+		return
+	}
+	if len(found) != 1 || found[0].Severity != severity || !strings.Contains(found[0].Reason, reason) {
+		m.cluster.t.Errorf("got %+v, want %q with %q", found, severity, reason)
+	}
+}
+
+type sharedLog struct {
+	sync.Mutex
+	bytes.Buffer
+}
+
+func (l *sharedLog) count(text string) int {
+	l.Lock()
+	defer l.Unlock()
+	return strings.Count(l.String(), text)
+}
+
+func TestBackupsSurviveStoreOutage(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		steady, flaky, log := t.TempDir(), t.TempDir(), &sharedLog{}
+		m := startWithBackups(t, hclog.New(&hclog.LoggerOptions{Output: log, Mutex: log}),
+			directoryTarget(steady, time.Minute, 5), directoryTarget(flaky, time.Minute, 3))
+		m.register(job("web", 0))
+		wantFiles := func(dir string, backups int) {
+			t.Helper()
+			if files, err := os.ReadDir(dir); err != nil || len(files) != 2*backups {
+				t.Errorf("got %v, %v, want %d backups", files, err, backups)
+			}
+		}
+		time.Sleep(20 * time.Minute)
+		m.wantBackupProblem("", "")
+
+		if err := os.Rename(flaky, flaky+"-away"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		m.wantBackupProblem(api.SeverityWarning, "the directory does not exist")
+		time.Sleep(9 * time.Minute)
+		m.wantBackupProblem(api.SeverityError, "The last verified backup is from 2000-01-01 00:20 UTC.")
+		wantFiles(flaky+"-away", 3)
+		_, err := m.backups().Latest()
+		wantWords(t, err, "cannot tell which backup is the latest")
+
+		if err := os.Rename(flaky+"-away", flaky); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		m.wantBackupProblem("", "")
+		time.Sleep(29 * time.Minute)
+		wantFiles(steady, 5)
+		wantFiles(flaky, 3)
+		// One store has all 61 backups of the hour, and the other has missed 10.
+		for text, want := range map[string]int{"backup failed": 1, "backups work again": 1, "verified a backup": 112} {
+			if got := log.count(text); got != want {
+				t.Errorf("%q was logged %d times, want %d", text, got, want)
+			}
+		}
+	})
+}
+
+func TestBackupScheduleSurvivesLeaderChanges(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c, dir := newCluster(t), t.TempDir()
+		var servers []*member
+		for n := 1; n <= 3; n++ {
+			servers = append(servers, c.start(n, fmt.Sprint("s", n), t.TempDir(), func(cfg *Config) {
+				cfg.BootstrapExpect, cfg.Joining = 3, n > 1
+				cfg.Backups = []backup.Target{directoryTarget(dir, 3*time.Minute, 10)}
+			}))
+		}
+		first := leaderOf(servers...)
+		time.Sleep(time.Minute)
+		first.kill()
+		second := leaderOf(slices.DeleteFunc(servers, func(m *member) bool { return m == first })...)
+		for range 6 { // Restarts that are more frequent than backups must neither postpone nor add any.
+			time.Sleep(time.Minute)
+			second.renew()
+		}
+		list := second.backups().Backups
+		if len(list) != 3 {
+			t.Fatalf("got %+v, want 3 backups", list)
+		}
+		for i, b := range list[1:] {
+			if gap := list[i].Verified.Sub(b.Verified); gap.Round(10*time.Second) != 3*time.Minute {
+				t.Errorf("%s followed %s after %s", list[i].Name, b.Name, gap)
+			}
+		}
+	})
+}
+
+// faultyStore changes the snapshots that it returns.
+type faultyStore struct {
+	backup.Store
+	fault atomic.Pointer[func([]byte) []byte]
+}
+
+func (s *faultyStore) Get(ctx context.Context, name string, limit int64) ([]byte, error) {
+	content, err := s.Store.Get(ctx, name, limit)
+	if fault := s.fault.Load(); err == nil && fault != nil && strings.HasSuffix(name, ".snap") {
+		content = (*fault)(content)
+	}
+	return content, err
+}
+
+func TestBadBackupsAreNeitherVerifiedNorRestored(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		foreign, dir := startWithBackups(t, nil).saved(), t.TempDir()
+		target := directoryTarget(dir, time.Minute, 1)
+		store := &faultyStore{Store: target.Store}
+		target.Store = store
+		m := startWithBackups(t, nil, target)
+		for want, fault := range map[string]func([]byte) []byte{
+			"the file is incomplete":              func(b []byte) []byte { return b[:len(b)/2] },
+			"the file is empty":                   func([]byte) []byte { return nil },
+			"the file belongs to another cluster": func([]byte) []byte { return foreign },
+			"the file has changed":                func(b []byte) []byte { b[len(b)/2]++; return b },
+		} {
+			good, epoch := m.backUp(), m.machine.Snapshot().Epoch()
+			store.fault.Store(&fault)
+			time.Sleep(2*time.Minute + time.Second)
+			m.wantBackupProblem(api.SeverityError, want)
+			files, _ := filepath.Glob(filepath.Join(dir, "*"))
+			if list := m.backups().Backups; len(files) != 2 || !slices.Equal(list, []api.Backup{good}) {
+				t.Errorf("%s: the store has %q and lists %+v, want only %+v", want, files, list, good)
+			}
+			m.as("root").expect(400, want, "POST /v1/operator/backups/"+good.Name+"/restore", "")
+			if m.machine.Snapshot().Epoch() != epoch {
+				t.Errorf("%s, but it was restored", want)
+			}
+			store.fault.Store(nil)
+		}
+		for _, name := range []string{"cube-20270101-000000-aaaaaaaa-0", "..%2Fraft", "latest"} {
+			m.as("root").expect(404, "not found", "POST /v1/operator/backups/"+name+"/restore", "")
+		}
+	})
+}
+
+// hangingStore accepts no files and reports no error, like a store behind a firewall that drops large packets.
+type hangingStore struct{ backup.Store }
+
+func (hangingStore) Put(ctx context.Context, _ string, _ []byte) error {
+	<-ctx.Done()
+	return context.Cause(ctx)
+}
+
+func TestHangingStoreIsOverdue(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		target := directoryTarget(t.TempDir(), time.Minute, 1)
+		target.Store = hangingStore{target.Store}
+		m := startWithBackups(t, nil, target)
+		m.wantBackupProblem("", "")
+		time.Sleep(2 * time.Minute)
+		m.wantBackupProblem(api.SeverityError, "has not finished")
+	})
+}
+
+func TestNewClusterNeitherHidesNorDeletesOldBackups(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		dir := t.TempDir()
+		old := startWithBackups(t, nil, directoryTarget(dir, time.Minute, 1))
+		old.register(job("web", 0))
+		last := old.backUp()
+		key, err := old.clusterKey()
+		if err != nil {
+			t.Fatal(err)
+		}
+		old.kill()
+
+		m := startWithBackups(t, nil, directoryTarget(dir, time.Minute, 1))
+		time.Sleep(3 * time.Minute)
+		list := m.backups()
+		if latest, err := list.Latest(); err != nil || latest != last || list.Backups[0].Cluster != m.ClusterID() {
+			t.Fatalf("the latest of %+v is %+v, %v", list, latest, err)
+		}
+		m.as("root").expect(409, "recovery key", "POST /v1/operator/backups/"+last.Name+"/restore", "")
+		withKey := api.RestoreOptions{RecoveryKey: key.RecoveryKey()}
+		err = m.RestoreBackup(t.Context(), last.Name, withKey, api.WriteMeta{})
+		if err != nil || m.machine.Snapshot().Job("web") == nil {
+			t.Fatalf("the job was not restored: %v", err)
+		}
+
+		time.Sleep(3*time.Minute + time.Second)
+		list = m.backups()
+		latest, err := list.Latest()
+		if err != nil || latest.Cluster != last.Cluster || latest == last || !slices.Contains(list.Backups, last) {
+			t.Errorf("after the restore, the latest of %+v is %+v, %v", list, latest, err)
+		}
+		files, _ := filepath.Glob(filepath.Join(dir, "*"))
+		for _, file := range files {
+			if content, _ := os.ReadFile(file); bytes.Contains(content, []byte(key.RecoveryKey())) {
+				t.Errorf("%s contains the recovery key", file)
+			}
+		}
+	})
+}

@@ -1,0 +1,33 @@
+package wording
+
+import (
+	"time"
+
+	"cube/api"
+)
+
+// BackupProblem describes a store that fails or has had no verified backup for two intervals. The given server has been
+// the leader since leaderSince. ok is false if the store needs no attention.
+func BackupProblem(server string, t api.BackupTarget, leaderSince, now time.Time) (_ api.Problem, ok bool) {
+	overdue := now.Sub(t.LastVerified) > 2*t.Every
+	// A new leader needs time for its first attempt, for example if the whole cluster was turned off.
+	if t.Error == "" && (!overdue || now.Sub(leaderSince) <= t.Every) {
+		return api.Problem{}, false
+	}
+	p := api.Problem{Kind: api.ProblemServer, Name: server, Severity: api.SeverityWarning,
+		Summary: "Backup to " + t.To + " failed", Reason: "The latest attempt failed: " + t.Error + ".",
+		Hint: "Check the store and the server's backup block. Cube keeps retrying. To retry right away, run " +
+			"'cube operator backup now'."}
+	if t.Error == "" {
+		p.Summary = "Backup to " + t.To + " is overdue"
+		p.Reason = "The current attempt has not finished."
+		p.Hint = "Check whether the store is slow or unresponsive."
+	}
+	if overdue {
+		p.Severity = api.SeverityError
+	}
+	if !t.LastVerified.IsZero() {
+		p.Reason += " The last verified backup is from " + t.LastVerified.UTC().Format("2006-01-02 15:04 MST") + "."
+	}
+	return p, true
+}

@@ -1,0 +1,102 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"cube/api"
+)
+
+func newBackupList(m *Meta) *command {
+	var read readFlags
+	return &command{
+		meta: m, name: "operator backup list", synopsis: "List the verified backups",
+		description: `
+Lists the verified backups in all stores, newest first, including those of other clusters. If a store is a directory,
+the list shows the directory on the current leader. Exits with code 1 if a store can't be read.`,
+		example: "$ cube operator backup list",
+		flags:   read.declareData,
+		run: showBackups(&read, "listing backups", printBackups,
+			func(ctx context.Context, _ *session, c api.Cluster) (*api.BackupList, error) {
+				return c.ListBackups(ctx)
+			}),
+	}
+}
+
+func newBackupNow(m *Meta) *command {
+	var read readFlags
+	return &command{
+		meta: m, name: "operator backup now", synopsis: "Write and verify a backup right away",
+		description: `
+Writes a backup to every store and waits until it is verified. The backup counts toward 'keep', and the next scheduled
+backup follows one interval later. Exits with code 1 if any store fails.`,
+		example: "$ cube operator backup now",
+		flags:   read.declareData,
+		run: showBackups(&read, "backing up", printNewBackups,
+			func(ctx context.Context, s *session, c api.Cluster) (*api.BackupList, error) {
+				if s.isTerminal() {
+					fmt.Fprintln(s.Stderr, "Writing and verifying a backup...")
+				}
+				return write(ctx, s, c.BackUp)
+			}),
+	}
+}
+
+// showBackups is like readAndShow, but afterward reports each store that failed and sets the exit code.
+func showBackups(r *readFlags, action string, show func(*session, format, *api.BackupList),
+	read func(context.Context, *session, api.Cluster) (*api.BackupList, error),
+) func(context.Context, *session, []string) error {
+	return func(ctx context.Context, s *session, args []string) error {
+		var list *api.BackupList
+		err := readAndShow(r, action,
+			func(ctx context.Context, s *session, c api.Cluster, _ []string) (_ *api.BackupList, err error) {
+				list, err = read(ctx, s, c)
+				return list, err
+			}, show)(ctx, s, args)
+		if err != nil {
+			return err
+		}
+		for _, e := range list.Errors {
+			err = exitCode(s.report(failed(errors.New(e.To+": "+e.Message), "%s", action)))
+		}
+		return err
+	}
+}
+
+func printBackups(s *session, f format, list *api.BackupList) {
+	if len(list.Backups) == 0 {
+		if len(list.Errors) == 0 {
+			s.print("No backups. To write one, run 'cube operator backup now'\n")
+		}
+		return
+	}
+	t := newTable("Name", "Verified", "Cluster", "Jobs", "Nodes", "Size", "Store")
+	t.noTruncate = []string{"Name"}
+	for _, b := range list.Backups {
+		cluster := "other"
+		if b.Cluster == list.Cluster {
+			cluster = "this"
+		}
+		t.add(b.Name, f.ago(b.Verified), cluster, strconv.Itoa(b.Jobs), strconv.Itoa(b.Nodes), backupSize(b.Size), b.To)
+	}
+	s.printTable(f, t)
+}
+
+func printNewBackups(s *session, _ format, list *api.BackupList) {
+	for _, b := range list.Backups {
+		s.print(printable(fmt.Sprintf("Verified backup %s in %s (%s)", b.Name, b.To, backupContents(b))) + "\n")
+	}
+}
+
+func backupContents(b api.Backup) string {
+	return countOf(b.Jobs, "job") + ", " + countOf(b.Nodes, "node")
+}
+
+func backupSize(bytes int64) string {
+	if bytes < 1<<20 {
+		return fmt.Sprintf("%d KiB", (bytes+1023)>>10)
+	}
+	return api.FormatMiB(bytes >> 20)
+}

@@ -1,0 +1,85 @@
+package command
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+
+	"cube/api"
+	"cube/internal/seal"
+)
+
+// restoreFlags holds the flags of the commands that replace the cluster's state.
+type restoreFlags struct {
+	yes     bool
+	keyFile string
+	options api.RestoreOptions
+}
+
+// restoreSource is a snapshot file or a backup.
+type restoreSource struct {
+	kind, name string
+	question   string
+	once       bool // the source can't be read a second time
+	// restore calls confirm and then sends the request. It must not retry: the restore may have succeeded despite an
+	// error, so the user has to decide.
+	restore func(confirm func() error, o api.RestoreOptions) error
+}
+
+func (r *restoreFlags) declare(f *flag.FlagSet) {
+	f.BoolVar(&r.yes, "yes", false, "Do not ask for confirmation.")
+	f.StringVar(&r.keyFile, "recovery-key", "",
+		"`File` with the recovery key. Default: the key in the CUBE_RECOVERY_KEY environment variable.")
+	f.BoolVar(&r.options.WithoutKey, "without-recovery-key", false,
+		"Restore another cluster's snapshot without its secrets and certificates.")
+}
+
+// prepare reads the recovery key and returns the cluster to restore.
+func (r *restoreFlags) prepare(s *session) (api.Cluster, error) {
+	cluster, err := s.cluster()
+	if err != nil {
+		return nil, err
+	}
+	if err := r.readKey(s); err != nil {
+		return nil, failed(err, "reading the recovery key")
+	}
+	return cluster, nil
+}
+
+// confirmAndRestore asks before it restores the source, and asks again if that requires a missing recovery key.
+func (r *restoreFlags) confirmAndRestore(s *session, from restoreSource) error {
+	err := from.restore(func() error { return s.confirm(r.yes, from.question) }, r.options)
+	var noKey *api.Error
+	if errors.As(err, &noKey) && noKey.Code == api.CodeConflict {
+		if r.yes || from.once {
+			return failed(fmt.Errorf("%w. Use -recovery-key, or use -without-recovery-key to restore everything else",
+				noKey), "restoring %q", from.name)
+		}
+		fmt.Fprintf(s.Stdout, "Warning: %s. If you have the key, use -recovery-key.\n", printable(noKey.Message))
+		err = from.restore(func() error { return s.confirm(r.yes, "Restore the "+from.kind+" without the key?") },
+			api.RestoreOptions{WithoutKey: true})
+	}
+	if err == nil {
+		fmt.Fprintf(s.Stdout, "Restored %s %s\n", from.kind, printable(from.name))
+	}
+	return err
+}
+
+func (r *restoreFlags) readKey(s *session) (err error) {
+	text := s.Getenv("CUBE_RECOVERY_KEY")
+	if _, err := seal.ParseRecoveryKey(r.keyFile); err == nil {
+		return errors.New("other users can see command-line arguments. Put the key in a file or in CUBE_RECOVERY_KEY")
+	}
+	if r.keyFile != "" {
+		if text, err = readKeyFile(r.keyFile); err != nil {
+			return err
+		}
+	} else if text == "" {
+		return nil
+	}
+	key, err := seal.ParseRecoveryKey(text)
+	if err == nil {
+		r.options.RecoveryKey = key.RecoveryKey()
+	}
+	return err
+}
