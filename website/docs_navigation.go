@@ -17,7 +17,8 @@ func navigation() []group {
 			{"scheduled-jobs", "Run a cron job", "Run batch jobs on a schedule or on demand."},
 			{"updates", "Update safely", "Roll out a new version without downtime, and roll it back."},
 			{"add-a-machine", "Add a machine", "Join a client or a server, by hand or automatically."},
-			{"recovery", "Recover from a lost server", "Back up the cluster, and restore it after a failure."},
+			{"backup", "Back up and restore", "Write verified backups, and bring a cluster back from nothing."},
+			{"recovery", "Recover from a lost server", "Replace failed servers, and recover from a lost majority."},
 			{"troubleshooting", "Troubleshooting", "Find out why a task isn't running."},
 		}},
 		{Title: "Tasks", entries: []entry{

@@ -47,7 +47,7 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/nodes.md",
 		"website/docs/operating.md",
 		"website/docs/add-a-machine.md",
-		"website/docs/recovery.md",
+		"website/docs/backup.md",
 		"website/docs/scheduled-jobs.md",
 		"website/docs/web-app.md",
 		"website/docs/ui.md",
@@ -288,6 +288,7 @@ func (p *reader) agent(command, want string) {
 // normalize replaces values that differ between runs, so that a page can show real output.
 func normalize(s string) string {
 	for _, r := range []struct{ from, to string }{
+		{`cube-\d{8}-\d{6}-[0-9a-f]{8}-\d+`, "BACKUP"},
 		{`/tmp/cube-dev-\d+|/\S*/data\b|/var/lib/cube`, "DIR"},
 		{`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[.\d]*(Z|[+-]\d\d:\d\d)`, "TIME"},
 		{`\b\d{4}-\d\d-\d\d\b`, "DATE"},
