@@ -48,7 +48,8 @@ type Agent struct {
 	notes        []string         // messages to show to the user at startup
 	knownServers peerCache        // used to rejoin the cluster after a restart
 
-	membersChanged signal.Broadcast
+	membersChanged    signal.Broadcast
+	showedCodeChanged signal.Broadcast
 
 	serverCredentials *identity.Credentials    // nil on client-only agents
 	foundingKey       *seal.Key                // nil unless the server is new and has -bootstrap-expect
@@ -82,9 +83,6 @@ func New(cfg Config, w io.Writer) (_ *Agent, err error) {
 		}
 	}()
 	level := hclog.LevelFromString(cfg.LogLevel)
-	if level == hclog.NoLevel {
-		return nil, fmt.Errorf("invalid log level %q: must be one of trace, debug, info, warn, error", cfg.LogLevel)
-	}
 	a := &Agent{cfg: cfg, logger: hclog.New(&hclog.LoggerOptions{Name: "cube", Level: level, JSONFormat: cfg.LogJSON,
 		Output: w})}
 	if cfg.Announce == nil {

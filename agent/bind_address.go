@@ -83,8 +83,17 @@ func (c *Config) completeAddresses() error {
 		}
 		c.HTTP = net.JoinHostPort(host, strconv.Itoa(DefaultHTTPPort))
 	}
-	if _, _, err := net.SplitHostPort(c.HTTP); err != nil {
-		return fmt.Errorf("invalid HTTP address %q (must be host:port): %w", c.HTTP, err)
+	_, _, err := c.httpAddress()
+	return err
+}
+
+func (c *Config) httpAddress() (host string, port int, err error) {
+	host, portText, err := net.SplitHostPort(c.HTTP)
+	if err != nil {
+		return "", 0, fmt.Errorf("invalid HTTP address %q (must be host:port): %w", c.HTTP, err)
 	}
-	return nil
+	if port, err = strconv.Atoi(portText); err != nil || port < 0 || port > 65535 {
+		return "", 0, fmt.Errorf("invalid HTTP address %q: the port must be between 0 and 65535", c.HTTP)
+	}
+	return host, port, nil
 }

@@ -38,6 +38,8 @@ type Config struct {
 	InviteFile string               // the file to read if Invitation is nil
 	// Announce shows the user a message that needs their attention. By default, the message is logged.
 	Announce func(message string)
+	// NotifySocket is the Unix socket on which systemd expects the agent's status, or "" if there is none.
+	NotifySocket string
 
 	LogLevel string
 	LogJSON  bool

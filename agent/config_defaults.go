@@ -1,10 +1,13 @@
 package agent
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
 	"strconv"
+
+	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
 	"cube/client/edge"
@@ -24,6 +27,17 @@ func DevConfig() Config {
 // Complete fills in the defaults and validates the configuration. Its only side effect is to create a temporary data
 // directory if Dev is set.
 func (c *Config) Complete() error {
+	if err := c.completeSettings(); err != nil {
+		return err
+	}
+	return c.completeDataDir()
+}
+
+// Check returns the error that Complete would return for an invalid setting. It opens no port and doesn't touch the
+// data directory, so it can run next to an agent that uses the same configuration.
+func (c Config) Check() error { return c.completeSettings() }
+
+func (c *Config) completeSettings() error {
 	if !c.Server.Enabled && !c.Client.Enabled {
 		return fmt.Errorf("an agent must be a server, a client or both: set -server, -client or -dev")
 	}
@@ -40,11 +54,10 @@ func (c *Config) Complete() error {
 	if len(c.Name) > 128 || c.Name != printable(c.Name) {
 		return fmt.Errorf("invalid name %.160q: must be printable and at most 128 bytes long", c.Name)
 	}
-	if c.Datacenter == "" {
-		c.Datacenter = api.DefaultDatacenter
-	}
-	if c.LogLevel == "" {
-		c.LogLevel = "info"
+	c.Datacenter = cmp.Or(c.Datacenter, api.DefaultDatacenter)
+	c.LogLevel = cmp.Or(c.LogLevel, "info")
+	if hclog.LevelFromString(c.LogLevel) == hclog.NoLevel {
+		return fmt.Errorf("invalid log level %q: must be one of trace, debug, info, warn, error", c.LogLevel)
 	}
 	if c.Server.BootstrapExpect < 0 || c.Server.BootstrapExpect > 9 {
 		return fmt.Errorf("-bootstrap-expect must be between 1 and 9, got %d", c.Server.BootstrapExpect)
@@ -58,10 +71,7 @@ func (c *Config) Complete() error {
 	if err := c.completeEdge(); err != nil {
 		return err
 	}
-	if err := c.completeAddresses(); err != nil {
-		return err
-	}
-	return c.completeDataDir()
+	return c.completeAddresses()
 }
 
 func (c *Config) completeScheduler() error {

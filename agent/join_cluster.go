@@ -114,6 +114,7 @@ func (a *Agent) retryJoin(ctx context.Context, c *identity.Credentials, attempt 
 
 func (a *Agent) joined(c *identity.Credentials) {
 	if a.showedCode.Swap(false) {
+		a.showedCodeChanged.Notify()
 		a.cfg.Announce("This machine has been accepted into the cluster")
 	}
 	a.membersChanged.Notify()
@@ -129,6 +130,7 @@ func (a *Agent) joiner(c *identity.Credentials) *join.Joiner {
 		LocalInvitation: a.localInvitation, Edge: a.cfg.Edge.Enabled && c.Self().Role == api.RoleClient,
 		ShowCode: func(code string) {
 			a.showedCode.Store(true)
+			a.showedCodeChanged.Notify()
 			a.cfg.Announce(fmt.Sprintf("Waiting to be accepted. On a server, run: %s %s", command, code))
 		},
 	}

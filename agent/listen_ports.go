@@ -19,13 +19,9 @@ const (
 // a notice. Regular servers fail instead, because their address is recorded in the Raft configuration.
 func (a *Agent) listen() (err error) {
 	allowFallback := !a.cfg.Server.Enabled || a.cfg.Dev
-	host, portText, err := net.SplitHostPort(a.cfg.HTTP)
+	host, port, err := a.cfg.httpAddress()
 	if err != nil {
-		return fmt.Errorf("invalid HTTP address %q (must be host:port): %w", a.cfg.HTTP, err)
-	}
-	port, err := strconv.Atoi(portText)
-	if err != nil || port < 0 || port > 65535 {
-		return fmt.Errorf("invalid HTTP address %q: the port must be between 0 and 65535", a.cfg.HTTP)
+		return err
 	}
 	var moved bool
 	if a.http, moved, err = listen(a.cfg.Network, host, port, allowFallback); err != nil {

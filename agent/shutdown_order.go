@@ -57,6 +57,9 @@ func runStages(ctx context.Context, stages ...stage) error {
 // transfers leadership and stops. Gossip stops last because the other components depend on the member list.
 func (a *Agent) Run(ctx context.Context) error {
 	httpAPI := stage{a.serveAPI}
+	if a.cfg.NotifySocket != "" {
+		httpAPI = append(httpAPI, a.reportToSystemd)
+	}
 	var clients, servers stage
 	if a.client != nil {
 		clients = stage{func(ctx context.Context) error {

@@ -40,13 +40,18 @@ on ports 80 and 443, or on other ports if those are not available.`,
 		example: `
 $ cube agent -dev
 $ cube agent -server
-$ cube agent -client -join 10.0.0.1`,
+$ cube agent -client -join 10.0.0.1
+$ cube agent -check -config /etc/cube`,
 		flags: f.declare,
 		run: func(ctx context.Context, s *session, _ []string) error {
 			cfg, err := f.config(s.Getenv)
 			if err != nil {
 				return failed(err, "reading the configuration")
 			}
+			if f.check {
+				return s.checkAgentConfig(cfg)
+			}
+			cfg.NotifySocket = s.Getenv("NOTIFY_SOCKET")
 			cfg.Announce = func(message string) { fmt.Fprintln(s.Stdout, "==> "+message) }
 			cfg.Executable = "/proc/self/exe" // refers to the running binary even if the file is replaced
 			tuneGC(cfg)
@@ -68,6 +73,14 @@ $ cube agent -client -join 10.0.0.1`,
 			return nil
 		},
 	}
+}
+
+func (s *session) checkAgentConfig(cfg agent.Config) error {
+	if err := cfg.Check(); err != nil {
+		return failed(err, "checking the configuration")
+	}
+	s.print("The configuration is valid\n")
+	return nil
 }
 
 // tuneGC lets a server's heap grow to three times its live size between garbage collections, unless GOGC is set.

@@ -12,6 +12,7 @@ import (
 // agentFlags holds the agent's command-line flags, which override the configuration files.
 type agentFlags struct {
 	dev, server, client bool
+	check               bool
 	edge, ui            *bool // nil if the flag is not set
 	cfg                 agent.Config
 	invite              string
@@ -55,6 +56,8 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 			"is set, the server starts a new cluster on its own.")
 	s.Var(&f.files, "config",
 		"HCL configuration `file` or directory. Can be repeated. Flags take precedence over configuration files.")
+	s.BoolVar(&f.check, "check", false,
+		"Check the configuration and exit. This opens no port and writes nothing, so it is safe while an agent runs.")
 	s.StringVar(&f.cfg.LogLevel, "log-level", "", "Log `level`: trace, debug, info, warn or error. Default: info.")
 	s.BoolVar(&f.cfg.LogJSON, "log-json", false, "Write logs as JSON, one object per line.")
 	s.StringVar(&f.invite, "invite", "",

@@ -1,0 +1,75 @@
+package agent
+
+import (
+	"context"
+	"io"
+	"net"
+	"time"
+)
+
+// notifyTimeout keeps a service manager that doesn't read its socket from blocking the agent's shutdown.
+const notifyTimeout = 5 * time.Second
+
+// reportToSystemd tells systemd that the agent is ready, and keeps its status line up to date until ctx is done. The
+// protocol is described in sd_notify(3).
+//
+// "Ready" means that the agent has loaded its data and opened its ports. It must not depend on other machines: the
+// first server of three has no leader until someone starts the second, and a new node waits for a person to accept it.
+// In both cases 'systemctl start' would block, and systemd would eventually kill an agent that works as it should.
+func (a *Agent) reportToSystemd(ctx context.Context) error {
+	prefix, sent := "READY=1\n", ""
+	for {
+		var leader, connection <-chan struct{}
+		if a.server != nil {
+			leader = a.server.LeaderChanged()
+		}
+		if a.client != nil {
+			connection = a.client.CurrentChanged()
+		}
+		code := a.showedCodeChanged.Wait()
+		if status := a.statusLine(); status != sent {
+			a.notifySystemd(prefix + "STATUS=" + status)
+			prefix, sent = "", status
+		}
+		select {
+		case <-leader:
+		case <-connection:
+		case <-code:
+		case <-ctx.Done():
+			a.notifySystemd("STOPPING=1\nSTATUS=Stopping")
+			return nil
+		}
+	}
+}
+
+// statusLine returns the text for 'systemctl status'. Every user on the machine can read it, so it omits the join code.
+func (a *Agent) statusLine() string {
+	if a.showedCode.Load() {
+		return "Waiting to be accepted: the code is in the agent's log"
+	}
+	if a.server == nil {
+		if _, connected := a.client.Current(); connected {
+			return "Connected to a server"
+		}
+		return "Waiting for a server"
+	}
+	switch _, self, known := a.server.LeaderInfo(); {
+	case self:
+		return "Running as the leader"
+	case known:
+		return "Running as a follower"
+	}
+	return "Waiting for a leader"
+}
+
+func (a *Agent) notifySystemd(message string) {
+	conn, err := net.Dial("unixgram", a.cfg.NotifySocket)
+	if err == nil {
+		defer conn.Close()
+		_ = conn.SetWriteDeadline(time.Now().Add(notifyTimeout)) // This only fails if conn is closed.
+		_, err = io.WriteString(conn, message)
+	}
+	if err != nil {
+		a.logger.Warn("failed to notify systemd", "error", err)
+	}
+}
