@@ -15,9 +15,6 @@ import (
 	"cube/internal/signal"
 )
 
-// headerClientOnly tells the UI's sign-in page not to ask for a code, because root on this node could read the code.
-const headerClientOnly = "X-Cube-Client-Only"
-
 // clientAPI is the HTTP API of a client-only agent. It never makes requests on behalf of users: if it could, root on
 // any node would control the cluster. Instead, it tells the CLI where the servers are, and tunnels TLS connections to a
 // server without decrypting them.
@@ -53,7 +50,7 @@ func (c *clientAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case isHealthCheck(r):
 		_, connected := c.current()
-		w.Header().Set(headerClientOnly, "true")
+		w.Header().Set(rest.HeaderClientOnly, "true")
 		rest.WriteHealthStatus(w, connected)
 	case isLocal && r.URL.Path == rest.PathLocalAgent:
 		c.describe(w, r)

@@ -6,6 +6,7 @@ import "context"
 // leader return CodeNotLeader.
 type Peer interface {
 	AccessPeer
+	RestartPeer
 	// Sessions tells the leader which nodes have sessions with the sender.
 	Sessions(ctx context.Context, r *SessionReport) (*SessionAnswer, error)
 	// Enroll forwards a registration from a node connected to the calling server. A CodeNotLeader error guarantees that

@@ -36,6 +36,7 @@ type Cluster interface {
 	Tokens
 	Deployments
 	Operator
+	RestartTurns
 	Searcher
 }
 

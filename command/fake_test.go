@@ -30,6 +30,7 @@ type fakeCluster struct {
 	api.JobBrowser
 	api.UIHosts
 	api.Backups
+	api.RestartTurns
 	api.Certificates
 	api.AuditLog
 	api.Searcher

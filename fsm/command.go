@@ -59,6 +59,7 @@ const (
 	kindRenewCertificate     Kind = 45
 	kindSetEdgePermission    Kind = 46
 	kindSetUIHost            Kind = 47
+	kindGrantRestartTurn     Kind = 48
 )
 
 var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "stop-allocation", "register-node",
@@ -73,7 +74,7 @@ var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "st
 	"set-secret", "revert-secret", "delete-secret",
 	"issue-token", "revoke-tokens", "renew-login",
 	"set-certificate", "delete-certificate", "update-acme", "renew-certificate", "set-edge-permission",
-	"set-ui-host",
+	"set-ui-host", "grant-restart-turn",
 }
 
 func (k Kind) String() string {
@@ -136,6 +137,7 @@ func newBody(k Kind) Body {
 
 		kindSetTrust:             func() Body { return &SetTrust{} },
 		kindAcceptMember:         func() Body { return &AcceptMember{} },
+		kindGrantRestartTurn:     func() Body { return &GrantRestartTurn{} },
 		kindRevokeMember:         func() Body { return &RevokeMember{} },
 		kindInviteMachines:       func() Body { return &InviteMachines{} },
 		kindRevokeNodeInvitation: func() Body { return &RevokeNodeInvitation{} },
@@ -180,6 +182,8 @@ func (s *state) dispatch(c *Command) Result {
 		return s.acceptMember(b, c.Who)
 	case *RevokeMember:
 		return s.revokeMember(b)
+	case *GrantRestartTurn:
+		return s.grantRestartTurn(b)
 	case *InviteMachines:
 		return s.inviteMachines(b)
 	case *RevokeNodeInvitation:

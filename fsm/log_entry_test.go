@@ -159,6 +159,7 @@ func everyCommand() []*Command {
 		&RenewCertificate{Host: "a.test"},
 		&SetEdgePermission{Node: "n1", Allowed: true},
 		&SetUIHost{api.UIHost{Host: "cube.test"}},
+		&GrantRestartTurn{Server: "s1", Boot: 1 << 63, After: 9},
 		&SetQuota{Namespace: "shop", Change: api.Quota{CPU: new(int64)}},
 		&RaiseRules{Version: 1}, &RaiseEpoch{Above: 1}, &RemoveNode{Node: "n1", Force: true},
 		&SetTrust{Trust: api.Trust{Version: 2}}, &AcceptMember{Invitation: "i"}, &RevokeMember{ID: "n1"},

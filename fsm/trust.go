@@ -15,6 +15,7 @@ type trustTables struct {
 	revoked      int // number of members with Revoked set
 	revokedNodes int // number of revoked members that are clients
 	invitations  *btree.BTreeG[*api.NodeInvitation]
+	restartTurn  RestartTurn
 }
 
 func newTrustTables() trustTables {
@@ -79,9 +80,10 @@ func (s *Snapshot) NodeInvitations() iter.Seq[*api.NodeInvitation] { return s.tr
 
 // trustRow is a row in a snapshot. Exactly one field is set.
 type trustRow struct {
-	Root       *api.Trust          `json:",omitempty"`
-	Member     *api.MemberKey      `json:",omitempty"`
-	Invitation *api.NodeInvitation `json:",omitempty"`
+	Root        *api.Trust          `json:",omitempty"`
+	Member      *api.MemberKey      `json:",omitempty"`
+	Invitation  *api.NodeInvitation `json:",omitempty"`
+	RestartTurn *RestartTurn        `json:",omitempty"`
 }
 
 func (t *trustTables) persist(k *snapshotWriter) {
@@ -94,6 +96,9 @@ func (t *trustTables) persist(k *snapshotWriter) {
 	}
 	t.members.Scan(func(m *api.MemberKey) bool { return write(trustRow{Member: m}) })
 	t.invitations.Scan(func(i *api.NodeInvitation) bool { return write(trustRow{Invitation: i}) })
+	if t.restartTurn.Index != 0 {
+		write(trustRow{RestartTurn: &t.restartTurn})
+	}
 }
 
 func (t *trustTables) restore(r *reader) {
@@ -106,6 +111,8 @@ func (t *trustTables) restore(r *reader) {
 		t.setMember(row.Member)
 	case row.Invitation != nil:
 		t.invitations.Set(row.Invitation)
+	case row.RestartTurn != nil:
+		t.restartTurn = *row.RestartTurn
 	}
 }
 

@@ -33,7 +33,8 @@ func navigation() []group {
 			{"edge", "Edge nodes", "Choose the machines that accept outside traffic."},
 		}},
 		{Title: "Operations", entries: []entry{
-			{"operating", "Operating a cluster", "Start, upgrade and monitor the agents."},
+			{"operating", "Operating a cluster", "Start and monitor the agents."},
+			{"upgrade", "Upgrade Cube", "Move to a new version without downtime, and go back."},
 			{"ui", "Web UI", "See and manage the cluster in a browser."},
 			{"nodes", "Nodes", "Drain, replace and remove machines."},
 			{"capacity", "Capacity", "See what fits, and simulate a failure."},

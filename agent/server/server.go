@@ -11,6 +11,7 @@ package server
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -40,6 +41,7 @@ const shutdownTimeout = 5 * time.Second
 type Server struct {
 	cfg    Config
 	logger hclog.Logger
+	boot   uint64 // tells this run of the server apart from earlier ones
 
 	machine  *fsm.Machine
 	node     *raftnode.Node
@@ -108,6 +110,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	s := &Server{
 		cfg:          cfg,
+		boot:         rand.Uint64(),
 		status:       newStatusCache(),
 		logger:       cfg.Logger,
 		machine:      fsm.New(),

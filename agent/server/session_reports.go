@@ -12,7 +12,7 @@ import (
 // reporter returns the loop that reports this server's node sessions to the leader.
 func (s *Server) reporter() *sessions.Reporter {
 	return &sessions.Reporter{
-		Server: s.cfg.ID, Boot: uint64(time.Now().UnixNano()), Registry: s.registry,
+		Server: s.cfg.ID, Boot: s.boot, Registry: s.registry,
 		Leader: func() string {
 			leader, _, _ := s.LeaderInfo()
 			return leader.ID

@@ -119,14 +119,17 @@ func (d *dialer) dialSocket(ctx context.Context, addr string) (net.Conn, error) 
 	return conn, err
 }
 
+// dialAgent connects to the socket of the agent itself, whatever its role.
+func (d *dialer) dialAgent(ctx context.Context) (net.Conn, error) {
+	if d.socket != "" {
+		return new(net.Dialer).DialContext(ctx, "unix", d.socket)
+	}
+	return d.dialSocket(ctx, d.host)
+}
+
 // greet connects to the agent's socket and determines what kind of agent it is.
 func (d *dialer) greet(ctx context.Context) (conn net.Conn, agent LocalAgent, err error) {
-	if d.socket != "" {
-		conn, err = new(net.Dialer).DialContext(ctx, "unix", d.socket)
-	} else {
-		conn, err = d.dialSocket(ctx, d.host)
-	}
-	if err != nil {
+	if conn, err = d.dialAgent(ctx); err != nil {
 		return nil, agent, err
 	}
 	if agent, err = ReadLocalAgent(conn); err != nil {

@@ -4,10 +4,14 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net"
 	"net/http"
 	"time"
+
+	"cube/api"
+	"cube/internal/local"
 )
 
 // PathLocalAgent is the endpoint that returns a LocalAgent. It is only served on an agent's Unix socket.
@@ -35,10 +39,7 @@ func WriteLocalAgent(w http.ResponseWriter, a LocalAgent) { writeJSON(w, http.St
 func ReadLocalAgent(conn net.Conn) (a LocalAgent, err error) {
 	_ = conn.SetDeadline(time.Now().Add(greetingTimeout)) // This only fails if conn is closed.
 	defer conn.SetDeadline(time.Time{})
-	if _, err := io.WriteString(conn, "GET "+PathLocalAgent+" HTTP/1.1\r\nHost: cube\r\n\r\n"); err != nil {
-		return a, err
-	}
-	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, 64<<10)), nil)
+	resp, err := getOnce(conn, PathLocalAgent)
 	if err != nil {
 		return a, err
 	}
@@ -63,4 +64,41 @@ func LocalCluster(ctx context.Context, address string) (id string, isLocal bool)
 	defer conn.Close()
 	agent, _ := ReadLocalAgent(conn) // The server is local even if it doesn't respond.
 	return agent.Cluster, true
+}
+
+// HeaderClientOnly is set in the response to a health check if the agent doesn't run a server. The UI's sign-in page
+// then doesn't ask for a code, because root on that node could read the code.
+const HeaderClientOnly = "X-Cube-Client-Only"
+
+// LocalRole asks the agent at the client's address whether it runs a server. Unlike other requests, this one never
+// leaves the machine, and succeeds even if the agent has no connection to its cluster. It returns CodeNotFound if the
+// agent has no socket on this machine.
+func (c *Client) LocalRole(ctx context.Context) (api.Role, error) {
+	conn, err := c.dialer.dialAgent(ctx)
+	if errors.Is(err, local.ErrNoSocket) {
+		return "", api.Errorf(api.CodeNotFound, "no agent is running at %s on this machine. If the agent has another "+
+			"HTTP address, set -address or CUBE_ADDR", c.address)
+	}
+	if err != nil {
+		return "", c.connectionError(ctx, err)
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	resp, err := getOnce(conn, routeHealth.path())
+	if err != nil {
+		return "", c.connectionError(ctx, err)
+	}
+	defer resp.Body.Close()
+	if resp.Header.Get(HeaderClientOnly) != "" {
+		return api.RoleClient, nil
+	}
+	return api.RoleServer, nil
+}
+
+// getOnce sends a GET request over conn. The response must be small.
+func getOnce(conn net.Conn, path string) (*http.Response, error) {
+	if _, err := io.WriteString(conn, "GET "+path+" HTTP/1.1\r\nHost: cube\r\n\r\n"); err != nil {
+		return nil, err
+	}
+	return http.ReadResponse(bufio.NewReader(io.LimitReader(conn, 64<<10)), nil)
 }

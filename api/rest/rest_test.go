@@ -23,12 +23,13 @@ import (
 
 // echo is a cluster that returns its arguments, so that tests can check them. If err is set, all methods return it.
 type echo struct {
-	api.Admissions // nil: tested with real agents in internal/cubetest
-	api.Tokens     // nil: tested in internal/cubetest
-	api.UIHosts    // nil: tested in internal/e2e
-	api.Access     // nil: tested with a real server
-	api.TaskFiles  // nil: tested in internal/cubetest
-	api.Backups    // nil: tested with a real server
+	api.Admissions   // nil: tested with real agents in internal/cubetest
+	api.Tokens       // nil: tested in internal/cubetest
+	api.UIHosts      // nil: tested in internal/e2e
+	api.Access       // nil: tested with a real server
+	api.TaskFiles    // nil: tested in internal/cubetest
+	api.Backups      // nil: tested with a real server
+	api.RestartTurns // nil: tested in internal/e2e
 	api.AuditLog
 	api.Searcher
 	api.JobBrowser

@@ -140,6 +140,8 @@ var (
 	routeSnapshot   = Route{"GET /v1/operator/snapshot", api.CapOperator, ScopeCluster, "snapshot.save"}
 	routeRestore    = Route{"PUT /v1/operator/snapshot", api.CapOperator, ScopeCluster, "snapshot.restore"}
 
+	routeRestartTurn = Route{"POST /v1/operator/restart-turn", api.CapOperator, ScopeCluster, "server.restart-turn"}
+
 	// Backups
 	routeBackups       = Route{"GET /v1/operator/backups", api.CapOperator, ScopeCluster, "backup.list"}
 	routeBackUp        = Route{"POST /v1/operator/backups", api.CapOperator, ScopeCluster, "backup.now"}

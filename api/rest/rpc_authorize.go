@@ -14,6 +14,7 @@ type senderFunc = func(context.Context) (api.Role, string)
 func NewRPCHandler(d api.Dispatcher, p api.Peer, sender senderFunc) CallFunc {
 	methods := make(map[string]CallFunc)
 	serveAccessPeer(methods, p, sender)
+	serveRestartPeer(methods, p, sender)
 	registering := func(in *api.Registration) string {
 		if in.Node == nil {
 			return ""

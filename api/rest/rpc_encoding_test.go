@@ -111,6 +111,7 @@ func TestLayouts(t *testing.T) {
 // machines is a fake that answers each call with fields from the request.
 type machines struct {
 	api.AccessPeer
+	api.RestartPeer
 	failing error
 }
 
@@ -188,6 +189,10 @@ func TestCalls(t *testing.T) {
 	for what, err := range map[string]error{
 		"for another node":   func() error { _, err := d.Poll(ctx, &api.PollRequest{Node: "n2"}); return err }(),
 		"a node as a server": func() error { _, err := NewPeer(asNode).Deliver(ctx, &api.ReportBatch{}); return err }(),
+		"a node asks for a restart turn": func() error {
+			_, err := NewPeer(asNode).GrantRestartTurn(ctx, &api.RestartTurnRequest{})
+			return err
+		}(),
 		"a server as a node": func() error {
 			_,
 				err := NewDispatcher(asServer).Poll(ctx, &api.PollRequest{Node: "s1"})

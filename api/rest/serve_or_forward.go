@@ -5,7 +5,9 @@ import "net/http"
 // Local reports whether r should be handled by the receiving agent rather than forwarded to the leader.
 func Local(r *http.Request) bool {
 	switch r.URL.Path {
-	case "/v1/health", "/v1/leader", "/v1/members", "/v1/metrics", "/v1/events", "/v1/operator/leave":
+	case "/v1/health", "/v1/leader", "/v1/members", "/v1/metrics", "/v1/events":
+		return true
+	case "/v1/operator/leave", "/v1/operator/restart-turn":
 		return true
 	case "/v1/validate", "/v1/fmt", "/v1/variables":
 		return true

@@ -41,6 +41,7 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/https.md",
 		"website/docs/routes.md",
 		"website/docs/updates.md",
+		"website/docs/upgrade.md",
 		"website/docs/secrets.md",
 		"website/docs/troubleshooting.md",
 		"website/docs/namespaces.md",
