@@ -8,8 +8,6 @@ import (
 	"os"
 	"runtime/debug"
 
-	"github.com/hashicorp/cli"
-
 	"cube/agent"
 )
 
@@ -21,7 +19,7 @@ func (m *Meta) addAgentCommands() {
 	m.Recover = agent.Recover
 }
 
-func newAgentCommand(m *Meta) cli.Command {
+func newAgentCommand(m *Meta) runner {
 	var f agentFlags
 	return &command{
 		meta: m, name: "agent", offline: true, readsInput: true,

@@ -5,13 +5,11 @@ package command
 import (
 	"errors"
 	"fmt"
-
-	"github.com/hashicorp/cli"
 )
 
 // addAgentCommands replaces the Linux-only commands with stubs that return a descriptive error.
 func (m *Meta) addAgentCommands() {
-	m.Agent = func(m *Meta) cli.Command { return unsupportedAgent{m} }
+	m.Agent = func(m *Meta) runner { return unsupportedAgent{m} }
 	m.Recover = func(string) (string, error) {
 		return "", errors.New("servers only run on Linux. Run this command on the server's machine")
 	}

@@ -3,12 +3,14 @@ package command
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/posener/complete"
+	"github.com/posener/complete/cmd/install"
 
 	"cube/api"
 )
@@ -16,7 +18,43 @@ import (
 // completionTimeout is the timeout for API requests made during tab completion.
 const completionTimeout = time.Second
 
-// AutocompleteFlags implements cli.CommandAutocomplete.
+// printCompletions prints the words that can complete the command line in COMP_LINE.
+func (m *Meta) printCompletions(commands map[string]runner) {
+	top := complete.Command{Sub: completions(commands, ""), Flags: complete.Flags{}}
+	for _, name := range []string{"-help", "-version", "-autocomplete-install", "-autocomplete-uninstall"} {
+		top.Flags[name] = complete.PredictNothing
+	}
+	c := complete.New("cube", top)
+	c.Out = m.Stdout
+	c.Complete()
+}
+
+// completions describes the commands below parent, which has the same form as for subcommands.
+func completions(commands map[string]runner, parent string) complete.Commands {
+	all := complete.Commands{}
+	for _, word := range subcommands(commands, parent) {
+		described := complete.Command{Sub: completions(commands, parent+word+" ")}
+		if c, ok := commands[parent+word].(*command); ok {
+			described.Args = c.AutocompleteArgs()
+			described.Flags = c.AutocompleteFlags()
+		}
+		all[word] = described
+	}
+	return all
+}
+
+// setUpCompletion adds completion to the configuration of the user's shells, or removes it.
+func setUpCompletion(line commandLine) error {
+	switch {
+	case line.install && line.uninstall:
+		return errors.New("-autocomplete-install cannot be combined with -autocomplete-uninstall")
+	case line.install:
+		return install.Install("cube")
+	}
+	return install.Uninstall("cube")
+}
+
+// AutocompleteFlags returns the command's flags and the completions for their values.
 func (c *command) AutocompleteFlags() complete.Flags {
 	flags := complete.Flags{}
 	c.flagSet(new(generalFlags)).VisitAll(func(f *flag.Flag) {
@@ -40,7 +78,7 @@ func (c *command) AutocompleteFlags() complete.Flags {
 	return flags
 }
 
-// AutocompleteArgs implements cli.CommandAutocomplete.
+// AutocompleteArgs returns the completions for the command's arguments.
 func (c *command) AutocompleteArgs() complete.Predictor {
 	if c.predict == nil {
 		return complete.PredictNothing

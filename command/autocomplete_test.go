@@ -19,18 +19,13 @@ func TestNamesAndIDsAreCompletedFromTheCluster(t *testing.T) {
 			"operator raft remove-peer": {"", "s2"}, "alloc logs": {web[:4], web},
 			"eval status": {"", c.text.Format(c.evals[1].ID)},
 		} {
-			made, err := commands[name]()
-			if err != nil {
-				t.Fatal(err)
-			}
-			got := made.(*command).AutocompleteArgs().Predict(complete.Args{Last: want.typed})
+			got := commands[name].(*command).AutocompleteArgs().Predict(complete.Args{Last: want.typed})
 			if !slices.Contains(got, want.first) {
 				t.Errorf("cube %s %s: %q", name, want.typed, got)
 			}
 		}
 		c.fail = func(string, api.Query) error { return api.Errorf(api.CodeUnavailable, "down") }
-		made, _ := commands["status"]()
-		if got := made.(*command).AutocompleteArgs().Predict(complete.Args{}); len(got) != 0 {
+		if got := commands["status"].(*command).AutocompleteArgs().Predict(complete.Args{}); len(got) != 0 {
 			t.Errorf("completed %q without an answer", got)
 		}
 	})

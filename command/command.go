@@ -11,7 +11,17 @@ import (
 	"github.com/posener/complete"
 )
 
-// command is a single CLI command, such as `cube task run`. It implements cli.Command and cli.CommandAutocomplete.
+// runner is anything that a command line can name: a command, a group of commands or a hidden command.
+type runner interface {
+	// Synopsis returns a short description for lists of commands.
+	Synopsis() string
+	// Help returns the help text, without a trailing newline.
+	Help() string
+	// Run runs the command with the arguments that follow its name, and returns the exit code.
+	Run(args []string) int
+}
+
+// command is a single CLI command, such as `cube task run`.
 type command struct {
 	meta        *Meta
 	name        string // full name, such as "task run"
@@ -34,10 +44,10 @@ type command struct {
 	predict   func(*Meta) complete.Predictor // provides shell completion for arguments
 }
 
-// Synopsis implements cli.Command.
+// Synopsis implements runner.
 func (c *command) Synopsis() string { return c.synopsis }
 
-// Run implements cli.Command. It parses the arguments, runs the command, prints any error and returns the exit code.
+// Run implements runner. It parses the arguments, runs the command, prints any error and returns the exit code.
 func (c *command) Run(args []string) int {
 	s := &session{Meta: c.meta, errorCode: cmp.Or(c.errorCode, exitError)}
 	positional, err := c.parse(&s.general, args)

@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"cube/api"
-
-	"github.com/hashicorp/cli"
 )
 
 // commonCommands returns the commands listed first in the help output, in display order. Each is shorthand for `cube
@@ -20,34 +18,29 @@ const hiddenSupervise = "supervise"
 const hiddenEdge = "edge"
 
 // commands returns all commands, keyed by name.
-func (m *Meta) commands() map[string]cli.CommandFactory {
-	all := map[string]cli.CommandFactory{}
+func (m *Meta) commands() map[string]runner {
+	all := map[string]runner{}
 	if m.Agent != nil {
-		all["agent"] = func() (cli.Command, error) { return m.Agent(m), nil }
+		all["agent"] = m.Agent(m)
 	}
 	if m.Edge != nil {
-		all[hiddenEdge] = func() (cli.Command, error) { return m.Edge(m), nil }
+		all[hiddenEdge] = m.Edge(m)
 	}
 	if m.Supervise != nil {
-		all[hiddenSupervise] = func() (cli.Command, error) { return m.Supervise(m), nil }
+		all[hiddenSupervise] = m.Supervise(m)
 	}
 	for _, c := range m.leafCommands() {
-		all[c.name] = func() (cli.Command, error) { return c, nil }
+		all[c.name] = c
 		if verb, ok := strings.CutPrefix(c.name, "task "); ok && slices.Contains(commonCommands(), verb) {
 			short := *c
 			short.name = verb
 			short.description += "\n\nShort for: cube " + c.name
-			all[verb] = func() (cli.Command, error) { return &short, nil }
+			all[verb] = &short
 		}
 	}
 	for _, n := range commandGroups(m) {
-		for name := range all {
-			if verb, ok := strings.CutPrefix(name, n.name+" "); ok && !strings.Contains(verb, " ") {
-				n.subcommands = append(n.subcommands, verb)
-			}
-		}
-		slices.Sort(n.subcommands)
-		all[n.name] = func() (cli.Command, error) { return n, nil }
+		n.subcommands = subcommands(all, n.name+" ")
+		all[n.name] = n
 	}
 	return all
 }
@@ -80,12 +73,14 @@ func (m *Meta) leafCommands() []*command {
 	)
 }
 
-// topCommands returns the sorted names of the top-level commands.
-func topCommands(commands map[string]cli.CommandFactory) []string {
+// subcommands returns the words that can follow parent, sorted and without the hidden commands. parent is a command's
+// name with a trailing space, or "" for the top level.
+func subcommands(commands map[string]runner, parent string) []string {
 	var words []string
 	for name := range commands {
-		if !strings.Contains(name, " ") && name != hiddenSupervise && name != hiddenEdge {
-			words = append(words, name)
+		word, ok := strings.CutPrefix(name, parent)
+		if ok && !strings.Contains(word, " ") && name != hiddenSupervise && name != hiddenEdge {
+			words = append(words, word)
 		}
 	}
 	slices.Sort(words)

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/agext/levenshtein"
-	"github.com/hashicorp/cli"
 )
 
 // unknownCommand reports args[0] as an unknown command and suggests an alternative from the known subcommands. The
@@ -41,7 +40,7 @@ var foreignCommands = map[string]string{
 
 // suggest returns the command that the user probably meant. It recognizes commands from other tools, subcommands typed
 // without their parent, and typos.
-func suggest(commands map[string]cli.CommandFactory, parent string, args, known []string) string {
+func suggest(commands map[string]runner, parent string, args, known []string) string {
 	word := args[0]
 	if noun := foreignGroups[word]; noun != "" && parent == "" {
 		if len(args) == 1 || strings.HasPrefix(args[1], "-") {

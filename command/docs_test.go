@@ -63,10 +63,7 @@ func filling(t *testing.T, name string) string {
 	var index, out strings.Builder
 	index.WriteString("| command | description |\n|---|---|\n")
 	for _, full := range sortedKeys(commands) {
-		c, err := commands[full]()
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := commands[full]
 		if _, isNoun := c.(*commandGroup); isNoun || !strings.Contains(full, " ") && commands["task "+full] != nil {
 			continue
 		}
@@ -88,11 +85,7 @@ func ownHelp(help string) string {
 
 func TestHelp(t *testing.T) {
 	m := newTerminal(t, newFakeCluster()).meta
-	for name, factory := range m.commands() {
-		c, err := factory()
-		if err != nil {
-			t.Fatal(err)
-		}
+	for name, c := range m.commands() {
 		help := c.Help()
 		for _, want := range []string{"Usage: cube " + name + " ", "Example:\n\n      $ cube "} {
 			if !strings.Contains(help, want) {

@@ -8,15 +8,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hashicorp/cli"
-
 	"cube/agent"
 )
 
 // edgeCommand is a hidden command. Agents start 'cube edge run', and operators use 'cube edge stop'.
 type edgeCommand struct{ *command }
 
-func newEdgeCommand(m *Meta) cli.Command {
+func newEdgeCommand(m *Meta) runner {
 	var dataDir string
 	return edgeCommand{&command{
 		meta: m, name: hiddenEdge, args: "stop", min: 1, max: 1, offline: true,

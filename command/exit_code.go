@@ -13,7 +13,8 @@ import (
 const (
 	exitOK        = 0
 	exitError     = 1
-	exitNotPlaced = 2 // the job was submitted, but not everything is running
+	exitNotPlaced = 2   // the job was submitted, but not everything is running
+	exitNoCommand = 127 // the arguments contain no command
 )
 
 // failure wraps an error with the action that failed.

@@ -3,50 +3,55 @@ package command
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/charmbracelet/x/ansi"
-	"github.com/hashicorp/cli"
 )
 
 // helpWidth is the width of the help text.
 const helpWidth = 80
 
-// topHelp returns the top-level help function, which lists the common commands first.
-func topHelp(common []string) cli.HelpFunc {
-	return func(commands map[string]cli.CommandFactory) string {
-		var b strings.Builder
-		b.WriteString("Usage: cube [-version] [-help] [-autocomplete-(un)install] <command> [args]\n")
-		listed := map[string]bool{}
-		for _, name := range common {
-			listed[name] = true
-		}
-		var other []string
-		for _, name := range sortedKeys(commands) {
-			if !listed[name] {
-				other = append(other, name)
-			}
-		}
-		writeGroup(&b, "Common commands", common, commands)
-		writeGroup(&b, "Other commands", other, commands)
-		return strings.TrimRight(b.String(), "\n")
-	}
+// topHelp returns the help for the whole program, which lists the common commands first.
+func topHelp(commands map[string]runner) string {
+	var b strings.Builder
+	b.WriteString("Usage: cube [-version] [-help] [-autocomplete-(un)install] <command> [args]\n")
+	common := append(commonCommands(), "agent")
+	other := slices.DeleteFunc(subcommands(commands, ""), func(name string) bool {
+		return slices.Contains(common, name)
+	})
+	writeGroup(&b, "Common commands", common, commands)
+	writeGroup(&b, "Other commands", other, commands)
+	return b.String()
 }
 
-func writeGroup(b *strings.Builder, title string, names []string, commands map[string]cli.CommandFactory) {
+func writeGroup(b *strings.Builder, title string, names []string, commands map[string]runner) {
 	fmt.Fprintf(b, "\n%s:\n", title)
 	for _, name := range names {
-		factory, ok := commands[name]
-		if !ok {
-			continue // When printing help for a command group, the map only contains that group's subcommands.
-		}
-		if c, err := factory(); err == nil {
+		if c, ok := commands[name]; ok {
 			fmt.Fprintf(b, "    %-12s %s\n", name, c.Synopsis())
 		}
 	}
 }
 
-// Help implements cli.Command.
+// commandHelp returns the help of a command, followed by a list of its subcommands if it has any.
+func commandHelp(commands map[string]runner, name string) string {
+	var b strings.Builder
+	b.WriteString(commands[name].Help() + "\n")
+	words, width := subcommands(commands, name+" "), 0
+	for _, word := range words {
+		width = max(width, len(word))
+	}
+	if len(words) > 0 {
+		b.WriteString("\nSubcommands:\n")
+	}
+	for _, word := range words {
+		fmt.Fprintf(&b, "    %-*s    %s\n", width, word, commands[name+" "+word].Synopsis())
+	}
+	return b.String()
+}
+
+// Help implements runner.
 func (c *command) Help() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Usage: cube %s [options]", c.name)

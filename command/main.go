@@ -8,8 +8,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hashicorp/cli"
-
 	"cube/internal/version"
 )
 
@@ -59,31 +57,44 @@ func (m *Meta) main(args []string) int {
 	if len(args) == 0 {
 		args = []string{"-help"}
 	}
-	if n, ok := m.isGroupName(commands, args); ok {
-		args = append(n, "-help")
-	}
-	c := &cli.CLI{
-		Name:           "cube",
-		Version:        "Cube " + m.Version,
-		Args:           args,
-		Commands:       commands,
-		HiddenCommands: []string{hiddenSupervise, hiddenEdge},
-		Autocomplete:   true,
-		HelpFunc:       topHelp(append(commonCommands(), "agent")),
-		HelpWriter:     m.Stdout,
-		ErrorWriter:    m.Stderr,
-	}
-	first := c.Subcommand()
-	if first != "" && commands[first] == nil {
-		unknownCommand(m, "", args[slices.Index(args, first):], topCommands(commands))
+	line := parseCommandLine(commands, args)
+	switch c := commands[line.name]; {
+	case m.Getenv("COMP_LINE") != "": // Bash also passes arguments, but they aren't a command.
+		m.printCompletions(commands)
+	case line.name != "" && c == nil:
+		unknownCommand(m, "", append([]string{line.name}, line.args...), subcommands(commands, ""))
 		return exitError
+	case line.version:
+		fmt.Fprintln(m.Stdout, "Cube "+m.Version)
+	case line.help && c == nil:
+		fmt.Fprint(m.Stdout, topHelp(commands))
+	case line.install || line.uninstall:
+		if err := setUpCompletion(line); err != nil {
+			fmt.Fprintf(m.Stderr, "Error: %s\n", printable(oneLine(err)))
+			return exitError
+		}
+	case c == nil:
+		fmt.Fprint(m.Stderr, topHelp(commands))
+		return exitNoCommand
+	default:
+		return m.runCommand(commands, line)
 	}
-	code, err := c.Run()
-	if err != nil {
-		fmt.Fprintf(m.Stderr, "Error: %s\n", printable(oneLine(err)))
+	return exitOK
+}
+
+// runCommand runs an existing command or prints its help.
+func (m *Meta) runCommand(commands map[string]runner, line commandLine) int {
+	_, isGroup := commands[line.name].(*commandGroup)
+	switch {
+	case line.misplaced != "" && !line.help:
+		fmt.Fprintf(m.Stderr, "Error: flags must come after the command: move %s\n\n%s", printable(line.misplaced),
+			commandHelp(commands, line.name))
 		return exitError
+	case line.help, isGroup && len(line.args) == 0:
+		fmt.Fprint(m.Stdout, commandHelp(commands, line.name))
+		return exitOK
 	}
-	return code
+	return commands[line.name].Run(line.args)
 }
 
 // oneLine flattens a multi-error into a single line. Installing autocompletion can return one error per shell.

@@ -3,8 +3,6 @@
 package command
 
 import (
-	"github.com/hashicorp/cli"
-
 	"cube/agent"
 )
 
@@ -12,7 +10,7 @@ import (
 // driver.
 type superviseCommand struct{}
 
-func newSuperviseCommand(*Meta) cli.Command { return superviseCommand{} }
+func newSuperviseCommand(*Meta) runner { return superviseCommand{} }
 
 func (superviseCommand) Help() string {
 	return "Supervises a raw_exec instance. This command is used internally by the agent."

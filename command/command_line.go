@@ -1,0 +1,63 @@
+package command
+
+import (
+	"slices"
+	"strings"
+)
+
+// commandLine is the result of splitting the program's arguments into a command, its arguments and the flags that apply
+// to the whole program.
+type commandLine struct {
+	name      string   // full name of the command, or the first word if there is no such command; may be empty
+	args      []string // everything after the name
+	misplaced string   // an unknown flag in front of the name
+
+	help, version      bool
+	install, uninstall bool // refer to shell completion
+}
+
+// parseCommandLine finds the command that args refer to. Flags after "--" are left to the command.
+func parseCommandLine(commands map[string]runner, args []string) (line commandLine) {
+	for i, arg := range args {
+		switch {
+		case arg == "--":
+			return line
+		case line.setFlag(arg), line.name != "", arg == "":
+		case strings.HasPrefix(arg, "-"):
+			line.misplaced = arg
+		case strings.Contains(arg, " "):
+			return line // The words of a name must be separate arguments.
+		default:
+			end := i + nameLength(commands, args[i:])
+			line.name = strings.Join(args[i:end], " ")
+			line.args = args[end:]
+		}
+	}
+	return line
+}
+
+// setFlag records arg if it is one of the program's own flags, and reports whether it is.
+func (l *commandLine) setFlag(arg string) bool {
+	switch {
+	case arg == "-h", arg == "-help", arg == "--help":
+		l.help = true
+	case arg == "-autocomplete-install", arg == "--autocomplete-install":
+		l.install = true
+	case arg == "-autocomplete-uninstall", arg == "--autocomplete-uninstall":
+		l.uninstall = true
+	case l.name == "" && slices.Contains([]string{"-v", "-version", "--version"}, arg):
+		l.version = true // After the name, these flags belong to the command.
+	default:
+		return false
+	}
+	return true
+}
+
+// nameLength returns how many of the words form the name of a command. The first word always counts.
+func nameLength(commands map[string]runner, words []string) int {
+	n := 1
+	for n < len(words) && !strings.Contains(words[n], " ") && commands[strings.Join(words[:n+1], " ")] != nil {
+		n++
+	}
+	return n
+}
