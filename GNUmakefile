@@ -70,7 +70,9 @@ check: check-ui ## check formatting, vet and the structure of the code
 .PHONY: check-ui
 check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that website/dist is up to date
 	cd website/ui && npm run --silent check && npx vite build --logLevel warn --outDir ../../bin/dist
-	@diff -rq bin/dist website/dist || { echo "website/dist is out of date: run make ui" >&2; exit 1; }
+	@# Compare the uncompressed files, because different versions of gzip may produce different bytes.
+	@rm -rf bin/committed; cp -R website/dist bin/committed; gzip -dr bin/committed/assets
+	@diff -rq bin/dist bin/committed || { echo "website/dist is out of date: run make ui" >&2; exit 1; }
 
 SCENARIOS ?= agent c1m c100k churn nodeloss reconnect idle watch restart failover oneshot edge
 
@@ -86,8 +88,9 @@ ratios: build ## run small benchmarks, which fail if a ratio exceeds its limit
 
 .PHONY: size
 size: build ## fail if the binary exceeds 40 MB, or the web UI's files exceed 1.5 MB
-	@binary=$$(wc -c <$(BIN)); ui=$$(find website/dist -type f -exec cat {} + | wc -c); \
-		echo "binary: $$binary bytes, web UI: $$ui bytes"; [ $$binary -le 40000000 ] && [ $$ui -le 1500000 ]
+	@binary=$$(wc -c <$(BIN)); ui=$$(find website/dist -type f -exec gzip -dcf {} + | wc -c); \
+		echo "binary: $$binary bytes, web UI: $$ui bytes"; [ $$binary -le 40000000 ] && [ $$ui -le 1500000 ] || \
+		{ echo "Over the limit. See 'Size of the binary' in website/docs/architecture.md." >&2; exit 1; }
 
 .PHONY: quickstart
 quickstart: build ## build Cube, start an agent and run an example task

@@ -80,7 +80,13 @@ func (s *Site) servePage(w http.ResponseWriter, r *http.Request, d *documentatio
 	if v.Page != nil {
 		name = v.Page.URL + ".html"
 	}
-	file, err := s.resources.get(name, func() ([]byte, error) { return s.execute(d, template, v) })
+	file, err := s.resources.get(name, func() (*resource, error) {
+		page, err := s.execute(d, template, v)
+		if err != nil {
+			return nil, err
+		}
+		return newResource(name, page, compress(page)), nil
+	})
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return

@@ -6,6 +6,7 @@ import (
 	"compress/gzip"
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"net/http"
 	"path"
 	"strconv"
@@ -29,33 +30,43 @@ type resourceCache struct {
 }
 
 // get returns the resource with the given file name. It calls load only if the resource isn't cached.
-func (c *resourceCache) get(name string, load func() ([]byte, error)) (*resource, error) {
+func (c *resourceCache) get(name string, load func() (*resource, error)) (*resource, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if cached, ok := c.byName[name]; ok {
 		return cached, nil
 	}
-	body, err := load()
+	loaded, err := load()
 	if err != nil {
 		return nil, err
 	}
 	if c.byName == nil {
 		c.byName = map[string]*resource{}
 	}
-	c.byName[name] = newResource(name, body)
-	return c.byName[name], nil
+	c.byName[name] = loaded
+	return loaded, nil
 }
 
-func newResource(name string, body []byte) *resource {
+func newResource(name string, plain, gzipped []byte) *resource {
+	hash := sha256.Sum256(plain)
+	return &resource{contentType: contentType(name), hash: fmt.Sprintf("%x", hash[:12]), plain: plain, gzipped: gzipped}
+}
+
+func compress(plain []byte) []byte {
 	// The level is valid and the writer is a buffer, so none of these calls can fail.
 	var compressed bytes.Buffer
 	z, _ := gzip.NewWriterLevel(&compressed, gzip.BestCompression)
-	_, _ = z.Write(body)
+	_, _ = z.Write(plain)
 	_ = z.Close()
-	hash := sha256.Sum256(body)
-	return &resource{
-		contentType: contentType(name), hash: fmt.Sprintf("%x", hash[:12]), plain: body, gzipped: compressed.Bytes(),
+	return compressed.Bytes()
+}
+
+func decompress(gzipped []byte) ([]byte, error) {
+	z, err := gzip.NewReader(bytes.NewReader(gzipped))
+	if err != nil {
+		return nil, err
 	}
+	return io.ReadAll(z)
 }
 
 // ServeHTTP makes browsers revalidate their copy on every use, because file names stay the same across upgrades.

@@ -37,10 +37,30 @@ func uiFile(urlPath string) string {
 
 // serveFile serves an embedded file. Names with ".." are invalid in an fs.FS, so they are not found.
 func (s *Site) serveFile(w http.ResponseWriter, r *http.Request, name string) {
-	file, err := s.resources.get(name, func() ([]byte, error) { return fs.ReadFile(s.files, name) })
+	file, err := s.resources.get(name, func() (*resource, error) { return s.readFile(name) })
 	if err != nil {
 		http.NotFound(w, r)
 		return
 	}
 	file.ServeHTTP(w, r)
+}
+
+// readFile loads an embedded file. The UI's scripts and styles are stored compressed, to keep the binary small.
+func (s *Site) readFile(name string) (*resource, error) {
+	if !strings.HasPrefix(name, "dist/assets/") {
+		plain, err := fs.ReadFile(s.files, name)
+		if err != nil {
+			return nil, err
+		}
+		return newResource(name, plain, compress(plain)), nil
+	}
+	gzipped, err := fs.ReadFile(s.files, name+".gz")
+	if err != nil {
+		return nil, err
+	}
+	plain, err := decompress(gzipped)
+	if err != nil {
+		return nil, err
+	}
+	return newResource(name, plain, gzipped), nil
 }

@@ -3,11 +3,14 @@ package website
 import (
 	"compress/gzip"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
+	"path"
 	"strings"
 	"testing"
 	"testing/fstest"
+	"unicode/utf8"
 )
 
 func request(h http.Handler, method, url string, headers ...string) *httptest.ResponseRecorder {
@@ -24,7 +27,11 @@ func request(h http.Handler, method, url string, headers ...string) *httptest.Re
 func siteWith(names ...string) *Site {
 	files := fstest.MapFS{}
 	for _, name := range names {
-		files[name] = &fstest.MapFile{Data: []byte(name)}
+		if strings.HasPrefix(name, "dist/assets/") {
+			files[name+".gz"] = &fstest.MapFile{Data: compress([]byte(name))}
+		} else {
+			files[name] = &fstest.MapFile{Data: []byte(name)}
+		}
 	}
 	return &Site{files: files, ui: true}
 }
@@ -35,7 +42,7 @@ func TestUIPaths(t *testing.T) {
 		"/ui/": "dist/index.html", "/ui/jobs": "dist/index.html", "/ui/nodes/n1.example.com": "dist/index.html",
 		"/ui/exec/1f2e": "dist/exec.html", "/ui/icon.svg": "dist/icon.svg",
 		"/ui/assets/index.js": "dist/assets/index.js", "/ui/assets/gone.js": "", "/ui/assets/": "", "/ui/gone.png": "",
-		"/ui/exec.html": "", "/ui/assets/../../other.txt": "",
+		"/ui/exec.html": "", "/ui/assets/index.js.gz": "", "/ui/assets/../../other.txt": "",
 	} {
 		w := request(s, "GET", path)
 		if want == "" && w.Code != 404 || want != "" && w.Body.String() != want {
@@ -57,6 +64,20 @@ func TestUIPaths(t *testing.T) {
 	}
 	if w := request(s, "POST", "/ui/"); w.Code != 405 {
 		t.Errorf("POST: got %d", w.Code)
+	}
+}
+
+func TestEveryEmbeddedAssetIsServed(t *testing.T) {
+	files, err := fs.Glob(embedded, "dist/assets/*")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("found %d assets: %v", len(files), err)
+	}
+	s := New(true)
+	for _, file := range files {
+		url := "/ui/assets/" + strings.TrimSuffix(path.Base(file), ".gz")
+		if w := request(s, "GET", url); w.Code != 200 || w.Body.Len() == 0 || !utf8.Valid(w.Body.Bytes()) {
+			t.Errorf("%s: got status %d and %.20q. Run 'make ui' to rebuild the assets", url, w.Code, w.Body)
+		}
 	}
 }
 

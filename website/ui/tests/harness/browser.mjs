@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { after } from 'node:test';
+import { gunzipSync } from 'node:zlib';
 import axe from 'axe-core';
 import { chromium } from 'playwright-core';
 import { patience } from './cluster.mjs';
@@ -38,9 +39,11 @@ export async function newContext(t, options = {}) {
     if (/Content Security Policy|Trusted ?(Type|HTML|Script)/i.test(message.text())) problems.push(message.text());
   });
   if (process.env.UI_TEST_DIST) {
-    await context.route('**/ui/assets/*', (route) =>
-      route.fulfill({ path: path.join(repository, 'website/dist/assets', path.basename(route.request().url())) }),
-    );
+    await context.route('**/ui/assets/*', (route) => {
+      const file = path.join(repository, 'website/dist/assets', path.basename(route.request().url()));
+      const contentType = file.endsWith('.css') ? 'text/css' : 'text/javascript';
+      return route.fulfill({ contentType, body: gunzipSync(fs.readFileSync(`${file}.gz`)) });
+    });
   }
   t.after(async () => {
     await context.close();

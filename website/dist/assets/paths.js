@@ -1,1 +1,0 @@
-import{E as e,M as t,j as n,w as r}from"./SignIn.js";var i=(e,r,i={})=>t(`/v1/jobs/${n(e)}/${r}`,i),a=(e,n,i,a)=>t(r(e,n),{task:i,instance:a}),o=()=>({task:e.param(`task`),instance:e.param(`instance`)}),s=t=>e.set({...t,page:void 0});export{s as i,i as n,o as r,a as t};
