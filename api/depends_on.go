@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cube/internal/stablesort"
 )
 
 // Dependency makes a task wait for another task in the same job. New placements and updates are held until every
@@ -48,7 +50,7 @@ const (
 func DependConditions() []string { return []string{DependHealthy, DependRunning, DependComplete} }
 
 func (t *Task) canonicalizeDependencies() {
-	slices.SortFunc(t.DependsOn, func(a, b Dependency) int { return cmp.Compare(a.Task, b.Task) })
+	stablesort.By(t.DependsOn, func(a, b Dependency) int { return cmp.Compare(a.Task, b.Task) })
 	for i := range t.DependsOn {
 		d := &t.DependsOn[i]
 		d.Condition = cmp.Or(d.Condition, DependHealthy)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+
+	"cube/internal/stablesort"
 )
 
 // The default ports of an agent's HTTP API, RPC and gossip listeners.
@@ -46,7 +48,7 @@ func (t *Task) canonicalizeExposes() {
 		slices.Sort(networks)
 		e.From = slices.Compact(networks)
 	}
-	slices.SortFunc(t.Exposes, func(a, b Expose) int {
+	stablesort.By(t.Exposes, func(a, b Expose) int {
 		return cmp.Or(cmp.Compare(a.Listen, b.Listen), cmp.Compare(a.Port, b.Port))
 	})
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"cube/internal/stablesort"
 )
 
 // MaxCandidates limits the number of nodes, node groups and instances listed in a PlacementReport.
@@ -69,7 +71,7 @@ type PlacedInstance struct {
 // BestFirst returns the nodes that fit, sorted by score, followed by the remaining nodes, closest match first.
 func (d *TaskDiagnosis) BestFirst() []NodeDiagnosis {
 	out := slices.Clone(d.Nodes)
-	slices.SortStableFunc(out, func(a, b NodeDiagnosis) int {
+	stablesort.By(out, func(a, b NodeDiagnosis) int {
 		if a.Score != nil && b.Score != nil {
 			return cmp.Or(cmp.Compare(b.Score.Total, a.Score.Total), cmp.Compare(a.Name, b.Name))
 		}

@@ -3,6 +3,8 @@ package api
 import (
 	"cmp"
 	"slices"
+
+	"cube/internal/stablesort"
 )
 
 // Port is a port that a task listens on.
@@ -40,7 +42,7 @@ type PortBinding struct {
 }
 
 func (t *Task) canonicalizePorts() {
-	slices.SortFunc(t.Ports, func(a, b Port) int { return cmp.Compare(a.Label, b.Label) })
+	stablesort.By(t.Ports, func(a, b Port) int { return cmp.Compare(a.Label, b.Label) })
 	for i := range t.Ports {
 		p := &t.Ports[i]
 		p.Protocol = omitDefault(p.Protocol, portTCP)

@@ -3,8 +3,9 @@ package api
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
+
+	"cube/internal/stablesort"
 )
 
 // Route makes a task reachable over HTTP from outside the cluster.
@@ -67,5 +68,5 @@ func (t *Task) canonicalizeRoutes() {
 			r.Port = cmp.Or(r.Port, port)
 		}
 	}
-	slices.SortFunc(t.Routes, func(a, b Route) int { return cmp.Compare(a.Pattern(), b.Pattern()) })
+	stablesort.By(t.Routes, func(a, b Route) int { return cmp.Compare(a.Pattern(), b.Pattern()) })
 }

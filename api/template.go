@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"cube/internal/stablesort"
 )
 
 // SecretsDirectory is the directory in which a container finds its secret files. Programs that run on the host find
@@ -44,7 +46,7 @@ func (t Template) InSecretsDirectory() bool {
 }
 
 func canonicalizeTemplates(list []Template) {
-	slices.SortFunc(list, func(a, b Template) int { return cmp.Compare(a.Destination, b.Destination) })
+	stablesort.By(list, func(a, b Template) int { return cmp.Compare(a.Destination, b.Destination) })
 	for i := range list {
 		t := &list[i]
 		t.ChangeMode = cmp.Or(t.ChangeMode, ChangeRestart)

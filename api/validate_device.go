@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"cube/internal/stablesort"
 )
 
 // Device limits per node and per task. Most machines have a few accelerators and at most a few dozen slots for a shared
@@ -83,7 +85,7 @@ func SortDevices(groups []DeviceGroup) {
 	for _, g := range groups {
 		slices.Sort(g.IDs)
 	}
-	slices.SortFunc(groups, compareGroups)
+	stablesort.By(groups, compareGroups)
 }
 
 func compareGroups(a, b DeviceGroup) int {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cube/internal/stablesort"
 )
 
 // NodeVolume is a directory on a node that instances can mount. Volumes with the same name on different nodes contain
@@ -100,7 +102,7 @@ func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 }
 
 func (t *Task) canonicalizeVolumes() {
-	slices.SortFunc(t.Volumes, func(a, b VolumeRequest) int { return cmp.Compare(a.Name, b.Name) })
+	stablesort.By(t.Volumes, func(a, b VolumeRequest) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range t.Volumes {
 		v := &t.Volumes[i]
 		v.Source, v.Access = cmp.Or(v.Source, v.Name), cmp.Or(v.Access, AccessSingleWriter)

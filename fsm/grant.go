@@ -5,13 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
-func newGrants() *btree.BTreeG[api.Grant] {
-	return newTree(func(a, b api.Grant) bool {
+func newGrants() rowtree.Tree[api.Grant] {
+	return rowtree.New(func(a, b *api.Grant) bool {
 		return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Namespace, b.Namespace),
 			cmp.Compare(a.Role, b.Role)) < 0
 	})

@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/deployment"
+	"cube/fsm/rowtree"
 	"cube/fsm/timeline"
 )
 
@@ -36,12 +37,12 @@ type tables struct {
 	volumes     volumeTables
 	trust       trustTables
 	quotas      quotaTable
-	routes      *btree.BTreeG[routeRow]
+	routes      rowtree.Tree[routeRow]
 	secrets     *btree.BTreeG[*Secret]
 	evaluations evaluationTables
 	requests    requestTable
-	grants      *btree.BTreeG[api.Grant]
-	tokens      *btree.BTreeG[StoredToken]
+	grants      rowtree.Tree[api.Grant]
+	tokens      rowtree.Tree[StoredToken]
 	audit       AuditTail
 	deployments deployment.Table
 	timeline    timeline.Table

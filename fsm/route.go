@@ -4,9 +4,8 @@ import (
 	"iter"
 	"reflect"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // routeRow holds the routes and exposed ports of a job's current version. There is no row for a job that is stopped or
@@ -19,8 +18,8 @@ type routeRow struct {
 	bytes  int // see routeBytes
 }
 
-func newRoutes() *btree.BTreeG[routeRow] {
-	return newTree(func(a, b routeRow) bool { return a.job < b.job })
+func newRoutes() rowtree.Tree[routeRow] {
+	return rowtree.New(func(a, b *routeRow) bool { return a.job < b.job })
 }
 
 func routeRowOf(j *job) routeRow {

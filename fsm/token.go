@@ -4,9 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // StoredToken is a row of the token table.
@@ -16,8 +15,8 @@ type StoredToken struct {
 	RequestID string `json:",omitempty"` // the request that created the token
 }
 
-func newTokens() *btree.BTreeG[StoredToken] {
-	return newTree(func(a, b StoredToken) bool { return a.ID < b.ID })
+func newTokens() rowtree.Tree[StoredToken] {
+	return rowtree.New(func(a, b *StoredToken) bool { return a.ID < b.ID })
 }
 
 func tokenKey(id string) StoredToken { return StoredToken{Token: api.Token{ID: id}} }

@@ -5,16 +5,15 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // volumeTables holds slot-to-volume bindings and volume moves. Rows outlive the jobs and nodes they refer to, so they
 // store names instead of handles.
 type volumeTables struct {
-	bySlot *btree.BTreeG[api.VolumeBinding]
-	byNode *btree.BTreeG[api.VolumeBinding]
+	bySlot rowtree.Tree[api.VolumeBinding]
+	byNode rowtree.Tree[api.VolumeBinding]
 	moves  []*api.VolumeMove // moves is ordered oldest first and is copy-on-write.
 }
 
@@ -24,9 +23,9 @@ func newVolumeTables() volumeTables {
 			cmp.Compare(a.Task, b.Task))
 	}
 	return volumeTables{
-		bySlot: newTree(func(a, b api.VolumeBinding) bool { return slots(&a, &b) < 0 }),
-		byNode: newTree(func(a, b api.VolumeBinding) bool {
-			return cmp.Or(cmp.Compare(a.NodeID, b.NodeID), slots(&a, &b)) < 0
+		bySlot: rowtree.New(func(a, b *api.VolumeBinding) bool { return slots(a, b) < 0 }),
+		byNode: rowtree.New(func(a, b *api.VolumeBinding) bool {
+			return cmp.Or(cmp.Compare(a.NodeID, b.NodeID), slots(a, b)) < 0
 		}),
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
 	"cube/api"
+	"cube/internal/stablesort"
 )
 
 func (b *body) reportUnknownKey(name string, rng hcl.Range, known []string) {
@@ -54,7 +55,7 @@ func collectKeys() map[string][]keyLocation {
 	p.collector = &keyCollector{locations: map[string][]keyLocation{}}
 	p.readJob(emptyBlock("job", 1))
 	for _, locs := range p.collector.locations {
-		slices.SortStableFunc(locs, func(a, b keyLocation) int { return cmp.Compare(a.depth, b.depth) })
+		stablesort.By(locs, func(a, b keyLocation) int { return cmp.Compare(a.depth, b.depth) })
 	}
 	return p.collector.locations
 }

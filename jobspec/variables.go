@@ -13,6 +13,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 
 	"cube/api"
+	"cube/internal/stablesort"
 )
 
 // maxNames is the maximum number of variables in a file. The same limit applies separately to locals.
@@ -261,6 +262,6 @@ func Declared(src []byte, fileName string) ([]api.Variable, error) {
 		out = append(out, api.Variable{Name: name, Description: v.description, Type: typeName(v.typ),
 			Default: v.defaultText, Sensitive: v.sensitive, Line: at.Line, Column: at.Column})
 	}
-	slices.SortFunc(out, func(a, b api.Variable) int { return cmp.Compare(a.Line, b.Line) })
+	stablesort.By(out, func(a, b api.Variable) int { return cmp.Compare(a.Line, b.Line) })
 	return out, nil
 }

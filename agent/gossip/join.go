@@ -14,6 +14,7 @@ import (
 
 	"cube/api"
 	"cube/internal/signal"
+	"cube/internal/stablesort"
 )
 
 const (
@@ -164,7 +165,7 @@ func (p *Pool) joinAll(ctx context.Context, targets []string) (reached int, fail
 			return reached, append(failed, joinError{strings.Join(targets, ", "), context.Cause(ctx)})
 		}
 	}
-	slices.SortFunc(failed, func(a, b joinError) int { return strings.Compare(a.addr, b.addr) })
+	stablesort.By(failed, func(a, b joinError) int { return strings.Compare(a.addr, b.addr) })
 	return reached, failed
 }
 

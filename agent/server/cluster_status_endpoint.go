@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/stablesort"
 )
 
 // statusTimeout is the timeout for querying another server's health. It is short because the request is
@@ -98,7 +98,7 @@ func (s *Server) serverStatuses(ctx context.Context, leader string) []api.Server
 		})
 	}
 	all.Wait()
-	slices.SortFunc(out, func(a, b api.ServerStatus) int {
+	stablesort.By(out, func(a, b api.ServerStatus) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
 	return out

@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"net"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"cube/fsm"
 	"cube/internal/identity"
 	"cube/internal/session"
+	"cube/internal/stablesort"
 )
 
 const (
@@ -88,7 +88,7 @@ func (r *refusedClients) list(ownCluster string, now time.Time) []api.RefusedCli
 			out = append(out, last.client)
 		}
 	}
-	slices.SortFunc(out, func(a, b api.RefusedClient) int {
+	stablesort.By(out, func(a, b api.RefusedClient) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Address, b.Address))
 	})
 	return out

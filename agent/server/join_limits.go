@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/internal/identity"
+	"cube/internal/stablesort"
 )
 
 const (
@@ -102,7 +103,7 @@ func (w *waitingMachines) list(now time.Time) []api.WaitingMachine {
 			out = append(out, m.view())
 		}
 	}
-	slices.SortFunc(out, func(a, b api.WaitingMachine) int {
+	stablesort.By(out, func(a, b api.WaitingMachine) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.ID, b.ID))
 	})
 	return out

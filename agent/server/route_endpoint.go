@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/stablesort"
 )
 
 // ListRoutes implements api.Routing.
@@ -66,7 +67,7 @@ func (s *Server) edgeViews(snapshot *fsm.Snapshot) (edges []api.EdgeView) {
 		}
 		edges = append(edges, e)
 	}
-	slices.SortFunc(edges, func(a, b api.EdgeView) int { return cmp.Compare(a.Name, b.Name) })
+	stablesort.By(edges, func(a, b api.EdgeView) int { return cmp.Compare(a.Name, b.Name) })
 	return edges
 }
 

@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/identity"
+	"cube/internal/stablesort"
 )
 
 // minTokenIDPrefix keeps a mistyped name, such as "db", from matching another token's ID.
@@ -34,7 +35,7 @@ func selectTokens(snapshot *fsm.Snapshot, match func(api.Token) bool) (tokens []
 			tokens = append(tokens, t.Token)
 		}
 	}
-	slices.SortFunc(tokens, func(a, b api.Token) int {
+	stablesort.By(tokens, func(a, b api.Token) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), a.CreatedAt.Compare(b.CreatedAt))
 	})
 	return tokens

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/stablesort"
 )
 
 // maxExamples is the maximum number of node names or distinct values listed for a group of nodes.
@@ -43,7 +44,7 @@ func NodeGroups(nodes []api.NodeDiagnosis) []api.NodeGroup {
 		}
 		groups = append(groups, g)
 	}
-	slices.SortStableFunc(groups, func(a, b api.NodeGroup) int { return cmp.Compare(b.Nodes, a.Nodes) })
+	stablesort.By(groups, func(a, b api.NodeGroup) int { return cmp.Compare(b.Nodes, a.Nodes) })
 	return groups
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/stablesort"
 )
 
 // withdrawTime is how long a volume stays unavailable while waiting for the servers to confirm its deletion. If the
@@ -88,7 +89,7 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 			all = append(all, s.volume(name))
 		}
 	}
-	slices.SortFunc(all, func(a, b api.NodeVolume) int { return cmp.Compare(a.Name, b.Name) })
+	stablesort.By(all, func(a, b api.NodeVolume) int { return cmp.Compare(a.Name, b.Name) })
 	found, problem := Find(all)
 	s.markEmpty(found)
 	if err = errors.Join(err, problem); err != nil {

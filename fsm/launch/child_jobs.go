@@ -7,14 +7,15 @@ import (
 	"github.com/tidwall/btree"
 
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // Table indexes parent jobs and their children. It stores only names and can be rebuilt from the jobs. It is not safe
 // for concurrent use.
 type Table struct {
 	periodic *btree.BTreeG[string] // periodic jobs that are not stopped
-	children *btree.BTreeG[child]
-	requests *btree.BTreeG[request]
+	children rowtree.Tree[child]
+	requests rowtree.Tree[request]
 }
 
 // request maps a dispatch request ID to the resulting child job.
@@ -32,12 +33,12 @@ func New() Table {
 	o := btree.Options{NoLocks: true, Degree: 32}
 	return Table{
 		periodic: btree.NewBTreeGOptions(func(a, b string) bool { return a < b }, o),
-		children: btree.NewBTreeGOptions(func(a, b child) bool {
+		children: rowtree.New(func(a, b *child) bool {
 			return a.parent < b.parent || a.parent == b.parent && a.create < b.create
-		}, o),
-		requests: btree.NewBTreeGOptions(func(a, b request) bool {
+		}),
+		requests: rowtree.New(func(a, b *request) bool {
 			return a.parent < b.parent || a.parent == b.parent && a.id < b.id
-		}, o),
+		}),
 	}
 }
 

@@ -11,23 +11,26 @@ import (
 // may import anything.
 const importTable = `
 .                          command
-api                        api/cron
+api                        api/cron internal/stablesort
 api/cron
+internal/stablesort
+internal/notracing
 internal/signal            api
 internal/wire
-api/wording                api
+api/wording                api internal/stablesort
+fsm/rowtree
 fsm/balance                api
 fsm/deployment             api
-fsm/launch                 api
-fsm                        api fsm/balance fsm/deployment fsm/launch fsm/timeline internal/wire
+fsm/launch                 api fsm/rowtree
+fsm                        api fsm/balance fsm/deployment fsm/launch fsm/rowtree fsm/timeline internal/wire
 fsm/timeline               api
 scheduler                  api scheduler/preempt
 scheduler/preempt          api
 scheduler/rollout          api
 scheduler/schedtest        api
-scheduler/whatif           api scheduler scheduler/preempt
-jobspec                    api
-jobspec/convert            api jobspec
+scheduler/whatif           api internal/stablesort scheduler scheduler/preempt
+jobspec                    api internal/stablesort
+jobspec/convert            api internal/stablesort jobspec
 api/attach                 api
 api/logmerge               api internal/signal
 internal/local
@@ -36,12 +39,12 @@ client/driver              api
 client/driver/drivertest   api client/driver client/driver/cgroup internal/signal
 client/driver/transcript   api client/driver
 client/driver/cgroup       client/driver
-client/driver/docker       api client/driver client/driver/cgroup client/driver/transcript
+client/driver/docker       api client/driver client/driver/cgroup client/driver/transcript internal/stablesort
 client/driver/raw_exec     api client/driver client/driver/cgroup client/driver/transcript
 client/driver/fake         api client/driver client/driver/transcript internal/signal
 client/device              api
 client/check               api
-client/volume              api client/driver client/migrate
+client/volume              api client/driver client/migrate internal/stablesort
 client/migrate             api api/wording internal/signal
 internal/atomicfile
 client/memfile             api
@@ -53,19 +56,19 @@ client/edge/vip            internal/atomicfile
 client/edge                api client/driver client/edge/dns client/edge/stream client/edge/table client/edge/vip
                            client/edge/web internal/atomicfile internal/seal internal/signal internal/version
 client                     api api/attach api/wording client/check client/device client/driver client/memfile
-                           client/migrate internal/atomicfile internal/signal
+                           client/migrate internal/atomicfile internal/signal internal/stablesort
 internal/session           api
 internal/memnet
 internal/version
 internal/seal
-agent/gossip               api internal/seal internal/signal
+agent/gossip               api internal/seal internal/signal internal/stablesort
 agent/server/raftnode      api fsm internal/atomicfile internal/signal
 agent/server/routing       api fsm internal/signal
-agent/server/members       api internal/signal
+agent/server/members       api internal/signal internal/stablesort
 agent/server/sessions      api fsm internal/signal
 agent/server/loops         agent/server/members agent/server/raftnode agent/server/sessions api api/wording fsm
-                           fsm/balance fsm/deployment fsm/launch fsm/timeline internal/seal internal/signal scheduler
-                           scheduler/rollout
+                           fsm/balance fsm/deployment fsm/launch fsm/timeline internal/seal internal/signal
+                           internal/stablesort scheduler scheduler/rollout
 internal/identity          api internal/atomicfile internal/seal internal/signal
 agent/server/auditlog      api internal/signal
 agent/server/certificates  agent/server/loops api api/wording fsm internal/seal internal/signal internal/version
@@ -75,9 +78,10 @@ agent/server/backup        api fsm internal/atomicfile internal/signal
 agent/server               agent/server/auditlog agent/server/certificates agent/server/loops agent/server/members
                            agent/server/raftnode agent/server/routing agent/server/sessions api api/wording fsm
                            fsm/balance fsm/launch internal/identity internal/local internal/seal internal/session
-                           internal/signal jobspec scheduler scheduler/rollout scheduler/whatif agent/server/backup
+                           internal/signal internal/stablesort jobspec scheduler scheduler/rollout scheduler/whatif
+                           agent/server/backup
 agent/join                 api internal/identity
-website
+website                    internal/stablesort
 agent/watch                api api/rest internal/signal
 agent                      agent/gossip agent/join agent/server agent/server/certificates agent/watch api api/rest
                            client client/device client/driver client/driver/docker client/driver/raw_exec client/edge
@@ -85,7 +89,8 @@ agent                      agent/gossip agent/join agent/server agent/server/cer
                            internal/seal internal/session internal/signal internal/version website
                            agent/server/backup
 command                    agent api api/attach api/logmerge api/rest api/wording fsm internal/identity
-                           internal/seal internal/signal internal/version jobspec jobspec/convert website
+                           internal/seal internal/signal internal/stablesort internal/version jobspec
+                           jobspec/convert website
 internal/hello
 internal/hello/helloimage
 internal/hello/image       internal/hello/helloimage

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/stablesort"
 	"cube/scheduler"
 	"cube/scheduler/preempt"
 )
@@ -177,7 +178,7 @@ func (m *simulation) fill(p *api.Plan, before []api.Resources, out *api.Simulati
 		}
 		i++
 	}
-	slices.SortStableFunc(nodes, func(a, b api.NodeOutcome) int {
+	stablesort.By(nodes, func(a, b api.NodeOutcome) int {
 		x, _ := a.After.Fullest()
 		y, _ := b.After.Fullest()
 		return cmp.Or(cmp.Compare(min(len(b.Gone), 1), min(len(a.Gone), 1)), cmp.Compare(y, x))
@@ -194,6 +195,6 @@ func destinations(nodes []api.NodeOutcome) []api.NodeOutcome {
 			out = append(out, nodes[i])
 		}
 	}
-	slices.SortStableFunc(out, func(a, b api.NodeOutcome) int { return cmp.Compare(b.Arrive, a.Arrive) })
+	stablesort.By(out, func(a, b api.NodeOutcome) int { return cmp.Compare(b.Arrive, a.Arrive) })
 	return out[:min(len(out), api.MaxDestinations)]
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/stablesort"
 	"cube/scheduler"
 )
 
@@ -62,7 +63,7 @@ func (m *simulation) outcomes(p *api.Plan, out *api.Simulation) {
 		}
 		return 1
 	}
-	slices.SortFunc(out.Jobs, func(a, b api.JobOutcome) int {
+	stablesort.By(out.Jobs, func(a, b api.JobOutcome) int {
 		return cmp.Or(cmp.Compare(lacks(&a), lacks(&b)), cmp.Compare(a.Name, b.Name))
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/stablesort"
 )
 
 // DrainStatus reports the progress of a node's drain.
@@ -26,7 +27,7 @@ func DrainStatus(s *fsm.Snapshot, n *api.Node) *api.DrainStatus {
 		out.Left = append(out.Left, pendingDataMigrations(s, n)...)
 	}
 	out.Volumes = leavingVolumes(s, n)
-	slices.SortFunc(out.Left, func(a, b api.DrainingInstance) int {
+	stablesort.By(out.Left, func(a, b api.DrainingInstance) int {
 		return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name)) // web[9] before web[10]
 	})
 	return out
