@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/stablesort"
 	"cube/scheduler"
 	"cube/scheduler/whatif"
 )
@@ -29,9 +30,10 @@ type ownedProblem struct {
 func (s *Server) addFindings(ctx context.Context, out *api.ClusterStatus, snapshot *fsm.Snapshot,
 	o scheduler.Options) error {
 	p, mayLag := api.PermissionsFrom(ctx), isLarge(snapshot)
-	loss, err := s.status.nodeLoss.get(ctx, snapshot.Index(), mayLag, func() *api.NodeLossCheck {
-		return whatif.CheckNodeLoss(snapshot, maxSimulations, o)
-	})
+	loss, err := s.status.nodeLoss.getWithoutDelay(ctx, snapshot.Index(), mayLag,
+		func(ctx context.Context) *api.NodeLossCheck {
+			return whatif.CheckNodeLoss(ctx, snapshot, maxSimulations, o)
+		})
 	if err != nil {
 		return err
 	}
@@ -98,7 +100,7 @@ func (s *Server) routeProblems(snapshot *fsm.Snapshot) (found []ownedProblem) {
 func keepWorstProblems(c *api.ClusterStatus) {
 	severities := []api.Severity{api.SeverityError, api.SeverityWarning}
 	kinds := []api.ProblemKind{api.ProblemServer, api.ProblemJob, api.ProblemNode, api.ProblemRoute}
-	slices.SortStableFunc(c.Problems, func(a, b api.Problem) int {
+	stablesort.By(c.Problems, func(a, b api.Problem) int {
 		return cmp.Or(slices.Index(severities, a.Severity)-slices.Index(severities, b.Severity),
 			slices.Index(kinds, a.Kind)-slices.Index(kinds, b.Kind))
 	})

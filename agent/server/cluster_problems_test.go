@@ -91,7 +91,9 @@ func BenchmarkClusterStatus(b *testing.B) {
 		"counts":           func() { clusterStatus(owner, h.Snapshot(), nil, nil) },
 		"all jobs changed": func() { h.inspect(nil) },
 		"no job changed":   func() { h.inspect(fine) },
-		"node loss":        func() { whatif.CheckNodeLoss(h.Snapshot(), maxSimulations, scheduler.Options{}) },
+		"node loss": func() {
+			whatif.CheckNodeLoss(b.Context(), h.Snapshot(), maxSimulations, scheduler.Options{})
+		},
 	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {

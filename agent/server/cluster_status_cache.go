@@ -16,11 +16,14 @@ const (
 	// restRatio is how long to reuse a result, as a multiple of the time it took to compute. This limits the
 	// computation to 5% of a core.
 	restRatio = 20
+	// slowComputation is the duration from which a computation moves to the background. Users notice longer delays.
+	slowComputation = 100 * time.Millisecond
 )
 
 // throttled holds the result of a computation whose cost grows with the cluster.
 type throttled[T any] struct {
-	computing chan struct{} // holds a value during a computation
+	computing chan struct{}              // holds a value during a computation
+	refreshes chan func(context.Context) // work for run
 	latest    atomic.Pointer[timedResult[T]]
 }
 
@@ -31,7 +34,15 @@ type timedResult[T any] struct {
 	took  time.Duration
 }
 
-func newThrottled[T any]() *throttled[T] { return &throttled[T]{computing: make(chan struct{}, 1)} }
+// reusable reports whether r may be used as the result for the state at index.
+func (r *timedResult[T]) reusable(index uint64, mayLag bool) bool {
+	age := time.Since(r.at)
+	return r.index == index && age < resultLifetime || mayLag && age < restRatio*r.took
+}
+
+func newThrottled[T any]() *throttled[T] {
+	return &throttled[T]{computing: make(chan struct{}, 1), refreshes: make(chan func(context.Context), 1)}
+}
 
 // get returns the result for the state at index. If mayLag is set, the result may reflect an earlier state. Calls to
 // compute never overlap. The result is shared and must not be modified.
@@ -45,16 +56,46 @@ func (t *throttled[T]) get(ctx context.Context, index uint64, mayLag bool, compu
 	case <-ctx.Done():
 		return v, ctx.Err()
 	}
-	if r := t.latest.Load(); r != nil {
-		age := time.Since(r.at)
-		if r.index == index && age < resultLifetime || mayLag && age < restRatio*r.took {
-			return r.value, nil
-		}
+	if r := t.latest.Load(); r != nil && r.reusable(index, mayLag) {
+		return r.value, nil
 	}
 	start := time.Now()
 	v = compute()
 	t.latest.Store(&timedResult[T]{value: v, index: index, at: time.Now(), took: time.Since(start)})
 	return v, nil
+}
+
+// getWithoutDelay is like get, but if the result may lag and was slow to compute, it returns the latest result however
+// old it is, and leaves the refresh to run. The context passed to compute is only canceled when run must return.
+func (t *throttled[T]) getWithoutDelay(ctx context.Context, index uint64, mayLag bool,
+	compute func(context.Context) T) (T, error) {
+	r := t.latest.Load()
+	if r == nil || !mayLag || r.took < slowComputation {
+		// Other callers share the result, so it must be complete even if this one gives up.
+		return t.get(ctx, index, mayLag, func() T { return compute(context.WithoutCancel(ctx)) })
+	}
+	if !r.reusable(index, mayLag) && len(t.computing) == 0 {
+		refresh := func(ctx context.Context) {
+			_, _ = t.get(ctx, index, mayLag, func() T { return compute(ctx) }) // only fails during shutdown
+		}
+		select {
+		case t.refreshes <- refresh:
+		default: // Another caller has already asked for a refresh.
+		}
+	}
+	return r.value, nil
+}
+
+// run performs the refreshes that getWithoutDelay asks for, until ctx is done.
+func (t *throttled[T]) run(ctx context.Context) error {
+	for {
+		select {
+		case refresh := <-t.refreshes:
+			refresh(ctx)
+		case <-ctx.Done():
+			return nil
+		}
+	}
 }
 
 // statusCache holds the parts of the cluster status that require scanning every instance. They are computed for all

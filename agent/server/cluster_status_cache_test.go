@@ -1,9 +1,12 @@
 package server
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 func TestThrottledLimitsItsShareOfTime(t *testing.T) {
@@ -31,5 +34,53 @@ func TestThrottledLimitsItsShareOfTime(t *testing.T) {
 			t.Errorf("got result %d during a computation, want the previous one", got)
 		}
 		time.Sleep(time.Second)
+	})
+}
+
+func TestSlowResultIsRefreshedInBackground(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cache, cost := newThrottled[uint64](), 5*time.Second
+		ctx, stop := context.WithCancel(t.Context())
+		var running errgroup.Group
+		running.Go(func() error { return cache.run(ctx) })
+		expect := func(what string, index uint64, mayLag bool, want uint64, wantDelay time.Duration) {
+			t.Helper()
+			request, cancel := context.WithCancel(t.Context())
+			defer cancel() // The end of a request must not interrupt the refresh.
+			start, timeout := time.Now(), cost
+			got, err := cache.getWithoutDelay(request, index, mayLag, func(ctx context.Context) uint64 {
+				select {
+				case <-time.After(timeout):
+					return index
+				case <-ctx.Done():
+					return 0
+				}
+			})
+			if delay := time.Since(start); err != nil || got != want || delay != wantDelay {
+				t.Errorf("%s: got %d, %v after %s; want %d after %s", what, got, err, delay, want, wantDelay)
+			}
+			synctest.Wait()
+		}
+		expect("first request", 1, true, 1, cost)
+		expect("too early for a refresh", 2, true, 1, 0)
+		time.Sleep(restRatio * cost)
+		expect("start of the refresh", 3, true, 1, 0)
+		expect("during the refresh", 4, true, 1, 0)
+		time.Sleep(cost + time.Second)
+		expect("after the refresh", 5, true, 3, 0)
+
+		cost = time.Millisecond
+		expect("small cluster", 6, false, 6, cost)
+		time.Sleep(time.Second)
+		cost = 5 * time.Second
+		expect("after a fast computation", 7, true, 7, cost)
+
+		time.Sleep(restRatio * cost)
+		expect("refresh before shutdown", 8, true, 7, 0)
+		start := time.Now()
+		stop()
+		if err := running.Wait(); err != nil || time.Since(start) > 0 {
+			t.Errorf("shutdown returned %v after %s", err, time.Since(start))
+		}
 	})
 }

@@ -167,6 +167,7 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 	g.Go(func() error { return s.reporter().Run(run) })
 	g.Go(func() error { return s.forwarder.run(run, s.forwardReports) })
 	g.Go(func() error { return s.routing.Run(run) })
+	g.Go(func() error { return s.status.nodeLoss.run(run) })
 	g.Go(func() error { return s.accept(run, handler) })
 	g.Go(func() error {
 		select {

@@ -2,9 +2,11 @@ package whatif
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"cube/api"
+	"cube/internal/stablesort"
 	"cube/scheduler"
 )
 
@@ -14,8 +16,8 @@ import (
 //
 // The simulations argument limits how many nodes are simulated, starting with the fullest. If any nodes are left
 // unchecked, the result is "unknown" rather than "yes". The search also stops after finding api.MaxCriticalNodes
-// critical nodes.
-func CheckNodeLoss(s State, simulations int, o scheduler.Options) *api.NodeLossCheck {
+// critical nodes, or when ctx is done.
+func CheckNodeLoss(ctx context.Context, s State, simulations int, o scheduler.Options) *api.NodeLossCheck {
 	base := newDraft(s)
 	c := newCensus(s, len(base.nodes))
 	out := &api.NodeLossCheck{Tolerated: api.ToleratedYes}
@@ -26,7 +28,7 @@ func CheckNodeLoss(s State, simulations int, o scheduler.Options) *api.NodeLossC
 			continue
 		}
 		out.Nodes++
-		if c.provablyFits(room, node) {
+		if ctx.Err() == nil && c.provablyFits(room, node) {
 			out.Checked++
 		} else {
 			doubtful = append(doubtful, node)
@@ -40,7 +42,7 @@ func CheckNodeLoss(s State, simulations int, o scheduler.Options) *api.NodeLossC
 	})
 	o.MaxPlacements, o.Cache = 0, &scheduler.Cache{}
 	for _, node := range doubtful[:min(len(doubtful), simulations)] {
-		if out.Failing == api.MaxCriticalNodes {
+		if out.Failing == api.MaxCriticalNodes || ctx.Err() != nil {
 			break
 		}
 		out.Checked++
@@ -49,7 +51,7 @@ func CheckNodeLoss(s State, simulations int, o scheduler.Options) *api.NodeLossC
 			out.Critical = append(out.Critical, l)
 		}
 	}
-	slices.SortStableFunc(out.Critical, func(a, b api.NodeLoss) int {
+	stablesort.By(out.Critical, func(a, b api.NodeLoss) int {
 		return cmp.Or(cmp.Compare(b.Missing, a.Missing), cmp.Compare(a.Name, b.Name))
 	})
 	switch {

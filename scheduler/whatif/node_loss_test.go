@@ -1,6 +1,7 @@
 package whatif
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -36,7 +37,7 @@ func TestCheckNodeLoss(t *testing.T) {
 			}
 			simulations := 100
 			d.MaybeScanArgs(t, "simulations", &simulations)
-			s := CheckNodeLoss(c.machine.Snapshot(), simulations, c.options())
+			s := CheckNodeLoss(t.Context(), c.machine.Snapshot(), simulations, c.options())
 			return fmt.Sprintf("%s\n(%d of %d checked, %d fail)\n", wording.NodeLossCheck(s),
 				s.Checked, s.Nodes, s.Failing)
 		})
@@ -62,7 +63,7 @@ func TestCheckNodeLossIsNeverWrong(t *testing.T) {
 				worst = max(worst, s.Missing)
 			}
 		}
-		got := CheckNodeLoss(snapshot, 100, c.options())
+		got := CheckNodeLoss(t.Context(), snapshot, 100, c.options())
 		if got.Tolerated != truth.Tolerated || got.Failing != truth.Failing || got.Checked != got.Nodes {
 			t.Fatalf("got %+v, but simulating each node gives %+v", got, truth)
 		}
@@ -70,7 +71,13 @@ func TestCheckNodeLossIsNeverWrong(t *testing.T) {
 			(got.Critical[0].Missing != worst || got.Critical[0].Instance == "" || got.Critical[0].Lacks.Kind == "") {
 			t.Fatalf("the worst loss misses %d: %+v", worst, got.Critical)
 		}
-		few := CheckNodeLoss(snapshot, 0, c.options())
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel()
+		if got := CheckNodeLoss(canceled, snapshot, 100, c.options()); got.Checked > 0 ||
+			got.Nodes > 0 && got.Tolerated != api.ToleratedUnknown {
+			t.Fatalf("a canceled check returned %+v", got)
+		}
+		few := CheckNodeLoss(t.Context(), snapshot, 0, c.options())
 		if few.Tolerated == api.ToleratedNo ||
 			few.Tolerated == api.ToleratedYes && truth.Tolerated != api.ToleratedYes {
 			t.Fatalf("without a simulation %+v, want %+v", few, truth)
@@ -130,7 +137,7 @@ func BenchmarkCheckNodeLoss(b *testing.B) {
 		b.Run(of.name, func(b *testing.B) {
 			var out *api.NodeLossCheck
 			for b.Loop() {
-				out = CheckNodeLoss(s, 200, scheduler.Options{})
+				out = CheckNodeLoss(b.Context(), s, 200, scheduler.Options{})
 			}
 			b.Log(wording.NodeLossCheck(out))
 		})
