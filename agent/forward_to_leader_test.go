@@ -251,6 +251,8 @@ func TestNamesServedOnLoopback(t *testing.T) {
 	for host, want := range map[string]bool{
 		"127.0.0.1:5555": true, "localhost:5555": true, "[::1]:5555": true, "n1": true, "N1:5555": true,
 		"evil.test": false, "evil.test:5555": false, "localhost.evil.test": false,
+		"192.168.1.10:5555": true, "[fd00::10]:5555": true, "192.168.1.10.evil.test:5555": false,
+		"[::1].evil.test": false, "[evil.test]:5555": false,
 	} {
 		if got := isLocalHost(host, "n1"); got != want {
 			t.Errorf("localName(%q) = %v", host, got)

@@ -3,8 +3,10 @@ package agent
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -115,6 +117,32 @@ func TestAttackFromWebPage(t *testing.T) {
 		for _, url := range []string{"http://evil.test:5555/v1/health", "https://evil.test:5555/v1/health"} {
 			if got := send(followerAPI(), overTCP, method, url); got[:3] != "403" {
 				t.Errorf("%s %s: got %s", method, url, got)
+			}
+		}
+	}
+}
+
+// TestAttackDNSRebinding covers a foreign name that the attacker points at each kind of address of the agent. The
+// browser then considers the request same-origin, so only the Host header reveals the attack.
+func TestAttackDNSRebinding(t *testing.T) {
+	for _, address := range []string{
+		"127.0.0.1:5555", "[::1]:5555", "[::ffff:127.0.0.1]:5555", "192.168.1.10:5555", "10.0.0.1:5555",
+		"[fd00::10]:5555",
+	} {
+		local := net.TCPAddrFromAddrPort(netip.MustParseAddrPort(address))
+		atAddress := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r = r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, local))
+			r.RemoteAddr = net.JoinHostPort(local.IP.String(), "40000")
+			followerAPI().ServeHTTP(w, r)
+		})
+		for host, want := range map[string]string{
+			address: "200", "evil.test": "403", "evil.test:5555": "403", "192.168.1.10.evil.test:5555": "403",
+			"fd00--10.evil.test:5555": "403",
+		} {
+			got := send(atAddress, overTCP, "GET", "http://"+host+"/v1/health", "Origin: http://"+host,
+				"Sec-Fetch-Site: same-origin")
+			if !strings.HasPrefix(got, want) || want != "200" && !strings.Contains(got, "host name") {
+				t.Errorf("host %s at %s: got %s, want %s", host, address, got, want)
 			}
 		}
 	}
