@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/stablesort"
 )
 
 // Retention periods for members that have failed or left. Failed members stay listed because they may recover and are
@@ -144,7 +143,7 @@ func (t *memberTable) members(cluster string) []api.Member {
 		}
 	}
 	t.mu.Unlock()
-	stablesort.By(out, func(a, b api.Member) int {
+	slices.SortFunc(out, func(a, b api.Member) int {
 		return cmp.Or(
 			-cmp.Compare(a.Role, b.Role), // servers before clients
 			cmp.Compare(a.Name, b.Name),
