@@ -73,7 +73,7 @@ func TestRestoreWithoutKeyAsksFirst(t *testing.T) {
 		{"", "y\nn\n", 1, warning, ""},
 		{"", "y\n\n", 1, warning, ""},
 		{"", "y\ny\n", 0, warning + "Restored snapshot", "everything"},
-		{"-yes", "y\n", 1, lostWithoutKey + ". Use -recovery-key, or -without-recovery-key", ""},
+		{"-yes", "y\n", 1, lostWithoutKey + ". Use -recovery-key, or use -without-recovery-key", ""},
 		{"-yes -without-recovery-key", "", 0, "Restored snapshot", "everything"},
 	} {
 		cluster := otherCluster{newFakeCluster()}
