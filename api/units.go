@@ -22,6 +22,18 @@ func FormatMiB(mib int64) string {
 	return strconv.FormatFloat(tenths/10, 'f', -1, 64) + " GiB"
 }
 
+// FormatBytes formats a size in bytes as a string such as "4.2 MiB". Sizes below 1 KiB are shown in bytes.
+func FormatBytes(n int64) string {
+	if n < 1024 {
+		return fmt.Sprintf("%d bytes", n)
+	}
+	size, unit := float64(n)/1024, 0
+	for ; size >= 1024 && unit < 3; unit++ {
+		size /= 1024
+	}
+	return fmt.Sprintf("%g %ciB", math.Round(size*10)/10, "KMGT"[unit])
+}
+
 // FormatShare formats thousandths of a device as a fraction, such as "0.5" for 500.
 func FormatShare(thousandths int) string { return FormatCPU(int64(thousandths)) }
 

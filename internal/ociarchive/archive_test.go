@@ -1,0 +1,127 @@
+package ociarchive_test
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+
+	"cube/api"
+	"cube/internal/ociarchive"
+	"cube/internal/ociarchive/archivetest"
+)
+
+func compress(t *testing.T, content []byte) []byte {
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	if _, err := w.Write(content); errors.Join(err, w.Close()) != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func TestReadFormats(t *testing.T) {
+	image := archivetest.New(t, "base", "app")
+	config := string(image.Content[image.Digest()])
+	base, app := image.Content[image.Layers[0].Digest], image.Content[image.Layers[1].Digest]
+	manifest := fmt.Sprintf(`{"config": {"digest": %q}}`, image.Digest())
+	const attestation = `{"config": {"digest": "sha256:0"}}`
+	nested := fmt.Sprintf(`{"manifests": [{"digest": %q}, {"digest": %q, "platform": {"os": "unknown"}},
+		{"digest": "sha256:another-platform"}]}`,
+		ociarchive.BlobOf([]byte(manifest)).Digest, ociarchive.BlobOf([]byte(attestation)).Digest)
+	for name, archive := range map[string][]byte{
+		"our own":    image.Archive(t, "web:7"),
+		"compressed": compress(t, image.Archive(t, "web:7")),
+		"old Docker": archivetest.Tar(t, "b/layer.tar", string(app), "./a/layer.tar", string(base), "c.json", config,
+			"manifest.json", `[{"Config": "c.json", "RepoTags": ["web:7"]}]`),
+		"OCI with compressed layers and an attestation": archivetest.Tar(t, "index.json", fmt.Sprintf(
+			`{"manifests": [{"digest": %q, "annotations": {"io.containerd.image.name": "web:7"}}]}`,
+			ociarchive.BlobOf([]byte(nested)).Digest), "blobs/1", nested, "blobs/2", manifest, "blobs/3", attestation,
+			"blobs/4", config, "blobs/5", string(compress(t, base)), "blobs/6", string(compress(t, app))),
+	} {
+		a, err := ociarchive.Read(bytes.NewReader(archive))
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+			continue
+		}
+		if !reflect.DeepEqual(a.ImageManifest, image.ImageManifest) || fmt.Sprint(a.Tags) != "[web:7]" {
+			t.Errorf("%s: got %+v with tags %v", name, a.ImageManifest, a.Tags)
+		}
+		for _, b := range a.Blobs() {
+			if got, err := io.ReadAll(a.Open(b.Digest)); err != nil || !bytes.Equal(got, image.Content[b.Digest]) {
+				t.Errorf("%s: blob %s has the wrong content: %v", name, b.Digest, err)
+			}
+		}
+		a.Close()
+	}
+}
+
+func TestAttackHostileArchives(t *testing.T) {
+	temp := t.TempDir()
+	t.Setenv("TMPDIR", temp)
+	image := archivetest.New(t, "the content of the layer")
+	good := image.Archive(t, "web:7")
+	withConfig := func(config string) []byte {
+		return archivetest.Tar(t, "c", config, "manifest.json", `[{"Config": "c"}]`)
+	}
+	var many []string
+	for i := range 6000 {
+		many = append(many, fmt.Sprint(i), "")
+	}
+	bomb := make([]byte, 20<<20)
+	for _, c := range []struct {
+		name, want string
+		archive    []byte
+	}{
+		{"empty", "no manifest.json", nil},
+		{"text", "not an image archive", bytes.Repeat([]byte("hello\n"), 1000)},
+		{"cut in a layer", "incomplete", good[:2000]},
+		{"parent directory", "invalid path", archivetest.Tar(t, "a/../../escape", "x")},
+		{"absolute path", "invalid path", archivetest.Tar(t, "/etc/escape", "x")},
+		{"many entries", "more than 5000 entries", archivetest.Tar(t, many...)},
+		{"bomb in a layer", "expands to more than", archivetest.Tar(t, "layer", string(compress(t, bomb)))},
+		{"bomb around the archive", "expands to more than", compress(t, archivetest.Tar(t, "layer", string(bomb)))},
+		{"zstd", "zstd", archivetest.Tar(t, "layer", "\x28\xb5\x2f\xfd....")},
+		{"changed layer", "missing from the archive or is corrupt",
+			bytes.Replace(good, []byte("the content"), []byte("bad content"), 1)},
+		{"changed configuration", "missing from the archive or is corrupt",
+			bytes.Replace(good, []byte(`"linux"`), []byte(`"Linux"`), 1)},
+		{"configuration outside", "missing from the archive",
+			archivetest.Tar(t, "manifest.json", `[{"Config": "../../etc/passwd"}]`)},
+		{"two images", "contains 2 images", archivetest.Tar(t, "manifest.json", `[{}, {}]`)},
+		{"Windows", "only runs Linux images", withConfig(`{"os": "windows"}`)},
+		{"path as digest", "invalid digest",
+			withConfig(`{"os": "linux", "architecture": "amd64", "rootfs": {"diff_ids": ["sha256:../../x"]}}`)},
+		{"huge configuration", "larger than", withConfig(strings.Repeat(" ", 2<<20))},
+	} {
+		_, err := ociarchive.ReadWithLimit(bytes.NewReader(c.archive), 10<<20)
+		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n") ||
+			api.CodeOf(err) == api.CodeInternal {
+			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
+		}
+	}
+	if left, err := os.ReadDir(temp); len(left) > 0 || err != nil {
+		t.Errorf("left behind: %v, %v", left, err)
+	}
+}
+
+func TestWriteOmitsAndVerifiesLayers(t *testing.T) {
+	image := archivetest.New(t, "the base layer", "the app layer")
+	var out bytes.Buffer
+	if err := ociarchive.Write(&out, "web:7", image.ImageManifest, 1, image.Open); err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(out.String(), "the base layer") || !strings.Contains(out.String(), "the app layer") {
+		t.Error("the archive must contain only the upper layer")
+	}
+	image.Content[image.Layers[1].Digest][600]++
+	err := ociarchive.Write(io.Discard, "web:7", image.ImageManifest, 1, image.Open)
+	if !errors.Is(err, ociarchive.ErrDigest) {
+		t.Errorf("a corrupt layer: %v", err)
+	}
+}

@@ -1,0 +1,4 @@
+package ociarchive
+
+// ReadWithLimit is Read with a smaller size limit.
+var ReadWithLimit = read
