@@ -65,6 +65,8 @@ type serverAPI interface {
 	api.Dispatcher
 	api.Peer
 	api.DataMigrator
+	api.ImageSource
+	api.ImagePeer
 	leadership
 	RecordRefusal(api.AuditEntry)
 	NodeTransport(nodeID string) (http.RoundTripper, bool)
@@ -148,9 +150,10 @@ func (a *Agent) open() error {
 		Joining: len(a.cfg.Join) > 0, BootstrapExpect: a.cfg.Server.BootstrapExpect, Dev: a.cfg.Dev,
 		Backups:    a.cfg.Server.Backups,
 		Membership: a.pool, Wire: server.Wire{NewWorker: rest.NewWorker, NewPeer: rest.NewPeer,
-			NewCluster:  func(rt http.RoundTripper) api.Cluster { return rest.NewTransportClient(rt) },
-			NewMigrator: func(rt http.RoundTripper) api.DataMigrator { return rest.NewTransportClient(rt) },
-			EncodeJob:   rest.EncodeJob},
+			NewCluster:   func(rt http.RoundTripper) api.Cluster { return rest.NewTransportClient(rt) },
+			NewMigrator:  func(rt http.RoundTripper) api.DataMigrator { return rest.NewTransportClient(rt) },
+			NewImagePeer: rest.NewImagePeer, EncodeJob: rest.EncodeJob},
+		ImageStoreSize: a.cfg.Server.ImageStoreSize,
 		Policy: server.Policy{Algorithm: a.cfg.Server.Scheduler, Preempt: a.cfg.Server.Preempt,
 			Rebalance: a.cfg.Server.Rebalance}, RaftMultiplier: a.cfg.Server.RaftMultiplier,
 		GracePeriods: a.cfg.Server.GracePeriods, AfterApply: a.cfg.Server.AfterApply, Logger: a.logger.Named("server"),

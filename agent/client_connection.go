@@ -22,6 +22,7 @@ import (
 type clientConn struct {
 	api.Dispatcher
 	api.DataMigrator
+	api.ImageSource
 	session *session.Session
 }
 
@@ -58,7 +59,7 @@ func (c *Connector) Connect(ctx context.Context, addr string, h client.Hello) (c
 		_ = s.Serve(context.WithoutCancel(ctx), session.Handler{HTTP: c.Worker(), Call: c.receiveCredentials})
 	})
 	return &clientConn{Dispatcher: rest.NewDispatcher(s.Call), DataMigrator: rest.NewTransportClient(s.Transport()),
-		session: s}, nil
+		ImageSource: rest.NewImageSource(s.Transport()), session: s}, nil
 }
 
 // Wait blocks until all sessions have closed.

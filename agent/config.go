@@ -63,6 +63,7 @@ type ServerConfig struct {
 	Rebalance       *api.RebalanceBudget // limits for automatic rebalancing; nil disables it
 	RaftMultiplier  int                  // multiplier for Raft's timeouts; 1 is suitable for a LAN
 	GracePeriods    server.GracePeriods  // how long a disconnected node has before it is marked as down
+	ImageStoreSize  int64                // bytes; 0 selects a default that depends on the disk
 	AfterApply      server.AfterApply    // test hook, called with the state after every log entry
 
 	ACME    certificates.Authority

@@ -73,7 +73,7 @@ func (c *Config) merge(path string, f *configFile) error {
 			"server.disconnect_after"); err != nil {
 			return err
 		}
-		if err := s.Rebalance.apply(&c.Server, path); err != nil {
+		if err := cmp.Or(s.Rebalance.apply(&c.Server, path), s.applyImageStoreSize(&c.Server, path)); err != nil {
 			return err
 		}
 		if err := s.ACME.apply(&c.Server.ACME); err != nil {
@@ -193,5 +193,18 @@ func (r *rebalanceFile) apply(c *ServerConfig, path string) error {
 		return err
 	}
 	c.Rebalance = &b
+	return nil
+}
+
+func (f *serverFile) applyImageStoreSize(c *ServerConfig, path string) error {
+	if f.ImageStoreSize == nil {
+		return nil
+	}
+	size, err := api.ParseBytes(*f.ImageStoreSize)
+	if err != nil || size < 1<<20 {
+		return fmt.Errorf(`%s: server.image_store_size must be a size of at least 1MiB, such as "50GiB", got %.40q`,
+			path, *f.ImageStoreSize)
+	}
+	c.ImageStoreSize = size
 	return nil
 }

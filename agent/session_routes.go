@@ -18,6 +18,10 @@ func sessionHandler(s serverAPI, routes http.Handler) session.Handler {
 	internal.Handle("/v1/relay/{node}/*", auditNodeRequests(s.RecordRefusal, "relay", relay(s)))
 	internal.Handle("/v1/dispatch/ephemeral-disk/*",
 		auditNodeRequests(s.RecordRefusal, "ephemeral-disk", rest.NewMigrationHandler(s, sender)))
+	internal.Handle(rest.PathImageSource+"*",
+		auditNodeRequests(s.RecordRefusal, "images", rest.NewImageSourceHandler(s, sender)))
+	internal.Handle(rest.PathImagePeer+"*",
+		auditNodeRequests(s.RecordRefusal, "images", rest.NewImagePeerHandler(s, sender)))
 	routes = authenticateSession(sender, s.RecordRefusal, routes)
 	internal.Mount("/", routes)
 	// If chi doesn't recognize the HTTP method, let the main handler reject the request.

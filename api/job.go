@@ -112,4 +112,5 @@ type Source struct {
 	FileName  string
 	HCL       string
 	Variables map[string]string `json:",omitempty"`
+	Builds    []Build           `json:",omitempty"` // the build blocks of this job's tasks
 }

@@ -26,6 +26,7 @@ type Cluster interface {
 	Volumes
 	Secrets
 	Certificates
+	Images
 	Rebalances
 	Allocations
 	Evaluations
@@ -49,6 +50,9 @@ type Submission struct {
 	Job       *Job              `json:",omitempty"`
 	// Namespace applies to jobs that don't specify a namespace themselves.
 	Namespace string `json:",omitempty"`
+	// Built holds the results of the file's build blocks. A task without a result keeps its current image, provided
+	// that its build block has not changed.
+	Built []BuiltImage `json:",omitempty"`
 	// CheckIndex, if set, must equal the highest modify index among the submitted jobs, or 0 if none of them exists
 	// yet. On a mismatch, the request fails with CodeConflict and nothing is written.
 	CheckIndex *uint64 `json:",omitempty"`

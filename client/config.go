@@ -147,6 +147,7 @@ type Hello struct {
 type Conn interface {
 	api.Dispatcher
 	api.DataMigrator
+	api.ImageSource
 	// Done returns a channel that is closed when the session has ended.
 	Done() <-chan struct{}
 	// Heard returns the time at which the server last sent data.

@@ -80,6 +80,7 @@ func (c *Client) configureStart(r *startRequest, t *api.Task, p placement) (cfg 
 	if err != nil {
 		return nil, permanentFailure(err)
 	}
+	cfg.ImageSource = imageSource{c, r.main.ID, r.progress}
 	return cfg, nil
 }
 

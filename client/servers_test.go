@@ -381,6 +381,14 @@ func (c *memConn) AllocationSecrets(context.Context, *api.SecretQuery) (*api.Sec
 	return nil, api.Errorf(api.CodeNotFound, "no secrets")
 }
 
+func (c *memConn) ImageManifest(context.Context, api.ImageRequest) (*api.ImageManifest, error) {
+	return nil, api.Errorf(api.CodeNotFound, "no images")
+}
+
+func (c *memConn) OpenImageBlob(context.Context, api.ImageRequest, string) (io.ReadCloser, error) {
+	return nil, api.Errorf(api.CodeNotFound, "no images")
+}
+
 func (c *memConn) NeededImages(context.Context, *api.ImageQuery) (*api.ImageAnswer, error) {
 	return &api.ImageAnswer{}, nil
 }

@@ -35,6 +35,7 @@ type fakeCluster struct {
 	api.AuditLog
 	api.Searcher
 	api.Secrets
+	api.Images
 	api.TaskFiles
 	api.Namespaces // nil, because quotas are tested with real agents
 

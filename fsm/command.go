@@ -60,6 +60,9 @@ const (
 	kindSetEdgePermission    Kind = 46
 	kindSetUIHost            Kind = 47
 	kindGrantRestartTurn     Kind = 48
+	kindPutImage             Kind = 49
+	kindDeleteImage          Kind = 50
+	kindExpireImages         Kind = 51
 )
 
 var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "stop-allocation", "register-node",
@@ -75,6 +78,7 @@ var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "st
 	"issue-token", "revoke-tokens", "renew-login",
 	"set-certificate", "delete-certificate", "update-acme", "renew-certificate", "set-edge-permission",
 	"set-ui-host", "grant-restart-turn",
+	"put-image", "delete-image", "expire-images",
 }
 
 func (k Kind) String() string {
@@ -151,6 +155,9 @@ func newBody(k Kind) Body {
 		kindRenewCertificate:     func() Body { return &RenewCertificate{} },
 		kindSetEdgePermission:    func() Body { return &SetEdgePermission{} },
 		kindSetUIHost:            func() Body { return &SetUIHost{} },
+		kindPutImage:             func() Body { return &PutImage{} },
+		kindDeleteImage:          func() Body { return &DeleteImage{} },
+		kindExpireImages:         func() Body { return &ExpireImages{} },
 	}
 	if int(k) >= len(bodies) || bodies[k] == nil {
 		return nil
@@ -242,6 +249,12 @@ func (s *state) dispatch(c *Command) Result {
 		return s.setEdgePermission(b)
 	case *SetUIHost:
 		return s.setUIHost(b)
+	case *PutImage:
+		return s.putImage(b, c.Who)
+	case *DeleteImage:
+		return s.deleteImage(b)
+	case *ExpireImages:
+		return s.expireImages()
 	case *TagVersion:
 		return s.tagVersion(b)
 	case *RevertJob:

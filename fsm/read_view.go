@@ -39,6 +39,7 @@ type tables struct {
 	quotas      quotaTable
 	routes      rowtree.Tree[routeRow]
 	secrets     *btree.BTreeG[*Secret]
+	images      *btree.BTreeG[*api.Image]
 	evaluations evaluationTables
 	requests    requestTable
 	grants      rowtree.Tree[api.Grant]
@@ -57,7 +58,7 @@ func newTables() tables {
 		claims: newClaims(), volumes: newVolumeTables(), trust: newTrustTables(), grants: newGrants(),
 		tokens: newTokens(), certificates: newCertificateTables(),
 		evaluations: newEvaluationTables(), requests: newRequestTable(), deployments: deployment.New(),
-		timeline: timeline.New(), secrets: newSecrets(),
+		timeline: timeline.New(), secrets: newSecrets(), images: newImages(),
 	}
 }
 
@@ -72,6 +73,7 @@ func (t *tables) copy() tables {
 	c.jobs, c.nodes, c.allocations = t.jobs.copy(), t.nodes.copy(), t.allocations.copy()
 	c.ports, c.claims = t.ports.copy(), t.claims.Copy()
 	c.secrets = t.secrets.Copy()
+	c.images = t.images.Copy()
 	c.volumes = t.volumes.copy()
 	c.trust = t.trust.copy()
 	c.certificates = t.certificates.copy()

@@ -45,5 +45,6 @@ const (
 	sectionSecrets
 	sectionTokens
 	sectionCertificates
+	sectionImages
 	sectionCount
 )

@@ -188,6 +188,7 @@ func restore(r io.Reader) (*state, error) {
 		{sectionSecrets, s.restoreSecret},
 		{sectionTokens, s.restoreToken},
 		{sectionCertificates, s.certificates.restore},
+		{sectionImages, s.restoreImage},
 	} {
 		if err := src.section(section.tag, section.row); err != nil {
 			return nil, snapshotError(err)

@@ -104,6 +104,7 @@ func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
 	k.section(sectionSecrets, func() { t.persistSecrets(k) })
 	k.section(sectionTokens, func() { t.persistTokens(k) })
 	k.section(sectionCertificates, func() { t.certificates.persist(k) })
+	k.section(sectionImages, func() { t.persistImages(k) })
 	k.raw([]byte{sectionEnd})
 	k.sum.Sum(digest[:0])
 	if k.err == nil {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"time"
 
 	"cube/api"
@@ -45,7 +46,7 @@ func (s *state) registerJobs(b *RegisterJobs, who string) Result {
 		return refused(s.index, err)
 	}
 	for _, j := range b.Jobs {
-		if err := s.checkType(j); err != nil {
+		if err := cmp.Or(s.checkType(j), s.checkImages(j)); err != nil {
 			return refused(s.index, err)
 		}
 	}

@@ -31,6 +31,7 @@ const (
 	TableTokens                       // all tokens
 	TableRoutes                       // all routes and exposed ports
 	TableCertificates                 // certificates, ACME orders, and changes to who may receive keys
+	TableImages                       // all images
 	tableCount
 )
 

@@ -29,9 +29,10 @@ type parser struct {
 	locals    map[string]*local
 	declared  bool                 // all variables and locals have been declared
 	jobs      map[string]hcl.Range // where each job name is defined
-	claims    api.RouteClaimSet    // routes and exposed ports of the jobs read so far
-	work      int                  // evaluation cost so far, see maxWork
-	patterns  int                  // total compiled size of regular expressions, see api.MaxPatternSize
+	builds    map[*api.Job][]api.Build
+	claims    api.RouteClaimSet // routes and exposed ports of the jobs read so far
+	work      int               // evaluation cost so far, see maxWork
+	patterns  int               // total compiled size of regular expressions, see api.MaxPatternSize
 	// exhausted is set once a limit has been exceeded. No more expressions are evaluated after that.
 	exhausted    bool
 	collector    *keyCollector            // only set during collectKeys
@@ -42,7 +43,7 @@ func newParser(src []byte, fileName string, vars map[string]string) *parser {
 	return &parser{
 		problems:  problems{file: sanitize(api.Shorten(fileName, maxFileName)), src: src},
 		functions: functions(), inputs: vars, variables: map[string]*variable{}, locals: map[string]*local{},
-		jobs: map[string]hcl.Range{},
+		jobs: map[string]hcl.Range{}, builds: map[*api.Job][]api.Build{},
 	}
 }
 
@@ -127,7 +128,8 @@ func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
 				"smaller files", len(jobs))
 	}
 	for _, j := range jobs {
-		j.Source = source
+		j.Source = new(*source)
+		j.Source.Builds = p.builds[j]
 	}
 	return jobs
 }

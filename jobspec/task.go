@@ -16,6 +16,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	}
 	b.text("driver", &t.Driver)
 	b.textWith("image", &t.Image, runtimeNames)
+	p.readBuild(b, j, t)
 	b.textWith("command", &t.Command, runtimeNames)
 	b.stringList("args", &t.Args, runtimeNames)
 	t.Sensitive = b.stringMap("env", &t.Env, runtimeNames|sensitiveValues)

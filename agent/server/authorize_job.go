@@ -9,8 +9,9 @@ import (
 )
 
 // parseAuthorized parses a submission and checks that the caller may run every job in it. The check cannot happen any
-// earlier, because only the parsed file shows which namespaces, drivers and volumes it uses.
-func (s *Server) parseAuthorized(ctx context.Context, sub api.Submission) ([]*api.Job, error) {
+// earlier, because only the parsed file shows which namespaces, drivers and volumes it uses. It also pins
+// the jobs' images.
+func (s *Server) parseAuthorized(ctx context.Context, sub api.Submission, p purpose) ([]*api.Job, error) {
 	jobs, err := s.parseSubmission(ctx, sub)
 	if err != nil {
 		return nil, err
@@ -30,6 +31,9 @@ func (s *Server) parseAuthorized(ctx context.Context, sub api.Submission) ([]*ap
 			return nil, err
 		}
 		if err := s.authorizePriority(check.permissions, j); err != nil {
+			return nil, err
+		}
+		if err := (imagePinner{s.machine.Snapshot(), sub.Built, p}).pinJob(j); err != nil {
 			return nil, err
 		}
 		j.NoHostVolumes = !check.exempt(j.Name)

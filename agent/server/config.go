@@ -42,6 +42,8 @@ type Config struct {
 
 	ACME    certificates.Authority // optional
 	Backups []backup.Target        // optional
+	// ImageStoreSize is optional. It limits the size of all image blobs in bytes; see imagestore.Open.
+	ImageStoreSize int64
 
 	Policy         Policy       // optional
 	RaftMultiplier int          // optional: multiplier for Raft's timeouts; defaults to 1
@@ -55,11 +57,17 @@ type Config struct {
 type Wire struct {
 	// NewWorker creates a client for calling a node; the other constructors create clients for calling a server. Each
 	// takes an open session's transport or call function.
-	NewWorker   func(http.RoundTripper) api.Worker
-	NewPeer     func(session.CallFunc) api.Peer
-	NewCluster  func(http.RoundTripper) api.Cluster
-	NewMigrator func(http.RoundTripper) api.DataMigrator
-	EncodeJob   func(*api.Job) ([]byte, error) // see api.JobSpec
+	NewWorker    func(http.RoundTripper) api.Worker
+	NewPeer      func(session.CallFunc) api.Peer
+	NewCluster   func(http.RoundTripper) api.Cluster
+	NewMigrator  func(http.RoundTripper) api.DataMigrator
+	NewImagePeer func(http.RoundTripper) api.ImagePeer
+	EncodeJob    func(*api.Job) ([]byte, error) // see api.JobSpec
+}
+
+func (w *Wire) complete() bool {
+	return w.NewWorker != nil && w.NewPeer != nil && w.NewCluster != nil && w.NewMigrator != nil &&
+		w.NewImagePeer != nil && w.EncodeJob != nil
 }
 
 // Policy holds the server's scheduler settings.
@@ -94,9 +102,8 @@ func (c *Config) complete() error {
 			"server configuration requires credentials, a data directory and an advertise address")
 	case c.Listener == nil || c.Dial == nil || c.Membership == nil:
 		return api.Errorf(api.CodeInvalid, "server configuration requires a listener, a dialer and a gossip pool")
-	case c.NewWorker == nil || c.NewPeer == nil || c.NewCluster == nil || c.NewMigrator == nil || c.EncodeJob == nil:
-		return api.Errorf(api.CodeInvalid,
-			"server configuration requires NewWorker, NewPeer, NewCluster, NewMigrator and EncodeJob")
+	case !c.Wire.complete():
+		return api.Errorf(api.CodeInvalid, "server configuration requires all functions in Wire")
 	case c.Dev && (c.Joining || c.BootstrapExpect > 1):
 		return api.Errorf(api.CodeInvalid,
 			"-join and -bootstrap-expect cannot be used with -dev, which starts a single server")

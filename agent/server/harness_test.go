@@ -104,6 +104,7 @@ func (c *cluster) open(n int, id, dir string, change func(*Config)) (*Server, er
 		Credentials: c.credentials(id), Name: fmt.Sprintf("server-%d", n), Version: "test", DataDir: dir,
 		Listener: listener, Dial: host.Dial, Advertise: listener.Addr().String(),
 		Wire: Wire{NewWorker: rest.NewWorker, NewPeer: rest.NewPeer, EncodeJob: rest.EncodeJob,
+			NewImagePeer: rest.NewImagePeer,
 			NewMigrator: func(rt http.RoundTripper) api.DataMigrator {
 				return rest.NewTransportClient(rt)
 			},

@@ -17,7 +17,7 @@ func (s *Server) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wri
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
-	jobs, err := s.parseAuthorized(ctx, sub)
+	jobs, err := s.parseAuthorized(ctx, sub, forSubmit)
 	if err != nil {
 		return nil, err
 	}

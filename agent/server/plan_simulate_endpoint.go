@@ -39,7 +39,7 @@ func onServer[T any](ctx context.Context, s *Server, loads map[string]api.NodeLo
 
 // PlanJobs implements api.DryRuns.
 func (s *Server) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecast, error) {
-	jobs, err := s.parseAuthorized(ctx, sub)
+	jobs, err := s.parseAuthorized(ctx, sub, forPlan)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func (s *Server) Simulate(ctx context.Context, r api.SimulationRequest,
 	steps := make([]whatif.Step, len(r.Changes))
 	for i := range r.Changes {
 		if run := r.Changes[i].Run; run != nil {
-			if steps[i].Run, err = s.parseAuthorized(ctx, *run); err != nil {
+			if steps[i].Run, err = s.parseAuthorized(ctx, *run, forSimulate); err != nil {
 				return nil, meta, err
 			}
 		}

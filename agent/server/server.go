@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -22,6 +23,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/agent/server/certificates"
+	"cube/agent/server/imagestore"
 	"cube/agent/server/members"
 	"cube/agent/server/raftnode"
 	"cube/agent/server/routing"
@@ -55,6 +57,7 @@ type Server struct {
 	peers    *peers // sessions with other servers
 	nodeTraffic
 	memberTrust
+	imageBlobs
 
 	leader       *leaderView
 	leadership   atomic.Pointer[leadership] // nil unless this server is the leader and has caught up
@@ -100,6 +103,8 @@ var (
 	_ api.Dispatcher   = (*Server)(nil)
 	_ api.Peer         = (*Server)(nil)
 	_ api.DataMigrator = (*Server)(nil)
+	_ api.ImageSource  = (*Server)(nil)
+	_ api.ImagePeer    = (*Server)(nil)
 )
 
 // New opens the data directory and starts Raft. It fails if the directory has lost data or belongs to another server.
@@ -140,6 +145,11 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Open the store only now that the data directory is locked.
+	s.blobs, err = imagestore.Open(filepath.Join(cfg.DataDir, "images"), cfg.ImageStoreSize, cfg.Logger)
+	if err != nil {
+		return nil, errors.Join(err, s.close(false))
+	}
 	s.proposer = &proposer{raft: s.node.Raft, rules: s.machine.Rules}
 	s.reads = newVerifier(func() error { return s.node.VerifyLeader().Error() })
 	return s, nil
@@ -168,6 +178,7 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 	g.Go(func() error { return s.forwarder.run(run, s.forwardReports) })
 	g.Go(func() error { return s.routing.Run(run) })
 	g.Go(func() error { return s.status.nodeLoss.run(run) })
+	g.Go(func() error { return s.maintainImages(run) })
 	g.Go(func() error { return s.accept(run, handler) })
 	g.Go(func() error {
 		select {

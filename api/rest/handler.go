@@ -61,6 +61,7 @@ func (h *handler) register(r *router) {
 	h.routingRoutes(r)
 	h.secretRoutes(r)
 	h.certificateRoutes(r)
+	h.imageRoutes(r)
 	h.rebalanceRoutes(r)
 	h.allocationRoutes(r)
 	h.evaluationRoutes(r)

@@ -30,6 +30,7 @@ type echo struct {
 	api.TaskFiles    // nil: tested in internal/cubetest
 	api.Backups      // nil: tested with a real server
 	api.RestartTurns // nil: tested in internal/e2e
+	api.Images       // nil: tested in internal/cubetest
 	api.AuditLog
 	api.Searcher
 	api.JobBrowser

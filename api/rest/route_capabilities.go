@@ -114,6 +114,13 @@ var (
 	routeRevertSecret = Route{"POST /v1/secrets/{name}/revert", api.CapSecretWrite, ScopeName, "secret.revert"}
 	routeDeleteSecret = Route{"DELETE /v1/secrets/{name}", api.CapSecretWrite, ScopeName, "secret.delete"}
 
+	// Images
+	routeImages      = Route{"GET /v1/images", api.CapRead, ScopeFiltered, "image.list"}
+	routeBeginPush   = Route{"POST /v1/images/uploads", api.CapRun, ScopeFiltered, "image.upload"}
+	routeUploadBlob  = Route{"PUT /v1/images/uploads/{digest}", api.CapRun, ScopeFiltered, "image.upload"}
+	routeCommitImage = Route{"POST /v1/images", api.CapRun, ScopeFiltered, "image.push"}
+	routeDeleteImage = Route{"POST /v1/images/delete", api.CapRun, ScopeFiltered, "image.delete"}
+
 	// Certificates
 	routeCerts      = Route{"GET /v1/certificates", api.CapSecretUse, ScopeFiltered, "certificate.list"}
 	routeSetCert    = Route{"POST /v1/certificates/{name}", api.CapSecretWrite, ScopeName, "certificate.set"}

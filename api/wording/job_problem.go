@@ -128,6 +128,10 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	}
 	switch f.Row.Failure {
 	case api.FailureImage:
+		if api.IsClusterImage(t.Image) {
+			return f.describe(api.SeverityError, "cannot pull the image", "cannot start", message,
+				"Push the image again, or run the task file again if the task has a build block.")
+		}
 		return f.describe(api.SeverityError, "cannot pull the image", "cannot start", message, fmt.Sprintf(
 			"Check the name and tag of the image %s. If it is private, the node needs credentials for the registry.",
 			t.Image))

@@ -55,8 +55,17 @@ type Config struct {
 	// Images lists the images that must be present before the instance starts. For a main instance, the list includes
 	// the sidecar and poststop images as well as its own, so that a missing image fails the deployment immediately.
 	Images []ImageUse
+	// ImageSource provides the images that come from the cluster's store.
+	ImageSource ImageSource
 	// Access determines whether the job may use the node's registry logins and private images.
 	Access api.NodeAccess
+}
+
+// ImageSource downloads an instance's images from the servers. Images are identified by their digests. Both methods
+// block while the servers are busy or unreachable. See api.ImageSource for the errors.
+type ImageSource interface {
+	Manifest(ctx context.Context, image string) (*api.ImageManifest, error)
+	OpenBlob(ctx context.Context, image, digest string) (io.ReadCloser, error)
 }
 
 // Network describes how an instance can be reached.

@@ -35,11 +35,14 @@ api/attach                 api
 api/logmerge               api internal/signal
 internal/local
 api/rest                   api api/attach api/logmerge internal/identity internal/local internal/signal internal/wire
+internal/ociarchive        api
+internal/ociarchive/archivetest api internal/ociarchive
 client/driver              api
 client/driver/drivertest   api client/driver client/driver/cgroup internal/signal
 client/driver/transcript   api client/driver
 client/driver/cgroup       client/driver
 client/driver/docker       api client/driver client/driver/cgroup client/driver/transcript internal/stablesort
+                           internal/ociarchive
 client/driver/raw_exec     api client/driver client/driver/cgroup client/driver/transcript
 client/driver/fake         api client/driver client/driver/transcript internal/signal
 client/device              api
@@ -70,6 +73,7 @@ agent/server/loops         agent/server/members agent/server/raftnode agent/serv
                            fsm/balance fsm/deployment fsm/launch fsm/timeline internal/seal internal/signal
                            internal/stablesort scheduler scheduler/rollout
 internal/identity          api internal/atomicfile internal/seal internal/signal
+agent/server/imagestore    api internal/ociarchive internal/signal
 agent/server/auditlog      api internal/signal
 agent/server/certificates  agent/server/loops api api/wording fsm internal/seal internal/signal internal/version
 agent/server/certificates/certtest api
@@ -80,6 +84,7 @@ agent/server               agent/server/auditlog agent/server/certificates agent
                            fsm/balance fsm/launch internal/identity internal/local internal/seal internal/session
                            internal/signal internal/stablesort jobspec scheduler scheduler/rollout scheduler/whatif
                            agent/server/backup
+                           agent/server/imagestore internal/ociarchive
 agent/join                 api internal/identity
 website                    internal/stablesort
 agent/watch                api api/rest internal/signal
@@ -91,6 +96,7 @@ agent                      agent/gossip agent/join agent/server agent/server/cer
 command                    agent api api/attach api/logmerge api/rest api/wording fsm internal/identity
                            internal/seal internal/signal internal/stablesort internal/version jobspec
                            jobspec/convert website
+                           internal/ociarchive
 internal/hello
 internal/hello/helloimage
 internal/hello/image       internal/hello/helloimage

@@ -52,6 +52,7 @@ type Driver struct {
 	archive *transcript.Archive
 	log     hclog.Logger
 	locks   driver.Locks
+	loads   driver.Locks // by image name
 	pulled  *pulledImages
 	alias   loopbackAlias
 	names   serviceNames

@@ -49,6 +49,7 @@ type engine interface {
 	ImageInspect(ctx context.Context, image string,
 		options ...client.ImageInspectOption) (image.InspectResponse, error)
 	ImagePull(ctx context.Context, reference string, options image.PullOptions) (io.ReadCloser, error)
+	ImageLoad(ctx context.Context, archive io.Reader, options ...client.ImageLoadOption) (image.LoadResponse, error)
 	DistributionInspect(ctx context.Context, image, auth string) (registry.DistributionInspect, error)
 	ImageList(ctx context.Context, options image.ListOptions) ([]image.Summary, error)
 	ImageRemove(ctx context.Context, image string, options image.RemoveOptions) ([]image.DeleteResponse, error)

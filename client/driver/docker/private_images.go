@@ -33,6 +33,9 @@ func (d *Driver) checkImageAccess(ctx context.Context, c *driver.Config, progres
 }
 
 func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, progress driver.Progress) error {
+	if api.IsClusterImage(name) {
+		return nil // The servers have checked the access.
+	}
 	i, err := d.inspectImage(ctx, name)
 	pull := isNotFound(err)
 	if pull {

@@ -58,6 +58,9 @@ func (d *Driver) inspectImage(ctx context.Context, name string) (image.InspectRe
 // pullImage pulls the named image. It fails if the pull stalls for pullTimeout. There is no overall time limit as long
 // as the pull keeps making progress.
 func (d *Driver) pullImage(ctx context.Context, c *driver.Config, name string, progress driver.Progress) error {
+	if api.IsClusterImage(name) { // Never look for this name on the network. The next start loads the image again.
+		return startFailed(false, fmt.Errorf("image %s was removed while the instance was starting", name)).err
+	}
 	named, err := reference.ParseNormalizedNamed(name)
 	if err != nil {
 		return startFailed(true, fmt.Errorf("invalid image name %q: %w", name, err)).err

@@ -79,6 +79,18 @@ func (d *Driver) recordPull(ctx context.Context, name string, before map[string]
 	p.save()
 }
 
+// addLoaded records an image from the cluster's store. Its name in the engine always belongs to the driver, and the
+// servers know it by the name in the job.
+func (p *pulledImages) addLoaded(id string, use driver.ImageUse) {
+	p.mu.Lock()
+	if record := p.images[id]; !slices.Contains(record.Names, use.Name) {
+		record.Names = append(record.Names, use.Name)
+		p.images[id] = record
+	}
+	p.mu.Unlock()
+	p.addTemplate(id, use)
+}
+
 // addTemplate records that an image name containing runtime variables resolved to the given image ID.
 func (p *pulledImages) addTemplate(id string, use driver.ImageUse) {
 	p.mu.Lock()

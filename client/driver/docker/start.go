@@ -10,6 +10,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
+	"cube/api"
 	"cube/client/driver"
 )
 
@@ -40,7 +41,7 @@ func (d *Driver) Start(
 	results := make(chan startResult)
 	d.work.Go(func() {
 		defer unlock()
-		r := d.start(ctx, c, progress)
+		r := d.loadAndStart(ctx, c, progress)
 		select {
 		case results <- r:
 		case <-ctx.Done():
@@ -63,7 +64,7 @@ func (d *Driver) Start(
 	return driver.Handle{}, time.Time{}, err
 }
 
-func (d *Driver) start(ctx context.Context, c *driver.Config, progress driver.Progress) startResult {
+func (d *Driver) loadAndStart(ctx context.Context, c *driver.Config, progress driver.Progress) startResult {
 	o, err := parseOptions(c.Options)
 	if err != nil {
 		return startFailed(true, err)
@@ -71,13 +72,20 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, progress driver.Pr
 	if err := d.negotiate(ctx); err != nil {
 		return startFailed(false, err)
 	}
+	if c, err = d.withClusterImages(ctx, c, progress); err != nil {
+		return startResult{err: err}
+	}
+	return d.start(ctx, c, o, progress)
+}
+
+func (d *Driver) start(ctx context.Context, c *driver.Config, o *options, progress driver.Progress) startResult {
 	if err := d.archive.Register(c.Key.Allocation, c.Dir); err != nil {
 		return startFailed(false, err)
 	}
 	if err := d.checkImageAccess(ctx, c, progress); err != nil {
 		return startResult{err: err}
 	}
-	if o.forcePull {
+	if o.forcePull && !api.IsClusterImage(c.Image) { // A pinned image never changes.
 		if err := d.pullImage(ctx, c, c.Image, progress); err != nil {
 			return startResult{err: err}
 		}
@@ -95,12 +103,12 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, progress driver.Pr
 	if err := d.run(ctx, c, &r); err != nil {
 		d.discard(r.id)
 		if c.Alias != "" && hasText(err, c.Alias+":") {
-			return d.start(ctx, d.withoutAlias(c, err), progress)
+			return d.start(ctx, d.withoutAlias(c, err), o, progress)
 		}
 		if o.init == nil && strings.Contains(err.Error(), "docker-init") && !d.noInit.Swap(true) {
 			d.log.Warn("docker-init is not available; containers will run without an init process",
 				"error", err)
-			return d.start(ctx, c, progress)
+			return d.start(ctx, c, o, progress)
 		}
 		return startResult{err: err}
 	}

@@ -1,0 +1,78 @@
+package imagestore
+
+import (
+	"context"
+	"io"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/internal/signal"
+)
+
+const (
+	// MaxTransfers limits a server's concurrent uploads and downloads, so that Raft keeps a share of the disk and the
+	// network.
+	MaxTransfers = 8
+	// maxTransfersEach prevents a single node or namespace from locking out the others.
+	maxTransfersEach = 2
+	// transferWait is how long a request waits for its turn before the caller is told that the server is busy.
+	transferWait = 10 * time.Second
+	// stallTimeout ends a download whose receiver has stopped reading.
+	stallTimeout = time.Minute
+)
+
+// Transfers limits the number of concurrent transfers. The zero value is ready to use, and is safe for concurrent use.
+type Transfers struct {
+	slots signal.Slots
+	freed signal.Broadcast
+}
+
+// Begin waits for the holder's turn, or returns api.CodeBusy. The caller must call end at least once.
+func (t *Transfers) Begin(ctx context.Context, holder string) (end func(), err error) {
+	deadline := time.Now().Add(transferWait)
+	for {
+		freed := t.freed.Wait()
+		if t.slots.TryAcquire(holder, maxTransfersEach, MaxTransfers) {
+			return sync.OnceFunc(func() {
+				t.slots.Release(holder)
+				t.freed.Notify()
+			}), nil
+		}
+		if !time.Now().Before(deadline) {
+			return nil, api.Errorf(api.CodeBusy, "the server is busy with other image transfers")
+		}
+		if !signal.Wait(ctx, freed, deadline) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// EndOnStall wraps a stream. It closes the stream and calls end when the result is closed, or when no read has
+// finished for a minute.
+func EndOnStall(stream io.ReadCloser, end func()) io.ReadCloser {
+	w := &watchedStream{stream: stream, end: sync.OnceFunc(func() {
+		stream.Close()
+		end()
+	})}
+	w.stalled = time.AfterFunc(stallTimeout, w.end)
+	return w
+}
+
+type watchedStream struct {
+	stream  io.Reader
+	stalled *time.Timer
+	end     func()
+}
+
+func (w *watchedStream) Read(p []byte) (int, error) {
+	n, err := w.stream.Read(p)
+	w.stalled.Reset(stallTimeout)
+	return n, err
+}
+
+func (w *watchedStream) Close() error {
+	w.stalled.Stop()
+	w.end()
+	return nil
+}

@@ -1,0 +1,98 @@
+package rest
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"cube/api"
+)
+
+func (h *handler) imageRoutes(r *router) {
+	r.handle(routeImages, listAll(h, h.cluster.ListImages))
+	r.handle(routeBeginPush, writeBody("", withoutMeta(h.beginImagePush)))
+	r.handle(routeUploadBlob, write(h.uploadBlob))
+	r.handle(routeCommitImage, writeBody("", withoutID(h.cluster.CommitImage)))
+	r.handle(routeDeleteImage, writeBody("",
+		func(ctx context.Context, _ string, in api.ImageRemoval, m api.WriteMeta) (struct{}, error) {
+			return struct{}{}, h.cluster.DeleteImage(ctx, in, m)
+		}))
+}
+
+func (h *handler) beginImagePush(ctx context.Context, p api.ImagePush) ([]api.BlobUpload, error) {
+	missing, err := h.cluster.BeginImagePush(ctx, p)
+	return append([]api.BlobUpload{}, missing...), err // An empty list is encoded as [] rather than null.
+}
+
+// uploadBlob reads a chunk from the raw request body, which may be compressed with gzip.
+func (h *handler) uploadBlob(ctx context.Context, r *http.Request, _ api.WriteMeta) (*api.BlobUpload, error) {
+	query := r.URL.Query()
+	size, sizeErr := strconv.ParseInt(query.Get("size"), 10, 64)
+	offset, offsetErr := strconv.ParseInt(cmp.Or(query.Get("offset"), "0"), 10, 64)
+	if sizeErr != nil || offsetErr != nil {
+		return nil, api.Errorf(api.CodeInvalid, "the parameters size and offset must be numbers of bytes")
+	}
+	// Limit the compressed size too, because a gzip stream can be endless without producing any output.
+	chunk := io.LimitReader(r.Body, 2*api.MaxBlobChunk)
+	switch encoding := r.Header.Get("Content-Encoding"); encoding {
+	case "":
+	case "gzip":
+		var err error
+		if chunk, err = gzip.NewReader(chunk); err != nil {
+			return nil, api.Errorf(api.CodeInvalid, "the request body is not valid gzip: %w", err)
+		}
+	default:
+		return nil, api.Errorf(api.CodeInvalid, "unsupported Content-Encoding %.20q: use gzip or none", encoding)
+	}
+	at := api.BlobUpload{Blob: api.Blob{Digest: param(r, "digest"), Size: size}, Offset: offset}
+	return h.cluster.UploadBlob(ctx, query.Get("namespace"), at, chunk)
+}
+
+// ListImages implements api.Images.
+func (c *Client) ListImages(ctx context.Context, q api.Query) ([]*api.ImageView, api.ReadMeta, error) {
+	return get[[]*api.ImageView](ctx, c, routeImages.path(), q)
+}
+
+// BeginImagePush implements api.Images.
+func (c *Client) BeginImagePush(ctx context.Context, p api.ImagePush) ([]api.BlobUpload, error) {
+	return post[[]api.BlobUpload](ctx, c, routeBeginPush.path(), p, api.WriteMeta{})
+}
+
+// UploadBlob implements api.Images. It compresses the chunk for the transfer.
+func (c *Client) UploadBlob(ctx context.Context, namespace string, at api.BlobUpload,
+	chunk io.Reader) (*api.BlobUpload, error) {
+	var body bytes.Buffer
+	compressor, _ := gzip.NewWriterLevel(&body, gzip.BestSpeed) // only fails for an invalid level
+	if _, err := io.Copy(compressor, chunk); cmp.Or(err, compressor.Close()) != nil {
+		return nil, fmt.Errorf("failed to read layer %s: %w", api.ShortDigest(at.Digest), err)
+	}
+	query := url.Values{"namespace": {namespace}, "size": {fmt.Sprint(at.Size)}, "offset": {fmt.Sprint(at.Offset)}}
+	header := http.Header{"Content-Type": {"application/octet-stream"}, "Content-Encoding": {"gzip"}}
+	resp, err := c.send(ctx, http.MethodPut, routeUploadBlob.path(at.Digest)+"?"+query.Encode(), header, &body)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if err := json.NewDecoder(resp.Body).Decode(&at); err != nil {
+		return nil, api.Errorf(api.CodeUnavailable, "failed to read the response from %s: %w", c.address, err)
+	}
+	return &at, nil
+}
+
+// CommitImage implements api.Images.
+func (c *Client) CommitImage(ctx context.Context, p api.ImagePush, w api.WriteMeta) (*api.Image, error) {
+	return post[*api.Image](ctx, c, routeCommitImage.path(), p, w)
+}
+
+// DeleteImage implements api.Images.
+func (c *Client) DeleteImage(ctx context.Context, r api.ImageRemoval, w api.WriteMeta) error {
+	_, err := post[struct{}](ctx, c, routeDeleteImage.path(), r, w)
+	return err
+}

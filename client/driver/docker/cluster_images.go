@@ -1,0 +1,71 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// withClusterImages makes sure that the engine has the instance's images from the cluster's store. It returns a copy of
+// c that refers to these images by their names in the engine.
+func (d *Driver) withClusterImages(ctx context.Context, c *driver.Config,
+	progress driver.Progress) (*driver.Config, error) {
+	local := *c
+	local.Images = slices.Clone(c.Images)
+	for n, use := range c.Images {
+		if !api.IsClusterImage(use.Name) {
+			if err := d.checkNotClusterImage(ctx, use.Name); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		// Servers only authorize the names that they can see, so a name must not come from a variable.
+		ref, err := api.ParseImageRef(use.Name)
+		if err != nil || ref.Digest == "" || use.Name != use.Written || c.ImageSource == nil {
+			return nil, imageFailed(fmt.Errorf("image %s must be named in the task file without variables", use.Name))
+		}
+		name := engineName(api.NamespaceOf(c.Job), ref)
+		if err := d.ensureLoaded(ctx, c.ImageSource, ref, name, progress); err != nil {
+			return nil, err
+		}
+		local.Images[n].Name = name
+		if use.Name == c.Image {
+			local.Image = name
+		}
+	}
+	return &local, nil
+}
+
+// engineName returns the name of a cluster image in the engine. The digest becomes the tag, because Docker only
+// resolves digests for images that came from a registry. The namespace is included so that each namespace has to be
+// authorized by a server before it can use the image.
+func engineName(namespace string, ref api.ImageRef) string {
+	return api.ClusterImagePrefix + namespace + "/" + ref.Name + ":" + strings.TrimPrefix(ref.Digest, "sha256:")
+}
+
+// checkNotClusterImage prevents a job from running another namespace's image by its ID or under an alias.
+func (d *Driver) checkNotClusterImage(ctx context.Context, name string) error {
+	if !regexp.MustCompile(`(?i)^[0-9a-f]+$|^sha256:|cube\.internal`).MatchString(name) {
+		return nil
+	}
+	i, err := d.inspectImage(ctx, name)
+	switch {
+	case isNotFound(err):
+		return nil
+	case err != nil:
+		return startFailed(false, fmt.Errorf("failed to inspect image %s: %s", name, d.reason(err))).err
+	case slices.ContainsFunc(i.RepoTags, api.IsClusterImage):
+		return imageFailed(errors.New("image " + name + " is an ID or alias: use the image's name instead"))
+	}
+	return nil
+}
+
+func imageFailed(err error) error {
+	return &driver.StartError{Failure: api.FailureImage, Permanent: true, Err: err}
+}

@@ -1,0 +1,202 @@
+package docker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/docker/docker/api/types/image"
+	"github.com/docker/docker/pkg/jsonmessage"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/internal/ociarchive"
+)
+
+const (
+	// maxDownloadFailures is how many interrupted or corrupt downloads a start tolerates. A retry usually succeeds,
+	// because the node switches to another server or the server replaces its corrupt copy.
+	maxDownloadFailures = 3
+	// maxBaseCandidates is how many of the engine's images are searched for shared layers, newest first. Each costs a
+	// request.
+	maxBaseCandidates = 100
+	// unpackTimeout is how long the engine may take to unpack an archive after it has received the last byte.
+	unpackTimeout = 15 * time.Minute
+)
+
+// ensureLoaded loads a cluster image under the given name, unless the engine has that name already.
+func (d *Driver) ensureLoaded(ctx context.Context, source driver.ImageSource, ref api.ImageRef, name string,
+	progress driver.Progress) error {
+	unlock, err := d.loads.Lock(ctx, driver.Key{Part: name}) // Instances that start together share one download.
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if _, err := d.inspectImage(ctx, name); err == nil {
+		return nil
+	}
+	l := &imageLoad{source: source, name: name, progress: progress,
+		title: api.ImageRef{Name: ref.Name, Tag: ref.Tag}.String()}
+	progress("pulling " + l.title)
+	if l.manifest, err = source.Manifest(ctx, ref.Digest); err == nil {
+		err = d.loadMissingLayers(ctx, l)
+	}
+	// Even a canceled load may have added the image.
+	if i, err := d.inspectImage(context.WithoutCancel(ctx), name); err == nil {
+		d.pulled.addLoaded(i.ID, driver.ImageUse{Name: name, Written: ref.String()})
+	}
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("image %s cannot be loaded: %w", l.title, err)
+	if code := api.CodeOf(err); code == api.CodeNotFound || code == api.CodeForbidden {
+		return imageFailed(err)
+	}
+	return startFailed(false, err).err
+}
+
+// loadMissingLayers loads only the layers that the engine lacks, and falls back to the whole image if the engine
+// rejects that archive. This happens if the shared layers were pruned in the meantime.
+func (d *Driver) loadMissingLayers(ctx context.Context, l *imageLoad) error {
+	if err := l.manifest.Check(); err != nil {
+		return err
+	}
+	skip := d.sharedLayers(ctx, l.manifest.Layers)
+	for failures := 0; ; {
+		downloadErr, engineErr := d.load(ctx, l, skip)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case downloadErr != nil:
+			if failures++; failures == maxDownloadFailures || api.CodeOf(downloadErr) == api.CodeNotFound {
+				return downloadErr
+			}
+			d.log.Warn("failed to download image, retrying", "image", l.title, "error", downloadErr)
+		case engineErr != nil && skip > 0:
+			d.log.Warn("Docker rejected the image without its base layers; loading the whole image", "image", l.title,
+				"error", d.reason(engineErr))
+			skip = 0
+		case engineErr != nil:
+			return errors.New(d.reason(engineErr))
+		default:
+			d.log.Info("loaded image", "image", l.title, "layers", len(l.manifest.Layers), "reused", skip,
+				"bytes", l.received)
+			return nil
+		}
+	}
+}
+
+// sharedLayers returns how many of the layers the engine already has, counting from the base. A layer is only usable if
+// the layers below it are the same too. Errors are ignored, since they only make the download larger.
+func (d *Driver) sharedLayers(ctx context.Context, layers []api.Blob) (most int) {
+	list, cancel := d.withTimeout(ctx)
+	defer cancel()
+	images, _ := d.engine.ImageList(list, image.ListOptions{})
+	for _, candidate := range images[:min(len(images), maxBaseCandidates)] {
+		i, _ := d.inspectImage(list, candidate.ID)
+		n := 0
+		for n < len(layers) && n < len(i.RootFS.Layers) && layers[n].Digest == i.RootFS.Layers[n] {
+			n++
+		}
+		if most = max(most, n); most == len(layers) {
+			break
+		}
+	}
+	return most
+}
+
+// load streams one archive from the servers into the engine. It tells apart which of the two sides has failed.
+func (d *Driver) load(ctx context.Context, l *imageLoad, skip int) (downloadErr, engineErr error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	l.stalled = time.AfterFunc(d.pull, func() { cancel(errStalled) })
+	defer l.stalled.Stop()
+	l.patience = d.pull
+	archive, w := io.Pipe()
+	written := make(chan error, 1)
+	go func() {
+		err := l.write(ctx, w, skip)
+		written <- err // before the engine can notice the end of the archive
+		w.CloseWithError(err)
+	}()
+	engineErr = d.importArchive(ctx, archive)
+	if engineErr != nil && errors.Is(context.Cause(ctx), errStalled) {
+		downloadErr = errors.New("the transfer has stalled")
+	}
+	select {
+	case err := <-written:
+		if downloadErr == nil && !errors.Is(err, io.ErrClosedPipe) {
+			downloadErr = err
+		}
+	default: // The engine has stopped reading.
+		cancel(nil)
+		archive.Close()
+		<-written
+	}
+	return downloadErr, engineErr
+}
+
+func (d *Driver) importArchive(ctx context.Context, archive io.Reader) error {
+	response, err := d.engine.ImageLoad(ctx, archive)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	// The engine responds with 200 before it has loaded the image, so errors are reported in the response body.
+	for report := json.NewDecoder(response.Body); ; {
+		var m jsonmessage.JSONMessage
+		if err := report.Decode(&m); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("failed to read load progress: %w", err)
+		}
+		if m.Error != nil {
+			return m.Error
+		}
+	}
+}
+
+// imageLoad is the download of one image. Only one goroutine at a time uses it.
+type imageLoad struct {
+	source   driver.ImageSource
+	manifest *api.ImageManifest
+	name     string // in the engine
+	title    string // in messages
+	progress driver.Progress
+
+	stalled         *time.Timer
+	patience        time.Duration
+	received, total int64 // bytes
+}
+
+func (l *imageLoad) write(ctx context.Context, w io.Writer, skip int) error {
+	l.received = 0
+	l.total = 0
+	for _, b := range ociarchive.Included(*l.manifest, skip) {
+		l.total += b.Size
+	}
+	defer l.stalled.Reset(unpackTimeout)
+	return ociarchive.Write(w, l.name, *l.manifest, skip, func(b api.Blob) (io.ReadCloser, error) {
+		l.stalled.Stop() // Waiting for a busy server is not a stall.
+		defer l.stalled.Reset(l.patience)
+		stream, err := l.source.OpenBlob(ctx, l.manifest.Digest(), b.Digest)
+		return struct {
+			io.Reader
+			io.Closer
+		}{io.TeeReader(stream, l), stream}, err
+	})
+}
+
+// Write counts downloaded bytes.
+func (l *imageLoad) Write(p []byte) (int, error) {
+	before := l.received / mib
+	l.received += int64(len(p))
+	l.stalled.Reset(l.patience)
+	if l.received/mib > before {
+		l.progress(fmt.Sprintf("pulling %s: %d of %d MiB", l.title, l.received/mib, (l.total+mib-1)/mib))
+	}
+	return len(p), nil
+}

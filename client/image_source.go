@@ -1,0 +1,52 @@
+package client
+
+import (
+	"context"
+	"io"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/internal/signal"
+)
+
+// imageSource lets a driver download an allocation's images from whichever server the node is connected to. It
+// implements driver.ImageSource.
+type imageSource struct {
+	c          *Client
+	allocation api.ID
+	progress   driver.Progress
+}
+
+func (s imageSource) Manifest(ctx context.Context, image string) (*api.ImageManifest, error) {
+	return awaitImage(ctx, s, image, func(conn Conn, r api.ImageRequest) (*api.ImageManifest, error) {
+		return conn.ImageManifest(ctx, r)
+	})
+}
+
+func (s imageSource) OpenBlob(ctx context.Context, image, digest string) (io.ReadCloser, error) {
+	return awaitImage(ctx, s, image, func(conn Conn, r api.ImageRequest) (io.ReadCloser, error) {
+		return conn.OpenImageBlob(ctx, r, digest)
+	})
+}
+
+// awaitImage repeats a request until a server can answer it, so that a busy or unreachable server doesn't use up the
+// instance's restart attempts.
+func awaitImage[T any](ctx context.Context, s imageSource, image string,
+	request func(Conn, api.ImageRequest) (T, error)) (answer T, err error) {
+	for failures := 0; ; failures++ {
+		err = errNotConnected
+		if conn, ok := s.c.Current(); ok {
+			l := s.c.link
+			l.mu.Lock()
+			r := api.ImageRequest{Allocation: s.allocation, Image: image, Index: max(l.cluster.Index, l.pollIndex)}
+			l.mu.Unlock()
+			if answer, err = request(conn, r); !isTemporary(err) {
+				return answer, err
+			}
+		}
+		s.progress("waiting for the image: " + err.Error())
+		if !signal.Pause(ctx, retryDelay(failures)) {
+			return answer, ctx.Err()
+		}
+	}
+}
