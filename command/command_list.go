@@ -61,6 +61,7 @@ func (m *Meta) leafCommands() []*command {
 		newNodeAccept(m), newInvite(m, api.RoleClient), newServerAccept(m), newInvite(m, api.RoleServer),
 		newNamespaceList(m), newNamespaceStatus(m), newNamespaceSet(m),
 		newSecretSet(m), newSecretGet(m), newSecretList(m), newSecretHistory(m), newSecretRevert(m), newSecretDelete(m),
+		newImagePush(m), newImageList(m), newImageDelete(m),
 		newCertificateSet(m), newCertificateList(m), newCertificateDelete(m), newCertificateRenew(m), newNodeEdge(m),
 		newServerMembers(m), newServerLeave(m), newServerRestartTurn(m),
 		newTrustStatus(m), newTrustRoot(m), newTrustRotate(m), newRevokeInvite(m), newRecoveryKey(m),
@@ -100,7 +101,8 @@ checks that it can be restored. Backups don't contain volumes or logs.`,
 			example: "$ cube operator backup list"},
 		{meta: m, name: "operator snapshot", synopsis: "Save and restore the cluster's state",
 			description: `
-A snapshot contains the cluster state: jobs, allocations, nodes and evaluations. It does not contain logs or volumes.`,
+A snapshot contains the cluster state: jobs, allocations, nodes and evaluations. It does not contain logs, volumes or
+image layers.`,
 			example: "$ cube operator snapshot save cube.snap"},
 		{meta: m, name: "operator trust", synopsis: "Manage the root certificate and invitations",
 			description: "Machines identify each other by certificates, which Cube issues and renews automatically.",
@@ -158,6 +160,13 @@ its own namespace.`,
 			example: `
 $ cube secret set db-password
 $ cube secret list`},
+		{meta: m, name: "image", synopsis: "Upload images without a registry",
+			description: `
+The servers can store images and send them to the nodes, so you don't need a registry. A job can only use images from
+its own namespace.`,
+			example: `
+$ cube image push web:7
+$ cube image list`},
 		{meta: m, name: "certificate", synopsis: "Manage certificates for HTTPS",
 			description: `
 Cube gets and renews certificates for your routes automatically. You only need a custom certificate for a wildcard, a

@@ -26,7 +26,7 @@ func newTaskPlan(m *Meta) *command {
 		description: `
 Shows what 'cube task run' would change, without changing anything: the differences from the current version (+ added,
 - removed, ~ changed), which instances would be replaced, how they would be updated, where new ones would run, and
-what would not fit. Use - to read from standard input.
+what would not fit. Use - to read from standard input. Images in build blocks are built, but not uploaded.
 
 The last line is a command that runs the file only if nothing has changed since the plan.
 
@@ -45,6 +45,11 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 				return err
 			}
 			cluster, err := s.cluster()
+			if err != nil {
+				return err
+			}
+			images, err := buildImages(ctx, s, &submission)
+			images.close()
 			if err != nil {
 				return err
 			}

@@ -18,6 +18,8 @@ func newTaskRun(m *Meta) *command {
 Submits a task file: starts new jobs and updates existing ones. Use - to read from standard input. If any job in the
 file is invalid, nothing is submitted. Submitting an unchanged file does nothing.
 
+If a task has a build block, its image is first built with Docker on this computer and uploaded to the cluster.
+
 Waits until all instances are healthy, as defined by their checks and min_healthy_time. For batch jobs, waits until
 all instances complete. If you press Ctrl-C, the command detaches and the job keeps running.
 
@@ -37,6 +39,9 @@ $ cube task run -var version=1.28 web.hcl`,
 			}
 			cluster, err := s.cluster()
 			if err != nil {
+				return err
+			}
+			if err := buildAndPush(ctx, s, cluster, &submission, args[0]); err != nil {
 				return err
 			}
 			submission.CheckIndex = o.check.index

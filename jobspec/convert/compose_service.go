@@ -136,11 +136,12 @@ func (s *service) flag(as, when string) func(entry) {
 
 func (s *service) readBuild(e entry) {
 	if s.body.get("image") != nil {
-		s.drop(e.line, "build", "Cube does not build images", "build and push the image")
+		s.drop(e.line, "build", "a task cannot have both an image and a build block",
+			"push the image, or write a build block")
 		return
 	}
 	image := s.task.attr("image", placeholder(s.jobName(), s.name), e.line)
-	s.annotate(image, e.line, "build", "Cube does not build images", buildImage)
+	s.annotate(image, e.line, "build", "a build block has different options", buildImage)
 }
 
 func (s *service) jobName() string {

@@ -2,7 +2,7 @@ package convert
 
 const (
 	writeImage = "set the image name here"
-	buildImage = "build the image, push it to a registry, and set its name here"
+	buildImage = "replace this with a build block, or push the image and set its name here"
 )
 
 // placeholder returns a placeholder image name, so that a task without a valid image can still be converted. The job

@@ -1,0 +1,92 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+
+	"cube/api"
+	"cube/internal/ociarchive"
+)
+
+func newImagePush(m *Meta) *command {
+	var name string
+	var read readFlags
+	return &command{
+		meta: m, name: "image push", args: "<image>", min: 1, max: 1, namespaced: true, readsInput: true,
+		synopsis: "Upload an image to the cluster",
+		description: `
+Uploads an image from the local Docker engine to the servers, so that tasks in the same namespace can run it as
+cube.internal/<name>:<tag>. Only the layers that the servers lack are sent. If the upload is interrupted, run the
+command again to resume it.
+
+Use - to read a Docker or OCI image archive from standard input. This doesn't require Docker.`,
+		example: `
+$ cube image push web:7
+$ cube image push -name web:7 - < image.tar`,
+		flags: func(f *flag.FlagSet) {
+			f.StringVar(&name, "name", "", "Store the image as `name:tag`. Default: its own name without the registry.")
+			read.declareData(f)
+		},
+		run: func(ctx context.Context, s *session, args []string) error {
+			if err := read.check(); err != nil {
+				return err
+			}
+			cluster, err := s.cluster()
+			if err != nil {
+				return err
+			}
+			image, ref, err := pushNamedImage(ctx, s, cluster, args[0], name)
+			if err != nil {
+				return failed(err, "pushing %q", args[0])
+			}
+			if done, err := read.emit(s, image); done {
+				return err
+			}
+			s.print(fmt.Sprintf("Pushed %s (%s). To run it, set:\n\n    image = %q\n", ref.NameAndTag(),
+				api.ShortDigest(image.Digest()), ref))
+			return nil
+		},
+	}
+}
+
+// pushNamedImage pushes the image that source names, or the archive on standard input if source is "-".
+func pushNamedImage(ctx context.Context, s *session, cluster api.Cluster, source,
+	name string) (image *api.Image, ref api.ImageRef, err error) {
+	var archive *ociarchive.Archive
+	if source == "-" {
+		archive, err = ociarchive.Read(s.Stdin)
+	} else {
+		archive, err = saveImage(ctx, s, source)
+	}
+	if err != nil {
+		return nil, ref, err
+	}
+	defer archive.Close()
+	if name == "" && len(archive.Tags) != 1 {
+		return nil, ref, errors.New("the image has no unique name: set one with -name, such as -name web:7")
+	} else if name == "" {
+		name = withoutRegistry(archive.Tags[0])
+	}
+	if ref, err = api.ParseImageRef(name); err != nil {
+		return nil, ref, err
+	} else if ref.Digest != "" {
+		return nil, ref, errors.New("the name must not contain a digest: use a name such as web:7")
+	}
+	image, err = pushImage(ctx, s, cluster, s.imageNamespace(), ref, archive)
+	return image, ref, err
+}
+
+func (s *session) imageNamespace() string { return cmp.Or(s.general.namespace, api.DefaultNamespace) }
+
+// withoutRegistry turns a name such as ghcr.io/acme/web:7 into acme/web:7.
+func withoutRegistry(name string) string {
+	name = api.CanonicalImage(name)
+	if host, rest, ok := strings.Cut(name, "/"); ok && (strings.ContainsAny(host, ".:") || host == "localhost") {
+		return rest
+	}
+	return name
+}

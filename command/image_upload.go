@@ -1,0 +1,104 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"cube/api"
+	"cube/internal/ociarchive"
+	"cube/internal/signal"
+)
+
+const (
+	// uploadPatience is how long a push keeps retrying without making progress.
+	uploadPatience = 2 * time.Minute
+	// uploadReportInterval is the minimum time between two progress lines.
+	uploadReportInterval = 2 * time.Second
+)
+
+// imageUpload is the state of a push.
+type imageUpload struct {
+	s       *session
+	cluster api.Cluster
+	push    api.ImagePush
+	archive *ociarchive.Archive
+
+	begun      bool  // the servers have answered at least once
+	sent       int64 // bytes, before compression
+	progressAt time.Time
+	reportedAt time.Time
+}
+
+// pushImage uploads the blobs that the servers lack and commits the image. It resumes after a lost connection or a
+// change of leader. Progress goes to standard error.
+func pushImage(ctx context.Context, s *session, cluster api.Cluster, namespace string, ref api.ImageRef,
+	archive *ociarchive.Archive) (*api.Image, error) {
+	u := &imageUpload{s: s, cluster: cluster, archive: archive, progressAt: s.Now(), reportedAt: s.Now(),
+		push: api.ImagePush{Namespace: namespace, Name: ref.Name, Tag: ref.Tag, ImageManifest: archive.ImageManifest}}
+	for warned := ""; ; {
+		image, err := u.attempt(ctx)
+		if err == nil {
+			s.logStep(false, "sent %s of %s", api.FormatBytes(u.sent), api.FormatBytes(archive.Size()))
+			return image, nil
+		}
+		if !u.shouldRetry(err) {
+			return nil, err
+		}
+		if err.Error() != warned {
+			warned = err.Error()
+			s.logStep(false, "retrying: %s", warned)
+		}
+		if !signal.Pause(ctx, writeRetryPause) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (u *imageUpload) shouldRetry(err error) bool {
+	code := api.CodeOf(err)
+	resumable := code == api.CodeConflict || code == api.CodeUnknown || code == api.CodeUnavailable
+	return (api.NothingWritten(err) || resumable && u.begun) && u.s.Now().Sub(u.progressAt) < uploadPatience
+}
+
+func (u *imageUpload) attempt(ctx context.Context) (*api.Image, error) {
+	missing, err := u.cluster.BeginImagePush(ctx, u.push)
+	if err != nil {
+		return nil, err
+	}
+	u.begun = true
+	total := u.sent
+	for _, b := range missing {
+		total += b.Size - b.Offset
+	}
+	for _, at := range missing {
+		for at.Offset < at.Size {
+			chunk := io.NewSectionReader(u.archive.Open(at.Digest), at.Offset, api.MaxBlobChunk)
+			next, err := u.cluster.UploadBlob(ctx, u.push.Namespace, at, chunk)
+			if err != nil {
+				return nil, err
+			}
+			if next.Offset <= at.Offset {
+				return nil, fmt.Errorf("the server did not store any part of layer %s", api.ShortDigest(at.Digest))
+			}
+			u.report(next.Offset-at.Offset, total)
+			at.Offset = next.Offset
+		}
+	}
+	return u.cluster.CommitImage(ctx, u.push, api.WriteMeta{})
+}
+
+func (u *imageUpload) report(sent, total int64) {
+	u.sent += sent
+	u.progressAt = u.s.Now()
+	if u.sent < total && u.progressAt.Sub(u.reportedAt) >= uploadReportInterval {
+		u.reportedAt = u.progressAt
+		u.s.logStep(false, "uploading: %s of %s", api.FormatBytes(u.sent), api.FormatBytes(total))
+	}
+}
+
+// logStep prints a line of progress to standard error, which keeps standard output free for JSON.
+func (s *session) logStep(heading bool, format string, args ...any) {
+	fmt.Fprintln(s.Stderr, stamped(heading, clockText(s.Now(), false), printable(fmt.Sprintf(format, args...))))
+}

@@ -1,0 +1,144 @@
+package command
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/internal/ociarchive"
+	"cube/jobspec"
+)
+
+// builtImage is the result of a task's build block.
+type builtImage struct {
+	namespace, task string
+	archive         *ociarchive.Archive
+}
+
+type builtImages []builtImage
+
+// buildImages runs the file's build blocks with the local Docker engine and records the results in sub. The caller must
+// close the result, even if there is an error.
+func buildImages(ctx context.Context, s *session, sub *api.Submission) (images builtImages, err error) {
+	if !strings.Contains(sub.Source, "build") {
+		return nil, nil // Skip parsing, which is slow for large files.
+	}
+	file, err := jobspec.ParseIn(sub.Namespace, []byte(sub.Source), sub.FileName, sub.Variables)
+	if err != nil {
+		return nil, nil // The servers report this error.
+	}
+	for _, j := range file.Jobs {
+		for _, b := range j.Builds() {
+			archive, err := buildImage(ctx, s, j, b)
+			if err != nil {
+				return images, failed(err, "building %q", taskPath(j.Name, b.Task))
+			}
+			images = append(images, builtImage{j.Namespace(), b.Task, archive})
+			sub.Built = append(sub.Built,
+				api.BuiltImage{Job: j.Name, Task: b.Task, Digest: archive.Digest(), Architecture: archive.Architecture})
+		}
+	}
+	return images, nil
+}
+
+func buildImage(ctx context.Context, s *session, j *api.Job, b api.Build) (*ociarchive.Archive, error) {
+	// A file from standard input has no directory in its name, so its paths are relative to the working directory.
+	dir, err := filepath.Abs(resolvePath(filepath.Dir(j.Source.FileName), b.Context))
+	if err != nil {
+		return nil, err
+	}
+	dockerfile := resolvePath(dir, b.Dockerfile)
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return nil, buildError(j, b, "context", "there is no directory %s", dir)
+	}
+	if info, err := os.Stat(dockerfile); err != nil || info.IsDir() {
+		return nil, buildError(j, b, "dockerfile", "there is no file %s: create it, or set dockerfile", dockerfile)
+	}
+	options := buildOptions(b, dir, dockerfile)
+	// The tag keeps the image in Docker's build cache. It depends on the options, so that concurrent builds of
+	// different projects don't export each other's images.
+	tag := fmt.Sprintf("cube-build/%s:%.6x", b.Task, sha256.Sum256(fmt.Appendf(nil, "%q", options)))
+	cmd, err := dockerCommand(ctx, s, slices.Concat([]string{"build", "--tag=" + tag}, options)...)
+	if err != nil {
+		return nil, err
+	}
+	cmd.Stdout, cmd.Stderr = s.Stderr, s.Stderr
+	s.logStep(true, "Building %q", taskPath(j.Name, b.Task))
+	if err := cmd.Run(); err != nil {
+		return nil, fmt.Errorf("'docker build' failed (%w): see its output above. Nothing was submitted", err)
+	}
+	return saveImage(ctx, s, tag)
+}
+
+func resolvePath(dir, path string) string {
+	if path = filepath.FromSlash(path); filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(dir, path)
+}
+
+func buildOptions(b api.Build, dir, dockerfile string) []string {
+	options := []string{"--file=" + dockerfile}
+	if b.Target != "" {
+		options = append(options, "--target="+b.Target)
+	}
+	if b.Platform != "" {
+		options = append(options, "--platform="+b.Platform)
+	}
+	for _, name := range sortedKeys(b.Args) {
+		options = append(options, "--build-arg="+name+"="+b.Args[name])
+	}
+	return append(options, dir)
+}
+
+// buildError returns an error that starts with the position of a key in the build block.
+func buildError(j *api.Job, b api.Build, key, format string, args ...any) error {
+	field := &api.FieldError{Path: []string{fmt.Sprintf("task %q", b.Task), "build", key},
+		Err: fmt.Errorf(format, args...)}
+	if at := jobspec.Locate(j, field); at != nil {
+		return fmt.Errorf("%s:%d:%d: %w", at.File, at.Line, at.Column, field.Err)
+	}
+	return field
+}
+
+// push uploads the images. It first has the servers check the file, so that nothing is uploaded for a job that they
+// would reject.
+func (images builtImages) push(ctx context.Context, s *session, cluster api.Cluster, sub api.Submission) error {
+	if len(images) == 0 {
+		return nil
+	}
+	if _, err := cluster.PlanJobs(ctx, sub); err != nil {
+		return err
+	}
+	for _, i := range images {
+		s.logStep(true, "Pushing the image of %q (%s)", i.task, api.ShortDigest(i.archive.Digest()))
+		if _, err := pushImage(ctx, s, cluster, i.namespace, api.ImageRef{Name: i.task}, i.archive); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (images builtImages) close() {
+	for _, i := range images {
+		i.archive.Close()
+	}
+}
+
+// buildAndPush runs the file's build blocks, uploads the images and records them in sub.
+func buildAndPush(ctx context.Context, s *session, cluster api.Cluster, sub *api.Submission, path string) error {
+	images, err := buildImages(ctx, s, sub)
+	defer images.close()
+	if err != nil {
+		return err
+	}
+	if err := images.push(ctx, s, cluster, *sub); err != nil {
+		return failed(err, "running %q", path)
+	}
+	return nil
+}
