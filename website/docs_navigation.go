@@ -14,6 +14,7 @@ func navigation() []group {
 		}},
 		{Title: "Guides", entries: []entry{
 			{"web-app", "Deploy a web app", "Run an app with a database, a password and a host name."},
+			{"ship-code", "Ship your code", "Build and upload images without a registry."},
 			{"scheduled-jobs", "Run a cron job", "Run batch jobs on a schedule or on demand."},
 			{"updates", "Update safely", "Roll out a new version without downtime, and roll it back."},
 			{"add-a-machine", "Add a machine", "Join a client or a server, by hand or automatically."},

@@ -51,6 +51,7 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/backup.md",
 		"website/docs/scheduled-jobs.md",
 		"website/docs/web-app.md",
+		"website/docs/ship-code.md",
 		"website/docs/ui.md",
 	} {
 		t.Run(filepath.Base(page), func(t *testing.T) { runPage(t, page, 0) })
