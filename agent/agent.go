@@ -148,7 +148,7 @@ func (a *Agent) open() error {
 		Credentials: a.serverCredentials, Name: a.cfg.Name, Version: version.Number, DataDir: serverDir,
 		Listener: a.rpc, Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr, ACME: a.cfg.Server.ACME,
 		Joining: len(a.cfg.Join) > 0, BootstrapExpect: a.cfg.Server.BootstrapExpect, Dev: a.cfg.Dev,
-		Backups:    a.cfg.Server.Backups,
+		Backups: a.cfg.Server.Backups, MeasureHost: a.hostMeasurer(),
 		Membership: a.pool, Wire: server.Wire{NewWorker: rest.NewWorker, NewPeer: rest.NewPeer,
 			NewCluster:   func(rt http.RoundTripper) api.Cluster { return rest.NewTransportClient(rt) },
 			NewMigrator:  func(rt http.RoundTripper) api.DataMigrator { return rest.NewTransportClient(rt) },
@@ -200,7 +200,7 @@ func (a *Agent) newClient() error {
 		KeepImages: a.cfg.Client.KeepImages, Tuning: client.Tuning{ImageGC: a.cfg.Client.ImageGCInterval},
 		Connect: a.connect, Joined: func() bool { return a.connector.Credentials.Joined() },
 		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rest.DecodeJob,
-		Logger: a.logger.Named("client"),
+		MeasureHost: a.hostMeasurer(), Logger: a.logger.Named("client"),
 	}
 	if customize := a.cfg.Client.Customize; customize != nil {
 		customize(&cfg)

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"net/netip"
 	"time"
 
@@ -46,6 +47,9 @@ type Config struct {
 	Debug    bool // serve Go profiles (pprof) on the HTTP API
 
 	DisableUI bool // don't serve the web UI; the documentation is always served
+
+	// MeasureHost lets tests replace the measurements that 'cube operator doctor' takes on this machine.
+	MeasureHost func(context.Context, api.HostQuery) api.HostFacts
 
 	Network Network // defaults to the host network
 	// Executable is the cube binary to run as the edge process. If it is empty, as for agents that are embedded in

@@ -15,6 +15,8 @@ type Peer interface {
 	// Deliver forwards a batch of node reports. It commits the valid reports in order and returns once all have been
 	// committed. It is safe to deliver the same batch twice.
 	Deliver(ctx context.Context, r *ReportBatch) (*ReportBatchAnswer, error)
+	// ServerFacts measures the server's machine for Doctor.Diagnose. It doesn't require the leader.
+	ServerFacts(ctx context.Context, _ *struct{}) (*MachineFacts, error)
 	// Admit forwards a new machine's request to join.
 	Admit(ctx context.Context, a *Applicant) (*JoinAnswer, error)
 }

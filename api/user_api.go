@@ -39,6 +39,7 @@ type Cluster interface {
 	Operator
 	RestartTurns
 	Searcher
+	Doctor
 }
 
 // Submission is the body of a `task run` request: either HCL source with its variables, or a job. Exactly one of Source

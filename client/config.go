@@ -63,6 +63,8 @@ type Config struct {
 	// Edge receives routes and service endpoints. It is optional.
 	Edge Edge
 
+	// MeasureHost is optional. It reports on the node's machine for Client.Facts.
+	MeasureHost func(context.Context, api.HostQuery) api.HostFacts
 	// Machine reports the host's resources and load. The default implementation reads /proc.
 	Machine Machine
 	Tuning  Tuning

@@ -70,6 +70,7 @@ func (m *Meta) leafCommands() []*command {
 		newSnapshotSave(m), newSnapshotRestore(m), newBackupList(m), newBackupNow(m), newBackupRestore(m),
 		newTokenCreate(m), newTokenList(m), newTokenRevoke(m), newAccessInvite(m), newLogin(m), newLogout(m),
 		newUI(m), newUIHost(m),
+		newOperatorDoctor(m),
 		newVersion(m),
 	)
 }

@@ -34,6 +34,7 @@ type fakeCluster struct {
 	api.Certificates
 	api.AuditLog
 	api.Searcher
+	api.Doctor
 	api.Secrets
 	api.Images
 	api.TaskFiles

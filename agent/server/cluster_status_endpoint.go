@@ -24,6 +24,14 @@ const statusRefresh = 2 * time.Second
 
 // ClusterStatus implements api.Operator. It queries the health of every server.
 func (s *Server) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
+	out, meta, err := s.statusWithAllProblems(ctx, q)
+	if err == nil {
+		keepWorstProblems(out)
+	}
+	return out, meta, err
+}
+
+func (s *Server) statusWithAllProblems(ctx context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
 	q.Wait = min(cmp.Or(q.Wait, statusRefresh), statusRefresh)
 	out, meta, err := read(ctx, s, q, lookup[*api.ClusterStatus]{
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableAny}),
@@ -60,7 +68,6 @@ func (s *Server) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterSt
 	out.Spare = max(0, out.Healthy-out.Voters/2-1)
 	out.Problems = append(out.Problems, wording.ServerProblems(out)...)
 	s.addBackups(out)
-	keepWorstProblems(out)
 	return out, meta, nil
 }
 

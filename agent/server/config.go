@@ -37,6 +37,9 @@ type Config struct {
 	// Dev runs a single throwaway server. It uses relaxed Raft timers, skips fsync, and rejects other servers.
 	Dev bool
 
+	// MeasureHost is optional. It reports on the server's machine for Server.Diagnose.
+	MeasureHost func(context.Context, api.HostQuery) api.HostFacts
+
 	Membership Membership
 	Wire
 

@@ -135,6 +135,9 @@ type worker struct{}
 
 func (worker) Ping(context.Context) error                   { return nil }
 func (worker) Stats(context.Context) (*api.NodeLoad, error) { return &api.NodeLoad{CPU: 1}, nil }
+func (worker) Facts(context.Context, *api.FactsRequest) (*api.MachineFacts, error) {
+	return &api.MachineFacts{}, nil
+}
 func (worker) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage, err error) {
 	for _, id := range ids {
 		all = append(all, api.AllocationUsage{ID: id, Usage: api.Usage{CPU: 10, Memory: 20}})

@@ -67,6 +67,7 @@ type Server struct {
 	images       *imageIndex
 	status       *statusCache
 	metrics      *counters
+	diagnosing   chan struct{} // holds a value during Diagnose, so that parallel calls can't flood the nodes
 
 	upgrade      rulesUpgrade
 	incompatible incompatibleServers
@@ -117,6 +118,7 @@ func New(cfg Config) (*Server, error) {
 		cfg:          cfg,
 		boot:         rand.Uint64(),
 		status:       newStatusCache(),
+		diagnosing:   make(chan struct{}, 1),
 		logger:       cfg.Logger,
 		machine:      fsm.New(),
 		registry:     sessions.NewRegistry(),

@@ -52,6 +52,11 @@ func internalHandler[In, Out any](f func(ctx context.Context, in *In) (*Out, err
 type internalClient struct{ http *http.Client }
 
 func call[In, Out any](ctx context.Context, m internalClient, path string, in *In) (*Out, error) {
+	return callWithLimit[In, Out](ctx, m, path, in, maxInternalBody)
+}
+
+// callWithLimit is like call, but reads at most limit bytes of the response.
+func callWithLimit[In, Out any](ctx context.Context, m internalClient, path string, in *In, limit int64) (*Out, error) {
 	b, err := json.Marshal(in)
 	if err != nil {
 		return nil, fmt.Errorf("failed to encode the request to %s: %w", path, err)
@@ -72,7 +77,7 @@ func call[In, Out any](ctx context.Context, m internalClient, path string, in *I
 	if resp.StatusCode/100 != 2 {
 		return nil, responseError(resp, "the other agent")
 	}
-	b, err = io.ReadAll(io.LimitReader(resp.Body, maxInternalBody))
+	b, err = io.ReadAll(io.LimitReader(resp.Body, limit))
 	if err != nil {
 		return nil, api.Errorf(api.CodeUnavailable, "failed to read the response to %s: %w", path, err)
 	}

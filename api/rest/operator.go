@@ -30,6 +30,7 @@ func (h *handler) operatorRoutes(r *router) {
 		return m, err
 	}))
 	r.handle(routeStatus, readAll(h, h.cluster.ClusterStatus))
+	r.handle(routeDoctor, h.diagnose)
 	r.handle(routeSearch, h.search)
 	r.handle(routePeers, h.unindexedRead(func(ctx context.Context) (any, error) {
 		p, err := h.cluster.RaftPeers(ctx)

@@ -33,6 +33,7 @@ type echo struct {
 	api.Images       // nil: tested in internal/cubetest
 	api.AuditLog
 	api.Searcher
+	api.Doctor
 	api.JobBrowser
 
 	err   error
@@ -955,6 +956,9 @@ func TestWorker(t *testing.T) {
 type node struct{}
 
 func (*node) Ping(context.Context) error { return nil }
+func (*node) Facts(context.Context, *api.FactsRequest) (*api.MachineFacts, error) {
+	return &api.MachineFacts{}, nil
+}
 func (*node) Stats(context.Context) (*api.NodeLoad, error) {
 	return &api.NodeLoad{CPU: 12, Load1: 0.5}, nil
 }

@@ -137,6 +137,7 @@ var (
 	// The cluster
 	routeHealth     = Route{"GET /v1/health", "", ScopeCaller, "cluster.health"}
 	routeStatus     = Route{"GET /v1/status", api.CapRead, ScopeFiltered, "cluster.read"}
+	routeDoctor     = Route{"GET /v1/operator/doctor", api.CapNode, ScopeCluster, "cluster.doctor"}
 	routeSearch     = Route{"GET /v1/search", api.CapRead, ScopeFiltered, "cluster.search"}
 	routeLeader     = Route{"GET /v1/leader", api.CapRead, ScopeFiltered, "cluster.read"}
 	routeMembers    = Route{"GET /v1/members", api.CapRead, ScopeFiltered, "cluster.read"}

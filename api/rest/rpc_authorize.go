@@ -29,6 +29,7 @@ func NewRPCHandler(d api.Dispatcher, p api.Peer, sender senderFunc) CallFunc {
 	serve(methods, secretsMethod(),
 		fromNode(sender, func(in *api.SecretQuery) string { return in.Node }, d.AllocationSecrets))
 	serve(methods, sessionsMethod(), fromServer(sender, p.Sessions))
+	serve(methods, methodServerFacts, fromServer(sender, p.ServerFacts))
 	serve(methods, enrollMethod(), fromServer(sender, p.Enroll))
 	serve(methods, admitMethod(), fromServer(sender, p.Admit))
 	serve(methods, deliverMethod(), fromServer(sender, p.Deliver))

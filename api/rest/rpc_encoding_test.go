@@ -153,6 +153,10 @@ func (m machines) Deliver(_ context.Context, b *api.ReportBatch) (*api.ReportBat
 	return out, m.failing
 }
 
+func (m machines) ServerFacts(context.Context, *struct{}) (*api.MachineFacts, error) {
+	return &api.MachineFacts{}, m.failing
+}
+
 // TestCalls makes each kind of call between agents.
 func TestCalls(t *testing.T) {
 	ctx := t.Context()
@@ -191,6 +195,10 @@ func TestCalls(t *testing.T) {
 		"a node as a server": func() error { _, err := NewPeer(asNode).Deliver(ctx, &api.ReportBatch{}); return err }(),
 		"a node asks for a restart turn": func() error {
 			_, err := NewPeer(asNode).GrantRestartTurn(ctx, &api.RestartTurnRequest{})
+			return err
+		}(),
+		"a node asking for facts": func() error {
+			_, err := NewPeer(asNode).ServerFacts(ctx, &struct{}{})
 			return err
 		}(),
 		"a server as a node": func() error {

@@ -34,6 +34,9 @@ func NewWorkerHandler(worker api.Worker) http.Handler {
 	r.Post(pathStats, internalHandler(func(ctx context.Context, _ *struct{}) (*api.NodeLoad, error) {
 		return worker.Stats(ctx)
 	}))
+	r.Post(pathFacts, internalHandler(func(ctx context.Context, q *api.FactsRequest) (*api.MachineFacts, error) {
+		return worker.Facts(ctx, q)
+	}))
 	r.Post(pathUsage, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]api.AllocationUsage, error) {
 		measured, err := worker.Usage(ctx, *ids)
 		return &measured, err

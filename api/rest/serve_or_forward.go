@@ -16,5 +16,7 @@ func Local(r *http.Request) bool {
 }
 
 // AllowedWithoutLeader reports whether r can be served by any server while the cluster has no leader. This applies to
-// the peer list, which operators need to diagnose the outage.
-func AllowedWithoutLeader(r *http.Request) bool { return r.URL.Path == "/v1/operator/raft/peers" }
+// the peer list and the doctor, which operators need to diagnose the outage.
+func AllowedWithoutLeader(r *http.Request) bool {
+	return r.URL.Path == "/v1/operator/raft/peers" || r.URL.Path == "/v1/operator/doctor"
+}

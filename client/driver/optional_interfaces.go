@@ -2,6 +2,8 @@ package driver
 
 import (
 	"context"
+
+	"cube/api"
 )
 
 // ImageUse is an image that a task refers to.
@@ -36,6 +38,13 @@ type Orphan struct {
 type OrphanLister interface {
 	// Orphans returns the orphans, including stopped ones, sorted by name.
 	Orphans(ctx context.Context) ([]Orphan, error)
+}
+
+// EngineInspector is implemented by drivers that use a container engine.
+type EngineInspector interface {
+	// EngineFacts describes the engine, and checks whether the given images can still be pulled with the logins that
+	// access allows. It downloads no layers. On error, the result is nil.
+	EngineFacts(ctx context.Context, access api.NodeAccess, images []api.JobImage) (*api.EngineFacts, error)
 }
 
 // HostUsers is implemented by drivers that run programs as users of the host.

@@ -18,6 +18,7 @@ internal/notracing
 internal/signal            api
 internal/wire
 api/wording                api internal/stablesort
+api/doctor                 api api/wording internal/stablesort
 fsm/rowtree
 fsm/balance                api
 fsm/deployment             api
@@ -83,7 +84,7 @@ agent/server               agent/server/auditlog agent/server/certificates agent
                            agent/server/raftnode agent/server/routing agent/server/sessions api api/wording fsm
                            fsm/balance fsm/launch internal/identity internal/local internal/seal internal/session
                            internal/signal internal/stablesort jobspec scheduler scheduler/rollout scheduler/whatif
-                           agent/server/backup
+                           agent/server/backup api/doctor
                            agent/server/imagestore internal/ociarchive
 agent/join                 api internal/identity
 website                    internal/stablesort

@@ -1,0 +1,214 @@
+package agent
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+)
+
+const (
+	// syncSamples is the number of writes whose median is reported, so that a single stall doesn't count.
+	syncSamples = 9
+	// syncBudget is the time after which no more samples are taken on a slow disk.
+	syncBudget       = 2 * time.Second
+	systemctlTimeout = 2 * time.Second
+)
+
+// hostMeasurer returns the function with which the server and the client measure this machine.
+func (a *Agent) hostMeasurer() func(context.Context, api.HostQuery) api.HostFacts {
+	measure, started := a.cfg.MeasureHost, time.Now()
+	if measure == nil {
+		measure = measureHost
+	}
+	return func(ctx context.Context, q api.HostQuery) api.HostFacts {
+		facts := measure(ctx, q)
+		facts.Uptime = time.Since(started)
+		return facts
+	}
+}
+
+// measureHost collects the facts about this machine. Facts that can't be read are left at zero.
+func measureHost(ctx context.Context, q api.HostQuery) api.HostFacts {
+	f := api.HostFacts{Clock: time.Now(), BootID: readText("/proc/sys/kernel/random/boot_id")}
+	for _, dir := range append([]string{q.DataDir}, q.Dirs...) {
+		disk, err := measureDisk(dir)
+		known := slices.ContainsFunc(f.Disks, func(d api.DiskFacts) bool { return d.Mount == disk.Mount })
+		if err == nil && !known && len(f.Disks) < api.MaxDisks {
+			f.Disks = append(f.Disks, disk)
+		}
+	}
+	var err error
+	if f.SyncTime, err = probeWrites(q.DataDir, q.Sync); err != nil {
+		f.WriteError = err.Error()
+	}
+	f.Files = openFiles()
+	f.Memory = parseMemory(readText("/proc/meminfo"))
+	f.Connections = api.Utilization{Used: readNumber("/proc/sys/net/netfilter/nf_conntrack_count"),
+		Total: readNumber("/proc/sys/net/netfilter/nf_conntrack_max")}
+	f.Unit = systemdUnit(ctx)
+	f.Took = time.Since(f.Clock)
+	return f
+}
+
+func readText(path string) string {
+	b, _ := os.ReadFile(path) // A missing file means that the fact is unknown.
+	return strings.TrimSpace(string(b))
+}
+
+func readNumber(path string) uint64 {
+	n, _ := strconv.ParseUint(readText(path), 10, 64) // 0 means unknown
+	return n
+}
+
+func measureDisk(dir string) (api.DiskFacts, error) {
+	var fs unix.Statfs_t
+	if err := unix.Statfs(dir, &fs); err != nil {
+		return api.DiskFacts{}, err
+	}
+	// Like df, leave out the blocks that are reserved for root. Otherwise, a disk would look fuller than df says.
+	used, available := (fs.Blocks-fs.Bfree)*uint64(fs.Bsize), fs.Bavail*uint64(fs.Bsize)
+	return api.DiskFacts{
+		Mount:    mountPoint(dir),
+		Space:    api.Utilization{Used: used, Total: used + available},
+		Inodes:   api.Utilization{Used: fs.Files - min(fs.Ffree, fs.Files), Total: fs.Files},
+		InMemory: uint32(fs.Type) == unix.TMPFS_MAGIC || uint32(fs.Type) == unix.RAMFS_MAGIC,
+	}, nil
+}
+
+// mountPoint returns the topmost parent of dir that is on the same device.
+func mountPoint(dir string) string {
+	if abs, err := filepath.Abs(dir); err == nil {
+		dir = abs
+	}
+	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
+		dir = resolved
+	}
+	for parent := filepath.Dir(dir); parent != dir; dir, parent = parent, filepath.Dir(parent) {
+		var inner, outer unix.Stat_t
+		if unix.Stat(dir, &inner) != nil || unix.Stat(parent, &outer) != nil || inner.Dev != outer.Dev {
+			break
+		}
+	}
+	return dir
+}
+
+// probeWrites checks that dir is writable. If sync is set, it also returns the median time to write and sync a block.
+func probeWrites(dir string, sync bool) (time.Duration, error) {
+	file, err := os.CreateTemp(dir, ".probe-")
+	if err != nil {
+		return 0, writeFailure(dir, err)
+	}
+	defer file.Close()
+	// Removing the file first means that a crash leaves nothing behind.
+	if err := os.Remove(file.Name()); err != nil {
+		return 0, writeFailure(dir, err)
+	}
+	block := make([]byte, 4096)
+	rand.Read(block) // Some file systems don't store zeros.
+	var samples []time.Duration
+	for began := time.Now(); len(samples) == 0 || len(samples) < syncSamples && time.Since(began) < syncBudget; {
+		start := time.Now()
+		if _, err := file.WriteAt(block, 0); err != nil || !sync {
+			return 0, writeFailure(dir, err)
+		}
+		if err := unix.Fdatasync(int(file.Fd())); err != nil {
+			return 0, writeFailure(dir, err)
+		}
+		samples = append(samples, time.Since(start))
+	}
+	slices.Sort(samples)
+	return samples[(len(samples)-1)/2], nil
+}
+
+// writeFailure replaces the name of the temporary file in err with dir. It returns nil if err is nil.
+func writeFailure(dir string, err error) error {
+	var errno unix.Errno
+	if errors.As(err, &errno) {
+		return fmt.Errorf("%s: %w", dir, errno)
+	}
+	return err
+}
+
+func openFiles() api.Utilization {
+	var limit unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
+		return api.Utilization{}
+	}
+	open, err := os.ReadDir("/proc/self/fd")
+	if errors.Is(err, unix.EMFILE) {
+		return api.Utilization{Used: limit.Cur, Total: limit.Cur}
+	}
+	return api.Utilization{Used: uint64(len(open)), Total: limit.Cur}
+}
+
+// parseMemory parses the contents of /proc/meminfo.
+func parseMemory(meminfo string) api.Utilization {
+	values := map[string]uint64{}
+	for line := range strings.Lines(meminfo) {
+		var name string
+		var kib uint64
+		if _, err := fmt.Sscan(line, &name, &kib); err == nil {
+			values[name] = kib << 10
+		}
+	}
+	available, ok := values["MemAvailable:"]
+	if !ok {
+		return api.Utilization{}
+	}
+	total := values["MemTotal:"]
+	return api.Utilization{Used: total - min(available, total), Total: total}
+}
+
+// systemdUnit asks systemd for the effective settings of the agent's service, which include all drop-in files.
+func systemdUnit(ctx context.Context) api.SystemdUnit {
+	name := serviceName(readText("/proc/self/cgroup"))
+	if name == "" {
+		return api.SystemdUnit{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, systemctlTimeout)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, "systemctl", "show", "--property=Id,MainPID,KillMode,Restart,UnitFileState",
+		"--", name).Output()
+	if err != nil {
+		return api.SystemdUnit{}
+	}
+	return parseUnit(string(out), os.Getpid())
+}
+
+// serviceName returns the systemd service in the contents of /proc/PID/cgroup, or "" if there is none.
+func serviceName(cgroups string) string {
+	for line := range strings.Lines(cgroups) {
+		if name := path.Base(strings.TrimSpace(line)); strings.HasSuffix(name, ".service") {
+			return name
+		}
+	}
+	return ""
+}
+
+// parseUnit parses the output of 'systemctl show'. It returns the zero value if the service's main process is not pid,
+// for example if a CI runner has started the agent.
+func parseUnit(output string, pid int) api.SystemdUnit {
+	values := map[string]string{}
+	for line := range strings.Lines(output) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		values[key] = value
+	}
+	if values["MainPID"] != strconv.Itoa(pid) {
+		return api.SystemdUnit{}
+	}
+	return api.SystemdUnit{Name: values["Id"], KillMode: values["KillMode"], Restart: values["Restart"],
+		UnitFileState: values["UnitFileState"]}
+}

@@ -1,0 +1,67 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"cube/api"
+)
+
+// ServerFacts implements api.Peer.
+func (s *Server) ServerFacts(ctx context.Context, _ *struct{}) (*api.MachineFacts, error) {
+	facts := &api.MachineFacts{Settings: s.cfg.sharedSettings()}
+	if measure := s.cfg.MeasureHost; measure != nil {
+		// A write to a stalled disk can't be canceled, so the caller must be able to leave without the result.
+		measured := make(chan api.HostFacts, 1)
+		go func() { measured <- measure(ctx, api.HostQuery{DataDir: s.cfg.DataDir, Sync: !s.cfg.Dev}) }()
+		select {
+		case facts.HostFacts = <-measured:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	start := time.Now()
+	facts.Unreachable = s.unreachableServers(ctx)
+	facts.Took += time.Since(start)
+	return facts, nil
+}
+
+// unreachableServers opens a new connection to every other server, since firewalls often spare existing connections.
+func (s *Server) unreachableServers(ctx context.Context) []string {
+	peers := s.node.Servers()
+	failed := make([]string, len(peers))
+	var all sync.WaitGroup
+	for i, peer := range peers {
+		if id := string(peer.ID); id != s.cfg.ID {
+			all.Go(func() {
+				if _, err := s.greet(ctx, id, string(peer.Address)); err != nil {
+					failed[i] = id
+				}
+			})
+		}
+	}
+	all.Wait()
+	return slices.DeleteFunc(failed, func(id string) bool { return id == "" })
+}
+
+// sharedSettings returns the settings that change the cluster's behavior when this server is the leader. They are shown
+// to operators, so they must not include secrets.
+func (c *Config) sharedSettings() map[string]string {
+	rebalance := ""
+	if c.Policy.Rebalance != nil {
+		rebalance = fmt.Sprintf("%+v", *c.Policy.Rebalance)
+	}
+	return map[string]string{
+		"scheduler":        c.Policy.Algorithm,
+		"preempt":          fmt.Sprint(slices.Sorted(slices.Values(c.Policy.Preempt))),
+		"backup":           strconv.Itoa(len(c.Backups)) + " configured", // Directories may differ.
+		"rebalance":        rebalance,
+		"raft_multiplier":  strconv.Itoa(max(1, c.RaftMultiplier)),
+		"node_grace":       api.Brief(c.GracePeriods.Node),
+		"disconnect_after": api.Brief(c.GracePeriods.Disconnect),
+	}
+}

@@ -1,0 +1,191 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+)
+
+const (
+	day = 24 * time.Hour
+	// gossipSettleTime is how long an agent may take to join gossip after it starts.
+	gossipSettleTime = time.Minute
+	// tokenNotice is how long before its expiry a token is reported. A token with a shorter lifetime than this is meant
+	// to be temporary and is never reported.
+	tokenNotice = 14 * day
+)
+
+// statusProblems returns a check that repeats one kind of problem from the cluster status.
+func statusProblems(kind api.ProblemKind) func(*Facts, *findings) {
+	return func(f *Facts, found *findings) {
+		for _, p := range f.Status.Problems {
+			if p.Kind != kind {
+				continue
+			}
+			fix := cmp.Or(p.Hint, "For details, run 'cube cluster status'.")
+			if kind == api.ProblemNode { // Nodes choose their own names, which end the commands in these hints.
+				fix = strings.ReplaceAll(fix, " "+p.Name+"'", " "+shellWord(p.Name, "NODE")+"'")
+			}
+			found.add(issue{severity: p.Severity, summary: p.Summary, fix: fix}, p.Name, "%s", p.Reason)
+		}
+	}
+}
+
+func checkResponses(f *Facts, found *findings) {
+	silent := warning("Agent did not respond", "The machine could not be checked. It may be overloaded or frozen.",
+		"On the machine, check the load with 'uptime' and the agent's log with 'journalctl -u cube'.")
+	late := warning("Node was not checked", "Other nodes took so long to respond that the time ran out.",
+		"Fix the agents that did not respond, and run 'cube operator doctor' again.")
+	for _, m := range slices.Concat(f.Servers, f.Nodes) {
+		switch {
+		case m.OutOfTime:
+			found.add(late, m.Name, "")
+		case m.Error != "" && m.Server.Trouble == "": // otherwise, the cluster status already has a problem
+			found.add(silent, m.Name, "%s", m.Error)
+		}
+	}
+}
+
+func checkNodeHealth(f *Facts, found *findings) {
+	unhealthy := warning("Node reports a problem", "Some instances may not start or work on the node.",
+		"Fix what the message describes, and check the result with 'cube node status'.")
+	for _, m := range f.Nodes {
+		if m.Node.Status != api.NodeReady {
+			continue
+		}
+		n := *m.Node
+		drivers := slices.Collect(maps.Values(n.Drivers))
+		hasDriver := slices.ContainsFunc(drivers, func(d api.DriverInfo) bool { return d.Healthy })
+		if hasDriver && !n.Drivers[api.DefaultDriver].Detected && !f.Dev {
+			n.Drivers = maps.Clone(n.Drivers)
+			delete(n.Drivers, api.DefaultDriver) // The node is meant to run without Docker.
+		}
+		for _, problem := range wording.NodeProblems(&n, false) {
+			found.add(unhealthy, m.Name, "%s", problem)
+		}
+	}
+}
+
+func checkVersions(f *Facts, found *findings) {
+	incompatible := failure("Server runs an incompatible build", "The other servers reject its connections.",
+		"Install the same Cube build as on the other servers, and run 'systemctl restart cube'.")
+	self := f.self()
+	if self == nil {
+		return
+	}
+	mixed := warning("Agents run different Cube versions",
+		fmt.Sprintf("Server %s runs %s. Mixed versions are only meant for the duration of an upgrade.",
+			plain(self.Name), plain(self.Version)),
+		"Install the newest version on all machines. Run 'systemctl restart cube' on one at a time, servers first.")
+	for _, s := range f.Servers {
+		if s.Incompatible != "" {
+			found.add(incompatible, s.Name, "%s", s.Incompatible)
+		}
+	}
+	for _, m := range f.agents() {
+		if m.Version != "" && m.Version != self.Version {
+			found.add(mixed, m.Name, "%s", m.Version)
+		}
+	}
+}
+
+func checkGossip(f *Facts, found *findings) {
+	blocked := warning("Gossip doesn't reach the agent",
+		"The agent is connected to the servers, but without gossip, Cube can't tell reliably whether it has failed.",
+		"Allow TCP and UDP port 5557 between all agents, in both directions.")
+	if self := f.self(); self == nil || self.Facts.Uptime < gossipSettleTime {
+		return
+	}
+	for _, m := range f.agents() {
+		if m.Gossip != api.MemberAlive && m.Facts.Uptime >= gossipSettleTime {
+			found.add(blocked, m.Name, "gossip status: %s", cmp.Or(m.Gossip, "unknown"))
+		}
+	}
+}
+
+func checkNodeNames(f *Facts, found *findings) {
+	duplicate := warning("Nodes have the same name",
+		"Commands can't refer to these nodes by name, and a constraint on the name matches all of them.",
+		"Restart all but one of the agents with a different -name.")
+	// Only responding nodes count, because a reinstalled machine shares its name with the node that it replaces.
+	nodes, count := responding(f.Nodes), map[string]int{}
+	for _, m := range nodes {
+		count[m.Name]++
+	}
+	for _, m := range nodes {
+		if count[m.Name] > 1 {
+			found.add(duplicate, m.Name, "ID %.8s, address %s", m.ID, m.Node.Address)
+		}
+	}
+}
+
+func checkForeignClients(f *Facts, found *findings) {
+	foreign := warning("Client belongs to another cluster", "The client keeps trying to connect, and is refused.",
+		"Correct the client's -join address. To move the client to this cluster, restart it with -new-identity.")
+	for _, c := range f.Status.Refused {
+		found.add(foreign, c.Name, "address %s", c.Address)
+	}
+}
+
+// checkBackups only finds a missing configuration. Failed and overdue backups are problems in the cluster status.
+func checkBackups(f *Facts, found *findings) {
+	if len(f.Status.Backups) == 0 {
+		found.add(warning("No backups are configured",
+			"If the servers' disks are lost, all jobs, secrets and certificates are lost with them.",
+			`Add backup { to = "DIRECTORY" } to the server block of every server, and restart one at a time. Then `+
+				"save the output of 'cube operator recovery-key'."), "", "")
+	}
+}
+
+func checkNodeLoss(f *Facts, found *findings) {
+	loss := f.Status.NodeLossCheck
+	if loss == nil || loss.Tolerated != api.ToleratedNo {
+		return
+	}
+	for _, n := range loss.Critical {
+		found.add(warning("No room to lose a node", "If the node fails, some of its instances can't run anywhere else.",
+			fmt.Sprintf("Add a node with 'cube node invite'. To see what is missing, run 'cube sim node-down %s'.",
+				shellWord(fmt.Sprintf("%.8s", n.ID), "NODE"))),
+			n.Name, "instances that would not fit: %d, such as %s", n.Missing, n.Instance)
+	}
+}
+
+func checkSingleEdge(f *Facts, found *findings) {
+	var edges []string
+	for _, m := range f.Nodes {
+		if m.Node.Edge != nil {
+			edges = append(edges, m.Name)
+		}
+	}
+	if f.Routed && len(edges) == 1 && len(f.Nodes) > 1 {
+		found.add(warning("Only one edge node", "If the node fails, no route can be reached from outside.",
+			"Restart a second node with -edge, and add its address to your DNS records or load balancer."),
+			edges[0], "")
+	}
+}
+
+func checkTokens(f *Facts, found *findings) {
+	for _, t := range f.Tokens {
+		lifetime, left := t.Expires.Sub(t.CreatedAt), t.Expires.Sub(f.Now)
+		if t.Kind != api.TokenService || lifetime < tokenNotice || left > min(tokenNotice, lifetime/6) {
+			continue
+		}
+		role := "ROLE"
+		if len(t.Grants) > 0 {
+			role = string(t.Grants[0].Role)
+			if namespace := t.Grants[0].Namespace; namespace != api.AllNamespaces {
+				role += " -namespace " + namespace
+			}
+		}
+		expiring := warning("Token expires soon", "CI jobs and other services that use the token will be rejected.",
+			fmt.Sprintf("Create a replacement with 'cube token create NEW-NAME -role %s'. When it is in use, run "+
+				"'cube token revoke %s'.", role, t.Name))
+		found.add(expiring.urgentIf(left < 2*day), t.Name, "expires %s", t.Expires.UTC().Format("2006-01-02 15:04 MST"))
+	}
+}

@@ -1,0 +1,179 @@
+// Package doctor decides what is wrong with a cluster, or soon will be. Diagnose is a pure function from facts to
+// findings. The server collects the facts.
+//
+// A healthy cluster must have no findings, so a check stays silent if its facts are unknown. Nodes are not trusted:
+// pass their text through shellWord before you put it into a command.
+package doctor
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/internal/stablesort"
+)
+
+// Facts is everything that Diagnose knows about a cluster.
+type Facts struct {
+	Now     time.Time
+	Dev     bool               // the cluster is a single agent that was started with -dev
+	Status  *api.ClusterStatus // with all of its problems, not just the worst
+	Self    string             // ID of the server that collected the facts
+	Servers []Machine
+	Nodes   []Machine
+	Tokens  []api.Token
+	Routed  bool // some job has a route or an exposed port
+}
+
+// Machine is a server or a node. An agent that has both roles appears once for each role.
+type Machine struct {
+	ID, Name, Version string
+	Gossip            api.MemberStatus // according to the server that collected the facts
+
+	Node *api.Node // nil for a server
+	// The following fields are only set for servers.
+	Server       api.ServerStatus
+	NodeID       string // the node that runs in the same agent, if any
+	Incompatible string // see api.Member
+
+	// Facts is nil if the machine was not asked or did not respond. In the latter case, Error says why.
+	Facts           *api.MachineFacts
+	Error           string
+	OutOfTime       bool      // the machine was not asked because the time limit had been reached
+	Asked, Answered time.Time // by the clock of the server that collected the facts
+}
+
+// ImageCheck is the name of the check that makes nodes contact registries.
+const ImageCheck = "image"
+
+type check struct {
+	name string
+	run  func(*Facts, *findings)
+	// production marks checks that don't apply to -dev, whose cluster is temporary.
+	production bool
+}
+
+// checks returns all checks, in the order in which findings of equal severity are listed.
+func checks() []check {
+	const always, production = false, true
+	return []check{
+		{"server", statusProblems(api.ProblemServer), always},
+		{"node", statusProblems(api.ProblemNode), always},
+		{"job", statusProblems(api.ProblemJob), always},
+		{"route", statusProblems(api.ProblemRoute), always},
+		{"no-response", checkResponses, always},
+		{"node-health", checkNodeHealth, always},
+
+		{"voters", checkVoters, production},
+		{"shared-machine", checkSharedMachine, production},
+		{"server-network", checkServerNetwork, always},
+		{"replication", checkReplication, always},
+		{"server-settings", checkServerSettings, always},
+		{"version", checkVersions, always},
+		{"gossip", checkGossip, always},
+		{"clock", checkClocks, always},
+
+		{"data-dir", checkDataDir, always},
+		{"disk", checkDiskSpace, always},
+		{"inodes", checkInodes, always},
+		{"fsync", checkSyncTime, production},
+		{"memory", checkMemory, always},
+		{"open-files", checkOpenFiles, always},
+		{"file-limit", checkFileLimit, production},
+		{"conntrack", checkConnectionTracking, always},
+		{"kill-mode", checkKillMode, production},
+		{"autostart", checkAutostart, production},
+
+		{"docker-version", checkDockerVersion, always},
+		{"live-restore", checkLiveRestore, production},
+		{"log-driver", checkLogDriver, production},
+		{"storage-driver", checkStorageDriver, production},
+		{"cgroups", checkCgroups, production},
+		{ImageCheck, checkImages, always},
+
+		{"node-name", checkNodeNames, always},
+		{"foreign-client", checkForeignClients, always},
+		{"backup", checkBackups, production},
+		{"node-loss", checkNodeLoss, production},
+		{"single-edge", checkSingleEdge, production},
+		{"token", checkTokens, always},
+	}
+}
+
+// CheckNames returns an error with CodeInvalid unless every name is the name of a check.
+func CheckNames(names []string) error {
+	var known []string
+	for _, c := range checks() {
+		known = append(known, c.name)
+	}
+	slices.Sort(known)
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			return api.Errorf(api.CodeInvalid, "unknown check %.40q: must be one of %s", name,
+				strings.Join(known, ", "))
+		}
+	}
+	return nil
+}
+
+// Diagnose runs all checks except the ignored ones. It doesn't modify f.
+func Diagnose(f *Facts, ignore []string) *api.DoctorReport {
+	report := &api.DoctorReport{Findings: []api.Finding{}, Servers: len(responding(f.Servers)),
+		Nodes: len(responding(f.Nodes))}
+	for _, c := range checks() {
+		if c.production && f.Dev || slices.Contains(ignore, c.name) {
+			continue
+		}
+		found := &findings{check: c.name}
+		c.run(f, found)
+		report.Findings = append(report.Findings, found.grouped()...)
+		report.Checks++
+	}
+	severities := []api.Severity{api.SeverityError, api.SeverityWarning}
+	stablesort.By(report.Findings, func(a, b api.Finding) int {
+		return slices.Index(severities, a.Severity) - slices.Index(severities, b.Severity)
+	})
+	return report
+}
+
+// responding returns the machines that have facts.
+func responding(machines []Machine) (out []*Machine) {
+	for i := range machines {
+		if machines[i].Facts != nil {
+			out = append(out, &machines[i])
+		}
+	}
+	return out
+}
+
+// agents returns each responding agent once. An agent that has both roles is represented by its server.
+func (f *Facts) agents() []*Machine {
+	all := responding(f.Servers)
+	for _, n := range responding(f.Nodes) {
+		if f.serverOf(n) == nil {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// serverOf returns the responding server that runs in the same agent as a node, or nil.
+func (f *Facts) serverOf(node *Machine) *Machine {
+	for i := range f.Servers {
+		if s := &f.Servers[i]; s.NodeID == node.ID && s.Facts != nil {
+			return s
+		}
+	}
+	return nil
+}
+
+// self returns the server that collected the facts, or nil if its own facts are missing.
+func (f *Facts) self() *Machine {
+	for _, s := range responding(f.Servers) {
+		if s.ID == f.Self {
+			return s
+		}
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+package doctor
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// engines returns the nodes whose container engine has responded.
+func (f *Facts) engines() []*Machine {
+	return slices.DeleteFunc(responding(f.Nodes), func(m *Machine) bool { return m.Facts.Engine == nil })
+}
+
+func dockerAttribute(m *Machine, name string) string {
+	return m.Node.Drivers[api.DefaultDriver].Attributes[name]
+}
+
+// checkDockerVersion looks at the API version, because other engines have their own version numbers. With an even older
+// engine, the driver is unhealthy, which checkNodeHealth reports.
+func checkDockerVersion(f *Facts, found *findings) {
+	old := warning("Docker is outdated", "Docker 19.03 gets no security fixes and doesn't support cgroup v2.",
+		"Drain the node with 'cube node drain', and install a current Docker Engine.")
+	for _, m := range f.engines() {
+		if dockerAttribute(m, "api_version") == "1.40" {
+			found.add(old, m.Name, "version %s", dockerAttribute(m, "version"))
+		}
+	}
+}
+
+func checkLiveRestore(f *Facts, found *findings) {
+	disabled := warning("Docker's live restore is off", "Restarting or updating Docker stops all containers.",
+		`Add "live-restore": true to /etc/docker/daemon.json, and run 'systemctl reload docker'.`)
+	for _, m := range f.engines() {
+		if m.Facts.Engine.StopsContainers {
+			found.add(disabled, m.Name, "")
+		}
+	}
+}
+
+// checkLogDriver finds engines that are set up to send logs elsewhere. Cube overrides the log driver so that it can
+// read and rotate the logs, so an operator who relies on that setup is missing the logs of all instances.
+func checkLogDriver(f *Facts, found *findings) {
+	bypassed := warning("Instance logs bypass Docker's log driver",
+		"Cube always uses the json-file driver, so the logs of instances don't reach your log service.",
+		"Have a log collector read /var/lib/docker/containers/*/*-json.log. Then add '-ignore log-driver'.")
+	local := []string{"", "json-file", "local", "journald", "k8s-file", "none"}
+	for _, m := range f.engines() {
+		if driver := m.Facts.Engine.DefaultLogDriver; !slices.Contains(local, driver) {
+			found.add(bypassed, m.Name, "the default driver is %s", driver)
+		}
+	}
+}
+
+func checkStorageDriver(f *Facts, found *findings) {
+	unsuitable := warning("Docker's storage driver is not suitable for production",
+		"vfs copies the whole image for each container. Docker has dropped aufs, devicemapper and overlay.",
+		`Drain the node, set "storage-driver": "overlay2" in /etc/docker/daemon.json, and run `+
+			"'systemctl restart docker'. Existing images and containers are not carried over.")
+	unsuitableDrivers := []string{"vfs", "aufs", "devicemapper", "overlay"}
+	for _, m := range f.engines() {
+		if driver := dockerAttribute(m, "storage"); slices.Contains(unsuitableDrivers, driver) {
+			found.add(unsuitable, m.Name, "%s", driver)
+		}
+	}
+}
+
+func checkCgroups(f *Facts, found *findings) {
+	const reason = "A single instance can use up the machine and starve the others."
+	containers := warning("Docker can't enforce resource limits", reason,
+		"Add cgroup_enable=memory to the kernel command line and reboot. For rootless Docker, set Delegate=cpu "+
+			"memory pids with 'systemctl edit user@.service'.")
+	programs := warning("raw_exec can't enforce resource limits", reason,
+		"Run the agent as root, with /sys/fs/cgroup mounted read-write.")
+	for _, m := range responding(f.Nodes) {
+		switch e := m.Facts.Engine; {
+		case e == nil:
+		case e.NoMemoryLimit:
+			found.add(containers, m.Name, "no memory cgroup")
+		case e.NoCPUShares:
+			found.add(containers, m.Name, "no CPU cgroup")
+		}
+		if m.Node.Drivers["raw_exec"].Attributes["cgroup"] == "none" {
+			found.add(programs, m.Name, "cgroups are not writable")
+		}
+	}
+}
+
+func checkImages(f *Facts, found *findings) {
+	const reason = "The running instances are fine, but they can't move to a node that doesn't have the image."
+	gone := failure("Image can no longer be pulled", reason,
+		"Push the image again, or update the job. If the login has expired, run 'docker login' as the agent's user.")
+	unreachable := warning("Image registry is not reachable", reason,
+		"Run 'docker pull' with the image on the node, and check the node's DNS, proxy and firewall settings.")
+	for _, m := range f.engines() {
+		for _, p := range m.Facts.Engine.PullFailures {
+			i := unreachable
+			if p.Permanent {
+				i = gone
+			}
+			found.add(i, p.Image, "job %s on %s: %s", p.Job, m.Name, p.Error)
+		}
+	}
+}

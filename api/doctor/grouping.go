@@ -1,0 +1,98 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"cube/api"
+	"cube/internal/stablesort"
+)
+
+// maxText is the size limit for a name, detail or fix, in bytes.
+const maxText = 600
+
+// issue describes a problem independently of who has it.
+type issue struct {
+	severity             api.Severity
+	summary, reason, fix string
+}
+
+func warning(summary, reason, fix string) issue {
+	return issue{api.SeverityWarning, summary, reason, fix}
+}
+func failure(summary, reason, fix string) issue {
+	return issue{api.SeverityError, summary, reason, fix}
+}
+
+// urgentIf returns the issue as an error if the condition holds.
+func (i issue) urgentIf(condition bool) issue {
+	if condition {
+		i.severity = api.SeverityError
+	}
+	return i
+}
+
+// findings collects the results of one check. Issues with the same severity and summary become a single finding.
+type findings struct {
+	check string
+	list  []api.Finding
+	index map[issue]int // position in list, by severity and summary
+}
+
+// add records that the named subject has an issue. The remaining arguments format the subject's detail.
+func (f *findings) add(i issue, name, format string, args ...any) {
+	key := issue{severity: i.severity, summary: i.summary}
+	at, ok := f.index[key]
+	if !ok {
+		if f.index == nil {
+			f.index = map[issue]int{}
+		}
+		at = len(f.list)
+		f.index[key] = at
+		f.list = append(f.list,
+			api.Finding{Check: f.check, Severity: i.severity, Summary: plain(i.summary), Reason: i.reason})
+	}
+	f.list[at].Subjects = append(f.list[at].Subjects,
+		api.FindingSubject{Name: plain(name), Detail: plain(fmt.Sprintf(format, args...)), Fix: plain(i.fix)})
+}
+
+// grouped returns the findings. A fix that all subjects share is moved to their finding.
+func (f *findings) grouped() []api.Finding {
+	for i := range f.list {
+		subjects := f.list[i].Subjects
+		stablesort.By(subjects, func(a, b api.FindingSubject) int { return cmp.Compare(a.Name, b.Name) })
+		if slices.ContainsFunc(subjects, func(s api.FindingSubject) bool { return s.Fix != subjects[0].Fix }) {
+			continue
+		}
+		f.list[i].Fix = subjects[0].Fix
+		for j := range subjects {
+			subjects[j].Fix = ""
+		}
+	}
+	return f.list
+}
+
+// plain shortens untrusted text and replaces unprintable characters. The CLI escapes its output, but scripts that
+// print the JSON fields usually don't.
+func plain(text string) string {
+	return api.Shorten(strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return '?'
+	}, text), maxText)
+}
+
+// shellWord returns word if it is safe to paste into a shell, and the fallback otherwise.
+func shellWord(word, fallback string) string {
+	unsafe := func(r rune) bool {
+		return r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("@._-", r)
+	}
+	if word == "" || word[0] == '-' || strings.ContainsFunc(word, unsafe) {
+		return fallback
+	}
+	return word
+}

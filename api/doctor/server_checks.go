@@ -1,0 +1,90 @@
+package doctor
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// maxBehind is the number of log entries by which a server may lag. A busy cluster writes this many in a few seconds.
+const maxBehind = 10_000
+
+const addServer = "To add a server, run 'cube server invite' and follow its instructions."
+
+func checkVoters(f *Facts, found *findings) {
+	switch voters := f.Status.Voters; {
+	case voters == 1:
+		found.add(warning("Only one server", "If the server fails, nothing can be changed or rescheduled.",
+			"Run three servers. "+addServer), "", "")
+	case voters > 0 && voters%2 == 0:
+		found.add(warning("Even number of servers",
+			"The last server adds another machine that can fail, but the cluster tolerates no additional failure.",
+			"Run three or five servers. "+addServer+" To remove one, run 'cube server leave' on it."),
+			"", "%d servers can lose %d", voters, (voters-1)/2)
+	}
+}
+
+func checkSharedMachine(f *Facts, found *findings) {
+	shared := warning("Servers share a machine", "If that machine fails, the cluster loses its quorum.",
+		"Add a server on another machine with 'cube server invite', then run 'cube server leave' on one of these.")
+	voters := slices.DeleteFunc(responding(f.Servers), func(s *Machine) bool { return !s.Server.Voter })
+	count := map[string]int{}
+	for _, s := range voters {
+		count[s.Facts.BootID]++
+	}
+	for _, s := range voters {
+		if n := count[s.Facts.BootID]; s.Facts.BootID != "" && n > 1 && f.Status.Voters-n <= f.Status.Voters/2 {
+			found.add(shared, s.Name, "")
+		}
+	}
+}
+
+// checkServerNetwork finds followers that can't reach each other. Followers only talk to the leader, so nobody notices
+// until there is an election.
+func checkServerNetwork(f *Facts, found *findings) {
+	blocked := failure("Servers can't connect to each other",
+		"If the leader fails, the other servers may be unable to elect a new one.",
+		"Allow TCP port 5556 between all servers, in both directions.")
+	servers := responding(f.Servers)
+	for _, from := range servers {
+		for _, to := range servers {
+			if slices.Contains(from.Facts.Unreachable, to.ID) {
+				found.add(blocked, from.Name, "can't connect to %s at %s", to.Name, to.Server.Address)
+			}
+		}
+	}
+}
+
+func checkReplication(f *Facts, found *findings) {
+	behind := warning("Server is far behind the leader", "The server can't take over until it has caught up.",
+		"If the server has just started, wait. Otherwise, check its disk, its network and 'journalctl -u cube'.")
+	for _, s := range f.Servers {
+		if s.Server.Behind > maxBehind {
+			found.add(behind, s.Name, "%d log entries behind", s.Server.Behind)
+		}
+	}
+}
+
+func checkServerSettings(f *Facts, found *findings) {
+	different := warning("Servers have different settings",
+		"The leader's settings apply, so the cluster will behave differently after the next election.",
+		"Use the same settings on all servers, and run 'systemctl restart cube' on one at a time.")
+	self := f.self()
+	if self == nil {
+		return
+	}
+	for _, s := range responding(f.Servers) {
+		var differences []string
+		for _, name := range slices.Sorted(maps.Keys(self.Facts.Settings)) {
+			// A server that runs another version may not know the setting.
+			if value, known := s.Facts.Settings[name]; known && value != self.Facts.Settings[name] {
+				differences = append(differences, name+" is "+cmp.Or(value, "not set")+", but "+
+					cmp.Or(self.Facts.Settings[name], "not set")+" on "+self.Name)
+			}
+		}
+		if len(differences) > 0 {
+			found.add(different, s.Name, "%s", strings.Join(differences, "; "))
+		}
+	}
+}

@@ -1,0 +1,125 @@
+package api
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// MaxImageChecks is the number of images that one node checks for a FactsRequest.
+	MaxImageChecks = 32
+	// MaxDisks is the number of file systems in HostFacts.
+	MaxDisks = 16
+	// maxFactText is the size of each text in MachineFacts, in bytes.
+	maxFactText = 300
+)
+
+// FactsRequest asks a node for its MachineFacts.
+type FactsRequest struct {
+	Images []JobImage `json:",omitempty"` // images to look up in their registries; at most MaxImageChecks
+}
+
+// JobImage is an image and a job that uses it. The job's namespace determines which registry logins apply.
+type JobImage struct{ Image, Job string }
+
+// MachineFacts is what an agent reports about its machine for 'cube operator doctor'. Facts are measured on demand and
+// never stored. A zero value means that the fact is unknown.
+type MachineFacts struct {
+	HostFacts
+	Engine *EngineFacts `json:",omitempty"` // nil on servers, and if the container engine doesn't respond
+
+	// Only servers set the following fields.
+	Settings    map[string]string `json:",omitempty"` // settings that should be equal on all servers, by name
+	Unreachable []string          `json:",omitempty"` // IDs of the servers that this server can't connect to
+}
+
+// HostQuery selects what to measure for HostFacts.
+type HostQuery struct {
+	DataDir string
+	Dirs    []string // other directories whose file systems matter
+	Sync    bool     // measure HostFacts.SyncTime
+}
+
+// HostFacts describes an agent's process and operating system.
+type HostFacts struct {
+	Clock  time.Time     // the machine's time when the agent began to collect the facts
+	Took   time.Duration // how long the agent spent collecting them
+	Uptime time.Duration // how long the agent has been running
+	BootID string        // equal for agents that share a kernel
+
+	Disks      []DiskFacts   // one for each file system, beginning with the data directory's
+	SyncTime   time.Duration // median time to write and sync a block in the data directory
+	WriteError string        // why the data directory can't be written to
+
+	Files       Utilization // the agent's open files
+	Memory      Utilization // in bytes
+	Connections Utilization // the kernel's connection tracking table
+	Unit        SystemdUnit // zero unless systemd has started the agent
+}
+
+// Utilization is the used part of a limited resource. Total is 0 if the limit is unknown.
+type Utilization struct{ Used, Total uint64 }
+
+// Free returns the unused amount.
+func (u Utilization) Free() uint64 { return u.Total - min(u.Used, u.Total) }
+
+// Above reports whether the limit is known and more than the given percentage is used.
+func (u Utilization) Above(percent float64) bool {
+	return u.Total > 0 && float64(u.Used) > float64(u.Total)*percent/100
+}
+
+// DiskFacts describes a file system.
+type DiskFacts struct {
+	Mount    string      // mount point
+	Space    Utilization // in bytes, without the space that is reserved for root
+	Inodes   Utilization
+	InMemory bool // the contents are lost when the machine reboots
+}
+
+// SystemdUnit holds the properties of a systemd service, as 'systemctl show' prints them.
+type SystemdUnit struct{ Name, KillMode, Restart, UnitFileState string }
+
+// EngineFacts describes a container engine.
+type EngineFacts struct {
+	Dir              string // where the engine stores images and containers; "" for a remote engine
+	StopsContainers  bool   // containers stop when the engine restarts
+	DefaultLogDriver string
+	NoMemoryLimit    bool
+	NoCPUShares      bool
+	PullFailures     []PullFailure `json:",omitempty"`
+}
+
+// PullFailure explains why an image can no longer be pulled.
+type PullFailure struct {
+	JobImage
+	Error     string
+	Permanent bool // the registry doesn't have the image or denies access
+}
+
+// LimitForNode reduces a node's response to what a node may report for the given request, and bounds its size. Servers
+// call it because they don't trust nodes.
+func (f *MachineFacts) LimitForNode(r FactsRequest) {
+	f.Settings, f.Unreachable = nil, nil
+	f.Disks = slices.Clone(f.Disks[:min(len(f.Disks), MaxDisks)])
+	texts := []*string{&f.BootID, &f.WriteError, &f.Unit.Name, &f.Unit.KillMode, &f.Unit.Restart, &f.Unit.UnitFileState}
+	for i := range f.Disks {
+		texts = append(texts, &f.Disks[i].Mount)
+	}
+	if e := f.Engine; e != nil {
+		var requested []PullFailure
+		for _, image := range r.Images {
+			at := slices.IndexFunc(e.PullFailures, func(p PullFailure) bool { return p.JobImage == image })
+			if at >= 0 {
+				requested = append(requested, e.PullFailures[at])
+			}
+		}
+		e.PullFailures = requested
+		texts = append(texts, &e.Dir, &e.DefaultLogDriver)
+		for i := range requested {
+			texts = append(texts, &requested[i].Error)
+		}
+	}
+	for _, text := range texts {
+		*text = Shorten(*text, maxFactText)
+	}
+}

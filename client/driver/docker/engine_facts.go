@@ -1,0 +1,83 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/distribution/reference"
+	"github.com/docker/docker/api/types/versions"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+var _ driver.EngineInspector = (*Driver)(nil)
+
+// EngineFacts implements driver.EngineInspector.
+func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
+	images []api.JobImage) (*api.EngineFacts, error) {
+	if err := d.negotiate(ctx); err != nil {
+		return nil, err
+	}
+	info, err := d.engine.Info(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("failed to get Docker's settings: %s", d.reason(err))
+	}
+	facts := &api.EngineFacts{DefaultLogDriver: info.LoggingDriver}
+	// Other engines, such as Podman, have much lower version numbers and don't fill in these fields like Docker does.
+	if versions.GreaterThanOrEqualTo(info.ServerVersion, "19") {
+		facts.StopsContainers = !info.LiveRestoreEnabled
+		facts.NoMemoryLimit = !info.MemoryLimit
+		facts.NoCPUShares = !info.CPUShares
+	}
+	if strings.HasPrefix(d.engine.DaemonHost(), "unix://") {
+		facts.Dir = info.DockerRootDir
+	}
+	failures := make([]api.PullFailure, len(images))
+	var all sync.WaitGroup
+	for i, use := range images {
+		all.Go(func() {
+			logIn := access.AllowsLogin(api.NamespaceOf(use.Job), use.Image)
+			if err := d.checkPullable(ctx, use.Image, logIn); err != nil {
+				var failed *driver.StartError
+				failures[i] = api.PullFailure{JobImage: use, Error: api.Shorten(err.Error(), maxPullError),
+					Permanent: errors.As(err, &failed) && failed.Permanent}
+			}
+		})
+	}
+	all.Wait()
+	facts.PullFailures = slices.DeleteFunc(failures, func(f api.PullFailure) bool { return f.Error == "" })
+	return facts, nil
+}
+
+// maxPullError bounds a registry's error message, in bytes.
+const maxPullError = 300
+
+// checkPullable asks an image's registry for the manifest. It skips images that the driver didn't pull, since an image
+// that was built or loaded on the node was never in a registry.
+func (d *Driver) checkPullable(ctx context.Context, name string, logIn bool) error {
+	named, err := reference.ParseNormalizedNamed(name)
+	if err != nil {
+		return nil
+	}
+	local, err := d.inspectImage(ctx, name)
+	if _, pulled := d.pulled.all()[local.ID]; err != nil || !pulled || len(local.RepoDigests) == 0 {
+		return nil
+	}
+	auth := ""
+	if logIn {
+		auth, _ = registryAuth(ctx, named) // Like a pull, continue without credentials if they can't be read.
+	}
+	_, err = d.engine.DistributionInspect(ctx, name, auth)
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return fmt.Errorf("registry %s did not respond in time", reference.Domain(named))
+	}
+	return pullError(name, err, d.reason(err))
+}

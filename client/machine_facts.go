@@ -1,0 +1,55 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// engineFactsTimeout limits the calls to the container engine and to registries. The server waits twice as long, so a
+// hung engine doesn't hide the other facts.
+const engineFactsTimeout = 5 * time.Second
+
+// Facts implements api.Worker.
+func (c *Client) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFacts, error) {
+	start := time.Now()
+	facts := &api.MachineFacts{Engine: c.engineFacts(ctx, r.Images[:min(len(r.Images), api.MaxImageChecks)])}
+	if c.cfg.MeasureHost == nil {
+		return facts, nil
+	}
+	q := api.HostQuery{DataDir: c.cfg.DataDir}
+	if facts.Engine != nil && facts.Engine.Dir != "" {
+		q.Dirs = append(q.Dirs, facts.Engine.Dir)
+	}
+	for _, v := range c.describe().Volumes {
+		if !v.ReadOnly && !v.System && !v.Shared { // A network file system can block forever.
+			q.Dirs = append(q.Dirs, v.Path)
+		}
+	}
+	elapsed := time.Since(start)
+	facts.HostFacts = c.cfg.MeasureHost(ctx, q)
+	facts.Clock = facts.Clock.Add(-elapsed)
+	facts.Took += elapsed
+	return facts, nil
+}
+
+// engineFacts returns nil if there is no engine or it doesn't respond. The driver's fingerprint reports the reason.
+func (c *Client) engineFacts(ctx context.Context, images []api.JobImage) *api.EngineFacts {
+	c.mu.Lock()
+	drivers := c.drivers
+	c.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, engineFactsTimeout)
+	defer cancel()
+	for _, d := range drivers {
+		if inspector, ok := d.(driver.EngineInspector); ok {
+			facts, err := inspector.EngineFacts(ctx, c.cfg.Access, images)
+			if err != nil {
+				c.log.Debug("failed to inspect the container engine", "error", err)
+			}
+			return facts
+		}
+	}
+	return nil
+}

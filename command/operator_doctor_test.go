@@ -1,0 +1,50 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"cube/api"
+	"cube/api/doctor"
+)
+
+// diagnosedCluster returns a fixed report.
+type diagnosedCluster struct {
+	api.Cluster
+	report api.DoctorReport
+}
+
+func (c *diagnosedCluster) Diagnose(_ context.Context, r api.DoctorRequest) (*api.DoctorReport, error) {
+	return &c.report, doctor.CheckNames(r.Ignore)
+}
+
+func TestOperatorDoctor(t *testing.T) {
+	c := &diagnosedCluster{report: api.DoctorReport{Checks: 30, Servers: 3, Nodes: 7}}
+	p := newTerminal(t, c)
+	p.cube(0, "operator", "doctor", "-ignore", "disk,clock")
+	p.shows("Ran 30 checks on 3 servers and 7 nodes: no problems found\n")
+	p.cube(255, "operator", "doctor", "-ignore", "disk,dsik")
+	p.complains(`unknown check "dsik": must be one of autostart, `)
+
+	many := api.Finding{Check: "disk", Severity: api.SeverityWarning, Summary: "Full", Reason: "Bad.", Fix: "Clean."}
+	for i := range 7 {
+		many.Subjects = append(many.Subjects, api.FindingSubject{Name: fmt.Sprint("n", i), Detail: "\x1b[2J"})
+	}
+	c.report.Findings = []api.Finding{many}
+	p.fresh()
+	p.cube(1, "operator", "doctor")
+	p.shows("Warning: Full [disk]\n  n0: \\x1b[2J\n",
+		"  and 2 more (use -verbose to list them)\n  Bad.\n  Fix: Clean.\n")
+	if strings.Contains(p.stdout.String(), "n6") {
+		t.Errorf("all subjects are listed:\n%s", p.stdout.String())
+	}
+
+	c.report.Findings = append(c.report.Findings, api.Finding{Check: "node", Severity: api.SeverityError,
+		Summary: "Down", Subjects: []api.FindingSubject{{Name: "a", Fix: "Start a."}, {Name: "b", Fix: "Start b."}}})
+	p.cube(2, "operator", "doctor", "-verbose")
+	p.shows("n6", "Error: Down [node]\n  a\n    Fix: Start a.\n  b\n    Fix: Start b.\n\n", "1 error, 1 warning\n")
+	p.cube(2, "operator", "doctor", "-json")
+	p.shows(`"Check": "node"`)
+}
