@@ -17,6 +17,13 @@ const notifyTimeout = 5 * time.Second
 // first server of three has no leader until someone starts the second, and a new node waits for a person to accept it.
 // In both cases 'systemctl start' would block, and systemd would eventually kill an agent that works as it should.
 func (a *Agent) reportToSystemd(ctx context.Context) error {
+	if a.client != nil {
+		select {
+		case <-a.client.Started():
+		case <-ctx.Done():
+			return nil
+		}
+	}
 	prefix, sent := "READY=1\n", ""
 	for {
 		var leader, connection <-chan struct{}

@@ -34,6 +34,7 @@ type Client struct {
 	probe    func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
 	meter    meter
 	streams  streams
+	started  chan struct{} // see Client.Started
 
 	attributes map[string]string // machine attributes
 	total      api.Resources
@@ -69,6 +70,7 @@ func New(cfg Config) (*Client, error) {
 		cfg.Logger = hclog.NewNullLogger()
 	}
 	c := &Client{cfg: cfg, log: cfg.Logger, incarnation: rand.Uint64(), saved: &savedState{}, probe: check.New().Probe}
+	c.started = make(chan struct{})
 	c.streams.execSlots = make(chan struct{}, maxExecs)
 	c.streams.sendSlots = make(chan struct{}, maxTransfers)
 	if err := c.open(); err != nil {
@@ -136,6 +138,7 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	if err := c.makeDrivers(); err != nil {
 		return err
 	}
+	close(c.started)
 	c.fingerprintDevices(true)
 	c.fingerprintVolumes()
 	c.fingerprintDrivers(ctx, func(api.DriverInfo) bool { return true })
@@ -156,6 +159,9 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	watching.Wait()
 	return nil
 }
+
+// Started returns a channel that is closed once Run is past the startup steps that can fail.
+func (c *Client) Started() <-chan struct{} { return c.started }
 
 // NodeID returns the node's ID as 32 hexadecimal digits. The ID is stable across agent restarts.
 func (c *Client) NodeID() string { return c.id }
