@@ -186,7 +186,7 @@ func (a *Agent) newClient() error {
 		return err
 	}
 	a.connector = &Connector{Dial: a.cfg.Network.Dial, rejectedBy: make(chan string),
-		Worker: func() http.Handler { return withMetrics(a.metrics(), rest.NewWorkerHandler(a.client)) }}
+		Worker: func() http.Handler { return withMetrics(a.nodeMetrics(), rest.NewWorkerHandler(a.client)) }}
 	guard := volume.NewGuard(privatePaths(a.cfg.DataDir), volumes)
 	cfg := client.Config{
 		Name: a.cfg.Name, Datacenter: a.cfg.Datacenter, Address: a.cfg.Advertise, HTTPAddr: a.http.Addr().String(),

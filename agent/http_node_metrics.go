@@ -50,3 +50,12 @@ func (a *Agent) fetchNodeMetrics(ctx context.Context, nameOrID string) ([]byte, 
 	defer body.Close()
 	return io.ReadAll(io.LimitReader(body, maxNodeMetrics))
 }
+
+// nodeMetrics serves the node's side of fetchNodeMetrics. A node doesn't learn who is asking, so it assumes a caller
+// without any role. This matters if the agent is also the leader, whose metrics name the backup stores.
+func (a *Agent) nodeMetrics() http.Handler {
+	own := a.metrics()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		own.ServeHTTP(w, r.WithContext(api.WithPermissions(r.Context(), &api.Permissions{})))
+	})
+}

@@ -20,13 +20,13 @@ const metricsContentType = "text/plain; version=0.0.4; charset=utf-8"
 // metrics serves this agent's metrics in the Prometheus text format (version 0.0.4). Values are collected on every
 // request.
 func (a *Agent) metrics() http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", metricsContentType)
 		p := &prometheus{w}
 		p.gauge("cube_build_info", "A constant 1, labeled with the Cube version.", `{version="`+version.Number+`"}`, 1)
 		if a.server != nil {
 			a.serverMetrics(p)
-			backupMetrics(p, a.server.BackupStatus())
+			backupMetrics(p, a.server.BackupStatus(r.Context()))
 		}
 		if a.client != nil {
 			_, connected := a.client.Current()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/seal"
 )
 
 // ListBackups implements api.Backups.
@@ -62,11 +64,19 @@ func (s *Server) RestoreBackup(ctx context.Context, name string, o api.RestoreOp
 	if _, err := s.backupLeadership(); err != nil {
 		return err
 	}
-	snapshot, err := backup.Fetch(ctx, s.cfg.Backups, name)
+	own, err := s.clusterKey()
 	if err != nil {
 		return err
 	}
-	return s.restore(ctx, name, bytes.NewReader(snapshot), o, w)
+	keys := []*seal.Key{own}
+	if key, err := seal.ParseRecoveryKey(o.RecoveryKey); err == nil { // restore reports a key that is malformed
+		keys = append(keys, key)
+	}
+	snapshot, signed, err := backup.Fetch(ctx, s.cfg.Backups, name, keys)
+	if err != nil {
+		return err
+	}
+	return s.restore(ctx, snapshotOrigin{backup: name, unsigned: !signed}, bytes.NewReader(snapshot), o, w)
 }
 
 // backupLeadership is like currentLeadership, but also fails if this server has no backup block.
@@ -80,10 +90,17 @@ func (s *Server) backupLeadership() (*leadership, error) {
 }
 
 func (s *Server) backupLoops(l *leadership) (loops []*backup.Loop) {
-	source := func(ctx context.Context) (*fsm.Snapshot, error) {
+	source := func(ctx context.Context) (*fsm.Snapshot, *seal.Key, error) {
 		// A deposed leader must not write a backup that looks newer than those of its successor.
 		snapshot := s.machine.Snapshot()
-		return snapshot, s.verifyLeadership(ctx, l)
+		if err := s.verifyLeadership(ctx, l); err != nil {
+			return nil, nil, err
+		}
+		key, err := s.clusterKey()
+		if err == nil {
+			_, err = openKeys(snapshot, key) // A restore may have replaced the key in the meantime.
+		}
+		return snapshot, key, err
 	}
 	for _, target := range s.cfg.Backups {
 		loops = append(loops, backup.NewLoop(target, source, s.logger.Named("backup")))
@@ -92,12 +109,20 @@ func (s *Server) backupLoops(l *leadership) (loops []*backup.Loop) {
 }
 
 // BackupStatus returns the status of each backup block. Only the leader knows more than the configuration.
-func (s *Server) BackupStatus() (targets []api.BackupTarget) {
+// Addresses and errors describe the operator's infrastructure, so they are hidden unless the caller in ctx can read all
+// namespaces.
+func (s *Server) BackupStatus(ctx context.Context) (targets []api.BackupTarget) {
 	l := s.leadership.Load()
 	for i, t := range s.cfg.Backups {
 		status := api.BackupTarget{To: t.To, Every: t.Every, Unknown: true}
 		if l != nil {
 			status = l.backups[i].Status()
+		}
+		if !api.PermissionsFrom(ctx).SeesAll() {
+			status.To = fmt.Sprint("store ", i+1)
+			if status.Error != "" {
+				status.Error = "ask an operator for the details"
+			}
 		}
 		targets = append(targets, status)
 	}
@@ -105,8 +130,8 @@ func (s *Server) BackupStatus() (targets []api.BackupTarget) {
 }
 
 // addBackups adds the backup blocks and their problems to a status.
-func (s *Server) addBackups(out *api.ClusterStatus) {
-	out.Backups = s.BackupStatus()
+func (s *Server) addBackups(ctx context.Context, out *api.ClusterStatus) {
+	out.Backups = s.BackupStatus(ctx)
 	l := s.leadership.Load()
 	if l == nil {
 		return

@@ -3,6 +3,9 @@ package server
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -254,6 +257,96 @@ func TestNewClusterNeitherHidesNorDeletesOldBackups(t *testing.T) {
 		for _, file := range files {
 			if content, _ := os.ReadFile(file); bytes.Contains(content, []byte(key.RecoveryKey())) {
 				t.Errorf("%s contains the recovery key", file)
+			}
+		}
+	})
+}
+
+// plant writes a backup like someone who has access to the store but not to the key. The manifest is a copy of a real
+// one, including the signature, with the new name and a correct checksum.
+func plant(t *testing.T, dir, original, name string, snapshot []byte) {
+	t.Helper()
+	var manifest map[string]any
+	text, err := os.ReadFile(filepath.Join(dir, original+".json"))
+	if err = errors.Join(err, json.Unmarshal(text, &manifest)); err != nil {
+		t.Fatal(err)
+	}
+	manifest["Name"], manifest["Size"] = name, len(snapshot)
+	manifest["SHA256"] = fmt.Sprintf("%x", sha256.Sum256(snapshot))
+	text, err = json.Marshal(manifest)
+	path := filepath.Join(dir, name)
+	err = errors.Join(err, os.WriteFile(path+".json", text, 0o600), os.WriteFile(path+".snap", snapshot, 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestForgedBackupIsNotRestored(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		dir, second := t.TempDir(), t.TempDir()
+		m := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 5), directoryTarget(second, time.Hour, 5))
+		b := m.backUp()
+		key, err := m.clusterKey()
+		if err != nil {
+			t.Fatal(err)
+		}
+		// The forgery has the cluster's encrypted keys, another cluster ID so that its grants apply, and a new grant.
+		m.granted("mallory", api.RoleAdmin, api.AllNamespaces)
+		forged := bytes.ReplaceAll(m.saved(), []byte(b.Cluster), bytes.Repeat([]byte("f"), len(b.Cluster)))
+		sum := sha256.Sum256(forged[:len(forged)-sha256.Size])
+		copy(forged[len(forged)-sha256.Size:], sum[:])
+		plant(t, dir, b.Name, b.Name, forged)
+
+		withKey := api.RestoreOptions{RecoveryKey: key.RecoveryKey()}
+		fresh := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 5))
+		wantWords(t, fresh.RestoreBackup(t.Context(), b.Name, withKey, api.WriteMeta{}), "signature is not valid")
+		fresh.as("mallory").expect(403, "", "GET /v1/operator/backups", "")
+
+		err = m.RestoreBackup(t.Context(), b.Name, api.RestoreOptions{}, api.WriteMeta{})
+		if err != nil || m.ClusterID() != b.Cluster {
+			t.Fatalf("the copy in the second store was not restored: %v", err)
+		}
+		time.Sleep(time.Second)
+		plant(t, second, b.Name, b.Name, forged)
+		for _, o := range []api.RestoreOptions{{}, withKey, {WithoutKey: true}} {
+			wantWords(t, m.RestoreBackup(t.Context(), b.Name, o, api.WriteMeta{}), "signature is not valid")
+		}
+
+		// Without the key, a real backup can't be checked, but it can still be restored.
+		if err := fresh.RestoreBackup(t.Context(), m.backUp().Name, api.RestoreOptions{WithoutKey: true},
+			api.WriteMeta{}); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestPlantedBackupsAffectNeitherNamesNorRetention(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		dir := t.TempDir()
+		m := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 3))
+		written := []api.Backup{m.backUp()}
+		for _, at := range []string{"20500101-000000", "20600101-000000", "99991231-235959"} {
+			series := written[0].Name[len("cube-"+at):]
+			plant(t, dir, written[0].Name, "cube-"+at+series, []byte("x"))
+		}
+		written = append(written, m.backUp(), m.backUp())
+		slices.Reverse(written)
+		if list := m.backups().Backups; len(list) != 6 || !slices.Equal(list[3:], written) {
+			t.Errorf("got %+v, want the 3 planted backups and %+v", list, written)
+		}
+	})
+}
+
+func TestBackupStoresAreHiddenFromNamespaceReaders(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		m := startWithBackups(t, nil, directoryTarget(filepath.Join(t.TempDir(), "private"), time.Hour, 1))
+		for namespace, visible := range map[string]bool{api.AllNamespaces: true, "shop": false} {
+			reader := &api.Permissions{Grants: []api.Grant{{Role: api.RoleViewer, Namespace: namespace}}}
+			status, _, err := m.ClusterStatus(api.WithPermissions(t.Context(), reader), api.Query{})
+			text := fmt.Sprintf("%+v", status)
+			if err != nil || !strings.Contains(text, "The latest attempt failed") ||
+				strings.Contains(text, "private") != visible || strings.Contains(text, "not exist") != visible {
+				t.Errorf("a viewer of %q gets %s, %v", namespace, text, err)
 			}
 		}
 	})

@@ -26,11 +26,17 @@ const (
 
 // RestoreSnapshot implements api.Operator.
 func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
-	return s.restore(ctx, "", r, o, w)
+	return s.restore(ctx, snapshotOrigin{}, r, o, w)
 }
 
-// restore replaces the state with the snapshot in r. The name is for the audit log. It is empty for an uploaded file.
-func (s *Server) restore(ctx context.Context, name string, r io.Reader, o api.RestoreOptions,
+// snapshotOrigin says where a snapshot comes from. It is zero for an uploaded file, which the operator vouches for.
+type snapshotOrigin struct {
+	backup   string // the name of the backup, for the audit log
+	unsigned bool   // neither this cluster's key nor the given recovery key has signed the backup
+}
+
+// restore replaces the state with the snapshot in r.
+func (s *Server) restore(ctx context.Context, from snapshotOrigin, r io.Reader, o api.RestoreOptions,
 	w api.WriteMeta) (err error) {
 	t, err := s.currentLeadership()
 	if err != nil {
@@ -48,7 +54,7 @@ func (s *Server) restore(ctx context.Context, name string, r io.Reader, o api.Re
 	if err != nil {
 		return err
 	}
-	w = about(w, name, auditFields("cluster", header.ClusterID, "index", header.Index))
+	w = about(w, from.backup, auditFields("cluster", header.ClusterID, "index", header.Index))
 	if err := s.recordChange(ctx, w.Audit); err != nil {
 		return err
 	}
@@ -58,7 +64,7 @@ func (s *Server) restore(ctx context.Context, name string, r io.Reader, o api.Re
 		return err
 	}
 	defer resume()
-	meta, err := s.raiseEpoch(f, o, w.Who)
+	meta, err := s.raiseEpoch(f, from, o, w.Who)
 	if api.CodeOf(err) == api.CodeConflict {
 		return err // the CLI turns this error into a confirmation prompt
 	}
@@ -80,7 +86,8 @@ func (s *Server) restore(ctx context.Context, name string, r io.Reader, o api.Re
 // raiseEpoch rewrites the snapshot in f with a new epoch. This happens before the snapshot is passed to Raft so that
 // the state and the epoch change atomically. Otherwise, a leader crash between the two steps could cause IDs to be
 // reused. raiseEpoch also validates the snapshot, because Raft panics if a restore fails.
-func (s *Server) raiseEpoch(f *os.File, o api.RestoreOptions, who string) (*raft.SnapshotMeta, error) {
+func (s *Server) raiseEpoch(f *os.File, from snapshotOrigin, o api.RestoreOptions,
+	who string) (*raft.SnapshotMeta, error) {
 	m := fsm.New()
 	if err := m.Restore(f); err != nil {
 		return nil, err
@@ -88,6 +95,9 @@ func (s *Server) raiseEpoch(f *os.File, o api.RestoreOptions, who string) (*raft
 	now := s.machine.Snapshot()
 	index := max(m.Snapshot().Index(), now.Index()) + 1
 	trust, clusterKey, err := s.trustAfterRestore(m.Snapshot(), o)
+	if err == nil && from.unsigned {
+		err = checkUnsigned(m.Snapshot(), clusterKey)
+	}
 	if err == nil {
 		err = checkCiphertexts(m.Snapshot(), clusterKey)
 	}

@@ -45,6 +45,17 @@ func (s *Server) trustAfterRestore(saved *fsm.Snapshot, o api.RestoreOptions) (*
 	return next, clusterKey, nil
 }
 
+// checkUnsigned rejects a backup without a valid signature if its keys were encrypted with clusterKey, because the
+// cluster with that key signs all of its backups. What remains is a restore that the operator has asked to do without
+// the recovery key, where there is nothing to check a signature with.
+func checkUnsigned(saved *fsm.Snapshot, clusterKey *seal.Key) error {
+	if _, err := openKeys(saved, clusterKey); errors.Is(err, seal.ErrWrongKey) {
+		return nil
+	}
+	return api.Errorf(api.CodeInvalid, "the backup's signature is not valid, so someone may have changed it: "+
+		"check who can write to the store, and choose another backup")
+}
+
 // lostWithoutKey describes what can't be restored without the recovery key.
 func lostWithoutKey(saved *fsm.Snapshot) string {
 	lost := "its certificates will be lost and all of its nodes must be accepted again"

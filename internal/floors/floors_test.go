@@ -79,7 +79,7 @@ agent/server/auditlog      api internal/signal
 agent/server/certificates  agent/server/loops api api/wording fsm internal/seal internal/signal internal/version
 agent/server/certificates/certtest api
 agent/server/backup/s3test agent/server/certificates/certtest
-agent/server/backup        api fsm internal/atomicfile internal/signal
+agent/server/backup        api fsm internal/atomicfile internal/seal internal/signal
 agent/server               agent/server/auditlog agent/server/certificates agent/server/loops agent/server/members
                            agent/server/raftnode agent/server/routing agent/server/sessions api api/wording fsm
                            fsm/balance fsm/launch internal/identity internal/local internal/seal internal/session

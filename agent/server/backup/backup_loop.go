@@ -10,14 +10,15 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/seal"
 	"cube/internal/signal"
 )
 
 // retryDelay is the time between attempts while a store fails. An unreachable store only costs one request per attempt.
 const retryDelay = time.Minute
 
-// Source returns the current state. It fails unless this server is the leader.
-type Source func(context.Context) (*fsm.Snapshot, error)
+// Source returns the current state and its cluster key. It fails unless this server is the leader.
+type Source func(context.Context) (*fsm.Snapshot, *seal.Key, error)
 
 // Loop writes the backups of one target for as long as a server is the leader. Its methods are safe for concurrent use.
 type Loop struct {
@@ -92,11 +93,12 @@ func (l *Loop) backUp(ctx context.Context, resume bool) (*api.Backup, error) {
 		return nil, err
 	}
 	started := time.Now()
-	state, err := l.source(ctx)
+	state, key, err := l.source(ctx)
 	if err != nil {
 		return nil, err
 	}
 	s := seriesOf(state)
+	existing = authenticate(ctx, store, existing, s.cluster, key)
 	if resume {
 		if last := lastVerified(ctx, store, existing, s); !last.IsZero() {
 			l.recordVerified(last, last)
@@ -105,7 +107,7 @@ func (l *Loop) backUp(ctx context.Context, resume bool) (*api.Backup, error) {
 			}
 		}
 	}
-	b, err := write(ctx, store, nextName(existing, s, started), state)
+	b, err := write(ctx, store, nextName(existing, s, started), state, key)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +120,7 @@ func (l *Loop) backUp(ctx context.Context, resume bool) (*api.Backup, error) {
 // lastVerified returns when the newest backup of the series was verified. It returns zero if in doubt, because an extra
 // backup does no harm.
 func lastVerified(ctx context.Context, store Store, existing []entry, s series) time.Time {
-	i := slices.IndexFunc(existing, func(e entry) bool { return e.series == s && e.verified() })
+	i := slices.IndexFunc(existing, func(e entry) bool { return e.series == s && e.signed })
 	if i < 0 {
 		return time.Time{}
 	}

@@ -34,6 +34,8 @@ type entry struct {
 	name  string
 	at    time.Time
 	files []string // including unfinished ones
+	// signed is set by authenticate if the backup is complete and this cluster has signed its manifest.
+	signed bool
 }
 
 func (e entry) verified() bool {
@@ -62,13 +64,22 @@ func parseFileList(files []string) (entries []entry) {
 	return entries
 }
 
-// nextName returns a name that sorts after all existing backups of the cluster, even if the clock has gone backward or
-// the previous backup was written in the same second.
+// nextName returns a name that sorts after all signed backups of the cluster, even if the clock has gone backward or
+// the previous backup was written in the same second. Other files can have any date, so it only avoids their names.
 func nextName(existing []entry, s series, now time.Time) string {
 	for _, e := range existing {
-		if next := e.at.Add(time.Second); e.cluster == s.cluster && next.After(now) {
+		if next := e.at.Add(time.Second); e.signed && next.After(now) {
 			now = next
 		}
 	}
-	return filePrefix + strings.Join([]string{now.UTC().Format(timeLayout), s.cluster, s.epoch}, "-")
+	taken := map[string]bool{}
+	for _, e := range existing {
+		taken[e.name] = true
+	}
+	for ; ; now = now.Add(time.Second) {
+		name := filePrefix + strings.Join([]string{now.UTC().Format(timeLayout), s.cluster, s.epoch}, "-")
+		if !taken[name] {
+			return name
+		}
+	}
 }

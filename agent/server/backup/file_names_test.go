@@ -6,6 +6,15 @@ import (
 	"time"
 )
 
+// allSigned parses a file list as if every complete backup had a valid signature.
+func allSigned(files ...string) []entry {
+	entries := parseFileList(files)
+	for i, e := range entries {
+		entries[i].signed = e.verified()
+	}
+	return entries
+}
+
 func TestRetentionOnlyDeletesItsOwnSeries(t *testing.T) {
 	own := series{"aaaaaaaa", "1"}
 	files := []string{
@@ -17,7 +26,7 @@ func TestRetentionOnlyDeletesItsOwnSeries(t *testing.T) {
 		"cube-20270101-010000-aaaaaaaa-1.snap.gpg", "cube-20279999-000000-aaaaaaaa-1.snap", "cube-notes.json",
 	}
 	for keep, deleted := range map[int]int{1: 6, 2: 4, 3: 2, 48: 2} {
-		got := slices.Sorted(slices.Values(expired(parseFileList(files), own, keep)))
+		got := slices.Sorted(slices.Values(expired(allSigned(files...), own, keep)))
 		if want := slices.Sorted(slices.Values(files[:deleted])); !slices.Equal(got, want) {
 			t.Errorf("keep = %d deletes %q, want %q", keep, got, want)
 		}
@@ -25,9 +34,10 @@ func TestRetentionOnlyDeletesItsOwnSeries(t *testing.T) {
 }
 
 func TestNamesNeverGoBackward(t *testing.T) {
-	existing := parseFileList([]string{"cube-20270101-120000-aaaaaaaa-0.snap", "cube-20990101-000000-bbbbbbbb-0.snap"})
+	existing := allSigned("cube-20270101-120000-aaaaaaaa-0.snap", "cube-20270101-120000-aaaaaaaa-0.json",
+		"cube-20270101-130000-aaaaaaaa-1.snap", "cube-99991231-235959-aaaaaaaa-1.snap")
 	noon := time.Date(2027, 1, 1, 12, 0, 0, 500, time.UTC)
-	for offset, want := range map[time.Duration]string{-time.Hour: "120001", 0: "120001", time.Hour: "130000"} {
+	for offset, want := range map[time.Duration]string{-time.Hour: "120001", 0: "120001", time.Hour: "130001"} {
 		want = "cube-20270101-" + want + "-aaaaaaaa-1"
 		if got := nextName(existing, series{"aaaaaaaa", "1"}, noon.Add(offset)); got != want {
 			t.Errorf("at noon + %s: got %s, want %s", offset, got, want)

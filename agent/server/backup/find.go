@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/api"
+	"cube/internal/seal"
 )
 
 const (
@@ -34,19 +35,21 @@ func listEntries(ctx context.Context, store Store) ([]entry, error) {
 }
 
 // List returns the verified backups of all clusters in the given stores. It doesn't set the Cluster field of the list.
+// It doesn't check signatures, because that takes the key of each cluster.
 func List(ctx context.Context, targets []Target) *api.BackupList {
 	out := &api.BackupList{Backups: []api.Backup{}, Errors: []api.BackupError{}}
+	var stores [][]api.Backup
 	for _, t := range targets {
 		backups, errs := readManifests(ctx, t.Store)
-		for _, b := range backups {
-			b.To = t.To
-			out.Backups = append(out.Backups, b)
+		for i := range backups {
+			backups[i].To = t.To
 		}
+		stores = append(stores, backups)
 		for _, err := range errs {
 			out.Errors = append(out.Errors, api.BackupError{To: t.To, Message: err.Error()})
 		}
 	}
-	slices.SortStableFunc(out.Backups, func(a, b api.Backup) int { return strings.Compare(b.Name, a.Name) })
+	out.Backups = append(out.Backups, newestFirst(stores)...)
 	return out
 }
 
@@ -59,15 +62,7 @@ func readManifests(ctx context.Context, store Store) (found []api.Backup, failed
 	}
 	entries = slices.DeleteFunc(entries, func(e entry) bool { return !e.verified() })
 	backups, errs := make([]api.Backup, len(entries)), make([]error, len(entries))
-	var g errgroup.Group
-	g.SetLimit(parallelReads)
-	for i, e := range entries {
-		g.Go(func() error {
-			backups[i], errs[i] = readManifest(ctx, store, e.name)
-			return nil
-		})
-	}
-	_ = g.Wait() // The errors are in errs.
+	forEachManifest(ctx, store, entries, func(i int, m manifest, err error) { backups[i], errs[i] = m.Backup, err })
 	for i, err := range errs {
 		if err == nil {
 			found = append(found, backups[i])
@@ -78,37 +73,62 @@ func readManifests(ctx context.Context, store Store) (found []api.Backup, failed
 	return found, failed
 }
 
-// Fetch returns the snapshot of the named backup from the first store that has an intact copy. The error is an
-// *api.Error.
-func Fetch(ctx context.Context, targets []Target, name string) ([]byte, error) {
+// forEachManifest reads the manifests of the complete entries, and calls found concurrently with each entry's position.
+func forEachManifest(ctx context.Context, store Store, entries []entry, found func(int, manifest, error)) {
+	var g errgroup.Group
+	g.SetLimit(parallelReads)
+	for i, e := range entries {
+		if e.verified() {
+			g.Go(func() error {
+				m, err := readManifest(ctx, store, e.name)
+				found(i, m, err)
+				return nil
+			})
+		}
+	}
+	_ = g.Wait() // The errors go to found.
+}
+
+// Fetch returns the snapshot of the named backup from the first store that has an intact copy signed with one of the
+// keys. If there is none, it returns the first intact copy with signed set to false. Anyone with access to the store
+// may have written such a copy. The error is an *api.Error.
+func Fetch(ctx context.Context, targets []Target, name string, keys []*seal.Key) (_ []byte, signed bool, _ error) {
 	name = strings.TrimSuffix(name, snapshotSuffix)
 	notFound := api.Errorf(api.CodeNotFound, "backup %.80q not found: see 'cube operator backup list'", name)
 	if len(parseFileList([]string{name + snapshotSuffix})) == 0 {
-		return nil, notFound // This also keeps the name from being used as a path.
+		return nil, false, notFound // This also keeps the name from being used as a path.
 	}
 	var failures []string
+	var unsigned []byte
 	for _, t := range targets {
-		content, err := fetchFrom(ctx, t.Store, name)
-		if err == nil {
-			return content, nil
-		}
-		if !errors.Is(err, fs.ErrNotExist) {
+		m, content, err := fetchFrom(ctx, t.Store, name)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
 			failures = append(failures, t.To+": "+err.Error())
+		case slices.ContainsFunc(keys, m.signedWith):
+			return content, true, nil
+		case unsigned == nil:
+			unsigned = content
 		}
+	}
+	if unsigned != nil {
+		return unsigned, false, nil
 	}
 	if len(failures) == 0 {
-		return nil, notFound
+		return nil, false, notFound
 	}
-	return nil, api.Errorf(api.CodeInvalid, "%s. Nothing was changed. To find another backup, run "+
+	return nil, false, api.Errorf(api.CodeInvalid, "%s. Nothing was changed. To find another backup, run "+
 		"'cube operator backup list'", strings.Join(failures, "; "))
 }
 
-func fetchFrom(ctx context.Context, store Store, name string) ([]byte, error) {
+func fetchFrom(ctx context.Context, store Store, name string) (manifest, []byte, error) {
 	ctx, cancel := withTimeout(ctx, transferTimeout)
 	defer cancel()
-	b, err := readManifest(ctx, store, name)
+	m, err := readManifest(ctx, store, name)
 	if err != nil {
-		return nil, err
+		return m, nil, err
 	}
-	return readSnapshot(ctx, store, b)
+	content, err := readSnapshot(ctx, store, m.Backup)
+	return m, content, err
 }

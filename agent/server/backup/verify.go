@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/seal"
 )
 
 const (
@@ -24,7 +25,7 @@ const (
 )
 
 // write stores a snapshot, reads it back, restores it into an empty state machine, and then stores its manifest.
-func write(ctx context.Context, store Store, name string, s *fsm.Snapshot) (api.Backup, error) {
+func write(ctx context.Context, store Store, name string, s *fsm.Snapshot, key *seal.Key) (api.Backup, error) {
 	var content bytes.Buffer
 	if err := s.Persist(&content); err != nil {
 		return api.Backup{}, err
@@ -39,7 +40,7 @@ func write(ctx context.Context, store Store, name string, s *fsm.Snapshot) (api.
 	err := verify(ctx, store, b, summarize(s))
 	if err == nil {
 		b.Verified = time.Now().UTC()
-		err = writeManifest(ctx, store, b)
+		err = writeManifest(ctx, store, sign(b, key))
 	}
 	if err != nil {
 		// Without this, every retry would add a file. If it fails, the next successful backup cleans up.
@@ -98,7 +99,7 @@ func readSnapshot(ctx context.Context, store Store, b api.Backup) ([]byte, error
 	return nil, errors.New("the file has changed since it was written")
 }
 
-func writeManifest(ctx context.Context, store Store, b api.Backup) error {
+func writeManifest(ctx context.Context, store Store, b manifest) error {
 	text, _ := json.MarshalIndent(b, "", "  ") // never fails
 	if err := store.Put(ctx, b.Name+manifestSuffix, append(text, '\n')); err != nil {
 		return fmt.Errorf("cannot write the manifest: %w", err)
@@ -107,7 +108,7 @@ func writeManifest(ctx context.Context, store Store, b api.Backup) error {
 	return err
 }
 
-func readManifest(ctx context.Context, store Store, name string) (b api.Backup, _ error) {
+func readManifest(ctx context.Context, store Store, name string) (b manifest, _ error) {
 	text, err := store.Get(ctx, name+manifestSuffix, maxManifest)
 	if err != nil {
 		return b, fmt.Errorf("cannot read %s: %w", name+manifestSuffix, err)

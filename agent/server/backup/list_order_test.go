@@ -1,0 +1,35 @@
+package backup
+
+import (
+	"testing"
+
+	"cube/api"
+	"cube/internal/seal"
+)
+
+func TestLatestAcrossStores(t *testing.T) {
+	at := func(year, epoch string, index uint64) api.Backup {
+		return api.Backup{Name: "cube-" + year + "0101-000000-aaaaaaaa-" + epoch, Cluster: "a", Index: index, Size: 1}
+	}
+	// The first backup of the first store is the latest.
+	for name, stores := range map[string][2][]api.Backup{
+		"a clock ran ahead":    {{at("2027", "0", 20)}, {at("2099", "0", 10)}},
+		"and then a restore":   {{at("2027", "10", 5)}, {at("2099", "9", 10)}},
+		"an abandoned restore": {{at("2028", "500", 5), at("2027", "3000", 9)}, {at("2028", "500", 4)}},
+	} {
+		var targets []Target
+		for _, backups := range stores {
+			store := NewDirectory(t.TempDir())
+			for _, b := range backups {
+				check(t, store.Put(t.Context(), b.Name+snapshotSuffix, []byte("x")))
+				check(t, writeManifest(t.Context(), store, sign(b, seal.NewKey())))
+			}
+			targets = append(targets, Target{Store: store})
+		}
+		for _, order := range [][]Target{targets, {targets[1], targets[0]}} {
+			if got, err := List(t.Context(), order).Latest(); err != nil || got != stores[0][0] {
+				t.Errorf("%s: got %+v, %v, want %+v", name, got, err, stores[0][0])
+			}
+		}
+	}
+}

@@ -1,0 +1,43 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"cube/api"
+	"cube/internal/seal"
+)
+
+// manifest is the content of a backup's second file. A snapshot decides who is an administrator, and anyone who can
+// write to the store can compute a checksum. The manifest is therefore signed with the cluster key, which is also the
+// recovery key and which no rotation changes.
+type manifest struct {
+	api.Backup
+	Signature []byte // an empty message, sealed with the other fields as its label
+}
+
+func sign(b api.Backup, key *seal.Key) manifest {
+	return manifest{Backup: b, Signature: key.Seal(signedText(b), nil)}
+}
+
+// signedText lists the fields one by one, so that a new field in api.Backup doesn't invalidate existing backups.
+func signedText(b api.Backup) string {
+	return fmt.Sprintf("backup manifest %q %q %q %d %d %d %d %d %d", b.Name, b.Cluster, b.SHA256, b.Index, b.Size,
+		b.Verified.UnixNano(), b.Jobs, b.Nodes, b.Instances)
+}
+
+func (m manifest) signedWith(key *seal.Key) bool {
+	_, err := key.Open(signedText(m.Backup), m.Signature)
+	return err == nil
+}
+
+// authenticate returns the entries of a cluster, and sets their signed field. If a manifest can't be read, its entry
+// counts as not signed.
+func authenticate(ctx context.Context, store Store, all []entry, cluster string, key *seal.Key) []entry {
+	own := slices.DeleteFunc(slices.Clone(all), func(e entry) bool { return e.cluster != cluster })
+	forEachManifest(ctx, store, own, func(i int, m manifest, err error) {
+		own[i].signed = err == nil && m.signedWith(key)
+	})
+	return own
+}
