@@ -51,8 +51,8 @@ func (c *Config) completeSettings() error {
 		}
 		c.Name = host
 	}
-	if len(c.Name) > 128 || c.Name != printable(c.Name) {
-		return fmt.Errorf("invalid name %.160q: must be printable and at most 128 bytes long", c.Name)
+	if err := api.CheckAgentName(c.Name); err != nil {
+		return fmt.Errorf("%w (set it with -name)", err)
 	}
 	c.Datacenter = cmp.Or(c.Datacenter, api.DefaultDatacenter)
 	c.LogLevel = cmp.Or(c.LogLevel, "info")

@@ -244,7 +244,7 @@ func TestInvalidConfig(t *testing.T) {
 		"rebalance: per must": {Server: ServerConfig{Enabled: true,
 			Rebalance: &api.RebalanceBudget{MaxMoves: 1, MinGain: 5}}},
 		"raft_multiplier": {Server: ServerConfig{Enabled: true, RaftMultiplier: 11}},
-		"printable":       {Server: ServerConfig{Enabled: true}, Name: "a\x1b[2J"},
+		"invalid name":    {Server: ServerConfig{Enabled: true}, Name: "a\x1b[2J"},
 	} {
 		cfg.Network = card{own: "10.0.0.5"}
 		if err := cfg.Complete(); err == nil || !strings.Contains(err.Error(), says) {

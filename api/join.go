@@ -1,9 +1,8 @@
 package api
 
 import (
+	"cmp"
 	"encoding/hex"
-	"strconv"
-	"strings"
 	"time"
 )
 
@@ -19,17 +18,15 @@ type JoinRequest struct {
 
 // Check validates the request, which may come from an unauthenticated sender.
 func (r *JoinRequest) Check() error {
-	const idBytes, maxName, maxProof = 16, 128, 128
+	const idBytes, maxProof = 16, 128
 	id, _ := hex.DecodeString(r.ID)
 	switch {
 	case len(id) != idBytes || hex.EncodeToString(id) != r.ID:
 		return Errorf(CodeInvalid, "the ID must be %d lowercase hexadecimal digits", 2*idBytes)
-	case len(r.Name) > maxName || strings.ContainsFunc(r.Name, func(c rune) bool { return !strconv.IsPrint(c) }):
-		return Errorf(CodeInvalid, "the name must be printable and at most %d bytes long", maxName)
 	case len(r.Invitation) > maxProof || len(r.Ticket) > maxProof:
 		return Errorf(CodeInvalid, "the invitation or ticket is too long")
 	}
-	return r.Role.Check()
+	return cmp.Or(CheckAgentName(r.Name), r.Role.Check())
 }
 
 // Check returns an error unless r is RoleClient or RoleServer.

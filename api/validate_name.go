@@ -1,6 +1,10 @@
 package api
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+	"unicode"
+)
 
 // checkName checks that name is a valid DNS label (RFC 1123), since it is used in container names and DNS names.
 func checkName(what, name string) error {
@@ -25,6 +29,21 @@ func CheckName(name string) error {
 			return fmt.Errorf(
 				"must contain only lowercase letters, digits and hyphens, and must not start or end with a hyphen")
 		}
+	}
+	return nil
+}
+
+// CheckAgentName validates the name of a node or server, and returns CodeInvalid if it is not allowed. Machines choose
+// their own names, and hints include them in commands that operators paste, so a name must be a single shell word that
+// can't be mistaken for a flag. The empty name is allowed.
+func CheckAgentName(name string) error {
+	const maxBytes = 128
+	unsafe := func(c rune) bool {
+		return !unicode.IsLetter(c) && !unicode.IsDigit(c) && !strings.ContainsRune("._-", c)
+	}
+	if len(name) > maxBytes || strings.HasPrefix(name, "-") || strings.ContainsFunc(name, unsafe) {
+		return Errorf(CodeInvalid, "invalid name %.160q: use at most %d bytes of letters, digits, dots, underscores "+
+			"and hyphens, and don't start with a hyphen", name, maxBytes)
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/memberlist"
+
+	"cube/api"
 )
 
 // delegate receives callbacks from memberlist. Most are invoked with a memberlist lock held, so they must not block or
@@ -47,7 +49,7 @@ func (d *delegate) recordAlive(n *memberlist.Node) {
 }
 
 // NotifyAlive rejects members of other clusters. This includes members that we hear about from an agent that has no
-// cluster ID yet.
+// cluster ID yet. It also rejects invalid names, because the names of servers end up in hints.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	m, _, err := decodeNode(n)
 	if err != nil {
@@ -56,7 +58,7 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	if own := d.p.cluster(); otherCluster(own, m.ClusterID) {
 		return d.reject(n, m.ClusterID, own)
 	}
-	return nil
+	return api.CheckAgentName(m.Name)
 }
 
 // NotifyMerge rejects the entire state exchange if it includes a member of another cluster.

