@@ -36,10 +36,12 @@ func (s *Store) Append(namespace string, at api.BlobUpload, chunk io.Reader, max
 	b.writing = false
 	switch {
 	case err == nil && at.Offset+n == b.size:
+		s.unwritten -= n
 		b.offset = b.size
 		b.sum = nil
 		s.grantLease(b, pushLease)
 	case err == nil && n > 0:
+		s.unwritten -= n
 		b.offset += n
 		b.sum = sum
 		s.grantLease(b, uploadLease)

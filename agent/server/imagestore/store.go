@@ -40,11 +40,14 @@ type Store struct {
 	limit  int64
 	logger hclog.Logger
 
-	mu     sync.Mutex // guards the fields below and those of each blob
-	blobs  map[Key]*blob
-	used   int64   // the sum of all charges; an upload is charged in full when it begins
-	leases uint64  // the number of leases granted so far
-	epoch  *uint32 // the state's epoch at the last sweep; nil before the first one
+	sweeping sync.Mutex // held for a whole sweep, and taken before mu
+
+	mu        sync.Mutex // guards the fields below and those of each blob
+	blobs     map[Key]*blob
+	used      int64   // the sum of all charges; an upload is charged in full when it begins
+	unwritten int64   // the bytes that uploads in progress have yet to write
+	leases    uint64  // the number of leases granted so far
+	epoch     *uint32 // the state's epoch at the last sweep; nil before the first one
 }
 
 // blob is a complete file or an upload in progress.
@@ -165,6 +168,7 @@ func (s *Store) checkSpace(needed int64) error {
 			api.FormatBytes(s.used), api.FormatBytes(s.limit), api.FormatBytes(needed))
 	}
 	_, free, err := s.disk()
+	free = max(free-s.unwritten, 0) // The file system doesn't know about space that is only reserved.
 	if err == nil && needed > free-diskReserve {
 		return api.Errorf(api.CodeTooLarge,
 			"the disk of the image store is almost full: %s are free, and %s are needed",
@@ -181,6 +185,7 @@ func (s *Store) create(k Key, size int64) (*blob, error) {
 	b := &blob{size: size, sum: sha256.New()}
 	s.blobs[k] = b
 	s.used += charge(size)
+	s.unwritten += size
 	return b, nil
 }
 
@@ -196,4 +201,5 @@ func (s *Store) remove(k Key, b *blob) {
 	}
 	delete(s.blobs, k)
 	s.used -= charge(b.size)
+	s.unwritten -= b.size - b.offset
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
@@ -59,7 +60,7 @@ func (r rig) sweep(roots Roots) {
 func (r rig) wantFiles(want int) {
 	r.t.Helper()
 	files, _ := filepath.Glob(filepath.Join(r.dir, "*", "*"))
-	if len(files) != want || len(r.blobs) != want || want == 0 && r.used != 0 {
+	if len(files) != want || len(r.blobs) != want || want == 0 && (r.used != 0 || r.unwritten != 0) {
 		r.t.Fatalf("want %d files, got %v, with %d entries and %d bytes", want, files, len(r.blobs), r.used)
 	}
 }
@@ -107,6 +108,48 @@ func TestRefusedUploadsLeaveNothing(t *testing.T) {
 		r.send(b, 0, strings.NewReader("01234"), "")
 		newRig(t, dir).wantFiles(0)
 	})
+}
+
+func TestUploadsInProgressCountAgainstFreeSpace(t *testing.T) {
+	r := newRig(t, t.TempDir())
+	total, free, err := r.disk()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.limit = 2 * total
+	first, second := ociarchive.BlobOf([]byte("first")), ociarchive.BlobOf([]byte("second"))
+	first.Size = (free - diskReserve) / 3 * 2
+	second.Size = first.Size
+	r.send(first, 0, strings.NewReader("x"), "")
+	r.send(second, 0, strings.NewReader("x"), api.CodeTooLarge)
+	r.send(first, 0, iotest.ErrReader(io.ErrUnexpectedEOF), api.CodeInvalid) // gives up the reservation
+	r.send(second, 0, strings.NewReader("x"), "")
+}
+
+func TestOverlappingSweepsKeepANewImage(t *testing.T) {
+	r := newRig(t, t.TempDir())
+	b := r.put("committed after the first sweep has read the state")
+	var second sync.WaitGroup
+	err := r.Sweep(func() (Roots, error) {
+		done := make(chan struct{})
+		second.Go(func() {
+			defer close(done)
+			_ = r.Sweep(func() (Roots, error) { // fails only if this function does
+				return Roots{Blobs: map[Key]bool{{"shop", b.Digest}: true}}, nil
+			})
+		})
+		// Give the second sweep a chance to overtake this one. Virtual time can't be used, because it stands still
+		// while a goroutine waits for a mutex.
+		select {
+		case <-done:
+		case <-time.After(200 * time.Millisecond):
+		}
+		return Roots{}, nil
+	})
+	second.Wait()
+	if err != nil || !r.Has(setOf(b)) {
+		t.Errorf("the image has lost its blob (error: %v)", err)
+	}
 }
 
 func TestCorruptFileIsRemoved(t *testing.T) {

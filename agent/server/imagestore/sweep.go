@@ -34,7 +34,12 @@ type Roots struct {
 //
 // The roots function must return a state that includes every write that was acknowledged before the function was
 // called. It is not called if the store is empty. Blobs that are leased while it runs are left alone.
+// Concurrent calls run one after another.
 func (s *Store) Sweep(roots func() (Roots, error)) error {
+	// If sweeps overlapped, one could end the lease of a new image's blob, and another could then remove the blob
+	// because its older roots don't include that image.
+	s.sweeping.Lock()
+	defer s.sweeping.Unlock()
 	s.mu.Lock()
 	leases := s.leases
 	empty := len(s.blobs) == 0
