@@ -22,9 +22,9 @@ func restrictAccess(next http.Handler, name string) http.Handler {
 		r = r.WithContext(r.Context())
 		// Limit the body first, because net/http reads the remainder of the body even if the request is rejected.
 		if r.Method == http.MethodPut {
-			r.Body = newTimedBody(w, r.Body, true)
+			r.Body = newTimedBody(w, r)
 		} else if r.ContentLength != 0 {
-			r.Body = http.MaxBytesReader(w, newTimedBody(w, r.Body, false), maxPostBytes)
+			r.Body = http.MaxBytesReader(w, newTimedBody(w, r), maxPostBytes)
 		}
 		switch err := checkHostAndOrigin(r, name); {
 		case err != nil:

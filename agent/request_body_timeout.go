@@ -4,24 +4,44 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 )
 
-// bodyTimeout is the timeout for reading a request body; for snapshot uploads, it resets after each read.
-const bodyTimeout = 60 * time.Second
+const (
+	// bodyTimeout is the timeout for reading a request body; for uploads, it resets after each read.
+	bodyTimeout = 60 * time.Second
+	// chunkTimeout is the timeout for a whole chunk of an image, which occupies one of the server's few transfer slots.
+	// A full chunk needs about 230 kbit/s to arrive in time.
+	chunkTimeout = 5 * time.Minute
+)
 
-// timedBody wraps a request body and enforces bodyTimeout, either on the body as a whole or, if perRead is set, on each
-// read.
+// timedBody wraps a request body. It fails if a read takes longer than bodyTimeout, or if the body is late as a whole.
 type timedBody struct {
 	io.ReadCloser
 	control *http.ResponseController
-	perRead bool
+	end     time.Time // the deadline for the whole body; zero if there is none
+	perRead bool      // each read moves the deadline
 }
 
-func newTimedBody(w http.ResponseWriter, body io.ReadCloser, perRead bool) io.ReadCloser {
-	b := &timedBody{ReadCloser: body, control: http.NewResponseController(w), perRead: perRead}
-	b.setDeadline(time.Now().Add(bodyTimeout))
+func newTimedBody(w http.ResponseWriter, r *http.Request) io.ReadCloser {
+	b := &timedBody{ReadCloser: r.Body, control: http.NewResponseController(w), perRead: r.Method == http.MethodPut}
+	switch {
+	case !b.perRead:
+		b.end = time.Now().Add(bodyTimeout)
+	case strings.HasPrefix(r.URL.Path, "/v1/images/"):
+		b.end = time.Now().Add(chunkTimeout)
+	}
+	b.setDeadline(b.nextDeadline())
 	return b
+}
+
+func (b *timedBody) nextDeadline() time.Time {
+	next := time.Now().Add(bodyTimeout)
+	if !b.end.IsZero() && b.end.Before(next) {
+		return b.end
+	}
+	return next
 }
 
 // setDeadline sets the read deadline. The error is ignored because the call only fails when there is no underlying
@@ -30,7 +50,7 @@ func (b *timedBody) setDeadline(t time.Time) { _ = b.control.SetReadDeadline(t) 
 
 func (b *timedBody) Read(p []byte) (int, error) {
 	if b.perRead {
-		b.setDeadline(time.Now().Add(bodyTimeout))
+		b.setDeadline(b.nextDeadline())
 	}
 	n, err := b.ReadCloser.Read(p)
 	if errors.Is(err, io.EOF) {
