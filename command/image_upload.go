@@ -14,6 +14,10 @@ import (
 const (
 	// uploadPatience is how long a push keeps retrying without making progress.
 	uploadPatience = 2 * time.Minute
+	// A commit waits for the servers to copy the image, which can take much longer than uploadPatience. The first
+	// maxSlowCommits commits that take at least slowCommit therefore don't count against it.
+	slowCommit     = 10 * time.Second
+	maxSlowCommits = 3
 	// uploadReportInterval is the minimum time between two progress lines.
 	uploadReportInterval = 2 * time.Second
 )
@@ -25,10 +29,11 @@ type imageUpload struct {
 	push    api.ImagePush
 	archive *ociarchive.Archive
 
-	begun      bool  // the servers have answered at least once
-	sent       int64 // bytes, before compression
-	progressAt time.Time
-	reportedAt time.Time
+	begun       bool  // the servers have answered at least once
+	sent        int64 // bytes, before compression
+	slowCommits int
+	progressAt  time.Time
+	reportedAt  time.Time
 }
 
 // pushImage uploads the blobs that the servers lack and commits the image. It resumes after a lost connection or a
@@ -86,7 +91,17 @@ func (u *imageUpload) attempt(ctx context.Context) (*api.Image, error) {
 			at.Offset = next.Offset
 		}
 	}
-	return u.cluster.CommitImage(ctx, u.push, api.WriteMeta{})
+	return u.commit(ctx)
+}
+
+func (u *imageUpload) commit(ctx context.Context) (*api.Image, error) {
+	began := u.s.Now()
+	image, err := u.cluster.CommitImage(ctx, u.push, api.WriteMeta{})
+	if took := u.s.Now().Sub(began); took >= slowCommit && u.slowCommits < maxSlowCommits {
+		u.slowCommits++
+		u.progressAt = u.progressAt.Add(took)
+	}
+	return image, err
 }
 
 func (u *imageUpload) report(sent, total int64) {
