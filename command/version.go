@@ -3,18 +3,66 @@ package command
 import (
 	"context"
 	"fmt"
+	"runtime"
+	"time"
+
+	"cube/fsm"
+	"cube/internal/version"
 )
 
+// buildInfo is the output of 'cube version -json'.
+type buildInfo struct {
+	Version  string
+	Commit   string    `json:",omitempty"`
+	Date     time.Time `json:",omitzero"`
+	Modified bool
+	Rules    uint16
+	// StateVersion tells builds apart that have the same rules version but can't share a Raft log.
+	StateVersion string
+	Platform     string
+	Go           string
+}
+
 func newVersion(m *Meta) *command {
+	var read readFlags
 	return &command{
 		meta: m, name: "version", offline: true,
 		synopsis: "Print the Cube version",
 		description: `
-Prints the version of this binary. To see the versions of all agents, run 'cube server members'.`,
-		example: "$ cube version",
+Prints the version of this binary, the commit that it was built from, and the newest state machine rules that it
+supports. To see the versions of all agents, run 'cube server members'.`,
+		example: `
+$ cube version
+$ cube version -t '{{.Version}}'`,
+		flags: read.declareData,
 		run: func(_ context.Context, s *session, _ []string) error {
-			fmt.Fprintf(s.Stdout, "Cube %s\n", s.Version)
+			if err := read.check(); err != nil {
+				return err
+			}
+			source := version.BuiltFrom()
+			info := buildInfo{Version: s.Version, Commit: source.Commit, Date: source.Date, Modified: source.Modified,
+				Rules: fsm.RulesVersion, StateVersion: fsm.StateVersion(fsm.RulesVersion),
+				Platform: runtime.GOOS + "/" + runtime.GOARCH, Go: runtime.Version()}
+			if done, err := read.emit(s, info); done {
+				return err
+			}
+			fmt.Fprintf(s.Stdout, "Cube %s\n%s", info.Version, info.details().render(s.style))
 			return nil
 		},
 	}
+}
+
+func (info buildInfo) details() *block {
+	var b block
+	if info.Modified {
+		info.Commit += " (with uncommitted changes)"
+	}
+	b.addIf("Commit", info.Commit)
+	if !info.Date.IsZero() {
+		b.add("Date", "%s", info.Date.Format(time.RFC3339))
+	}
+	b.add("Rules", "%d (state version %s)", info.Rules, info.StateVersion)
+	b.add("Platform", "%s", info.Platform)
+	b.add("Go", "%s", info.Go)
+	return &b
 }

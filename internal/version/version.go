@@ -1,5 +1,36 @@
-// Package version defines Cube's version number.
+// Package version identifies this build of Cube.
 package version
 
-// Number is the version of this source tree. Release versions have no "-dev" suffix.
-const Number = "0.1.0-dev"
+import (
+	"runtime/debug"
+	"time"
+)
+
+// These are variables only so that a release can set them with the linker's -X flag. Nothing assigns to them.
+var (
+	// Number is the version of this build. Release versions have no "-dev" suffix.
+	Number = "0.1.0-dev"
+
+	commit string
+	date   string // RFC 3339
+)
+
+// Source is the commit that a binary was built from.
+type Source struct {
+	Commit   string    // empty if the binary was built outside of a Git repository
+	Date     time.Time // of the commit rather than the build, so that builds are reproducible
+	Modified bool      // The working tree had uncommitted changes.
+}
+
+// BuiltFrom returns the source of this binary. Releases are built from an export of the repository and get this
+// information from the linker. In other builds, the go command records it.
+func BuiltFrom() Source {
+	settings := map[string]string{"vcs.revision": commit, "vcs.time": date}
+	if info, ok := debug.ReadBuildInfo(); ok && commit == "" {
+		for _, s := range info.Settings {
+			settings[s.Key] = s.Value
+		}
+	}
+	committed, _ := time.Parse(time.RFC3339, settings["vcs.time"]) // The zero time means unknown.
+	return Source{Commit: settings["vcs.revision"], Date: committed, Modified: settings["vcs.modified"] == "true"}
+}
