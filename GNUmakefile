@@ -16,19 +16,22 @@ UI_PACKAGES := website/ui/node_modules/.package-lock.json
 
 .PHONY: help
 help: ## show this help
-	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## build bin/cube
 	$(GO) build $(TAGS) -ldflags '$(LDFLAGS)' -o $(BIN) .
 
-PLATFORMS ?= darwin/arm64 windows/amd64
-
 .PHONY: cross
+cross: PLATFORMS ?= darwin/arm64 windows/amd64
 cross: ## build the command line, without the agent, for macOS and Windows
 	for platform in $(PLATFORMS); do \
 		GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build $(TAGS) -ldflags '$(LDFLAGS)' -o bin/$$platform/ .; \
 	done
+
+.PHONY: release
+release: ## build packages, archives and images into bin/release, twice: VERSION=1.2.0 PLATFORMS=linux/amd64
+	$(GO) run $(TAGS) ./internal/release $(if $(VERSION),-version '$(VERSION)') $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
 
 .PHONY: dev
 dev: build ## build and run a single agent (cube agent -dev)
@@ -47,6 +50,11 @@ test-ui: build docker $(UI_PACKAGES) ## run the browser tests
 	@./.ci/browser
 	cd website/ui && node --test --test-concurrency=1 --test-reporter=spec tests/*.test.mjs
 
+.PHONY: test-packages
+test-packages: docker ## install, upgrade and remove the packages in containers that run systemd
+	@./.ci/package-machine
+	$(GO) test $(TAGS),packages -count=1 -timeout 30m ./internal/release
+
 .PHONY: ui
 ui: $(UI_PACKAGES) ## format the web UI's source and build it into website/dist
 	cd website/ui && npm run --silent format && npm run --silent build
@@ -64,7 +72,7 @@ test-race: docker ## run the tests under the race detector
 .PHONY: check
 check: check-ui ## check formatting, vet and the structure of the code
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$unformatted" ]; then echo "run gofmt -w on: $$unformatted"; exit 1; fi
-	$(GO) vet $(TAGS) ./...
+	$(GO) vet $(TAGS),packages ./...
 	$(GO) test $(TAGS) ./internal/floors
 
 .PHONY: check-ui

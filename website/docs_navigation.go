@@ -7,6 +7,7 @@ func navigation() []group {
 	return []group{
 		{Title: "Start here", entries: []entry{
 			{"getting-started", "Getting started", "Start a cluster and run your first task in ten minutes."},
+			{"install", "Install Cube", "Install a package, a container image or the CLI."},
 			{"comparison", "Is Cube right for you?",
 				"How Cube compares to Kubernetes, Nomad, Swarm, Compose and Kamal."},
 			{"converting", "From Compose or Nomad", "Convert the files that you already have."},
@@ -54,6 +55,7 @@ func navigation() []group {
 			{"api", "HTTP API", "Every route, and who may call it."},
 			{"performance", "Performance", "Benchmarks and server sizes."},
 			{"architecture", "Architecture", "How the code is organized."},
+			{"releasing", "Release checklist", "How maintainers build and check a release."},
 		}},
 	}
 }

@@ -128,6 +128,7 @@ internal/bench             agent api api/rest client/driver client/driver/fake i
                            internal/bench/packing internal/bench/process internal/bench/proxies
                            internal/bench/result internal/bench/scale internal/bench/watch internal/hello/helloimage
 internal/netnstest
+internal/release           internal/version
 `
 
 // TestImports checks that packages only import packages below them in importTable.

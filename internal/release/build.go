@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// build turns one copy of the source into the files of a release.
+type build struct {
+	release
+	source string   // absolute path of the module
+	out    string   // absolute path of the directory for the files
+	env    []string // additional environment variables for the compiler and nfpm
+}
+
+// pinnedGoEnv overrides the settings of the go command that change its output and may differ between maintainers. An
+// empty value would fall back to the one from 'go env -w'.
+func pinnedGoEnv() []string {
+	return []string{"GOFLAGS=-mod=readonly", "GOWORK=off", "GOAMD64=v1", "GOARM64=v8.0", "GOFIPS140=off",
+		"GOEXPERIMENT=,"}
+}
+
+// run writes the files for all platforms, followed by SHA256SUMS.
+func (b build) run(ctx context.Context) (checksums, error) {
+	if err := os.MkdirAll(b.out, 0o755); err != nil {
+		return nil, err
+	}
+	binaries, err := os.MkdirTemp(filepath.Dir(b.out), "binaries-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(binaries)
+	for _, p := range b.platforms {
+		binary := filepath.Join(binaries, p.os+"-"+p.arch)
+		fmt.Printf("    %s: compiling\n", p)
+		if err := b.compile(ctx, p, binary); err != nil {
+			return nil, err
+		}
+		fmt.Printf("    %s: packing\n", p)
+		if err := b.pack(ctx, p, binary); err != nil {
+			return nil, fmt.Errorf("%s: %w", p, err)
+		}
+	}
+	sums, err := checksumsOf(b.out)
+	if err != nil {
+		return nil, err
+	}
+	return sums, b.write("SHA256SUMS", []byte(sums.String()))
+}
+
+// compile uses the same flags as 'make build', so that the released binary matches the one that was tested.
+func (b build) compile(ctx context.Context, p platform, binary string) error {
+	ldflags := fmt.Sprintf("-s -w -X %[1]s.Number=%[2]s -X %[1]s.commit=%[3]s -X %[1]s.date=%[4]s",
+		"cube/internal/version", b.version, b.commit, b.date.Format(time.RFC3339))
+	env := append([]string{"CGO_ENABLED=0", "GOOS=" + p.os, "GOARCH=" + p.arch}, b.env...)
+	_, err := execute(ctx, b.source, env, "go", "build", "-trimpath", "-buildvcs=false", "-tags", "hashicorpmetrics",
+		"-ldflags", ldflags, "-o", binary, ".")
+	return err
+}
+
+func (b build) pack(ctx context.Context, p platform, binary string) error {
+	program, err := os.ReadFile(binary)
+	if err != nil {
+		return err
+	}
+	if err := b.writeArchive(p, program); err != nil {
+		return err
+	}
+	if err := b.writePartsList(p, program); err != nil {
+		return err
+	}
+	if p.os != "linux" {
+		return nil
+	}
+	if err := b.writeServerImage(p, program); err != nil {
+		return err
+	}
+	return b.writePackages(ctx, p, binary)
+}
+
+func (b build) write(name string, content []byte) error {
+	return os.WriteFile(filepath.Join(b.out, name), content, 0o644)
+}

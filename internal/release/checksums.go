@@ -1,0 +1,52 @@
+package main
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// checksums maps file names to their SHA-256 digests.
+type checksums map[string][sha256.Size]byte
+
+func checksumsOf(dir string) (checksums, error) {
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	sums := checksums{}
+	for _, f := range files {
+		content, err := os.ReadFile(filepath.Join(dir, f.Name()))
+		if err != nil {
+			return nil, err
+		}
+		sums[f.Name()] = sha256.Sum256(content)
+	}
+	return sums, nil
+}
+
+// String returns the format that 'sha256sum --check' reads.
+func (c checksums) String() string {
+	var b strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(c)) {
+		fmt.Fprintf(&b, "%x  %s\n", c[name], name)
+	}
+	return b.String()
+}
+
+// compare returns an error that lists the files that differ or exist in only one of the builds.
+func (c checksums) compare(other checksums) error {
+	all := maps.Clone(c)
+	maps.Copy(all, other)
+	different := slices.DeleteFunc(slices.Sorted(maps.Keys(all)),
+		func(name string) bool { return c[name] == other[name] })
+	if len(different) > 0 {
+		return fmt.Errorf("the release is not reproducible. These files differ between the two builds: %s",
+			strings.Join(different, ", "))
+	}
+	return nil
+}

@@ -1,0 +1,30 @@
+#!/bin/sh
+# dpkg and rpm run this script before they remove the package's files. It stops the agent, but not the tasks.
+
+# Any other argument means that this is an upgrade.
+case $1 in remove | 0) ;; *) exit 0 ;; esac
+[ -d /run/systemd/system ] || exit 0
+systemctl disable --now cube.service
+
+# left_behind lists the processes that the agent has started with the given subcommand.
+left_behind() {
+	for process in $(grep -ls ':/system.slice/cube.service$' /proc/[0-9]*/cgroup | cut -d/ -f3); do
+		if [ "$(tr '\0' '\n' 2>/dev/null <"/proc/$process/cmdline" | sed -n 2p)" = "$1" ]; then
+			printf ' %s' "$process"
+		fi
+	done
+}
+
+# These commands must work without the cube binary, which is about to be deleted.
+if [ -n "$(docker ps -q --filter label=cube.node 2>/dev/null)" ]; then
+	echo "cube: Containers are still running. To stop them, run: docker stop \$(docker ps -q --filter label=cube.node)"
+fi
+supervisors=$(left_behind supervise)
+if [ -n "$supervisors" ]; then
+	echo "cube: raw_exec tasks are still running. To kill them, run: kill -USR1$supervisors"
+fi
+edges=$(left_behind edge)
+if [ -n "$edges" ]; then
+	echo "cube: The edge process is still serving routes and service names. To stop it, run: kill$edges"
+fi
+exit 0
