@@ -86,8 +86,21 @@ func (u *upgrade) newServer(n int, args ...string) *process {
 		log: &lockedBuffer{}, args: append(args, "-server", "-join", "127.0.103.1", "-join", "127.0.103.2")}
 }
 
-// restart restarts a server with another binary. The server must not have exited by itself.
-func (u *upgrade) restart(p *process, exe string) {
+// newUpgrade starts three servers with the current build. The first one also runs a client.
+func newUpgrade(t *testing.T) *upgrade {
+	u := &upgrade{fleet: &fleet{t: t}}
+	u.servers = []*process{u.newServer(1, "-bootstrap-expect", "3", "-client"),
+		u.newServer(2, "-bootstrap-expect", "3"), u.newServer(3, "-bootstrap-expect", "3")}
+	for _, p := range u.servers {
+		p.start(t)
+	}
+	t.Cleanup(u.close)
+	u.replicates(3, "")
+	return u
+}
+
+// stop stops an agent, which must not have exited by itself.
+func (u *upgrade) stop(p *process) {
 	u.t.Helper()
 	select {
 	case <-p.done:
@@ -95,8 +108,19 @@ func (u *upgrade) restart(p *process, exe string) {
 	default:
 	}
 	p.end(u.t, syscall.SIGTERM)
+}
+
+func (u *upgrade) startWith(p *process, exe string) {
+	u.t.Helper()
 	p.exe, p.log = exe, &lockedBuffer{}
 	p.start(u.t)
+}
+
+// restart restarts an agent with another binary, without asking for a turn.
+func (u *upgrade) restart(p *process, exe string) {
+	u.t.Helper()
+	u.stop(p)
+	u.startWith(p, exe)
 }
 
 // replicates writes to the cluster and waits until the first n servers have applied the write with this suffix.
@@ -119,6 +143,18 @@ func (u *upgrade) replicates(n int, suffix string) {
 	}
 }
 
+// awaitNodes waits until n nodes are ready. It first undoes the write of replicates, which leaves s1 ineligible.
+func (u *upgrade) awaitNodes(n int) {
+	u.t.Helper()
+	u.eventually(fmt.Sprint(n, " nodes are ready"), 20*time.Second, func() error {
+		eligible := api.EligibilityRequest{Eligible: true}
+		if _, err := u.api(0).SetNodeEligibility(u.t.Context(), "s1", eligible, api.WriteMeta{}); err != nil {
+			return err
+		}
+		return u.nodesReady(n)
+	})
+}
+
 func (u *upgrade) hasReason(server int, q api.Query, want string) error {
 	node, _, err := u.api(server).Node(u.t.Context(), "s1", q)
 	if err == nil && node.EligibilityReason != want {
@@ -129,18 +165,16 @@ func (u *upgrade) hasReason(server int, q api.Query, want string) error {
 
 // TestRollingUpgrade runs servers of different builds that all have the same version number.
 func TestRollingUpgrade(t *testing.T) {
-	next, changedInPlace := buildNextVersion(t), buildWith(t, withRule(0))
-	u := &upgrade{fleet: &fleet{t: t}}
-	s1 := u.newServer(1, "-bootstrap-expect", "3", "-client")
-	s2 := u.newServer(2, "-bootstrap-expect", "3")
-	s3 := u.newServer(3, "-bootstrap-expect", "3")
+	next := buildNextVersion(t)
+	t.Run("servers first", func(t *testing.T) { upgradeUnderLoad(t, next, true) })
+	t.Run("client first", func(t *testing.T) { upgradeUnderLoad(t, next, false) })
+	t.Run("incompatible builds", func(t *testing.T) { mixBuilds(t, next, buildWith(t, withRule(0))) })
+}
+
+func mixBuilds(t *testing.T, next, changedInPlace string) {
+	u := newUpgrade(t)
+	s1, s2, s3 := u.servers[0], u.servers[1], u.servers[2]
 	late := u.newServer(4)
-	u.servers = []*process{s1, s2, s3}
-	for _, p := range u.servers {
-		p.start(t)
-	}
-	t.Cleanup(u.close)
-	u.replicates(3, "")
 
 	t.Log("A voter whose rules were changed in place is refused, and can go back")
 	u.restart(s3, changedInPlace)
@@ -167,14 +201,25 @@ func TestRollingUpgrade(t *testing.T) {
 	u.comesToSay(time.Minute, "", "operator", "snapshot", "restore", "-yes", snapshot)
 	u.replicates(3, "")
 
+	t.Log("Until the last server is upgraded, the others can go back")
+	for _, exe := range []string{binary, next} {
+		u.restart(s2, exe)
+		u.replicates(3, "")
+	}
+
 	t.Log("The new rule takes effect when the last server is upgraded")
 	u.restart(s3, next)
 	u.replicates(3, "!")
 
 	t.Log("An old server cannot join until it is upgraded")
+	// A restore discards the log, so the server would receive the state as a snapshot.
+	newSnapshot := filepath.Join(t.TempDir(), "new-snapshot")
+	u.comesToSay(time.Minute, "", "operator", "snapshot", "save", newSnapshot)
+	u.comesToSay(time.Minute, "", "operator", "snapshot", "restore", "-yes", newSnapshot)
 	late.start(t)
 	u.servers = append(u.servers, late)
-	u.agentLogs(late, "Run the same build of Cube on both")
+	u.agentLogs(late, fmt.Sprintf("must agree on version %d of the rules", fsm.RulesVersion+1))
+	u.agentLogs(late, "supports "+fsm.StateVersions()+" and")
 	u.replicates(3, "!")
 	if peers := u.does("operator", "raft", "list-peers"); strings.Contains(peers, late.bind) {
 		t.Errorf("the old server was added:\n%s", peers)
@@ -185,4 +230,24 @@ func TestRollingUpgrade(t *testing.T) {
 	t.Log("A downgraded server doesn't start")
 	u.restart(s3, binary)
 	u.agentLogs(s3, "was written by a newer version of Cube")
+
+	t.Log("A new server with the old build refuses the new snapshot, and restores the one from before the upgrade")
+	key, err := u.api(0).RecoveryKey(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range u.servers {
+		p.end(t, syscall.SIGTERM)
+	}
+	s1.args = []string{"-server", "-client"}
+	if err := os.RemoveAll(filepath.Join(s1.dir, "server")); err != nil {
+		t.Fatal(err)
+	}
+	u.startWith(s1, binary)
+	u.leader()
+	restore := []string{"operator", "snapshot", "restore", "-yes", "-recovery-key", write(t, "key", key.Key)}
+	u.says(1, "supports up to", append(restore, newSnapshot)...)
+	u.does(append(restore, snapshot)...)
+	u.replicates(1, "")
+	u.awaitNodes(1)
 }
