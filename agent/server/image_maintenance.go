@@ -32,7 +32,7 @@ func (s *Server) maintainImages(ctx context.Context) error {
 		}
 		if err := s.repairBlobs(ctx); err != nil && ctx.Err() == nil {
 			if err.Error() != logged {
-				s.logger.Warn("this server lacks some image layers", "error", err)
+				s.logger.Warn("failed to fetch missing image layers", "error", err)
 			}
 			logged = err.Error()
 			wait = imageRetryInterval

@@ -25,7 +25,7 @@ func expired(before []entry, s series, keep int) (files []string) {
 func deleteFiles(ctx context.Context, store Store, files []string) error {
 	for _, file := range files {
 		if err := store.Delete(ctx, file); err != nil {
-			return fmt.Errorf("the new backup is verified, but %s cannot be deleted: %w", file, err)
+			return fmt.Errorf("the new backup is verified, but deleting %s failed: %w", file, err)
 		}
 	}
 	return nil
