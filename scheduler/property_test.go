@@ -248,6 +248,7 @@ func (h *history) schedule(t *rapid.T) {
 		for _, pl := range j.Placements {
 			h.checkNode(t, j.Job, pl)
 			h.checkRetry(t, j.Job, pl)
+			h.checkOverlap(t, j.Job, pl)
 		}
 	}
 	if o.MaxPlacements > 0 && changes > o.MaxPlacements {
@@ -286,6 +287,23 @@ func (h *history) checkRetry(t *rapid.T, name string, p api.Placement) {
 		job.Type == api.JobService && h.world.Now()-past.EndedAt < int64(30*time.Second):
 		t.Fatalf("%s[%d] of a %s job is placed again %s after its failure, after %+v", p.Task, p.Slot, job.Type,
 			time.Duration(h.world.Now()-past.EndedAt), past.Tracker)
+	}
+}
+
+// checkOverlap checks that a replacement only starts alongside a live instance if the task's order allows it.
+func (h *history) checkOverlap(t *rapid.T, name string, p api.Placement) {
+	last, _, ok := h.world.Allocation(p.Replaces)
+	if !ok || !last.Live() {
+		return
+	}
+	job := h.world.Job(name)
+	task := job.Task(p.Task)
+	startsFirst := task.Migrate.Order == api.OrderStartFirst
+	if last.Version != p.Version {
+		startsFirst = task.StopsFirst(job.Type) == ""
+	}
+	if !p.Beside || !startsFirst {
+		t.Fatalf("%s[%d] is placed while instance %d is still live: %+v", p.Task, p.Slot, last.ID, p)
 	}
 }
 
@@ -377,7 +395,7 @@ func (h *history) checkWorld(t *rapid.T) {
 		port int
 	}
 	ports := map[place]api.ID{}
-	slots := map[string]api.ID{}
+	slots := map[string][]api.AllocationRow{}
 	held := map[string]api.Resources{}
 	devices := map[string]int{}
 	for _, name := range jobNames {
@@ -386,10 +404,10 @@ func (h *history) checkWorld(t *rapid.T) {
 				continue
 			}
 			slot := api.InstanceName(row.Job, row.Task, row.Slot)
-			if other, taken := slots[slot]; taken {
-				t.Fatalf("%s has two instances, %d and %d", slot, other, row.ID)
+			slots[slot] = append(slots[slot], row)
+			if in := slots[slot]; len(in) > 2 || len(in) == 2 && in[1].Replaces != in[0].ID {
+				t.Fatalf("%s may only have one instance and its replacement, but it has %+v", slot, in)
 			}
-			slots[slot] = row.ID
 			held[row.Node] = held[row.Node].Add(row.Held)
 			_, bindings, _ := h.world.Allocation(row.ID)
 			for _, b := range bindings {
