@@ -52,8 +52,8 @@ type Agent struct {
 	showedCodeChanged signal.Broadcast
 
 	serverCredentials *identity.Credentials    // nil on client-only agents
-	foundingKey       *seal.Key                // nil unless the server is new and has -bootstrap-expect
-	founding          atomic.Bool              // whether to gossip with foundingKey
+	bootstrapKey      *seal.Key                // nil unless the server is new and has -bootstrap-expect
+	bootstrapping     atomic.Bool              // whether to gossip with bootstrapKey
 	showedCode        atomic.Bool              // whether the agent is waiting to be accepted
 	clockBehind       atomic.Bool              // see checkClock
 	discovered        atomic.Pointer[[]string] // RPC addresses of servers found without gossip

@@ -65,7 +65,7 @@ func (c *Config) completeAddresses() error {
 	if c.Bind == "" {
 		c.Bind = "0.0.0.0"
 		if public {
-			// Only listen on a public address if the user asks for it.
+			// Only listen on a public address if the user explicitly requests it.
 			c.Bind = own
 		}
 	}

@@ -48,7 +48,7 @@ type Config struct {
 
 	DisableUI bool // don't serve the web UI; the documentation is always served
 
-	// MeasureHost lets tests replace the measurements that 'cube operator doctor' takes on this machine.
+	// MeasureHost lets tests replace the host checks run by 'cube operator doctor'.
 	MeasureHost func(context.Context, api.HostQuery) api.HostFacts
 
 	Network Network // defaults to the host network
@@ -59,16 +59,16 @@ type Config struct {
 
 // ServerConfig holds the server-specific configuration.
 type ServerConfig struct {
-	Enabled         bool
-	BootstrapExpect int                  // number of servers to wait for before bootstrapping; 0 if unset
-	FoundingKeyFile string               // see founding_key.go
-	Scheduler       string               // scheduling algorithm for jobs that do not set one
-	Preempt         []api.JobType        // job types that can preempt lower-priority instances
-	Rebalance       *api.RebalanceBudget // limits for automatic rebalancing; nil disables it
-	RaftMultiplier  int                  // multiplier for Raft's timeouts; 1 is suitable for a LAN
-	GracePeriods    server.GracePeriods  // how long a disconnected node has before it is marked as down
-	ImageStoreSize  int64                // bytes; 0 selects a default that depends on the disk
-	AfterApply      server.AfterApply    // test hook, called with the state after every log entry
+	Enabled          bool
+	BootstrapExpect  int                  // number of servers to wait for before bootstrapping; 0 if unset
+	BootstrapKeyFile string               // see bootstrap_key.go
+	Scheduler        string               // scheduling algorithm for jobs that do not set one
+	Preempt          []api.JobType        // job types that can preempt lower-priority instances
+	Rebalance        *api.RebalanceBudget // limits for automatic rebalancing; nil disables it
+	RaftMultiplier   int                  // multiplier for Raft's timeouts; 1 is suitable for a LAN
+	GracePeriods     server.GracePeriods  // how long a disconnected node has before it is marked as down
+	ImageStoreSize   int64                // bytes; 0 selects a default that depends on the disk
+	AfterApply       server.AfterApply    // test hook, called with the state after every log entry
 
 	ACME    certificates.Authority
 	Backups []backup.Target

@@ -15,7 +15,7 @@ import (
 const (
 	defaultBackupInterval = time.Hour
 	defaultBackupsKept    = 48   // two days, which gives an operator time to notice a mistake
-	maxBackupsKept        = 1000 // Listing the backups takes one request for each.
+	maxBackupsKept        = 1000 // Listing backups requires one request per backup.
 )
 
 // backupFile is the HCL form of backup.Target.

@@ -33,8 +33,8 @@ func (c *Config) Complete() error {
 	return c.completeDataDir()
 }
 
-// Check returns the error that Complete would return for an invalid setting. It opens no port and doesn't touch the
-// data directory, so it can run next to an agent that uses the same configuration.
+// Check returns the error that Complete would return for an invalid setting. It doesn't open any ports or touch the
+// data directory, so it is safe to call while an agent is running with the same configuration.
 func (c Config) Check() error { return c.completeSettings() }
 
 func (c *Config) completeSettings() error {

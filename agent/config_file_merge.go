@@ -60,7 +60,7 @@ func (c *Config) merge(path string, f *configFile) error {
 	if s := f.Server; s != nil {
 		c.Server.Enabled = s.Enabled == nil || *s.Enabled
 		set(&c.Server.BootstrapExpect, s.BootstrapExpect)
-		set(&c.Server.FoundingKeyFile, s.FoundingKeyFile)
+		set(&c.Server.BootstrapKeyFile, s.BootstrapKeyFile)
 		set(&c.Server.Scheduler, s.Scheduler)
 		for _, t := range s.Preempt {
 			c.Server.Preempt = append(c.Server.Preempt, api.JobType(t))

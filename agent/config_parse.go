@@ -36,15 +36,15 @@ type configFile struct {
 }
 
 type serverFile struct {
-	Enabled         *bool    `hcl:"enabled"`
-	BootstrapExpect *int     `hcl:"bootstrap_expect"`
-	FoundingKeyFile *string  `hcl:"founding_key_file"`
-	Scheduler       *string  `hcl:"scheduler"`
-	Preempt         []string `hcl:"preempt,optional"`
-	RaftMultiplier  *int     `hcl:"raft_multiplier"`
-	NodeGrace       *string  `hcl:"node_grace"`
-	DisconnectAfter *string  `hcl:"disconnect_after"`
-	ImageStoreSize  *string  `hcl:"image_store_size"`
+	Enabled          *bool    `hcl:"enabled"`
+	BootstrapExpect  *int     `hcl:"bootstrap_expect"`
+	BootstrapKeyFile *string  `hcl:"bootstrap_key_file"`
+	Scheduler        *string  `hcl:"scheduler"`
+	Preempt          []string `hcl:"preempt,optional"`
+	RaftMultiplier   *int     `hcl:"raft_multiplier"`
+	NodeGrace        *string  `hcl:"node_grace"`
+	DisconnectAfter  *string  `hcl:"disconnect_after"`
+	ImageStoreSize   *string  `hcl:"image_store_size"`
 
 	Rebalance *rebalanceFile `hcl:"rebalance,block"`
 	ACME      *acmeFile      `hcl:"acme,block"`

@@ -20,14 +20,14 @@ import (
 )
 
 const (
-	// syncSamples is the number of writes whose median is reported, so that a single stall doesn't count.
+	// syncSamples is the number of test writes. The median is reported so that a single stall doesn't skew the result.
 	syncSamples = 9
-	// syncBudget is the time after which no more samples are taken on a slow disk.
+	// syncBudget limits the time spent sampling a slow disk.
 	syncBudget       = 2 * time.Second
 	systemctlTimeout = 2 * time.Second
 )
 
-// hostMeasurer returns the function with which the server and the client measure this machine.
+// hostMeasurer returns the function that the server and the client use to collect host facts.
 func (a *Agent) hostMeasurer() func(context.Context, api.HostQuery) api.HostFacts {
 	measure, started := a.cfg.MeasureHost, time.Now()
 	if measure == nil {
@@ -40,7 +40,7 @@ func (a *Agent) hostMeasurer() func(context.Context, api.HostQuery) api.HostFact
 	}
 }
 
-// measureHost collects the facts about this machine. Facts that can't be read are left at zero.
+// measureHost collects facts about this machine. Facts that can't be read are left at zero.
 func measureHost(ctx context.Context, q api.HostQuery) api.HostFacts {
 	f := api.HostFacts{Clock: time.Now(), BootID: readText("/proc/sys/kernel/random/boot_id")}
 	for _, dir := range append([]string{q.DataDir}, q.Dirs...) {
@@ -78,7 +78,7 @@ func measureDisk(dir string) (api.DiskFacts, error) {
 	if err := unix.Statfs(dir, &fs); err != nil {
 		return api.DiskFacts{}, err
 	}
-	// Like df, leave out the blocks that are reserved for root. Otherwise, a disk would look fuller than df says.
+	// Like df, exclude the blocks reserved for root. Otherwise, we would report higher usage than df does.
 	used, available := (fs.Blocks-fs.Bfree)*uint64(fs.Bsize), fs.Bavail*uint64(fs.Bsize)
 	return api.DiskFacts{
 		Mount:    mountPoint(dir),
@@ -112,7 +112,7 @@ func probeWrites(dir string, sync bool) (time.Duration, error) {
 		return 0, writeFailure(dir, err)
 	}
 	defer file.Close()
-	// Removing the file first means that a crash leaves nothing behind.
+	// Unlink the file first so that it isn't left behind after a crash.
 	if err := os.Remove(file.Name()); err != nil {
 		return 0, writeFailure(dir, err)
 	}
@@ -188,7 +188,7 @@ func systemdUnit(ctx context.Context) api.SystemdUnit {
 	return parseUnit(string(out), os.Getpid())
 }
 
-// serviceName returns the systemd service in the contents of /proc/PID/cgroup, or "" if there is none.
+// serviceName returns the systemd service name parsed from /proc/PID/cgroup, or "" if there is none.
 func serviceName(cgroups string) string {
 	for line := range strings.Lines(cgroups) {
 		if name := path.Base(strings.TrimSpace(line)); strings.HasSuffix(name, ".service") {

@@ -59,8 +59,8 @@ func isHealthCheck(r *http.Request) bool {
 	return r.Method == http.MethodGet && r.URL.Path == "/v1/health"
 }
 
-// authenticateSession identifies the sender of API requests that arrive over a session. A server either identifies the
-// caller it has authenticated or acts on its own behalf. Nodes have no access to the API.
+// authenticateSession identifies the sender of API requests that arrive over a session. The sending server either acts
+// on behalf of a caller it has authenticated or on its own behalf. Nodes have no access to the API.
 func authenticateSession(sender func(context.Context) (api.Role, string), record func(api.AuditEntry),
 	next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -76,7 +76,8 @@ func (c *clientAPI) describe(w http.ResponseWriter, r *http.Request) {
 	rest.WriteLocalAgent(w, rest.LocalAgent{Name: c.name, Node: c.node, Servers: append([]string{addr}, others...)})
 }
 
-// tunnel connects conn to the client's server until either side closes. It returns nil, as there is nothing to serve.
+// tunnel connects conn to the client's server until either side closes. It always returns nil because it handles the
+// connection itself.
 func (c *clientAPI) tunnel(ctx context.Context, conn net.Conn) net.Conn {
 	addr, err := c.waitForServer(ctx)
 	if err != nil {

@@ -45,14 +45,15 @@ func (a *Agent) fetchNodeMetrics(ctx context.Context, nameOrID string) ([]byte, 
 	defer cancel()
 	body, err := rest.NewTransportClient(rt).Download(ctx, "/v1/metrics")
 	if err != nil {
-		return nil, api.Errorf(api.CodeUnavailable, "failed to get the metrics of node %s: %v", nameOrID, err)
+		return nil, api.Errorf(api.CodeUnavailable, "failed to get metrics from node %s: %v", nameOrID, err)
 	}
 	defer body.Close()
 	return io.ReadAll(io.LimitReader(body, maxNodeMetrics))
 }
 
-// nodeMetrics serves the node's side of fetchNodeMetrics. A node doesn't learn who is asking, so it assumes a caller
-// without any role. This matters if the agent is also the leader, whose metrics name the backup stores.
+// nodeMetrics handles fetchNodeMetrics requests on the node. The node doesn't know the caller's identity, so it treats
+// the caller as having no roles. This matters if the agent is also the leader, because the leader's metrics include the
+// addresses of the backup stores.
 func (a *Agent) nodeMetrics() http.Handler {
 	own := a.metrics()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -38,7 +38,7 @@ func newSplitListener(inner net.Listener, onTLS func(context.Context, net.Conn) 
 	l.running.Go(func() {
 		for l.ctx.Err() == nil {
 			if conn, err := inner.Accept(); err != nil {
-				l.deliver(acceptResult{err: err}) // net/http decides whether and when to try again.
+				l.deliver(acceptResult{err: err}) // net/http decides whether and when to retry.
 			} else {
 				l.running.Go(func() { l.classify(conn) })
 			}
@@ -91,7 +91,7 @@ func (l *splitListener) Close() error {
 	return l.Listener.Close()
 }
 
-// peekedConn is a connection whose first byte has been put back.
+// peekedConn wraps a connection and replays the first byte, which has already been read.
 type peekedConn struct {
 	net.Conn
 	in io.Reader

@@ -25,7 +25,7 @@ type tokenVerifier interface {
 // serveWithToken serves a request that has an Authorization header.
 func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 	scheme, secret, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	r.Header.Del("Authorization") // Other servers only need to know the caller.
+	r.Header.Del("Authorization") // Other servers only need the caller's identity.
 	if !strings.EqualFold(scheme, "Bearer") {
 		secret = ""
 	}

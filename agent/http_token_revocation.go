@@ -13,8 +13,8 @@ import (
 // tokenCheckInterval is how long an open request can outlive its token.
 const tokenCheckInterval = time.Second
 
-// abortWhenInvalid ends a request once its token is revoked or expires. It closes the connection, because canceling the
-// context wouldn't interrupt a slow upload or download.
+// abortWhenInvalid aborts a request once its token is revoked or expires. It closes the connection, because canceling
+// the context wouldn't interrupt a slow upload or download.
 func (a *authenticator) abortWhenInvalid(ctx context.Context, cancel context.CancelFunc, id string) {
 	for a.tokens.TokenValid(id) {
 		if !signal.Pause(ctx, tokenCheckInterval) {

@@ -15,9 +15,9 @@ import (
 
 type throughEdgeKey struct{}
 
-// acceptEdges is middleware for the requests that edges pass on for the UI's host name. It replaces the edge's address
-// with the browser's, so that the audit log and the limits on failed attempts apply to the right machine. uiHostFor
-// returns "" for an invalid key. See acceptedFor for the kinds of token that work on this host.
+// acceptEdges is middleware for requests to the UI's host name that are proxied by edges. It replaces the edge's
+// address with the browser's, so that the audit log and the limits on failed attempts apply to the right machine.
+// uiHostFor returns "" for an invalid key. See acceptedFor for the kinds of token that work on this host.
 func acceptEdges(uiHostFor func(edgeKey string) string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		key := r.Header.Get(rest.HeaderEdgeKey)

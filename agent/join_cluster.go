@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// The first retries are quick, because scripts often start a server and its clients together.
+	// The initial retry delay is short because scripts often start a server and its clients together.
 	minJoinDelay = 25 * time.Millisecond
 	maxJoinDelay = time.Second
 	// rejoinInterval is how often an agent checks whether it has lost contact with the cluster.
@@ -154,7 +154,7 @@ func (a *Agent) discoverServers(ctx context.Context) []string {
 	return slices.Clone(servers)
 }
 
-// loadJoinSecrets reads the invitation and the founding key. Neither is needed once the agent has joined, so the files
+// loadJoinSecrets reads the invitation and the bootstrap key. Neither is needed once the agent has joined, so the files
 // can be deleted after that.
 func (a *Agent) loadJoinSecrets() (err error) {
 	if a.credentials().Joined() {
@@ -175,7 +175,7 @@ func (a *Agent) loadJoinSecrets() (err error) {
 		return errors.New("an invitation requires -join with the address of a cluster member")
 	}
 	if a.cfg.Server.BootstrapExpect > 1 {
-		a.foundingKey, err = loadFoundingKey(a.cfg.Server.FoundingKeyFile)
+		a.bootstrapKey, err = loadBootstrapKey(a.cfg.Server.BootstrapKeyFile)
 	}
 	return err
 }

@@ -91,7 +91,7 @@ func (a *Agent) serverMetrics(p *prometheus) {
 	}
 }
 
-// backupMetrics omits the targets whose status this server doesn't know, so only the leader reports any.
+// backupMetrics omits targets with an unknown status, so only the leader reports backup metrics.
 func backupMetrics(p *prometheus, targets []api.BackupTarget) {
 	verified, interval := map[string]float64{}, map[string]float64{}
 	for _, t := range targets {

@@ -11,17 +11,17 @@ import (
 const (
 	// bodyTimeout is the timeout for reading a request body; for uploads, it resets after each read.
 	bodyTimeout = 60 * time.Second
-	// chunkTimeout is the timeout for a whole chunk of an image, which occupies one of the server's few transfer slots.
-	// A full chunk needs about 230 kbit/s to arrive in time.
+	// chunkTimeout is the timeout for uploading an image chunk. Each upload occupies one of the server's few transfer
+	// slots. A full chunk needs about 230 kbit/s to arrive in time.
 	chunkTimeout = 5 * time.Minute
 )
 
-// timedBody wraps a request body. It fails if a read takes longer than bodyTimeout, or if the body is late as a whole.
+// timedBody wraps a request body. It fails if a read takes longer than bodyTimeout, or if the overall deadline passes.
 type timedBody struct {
 	io.ReadCloser
 	control *http.ResponseController
 	end     time.Time // the deadline for the whole body; zero if there is none
-	perRead bool      // each read moves the deadline
+	perRead bool      // each read extends the deadline
 }
 
 func newTimedBody(w http.ResponseWriter, r *http.Request) io.ReadCloser {

@@ -49,8 +49,8 @@ func (a *Agent) Notes() []string {
 	loopback := net.ParseIP(a.cfg.Advertise).IsLoopback()
 	switch {
 	case a.server == nil || a.cfg.Dev:
-	case a.foundingKey != nil && a.cfg.Server.FoundingKeyFile == "" && !loopback:
-		notes = append(notes, "To form a cluster across machines, pass the same -founding-key file to all servers. "+
+	case a.bootstrapKey != nil && a.cfg.Server.BootstrapKeyFile == "" && !loopback:
+		notes = append(notes, "To form a cluster across machines, pass the same -bootstrap-key file to all servers. "+
 			"Alternatively, start one server without -bootstrap-expect and -join, and let the others join it")
 	case loopback:
 		notes = append(notes, "Only agents on this machine can join. To change that, set -bind to another address")

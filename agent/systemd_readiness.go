@@ -14,8 +14,8 @@ const notifyTimeout = 5 * time.Second
 // protocol is described in sd_notify(3).
 //
 // "Ready" means that the agent has loaded its data and opened its ports. It must not depend on other machines: the
-// first server of three has no leader until someone starts the second, and a new node waits for a person to accept it.
-// In both cases 'systemctl start' would block, and systemd would eventually kill an agent that works as it should.
+// first server of three has no leader until someone starts the second, and a new node waits for an operator to accept
+// it. In both cases 'systemctl start' would block, and systemd would eventually kill a healthy agent.
 func (a *Agent) reportToSystemd(ctx context.Context) error {
 	if a.client != nil {
 		select {

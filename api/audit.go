@@ -20,7 +20,7 @@ const (
 
 // AuditEntry records who did what. It never contains request bodies, secret values or tokens.
 type AuditEntry struct {
-	Seq     uint64 // position in the chain, from 1; denied requests are numbered per server
+	Seq     uint64 // position in the chain, starting at 1; per server for denied requests
 	Index   uint64 `json:",omitempty"` // Raft index; 0 for denied requests
 	At      time.Time
 	Who     string     `json:",omitempty"` // "" if the caller is unknown
@@ -97,7 +97,7 @@ func (q *AuditQuery) Check() error {
 	case q.Limit < 0 || q.Limit > MaxAuditLimit:
 		return Errorf(CodeInvalid, "limit must be between 1 and %d, got %d", MaxAuditLimit, q.Limit)
 	case q.After != nil && q.Result == AuditDenied:
-		return Errorf(CodeInvalid, "denied requests have no cluster-wide number: use 'since' instead of 'after'")
+		return Errorf(CodeInvalid, "'after' is not supported for denied requests: use 'since' instead")
 	case q.Result == "":
 		return nil
 	}

@@ -13,8 +13,8 @@ type AuditHead struct {
 	Hash string
 }
 
-// hashField starts the last field of a line. Its value is the SHA-256 of all bytes before the field, so a line can be
-// verified without encoding the JSON again.
+// hashField is the prefix of a line's last field. That field holds the SHA-256 of all preceding bytes, so a line can be
+// verified without re-encoding the JSON.
 const hashField = `,"Hash":"`
 
 // Append links e to the chain. It returns e as a line of JSON without a newline, and the new head.

@@ -2,17 +2,15 @@ package api
 
 import (
 	"context"
-	"slices"
-	"strings"
 	"time"
 )
 
-// Backups is the API for the backups that the servers' backup blocks define. All methods return CodeInvalid if the
+// Backups is the API for the backups configured in the servers' backup blocks. All methods return CodeInvalid if the
 // leader has no backup block.
 type Backups interface {
 	// ListBackups reads the verified backups of all clusters from all stores.
 	ListBackups(ctx context.Context) (*BackupList, error)
-	// BackUp writes a backup to every store and verifies it. A store that fails doesn't affect the others.
+	// BackUp writes a backup to every store and verifies it. A failure in one store doesn't affect the others.
 	BackUp(ctx context.Context, w WriteMeta) (*BackupList, error)
 	// RestoreBackup is like Operator.RestoreSnapshot, but reads the named backup from the first store that has an
 	// intact copy.
@@ -32,14 +30,14 @@ type Backup struct {
 	Jobs, Nodes, Instances int
 }
 
-// BackupList holds the backups from the stores that worked and the errors from those that didn't.
+// BackupList holds the backups from all stores, along with an error for each store that failed.
 type BackupList struct {
-	Cluster string   // ID of the cluster that answered
+	Cluster string   // ID of the responding cluster
 	Backups []Backup // newest first
 	Errors  []BackupError
 }
 
-// BackupError says why a store, or a file in it, could not be used.
+// BackupError describes why a store, or a file in it, could not be used.
 type BackupError struct{ To, Message string }
 
 // BackupTarget is the status of a backup block.
@@ -49,51 +47,6 @@ type BackupTarget struct {
 	// LastVerified is zero if the store has no backup of this cluster, or if the leader was never able to read it.
 	LastVerified time.Time `json:",omitzero"`
 	Error        string    `json:",omitempty"` // why the latest attempt failed
-	// Unknown is set if a follower answered, or if a new leader has no result from the store yet.
+	// Unknown is set if the response came from a follower, or if a new leader has no result for the store yet.
 	Unknown bool `json:",omitempty"`
-}
-
-// Latest returns the backup that "latest" stands for. It returns an error rather than guess if a store can't be read or
-// if several clusters qualify.
-//
-// A server that replaces a lost cluster starts as a new cluster and writes backups of its own. Those must not hide the
-// lost cluster's backups, so clusters that have run jobs come first, and this cluster comes last.
-func (l *BackupList) Latest() (Backup, error) {
-	if len(l.Errors) > 0 {
-		return Backup{}, Errorf(CodeUnavailable, "cannot tell which backup is the latest: %s: %s. Fix this, or name "+
-			"a backup from 'cube operator backup list'", l.Errors[0].To, l.Errors[0].Message)
-	}
-	hadJobs := map[string]bool{}
-	for _, b := range l.Backups {
-		hadJobs[b.Cluster] = hadJobs[b.Cluster] || b.Jobs > 0
-	}
-	found := l.newestOfEach(func(cluster string) bool { return hadJobs[cluster] })
-	if len(found) == 0 {
-		found = l.newestOfEach(func(cluster string) bool { return cluster != l.Cluster })
-	}
-	if len(found) == 0 {
-		found = l.newestOfEach(func(string) bool { return true })
-	}
-	switch len(found) {
-	case 0:
-		return Backup{}, Errorf(CodeNotFound, "there are no backups: check 'to' in the server's backup block")
-	case 1:
-		return found[0], nil
-	}
-	var names []string
-	for _, b := range found {
-		names = append(names, b.Name)
-	}
-	return Backup{}, Errorf(CodeAmbiguous, "there are backups of %d clusters, so name the one to restore: %s",
-		len(found), strings.Join(names, " or "))
-}
-
-// newestOfEach returns the newest backup of each selected cluster.
-func (l *BackupList) newestOfEach(selected func(cluster string) bool) (found []Backup) {
-	for _, b := range l.Backups {
-		if selected(b.Cluster) && !slices.ContainsFunc(found, func(f Backup) bool { return f.Cluster == b.Cluster }) {
-			found = append(found, b)
-		}
-	}
-	return found
 }

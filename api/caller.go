@@ -9,7 +9,7 @@ import (
 type AuthMethod string
 
 const (
-	AuthSocket      AuthMethod = "socket"      // the kernel reported the user at the other end of a Unix socket
+	AuthSocket      AuthMethod = "socket"      // the user was identified by Unix socket peer credentials
 	AuthToken       AuthMethod = "token"       // the request carried a bearer token
 	AuthCertificate AuthMethod = "certificate" // another server made the request on its own behalf
 )
@@ -22,8 +22,8 @@ type Caller struct {
 	Method  AuthMethod
 	TokenID string `json:",omitempty"` // set if Method is AuthToken
 	From    string `json:",omitempty"` // source IP address, or the server's name if Method is AuthSocket
-	// Owner is true for callers who are administrators without needing a grant. The servers themselves are owners. On a
-	// server's machine, so are root and the user who runs the agent, including when they use a browser.
+	// Owner is true for callers who are administrators without needing a grant. This applies to the servers themselves.
+	// It also applies to root and the agent's user on a server's machine, even when they use a browser.
 	Owner bool `json:",omitempty"`
 	// Browser is true if the token is a browser token, which can't be used to get other credentials.
 	Browser bool `json:",omitempty"`

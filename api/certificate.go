@@ -10,7 +10,7 @@ import (
 // Certificates is the API for the certificates that edge nodes serve. Names include the namespace, as in
 // "shop:wildcard". No method returns a private key.
 type Certificates interface {
-	// ListCertificates returns the custom certificates that the caller may see, sorted by name.
+	// ListCertificates returns the custom certificates visible to the caller, sorted by name.
 	ListCertificates(ctx context.Context, q Query) ([]*Certificate, ReadMeta, error)
 	// SetCertificate creates or replaces a custom certificate. The certificate must cover the hosts of all routes that
 	// use it.

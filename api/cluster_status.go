@@ -14,8 +14,9 @@ type ClusterStatus struct {
 	Devices  []DeviceFill    `json:",omitempty"` // devices on ready, eligible nodes, by type
 	Jobs     JobCounts
 	Phases   PhaseCounts // instance counts across all jobs
-	// Used is the measured load of the ready nodes, including programs outside of Cube, and UsedOf is their total
-	// capacity. Both are nil unless the response came from the leader and the leader has received measurements.
+	// Used is the measured load of the ready nodes, including programs outside of Cube, and UsedOf is the total
+	// capacity of those nodes. Both are nil unless the response came from the leader and the leader has received
+	// measurements.
 	Used, UsedOf  *MachineLoad `json:",omitempty"`
 	Problems      []Problem    // worst first; at most MaxProblems
 	MoreProblems  int          // number of problems that are not listed
@@ -24,7 +25,7 @@ type ClusterStatus struct {
 	Index         uint64         // Raft index at which the status was read
 }
 
-// MachineLoad is an amount of CPU, in thousandths of a core, and of memory, in MiB.
+// MachineLoad holds CPU usage in thousandths of a core and memory usage in MiB.
 type MachineLoad struct{ CPU, Memory int64 }
 
 // ServerStatus is the status of one server in the Raft configuration.

@@ -16,7 +16,7 @@ type Inputs struct {
 	Templates []Template
 }
 
-// Inputs returns the inputs of the main container. They share memory with the task.
+// Inputs returns the inputs of the main container. The maps and slices are shared with the task.
 func (t *Task) Inputs() Inputs { return Inputs{t.Env, t.Sensitive, t.Secrets, t.Templates} }
 
 func (p *TaskPart) inputs() Inputs { return Inputs{p.Env, p.Sensitive, p.Secrets, p.Templates} }

@@ -45,8 +45,8 @@ type Deployment struct {
 	RevertedTo uint64           `json:",omitempty"` // version that the job was reverted to after the deployment failed
 	Healthy    int              `json:",omitempty"` // highest number of healthy instances so far
 	Tasks      []DeploymentTask // sorted by name
-	// Since holds the time at which the deployment was started or last resumed. Any time that elapsed earlier doesn't
-	// count toward its deadlines.
+	// Since holds the time at which the deployment was started or last resumed. Time elapsed before then doesn't count
+	// toward the deadlines.
 	Since      time.Time
 	ProgressAt time.Time // when the deployment last made progress
 	CreatedAt  time.Time // all timestamps use the leader's clock
@@ -175,7 +175,7 @@ type Deployments interface {
 	// ListDeployments lists deployments, newest first. Query.Prefix filters by job name.
 	ListDeployments(ctx context.Context, q Query) ([]*DeploymentView, ReadMeta, error)
 	Deployment(ctx context.Context, id string, q Query) (*DeploymentView, ReadMeta, error)
-	// SteerDeployment applies the given action and returns the updated deployment. It returns CodeConflict if the
+	// ChangeDeployment applies the given action and returns the updated deployment. It returns CodeConflict if the
 	// action is not allowed in the deployment's current state, such as promoting when there are no healthy canaries.
-	SteerDeployment(ctx context.Context, id string, o DeploymentAction, w WriteMeta) (*DeploymentView, error)
+	ChangeDeployment(ctx context.Context, id string, o DeploymentAction, w WriteMeta) (*DeploymentView, error)
 }

@@ -17,8 +17,8 @@ func (d *DeviceRequest) Fits(left []int16) bool {
 	return enough >= d.Count
 }
 
-// Choose selects the devices to reserve and appends their indexes to the second argument. To keep whole devices free,
-// it prefers the most heavily used devices that still have enough capacity. Ties go to the lowest index. The group must
+// Choose selects the devices to reserve and appends their indexes to the chosen slice. To keep whole devices free, it
+// prefers the most heavily used devices that still have enough capacity. Ties go to the lowest index. The group must
 // have enough capacity for the request.
 func (d *DeviceRequest) Choose(left []int16, chosen []int) []int {
 	from := len(chosen)

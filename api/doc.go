@@ -1,8 +1,8 @@
 // Package api defines the types shared by users, servers and clients. Each type has its own file.
 //
-// This package imports no other Cube package except api/cron. It never performs I/O, reads the clock or generates
-// random numbers. The same structs are parsed from task files, stored in the Raft log and in snapshots, sent over HTTP
-// and used by the scheduler, so no conversions are needed.
+// Of Cube's packages, it only imports api/cron and internal/stablesort. It never performs I/O, reads the clock or
+// generates random numbers. The same structs are parsed from task files, stored in the Raft log and in snapshots, sent
+// over HTTP and used by the scheduler, so no conversions are needed.
 //
 // Values read from the state store are shared and must be copied before being modified.
 //

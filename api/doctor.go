@@ -4,8 +4,8 @@ import "context"
 
 // Doctor is the API for finding problems before they cause an outage.
 type Doctor interface {
-	// Diagnose collects facts from all servers and nodes and checks them. It changes nothing, works without a leader,
-	// and can take up to a minute. It returns CodeInvalid if the request names an unknown check.
+	// Diagnose collects facts from all servers and nodes and runs checks against them. It is read-only, works without a
+	// leader, and can take up to a minute. It returns CodeInvalid if the request names an unknown check.
 	Diagnose(ctx context.Context, r DoctorRequest) (*DoctorReport, error)
 }
 
@@ -23,14 +23,14 @@ type DoctorReport struct {
 	ImagesOmitted int `json:",omitzero"`
 }
 
-// Finding is one problem, together with everything that has that problem.
+// Finding describes a problem and lists the objects it affects.
 type Finding struct {
 	Check    string   // name of the check, such as "disk"
 	Severity Severity // SeverityError if something is broken or about to break
 	Summary  string   // what is wrong, in one line
 	Reason   string   `json:",omitempty"` // why the problem matters, in full sentences
-	// Fix says what to do, in full sentences. Commands are in single quotes. If the subjects need different fixes, Fix
-	// is empty and each subject has its own.
+	// Fix explains how to resolve the problem, in full sentences. Commands are in single quotes. If the subjects need
+	// different fixes, Fix is empty and each subject has its own.
 	Fix      string           `json:",omitempty"`
 	Subjects []FindingSubject // sorted by name
 }

@@ -61,7 +61,7 @@ func (c Code) HTTPStatus() int {
 type Error struct {
 	Code    Code
 	Message string
-	// Details lists the problems in Message that have a position in a task file, in source order.
+	// Details lists the individual problems and their positions in the task file, in source order.
 	Details []ErrorDetail `json:",omitempty"`
 
 	cause error // The cause is kept for errors.Is and errors.As. It is not sent over the network.
@@ -72,7 +72,7 @@ type Error struct {
 type ErrorDetail struct {
 	File         string
 	Line, Column int
-	Length       int    // never extends past the end of the line; 0 if there is no text to mark
+	Length       int    // never extends past the end of the line; 0 if there is no text to highlight
 	Message      string // a single line, without the position
 }
 

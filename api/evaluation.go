@@ -13,7 +13,7 @@ const (
 	EvalWaiting    EvaluationStatus = "waiting"
 	EvalComplete   EvaluationStatus = "complete"   // all instances are placed
 	EvalSuperseded EvaluationStatus = "superseded" // replaced by a newer evaluation of the job
-	EvalFailed     EvaluationStatus = "failed"     // the scheduler failed; Message says why
+	EvalFailed     EvaluationStatus = "failed"     // the scheduler failed; see Message for details
 )
 
 // Open reports whether the evaluation is still open. A job has at most one open evaluation.

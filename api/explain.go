@@ -43,7 +43,7 @@ type NodeDiagnosis struct {
 	Instances int             // number of instances of the task on the node
 	Failures  []FilterFailure `json:",omitempty"` // all filters that reject the node
 	Score     *Score          `json:",omitempty"` // nil if a filter rejects the node
-	Remedy    string          `json:",omitempty"` // what must change for the node to run an instance
+	Remedy    string          `json:",omitempty"` // change needed before the node can run an instance
 }
 
 // Score measures how suitable a node is for a new instance. Higher is better. Scores from different algorithms are not

@@ -71,7 +71,7 @@ func (e *Expose) validateNumber(t *Task) error {
 	case (n == 80 || n == 443) && !port.UDP():
 		return errorAt("", "edge nodes use port %d for routes: use a route block, or choose another port", n)
 	case n >= firstAgentPort && n <= lastAgentPort:
-		return errorAt("", "Cube uses ports %d to %d itself: choose another port", firstAgentPort, lastAgentPort)
+		return errorAt("", "ports %d to %d are reserved for Cube: choose another port", firstAgentPort, lastAgentPort)
 	case n >= MinDynamicPort && n <= MaxDynamicPort:
 		return errorAt("", "port %d is in the dynamic port range (%d to %d): choose another port", n, MinDynamicPort,
 			MaxDynamicPort)

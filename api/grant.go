@@ -13,7 +13,7 @@ const AllNamespaces = ""
 // Grant gives a role to a user, a service token or a server's local user. Grants only add permissions.
 type Grant struct {
 	Subject   string // matches Caller.Subject
-	Who       string // the subject as users type it: alice, token:ci or unix:bob@s1
+	Who       string // user-facing form of the subject: alice, token:ci or unix:bob@s1
 	Role      AccessRole
 	Namespace string    `json:",omitempty"`
 	Expires   time.Time `json:",omitzero"` // zero if the grant is permanent
@@ -61,7 +61,7 @@ type GrantRequest struct {
 // Check validates all fields except Who, which only a server can resolve.
 func (r *GrantRequest) Check() error {
 	if r.For < 0 || r.For > maxGrantDuration {
-		return Errorf(CodeInvalid, "the duration of a grant must be positive and at most 10 years, got %s",
+		return Errorf(CodeInvalid, "grant duration must be positive and at most 10 years, got %s",
 			Brief(r.For))
 	}
 	if err := r.Role.Check(); err != nil {
@@ -75,21 +75,6 @@ func checkGrantNamespace(namespace string) error {
 		return nil
 	}
 	return checkName("namespace", namespace)
-}
-
-// MayGrant returns an error unless the caller may create g. Temporary administrators cannot create a grant that expires
-// after their own access does.
-func (p *Permissions) MayGrant(g Grant) error {
-	if err := p.Require(CapAccess, AllNamespaces); err != nil {
-		return err
-	}
-	for _, own := range p.Grants {
-		if own.Allows(CapAccess, AllNamespaces) && !own.Expires.IsZero() && !g.Expired(own.Expires) {
-			return Errorf(CodeForbidden, "%s is an administrator until %s and cannot grant a role beyond that time: "+
-				"use a shorter -for", p.Who, own.Expires.Format(time.RFC3339))
-		}
-	}
-	return nil
 }
 
 // RevokeRequest removes the grants of a subject. Role and Namespace, if set, narrow down the selection.
@@ -140,7 +125,7 @@ type AccessDecision struct {
 	Grants  []Grant // the grant that allows the access; if none does, all of the subject's grants
 }
 
-// Explain returns the decision of Allows together with its reason.
+// Explain is like Allows, but also returns the reason for the decision.
 func (p *Permissions) Explain(c Capability, namespace string) *AccessDecision {
 	if p.Owner {
 		return &AccessDecision{Allowed: true,
@@ -159,7 +144,8 @@ func (p *Permissions) Explain(c Capability, namespace string) *AccessDecision {
 type CallerInfo struct {
 	Caller
 	Grants []Grant
-	// Capabilities lists what the caller may do in each namespace. The key AllNamespaces applies to the whole cluster.
+	// Capabilities lists what the caller may do in each namespace. The entry for AllNamespaces applies to the whole
+	// cluster.
 	Capabilities map[string][]Capability
 }
 

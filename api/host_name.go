@@ -44,7 +44,7 @@ func checkHost(host string) error {
 	case strings.Contains(name, "*"):
 		return errors.New("a wildcard must have the form *.example.com")
 	case strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }):
-		return errors.New("write international names in Punycode (xn--...)")
+		return errors.New("internationalized names must use Punycode (xn--...)")
 	case strings.HasSuffix("."+name, "."+Zone):
 		return fmt.Errorf("%s is reserved for task names", Zone)
 	}

@@ -7,57 +7,36 @@ import (
 	"time"
 )
 
-// Limits for the images in the cluster's store. Sizes are in bytes, before compression.
-const (
-	MaxImageSize       = 10 << 30
-	MaxLayerSize       = 5 << 30
-	MaxImageConfigSize = 1 << 20
-	MaxImageLayers     = 127 // Docker can't run an image with more layers
-	// MaxBlobChunk is the largest part of a blob that one request can upload.
-	MaxBlobChunk = 8 << 20
-)
-
-// Images is the API for the images that the servers store. To push an image, call BeginImagePush, upload the missing
-// blobs with UploadBlob, and then call CommitImage. Each namespace has its own images and blobs.
+// Images is the API for the cluster's image store. To push an image, call BeginImagePush, upload the missing blobs with
+// UploadBlob, and then call CommitImage. Each namespace has its own images and blobs.
 type Images interface {
-	// ListImages returns the images that the caller may see, sorted by namespace and then newest first.
+	// ListImages returns the images visible to the caller, sorted by namespace and then newest first.
 	ListImages(ctx context.Context, q Query) ([]*ImageView, ReadMeta, error)
-	// BeginImagePush returns the blobs that still have to be uploaded, or CodeTooLarge if they don't fit.
+	// BeginImagePush returns the blobs that still have to be uploaded, or CodeTooLarge if the store doesn't have enough
+	// space for them.
 	BeginImagePush(ctx context.Context, p ImagePush) ([]BlobUpload, error)
-	// UploadBlob appends up to MaxBlobChunk bytes to a blob and returns the new offset. A chunk is stored completely or
-	// not at all. The error has CodeConflict if the offset is wrong. If the complete blob doesn't match its digest, the
-	// blob is discarded and the error has CodeInvalid.
+	// UploadBlob appends up to MaxBlobChunk bytes to a blob and returns the new offset. Each chunk is stored
+	// atomically. UploadBlob returns CodeConflict if the offset is wrong. If the complete blob doesn't match its
+	// digest, UploadBlob discards the blob and returns CodeInvalid.
 	UploadBlob(ctx context.Context, namespace string, at BlobUpload, chunk io.Reader) (*BlobUpload, error)
 	// CommitImage makes an image available to jobs once a majority of the servers has all of its blobs. It returns
 	// CodeConflict if a blob is missing. It is safe to commit the same image twice.
 	CommitImage(ctx context.Context, p ImagePush, w WriteMeta) (*Image, error)
-	// DeleteImage removes a tag, and also the image unless the image has other tags. It returns CodeConflict if a
-	// retained job version would lose its image.
+	// DeleteImage removes a tag and deletes the image if no other tags remain. It returns CodeConflict if this would
+	// delete an image that a retained job version uses.
 	DeleteImage(ctx context.Context, r ImageRemoval, w WriteMeta) error
 }
 
 // Blob identifies an image's configuration or one of its uncompressed layers.
 type Blob struct {
-	Digest string // "sha256:" and 64 hexadecimal digits
+	Digest string // "sha256:" followed by 64 hexadecimal digits
 	Size   int64
-}
-
-// Check validates the digest and the size.
-func (b Blob) Check() error {
-	if err := CheckDigest(b.Digest); err != nil {
-		return err
-	}
-	if b.Size < 1 || b.Size > MaxLayerSize {
-		return Errorf(CodeInvalid, "layer %s must have between 1 byte and %s, got %d bytes", ShortDigest(b.Digest),
-			FormatBytes(MaxLayerSize), b.Size)
-	}
-	return nil
 }
 
 // BlobUpload is the progress of an upload.
 type BlobUpload struct {
 	Blob
-	Offset int64 // the number of bytes that the server has
+	Offset int64 // number of bytes the server has received
 }
 
 // ImageManifest lists the blobs of an image. The digest of the configuration identifies the whole image, because the
@@ -89,26 +68,6 @@ func (m ImageManifest) Size() (size int64) {
 	return size
 }
 
-// Check validates the digests and enforces the limits.
-func (m ImageManifest) Check() error {
-	if len(m.Layers) > MaxImageLayers {
-		return Errorf(CodeInvalid, "an image can have at most %d layers, got %d", MaxImageLayers, len(m.Layers))
-	}
-	for _, b := range m.Blobs() {
-		if err := b.Check(); err != nil {
-			return err
-		}
-	}
-	switch {
-	case m.Config.Size > MaxImageConfigSize:
-		return Errorf(CodeTooLarge, "the image's configuration must not exceed %s", FormatBytes(MaxImageConfigSize))
-	case m.Size() > MaxImageSize:
-		return Errorf(CodeTooLarge, "an image must not exceed %s, got %s", FormatBytes(MaxImageSize),
-			FormatBytes(m.Size()))
-	}
-	return nil
-}
-
 // ImagePush describes an image to add to the store.
 type ImagePush struct {
 	Namespace string
@@ -134,7 +93,7 @@ type Image struct {
 	Namespace    string
 	Name         string   // the name under which the image was last pushed
 	Tags         []string `json:",omitempty"` // sorted, in the form name:tag
-	Architecture string   // in the format of the node attribute cpu.arch
+	Architecture string   // same format as the cpu.arch node attribute
 	ImageManifest
 	PushedAt time.Time
 	PushedBy string

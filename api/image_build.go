@@ -9,7 +9,7 @@ type Build struct {
 	Context    string            // a directory, relative to the task file
 	Dockerfile string            // relative to Context
 	Target     string            `json:",omitempty"`
-	Platform   string            `json:",omitempty"` // such as linux/amd64; empty for the platform of the local engine
+	Platform   string            `json:",omitempty"` // such as linux/amd64; defaults to the local engine's platform
 	Args       map[string]string `json:",omitempty"`
 }
 

@@ -8,14 +8,14 @@ import (
 	"github.com/distribution/reference"
 )
 
-// ClusterImagePrefix marks the images that come from the cluster's store instead of a registry.
+// ClusterImagePrefix identifies images that come from the cluster's store instead of a registry.
 const ClusterImagePrefix = "cube.internal/"
 
 // IsClusterImage reports whether an image name refers to the cluster's store.
 func IsClusterImage(image string) bool { return strings.HasPrefix(image, ClusterImagePrefix) }
 
-// ImageRef is a reference to an image in the cluster's store: cube.internal/NAME[:TAG][@DIGEST]. If Digest is set, it
-// alone selects the image.
+// ImageRef is a reference to an image in the cluster's store: cube.internal/NAME[:TAG][@DIGEST]. If Digest is set, the
+// name and tag are ignored when looking up the image.
 type ImageRef struct{ Name, Tag, Digest string }
 
 // ParseImageRef parses a reference. ClusterImagePrefix is optional. The tag defaults to "latest" unless the reference
@@ -34,7 +34,7 @@ func ParseImageRef(image string) (ImageRef, error) {
 	return r, r.Check()
 }
 
-// maxImagePath leaves room for the namespace, which nodes add to the name that they give to Docker.
+// maxImagePath leaves room for the namespace, which nodes add to the image name before passing it to Docker.
 const maxImagePath = 128
 
 // Check validates the reference.
@@ -53,7 +53,7 @@ func invalidImageName(image string) error {
 	return Errorf(CodeInvalid, "invalid image name %.80q: use a lowercase name and a tag, such as web:7", image)
 }
 
-// NameAndTag returns the reference in the form of Image.Tags.
+// NameAndTag returns the reference in the format used by Image.Tags.
 func (r ImageRef) NameAndTag() string { return r.Name + ":" + r.Tag }
 
 func (r ImageRef) String() string {
@@ -71,12 +71,12 @@ func (r ImageRef) String() string {
 func CheckDigest(digest string) error {
 	hex, ok := strings.CutPrefix(digest, "sha256:")
 	if !ok || len(hex) != 64 || strings.Trim(hex, "0123456789abcdef") != "" {
-		return Errorf(CodeInvalid, "invalid digest %.80q: use sha256: and 64 hexadecimal digits", digest)
+		return Errorf(CodeInvalid, "invalid digest %.80q: must be sha256: followed by 64 hex digits", digest)
 	}
 	return nil
 }
 
-// ShortDigest returns the first 12 digits of a digest, as Docker shows them.
+// ShortDigest returns the first 12 digits of a digest, matching Docker's short form.
 func ShortDigest(digest string) string {
 	return fmt.Sprintf("%.12s", strings.TrimPrefix(digest, "sha256:"))
 }
@@ -103,8 +103,8 @@ func (t *Task) ClusterImages() iter.Seq[ImageField] {
 	}
 }
 
-// ImageDigests returns the digests of the task's images in the cluster's store. An image that has not been pinned
-// contributes an empty string.
+// ImageDigests returns the digests of the task's images in the cluster's store. The digest is empty for images that
+// have not been pinned.
 func (t *Task) ImageDigests() (digests []string) {
 	for field := range t.ClusterImages() {
 		_, digest, _ := strings.Cut(*field.Image, "@")

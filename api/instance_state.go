@@ -48,7 +48,7 @@ func (r *AllocationRow) State() InstanceState {
 	return StateStarting
 }
 
-// Note explains why the instance is stopping or not running. It returns "" if there is nothing to explain.
+// Note explains why the instance is stopping or not running. It returns "" if no explanation applies.
 func (a *Allocation) Note() string {
 	switch {
 	case a.Phase == PhaseComplete:

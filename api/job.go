@@ -39,7 +39,7 @@ func Algorithms() []string {
 // Job is one version of a job. Stored jobs are immutable. Users set the first group of fields. The servers fill in the
 // rest when the job is registered.
 type Job struct {
-	Name        string // includes the namespace, as in shop:web, unless that is the default namespace
+	Name        string // includes the namespace, as in shop:web, except in the default namespace
 	Type        JobType
 	Datacenters []string // empty means all datacenters
 	Priority    int
@@ -55,7 +55,7 @@ type Job struct {
 	SkipShutdownDelay bool        `json:",omitempty"` // stop instances without waiting for ShutdownDelay
 	SubmittedAt       time.Time   // submission time, according to the leader's clock
 	SubmittedBy       string      `json:",omitempty"` // the user who submitted this version; "" if unknown
-	Origin            Reason      `json:",omitempty"` // how this version was created, if not by a submission
+	Origin            Reason      `json:",omitempty"` // how this version was created, if it wasn't submitted
 	StoppedBy         string      `json:",omitempty"` // the user who stopped the job; "" if unknown
 	Parent            string      `json:",omitempty"` // the job that launched this one
 	Dispatched        *Dispatched `json:",omitempty"` // the request that launched the job; nil if there was none

@@ -15,7 +15,7 @@ type JobBrowser interface {
 	JobOverview(ctx context.Context, name string, q Query) (*JobOverview, ReadMeta, error)
 	// JobInstances returns a page of a job's instances, including those that have not been placed.
 	JobInstances(ctx context.Context, name string, f InstanceFilter, q Query) (*InstancePage, ReadMeta, error)
-	// JobLanes returns a page of a job's slots, each with the instances that have run in it.
+	// JobLanes returns a page of a job's slots, each with its instance history.
 	JobLanes(ctx context.Context, name string, f InstanceFilter, q Query) (*LanePage, ReadMeta, error)
 	// JobPlacement is like DryRuns.ExplainJob, but covers one task and groups the nodes.
 	JobPlacement(ctx context.Context, name string, f InstanceFilter, q Query) (*PlacementReport, ReadMeta, error)
@@ -36,7 +36,7 @@ const FilterProblems = "problems"
 // JobFilter selects and sorts jobs. Empty fields match everything.
 type JobFilter struct {
 	Status string // a job status or FilterProblems
-	Search string // part of the name; case is ignored
+	Search string // case-insensitive substring of the name
 	// Parent selects the children of the named job. If it is empty, child jobs are omitted, because there can be tens
 	// of thousands of them.
 	Parent string
@@ -72,7 +72,7 @@ type JobOverview struct {
 	Addresses     []JobAddress    `json:",omitempty"`
 	Periodic      *Periodic       `json:",omitempty"`
 	Parameterized *Parameterized  `json:",omitempty"`
-	Warnings      []string        `json:",omitempty"` // warnings about lost secrets, skipped launches and the like
+	Warnings      []string        `json:",omitempty"` // warnings about lost secrets, skipped launches, etc.
 }
 
 // MaxShownSlots is the maximum number of slots that a JobOverview lists individually. Larger jobs only report counts.
@@ -84,7 +84,7 @@ type TaskOverview struct {
 	Count   int                   // the task's count; 0 if it runs on every node or was removed
 	Runs    string                `json:",omitempty"` // the image or the command
 	Removed bool                  `json:",omitempty"`
-	States  map[InstanceState]int // number of slots by the state of their current instance
+	States  map[InstanceState]int // slot counts, keyed by the state of each slot's current instance
 	Slots   []SlotState           `json:",omitempty"` // see MaxShownSlots
 }
 
@@ -106,7 +106,7 @@ type InstanceFilter struct {
 	Task  string
 	Slot  *int
 	State InstanceState
-	Node  string // part of the node's name; a complete name selects only that node
+	Node  string // substring of the node name; an exact match selects only that node
 	Sort  string
 }
 

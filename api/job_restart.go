@@ -25,8 +25,8 @@ type Restarted struct {
 	Renewals []Renewal `json:",omitempty"`
 }
 
-// Renewal forces a task's instances to be replaced even though the task has not changed. It applies to instances that
-// are older than the version in the Before field.
+// Renewal forces a task's instances to be replaced even though the task has not changed. It applies to instances whose
+// job version is lower than the Before field.
 type Renewal struct {
 	Task   string
 	Slots  []int `json:",omitempty"` // sorted; empty selects all slots

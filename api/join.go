@@ -12,7 +12,7 @@ type JoinRequest struct {
 	Role       Role
 	Name       string
 	Invitation string `json:",omitempty"`
-	Ticket     []byte `json:",omitempty"` // lets the leader match this request to a code that a user enters
+	Ticket     []byte `json:",omitempty"` // used by the leader to match this request to a user-entered code
 	Edge       bool   `json:",omitempty"` // requests the edge permission; see MemberKey.Edge
 }
 
@@ -37,7 +37,7 @@ func (r Role) Check() error {
 	return nil
 }
 
-// Applicant is a JoinRequest together with what the receiving server knows about its sender.
+// Applicant is a JoinRequest along with the sender details known to the receiving server.
 type Applicant struct {
 	JoinRequest
 	PublicKey []byte // from the TLS handshake
@@ -56,7 +56,7 @@ type JoinAnswer struct {
 // MethodCredentials is the RPC that a server uses to send new MemberCredentials to a client, encoded as JSON.
 const MethodCredentials = "credentials"
 
-// MemberCredentials is everything that a member needs to talk to the cluster, apart from its private key.
+// MemberCredentials holds the credentials a member needs to communicate with the cluster, except for its private key.
 type MemberCredentials struct {
 	Chain      [][]byte // the member's certificate, followed by Trust.Chain
 	GossipKeys [][]byte // the first key is used for encryption

@@ -6,11 +6,11 @@ import (
 )
 
 const (
-	// MaxImageChecks is the number of images that one node checks for a FactsRequest.
+	// MaxImageChecks is the maximum number of images that a node checks per FactsRequest.
 	MaxImageChecks = 32
-	// MaxDisks is the number of file systems in HostFacts.
+	// MaxDisks is the maximum number of file systems in HostFacts.
 	MaxDisks = 16
-	// maxFactText is the size of each text in MachineFacts, in bytes.
+	// maxFactText is the maximum length of each string in MachineFacts, in bytes.
 	maxFactText = 300
 )
 
@@ -22,42 +22,42 @@ type FactsRequest struct {
 // JobImage is an image and a job that uses it. The job's namespace determines which registry logins apply.
 type JobImage struct{ Image, Job string }
 
-// MachineFacts is what an agent reports about its machine for 'cube operator doctor'. Facts are measured on demand and
-// never stored. A zero value means that the fact is unknown.
+// MachineFacts holds the machine details that an agent reports for 'cube operator doctor'. Facts are collected on
+// demand and never stored. A zero value means that the fact is unknown.
 type MachineFacts struct {
 	HostFacts
 	Engine *EngineFacts `json:",omitempty"` // nil on servers, and if the container engine doesn't respond
 
 	// Only servers set the following fields.
-	Settings    map[string]string `json:",omitempty"` // settings that should be equal on all servers, by name
+	Settings    map[string]string `json:",omitempty"` // settings that should match on all servers, keyed by name
 	Unreachable []string          `json:",omitempty"` // IDs of the servers that this server can't connect to
 }
 
 // HostQuery selects what to measure for HostFacts.
 type HostQuery struct {
 	DataDir string
-	Dirs    []string // other directories whose file systems matter
+	Dirs    []string // additional directories whose file systems should be checked
 	Sync    bool     // measure HostFacts.SyncTime
 }
 
 // HostFacts describes an agent's process and operating system.
 type HostFacts struct {
-	Clock  time.Time     // the machine's time when the agent began to collect the facts
-	Took   time.Duration // how long the agent spent collecting them
+	Clock  time.Time     // the machine's clock when fact collection started
+	Took   time.Duration // how long fact collection took
 	Uptime time.Duration // how long the agent has been running
-	BootID string        // equal for agents that share a kernel
+	BootID string        // identical for agents running on the same kernel
 
-	Disks      []DiskFacts   // one for each file system, beginning with the data directory's
+	Disks      []DiskFacts   // one per file system; the first contains the data directory
 	SyncTime   time.Duration // median time to write and sync a block in the data directory
-	WriteError string        // why the data directory can't be written to
+	WriteError string        // why the data directory is not writable
 
 	Files       Utilization // the agent's open files
 	Memory      Utilization // in bytes
 	Connections Utilization // the kernel's connection tracking table
-	Unit        SystemdUnit // zero unless systemd has started the agent
+	Unit        SystemdUnit // zero unless the agent was started by systemd
 }
 
-// Utilization is the used part of a limited resource. Total is 0 if the limit is unknown.
+// Utilization holds the usage and limit of a resource. Total is 0 if the limit is unknown.
 type Utilization struct{ Used, Total uint64 }
 
 // Free returns the unused amount.
@@ -71,12 +71,12 @@ func (u Utilization) Above(percent float64) bool {
 // DiskFacts describes a file system.
 type DiskFacts struct {
 	Mount    string      // mount point
-	Space    Utilization // in bytes, without the space that is reserved for root
+	Space    Utilization // in bytes, excluding space reserved for root
 	Inodes   Utilization
 	InMemory bool // the contents are lost when the machine reboots
 }
 
-// SystemdUnit holds the properties of a systemd service, as 'systemctl show' prints them.
+// SystemdUnit holds the properties of a systemd service, as reported by 'systemctl show'.
 type SystemdUnit struct{ Name, KillMode, Restart, UnitFileState string }
 
 // EngineFacts describes a container engine.
@@ -96,8 +96,8 @@ type PullFailure struct {
 	Permanent bool // the registry doesn't have the image or denies access
 }
 
-// LimitForNode reduces a node's response to what a node may report for the given request, and bounds its size. Servers
-// call it because they don't trust nodes.
+// LimitForNode sanitizes a node's response, since servers don't trust nodes. It drops server-only fields and images
+// that were not requested, and truncates oversized values.
 func (f *MachineFacts) LimitForNode(r FactsRequest) {
 	f.Settings, f.Unreachable = nil, nil
 	f.Disks = slices.Clone(f.Disks[:min(len(f.Disks), MaxDisks)])

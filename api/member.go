@@ -33,7 +33,7 @@ type Member struct {
 	ClusterID  string // "" if not known yet
 	HasState   bool   // whether the server has Raft state; servers only
 	Expect     int    // value of -bootstrap-expect; servers only
-	// StateVersions is a comma-separated list of the state machine versions (rules and formats) that the server
+	// StateVersions is a comma-separated list of the state versions (FSM version and formats) that the server
 	// supports.
 	StateVersions string `json:",omitempty"`
 	Incompatible  string `json:",omitempty"` // why this member is incompatible with the responding server

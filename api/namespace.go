@@ -26,7 +26,7 @@ type Namespace struct {
 	Blocked []string `json:",omitempty"` // jobs that are waiting for quota
 }
 
-// SplitName splits a name such as "shop:web" into its namespace and the rest. It does not validate the name.
+// SplitName splits a name such as "shop:web" into its namespace and unqualified name. It does not validate the name.
 func SplitName(name string) (namespace, rest string) {
 	if namespace, rest, ok := strings.Cut(name, ":"); ok {
 		return namespace, rest
@@ -58,7 +58,7 @@ func ShortName(name string) string {
 func (j *Job) Namespace() string { return NamespaceOf(j.Name) }
 
 // CanonicalName removes the optional prefix from a name in the default namespace. Malformed names such as
-// "default:shop:web" are returned unchanged, so the result is always in the same namespace as the argument.
+// "default:shop:web" are returned unchanged, so canonicalizing a name never changes its namespace.
 func CanonicalName(name string) string {
 	if rest, ok := strings.CutPrefix(name, DefaultNamespace+":"); ok && rest != "" && !strings.Contains(rest, ":") {
 		return rest

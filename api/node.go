@@ -58,7 +58,7 @@ type Node struct {
 	ModifyIndex   uint64
 }
 
-// NodeState combines a node's status and eligibility in one word.
+// NodeState combines a node's status and eligibility into a single value.
 type NodeState string
 
 // If a node is initializing or down, its state is the same as its NodeStatus.

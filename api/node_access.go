@@ -83,7 +83,7 @@ func (a *NodeAccess) AllowsDriver(namespace, driver string) bool {
 	return !TraitsOf(driver).HostFiles || a.RawExec.Allows(namespace)
 }
 
-// AllowsImage reports whether the namespace may try to run the image. It returns true for image names that still
+// AllowsImage reports whether the namespace is allowed to run the image. It returns true for image names that still
 // contain runtime variables.
 func (a *NodeAccess) AllowsImage(namespace, image string) bool {
 	r := a.registryOf(image)

@@ -40,7 +40,7 @@ func (r *NodeInvitationRequest) Complete() error {
 		return Errorf(CodeInvalid, "the count must be between 1 and %d, got %d", maxCount, r.Count)
 	}
 	if r.For < time.Second || r.For > maxDays*24*time.Hour {
-		return Errorf(CodeInvalid, "an invitation must be valid for between 1 second and %d days, got %s", maxDays,
+		return Errorf(CodeInvalid, "invitation lifetime must be between 1 second and %d days, got %s", maxDays,
 			r.For)
 	}
 	return r.Role.Check()

@@ -1,7 +1,7 @@
 package api
 
-// NodeMap is a compact summary of all nodes, sorted by name. Each field has one entry per node. Columns compress much
-// better than rows, because similar values are next to each other.
+// NodeMap is a compact summary of all nodes, sorted by name. Each field has one entry per node. This columnar layout
+// compresses much better than rows, because similar values are adjacent.
 type NodeMap struct {
 	Name []string
 	// ID is "" unless another node has the same name. IDs are random and don't compress, so they would take up more

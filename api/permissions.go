@@ -144,7 +144,7 @@ func (p *Permissions) Includes(grants []Grant) bool {
 	return true
 }
 
-// NextExpiry returns the time at which the first grant expires, or the zero time if all are permanent.
+// NextExpiry returns the earliest expiry time among the grants, or the zero time if all grants are permanent.
 func (p *Permissions) NextExpiry() (first time.Time) {
 	for _, g := range p.Grants {
 		if first.IsZero() || g.Expired(first) {
@@ -154,7 +154,7 @@ func (p *Permissions) NextExpiry() (first time.Time) {
 	return first
 }
 
-// Key returns a cache key. Two callers have the same key only if identical reads give them identical responses.
+// Key returns a cache key. Two callers share a key only if the same query returns the same response for both.
 func (p *Permissions) Key() string {
 	if p.Owner {
 		return ""

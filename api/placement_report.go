@@ -28,7 +28,7 @@ type PlacementReport struct {
 	Notes   []string `json:",omitempty"` // notes on volumes, quotas and problems on the job's nodes
 
 	Groups     []NodeGroup `json:",omitempty"` // sorted by size, largest first
-	Candidates []Candidate `json:",omitempty"` // the best nodes among those that match InstanceFilter.Node
+	Candidates []Candidate `json:",omitempty"` // best-ranked nodes matching InstanceFilter.Node
 	Matches    int         // number of nodes that match InstanceFilter.Node
 
 	Instances []PlacedInstance `json:",omitempty"` // instances that are not running come first
@@ -82,8 +82,8 @@ func (d *TaskDiagnosis) BestFirst() []NodeDiagnosis {
 }
 
 // distance measures how far a node is from fitting. The elements, in order of significance, are the number of filters
-// that reject the node, how many of them would also reject a smaller request, and the fraction of the requested
-// resources that the node lacks.
+// that reject the node, the number of filters that would also reject a smaller request, and the fraction of the
+// requested resources that the node lacks.
 func (n *NodeDiagnosis) distance() (d [3]float64) {
 	for i := range n.Failures {
 		d[0]++

@@ -7,7 +7,8 @@ type Quota struct {
 	CPU       *int64 `json:",omitempty"` // thousandths of a core
 	Memory    *int64 `json:",omitempty"` // MiB
 	Instances *int64 `json:",omitempty"`
-	// Hosts lists the hosts that new routes may use. "*.example.com" allows all names below example.com, at any depth.
+	// Hosts lists the hosts that new routes may use. "*.example.com" allows all subdomains of example.com, at any
+	// depth.
 	Hosts *[]string `json:",omitempty"`
 }
 
@@ -95,13 +96,6 @@ func (s *QuotaStatus) Exceeded() bool {
 }
 
 func exceeds(amount int64, limit *int64) bool { return limit != nil && amount > *limit }
-
-// IsMovedBy reports whether a replacement with the given version and size does nothing but move this instance away from
-// its node n. Such a replacement may exceed the quota until the original has stopped. Otherwise, a namespace at its
-// quota could block drains, rebalances and failover.
-func (r *AllocationRow) IsMovedBy(version uint64, ask Resources, n *Node) bool {
-	return r.Live() && ask.Fits(r.Held) && (version == r.Version || n.Drain.Active() || n.Status != NodeReady)
-}
 
 // OverQuota reports whether instances are missing because of the namespace's quota.
 func (e Explanation) OverQuota() bool { return len(e.Filters) > 0 && e.Filters[0].Kind == FilterQuota }

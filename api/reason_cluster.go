@@ -13,7 +13,7 @@ const (
 	ReasonLaunchedFor     ReasonCode = "launched-for"      // args: scheduled time (RFC 3339)
 	ReasonDispatched      ReasonCode = "dispatched"        // args: ID of the request (optional)
 	ReasonLaunched        ReasonCode = "launched"          // args: name of the launched job
-	ReasonMetadata        ReasonCode = "metadata"          // args: keys that the dispatch set
+	ReasonMetadata        ReasonCode = "metadata"          // args: meta keys set by the dispatch request
 	ReasonLaunchSkipped   ReasonCode = "launch-skipped"    // args: scheduled time (RFC 3339), why it was skipped
 	ReasonNoLeader        ReasonCode = "no-leader"         // The cluster had no leader when the launch was due.
 	ReasonTooManyLaunches ReasonCode = "too-many-launches" // args: number of launched jobs that are not finished

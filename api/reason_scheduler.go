@@ -68,7 +68,7 @@ const (
 	ReasonQuotaCPU       ReasonCode = "quota-cpu"         // args: used, limit, requested
 	ReasonQuotaMemory    ReasonCode = "quota-memory"      // args: used, limit, requested
 	ReasonRaiseQuota     ReasonCode = "raise-quota"       // args: namespace
-	ReasonNoQuotaForBoth ReasonCode = "no-quota-for-both" // args: update setting that requires both
+	ReasonNoQuotaForBoth ReasonCode = "no-quota-for-both" // args: setting that overlaps old and new instances
 	ReasonOverQuota      ReasonCode = "over-quota"        // args: namespace
 	ReasonOrderNoQuota   ReasonCode = "order-no-quota"    // an update falls back to stop-first
 )
@@ -94,8 +94,8 @@ const (
 
 	// Reason codes for instances whose node has disconnected or reconnected. If both an instance and its replacement
 	// exist, only one of them is kept.
-	ReasonOriginalKept     ReasonCode = "original-kept"     // args: node, reconcile mode (empty if health decided)
-	ReasonReplacementKept  ReasonCode = "replacement-kept"  // args: node, reconcile mode (empty if health decided)
+	ReasonOriginalKept     ReasonCode = "original-kept"     // args: node, reconcile mode (empty if chosen by health)
+	ReasonReplacementKept  ReasonCode = "replacement-kept"  // args: node, reconcile mode (empty if chosen by health)
 	ReasonLostAfter        ReasonCode = "lost-after"        // args: node, lost_after
 	ReasonNodeDisconnected ReasonCode = "node-disconnected" // args: node
 	// The instance and its replacement are both disconnected, and only one of them is kept.
@@ -125,7 +125,7 @@ const (
 	ReasonPreempting    ReasonCode = "preempting"       // args: number to place, number preempted, sample names
 	ReasonRoomSoon      ReasonCode = "room-soon"        // args: number of instances waiting for others to stop
 	ReasonNoRoomForNew  ReasonCode = "no-room-for-new"  // args: old instance that keeps running
-	ReasonNoRoomForBoth ReasonCode = "no-room-for-both" // args: update setting that requires both
+	ReasonNoRoomForBoth ReasonCode = "no-room-for-both" // args: setting that overlaps old and new instances
 
 	// Reason codes for a task that is waiting on a dependency (depends_on). The arguments are the dependency's name,
 	// the condition, the number of instances that meet the condition, the total number of instances, and the deadline
@@ -181,12 +181,12 @@ const (
 	ReasonNoProgress      ReasonCode = "no-progress"       // args: healthy instances, all instances, progress_deadline
 	ReasonNotHealthyAfter ReasonCode = "not-healthy-after" // args: instance, healthy_deadline
 	ReasonInstanceFailed  ReasonCode = "instance-failed"   // args: instance
-	ReasonNoImage         ReasonCode = "no-image"          // args: instance (its registry does not provide the image)
+	ReasonNoImage         ReasonCode = "no-image"          // args: instance (the image is unavailable in the registry)
 )
 
 // Why a rebalance would or would not move an instance.
 const (
-	ReasonGain            ReasonCode = "gain"             // args: pairs of score component and points
+	ReasonGain            ReasonCode = "gain"             // args: (score component, points) pairs
 	ReasonTypeNotMoved    ReasonCode = "type-not-moved"   // args: JobType
 	ReasonRoundRobin      ReasonCode = "round-robin"      // the algorithm does not prefer any node
 	ReasonBeingDeployed   ReasonCode = "being-deployed"   // the job has an active deployment

@@ -11,8 +11,8 @@ func (j *Job) Redacted() *Job {
 }
 
 // ReplaceSensitive returns the job with each sensitive value replaced. The result may be j itself, but j is never
-// modified. Each value is identified by a location, such as "web/web env TOKEN". Locations are the same in all versions
-// of a job and in its child jobs.
+// modified. Each value is identified by a location, such as "web/web env TOKEN". Locations are stable across a job's
+// versions and its child jobs.
 func (j *Job) ReplaceSensitive(replace func(location, value string) string) *Job {
 	return j.editInputs(func(task, part string, in Inputs) {
 		container := cmp.Or(j.Parent, j.Name) + "/" + task

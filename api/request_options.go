@@ -11,7 +11,7 @@ type Query struct {
 	// Stale allows any server to answer, not just the leader. The data may then be out of date.
 	Stale  bool
 	Prefix string // Prefix limits a list to the items whose ID or name starts with this string.
-	// Offset and Limit select a page of a list. They are only supported by methods that document them.
+	// Offset and Limit select a page of a list. Only some methods support paging; see each method's documentation.
 	Offset, Limit int
 	// Awake is an optional callback that is invoked when the query stops blocking, just before the data is read. Until
 	// then, identical requests can join the query and share its result. Awake is not sent over the network.

@@ -11,12 +11,12 @@ type Capability string
 // These capabilities apply to a namespace.
 const (
 	CapRead        Capability = "read"         // view jobs, instances, events, volumes and nodes
-	CapLogs        Capability = "logs"         // read the output of instances
+	CapLogs        Capability = "logs"         // read instance logs
 	CapRun         Capability = "run"          // submit, change and stop jobs
 	CapExec        Capability = "exec"         // run commands in instances
 	CapSecretUse   Capability = "secret-use"   // list secrets and certificates, and refer to them in jobs
 	CapSecretWrite Capability = "secret-write" // set, revert and delete secrets and certificates
-	CapSecretRead  Capability = "secret-read"  // read the values of secrets
+	CapSecretRead  Capability = "secret-read"  // read secret values
 	CapHost        Capability = "host"         // use raw_exec, host volumes, expose and wildcard routes
 )
 

@@ -11,14 +11,14 @@ import (
 // Route makes a task reachable over HTTP from outside the cluster.
 type Route struct {
 	Host string // in lower case; "*.example.com" matches one additional label
-	Path string `json:",omitempty"` // prefix of whole segments, such as "/shop"; "" matches every path
+	Path string `json:",omitempty"` // path prefix such as "/shop", matched by segment; "" matches all
 	Port string `json:",omitempty"` // port label; "" only for redirects
 
 	Protocol string `json:",omitempty"` // backend protocol: RouteH2C, or "" for HTTP/1.1
 	TLS      string `json:",omitempty"` // RouteTLSOff, the name of a certificate, or "" to get one automatically
 	Strip    bool   `json:",omitempty"` // remove Path from the request and send it in X-Forwarded-Prefix
-	Sticky   bool   `json:",omitempty"` // use a cookie to keep each client on one instance
-	// Canary is the percentage of requests that canaries receive until they are promoted. If it is nil, they are
+	Sticky   bool   `json:",omitempty"` // use a cookie to pin each client to one instance
+	// Canary is the percentage of requests that canaries receive until they are promoted. If it is nil, canaries are
 	// treated like all other instances.
 	Canary   *float64 `json:",omitempty"`
 	Redirect string   `json:",omitempty"` // URL to redirect to; the rest of the path and the query are appended

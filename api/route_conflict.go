@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// RouteClaim is a job's exclusive use of a host and path, or of a port on the edge nodes.
+// RouteClaim reserves a host and path, or a port on the edge nodes, for a single job.
 type RouteClaim struct {
 	Job, Task string
 	Name      string // "example.com/shop", or "5432/tcp" for a port
@@ -51,8 +51,7 @@ func (e *RouteError) WithoutOwner() *RouteError {
 	return e.Claim.Errorf("host %s is already used by another namespace: choose another host", e.Claim.Host)
 }
 
-// ConflictWith returns the error to report when RouteClaimSet finds that the claim conflicts with held, an existing
-// claim.
+// ConflictWith returns an error describing the conflict between c and the existing claim, held. See RouteClaimSet.
 func (c RouteClaim) ConflictWith(held RouteClaim) (err *RouteError) {
 	owner := fmt.Sprintf("job %q", held.Job)
 	if held.Job == c.Job {
@@ -75,12 +74,14 @@ func (c RouteClaim) ConflictWith(held RouteClaim) (err *RouteError) {
 }
 
 // RouteClaimSet holds claims that are compatible with each other. The zero value is empty. Two claims conflict if they
-// have the same name, if they disagree about a host's TLS setting, or if they are in different namespaces and can match
-// the same host. Paths on the same host share cookies and a certificate, so they can't be isolated from each other.
+// have the same name, if they specify different TLS settings for the same host, or if they are in different namespaces
+// and can match the same host. Paths on the same host share cookies and a certificate, so they can't be isolated from
+// each other.
 type RouteClaimSet struct {
 	byName, byHost map[string]RouteClaim
 	// byWildcard maps each wildcard to the claims whose hosts it would match. Each entry holds at most two claims, from
-	// different namespaces. Two are enough, because at least one of them is outside any given namespace.
+	// different namespaces. Two are enough to detect a conflict, because at least one of them will differ in namespace
+	// from any new claim.
 	byWildcard map[string][]RouteClaim
 }
 
@@ -106,7 +107,7 @@ func (s *RouteClaimSet) Add(claims ...RouteClaim) error {
 	return nil
 }
 
-// Conflict returns a claim in the set that conflicts with c. It takes constant time.
+// Conflict returns a claim in the set that conflicts with c. It runs in constant time.
 func (s *RouteClaimSet) Conflict(c RouteClaim) (RouteClaim, bool) {
 	if other, ok := s.byName[c.Name]; ok {
 		return other, true

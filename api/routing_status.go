@@ -16,7 +16,7 @@ type Routing interface {
 type RouteView struct {
 	Name      string  // see RouteClaim.Name
 	Job, Task string  // empty if UI is set
-	UI        bool    `json:",omitempty"` // the route leads to the web UI; see UIHost
+	UI        bool    `json:",omitempty"` // the route serves the web UI; see UIHost
 	Route     *Route  `json:",omitempty"`
 	Expose    *Expose `json:",omitempty"`
 	// URL is where clients connect, such as http://example.com:8080/shop or tcp://10.0.0.1:5432. It is empty while no
@@ -41,7 +41,7 @@ type EdgeView struct {
 // Values for EdgeView.Status.
 const (
 	EdgeReady        = "ready"    // the edge has confirmed the latest routes
-	EdgeUpdating     = "updating" // the edge has not confirmed them yet
+	EdgeUpdating     = "updating" // the edge has not confirmed the latest routes yet
 	EdgeDraining     = "draining"
 	EdgeDisconnected = "disconnected"
 	EdgeDown         = "down"
@@ -50,7 +50,7 @@ const (
 
 // ServiceView is the status of a task that other tasks can reach by name.
 type ServiceView struct {
-	Name      string // the shortest full DNS name, such as web.cube.internal
+	Name      string // shortest fully qualified DNS name, such as web.cube.internal
 	Job, Task string
 	Ports     []ServicePort
 	Counts    EndpointCounts
@@ -66,7 +66,7 @@ type ServiceInstance struct {
 	Reason string `json:",omitempty"` // empty for healthy endpoints
 }
 
-// EndpointCounts counts a service's instances by EndpointState. Total also includes those that are still starting.
+// EndpointCounts counts a service's instances by EndpointState. Total also includes instances that are still starting.
 type EndpointCounts struct{ Healthy, Disconnected, Unhealthy, Total int }
 
 // Add counts an instance.

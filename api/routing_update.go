@@ -4,7 +4,7 @@ package api
 // means that the node has no copy yet.
 type Subscription struct {
 	Epoch uint32 // from the latest update
-	Index uint64 // from the latest update; servers with an older state must not answer
+	Index uint64 // from the latest update; servers with older state must not respond
 	Names []FollowedName
 
 	// Edge requests the ingress, every service that it refers to, and the certificates.
@@ -65,7 +65,7 @@ type CertificateSet struct {
 
 // ServedCertificate is a certificate and the hosts to serve it for.
 type ServedCertificate struct {
-	Hosts []string // as in Route.Host; the certificate must not be served for its other names
+	Hosts []string // as in Route.Host; other names in the certificate must not be served
 	Chain []byte   // PEM
 	Key   []byte   // PEM
 }

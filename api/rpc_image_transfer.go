@@ -17,8 +17,9 @@ type ImageRequest struct {
 // allocation is on the node and uses the image, and CodeNotFound if the allocation has ended.
 type ImageSource interface {
 	ImageManifest(ctx context.Context, r ImageRequest) (*ImageManifest, error)
-	// OpenImageBlob streams one of the image's blobs. The caller must verify the digest and close the stream. The error
-	// has CodeBusy if the server is sending too many blobs, and CodeNotFound if no server has the blob.
+	// OpenImageBlob streams one of the image's blobs. The caller must verify the digest and close the stream.
+	// OpenImageBlob returns CodeBusy if the server is already sending too many blobs, and CodeNotFound if no server has
+	// the blob.
 	OpenImageBlob(ctx context.Context, r ImageRequest, digest string) (io.ReadCloser, error)
 }
 
@@ -32,9 +33,9 @@ type BlobSet struct {
 type ImagePeer interface {
 	// OpenLocalBlob streams a blob from the server's own disk, or returns CodeNotFound.
 	OpenLocalBlob(ctx context.Context, namespace, digest string) (io.ReadCloser, error)
-	// ReplicateBlobs copies the blobs that the server lacks from the other servers. When it returns nil, all blobs are
-	// on disk and are protected from cleanup until the push has had time to finish.
+	// ReplicateBlobs fetches any missing blobs from the other servers. When it returns nil, all blobs are on disk and
+	// are protected from cleanup until the push has had time to finish.
 	ReplicateBlobs(ctx context.Context, set BlobSet) error
-	// LeaderIndex returns an index that includes every acknowledged write. Only the leader can answer.
+	// LeaderIndex returns an index that includes every acknowledged write. Only the leader can handle this call.
 	LeaderIndex(ctx context.Context) (uint64, error)
 }

@@ -18,8 +18,8 @@ type Dispatcher interface {
 	Poll(ctx context.Context, r *PollRequest) (*PollAnswer, error)
 	// Follow long-polls for routing updates. It returns as soon as the routing data differs from the subscription, or
 	// after about a minute. Large updates are split over several calls, and names beyond the limit are ignored. Like
-	// Poll, it never answers from a state older than r.Index. A new call from the same node cancels the previous call.
-	// Edge nodes get CodeNoLeader if the server may be cut off from the others.
+	// Poll, it never responds with state older than r.Index. A new call from the same node cancels the previous call.
+	// Edge nodes get CodeNoLeader if the server may be partitioned from the other servers.
 	Follow(ctx context.Context, r *FollowRequest) (*RoutingUpdate, error)
 	// Report submits allocation statuses and blocks until they are committed. Allocations that belong to other nodes
 	// are ignored and listed in the response. If the report contains only load data, nothing is committed and Report

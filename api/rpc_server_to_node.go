@@ -14,7 +14,7 @@ type Worker interface {
 	Exec(ctx context.Context, allocation ID, r ExecRequest) (io.ReadWriteCloser, error)
 	// Stats returns the machine's current load.
 	Stats(ctx context.Context) (*NodeLoad, error)
-	// Facts measures the machine for Doctor.Diagnose.
+	// Facts collects machine facts for Doctor.Diagnose.
 	Facts(ctx context.Context, r *FactsRequest) (*MachineFacts, error)
 	// Usage returns resource usage and health check status for the given allocations. Allocations that are not running
 	// or have nothing to report are omitted.

@@ -15,7 +15,7 @@ type Peer interface {
 	// Deliver forwards a batch of node reports. It commits the valid reports in order and returns once all have been
 	// committed. It is safe to deliver the same batch twice.
 	Deliver(ctx context.Context, r *ReportBatch) (*ReportBatchAnswer, error)
-	// ServerFacts measures the server's machine for Doctor.Diagnose. It doesn't require the leader.
+	// ServerFacts collects the server's machine facts for Doctor.Diagnose. Any server can handle this call.
 	ServerFacts(ctx context.Context, _ *struct{}) (*MachineFacts, error)
 	// Admit forwards a new machine's request to join.
 	Admit(ctx context.Context, a *Applicant) (*JoinAnswer, error)
@@ -28,7 +28,7 @@ type AccessPeer interface {
 	LookupUser(ctx context.Context, name *string) (*LocalUser, error)
 	// CommitAudit adds an entry to the audit log and returns the new head.
 	CommitAudit(ctx context.Context, e *AuditEntry) (*AuditHead, error)
-	// AuditLines returns a batch of the oldest lines in the server's audit files that follow the given Seq.
+	// AuditLines returns the next batch of lines from the server's audit files, starting after the given Seq.
 	AuditLines(ctx context.Context, after *uint64) (*[]string, error)
 	// Refusals returns the requests that the server has denied.
 	Refusals(ctx context.Context, q *AuditQuery) (*AuditPage, error)

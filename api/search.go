@@ -5,7 +5,7 @@ import "context"
 // MaxSearchResults is the maximum number of search results of each kind.
 const MaxSearchResults = 10
 
-// MaxSearchText is the maximum length of a search text in bytes.
+// MaxSearchText is the maximum length of a search string in bytes.
 const MaxSearchText = 256
 
 // Searcher is the API for finding objects by name.

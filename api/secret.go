@@ -10,13 +10,13 @@ import (
 // MaxSecretSize is the maximum size of a secret's value in bytes.
 const MaxSecretSize = 64 << 10
 
-// Secrets is the API for managing secrets. Names include the namespace, as in "shop:db-password". Only SecretValue
-// returns a value.
+// Secrets is the API for managing secrets. Names include the namespace, as in "shop:db-password". SecretValue is the
+// only method that reveals a secret's value.
 type Secrets interface {
-	// ListSecrets returns the secrets that the caller may see, sorted by name.
+	// ListSecrets returns the secrets visible to the caller, sorted by name.
 	ListSecrets(ctx context.Context, q Query) ([]*Secret, ReadMeta, error)
 	Secret(ctx context.Context, name string, q Query) (*Secret, ReadMeta, error)
-	// SecretValue returns the value of a version. Version 0 selects the current version.
+	// SecretValue returns the value of the given secret version. Version 0 selects the current version.
 	SecretValue(ctx context.Context, name string, version uint64) (*SecretValue, error)
 	// SetSecret stores a value and rolls it out to the jobs that use the secret. Setting the current value again does
 	// not create a version.

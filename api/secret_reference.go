@@ -16,7 +16,7 @@ type SecretReference struct {
 	JSON bool
 }
 
-// SecretPlaceholder returns the text that represents a secret until an instance starts.
+// SecretPlaceholder returns the placeholder for a secret, which is resolved when an instance starts.
 func SecretPlaceholder(name string) string { return `${secret("` + name + `")}` }
 
 // ParseSecretReference parses the text between the braces of a placeholder. It does not validate the secret's name.
@@ -30,7 +30,7 @@ func ParseSecretReference(text string) (SecretReference, bool) {
 	return SecretReference{}, false
 }
 
-// CheckSecretReference validates the name by which a task refers to a secret.
+// CheckSecretReference validates a secret name referenced by a task.
 func CheckSecretReference(name string) error {
 	if strings.Contains(name, ":") {
 		return fmt.Errorf("a job can only use secrets from its own namespace, so remove the namespace from %.80q", name)

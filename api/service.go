@@ -23,7 +23,7 @@ func JobDomain(job string) string {
 type Service struct {
 	// Name is relative to Zone and in lower case. It names a job ("web"), a task ("db.web") or a slot ("0.db.web").
 	Name string
-	// Version changes whenever the other fields do. It is never 0, and versions are not ordered.
+	// Version changes whenever any other field changes. It is never 0, and versions are not ordered.
 	Version uint64
 	Missing bool `json:",omitempty"` // the name does not exist, so the fields below are empty
 
@@ -65,8 +65,8 @@ const (
 	// The instance is failing its checks. An edge node only uses such an instance if the edge previously saw it pass
 	// its checks.
 	EndpointUnhealthy
-	// The instance is starting or unhealthy, but receives connections anyway. Only slot names have such endpoints,
-	// because replicas may have to reach each other before they can pass their checks.
+	// The instance is starting or unhealthy, but receives connections anyway. This state is only used for per-slot
+	// service names, because replicas may have to reach each other before they can pass their checks.
 	EndpointUnready
 )
 

@@ -54,8 +54,8 @@ func (r *SimulationRequest) Check() error {
 // Missing.
 type Simulation struct {
 	Totals
-	Summary string   // one sentence that says whether everything would fit
-	Notes   []string `json:",omitempty"` // sentences describing what the result does not cover
+	Summary string   // one-sentence summary of whether all instances would fit
+	Notes   []string `json:",omitempty"` // caveats about the result, as full sentences
 	// Jobs lists the affected jobs. Jobs with missing instances come first, and ties are broken by name.
 	Jobs  []JobOutcome  `json:",omitempty"`
 	Nodes []NodeOutcome `json:",omitempty"` // most heavily used nodes after the change, plus lost or drained nodes
@@ -109,8 +109,8 @@ type JobOutcome struct {
 type TaskOutcome struct {
 	Task string
 	Totals
-	Summary     string       // the totals in words, such as "1 not placed, 3 moved"
-	Reasons     []string     `json:",omitempty"` // Preempted and Explanation as sentences
+	Summary     string       // human-readable totals, such as "1 not placed, 3 moved"
+	Reasons     []string     `json:",omitempty"` // human-readable form of Preempted and Explanation
 	From        []NodeCount  `json:",omitempty"` // source nodes, sorted by instance count
 	To          []NodeCount  `json:",omitempty"` // destination nodes
 	Preempted   []Reason     `json:",omitempty"` // a sample of the preempted instances and the jobs preempting them

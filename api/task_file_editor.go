@@ -2,8 +2,8 @@ package api
 
 import "context"
 
-// TaskFiles is the API for editors. Its methods accept any valid HCL, even if it is not a valid task file. They don't
-// read the cluster's state.
+// TaskFiles is the API used by task file editors. Its methods accept any valid HCL, even if it is not a valid task
+// file. They don't read the cluster's state.
 type TaskFiles interface {
 	// FormatFile returns the file as 'cube task fmt' would write it.
 	FormatFile(ctx context.Context, f TaskFile) (*TaskFile, error)
@@ -24,6 +24,6 @@ type Variable struct {
 	Type        string // human-readable, such as "a list of strings"
 	Default     string `json:",omitempty"` // as written in the file; "" if the variable needs a value
 	Sensitive   bool   `json:",omitempty"`
-	// Line and Column are the position of the name. Errors about the variable's value have the same position.
+	// Line and Column are the position of the name. Errors in the variable's value are reported at this position.
 	Line, Column int
 }

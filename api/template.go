@@ -10,8 +10,8 @@ import (
 	"cube/internal/stablesort"
 )
 
-// SecretsDirectory is the directory in which a container finds its secret files. Programs that run on the host find
-// them in the directory named by SecretsVariable.
+// SecretsDirectory is where secret files are mounted in a container. Programs that run on the host read the path from
+// the environment variable named by SecretsVariable.
 const (
 	SecretsDirectory = "/secrets"
 	SecretsVariable  = "CUBE_SECRETS_DIR"
@@ -40,7 +40,7 @@ type Template struct {
 	Secrets      SecretVersions `json:",omitempty"` // the secrets that Data refers to
 }
 
-// InSecretsDirectory reports whether the file is below SecretsDirectory.
+// InSecretsDirectory reports whether the file is under SecretsDirectory.
 func (t Template) InSecretsDirectory() bool {
 	return strings.HasPrefix(t.Destination, SecretsDirectory+"/")
 }

@@ -25,14 +25,14 @@ type Token struct {
 	CreatedAt time.Time
 	Expires   time.Time
 	Grants    []Grant `json:",omitempty"` // the holder's current roles; only set in responses
-	// Offer is the role that an invitation grants when it is used. Until then, the user doesn't have the role.
+	// Offer is the role that an invitation grants when it is used. The role has no effect before then.
 	Offer *Grant `json:",omitempty"`
 
-	// Callers can create a code for their own browser. The code, and the browser token that it is exchanged for, then
-	// have that caller's identity.
+	// Callers can create a code for their own browser. Both the code and the resulting browser token inherit the
+	// caller's identity.
 	ActsAs string `json:",omitempty"` // see Caller.Subject
 	Owner  bool   `json:",omitempty"` // see Caller.Owner
-	Parent string `json:",omitempty"` // ID of the caller's token, if any; this token is only valid while its parent is
+	Parent string `json:",omitempty"` // ID of the caller's token, if any; this token is invalidated along with it
 }
 
 // Subject returns the Caller.Subject of the token's holder.
@@ -75,7 +75,7 @@ type TokenRequest struct {
 	Browser   bool          `json:",omitempty"` // invite the user with a code for the web UI
 }
 
-// CodeRequest asks for a one-time code that signs a browser in.
+// CodeRequest requests a one-time code for signing in from a browser.
 type CodeRequest struct {
 	For time.Duration `json:",omitempty"` // default: 1 minute
 }
@@ -87,8 +87,8 @@ type IssuedToken struct {
 	Address string   // host:port of a server that accepts the token
 	Cluster string   // cluster ID
 	Servers []string `json:",omitempty"` // host:port of all servers
-	Pin     string   // identifies the root CA that has signed the servers' certificates
-	UI      string   `json:",omitempty"` // URL of the UI's own host name, if it has one
+	Pin     string   // identifies the root CA that signed the servers' certificates
+	UI      string   `json:",omitempty"` // URL of the web UI, if it has a dedicated host name
 
 	// For an invitation, the following fields list the user's earlier logins and invitations.
 	Existing []Token `json:",omitempty"` // still valid
@@ -101,20 +101,20 @@ type Tokens interface {
 	ListTokens(ctx context.Context, q Query) ([]Token, ReadMeta, error)
 	// CreateToken creates a service token. It returns CodeConflict if the name is in use.
 	CreateToken(ctx context.Context, r TokenRequest, w WriteMeta) (*IssuedToken, error)
-	// RevokeTokens revokes all tokens with the given name or subject, or the one with the given ID prefix.
+	// RevokeTokens revokes all tokens with the given name or subject, or the token with the given ID prefix.
 	RevokeTokens(ctx context.Context, nameOrID string, w WriteMeta) ([]Token, error)
 	InviteUser(ctx context.Context, r TokenRequest, w WriteMeta) (*IssuedToken, error)
-	// Login exchanges the invitation that the caller has authenticated with for a login token.
+	// Login exchanges the caller's invitation for a login token.
 	Login(ctx context.Context, w WriteMeta) (*IssuedToken, error)
-	// CreateCode returns a code with which a browser can sign in as the caller.
+	// CreateCode returns a code that a browser can use to sign in as the caller.
 	CreateCode(ctx context.Context, r CodeRequest, w WriteMeta) (*IssuedToken, error)
-	// SignIn exchanges the code that the caller has authenticated with for a browser token.
+	// SignIn exchanges the caller's one-time code for a browser token.
 	SignIn(ctx context.Context, w WriteMeta) (*IssuedToken, error)
-	// Logout revokes the token that the caller has authenticated with.
+	// Logout revokes the token used to authenticate the request.
 	Logout(ctx context.Context, w WriteMeta) error
 }
 
-// AuthenticationRequired returns the error for all missing and invalid credentials. The error doesn't reveal why
+// AuthenticationRequired returns the generic error for missing or invalid credentials. The error doesn't reveal why
 // authentication failed.
 func AuthenticationRequired() error {
 	return Errorf(CodeUnauthenticated, "the credentials are missing, invalid or expired: "+

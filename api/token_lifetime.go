@@ -48,7 +48,7 @@ func (r *CodeRequest) Complete() error {
 		r.For = defaultCodeLifetime
 	}
 	if r.For < time.Second || r.For > maxCodeLifetime {
-		return Errorf(CodeInvalid, "the lifetime of a code must be between 1 second and %s, got %s",
+		return Errorf(CodeInvalid, "code lifetime must be between 1 second and %s, got %s",
 			Brief(maxCodeLifetime), Brief(r.For))
 	}
 	return nil

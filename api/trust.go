@@ -11,7 +11,7 @@ type Trust struct {
 	// Version increases with every change. A member whose credentials have a lower version gets new credentials.
 	Version uint64
 
-	Root []byte // current root certificate, self-signed, in DER
+	Root []byte // current root certificate, self-signed and DER-encoded
 	// Chain holds a certificate for each recent root CA, newest first, each signed by the next one in the list. The
 	// chain lets a member that only trusts an old root CA verify the current root CA.
 	Chain       [][]byte
@@ -36,12 +36,12 @@ type GossipKeys struct {
 }
 
 // MemberKey records that a server or client was accepted into the cluster. This record is separate from the Node,
-// because nodes that stay offline are garbage collected but must still be able to return.
+// because nodes that stay offline are garbage collected but must still be able to rejoin.
 type MemberKey struct {
 	ID         string
 	Role       Role
 	Name       string
-	PublicKey  []byte `json:",omitempty"` // PKIX, in DER
+	PublicKey  []byte `json:",omitempty"` // DER-encoded PKIX
 	ClusterKey []byte `json:",omitempty"` // the cluster key, encrypted for PublicKey; servers only
 	AcceptedBy string
 	AcceptedAt time.Time
@@ -69,7 +69,7 @@ type TrustStatus struct {
 // RecoveryKey is the key that a new cluster needs to decrypt a snapshot.
 type RecoveryKey struct{ Key string }
 
-// RestoreOptions controls how a snapshot of another cluster is restored.
+// RestoreOptions controls how a snapshot from another cluster is restored.
 type RestoreOptions struct {
 	RecoveryKey string
 	WithoutKey  bool // restore the snapshot even though its encrypted contents will be lost

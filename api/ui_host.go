@@ -26,15 +26,15 @@ func (u *UIHost) Complete() (err error) {
 	return err
 }
 
-// UIBackend tells an edge how to pass requests for the UI's host to the servers.
+// UIBackend tells an edge how to forward requests for the UI's host to the servers.
 type UIBackend struct {
 	Servers []string // host:port
-	Pin     string   // identifies the root CA that has signed the servers' certificates
+	Pin     string   // identifies the root CA that signed the servers' certificates
 	// Key proves to a server that a request comes from this edge. It grants no access to the API.
 	Key string
 }
 
-// UIHosts is the API for giving the web UI a host name. Routing.ListRoutes shows the result.
+// UIHosts is the API for setting the web UI's host name. The host is included in Routing.ListRoutes.
 type UIHosts interface {
 	// SetUIHost returns CodeConflict if a job has a route for the host. If the call replaces or removes a host, all
 	// browsers are signed out.

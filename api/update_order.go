@@ -1,6 +1,6 @@
 package api
 
-// StopsFirst returns the reason that an update must stop the old instance before starting the new one, or "" if the two
+// StopsFirst returns the reason why an update must stop the old instance before starting the new one, or "" if the two
 // can run side by side. An empty result does not guarantee start-first: OrderAuto still uses stop-first if there is not
 // enough capacity for both instances.
 func (t *Task) StopsFirst(kind JobType) Reason {

@@ -59,7 +59,7 @@ type InstanceUsage struct {
 	NodeID     string
 	Usage
 	Reserved Resources
-	Checks   []CheckStatus `json:",omitempty"` // in task file order
+	Checks   []CheckStatus `json:",omitempty"` // sorted by name
 	// Parts lists the sidecars and hooks, which count toward the instance's usage.
 	Parts []PartStatus `json:",omitempty"`
 }

@@ -37,7 +37,7 @@ type Cluster interface {
 	Tokens
 	Deployments
 	Operator
-	RestartTurns
+	RestartLocker
 	Searcher
 	Doctor
 }
@@ -51,7 +51,7 @@ type Submission struct {
 	Job       *Job              `json:",omitempty"`
 	// Namespace applies to jobs that don't specify a namespace themselves.
 	Namespace string `json:",omitempty"`
-	// Built holds the results of the file's build blocks. A task without a result keeps its current image, provided
+	// Built holds the results of the file's build blocks. A task with no entry here keeps its current image, provided
 	// that its build block has not changed.
 	Built []BuiltImage `json:",omitempty"`
 	// CheckIndex, if set, must equal the highest modify index among the submitted jobs, or 0 if none of them exists

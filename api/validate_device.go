@@ -93,7 +93,7 @@ func compareGroups(a, b DeviceGroup) int {
 }
 
 // CheckDevices validates the devices reported by a node. They must be sorted with SortDevices and have unique IDs.
-// CheckDevices runs when log entries are applied, so bump the rules version if you change what it accepts. Otherwise,
+// CheckDevices runs when log entries are applied, so bump the FSM version if you change what it accepts. Otherwise,
 // replaying an old log could produce a different state.
 func CheckDevices(groups []DeviceGroup) error {
 	if len(groups) > maxDeviceGroups {

@@ -34,8 +34,8 @@ func CheckName(name string) error {
 }
 
 // CheckAgentName validates the name of a node or server, and returns CodeInvalid if it is not allowed. Machines choose
-// their own names, and hints include them in commands that operators paste, so a name must be a single shell word that
-// can't be mistaken for a flag. The empty name is allowed.
+// their own names, which appear in suggested commands that operators copy and paste. A name must therefore be a single
+// shell word that can't be mistaken for a flag. An empty name is allowed.
 func CheckAgentName(name string) error {
 	const maxBytes = 128
 	unsafe := func(c rune) bool {

@@ -50,7 +50,7 @@ func (r *Route) validatePattern() error {
 		strings.Trim(r.Path, alphanumerics+"/-._~@+:") != "":
 		return errorAt("", "invalid path %.80q: use a plain prefix such as /shop or /api/v1", r.Path)
 	case strings.HasPrefix(r.Path+"/", "/.well-known/acme-challenge/"):
-		return errorAt("", "path %.80q is reserved for ordering certificates", r.Path)
+		return errorAt("", "path %.80q is reserved for ACME challenges", r.Path)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ const (
 )
 
 // CheckVolumes validates the volumes reported by a node, which must be sorted by name. CheckVolumes runs when log
-// entries are applied, so bump the rules version if you change what it accepts.
+// entries are applied, so bump the FSM version if you change what it accepts.
 func CheckVolumes(volumes []NodeVolume) error {
 	if len(volumes) > MaxNodeVolumes {
 		return Errorf(CodeInvalid, "at most %d volumes are allowed, got %d", MaxNodeVolumes, len(volumes))

@@ -22,9 +22,9 @@ type NodeVolume struct {
 	Made         *VolumeOrigin `json:",omitempty"` // nil if the volume is defined in the node's configuration
 	// Namespaces lists the namespaces whose jobs may use the volume.
 	Namespaces NamespaceList `json:",omitempty"`
-	// System is set for parts of the operating system, such as /proc and Docker's socket. Such volumes cannot be moved.
+	// System is set for system paths, such as /proc and Docker's socket. Such volumes cannot be moved.
 	System bool `json:",omitempty"`
-	// Empty means that the node has seen no files in the volume recently. It is never set for a shared volume.
+	// Empty is set if the node's recent checks found no files in the volume. It is never set for a shared volume.
 	Empty bool `json:",omitempty"`
 }
 

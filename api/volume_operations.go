@@ -146,6 +146,6 @@ type VolumeDone struct {
 	// has an unrelated volume with the same name, which was left untouched.
 	Kept bool
 
-	Copied, Total int64 // VolumeProgress only: bytes
+	Copied, Total int64 // in bytes; only set for VolumeProgress
 	Received      bool  // Received indicates that the copy is complete and on disk. It is set only for VolumeProgress.
 }

@@ -62,7 +62,7 @@ type allocation struct {
 
 	Due      time.Time // when to start (stagePending) or stop (stageStopping)
 	StopAt   time.Time `json:",omitzero"` // end of the shutdown delay or connection drain; zero if there is none
-	CountAt  time.Time `json:",omitzero"` // when to count the connections next; zero if there is no drain
+	CountAt  time.Time `json:",omitzero"` // time of the next connection count; zero if not draining
 	RemoveAt time.Time // when to retry removing Old[0]
 	// OrphanDeadline is when the instance will be stopped. It is only set if the servers have no record of the
 	// allocation.
@@ -74,7 +74,7 @@ type allocation struct {
 	transient
 }
 
-// assigned holds the fields that come from the servers' assignment. Hooks inherit most of them from the main
+// assigned holds the fields that are set by the servers. Hooks inherit most of them from the main
 // allocation.
 type assigned struct {
 	Job     string
@@ -92,7 +92,7 @@ type assigned struct {
 	DataNote  api.Reason               `json:",omitempty"` // result of the data migration, shown in the status
 	DataTaken bool                     `json:",omitempty"` // another node has fetched this allocation's data
 
-	HasHooks bool   `json:",omitempty"` // set once the task is known to have hooks
+	HasHooks bool   `json:",omitempty"` // true if the task is known to have hooks
 	Part     string `json:",omitempty"` // name of the hook; "" for the allocation itself
 	// Of is the restart count (Status.Restarts) of the main instance that this hook belongs to. It is set only for
 	// hooks.

@@ -31,7 +31,7 @@ type (
 		Err    error
 	}
 	evFileChanged struct{ File string }    // a template has changed in a way that requires a restart
-	evReloaded    struct{ Version uint64 } // the files of this job version have been written and signaled
+	evReloaded    struct{ Version uint64 } // this job version's files have been written and reloaded
 	evJobArrived  struct{}                 // the job specification has arrived
 	evTick        struct{}                 // a timer has fired
 )

@@ -115,8 +115,8 @@ func update(a allocation, w *api.Assignment) allocation {
 	return a
 }
 
-// renumber makes the status's sequence number greater than seq, which is the last number that the servers have seen.
-// Otherwise, the servers would not accept the status.
+// renumber advances the status's sequence number past seq, the last number that the servers have seen. Otherwise, the
+// servers would reject the status.
 func renumber(a allocation, seq uint64) allocation {
 	if a.Status.Seq <= seq {
 		a.Status.Seq = seq + 1

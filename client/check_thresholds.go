@@ -11,7 +11,7 @@ import (
 // checkState tracks the results of a single health check.
 type checkState struct {
 	due      time.Time // when to probe next
-	began    time.Time // when the latest completed probe began
+	began    time.Time // start time of the last completed probe
 	inFlight bool      // a probe is running or queued
 	passed   int       // consecutive successes
 	failed   int       // consecutive failures

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// rotationDelay is how long other nodes may take to learn that an instance is stopping. It is twice the maximum
-	// time that a busy server delays routing updates.
+	// rotationDelay is the maximum time it takes other nodes to learn that an instance is stopping. It is twice the
+	// maximum time that a busy server delays routing updates.
 	rotationDelay = 2 * time.Second
 	// countInterval is how often a stopping instance's connections are counted. Each change in the count causes a Raft
 	// write.
@@ -80,7 +80,7 @@ func (r *runner) advanceDrain(a *allocation, now time.Time) {
 		defer cancel()
 		open, err := d.Connections(ctx, instance, ports)
 		if err != nil {
-			r.log.Debug("failed to count the connections of a stopping instance", "error", err)
+			r.log.Debug("failed to count connections for draining instance", "error", err)
 		}
 		r.post(func() { r.send(ref, evCounted{Open: open, Err: err}) })
 	})

@@ -20,7 +20,7 @@ import (
 //	node-id    the node's ID: 32 hexadecimal digits and a newline
 //	state.db   the client's state; see boltStore
 //	previous   earlier identities that may still have instances; see previousIdentity
-//	alloc/ID/  the directory of one allocation
+//	alloc/ID/  an allocation's directory
 type dataDir struct {
 	path string
 	lock *os.File

@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/api/wording"
-	"cube/client/device"
 	"cube/client/driver"
 	"cube/client/migrate"
 )
@@ -59,8 +57,8 @@ type placement struct {
 	owner      driver.Owner
 	id         string // the user-facing allocation ID
 	dir        string // the allocation directory
-	secretsDir string // where the instance finds its secret files; "" if it has none
-	// env, if set, is the task's own environment with all secrets and variables filled in.
+	secretsDir string // secrets directory as seen by the instance; "" if there is none
+	// env, if set, is the task's own environment with all secrets and variables interpolated.
 	env map[string]string
 }
 
@@ -84,7 +82,7 @@ func (c *Client) configureStart(r *startRequest, t *api.Task, p placement) (cfg 
 	return cfg, nil
 }
 
-// task returns the allocation's task, after checking that it has the hook to start.
+// task returns the allocation's task. It returns an error if the task or the requested hook doesn't exist.
 func (r *startRequest) task() (*api.Task, error) {
 	a, name := r.main, r.instance.Part
 	t := r.spec.task(a.Task)
@@ -174,36 +172,4 @@ func configureHook(j *api.Job, a, h *allocation, t *api.Task, hook *api.TaskPart
 		c.NetworkOf = a.Instance.Data
 	}
 	return c, nil
-}
-
-// driverDevices returns the devices assigned to the allocation. It returns an error if any of them is no longer present
-// on the node.
-func driverDevices(a *allocation, n *api.Node) ([]driver.Device, error) {
-	var out []driver.Device
-	for _, claim := range a.Devices {
-		i := slices.IndexFunc(n.Devices, func(g api.DeviceGroup) bool {
-			return g.Type == claim.Type && slices.Contains(g.IDs, claim.ID)
-		})
-		if i < 0 {
-			return nil, fmt.Errorf("node %s no longer has %s %s", n.Name, claim.Type, claim.ID)
-		}
-		g := &n.Devices[i]
-		out = append(out, driver.Device{DeviceClaim: claim, Vendor: device.Vendor(g), Path: device.Path(g, claim.ID)})
-	}
-	return out, nil
-}
-
-// driverVolumes returns the task's volumes. It returns an error if a volume no longer exists on the node or the
-// requested access mode is no longer allowed.
-func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error) {
-	var out []driver.Volume
-	for i := range t.Volumes {
-		v := &t.Volumes[i]
-		if reason := n.LacksVolume(j, v); reason != "" {
-			return nil, fmt.Errorf("on node %s: %s", n.Name, wording.Reason(reason))
-		}
-		out = append(out, driver.Volume{Name: v.Name, Path: n.Volume(v.Source).Path, Destination: v.Destination,
-			ReadOnly: v.Reads(), Configured: n.Volume(v.Source).Made == nil})
-	}
-	return out, nil
 }

@@ -16,12 +16,12 @@ import (
 	"cube/internal/signal"
 )
 
-// managedDriver is a driver together with the state that the runner keeps for it.
+// managedDriver wraps a driver with the runner's per-driver state.
 type managedDriver struct {
 	driver.Driver
 	listed bool // the driver has listed its instances, and the client has adopted them
 	starts gate
-	stops  gate // This gate limits the number of concurrent Stop and Remove calls.
+	stops  gate // limits concurrent Stop and Remove calls
 }
 
 // adoptTimeout limits how long the first registration waits for the drivers to list their instances. On timeout, the

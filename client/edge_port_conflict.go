@@ -8,7 +8,8 @@ import (
 	"cube/client/driver"
 )
 
-// EdgeProcess describes the node's edge process; see package client/edge. Its methods must be safe for concurrent use.
+// EdgeProcess provides information about the node's edge process; see package client/edge. Its methods must be safe for
+// concurrent use.
 type EdgeProcess interface {
 	// Fingerprint records the edge's ports and any errors in the node's description.
 	Fingerprint(*api.Node)

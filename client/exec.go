@@ -22,7 +22,7 @@ type streams struct {
 	execSlots chan struct{}  // semaphore for exec sessions
 	sendSlots chan struct{}  // semaphore for outgoing transfers
 	transfers atomic.Int32   // data transfers in either direction
-	running   sync.WaitGroup // This wait group tracks the goroutines for exec sessions and outgoing transfers.
+	running   sync.WaitGroup // tracks the goroutines for exec sessions and outgoing transfers
 }
 
 // active reports whether any stream is open. The node won't switch servers voluntarily while this is the case.

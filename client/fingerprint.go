@@ -76,34 +76,6 @@ func (c *Client) fingerprintDrivers(ctx context.Context, due func(latest api.Dri
 	c.updateNode()
 }
 
-// foundDevices is the result of the latest device fingerprint.
-type foundDevices struct {
-	groups  []api.DeviceGroup
-	problem string // which devices are unavailable, and why
-}
-
-// fingerprintDevices detects the node's devices. The result is published by the next call to updateNode. Unless the
-// "all" flag is set, detection only runs if the previous attempt reported a problem.
-func (c *Client) fingerprintDevices(all bool) {
-	c.mu.Lock()
-	before := c.devices.problem
-	c.mu.Unlock()
-	if c.cfg.Devices == nil || !all && before == "" {
-		return
-	}
-	var found foundDevices
-	var err error
-	if found.groups, err = c.cfg.Devices(); err != nil {
-		found.problem = err.Error()
-	}
-	c.mu.Lock()
-	c.devices = found
-	c.mu.Unlock()
-	if found.problem != "" && found.problem != before {
-		c.log.Warn("some devices are not available to tasks", "reason", found.problem)
-	}
-}
-
 // updateNode builds the node's description from the latest fingerprints.
 func (c *Client) updateNode() {
 	// Hold the lock for the entire update so that a stale description cannot overwrite a newer one.

@@ -82,8 +82,8 @@ func (s *session) followOnce(ctx context.Context) error {
 	return nil
 }
 
-// watchFollow blocks until a request has ended or should be replaced. While waiting, it probes the server if a response
-// is overdue or if this is an edge node.
+// watchFollow blocks until the request completes or needs to be reissued. While waiting, it probes the server if a
+// response is overdue or if this is an edge node.
 func (s *session) watchFollow(ctx context.Context, sub *api.Subscription, changed <-chan struct{}) {
 	answerDue := slices.ContainsFunc(sub.Names, func(n api.FollowedName) bool { return n.Version == 0 })
 	if answerDue {
@@ -105,9 +105,9 @@ func (s *session) watchFollow(ctx context.Context, sub *api.Subscription, change
 	}
 }
 
-// followRequest builds a request for state that is at least as new as the latest state the node has seen. A routing
-// table left over from before a snapshot restore may have an index that the servers never reach, so the index from the
-// registration takes precedence.
+// followRequest builds a request whose minimum index ensures that the node never receives older state than it has
+// already seen. A routing table left over from before a snapshot restore may have an index that the servers never
+// reach, so the index from the registration takes precedence.
 func (s *session) followRequest(sub *api.Subscription) *api.FollowRequest {
 	r := &api.FollowRequest{Node: s.c.id, Incarnation: s.c.incarnation, Subscription: *sub}
 	s.mu.Lock()

@@ -29,8 +29,8 @@ func (s imageSource) OpenBlob(ctx context.Context, image, digest string) (io.Rea
 	})
 }
 
-// awaitImage repeats a request until a server can answer it, so that a busy or unreachable server doesn't use up the
-// instance's restart attempts.
+// awaitImage retries a request until a server is able to handle it, so that a busy or unreachable server doesn't use up
+// the instance's restart attempts.
 func awaitImage[T any](ctx context.Context, s imageSource, image string,
 	request func(Conn, api.ImageRequest) (T, error)) (answer T, err error) {
 	for failures := 0; ; failures++ {

@@ -16,7 +16,7 @@ var errRenderedTooLarge = fmt.Errorf("the task's settings and templates exceed %
 type interpolator struct {
 	lookup  func(string) (string, bool)
 	unknown []string
-	size    int // bytes of text and values so far
+	size    int // total bytes of text and substituted values so far
 }
 
 // tooLarge reports whether the limit was exceeded, in which case the results are incomplete.
@@ -77,7 +77,8 @@ func (i *interpolator) list(in []string) []string {
 	return out
 }
 
-// variablesOf returns a function that resolves runtime variables. It sees later additions to env.
+// variablesOf returns a function that resolves runtime variables. The function also sees variables that are added to
+// env later.
 func variablesOf(env map[string]string, n *api.Node, address string) func(string) (string, bool) {
 	return func(name string) (string, bool) {
 		if v, ok := env[api.VariableName(name)]; ok {

@@ -8,8 +8,8 @@ import (
 	"cube/client/driver"
 )
 
-// engineFactsTimeout limits the calls to the container engine and to registries. The server waits twice as long, so a
-// hung engine doesn't hide the other facts.
+// engineFactsTimeout is the timeout for calls to the container engine and to registries. The server's timeout is twice
+// as long, so the other facts are still reported if the engine hangs.
 const engineFactsTimeout = 5 * time.Second
 
 // Facts implements api.Worker.
@@ -35,7 +35,8 @@ func (c *Client) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFa
 	return facts, nil
 }
 
-// engineFacts returns nil if there is no engine or it doesn't respond. The driver's fingerprint reports the reason.
+// engineFacts inspects the container engine. It returns nil if there is no engine or the engine doesn't respond. The
+// driver's fingerprint reports the reason.
 func (c *Client) engineFacts(ctx context.Context, images []api.JobImage) *api.EngineFacts {
 	c.mu.Lock()
 	drivers := c.drivers

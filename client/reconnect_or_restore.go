@@ -12,7 +12,7 @@ import (
 // defaultOrphanAfter is the default for Tuning.OrphanAfter.
 const defaultOrphanAfter = 10 * time.Minute
 
-// pendingStops tracks the stops that the servers requested in response to the inventory.
+// pendingStops tracks the allocations that the servers told the node to stop during registration.
 type pendingStops struct {
 	allocs  map[api.ID]struct{} // allocations that must terminate before the node is ready
 	unready bool                // the servers are still waiting for the node to be ready

@@ -10,12 +10,12 @@ import (
 // reloadState tracks whether an instance stays healthy after its files have changed. It is not persisted. After a
 // restart, the agent refreshes all files, and the wait starts over.
 type reloadState struct {
-	version uint64    // job version whose files have been written and signaled
-	since   time.Time // start of the current failure-free period with those files; zero while failing
+	version uint64    // job version whose files were last written and reloaded
+	since   time.Time // when the instance became healthy after the reload; zero while it is failing
 }
 
-// reloading reports whether the instance has received the files of its job version but has not yet stayed healthy for
-// long enough since then.
+// reloading reports whether the instance's files have been updated to its job version, but the instance hasn't yet been
+// healthy for long enough.
 func (a *allocation) reloading() bool {
 	return a.reload.version == a.Version && a.Status.ProvenVersion != a.Version
 }

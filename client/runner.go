@@ -33,7 +33,7 @@ type runner struct {
 	text       api.IDText
 	dirty      []api.ID  // allocations that may need a driver call; see advanceAll
 	timers     timerHeap // when to check allocations again
-	migrations gate      // This gate limits the number of concurrent data migrations from other nodes.
+	migrations gate      // limits concurrent data migrations from other nodes
 	probing    int       // number of probes in flight
 	probeQueue []probeRequest
 
@@ -41,7 +41,7 @@ type runner struct {
 	cancels map[instanceRef]context.CancelFunc // cancels in-flight starts and data migrations
 	// registered is set once the node has registered since agent startup. No instances are started until then.
 	registered bool
-	closing    bool // The closing flag prevents new instances from starting.
+	closing    bool // set during shutdown to prevent new instances from starting
 	pending    pendingStops
 	ended      []api.ID                 // terminal allocations that are kept for their logs and data, oldest first
 	unsaved    stateChanges             // changes not yet handed to the saver
@@ -110,36 +110,6 @@ func (r *runner) run(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// close initiates shutdown. If Config.Dev is set, it tells all instances to stop and returns the maximum time to wait
-// for them.
-func (r *runner) close() time.Duration {
-	r.closing = true
-	if !r.c.cfg.Dev {
-		return 0
-	}
-	const margin = 15 * time.Second // Give the drivers extra time to kill and remove instances on a busy machine.
-	longest := time.Duration(0)
-	for _, a := range r.allocs {
-		_, timeout := r.killSettings(a)
-		if len(a.Hooks) > 0 {
-			timeout *= 2 // Sidecars only begin stopping after the main instance has exited, so allow twice as long.
-		}
-		longest = max(longest, timeout)
-		r.handle(a, evStop{Reason: api.NewReason(api.ReasonAgentStopped)})
-	}
-	return longest + margin
-}
-
-// idle reports whether all instances have terminated and been removed.
-func (r *runner) idle() bool {
-	for _, a := range r.allocs {
-		if a.Stage != stageTerminal || !a.isCleanedUp() {
-			return false
-		}
-	}
-	return true
 }
 
 // handle applies an event to an allocation.

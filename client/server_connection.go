@@ -39,7 +39,7 @@ type link struct {
 	cluster        clusterState
 	pollIndex      uint64    // index for the next poll
 	registered     bool      // true if the node has registered since the agent started
-	tableCurrent   bool      // the routing table's index belongs to the servers' current history
+	tableCurrent   bool      // true if the routing table's index is valid for the servers' current state
 	lastMove       time.Time // when the node last followed a redirect to another server
 	avoid          string    // see api.PollAnswer.Avoid
 	registeredNode *api.Node // the node as last registered

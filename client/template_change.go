@@ -11,7 +11,8 @@ import (
 
 // inputState tracks an allocation's secrets and files. Most allocations have neither and don't need an inputState.
 type inputState struct {
-	// secrets lets the instance restart while the servers are unreachable. It is only kept in memory.
+	// Secrets are cached so that the instance can restart while the servers are unreachable. They are only kept in
+	// memory.
 	secrets atomic.Pointer[cachedSecrets]
 
 	// The fields below are only accessed from the runner goroutine.
@@ -68,14 +69,15 @@ func (a *allocation) settled() bool {
 		!slices.ContainsFunc(a.Hooks, func(h allocation) bool { return h.Stage == stageStarting })
 }
 
-// checkTemplates marks all allocations with inputs as dirty, so that they pick up changes to the node's description.
+// checkTemplates marks all allocations that have secrets or templates as dirty, so that they pick up changes to the
+// node's description.
 func (r *runner) checkTemplates() {
 	for id := range r.inputs {
 		r.dirty = append(r.dirty, id)
 	}
 }
 
-// refresh renders the files of the allocation's running containers again and applies their change modes.
+// refresh re-renders the files for the allocation's running containers and applies each file's change mode.
 func (r *runner) refresh(a *allocation, s *inputState) {
 	d := r.drivers[a.Driver]
 	if d == nil {
@@ -161,7 +163,7 @@ func (out *rendered) update(signal func(string) error) (restart string, err erro
 		case changed && f.ChangeMode == api.ChangeRestart && out.substituted:
 			continue // A rolling update delivers the new value. Don't restart all instances at once.
 		case changed && f.ChangeMode == api.ChangeRestart:
-			// This must be due to a change to the node, since the scheduler replaces the instance if the job changes.
+			// The node must have changed, since the scheduler replaces the instance if the job changes.
 			return f.Destination, nil
 		case changed && f.ChangeMode == api.ChangeSignal:
 			if err := out.dir.QueueSignal(f.ChangeSignal); err != nil {

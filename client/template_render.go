@@ -14,7 +14,7 @@ import (
 	"cube/client/memfile"
 )
 
-// rendered holds a container's files with all values filled in, and the data needed to render its environment.
+// rendered holds a container's rendered files and the data needed to render its environment.
 type rendered struct {
 	files  []api.Template // Data is the content of the file
 	dir    *memfile.Dir   // nil if there are no files
@@ -107,7 +107,8 @@ func (c *Client) openFiles(r *startRequest, t *api.Task, p placement) (*memfile.
 	return c.files.Open(r.main.ID, r.instance.Part, reader)
 }
 
-// mountFiles returns the mounts for a container's files and the path at which it sees its secrets directory, if any.
+// mountFiles returns the mounts for a container's files and the path of its secrets directory (if any) as seen from
+// inside the container.
 func mountFiles(dir *memfile.Dir, files []api.Template, driverName string) (mounts []driver.Volume, secrets string) {
 	if api.TraitsOf(driverName).HostFiles {
 		return nil, dir.Path(api.SecretsDirectory)

@@ -16,7 +16,7 @@ func newAccessGrant(m *Meta) *command {
 	var r api.GrantRequest
 	return &command{
 		meta: m, name: "access grant", args: "<who> <role>", min: 2, max: 2,
-		synopsis: "Give someone a role",
+		synopsis: "Grant a role to a user",
 		description: `
 Grants a role to a person (alice), a token (token:ci) or a server's local user (unix:bob). A local user only has the
 role on the server that you run the command on. To choose another server, use unix:bob@<server>.

@@ -14,7 +14,7 @@ func newAccessRevoke(m *Meta) *command {
 	var r api.RevokeRequest
 	return &command{
 		meta: m, name: "access revoke", args: "<who> [<role>]", min: 1, max: 2,
-		synopsis: "Take roles away from someone",
+		synopsis: "Revoke a user's roles",
 		description: `
 Revokes all roles of a person, token or local user, or only the given role. That user's open event streams, log streams
 and exec sessions are closed. The user's jobs keep running.

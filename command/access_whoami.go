@@ -12,7 +12,7 @@ func newAccessWhoAmI(m *Meta) *command {
 	return &command{
 		meta: m, name: "access whoami",
 		synopsis:    "Show your name and roles",
-		description: "Shows the name that the cluster knows you by, and your roles.",
+		description: "Shows your user name in the cluster and your roles.",
 		example:     "$ cube access whoami",
 		flags:       read.declareData,
 		run: readAndShow(&read, "checking your identity", func(ctx context.Context, _ *session, c api.Cluster,

@@ -5,8 +5,6 @@ package command
 import (
 	"context"
 	"fmt"
-	"os"
-	"runtime/debug"
 
 	"cube/agent"
 )
@@ -79,16 +77,6 @@ func (s *session) checkAgentConfig(cfg agent.Config) error {
 	}
 	s.print("The configuration is valid\n")
 	return nil
-}
-
-// tuneGC lets a server's heap grow to three times its live size between garbage collections, unless GOGC is set.
-// Collections slow down requests. GOGC=200 cuts p99 write latency by a third, at the cost of an extra 0.4 GiB on a
-// server with a million instances (website/docs/performance.md). Clients and -dev agents keep the default to save
-// memory.
-func tuneGC(cfg agent.Config) {
-	if cfg.Server.Enabled && !cfg.Dev && os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(200)
-	}
 }
 
 // stopMessage returns the message to print when the agent begins shutting down. Shutdown can take a few seconds.

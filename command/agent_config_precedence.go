@@ -32,8 +32,8 @@ func (f *agentFlags) config(getenv func(string) string) (agent.Config, error) {
 	cfg.Client.NewIdentity = f.cfg.Client.NewIdentity
 	cfg.Join = append(cfg.Join, f.join...)
 	cfg.LogJSON = cfg.LogJSON || f.cfg.LogJSON
-	cfg.Server.FoundingKeyFile = cmp.Or(f.cfg.Server.FoundingKeyFile, getenv("CUBE_FOUNDING_KEY"),
-		cfg.Server.FoundingKeyFile)
+	cfg.Server.BootstrapKeyFile = cmp.Or(f.cfg.Server.BootstrapKeyFile, getenv("CUBE_BOOTSTRAP_KEY"),
+		cfg.Server.BootstrapKeyFile)
 	if f.cfg.Server.BootstrapExpect != 0 {
 		cfg.Server.BootstrapExpect = f.cfg.Server.BootstrapExpect
 	}

@@ -57,7 +57,7 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 	s.Var(&f.files, "config",
 		"HCL configuration `file` or directory. Can be repeated. Flags take precedence over configuration files.")
 	s.BoolVar(&f.check, "check", false,
-		"Check the configuration and exit. This opens no port and writes nothing, so it is safe while an agent runs.")
+		"Check the configuration and exit. This opens no ports and writes no files, so it is safe on a live machine.")
 	s.StringVar(&f.cfg.LogLevel, "log-level", "", "Log `level`: trace, debug, info, warn or error. Default: info.")
 	s.BoolVar(&f.cfg.LogJSON, "log-json", false, "Write logs as JSON, one object per line.")
 	s.StringVar(&f.invite, "invite", "",
@@ -65,9 +65,9 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 			"environment variable.")
 	s.StringVar(&f.cfg.InviteFile, "invite-file", "",
 		"`File` that contains an invitation. You can delete it once the agent has joined.")
-	s.StringVar(&f.cfg.Server.FoundingKeyFile, "founding-key", "",
+	s.StringVar(&f.cfg.Server.BootstrapKeyFile, "bootstrap-key", "",
 		"`File` with a random secret that all -bootstrap-expect servers share. Not needed if they run on one machine. "+
-			"Default: the path in the CUBE_FOUNDING_KEY environment variable.")
+			"Default: the path in the CUBE_BOOTSTRAP_KEY environment variable.")
 	s.BoolVar(&f.cfg.Client.NewIdentity, "new-identity", false,
 		"Register this client as a new node. Use this flag once after cloning a machine or when switching clusters. "+
 			"The old node's instances on this machine are stopped, and its volumes are kept.")

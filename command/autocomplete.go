@@ -29,7 +29,7 @@ func (m *Meta) printCompletions(commands map[string]runner) {
 	c.Complete()
 }
 
-// completions describes the commands below parent, which has the same form as for subcommands.
+// completions builds the completion tree for the commands below parent. See subcommands for the format of parent.
 func completions(commands map[string]runner, parent string) complete.Commands {
 	all := complete.Commands{}
 	for _, word := range subcommands(commands, parent) {
@@ -43,7 +43,7 @@ func completions(commands map[string]runner, parent string) complete.Commands {
 	return all
 }
 
-// setUpCompletion adds completion to the configuration of the user's shells, or removes it.
+// setUpCompletion installs or uninstalls tab completion in the user's shell configuration.
 func setUpCompletion(line commandLine) error {
 	switch {
 	case line.install && line.uninstall:
@@ -140,7 +140,7 @@ func predictJobs(m *Meta) complete.Predictor {
 	})
 }
 
-// typedNamespace returns the namespace that applies to an unfinished command line.
+// typedNamespace returns the namespace selected by a partially typed command line.
 func typedNamespace(m *Meta, words []string) string {
 	words = strings.Fields(strings.ReplaceAll(strings.Join(words, " "), "=", " "))
 	for i := len(words) - 1; i > 0; i-- {

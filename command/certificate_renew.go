@@ -12,8 +12,9 @@ func newCertificateRenew(m *Meta) *command {
 		meta: m, name: "certificate renew", args: "<host>", min: 1, max: 1,
 		synopsis: "Order a new automatic certificate now",
 		description: `
-Orders a certificate with a new private key. Cube renews certificates by itself, so you only need this command to retry
-right after fixing a problem, or to replace a key. Rate limits still apply, and the old certificate is not revoked.`,
+Orders a certificate with a new private key. Cube renews certificates automatically, so you only need this command to
+retry right after fixing a problem, or to replace a key. Rate limits still apply, and the old certificate is not
+revoked.`,
 		example: "$ cube certificate renew shop.example.com",
 		run: func(ctx context.Context, s *session, args []string) error {
 			cluster, err := s.cluster()

@@ -32,8 +32,8 @@ $ cube certificate set shop -cert-secret tls.crt -key-secret tls.key`,
 			read.declareData(f)
 			f.StringVar(&source.chainFile, "cert", "", "Read the certificate chain from this `file`.")
 			f.StringVar(&source.keyFile, "key", "", "Read the private key from this `file`.")
-			f.StringVar(&source.ChainSecret, "cert-secret", "", "Take the certificate chain from this `secret`.")
-			f.StringVar(&source.KeySecret, "key-secret", "", "Take the private key from this `secret`.")
+			f.StringVar(&source.ChainSecret, "cert-secret", "", "Read the certificate chain from this `secret`.")
+			f.StringVar(&source.KeySecret, "key-secret", "", "Read the private key from this `secret`.")
 		},
 		run: readAndShow(&read, "setting certificate %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Certificate, error) {

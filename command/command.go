@@ -11,7 +11,7 @@ import (
 	"github.com/posener/complete"
 )
 
-// runner is anything that a command line can name: a command, a group of commands or a hidden command.
+// runner is implemented by everything that can be invoked: a command, a group of commands or a hidden command.
 type runner interface {
 	// Synopsis returns a short description for lists of commands.
 	Synopsis() string

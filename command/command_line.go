@@ -5,15 +5,14 @@ import (
 	"strings"
 )
 
-// commandLine is the result of splitting the program's arguments into a command, its arguments and the flags that apply
-// to the whole program.
+// commandLine is the result of splitting the program's arguments into a command, its arguments and the global flags.
 type commandLine struct {
 	name      string   // full name of the command, or the first word if there is no such command; may be empty
 	args      []string // everything after the name
-	misplaced string   // an unknown flag in front of the name
+	misplaced string   // an unknown flag that precedes the command name
 
 	help, version      bool
-	install, uninstall bool // refer to shell completion
+	install, uninstall bool // -autocomplete-install and -autocomplete-uninstall
 }
 
 // parseCommandLine finds the command that args refer to. Flags after "--" are left to the command.
@@ -26,7 +25,7 @@ func parseCommandLine(commands map[string]runner, args []string) (line commandLi
 		case strings.HasPrefix(arg, "-"):
 			line.misplaced = arg
 		case strings.Contains(arg, " "):
-			return line // The words of a name must be separate arguments.
+			return line // Each word of a command name must be a separate argument.
 		default:
 			end := i + nameLength(commands, args[i:])
 			line.name = strings.Join(args[i:end], " ")
@@ -36,7 +35,7 @@ func parseCommandLine(commands map[string]runner, args []string) (line commandLi
 	return line
 }
 
-// setFlag records arg if it is one of the program's own flags, and reports whether it is.
+// setFlag records arg and returns true if arg is a global flag.
 func (l *commandLine) setFlag(arg string) bool {
 	switch {
 	case arg == "-h", arg == "-help", arg == "--help":
@@ -46,14 +45,14 @@ func (l *commandLine) setFlag(arg string) bool {
 	case arg == "-autocomplete-uninstall", arg == "--autocomplete-uninstall":
 		l.uninstall = true
 	case l.name == "" && slices.Contains([]string{"-v", "-version", "--version"}, arg):
-		l.version = true // After the name, these flags belong to the command.
+		l.version = true // If these flags follow the command name, they are passed to the command.
 	default:
 		return false
 	}
 	return true
 }
 
-// nameLength returns how many of the words form the name of a command. The first word always counts.
+// nameLength returns how many of the words form the name of a command. The first word is always included.
 func nameLength(commands map[string]runner, words []string) int {
 	n := 1
 	for n < len(words) && !strings.Contains(words[n], " ") && commands[strings.Join(words[:n+1], " ")] != nil {

@@ -11,7 +11,7 @@ import (
 // task ...`.
 func commonCommands() []string { return []string{"run", "status", "logs", "stop"} }
 
-// hiddenSupervise is the command that a client starts for each raw_exec instance. It is not meant for users.
+// hiddenSupervise is the command that a client starts for each raw_exec instance. It is for internal use only.
 const hiddenSupervise = "supervise"
 
 // hiddenEdge is the command that runs or stops a node's edge process. Few users need it.
@@ -63,7 +63,7 @@ func (m *Meta) leafCommands() []*command {
 		newSecretSet(m), newSecretGet(m), newSecretList(m), newSecretHistory(m), newSecretRevert(m), newSecretDelete(m),
 		newImagePush(m), newImageList(m), newImageDelete(m),
 		newCertificateSet(m), newCertificateList(m), newCertificateDelete(m), newCertificateRenew(m), newNodeEdge(m),
-		newServerMembers(m), newServerLeave(m), newServerRestartTurn(m),
+		newServerMembers(m), newServerLeave(m), newServerRestartLock(m),
 		newTrustStatus(m), newTrustRoot(m), newTrustRotate(m), newRevokeInvite(m), newRecoveryKey(m),
 		newEvalStatus(m), newEvents(m), newDeploymentList(m), newDeploymentStatus(m),
 		newRaftListPeers(m), newRaftRemovePeer(m), newRaftRecover(m),

@@ -15,7 +15,7 @@ import (
 	"cube/internal/identity"
 )
 
-const maxSecretInput = 4 << 10 // bytes to read for a token or an invitation
+const maxSecretInput = 4 << 10 // maximum size of a token or invitation, in bytes
 
 // connect returns a client that uses the first available credential: a token from the environment, a saved login, or
 // the local socket.
@@ -59,7 +59,7 @@ func chooseLogin(ctx context.Context, logins []savedLogin, address string) *save
 }
 
 // loginClient returns a client for a saved login. It only falls back to other servers if address is empty, because some
-// commands act on the server that receives them.
+// commands affect the specific server that they are sent to.
 func (m *Meta) loginClient(login savedLogin, address string) (*rest.Client, error) {
 	var once sync.Once
 	credential := rest.Credential{Secret: login.Token, Pin: login.Pin,

@@ -53,7 +53,7 @@ func newDeploymentChange(m *Meta, action, synopsis, description string) *command
 				return err
 			}
 			d, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.DeploymentView, error) {
-				return cluster.SteerDeployment(ctx, args[0], api.DeploymentAction{Action: action, Reason: reason}, w)
+				return cluster.ChangeDeployment(ctx, args[0], api.DeploymentAction{Action: action, Reason: reason}, w)
 			})
 			if err != nil {
 				return failed(err, "updating deployment %q", args[0])

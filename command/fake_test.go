@@ -30,7 +30,7 @@ type fakeCluster struct {
 	api.JobBrowser
 	api.UIHosts
 	api.Backups
-	api.RestartTurns
+	api.RestartLocker
 	api.Certificates
 	api.AuditLog
 	api.Searcher
@@ -1075,14 +1075,14 @@ func (c *fakeCluster) Deployment(_ context.Context, id string, q api.Query) (*ap
 	return nil, api.ReadMeta{}, api.Errorf(api.CodeNotFound, "no deployment matches %q (ID prefix or job name)", id)
 }
 
-func (c *fakeCluster) SteerDeployment(ctx context.Context, id string, o api.DeploymentAction,
+func (c *fakeCluster) ChangeDeployment(ctx context.Context, id string, o api.DeploymentAction,
 	w api.WriteMeta) (*api.DeploymentView, error) {
 	d, _, err := c.Deployment(ctx, id, api.Query{})
 	if err != nil {
 		return nil, err
 	}
 	c.do(func() { c.asks = o })
-	return d, c.begin("SteerDeployment", api.Query{})
+	return d, c.begin("ChangeDeployment", api.Query{})
 }
 
 func (c *fakeCluster) ListEvaluations(_ context.Context, q api.Query) ([]*api.EvaluationView, api.ReadMeta, error) {

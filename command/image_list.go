@@ -50,7 +50,7 @@ func printImages(s *session, f format, all []*api.ImageView) {
 	}
 	s.printTable(f, t)
 	if slices.ContainsFunc(all, func(i *api.ImageView) bool { return i.Incomplete }) {
-		s.print("\nThis server lacks some layers of the incomplete images. If no other server has them, " +
+		s.print("\nIncomplete images have layers missing on this server. If no other server has them, " +
 			"push the images again\n")
 	}
 }

@@ -20,7 +20,7 @@ func newImagePush(m *Meta) *command {
 		synopsis: "Upload an image to the cluster",
 		description: `
 Uploads an image from the local Docker engine to the servers, so that tasks in the same namespace can run it as
-cube.internal/<name>:<tag>. Only the layers that the servers lack are sent. If the upload is interrupted, run the
+cube.internal/<name>:<tag>. Layers that the servers already have are skipped. If the upload is interrupted, run the
 command again to resume it.
 
 Use - to read a Docker or OCI image archive from standard input. This doesn't require Docker.`,
@@ -28,7 +28,7 @@ Use - to read a Docker or OCI image archive from standard input. This doesn't re
 $ cube image push web:7
 $ cube image push -name web:7 - < image.tar`,
 		flags: func(f *flag.FlagSet) {
-			f.StringVar(&name, "name", "", "Store the image as `name:tag`. Default: its own name without the registry.")
+			f.StringVar(&name, "name", "", "Store the image as `name:tag`. Default: the same name, minus the registry.")
 			read.declareData(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -53,7 +53,7 @@ $ cube image push -name web:7 - < image.tar`,
 	}
 }
 
-// pushNamedImage pushes the image that source names, or the archive on standard input if source is "-".
+// pushNamedImage pushes the image named by source. It reads an archive from standard input if source is "-".
 func pushNamedImage(ctx context.Context, s *session, cluster api.Cluster, source,
 	name string) (image *api.Image, ref api.ImageRef, err error) {
 	var archive *ociarchive.Archive
@@ -67,7 +67,7 @@ func pushNamedImage(ctx context.Context, s *session, cluster api.Cluster, source
 	}
 	defer archive.Close()
 	if name == "" && len(archive.Tags) != 1 {
-		return nil, ref, errors.New("the image has no unique name: set one with -name, such as -name web:7")
+		return nil, ref, errors.New("the image has no tag or multiple tags: use -name, such as -name web:7")
 	} else if name == "" {
 		name = withoutRegistry(archive.Tags[0])
 	}

@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// uploadPatience is how long a push keeps retrying without making progress.
+	// uploadPatience is how long a push keeps retrying after it stops making progress.
 	uploadPatience = 2 * time.Minute
 	// A commit waits for the servers to copy the image, which can take much longer than uploadPatience. The first
-	// maxSlowCommits commits that take at least slowCommit therefore don't count against it.
+	// maxSlowCommits commits that take at least slowCommit therefore don't count toward that timeout.
 	slowCommit     = 10 * time.Second
 	maxSlowCommits = 3
 	// uploadReportInterval is the minimum time between two progress lines.
@@ -29,15 +29,15 @@ type imageUpload struct {
 	push    api.ImagePush
 	archive *ociarchive.Archive
 
-	begun       bool  // the servers have answered at least once
+	begun       bool  // true once a server has responded
 	sent        int64 // bytes, before compression
 	slowCommits int
 	progressAt  time.Time
 	reportedAt  time.Time
 }
 
-// pushImage uploads the blobs that the servers lack and commits the image. It resumes after a lost connection or a
-// change of leader. Progress goes to standard error.
+// pushImage uploads any blobs that are missing from the servers and commits the image. It resumes after a lost
+// connection or a change of leader. Progress goes to standard error.
 func pushImage(ctx context.Context, s *session, cluster api.Cluster, namespace string, ref api.ImageRef,
 	archive *ociarchive.Archive) (*api.Image, error) {
 	u := &imageUpload{s: s, cluster: cluster, archive: archive, progressAt: s.Now(), reportedAt: s.Now(),

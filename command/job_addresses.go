@@ -19,7 +19,7 @@ const (
 	edgePoll = 100 * time.Millisecond
 )
 
-// addAddresses adds the job's URLs, and the addresses at which other tasks reach the job.
+// addAddresses adds the job's URLs, and the addresses that other tasks use to connect to the job.
 func addAddresses(b *block, status *api.JobStatus) {
 	for _, v := range status.Services {
 		for _, p := range v.Ports {
@@ -38,7 +38,7 @@ func addAddresses(b *block, status *api.JobStatus) {
 	}
 }
 
-// printAddresses prints where the jobs can be reached.
+// printAddresses prints the addresses of the jobs.
 func (m *runMonitor) printAddresses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, edgeWait)
 	defer cancel()

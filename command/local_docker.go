@@ -11,7 +11,7 @@ import (
 	"cube/internal/ociarchive"
 )
 
-// dockerCommand prepares a call to the docker command. Unlike the engine's API, that command applies the user's Docker
+// dockerCommand builds a docker CLI command. Unlike the Engine API, the CLI respects the user's Docker
 // context, registry logins, builder and .dockerignore file.
 func dockerCommand(ctx context.Context, s *session, args ...string) (*exec.Cmd, error) {
 	cmd := exec.CommandContext(ctx, "docker", args...)
@@ -40,15 +40,15 @@ func saveImage(ctx context.Context, s *session, name string) (*ociarchive.Archiv
 	}
 	archive, err := ociarchive.Read(stdout)
 	if err == nil {
-		// Every digest has been verified, so it doesn't matter how the command ends.
+		// Every digest has been verified, so the exit status can be ignored.
 		_, _ = io.Copy(io.Discard, stdout)
 		_ = cmd.Wait()
 		return archive, nil
 	}
-	stdout.Close() // This ends the command if it is still writing.
+	stdout.Close() // This terminates the command if it is still writing.
 	if cmd.Wait() != nil && stderr.Len() > 0 {
 		text := strings.TrimPrefix(strings.Join(strings.Fields(stderr.String()), " "), "Error response from daemon: ")
-		return nil, errors.New("Docker cannot export the image: " + text)
+		return nil, errors.New("failed to export the image from Docker: " + text)
 	}
 	return nil, err
 }

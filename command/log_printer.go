@@ -56,7 +56,7 @@ func (p *logPrinter) Notify(n logmerge.Notice) {
 	hint := ""
 	switch n.Kind {
 	case logmerge.NoticeAttached, logmerge.NoticeResumed:
-		return // the lines speak for themselves
+		return // no notice is needed, because the log lines follow
 	case logmerge.NoticeNoInstances:
 		if p.follow {
 			return

@@ -19,8 +19,8 @@ func newLogin(m *Meta) *command {
 		meta: m, name: "login", args: "<server> [invitation]", min: 1, max: 2, offline: true, readsInput: true,
 		synopsis: "Log in to a cluster from another machine",
 		description: `
-Exchanges an invitation from 'cube access invite' for a token, and saves the token in ~/.config/cube. From then on,
-commands go to that server. The login expires after 30 days without use.
+Exchanges an invitation from 'cube access invite' for a token, and saves the token in ~/.config/cube. Subsequent
+commands are sent to that server. The login expires after 30 days without use.
 
 If you omit the invitation, it is read from standard input, where other users of this machine can't see it.`,
 		example: "$ cube login 10.0.0.1 cube1-7qk3...",
@@ -98,7 +98,7 @@ func (s *session) warnIfOverridden(ctx context.Context, login savedLogin) {
 		}
 	}
 	if chooseLogin(ctx, []savedLogin{login}, s.Getenv("CUBE_ADDR")) == nil {
-		fmt.Fprintf(s.Stderr, "Warning: commands go to the agent on this machine. To use this login, "+
+		fmt.Fprintf(s.Stderr, "Warning: commands are sent to the local agent. To use this login, "+
 			"set CUBE_ADDR=%s\n", login.Address)
 	}
 }

@@ -17,7 +17,7 @@ type savedLogin struct {
 	Address string
 	Servers []string `json:",omitempty"` // tried if Address is unreachable
 	Cluster string
-	Pin     string // unlike the pin inside the token, this one follows root CA rotations
+	Pin     string // updated when the root CA is rotated, unlike the pin in the token
 	Token   string
 }
 

@@ -4,15 +4,10 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"slices"
-	"strings"
 
 	"cube/api"
-	"cube/jobspec"
 )
-
-const namespaceVariable = "CUBE_NAMESPACE"
 
 func (c *command) usesNamespace() bool { return c.namespaced || c.jobArg || c.secretArg }
 
@@ -25,65 +20,6 @@ func (g *generalFlags) declareNamespace(f *flag.FlagSet) {
 		g.namespace, g.explicitNamespace = value, true
 		return nil
 	})
-}
-
-// applyNamespace determines the namespace for this invocation and adds it to the job argument, if there is one.
-func (c *command) applyNamespace(s *session, args []string) (err error) {
-	if !c.usesNamespace() {
-		return nil
-	}
-	g, source := &s.general, "-namespace"
-	if !g.explicitNamespace {
-		g.namespace, source = s.Getenv(namespaceVariable), namespaceVariable
-	}
-	if err := api.CheckName(g.namespace); g.namespace != "" && err != nil {
-		return fmt.Errorf("%s %.80q %w", source, g.namespace, err)
-	}
-	if c.secretArg {
-		args[0] = api.ResolveName(g.namespace, args[0])
-		return s.checkNamespaceFlag(args[0])
-	}
-	if c.jobArg && len(args) > 0 {
-		args[0], err = s.qualify(args[0])
-	}
-	return err
-}
-
-// qualify returns the canonical form of a job or job/task argument. A prefix overrides CUBE_NAMESPACE, but must not
-// conflict with -namespace. An empty name stays empty.
-func (s *session) qualify(name string) (string, error) {
-	if name == "" {
-		return "", nil
-	}
-	job, _ := splitName(name)
-	if err := api.CheckQualifiedName(job); err != nil && strings.Contains(job, ":") {
-		return "", fmt.Errorf("name %.80q %w", job, err)
-	}
-	full := api.ResolveName(s.general.namespace, job)
-	return full + name[len(job):], s.checkNamespaceFlag(full)
-}
-
-func (s *session) checkNamespaceFlag(name string) error {
-	if s.general.explicitNamespace && !s.inNamespace(name) {
-		return fmt.Errorf("%q is in namespace %s, but -namespace is set to %s", api.ShortName(name),
-			api.NamespaceOf(name), s.general.namespace)
-	}
-	return nil
-}
-
-// checkFileNamespaces returns an error if the namespace of a job in the file conflicts with -namespace.
-func (s *session) checkFileNamespaces(sub api.Submission) error {
-	if !s.general.explicitNamespace {
-		return nil
-	}
-	file, err := jobspec.ParseIn(sub.Namespace, []byte(sub.Source), sub.FileName, sub.Variables)
-	for i := 0; err == nil && i < len(file.Jobs); i++ {
-		err = s.checkNamespaceFlag(file.Jobs[i].Name)
-	}
-	if err != nil {
-		return failed(err, "validating %q", sub.FileName)
-	}
-	return nil
 }
 
 // inNamespace reports whether lists should include name. If no namespace is selected, they include everything.

@@ -12,7 +12,7 @@ func newNamespaceList(m *Meta) *command {
 	return &command{
 		meta: m, name: "namespace list",
 		synopsis:    "List namespaces and their quota usage",
-		description: "Lists the namespaces that have jobs or a quota, and what their instances have reserved.",
+		description: "Lists the namespaces that have jobs or a quota, and their reserved resources.",
 		example:     "$ cube namespace list",
 		flags:       read.declare,
 		run: readAndShow(&read, "listing namespaces",

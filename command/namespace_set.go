@@ -19,8 +19,8 @@ func newNamespaceSet(m *Meta) *command {
 		meta: m, name: "namespace set", args: "<namespace>", min: 1, max: 1, predict: predictNamespaces,
 		synopsis: "Set or remove a namespace's quota",
 		description: `
-Limits what all instances in a namespace can reserve together. Instances that would exceed a limit wait until there is
-enough quota. Lowering a limit does not stop running instances.
+Limits the total resources that a namespace's instances can reserve. Instances that would exceed a limit wait until
+there is enough quota. Lowering a limit does not stop running instances.
 
 Limits that you don't specify stay the same. To remove a limit, set it to 'none'.
 

@@ -14,7 +14,7 @@ func newNamespaceStatus(m *Meta) *command {
 	return &command{
 		meta: m, name: "namespace status", args: "<namespace>", min: 1, max: 1, predict: predictNamespaces,
 		synopsis:    "Show a namespace and its quota",
-		description: "Shows a namespace's quota, how much of it is in use, and which jobs are waiting for more.",
+		description: "Shows a namespace's quota, how much of it is in use, and which jobs it is blocking.",
 		example:     "$ cube namespace status shop",
 		flags:       read.declare,
 		run: readAndShow(&read, "reading namespace %q",
@@ -47,7 +47,7 @@ func printNamespace(s *session, _ format, n *api.Namespace) {
 	}
 }
 
-// quotaUsage formats each resource as "2 of 20". For a resource without a limit, it returns the usage followed by the
+// quotaUsage formats each resource as "2 of 20". If a resource has no limit, it returns the usage followed by the
 // "unlimited" argument.
 func quotaUsage(n *api.Namespace, unlimited string) (instances, cpu, memory string) {
 	usage := func(used int64, limit *int64, format func(int64) string) string {

@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// hasDisplay reports whether the user would see a browser started on this machine.
+// hasDisplay reports whether a browser opened on this machine would be visible to the user.
 func (m *Meta) hasDisplay() bool {
 	if m.Getenv("SSH_CONNECTION") != "" {
 		return false
@@ -92,7 +92,7 @@ func openThroughRedirect(ctx context.Context, link string) error {
 	}
 }
 
-// isOwnConnection reports whether the client's end of an IPv4 connection on this machine belongs to this user.
+// isOwnConnection reports whether the client side of a local IPv4 connection is owned by the current user.
 func isOwnConnection(client, server string) bool {
 	const established = "01"                 // Linux reports root as the owner of connections that have been closed.
 	table, _ := os.ReadFile("/proc/net/tcp") // If the connection table can't be read, no connection is trusted.

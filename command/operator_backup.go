@@ -14,8 +14,8 @@ func newBackupList(m *Meta) *command {
 	return &command{
 		meta: m, name: "operator backup list", synopsis: "List the verified backups",
 		description: `
-Lists the verified backups in all stores, newest first, including those of other clusters. If a store is a directory,
-the list shows the directory on the current leader. Exits with code 1 if a store can't be read.`,
+Lists the verified backups in all stores, newest first, including those of other clusters. For directory stores, the
+backups on the current leader are listed. Exits with code 1 if a store can't be read.`,
 		example: "$ cube operator backup list",
 		flags:   read.declareData,
 		run: showBackups(&read, "listing backups", printBackups,
@@ -28,7 +28,7 @@ the list shows the directory on the current leader. Exits with code 1 if a store
 func newBackupNow(m *Meta) *command {
 	var read readFlags
 	return &command{
-		meta: m, name: "operator backup now", synopsis: "Write and verify a backup right away",
+		meta: m, name: "operator backup now", synopsis: "Write and verify a backup now",
 		description: `
 Writes a backup to every store and waits until it is verified. The backup counts toward 'keep', and the next scheduled
 backup follows one interval later. Exits with code 1 if any store fails.`,

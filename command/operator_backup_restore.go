@@ -38,7 +38,7 @@ $ cube operator backup restore cube-20270104-130000-5e7e850c-0`,
 	}
 }
 
-// findLatestBackup returns the name of the latest backup and describes it, so that the user knows what to confirm.
+// findLatestBackup returns the name of the latest backup. It also prints the backup's details for the user to confirm.
 func findLatestBackup(ctx context.Context, s *session, c api.Cluster) (string, error) {
 	list, err := c.ListBackups(ctx)
 	if err != nil {

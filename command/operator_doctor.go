@@ -9,7 +9,8 @@ import (
 	"cube/api"
 )
 
-// Exit codes of 'cube operator doctor'. As with 'cube task plan', exit code 1 is a result, so errors need another code.
+// Exit codes of 'cube operator doctor'. As with 'cube task plan', exit code 1 reports a result, so errors use a
+// different code.
 const (
 	exitWarnings    = 1
 	exitDoctorError = exitPlanError
@@ -38,7 +39,8 @@ func newOperatorDoctor(m *Meta) *command {
 		synopsis: "Find problems before they cause an outage",
 		description: `
 Checks the disks, clocks, limits, network and Docker settings of all servers and nodes, as well as the cluster's
-redundancy, backups, images, certificates and tokens. Each finding says how to fix it. The command changes nothing.
+redundancy, backups, images, certificates and tokens. Each finding includes a suggested fix. The command makes no
+changes.
 
 The exit code is 0 if there are no findings, 1 if there are only warnings, 2 if something is broken or about to break,
 and 255 if the checks could not run.`,
@@ -47,8 +49,8 @@ $ cube operator doctor
 $ cube operator doctor -ignore voters,image -json`,
 		flags: func(f *flag.FlagSet) {
 			read.declareData(f)
-			f.BoolVar(&read.verbose, "verbose", false, "List everything that a finding applies to.")
-			f.Func("ignore", "Skip these `checks`, separated by commas. Each finding shows its check in brackets.",
+			f.BoolVar(&read.verbose, "verbose", false, "List all affected objects for each finding.")
+			f.Func("ignore", "Skip these `checks`, separated by commas. Check names are shown in brackets.",
 				func(names string) error {
 					request.Ignore = append(request.Ignore, strings.Split(names, ",")...)
 					return nil

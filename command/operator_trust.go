@@ -18,7 +18,7 @@ func newTrustStatus(m *Meta) *command {
 	return &command{
 		meta: m, name: "operator trust status", synopsis: "Show the root CA, members and invitations",
 		description: `
-Shows the cluster's root and which machines can connect. An offline member can return at any time, so remove the
+Shows the cluster's root CA and which machines can connect. Offline members can reconnect at any time, so remove any
 machines that you no longer own.`,
 		example: "$ cube operator trust status",
 		flags:   read.declareData,

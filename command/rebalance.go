@@ -95,7 +95,7 @@ $ cube rebalance -cancel`,
 		flags: func(f *flag.FlagSet) {
 			o.declare(f)
 			read.declareData(f)
-			f.BoolVar(&read.verbose, "verbose", false, "List every move when used with -plan.")
+			f.BoolVar(&read.verbose, "verbose", false, "With -plan, list every move.")
 		},
 		run: func(ctx context.Context, s *session, _ []string) error {
 			if err := read.check(); err != nil {

@@ -13,7 +13,7 @@ import (
 const (
 	// shownRefused is the maximum number of rejected clients to list unless -verbose is set.
 	shownRefused = 10
-	// refusedTimeout keeps commands from waiting for an election just to list refused clients.
+	// refusedTimeout prevents commands from blocking on a leader election just to list refused clients.
 	refusedTimeout = 2 * time.Second
 )
 

@@ -20,7 +20,7 @@ type restoreFlags struct {
 type restoreSource struct {
 	kind, name string
 	question   string
-	once       bool // the source can't be read a second time
+	once       bool // true if the source can only be read once
 	// restore calls confirm and then sends the request. It must not retry: the restore may have succeeded despite an
 	// error, so the user has to decide.
 	restore func(confirm func() error, o api.RestoreOptions) error
@@ -46,7 +46,8 @@ func (r *restoreFlags) prepare(s *session) (api.Cluster, error) {
 	return cluster, nil
 }
 
-// confirmAndRestore asks before it restores the source, and asks again if that requires a missing recovery key.
+// confirmAndRestore prompts for confirmation and restores the source. It prompts again if the recovery key is required
+// but missing.
 func (r *restoreFlags) confirmAndRestore(s *session, from restoreSource) error {
 	err := from.restore(func() error { return s.confirm(r.yes, from.question) }, r.options)
 	var noKey *api.Error

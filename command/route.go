@@ -21,7 +21,7 @@ func newRoute(m *Meta) *command {
 		synopsis: "List routes and exposed ports",
 		description: `
 Lists the routes and exposed ports, with their target tasks, the number of healthy instances, the number of edge nodes
-that serve them, and how long their certificates are valid. Anything that a route is waiting for is listed below the
+that serve them, and how long their certificates are valid. If a route is not ready, the reason is shown below the
 table.
 
 With a host, a URL or a port number, shows the matching routes in detail, and the addresses of the edge nodes.`,

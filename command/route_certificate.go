@@ -81,7 +81,7 @@ func httpsProblems(f format, v *api.RouteView) (problems []string) {
 		if e.Denied && e.Status != api.EdgeDown {
 			name := e.Name
 			if api.CheckName(strings.ReplaceAll(strings.ToLower(name), ".", "")) != nil {
-				name = "NODE" // The node picks its own name, which may not be safe to paste into a shell.
+				name = "NODE" // Nodes choose their own names, so the name may not be safe to paste into a shell.
 			}
 			problems = append(problems, fmt.Sprintf(
 				"edge %s is not allowed to serve HTTPS. If you trust the node, run 'cube node edge -allow %s'",

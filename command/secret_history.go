@@ -13,8 +13,8 @@ func newSecretHistory(m *Meta) *command {
 		secretArg: true,
 		synopsis:  "List the versions of a secret",
 		description: `
-Lists the versions of a secret, newest first. Values are never shown. Cube keeps the last 10 versions, and older ones
-that a job can still be reverted to.`,
+Lists the versions of a secret, newest first. Values are never shown. Cube keeps the last 10 versions, plus any older
+versions needed to revert a job.`,
 		example: "$ cube secret history db-password",
 		flags:   read.declare,
 		run: readAndShow(&read, "reading the history of secret %q",

@@ -27,7 +27,7 @@ Reads a value of up to 64 KiB from standard input and stores it exactly as given
 without showing it.
 
 Running jobs that use the secret get a new version, which is rolled out like any other update. If the deployment fails,
-the job goes back to the previous value. Like 'cube task run', this command waits for the result and uses the same exit
+the job reverts to the previous value. Like 'cube task run', this command waits for the result and uses the same exit
 codes.`,
 		example: `
 $ cube secret set db-password
@@ -35,7 +35,7 @@ $ cube secret set shop:tls.key < tls.key`,
 		flags: o.declareRotation,
 		run: func(ctx context.Context, s *session, args []string) error {
 			if len(args) > 1 || strings.Contains(args[0], "=") {
-				return errors.New("the value cannot be an argument, because other users can see arguments. " +
+				return errors.New("the value cannot be an argument, because other users could see it. " +
 					"Run 'cube secret set <name>' and enter the value, or pass it on standard input")
 			}
 			name, err := api.CheckSecretName(args[0])

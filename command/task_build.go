@@ -47,21 +47,21 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission) (images b
 }
 
 func buildImage(ctx context.Context, s *session, j *api.Job, b api.Build) (*ociarchive.Archive, error) {
-	// A file from standard input has no directory in its name, so its paths are relative to the working directory.
+	// If the file was read from standard input, its paths are relative to the working directory.
 	dir, err := filepath.Abs(resolvePath(filepath.Dir(j.Source.FileName), b.Context))
 	if err != nil {
 		return nil, err
 	}
 	dockerfile := resolvePath(dir, b.Dockerfile)
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return nil, buildError(j, b, "context", "there is no directory %s", dir)
+		return nil, buildError(j, b, "context", "directory not found: %s", dir)
 	}
 	if info, err := os.Stat(dockerfile); err != nil || info.IsDir() {
-		return nil, buildError(j, b, "dockerfile", "there is no file %s: create it, or set dockerfile", dockerfile)
+		return nil, buildError(j, b, "dockerfile", "file not found: %s. Create it, or set dockerfile", dockerfile)
 	}
 	options := buildOptions(b, dir, dockerfile)
-	// The tag keeps the image in Docker's build cache. It depends on the options, so that concurrent builds of
-	// different projects don't export each other's images.
+	// The tag keeps the image in Docker's build cache. It is derived from the build options, so that concurrent builds
+	// of different projects don't export each other's images.
 	tag := fmt.Sprintf("cube-build/%s:%.6x", b.Task, sha256.Sum256(fmt.Appendf(nil, "%q", options)))
 	cmd, err := dockerCommand(ctx, s, slices.Concat([]string{"build", "--tag=" + tag}, options)...)
 	if err != nil {
@@ -106,8 +106,8 @@ func buildError(j *api.Job, b api.Build, key, format string, args ...any) error 
 	return field
 }
 
-// push uploads the images. It first has the servers check the file, so that nothing is uploaded for a job that they
-// would reject.
+// push uploads the images. It validates the file with the servers first, to avoid uploading images for a job that would
+// be rejected.
 func (images builtImages) push(ctx context.Context, s *session, cluster api.Cluster, sub api.Submission) error {
 	if len(images) == 0 {
 		return nil

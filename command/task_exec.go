@@ -162,7 +162,7 @@ func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocati
 	args []string) (code int, err error) {
 	r := api.ExecRequest{Command: args, Env: o.env, WorkDir: o.dir, Part: o.part, Stdin: o.stdin, TTY: o.tty}
 	p := &attach.Client{Stdout: s.Stdout, Stderr: s.Stderr}
-	if !o.tty { // With -t, the user has asked to let the command control the terminal.
+	if !o.tty { // With -t, the remote command is allowed to control the terminal.
 		_, stderrIsTerminal := terminalOf(s.Stderr)
 		stdout, stderr := escapeIf(s.isTerminal(), s.Stdout), escapeIf(stderrIsTerminal, s.Stderr)
 		defer stdout.Close()
@@ -197,8 +197,8 @@ func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocati
 	}
 	signals.started.Store(true)
 	if code, err = p.Run(ctx, conn); err == nil && (code < 0 || code > 255) {
-		// The operating system keeps only the lowest byte, so 256 would look like success.
-		return -1, fmt.Errorf("the node reported the invalid exit code %d", code)
+		// Exit codes are truncated to 8 bits, so 256 would look like success.
+		return -1, fmt.Errorf("the node reported invalid exit code %d", code)
 	}
 	return code, err
 }

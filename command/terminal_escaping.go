@@ -45,7 +45,7 @@ func unsafeRune(r rune) bool {
 	return r == utf8.RuneError || unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp, unicode.Co)
 }
 
-// printableColors is like printable, but keeps a log line's colors and resets them at the end.
+// printableColors is like printable, but preserves color codes and appends a reset code.
 func printableColors(line string) string {
 	line = strings.ReplaceAll(strings.TrimSuffix(line, "\r"), "\t", "    ")
 	if !strings.Contains(line, "\x1b[") {
@@ -95,7 +95,7 @@ func escapeIf(terminal bool, w io.Writer) io.WriteCloser {
 
 type escapingWriter struct {
 	to      io.Writer
-	partial string // incomplete character left over from the last write
+	partial string // partial UTF-8 sequence left over from the last write
 }
 
 func (w *escapingWriter) Write(p []byte) (int, error) {

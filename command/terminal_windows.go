@@ -12,7 +12,7 @@ import (
 // forwardedSignals returns the signals that 'cube task exec' forwards to the remote command.
 func forwardedSignals() []os.Signal { return []os.Signal{syscall.SIGINT, syscall.SIGTERM} }
 
-// resizeEvents returns a channel that tells the caller when to poll the window size. Windows has no resize signal.
+// resizeEvents returns a channel that signals when to poll the window size. Windows has no resize signal.
 func resizeEvents(context.Context) <-chan time.Time { return time.Tick(250 * time.Millisecond) }
 
 // screenOf returns the file to query for the window size. On Windows, the size is only available from the console

@@ -43,7 +43,7 @@ func printTokens(s *session, f format, tokens []api.Token) {
 	s.printTable(f, t)
 }
 
-// tokenRoles lists the roles that a token gives access to.
+// tokenRoles lists the roles that a token grants.
 func tokenRoles(t api.Token) string {
 	if t.Owner {
 		return "admin in all namespaces"

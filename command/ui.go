@@ -31,8 +31,8 @@ func newUI(m *Meta) *command {
 Opens the web UI and signs you in with your current name and roles, for 12 hours. The printed link works once and
 expires after a minute.
 
-On a server's machine, the browser connects to the agent and the command exits. Anywhere else, the command keeps running
-and passes the browser's requests to the servers. Stopping the command signs the browser out.
+On a server's machine, the browser connects to the agent and the command exits. On other machines, the command keeps
+running and proxies the browser's requests to the servers. Stopping the command signs the browser out.
 
 To sign in on a phone or on a page that is already open, use -code.`,
 		example: `
@@ -147,10 +147,10 @@ func (s *session) showLink(ctx context.Context, o uiOptions, address, page strin
 
 func remoteBrowserHint(address, uiURL string) string {
 	if uiURL != "" {
-		return "There is no browser here. Open " + uiURL + " on your own computer, and enter the code after #code="
+		return "No browser available. Open " + uiURL + " on your own computer, and enter the code after #code="
 	}
 	forward := strings.TrimPrefix(address, "127.0.0.1:") + ":" + address
-	return "There is no browser here. On your own computer, run 'ssh -N -L " + forward + " THIS-MACHINE' and open " +
+	return "No browser available. On your own computer, run 'ssh -N -L " + forward + " THIS-MACHINE' and open " +
 		"the link. If it has expired by then, get a new code with 'cube ui -code'"
 }
 

@@ -19,7 +19,7 @@ import (
 	"cube/website"
 )
 
-// signOutTimeout is how long to wait for the servers after Ctrl-C. It is long enough to try another server if the first
+// signOutTimeout is the timeout for signing out after Ctrl-C. It is long enough to try another server if the first
 // is unresponsive.
 const signOutTimeout = 8 * time.Second
 
@@ -47,7 +47,7 @@ func newUIProxy(servers *http.Transport) *uiProxy {
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			rest.WriteError(w, api.Errorf(api.CodeUnavailable, "cannot reach any server: %w", err))
 		},
-		ErrorLog: log.New(io.Discard, "", 0), // Truncated responses are already visible in the browser.
+		ErrorLog: log.New(io.Discard, "", 0), // The browser already reports truncated responses.
 	}
 	return p
 }
@@ -67,7 +67,7 @@ func (p *uiProxy) run(ctx context.Context, l net.Listener, warnings io.Writer, s
 	}
 	// Open tabs keep reconnecting, and would send their token to the next program that uses the port.
 	if err := p.signOut(context.WithoutCancel(ctx)); err != nil {
-		fmt.Fprintf(warnings, "Warning: could not sign out, so close the UI's tabs: %s\n", printable(err.Error()))
+		fmt.Fprintf(warnings, "Warning: failed to sign out (%s). Close all web UI tabs\n", printable(err.Error()))
 	}
 	return nil
 }

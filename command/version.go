@@ -12,12 +12,12 @@ import (
 
 // buildInfo is the output of 'cube version -json'.
 type buildInfo struct {
-	Version  string
-	Commit   string    `json:",omitempty"`
-	Date     time.Time `json:",omitzero"`
-	Modified bool
-	Rules    uint16
-	// StateVersion tells builds apart that have the same rules version but can't share a Raft log.
+	Version    string
+	Commit     string    `json:",omitempty"`
+	Date       time.Time `json:",omitzero"`
+	Modified   bool
+	FSMVersion uint16
+	// StateVersion distinguishes builds that have the same FSM version but can't share a Raft log.
 	StateVersion string
 	Platform     string
 	Go           string
@@ -29,8 +29,8 @@ func newVersion(m *Meta) *command {
 		meta: m, name: "version", offline: true,
 		synopsis: "Print the Cube version",
 		description: `
-Prints the version of this binary, the commit that it was built from, and the newest state machine rules that it
-supports. To see the versions of all agents, run 'cube server members'.`,
+Prints the version of this binary, the commit that it was built from, and the latest FSM (state machine) version that
+it supports. To see the versions of all agents, run 'cube server members'.`,
 		example: `
 $ cube version
 $ cube version -t '{{.Version}}'`,
@@ -41,7 +41,7 @@ $ cube version -t '{{.Version}}'`,
 			}
 			source := version.BuiltFrom()
 			info := buildInfo{Version: s.Version, Commit: source.Commit, Date: source.Date, Modified: source.Modified,
-				Rules: fsm.RulesVersion, StateVersion: fsm.StateVersion(fsm.RulesVersion),
+				FSMVersion: fsm.LatestVersion, StateVersion: fsm.StateVersion(fsm.LatestVersion),
 				Platform: runtime.GOOS + "/" + runtime.GOARCH, Go: runtime.Version()}
 			if done, err := read.emit(s, info); done {
 				return err
@@ -61,7 +61,7 @@ func (info buildInfo) details() *block {
 	if !info.Date.IsZero() {
 		b.add("Date", "%s", info.Date.Format(time.RFC3339))
 	}
-	b.add("Rules", "%d (state version %s)", info.Rules, info.StateVersion)
+	b.add("FSM version", "%d (state version %s)", info.FSMVersion, info.StateVersion)
 	b.add("Platform", "%s", info.Platform)
 	b.add("Go", "%s", info.Go)
 	return &b

@@ -96,7 +96,7 @@ func printReleasePreview(s *session, volumes []*api.VolumeView, on api.VolumeLoc
 		s.print("No available node has a writable volume with this name.\n")
 		return
 	}
-	s.print("Candidates after the release (unbound volumes with data are used first):\n" + candidates)
+	s.print("After the release, Cube can use these volumes (it prefers unbound volumes with data):\n" + candidates)
 }
 
 // released describes the effect of removing the volume's bindings.

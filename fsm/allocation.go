@@ -16,12 +16,12 @@ type allocation struct {
 	evaluation api.ID
 	create     uint64 // index of the log entry that placed the allocation
 	modify     uint64 // index of the latest change
-	createdAt  int64  // state time, Unix nanoseconds
-	modifiedAt int64  // state time, Unix nanoseconds
-	reloadedAt int64  // state time, Unix nanoseconds; 0 if the allocation was never reloaded
+	createdAt  int64  // FSM clock, in Unix nanoseconds
+	modifiedAt int64  // FSM clock, in Unix nanoseconds
+	reloadedAt int64  // FSM clock, in Unix nanoseconds; 0 if the allocation was never reloaded
 	seq        uint64
-	started    int64 // node's clock, Unix milliseconds
-	finished   int64 // node's clock, Unix milliseconds
+	started    int64 // node's clock, in Unix milliseconds
+	finished   int64 // node's clock, in Unix milliseconds
 	held       api.Resources
 	position
 	version  uint32
@@ -73,7 +73,7 @@ func nodeLess(a, b nodeKey) bool {
 type messages struct {
 	id      api.ID
 	message string // message from the latest status update
-	reason  string // why the allocation was told to stop
+	reason  string // why the allocation was stopped
 }
 
 type allocationTables struct {

@@ -156,7 +156,7 @@ func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 	}
 	for _, other := range s.allocations.ofSlot(a.job, a.task, a.slot) {
 		if other.replaces == id && (other.wanted() || !a.wanted()) {
-			// Ignore a replacement that was abandoned while the original allocation kept running.
+			// Ignore abandoned replacements, where the original allocation kept running.
 			out.ReplacedBy = s.text.Format(other.id)
 		}
 	}

@@ -7,14 +7,14 @@ import (
 )
 
 // AuditWindow is the number of recent audit entries in the state. Each server copies the entries to its audit log file
-// in the background, so Apply never waits for the disk. The window covers a few seconds at the highest write rate, and
-// takes about 3 MiB.
+// in the background, so Apply never waits for the disk. The window covers a few seconds at the peak write rate and uses
+// about 3 MiB.
 const AuditWindow = 8192
 
 // AuditTail holds the most recent entries in the audit log.
 type AuditTail struct {
 	Head api.AuditHead
-	// Lines ends with the entry that Head refers to. Elements never change, so snapshots can share the array.
+	// Lines holds the entries up to and including Head. They are immutable, so snapshots can share the backing array.
 	Lines []string
 }
 
@@ -24,8 +24,8 @@ func (t AuditTail) Start() uint64 { return t.Head.Seq - uint64(len(t.Lines)) }
 // AuditTail returns the most recent audit entries.
 func (s *Snapshot) AuditTail() AuditTail { return AuditTail{s.audit.Head, slices.Clip(s.audit.Lines)} }
 
-// RecordAccess adds Command.Audit to the audit log and changes nothing else. It is used for requests that have no
-// command of their own, such as exec.
+// RecordAccess adds Command.Audit to the audit log and changes nothing else. It is used for requests that don't
+// otherwise write to the Raft log, such as exec.
 type RecordAccess struct{}
 
 func (*RecordAccess) kind() Kind { return kindRecordAccess }

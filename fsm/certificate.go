@@ -21,7 +21,7 @@ type CustomCertificate struct {
 	Name string
 	KeyPair
 	api.CertificateSecrets
-	Problem api.Reason `json:",omitempty"` // why the secrets' current values are not in use
+	Problem api.Reason `json:",omitempty"` // why the latest secret values could not be used
 	Warned  bool       `json:",omitempty"` // true once an expiry warning has been emitted
 
 	// The state machine sets these fields.
@@ -33,14 +33,13 @@ type CustomCertificate struct {
 // ACMEHost holds a host's automatic certificate and the state of its renewal. Stored rows are immutable.
 type ACMEHost struct {
 	Host      string
-	Directory string   // the CA that Renewal and Progress refer to
+	Directory string   // the CA that the Renewal and Progress fields apply to
 	Current   *KeyPair `json:",omitempty"`
 	Method    string   `json:",omitempty"` // the challenge type to try next
 	Renewal   Renewal  `json:",omitzero"`
 	Progress  Progress `json:",omitzero"`
 
-	// Requested counts the renewals that users have requested. Handled is the value that Requested had when the last
-	// attempt started.
+	// Requested counts manual renewal requests. Handled is the value of Requested at the start of the last attempt.
 	Requested   uint64    `json:",omitempty"`
 	Handled     uint64    `json:",omitempty"`
 	UnusedSince time.Time `json:",omitzero"` // when the last route for the host was removed
@@ -64,7 +63,7 @@ type Progress struct {
 	RetryAfter  time.Time      `json:",omitzero"` // set by the CA; users can't override it
 }
 
-// ACMEOrder is an open order and the private key of the certificate that it will produce.
+// ACMEOrder holds a pending ACME order and the private key for the requested certificate.
 type ACMEOrder struct {
 	URL       string
 	SealedKey []byte
@@ -89,7 +88,7 @@ type RecentOrder struct {
 }
 
 type certificateTables struct {
-	ui      api.UIHost // the only host with a certificate that no job defines
+	ui      api.UIHost // the UI's host; unlike the other hosts, it isn't defined by a job
 	account *ACMEAccount
 	hosts   *btree.BTreeG[*ACMEHost]
 	custom  *btree.BTreeG[*CustomCertificate]

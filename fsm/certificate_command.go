@@ -24,7 +24,7 @@ type UpdateACME struct {
 	Hosts   []ACMEHost   `json:",omitempty"`
 	Delete  []string     `json:",omitempty"` // hosts to delete
 	Job     string       `json:",omitempty"`
-	Event   api.Reason   `json:",omitempty"` // added to the timeline of Job
+	Event   api.Reason   `json:",omitempty"` // added to the timeline of the job named in Job
 }
 
 // RenewCertificate asks the leader to replace a host's automatic certificate now.

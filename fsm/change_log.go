@@ -1,6 +1,6 @@
 package fsm
 
-// maxLoggedChanges limits the change log to 2 MB. A reader that falls further behind has to start over.
+// maxLoggedChanges limits the change log to 2 MB. A reader that falls further behind must rescan the full state.
 const maxLoggedChanges = 1 << 16
 
 // changeLog collects changed rows for Machine.TakeChanges. It is not part of the replicated state. The zero value

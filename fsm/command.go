@@ -22,12 +22,12 @@ const (
 	kindCommitPlan         Kind = 9
 	kindUpdateStatuses     Kind = 10
 	kindReap               Kind = 11
-	kindRaiseRules         Kind = 12
+	kindRaiseFSMVersion    Kind = 12
 	kindRaiseEpoch         Kind = 13
 	kindTagVersion         Kind = 14
 	kindRevertJob          Kind = 15
 	kindScaleJob           Kind = 16
-	kindSteerDeployment    Kind = 17
+	kindChangeDeployment   Kind = 17
 	kindAdvanceDeployments Kind = 18
 	kindDrainNode          Kind = 19
 	kindRestartJob         Kind = 20
@@ -59,7 +59,7 @@ const (
 	kindRenewCertificate     Kind = 45
 	kindSetEdgePermission    Kind = 46
 	kindSetUIHost            Kind = 47
-	kindGrantRestartTurn     Kind = 48
+	kindGrantRestartLock     Kind = 48
 	kindPutImage             Kind = 49
 	kindDeleteImage          Kind = 50
 	kindExpireImages         Kind = 51
@@ -67,8 +67,8 @@ const (
 
 var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "stop-allocation", "register-node",
 	"node-ready",
-	"nodes-down", "set-eligibility", "commit-plan", "update-statuses", "reap", "raise-rules", "raise-epoch",
-	"tag-version", "revert-job", "scale-job", "steer-deployment",
+	"nodes-down", "set-eligibility", "commit-plan", "update-statuses", "reap", "raise-fsm-version", "raise-epoch",
+	"tag-version", "revert-job", "scale-job", "change-deployment",
 	"advance-deployments", "drain-node", "restart-job", "launch-job", "rebalance",
 	"move-volume", "advance-volume-move", "release-volume", "remove-node",
 	"set-trust", "accept-member", "revoke-member", "invite-machines", "revoke-node-invitation",
@@ -77,7 +77,7 @@ var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "st
 	"set-secret", "revert-secret", "delete-secret",
 	"issue-token", "revoke-tokens", "renew-login",
 	"set-certificate", "delete-certificate", "update-acme", "renew-certificate", "set-edge-permission",
-	"set-ui-host", "grant-restart-turn",
+	"set-ui-host", "grant-restart-lock",
 	"put-image", "delete-image", "expire-images",
 }
 
@@ -92,11 +92,11 @@ func (k Kind) String() string {
 type Command struct {
 	Kind      Kind   // Kind is derived from Body. It is set by Encode and Decode.
 	RequestID string // RequestID is used to deduplicate retried API requests. It is empty for all other commands.
-	At        int64  // leader's clock, Unix nanoseconds
+	At        int64  // leader's clock, in Unix nanoseconds
 	Who       string // Who identifies the user or leader loop that issued the command.
 	Why       string // free-form note for debugging
 	Body      Body
-	// Audit is added to the audit log together with the result. It is nil unless a user requested the command.
+	// Audit is added to the audit log together with the result. It is nil unless the command was issued by a user.
 	Audit *api.AuditEntry
 }
 
@@ -124,12 +124,12 @@ func newBody(k Kind) Body {
 		kindCommitPlan:         func() Body { return &CommitPlan{} },
 		kindUpdateStatuses:     func() Body { return &UpdateStatuses{} },
 		kindReap:               func() Body { return &Reap{} },
-		kindRaiseRules:         func() Body { return &RaiseRules{} },
+		kindRaiseFSMVersion:    func() Body { return &RaiseFSMVersion{} },
 		kindRaiseEpoch:         func() Body { return &RaiseEpoch{} },
 		kindTagVersion:         func() Body { return &TagVersion{} },
 		kindRevertJob:          func() Body { return &RevertJob{} },
 		kindScaleJob:           func() Body { return &ScaleJob{} },
-		kindSteerDeployment:    func() Body { return &SteerDeployment{} },
+		kindChangeDeployment:   func() Body { return &ChangeDeployment{} },
 		kindAdvanceDeployments: func() Body { return &AdvanceDeployments{} },
 		kindLaunchJob:          func() Body { return &LaunchJob{} },
 		kindRestartJob:         func() Body { return &RestartJob{} },
@@ -141,7 +141,7 @@ func newBody(k Kind) Body {
 
 		kindSetTrust:             func() Body { return &SetTrust{} },
 		kindAcceptMember:         func() Body { return &AcceptMember{} },
-		kindGrantRestartTurn:     func() Body { return &GrantRestartTurn{} },
+		kindGrantRestartLock:     func() Body { return &GrantRestartLock{} },
 		kindRevokeMember:         func() Body { return &RevokeMember{} },
 		kindInviteMachines:       func() Body { return &InviteMachines{} },
 		kindRevokeNodeInvitation: func() Body { return &RevokeNodeInvitation{} },
@@ -189,8 +189,8 @@ func (s *state) dispatch(c *Command) Result {
 		return s.acceptMember(b, c.Who)
 	case *RevokeMember:
 		return s.revokeMember(b)
-	case *GrantRestartTurn:
-		return s.grantRestartTurn(b)
+	case *GrantRestartLock:
+		return s.grantRestartLock(b)
 	case *InviteMachines:
 		return s.inviteMachines(b)
 	case *RevokeNodeInvitation:
@@ -227,8 +227,8 @@ func (s *state) dispatch(c *Command) Result {
 		return s.updateStatuses(b)
 	case *Reap:
 		return s.reap(b)
-	case *RaiseRules:
-		return s.raiseRules(b)
+	case *RaiseFSMVersion:
+		return s.raiseFSMVersion(b)
 	case *RaiseEpoch:
 		return s.raiseEpoch(b)
 	case *SetSecret:
@@ -265,8 +265,8 @@ func (s *state) dispatch(c *Command) Result {
 		return s.scaleJob(b, c.Who)
 	case *RestartJob:
 		return s.restartJob(b, c.Who)
-	case *SteerDeployment:
-		return s.steerDeployment(b, c.Who)
+	case *ChangeDeployment:
+		return s.changeDeployment(b, c.Who)
 	case *AdvanceDeployments:
 		return s.advanceDeployments(b, c.Who)
 	}

@@ -60,20 +60,20 @@ func (s *state) pruneDeployments(job string, keep int) {
 	}
 }
 
-// SteerDeployment is a user's request to change a deployment.
-type SteerDeployment struct {
+// ChangeDeployment is a user's request to change a deployment.
+type ChangeDeployment struct {
 	ID api.ID
 	api.DeploymentAction
 }
 
-func (*SteerDeployment) kind() Kind { return kindSteerDeployment }
+func (*ChangeDeployment) kind() Kind { return kindChangeDeployment }
 
-func (s *state) steerDeployment(b *SteerDeployment, who string) Result {
+func (s *state) changeDeployment(b *ChangeDeployment, who string) Result {
 	old := s.deployments.Get(b.ID)
 	if old == nil {
 		return refused(s.index, api.Errorf(api.CodeNotFound, "deployment %s not found", s.text.Format(b.ID)))
 	}
-	d, err := deployment.Steer(old, b.DeploymentAction, s.deploymentInputs(old, who))
+	d, err := deployment.ApplyAction(old, b.DeploymentAction, s.deploymentInputs(old, who))
 	if err != nil {
 		return refused(s.index, err)
 	}

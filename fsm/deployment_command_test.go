@@ -33,9 +33,9 @@ func (c *cluster) judge(to, reason string) *api.Deployment {
 	return c.m.Snapshot().Deployments().Get(d.ID)
 }
 
-func (c *cluster) steer(id api.ID, action string) Result {
+func (c *cluster) act(id api.ID, action string) Result {
 	c.t.Helper()
-	return c.apply(&SteerDeployment{ID: id, DeploymentAction: api.DeploymentAction{Action: action}})
+	return c.apply(&ChangeDeployment{ID: id, DeploymentAction: api.DeploymentAction{Action: action}})
 }
 
 func autoRevert(u *api.Update) { u.AutoRevert = true }
@@ -74,7 +74,7 @@ func TestFailedDeploymentRevertsOnce(t *testing.T) {
 func TestStaleDeploymentStepIsIgnored(t *testing.T) {
 	c := newCluster(t)
 	d := c.deploy("v1")
-	c.steer(d.ID, api.DeploymentPause)
+	c.act(d.ID, api.DeploymentPause)
 	late := deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: api.StepFail}
 	c.ok(&AdvanceDeployments{Moves: []deployment.Step{late, {ID: 12345}}})
 	equal(t, "status", c.m.Snapshot().Deployment("web").Status, api.DeploymentPaused)
@@ -102,34 +102,34 @@ func TestDeploymentActions(t *testing.T) {
 	c.judge(api.StepSucceed, "")
 	d := c.deploy("v2", func(u *api.Update) { u.Canary = 1 })
 	equal(t, "canaries", d.Tasks[0].Canaries, 1)
-	conflicts("task web has 0 of 1 healthy canaries", c.steer(d.ID, api.DeploymentPromote))
+	conflicts("task web has 0 of 1 healthy canaries", c.act(d.ID, api.DeploymentPromote))
 	p := c.plan("web", api.EvalComplete)
 	canary := c.put(p, 0, "n1")
 	canary.Replaces, canary.Beside = ids[0], true
 	c.ok(&CommitPlan{Plan: p})
 	c.report(c.live("web")[1], api.PhaseRunning)
 	equal(t, "open", c.status("web"), "")
-	equal(t, "promote", c.steer(d.ID, api.DeploymentPromote).Err, nil)
+	equal(t, "promote", c.act(d.ID, api.DeploymentPromote).Err, nil)
 	equal(t, "promoted", c.m.Snapshot().Deployment("web").Tasks[0].Promoted, true)
 	equal(t, "cause of the job's evaluation", c.m.Snapshot().Open("web").Cause, api.CauseDeployment)
-	conflicts("has no canaries to promote", c.steer(d.ID, api.DeploymentPromote))
+	conflicts("has no canaries to promote", c.act(d.ID, api.DeploymentPromote))
 
 	c.wait(time.Hour)
-	equal(t, "pause", c.steer(d.ID, api.DeploymentPause).Err, nil)
-	conflicts("is paused, so you cannot pause it", c.steer(d.ID, api.DeploymentPause))
+	equal(t, "pause", c.act(d.ID, api.DeploymentPause).Err, nil)
+	conflicts("is paused, so you cannot pause it", c.act(d.ID, api.DeploymentPause))
 	c.wait(time.Hour)
-	equal(t, "resume", c.steer(d.ID, api.DeploymentResume).Err, nil)
+	equal(t, "resume", c.act(d.ID, api.DeploymentResume).Err, nil)
 	if now := c.m.Snapshot().Deployment("web"); now.Since.Sub(d.Since) < 2*time.Hour || now.ProgressAt != now.Since {
 		t.Fatalf("the deadlines did not restart after the pause: %+v", now)
 	}
-	equal(t, "fail", c.steer(d.ID, api.DeploymentFail).Err, nil)
+	equal(t, "fail", c.act(d.ID, api.DeploymentFail).Err, nil)
 	equal(t, "reason", wording.Reason(c.m.Snapshot().Deployment("web").Reason), "marked as failed")
-	conflicts("is failed, so you cannot fail it", c.steer(d.ID, api.DeploymentFail))
-	equal(t, "try again", c.steer(d.ID, api.DeploymentResume).Err, nil)
-	c.refused(api.CodeInvalid, &SteerDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: "dance"}})
-	c.refused(api.CodeNotFound, &SteerDeployment{ID: 99999})
+	conflicts("is failed, so you cannot fail it", c.act(d.ID, api.DeploymentFail))
+	equal(t, "try again", c.act(d.ID, api.DeploymentResume).Err, nil)
+	c.refused(api.CodeInvalid, &ChangeDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: "dance"}})
+	c.refused(api.CodeNotFound, &ChangeDeployment{ID: 99999})
 	c.deploy("v3")
-	conflicts("is cancelled, so you cannot resume it", c.steer(d.ID, api.DeploymentResume))
+	conflicts("is cancelled, so you cannot resume it", c.act(d.ID, api.DeploymentResume))
 }
 
 func TestCanariesOnlyForReplacedTasks(t *testing.T) {
@@ -187,10 +187,10 @@ func deploymentStory(t failer) *cluster {
 	canary.Replaces, canary.Beside = ids[0], true
 	c.ok(&CommitPlan{Plan: p})
 	c.judge(api.StepProgress, "")
-	c.steer(d.ID, api.DeploymentPause)
-	c.steer(d.ID, api.DeploymentResume)
+	c.act(d.ID, api.DeploymentPause)
+	c.act(d.ID, api.DeploymentResume)
 	c.report(c.live("web")[1], api.PhaseRunning)
-	c.steer(d.ID, api.DeploymentPromote)
+	c.act(d.ID, api.DeploymentPromote)
 	c.judge(api.StepFail, "web[1] was not healthy within 5m0s")
 	c.judge(api.StepFail, "web[1] failed")
 	c.deploy("v4")

@@ -17,7 +17,7 @@ type claim struct {
 	kind   uint32 // handle of the device type
 	device uint32 // handle of the device ID
 	index  uint16
-	share  int16 // thousandths
+	share  int16 // in thousandths of a device
 }
 
 func newClaims() *btree.BTreeG[claim] {
@@ -39,7 +39,7 @@ func (t *tables) claimsOf(owner api.ID) []claim {
 // deviceUse records how much of a device is in use.
 type deviceUse struct {
 	id   uint32 // handle of the device ID
-	held int16  // thousandths
+	held int16  // in thousandths of a device
 }
 
 // syncDevices updates the row to match the devices reported by the node, in group and ID order. Devices that are no

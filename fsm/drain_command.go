@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// DrainNode starts, changes or cancels a drain. If neither Begin nor Cancel is set, it advances the current drain if
+// DrainNode starts, updates or cancels a drain. If neither Begin nor Cancel is set, it advances the current drain if
 // the next stage is due (see nextDrainStage).
 type DrainNode struct {
 	Node   string

@@ -7,7 +7,7 @@ import (
 )
 
 // nextDrainStage advances the drain to its next stage and returns the updated node, or nil if the stage is unchanged.
-// Once the deadline passes, all instances are stopped. System jobs are stopped after all other jobs have left the node.
+// Once the deadline passes, all instances are stopped. System jobs are stopped after all other jobs have been drained.
 // The drain completes when no instances remain.
 func nextDrainStage(n *api.Node, left remaining, now time.Time) *api.Node {
 	if !n.Drain.Active() {

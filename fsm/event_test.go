@@ -307,9 +307,9 @@ func TestDeploymentEvents(t *testing.T) {
 	}
 	d := c.m.Snapshot().Deployment("web")
 	for _, action := range []string{api.DeploymentPause, api.DeploymentResume} {
-		c.as("bob", &SteerDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: action}})
+		c.as("bob", &ChangeDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: action}})
 	}
-	c.as("leader/deployments", &SteerDeployment{ID: d.ID,
+	c.as("leader/deployments", &ChangeDeployment{ID: d.ID,
 		DeploymentAction: api.DeploymentAction{Action: api.DeploymentFail, Reason: "web[0] is not healthy"}})
 	moved := slices.DeleteFunc(slices.Clone(o.events),
 		func(e api.Event) bool { return e.Type.Topic() != api.TopicDeployment })
@@ -354,8 +354,8 @@ func TestPlacementEventCause(t *testing.T) {
 	again(2, "n2", false)
 	c.report(first(), api.PhaseFailed)
 	id := c.m.Snapshot().Deployment("web").ID
-	c.as("bob", &SteerDeployment{ID: id, DeploymentAction: api.DeploymentAction{Action: api.DeploymentResume}})
-	c.as("bob", &SteerDeployment{ID: id, DeploymentAction: api.DeploymentAction{Action: api.DeploymentPause}})
+	c.as("bob", &ChangeDeployment{ID: id, DeploymentAction: api.DeploymentAction{Action: api.DeploymentResume}})
+	c.as("bob", &ChangeDeployment{ID: id, DeploymentAction: api.DeploymentAction{Action: api.DeploymentPause}})
 	again(1, "n1", false)
 	c.as("bob", &DrainNode{Node: "n1", Begin: &api.DrainRequest{Message: "kernel update"}})
 	again(1, "n2", true)

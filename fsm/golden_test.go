@@ -200,7 +200,7 @@ func rebalanceStory(t failer) *cluster {
 }
 
 // TestGoldenHistory replays the logs in testdata and compares the result with the snapshots next to them. Entries must
-// keep their meaning within a version of the rules. Both states are compared in the current format, so new fields do
+// keep their meaning within an FSM version. Both states are compared in the current format, so new fields do
 // not matter.
 //
 // Until the first release, the formats can change. To regenerate the files, run go test ./fsm -run TestGoldenHistory

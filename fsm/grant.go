@@ -34,7 +34,7 @@ func (s *state) grantRole(b *GrantRole) Result {
 	return s.done()
 }
 
-// putGrant stores g. It also deletes expired grants, which bounds the table's size without a separate cleanup loop.
+// putGrant stores g. It also deletes expired grants, so no separate cleanup loop is needed.
 func (s *state) putGrant(g api.Grant) {
 	for _, old := range s.grants.Items() {
 		if old.Expired(s.time()) {
@@ -45,53 +45,7 @@ func (s *state) putGrant(g api.Grant) {
 	s.touch(WatchKey{Table: TableGrants})
 }
 
-// RevokeRoles deletes the selected grants for the given subjects, along with any invitations that offer those grants.
-// Users who are left without a role are logged out.
-type RevokeRoles struct {
-	Subjects []string
-	api.RevokeRequest
-}
-
-func (*RevokeRoles) kind() Kind { return kindRevokeRoles }
-
-func (s *state) revokeRoles(b *RevokeRoles) Result {
-	selected := slices.DeleteFunc(s.grants.Items(), func(g api.Grant) bool {
-		return !slices.Contains(b.Subjects, g.Subject) || !b.Selects(g) || g.Expired(s.time())
-	})
-	invitations := slices.DeleteFunc(s.tokens.Items(), func(t StoredToken) bool {
-		return !slices.Contains(b.Subjects, t.Subject()) || t.Offer == nil || !b.Selects(*t.Offer) ||
-			t.Expired(s.time())
-	})
-	if len(selected) == 0 && len(invitations) == 0 {
-		return refused(s.index, api.Errorf(api.CodeNotFound, "%s has no matching grant. See 'cube access list'", b.Who))
-	}
-	for _, g := range selected {
-		s.grants.Delete(g)
-	}
-	for _, t := range invitations {
-		s.deleteToken(t)
-	}
-	for _, subject := range b.Subjects {
-		s.logOutIfNoRole(subject)
-	}
-	s.touch(WatchKey{Table: TableGrants})
-	return s.done()
-}
-
-// logOutIfNoRole deletes the logins and invitations of a user who has no role, so that these credentials can't inherit
-// a role that is later granted to the same name.
-func (s *state) logOutIfNoRole(subject string) {
-	if len(unexpiredGrants(s.grantsOf(subject), s.time())) > 0 {
-		return
-	}
-	for _, t := range s.tokens.Items() {
-		if t.Subject() == subject && t.Kind != api.TokenService {
-			s.deleteToken(t)
-		}
-	}
-}
-
-// deleteGrants deletes all grants of a subject.
+// deleteGrants deletes all of a subject's grants.
 func (s *state) deleteGrants(subject string) {
 	for _, g := range s.grantsOf(subject) {
 		s.grants.Delete(g)
@@ -99,7 +53,7 @@ func (s *state) deleteGrants(subject string) {
 	s.touch(WatchKey{Table: TableGrants})
 }
 
-// replaceGrants replaces the grants of a restored snapshot, so that a restore cannot undo a revocation.
+// replaceGrants overwrites the grants in a restored snapshot, so that a restore cannot undo a revocation.
 func (s *state) replaceGrants(grants []api.Grant) {
 	s.grants = newGrants()
 	for _, g := range grants {
@@ -118,7 +72,7 @@ func (t *tables) grantsOf(subject string) (out []api.Grant) {
 	return out
 }
 
-// GrantsOf returns the grants of a subject that are valid at the given time.
+// GrantsOf returns the subject's grants that are valid at the given time.
 func (s *Snapshot) GrantsOf(subject string, now time.Time) []api.Grant {
 	return unexpiredGrants(s.grantsOf(subject), now)
 }

@@ -11,7 +11,8 @@ import (
 	"cube/api"
 )
 
-// ImageKey identifies a row in the image table. The table only describes images. Their blobs are files on the servers.
+// ImageKey identifies a row in the image table. The table only holds metadata. The blobs are stored on the servers'
+// disks.
 type ImageKey struct{ Namespace, Digest string }
 
 // KeyOf returns an image's key.
@@ -46,7 +47,7 @@ func (t *tables) imagesIn(namespace string) (images []*api.Image) {
 	return images
 }
 
-// ResolveImage returns the image that a reference selects in a namespace, or nil if there is none.
+// ResolveImage resolves an image reference within a namespace. It returns nil if there is no match.
 func (t *tables) ResolveImage(namespace string, r api.ImageRef) *api.Image {
 	if r.Digest != "" {
 		return t.Image(ImageKey{namespace, r.Digest})
@@ -69,7 +70,7 @@ func (t *tables) findImage(r api.ImageRemoval) (image *api.Image, tag string, er
 			return i, "", nil
 		}
 	}
-	const minPrefix = len("sha256:") + 4 // a shorter one could be a mistyped name
+	const minPrefix = len("sha256:") + 4 // a shorter prefix could be a mistyped image name
 	prefix := "sha256:" + strings.TrimPrefix(r.Image, "sha256:")
 	found := slices.DeleteFunc(t.imagesIn(r.Namespace), func(i *api.Image) bool {
 		return len(prefix) < minPrefix || !strings.HasPrefix(i.Digest(), prefix)
@@ -80,23 +81,7 @@ func (t *tables) findImage(r api.ImageRemoval) (image *api.Image, tag string, er
 	case 1:
 		return found[0], "", nil
 	}
-	return nil, "", api.Errorf(api.CodeAmbiguous, "%.80q matches %d images: use more digits", r.Image, len(found))
-}
-
-// ImageUsers returns the newest retained version of each job that uses an image, sorted by job name. Stopped jobs count
-// because they can be reverted. It scans all job versions.
-func (t *tables) ImageUsers() map[ImageKey][]*api.Job {
-	users := map[ImageKey][]*api.Job{}
-	for _, j := range t.jobs.all() {
-		for _, v := range j.versions {
-			for _, key := range imagesOf(v.job) {
-				if jobs := users[key]; len(jobs) == 0 || jobs[len(jobs)-1].Name != j.name {
-					users[key] = append(jobs, v.job)
-				}
-			}
-		}
-	}
-	return users
+	return nil, "", api.Errorf(api.CodeAmbiguous, "%.80q matches %d images: use a longer prefix", r.Image, len(found))
 }
 
 func imagesOf(j *api.Job) (keys []ImageKey) {
@@ -108,7 +93,7 @@ func imagesOf(j *api.Job) (keys []ImageKey) {
 	return keys
 }
 
-// checkImages rejects a job whose image was deleted after the server had pinned it.
+// checkImages rejects a job if one of its images was deleted after the server pinned the digest.
 func (t *tables) checkImages(j *api.Job) error {
 	for _, key := range imagesOf(j) {
 		if t.Image(key) == nil {

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"slices"
-	"time"
 
 	"cube/api"
 )
@@ -13,15 +12,11 @@ const (
 	maxImageTags       = 100
 )
 
-// untaggedImageGrace is how long an unused image without a tag is kept after its push. It covers the time between
-// pushing a built image and submitting its job.
-const untaggedImageGrace = time.Hour
-
-// PutImage adds a validated image, or updates the row if the image exists. If another image has the tag, the tag moves.
+// PutImage inserts or updates a validated image. If the tag already points to another image, it is reassigned.
 type PutImage struct {
 	api.ImagePush
 	Architecture string
-	// Since is the index at which the leader began to check that the blobs are present. If an image was deleted after
+	// Since is the log index at which the leader started verifying that the blobs exist. If an image was deleted after
 	// that, servers may have removed blobs that both images share, so the command fails with CodeBusy.
 	Since uint64
 }
@@ -29,7 +24,7 @@ type PutImage struct {
 // DeleteImage removes a tag or an image. See api.Images.
 type DeleteImage struct{ api.ImageRemoval }
 
-// ExpireImages deletes the images that Snapshot.ExpiredImages returns at the time of the command.
+// ExpireImages deletes all images that are expired when the command is applied. See Snapshot.ExpiredImages.
 type ExpireImages struct{}
 
 func (*PutImage) kind() Kind     { return kindPutImage }
@@ -47,14 +42,14 @@ func (s *state) putImage(b *PutImage, who string) Result {
 		row.Tags = old.Tags
 	} else if len(s.imagesIn(b.Namespace)) >= maxNamespaceImages {
 		return refused(s.index, api.Errorf(api.CodeTooLarge,
-			"namespace %s already has %d images: delete some with 'cube image delete'", b.Namespace,
-			maxNamespaceImages))
+			"namespace %s has reached the limit of %d images. Run 'cube image delete' to remove unused images",
+			b.Namespace, maxNamespaceImages))
 	}
 	ref := api.ImageRef{Name: b.Name, Tag: b.Tag}
 	if tag := ref.NameAndTag(); b.Tag != "" && !slices.Contains(row.Tags, tag) {
 		if len(row.Tags) >= maxImageTags {
 			return refused(s.index, api.Errorf(api.CodeTooLarge,
-				"the image already has %d tags: delete some with 'cube image delete'", maxImageTags))
+				"the image has reached the limit of %d tags. Run 'cube image delete' to remove a tag", maxImageTags))
 		}
 		if previous := s.ResolveImage(b.Namespace, ref); previous != nil {
 			s.untagImage(previous, tag)
@@ -78,7 +73,8 @@ func (s *state) deleteImage(b *DeleteImage) Result {
 	}
 	if users := s.ImageUsers()[KeyOf(image)]; len(users) > 0 {
 		return refused(s.index, api.Errorf(api.CodeConflict,
-			"version %d of job %q uses the image: purge the job, or wait until newer versions have replaced that one",
+			"the image is in use by version %d of job %q. Purge the job, or wait until that version is no longer "+
+				"in its history",
 			users[0].Version, users[0].Name))
 	}
 	s.dropImage(image)
@@ -90,19 +86,6 @@ func (s *state) expireImages() Result {
 		s.dropImage(i)
 	}
 	return s.done()
-}
-
-// ExpiredImages returns the images that have no tag, are not used by any retained job version, and were not pushed
-// recently.
-func (t *tables) ExpiredImages(now time.Time) []*api.Image {
-	expired := slices.DeleteFunc(t.images.Items(), func(i *api.Image) bool {
-		return len(i.Tags) > 0 || now.Sub(i.PushedAt) < untaggedImageGrace
-	})
-	if len(expired) == 0 {
-		return nil
-	}
-	users := t.ImageUsers()
-	return slices.DeleteFunc(expired, func(i *api.Image) bool { return len(users[KeyOf(i)]) > 0 })
 }
 
 func (s *state) untagImage(i *api.Image, tag string) {

@@ -87,7 +87,7 @@ func (c *checker) quotas() {
 		used := c.s.namespace(name).Used
 		c.that(used == want[name], "job counters in namespace %s add up to %v, want %v", name, used, want[name])
 		if row, ok := c.s.quotas.get(name); ok {
-			c.that(row.Quota != api.Quota{}, "the quota of namespace %s has no limits", name)
+			c.that(row.Quota != api.Quota{}, "namespace %s has a quota with no limits", name)
 			c.that(row.Used == want[name], "quota usage of namespace %s is %v, want %v", name, row.Used, want[name])
 		}
 	}
@@ -108,9 +108,9 @@ func (c *checker) routes() {
 	c.that(len(got)+len(want) == 0 || reflect.DeepEqual(got, want), "the route index is %v, want %v", got, want)
 }
 
-// Check verifies all invariants of a snapshot and returns those that are violated. It visits every row, so it is only
-// used in tests. It is part of this package because it accesses private indexes and counters. The linker removes it
-// from the binary.
+// Check verifies all invariants of a snapshot and returns any violations. It visits every row, so it is only used in
+// tests. It is part of this package because it accesses private indexes and counters. The linker removes it from the
+// binary.
 func Check(s *Snapshot) []error {
 	c := &checker{s: s, nodes: map[uint32]*nodeSum{}}
 	c.allocations()

@@ -13,11 +13,11 @@ type counters struct {
 	wanted   int32                    // live allocations that are not stopping
 	// current counts the live allocations that run the current version and are not stopping.
 	current        int32
-	currentHealthy int32  // allocations counted in current that are also healthy
+	currentHealthy int32  // number of healthy allocations among those counted in current
 	kept           int32  // number of evaluations in the table
 	open           api.ID // the open evaluation, or 0
 	progress       uint64 // log index at which the job last made progress (see jobProgressed)
-	ended          uint64 // index at which an allocation last ended
+	ended          uint64 // log index at which an allocation last terminated
 	// degraded is the log index of the latest change that could cause a deployment to fail. See CurrentHealth.
 	degraded    uint64
 	allocations uint64 // index of the latest change to an allocation

@@ -34,8 +34,8 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 	return sum
 }
 
-// desired returns how many instances a job should have. For a system job, this is the number of existing instances,
-// plus those that the scheduler could not place in its last evaluation.
+// desired returns how many instances a job should have. For a system job, this is the number of existing instances plus
+// the number of failed placements in the last evaluation.
 func (t *tables) desired(j *api.Job, sum *counters) (n int) {
 	switch {
 	case j.Stopped || j.Launches():

@@ -32,9 +32,9 @@ func TestStatusDuringUpdate(t *testing.T) {
 	equal(t, "one instance is being replaced", status(), api.JobUpdating)
 
 	id := c.m.Snapshot().Deployment("web").ID
-	c.ok(&SteerDeployment{id, api.DeploymentAction{Action: api.DeploymentPause}})
+	c.ok(&ChangeDeployment{id, api.DeploymentAction{Action: api.DeploymentPause}})
 	equal(t, "paused", status(), api.JobUpdatePaused)
-	c.ok(&SteerDeployment{id, api.DeploymentAction{Action: api.DeploymentFail}})
+	c.ok(&ChangeDeployment{id, api.DeploymentAction{Action: api.DeploymentFail}})
 	equal(t, "failed", status(), api.JobUpdateFailed)
 }
 
@@ -57,7 +57,7 @@ func TestStatusWithoutOldInstances(t *testing.T) {
 		c.report(old, api.PhaseComplete)
 		c.run("web", 1, "n1")
 		if d := c.m.Snapshot().Deployment("web"); d != nil {
-			c.ok(&SteerDeployment{d.ID, api.DeploymentAction{Action: api.DeploymentFail}})
+			c.ok(&ChangeDeployment{d.ID, api.DeploymentAction{Action: api.DeploymentFail}})
 		}
 		equal(t, "the new instance has not started", c.m.Snapshot().Summary("web").Status, want)
 	}

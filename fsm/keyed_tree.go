@@ -29,7 +29,7 @@ func (t keyedTree[K, T]) Scan(visit func(T) bool) {
 	t.rows.Scan(func(_ K, row T) bool { return visit(row) })
 }
 
-// Ascend is like Scan, but skips the keys before from.
+// Ascend is like Scan, but starts at the given key.
 func (t keyedTree[K, T]) Ascend(from K, visit func(T) bool) {
 	t.rows.Ascend(from, func(_ K, row T) bool { return visit(row) })
 }

@@ -33,22 +33,22 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Encode serializes the command as a log entry: kind, format, CRC32C of all other fields, request ID, time, user,
 // reason, body and an optional audit entry. Plans and statuses use compact encodings. All other bodies are JSON.
-func (c *Command) Encode() ([]byte, error) { return c.EncodeFor(RulesVersion) }
+func (c *Command) Encode() ([]byte, error) { return c.EncodeFor(LatestVersion) }
 
-// EncodeFor is like Encode, but uses the entry format for the given rules version so that all servers can read the
+// EncodeFor is like Encode, but uses the entry format for the given FSM version so that all servers can read the
 // entry.
-func (c *Command) EncodeFor(rules uint16) ([]byte, error) {
+func (c *Command) EncodeFor(fsmVersion uint16) ([]byte, error) {
 	if c.Body == nil {
 		return nil, api.Errorf(api.CodeInternal, "cannot encode a command with no body")
 	}
 	c.Kind = c.Body.kind()
 	body, err := encodeBody(c.Body)
 	if err != nil {
-		return nil, api.Errorf(api.CodeInternal, "encode %s: %w", c.Kind, err)
+		return nil, api.Errorf(api.CodeInternal, "failed to encode %s: %w", c.Kind, err)
 	}
 	w := wire.Writer{B: make([]byte, 0, prefixSize+64+len(c.RequestID)+len(c.Who)+len(c.Why)+len(body))}
 	w.Uint8(uint8(c.Kind))
-	w.Uint8(formatsOf(rules).entry)
+	w.Uint8(formatsOf(fsmVersion).entry)
 	w.Uint32(0) // placeholder for the CRC
 	w.String(c.RequestID)
 	w.Varint(c.At)
@@ -58,7 +58,7 @@ func (c *Command) EncodeFor(rules uint16) ([]byte, error) {
 	if c.Audit != nil {
 		audit, err := json.Marshal(c.Audit)
 		if err != nil {
-			return nil, api.Errorf(api.CodeInternal, "encode %s: %w", c.Kind, err)
+			return nil, api.Errorf(api.CodeInternal, "failed to encode %s: %w", c.Kind, err)
 		}
 		w.Bytes(audit)
 	}
@@ -102,10 +102,10 @@ func Decode(b []byte) (*Command, error) {
 	if err != nil {
 		return nil, fmt.Errorf("log entry %s is %w: %w", kind, ErrDamaged, err)
 	}
-	if raise, ok := body.(*RaiseRules); ok && raise.Version > RulesVersion {
+	if raise, ok := body.(*RaiseFSMVersion); ok && raise.Version > LatestVersion {
 		return nil,
-			fmt.Errorf("log entry requires rules version %d and was %w (this version supports up to %d)",
-				raise.Version, ErrNewer, RulesVersion)
+			fmt.Errorf("log entry requires FSM version %d and was %w (this version supports up to %d)",
+				raise.Version, ErrNewer, LatestVersion)
 	}
 	return c, nil
 }

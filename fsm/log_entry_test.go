@@ -159,12 +159,12 @@ func everyCommand() []*Command {
 		&RenewCertificate{Host: "a.test"},
 		&SetEdgePermission{Node: "n1", Allowed: true},
 		&SetUIHost{api.UIHost{Host: "cube.test"}},
-		&GrantRestartTurn{Server: "s1", Boot: 1 << 63, After: 9},
+		&GrantRestartLock{Server: "s1", Boot: 1 << 63, After: 9},
 		&PutImage{ImagePush: api.ImagePush{Namespace: "shop", Name: "web", Tag: "7"}, Architecture: "amd64", Since: 3},
 		&DeleteImage{api.ImageRemoval{Namespace: "shop", Image: "web:7"}},
 		&ExpireImages{},
 		&SetQuota{Namespace: "shop", Change: api.Quota{CPU: new(int64)}},
-		&RaiseRules{Version: 1}, &RaiseEpoch{Above: 1}, &RemoveNode{Node: "n1", Force: true},
+		&RaiseFSMVersion{Version: 1}, &RaiseEpoch{Above: 1}, &RemoveNode{Node: "n1", Force: true},
 		&SetTrust{Trust: api.Trust{Version: 2}}, &AcceptMember{Invitation: "i"}, &RevokeMember{ID: "n1"},
 		&InviteMachines{Invitation: api.NodeInvitation{ID: "i"}}, &RevokeNodeInvitation{ID: "i"},
 		&GrantRole{Subject: "user:ada", GrantRequest: api.GrantRequest{Who: "ada", Role: api.RoleCI, For: time.Hour}},
@@ -176,7 +176,7 @@ func everyCommand() []*Command {
 		&TagVersion{Name: "web", Version: "3", Tag: "stable"},
 		&TagVersion{Name: "web", Tag: "stable", Remove: true},
 		&RevertJob{Name: "web", To: "stable", CheckIndex: &nine},
-		&SteerDeployment{ID: 9, DeploymentAction: api.DeploymentAction{Action: api.DeploymentFail, Reason: "slow"}},
+		&ChangeDeployment{ID: 9, DeploymentAction: api.DeploymentAction{Action: api.DeploymentFail, Reason: "slow"}},
 		&AdvanceDeployments{Moves: []deployment.Step{{ID: 9, Seen: 8, To: api.StepFail, Reason: "web[0] failed",
 			Healthy: 2, Tasks: []api.DeploymentTask{{Task: "web", Desired: 3}}}}},
 		&ScaleJob{Name: "shop", Task: "web", CheckIndex: &nine},
@@ -245,7 +245,7 @@ func TestDecodeErrors(t *testing.T) {
 		{"a format to come", reseal(func(b []byte) { b[1] = entryFormat + 1 }), ErrNewer},
 		{"another kind's body", reseal(func(b []byte) { b[0] = byte(kindCommitPlan) }), ErrDamaged},
 		{"a field to come", reseal(func(b []byte) { copy(b[bytes.Index(b, []byte("Name")):], "Fame") }), ErrDamaged},
-		{"rules to come", encoded(t, &Command{Body: &RaiseRules{Version: RulesVersion + 1}}), ErrNewer},
+		{"newer FSM version", encoded(t, &Command{Body: &RaiseFSMVersion{Version: LatestVersion + 1}}), ErrNewer},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			_, err := Decode(tc.raw)

@@ -21,13 +21,13 @@ import (
 // Machine is the replicated state. Its methods are safe for concurrent use, except that Apply and Restore must be
 // called by one goroutine, in log order.
 type Machine struct {
-	mu       sync.Mutex // guards state and snapshot
-	state    *state
-	snapshot *Snapshot     // snapshot of the current state; nil until a reader requests it
-	rules    atomic.Uint32 // copy of state.rules
-	log      changeLog     // guarded by mu
-	watches  watches
-	observer Observer // can be nil
+	mu         sync.Mutex // guards state and snapshot
+	state      *state
+	snapshot   *Snapshot     // snapshot of the current state; nil until a reader requests it
+	fsmVersion atomic.Uint32 // copy of state.fsmVersion
+	log        changeLog     // guarded by mu
+	watches    watches
+	observer   Observer // can be nil
 }
 
 // Observer receives events from a Machine. Apply and Restore call the observer in log order. Its methods must not block
@@ -36,7 +36,7 @@ type Observer interface {
 	// Applied is called with the events produced by a single log entry, in order. The slice is reused after the call
 	// returns.
 	Applied(index uint64, events []api.Event)
-	// Restored is called when a snapshot has replaced the state. The events that led to the new state are not known.
+	// Restored is called after the state is restored from a snapshot. No events are delivered for the skipped entries.
 	Restored(index uint64)
 }
 
@@ -64,7 +64,7 @@ type Result struct {
 }
 
 // Apply applies a log entry. index is its Raft index, which must be greater than that of any earlier entry. If a
-// command cannot be applied, Result.Err contains the reason, and only the state's index, time and audit log change.
+// command cannot be applied, Result.Err contains the reason, and only the index, clock and audit log are updated.
 //
 // Always pass a command returned by Decode, even on the server that created it. Encoding can alter values such as JSON
 // numbers, and all servers must apply identical values. Apply retains references into the command, so the caller must
@@ -73,7 +73,7 @@ func (m *Machine) Apply(index uint64, c *Command) Result {
 	m.mu.Lock()
 	m.snapshot = nil
 	result := m.state.apply(index, c)
-	m.rules.Store(uint32(m.state.rules))
+	m.fsmVersion.Store(uint32(m.state.fsmVersion))
 	changed, events := m.state.changes, m.state.events
 	m.state.changes, m.state.events = changed[:0], events[:0]
 	if m.observer != nil {
@@ -99,8 +99,8 @@ func (m *Machine) snapshotLocked() *Snapshot {
 	return m.snapshot
 }
 
-// Rules returns the active version of the rules. Unlike Snapshot, it doesn't wait for Apply.
-func (m *Machine) Rules() uint16 { return uint16(m.rules.Load()) }
+// FSMVersion returns the active FSM version. Unlike Snapshot, it doesn't wait for Apply.
+func (m *Machine) FSMVersion() uint16 { return uint16(m.fsmVersion.Load()) }
 
 // Restore replaces the state with a snapshot written by Persist and wakes all watchers. On error, the state is left
 // unchanged. After a restore, the caller should apply the log entries that follow the snapshot's index (see Inspect).
@@ -112,7 +112,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.mu.Lock()
 	m.state, m.snapshot = restored, nil
 	m.log = changeLog{}
-	m.rules.Store(uint32(restored.rules))
+	m.fsmVersion.Store(uint32(restored.fsmVersion))
 	if m.observer != nil {
 		m.observer.Restored(restored.index)
 	}
@@ -129,7 +129,7 @@ type state struct {
 	changes    []WatchKey            // rows that the current entry has changed
 	systemJobs *btree.BTreeG[string] // system jobs to evaluate when a node becomes available
 	events     []api.Event           // events emitted by the current entry
-	by         string                // user who requested the current entry; "" if a server created it
+	by         string                // user who issued the current command; "" if a server issued it
 
 	// These hints speed up nearby writes to the allocation indexes. They don't affect the results.
 	slotHint, nodeHint btree.PathHint
@@ -140,7 +140,7 @@ func newState() *state {
 		systemJobs: newTree(func(a, b string) bool { return a < b })}
 }
 
-// apply advances the state's time and runs the command.
+// apply advances the FSM clock and runs the command.
 func (s *state) apply(index uint64, c *Command) Result {
 	if index <= s.index {
 		return refused(index, api.Errorf(api.CodeConflict, "log entry %d was already applied: the state is at index %d",

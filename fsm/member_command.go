@@ -18,7 +18,7 @@ func (s *state) acceptMember(b *AcceptMember, who string) Result {
 	m := b.Member
 	if old := s.trust.member(m.ID); old != nil {
 		if old.Revoked || old.Role != m.Role || !bytes.Equal(old.PublicKey, m.PublicKey) {
-			return refused(s.index, api.Errorf(api.CodeConflict, "the ID %.8s is taken or has been revoked. "+
+			return refused(s.index, api.Errorf(api.CodeConflict, "ID %.8s is already in use or has been revoked. "+
 				"Restart the agent with -new-identity (for a client) or an empty data directory (for a server)", m.ID))
 		}
 		return s.done()
@@ -37,7 +37,7 @@ func (s *state) acceptMember(b *AcceptMember, who string) Result {
 // RevokeMember permanently revokes a machine's key. It does nothing if the ID is unknown.
 type RevokeMember struct {
 	ID    string
-	Later bool `json:",omitempty"` // set api.MemberKey.Leaving instead of revoking the key now
+	Later bool `json:",omitempty"` // mark the member as leaving (api.MemberKey.Leaving) instead of revoking the key now
 }
 
 func (*RevokeMember) kind() Kind { return kindRevokeMember }

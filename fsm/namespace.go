@@ -22,7 +22,7 @@ func (s *Snapshot) Namespaces() []string {
 	return slices.Compact(names)
 }
 
-// Namespace summarizes a namespace. It reads the counters of its jobs, but no allocations.
+// Namespace returns a summary of the named namespace. It only reads job counters and does not scan allocations.
 func (s *Snapshot) Namespace(name string) *api.Namespace { return s.namespace(name) }
 
 func (t *tables) namespace(name string) *api.Namespace {

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// InviteMachines stores an invitation and deletes the ones that have expired.
+// InviteMachines stores an invitation and deletes any expired invitations.
 type InviteMachines struct{ Invitation api.NodeInvitation }
 
 func (*InviteMachines) kind() Kind { return kindInviteMachines }
@@ -33,7 +33,7 @@ func (s *state) revokeNodeInvitation(b *RevokeNodeInvitation) Result {
 	return s.done()
 }
 
-// CheckNodeInvitation returns an error unless a machine with the given role can use the invitation, which may be nil.
+// CheckNodeInvitation returns an error if the invitation is nil or cannot be used by a machine with the given role.
 func CheckNodeInvitation(i *api.NodeInvitation, role api.Role, now time.Time) error {
 	command := "cube node invite"
 	if role == api.RoleServer {

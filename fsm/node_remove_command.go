@@ -55,8 +55,8 @@ func (t *tables) checkUnneeded(n nodeRow) error {
 			return api.Errorf(api.CodeConflict, "%s may still be running on the disconnected node. If you are sure "+
 				"that the machine is off, use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
 		case !j.current().Stopped && t.latestFailure(j, &a):
-			return api.Errorf(api.CodeConflict, "%s failed on this node and would start again on another node. Stop "+
-				"the job first, or use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
+			return api.Errorf(api.CodeConflict, "%s failed on this node and would be restarted on another node. "+
+				"Stop the job first, or use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
 		}
 	}
 	if len(n.node.Volumes) > 0 {

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// nodeRetention is how long a down node is retained. If the machine is repaired within this time, the node keeps its
-// eligibility.
+// nodeRetention is how long a down node is retained. If the node comes back within this time, its eligibility setting
+// is preserved.
 const nodeRetention = 24 * time.Hour
 
 // expired reports whether a node has been down long enough to be deleted.

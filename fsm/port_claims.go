@@ -27,7 +27,7 @@ type portTables struct {
 	held       *btree.BTreeG[heldPort]
 	bindings   *btree.BTreeG[binding]
 	quarantine *btree.BTreeG[quarantine]
-	expiry     *btree.BTreeG[quarantine] // the same rows, ordered by time
+	expiry     *btree.BTreeG[quarantine] // the quarantine rows, ordered by expiration time
 }
 
 func newPortTables() portTables {

@@ -150,7 +150,7 @@ func (h *history) step() {
 	switch h.n(18, "step") {
 	case 16:
 		if d := h.deployment(); d != nil {
-			h.apply(&SteerDeployment{ID: d.ID,
+			h.apply(&ChangeDeployment{ID: d.ID,
 				DeploymentAction: api.DeploymentAction{Action: pick(h,
 					[]string{api.DeploymentPause, api.DeploymentResume,
 						api.DeploymentPromote, api.DeploymentFail, "dance"}, "action")}})

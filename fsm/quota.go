@@ -14,7 +14,7 @@ type quotaRow struct {
 	api.QuotaStatus
 }
 
-// quotaTable creates its tree when the first row is added, so that it costs nothing in a cluster without quotas.
+// quotaTable allocates its tree lazily, so clusters without quotas pay no overhead.
 type quotaTable struct{ rows *btree.BTreeG[quotaRow] }
 
 func (t quotaTable) copy() quotaTable {
@@ -49,7 +49,7 @@ func (t *quotaTable) put(row quotaRow) {
 	}
 }
 
-// SetQuota changes a namespace's limits. See api.Namespaces.
+// SetQuota updates a namespace's limits. See api.Namespaces.
 type SetQuota struct {
 	Namespace string
 	Change    api.Quota

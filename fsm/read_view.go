@@ -17,17 +17,17 @@ type Snapshot struct{ tables }
 // tables holds the replicated data and its indexes. Copying takes constant time because tree nodes are shared and
 // copied on write.
 type tables struct {
-	index     uint64
-	now       int64 // highest timestamp of any command, in Unix nanoseconds
-	clusterID string
-	text      api.IDText
-	rules     uint16
-	epoch     uint32
-	counter   uint32             // counter value of the last ID issued in this epoch
-	changed   [tableCount]uint64 // index of the latest change, by table
-	deleted   [tableCount]uint64 // index of the latest deletion, by table
-	freed     uint64             // index at which resources were last freed (see resourcesFreed)
-	names     []string           // names is indexed by handle. Handle 0 is unused.
+	index      uint64
+	now        int64 // highest timestamp of any command, in Unix nanoseconds
+	clusterID  string
+	text       api.IDText
+	fsmVersion uint16
+	epoch      uint32
+	counter    uint32             // counter value of the last ID issued in this epoch
+	changed    [tableCount]uint64 // index of the latest change, by table
+	deleted    [tableCount]uint64 // index of the latest deletion, by table
+	freed      uint64             // index at which resources were last freed (see resourcesFreed)
+	names      []string           // names is indexed by handle. Handle 0 is unused.
 
 	jobs        jobTables
 	nodes       nodeTables
@@ -102,8 +102,8 @@ func (s *Snapshot) ClusterID() string { return s.clusterID }
 // restores a snapshot.
 func (s *Snapshot) Epoch() uint32 { return s.epoch }
 
-// Rules returns the active rules version (see RulesVersion).
-func (s *Snapshot) Rules() uint16 { return s.rules }
+// FSMVersion returns the active FSM version (see LatestVersion).
+func (s *Snapshot) FSMVersion() uint16 { return s.fsmVersion }
 
 // Text returns the codec used to format and parse IDs.
 func (s *Snapshot) Text() api.IDText { return s.text }

@@ -35,8 +35,8 @@ func (s *state) revertJob(b *RevertJob, who string) Result {
 	spec := *row.versions[pos].job
 	if slices.Contains(b.Forbidden, spec.Version) {
 		return refused(s.index, api.Errorf(api.CodeForbidden,
-			"version %d uses the raw_exec driver, an exposed port, a wildcard host or a volume that was not created "+
-				"for the job's namespace", spec.Version))
+			"you are not allowed to revert to version %d because it uses the raw_exec driver, an exposed port, a "+
+				"wildcard host or a volume that was not created for the job's namespace", spec.Version))
 	}
 	// Only check that the secrets still exist. The old job version keeps the values that it was deployed with.
 	if _, err := s.PinSecrets(&spec); err != nil {

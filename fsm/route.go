@@ -8,8 +8,8 @@ import (
 	"cube/fsm/rowtree"
 )
 
-// routeRow holds the routes and exposed ports of a job's current version. There is no row for a job that is stopped or
-// has no routes or exposed ports. The rows are derived from the job table, so they are not part of snapshot files.
+// routeRow holds the routes and exposed ports of a job's current version. Stopped jobs and jobs without routes or
+// exposed ports have no row. The rows are derived from the job table, so they are not persisted in snapshots.
 type routeRow struct {
 	job    string
 	routes []api.JobRoute
@@ -69,15 +69,15 @@ func (s *Snapshot) Routes() iter.Seq[api.JobRoute] {
 	}
 }
 
-// RoutedJobs yields the jobs that hold a route or an exposed port, ordered by name.
+// RoutedJobs yields the jobs that have a route or an exposed port, ordered by name.
 func (s *Snapshot) RoutedJobs() iter.Seq[*api.Job] {
 	return func(yield func(*api.Job) bool) {
 		s.routes.Scan(func(row routeRow) bool { return yield(s.Job(row.job)) })
 	}
 }
 
-// Ingress builds the list of all routes and exposed ports. Its version is the index of TableRoutes, so callers can tell
-// whether it has changed without building it.
+// Ingress builds the list of all routes and exposed ports. The list's version is the index of TableRoutes, so callers
+// can check for changes without rebuilding the list.
 func (s *Snapshot) Ingress() *api.Ingress {
 	out := &api.Ingress{Version: s.TableIndex(WatchKey{Table: TableRoutes}), UIHost: s.UIHost().Host}
 	s.routes.Scan(func(row routeRow) bool {

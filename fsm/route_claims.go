@@ -7,9 +7,9 @@ import (
 	"cube/api"
 )
 
-// CheckRoutes returns an error unless the jobs can claim their routes and exposed ports when submitted together. One
-// job may claim a route or port that another releases. The error wraps an *api.RouteError, which can name a job in
-// another namespace.
+// CheckRoutes verifies that the jobs can claim their routes and exposed ports if they are submitted together. A job may
+// claim a route or port that another of the jobs releases. The error wraps an *api.RouteError, which may reveal the
+// name of a job in another namespace.
 func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
 	var wanted api.RouteClaimSet
 	submitted, changed := map[string]bool{}, false
@@ -43,8 +43,8 @@ func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
 	return err
 }
 
-// checkAllowedHosts applies the namespace's host limit to new routes. A job keeps the routes that it already has, so
-// that a stricter limit never blocks an update or a rollback.
+// checkAllowedHosts checks new routes against the namespace's allowed hosts. A job's existing routes are exempt, so
+// that tightening the restriction never blocks an update or a rollback.
 func (t *tables) checkAllowedHosts(claims, held []api.RouteClaim) error {
 	for _, c := range claims {
 		limits, _ := t.quotas.get(api.NamespaceOf(c.Job))

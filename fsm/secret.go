@@ -44,7 +44,7 @@ func newSecrets() *btree.BTreeG[*Secret] {
 	return newTree(func(a, b *Secret) bool { return a.Name < b.Name })
 }
 
-// Secret returns the named secret, which has at least one version, or a CodeNotFound error.
+// Secret returns the named secret or a CodeNotFound error. A returned secret always has at least one version.
 func (t *tables) Secret(name string) (*Secret, error) {
 	if c, ok := t.secrets.Get(&Secret{Name: name}); ok && len(c.Versions) > 0 {
 		return c, nil
@@ -59,36 +59,8 @@ func (s *Snapshot) Secrets() iter.Seq[*Secret] {
 	}
 }
 
-// PinSecrets returns the job with the current version of each secret that it uses, except as described for
-// Secret.RolledBack. It fails if a secret is missing.
-func (t *tables) PinSecrets(j *api.Job) (*api.Job, error) {
-	versions := j.SecretVersions()
-	if len(versions) == 0 {
-		return j, nil
-	}
-	for _, name := range slices.Sorted(maps.Keys(versions)) {
-		c, err := t.Secret(name)
-		if err != nil {
-			return nil, api.Errorf(api.CodeInvalid,
-				"job %q uses secret %q, which does not exist. To create it, run 'cube secret set %s'", j.Name, name,
-				name)
-		}
-		versions[name] = t.secretVersionFor(j.Name, c)
-	}
-	return j.WithSecretVersions(versions), nil
-}
-
-func (t *tables) secretVersionFor(job string, c *Secret) uint64 {
-	if current := t.jobs.get(job).current(); current != nil && slices.Contains(c.RolledBack, job) {
-		if v, err := c.Version(current.SecretVersions()[c.Name]); err == nil {
-			return v.Version
-		}
-	}
-	return c.Last
-}
-
-// VersionsHoldingOtherSecrets returns the earlier versions of a job that still have live instances, and whose secrets
-// differ from the current version's. It only scans the instances if the job's secrets have changed.
+// VersionsHoldingOtherSecrets returns the earlier job versions that still have live instances and use different secrets
+// than the current version. It only scans the instances if the job's secrets have changed.
 func (s *Snapshot) VersionsHoldingOtherSecrets(name string) (out []*api.Job) {
 	j, ok := s.jobs.rows.Get(name)
 	if !ok || len(j.versions) < 2 {

@@ -123,9 +123,9 @@ func TestSecretDoesNotResumeRollout(t *testing.T) {
 	c.register(bad)
 	id := c.m.Snapshot().Deployment("web").ID
 	for _, action := range []string{api.DeploymentPause, api.DeploymentFail} {
-		c.steer(id, action)
+		c.act(id, action)
 		equal(t, "after "+action, c.setSecret("new")[1], RegisteredJob{Name: "web", Version: 3})
 	}
-	c.steer(id, api.DeploymentResume)
+	c.act(id, api.DeploymentResume)
 	equal(t, "after resuming", c.setSecret("new")[1].Changed, true)
 }

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// AllSlots is the Slot of a ServiceTarget that refers to a whole task.
+// AllSlots is the ServiceTarget.Slot value that selects all of a task's instances.
 const AllSlots = -1
 
 // ServiceTarget identifies the instances that a service name refers to.
@@ -19,7 +19,7 @@ type ServiceTarget struct {
 }
 
 // ParseServiceName parses a name of the form [[SLOT.]TASK.]JOB[.NAMESPACE.ns], relative to api.Zone. Task is empty if
-// the name only has a job.
+// the name only specifies a job.
 //
 // The meaning of a label depends only on its position, never on which jobs exist. This way, a name can't be hijacked by
 // submitting a job in another namespace.
@@ -52,8 +52,8 @@ func ParseServiceName(name string) (target ServiceTarget, ok bool) {
 	return target, true
 }
 
-// ResolveService returns the task or slot that a name refers to. Only tasks with ports have names. It also resolves the
-// names of stopped jobs, because a task that is shutting down may still need the tasks that it depends on.
+// ResolveService returns the task or slot that a name refers to. Only tasks with ports have service names. Stopped jobs
+// still resolve, because a task may need to reach its dependencies while it shuts down.
 func (s *Snapshot) ResolveService(name string) (target ServiceTarget, ok bool) {
 	target, ok = ParseServiceName(name)
 	job := s.Job(target.Job)
@@ -70,7 +70,8 @@ func (s *Snapshot) ResolveService(name string) (target ServiceTarget, ok bool) {
 	return target, true
 }
 
-// mainTask returns the task that has the job's name, or else the only task with ports. It returns "" if there is none.
+// mainTask returns the task named after the job, falling back to the only task with ports. It returns "" if there is
+// none.
 func mainTask(job *api.Job) (name string) {
 	if t := job.Task(api.ShortName(job.Name)); t != nil {
 		return t.Name

@@ -7,7 +7,7 @@ func (s *Snapshot) ServicePorts(job, task string) []api.ServicePort {
 	return ServicePortsOf(s.Job(job), task)
 }
 
-// ServicePortsOf returns the ports of a task in one version of a job. It returns nil if the version or the task doesn't
+// ServicePortsOf returns a task's ports in the given job version. It returns nil if the version or the task doesn't
 // exist.
 func ServicePortsOf(job *api.Job, task string) (ports []api.ServicePort) {
 	if job == nil || job.Task(task) == nil {
@@ -20,7 +20,7 @@ func ServicePortsOf(job *api.Job, task string) (ports []api.ServicePort) {
 	return ports
 }
 
-// CanaryVersion returns the job version that a task's unpromoted canaries run, or 0 if it has none.
+// CanaryVersion returns the job version of a task's unpromoted canaries, or 0 if there are none.
 func (s *Snapshot) CanaryVersion(job, task string) uint64 {
 	if d := s.Deployment(job); d.Unpromoted(task) {
 		return d.Version
@@ -33,7 +33,7 @@ func (s *Snapshot) IsCanary(row *api.AllocationRow) bool {
 	return row.Version == s.CanaryVersion(row.Job, row.Task)
 }
 
-// ServedTask returns the task whose service an instance belongs to. This is the instance's own task, unless the current
+// ServedTask returns the task that an instance serves traffic for. This is the instance's own task, unless the current
 // version of the job has renamed that task (see api.Job.RenamedIn).
 func (s *Snapshot) ServedTask(row *api.AllocationRow) string {
 	j := s.jobs.get(row.Job)

@@ -2,11 +2,11 @@ package fsm
 
 // Header describes a persisted snapshot.
 type Header struct {
-	Format    uint16
-	Index     uint64 // index of the latest log entry in the snapshot
-	ClusterID string
-	Epoch     uint32
-	Rules     uint16
+	Format     uint16
+	Index      uint64 // index of the latest log entry in the snapshot
+	ClusterID  string
+	Epoch      uint32
+	FSMVersion uint16
 }
 
 // A persisted snapshot consists of the magic string, the format version and a series of sections. Each section is a tag

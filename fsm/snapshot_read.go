@@ -145,7 +145,7 @@ func Inspect(r io.Reader) (Header, error) {
 	h.Index = s.index
 	h.ClusterID = s.clusterID
 	h.Epoch = s.epoch
-	h.Rules = s.rules
+	h.FSMVersion = s.fsmVersion
 	return h, snapshotError(err)
 }
 
@@ -205,11 +205,11 @@ func restore(r io.Reader) (*state, error) {
 func (s *state) restoreState(r *reader) {
 	s.index = r.Uvarint()
 	s.clusterID = r.String()
-	s.epoch, s.counter, s.rules = r.Uvarint32(), r.Uvarint32(), r.Uvarint16()
+	s.epoch, s.counter, s.fsmVersion = r.Uvarint32(), r.Uvarint32(), r.Uvarint16()
 	s.now, s.freed = r.Varint(), r.Uvarint()
-	if s.rules > RulesVersion {
-		r.Fail("unsupported rules version %d (this version of Cube supports up to %d): the snapshot was %w",
-			s.rules, RulesVersion, ErrNewer)
+	if s.fsmVersion > LatestVersion {
+		r.Fail("unsupported FSM version %d (this version of Cube supports up to %d): the snapshot was %w",
+			s.fsmVersion, LatestVersion, ErrNewer)
 	}
 	for i := range r.Count(2) {
 		changed, deleted := r.Uvarint(), r.Uvarint()

@@ -80,7 +80,7 @@ func (s *Snapshot) Fingerprint() [32]byte {
 
 func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
 	k := &snapshotWriter{to: w, sum: sha256.New()}
-	k.raw(binary.LittleEndian.AppendUint16([]byte(snapshotMagic), formatsOf(t.rules).snapshot))
+	k.raw(binary.LittleEndian.AppendUint16([]byte(snapshotMagic), formatsOf(t.fsmVersion).snapshot))
 	k.section(sectionState, func() { t.persistState(k) })
 	k.section(sectionNames, func() { t.persistNames(k) })
 	k.section(sectionRequests, func() { t.requests.persist(k) })
@@ -118,7 +118,7 @@ func (t *tables) persistState(k *snapshotWriter) {
 	k.String(t.clusterID)
 	k.Uvarint(uint64(t.epoch))
 	k.Uvarint(uint64(t.counter))
-	k.Uvarint(uint64(t.rules))
+	k.Uvarint(uint64(t.fsmVersion))
 	k.Varint(t.now)
 	k.Uvarint(t.freed)
 	k.Uvarint(uint64(tableCount))

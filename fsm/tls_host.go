@@ -2,14 +2,14 @@ package fsm
 
 import "cube/api"
 
-// TLSHost is a host that edges should serve over HTTPS. All routes for a host agree on its namespace and certificate.
+// TLSHost is a host that edges should serve over HTTPS. All routes for a host have the same namespace and certificate.
 type TLSHost struct {
 	Host        string
 	Job         string // the first job with a route for the host; "" for the UI's host
 	Certificate string // full name of a custom certificate, or "" for an automatic one
 }
 
-// TLSHostOf describes the host of a job's route. TLS must not be off for the route.
+// TLSHostOf returns the TLSHost for a job's route. The route must have TLS enabled.
 func TLSHostOf(job string, r *api.Route) TLSHost {
 	h := TLSHost{Host: r.Host, Job: job}
 	if r.TLS != "" {
@@ -38,7 +38,7 @@ func (t *tables) TLSHosts() (hosts []TLSHost) {
 	return hosts
 }
 
-// HostsUsing returns the hosts whose routes name a custom certificate.
+// HostsUsing returns the hosts whose routes use the given custom certificate.
 func (t *tables) HostsUsing(certificate string) (hosts []string) {
 	for _, h := range t.TLSHosts() {
 		if h.Certificate == certificate {

@@ -25,7 +25,7 @@ func tokenKey(id string) StoredToken { return StoredToken{Token: api.Token{ID: i
 // retry replaces the token from the earlier attempt.
 type IssueToken struct {
 	Token      StoredToken
-	Grant      *GrantRole `json:",omitempty"` // for a service token
+	Grant      *GrantRole `json:",omitempty"` // only set for service tokens
 	Invitation string     `json:",omitempty"` // ID of the invitation or code that the token replaces
 }
 
@@ -45,7 +45,8 @@ func (s *state) issueToken(b *IssueToken) Result {
 			invitation = &old
 		case sameHolder && t.Kind == api.TokenService:
 			return refused(s.index, api.Errorf(api.CodeConflict,
-				"the name is in use: choose another name, or run 'cube token revoke %s' first", t.Name))
+				"a token with this name already exists. Choose another name, or run 'cube token revoke %s' first",
+				t.Name))
 		}
 	}
 	if exchangedFor(t.Kind) != "" && invitation == nil {
@@ -76,7 +77,7 @@ func exchangedFor(kind api.TokenKind) api.TokenKind {
 	return ""
 }
 
-// prepareSubject deletes any grants or tokens that the subject must lose before the new token is stored.
+// prepareSubject deletes the subject's stale grants and tokens before the new token is stored.
 func (s *state) prepareSubject(t StoredToken) {
 	switch {
 	case t.Kind == api.TokenService:
@@ -89,8 +90,8 @@ func (s *state) prepareSubject(t StoredToken) {
 	}
 }
 
-// RevokeTokens deletes the tokens of a subject. The tokens are selected when the entry is applied, so a concurrent
-// login can't avoid revocation.
+// RevokeTokens deletes a subject's tokens. The tokens are selected when the entry is applied, so a concurrent login
+// can't escape revocation.
 type RevokeTokens struct {
 	Subject string
 	ID      string `json:",omitempty"` // if empty, all of the subject's tokens are revoked
@@ -135,7 +136,7 @@ func (s *state) deleteToken(t StoredToken) {
 	s.touch(WatchKey{Table: TableTokens})
 }
 
-// replaceTokens replaces the tokens of a restored snapshot, so that a restore cannot undo a revocation.
+// replaceTokens overwrites the tokens in a restored snapshot, so that a restore cannot undo a revocation.
 func (s *state) replaceTokens(tokens []StoredToken) {
 	s.tokens = newTokens()
 	for _, t := range tokens {
@@ -144,7 +145,7 @@ func (s *state) replaceTokens(tokens []StoredToken) {
 	s.touch(WatchKey{Table: TableTokens})
 }
 
-// Token returns the token with the given ID, and whether it is valid at the given time.
+// Token returns the token with the given ID and reports whether it is valid at the given time.
 func (s *Snapshot) Token(id string, now time.Time) (StoredToken, bool) {
 	t, ok := s.tokens.Get(tokenKey(id))
 	return t, ok && s.tokenValid(t, now)

@@ -8,14 +8,14 @@ import (
 	"cube/api"
 )
 
-// trustTables records which machines belong to the cluster. Rows are replaced, never modified.
+// trustTables records which machines belong to the cluster. Stored rows are immutable.
 type trustTables struct {
 	root         *api.Trust // nil until the cluster is initialized
 	members      *btree.BTreeG[*api.MemberKey]
 	revoked      int // number of members with Revoked set
 	revokedNodes int // number of revoked members that are clients
 	invitations  *btree.BTreeG[*api.NodeInvitation]
-	restartTurn  RestartTurn
+	restartLock  RestartLock
 }
 
 func newTrustTables() trustTables {
@@ -54,7 +54,7 @@ func (t *trustTables) countRevoked(role api.Role, delta int) {
 // Trust returns the cluster's root CA and gossip keys, or nil if the cluster is not initialized yet.
 func (s *Snapshot) Trust() *api.Trust { return s.trust.root }
 
-// MemberKey returns the key of the server or client with the given ID, or nil if it was never accepted.
+// MemberKey returns the key of the server or client with the given ID, or nil if it was never a member.
 func (s *Snapshot) MemberKey(id string) *api.MemberKey { return s.trust.member(id) }
 
 // MemberKeys iterates over all members, including revoked ones, in ID order.
@@ -69,7 +69,7 @@ func (s *Snapshot) RevokedNodes() int { return s.trust.revokedNodes }
 // ActiveMembers returns the number of servers and clients that haven't been revoked.
 func (s *Snapshot) ActiveMembers() int { return s.trust.members.Len() - s.trust.revoked }
 
-// NodeInvitation returns the invitation with the given ID, or nil. It may have expired.
+// NodeInvitation returns the invitation with the given ID, or nil. The invitation may have expired.
 func (s *Snapshot) NodeInvitation(id string) *api.NodeInvitation {
 	i, _ := s.trust.invitations.Get(&api.NodeInvitation{ID: id})
 	return i
@@ -83,7 +83,7 @@ type trustRow struct {
 	Root        *api.Trust          `json:",omitempty"`
 	Member      *api.MemberKey      `json:",omitempty"`
 	Invitation  *api.NodeInvitation `json:",omitempty"`
-	RestartTurn *RestartTurn        `json:",omitempty"`
+	RestartLock *RestartLock        `json:",omitempty"`
 }
 
 func (t *trustTables) persist(k *snapshotWriter) {
@@ -96,8 +96,8 @@ func (t *trustTables) persist(k *snapshotWriter) {
 	}
 	t.members.Scan(func(m *api.MemberKey) bool { return write(trustRow{Member: m}) })
 	t.invitations.Scan(func(i *api.NodeInvitation) bool { return write(trustRow{Invitation: i}) })
-	if t.restartTurn.Index != 0 {
-		write(trustRow{RestartTurn: &t.restartTurn})
+	if t.restartLock.Index != 0 {
+		write(trustRow{RestartLock: &t.restartLock})
 	}
 }
 
@@ -111,8 +111,8 @@ func (t *trustTables) restore(r *reader) {
 		t.setMember(row.Member)
 	case row.Invitation != nil:
 		t.invitations.Set(row.Invitation)
-	case row.RestartTurn != nil:
-		t.restartTurn = *row.RestartTurn
+	case row.RestartLock != nil:
+		t.restartLock = *row.RestartLock
 	}
 }
 
@@ -154,7 +154,7 @@ func (s *state) replaceTrust(t *TrustState) {
 	s.touch(WatchKey{Table: TableTrust})
 }
 
-// SetTrust replaces the root CA or the gossip keys. The version must be one higher than the current one, so that
+// SetTrust replaces the root CA or the gossip keys. The version must be the current version plus one, so that
 // concurrent rotations can't overwrite each other.
 type SetTrust struct{ Trust api.Trust }
 
@@ -162,7 +162,7 @@ func (*SetTrust) kind() Kind { return kindSetTrust }
 
 func (s *state) setTrust(b *SetTrust) Result {
 	if s.trust.root == nil || b.Trust.Version != s.trust.root.Version+1 {
-		return refused(s.index, api.Errorf(api.CodeBusy, "the cluster's keys have just changed: try again"))
+		return refused(s.index, api.Errorf(api.CodeBusy, "the cluster's keys were modified concurrently: try again"))
 	}
 	s.trust.root = &b.Trust
 	s.touch(WatchKey{Table: TableTrust})

@@ -19,7 +19,7 @@ func (s *state) setUIHost(b *SetUIHost) Result {
 		}
 	}
 	if old := s.UIHost().Host; old != "" && old != b.Host {
-		// A job can now claim the old host name, and open browser tabs would then send their tokens to that job.
+		// Sign out all browsers. If a job claimed the old host name, open tabs would send their tokens to that job.
 		s.signOutBrowsers()
 	}
 	s.certificates.ui = b.UIHost

@@ -26,11 +26,11 @@ const (
 	TableTrust                        // the root CA, member keys and invitations
 	TableGrants                       // all grants
 	TableAudit                        // the audit log
-	TableQuotas                       // the limits of all namespaces
+	TableQuotas                       // all namespace quotas
 	TableSecrets                      // all secrets
 	TableTokens                       // all tokens
 	TableRoutes                       // all routes and exposed ports
-	TableCertificates                 // certificates, ACME orders, and changes to who may receive keys
+	TableCertificates                 // certificates, ACME orders and edge key permissions
 	TableImages                       // all images
 	tableCount
 )

@@ -13,7 +13,7 @@ import (
 const maxBuildBytes = 8 << 10
 
 // readBuild reads the build block. It must be called after the driver and the image have been read. The task gets an
-// image name without a digest, which the server completes when the job is submitted.
+// image name without a digest. The server adds the digest when the job is submitted.
 func (p *parser) readBuild(b *body, j *api.Job, t *api.Task) {
 	b.singleBlock("build", func(r *body) {
 		build := api.Build{Task: t.Name, Context: ".", Dockerfile: "Dockerfile"}

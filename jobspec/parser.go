@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	maxFileName = 1024 // The file name is stored with the job, so its length in bytes is limited.
+	maxFileName = 1024 // in bytes; limited because the file name is stored with the job
 	// maxStoredSource limits the combined size of the source stored with a file's jobs, because they must all fit in
 	// one Raft log entry.
 	maxStoredSource = 4 << 20

@@ -26,7 +26,7 @@ func secretFunction() function.Function {
 	})
 }
 
-// deferSecret applies the rules for runtime names to a call to secret().
+// deferSecret treats a secret() call like a runtime name, with the same restrictions.
 func (e *expression) deferSecret(call *hclsyntax.FunctionCallExpr) {
 	e.runtime, e.secret = true, true
 	if e.opaque > 0 {

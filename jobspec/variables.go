@@ -247,8 +247,8 @@ func ParseVariables(src []byte, fileName string) (map[string]string, error) {
 	return out, nil
 }
 
-// Declared returns the variables that a task file declares, in source order. Callers use it to collect the variables'
-// values before they parse the file, so it only fails if src is not valid HCL.
+// Declared returns the variables that a task file declares, in source order. It only fails if src is not valid HCL,
+// because callers use it to collect variable values before parsing the file.
 func Declared(src []byte, fileName string) ([]api.Variable, error) {
 	p := newParser(src, fileName, nil)
 	body := p.parse()

@@ -20,15 +20,15 @@ type devices struct {
 	first  []int32      // index of each group's first device, followed by the total number of devices
 	kind   []int32      // kind of each group, as an index into kinds
 	left   []int16      // free capacity per device after this plan's placements, in thousandths
-	kinds  []deviceKind // distinct group kinds
+	kinds  []deviceKind // distinct kinds of device group
 	types  []deviceType // in order of first appearance across nodes
 
 	matches  lru[deviceMatch] // keyed by the request's device type and constraints
 	nodeFits *nodeFits        // nil until binpack needs it
 }
 
-// deviceMatch records which group kinds match a device request. If a constraint is invalid, err is set and nothing
-// matches.
+// deviceMatch records which kinds of device group match a device request. If a constraint is invalid, err is set and
+// nothing matches.
 type deviceMatch struct {
 	kinds []bool
 	err   error
@@ -45,7 +45,7 @@ type deviceType struct {
 	name    string
 	total   []int16 // number of devices
 	whole   []int16 // number of completely free devices
-	maxFree []int16 // most free capacity on any one device, in thousandths
+	maxFree []int16 // largest free capacity of any single device, in thousandths
 	free    []int32 // total free capacity, in thousandths
 }
 

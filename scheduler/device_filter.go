@@ -69,7 +69,7 @@ func deviceCondition(request *api.DeviceRequest) string {
 	return b.String()
 }
 
-// matching returns the group kinds that match the request. The result is cached using condition as the key.
+// matching returns the kinds of device group that match the request. The result is cached using condition as the key.
 func (d *devices) matching(condition string, request *api.DeviceRequest) deviceMatch {
 	if s, ok := d.matches.get(condition); ok {
 		return s

@@ -181,7 +181,7 @@ func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 	if p.memory > 0 {
 		affordable = min(affordable, max(memory, 0)*4*api.WholeDevice/p.memory)
 	}
-	var most [assumedAmounts]int64 // the corresponding limit for each task size.
+	var most [assumedAmounts]int64 // the corresponding limit for each task size
 	for i, q := range quarters() {
 		most[i] = affordable / q
 	}
@@ -193,8 +193,8 @@ func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 	}
 }
 
-// capUsable stores the usable device capacity for each task size. Free capacity is only usable as far as the node has
-// enough CPU and memory to go with it. If not even one task fits, the usable capacity is zero.
+// capUsable stores the usable device capacity for each task size. Usable capacity is limited by the node's free CPU and
+// memory. If not even one task fits, the usable capacity is zero.
 func capUsable(into []int64, sum int64, most *[assumedAmounts]int64, need int64) {
 	if sum == 0 {
 		return

@@ -83,7 +83,7 @@ func (r *request) requireDriver() {
 		})
 }
 
-// requireImages filters out the nodes that reserve one of the task's images for other namespaces.
+// requireImages filters out nodes on which any of the task's images is restricted to other namespaces.
 func (r *request) requireImages() {
 	if r.view.set("registries", func(n *api.Node) bool { return len(n.Access.Registries) > 0 }).empty() {
 		return

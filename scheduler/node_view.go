@@ -20,7 +20,7 @@ type view struct {
 	free        []api.Resources // free resources per node after this plan's placements
 	planned     []api.Resources // resources that this plan uses on each node
 	cpu, memory []float64       // reserved fraction of each node's CPU and memory
-	changes     []int32         // nodes that have changed, oldest change first
+	changes     []int32         // changed nodes, in order of modification
 	ratings     lru[*ratings]
 
 	// taken maps each port that this plan has assigned or reserved to the reason it is unavailable.

@@ -54,7 +54,7 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 	return e
 }
 
-// makeRoom records in e why slots are still vacant, and stops other instances if that would help.
+// makeRoom records in e why slots are still vacant, and stops other instances if that would free enough capacity.
 func (c *reconciler) makeRoom(r *request, slots []slot, e *api.Explanation) {
 	left := vacantSlots(slots)
 	first, as := &slots[left[0]], r
@@ -96,7 +96,8 @@ func (p *placer) next(r *request, slot uint32, avoid []int32) (node int, given g
 	return p.ranking.nextAvoiding(avoid)
 }
 
-// manyPlacements is the point at which fill allocates space for all remaining slots instead of growing the plan.
+// manyPlacements is the threshold at which fill preallocates the plan for all remaining slots instead of growing it
+// incrementally.
 const manyPlacements = 16
 
 // fill places instances in slots with the given vacant state until all are filled, no node fits, or the plan is full.

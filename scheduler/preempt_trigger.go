@@ -10,7 +10,7 @@ import (
 
 // preempt stops instances of lower-priority jobs to make room for instances that do not fit on any node. It also adds a
 // note to e saying what the job is waiting for. The callback returns the candidate nodes for the i-th instance.
-// Preemption can only make up for a lack of resources, so nodes that were rejected for other reasons are skipped. Tasks
+// Preemption only helps with insufficient resources, so nodes that were rejected for other reasons are skipped. Tasks
 // that request devices never trigger preemption.
 func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[int], e *api.Explanation) {
 	if !c.mayPreempt(r) {

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// quotaOf returns a namespace's quota. The quota's usage includes the jobs that this batch has already processed.
+// quotaOf returns a namespace's quota. The usage accounts for the jobs already processed in this batch.
 func (b *batch) quotaOf(namespace string) api.QuotaStatus {
 	if q, ok := b.quotas[namespace]; ok {
 		return q
@@ -24,7 +24,7 @@ func (c *reconciler) withinQuota(r *request, s *slot) bool {
 		old != nil && old.NodeOrdinal >= 0 && old.IsMovedBy(r.job.Version, ask, c.view.nodes[old.NodeOrdinal])
 }
 
-// quotaAllowsMove reports whether a drain can replace the slot's instance in the given order.
+// quotaAllowsMove reports whether the quota allows a drain to replace the slot's instance using the given update order.
 func (c *reconciler) quotaAllowsMove(r *request, s *slot, order string) bool {
 	switch {
 	case s.isUpdating(): // At this step, the drain only stops the canary and places nothing.
@@ -36,7 +36,7 @@ func (c *reconciler) quotaAllowsMove(r *request, s *slot, order string) bool {
 	return c.withinQuota(r, s)
 }
 
-// quotaAfterStops returns the quota as it will be once the task's stopping instances have been replaced.
+// quotaAfterStops returns the projected quota usage after the task's stopping instances have been replaced.
 func (c *reconciler) quotaAfterStops(r *request, slots []slot) api.QuotaStatus {
 	q := c.quota
 	for i := 0; q.Limited() && i < len(slots); i++ {
@@ -47,7 +47,7 @@ func (c *reconciler) quotaAfterStops(r *request, slots []slot) api.QuotaStatus {
 	return q
 }
 
-// quotaWithout returns q as it would be after the given instance has stopped.
+// quotaWithout returns q with the given instance's usage subtracted.
 func quotaWithout(q api.QuotaStatus, old *api.AllocationRow) api.QuotaStatus {
 	q.Used = q.Used.AddInstances(-1, old.Held)
 	return q
@@ -103,9 +103,9 @@ func (c *reconciler) reclaimQuota(r *request) {
 	}
 }
 
-// quotaFreedAt returns the log index at which each job last lost an instance that it still needs. It only includes jobs
-// that are subject to a quota. These jobs are processed first, so that a waiting job cannot take the quota that another
-// job has just freed in the middle of a stop-first update.
+// quotaFreedAt returns, for each job that is subject to a quota, the log index at which one of its slots was last
+// vacated. Jobs with a vacated slot are processed first. Otherwise, a waiting job could take the quota that another job
+// has temporarily freed during a stop-first update.
 func quotaFreedAt(s State, evaluations []*api.Evaluation) (freed map[string]uint64) {
 	for _, e := range evaluations {
 		if q := s.Quota(api.NamespaceOf(e.Job)); q.Limited() && len(evaluations) > 1 {

@@ -9,7 +9,7 @@ import (
 	"cube/api"
 )
 
-// Cluster is a State that can list its jobs.
+// Cluster extends State with the ability to list all jobs.
 type Cluster interface {
 	State
 	// Jobs yields the current version of each job, sorted by name.
@@ -19,7 +19,7 @@ type Cluster interface {
 // Relocation is a proposed move of an instance to another node.
 type Relocation struct {
 	Row  api.AllocationRow
-	To   int        // ordinal of the new node
+	To   int        // ordinal of the target node
 	Gain float64    // score improvement in points (1 point = 0.01)
 	Why  api.Reason // breakdown of the gain
 }
@@ -27,7 +27,7 @@ type Relocation struct {
 // Relocations is the result of Rebalance.
 type Relocations struct {
 	Moves    []Relocation // in execution order
-	More     bool         // there may be more moves after these
+	More     bool         // further moves may be possible
 	Examined int          // number of instances examined
 	Skipped  []Unmovable  // instances that cannot move, largest group first
 }
@@ -118,7 +118,7 @@ type option struct {
 	instance, to int // instance is -1 if there is no move
 	gain         float64
 	why          [3]float64
-	again        bool // again is set if an instance that this plan has already moved would benefit from moving again.
+	again        bool // set if an instance already moved by this plan would benefit from another move
 }
 
 // run plans moves greedily until none is worthwhile or the limit is reached. Each move can change the gain of the

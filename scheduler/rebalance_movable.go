@@ -18,7 +18,7 @@ func (h *search) addJob(job *api.Job) {
 		}
 	}
 	if len(rows) == 0 {
-		return // the job has ended or has not started yet
+		return // the job has finished or has not started yet
 	}
 	if why := h.unsettled(job, rows); why != "" {
 		h.skipped[why] += len(rows)

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// renameRecheck is the wakeup delay that keeps an evaluation open while a renamed task starts. Any change in health
-// wakes the evaluation earlier.
+// renameRecheck is how long to wait before rechecking a renamed task that is still starting. The timer only keeps the
+// evaluation open, since any health change wakes it sooner.
 const renameRecheck = time.Hour
 
 // stopRemoved stops the instances of tasks that are no longer in the job. If a task with routes was only renamed, its

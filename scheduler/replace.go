@@ -43,7 +43,7 @@ func (c *reconciler) replace(x replacement) bool {
 		c.stop(s.last, x.reason)
 		s.state = slotStopping
 	default:
-		// Use a copy of the slot for the placement, because the old instance still occupies the original.
+		// Use a copy of the slot for the placement, because the slot itself still refers to the old instance.
 		successor := *s
 		c.put(x.as, &successor, node, given).Beside = true
 		s.beside, s.next = nil, slotStarting

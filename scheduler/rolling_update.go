@@ -9,7 +9,7 @@ import (
 
 // updateProgress groups a task's slots by update status.
 type updateProgress struct {
-	underWay bool  // there are instances of an older version
+	underWay bool  // some instances still run an older version
 	current  int   // number of slots with an instance of the current version
 	unready  bool  // an instance of the current version is not healthy
 	busy     []int // slots in transition: their instance is starting, stopping, unhealthy or missing

@@ -14,7 +14,7 @@ func (c *reconciler) stopAll() {
 	c.stopInOrder(func(string) bool { return true }, api.NewReason(api.ReasonStoppedWithJob, by))
 }
 
-// stopUnwanted stops all instances that the job no longer needs. It is called before anything else.
+// stopUnwanted stops all instances that the job no longer needs. It is the first step in reconciliation.
 func (c *reconciler) stopUnwanted() {
 	removed := false
 	for i := range c.rows {

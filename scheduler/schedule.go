@@ -99,7 +99,7 @@ type Options struct {
 	MaxPlacements int
 	// Preempt lists the job types that may preempt lower-priority jobs if there is no room.
 	Preempt []api.JobType
-	// ReloadAtOnce plans all reloads immediately, ignoring max_parallel. Forecasts use it to get the end result.
+	// ReloadAtOnce plans all reloads immediately, ignoring max_parallel. Forecasts use it to compute the final state.
 	ReloadAtOnce bool
 	// Cache is optional. It speeds up repeated calls without affecting the plans.
 	Cache *Cache

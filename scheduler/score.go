@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// These constants define the weight of preferences, relative to an algorithm's own score, which is at most 1:
+// These constants weight placement preferences relative to the algorithm's base score, which is at most 1:
 //
 //	affinity of weight 100     1, so it outweighs any difference between two nodes' algorithm scores
 //	spread of weight 50        1 per instance with the same attribute value, so counts differ by at most one

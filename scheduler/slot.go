@@ -69,7 +69,7 @@ type occupants struct {
 	holder    *api.AllocationRow // current instance; the older one if two are running
 	successor *api.AllocationRow // replacement that runs alongside the holder
 	stopping  *api.AllocationRow // instance that was told to stop but has not exited yet
-	// lost is an instance that was told to stop but whose node is down. It is marked as lost when the plan is applied.
+	// lost is a stopping instance whose node is down. It is marked as lost when the plan is applied.
 	lost  *api.AllocationRow
 	ended *api.AllocationRow // most recently terminated instance
 }
@@ -219,7 +219,7 @@ func (c *reconciler) endedSlot(t *api.Task, number uint32, row *api.AllocationRo
 	return s
 }
 
-// rowsOf returns the job's rows starting at the first row for t.
+// rowsOf returns the job's rows, starting at the first row for t.
 func (c *reconciler) rowsOf(t *api.Task) []api.AllocationRow {
 	first, _ := slices.BinarySearchFunc(c.rows, t.Name, func(row api.AllocationRow, name string) int {
 		return cmp.Compare(row.Task, name)

@@ -19,7 +19,7 @@ type request struct {
 	fixed    []filter
 	others   []filter
 	feasible bitmap // nodes that pass all fixed filters
-	allowed  bitmap // nodes on which existing instances may stay
+	allowed  bitmap // nodes on which existing instances may keep running
 
 	dynamic  int  // number of dynamic ports
 	distinct bool // at most one instance per node
@@ -30,7 +30,7 @@ type request struct {
 	unchanged map[uint64]bool
 	// needsReload memoizes reconciler.needsReload by job version.
 	needsReload map[uint64]bool
-	// awaitsReload holds the outdated instances that the rolling update reloads instead of replacing them.
+	// awaitsReload holds the outdated instances that the rolling update will reload rather than replace.
 	awaitsReload map[api.ID]bool
 	// before is the request for the previous version of the task. It is set only while the deployment is on hold.
 	before  *request

@@ -3,8 +3,8 @@ package scheduler
 import "cube/api"
 
 // A reload is an in-place update that changes the files of a running instance (see api.NeedsReload). The instance is
-// outdated until the rolling update reaches its slot. The instance then counts as starting until the node reports that
-// the instance has stayed healthy.
+// considered outdated until the rolling update reaches its slot. After that, it counts as starting until the node
+// confirms that it is still healthy.
 
 // needsReload reports whether an in-place update would change the instance's files. It is always false for batch jobs,
 // which have no health status to wait for. The result is cached per version.
@@ -20,8 +20,8 @@ func (c *reconciler) needsReload(r *request, row *api.AllocationRow) bool {
 	return needs
 }
 
-// defersReload reports whether an in-place update is left to the rolling update. A disconnected instance is updated
-// immediately, because the deployment could not finish otherwise.
+// defersReload reports whether an in-place update must be deferred to the rolling update. A disconnected instance is
+// updated immediately, because the deployment could not finish otherwise.
 func (c *reconciler) defersReload(r *request, row *api.AllocationRow) bool {
 	return !c.options.ReloadAtOnce && c.needsReload(r, row) &&
 		(!row.Disconnected || c.state.Deployment(c.job.Name).OnHold(r.task.Name))

@@ -9,15 +9,15 @@ import (
 // volumeChoice decides where an unbound slot may write when several nodes have a volume with the same name. The first
 // placement binds the slot permanently, so these rules are filters rather than scores:
 //
-//   - An empty volume is ruled out while another one has data that no active job is bound to. This may be the slot's
+//   - An empty volume is excluded if another volume holds data that no active job is bound to. This may be the slot's
 //     own data, if the job was renamed or the servers lost their state.
-//   - Another job's volume is ruled out while there is an unbound volume.
+//   - Another job's volume is excluded if there is an unbound volume.
 //
 // If the choice is between an empty volume and a stopped job's data, both rules apply, and the user has to decide.
 type volumeChoice struct {
 	volume   string
 	orphaned []*api.Node       // nodes with data that no active job is bound to
-	unbound  []*api.Node       // nodes with an unbound volume that is available or worth waiting for
+	unbound  []*api.Node       // nodes with an unbound volume that is or may become available
 	empty    map[string]bool   // by node ID
 	otherJob map[string]string // maps node ID to the job that the volume is bound to
 }

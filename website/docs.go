@@ -10,7 +10,7 @@ import (
 type page struct {
 	URL      string
 	Title    string
-	Label    string // the title as the navigation shows it
+	Label    string // the title shown in the navigation
 	Summary  string
 	Group    string
 	Body     template.HTML
@@ -21,7 +21,7 @@ type page struct {
 	Previous, Next *page
 }
 
-// documentation is the result of rendering all pages. It never changes.
+// documentation holds all rendered pages. It is immutable.
 type documentation struct {
 	groups []group
 	pages  []*page // in reading order, with the commands last

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// view is the input of the templates in layout/pages.html.
+// view is the data passed to the templates in layout/pages.html.
 type view struct {
 	Title   string
 	UI      bool // whether this agent serves the web UI
@@ -69,7 +69,7 @@ func (s *Site) serveSearch(w http.ResponseWriter, r *http.Request, d *documentat
 	w.Header().Set("Vary", "Accept")
 	if strings.Contains(r.Header.Get("Accept"), "application/json") {
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(results) // This only fails if the browser has disconnected.
+		_ = json.NewEncoder(w).Encode(results) // This only fails if the client has disconnected.
 		return
 	}
 	s.serveUncached(w, http.StatusOK, d, "search", view{Title: "Search", Query: query, Results: results})
@@ -102,7 +102,7 @@ func (s *Site) serveUncached(w http.ResponseWriter, status int, d *documentation
 	}
 	w.Header().Set("Content-Type", contentType(".html"))
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // This only fails if the browser has disconnected.
+	_, _ = w.Write(body) // This only fails if the client has disconnected.
 }
 
 func (s *Site) execute(d *documentation, template string, v view) ([]byte, error) {

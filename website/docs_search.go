@@ -74,7 +74,7 @@ func searchTerms(query string) (terms []string) {
 	return slices.Compact(terms)
 }
 
-// search returns the best sections that contain all words of the query. The result is never nil.
+// search returns the highest-ranked sections that contain all words of the query. The result is never nil.
 func (index searchIndex) search(query string) []searchResult {
 	terms, phrase := searchTerms(query), normalize(query)
 	type match struct {
@@ -133,7 +133,7 @@ func (s *indexedSection) score(terms []string, phrase string) (total float64) {
 		total += 8
 	}
 	if s.page.Parent != nil {
-		total *= 0.8 // A guide is a better answer than the many command pages whose titles contain the same word.
+		total *= 0.8 // Rank guides above command pages, many of which have the same word in their titles.
 	}
 	return total
 }

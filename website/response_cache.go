@@ -22,8 +22,8 @@ type resource struct {
 	plain, gzipped []byte
 }
 
-// resourceCache holds the resources that have been requested. Failures aren't cached, so requests for made-up names
-// can't make the cache grow.
+// resourceCache holds the resources that have been requested. Failures aren't cached, so requests for nonexistent files
+// can't grow the cache.
 type resourceCache struct {
 	mu     sync.Mutex
 	byName map[string]*resource

@@ -29,7 +29,7 @@ const (
 
 var (
 	errNoKey    = errors.New("this agent has no gossip key yet")
-	errWrongKey = errors.New("the peer has a different gossip key or founding key")
+	errWrongKey = errors.New("the peer has a different gossip key or bootstrap key")
 )
 
 // keyring returns the current keys. The first key is used for encryption.
@@ -109,7 +109,7 @@ func (c *encryptedConn) acceptHandshake() error {
 	if _, err := c.Conn.Write(c.salts[saltSize:]); err != nil {
 		return err
 	}
-	// An empty record lets the other side tell a wrong key from a broken connection.
+	// An empty record lets the peer distinguish a wrong key from a broken connection.
 	return c.writeRecord(nil)
 }
 

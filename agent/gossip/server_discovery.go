@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// maxDiscoveryAnswer limits the size of a discovery response. It fits more server addresses than any cluster should
-// need.
+// maxDiscoveryAnswer limits the size of a discovery response. It is large enough for the server addresses of any
+// realistic cluster.
 const maxDiscoveryAnswer = 1024
 
 // DiscoverServers asks the agents at the given gossip addresses for the RPC addresses of their servers, and returns the
@@ -74,5 +74,5 @@ func (p *Pool) askForServers(target string) ([]string, error) {
 }
 
 func answerDiscovery(w io.Writer, servers []string) {
-	_, _ = io.WriteString(w, strings.Join(servers, " ")+"\n") // the other side retries if this fails
+	_, _ = io.WriteString(w, strings.Join(servers, " ")+"\n") // the peer retries if this fails
 }

@@ -21,7 +21,7 @@ const (
 	maxAnswer      = 64 << 10
 )
 
-// ErrWaiting means that nobody has entered the machine's join code yet.
+// ErrWaiting indicates that the machine's join code has not been entered yet.
 var ErrWaiting = errors.New("waiting to be accepted")
 
 // Joiner gets a certificate for a server or client. It is not safe for concurrent use.

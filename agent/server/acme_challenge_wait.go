@@ -18,10 +18,10 @@ const (
 // because all edges initially appear disconnected to a new leader.
 func (s *Server) awaitEdges(ctx context.Context) {
 	deadline := time.Now().Add(challengeWait)
-	recent := map[uint64]bool{} // other orders keep changing the set, so accept any version from now on
+	recent := map[uint64]bool{} // other orders keep changing the set, so accept the current or any later version
 	for {
 		snapshot := s.machine.Snapshot()
-		acknowledged, _ := s.connectedEdges(snapshot) // ctx ends if leadership is lost
+		acknowledged, _ := s.connectedEdges(snapshot) // ctx is canceled if leadership is lost
 		var behind []string
 		for n := range snapshot.Nodes() {
 			if n.Edge == nil || n.Status != api.NodeReady {

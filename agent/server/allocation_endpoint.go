@@ -21,7 +21,7 @@ func allocations(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow]) []*ap
 	return out
 }
 
-// allocationPage is like allocations, but returns only the rows that q selects. Without a limit, it refuses to return
+// allocationPage is like allocations, but returns only the rows that q selects. Without a limit, it fails if there are
 // more than api.MaxPageSize rows. It doesn't truncate the list, because the caller would assume that it is complete.
 func allocationPage(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow], q api.Query) ([]*api.Allocation, error) {
 	var page []api.AllocationRow

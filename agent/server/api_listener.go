@@ -9,8 +9,8 @@ import (
 	"cube/internal/identity"
 )
 
-// APIListener returns the TLS connections on the RPC port that ask for the HTTP API. The clients have not been
-// authenticated. The caller must serve or close the listener.
+// APIListener returns a listener for TLS connections to the RPC port that request the HTTP API. The clients have not
+// been authenticated. The caller must serve or close the listener.
 func (s *Server) APIListener() net.Listener { return s.apiConns }
 
 // APITLS returns a configuration for serving the HTTP API on another port with this server's certificate.

@@ -51,7 +51,7 @@ func evaluationView(s *fsm.Snapshot, e *api.Evaluation) *api.EvaluationView {
 	return v
 }
 
-// pageOf returns the part of a list that q selects.
+// pageOf returns the page of a list selected by q.
 func pageOf[T any](all []T, q api.Query) []T {
 	all = all[min(q.Offset, len(all)):]
 	return all[:min(cmp.Or(q.Limit, api.DefaultPageSize), len(all))]

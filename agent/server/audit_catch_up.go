@@ -41,7 +41,7 @@ func (s *Server) fetchAuditLines(ctx context.Context, written uint64, tail fsm.A
 		if ctx.Err() != nil || !allAnswered && !impatient {
 			return errAuditBehind
 		}
-		s.logger.Error("no reachable server has these audit entries", "first", after+1, "last", oldest.Start())
+		s.logger.Error("failed to fetch missing audit entries", "first", after+1, "last", oldest.Start())
 	}
 	_, err := s.audit.write(oldest, true)
 	return err

@@ -27,7 +27,7 @@ func (s *Server) recordFailure(ctx context.Context, e *api.AuditEntry, err error
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peerCallTimeout)
 	defer cancel()
 	if err := s.recordChange(ctx, &failure); err != nil {
-		s.logger.Warn("cannot record a failed request in the audit log", "action", e.Action, "error", err)
+		s.logger.Warn("failed to record a request failure in the audit log", "action", e.Action, "error", err)
 	}
 }
 

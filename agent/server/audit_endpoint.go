@@ -31,7 +31,7 @@ func (s *Server) AuditEntries(ctx context.Context, q api.AuditQuery) (*api.Audit
 			return nil, fmt.Errorf("server %s: %w", s.cfg.Name, err)
 		}
 		if incomplete != nil {
-			page.Warnings = []string{fmt.Sprintf("server %s has not written all entries: %s", s.cfg.Name, incomplete)}
+			page.Warnings = []string{fmt.Sprintf("audit log on server %s is incomplete: %s", s.cfg.Name, incomplete)}
 		}
 	}
 	if q.After == nil && (q.Result == "" || q.Result == api.AuditDenied) {
@@ -46,7 +46,8 @@ func (s *Server) addRefusals(ctx context.Context, page *api.AuditPage, q api.Aud
 	for _, refusals := range askAllServers(s, func(name string, p api.AccessPeer) *api.AuditPage {
 		refusals, err := p.Refusals(ctx, &q)
 		if err != nil {
-			return &api.AuditPage{Warnings: []string{fmt.Sprintf("requests denied by %s are missing: %s", name, err)}}
+			return &api.AuditPage{Warnings: []string{
+				fmt.Sprintf("failed to fetch denied requests from server %s: %s", name, err)}}
 		}
 		return refusals
 	}) {
@@ -98,8 +99,8 @@ func (s *Server) VerifyAudit(ctx context.Context) (*api.AuditVerification, error
 	return &api.AuditVerification{Head: head, Servers: copies}, nil
 }
 
-// VerifyAuditCopy implements api.AccessPeer. The head comes from the leader, so an attacker gains nothing by rewriting
-// this server's state along with its files.
+// VerifyAuditCopy implements api.AccessPeer. The head comes from the leader, so tampering is detected even if an
+// attacker rewrites both this server's state and its files.
 func (s *Server) VerifyAuditCopy(ctx context.Context, head *api.AuditHead) (*api.AuditCopy, error) {
 	tail, err := s.awaitAuditFiles(ctx, head.Seq)
 	if err != nil {

@@ -133,7 +133,7 @@ func auditFields(pairs ...any) string {
 	return strings.Join(fields, " ")
 }
 
-// credentialPattern matches tokens and invitations, which users sometimes paste where a name belongs.
+// credentialPattern matches tokens and invitations, which users sometimes paste into name fields by mistake.
 var credentialPattern = regexp.MustCompile(`(cube_|cube1-\w{20,}-)[\w-]{16,}`)
 
 func auditText(text string, limit int) string {

@@ -36,7 +36,7 @@ func newAuditFiles(cfg *Config) *auditFiles {
 }
 
 // write appends the entries of tail that are missing from the files, and returns the Seq at which the files previously
-// ended. Unless skip is set, it returns errAuditBehind rather than leave a gap.
+// ended. Unless skip is set, it returns errAuditBehind instead of leaving a gap.
 func (f *auditFiles) write(tail fsm.AuditTail, skip bool) (uint64, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -81,7 +81,7 @@ func (s *Server) writeAuditFiles(ctx context.Context) error {
 
 func (s *Server) writeRefusals(ctx context.Context) error {
 	s.audit.refusals.Run(ctx, func(err error) {
-		s.logger.Error("failed to write refused requests to the audit log", "error", err)
+		s.logger.Error("failed to write denied requests to the audit log", "error", err)
 	})
 	return nil
 }

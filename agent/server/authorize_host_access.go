@@ -120,7 +120,7 @@ func (c *hostCheck) instance(row api.AllocationRow) error {
 	return nil
 }
 
-// forbiddenVersions returns the versions of a job that the caller could not submit.
+// forbiddenVersions returns the versions of a job that the caller is not authorized to submit.
 func (c *hostCheck) forbiddenVersions(name string) (versions []uint64) {
 	for _, j := range c.snapshot().Versions(name) {
 		if c.newVersion(j) != nil {

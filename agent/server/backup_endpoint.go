@@ -4,13 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"fmt"
 	"sync"
-	"time"
 
 	"cube/agent/server/backup"
 	"cube/api"
-	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/seal"
 )
@@ -69,7 +66,7 @@ func (s *Server) RestoreBackup(ctx context.Context, name string, o api.RestoreOp
 		return err
 	}
 	keys := []*seal.Key{own}
-	if key, err := seal.ParseRecoveryKey(o.RecoveryKey); err == nil { // restore reports a key that is malformed
+	if key, err := seal.ParseRecoveryKey(o.RecoveryKey); err == nil { // malformed keys are reported by restore
 		keys = append(keys, key)
 	}
 	snapshot, signed, err := backup.Fetch(ctx, s.cfg.Backups, name, keys)
@@ -106,39 +103,4 @@ func (s *Server) backupLoops(l *leadership) (loops []*backup.Loop) {
 		loops = append(loops, backup.NewLoop(target, source, s.logger.Named("backup")))
 	}
 	return loops
-}
-
-// BackupStatus returns the status of each backup block. Only the leader knows more than the configuration.
-// Addresses and errors describe the operator's infrastructure, so they are hidden unless the caller in ctx can read all
-// namespaces.
-func (s *Server) BackupStatus(ctx context.Context) (targets []api.BackupTarget) {
-	l := s.leadership.Load()
-	for i, t := range s.cfg.Backups {
-		status := api.BackupTarget{To: t.To, Every: t.Every, Unknown: true}
-		if l != nil {
-			status = l.backups[i].Status()
-		}
-		if !api.PermissionsFrom(ctx).SeesAll() {
-			status.To = fmt.Sprint("store ", i+1)
-			if status.Error != "" {
-				status.Error = "ask an operator for the details"
-			}
-		}
-		targets = append(targets, status)
-	}
-	return targets
-}
-
-// addBackups adds the backup blocks and their problems to a status.
-func (s *Server) addBackups(ctx context.Context, out *api.ClusterStatus) {
-	out.Backups = s.BackupStatus(ctx)
-	l := s.leadership.Load()
-	if l == nil {
-		return
-	}
-	for _, t := range out.Backups {
-		if p, ok := wording.BackupProblem(s.cfg.Name, t, l.since, time.Now()); ok {
-			out.Problems = append(out.Problems, p)
-		}
-	}
 }

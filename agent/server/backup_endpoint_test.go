@@ -107,7 +107,7 @@ func TestBackupsSurviveStoreOutage(t *testing.T) {
 		m.wantBackupProblem(api.SeverityError, "The last verified backup is from 2000-01-01 00:20 UTC.")
 		wantFiles(flaky+"-away", 3)
 		_, err := m.backups().Latest()
-		wantWords(t, err, "cannot tell which backup is the latest")
+		wantWords(t, err, "failed to find the latest backup")
 
 		if err := os.Rename(flaky+"-away", flaky); err != nil {
 			t.Fatal(err)
@@ -118,7 +118,7 @@ func TestBackupsSurviveStoreOutage(t *testing.T) {
 		wantFiles(steady, 5)
 		wantFiles(flaky, 3)
 		// One store has all 61 backups of the hour, and the other has missed 10.
-		for text, want := range map[string]int{"backup failed": 1, "backups work again": 1, "verified a backup": 112} {
+		for text, want := range map[string]int{"backup failed": 1, "backup succeeded": 1, "verified a backup": 112} {
 			if got := log.count(text); got != want {
 				t.Errorf("%q was logged %d times, want %d", text, got, want)
 			}

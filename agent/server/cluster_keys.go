@@ -90,8 +90,8 @@ func shareClusterKey(clusterKey *seal.Key, m *api.MemberKey) error {
 	return err
 }
 
-// newTrust creates the keys of a new cluster. All founding servers must be reachable, because any of them could become
-// the next leader and would then need the cluster key.
+// newTrust creates the keys of a new cluster. All servers that bootstrap it must be reachable, because any of them
+// could become the next leader and would then need the cluster key.
 func (s *Server) newTrust(ctx context.Context) (*fsm.TrustState, error) {
 	clusterKey, now := seal.NewKey(), time.Now().UTC()
 	gossip := api.GossipKeys{Current: loops.NewGossipKey(clusterKey), Changed: now}
@@ -100,11 +100,11 @@ func (s *Server) newTrust(ctx context.Context) (*fsm.TrustState, error) {
 		return nil, err
 	}
 	out := &fsm.TrustState{Trust: trust}
-	for _, founder := range s.node.Servers() {
-		id, peer := string(founder.ID), s.cfg.Credentials.Self()
+	for _, server := range s.node.Servers() {
+		id, peer := string(server.ID), s.cfg.Credentials.Self()
 		if id != s.cfg.ID {
-			if peer, err = s.greet(ctx, id, string(founder.Address)); err != nil {
-				return nil, fmt.Errorf("waiting for all founding servers: %w", err)
+			if peer, err = s.greet(ctx, id, string(server.Address)); err != nil {
+				return nil, fmt.Errorf("waiting for all servers that bootstrap the cluster: %w", err)
 			}
 		}
 		m := api.MemberKey{ID: id, Role: api.RoleServer, Name: s.serverName(id), PublicKey: peer.PublicKey,

@@ -16,14 +16,14 @@ const (
 	// restRatio is how long to reuse a result, as a multiple of the time it took to compute. This limits the
 	// computation to 5% of a core.
 	restRatio = 20
-	// slowComputation is the duration from which a computation moves to the background. Users notice longer delays.
+	// slowComputation is the threshold at which a computation is moved to the background. Users notice longer delays.
 	slowComputation = 100 * time.Millisecond
 )
 
-// throttled holds the result of a computation whose cost grows with the cluster.
+// throttled caches the result of a computation whose cost grows with the cluster.
 type throttled[T any] struct {
-	computing chan struct{}              // holds a value during a computation
-	refreshes chan func(context.Context) // work for run
+	computing chan struct{}              // semaphore held while computing
+	refreshes chan func(context.Context) // refreshes queued for the run method
 	latest    atomic.Pointer[timedResult[T]]
 }
 
@@ -65,13 +65,13 @@ func (t *throttled[T]) get(ctx context.Context, index uint64, mayLag bool, compu
 	return v, nil
 }
 
-// getWithoutDelay is like get, but if the result may lag and was slow to compute, it returns the latest result however
-// old it is, and leaves the refresh to run. The context passed to compute is only canceled when run must return.
+// getWithoutDelay is like get, but if the result may lag and was slow to compute, it returns the cached result
+// regardless of its age and triggers a background refresh. The context passed to compute is only canceled on shutdown.
 func (t *throttled[T]) getWithoutDelay(ctx context.Context, index uint64, mayLag bool,
 	compute func(context.Context) T) (T, error) {
 	r := t.latest.Load()
 	if r == nil || !mayLag || r.took < slowComputation {
-		// Other callers share the result, so it must be complete even if this one gives up.
+		// Other callers share the result, so finish computing it even if this request is canceled.
 		return t.get(ctx, index, mayLag, func() T { return compute(context.WithoutCancel(ctx)) })
 	}
 	if !r.reusable(index, mayLag) && len(t.computing) == 0 {
@@ -80,13 +80,13 @@ func (t *throttled[T]) getWithoutDelay(ctx context.Context, index uint64, mayLag
 		}
 		select {
 		case t.refreshes <- refresh:
-		default: // Another caller has already asked for a refresh.
+		default: // Another caller has already requested a refresh.
 		}
 	}
 	return r.value, nil
 }
 
-// run performs the refreshes that getWithoutDelay asks for, until ctx is done.
+// run performs the background refreshes requested by getWithoutDelay until ctx is done.
 func (t *throttled[T]) run(ctx context.Context) error {
 	for {
 		select {

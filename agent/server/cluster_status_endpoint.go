@@ -19,7 +19,7 @@ import (
 // interactive, and a server that slow is unhealthy anyway.
 const statusTimeout = time.Second
 
-// statusRefresh is the longest time that a query for the cluster status blocks. See api.Operator.
+// statusRefresh is the maximum time that a cluster status query can block. See api.Operator.
 const statusRefresh = 2 * time.Second
 
 // ClusterStatus implements api.Operator. It queries the health of every server.

@@ -37,7 +37,7 @@ type Config struct {
 	// Dev runs a single throwaway server. It uses relaxed Raft timers, skips fsync, and rejects other servers.
 	Dev bool
 
-	// MeasureHost is optional. It reports on the server's machine for Server.Diagnose.
+	// MeasureHost is optional. It collects host facts for Server.Diagnose.
 	MeasureHost func(context.Context, api.HostQuery) api.HostFacts
 
 	Membership Membership

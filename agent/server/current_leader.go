@@ -18,7 +18,7 @@ type leaderView struct {
 	mu    sync.Mutex
 	id    string
 	addr  string
-	since time.Time // when this leader was first seen, or when the last one was lost
+	since time.Time // when the leader was first seen; if there is none, when it was lost
 	seen  bool      // whether there has been a leader since this server started
 }
 
@@ -41,7 +41,7 @@ func (v *leaderView) get() (id, addr string, since time.Time) {
 	return v.id, v.addr, v.since
 }
 
-// seenWithin reports whether there is a leader, or was one less than d ago.
+// seenWithin reports whether this server has had a known leader within the last d.
 func (v *leaderView) seenWithin(d time.Duration) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -89,8 +89,8 @@ func (s *Server) Deployment(ctx context.Context, id string, q api.Query) (*api.D
 	})
 }
 
-// SteerDeployment implements api.Deployments.
-func (s *Server) SteerDeployment(ctx context.Context, id string, o api.DeploymentAction,
+// ChangeDeployment implements api.Deployments.
+func (s *Server) ChangeDeployment(ctx context.Context, id string, o api.DeploymentAction,
 	w api.WriteMeta) (*api.DeploymentView, error) {
 	p := api.PermissionsFrom(ctx)
 	if err := s.checkWrite(w); err != nil {
@@ -108,7 +108,7 @@ func (s *Server) SteerDeployment(ctx context.Context, id string, o api.Deploymen
 		return nil, err
 	}
 	w = about(w, d.Job, auditFields("action", o.Action, "version", d.Version))
-	if _, err := s.proposer.apply(&fsm.SteerDeployment{ID: d.ID, DeploymentAction: o}, userOrigin(w)); err != nil {
+	if _, err := s.proposer.apply(&fsm.ChangeDeployment{ID: d.ID, DeploymentAction: o}, userOrigin(w)); err != nil {
 		return nil, err
 	}
 	snapshot := s.machine.Snapshot()

@@ -3,23 +3,12 @@ package server
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"cube/api"
 	"cube/api/doctor"
 	"cube/fsm"
-)
-
-const (
-	// factsTimeout is how long one agent has to respond. Agents give up on Docker and on registries sooner than this.
-	factsTimeout = 10 * time.Second
-	// doctorTimeout is the time after which no more nodes are asked.
-	doctorTimeout = 45 * time.Second
-	// maxConcurrentFacts is the number of nodes that are asked at once. If each takes a second, 5,000 nodes still fit
-	// into doctorTimeout.
-	maxConcurrentFacts = 128
 )
 
 // Diagnose implements api.Doctor. Without a leader, it only checks the nodes that are connected to this server.
@@ -67,7 +56,7 @@ func (s *Server) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.Doctor
 	return report, nil
 }
 
-// knownFacts returns the facts that this server has without asking other agents.
+// knownFacts returns the facts that are available locally, without querying other agents.
 func (s *Server) knownFacts(ctx context.Context, snapshot *fsm.Snapshot, status *api.ClusterStatus) *doctor.Facts {
 	f := &doctor.Facts{Now: time.Now(), Dev: s.cfg.Dev, Status: status, Self: s.cfg.ID}
 	members, _ := s.Members(ctx) // never fails
@@ -97,115 +86,12 @@ func (s *Server) knownFacts(ctx context.Context, snapshot *fsm.Snapshot, status 
 	return f
 }
 
-// reachableWorker returns a client for a node, or nil if the node has no session. The cluster status already reports
-// such a node.
+// reachableWorker returns a client for a node, or nil if the node has no session. Disconnected nodes are already
+// reported in the cluster status.
 func (s *Server) reachableWorker(node string) api.Worker {
 	w, err := s.workerOf(node)
 	if err != nil {
 		return nil
 	}
 	return w
-}
-
-func (s *Server) askServer(ctx context.Context, m *doctor.Machine) {
-	get := s.ServerFacts
-	if m.ID != s.cfg.ID {
-		get = s.peer(m.ID).ServerFacts
-	}
-	askMachine(ctx, m, func(ctx context.Context) (*api.MachineFacts, error) { return get(ctx, &struct{}{}) })
-}
-
-// askNodes fills in the facts of all nodes for which workerOf returns a client.
-func askNodes(ctx context.Context, nodes []doctor.Machine, images map[string][]api.JobImage,
-	workerOf func(node string) api.Worker) {
-	deadline := time.Now().Add(doctorTimeout)
-	slots := make(chan struct{}, maxConcurrentFacts)
-	var all sync.WaitGroup
-	for i := range nodes {
-		m := &nodes[i]
-		w := workerOf(m.ID)
-		if w == nil {
-			continue
-		}
-		slots <- struct{}{}
-		if m.OutOfTime = ctx.Err() != nil || time.Now().After(deadline); m.OutOfTime {
-			<-slots
-			continue
-		}
-		all.Go(func() {
-			defer func() { <-slots }()
-			r := api.FactsRequest{Images: images[m.ID]}
-			askMachine(ctx, m, func(ctx context.Context) (*api.MachineFacts, error) { return w.Facts(ctx, &r) })
-			if m.Facts != nil {
-				m.Facts.LimitForNode(r)
-			}
-		})
-	}
-	all.Wait()
-}
-
-// askMachine records a machine's response, and when it was requested and received.
-func askMachine(ctx context.Context, m *doctor.Machine, get func(context.Context) (*api.MachineFacts, error)) {
-	const maxError = 300 // bytes
-	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
-	defer cancel()
-	m.Asked = time.Now()
-	facts, err := get(ctx)
-	m.Answered = time.Now()
-	switch {
-	case err == nil:
-		m.Facts = facts
-	case ctx.Err() != nil:
-		m.Error = "no response within " + factsTimeout.String()
-	default:
-		m.Error = api.Shorten("request failed: "+err.Error(), maxError)
-	}
-}
-
-// imageChecks says which node looks up which images in their registries.
-type imageChecks struct {
-	byNode  map[string][]api.JobImage
-	omitted int // number of images whose nodes all had too many others to check
-}
-
-// assignImageChecks picks one node for each image and namespace. The node must be running the image. Such a node has
-// the right registry login, and learns nothing about jobs that run elsewhere.
-func assignImageChecks(snapshot *fsm.Snapshot, reachable func(node string) bool) imageChecks {
-	type use struct{ image, namespace string }
-	out, assigned := imageChecks{byNode: map[string][]api.JobImage{}}, map[use]bool{}
-	for j := range snapshot.Jobs() {
-		for row := range snapshot.JobRows(j.Name) {
-			t := j.Task(row.Task)
-			if t == nil || row.Phase != api.PhaseRunning || row.Desired != api.DesiredRun || row.Version != j.Version {
-				continue
-			}
-			for _, image := range fixedImages(t) {
-				key := use{image, api.NamespaceOf(j.Name)}
-				if assigned[key] || !reachable(row.Node) {
-					continue
-				}
-				if assigned[key] = len(out.byNode[row.Node]) < api.MaxImageChecks; assigned[key] {
-					out.byNode[row.Node] = append(out.byNode[row.Node], api.JobImage{Image: image, Job: j.Name})
-				}
-			}
-		}
-	}
-	for _, ok := range assigned {
-		if !ok {
-			out.omitted++
-		}
-	}
-	return out
-}
-
-// fixedImages returns the images of a task, its sidecars and its hooks. It omits images that differ between nodes or
-// come from the cluster's own store.
-func fixedImages(t *api.Task) []string {
-	images := []string{t.Image}
-	for i := range t.Parts {
-		images = append(images, t.Parts[i].Image)
-	}
-	return slices.DeleteFunc(images, func(name string) bool {
-		return name == "" || strings.Contains(name, "${") || api.IsClusterImage(name)
-	})
 }

@@ -131,7 +131,7 @@ func routedNames(ingress *api.Ingress) (names []api.FollowedName) {
 }
 
 // connectedEdges returns the versions that each connected edge has acknowledged, by node ID. It only works on the
-// leader, whose session directory signals its Changed notifier when the versions change.
+// leader. The session directory's Changed notifier fires when the versions change.
 func (s *Server) connectedEdges(snapshot *fsm.Snapshot) (map[string]api.EdgeVersions, error) {
 	t, err := s.currentLeadership()
 	if err != nil {

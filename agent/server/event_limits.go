@@ -30,9 +30,9 @@ func defaultJournalLimits() journalLimits {
 
 type pacedEventsKey struct{}
 
-// WithPacedEvents returns a context for event streams that people read, such as those of the web UI. Such a stream gets
-// at most one batch per pacedInterval, so its cost is bounded even in a busy cluster. It therefore doesn't count toward
-// the reader limits. The caller must limit the number of these streams.
+// WithPacedEvents returns a context for event streams that are displayed to users, such as those of the web UI. Such a
+// stream gets at most one batch per pacedInterval, so its cost is bounded even in a busy cluster. It therefore doesn't
+// count toward the reader limits. The caller must limit the number of these streams.
 func WithPacedEvents(ctx context.Context) context.Context {
 	return context.WithValue(ctx, pacedEventsKey{}, true)
 }

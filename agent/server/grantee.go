@@ -51,7 +51,7 @@ func (s *Server) resolveLocalUser(ctx context.Context, text string) (api.Caller,
 		return api.Caller{}, api.Errorf(api.CodeNotFound, "server %.80q not found. See 'cube server members'", server)
 	case len(ids) > 1:
 		return api.Caller{}, api.Errorf(api.CodeAmbiguous,
-			"a local user belongs to one server: use unix:%.40s@SERVER with the server's name or full ID", name)
+			"local users are specific to a server: use unix:%.40s@SERVER with the server's name or full ID", name)
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerCallTimeout)
 	defer cancel()
@@ -72,7 +72,7 @@ func (s *Server) LookupUser(_ context.Context, name *string) (*api.LocalUser, er
 	}
 	n, err := strconv.ParseUint(id, 10, 32)
 	if err != nil {
-		return nil, api.Errorf(api.CodeNotFound, "no local user is named %.40q: check the name, or use the numeric ID",
+		return nil, api.Errorf(api.CodeNotFound, "local user %.40q not found: check the name, or use the numeric ID",
 			*name)
 	}
 	uid := int(n)

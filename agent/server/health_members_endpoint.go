@@ -54,7 +54,7 @@ func (s *Server) Members(context.Context) ([]api.Member, error) {
 		if m := &out[i]; m.Role == api.RoleServer {
 			// The recorded error may be stale, because followers don't connect to each other and so never clear it.
 			// Report it only if there is no leader or gossip confirms the incompatibility.
-			if leader.ID == "" || !fsm.Compatible(m.StateVersions, s.requiredRules()) {
+			if leader.ID == "" || !fsm.Compatible(m.StateVersions, s.requiredFSMVersion()) {
 				m.Incompatible = s.incompatible.reason(m.ID)
 			}
 			m.Leader, m.Voter = m.ID == leader.ID, voters[m.ID]

@@ -11,7 +11,7 @@ import (
 )
 
 // assignedImage returns the requested image if the node needs it for one of its live allocations. The image is looked
-// up in the allocation's namespace, so a digest alone gives no access to anything.
+// up in the allocation's namespace, so a digest alone doesn't grant access.
 func (s *Server) assignedImage(ctx context.Context, r api.ImageRequest) (*api.Image, error) {
 	if err := s.awaitState(ctx, r.Index); err != nil {
 		return nil, err
@@ -19,7 +19,7 @@ func (s *Server) assignedImage(ctx context.Context, r api.ImageRequest) (*api.Im
 	snapshot := s.machine.Snapshot()
 	row, ok := snapshot.Row(r.Allocation)
 	if !ok || row.Node == r.Node && !row.Live() {
-		return nil, api.Errorf(api.CodeNotFound, "the instance has ended")
+		return nil, api.Errorf(api.CodeNotFound, "the instance is no longer running")
 	}
 	var image *api.Image
 	if t := taskOf(snapshot, &row); row.Node == r.Node && t != nil && slices.Contains(t.ImageDigests(), r.Image) {
@@ -44,7 +44,7 @@ func (s *Server) ImageManifest(ctx context.Context, r api.ImageRequest) (*api.Im
 	return &image.ImageManifest, nil
 }
 
-// OpenImageBlob implements api.ImageSource. If this server lacks the blob, it first copies it from another server.
+// OpenImageBlob implements api.ImageSource. A missing blob is first fetched from another server.
 func (s *Server) OpenImageBlob(ctx context.Context, r api.ImageRequest, digest string) (io.ReadCloser, error) {
 	image, err := s.assignedImage(ctx, r)
 	if err != nil {
@@ -65,7 +65,7 @@ func (s *Server) OpenImageBlob(ctx context.Context, r api.ImageRequest, digest s
 	stream, err := s.blobs.OpenBlob(imagestore.Key{Namespace: image.Namespace, Digest: digest})
 	if err != nil {
 		end()
-		// If the file has just disappeared, the node's next attempt repairs it.
+		// If the file was just removed, it is fetched again when the node retries.
 		return nil, api.Errorf(api.CodeUnavailable, "server %s cannot read the image: %v", s.cfg.Name, err)
 	}
 	return imagestore.EndOnStall(stream, end), nil

@@ -10,7 +10,6 @@ import (
 	"cube/agent/server/imagestore"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/ociarchive"
 )
 
 // ListImages implements api.Images.
@@ -61,7 +60,7 @@ func (s *Server) BeginImagePush(ctx context.Context, p api.ImagePush) ([]api.Blo
 	return missing, err
 }
 
-// howToFreeSpace names the namespace's largest unused images.
+// howToFreeSpace returns a hint that lists the namespace's largest unused images.
 func howToFreeSpace(snapshot *fsm.Snapshot, namespace string) string {
 	users := snapshot.ImageUsers()
 	unused := slices.DeleteFunc(slices.Collect(snapshot.Images()), func(i *api.Image) bool {
@@ -130,29 +129,6 @@ func (s *Server) CommitImage(ctx context.Context, p api.ImagePush, w api.WriteMe
 	return nil, api.Errorf(api.CodeConflict, "the image was deleted right after the push")
 }
 
-// checkImageConfig verifies that the manifest lists exactly the layers in the image's configuration, and returns the
-// image's architecture. Nodes reuse the layers that their engine already has. Without this check, an image could
-// include another namespace's layer just by naming its digest.
-func (s *Server) checkImageConfig(p api.ImagePush) (architecture string, err error) {
-	file, err := s.blobs.OpenBlob(imagestore.Key{Namespace: p.Namespace, Digest: p.Digest()})
-	if err != nil {
-		return "", err
-	}
-	defer file.Close()
-	text, err := io.ReadAll(file)
-	if err != nil {
-		return "", err
-	}
-	config, err := ociarchive.ParseConfig(text)
-	if err != nil {
-		return "", err
-	}
-	if !slices.EqualFunc(p.Layers, config.RootFS.Layers, func(b api.Blob, d string) bool { return b.Digest == d }) {
-		return "", api.Errorf(api.CodeInvalid, "the list of layers does not match the image's configuration")
-	}
-	return config.Architecture, nil
-}
-
 // DeleteImage implements api.Images.
 func (s *Server) DeleteImage(ctx context.Context, r api.ImageRemoval, w api.WriteMeta) error {
 	if err := s.checkImageWrite(ctx, r.Namespace, w); err != nil {
@@ -162,8 +138,8 @@ func (s *Server) DeleteImage(ctx context.Context, r api.ImageRemoval, w api.Writ
 	if r.Image == "" || len(r.Image) > maxName {
 		return api.Errorf(api.CodeInvalid, "invalid image %.80q: use a name and a tag, or a digest", r.Image)
 	}
-	// End the leases of a recent push while the image is still in the state. Otherwise, its blobs would stay until the
-	// leases expire.
+	// Release the leases from a recent push while the image is still in the state. Otherwise, its blobs would stay
+	// until the leases expire.
 	if err := s.sweepBlobs(ctx); err != nil {
 		return err
 	}

@@ -9,10 +9,7 @@ import (
 	"cube/fsm"
 )
 
-// architectureAttribute is the node attribute that must match an image's architecture.
-const architectureAttribute = "attr.cpu.arch"
-
-// purpose says what will be done with a submission. A dry run accepts images that only a real run would create.
+// purpose indicates how a submission will be used. A dry run accepts images that only a real run would create.
 type purpose int
 
 const (
@@ -45,7 +42,7 @@ func (p imagePinner) pinJob(j *api.Job) error {
 	return nil
 }
 
-// pinField returns the image's architecture, or "" if the image has not been built and doesn't have to be.
+// pinField returns the image's architecture, or "" if the image has not been built and no build is required.
 func (p imagePinner) pinField(j *api.Job, t *api.Task, field *api.ImageField) (architecture string, err error) {
 	if strings.Contains(*field.Image, "${") {
 		return "", fmt.Errorf("the name of a %s image cannot contain runtime variables", api.ClusterImagePrefix)
@@ -92,23 +89,4 @@ func (p imagePinner) resultOf(j *api.Job, build api.Build) (digest, architecture
 		_, digest, _ = strings.Cut(current.Task(build.Task).Image, "@")
 	}
 	return digest, ""
-}
-
-// requireArchitecture adds a constraint for the architecture. It fails if the cluster has nodes, but none that match.
-func (p imagePinner) requireArchitecture(t *api.Task, architecture string) error {
-	other := ""
-	for n := range p.snapshot.Nodes() {
-		if other, _ = n.Attribute(architectureAttribute); other == architecture {
-			break
-		}
-	}
-	if other != "" && other != architecture {
-		return fmt.Errorf(`the image is for %.20s, but no node has that architecture: use build { platform = `+
-			`"linux/%s" } or 'docker build --platform linux/%[2]s'`, architecture, other)
-	}
-	c := api.Constraint{Attribute: architectureAttribute, Operator: api.OpEqual, Value: architecture}
-	if !slices.Contains(t.Constraints, c) {
-		t.Constraints = append(t.Constraints, c)
-	}
-	return nil
 }

@@ -17,7 +17,7 @@ import (
 	"cube/internal/signal"
 )
 
-// imageBlobs holds the files of the images in the state.
+// imageBlobs stores and transfers the blobs of the cluster's images.
 type imageBlobs struct {
 	blobs     *imagestore.Store
 	transfers imagestore.Transfers // between this server and nodes or users
@@ -98,8 +98,8 @@ func (s *Server) OpenLocalBlob(_ context.Context, namespace, digest string) (io.
 	return s.blobs.OpenBlob(imagestore.Key{Namespace: namespace, Digest: digest})
 }
 
-// ensureBlob copies a blob from another server, unless this server has it. The error has CodeNotFound only if every
-// server has confirmed that it lacks the blob.
+// ensureBlob copies a blob from another server, unless it is already stored locally. The error has CodeNotFound only if
+// every server has confirmed that it lacks the blob.
 func (s *Server) ensureBlob(ctx context.Context, namespace string, b api.Blob) error {
 	has := func() bool { return s.blobs.Has(api.BlobSet{Namespace: namespace, Blobs: []api.Blob{b}}) }
 	key := namespace + "/" + b.Digest

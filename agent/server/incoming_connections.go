@@ -126,7 +126,8 @@ func (s *Server) admit(h session.Hello) error {
 		if h.TargetAddress != "" && h.TargetAddress != s.cfg.Advertise {
 			return api.Errorf(api.CodeConflict, "this server's address is %s, not %s", s.cfg.Advertise, h.TargetAddress)
 		}
-		return cmp.Or(s.checkCompatible(h.Sender, h.Name, h.StateVersions, h.Rules), s.checkInConfiguration(h.Sender))
+		return cmp.Or(s.checkCompatible(h.Sender, h.Name, h.StateVersions, h.FSMVersion),
+			s.checkInConfiguration(h.Sender))
 	case api.RoleClient:
 		if h.Protocol == session.Raft {
 			return api.Errorf(api.CodeForbidden, "clients cannot open Raft connections")

@@ -20,12 +20,12 @@ func StateVersions() string { return fsm.StateVersions() }
 
 // checkCompatible returns an error if the given server would apply log entries differently than this server does. The
 // check runs on every connection between servers, so an incompatible server never receives entries, snapshots or votes.
-func (s *Server) checkCompatible(id, name, versions string, rules uint16) (err error) {
-	rules = max(rules, s.requiredRules())
-	if !fsm.Compatible(versions, rules) {
-		err = api.Errorf(api.CodeIncompatible, "servers %s and %s must agree on version %d of the rules, but %[1]s "+
+func (s *Server) checkCompatible(id, name, versions string, fsmVersion uint16) (err error) {
+	fsmVersion = max(fsmVersion, s.requiredFSMVersion())
+	if !fsm.Compatible(versions, fsmVersion) {
+		err = api.Errorf(api.CodeIncompatible, "servers %s and %s must agree on FSM version %d, but %[1]s "+
 			"supports %[4]s and %[2]s supports %[5]s. Run the same build of Cube on both", cmp.Or(name, id), s.cfg.Name,
-			rules, cmp.Or(versions, "unknown versions"), fsm.StateVersions())
+			fsmVersion, cmp.Or(versions, "unknown versions"), fsm.StateVersions())
 	}
 	s.noteCompatibility(id, err)
 	return err
@@ -35,11 +35,11 @@ func (s *Server) checkCompatible(id, name, versions string, rules uint16) (err e
 func (s *Server) compatibleMember(m members.MemberState) bool {
 	// Only call checkCompatible if the member looks incompatible. A successful check would clear any error recorded
 	// during a handshake, and we don't want stale gossip data to hide such an error.
-	return fsm.Compatible(m.StateVersions, s.requiredRules()) ||
+	return fsm.Compatible(m.StateVersions, s.requiredFSMVersion()) ||
 		s.checkCompatible(m.ID, m.Name, m.StateVersions, 0) == nil
 }
 
-// refusedByAny reports whether this server is incompatible with any live server. A new server doesn't know which rules
+// refusedByAny reports whether this server is incompatible with any live server. A new server doesn't know which FSM
 // version is active, and the leader never contacts incompatible servers. The only way to find out is therefore to
 // connect to the other servers.
 func (s *Server) refusedByAny(ctx context.Context) bool {

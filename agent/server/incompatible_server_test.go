@@ -15,22 +15,22 @@ func TestIncompatibleHello(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		servers := newCluster(t).three()
 		leader := leaderOf(servers...)
-		if got := leader.machine.Rules(); got != fsm.RulesVersion {
-			t.Errorf("a new cluster has rules version %d", got)
+		if got := leader.machine.FSMVersion(); got != fsm.LatestVersion {
+			t.Errorf("a new cluster has FSM version %d", got)
 		}
 		for _, c := range []struct {
-			versions string
-			rules    uint16
-			accepted bool
+			versions   string
+			fsmVersion uint16
+			accepted   bool
 		}{
 			{StateVersions(), 0, true},
-			{StateVersions() + ",99.1.1-abc", fsm.RulesVersion, true},
+			{StateVersions() + ",99.1.1-abc", fsm.LatestVersion, true},
 			{StateVersions() + ",99.1.1-abc", 99, false},
 			{"1.1.1-abc", 1, false},
 			{"", 0, false},
 		} {
 			h := successors(servers, leader)[0].hello(leader.cfg.ID)
-			h.StateVersions, h.Rules = c.versions, c.rules
+			h.StateVersions, h.FSMVersion = c.versions, c.fsmVersion
 			if err := leader.admit(h); (err == nil) != c.accepted {
 				t.Errorf("%+v: got error %v", c, err)
 			}

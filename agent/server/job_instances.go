@@ -63,7 +63,7 @@ func needsInstance(job *api.Job, task string, slot uint32) bool {
 }
 
 // shownRows returns the rows of a slot that count as instances, starting with the current instance. A stopped job keeps
-// its last instances, so that people can still find their logs.
+// its last instances, so that users can still find their logs.
 func shownRows(job *api.Job, rows []api.AllocationRow) []api.AllocationRow {
 	rows = slices.DeleteFunc(rows, func(r api.AllocationRow) bool {
 		if r.Live() {

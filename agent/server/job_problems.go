@@ -60,7 +60,7 @@ func (in *jobInspector) problems() (found []ownedProblem) {
 	return found
 }
 
-// problem returns the job's root cause: a crashing database matters more than the task that is waiting for it.
+// problem returns the job's root cause: a crashing database takes precedence over a task that depends on it.
 func (in *jobInspector) problem(j *api.Job) (api.Problem, bool) {
 	summary := in.Summary(j.Name)
 	if j.Stopped || j.Launches() || summary.Status == api.JobComplete {

@@ -75,7 +75,7 @@ func listedUnder(snapshot *fsm.Snapshot, j *api.Job) string {
 func listJob(in *jobInspector, j *api.Job) listedJob {
 	summary := in.Summary(j.Name)
 	l := listedJob{job: j, status: summary.Status}
-	// Most jobs are entirely healthy, which their counters show without a scan of their instances.
+	// Most jobs are fully healthy, so check the counters first to avoid scanning their instances.
 	if summary.Status != api.JobRunning || summary.Healthy < summary.Desired {
 		if l.problem = problemOf(in, j); l.problem != nil {
 			l.problem.Hint = ""

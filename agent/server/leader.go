@@ -98,7 +98,7 @@ func (s *Server) lead(ctx context.Context) error {
 		reports: newCommitter(), since: time.Now()}
 	l.backups = s.backupLoops(l)
 	g.Go(func() error { return l.reports.run(ctx, s.commitReports) })
-	g.Go(func() error { return s.raiseRules(ctx) })
+	g.Go(func() error { return s.raiseFSMVersion(ctx) })
 	for _, loop := range s.loops(l) {
 		g.Go(func() error { return loop.Run(ctx) })
 	}
@@ -132,10 +132,10 @@ func (s *Server) catchUp(ctx context.Context) error {
 			return fmt.Errorf("failed to initialize the cluster: %w", err)
 		}
 	}
-	if s.machine.Rules() == 0 {
-		// Set the rules version right away so that a new cluster never applies entries using outdated rules.
-		if err := s.tryRaiseRules(context.Background()); err != nil {
-			return fmt.Errorf("failed to upgrade rules version: %w", err)
+	if s.machine.FSMVersion() == 0 {
+		// Set the FSM version right away so that a new cluster never applies entries with an outdated version.
+		if err := s.tryRaiseFSMVersion(context.Background()); err != nil {
+			return fmt.Errorf("failed to raise the FSM version: %w", err)
 		}
 	}
 	if s.node.Recovered() {

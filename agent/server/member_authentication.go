@@ -87,8 +87,8 @@ func (s *Server) authenticateServer(p identity.Peer) error {
 	if err != nil || m != nil || s.inConfiguration(p.ID) {
 		return err
 	}
-	if _, founder := s.roster.Server(p.ID); founder && !s.cfg.Credentials.Joined() {
-		return nil // before this server has joined, gossip only shows servers that have the same founding key
+	if _, known := s.roster.Server(p.ID); known && !s.cfg.Credentials.Joined() {
+		return nil // before this server has joined, gossip only shows servers that have the same bootstrap key
 	}
 	// This server may be new or may have fallen behind. See also checkInConfiguration.
 	if s.cfg.Credentials.VerifyServer(p) != nil {
@@ -120,7 +120,7 @@ func notPeer(id string) error {
 // noteRefusal records that a machine was rejected. action is "connect" or "join".
 func (s *Server) noteRefusal(action string, from net.Addr, err error) {
 	s.logger.Debug("refused a machine", "action", action, "from", from, "error", err)
-	if !api.NothingWritten(err) || api.CodeOf(err) == api.CodeBusy { // waiting for a leader is not a denied request
+	if !api.NothingWritten(err) || api.CodeOf(err) == api.CodeBusy { // don't audit failures caused by a missing leader
 		s.RecordRefusal(api.AuditEntry{Action: "machine." + action, From: hostOf(from), Detail: err.Error()})
 	}
 }

@@ -170,7 +170,7 @@ func TestAttackStolenRoot(t *testing.T) {
 		c.net.Partition([]string{leader.ip, thief.ip})
 		time.Sleep(10 * time.Second)
 		if len(thief.node.Servers()) > 0 {
-			t.Error("a server with a certificate founded a cluster of its own")
+			t.Error("a server with a certificate bootstrapped a cluster of its own")
 		}
 		open, err := thief.peers.get(t.Context(), leader.cfg.ID)
 		if err != nil {

@@ -155,7 +155,7 @@ func (s *Server) auditRenewal(ctx context.Context, m *api.MemberKey, conn *ident
 		e.Detail = auditFields("late", late.Round(time.Minute).String())
 	}
 	if err := s.recordChange(ctx, e); err != nil {
-		s.logger.Warn("cannot record a renewed certificate in the audit log", "member", m.Name, "from", e.From,
+		s.logger.Warn("failed to write audit entry for certificate renewal", "member", m.Name, "from", e.From,
 			"detail", e.Detail, "error", err)
 	}
 }

@@ -194,7 +194,7 @@ func (s *Server) greet(ctx context.Context, id, address string) (identity.Peer, 
 
 func (s *Server) hello(target string) session.Hello {
 	return session.Hello{ClusterID: s.machine.Snapshot().ClusterID(), Role: api.RoleServer, Sender: s.cfg.ID,
-		Target: target, Name: s.cfg.Name, StateVersions: fsm.StateVersions(), Rules: s.requiredRules()}
+		Target: target, Name: s.cfg.Name, StateVersions: fsm.StateVersions(), FSMVersion: s.requiredFSMVersion()}
 }
 
 // address looks up the given server's RPC address in the Raft configuration, falling back to gossip.

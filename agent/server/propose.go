@@ -20,9 +20,9 @@ const enqueueTimeout = 5 * time.Second
 // proposer writes entries to the Raft log, with timestamps from the leader's clock. All log entries from this package
 // go through it.
 type proposer struct {
-	raft  *raft.Raft
-	clock clock
-	rules func() uint16 // returns the active rules version
+	raft       *raft.Raft
+	clock      clock
+	fsmVersion func() uint16 // returns the active FSM version
 	// requests is locked for reading while a user's command is enqueued, and for writing during a restore.
 	requests sync.RWMutex
 }
@@ -58,7 +58,7 @@ func (p *proposer) begin(body fsm.Body, o origin) proposal {
 		}
 		defer p.requests.RUnlock()
 	}
-	b, err := c.EncodeFor(p.rules())
+	b, err := c.EncodeFor(p.fsmVersion())
 	if err != nil {
 		return proposal{err: err}
 	}

@@ -43,7 +43,7 @@ const shutdownTimeout = 5 * time.Second
 type Server struct {
 	cfg    Config
 	logger hclog.Logger
-	boot   uint64 // tells this run of the server apart from earlier ones
+	boot   uint64 // changes each time the server starts
 
 	machine  *fsm.Machine
 	node     *raftnode.Node
@@ -67,9 +67,9 @@ type Server struct {
 	images       *imageIndex
 	status       *statusCache
 	metrics      *counters
-	diagnosing   chan struct{} // holds a value during Diagnose, so that parallel calls can't flood the nodes
+	diagnosing   chan struct{} // serializes Diagnose calls so that they can't flood the nodes
 
-	upgrade      rulesUpgrade
+	upgrade      fsmVersionUpgrade
 	incompatible incompatibleServers
 
 	leaving   chan struct{} // closed once the server has left the cluster
@@ -152,7 +152,7 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.close(false))
 	}
-	s.proposer = &proposer{raft: s.node.Raft, rules: s.machine.Rules}
+	s.proposer = &proposer{raft: s.node.Raft, fsmVersion: s.machine.FSMVersion}
 	s.reads = newVerifier(func() error { return s.node.VerifyLeader().Error() })
 	return s, nil
 }

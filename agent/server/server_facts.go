@@ -15,7 +15,7 @@ import (
 func (s *Server) ServerFacts(ctx context.Context, _ *struct{}) (*api.MachineFacts, error) {
 	facts := &api.MachineFacts{Settings: s.cfg.sharedSettings()}
 	if measure := s.cfg.MeasureHost; measure != nil {
-		// A write to a stalled disk can't be canceled, so the caller must be able to leave without the result.
+		// A write to a stalled disk can't be canceled, so measure in a goroutine that can be abandoned.
 		measured := make(chan api.HostFacts, 1)
 		go func() { measured <- measure(ctx, api.HostQuery{DataDir: s.cfg.DataDir, Sync: !s.cfg.Dev}) }()
 		select {
@@ -30,7 +30,8 @@ func (s *Server) ServerFacts(ctx context.Context, _ *struct{}) (*api.MachineFact
 	return facts, nil
 }
 
-// unreachableServers opens a new connection to every other server, since firewalls often spare existing connections.
+// unreachableServers opens a new connection to every other server, since new firewall rules often don't affect
+// established connections.
 func (s *Server) unreachableServers(ctx context.Context) []string {
 	peers := s.node.Servers()
 	failed := make([]string, len(peers))

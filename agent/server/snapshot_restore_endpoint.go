@@ -29,10 +29,10 @@ func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, o api.Restore
 	return s.restore(ctx, snapshotOrigin{}, r, o, w)
 }
 
-// snapshotOrigin says where a snapshot comes from. It is zero for an uploaded file, which the operator vouches for.
+// snapshotOrigin describes the source of a snapshot. It is the zero value for uploaded files, which are trusted.
 type snapshotOrigin struct {
 	backup   string // the name of the backup, for the audit log
-	unsigned bool   // neither this cluster's key nor the given recovery key has signed the backup
+	unsigned bool   // the backup isn't signed with this cluster's key or the given recovery key
 }
 
 // restore replaces the state with the snapshot in r.
@@ -71,8 +71,8 @@ func (s *Server) restore(ctx context.Context, from snapshotOrigin, r io.Reader, 
 	if err != nil {
 		return fmt.Errorf("failed to restore snapshot: %w. Nothing was changed", err)
 	}
-	if err := s.requireRules(ctx, header.Rules); err != nil {
-		return fmt.Errorf("the snapshot requires newer rules on all servers: %w. Nothing was changed", err)
+	if err := s.requireFSMVersion(ctx, header.FSMVersion); err != nil {
+		return fmt.Errorf("the snapshot requires a newer FSM version on all servers: %w. Nothing was changed", err)
 	}
 	if err := s.node.Restore(meta, f, restoreTimeout); err != nil {
 		return fmt.Errorf("failed to restore snapshot: %w", raftError(err))

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"cube/agent/server/certificates"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/seal"
@@ -18,8 +17,8 @@ import (
 // from those entries, and only a higher version replaces them.
 const lostTrustVersions = 1 << 20
 
-// trustAfterRestore decides which root CA and members the cluster has once the given snapshot is restored. It also
-// returns the cluster key that applies from then on.
+// trustAfterRestore determines the cluster's root CA and members after the given snapshot is restored. It also returns
+// the cluster key to use after the restore.
 func (s *Server) trustAfterRestore(saved *fsm.Snapshot, o api.RestoreOptions) (*fsm.TrustState, *seal.Key, error) {
 	clusterKey, err := s.clusterKey()
 	if err != nil {
@@ -43,17 +42,6 @@ func (s *Server) trustAfterRestore(saved *fsm.Snapshot, o api.RestoreOptions) (*
 	// The clock keeps the version increasing even if other servers have restored the same snapshot before.
 	next.Trust.Version = max(next.Trust.Version, uint64(time.Now().UnixMicro()))
 	return next, clusterKey, nil
-}
-
-// checkUnsigned rejects a backup without a valid signature if its keys were encrypted with clusterKey, because the
-// cluster with that key signs all of its backups. What remains is a restore that the operator has asked to do without
-// the recovery key, where there is nothing to check a signature with.
-func checkUnsigned(saved *fsm.Snapshot, clusterKey *seal.Key) error {
-	if _, err := openKeys(saved, clusterKey); errors.Is(err, seal.ErrWrongKey) {
-		return nil
-	}
-	return api.Errorf(api.CodeInvalid, "the backup's signature is not valid, so someone may have changed it: "+
-		"check who can write to the store, and choose another backup")
 }
 
 // lostWithoutKey describes what can't be restored without the recovery key.
@@ -151,33 +139,4 @@ func encryptedContents(saved *fsm.Snapshot) (parts []string) {
 		parts = append(parts, fmt.Sprintf("the sensitive variables of its jobs (%s)", api.FirstOf(jobs, listed)))
 	}
 	return parts
-}
-
-// checkCiphertexts rejects a snapshot in which encrypted values were modified or swapped. The checksum has already
-// ruled out accidental corruption. Values encrypted with a different key are accepted, since they indicate a lost key
-// rather than tampering.
-func checkCiphertexts(saved *fsm.Snapshot, key *seal.Key) error {
-	damaged := certificates.Damaged(saved, key)
-	for c := range saved.Secrets() {
-		for _, v := range c.Versions {
-			if _, err := key.Open(secretLabel+c.Name, v.Sealed); errors.Is(err, seal.ErrDamaged) {
-				damaged = append(damaged, fmt.Sprintf("secret %q version %d", c.Name, v.Version))
-			}
-		}
-	}
-	for current := range saved.Jobs() {
-		for _, j := range saved.Versions(current.Name) {
-			j.ReplaceSensitive(func(location, text string) string {
-				if _, err := openSensitive(key, location, text); errors.Is(err, seal.ErrDamaged) {
-					damaged = append(damaged, fmt.Sprintf("%s in job version %d", location, j.Version))
-				}
-				return ""
-			})
-		}
-	}
-	if len(damaged) > 0 {
-		return api.Errorf(api.CodeInvalid, "the snapshot was modified after it was saved: cannot decrypt %s",
-			api.FirstOf(damaged, 5))
-	}
-	return nil
 }

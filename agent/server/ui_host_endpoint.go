@@ -16,7 +16,7 @@ import (
 	"cube/internal/seal"
 )
 
-// edgeKeyLabel is the label under which an edge's node ID is sealed to make api.UIBackend.Key.
+// edgeKeyLabel is the label used to seal an edge's node ID, which produces api.UIBackend.Key.
 const edgeKeyLabel = "edge key"
 
 // SetUIHost implements api.UIHosts.

@@ -12,7 +12,7 @@ const (
 	compressAbove = 1 << 10 // Compression gains little below this size.
 )
 
-// body is a response in the form in which it is sent. Exactly one of plain and gzipped is set.
+// body is an encoded response that is ready to send. Exactly one of plain and gzipped is set.
 type body struct {
 	plain, gzipped []byte
 
@@ -21,8 +21,8 @@ type body struct {
 	feeds   int // guarded by bodyStore.mu
 }
 
-// bodyStore holds the latest bodies of all feeds by content. Equal responses are compressed and stored once, no matter
-// who requested them, and can be compared by pointer. The zero value is ready to use.
+// bodyStore is a content-addressed store for the latest body of each feed. Identical responses are compressed and
+// stored once, no matter who requested them, and can be compared by pointer. The zero value is ready to use.
 type bodyStore struct {
 	compressors sync.Pool // A gzip.Writer takes up about a megabyte.
 

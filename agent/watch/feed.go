@@ -20,14 +20,14 @@ const (
 	pollInterval = 3 * time.Second // for routes that don't block
 	// refusedInterval applies after errors that are unlikely to go away. Each denied request is audited.
 	refusedInterval = 15 * time.Second
-	// blockFor limits each blocking query, because some responses change without a new index.
+	// blockFor is the maximum wait time for a blocking query, because some responses change without a new index.
 	blockFor = 10 * time.Second
 	// electionWait is how long to wait for a new leader before falling back to stale reads. Most elections are faster,
 	// and shouldn't cause a warning in the UI.
 	electionWait = time.Second
 )
 
-// feed repeats one read and holds the latest result.
+// feed reruns a single query and caches the latest result.
 type feed struct {
 	hub    *Hub
 	caller api.Caller
@@ -63,8 +63,8 @@ func (f *feed) run(ctx context.Context) {
 	}
 }
 
-// runUntilLeaderChanges repeats the read. It gives up as soon as the leader changes, because a request that is waiting
-// for a failed leader would take many seconds to time out.
+// runUntilLeaderChanges reruns the query in a loop. It returns as soon as the leader changes, because a request that is
+// waiting for a failed leader would take many seconds to time out.
 func (f *feed) runUntilLeaderChanges(ctx context.Context) {
 	changed := f.hub.leadership.LeaderChanged()
 	_, _, hasLeader := f.hub.leadership.LeaderInfo()

@@ -25,7 +25,7 @@ const (
 	maxSocketsPerCaller = 256
 )
 
-// Leadership tells the hub whether reads can be confirmed.
+// Leadership tells the hub whether a leader is available for consistent reads.
 type Leadership interface {
 	LeaderInfo() (leader api.Leader, self, known bool)
 	LeaderChanged() <-chan struct{} // closed when the result of LeaderInfo may have changed

@@ -15,8 +15,8 @@ const (
 	contentTypeNDJSON = "application/x-ndjson"
 )
 
-// get sends a GET request to the server's handler and passes the response body to receive, piece by piece. It returns
-// an error if the request fails, the response has another content type, or the callback fails.
+// get sends a GET request to the server's handler and streams the response body to the receive callback. It returns
+// an error if the request fails, the response has an unexpected content type, or the callback fails.
 func (h *Hub) get(ctx context.Context, caller api.Caller, target *url.URL, contentType string,
 	receive func([]byte) error) (_ http.Header, err error) {
 	// Inherit only cancellation from ctx. Handlers must not see the socket or the permissions it was opened with.

@@ -47,10 +47,10 @@ type socket struct {
 	conn        *rest.WebSocket
 	caller      api.Caller
 	permissions *api.Permissions
-	writing     chan struct{} // holds a value during a write
+	writing     chan struct{} // semaphore that serializes writes
 	workers     errgroup.Group
 
-	subscriptions map[uint32]subscription // only used by the goroutine that reads
+	subscriptions map[uint32]subscription // only used by the reader goroutine
 }
 
 type subscription struct {
@@ -67,7 +67,7 @@ func newSocket(h *Hub, conn *rest.WebSocket, caller api.Caller, p *api.Permissio
 	return s
 }
 
-// serve handles requests until the client disconnects or breaks the protocol, or ctx is done.
+// serve handles requests until the client disconnects or violates the protocol, or ctx is done.
 func (s *socket) serve(ctx context.Context) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	s.send(ctx, message{})
@@ -132,7 +132,7 @@ func (s *socket) handle(ctx context.Context, r request) {
 	})
 }
 
-// follow sends a feed's latest result whenever it changes. A slow client skips the results in between.
+// follow sends a feed's latest result whenever it changes. A slow client skips intermediate results.
 func (s *socket) follow(ctx context.Context, id uint32, target *url.URL) {
 	key := feedKey{s.caller, s.permissions.Key(), target.RequestURI()}
 	f := s.hub.join(key, target)
@@ -150,7 +150,7 @@ func (s *socket) follow(ctx context.Context, id uint32, target *url.URL) {
 	}
 }
 
-// send writes m, unless ctx is done first. If the write fails, it closes the connection, which ends serve.
+// send writes m, unless ctx is done first. If the write fails, it closes the connection, which causes serve to return.
 func (s *socket) send(ctx context.Context, m message) {
 	select {
 	case s.writing <- struct{}{}:

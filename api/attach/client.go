@@ -90,7 +90,7 @@ func write(w io.Writer, p []byte) error {
 	return nil
 }
 
-// input sends Stdin to the node as fast as the send window allows.
+// input sends Stdin to the node, subject to flow control.
 func (c *Client) input(ep *endpoint, credit *sendWindow) error {
 	for buffer := make([]byte, maxPayload); ; {
 		n, err := credit.wait(ep.ctx, len(buffer))

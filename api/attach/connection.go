@@ -34,7 +34,7 @@ type endpoint struct {
 
 	started  time.Time
 	lastRead atomic.Int64 // time of the last read, in nanoseconds since the connection was opened
-	// This flag is set while a frame is being handled. The idle timeout doesn't apply during that time.
+	// busy is set while a frame is being handled. The idle timeout doesn't apply during that time.
 	busy atomic.Bool
 
 	wg sync.WaitGroup
@@ -146,7 +146,7 @@ func connectionLost(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrClosedPipe) {
 		return api.Errorf(api.CodeUnavailable, "the connection to the command was closed: %w", ErrConnectionLost)
 	}
-	return api.Errorf(api.CodeUnavailable, "lost the connection to the command (%w): %w", ErrConnectionLost, err)
+	return api.Errorf(api.CodeUnavailable, "the connection to the command failed (%w): %w", ErrConnectionLost, err)
 }
 
 // exitStatus is the payload of a kindExit frame.

@@ -15,14 +15,14 @@ const window = 256 << 10
 // read loop never blocks on the command.
 type input struct {
 	ctx context.Context
-	ack func(n int) error // This callback tells the client that it may send n more bytes.
+	ack func(n int) error // tells the client that it may send n more bytes
 
 	mu      sync.Mutex // guards the fields below
 	buffer  []byte
 	ended   bool // no more data will arrive
 	closed  bool
 	read    int           // bytes read since the last window update
-	changed chan struct{} // This channel signals that the input's state has changed. It has a buffer of one.
+	changed chan struct{} // signaled when the input's state changes; buffer size 1
 }
 
 func newInput(ctx context.Context, ack func(int) error) *input {
@@ -109,7 +109,7 @@ func (i *input) Close() error {
 type sendWindow struct {
 	mu        sync.Mutex
 	remaining int
-	grown     chan struct{} // This channel signals that the window has grown. It has a buffer of one.
+	grown     chan struct{} // signaled when the window grows; buffer size 1
 }
 
 func newSendWindow() *sendWindow {

@@ -206,7 +206,7 @@ func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
 // seconds, computed as if the local time were UTC. If a transition skips that time, resolveLocal returns the end of the
 // gap.
 func resolveLocal(wall int64, zone *time.Location) time.Time {
-	const maxOffset = 24 * 60 * 60 // No time zone is this far from UTC.
+	const maxOffset = 24 * 60 * 60 // upper bound on a time zone's UTC offset, in seconds
 	for at := time.Unix(wall-maxOffset, 0).In(zone); ; {
 		_, offset := at.Zone()
 		begin, end := at.ZoneBounds()

@@ -9,20 +9,22 @@ import (
 )
 
 const (
-	// maxSkew is far more than the error of any clock that is synchronized.
+	// maxSkew is the maximum tolerated clock skew. Synchronized clocks stay well below it.
 	maxSkew = 2 * time.Second
-	// urgentServerSkew is the resolution of a periodic job's schedule.
+	// urgentServerSkew is the skew at which a server's clock is reported as an error. It matches the one-minute
+	// resolution of cron schedules.
 	urgentServerSkew = time.Minute
-	// urgentNodeSkew leaves time to act: a node whose clock is three days ahead rejects the servers' certificates.
+	// urgentNodeSkew is the skew at which a node's clock is reported as an error. It leaves a safety margin, since a
+	// node whose clock is three days ahead rejects the servers' certificates.
 	urgentNodeSkew = day
 )
 
-// offset is the range in which a machine's clock offset must lie, relative to the server that collected the facts. A
-// slow network widens the range, so a delay is never mistaken for skew.
+// offset holds the lower and upper bounds of a machine's clock offset, relative to the server that collected the facts.
+// A slow network widens the range, so a delay is never mistaken for skew.
 type offset struct{ least, most time.Duration }
 
 func offsetOf(m *Machine) offset {
-	// The limit keeps a node from causing an overflow.
+	// Clamp the values reported by the node to prevent an overflow.
 	const limit = 50 * 365 * day
 	most := min(max(m.Facts.Clock.Sub(m.Asked), -limit), limit)
 	inTransit := m.Answered.Sub(m.Asked) - min(max(m.Facts.Took, 0), limit)
@@ -40,8 +42,8 @@ func checkClocks(f *Facts, found *findings) {
 	slices.SortStableFunc(servers, func(a, b *Machine) int { return cmp.Compare(offsetOf(a).most, offsetOf(b).most) })
 	median := servers[len(servers)/2]
 	reference := offsetOf(median)
-	skewed := warning("Clocks disagree",
-		"A wrong clock mixes up logs and certificate checks. On a server, it also shifts schedules and expiry times.",
+	skewed := warning("Clocks are out of sync",
+		"Clock skew affects log order and certificate validation. On a server, it also affects schedules and expiry.",
 		"Run 'timedatectl set-ntp true' on both machines, and check the result with 'timedatectl status'.")
 	for _, m := range slices.DeleteFunc(f.agents(), unknown) {
 		o := offsetOf(m)

@@ -12,16 +12,10 @@ import (
 	"cube/api/wording"
 )
 
-const (
-	day = 24 * time.Hour
-	// gossipSettleTime is how long an agent may take to join gossip after it starts.
-	gossipSettleTime = time.Minute
-	// tokenNotice is how long before its expiry a token is reported. A token with a shorter lifetime than this is meant
-	// to be temporary and is never reported.
-	tokenNotice = 14 * day
-)
+// gossipSettleTime is how long an agent may take to join gossip after it starts.
+const gossipSettleTime = time.Minute
 
-// statusProblems returns a check that repeats one kind of problem from the cluster status.
+// statusProblems returns a check that reports the problems of the given kind from the cluster status.
 func statusProblems(kind api.ProblemKind) func(*Facts, *findings) {
 	return func(f *Facts, found *findings) {
 		for _, p := range f.Status.Problems {
@@ -29,7 +23,7 @@ func statusProblems(kind api.ProblemKind) func(*Facts, *findings) {
 				continue
 			}
 			fix := cmp.Or(p.Hint, "For details, run 'cube cluster status'.")
-			if kind == api.ProblemNode { // Nodes choose their own names, which end the commands in these hints.
+			if kind == api.ProblemNode { // Node names are untrusted, and these hints use them in shell commands.
 				fix = strings.ReplaceAll(fix, " "+p.Name+"'", " "+shellWord(p.Name, "NODE")+"'")
 			}
 			found.add(issue{severity: p.Severity, summary: p.Summary, fix: fix}, p.Name, "%s", p.Reason)
@@ -40,13 +34,13 @@ func statusProblems(kind api.ProblemKind) func(*Facts, *findings) {
 func checkResponses(f *Facts, found *findings) {
 	silent := warning("Agent did not respond", "The machine could not be checked. It may be overloaded or frozen.",
 		"On the machine, check the load with 'uptime' and the agent's log with 'journalctl -u cube'.")
-	late := warning("Node was not checked", "Other nodes took so long to respond that the time ran out.",
+	late := warning("Node was not checked", "The checks timed out because other nodes were slow to respond.",
 		"Fix the agents that did not respond, and run 'cube operator doctor' again.")
 	for _, m := range slices.Concat(f.Servers, f.Nodes) {
 		switch {
 		case m.OutOfTime:
 			found.add(late, m.Name, "")
-		case m.Error != "" && m.Server.Trouble == "": // otherwise, the cluster status already has a problem
+		case m.Error != "" && m.Server.Trouble == "": // otherwise, the cluster status already reports it
 			found.add(silent, m.Name, "%s", m.Error)
 		}
 	}
@@ -54,7 +48,7 @@ func checkResponses(f *Facts, found *findings) {
 
 func checkNodeHealth(f *Facts, found *findings) {
 	unhealthy := warning("Node reports a problem", "Some instances may not start or work on the node.",
-		"Fix what the message describes, and check the result with 'cube node status'.")
+		"Fix the reported problem, then verify with 'cube node status'.")
 	for _, m := range f.Nodes {
 		if m.Node.Status != api.NodeReady {
 			continue
@@ -73,14 +67,14 @@ func checkNodeHealth(f *Facts, found *findings) {
 }
 
 func checkVersions(f *Facts, found *findings) {
-	incompatible := failure("Server runs an incompatible build", "The other servers reject its connections.",
+	incompatible := failure("Server is running an incompatible build", "The other servers are rejecting it.",
 		"Install the same Cube build as on the other servers, and run 'systemctl restart cube'.")
 	self := f.self()
 	if self == nil {
 		return
 	}
-	mixed := warning("Agents run different Cube versions",
-		fmt.Sprintf("Server %s runs %s. Mixed versions are only meant for the duration of an upgrade.",
+	mixed := warning("Agents are running different versions of Cube",
+		fmt.Sprintf("Server %s is running %s. Versions should only differ during an upgrade.",
 			plain(self.Name), plain(self.Version)),
 		"Install the newest version on all machines. Run 'systemctl restart cube' on one at a time, servers first.")
 	for _, s := range f.Servers {
@@ -96,7 +90,7 @@ func checkVersions(f *Facts, found *findings) {
 }
 
 func checkGossip(f *Facts, found *findings) {
-	blocked := warning("Gossip doesn't reach the agent",
+	blocked := warning("Agent is not reachable via gossip",
 		"The agent is connected to the servers, but without gossip, Cube can't tell reliably whether it has failed.",
 		"Allow TCP and UDP port 5557 between all agents, in both directions.")
 	if self := f.self(); self == nil || self.Facts.Uptime < gossipSettleTime {
@@ -126,14 +120,14 @@ func checkNodeNames(f *Facts, found *findings) {
 }
 
 func checkForeignClients(f *Facts, found *findings) {
-	foreign := warning("Client belongs to another cluster", "The client keeps trying to connect, and is refused.",
+	foreign := warning("Client belongs to another cluster", "The servers keep rejecting the client's connections.",
 		"Correct the client's -join address. To move the client to this cluster, restart it with -new-identity.")
 	for _, c := range f.Status.Refused {
 		found.add(foreign, c.Name, "address %s", c.Address)
 	}
 }
 
-// checkBackups only finds a missing configuration. Failed and overdue backups are problems in the cluster status.
+// checkBackups only checks that backups are configured. The cluster status reports failed and overdue backups.
 func checkBackups(f *Facts, found *findings) {
 	if len(f.Status.Backups) == 0 {
 		found.add(warning("No backups are configured",
@@ -149,7 +143,8 @@ func checkNodeLoss(f *Facts, found *findings) {
 		return
 	}
 	for _, n := range loss.Critical {
-		found.add(warning("No room to lose a node", "If the node fails, some of its instances can't run anywhere else.",
+		found.add(warning("Not enough capacity to survive a node failure",
+			"If the node fails, some of its instances can't run anywhere else.",
 			fmt.Sprintf("Add a node with 'cube node invite'. To see what is missing, run 'cube sim node-down %s'.",
 				shellWord(fmt.Sprintf("%.8s", n.ID), "NODE"))),
 			n.Name, "instances that would not fit: %d, such as %s", n.Missing, n.Instance)
@@ -164,28 +159,8 @@ func checkSingleEdge(f *Facts, found *findings) {
 		}
 	}
 	if f.Routed && len(edges) == 1 && len(f.Nodes) > 1 {
-		found.add(warning("Only one edge node", "If the node fails, no route can be reached from outside.",
+		found.add(warning("Only one edge node", "If the node fails, all routes become unreachable from outside.",
 			"Restart a second node with -edge, and add its address to your DNS records or load balancer."),
 			edges[0], "")
-	}
-}
-
-func checkTokens(f *Facts, found *findings) {
-	for _, t := range f.Tokens {
-		lifetime, left := t.Expires.Sub(t.CreatedAt), t.Expires.Sub(f.Now)
-		if t.Kind != api.TokenService || lifetime < tokenNotice || left > min(tokenNotice, lifetime/6) {
-			continue
-		}
-		role := "ROLE"
-		if len(t.Grants) > 0 {
-			role = string(t.Grants[0].Role)
-			if namespace := t.Grants[0].Namespace; namespace != api.AllNamespaces {
-				role += " -namespace " + namespace
-			}
-		}
-		expiring := warning("Token expires soon", "CI jobs and other services that use the token will be rejected.",
-			fmt.Sprintf("Create a replacement with 'cube token create NEW-NAME -role %s'. When it is in use, run "+
-				"'cube token revoke %s'.", role, t.Name))
-		found.add(expiring.urgentIf(left < 2*day), t.Name, "expires %s", t.Expires.UTC().Format("2006-01-02 15:04 MST"))
 	}
 }

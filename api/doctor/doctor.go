@@ -1,8 +1,8 @@
-// Package doctor decides what is wrong with a cluster, or soon will be. Diagnose is a pure function from facts to
+// Package doctor diagnoses current and potential problems in a cluster. Diagnose is a pure function from facts to
 // findings. The server collects the facts.
 //
-// A healthy cluster must have no findings, so a check stays silent if its facts are unknown. Nodes are not trusted:
-// pass their text through shellWord before you put it into a command.
+// A healthy cluster must have no findings, so a check reports nothing if the facts it needs are missing. Nodes are not
+// trusted: pass their text through shellWord before you put it into a command.
 package doctor
 
 import (
@@ -14,16 +14,16 @@ import (
 	"cube/internal/stablesort"
 )
 
-// Facts is everything that Diagnose knows about a cluster.
+// Facts holds the cluster information that Diagnose uses as input.
 type Facts struct {
 	Now     time.Time
 	Dev     bool               // the cluster is a single agent that was started with -dev
-	Status  *api.ClusterStatus // with all of its problems, not just the worst
+	Status  *api.ClusterStatus // includes all problems, not just the most severe
 	Self    string             // ID of the server that collected the facts
 	Servers []Machine
 	Nodes   []Machine
 	Tokens  []api.Token
-	Routed  bool // some job has a route or an exposed port
+	Routed  bool // true if any job has a route or an exposed port
 }
 
 // Machine is a server or a node. An agent that has both roles appears once for each role.
@@ -41,7 +41,7 @@ type Machine struct {
 	Facts           *api.MachineFacts
 	Error           string
 	OutOfTime       bool      // the machine was not asked because the time limit had been reached
-	Asked, Answered time.Time // by the clock of the server that collected the facts
+	Asked, Answered time.Time // measured on the server that collected the facts
 }
 
 // ImageCheck is the name of the check that makes nodes contact registries.
@@ -50,7 +50,7 @@ const ImageCheck = "image"
 type check struct {
 	name string
 	run  func(*Facts, *findings)
-	// production marks checks that don't apply to -dev, whose cluster is temporary.
+	// production marks checks that are skipped in -dev mode, where the cluster is temporary.
 	production bool
 }
 
@@ -101,7 +101,7 @@ func checks() []check {
 	}
 }
 
-// CheckNames returns an error with CodeInvalid unless every name is the name of a check.
+// CheckNames returns an error with CodeInvalid if any of the check names is unknown.
 func CheckNames(names []string) error {
 	var known []string
 	for _, c := range checks() {
@@ -137,7 +137,7 @@ func Diagnose(f *Facts, ignore []string) *api.DoctorReport {
 	return report
 }
 
-// responding returns the machines that have facts.
+// responding returns the machines that reported their facts.
 func responding(machines []Machine) (out []*Machine) {
 	for i := range machines {
 		if machines[i].Facts != nil {

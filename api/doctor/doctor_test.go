@@ -126,7 +126,7 @@ func faults() []fault {
 		{"warning voters ", "", "'cube server invite'", func(c cluster) {
 			c.Servers, c.Status.Voters = c.Servers[:1], 1
 		}},
-		{"warning voters ", "4 servers can lose 1", "'cube server leave'", func(c cluster) { c.Status.Voters = 4 }},
+		{"warning voters ", "failure tolerance: 1", "'cube server leave'", func(c cluster) { c.Status.Voters = 4 }},
 		{"warning shared-machine s2 s3", "", "'cube server invite'", func(c cluster) { c.s3.Facts.BootID = "boot-s2" }},
 		{"error server-network s2", "s3 at s3:5556", "port 5556", func(c cluster) {
 			c.s2.Facts.Unreachable = []string{c.s3.ID}
@@ -137,7 +137,7 @@ func faults() []fault {
 		{"warning version n2 s3", "0.9.0", "servers first", func(c cluster) {
 			c.s3.Version, c.n2.Version = "0.9.0", "0.9.0"
 		}},
-		{"error version s3", "old rules", "same Cube build", func(c cluster) { c.s3.Incompatible = "old rules" }},
+		{"error version s3", "old FSM", "same Cube build", func(c cluster) { c.s3.Incompatible = "old FSM" }},
 		{"warning gossip n1", "failed", "port 5557", func(c cluster) { c.n1.Gossip = api.MemberFailed }},
 		{"warning gossip s2", "unknown", "port 5557", func(c cluster) { c.s2.Gossip = "" }},
 		{"warning clock n1", "5m ahead of s", "'timedatectl", func(c cluster) { shift(c.n1, 5*time.Minute) }},

@@ -15,10 +15,10 @@ func dockerAttribute(m *Machine, name string) string {
 	return m.Node.Drivers[api.DefaultDriver].Attributes[name]
 }
 
-// checkDockerVersion looks at the API version, because other engines have their own version numbers. With an even older
-// engine, the driver is unhealthy, which checkNodeHealth reports.
+// checkDockerVersion warns about outdated engines. It compares API versions, because other engines use their own
+// version numbers. Engines that are too old to be supported make the driver unhealthy, which checkNodeHealth reports.
 func checkDockerVersion(f *Facts, found *findings) {
-	old := warning("Docker is outdated", "Docker 19.03 gets no security fixes and doesn't support cgroup v2.",
+	old := warning("Docker is outdated", "Docker 19.03 no longer gets security fixes and lacks cgroup v2 support.",
 		"Drain the node with 'cube node drain', and install a current Docker Engine.")
 	for _, m := range f.engines() {
 		if dockerAttribute(m, "api_version") == "1.40" {
@@ -38,11 +38,11 @@ func checkLiveRestore(f *Facts, found *findings) {
 }
 
 // checkLogDriver finds engines that are set up to send logs elsewhere. Cube overrides the log driver so that it can
-// read and rotate the logs, so an operator who relies on that setup is missing the logs of all instances.
+// read and rotate the logs, so instance logs never reach the configured destination.
 func checkLogDriver(f *Facts, found *findings) {
 	bypassed := warning("Instance logs bypass Docker's log driver",
 		"Cube always uses the json-file driver, so the logs of instances don't reach your log service.",
-		"Have a log collector read /var/lib/docker/containers/*/*-json.log. Then add '-ignore log-driver'.")
+		"Point a log collector at /var/lib/docker/containers/*/*-json.log. Then add '-ignore log-driver'.")
 	local := []string{"", "json-file", "local", "journald", "k8s-file", "none"}
 	for _, m := range f.engines() {
 		if driver := m.Facts.Engine.DefaultLogDriver; !slices.Contains(local, driver) {
@@ -53,7 +53,7 @@ func checkLogDriver(f *Facts, found *findings) {
 
 func checkStorageDriver(f *Facts, found *findings) {
 	unsuitable := warning("Docker's storage driver is not suitable for production",
-		"vfs copies the whole image for each container. Docker has dropped aufs, devicemapper and overlay.",
+		"vfs copies the whole image for each container. Docker no longer supports aufs, devicemapper or overlay.",
 		`Drain the node, set "storage-driver": "overlay2" in /etc/docker/daemon.json, and run `+
 			"'systemctl restart docker'. Existing images and containers are not carried over.")
 	unsuitableDrivers := []string{"vfs", "aufs", "devicemapper", "overlay"}
@@ -65,7 +65,7 @@ func checkStorageDriver(f *Facts, found *findings) {
 }
 
 func checkCgroups(f *Facts, found *findings) {
-	const reason = "A single instance can use up the machine and starve the others."
+	const reason = "A single instance can exhaust the machine's resources and starve other instances."
 	containers := warning("Docker can't enforce resource limits", reason,
 		"Add cgroup_enable=memory to the kernel command line and reboot. For rootless Docker, set Delegate=cpu "+
 			"memory pids with 'systemctl edit user@.service'.")
@@ -86,7 +86,7 @@ func checkCgroups(f *Facts, found *findings) {
 }
 
 func checkImages(f *Facts, found *findings) {
-	const reason = "The running instances are fine, but they can't move to a node that doesn't have the image."
+	const reason = "Running instances are not affected, but they can't move to a node without the image."
 	gone := failure("Image can no longer be pulled", reason,
 		"Push the image again, or update the job. If the login has expired, run 'docker login' as the agent's user.")
 	unreachable := warning("Image registry is not reachable", reason,

@@ -14,7 +14,7 @@ import (
 // maxText is the size limit for a name, detail or fix, in bytes.
 const maxText = 600
 
-// issue describes a problem independently of who has it.
+// issue describes a problem, regardless of which machine or object it affects.
 type issue struct {
 	severity             api.Severity
 	summary, reason, fix string
@@ -27,7 +27,7 @@ func failure(summary, reason, fix string) issue {
 	return issue{api.SeverityError, summary, reason, fix}
 }
 
-// urgentIf returns the issue as an error if the condition holds.
+// urgentIf raises the issue's severity to error if the condition is true.
 func (i issue) urgentIf(condition bool) issue {
 	if condition {
 		i.severity = api.SeverityError
@@ -59,7 +59,7 @@ func (f *findings) add(i issue, name, format string, args ...any) {
 		api.FindingSubject{Name: plain(name), Detail: plain(fmt.Sprintf(format, args...)), Fix: plain(i.fix)})
 }
 
-// grouped returns the findings. A fix that all subjects share is moved to their finding.
+// grouped returns the findings. If all subjects have the same fix, it is set once on the finding instead.
 func (f *findings) grouped() []api.Finding {
 	for i := range f.list {
 		subjects := f.list[i].Subjects

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// maxBehind is the number of log entries by which a server may lag. A busy cluster writes this many in a few seconds.
+// maxBehind is how many log entries a server may lag behind the leader. A busy cluster writes this many in a few
+// seconds.
 const maxBehind = 10_000
 
 const addServer = "To add a server, run 'cube server invite' and follow its instructions."
@@ -19,9 +20,9 @@ func checkVoters(f *Facts, found *findings) {
 			"Run three servers. "+addServer), "", "")
 	case voters > 0 && voters%2 == 0:
 		found.add(warning("Even number of servers",
-			"The last server adds another machine that can fail, but the cluster tolerates no additional failure.",
+			"The extra server is one more machine that can fail, and it doesn't improve fault tolerance.",
 			"Run three or five servers. "+addServer+" To remove one, run 'cube server leave' on it."),
-			"", "%d servers can lose %d", voters, (voters-1)/2)
+			"", "%d servers, failure tolerance: %d", voters, (voters-1)/2)
 	}
 }
 
@@ -40,8 +41,8 @@ func checkSharedMachine(f *Facts, found *findings) {
 	}
 }
 
-// checkServerNetwork finds followers that can't reach each other. Followers only talk to the leader, so nobody notices
-// until there is an election.
+// checkServerNetwork finds followers that can't reach each other. Followers only talk to the leader, so the problem
+// goes unnoticed until the next election.
 func checkServerNetwork(f *Facts, found *findings) {
 	blocked := failure("Servers can't connect to each other",
 		"If the leader fails, the other servers may be unable to elect a new one.",

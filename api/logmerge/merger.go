@@ -34,7 +34,7 @@ type merger struct {
 	mu      sync.Mutex // guards the fields below and each stream's queue
 	streams []*stream
 	closed  bool
-	changed chan struct{} // This channel wakes the merge loop when a stream changes.
+	changed chan struct{} // wakes the merge loop when a stream changes
 }
 
 func newMerger(out Output, hold time.Duration, now func() time.Time) *merger {

@@ -56,7 +56,7 @@ type Request struct {
 	// RetryOutages makes the reader keep retrying while the job's status is unavailable. This only helps if the source
 	// can fail over to other servers.
 	RetryOutages bool
-	// HintName returns the name by which the user refers to a job in commands.
+	// HintName returns the job name to use in suggested commands.
 	HintName func(job string) string
 	Now      func() time.Time
 }

@@ -35,7 +35,7 @@ func Guard(a Authority, route Route, next http.Handler) http.Handler {
 		case caller.Browser && route.deniedToBrowsers():
 			a.RecordRefusal(route.auditEntry(r))
 			writeError(w, api.Errorf(api.CodeForbidden,
-				"a browser cannot manage credentials, machines or servers: use the cube command"))
+				"credentials, machines and servers cannot be managed from a browser: use the CLI"))
 		case caller.Owner:
 			next.ServeHTTP(w, r)
 		case !known:

@@ -213,7 +213,7 @@ func (c *Client) connectionError(ctx context.Context, err error) error {
 				"another machine, %s", c.address, howToLogIn)
 		}
 		return api.Errorf(api.CodeUnavailable,
-			"cannot connect to a Cube agent at %s. Is it running? If it has another address, set CUBE_ADDR. "+
+			"cannot connect to a Cube agent at %s. Is it running? If it uses a different address, set CUBE_ADDR. "+
 				"To try out Cube, run 'cube agent -dev'",
 			c.address)
 	case errors.Is(err, syscall.EACCES):

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -31,7 +30,7 @@ const (
 // a free port, so the dialer never returns a plain TCP connection.
 type dialer struct {
 	host   string                     // host:port; "" if socket is set
-	socket string                     // path of a socket that the user has chosen, and therefore trusts
+	socket string                     // socket path specified by the user; always trusted
 	tls    *tls.Config                // set if the client has a token
 	agent  atomic.Pointer[LocalAgent] // the agent at host, if it runs on this machine
 
@@ -57,26 +56,6 @@ func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 		return conn, err
 	}
 	return nil, api.Errorf(api.CodeUnauthenticated, "you are not logged in to %s: %s", d.host, howToLogIn)
-}
-
-// dialServer connects to the first available server. If all fail, it returns the error for the client's primary
-// address.
-func (d *dialer) dialServer(ctx context.Context) (_ net.Conn, failure error) {
-	others := slices.DeleteFunc(slices.Clone(d.fallbacks), func(addr string) bool { return addr == d.host })
-	servers := append([]string{d.host}, others...)
-	first := int(d.lastGood.Load())
-	for i := range servers {
-		pos := (first + i) % len(servers)
-		conn, err := dialTLS(ctx, servers[pos], d.tls)
-		if err == nil {
-			d.lastGood.Store(int32(pos))
-			return conn, nil
-		}
-		if pos == 0 {
-			failure = err
-		}
-	}
-	return nil, failure
 }
 
 // dialLocal connects to the agent's socket or, if the agent is only a client, to one of its servers on this machine.
@@ -106,7 +85,7 @@ func (d *dialer) dialLocal(ctx context.Context) (net.Conn, error) {
 	return nil, api.Errorf(api.CodeUnauthenticated, "%s is a client, so you need to log in: %s", agent.Name, howToLogIn)
 }
 
-// dialSocket connects to the socket that is named after addr.
+// dialSocket connects to the Unix socket that corresponds to addr.
 func (d *dialer) dialSocket(ctx context.Context, addr string) (net.Conn, error) {
 	if d.anyUser {
 		return local.DialAnyUser(ctx, addr)
@@ -119,7 +98,7 @@ func (d *dialer) dialSocket(ctx context.Context, addr string) (net.Conn, error) 
 	return conn, err
 }
 
-// dialAgent connects to the socket of the agent itself, whatever its role.
+// dialAgent connects to the agent's own socket, regardless of the agent's role.
 func (d *dialer) dialAgent(ctx context.Context) (net.Conn, error) {
 	if d.socket != "" {
 		return new(net.Dialer).DialContext(ctx, "unix", d.socket)
@@ -163,7 +142,7 @@ func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
 }
 
-// dialTLS returns a connection to a server that config has verified.
+// dialTLS opens a TLS connection and verifies the server using config.
 func dialTLS(ctx context.Context, addr string, config *tls.Config) (net.Conn, error) {
 	raw, err := dialTCP(ctx, addr)
 	if err != nil {

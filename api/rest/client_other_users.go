@@ -52,7 +52,7 @@ func mayContainSecrets(r *http.Request) bool {
 	}
 	harmless := http.NewServeMux()
 	for _, route := range []Route{
-		routeStopJob, routePurgeJob, routeScaleJob, routeRestartJob, routeRevertJob, routeTagJob, routeSteerDeployment,
+		routeStopJob, routePurgeJob, routeScaleJob, routeRestartJob, routeRevertJob, routeTagJob, routeChangeDeployment,
 		routeStopAlloc, routeRemoveNode, routeEligibility, routeDrain, routeCancelDrain, routeCreateVolume,
 		routeDeleteVolume, routeReleaseVolume, routeMoveVolume, routeCancelMove, routeSetQuota, routeRevertSecret,
 		routeDeleteSecret, routePlanRebalance, routeBeginRebalance, routeCancelRebalance, routeRemovePeer, routeLeave,

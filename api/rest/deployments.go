@@ -9,7 +9,7 @@ import (
 func (h *handler) deploymentRoutes(r *router) {
 	r.handle(routeDeployments, listAll(h, h.cluster.ListDeployments))
 	r.handle(routeDeployment, read(h, "id", h.cluster.Deployment))
-	r.handle(routeSteerDeployment, writeBody("id", h.cluster.SteerDeployment))
+	r.handle(routeChangeDeployment, writeBody("id", h.cluster.ChangeDeployment))
 }
 
 // ListDeployments implements api.Deployments.
@@ -22,8 +22,8 @@ func (c *Client) Deployment(ctx context.Context, id string, q api.Query) (*api.D
 	return get[*api.DeploymentView](ctx, c, routeDeployment.path(id), q)
 }
 
-// SteerDeployment implements api.Deployments.
-func (c *Client) SteerDeployment(ctx context.Context, id string, o api.DeploymentAction,
+// ChangeDeployment implements api.Deployments.
+func (c *Client) ChangeDeployment(ctx context.Context, id string, o api.DeploymentAction,
 	w api.WriteMeta) (*api.DeploymentView, error) {
-	return post[*api.DeploymentView](ctx, c, routeSteerDeployment.path(id), o, w)
+	return post[*api.DeploymentView](ctx, c, routeChangeDeployment.path(id), o, w)
 }

@@ -10,8 +10,8 @@ import (
 
 const pathFacts = "/v1/worker/facts"
 
-// maxFactsBody is the maximum size of a node's facts, in bytes. The limit is low because the leader decodes the
-// responses of many nodes at once.
+// maxFactsBody is the maximum size of a node's facts, in bytes. The limit is low because the leader decodes responses
+// from many nodes at once.
 const maxFactsBody = 64 << 10
 
 var methodServerFacts = newJSONMethod[struct{}, api.MachineFacts]("server-facts")

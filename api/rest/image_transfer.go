@@ -13,7 +13,7 @@ import (
 	"cube/api"
 )
 
-// The paths on which a server sends images to nodes and to other servers. They are only served inside sessions.
+// Servers use these paths to serve images to nodes and to other servers. They are only available over sessions.
 const (
 	PathImageSource = "/v1/dispatch/images/"
 	PathImagePeer   = "/v1/peer/images/"

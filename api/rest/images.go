@@ -37,9 +37,9 @@ func (h *handler) uploadBlob(ctx context.Context, r *http.Request, _ api.WriteMe
 	size, sizeErr := strconv.ParseInt(query.Get("size"), 10, 64)
 	offset, offsetErr := strconv.ParseInt(cmp.Or(query.Get("offset"), "0"), 10, 64)
 	if sizeErr != nil || offsetErr != nil {
-		return nil, api.Errorf(api.CodeInvalid, "the parameters size and offset must be numbers of bytes")
+		return nil, api.Errorf(api.CodeInvalid, "size and offset must be integers (in bytes)")
 	}
-	// Limit the compressed size too, because a gzip stream can be endless without producing any output.
+	// Limit the compressed size too, because a gzip stream can be arbitrarily long without producing any output.
 	chunk := io.LimitReader(r.Body, 2*api.MaxBlobChunk)
 	switch encoding := r.Header.Get("Content-Encoding"); encoding {
 	case "":

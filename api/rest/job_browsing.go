@@ -61,7 +61,7 @@ func parseInstanceFilter(v url.Values) (api.InstanceFilter, error) {
 	return f, checkChoice(v, "sort", api.SortStatus, api.SortName)
 }
 
-// getFiltered is like get, but also sends the parameters that are not empty.
+// getFiltered is like get, but also sends any non-empty query parameters.
 func getFiltered[T any](ctx context.Context, c *Client, path string, parameters map[string]string,
 	q api.Query) (T, api.ReadMeta, error) {
 	v := queryValues(q)

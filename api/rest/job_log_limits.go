@@ -75,7 +75,7 @@ func (c *logStreamCounter) acquire(caller string) (release func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.total >= maxLogStreams || c.byCaller[caller] >= maxLogStreamsPerCaller {
-		return nil, api.Errorf(api.CodeBusy, "too many logs are open: close some, or select fewer instances")
+		return nil, api.Errorf(api.CodeBusy, "too many open log streams: close some, or select fewer instances")
 	}
 	if c.byCaller == nil {
 		c.byCaller = map[string]int{}

@@ -66,8 +66,8 @@ func LocalCluster(ctx context.Context, address string) (id string, isLocal bool)
 	return agent.Cluster, true
 }
 
-// HeaderClientOnly is set in the response to a health check if the agent doesn't run a server. The UI's sign-in page
-// then doesn't ask for a code, because root on that node could read the code.
+// HeaderClientOnly is set in the response to a health check if the agent doesn't run a server. In that case, the UI's
+// sign-in page doesn't ask for a code, because root on that node could intercept it.
 const HeaderClientOnly = "X-Cube-Client-Only"
 
 // LocalRole asks the agent at the client's address whether it runs a server. Unlike other requests, this one never
@@ -76,8 +76,8 @@ const HeaderClientOnly = "X-Cube-Client-Only"
 func (c *Client) LocalRole(ctx context.Context) (api.Role, error) {
 	conn, err := c.dialer.dialAgent(ctx)
 	if errors.Is(err, local.ErrNoSocket) {
-		return "", api.Errorf(api.CodeNotFound, "no agent is running at %s on this machine. If the agent has another "+
-			"HTTP address, set -address or CUBE_ADDR", c.address)
+		return "", api.Errorf(api.CodeNotFound, "no agent is running at %s on this machine. If the agent uses a "+
+			"different HTTP address, set -address or CUBE_ADDR", c.address)
 	}
 	if err != nil {
 		return "", c.connectionError(ctx, err)

@@ -58,7 +58,7 @@ const groupSize = 64
 // sharedRead is a read whose result is shared by several requests. It runs in its own goroutine.
 type sharedRead struct {
 	cancel context.CancelFunc
-	// This channel is closed when the previous read finishes. It is nil if there was no previous read.
+	// after is closed when the previous read finishes. It is nil if there was no previous read.
 	after  <-chan struct{}
 	done   chan struct{} // closed once result and err are set
 	result response

@@ -23,14 +23,14 @@ import (
 
 // echo is a cluster that returns its arguments, so that tests can check them. If err is set, all methods return it.
 type echo struct {
-	api.Admissions   // nil: tested with real agents in internal/cubetest
-	api.Tokens       // nil: tested in internal/cubetest
-	api.UIHosts      // nil: tested in internal/e2e
-	api.Access       // nil: tested with a real server
-	api.TaskFiles    // nil: tested in internal/cubetest
-	api.Backups      // nil: tested with a real server
-	api.RestartTurns // nil: tested in internal/e2e
-	api.Images       // nil: tested in internal/cubetest
+	api.Admissions    // nil: tested with real agents in internal/cubetest
+	api.Tokens        // nil: tested in internal/cubetest
+	api.UIHosts       // nil: tested in internal/e2e
+	api.Access        // nil: tested with a real server
+	api.TaskFiles     // nil: tested in internal/cubetest
+	api.Backups       // nil: tested with a real server
+	api.RestartLocker // nil: tested in internal/e2e
+	api.Images        // nil: tested in internal/cubetest
 	api.AuditLog
 	api.Searcher
 	api.Doctor
@@ -125,7 +125,7 @@ func (e *echo) ListDeployments(_ context.Context, q api.Query) ([]*api.Deploymen
 func (e *echo) Deployment(_ context.Context, id string, q api.Query) (*api.DeploymentView, api.ReadMeta, error) {
 	return &api.DeploymentView{ID: id, Status: api.DeploymentRunning}, e.meta(q), e.err
 }
-func (e *echo) SteerDeployment(_ context.Context, id string, o api.DeploymentAction,
+func (e *echo) ChangeDeployment(_ context.Context, id string, o api.DeploymentAction,
 	w api.WriteMeta) (*api.DeploymentView, error) {
 	e.sent, e.write = o, w
 	return &api.DeploymentView{ID: id, Status: api.DeploymentPaused}, e.err
@@ -457,8 +457,8 @@ func TestEveryMethod(t *testing.T) {
 		"RevertJob": func(c api.Cluster) (any, error) {
 			return c.RevertJob(ctx, "a/b", api.RevertRequest{To: "good", CheckIndex: &nine}, w)
 		},
-		"SteerDeployment": func(c api.Cluster) (any, error) {
-			return c.SteerDeployment(ctx, "web", api.DeploymentAction{Action: api.DeploymentPause, Reason: "lunch"}, w)
+		"ChangeDeployment": func(c api.Cluster) (any, error) {
+			return c.ChangeDeployment(ctx, "web", api.DeploymentAction{Action: api.DeploymentPause, Reason: "lunch"}, w)
 		},
 		"ScaleJob": func(c api.Cluster) (any, error) {
 			return c.ScaleJob(ctx, "web", api.ScaleRequest{Task: "x", Count: 3, CheckIndex: new(uint64)}, w)

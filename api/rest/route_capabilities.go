@@ -2,7 +2,7 @@ package rest
 
 import "cube/api"
 
-// Route is a row of the table below.
+// Route describes an API endpoint and the capability that it requires.
 type Route struct {
 	Pattern    string // method and path
 	Capability api.Capability
@@ -60,11 +60,11 @@ var (
 	routeJobChanges   = Route{"GET /v1/jobs/{name}/changes", api.CapRead, ScopeName, "job.read"}
 
 	// Deployments and evaluations
-	routeDeployments     = Route{"GET /v1/deployments", api.CapRead, ScopeFiltered, "deployment.list"}
-	routeDeployment      = Route{"GET /v1/deployments/{id}", api.CapRead, ScopeFiltered, "deployment.read"}
-	routeSteerDeployment = Route{"POST /v1/deployments/{id}", api.CapRun, ScopeFiltered, "deployment.change"}
-	routeEvaluations     = Route{"GET /v1/evaluations", api.CapRead, ScopeFiltered, "evaluation.list"}
-	routeEvaluation      = Route{"GET /v1/evaluations/{id}", api.CapRead, ScopeFiltered, "evaluation.read"}
+	routeDeployments      = Route{"GET /v1/deployments", api.CapRead, ScopeFiltered, "deployment.list"}
+	routeDeployment       = Route{"GET /v1/deployments/{id}", api.CapRead, ScopeFiltered, "deployment.read"}
+	routeChangeDeployment = Route{"POST /v1/deployments/{id}", api.CapRun, ScopeFiltered, "deployment.change"}
+	routeEvaluations      = Route{"GET /v1/evaluations", api.CapRead, ScopeFiltered, "evaluation.list"}
+	routeEvaluation       = Route{"GET /v1/evaluations/{id}", api.CapRead, ScopeFiltered, "evaluation.read"}
 
 	// Instances
 	routeAllocs    = Route{"GET /v1/allocations", api.CapRead, ScopeFiltered, "instance.list"}
@@ -148,7 +148,7 @@ var (
 	routeSnapshot   = Route{"GET /v1/operator/snapshot", api.CapOperator, ScopeCluster, "snapshot.save"}
 	routeRestore    = Route{"PUT /v1/operator/snapshot", api.CapOperator, ScopeCluster, "snapshot.restore"}
 
-	routeRestartTurn = Route{"POST /v1/operator/restart-turn", api.CapOperator, ScopeCluster, "server.restart-turn"}
+	routeRestartLock = Route{"POST /v1/operator/restart-lock", api.CapOperator, ScopeCluster, "server.restart-lock"}
 
 	// Backups
 	routeBackups       = Route{"GET /v1/operator/backups", api.CapOperator, ScopeCluster, "backup.list"}
@@ -156,7 +156,7 @@ var (
 	routeRestoreBackup = Route{"POST /v1/operator/backups/{name}/restore", api.CapOperator, ScopeCluster,
 		"backup.restore"}
 
-	// Machines and keys. The endpoints also require api.CapOperator for anything that concerns servers.
+	// Machines and keys. The endpoints also require api.CapOperator for any operation on servers.
 	routeTrust       = Route{"GET /v1/trust", api.CapRead, ScopeFiltered, "trust.read"}
 	routeWaiting     = Route{"GET /v1/trust/waiting", api.CapRead, ScopeFiltered, "node.list"}
 	routeAccept      = Route{"POST /v1/trust/accept", api.CapNode, ScopeCluster, "machine.accept"}

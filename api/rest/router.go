@@ -8,7 +8,7 @@ import (
 	"github.com/go-chi/chi/v5"
 )
 
-// Routes returns all routes of the API.
+// Routes returns all API routes.
 func Routes() []Route {
 	return append(describeRoutes().routes, RouteMetrics, RouteWatch, RouteExecWebSocket)
 }
@@ -60,8 +60,8 @@ func (r *router) add(route Route, h http.HandlerFunc) {
 	r.routes = append(r.routes, route)
 }
 
-// handleAudited registers a handler that discloses something sensitive. The handler only runs once the request is in
-// the audit log.
+// handleAudited registers a handler that returns sensitive data. The handler only runs after the request has been
+// recorded in the audit log.
 func (r *router) handleAudited(route Route, h http.HandlerFunc) {
 	r.audited = append(r.audited, route.Pattern)
 	// Writing the audit entry brings a lagging server up to date, so check again in case a grant was revoked.

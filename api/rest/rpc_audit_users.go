@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// The methods of api.AccessPeer.
+// RPC methods for api.AccessPeer.
 var (
 	methodLookupUser      = newJSONMethod[string, api.LocalUser]("lookup-user")
 	methodCommitAudit     = newJSONMethod[api.AuditEntry, api.AuditHead]("commit-audit")

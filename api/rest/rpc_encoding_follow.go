@@ -37,7 +37,7 @@ func decodeFollowRequest(b []byte) (*api.FollowRequest, error) {
 	for i := range f.Names {
 		f.Names[i] = api.FollowedName{Name: r.String(), Version: r.hash()}
 		if len(f.Names[i].Name) > maxServiceName {
-			r.Fail("a service name is longer than %d bytes", maxServiceName)
+			r.Fail("service name must not exceed %d bytes", maxServiceName)
 		}
 	}
 	return f, r.done()

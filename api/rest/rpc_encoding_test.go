@@ -193,8 +193,8 @@ func TestCalls(t *testing.T) {
 	for what, err := range map[string]error{
 		"for another node":   func() error { _, err := d.Poll(ctx, &api.PollRequest{Node: "n2"}); return err }(),
 		"a node as a server": func() error { _, err := NewPeer(asNode).Deliver(ctx, &api.ReportBatch{}); return err }(),
-		"a node asks for a restart turn": func() error {
-			_, err := NewPeer(asNode).GrantRestartTurn(ctx, &api.RestartTurnRequest{})
+		"a node asks for the restart lock": func() error {
+			_, err := NewPeer(asNode).GrantRestartLock(ctx, &api.RestartLockRequest{})
 			return err
 		}(),
 		"a node asking for facts": func() error {

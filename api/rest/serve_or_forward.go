@@ -7,7 +7,7 @@ func Local(r *http.Request) bool {
 	switch r.URL.Path {
 	case "/v1/health", "/v1/leader", "/v1/members", "/v1/metrics", "/v1/events":
 		return true
-	case "/v1/operator/leave", "/v1/operator/restart-turn":
+	case "/v1/operator/leave", "/v1/operator/restart-lock":
 		return true
 	case "/v1/validate", "/v1/fmt", "/v1/variables":
 		return true

@@ -18,7 +18,7 @@ import (
 const (
 	// maxTokenMessage is the size limit for the first message. Tokens are shorter than 100 bytes.
 	maxTokenMessage = 1 << 10
-	// failTimeout is how long to try to tell a client why its WebSocket is being closed.
+	// failTimeout is the timeout for sending an error to the client before closing its WebSocket.
 	failTimeout = time.Second
 )
 
@@ -114,7 +114,7 @@ func (s *WebSocket) Fail(err error) {
 	s.Close(websocket.StatusPolicyViolation, string(api.CodeOf(err)))
 }
 
-// errorRecorder stands in for the response to a request whose connection has become a WebSocket.
+// errorRecorder replaces the http.ResponseWriter after the connection has been upgraded to a WebSocket.
 type errorRecorder struct {
 	header http.Header
 	status int

@@ -15,7 +15,8 @@ const (
 	writeBurst = 10_000
 )
 
-// writeLimiter is a token bucket per caller for requests that can add to the audit log. The zero value is ready to use.
+// writeLimiter keeps a token bucket per caller to limit requests that can create audit entries. The zero value is ready
+// to use.
 type writeLimiter struct {
 	mu sync.Mutex
 	// fullAt is when each subject's bucket will be full again. The map stays small because rate-limited callers can't

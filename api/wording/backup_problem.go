@@ -6,11 +6,11 @@ import (
 	"cube/api"
 )
 
-// BackupProblem describes a store that fails or has had no verified backup for two intervals. The given server has been
-// the leader since leaderSince. ok is false if the store needs no attention.
+// BackupProblem describes a backup store whose latest backup failed or that has had no verified backup for two
+// intervals. The given server has been the leader since leaderSince. ok is false if the store needs no attention.
 func BackupProblem(server string, t api.BackupTarget, leaderSince, now time.Time) (_ api.Problem, ok bool) {
 	overdue := now.Sub(t.LastVerified) > 2*t.Every
-	// A new leader needs time for its first attempt, for example if the whole cluster was turned off.
+	// Give a new leader time to take its first backup, for example after the whole cluster was shut down.
 	if t.Error == "" && (!overdue || now.Sub(leaderSince) <= t.Every) {
 		return api.Problem{}, false
 	}

@@ -5,7 +5,7 @@ import "cube/api"
 // certificateTexts contains the text for each code in api/reason_certificate.go.
 var certificateTexts = map[api.ReasonCode]string{
 	api.ReasonCertificateIssued:   "received a certificate for {1}",
-	api.ReasonIssueFailed:         "cannot get a certificate for {1}: {2}",
+	api.ReasonIssueFailed:         "cannot obtain a certificate for {1}: {2}",
 	api.ReasonRenewalFailed:       "cannot renew the certificate for {1}: {2}",
 	api.ReasonOrdering:            "ordering a certificate",
 	api.ReasonWaitingForEdge:      "waiting for an edge node that is allowed to serve HTTPS",

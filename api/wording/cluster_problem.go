@@ -37,7 +37,7 @@ func StuckDrainProblem(n *api.Node, stuck *api.DrainingInstance) api.Problem {
 			"'cube node drain -cancel %s'.", n.Drain.Deadline.UTC().Format("2006-01-02 15:04 MST"), n.Name)}
 }
 
-// ServerProblems describes the unreachable servers in a status, and the lack of a leader.
+// ServerProblems returns a problem for each unreachable server, and another if the cluster has no leader.
 func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
 	var missing []string
 	for _, s := range c.Servers {
@@ -47,7 +47,7 @@ func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
 		missing = append(missing, s.Name)
 		p := api.Problem{Kind: api.ProblemServer, Name: s.Name, Severity: api.SeverityWarning,
 			Summary: "Server is unhealthy",
-			Reason:  "Its health check failed: " + cmp.Or(s.Trouble, "it doesn't know the leader") + ".",
+			Reason:  "Its health check failed: " + cmp.Or(s.Trouble, "no known leader") + ".",
 			Hint: fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run "+
 				"'cube operator raft remove-peer %s'.", s.Name)}
 		if s.Voter && c.Spare == 0 {

@@ -78,7 +78,7 @@ func whatWouldFit(nearest *api.NodeDiagnosis) string {
 	case first == api.FilterReady || first == api.FilterDriver:
 		action = "To see what is wrong with the node, run 'cube node status " + nearest.Name + "'."
 	case first == api.FilterQuota:
-		action = "To see what uses the quota, run 'cube namespace status " + nearest.Failures[0].Name + "'."
+		action = "To see the quota usage, run 'cube namespace status " + nearest.Failures[0].Name + "'."
 	case len(others.Failures) == 0:
 		action = "Lower the resources in the task file, stop other jobs, or add a node with enough capacity."
 	}
@@ -93,7 +93,8 @@ func exactAmount(f api.Filter, n int64) string {
 	return formatAmount(f.Kind, n) + " " + resource(f)
 }
 
-// FailingInstances describes a job's instances that have the same kind of problem, using one of them as an example.
+// FailingInstances describes a group of instances in a job that have the same kind of problem. One instance serves as
+// an example.
 type FailingInstances struct {
 	Count, Desired int
 	Row            api.AllocationRow

@@ -104,7 +104,7 @@ func Fit(n *api.NodeDiagnosis, algorithm string) string {
 	return text + ")"
 }
 
-// FitSummary says how many of the nodes can run the task.
+// FitSummary describes how many nodes can run the task.
 func FitSummary(d *api.TaskDiagnosis, fit int) string {
 	what := "another instance of " + d.Task
 	if d.Algorithm == "" {

@@ -13,7 +13,7 @@ import (
 // nvidiaFiles is the directory in which NVIDIA's kernel module lists its GPUs.
 const nvidiaFiles = "proc/driver/nvidia"
 
-// card is a GPU, as described in its information file.
+// card holds a GPU's details, parsed from its "information" file in /proc.
 type card struct {
 	model    string
 	id       string // GPU-5d3c...

@@ -14,8 +14,8 @@ import (
 	"strings"
 )
 
-// CountConnections counts the established TCP connections in a process's network namespace for which match accepts the
-// local address. proc is the process's directory, such as /proc/self.
+// CountConnections counts the established TCP connections in a process's network namespace. A connection is only
+// counted if match returns true for its local address. proc is the process's directory, such as /proc/self.
 func CountConnections(ctx context.Context, proc string, match func(local netip.AddrPort) bool) (int, error) {
 	v4, err := countInTable(ctx, filepath.Join(proc, "net/tcp"), match)
 	if err != nil {

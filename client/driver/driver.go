@@ -24,7 +24,7 @@ type Owner struct {
 type Key struct {
 	Allocation api.ID
 	Restarts   uint32
-	Of         uint32 `json:",omitempty"` // This field is set only for sidecars and hooks.
+	Of         uint32 `json:",omitempty"` // only set for sidecars and hooks
 	Part       string `json:",omitempty"` // "" for the main instance
 }
 
@@ -94,7 +94,7 @@ type Volume struct {
 	ReadOnly    bool
 
 	Configured   bool // Path comes from the node's configuration, rather than being managed by Cube.
-	NonRecursive bool // omit file systems that are mounted below Path
+	NonRecursive bool // exclude file systems mounted under Path
 }
 
 // Handle identifies an instance to its driver, even after an agent restart. Clients save handles in their state file.
@@ -104,7 +104,7 @@ type Handle struct {
 	Data string
 }
 
-// Instance describes an instance that a driver has found.
+// Instance describes an existing instance, as reported by a driver.
 type Instance struct {
 	Handle    Handle
 	Job, Task string
@@ -209,9 +209,10 @@ type DNS struct {
 	Options []string
 }
 
-// ServiceNames is the node's DNS server, as seen by a driver. Its methods must be safe for concurrent use.
+// ServiceNames is the interface through which drivers use the node's DNS server. Its methods must be safe for
+// concurrent use.
 type ServiceNames interface {
-	// ContainerDNS returns the settings for a container of the job on the given bridge interface. It returns nil if the
+	// ContainerDNS returns the DNS settings for a container, given its job and bridge interface. It returns nil if the
 	// server is not available or ctx is done.
 	ContainerDNS(ctx context.Context, job, bridge string) *DNS
 	// SetNamesProblem reports why containers can't reach the server, and how to fix it. An empty string clears the

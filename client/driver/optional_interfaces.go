@@ -42,12 +42,12 @@ type OrphanLister interface {
 
 // EngineInspector is implemented by drivers that use a container engine.
 type EngineInspector interface {
-	// EngineFacts describes the engine, and checks whether the given images can still be pulled with the logins that
-	// access allows. It downloads no layers. On error, the result is nil.
+	// EngineFacts returns information about the engine and checks whether the given images can still be pulled, using
+	// only the permitted registry logins. No layers are downloaded. On error, the result is nil.
 	EngineFacts(ctx context.Context, access api.NodeAccess, images []api.JobImage) (*api.EngineFacts, error)
 }
 
-// HostUsers is implemented by drivers that run programs as users of the host.
+// HostUsers is implemented by drivers that run programs under host user accounts.
 type HostUsers interface {
 	// UserID returns the ID of the user that an instance with the given Config.User runs as.
 	UserID(user string) (int, error)

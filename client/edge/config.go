@@ -13,13 +13,13 @@ import (
 	"cube/internal/seal"
 )
 
-// Files in Config.Dir. The edge process can only create files in workDir, and the agent never reads from there.
+// Files in Config.Dir. The edge process can only create files in workDir, which the agent never reads.
 const (
 	socketFile     = "control.sock" // points to the current process; all processes exit when it is deleted
 	nextSocketFile = "control.next" // points to a process that is starting
-	tableFile      = "table"        // see savedTable; exists while the node needs an edge process
+	tableFile      = "table"        // see savedTable; only exists while the node needs an edge process
 	logFile        = "edge.log"
-	pidFile        = "pid" // not read by Cube; written for operators
+	pidFile        = "pid" // informational only; never read by Cube
 	workDir        = "work"
 )
 
@@ -27,7 +27,7 @@ const (
 type Config struct {
 	Settings
 	Dir        string    // created on demand; its parent must exist and be private to the agent's user
-	Executable string    // calls Serve when it is run with the arguments "edge run"
+	Executable string    // binary that calls Serve when invoked with "edge run"
 	Key        *seal.Key // encrypts the routing table on disk
 	Logger     hclog.Logger
 }
@@ -45,9 +45,9 @@ type Settings struct {
 // IngressSettings describe how an edge node accepts traffic from outside the cluster.
 type IngressSettings struct {
 	Enabled        bool
-	Bind           string // IP address, or "" for all addresses of both families
-	HTTPPort       int    // 0 means port 80 if it is available, and another port otherwise
-	HTTPSPort      int    // like HTTPPort, for port 443
+	Bind           string // IP address; "" means all IPv4 and IPv6 addresses
+	HTTPPort       int    // 0 means port 80, or a fallback port if 80 is unavailable
+	HTTPSPort      int    // like HTTPPort, but defaults to 443
 	TrustedProxies []netip.Prefix
 	ProxyProtocol  bool // connections from TrustedProxies start with a PROXY protocol header
 }

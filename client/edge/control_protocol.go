@@ -15,7 +15,7 @@ import (
 // Each connection to the control socket carries one request and its response, in JSON. After an upgrade, the agent
 // talks to a process of the previous release, so changes to this protocol must be backward compatible.
 const (
-	methodWatch   = "watch"   // streams a status after each change, and null as a heartbeat, until the process exits
+	methodWatch   = "watch"   // streams status updates and heartbeats (null) until the process exits
 	methodApply   = "apply"   // returns a status
 	methodTable   = "table"   // returns a savedTable
 	methodSockets = "sockets" // see sendSockets
@@ -25,8 +25,8 @@ const (
 // callTimeout is generous because heartbeats already detect a hung process.
 const callTimeout = 30 * time.Second
 
-// File descriptors that a new process inherits. It reads a startup message from standard input, writes readyMessage or
-// an error to standard output, and logs to standard error.
+// File descriptors inherited by a new process. The process reads a startup message from standard input, writes
+// readyMessage or an error to standard output, and logs to standard error.
 const (
 	dirFD = 3 + iota
 	controlFD
@@ -41,7 +41,8 @@ type startup struct {
 	Block    netip.Prefix // see vip.Block; invalid if no block was claimed
 	Sockets  []string     // keys of the inherited sockets, starting at firstSocketFD
 	Table    savedTable
-	// RequireNames makes startup fail if service names are not available, because the previous process is serving them.
+	// RequireNames makes startup fail if service names can't be set up. It is set if the previous process is serving
+	// them.
 	RequireNames bool
 }
 
@@ -53,7 +54,7 @@ type request struct {
 
 // status is the state of an edge process. It is never modified after it has been sent.
 type status struct {
-	Sequence     uint64 // orders the statuses of one process, which arrive over different connections
+	Sequence     uint64 // used to order statuses that arrive on different connections
 	Settings     Settings
 	Build        string
 	Subscription api.Subscription

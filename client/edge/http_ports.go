@@ -66,11 +66,11 @@ func (s *Supervisor) choosePort(scheme string, configured, standard int, running
 			return port, nil
 		}
 		if err := errors.Join(s.makeDir(), atomicfile.Write(saved, []byte(strconv.Itoa(port)))); err != nil {
-			s.log.Warn("failed to save the edge's port; the port may change after a restart", "error", err)
+			s.log.Warn("failed to save the edge port; the port may change after a restart", "error", err)
 		}
 		return port, nil
 	}
-	return 0, fmt.Errorf("the edge's port %d %s. Check edge.bind", standard, portProblem(err))
+	return 0, fmt.Errorf("edge port %d %s. Check edge.bind", standard, portProblem(err))
 }
 
 // fallbackPorts returns the port saved in the file, followed by 5580, 5680, ... for port 80, or 5543, 5643, ... for
@@ -122,7 +122,7 @@ func (s *Supervisor) openPort(scheme string, port int, running socketFiles) erro
 	return nil
 }
 
-// shareOrListen returns a copy of the socket with the given key, or a new socket.
+// shareOrListen duplicates the socket with the given key, or opens a new socket if there is none.
 func (s socketFiles) shareOrListen(key, address string, port int) (*os.File, error) {
 	if f := s[key]; f != nil {
 		return duplicate(f)

@@ -21,7 +21,7 @@ var errHung = fmt.Errorf("no heartbeat for %s", maxMissedHeartbeats*heartbeatInt
 // machine doesn't look like a hung process.
 func (h *handle) Read(p []byte) (int, error) {
 	for range maxMissedHeartbeats {
-		_ = h.conn.SetReadDeadline(time.Now().Add(heartbeatInterval)) // Read reports a closed connection
+		_ = h.conn.SetReadDeadline(time.Now().Add(heartbeatInterval)) // any error will surface in Read
 		if n, err := h.conn.Read(p); !errors.Is(err, os.ErrDeadlineExceeded) {
 			return n, err
 		}
@@ -35,7 +35,7 @@ func (h *handle) next() (s *status, err error) {
 		err = h.statuses.Decode(&s)
 	}
 	if errors.Is(err, io.EOF) {
-		err = errors.New("it exited")
+		err = errors.New("process exited")
 	}
 	return s, err
 }

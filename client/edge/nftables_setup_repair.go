@@ -33,7 +33,7 @@ type namesConfig struct {
 	Bridge  func() string // the containers' network interface; nil or "" means defaultBridge
 }
 
-// serviceNames makes services reachable by name. It connects the DNS server, the proxy and the kernel's rules.
+// serviceNames makes services reachable by name. It ties together the DNS server, the proxy and the nftables rules.
 type serviceNames struct {
 	namesConfig
 	// These stay open until the process exits, because accepted connections still need them after the run method

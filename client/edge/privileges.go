@@ -34,7 +34,8 @@ func (s *Supervisor) startUnprivileged(cmd *exec.Cmd) error {
 	if !errors.Is(err, os.ErrPermission) && !errors.Is(err, syscall.EINVAL) { // EINVAL: the ID is not mapped
 		return err
 	}
-	s.log.Warn("running the edge process as root. To avoid this, let all users execute the cube binary", "error", err)
+	s.log.Warn("running the edge process as root. To avoid this, make the cube binary executable by all users",
+		"error", err)
 	*cmd = original
 	return startWithoutNewPrivileges(cmd)
 }
@@ -43,7 +44,7 @@ func (s *Supervisor) startUnprivileged(cmd *exec.Cmd) error {
 // them after the data directory is restored from a backup. chownFiles doesn't follow symlinks, and skips files that
 // have multiple hard links.
 func chownFiles(dir string) error {
-	entries, _ := os.ReadDir(dir) // the edge process reports any files that it can't use
+	entries, _ := os.ReadDir(dir) // ignore errors; the edge process reports inaccessible files
 	for _, e := range entries {
 		fd, err := unix.Open(filepath.Join(dir, e.Name()), unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 		if err != nil {

@@ -27,7 +27,8 @@ import (
 )
 
 const (
-	// gcPercent trades a few megabytes for less CPU time per request, since the live heap is usually tiny.
+	// gcPercent makes the GC run less often to save CPU time. This only costs a few megabytes, since the live heap is
+	// usually tiny.
 	gcPercent = 300
 	// unusedSocketTimeout is how long an inherited socket is kept in case an exposed port still needs it.
 	unusedSocketTimeout = 10 * time.Second
@@ -120,8 +121,8 @@ func (p *process) start(ctx context.Context, in *startup) error {
 	return nil
 }
 
-// listenControl listens on the socket that the agent has bound. The kernel reports the caller of listen as the peer, so
-// agents can learn this process's PID without having to trust the process.
+// listenControl listens on the socket that the agent has bound. The kernel's peer credentials identify the process that
+// called listen, so the agent can get our PID without having to trust us.
 func (p *process) listenControl() (_ *net.UnixListener, err error) {
 	if p.ownSocket, err = os.Stat("../" + nextSocketFile); err != nil {
 		return nil, err

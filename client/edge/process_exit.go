@@ -15,17 +15,18 @@ import (
 )
 
 const (
-	// checkInterval is how long the process can outlive its data directory.
+	// checkInterval is how often the process checks its control socket. This bounds how long it keeps running after its
+	// data directory is deleted.
 	checkInterval = 250 * time.Millisecond
-	// stopTimeout is how long open connections get to finish when the process stops without a successor.
+	// stopTimeout is the grace period for open connections when the process stops without being replaced.
 	stopTimeout = 2 * time.Second
-	// replacedTimeout is how long a replaced process serves its open connections. Database pools and websockets can
-	// stay open forever, but the old binary must eventually exit.
+	// replacedTimeout is how long a replaced process keeps serving existing connections. Database pools and websockets
+	// can stay open forever, but the old binary must eventually exit.
 	replacedTimeout = 24 * time.Hour
 )
 
 // stopContext returns a context that is canceled by SIGTERM or SIGINT. If withAgent is set, it is also canceled when
-// the agent exits in any way, which closes standard input.
+// standard input is closed, which happens whenever the agent exits.
 func stopContext(withAgent bool) (context.Context, context.CancelFunc) {
 	ctx, stop := ossignal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	if withAgent {

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// handle is the agent's view of an edge process, which does not have to be its child.
+// handle is the agent's reference to an edge process. The process is not necessarily a child of the agent.
 type handle struct {
 	conn     *net.UnixConn
 	statuses *json.Decoder

@@ -21,14 +21,14 @@ const (
 	tableLabel   = "edge routing table"
 )
 
-// savedTable holds the state that a new process needs to serve traffic before it hears from a server. The agent keeps
-// it in memory, and encrypted on disk because it contains private keys.
+// savedTable holds the state that a new process needs to serve traffic before the first update from a server arrives.
+// The agent keeps it in memory and on disk. The file is encrypted because it contains private keys.
 type savedTable struct {
-	Update *api.RoutingUpdate // replaced rather than modified; can be nil
+	Update *api.RoutingUpdate // never modified in place; may be nil
 	Bridge string             // the network interface that containers are attached to; "" if not yet known
 }
 
-// merge applies an update, and keeps only the services that are still followed.
+// merge applies an update and drops any services that the node no longer subscribes to.
 func (t *savedTable) merge(u *api.RoutingUpdate, followed []api.FollowedName) {
 	old := cmp.Or(t.Update, &api.RoutingUpdate{})
 	services := make(map[string]*api.Service, len(followed))
@@ -70,7 +70,7 @@ func (s *Supervisor) loadTable() {
 	}
 }
 
-// saveTable writes the table to disk whenever it has changed, and once more when ctx is done.
+// saveTable writes the table to disk whenever it changes, and one last time when ctx is done.
 func (s *Supervisor) saveTable(ctx context.Context) {
 	var saved *savedTable
 	for failing := false; ; {

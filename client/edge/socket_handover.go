@@ -47,7 +47,7 @@ func duplicate(socket syscall.Conn) (*os.File, error) {
 // sockets implements stream.Sockets for the edge process.
 type sockets struct {
 	mu        sync.Mutex  // guards the fields below
-	inherited socketFiles // not yet claimed
+	inherited socketFiles // sockets from the previous process that haven't been claimed yet
 	used      map[string]syscall.Conn
 }
 
@@ -91,7 +91,7 @@ func (s *sockets) closeUnused() {
 	s.inherited.close()
 }
 
-// open returns the sockets that were handed out. They may be closed at any time by the code that uses them.
+// open returns the sockets that were handed out. Their owners may close them at any time.
 func (s *sockets) open() map[string]syscall.Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,7 +101,8 @@ func (s *sockets) open() map[string]syscall.Conn {
 // keySize is the size of a record in the response to methodSockets.
 const keySize = 256
 
-// sendSockets writes one record for each open socket: its key, padded with zeros, with the descriptor attached.
+// sendSockets writes one record per open socket. Each record contains the zero-padded key and carries the file
+// descriptor as ancillary data.
 func sendSockets(conn *net.UnixConn, all map[string]syscall.Conn) error {
 	for key, socket := range all {
 		f, err := duplicate(socket)

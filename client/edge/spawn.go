@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// makeDir creates the directory, but not its parents, so that a deleted data directory stays deleted.
+// makeDir creates the directory, but not its parents, to avoid recreating a deleted data directory.
 func (s *Supervisor) makeDir() error {
 	for _, dir := range []string{s.cfg.Dir, filepath.Join(s.cfg.Dir, workDir)} {
 		if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
@@ -43,13 +43,13 @@ func (s *Supervisor) spawn(ctx context.Context, in startup, listeners socketFile
 	if err := cmp.Or(logErr, dirErr, controlErr); err != nil {
 		return err
 	}
-	_, _ = boundedLog{log}.Write(nil) // a process that crashes at startup never trims the log
+	_, _ = boundedLog{log}.Write(nil) // trim the log here, in case the process crashes at startup
 	files := []*os.File{dir, control}
 	for key, f := range listeners {
 		in.Sockets = append(in.Sockets, key)
 		files = append(files, f)
 	}
-	// The directory in the arguments tells operators which agent the process belongs to.
+	// Pass the directory as an argument so that operators can tell which agent the process belongs to.
 	cmd := exec.Cmd{Path: s.cfg.Executable, Args: []string{os.Args[0], "edge", "run", s.cfg.Dir}, Dir: "/",
 		Env: runtimeEnv(), Stderr: log, ExtraFiles: files, SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
 	process, err := s.startAndWait(ctx, cmd, &in)

@@ -28,11 +28,11 @@ const (
 // Supervisor starts, adopts, replaces and restarts a node's edge process. Call Open on the zero value, and then either
 // Run or Close. All other methods are safe for concurrent use.
 type Supervisor struct {
-	cfg       Config // the ports in Ingress are the ones that were opened
+	cfg       Config // Ingress holds the ports that were actually opened
 	log       hclog.Logger
 	build     string
 	notes     []string
-	listeners socketFiles // HTTP and HTTPS
+	listeners socketFiles // HTTP and HTTPS listening sockets
 	current   *handle     // nil if no process is running; only used by Open, Run and Close
 
 	removed    context.Context // canceled by NodeRemoved
@@ -46,7 +46,7 @@ type Supervisor struct {
 	mu            sync.Mutex // guards the fields below
 	needed        bool
 	running       bool
-	status        *status // from the latest process, even if it has died; nil before the first start
+	status        *status // last reported status, kept after the process exits; nil before the first start
 	table         savedTable
 	startProblem  string
 	blockProblem  string // see claimBlock
@@ -166,7 +166,7 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 		err = s.start(ctx, in, s.listeners)
 	case old.Build != s.build || !reflect.DeepEqual(old.Settings, s.cfg.Settings) ||
 		in.Block.IsValid() && !in.Block.Contains(old.DNS):
-		problem = "the edge process keeps its old version and settings until the agent restarts, because its " +
+		problem = "the edge process will keep its old version and settings until the agent restarts, because its " +
 			"replacement failed to start"
 		in.RequireNames = old.DNS.IsValid()
 		err = s.replace(ctx, in)
@@ -221,7 +221,7 @@ func (s *Supervisor) start(ctx context.Context, in startup, listeners socketFile
 	return nil
 }
 
-// watch follows the status of the current process until it dies or ctx is done.
+// watch monitors the current process until it exits or ctx is done.
 func (s *Supervisor) watch(ctx context.Context) {
 	h := s.current
 	defer context.AfterFunc(ctx, func() { h.conn.Close() })()
@@ -238,7 +238,7 @@ func (s *Supervisor) watch(ctx context.Context) {
 	}
 }
 
-// setStatus records a status of the current process, unless a newer one has already been recorded. s.mu must be held.
+// setStatus records the current process's status, unless a newer one has already been recorded. s.mu must be held.
 func (s *Supervisor) setStatus(latest *status) {
 	if latest.Sequence > s.status.Sequence {
 		s.status = latest

@@ -14,8 +14,8 @@ func (s *Supervisor) blockConfig() vip.Config {
 	return vip.Config{Dir: s.cfg.Dir, Range: s.cfg.ServiceRange}
 }
 
-// claimBlock reserves the node's part of the service range. If that fails, it records the reason and returns the zero
-// value.
+// claimBlock reserves an address block for this node in the service range. If that fails, it records the reason and
+// returns the zero value.
 func (s *Supervisor) claimBlock() (prefix netip.Prefix) {
 	var block *vip.Block
 	err := s.makeDir()

@@ -19,7 +19,7 @@ func (s *Supervisor) Notes() []string { return s.notes }
 // LogPath returns the path of the process's log.
 func (s *Supervisor) LogPath() string { return filepath.Join(s.cfg.Dir, logFile) }
 
-// Ingress returns the configured settings, with the ports that were opened.
+// Ingress returns the ingress settings, updated with the ports that were actually opened.
 func (s *Supervisor) Ingress() IngressSettings { return s.cfg.Ingress }
 
 // SetNamesProblem records why a driver can't use ContainerDNS, and how to fix it. An empty string clears the problem.

@@ -39,7 +39,7 @@ func (s *Supervisor) apply(ctx context.Context, r request) error {
 	if !running {
 		return errors.New("the edge process is not running")
 	}
-	// Ignore cancellation, which could leave the process with an update that the saved table lacks.
+	// Ignore cancellation. Otherwise, the process could apply an update that is missing from the saved table.
 	var latest status
 	if err := call(context.WithoutCancel(ctx), s.cfg.Dir, r, &latest); err != nil {
 		return fmt.Errorf("failed to update the edge process: %w", err)
@@ -53,8 +53,8 @@ func (s *Supervisor) apply(ctx context.Context, r request) error {
 	return nil
 }
 
-// ContainerDNS returns the DNS settings for a container of the job that is attached to the given bridge interface, or
-// nil if service names are not available. If the process has not been started yet, ContainerDNS waits for it to start.
+// ContainerDNS returns the DNS settings for a container, given its job and bridge interface. It returns nil if service
+// names are not available. If the process has not been started yet, ContainerDNS waits for it to start.
 func (s *Supervisor) ContainerDNS(ctx context.Context, job, bridge string) *driver.DNS {
 	var previous string
 	s.change(func() {
@@ -73,7 +73,7 @@ func (s *Supervisor) ContainerDNS(ctx context.Context, job, bridge string) *driv
 		return nil
 	}
 	if bridge != previous {
-		_ = s.apply(ctx, request{Method: methodApply, Bridge: bridge}) // after a restart, the saved table supplies it
+		_ = s.apply(ctx, request{Method: methodApply, Bridge: bridge}) // the bridge is also in the saved table
 	}
 	return &driver.DNS{Server: latest.DNS, Range: latest.Settings.ServiceRange, Search: dns.SearchList(job),
 		Options: dns.Options()}

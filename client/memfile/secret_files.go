@@ -1,5 +1,5 @@
-// Package memfile keeps the secret files and rendered templates of a node's instances in memory. It uses a tmpfs that
-// the host already has, so the agent needs no privileges and the files survive an agent restart.
+// Package memfile keeps the secret files and rendered templates of a node's instances in memory. It uses an existing
+// tmpfs on the host, so the agent needs no privileges and the files survive an agent restart.
 //
 // The layout is cube-files-NODE-RANDOM/ALLOCATION/CONTAINER/. The agent owns all directories and nobody else can write
 // to them, so a task can't plant a symlink for the agent to follow.
@@ -21,10 +21,10 @@ import (
 	"cube/api"
 )
 
-// mountPoints lists the candidates for the tmpfs. /run comes first because only root can write to it.
+// mountPoints lists the tmpfs mounts to try. /run comes first because only root can write to it.
 var mountPoints = [...]string{"/run", "/dev/shm"}
 
-// Store manages one node's files. It is safe for concurrent use and creates nothing until it is needed.
+// Store manages one node's files. It is safe for concurrent use. Directories are created lazily.
 type Store struct {
 	prefix string
 	mu     sync.Mutex // serializes changes to the directory tree
@@ -172,7 +172,7 @@ func (d *Dir) Write(destination string, content []byte) error {
 	return nil
 }
 
-// overwrite truncates the file last, so that readers never see it empty.
+// overwrite updates a file in place. It truncates after writing, so that readers never see an empty file.
 func overwrite(file string, content []byte) error {
 	if err := os.Chmod(file, 0o644); err != nil {
 		return err

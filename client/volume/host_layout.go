@@ -10,7 +10,7 @@ import (
 
 // host is a snapshot of the host's mounts and of the directories that Cube uses.
 type host struct {
-	private []string // with symbolic links resolved
+	private []string // directories that tasks must not access, with symlinks resolved
 	mounts  []hostMount
 }
 
@@ -20,7 +20,7 @@ type hostMount struct{ device, root, point string }
 func inspectHost(private []string) (*host, error) {
 	text, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
-		return nil, fmt.Errorf("failed to check the paths of volumes: %w", err)
+		return nil, fmt.Errorf("failed to validate volume paths: %w", err)
 	}
 	h := &host{}
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
@@ -35,7 +35,7 @@ func inspectHost(private []string) (*host, error) {
 	return h, nil
 }
 
-// aliases returns path along with the other paths at which all or part of the same directory is visible through bind
+// aliases returns the given path plus any other paths that expose all or part of the same directory through bind
 // mounts.
 func (h *host) aliases(path string) []string {
 	var home hostMount
@@ -118,7 +118,7 @@ func overlap(path, pattern string) bool {
 // within reports whether path is dir or is below it.
 func within(path, dir string) bool { return dir == "/" || strings.HasPrefix(path+"/", dir+"/") }
 
-// resolve follows the symbolic links in the part of path that exists.
+// resolve resolves symlinks in the longest existing prefix of the path.
 func resolve(path string) string {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		return real

@@ -34,7 +34,8 @@ func (g *Guard) Mounts(v driver.Volume) ([]driver.Volume, error) {
 	if _, err := os.Stat(v.Path); err != nil { // Docker must not follow links that the agent couldn't check.
 		return nil, err
 	}
-	// Docker before version 25 leaves nested mounts writable, and write access to /sys/fs/cgroup is enough to get root.
+	// Docker before version 25 leaves nested mounts writable, and write access to /sys/fs/cgroup is enough to gain root
+	// access.
 	byEntry := mountedByEntry(v.Path)
 	v.NonRecursive = byEntry || v.Path == "/dev" || v.ReadOnly && isSystem(v.Path)
 	v.Path = resolve(v.Path)

@@ -30,7 +30,7 @@ func (s *Store) checkLeftoverOwner(c api.VolumeChange) error {
 	}
 	if !owners.Allows(c.Namespaces.String()) { // A new volume has exactly one namespace.
 		return api.Errorf(api.CodeConflict,
-			"a deleted volume named %s left data that belongs to another namespace: choose another name", c.Name)
+			"deleted volume %s left behind data that belongs to another namespace: choose another name", c.Name)
 	}
 	return nil
 }

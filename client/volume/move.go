@@ -79,7 +79,7 @@ func (s *Store) Receive(c api.VolumeChange, data io.Reader) error {
 	return t.failure
 }
 
-// The connection type turns all read errors into io.ErrUnexpectedEOF to distinguish them from disk errors.
+// connection is a reader that converts all read errors into io.ErrUnexpectedEOF to distinguish them from disk errors.
 type connection struct{ io.Reader }
 
 func (c connection) Read(p []byte) (int, error) {

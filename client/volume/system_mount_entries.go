@@ -25,7 +25,7 @@ func mountedByEntry(path string) bool {
 	return slices.Contains([]string{"/", "/run", "/var", "/var/lib", "/var/run"}, path)
 }
 
-// privateFor returns the directories that a volume at exactly this path must not overlap with.
+// privateFor returns the directories that a volume with the given path must not overlap.
 func (h *host) privateFor(path string) []string {
 	return slices.DeleteFunc(slices.Clone(h.private), func(dir string) bool {
 		switch path {
@@ -51,9 +51,9 @@ func engineSockets() []string {
 	return sockets
 }
 
-// safeEntries returns a mount for each entry in v's directory, leaving out Cube's and Docker's own files. Mounting
-// the whole directory and covering parts of it would not be safe, because an image can use symbolic links to divert the
-// covering mounts.
+// safeEntries returns a mount for each entry in v's directory, leaving out Cube's and Docker's own files. Mounting the
+// whole directory and masking parts of it would be unsafe, because an image can use symlinks to redirect the masking
+// mounts.
 func (h *host) safeEntries(v driver.Volume) (mounts []driver.Volume) {
 	hidden := append(slices.Clone(h.private), resolve(engineData), "/run/docker", "/run/containerd")
 	for _, socket := range engineSockets() {

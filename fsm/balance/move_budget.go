@@ -12,7 +12,7 @@ import (
 // State is the current state of an instance that is being moved.
 type State struct {
 	Running        bool          // the instance is live and not stopping
-	Blocked        api.Reason    // why the instance cannot move now; "" if it can move
+	Blocked        api.Reason    // why the instance cannot be moved right now; "" if it can
 	Ended          bool          // the instance is terminal
 	HasReplacement bool          // the instance has a live replacement
 	OnTarget       bool          // the replacement is on the target node

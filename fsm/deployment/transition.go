@@ -48,8 +48,8 @@ type Inputs struct {
 	Now     time.Time
 }
 
-// Steer applies a user's action to a copy of the deployment and returns the copy.
-func Steer(old *api.Deployment, o api.DeploymentAction, f Inputs) (*api.Deployment, error) {
+// ApplyAction applies a user's action to a copy of the deployment and returns the copy.
+func ApplyAction(old *api.Deployment, o api.DeploymentAction, f Inputs) (*api.Deployment, error) {
 	d := *old
 	d.By, d.Reason = f.Who, api.TextReason(o.Reason)
 	conflict := func(format string, args ...any) error {
@@ -164,8 +164,8 @@ func Apply(old *api.Deployment, m *Step, f Inputs) *api.Deployment {
 	return &d
 }
 
-// Proven reports whether a successful deployment showed that the deployed version works. At least one instance must
-// have become healthy. The version is not proven if any task was scaled to 0 before it had a healthy instance.
+// Proven reports whether a successful deployment actually verified the new version. At least one instance must have
+// become healthy. The version is not proven if any task was scaled to 0 before it had a healthy instance.
 func Proven(d *api.Deployment) bool {
 	return d.Healthy > 0 && !slices.ContainsFunc(d.Tasks, func(t api.DeploymentTask) bool { return t.Unproven })
 }

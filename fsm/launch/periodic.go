@@ -9,7 +9,7 @@ import (
 	"cube/api"
 )
 
-// Request launches a run of a periodic or parameterized job, either at a scheduled time or for a dispatch request.
+// Request is a request to launch a periodic or parameterized job, either on schedule or through a dispatch.
 type Request struct {
 	Name     string
 	Time     int64                // scheduled time in Unix seconds; 0 for a dispatch

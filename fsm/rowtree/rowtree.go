@@ -1,8 +1,8 @@
 // Package rowtree provides a copy-on-write B-tree for tables that have large rows or are rarely used.
 //
 // The compiler generates a copy of btree.BTreeG for every struct type, and each copy adds about 100 kB to the binary.
-// The trees in this package store pointers to their rows, so they all share one copy. In return, each row and each
-// lookup allocates memory. Tables with a row for every instance should use btree.BTreeG directly.
+// The trees in this package store pointers to their rows, so they all share one copy. The trade-off is an allocation
+// for each row and each lookup. Tables with a row for every instance should use btree.BTreeG directly.
 package rowtree
 
 import "github.com/tidwall/btree"
@@ -10,7 +10,7 @@ import "github.com/tidwall/btree"
 // Tree is an ordered set of rows. Rows are passed and returned by value. A Tree has no lock: any number of goroutines
 // may read it, as long as none calls Set, Delete or Copy.
 type Tree[T any] struct {
-	rows *btree.BTreeG[any] // holds *T; copies share the rows, so they are never modified
+	rows *btree.BTreeG[any] // holds *T; rows are shared between copies and must not be modified
 }
 
 // New returns an empty tree. Two rows are equal if neither is less than the other. less must not modify its arguments.
@@ -25,10 +25,10 @@ func (t Tree[T]) Copy() Tree[T] { return Tree[T]{t.rows.Copy()} }
 // Len returns the number of rows.
 func (t Tree[T]) Len() int { return t.rows.Len() }
 
-// Set adds a row, or replaces the row that is equal to it.
+// Set inserts a row, replacing any existing row with the same key.
 func (t Tree[T]) Set(row T) { t.rows.Set(&row) }
 
-// Get returns the row that is equal to key, and whether there is one.
+// Get returns the row that matches key and reports whether it was found.
 func (t Tree[T]) Get(key T) (row T, ok bool) {
 	if t.Len() == 0 {
 		return row, false
@@ -36,7 +36,7 @@ func (t Tree[T]) Get(key T) (row T, ok bool) {
 	return rowOf[T](t.rows.Get(new(key)))
 }
 
-// Delete removes the row that is equal to key. It returns that row, and whether there was one.
+// Delete removes and returns the row that matches key, and reports whether it was found.
 func (t Tree[T]) Delete(key T) (row T, ok bool) {
 	if t.Len() == 0 {
 		return row, false
@@ -56,21 +56,21 @@ func (t Tree[T]) Scan(visit func(T) bool) {
 	t.rows.Scan(func(item any) bool { return visit(*item.(*T)) })
 }
 
-// Ascend visits the rows that are not less than first in ascending order, until visit returns false.
+// Ascend visits the rows >= first in ascending order until visit returns false.
 func (t Tree[T]) Ascend(first T, visit func(T) bool) {
 	if t.Len() > 0 {
 		t.rows.Ascend(new(first), func(item any) bool { return visit(*item.(*T)) })
 	}
 }
 
-// Descend visits the rows that are not greater than last in descending order, until visit returns false.
+// Descend visits the rows <= last in descending order until visit returns false.
 func (t Tree[T]) Descend(last T, visit func(T) bool) {
 	if t.Len() > 0 {
 		t.rows.Descend(new(last), func(item any) bool { return visit(*item.(*T)) })
 	}
 }
 
-// Items returns all rows in ascending order, in a new slice that is never nil.
+// Items returns a new slice of all rows in ascending order. The result is never nil.
 func (t Tree[T]) Items() []T {
 	all := make([]T, 0, t.Len())
 	t.Scan(func(row T) bool {

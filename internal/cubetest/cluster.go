@@ -31,7 +31,7 @@ type Cluster struct {
 
 	t            *testing.T
 	stateChecker *stateChecker
-	foundingKey  string // path of the key file
+	bootstrapKey string // path of the key file
 }
 
 // Agent is a cluster member, which may be running or stopped.
@@ -85,12 +85,12 @@ func NewBoth(t *testing.T, both, clients int) *Cluster {
 }
 
 func newCluster(t *testing.T) *Cluster {
-	key := filepath.Join(t.TempDir(), "founding-key")
-	if err := os.WriteFile(key, []byte("a founding key for tests"), 0o600); err != nil {
+	key := filepath.Join(t.TempDir(), "bootstrap-key")
+	if err := os.WriteFile(key, []byte("a bootstrap key for tests"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return &Cluster{Net: memnet.New(1), t: t, stateChecker: &stateChecker{states: map[uint64][32]byte{}},
-		foundingKey: key}
+		bootstrapKey: key}
 }
 
 // agent returns an agent that has no role enabled yet.
@@ -106,7 +106,7 @@ func (c *Cluster) agent(dir, name, ip string) *Agent {
 func (c *Cluster) enableServer(a *Agent, expect int) {
 	a.cfg.Server = agent.ServerConfig{Enabled: true, BootstrapExpect: expect,
 		AfterApply: c.stateChecker.forServer(a.Name)}
-	a.cfg.Server.FoundingKeyFile = c.foundingKey
+	a.cfg.Server.BootstrapKeyFile = c.bootstrapKey
 	if expect == 1 {
 		a.cfg.Join = nil // A server with -join waits for an existing cluster.
 	}

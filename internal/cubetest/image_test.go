@@ -246,7 +246,7 @@ func TestImagePinningAndCleanup(t *testing.T) {
 		remove := func(image string) error {
 			return client.DeleteImage(ctx, api.ImageRemoval{Namespace: "default", Image: image}, w)
 		}
-		c.expect(remove(api.ShortDigest(v1.Digest())), `version 1 of job "web" uses the image`)
+		c.expect(remove(api.ShortDigest(v1.Digest())), `in use by version 1 of job "web"`)
 		c.expect(remove("web:foreign"), "")
 		c.expect(c.push("default", "another", another), "")
 		c.expect(remove("web:another"), "")

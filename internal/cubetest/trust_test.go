@@ -302,7 +302,7 @@ func TestNoSecondCluster(t *testing.T) {
 		time.Sleep(time.Minute)
 		waiting, _, err := c.Up().WaitingMachines(t.Context(), api.Query{})
 		if len(waiting) != 2 {
-			t.Errorf("got %v, %v; the founding key must neither admit the servers nor start a cluster", waiting, err)
+			t.Errorf("got %v, %v; the bootstrap key must neither admit the servers nor start a cluster", waiting, err)
 		}
 	})
 }

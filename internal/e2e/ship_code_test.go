@@ -95,7 +95,7 @@ func TestShipCode(t *testing.T) {
 		args = ["-listen", "none"]
 		update { min_healthy_time = "0s" }
 	}`, task))
-	cube(nil, 1, "web.hcl:2:3: there is no file", "run", file)
+	cube(nil, 1, "web.hcl:2:3: file not found", "run", file)
 	if _, err := helloimage.Binary(t.Context(), dir); err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func TestShipCode(t *testing.T) {
 			t.Errorf("the error takes more than one line:\n%s", out)
 		}
 	}
-	cube(nil, 1, "Docker cannot export the image", "image", "push", task)
+	cube(nil, 1, "failed to export the image from Docker", "image", "push", task)
 	if now := node.sh(t, "ls %s/server/images/*", agent.dir); now != files {
 		t.Errorf("rejected pushes have changed the store from\n%s\nto\n%s", files, now)
 	}

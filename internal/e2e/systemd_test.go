@@ -57,9 +57,9 @@ func TestAgentsAreReadyWithoutACluster(t *testing.T) {
 	}
 	mayRestart := func(p *process, code int, want string) {
 		t.Helper()
-		if got, out := run(t, p.bind, "server", "restart-turn", "-wait", "0"); got != code ||
+		if got, out := run(t, p.bind, "server", "restart-lock", "-wait", "0"); got != code ||
 			!strings.Contains(out, want) {
-			t.Errorf("restart-turn on %s: exit code %d, want %d and %q in:\n%s", p.name, got, code, want, out)
+			t.Errorf("restart-lock on %s: exit code %d, want %d and %q in:\n%s", p.name, got, code, want, out)
 		}
 	}
 	s1, s2 := agent(1, "-bootstrap-expect", "2"), agent(2, "-bootstrap-expect", "2")
@@ -83,9 +83,9 @@ func TestAgentsAreReadyWithoutACluster(t *testing.T) {
 	f.servers = append(f.servers, s2)
 	fromServer.await("STATUS=Running as")
 	fromNode.await("STATUS=Connected to a server")
-	f.comesToSay(time.Minute, "only two servers", "server", "restart-turn", "-wait", "0")
-	mayRestart(s2, 1, "server a1 is taking its turn")
-	f.says(0, "a1", "audit", "-action", "server.restart-turn")
+	f.comesToSay(time.Minute, "only two servers", "server", "restart-lock", "-wait", "0")
+	mayRestart(s2, 1, "server a1 holds the restart lock")
+	f.says(0, "a1", "audit", "-action", "server.restart-lock")
 
 	f.does("task", "run", write(t, "raw.hcl", "task \"raw\" {\n  driver = \"raw_exec\"\n  command = \"/bin/sleep\"\n"+
 		"  args = [\"600\"]\n}\n"))

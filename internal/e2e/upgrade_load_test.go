@@ -36,14 +36,14 @@ func upgradeUnderLoad(t *testing.T, next string, serversFirst bool) {
 	w := u.startWriter()
 	leader := u.leader()
 	if serversFirst {
-		u.says(0, "can restart now", "server", "restart-turn", "-address", leader.bind)
-		u.restartInTurns(next, u.servers...)
-		u.restartInTurns(next, node)
+		u.says(0, "can restart now", "server", "restart-lock", "-address", leader.bind)
+		u.restartWithLock(next, u.servers...)
+		u.restartWithLock(next, node)
 	} else {
-		u.restartInTurns(next, node)
+		u.restartWithLock(next, node)
 		followers := slices.DeleteFunc(slices.Clone(u.servers), func(p *process) bool { return p == leader })
-		u.restartInTurns(next, followers...)
-		u.restartInTurns(next, leader)
+		u.restartWithLock(next, followers...)
+		u.restartWithLock(next, leader)
 	}
 	u.replicates(3, "!")
 	u.awaitNodes(2)
@@ -61,37 +61,37 @@ func upgradeUnderLoad(t *testing.T, next string, serversFirst bool) {
 	u.unchanged("after the upgrade", containers)
 }
 
-// restartInTurns does what the packages do if they are upgraded on several machines at the same moment: the new binary
-// asks the old agent for a turn, and then replaces it.
-func (u *upgrade) restartInTurns(exe string, agents ...*process) {
+// restartWithLock does what the packages do if they are upgraded on several machines at the same moment: the new binary
+// acquires the restart lock through the old agent, and then replaces it.
+func (u *upgrade) restartWithLock(exe string, agents ...*process) {
 	u.t.Helper()
-	type turn struct {
+	type attempt struct {
 		agent *process
 		at    time.Time
 		out   []byte
 		err   error
 	}
-	turns := make(chan turn, len(agents))
+	attempts := make(chan attempt, len(agents))
 	for _, p := range agents {
-		ask := exec.CommandContext(u.t.Context(), exe, "server", "restart-turn", "-wait", "90s", "-address", p.bind)
+		ask := exec.CommandContext(u.t.Context(), exe, "server", "restart-lock", "-wait", "90s", "-address", p.bind)
 		go func() {
 			out, err := ask.CombinedOutput()
-			turns <- turn{p, time.Now(), out, err}
+			attempts <- attempt{p, time.Now(), out, err}
 		}()
 	}
 	var previousStopped time.Time
 	for range agents {
-		turn := <-turns
-		u.t.Logf("%s: %s", turn.agent.name, turn.out)
-		if turn.err != nil {
-			u.t.Fatalf("%s got no turn: %v", turn.agent.name, turn.err)
+		a := <-attempts
+		u.t.Logf("%s: %s", a.agent.name, a.out)
+		if a.err != nil {
+			u.t.Fatalf("%s did not acquire the lock: %v", a.agent.name, a.err)
 		}
-		if turn.at.Before(previousStopped) {
-			u.t.Errorf("%s got its turn before the previous server had restarted", turn.agent.name)
+		if a.at.Before(previousStopped) {
+			u.t.Errorf("%s acquired the lock before the previous server had restarted", a.agent.name)
 		}
-		u.stop(turn.agent)
+		u.stop(a.agent)
 		previousStopped = time.Now()
-		u.startWith(turn.agent, exe)
+		u.startWith(a.agent, exe)
 	}
 }
 

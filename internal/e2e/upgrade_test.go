@@ -53,21 +53,21 @@ func buildWith(t *testing.T, edits map[string]string) string {
 	return exe
 }
 
-// withRule returns the edits that add a rule, which applies from the given version on: an exclamation mark is appended
-// to the reason for a node's eligibility.
-func withRule(version uint16) map[string]string {
+// withNewBehavior returns the edits that change the FSM's behavior from the given version on: an exclamation mark is
+// appended to the reason for a node's eligibility.
+func withNewBehavior(version uint16) map[string]string {
 	return map[string]string{
 		`func \(s \*state\) dispatch\(c \*Command\) Result \{`: fmt.Sprintf(
-			`$0 if b, ok := c.Body.(*SetEligibility); ok && s.rules >= %d { b.Reason += "!" }`, version),
-		`fsm\.state\.dispatch \w+`: "fsm.state.dispatch changed", // in rules.sum
+			`$0 if b, ok := c.Body.(*SetEligibility); ok && s.fsmVersion >= %d { b.Reason += "!" }`, version),
+		`fsm\.state\.dispatch \w+`: "fsm.state.dispatch changed", // in version.sum
 	}
 }
 
-// buildNextVersion builds Cube with one more version of the rules, which also has new formats.
+// buildNextVersion builds Cube with the next FSM version, which also has new formats.
 func buildNextVersion(t *testing.T) string {
-	current := strings.Fields(strings.NewReplacer(".", " ", "-", " ").Replace(fsm.StateVersion(fsm.RulesVersion)))
-	edits := withRule(fsm.RulesVersion + 1)
-	edits[`const RulesVersion uint16 = \d+`] = "$0 + 1"
+	current := strings.Fields(strings.NewReplacer(".", " ", "-", " ").Replace(fsm.StateVersion(fsm.LatestVersion)))
+	edits := withNewBehavior(fsm.LatestVersion + 1)
+	edits[`const LatestVersion uint16 = \d+`] = "$0 + 1"
 	edits[`entryFormat += \d+`] = "$0 + 1"
 	edits[`snapshotFormat += \d+`] = "$0 + 1"
 	edits[`if f, ok := frozen\[`] = fmt.Sprintf("frozen[%s] = formats{%s, %s, %q}; $0", current[0], current[1],
@@ -116,7 +116,7 @@ func (u *upgrade) startWith(p *process, exe string) {
 	p.start(u.t)
 }
 
-// restart restarts an agent with another binary, without asking for a turn.
+// restart restarts an agent with another binary, without acquiring the restart lock.
 func (u *upgrade) restart(p *process, exe string) {
 	u.t.Helper()
 	u.stop(p)
@@ -168,7 +168,7 @@ func TestRollingUpgrade(t *testing.T) {
 	next := buildNextVersion(t)
 	t.Run("servers first", func(t *testing.T) { upgradeUnderLoad(t, next, true) })
 	t.Run("client first", func(t *testing.T) { upgradeUnderLoad(t, next, false) })
-	t.Run("incompatible builds", func(t *testing.T) { mixBuilds(t, next, buildWith(t, withRule(0))) })
+	t.Run("incompatible builds", func(t *testing.T) { mixBuilds(t, next, buildWith(t, withNewBehavior(0))) })
 }
 
 func mixBuilds(t *testing.T, next, changedInPlace string) {
@@ -176,7 +176,7 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 	s1, s2, s3 := u.servers[0], u.servers[1], u.servers[2]
 	late := u.newServer(4)
 
-	t.Log("A voter whose rules were changed in place is refused, and can go back")
+	t.Log("A voter whose FSM changed without a version bump is refused, and can go back")
 	u.restart(s3, changedInPlace)
 	u.agentLogs(s3, "Run the same build of Cube on both")
 	u.replicates(2, "")
@@ -187,7 +187,7 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 	u.restart(s3, binary)
 	u.replicates(3, "")
 
-	t.Log("A new leader uses the old rules and formats while an old server is left")
+	t.Log("A new leader uses the old FSM version and formats while an old server is left")
 	for _, p := range []*process{s1, s2} {
 		u.restart(p, next)
 		u.replicates(3, "")
@@ -207,7 +207,7 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 		u.replicates(3, "")
 	}
 
-	t.Log("The new rule takes effect when the last server is upgraded")
+	t.Log("The new FSM version takes effect when the last server is upgraded")
 	u.restart(s3, next)
 	u.replicates(3, "!")
 
@@ -218,7 +218,7 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 	u.comesToSay(time.Minute, "", "operator", "snapshot", "restore", "-yes", newSnapshot)
 	late.start(t)
 	u.servers = append(u.servers, late)
-	u.agentLogs(late, fmt.Sprintf("must agree on version %d of the rules", fsm.RulesVersion+1))
+	u.agentLogs(late, fmt.Sprintf("must agree on FSM version %d", fsm.LatestVersion+1))
 	u.agentLogs(late, "supports "+fsm.StateVersions()+" and")
 	u.replicates(3, "!")
 	if peers := u.does("operator", "raft", "list-peers"); strings.Contains(peers, late.bind) {

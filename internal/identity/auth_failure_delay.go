@@ -16,7 +16,8 @@ const (
 // cluster.
 const maxSources = 10_000
 
-// Attempts counts attempts per source and minute. The zero value is ready to use, and safe for concurrent use.
+// Attempts counts the attempts from each source per minute. The zero value is ready to use, and safe for concurrent
+// use.
 type Attempts struct {
 	mu     sync.Mutex
 	since  time.Time

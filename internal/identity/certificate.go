@@ -23,9 +23,9 @@ import (
 const (
 	// Lifetime is how long a member's certificate is valid.
 	Lifetime = 7 * 24 * time.Hour
-	// backdate allows for slow clocks on machines that use third-party tools such as curl.
+	// backdate allows for clock skew when third-party tools such as curl verify a certificate.
 	backdate = time.Hour
-	// ServerName is a DNS name in every server's certificate.
+	// ServerName is the DNS name included in every server's certificate.
 	ServerName = "server.cube"
 
 	hashBytes = 16 // length of pins and server IDs

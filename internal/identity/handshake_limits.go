@@ -23,7 +23,7 @@ type Acceptor struct {
 	cpus    map[string]*handshakeQueue // by protocol
 
 	mu      sync.Mutex
-	pending list.List // of net.Conn, oldest first
+	pending list.List // list of net.Conn values, oldest first
 }
 
 // NewAcceptor returns an Acceptor that presents the given credentials.

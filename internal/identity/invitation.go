@@ -14,7 +14,7 @@ const (
 	secretBytes      = 16
 )
 
-// Invitation lets its holder both verify a cluster and join it. Its text form is cube1-PIN-SECRET.
+// Invitation contains the information needed to verify a cluster and join it. Its text form is cube1-PIN-SECRET.
 type Invitation struct {
 	Pin    string // identifies the root CA; verify the server with it before sending the secret
 	Secret string

@@ -13,22 +13,22 @@ import (
 )
 
 const (
-	codeLength = 12 // characters of 5 bits each
+	codeLength = 12 // in characters; each character encodes 5 bits
 	// codeRounds slows down guessing. Finding the code for a ticket takes about 2^76 hashes, and the code is only valid
 	// for minutes.
 	codeRounds = 1 << 16
 )
 
-// JoinCode lets a new machine and a cluster verify each other, with the help of a user who copies twelve characters
-// from one to the other.
+// JoinCode lets a new machine and a cluster verify each other. The user copies the twelve-character code from the
+// machine to a server.
 //
 // The code is a hash of the cluster's root CA, the machine's key and role, and a random receipt. The code therefore
 // can't be used to admit any other machine. The machine sends a ticket, which is the receipt encrypted with the code. A
 // server can only return the receipt after a user has entered the code there, so an impostor can't pretend to have
 // accepted the machine.
 type JoinCode struct {
-	Text    string // to show to the user
-	Ticket  []byte // to send to the server
+	Text    string // shown to the user
+	Ticket  []byte // sent to the server
 	receipt []byte
 }
 

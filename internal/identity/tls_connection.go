@@ -23,7 +23,7 @@ func baseTLS(protocol string) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
 		NextProtos: []string{protocol},
-		// Each connection must prove its identity again, because the member may have been revoked.
+		// Every connection must be authenticated from scratch, because the member may have been revoked.
 		SessionTicketsDisabled: true,
 		// Servers are verified by their root CA's pin or their ID, not by host name and the system trust store.
 		InsecureSkipVerify: true,

@@ -25,7 +25,7 @@ type Peer struct {
 
 func newPeer(chain []*x509.Certificate) (Peer, error) {
 	if len(chain) == 0 || len(chain) > 1+maxRoots {
-		return Peer{}, fmt.Errorf("the peer sent %d certificates", len(chain))
+		return Peer{}, fmt.Errorf("the peer must send between 1 and %d certificates, got %d", 1+maxRoots, len(chain))
 	}
 	leaf := chain[0]
 	return Peer{subjectOf(leaf), leaf.RawSubjectPublicKeyInfo, leaf.NotAfter, chain}, nil
@@ -40,8 +40,9 @@ func (p Peer) RootPin() string {
 }
 
 // VerifyServer checks that the peer is a server of the cluster whose current or former root CA has the given pin. It
-// accepts certificates that aren't valid yet, because machines without a real-time clock start in 1970. This
-// machine's clock can also be three days ahead, because servers renew their certificates with half of Lifetime left.
+// accepts certificates that aren't valid yet, because machines without a real-time clock start in 1970. It also
+// tolerates a local clock that is up to three days fast, because servers renew their certificates halfway through
+// Lifetime.
 func (p Peer) VerifyServer(pin string, now time.Time) error {
 	root := slices.IndexFunc(p.chain, func(c *x509.Certificate) bool { return pinOf(c) == pin })
 	if root < 1 {
@@ -57,7 +58,7 @@ func (p Peer) VerifyServer(pin string, now time.Time) error {
 		return errors.New("its certificate does not belong to a server")
 	}
 	if now.After(p.Expires) {
-		return fmt.Errorf("its certificate expired at %s, and this machine's clock says %s. Check both clocks",
+		return fmt.Errorf("its certificate expired at %s, and the local time is %s. Check both clocks",
 			p.Expires.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
 	return nil

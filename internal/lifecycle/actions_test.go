@@ -145,7 +145,7 @@ func (w *world) controlDeployment() {
 		api.DeploymentFail}).Draw(w.t, "order")
 	if d := w.m.Snapshot().Deployment(w.drawJob().Name); d != nil {
 		w.note("alice: %s the deployment of %s", order, d.Job)
-		w.propose("alice", &fsm.SteerDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: order}}, nil)
+		w.propose("alice", &fsm.ChangeDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: order}}, nil)
 	}
 }
 

@@ -39,7 +39,7 @@ func dial(ctx context.Context, addr string, trusted func(uid int) bool) (net.Con
 // IsLocal reports whether addr (host:port) belongs to this machine, so that its agent would have a socket here.
 func IsLocal(ctx context.Context, addr string) bool { return len(socketNames(ctx, addr)) > 0 }
 
-// dialFirst returns a connection to the first trusted socket. An untrusted socket can't hide a trusted one.
+// dialFirst returns a connection to the first trusted socket. Untrusted sockets are skipped.
 func dialFirst(ctx context.Context, dirs, names []string, trusted func(uid int) bool) (net.Conn, error) {
 	failure := ErrNoSocket
 	for _, dir := range dirs {
@@ -112,7 +112,7 @@ func socketNames(ctx context.Context, addr string) []string {
 	if err != nil {
 		return nil
 	}
-	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // An unknown host is not this machine.
+	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // A host that can't be resolved is not local.
 	var names []string
 	for _, ip := range ips {
 		if ip.Unmap().IsUnspecified() {

@@ -6,7 +6,7 @@ import (
 )
 
 // ErrNoSocket is returned by Dial if the address belongs to another machine or no agent is listening on it.
-var ErrNoSocket = errors.New("no agent on this machine has that address")
+var ErrNoSocket = errors.New("no local agent is listening on that address")
 
 // UntrustedError is returned by Dial if the only socket for the address belongs to another, unprivileged user. Any user
 // can create such a socket and impersonate an agent.

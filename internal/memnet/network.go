@@ -114,7 +114,7 @@ func (n *Network) Heal() {
 	n.applyFaults()
 }
 
-// Death selects how a host's crash appears to its peers.
+// Death determines how a host's crash appears to its peers.
 type Death int
 
 const (

@@ -1,4 +1,4 @@
-// Package netnstest runs tests in a network namespace of their own, where they can use any port and change routes and
+// Package netnstest runs tests in a separate network namespace, where they can use any port and change routes and
 // firewall rules. It needs root and ip(8).
 package netnstest
 
@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Patience is how long to wait for something that should take a few seconds at most.
+// Patience is the timeout for operations that should take a few seconds at most.
 const Patience = time.Minute
 
 const insideVariable = "CUBE_TEST_IN_NETNS"
@@ -100,7 +100,7 @@ func (p *Peer) Do(f func() error) error {
 	})
 }
 
-// visit calls f on one thread, and then returns the thread to its namespace.
+// visit calls f on a locked thread, and then restores the thread's original namespace.
 func visit(f func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

@@ -1,8 +1,8 @@
-// Package otelhttp takes the place of OpenTelemetry's HTTP instrumentation; see the replace directive in Cube's go.mod.
+// Package otelhttp is a stub for OpenTelemetry's HTTP instrumentation; see the replace directive in Cube's go.mod.
 //
-// The Docker SDK always wraps its transport for tracing and has no option to leave that out. Cube configures no tracer,
-// so the real package would record nothing and add 1 MB to the binary. This package has only the names that the SDK
-// uses. If a new version of the SDK needs another one, the build fails.
+// The Docker SDK always wraps its transport for tracing and has no option to disable this. Cube configures no tracer,
+// so the real package would record nothing and add 1 MB to the binary. This package only defines the identifiers that
+// the SDK uses. The build fails if a newer SDK needs more.
 package otelhttp
 
 import "net/http"

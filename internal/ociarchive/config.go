@@ -1,5 +1,5 @@
-// Package ociarchive reads and writes the tar archives in which container engines exchange images. It supports the
-// format of 'docker save' and the OCI image layout.
+// Package ociarchive reads and writes the tar archives that container engines use to import and export images. It
+// supports the format of 'docker save' and the OCI image layout.
 //
 // A layer is identified by the digest of its uncompressed content, as in the image's configuration. This way, the same
 // layer has the same name no matter which tool compressed it.
@@ -29,9 +29,9 @@ func ParseConfig(text []byte) (*Config, error) {
 	}
 	switch {
 	case c.OS != "linux":
-		return nil, invalid("the image is for the operating system %.20q, but Cube only runs Linux images", c.OS)
+		return nil, invalid("the image was built for %.20q, but Cube only runs Linux images", c.OS)
 	case !regexp.MustCompile(`^[a-z0-9]{1,20}$`).MatchString(c.Architecture):
-		return nil, invalid("the image has the invalid architecture %.20q", c.Architecture)
+		return nil, invalid("invalid image architecture %.20q", c.Architecture)
 	case len(c.RootFS.Layers) > api.MaxImageLayers:
 		return nil, invalid("an image can have at most %d layers, got %d", api.MaxImageLayers, len(c.RootFS.Layers))
 	}

@@ -10,7 +10,7 @@ import (
 	"cube/api"
 )
 
-// ErrDigest is wrapped by the error for a blob whose content doesn't match its digest.
+// ErrDigest indicates that a blob's content doesn't match its digest.
 var ErrDigest = errors.New("wrong digest")
 
 // BlobOf returns the digest and size of the given content.
@@ -18,7 +18,7 @@ func BlobOf(content []byte) api.Blob {
 	return api.Blob{Digest: fmt.Sprintf("sha256:%x", sha256.Sum256(content)), Size: int64(len(content))}
 }
 
-// CheckSum returns an error with api.CodeInvalid unless the SHA-256 hash has the given digest.
+// CheckSum returns an error with api.CodeInvalid if the SHA-256 hash doesn't match the given digest.
 func CheckSum(sum hash.Hash, want string) error {
 	if got := digestOf(sum); got != want {
 		return invalid("%w: expected %s, but the data has %s", ErrDigest, want, got)
@@ -29,7 +29,7 @@ func CheckSum(sum hash.Hash, want string) error {
 func digestOf(sum hash.Hash) string { return fmt.Sprintf("sha256:%x", sum.Sum(nil)) }
 
 // Verify returns a reader for the first b.Size bytes of r. If they don't match b.Digest, the reader returns an error
-// instead of the last bytes, so its consumer never sees a complete blob that is corrupt.
+// instead of the last bytes, so the caller can never read a corrupt blob to the end.
 func Verify(r io.Reader, b api.Blob) io.Reader {
 	return &verifier{from: io.LimitedReader{R: r, N: b.Size}, sum: sha256.New(), digest: b.Digest}
 }

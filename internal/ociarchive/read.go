@@ -28,7 +28,7 @@ const (
 type Archive struct {
 	api.ImageManifest
 	Architecture string
-	Tags         []string // the names that the archive gives the image, if any
+	Tags         []string // the image's tags in the archive, if any
 
 	// spool holds the uncompressed content of all files. Names from the archive are never used on the file system.
 	spool    *os.File
@@ -83,7 +83,7 @@ func (a *Archive) unpack(r io.Reader, limit int64) error {
 	if err != nil {
 		return damaged(err)
 	}
-	// Limit the headers too, not only the files: compressed headers can expand just as much.
+	// The limit also covers tar headers, which can expand as much as file contents when decompressed.
 	input := &io.LimitedReader{R: plain, N: limit}
 	files := tar.NewReader(input)
 	size := int64(0)
@@ -108,7 +108,7 @@ func (a *Archive) unpack(r io.Reader, limit int64) error {
 func (a *Archive) add(h *tar.Header, content io.Reader, offset, limit int64) (int64, error) {
 	name := path.Clean(h.Name)
 	if !fs.ValidPath(name) || len(name) > maxEntryName {
-		return offset, invalid("the archive contains the invalid path %.80q", h.Name)
+		return offset, invalid("the archive contains an invalid path: %.80q", h.Name)
 	}
 	if h.Typeflag != tar.TypeReg {
 		return offset, nil // Layers are found by their digests, so there is no need to follow links.
@@ -129,7 +129,7 @@ func (a *Archive) add(h *tar.Header, content io.Reader, offset, limit int64) (in
 // decompress removes gzip compression, if there is any.
 func decompress(r io.Reader) (io.Reader, error) {
 	buffered := bufio.NewReader(r)
-	magic, _ := buffered.Peek(4) // If this fails, so does the next read.
+	magic, _ := buffered.Peek(4) // Ignore the error, because the next read will also fail.
 	switch {
 	case bytes.HasPrefix(magic, []byte{0x1f, 0x8b, 0x08}):
 		return gzip.NewReader(buffered)

@@ -14,7 +14,7 @@ import (
 )
 
 // Write writes an archive that 'docker load' imports under the given name. The archive has a table of contents in both
-// formats, because Docker's classic image store reads one and containerd reads the other.
+// formats, because Docker's classic image store and containerd each read a different format.
 //
 // The first skip layers are listed but not included. An engine accepts such an archive if it already has an image that
 // starts with the same layers. Write calls open for one blob at a time, and verifies each blob's digest.

@@ -19,7 +19,7 @@ type entry struct {
 	content []byte
 }
 
-// writeArchive writes the binary alone, in the platform's usual archive format.
+// writeArchive writes an archive that contains only the binary, in the platform's standard format.
 func (b build) writeArchive(p platform, program []byte) error {
 	binary := entry{name: p.program(), mode: 0o755, content: program}
 	pack, extension := tarGzip, "tar.gz"

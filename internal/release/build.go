@@ -8,19 +8,12 @@ import (
 	"time"
 )
 
-// build turns one copy of the source into the files of a release.
+// build creates the release artifacts from a single copy of the source.
 type build struct {
 	release
 	source string   // absolute path of the module
-	out    string   // absolute path of the directory for the files
+	out    string   // absolute path of the output directory
 	env    []string // additional environment variables for the compiler and nfpm
-}
-
-// pinnedGoEnv overrides the settings of the go command that change its output and may differ between maintainers. An
-// empty value would fall back to the one from 'go env -w'.
-func pinnedGoEnv() []string {
-	return []string{"GOFLAGS=-mod=readonly", "GOWORK=off", "GOAMD64=v1", "GOARM64=v8.0", "GOFIPS140=off",
-		"GOEXPERIMENT=,"}
 }
 
 // run writes the files for all platforms, followed by SHA256SUMS.

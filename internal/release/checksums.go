@@ -37,16 +37,3 @@ func (c checksums) String() string {
 	}
 	return b.String()
 }
-
-// compare returns an error that lists the files that differ or exist in only one of the builds.
-func (c checksums) compare(other checksums) error {
-	all := maps.Clone(c)
-	maps.Copy(all, other)
-	different := slices.DeleteFunc(slices.Sorted(maps.Keys(all)),
-		func(name string) bool { return c[name] == other[name] })
-	if len(different) > 0 {
-		return fmt.Errorf("the release is not reproducible. These files differ between the two builds: %s",
-			strings.Join(different, ", "))
-	}
-	return nil
-}

@@ -1,11 +1,10 @@
-// Command release builds the files of a release from the current commit: packages, archives, a container image for
-// servers, lists of parts and checksums. It builds everything twice and fails unless the results are identical. It
+// Command release builds the release artifacts from the current commit: packages, archives, a container image for
+// servers, SBOMs and checksums. It builds everything twice and fails unless the results are identical. It
 // doesn't tag, sign or publish anything. Run it with 'make release', and see website/docs/releasing.md.
 package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -19,7 +18,7 @@ import (
 func main() {
 	number := flag.String("version", version.Number, "version `number` of the release")
 	platforms := flag.String("platforms", supportedPlatforms, "`list` of platforms, separated by spaces")
-	out := flag.String("out", "bin/release", "`directory` to create for the files")
+	out := flag.String("out", "bin/release", "output `directory`, which must not exist")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -64,25 +63,4 @@ func run(ctx context.Context, number, platforms, out string) error {
 	}
 	fmt.Printf("==> Both builds are identical. Cube %s is in %s\n", r.version, out)
 	return nil
-}
-
-// buildTwice returns the directory that holds the release's files. The two builds differ in their directory, time and
-// time zone. The second one also has an empty build cache, or else it would just reuse the output of the first.
-func (r release) buildTwice(ctx context.Context, work string) (string, error) {
-	var sums [2]checksums
-	var files string
-	for i, env := range [][]string{{"TZ=UTC"}, {"TZ=Asia/Tokyo", "GOCACHE=" + filepath.Join(work, "cache")}} {
-		fmt.Printf("==> Build %d of 2: Cube %s from commit %.12s\n", i+1, r.version, r.commit)
-		dir := filepath.Join(work, fmt.Sprint("build", i+1))
-		files = filepath.Join(dir, "files")
-		b := build{release: r, source: filepath.Join(dir, "source"), out: files, env: append(env, pinnedGoEnv()...)}
-		err := export(ctx, r.commit, b.source)
-		if err == nil {
-			sums[i], err = b.run(ctx)
-		}
-		if err != nil {
-			return "", errors.Join(ctx.Err(), err)
-		}
-	}
-	return files, sums[0].compare(sums[1])
 }

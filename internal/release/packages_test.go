@@ -212,10 +212,10 @@ func (s suite) cluster(t *testing.T) {
 	t.Log("All machines are upgraded at the same moment")
 	check(t, upgrade(middle, s1, s2, s3, n1).Wait())
 	n1.expectAgent(middle)
-	expectTurns(t, middle, s1, s2, s3)
+	expectRollingRestart(t, middle, s1, s2, s3)
 
 	t.Log("While s3 is down, the other servers wait. Its own upgrade doesn't start it")
-	s3.run("cube server restart-turn && systemctl stop cube")
+	s3.run("cube server restart-lock && systemctl stop cube")
 	waiting := upgrade(newest, s1, s2)
 	for _, m := range []*machine{s1, s2} {
 		m.await("cat /tmp/upgrade.log", `(?s)Setting up cube \(0\.1\.0\) .*Waiting: .*s3`)
@@ -226,12 +226,12 @@ func (s suite) cluster(t *testing.T) {
 	s2.expectAgent(middle)
 	s3.run("systemctl start cube")
 	check(t, waiting.Wait())
-	expectTurns(t, newest, s1, s2, s3)
+	expectRollingRestart(t, newest, s1, s2, s3)
 	s3.await("cube operator raft list-peers", threeVoters)
 }
 
-// expectTurns checks that the servers run the given version, and that no two of them were down at the same time.
-func expectTurns(t *testing.T, version string, servers ...*machine) {
+// expectRollingRestart checks that the servers run the given version, and that no two were down at the same time.
+func expectRollingRestart(t *testing.T, version string, servers ...*machine) {
 	t.Helper()
 	for i, a := range servers {
 		a.expectAgent(version)

@@ -62,7 +62,7 @@ func goModules(program []byte) ([]component, error) {
 	modules := []component{library("golang", "stdlib", strings.TrimPrefix(info.GoVersion, "go"))}
 	for _, m := range info.Deps {
 		m = cmp.Or(m.Replace, m)
-		if !strings.HasPrefix(m.Path, "./") { // A replacement in this repository is Cube's own code.
+		if !strings.HasPrefix(m.Path, "./") { // Modules replaced by a local directory are part of Cube.
 			modules = append(modules, library("golang", m.Path, m.Version))
 		}
 	}
@@ -93,7 +93,7 @@ func uiPackages(ui fs.FS) ([]component, error) {
 	for ; len(pending) > 0; pending = pending[1:] {
 		name := pending[0]
 		locked, installed := lock.Packages["node_modules/"+name]
-		if _, seen := found[name]; seen || !installed { // uiImports also matches ordinary text.
+		if _, seen := found[name]; seen || !installed { // uiImports can match text that isn't an import.
 			continue
 		}
 		found[name] = library("npm", name, locked.Version)

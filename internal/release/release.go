@@ -16,8 +16,8 @@ type release struct {
 	version   string
 	platforms []platform
 	commit    string
-	date      time.Time // of the commit. All timestamps in the files use this time.
-	nfpm      string    // path of the program that writes the packages
+	date      time.Time // commit date, used for all timestamps in the artifacts
+	nfpm      string    // path to the nfpm binary, which builds the packages
 }
 
 type platform struct{ os, arch string }

@@ -87,7 +87,7 @@ func rootCertificates() (file []byte) {
 	return file
 }
 
-// imageArchive collects the files of an image, and remembers whether encoding any of them failed.
+// imageArchive collects an image's files and records any encoding error.
 type imageArchive struct {
 	entries []entry
 	err     error

@@ -17,7 +17,7 @@ func ParseRecoveryKey(text string) (*Key, error) {
 	digits, ok := strings.CutPrefix(strings.TrimSpace(text), recoveryPrefix)
 	raw, err := hex.DecodeString(digits)
 	if !ok || err != nil || len(raw) != KeySize {
-		return nil, errors.New("a recovery key consists of " + recoveryPrefix + " and 64 hexadecimal digits")
+		return nil, errors.New("a recovery key must consist of " + recoveryPrefix + " and 64 hexadecimal digits")
 	}
 	return ParseKey(raw)
 }

@@ -9,7 +9,7 @@ import (
 	"cube/api"
 )
 
-const callOverhead = 8 << 10 // bytes for the goroutine that handles a call
+const callOverhead = 8 << 10 // estimated memory used by a call's goroutine, in bytes
 
 // CallFunc handles an RPC. The request and response formats depend on the method. Errors are delivered to the caller as
 // *api.Error.

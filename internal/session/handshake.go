@@ -20,7 +20,7 @@ import (
 //	magic "CUBE" | version, 1 byte | protocol or verdict, 1 byte | length of the body, 2 bytes big-endian | body
 //
 // A hello body contains the incarnation (8 bytes, big-endian), the string fields of Hello (each with a 1-byte length
-// prefix) and the rules version (2 bytes). The fields after Target are optional. If the connection is rejected, the
+// prefix) and the FSM version (2 bytes). The fields after Target are optional. If the connection is rejected, the
 // response body contains the error code and message, separated by a newline. Otherwise, it is empty.
 const (
 	magic      = "CUBE"
@@ -115,7 +115,7 @@ func (h Hello) encode() ([]byte, error) {
 		}
 		body = append(append(body, byte(len(s))), s...)
 	}
-	return binary.BigEndian.AppendUint16(body, h.Rules), nil
+	return binary.BigEndian.AppendUint16(body, h.FSMVersion), nil
 }
 
 func decodeHello(kind byte, body []byte) (Hello, error) {
@@ -141,7 +141,7 @@ func decodeHello(kind byte, body []byte) (Hello, error) {
 		body = body[1+int(body[0]):]
 	}
 	if len(body) >= 2 {
-		h.Rules = binary.BigEndian.Uint16(body)
+		h.FSMVersion = binary.BigEndian.Uint16(body)
 	}
 	h.Role = api.Role(role)
 	if h.Role != api.RoleServer && h.Role != api.RoleClient {

@@ -30,7 +30,7 @@ type Hello struct {
 
 	// Only servers set these fields; see fsm.Compatible.
 	StateVersions string
-	Rules         uint16 // Rules is the rules version required to apply the sender's log.
+	FSMVersion    uint16 // FSMVersion is the version required to apply the sender's log.
 }
 
 // Admit checks that the hello is addressed to the given cluster and server. It returns CodeForbidden if the cluster

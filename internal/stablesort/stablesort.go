@@ -28,7 +28,7 @@ func By[E any](s []E, compare func(a, b E) int) {
 	}
 }
 
-// sortIndexes fills indexes with the numbers from 0, in the order given by compare.
+// sortIndexes fills indexes with 0 through len(indexes)-1, sorted by compare.
 func sortIndexes(indexes []int, compare func(i, j int) int) {
 	for i := range indexes {
 		indexes[i] = i

@@ -18,7 +18,7 @@ var (
 // Source is the commit that a binary was built from.
 type Source struct {
 	Commit   string    // empty if the binary was built outside of a Git repository
-	Date     time.Time // of the commit rather than the build, so that builds are reproducible
+	Date     time.Time // commit date, used instead of the build date so that builds are reproducible
 	Modified bool      // The working tree had uncommitted changes.
 }
 

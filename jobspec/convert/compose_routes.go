@@ -44,6 +44,6 @@ func (s *service) routePort(number string, line int) string {
 func (s *service) warnIfTraefik() {
 	if name, _, _ := strings.Cut(path.Base(s.task.text("image")), ":"); name == "traefik" {
 		s.annotate(s.task, s.task.origin, "image", "Cube's edge nodes serve routes on ports 80 and 443",
-			"remove this task once all of its routers have become routes")
+			"remove this task once all of its routers have been converted to routes")
 	}
 }

@@ -141,7 +141,7 @@ func (s *service) readBuild(e entry) {
 		return
 	}
 	image := s.task.attr("image", placeholder(s.jobName(), s.name), e.line)
-	s.annotate(image, e.line, "build", "a build block has different options", buildImage)
+	s.annotate(image, e.line, "build", "Cube's build block uses different options", buildImage)
 }
 
 func (s *service) jobName() string {

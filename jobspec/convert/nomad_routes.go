@@ -14,7 +14,7 @@ func (t *nomadTask) readTags(r *reader, port string) {
 	line, what := a.NameRange.Start.Line, r.path+".tags"
 	tags, ok := plainTexts(a.Expr)
 	if !ok {
-		r.drop(line, what, "only constant tags can become routes", "")
+		r.drop(line, what, "only constant tags can be converted to routes", "")
 	}
 	portOf := func(number string, line int) string {
 		if label := t.portOf(cmp.Or(number, port), line); label != "" {

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// traefik holds the Traefik settings of a service, which come from Compose labels or Nomad tags. The keys are in lower
-// case and have no "traefik." prefix.
+// traefik holds the Traefik settings of a service, which come from Compose labels or Nomad tags. The keys are lowercase
+// and have no "traefik." prefix.
 type traefik map[string]pair
 
 func (t traefik) add(key, value string, line int) {
@@ -118,7 +118,7 @@ func (r *traefikRouter) readService(services traefik, name string) error {
 	case name != "" && len(balancer) == 0:
 		return fmt.Errorf("service %s is defined elsewhere", short(name))
 	case scheme == "https":
-		return errors.New("edges don't use TLS to connect to instances")
+		return errors.New("edge nodes don't use TLS to connect to instances")
 	}
 	r.port = balancer["server.port"].value
 	r.h2c = scheme == "h2c"
@@ -143,7 +143,7 @@ func (c *conversion) writeRoutes(task *node, t traefik, what string, portOf func
 			line := cmp.Or(t[protocol+".routers."+name+".rule"].line, task.origin)
 			r, err := t.router(name)
 			if protocol != "http" {
-				err = errors.New("TCP and UDP need an expose block")
+				err = errors.New("TCP and UDP routers require an expose block")
 			}
 			if err != nil {
 				c.warn(line, what, "no routes were created because of router "+short(name)+": "+err.Error(),

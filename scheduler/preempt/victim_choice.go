@@ -106,8 +106,8 @@ func cheaper(a, b []Instance) bool {
 }
 
 // choose returns the instances to preempt, highest priority first. It adds instances, starting with the lowest
-// priority, until the request fits. This can free more than necessary, so it then goes back over them in reverse and
-// spares any that aren't needed.
+// priority, until the request fits. This can free more than necessary, so a second pass in reverse order drops any
+// instances that don't need to be preempted.
 func (r *nodeCapacity) choose(ask api.Resources, priority int) (chosen []Instance, ok bool) {
 	free := r.free
 	for _, i := range r.instances {

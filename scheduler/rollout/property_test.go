@@ -327,7 +327,7 @@ func (c *cell) step(n int) {
 		order := rapid.SampledFrom([]string{api.DeploymentPause, api.DeploymentResume, api.DeploymentPromote,
 			api.DeploymentFail}).Draw(c.t, "order")
 		if d := s.Deployment("web"); d != nil {
-			r := c.apply(&fsm.SteerDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: order}})
+			r := c.apply(&fsm.ChangeDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: order}})
 			c.note("%s: %v", order, r.Err)
 			if v := rollout.Assess(d, job, s.JobRows("web"), c.at); order == api.DeploymentPromote && r.Err != nil &&
 				d.Status.Active() && api.HasReason(v.Reason, api.ReasonAwaitPromotion) {

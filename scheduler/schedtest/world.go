@@ -229,7 +229,7 @@ func (w *World) Report(id api.ID, phase api.Phase, failure api.Failure) {
 // StartedAt implements State.
 func (w *World) StartedAt(id api.ID) int64 { return w.started[id] }
 
-// stop tells an allocation to stop. If its node is down, the allocation is lost.
+// stop marks an allocation as stopping. If its node is down, the allocation is marked as lost.
 func (w *World) stop(id api.ID) {
 	w.change(id, func(row *api.AllocationRow) {
 		row.Desired = api.DesiredStop

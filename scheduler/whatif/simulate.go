@@ -66,7 +66,7 @@ func Simulate(s State, steps []Step, o scheduler.Options) (*api.Simulation, erro
 // simulation tracks the effects of the hypothetical changes in a draft.
 type simulation struct {
 	planning
-	gone      map[int]string        // how each node leaves the cluster, by ordinal
+	gone      map[int]string        // why each node is out of service, by ordinal
 	changed   []string              // names of changed jobs
 	leave     map[int]int           // number of displaced instances, by node ordinal
 	preempted map[api.ID]api.Reason // preemption reason for each instance
@@ -117,7 +117,7 @@ func (m *simulation) summarize(t *taskTotals, p *api.JobPlan) {
 		t.Waiting = min(unplaced, m.alreadyMissing(t, p.Job))
 	}
 	t.Missing = unplaced - t.Waiting
-	t.Stopped += max(0, t.lost-t.Moved-t.Missing) // system job instances stop when their node does
+	t.Stopped += max(0, t.lost-t.Moved-t.Missing) // system job instances are stopped, not moved
 	if t.Missing == 0 {
 		t.Explanation = nil
 	}

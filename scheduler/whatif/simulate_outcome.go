@@ -148,8 +148,8 @@ func (m *simulation) alreadyMissing(t *taskTotals, job string) (n int) {
 	return n
 }
 
-// alreadyMissingOnNodes returns the number of nodes that should be running a system task but were unable to even before
-// the simulated changes. It has to run the scheduler to determine the task's slots.
+// alreadyMissingOnNodes returns the number of nodes on which a system task already could not be placed before the
+// simulated changes. It has to run the scheduler to determine the task's slots.
 func (m *simulation) alreadyMissingOnNodes(task, job string) (n int) {
 	for _, p := range scheduler.Schedule(m.State, []*api.Evaluation{{ID: 1, Job: job}}, scheduler.Options{}).Jobs {
 		for _, e := range p.Explanations {

@@ -35,9 +35,9 @@ type draft struct {
 	devices       [][]int16 // indexed by node ordinal; nil if the node has no devices
 	jobs          map[string]*api.Job
 	rows          map[api.ID]api.AllocationRow // rows that differ from the underlying state
-	ports         map[nodePort]bool            // ports overrides whether a port is in use in the underlying state.
+	ports         map[nodePort]bool            // overrides the port usage in the underlying state
 	usage         map[string]api.QuotaUsage    // difference from the underlying state, by namespace
-	freedCapacity bool                         // a ready node has more free resources than before
+	freedCapacity bool                         // true if resources were freed on a ready node
 }
 
 type nodePort struct{ node, port int }
@@ -62,7 +62,7 @@ func (d *draft) fork() *draft {
 		jobs:    map[string]*api.Job{}, rows: map[api.ID]api.AllocationRow{}, ports: map[nodePort]bool{}}
 }
 
-// ordinal returns the position of the node with the given ID, and whether it exists.
+// ordinal returns the position of the node with the given ID and reports whether the node exists.
 func (d *draft) ordinal(id string) (int, bool) {
 	return slices.BinarySearchFunc(d.nodes, id, func(n *api.Node, id string) int { return cmp.Compare(n.ID, id) })
 }

@@ -52,7 +52,7 @@ func (f *future) submit(job *api.Job) {
 	f.deployments[job.Name] = d
 }
 
-// apply commits the plan of a submitted job.
+// apply applies the plan for a submitted job.
 func (f *future) apply(p *api.JobPlan) {
 	for _, stop := range p.Stops {
 		f.byID[stop.Allocation].Desired = api.DesiredStop

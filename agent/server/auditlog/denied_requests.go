@@ -32,7 +32,7 @@ type Refusals struct {
 
 	writing sync.Mutex // guards the fields below
 	files   Writer
-	lines   []string // chained, but not written yet
+	lines   []string // added to the hash chain but not written yet
 	head    api.AuditHead
 }
 
@@ -42,7 +42,7 @@ func NewRefusals(files Writer) *Refusals {
 		distinct: map[bool]int{}}
 }
 
-// Add counts a denied request. It never waits for the disk.
+// Add counts a denied request. It never blocks on disk I/O.
 func (r *Refusals) Add(e api.AuditEntry) {
 	e.Result = api.AuditDenied
 	known := e.Who != ""

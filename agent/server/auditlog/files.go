@@ -1,7 +1,7 @@
 // Package auditlog stores a hash chain of audit entries in files, one JSON object per line.
 //
 // Each file covers a fixed range of sequence numbers. The head of a chain therefore determines which entries must still
-// exist, and deleting the oldest entries cannot be passed off as rotation.
+// exist, and an attacker cannot disguise the deletion of old entries as log rotation.
 package auditlog
 
 import (
@@ -18,7 +18,7 @@ import (
 	"cube/api"
 )
 
-// Layout describes the files of a chain. Its methods only read and are safe for concurrent use.
+// Layout describes the files of a chain. Its methods are read-only and are safe for concurrent use.
 type Layout struct {
 	Dir, Name string
 	PerFile   uint64 // entries in a full file
@@ -113,7 +113,8 @@ func (w *Writer) recoverFile(file uint64) (last api.AuditHead, err error) {
 	return last, nil
 }
 
-// Append writes consecutive lines, the last of which is head. It skips the lines that have already been written.
+// Append writes consecutive lines, ending with the entry identified by head. It skips any lines that have already been
+// written.
 func (w *Writer) Append(lines []string, head api.AuditHead) error {
 	written, err := w.Head()
 	if err != nil || head.Seq <= written.Seq {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// entriesPerFile makes a file about 3 MiB, which is small enough to read into memory.
+// entriesPerFile keeps each file at about 3 MiB, which is small enough to read into memory.
 const entriesPerFile = 10_000
 
 // EntriesLayout returns the layout of the replicated audit log in dir. It keeps the latest million entries, and every

@@ -66,7 +66,7 @@ func (l Layout) verifyLine(line string, previous api.AuditHead, trusted map[uint
 	case e.Seq != seq:
 		return previous, l.damage(seq, "is missing or out of order")
 	case previous.Hash != "" && e.Prev != previous.Hash:
-		return previous, l.damage(seq, "does not follow from the previous entry")
+		return previous, l.damage(seq, "does not chain to the previous entry")
 	case trusted[seq] != "" && trusted[seq] != e.Hash:
 		return previous, l.damage(seq, "or an earlier entry was replaced")
 	}

@@ -14,18 +14,20 @@ import (
 	"cube/internal/signal"
 )
 
-// retryDelay is the time between attempts while a store fails. An unreachable store only costs one request per attempt.
+// retryDelay is the delay before retrying a failed backup. If the store is unreachable, each attempt makes only one
+// request.
 const retryDelay = time.Minute
 
 // Source returns the current state and its cluster key. It fails unless this server is the leader.
 type Source func(context.Context) (*fsm.Snapshot, *seal.Key, error)
 
-// Loop writes the backups of one target for as long as a server is the leader. Its methods are safe for concurrent use.
+// Loop periodically writes backups to one target while this server is the leader. Its methods are safe for concurrent
+// use.
 type Loop struct {
 	target Target
 	source Source
 	logger hclog.Logger
-	busy   chan struct{} // holds a value during a backup
+	busy   chan struct{} // semaphore held while a backup is running
 
 	mu     sync.Mutex
 	status api.BackupTarget // guarded by mu
@@ -43,19 +45,19 @@ func NewLoop(t Target, source Source, logger hclog.Logger) *Loop {
 func (l *Loop) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if !time.Now().Before(l.nextAttempt()) {
-			_, _ = l.attempt(ctx, l.Status().LastVerified.IsZero()) // The outcome is in the status and the log.
+			_, _ = l.attempt(ctx, l.Status().LastVerified.IsZero()) // Errors are logged and recorded in the status.
 		}
-		// Check regularly, because a failed call to BackUp makes the next attempt due sooner.
+		// Wake up periodically, because a failed call to BackUp can move the next attempt earlier.
 		signal.Pause(ctx, min(time.Until(l.nextAttempt()), retryDelay))
 	}
 	return nil
 }
 
-// BackUp writes a backup right away and restarts the interval. If only the deletion of old backups fails, it returns
-// both the backup and an error.
+// BackUp writes a backup immediately and resets the interval. If the backup succeeds but old backups can't be deleted,
+// it returns both the backup and an error.
 func (l *Loop) BackUp(ctx context.Context) (*api.Backup, error) { return l.attempt(ctx, false) }
 
-// Status returns the outcome of the attempts so far.
+// Status returns the target's current backup status.
 func (l *Loop) Status() api.BackupTarget {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -69,7 +71,7 @@ func (l *Loop) nextAttempt() time.Time {
 }
 
 // attempt writes a backup and records the outcome. If resume is set, it first looks up the previous leader's last
-// backup, and doesn't write one if the next isn't due yet.
+// backup, and returns early if no new backup is due yet.
 func (l *Loop) attempt(ctx context.Context, resume bool) (*api.Backup, error) {
 	select {
 	case l.busy <- struct{}{}:
@@ -80,7 +82,7 @@ func (l *Loop) attempt(ctx context.Context, resume bool) (*api.Backup, error) {
 	limited, cancel := withTimeout(ctx, transferTimeout)
 	defer cancel()
 	b, err := l.backUp(limited, resume)
-	if ctx.Err() == nil { // A canceled attempt says nothing about the store.
+	if ctx.Err() == nil { // Don't count a canceled attempt as a store failure.
 		l.recordOutcome(err, b != nil)
 	}
 	return b, err
@@ -117,8 +119,8 @@ func (l *Loop) backUp(ctx context.Context, resume bool) (*api.Backup, error) {
 	return &b, deleteFiles(ctx, store, expired(existing, s, l.target.Keep))
 }
 
-// lastVerified returns when the newest backup of the series was verified. It returns zero if in doubt, because an extra
-// backup does no harm.
+// lastVerified returns when the newest backup of the series was verified. It returns the zero time if this can't be
+// determined, because an extra backup is harmless.
 func lastVerified(ctx context.Context, store Store, existing []entry, s series) time.Time {
 	i := slices.IndexFunc(existing, func(e entry) bool { return e.series == s && e.signed })
 	if i < 0 {
@@ -139,7 +141,8 @@ func (l *Loop) recordVerified(started, verified time.Time) {
 	l.due = started.Add(l.target.Every)
 }
 
-// recordOutcome logs only the first of several failures in a row, and the recovery.
+// recordOutcome updates the status after an attempt. It logs only the first of consecutive failures and the next
+// success.
 func (l *Loop) recordOutcome(err error, written bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -147,7 +150,7 @@ func (l *Loop) recordOutcome(err error, written bool) {
 	case err != nil && !failing:
 		l.logger.Error("backup failed, will retry", "error", err)
 	case err == nil && failing:
-		l.logger.Info("backups work again")
+		l.logger.Info("backup succeeded after previous failures")
 	}
 	l.status.Unknown = false
 	l.status.Error = ""

@@ -14,7 +14,7 @@ import (
 // directory is a Store on the leader's file system.
 type directory struct {
 	path string
-	busy chan struct{} // holds a value while a call is in progress, including one that was abandoned
+	busy chan struct{} // semaphore held until the current call returns, even if it was abandoned
 }
 
 // NewDirectory returns a Store that keeps its files in path, readable only by their owner. It never creates the
@@ -63,8 +63,8 @@ func (d *directory) Delete(ctx context.Context, name string) error {
 }
 
 // interruptible runs call, but stops waiting for it when ctx is done. A call to a network file system can block
-// forever, and a server can't lead again until all of its previous loops have returned. Calls run one at a time, so at
-// most one goroutine is left behind.
+// forever, and a server can't resume leadership until all of its previous loops have returned. Calls run one at a time,
+// so at most one goroutine is leaked.
 func interruptible[T any](ctx context.Context, d *directory, call func() (T, error)) (none T, _ error) {
 	select {
 	case d.busy <- struct{}{}:

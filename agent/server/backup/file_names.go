@@ -11,8 +11,8 @@ import (
 )
 
 // A backup consists of two files, such as cube-20270104-130000-5e7e850c-0.snap and .json. The name contains the time in
-// UTC, the start of the cluster ID, and the epoch. The second file is the manifest. It is only written once the
-// snapshot has been verified, so a snapshot without a manifest doesn't count.
+// UTC, a prefix of the cluster ID, and the epoch. The second file is the manifest. It is only written once the
+// snapshot has been verified, so a snapshot without a manifest is considered incomplete.
 const (
 	filePrefix     = "cube-"
 	timeLayout     = "20060102-150405"
@@ -28,12 +28,12 @@ func seriesOf(s *fsm.Snapshot) series {
 	return series{fmt.Sprintf("%.8s", s.ClusterID()), fmt.Sprint(s.Epoch())}
 }
 
-// entry is a backup as it appears in the file list of a store.
+// entry is a backup as it appears in a store's file listing.
 type entry struct {
 	series
 	name  string
 	at    time.Time
-	files []string // including unfinished ones
+	files []string // includes partially written files
 	// signed is set by authenticate if the backup is complete and this cluster has signed its manifest.
 	signed bool
 }
@@ -42,7 +42,7 @@ func (e entry) verified() bool {
 	return slices.Contains(e.files, e.name+snapshotSuffix) && slices.Contains(e.files, e.name+manifestSuffix)
 }
 
-// parseFileList groups files into backups, newest first. It ignores all files that Cube didn't name.
+// parseFileList groups files into backups, newest first. It ignores files that don't match the naming scheme.
 func parseFileList(files []string) (entries []entry) {
 	pattern := regexp.MustCompile(`^(` + filePrefix + `(\d{8}-\d{6})-([0-9a-f]{8})-(\d+))\.(snap|json)(\.new)?$`)
 	for _, file := range slices.Sorted(slices.Values(files)) {
@@ -65,7 +65,8 @@ func parseFileList(files []string) (entries []entry) {
 }
 
 // nextName returns a name that sorts after all signed backups of the cluster, even if the clock has gone backward or
-// the previous backup was written in the same second. Other files can have any date, so it only avoids their names.
+// the previous backup was written in the same second. The dates of other files can't be trusted, so those files are
+// only checked for name collisions.
 func nextName(existing []entry, s series, now time.Time) string {
 	for _, e := range existing {
 		if next := e.at.Add(time.Second); e.signed && next.After(now) {

@@ -6,19 +6,17 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"cube/api"
-	"cube/internal/seal"
 )
 
 const (
-	listTimeout = time.Minute // Someone is waiting for the list.
-	// transferTimeout limits a backup or a download. It allows the largest supported state to be written and read at
-	// 1 MB per second.
+	listTimeout = time.Minute // Listing is interactive, so keep this short.
+	// transferTimeout is the timeout for writing or downloading a backup. It allows the largest supported state to be
+	// written and read at 1 MB per second.
 	transferTimeout = 15 * time.Minute
 	parallelReads   = 8
 )
@@ -35,7 +33,7 @@ func listEntries(ctx context.Context, store Store) ([]entry, error) {
 }
 
 // List returns the verified backups of all clusters in the given stores. It doesn't set the Cluster field of the list.
-// It doesn't check signatures, because that takes the key of each cluster.
+// It doesn't check signatures, because that would require each cluster's key.
 func List(ctx context.Context, targets []Target) *api.BackupList {
 	out := &api.BackupList{Backups: []api.Backup{}, Errors: []api.BackupError{}}
 	var stores [][]api.Backup
@@ -86,49 +84,5 @@ func forEachManifest(ctx context.Context, store Store, entries []entry, found fu
 			})
 		}
 	}
-	_ = g.Wait() // The errors go to found.
-}
-
-// Fetch returns the snapshot of the named backup from the first store that has an intact copy signed with one of the
-// keys. If there is none, it returns the first intact copy with signed set to false. Anyone with access to the store
-// may have written such a copy. The error is an *api.Error.
-func Fetch(ctx context.Context, targets []Target, name string, keys []*seal.Key) (_ []byte, signed bool, _ error) {
-	name = strings.TrimSuffix(name, snapshotSuffix)
-	notFound := api.Errorf(api.CodeNotFound, "backup %.80q not found: see 'cube operator backup list'", name)
-	if len(parseFileList([]string{name + snapshotSuffix})) == 0 {
-		return nil, false, notFound // This also keeps the name from being used as a path.
-	}
-	var failures []string
-	var unsigned []byte
-	for _, t := range targets {
-		m, content, err := fetchFrom(ctx, t.Store, name)
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-		case err != nil:
-			failures = append(failures, t.To+": "+err.Error())
-		case slices.ContainsFunc(keys, m.signedWith):
-			return content, true, nil
-		case unsigned == nil:
-			unsigned = content
-		}
-	}
-	if unsigned != nil {
-		return unsigned, false, nil
-	}
-	if len(failures) == 0 {
-		return nil, false, notFound
-	}
-	return nil, false, api.Errorf(api.CodeInvalid, "%s. Nothing was changed. To find another backup, run "+
-		"'cube operator backup list'", strings.Join(failures, "; "))
-}
-
-func fetchFrom(ctx context.Context, store Store, name string) (manifest, []byte, error) {
-	ctx, cancel := withTimeout(ctx, transferTimeout)
-	defer cancel()
-	m, err := readManifest(ctx, store, name)
-	if err != nil {
-		return m, nil, err
-	}
-	content, err := readSnapshot(ctx, store, m.Backup)
-	return m, content, err
+	_ = g.Wait() // Errors are passed to the callback.
 }

@@ -11,10 +11,10 @@ import (
 
 // newestFirst combines the lists of several stores, each of which is sorted by name, newest first.
 //
-// Within a store, the names of a cluster's backups show the order in which they were written (see nextName). Between
-// stores they don't: once a clock has run ahead, a store's names stay ahead. The epoch and the index decide there. They
-// can't replace the names altogether, because a restore on new servers picks an arbitrary epoch, which can be lower
-// than that of an earlier, abandoned restore.
+// Within a store, a cluster's backup names sort in the order in which they were written (see nextName). Names can't be
+// compared across stores, because clock skew can leave one store's names ahead of the others. Backups from different
+// stores are therefore ordered by epoch and index. We can't sort by epoch and index alone, because a restore on new
+// servers picks an arbitrary epoch, which can be lower than that of an earlier, abandoned restore.
 func newestFirst(stores [][]api.Backup) []api.Backup {
 	merged := map[string][]api.Backup{}
 	for _, backups := range stores {
@@ -26,7 +26,8 @@ func newestFirst(stores [][]api.Backup) []api.Backup {
 			merged[cluster] = mergeByState(merged[cluster], list)
 		}
 	}
-	// Only the names can order different clusters. Each cluster fills the positions that its names give it.
+	// Backups from different clusters can only be compared by name. Sort by name first, then reorder each cluster's
+	// backups within the positions they occupy.
 	all := slices.Concat(stores...)
 	slices.SortStableFunc(all, func(a, b api.Backup) int { return strings.Compare(b.Name, a.Name) })
 	for i, b := range all {

@@ -9,9 +9,9 @@ import (
 	"cube/internal/seal"
 )
 
-// manifest is the content of a backup's second file. A snapshot decides who is an administrator, and anyone who can
-// write to the store can compute a checksum. The manifest is therefore signed with the cluster key, which is also the
-// recovery key and which no rotation changes.
+// manifest is the metadata file stored next to a snapshot. A checksum alone is not enough: anyone with write access to
+// the store could forge a snapshot that grants them administrator access. The manifest is therefore signed with the
+// cluster key, which is also the recovery key and is never rotated.
 type manifest struct {
 	api.Backup
 	Signature []byte // an empty message, sealed with the other fields as its label
@@ -32,8 +32,8 @@ func (m manifest) signedWith(key *seal.Key) bool {
 	return err == nil
 }
 
-// authenticate returns the entries of a cluster, and sets their signed field. If a manifest can't be read, its entry
-// counts as not signed.
+// authenticate returns the entries of a cluster, and sets their signed field. If a manifest can't be read, its entry is
+// treated as unsigned.
 func authenticate(ctx context.Context, store Store, all []entry, cluster string, key *seal.Key) []entry {
 	own := slices.DeleteFunc(slices.Clone(all), func(e entry) bool { return e.cluster != cluster })
 	forEachManifest(ctx, store, own, func(i int, m manifest, err error) {

@@ -6,8 +6,8 @@ import (
 )
 
 // expired returns the files to delete once a new backup has been verified, given the backups that existed before it.
-// These are the oldest backups of the series and whatever its failed attempts have left behind. A backup that
-// isn't signed doesn't count toward keep. It isn't deleted either, because its manifest may only be unreadable for now.
+// These are the oldest backups of the series and any files left over from failed attempts. Unsigned backups don't count
+// toward keep and are never deleted, because their manifests may only be temporarily unreadable.
 func expired(before []entry, s series, keep int) (files []string) {
 	kept := 1 // the new backup
 	for _, e := range before {
@@ -16,7 +16,7 @@ func expired(before []entry, s series, keep int) (files []string) {
 		case e.verified() && kept < keep:
 			kept++
 		default:
-			files = append(files, e.files...) // The manifest sorts first, so the backup stops counting first.
+			files = append(files, e.files...) // The manifest sorts first, so it is deleted before the snapshot.
 		}
 	}
 	return files
@@ -25,7 +25,7 @@ func expired(before []entry, s series, keep int) (files []string) {
 func deleteFiles(ctx context.Context, store Store, files []string) error {
 	for _, file := range files {
 		if err := store.Delete(ctx, file); err != nil {
-			return fmt.Errorf("the new backup is verified, but deleting %s failed: %w", file, err)
+			return fmt.Errorf("created a new backup, but failed to delete %s: %w", file, err)
 		}
 	}
 	return nil

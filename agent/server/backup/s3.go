@@ -21,14 +21,14 @@ import (
 
 const (
 	maxListPage  = 4 << 20 // bytes; a page has at most 1,000 entries
-	maxListPages = 100     // stops a store that never ends its list
+	maxListPages = 100     // guards against endless pagination
 )
 
 // S3Config describes a folder in a bucket of an S3-compatible store.
 type S3Config struct {
 	Address         string         // s3://HOST/BUCKET or s3://HOST/BUCKET/FOLDER
 	Region          string         // defaults to us-east-1, which most stores without regions expect
-	CredentialsFile string         // read before each request, so that keys can change without a restart
+	CredentialsFile string         // read before each request, so that keys can be rotated without a restart
 	Roots           *x509.CertPool // nil for the system's root certificates
 }
 
@@ -42,7 +42,7 @@ type s3 struct {
 
 // NewS3 checks the address and returns a Store. It neither reads the credentials nor connects to the store.
 func NewS3(c S3Config) (Store, error) {
-	// The errors don't repeat the address, because it may contain a secret key.
+	// Don't include the address in errors, because it may contain a secret key.
 	if strings.Contains(c.Address, "@") {
 		return nil, errors.New("the address must not contain credentials: put them in credentials_file")
 	}
@@ -61,7 +61,8 @@ func NewS3(c S3Config) (Store, error) {
 		s.folder += p + "/"
 	}
 	s.client = &http.Client{
-		// A redirect would fail anyway, because the signature covers the host. Its body says what is wrong.
+		// A redirect would fail anyway, because the signature covers the host. Return the response so that its error is
+		// reported.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
 			Proxy:                 http.ProxyFromEnvironment,
@@ -69,7 +70,7 @@ func NewS3(c S3Config) (Store, error) {
 			TLSClientConfig:       &tls.Config{RootCAs: c.Roots},
 			TLSHandshakeTimeout:   30 * time.Second,
 			ResponseHeaderTimeout: time.Minute,
-			DisableKeepAlives:     true, // A backup takes few requests, and then nothing happens for a long time.
+			DisableKeepAlives:     true, // Backups are infrequent and make only a few requests.
 			DisableCompression:    true,
 		},
 	}
@@ -90,7 +91,7 @@ func (s *s3) List(ctx context.Context) (names []string, _ error) {
 			NextContinuationToken string
 		}
 		if err := xml.Unmarshal(body, &page); err != nil {
-			return nil, fmt.Errorf("the response is not an S3 file list: %w", err)
+			return nil, fmt.Errorf("failed to parse the S3 list response: %w", err)
 		}
 		for _, file := range page.Contents {
 			names = append(names, strings.TrimPrefix(file.Key, s.folder))
@@ -100,7 +101,7 @@ func (s *s3) List(ctx context.Context) (names []string, _ error) {
 		}
 		query.Set("continuation-token", page.NextContinuationToken)
 	}
-	return nil, fmt.Errorf("the file list has more than %d pages", maxListPages)
+	return nil, fmt.Errorf("the bucket listing exceeds %d pages", maxListPages)
 }
 
 func (s *s3) Put(ctx context.Context, name string, content []byte) error {
@@ -148,7 +149,7 @@ func (s *s3) do(ctx context.Context, method, name string, query url.Values, body
 
 func connectionError(err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
-		err = u.Err // The caller already names the store.
+		err = u.Err // The caller adds the store's address to the error.
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return fmt.Errorf("%w: if the store uses a private CA, set ca_file", err)
@@ -156,7 +157,8 @@ func connectionError(err error) error {
 	return err
 }
 
-// refusal is an error response. It omits the other fields of the response, which can repeat the request's credentials.
+// refusal is an S3 error response. The remaining response fields are omitted because they can echo the request's
+// credentials.
 type refusal struct {
 	status        int
 	Code, Message string
@@ -164,7 +166,7 @@ type refusal struct {
 
 func readRefusal(resp *http.Response) error {
 	r := &refusal{status: resp.StatusCode}
-	// Proxies don't respond in XML. The status is enough then.
+	// Errors from proxies are not XML. In that case, fall back to the status code.
 	_ = xml.NewDecoder(io.LimitReader(resp.Body, 64<<10)).Decode(r)
 	return r
 }

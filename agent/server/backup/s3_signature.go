@@ -24,7 +24,7 @@ type credentials struct {
 func readCredentials(path string) (c credentials, _ error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return c, fmt.Errorf("credentials_file: %v", err) // not wrapped, so that it can't pass for a missing backup
+		return c, fmt.Errorf("credentials_file: %v", err) // not wrapped, to avoid confusion with a missing backup
 	}
 	defer f.Close()
 	text, err := readAtMost(f, 16<<10)
@@ -86,8 +86,8 @@ func mac(key []byte, text string) []byte {
 	return h.Sum(nil)
 }
 
-// escapePath escapes everything except unreserved characters and slashes. url.PathEscape escapes too little for a
-// signature.
+// escapePath escapes everything except unreserved characters and slashes. url.PathEscape doesn't escape all of the
+// characters that Signature Version 4 requires.
 func escapePath(path string) string {
 	return strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape(path))
 }

@@ -1,8 +1,8 @@
 // Package backup writes snapshots of the cluster's state to directories and S3-compatible stores, verifies them, and
 // deletes old ones.
 //
-// The store is the only record of which backups exist and when the next one is due. It has to be, because a restore
-// starts with nothing else.
+// The store is the only record of which backups exist and when the next one is due. This is necessary because only the
+// store is available during a restore.
 package backup
 
 import (
@@ -24,7 +24,7 @@ type Target struct {
 type Store interface {
 	// List returns the names of the files that start with filePrefix, in any order.
 	List(ctx context.Context) ([]string, error)
-	// Put creates a file. Readers see all of the file or none of it.
+	// Put creates a file atomically. Readers never see a partial file.
 	Put(ctx context.Context, name string, content []byte) error
 	// Get reads a file of at most limit bytes. If the file is missing, the error wraps fs.ErrNotExist.
 	Get(ctx context.Context, name string, limit int64) ([]byte, error)
@@ -36,7 +36,7 @@ type Store interface {
 func readAtMost(r io.Reader, limit int64) ([]byte, error) {
 	content, err := io.ReadAll(io.LimitReader(r, limit+1))
 	if int64(len(content)) > limit {
-		return nil, fmt.Errorf("it is larger than %d bytes", limit)
+		return nil, fmt.Errorf("the content is larger than %d bytes", limit)
 	}
 	return content, err
 }

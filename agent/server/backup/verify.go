@@ -18,8 +18,8 @@ const (
 	// MaxSize is the size of the largest snapshot that can be restored, in bytes. It is ten times what the largest
 	// supported cluster needs.
 	MaxSize = 4 << 30
-	// sizeSlack is how much larger than expected a file may be and still get read, so that the error can say what the
-	// file contains.
+	// sizeSlack is the number of bytes to read beyond a file's expected size, so that an oversized file gets a more
+	// specific error.
 	sizeSlack   = 16 << 20
 	maxManifest = 16 << 10
 )
@@ -35,7 +35,7 @@ func write(ctx context.Context, store Store, name string, s *fsm.Snapshot, key *
 	b.Size = int64(content.Len())
 	b.SHA256 = digest(content.Bytes())
 	if err := store.Put(ctx, name+snapshotSuffix, content.Bytes()); err != nil {
-		return b, fmt.Errorf("cannot write the backup: %w", err)
+		return b, fmt.Errorf("failed to write the backup: %w", err)
 	}
 	err := verify(ctx, store, b, summarize(s))
 	if err == nil {
@@ -43,7 +43,7 @@ func write(ctx context.Context, store Store, name string, s *fsm.Snapshot, key *
 		err = writeManifest(ctx, store, sign(b, key))
 	}
 	if err != nil {
-		// Without this, every retry would add a file. If it fails, the next successful backup cleans up.
+		// Clean up so that retries don't accumulate files. If this fails, the next successful backup deletes them.
 		_ = store.Delete(ctx, name+manifestSuffix)
 		_ = store.Delete(ctx, name+snapshotSuffix)
 	}
@@ -79,12 +79,12 @@ func summarize(s *fsm.Snapshot) api.Backup {
 	return b
 }
 
-// readSnapshot returns a backup's snapshot if it is exactly what was written.
+// readSnapshot returns a backup's snapshot after verifying its integrity.
 func readSnapshot(ctx context.Context, store Store, b api.Backup) ([]byte, error) {
 	content, err := store.Get(ctx, b.Name+snapshotSuffix, b.Size+sizeSlack)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("cannot read the file: %w", err)
+		return nil, fmt.Errorf("failed to read the file: %w", err)
 	case digest(content) == b.SHA256:
 		return content, nil
 	case len(content) == 0:
@@ -102,7 +102,7 @@ func readSnapshot(ctx context.Context, store Store, b api.Backup) ([]byte, error
 func writeManifest(ctx context.Context, store Store, b manifest) error {
 	text, _ := json.MarshalIndent(b, "", "  ") // never fails
 	if err := store.Put(ctx, b.Name+manifestSuffix, append(text, '\n')); err != nil {
-		return fmt.Errorf("cannot write the manifest: %w", err)
+		return fmt.Errorf("failed to write the manifest: %w", err)
 	}
 	_, err := readManifest(ctx, store, b.Name) // A restore needs both files.
 	return err

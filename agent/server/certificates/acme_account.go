@@ -73,7 +73,8 @@ func accountIsGone(err error) bool {
 		p.Type == acme.ProblemTypeUnauthorized && p.Resource == nil && strings.Contains(p.Detail, "deactivated")
 }
 
-// forgetAccount makes the next attempt register a new account, unless another attempt already has.
+// forgetAccount makes the next attempt register a new account, unless a concurrent attempt has already replaced the
+// account.
 func (a *attempt) forgetAccount() error {
 	return a.loop.changeAccount(func(stored *fsm.ACMEAccount) {
 		if stored.URL == a.account.Location {

@@ -90,7 +90,7 @@ func (a *attempt) run(leadership context.Context) error {
 	return a.save(fsm.UpdateACME{Event: event})
 }
 
-// updateRenewal asks whether the CA wants an earlier renewal, which happens when the CA is about to revoke a
+// updateRenewal checks whether the CA recommends an earlier renewal, which happens when the CA is about to revoke a
 // certificate.
 func (a *attempt) updateRenewal(ctx context.Context) {
 	var info acme.RenewalInfo

@@ -21,7 +21,7 @@ const (
 	// Limits on concurrent attempts. The per-namespace limit keeps one namespace's slow hosts from blocking other
 	// namespaces.
 	maxAttempts, maxAttemptsPerNamespace = 12, 4
-	// passInterval lets one pass handle a burst of changes.
+	// passInterval is the delay used to coalesce a burst of changes into one pass.
 	passInterval = 100 * time.Millisecond
 )
 

@@ -91,8 +91,8 @@ func (a *attempt) newOrder(ctx context.Context) (acme.Order, error) {
 	return order, err
 }
 
-// advance performs the next step for the order's status. Asking the CA for the status is what makes it safe to resume
-// an order at any point.
+// advance performs the next step for the order's status. The status is fetched from the CA, so an order can safely be
+// resumed at any point.
 func (a *attempt) advance(ctx context.Context) (acme.Order, error) {
 	order, err := a.client.GetOrder(ctx, a.account, acme.Order{Location: a.row.Progress.Order.URL})
 	if err != nil {

@@ -20,7 +20,7 @@ const (
 	maxOrderAge = time.Hour
 )
 
-// recordFailure records a failed attempt and schedules a retry. It warns once per certificate, however often the
+// recordFailure records a failed attempt and schedules a retry. It warns once per certificate, regardless of how many
 // attempts fail.
 func (a *attempt) recordFailure(err error) error {
 	p, now := &a.row.Progress, a.now()
@@ -76,7 +76,7 @@ func (a *attempt) orderIsDead(err error) bool {
 	return a.row.Progress.Order == nil || !temporary && !a.issued || errors.Is(err, errRetryable)
 }
 
-// detailOf returns the CA's own explanation, if err contains one.
+// detailOf returns the error detail from the CA, if err contains any.
 func detailOf(err error) string {
 	problem, _ := errors.AsType[acme.Problem](err)
 	return cmp.Or(problem.Detail, err.Error())

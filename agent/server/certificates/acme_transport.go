@@ -24,7 +24,7 @@ func newTransport(roots *x509.CertPool) *http.Transport {
 // attempt and handles one request at a time.
 type observer struct {
 	next       http.RoundTripper
-	outage     error         // set if the last request found the CA unavailable
+	outage     error         // set if the CA was unavailable during the last request
 	limited    bool          // the CA responded with status 429
 	retryAfter time.Duration // how long the CA has asked us to wait before retrying
 }

@@ -14,7 +14,7 @@ const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
 // Authority configures automatic certificates. The zero value uses Let's Encrypt.
 type Authority struct {
 	Disabled  bool
-	Dev       bool           // like Disabled, with a different explanation
+	Dev       bool           // like Disabled, but reports a different reason
 	Directory string         // URL
 	Roots     *x509.CertPool // for connections to the CA; nil uses the system roots
 	Email     string

@@ -11,7 +11,8 @@ import (
 	"cube/internal/seal"
 )
 
-// EdgeSets builds and caches what a server sends to edges. The zero value is ready and safe for concurrent use.
+// EdgeSets builds and caches the certificate sets that a server sends to edges. The zero value is ready to use and is
+// safe for concurrent use.
 type EdgeSets struct {
 	mu               sync.Mutex
 	builtFrom        setInputs

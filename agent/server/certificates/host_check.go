@@ -164,7 +164,7 @@ func probe(ctx context.Context, targets []probeTarget, c *api.Challenge) string 
 }
 
 func answersTLS(conn net.Conn, c *api.Challenge) bool {
-	// The certificate is self-signed. What matters is that it contains the digest (RFC 8737, section 3).
+	// The certificate is self-signed. Only the digest that it contains is checked (RFC 8737, section 3).
 	client := tls.Client(conn,
 		&tls.Config{ServerName: c.Host, NextProtos: []string{"acme-tls/1"}, InsecureSkipVerify: true})
 	digest := sha256.Sum256([]byte(c.KeyAuthorization))

@@ -31,7 +31,7 @@ func (a *Authority) load(snapshot *fsm.Snapshot, clusterKey *seal.Key, host stri
 	}
 	if row.Handled != row.Requested {
 		row.Handled = row.Requested
-		row.Renewal.At = time.Time{} // keep CheckAt so that the order still names the old certificate
+		row.Renewal.At = time.Time{} // keep CheckAt so that the order still references the old certificate
 		row.Progress.NextAttempt = time.Time{}
 	}
 	row.UnusedSince = time.Time{}
@@ -47,7 +47,7 @@ func scheduledRenewal(row *fsm.ACMEHost, now time.Time) bool {
 	return valid(row, now) && !row.Renewal.At.IsZero()
 }
 
-// nextAttempt returns when the host next needs a request to the CA.
+// nextAttempt returns when the next request to the CA is due for the host.
 func nextAttempt(row *fsm.ACMEHost) time.Time {
 	at := row.Renewal.At
 	if check := row.Renewal.CheckAt; !check.IsZero() && check.Before(at) {

@@ -6,8 +6,8 @@ import (
 	"cube/fsm"
 )
 
-// keepUnused is how long a certificate outlives its routes. Let's Encrypt only issues five certificates per host
-// per week.
+// keepUnused is how long to keep a certificate after its last route is removed. Let's Encrypt only issues five
+// certificates per host per week.
 const keepUnused = 30 * day
 
 // deleteAt returns when to delete a row that no route uses. Stopping and starting a job must not reset a rate limit.

@@ -86,7 +86,7 @@ func checkLeaf(leaf *x509.Certificate, now time.Time) error {
 	case now.Add(clockSkew).Before(leaf.NotBefore):
 		return fmt.Errorf("the certificate is not valid until %s", leaf.NotBefore.Format(layout))
 	case isRSA && (public.N.BitLen() < minRSABits || public.N.BitLen() > maxRSABits):
-		return fmt.Errorf("an RSA key must have %d to %d bits, got %d", minRSABits, maxRSABits, public.N.BitLen())
+		return fmt.Errorf("RSA keys must be %d to %d bits long, got %d", minRSABits, maxRSABits, public.N.BitLen())
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // Append writes a chunk of at most maxChunk bytes at the given offset and returns the new offset. If it fails, the blob
-// stays as it was. The chunk that completes a blob also verifies its digest and syncs it to disk. See api.Images for
+// is left unchanged. The chunk that completes a blob also verifies its digest and syncs it to disk. See api.Images for
 // the error codes.
 func (s *Store) Append(namespace string, at api.BlobUpload, chunk io.Reader, maxChunk int64) (int64, error) {
 	k := Key{namespace, at.Digest}
@@ -25,7 +25,7 @@ func (s *Store) Append(namespace string, at api.BlobUpload, chunk io.Reader, max
 	} else if b == nil {
 		return at.Size, nil
 	}
-	// Work on a copy of the hash, so that a chunk that is cut off can be sent again.
+	// Work on a copy of the hash, so that an interrupted chunk can be retried.
 	sum, err := b.sum.(hash.Cloner).Clone()
 	n := int64(0)
 	if err == nil {
@@ -63,8 +63,8 @@ func (s *Store) beginWrite(k Key, at api.BlobUpload) (b *blob, err error) {
 		s.grantLease(b, pushLease)
 		return nil, nil
 	case b.complete():
-		return nil, api.Errorf(api.CodeInvalid, "layer %s has %d bytes, not %d", api.ShortDigest(k.Digest), b.size,
-			at.Size)
+		return nil, api.Errorf(api.CodeInvalid, "layer %s must be %d bytes, got %d", api.ShortDigest(k.Digest),
+			b.size, at.Size)
 	case b != nil && at.Offset == 0: // The sender is starting over.
 		s.remove(k, b)
 		b = nil
@@ -75,7 +75,7 @@ func (s *Store) beginWrite(k Key, at api.BlobUpload) (b *blob, err error) {
 		}
 	}
 	if b == nil || b.size != at.Size || b.offset != at.Offset {
-		return nil, api.Errorf(api.CodeConflict, "the upload of layer %s cannot continue at byte %d: push again",
+		return nil, api.Errorf(api.CodeConflict, "cannot resume the upload of layer %s at byte %d: push again",
 			api.ShortDigest(k.Digest), at.Offset)
 	}
 	b.writing = true
@@ -83,7 +83,7 @@ func (s *Store) beginWrite(k Key, at api.BlobUpload) (b *blob, err error) {
 }
 
 // writeChunk writes at most limit bytes to the blob's temporary file, and publishes the file if it is complete.
-// Whatever a failed call has written is overwritten by the next one.
+// Any partial data from a failed call is overwritten by the next call.
 func (s *Store) writeChunk(k Key, at api.BlobUpload, chunk io.Reader, limit int64, sum hash.Hash) (int64, error) {
 	path := s.path(k)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -125,7 +125,7 @@ func (s *Store) publish(f *os.File, path string) error {
 	if err := os.Rename(f.Name(), path); err != nil {
 		return diskError(err)
 	}
-	// The directories may be new as well.
+	// Sync the parent directories too, since they may have just been created.
 	return diskError(cmp.Or(syncDir(filepath.Dir(path)), syncDir(s.dir), syncDir(filepath.Dir(s.dir))))
 }
 

@@ -29,8 +29,8 @@ func (s *Store) OpenBlob(k Key) (io.ReadCloser, error) {
 	return nil, api.Errorf(api.CodeNotFound, "layer %s not found", api.ShortDigest(k.Digest))
 }
 
-// DiscardWrongSize removes a blob whose size differs from the given one, which must come from a committed image. This
-// happens if the file was truncated while the server was down.
+// DiscardWrongSize removes a blob whose size differs from the expected size, which must come from a committed image.
+// The sizes differ if the file was truncated while the server was down.
 func (s *Store) DiscardWrongSize(namespace string, want api.Blob) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package imagestore keeps the blobs of images as files on a server's disk. It knows nothing about other servers or the
-// replicated state. DESIGN.md explains how package server combines them.
+// Package imagestore stores image blobs as files on a server's disk. It knows nothing about other servers or the
+// replicated state. DESIGN.md explains how package server builds replication on top of it.
 package imagestore
 
 import (
@@ -15,21 +15,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"golang.org/x/sys/unix"
 
 	"cube/api"
 )
 
-const (
-	// maxDefaultLimit caps the default size limit, which is a fifth of the disk.
-	maxDefaultLimit = 20 << 30
-	// diskReserve is the free space that uploads leave for the Raft log, which usually shares the disk.
-	diskReserve = 256 << 20
-	// minCharge is the least that a blob counts toward the limit. It bounds the number of files and index entries.
-	minCharge = 64 << 10
-
-	partSuffix = ".part"
-)
+const partSuffix = ".part"
 
 // Key identifies a blob. Both fields must have been validated, because they form a path.
 type Key struct{ Namespace, Digest string }
@@ -61,8 +51,6 @@ type blob struct {
 }
 
 func (b *blob) complete() bool { return b != nil && b.sum == nil }
-
-func charge(size int64) int64 { return max(size, minCharge) }
 
 // Open indexes the blobs in dir and deletes interrupted uploads. The directory is created on the first upload, but its
 // parent must exist. limit is the store's size in bytes, or 0 for the default.
@@ -109,15 +97,6 @@ func (s *Store) path(k Key) string {
 	return filepath.Join(s.dir, k.Namespace, strings.TrimPrefix(k.Digest, "sha256:"))
 }
 
-// disk returns the size of the store's file system and its free space, in bytes.
-func (s *Store) disk() (total, free int64, err error) {
-	var stat unix.Statfs_t
-	if err := unix.Statfs(filepath.Dir(s.dir), &stat); err != nil {
-		return 0, 0, fmt.Errorf("failed to measure the disk of the image store: %w", err)
-	}
-	return int64(stat.Blocks) * int64(stat.Bsize), int64(stat.Bavail) * int64(stat.Bsize), nil
-}
-
 // Has reports whether all blobs in the set are complete.
 func (s *Store) Has(set api.BlobSet) bool {
 	s.mu.Lock()
@@ -158,25 +137,6 @@ func (s *Store) Lease(set api.BlobSet) ([]api.BlobUpload, error) {
 	return missing, nil
 }
 
-// checkSpace returns an error unless the given number of bytes can be added. The caller must hold s.mu.
-func (s *Store) checkSpace(needed int64) error {
-	if needed == 0 {
-		return nil
-	}
-	if s.used+needed > s.limit {
-		return api.Errorf(api.CodeTooLarge, "the image store is full: %s of %s are in use, and %s more are needed",
-			api.FormatBytes(s.used), api.FormatBytes(s.limit), api.FormatBytes(needed))
-	}
-	_, free, err := s.disk()
-	free = max(free-s.unwritten, 0) // The file system doesn't know about space that is only reserved.
-	if err == nil && needed > free-diskReserve {
-		return api.Errorf(api.CodeTooLarge,
-			"the disk of the image store is almost full: %s are free, and %s are needed",
-			api.FormatBytes(free), api.FormatBytes(needed+diskReserve))
-	}
-	return err
-}
-
 // create reserves space for a new blob. The caller must hold s.mu.
 func (s *Store) create(k Key, size int64) (*blob, error) {
 	if err := s.checkSpace(charge(size)); err != nil {
@@ -189,7 +149,7 @@ func (s *Store) create(k Key, size int64) (*blob, error) {
 	return b, nil
 }
 
-// remove deletes a blob, unless the key now refers to another one. The caller must hold s.mu.
+// remove deletes a blob, unless the key now refers to a different blob. The caller must hold s.mu.
 func (s *Store) remove(k Key, b *blob) {
 	if s.blobs[k] != b {
 		return

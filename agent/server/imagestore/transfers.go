@@ -16,9 +16,9 @@ const (
 	MaxTransfers = 8
 	// maxTransfersEach prevents a single node or namespace from locking out the others.
 	maxTransfersEach = 2
-	// transferWait is how long a request waits for its turn before the caller is told that the server is busy.
+	// transferWait is how long a request waits for a transfer slot before it fails with api.CodeBusy.
 	transferWait = 10 * time.Second
-	// stallTimeout ends a download whose receiver has stopped reading.
+	// stallTimeout is the timeout for a download whose receiver has stopped reading.
 	stallTimeout = time.Minute
 )
 
@@ -28,7 +28,7 @@ type Transfers struct {
 	freed signal.Broadcast
 }
 
-// Begin waits for the holder's turn, or returns api.CodeBusy. The caller must call end at least once.
+// Begin acquires a transfer slot for the holder, or returns api.CodeBusy. The caller must call end at least once.
 func (t *Transfers) Begin(ctx context.Context, holder string) (end func(), err error) {
 	deadline := time.Now().Add(transferWait)
 	for {

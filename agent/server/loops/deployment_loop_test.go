@@ -180,5 +180,5 @@ func TestPromoteAfterScaling(t *testing.T) {
 	if n := d.Tasks[0].Desired; n != 1 {
 		t.Errorf("desired count = %d, want 1", n)
 	}
-	r.apply(&fsm.SteerDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: api.DeploymentPromote}})
+	r.apply(&fsm.ChangeDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: api.DeploymentPromote}})
 }

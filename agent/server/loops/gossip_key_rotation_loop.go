@@ -12,7 +12,7 @@ import (
 
 const (
 	gossipKeyLifetime = 30 * 24 * time.Hour
-	// gossipKeyStep is the time between the steps of a rotation. Connected members get each change within seconds.
+	// gossipKeyStep is the time between the steps of a rotation. Connected members receive each change within seconds.
 	// Disconnected members get the latest keys when they reconnect, so there is no need to wait for them.
 	gossipKeyStep = time.Minute
 	// After a node has been removed, a step only lasts as long as it takes to send each member its new credentials.

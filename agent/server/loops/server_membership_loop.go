@@ -104,7 +104,8 @@ func (m *Membership) pass(now time.Time) (wakeup, error) {
 	return wake, nil
 }
 
-// unfinishedRemoval returns the change for a server that is leaving, or revoked but still in the configuration.
+// unfinishedRemoval returns the membership change needed to finish removing a server that is leaving, or that has been
+// revoked but is still in the Raft configuration.
 func (m *Membership) unfinishedRemoval() *members.Change {
 	config := m.Node.Servers()
 	for key := range m.Machine.Snapshot().MemberKeys() {

@@ -33,12 +33,12 @@ const (
 // marker records which server owns a data directory and how far it has applied the log. It is written after raft.db is
 // created, so a marker without a usable raft.db indicates data loss.
 type marker struct {
-	Format    int
-	ServerID  string
-	ClusterID string // "" until the first entry is applied
-	Index     uint64 // lower bound on the last index in raft.db or a snapshot
-	Rules     uint16 `json:",omitempty"` // highest rules version that this server has applied
-	Recovered bool   `json:",omitempty"` // see Node.Recovered
+	Format     int
+	ServerID   string
+	ClusterID  string // "" until the first entry is applied
+	Index      uint64 // lower bound on the last index in raft.db or a snapshot
+	FSMVersion uint16 `json:",omitempty"` // highest FSM version that this server has applied
+	Recovered  bool   `json:",omitempty"` // see Node.Recovered
 }
 
 // readMarker returns nil, nil if there is no marker.
@@ -62,10 +62,10 @@ func readMarker(dir string) (*marker, error) {
 			"%s was written by a newer version of Cube (format %d, but this version supports %d): upgrade Cube",
 			dir, m.Format, formatVersion)
 	}
-	if m.Rules > fsm.RulesVersion {
+	if m.FSMVersion > fsm.LatestVersion {
 		return nil, api.Errorf(api.CodeIncompatible,
-			"%s was written by a newer version of Cube (rules %d, but this version supports %d): use that version",
-			dir, m.Rules, fsm.RulesVersion)
+			"%s was written by a newer version of Cube (FSM version %d, but this build supports %d): use that version",
+			dir, m.FSMVersion, fsm.LatestVersion)
 	}
 	return &m, nil
 }
@@ -167,7 +167,7 @@ func (n *Node) writeMarker() error {
 	next := n.store.marker
 	next.ClusterID = s.ClusterID()
 	next.Index = max(next.Index, s.Index())
-	next.Rules = max(next.Rules, s.Rules())
+	next.FSMVersion = max(next.FSMVersion, s.FSMVersion())
 	next.Recovered = n.recovered.Load()
 	return n.store.updateMarker(next)
 }

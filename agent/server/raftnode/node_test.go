@@ -109,14 +109,14 @@ func TestRestart(t *testing.T) {
 // either after bootstrapping or after a restart.
 func TestOnlyVoterElectsItselfAtOnce(t *testing.T) {
 	dir := t.TempDir()
-	for _, founds := range []bool{true, false} {
+	for _, bootstrap := range []bool{true, false} {
 		c := config(dir, "s1")
 		c.Timing = Timing{Heartbeat: time.Hour, Election: time.Hour, Lease: time.Hour, Commit: time.Hour}
 		n, err := Open(c)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if founds {
+		if bootstrap {
 			if err := n.Bootstrap([]raft.Server{{ID: "s1", Address: address},
 				{ID: "s2", Address: "10.0.0.2:5556", Suffrage: raft.Nonvoter}}); err != nil {
 				t.Fatal(err)
@@ -125,7 +125,7 @@ func TestOnlyVoterElectsItselfAtOnce(t *testing.T) {
 		select {
 		case <-n.Leadership():
 		case <-time.After(10 * time.Second):
-			t.Errorf("no leader (bootstrap: %t)", founds)
+			t.Errorf("no leader (bootstrap: %t)", bootstrap)
 		}
 		if err := n.Close(); err != nil {
 			t.Error(err)

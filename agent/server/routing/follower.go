@@ -67,7 +67,7 @@ func (c *Call) Close() {
 	}
 }
 
-// Changed returns a channel that is signaled when the node changes or when Changes may have something to return.
+// Changed returns a channel that is signaled when the node changes or when Changes may have new results.
 func (c *Call) Changed() <-chan struct{} { return c.changed }
 
 // Pace delays the node's next changes for d, unless the node subscribes to a new name.
@@ -127,8 +127,8 @@ func (c *Call) Subscribe(ctx context.Context, names []api.FollowedName) error {
 	})
 }
 
-// Changes returns the services that differ from what the node has, and the snapshot that they were derived from. It
-// blocks while the node is throttled, but does not wait for changes.
+// Changes returns the services that differ from the node's current versions, and the snapshot that they were derived
+// from. It blocks while the node is throttled, but does not wait for changes.
 func (c *Call) Changes(ctx context.Context, node *api.Node, edge bool) (services []*api.Service,
 	snapshot *fsm.Snapshot, err error) {
 	f := c.follower

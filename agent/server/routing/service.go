@@ -14,7 +14,7 @@ type service struct {
 	endpoints []endpoint         // in no particular order
 	versions  map[uint64]int     // number of endpoints by job version
 	canary    uint64             // see fsm.Snapshot.CanaryVersion
-	layout    *portLayout        // nil if it has to be computed again
+	layout    *portLayout        // nil if it needs to be recomputed
 	views     map[*view]struct{} // the valid views of this service
 }
 

@@ -15,8 +15,8 @@ type view struct {
 	name     string
 	follower *follower
 	job      *job
-	version  uint64 // what the node has, or is about to receive
-	call     uint64 // number of the latest call that asked for the name
+	version  uint64 // version that the node has or is about to receive
+	call     uint64 // number of the latest call that requested the name
 	invalid  bool   // the view is in follower.invalid
 
 	service *service // nil if the view is invalid or the name doesn't resolve

@@ -12,8 +12,8 @@ import (
 	"cube/client/driver"
 )
 
-// withClusterImages makes sure that the engine has the instance's images from the cluster's store. It returns a copy of
-// c that refers to these images by their names in the engine.
+// withClusterImages loads any missing images from the cluster's image store into Docker. It returns a copy of c that
+// refers to these images by their local names.
 func (d *Driver) withClusterImages(ctx context.Context, c *driver.Config,
 	progress driver.Progress) (*driver.Config, error) {
 	local := *c
@@ -25,10 +25,10 @@ func (d *Driver) withClusterImages(ctx context.Context, c *driver.Config,
 			}
 			continue
 		}
-		// Servers only authorize the names that they can see, so a name must not come from a variable.
+		// The servers can only authorize literal image names, so the name must not contain variables.
 		ref, err := api.ParseImageRef(use.Name)
 		if err != nil || ref.Digest == "" || use.Name != use.Written || c.ImageSource == nil {
-			return nil, imageFailed(fmt.Errorf("image %s must be named in the task file without variables", use.Name))
+			return nil, imageFailed(fmt.Errorf("image %s must appear in the task file without variables", use.Name))
 		}
 		name := engineName(api.NamespaceOf(c.Job), ref)
 		if err := d.ensureLoaded(ctx, c.ImageSource, ref, name, progress); err != nil {

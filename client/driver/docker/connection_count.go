@@ -29,7 +29,7 @@ func (d *Driver) Connections(ctx context.Context, h driver.Handle, ports []api.P
 	// With a remote engine, the process ID may belong to an unrelated process on this machine.
 	proc := fmt.Sprintf("/proc/%d", full.State.Pid)
 	if groups, _ := os.ReadFile(proc + "/cgroup"); !strings.Contains(string(groups), full.ID) {
-		return 0, api.Errorf(api.CodeNotSupported, "the agent cannot see the processes of container %.12s", h.Data)
+		return 0, api.Errorf(api.CodeNotSupported, "processes in container %.12s are not visible to the agent", h.Data)
 	}
 	return driver.CountConnections(ctx, proc, func(local netip.AddrPort) bool {
 		return !local.Addr().IsLoopback() &&

@@ -10,7 +10,7 @@ import (
 	"cube/client/driver"
 )
 
-// containerConfig describes what runs inside the container.
+// containerConfig builds the Docker container configuration for an instance.
 func (d *Driver) containerConfig(c *driver.Config, o *options) *container.Config {
 	var env []string
 	set := environment(c)

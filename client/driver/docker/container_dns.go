@@ -18,7 +18,7 @@ import (
 // serviceNames tracks whether containers can use the node's DNS server.
 type serviceNames struct {
 	server  driver.ServiceNames    // nil if the node has no DNS server
-	bridge  atomic.Pointer[string] // see localBridge; nil until it has been found
+	bridge  atomic.Pointer[string] // see localBridge; nil until the bridge is detected
 	blocked atomic.Bool            // see firewallCheck
 	started chan struct{}          // signals that a container has started
 }
@@ -64,9 +64,9 @@ func (d *Driver) localBridge(ctx context.Context) (string, error) {
 	name, problem := bridge.Options["com.docker.network.bridge.name"], ""
 	switch {
 	case slices.Contains(info.SecurityOptions, "name=rootless"):
-		problem = "Docker runs in rootless mode. Use a Docker engine that runs as root"
+		problem = "Docker is running in rootless mode. Use a Docker engine that runs as root"
 	case isRemote(d.engine.DaemonHost()) || strings.Contains(info.OperatingSystem, "Docker Desktop"):
-		problem = "Docker runs on another machine or in a VM. Run the agent on the same machine as Docker Engine"
+		problem = "Docker is running on another machine or in a VM. Run the agent on the same host as Docker Engine"
 	case !hasInterface(name, bridge.IPAM.Config):
 		problem = "Docker's bridge is not in the agent's network namespace. Run the agent in Docker's network namespace"
 	}

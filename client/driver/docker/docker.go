@@ -57,7 +57,7 @@ type Driver struct {
 	alias   loopbackAlias
 	names   serviceNames
 
-	negotiating chan struct{} // This channel acts as a lock during API version negotiation.
+	negotiating chan struct{} // acts as a lock during API version negotiation
 	negotiated  atomic.Bool
 	noInit      atomic.Bool // the engine has no init binary
 
@@ -66,7 +66,7 @@ type Driver struct {
 	pull time.Duration
 	sync time.Duration
 
-	work sync.WaitGroup // This wait group tracks start operations, which may outlive their callers.
+	work sync.WaitGroup // tracks start operations, which may outlive their callers
 }
 
 var _ driver.Driver = (*Driver)(nil)

@@ -25,7 +25,7 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 	}
 	info, err := d.engine.Info(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("failed to get Docker's settings: %s", d.reason(err))
+		return nil, fmt.Errorf("failed to get Docker system info: %s", d.reason(err))
 	}
 	facts := &api.EngineFacts{DefaultLogDriver: info.LoggingDriver}
 	// Other engines, such as Podman, have much lower version numbers and don't fill in these fields like Docker does.
@@ -54,11 +54,11 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 	return facts, nil
 }
 
-// maxPullError bounds a registry's error message, in bytes.
+// maxPullError is the maximum length of a registry error message, in bytes.
 const maxPullError = 300
 
-// checkPullable asks an image's registry for the manifest. It skips images that the driver didn't pull, since an image
-// that was built or loaded on the node was never in a registry.
+// checkPullable checks that an image can still be pulled by fetching its manifest from the registry. It skips images
+// that the driver didn't pull, since an image that was built or loaded on the node was never in a registry.
 func (d *Driver) checkPullable(ctx context.Context, name string, logIn bool) error {
 	named, err := reference.ParseNormalizedNamed(name)
 	if err != nil {
@@ -70,7 +70,7 @@ func (d *Driver) checkPullable(ctx context.Context, name string, logIn bool) err
 	}
 	auth := ""
 	if logIn {
-		auth, _ = registryAuth(ctx, named) // Like a pull, continue without credentials if they can't be read.
+		auth, _ = registryAuth(ctx, named) // As with pulls, fall back to anonymous access on error.
 	}
 	_, err = d.engine.DistributionInspect(ctx, name, auth)
 	switch {

@@ -145,7 +145,7 @@ func upgrade(conn net.Conn, path string, options container.ExecStartOptions) (*b
 	return nil, err
 }
 
-// execution is a command that is running in a container.
+// execution represents a command running in a container.
 type execution struct {
 	d         *Driver
 	id        string

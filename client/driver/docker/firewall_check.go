@@ -23,7 +23,7 @@ import (
 	"cube/client/driver"
 )
 
-// firewallCheckInterval limits how long a change to the firewall can go unnoticed.
+// firewallCheckInterval is how often to check for firewall changes.
 const firewallCheckInterval = 10 * time.Second
 
 // firewallCheck tests whether containers can reach the node's DNS server. Host firewalls such as ufw block this by
@@ -31,7 +31,7 @@ const firewallCheckInterval = 10 * time.Second
 // running containers.
 type firewallCheck struct {
 	d       *Driver
-	passed  bool            // whether the latest test reached the server
+	passed  bool            // whether the server was reachable in the last test
 	usable  bool            // whether containers should use the server
 	updated map[string]bool // containers whose resolver settings are up to date
 }
@@ -124,7 +124,7 @@ func (f *firewallCheck) updateResolvers(ctx context.Context, running []container
 	f.usable = usable
 }
 
-// openCommand returns the command that lets containers reach services, for the firewall tool that is installed.
+// openCommand returns the ufw or iptables command that allows traffic from containers to services.
 func openCommand(bridge string, dns *driver.DNS) string {
 	if _, err := exec.LookPath("ufw"); err == nil {
 		return fmt.Sprintf("ufw allow in on %s to %s", bridge, dns.Range)

@@ -17,17 +17,17 @@ import (
 )
 
 const (
-	// maxDownloadFailures is how many interrupted or corrupt downloads a start tolerates. A retry usually succeeds,
-	// because the node switches to another server or the server replaces its corrupt copy.
+	// maxDownloadFailures limits the number of interrupted or corrupt downloads per start attempt. A retry usually
+	// succeeds, because the node switches to another server or the server replaces its corrupt copy.
 	maxDownloadFailures = 3
-	// maxBaseCandidates is how many of the engine's images are searched for shared layers, newest first. Each costs a
-	// request.
+	// maxBaseCandidates is the maximum number of local images to search for shared layers, newest first. Each image
+	// requires an API call.
 	maxBaseCandidates = 100
 	// unpackTimeout is how long the engine may take to unpack an archive after it has received the last byte.
 	unpackTimeout = 15 * time.Minute
 )
 
-// ensureLoaded loads a cluster image under the given name, unless the engine has that name already.
+// ensureLoaded loads a cluster image under the given name, unless an image with that name already exists.
 func (d *Driver) ensureLoaded(ctx context.Context, source driver.ImageSource, ref api.ImageRef, name string,
 	progress driver.Progress) error {
 	unlock, err := d.loads.Lock(ctx, driver.Key{Part: name}) // Instances that start together share one download.
@@ -108,7 +108,7 @@ func (d *Driver) sharedLayers(ctx context.Context, layers []api.Blob) (most int)
 	return most
 }
 
-// load streams one archive from the servers into the engine. It tells apart which of the two sides has failed.
+// load streams one archive from the servers into the engine. Download errors and engine errors are returned separately.
 func (d *Driver) load(ctx context.Context, l *imageLoad, skip int) (downloadErr, engineErr error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -119,12 +119,12 @@ func (d *Driver) load(ctx context.Context, l *imageLoad, skip int) (downloadErr,
 	written := make(chan error, 1)
 	go func() {
 		err := l.write(ctx, w, skip)
-		written <- err // before the engine can notice the end of the archive
+		written <- err // send the result before the engine sees EOF
 		w.CloseWithError(err)
 	}()
 	engineErr = d.importArchive(ctx, archive)
 	if engineErr != nil && errors.Is(context.Cause(ctx), errStalled) {
-		downloadErr = errors.New("the transfer has stalled")
+		downloadErr = errors.New("download stalled")
 	}
 	select {
 	case err := <-written:
@@ -159,12 +159,12 @@ func (d *Driver) importArchive(ctx context.Context, archive io.Reader) error {
 	}
 }
 
-// imageLoad is the download of one image. Only one goroutine at a time uses it.
+// imageLoad tracks a single image download. It is not safe for concurrent use.
 type imageLoad struct {
 	source   driver.ImageSource
 	manifest *api.ImageManifest
-	name     string // in the engine
-	title    string // in messages
+	name     string // image name in Docker
+	title    string // image name shown to users
 	progress driver.Progress
 
 	stalled         *time.Timer
@@ -180,7 +180,7 @@ func (l *imageLoad) write(ctx context.Context, w io.Writer, skip int) error {
 	}
 	defer l.stalled.Reset(unpackTimeout)
 	return ociarchive.Write(w, l.name, *l.manifest, skip, func(b api.Blob) (io.ReadCloser, error) {
-		l.stalled.Stop() // Waiting for a busy server is not a stall.
+		l.stalled.Stop() // Time spent waiting for a busy server doesn't count as a stall.
 		defer l.stalled.Reset(l.patience)
 		stream, err := l.source.OpenBlob(ctx, l.manifest.Digest(), b.Digest)
 		return struct {

@@ -137,8 +137,8 @@ func TestAttackLoadedImageOfOtherNamespace(t *testing.T) {
 	for _, c := range []struct{ name, written, want string }{
 		{source.Digest(), source.Digest(), "an ID or alias"},
 		{api.ShortDigest(source.Digest()), api.ShortDigest(source.Digest()), "an ID or alias"},
-		{local, local, "must be named in the task file"},
-		{source.name(), "${meta.image}", "must be named in the task file"},
+		{local, local, "must appear in the task file"},
+		{source.name(), "${meta.image}", "must appear in the task file"},
 	} {
 		if _, err := s.provide("web", c.name, c.written, source); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %q", c.name, err, c.want)

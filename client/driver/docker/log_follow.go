@@ -96,7 +96,7 @@ func (d *Driver) pollLog(
 // logCursor is a position in a container's log. A timestamp alone is not enough, because the records that make up a
 // long line share a timestamp, and stdout and stderr can be interleaved out of order.
 type logCursor struct {
-	line    transcript.Record // the latest record that ended a line; zero if there was none
+	line    transcript.Record // last record that ended with a newline; zero if none
 	after   int               // number of records read since the last complete line
 	latest  time.Time         // upper bound on the timestamps of records before the cursor
 	records int               // number of records before the cursor
@@ -123,9 +123,9 @@ func (c *logCursor) advance(r transcript.Record) {
 var errPastCursor = errors.New("first log record is past the cursor")
 
 // resume reads records from the source and calls fn for each one that comes after the cursor. If the source starts past
-// the cursor, some records are missing, and errPastCursor is returned. The exception is when the complete flag says
-// that the source holds the entire remaining log. The missing records are then lost for good, so a gap record is
-// emitted instead.
+// the cursor, some records are missing, and errPastCursor is returned. However, if the "complete" flag is set, the
+// source holds the entire remaining log and the missing records can't be recovered. In that case, resume emits a gap
+// record instead.
 func (c *logCursor) resume(source logSource, complete bool, fn func(transcript.Record) error) error {
 	found := !c.line.Whole()
 	skip := c.after

@@ -27,7 +27,7 @@ import (
 // lines, but not by bytes.
 const keepLines = 10000
 
-// allRecords is the record count at or above which the entire log is requested. A log of the default size never holds
+// Requests for allRecords or more records fetch the entire log. A log of the default size never holds
 // this many records.
 const allRecords = 1 << 19
 

@@ -22,7 +22,7 @@ const (
 	labelVersion  = "cube.version"
 	labelRestarts = "cube.restarts"
 	labelPart     = "cube.part" // empty except for sidecars and hooks
-	labelRun      = "cube.run"  // labelRun holds the main container's run number. It is set only on sidecars and hooks.
+	labelRun      = "cube.run"  // the main container's run number; only set on sidecars and hooks
 )
 
 // identityLabels are the labels that must match for a container to be adopted.

@@ -3,7 +3,10 @@ package docker
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+
+	"github.com/containerd/errdefs"
 
 	"cube/api"
 	"cube/client/driver"
@@ -30,4 +33,28 @@ func startError(c *driver.Config, text string) error {
 
 func startFailed(permanent bool, err error) startResult {
 	return startResult{err: &driver.StartError{Failure: api.FailureStart, Permanent: permanent, Err: err}}
+}
+
+// pullError classifies a failed pull and gives it a one-line message.
+func pullError(name string, err error, text string) error {
+	// Ignore two misleading phrases: a proxy may return "404 page not found" while the registry is restarting, and
+	// "permission denied" refers to Docker's local files.
+	relevant := strings.NewReplacer("page not found", "", "permission denied", "").Replace(text)
+	hasAny := func(words ...string) bool {
+		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(relevant, w) })
+	}
+	// Docker Hub returns the same error for missing and private images.
+	missing := errdefs.IsNotFound(err) || hasAny("pull access denied", "manifest unknown", "not found",
+		"repository does not exist")
+	denied := errdefs.IsUnauthorized(err) || errdefs.IsPermissionDenied(err) ||
+		hasAny("unauthorized", "no basic auth credentials", "403 Forbidden", "denied")
+	what := "cannot be pulled"
+	if missing {
+		what = "not found"
+	}
+	failed := &driver.StartError{Failure: api.FailureStart, Err: fmt.Errorf("image %s %s: %s", name, what, text)}
+	if missing || denied {
+		failed.Failure, failed.Permanent = api.FailureImage, true
+	}
+	return failed
 }

@@ -17,8 +17,8 @@ func mayLogIn(c *driver.Config, image string) bool {
 	return c.Access.AllowsLogin(api.NamespaceOf(c.Job), image)
 }
 
-// checkImageAccess makes sure that the job could have pulled its images itself. Docker runs any image that is already
-// on the node without checking credentials.
+// checkImageAccess verifies that the job is authorized to pull its images. This is needed because Docker runs any image
+// that is already on the node without checking credentials.
 func (d *Driver) checkImageAccess(ctx context.Context, c *driver.Config, progress driver.Progress) error {
 	if api.NamespaceOf(c.Job) == api.DefaultNamespace && len(c.Access.Registries) == 0 {
 		return nil
@@ -34,7 +34,7 @@ func (d *Driver) checkImageAccess(ctx context.Context, c *driver.Config, progres
 
 func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, progress driver.Progress) error {
 	if api.IsClusterImage(name) {
-		return nil // The servers have checked the access.
+		return nil // The servers have already authorized this image.
 	}
 	i, err := d.inspectImage(ctx, name)
 	pull := isNotFound(err)
@@ -93,7 +93,7 @@ func mayBePrivate(ctx context.Context, name string, hasDigest, pulledByCube bool
 	return pulledByCube || auth != "" || err != nil
 }
 
-// withLoginHint explains how to get access if a registry has rejected an anonymous request.
+// withLoginHint adds a hint about registry credentials to the error if the registry rejected an anonymous request.
 func withLoginHint(c *driver.Config, name string, err error) error {
 	var failed *driver.StartError
 	if errors.As(err, &failed) && !mayLogIn(c, name) {

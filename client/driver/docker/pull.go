@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -25,7 +23,7 @@ const pullTimeout = 60 * time.Second
 // errStalled is the cancellation cause for a pull that has stopped making progress.
 var errStalled = errors.New("no progress")
 
-// ensureImages pulls the images that the engine doesn't have.
+// ensureImages pulls any missing images.
 func (d *Driver) ensureImages(ctx context.Context, c *driver.Config, progress driver.Progress) error {
 	for _, use := range c.Images {
 		if use.Part == "" && use.Name == use.Written {
@@ -58,7 +56,7 @@ func (d *Driver) inspectImage(ctx context.Context, name string) (image.InspectRe
 // pullImage pulls the named image. It fails if the pull stalls for pullTimeout. There is no overall time limit as long
 // as the pull keeps making progress.
 func (d *Driver) pullImage(ctx context.Context, c *driver.Config, name string, progress driver.Progress) error {
-	if api.IsClusterImage(name) { // Never look for this name on the network. The next start loads the image again.
+	if api.IsClusterImage(name) { // Never pull a cluster image from a registry. The next start reloads it.
 		return startFailed(false, fmt.Errorf("image %s was removed while the instance was starting", name)).err
 	}
 	named, err := reference.ParseNormalizedNamed(name)
@@ -151,28 +149,4 @@ func (l layers) add(name string, m *jsonmessage.JSONMessage) string {
 		return ""
 	}
 	return fmt.Sprintf("pulling %s: %d of %d MiB", name, current/mib, (total+mib-1)/mib)
-}
-
-// pullError classifies a failed pull and gives it a one-line message.
-func pullError(name string, err error, text string) error {
-	// Ignore two misleading phrases: a proxy may return "404 page not found" while the registry is restarting, and
-	// "permission denied" refers to Docker's local files.
-	relevant := strings.NewReplacer("page not found", "", "permission denied", "").Replace(text)
-	hasAny := func(words ...string) bool {
-		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(relevant, w) })
-	}
-	// Docker Hub returns the same error for missing and private images.
-	missing := errdefs.IsNotFound(err) || hasAny("pull access denied", "manifest unknown", "not found",
-		"repository does not exist")
-	denied := errdefs.IsUnauthorized(err) || errdefs.IsPermissionDenied(err) ||
-		hasAny("unauthorized", "no basic auth credentials", "403 Forbidden", "denied")
-	what := "cannot be pulled"
-	if missing {
-		what = "not found"
-	}
-	failed := &driver.StartError{Failure: api.FailureStart, Err: fmt.Errorf("image %s %s: %s", name, what, text)}
-	if missing || denied {
-		failed.Failure, failed.Permanent = api.FailureImage, true
-	}
-	return failed
 }

@@ -31,8 +31,8 @@ type pulledImages struct {
 type pulledImage struct {
 	Names  []string // canonical names that the driver has added
 	Public []string `json:",omitempty"` // canonical names that can be pulled without a login
-	// Templates lists the image references that contain runtime variables. The servers know these images only by their
-	// uninterpolated names.
+	// Templates lists the image references that contain runtime variables. The servers only see the uninterpolated
+	// names.
 	Templates []driver.ImageUse `json:",omitempty"`
 }
 
@@ -79,8 +79,8 @@ func (d *Driver) recordPull(ctx context.Context, name string, before map[string]
 	p.save()
 }
 
-// addLoaded records an image from the cluster's store. Its name in the engine always belongs to the driver, and the
-// servers know it by the name in the job.
+// addLoaded records an image loaded from the cluster's image store. The driver always owns the image's local name,
+// while the servers identify the image by the name used in the job.
 func (p *pulledImages) addLoaded(id string, use driver.ImageUse) {
 	p.mu.Lock()
 	if record := p.images[id]; !slices.Contains(record.Names, use.Name) {

@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	// syncInterval limits how long an exit can go unnoticed if the engine's event is lost. Events are fast but not
-	// reliable.
+	// syncInterval is how often to list all containers to catch missed exits. Docker's events are fast but can be lost.
 	syncInterval = 15 * time.Second
 	// retryAfter is the delay between retries while Docker is unresponsive.
 	retryAfter = time.Second

@@ -24,7 +24,7 @@ type Program struct {
 	// Show makes the program start by printing a line of JSON: {"Args": [], "Env": {}, "Dir": "", "UID": 0}.
 	Show       bool
 	Args       []string      // Args holds additional arguments, which are printed if the Show field is true.
-	Ends       bool          // Ends, if true, makes the program exit on its own. The After field sets the delay.
+	Ends       bool          // Ends makes the program exit on its own once After has elapsed.
 	After      time.Duration // how long the program runs if the Ends field is true
 	ExitCode   int
 	IgnoreTerm bool   // ignores SIGTERM
@@ -263,7 +263,7 @@ func (b *bench) list(d driver.Driver) []driver.Instance {
 	return l
 }
 
-// only returns the one instance that the driver is expected to have.
+// only asserts that the driver has exactly one instance and returns it.
 func (b *bench) only(d driver.Driver) driver.Instance {
 	b.Helper()
 	l := b.list(d)

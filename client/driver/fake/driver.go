@@ -287,7 +287,7 @@ func (d *Driver) Close() error { return nil }
 type stream struct {
 	ctx   context.Context
 	text  *strings.Reader
-	until <-chan struct{} // This channel is closed when the instance exits. It is nil if there is nothing to wait for.
+	until <-chan struct{} // closed when the instance exits; nil if there is nothing to wait for
 
 	once   sync.Once
 	closed chan struct{}

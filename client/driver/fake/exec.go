@@ -20,9 +20,9 @@ import (
 //	warn WORD...   writes the words to stderr
 //	env            writes the request's environment to stdout
 //	cat            copies stdin to stdout
-//	size           writes the size of the terminal, again after each change, until stdin ends
+//	size           writes the terminal size at startup and on each resize, until stdin is closed
 //	sleep TIME     waits for a duration such as 1m
-//	exit CODE      exits with the code
+//	exit CODE      exits with the given code
 func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecRequest) (int, error) {
 	defer func() {
 		if r.Stdin != nil {
@@ -64,7 +64,7 @@ type program struct {
 	r     *driver.ExecRequest
 	ended chan struct{} // closed to terminate the command
 
-	code int // results of the run method
+	code int // code and err hold the results of the run method
 	err  error
 }
 

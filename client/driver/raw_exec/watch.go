@@ -99,7 +99,7 @@ type watcher struct {
 	ended func(driver.Handle, driver.Exit)
 	poll  *os.File
 	seen  map[driver.Handle]bool // instances that are being watched
-	alive map[int32]watched      // by pidfd
+	alive map[int32]watched      // keyed by pidfd
 
 	mu      sync.Mutex
 	started []driver.Handle // instances started since the last call to watcher.step; guarded by mu

@@ -24,9 +24,9 @@ const (
 	keepRuns = 3
 )
 
-// Archive maps allocation IDs to directories, where it saves the tail of each removed instance's output. The mapping is
-// stored as one symlink per allocation, so it survives agent restarts. Dangling links are cleaned up lazily. All
-// methods are safe for concurrent use.
+// Archive saves the tail of each removed instance's output in its allocation directory. The mapping from allocation IDs
+// to directories is stored as one symlink per allocation, so it survives agent restarts. Dangling links are cleaned up
+// lazily. All methods are safe for concurrent use.
 type Archive struct {
 	dir        string
 	registered atomic.Uint32 // number of links that Register has created

@@ -16,7 +16,7 @@ const (
 	maxNegativeCacheTTL = 5
 )
 
-// cache holds the answers of the node's name servers. It is safe for concurrent use.
+// cache stores responses from the upstream name servers. It is safe for concurrent use.
 type cache struct{ entries *lru.Cache }
 
 type cacheEntry struct {
@@ -30,7 +30,7 @@ func newCache() *cache {
 	return &cache{entries}
 }
 
-// get returns a copy of the answer with the remaining TTLs, or nil.
+// get returns a copy of the cached answer with its TTLs adjusted for age, or nil on a cache miss.
 func (c *cache) get(q question) *dns.Msg {
 	value, ok := c.entries.Get(q)
 	if !ok {
@@ -63,7 +63,7 @@ func (c *cache) put(q question, answer *dns.Msg) {
 	}
 	answer.Compress = true
 	if packed, err := answer.Pack(); err == nil && ttl > 0 && len(packed) <= maxUDPSize {
-		// Pack's buffer has room for the uncompressed message, which can be much larger.
+		// Copy the result, because Pack sizes its buffer for the uncompressed message, which can be much larger.
 		c.entries.Add(q, cacheEntry{slices.Clone(packed), time.Now(), ttl})
 	}
 }

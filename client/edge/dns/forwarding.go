@@ -53,8 +53,8 @@ type forwarder struct {
 	fallback atomic.Pointer[fallback]
 }
 
-// fallback is the server to query first while the servers listed before it are down. The choice expires because the
-// configured order can matter: the first server may resolve private names that the others can't.
+// fallback is the server to query first while the servers listed before it are down. It is only used temporarily
+// because the configured order can matter: the first server may resolve private names that the others can't.
 type fallback struct {
 	server int
 	until  time.Time
@@ -104,7 +104,7 @@ func (f *forwarder) resolve(q question) *dns.Msg {
 	return nil
 }
 
-// ask returns one server's complete answer without its EDNS record, or nil.
+// ask queries a single server and returns the full response with the EDNS record removed, or nil on failure.
 func ask(ctx context.Context, server string, q question) *dns.Msg {
 	query := new(dns.Msg).SetQuestion(q.name, q.kind).SetEdns0(maxUDPSize, q.dnssec)
 	query.CheckingDisabled = q.checkingDisabled

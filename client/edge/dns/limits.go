@@ -16,7 +16,7 @@ const (
 	// burst.
 	nodeNameRate, nodeNameBurst     = 80, 20
 	clientNameRate, clientNameBurst = 20, 40
-	// Each forwarded query holds sockets until it is answered.
+	// Forwarded queries are limited because each one keeps sockets open until it is answered.
 	nodeForwards, clientForwards = 1024, 256
 	// maxClients is the maximum number of containers that can be attached to a Linux bridge.
 	maxClients = 1024

@@ -35,7 +35,7 @@ type Config struct {
 	Logger     hclog.Logger
 }
 
-// Server answers DNS queries. It serves any client that can reach its sockets.
+// Server answers DNS queries. It performs no access control.
 type Server struct {
 	config    Config
 	limits    *limits

@@ -11,7 +11,7 @@ import (
 
 const (
 	resolvConf = "/etc/resolv.conf"
-	// reloadInterval limits how long it takes to notice that DHCP or a VPN has changed the name servers.
+	// reloadInterval is how often to reload the list of name servers, which DHCP or a VPN can change at any time.
 	reloadInterval = time.Second
 )
 
@@ -25,7 +25,7 @@ type upstreams struct {
 	forwarder *forwarder
 }
 
-// current returns the forwarder for the current name servers. When they change, their cached answers are dropped.
+// current returns the forwarder for the current name servers. The cache is discarded whenever the name servers change.
 func (u *upstreams) current() *forwarder {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -23,7 +23,7 @@ func (c deadlineConn) Write(data []byte) (int, error) {
 	_ = c.SetWriteDeadline(time.Now().Add(queryTimeout))
 	n, err := c.Conn.Write(data)
 	if err != nil {
-		_ = c.Close() // The next answer must not follow a partial write.
+		_ = c.Close() // The connection is unusable after a partial write.
 	}
 	return n, err
 }

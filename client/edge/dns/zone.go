@@ -21,11 +21,11 @@ const (
 	zone = api.Zone + "."
 
 	// TTLs, in seconds.
-	addressTTL  = 60 // the address of a name doesn't change
+	addressTTL  = 60 // service addresses are stable
 	srvTTL      = 5  // the list of instances can change
 	negativeTTL = 1  // the job may be submitted at any moment
 
-	// queryTimeout is shorter than the 5 seconds after which resolvers give up.
+	// queryTimeout is shorter than the default resolver timeout of 5 seconds.
 	queryTimeout = 4 * time.Second
 )
 

@@ -9,7 +9,7 @@ import (
 	"cube/client/edge/table"
 )
 
-// holdTime is how long a client waits for a healthy instance. This is long enough for an instance to restart quickly.
+// holdTime is how long a client waits for a healthy instance. This is long enough to cover a quick restart.
 const holdTime = 5 * time.Second
 
 // target is a port of a service. Containers select it by number, while exposed ports select it by label.

@@ -29,8 +29,8 @@ type ExposeConfig struct {
 	ProxyFrom []netip.Prefix // TCP connections from these networks must begin with a PROXY header
 }
 
-// Expose keeps the exposed ports listed in the table's ingress open until ctx is done. Closing a port doesn't end its
-// TCP connections.
+// Expose keeps the exposed ports listed in the table's ingress open until ctx is done. Closing a port doesn't affect
+// established TCP connections.
 func (p *Proxy) Expose(ctx context.Context, c ExposeConfig) {
 	e := &exposer{Proxy: p, ExposeConfig: c, ports: map[string]*exposedPort{}}
 	defer e.wg.Wait()
@@ -80,7 +80,7 @@ func (p *Proxy) setPortErrors(failed map[string]string) {
 	p.portErrorsChanged.Notify()
 }
 
-// exposer is the state of a call to Expose.
+// exposer holds the state for a single Expose call.
 type exposer struct {
 	*Proxy
 	ExposeConfig

@@ -14,13 +14,13 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// maxConnections limits the memory for one kind of traffic to about 750 MB.
+// maxConnections caps memory usage at about 750 MB per traffic type.
 const maxConnections = 1 << 16
 
 var errTooManyConnections = errors.New("too many connections")
 
-// connectionLimit leaves more than a third of the process's file descriptors for HTTP and DNS. A TCP connection needs
-// two, and a UDP flow needs one.
+// connectionLimit returns the maximum number of connections. The limit leaves more than a third of the process's file
+// descriptors for HTTP and DNS. A TCP connection needs two, and a UDP flow needs one.
 func connectionLimit() int {
 	files := unix.Rlimit{Cur: 1024}
 	_ = unix.Getrlimit(unix.RLIMIT_NOFILE, &files)
@@ -76,7 +76,8 @@ func (l *limit) acquire(client netip.Addr) (release func(), err error) {
 	}, nil
 }
 
-// subscriber returns the address under which an external client is counted. With IPv6, each client has at least a /64.
+// subscriber returns the address that identifies an external client for connection limits. IPv6 addresses are grouped
+// by /64 prefix, since each client has at least a /64.
 func subscriber(client netip.Addr) netip.Addr {
 	if client.Is4() {
 		return client

@@ -1,5 +1,5 @@
-// Package stream forwards TCP connections and UDP datagrams to the instances of a service. They come either from this
-// node's containers, through a service address, or from outside the cluster, through an exposed port.
+// Package stream forwards TCP connections and UDP datagrams to the instances of a service. Traffic comes either from
+// this node's containers (via a service address) or from outside the cluster (via an exposed port).
 package stream
 
 import (
@@ -36,7 +36,7 @@ type Config struct {
 // Proxy forwards traffic for any number of sockets. It is safe for concurrent use.
 type Proxy struct {
 	config  Config
-	buffers sync.Pool // of *buffer
+	buffers sync.Pool // pool of *buffer
 	// The limits are separate so that a flood of external traffic or spoofed datagrams can't block other traffic.
 	internalTCP, internalUDP, exposedTCP, exposedUDP *limit
 
@@ -44,7 +44,7 @@ type Proxy struct {
 	abort   context.CancelFunc
 	running sync.WaitGroup // accept loops and their connections
 
-	mu                sync.Mutex // guards the fields below, and orders running.Add before running.Wait
+	mu                sync.Mutex // guards the fields below; ensures that running.Add happens before running.Wait
 	shuttingDown      bool
 	portErrors        map[string]string
 	portErrorsChanged signal.Broadcast

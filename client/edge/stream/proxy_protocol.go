@@ -41,7 +41,7 @@ func checkHeader(h *proxyproto.Header) error {
 // origin describes the client's original connection.
 type origin struct {
 	source, destination net.Addr
-	data                []byte // read along with the PROXY header
+	data                []byte // extra bytes read past the PROXY header
 }
 
 // readHeader replaces the addresses with those in the PROXY header. Health checks send a header without addresses.

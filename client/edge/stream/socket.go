@@ -13,7 +13,7 @@ import (
 // buffer is large enough for the largest UDP datagram.
 type buffer [64 << 10]byte
 
-// reader reads from a socket without holding a buffer while it waits. This keeps idle connections small.
+// reader reads from a socket without holding a buffer while it waits. This reduces the memory used by idle connections.
 type reader struct {
 	conn   syscall.RawConn
 	pool   *sync.Pool
@@ -27,7 +27,7 @@ func (p *Proxy) newReader(conn syscall.Conn) *reader {
 	return &reader{conn: raw, pool: &p.buffers}
 }
 
-// next waits for data, which is valid until the next call. It returns no data and no error at the end of a stream.
+// next waits for data, which is valid until the next call. At EOF, it returns an empty result and a nil error.
 func (r *reader) next() ([]byte, error) {
 	err := r.conn.Read(r.try)
 	if err := cmp.Or(err, r.err); err != nil {
@@ -70,7 +70,7 @@ func ipOf(addr net.Addr) netip.Addr {
 	return plain(tcp.AddrPort().Addr())
 }
 
-// plain returns addr in the form that netip.Prefix can match.
+// plain normalizes addr so that it can be matched against a netip.Prefix.
 func plain(addr netip.Addr) netip.Addr { return addr.Unmap().WithZone("") }
 
 // requestLocalAddress makes the kernel report each datagram's destination address. On a machine with several addresses,

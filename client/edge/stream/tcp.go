@@ -16,16 +16,13 @@ import (
 	"cube/client/edge/table"
 )
 
-// deadPeerTimeout is how long a connection stays open after one side appears to be dead.
-const deadPeerTimeout = 10 * time.Second
-
 // connection pairs a client's TCP connection with the upstream connection to an instance.
 type connection struct {
 	proxy            *Proxy
 	client, instance *net.TCPConn
 	untrusted        bool        // the client must not send a PROXY header
 	cleanups         []func()    // run when the connection has ended
-	halfClosed       atomic.Bool // one direction has ended
+	halfClosed       atomic.Bool // one direction has been closed
 }
 
 // start runs the open callback and then begins to relay data. The callback must call c.dial.
@@ -40,12 +37,12 @@ func (c *connection) start(open func(*connection) error) {
 		return
 	}
 	c.when(c.proxy.aborted, c.reset)
-	// Dialing has grown this goroutine's stack, so relaying on new goroutines uses less memory.
+	// Relay on fresh goroutines to save memory, since dialing has grown this goroutine's stack.
 	c.proxy.running.Go(func() { c.relay(c.instance, c.client) })
 	c.proxy.running.Go(func() { c.relay(c.client, c.instance) })
 }
 
-// count makes the connection count toward a limit while it is open.
+// count counts the connection against the given limit until it is closed.
 func (c *connection) count(l *limit, client netip.Addr) error {
 	release, err := l.acquire(client)
 	if err == nil {
@@ -81,14 +78,7 @@ func (c *connection) cleanUp() {
 	}
 }
 
-// probeInstance lets a stopping instance finish its work, but ends the connection if the instance's machine is dead.
-// Otherwise, the client would wait up to 15 minutes for TCP to give up.
-func (c *connection) probeInstance() {
-	_ = c.instance.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second})
-	setOption(c.instance, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(deadPeerTimeout.Milliseconds()))
-}
-
-// reset aborts both connections, so that neither side mistakes a failure for the end of the data.
+// reset aborts both connections, so that neither side mistakes a failure for a clean EOF.
 func (c *connection) reset() {
 	reset(c.client)
 	if c.instance != nil {
@@ -107,7 +97,7 @@ func (c *connection) relay(dst, src *net.TCPConn) {
 	case err == nil:
 		_ = dst.CloseWrite()
 	case errors.Is(err, unix.EPIPE):
-		// dst has closed normally, and its last data may still be on the way to src.
+		// dst closed cleanly, but its remaining data may still be in flight to src.
 		_ = src.SetWriteDeadline(time.Now().Add(deadPeerTimeout))
 	default:
 		c.reset()

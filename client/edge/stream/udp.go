@@ -46,7 +46,7 @@ type flowKey struct {
 	local  netip.Addr
 }
 
-// flow ties a client's socket to one instance, for as long as that instance is in rotation and healthy.
+// flow pins a client's socket to one instance for as long as that instance is in rotation and healthy.
 type flow struct {
 	flowKey
 	target   target

@@ -9,7 +9,7 @@ import (
 	"cube/api"
 )
 
-// Backend is one port of one instance.
+// Backend represents a single port on an instance.
 type Backend struct {
 	ID   api.ID
 	Addr netip.AddrPort
@@ -23,7 +23,7 @@ type Backend struct {
 	distance     api.Distance
 	canary       bool
 	usable       bool      // false if the instance is unhealthy and can't be used even as a last resort
-	healthyAt    time.Time // beginning of the slow start
+	healthyAt    time.Time // when the slow start period began
 	unhealthy    event
 	ejection     time.Duration
 	ejectedUntil time.Time
@@ -52,6 +52,6 @@ func (b *Backend) Release() {
 	b.service.active.Add(-1)
 }
 
-// Removed returns a context that is canceled when the backend leaves the table. The caller should then close its idle
-// connections to the backend, because a stopping instance waits for them to close.
+// Removed returns a context that is canceled when the backend is removed from the table. The caller should then close
+// its idle connections to the backend, because a stopping instance waits for them to close.
 func (b *Backend) Removed() context.Context { return b.removed.Context }

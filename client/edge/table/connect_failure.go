@@ -11,7 +11,7 @@ const (
 	// connectTimeout is short because a dead machine doesn't respond at all, and another instance can handle the
 	// request.
 	connectTimeout = time.Second
-	// A backend that can't be reached is ejected for minEjection. The time doubles with each further failure.
+	// A backend that can't be reached is ejected for minEjection. The duration doubles with each subsequent failure.
 	minEjection = time.Second
 	maxEjection = 30 * time.Second
 )
@@ -39,7 +39,7 @@ func (b *Backend) Eject() {
 	b.service.mu.Lock()
 	defer b.service.mu.Unlock()
 	if now.Before(b.ejectedUntil) {
-		return // Concurrent requests fail together, and count as one failure.
+		return // Count concurrent failures only once.
 	}
 	b.ejection = min(max(2*b.ejection, minEjection), maxEjection)
 	b.ejectedUntil = now.Add(b.ejection)

@@ -16,14 +16,14 @@ import (
 const followFor = 10 * time.Minute
 
 var (
-	// ErrNotFound means that no service has the name.
+	// ErrNotFound is returned if there is no service with the given name.
 	ErrNotFound = errors.New("no such service")
-	// ErrOverloaded means that a limit on names or waiting requests was reached. The caller can retry later.
+	// ErrOverloaded means that there are too many subscribed names or waiting requests. The caller can retry later.
 	ErrOverloaded = errors.New("too many pending requests")
 )
 
-// Lookup returns the service with the given name (see api.Service.Name). If the name is new, Lookup starts following it
-// and waits until a server has answered or ctx is done. Call it for every request, so that the name stays followed.
+// Lookup returns the service with the given name (see api.Service.Name). If the name is new, Lookup subscribes to it
+// and blocks until a server responds or ctx is done. Call Lookup for every request to keep the subscription alive.
 func (t *Table) Lookup(ctx context.Context, name string) (*Service, error) {
 	now := time.Now()
 	s := t.find(name, now)
@@ -64,7 +64,8 @@ func (t *Table) find(name string, now time.Time) *Service {
 	return s
 }
 
-// follow adds a name to the subscription. It returns nil if the subscription is full of services with open connections.
+// follow adds a name to the subscription. It returns nil if the subscription is full and no service can be evicted
+// because they all have open connections.
 func (t *Table) follow(name string, now time.Time) *Service {
 	t.mu.Lock()
 	defer t.mu.Unlock()

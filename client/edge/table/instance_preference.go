@@ -9,8 +9,8 @@ import (
 )
 
 // bestRanked appends the backends with the lowest penalty to the given slice. In a large service, the scan stops as
-// soon as the slice is full of backends with no penalty. The scan starts at a random position to avoid favoring the
-// first backends.
+// soon as it has filled the slice with penalty-free backends. The scan starts at a random position to avoid favoring
+// the first backends.
 func bestRanked(best, all []*Backend, r *Request, now time.Time) []*Backend {
 	wantCanary := r.Canary != nil && rand.Float64()*100 < *r.Canary
 	lowest, start := 0, rand.IntN(max(1, len(all)))

@@ -12,8 +12,8 @@ import (
 const (
 	// slowStart is how long a new instance takes to reach its full share of traffic, so that it can warm up its caches.
 	slowStart = 10 * time.Second
-	// maxWaiting limits the memory that requests use while a service has no instances. It is enough for 500
-	// requests per second to wait ten seconds.
+	// maxWaiting caps the number of queued requests while a service has no instances, to bound memory usage. It covers
+	// ten seconds at 500 requests per second.
 	maxWaiting = 5000
 	// retryPause is how long Pick waits for a new instance before it falls back to an instance that was already tried.
 	retryPause = 250 * time.Millisecond
@@ -25,10 +25,10 @@ var ErrNoInstance = errors.New("no healthy instance")
 // Request holds the criteria for picking a backend.
 type Request struct {
 	Port     string     // port label
-	Sticky   api.ID     // the instance to use while it is healthy and reachable
+	Sticky   api.ID     // preferred instance, used as long as it is healthy and reachable
 	Canary   *float64   // see api.Route.Canary
 	Local    bool       // prefer instances on this node
-	Tried    []*Backend // backends that have already failed this request
+	Tried    []*Backend // backends on which this request has already failed
 	Deadline time.Time  // how long to wait for an instance; if zero, Pick never waits
 }
 
@@ -83,8 +83,8 @@ func (s *Service) choose(r *Request) *Backend {
 	return b
 }
 
-// draw returns a random backend. If the backend is still in slow start, the draw is likely to be repeated, up to three
-// times.
+// draw returns a random backend. To send less traffic to backends in slow start, it may reject such a backend and pick
+// again, up to three times.
 func draw(backends []*Backend, now time.Time) *Backend {
 	for attempt := 0; ; attempt++ {
 		b := backends[rand.IntN(len(backends))]

@@ -11,18 +11,18 @@ import (
 	"cube/internal/signal"
 )
 
-// Service holds a followed service name and this node's local state for its instances.
+// Service represents a service that the node subscribes to, along with the local state of its instances.
 type Service struct {
 	spec     atomic.Pointer[api.Service]
-	usedAt   atomic.Int64  // Unix nanoseconds
+	usedAt   atomic.Int64  // time of last use, in Unix nanoseconds
 	active   atomic.Int64  // requests and connections in flight
 	waiting  atomic.Int64  // calls to Pick that are waiting for an instance
-	answered chan struct{} // closed by the first update
+	answered chan struct{} // closed when the first update arrives
 	answer   func()
 	changed  signal.Broadcast
 
 	mu       sync.Mutex            // guards backends and their mutable fields
-	backends map[string][]*Backend // by port label
+	backends map[string][]*Backend // keyed by port label
 }
 
 func newService(name string, now time.Time) *Service {
@@ -33,10 +33,10 @@ func newService(name string, now time.Time) *Service {
 	return s
 }
 
-// Spec returns the servers' latest description of the service. It must not be modified.
+// Spec returns the latest service definition received from the servers. Callers must not modify it.
 func (s *Service) Spec() *api.Service { return s.spec.Load() }
 
-// update replaces the endpoints. Backends that remain keep their counters.
+// update replaces the endpoints. Counters are preserved for existing backends.
 func (s *Service) update(spec *api.Service, now time.Time) {
 	type key struct {
 		label string

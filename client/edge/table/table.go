@@ -1,5 +1,5 @@
-// Package table is a node's routing table. It holds the services that the node follows, and chooses an instance for
-// each request or connection. All types are safe for concurrent use.
+// Package table is a node's routing table. It holds the services that the node subscribes to and chooses an instance
+// for each request or connection. All types are safe for concurrent use.
 package table
 
 import (
@@ -27,13 +27,13 @@ type Table struct {
 	certificates *api.CertificateSet
 }
 
-// New returns an empty table. The table of an edge node also subscribes to the ingress and the certificates.
+// New returns an empty table. On edge nodes, the table also subscribes to the ingress and the certificates.
 func New(edge bool) *Table {
 	return &Table{edge: edge, services: map[string]*Service{}, ingress: &api.Ingress{},
 		certificates: &api.CertificateSet{}}
 }
 
-// Apply merges an update into the table, and stops following names that are no longer used.
+// Apply merges an update into the table, and unsubscribes from unused names.
 func (t *Table) Apply(u *api.RoutingUpdate) {
 	now := time.Now()
 	t.mu.Lock()

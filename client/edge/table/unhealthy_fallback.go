@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// setState records the instance's health. An instance that was healthy before stays usable as a last resort, so that a
+// setState records the instance's health. A previously healthy instance remains usable as a last resort, so that a
 // broken check doesn't take the service down. A port with on_unhealthy = "close" has no such fallback.
 func (b *Backend) setState(state api.EndpointState, port api.ServicePort, now time.Time) {
 	switch {
@@ -23,7 +23,7 @@ func (b *Backend) setState(state api.EndpointState, port api.ServicePort, now ti
 	b.state = state
 }
 
-// Unhealthy returns a context that is canceled as soon as the instance is unhealthy.
+// Unhealthy returns a context that is canceled when the instance becomes unhealthy.
 func (b *Backend) Unhealthy() context.Context {
 	b.service.mu.Lock()
 	defer b.service.mu.Unlock()

@@ -25,7 +25,7 @@ const (
 	touchInterval = time.Minute
 )
 
-// record holds the time of an address's last use in Unix nanoseconds, followed by its name, padded with zeros. Its
+// record holds an address's last-used time in Unix nanoseconds, followed by the zero-padded service name. The record's
 // position in the file determines the address.
 type record [recordSize]byte
 
@@ -37,16 +37,16 @@ func (r *record) name() []byte {
 	return name
 }
 
-// Addresses assigns the addresses of a block to names. When the block is full, the address of the least recently used
-// name is reassigned.
+// Addresses allocates IP addresses from a block to service names. When the block is full, the address of the least
+// recently used name is reassigned.
 //
 // Addresses is safe for concurrent use, even by several processes, as happens during an upgrade. To support this, each
 // lookup reads the file, which takes about a microsecond.
 type Addresses struct {
 	*Block
 	file     *os.File
-	hints    sync.Map   // name -> the index at which it was last seen
-	assignMu sync.Mutex // the file lock doesn't exclude other goroutines
+	hints    sync.Map   // maps each name to its last known index
+	assignMu sync.Mutex // needed because the file lock only excludes other processes
 }
 
 // OpenAddresses opens the block's address file, or creates it. The caller must close the result.
@@ -55,7 +55,7 @@ func (b *Block) OpenAddresses() (*Addresses, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Reserve the space if the file system can, so that new names still resolve when the disk is full.
+	// Preallocate the file if supported, so that new names still resolve when the disk is full.
 	_ = unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, capacity*recordSize)
 	return &Addresses{Block: b, file: f}, nil
 }

@@ -27,11 +27,11 @@ const (
 // Conntrack looks up the original destination of redirected traffic in the kernel's connection tracking table. It is
 // safe for concurrent use.
 type Conntrack struct {
-	mu   sync.Mutex // held from a request until its acknowledgment
+	mu   sync.Mutex // held until the current request is acknowledged
 	conn *netlink.Conn
 }
 
-// OpenConntrack connects to the kernel. The caller must close the result.
+// OpenConntrack opens a netlink connection. The caller must close the result.
 func OpenConntrack() (*Conntrack, error) {
 	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
 	if err != nil {
@@ -40,10 +40,10 @@ func OpenConntrack() (*Conntrack, error) {
 	return &Conntrack{conn: conn}, nil
 }
 
-// Close closes the connection to the kernel.
+// Close closes the netlink connection.
 func (c *Conntrack) Close() error { return c.conn.Close() }
 
-// TCPDestination returns the address that the client of conn connected to.
+// TCPDestination returns the original destination of a redirected TCP connection.
 func (c *Conntrack) TCPDestination(conn *net.TCPConn) (netip.AddrPort, error) {
 	local := conn.LocalAddr().(*net.TCPAddr).AddrPort()
 	if !local.Addr().Is4() {

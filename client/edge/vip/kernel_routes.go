@@ -56,7 +56,8 @@ func (b *Block) routes() [][]byte {
 	}
 }
 
-// address6 describes an address on lo, because a local route isn't enough to bind an IPv6 socket.
+// address6 returns the netlink message for the IPv6 address on lo. The address is needed because a local route isn't
+// enough to bind an IPv6 socket.
 func (b *Block) address6() []byte {
 	ifaddrmsg := []byte{unix.AF_INET6, byte(b.prefix6().Bits()), unix.IFA_F_NODAD, unix.RT_SCOPE_HOST}
 	return encode(binary.NativeEndian.AppendUint32(ifaddrmsg, loopbackIndex), func(e *netlink.AttributeEncoder) {
@@ -64,7 +65,7 @@ func (b *Block) address6() []byte {
 	})
 }
 
-// rtnetlink sends one request for each body.
+// rtnetlink sends each message body as a separate netlink request.
 func rtnetlink(kind netlink.HeaderType, flags netlink.HeaderFlags, bodies [][]byte, ignore ...error) error {
 	conn, err := netlink.Dial(unix.NETLINK_ROUTE, nil)
 	if err != nil {

@@ -18,19 +18,19 @@ const (
 	natPriority = -110
 )
 
-// Redirect describes who may use a block, and which sockets receive its traffic.
+// Redirect specifies which interface may access a block and which sockets receive its traffic.
 type Redirect struct {
 	Bridge string // the containers' interface; the host itself is always allowed
-	DNS    Ports  // on Block.DNS
-	Proxy  Ports  // on Block.DNS
-	Proxy6 Ports  // on the IPv6 form of Block.DNS; zero without IPv6
+	DNS    Ports  // bound to Block.DNS
+	Proxy  Ports  // bound to Block.DNS
+	Proxy6 Ports  // bound to the IPv6 equivalent of Block.DNS; zero if IPv6 is unavailable
 }
 
-// Ports are the port numbers of a pair of sockets.
+// Ports holds the port numbers for a TCP and a UDP socket.
 type Ports struct{ TCP, UDP uint16 }
 
-// Install replaces the block's nftables table atomically. Connections to sockets that r still lists are not affected.
-// The table outlives the process.
+// Install replaces the block's nftables table atomically. Existing connections are unaffected as long as r still
+// includes their sockets. The table outlives the process.
 func (b *Block) Install(r Redirect) error {
 	var conn nftables.Conn
 	conn.DelTable(conn.AddTable(b.table())) // Deleting a missing table would fail the transaction.

@@ -26,7 +26,7 @@ const (
 	// defaultRegistry is outside of all data directories, because the clients on a machine share it.
 	defaultRegistry = "/var/lib/cube-addresses"
 
-	// A block holds twice as many names as a node can follow. The default range has 64 blocks.
+	// A block has room for twice as many names as a node can subscribe to. The default range has 64 blocks.
 	blockBits = 21
 	blockSize = 1 << (32 - blockBits)
 )
@@ -47,7 +47,7 @@ type Block struct {
 	dir   string
 }
 
-// NewBlock returns a block that another process has claimed. Its address file is kept in dir.
+// NewBlock returns a Block for a prefix that another process has already claimed. Its address file is kept in dir.
 func NewBlock(prefix netip.Prefix, dir string) *Block { return &Block{first: prefix.Addr(), dir: dir} }
 
 // Prefix returns the block's IPv4 addresses.
@@ -110,7 +110,7 @@ func Release(c Config) error {
 type registry struct {
 	dir    *os.File
 	caller string
-	owners map[netip.Addr]string // by the block's first address
+	owners map[netip.Addr]string // keyed by the block's first address
 }
 
 func openRegistry(c Config) (*registry, error) {
@@ -153,7 +153,7 @@ func (r *registry) close() { _ = r.dir.Close() }
 
 func (r *registry) link(first netip.Addr) string { return filepath.Join(r.dir.Name(), first.String()) }
 
-// free deletes the matching entries, and then removes every block without an owner from the kernel.
+// free deletes the matching entries, then removes the nftables tables and routes of all unowned blocks.
 func (r *registry) free(match func(first netip.Addr, owner string) bool) error {
 	installed, err := installedBlocks()
 	if err != nil {
@@ -194,7 +194,7 @@ func (r *registry) reserve(within netip.Prefix) (*Block, error) {
 		}
 	}
 	if chosen == nil {
-		return nil, fmt.Errorf("service range %s is used by this machine's networks or by other clients (see %s): "+
+		return nil, fmt.Errorf("service range %s is already in use by local networks or other clients (see %s): "+
 			"set service_range to another network", within, r.dir.Name())
 	}
 	if err := atomicfile.Write(memo, []byte(chosen.first.String())); err != nil {

@@ -15,7 +15,7 @@ import (
 
 const challengePath = "/.well-known/acme-challenge/"
 
-// certificateIndex finds certificates and ACME challenges by host.
+// certificateIndex indexes certificates and ACME challenges by host.
 type certificateIndex struct {
 	source     *api.CertificateSet
 	byHost     map[string]*certificate

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// clientConns tracks the connections from clients. Unlike http.Server, it includes websockets.
+// clientConns tracks client connections. Unlike http.Server, it also tracks websockets.
 type clientConns struct {
 	limit func() int // can be raised while the process runs
 	log   *limitedLog
@@ -43,7 +43,7 @@ type clientConnKey struct{}
 
 func clientOf(r *http.Request) *clientConn { return r.Context().Value(clientConnKey{}).(*clientConn) }
 
-// add registers a new connection. At the limit, it closes the connection that has gone longest without a request, so
+// add registers a new connection. If the limit is reached, it closes the connection that has been idle the longest, so
 // that idle connections can't lock out legitimate clients. If all other connections are busy, the new connection is
 // closed instead.
 func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
@@ -81,8 +81,8 @@ func (cs *clientConns) setState(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// markWaiting allows the add method to close a connection whose request was rejected, even if the rest of the request
-// never arrives.
+// markWaiting marks a connection as evictable after its request was rejected. This lets the add method close it even if
+// the rest of the request never arrives.
 func (cs *clientConns) markWaiting(c *clientConn) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -113,7 +113,7 @@ func (cs *clientConns) endUpgrade(c *clientConn) {
 	}
 }
 
-// countReset records a request that the client canceled before its response began.
+// countReset records a request that the client canceled before the response started.
 func (cs *clientConns) countReset(c *clientConn) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

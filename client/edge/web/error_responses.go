@@ -31,7 +31,7 @@ func (x *exchange) fail(_ http.ResponseWriter, _ *http.Request, err error) {
 	x.respond(status)
 }
 
-// respond sends a response that reveals nothing about the cluster.
+// respond sends a generic response that doesn't leak any details about the cluster.
 func (x *exchange) respond(status int) {
 	x.respondText(status, strconv.Itoa(status)+" "+http.StatusText(status)+"\n")
 }

@@ -41,7 +41,7 @@ func (x *exchange) finish() {
 func (x *exchange) rewriteRequest(r *httputil.ProxyRequest) {
 	out := r.Out
 	out.URL.RawQuery = x.in.URL.RawQuery // Routes ignore the query, so there is no reason to normalize it.
-	out.Trailer = nil                    // Trailers would bypass the checks on headers.
+	out.Trailer = nil                    // Trailers would bypass header validation.
 	delete(out.Header, "Expect")         // The server sends 100 Continue when we read the body.
 	// Refuse two kinds of upgrade. An upgrade to HTTP/2 would let the client send requests to the instance that we
 	// never see. An upgrade with a streamed body would make two goroutines read from the client's connection.

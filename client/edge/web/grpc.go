@@ -13,8 +13,8 @@ func (x *exchange) isGRPC() bool {
 	return x.route.Protocol == api.RouteH2C && strings.HasPrefix(x.in.Header.Get("Content-Type"), "application/grpc")
 }
 
-// grpcBody ends a broken response with the status UNAVAILABLE, which makes clients reconnect. Otherwise, clients would
-// report a reset stream as INTERNAL and give up.
+// grpcBody terminates an interrupted response with status UNAVAILABLE, which makes clients reconnect. Otherwise,
+// clients would report a reset stream as INTERNAL and give up.
 type grpcBody struct {
 	io.ReadCloser
 	response *http.Response

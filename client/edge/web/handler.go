@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// exchange is one request and its response.
+// exchange holds the state for a single request and its response.
 type exchange struct {
 	proxy  *Proxy
 	w      http.ResponseWriter

@@ -6,17 +6,17 @@ import (
 )
 
 const (
-	headerTimeout   = 10 * time.Second // for the TLS handshake, and again for the request header
-	idleTimeout     = 60 * time.Second // between requests, and for a client that stalls in the middle of a body
-	responseTimeout = 60 * time.Second // from the end of the request to the response header
+	headerTimeout   = 10 * time.Second // applies separately to the TLS handshake and the request headers
+	idleTimeout     = 60 * time.Second // applies between requests and to clients that stall mid-body
+	responseTimeout = 60 * time.Second // time to wait for response headers after sending the request
 	// Closing an idle connection races with the client's next request, which is unlikely to arrive after shutdownGrace.
 	shutdownGrace = 5 * time.Second
 
 	maxHeaderBytes         = 64 << 10
 	maxHeaderFields        = 256
 	maxResponseHeaderBytes = 256 << 10
-	maxBufferedBody        = 64 << 10 // larger request bodies are streamed, so they can't be sent twice
-	maxHops                = 10       // entries in Via
+	maxBufferedBody        = 64 << 10 // larger request bodies are streamed and can't be replayed
+	maxHops                = 10       // maximum number of entries in the Via header
 	maxStreams             = 250      // per HTTP/2 connection
 	maxFrameBytes          = 16 << 10 // each HTTP/2 connection keeps a buffer of this size
 
@@ -25,8 +25,8 @@ const (
 	resetWindow = 10 * time.Second
 )
 
-// connectionLimit gives clients a third of the file descriptors. Connections to the instances need another third, and
-// the rest is for DNS and TCP traffic.
+// connectionLimit limits client connections to a third of the file descriptors. Upstream connections need another
+// third, and the rest is for DNS and TCP traffic.
 func connectionLimit() int { return fileLimit() / 3 }
 
 func fileLimit() int {

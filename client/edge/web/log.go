@@ -44,7 +44,7 @@ func (l *limitedLog) log(level hclog.Level, message string, args ...any) {
 	l.logger.Log(level, message, args...)
 }
 
-// Write receives the error log of net/http. On a public address, most entries are caused by port scanners.
+// Write handles error log output from net/http. On a public address, most entries are caused by port scanners.
 func (l *limitedLog) Write(p []byte) (int, error) {
 	switch line := strings.TrimSpace(string(p)); {
 	case strings.HasPrefix(line, "http: panic"), strings.HasPrefix(line, "http2: panic"):

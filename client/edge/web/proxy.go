@@ -36,7 +36,7 @@ type Proxy struct {
 	tls          *tls.Config
 	clients      *clientConns
 	inFlight     requestCounts
-	pools        sync.Map // *table.Backend to *pool
+	pools        sync.Map // maps *table.Backend to *pool
 	buffers      bufferPool
 	routes       atomic.Pointer[routeIndex]
 	certificates atomic.Pointer[certificateIndex]
@@ -45,7 +45,7 @@ type Proxy struct {
 
 	responseTimeout time.Duration // overridden in tests
 
-	mu        sync.Mutex      // orders the start of Serve and Shutdown
+	mu        sync.Mutex      // synchronizes Serve with Shutdown
 	stopping  context.Context // canceled by Shutdown
 	stop      context.CancelFunc
 	accepting sync.WaitGroup
@@ -104,9 +104,9 @@ func (p *Proxy) Serve(l net.Listener) error {
 // ServeTLS is like Serve for HTTPS. The listener must return unencrypted connections.
 func (p *Proxy) ServeTLS(l net.Listener) error { return p.Serve(tls.NewListener(l, p.tls)) }
 
-// Shutdown closes the listeners and waits for all connections to end, including websockets. Each client is asked to
-// reconnect in its next response, and idle clients get five seconds to send another request. If ctx is done first,
-// Shutdown closes the remaining connections and returns ctx.Err().
+// Shutdown closes the listeners and waits for all connections to end, including websockets. The next response on each
+// connection asks the client to reconnect, and idle clients get five seconds to send another request. If ctx is done
+// first, Shutdown closes the remaining connections and returns ctx.Err().
 func (p *Proxy) Shutdown(ctx context.Context) error {
 	p.mu.Lock()
 	p.stop()

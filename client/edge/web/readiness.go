@@ -2,8 +2,9 @@ package web
 
 import "net/http"
 
-// ReadyPath is the health check for load balancers. On any host, it returns 200, or 503 if the proxy is not ready or
-// its node is draining. Shutdown doesn't affect it, because a replacement process may be serving the same sockets.
+// ReadyPath is the health check endpoint for load balancers and is served on every host. It returns 503 if the proxy is
+// not ready or its node is draining, and 200 otherwise. Shutdown doesn't affect it, because a replacement process may
+// be serving the same sockets.
 const ReadyPath = "/.well-known/cube/ready"
 
 func (p *Proxy) readiness() int {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// requestBody is empty, buffered or streamed. Small bodies are buffered, so that they can be sent again and a slow
-// client doesn't tie up an instance.
+// requestBody holds a request's body, which is either empty, buffered or streamed. Small bodies are buffered so that
+// they can be replayed and a slow client doesn't tie up an instance.
 type requestBody struct {
 	stream   *bodyStream // nil if the body is empty
 	buffered []byte
@@ -48,7 +48,7 @@ func (b *requestBody) open() (io.ReadCloser, error) {
 	return b.stream, nil
 }
 
-// failure returns the error that the client caused while sending the body, if any.
+// failure returns the error from reading the client's request body, if any.
 func (b *requestBody) failure() error {
 	if b.stream == nil {
 		return nil
@@ -61,7 +61,8 @@ func (b *requestBody) failure() error {
 	return nil
 }
 
-// bodyStream reads a request body with a timeout for each read. Unlike the server's body, it can be interrupted.
+// bodyStream reads a request body with a timeout for each read. Unlike the body provided by net/http, it can be
+// interrupted.
 type bodyStream struct {
 	source  io.Reader
 	control *http.ResponseController // must not be used once err is set, since the handler may have returned

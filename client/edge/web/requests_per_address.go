@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// requestLimit returns how many requests one address can have in flight, given the limit on connections.
+// requestLimit returns the maximum number of in-flight requests per client address, given the connection limit.
 func requestLimit(connections int) int64 { return int64(connections * 4 / 5) }
 
 // forwardWithinLimit forwards the request unless the client's address has too many requests in flight. Trusted proxies
@@ -26,7 +26,7 @@ func (x *exchange) forwardWithinLimit() {
 	x.forward()
 }
 
-// requestCounts counts the requests in flight by client. The zero value is ready for use.
+// requestCounts tracks the number of in-flight requests per client. The zero value is ready to use.
 type requestCounts struct {
 	mu       sync.Mutex
 	byClient map[netip.Addr]int

@@ -8,12 +8,13 @@ import (
 	"cube/client/edge/table"
 )
 
-// responseBody is a response on its way to the client. It counts as load on the backend until it is closed.
+// responseBody wraps a response body that is being sent to the client. It counts toward the backend's load until it is
+// closed.
 type responseBody struct {
 	source  io.ReadCloser
 	backend *table.Backend      // nil if the response comes from a server
 	cancel  func()              // nil once the body is closed
-	client  http.ResponseWriter // if set, the client has idleTimeout to accept the result of each Read
+	client  http.ResponseWriter // if set, each write to the client must complete within idleTimeout
 }
 
 func (b *responseBody) Read(p []byte) (int, error) {

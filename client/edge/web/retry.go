@@ -18,22 +18,22 @@ const (
 	// maxReplays limits how many times a request is replayed, because the request itself may have crashed the first
 	// instance.
 	maxReplays = 2
-	// A replay adds replayCost units of debt, and each request to an instance pays off one unit. In the long run, at
-	// most a fifth of all requests are replayed.
+	// Each replay takes replayCost units from the retry budget, and each request to an instance adds one unit back. In
+	// the long run, at most a fifth of all requests are replayed.
 	replayCost    = 5
 	maxReplayDebt = 100 * replayCost
 	instanceWait  = 10 * time.Second // long enough to cover the restart of a single instance
 )
 
 var (
-	errNotSent         = errors.New("failed to connect")                   // safe to retry with any method
-	errNoResponse      = errors.New("connection lost before the response") // the request may have been processed
+	errNotSent         = errors.New("failed to connect")                       // safe to retry with any method
+	errNoResponse      = errors.New("connection lost while awaiting response") // the request may have been processed
 	errResponseTimeout = errors.New("timed out waiting for the response")
 	errUnavailable     = errors.New("service unavailable")
 )
 
-// RoundTrip tries instances until one responds or another attempt would be unsafe. An attempt that sends nothing puts
-// no load on an instance, so such attempts are limited only by instanceWait.
+// RoundTrip tries instances until one responds or another attempt would be unsafe. Attempts that fail before sending
+// any data put no load on the instance, so they are limited only by instanceWait.
 func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 	if x.route.ui {
 		return x.sendToServers(out)
@@ -155,8 +155,9 @@ func (x *exchange) replayable() bool {
 	return !x.body.streamed() && x.in.Header.Get("Idempotency-Key") != ""
 }
 
-// admitReplay charges the retry budget, which keeps an overloaded service from getting even more requests. The budget
-// doesn't apply to a dead instance, since all of its requests fail at once.
+// admitReplay reports whether the retry budget allows a replay, and deducts the cost if so. The budget keeps retries
+// from adding load to an overloaded service. The budget doesn't apply to a dead instance, since all of its requests
+// fail at once.
 func (p *pool) admitReplay(ctx context.Context) bool {
 	if ctx.Err() != nil {
 		return false

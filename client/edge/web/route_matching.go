@@ -41,7 +41,8 @@ func (p *Proxy) currentRoutes() *routeIndex {
 	return index
 }
 
-// match returns the route for a decoded path and the rest of that path, or nil.
+// match returns the route that matches a decoded path, along with the remainder of the path. The route is nil if there
+// is no match.
 func (index *routeIndex) match(host, path string) (*route, string) {
 	if r, rest := matchPath(index.byHost[host], path); r != nil {
 		return r, rest
@@ -58,8 +59,8 @@ func matchPath(routes []*route, path string) (*route, string) {
 	return nil, ""
 }
 
-// cutSegments removes a prefix of whole segments. Repeated slashes count as one, as they do for most servers.
-// Otherwise "//admin" would bypass the route for "/admin".
+// cutSegments strips the prefix from the path, matching only at segment boundaries. Repeated slashes count as one, as
+// they do for most servers. Otherwise "//admin" would bypass the route for "/admin".
 func cutSegments(path, prefix string) (rest string, ok bool) {
 	for segment := range strings.SplitSeq(prefix, "/") {
 		if segment == "" {
@@ -73,8 +74,8 @@ func cutSegments(path, prefix string) (rest string, ok bool) {
 	return path, true
 }
 
-// escapedRest returns the end of u's path as the client encoded it. It fails if the route only matched because of an
-// encoded slash, since servers disagree on whether that separates segments.
+// escapedRest returns the remainder of u's path in its original encoding. It fails if the route only matched because of
+// an encoded slash, since servers disagree on whether that separates segments.
 func escapedRest(u *url.URL, rest string) (escaped string, ok bool) {
 	escaped = u.EscapedPath()
 	for i := range len(u.Path) - len(rest) {
@@ -90,8 +91,8 @@ func escapedRest(u *url.URL, rest string) (escaped string, ok bool) {
 	return escaped, escaped == "" || escaped[0] == '/'
 }
 
-// canonicalHost returns a host in lower case, without port and trailing dot. It returns "" if the port is not a number,
-// because an instance that builds links from "example.com:.evil.test" could be misled.
+// canonicalHost lowercases a host and strips the port and any trailing dot. It returns "" if the port is not numeric,
+// because a host such as "example.com:.evil.test" could trick an instance into generating malicious links.
 func canonicalHost(host string) string {
 	if i := strings.LastIndexByte(host, ':'); i > strings.LastIndexByte(host, ']') {
 		if strings.Trim(host[i+1:], "0123456789") != "" {

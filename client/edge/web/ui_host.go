@@ -8,8 +8,8 @@ import (
 	"cube/api/rest"
 )
 
-// strictTransport keeps browsers on HTTPS for a year. It omits includeSubDomains, because those hosts may be routes
-// without TLS.
+// strictTransport is the HSTS header value, which makes browsers use HTTPS for a year. It omits includeSubDomains
+// because routes on subdomains may not use TLS.
 const strictTransport = "max-age=31536000"
 
 // uiRoute returns the route for the web UI's host, which points to the servers instead of a service.
@@ -24,7 +24,7 @@ type uiTransport struct {
 	*http.Transport
 }
 
-// currentUITransport returns nil unless this edge may serve the UI.
+// currentUITransport returns the transport for UI requests, or nil if this edge is not allowed to serve the UI.
 func (p *Proxy) currentUITransport() *uiTransport {
 	backend := p.config.Table.Certificates().UI
 	if backend == nil || len(backend.Servers) == 0 {

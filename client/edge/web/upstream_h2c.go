@@ -52,7 +52,7 @@ func (p *pool) sendH2C(out *http.Request, x *exchange) (*http.Response, error) {
 	target.Host = p.backend.Addr.String()
 	out.URL = &target
 	if x.body.buffered != nil {
-		out.GetBody = x.body.open // for streams that the instance refuses with GOAWAY
+		out.GetBody = x.body.open // allows retrying streams that the instance rejects with GOAWAY
 	}
 	if x.body.streamed() && x.in.ProtoMajor == 1 {
 		out.Body = x.pipeBody(ctx)

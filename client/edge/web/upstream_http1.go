@@ -21,7 +21,7 @@ type instanceConn struct {
 	tcp         *net.TCPConn
 	socket      *socket
 	pool        *pool
-	limit       io.LimitedReader // between tcp and reader
+	limit       io.LimitedReader // wraps tcp and feeds reader
 	reader      *bufio.Reader
 	writer      *bufio.Writer
 	respondedAt time.Time // approximate start of the instance's keep-alive timeout
@@ -101,7 +101,8 @@ func (c *instanceConn) roundTrip(out *http.Request, x *exchange) (*http.Response
 	}
 }
 
-// fitsSocketBuffer reports whether writing the request can't block, even if the instance doesn't read it.
+// fitsSocketBuffer reports whether the request is small enough to write without blocking, even if the instance never
+// reads it.
 func fitsSocketBuffer(r *http.Request) bool {
 	size := len(r.RequestURI) + len(r.Host)
 	for name, values := range r.Header {

@@ -19,11 +19,11 @@ const (
 	deadAfter    = 5
 )
 
-var errUnreachable = errors.New("the machine stopped responding")
+var errUnreachable = errors.New("upstream host stopped responding")
 
-// awaitResponse waits for the first byte of the response. A machine that loses power doesn't close its connections, but
-// unlike a slow instance it stops acknowledging packets. TCP_USER_TIMEOUT would also abort uploads that the instance
-// reads slowly.
+// awaitResponse waits for the first byte of the response. It detects a dead host by watching for unacknowledged
+// packets: a host that loses power never closes its connections, but it stops sending ACKs, whereas a slow instance
+// doesn't. We can't use TCP_USER_TIMEOUT because it would also abort uploads that the instance reads slowly.
 func (c *instanceConn) awaitResponse(x *exchange) error {
 	for probing := false; ; probing = true {
 		_ = c.tcp.SetReadDeadline(time.Now().Add(livenessInterval))

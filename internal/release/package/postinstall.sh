@@ -32,12 +32,12 @@ agent_address() {
 
 keep_old_version() {
 	echo "cube: The agent is still running the old version, because $1." >&2
-	echo "cube: Fix the problem above, and then run: cube server restart-turn && systemctl restart cube" >&2
+	echo "cube: Fix the problem above, and then run: cube server restart-lock && systemctl restart cube" >&2
 	exit 0
 }
 
 /usr/bin/cube agent -check -config /etc/cube || keep_old_version "the new version rejects the configuration"
 # All servers may be upgraded at the same moment, but a majority has to stay up.
-CUBE_ADDR=$(agent_address) /usr/bin/cube server restart-turn -wait 10m || keep_old_version "it isn't safe to restart"
+CUBE_ADDR=$(agent_address) /usr/bin/cube server restart-lock -wait 10m || keep_old_version "it isn't safe to restart"
 systemctl restart cube.service || echo "cube: The agent failed to restart. For details, run: journalctl -u cube" >&2
 exit 0

@@ -52,7 +52,7 @@ test('the events page follows, pauses, filters and links to a moment', async (t)
   const rows = page.getByRole('list', { name: 'Events' }).locator('[data-row]');
   const about = (job) => rows.filter({ has: page.getByRole('link', { name: job, exact: true }) });
   await rows.getByText('node n1 is ready').waitFor();
-  await page.getByText('Nothing older is kept.').waitFor();
+  await page.getByText('Older events are not available.').waitFor();
   await checkPage(page, 'events');
 
   await page.getByLabel('Topic').selectOption('Jobs');

@@ -46,7 +46,7 @@ test('a link signs in once and leaves no trace', async (t) => {
   await isLive(page);
 
   const thief = await newTab(await newContext(t), link);
-  await thief.getByRole('alert').getByText('wrong, expired or already used').waitFor();
+  await thief.getByRole('alert').getByText('invalid, expired or already used').waitFor();
   assert.equal(await tokenOf(thief), null);
   await checkPage(thief, 'sign-in-used-link');
 

@@ -78,7 +78,7 @@ func startAndReadPort(t *testing.T, cmd *exec.Cmd) string {
 		}
 	}()
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // It may have exited.
+		_ = cmd.Process.Kill() // The process may have already exited.
 		<-ended
 		_ = cmd.Wait()
 		if t.Failed() {
@@ -95,7 +95,7 @@ func startAndReadPort(t *testing.T, cmd *exec.Cmd) string {
 	return ""
 }
 
-// rclone returns the program that .ci/rclone has installed, or else the one on PATH.
+// rclone returns the path of the binary installed by .ci/rclone, falling back to PATH.
 func rclone() string {
 	for dir, _ := os.Getwd(); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err != nil {

@@ -3,8 +3,8 @@
 job "shop" {
   # /var/run/docker.sock at /var/run/docker.sock is not mounted; add the files to the image, or add the directory
   # to the node's configuration and use a volume block
-  # Cube's edge nodes serve routes on ports 80 and 443; remove this task once all of its routers have become
-  # routes
+  # Cube's edge nodes serve routes on ports 80 and 443; remove this task once all of its routers have been
+  # converted to routes
   task "traefik" {
     image   = "traefik:v3.5"
     command = "--providers.docker=true"

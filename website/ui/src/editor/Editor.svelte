@@ -96,7 +96,7 @@
     draft.reset(job ? baseOf(job) : draft.base);
     overtaken = merging = undefined;
     view?.focus();
-    toast('Draft discarded. Undo in the editor brings the text back.');
+    toast('Draft discarded. To restore it, use Undo in the editor.');
   }
 
   function merge(theirs: Job) {
@@ -142,7 +142,9 @@
     document.querySelector('main')?.focus(); // the focused element is about to be removed
     router.go(jobURL(next.Name));
     const what = submitted.length > 1 ? plural(submitted.length, 'job') : `version ${next.Version} of ${next.Name}`;
-    const warning = OutdatedSecrets ? ` with earlier values of rolled-back secrets: ${OutdatedSecrets.join(', ')}` : '';
+    const warning = OutdatedSecrets
+      ? `. These secrets use an earlier value due to a rollback: ${OutdatedSecrets.join(', ')}`
+      : '';
     return `Submitted ${what}${warning}`;
   }
 

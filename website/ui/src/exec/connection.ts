@@ -88,7 +88,7 @@ export class Connection {
       case 'o':
       case 'r':
         if (this.#handlers.output(payload) > maxUndisplayed) {
-          this.#fail('the command was stopped because it wrote faster than the browser could display');
+          this.#fail('the command was stopped because the browser could not keep up with its output');
         }
         break;
       case 'w':

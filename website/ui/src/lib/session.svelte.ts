@@ -39,7 +39,7 @@ class Session {
         this.#tell({ type: 'offer', token: body.Secret });
         toast(`Signed in as ${body.Name}`); // A link from someone else could sign the user in under another name.
       } else {
-        this.error = response.status === 401 ? 'this code is wrong, expired or already used' : body.Message;
+        this.error = response.status === 401 ? 'this code is invalid, expired or already used' : body.Message;
       }
     } catch {
       this.error = 'no server has responded';

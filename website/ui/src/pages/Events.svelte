@@ -73,14 +73,14 @@
   {#if paused}
     <div role="status">
       <Notice>
-        Paused. {events.data?.at(-1) === paused.at(-1) ? 'Nothing has happened since.' : 'Resume to see new events.'}
+        Paused. {events.data?.at(-1) === paused.at(-1) ? 'No new events.' : 'Resume to see new events.'}
       </Notice>
     </div>
   {/if}
 
   {#if events.error?.code === 'too_old'}
     <Card>
-      <Empty title="These events are no longer kept" icon="busy">
+      <Empty title="These events are no longer available" icon="busy">
         <p>Servers only keep recent events. Each job's timeline goes back further.</p>
       </Empty>
     </Card>
@@ -100,9 +100,9 @@
           <Card flush><EventList events={index ? list : list.toReversed()} marked={index} /></Card>
           <p class="muted small">
             {#if index}
-              Showing up to {maxEvents} events from the highlighted moment on, oldest first.
+              Showing up to {maxEvents} events starting at the highlighted event, oldest first.
             {:else if list.length < maxEvents}
-              Nothing older is kept.
+              Older events are not available.
             {:else}
               Showing the latest {maxEvents} events. To find older ones, filter by job or node.
             {/if}

@@ -80,7 +80,7 @@
       <section class="stack">
         <div class="stack tight">
           <h2>From a terminal</h2>
-          <p class="muted">Run this wherever you use Cube. It opens the UI and signs you in.</p>
+          <p class="muted">Run this wherever you use the Cube CLI. It opens the UI and signs you in.</p>
         </div>
         <div class="command"><Command command="cube ui" /></div>
       </section>
@@ -88,7 +88,7 @@
       {#if clientOnly}
         <section class="stack tight">
           <h2>This agent is a client</h2>
-          <p class="muted">Only servers can check who you are, so codes don't work at this address.</p>
+          <p class="muted">Only servers can authenticate users, so codes don't work at this address.</p>
         </section>
       {:else}
         <section>

@@ -1,4 +1,4 @@
-<!-- The progress of a deployment that has not succeeded yet, and the buttons that steer it. -->
+<!-- The progress of a deployment that has not succeeded yet, and the buttons that control it. -->
 <script lang="ts">
   import Action from '../../components/Action.svelte';
   import Meter from '../../components/Meter.svelte';
@@ -19,7 +19,7 @@
   const canaries = $derived(tasks.filter((t) => t.Canaries && !t.Promoted));
   const common = $derived({ needs: 'run', job: job.Name, look: 'small' } as const);
 
-  const steer = (Action: string, done: string) => async () => {
+  const act = (Action: string, done: string) => async () => {
     await post(`/v1/deployments/${deployment.ID}`, { Action });
     return done;
   };
@@ -45,7 +45,7 @@
             look="small primary"
             title="Promote version {deployment.Version}?"
             disabled={canaries.some((t) => t.Healthy < t.Canaries!) ? 'The canaries are not healthy yet' : ''}
-            run={steer('promote', 'Promoted the canaries')}
+            run={act('promote', 'Promoted the canaries')}
           >
             <p>Cube replaces all remaining instances with the version that the canaries run.</p>
           </Action>
@@ -54,7 +54,7 @@
           <Action
             {...common}
             label={running ? 'Pause' : active ? 'Resume' : 'Retry'}
-            run={running ? steer('pause', 'Paused the deployment') : steer('resume', 'Resumed the deployment')}
+            run={running ? act('pause', 'Paused the deployment') : act('resume', 'Resumed the deployment')}
           />
         {/if}
         {#if active}
@@ -63,7 +63,7 @@
             label="Mark as failed"
             look="small danger"
             title="Mark the deployment as failed?"
-            run={steer('fail', 'Marked the deployment as failed')}
+            run={act('fail', 'Marked the deployment as failed')}
           >
             <p>
               No more instances are replaced. With <code>auto_revert</code>, the job returns to its last stable version.
@@ -76,7 +76,7 @@
       {#if deployment.Reason}
         <Prose text={sentence(deployment.Reason)} />.
       {/if}
-      {#if active && isSet(deployment.Deadline)}Without progress, it fails <Time at={deployment.Deadline} />.{/if}
+      {#if active && isSet(deployment.Deadline)}Unless it progresses, it fails <Time at={deployment.Deadline} />.{/if}
     </p>
   </div>
 {/key}

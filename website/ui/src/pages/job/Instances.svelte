@@ -72,7 +72,7 @@
           {#if job.Stopped}
             <p>The job is stopped. To run it again, choose Start.</p>
           {:else if job.Type.startsWith('sys')}
-            <p>No node can run this job. The Why tab has the reasons.</p>
+            <p>No node can run this job. See the Why tab for details.</p>
           {:else}
             <p>The job's count is 0. To add instances, choose Scale.</p>
           {/if}

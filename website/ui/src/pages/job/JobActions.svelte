@@ -83,7 +83,7 @@
     disabled={deploying ? 'A deployment is already replacing the instances' : ''}
     run={() => change('restart', { Task: task }, `Restarting ${task || job.Name}`)}
   >
-    <p>Cube replaces the instances with new ones. The task's <code>update</code> block sets the pace.</p>
+    <p>Cube replaces the instances with new ones. The task's <code>update</code> block controls the rollout.</p>
     {#if tasks.length > 1}
       <label class="field">
         Task

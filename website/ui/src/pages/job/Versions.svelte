@@ -69,7 +69,7 @@
               {/if}
             </div>
             {#if !version.Diff}
-              <p class="muted">{version.Version === 1 ? 'The first version.' : 'The oldest version that is kept.'}</p>
+              <p class="muted">{version.Version === 1 ? 'The first version.' : 'Oldest available version.'}</p>
             {:else if version.Diff.Kind === 'none'}
               <p class="muted">The specification did not change.</p>
             {:else}

@@ -39,7 +39,7 @@
       </table>
       {#if More}
         <p class="more muted small">
-          {plural(More, 'more instance')} not shown. To ask about one, choose Why in the list of instances.
+          {plural(More, 'more instance')} not shown. For details on an instance, choose Why in the instance list.
         </p>
       {/if}
     </Card>

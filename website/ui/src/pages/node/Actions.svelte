@@ -44,7 +44,7 @@
 {/snippet}
 
 {#snippet ineligibleForm()}
-  <p>No new instances will be placed on this node. The ones that are there keep running.</p>
+  <p>No new instances will be placed on this node. Existing instances keep running.</p>
   {@render reason()}
 {/snippet}
 

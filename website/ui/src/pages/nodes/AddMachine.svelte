@@ -19,7 +19,7 @@
       <h2>Add a {noun}</h2>
       <p>Run this on the new machine:</p>
       <JoinCommand {role} />
-      <p>Then run this wherever you use Cube, with the code that the new machine shows:</p>
+      <p>Then run this wherever you use the Cube CLI, with the code from the new machine:</p>
       <div><Command command="cube {noun} accept CODE" /></div>
       <p class="muted small">
         {#if role === 'server'}

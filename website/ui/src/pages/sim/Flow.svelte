@@ -37,7 +37,7 @@
 {#if flow.boxes.length > 0}
   <Card title="Where instances would go">
     <div bind:clientWidth={width}>
-      <svg width="100%" height={flow.height} role="img" aria-label="Flow of instances. The tables below list the same.">
+      <svg width="100%" height={flow.height} role="img" aria-label="Flow of instances, also shown in the tables below">
         {#each flow.ribbons as ribbon}
           <path d={outline(ribbon)} style:fill="var(--{(ribbon.to.column === 2 ? ribbon.to : ribbon.from).tone}-fill)">
             <title>{ribbon.from.label} → {ribbon.to.label}: {plural(ribbon.count, 'instance')}</title>

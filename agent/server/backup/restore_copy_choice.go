@@ -1,0 +1,56 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/internal/seal"
+)
+
+// Fetch returns the snapshot of the named backup from the first store that has an intact copy signed with one of the
+// keys. If there is none, it returns the first intact copy with signed set to false. Anyone with access to the store
+// may have written such a copy. The error is an *api.Error.
+func Fetch(ctx context.Context, targets []Target, name string, keys []*seal.Key) (_ []byte, signed bool, _ error) {
+	name = strings.TrimSuffix(name, snapshotSuffix)
+	notFound := api.Errorf(api.CodeNotFound, "backup %.80q not found: see 'cube operator backup list'", name)
+	if len(parseFileList([]string{name + snapshotSuffix})) == 0 {
+		return nil, false, notFound // This also keeps the name from being used as a path.
+	}
+	var failures []string
+	var unsigned []byte
+	for _, t := range targets {
+		m, content, err := fetchFrom(ctx, t.Store, name)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			failures = append(failures, t.To+": "+err.Error())
+		case slices.ContainsFunc(keys, m.signedWith):
+			return content, true, nil
+		case unsigned == nil:
+			unsigned = content
+		}
+	}
+	if unsigned != nil {
+		return unsigned, false, nil
+	}
+	if len(failures) == 0 {
+		return nil, false, notFound
+	}
+	return nil, false, api.Errorf(api.CodeInvalid, "%s. Nothing was changed. To find another backup, run "+
+		"'cube operator backup list'", strings.Join(failures, "; "))
+}
+
+func fetchFrom(ctx context.Context, store Store, name string) (manifest, []byte, error) {
+	ctx, cancel := withTimeout(ctx, transferTimeout)
+	defer cancel()
+	m, err := readManifest(ctx, store, name)
+	if err != nil {
+		return m, nil, err
+	}
+	content, err := readSnapshot(ctx, store, m.Backup)
+	return m, content, err
+}

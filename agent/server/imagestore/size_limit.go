@@ -1,0 +1,50 @@
+package imagestore
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+)
+
+const (
+	// maxDefaultLimit caps the default size limit, which is a fifth of the disk.
+	maxDefaultLimit = 20 << 30
+	// diskReserve is the free space that uploads leave for the Raft log, which usually shares the disk.
+	diskReserve = 256 << 20
+	// minCharge is the minimum size charged against the limit for each blob. It bounds the number of files and index
+	// entries.
+	minCharge = 64 << 10
+)
+
+func charge(size int64) int64 { return max(size, minCharge) }
+
+// checkSpace returns an error if there is not enough space for the given number of bytes. The caller must hold s.mu.
+func (s *Store) checkSpace(needed int64) error {
+	if needed == 0 {
+		return nil
+	}
+	if s.used+needed > s.limit {
+		return api.Errorf(api.CodeTooLarge, "the image store is full: %s of %s are in use, and %s more are needed",
+			api.FormatBytes(s.used), api.FormatBytes(s.limit), api.FormatBytes(needed))
+	}
+	_, free, err := s.disk()
+	free = max(free-s.unwritten, 0) // The file system doesn't know about space that is only reserved.
+	if err == nil && needed > free-diskReserve {
+		return api.Errorf(api.CodeTooLarge,
+			"the image store's disk is almost full: %s free, %s required",
+			api.FormatBytes(free), api.FormatBytes(needed+diskReserve))
+	}
+	return err
+}
+
+// disk returns the size of the store's file system and its free space, in bytes.
+func (s *Store) disk() (total, free int64, err error) {
+	var stat unix.Statfs_t
+	if err := unix.Statfs(filepath.Dir(s.dir), &stat); err != nil {
+		return 0, 0, fmt.Errorf("failed to get disk usage for the image store: %w", err)
+	}
+	return int64(stat.Blocks) * int64(stat.Bsize), int64(stat.Bavail) * int64(stat.Bsize), nil
+}

@@ -1,0 +1,31 @@
+package doctor
+
+func unitName(m *Machine) string { return shellWord(m.Facts.Unit.Name, "UNIT") }
+
+func editUnit(m *Machine, setting string) string {
+	return "Run 'systemctl edit " + unitName(m) + "' and add " + setting + " under [Service]."
+}
+
+// checkKillMode only applies to nodes, because servers start no other processes.
+func checkKillMode(f *Facts, found *findings) {
+	for _, m := range responding(f.Nodes) {
+		if mode := m.Facts.Unit.KillMode; mode == "control-group" || mode == "mixed" {
+			found.add(warning("Restarting the agent interrupts traffic",
+				"When the agent stops, systemd also kills the edge process and all raw_exec instances.",
+				editUnit(m, "KillMode=process")), m.Name, "KillMode=%s", mode)
+		}
+	}
+}
+
+func checkAutostart(f *Facts, found *findings) {
+	for _, m := range f.agents() {
+		if m.Facts.Unit.Restart == "no" {
+			found.add(warning("Agent won't restart after a crash", "The machine stays down until someone notices.",
+				editUnit(m, "Restart=on-failure")), m.Name, "Restart=no")
+		}
+		if m.Facts.Unit.UnitFileState == "disabled" {
+			found.add(warning("Agent won't start after a reboot", "The machine stays down until someone notices.",
+				"Run 'systemctl enable "+unitName(m)+"'."), m.Name, "the unit is disabled")
+		}
+	}
+}

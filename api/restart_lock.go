@@ -1,0 +1,52 @@
+package api
+
+import (
+	"context"
+	"time"
+)
+
+// RestartLockTimeout is how long a server holds the restart lock if it doesn't come back. It covers a slow shutdown and
+// the time to load a large state, and is short enough that an abandoned lock doesn't delay an upgrade for long.
+const RestartLockTimeout = 2 * time.Minute
+
+// RestartLocker lets servers restart one at a time.
+type RestartLocker interface {
+	// AcquireRestartLock acquires the restart lock for the server that receives the request. The lock is released when
+	// that server has restarted and caught up, and expires after RestartLockTimeout. The method doesn't wait: if the
+	// lock can't be granted now, it returns CodeConflict with the reason. It is safe to retry.
+	AcquireRestartLock(ctx context.Context, w WriteMeta) (*RestartLock, error)
+}
+
+// RestartLock allows a server to restart.
+type RestartLock struct {
+	Server string // name
+	// Expires is when the lock expires unless it is released first. It is zero if the server needs no lock, because it
+	// is the only voter or hasn't been added to a cluster.
+	Expires time.Time `json:",omitzero"`
+	// PausesWrites is true if the cluster has only two voters, and so has no majority during the restart.
+	PausesWrites bool `json:",omitempty"`
+}
+
+// RestartPeer contains the server-to-server RPCs for the restart lock.
+type RestartPeer interface {
+	// GrantRestartLock forwards a call of RestartLocker.AcquireRestartLock to the leader.
+	GrantRestartLock(ctx context.Context, r *RestartLockRequest) (*RestartLock, error)
+	// Progress waits briefly until the server has applied the log up to index, and then reports how far it got. Any
+	// server can handle this call.
+	Progress(ctx context.Context, index *uint64) (*ServerProgress, error)
+}
+
+// RestartLockRequest asks the leader for the restart lock on behalf of a user.
+type RestartLockRequest struct {
+	Server string // Raft ID
+	Boot   uint64 // see ServerProgress
+	Who    string
+	Audit  *AuditEntry `json:",omitempty"`
+}
+
+// ServerProgress tells the leader whether a server is following it.
+type ServerProgress struct {
+	Boot   uint64 // changes each time the server starts
+	Leader string // Raft ID of the server's leader; "" if it has none
+	Index  uint64 // last applied index
+}

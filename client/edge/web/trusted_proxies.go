@@ -1,0 +1,58 @@
+package web
+
+import (
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// origin describes where a request came from.
+type origin struct {
+	peer    netip.Addr // the other end of the connection
+	trusted bool       // the peer is a trusted proxy
+	https   bool       // the request reached us or the trusted proxy over TLS
+}
+
+func (p *Proxy) originOf(r *http.Request) origin {
+	peer, _ := netip.ParseAddrPort(r.RemoteAddr)
+	o := origin{peer: peer.Addr().Unmap().WithZone(""), https: r.TLS != nil}
+	o.trusted = p.trusts(o.peer)
+	if o.trusted {
+		scheme, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Proto"), ",")
+		o.https = o.https || strings.EqualFold(scheme, "https") || strings.EqualFold(scheme, "wss")
+	}
+	return o
+}
+
+func (p *Proxy) trusts(addr netip.Addr) bool {
+	return slices.ContainsFunc(p.config.TrustedProxies, func(n netip.Prefix) bool { return n.Contains(addr) })
+}
+
+// forwardedFor returns the client's address, followed by the trusted proxies that the request passed through. Earlier
+// entries are dropped, because the client could have forged them.
+func (x *exchange) forwardedFor() string {
+	chain := x.origin.peer.String()
+	if !x.origin.trusted {
+		return chain
+	}
+	entries := strings.Split(strings.Join(x.in.Header["X-Forwarded-For"], ","), ",")
+	for _, entry := range slices.Backward(entries[max(0, len(entries)-maxHops):]) {
+		addr := parseForwarded(strings.TrimSpace(entry)).Unmap().WithZone("")
+		if addr.IsValid() {
+			chain = addr.String() + ", " + chain
+		}
+		if !x.proxy.trusts(addr) {
+			break
+		}
+	}
+	return chain
+}
+
+func parseForwarded(entry string) netip.Addr {
+	if addr, err := netip.ParseAddr(entry); err == nil {
+		return addr
+	}
+	withPort, _ := netip.ParseAddrPort(entry) // as sent by Azure's Application Gateway
+	return withPort.Addr()
+}
