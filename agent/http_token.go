@@ -55,17 +55,3 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 	}
 	a.next.ServeHTTP(w, r.WithContext(ctx))
 }
-
-// acceptedFor reports whether a valid token is the right kind for r. The UI's host name is reachable from the Internet
-// and edges can read the traffic to that host, so only short-lived browser tokens are accepted there.
-func acceptedFor(r *http.Request, token api.Token) bool {
-	if cameThroughEdge(r) {
-		return token.ForBrowser()
-	}
-	return token.Kind != api.TokenInvitation || rest.IsLogin(r)
-}
-
-// hasTokenInURL reports whether r has a token in its URL, where proxies and shell histories would record it.
-func hasTokenInURL(r *http.Request) bool {
-	return identity.ContainsToken(r.URL.Path) || identity.ContainsToken(r.URL.RawQuery)
-}

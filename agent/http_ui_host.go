@@ -51,3 +51,12 @@ func isForUIHost(r *http.Request, uiHost string) bool {
 
 // cameThroughEdge reports whether acceptEdges has verified that r is for the UI's host name.
 func cameThroughEdge(r *http.Request) bool { return r.Context().Value(throughEdgeKey{}) != nil }
+
+// acceptedFor reports whether a valid token is the right kind for r. The UI's host name is reachable from the Internet
+// and edges can read the traffic to that host, so only short-lived browser tokens are accepted there.
+func acceptedFor(r *http.Request, token api.Token) bool {
+	if cameThroughEdge(r) {
+		return token.ForBrowser()
+	}
+	return token.Kind != api.TokenInvitation || rest.IsLogin(r)
+}

@@ -78,7 +78,7 @@ const (
 	// startup, but short enough to keep small deployments fast.
 	DefaultMinHealthyTime = 5 * time.Second
 	// DefaultHealthyDeadline leaves time to pull a large image. If min_healthy_time is long, the parser extends both
-	// deadlines (see jobspec/update_migrate.go).
+	// deadlines (see jobspec/update_migrate_blocks.go).
 	DefaultHealthyDeadline = 5 * time.Minute
 	// DefaultProgressDeadline is twice DefaultHealthyDeadline. If an instance doesn't become healthy, this leaves time
 	// to try a replacement before the deployment fails.

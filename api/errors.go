@@ -112,25 +112,3 @@ func DetailsOf(err error) []ErrorDetail {
 	}
 	return nil
 }
-
-// NothingWritten reports whether err guarantees that nothing was written, so that the caller can safely retry.
-func NothingWritten(err error) bool {
-	switch CodeOf(err) {
-	case CodeNotLeader, CodeNoLeader, CodeBusy:
-		return true
-	}
-	return false
-}
-
-// IsTransient reports whether a request that failed with err is worth retrying.
-func IsTransient(err error) bool {
-	switch CodeOf(err) {
-	case "", CodeNotFound, CodeInvalid, CodeForbidden, CodeAmbiguous, CodeNotSupported,
-		CodeIncompatible, CodeUnauthenticated:
-		return false
-	}
-	return true
-}
-
-// IsOutage is like IsTransient, but excludes errors that are unrelated to the connection to the servers.
-func IsOutage(err error) bool { return IsTransient(err) && CodeOf(err) != CodeRoleEnded }

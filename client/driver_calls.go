@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"cube/api"
@@ -87,17 +86,6 @@ func (r *runner) call(a, m *allocation, now time.Time, mayStart, mayRemove bool)
 	return true
 }
 
-// mayStart reports whether the client may start an instance of the allocation. The node must have registered since the
-// agent started; otherwise, the allocation could be obsolete. The driver must also have listed its instances;
-// otherwise, the instance could already be running.
-func (r *runner) mayStart(a *allocation) bool {
-	if !r.registered || r.closing || r.spec(a) == nil {
-		return false
-	}
-	d := r.drivers[a.Driver]
-	return d == nil || d.listed
-}
-
 // failWithoutDriver fails a call for an allocation whose driver is not enabled.
 func (r *runner) failWithoutDriver(a *allocation, do op) {
 	err := fmt.Errorf("driver %q is not enabled on this node", a.Driver)
@@ -172,26 +160,6 @@ func (r *runner) cancelObsolete(a *allocation) {
 	}
 	if a.Stage == stageStopping && a.busy == opStart || a.Stage != stagePending && a.data == dataFetching {
 		cancel()
-	}
-}
-
-// progressInterval throttles progress updates while an instance is starting, because each update is a Raft write.
-const progressInterval = time.Second
-
-// progress returns the callback through which a driver reports startup progress. Updates that arrive within
-// progressInterval of the previous one are dropped.
-func (r *runner) progress(ref instanceRef) driver.Progress {
-	var last atomic.Int64 // Unix nanoseconds
-	return func(message string) {
-		now, before := time.Now().UnixNano(), last.Load()
-		if now-before < int64(progressInterval) || !last.CompareAndSwap(before, now) {
-			return
-		}
-		r.post(func() {
-			if a := r.find(ref); a != nil && (a.busy == opStart || a.data == dataFetching) {
-				r.send(ref, evProgress{Message: textReason(api.ReasonProgress, message)})
-			}
-		})
 	}
 }
 

@@ -1,6 +1,10 @@
 package client
 
-import "cube/api"
+import (
+	"time"
+
+	"cube/api"
+)
 
 // specKey identifies a job version.
 type specKey struct {
@@ -47,3 +51,68 @@ func (r *runner) addSpec(s *api.JobSpec) {
 		r.unsaved.setSpec(key, s.Body)
 	}
 }
+
+// policy holds the task or hook settings that drive an allocation's lifecycle. It is nil until the job spec has
+// arrived. Policies are shared and must not be modified.
+type policy struct {
+	Restart          api.Restart
+	Batch            bool // If Batch is set, an instance that exits with code 0 is complete.
+	RunsOnce         bool // RunsOnce is set for prestart and poststop hooks, which are never restarted.
+	HasInputs        bool // see hasInputs
+	Checks           []api.Check
+	MinHealthy       time.Duration // see api.Update and api.Task.Move
+	Memory           int64         // memory limit in MiB
+	ShutdownDelay    time.Duration
+	Drain            time.Duration  // see api.Task.DrainTimeout
+	MaxRun           time.Duration  // 0 means no limit
+	StopDisconnected time.Duration  // how long an instance may keep running on a disconnected node; 0 means forever
+	Hooks            []api.TaskPart // Hooks are listed in the order they appear in the task file.
+}
+
+// shutdownDelay returns how long an instance keeps running after a stop was requested.
+func (p *policy) shutdownDelay() time.Duration {
+	if p == nil {
+		return 0
+	}
+	return p.ShutdownDelay
+}
+
+// policy returns the policy for the named task, or nil if the task is unknown. The "moved" flag means that the instance
+// is replacing one on another node. Only the runner may call this method.
+func (s *spec) policy(task string, moved bool) *policy {
+	if s == nil || s.job == nil {
+		return nil
+	}
+	if s.policies == nil {
+		s.policies = make([]*policy, 2*len(s.job.Tasks))
+	}
+	for i, t := range s.job.Tasks {
+		if t.Name != task {
+			continue
+		}
+		i *= 2
+		if moved {
+			i++
+		}
+		if s.policies[i] == nil {
+			s.policies[i] = newPolicy(s.job, t, moved)
+		}
+		return s.policies[i]
+	}
+	return nil
+}
+
+func newPolicy(j *api.Job, t *api.Task, moved bool) *policy {
+	p := &policy{
+		Restart: t.Restart, Batch: j.Type.Completes(), Checks: t.Checks, MinHealthy: t.Update.MinHealthyTime,
+		Memory:        t.Resources.Memory,
+		ShutdownDelay: t.ShutdownDelay, MaxRun: t.MaxRunDuration, StopDisconnected: t.Disconnect.StopOnClientAfter,
+		Hooks: t.Parts, HasInputs: hasInputs(t), Drain: t.DrainTimeout(),
+	}
+	if moved {
+		p.MinHealthy, _ = t.MigrateTimes()
+	}
+	return p
+}
+
+func (r *runner) policy(a *allocation) *policy { return r.spec(a).policy(a.Task, a.Moved) }

@@ -292,3 +292,14 @@ func (a *allocation) adoptHooks(found []driver.Instance, p *policy, now time.Tim
 		return cmp.Or(cmp.Compare(x.Of, y.Of), cmp.Compare(x.Part, y.Part))
 	})
 }
+
+// mayStart reports whether the client may start an instance of the allocation. The node must have registered since the
+// agent started; otherwise, the allocation could be obsolete. The driver must also have listed its instances;
+// otherwise, the instance could already be running.
+func (r *runner) mayStart(a *allocation) bool {
+	if !r.registered || r.closing || r.spec(a) == nil {
+		return false
+	}
+	d := r.drivers[a.Driver]
+	return d == nil || d.listed
+}

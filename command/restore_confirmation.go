@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"cube/api"
-	"cube/internal/seal"
 )
 
 // restoreFlags holds the flags of the commands that replace the cluster's state.
@@ -62,25 +61,6 @@ func (r *restoreFlags) confirmAndRestore(s *session, from restoreSource) error {
 	}
 	if err == nil {
 		fmt.Fprintf(s.Stdout, "Restored %s %s\n", from.kind, printable(from.name))
-	}
-	return err
-}
-
-func (r *restoreFlags) readKey(s *session) (err error) {
-	text := s.Getenv("CUBE_RECOVERY_KEY")
-	if _, err := seal.ParseRecoveryKey(r.keyFile); err == nil {
-		return errors.New("other users can see command-line arguments. Put the key in a file or in CUBE_RECOVERY_KEY")
-	}
-	if r.keyFile != "" {
-		if text, err = readKeyFile(r.keyFile); err != nil {
-			return err
-		}
-	} else if text == "" {
-		return nil
-	}
-	key, err := seal.ParseRecoveryKey(text)
-	if err == nil {
-		r.options.RecoveryKey = key.RecoveryKey()
 	}
 	return err
 }

@@ -1,17 +1,11 @@
 package command
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
-	"os"
 	"strings"
-
-	"golang.org/x/term"
 
 	"cube/api"
 )
@@ -58,54 +52,6 @@ func (o *runFlags) declareRotation(f *flag.FlagSet) {
 	f.BoolVar(&o.detach, "detach", false, "Return immediately instead of waiting for the jobs that use the secret.")
 	f.BoolVar(&o.json, "json", false, "Print the API response as JSON and return immediately.")
 	timeoutVar(f, &o.timeout, ", or longer while a deployment is in progress")
-}
-
-func readSecret(s *session, name string) (value []byte, err error) {
-	if terminal, ok := terminalOf(s.Stdin); ok {
-		value, err = promptSecret(terminal, s.Stderr, fmt.Sprintf("Value for %s: ", name))
-	} else {
-		value, err = io.ReadAll(io.LimitReader(s.Stdin, api.MaxSecretSize+1))
-	}
-	if err != nil {
-		return nil, plainPathError(err)
-	}
-	if len(value) > 0 && bytes.IndexByte(value, '\n') == len(value)-1 {
-		fmt.Fprintln(s.Stderr, "Note: the value ends with a newline. To leave it out, use printf instead of echo")
-	}
-	return value, api.CheckSecretValue(value)
-}
-
-// promptSecret reads one line without echoing it. It uses raw mode, so that Ctrl-C doesn't leave echo turned off.
-func promptSecret(terminal *os.File, out io.Writer, prompt string) ([]byte, error) {
-	before, err := term.MakeRaw(int(terminal.Fd()))
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = term.Restore(int(terminal.Fd()), before) }()
-	fmt.Fprint(out, prompt)
-	defer fmt.Fprint(out, "\r\n")
-	const ctrlC, ctrlD, ctrlU, backspace = 3, 4, 21, 127
-	var line []rune
-	in := bufio.NewReaderSize(terminal, api.MaxSecretSize)
-	for len(line) <= api.MaxSecretSize {
-		switch r, _, err := in.ReadRune(); {
-		case err != nil:
-			return nil, err
-		case r == ctrlC || r == ctrlD:
-			return nil, context.Canceled
-		case (r == '\r' || r == '\n') && in.Buffered() > 1:
-			return nil, errors.New("the prompt accepts only one line. Pass longer values on standard input")
-		case r == '\r' || r == '\n':
-			return []byte(string(line)), nil
-		case r == backspace || r == '\b':
-			line = line[:max(0, len(line)-1)]
-		case r == ctrlU:
-			line = nil
-		default:
-			line = append(line, r)
-		}
-	}
-	return []byte(string(line)), nil
 }
 
 // changeSecret submits a change to a secret and waits for the affected jobs to roll out the new value.

@@ -5,12 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/signal"
-	"slices"
-	"strconv"
-	"strings"
-	"sync/atomic"
-	"syscall"
 
 	"golang.org/x/term"
 
@@ -22,9 +16,6 @@ import (
 // means the command could not be started and 127 means it was not found. All other codes are passed through from the
 // command.
 const exitExec = 125
-
-// maxSignals is the number of interrupts after which `cube task exec` exits without waiting for the remote command.
-const maxSignals = 3
 
 // execFlags holds the flags for 'cube task exec'.
 type execFlags struct {
@@ -94,69 +85,6 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 	}
 }
 
-// instanceFor selects the instance to run the command in.
-func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name string,
-	instance int) (*api.Allocation, error) {
-	job, task := splitName(name)
-	status, _, err := cluster.Job(ctx, job, api.Query{})
-	if err == nil {
-		status, err = status.OnlyTask(task)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if len(status.Job.Tasks) > 1 && task == "" {
-		var names []string
-		for _, t := range status.Job.Tasks {
-			names = append(names, job+"/"+t.Name)
-		}
-		return nil, api.Errorf(api.CodeAmbiguous, "the job has multiple tasks. Choose one of: %s",
-			strings.Join(names, ", "))
-	}
-	running := slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
-		return a.Phase != api.PhaseRunning
-	})
-	// After an update, an old instance can still be shutting down. Only use that instance if no other instance is
-	// running.
-	slices.SortStableFunc(running, func(a, b *api.Allocation) int {
-		switch {
-		case (a.Desired == api.DesiredRun) == (b.Desired == api.DesiredRun):
-			return a.Slot - b.Slot
-		case a.Desired == api.DesiredRun:
-			return -1
-		}
-		return 1
-	})
-	if instance < 0 {
-		if len(running) == 0 {
-			return nil, api.Errorf(api.CodeConflict, "no instances are running. To see why, run 'cube task status %s'",
-				s.hintName(name))
-		}
-		if n := len(running); n > 1 {
-			fmt.Fprintf(s.Stderr, "Using %s on %s (%d instances are running)\n", printable(running[0].Name),
-				printable(running[0].NodeName), n)
-		}
-		return running[0], nil
-	}
-	inSlot := func(a *api.Allocation) bool { return a.Slot == instance }
-	if i := slices.IndexFunc(running, inSlot); i >= 0 {
-		return running[i], nil
-	}
-	if i := slices.IndexFunc(status.Allocations, inSlot); i >= 0 {
-		return nil, api.Errorf(api.CodeConflict, "instance %d is not running: it is %s", instance,
-			status.Allocations[i].Phase)
-	}
-	var slots []string
-	for _, a := range running {
-		slots = append(slots, strconv.Itoa(a.Slot))
-	}
-	if len(slots) == 0 {
-		return nil, api.Errorf(api.CodeNotFound, "instance %d not found. No instances are running", instance)
-	}
-	return nil, api.Errorf(api.CodeNotFound, "instance %d not found. Running instances: %s", instance,
-		api.FirstOf(slots, 10))
-}
-
 // exec runs the command and connects its streams. It restores the terminal before it returns.
 func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocation, o *execFlags,
 	args []string) (code int, err error) {
@@ -215,57 +143,4 @@ func sizeOf(terminal *os.File) api.WindowSize {
 		return api.WindowSize{}
 	}
 	return api.WindowSize{Rows: uint16(rows), Columns: uint16(columns)}
-}
-
-// signalRelay forwards signals and window resizes to the remote command. If the node can't keep up, events are dropped,
-// but the latest window size is always kept.
-type signalRelay struct {
-	signals chan syscall.Signal
-	sizes   chan api.WindowSize
-	started atomic.Bool // the command has been started
-}
-
-// relaySignals forwards signals to the remote command until stop is called. The returned context is canceled when the
-// CLI itself should exit, for example because the command hasn't started yet or keeps ignoring interrupts.
-func relaySignals(parent context.Context, terminal *os.File, tty bool) (ctx context.Context, p *signalRelay,
-	stop func()) {
-	ctx, cancel := context.WithCancel(parent)
-	p = &signalRelay{signals: make(chan syscall.Signal, maxSignals), sizes: make(chan api.WindowSize, 1)}
-	got := make(chan os.Signal, 16)
-	signal.Notify(got, forwardedSignals()...)
-	resized := resizeEvents(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for received := 0; ; {
-			select {
-			case <-resized:
-				if tty {
-					p.resize(sizeOf(terminal))
-				}
-			case n := <-got:
-				switch n {
-				case syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP:
-					if received++; received >= maxSignals || tty || !p.started.Load() {
-						cancel()
-					}
-				}
-				select {
-				case p.signals <- n.(syscall.Signal):
-				default:
-				}
-			case <-ctx.Done():
-				return
-			}
-		}
-	}()
-	return ctx, p, func() { signal.Stop(got); cancel(); <-done }
-}
-
-func (p *signalRelay) resize(size api.WindowSize) {
-	select {
-	case <-p.sizes:
-	default:
-	}
-	p.sizes <- size // The send can't block because we just drained the channel and there are no other senders.
 }

@@ -227,102 +227,39 @@ func indented(lines []string) string {
 	return b.String()
 }
 
-// runMonitor waits for submitted jobs to be running. If they fail to start, it prints troubleshooting information.
-type runMonitor struct {
-	*monitor
-	jobs      map[string]*runCondition
-	explained map[string]string // last placement failure printed for each job
-	secret    string            // see runFlags
-	advised   bool              // adviseOnSecret has printed its advice
+// condition is what a monitor waits for, such as all instances of a job being healthy. It does not do I/O or read the
+// clock. It is not safe for concurrent use.
+type condition interface {
+	// observe updates the condition with the result of a job query. status is nil if err is set.
+	observe(status *api.JobStatus, err error, now time.Time)
+	// lines returns the instances to show, in order.
+	lines() []instanceLine
+	check(now time.Time) outcome
+	// timedOut returns the outcome to report if the wait times out.
+	timedOut() outcome
 }
 
-func newRunMonitor(s *session, cluster api.Cluster, o *runFlags) *runMonitor {
-	return &runMonitor{monitor: newMonitor(s, cluster, o.timeout, o.verbose), jobs: map[string]*runCondition{},
-		explained: map[string]string{}, secret: o.secret}
+// outcome is the result of checking a condition.
+type outcome struct {
+	state       conditionState
+	summary     string    // summary starts with a lowercase letter. It is empty until the condition is resolved.
+	reasons     []string  // reasons explains why the condition is not met. The strings are safe to print.
+	recheckAt   time.Time // when to check again if nothing changes; zero means never
+	hasDeadline bool      // true if the wait is bounded by a deployment's deadline
 }
 
-// add adds a job to wait for.
-func (m *runMonitor) add(j api.RegisteredJob, untilDone bool) {
-	c := newRunCondition(j, m.Now())
-	c.untilDone = untilDone
-	c.hintName = m.hintName(j.Name)
-	m.jobs[j.Name] = c
+type conditionState int
+
+const (
+	waiting conditionState = iota
+	met
+	unmet // the condition is unlikely to ever be met
+)
+
+func metOutcome(format string, args ...any) outcome {
+	return outcome{state: met, summary: fmt.Sprintf(format, args...)}
 }
 
-// run waits for all jobs.
-func (m *runMonitor) run(ctx context.Context) error {
-	conditions := map[string]condition{}
-	for name, c := range m.jobs {
-		conditions[name] = c
-	}
-	detached := fmt.Sprintf("Detached. To check the job, run 'cube task status %s'", m.hintName(sortedKeys(m.jobs)[0]))
-	return m.report(m.wait(ctx, conditions, m.onUpdate), detached)
-}
-
-// waitForRun blocks until the submitted jobs are running.
-func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlags, registered *api.Registered) error {
-	ctx, stop := s.Interrupt(ctx)
-	defer stop()
-	m := newRunMonitor(s, cluster, o)
-	for _, j := range registered.Jobs {
-		m.add(j, false)
-		m.jobs[j.Name].reverts = o.secret != ""
-		id := format{verbose: o.verbose}.id(j.Evaluation)
-		text := fmt.Sprintf("Submitted job %q version %d (evaluation %s)", j.Name, j.Version, id)
-		if !j.Changed {
-			text = fmt.Sprintf("No changes: job %q is at version %d", j.Name, j.Version)
-		}
-		m.screen.log(true, text)
-	}
-	if len(m.jobs) == 0 {
-		m.screen.log(true, "Nothing to run: the file defines no tasks")
-		return nil
-	}
-	err := m.run(ctx)
-	if err != nil {
-		m.troubleshoot(ctx)
-	} else if o.showAddresses && ctx.Err() == nil {
-		m.printAddresses(ctx)
-	}
-	return err
-}
-
-// onUpdate prints new placement failures for the job and checks whether the cluster has any nodes.
-func (m *runMonitor) onUpdate(ctx context.Context, job string) {
-	c := m.jobs[job]
-	m.adviseOnSecret(c)
-	if c.status == nil || c.status.Job.Version != c.version || c.status.Evaluation == nil {
-		return
-	}
-	e := c.status.Evaluation
-	c.noNodes = e.Status == api.EvalBlocked && sawNoNodes(e.Explanations) && m.noNodes(ctx)
-	if e.Status != api.EvalBlocked {
-		return
-	}
-	lines := explainAll(e.Explanations)
-	text := strings.Join(lines, "\n")
-	if text == "" || m.explained[job] == text {
-		return
-	}
-	m.explained[job] = text
-	for _, line := range lines {
-		m.screen.log(false, line)
-		m.printed[line] = true
-	}
-}
-
-// sawNoNodes reports whether the scheduler found no nodes at all.
-func sawNoNodes(explanations []api.Explanation) bool {
-	for _, e := range explanations {
-		if e.Placed < e.Wanted && e.Nodes == 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// noNodes reports whether the cluster has no nodes.
-func (m *runMonitor) noNodes(ctx context.Context) bool {
-	nodes, _, err := m.cluster.ListNodes(ctx, api.Query{})
-	return err == nil && len(nodes) == 0
+func unmetOutcome(summary string, reasons ...string) outcome {
+	return outcome{state: unmet, summary: summary, reasons: reasons}
 }

@@ -92,6 +92,3 @@ func decodeNode(n *memberlist.Node) (m api.Member, incarnation uint64, err error
 }
 
 func memberName(m api.Member) string { return string(m.Role) + ":" + m.ID }
-
-// otherCluster reports whether a and b identify different clusters. An empty ID matches any cluster.
-func otherCluster(a, b string) bool { return a != "" && b != "" && a != b }

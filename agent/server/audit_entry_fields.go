@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"regexp"
 	"strings"
@@ -138,4 +139,19 @@ var credentialPattern = regexp.MustCompile(`(cube_|cube1-\w{20,}-)[\w-]{16,}`)
 
 func auditText(text string, limit int) string {
 	return api.Shorten(credentialPattern.ReplaceAllString(text, "${1}(redacted)"), limit)
+}
+
+// recordExec records the program name in the audit log, but not its arguments or environment, which often contain
+// passwords.
+func (s *Server) recordExec(ctx context.Context, row api.AllocationRow, r api.ExecRequest) error {
+	request := api.AuditFrom(ctx)
+	if request == nil {
+		return nil
+	}
+	program, _, _ := strings.Cut(r.Command[0], " ") // in case the whole command line was quoted
+	program, _, _ = strings.Cut(program, "=")
+	e := *request
+	e.Object = api.InstanceName(row.Job, row.Task, row.Slot)
+	e.Detail = auditFields("node", s.machine.Snapshot().NodeName(row.Node), "program", program, "part", r.Part)
+	return s.RecordAccess(ctx, e)
 }

@@ -3,7 +3,10 @@ package server
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
+
+	"cube/fsm"
 
 	"cube/api"
 	"cube/jobspec"
@@ -75,4 +78,16 @@ func (s *Server) ValidateJobs(ctx context.Context, sub api.Submission) (*api.Val
 		v.Jobs = append(v.Jobs, j.Redacted())
 	}
 	return v, nil
+}
+
+// checkNodeAccess rejects jobs that are not allowed to run on any node. It only provides an early error: the scheduler
+// and the clients enforce the nodes' allowlists.
+func checkNodeAccess(snapshot *fsm.Snapshot, jobs ...*api.Job) error {
+	for _, j := range jobs {
+		var field *api.FieldError
+		if errors.As(j.CheckNodeAccess(snapshot.Nodes()), &field) {
+			return errorInFile(api.CodeForbidden, j, field)
+		}
+	}
+	return nil
 }

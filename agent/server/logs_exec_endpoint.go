@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"io"
-	"strings"
 
 	"cube/api"
 )
@@ -66,19 +65,4 @@ func (s *Server) Exec(ctx context.Context, id string, r api.ExecRequest) (io.Rea
 		return nil, err
 	}
 	return worker.Exec(ctx, row.ID, r)
-}
-
-// recordExec records the program name in the audit log, but not its arguments or environment, which often contain
-// passwords.
-func (s *Server) recordExec(ctx context.Context, row api.AllocationRow, r api.ExecRequest) error {
-	request := api.AuditFrom(ctx)
-	if request == nil {
-		return nil
-	}
-	program, _, _ := strings.Cut(r.Command[0], " ") // in case the whole command line was quoted
-	program, _, _ = strings.Cut(program, "=")
-	e := *request
-	e.Object = api.InstanceName(row.Job, row.Task, row.Slot)
-	e.Detail = auditFields("node", s.machine.Snapshot().NodeName(row.Node), "program", program, "part", r.Part)
-	return s.RecordAccess(ctx, e)
 }

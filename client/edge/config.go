@@ -3,10 +3,7 @@
 package edge
 
 import (
-	"fmt"
 	"net/netip"
-	"os"
-	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -50,14 +47,4 @@ type IngressSettings struct {
 	HTTPSPort      int    // like HTTPPort, but defaults to 443
 	TrustedProxies []netip.Prefix
 	ProxyProtocol  bool // connections from TrustedProxies start with a PROXY protocol header
-}
-
-// buildID identifies a binary. Hashing the file would slow down every start, so a cheaper ID is used. At worst, the
-// process is replaced unnecessarily, which is harmless.
-func buildID(executable string) (string, error) {
-	info, err := os.Stat(executable)
-	if err != nil {
-		return "", err
-	}
-	return fmt.Sprint(info.Sys().(*syscall.Stat_t).Ino, info.Size(), info.ModTime().UnixNano()), nil
 }

@@ -86,15 +86,3 @@ func startWithoutNewPrivileges(cmd *exec.Cmd) error {
 	}()
 	return <-started
 }
-
-// runtimeEnv returns the environment variables that the process inherits. All others are dropped because they may
-// contain tokens and invitations.
-func runtimeEnv() []string {
-	env := []string{} // nil would make the process inherit all variables
-	for _, name := range []string{"GOGC", "GOMAXPROCS", "GOMEMLIMIT", "GODEBUG", "TZ"} {
-		if value, ok := os.LookupEnv(name); ok {
-			env = append(env, name+"="+value)
-		}
-	}
-	return env
-}

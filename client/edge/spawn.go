@@ -114,13 +114,3 @@ func bindControl(dir string) (*os.File, error) {
 	}
 	return f, nil
 }
-
-// raiseFileLimit raises the process's file descriptor limit to the kernel's default maximum, since each proxied
-// connection needs at least two. If the agent lacks permission, the process keeps the agent's hard limit.
-func raiseFileLimit(pid int) {
-	const wanted = 1 << 20
-	var limit unix.Rlimit
-	if unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &limit) == nil && limit.Max < wanted {
-		_ = unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: wanted, Max: wanted}, nil)
-	}
-}

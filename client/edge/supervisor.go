@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"reflect"
-	"strings"
 	"sync"
 	"time"
 
@@ -147,59 +144,6 @@ func (s *Supervisor) Close() {
 func (s *Supervisor) remove() error {
 	_, err := Stop(s.cfg.Dir)
 	return errors.Join(err, s.releaseBlock(), os.RemoveAll(filepath.Join(s.cfg.Dir, tableFile)))
-}
-
-// ensureProcess starts a process unless an up-to-date one is running. If the start fails, any outdated process keeps
-// serving.
-func (s *Supervisor) ensureProcess(ctx context.Context) {
-	s.updating.Lock()
-	defer s.updating.Unlock()
-	s.mu.Lock()
-	old, table, oldProblem := s.status, s.table, s.startProblem
-	s.mu.Unlock()
-	in := startup{Settings: s.cfg.Settings, Build: s.build, Block: s.claimBlock(), Table: table}
-	var err error
-	problem := "the edge process failed to start"
-	switch {
-	case s.current == nil && !in.Block.IsValid() && !s.cfg.Ingress.Enabled: // there is nothing to serve
-	case s.current == nil:
-		err = s.start(ctx, in, s.listeners)
-	case old.Build != s.build || !reflect.DeepEqual(old.Settings, s.cfg.Settings) ||
-		in.Block.IsValid() && !in.Block.Contains(old.DNS):
-		problem = "the edge process will keep its old version and settings until the agent restarts, because its " +
-			"replacement failed to start"
-		in.RequireNames = old.DNS.IsValid()
-		err = s.replace(ctx, in)
-	}
-	if err == nil {
-		problem = ""
-	} else if problem = fmt.Sprintf("%s: %v. See %s", problem, err, s.LogPath()); problem != oldProblem {
-		s.log.Error(problem)
-	}
-	s.change(func() {
-		s.startProblem = problem
-		s.running = s.current != nil
-	})
-	s.resubscribed.Notify()
-}
-
-// replace starts a process that shares the listening sockets of the current one.
-func (s *Supervisor) replace(ctx context.Context, in startup) error {
-	if in.RequireNames && !in.Block.IsValid() {
-		return errors.New("no addresses are available for service names")
-	}
-	running := socketFiles{}
-	defer running.close()
-	if err := fetchSockets(s.cfg.Dir, running); err != nil {
-		return err
-	}
-	all := maps.Clone(s.listeners)
-	for key, f := range running {
-		if name, _, _ := strings.Cut(key, " "); name != schemeHTTP && name != schemeHTTPS {
-			all[key] = f
-		}
-	}
-	return s.start(ctx, in, all)
 }
 
 func (s *Supervisor) start(ctx context.Context, in startup, listeners socketFiles) error {

@@ -47,3 +47,19 @@ func (read SecretReader) in(namespace, name string) ([]byte, error) {
 	}
 	return read(api.QualifiedName(namespace, bare))
 }
+
+// Unusable returns why the named custom certificate can't be used for a host, or "" if it can. If host is "", only the
+// certificate itself is checked.
+func Unusable(snapshot *fsm.Snapshot, clusterKey *seal.Key, name, host string, now time.Time) api.Reason {
+	switch c := snapshot.CustomCertificate(name); {
+	case c == nil:
+		return api.NewReason(api.ReasonCertificateUnknown, name)
+	case !readable(clusterKey, customLabel+name, c.SealedKey):
+		return api.NewReason(api.ReasonCertificateLost, name)
+	case host != "" && !c.Covers(host):
+		return api.NewReason(api.ReasonHostNotCovered, name, host, api.FirstOf(c.Hosts, 5))
+	case now.After(c.NotAfter):
+		return api.NewReason(api.ReasonCertificateExpired, name, c.NotAfter.Format(time.DateOnly))
+	}
+	return ""
+}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"strings"
 	"time"
 
 	"cube/api"
@@ -43,21 +42,6 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 		return x.sendToService(out)
 	}
 	return res, err
-}
-
-// followRename switches to the latest version of the route if it now points to another task of the same job. This
-// happens if the task is renamed while the request is in progress.
-func (x *exchange) followRename() bool {
-	latest, _ := x.proxy.currentRoutes().match(canonicalHost(x.in.Host), x.in.URL.Path)
-	if latest == nil || latest.Pattern() != x.route.Pattern() {
-		return false
-	}
-	oldTask, oldJob, _ := strings.Cut(x.route.Service, ".")
-	if task, job, _ := strings.Cut(latest.Service, "."); job != oldJob || task == oldTask {
-		return false
-	}
-	x.route = latest
-	return true
 }
 
 func (x *exchange) sendToService(out *http.Request) (*http.Response, error) {

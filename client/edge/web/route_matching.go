@@ -109,3 +109,18 @@ func wildcardFor(host string) string {
 	}
 	return ""
 }
+
+// followRename switches to the latest version of the route if it now points to another task of the same job. This
+// happens if the task is renamed while the request is in progress.
+func (x *exchange) followRename() bool {
+	latest, _ := x.proxy.currentRoutes().match(canonicalHost(x.in.Host), x.in.URL.Path)
+	if latest == nil || latest.Pattern() != x.route.Pattern() {
+		return false
+	}
+	oldTask, oldJob, _ := strings.Cut(x.route.Service, ".")
+	if task, job, _ := strings.Cut(latest.Service, "."); job != oldJob || task == oldTask {
+		return false
+	}
+	x.route = latest
+	return true
+}

@@ -20,8 +20,6 @@ import (
 // listenInterval is how often to retry a port that couldn't be opened.
 const listenInterval = time.Second
 
-var errNotAllowed = errors.New("the address is not allowed by the port's 'from' setting")
-
 // ExposeConfig describes how to open exposed ports.
 type ExposeConfig struct {
 	Sockets   Sockets
@@ -91,29 +89,6 @@ type exposer struct {
 type exposedPort struct {
 	socket io.Closer
 	rule   atomic.Pointer[portRule] // can change while the socket stays open
-}
-
-type portRule struct {
-	target
-	from          []netip.Prefix
-	proxyProtocol bool
-}
-
-func newPortRule(spec api.IngressPort) *portRule {
-	r := &portRule{target: target{service: spec.Service, label: spec.Port, udp: spec.UDP},
-		proxyProtocol: spec.ProxyProtocol}
-	for _, text := range spec.From {
-		network, _ := netip.ParsePrefix(text) // An invalid network matches nothing.
-		r.from = append(r.from, network)
-	}
-	return r
-}
-
-func (r *portRule) check(client netip.Addr) error {
-	if len(r.from) > 0 && !contains(r.from, client) {
-		return errNotAllowed
-	}
-	return nil
 }
 
 func (e *exposer) reconcile(wanted []api.IngressPort) (failed map[string]string) {

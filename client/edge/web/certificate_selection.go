@@ -3,7 +3,6 @@ package web
 import (
 	"crypto/tls"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -12,8 +11,6 @@ import (
 
 	"cube/api"
 )
-
-const challengePath = "/.well-known/acme-challenge/"
 
 // certificateIndex indexes certificates and ACME challenges by host.
 type certificateIndex struct {
@@ -64,19 +61,6 @@ func (index *certificateIndex) find(host string) *certificate {
 func (index *certificateIndex) covers(serverName, host string) bool {
 	c := index.find(host)
 	return c != nil && (serverName == host || c == index.find(canonicalHost(serverName)))
-}
-
-// keyAuthorization returns the response to an HTTP-01 challenge, or "". Unknown tokens are routed like any other path,
-// since an instance may run its own ACME client.
-func (index *certificateIndex) keyAuthorization(host, path string) string {
-	if token, ok := strings.CutPrefix(path, challengePath); ok {
-		for _, c := range index.source.Challenges {
-			if c.Host == host && c.Token == token {
-				return c.KeyAuthorization
-			}
-		}
-	}
-	return ""
 }
 
 func (p *Proxy) certificateFor(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {

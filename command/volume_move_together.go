@@ -1,0 +1,47 @@
+package command
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"cube/api"
+)
+
+// checkMovedTogether returns an error if a running instance would end up with its volumes on different nodes.
+func checkMovedTogether(ctx context.Context, cluster api.Cluster, r api.VolumeMoveRequest, names []string) error {
+	all, _, err := cluster.ListVolumes(ctx, api.Query{})
+	if err != nil {
+		return err
+	}
+	moving := map[string]bool{} // allocation IDs
+	for _, name := range names {
+		if !slices.ContainsFunc(all, func(v *api.VolumeView) bool { return v.Name == name }) {
+			return api.Errorf(api.CodeNotFound, "volume %.80q not found", name)
+		}
+	}
+	for _, v := range all {
+		from := v.NodeName != r.To && (v.NodeName == r.From || strings.HasPrefix(v.NodeID, r.From))
+		for _, c := range v.Claims {
+			if from && slices.Contains(names, v.Name) && c.Access != api.AccessMultiReader {
+				moving[c.Allocation] = true
+			}
+		}
+	}
+	return leftBehind(all, moving, r.To, names)
+}
+
+// leftBehind returns an error if any allocation being moved writes to a volume that is not part of the move.
+func leftBehind(all []*api.VolumeView, moving map[string]bool, to string, names []string) error {
+	for _, v := range all {
+		stays := !slices.Contains(names, v.Name) && !v.Shared && v.Move == nil
+		for _, c := range v.Claims {
+			if stays && moving[c.Allocation] && c.Access != api.AccessMultiReader {
+				return api.Errorf(api.CodeConflict, "%s also writes to volume %s. To move the volumes together, run "+
+					"'cube volume move -from %s -to %s %s %s'", c.Name, v.Name, v.NodeName, to,
+					strings.Join(names, " "), v.Name)
+			}
+		}
+	}
+	return nil
+}

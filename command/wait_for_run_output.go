@@ -1,0 +1,109 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"cube/api"
+)
+
+// runMonitor waits for submitted jobs to be running. If they fail to start, it prints troubleshooting information.
+type runMonitor struct {
+	*monitor
+	jobs      map[string]*runCondition
+	explained map[string]string // last placement failure printed for each job
+	secret    string            // see runFlags
+	advised   bool              // adviseOnSecret has printed its advice
+}
+
+func newRunMonitor(s *session, cluster api.Cluster, o *runFlags) *runMonitor {
+	return &runMonitor{monitor: newMonitor(s, cluster, o.timeout, o.verbose), jobs: map[string]*runCondition{},
+		explained: map[string]string{}, secret: o.secret}
+}
+
+// add adds a job to wait for.
+func (m *runMonitor) add(j api.RegisteredJob, untilDone bool) {
+	c := newRunCondition(j, m.Now())
+	c.untilDone = untilDone
+	c.hintName = m.hintName(j.Name)
+	m.jobs[j.Name] = c
+}
+
+// run waits for all jobs.
+func (m *runMonitor) run(ctx context.Context) error {
+	conditions := map[string]condition{}
+	for name, c := range m.jobs {
+		conditions[name] = c
+	}
+	detached := fmt.Sprintf("Detached. To check the job, run 'cube task status %s'", m.hintName(sortedKeys(m.jobs)[0]))
+	return m.report(m.wait(ctx, conditions, m.onUpdate), detached)
+}
+
+// waitForRun blocks until the submitted jobs are running.
+func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlags, registered *api.Registered) error {
+	ctx, stop := s.Interrupt(ctx)
+	defer stop()
+	m := newRunMonitor(s, cluster, o)
+	for _, j := range registered.Jobs {
+		m.add(j, false)
+		m.jobs[j.Name].reverts = o.secret != ""
+		id := format{verbose: o.verbose}.id(j.Evaluation)
+		text := fmt.Sprintf("Submitted job %q version %d (evaluation %s)", j.Name, j.Version, id)
+		if !j.Changed {
+			text = fmt.Sprintf("No changes: job %q is at version %d", j.Name, j.Version)
+		}
+		m.screen.log(true, text)
+	}
+	if len(m.jobs) == 0 {
+		m.screen.log(true, "Nothing to run: the file defines no tasks")
+		return nil
+	}
+	err := m.run(ctx)
+	if err != nil {
+		m.troubleshoot(ctx)
+	} else if o.showAddresses && ctx.Err() == nil {
+		m.printAddresses(ctx)
+	}
+	return err
+}
+
+// onUpdate prints new placement failures for the job and checks whether the cluster has any nodes.
+func (m *runMonitor) onUpdate(ctx context.Context, job string) {
+	c := m.jobs[job]
+	m.adviseOnSecret(c)
+	if c.status == nil || c.status.Job.Version != c.version || c.status.Evaluation == nil {
+		return
+	}
+	e := c.status.Evaluation
+	c.noNodes = e.Status == api.EvalBlocked && sawNoNodes(e.Explanations) && m.noNodes(ctx)
+	if e.Status != api.EvalBlocked {
+		return
+	}
+	lines := explainAll(e.Explanations)
+	text := strings.Join(lines, "\n")
+	if text == "" || m.explained[job] == text {
+		return
+	}
+	m.explained[job] = text
+	for _, line := range lines {
+		m.screen.log(false, line)
+		m.printed[line] = true
+	}
+}
+
+// sawNoNodes reports whether the scheduler found no nodes at all.
+func sawNoNodes(explanations []api.Explanation) bool {
+	for _, e := range explanations {
+		if e.Placed < e.Wanted && e.Nodes == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// noNodes reports whether the cluster has no nodes.
+func (m *runMonitor) noNodes(ctx context.Context) bool {
+	nodes, _, err := m.cluster.ListNodes(ctx, api.Query{})
+	return err == nil && len(nodes) == 0
+}
