@@ -119,8 +119,8 @@ internal/bench/watch       api internal/bench/cluster internal/bench/process int
                            internal/signal
 internal/bench/cluster     agent api/rest internal/bench/process
 internal/bench/load        api api/rest
-internal/bench/scale       api api/rest internal/bench/cluster internal/bench/fleet internal/bench/load
-                           internal/bench/process internal/bench/result internal/identity
+internal/bench/scale       agent/server/sessions api api/rest internal/bench/cluster internal/bench/fleet
+                           internal/bench/load internal/bench/process internal/bench/result internal/identity
 internal/bench/fleet       agent agent/join api api/rest client client/driver client/driver/fake
                            internal/bench/process internal/identity internal/signal internal/version
 internal/bench             agent api api/rest client/driver client/driver/fake internal/bench/ci

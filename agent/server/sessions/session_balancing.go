@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// offloadThreshold is the number of connected nodes at which the leader starts redirecting its nodes to the
+	// OffloadThreshold is the number of connected nodes at which the leader starts redirecting its nodes to the
 	// followers. Below that, serving nodes costs the leader very little, and a node may well be on the same machine.
-	offloadThreshold = 300
+	OffloadThreshold = 300
 	// OffloadDelay is how long to wait after an election before moving sessions away from the leader.
 	OffloadDelay = 5 * time.Second
 )
@@ -26,7 +26,7 @@ func (d *Directory) fairShare(now time.Time) (share float64, offloadLeader bool)
 			others++
 		}
 	}
-	if others > 0 && d.sessions >= offloadThreshold && now.Sub(d.start) >= OffloadDelay {
+	if others > 0 && d.sessions >= OffloadThreshold && now.Sub(d.start) >= OffloadDelay {
 		return float64(d.sessions) / float64(others), true
 	}
 	return float64(d.sessions) / float64(max(1, live)), false

@@ -131,22 +131,22 @@ func TestLeaderHasNoSessions(t *testing.T) {
 	report := func(server string, seq uint64, up []api.NodeSession, second int) *api.SessionAnswer {
 		return d.Report(&api.SessionReport{Server: server, Boot: 1, Seq: seq, Full: seq == 1, Up: up}, at(second))
 	}
-	if got := report("a", 1, many("a", offloadThreshold), 6); got.None {
+	if got := report("a", 1, many("a", OffloadThreshold), 6); got.None {
 		t.Error("a single server should keep its sessions")
 	}
-	report("b", 1, many("b", offloadThreshold), 6)
-	report("c", 1, many("c", offloadThreshold), 6)
-	if got := report("a", 2, nil, 7); !got.None || got.Share != 1.5*offloadThreshold {
+	report("b", 1, many("b", OffloadThreshold), 6)
+	report("c", 1, many("c", OffloadThreshold), 6)
+	if got := report("a", 2, nil, 7); !got.None || got.Share != 1.5*OffloadThreshold {
 		t.Errorf("the leader got %+v", got)
 	}
-	if got := report("b", 2, nil, 7); got.None || got.Share != 1.5*offloadThreshold {
+	if got := report("b", 2, nil, 7); got.None || got.Share != 1.5*OffloadThreshold {
 		t.Errorf("a follower got %+v", got)
 	}
 	if got := report("a", 3, nil, 20); got.None { // the others no longer report
 		t.Errorf("the last server got %+v", got)
 	}
 	d = NewDirectory("a", at(0))
-	report("b", 1, many("b", offloadThreshold), 1)
+	report("b", 1, many("b", OffloadThreshold), 1)
 	if got := report("a", 1, nil, 1); got.None {
 		t.Error("a new leader should keep its sessions for a while")
 	}

@@ -43,6 +43,9 @@ func (b Burst) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
+	if err := s.withTimeout(ctx, s.awaitOffload); err != nil {
+		return nil, err
+	}
 	r := result.New(b.Name)
 	for name, v := range map[string]any{"jobs": b.Jobs, "count": b.Count, "nodes": cfg.Nodes,
 		"servers": cfg.Cluster.Servers, "classes": cfg.Classes, "concurrency": cfg.Concurrency} {

@@ -19,8 +19,7 @@ func Reconnect(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	// Give the leader time to hand its nodes over to the followers.
-	if err := sleep(ctx, reconnectTarget); err != nil {
+	if err := s.withTimeout(ctx, s.awaitOffload); err != nil {
 		return nil, err
 	}
 	if err := s.findLeader(ctx); err != nil {
@@ -49,22 +48,22 @@ func Reconnect(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	return r, err
 }
 
-// awaitSessions waits until all nodes are connected to servers other than the dead one, and returns the Raft term.
-func (s *testbed) awaitSessions(ctx context.Context, dead int) (term float64, err error) {
+// awaitSessions waits until all nodes are connected to servers other than except, and returns the Raft term.
+func (s *testbed) awaitSessions(ctx context.Context, except int) (term float64, err error) {
 	for ; err == nil; err = sleep(ctx, 100*time.Millisecond) {
-		sessions := 0
+		connected := 0
 		for i := range s.c.Size() {
-			if i == dead {
+			if i == except {
 				continue
 			}
 			m, err := s.c.Metrics(ctx, i)
 			if err != nil {
 				return 0, err
 			}
-			sessions += int(m["cube_server_sessions"])
+			connected += int(m["cube_server_sessions"])
 			term = max(term, m["cube_raft_term"])
 		}
-		if sessions >= s.cfg.Nodes {
+		if connected >= s.cfg.Nodes {
 			break
 		}
 	}

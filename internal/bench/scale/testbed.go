@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"cube/agent/server/sessions"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/bench/cluster"
@@ -137,6 +138,16 @@ func (s *testbed) awaitNodes(ctx context.Context, want int) error {
 				fmt.Errorf("%d of %d nodes are ready: %w", ready, want, errors.Join(ctx.Err(), err)))
 		}
 	}
+}
+
+// awaitOffload waits until the leader of a large cluster has redirected its nodes to the followers. This happens once,
+// shortly after the nodes join, and the TLS handshakes would otherwise distort the measurement.
+func (s *testbed) awaitOffload(ctx context.Context) error {
+	if s.c.Size() == 1 || s.cfg.Nodes < sessions.OffloadThreshold {
+		return nil
+	}
+	_, err := s.awaitSessions(ctx, s.leader)
+	return err
 }
 
 // cancelOnFleetExit calls cancel if a fleet exits. Call the returned function to stop watching.
