@@ -141,11 +141,7 @@ func (h *history) happen(t *rapid.T) {
 		w.PutJob(&j)
 	case event == 4:
 		n := drawNode(t, rapid.IntRange(0, 6).Draw(t, "which"))
-		for _, row := range live {
-			if row.Node == n.ID {
-				w.Report(row.ID, api.PhaseLost, api.FailureNone)
-			}
-		}
+		h.loseInstances(n.ID)
 		w.PutNode(n)
 	case event == 5 && rapid.Bool().Draw(t, "node changes"):
 		h.changeNode(t)
@@ -185,6 +181,9 @@ func (h *history) changeNode(t *rapid.T) {
 	switch rapid.IntRange(0, 6).Draw(t, "what") {
 	case 0:
 		changed.Status = other.Status
+		if changed.Status == api.NodeDown {
+			h.loseInstances(changed.ID)
+		}
 	case 1:
 		changed.Ineligible, changed.Drain = !changed.Ineligible, nil
 		if stage := rapid.SampledFrom([]api.DrainStage{"", api.DrainMoving, api.DrainMoving, api.DrainForced,
@@ -203,17 +202,23 @@ func (h *history) changeNode(t *rapid.T) {
 	case 5:
 		changed.Resources = changed.Resources.Add(other.Resources) // resources only grow, so the instances still fit
 	case 6:
-		for _, name := range jobNames {
-			for row := range h.world.Allocations(name) {
-				if row.Node == changed.ID {
-					h.world.Report(row.ID, api.PhaseLost, api.FailureNone)
-				}
-			}
-		}
+		h.loseInstances(changed.ID)
 		h.world.RemoveNode(changed.ID)
 		return
 	}
 	h.world.PutNode(&changed)
+}
+
+// loseInstances marks a node's instances as lost. The state machine does this in the same step in which the node goes
+// down, unless a task has a disconnect block. The tasks in this test have none.
+func (h *history) loseInstances(node string) {
+	for _, name := range jobNames {
+		for _, row := range slices.Collect(h.world.Allocations(name)) {
+			if row.Node == node {
+				h.world.Report(row.ID, api.PhaseLost, api.FailureNone)
+			}
+		}
+	}
 }
 
 // schedule creates a plan for all jobs, checks and applies it, and then checks the world.
