@@ -68,7 +68,7 @@ func (c *reconciler) makeRoom(r *request, slots []slot, e *api.Explanation) {
 	}
 	r.explainSlot(e, left[0])
 	c.preempt(r, len(left), func(i int) iter.Seq[int] { return r.forSlot(left[i]).feasibleNodes() }, e)
-	c.reclaimRoom(r.forSlot(left[0]))
+	c.unplaced = append(c.unplaced, r.forSlot(left[0]))
 }
 
 // vacantSlots returns the numbers of the slots that still have to be filled.

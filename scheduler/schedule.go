@@ -202,6 +202,7 @@ func (b *batch) process(e *api.Evaluation) api.JobPlan {
 		for _, t := range job.Tasks {
 			c.task(t)
 		}
+		c.reclaimRoom()
 	}
 	if c.result.WakeAt != 0 && c.result.Status == api.EvalComplete {
 		c.result.Status = api.EvalWaiting

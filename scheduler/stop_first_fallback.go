@@ -39,22 +39,30 @@ func (c *reconciler) freesRoomSoon(t *api.Task) bool {
 	return false
 }
 
-// reclaimRoom makes room for a missing instance of r's task by stopping outdated instances of the job's other tasks
+// reclaimRoom makes room for a missing instance of one task by stopping outdated instances of the job's other tasks
 // early. Normally, those instances keep running until their replacements are healthy. But the replacements may depend
 // on the missing instance, in which case the update would deadlock.
-func (c *reconciler) reclaimRoom(r *request) {
-	holders := c.optionalHolders(r)
-	if len(holders) == 0 || slices.ContainsFunc(c.job.Tasks, c.freesRoomSoon) {
+//
+// It must run after all tasks have been reconciled, so that it sees the replacements that this plan places. A
+// replacement that waits for the missing instance in a prestart hook never triggers another evaluation.
+func (c *reconciler) reclaimRoom() {
+	if len(c.unplaced) == 0 || c.full || slices.ContainsFunc(c.job.Tasks, c.freesRoomSoon) {
 		return
 	}
-	for node := range r.preemptible(c.view.everyNode()) {
-		free := c.view.free[node]
-		for n, row := range holders[node] {
-			if free = free.Add(row.Held); !r.task.Reserved().Fits(free) {
-				continue
+	for _, r := range c.unplaced {
+		holders := c.optionalHolders(r)
+		if len(holders) == 0 {
+			continue
+		}
+		r.count(c.rows, c.result.Placements)
+		for node := range r.preemptible(c.view.everyNode()) {
+			free := c.view.free[node]
+			for n, row := range holders[node] {
+				if free = free.Add(row.Held); r.task.Reserved().Fits(free) {
+					c.stopEarly(r, holders[node][:n+1])
+					return
+				}
 			}
-			c.stopEarly(r, holders[node][:n+1])
-			return
 		}
 	}
 }
@@ -71,13 +79,22 @@ func (c *reconciler) stopEarly(r *request, rows []*api.AllocationRow) {
 // excluded.
 func (c *reconciler) optionalHolders(r *request) (holders map[int][]*api.AllocationRow) {
 	d := c.state.Deployment(c.job.Name)
+	var replaced map[api.ID]bool // by this plan
+	for i := range c.result.Placements {
+		if p := &c.result.Placements[i]; p.Beside && p.Version == c.job.Version {
+			set(&replaced, p.Replaces, true)
+		}
+	}
 	for _, t := range c.job.Tasks {
 		if t == r.task || t.Update.Order != api.OrderAuto || t.StopsFirst(c.job.Type) != "" || d.OnHold(t.Name) {
 			continue
 		}
 		for _, rows := range c.heldSlots(t) {
 			in := c.occupants(rows)
-			if in.successor != nil && in.successor.Version == c.job.Version && in.holder.Version != c.job.Version {
+			if in.holder == nil || in.holder.Version == c.job.Version {
+				continue
+			}
+			if replaced[in.holder.ID] || in.successor != nil && in.successor.Version == c.job.Version {
 				set(&holders, in.holder.NodeOrdinal, append(holders[in.holder.NodeOrdinal], in.holder))
 			}
 		}
