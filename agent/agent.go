@@ -155,8 +155,10 @@ func (a *Agent) open() error {
 			NewImagePeer: rest.NewImagePeer, EncodeJob: rest.EncodeJob},
 		ImageStoreSize: a.cfg.Server.ImageStoreSize,
 		Policy: server.Policy{Algorithm: a.cfg.Server.Scheduler, Preempt: a.cfg.Server.Preempt,
-			Rebalance: a.cfg.Server.Rebalance}, RaftMultiplier: a.cfg.Server.RaftMultiplier,
-		GracePeriods: a.cfg.Server.GracePeriods, AfterApply: a.cfg.Server.AfterApply, Logger: a.logger.Named("server"),
+			Rebalance: a.cfg.Server.Rebalance, QuietHours: a.cfg.Server.QuietHours},
+		RaftMultiplier: a.cfg.Server.RaftMultiplier,
+		GracePeriods:   a.cfg.Server.GracePeriods, AfterApply: a.cfg.Server.AfterApply,
+		Logger: a.logger.Named("server"),
 	})
 	return err
 }

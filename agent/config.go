@@ -65,6 +65,7 @@ type ServerConfig struct {
 	Scheduler        string               // scheduling algorithm for jobs that do not set one
 	Preempt          []api.JobType        // job types that can preempt lower-priority instances
 	Rebalance        *api.RebalanceBudget // limits for automatic rebalancing; nil disables it
+	QuietHours       string               // weekly period without automatic rebalancing; may be empty
 	RaftMultiplier   int                  // multiplier for Raft's timeouts; 1 is suitable for a LAN
 	GracePeriods     server.GracePeriods  // how long a disconnected node has before it is marked as down
 	ImageStoreSize   int64                // bytes; 0 selects a default that depends on the disk

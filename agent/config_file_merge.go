@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2/gohcl"
 
+	"cube/agent/server"
 	"cube/api"
 	"cube/client/device"
 	"cube/client/volume"
@@ -73,7 +74,8 @@ func (c *Config) merge(path string, f *configFile) error {
 			"server.disconnect_after"); err != nil {
 			return err
 		}
-		if err := cmp.Or(s.Rebalance.apply(&c.Server, path), s.applyImageStoreSize(&c.Server, path)); err != nil {
+		if err := cmp.Or(s.Rebalance.apply(&c.Server, path), s.applyImageStoreSize(&c.Server, path),
+			s.applyQuietHours(&c.Server, path)); err != nil {
 			return err
 		}
 		if err := s.ACME.apply(&c.Server.ACME); err != nil {
@@ -174,6 +176,14 @@ func (f *imageGCFile) apply(c *ClientConfig, path string) error {
 	}
 	if f.Interval != nil && c.ImageGCInterval < time.Second {
 		return fmt.Errorf("%s: client.image_gc.interval must be at least 1s, got %q", path, *f.Interval)
+	}
+	return nil
+}
+
+func (s *serverFile) applyQuietHours(c *ServerConfig, path string) error {
+	set(&c.QuietHours, s.QuietHours)
+	if err := server.CheckQuietHours(c.QuietHours); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
 	}
 	return nil
 }

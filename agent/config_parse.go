@@ -44,6 +44,7 @@ type serverFile struct {
 	RaftMultiplier   *int     `hcl:"raft_multiplier"`
 	NodeGrace        *string  `hcl:"node_grace"`
 	DisconnectAfter  *string  `hcl:"disconnect_after"`
+	QuietHours       *string  `hcl:"quiet_hours"`
 	ImageStoreSize   *string  `hcl:"image_store_size"`
 
 	Rebalance *rebalanceFile `hcl:"rebalance,block"`

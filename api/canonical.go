@@ -65,6 +65,7 @@ func taskName(t *Task) string {
 }
 
 func (t *Task) canonicalize() {
+	t.Scale = t.Scale.canonical()
 	t.canonicalizePorts()
 	t.canonicalizeRoutes()
 	t.canonicalizeExposes()

@@ -54,5 +54,8 @@ func (s *JobStatus) OnlyTask(task string) (*JobStatus, error) {
 	one.Services = slices.DeleteFunc(slices.Clone(one.Services), func(v *ServiceView) bool {
 		return v.Task != task
 	})
+	one.Autoscaling = slices.DeleteFunc(slices.Clone(one.Autoscaling), func(a AutoscaleStatus) bool {
+		return a.Task != task
+	})
 	return &one, nil
 }

@@ -291,6 +291,9 @@ func labelField(t reflect.Type) string {
 	if t == reflect.TypeFor[Template]() {
 		return "Destination"
 	}
+	if t == reflect.TypeFor[ScaleSchedule]() {
+		return "Cron"
+	}
 	for _, name := range []string{"Name", "Label"} {
 		if f, ok := t.FieldByName(name); ok && f.Type.Kind() == reflect.String {
 			return name
@@ -395,10 +398,20 @@ func formatValue(block, field string, v reflect.Value) string {
 		return FormatCPU(v.Int())
 	case block == "route" && field == "Canary":
 		return fmt.Sprintf(`"%v%%"`, v.Float())
+	case block == "scale" && v.CanFloat():
+		return formatTarget(v.Float())
 	case block == "resources":
 		return formatExactMiB(v.Int())
 	}
 	return plainJSON(v.Interface())
+}
+
+// formatTarget formats an autoscaling target. It returns "" if the target is unset.
+func formatTarget(percent float64) string {
+	if percent == 0 {
+		return ""
+	}
+	return fmt.Sprintf(`"%v%%"`, percent)
 }
 
 // formatExactMiB formats a size in the largest unit that needs no rounding: 4096 is "4 GiB", 1536 is "1536 MiB".

@@ -20,6 +20,7 @@ func SameLineage(a, b *Task) bool { return SameInstance(a, b) && sameJSON(a.Meta
 func (t *Task) instance() *Task {
 	c := *t
 	c.Count = 0
+	c.Scale = nil
 	c.Constraints = nil
 	c.Affinities = nil
 	c.Spreads = nil

@@ -11,7 +11,7 @@ import (
 type Scaling struct {
 	At   time.Time // when the task was scaled, according to the leader's clock
 	By   string
-	What Reason // the task, its old count and its new count
+	What Reason // the task, its old count, its new count and the autoscaler's reason
 }
 
 // ScaleRequest changes a task's instance count.

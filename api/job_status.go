@@ -82,6 +82,8 @@ type JobStatus struct {
 	Launches    *LaunchStatus   `json:",omitempty"` // only set for periodic and parameterized jobs
 	Routes      []*RouteView    `json:",omitempty"`
 	Services    []*ServiceView  `json:",omitempty"` // the Instances field of each service is omitted
+	// Autoscaling has an entry for each task with a scale block, unless the job is stopped.
+	Autoscaling []AutoscaleStatus `json:",omitempty"`
 	// LostSecrets explains which of the job's secrets and sensitive values can't be decrypted, and how to replace them.
 	LostSecrets []string `json:",omitempty"`
 }

@@ -69,8 +69,8 @@ func CheckTag(tag string) error {
 }
 
 // SpecEqual reports whether two jobs have the same specification, ignoring the source text and server-populated fields.
-// Registering an unchanged job does not create a new version.
-func SpecEqual(a, b *Job) bool { return sameJSON(a.spec(), b.spec()) }
+// It also ignores the counts of autoscaled tasks. Registering an unchanged job does not create a new version.
+func SpecEqual(a, b *Job) bool { return sameJSON(a.spec(), b.KeepCounts(a).spec()) }
 
 // spec returns a copy of the job with only the fields that users set.
 func (j *Job) spec() *Job {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
@@ -65,21 +64,10 @@ func (s *LaunchStatus) Total() (n int) {
 	return n
 }
 
-func (p *Periodic) zone() (*time.Location, error) {
-	if p.TimeZone == "Local" { // Reject "Local" because the servers may be in different time zones.
-		return nil, fmt.Errorf("invalid time_zone \"Local\": use a name such as Europe/Berlin")
-	}
-	z, err := time.LoadLocation(p.TimeZone)
-	if err != nil {
-		return nil, fmt.Errorf("unknown time_zone %.80q: use a name such as Europe/Berlin", p.TimeZone)
-	}
-	return z, nil
-}
-
 // Next returns the next launch time after the given time, in the job's time zone. It returns an error if the job has
 // not been validated or the time zone is not available on this machine.
 func (p *Periodic) Next(after time.Time) (next time.Time, err error) {
-	z, err := p.zone()
+	z, err := cron.LoadZone(p.TimeZone)
 	if err != nil {
 		return next, err
 	}
@@ -97,7 +85,7 @@ func (p *Periodic) Next(after time.Time) (next time.Time, err error) {
 
 // Local formats t in the job's time zone, falling back to UTC if that zone is not available on this machine.
 func (p *Periodic) Local(t time.Time) string {
-	z, err := p.zone()
+	z, err := cron.LoadZone(p.TimeZone)
 	if err != nil {
 		z = time.UTC
 	}
@@ -138,7 +126,7 @@ func (j *Job) validateLaunches() error {
 	case p.OnMissed != MissedSkip && p.OnMissed != MissedRun:
 		return in("periodic", notOneOf("on_missed", p.OnMissed, MissedSkip, MissedRun))
 	}
-	if _, err := p.zone(); err != nil {
+	if _, err := cron.LoadZone(p.TimeZone); err != nil {
 		return in("periodic", errorAt("time_zone", "%w", err))
 	}
 	for _, line := range p.Crons {

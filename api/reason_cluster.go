@@ -21,9 +21,19 @@ const (
 	ReasonJobStillRuns    ReasonCode = "job-still-runs"    // args: launched job that is still running
 
 	// Changes to a job.
-	ReasonScaled   ReasonCode = "scaled"   // args: task, previous count, new count
+	ReasonScaled   ReasonCode = "scaled"   // args: task, previous count, new count, why (if autoscaled)
 	ReasonTagged   ReasonCode = "tagged"   // args: version, tag
 	ReasonUntagged ReasonCode = "untagged" // args: version, tag
+
+	// The autoscaler's decisions and their reasons.
+	ReasonCountKept      ReasonCode = "count-kept"      // args: count, why
+	ReasonCountChanged   ReasonCode = "count-changed"   // args: previous count, new count, why
+	ReasonUtilization    ReasonCode = "utilization"     // args: resource, percent used, target, period (optional)
+	ReasonScaleMin       ReasonCode = "scale-min"       // args: minimum, cron expression (optional)
+	ReasonScaleMax       ReasonCode = "scale-max"       // args: maximum, cron expression (optional)
+	ReasonScaleScheduled ReasonCode = "scale-scheduled" // args: cron expression
+	ReasonUsageMissing   ReasonCode = "usage-missing"   // a running instance could not be measured
+	ReasonWarmingUp      ReasonCode = "warming-up"      // args: how long an instance must run to be measured
 
 	// ReasonUnplaced identifies the filter that rejected the most nodes. Its arguments are the FilterResult fields, in
 	// order.

@@ -122,6 +122,8 @@ type RebalanceStatus struct {
 	EndedAt   time.Time      `json:",omitzero"`
 	Budget    RebalanceBudget
 	Moves     []MoveView
+	// QuietUntil is the end of the current quiet hours. It is only set while they hold back automatic rebalancing.
+	QuietUntil time.Time `json:",omitzero"`
 }
 
 // MoveView is the API representation of a move.

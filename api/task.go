@@ -43,6 +43,8 @@ type Task struct {
 	// Drain limits how long a stopping instance waits for its connections to close. If it is nil, DefaultDrain applies.
 	Drain *time.Duration `json:",omitempty"`
 
+	Scale *Scale `json:",omitempty"` // optional autoscaling policy, which then controls Count
+
 	Migrate    Migrate    `json:",omitzero"` // omitted if it is the default
 	Disconnect Disconnect `json:",omitzero"` // omitted if it is the default
 

@@ -46,7 +46,8 @@ func (j *Job) ValidateTasks() error {
 			err = fmt.Errorf("task %q is defined twice", t.Name)
 		} else {
 			err = in(fmt.Sprintf("task %q", t.Name),
-				cmp.Or(t.validate(), t.validateKind(j.Type), in("update", t.Update.validateFor(j.Type))))
+				cmp.Or(t.validate(), t.validateScale(j.Type), t.validateKind(j.Type),
+					in("update", t.Update.validateFor(j.Type))))
 		}
 	}
 	if err == nil {

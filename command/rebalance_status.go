@@ -19,6 +19,10 @@ func showRebalance(ctx context.Context, s *session, cluster api.Cluster, read *r
 		return err
 	}
 	s.print(printable(rebalanceText(status, s.Now())) + "\n")
+	if end := status.QuietUntil; !end.IsZero() {
+		s.print(fmt.Sprintf("Automatic rebalancing is paused for quiet hours, which end in %s. To rebalance now, run "+
+			"'cube rebalance'\n", duration(end.Sub(s.Now()))))
+	}
 	if len(status.Moves) == 0 {
 		return nil
 	}

@@ -19,6 +19,8 @@ Changes a task's instance count. The remaining instances are not restarted. If t
 job/task. Scaling does not create a new version. The next time you run the task file, the count is reset to the value
 in the file.
 
+If the task has a scale block, the count must be between its min and max, and the autoscaler continues from there.
+
 Like 'cube task run', this command waits for the result and uses the same exit codes.`,
 		example: `
 $ cube task scale web 5

@@ -149,6 +149,7 @@ func printJob(s *session, f format, status *api.JobStatus, used usage) {
 			s.print(printable(d.Reason) + "\n")
 		}
 	}
+	printAutoscaling(s, f, status.Autoscaling)
 	shown, hidden := status.Allocations, 0
 	if !f.verbose {
 		shown, hidden = currentInstances(status)
@@ -164,6 +165,18 @@ func printJob(s *session, f format, status *api.JobStatus, used usage) {
 	if hidden > 0 {
 		s.print("\n" +
 			s.style.paint(faint, countOf(hidden, "earlier instance")+" not shown. Use -verbose to list all") + "\n")
+	}
+}
+
+func printAutoscaling(s *session, f format, tasks []api.AutoscaleStatus) {
+	for _, t := range tasks {
+		s.section("Autoscaling of " + printable(t.Task))
+		var b block
+		b.add("Policy", "%s", t.Policy)
+		if t.Decision != "" {
+			b.add("Last decision", "%s, %s", t.Decision, f.ago(t.DecidedAt))
+		}
+		s.print(b.render(s.style))
 	}
 }
 

@@ -14,7 +14,8 @@ type ScaleJob struct {
 	Name       string
 	Task       string `json:",omitempty"`
 	Count      int
-	CheckIndex *uint64 `json:",omitempty"`
+	CheckIndex *uint64    `json:",omitempty"`
+	Why        api.Reason `json:",omitempty"` // set by the autoscaler
 }
 
 func (*ScaleJob) kind() Kind { return kindScaleJob }
@@ -42,8 +43,11 @@ func (s *state) scaleJob(b *ScaleJob, who string) Result {
 	task.Count = b.Count
 	scaled.Tasks = slices.Clone(old.Tasks)
 	what := api.NewReason(api.ReasonScaled, task.Name, before.Count, b.Count)
+	if b.Why != "" {
+		what = api.NewReason(api.ReasonScaled, task.Name, before.Count, b.Count, b.Why)
+	}
 	scaled.Tasks[pos], scaled.ModifyIndex = &task, s.index
-	scaled.Scaled = &api.Scaling{At: time.Unix(0, s.now).UTC(), By: who, What: what}
+	scaled.Scaled = &api.Scaling{At: time.Unix(0, s.now).UTC(), By: userOf(who), What: what}
 	next := s.replaceVersion(row, 0, &scaled)
 	s.recount(next)
 	s.emit(api.Event{Type: api.EventScaled, Job: old.Name, Version: old.Version, By: s.by, Detail: what})

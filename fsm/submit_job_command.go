@@ -104,7 +104,7 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	if row != nil {
 		*next = *row
 	}
-	accepted := *spec
+	accepted := *spec.KeepCounts(old)
 	accepted.Version = next.next
 	accepted.Stopped = false
 	accepted.SkipShutdownDelay = false

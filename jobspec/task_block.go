@@ -49,6 +49,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	p.readReschedule(b, t, j.Type)
 	p.readChecks(b, t)
 	readMigrate(b, t)
+	p.readScale(b, t)
 	b.singleBlock("disconnect", func(r *body) { p.readDisconnect(r, t, j.Type) })
 	b.singleBlock("update", func(r *body) { readUpdate(r, &t.Update) })
 	p.readPlacement(b, t)

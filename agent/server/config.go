@@ -79,6 +79,8 @@ type Policy struct {
 	Preempt   []api.JobType // job types that can preempt lower-priority instances
 	// Rebalance limits automatic rebalancing. If nil, automatic rebalancing is disabled.
 	Rebalance *api.RebalanceBudget
+	// QuietHours is the initial value for Server.SetQuietHours.
+	QuietHours string
 }
 
 // GracePeriods defines how long a node can be unreachable before it is marked as down. Zero fields use the defaults.

@@ -48,6 +48,9 @@ func (s *Server) StopJob(_ context.Context, name string, r api.StopRequest,
 // ScaleJob implements api.History.
 func (s *Server) ScaleJob(_ context.Context, name string, r api.ScaleRequest,
 	w api.WriteMeta) (*api.Registered, error) {
+	if err := s.checkAutoscaledCount(name, r); err != nil {
+		return nil, err
+	}
 	return s.writeJobs(&fsm.ScaleJob{Name: name, Task: r.Task, Count: r.Count, CheckIndex: r.CheckIndex}, w)
 }
 
@@ -130,6 +133,7 @@ func (s *Server) Job(ctx context.Context, name string, q api.Query) (*api.JobSta
 			if !job.Stopped && len(job.RouteClaims()) > 0 {
 				status.Routes = s.routeViews(snapshot, job, s.edgeViews(snapshot))
 			}
+			status.Autoscaling = s.autoscaleStatus(job)
 			status.LostSecrets = s.lostSecrets(snapshot, job)
 			status.Launches = loops.LaunchStatus(snapshot, job, time.Now())
 			return status, nil

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/agent/server/backup"
+	"cube/agent/server/loops"
 	"cube/agent/server/sessions"
 	"cube/fsm"
 	"cube/internal/signal"
@@ -29,6 +30,8 @@ type leadership struct {
 	waiting   waitingMachines
 	backups   []*backup.Loop // one for each backup block
 	since     time.Time
+
+	autoscaler *loops.Autoscaler
 }
 
 // currentLeadership returns the leader's state, or a CodeNotLeader error if this server isn't the leader.
@@ -96,6 +99,7 @@ func (s *Server) lead(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	l := &leadership{ctx: ctx, restart: restart, directory: sessions.NewDirectory(s.cfg.ID, time.Now()),
 		reports: newCommitter(), since: time.Now()}
+	l.autoscaler = &loops.Autoscaler{State: s.loopState("autoscaler"), Measure: s.measureInstances}
 	l.backups = s.backupLoops(l)
 	g.Go(func() error { return l.reports.run(ctx, s.commitReports) })
 	g.Go(func() error { return s.raiseFSMVersion(ctx) })

@@ -55,6 +55,7 @@ func (s *Server) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecas
 		}
 		f := whatif.Plan(snapshot, jobs, o)
 		wording.PlainForecast(f)
+		warnAboutMaximums(f, snapshot, jobs, o)
 		for i, j := range jobs {
 			f.Jobs[i].ScaleWarning = wording.ScaleWarning(snapshot.Job(j.Name), j)
 		}

@@ -69,7 +69,7 @@ func (s *Server) Rebalance(ctx context.Context, q api.Query) (*api.RebalanceStat
 			return keys, nil
 		},
 		get: func(snapshot *fsm.Snapshot) (*api.RebalanceStatus, error) {
-			return loops.RebalanceStatus(snapshot), nil
+			return s.rebalanceStatus(snapshot), nil
 		},
 	})
 }

@@ -24,6 +24,7 @@ import (
 
 	"cube/agent/server/certificates"
 	"cube/agent/server/imagestore"
+	"cube/agent/server/loops"
 	"cube/agent/server/members"
 	"cube/agent/server/raftnode"
 	"cube/agent/server/routing"
@@ -71,6 +72,7 @@ type Server struct {
 
 	upgrade      fsmVersionUpgrade
 	incompatible incompatibleServers
+	quietHours   loops.QuietHours
 
 	leaving   chan struct{} // closed once the server has left the cluster
 	leaveOnce sync.Once
@@ -129,6 +131,9 @@ func New(cfg Config) (*Server, error) {
 		leaving:      make(chan struct{}),
 		memberTrust: memberTrust{acceptor: identity.NewAcceptor(cfg.Credentials),
 			apiConns: newAPIListener(cfg.Listener.Addr()), forwardedJoins: make(chan struct{}, maxForwardedJoins)},
+	}
+	if err := s.SetQuietHours(cfg.Policy.QuietHours); err != nil {
+		return nil, err
 	}
 	s.journal = newJournal(defaultJournalLimits(), s.machine.Snapshot)
 	s.machine.Observe(s.journal)

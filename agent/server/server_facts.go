@@ -14,6 +14,7 @@ import (
 // ServerFacts implements api.Peer.
 func (s *Server) ServerFacts(ctx context.Context, _ *struct{}) (*api.MachineFacts, error) {
 	facts := &api.MachineFacts{Settings: s.cfg.sharedSettings()}
+	facts.Settings["quiet_hours"] = s.quietHours.String()
 	if measure := s.cfg.MeasureHost; measure != nil {
 		// A write to a stalled disk can't be canceled, so measure in a goroutine that can be abandoned.
 		measured := make(chan api.HostFacts, 1)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/fsm"
 )
 
 const (
@@ -51,10 +52,14 @@ func (s *Server) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport,
 			req.add(slices.Values([]api.AllocationRow{row}))
 		}
 	}
+	return s.sendUsageRequest(ctx, snapshot, req), nil
+}
+
+func (s *Server) sendUsageRequest(ctx context.Context, snapshot *fsm.Snapshot, req *usageRequest) *api.UsageReport {
 	return req.send(ctx, func(id string) (name string, w api.Worker, err error) {
 		w, err = s.workerOf(id)
 		return snapshot.NodeName(id), w, err
-	}), nil
+	})
 }
 
 // usageRequest collects the instances to query for resource usage, grouped by node.
@@ -62,6 +67,7 @@ type usageRequest struct {
 	text    api.IDText
 	nodes   map[string]*measuredNode
 	count   int
+	limit   int
 	omitted int
 }
 
@@ -73,10 +79,10 @@ type measuredNode struct {
 }
 
 func newUsageRequest(text api.IDText) *usageRequest {
-	return &usageRequest{text: text, nodes: map[string]*measuredNode{}}
+	return &usageRequest{text: text, nodes: map[string]*measuredNode{}, limit: api.MaxUsage}
 }
 
-// add adds the running and preparing allocations to the request, skipping duplicates. Allocations beyond api.MaxUsage
+// add adds the running and preparing allocations to the request, skipping duplicates. Allocations beyond the limit
 // are counted as omitted.
 func (q *usageRequest) add(rows iter.Seq[api.AllocationRow]) {
 	for r := range rows {
@@ -84,7 +90,7 @@ func (q *usageRequest) add(rows iter.Seq[api.AllocationRow]) {
 			q.nodes[r.Node] != nil && q.nodes[r.Node].instances[r.ID] != nil {
 			continue
 		}
-		if q.count == api.MaxUsage {
+		if q.count == q.limit {
 			q.omitted++
 			continue
 		}

@@ -11,6 +11,7 @@ package cron
 import (
 	"fmt"
 	"math/bits"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -200,6 +201,26 @@ func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
 		}
 	}
 	return time.Time{} // This is unreachable because Parse rejects schedules that never fire.
+}
+
+// Last returns the schedule's latest occurrence at or before the given time, evaluated in the given time zone.
+func (s *Schedule) Last(now time.Time, zone *time.Location) time.Time {
+	// Search for the shortest look-back that contains an occurrence. Occurrences are at least a minute apart.
+	back := func(minutes int) time.Time { return now.Add(-time.Duration(minutes) * time.Minute) }
+	minutes := sort.Search(maxSearchDays*minutesPerDay, func(n int) bool { return !s.Next(back(n), zone).After(now) })
+	return s.Next(back(minutes), zone)
+}
+
+// LoadZone returns the time zone with the given IANA name, or UTC if the name is empty.
+func LoadZone(name string) (*time.Location, error) {
+	if name == "Local" { // Reject "Local" because the servers may be in different time zones.
+		return nil, fmt.Errorf("invalid time_zone \"Local\": use a name such as Europe/Berlin")
+	}
+	z, err := time.LoadLocation(name)
+	if err != nil {
+		return nil, fmt.Errorf("unknown time_zone %.80q: use a name such as Europe/Berlin", name)
+	}
+	return z, nil
 }
 
 // resolveLocal converts a wall-clock time in the given time zone to the earliest matching instant. The input is in Unix

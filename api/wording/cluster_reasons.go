@@ -21,9 +21,14 @@ var clusterTexts = map[api.ReasonCode]string{
 
 	api.ReasonSecretChanged: "secret {1} changed to version {2}",
 
-	api.ReasonScaled:   "{1} from {2} to {3}",
 	api.ReasonTagged:   "version {1} tagged {2}",
 	api.ReasonUntagged: "tag {2} removed from version {1}",
+
+	api.ReasonCountKept:      "kept the count at {1}: {2}",
+	api.ReasonCountChanged:   "scaled from {1} to {2}: {3}",
+	api.ReasonScaleScheduled: `scheduled at "{1}"`,
+	api.ReasonUsageMissing:   "the usage of some instances is unknown",
+	api.ReasonWarmingUp:      "no instance has been running for {1} yet",
 
 	api.ReasonFailedOnRequest: "marked as failed",
 	api.ReasonRevertedOnce:    "not rolled back: this version is itself a rollback",
@@ -120,7 +125,13 @@ var clusterPhrases = map[api.ReasonCode]func(a arguments) string{
 			api.FormatMiB(int64(a.number(3))),
 		)
 	},
-	api.ReasonUnplaced: unplaced,
+	api.ReasonScaled: func(a arguments) string {
+		return a.text(1) + " from " + a.text(2) + " to " + a.text(3) + a.because(4)
+	},
+	api.ReasonUtilization: utilization,
+	api.ReasonScaleMin:    scaleLimit("minimum"),
+	api.ReasonScaleMax:    scaleLimit("maximum"),
+	api.ReasonUnplaced:    unplaced,
 }
 
 // deploymentVerbs contains a verb for each kind of deployment change.

@@ -44,8 +44,12 @@ func ScaleWarning(current, next *api.Job) string {
 	}
 	name := arguments(parts[0].Args).text(1)
 	before, after := current.Task(name), next.Task(name)
-	if before == nil || after == nil || before.Count == after.Count {
+	if before == nil || after == nil || before.Count == after.Count || after.Scale != nil {
 		return ""
+	}
+	if before.Scale != nil {
+		return fmt.Sprintf("This file turns off autoscaling for %s and changes its count from %d to %d", name,
+			before.Count, after.Count)
 	}
 	who := current.Scaled.By
 	if who == "" {

@@ -37,6 +37,7 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/access.md",
 		"website/docs/audit.md",
 		"website/docs/authentication.md",
+		"website/docs/autoscaling.md",
 		"website/docs/edge.md",
 		"website/docs/https.md",
 		"website/docs/routes.md",

@@ -72,7 +72,7 @@ agent/server/members       api internal/signal internal/stablesort
 agent/server/sessions      api fsm internal/signal
 agent/server/loops         agent/server/members agent/server/raftnode agent/server/sessions api api/wording fsm
                            fsm/balance fsm/deployment fsm/launch fsm/timeline internal/seal internal/signal
-                           internal/stablesort scheduler scheduler/rollout
+                           internal/stablesort scheduler scheduler/rollout api/cron
 internal/identity          api internal/atomicfile internal/seal internal/signal
 agent/server/imagestore    api internal/ociarchive internal/signal
 agent/server/auditlog      api internal/signal

@@ -122,7 +122,6 @@ func wideLines(s source) (wide []int) {
 var smallPackages = exceptions{
 	"agent/server/auditlog":   "stores the audit log in a file format of its own",
 	"agent/server/routing":    "is the server's side of the protocol for following services",
-	"api/cron":                "parses a format of its own",
 	"api/doctor":              "must stay pure, which TestPurePackages can only check for a package",
 	"client/check":            "speaks HTTP, TCP and gRPC to instances",
 	"client/volume":           "stores volumes in a file format of its own",

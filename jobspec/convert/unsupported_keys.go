@@ -56,7 +56,7 @@ func unsupported() map[string]string {
 		{"memory_max", "memory is a hard limit: set it to cover the task's peak usage"},
 		{"multiregion", "run the job in each cluster"},
 		{"node_pool", "use a constraint on node metadata"},
-		{"scaling", "use 'cube task scale'"},
+		{"scaling", "use a scale block"},
 	} {
 		for key := range strings.FieldsSeq(row.keys) {
 			out[key] = row.instead

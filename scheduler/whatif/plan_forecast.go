@@ -100,6 +100,7 @@ func newPlanning(d *draft) planning {
 // submit registers a new job version in the draft, unless the job is unchanged.
 func (p *planning) submit(j *api.Job) api.JobForecast {
 	old := p.State.Job(j.Name)
+	j = j.KeepCounts(old)
 	f := api.JobForecast{Name: j.Name, Version: p.NextVersion(j.Name), Changed: true, Diff: api.DiffJobs(old, j)}
 	if old != nil {
 		f.ModifyIndex, f.Starts = old.ModifyIndex, old.Stopped

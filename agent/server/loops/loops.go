@@ -1,6 +1,6 @@
 // Package loops contains the leader's background loops. They schedule jobs, watch deployments, drain nodes, launch
-// periodic jobs, rebalance instances, detect failed nodes, add servers and garbage collect old state. The package also
-// reports the progress of drains, rebalances and launches.
+// periodic jobs, scale tasks, rebalance instances, detect failed nodes, add servers and garbage collect old state. The
+// package also reports the progress of drains, rebalances and launches.
 //
 // All loops follow the same pattern: read the replicated state, commit any changes that are due, and wait for the next
 // change or deadline. Anything a loop keeps between passes is only a cache, so a new leader can start from scratch.

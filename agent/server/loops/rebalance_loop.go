@@ -20,6 +20,7 @@ const rebalanceCooldown = time.Hour
 type Rebalances struct {
 	State
 	Auto    *api.RebalanceBudget // limits for automatic rebalancing; nil disables it
+	Quiet   *QuietHours          // no automatic rebalance starts during quiet hours
 	Options func(now time.Time) scheduler.Options
 
 	lastSearch time.Time // when the loop last considered an automatic rebalance
@@ -34,6 +35,7 @@ func (r *Rebalances) Run(ctx context.Context) error {
 func (r *Rebalances) pass(now time.Time) (wakeup, error) {
 	row, allocations, evaluations := r.watch(fsm.TableRebalance), r.watch(fsm.TableAllocations),
 		r.watch(fsm.TableEvaluations)
+	quiet := r.Quiet.changed.Wait()
 	s := r.Machine.Snapshot()
 	entry, at := r.due(s, now)
 	if entry != nil {
@@ -45,7 +47,7 @@ func (r *Rebalances) pass(now time.Time) (wakeup, error) {
 		return wakeup{at: now}, nil
 	}
 	if s.Rebalancing() == nil {
-		return wakeup{changes: [4]<-chan struct{}{row}, at: at}, nil
+		return wakeup{changes: [4]<-chan struct{}{row, quiet}, at: at}, nil
 	}
 	return wakeup{changes: [4]<-chan struct{}{row, allocations, evaluations}, at: at, pause: migrationInterval}, nil
 }
@@ -68,6 +70,9 @@ func (r *Rebalances) due(s *fsm.Snapshot, now time.Time) (entry *fsm.Rebalance, 
 	}
 	if earliest := r.earliest(s.LatestRebalance()); now.Before(earliest) {
 		return nil, earliest
+	}
+	if end := r.Quiet.End(now); !end.IsZero() {
+		return nil, end
 	}
 	r.lastSearch = now
 	_, moves, _ := findMoves(s, *r.Auto, r.Auto.MaxMoves, r.Options(now))

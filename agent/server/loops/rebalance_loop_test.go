@@ -32,7 +32,7 @@ type rebalanceRig struct {
 func newRebalanceRig(t *testing.T, auto *api.RebalanceBudget) *rebalanceRig {
 	r := &rebalanceRig{T: t}
 	r.Rebalances = Rebalances{State: State{Machine: fsm.New(), Now: time.Now, Logger: hclog.NewNullLogger(),
-		Apply: r.commit}, Auto: auto,
+		Apply: r.commit}, Auto: auto, Quiet: new(QuietHours),
 		Options: func(time.Time) scheduler.Options { return scheduler.Options{Algorithm: api.AlgorithmSpread} }}
 	task := api.DefaultTask("web")
 	task.Image = "cube/hello:1"

@@ -1,0 +1,74 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"cube/agent/server/loops"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/scheduler"
+	"cube/scheduler/whatif"
+)
+
+// measureInstances asks the nodes for the usage of the given instances. Unlike Usage, it has no limit on their number.
+func (s *Server) measureInstances(ctx context.Context, snapshot *fsm.Snapshot,
+	rows []api.AllocationRow) []api.InstanceUsage {
+	req := newUsageRequest(snapshot.Text())
+	req.limit = len(rows)
+	req.add(slices.Values(rows))
+	return s.sendUsageRequest(ctx, snapshot, req).Instances
+}
+
+func (s *Server) autoscaleStatus(j *api.Job) []api.AutoscaleStatus {
+	var autoscaler *loops.Autoscaler
+	if l := s.leadership.Load(); l != nil {
+		autoscaler = l.autoscaler
+	}
+	return autoscaler.Status(j, time.Now())
+}
+
+// checkAutoscaledCount rejects a count that the autoscaler would undo. It leaves all other checks to the state machine,
+// which can't evaluate the schedule because servers may have different time zone data.
+func (s *Server) checkAutoscaledCount(name string, r api.ScaleRequest) error {
+	if j := s.machine.Snapshot().Job(name); j != nil {
+		if i, err := j.CheckScale(r.Task, r.Count); err == nil {
+			return j.Tasks[i].CheckCount(r.Count, time.Now())
+		}
+	}
+	return nil
+}
+
+// warnAboutMaximums adds a warning to the forecast for each task that would not fit if all autoscaled tasks in the
+// submission were at their maximum.
+func warnAboutMaximums(f *api.Forecast, snapshot *fsm.Snapshot, jobs []*api.Job, o scheduler.Options) {
+	largest := make([]*api.Job, len(jobs))
+	autoscaled := false
+	for i, j := range jobs {
+		largest[i] = new(*j)
+		largest[i].Tasks = slices.Clone(j.Tasks)
+		for k, t := range j.Tasks {
+			if t.Scale != nil {
+				fixed := *t
+				_, fixed.Count = t.Scale.Bounds()
+				fixed.Scale = nil
+				largest[i].Tasks[k] = &fixed
+				autoscaled = true
+			}
+		}
+	}
+	if !autoscaled || !f.Changes() {
+		return
+	}
+	for i, job := range whatif.Plan(snapshot, largest, o).Jobs {
+		for _, atMax := range job.Tasks {
+			k := slices.IndexFunc(f.Jobs[i].Tasks, func(t api.TaskForecast) bool { return t.Task == atMax.Task })
+			if warning := wording.MaximumWarning(&atMax); warning != "" && k >= 0 &&
+				f.Jobs[i].Tasks[k].Wanted < atMax.Wanted {
+				f.Jobs[i].Tasks[k].Obstacles = append(f.Jobs[i].Tasks[k].Obstacles, warning)
+			}
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package loops
+
+import (
+	"math"
+	"time"
+
+	"cube/api"
+)
+
+const (
+	// Adding instances late hurts users, while removing them late only costs capacity. The long wait before scaling
+	// down is what keeps a swinging load from changing the count back and forth.
+	scaleUpAfter   = 45 * time.Second
+	scaleDownAfter = 10 * time.Minute
+	// scaleTolerance is how far usage can deviate from the target, as a fraction of the target, without any effect.
+	scaleTolerance = 0.1
+	// maxSampleGap is the longest time between two samples that still counts as continuous observation.
+	maxSampleGap = 3 * autoscaleInterval
+)
+
+// usageSample is one measurement of a task's instances.
+type usageSample struct {
+	at       time.Time
+	measured int // number of instances; excludes those that have just started or aren't running
+	// cpu and memory are the sums of the measured instances' usage, each in percent of the instance's reservation.
+	cpu, memory float64
+	missing     bool // a running instance couldn't be measured
+}
+
+// scaleInput contains everything that a scaling decision depends on.
+type scaleInput struct {
+	policy    *api.Scale
+	count     int
+	deploying bool
+	samples   []usageSample // taken since the count or the job last changed, oldest first
+	now       time.Time
+}
+
+// decideCount returns the count that a task should have, and the reason. If the count is unchanged, the reason says
+// why. decideCount is a pure function.
+func decideCount(in scaleInput) (int, api.Reason) {
+	limits, err := in.policy.LimitsAt(in.now)
+	atMin := api.NewReason(api.ReasonScaleMin, limits.Min, limits.Cron)
+	atMax := api.NewReason(api.ReasonScaleMax, limits.Max, limits.Cron)
+	switch {
+	case err != nil:
+		return in.count, api.TextReason(err.Error())
+	case in.deploying:
+		return in.count, api.NewReason(api.ReasonJobUpdating)
+	case !in.policy.HasTarget():
+		return limits.Min, api.NewReason(api.ReasonScaleScheduled, limits.Cron)
+	case in.count < limits.Min:
+		return limits.Min, atMin
+	case in.count > limits.Max || limits.Max == 0:
+		return limits.Max, atMax
+	}
+	count, why := in.followUsage()
+	switch {
+	case count < limits.Min:
+		return limits.Min, api.JoinReasons(why, atMin)
+	case count > limits.Max:
+		return limits.Max, api.JoinReasons(why, atMax)
+	}
+	return count, why
+}
+
+// followUsage returns the count that the samples call for, regardless of the limits.
+//
+// As in Kubernetes' horizontal pod autoscaler, instances without a measurement always count against a change: as idle
+// when scaling up, and as running at the target when scaling down. A task whose new instances can't be placed therefore
+// doesn't keep growing.
+func (in *scaleInput) followUsage() (int, api.Reason) {
+	if len(in.samples) == 0 {
+		return in.count, api.NewReason(api.ReasonUsageMissing)
+	}
+	latest := in.samples[len(in.samples)-1]
+	switch {
+	case latest.missing || in.now.Sub(latest.at) > maxSampleGap:
+		return in.count, api.NewReason(api.ReasonUsageMissing)
+	case latest.measured == 0:
+		return in.count, api.NewReason(api.ReasonWarmingUp, warmUp)
+	}
+	count := float64(in.count)
+	high := func(s usageSample) bool { return in.needed(s) > count*(1+scaleTolerance) }
+	if window := in.sustained(scaleUpAfter, high); window != nil {
+		needed := 2 * count
+		for _, s := range window { // Use the lowest sample, so that a spike doesn't determine the count.
+			needed = min(needed, in.needed(s))
+		}
+		const roundingError = 1e-9
+		return int(math.Ceil(needed - roundingError)), in.describe(window, api.Brief(scaleUpAfter))
+	}
+	// Only remove instances if the remaining ones would stay within the target. Otherwise, they would be added again.
+	fewer := in.count - max(1, in.count/10)
+	low := func(s usageSample) bool {
+		return in.needed(s)+float64(max(0, in.count-s.measured)) <= min(float64(max(1, fewer)),
+			count*(1-scaleTolerance))
+	}
+	if window := in.sustained(scaleDownAfter, low); window != nil {
+		return fewer, in.describe(window, api.Brief(scaleDownAfter))
+	}
+	return in.count, in.describe([]usageSample{latest}, "")
+}
+
+// needed returns the number of instances that would bring the measured usage to the target.
+func (in *scaleInput) needed(s usageSample) float64 {
+	_, total, target := in.busiest(s)
+	return total / target
+}
+
+// busiest returns the resource whose usage is highest relative to its target.
+func (in *scaleInput) busiest(s usageSample) (name string, total, target float64) {
+	if p := in.policy; p.CPU == 0 || p.Memory > 0 && s.memory/p.Memory > s.cpu/p.CPU {
+		return "memory", s.memory, p.Memory
+	}
+	return "CPU", s.cpu, in.policy.CPU
+}
+
+// sustained returns the latest samples that cover the given period, provided that they have no gaps and all meet the
+// condition. Otherwise, it returns nil.
+func (in *scaleInput) sustained(period time.Duration, condition func(usageSample) bool) []usageSample {
+	next := in.now
+	for i := len(in.samples) - 1; i >= 0; i-- {
+		s := in.samples[i]
+		if s.missing || s.measured == 0 || next.Sub(s.at) > maxSampleGap || !condition(s) {
+			return nil
+		}
+		if in.samples[len(in.samples)-1].at.Sub(s.at) >= period {
+			return in.samples[i:]
+		}
+		next = s.at
+	}
+	return nil
+}
+
+// describe reports the average usage per instance in the given samples.
+func (in *scaleInput) describe(window []usageSample, period string) api.Reason {
+	var sum usageSample
+	for _, s := range window {
+		sum.measured += s.measured
+		sum.cpu += s.cpu
+		sum.memory += s.memory
+	}
+	name, total, target := in.busiest(sum)
+	return api.NewReason(api.ReasonUtilization, name, int64(math.Round(total/float64(sum.measured))), target, period)
+}

@@ -1,0 +1,208 @@
+package api
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/api/cron"
+)
+
+const (
+	maxScaleSchedules = 16
+	maxCPUTarget      = 1000 // percent; an instance can use more CPU than it has reserved
+	// maxMemoryTarget leaves room for the autoscaler's 10% tolerance. An instance can't exceed its memory reservation,
+	// so a higher target would never add instances.
+	maxMemoryTarget = 90
+)
+
+// Scale is a task's autoscaling policy. The leader keeps the task's count between Min and Max, and uses the targets to
+// choose a count in that range. Without a target, the task runs Min instances.
+type Scale struct {
+	Min, Max int
+	// CPU and Memory are targets for the average usage of the instances, in percent of their reservation. Zero means no
+	// target. If both are set, the one that needs more instances wins.
+	CPU      float64 `json:",omitempty"`
+	Memory   float64 `json:",omitempty"`
+	TimeZone string  `json:",omitempty"` // IANA name of the time zone for At; defaults to UTC
+	// At changes the limits on a schedule. The entry that was due most recently applies. If several were due at the
+	// same time, the last one in the list wins.
+	At []ScaleSchedule `json:",omitempty"`
+}
+
+// ScaleSchedule replaces a policy's Min and Max whenever its cron expression is due.
+type ScaleSchedule struct {
+	Cron     string
+	Min, Max int
+}
+
+// AutoscaleStatus describes the autoscaling of one task. Its texts are for display only.
+type AutoscaleStatus struct {
+	Task     string
+	Min, Max int    // the limits that apply now
+	Policy   string // such as "2 to 20 instances, CPU target 60%"
+	// Decision is the result of the latest check. It is empty until the leader's first check, and in stale reads that
+	// another server answers.
+	Decision  string    `json:",omitempty"`
+	DecidedAt time.Time `json:",omitzero"`
+}
+
+// HasTarget reports whether the count depends on the usage of the instances.
+func (s *Scale) HasTarget() bool { return s.CPU > 0 || s.Memory > 0 }
+
+// LimitsAt returns the limits that apply at the given time. The result's Cron is empty if the policy has no schedule.
+// LimitsAt returns an error if the time zone is not available on this machine, so the state machine must not call it.
+func (s *Scale) LimitsAt(now time.Time) (ScaleSchedule, error) {
+	limits := ScaleSchedule{Min: s.Min, Max: s.Max}
+	zone, err := cron.LoadZone(s.TimeZone)
+	if err != nil {
+		return limits, err
+	}
+	var latest time.Time
+	for _, at := range s.At {
+		schedule, err := cron.Parse(at.Cron)
+		if err != nil {
+			return limits, err
+		}
+		if due := schedule.Last(now, zone); !due.Before(latest) {
+			limits, latest = at, due
+		}
+	}
+	if !s.HasTarget() {
+		limits.Max = limits.Min
+	}
+	return limits, nil
+}
+
+// Bounds returns the lowest minimum and the highest maximum in the policy, including its schedule.
+func (s *Scale) Bounds() (lowest, highest int) {
+	lowest, highest = s.Min, s.Max
+	for _, at := range s.At {
+		lowest, highest = min(lowest, at.Min), max(highest, at.Max)
+	}
+	return lowest, highest
+}
+
+// KeepCounts returns a copy of j in which each autoscaled task has the count that it has in the current job, or the
+// nearest count within its Bounds. This way, submitting or reverting a job doesn't undo the autoscaler's work. It
+// returns j itself if no count changes. The current job may be nil.
+func (j *Job) KeepCounts(current *Job) *Job {
+	kept := j
+	for i, t := range j.Tasks {
+		if t.Scale == nil || current == nil || current.Task(t.Name) == nil {
+			continue
+		}
+		lowest, highest := t.Scale.Bounds()
+		task := *t
+		if task.Count = min(max(current.Task(t.Name).Count, lowest), highest); task.Count == t.Count {
+			continue
+		}
+		if kept == j {
+			kept = new(*j)
+			kept.Tasks = slices.Clone(j.Tasks)
+		}
+		kept.Tasks[i] = &task
+	}
+	return kept
+}
+
+// CheckCount returns a CodeConflict error if the autoscaler would immediately undo a change to the given count.
+func (t *Task) CheckCount(count int, now time.Time) error {
+	if t.Scale == nil {
+		return nil
+	}
+	limits, err := t.Scale.LimitsAt(now)
+	if err != nil || count >= limits.Min && count <= limits.Max {
+		return err
+	}
+	allowed := fmt.Sprintf("between %d and %d", limits.Min, limits.Max)
+	if limits.Min == limits.Max {
+		allowed = fmt.Sprint(limits.Min)
+	}
+	if limits.Cron != "" {
+		allowed += " at this time"
+	}
+	return Errorf(CodeConflict, "task %q is autoscaled, so its count must be %s, got %d. Change the scale block in "+
+		"the task file instead", t.Name, allowed, count)
+}
+
+// canonical returns a canonicalized copy of the policy.
+func (s *Scale) canonical() *Scale {
+	if s == nil {
+		return nil
+	}
+	c := *s
+	c.TimeZone = omitDefault(s.TimeZone, "UTC")
+	c.At = slices.Clone(s.At)
+	return &c
+}
+
+func (t *Task) validateScale(kind JobType) error {
+	if t.Scale == nil {
+		return nil
+	}
+	if kind != JobService {
+		return in("scale", errorAt("", "scale is only allowed in service jobs, not in a %s job", kind))
+	}
+	if err := t.Scale.validate(); err != nil {
+		return in("scale", err)
+	}
+	if lowest, highest := t.Scale.Bounds(); t.Count < lowest || t.Count > highest {
+		return errorAt("count", "count must be between the scale block's min (%d) and max (%d), got %d", lowest,
+			highest, t.Count)
+	}
+	return nil
+}
+
+func (s *Scale) validate() error {
+	if err := cmp.Or(checkTarget("cpu", s.CPU, maxCPUTarget), checkTarget("memory", s.Memory, maxMemoryTarget),
+		s.checkLimits(s.Min, s.Max)); err != nil {
+		return err
+	}
+	switch {
+	case !s.HasTarget() && len(s.At) == 0:
+		return errorAt("", `scale requires a target, such as cpu = "60%%", or at blocks`)
+	case len(s.At) == 0 && s.TimeZone != "":
+		return errorAt("time_zone", "time_zone has no effect without at blocks")
+	case len(s.At) == 1:
+		return errorAt("at", "an at block applies until another one is due: add a second at block that ends it")
+	case len(s.At) > maxScaleSchedules:
+		return tooMany("at", "at blocks", maxScaleSchedules, len(s.At))
+	}
+	if _, err := cron.LoadZone(s.TimeZone); err != nil {
+		return errorAt("time_zone", "%w", err)
+	}
+	for _, at := range s.At {
+		_, err := cron.Parse(at.Cron)
+		if len(at.Cron) > maxKey || !printable(at.Cron) || strings.TrimSpace(at.Cron) == "" {
+			return errorAt("at", `invalid cron expression %.40q: use one such as "0 8 * * mon-fri"`, at.Cron)
+		}
+		if err = cmp.Or(err, s.checkLimits(at.Min, at.Max)); err != nil {
+			return in(fmt.Sprintf("at %q", at.Cron), err)
+		}
+	}
+	return nil
+}
+
+func checkTarget(key string, percent, limit float64) error {
+	if percent == 0 || percent >= 1 && percent <= limit {
+		return nil
+	}
+	return errorAt(key, "%s must be between 1%% and %v%%, got %v%%", key, limit, percent)
+}
+
+func (s *Scale) checkLimits(lowest, highest int) error {
+	switch {
+	case lowest < 0 || lowest > MaxTaskInstances:
+		return outOfRange("min", 0, MaxTaskInstances, lowest)
+	case highest > MaxTaskInstances:
+		return outOfRange("max", 0, MaxTaskInstances, highest)
+	case highest < lowest:
+		return errorAt("max", "max must be at least min (%d), got %d", lowest, highest)
+	case lowest == 0 && highest > 0 && s.HasTarget():
+		return errorAt("min", "min must be at least 1, because a task without instances has no usage to measure")
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+package jobspec
+
+import "cube/api"
+
+// readScale reads the scale block. The task's count defaults to the minimum.
+func (p *parser) readScale(b *body, t *api.Task) {
+	for _, key := range []string{"cpu", "memory"} { // The scale block has these keys too, but is rarely what was meant.
+		b.hints[key] = "; it belongs in resources { ... }"
+	}
+	b.singleBlock("scale", func(r *body) {
+		s := &api.Scale{Min: 1}
+		r.hints["requests"] = "; scaling on requests is not supported: use cpu or memory"
+		r.integer("min", &s.Min, 0, api.MaxTaskInstances)
+		s.Max = s.Min
+		r.integer("max", &s.Max, 0, api.MaxTaskInstances)
+		s.CPU = readTarget(r, "cpu")
+		s.Memory = readTarget(r, "memory")
+		r.text("time_zone", &s.TimeZone)
+		r.each("at", 1, func(at *body) { s.At = append(s.At, readScaleSchedule(at, s)) })
+		if r.finish(); s.HasTarget() && r.attr("max") == nil && !r.hasErrors() {
+			p.addf(r.block.DefRange(), "max is required: set it to the highest number of instances to run")
+		}
+		if t.Scale = s; b.attr("count") == nil {
+			t.Count = s.Min
+		}
+	})
+}
+
+// readTarget reads a percentage and rejects 0, which package api would treat as unset.
+func readTarget(r *body, key string) float64 {
+	percent := r.percentage(key)
+	if percent == nil {
+		return 0
+	}
+	if *percent == 0 {
+		r.p.addf(r.attr(key).Expr.Range(), "%s must be at least 1%%, got 0%%", key)
+	}
+	return *percent
+}
+
+// readScaleSchedule reads an at block. Missing limits are taken from the scale block.
+func readScaleSchedule(r *body, s *api.Scale) api.ScaleSchedule {
+	at := api.ScaleSchedule{Cron: r.block.Labels[0], Min: s.Min, Max: s.Max}
+	r.integer("min", &at.Min, 0, api.MaxTaskInstances)
+	if !s.HasTarget() { // Without a target, max is optional.
+		at.Max = max(at.Max, at.Min)
+	}
+	r.integer("max", &at.Max, 0, api.MaxTaskInstances)
+	return at
+}
