@@ -137,11 +137,15 @@ func TestAttackLoadedImageOfOtherNamespace(t *testing.T) {
 	for _, c := range []struct{ name, written, want string }{
 		{source.Digest(), source.Digest(), "an ID or alias"},
 		{api.ShortDigest(source.Digest()), api.ShortDigest(source.Digest()), "an ID or alias"},
-		{local, local, "must appear in the task file"},
+		{local, local, "has no digest"},
+		{"cube.internal/web:", "cube.internal/web:", "cannot use image"},
 		{source.name(), "${meta.image}", "must appear in the task file"},
 	} {
 		if _, err := s.provide("web", c.name, c.written, source); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
 		}
+	}
+	if _, err := s.provide("web", source.name(), source.name(), nil); !strings.Contains(fmt.Sprint(err), "no access") {
+		t.Errorf("without an image source: got %v", err)
 	}
 }

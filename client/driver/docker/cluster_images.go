@@ -25,10 +25,13 @@ func (d *Driver) withClusterImages(ctx context.Context, c *driver.Config,
 			}
 			continue
 		}
-		// The servers can only authorize literal image names, so the name must not contain variables.
-		ref, err := api.ParseImageRef(use.Name)
-		if err != nil || ref.Digest == "" || use.Name != use.Written || c.ImageSource == nil {
-			return nil, imageFailed(fmt.Errorf("image %s must appear in the task file without variables", use.Name))
+		ref, err := pinnedRef(use)
+		if err != nil {
+			return nil, imageFailed(err)
+		}
+		if c.ImageSource == nil {
+			return nil, imageFailed(fmt.Errorf("cannot download image %s: no access to the cluster's image store",
+				use.Name))
 		}
 		name := engineName(api.NamespaceOf(c.Job), ref)
 		if err := d.ensureLoaded(ctx, c.ImageSource, ref, name, progress); err != nil {
@@ -40,6 +43,21 @@ func (d *Driver) withClusterImages(ctx context.Context, c *driver.Config,
 		}
 	}
 	return &local, nil
+}
+
+// pinnedRef parses the name of a cluster image. The servers only authorize literal names, to which they add the digest
+// when the job is submitted.
+func pinnedRef(use driver.ImageUse) (api.ImageRef, error) {
+	ref, err := api.ParseImageRef(use.Name)
+	switch {
+	case use.Name != use.Written:
+		return ref, fmt.Errorf("image %s must appear in the task file without variables", use.Name)
+	case err != nil:
+		return ref, fmt.Errorf("cannot use image %s: %w", use.Name, err)
+	case ref.Digest == "":
+		return ref, fmt.Errorf("image %s has no digest: submit the job again with 'cube task run'", use.Name)
+	}
+	return ref, nil
 }
 
 // engineName returns the name of a cluster image in the engine. The digest becomes the tag, because Docker only
