@@ -14,13 +14,17 @@ import (
 
 const (
 	// imageScans is the number of times the client scans for unused images in each Tuning.ImageGC interval. Only one of
-	// these scans queries a server.
+	// these scans queries a server, unless the disk is almost full.
 	imageScans        = 10
 	imageQueryTimeout = 30 * time.Second
+	// imageDiskThreshold is the disk usage at which unneeded images are removed immediately. It is the kubelet's
+	// default, and leaves room to pull another image.
+	imageDiskThreshold = 0.85
 )
 
 // collectImages garbage collects images until ctx is done. An image is only removed once two consecutive server queries
-// confirm that no retained job version references it. This gives users time to resubmit a purged job.
+// confirm that no retained job version references it. This gives users time to resubmit a purged job. If the
+// disk is almost full, one query is enough.
 func (c *Client) collectImages(ctx context.Context) {
 	unneeded := map[string]bool{} // IDs of images that have been eligible for removal since the last query
 	// Start at a random offset to stagger queries from nodes that started at the same time.
@@ -33,14 +37,25 @@ func (c *Client) collectImages(ctx context.Context) {
 		maps.DeleteFunc(unneeded, func(id string, _ bool) bool {
 			return !slices.ContainsFunc(unused, func(i driver.Image) bool { return i.ID == id })
 		})
-		if len(unused) > 0 && scan%imageScans == 0 {
+		urgent := len(unused) > 0 && c.imageDiskAlmostFull(ctx, store)
+		if urgent || len(unused) > 0 && scan%imageScans == 0 {
 			unused, err = c.withoutNeeded(ctx, unused)
-			unneeded = c.removeImages(ctx, store, unused, unneeded)
+			unneeded = c.removeImages(ctx, store, unused, unneeded, urgent)
 		}
 		if err != nil { // Log at debug level, since the client warns about unreachable servers and engines elsewhere.
 			c.log.Debug("failed to check for unused images", "error", err)
 		}
 	}
+}
+
+// imageDiskAlmostFull reports whether the disk has reached imageDiskThreshold. It returns false if the usage is
+// unknown.
+func (c *Client) imageDiskAlmostFull(ctx context.Context, store driver.ImageStore) bool {
+	usage, err := store.ImageDiskUsage(ctx)
+	if err != nil {
+		c.log.Debug("failed to measure the disk that holds the images", "error", err)
+	}
+	return err == nil && usage >= imageDiskThreshold
 }
 
 // imageStore returns the driver that pulls images, or nil if there is no such driver or the node has not joined a
@@ -79,14 +94,14 @@ func (c *Client) withoutNeeded(ctx context.Context, images []driver.Image) ([]dr
 	}), nil
 }
 
-// removeImages removes images that were found to be unneeded in both this pass and the previous one. It returns the IDs
-// of the newly unneeded images.
+// removeImages removes images that were found to be unneeded in both this pass and the previous one, or all unneeded
+// images if urgent is set. It returns the IDs of the unneeded images that it left for the next pass.
 func (c *Client) removeImages(
-	ctx context.Context, store driver.ImageStore, unneeded []driver.Image, before map[string]bool,
+	ctx context.Context, store driver.ImageStore, unneeded []driver.Image, before map[string]bool, urgent bool,
 ) map[string]bool {
 	next := map[string]bool{}
 	for _, i := range unneeded {
-		if !before[i.ID] {
+		if !before[i.ID] && !urgent {
 			next[i.ID] = true
 		} else if err := store.RemoveImage(ctx, i.ID); err != nil && ctx.Err() == nil {
 			c.log.Warn("failed to remove unused image", "image", i.Names[0], "error", err)

@@ -25,6 +25,9 @@ type ImageStore interface {
 	UnusedImages(ctx context.Context) ([]Image, error)
 	// RemoveImage removes an image if it is still unused.
 	RemoveImage(ctx context.Context, id string) error
+	// ImageDiskUsage returns the used fraction, from 0 to 1, of the file system that holds the images. It returns an
+	// error if that file system can't be measured from this machine.
+	ImageDiskUsage(ctx context.Context) (float64, error)
 }
 
 // Orphan is a container that this agent started under another node ID, usually before it lost its data directory.
