@@ -19,7 +19,7 @@ import (
 const leaveTimeout = 15 * time.Second
 
 // RemovePeer implements api.Operator. id may be a server ID, a unique ID prefix or an address.
-func (s *Server) RemovePeer(_ context.Context, id string, w api.WriteMeta) error {
+func (s *Server) RemovePeer(ctx context.Context, id string, w api.WriteMeta) error {
 	if _, err := s.currentLeadership(); err != nil {
 		return err
 	}
@@ -44,6 +44,9 @@ func (s *Server) RemovePeer(_ context.Context, id string, w api.WriteMeta) error
 			peer.ID)
 	}
 	if err := s.checkQuorumWithout(string(peer.ID)); err != nil {
+		return err
+	}
+	if err := s.checkImagesWithout(ctx, peer.ID); err != nil {
 		return err
 	}
 	// Record the decision first, so that the next leader can finish the removal if the current leader fails.
