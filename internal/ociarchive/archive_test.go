@@ -1,6 +1,7 @@
 package ociarchive_test
 
 import (
+	"archive/tar"
 	"bytes"
 	"compress/gzip"
 	"errors"
@@ -61,6 +62,17 @@ func TestReadFormats(t *testing.T) {
 	}
 }
 
+// link returns an archive whose only entry is a link.
+func link(t *testing.T, kind byte, name, target string) []byte {
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	header := &tar.Header{Typeflag: kind, Name: name, Linkname: target}
+	if err := errors.Join(w.WriteHeader(header), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
 func TestAttackHostileArchives(t *testing.T) {
 	temp := t.TempDir()
 	t.Setenv("TMPDIR", temp)
@@ -83,6 +95,8 @@ func TestAttackHostileArchives(t *testing.T) {
 		{"cut in a layer", "incomplete", good[:2000]},
 		{"parent directory", "invalid path", archivetest.Tar(t, "a/../../escape", "x")},
 		{"absolute path", "invalid path", archivetest.Tar(t, "/etc/escape", "x")},
+		{"symbolic link", "no manifest.json", link(t, tar.TypeSymlink, "manifest.json", "/etc/passwd")},
+		{"hard link", "no manifest.json", link(t, tar.TypeLink, "manifest.json", "../../etc/passwd")},
 		{"many entries", "more than 5000 entries", archivetest.Tar(t, many...)},
 		{"bomb in a layer", "expands to more than", archivetest.Tar(t, "layer", string(compress(t, bomb)))},
 		{"bomb around the archive", "expands to more than", compress(t, archivetest.Tar(t, "layer", string(bomb)))},
