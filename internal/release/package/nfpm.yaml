@@ -12,8 +12,9 @@ contents:
   - {src: "${BINARY}", dst: /usr/bin/cube, expand: true, file_info: {mode: 0755}}
   - {dst: /etc/cube, type: dir, file_info: {mode: 0755}}
   - {src: cube.hcl, dst: /etc/cube/cube.hcl, type: config|noreplace, file_info: {mode: 0644}}
+  - {src: cube.openrc, dst: /etc/init.d/cube, packager: apk, file_info: {mode: 0755}}
 
-# Alpine doesn't use systemd, so the apk has no unit and no scripts.
+# Alpine uses OpenRC instead of systemd, so the apk has no unit and no package scripts.
 overrides:
   deb: &systemd
     contents:
