@@ -10,7 +10,7 @@ fi
 systemctl daemon-reload
 
 case $(systemctl is-active cube.service) in
-active) ;;
+active | reloading) ;;
 activating)
 	echo "cube: The agent is still starting, so it was not restarted. For details, run: journalctl -u cube" >&2
 	exit 0
@@ -39,5 +39,6 @@ keep_old_version() {
 /usr/bin/cube agent -check -config /etc/cube || keep_old_version "the new version rejects the configuration"
 # All servers may be upgraded at the same moment, but a majority has to stay up.
 CUBE_ADDR=$(agent_address) /usr/bin/cube server restart-lock -wait 10m || keep_old_version "it isn't safe to restart"
-systemctl restart cube.service || echo "cube: The agent failed to restart. For details, run: journalctl -u cube" >&2
+# Someone may have stopped the agent during the wait. try-restart leaves it stopped.
+systemctl try-restart cube.service || echo "cube: The agent failed to restart. For details, run: journalctl -u cube" >&2
 exit 0

@@ -3,7 +3,11 @@
 
 # Any other argument means that this is an upgrade.
 case $1 in remove | 0) ;; *) exit 0 ;; esac
-[ -d /run/systemd/system ] || exit 0
+if [ ! -d /run/systemd/system ]; then
+	# The service may have been enabled while building a machine image. Don't leave its link behind.
+	systemctl disable cube.service 2>/dev/null
+	exit 0
+fi
 systemctl disable --now cube.service
 
 # left_behind lists the processes that the agent has started with the given subcommand.
