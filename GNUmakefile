@@ -43,6 +43,7 @@ test: test-go test-ui ## run all tests; installs Docker and Chromium if necessar
 .PHONY: test-go
 test-go: docker ## run the Go tests, or some: PKGS=./fsm
 	@./.ci/rclone
+	@./.ci/rsyslog
 	$(GO) test $(TAGS) -timeout 70m $(PKGS)
 
 .PHONY: test-ui
@@ -67,6 +68,7 @@ $(UI_PACKAGES): website/ui/package-lock.json
 .PHONY: test-race
 test-race: docker ## run the tests under the race detector
 	@./.ci/rclone
+	@./.ci/rsyslog
 	CGO_ENABLED=1 $(GO) test $(TAGS) -race -skip TestHostileText $$($(GO) list ./... | grep -v /internal/e2e)
 
 .PHONY: check

@@ -198,7 +198,7 @@ func (a *Agent) newClient() error {
 			Volumes: volume.New(filepath.Join(dir, "volumes"), volumes, guard),
 		},
 		Access: a.cfg.Client.Access, HostMounts: guard.Mounts, Edge: supervisor, EdgeProcess: supervisor,
-		NewIdentity: a.cfg.Client.NewIdentity, Dev: a.cfg.Dev, NewDrivers: drivers,
+		NewIdentity: a.cfg.Client.NewIdentity, Dev: a.cfg.Dev, NewDrivers: drivers, Logs: a.cfg.Client.Logs,
 		KeepImages: a.cfg.Client.KeepImages, Tuning: client.Tuning{ImageGC: a.cfg.Client.ImageGCInterval},
 		Connect: a.connect, Joined: func() bool { return a.connector.Credentials.Joined() },
 		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rest.DecodeJob,

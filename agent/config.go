@@ -12,6 +12,7 @@ import (
 	"cube/client"
 	"cube/client/device"
 	"cube/client/edge"
+	"cube/client/logship"
 	"cube/client/volume"
 	"cube/internal/identity"
 )
@@ -88,6 +89,8 @@ type ClientConfig struct {
 	Drivers     DriverFactory  // defaults to docker, plus raw_exec if enabled
 
 	ServiceRange netip.Prefix // the addresses that service names resolve to
+
+	Logs *logship.Target // receives the output of all instances; nil disables log shipping
 
 	KeepImages      bool          // never remove images
 	ImageGCInterval time.Duration // see client.Tuning.ImageGC

@@ -67,6 +67,7 @@ type clientFile struct {
 	Devices  []deviceFile      `hcl:"device,block"`
 	Volumes  []volumeFile      `hcl:"volume,block"`
 	ImageGC  *imageGCFile      `hcl:"image_gc,block"`
+	Logs     *logsFile         `hcl:"logs,block"`
 
 	Registries   []registryFile `hcl:"registry,block"`
 	ServiceRange *string        `hcl:"service_range"`
@@ -127,7 +128,7 @@ func (c *Config) loadFile(path string) error {
 		}
 		return fmt.Errorf("%s:%d:%d: %s: %s", path, d.Subject.Start.Line, d.Subject.Start.Column, d.Summary, d.Detail)
 	}
-	if err := cmp.Or(f.Edge.apply(&c.Edge), f.Client.applyServiceRange(&c.Client),
+	if err := cmp.Or(f.Edge.apply(&c.Edge), f.Client.applyServiceRange(&c.Client), f.Client.applyLogs(&c.Client),
 		f.Server.applyBackups(&c.Server)); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}

@@ -21,6 +21,9 @@ type LogRequest struct {
 	// Runs is set by client agents to follow an allocation across restarts. If nil, all runs are selected. This field
 	// is not part of the HTTP API.
 	Runs *LogRuns
+	// Records selects the format of package transcript, which keeps each record's stream and time and marks every gap.
+	// Client agents use it to ship logs, with Tail set to -1. This field is not part of the HTTP API.
+	Records bool
 }
 
 // LogRuns selects a range of an allocation's runs by run number. See driver.Key.Run.

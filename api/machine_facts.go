@@ -28,9 +28,23 @@ type MachineFacts struct {
 	HostFacts
 	Engine *EngineFacts `json:",omitempty"` // nil on servers, and if the container engine doesn't respond
 
+	LogShipping *LogShippingFacts `json:",omitempty"` // nil unless the node has a logs block
+
 	// Only servers set the following fields.
 	Settings    map[string]string `json:",omitempty"` // settings that should match on all servers, keyed by name
 	Unreachable []string          `json:",omitempty"` // IDs of the servers that this server can't connect to
+}
+
+// LogShippingFacts describes how well a node's logs are reaching their receiver.
+type LogShippingFacts struct {
+	To         string
+	Error      string        `json:",omitempty"` // why the latest attempt failed; empty if it succeeded
+	FailingFor time.Duration `json:",omitempty"`
+
+	// The counts start at zero when the agent starts.
+	Gaps          int           `json:",omitempty"` // how often output was deleted before it could be shipped
+	RejectedLines int           `json:",omitempty"`
+	SinceLoss     time.Duration `json:",omitempty"` // time since the latest gap or rejection
 }
 
 // HostQuery selects what to measure for HostFacts.

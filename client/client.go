@@ -34,6 +34,7 @@ type Client struct {
 	probe    func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
 	meter    meter
 	streams  streams
+	shipping logShipping
 	started  chan struct{} // see Client.Started
 
 	attributes map[string]string // machine attributes
@@ -71,6 +72,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	c := &Client{cfg: cfg, log: cfg.Logger, incarnation: rand.Uint64(), saved: &savedState{}, probe: check.New().Probe}
 	c.started = make(chan struct{})
+	c.shipping.target = cfg.Logs
 	c.streams.execSlots = make(chan struct{}, maxExecs)
 	c.streams.sendSlots = make(chan struct{}, maxTransfers)
 	if err := c.open(); err != nil {
@@ -108,13 +110,14 @@ func (c *Client) open() error {
 // fails. Unless Config.Dev is set, instances keep running after Run returns.
 func (c *Client) Run(ctx context.Context) (err error) {
 	// Shut down each component before the ones it depends on. The order is the server connection, the runner, exec
-	// sessions and transfers, the drivers, the saver, and finally the data directory lock.
+	// sessions and transfers, log shipping, the drivers, the saver, and finally the data directory lock.
 	var saving, running sync.WaitGroup
 	stopSaver, stopRunner := func() {}, func() {}
 	defer func() {
 		stopRunner()
 		running.Wait()
 		c.streams.running.Wait()
+		c.enableLogShipping(false)
 		err = errors.Join(err, c.closeDrivers())
 		stopSaver()
 		saving.Wait()
@@ -144,6 +147,7 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	c.fingerprintDrivers(ctx, func(api.DriverInfo) bool { return true })
 	c.runner.restore(c.saved, c.cfg.DecodeJob)
 	c.saved = nil
+	c.enableLogShipping(true)
 	runnerCtx, cancel := context.WithCancel(base)
 	stopRunner = cancel
 	running.Go(func() { c.runner.run(runnerCtx) })

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/logship"
 )
 
 // Config configures a Client. The client accesses the outside world only through these functions and interfaces, so
@@ -43,6 +44,8 @@ type Config struct {
 	Ephemeral bool
 	// KeepImages disables garbage collection of unused images.
 	KeepImages bool
+	// Logs, if set, receives the output of all instances. Use Client.SetLogShipping to change it.
+	Logs *logship.Target
 
 	// NewDrivers creates the drivers. On a new node, it is called twice. The first call has an empty ClusterID and is
 	// only used for fingerprinting. The second happens once registration has provided the cluster ID. If the node has

@@ -21,6 +21,7 @@ import (
 //	state.db   the client's state; see boltStore
 //	previous   earlier identities that may still have instances; see previousIdentity
 //	alloc/ID/  an allocation's directory
+//	log-positions.json  how far each log has been shipped; see package logship
 type dataDir struct {
 	path string
 	lock *os.File

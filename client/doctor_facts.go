@@ -16,6 +16,9 @@ const engineFactsTimeout = 5 * time.Second
 func (c *Client) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFacts, error) {
 	start := time.Now()
 	facts := &api.MachineFacts{Engine: c.engineFacts(ctx, r.Images[:min(len(r.Images), api.MaxImageChecks)])}
+	if shipper := c.shipping.shipper.Load(); shipper != nil {
+		facts.LogShipping = shipper.Facts()
+	}
 	if c.cfg.MeasureHost == nil {
 		return facts, nil
 	}

@@ -176,8 +176,13 @@ func (r *runner) remove(a *allocation, d *managedDriver) {
 	h := a.Old[0]
 	signal, timeout := r.killSettings(a)
 	name, id := api.InstanceName(a.Job, a.Task, a.Slot), r.text.Format(a.ID)
+	shipper := r.c.shipping.shipper.Load()
+	canWait := shipper != nil && r.removalCanWaitForLogs(a)
 	r.inBackground(a.ref(), d, opRemove, func() any {
 		err := d.Stop(r.calls, h, signal, timeout)
+		if err == nil && canWait && shipper.Reading(h.Key.Allocation, h.Key.Part, h.Key.Run()) {
+			return evRemoved{Handle: h, Err: errShippingLogs}
+		}
 		if err == nil {
 			err = d.Remove(r.calls, h)
 		}

@@ -52,6 +52,9 @@ func (r *runner) forget(i int) {
 	delete(r.allocs, id)
 	r.out.drop(id)
 	r.notifyWatchers(id)
+	if shipper := r.c.shipping.shipper.Load(); shipper != nil {
+		shipper.Forget(id)
+	}
 	if r.save != nil {
 		r.unsaved.setAllocation(id, nil)
 	}

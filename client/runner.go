@@ -165,6 +165,7 @@ func (r *runner) changed(a *allocation, seq uint64) {
 		r.cancelObsolete(&a.Hooks[i])
 	}
 	r.notifyWatchers(a.ID)
+	r.shipLogs(a)
 	if a.Stage == stageTerminal {
 		delete(r.pending.allocs, a.ID)
 		r.reportReady()

@@ -36,6 +36,7 @@ func navigation() []group {
 		}},
 		{Title: "Operations", entries: []entry{
 			{"operating", "Operating a cluster", "Start and monitor the agents."},
+			{"log-shipping", "Ship logs", "Send the logs of all instances to Loki, syslog or OpenTelemetry."},
 			{"upgrade", "Upgrade Cube", "Upgrade or downgrade Cube without downtime."},
 			{"ui", "Web UI", "View and manage the cluster in a browser."},
 			{"nodes", "Nodes", "Drain, replace and remove machines."},

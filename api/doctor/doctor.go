@@ -88,6 +88,7 @@ func checks() []check {
 		{"docker-version", checkDockerVersion, always},
 		{"live-restore", checkLiveRestore, production},
 		{"log-driver", checkLogDriver, production},
+		{"log-shipping", checkLogShipping, always},
 		{"storage-driver", checkStorageDriver, production},
 		{"cgroups", checkCgroups, production},
 		{ImageCheck, checkImages, always},

@@ -196,6 +196,15 @@ func faults() []fault {
 		{"warning log-driver n1", "fluentd", "collector", func(c cluster) {
 			c.n1.Facts.Engine.DefaultLogDriver = "fluentd"
 		}},
+		{"warning log-shipping n1", "401 Unauthorized", "logs block", func(c cluster) {
+			c.n1.Facts.Engine.DefaultLogDriver = "fluentd"
+			c.n1.Facts.LogShipping = &api.LogShippingFacts{To: "loki+https://logs", Error: "401 Unauthorized"}
+			c.n2.Facts.LogShipping = &api.LogShippingFacts{To: "loki+https://logs"}
+		}},
+		{"warning log-shipping n2", "gaps: 2, rejected lines: 7", "limits", func(c cluster) {
+			c.n1.Facts.LogShipping = &api.LogShippingFacts{Gaps: 1, SinceLoss: 25 * time.Hour}
+			c.n2.Facts.LogShipping = &api.LogShippingFacts{Gaps: 2, RejectedLines: 7, SinceLoss: time.Hour}
+		}},
 		{"warning storage-driver n1", "vfs", "overlay2", func(c cluster) {
 			c.n1.Node.Drivers["docker"].Attributes["storage"] = "vfs"
 		}},

@@ -42,10 +42,11 @@ func checkLiveRestore(f *Facts, found *findings) {
 func checkLogDriver(f *Facts, found *findings) {
 	bypassed := warning("Instance logs bypass Docker's log driver",
 		"Cube always uses the json-file driver, so the logs of instances don't reach your log service.",
-		"Point a log collector at /var/lib/docker/containers/*/*-json.log. Then add '-ignore log-driver'.")
+		"Add a logs block to the client configuration. If a log collector already reads Docker's files, add "+
+			"'-ignore log-driver'.")
 	local := []string{"", "json-file", "local", "journald", "k8s-file", "none"}
 	for _, m := range f.engines() {
-		if driver := m.Facts.Engine.DefaultLogDriver; !slices.Contains(local, driver) {
+		if driver := m.Facts.Engine.DefaultLogDriver; !slices.Contains(local, driver) && m.Facts.LogShipping == nil {
 			found.add(bypassed, m.Name, "the default driver is %s", driver)
 		}
 	}

@@ -35,6 +35,7 @@ jobspec/convert            api internal/stablesort jobspec
 api/attach                 api
 api/logmerge               api internal/signal
 internal/local
+internal/otlp
 api/rest                   api api/attach api/logmerge internal/identity internal/local internal/signal internal/wire
 internal/ociarchive        api
 internal/ociarchive/archivetest api internal/ociarchive
@@ -52,6 +53,8 @@ client/volume              api client/driver client/migrate internal/stablesort
 client/migrate             api api/wording internal/signal
 internal/atomicfile
 client/memfile             api
+client/logship             api client/driver/transcript internal/atomicfile internal/otlp internal/signal
+                           internal/version
 client/edge/table          api internal/signal
 client/edge/web            api api/rest client/edge/table
 client/edge/dns            api client/edge/table client/edge/vip
@@ -60,7 +63,7 @@ client/edge/vip            internal/atomicfile
 client/edge                api client/driver client/edge/dns client/edge/stream client/edge/table client/edge/vip
                            client/edge/web internal/atomicfile internal/seal internal/signal internal/version
 client                     api api/attach api/wording client/check client/device client/driver client/memfile
-                           client/migrate internal/atomicfile internal/signal internal/stablesort
+                           client/logship client/migrate internal/atomicfile internal/signal internal/stablesort
 internal/session           api
 internal/memnet
 internal/version
@@ -92,7 +95,7 @@ agent/watch                api api/rest internal/signal
 agent                      agent/gossip agent/join agent/server agent/server/certificates agent/watch api api/rest
                            client client/device client/driver client/driver/docker client/driver/raw_exec client/edge
                            client/edge/vip client/volume internal/atomicfile internal/identity internal/local
-                           internal/seal internal/session internal/signal internal/version website
+                           internal/seal internal/session internal/signal internal/version website client/logship
                            agent/server/backup
 command                    agent api api/attach api/logmerge api/rest api/wording fsm internal/identity
                            internal/seal internal/signal internal/stablesort internal/version jobspec

@@ -18,6 +18,8 @@ import (
 const (
 	minLogPoll = 25 * time.Millisecond  // poll interval while the container is producing output
 	maxLogPoll = 250 * time.Millisecond // poll interval while there is no new output
+	// maxShippingPoll replaces maxLogPoll for log shipping, which follows every container on the node all the time.
+	maxShippingPoll = time.Second
 	// minLogWindow is how many extra records to request beyond the expected number.
 	minLogWindow = 4
 	// logEndWait is how long to wait for the engine to report the container's exit after a read fails.
@@ -26,7 +28,7 @@ const (
 
 // follow streams the container's output, starting at the cursor, until the container exits.
 func (d *Driver) follow(
-	ctx context.Context, h driver.Handle, cursor *logCursor, fn func(transcript.Record) error,
+	ctx context.Context, h driver.Handle, cursor *logCursor, maxPause time.Duration, fn func(transcript.Record) error,
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
@@ -67,7 +69,7 @@ func (d *Driver) follow(
 			return waitErr
 		}
 		expected = cursor.records - before
-		pause = min(2*pause, maxLogPoll)
+		pause = min(2*pause, maxPause)
 		if expected > 0 {
 			pause = minLogPoll
 		}

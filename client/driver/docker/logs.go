@@ -78,6 +78,10 @@ func (d *Driver) writeLogs(
 	ctx context.Context, w io.Writer, allocation api.ID, containers []container.Summary, r api.LogRequest,
 ) error {
 	resp := transcript.NewResponse(w, r)
+	maxPause := maxLogPoll
+	if r.Records {
+		maxPause = maxShippingPoll
+	}
 	existing := make([]driver.Key, len(containers))
 	for i, s := range containers {
 		h, _ := d.handle(s.ID, s.Labels)
@@ -99,7 +103,8 @@ func (d *Driver) writeLogs(
 			if err := resp.EndHistory(); err != nil {
 				return err
 			}
-			if err := d.follow(ctx, driver.Handle{Key: existing[i], Data: s.ID}, cursor, resp.Add); err != nil {
+			h := driver.Handle{Key: existing[i], Data: s.ID}
+			if err := d.follow(ctx, h, cursor, maxPause, resp.Add); err != nil {
 				return err
 			}
 		}

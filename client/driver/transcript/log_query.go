@@ -14,6 +14,7 @@ type Response struct {
 	request api.LogRequest
 	history *Tail // nil if records are written immediately
 	lines   map[Stream]*line
+	encoder encoder // only used if request.Records is set
 
 	following bool // The reader is following the log and expects to receive all subsequent output.
 	inRun     bool // records have been added for the current run
@@ -74,6 +75,9 @@ func (a *Response) gap() error {
 		return err
 	}
 	text := api.LogGap
+	if a.request.Records {
+		text = gapLine
+	}
 	if a.inLine {
 		text = "\n" + text
 	}
@@ -83,11 +87,11 @@ func (a *Response) gap() error {
 	return err
 }
 
-// EndRun marks the end of a run's output. If timestamps were requested, it terminates any incomplete line.
+// EndRun marks the end of a run's output. If timestamps or records were requested, it terminates any incomplete line.
 func (a *Response) EndRun() error {
 	for _, s := range []Stream{Stdout, Stderr} {
 		l := a.lines[s]
-		if l.open && a.request.Timestamps {
+		if l.open && (a.request.Timestamps || a.request.Records) {
 			if err := a.Add(Record{Stream: s, At: l.at, Text: []byte{'\n'}}); err != nil {
 				return err
 			}
@@ -116,6 +120,10 @@ func (a *Response) EndHistory() error {
 
 func (a *Response) write(r Record) error {
 	a.inGap = false
+	if a.request.Records {
+		_, err := a.to.Write(a.encoder.append(nil, r))
+		return err
+	}
 	if !a.request.Timestamps {
 		a.inLine = !r.Whole()
 		_, err := a.to.Write(r.Text)

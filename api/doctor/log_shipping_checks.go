@@ -1,0 +1,32 @@
+package doctor
+
+import (
+	"time"
+
+	"cube/api"
+)
+
+// recentLogLoss is how long lost logs are reported. A day covers a daily run of the doctor.
+const recentLogLoss = 24 * time.Hour
+
+func checkLogShipping(f *Facts, found *findings) {
+	failing := warning("Logs are not being shipped",
+		"Nodes keep only recent logs, so lines will be lost if this continues.",
+		"Check the receiver, and the logs block in the node's configuration.")
+	lost := warning("Some logs were not shipped",
+		"The receiver rejected them, or they were deleted before it could accept them.",
+		`Search the agent's log for "some logs were not shipped", and check the receiver's limits.`)
+	for _, m := range responding(f.Nodes) {
+		s := m.Facts.LogShipping
+		if s == nil {
+			continue
+		}
+		if s.Error != "" {
+			found.add(failing, m.Name, "%s has been failing for %s: %s", s.To, api.Brief(s.FailingFor), s.Error)
+		}
+		if s.Gaps+s.RejectedLines > 0 && s.SinceLoss < recentLogLoss {
+			found.add(lost, m.Name, "gaps: %d, rejected lines: %d, most recently %s ago", s.Gaps, s.RejectedLines,
+				api.Brief(s.SinceLoss))
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package client
+
+import (
+	"cmp"
+	"errors"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"cube/api"
+	"cube/client/logship"
+)
+
+// maxRemovalsForLogs is how many times the removal of an exited instance is postponed while its log is being shipped.
+// Removal deletes all but the tail of the log, but a receiver that is down must not make containers pile up.
+const maxRemovalsForLogs = 4
+
+// errShippingLogs postpones a removal, using the same backoff as a failure.
+var errShippingLogs = errors.New("the instance's logs are still being shipped")
+
+// logShipping starts and stops the log shipper.
+type logShipping struct {
+	shipper atomic.Pointer[logship.Shipper] // nil unless logs are being shipped
+
+	mu      sync.Mutex // guards the fields below and serializes changes to shipper
+	target  *logship.Target
+	enabled bool // the drivers are open and the data directory is locked
+}
+
+// SetLogShipping replaces the receiver of the instances' logs. Lines that have not been delivered yet go to the new
+// receiver. A nil target stops shipping, which can take two seconds. SetLogShipping is safe for concurrent use, and may
+// be called before or after Run.
+func (c *Client) SetLogShipping(target *logship.Target) {
+	c.shipping.mu.Lock()
+	defer c.shipping.mu.Unlock()
+	c.shipping.target = target
+	c.updateShipper()
+}
+
+func (c *Client) enableLogShipping(enabled bool) {
+	c.shipping.mu.Lock()
+	defer c.shipping.mu.Unlock()
+	c.shipping.enabled = enabled
+	c.updateShipper()
+}
+
+// updateShipper applies the settings in c.shipping. The caller must hold its lock.
+func (c *Client) updateShipper() {
+	s := &c.shipping
+	current, wanted := s.shipper.Load(), s.enabled && s.target != nil
+	switch {
+	case wanted && current != nil:
+		current.SetTarget(s.target)
+	case wanted:
+		positions := ""
+		if c.dir != nil {
+			positions = filepath.Join(c.dir.path, "log-positions.json")
+		}
+		s.shipper.Store(logship.Start(s.target, positions, c.log))
+		c.runner.post(func() {
+			for _, a := range c.runner.allocs {
+				c.runner.shipLogs(a)
+			}
+		})
+	case current != nil:
+		s.shipper.Store(nil)
+		current.Stop()
+	}
+}
+
+// shipLogs tells the shipper which runs of an allocation and its hooks have started.
+func (r *runner) shipLogs(a *allocation) {
+	shipper, d := r.c.shipping.shipper.Load(), r.drivers[a.Driver]
+	if shipper == nil || d == nil {
+		return
+	}
+	job := a.Job
+	if s := r.spec(a); s != nil && s.job != nil {
+		job = cmp.Or(s.job.Parent, job) // Each launch has a new name, which would create too many label values.
+	}
+	labels := logship.Labels{Namespace: api.NamespaceOf(a.Job), Job: api.ShortName(job), Task: a.Task,
+		Node: r.c.cfg.Name, Slot: a.Slot, Instance: r.text.Format(a.ID)}
+	track := func(m *allocation) {
+		if started := m.startedRuns(); started > 0 {
+			labels.Part = m.Part
+			shipper.Track(a.ID, started, d.Driver, labels)
+		}
+	}
+	track(a)
+	for i := range a.Hooks {
+		track(&a.Hooks[i])
+	}
+}
+
+// startedRuns returns the number of the first run that may still have to start, or 0 if that is not known yet. See
+// driver.Key.Run.
+func (a *allocation) startedRuns() uint64 {
+	switch {
+	case a.Stage == stageUnknown:
+		return 0
+	case a.hasInstance(), a.ended(), a.Stage == stageCleanup:
+		return a.key().Run() + 1
+	}
+	return a.key().Run()
+}
+
+// removalCanWaitForLogs reports whether the removal of a's old instance can be postponed without delaying a start or a
+// shutdown.
+func (r *runner) removalCanWaitForLogs(a *allocation) bool {
+	return len(a.Old) == 1 && !a.Replacing && !r.closing && a.Failures < maxRemovalsForLogs
+}

@@ -1,0 +1,86 @@
+package logship
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+
+	"golang.org/x/net/http/httpguts"
+)
+
+// The credentials file is read each time it is needed, so it can be replaced while the agent is running.
+
+const maxCredentialsBytes = 64 << 10
+
+func readCredentials(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("credentials_file: %w", err)
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxCredentialsBytes+1))
+	if err != nil {
+		return nil, fmt.Errorf("credentials_file: %w", err)
+	}
+	if len(text) > maxCredentialsBytes {
+		return nil, fmt.Errorf("credentials_file: %s is larger than %d bytes", path, maxCredentialsBytes)
+	}
+	return text, nil
+}
+
+// readHeaders reads a file with one HTTP header per line. It returns no headers if path is empty.
+func readHeaders(path string) (http.Header, error) {
+	header := http.Header{}
+	if path == "" {
+		return header, nil
+	}
+	text, err := readCredentials(path)
+	if err != nil {
+		return nil, err
+	}
+	for i, entry := range strings.Split(string(text), "\n") {
+		if entry = strings.TrimSpace(entry); entry == "" || entry[0] == '#' {
+			continue
+		}
+		// Requiring the space catches files that contain USER:PASSWORD.
+		name, value, ok := strings.Cut(entry, ": ")
+		if !ok || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
+			return nil, fmt.Errorf(`credentials_file: line %d of %s must be an HTTP header, such as `+
+				`"Authorization: Bearer TOKEN"`, i+1, path)
+		}
+		header.Add(name, strings.TrimSpace(value))
+	}
+	if len(header) == 0 {
+		return nil, fmt.Errorf("credentials_file: %s is empty", path)
+	}
+	return header, nil
+}
+
+// readCertificate reads a file that contains a client certificate and its key.
+func readCertificate(path string) (*tls.Certificate, error) {
+	text, err := readCredentials(path)
+	if err != nil {
+		return nil, err
+	}
+	certificate, err := tls.X509KeyPair(text, text)
+	if err != nil {
+		return nil, fmt.Errorf("credentials_file: %s must contain a certificate and its key in PEM format", path)
+	}
+	return &certificate, nil
+}
+
+// hideCredentials removes header values from a response, because some proxies quote the request in their errors.
+func hideCredentials(text string, credentials http.Header) string {
+	const minLength = 8 // Shorter words, such as "Bearer" or a tenant's number, are not secret.
+	for _, values := range credentials {
+		for word := range strings.FieldsSeq(strings.Join(values, " ")) {
+			if len(word) >= minLength {
+				text = strings.ReplaceAll(text, word, "[hidden]")
+			}
+		}
+	}
+	return text
+}

@@ -1,0 +1,123 @@
+package logship
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/internal/version"
+)
+
+const (
+	maxResponseBytes = 64 << 10
+	maxReasonBytes   = 300
+	maxRetryAfter    = 5 * time.Minute // A wrong Retry-After header must not stop shipping for days.
+)
+
+// httpFormat is a protocol that posts JSON.
+type httpFormat struct {
+	path    string
+	request func([]line) any
+	// rejected, if set, returns how many lines a successful response reports as rejected, and why.
+	rejected func(response []byte) (lines int, reason string)
+}
+
+type httpReceiver struct {
+	address         string
+	format          httpFormat
+	credentialsFile string
+	client          http.Client
+	gzip            *gzip.Writer // reused because it allocates about 1 MiB
+}
+
+func newHTTPReceiver(address string, f httpFormat, credentialsFile string, tlsConfig *tls.Config) *httpReceiver {
+	return &httpReceiver{address: address, format: f, credentialsFile: credentialsFile, gzip: gzip.NewWriter(nil),
+		client: http.Client{
+			Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig,
+				TLSHandshakeTimeout: sendTimeout, IdleConnTimeout: time.Minute},
+			// A redirect could send the credentials to another host, or turn the POST into a GET that succeeds.
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		}}
+}
+
+func (h *httpReceiver) close() { h.client.CloseIdleConnections() }
+
+func (h *httpReceiver) send(ctx context.Context, lines []line) error {
+	credentials, err := readHeaders(h.credentialsFile)
+	if err != nil {
+		return err
+	}
+	var body bytes.Buffer
+	h.gzip.Reset(&body)
+	if err := errors.Join(json.NewEncoder(h.gzip).Encode(h.format.request(lines)), h.gzip.Close()); err != nil {
+		return err
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, h.address, &body)
+	if err != nil {
+		return err
+	}
+	request.Header = credentials.Clone()
+	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("Content-Encoding", "gzip")
+	request.Header.Set("User-Agent", "cube/"+version.Number)
+	response, err := h.client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	// The status code decides the outcome, even if the body is incomplete.
+	text, _ := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
+	return h.outcome(response, hideCredentials(string(text), credentials), len(lines))
+}
+
+// outcome decides whether a batch was delivered, was rejected or must be sent again. Lines are only dropped if the
+// receiver objects to the lines themselves. A wrong password or path can be fixed, so those errors are retried.
+func (h *httpReceiver) outcome(response *http.Response, body string, lines int) error {
+	code := response.StatusCode
+	if code/100 == 2 {
+		if h.format.rejected != nil {
+			if n, reason := h.format.rejected([]byte(body)); n > 0 {
+				return &rejection{lines: min(n, lines), reason: oneLine(reason)}
+			}
+		}
+		return nil
+	}
+	reason := strings.TrimSuffix(oneLine(response.Status+": "+body), ":")
+	switch code {
+	case http.StatusBadRequest, http.StatusUnprocessableEntity, http.StatusRequestEntityTooLarge:
+		return &rejection{lines: lines, reason: reason, tooLarge: code == http.StatusRequestEntityTooLarge}
+	}
+	if seconds, err := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 31); err == nil {
+		return &throttled{errors.New(reason), min(time.Duration(seconds)*time.Second, maxRetryAfter)}
+	}
+	return errors.New(reason)
+}
+
+func oneLine(text string) string {
+	return api.Shorten(strings.Join(strings.Fields(text), " "), maxReasonBytes)
+}
+
+// groupLines groups lines by a key that is derived from their labels. It keeps the order within each group.
+func groupLines(lines []line, key func(Labels) Labels) (groups [][]line) {
+	index := map[Labels]int{}
+	for _, l := range lines {
+		k := key(*l.labels)
+		i, ok := index[k]
+		if !ok {
+			i = len(groups)
+			index[k] = i
+			groups = append(groups, nil)
+		}
+		groups[i] = append(groups[i], l)
+	}
+	return groups
+}

@@ -1,0 +1,139 @@
+package logship
+
+import (
+	"compress/gzip"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"cube/internal/version"
+)
+
+func sampleLines() []line {
+	web := &Labels{Namespace: "shop", Job: "web", Task: "app", Node: "n1", Slot: 2, Instance: "d2e7b4b9"}
+	proxy := *web
+	proxy.Part = "proxy"
+	at := time.Unix(1700000000, 123456789)
+	return []line{{web, stdout, at, `say "hi"`}, {&proxy, stderr, at.Add(time.Second), "café"}}
+}
+
+func connect(t *testing.T, to, credentialsFile string, roots *x509.CertPool) receiver {
+	t.Helper()
+	target, err := NewTarget(to, credentialsFile, roots)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := target.newReceiver()
+	t.Cleanup(r.close)
+	return r
+}
+
+// TestHTTPFormats compares whole requests with the formats in Loki's API reference and in the OTLP specification.
+func TestHTTPFormats(t *testing.T) {
+	const loki = `{"streams":[{"stream":{"job":"web","namespace":"shop","node":"n1","task":"app"},"values":[` +
+		`["1700000000123456789","say \"hi\"",{"slot":"2","instance":"d2e7b4b9","stream":"stdout"}],` +
+		`["1700000001123456789","café",{"slot":"2","instance":"d2e7b4b9","stream":"stderr","container":"proxy"}]]}]}`
+	attributes := func(pairs ...string) string {
+		var all []string
+		for _, pair := range pairs {
+			key, value, _ := strings.Cut(pair, "=")
+			all = append(all, fmt.Sprintf(`{"key":%q,"value":{"stringValue":%q}}`, key, value))
+		}
+		return `"attributes":[` + strings.Join(all, ",") + `]`
+	}
+	resource := `{"resource":{` + attributes("service.namespace=shop", "service.name=web", "cube.task=app",
+		"host.name=n1") + `},"scopeLogs":[{"scope":{"name":"cube","version":"` + version.Number + `"},"logRecords":[`
+	otlp := `{"resourceLogs":[` + resource +
+		`{"timeUnixNano":"1700000000123456789","body":{"stringValue":"say \"hi\""},` +
+		attributes("log.iostream=stdout", "cube.slot=2", "cube.instance=d2e7b4b9") + `}]}]},` + resource +
+		`{"timeUnixNano":"1700000001123456789","body":{"stringValue":"café"},` +
+		attributes("log.iostream=stderr", "cube.slot=2", "cube.instance=d2e7b4b9", "cube.container=proxy") + `}]}]}]}`
+
+	requests := make(chan string, 1)
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var body []byte
+		if unzipped, err := gzip.NewReader(r.Body); err == nil && r.Header.Get("Content-Encoding") == "gzip" {
+			body, _ = io.ReadAll(unzipped)
+		}
+		requests <- fmt.Sprintln(r.Method, r.URL, r.Header.Get("Content-Type"), r.Header.Get("Authorization"),
+			r.Header.Get("X-Scope-OrgID"), strings.TrimSpace(string(body)))
+	}))
+	defer server.Close()
+	roots := x509.NewCertPool()
+	roots.AddCert(server.Certificate())
+	for _, c := range []struct{ to, path, body string }{
+		{"loki+" + server.URL, "/loki/api/v1/push", loki},
+		{"loki+" + server.URL + "/loki/api/v1/push", "/loki/api/v1/push", loki},
+		{"otlp+" + server.URL + "/otlp/", "/otlp/v1/logs", otlp},
+	} {
+		credentials := writeFile(t, "Authorization: Bearer old\n")
+		r := connect(t, c.to, credentials, roots)
+		if err := os.WriteFile(credentials, []byte("Authorization: Bearer new\r\nX-Scope-OrgID: 7\n"), 0); err != nil {
+			t.Fatal(err)
+		}
+		if err := r.send(t.Context(), sampleLines()); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := <-requests, fmt.Sprintln("POST", c.path, "application/json Bearer new 7", c.body); got != want {
+			t.Errorf("%s:\ngot  %swant %s", c.to, got, want)
+		}
+	}
+	if err := connect(t, "loki+"+server.URL, "", nil).send(t.Context(), sampleLines()); err == nil {
+		t.Error("sent logs to a server with an unknown certificate")
+	}
+}
+
+func TestHTTPResponses(t *testing.T) {
+	for _, c := range []struct {
+		code               int
+		header, body, want string
+	}{
+		{204, "", "", "delivered"},
+		{200, "", `{"partialSuccess":{}}`, "delivered"},
+		{200, "", `{"partialSuccess":{"rejectedLogRecords":"1","errorMessage":"too old"}}`, "drop 1: too old"},
+		{200, "", `{"partialSuccess":{"rejectedLogRecords":9}}`, "drop 2: "},
+		{400, "", "entry too\nfar behind", "drop 2: 400 Bad Request: entry too far behind"},
+		{413, "", "", "split"},
+		{401, "", "bad token s3cr3t-t0k3n", "retry: 401 Unauthorized: bad token [hidden]"},
+		{302, "Location: /login", "", "retry: 302 Found"},
+		{503, "", "", "retry: 503 Service Unavailable"},
+		{429, "Retry-After: 90", "", "wait 1m30s"},
+		{429, "Retry-After: 999999", "", "wait 5m0s"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if name, value, ok := strings.Cut(c.header, ": "); ok {
+				w.Header().Set(name, value)
+			}
+			w.WriteHeader(c.code)
+			io.WriteString(w, c.body)
+		}))
+		r := connect(t, "otlp+"+server.URL, writeFile(t, "Authorization: Bearer s3cr3t-t0k3n"), nil)
+		if got := describe(r.send(t.Context(), sampleLines())); got != c.want {
+			t.Errorf("%d %s: got %q, want %q", c.code, c.body, got, c.want)
+		}
+		server.Close()
+	}
+}
+
+func describe(err error) string {
+	rejected, _ := errors.AsType[*rejection](err)
+	slow, _ := errors.AsType[*throttled](err)
+	switch {
+	case err == nil:
+		return "delivered"
+	case slow != nil:
+		return fmt.Sprint("wait ", slow.wait)
+	case rejected == nil:
+		return fmt.Sprint("retry: ", err)
+	case rejected.tooLarge:
+		return "split"
+	}
+	return fmt.Sprintf("drop %d: %s", rejected.lines, rejected.reason)
+}

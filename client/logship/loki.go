@@ -1,0 +1,35 @@
+package logship
+
+import "strconv"
+
+// lokiFormat is the JSON form of Loki's push API. See https://grafana.com/docs/loki/latest/reference/loki-http-api/.
+func lokiFormat() httpFormat { return httpFormat{path: "/loki/api/v1/push", request: lokiRequest} }
+
+type lokiStream struct {
+	Labels map[string]string `json:"stream"`
+	Values [][3]any          `json:"values"` // timestamp, text and lokiMetadata
+}
+
+// lokiMetadata is a line's structured metadata. As labels, these fields would create new streams on every deployment.
+type lokiMetadata struct {
+	Slot     uint32 `json:"slot,string"` // Loki only accepts strings.
+	Instance string `json:"instance"`
+	Stream   string `json:"stream"`
+	Part     string `json:"container,omitempty"`
+}
+
+func lokiRequest(lines []line) any {
+	streamOf := func(l Labels) Labels { return Labels{Namespace: l.Namespace, Job: l.Job, Task: l.Task, Node: l.Node} }
+	var streams []lokiStream
+	for _, group := range groupLines(lines, streamOf) {
+		from := group[0].labels
+		s := lokiStream{Labels: map[string]string{"namespace": from.Namespace, "job": from.Job, "task": from.Task,
+			"node": from.Node}}
+		for _, l := range group {
+			s.Values = append(s.Values, [3]any{strconv.FormatInt(l.at.UnixNano(), 10), l.text,
+				lokiMetadata{l.labels.Slot, l.labels.Instance, l.stream.String(), l.labels.Part}})
+		}
+		streams = append(streams, s)
+	}
+	return map[string]any{"streams": streams}
+}

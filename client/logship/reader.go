@@ -1,0 +1,223 @@
+package logship
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"cube/api"
+	"cube/client/driver/transcript"
+	"cube/internal/signal"
+)
+
+// maxLine is the size in bytes at which lines are split. It bounds a reader's memory, and is well below Loki's default
+// limit of 256 KB.
+const maxLine = 64 << 10
+
+// stream is an index into position.Marks.
+type stream uint8
+
+const (
+	stdout stream = iota
+	stderr
+)
+
+func (s stream) String() string { return [...]string{"stdout", "stderr"}[s] }
+
+// line is a line of output without its line ending.
+type line struct {
+	labels *Labels
+	stream stream
+	at     time.Time
+	text   string
+}
+
+// entry is an item in the sender's queue.
+type entry struct {
+	line     // labels is nil if the entry only advances the position
+	source   *source
+	position position // the source's position once the entry has been delivered
+}
+
+// reader copies a source's lines to the queue.
+type reader struct {
+	*Shipper
+	source   *source
+	position position // the last line that was queued
+
+	// The remaining fields are reset each time the log is opened.
+	labels  *Labels
+	streams [2]streamState
+	gap     bool // lines may be missing before the next new line
+}
+
+type streamState struct {
+	partial  []byte    // the start of a line whose end has not been read yet
+	at       time.Time // when the current line began; zero between lines
+	last     mark
+	caughtUp bool // the reader has passed the lines that were queued earlier
+}
+
+// run reads until it reaches the end of all runs that have started, or until ctx is done.
+func (r *reader) run(ctx context.Context) {
+	failures := 0
+	for ctx.Err() == nil {
+		before, ok := r.nextRuns()
+		if !ok {
+			return
+		}
+		from := r.position
+		err := r.read(ctx, before)
+		if r.position != from {
+			failures = 0
+		}
+		if err == nil || ctx.Err() != nil {
+			continue
+		}
+		if failures == 0 {
+			r.log.Warn("failed to read logs for shipping, retrying", "allocation", r.labels.Instance, "error", err)
+		}
+		signal.Pause(ctx, retryDelay(failures))
+		failures++
+	}
+}
+
+// nextRuns publishes the reader's progress and returns the end of the range of runs to read next. If there are none, it
+// returns false, and Track will start a new reader for the next run.
+func (r *reader) nextRuns() (before uint64, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.source.queued = r.position
+	r.labels = r.source.labels
+	if r.position.Run >= r.source.started {
+		r.source.cancel = nil
+		return 0, false
+	}
+	return r.source.started, true
+}
+
+// read queues the new lines of all runs below the given number. It returns nil once the last of these runs has exited.
+func (r *reader) read(ctx context.Context, before uint64) error {
+	r.streams = [2]streamState{}
+	// When resuming, assume that the log was rotated in the meantime until the last queued line turns up.
+	r.gap = r.position.Marks != [2]mark{}
+	log, err := r.source.driver.Logs(ctx, r.source.allocation, api.LogRequest{Tail: -1, Follow: true, Records: true,
+		Part: r.source.part, Runs: &api.LogRuns{From: r.position.Run, Before: before, Resumed: true}})
+	if err == nil {
+		err = errors.Join(r.copyRecords(ctx, transcript.NewReader(log)), log.Close())
+	}
+	if err != nil && api.CodeOf(err) != api.CodeNotFound { // An instance that failed to start has no log.
+		return err
+	}
+	if err := r.reportGap(ctx, time.Now()); err != nil {
+		return err
+	}
+	r.position = position{Run: before}
+	return r.enqueue(ctx, line{})
+}
+
+func (r *reader) copyRecords(ctx context.Context, records *transcript.Reader) error {
+	for {
+		record, err := records.Next()
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return err
+		case record.Stream == transcript.Gap:
+			r.gap = true
+		case record.Stream == transcript.Stderr:
+			err = r.addRecord(ctx, stderr, record)
+		default:
+			err = r.addRecord(ctx, stdout, record)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// addRecord joins records into lines. The result doesn't depend on where the driver has split a line, because the
+// records of a running container differ from those in its archive.
+func (r *reader) addRecord(ctx context.Context, s stream, record transcript.Record) error {
+	state := &r.streams[s]
+	if state.at.IsZero() {
+		state.at = record.At
+	}
+	state.partial = append(state.partial, bytes.TrimSuffix(record.Text, []byte("\n"))...)
+	for len(state.partial) > maxLine {
+		first, rest := cutText(string(state.partial), maxLine)
+		state.partial = append(state.partial[:0], rest...)
+		if err := r.addLine(ctx, s, first); err != nil {
+			return err
+		}
+	}
+	if !record.Whole() {
+		return nil
+	}
+	err := r.addLine(ctx, s, strings.TrimSuffix(string(state.partial), "\r"))
+	state.partial = state.partial[:0]
+	state.at = time.Time{}
+	return err
+}
+
+// cutText splits text after at most limit bytes, without breaking a UTF-8 sequence.
+func cutText(text string, limit int) (first, rest string) {
+	if len(text) <= limit {
+		return text, ""
+	}
+	for end := limit; end > limit-utf8.UTFMax; end-- {
+		if utf8.RuneStart(text[end]) {
+			return text[:end], text[end:]
+		}
+	}
+	return text[:limit], text[limit:]
+}
+
+// addLine queues a line, unless it was queued before the log was reopened.
+func (r *reader) addLine(ctx context.Context, s stream, text string) error {
+	state := &r.streams[s]
+	if state.at.IsZero() { // Without a timestamp, the line can't be recognized, so it may be sent twice.
+		return r.enqueue(ctx, line{r.labels, s, time.Now(), text})
+	}
+	state.last = state.last.next(state.at.UnixNano())
+	if !state.caughtUp && !state.last.after(r.position.Marks[s]) {
+		if state.last.Time == max(r.position.Marks[stdout].Time, r.position.Marks[stderr].Time) {
+			r.gap = false
+		}
+		return nil
+	}
+	state.caughtUp = true // From here on, the clock may be set back without losing lines.
+	if err := r.reportGap(ctx, state.at); err != nil {
+		return err
+	}
+	r.position.Marks[s] = state.last
+	// Make the timestamps unique. Receivers sort by time, and Loki drops identical lines with the same timestamp.
+	return r.enqueue(ctx, line{r.labels, s, state.at.Add(time.Duration(state.last.Count - 1)), text})
+}
+
+// reportGap counts a pending gap and marks its place in the shipped log.
+func (r *reader) reportGap(ctx context.Context, at time.Time) error {
+	if !r.gap {
+		return nil
+	}
+	r.gap = false
+	r.status.addGap()
+	return r.enqueue(ctx, line{r.labels, stderr, at.Add(-1), strings.TrimSuffix(api.LogGap, "\n")})
+}
+
+func (r *reader) enqueue(ctx context.Context, l line) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	select {
+	case r.queue <- entry{l, r.source, r.position}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
