@@ -14,8 +14,18 @@ import (
 
 // Target describes a receiver. It is immutable.
 type Target struct {
-	to          string // the address as configured; it contains no credentials
-	newReceiver func() receiver
+	to              string // the address as configured; it contains no credentials
+	credentialsFile string
+	roots           *x509.CertPool
+	newReceiver     func() receiver
+}
+
+// Equal reports whether two targets have the same settings. Either may be nil.
+func (t *Target) Equal(o *Target) bool {
+	if t == nil || o == nil {
+		return t == o
+	}
+	return t.to == o.to && t.credentialsFile == o.credentialsFile && t.roots.Equal(o.roots)
 }
 
 // String returns the target's address.
@@ -35,7 +45,7 @@ func NewTarget(to, credentialsFile string, roots *x509.CertPool) (*Target, error
 	} else if roots != nil {
 		return nil, fmt.Errorf("ca_file cannot be used with %s://, which is not encrypted", u.Scheme)
 	}
-	t := &Target{to: to}
+	t := &Target{to: to, credentialsFile: credentialsFile, roots: roots}
 	switch u.Scheme {
 	case "loki+https", "loki+http", "otlp+https", "otlp+http":
 		f := lokiFormat()
