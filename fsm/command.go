@@ -63,6 +63,9 @@ const (
 	kindPutImage             Kind = 49
 	kindDeleteImage          Kind = 50
 	kindExpireImages         Kind = 51
+	kindSetNotifyReceivers   Kind = 52
+	kindAdvanceNotifyCursor  Kind = 53
+	kindRecordBackupFailure  Kind = 54
 )
 
 var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "stop-allocation", "register-node",
@@ -79,6 +82,7 @@ var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "st
 	"set-certificate", "delete-certificate", "update-acme", "renew-certificate", "set-edge-permission",
 	"set-ui-host", "grant-restart-lock",
 	"put-image", "delete-image", "expire-images",
+	"set-notify-receivers", "advance-notify-cursor", "record-backup-failure",
 }
 
 func (k Kind) String() string {
@@ -158,6 +162,9 @@ func newBody(k Kind) Body {
 		kindPutImage:             func() Body { return &PutImage{} },
 		kindDeleteImage:          func() Body { return &DeleteImage{} },
 		kindExpireImages:         func() Body { return &ExpireImages{} },
+		kindSetNotifyReceivers:   func() Body { return &SetNotifyReceivers{} },
+		kindAdvanceNotifyCursor:  func() Body { return &AdvanceNotifyCursor{} },
+		kindRecordBackupFailure:  func() Body { return &RecordBackupFailure{} },
 	}
 	if int(k) >= len(bodies) || bodies[k] == nil {
 		return nil
@@ -255,6 +262,12 @@ func (s *state) dispatch(c *Command) Result {
 		return s.deleteImage(b)
 	case *ExpireImages:
 		return s.expireImages()
+	case *SetNotifyReceivers:
+		return s.setNotifyReceivers(b)
+	case *AdvanceNotifyCursor:
+		return s.advanceNotifyCursor(b)
+	case *RecordBackupFailure:
+		return s.recordBackupFailure(b)
 	case *TagVersion:
 		return s.tagVersion(b)
 	case *RevertJob:

@@ -193,6 +193,7 @@ func (s *state) emitDeployment(before, d *api.Deployment) {
 	}
 	s.emit(api.Event{Type: api.EventDeployment, Job: d.Job, Version: d.Version, By: userOf(d.By),
 		Detail: api.JoinReasons(what...)})
+	s.queueDeploymentChange(change, d)
 }
 
 // drainEvent returns an event that describes how a node's drain has changed.

@@ -48,7 +48,8 @@ type tables struct {
 	deployments deployment.Table
 	timeline    timeline.Table
 
-	certificates certificateTables
+	certificates  certificateTables
+	notifications notificationQueue
 }
 
 func newTables() tables {

@@ -46,5 +46,6 @@ const (
 	sectionTokens
 	sectionCertificates
 	sectionImages
+	sectionNotifications
 	sectionCount
 )

@@ -189,6 +189,7 @@ func restore(r io.Reader) (*state, error) {
 		{sectionTokens, s.restoreToken},
 		{sectionCertificates, s.certificates.restore},
 		{sectionImages, s.restoreImage},
+		{sectionNotifications, s.notifications.restore},
 	} {
 		if err := src.section(section.tag, section.row); err != nil {
 			return nil, snapshotError(err)

@@ -105,6 +105,7 @@ func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
 	k.section(sectionTokens, func() { t.persistTokens(k) })
 	k.section(sectionCertificates, func() { t.certificates.persist(k) })
 	k.section(sectionImages, func() { t.persistImages(k) })
+	k.section(sectionNotifications, func() { t.notifications.persist(k) })
 	k.raw([]byte{sectionEnd})
 	k.sum.Sum(digest[:0])
 	if k.err == nil {

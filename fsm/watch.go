@@ -32,6 +32,7 @@ const (
 	TableRoutes                       // all routes and exposed ports
 	TableCertificates                 // certificates, ACME orders and edge key permissions
 	TableImages                       // all images
+	TableNotifications                // the notification queue and its cursors
 	tableCount
 )
 

@@ -88,3 +88,12 @@ func addNode(m *api.TimelineEntry, node string) {
 		m.Nodes = slices.Insert(m.Nodes, at, node)
 	}
 }
+
+// Merge combines similar events from a single log entry in the same way as a timeline does.
+func Merge(events []api.Event) []api.TimelineEntry {
+	var s scratch
+	for i := range events {
+		s.collect(&events[i])
+	}
+	return s.entries
+}

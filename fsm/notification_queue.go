@@ -1,0 +1,192 @@
+package fsm
+
+import (
+	"slices"
+
+	"cube/api"
+	"cube/fsm/timeline"
+)
+
+// MaxNotifications bounds the queue. If a receiver falls further behind, it loses the oldest notifications.
+const MaxNotifications = 1000
+
+// maxBackupError is the maximum size of a backup error in the queue, in bytes.
+const maxBackupError = 512
+
+// notificationQueue holds the notifications that at least one receiver (a webhook or the trace collector) has not
+// processed yet. It is always empty if there are no receivers.
+//
+// Snapshots share both slices with the state. Cursors is replaced on every change, and Pending is only appended to or
+// cut from the front.
+type notificationQueue struct {
+	Last    uint64              // Seq of the latest notification
+	Cursors []NotifyCursor      `json:",omitempty"`
+	Pending []*api.Notification `json:",omitempty"`
+}
+
+// NotifyCursor records a receiver's progress and the state of its rate limit, so that a new leader can resume both.
+type NotifyCursor struct {
+	Receiver string
+	Position uint64 // Seq of the latest notification that was processed
+
+	WindowEnd  int64                   `json:",omitempty"` // end of the rate limit's window, in Unix nanoseconds
+	Sent       int                     `json:",omitempty"` // messages sent in that window
+	Suppressed map[api.NotifyEvent]int `json:",omitempty"` // events over the limit; immutable once stored
+	Dropped    uint64                  `json:",omitempty"` // notifications lost because the queue was full
+}
+
+// SetNotifyReceivers replaces the list of receivers. Existing receivers keep their cursors. New receivers start at the
+// end of the queue, so they don't get earlier events.
+type SetNotifyReceivers struct{ Receivers []string }
+
+func (*SetNotifyReceivers) kind() Kind { return kindSetNotifyReceivers }
+
+func (s *state) setNotifyReceivers(b *SetNotifyReceivers) Result {
+	q := &s.notifications
+	var cursors []NotifyCursor
+	for _, name := range b.Receivers {
+		c := NotifyCursor{Receiver: name, Position: q.Last}
+		if i := q.find(name); i >= 0 {
+			c = q.Cursors[i]
+		}
+		cursors = append(cursors, c)
+	}
+	s.setNotifyCursors(cursors)
+	return s.done()
+}
+
+// AdvanceNotifyCursor stores a receiver's progress. It fails with CodeConflict if the receiver is unknown, or if the
+// cursor would move backward or past the end of the queue.
+type AdvanceNotifyCursor struct{ NotifyCursor }
+
+func (*AdvanceNotifyCursor) kind() Kind { return kindAdvanceNotifyCursor }
+
+func (s *state) advanceNotifyCursor(b *AdvanceNotifyCursor) Result {
+	q := &s.notifications
+	i := q.find(b.Receiver)
+	if i < 0 || b.Position < q.Cursors[i].Position || b.Position > q.Last {
+		return refused(s.index, api.Errorf(api.CodeConflict, "cannot move the cursor of %q to notification %d",
+			b.Receiver, b.Position))
+	}
+	cursors := slices.Clone(q.Cursors)
+	cursors[i] = b.NotifyCursor
+	s.setNotifyCursors(cursors)
+	return s.done()
+}
+
+// RecordBackupFailure queues a notification about a failed backup.
+type RecordBackupFailure struct{ api.BackupError }
+
+func (*RecordBackupFailure) kind() Kind { return kindRecordBackupFailure }
+
+func (s *state) recordBackupFailure(b *RecordBackupFailure) Result {
+	s.queueNotification(api.Notification{Event: api.NotifyBackupFailed,
+		Backup: &api.BackupError{To: b.To, Message: api.Shorten(b.Message, maxBackupError)}})
+	return s.done()
+}
+
+// setNotifyCursors stores the cursors and deletes the notifications that all receivers have processed.
+func (s *state) setNotifyCursors(cursors []NotifyCursor) {
+	q := &s.notifications
+	processed := q.Last
+	for _, c := range cursors {
+		processed = min(processed, c.Position)
+	}
+	q.Cursors = cursors
+	q.Pending = q.after(processed)
+	s.touch(WatchKey{Table: TableNotifications})
+}
+
+func (s *state) queueNotification(n api.Notification) {
+	q := &s.notifications
+	if len(q.Cursors) == 0 {
+		return
+	}
+	q.Last++
+	n.Seq = q.Last
+	n.Index, n.At = s.index, s.now
+	q.Pending = append(q.Pending[max(0, len(q.Pending)+1-MaxNotifications):], &n)
+	s.touch(WatchKey{Table: TableNotifications})
+}
+
+// queueDeploymentChange queues a notification if a deployment has started or ended. It must be called right after the
+// change's event is emitted.
+func (s *state) queueDeploymentChange(change api.DeploymentChange, d *api.Deployment) {
+	n := api.Notification{Deployment: d}
+	switch change {
+	case api.DeploymentStarted:
+		n.Event = api.NotifyDeploymentStarted
+	case api.DeploymentSucceeded:
+		n.Event = api.NotifyDeploymentSucceeded
+	case api.DeploymentFailedNow:
+		n.Event = api.NotifyDeploymentFailed
+	case api.DeploymentReplaced:
+		n.Event = api.NotifyDeploymentCancelled
+	default:
+		return
+	}
+	entry := s.events[len(s.events)-1].TimelineEntry()
+	n.Entry = &entry
+	s.queueNotification(n)
+}
+
+// queueFailures queues notifications for the instances and nodes that failed in the current log entry. Similar failures
+// share one notification.
+func (s *state) queueFailures() {
+	if len(s.notifications.Cursors) == 0 {
+		return
+	}
+	var failures []api.Event
+	for i := range s.events {
+		if t := s.events[i].Type; t == api.EventRestarted || t == api.EventFailed || t == api.EventDown {
+			failures = append(failures, s.events[i])
+		}
+	}
+	for _, entry := range timeline.Merge(failures) {
+		n := api.Notification{Event: api.NotifyInstanceFailed, Entry: &entry}
+		switch entry.Type {
+		case api.EventRestarted:
+			n.Event = api.NotifyInstanceRestarted
+		case api.EventDown:
+			n.Event = api.NotifyNodeDown
+		}
+		s.queueNotification(n)
+	}
+}
+
+func (q *notificationQueue) find(receiver string) int {
+	return slices.IndexFunc(q.Cursors, func(c NotifyCursor) bool { return c.Receiver == receiver })
+}
+
+func (q *notificationQueue) after(position uint64) []*api.Notification {
+	if position >= q.Last {
+		return nil
+	}
+	return q.Pending[len(q.Pending)-int(min(q.Last-position, uint64(len(q.Pending)))):]
+}
+
+// NotifyCursors returns the cursors of all receivers. The caller must not modify them.
+func (s *Snapshot) NotifyCursors() []NotifyCursor { return slices.Clip(s.notifications.Cursors) }
+
+// NotificationsAfter returns the queued notifications whose Seq is greater than position, oldest first. If the queue
+// has overflowed, the first Seq can be greater than position+1. The caller must not modify the result.
+func (s *Snapshot) NotificationsAfter(position uint64) []*api.Notification {
+	return slices.Clip(s.notifications.after(position))
+}
+
+func (q *notificationQueue) persist(k *snapshotWriter) {
+	if q.Last > 0 || len(q.Cursors) > 0 {
+		k.json(q)
+		k.row()
+	}
+}
+
+func (q *notificationQueue) restore(r *reader) {
+	r.json(q)
+	for i, n := range q.Pending {
+		if n == nil || n.Seq != q.Last-uint64(len(q.Pending)-1-i) || (n.Entry == nil) == (n.Backup == nil) {
+			r.Fail("notification %d of %d is incomplete or out of order", i+1, len(q.Pending))
+			return
+		}
+	}
+}
