@@ -148,7 +148,7 @@ func (a *Agent) open() error {
 		Credentials: a.serverCredentials, Name: a.cfg.Name, Version: version.Number, DataDir: serverDir,
 		Listener: a.rpc, Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr, ACME: a.cfg.Server.ACME,
 		Joining: len(a.cfg.Join) > 0, BootstrapExpect: a.cfg.Server.BootstrapExpect, Dev: a.cfg.Dev,
-		Backups: a.cfg.Server.Backups, MeasureHost: a.hostMeasurer(),
+		Backups: a.cfg.Server.Backups, Notify: a.cfg.Server.Notify, MeasureHost: a.hostMeasurer(),
 		Membership: a.pool, Wire: server.Wire{NewWorker: rest.NewWorker, NewPeer: rest.NewPeer,
 			NewCluster:   func(rt http.RoundTripper) api.Cluster { return rest.NewTransportClient(rt) },
 			NewMigrator:  func(rt http.RoundTripper) api.DataMigrator { return rest.NewTransportClient(rt) },

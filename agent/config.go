@@ -8,6 +8,7 @@ import (
 	"cube/agent/server"
 	"cube/agent/server/backup"
 	"cube/agent/server/certificates"
+	"cube/agent/server/notify"
 	"cube/api"
 	"cube/client"
 	"cube/client/device"
@@ -74,6 +75,7 @@ type ServerConfig struct {
 
 	ACME    certificates.Authority
 	Backups []backup.Target
+	Notify  notify.Config
 }
 
 // ClientConfig holds the client-specific configuration.

@@ -50,6 +50,8 @@ type serverFile struct {
 	Rebalance *rebalanceFile `hcl:"rebalance,block"`
 	ACME      *acmeFile      `hcl:"acme,block"`
 	Backups   []backupFile   `hcl:"backup,block"`
+	Notify    []notifyFile   `hcl:"notify,block"`
+	Traces    *tracesFile    `hcl:"traces,block"`
 }
 
 // rebalanceFile is the HCL form of api.RebalanceBudget.
@@ -129,7 +131,7 @@ func (c *Config) loadFile(path string) error {
 		return fmt.Errorf("%s:%d:%d: %s: %s", path, d.Subject.Start.Line, d.Subject.Start.Column, d.Summary, d.Detail)
 	}
 	if err := cmp.Or(f.Edge.apply(&c.Edge), f.Client.applyServiceRange(&c.Client), f.Client.applyLogs(&c.Client),
-		f.Server.applyBackups(&c.Server)); err != nil {
+		f.Server.applyBackups(&c.Server), f.Server.applyNotify(&c.Server.Notify)); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	return c.merge(path, &f)

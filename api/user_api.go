@@ -20,6 +20,7 @@ type Cluster interface {
 	Routing
 	UIHosts
 	Backups
+	Notifier
 	Nodes
 	Admissions
 	Drains

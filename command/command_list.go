@@ -68,6 +68,7 @@ func (m *Meta) leafCommands() []*command {
 		newEvalStatus(m), newEvents(m), newDeploymentList(m), newDeploymentStatus(m),
 		newRaftListPeers(m), newRaftRemovePeer(m), newRaftRecover(m),
 		newSnapshotSave(m), newSnapshotRestore(m), newBackupList(m), newBackupNow(m), newBackupRestore(m),
+		newNotifyTest(m),
 		newTokenCreate(m), newTokenList(m), newTokenRevoke(m), newAccessInvite(m), newLogin(m), newLogout(m),
 		newUI(m), newUIHost(m),
 		newOperatorDoctor(m),
@@ -100,6 +101,11 @@ func commandGroups(m *Meta) []*commandGroup {
 If the servers have a backup block, the leader regularly saves a snapshot to a directory or an S3-compatible store, and
 checks that it can be restored. Backups don't contain volumes or logs.`,
 			example: "$ cube operator backup list"},
+		{meta: m, name: "operator notify", synopsis: "Test the webhooks that receive notifications",
+			description: `
+If the servers have a notify block, the leader posts a message to a webhook when a deployment, an instance, a node or a
+backup fails.`,
+			example: "$ cube operator notify test"},
 		{meta: m, name: "operator snapshot", synopsis: "Save and restore the cluster's state",
 			description: `
 A snapshot contains the cluster state: jobs, allocations, nodes and evaluations. It does not contain logs, volumes or

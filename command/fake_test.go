@@ -30,6 +30,7 @@ type fakeCluster struct {
 	api.JobBrowser
 	api.UIHosts
 	api.Backups
+	api.Notifier
 	api.RestartLocker
 	api.Certificates
 	api.AuditLog

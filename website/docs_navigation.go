@@ -37,6 +37,7 @@ func navigation() []group {
 		{Title: "Operations", entries: []entry{
 			{"operating", "Operating a cluster", "Start and monitor the agents."},
 			{"log-shipping", "Ship logs", "Send the logs of all instances to Loki, syslog or OpenTelemetry."},
+			{"notifications", "Notifications and traces", "Get a message when something fails, and trace deployments."},
 			{"upgrade", "Upgrade Cube", "Upgrade or downgrade Cube without downtime."},
 			{"ui", "Web UI", "View and manage the cluster in a browser."},
 			{"nodes", "Nodes", "Drain, replace and remove machines."},

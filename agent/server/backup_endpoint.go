@@ -100,7 +100,7 @@ func (s *Server) backupLoops(l *leadership) (loops []*backup.Loop) {
 		return snapshot, key, err
 	}
 	for _, target := range s.cfg.Backups {
-		loops = append(loops, backup.NewLoop(target, source, s.logger.Named("backup")))
+		loops = append(loops, backup.NewLoop(target, source, s.notifyBackupFailure, s.logger.Named("backup")))
 	}
 	return loops
 }

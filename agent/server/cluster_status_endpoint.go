@@ -68,6 +68,7 @@ func (s *Server) statusWithAllProblems(ctx context.Context, q api.Query) (*api.C
 	out.Spare = max(0, out.Healthy-out.Voters/2-1)
 	out.Problems = append(out.Problems, wording.ServerProblems(out)...)
 	s.addBackups(ctx, out)
+	s.addNotifyProblems(ctx, out)
 	return out, meta, nil
 }
 

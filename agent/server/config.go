@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/backup"
 	"cube/agent/server/certificates"
 	"cube/agent/server/loops"
+	"cube/agent/server/notify"
 	"cube/agent/server/raftnode"
 	"cube/api"
 	"cube/fsm"
@@ -28,7 +29,7 @@ type Config struct {
 
 	// Listener accepts sessions and Raft connections. It is closed when Run returns.
 	Listener net.Listener
-	Dial     func(ctx context.Context, addr string) (net.Conn, error) // Dial opens a connection to another server.
+	Dial     func(ctx context.Context, addr string) (net.Conn, error) // Dial opens a TCP connection.
 	// Advertise is the host:port that other servers use to reach Listener.
 	Advertise string
 
@@ -45,6 +46,7 @@ type Config struct {
 
 	ACME    certificates.Authority // optional
 	Backups []backup.Target        // optional
+	Notify  notify.Config          // optional; see Server.SetNotify
 	// ImageStoreSize is optional. It limits the size of all image blobs in bytes; see imagestore.Open.
 	ImageStoreSize int64
 

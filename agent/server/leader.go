@@ -11,6 +11,7 @@ import (
 
 	"cube/agent/server/backup"
 	"cube/agent/server/loops"
+	"cube/agent/server/notify"
 	"cube/agent/server/sessions"
 	"cube/fsm"
 	"cube/internal/signal"
@@ -29,6 +30,7 @@ type leadership struct {
 	reports   *batcher[[]fsm.NodeReport, commitResult]
 	waiting   waitingMachines
 	backups   []*backup.Loop // one for each backup block
+	notifier  *notify.Notifier
 	since     time.Time
 
 	autoscaler *loops.Autoscaler
@@ -94,11 +96,15 @@ func (s *Server) lead(ctx context.Context) error {
 	if err := s.catchUp(ctx); err != nil {
 		return err
 	}
+	notifier, err := s.newNotifier() // This comes before the loops so that their first events are queued.
+	if err != nil {
+		return fmt.Errorf("failed to register the webhooks: %w", err)
+	}
 	ctx, restart := context.WithCancel(ctx)
 	defer restart()
 	g, ctx := errgroup.WithContext(ctx)
 	l := &leadership{ctx: ctx, restart: restart, directory: sessions.NewDirectory(s.cfg.ID, time.Now()),
-		reports: newCommitter(), since: time.Now()}
+		reports: newCommitter(), notifier: notifier, since: time.Now()}
 	l.autoscaler = &loops.Autoscaler{State: s.loopState("autoscaler"), Measure: s.measureInstances}
 	l.backups = s.backupLoops(l)
 	g.Go(func() error { return l.reports.run(ctx, s.commitReports) })

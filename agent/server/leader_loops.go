@@ -21,6 +21,7 @@ type loop interface {
 func (s *Server) loops(l *leadership) []loop {
 	all := []loop{
 		s.scheduling(l),
+		l.notifier,
 		&loops.Deployments{State: s.loopState("deployer")},
 		&loops.Drains{State: s.loopState("drain")},
 		&loops.VolumeMoves{State: s.loopState("volumes"), Worker: s.workerOf},

@@ -26,6 +26,7 @@ import (
 	"cube/agent/server/imagestore"
 	"cube/agent/server/loops"
 	"cube/agent/server/members"
+	"cube/agent/server/notify"
 	"cube/agent/server/raftnode"
 	"cube/agent/server/routing"
 	"cube/agent/server/sessions"
@@ -73,6 +74,8 @@ type Server struct {
 	upgrade      fsmVersionUpgrade
 	incompatible incompatibleServers
 	quietHours   loops.QuietHours
+
+	notifySettings notify.Settings
 
 	leaving   chan struct{} // closed once the server has left the cluster
 	leaveOnce sync.Once
@@ -137,6 +140,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	s.journal = newJournal(defaultJournalLimits(), s.machine.Snapshot)
 	s.machine.Observe(s.journal)
+	s.SetNotify(cfg.Notify)
 	s.roster = members.NewRoster(cfg.Membership.Members(), s.registry.Probe)
 	s.audit = newAuditFiles(&cfg)
 	s.routing = routing.New(s.machine)

@@ -106,7 +106,8 @@ func TestAttackRevocationDuringRequest(t *testing.T) {
 // TestTableIsStrictEnough checks the route table itself, which the per-role tests assume is correct.
 func TestTableIsStrictEnough(t *testing.T) {
 	dryRun := regexp.MustCompile(`/(validate|fmt|variables|simulate|rebalance/plan|access/codes)$`)
-	adminOnly := regexp.MustCompile(`snapshot|backups|recovery-key|rotate|leave|peers/|grants|tokens|quota|/value`)
+	adminOnly := regexp.MustCompile(
+		`snapshot|backups|notify|recovery-key|rotate|leave|peers/|grants|tokens|quota|/value`)
 	for _, r := range Routes() {
 		if !strings.HasPrefix(r.Pattern, "GET") && api.RoleViewer.Has(r.Capability) && !dryRun.MatchString(r.Pattern) {
 			t.Errorf("viewers can use %s", r.Pattern)

@@ -69,6 +69,7 @@ func (h *handler) register(r *router) {
 	h.deploymentRoutes(r)
 	h.operatorRoutes(r)
 	h.backupRoutes(r)
+	h.notifyRoutes(r)
 	h.restartLockRoutes(r)
 	h.grantRoutes(r)
 	h.tokenRoutes(r)

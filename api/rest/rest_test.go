@@ -29,6 +29,7 @@ type echo struct {
 	api.Access        // nil: tested with a real server
 	api.TaskFiles     // nil: tested in internal/cubetest
 	api.Backups       // nil: tested with a real server
+	api.Notifier      // nil: tested in internal/cubetest
 	api.RestartLocker // nil: tested in internal/e2e
 	api.Images        // nil: tested in internal/cubetest
 	api.AuditLog

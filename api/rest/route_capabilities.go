@@ -156,6 +156,9 @@ var (
 	routeRestoreBackup = Route{"POST /v1/operator/backups/{name}/restore", api.CapOperator, ScopeCluster,
 		"backup.restore"}
 
+	// Notifications
+	routeTestNotify = Route{"POST /v1/operator/notify/test", api.CapOperator, ScopeCluster, "notify.test"}
+
 	// Machines and keys. The endpoints also require api.CapOperator for any operation on servers.
 	routeTrust       = Route{"GET /v1/trust", api.CapRead, ScopeFiltered, "trust.read"}
 	routeWaiting     = Route{"GET /v1/trust/waiting", api.CapRead, ScopeFiltered, "node.list"}

@@ -50,6 +50,7 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/operating.md",
 		"website/docs/add-a-machine.md",
 		"website/docs/backup.md",
+		"website/docs/notifications.md",
 		"website/docs/scheduled-jobs.md",
 		"website/docs/web-app.md",
 		"website/docs/ship-code.md",

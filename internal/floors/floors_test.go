@@ -17,6 +17,7 @@ internal/stablesort
 internal/notracing
 internal/signal            api
 internal/wire
+internal/otlp
 api/wording                api internal/stablesort
 api/doctor                 api api/wording internal/stablesort
 fsm/rowtree
@@ -35,7 +36,6 @@ jobspec/convert            api internal/stablesort jobspec
 api/attach                 api
 api/logmerge               api internal/signal
 internal/local
-internal/otlp
 api/rest                   api api/attach api/logmerge internal/identity internal/local internal/signal internal/wire
 internal/ociarchive        api
 internal/ociarchive/archivetest api internal/ociarchive
@@ -83,11 +83,12 @@ agent/server/certificates  agent/server/loops api api/wording fsm internal/seal 
 agent/server/certificates/certtest api
 agent/server/backup/s3test agent/server/certificates/certtest
 agent/server/backup        api fsm internal/atomicfile internal/seal internal/signal
+agent/server/notify        agent/server/loops api api/wording fsm internal/otlp internal/signal internal/stablesort
 agent/server               agent/server/auditlog agent/server/certificates agent/server/loops agent/server/members
                            agent/server/raftnode agent/server/routing agent/server/sessions api api/wording fsm
                            fsm/balance fsm/launch internal/identity internal/local internal/seal internal/session
                            internal/signal internal/stablesort jobspec scheduler scheduler/rollout scheduler/whatif
-                           agent/server/backup api/doctor
+                           agent/server/backup api/doctor agent/server/notify
                            agent/server/imagestore internal/ociarchive
 agent/join                 api internal/identity
 website                    internal/stablesort
@@ -96,7 +97,7 @@ agent                      agent/gossip agent/join agent/server agent/server/cer
                            client client/device client/driver client/driver/docker client/driver/raw_exec client/edge
                            client/edge/vip client/volume internal/atomicfile internal/identity internal/local
                            internal/seal internal/session internal/signal internal/version website client/logship
-                           agent/server/backup
+                           agent/server/backup agent/server/notify internal/otlp
 command                    agent api api/attach api/logmerge api/rest api/wording fsm internal/identity
                            internal/seal internal/signal internal/stablesort internal/version jobspec
                            jobspec/convert website

@@ -24,20 +24,21 @@ type Source func(context.Context) (*fsm.Snapshot, *seal.Key, error)
 // Loop periodically writes backups to one target while this server is the leader. Its methods are safe for concurrent
 // use.
 type Loop struct {
-	target Target
-	source Source
-	logger hclog.Logger
-	busy   chan struct{} // semaphore held while a backup is running
+	target    Target
+	source    Source
+	onFailure func(api.BackupError)
+	logger    hclog.Logger
+	busy      chan struct{} // semaphore held while a backup is running
 
 	mu     sync.Mutex
 	status api.BackupTarget // guarded by mu
 	due    time.Time        // guarded by mu
 }
 
-// NewLoop returns a loop for a new leader.
-func NewLoop(t Target, source Source, logger hclog.Logger) *Loop {
-	return &Loop{target: t, source: source, logger: logger.With("to", t.To), busy: make(chan struct{}, 1),
-		status: api.BackupTarget{To: t.To, Every: t.Every, Unknown: true}}
+// NewLoop returns a loop for a new leader. The loop calls onFailure for the first of consecutive failures.
+func NewLoop(t Target, source Source, onFailure func(api.BackupError), logger hclog.Logger) *Loop {
+	return &Loop{target: t, source: source, onFailure: onFailure, logger: logger.With("to", t.To),
+		busy: make(chan struct{}, 1), status: api.BackupTarget{To: t.To, Every: t.Every, Unknown: true}}
 }
 
 // Run writes a backup whenever one is due, until ctx is done. It always returns nil, because a failing store must not
@@ -83,6 +84,9 @@ func (l *Loop) attempt(ctx context.Context, resume bool) (*api.Backup, error) {
 	defer cancel()
 	b, err := l.backUp(limited, resume)
 	if ctx.Err() == nil { // Don't count a canceled attempt as a store failure.
+		if err != nil && l.Status().Error == "" {
+			l.onFailure(api.BackupError{To: l.target.To, Message: err.Error()})
+		}
 		l.recordOutcome(err, b != nil)
 	}
 	return b, err

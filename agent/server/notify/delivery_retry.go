@@ -1,0 +1,118 @@
+package notify
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/fsm"
+	"cube/internal/signal"
+)
+
+const (
+	firstRetry = time.Second
+	maxRetry   = 5 * time.Minute // A receiver that times out after accepting a message gets at most 12 copies an hour.
+	// commitLag is how many notifications a receiver may skip before its cursor is committed. Skipping them again costs
+	// a new leader nothing, but the stored cursor must stay well within fsm.MaxNotifications.
+	commitLag = 100
+)
+
+// step is what a receiver should do next.
+type step struct {
+	body   any              // the message to send; nil if there is none
+	cursor fsm.NotifyCursor // the cursor after the message has been sent
+	wait   time.Duration    // if body is nil: when to check again, even without a new notification; 0 means never
+}
+
+// receiver delivers messages to one webhook or collector, in order.
+type receiver struct {
+	name     string // identifies the cursor
+	webhook  string // name of the notify block; empty for the collector
+	endpoint endpoint
+	next     func(c fsm.NotifyCursor, s *fsm.Snapshot, now time.Time) step
+	leader   *Leader
+	logger   hclog.Logger
+
+	recovered signal.Broadcast // ends the backoff after a successful test message
+
+	mu      sync.Mutex
+	failure string // why the latest attempt failed; guarded by mu
+}
+
+// run sends messages until ctx is done or a Raft write fails.
+func (r *receiver) run(ctx context.Context) error {
+	var cursor fsm.NotifyCursor
+	for _, c := range r.leader.Machine.Snapshot().NotifyCursors() {
+		if c.Receiver == r.name {
+			cursor = c
+		}
+	}
+	// Report a missing or invalid file now, rather than when the first notification is due.
+	if _, err := r.endpoint.load(); err != nil {
+		r.record(err)
+	}
+	committed, backoff := cursor.Position, firstRetry
+	for ctx.Err() == nil {
+		queued := r.leader.Machine.Watch(fsm.WatchKey{Table: fsm.TableNotifications})
+		recovered := r.recovered.Wait()
+		next := r.next(cursor, r.leader.Machine.Snapshot(), r.leader.Now())
+		if next.body != nil {
+			if err := r.send(ctx, next.body); err != nil && !errors.Is(err, errRejected) {
+				signal.Wait(ctx, recovered, time.Now().Add(backoff))
+				backoff = min(2*backoff, maxRetry)
+				continue
+			}
+		}
+		cursor, backoff = next.cursor, firstRetry
+		if next.body != nil || cursor.Position-committed >= commitLag {
+			if err := r.leader.Apply(&fsm.AdvanceNotifyCursor{NotifyCursor: cursor}); err != nil {
+				return err
+			}
+			committed = cursor.Position
+			continue
+		}
+		var deadline time.Time
+		if next.wait > 0 {
+			deadline = time.Now().Add(next.wait)
+		}
+		signal.Wait(ctx, queued, deadline)
+	}
+	return nil
+}
+
+// send makes one attempt and records the outcome.
+func (r *receiver) send(ctx context.Context, body any) error {
+	err := r.endpoint.post(ctx, r.leader.Dial, body)
+	if ctx.Err() == nil { // A canceled attempt says nothing about the receiver.
+		r.record(err)
+	}
+	return err
+}
+
+// record stores the outcome of an attempt. It logs a failure only if it differs from the previous one, or if the
+// message is lost.
+func (r *receiver) record(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	previous := r.failure
+	r.failure = ""
+	if err != nil {
+		r.failure = err.Error()
+	}
+	switch {
+	case r.failure == previous && !errors.Is(err, errRejected):
+	case err != nil:
+		r.logger.Warn("delivery failed", "error", err)
+	default:
+		r.logger.Info("delivery succeeded after previous failures")
+	}
+}
+
+func (r *receiver) lastFailure() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failure
+}

@@ -1,0 +1,189 @@
+package notify
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+)
+
+const (
+	requestTimeout = 5 * time.Second
+	maxFileSize    = 4 << 20 // large enough for a CA bundle
+)
+
+// errRejected means that the receiver won't ever accept this message. Retrying would block all later messages.
+var errRejected = errors.New("the message was rejected and will not be retried")
+
+// DialFunc opens a TCP connection to host:port.
+type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
+
+// endpoint describes where messages are posted.
+//
+// A webhook's URL is a secret, and some services put the secret in the host name. Errors therefore never include the
+// URL, the contents of a file, the response body or the text of a network error.
+type endpoint struct {
+	url         string // used if urlFile is empty
+	urlFile     string
+	headersFile string
+	caFile      string
+}
+
+// connection holds the contents of an endpoint's files.
+type connection struct {
+	url    string
+	header http.Header
+	roots  *x509.CertPool // nil selects the system's certificate authorities
+}
+
+// ParseURL parses an http:// or https:// URL. ok is false for any other text.
+func ParseURL(text string) (_ *url.URL, ok bool) {
+	u, err := url.Parse(text)
+	return u, err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" &&
+		!strings.Contains(text, " ")
+}
+
+func (e *endpoint) load() (c connection, err error) {
+	c = connection{url: e.url, header: http.Header{}}
+	if e.urlFile != "" {
+		if c.url, err = readFile("url_file", e.urlFile); err != nil {
+			return c, err
+		}
+		if _, ok := ParseURL(c.url); !ok {
+			return c, fmt.Errorf("url_file: %s must contain one http:// or https:// URL", e.urlFile)
+		}
+	}
+	if e.headersFile != "" {
+		if c.header, err = readHeaders(e.headersFile); err != nil {
+			return c, err
+		}
+	}
+	if e.caFile != "" {
+		pem, err := readFile("ca_file", e.caFile)
+		if err != nil {
+			return c, err
+		}
+		if c.roots = x509.NewCertPool(); !c.roots.AppendCertsFromPEM([]byte(pem)) {
+			return c, fmt.Errorf("ca_file: %s contains no PEM certificates", e.caFile)
+		}
+	}
+	return c, nil
+}
+
+func readFile(key, path string) (string, error) {
+	// Opening a named pipe would block, and the leader couldn't step down.
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return "", fmt.Errorf("%s: %s is not a regular file", key, path)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", key, err)
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxFileSize))
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", key, err)
+	}
+	return strings.TrimSpace(string(text)), nil
+}
+
+func readHeaders(path string) (http.Header, error) {
+	text, err := readFile("headers_file", path)
+	if err != nil {
+		return nil, err
+	}
+	header := http.Header{}
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line == "" {
+			continue
+		}
+		name, value, ok := strings.Cut(line, ":")
+		if !ok || name == "" || strings.ContainsAny(name, " \t=\"") {
+			return nil, fmt.Errorf(`headers_file: each line of %s must have the form "Name: value"`, path)
+		}
+		header.Add(name, strings.TrimSpace(value))
+	}
+	return header, nil
+}
+
+// post sends body as JSON and gives up after requestTimeout.
+func (e *endpoint) post(ctx context.Context, dial DialFunc, body any) error {
+	c, err := e.load()
+	if err != nil {
+		return err
+	}
+	encoded, err := json.Marshal(body)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errRejected, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(encoded))
+	if err != nil {
+		return errors.New("the URL is invalid")
+	}
+	request.Header = c.header
+	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("User-Agent", "Cube")
+	client := http.Client{
+		// Messages are rare, so an idle connection would only use memory.
+		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
+			DialContext:         func(_ context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
+			TLSClientConfig:     &tls.Config{RootCAs: c.roots},
+			TLSHandshakeTimeout: 2 * requestTimeout}, // The handshake isn't canceled along with the request.
+		// A redirect could point at a service that only the server can reach, such as its own API.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return networkError(err)
+	}
+	response.Body.Close()
+	return statusError(response.StatusCode)
+}
+
+// networkError replaces an error with one that doesn't mention the URL or the host.
+func networkError(err error) error {
+	var dns *net.DNSError
+	var certificate *tls.CertificateVerificationError
+	var network net.Error
+	switch {
+	case errors.As(err, &dns):
+		return errors.New("the host name could not be resolved")
+	case errors.As(err, &certificate):
+		return errors.New("the TLS certificate could not be verified (for a private CA, set ca_file)")
+	case errors.As(err, &network) && network.Timeout():
+		return fmt.Errorf("no response within %s", requestTimeout)
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return errors.New("connection refused")
+	case errors.Is(err, http.ErrSchemeMismatch):
+		return errors.New("the URL starts with https://, but the receiver uses plain HTTP")
+	}
+	return errors.New("the connection failed")
+}
+
+func statusError(code int) error {
+	status := strings.TrimSpace(fmt.Sprintf("HTTP %d %s", code, http.StatusText(code)))
+	switch {
+	case code/100 == 2:
+		return nil
+	case code/100 == 3:
+		return errors.New(status + ": redirects are not followed, so use the final URL")
+	case code == http.StatusBadRequest, code == http.StatusRequestEntityTooLarge,
+		code == http.StatusUnprocessableEntity:
+		return fmt.Errorf("%s: %w", status, errRejected)
+	}
+	// Errors such as 403 and 404 are retried too, so that the message arrives once the URL has been corrected.
+	return errors.New(status)
+}

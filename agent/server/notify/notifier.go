@@ -1,0 +1,151 @@
+package notify
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"cube/agent/server/loops"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// Leader is what a Notifier needs from its server.
+type Leader struct {
+	loops.State
+	Name     string // the server's name
+	Version  string // Cube version
+	Settings *Settings
+	Dial     DialFunc
+	// JobEvents returns the job's events in the given inclusive range of log indexes. complete is false if the server
+	// no longer has all of them.
+	JobEvents func(job string, from, to uint64) (events []api.Event, complete bool)
+}
+
+// Notifier delivers notifications during one term of leadership. Its methods are safe for concurrent use.
+type Notifier struct {
+	leader  Leader
+	current atomic.Pointer[receiverSet]
+}
+
+// receiverSet holds the receivers for one version of the configuration.
+type receiverSet struct {
+	all      []*receiver
+	outdated <-chan struct{} // closed when the configuration changes
+}
+
+// New registers the configured receivers in the state, so that all later events are queued for them. It returns an
+// error if the write fails.
+func New(l Leader) (*Notifier, error) {
+	n := &Notifier{leader: l}
+	return n, n.register()
+}
+
+func (n *Notifier) register() error {
+	config, changed := n.leader.Settings.get()
+	set := &receiverSet{outdated: changed}
+	for _, w := range config.Webhooks {
+		set.all = append(set.all, w.receiver(&n.leader))
+	}
+	if config.Traces != nil {
+		set.all = append(set.all, config.Traces.receiver(&n.leader))
+	}
+	var names []string
+	for _, r := range set.all {
+		names = append(names, r.name)
+	}
+	registered := slices.EqualFunc(n.leader.Machine.Snapshot().NotifyCursors(), names,
+		func(c fsm.NotifyCursor, name string) bool { return c.Receiver == name })
+	if !registered {
+		if err := n.leader.Apply(&fsm.SetNotifyReceivers{Receivers: names}); err != nil {
+			return err
+		}
+	}
+	n.current.Store(set)
+	return nil
+}
+
+// Run delivers notifications until ctx is done or a Raft write fails. A failing receiver never causes an error. Call
+// Run only once.
+func (n *Notifier) Run(ctx context.Context) error {
+	for {
+		if err := n.current.Load().run(ctx); err != nil || ctx.Err() != nil {
+			return err
+		}
+		if err := n.register(); err != nil {
+			return err
+		}
+	}
+}
+
+// run runs the receivers until the configuration changes, ctx is done or a Raft write fails.
+func (s *receiverSet) run(ctx context.Context) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	g, ctx := errgroup.WithContext(ctx)
+	for _, r := range s.all {
+		g.Go(func() error { return r.run(ctx) })
+	}
+	select {
+	case <-s.outdated:
+		stop()
+	case <-ctx.Done():
+	}
+	return g.Wait()
+}
+
+// Problems returns a problem for each receiver whose latest delivery failed.
+func (n *Notifier) Problems() (problems []api.Problem) {
+	for _, r := range n.current.Load().all {
+		switch failure := r.lastFailure(); {
+		case failure == "":
+		case r.webhook == "":
+			problems = append(problems, wording.TraceExportProblem(n.leader.Name, failure))
+		default:
+			problems = append(problems, wording.WebhookProblem(n.leader.Name, r.webhook, failure))
+		}
+	}
+	return problems
+}
+
+// SendTest implements api.Notifier.SendTestNotification. Test messages don't count toward the rate limit.
+func (n *Notifier) SendTest(ctx context.Context, name string) ([]api.NotifyTestResult, error) {
+	var names []string
+	var selected []*receiver
+	for _, r := range n.current.Load().all {
+		if r.webhook == "" {
+			continue
+		}
+		names = append(names, r.webhook)
+		if name == "" || name == r.webhook {
+			selected = append(selected, r)
+		}
+	}
+	switch {
+	case len(names) == 0:
+		return nil, api.Errorf(api.CodeInvalid,
+			"server %s has no notify block: add one to the server block of its configuration", n.leader.Name)
+	case len(selected) == 0:
+		return nil, api.Errorf(api.CodeNotFound, "notify block %.40q not found: server %s has %s", name, n.leader.Name,
+			api.FirstOf(names, 10))
+	}
+	results := make([]api.NotifyTestResult, len(selected))
+	var all sync.WaitGroup
+	for i, r := range selected {
+		results[i].Name = r.webhook
+		all.Go(func() {
+			m := testMessage(n.leader.Machine.Snapshot(), r.webhook, n.leader.Name, n.leader.Now())
+			if err := r.send(ctx, m); err != nil {
+				results[i].Error = err.Error()
+				return
+			}
+			r.recovered.Notify()
+		})
+	}
+	all.Wait()
+	return results, nil
+}

@@ -1,0 +1,117 @@
+package notify
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/agent/server/loops"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/memnet"
+)
+
+// soleLeader is a leader without Raft, with a webhook server at 10.0.0.2.
+type soleLeader struct {
+	Leader
+
+	mu       sync.Mutex
+	writes   uint64
+	received []string // the path and store of each message
+}
+
+func startLeader(t *testing.T, config Config) *soleLeader {
+	l, network := &soleLeader{}, memnet.New(1)
+	l.Leader = Leader{Settings: &Settings{}, Dial: network.Host("10.0.0.1").Dial,
+		State: loops.State{Machine: fsm.New(), Now: time.Now, Apply: l.apply, Logger: hclog.NewNullLogger()}}
+	l.Settings.Set(config)
+	listener, err := network.Host("10.0.0.2").Listen("10.0.0.2:80")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &http.Server{Handler: l}
+	go server.Serve(listener)
+	n, err := New(l.Leader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	ended := make(chan error)
+	go func() { ended <- n.Run(ctx) }()
+	t.Cleanup(func() {
+		stop()
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+		server.Close()
+		network.Close()
+	})
+	return l
+}
+
+func (l *soleLeader) apply(b fsm.Body) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.writes++
+	return l.Machine.Apply(l.writes, &fsm.Command{Body: b}).Err
+}
+
+func (l *soleLeader) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+	var m message
+	_ = json.NewDecoder(r.Body).Decode(&m) // An invalid message is recorded without a store.
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.received = append(l.received, r.URL.Path+" "+m.Store)
+}
+
+// failBackup queues a notification and lets a second of virtual time pass.
+func (l *soleLeader) failBackup(t *testing.T, store string) {
+	if err := l.apply(&fsm.RecordBackupFailure{BackupError: api.BackupError{To: store}}); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(time.Second)
+	synctest.Wait()
+}
+
+func TestChangingTheSettings(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		webhook := func(name, url string) Webhook {
+			return Webhook{Name: name, URLFile: writeFile(t, url), On: api.NotifyEvents()}
+		}
+		l := startLeader(t, Config{Webhooks: []Webhook{webhook("ops", "typo"), webhook("old", "http://10.0.0.2/old")}})
+		l.failBackup(t, "first")
+		l.Settings.Set(Config{Webhooks: []Webhook{webhook("ops", "http://10.0.0.2/ops"),
+			webhook("new", "http://10.0.0.2/new")}})
+		synctest.Wait()
+		l.failBackup(t, "second")
+
+		slices.Sort(l.received)
+		if want := []string{"/new second", "/old first", "/ops first", "/ops second"}; !slices.Equal(l.received, want) {
+			t.Errorf("got %q, want %q", l.received, want)
+		}
+	})
+}
+
+func TestSkippedEventsAreRarelyCommitted(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		l := startLeader(t, Config{Webhooks: []Webhook{{Name: "ops", URLFile: writeFile(t, "http://10.0.0.2/ops"),
+			On: []api.NotifyEvent{api.NotifyNodeDown}}}})
+		const events = 2*commitLag + 5
+		for range events {
+			l.failBackup(t, "unwanted")
+		}
+		time.Sleep(24 * time.Hour)
+		synctest.Wait()
+		commits, queued := l.writes-1-events, len(l.Machine.Snapshot().NotificationsAfter(0))
+		if commits != 2 || queued != 5 || len(l.received) != 0 {
+			t.Errorf("got %d commits, %d queued events and the messages %q", commits, queued, l.received)
+		}
+	})
+}

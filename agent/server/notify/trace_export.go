@@ -1,0 +1,29 @@
+package notify
+
+import (
+	"time"
+
+	"cube/fsm"
+)
+
+func (t *Traces) receiver(l *Leader) *receiver {
+	r := &receiver{name: "traces", leader: l, logger: l.Logger.Named("traces"),
+		endpoint: endpoint{url: t.URL, headersFile: t.HeadersFile, caFile: t.CAFile}}
+	r.next = func(c fsm.NotifyCursor, s *fsm.Snapshot, _ time.Time) step {
+		pending := s.NotificationsAfter(c.Position)
+		if len(pending) > 0 && pending[0].Seq > c.Position+1 {
+			r.logger.Warn("the queue is full, so traces may have been dropped", "max", pending[0].Seq-1-c.Position)
+		}
+		for _, n := range pending {
+			c.Position = n.Seq
+			if d := n.Deployment; d != nil && !d.Status.Active() {
+				in := deploymentHistory{deployment: d, job: s.JobVersion(d.Job, d.Version), cluster: s.ClusterID(),
+					nodeName: s.NodeName, cubeVersion: l.Version}
+				in.events, in.complete = l.JobEvents(d.Job, d.CreateIndex, d.ModifyIndex)
+				return step{body: in.trace(), cursor: c}
+			}
+		}
+		return step{cursor: c}
+	}
+	return r
+}

@@ -1,0 +1,87 @@
+package notify
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// message is the body of a webhook request. Slack and Mattermost display Text and ignore the other fields, so don't
+// add a field that they interpret, such as type, channel, username or priority.
+type message struct {
+	Text    string    `json:"text"`
+	ID      string    `json:"id"`    // stays the same if the message is sent again
+	Event   string    `json:"event"` // an api.NotifyEvent, "summary" or "test"
+	Time    time.Time `json:"time"`
+	Cluster string    `json:"cluster"`
+
+	Namespace  string   `json:"namespace,omitempty"`
+	Job        string   `json:"job,omitempty"`
+	Task       string   `json:"task,omitempty"`
+	Version    uint64   `json:"version,omitempty"`
+	Deployment string   `json:"deployment,omitempty"`
+	Instances  string   `json:"instances,omitempty"`
+	Nodes      []string `json:"nodes,omitempty"`
+	Store      string   `json:"store,omitempty"`
+	Count      int      `json:"count,omitempty"`
+	Reason     string   `json:"reason,omitempty"`
+
+	Suppressed map[api.NotifyEvent]int `json:"suppressed,omitempty"`
+	Dropped    uint64                  `json:"dropped,omitempty"`
+}
+
+func eventMessage(s *fsm.Snapshot, n *api.Notification) *message {
+	// The ID includes the index, because sequence numbers can repeat after a snapshot is restored.
+	m := &message{Text: escapeMarkup(wording.Notification(n, s.NodeName)), ID: fmt.Sprintf("%d-%d", n.Index, n.Seq),
+		Event: string(n.Event), Time: time.Unix(0, n.At).UTC(), Cluster: s.ClusterID(), Count: eventCount(n)}
+	if n.Backup != nil {
+		m.Store, m.Reason = n.Backup.To, n.Backup.Message
+		return m
+	}
+	v := wording.Event(n.Entry, s.Text(), s.NodeName)
+	m.Task = v.Task
+	m.Version = v.Version
+	m.Instances = v.Instances
+	m.Nodes = v.Nodes
+	m.Reason = v.Detail
+	if n.Event.Namespaced() {
+		m.Namespace, m.Job = api.NamespaceOf(v.Job), api.ShortName(v.Job)
+	}
+	if d := n.Deployment; d != nil {
+		m.Deployment = s.Text().Format(d.ID)
+		m.Reason = wording.Reason(d.Reason)
+	}
+	return m
+}
+
+// eventCount returns the number of events that were merged into a notification.
+func eventCount(n *api.Notification) int {
+	if n.Entry == nil {
+		return 1
+	}
+	return int(n.Entry.Count)
+}
+
+func summaryMessage(s *fsm.Snapshot, c fsm.NotifyCursor, now time.Time) *message {
+	return &message{Text: wording.NotifySummary(c.Suppressed, c.Dropped),
+		ID: fmt.Sprintf("summary-%d", c.WindowEnd), Event: "summary", Time: now.UTC(),
+		Cluster: s.ClusterID(), Suppressed: c.Suppressed, Dropped: c.Dropped}
+}
+
+func testMessage(s *fsm.Snapshot, webhook, server string, now time.Time) *message {
+	return &message{Text: wording.NotifyTest(webhook, server), ID: fmt.Sprintf("test-%d", now.UnixNano()),
+		Event: "test", Time: now.UTC(), Cluster: s.ClusterID()}
+}
+
+// escapeMarkup disables mentions and disguised links. Reasons can contain text from users, tasks and nodes, which must
+// not be able to alert a whole channel.
+func escapeMarkup(text string) string {
+	text = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "](", "] (").Replace(text)
+	const zeroWidthSpace = "\u200b"
+	return regexp.MustCompile(`(^|[^[:alnum:]])@`).ReplaceAllString(text, "${1}@"+zeroWidthSpace)
+}

@@ -1,0 +1,69 @@
+package notify
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// A webhook gets at most rateLimit messages per rateWindow, so that a large outage doesn't flood a chat channel. The
+// window starts with its first message. When it ends, one summary covers the events that weren't sent.
+const (
+	rateLimit  = 20
+	rateWindow = time.Hour
+)
+
+func (w Webhook) receiver(l *Leader) *receiver {
+	return &receiver{name: "notify/" + w.Name, webhook: w.Name, next: w.next, leader: l,
+		endpoint: endpoint{urlFile: w.URLFile, caFile: w.CAFile}, logger: l.Logger.With("webhook", w.Name)}
+}
+
+func (w Webhook) wants(n *api.Notification) bool {
+	return slices.Contains(w.On, n.Event) && (len(w.Namespaces) == 0 || !n.Event.Namespaced() ||
+		slices.Contains(w.Namespaces, api.NamespaceOf(n.Entry.Job)))
+}
+
+// next returns the webhook's next message, if one is due.
+func (w Webhook) next(c fsm.NotifyCursor, s *fsm.Snapshot, now time.Time) step {
+	pending := s.NotificationsAfter(c.Position)
+	if len(pending) > 0 {
+		c.Dropped += pending[0].Seq - 1 - c.Position
+		c.Position = pending[0].Seq - 1
+	}
+	expired := now.UnixNano() >= c.WindowEnd
+	if expired && needsSummary(c) {
+		// The summary starts a new window, so there is never more than one summary per window.
+		after := fsm.NotifyCursor{Receiver: c.Receiver, Position: c.Position, WindowEnd: now.Add(rateWindow).UnixNano()}
+		return step{body: summaryMessage(s, c, now), cursor: after}
+	}
+	suppressed := map[api.NotifyEvent]int{}
+	maps.Copy(suppressed, c.Suppressed)
+	for _, n := range pending {
+		c.Position = n.Seq
+		if !w.wants(n) {
+			continue
+		}
+		if expired {
+			c.WindowEnd, c.Sent = now.Add(rateWindow).UnixNano(), 0
+		}
+		if c.Sent < rateLimit {
+			m := eventMessage(s, n)
+			if c.Sent++; c.Sent == rateLimit {
+				m.Text += "\n" + wording.NotifyLimitReached(rateLimit, time.Unix(0, c.WindowEnd))
+			}
+			return step{body: m, cursor: c}
+		}
+		suppressed[n.Event] += eventCount(n)
+		c.Suppressed = suppressed
+	}
+	if needsSummary(c) {
+		return step{cursor: c, wait: time.Unix(0, c.WindowEnd).Sub(now)}
+	}
+	return step{cursor: c}
+}
+
+func needsSummary(c fsm.NotifyCursor) bool { return len(c.Suppressed) > 0 || c.Dropped > 0 }

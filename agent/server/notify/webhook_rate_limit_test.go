@@ -1,0 +1,43 @@
+package notify
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+func TestFullQueueIsReported(t *testing.T) {
+	m := fsm.New()
+	m.Apply(1, &fsm.Command{Body: &fsm.SetNotifyReceivers{Receivers: []string{"ops"}}})
+	for i := range uint64(fsm.MaxNotifications + 7) {
+		m.Apply(i+2, &fsm.Command{Body: &fsm.RecordBackupFailure{}})
+	}
+	w, s, now := Webhook{On: api.NotifyEvents()}, m.Snapshot(), time.Unix(1e9, 0)
+	next := w.next(s.NotifyCursors()[0], s, now)
+	if got := next.body.(*message); got.Dropped != 7 || !strings.Contains(got.Text, "dropped up to 7 events") {
+		t.Errorf("first message: %+v", got)
+	}
+	for range rateLimit {
+		if next = w.next(next.cursor, s, now); next.body.(*message).Event != "backup-failed" {
+			t.Fatalf("got %+v", next.body)
+		}
+	}
+	if next = w.next(next.cursor, s, now); next.body != nil || next.wait != rateWindow {
+		t.Fatalf("over the limit: %+v", next)
+	}
+	summary := w.next(next.cursor, s, now.Add(rateWindow)).body.(*message)
+	if summary.Dropped != 0 || summary.Suppressed[api.NotifyBackupFailed] != fsm.MaxNotifications-rateLimit {
+		t.Errorf("summary: %+v", summary)
+	}
+}
+
+func TestEscapeMarkup(t *testing.T) {
+	got := escapeMarkup("@here <!channel> [docs](http://evil) by root@vm & (@ALL)")
+	want := "@\u200bhere &lt;!channel&gt; [docs] (http://evil) by root@vm &amp; (@\u200bALL)"
+	if got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,79 @@
+package wording
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"cube/api"
+)
+
+// Notification describes a notification in one line. The name callback resolves node IDs to names.
+func Notification(n *api.Notification, name func(id string) string) string {
+	if n.Backup != nil {
+		return "Backup to " + n.Backup.To + " failed: " + n.Backup.Message
+	}
+	v := Event(n.Entry, api.IDText{}, name)
+	if n.Event != api.NotifyNodeDown {
+		if v.Topic == api.TopicAllocation {
+			v.Text += " (" + strings.TrimSpace(onNodes(n.Entry, v.Nodes)) + ")"
+		}
+		return "Job " + v.Job + ": " + v.Text
+	}
+	text := "Node " + strings.Join(v.Nodes, ", ") + " is down"
+	if v.Count > 1 {
+		names := strings.Join(v.Nodes, ", ")
+		if more := v.Count - len(v.Nodes); more > 0 {
+			names += fmt.Sprintf(" and %d more", more)
+		}
+		text = fmt.Sprintf("%d nodes are down (%s)", v.Count, names)
+	}
+	if v.Detail != "" {
+		text += ": " + v.Detail
+	}
+	return text
+}
+
+// NotifyLimitReached is added to the last message that a webhook's rate limit allows.
+func NotifyLimitReached(limit int, until time.Time) string {
+	return fmt.Sprintf("This webhook has reached its limit of %d messages an hour. Further events will be summarized "+
+		"at %s.", limit, until.UTC().Format("15:04 MST"))
+}
+
+// NotifySummary describes the events that a webhook didn't get, because they exceeded its rate limit or were dropped
+// from a full queue.
+func NotifySummary(suppressed map[api.NotifyEvent]int, dropped uint64) string {
+	var sentences, counts []string
+	for _, event := range api.NotifyEvents() {
+		if n := suppressed[event]; n > 0 {
+			counts = append(counts, fmt.Sprintf("%d %s", n, event))
+		}
+	}
+	if len(counts) > 0 {
+		sentences = append(sentences, "Events over the hourly limit: "+strings.Join(counts, ", ")+".")
+	}
+	if dropped > 0 {
+		sentences = append(sentences, "Cube dropped up to "+count(int(dropped), "event")+" because its queue was full.")
+	}
+	return strings.Join(append(sentences, "For the current state, run 'cube cluster status'."), " ")
+}
+
+// NotifyTest is the text of a test message.
+func NotifyTest(webhook, server string) string {
+	return fmt.Sprintf("This is a test message for notify block %q, sent by Cube server %s.", webhook, server)
+}
+
+// WebhookProblem describes a webhook whose latest delivery failed.
+func WebhookProblem(server, webhook, failure string) api.Problem {
+	return api.Problem{Kind: api.ProblemServer, Name: server, Severity: api.SeverityWarning,
+		Summary: fmt.Sprintf("Webhook %q is failing", webhook), Reason: "The latest attempt failed: " + failure + ".",
+		Hint: "Check the webhook and the server's notify block. To try again right away, run " +
+			"'cube operator notify test " + webhook + "'."}
+}
+
+// TraceExportProblem describes a trace collector that didn't accept the latest trace.
+func TraceExportProblem(server, failure string) api.Problem {
+	return api.Problem{Kind: api.ProblemServer, Name: server, Severity: api.SeverityWarning,
+		Summary: "Traces can't be sent", Reason: "The latest attempt failed: " + failure + ".",
+		Hint: "Check the collector and the server's traces block. The collector must accept OTLP/HTTP with JSON."}
+}
