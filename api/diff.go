@@ -398,8 +398,8 @@ func formatValue(block, field string, v reflect.Value) string {
 		return FormatCPU(v.Int())
 	case block == "route" && field == "Canary":
 		return fmt.Sprintf(`"%v%%"`, v.Float())
-	case block == "scale" && v.CanFloat():
-		return formatTarget(v.Float())
+	case block == "scale" && (v.CanFloat() || field == "Requests"):
+		return formatTarget(v)
 	case block == "resources":
 		return formatExactMiB(v.Int())
 	}
@@ -407,11 +407,14 @@ func formatValue(block, field string, v reflect.Value) string {
 }
 
 // formatTarget formats an autoscaling target. It returns "" if the target is unset.
-func formatTarget(percent float64) string {
-	if percent == 0 {
+func formatTarget(v reflect.Value) string {
+	switch {
+	case v.IsZero():
 		return ""
+	case v.CanFloat():
+		return fmt.Sprintf(`"%v%%"`, v.Float())
 	}
-	return fmt.Sprintf(`"%v%%"`, percent)
+	return plainJSON(v.Interface())
 }
 
 // formatExactMiB formats a size in the largest unit that needs no rounding: 4096 is "4 GiB", 1536 is "1536 MiB".

@@ -35,6 +35,11 @@ const (
 	ReasonUsageMissing   ReasonCode = "usage-missing"   // a running instance could not be measured
 	ReasonWarmingUp      ReasonCode = "warming-up"      // args: how long an instance must run to be measured
 
+	// The autoscaler's reasons that only apply to a requests target.
+	ReasonRequests        ReasonCode = "requests"         // args: requests in flight, target, period (optional)
+	ReasonRequestsMissing ReasonCode = "requests-missing" // an edge did not report, or there is no authorized edge
+	ReasonNoneHealthy     ReasonCode = "none-healthy"     // the task has no healthy instance
+
 	// ReasonUnplaced identifies the filter that rejected the most nodes. Its arguments are the FilterResult fields, in
 	// order.
 	ReasonUnplaced ReasonCode = "unplaced"

@@ -19,6 +19,9 @@ type Worker interface {
 	// Usage returns resource usage and health check status for the given allocations. Allocations that are not running
 	// or have nothing to report are omitted.
 	Usage(ctx context.Context, allocations []ID) ([]AllocationUsage, error)
+	// RequestTotals reads the edge process's request counters for the named services; see ServiceName. Services that
+	// the node doesn't route to are omitted. It returns an error if the edge process is not running.
+	RequestTotals(ctx context.Context, services []string) (map[string]RequestTotal, error)
 	// EphemeralDisk streams a terminal allocation's sticky directory. If the taken argument is true, it deletes the
 	// directory instead and returns nil. See DataMigrator.
 	EphemeralDisk(ctx context.Context, allocation ID, taken bool) (io.ReadCloser, error)

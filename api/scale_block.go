@@ -18,15 +18,20 @@ const (
 	maxMemoryTarget = 90
 )
 
+// MaxRequestsTarget is the highest value of Scale.Requests.
+const MaxRequestsTarget = 100_000
+
 // Scale is a task's autoscaling policy. The leader keeps the task's count between Min and Max, and uses the targets to
 // choose a count in that range. Without a target, the task runs Min instances.
 type Scale struct {
 	Min, Max int
 	// CPU and Memory are targets for the average usage of the instances, in percent of their reservation. Zero means no
-	// target. If both are set, the one that needs more instances wins.
-	CPU      float64 `json:",omitempty"`
-	Memory   float64 `json:",omitempty"`
-	TimeZone string  `json:",omitempty"` // IANA name of the time zone for At; defaults to UTC
+	// target. If several targets are set, the one that needs the most instances wins.
+	CPU    float64 `json:",omitempty"`
+	Memory float64 `json:",omitempty"`
+	// Requests is the target for the average number of HTTP requests in flight per instance. Zero means no target.
+	Requests int    `json:",omitempty"`
+	TimeZone string `json:",omitempty"` // IANA name of the time zone for At; defaults to UTC
 	// At changes the limits on a schedule. The entry that was due most recently applies. If several were due at the
 	// same time, the last one in the list wins.
 	At []ScaleSchedule `json:",omitempty"`
@@ -49,8 +54,11 @@ type AutoscaleStatus struct {
 	DecidedAt time.Time `json:",omitzero"`
 }
 
-// HasTarget reports whether the count depends on the usage of the instances.
-func (s *Scale) HasTarget() bool { return s.CPU > 0 || s.Memory > 0 }
+// HasTarget reports whether the count depends on the load on the instances.
+func (s *Scale) HasTarget() bool { return s.HasResourceTarget() || s.Requests > 0 }
+
+// HasResourceTarget reports whether the count depends on the CPU or memory usage of the instances.
+func (s *Scale) HasResourceTarget() bool { return s.CPU > 0 || s.Memory > 0 }
 
 // LimitsAt returns the limits that apply at the given time. The result's Cron is empty if the policy has no schedule.
 // LimitsAt returns an error if the time zone is not available on this machine, so the state machine must not call it.
@@ -149,6 +157,10 @@ func (t *Task) validateScale(kind JobType) error {
 	if err := t.Scale.validate(); err != nil {
 		return in("scale", err)
 	}
+	if t.Scale.Requests > 0 && !slices.ContainsFunc(t.Routes, func(r Route) bool { return r.Redirect == "" }) {
+		return in("scale", errorAt("requests", "requests requires a route to the task, because only edge nodes "+
+			"count requests: add a route block, or scale on cpu or memory"))
+	}
 	if lowest, highest := t.Scale.Bounds(); t.Count < lowest || t.Count > highest {
 		return errorAt("count", "count must be between the scale block's min (%d) and max (%d), got %d", lowest,
 			highest, t.Count)
@@ -162,6 +174,8 @@ func (s *Scale) validate() error {
 		return err
 	}
 	switch {
+	case s.Requests < 0 || s.Requests > MaxRequestsTarget:
+		return outOfRange("requests", 1, MaxRequestsTarget, s.Requests)
 	case !s.HasTarget() && len(s.At) == 0:
 		return errorAt("", `scale requires a target, such as cpu = "60%%", or at blocks`)
 	case len(s.At) == 0 && s.TimeZone != "":

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -15,6 +16,8 @@ type EdgeProcess interface {
 	Fingerprint(*api.Node)
 	// UsesPort reports whether the edge accepts traffic on the given IP address and port.
 	UsesPort(address string, port int, udp bool) bool
+	// RequestTotals implements api.Worker.RequestTotals.
+	RequestTotals(ctx context.Context, services []string) (map[string]api.RequestTotal, error)
 }
 
 // checkEdgePorts returns an error if an instance's port conflicts with the edge process. Docker doesn't always detect

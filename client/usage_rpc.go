@@ -101,3 +101,11 @@ func (a *allocation) hookStatuses(p *policy) []api.PartStatus {
 	}
 	return out
 }
+
+// RequestTotals reads the edge process's request counters for the named services.
+func (c *Client) RequestTotals(ctx context.Context, services []string) (map[string]api.RequestTotal, error) {
+	if c.cfg.EdgeProcess == nil {
+		return nil, api.Errorf(api.CodeNotSupported, "this node has no edge process")
+	}
+	return c.cfg.EdgeProcess.RequestTotals(ctx, services)
+}

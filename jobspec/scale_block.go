@@ -9,12 +9,12 @@ func (p *parser) readScale(b *body, t *api.Task) {
 	}
 	b.singleBlock("scale", func(r *body) {
 		s := &api.Scale{Min: 1}
-		r.hints["requests"] = "; scaling on requests is not supported: use cpu or memory"
 		r.integer("min", &s.Min, 0, api.MaxTaskInstances)
 		s.Max = s.Min
 		r.integer("max", &s.Max, 0, api.MaxTaskInstances)
 		s.CPU = readTarget(r, "cpu")
 		s.Memory = readTarget(r, "memory")
+		r.integer("requests", &s.Requests, 1, api.MaxRequestsTarget)
 		r.text("time_zone", &s.TimeZone)
 		r.each("at", 1, func(at *body) { s.At = append(s.At, readScaleSchedule(at, s)) })
 		if r.finish(); s.HasTarget() && r.attr("max") == nil && !r.hasErrors() {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"cube/agent/server/loops"
 	"cube/api"
 	"cube/api/wording"
@@ -20,6 +22,29 @@ func (s *Server) measureInstances(ctx context.Context, snapshot *fsm.Snapshot,
 	req.limit = len(rows)
 	req.add(slices.Values(rows))
 	return s.sendUsageRequest(ctx, snapshot, req).Instances
+}
+
+// readRequestTotals implements loops.Autoscaler.ReadRequests.
+func (s *Server) readRequestTotals(ctx context.Context, edges, services []string) []map[string]api.RequestTotal {
+	totals := make([]map[string]api.RequestTotal, len(edges))
+	var group errgroup.Group
+	group.SetLimit(maxConcurrentUsage)
+	for i, id := range edges {
+		group.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, usageTimeout)
+			defer cancel()
+			w, err := s.workerOf(id)
+			if err == nil {
+				totals[i], err = w.RequestTotals(ctx, services)
+			}
+			if err != nil {
+				s.logger.Debug("failed to read an edge's request counters", "node", id, "error", err)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // One edge's failure must not discard the other responses.
+	return totals
 }
 
 func (s *Server) autoscaleStatus(j *api.Job) []api.AutoscaleStatus {

@@ -144,6 +144,9 @@ func (worker) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage,
 	}
 	return all, nil
 }
+func (worker) RequestTotals(context.Context, []string) (map[string]api.RequestTotal, error) {
+	return nil, api.Errorf(api.CodeNotSupported, "this node has no edge process")
+}
 func (worker) Logs(_ context.Context, id api.ID, _ api.LogRequest) (io.ReadCloser, error) {
 	return io.NopCloser(strings.NewReader(fmt.Sprintf("log of %d\n", id))), nil
 }

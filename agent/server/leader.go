@@ -105,7 +105,8 @@ func (s *Server) lead(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	l := &leadership{ctx: ctx, restart: restart, directory: sessions.NewDirectory(s.cfg.ID, time.Now()),
 		reports: newCommitter(), notifier: notifier, since: time.Now()}
-	l.autoscaler = &loops.Autoscaler{State: s.loopState("autoscaler"), Measure: s.measureInstances}
+	l.autoscaler = &loops.Autoscaler{State: s.loopState("autoscaler"), Measure: s.measureInstances,
+		ReadRequests: s.readRequestTotals}
 	l.backups = s.backupLoops(l)
 	g.Go(func() error { return l.reports.run(ctx, s.commitReports) })
 	g.Go(func() error { return s.raiseFSMVersion(ctx) })

@@ -934,6 +934,10 @@ func TestWorker(t *testing.T) {
 	if want, _ := node.Usage(t.Context(), []api.ID{7, 8}); err != nil || !cmp.Equal(measured, want) {
 		t.Errorf("usage: got %+v, %v; want %+v", measured, err, want)
 	}
+	totals, err := w.RequestTotals(t.Context(), []string{"web.web"})
+	if want, _ := node.RequestTotals(t.Context(), []string{"web.web"}); err != nil || !cmp.Equal(totals, want) {
+		t.Errorf("requests: got %+v, %v; want %+v", totals, err, want)
+	}
 	change := api.VolumeChange{Step: api.VolumeMake, Name: "db", Access: api.AccessMultiReader, By: "ann", Request: "r",
 		Data: true}
 	done, err := w.Volume(t.Context(), change)
@@ -971,6 +975,9 @@ func (*node) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage, 
 				Message: "refused"}}})
 	}
 	return all, nil
+}
+func (*node) RequestTotals(_ context.Context, services []string) (map[string]api.RequestTotal, error) {
+	return map[string]api.RequestTotal{services[0]: {Counter: 1<<64 - 1, Elapsed: 2, Busy: -3}}, nil
 }
 func (*node) SendVolume(context.Context, string) (io.ReadCloser, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")

@@ -16,6 +16,7 @@ const (
 	pathPing          = "/v1/worker/ping"
 	pathStats         = "/v1/worker/stats"
 	pathUsage         = "/v1/worker/usage"
+	pathRequests      = "/v1/worker/requests"
 	pathVolume        = "/v1/worker/volume"
 	pathLogs          = "/v1/worker/logs/"           // followed by the numeric ID of the allocation
 	pathExec          = "/v1/worker/exec/"           // followed by the numeric ID of the allocation
@@ -24,6 +25,8 @@ const (
 	// allocation.
 	pathFetch = "/v1/dispatch/ephemeral-disk/"
 )
+
+type requestTotals = map[string]api.RequestTotal
 
 // NewWorkerHandler returns a handler for the requests that servers send to a node.
 func NewWorkerHandler(worker api.Worker) http.Handler {
@@ -40,6 +43,10 @@ func NewWorkerHandler(worker api.Worker) http.Handler {
 	r.Post(pathUsage, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]api.AllocationUsage, error) {
 		measured, err := worker.Usage(ctx, *ids)
 		return &measured, err
+	}))
+	r.Post(pathRequests, internalHandler(func(ctx context.Context, services *[]string) (*requestTotals, error) {
+		totals, err := worker.RequestTotals(ctx, *services)
+		return &totals, err
 	}))
 	r.Post(pathVolume, internalHandler(func(ctx context.Context, c *api.VolumeChange) (*api.VolumeDone, error) {
 		return worker.Volume(ctx, *c)
@@ -103,6 +110,14 @@ func (w worker) Usage(ctx context.Context, allocations []api.ID) ([]api.Allocati
 		return nil, err
 	}
 	return *measured, nil
+}
+
+func (w worker) RequestTotals(ctx context.Context, services []string) (requestTotals, error) {
+	totals, err := call[[]string, requestTotals](ctx, w.internalClient, pathRequests, &services)
+	if err != nil {
+		return nil, err
+	}
+	return *totals, nil
 }
 
 func (w worker) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {

@@ -23,6 +23,9 @@ func ScalePolicy(s *api.Scale, limits api.ScaleSchedule) string {
 	if s.Memory > 0 {
 		parts = append(parts, fmt.Sprintf("memory target %v%%", s.Memory))
 	}
+	if s.Requests > 0 {
+		parts = append(parts, "target of "+count(s.Requests, "request")+" per instance")
+	}
 	return strings.Join(parts, ", ")
 }
 
@@ -58,4 +61,15 @@ func utilization(a arguments) string {
 		text += " for " + period
 	}
 	return text + " (target " + a.text(3) + "%)"
+}
+
+func requestsInFlight(a arguments) string {
+	text := a.text(1) + " requests in flight"
+	if a.text(1) == "1" {
+		text = "1 request in flight"
+	}
+	if period := a.text(3); period != "" {
+		text += " for " + period
+	}
+	return text + " (target " + a.text(2) + " per instance)"
 }

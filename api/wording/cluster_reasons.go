@@ -30,6 +30,9 @@ var clusterTexts = map[api.ReasonCode]string{
 	api.ReasonUsageMissing:   "the usage of some instances is unknown",
 	api.ReasonWarmingUp:      "no instance has been running for {1} yet",
 
+	api.ReasonRequestsMissing: "waiting for request counts from the edge nodes",
+	api.ReasonNoneHealthy:     "no instance is healthy",
+
 	api.ReasonFailedOnRequest: "marked as failed",
 	api.ReasonRevertedOnce:    "not rolled back: this version is itself a rollback",
 	api.ReasonSameAsBefore:    "not rolled back: this was a restart, so the previous version is identical",
@@ -129,6 +132,7 @@ var clusterPhrases = map[api.ReasonCode]func(a arguments) string{
 		return a.text(1) + " from " + a.text(2) + " to " + a.text(3) + a.because(4)
 	},
 	api.ReasonUtilization: utilization,
+	api.ReasonRequests:    requestsInFlight,
 	api.ReasonScaleMin:    scaleLimit("minimum"),
 	api.ReasonScaleMax:    scaleLimit("maximum"),
 	api.ReasonUnplaced:    unplaced,

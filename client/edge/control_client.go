@@ -53,6 +53,15 @@ func (s *Supervisor) apply(ctx context.Context, r request) error {
 	return nil
 }
 
+// RequestTotals reads the process's request counters for the named services; see table.Table.RequestTotals.
+func (s *Supervisor) RequestTotals(ctx context.Context, services []string) (map[string]api.RequestTotal, error) {
+	var totals requestTotals
+	if err := call(ctx, s.cfg.Dir, request{Method: methodRequests, Services: services}, &totals); err != nil {
+		return nil, fmt.Errorf("failed to read the edge process's request counters: %w", err)
+	}
+	return totals.ByService, nil
+}
+
 // ContainerDNS returns the DNS settings for a container, given its job and bridge interface. It returns nil if service
 // names are not available. If the process has not been started yet, ContainerDNS waits for it to start.
 func (s *Supervisor) ContainerDNS(ctx context.Context, job, bridge string) *driver.DNS {

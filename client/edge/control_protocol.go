@@ -20,6 +20,8 @@ const (
 	methodTable   = "table"   // returns a savedTable
 	methodSockets = "sockets" // see sendSockets
 	methodCheck   = "check"   // tells the process that socketFile has changed; returns a status
+
+	methodRequests = "requests" // returns a requestTotals
 )
 
 // callTimeout is generous because heartbeats already detect a hung process.
@@ -50,6 +52,13 @@ type request struct {
 	Method string
 	Update *api.RoutingUpdate `json:",omitempty"`
 	Bridge string             `json:",omitempty"` // see savedTable.Bridge
+
+	Services []string `json:",omitempty"` // for methodRequests
+}
+
+// requestTotals is a struct so that it stays empty if a process doesn't know the method and responds with its status.
+type requestTotals struct {
+	ByService map[string]api.RequestTotal
 }
 
 // status is the state of an edge process. It is never modified after it has been sent.

@@ -38,6 +38,8 @@ func (p *process) answer(conn *net.UnixConn) error {
 		return p.streamStatus(out)
 	case methodTable:
 		return out.Encode(savedTable{Update: p.table.Contents(), Bridge: *p.bridge.Load()})
+	case methodRequests:
+		return out.Encode(requestTotals{ByService: p.table.RequestTotals(r.Services)})
 	case methodSockets:
 		return sendSockets(conn, p.sockets.open())
 	case methodCheck:

@@ -356,3 +356,7 @@ func TestLeaderLearnsWhatEdgeHas(t *testing.T) {
 		}
 	})
 }
+
+func (*nodeTable) RequestTotals(context.Context, []string) (map[string]api.RequestTotal, error) {
+	return nil, nil
+}

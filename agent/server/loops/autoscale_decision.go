@@ -16,6 +16,8 @@ const (
 	scaleTolerance = 0.1
 	// maxSampleGap is the longest time between two samples that still counts as continuous observation.
 	maxSampleGap = 3 * autoscaleInterval
+
+	requestsMetric = "requests"
 )
 
 // usageSample is one measurement of a task's instances.
@@ -25,6 +27,9 @@ type usageSample struct {
 	// cpu and memory are the sums of the measured instances' usage, each in percent of the instance's reservation.
 	cpu, memory float64
 	missing     bool // a running instance couldn't be measured
+
+	requests        float64 // average number in flight since the previous sample, summed over all edges
+	requestsMissing bool    // an edge's requests are unknown, so the real number may be higher
 }
 
 // scaleInput contains everything that a scaling decision depends on.
@@ -68,7 +73,7 @@ func decideCount(in scaleInput) (int, api.Reason) {
 //
 // As in Kubernetes' horizontal pod autoscaler, instances without a measurement always count against a change: as idle
 // when scaling up, and as running at the target when scaling down. A task whose new instances can't be placed therefore
-// doesn't keep growing.
+// doesn't keep growing. Likewise, an incomplete number of requests can add instances, but never remove any.
 func (in *scaleInput) followUsage() (int, api.Reason) {
 	if len(in.samples) == 0 {
 		return in.count, api.NewReason(api.ReasonUsageMissing)
@@ -77,6 +82,8 @@ func (in *scaleInput) followUsage() (int, api.Reason) {
 	switch {
 	case latest.missing || in.now.Sub(latest.at) > maxSampleGap:
 		return in.count, api.NewReason(api.ReasonUsageMissing)
+	case latest.measured == 0 && !in.policy.HasResourceTarget():
+		return in.count, api.NewReason(api.ReasonNoneHealthy)
 	case latest.measured == 0:
 		return in.count, api.NewReason(api.ReasonWarmingUp, warmUp)
 	}
@@ -90,11 +97,14 @@ func (in *scaleInput) followUsage() (int, api.Reason) {
 		const roundingError = 1e-9
 		return int(math.Ceil(needed - roundingError)), in.describe(window, api.Brief(scaleUpAfter))
 	}
+	if latest.requestsMissing {
+		return in.count, api.NewReason(api.ReasonRequestsMissing)
+	}
 	// Only remove instances if the remaining ones would stay within the target. Otherwise, they would be added again.
 	fewer := in.count - max(1, in.count/10)
 	low := func(s usageSample) bool {
-		return in.needed(s)+float64(max(0, in.count-s.measured)) <= min(float64(max(1, fewer)),
-			count*(1-scaleTolerance))
+		needed := in.needed(s) + float64(max(0, in.count-s.measured))
+		return !s.requestsMissing && needed <= min(float64(max(1, fewer)), count*(1-scaleTolerance))
 	}
 	if window := in.sustained(scaleDownAfter, low); window != nil {
 		return fewer, in.describe(window, api.Brief(scaleDownAfter))
@@ -104,16 +114,25 @@ func (in *scaleInput) followUsage() (int, api.Reason) {
 
 // needed returns the number of instances that would bring the measured usage to the target.
 func (in *scaleInput) needed(s usageSample) float64 {
-	_, total, target := in.busiest(s)
-	return total / target
+	m := in.busiest(s)
+	return m.total / m.target
 }
 
-// busiest returns the resource whose usage is highest relative to its target.
-func (in *scaleInput) busiest(s usageSample) (name string, total, target float64) {
-	if p := in.policy; p.CPU == 0 || p.Memory > 0 && s.memory/p.Memory > s.cpu/p.CPU {
-		return "memory", s.memory, p.Memory
+// scaleMetric is a task's total load in one dimension, and the target for a single instance.
+type scaleMetric struct {
+	name          string
+	total, target float64
+}
+
+// busiest returns the metric that is highest relative to its target. The policy must have a target.
+func (in *scaleInput) busiest(s usageSample) (highest scaleMetric) {
+	for _, m := range []scaleMetric{{"CPU", s.cpu, in.policy.CPU}, {"memory", s.memory, in.policy.Memory},
+		{requestsMetric, s.requests, float64(in.policy.Requests)}} {
+		if m.target > 0 && (highest.target == 0 || m.total/m.target > highest.total/highest.target) {
+			highest = m
+		}
 	}
-	return "CPU", s.cpu, in.policy.CPU
+	return highest
 }
 
 // sustained returns the latest samples that cover the given period, provided that they have no gaps and all meet the
@@ -133,14 +152,20 @@ func (in *scaleInput) sustained(period time.Duration, condition func(usageSample
 	return nil
 }
 
-// describe reports the average usage per instance in the given samples.
+// describe reports the average load in the given samples: usage per instance, or requests for the whole task.
 func (in *scaleInput) describe(window []usageSample, period string) api.Reason {
 	var sum usageSample
 	for _, s := range window {
 		sum.measured += s.measured
 		sum.cpu += s.cpu
 		sum.memory += s.memory
+		sum.requests += s.requests
 	}
-	name, total, target := in.busiest(sum)
-	return api.NewReason(api.ReasonUtilization, name, int64(math.Round(total/float64(sum.measured))), target, period)
+	m := in.busiest(sum)
+	if m.name == requestsMetric {
+		requests := int64(math.Round(m.total / float64(len(window))))
+		return api.NewReason(api.ReasonRequests, requests, in.policy.Requests, period)
+	}
+	percent := int64(math.Round(m.total / float64(sum.measured)))
+	return api.NewReason(api.ReasonUtilization, m.name, percent, m.target, period)
 }

@@ -18,6 +18,13 @@ func TestDecideCount(t *testing.T) {
 	}
 	missing := []usageSample{{measured: 2, cpu: 400, missing: true}}
 	cpu := &api.Scale{Min: 2, Max: 40, CPU: 60}
+	// busy returns samples in which 3 instances use 30% of their CPU and share the given number of requests.
+	busy := func(period time.Duration, requests float64, missing bool) []usageSample {
+		return slices.Repeat([]usageSample{{measured: 3, cpu: 90, requests: requests, requestsMissing: missing}},
+			int(period/autoscaleInterval)+1)
+	}
+	requests := &api.Scale{Min: 1, Max: 9, Requests: 20}
+	both := &api.Scale{Min: 1, Max: 9, CPU: 20, Requests: 20}
 	office := []api.ScaleSchedule{{Cron: "0 8 * * mon-fri", Min: 6, Max: 9}, {Cron: "0 19 * * *", Min: 2, Max: 3}}
 	for name, c := range map[string]struct {
 		policy  *api.Scale
@@ -49,6 +56,21 @@ func TestDecideCount(t *testing.T) {
 			""},
 		"memory needs more": {&api.Scale{Min: 1, Max: 9, CPU: 60, Memory: 50}, 4, steady(time.Hour, 4, 5), 6,
 			"memory at 70% of reserved for 45s (target 50%)"},
+		"many requests": {requests, 3, busy(time.Minute, 85, false), 5,
+			"85 requests in flight for 45s (target 20 per instance)"},
+		"requests within the tolerance": {requests, 3, busy(time.Hour, 65, false), 3,
+			"65 requests in flight (target 20 per instance)"},
+		"few requests": {requests, 3, busy(time.Hour, 1, false), 2,
+			"1 request in flight for 10m (target 20 per instance)"},
+		"few requests, but an edge is missing": {requests, 3, busy(time.Hour, 1, true), 3,
+			"waiting for request counts from the edge nodes"},
+		"an edge was recently missing": {requests, 3,
+			slices.Concat(busy(time.Hour, 1, false), busy(0, 1, true), busy(9*time.Minute, 1, false)), 3, ""},
+		"the other edges have enough requests": {requests, 3, busy(time.Minute, 85, true), 5, ""},
+		"no requests during an outage":         {requests, 3, steady(time.Hour, 0, 0), 3, "no instance is healthy"},
+		"requests need more":                   {both, 3, busy(time.Minute, 115, false), 6, ""},
+		"CPU needs more": {both, 3, busy(time.Minute, 0, true), 5,
+			"CPU at 30% of reserved for 45s (target 20%)"},
 		"scheduled minimum": {&api.Scale{CPU: 60, At: office, TimeZone: "Europe/Berlin"}, 2, missing, 6,
 			`the minimum is 6 (at "0 8 * * mon-fri")`},
 		"scheduled maximum": {&api.Scale{CPU: 60, At: office}, 8, nil, 3, `the maximum is 3 (at "0 19 * * *")`},

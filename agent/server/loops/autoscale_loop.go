@@ -26,8 +26,12 @@ type Autoscaler struct {
 	State
 	// Measure returns the current usage of the given instances. It omits those that it can't measure.
 	Measure func(context.Context, *fsm.Snapshot, []api.AllocationRow) []api.InstanceUsage
+	// ReadRequests reads the given services' request counters on the given edge nodes. The result has one entry for
+	// each edge, in the same order. The entry is nil if the edge doesn't respond.
+	ReadRequests func(ctx context.Context, edges, services []string) []map[string]api.RequestTotal
 
-	tasks atomic.Pointer[map[taskName]*autoscaledTask] // result of the latest pass; immutable once stored
+	readings edgeReadings                                 // from the latest pass; only used by Run
+	tasks    atomic.Pointer[map[taskName]*autoscaledTask] // result of the latest pass; immutable once stored
 }
 
 type taskName struct{ job, task string }
@@ -36,7 +40,7 @@ type taskName struct{ job, task string }
 type autoscaledTask struct {
 	scaleInput
 	job       *api.Job
-	instances []api.AllocationRow // the instances to measure
+	instances []api.AllocationRow // the running instances
 	decision  api.Reason
 }
 
@@ -54,18 +58,28 @@ func (a *Autoscaler) pass(ctx context.Context, now time.Time) error {
 	tasks := autoscaledTasks(snapshot, now)
 	var instances []api.AllocationRow
 	for _, t := range tasks {
-		instances = append(instances, t.instances...)
+		if t.policy.HasResourceTarget() {
+			instances = append(instances, t.instances...)
+		}
 	}
 	usage := map[string]api.Usage{}
 	for _, u := range a.Measure(ctx, snapshot, instances) {
 		usage[u.Allocation] = u.Usage
 	}
+	earlier := a.readings
+	a.readings = a.readEdges(ctx, snapshot, tasks)
 	if ctx.Err() != nil {
 		return nil
 	}
 	for name, t := range tasks {
 		if t.policy.HasTarget() && !t.deploying {
-			t.samples = append(a.earlierSamples(name, t), takeSample(snapshot, t.instances, usage, now))
+			sample := t.takeSample(snapshot, usage)
+			if t.policy.Requests > 0 {
+				requests, complete := a.readings.averageSince(earlier, api.ServiceName(name.job, name.task))
+				sample.requests = requests
+				sample.requestsMissing = !complete
+			}
+			t.samples = append(a.earlierSamples(name, t), sample)
 		}
 		t.instances = nil
 		if err := a.decide(name, t); err != nil {
@@ -112,7 +126,8 @@ func autoscaledTasks(s *fsm.Snapshot, now time.Time) map[taskName]*autoscaledTas
 // previous returns the task as of the latest pass, or nil if that pass didn't see the same version of the job.
 func (a *Autoscaler) previous(j *api.Job, task string) *autoscaledTask {
 	if tasks := a.tasks.Load(); tasks != nil {
-		if t := (*tasks)[taskName{j.Name, task}]; t != nil && t.job.Version == j.Version {
+		if t := (*tasks)[taskName{j.Name, task}]; t != nil && t.job.Version == j.Version &&
+			t.job.SubmittedAt.Equal(j.SubmittedAt) {
 			return t
 		}
 	}
@@ -131,10 +146,15 @@ func (a *Autoscaler) earlierSamples(name taskName, t *autoscaledTask) []usageSam
 	})
 }
 
-func takeSample(s *fsm.Snapshot, instances []api.AllocationRow, usage map[string]api.Usage, now time.Time) usageSample {
-	sample := usageSample{at: now}
-	for _, row := range instances {
+func (t *autoscaledTask) takeSample(s *fsm.Snapshot, usage map[string]api.Usage) usageSample {
+	sample := usageSample{at: t.now}
+	for _, row := range t.instances {
 		switch u := usage[s.Text().Format(row.ID)]; {
+		case !t.policy.HasResourceTarget():
+			// The edges measure the requests, so the instance's node isn't asked.
+			if row.Health == api.HealthHealthy {
+				sample.measured++
+			}
 		case u.At.IsZero():
 			// An instance that keeps crashing often has no usage. It must not stop the others from scaling.
 			sample.missing = sample.missing || row.Health == api.HealthHealthy || row.Disconnected
@@ -153,8 +173,7 @@ func (a *Autoscaler) decide(name taskName, t *autoscaledTask) error {
 	t.decision = api.NewReason(api.ReasonCountKept, t.count, why)
 	// Measuring takes time. If a user has changed the job since then, the user's change takes precedence.
 	current := a.Machine.Snapshot().Job(name.job)
-	if count == t.count || current == nil || current.Stopped || current.Version != t.job.Version ||
-		current.Task(name.task).Count != t.count {
+	if count == t.count || !t.sameIn(current, name.task) {
 		return nil
 	}
 	err := a.Apply(&fsm.ScaleJob{Name: name.job, Task: name.task, Count: count, CheckIndex: &current.ModifyIndex,
@@ -169,6 +188,16 @@ func (a *Autoscaler) decide(name taskName, t *autoscaledTask) error {
 			"reason", wording.Reason(why))
 	}
 	return err
+}
+
+// sameIn reports whether the job still has the task as it was measured. Comparing versions isn't enough, because a job
+// that is purged and submitted again can have the same version number and different tasks. The job may be nil.
+func (t *autoscaledTask) sameIn(j *api.Job, task string) bool {
+	if j == nil || j.Stopped || j.Version != t.job.Version || !j.SubmittedAt.Equal(t.job.SubmittedAt) {
+		return false
+	}
+	current := j.Task(task)
+	return current != nil && current.Count == t.count
 }
 
 // Status describes the autoscaling of the job's tasks. It is safe for concurrent use. On a server that isn't the

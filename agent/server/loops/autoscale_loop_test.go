@@ -160,3 +160,19 @@ func TestNewLeaderObservesBeforeScaling(t *testing.T) {
 		r.wantCounts(autoscaleInterval, 7)
 	})
 }
+
+// A job can be purged and submitted again while the nodes are being measured. Its version number then starts over.
+func TestDecisionDoesNotApplyToRecreatedJob(t *testing.T) {
+	job := func(task string, submitted int64) *api.Job {
+		return &api.Job{Version: 1, SubmittedAt: time.Unix(submitted, 0), Tasks: []*api.Task{{Name: task, Count: 4}}}
+	}
+	measured := &autoscaledTask{job: job("web", 1), scaleInput: scaleInput{count: 4}}
+	if !measured.sameIn(job("web", 1), "web") {
+		t.Error("the decision doesn't apply to the unchanged job")
+	}
+	for _, j := range []*api.Job{nil, job("web", 2), job("api", 2)} {
+		if measured.sameIn(j, "web") {
+			t.Errorf("the decision applies to %+v", j)
+		}
+	}
+}

@@ -20,6 +20,7 @@ type Service struct {
 	answered chan struct{} // closed when the first update arrives
 	answer   func()
 	changed  signal.Broadcast
+	requests requestCounter
 
 	mu       sync.Mutex            // guards backends and their mutable fields
 	backends map[string][]*Backend // keyed by port label

@@ -28,6 +28,7 @@ func (x *exchange) forward() {
 
 // finish cleans up after a request. It also runs when ReverseProxy aborts a response with a panic.
 func (x *exchange) finish() {
+	x.stopCounting()
 	if x.body.stream != nil {
 		x.body.stream.detach()
 	}
@@ -66,6 +67,7 @@ func (x *exchange) rewriteRequest(r *httputil.ProxyRequest) {
 func (x *exchange) rewriteResponse(res *http.Response) error {
 	applyHeaderRules(res.Header, x.route.Headers)
 	if res.StatusCode == http.StatusSwitchingProtocols {
+		x.stopCounting() // A WebSocket is usually idle, and new instances couldn't take it over.
 		return nil
 	}
 	if res.Header["Content-Type"] == nil {

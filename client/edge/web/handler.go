@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"cube/client/edge/table"
 )
 
 // exchange holds the state for a single request and its response.
@@ -19,6 +21,7 @@ type exchange struct {
 
 	body     requestBody
 	response responseBody
+	counted  *table.Backend // the backend whose service counts this request as in flight, if any
 	writers  sync.WaitGroup // goroutines that write the request to an instance
 }
 

@@ -62,6 +62,7 @@ func (x *exchange) sendToService(out *http.Request) (*http.Response, error) {
 			return nil, fmt.Errorf("%w: %w", errUnavailable, cmp.Or(last, err))
 		}
 		pool := x.proxy.poolFor(backend)
+		x.startCounting(backend)
 		res, err := x.attempt(out, pool, service.Spec())
 		if err == nil {
 			if x.route.Sticky && backend.ID != pick.Sticky {
@@ -69,6 +70,7 @@ func (x *exchange) sendToService(out *http.Request) (*http.Response, error) {
 			}
 			return res, nil
 		}
+		x.stopCounting()
 		backend.Release()
 		last = fmt.Errorf("instance at %s: %w", backend.Addr, err)
 		pick.Tried = append(pick.Tried, backend)

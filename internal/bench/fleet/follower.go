@@ -199,3 +199,8 @@ func (f *Fleet) EndpointCounts() (counts map[string][]int, err error) {
 	err = f.call(cmdEndpoints, &counts)
 	return counts, err
 }
+
+// RequestTotals reports no services, because a simulated node forwards no requests.
+func (*follower) RequestTotals(context.Context, []string) (map[string]api.RequestTotal, error) {
+	return nil, nil
+}
