@@ -44,6 +44,7 @@ test: test-go test-ui ## run all tests; installs Docker and Chromium if necessar
 test-go: docker ## run the Go tests, or some: PKGS=./fsm
 	@./.ci/rclone
 	@./.ci/rsyslog
+	@./.ci/prometheus
 	$(GO) test $(TAGS) -timeout 70m $(PKGS)
 
 .PHONY: test-ui

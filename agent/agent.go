@@ -47,6 +47,7 @@ type Agent struct {
 	edge         *edge.Supervisor // nil on server-only agents and without Config.Executable
 	notes        []string         // messages to show to the user at startup
 	knownServers peerCache        // used to rejoin the cluster after a restart
+	requests     requestMetrics
 
 	membersChanged    signal.Broadcast
 	showedCodeChanged signal.Broadcast

@@ -31,7 +31,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	var h http.Handler
 	listeners := slices.Clone(a.sockets)
 	if a.server != nil {
-		h = a.newAuthenticator()
+		h = a.requests.count(a.newAuthenticator())
 		config := a.server.APITLS()
 		startTLS := func(_ context.Context, conn net.Conn) net.Conn { return tls.Server(conn, config) }
 		listeners = append(listeners, a.server.APIListener(), newSplitListener(a.http, startTLS))
@@ -115,11 +115,15 @@ func (a *Agent) routes() http.Handler {
 	forwarding := &forwarder{leadership: a.server, local: rest.Local, next: recheckToken(a.server, cluster)}
 	routes := withMetrics(rest.Guard(a.server, rest.RouteMetrics, a.clusterMetrics()), forwarding)
 	profiles := rest.Guard(a.server, rest.RouteProfiles, withProfiles(a.cfg.Debug, routes))
+	targets := rest.Guard(a.server, rest.RouteMetricsTargets, http.HandlerFunc(a.metricsTargets))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasPrefix(r.URL.Path, "/debug/") {
+		switch {
+		case strings.HasPrefix(r.URL.Path, "/debug/"):
 			profiles.ServeHTTP(w, r)
-			return
+		case r.Method+" "+r.URL.Path == rest.RouteMetricsTargets.Pattern:
+			targets.ServeHTTP(w, r)
+		default:
+			routes.ServeHTTP(w, r)
 		}
-		routes.ServeHTTP(w, r)
 	})
 }

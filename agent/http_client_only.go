@@ -40,7 +40,7 @@ func (a *Agent) newClientAPI() *clientAPI {
 			return "", false
 		},
 		diagnostics: func(next http.Handler) http.Handler {
-			return withProfiles(a.cfg.Debug, withMetrics(a.metrics(), next))
+			return withProfiles(a.cfg.Debug, withMetrics(http.HandlerFunc(a.ownMetrics), next))
 		},
 	}
 }

@@ -33,6 +33,7 @@ type Client struct {
 	link     *link
 	probe    func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
 	meter    meter
+	totals   slotTotals
 	streams  streams
 	shipping logShipping
 	started  chan struct{} // see Client.Started

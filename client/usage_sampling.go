@@ -88,6 +88,15 @@ func (m *meter) sampleStale(ctx context.Context, targets []meterTarget) (again [
 
 // sample takes one sample of each target.
 func (m *meter) sample(ctx context.Context, targets []meterTarget) {
+	for key, u := range readUsage(ctx, targets) {
+		m.record(key, u)
+	}
+}
+
+// readUsage reads the counters of each target, omitting any that the driver cannot measure.
+func readUsage(ctx context.Context, targets []meterTarget) map[driver.Key]driver.Usage {
+	out := map[driver.Key]driver.Usage{}
+	var mu sync.Mutex // guards out
 	var group sync.WaitGroup
 	slots := make(chan struct{}, maxSampling)
 	for _, t := range targets {
@@ -95,11 +104,14 @@ func (m *meter) sample(ctx context.Context, targets []meterTarget) {
 		group.Go(func() {
 			defer func() { <-slots }()
 			if u, err := t.Driver.Usage(ctx, t.Handle); err == nil {
-				m.record(t.Handle.Key, u)
+				mu.Lock()
+				defer mu.Unlock()
+				out[t.Handle.Key] = u
 			}
 		})
 	}
 	group.Wait()
+	return out
 }
 
 func (m *meter) record(k driver.Key, now driver.Usage) {

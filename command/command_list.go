@@ -71,7 +71,7 @@ func (m *Meta) leafCommands() []*command {
 		newNotifyTest(m),
 		newTokenCreate(m), newTokenList(m), newTokenRevoke(m), newAccessInvite(m), newLogin(m), newLogout(m),
 		newUI(m), newUIHost(m),
-		newOperatorDoctor(m),
+		newOperatorDoctor(m), newOperatorAlerts(m), newOperatorDashboard(m),
 		newVersion(m),
 	)
 }

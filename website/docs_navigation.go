@@ -35,7 +35,8 @@ func navigation() []group {
 			{"edge", "Edge nodes", "Choose the machines that accept outside traffic."},
 		}},
 		{Title: "Operations", entries: []entry{
-			{"operating", "Operating a cluster", "Start and monitor the agents."},
+			{"operating", "Operating a cluster", "Start and stop the agents."},
+			{"monitor", "Monitor a cluster", "Set up Prometheus, alerts and a Grafana dashboard."},
 			{"log-shipping", "Ship logs", "Send the logs of all instances to Loki, syslog or OpenTelemetry."},
 			{"notifications", "Notifications and traces", "Get a message when something fails, and trace deployments."},
 			{"upgrade", "Upgrade Cube", "Upgrade or downgrade Cube without downtime."},

@@ -30,10 +30,7 @@ type ownedProblem struct {
 func (s *Server) addFindings(ctx context.Context, out *api.ClusterStatus, snapshot *fsm.Snapshot,
 	o scheduler.Options) error {
 	p, mayLag := api.PermissionsFrom(ctx), isLarge(snapshot)
-	loss, err := s.status.nodeLoss.getWithoutDelay(ctx, snapshot.Index(), mayLag,
-		func(ctx context.Context) *api.NodeLossCheck {
-			return whatif.CheckNodeLoss(ctx, snapshot, maxSimulations, o)
-		})
+	loss, err := s.checkNodeLoss(ctx, snapshot, mayLag, o)
 	if err != nil {
 		return err
 	}
@@ -51,6 +48,15 @@ func (s *Server) addFindings(ctx context.Context, out *api.ClusterStatus, snapsh
 		}
 	}
 	return err
+}
+
+// checkNodeLoss returns a result that is shared and must not be modified.
+func (s *Server) checkNodeLoss(ctx context.Context, snapshot *fsm.Snapshot, mayLag bool,
+	o scheduler.Options) (*api.NodeLossCheck, error) {
+	return s.status.nodeLoss.getWithoutDelay(ctx, snapshot.Index(), mayLag,
+		func(ctx context.Context) *api.NodeLossCheck {
+			return whatif.CheckNodeLoss(ctx, snapshot, maxSimulations, o)
+		})
 }
 
 func drainProblems(s *fsm.Snapshot) (found []ownedProblem) {

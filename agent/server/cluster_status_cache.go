@@ -98,16 +98,18 @@ func (t *throttled[T]) run(ctx context.Context) error {
 	}
 }
 
-// statusCache holds the parts of the cluster status that require scanning every instance. They are computed for all
+// statusCache holds the parts of the status and metrics that require scanning instances. They are computed for all
 // namespaces and filtered for each caller, so their cost doesn't depend on the number of callers.
 type statusCache struct {
 	nodeLoss *throttled[*api.NodeLossCheck]
 	problems *throttled[[]ownedProblem]
+	jobs     *throttled[[]*JobMetrics]
 	fineJobs map[string]uint64 // see jobInspector; only used while problems is being computed
 }
 
 func newStatusCache() *statusCache {
-	return &statusCache{nodeLoss: newThrottled[*api.NodeLossCheck](), problems: newThrottled[[]ownedProblem]()}
+	return &statusCache{nodeLoss: newThrottled[*api.NodeLossCheck](), problems: newThrottled[[]ownedProblem](),
+		jobs: newThrottled[[]*JobMetrics]()}
 }
 
 // isLarge reports whether computing the findings may take more than a few milliseconds. In smaller clusters, the

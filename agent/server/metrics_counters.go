@@ -28,6 +28,8 @@ type Metrics struct {
 
 	Snapshots    uint64
 	SnapshotTime time.Duration // total time spent writing snapshots
+
+	ImageBytes, ImageLimit int64 // used and maximum size of the image store
 }
 
 // counters holds the server's cumulative metrics.
@@ -51,6 +53,7 @@ func (c *counters) snapshotTook(d time.Duration) {
 func (s *Server) Metrics() Metrics {
 	_, self, known := s.LeaderInfo()
 	c := s.metrics
+	imageBytes, imageLimit := s.blobs.Size()
 	return Metrics{
 		AppliedIndex: s.node.AppliedIndex(), CommitIndex: s.node.CommitIndex(), LastIndex: s.node.LastIndex(),
 		Term:    s.node.CurrentTerm(),
@@ -59,6 +62,7 @@ func (s *Server) Metrics() Metrics {
 		Rejections: c.rejections.Load(),
 		Reads:      c.reads.Load(), Reports: c.reports.Load(), ReportEntries: c.reportEntries.Load(),
 		Snapshots: c.snapshots.Load(), SnapshotTime: time.Duration(c.snapshotTime.Load()),
+		ImageBytes: imageBytes, ImageLimit: imageLimit,
 	}
 }
 

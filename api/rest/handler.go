@@ -31,7 +31,7 @@ type handler struct {
 	logStreams logStreamCounter
 }
 
-// NewHandler returns a handler that serves the HTTP API for c. It covers all routes under /v1 except /v1/metrics and
+// NewHandler returns a handler that serves the HTTP API for c. It covers all routes under /v1 except the metrics and
 // the WebSockets, which the agent serves itself. Requests must carry an api.Caller in their context.
 func NewHandler(c api.Cluster, a Authority, logger hclog.Logger) http.Handler {
 	h := &handler{cluster: c, logger: logger}

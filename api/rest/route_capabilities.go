@@ -195,5 +195,6 @@ var (
 	RouteWatch    = Route{"GET /v1/watch", "", ScopeCaller, "cluster.watch"}
 	RouteProfiles = Route{"GET /debug/pprof/", api.CapOperator, ScopeCluster, "server.profile"}
 
-	RouteExecWebSocket = Route{"GET /v1/allocations/{id}/exec", api.CapExec, ScopeFiltered, "instance.exec"}
+	RouteMetricsTargets = Route{"GET /v1/metrics/targets", api.CapRead, ScopeFiltered, "cluster.metrics"}
+	RouteExecWebSocket  = Route{"GET /v1/allocations/{id}/exec", api.CapExec, ScopeFiltered, "instance.exec"}
 )

@@ -97,6 +97,13 @@ func (s *Store) path(k Key) string {
 	return filepath.Join(s.dir, k.Namespace, strings.TrimPrefix(k.Digest, "sha256:"))
 }
 
+// Size returns the bytes in use, including those reserved for uploads in progress, and the store's limit.
+func (s *Store) Size() (used, limit int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.used, s.limit
+}
+
 // Has reports whether all blobs in the set are complete.
 func (s *Store) Has(set api.BlobSet) bool {
 	s.mu.Lock()

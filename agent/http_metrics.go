@@ -1,0 +1,142 @@
+package agent
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"cube/api"
+	"cube/api/rest"
+)
+
+const (
+	maxNodeMetrics    = 4 << 20 // bytes; twice what a node with the most instances and the longest names reports
+	metricsHopTimeout = 10 * time.Second
+)
+
+// clusterMetrics serves the agent's own metrics or, with ?server=NAME or ?node=NAME, those of any server or node.
+// Scraping through a server means that other agents need no open port and never see the scraper's token.
+func (a *Agent) clusterMetrics() http.Handler {
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		var err error
+		switch q := r.URL.Query(); {
+		case q.Has("node") && q.Has("server"):
+			err = api.Errorf(api.CodeInvalid, "use either the node or the server parameter, not both")
+		case q.Has("node"):
+			err = a.serveNodeMetrics(w, r, q.Get("node"))
+		case q.Has("server"):
+			err = a.serveServerMetrics(w, r, q.Get("server"))
+		default:
+			a.ownMetrics(w, r)
+		}
+		if err != nil {
+			rest.WriteError(w, err)
+		}
+	}
+	// Only the leader knows which server a node is connected to.
+	local := func(r *http.Request) bool { return !r.URL.Query().Has("node") }
+	return &forwarder{leadership: a.server, local: local, next: recheckToken(a.server, http.HandlerFunc(serve))}
+}
+
+// serveServerMetrics doesn't involve the leader, because the servers' metrics matter most when there is none.
+func (a *Agent) serveServerMetrics(w http.ResponseWriter, r *http.Request, nameOrID string) error {
+	id := nameOrID
+	if id != a.serverID { // A server that is still joining is not in its own Raft configuration.
+		var err error
+		if id, err = a.server.FindServer(nameOrID); err != nil {
+			return err
+		}
+	}
+	if id == a.serverID {
+		serveMetrics(r.Context(), w, a.serverMetrics)
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), metricsHopTimeout)
+	defer cancel()
+	out := outgoingRequest(r.WithContext(ctx), http.NoBody)
+	out.ContentLength = 0
+	out.URL.RawQuery = url.Values{"server": {id}}.Encode() // The receiver never forwards a request for its own ID.
+	setCallerHeader(out)
+	resp, err := a.server.Transport(id).RoundTrip(out)
+	if err != nil {
+		return api.Errorf(api.CodeUnavailable, "failed to get metrics from server %s: %v", nameOrID, err)
+	}
+	defer resp.Body.Close()
+	copyResponse(w, r, resp)
+	return nil
+}
+
+func (a *Agent) serveNodeMetrics(w http.ResponseWriter, r *http.Request, nameOrID string) error {
+	rt, err := a.server.RouteToNode(nameOrID)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), metricsHopTimeout)
+	defer cancel()
+	query := url.Values{"namespace": readableNamespaces(api.PermissionsFrom(ctx))}
+	body, err := rest.NewTransportClient(rt).Download(ctx, "/v1/metrics?"+query.Encode())
+	var text []byte
+	if err == nil {
+		defer body.Close()
+		text, err = io.ReadAll(io.LimitReader(body, maxNodeMetrics+1))
+	}
+	switch {
+	case err != nil:
+		return api.Errorf(api.CodeUnavailable, "failed to get metrics from node %s: %v", nameOrID, err)
+	case len(text) > maxNodeMetrics:
+		return api.Errorf(api.CodeUnavailable, "node %s returned more than %s of metrics", nameOrID,
+			api.FormatBytes(maxNodeMetrics))
+	}
+	setMetricsHeaders(w)
+	w.Write(text) // An error means that the scraper has disconnected.
+	return nil
+}
+
+// readableNamespaces returns the namespaces that p can read. The result may include api.AllNamespaces.
+func readableNamespaces(p *api.Permissions) (out []string) {
+	for namespace := range p.ByNamespace() {
+		if p.Allows(api.CapRead, namespace) {
+			out = append(out, namespace)
+		}
+	}
+	return out
+}
+
+// nodeMetrics answers serveNodeMetrics on the node. The node doesn't learn who the caller is, only which namespaces the
+// caller can read.
+func (a *Agent) nodeMetrics() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var p api.Permissions
+		for _, namespace := range r.URL.Query()["namespace"] {
+			p.Grants = append(p.Grants, api.Grant{Role: api.RoleViewer, Namespace: namespace})
+		}
+		serveMetrics(api.WithPermissions(r.Context(), &p), w, a.clientMetrics)
+	})
+}
+
+// ownMetrics serves the metrics of this agent's server and client.
+func (a *Agent) ownMetrics(w http.ResponseWriter, r *http.Request) {
+	var collectors []collector
+	if a.server != nil {
+		collectors = append(collectors, a.serverMetrics)
+	}
+	if a.client != nil {
+		collectors = append(collectors, a.clientMetrics)
+	}
+	serveMetrics(r.Context(), w, collectors...)
+}
+
+// withMetrics serves /v1/metrics locally rather than forwarding it to the leader. All other requests are passed to the
+// next handler. We avoid using a router here because it would answer some of those requests itself with a redirect or
+// an empty response.
+func withMetrics(metrics, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/metrics" {
+			metrics.ServeHTTP(w, r)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}

@@ -1,0 +1,33 @@
+package agent
+
+import (
+	"encoding/json"
+	"net/http"
+
+	"cube/api"
+)
+
+// targetGroup is an entry in Prometheus' HTTP service discovery format. See
+// https://prometheus.io/docs/prometheus/latest/http_sd/.
+type targetGroup struct {
+	Targets []string          `json:"targets"`
+	Labels  map[string]string `json:"labels"`
+}
+
+// metricsTargets lists all servers and nodes for Prometheus. Every target has the address that the request was sent to,
+// because that is the only one that Prometheus is known to reach. It may belong to a load balancer or a tunnel.
+func (a *Agent) metricsTargets(w http.ResponseWriter, r *http.Request) {
+	groups := []targetGroup{}
+	for _, t := range a.server.MetricsTargets() {
+		labels := map[string]string{"__metrics_path__": "/v1/metrics", "instance": t.Name, "cube_role": string(t.Role)}
+		if t.Role == api.RoleServer {
+			labels["__param_server"] = t.ID
+		} else {
+			labels["__param_node"] = t.ID
+			labels["datacenter"] = t.Datacenter
+		}
+		groups = append(groups, targetGroup{Targets: []string{r.Host}, Labels: labels})
+	}
+	w.Header().Set("Content-Type", "application/json")
+	json.NewEncoder(w).Encode(groups) // An error means that the scraper has disconnected.
+}

@@ -1,0 +1,139 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/internal/stablesort"
+)
+
+const (
+	// maxInstanceMetrics limits the number of slots that a node reports separately.
+	maxInstanceMetrics = 1000
+	// metricsLifetime is how long a measurement is reused, so that frequent scrapes can't overload the engine.
+	metricsLifetime = time.Second
+	// metricsTimeout limits the wait for the drivers. It is half of Prometheus' default scrape timeout.
+	metricsTimeout = 5 * time.Second
+)
+
+// SlotName identifies a slot across the instances that fill it. For a job that was launched by a periodic or
+// parameterized job, Job is the parent's name. The zero value stands for all slots beyond the limit.
+type SlotName struct {
+	Job, Task string
+	Slot      uint32
+}
+
+// InstanceMetrics is the total for a slot's instances on this node, including their sidecars and hooks. CPU and
+// Restarts never decrease for as long as the slot has an instance on this node.
+type InstanceMetrics struct {
+	SlotName
+	CPU      time.Duration
+	Restarts int64
+	Memory   int64 // bytes in use, excluding reclaimable page cache
+	Reserved api.Resources
+	// Incomplete is set if a driver failed to measure a running instance. Memory is then too low, and CPU catches up
+	// with the next measurement.
+	Incomplete bool
+}
+
+// InstanceMetrics measures all instances that have not ended. The result is sorted by name, and may be up to a second
+// old. It is shared and must not be modified. InstanceMetrics is safe for concurrent use.
+func (c *Client) InstanceMetrics(ctx context.Context) ([]InstanceMetrics, error) {
+	t := &c.totals
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if time.Since(t.at) < metricsLifetime {
+		return t.slots, nil
+	}
+	// Other callers share the result, so finish the measurement even if this request is canceled.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), metricsTimeout)
+	defer cancel()
+	var instances []meteredInstance
+	if err := c.runner.postAndWait(ctx, func() { instances = c.runner.meteredInstances() }); err != nil {
+		return nil, err
+	}
+	var targets []meterTarget
+	for i := range instances {
+		targets = append(targets, instances[i].targets...)
+	}
+	t.update(instances, readUsage(ctx, targets))
+	t.at = time.Now()
+	return t.slots, nil
+}
+
+// meteredInstance is a copy of the parts of an allocation that the metrics need.
+type meteredInstance struct {
+	id       api.ID
+	name     SlotName
+	restarts uint32
+	reserved api.Resources
+	targets  []meterTarget
+}
+
+// meteredInstances skips allocations whose job spec has not arrived, because their parent job is unknown.
+func (r *runner) meteredInstances() (out []meteredInstance) {
+	for _, a := range r.allocs {
+		spec := r.spec(a)
+		if task := spec.task(a.Task); task != nil && a.Stage != stageTerminal {
+			out = append(out, meteredInstance{id: a.ID, name: SlotName{cmp.Or(spec.job.Parent, a.Job), a.Task, a.Slot},
+				restarts: a.Status.Restarts, reserved: task.Reserved(), targets: r.meterTargets(a)})
+		}
+	}
+	return out
+}
+
+// slotTotals turns the counters of individual containers into counters of slots. A plain sum would drop whenever a hook
+// or one of two instances ends. Prometheus would take that for a reset, and count the remainder a second time.
+type slotTotals struct {
+	mu       sync.Mutex // guards all fields, and is held during a measurement
+	at       time.Time
+	slots    []InstanceMetrics
+	cpu      map[driver.Key]time.Duration // the part of each container's CPU time that has been counted
+	restarts map[api.ID]uint32            // the restarts of each allocation that have been counted
+}
+
+// update adds what has happened since the previous call, and forgets the slots that have no instance.
+func (t *slotTotals) update(instances []meteredInstance, usage map[driver.Key]driver.Usage) {
+	previous := map[SlotName]InstanceMetrics{}
+	for _, m := range t.slots {
+		previous[m.SlotName] = m
+	}
+	slots := map[SlotName]InstanceMetrics{}
+	cpu, restarts := map[driver.Key]time.Duration{}, map[api.ID]uint32{}
+	// The oldest instances come first, so that new ones don't push them over the limit.
+	stablesort.By(instances, func(a, b meteredInstance) int { return cmp.Compare(a.id, b.id) })
+	for _, in := range instances {
+		name := in.name
+		if _, ok := slots[name]; !ok && len(slots) >= maxInstanceMetrics {
+			name = SlotName{}
+		}
+		m, ok := slots[name]
+		if !ok {
+			m = InstanceMetrics{SlotName: name, CPU: previous[name].CPU, Restarts: previous[name].Restarts}
+		}
+		m.Reserved = m.Reserved.Add(in.reserved)
+		restarts[in.id] = max(in.restarts, t.restarts[in.id])
+		m.Restarts += int64(restarts[in.id] - t.restarts[in.id])
+		for _, target := range in.targets {
+			key := target.Handle.Key
+			u, measured := usage[key]
+			cpu[key] = max(u.CPU, t.cpu[key])
+			m.CPU += cpu[key] - t.cpu[key]
+			m.Memory += u.Memory
+			m.Incomplete = m.Incomplete || !measured
+		}
+		slots[name] = m
+	}
+	t.cpu = cpu
+	t.restarts = restarts
+	t.slots = slices.Collect(maps.Values(slots))
+	stablesort.By(t.slots, func(a, b InstanceMetrics) int {
+		return cmp.Or(cmp.Compare(a.Job, b.Job), cmp.Compare(a.Task, b.Task), cmp.Compare(a.Slot, b.Slot))
+	})
+}
