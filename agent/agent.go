@@ -49,6 +49,10 @@ type Agent struct {
 	knownServers peerCache        // used to rejoin the cluster after a restart
 	requests     requestMetrics
 
+	reloading reloadState
+	devices   atomic.Pointer[device.Finder] // nil on server-only agents
+	volumes   *volume.Store                 // nil on server-only agents
+
 	membersChanged    signal.Broadcast
 	showedCodeChanged signal.Broadcast
 
@@ -76,6 +80,7 @@ type serverAPI interface {
 // New validates the configuration and opens the listeners and data directories so that most errors surface early. Logs
 // are written to w. On failure, New closes anything it has opened. The caller must call Run exactly once.
 func New(cfg Config, w io.Writer) (_ *Agent, err error) {
+	written := cfg
 	if err := cfg.Complete(); err != nil {
 		return nil, err
 	}
@@ -88,6 +93,8 @@ func New(cfg Config, w io.Writer) (_ *Agent, err error) {
 	level := hclog.LevelFromString(cfg.LogLevel)
 	a := &Agent{cfg: cfg, logger: hclog.New(&hclog.LoggerOptions{Name: "cube", Level: level, JSONFormat: cfg.LogJSON,
 		Output: w})}
+	a.reloading.written = written
+	a.reloading.current = cfg
 	if cfg.Announce == nil {
 		a.cfg.Announce = func(message string) { a.logger.Warn(message) }
 	}
@@ -191,12 +198,14 @@ func (a *Agent) newClient() error {
 	a.connector = &Connector{Dial: a.cfg.Network.Dial, rejectedBy: make(chan string),
 		Worker: func() http.Handler { return withMetrics(a.nodeMetrics(), rest.NewWorkerHandler(a.client)) }}
 	guard := volume.NewGuard(privatePaths(a.cfg.DataDir), volumes)
+	a.devices.Store(&device.Finder{Root: "/", Static: static})
+	a.volumes = volume.New(filepath.Join(dir, "volumes"), volumes, guard)
 	cfg := client.Config{
 		Name: a.cfg.Name, Datacenter: a.cfg.Datacenter, Address: a.cfg.Advertise, HTTPAddr: a.http.Addr().String(),
 		Version: version.Number, DataDir: dir, Meta: a.cfg.Client.Meta, Reserved: a.cfg.Client.Reserved,
 		Finders: client.Finders{
-			Devices: (&device.Finder{Root: "/", Static: static}).Find,
-			Volumes: volume.New(filepath.Join(dir, "volumes"), volumes, guard),
+			Devices: func() ([]api.DeviceGroup, error) { return a.devices.Load().Find() },
+			Volumes: a.volumes,
 		},
 		Access: a.cfg.Client.Access, HostMounts: guard.Mounts, Edge: supervisor, EdgeProcess: supervisor,
 		NewIdentity: a.cfg.Client.NewIdentity, Dev: a.cfg.Dev, NewDrivers: drivers, Logs: a.cfg.Client.Logs,

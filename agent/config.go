@@ -57,6 +57,11 @@ type Config struct {
 	// Executable is the cube binary to run as the edge process. If it is empty, as for agents that are embedded in
 	// tests and benchmarks, the node serves neither routes nor service names.
 	Executable string
+
+	// Reread returns the configuration as the files and flags now describe it. Without it, the agent can't reload.
+	Reread func() (Config, error)
+
+	sources []source // the files that LoadConfig has read
 }
 
 // ServerConfig holds the server-specific configuration.

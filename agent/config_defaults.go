@@ -27,15 +27,11 @@ func DevConfig() Config {
 // Complete fills in the defaults and validates the configuration. Its only side effect is to create a temporary data
 // directory if Dev is set.
 func (c *Config) Complete() error {
-	if err := c.completeSettings(); err != nil {
+	if err := c.completeWithPosition((*Config).completeSettings); err != nil {
 		return err
 	}
 	return c.completeDataDir()
 }
-
-// Check returns the error that Complete would return for an invalid setting. It doesn't open any ports or touch the
-// data directory, so it is safe to call while an agent is running with the same configuration.
-func (c Config) Check() error { return c.completeSettings() }
 
 func (c *Config) completeSettings() error {
 	if !c.Server.Enabled && !c.Client.Enabled {

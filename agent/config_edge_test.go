@@ -18,7 +18,7 @@ func TestEdgeBlock(t *testing.T) {
 		"bind = \"10.0.0.4\"\nedge { bind = \"::\" }": "{true  0",
 		"edge {}\nclient { enabled = false }":         "set -client",
 
-		`edge { bind = "eth0" }`:         "agent.hcl: edge.bind must be an IP address",
+		`edge { bind = "eth0" }`:         "agent.hcl:1: edge.bind must be an IP address",
 		`edge { http_port = 0 }`:         "edge.http_port must be between 1 and 65535",
 		`edge { https_port = 80 }`:       "must be different",
 		`edge { proxy_protocol = true }`: "requires edge.trusted_proxies",

@@ -119,16 +119,19 @@ func (c *Config) loadFile(path string) error {
 		return err
 	}
 	file, diags := hclsyntax.ParseConfig(src, path, hcl.InitialPos)
-	var f configFile
-	if !diags.HasErrors() {
-		diags = append(diags, gohcl.DecodeBody(file.Body, nil, &f)...)
-	}
 	if diags.HasErrors() {
-		d := diags[0]
-		if d.Subject == nil {
-			return fmt.Errorf("%s: %s: %s", path, d.Summary, d.Detail)
-		}
-		return fmt.Errorf("%s:%d:%d: %s: %s", path, d.Subject.Start.Line, d.Subject.Start.Column, d.Summary, d.Detail)
+		return newSyntaxError(path, diags[0])
+	}
+	s := source{path, file.Body.(*hclsyntax.Body)}
+	c.sources = append(c.sources, s)
+	return c.mergeWithPosition(s)
+}
+
+func (c *Config) mergeSource(s source) error {
+	path := s.path
+	var f configFile
+	if diags := gohcl.DecodeBody(s.body, nil, &f); diags.HasErrors() {
+		return newSyntaxError(path, diags[0])
 	}
 	if err := cmp.Or(f.Edge.apply(&c.Edge), f.Client.applyServiceRange(&c.Client), f.Client.applyLogs(&c.Client),
 		f.Server.applyBackups(&c.Server), f.Server.applyNotify(&c.Server.Notify)); err != nil {

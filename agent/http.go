@@ -116,12 +116,15 @@ func (a *Agent) routes() http.Handler {
 	routes := withMetrics(rest.Guard(a.server, rest.RouteMetrics, a.clusterMetrics()), forwarding)
 	profiles := rest.Guard(a.server, rest.RouteProfiles, withProfiles(a.cfg.Debug, routes))
 	targets := rest.Guard(a.server, rest.RouteMetricsTargets, http.HandlerFunc(a.metricsTargets))
+	reload := rest.Guard(a.server, rest.RouteReload, http.HandlerFunc(a.serveReload))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasPrefix(r.URL.Path, "/debug/"):
 			profiles.ServeHTTP(w, r)
 		case r.Method+" "+r.URL.Path == rest.RouteMetricsTargets.Pattern:
 			targets.ServeHTTP(w, r)
+		case isReload(r):
+			reload.ServeHTTP(w, r)
 		default:
 			routes.ServeHTTP(w, r)
 		}

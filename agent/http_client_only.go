@@ -26,12 +26,13 @@ type clientAPI struct {
 	dial        func(ctx context.Context, addr string) (net.Conn, error)
 	unaccepted  func() bool                          // whether the client is showing a join code
 	diagnostics func(next http.Handler) http.Handler // adds the agent's own metrics and profiles
+	reload      http.HandlerFunc
 }
 
 func (a *Agent) newClientAPI() *clientAPI {
 	return &clientAPI{
 		name: a.cfg.Name, node: a.client.NodeID(), changed: a.client.CurrentChanged, servers: a.servers,
-		dial: a.cfg.Network.Dial, unaccepted: a.showedCode.Load,
+		dial: a.cfg.Network.Dial, unaccepted: a.showedCode.Load, reload: a.serveReload,
 		current: func() (string, bool) {
 			conn, _ := a.client.Current()
 			if c, ok := conn.(*clientConn); ok {
@@ -54,11 +55,22 @@ func (c *clientAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		rest.WriteHealthStatus(w, connected)
 	case isLocal && r.URL.Path == rest.PathLocalAgent:
 		c.describe(w, r)
+	case isLocal && isReload(r):
+		c.serveReload(w, r, peer)
 	case isLocal && local.IsOwner(peer.uid):
 		c.diagnostics(http.HandlerFunc(c.refuse)).ServeHTTP(w, r)
 	default:
 		c.refuse(w, r)
 	}
+}
+
+// serveReload only accepts the agent's owner, because a client doesn't know the cluster's grants.
+func (c *clientAPI) serveReload(w http.ResponseWriter, r *http.Request, peer localPeer) {
+	if !local.IsOwner(peer.uid) {
+		rest.WriteError(w, api.Errorf(api.CodeForbidden, "only root and the agent's own user can reload a client"))
+		return
+	}
+	c.reload(w, r.WithContext(api.WithCaller(r.Context(), api.Caller{Name: peer.name(), Owner: true})))
 }
 
 func (c *clientAPI) refuse(w http.ResponseWriter, _ *http.Request) {

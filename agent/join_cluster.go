@@ -161,15 +161,9 @@ func (a *Agent) loadJoinSecrets() (err error) {
 		return nil
 	}
 	if a.cfg.Invitation == nil && a.cfg.InviteFile != "" {
-		text, err := readConfig(a.cfg.InviteFile)
-		if err != nil {
+		if a.cfg.Invitation, err = readInvitation(a.cfg.InviteFile); err != nil {
 			return err
 		}
-		invitation, err := identity.ParseInvitation(string(text))
-		if err != nil {
-			return fmt.Errorf("%s: %w", a.cfg.InviteFile, err)
-		}
-		a.cfg.Invitation = &invitation
 	}
 	if a.cfg.Invitation != nil && len(a.cfg.Join) == 0 {
 		return errors.New("an invitation requires -join with the address of a cluster member")
@@ -178,4 +172,16 @@ func (a *Agent) loadJoinSecrets() (err error) {
 		a.bootstrapKey, err = loadBootstrapKey(a.cfg.Server.BootstrapKeyFile)
 	}
 	return err
+}
+
+func readInvitation(path string) (*identity.Invitation, error) {
+	text, err := readConfig(path)
+	if err != nil {
+		return nil, err
+	}
+	invitation, err := identity.ParseInvitation(string(text))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return &invitation, nil
 }

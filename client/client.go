@@ -19,7 +19,7 @@ import (
 
 // Client runs instances on a node. It implements api.Worker. Create it with New, then call Run once.
 type Client struct {
-	cfg         Config
+	cfg         Config // The fields that are also in NodeSettings are guarded by mu.
 	log         hclog.Logger
 	id          string   // node ID
 	incarnation uint64   // random value that changes on every agent start
@@ -39,11 +39,13 @@ type Client struct {
 	started  chan struct{} // see Client.Started
 
 	attributes map[string]string // machine attributes
-	total      api.Resources
+	total      api.Resources     // including the reserved resources
 	// node holds the current node description, which is replaced rather than modified in place.
 	node           atomic.Pointer[api.Node]
 	findingVolumes sync.Mutex // serializes volume fingerprinting
 	updatingNode   sync.Mutex // updatingNode is held while a new node description is being built.
+
+	settingsChanged chan struct{} // wakes up watchNode
 
 	mu               sync.Mutex // guards the fields below
 	driverOwner      driver.Owner
@@ -72,6 +74,7 @@ func New(cfg Config) (*Client, error) {
 		cfg.Logger = hclog.NewNullLogger()
 	}
 	c := &Client{cfg: cfg, log: cfg.Logger, incarnation: rand.Uint64(), saved: &savedState{}, probe: check.New().Probe}
+	c.settingsChanged = make(chan struct{}, 1)
 	c.started = make(chan struct{})
 	c.shipping.target = cfg.Logs
 	c.streams.execSlots = make(chan struct{}, maxExecs)

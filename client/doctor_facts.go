@@ -48,7 +48,7 @@ func (c *Client) engineFacts(ctx context.Context, images []api.JobImage) *api.En
 	defer cancel()
 	for _, d := range drivers {
 		if inspector, ok := d.(driver.EngineInspector); ok {
-			facts, err := inspector.EngineFacts(ctx, c.cfg.Access, images)
+			facts, err := inspector.EngineFacts(ctx, c.nodeSettings().Access, images)
 			if err != nil {
 				c.log.Debug("failed to inspect the container engine", "error", err)
 			}

@@ -23,12 +23,14 @@ func (c *Client) watchNode(ctx context.Context) {
 	tick := time.NewTicker(max(c.cfg.Tuning.Fingerprint/unhealthyFactor, time.Millisecond))
 	defer tick.Stop()
 	for n := 1; ; n++ {
+		all := n%unhealthyFactor == 0
 		select {
 		case <-tick.C:
+		case <-c.settingsChanged:
+			all = true
 		case <-ctx.Done():
 			return
 		}
-		all := n%unhealthyFactor == 0
 		c.fingerprintDevices(all)
 		c.fingerprintVolumes()
 		c.fingerprintOrphans(ctx)
@@ -114,10 +116,12 @@ func (c *Client) updateNode() {
 	if orphans.problem != "" {
 		attributes["container.trouble"] = orphans.problem
 	}
+	settings := c.nodeSettings()
 	node := &api.Node{
 		ID: c.id, Name: c.cfg.Name, Datacenter: c.cfg.Datacenter, Address: c.cfg.Address, HTTPAddr: c.cfg.HTTPAddr,
-		Version: c.cfg.Version, Attributes: attributes, Meta: c.cfg.Meta, Resources: c.total, Drivers: infos,
-		Devices: devices.groups, Volumes: volumes.list, Access: c.cfg.Access, Incarnation: c.incarnation,
+		Version: c.cfg.Version, Attributes: attributes, Meta: settings.Meta, Resources: settings.available(c.total),
+		Drivers: infos, Devices: devices.groups, Volumes: volumes.list, Access: settings.Access,
+		Incarnation: c.incarnation,
 	}
 	if c.cfg.EdgeProcess != nil {
 		c.cfg.EdgeProcess.Fingerprint(node)

@@ -209,7 +209,6 @@ func (c *Client) fingerprintMachine() error {
 		return fmt.Errorf("failed to detect this machine's resources: %w", err)
 	}
 	c.attributes = attributes
-	c.total = total.Sub(c.cfg.Reserved)
-	c.total.CPU, c.total.Memory, c.total.Disk = max(0, c.total.CPU), max(0, c.total.Memory), max(0, c.total.Disk)
+	c.total = total
 	return nil
 }

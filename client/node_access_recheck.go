@@ -12,7 +12,7 @@ import (
 // since, and image names can contain variables.
 func (c *Client) enforceAccess(driverName string, cfg *driver.Config) error {
 	namespace := api.NamespaceOf(cfg.Job)
-	cfg.Access = c.cfg.Access
+	cfg.Access = c.nodeSettings().Access
 	if !cfg.Access.AllowsDriver(namespace, driverName) {
 		return fmt.Errorf("namespace %s may not use driver %s on node %s", namespace, driverName, c.cfg.Name)
 	}

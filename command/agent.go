@@ -5,6 +5,10 @@ package command
 import (
 	"context"
 	"fmt"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
 
 	"cube/agent"
 )
@@ -28,7 +32,7 @@ through any agent that is already a member. An agent on another machine shows a 
 accept it. All traffic between agents is encrypted.
 
 When the agent stops, its instances keep running. The agent reattaches to them when it restarts. With -dev, instances
-stop with the agent.
+stop with the agent. SIGHUP reloads the configuration, like 'cube agent reload'.
 
 The agent listens on port 5555 for the HTTP API (loopback only), 5556 for clients and other servers, and 5557 for
 gossip (TCP and UDP). If 5556 or 5557 is in use, a client uses another port. With -edge or -dev, it also serves routes
@@ -50,6 +54,10 @@ $ cube agent -check -config /etc/cube`,
 			cfg.NotifySocket = s.Getenv("NOTIFY_SOCKET")
 			cfg.Announce = func(message string) { fmt.Fprintln(s.Stdout, "==> "+message) }
 			cfg.Executable = "/proc/self/exe" // refers to the running binary even if the file is replaced
+			cfg.Reread = func() (agent.Config, error) { return f.config(s.Getenv) }
+			hangups := make(chan os.Signal, 1) // A signal that arrives during startup waits here.
+			signal.Notify(hangups, syscall.SIGHUP)
+			defer signal.Stop(hangups)
 			tuneGC(cfg)
 			a, err := agent.New(cfg, s.Stderr)
 			if err != nil {
@@ -63,11 +71,32 @@ $ cube agent -check -config /etc/cube`,
 				stop() // Restore default signal handling so that a second Ctrl-C kills the process.
 			})
 			defer silence()
+			defer reloadOnSignal(ctx, a, hangups)()
 			if err := a.Run(ctx); err != nil {
 				return failed(err, "running the agent")
 			}
 			return nil
 		},
+	}
+}
+
+// reloadOnSignal reloads the agent after each signal, until ctx is done or stop is called.
+func reloadOnSignal(ctx context.Context, a *agent.Agent, signals <-chan os.Signal) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			select {
+			case <-signals:
+				a.Reload(ctx)
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
 	}
 }
 

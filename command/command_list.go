@@ -72,6 +72,7 @@ func (m *Meta) leafCommands() []*command {
 		newTokenCreate(m), newTokenList(m), newTokenRevoke(m), newAccessInvite(m), newLogin(m), newLogout(m),
 		newUI(m), newUIHost(m),
 		newOperatorDoctor(m), newOperatorAlerts(m), newOperatorDashboard(m),
+		newAgentReload(m),
 		newVersion(m),
 	)
 }

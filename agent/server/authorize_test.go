@@ -54,7 +54,8 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 				}
 				denied := 0
 				for _, r := range rest.Routes() {
-					if r == rest.RouteMetrics || r == rest.RouteMetricsTargets || r == rest.RouteExecWebSocket {
+					if r == rest.RouteMetrics || r == rest.RouteMetricsTargets || r == rest.RouteExecWebSocket ||
+						r == rest.RouteReload {
 						continue // served by the agent
 					}
 					for _, namespace := range []string{"hidden", "shop"} {

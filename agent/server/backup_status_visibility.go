@@ -13,11 +13,14 @@ import (
 // Addresses and errors describe the operator's infrastructure, so they are hidden unless the caller in ctx can read all
 // namespaces.
 func (s *Server) BackupStatus(ctx context.Context) (targets []api.BackupTarget) {
-	l := s.leadership.Load()
-	for i, t := range s.cfg.Backups {
+	set := &backupSet{targets: s.backupTargets()}
+	if l := s.leadership.Load(); l != nil {
+		set = l.backups.Load()
+	}
+	for i, t := range set.targets {
 		status := api.BackupTarget{To: t.To, Every: t.Every, Unknown: true}
-		if l != nil {
-			status = l.backups[i].Status()
+		if set.loops != nil {
+			status = set.loops[i].Status()
 		}
 		if !api.PermissionsFrom(ctx).SeesAll() {
 			status.To = fmt.Sprint("store ", i+1)
@@ -38,7 +41,7 @@ func (s *Server) addBackups(ctx context.Context, out *api.ClusterStatus) {
 		return
 	}
 	for _, t := range out.Backups {
-		if p, ok := wording.BackupProblem(s.cfg.Name, t, l.since, time.Now()); ok {
+		if p, ok := wording.BackupProblem(s.cfg.Name, t, l.backups.Load().since, time.Now()); ok {
 			out.Problems = append(out.Problems, p)
 		}
 	}

@@ -5,11 +5,11 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"cube/agent/server/backup"
 	"cube/agent/server/loops"
 	"cube/agent/server/notify"
 	"cube/agent/server/sessions"
@@ -29,7 +29,7 @@ type leadership struct {
 	directory *sessions.Directory
 	reports   *batcher[[]fsm.NodeReport, commitResult]
 	waiting   waitingMachines
-	backups   []*backup.Loop // one for each backup block
+	backups   atomic.Pointer[backupSet]
 	notifier  *notify.Notifier
 	since     time.Time
 
@@ -107,16 +107,14 @@ func (s *Server) lead(ctx context.Context) error {
 		reports: newCommitter(), notifier: notifier, since: time.Now()}
 	l.autoscaler = &loops.Autoscaler{State: s.loopState("autoscaler"), Measure: s.measureInstances,
 		ReadRequests: s.readRequestTotals}
-	l.backups = s.backupLoops(l)
+	l.backups.Store(s.newBackupSet(l))
 	g.Go(func() error { return l.reports.run(ctx, s.commitReports) })
 	g.Go(func() error { return s.raiseFSMVersion(ctx) })
 	for _, loop := range s.loops(l) {
 		g.Go(func() error { return loop.Run(ctx) })
 	}
 	s.leadership.Store(l)
-	for _, loop := range l.backups { // These loops verify the leadership, so they must start after it is stored.
-		g.Go(func() error { return loop.Run(ctx) })
-	}
+	g.Go(func() error { return s.runBackups(l) }) // Backups verify the leadership, so it must be stored first.
 	s.leader.changed.Notify()
 	s.logger.Info("this server is the leader", "cluster", s.machine.Snapshot().ClusterID(), "index",
 		s.machine.Snapshot().Index())

@@ -22,6 +22,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
 
+	"cube/agent/server/backup"
 	"cube/agent/server/certificates"
 	"cube/agent/server/imagestore"
 	"cube/agent/server/loops"
@@ -34,6 +35,7 @@ import (
 	"cube/fsm"
 	"cube/internal/identity"
 	"cube/internal/session"
+	"cube/internal/signal"
 )
 
 // shutdownTimeout is how long to wait for goroutines to exit during shutdown. After a disk failure, some of them
@@ -70,6 +72,9 @@ type Server struct {
 	status       *statusCache
 	metrics      *counters
 	diagnosing   chan struct{} // serializes Diagnose calls so that they can't flood the nodes
+
+	reloadedBackups atomic.Pointer[[]backup.Target] // nil until SetBackups is called
+	backupsChanged  signal.Broadcast
 
 	upgrade      fsmVersionUpgrade
 	incompatible incompatibleServers

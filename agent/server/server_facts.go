@@ -13,7 +13,7 @@ import (
 
 // ServerFacts implements api.Peer.
 func (s *Server) ServerFacts(ctx context.Context, _ *struct{}) (*api.MachineFacts, error) {
-	facts := &api.MachineFacts{Settings: s.cfg.sharedSettings()}
+	facts := &api.MachineFacts{Settings: s.sharedSettings()}
 	facts.Settings["quiet_hours"] = s.quietHours.String()
 	if measure := s.cfg.MeasureHost; measure != nil {
 		// A write to a stalled disk can't be canceled, so measure in a goroutine that can be abandoned.
@@ -52,7 +52,8 @@ func (s *Server) unreachableServers(ctx context.Context) []string {
 
 // sharedSettings returns the settings that change the cluster's behavior when this server is the leader. They are shown
 // to operators, so they must not include secrets.
-func (c *Config) sharedSettings() map[string]string {
+func (s *Server) sharedSettings() map[string]string {
+	c := &s.cfg
 	rebalance := ""
 	if c.Policy.Rebalance != nil {
 		rebalance = fmt.Sprintf("%+v", *c.Policy.Rebalance)
@@ -60,7 +61,7 @@ func (c *Config) sharedSettings() map[string]string {
 	return map[string]string{
 		"scheduler":        c.Policy.Algorithm,
 		"preempt":          fmt.Sprint(slices.Sorted(slices.Values(c.Policy.Preempt))),
-		"backup":           strconv.Itoa(len(c.Backups)) + " configured", // Directories may differ.
+		"backup":           strconv.Itoa(len(s.backupTargets())) + " configured", // Directories may differ.
 		"rebalance":        rebalance,
 		"raft_multiplier":  strconv.Itoa(max(1, c.RaftMultiplier)),
 		"node_grace":       api.Brief(c.GracePeriods.Node),

@@ -74,13 +74,9 @@ const HeaderClientOnly = "X-Cube-Client-Only"
 // leaves the machine, and succeeds even if the agent has no connection to its cluster. It returns CodeNotFound if the
 // agent has no socket on this machine.
 func (c *Client) LocalRole(ctx context.Context) (api.Role, error) {
-	conn, err := c.dialer.dialAgent(ctx)
-	if errors.Is(err, local.ErrNoSocket) {
-		return "", api.Errorf(api.CodeNotFound, "no agent is running at %s on this machine. If the agent uses a "+
-			"different HTTP address, set -address or CUBE_ADDR", c.address)
-	}
+	conn, err := c.connectToAgent(ctx)
 	if err != nil {
-		return "", c.connectionError(ctx, err)
+		return "", err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -93,6 +89,18 @@ func (c *Client) LocalRole(ctx context.Context) (api.Role, error) {
 		return api.RoleClient, nil
 	}
 	return api.RoleServer, nil
+}
+
+func (c *Client) connectToAgent(ctx context.Context) (net.Conn, error) {
+	conn, err := c.dialer.dialAgent(ctx)
+	if errors.Is(err, local.ErrNoSocket) {
+		return nil, api.Errorf(api.CodeNotFound, "no agent is running at %s on this machine. If the agent uses a "+
+			"different HTTP address, set -address or CUBE_ADDR", c.address)
+	}
+	if err != nil {
+		return nil, c.connectionError(ctx, err)
+	}
+	return conn, nil
 }
 
 // getOnce sends a GET request over conn. The response must be small.

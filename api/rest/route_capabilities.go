@@ -193,6 +193,7 @@ var (
 	// The agent serves these routes itself, behind Guard.
 	RouteMetrics  = Route{"GET /v1/metrics", api.CapRead, ScopeFiltered, "cluster.metrics"}
 	RouteWatch    = Route{"GET /v1/watch", "", ScopeCaller, "cluster.watch"}
+	RouteReload   = Route{"POST /v1/agent/reload", api.CapOperator, ScopeCluster, "agent.reload"}
 	RouteProfiles = Route{"GET /debug/pprof/", api.CapOperator, ScopeCluster, "server.profile"}
 
 	RouteMetricsTargets = Route{"GET /v1/metrics/targets", api.CapRead, ScopeFiltered, "cluster.metrics"}

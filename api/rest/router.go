@@ -10,7 +10,8 @@ import (
 
 // Routes returns all API routes.
 func Routes() []Route {
-	return append(describeRoutes().routes, RouteMetrics, RouteMetricsTargets, RouteWatch, RouteExecWebSocket)
+	return append(describeRoutes().routes, RouteMetrics, RouteMetricsTargets, RouteWatch, RouteExecWebSocket,
+		RouteReload)
 }
 
 // describeRoutes returns a router that can be inspected, but can't serve requests.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"cube/api"
 	"cube/client/driver"
@@ -15,12 +16,16 @@ import (
 // use.
 type Guard struct {
 	private []string
-	static  []api.NodeVolume
+	static  atomic.Pointer[[]api.NodeVolume]
 }
 
 // NewGuard returns a Guard for the given configured volumes. The "private" argument lists the directories that must
 // remain inaccessible to tasks. The last element of each path can be a pattern.
-func NewGuard(private []string, static []api.NodeVolume) *Guard { return &Guard{private, static} }
+func NewGuard(private []string, static []api.NodeVolume) *Guard {
+	g := &Guard{private: private}
+	g.static.Store(&static)
+	return g
+}
 
 // Mounts checks a volume's path and returns the mounts for it, with symbolic links resolved.
 func (g *Guard) Mounts(v driver.Volume) ([]driver.Volume, error) {
@@ -87,7 +92,7 @@ func (g *Guard) check(h *host, path string) error {
 // checkParents rejects a path that passes through a writable volume. A task could replace part of such a path with a
 // symbolic link just before Docker mounts it.
 func (g *Guard) checkParents(h *host, path string) error {
-	for _, outer := range g.static {
+	for _, outer := range *g.static.Load() {
 		writable := resolve(outer.Path)
 		if outer.ReadOnly || outer.System || exposed(writable, h.privateFor(outer.Path)) != "" {
 			continue // Tasks either can't write to this volume, or are trusted with the whole host.

@@ -34,12 +34,12 @@ const withdrawTime = 30 * time.Second
 // A volume exists if its JSON file exists. A directory with no JSON file holds leftover data from a removed volume. A
 // Store must be created with New and is safe for concurrent use.
 type Store struct {
-	dir    string
-	static []api.NodeVolume
-	guard  *Guard
+	dir   string
+	guard *Guard
 
-	mu   sync.Mutex // guards the fields below and the files in dir
-	made map[string]record
+	mu     sync.Mutex // guards the fields below and the files in dir
+	static []api.NodeVolume
+	made   map[string]record
 	// withdrawn records when each volume that is pending deletion becomes available again.
 	withdrawn map[string]time.Time
 	incoming  map[string]*transfer   // the latest attempt to receive each volume
@@ -68,6 +68,15 @@ func newRecord(c api.VolumeChange) record {
 func New(dir string, static []api.NodeVolume, guard *Guard) *Store {
 	return &Store{dir: dir, static: static, guard: guard, made: map[string]record{},
 		withdrawn: map[string]time.Time{}, incoming: map[string]*transfer{}}
+}
+
+// SetStatic replaces the statically configured volumes, in the Store and in its Guard. It doesn't touch their data.
+func (s *Store) SetStatic(static []api.NodeVolume) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.static = static
+	s.guard.static.Store(&static)
+	s.loaded = false // The next load deletes the markers of moved volumes that are no longer configured.
 }
 
 // Find returns the volumes available to tasks, sorted by name. If some volumes are unavailable, it returns a partial

@@ -20,6 +20,29 @@ type Target struct {
 	Keep  int // number of verified backups to keep; at least 1
 }
 
+// Equal reports whether two targets have the same settings.
+func (t Target) Equal(other Target) bool {
+	a, b := t.s3Config(), other.s3Config()
+	return t.To == other.To && t.Every == other.Every && t.Keep == other.Keep &&
+		a.Region == b.Region && a.CredentialsFile == b.CredentialsFile && a.Roots.Equal(b.Roots)
+}
+
+// CheckCredentials reads the target's credentials file, if it has one. It doesn't connect to the store.
+func (t Target) CheckCredentials() (err error) {
+	if file := t.s3Config().CredentialsFile; file != "" {
+		_, err = readCredentials(file)
+	}
+	return err
+}
+
+// s3Config returns the zero value for a directory.
+func (t Target) s3Config() S3Config {
+	if s, ok := t.Store.(*s3); ok {
+		return s.S3Config
+	}
+	return S3Config{}
+}
+
 // Store is a flat set of files. Its methods are safe for concurrent use and return promptly when ctx is done.
 type Store interface {
 	// List returns the names of the files that start with filePrefix, in any order.

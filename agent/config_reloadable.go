@@ -1,0 +1,131 @@
+package agent
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/agent/server/backup"
+	"cube/client"
+	"cube/client/device"
+	"cube/client/volume"
+)
+
+// Every key of a configuration file belongs to one of the two tables in this file. A row for a block covers all of its
+// keys. Keep the list in website/docs/configuration.md up to date.
+
+// sameFunc reports whether two configurations have the same value for a key.
+type sameFunc func(a, b *Config) bool
+
+// reloadableKey is a key that a running agent can change.
+type reloadableKey struct {
+	name string
+	same sameFunc
+	// apply is only called with a valid configuration, and only if the agent has the role that the key belongs to. It
+	// can't fail, so a reload is never half done.
+	apply func(*Agent, *Config)
+}
+
+func reloadableKeys() []reloadableKey {
+	return []reloadableKey{
+		{"log_level", same(func(c *Config) any { return c.LogLevel }), (*Agent).applyLogLevel},
+		{"server.backup", sameBackups, func(a *Agent, c *Config) { a.server.SetBackups(c.Server.Backups) }},
+		{"server.quiet_hours", same(func(c *Config) any { return c.Server.QuietHours }), (*Agent).applyQuietHours},
+		{"server.notify", same(func(c *Config) any { return c.Server.Notify.Webhooks }), (*Agent).applyNotify},
+		{"server.traces", same(func(c *Config) any { return c.Server.Notify.Traces }), (*Agent).applyNotify},
+		{"client.logs", sameLogs, func(a *Agent, c *Config) { a.client.SetLogShipping(c.Client.Logs) }},
+		{"client.meta", same(func(c *Config) any { return c.Client.Meta }), (*Agent).applyNodeSettings},
+		{"client.reserved", same(func(c *Config) any { return c.Client.Reserved }), (*Agent).applyNodeSettings},
+		{"client.device", same(func(c *Config) any { return c.Client.Devices }), (*Agent).applyNodeSettings},
+		{"client.volume", same(func(c *Config) any { return c.Client.Volumes }), (*Agent).applyNodeSettings},
+		{"client.raw_exec", same(func(c *Config) any { return c.Client.Access.RawExec }), (*Agent).applyNodeSettings},
+		{"client.registry", same(func(c *Config) any { return c.Client.Access.Registries }),
+			(*Agent).applyNodeSettings},
+	}
+}
+
+// restartKey is a key that the agent only reads when it starts.
+type restartKey struct {
+	name string
+	same sameFunc
+}
+
+func restartKeys() []restartKey {
+	return []restartKey{
+		{"name", same(func(c *Config) any { return c.Name })},
+		{"datacenter", same(func(c *Config) any { return c.Datacenter })},
+		{"data_dir", same(func(c *Config) any { return c.DataDir })},
+		{"bind", same(func(c *Config) any { return c.Bind })},
+		{"advertise", same(func(c *Config) any { return c.Advertise })},
+		{"http", same(func(c *Config) any { return c.HTTP })},
+		{"invite_file", same(func(c *Config) any { return c.InviteFile })},
+		{"join", same(func(c *Config) any { return c.Join })},
+		{"log_json", same(func(c *Config) any { return c.LogJSON })},
+		{"debug", same(func(c *Config) any { return c.Debug })},
+		{"ui", same(func(c *Config) any { return c.DisableUI })},
+
+		{"server.enabled", same(func(c *Config) any { return c.Server.Enabled })},
+		{"server.bootstrap_expect", same(func(c *Config) any { return c.Server.BootstrapExpect })},
+		{"server.bootstrap_key_file", same(func(c *Config) any { return c.Server.BootstrapKeyFile })},
+		{"server.scheduler", same(func(c *Config) any { return c.Server.Scheduler })},
+		{"server.preempt", same(func(c *Config) any { return c.Server.Preempt })},
+		{"server.raft_multiplier", same(func(c *Config) any { return c.Server.RaftMultiplier })},
+		{"server.node_grace", same(func(c *Config) any { return c.Server.GracePeriods.Node })},
+		{"server.disconnect_after", same(func(c *Config) any { return c.Server.GracePeriods.Disconnect })},
+		{"server.image_store_size", same(func(c *Config) any { return c.Server.ImageStoreSize })},
+		{"server.rebalance", same(func(c *Config) any { return c.Server.Rebalance })},
+		{"server.acme", sameACME},
+
+		{"client.enabled", same(func(c *Config) any { return c.Client.Enabled })},
+		// Only the list of namespaces is reloadable. Turning the driver on or off is not.
+		{"client.raw_exec", same(func(c *Config) any { return c.Client.RawExec })},
+		{"client.service_range", same(func(c *Config) any { return c.Client.ServiceRange })},
+		{"client.image_gc.enabled", same(func(c *Config) any { return c.Client.KeepImages })},
+		{"client.image_gc.interval", same(func(c *Config) any { return c.Client.ImageGCInterval })},
+
+		{"edge.enabled", same(func(c *Config) any { return c.Edge.Enabled })},
+		{"edge.bind", same(func(c *Config) any { return c.Edge.Bind })},
+		{"edge.http_port", same(func(c *Config) any { return c.Edge.HTTPPort })},
+		{"edge.https_port", same(func(c *Config) any { return c.Edge.HTTPSPort })},
+		{"edge.trusted_proxies", same(func(c *Config) any { return c.Edge.TrustedProxies })},
+		{"edge.proxy_protocol", same(func(c *Config) any { return c.Edge.ProxyProtocol })},
+	}
+}
+
+// same compares plain data. It doesn't work for values that contain functions, such as an x509.CertPool.
+func same(value func(*Config) any) sameFunc {
+	return func(a, b *Config) bool { return reflect.DeepEqual(value(a), value(b)) }
+}
+
+func sameBackups(a, b *Config) bool {
+	return slices.EqualFunc(a.Server.Backups, b.Server.Backups, backup.Target.Equal)
+}
+
+func sameLogs(a, b *Config) bool { return a.Client.Logs.Equal(b.Client.Logs) }
+
+func sameACME(a, b *Config) bool {
+	x, y := a.Server.ACME, b.Server.ACME
+	sameRoots := x.Roots.Equal(y.Roots)
+	x.Roots, y.Roots = nil, nil
+	return sameRoots && reflect.DeepEqual(x, y)
+}
+
+func (a *Agent) applyLogLevel(c *Config) { a.logger.SetLevel(hclog.LevelFromString(c.LogLevel)) }
+
+func (a *Agent) applyNotify(c *Config) { a.server.SetNotify(c.Server.Notify) }
+
+func (a *Agent) applyQuietHours(c *Config) {
+	_ = a.server.SetQuietHours(c.Server.QuietHours) // LoadConfig has already checked the value.
+}
+
+// applyNodeSettings changes everything that the node registers with, so that the servers see one consistent change.
+func (a *Agent) applyNodeSettings(c *Config) {
+	// LoadConfig has already reported the errors of these two calls.
+	devices, _ := device.Static(c.Client.Devices)
+	volumes, _ := volume.Static(c.Client.Volumes)
+	a.devices.Store(&device.Finder{Root: "/", Static: devices})
+	a.volumes.SetStatic(volumes)
+	a.client.SetNodeSettings(client.NodeSettings{Meta: c.Client.Meta, Reserved: c.Client.Reserved,
+		Access: c.Client.Access})
+}

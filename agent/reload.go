@@ -1,0 +1,134 @@
+package agent
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/api/rest"
+)
+
+// reloadAuditTimeout allows for an election, but keeps a reload responsive in a cluster that has lost its majority.
+const reloadAuditTimeout = 5 * time.Second
+
+// reloadState holds the configurations that a reload compares the files with. Agent.cfg never changes, so it has the
+// original values of the reloadable keys.
+type reloadState struct {
+	mu      sync.Mutex // held during a reload
+	written Config     // the configuration at startup, without defaults
+	current Config     // has the current values of the reloadable keys; guarded by mu
+}
+
+// Reload reads the configuration again on behalf of a signal, applies the reloadable keys, and logs the outcome. An
+// invalid configuration changes nothing. Reload is safe for concurrent use.
+func (a *Agent) Reload(ctx context.Context) {
+	caller := api.Caller{Name: "SIGHUP", From: a.cfg.Name, Owner: true}
+	_, _ = a.reload(ctx, caller) // The outcome has been logged.
+}
+
+func isReload(r *http.Request) bool { return r.Method+" "+r.URL.Path == rest.RouteReload.Pattern }
+
+// serveReload handles rest.RouteReload. The caller must already be authorized.
+func (a *Agent) serveReload(w http.ResponseWriter, r *http.Request) {
+	caller, _ := api.CallerFrom(r.Context())
+	result, err := a.reload(r.Context(), caller)
+	if err != nil {
+		rest.WriteError(w, err)
+		return
+	}
+	rest.WriteReloadResult(w, result)
+}
+
+func (a *Agent) reload(ctx context.Context, caller api.Caller) (rest.ReloadResult, error) {
+	a.reloading.mu.Lock()
+	defer a.reloading.mu.Unlock()
+	next, result, err := a.planReload()
+	if auditErr := a.auditReload(ctx, caller, result, err); err == nil {
+		err = auditErr
+	}
+	if err != nil {
+		a.logger.Error("failed to reload the configuration, nothing was changed", "by", caller.Name, "error", err)
+		return rest.ReloadResult{}, err
+	}
+	for _, key := range reloadableKeys() {
+		if slices.Contains(result.Reloaded, key.name) {
+			key.apply(a, next)
+		}
+	}
+	a.reloading.current = *next
+	a.logger.Info("reloaded the configuration", "by", caller.Name, "changed", strings.Join(result.Reloaded, ","))
+	for _, key := range result.NeedsRestart {
+		a.logger.Warn(key + ": needs a restart")
+	}
+	return result, nil
+}
+
+// planReload reads and checks the configuration, and compares it with the running one. It changes nothing.
+func (a *Agent) planReload() (*Config, rest.ReloadResult, error) {
+	result := rest.ReloadResult{Agent: a.cfg.Name, Reloaded: []string{}, NeedsRestart: []string{}}
+	if a.cfg.Reread == nil {
+		return nil, result, api.Errorf(api.CodeNotSupported, "this agent was not started from configuration files")
+	}
+	written, err := a.cfg.Reread()
+	next := written
+	if err == nil {
+		err = next.completeForCheck()
+	}
+	if err != nil {
+		return nil, result, api.Errorf(api.CodeInvalid, "%w", err)
+	}
+	for _, key := range restartKeys() {
+		// Spelling out a default is not a change, and neither is a default that follows another key.
+		if !key.same(&a.reloading.written, &written) && !key.same(&a.cfg, &next) {
+			result.NeedsRestart = append(result.NeedsRestart, key.name)
+		}
+	}
+	a.keepUntilRestart(&next)
+	for _, key := range reloadableKeys() {
+		if !key.same(&a.reloading.current, &next) {
+			result.Reloaded = append(result.Reloaded, key.name)
+		}
+	}
+	return &next, result, nil
+}
+
+// keepUntilRestart resets the settings of features that are not both running and configured. For example, deleting the
+// client block must not lift the access lists of a client that is still running.
+func (a *Agent) keepUntilRestart(next *Config) {
+	current := &a.reloading.current
+	if !a.cfg.Server.Enabled || !next.Server.Enabled {
+		next.Server = current.Server
+	}
+	if !a.cfg.Client.Enabled || !next.Client.Enabled {
+		next.Client = current.Client
+	}
+	if !a.cfg.Client.RawExec || !next.Client.RawExec {
+		next.Client.Access.RawExec = current.Client.Access.RawExec
+	}
+}
+
+// auditReload records a reload before it takes effect. Clients can't write to the audit log, so they only have their
+// own log. The owner of a server may reload without an entry, because raising the log level is most useful when the
+// cluster has no leader, and because the owner could restart the agent anyway.
+func (a *Agent) auditReload(ctx context.Context, caller api.Caller, result rest.ReloadResult, failure error) error {
+	if a.server == nil {
+		return nil
+	}
+	entry := api.NewAuditEntry(caller, rest.RouteReload.Action, a.cfg.Name)
+	entry.Detail = strings.Join(result.Reloaded, ", ")
+	if failure != nil {
+		entry.Error = api.CodeOf(failure)
+	}
+	ctx, cancel := context.WithTimeout(ctx, reloadAuditTimeout)
+	defer cancel()
+	err := a.server.RecordAccess(ctx, entry)
+	if err != nil && caller.Owner {
+		a.logger.Warn("failed to record the reload in the audit log", "error", err)
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,98 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	"cube/api/rest"
+)
+
+// exitNeedsRestart means that a reload has succeeded, but some changes are not in effect.
+const exitNeedsRestart = 2
+
+func newAgentReload(m *Meta) *command {
+	var pid int
+	var format readFlags
+	return &command{
+		meta: m, name: "agent reload",
+		synopsis: "Reload the configuration of the local agent",
+		description: `
+Tells the agent on this machine to read its configuration files again. The flags that the agent was started with still
+override the files. Sending SIGHUP to the agent does the same, but only reports the result in the agent's log.
+
+The command lists each key that has changed, and says whether the change is in effect or needs a restart. It always uses
+the agent's Unix socket, and ignores tokens and logins.
+
+Exit codes: 0 if all changes are in effect, 2 if some need a restart, and 1 if the configuration is invalid. An invalid
+configuration changes nothing.`,
+		example: "$ cube agent reload",
+		flags: func(f *flag.FlagSet) {
+			f.IntVar(&pid, "pid", 0, "Select the agent by its process `ID` instead of its address.")
+			format.declareData(f)
+		},
+		run: func(ctx context.Context, s *session, _ []string) (err error) {
+			if err := format.check(); err != nil {
+				return err
+			}
+			address := cmp.Or(s.general.address, s.Getenv("CUBE_ADDR"))
+			if pid != 0 {
+				if address, err = agentSocket(pid); err != nil {
+					return err
+				}
+			}
+			agent, err := rest.NewClient(address)
+			if err != nil {
+				return failed(err, "connecting")
+			}
+			result, err := agent.ReloadAgent(ctx)
+			if err != nil {
+				return failed(err, "reloading the configuration")
+			}
+			printed, err := format.emit(s, result)
+			if !printed {
+				s.printReloadResult(result)
+			}
+			if err == nil && len(result.NeedsRestart) > 0 {
+				return exitCode(exitNeedsRestart)
+			}
+			return err
+		},
+	}
+}
+
+func (s *session) printReloadResult(r rest.ReloadResult) {
+	if len(r.Reloaded)+len(r.NeedsRestart) == 0 {
+		s.print(fmt.Sprintf("No changes: the configuration of %s is up to date\n", printable(r.Agent)))
+	}
+	for _, key := range r.Reloaded {
+		s.print(printable(key) + ": reloaded\n")
+	}
+	for _, key := range r.NeedsRestart {
+		s.print(printable(key) + ": needs a restart\n")
+	}
+}
+
+// agentSocket returns the address of an API socket that a process has open. A service manager knows the agent's process
+// ID, but not its address, and the address in the configuration may just have been changed.
+func agentSocket(pid int) (string, error) {
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // the pattern is valid
+	open := map[string]bool{}
+	for _, file := range files {
+		target, _ := os.Readlink(file) // The file may have been closed in the meantime.
+		open[target] = true
+	}
+	sockets, _ := os.ReadFile("/proc/net/unix") // Other systems have no agents.
+	// A line ends with the socket's inode and path. API sockets are named HOST:PORT.sock.NETNS.
+	line := regexp.MustCompile(`(?m) (\d+) (/.*:\d+\.sock\.\d+)$`)
+	for _, m := range line.FindAllStringSubmatch(string(sockets), -1) {
+		if open["socket:["+m[1]+"]"] {
+			return "unix://" + m[2], nil
+		}
+	}
+	return "", fmt.Errorf("process %d is not a running agent, or belongs to another user", pid)
+}
