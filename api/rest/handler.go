@@ -75,6 +75,7 @@ func (h *handler) register(r *router) {
 	h.tokenRoutes(r)
 	h.browserRoutes(r)
 	h.auditRoutes(r)
+	h.openAPIRoutes(r)
 }
 
 // resetRouteContext removes the state that an earlier router left in the request context. Otherwise, this router would

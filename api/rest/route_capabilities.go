@@ -136,6 +136,7 @@ var (
 
 	// The cluster
 	routeHealth     = Route{"GET /v1/health", "", ScopeCaller, "cluster.health"}
+	routeOpenAPI    = Route{"GET /v1/openapi.json", "", ScopeCaller, "cluster.openapi"}
 	routeStatus     = Route{"GET /v1/status", api.CapRead, ScopeFiltered, "cluster.read"}
 	routeDoctor     = Route{"GET /v1/operator/doctor", api.CapNode, ScopeCluster, "cluster.doctor"}
 	routeSearch     = Route{"GET /v1/search", api.CapRead, ScopeFiltered, "cluster.search"}

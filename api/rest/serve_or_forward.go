@@ -9,7 +9,7 @@ func Local(r *http.Request) bool {
 		return true
 	case "/v1/operator/leave", "/v1/operator/restart-lock":
 		return true
-	case "/v1/validate", "/v1/fmt", "/v1/variables":
+	case "/v1/validate", "/v1/fmt", "/v1/variables", "/v1/openapi.json":
 		return true
 	}
 	return isSet(r.URL.Query(), "stale") && (r.Method == http.MethodGet || r.URL.Path == "/v1/simulate")

@@ -1,0 +1,151 @@
+package server
+
+import (
+	"encoding/json"
+	"net/url"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"cube/api"
+	"cube/api/rest"
+)
+
+// openAPISchema compiles the OpenAPI Initiative's schema for version 3.1. It comes from a module that is only
+// downloaded, because compiling that module would take longer than the test.
+func openAPISchema(t *testing.T) *jsonschema.Schema {
+	download := exec.Command("go", "mod", "download", "-json", "github.com/pb33f/libopenapi@v0.46.0")
+	download.Dir = t.TempDir() // keeps go.sum unchanged
+	out, err := download.Output()
+	var module struct{ Dir string }
+	if err != nil || json.Unmarshal(out, &module) != nil {
+		t.Fatalf("download the OpenAPI schema: %v\n%s", err, out)
+	}
+	schema, err := jsonschema.NewCompiler().Compile(module.Dir + "/datamodel/schemas/oas31-schema.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return schema
+}
+
+func parseJSON(t *testing.T, text string) any {
+	t.Helper()
+	v, err := jsonschema.UnmarshalJSON(strings.NewReader(text))
+	if err != nil {
+		t.Fatalf("%v: %.200s", err, text)
+	}
+	return v
+}
+
+// TestOpenAPI validates the document, and then checks a cluster's requests and responses against it.
+func TestOpenAPI(t *testing.T) {
+	standard := openAPISchema(t)
+	withTenants(t, func(t *testing.T, w tenants) {
+		root := w.as("root")
+		document := parseJSON(t, root.expect(200, "", "GET /v1/openapi.json", "")).(map[string]any)
+		if err := standard.Validate(document); err != nil {
+			t.Fatal(err)
+		}
+		// The document allows new fields, but must not omit any of the current ones.
+		for _, schema := range document["components"].(map[string]any)["schemas"].(map[string]any) {
+			schema.(map[string]any)["additionalProperties"] = false
+		}
+		compiler := jsonschema.NewCompiler()
+		if err := compiler.AddResource("cube.json", document); err != nil {
+			t.Fatal(err)
+		}
+		validate := func(request, pointer, text string) {
+			t.Helper()
+			schema, err := compiler.Compile("cube.json#" + pointer + "/schema")
+			if err == nil {
+				err = schema.Validate(parseJSON(t, text))
+			}
+			if err != nil {
+				t.Errorf("%s: %v\n%.300s", request, err, text)
+			}
+		}
+		const asJSON = "/content/application~1json"
+		root.expect(200, "", "PUT /v1/secrets/shop:web", "password")
+		routes := rest.Routes()
+		slices.SortStableFunc(routes, func(a, b rest.Route) int { return openAPIOrder(a) - openAPIOrder(b) })
+		succeeded := 0
+		requests, bodies := make([]string, len(routes)), make([]any, len(routes))
+		for i, r := range routes { // Look up the instance before the requests stop it.
+			requests[i], bodies[i] = w.exampleFor(r)
+		}
+		for i, r := range routes {
+			if openAPIOrder(r) < 0 {
+				continue
+			}
+			request, body := requests[i], bodies[i]
+			method, path, _ := strings.Cut(r.Pattern, " ")
+			operation := "/paths/" + url.PathEscape(strings.ReplaceAll(path, "/", "~1")) + "/" + strings.ToLower(method)
+			if _, isText := body.(string); !isText {
+				encoded, _ := json.Marshal(body)
+				validate(request, operation+"/requestBody"+asJSON, string(encoded))
+			}
+			status, text := root.send(request, body)
+			switch {
+			case status != 200:
+				validate(request, "/components/responses/Error"+asJSON, text)
+				continue
+			case r.Action == "cluster.events", r.Action == "job.logs":
+				for line := range strings.Lines(text) {
+					validate(request, operation+"/responses/200/content/application~1x-ndjson", line)
+				}
+			default:
+				validate(request, operation+"/responses/200"+asJSON, text)
+			}
+			succeeded++
+		}
+		t.Logf("validated successful responses of %d of %d routes", succeeded, len(routes))
+		if succeeded < 80 {
+			t.Errorf("only %d routes succeeded", succeeded)
+		}
+	})
+}
+
+// openAPIOrder sends reads first, and destructive requests last. It is negative for routes that the test can't use.
+func openAPIOrder(r rest.Route) int {
+	switch {
+	case slices.Contains([]string{"server.leave", "snapshot.save", "instance.logs"}, r.Action),
+		r == rest.RouteExecWebSocket:
+		return -1
+	case strings.HasPrefix(r.Pattern, "GET"):
+		return 0
+	case slices.Contains([]string{"job.stop", "job.purge", "instance.stop", "node.drain", "node.remove"}, r.Action):
+		return 2
+	}
+	return 1
+}
+
+// exampleFor is like requestFor, but has valid requests for more routes.
+func (w tenants) exampleFor(r rest.Route) (request string, body any) {
+	request, body, _ = w.requestFor(r, "shop")
+	switch r.Action {
+	case "job.validate":
+		body = api.Submission{Job: tenantJob("shop:new", 1)}
+	case "job.format", "job.variables":
+		body = map[string]any{"Source": `variable "tag" {}`}
+	case "job.scale":
+		body = map[string]any{"Count": 2}
+	case "job.tag":
+		body = map[string]any{"Version": "1", "Tag": "stable"}
+	case "cluster.simulate":
+		body = map[string]any{"Changes": []any{map[string]any{"NodeDown": "node-1"}}}
+	case "node.eligibility":
+		body = map[string]any{"Eligible": true}
+	case "access.grant", "access.revoke":
+		body = map[string]any{"Who": "alice", "Role": "viewer"}
+	case "token.create", "access.invite":
+		body = map[string]any{"Name": strings.ReplaceAll(r.Action, ".", "-"), "Role": "viewer"}
+	case "access.why":
+		request += "?who=alice&capability=read&namespace=shop"
+	case "cluster.search":
+		request += "?q=web"
+	}
+	return request, body
+}

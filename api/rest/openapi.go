@@ -1,0 +1,166 @@
+package rest
+
+import (
+	"cmp"
+	"net/http"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"cube/api"
+	"cube/internal/version"
+)
+
+const (
+	mediaJSON   = "application/json"
+	mediaLines  = "application/x-ndjson"
+	mediaText   = "text/plain"
+	mediaBinary = "application/octet-stream"
+)
+
+// openAPIRoutes serves the OpenAPI document. Few clusters ever ask for it, so it is built on the first request.
+func (h *handler) openAPIRoutes(r *router) {
+	document := sync.OnceValues(func() ([]byte, error) { return encodeJSON(openAPIDocument()) })
+	r.handle(routeOpenAPI, func(w http.ResponseWriter, _ *http.Request) {
+		body, err := document()
+		if err != nil {
+			writeError(w, err)
+			return
+		}
+		w.Header().Set("Content-Type", mediaJSON)
+		w.Write(body) // an error only means that the client has disconnected
+	})
+}
+
+func openAPIDocument() object {
+	types, paths := schemas{}, map[string]object{}
+	for _, op := range operations() {
+		method, path, _ := strings.Cut(op.route.Pattern, " ")
+		if paths[path] == nil {
+			paths[path] = object{}
+		}
+		paths[path][strings.ToLower(method)] = op.describe(types)
+	}
+	failure := object{"description": "An error. The status depends on the code.",
+		"content": content(types, mediaJSON, reflect.TypeFor[api.Error]())}
+	return object{
+		"openapi":  "3.1.0",
+		"info":     object{"title": "Cube", "version": version.Number},
+		"paths":    paths,
+		"security": []object{{"token": []string{}}},
+		"components": object{"schemas": types, "responses": object{"Error": failure},
+			"securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}}},
+	}
+}
+
+func (op operation) describe(types schemas) object {
+	tag, _, _ := strings.Cut(op.route.Action, ".")
+	id := regexp.MustCompile(`\W+`).ReplaceAllString(strings.Replace(op.route.Pattern, "/v1", "", 1), "_")
+	out := object{"operationId": strings.ToLower(strings.Trim(id, "_")), "summary": op.summary, "tags": []string{tag},
+		"description": op.route.requirement(), "parameters": op.parameters(), "responses": op.responses(types)}
+	if op.route.Capability != "" {
+		out["x-capability"] = op.route.Capability
+	}
+	switch op.body {
+	case requiredBody, optionalBody:
+		out["requestBody"] = object{"required": op.body == requiredBody,
+			"content": content(types, mediaJSON, op.bodyType())}
+	case rawBody:
+		out["requestBody"] = object{"required": true, "content": content(types, mediaBinary, nil)}
+	}
+	return out
+}
+
+func (r Route) requirement() string {
+	if r.Scope == ScopeCaller {
+		return "Requires no capability."
+	}
+	return "Requires the capability `" + string(r.Capability) + "` " + map[Scope]string{
+		ScopeCluster: "in all namespaces.", ScopeName: "in the namespace of `name`.",
+		ScopeFiltered: "in any namespace, and only applies to the objects that you can access."}[r.Scope]
+}
+
+func (op operation) responses(types schemas) object {
+	out := object{"default": object{"$ref": "#/components/responses/Error"}}
+	if op.upgrades {
+		out["101"] = object{"description": "The connection has been upgraded."}
+		return out
+	}
+	media := cmp.Or(op.media, mediaJSON)
+	success := object{"description": "Success.", "content": content(types, media, op.responseType())}
+	if op.takesQuery() {
+		success["headers"] = object{HeaderIndex: object{"schema": object{"type": "integer"},
+			"description": "The index to pass to a blocking query."}}
+	}
+	out["200"] = success
+	if op.route == routeHealth {
+		out["503"] = object{"description": "There is no known leader.", "content": success["content"]}
+	}
+	return out
+}
+
+// content describes a body. For a stream of JSON lines, t is the type of each line.
+func content(types schemas, media string, t reflect.Type) object {
+	if media == mediaText || media == mediaBinary {
+		return object{media: object{}}
+	}
+	return object{media: object{"schema": types.of(dereference(t))}}
+}
+
+func (op operation) parameters() []object {
+	list := []object{}
+	add := func(in, name string, schema object) {
+		list = append(list, object{"in": in, "name": name, "required": in == "path", "schema": schema})
+	}
+	if name := op.route.parameter(); name != "" {
+		add("path", name, object{"type": "string"})
+	}
+	query := op.query
+	if op.takesQuery() {
+		query += " index:integer wait stale:boolean"
+		if op.responseType().Kind() == reflect.Slice && op.route.parameter() == "" {
+			query += " prefix"
+		}
+	}
+	for _, parameter := range strings.Fields(query) {
+		name, kind, _ := strings.Cut(parameter, ":")
+		schema := object{"type": cmp.Or(kind, "string")}
+		if kind == "array" {
+			schema["items"] = object{"type": "string"}
+		}
+		add("query", name, schema)
+	}
+	if slices.Contains(op.arguments(), reflect.TypeFor[api.WriteMeta]()) {
+		add("header", HeaderRequestID, object{"type": "string", "maxLength": maxRequestID})
+	}
+	if slices.Contains(op.arguments(), reflect.TypeFor[api.RestoreOptions]()) {
+		add("header", headerRecoveryKey, object{"type": "string"})
+	}
+	return list
+}
+
+func (op operation) arguments() []reflect.Type {
+	return slices.Collect(reflect.TypeOf(op.signature).Ins())
+}
+
+// takesQuery reports whether the route supports blocking queries.
+func (op operation) takesQuery() bool {
+	return slices.Contains(op.arguments(), reflect.TypeFor[api.Query]()) && op.body == noBody && op.route != routeSearch
+}
+
+// bodyType returns the type of the last argument that doesn't come from headers or query parameters.
+func (op operation) bodyType() reflect.Type {
+	arguments := slices.DeleteFunc(op.arguments(), func(t reflect.Type) bool {
+		return t == reflect.TypeFor[api.WriteMeta]() || t == reflect.TypeFor[api.Query]()
+	})
+	return arguments[len(arguments)-1]
+}
+
+func (op operation) responseType() reflect.Type {
+	if t := reflect.TypeOf(op.signature).Out(0); t != reflect.TypeFor[error]() {
+		return t
+	}
+	return reflect.TypeFor[struct{}]()
+}
