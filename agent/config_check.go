@@ -46,6 +46,9 @@ func (c *Config) completeAndReadFiles() error {
 			return fmt.Errorf("server.backup: %w", err)
 		}
 	}
+	if err := c.Server.Notify.CheckFiles(); err != nil {
+		return fmt.Errorf("server.%w", err)
+	}
 	return nil
 }
 

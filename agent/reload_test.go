@@ -143,6 +143,7 @@ func TestReloadReportsFileAndLine(t *testing.T) {
 		`client {; enabled = true; volume "v" {path=""}; }`: ":3: client: ",
 
 		`server {; backup {; to = "s3://h/b"; credentials_file = "/none"; }; }`: ":2: server.backup: credentials_file",
+		`server {; notify "a" {; on = ["all"]; url_file = "/none"; }; }`:        `:2: server.notify "a": url_file`,
 	} {
 		writeConfig(t, path, text)
 		if _, _, err := a.planReload(); err == nil || !strings.HasPrefix(err.Error(), path+want) {
