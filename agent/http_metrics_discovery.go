@@ -5,19 +5,13 @@ import (
 	"net/http"
 
 	"cube/api"
+	"cube/api/rest"
 )
-
-// targetGroup is an entry in Prometheus' HTTP service discovery format. See
-// https://prometheus.io/docs/prometheus/latest/http_sd/.
-type targetGroup struct {
-	Targets []string          `json:"targets"`
-	Labels  map[string]string `json:"labels"`
-}
 
 // metricsTargets lists all servers and nodes for Prometheus. Every target has the address that the request was sent to,
 // because that is the only one that Prometheus is known to reach. It may belong to a load balancer or a tunnel.
 func (a *Agent) metricsTargets(w http.ResponseWriter, r *http.Request) {
-	groups := []targetGroup{}
+	groups := []rest.TargetGroup{}
 	for _, t := range a.server.MetricsTargets() {
 		labels := map[string]string{"__metrics_path__": "/v1/metrics", "instance": t.Name, "cube_role": string(t.Role)}
 		if t.Role == api.RoleServer {
@@ -26,7 +20,7 @@ func (a *Agent) metricsTargets(w http.ResponseWriter, r *http.Request) {
 			labels["__param_node"] = t.ID
 			labels["datacenter"] = t.Datacenter
 		}
-		groups = append(groups, targetGroup{Targets: []string{r.Host}, Labels: labels})
+		groups = append(groups, rest.TargetGroup{Targets: []string{r.Host}, Labels: labels})
 	}
 	w.Header().Set("Content-Type", "application/json")
 	json.NewEncoder(w).Encode(groups) // An error means that the scraper has disconnected.

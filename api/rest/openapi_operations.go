@@ -211,7 +211,8 @@ func operations() []operation {
 			body: requiredBody},
 		{route: routeOpenAPI, signature: returns[object], summary: "Get this document"},
 		{route: RouteMetrics, signature: returns[string], summary: "Get metrics in Prometheus format",
-			media: mediaText, query: "node"},
+			media: mediaText, query: "node server"},
+		{route: RouteMetricsTargets, signature: returns[[]TargetGroup], summary: "List targets for Prometheus"},
 		{route: RouteWatch, signature: returns[any], summary: "Watch other routes over a WebSocket", upgrades: true},
 		{route: RouteReload, signature: returns[ReloadResult], summary: "Reload this agent's configuration"},
 	}
