@@ -83,5 +83,5 @@ func testMessage(s *fsm.Snapshot, webhook, server string, now time.Time) *messag
 func escapeMarkup(text string) string {
 	text = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "](", "] (").Replace(text)
 	const zeroWidthSpace = "\u200b"
-	return regexp.MustCompile(`(^|[^[:alnum:]])@`).ReplaceAllString(text, "${1}@"+zeroWidthSpace)
+	return regexp.MustCompile(`(^|[^[:alnum:]])@+`).ReplaceAllString(text, "${0}"+zeroWidthSpace)
 }

@@ -40,4 +40,9 @@ func TestEscapeMarkup(t *testing.T) {
 	if got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
+	for _, text := range []string{"@@all", "error: @@all", "error: @@@all", "root@@all", "_@all_"} {
+		if got := escapeMarkup(text); strings.Contains(got, "@all") {
+			t.Errorf("%q still has a mention: %q", text, got)
+		}
+	}
 }
