@@ -10,7 +10,6 @@ import (
 	"sync"
 
 	"cube/api"
-	"cube/internal/version"
 )
 
 const (
@@ -47,7 +46,7 @@ func openAPIDocument() object {
 		"content": content(types, mediaJSON, reflect.TypeFor[api.Error]())}
 	return object{
 		"openapi":  "3.1.0",
-		"info":     object{"title": "Cube", "version": version.Number},
+		"info":     object{"title": "Cube", "version": "1"},
 		"paths":    paths,
 		"security": []object{{"token": []string{}}},
 		"components": object{"schemas": types, "responses": object{"Error": failure},
