@@ -43,7 +43,8 @@ func newHTTPReceiver(address string, f httpFormat, credentialsFile string, tlsCo
 	return &httpReceiver{address: address, format: f, credentialsFile: credentialsFile, gzip: gzip.NewWriter(nil),
 		client: http.Client{
 			Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig,
-				TLSHandshakeTimeout: sendTimeout, IdleConnTimeout: time.Minute},
+				TLSHandshakeTimeout: sendTimeout, IdleConnTimeout: time.Minute,
+				MaxResponseHeaderBytes: maxResponseBytes},
 			// A redirect could send the credentials to another host, or turn the POST into a GET that succeeds.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		}}
@@ -71,11 +72,13 @@ func (h *httpReceiver) send(ctx context.Context, lines []line) error {
 	request.Header.Set("User-Agent", "cube/"+version.Number)
 	response, err := h.client.Do(request)
 	if err != nil {
-		return err
+		// The error quotes a malformed response, and ends up in the agent's log and the doctor's report.
+		return errors.New(oneLine(hideCredentials(err.Error(), credentials)))
 	}
 	defer response.Body.Close()
 	// The status code decides the outcome, even if the body is incomplete.
 	text, _ := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
+	response.Status = hideCredentials(response.Status, credentials)
 	return h.outcome(response, hideCredentials(string(text), credentials), len(lines))
 }
 

@@ -122,6 +122,27 @@ func TestHTTPResponses(t *testing.T) {
 	}
 }
 
+func TestErrorsAreShortAndHideCredentials(t *testing.T) {
+	for _, start := range []string{"HTTP/1.1 401 ", "HTTP/1.1 200 OK\r\nnot a header "} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			io.Copy(io.Discard, r.Body)
+			conn, _, err := http.NewResponseController(w).Hijack()
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			defer conn.Close()
+			fmt.Fprint(conn, start, r.Header.Get("Authorization"), strings.Repeat(" x", 1000), "\r\n\r\n")
+		}))
+		r := connect(t, "loki+"+server.URL, writeFile(t, "Authorization: Bearer s3cr3t-t0k3n"), nil)
+		got := fmt.Sprint(r.send(t.Context(), sampleLines()))
+		if !strings.Contains(got, "Bearer [hidden]") || len(got) > maxReasonBytes {
+			t.Errorf("%q: got %q, want a short error without the token", start, got)
+		}
+		server.Close()
+	}
+}
+
 func describe(err error) string {
 	rejected, _ := errors.AsType[*rejection](err)
 	slow, _ := errors.AsType[*throttled](err)
