@@ -28,8 +28,10 @@ func (a *Agent) clientMetrics(ctx context.Context, p *prometheus) error {
 		default:
 			continue
 		}
-		cpu = append(cpu, sample{name, m.CPU.Seconds()})
+		// A gap is better than a wrong value. After the agent restarts, an unmeasured instance would report no CPU
+		// time, and Prometheus would then attribute all of its past usage to the next scrape interval.
 		if !m.Incomplete {
+			cpu = append(cpu, sample{name, m.CPU.Seconds()})
 			memory = append(memory, sample{name, float64(m.Memory)})
 		}
 		cpuReserved = append(cpuReserved, sample{name, cores(m.Reserved.CPU)})

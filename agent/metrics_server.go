@@ -117,6 +117,6 @@ func taskMetrics(p *prometheus, m *server.ClusterMetrics) {
 	}
 	p.family("cube_task_instances_wanted", "Number of instances that should be running.", "gauge", wanted...)
 	p.family("cube_task_instances_healthy", "Number of healthy instances.", "gauge", healthy...)
-	p.gauge("cube_jobs_over_limit", "Number of jobs that are summed up under the name other.", "",
+	p.gauge("cube_jobs_over_limit", "Number of jobs that exceed the limit and are reported together as other.", "",
 		float64(m.SummedJobs))
 }
