@@ -2,7 +2,9 @@ package agent
 
 import (
 	"context"
+	"io/fs"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -72,6 +74,13 @@ func (a *Agent) planReload() (*Config, rest.ReloadResult, error) {
 	result := rest.ReloadResult{Agent: a.cfg.Name, Reloaded: []string{}, NeedsRestart: []string{}}
 	if a.cfg.Reread == nil {
 		return nil, result, api.Errorf(api.CodeNotSupported, "this agent was not started from configuration files")
+	}
+	for _, s := range a.cfg.sources {
+		// Reading a pipe again would either block, or return an empty configuration that lifts all access lists.
+		if info, err := os.Stat(s.path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
+			return nil, result, api.Errorf(api.CodeNotSupported,
+				"%s is a pipe and can't be read again: restart the agent to change its configuration", s.path)
+		}
 	}
 	written, err := a.cfg.Reread()
 	next := written

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"encoding/pem"
+	"fmt"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -94,6 +95,8 @@ func TestReloadFindsChangedKeys(t *testing.T) {
 	web.Close()
 	writeConfig(t, ca, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: web.Certificate().Raw})))
 	writeConfig(t, keys, "AWS_ACCESS_KEY_ID=a; AWS_SECRET_ACCESS_KEY=b")
+	url := filepath.Join(t.TempDir(), "url")
+	writeConfig(t, url, "https://chat.example.com/hook")
 	caFile := `ca_file = "` + ca + `"; `
 	s3 := `server {; backup {; to = "s3://h/b"; credentials_file = "` + keys + `"; `
 	withCA := s3 + caFile + `}; acme {; ` + caFile + `}; }`
@@ -113,6 +116,7 @@ func TestReloadFindsChangedKeys(t *testing.T) {
 			`volume "v" { path = "/srv/v" }; }`, "client.meta client.reserved client.device client.volume", ""},
 		{"", `server {; quiet_hours = "mon-fri 08:00-20:00 UTC"; traces { to = "http://c:4318" }; }; ` +
 			`client {; logs { to = "loki+https://l" }; }`, "server.quiet_hours server.traces client.logs", ""},
+		{"", `server {; notify "a" {; on = ["all"]; url_file = "` + url + `"; }; }`, "server.notify", ""},
 		{restricted, `client { raw_exec = ["web"] }`, "client.raw_exec client.registry", ""},
 		// The driver and the client keep running, so their restrictions must stay.
 		{`client { raw_exec = ["ops"] }`, `client { raw_exec = false }`, "", "client.raw_exec"},
@@ -127,6 +131,25 @@ func TestReloadFindsChangedKeys(t *testing.T) {
 			strings.Join(got.NeedsRestart, " ") != c.restart {
 			t.Errorf("%+v: got %+v, %v", c, got, err)
 		}
+	}
+}
+
+func TestReloadRejectsPipe(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	w.Close()
+	a, path := startedWith(t, `client {; registry "ghcr.io" { namespaces = ["ops"] }; }`)
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink(fmt.Sprint("/dev/fd/", r.Fd()), path); err != nil { // like /dev/stdin
+		t.Fatal(err)
+	}
+	if _, got, err := a.planReload(); err == nil || !strings.Contains(err.Error(), "is a pipe") {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
 
