@@ -130,7 +130,7 @@ func TestClusterProblems(t *testing.T) {
 		c.hasProblem(leader, "warning server "+followers[0].Name, "cannot connect to 10.0.0.",
 			"If another server fails")
 		followers[1].Crash()
-		c.hasProblem(leader, "error server  | The cluster has no leader", "takes 2 of 3 servers",
+		c.hasProblem(leader, "error server  | The cluster has no leader", "requires 2 of 3 servers",
 			"Not responding: "+followers[0].Name+", "+followers[1].Name+".")
 	})
 }
