@@ -58,7 +58,7 @@ type Config struct {
 	// tests and benchmarks, the node serves neither routes nor service names.
 	Executable string
 
-	// Reread returns the configuration as the files and flags now describe it. Without it, the agent can't reload.
+	// Reread loads the configuration again from the files and flags. If it is nil, the agent can't reload.
 	Reread func() (Config, error)
 
 	sources []source // the files that LoadConfig has read

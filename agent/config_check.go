@@ -28,8 +28,8 @@ func (c Config) Check() error {
 	return nil
 }
 
-// completeForCheck is like Complete, but has no side effects. It also reads the files that a running agent only opens
-// when it needs them.
+// completeForCheck is like Complete, but has no side effects. It also checks the files that a running agent reads on
+// demand.
 func (c *Config) completeForCheck() error {
 	if err := c.completeWithPosition((*Config).completeAndReadFiles); err != nil || c.Dev {
 		return err

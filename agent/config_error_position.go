@@ -10,9 +10,8 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// The checks of a configuration work on Go values, which have no source positions. To find the line that causes an
-// error, we leave out one block or key at a time and check again. This also works for errors that involve several keys
-// or files.
+// Validation runs on Go values, which have no source positions. To find the line that causes an error, we remove one
+// block or key at a time and validate again. This also works for errors that involve several keys or files.
 
 // maxPositionAttempts bounds the time spent on an error in a very large configuration.
 const maxPositionAttempts = 500
@@ -23,7 +22,7 @@ type source struct {
 	body *hclsyntax.Body
 }
 
-// completeWithPosition calls complete, and adds a file and line to its error if a configuration file causes the error.
+// completeWithPosition calls complete. If a configuration file causes an error, it adds the file name and line number.
 func (c *Config) completeWithPosition(complete func(*Config) error) error {
 	base := Config{Dev: c.Dev, Network: c.Network, Server: ServerConfig{Enabled: c.Server.Enabled},
 		Client: ClientConfig{Enabled: c.Client.Enabled}}
@@ -41,7 +40,7 @@ func (c *Config) completeWithPosition(complete func(*Config) error) error {
 		return complete(&trial)
 	}}
 	if again := search.check(); again == nil || again.Error() != search.message {
-		return err // A flag causes the error.
+		return err // The error was caused by a flag.
 	}
 	for _, s := range slices.Backward(c.sources) {
 		if line := search.line(s.body); line > 0 {
@@ -74,7 +73,7 @@ func (c *Config) mergeWithPosition(s source) error {
 	return err
 }
 
-// errIncomplete means that a trial has left out a required key, so its result says nothing about the original error.
+// errIncomplete means that the search removed a required key, so the attempt is inconclusive.
 const errIncomplete = syntaxError("a required key is missing")
 
 // positionSearch finds the part of a file that causes an error.
@@ -84,7 +83,8 @@ type positionSearch struct {
 	attempts int
 }
 
-// line returns the line of the key that causes the error, or else of the innermost block that does, or else 0.
+// line returns the line number of the key that causes the error, falling back to the innermost block that causes it. It
+// returns 0 if neither is found.
 func (p *positionSearch) line(body *hclsyntax.Body) int {
 	blocks := body.Blocks
 	for i, block := range slices.Backward(blocks) { // If two blocks conflict, report the second one.
@@ -104,7 +104,7 @@ func (p *positionSearch) line(body *hclsyntax.Body) int {
 		if valid {
 			return attribute.SrcRange.Start.Line
 		}
-		if responsible { // The file has another error, or leaving out the key has caused one.
+		if responsible { // The file has another error, or removing the key introduced one.
 			line = attribute.SrcRange.Start.Line
 		}
 	}

@@ -14,8 +14,8 @@ type logsFile struct {
 	CAFile          string `hcl:"ca_file,optional"`
 }
 
-// applyLogs replaces any logs block from an earlier file as a whole, so that credentials are never sent to a receiver
-// that they weren't meant for.
+// applyLogs replaces any logs block from an earlier file instead of merging with it, so that credentials are never sent
+// to the wrong receiver.
 func (f *clientFile) applyLogs(c *ClientConfig) (err error) {
 	if f == nil || f.Logs == nil {
 		return nil

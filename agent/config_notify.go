@@ -47,7 +47,7 @@ func (f *serverFile) applyNotify(c *notify.Config) (err error) {
 			return fmt.Errorf("server.notify %q: %w", block.Name, err)
 		}
 		if slices.ContainsFunc(c.Webhooks, func(o notify.Webhook) bool { return o.Name == w.Name }) {
-			return fmt.Errorf("server.notify %q is already defined: give each block its own name", w.Name)
+			return fmt.Errorf("server.notify %q is already defined: each block must have a unique name", w.Name)
 		}
 		c.Webhooks = append(c.Webhooks, w)
 	}
@@ -68,7 +68,7 @@ func (f *notifyFile) webhook() (w notify.Webhook, err error) {
 	case f.URLFile == "" || strings.Contains(f.URLFile, "://"):
 		return w, errors.New("url_file must be the path of a file that contains the webhook's URL")
 	case len(f.On) == 0:
-		return w, errors.New(`on must list at least one event, such as ["deployment-failed"] or ["all"]`)
+		return w, errors.New(`"on" must list at least one event, such as ["deployment-failed"] or ["all"]`)
 	case f.Namespaces != nil && len(*f.Namespaces) == 0:
 		return w, errors.New("namespaces must not be empty: to include all namespaces, remove the key")
 	}
@@ -83,7 +83,7 @@ func (f *notifyFile) webhook() (w notify.Webhook, err error) {
 }
 
 // parseNotifyEvents checks event names and expands "all". A webhook that is limited to namespaces usually belongs to a
-// team, so it only gets events about nodes and backups if it names them.
+// team, so it only gets events about nodes and backups if it lists them explicitly.
 func parseNotifyEvents(names []string, limited bool) (events []api.NotifyEvent, _ error) {
 	all := slices.Contains(names, allNotifyEvents)
 	var known []string
@@ -116,9 +116,9 @@ func (f *tracesFile) traces() (*notify.Traces, error) {
 	u, ok := notify.ParseURL(f.To)
 	switch {
 	case !ok:
-		return nil, errors.New(`to must be the URL of an OTLP/HTTP collector, such as "https://collector:4318"`)
+		return nil, errors.New(`the "to" address must be an OTLP/HTTP collector URL, such as "https://collector:4318"`)
 	case u.User != nil || u.RawQuery != "":
-		return nil, errors.New("to must not contain credentials or a query: use headers_file to authenticate")
+		return nil, errors.New(`the "to" address must not contain credentials or a query string: use headers_file`)
 	}
 	if u.Path = strings.TrimRight(u.Path, "/"); !strings.HasSuffix(u.Path, otlp.TracesPath) {
 		u.Path += otlp.TracesPath

@@ -23,7 +23,7 @@ type reloadableKey struct {
 	name string
 	same sameFunc
 	// apply is only called with a valid configuration, and only if the agent has the role that the key belongs to. It
-	// can't fail, so a reload is never half done.
+	// can't fail, so a reload is never partially applied.
 	apply func(*Agent, *Config)
 }
 
@@ -119,9 +119,9 @@ func (a *Agent) applyQuietHours(c *Config) {
 	_ = a.server.SetQuietHours(c.Server.QuietHours) // LoadConfig has already checked the value.
 }
 
-// applyNodeSettings changes everything that the node registers with, so that the servers see one consistent change.
+// applyNodeSettings updates all of the node's registered settings at once, so that the servers see a single change.
 func (a *Agent) applyNodeSettings(c *Config) {
-	// LoadConfig has already reported the errors of these two calls.
+	// LoadConfig has already validated the devices and volumes.
 	devices, _ := device.Static(c.Client.Devices)
 	volumes, _ := volume.Static(c.Client.Volumes)
 	a.devices.Store(&device.Finder{Root: "/", Static: devices})

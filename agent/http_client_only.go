@@ -64,7 +64,7 @@ func (c *clientAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveReload only accepts the agent's owner, because a client doesn't know the cluster's grants.
+// serveReload only accepts requests from the agent's owner, because a client doesn't know the cluster's grants.
 func (c *clientAPI) serveReload(w http.ResponseWriter, r *http.Request, peer localPeer) {
 	if !local.IsOwner(peer.uid) {
 		rest.WriteError(w, api.Errorf(api.CodeForbidden, "only root and the agent's own user can reload a client"))

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	maxNodeMetrics    = 4 << 20 // bytes; twice what a node with the most instances and the longest names reports
+	maxNodeMetrics    = 4 << 20 // in bytes; twice the largest response expected from a node
 	metricsHopTimeout = 10 * time.Second
 )
 
@@ -40,7 +40,7 @@ func (a *Agent) clusterMetrics() http.Handler {
 	return &forwarder{leadership: a.server, local: local, next: recheckToken(a.server, http.HandlerFunc(serve))}
 }
 
-// serveServerMetrics doesn't involve the leader, because the servers' metrics matter most when there is none.
+// serveServerMetrics doesn't involve the leader, because server metrics matter most when the cluster has no leader.
 func (a *Agent) serveServerMetrics(w http.ResponseWriter, r *http.Request, nameOrID string) error {
 	id := nameOrID
 	if id != a.serverID { // A server that is still joining is not in its own Raft configuration.
@@ -86,7 +86,7 @@ func (a *Agent) serveNodeMetrics(w http.ResponseWriter, r *http.Request, nameOrI
 	case err != nil:
 		return api.Errorf(api.CodeUnavailable, "failed to get metrics from node %s: %v", nameOrID, err)
 	case len(text) > maxNodeMetrics:
-		return api.Errorf(api.CodeUnavailable, "node %s returned more than %s of metrics", nameOrID,
+		return api.Errorf(api.CodeUnavailable, "the metrics response from node %s exceeds %s", nameOrID,
 			api.FormatBytes(maxNodeMetrics))
 	}
 	setMetricsHeaders(w)
@@ -104,8 +104,8 @@ func readableNamespaces(p *api.Permissions) (out []string) {
 	return out
 }
 
-// nodeMetrics answers serveNodeMetrics on the node. The node doesn't learn who the caller is, only which namespaces the
-// caller can read.
+// nodeMetrics handles the requests that serveNodeMetrics sends to a node. The node doesn't learn who the caller is,
+// only which namespaces the caller can read.
 func (a *Agent) nodeMetrics() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var p api.Permissions

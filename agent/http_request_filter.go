@@ -4,8 +4,6 @@ import (
 	"net/http"
 	"strings"
 
-	"cube/internal/identity"
-
 	"cube/api"
 	"cube/api/rest"
 )
@@ -58,9 +56,4 @@ func isInternalRoute(path string) bool {
 		}
 	}
 	return false
-}
-
-// hasTokenInURL reports whether r has a token in its URL, where proxies and shell histories would record it.
-func hasTokenInURL(r *http.Request) bool {
-	return identity.ContainsToken(r.URL.Path) || identity.ContainsToken(r.URL.RawQuery)
 }

@@ -55,3 +55,8 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 	}
 	a.next.ServeHTTP(w, r.WithContext(ctx))
 }
+
+// hasTokenInURL reports whether r has a token in its URL, where proxies and shell histories would record it.
+func hasTokenInURL(r *http.Request) bool {
+	return identity.ContainsToken(r.URL.Path) || identity.ContainsToken(r.URL.RawQuery)
+}

@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// clientMetrics reports the client, and those of its instances that the caller in ctx can see.
+// clientMetrics writes metrics for the client and for the instances that the caller in ctx can see.
 func (a *Agent) clientMetrics(ctx context.Context, p *prometheus) error {
 	_, connected := a.client.Current()
 	p.gauge("cube_client_connected", "1 if the client is connected to a server, otherwise 0.", "",
@@ -43,7 +43,7 @@ func (a *Agent) clientMetrics(ctx context.Context, p *prometheus) error {
 	p.family("cube_instance_memory_bytes", "Memory used by the instance, excluding reclaimable page cache.", "gauge",
 		memory...)
 	p.family("cube_instance_memory_reserved_bytes", "Memory reserved for the instance.", "gauge", memoryReserved...)
-	p.family("cube_instance_restarts_total", "Number of times that the instance was restarted on this node.", "counter",
+	p.family("cube_instance_restarts_total", "Number of times the instance has restarted on this node.", "counter",
 		restarts...)
 	return nil
 }

@@ -15,8 +15,8 @@ import (
 	"cube/api/rest"
 )
 
-// requestMetrics counts the API requests that users send to this server. Requests that another server forwards are
-// counted only by that server. The zero value is ready to use, and is safe for concurrent use.
+// requestMetrics counts the API requests that users send to this server. A forwarded request is only counted by the
+// server that first received it. The zero value is ready to use, and is safe for concurrent use.
 type requestMetrics struct {
 	once   sync.Once
 	routes *chi.Mux // only used to find patterns
@@ -36,7 +36,7 @@ type routeCounts struct {
 func durationBounds() [6]float64 { return [...]float64{0.005, 0.025, 0.1, 0.5, 2.5, 10} }
 
 // route returns the method and path pattern of r's route. All unknown routes share one name, so that callers can't
-// create any number of series.
+// create an unbounded number of series.
 func (m *requestMetrics) route(r *http.Request) string {
 	m.once.Do(func() {
 		m.routes = chi.NewRouter()
@@ -51,12 +51,13 @@ func (m *requestMetrics) route(r *http.Request) string {
 	return "other"
 }
 
-// count records each request when its response begins, so that streams are counted at once and don't look slow.
+// count records each request when its response begins, so that streams are counted immediately and don't skew the
+// latency.
 func (m *requestMetrics) count(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		start, route := time.Now(), m.route(r)
 		upgrade := r.Header.Get("Upgrade") != ""
-		timed := !upgrade && !r.URL.Query().Has("index") // A blocking query is slow on purpose.
+		timed := !upgrade && !r.URL.Query().Has("index") // Blocking queries are slow by design.
 		recorder := &statusRecorder{ResponseWriter: w, record: func(status int) {
 			m.record(route, status, timed, time.Since(start))
 		}}

@@ -16,15 +16,15 @@ import (
 	"cube/internal/version"
 )
 
-// otherJobs labels the sum of the jobs beyond a limit. It has no namespace, so it can't be confused with a job that is
-// named "other".
+// otherJobs is the label set for the series that aggregates all jobs over the limit. It has no namespace, so it can't
+// be confused with a job that is named "other".
 const otherJobs = `{job_name="other"}`
 
 // collector writes a group of metrics for the caller in ctx.
 type collector func(ctx context.Context, p *prometheus) error
 
 // serveMetrics responds in the Prometheus text format. Values are collected on every request. If a collector fails, the
-// whole scrape fails, because Prometheus would take missing series for things that were removed.
+// whole scrape fails, because Prometheus would assume that the missing series had been removed.
 func serveMetrics(ctx context.Context, w http.ResponseWriter, collectors ...collector) {
 	var text bytes.Buffer
 	p := &prometheus{&text}
@@ -71,7 +71,7 @@ func (p *prometheus) gauges(name, help, label string, values map[string]float64)
 	p.family(name, help, "gauge", samples...)
 }
 
-// family writes all series of a metric. It writes nothing if there are none.
+// family writes all of a metric's series. It writes nothing if there are none.
 func (p *prometheus) family(name, help, kind string, samples ...sample) {
 	if len(samples) > 0 {
 		p.header(name, help, kind)
@@ -89,7 +89,7 @@ func (p *prometheus) samples(name string, samples []sample) {
 	}
 }
 
-// labels formats alternating names and values. The text format only has three escape sequences, so %q won't do.
+// labels formats alternating names and values. The text format only has three escape sequences, so we can't use %q.
 func labels(pairs ...string) string {
 	var parts []string
 	for pair := range slices.Chunk(pairs, 2) {
@@ -100,7 +100,7 @@ func labels(pairs ...string) string {
 	return "{" + strings.Join(parts, ",") + "}"
 }
 
-// taskLabels formats the labels of a task, followed by one more. It uses job_name because Prometheus sets job itself.
+// taskLabels formats a task's labels plus one extra label. It uses job_name because Prometheus reserves the job label.
 func taskLabels(job, task, label, value string) string {
 	namespace, name := api.SplitName(job)
 	return labels("namespace", namespace, "job_name", name, "task", task, label, value)

@@ -9,12 +9,13 @@ import (
 	"cube/api"
 )
 
-// serverMetrics reports the server and, on the leader, the cluster. It omits what the caller in ctx can't see.
+// serverMetrics writes this server's metrics. On the leader, it also writes the cluster's metrics. It omits anything
+// that the caller in ctx can't see.
 func (a *Agent) serverMetrics(ctx context.Context, p *prometheus) error {
 	ownServerMetrics(p, a.server.Metrics())
 	certificateMetrics(p, a.server.CertificateMetrics())
 	backupMetrics(p, a.server.BackupStatus(ctx))
-	if api.PermissionsFrom(ctx).SeesAll() { // The requests show what users of other namespaces are doing.
+	if api.PermissionsFrom(ctx).SeesAll() { // Request metrics reveal activity in other namespaces.
 		a.requests.write(p)
 	}
 	cluster, err := a.server.ClusterMetrics(ctx)
@@ -98,7 +99,7 @@ func capacityMetrics(p *prometheus, m *server.ClusterMetrics) {
 			capacity = append(capacity, sample{labels("datacenter", name), resource.of(m.Capacity[name].Total)})
 			reserved = append(reserved, sample{labels("datacenter", name), resource.of(m.Capacity[name].Held)})
 		}
-		p.family("cube_capacity_"+resource.name, resource.help+" that ready nodes offer.", "gauge", capacity...)
+		p.family("cube_capacity_"+resource.name, resource.help+" capacity of ready nodes.", "gauge", capacity...)
 		p.family("cube_reserved_"+resource.name, resource.help+" reserved on ready nodes.", "gauge", reserved...)
 	}
 }
@@ -117,6 +118,6 @@ func taskMetrics(p *prometheus, m *server.ClusterMetrics) {
 	}
 	p.family("cube_task_instances_wanted", "Number of instances that should be running.", "gauge", wanted...)
 	p.family("cube_task_instances_healthy", "Number of healthy instances.", "gauge", healthy...)
-	p.gauge("cube_jobs_over_limit", "Number of jobs that exceed the limit and are reported together as other.", "",
-		float64(m.SummedJobs))
+	p.gauge("cube_jobs_over_limit", `Number of jobs aggregated under job_name="other" because of the series limit.`,
+		"", float64(m.SummedJobs))
 }

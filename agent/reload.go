@@ -14,18 +14,18 @@ import (
 	"cube/api/rest"
 )
 
-// reloadAuditTimeout allows for an election, but keeps a reload responsive in a cluster that has lost its majority.
+// reloadAuditTimeout is long enough for an election, but keeps a reload from hanging if the cluster has lost quorum.
 const reloadAuditTimeout = 5 * time.Second
 
-// reloadState holds the configurations that a reload compares the files with. Agent.cfg never changes, so it has the
-// original values of the reloadable keys.
+// reloadState holds the configurations that a reload uses to detect changes. Agent.cfg is never modified, so it keeps
+// the original values of the reloadable keys.
 type reloadState struct {
 	mu      sync.Mutex // held during a reload
 	written Config     // the configuration at startup, without defaults
 	current Config     // has the current values of the reloadable keys; guarded by mu
 }
 
-// Reload reads the configuration again on behalf of a signal, applies the reloadable keys, and logs the outcome. An
+// Reload rereads the configuration in response to a signal, applies the reloadable keys, and logs the outcome. An
 // invalid configuration changes nothing. Reload is safe for concurrent use.
 func (a *Agent) Reload(ctx context.Context) {
 	caller := api.Caller{Name: "SIGHUP", From: a.cfg.Name, Owner: true}
@@ -76,7 +76,7 @@ func (a *Agent) planReload() (*Config, rest.ReloadResult, error) {
 		return nil, result, api.Errorf(api.CodeNotSupported, "this agent was not started from configuration files")
 	}
 	for _, s := range a.cfg.sources {
-		// Reading a pipe again would either block, or return an empty configuration that lifts all access lists.
+		// Reading a pipe again would either block, or return an empty configuration with no access restrictions.
 		if info, err := os.Stat(s.path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
 			return nil, result, api.Errorf(api.CodeNotSupported,
 				"%s is a pipe and can't be read again: restart the agent to change its configuration", s.path)
@@ -91,7 +91,7 @@ func (a *Agent) planReload() (*Config, rest.ReloadResult, error) {
 		return nil, result, api.Errorf(api.CodeInvalid, "%w", err)
 	}
 	for _, key := range restartKeys() {
-		// Spelling out a default is not a change, and neither is a default that follows another key.
+		// Ignore keys that were explicitly set to their default, and defaults that are derived from another key.
 		if !key.same(&a.reloading.written, &written) && !key.same(&a.cfg, &next) {
 			result.NeedsRestart = append(result.NeedsRestart, key.name)
 		}
@@ -105,8 +105,9 @@ func (a *Agent) planReload() (*Config, rest.ReloadResult, error) {
 	return &next, result, nil
 }
 
-// keepUntilRestart resets the settings of features that are not both running and configured. For example, deleting the
-// client block must not lift the access lists of a client that is still running.
+// keepUntilRestart keeps a feature's current settings unless the feature is enabled in both the running agent and the
+// new configuration. For example, deleting the client block must not clear the access lists of a client that is still
+// running.
 func (a *Agent) keepUntilRestart(next *Config) {
 	current := &a.reloading.current
 	if !a.cfg.Server.Enabled || !next.Server.Enabled {
@@ -120,9 +121,9 @@ func (a *Agent) keepUntilRestart(next *Config) {
 	}
 }
 
-// auditReload records a reload before it takes effect. Clients can't write to the audit log, so they only have their
-// own log. The owner of a server may reload without an entry, because raising the log level is most useful when the
-// cluster has no leader, and because the owner could restart the agent anyway.
+// auditReload records a reload before it takes effect. Clients can't write to the audit log, so they only log the
+// reload locally. A server's owner can reload even if the audit write fails. Raising the log level is most useful when
+// the cluster has no leader, and the owner could restart the agent anyway.
 func (a *Agent) auditReload(ctx context.Context, caller api.Caller, result rest.ReloadResult, failure error) error {
 	if a.server == nil {
 		return nil

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"strings"
 	"time"
 )
 
@@ -21,7 +20,7 @@ type LogRequest struct {
 	// Runs is set by client agents to follow an allocation across restarts. If nil, all runs are selected. This field
 	// is not part of the HTTP API.
 	Runs *LogRuns
-	// Records selects the format of package transcript, which keeps each record's stream and time and marks every gap.
+	// Records selects the transcript package's format, which keeps each record's stream and time and marks every gap.
 	// Client agents use it to ship logs, with Tail set to -1. This field is not part of the HTTP API.
 	Records bool
 }
@@ -35,42 +34,3 @@ type LogRuns struct {
 
 // Contains reports whether r includes the given run.
 func (r *LogRuns) Contains(run uint64) bool { return r == nil || r.From <= run && run < r.Before }
-
-// MaxLogLine is the maximum length of a log line in bytes. Longer lines are split so that output with no newlines
-// cannot exhaust the reader's memory.
-const MaxLogLine = 16 << 20
-
-// LogGap is the placeholder for log lines that were deleted before they could be read. It never has a timestamp.
-const LogGap = "[cube: log lines are missing here]\n"
-
-// logTime is the layout for log timestamps. Its fixed width makes it unlikely that an instance's own output is mistaken
-// for a timestamp.
-const logTime = "2006-01-02T15:04:05.000000000Z"
-
-// noLogTime marks a line whose time is unknown.
-const noLogTime = "- "
-
-// AppendLogTime appends the line prefix used by LogRequest.Timestamps to b: a timestamp ("-" for the zero time)
-// followed by a space.
-func AppendLogTime(b []byte, at time.Time) []byte {
-	if at.IsZero() {
-		return append(b, noLogTime...)
-	}
-	return append(at.UTC().AppendFormat(b, logTime), ' ')
-}
-
-// CutLogTime splits a log line requested with LogRequest.Timestamps into its timestamp and text. An unknown timestamp
-// is returned as the zero time. If the agent is too old to send timestamps, the entire line is returned as the text.
-func CutLogTime(line string) (at time.Time, text string) {
-	if text, ok := strings.CutPrefix(line, noLogTime); ok {
-		return time.Time{}, text
-	}
-	if len(line) <= len(logTime) || line[len(logTime)] != ' ' {
-		return time.Time{}, line
-	}
-	at, err := time.Parse(logTime, line[:len(logTime)])
-	if err != nil {
-		return time.Time{}, line
-	}
-	return at, line[len(logTime)+1:]
-}

@@ -35,14 +35,14 @@ type MachineFacts struct {
 	Unreachable []string          `json:",omitempty"` // IDs of the servers that this server can't connect to
 }
 
-// LogShippingFacts describes how well a node's logs are reaching their receiver.
+// LogShippingFacts describes the status of log shipping on a node.
 type LogShippingFacts struct {
 	To         string
 	Error      string        `json:",omitempty"` // why the latest attempt failed; empty if it succeeded
 	FailingFor time.Duration `json:",omitempty"`
 
 	// The counts start at zero when the agent starts.
-	Gaps          int           `json:",omitempty"` // how often output was deleted before it could be shipped
+	Gaps          int           `json:",omitempty"` // number of times output was deleted before being shipped
 	RejectedLines int           `json:",omitempty"`
 	SinceLoss     time.Duration `json:",omitempty"` // time since the latest gap or rejection
 }

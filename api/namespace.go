@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"strings"
 )
 
@@ -74,25 +73,15 @@ func ResolveName(namespace, name string) string {
 	return QualifiedName(namespace, name)
 }
 
-// CheckNamespace validates the name of a namespace.
-func CheckNamespace(namespace string) error { return checkName("namespace", namespace) }
+// HiddenName replaces the name of a job or instance that belongs to another namespace.
+const HiddenName = "(other namespace)"
 
-// CheckQualifiedName is like CheckName, but accepts a namespace prefix.
-func CheckQualifiedName(name string) error {
-	namespace, rest := SplitName(name)
-	if rest != name && (namespace == "" || rest == "" || strings.Contains(rest, ":")) {
-		return fmt.Errorf("must have the form name or namespace:name")
+// NameSeenBy returns name if it is in the same namespace as job, and HiddenName otherwise. Use NameSeenBy when building
+// a reason that is stored with the job, because everyone with access to the job can read such reasons.
+func NameSeenBy(job, name string) string {
+	own, _ := SplitName(job)
+	if other, _ := SplitName(name); other != own {
+		return HiddenName
 	}
-	if err := CheckName(namespace); err != nil {
-		return fmt.Errorf("has an invalid namespace: it %w", err)
-	}
-	return CheckName(rest)
-}
-
-// CheckJobName validates the name of a job. Callers should prefix the error with the name.
-func CheckJobName(name string) error {
-	if ShortName(name) == "ns" {
-		return fmt.Errorf("is reserved for namespaces in DNS names: choose another name")
-	}
-	return CheckQualifiedName(name)
+	return name
 }

@@ -76,3 +76,23 @@ func (a *NodeAccess) Equal(o *NodeAccess) bool {
 func (a *NodeAccess) AllowsDriver(namespace, driver string) bool {
 	return !TraitsOf(driver).HostFiles || a.RawExec.Allows(namespace)
 }
+
+// LacksVolume returns a reason if the node does not have the volume or does not allow the job or the access
+// mode. It ignores whether the volume is in use.
+func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
+	switch v := n.Volume(r.Source); {
+	case slices.Contains(n.MovingVolumes, r.Source):
+		return NewReason(ReasonVolumeMoving, r.Source)
+	case v == nil:
+		return NewReason(ReasonVolumeMissing, r.Source)
+	case !v.Namespaces.Allows(j.Namespace()):
+		return NewReason(ReasonVolumeDenied, r.Source, j.Namespace())
+	case v.Made == nil && j.NoHostVolumes:
+		return NewReason(ReasonVolumeOnHost, r.Source)
+	case v.ReadOnly && !r.Reads():
+		return NewReason(ReasonVolumeReadOnly, r.Source)
+	case v.SingleWriter && r.Access == AccessMultiWriter:
+		return NewReason(ReasonVolumeOneWriter, r.Source)
+	}
+	return ""
+}

@@ -166,16 +166,3 @@ func (p *Permissions) Key() string {
 	}
 	return key.String()
 }
-
-// HiddenName replaces the name of a job or instance that belongs to another namespace.
-const HiddenName = "(other namespace)"
-
-// NameSeenBy returns name if it is in the same namespace as job, and HiddenName otherwise. Use NameSeenBy when building
-// a reason that is stored with the job, because everyone with access to the job can read such reasons.
-func NameSeenBy(job, name string) string {
-	own, _ := SplitName(job)
-	if other, _ := SplitName(name); other != own {
-		return HiddenName
-	}
-	return name
-}

@@ -40,9 +40,7 @@ func (b *RebalanceBudget) Check() error {
 	case b.Per < 0 || b.Per > MaxRebalancePer:
 		return Errorf(CodeInvalid, "%w", outOfRange("per", 0, MaxRebalancePer, b.Per))
 	case !(b.MinGain > 0) || b.MinGain > maxMinGain:
-		return Errorf(CodeInvalid,
-			"min_gain must be positive and at most %d, in hundredths of the scheduler's score, got %g", maxMinGain,
-			b.MinGain)
+		return Errorf(CodeInvalid, "min_gain must be positive and at most %d, got %g", maxMinGain, b.MinGain)
 	}
 	return nil
 }

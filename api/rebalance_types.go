@@ -122,7 +122,8 @@ type RebalanceStatus struct {
 	EndedAt   time.Time      `json:",omitzero"`
 	Budget    RebalanceBudget
 	Moves     []MoveView
-	// QuietUntil is the end of the current quiet hours. It is only set while they hold back automatic rebalancing.
+	// QuietUntil is the end of the current quiet hours. It is only set while automatic rebalancing is paused for quiet
+	// hours.
 	QuietUntil time.Time `json:",omitzero"`
 }
 

@@ -2,10 +2,10 @@ package api
 
 import "time"
 
-// RequestTotal is a reading of an edge's request counter for one service. Two readings give the average number of
-// requests in flight between them, so reading the counter doesn't change it and any server can do so.
+// RequestTotal is a reading of an edge's request counter for one service. The average number of requests in flight is
+// computed from two readings. Reading doesn't reset the counter, so any server can read it.
 type RequestTotal struct {
-	// Counter identifies the counter. It changes when the counter starts over, such as in a new edge process.
+	// Counter identifies the counter. It changes when the counter is reset, for example when the edge process restarts.
 	Counter uint64
 	Elapsed time.Duration // the counter's age, according to the edge's monotonic clock
 	// Busy is the sum of the durations of all requests, including those still in flight. It wraps around on overflow,

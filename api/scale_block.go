@@ -25,8 +25,8 @@ const MaxRequestsTarget = 100_000
 // choose a count in that range. Without a target, the task runs Min instances.
 type Scale struct {
 	Min, Max int
-	// CPU and Memory are targets for the average usage of the instances, in percent of their reservation. Zero means no
-	// target. If several targets are set, the one that needs the most instances wins.
+	// CPU and Memory are targets for the average usage of the instances, as a percentage of their reservation. Zero
+	// means no target. If several targets are set, the one that needs the most instances wins.
 	CPU    float64 `json:",omitempty"`
 	Memory float64 `json:",omitempty"`
 	// Requests is the target for the average number of HTTP requests in flight per instance. Zero means no target.
@@ -43,13 +43,13 @@ type ScaleSchedule struct {
 	Min, Max int
 }
 
-// AutoscaleStatus describes the autoscaling of one task. Its texts are for display only.
+// AutoscaleStatus describes the autoscaling of one task. Policy and Decision are for display only.
 type AutoscaleStatus struct {
 	Task     string
 	Min, Max int    // the limits that apply now
 	Policy   string // such as "2 to 20 instances, CPU target 60%"
-	// Decision is the result of the latest check. It is empty until the leader's first check, and in stale reads that
-	// another server answers.
+	// Decision is the result of the latest check. It is empty until the leader's first check, and in stale reads served
+	// by a follower.
 	Decision  string    `json:",omitempty"`
 	DecidedAt time.Time `json:",omitzero"`
 }
@@ -93,9 +93,9 @@ func (s *Scale) Bounds() (lowest, highest int) {
 	return lowest, highest
 }
 
-// KeepCounts returns a copy of j in which each autoscaled task has the count that it has in the current job, or the
-// nearest count within its Bounds. This way, submitting or reverting a job doesn't undo the autoscaler's work. It
-// returns j itself if no count changes. The current job may be nil.
+// KeepCounts returns a copy of j in which each autoscaled task keeps its count from the current job, clamped to the
+// task's Bounds. This way, submitting or reverting a job doesn't undo the autoscaler's work. It returns j itself if no
+// count changes. The current job may be nil.
 func (j *Job) KeepCounts(current *Job) *Job {
 	kept := j
 	for i, t := range j.Tasks {
@@ -158,8 +158,8 @@ func (t *Task) validateScale(kind JobType) error {
 		return in("scale", err)
 	}
 	if t.Scale.Requests > 0 && !slices.ContainsFunc(t.Routes, func(r Route) bool { return r.Redirect == "" }) {
-		return in("scale", errorAt("requests", "requests requires a route to the task, because only edge nodes "+
-			"count requests: add a route block, or scale on cpu or memory"))
+		return in("scale", errorAt("requests", "scaling on requests requires a route, because requests are counted "+
+			"by the edge nodes. Add a route block, or scale on cpu or memory"))
 	}
 	if lowest, highest := t.Scale.Bounds(); t.Count < lowest || t.Count > highest {
 		return errorAt("count", "count must be between the scale block's min (%d) and max (%d), got %d", lowest,
@@ -177,11 +177,11 @@ func (s *Scale) validate() error {
 	case s.Requests < 0 || s.Requests > MaxRequestsTarget:
 		return outOfRange("requests", 1, MaxRequestsTarget, s.Requests)
 	case !s.HasTarget() && len(s.At) == 0:
-		return errorAt("", `scale requires a target, such as cpu = "60%%", or at blocks`)
+		return errorAt("", `scale requires a target (such as cpu = "60%%") or a schedule of "at" blocks`)
 	case len(s.At) == 0 && s.TimeZone != "":
-		return errorAt("time_zone", "time_zone has no effect without at blocks")
+		return errorAt("time_zone", `time_zone has no effect without "at" blocks`)
 	case len(s.At) == 1:
-		return errorAt("at", "an at block applies until another one is due: add a second at block that ends it")
+		return errorAt("at", `a schedule needs at least two "at" blocks, because each applies until the next is due`)
 	case len(s.At) > maxScaleSchedules:
 		return tooMany("at", "at blocks", maxScaleSchedules, len(s.At))
 	}
@@ -191,7 +191,7 @@ func (s *Scale) validate() error {
 	for _, at := range s.At {
 		_, err := cron.Parse(at.Cron)
 		if len(at.Cron) > maxKey || !printable(at.Cron) || strings.TrimSpace(at.Cron) == "" {
-			return errorAt("at", `invalid cron expression %.40q: use one such as "0 8 * * mon-fri"`, at.Cron)
+			return errorAt("at", `invalid cron expression %.40q: use a schedule such as "0 8 * * mon-fri"`, at.Cron)
 		}
 		if err = cmp.Or(err, s.checkLimits(at.Min, at.Max)); err != nil {
 			return in(fmt.Sprintf("at %q", at.Cron), err)

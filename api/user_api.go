@@ -174,3 +174,13 @@ type DryRuns interface {
 	// Stale.
 	Simulate(ctx context.Context, r SimulationRequest, q Query) (*Simulation, ReadMeta, error)
 }
+
+// WriteMeta is the metadata sent with every write request from a user.
+type WriteMeta struct {
+	// Audit describes the request for the audit log. It is set by the server and not sent over the network.
+	Audit *AuditEntry
+	// RequestID makes a write idempotent. A repeated request with the same ID and body returns the first result without
+	// writing again. Reusing an ID with a different body is a conflict. The ID is optional and limited to 64 bytes.
+	RequestID string
+	Who       string // the caller's name, recorded with the change; set by the server
+}

@@ -33,6 +33,29 @@ func CheckName(name string) error {
 	return nil
 }
 
+// CheckNamespace validates the name of a namespace.
+func CheckNamespace(namespace string) error { return checkName("namespace", namespace) }
+
+// CheckQualifiedName is like CheckName, but accepts a namespace prefix.
+func CheckQualifiedName(name string) error {
+	namespace, rest := SplitName(name)
+	if rest != name && (namespace == "" || rest == "" || strings.Contains(rest, ":")) {
+		return fmt.Errorf("must have the form name or namespace:name")
+	}
+	if err := CheckName(namespace); err != nil {
+		return fmt.Errorf("has an invalid namespace: it %w", err)
+	}
+	return CheckName(rest)
+}
+
+// CheckJobName validates the name of a job. Callers should prefix the error with the name.
+func CheckJobName(name string) error {
+	if ShortName(name) == "ns" {
+		return fmt.Errorf("is reserved for namespaces in DNS names: choose another name")
+	}
+	return CheckQualifiedName(name)
+}
+
 // CheckAgentName validates the name of a node or server, and returns CodeInvalid if it is not allowed. Machines choose
 // their own names, which appear in suggested commands that operators copy and paste. A name must therefore be a single
 // shell word that can't be mistaken for a flag. An empty name is allowed.

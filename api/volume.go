@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"cube/internal/stablesort"
@@ -81,26 +80,6 @@ func (n *Node) Volume(name string) *NodeVolume {
 	return &n.Volumes[i]
 }
 
-// LacksVolume returns a reason if the node does not have the volume or does not allow the job or the access
-// mode. It ignores whether the volume is in use.
-func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
-	switch v := n.Volume(r.Source); {
-	case slices.Contains(n.MovingVolumes, r.Source):
-		return NewReason(ReasonVolumeMoving, r.Source)
-	case v == nil:
-		return NewReason(ReasonVolumeMissing, r.Source)
-	case !v.Namespaces.Allows(j.Namespace()):
-		return NewReason(ReasonVolumeDenied, r.Source, j.Namespace())
-	case v.Made == nil && j.NoHostVolumes:
-		return NewReason(ReasonVolumeOnHost, r.Source)
-	case v.ReadOnly && !r.Reads():
-		return NewReason(ReasonVolumeReadOnly, r.Source)
-	case v.SingleWriter && r.Access == AccessMultiWriter:
-		return NewReason(ReasonVolumeOneWriter, r.Source)
-	}
-	return ""
-}
-
 func (t *Task) canonicalizeVolumes() {
 	stablesort.By(t.Volumes, func(a, b VolumeRequest) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range t.Volumes {
@@ -108,6 +87,3 @@ func (t *Task) canonicalizeVolumes() {
 		v.Source, v.Access = cmp.Or(v.Source, v.Name), cmp.Or(v.Access, AccessSingleWriter)
 	}
 }
-
-// VolumeKey converts a volume name to the NAME part of its CUBE_VOLUME_NAME variable.
-func VolumeKey(name string) string { return strings.ToUpper(strings.ReplaceAll(name, "-", "_")) }

@@ -53,7 +53,7 @@ func (c *Client) collectImages(ctx context.Context) {
 func (c *Client) imageDiskAlmostFull(ctx context.Context, store driver.ImageStore) bool {
 	usage, err := store.ImageDiskUsage(ctx)
 	if err != nil {
-		c.log.Debug("failed to measure the disk that holds the images", "error", err)
+		c.log.Debug("failed to get disk usage for the image file system", "error", err)
 	}
 	return err == nil && usage >= imageDiskThreshold
 }

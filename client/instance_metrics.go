@@ -18,19 +18,19 @@ const (
 	maxInstanceMetrics = 1000
 	// metricsLifetime is how long a measurement is reused, so that frequent scrapes can't overload the engine.
 	metricsLifetime = time.Second
-	// metricsTimeout limits the wait for the drivers. It is half of Prometheus' default scrape timeout.
+	// metricsTimeout is how long to wait for the drivers. It is half of Prometheus' default scrape timeout.
 	metricsTimeout = 5 * time.Second
 )
 
 // SlotName identifies a slot across the instances that fill it. For a job that was launched by a periodic or
-// parameterized job, Job is the parent's name. The zero value stands for all slots beyond the limit.
+// parameterized job, Job is the parent's name. The zero value represents all slots over the limit.
 type SlotName struct {
 	Job, Task string
 	Slot      uint32
 }
 
 // InstanceMetrics is the total for a slot's instances on this node, including their sidecars and hooks. CPU and
-// Restarts never decrease for as long as the slot has an instance on this node.
+// Restarts never decrease for as long as the slot has an instance on this node, unless the agent restarts.
 type InstanceMetrics struct {
 	SlotName
 	CPU      time.Duration
@@ -88,17 +88,17 @@ func (r *runner) meteredInstances() (out []meteredInstance) {
 	return out
 }
 
-// slotTotals turns the counters of individual containers into counters of slots. A plain sum would drop whenever a hook
-// or one of two instances ends. Prometheus would take that for a reset, and count the remainder a second time.
+// slotTotals aggregates per-container counters into per-slot counters. A plain sum would decrease whenever one of a
+// slot's hooks or instances exits. Prometheus would treat that as a counter reset and count the remaining value twice.
 type slotTotals struct {
 	mu       sync.Mutex // guards all fields, and is held during a measurement
 	at       time.Time
 	slots    []InstanceMetrics
-	cpu      map[driver.Key]time.Duration // the part of each container's CPU time that has been counted
-	restarts map[api.ID]uint32            // the restarts of each allocation that have been counted
+	cpu      map[driver.Key]time.Duration // CPU time already counted for each container
+	restarts map[api.ID]uint32            // restarts already counted for each allocation
 }
 
-// update adds what has happened since the previous call, and forgets the slots that have no instance.
+// update adds the usage and restarts since the previous call, and removes slots that no longer have an instance.
 func (t *slotTotals) update(instances []meteredInstance, usage map[driver.Key]driver.Usage) {
 	previous := map[SlotName]InstanceMetrics{}
 	for _, m := range t.slots {

@@ -28,8 +28,8 @@ type logShipping struct {
 }
 
 // SetLogShipping replaces the receiver of the instances' logs. Lines that have not been delivered yet go to the new
-// receiver. A nil target stops shipping, which can take two seconds. SetLogShipping is safe for concurrent use, and may
-// be called before or after Run.
+// receiver. A nil target stops shipping, which can take up to two seconds. SetLogShipping is safe for concurrent use,
+// and may be called before or after Run.
 func (c *Client) SetLogShipping(target *logship.Target) {
 	c.shipping.mu.Lock()
 	defer c.shipping.mu.Unlock()
@@ -92,8 +92,8 @@ func (r *runner) shipLogs(a *allocation) {
 	}
 }
 
-// startedRuns returns the number of the first run that may still have to start, or 0 if that is not known yet. See
-// driver.Key.Run.
+// startedRuns returns an exclusive upper bound on the run numbers that have started, or 0 if the bound is not known
+// yet. See driver.Key.Run.
 func (a *allocation) startedRuns() uint64 {
 	switch {
 	case a.Stage == stageUnknown:

@@ -212,3 +212,10 @@ func (c *Client) fingerprintMachine() error {
 	c.total = total
 	return nil
 }
+
+// available returns the part of the machine's resources that instances can use.
+func (s NodeSettings) available(total api.Resources) api.Resources {
+	r := total.Sub(s.Reserved)
+	r.CPU, r.Memory, r.Disk = max(0, r.CPU), max(0, r.Memory), max(0, r.Disk)
+	return r
+}

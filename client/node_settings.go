@@ -10,8 +10,9 @@ type NodeSettings struct {
 }
 
 // SetNodeSettings replaces the node's settings. In the background, the client then detects its devices and volumes, and
-// registers again if anything has changed. Running instances are not stopped, but they must pass the new access lists
-// the next time they start. It is safe for concurrent use. The caller must not modify s afterward.
+// registers again if anything has changed. Running instances are not stopped, but they are checked against the new
+// access lists the next time they start. SetNodeSettings is safe for concurrent use. The caller must not modify s
+// afterward.
 func (c *Client) SetNodeSettings(s NodeSettings) {
 	c.mu.Lock()
 	c.cfg.Meta = s.Meta
@@ -28,11 +29,4 @@ func (c *Client) nodeSettings() NodeSettings {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return NodeSettings{Meta: c.cfg.Meta, Reserved: c.cfg.Reserved, Access: c.cfg.Access}
-}
-
-// available returns the part of the machine's resources that instances can use.
-func (s NodeSettings) available(total api.Resources) api.Resources {
-	r := total.Sub(s.Reserved)
-	r.CPU, r.Memory, r.Disk = max(0, r.CPU), max(0, r.Memory), max(0, r.Disk)
-	return r
 }

@@ -15,8 +15,8 @@ const (
 	// minSample is the minimum sampling interval. The kernel's counters are too coarse for anything shorter. The first
 	// request for an instance's usage blocks for this long.
 	minSample = 200 * time.Millisecond
-	// maxSample is the maximum time between two samples. Older samples no longer reflect current usage. It is
-	// longer than the autoscaler's interval, so that the autoscaler gets averages instead of snapshots.
+	// maxSample is the maximum time between two samples. Older samples no longer reflect current usage. It is longer
+	// than the autoscaler's interval, so that the autoscaler gets averages instead of instantaneous values.
 	maxSample = 20 * time.Second
 	// maxSampling limits the number of concurrent stats requests to avoid overloading the container engine.
 	maxSampling = 8

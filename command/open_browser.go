@@ -26,6 +26,15 @@ func (m *Meta) hasDisplay() bool {
 		m.Getenv("DISPLAY") != "" || m.Getenv("WAYLAND_DISPLAY") != ""
 }
 
+func remoteBrowserHint(address, uiURL string) string {
+	if uiURL != "" {
+		return "No browser available. Open " + uiURL + " on your own computer, and enter the code after #code="
+	}
+	forward := strings.TrimPrefix(address, "127.0.0.1:") + ":" + address
+	return "No browser available. On your own computer, run 'ssh -N -L " + forward + " THIS-MACHINE' and open " +
+		"the link. If it has expired by then, get a new code with 'cube ui -code'"
+}
+
 // openBrowser opens a link that contains a secret. On Linux and macOS, any user can read a process's arguments, so the
 // link must not be passed on the command line.
 func openBrowser(ctx context.Context, link string) error {

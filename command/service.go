@@ -18,7 +18,7 @@ func newService(m *Meta) *command {
 	unchecked := uncheckedTasks{}
 	return &command{
 		meta: m, name: "service", args: "[name]", max: 1, namespaced: true, predict: predictJobs,
-		synopsis: "Show task names and which instances get traffic",
+		synopsis: "List DNS names and endpoints for tasks",
 		description: `
 Lists the DNS names that tasks use to reach each other. Every task with a port has a DNS name.
 

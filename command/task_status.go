@@ -170,7 +170,7 @@ func printJob(s *session, f format, status *api.JobStatus, used usage) {
 
 func printAutoscaling(s *session, f format, tasks []api.AutoscaleStatus) {
 	for _, t := range tasks {
-		s.section("Autoscaling of " + printable(t.Task))
+		s.section("Autoscaling for " + printable(t.Task))
 		var b block
 		b.add("Policy", "%s", t.Policy)
 		if t.Decision != "" {

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/url"
 	"os/signal"
-	"strings"
 	"syscall"
 
 	"cube/api"
@@ -143,15 +142,6 @@ func (s *session) showLink(ctx context.Context, o uiOptions, address, page strin
 			fmt.Fprintf(s.Stderr, "Could not open a browser (%s). Open the link yourself\n", printable(err.Error()))
 		}
 	}
-}
-
-func remoteBrowserHint(address, uiURL string) string {
-	if uiURL != "" {
-		return "No browser available. Open " + uiURL + " on your own computer, and enter the code after #code="
-	}
-	forward := strings.TrimPrefix(address, "127.0.0.1:") + ":" + address
-	return "No browser available. On your own computer, run 'ssh -N -L " + forward + " THIS-MACHINE' and open " +
-		"the link. If it has expired by then, get a new code with 'cube ui -code'"
 }
 
 // printCode prints a code for the sign-in page. Only the code goes to standard output.

@@ -17,7 +17,7 @@ const maxBackupError = 512
 // processed yet. It is always empty if there are no receivers.
 //
 // Snapshots share both slices with the state. Cursors is replaced on every change, and Pending is only appended to or
-// cut from the front.
+// trimmed from the front.
 type notificationQueue struct {
 	Last    uint64              // Seq of the latest notification
 	Cursors []NotifyCursor      `json:",omitempty"`

@@ -4,7 +4,8 @@ import "cube/api"
 
 // readScale reads the scale block. The task's count defaults to the minimum.
 func (p *parser) readScale(b *body, t *api.Task) {
-	for _, key := range []string{"cpu", "memory"} { // The scale block has these keys too, but is rarely what was meant.
+	// The scale block also has cpu and memory keys, but a user who sets them on the task usually means resources.
+	for _, key := range []string{"cpu", "memory"} {
 		b.hints[key] = "; it belongs in resources { ... }"
 	}
 	b.singleBlock("scale", func(r *body) {

@@ -25,25 +25,3 @@ func (c *reconciler) stopSurplus(r *request) {
 		}
 	}
 }
-
-// stopDisconnected stops a disconnected instance once it should no longer be kept. If both instances in a slot are
-// disconnected, one of them is stopped.
-func (c *reconciler) stopDisconnected(r *request, h, successor *api.AllocationRow) {
-	node := c.view.nodes[h.NodeOrdinal]
-	due := lostAt(node.Disconnection, r.task.Disconnect)
-	switch {
-	case h.Version != c.job.Version:
-		c.stop(h, api.JoinReasons(c.whyReplaced(), api.NewReason(api.ReasonNodeDisconnected, node.Name)))
-	case c.evicting(h) != nil:
-		c.stop(h, node.Drain.Reason(node.Name))
-	case due.UnixNano() <= c.options.Now:
-		c.stop(h, api.NewReason(api.ReasonLostAfter, node.Name, r.task.Disconnect.LostAfter))
-	case successor == nil || !successor.Disconnected:
-		c.wake(due)
-	case c.down(h) && preferred(r.task.Disconnect.Reconcile, c.contender(h), c.contender(successor)) == keepReplacement:
-		c.stop(h, api.NewReason(api.ReasonBothDisconnected))
-	default:
-		c.wake(due)
-		c.stop(successor, api.NewReason(api.ReasonBothDisconnected))
-	}
-}

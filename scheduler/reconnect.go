@@ -1,8 +1,6 @@
 package scheduler
 
 import (
-	"time"
-
 	"cube/api"
 )
 
@@ -94,11 +92,6 @@ func keepIf(original bool) choice {
 func placedForDisconnection(disconnection *api.Disconnection, placed int64) bool {
 	return disconnection != nil && placed >= disconnection.Since.UnixNano() &&
 		(disconnection.Until.IsZero() || placed <= disconnection.Until.UnixNano())
-}
-
-// lostAt returns the time at which instances on a disconnected node are considered lost.
-func lostAt(disconnection *api.Disconnection, d api.Disconnect) time.Time {
-	return disconnection.Since.Add(d.LostAfter)
 }
 
 // contender extracts the instance properties needed by chooseOne.

@@ -79,7 +79,7 @@ func (c *reconciler) stopEarly(r *request, rows []*api.AllocationRow) {
 // excluded.
 func (c *reconciler) optionalHolders(r *request) (holders map[int][]*api.AllocationRow) {
 	d := c.state.Deployment(c.job.Name)
-	var replaced map[api.ID]bool // by this plan
+	var replaced map[api.ID]bool // allocations that this plan replaces
 	for i := range c.result.Placements {
 		if p := &c.result.Placements[i]; p.Beside && p.Version == c.job.Version {
 			set(&replaced, p.Replaces, true)

@@ -42,7 +42,7 @@ func navigation() []group {
 			{"upgrade", "Upgrade Cube", "Upgrade or downgrade Cube without downtime."},
 			{"ui", "Web UI", "View and manage the cluster in a browser."},
 			{"nodes", "Nodes", "Drain, replace and remove machines."},
-			{"autoscaling", "Autoscaling", "Follow the load or a schedule, and set quiet hours."},
+			{"autoscaling", "Autoscaling", "Scale tasks by load or on a schedule, and set quiet hours."},
 			{"capacity", "Capacity", "See what fits, and simulate a failure."},
 			{"namespaces", "Namespaces", "Share a cluster between teams."},
 		}},

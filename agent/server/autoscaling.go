@@ -9,13 +9,11 @@ import (
 
 	"cube/agent/server/loops"
 	"cube/api"
-	"cube/api/wording"
 	"cube/fsm"
-	"cube/scheduler"
-	"cube/scheduler/whatif"
 )
 
-// measureInstances asks the nodes for the usage of the given instances. Unlike Usage, it has no limit on their number.
+// measureInstances asks the nodes for the usage of the given instances. Unlike Usage, it doesn't limit the number of
+// instances.
 func (s *Server) measureInstances(ctx context.Context, snapshot *fsm.Snapshot,
 	rows []api.AllocationRow) []api.InstanceUsage {
 	req := newUsageRequest(snapshot.Text())
@@ -64,36 +62,4 @@ func (s *Server) checkAutoscaledCount(name string, r api.ScaleRequest) error {
 		}
 	}
 	return nil
-}
-
-// warnAboutMaximums adds a warning to the forecast for each task that would not fit if all autoscaled tasks in the
-// submission were at their maximum.
-func warnAboutMaximums(f *api.Forecast, snapshot *fsm.Snapshot, jobs []*api.Job, o scheduler.Options) {
-	largest := make([]*api.Job, len(jobs))
-	autoscaled := false
-	for i, j := range jobs {
-		largest[i] = new(*j)
-		largest[i].Tasks = slices.Clone(j.Tasks)
-		for k, t := range j.Tasks {
-			if t.Scale != nil {
-				fixed := *t
-				_, fixed.Count = t.Scale.Bounds()
-				fixed.Scale = nil
-				largest[i].Tasks[k] = &fixed
-				autoscaled = true
-			}
-		}
-	}
-	if !autoscaled || !f.Changes() {
-		return
-	}
-	for i, job := range whatif.Plan(snapshot, largest, o).Jobs {
-		for _, atMax := range job.Tasks {
-			k := slices.IndexFunc(f.Jobs[i].Tasks, func(t api.TaskForecast) bool { return t.Task == atMax.Task })
-			if warning := wording.MaximumWarning(&atMax); warning != "" && k >= 0 &&
-				f.Jobs[i].Tasks[k].Wanted < atMax.Wanted {
-				f.Jobs[i].Tasks[k].Obstacles = append(f.Jobs[i].Tasks[k].Obstacles, warning)
-			}
-		}
-	}
 }

@@ -8,18 +8,18 @@ import (
 	"cube/agent/server/backup"
 )
 
-// backupSet is the leader's backup loops for one version of the configuration.
+// backupSet holds the leader's backup loops for one version of the configuration.
 type backupSet struct {
 	ctx     context.Context // canceled when the set is replaced or leadership is lost
 	cancel  context.CancelFunc
-	changed <-chan struct{} // closed when the configuration is outdated
+	changed <-chan struct{} // closed when the configuration changes
 	targets []backup.Target
 	loops   []*backup.Loop // one for each target
 	since   time.Time
 }
 
 // SetBackups replaces the backup blocks. On the leader, it cancels backups that are in progress. The new loops read the
-// time of the last backup from their stores, like those of a new leader. It is safe for concurrent use.
+// time of the last backup from their stores, as they do after a leader election. SetBackups is safe for concurrent use.
 func (s *Server) SetBackups(targets []backup.Target) {
 	s.reloadedBackups.Store(&targets)
 	s.backupsChanged.Notify()

@@ -50,7 +50,7 @@ func (s *Server) addFindings(ctx context.Context, out *api.ClusterStatus, snapsh
 	return err
 }
 
-// checkNodeLoss returns a result that is shared and must not be modified.
+// checkNodeLoss runs the node-loss check or returns a cached result. The result is shared and must not be modified.
 func (s *Server) checkNodeLoss(ctx context.Context, snapshot *fsm.Snapshot, mayLag bool,
 	o scheduler.Options) (*api.NodeLossCheck, error) {
 	return s.status.nodeLoss.getWithoutDelay(ctx, snapshot.Index(), mayLag,
@@ -102,7 +102,7 @@ func (s *Server) routeProblems(snapshot *fsm.Snapshot) (found []ownedProblem) {
 	return found
 }
 
-// keepWorstProblems sorts the problems of a status and truncates the list.
+// keepWorstProblems sorts c.Problems by severity and truncates the list to api.MaxProblems.
 func keepWorstProblems(c *api.ClusterStatus) {
 	severities := []api.Severity{api.SeverityError, api.SeverityWarning}
 	kinds := []api.ProblemKind{api.ProblemServer, api.ProblemJob, api.ProblemNode, api.ProblemRoute}
@@ -112,4 +112,12 @@ func keepWorstProblems(c *api.ClusterStatus) {
 	})
 	c.MoreProblems = max(0, len(c.Problems)-api.MaxProblems)
 	c.Problems = append([]api.Problem{}, c.Problems[:len(c.Problems)-c.MoreProblems]...)
+}
+
+// addNotifyProblems adds failing webhooks and trace collectors to the cluster status. They belong to the operator's
+// infrastructure, so they are hidden unless the caller can read all namespaces.
+func (s *Server) addNotifyProblems(ctx context.Context, out *api.ClusterStatus) {
+	if l := s.leadership.Load(); l != nil && api.PermissionsFrom(ctx).SeesAll() {
+		out.Problems = append(out.Problems, l.notifier.Problems()...)
+	}
 }

@@ -9,10 +9,11 @@ import (
 )
 
 // checkImagesWithout returns an error if removing a server could remove the last copy of a blob. It must be called on
-// the leader. The leader stays in the cluster, so it is enough that it has every blob that the other server has. It
-// copies missing blobs in the background, so a later attempt succeeds.
+// the leader. The leader stays in the cluster, so the removal is safe if the leader has all of the other server's
+// blobs. The leader fetches missing blobs in the background, so a later attempt will succeed.
 //
-// A failed server can always be removed, and so can a server that lacks the same blobs, for example after a restore.
+// A failed server can always be removed, and so can a server that is missing the same blobs as the leader, for example
+// after a restore.
 func (s *Server) checkImagesWithout(ctx context.Context, id raft.ServerID) error {
 	if m, known := s.roster.Server(string(id)); !known || m.Status != api.MemberAlive {
 		return nil

@@ -47,7 +47,8 @@ func (s *Server) parseSubmission(ctx context.Context, sub api.Submission) ([]*ap
 	return file.Jobs, nil
 }
 
-// errorInFile prefixes an error with its position in the job's task file, or with its path if there is no file.
+// errorInFile prefixes a field error with the field's position in the task file. If the position is unknown, it uses
+// the job name and the field's path instead.
 func errorInFile(code api.Code, j *api.Job, field *api.FieldError) error {
 	at := jobspec.Locate(j, field)
 	if at == nil {

@@ -114,7 +114,7 @@ func (s *Server) lead(ctx context.Context) error {
 		g.Go(func() error { return loop.Run(ctx) })
 	}
 	s.leadership.Store(l)
-	g.Go(func() error { return s.runBackups(l) }) // Backups verify the leadership, so it must be stored first.
+	g.Go(func() error { return s.runBackups(l) }) // Backups check s.leadership, so it must be set first.
 	s.leader.changed.Notify()
 	s.logger.Info("this server is the leader", "cluster", s.machine.Snapshot().ClusterID(), "index",
 		s.machine.Snapshot().Index())

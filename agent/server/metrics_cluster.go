@@ -13,16 +13,16 @@ const nodeLossMetricAge = time.Minute
 // ClusterMetrics describes the whole cluster rather than one server.
 type ClusterMetrics struct {
 	Nodes    map[api.NodeState]int
-	Capacity map[string]api.Fill // of the ready nodes, by datacenter
+	Capacity map[string]api.Fill // keyed by datacenter; only includes ready nodes
 	// NodeLossTolerated is one of the values of api.NodeLossCheck.Tolerated.
 	NodeLossTolerated string
 	Jobs              []*JobMetrics // shared; must not be modified
-	SummedJobs        int           // number of jobs in the last entry of Jobs, if that entry has no name
+	SummedJobs        int           // number of jobs over the limit, which are summed in the last entry of Jobs
 }
 
 // ClusterMetrics returns nil unless this server is the leader, so that nothing is reported twice. The result only
-// includes jobs that the caller in ctx can see. In a large cluster, it may lag behind the state. The only error is that
-// of ctx.
+// includes jobs that the caller in ctx can see. In a large cluster, the result may be slightly stale. ClusterMetrics
+// only fails if ctx is done.
 func (s *Server) ClusterMetrics(ctx context.Context) (*ClusterMetrics, error) {
 	l := s.leadership.Load()
 	if l == nil {

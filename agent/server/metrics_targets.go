@@ -15,9 +15,9 @@ type MetricsTarget struct {
 	Datacenter string // only set for nodes
 }
 
-// MetricsTargets lists the servers, and then the nodes. It includes those that are down, so that Prometheus reports
-// them, but not the nodes that a reinstalled machine has replaced. The list comes from this server's copy of the state,
-// so it is also available without a leader.
+// MetricsTargets lists the servers, and then the nodes. It includes targets that are down, so that Prometheus reports
+// them. It omits nodes that were replaced when their machine was reinstalled. The list comes from this server's copy of
+// the state, so it is also available without a leader.
 func (s *Server) MetricsTargets() (out []MetricsTarget) {
 	// Two targets with the same labels would write to the same series.
 	add := func(t MetricsTarget, nameTaken bool) {

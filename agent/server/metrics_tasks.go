@@ -17,7 +17,7 @@ const (
 
 // JobMetrics counts the instances of a job, including those of the jobs that it has launched.
 type JobMetrics struct {
-	Name  string // "" for the sum of the jobs beyond the limit
+	Name  string // "" for the entry that aggregates all jobs over the limit
 	Type  api.JobType
 	Tasks []TaskMetrics
 
@@ -62,7 +62,7 @@ func jobMetrics(s *fsm.Snapshot) (out []*JobMetrics) {
 	return out
 }
 
-// taskMetrics uses the job's counters if they determine the result, which they do for most jobs.
+// taskMetrics counts the instances of each task. For most jobs, it can use the job's summary instead of scanning them.
 func taskMetrics(s *fsm.Snapshot, j *api.Job) []TaskMetrics {
 	out := make([]TaskMetrics, len(j.Tasks))
 	for i, t := range j.Tasks {
@@ -129,7 +129,7 @@ func countSlots(s *fsm.Snapshot, j *api.Job, out []TaskMetrics) {
 	}
 }
 
-// limitJobs returns the jobs that p can see. Those beyond the limits are summed in a last entry without a name.
+// limitJobs returns the jobs that p can see. Jobs over the limits are aggregated into a final, unnamed entry.
 func limitJobs(p *api.Permissions, jobs []*JobMetrics) (out []*JobMetrics, summed int) {
 	var other JobMetrics
 	tasks := 0

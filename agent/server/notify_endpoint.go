@@ -41,11 +41,3 @@ func (s *Server) notifyBackupFailure(failure api.BackupError) {
 	// This write only fails if leadership is lost. The next leader tries the backup again and reports its own failure.
 	_ = s.loopState("backup").Apply(&fsm.RecordBackupFailure{BackupError: failure})
 }
-
-// addNotifyProblems adds failing webhooks and trace collectors to a status. They belong to the operator's
-// infrastructure, so they are hidden unless the caller can read all namespaces.
-func (s *Server) addNotifyProblems(ctx context.Context, out *api.ClusterStatus) {
-	if l := s.leadership.Load(); l != nil && api.PermissionsFrom(ctx).SeesAll() {
-		out.Problems = append(out.Problems, l.notifier.Problems()...)
-	}
-}

@@ -12,7 +12,7 @@ import (
 func CheckQuietHours(text string) error { return new(loops.QuietHours).Set(text) }
 
 // SetQuietHours replaces the quiet hours, such as "mon-fri 08:00-20:00 Europe/Berlin", and takes effect immediately. An
-// empty text turns them off. If the text is invalid, it returns an error and changes nothing.
+// empty string disables them. If the text is invalid, it returns an error and changes nothing.
 func (s *Server) SetQuietHours(text string) error { return s.quietHours.Set(text) }
 
 // rebalanceStatus reports the latest rebalance, and whether automatic rebalancing is waiting for quiet hours to end.

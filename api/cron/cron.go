@@ -205,7 +205,7 @@ func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
 
 // Last returns the schedule's latest occurrence at or before the given time, evaluated in the given time zone.
 func (s *Schedule) Last(now time.Time, zone *time.Location) time.Time {
-	// Search for the shortest look-back that contains an occurrence. Occurrences are at least a minute apart.
+	// Find the shortest lookback window that contains an occurrence. Occurrences are at least a minute apart.
 	back := func(minutes int) time.Time { return now.Add(-time.Duration(minutes) * time.Minute) }
 	minutes := sort.Search(maxSearchDays*minutesPerDay, func(n int) bool { return !s.Next(back(n), zone).After(now) })
 	return s.Next(back(minutes), zone)

@@ -12,7 +12,7 @@ const minutesPerDay = 24 * 60
 // Window is a period that repeats every week. It is immutable and safe for concurrent use.
 type Window struct {
 	weekdays   uint64 // the days on which the period starts
-	start, end int    // in minutes since the midnight before the start
+	start, end int    // in minutes since midnight on the start day
 	zone       *time.Location
 }
 
@@ -87,8 +87,8 @@ func parseHours(text string) (start, end int, err error) {
 	return start, end, nil
 }
 
-// End returns the end of the period that contains now, in the window's time zone. Periods without a gap between them
-// count as one. End returns the zero time if now is outside of the window, or if w is nil.
+// End returns the end of the period that contains now, in the window's time zone. Back-to-back periods are merged. End
+// returns the zero time if now is outside of the window, or if w is nil.
 func (w *Window) End(now time.Time) (end time.Time) {
 	if w == nil {
 		return end

@@ -91,7 +91,7 @@ func checkVersions(f *Facts, found *findings) {
 
 func checkGossip(f *Facts, found *findings) {
 	blocked := warning("Agent is not reachable via gossip",
-		"The agent is connected to the servers, but without gossip, Cube can't tell reliably whether it has failed.",
+		"The agent is connected to the servers, but Cube needs gossip to detect agent failures reliably.",
 		"Allow TCP and UDP port 5557 between all agents, in both directions.")
 	if self := f.self(); self == nil || self.Facts.Uptime < gossipSettleTime {
 		return

@@ -6,15 +6,15 @@ import (
 	"cube/api"
 )
 
-// recentLogLoss is how long lost logs are reported. A day covers a daily run of the doctor.
+// recentLogLoss is how long lost logs are reported. It is long enough for a daily doctor run to catch every loss.
 const recentLogLoss = 24 * time.Hour
 
 func checkLogShipping(f *Facts, found *findings) {
 	failing := warning("Logs are not being shipped",
 		"Nodes keep only recent logs, so lines will be lost if this continues.",
-		"Check the receiver, and the logs block in the node's configuration.")
+		"Check the receiver and the logs block in the node's configuration.")
 	lost := warning("Some logs were not shipped",
-		"The receiver rejected them, or they were deleted before it could accept them.",
+		"The lines were rejected by the receiver, or were deleted before they could be sent.",
 		`Search the agent's log for "some logs were not shipped", and check the receiver's limits.`)
 	for _, m := range responding(f.Nodes) {
 		s := m.Facts.LogShipping

@@ -6,6 +6,9 @@ import (
 	"cube/api"
 )
 
+// MaxInstances limits the number of instances that are read at the same time, since each needs its own connection.
+const MaxInstances = 256
+
 // selectAllocs returns the allocations whose logs should be shown. Unless an instance was requested, it skips
 // terminal allocations whose slots have been removed from the job.
 func (r *Reader) selectAllocs(status *api.JobStatus) []*api.Allocation {

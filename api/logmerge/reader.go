@@ -14,9 +14,6 @@ import (
 	"cube/internal/signal"
 )
 
-// MaxInstances limits the number of instances that are read at the same time, since each needs its own connection.
-const MaxInstances = 256
-
 // ErrIncomplete means that the logs of some instances could not be read. A notice was sent for each affected instance.
 var ErrIncomplete = errors.New("the logs of some instances could not be read")
 

@@ -8,7 +8,7 @@ import (
 	"net/http"
 )
 
-// ReloadResult is the response of RouteReload. The lists contain configuration keys such as client.meta.
+// ReloadResult is the response body for RouteReload. The lists contain configuration keys such as client.meta.
 type ReloadResult struct {
 	Agent        string   // the agent's name
 	Reloaded     []string // keys that have changed since the last reload and are now in effect

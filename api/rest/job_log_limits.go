@@ -22,6 +22,10 @@ const (
 	jobReadPausePerInstance = 100 * time.Microsecond
 )
 
+// maxJobLogLine is the number of bytes to keep from each line. The server buffers a line for each instance, so this
+// limit is much lower than the 16 MiB allowed for a single instance's log.
+const maxJobLogLine = 16 << 10
+
 // limitedLogSource limits the load that a request for a job's logs puts on the server.
 type limitedLogSource struct {
 	logmerge.Source

@@ -13,10 +13,6 @@ import (
 	"cube/api/logmerge"
 )
 
-// maxJobLogLine is the number of bytes to keep from each line. The server buffers a line for each instance, so this
-// limit is much lower than the 16 MiB allowed for a single instance's log.
-const maxJobLogLine = 16 << 10
-
 // JobLogLine is a line in a job's merged logs. It holds a line of output, a notice, or an error that ends the stream.
 type JobLogLine struct {
 	Time     string              `json:",omitempty"` // fixed width, so timestamps can be compared as strings

@@ -19,7 +19,7 @@ const (
 	mediaBinary = "application/octet-stream"
 )
 
-// openAPIRoutes serves the OpenAPI document. Few clusters ever ask for it, so it is built on the first request.
+// openAPIRoutes serves the OpenAPI document. The document is rarely needed, so it is built on the first request.
 func (h *handler) openAPIRoutes(r *router) {
 	document := sync.OnceValues(func() ([]byte, error) { return encodeJSON(openAPIDocument()) })
 	r.handle(routeOpenAPI, func(w http.ResponseWriter, _ *http.Request) {

@@ -2,15 +2,15 @@ package rest
 
 import "cube/api"
 
-// operation holds what the OpenAPI document needs in addition to a Route.
+// operation holds a Route and its OpenAPI metadata.
 type operation struct {
 	route Route
-	// signature is the function behind the route, and is never called. Its first result is the response. Its last
-	// argument, apart from api.WriteMeta and api.Query, is the JSON body.
+	// signature is the function that implements the route. It is only used for reflection. Its first result is the
+	// response. Its last argument, apart from api.WriteMeta and api.Query, is the JSON body.
 	signature any
 	summary   string
 	body      bodyKind
-	query     string // parameters as NAME or NAME:TYPE; those of blocking queries are added automatically
+	query     string // parameters as NAME or NAME:TYPE; blocking query parameters are added automatically
 	media     string // media type of the response; defaults to JSON
 	upgrades  bool   // the route switches to another protocol
 }
@@ -24,10 +24,10 @@ const (
 	rawBody
 )
 
-// returns is the signature of a route that doesn't correspond to a method of api.Cluster.
+// returns provides a signature for a route that doesn't correspond to a method of api.Cluster.
 func returns[T any]() (response T) { return response }
 
-// operations has a row for every route.
+// operations returns an entry for every route.
 func operations() []operation {
 	const (
 		paging    = "limit:integer offset:integer"
@@ -181,10 +181,10 @@ func operations() []operation {
 		{route: routeWaiting, signature: api.Cluster.WaitingMachines,
 			summary: "List machines that are waiting to join"},
 		{route: routeAccept, signature: api.Cluster.AcceptMachine, summary: "Accept a machine", body: requiredBody},
-		{route: routeInvite, signature: api.Cluster.InviteMachines, summary: "Create an invitation for machines",
+		{route: routeInvite, signature: api.Cluster.InviteMachines, summary: "Create a machine invitation",
 			body: optionalBody},
 		{route: routeUninvite, signature: api.Cluster.RevokeNodeInvitation,
-			summary: "Revoke an invitation for machines"},
+			summary: "Revoke a machine invitation"},
 		{route: routeRotateRoot, signature: api.Cluster.RotateRoot, summary: "Replace the root certificate"},
 		{route: routeRecoveryKey, signature: api.Cluster.RecoveryKey, summary: "Get the recovery key"},
 		{route: routeWhoAmI, signature: api.Cluster.WhoAmI, summary: "Get your name and grants"},

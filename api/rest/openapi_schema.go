@@ -16,7 +16,7 @@ type object = map[string]any
 // required. Unknown fields are allowed, because later releases can add fields.
 type schemas map[string]object
 
-// of returns the schema for the way that encoding/json encodes t.
+// of returns the schema for t, as encoded by encoding/json.
 func (s schemas) of(t reflect.Type) object {
 	switch kind := t.Kind(); {
 	case kind == reflect.Pointer:
@@ -55,7 +55,7 @@ func scalarSchema(v reflect.Value) object {
 	return object{} // An interface can hold any value.
 }
 
-// reference adds a struct to s and returns a reference to it. Structs without a plain name are returned inline.
+// reference adds a struct to s and returns a reference to it. Anonymous and generic structs are returned inline.
 func (s schemas) reference(t reflect.Type) object {
 	name := t.Name()
 	if name == "" || strings.Contains(name, "[") {

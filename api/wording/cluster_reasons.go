@@ -27,7 +27,7 @@ var clusterTexts = map[api.ReasonCode]string{
 	api.ReasonCountKept:      "kept the count at {1}: {2}",
 	api.ReasonCountChanged:   "scaled from {1} to {2}: {3}",
 	api.ReasonScaleScheduled: `scheduled at "{1}"`,
-	api.ReasonUsageMissing:   "the usage of some instances is unknown",
+	api.ReasonUsageMissing:   "usage data is missing for some instances",
 	api.ReasonWarmingUp:      "no instance has been running for {1} yet",
 
 	api.ReasonRequestsMissing: "waiting for request counts from the edge nodes",

@@ -34,7 +34,7 @@ func Notification(n *api.Notification, name func(id string) string) string {
 	return text
 }
 
-// NotifyLimitReached is added to the last message that a webhook's rate limit allows.
+// NotifyLimitReached returns the notice that is appended to the last message that a webhook's rate limit allows.
 func NotifyLimitReached(limit int, until time.Time) string {
 	return fmt.Sprintf("This webhook has reached its limit of %d messages an hour. Further events will be summarized "+
 		"at %s.", limit, until.UTC().Format("15:04 MST"))
@@ -58,7 +58,7 @@ func NotifySummary(suppressed map[api.NotifyEvent]int, dropped uint64) string {
 	return strings.Join(append(sentences, "For the current state, run 'cube cluster status'."), " ")
 }
 
-// NotifyTest is the text of a test message.
+// NotifyTest returns the text of a test message.
 func NotifyTest(webhook, server string) string {
 	return fmt.Sprintf("This is a test message for notify block %q, sent by Cube server %s.", webhook, server)
 }

@@ -56,7 +56,8 @@ type request struct {
 	Services []string `json:",omitempty"` // for methodRequests
 }
 
-// requestTotals is a struct so that it stays empty if a process doesn't know the method and responds with its status.
+// requestTotals wraps the map in a struct. A process that doesn't support the method responds with its status, which
+// then decodes as an empty result.
 type requestTotals struct {
 	ByService map[string]api.RequestTotal
 }

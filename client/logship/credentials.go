@@ -74,7 +74,7 @@ func readCertificate(path string) (*tls.Certificate, error) {
 
 // hideCredentials removes header values from a response, because some proxies quote the request in their errors.
 func hideCredentials(text string, credentials http.Header) string {
-	const minLength = 8 // Shorter words, such as "Bearer" or a tenant's number, are not secret.
+	const minLength = 8 // Shorter words, such as "Bearer" or a tenant ID, are not secret.
 	for _, values := range credentials {
 		for word := range strings.FieldsSeq(strings.Join(values, " ")) {
 			if len(word) >= minLength {

@@ -72,7 +72,7 @@ func (h *httpReceiver) send(ctx context.Context, lines []line) error {
 	request.Header.Set("User-Agent", "cube/"+version.Number)
 	response, err := h.client.Do(request)
 	if err != nil {
-		// The error quotes a malformed response, and ends up in the agent's log and the doctor's report.
+		// The error may quote a malformed response, and it ends up in the agent's log and the doctor report.
 		return errors.New(oneLine(hideCredentials(err.Error(), credentials)))
 	}
 	defer response.Body.Close()
@@ -83,7 +83,7 @@ func (h *httpReceiver) send(ctx context.Context, lines []line) error {
 }
 
 // outcome decides whether a batch was delivered, was rejected or must be sent again. Lines are only dropped if the
-// receiver objects to the lines themselves. A wrong password or path can be fixed, so those errors are retried.
+// receiver rejects their content. A wrong password or path can be fixed, so those errors are retried.
 func (h *httpReceiver) outcome(response *http.Response, body string, lines int) error {
 	code := response.StatusCode
 	if code/100 == 2 {

@@ -13,7 +13,7 @@ func otlpFormat() httpFormat {
 }
 
 // otlpRequest uses OpenTelemetry's semantic conventions where they exist. The slot and the instance ID are attributes
-// of each record, because receivers such as Loki index the attributes of resources.
+// of each record, because receivers such as Loki index resource attributes.
 func otlpRequest(lines []line) any {
 	var request otlp.LogsRequest
 	for _, group := range groupLines(lines, func(l Labels) Labels { return l }) {

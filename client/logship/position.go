@@ -20,7 +20,7 @@ const claimTimeout = time.Hour
 // position is a place in a source's log. It uses timestamps because offsets change when a log is rotated or archived.
 type position struct {
 	Run   uint64  // all earlier runs are complete
-	Marks [2]mark // the last line of stdout and of stderr, whose timestamps can be out of order with each other
+	Marks [2]mark // the last line of each stream; timestamps aren't ordered across stdout and stderr
 }
 
 // mark identifies a line within a stream.

@@ -100,10 +100,11 @@ func (r *reader) nextRuns() (before uint64, ok bool) {
 	return r.source.started, true
 }
 
-// read queues the new lines of all runs below the given number. It returns nil once the last of these runs has exited.
+// read queues the new lines of all runs numbered lower than before. It returns nil once the last of these runs has
+// exited.
 func (r *reader) read(ctx context.Context, before uint64) error {
 	r.streams = [2]streamState{}
-	// When resuming, assume that the log was rotated in the meantime until the last queued line turns up.
+	// When resuming, assume that lines were lost to log rotation until we find the last queued line.
 	r.gap = r.position.Marks != [2]mark{}
 	log, err := r.source.driver.Logs(ctx, r.source.allocation, api.LogRequest{Tail: -1, Follow: true, Records: true,
 		Part: r.source.part, Runs: &api.LogRuns{From: r.position.Run, Before: before, Resumed: true}})
@@ -181,7 +182,7 @@ func cutText(text string, limit int) (first, rest string) {
 // addLine queues a line, unless it was queued before the log was reopened.
 func (r *reader) addLine(ctx context.Context, s stream, text string) error {
 	state := &r.streams[s]
-	if state.at.IsZero() { // Without a timestamp, the line can't be recognized, so it may be sent twice.
+	if state.at.IsZero() { // Without a timestamp, the line can't be deduplicated, so it may be sent twice.
 		return r.enqueue(ctx, line{r.labels, s, time.Now(), text})
 	}
 	state.last = state.last.next(state.at.UnixNano())
@@ -191,7 +192,7 @@ func (r *reader) addLine(ctx context.Context, s stream, text string) error {
 		}
 		return nil
 	}
-	state.caughtUp = true // From here on, the clock may be set back without losing lines.
+	state.caughtUp = true // From now on, no lines are skipped, even if the clock jumps backward.
 	if err := r.reportGap(ctx, state.at); err != nil {
 		return err
 	}

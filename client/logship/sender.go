@@ -19,7 +19,7 @@ const (
 	sendTimeout   = 30 * time.Second // enough for a full batch at 300 kbit/s
 	stopTimeout   = 2 * time.Second  // A receiver that hangs must not delay an agent restart for long.
 	maxRetryDelay = 30 * time.Second
-	// saveInterval limits disk writes. After a crash, the lines of this interval are sent again.
+	// saveInterval limits disk writes. After a crash, the lines shipped since the last save are sent again.
 	saveInterval = 5 * time.Second
 )
 
@@ -144,7 +144,7 @@ func (s *sender) deliver(ctx context.Context, lines []line) bool {
 			return false
 		}
 		s.status.failed(s.log, s.current, err)
-		s.save() // The outage may last until the next crash.
+		s.save() // Save now in case the agent crashes during the outage.
 		wait := retryDelay(failures)
 		if t, ok := errors.AsType[*throttled](err); ok {
 			wait = max(wait, t.wait)

@@ -1,6 +1,6 @@
 // Package logship sends the output of a node's instances to Loki, a syslog server or an OTLP receiver.
 //
-// One goroutine for each container reads its log from the driver, and a single sender delivers the lines in batches.
+// Each container has a goroutine that reads its log from the driver, and a single sender delivers the lines in batches.
 // The drivers' log files are the only buffer. If the receiver is slow or down, the readers wait while the instances
 // keep writing. Output that is deleted before it has been read is counted as a gap.
 package logship
@@ -45,7 +45,7 @@ type source struct {
 	labels  *Labels
 	started uint64   // all runs below this number have started
 	queued  position // how far the last reader got
-	sent    position // how far the receiver has accepted the log
+	sent    position // the last position that the receiver accepted
 }
 
 // Shipper ships the logs of one node. Every line is delivered at least once, and the lines of a container are
@@ -65,8 +65,8 @@ type Shipper struct {
 	file    positionFile
 }
 
-// Start starts a shipper that saves its positions in the given file, or nowhere if the path is empty. If the file is
-// missing or damaged, all logs are sent from the beginning. The caller must call Stop.
+// Start starts a shipper that saves its positions in the given file. If the path is empty, positions are not saved. If
+// the file is missing or damaged, all logs are sent from the beginning. The caller must call Stop.
 func Start(target *Target, positionPath string, log hclog.Logger) *Shipper {
 	s := &Shipper{log: log, queue: make(chan entry, queueLength), sources: map[api.ID]map[string]*source{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -78,7 +78,8 @@ func Start(target *Target, positionPath string, log hclog.Logger) *Shipper {
 	return s
 }
 
-// Stop sends the current batch, saves the positions and waits for all goroutines. It gives the receiver two seconds.
+// Stop sends the current batch, saves the positions and waits for all goroutines. It waits up to two seconds for the
+// receiver.
 func (s *Shipper) Stop() {
 	s.mu.Lock()
 	s.cancel() // Holding the lock prevents Track from starting a reader during the wait below.

@@ -85,7 +85,8 @@ func (s *status) addRejection(r *rejection) {
 	s.lastLoss = time.Now()
 }
 
-// logLoss logs the loss since the previous report, once it has been known for the given time.
+// logLoss logs a warning about any output lost since the previous report, once delay has passed since the loss was
+// detected.
 func (s *status) logLoss(log hclog.Logger, delay time.Duration) {
 	if lost, reason := s.takeLoss(delay); lost != (loss{}) {
 		fields := []any{"gaps", lost.gaps, "rejected_lines", lost.rejectedLines}

@@ -19,8 +19,9 @@ const (
 	// syslogElement names the structured data. Cube has no enterprise number, so it uses the one that RFC 5612 reserves
 	// for examples.
 	syslogElement = "cube@32473"
-	// syslogRefusalWait is how long to watch a new connection before trusting it. A TLS 1.3 server rejects a client
-	// certificate only after the handshake, and a load balancer accepts connections even if it has no backend.
+	// syslogRefusalWait is how long to wait for the server to close a new connection before we use it. A TLS 1.3 server
+	// rejects a client certificate only after the handshake, and a load balancer accepts connections even if it has no
+	// backend.
 	syslogRefusalWait = 500 * time.Millisecond
 )
 
@@ -37,7 +38,7 @@ type syslogReceiver struct {
 
 func (s *syslogReceiver) send(ctx context.Context, lines []line) error {
 	select {
-	case <-s.closed: // The first write to a connection that the server has closed would succeed and be lost.
+	case <-s.closed: // The first write to a connection that the server has closed would succeed but lose its data.
 		s.close()
 	default:
 	}

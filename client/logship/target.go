@@ -59,7 +59,7 @@ func NewTarget(to, credentialsFile string, roots *x509.CertPool) (*Target, error
 	case "syslog+tls", "syslog+tcp":
 		t.newReceiver, err = syslogTarget(u, credentialsFile, tlsConfig)
 	default:
-		err = fmt.Errorf("to must start with loki+https://, loki+http://, otlp+https://, otlp+http://, "+
+		err = fmt.Errorf(`the "to" address must start with loki+https://, loki+http://, otlp+https://, otlp+http://, `+
 			"syslog+tls:// or syslog+tcp://, got %.40q", u.Scheme+"://")
 	}
 	if err != nil {
@@ -73,12 +73,12 @@ func parseAddress(to string) (*url.URL, error) {
 	u, err := url.Parse(to)
 	switch {
 	case strings.ContainsAny(to, "@?#"):
-		return nil, errors.New("to must not contain a user, a password or a query: use credentials_file")
+		return nil, errors.New(`the "to" address must not contain credentials or a query string: use credentials_file`)
 	case err != nil || u.Hostname() == "":
-		return nil, errors.New("to must be an address such as loki+https://logs.example.com")
+		return nil, errors.New(`the "to" address must be a URL such as loki+https://logs.example.com`)
 	}
 	if port, err := strconv.ParseUint(cmp.Or(u.Port(), "1"), 10, 16); err != nil || port == 0 {
-		return nil, fmt.Errorf("the port in to must be between 1 and 65535, got %.20s", u.Port())
+		return nil, fmt.Errorf(`the port in the "to" address must be between 1 and 65535, got %.20s`, u.Port())
 	}
 	return u, nil
 }

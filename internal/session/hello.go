@@ -10,7 +10,7 @@ import (
 type Protocol byte
 
 const (
-	RPC Protocol = 2 // calls and HTTP, see Session
+	RPC Protocol = 2 // carries RPC calls and HTTP requests; see Session
 	// Raft is the Raft transport protocol. Older builds use protocol number 1 for Raft and don't check
 	// Hello.StateVersions. The number was changed so that those builds reject the connection.
 	Raft Protocol = 3

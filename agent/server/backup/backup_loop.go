@@ -35,7 +35,7 @@ type Loop struct {
 	due    time.Time        // guarded by mu
 }
 
-// NewLoop returns a loop for a new leader. The loop calls onFailure for the first of consecutive failures.
+// NewLoop returns a loop for a new leader. If several backups fail in a row, onFailure is only called for the first.
 func NewLoop(t Target, source Source, onFailure func(api.BackupError), logger hclog.Logger) *Loop {
 	return &Loop{target: t, source: source, onFailure: onFailure, logger: logger.With("to", t.To),
 		busy: make(chan struct{}, 1), status: api.BackupTarget{To: t.To, Every: t.Every, Unknown: true}}

@@ -9,10 +9,11 @@ import (
 
 const (
 	// Adding instances late hurts users, while removing them late only costs capacity. The long wait before scaling
-	// down is what keeps a swinging load from changing the count back and forth.
+	// down keeps the count from flapping when the load fluctuates.
 	scaleUpAfter   = 45 * time.Second
 	scaleDownAfter = 10 * time.Minute
-	// scaleTolerance is how far usage can deviate from the target, as a fraction of the target, without any effect.
+	// scaleTolerance is how far usage can deviate from the target, as a fraction of the target, before the task is
+	// scaled.
 	scaleTolerance = 0.1
 	// maxSampleGap is the longest time between two samples that still counts as continuous observation.
 	maxSampleGap = 3 * autoscaleInterval
@@ -24,7 +25,7 @@ const (
 type usageSample struct {
 	at       time.Time
 	measured int // number of instances; excludes those that have just started or aren't running
-	// cpu and memory are the sums of the measured instances' usage, each in percent of the instance's reservation.
+	// cpu and memory are the sums of the measured instances' usage, each as a percentage of the instance's reservation.
 	cpu, memory float64
 	missing     bool // a running instance couldn't be measured
 
@@ -69,11 +70,11 @@ func decideCount(in scaleInput) (int, api.Reason) {
 	return count, why
 }
 
-// followUsage returns the count that the samples call for, regardless of the limits.
+// followUsage returns the desired count based on the samples, ignoring the limits.
 //
-// As in Kubernetes' horizontal pod autoscaler, instances without a measurement always count against a change: as idle
-// when scaling up, and as running at the target when scaling down. A task whose new instances can't be placed therefore
-// doesn't keep growing. Likewise, an incomplete number of requests can add instances, but never remove any.
+// As in Kubernetes' horizontal pod autoscaler, unmeasured instances are treated conservatively: they count as idle when
+// scaling up, and as running at the target when scaling down. A task whose new instances can't be placed therefore
+// doesn't keep growing. Likewise, an incomplete request count can scale a task up, but never down.
 func (in *scaleInput) followUsage() (int, api.Reason) {
 	if len(in.samples) == 0 {
 		return in.count, api.NewReason(api.ReasonUsageMissing)
@@ -118,7 +119,7 @@ func (in *scaleInput) needed(s usageSample) float64 {
 	return m.total / m.target
 }
 
-// scaleMetric is a task's total load in one dimension, and the target for a single instance.
+// scaleMetric is a task's total load for one metric, along with the per-instance target.
 type scaleMetric struct {
 	name          string
 	total, target float64

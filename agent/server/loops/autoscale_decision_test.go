@@ -51,7 +51,7 @@ func TestDecideCount(t *testing.T) {
 		"warming up": {cpu, 3, steady(time.Hour, 0, 0), 3,
 			"no instance has been running for 1m yet"},
 		"missing": {cpu, 3, append(steady(time.Hour, 3, 99), missing...), 3,
-			"the usage of some instances is unknown"},
+			"usage data is missing for some instances"},
 		"recently missing": {cpu, 3, slices.Concat(steady(time.Hour, 3, 99), missing, steady(0, 3, 99)), 3,
 			""},
 		"memory needs more": {&api.Scale{Min: 1, Max: 9, CPU: 60, Memory: 50}, 4, steady(time.Hour, 4, 5), 6,

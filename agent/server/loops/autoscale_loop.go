@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// autoscaleInterval is shorter than the time for which nodes keep their last sample, so each measurement is the
-	// average since the previous one.
+	// autoscaleInterval is shorter than the maximum age of a node's usage sample, so each measurement is an average
+	// over the whole interval.
 	autoscaleInterval = 15 * time.Second
-	// warmUp is how long an instance must run before its usage counts. Many programs are busy while they start.
+	// warmUp is how long an instance must run before its usage counts. Many programs use extra CPU at startup.
 	warmUp = time.Minute
 )
 
@@ -134,8 +134,8 @@ func (a *Autoscaler) previous(j *api.Job, task string) *autoscaledTask {
 	return nil
 }
 
-// earlierSamples returns a copy of the samples that still matter. Samples taken at a different count say nothing about
-// the current one, so every change is followed by a full period of observation.
+// earlierSamples returns a copy of the samples that are still relevant. Samples taken at a different count are
+// discarded, so every change is followed by a full period of observation.
 func (a *Autoscaler) earlierSamples(name taskName, t *autoscaledTask) []usageSample {
 	before := a.previous(t.job, name.task)
 	if before == nil || before.count != t.count {
@@ -151,12 +151,12 @@ func (t *autoscaledTask) takeSample(s *fsm.Snapshot, usage map[string]api.Usage)
 	for _, row := range t.instances {
 		switch u := usage[s.Text().Format(row.ID)]; {
 		case !t.policy.HasResourceTarget():
-			// The edges measure the requests, so the instance's node isn't asked.
+			// Requests are measured at the edges, so there is no usage data from the instance's node.
 			if row.Health == api.HealthHealthy {
 				sample.measured++
 			}
 		case u.At.IsZero():
-			// An instance that keeps crashing often has no usage. It must not stop the others from scaling.
+			// An instance that keeps crashing often has no usage data. This must not block scaling.
 			sample.missing = sample.missing || row.Health == api.HealthHealthy || row.Disconnected
 		case u.At.Sub(time.UnixMilli(s.StartedAt(row.ID))) >= warmUp: // Both times come from the node's clock.
 			sample.measured++
@@ -190,8 +190,8 @@ func (a *Autoscaler) decide(name taskName, t *autoscaledTask) error {
 	return err
 }
 
-// sameIn reports whether the job still has the task as it was measured. Comparing versions isn't enough, because a job
-// that is purged and submitted again can have the same version number and different tasks. The job may be nil.
+// sameIn reports whether the task is unchanged in j since it was measured. Comparing versions isn't enough, because a
+// job that is purged and submitted again can have the same version number and different tasks. The job may be nil.
 func (t *autoscaledTask) sameIn(j *api.Job, task string) bool {
 	if j == nil || j.Stopped || j.Version != t.job.Version || !j.SubmittedAt.Equal(t.job.SubmittedAt) {
 		return false

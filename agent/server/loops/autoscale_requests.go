@@ -9,8 +9,8 @@ import (
 	"cube/fsm"
 )
 
-// edgeReadings contains the request counters of all edges that were asked, by node ID and service name. The entry of an
-// edge that didn't respond is nil.
+// edgeReadings contains the request counters of all queried edges, keyed by node ID and service name. An edge's entry
+// is nil if the edge didn't respond.
 type edgeReadings map[string]map[string]api.RequestTotal
 
 // readEdges reads the request counters for the tasks that scale on requests. If there are none, it makes no calls.
@@ -34,7 +34,7 @@ func (a *Autoscaler) readEdges(ctx context.Context, s *fsm.Snapshot, tasks map[t
 }
 
 // trustedEdges returns the IDs of the ready edge nodes that have the edge permission. Any node can claim to be an edge.
-// Without the permission check, it could then invent requests, or prevent scaling down by not responding.
+// Without the permission check, a node could report fake requests, or prevent scaling down by not responding.
 func trustedEdges(nodes iter.Seq2[*api.Node, api.Resources], allowed func(node string) bool) (ids []string) {
 	for n := range nodes {
 		if n.Edge != nil && n.Status == api.NodeReady && allowed(n.ID) {

@@ -21,7 +21,7 @@ type quietSetting struct {
 	window *cron.Window
 }
 
-// Set replaces the quiet hours. See cron.ParseWindow for the format. An empty text turns them off. If the text is
+// Set replaces the quiet hours. See cron.ParseWindow for the format. An empty string disables them. If the text is
 // invalid, Set returns an error and changes nothing.
 func (q *QuietHours) Set(text string) (err error) {
 	next := &quietSetting{text: text}

@@ -15,8 +15,8 @@ import (
 const (
 	firstRetry = time.Second
 	maxRetry   = 5 * time.Minute // A receiver that times out after accepting a message gets at most 12 copies an hour.
-	// commitLag is how many notifications a receiver may skip before its cursor is committed. Skipping them again costs
-	// a new leader nothing, but the stored cursor must stay well within fsm.MaxNotifications.
+	// commitLag is how many notifications a receiver may skip before its cursor is committed. A new leader can cheaply
+	// skip them again, but the stored cursor must stay well within fsm.MaxNotifications.
 	commitLag = 100
 )
 
@@ -24,7 +24,7 @@ const (
 type step struct {
 	body   any              // the message to send; nil if there is none
 	cursor fsm.NotifyCursor // the cursor after the message has been sent
-	wait   time.Duration    // if body is nil: when to check again, even without a new notification; 0 means never
+	wait   time.Duration    // if body is nil, how long to wait for a notification; 0 means indefinitely
 }
 
 // receiver delivers messages to one webhook or collector, in order.

@@ -23,7 +23,7 @@ const (
 	maxFileSize    = 4 << 20 // large enough for a CA bundle
 )
 
-// errRejected means that the receiver won't ever accept this message. Retrying would block all later messages.
+// errRejected means that the receiver will never accept this message. Retrying would block all later messages.
 var errRejected = errors.New("the message was rejected and will not be retried")
 
 // DialFunc opens a TCP connection to host:port.

@@ -14,7 +14,7 @@ import (
 	"cube/fsm"
 )
 
-// Leader is what a Notifier needs from its server.
+// Leader holds the dependencies that the server provides to a Notifier.
 type Leader struct {
 	loops.State
 	Name     string // the server's name
@@ -130,8 +130,8 @@ func (n *Notifier) SendTest(ctx context.Context, name string) ([]api.NotifyTestR
 		return nil, api.Errorf(api.CodeInvalid,
 			"server %s has no notify block: add one to the server block of its configuration", n.leader.Name)
 	case len(selected) == 0:
-		return nil, api.Errorf(api.CodeNotFound, "notify block %.40q not found: server %s has %s", name, n.leader.Name,
-			api.FirstOf(names, 10))
+		return nil, api.Errorf(api.CodeNotFound, "notify block %.40q not found on server %s (available: %s)", name,
+			n.leader.Name, api.FirstOf(names, 10))
 	}
 	results := make([]api.NotifyTestResult, len(selected))
 	var all sync.WaitGroup

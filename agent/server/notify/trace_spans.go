@@ -17,7 +17,7 @@ import (
 // maxTracedInstances limits a trace to 302 spans, or about 150 kB.
 const maxTracedInstances = 100
 
-// deploymentHistory is everything that is known about a deployment that has ended.
+// deploymentHistory holds the data needed to build the trace for a finished deployment.
 type deploymentHistory struct {
 	deployment  *api.Deployment
 	job         *api.Job    // the deployed version; nil if it has been deleted
@@ -39,8 +39,8 @@ type instanceHistory struct {
 }
 
 // trace returns the deployment's trace. It has a root span, a span for scheduling, and up to three spans per instance.
-// The IDs depend only on the cluster, the deployment and its instances, so sending a trace again doesn't create a
-// second one.
+// The IDs depend only on the cluster, the deployment and its instances, so resending a trace doesn't create a
+// duplicate.
 func (h *deploymentHistory) trace() *otlp.Traces {
 	d := h.deployment
 	instances := h.instances()
@@ -128,7 +128,7 @@ func (h *deploymentHistory) scheduleSpans(instances []*instanceHistory) []otlp.S
 	return nil
 }
 
-// instanceSpans returns the span of an instance, followed by the spans of its stages.
+// instanceSpans returns an instance's span, followed by a span for each stage.
 func (h *deploymentHistory) instanceSpans(in *instanceHistory) []otlp.Span {
 	e, key := in.first, fmt.Sprint(in.first.Allocation)
 	// A stage that never finished lasts until the instance or the deployment ended.

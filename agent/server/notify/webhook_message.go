@@ -78,8 +78,8 @@ func testMessage(s *fsm.Snapshot, webhook, server string, now time.Time) *messag
 		Event: "test", Time: now.UTC(), Cluster: s.ClusterID()}
 }
 
-// escapeMarkup disables mentions and disguised links. Reasons can contain text from users, tasks and nodes, which must
-// not be able to alert a whole channel.
+// escapeMarkup disables mentions and disguised links. Reasons can contain untrusted text from users, tasks and nodes,
+// and that text must not be able to notify a whole channel.
 func escapeMarkup(text string) string {
 	text = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "](", "] (").Replace(text)
 	const zeroWidthSpace = "\u200b"

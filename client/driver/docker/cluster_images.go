@@ -45,7 +45,7 @@ func (d *Driver) withClusterImages(ctx context.Context, c *driver.Config,
 	return &local, nil
 }
 
-// pinnedRef parses the name of a cluster image. The servers only authorize literal names, to which they add the digest
+// pinnedRef parses the name of a cluster image. The servers only authorize literal names, and pin each name to a digest
 // when the job is submitted.
 func pinnedRef(use driver.ImageUse) (api.ImageRef, error) {
 	ref, err := api.ParseImageRef(use.Name)

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ImageDiskUsage implements driver.ImageStore. It measures the file system of Docker's data directory.
+// ImageDiskUsage implements driver.ImageStore. It measures the file system that contains Docker's data directory.
 func (d *Driver) ImageDiskUsage(ctx context.Context) (float64, error) {
 	if !strings.HasPrefix(d.engine.DaemonHost(), "unix://") {
 		return 0, errors.New("the Docker engine may be on another machine")
@@ -25,7 +25,7 @@ func (d *Driver) ImageDiskUsage(ctx context.Context) (float64, error) {
 	}
 	var fs unix.Statfs_t
 	if err := unix.Statfs(info.DockerRootDir, &fs); err != nil {
-		return 0, fmt.Errorf("failed to measure %s: %w", info.DockerRootDir, err)
+		return 0, fmt.Errorf("failed to get disk usage for %s: %w", info.DockerRootDir, err)
 	}
 	// Exclude the blocks reserved for root, so that the result matches what df shows.
 	used := fs.Blocks - fs.Bfree

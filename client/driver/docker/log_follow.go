@@ -18,7 +18,7 @@ import (
 const (
 	minLogPoll = 25 * time.Millisecond  // poll interval while the container is producing output
 	maxLogPoll = 250 * time.Millisecond // poll interval while there is no new output
-	// maxShippingPoll replaces maxLogPoll for log shipping, which follows every container on the node all the time.
+	// maxShippingPoll replaces maxLogPoll for log shipping, which continuously follows every container on the node.
 	maxShippingPoll = time.Second
 	// minLogWindow is how many extra records to request beyond the expected number.
 	minLogWindow = 4

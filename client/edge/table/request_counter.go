@@ -32,7 +32,8 @@ func (c *requestCounter) add(delta int64) api.RequestTotal {
 	return c.total
 }
 
-// BeginRequest counts an HTTP request as in flight to the backend's service. The caller must call EndRequest once.
+// BeginRequest counts an HTTP request as in flight to the backend's service. The caller must call EndRequest exactly
+// once.
 func (b *Backend) BeginRequest() { b.service.requests.add(1) }
 
 // EndRequest stops counting a request. It also works after the backend has been removed.

@@ -35,7 +35,7 @@
         <span class="runs muted small" title={task.Runs}>{task.Removed ? 'removed from the job' : task.Runs}</span>
       </dt>
       {#if job.Periodic || job.Parameterized}
-        <dd class="muted">{task.Count ? number(task.Count) : 'One on every node'} per run</dd>
+        <dd class="muted">{task.Count ? `${number(task.Count)} per run` : 'Each run starts one instance per node'}</dd>
       {:else}
         <dd class={['strip', { short: task.Slots }]}>
           {#if task.Slots}

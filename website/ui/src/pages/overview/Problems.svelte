@@ -26,7 +26,7 @@
     <div class="fine">
       <span class={['badge', outdated ? 'warning' : 'ok']}><Icon name={outdated ? 'busy' : 'check'} size={20} /></span>
       <div>
-        <h2>{outdated ? 'No problems at the last update' : 'No problems'}</h2>
+        <h2>{outdated ? 'No problems as of the last update' : 'No problems'}</h2>
         <p class="muted">
           {plural(status.Phases.Running, 'instance')} running on {plural(status.Nodes.Total, 'node')}.
         </p>

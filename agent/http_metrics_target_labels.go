@@ -8,8 +8,8 @@ import (
 	"cube/api/rest"
 )
 
-// metricsTargets lists all servers and nodes for Prometheus. Every target has the address that the request was sent to,
-// because that is the only one that Prometheus is known to reach. It may belong to a load balancer or a tunnel.
+// metricsTargets lists all servers and nodes for Prometheus. Every target uses the request's host, because that is the
+// only address we know Prometheus can reach. The address may belong to a load balancer or a tunnel.
 func (a *Agent) metricsTargets(w http.ResponseWriter, r *http.Request) {
 	groups := []rest.TargetGroup{}
 	for _, t := range a.server.MetricsTargets() {

@@ -31,13 +31,3 @@ type ReadMeta struct {
 	Index uint64 // Index can be passed as Query.Index to wait for the next change. It is never 0.
 	Stale bool   // the server did not verify that its data was up to date
 }
-
-// WriteMeta is the metadata sent with every write request from a user.
-type WriteMeta struct {
-	// Audit describes the request for the audit log. It is set by the server and not sent over the network.
-	Audit *AuditEntry
-	// RequestID makes a write idempotent. A repeated request with the same ID and body returns the first result without
-	// writing again. Reusing an ID with a different body is a conflict. The ID is optional and limited to 64 bytes.
-	RequestID string
-	Who       string // the caller's name, recorded with the change; set by the server
-}

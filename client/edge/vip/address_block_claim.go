@@ -1,0 +1,176 @@
+package vip
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"cube/internal/atomicfile"
+)
+
+// defaultRegistry is outside of all data directories, because the clients on a machine share it.
+const defaultRegistry = "/var/lib/cube-addresses"
+
+// Config identifies a client.
+type Config struct {
+	// Dir is an existing directory in the client's data directory. Once Dir is deleted, other clients may claim the
+	// block.
+	Dir   string
+	Range netip.Prefix
+	// Registry is the directory that records which client owns which block. Only tests need to set it.
+	Registry string
+}
+
+// Claim returns the client's block. If the client has no block in the range, Claim reserves a new block. It also cleans
+// up after clients whose directory no longer exists. Any number of processes may call it concurrently.
+func Claim(c Config) (*Block, error) {
+	if err := CheckRange(c.Range); err != nil {
+		return nil, fmt.Errorf("service range %w", err)
+	}
+	r, err := openRegistry(c)
+	if err != nil {
+		return nil, err
+	}
+	defer r.close()
+	err = r.free(func(first netip.Addr, owner string) bool {
+		_, err := os.Stat(owner)
+		return errors.Is(err, fs.ErrNotExist) || owner == r.caller && !c.Range.Contains(first)
+	})
+	if err != nil {
+		return nil, err
+	}
+	for first, owner := range r.owners {
+		if owner == r.caller {
+			return &Block{first: first, dir: r.caller}, nil
+		}
+	}
+	return r.reserve(c.Range)
+}
+
+// Release removes the client's rules and routes, and releases its block. The client's edge process must have stopped.
+func Release(c Config) error {
+	r, err := openRegistry(c)
+	if err != nil {
+		return err
+	}
+	defer r.close()
+	return r.free(func(_ netip.Addr, owner string) bool { return owner == r.caller })
+}
+
+// registry is a locked directory with one symlink per block, which points to the owner's directory.
+type registry struct {
+	dir    *os.File
+	caller string
+	owners map[netip.Addr]string // keyed by the block's first address
+}
+
+func openRegistry(c Config) (*registry, error) {
+	caller, err := filepath.Abs(c.Dir)
+	if err != nil {
+		return nil, err
+	}
+	path := cmp.Or(c.Registry, defaultRegistry)
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return nil, err
+	}
+	dir, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	r := &registry{dir: dir, caller: caller, owners: map[netip.Addr]string{}}
+	if err := r.lockAndRead(); err != nil {
+		r.close()
+		return nil, fmt.Errorf("failed to read %s: %w", path, err)
+	}
+	return r, nil
+}
+
+func (r *registry) lockAndRead() error {
+	if err := unix.Flock(int(r.dir.Fd()), unix.LOCK_EX); err != nil {
+		return err
+	}
+	names, err := r.dir.Readdirnames(0)
+	for _, name := range names {
+		if first, err := netip.ParseAddr(name); err == nil {
+			if r.owners[first], err = os.Readlink(r.link(first)); err != nil {
+				return err
+			}
+		}
+	}
+	return err
+}
+
+func (r *registry) close() { _ = r.dir.Close() }
+
+func (r *registry) link(first netip.Addr) string { return filepath.Join(r.dir.Name(), first.String()) }
+
+// free deletes the matching entries, then removes the nftables tables and routes of all unowned blocks.
+func (r *registry) free(match func(first netip.Addr, owner string) bool) error {
+	installed, err := installedBlocks()
+	if err != nil {
+		return err
+	}
+	// A block whose table was flushed still has its routes.
+	for _, first := range slices.AppendSeq(installed, maps.Keys(r.owners)) {
+		if owner, ok := r.owners[first]; ok && !match(first, owner) {
+			continue
+		}
+		b := &Block{first: first}
+		if err := errors.Join(b.Uninstall(), os.RemoveAll(r.link(first))); err != nil {
+			return err
+		}
+		delete(r.owners, first)
+	}
+	return nil
+}
+
+// reserve reserves a block for the client. It prefers the client's previous block, because existing containers still
+// use that block's DNS address. This matters if the data directory was moved, or wasn't mounted while another client
+// started.
+func (r *registry) reserve(within netip.Prefix) (*Block, error) {
+	memo := filepath.Join(r.caller, "address-block")
+	text, _ := os.ReadFile(memo)
+	previous, _ := netip.ParseAddr(string(text))
+	addrs, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil, err
+	}
+	networks := prefixes(addrs)
+	var chosen *Block
+	for first := within.Masked().Addr(); within.Contains(first); first = add(first, blockSize) {
+		b := &Block{first: first, dir: r.caller}
+		free := r.owners[first] == "" && !slices.ContainsFunc(networks, b.Prefix().Overlaps)
+		if free && (chosen == nil || first == previous) {
+			chosen = b
+		}
+	}
+	if chosen == nil {
+		return nil, fmt.Errorf("service range %s is already in use by local networks or other clients (see %s): "+
+			"set service_range to another network", within, r.dir.Name())
+	}
+	if err := atomicfile.Write(memo, []byte(chosen.first.String())); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(os.Symlink(r.caller, r.link(chosen.first)), r.dir.Sync()); err != nil {
+		return nil, err
+	}
+	return chosen, nil
+}
+
+func prefixes(addrs []net.Addr) (list []netip.Prefix) {
+	for _, a := range addrs {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			list = append(list, p)
+		}
+	}
+	return list
+}

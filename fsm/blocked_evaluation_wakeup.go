@@ -1,0 +1,118 @@
+package fsm
+
+import (
+	"math"
+	"slices"
+
+	"github.com/tidwall/btree"
+
+	"cube/api"
+)
+
+// jobProgressed wakes a job's open evaluation after a relevant change to one of the job's allocations.
+func (s *state) jobProgressed(open api.ID) {
+	if open == 0 {
+		return
+	}
+	if e := s.evaluations.get(open); e != nil && e.Status != api.EvalPending {
+		s.evaluations.progressed.Set(queued{rank(e), 0, e.ID})
+		s.touch(WatchKey{Table: TableRunnable})
+	}
+}
+
+// resourcesFreed wakes all blocked evaluations, because there may now be enough resources for them.
+func (s *state) resourcesFreed() {
+	if s.freed == s.index {
+		return
+	}
+	s.freed = s.index
+	if s.evaluations.blocked.Len() > 0 {
+		s.touch(WatchKey{Table: TableRunnable})
+	}
+}
+
+// Runnable is like RunnableAt, but ignores timers.
+func (s *Snapshot) Runnable(limit int) []*api.Evaluation { return s.RunnableAt(math.MinInt64, limit) }
+
+// RunnableAt returns up to limit evaluations that the scheduler should process at the given time, in Unix nanoseconds.
+// If limit is 0 or less, it returns all of them. They are ordered by priority. Within a priority, pending evaluations
+// come first.
+//
+// A blocked evaluation is included if resources have been freed, its job has made progress or its timer has expired
+// since the scheduler last processed it. The same applies to waiting evaluations, except that freeing resources does
+// not wake them. The cost depends only on the size of the result.
+func (s *Snapshot) RunnableAt(now int64, limit int) []*api.Evaluation {
+	if limit <= 0 {
+		limit = s.evaluations.rows.Len()
+	}
+	var out []*api.Evaluation
+	take := func(from *btree.BTreeG[queued]) {
+		n := 0
+		from.Scan(func(l queued) bool {
+			if n < limit {
+				out = append(out, s.evaluations.get(l.id))
+			}
+			n++
+			return n < limit
+		})
+	}
+	take(s.evaluations.pending)
+	take(s.evaluations.progressed)
+	s.takeFreed(limit, &out)
+	n := 0
+	s.evaluations.timers.Scan(func(a timer) bool {
+		if a.at > now || n == limit {
+			return false
+		}
+		out = append(out, s.evaluations.get(a.id))
+		n++
+		return true
+	})
+	slices.SortFunc(out, func(a, b *api.Evaluation) int {
+		la, lb := runnableKey(a), runnableKey(b)
+		switch {
+		case queuedLess(la, lb):
+			return -1
+		case queuedLess(lb, la):
+			return 1
+		}
+		return 0
+	})
+	out = slices.Compact(out) // Remove duplicates, since an evaluation can be in several queues.
+	return out[:min(limit, len(out))]
+}
+
+func runnableKey(e *api.Evaluation) queued {
+	l := queued{rank: rank(e), id: e.ID}
+	if e.Status != api.EvalPending {
+		l.seen = 1 // Sort blocked and waiting evaluations after pending ones.
+	}
+	return l
+}
+
+// takeFreed collects the blocked evaluations that have not been processed since resources were last freed and appends
+// them to *out. Within each priority, it seeks past the remaining evaluations instead of scanning them.
+func (s *Snapshot) takeFreed(limit int, out *[]*api.Evaluation) {
+	n := 0
+	for next := (queued{}); n < limit; {
+		skip := false
+		s.evaluations.blocked.Ascend(next, func(l queued) bool {
+			if l.seen >= s.freed {
+				next, skip = queued{rank: l.rank + 1}, true
+				return false
+			}
+			*out = append(*out, s.evaluations.get(l.id))
+			n++
+			return n < limit
+		})
+		if !skip {
+			return
+		}
+	}
+}
+
+// NextWake returns the time at which the next timer fires, in Unix nanoseconds, or 0 if there are no timers.
+func (s *Snapshot) NextWake() int64 {
+	first, _ := s.evaluations.timers.Min()
+	return first.at
+}
