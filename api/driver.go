@@ -41,7 +41,7 @@ var driverTypes = []driverType{
 			{"force_pull", OptionBool, "Pull the image even if it is already present."},
 			{"hostname", OptionString, "Hostname of the container."},
 			{"init", OptionBool, "Run an init process as PID 1. Default: true, unless the image has its own."},
-			{"labels", OptionMap, "Labels for the container. Labels that begin with cube. are reserved."},
+			{"labels", OptionMap, "Labels for the container. The prefix \"cube.\" is reserved."},
 			{"log_max_files", OptionNumber, "Maximum number of log files to keep (1 to 100)."},
 			{"log_max_size", OptionSize, "Maximum size of a log file before it is rotated."},
 			{"read_only", OptionBool, "Make the root file system read-only."},

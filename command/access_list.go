@@ -15,7 +15,7 @@ func newAccessList(m *Meta) *command {
 	var namespace string
 	return &command{
 		meta: m, name: "access list",
-		synopsis: "List who has which role",
+		synopsis: "List role grants",
 		description: `
 Lists all grants. On each server, root and the user who started the agent are administrators without a grant.`,
 		example: "$ cube access list -namespace shop",

@@ -40,7 +40,8 @@ $ cube access why alice exec shop:web
 $ cube access why token:ci run -namespace shop
 $ cube access why unix:bob node`,
 		flags: func(f *flag.FlagSet) {
-			declareGrantNamespace(f, &q.Namespace, "`Namespace` to check if the name has no prefix. Default: default.")
+			declareGrantNamespace(f, &q.Namespace,
+				"`Namespace` to use when the name has no namespace prefix. Default: default.")
 			read.declareData(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {

@@ -14,7 +14,7 @@ func newUIHost(m *Meta) *command {
 	var remove bool
 	return &command{
 		meta: m, name: "operator ui-host", args: "[host]", max: 1,
-		synopsis: "Serve the web UI under a host name",
+		synopsis: "Set the host name for the web UI",
 		description: `
 Makes the edge nodes serve the web UI and the documentation over HTTPS, so that people can sign in without the CLI. The
 host gets a certificate like any route, and 'cube route' shows its status. No job can use the host.

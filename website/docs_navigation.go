@@ -55,7 +55,7 @@ func navigation() []group {
 		{Title: "Reference", entries: []entry{
 			{"task-file", "Task files", "Every block and key."},
 			{commandsPage, "Commands", "Every command and option."},
-			{"configuration", "Agent configuration", "Every setting of servers and clients."},
+			{"configuration", "Agent configuration", "All server and client settings."},
 			{"api", "HTTP API", "All endpoints and their required permissions."},
 			{"performance", "Performance", "Benchmarks and server sizes."},
 			{"architecture", "Architecture", "How the code is organized."},

@@ -90,7 +90,7 @@ func (h *Hub) join(k feedKey, target *url.URL) *feed {
 	return f
 }
 
-// leave ends a subscription. The last subscriber stops the feed and waits for it.
+// leave ends a subscription. If it was the last one, leave stops the feed and waits for the feed to exit.
 func (h *Hub) leave(k feedKey) {
 	h.mu.Lock()
 	f := h.feeds[k]

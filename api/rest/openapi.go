@@ -42,7 +42,7 @@ func openAPIDocument() object {
 		}
 		paths[path][strings.ToLower(method)] = op.describe(types)
 	}
-	failure := object{"description": "An error. The status depends on the code.",
+	failure := object{"description": "Error response. The HTTP status depends on the error code.",
 		"content": content(types, mediaJSON, reflect.TypeFor[api.Error]())}
 	return object{
 		"openapi":  "3.1.0",

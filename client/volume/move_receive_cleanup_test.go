@@ -64,7 +64,8 @@ func describeFiles(t *testing.T, dir string) (text string) {
 func TestReceive(t *testing.T) {
 	original, stream := oddFiles(t)
 	dir := t.TempDir()
-	s, move := New(dir, nil, NewGuard(nil, nil)), api.VolumeChange{Step: api.VolumeProgress, Name: "data", Request: "move"}
+	s := New(dir, nil, NewGuard(nil, nil))
+	move := api.VolumeChange{Step: api.VolumeProgress, Name: "data", Request: "move"}
 	fails := func(data []byte, want api.Code) {
 		t.Helper()
 		err := s.Receive(move, bytes.NewReader(data))

@@ -24,7 +24,7 @@ func holdDependents(job *api.Job, tasks []api.TaskForecast) {
 	}
 }
 
-// unplacedDependency returns what t would wait for, or "" if all of its dependencies can be placed.
+// unplacedDependency returns a reason that names a dependency of t that cannot be placed, or "" if there is none.
 func unplacedDependency(t *api.Task, tasks []api.TaskForecast) api.Reason {
 	for _, d := range t.DependsOn {
 		on := tasks[slices.IndexFunc(tasks, func(f api.TaskForecast) bool { return f.Task == d.Task })]

@@ -64,7 +64,7 @@ func readMarker(dir string) (*marker, error) {
 	}
 	if m.FSMVersion > fsm.LatestVersion {
 		return nil, api.Errorf(api.CodeIncompatible,
-			"%s was written by a newer version of Cube (FSM version %d, but this build supports %d): use that version",
+			"%s was written by a newer version of Cube (FSM version %d, but this build supports %d): upgrade Cube",
 			dir, m.FSMVersion, fsm.LatestVersion)
 	}
 	return &m, nil
