@@ -34,7 +34,7 @@ test('a phone without JavaScript can navigate and search', async (t) => {
   await pages.getByRole('link', { name: 'Add a machine' }).click();
   await title(page, 'Add a machine');
   await page.getByRole('link', { name: /^Next/ }).click();
-  await title(page, 'Recover from a lost server');
+  await title(page, 'Back up and restore');
 
   await page.getByRole('searchbox').fill('systemd');
   await page.keyboard.press('Enter');
