@@ -34,6 +34,9 @@ type allocation struct {
 	health  api.HealthStatus // health is HealthUnknown unless the allocation is running.
 
 	reloading bool // see api.AllocationRow.Reloading
+	// followed is false only if the allocation is the newest in its slot. It saves an index lookup for most status
+	// updates. It stays set when the newer allocations are deleted, so it can differ between servers.
+	followed bool
 }
 
 func (a allocation) key() api.ID { return a.id }
@@ -86,9 +89,13 @@ type allocationTables struct {
 	surplus *btree.BTreeG[slotKey]
 }
 
+// allocationDegree is lower than treeDegree because the rows are large and a node's allocations are scattered across the
+// table. Nearly every status update after a snapshot has to copy a leaf.
+const allocationDegree = 8
+
 func newAllocationTables() allocationTables {
 	return allocationTables{
-		rows:   newKeyedTree[api.ID, allocation](),
+		rows:   newKeyedTree[api.ID, allocation](allocationDegree),
 		bySlot: newTree(slotLess), byNode: newTree(nodeLess),
 		messages: newTree(func(a, b messages) bool { return a.id < b.id }),
 		trackers: newTrackers(), surplus: newTree(slotLess),
@@ -122,7 +129,10 @@ func (t *tables) eachOfNode(node uint32, since uint64, visit func(allocation) bo
 // insert adds a new allocation, which becomes the newest one in its slot.
 func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []api.DeviceClaim) {
 	t := s.counters(a.job)
-	t.countSlot(j, s.allocations.representativeOf(a.position), -1)
+	if previous, ok := s.allocations.get(s.allocations.newest(a.job, a.task, a.slot)); ok {
+		t.countSlot(j, s.allocations.representative(previous), -1)
+		s.allocations.markFollowed(previous)
+	}
 	t.countSlot(j, s.allocations.representative(a), 1)
 	t.countLive(j, a, 1)
 	t.allocations = s.index
@@ -144,7 +154,7 @@ func (s *state) change(j *job, old, a allocation) {
 	before, after := old, a
 	// The job's counters track one representative allocation per slot. If this allocation is the newest in its slot and
 	// is not a replacement, it must be the representative, so we can skip the lookup.
-	alone := a.replaces == 0 && s.allocations.newest(a.job, a.task, a.slot) == a.id
+	alone := a.replaces == 0 && !a.followed
 	if !alone {
 		before = s.allocations.representativeOf(a.position)
 	}
@@ -153,7 +163,7 @@ func (s *state) change(j *job, old, a allocation) {
 		after = s.allocations.representativeOf(a.position)
 	}
 	if a.modify != old.modify {
-		s.allocations.byNode.DeleteHint(old.nodeKey(), &s.nodeHint)
+		s.allocations.byNode.DeleteHint(old.nodeKey(), &s.oldNodeHint)
 		s.allocations.byNode.SetHint(a.nodeKey(), &s.nodeHint)
 	}
 	t := s.counters(a.job)

@@ -74,14 +74,17 @@ func (s *state) causeOf(e *api.Evaluation, p *api.Placement) (cause string, deta
 // causeDetail returns details of an evaluation's cause: which node went down, what happened to the deployment, or who
 // is draining the node and why.
 func (s *state) causeDetail(e *api.Evaluation) api.Reason {
-	n, known := s.nodes.get(e.Node)
-	switch {
-	case e.Cause == api.CauseNodeDown && known:
-		return api.NewReason(api.ReasonNodeDown, n.node.Name, "")
-	case e.Cause == api.CauseDeployment:
+	switch e.Cause {
+	case api.CauseNodeDown:
+		if n, ok := s.nodes.get(e.Node); ok {
+			return api.NewReason(api.ReasonNodeDown, n.node.Name, "")
+		}
+	case api.CauseDeployment:
 		return s.deployments.Newest(e.Job).Change()
-	case e.Cause == api.CauseDrain && known && n.node.Drain != nil:
-		return n.node.Drain.Reason(n.node.Name)
+	case api.CauseDrain:
+		if n, ok := s.nodes.get(e.Node); ok && n.node.Drain != nil {
+			return n.node.Drain.Reason(n.node.Name)
+		}
 	}
 	return ""
 }

@@ -191,6 +191,8 @@ func (c *checker) allocation(a *allocation) {
 	_, onNode := c.s.allocations.byNode.Get(a.nodeKey())
 	c.that(inSlot, "allocation %d is not in the slot index", a.id)
 	c.that(onNode, "allocation %d is not in the node index", a.id)
+	c.that(a.followed || c.s.allocations.newest(a.job, a.task, a.slot) == a.id,
+		"allocation %d is not the newest in its slot, but is not marked as followed", a.id)
 	j := c.s.jobs.get(c.s.names[a.job])
 	c.that(j.current() != nil, "allocation %d refers to unknown job %q", a.id, c.s.names[a.job])
 	if a.live() {

@@ -23,7 +23,7 @@ func (j *job) key() string { return j.name }
 
 type jobTables struct {
 	rows      keyedTree[string, *job] // by name
-	counters  keyedTree[uint32, counters]
+	counters  counterTree[uint32, counters]
 	completed *btree.BTreeG[completedSlots]
 	launches  launch.Table
 }
@@ -31,8 +31,8 @@ type jobTables struct {
 func newJobTables() jobTables {
 	return jobTables{
 		launches: launch.New(),
-		rows:     newKeyedTree[string, *job](),
-		counters: newKeyedTree[uint32, counters](),
+		rows:     newKeyedTree[string, *job](treeDegree),
+		counters: newCounterTree[uint32, counters](),
 		completed: newTree(func(a, b completedSlots) bool {
 			switch {
 			case a.job != b.job:

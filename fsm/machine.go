@@ -132,7 +132,7 @@ type state struct {
 	by         string                // user who issued the current command; "" if a server issued it
 
 	// These hints speed up nearby writes to the allocation indexes. They don't affect the results.
-	slotHint, nodeHint btree.PathHint
+	slotHint, nodeHint, oldNodeHint btree.PathHint
 }
 
 func newState() *state {

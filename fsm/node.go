@@ -25,8 +25,8 @@ type nodeRow struct {
 func (n nodeRow) key() string { return n.id }
 
 type nodeTables struct {
-	rows  keyedTree[string, nodeRow] // by ID
-	order *nodeOrder                 // order is replaced whenever a node is added or deleted.
+	rows  counterTree[string, nodeRow] // by ID
+	order *nodeOrder                   // order is replaced whenever a node is added or deleted.
 	// disconnected holds the sorted handles of disconnected nodes that still have live allocations. It is
 	// copy-on-write.
 	disconnected []uint32
@@ -35,7 +35,7 @@ type nodeTables struct {
 }
 
 func newNodeTables() nodeTables {
-	return nodeTables{rows: newKeyedTree[string, nodeRow](), order: &nodeOrder{}}
+	return nodeTables{rows: newCounterTree[string, nodeRow](), order: &nodeOrder{}}
 }
 
 func (t *nodeTables) copy() nodeTables {

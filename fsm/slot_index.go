@@ -38,6 +38,12 @@ func (t *allocationTables) newest(job, task, slot uint32) (id api.ID) {
 	return id
 }
 
+// markFollowed records that a's slot has a newer allocation.
+func (t *allocationTables) markFollowed(a allocation) {
+	a.followed = true
+	t.rows.Set(a)
+}
+
 // ofSlot returns a slot's allocations, oldest first.
 func (t *allocationTables) ofSlot(job, task, slot uint32) []allocation {
 	var out []allocation

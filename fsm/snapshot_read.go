@@ -245,6 +245,12 @@ func (l *loader) begin() {
 // end fills the indexes that are not ordered by allocation ID.
 func (l *loader) end() {
 	load(l.allocations.bySlot, l.bySlot, slotLess)
+	for i := 1; i < len(l.bySlot); i++ {
+		if older, k := l.bySlot[i-1], l.bySlot[i]; older.job == k.job && older.task == k.task && older.slot == k.slot {
+			a, _ := l.allocations.get(older.id)
+			l.allocations.markFollowed(a)
+		}
+	}
 	load(l.allocations.byNode, l.byNode, nodeLess)
 	load(l.ports.held, l.held, heldLess)
 }

@@ -53,10 +53,11 @@ func (m *Machine) Watch(k WatchKey) <-chan struct{} { return m.watches.channel(k
 const maxWatches = 1 << 16
 
 // watches holds the channels that callers may be waiting on. Channels are created on demand and removed when closed, so
-// an unwatched change costs only one lookup.
+// an unwatched change costs at most one lookup.
 type watches struct {
 	mu      sync.Mutex
 	waiting map[WatchKey]chan struct{}
+	rows    [tableCount]int // number of watched rows, by table
 }
 
 func (w *watches) channel(k WatchKey) <-chan struct{} {
@@ -69,6 +70,7 @@ func (w *watches) channel(k WatchKey) <-chan struct{} {
 		}
 		c = make(chan struct{})
 		w.waiting[k] = c
+		w.count(k, 1)
 	}
 	return c
 }
@@ -78,16 +80,17 @@ func (w *watches) wake(changed []WatchKey) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.closeOne(WatchKey{Table: TableAny})
-	var tables [tableCount]bool
+	var seen [tableCount]bool
+	var last [tableCount]WatchKey // An entry often changes the same job or node many times in a row.
 	for _, k := range changed {
-		if len(w.waiting) == 0 {
-			return
-		}
-		if !tables[k.Table] {
-			tables[k.Table] = true
+		if !seen[k.Table] {
+			seen[k.Table] = true
 			w.closeOne(WatchKey{Table: k.Table})
 		}
-		w.closeOne(k)
+		if w.rows[k.Table] > 0 && k != last[k.Table] {
+			last[k.Table] = k
+			w.closeOne(k)
+		}
 	}
 }
 
@@ -95,6 +98,13 @@ func (w *watches) closeOne(k WatchKey) {
 	if c, ok := w.waiting[k]; ok {
 		close(c)
 		delete(w.waiting, k)
+		w.count(k, -1)
+	}
+}
+
+func (w *watches) count(k WatchKey, by int) {
+	if k.Table < tableCount && k != (WatchKey{Table: k.Table}) {
+		w.rows[k.Table] += by
 	}
 }
 
