@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"sync"
+	"time"
 
 	"cube/api"
 	"cube/fsm"
@@ -15,6 +16,10 @@ const (
 	batchStatuses = 4000
 	batchBytes    = 256 << 10
 	statusSize    = 64 // approximate encoded size of a status in bytes, excluding its message
+
+	// commitInterval is the minimum time between two log entries with status updates, unless the first is full. Every
+	// entry costs each server a disk sync, so a busy cluster is better off with fewer, larger entries.
+	commitInterval = 25 * time.Millisecond
 )
 
 // batcher processes requests in batches. Requests that arrive while a batch is in flight are collected into the next
@@ -23,6 +28,8 @@ type batcher[In, Out any] struct {
 	size    func(In) (statuses, bytes int)
 	fatal   func(error) bool // optional; reports whether an error should stop the batcher
 	arrived signal.Broadcast
+	// interval is the minimum time from the start of one batch to the start of the next, unless the first one was full.
+	interval time.Duration
 
 	mu      sync.Mutex
 	ended   bool
@@ -46,7 +53,7 @@ func newForwarder() *batcher[*api.Report, api.ReportOutcome] {
 
 // newCommitter returns a batcher for committing status updates on the leader.
 func newCommitter() *batcher[[]fsm.NodeReport, commitResult] {
-	return &batcher[[]fsm.NodeReport, commitResult]{fatal: lostLeadership,
+	return &batcher[[]fsm.NodeReport, commitResult]{fatal: lostLeadership, interval: commitInterval,
 		size: func(list []fsm.NodeReport) (statuses, bytes int) {
 			for i := range list {
 				n, size := sizeOf(list[i].Statuses)
@@ -93,7 +100,7 @@ func (b *batcher[In, Out]) run(ctx context.Context, process func(context.Context
 	defer b.end()
 	for {
 		arrived := b.arrived.Wait()
-		batch := b.take()
+		batch, full := b.take()
 		if len(batch) == 0 {
 			select {
 			case <-arrived:
@@ -102,6 +109,7 @@ func (b *batcher[In, Out]) run(ctx context.Context, process func(context.Context
 				return nil
 			}
 		}
+		next := time.Now().Add(b.interval)
 		in := make([]In, len(batch))
 		for i, r := range batch {
 			in[i] = r.in
@@ -115,6 +123,9 @@ func (b *batcher[In, Out]) run(ctx context.Context, process func(context.Context
 		}
 		if err != nil && b.fatal != nil && b.fatal(err) {
 			return err
+		}
+		if !full {
+			signal.Pause(ctx, time.Until(next))
 		}
 		if ctx.Err() != nil {
 			return nil
@@ -135,7 +146,7 @@ func (b *batcher[In, Out]) end() {
 }
 
 // take dequeues as many requests as fit in one batch, oldest first. An oversized request gets a batch of its own.
-func (b *batcher[In, Out]) take() []*request[In, Out] {
+func (b *batcher[In, Out]) take() (batch []*request[In, Out], full bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	n, statuses, bytes := 0, 0, 0
@@ -148,10 +159,10 @@ func (b *batcher[In, Out]) take() []*request[In, Out] {
 		}
 		n++
 	}
-	batch := b.waiting[:n:n]
+	batch = b.waiting[:n:n]
 	b.waiting = b.waiting[n:]
 	if len(b.waiting) == 0 {
 		b.waiting = nil
 	}
-	return batch
+	return batch, len(b.waiting) > 0
 }

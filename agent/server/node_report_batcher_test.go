@@ -55,8 +55,8 @@ func TestBatcher(t *testing.T) {
 		large := []fsm.NodeReport{{Statuses: make([]api.AllocationStatus, batchStatuses)}}
 		full := newCommitter()
 		full.waiting = []*request[[]fsm.NodeReport, commitResult]{{in: large}, {in: large}}
-		if n := len(full.take()); n != 1 || len(full.waiting) != 1 {
-			t.Errorf("one batch has %d large reports, want 1", n)
+		if batch, isFull := full.take(); len(batch) != 1 || !isFull {
+			t.Errorf("got a batch of %d large reports (full: %t), want a full batch of 1", len(batch), isFull)
 		}
 		cancel()
 		if err := <-ended; err != nil {
@@ -64,5 +64,39 @@ func TestBatcher(t *testing.T) {
 		}
 		_, err = g.submit(context.Background(), large)
 		wantCode(t, err, api.CodeUnknown)
+	})
+}
+
+// TestCommitInterval checks that a report only waits if the previous entry was recent and had room to spare.
+func TestCommitInterval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newCommitter()
+		go b.run(t.Context(), func(_ context.Context, lists [][]fsm.NodeReport) ([]commitResult, error) {
+			return make([]commitResult, len(lists)), nil
+		})
+		timeToCommit := func(reports, statuses int) time.Duration {
+			start := time.Now()
+			var wait sync.WaitGroup
+			for range reports {
+				wait.Go(func() {
+					report := []fsm.NodeReport{{Statuses: make([]api.AllocationStatus, statuses)}}
+					if _, err := b.submit(t.Context(), report); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			wait.Wait()
+			return time.Since(start)
+		}
+		if took := timeToCommit(1, 1); took != 0 {
+			t.Errorf("the first report took %s, want no delay", took)
+		}
+		if took := timeToCommit(5, batchStatuses); took != commitInterval {
+			t.Errorf("five full batches right after it took %s, want %s", took, commitInterval)
+		}
+		time.Sleep(commitInterval)
+		if took := timeToCommit(1, 1); took != 0 {
+			t.Errorf("a report after a quiet period took %s, want no delay", took)
+		}
 	})
 }
