@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"strconv"
 	"time"
 )
 
@@ -213,8 +214,9 @@ type Allocation struct {
 // InstanceName returns an instance's display name, such as web[0]. If the job and task names differ, both are included,
 // as in shop/web[0].
 func InstanceName(job, task string, slot uint32) string {
+	index := strconv.FormatUint(uint64(slot), 10)
 	if ShortName(job) == task {
-		return fmt.Sprintf("%s[%d]", job, slot)
+		return job + "[" + index + "]"
 	}
-	return fmt.Sprintf("%s/%s[%d]", job, task, slot)
+	return job + "/" + task + "[" + index + "]"
 }

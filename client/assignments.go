@@ -127,8 +127,10 @@ func renumber(a allocation, seq uint64) allocation {
 
 // applyAssignments applies the assignments and job specs returned by a poll.
 func (r *runner) applyAssignments(assignments []api.Assignment, specs []api.JobSpec) {
+	arrived := make(map[string]bool, len(specs))
 	for i := range specs {
 		r.addSpec(&specs[i])
+		arrived[specs[i].Job] = true
 	}
 	for _, c := range diff(assignments, func(id api.ID) *allocation { return r.allocs[id] }) {
 		r.apply(c)
@@ -137,6 +139,9 @@ func (r *runner) applyAssignments(assignments []api.Assignment, specs []api.JobS
 		return
 	}
 	for _, a := range r.allocs {
+		if !arrived[a.Job] {
+			continue
+		}
 		switch a.Stage {
 		case stageExited, stagePending, stageCleanup:
 			r.handle(a, evJobArrived{})

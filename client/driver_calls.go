@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 
 	"cube/api"
@@ -17,14 +18,13 @@ func (r *runner) markDirty(a *allocation) { r.dirty = append(r.dirty, a.ID) }
 // dirty its allocation again. The run loop calls advanceAll after each posted function.
 func (r *runner) advanceAll() {
 	for len(r.dirty) > 0 || r.wakeQueued() {
-		dirty := r.dirty
-		r.dirty = nil
-		for _, id := range dirty {
-			if a := r.allocs[id]; a != nil {
+		for i := 0; i < len(r.dirty); i++ { // The list can grow while we iterate.
+			if a := r.allocs[r.dirty[i]]; a != nil {
 				r.advance(a)
 				r.retain(a)
 			}
 		}
+		r.dirty = r.dirty[:0]
 	}
 }
 
@@ -107,6 +107,7 @@ func (r *runner) inBackground(ref instanceRef, d *managedDriver, do op, f func()
 	instance.busy = do
 	job := instance.Job
 	r.ops.Go(func() {
+		growStack()
 		event := f()
 		r.post(func() {
 			delete(r.cancels, ref)
@@ -117,6 +118,15 @@ func (r *runner) inBackground(ref instanceRef, d *managedDriver, do op, f func()
 			d.gate(do).leave(job)
 		})
 	})
+}
+
+// growStack grows a new goroutine's stack to the size that a driver call needs. The runtime would otherwise grow it in
+// several steps from deep inside the call, which made up an eighth of the client's CPU time when starting instances.
+//
+//go:noinline
+func growStack() {
+	var frame [5 << 10]byte
+	runtime.KeepAlive(&frame)
 }
 
 // start starts the next instance of the given allocation or hook.

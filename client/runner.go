@@ -114,21 +114,22 @@ func (r *runner) run(ctx context.Context) {
 
 // handle applies an event to an allocation.
 func (r *runner) handle(a *allocation, event any) {
-	seq := a.Status.Seq
-	*a = step(*a, event, r.policy(a), time.Now())
-	r.changed(a, seq)
+	seq, p, now := a.Status.Seq, r.policy(a), time.Now()
+	*a = step(*a, event, p, now)
+	r.changedAt(a, seq, p, now)
 }
 
 // handleIfChanged is like handle, but only saves and reports the allocation if it changed. It is meant for frequent
 // events that are usually no-ops.
 func (r *runner) handleIfChanged(a *allocation, event any) {
 	seq, stage, reason, hooks := a.Status.Seq, a.Stage, a.StopReason, a.Hooks
-	*a = step(*a, event, r.policy(a), time.Now())
+	p, now := r.policy(a), time.Now()
+	*a = step(*a, event, p, now)
 	if a.Status.Seq == seq && a.Stage == stage && a.StopReason == reason && sameHooks(a.Hooks, hooks) {
 		r.markDirty(a)
 		return
 	}
-	r.changed(a, seq)
+	r.changedAt(a, seq, p, now)
 }
 
 // send applies an event to an allocation or to one of its hooks. Events for removed allocations are ignored.
@@ -155,10 +156,13 @@ func (r *runner) find(ref instanceRef) *allocation {
 
 // changed must be called after every change to an allocation. It updates the hooks, reports and saves the new state,
 // and notifies watchers. seq is the Status.Seq from before the change.
-func (r *runner) changed(a *allocation, seq uint64) {
-	a.syncHooks(r.policy(a), time.Now(), !r.closing)
+func (r *runner) changed(a *allocation, seq uint64) { r.changedAt(a, seq, r.policy(a), time.Now()) }
+
+// changedAt is like changed, for callers that already have the policy and the time.
+func (r *runner) changedAt(a *allocation, seq uint64, p *policy, now time.Time) {
+	a.syncHooks(p, now, !r.closing)
 	if a.Status.Seq != seq {
-		r.out.put(a.Status, time.Now())
+		r.out.put(a.Status, now)
 	}
 	r.cancelObsolete(a)
 	for i := range a.Hooks {

@@ -87,26 +87,27 @@ func (g *gate) leave(job string) {
 // allocations were dequeued. A dequeued allocation may no longer need the gate, which leaves room for the next one. The
 // caller must therefore process the dirty allocations and call wakeQueued again until it returns false.
 func (r *runner) wakeQueued() bool {
-	gates := []*gate{&r.migrations}
+	woken := r.wakeNext(&r.migrations)
 	for _, d := range r.drivers {
-		gates = append(gates, &d.starts, &d.stops)
-	}
-	woken := false
-	for _, g := range gates {
-		s := g.next()
-		if s == nil {
-			continue
-		}
-		id := s.queue[0]
-		s.queue = s.queue[1:]
-		if a := r.allocs[id]; a != nil {
-			a.queued = false
-			for i := range a.Hooks {
-				a.Hooks[i].queued = false
-			}
-			r.markDirty(a)
-		}
-		woken = true
+		woken = r.wakeNext(&d.starts) || woken
+		woken = r.wakeNext(&d.stops) || woken
 	}
 	return woken
+}
+
+func (r *runner) wakeNext(g *gate) (woken bool) {
+	s := g.next()
+	if s == nil {
+		return false
+	}
+	id := s.queue[0]
+	s.queue = s.queue[1:]
+	if a := r.allocs[id]; a != nil {
+		a.queued = false
+		for i := range a.Hooks {
+			a.Hooks[i].queued = false
+		}
+		r.markDirty(a)
+	}
+	return true
 }

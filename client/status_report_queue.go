@@ -94,7 +94,7 @@ type reportContent struct {
 func (o *outbox) take() reportContent {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	var statuses []api.AllocationStatus
+	statuses := slices.Grow([]api.AllocationStatus(nil), len(o.pending))
 	for _, s := range o.pending {
 		statuses = append(statuses, s)
 	}
