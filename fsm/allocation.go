@@ -89,13 +89,9 @@ type allocationTables struct {
 	surplus *btree.BTreeG[slotKey]
 }
 
-// allocationDegree is lower than treeDegree because the rows are large and a node's allocations are scattered across the
-// table. Nearly every status update after a snapshot has to copy a leaf.
-const allocationDegree = 8
-
 func newAllocationTables() allocationTables {
 	return allocationTables{
-		rows:   newKeyedTree[api.ID, allocation](allocationDegree),
+		rows:   newKeyedTree[api.ID, allocation](),
 		bySlot: newTree(slotLess), byNode: newTree(nodeLess),
 		messages: newTree(func(a, b messages) bool { return a.id < b.id }),
 		trackers: newTrackers(), surplus: newTree(slotLess),

@@ -31,7 +31,7 @@ type jobTables struct {
 func newJobTables() jobTables {
 	return jobTables{
 		launches: launch.New(),
-		rows:     newKeyedTree[string, *job](treeDegree),
+		rows:     newKeyedTree[string, *job](),
 		counters: newCounterTree[uint32, counters](),
 		completed: newTree(func(a, b completedSlots) bool {
 			switch {
