@@ -40,7 +40,7 @@ func (f *acmeFile) apply(a *certificates.Authority) error {
 	}
 	set(&a.Directory, f.Directory)
 	if u, err := url.Parse(a.Directory); f.Directory != nil && (err != nil || u.Scheme != "https" || u.Host == "") {
-		return fmt.Errorf("directory must be an https:// URL, got %.120q", a.Directory)
+		return fmt.Errorf(`"directory" must be an https:// URL, got %.120q`, a.Directory)
 	}
 	set(&a.Email, f.Email)
 	if a.Email != "" && (strings.Count(a.Email, "@") != 1 || strings.ContainsAny(a.Email, " ,:<>")) {

@@ -10,7 +10,7 @@ import (
 func TestInvalidACMEBlock(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "agent.hcl")
 	for body, want := range map[string]string{
-		`directory = "http://ca.test"`: "directory must be an https:// URL",
+		`directory = "http://ca.test"`: `"directory" must be an https:// URL`,
 		`email = "ops"`:                "email must be an address",
 		`resolvers = ["dns.test"]`:     "resolvers must be IP addresses",
 		`ca_file = "/dev/zero"`:        "ca_file: /dev/zero contains no PEM certificates",

@@ -39,7 +39,7 @@ func (f *serverFile) applyBackups(c *ServerConfig) error {
 		}
 		// Two blocks with the same store would delete each other's backups.
 		if slices.ContainsFunc(c.Backups, func(o backup.Target) bool { return path.Clean(o.To) == path.Clean(t.To) }) {
-			return fmt.Errorf("server.backup: two blocks write to %s: give each its own folder", t.To)
+			return fmt.Errorf("server.backup: duplicate destination %s: each block must have a unique path", t.To)
 		}
 		c.Backups = append(c.Backups, t)
 	}
@@ -50,19 +50,19 @@ func (f *backupFile) target() (t backup.Target, err error) {
 	t = backup.Target{To: f.To, Every: defaultBackupInterval, Keep: defaultBackupsKept}
 	if f.Every != nil {
 		if t.Every, err = time.ParseDuration(*f.Every); err != nil || t.Every < time.Minute {
-			return t, fmt.Errorf("every must be a duration of at least 1m, such as 1h or 24h, got %.40q", *f.Every)
+			return t, fmt.Errorf(`"every" must be a duration of at least 1m, such as 1h or 24h, got %.40q`, *f.Every)
 		}
 	}
 	if set(&t.Keep, f.Keep); t.Keep < 1 || t.Keep > maxBackupsKept {
-		return t, fmt.Errorf("keep must be between 1 and %d, got %d", maxBackupsKept, t.Keep)
+		return t, fmt.Errorf(`"keep" must be between 1 and %d, got %d`, maxBackupsKept, t.Keep)
 	}
 	switch {
 	case f.To != printable(f.To):
-		err = errors.New("to must only contain printable characters")
+		err = errors.New(`"to" must contain only printable characters`)
 	case strings.HasPrefix(f.To, "s3://"):
 		t.Store, err = f.s3()
 	case !strings.HasPrefix(f.To, "/") && !strings.HasPrefix(f.To, "./"):
-		err = errors.New("to must be a directory that starts with / or ./, or an address such as s3://HOST/BUCKET")
+		err = errors.New(`"to" must be a path starting with / or ./, or a URL such as s3://HOST/BUCKET`)
 	case f.CredentialsFile+f.Region+f.CAFile != "":
 		err = errors.New("credentials_file, region and ca_file cannot be used with a directory")
 	default:

@@ -11,12 +11,12 @@ func TestInvalidBackupBlock(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "agent.hcl")
 	const keys = `; credentials_file = "/keys"`
 	for body, want := range map[string]string{
-		`to = "s3.example.com/backups"`:          "to must be a directory that starts with /",
-		`to = "http://s3.example.com/b"` + keys:  "to must be a directory that starts with /",
-		`to = "/b"; every = "10s"`:               "every must be a duration of at least 1m",
-		`to = "/b"; keep = 0`:                    "keep must be between 1 and 1000",
+		`to = "s3.example.com/backups"`:          `"to" must be a path starting with /`,
+		`to = "http://s3.example.com/b"` + keys:  `"to" must be a path starting with /`,
+		`to = "/b"; every = "10s"`:               `"every" must be a duration of at least 1m`,
+		`to = "/b"; keep = 0`:                    `"keep" must be between 1 and 1000`,
 		`to = "/b"` + keys:                       "credentials_file, region and ca_file cannot be used",
-		`to = "/b"; }; backup {; to = "/b/"`:     "two blocks write to /b/",
+		`to = "/b"; }; backup {; to = "/b/"`:     "duplicate destination /b/",
 		`to = "s3://host/b"`:                     "an s3:// address requires credentials_file",
 		`to = "s3://bucket"` + keys:              "the address must have the form s3://HOST/BUCKET/FOLDER",
 		`to = "s3://id:hunter2@host/b"` + keys:   "the address must not contain credentials",

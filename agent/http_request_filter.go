@@ -35,7 +35,7 @@ func restrictAccess(next http.Handler, name string) http.Handler {
 				"tokens are not allowed in URLs: use the header 'Authorization: Bearer TOKEN'"))
 			return
 		case r.URL.Opaque != "":
-			rest.WriteError(w, api.Errorf(api.CodeInvalid, "the request's path must start with a slash"))
+			rest.WriteError(w, api.Errorf(api.CodeInvalid, "the request path must start with a slash"))
 			return
 		case isInternalRoute(r.URL.Path):
 			rest.WriteError(w, api.Errorf(api.CodeNotFound, "unknown route %s %s", r.Method, r.URL.Path))

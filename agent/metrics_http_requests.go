@@ -115,7 +115,7 @@ func (m *requestMetrics) write(p *prometheus) {
 		return
 	}
 	p.family("cube_http_requests_total", "Number of API requests.", "counter", requests...)
-	p.header(duration, "Time until the response began, excluding blocking queries.", "histogram")
+	p.header(duration, "Time to first byte of API responses, excluding blocking queries.", "histogram")
 	p.samples(duration+"_bucket", buckets)
 	p.samples(duration+"_sum", sums)
 	p.samples(duration+"_count", counts)

@@ -67,7 +67,7 @@ func (e *Expose) validateNumber(t *Task) error {
 	port, _ := t.Port(e.Port)
 	switch n := e.Listen; {
 	case n < 1 || n > 65535:
-		return errorAt("", "the port must be between 1 and 65535, got %d", n)
+		return errorAt("", "port must be between 1 and 65535, got %d", n)
 	case (n == 80 || n == 443) && !port.UDP():
 		return errorAt("", "edge nodes use port %d for routes: use a route block, or choose another port", n)
 	case n >= firstAgentPort && n <= lastAgentPort:

@@ -36,11 +36,11 @@ func checkHost(host string) error {
 	case host == "":
 		return errors.New("use a name such as web.example.com")
 	case len(host) > maxHostName:
-		return fmt.Errorf("it must be at most %d characters, got %d", maxHostName, len(host))
+		return fmt.Errorf("host name must be at most %d characters, got %d", maxHostName, len(host))
 	case notAddress == nil:
 		return errors.New("use a host name, not an IP address")
 	case strings.Contains(name, ":"):
-		return errors.New("it must not include a scheme or a port")
+		return errors.New("host name must not include a scheme or a port")
 	case strings.Contains(name, "*"):
 		return errors.New("a wildcard must have the form *.example.com")
 	case strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }):
@@ -54,7 +54,7 @@ func checkHost(host string) error {
 		}
 	}
 	if strings.Trim(labels[len(labels)-1], "0123456789") == "" {
-		return errors.New("the last part must not be a number")
+		return errors.New("the top-level domain must not be numeric")
 	}
 	return nil
 }

@@ -146,7 +146,8 @@ func (j *Job) CheckRestart(r RestartRequest) ([]int, error) {
 	for _, slot := range slots {
 		if slot < 0 || slot >= j.Slots(t) {
 			return nil, Errorf(CodeNotFound,
-				"instance %s[%d] not found: the last instance is %s[%d]", t.Name, slot, t.Name, j.Slots(t)-1)
+				"instance %s[%d] not found: the highest-numbered instance is %s[%d]",
+				t.Name, slot, t.Name, j.Slots(t)-1)
 		}
 	}
 	return slots, nil

@@ -187,7 +187,8 @@ func (t *Task) validatePayloadFile(p *Parameterized) error {
 	case p == nil:
 		return errorAt("", "dispatch_payload is only allowed in parameterized jobs")
 	case p.Payload == PayloadForbidden:
-		return errorAt("", "dispatch_payload is not allowed with payload = %q in parameterized", PayloadForbidden)
+		return errorAt("", "dispatch_payload is not allowed if the parameterized block sets payload = %q",
+			PayloadForbidden)
 	case file == "":
 		return errorAt("file", "file is required: specify a name for the payload file, such as input.json")
 	case strings.Contains(file, "/") || file == "." || file == ".." || len(file) > maxFileName || !printable(file):

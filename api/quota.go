@@ -18,11 +18,11 @@ const Unlimited = -1
 // CheckChange validates the argument to SetQuota.
 func (q Quota) CheckChange() error {
 	if q == (Quota{}) {
-		return Errorf(CodeInvalid, "at least one of CPU, Memory, Instances and Hosts is required")
+		return Errorf(CodeInvalid, "a quota must set at least one of CPU, Memory, Instances or Hosts")
 	}
 	for _, limit := range []*int64{q.CPU, q.Memory, q.Instances} {
 		if limit != nil && *limit < Unlimited {
-			return Errorf(CodeInvalid, "a limit must be at least 0, or -1 to remove it, got %d", *limit)
+			return Errorf(CodeInvalid, "quota limits must be non-negative, or -1 for no limit, got %d", *limit)
 		}
 	}
 	return checkHostLimit(q.Hosts)

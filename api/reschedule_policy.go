@@ -97,7 +97,7 @@ func (r Reschedule) validate(t *Task) error {
 		return errorAt("attempts", "attempts must be between 0 and %d, or -1 for no limit, got %d", MaxTaskInstances,
 			r.Attempts)
 	case r.Attempts < 0 && r.Interval != 0:
-		return errorAt("interval", "interval requires attempts to be set: attempts are unlimited by default")
+		return errorAt("interval", "\"interval\" requires \"attempts\" to be set (the default is unlimited)")
 	case r.Attempts > 0 && (r.Interval < minInterval || r.Interval > year):
 		return outOfRange("interval", minInterval, year, r.Interval)
 	case r.Delay < 0 || r.Delay > maxTimeout:
@@ -112,7 +112,7 @@ func (r Reschedule) validate(t *Task) error {
 		return notOneOf("delay_function", r.DelayFunction, DelayFunctions()...)
 	case r.Attempts != 0 && t.Restart.Mode != RestartFail && t.MaxRunDuration == 0:
 		return errorAt("",
-			"reschedule requires a restart policy that can fail: add restart { attempts = 3, mode = \"fail\" }")
+			"reschedule requires a restart limit: add restart { attempts = 3, mode = \"fail\" }")
 	}
 	return nil
 }

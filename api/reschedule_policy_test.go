@@ -112,7 +112,7 @@ func TestInvalidReschedule(t *testing.T) {
 		"attempts must be between 0 and 100000, or -1 for no limit, got -2": func(k *Task) {
 			k.Reschedule.Attempts = -2
 		},
-		"interval requires attempts to be set: attempts are unlimited by default": func(k *Task) {
+		`"interval" requires "attempts" to be set (the default is unlimited)`: func(k *Task) {
 			k.Reschedule.Interval = time.Hour
 		},
 		"interval must be between 1s and 1 year, got 0s": func(k *Task) {
@@ -130,7 +130,7 @@ func TestInvalidReschedule(t *testing.T) {
 		`invalid delay_function "linear": must be one of constant, exponential, fibonacci`: func(k *Task) {
 			k.Reschedule.DelayFunction = "linear"
 		},
-		"reschedule: reschedule requires a restart policy that can fail: add restart { attempts =": func(k *Task) {
+		"reschedule: reschedule requires a restart limit: add restart { attempts =": func(k *Task) {
 			k.Reschedule.Delay, k.Restart = 31*time.Second, DefaultRestart()
 		},
 	} {

@@ -181,7 +181,7 @@ func (s *Scale) validate() error {
 	case len(s.At) == 0 && s.TimeZone != "":
 		return errorAt("time_zone", `time_zone has no effect without "at" blocks`)
 	case len(s.At) == 1:
-		return errorAt("at", `a schedule needs at least two "at" blocks, because each applies until the next is due`)
+		return errorAt("at", `a schedule requires at least two "at" blocks: each applies until the next one starts`)
 	case len(s.At) > maxScaleSchedules:
 		return tooMany("at", "at blocks", maxScaleSchedules, len(s.At))
 	}

@@ -93,9 +93,9 @@ func checkBareSecretName(name string) error {
 func CheckSecretValue(value []byte) error {
 	switch {
 	case len(value) == 0:
-		return Errorf(CodeInvalid, "the value is empty")
+		return Errorf(CodeInvalid, "secret value must not be empty")
 	case len(value) > MaxSecretSize:
-		return Errorf(CodeTooLarge, "the value must not exceed %d KiB", MaxSecretSize>>10)
+		return Errorf(CodeTooLarge, "secret value must not exceed %d KiB", MaxSecretSize>>10)
 	}
 	return nil
 }

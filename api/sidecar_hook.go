@@ -192,7 +192,7 @@ func (p *TaskPart) validate(t *Task) error {
 			if _, ok := p.Config[name]; ok {
 				return in("config",
 					errorAt(name,
-						"%s belongs in the task's config, because sidecars share the network of the main container",
+						"%s must be set in the task's config, because sidecars share the main container's network",
 						name))
 			}
 		}

@@ -42,7 +42,7 @@ func (r *SimulationRequest) Check() error {
 			}
 		}
 		if parts != 1 {
-			return Errorf(CodeInvalid, "assumption %d must set exactly one of NodeDown, Drain, Scale and Run, got %d",
+			return Errorf(CodeInvalid, "assumption %d must set exactly one of NodeDown, Drain, Scale or Run, got %d",
 				i+1, parts)
 		}
 	}

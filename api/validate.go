@@ -214,7 +214,7 @@ func (r Restart) validate() error {
 		return errorAt("attempts",
 			"attempts = 0 requires mode = \"fail\": with mode \"delay\", the task would never restart")
 	case r.Attempts < 0 && r.Mode == RestartFail:
-		return errorAt("mode", "mode = \"fail\" requires attempts, the number of restarts allowed within interval")
+		return errorAt("mode", "mode = \"fail\" requires \"attempts\" (the maximum number of restarts per interval)")
 	}
 	return nil
 }

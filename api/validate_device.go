@@ -138,7 +138,7 @@ func (g *DeviceGroup) check() error {
 	}
 	for _, key := range []string{"type", "model"} {
 		if _, ok := g.Attributes[key]; ok {
-			return fmt.Errorf("attributes must not contain %s", key)
+			return fmt.Errorf("attribute name %q is reserved", key)
 		}
 	}
 	if len(g.Attributes) > maxConditions {

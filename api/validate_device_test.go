@@ -167,7 +167,7 @@ func TestCheckDevices(t *testing.T) {
 		"of another": {func(g []DeviceGroup) []DeviceGroup { g[2].IDs[0] = "GPU-1"; return g },
 			`ID "GPU-1" is already used by device "fuse"`},
 		"attribute": {func(g []DeviceGroup) []DeviceGroup { g[1].Attributes["model"] = "x"; return g },
-			"attributes must not contain model"},
+			`attribute name "model" is reserved`},
 		"key": {func(g []DeviceGroup) []DeviceGroup { g[1].Attributes[""] = "x"; return g },
 			`attributes: invalid key ""`},
 		"groups": {func(g []DeviceGroup) []DeviceGroup {

@@ -43,7 +43,7 @@ func CheckQualifiedName(name string) error {
 		return fmt.Errorf("must have the form name or namespace:name")
 	}
 	if err := CheckName(namespace); err != nil {
-		return fmt.Errorf("has an invalid namespace: it %w", err)
+		return fmt.Errorf("has an invalid namespace: namespace names %w", err)
 	}
 	return CheckName(rest)
 }

@@ -24,7 +24,7 @@ func (t *Task) validatePlacement() error {
 		}
 		if o := slices.IndexFunc(t.Constraints[:i], c.Excludes); o >= 0 {
 			return in(fmt.Sprintf("constraint %d", i+1),
-				errorAt("value", "%s must be %.80q here, but %.80q in another constraint, so no node can match. To "+
+				errorAt("value", "conflicting constraints: %s cannot be both %.80q and %.80q. To "+
 					"allow multiple values, use the regexp operator",
 					c.Attribute, c.Value, t.Constraints[o].Value))
 		}

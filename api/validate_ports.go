@@ -55,7 +55,7 @@ func (p Port) validate() error {
 func (p Port) validateAt(all []Port) error {
 	for _, other := range all {
 		if p.At != 0 && other.Label != p.Label && other.Protocol == p.Protocol && other.ServicePort() == p.At {
-			return errorAt("at", "port %q is already reachable at %d: choose another port number",
+			return errorAt("at", "port %q already uses service port %d: choose another port number",
 				other.Label, p.At)
 		}
 	}

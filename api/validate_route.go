@@ -45,7 +45,7 @@ func (r *Route) validatePattern() error {
 	switch {
 	case r.Path == "":
 	case strings.Contains(r.Path, "*"):
-		return errorAt("", "invalid path %.80q: remove the *, since a path also matches everything below it", r.Path)
+		return errorAt("", "invalid path %.80q: remove the *, because paths are matched by prefix", r.Path)
 	case len(r.Path) > maxKey || path.Clean("/"+r.Path) != r.Path ||
 		strings.Trim(r.Path, alphanumerics+"/-._~@+:") != "":
 		return errorAt("", "invalid path %.80q: use a plain prefix such as /shop or /api/v1", r.Path)
@@ -64,7 +64,7 @@ func (r *Route) validateOptions() error {
 	case r.Canary != nil && !(*r.Canary >= 0 && *r.Canary <= maxPercentage):
 		return errorAt("canary", "canary must be between 0%% and 100%%, got %v%%", *r.Canary)
 	case r.Strip && r.Path == "":
-		return errorAt("strip", `strip requires a path, as in route "%s/shop"`, r.Host)
+		return errorAt("strip", `"strip" requires a path, such as route "%s/shop"`, r.Host)
 	}
 	return nil
 }

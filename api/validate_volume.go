@@ -31,7 +31,7 @@ func CheckVolumes(volumes []NodeVolume) error {
 			return Errorf(CodeInvalid, "volume %q: path %.80q %w", v.Name, v.Path, err)
 		}
 		if i > 0 && cmp.Compare(volumes[i-1].Name, v.Name) >= 0 {
-			return Errorf(CodeInvalid, "volumes must be sorted and unique, got %q out of order", v.Name)
+			return Errorf(CodeInvalid, "volumes must be sorted by name and unique: %q is out of order", v.Name)
 		}
 	}
 	return nil
@@ -42,7 +42,7 @@ func CheckVolumes(volumes []NodeVolume) error {
 func checkDirectory(text string) error {
 	switch {
 	case !strings.HasPrefix(text, "/") || path.Clean(text) != text:
-		return fmt.Errorf("must be a clean absolute path, such as /srv/data")
+		return fmt.Errorf("must be a normalized absolute path, such as /srv/data")
 	case text == "/":
 		return fmt.Errorf("must not be the root directory")
 	case len(text) > maxText || strings.ContainsAny(text, ":,") || !printable(text):

@@ -35,12 +35,12 @@ func TestCheckVolumes(t *testing.T) {
 		volumes []NodeVolume
 	}{
 		{"", []NodeVolume{{Name: "a", Path: "/srv/a"}, {Name: "b", Path: "/srv/a"}}},
-		{`got "a" out of order`, []NodeVolume{{Name: "a", Path: "/srv/a"}, {Name: "a", Path: "/srv/b"}}},
-		{`got "a" out of order`, []NodeVolume{{Name: "b", Path: "/srv/a"}, {Name: "a", Path: "/srv/b"}}},
+		{`"a" is out of order`, []NodeVolume{{Name: "a", Path: "/srv/a"}, {Name: "a", Path: "/srv/b"}}},
+		{`"a" is out of order`, []NodeVolume{{Name: "b", Path: "/srv/a"}, {Name: "a", Path: "/srv/b"}}},
 		{"must contain only lowercase letters", []NodeVolume{{Name: "A", Path: "/srv/a"}}},
 		{"must not be the root directory", []NodeVolume{{Name: "a", Path: "/"}}},
-		{"must be a clean absolute path", []NodeVolume{{Name: "a", Path: "/srv/../etc"}}},
-		{"must be a clean absolute path", []NodeVolume{{Name: "a"}}},
+		{"must be a normalized absolute path", []NodeVolume{{Name: "a", Path: "/srv/../etc"}}},
+		{"must be a normalized absolute path", []NodeVolume{{Name: "a"}}},
 		{"without colons or commas", []NodeVolume{{Name: "a", Path: "/srv/a:rw"}}},
 		{"at most 256 volumes are allowed, got 257", make([]NodeVolume, MaxNodeVolumes+1)},
 	} {

@@ -106,7 +106,7 @@ func (c *Client) removePreviousInstances(ctx context.Context, driverName string)
 			err = errors.Join(err, d.Close())
 		}
 		if err != nil {
-			return fmt.Errorf("failed to remove the instances of this node's previous identity: %w", err)
+			return fmt.Errorf("failed to remove instances started under the previous node ID: %w", err)
 		}
 	}
 	return nil
@@ -119,7 +119,7 @@ func (c *Client) removeInstancesOf(ctx context.Context, d driver.Driver, old pre
 	}
 	log := c.log.With("driver", d.Name(), "cluster", old.ClusterID, "node", old.NodeID)
 	if old.Copied {
-		log.Warn("not stopping the instances of this node's previous identity, because the data directory was copied "+
+		log.Warn("not stopping instances started under the previous node ID, because the data directory was copied "+
 			"or moved. If no other agent manages them, remove them manually", "instances", len(found))
 		return nil
 	}
@@ -127,7 +127,7 @@ func (c *Client) removeInstancesOf(ctx context.Context, d driver.Driver, old pre
 	stops.SetLimit(maxStops)
 	for _, in := range found {
 		if in.Running {
-			log.Warn("stopping an instance of this node's previous identity", "job", in.Job, "task", in.Task)
+			log.Warn("stopping instance started under the previous node ID", "job", in.Job, "task", in.Task)
 		}
 		stops.Go(func() error {
 			if err := d.Stop(ctx, in.Handle, "", previousKillTimeout); err != nil {

@@ -125,7 +125,7 @@ func (r *runner) allListed() {
 			r.post(func() { r.adoptFiles(ids) })
 		}
 		if err := dir.forgetPreviousIdentities(); err != nil {
-			r.log.Warn("failed to delete the list of this node's previous identities", "error", err)
+			r.log.Warn("failed to delete the list of previous node IDs", "error", err)
 		}
 		n, err := dir.sweep(keep, now)
 		if err != nil {

@@ -26,7 +26,7 @@ func (c *Client) checkNameUnmounted(ctx context.Context, name string) error {
 	}
 	// Don't name the instance, which may belong to another namespace.
 	return api.Errorf(api.CodeConflict,
-		"an instance is still using an earlier volume named %s: stop the instance or choose another name", name)
+		"an instance is still using a previous volume named %s: stop the instance or choose another name", name)
 }
 
 func (c *Client) checkVolumeUnused(ctx context.Context, name string) error {

@@ -36,7 +36,8 @@ func (c *Client) SendVolume(ctx context.Context, name string) (io.ReadCloser, er
 	c.registerVolumes() // Check the path again before reading from it.
 	v := c.describe().Volume(name)
 	if v == nil || v.System {
-		return nil, api.Errorf(api.CodeNotFound, "node %s has no movable volume %.80q", c.cfg.Name, name)
+		return nil, api.Errorf(api.CodeNotFound, "volume %.80q does not exist on node %s or cannot be moved", name,
+			c.cfg.Name)
 	}
 	c.streams.transfers.Add(1)
 	in, out := io.Pipe()

@@ -20,7 +20,8 @@ Prints a 'cube login' command for a person to run. The command works once, and g
 privately, because anyone who runs it gets all of that person's roles. If the person has no role yet, earlier logins and
 invitations with the same name are revoked.
 
-To let someone log in again or from a second machine, omit -role. The -for flag limits the invitation, not the role.
+To let someone log in again or from a second machine, omit -role. The -for flag sets when the invitation expires. It
+does not affect the role.
 
 With -browser, prints a code for the web UI's sign-in page instead, so that the person doesn't need the CLI.`,
 		example: "$ cube access invite alice -role developer -namespace shop",
@@ -45,8 +46,8 @@ With -browser, prints a code for the web UI's sign-in page instead, so that the 
 					s.printCode(fmt.Sprintf("Created a code for %s (%s)", printable(t.Name), tokenRoles(t.Token)), t)
 					return
 				}
-				fmt.Fprintf(s.Stderr, "Invited %s (%s). This command works once, within %s:\n", printable(t.Name),
-					tokenRoles(t.Token), duration(t.Expires.Sub(t.CreatedAt)))
+				fmt.Fprintf(s.Stderr, "Invited %s (%s). This command can be used once and expires in %s:\n",
+					printable(t.Name), tokenRoles(t.Token), duration(t.Expires.Sub(t.CreatedAt)))
 				server := strings.TrimSuffix(printable(t.Address), ":5556")
 				fmt.Fprintf(s.Stdout, "cube login %s %s\n", shellQuote(server), printable(t.Secret))
 			}),

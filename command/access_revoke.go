@@ -55,7 +55,7 @@ $ cube access revoke alice developer -namespace shop`,
 				s.print(revokedText(format{}, t) + "\n")
 			}
 			if len(out.Tokens) > 0 && len(out.Remaining) == 0 {
-				s.print(printable(r.Who) + " has no role left and needs a new invitation to log in\n")
+				s.print(printable(r.Who) + " has no remaining roles and needs a new invitation to log in\n")
 			}
 			for _, g := range out.Remaining {
 				s.print(printable(fmt.Sprintf("%s still has the role %s", g.Who, grantText(s, g))) + "\n")

@@ -29,7 +29,7 @@ func printCaller(s *session, _ format, c *api.CallerInfo) {
 	case c.Owner:
 		s.print("Role: admin in all namespaces, because you are root or started this server\n")
 	case len(c.Grants) == 0:
-		s.print(fmt.Sprintf("You have no role. Ask an administrator to run 'cube access grant %s <role>'\n", who))
+		s.print(fmt.Sprintf("You have no roles. Ask an administrator to run 'cube access grant %s <role>'\n", who))
 	}
 	for _, g := range c.Grants {
 		s.print("Role: " + printable(grantText(s, g)) + "\n")

@@ -28,7 +28,7 @@ func newAccessWhy(m *Meta) *command {
 	})
 	return &command{
 		meta: m, name: "access why", args: "<who> <capability> [<name>]", min: 2, max: 3,
-		synopsis: "Explain whether someone has access",
+		synopsis: "Check whether a user or token has access",
 		description: `
 Shows whether a person, token or local user has a capability in the namespace of the named job or secret, and which
 grant provides it or is missing. Only administrators can ask about others. The exit code is 0 for yes and 2 for no.

@@ -28,8 +28,8 @@ func newAgentCommand(m *Meta) runner {
 		synopsis: "Run a server, a client or both on this machine",
 		description: `
 Runs an agent until it is interrupted. A server without -join starts a new cluster. Other servers and clients join
-through any agent that is already a member. An agent on another machine shows a code, which you enter on a server to
-accept it. All traffic between agents is encrypted.
+through any agent that is already a member. An agent on another machine prints a code. To accept that agent, enter the
+code on a server. All traffic between agents is encrypted.
 
 When the agent stops, its instances keep running. The agent reattaches to them when it restarts. With -dev, instances
 stop with the agent. SIGHUP reloads the configuration, like 'cube agent reload'.

@@ -58,8 +58,8 @@ func (f *agentFlags) invitation(getenv func(string) string) (*identity.Invitatio
 	}
 	invitation, err := identity.ParseInvitation(text)
 	if invitation.Reusable && f.invite != "" {
-		return nil, errors.New("this invitation can be used more than once, and other users can see command-line " +
-			"arguments. Pass it with CUBE_INVITE or -invite-file instead")
+		return nil, errors.New("a reusable invitation cannot be passed on the command line, where other users " +
+			"can see it. Use CUBE_INVITE or -invite-file instead")
 	}
 	return &invitation, err
 }

@@ -26,7 +26,7 @@ func (o *auditFlags) declare(f *flag.FlagSet) {
 	f.StringVar(&o.since, "since", "", "Only show entries since this `time`, such as 1h, 15:04 or 2006-01-02.")
 	f.StringVar(&o.until, "until", "", "Only show entries up to this `time`.")
 	f.IntVar(&q.Limit, "limit", api.DefaultAuditLimit, "Maximum `number` of entries.")
-	f.Func("after", "Show the entries that follow this entry `number`, without denied requests.", func(s string) error {
+	f.Func("after", "Only show entries after this entry `number`. Excludes denied requests.", func(s string) error {
 		n, err := strconv.ParseUint(s, 10, 64)
 		if q.After = &n; err != nil {
 			return fmt.Errorf("must be a non-negative integer")
@@ -64,7 +64,7 @@ func newAudit(m *Meta) *command {
 	var o auditFlags
 	return &command{
 		meta: m, name: "audit",
-		synopsis: "Show who did what",
+		synopsis: "Show the audit log",
 		description: `
 Shows the most recent entries of the audit log, oldest first. The log contains every change that a user requested,
 every exec session, secret read and snapshot, and all denied requests.`,

@@ -61,5 +61,5 @@ func printAuditVerification(s *session, _ format, v *api.AuditVerification) {
 		s.print("The audit log is empty\n")
 		return
 	}
-	s.print(fmt.Sprintf("The log ends at entry %d with hash %s\n", v.Head.Seq, printable(v.Head.Hash)))
+	s.print(fmt.Sprintf("Last entry: %d (hash %s)\n", v.Head.Seq, printable(v.Head.Hash)))
 }

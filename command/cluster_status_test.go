@@ -28,7 +28,7 @@ func someCluster() *api.ClusterStatus {
 					"free, most available on n2).",
 				Hint: "It would fit on n2 if the task requested at most 128 MiB of memory."},
 			{Kind: api.ProblemServer, Name: "s3", Severity: api.SeverityWarning, Summary: "Server is unhealthy",
-				Reason: "Its health check failed: no response within 1s."},
+				Reason: "The server's health check failed: no response within 1s."},
 		},
 		MoreProblems: 3,
 		NodeLossCheck: &api.NodeLossCheck{

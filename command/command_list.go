@@ -97,12 +97,12 @@ func commandGroups(m *Meta) []*commandGroup {
 		{meta: m, name: "operator raft", synopsis: "List and remove Raft peers",
 			description: "Raft peers are the servers that store the cluster's state and vote on changes.",
 			example:     "$ cube operator raft list-peers"},
-		{meta: m, name: "operator backup", synopsis: "List, write and restore verified backups",
+		{meta: m, name: "operator backup", synopsis: "List, create and restore verified backups",
 			description: `
 If the servers have a backup block, the leader regularly saves a snapshot to a directory or an S3-compatible store, and
 checks that it can be restored. Backups don't contain volumes or logs.`,
 			example: "$ cube operator backup list"},
-		{meta: m, name: "operator notify", synopsis: "Test the webhooks that receive notifications",
+		{meta: m, name: "operator notify", synopsis: "Test notification webhooks",
 			description: `
 If the servers have a notify block, the leader posts a message to a webhook when a deployment, an instance, a node or a
 backup fails.`,
@@ -149,7 +149,7 @@ in the node's agent configuration or created with these commands.`,
 			example: `
 $ cube volume create -node n1 db-data
 $ cube volume list`},
-		{meta: m, name: "access", synopsis: "Manage who can do what",
+		{meta: m, name: "access", synopsis: "Manage roles and access",
 			description: `
 A grant gives a role to a person, a token or a server's local user, either in one namespace or in all of them. Without
 a grant, only root and the user who started a server have access.`,

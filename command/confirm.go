@@ -13,7 +13,7 @@ func (s *session) confirm(yes bool, question string) error {
 		return nil
 	}
 	if !s.isTerminal() {
-		return errors.New("this cannot be undone. Use -yes to confirm in non-interactive mode")
+		return errors.New("this action cannot be undone. Use -yes to confirm in non-interactive mode")
 	}
 	fmt.Fprintf(s.Stdout, "%s [y/N] ", question)
 	reply, err := bufio.NewReader(s.Stdin).ReadString('\n')

@@ -105,7 +105,7 @@ func TestExecChoosesFirstRunningInstance(t *testing.T) {
 	}
 	p = newTerminal(t, c)
 	p.cube(exitExec, "task", "exec", "web", "-instance", "0", "--", "true")
-	p.complains("instance 0 is not running: it is failed")
+	p.complains("instance 0 is not running (status: failed)")
 	for _, args := range [][]string{{"exec", "web", "-instance", "-2", "--", "true"},
 		{"logs", "web", "-instance", "-1"}, {"restart", "web", "-instance", "one"}} {
 		p = newTerminal(t, c)

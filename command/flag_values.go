@@ -81,7 +81,7 @@ func (i *indexFlag) String() string { return "" }
 func (i *indexFlag) Set(s string) error {
 	n, err := strconv.ParseUint(s, 10, 64)
 	if err != nil {
-		return errors.New("must be a number such as 42")
+		return errors.New("must be a non-negative integer")
 	}
 	i.index = &n
 	return nil

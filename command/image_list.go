@@ -15,7 +15,7 @@ func newImageList(m *Meta) *command {
 		meta: m, name: "image list", max: 0, namespaced: true,
 		synopsis: "List the images in the cluster",
 		description: `
-Lists the images that the servers store, and the jobs that use them. Images from a build block have no tag. Images can
+Lists the images stored on the servers and the jobs that use them. Images from a build block have no tag. Images can
 share layers, so they may take up less space than the sum of their sizes.`,
 		example: "$ cube image list",
 		flags:   read.declare,
@@ -50,7 +50,7 @@ func printImages(s *session, f format, all []*api.ImageView) {
 	}
 	s.printTable(f, t)
 	if slices.ContainsFunc(all, func(i *api.ImageView) bool { return i.Incomplete }) {
-		s.print("\nIncomplete images have layers missing on this server. If no other server has them, " +
+		s.print("\nSome images are missing layers on this server. If no other server has those layers, " +
 			"push the images again\n")
 	}
 }

@@ -85,7 +85,8 @@ func (u *imageUpload) attempt(ctx context.Context) (*api.Image, error) {
 				return nil, err
 			}
 			if next.Offset <= at.Offset {
-				return nil, fmt.Errorf("the server did not store any part of layer %s", api.ShortDigest(at.Digest))
+				return nil, fmt.Errorf("failed to upload layer %s: the server stored no data",
+					api.ShortDigest(at.Digest))
 			}
 			u.report(next.Offset-at.Offset, total)
 			at.Offset = next.Offset

@@ -42,7 +42,7 @@ func (s *session) logout(ctx context.Context, args []string, force bool) error {
 	login := cmp.Or(loginForAddress(logins, s.Getenv("CUBE_ADDR")), &logins[0])
 	if len(args) > 0 {
 		if login = loginForAddress(logins, args[0]); login == nil {
-			return fmt.Errorf("you are not logged in to %s. Your latest login is to %s", args[0], logins[0].Address)
+			return fmt.Errorf("you are not logged in to %s. You last logged in to %s", args[0], logins[0].Address)
 		}
 	}
 	client, err := s.loginClient(*login, "")
@@ -53,7 +53,7 @@ func (s *session) logout(ctx context.Context, args []string, force bool) error {
 		if !force {
 			return fmt.Errorf("%w. To delete the token without revoking it, add -force", err)
 		}
-		fmt.Fprintln(s.Stderr, "Warning: the token is still valid. An administrator can run 'cube token revoke'")
+		fmt.Fprintln(s.Stderr, "Warning: the token is still valid. Ask an administrator to run 'cube token revoke'")
 	}
 	if err := s.saveLogins(withoutLogin(logins, login.Cluster)); err != nil {
 		return err

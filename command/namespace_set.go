@@ -41,10 +41,10 @@ $ cube namespace set shop -hosts 'shop.example.com,*.shop.example.com'`,
 				hostsFlag(&change.Hosts))
 			read.declareData(f)
 		},
-		run: readAndShow(&read, "setting the quota of %q",
+		run: readAndShow(&read, "setting the quota for %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Namespace, error) {
 				if change == (api.Quota{}) {
-					return nil, errors.New("at least one of -cpu, -memory, -instances and -hosts is required")
+					return nil, errors.New("at least one of -cpu, -memory, -instances or -hosts is required")
 				}
 				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Namespace, error) {
 					return c.SetQuota(ctx, args[0], change, w)

@@ -37,7 +37,7 @@ $ cube node edge -deny n2`,
 				return cluster.SetEdgePermission(ctx, args[0], api.EdgePermission{Allowed: allow}, w)
 			})
 			if err != nil {
-				return failed(err, "changing the permission of node %q", args[0])
+				return failed(err, "updating HTTPS key access for node %q", args[0])
 			}
 			result := "now receives the private keys for HTTPS"
 			if deny {

@@ -37,7 +37,7 @@ $ cube %[1]s -count 2 -for 24h -t '{{.Invitation}}' > invitation`, name),
 		run: readAndShow(&read, "creating an invitation",
 			func(ctx context.Context, s *session, c api.Cluster, _ []string) (*api.NewNodeInvitation, error) {
 				if request.Count == 0 || request.For == 0 { // the API would treat 0 as the default
-					return nil, errors.New("-count and -for must not be 0")
+					return nil, errors.New("-count and -for must be greater than 0")
 				}
 				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NewNodeInvitation, error) {
 					return c.InviteMachines(ctx, request, w)

@@ -28,11 +28,12 @@ func (m *Meta) hasDisplay() bool {
 
 func remoteBrowserHint(address, uiURL string) string {
 	if uiURL != "" {
-		return "No browser available. Open " + uiURL + " on your own computer, and enter the code after #code="
+		return "No browser available. Open " + uiURL +
+			" on your computer and enter the code that follows '#code=' in the link"
 	}
 	forward := strings.TrimPrefix(address, "127.0.0.1:") + ":" + address
-	return "No browser available. On your own computer, run 'ssh -N -L " + forward + " THIS-MACHINE' and open " +
-		"the link. If it has expired by then, get a new code with 'cube ui -code'"
+	return "No browser available. On your computer, run 'ssh -N -L " + forward + " THIS-MACHINE' and open " +
+		"the link. If the link has expired, get a new code with 'cube ui -code'"
 }
 
 // openBrowser opens a link that contains a secret. On Linux and macOS, any user can read a process's arguments, so the
@@ -63,7 +64,7 @@ func openThroughRedirect(ctx context.Context, link string) error {
 	server.SetKeepAlivesEnabled(false)
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != path || !isOwnConnection(r.RemoteAddr, l.Addr().String()) {
-			http.Error(w, "To sign in, open the link that 'cube ui' has printed.", http.StatusForbidden)
+			http.Error(w, "To sign in, open the link printed by 'cube ui'.", http.StatusForbidden)
 			return
 		}
 		w.Header().Set("Location", link)

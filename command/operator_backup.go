@@ -28,10 +28,10 @@ backups on the current leader are listed. Exits with code 1 if a store can't be 
 func newBackupNow(m *Meta) *command {
 	var read readFlags
 	return &command{
-		meta: m, name: "operator backup now", synopsis: "Write and verify a backup now",
+		meta: m, name: "operator backup now", synopsis: "Create and verify a backup now",
 		description: `
-Writes a backup to every store and waits until it is verified. The backup counts toward 'keep', and the next scheduled
-backup follows one interval later. Exits with code 1 if any store fails.`,
+Writes a backup to every store and waits until it is verified. The backup counts toward the 'keep' limit and resets the
+backup interval. Exits with code 1 if any store fails.`,
 		example: "$ cube operator backup now",
 		flags:   read.declareData,
 		run: showBackups(&read, "backing up", printNewBackups,
@@ -68,7 +68,7 @@ func showBackups(r *readFlags, action string, show func(*session, format, *api.B
 func printBackups(s *session, f format, list *api.BackupList) {
 	if len(list.Backups) == 0 {
 		if len(list.Errors) == 0 {
-			s.print("No backups. To write one, run 'cube operator backup now'\n")
+			s.print("No backups. To create one, run 'cube operator backup now'\n")
 		}
 		return
 	}

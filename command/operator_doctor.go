@@ -89,7 +89,7 @@ func printDoctorReport(s *session, f format, r *api.DoctorReport) {
 		printFinding(s, f, &r.Findings[i])
 	}
 	if r.ImagesOmitted > 0 {
-		s.print(fmt.Sprintf("Skipped %s, because each node checks at most %d\n", countOf(r.ImagesOmitted, "image"),
+		s.print(fmt.Sprintf("Skipped %s (the limit is %d per node)\n", countOf(r.ImagesOmitted, "image"),
 			api.MaxImageChecks))
 	}
 	result := s.style.paint(green, "no problems found")

@@ -96,8 +96,8 @@ func resolvePeer(peers []api.RaftPeer, nameOrID string) (string, error) {
 		}
 	}
 	if len(found) == 0 && len(running) > 0 {
-		return "", api.Errorf(api.CodeConflict, "that server is still running. Run 'cube server leave' on it, "+
-			"or remove it by its ID, %s", format{}.id(running[0]))
+		return "", api.Errorf(api.CodeConflict, "the server is still running. Run 'cube server leave' on it, "+
+			"or remove it by ID (%s)", format{}.id(running[0]))
 	}
 	if len(found) == 0 {
 		found = prefixed

@@ -82,7 +82,7 @@ seconds, and offline members get theirs when they reconnect. Nothing is restarte
 				return c.RotateRoot(ctx, api.WriteMeta{})
 			},
 			func(s *session, _ format, t *api.TrustStatus) {
-				fmt.Fprintf(s.Stdout, "Created the new root %s\n", t.RootPin)
+				fmt.Fprintf(s.Stdout, "Created root certificate %s\n", t.RootPin)
 				if len(t.Offline) > 0 {
 					fmt.Fprintf(s.Stdout, "%s will switch to the new root after reconnecting\n",
 						countOf(len(t.Offline), "offline member"))

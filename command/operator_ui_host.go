@@ -45,11 +45,11 @@ $ cube operator ui-host -remove`,
 			})
 			switch {
 			case err != nil:
-				return failed(err, "changing the UI's host")
+				return failed(err, "setting the web UI host")
 			case remove:
 				s.print("Edge nodes no longer serve the web UI\n")
 			default:
-				fmt.Fprintf(s.Stdout, "Edge nodes will serve the web UI at %[1]s. To check on its certificate, "+
+				fmt.Fprintf(s.Stdout, "Edge nodes will serve the web UI at %[1]s. To check the certificate, "+
 					"run 'cube route %[1]s'\n", printable(set.Host))
 			}
 			return nil

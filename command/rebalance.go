@@ -86,7 +86,7 @@ Waits until all moves have finished. If you press Ctrl-C, the command detaches a
 it, use -cancel. If a new instance is not healthy within the task's healthy_deadline, the move is undone, and no other
 instances move to that node.
 
-Exit codes with -plan: 0 if there is nothing to move, 1 if there is, 255 on error. Otherwise: 0 if all moves
+Exit codes with -plan: 0 if no instances would move, 1 if some would, 255 on error. Otherwise: 0 if all moves
 succeeded, 2 if some did not.`,
 		example: `
 $ cube rebalance -plan

@@ -72,9 +72,9 @@ func httpsProblems(f format, v *api.RouteView) (problems []string) {
 	case c.Since.IsZero():
 		problems = append(problems, c.Message)
 	case c.NextAttempt.IsZero():
-		problems = append(problems, fmt.Sprintf("%s (waiting for %s)", c.Message, waiting))
+		problems = append(problems, fmt.Sprintf("%s (pending for %s)", c.Message, waiting))
 	default:
-		problems = append(problems, fmt.Sprintf("%s (waiting for %s, next attempt in %s)", c.Message, waiting,
+		problems = append(problems, fmt.Sprintf("%s (pending for %s, next attempt in %s)", c.Message, waiting,
 			duration(c.NextAttempt.Sub(f.now))))
 	}
 	for _, e := range v.Edges {

@@ -662,8 +662,8 @@ func TestRunSurvivesElection(t *testing.T) {
 
 func TestRunEndsWhenTheJobIsChangedByAnother(t *testing.T) {
 	for name, change := range map[string]func(*api.Job){
-		"Job \"web\" was changed: version 2 was submitted": func(j *api.Job) { j.Version = 2 },
-		"Job \"web\" was stopped":                          func(j *api.Job) { j.Stopped = true },
+		"Job \"web\" has been updated to version 2": func(j *api.Job) { j.Version = 2 },
+		"Job \"web\" was stopped":                   func(j *api.Job) { j.Stopped = true },
 	} {
 		bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 			c.registered = func(c *fakeCluster, job *api.Job) {

@@ -29,7 +29,7 @@ $ cube secret set shop:tls.key < tls.key`,
 		flags: o.declareRotation,
 		run: func(ctx context.Context, s *session, args []string) error {
 			if len(args) > 1 || strings.Contains(args[0], "=") {
-				return errors.New("the value cannot be an argument, because other users could see it. " +
+				return errors.New("the value cannot be passed on the command line, where other users can see it. " +
 					"Run 'cube secret set <name>' and enter the value, or pass it on standard input")
 			}
 			name, err := api.CheckSecretName(args[0])
@@ -84,7 +84,7 @@ func changeSecret(ctx context.Context, s *session, o *runFlags, action, name str
 	s.print(printable(text) + "\n")
 	for _, job := range c.Skipped {
 		fmt.Fprintf(s.Stderr, "Warning: job %q keeps the old value because its deployment is paused or has failed. "+
-			"Run the job's task file, or resume or revert the job and set the secret again\n", job)
+			"Resubmit the job with 'cube task run', or resume or revert the job and set the secret again\n", job)
 	}
 	if o.detach || len(jobs) == 0 {
 		return nil

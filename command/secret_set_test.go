@@ -27,10 +27,10 @@ func TestSecretSetInput(t *testing.T) {
 		{"-namespace shop DB_URL", "hunter2\n", "shop:DB_URL=hunter2\n", "ends with a newline"},
 		{"-namespace blog shop:db", "x", "", "-namespace is set to blog"},
 		{"db", "x", "db=x", `job "web" keeps the old value`},
-		{"db hunter2", "x", "", "cannot be an argument"},
-		{"shop:db=hunter2", "x", "", "cannot be an argument"},
+		{"db hunter2", "x", "", "cannot be passed on the command line"},
+		{"shop:db=hunter2", "x", "", "cannot be passed on the command line"},
 		{"../db", "x", "", "invalid secret name"},
-		{"db", "", "", "the value is empty"},
+		{"db", "", "", "secret value must not be empty"},
 		{"db", strings.Repeat("x", api.MaxSecretSize+1), "", "must not exceed 64 KiB"},
 	} {
 		var out strings.Builder

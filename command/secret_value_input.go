@@ -24,7 +24,7 @@ func readSecret(s *session, name string) (value []byte, err error) {
 		return nil, plainPathError(err)
 	}
 	if len(value) > 0 && bytes.IndexByte(value, '\n') == len(value)-1 {
-		fmt.Fprintln(s.Stderr, "Note: the value ends with a newline. To leave it out, use printf instead of echo")
+		fmt.Fprintln(s.Stderr, "Note: the value ends with a newline. To avoid this, use printf instead of echo")
 	}
 	return value, api.CheckSecretValue(value)
 }

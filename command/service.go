@@ -109,7 +109,7 @@ func jobOfService(ctx context.Context, s *session, read *readFlags, c api.Cluste
 }
 
 func noService(name string) error {
-	return fmt.Errorf("service %.80q not found. Only tasks with a port have a name. To list them, run 'cube service'",
+	return fmt.Errorf("service %.80q not found. Only tasks with a port have a DNS name. See 'cube service'",
 		name)
 }
 

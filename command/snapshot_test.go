@@ -28,7 +28,7 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 	p.shows("(10 bytes)")
 
 	p.cube(1, "operator", "snapshot", "restore", file)
-	p.complains("this cannot be undone. Use -yes to confirm in non-interactive mode")
+	p.complains("this action cannot be undone. Use -yes to confirm in non-interactive mode")
 	p.columns, p.rows = 80, 24
 	p.stdin.WriteString("n\n")
 	p.cube(1, "operator", "snapshot", "restore", file)

@@ -456,7 +456,7 @@ func TestUnknownAndAmbiguousNames(t *testing.T) {
 		"operator raft remove-peer":         `missing argument: this command requires <server>`,
 		"operator raft remove-peer nope":    `no Raft peer matches "nope"`,
 		"operator raft remove-peer 8c1d":    "matches 2 servers",
-		"operator raft recover -data-dir=x": "this cannot be undone. Use -yes to confirm in non-interactive mode",
+		"operator raft recover -data-dir=x": "action cannot be undone. Use -yes to confirm in non-interactive mode",
 	} {
 		bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 			p.meta.Recover = func(string) (string, error) { t.Error("recovered unasked"); return "", nil }

@@ -59,7 +59,7 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 		return running[i], nil
 	}
 	if i := slices.IndexFunc(status.Allocations, inSlot); i >= 0 {
-		return nil, api.Errorf(api.CodeConflict, "instance %d is not running: it is %s", instance,
+		return nil, api.Errorf(api.CodeConflict, "instance %d is not running (status: %s)", instance,
 			status.Allocations[i].Phase)
 	}
 	var slots []string

@@ -25,7 +25,7 @@ func newTaskExplain(m *Meta) *command {
 		synopsis: "Explain where instances can and cannot run",
 		description: `
 Lists and scores the nodes that can run another instance of each task, and explains why the rest were filtered out.
-If no node qualifies, shows what the closest match is missing. Also shows what caused each existing instance to be
+If no node qualifies, shows what the closest match is missing. Also shows why each existing instance was
 placed. If there are many nodes, they are grouped by reason. To check one node in detail, use -node.
 
 Scores reflect the current state of the cluster, not its state at placement time.`,

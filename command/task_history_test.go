@@ -147,7 +147,7 @@ func TestRevertAndScaleErrors(t *testing.T) {
 		"restart -instance -1 web":    "must be between 0 and 99999",
 		"revert":                      "this command requires <name> [version]",
 		"revert nobody 3":             `Error: job "nobody" not found`,
-		"revert -check-index x web 3": "must be a number such as 42",
+		"revert -check-index x web 3": "must be a non-negative integer",
 	} {
 		p := newTerminal(t, newFakeCluster())
 		p.cube(1, append([]string{"task"}, strings.Fields(args)...)...)

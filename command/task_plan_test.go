@@ -141,5 +141,5 @@ func TestRunCheckIndex(t *testing.T) {
 	}
 	p = newTerminal(t, c)
 	p.cube(1, "run", "-check-index", "web", jobFile(t, webJob(1)))
-	p.complains("must be a number such as 42")
+	p.complains("must be a non-negative integer")
 }

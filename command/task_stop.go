@@ -21,7 +21,7 @@ func (o *stopFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.detach, "detach", false, "Print the evaluation ID and return immediately.")
 	f.BoolVar(&o.verbose, "verbose", false, "Show full IDs and exact times.")
 	f.BoolVar(&o.noDelay, "no-shutdown-delay", false,
-		"Skip the task's shutdown_delay and drain, even for instances that are already shutting down.")
+		"Ignore the task's shutdown_delay and drain settings, even for instances that are already shutting down.")
 	timeoutVar(f, &o.timeout, "")
 }
 

@@ -20,7 +20,7 @@ Creates a token and prints it to standard output. The token can't be shown again
 and either set CUBE_TOKEN to the token or CUBE_TOKEN_FILE to a file that contains it. The token also identifies the
 cluster, so no certificate is needed.
 
-For people, use 'cube access invite' instead.`,
+To give a person access, use 'cube access invite' instead.`,
 		example: `
 $ cube token create deploy -role ci -namespace shop
 $ cube token create prometheus -role viewer -for 365d > prometheus.token`,

@@ -16,7 +16,7 @@ func newTokenList(m *Meta) *command {
 	return &command{
 		meta: m, name: "token list",
 		synopsis: "List tokens, logins and unused invitations",
-		description: "Lists the valid credentials of all services, people and browsers. " +
+		description: "Lists all active tokens, logins, browser sessions and invitations. " +
 			"The token values can't be shown.",
 		example: "$ cube token list",
 		flags:   read.declare,

@@ -13,8 +13,8 @@ func newTokenRevoke(m *Meta) *command {
 		meta: m, name: "token revoke", args: "<name or ID>", min: 1, max: 1,
 		synopsis: "Revoke a token, login or invitation",
 		description: `
-Revokes a token and ends the log streams and exec sessions that use it. If you give a person's name, all of their logins
-and invitations are revoked. People keep their roles until you run 'cube access revoke'. If you revoke an unused
+Revokes a token and ends the log streams and exec sessions that use it. If you specify a user name, all of that user's
+logins and invitations are revoked. Users keep their roles until you run 'cube access revoke'. If you revoke an unused
 invitation, its role is never granted.`,
 		example: `
 $ cube token revoke deploy

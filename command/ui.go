@@ -27,10 +27,10 @@ func newUI(m *Meta) *command {
 		meta: m, name: "ui", args: "[job]", max: 1, jobArg: true, predict: predictJobs,
 		synopsis: "Open the web UI in your browser",
 		description: `
-Opens the web UI and signs you in with your current name and roles, for 12 hours. The printed link works once and
+Opens the web UI and signs you in with your current name and roles, for 12 hours. The printed link is single-use and
 expires after a minute.
 
-On a server's machine, the browser connects to the agent and the command exits. On other machines, the command keeps
+On a server, the browser connects to the agent and the command exits. On other machines, the command keeps
 running and proxies the browser's requests to the servers. Stopping the command signs the browser out.
 
 To sign in on a phone or on a page that is already open, use -code.`,
@@ -51,10 +51,10 @@ $ cube ui -code`,
 }
 
 func (o *uiOptions) declare(f *flag.FlagSet) {
-	f.StringVar(&o.node, "node", "", "Open the page of the node with this `name`.")
+	f.StringVar(&o.node, "node", "", "Open the page for the node with this `name`.")
 	f.BoolVar(&o.print, "print", false, "Print the link, but don't open a browser.")
-	f.BoolVar(&o.code, "code", false, "Only print a code to type into the sign-in page.")
-	f.IntVar(&o.port, "port", 0, "Keep running and serve the UI on this loopback `port`, even on a server's machine.")
+	f.BoolVar(&o.code, "code", false, "Print a one-time code for the sign-in page instead of a link.")
+	f.IntVar(&o.port, "port", 0, "Keep running and serve the UI on this loopback `port`, even when run on a server.")
 	f.Var((*lifetimeFlag)(&o.request.For), "for", "Keep the link or code valid for this `duration`, "+
 		"up to 10m. Default: 1m.")
 }
@@ -63,7 +63,7 @@ func (o *uiOptions) declare(f *flag.FlagSet) {
 func (o *uiOptions) page(args []string) (string, error) {
 	switch {
 	case len(args) > 0 && o.node != "":
-		return "", errors.New("specify either a job or -node")
+		return "", errors.New("-node cannot be combined with a job")
 	case o.code && (len(args) > 0 || o.node != "" || o.port != 0):
 		return "", errors.New("-code cannot be combined with a job, -node or -port")
 	case o.port < 0 || o.port > 65535:
@@ -126,20 +126,20 @@ func (s *session) openUI(ctx context.Context, o uiOptions, page string) error {
 func (s *session) showLink(ctx context.Context, o uiOptions, address, page string, code *api.IssuedToken) {
 	link := "http://" + address + page + "#code=" + url.QueryEscape(code.Secret)
 	lifetime := code.Expires.Sub(code.CreatedAt)
-	fmt.Fprintf(s.Stderr, "This link signs you in as %s. It works once, within %s:\n", printable(code.Name),
-		duration(lifetime))
+	fmt.Fprintf(s.Stderr, "This link signs you in as %s. It can be used once and expires in %s:\n",
+		printable(code.Name), duration(lifetime))
 	fmt.Fprintln(s.Stdout, printable(link))
 	switch {
 	case o.print:
 	case !s.hasDisplay():
 		fmt.Fprintln(s.Stderr, printable(remoteBrowserHint(address, code.UI)))
 	case s.Getenv("SUDO_USER") != "":
-		fmt.Fprintln(s.Stderr, "Open the link in your browser. Cube doesn't start a browser under sudo")
+		fmt.Fprintln(s.Stderr, "Open the link in your browser. Cube doesn't launch a browser when run with sudo")
 	default:
 		ctx, cancel := context.WithTimeout(ctx, lifetime)
 		defer cancel()
 		if err := openBrowser(ctx, link); err != nil {
-			fmt.Fprintf(s.Stderr, "Could not open a browser (%s). Open the link yourself\n", printable(err.Error()))
+			fmt.Fprintf(s.Stderr, "Failed to open a browser (%s). Open the link manually\n", printable(err.Error()))
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (s *session) printCode(intro string, code *api.IssuedToken) {
 	if code.UI != "" {
 		where = "at " + printable(code.UI)
 	}
-	fmt.Fprintf(s.Stderr, "%s. Enter it %s. It works once, within %s:\n", intro, where,
+	fmt.Fprintf(s.Stderr, "%s. Enter it %s. It can be used once and expires in %s:\n", intro, where,
 		duration(code.Expires.Sub(code.CreatedAt)))
 	fmt.Fprintln(s.Stdout, printable(code.Secret))
 }

@@ -49,7 +49,7 @@ func TestVolumeErrors(t *testing.T) {
 				"rw", "data"},
 			`volume "data" not found`:   {"status", "data"},
 			`: volume "data" not found`: {"delete", "data"},
-			"this cannot be undone":     {"delete", "-data", "data"},
+			"action cannot be undone":   {"delete", "-data", "data"},
 		} {
 			p.fresh()
 			p.cube(1, append([]string{"volume"}, args...)...)

@@ -16,7 +16,7 @@ func newVolumeRelease(m *Meta) *command {
 	return &command{
 		meta: m, name: "volume release", args: "<name>", min: 1, max: 1, predict: predictVolumes,
 		namespaced: true,
-		synopsis:   "Allow instances to start without their data",
+		synopsis:   "Release a volume whose data has been lost",
 		description: `
 An instance that has written to a volume can only run on the node that stores the data. If the node or its disk is
 permanently lost, release the volume. The instance then starts on a node that has a volume with this name,
@@ -76,7 +76,7 @@ func printReleasePreview(s *session, volumes []*api.VolumeView, on api.VolumeLoc
 	for _, v := range volumes {
 		selected := len(v.Bindings) > 0 && on.Matches(v.NodeID, v.NodeName)
 		if selected {
-			s.print(printable("Volume "+v.Name+" on "+volumeNode(v)+" holds the data of "+boundTo(v)) + ".\n")
+			s.print(printable("Volume "+v.Name+" on "+volumeNode(v)+" contains data for "+boundTo(v)) + ".\n")
 		}
 		if v.Gone || v.ReadOnly || v.NodeStatus == api.NodeDown {
 			continue
@@ -96,7 +96,7 @@ func printReleasePreview(s *session, volumes []*api.VolumeView, on api.VolumeLoc
 		s.print("No available node has a writable volume with this name.\n")
 		return
 	}
-	s.print("After the release, Cube can use these volumes (it prefers unbound volumes with data):\n" + candidates)
+	s.print("Available replacement volumes (unbound volumes that contain data are preferred):\n" + candidates)
 }
 
 // released describes the effect of removing the volume's bindings.

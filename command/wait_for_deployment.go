@@ -26,7 +26,7 @@ func (c *runCondition) checkDeployment() outcome {
 			append([]string{printable(d.Reason)}, c.reasons(d.Reason)...)...)
 	case api.DeploymentPaused:
 		return unmetOutcome(fmt.Sprintf("deployment of job %q version %d is paused", c.name, c.version),
-			"To resume it: cube deployment resume "+c.hintName)
+			"To resume the deployment, run: cube deployment resume "+c.hintName)
 	case api.DeploymentRunning:
 		return c.checkCanaries(d)
 	}

@@ -64,7 +64,7 @@ func (c *runCondition) check(now time.Time) outcome {
 	case deployment.state != waiting:
 		return deployment
 	case job.Version > c.version:
-		return unmetOutcome(fmt.Sprintf("job %q was changed: version %d was submitted", c.name, job.Version))
+		return unmetOutcome(fmt.Sprintf("job %q has been updated to version %d", c.name, job.Version))
 	case job.Stopped:
 		return unmetOutcome(fmt.Sprintf("job %q was stopped", c.name))
 	case job.Version < c.version:

@@ -75,7 +75,8 @@ func (s *state) deleteCertificate(b *DeleteCertificate) Result {
 	}
 	if hosts := s.HostsUsing(b.Name); len(hosts) > 0 {
 		return refused(s.index, api.Errorf(api.CodeConflict,
-			"certificate %q is in use for %s. Change or remove those routes first", b.Name, api.FirstOf(hosts, 5)))
+			"certificate %q is in use by routes for %s. Update or remove those routes first", b.Name,
+			api.FirstOf(hosts, 5)))
 	}
 	s.certificates.custom.Delete(c)
 	s.touch(WatchKey{Table: TableCertificates})

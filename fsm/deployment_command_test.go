@@ -102,7 +102,7 @@ func TestDeploymentActions(t *testing.T) {
 	c.judge(api.StepSucceed, "")
 	d := c.deploy("v2", func(u *api.Update) { u.Canary = 1 })
 	equal(t, "canaries", d.Tasks[0].Canaries, 1)
-	conflicts("task web has 0 of 1 healthy canaries", c.act(d.ID, api.DeploymentPromote))
+	conflicts("only 0 of 1 canaries are healthy in task web", c.act(d.ID, api.DeploymentPromote))
 	p := c.plan("web", api.EvalComplete)
 	canary := c.put(p, 0, "n1")
 	canary.Replaces, canary.Beside = ids[0], true

@@ -34,7 +34,7 @@ func (*ExpireImages) kind() Kind { return kindExpireImages }
 func (s *state) putImage(b *PutImage, who string) Result {
 	if s.deleted[TableImages] > b.Since {
 		return refused(s.index, api.Errorf(api.CodeBusy,
-			"another image was deleted during the push: nothing was written, try again"))
+			"another image was deleted during the push, so the image was not saved: try again"))
 	}
 	row := &api.Image{Namespace: b.Namespace, Name: b.Name, Architecture: b.Architecture,
 		ImageManifest: b.ImageManifest, PushedAt: s.time(), PushedBy: who}

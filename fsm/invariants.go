@@ -24,7 +24,7 @@ func (c *checker) devices() {
 		seen, claimed := map[uint32]bool{}, 0
 		for i, d := range n.devices {
 			name := c.s.names[d.id]
-			c.that(!seen[d.id], "device %s on node %s has two counters", name, n.id)
+			c.that(!seen[d.id], "device %s on node %s has duplicate counters", name, n.id)
 			c.that(int(d.held) == held[d.id],
 				"counter shows %d thousandths reserved for device %s on node %s, but allocations reserve %d",
 				d.held, name, n.id, held[d.id])
@@ -173,7 +173,7 @@ func (c *checker) allocations() {
 	})
 	t.messages.Scan(func(r messages) bool {
 		_, ok := t.get(r.id)
-		c.that(ok, "messages refer to unknown allocation %d", r.id)
+		c.that(ok, "status messages refer to unknown allocation %d", r.id)
 		return true
 	})
 }
@@ -192,7 +192,7 @@ func (c *checker) allocation(a *allocation) {
 	c.that(inSlot, "allocation %d is not in the slot index", a.id)
 	c.that(onNode, "allocation %d is not in the node index", a.id)
 	c.that(a.followed || c.s.allocations.newest(a.job, a.task, a.slot) == a.id,
-		"allocation %d is not the newest in its slot, but is not marked as followed", a.id)
+		"allocation %d is not the newest in its slot, but its 'followed' flag is not set", a.id)
 	j := c.s.jobs.get(c.s.names[a.job])
 	c.that(j.current() != nil, "allocation %d refers to unknown job %q", a.id, c.s.names[a.job])
 	if a.live() {
@@ -294,7 +294,8 @@ func (c *checker) nodeRows() {
 			sum = &nodeSum{}
 		}
 		_, away := slices.BinarySearch(c.s.nodes.disconnected, n.handle)
-		c.that(away == n.node.Disconnected(), "node %s has disconnected=%v, but the list of disconnected nodes says %v",
+		c.that(away == n.node.Disconnected(),
+			"node %s has disconnected=%v, but its membership in the disconnected set is %v",
 			n.id, n.node.Disconnected(), away)
 		c.that(n.id == n.node.ID && c.s.names[n.handle] == n.id, "handle for node %s resolves to %q", n.id,
 			c.s.names[n.handle])

@@ -177,7 +177,7 @@ func (s *state) restoreVersion(r *reader, name string) version {
 	for _, t := range v.job.Tasks {
 		h, ok := s.handles[t.Name]
 		if !ok {
-			r.Fail("task %q is not in the names section", t.Name)
+			r.Fail("task %q is missing from the snapshot's name table", t.Name)
 		}
 		v.handles = append(v.handles, h)
 		v.lineages = append(v.lineages, r.Uvarint())

@@ -225,7 +225,7 @@ func (s *state) restoreNode(r *reader) {
 	n.excess, n.touched = r.resources(), r.Uvarint()
 	handle, ok := s.handles[n.node.ID]
 	if _, twice := s.nodes.get(n.node.ID); r.Err == nil && (!ok || twice) {
-		r.Fail("node %q is a duplicate or is missing from the names section", n.node.ID)
+		r.Fail("node %q is a duplicate or is missing from the snapshot's name table", n.node.ID)
 	}
 	if r.Err == nil {
 		n.id, n.handle = n.node.ID, handle

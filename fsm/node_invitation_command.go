@@ -42,7 +42,8 @@ func CheckNodeInvitation(i *api.NodeInvitation, role api.Role, now time.Time) er
 	switch {
 	case i == nil || !now.Before(i.Expires):
 		return api.Errorf(api.CodeForbidden,
-			"the invitation is invalid, expired or used up. To create a new one, run '%s' on a server", command)
+			"the invitation is invalid, has expired or has no uses left. To create a new one, run '%s' on a server",
+			command)
 	case i.Role != role:
 		return api.Errorf(api.CodeForbidden, "the invitation is for a %s. To invite a %s, run '%s' on a server",
 			i.Role, role, command)

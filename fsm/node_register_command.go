@@ -26,7 +26,7 @@ func (s *state) checkNewNode(n *api.Node) error {
 		return api.Errorf(api.CodeForbidden, "node %.8s was removed from the cluster", m.ID)
 	}
 	if r := n.Resources; r.CPU < 0 || r.Memory < 0 || r.Disk < 0 {
-		return api.Errorf(api.CodeInvalid, "node %s must not have negative resources", n.ID)
+		return api.Errorf(api.CodeInvalid, "resources for node %s must not be negative", n.ID)
 	}
 	if err := api.CheckDevices(n.Devices); err != nil {
 		return api.Errorf(api.CodeInvalid, "failed to register node %s: %w", n.ID, err)

@@ -65,7 +65,7 @@ func (s *state) advanceNotifyCursor(b *AdvanceNotifyCursor) Result {
 	q := &s.notifications
 	i := q.find(b.Receiver)
 	if i < 0 || b.Position < q.Cursors[i].Position || b.Position > q.Last {
-		return refused(s.index, api.Errorf(api.CodeConflict, "cannot move the cursor of %q to notification %d",
+		return refused(s.index, api.Errorf(api.CodeConflict, "cannot advance receiver %q to notification %d",
 			b.Receiver, b.Position))
 	}
 	cursors := slices.Clone(q.Cursors)

@@ -202,7 +202,7 @@ func (r *planReader) name() string {
 	if p := r.Uvarint(); p < uint64(len(r.names)) {
 		return r.names[p]
 	}
-	r.Fail("name is not in the dictionary")
+	r.Fail("name index out of range")
 	return ""
 }
 
@@ -210,7 +210,7 @@ func (r *planReader) size() api.Resources {
 	if p := r.Uvarint(); p < uint64(len(r.sizes)) {
 		return r.sizes[p]
 	}
-	r.Fail("size is not in the dictionary")
+	r.Fail("resource size index out of range")
 	return api.Resources{}
 }
 

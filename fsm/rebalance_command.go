@@ -137,7 +137,7 @@ func (s *state) restoreRebalance(r *reader) {
 		return
 	}
 	if s.nodes.rebalance != nil {
-		r.Fail("the snapshot contains two rebalances")
+		r.Fail("the snapshot contains more than one rebalance")
 		return
 	}
 	s.nodes.rebalance = row

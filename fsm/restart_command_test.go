@@ -106,7 +106,8 @@ func TestRestartErrors(t *testing.T) {
 	c.refusedSaying(api.CodeNotFound, `job "nobody" not found`, ask("nobody", ""))
 	c.register(testJob("web", api.JobService, 3))
 	c.refusedSaying(api.CodeNotFound, `job "web" has no task "db". Available: web`, ask("web", "db"))
-	c.refusedSaying(api.CodeNotFound, "instance web[3] not found: the last instance is web[2]", ask("web", "", 1, 3))
+	c.refusedSaying(api.CodeNotFound, "instance web[3] not found: the highest-numbered instance is web[2]",
+		ask("web", "", 1, 3))
 	c.refusedSaying(api.CodeNotFound, "instance web[-1] not found", ask("web", "web", -1))
 	stale := uint64(1)
 	c.refusedSaying(api.CodeConflict, "has changed", &RestartJob{Name: "web",

@@ -15,7 +15,7 @@ func (s *state) setUIHost(b *SetUIHost) Result {
 	for _, row := range s.routes.Items() {
 		if slices.ContainsFunc(row.routes, func(r api.JobRoute) bool { return r.Host == b.Host }) {
 			return refused(s.index, api.Errorf(api.CodeConflict,
-				"job %q has a route for %s, and the web UI can't share a host: choose another host", row.job, b.Host))
+				"job %q already has a route for %s. The web UI requires a dedicated host name", row.job, b.Host))
 		}
 	}
 	if old := s.UIHost().Host; old != "" && old != b.Host {

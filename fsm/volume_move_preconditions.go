@@ -18,7 +18,7 @@ func (t *tables) checkMove(c *MoveVolume) error {
 			return volumeMoving(n.node, c.Volume)
 		case n.node.Status == api.NodeDown && id == c.From:
 			return api.Errorf(api.CodeConflict, "node %[1]s is down, so its data cannot be copied. If the node is "+
-				"gone for good, run 'cube volume release -node %[1]s %[2]s'", n.node.Name, c.Volume)
+				"permanently lost, run 'cube volume release -node %[1]s %[2]s'", n.node.Name, c.Volume)
 		case n.node.Status != api.NodeReady:
 			return api.Errorf(api.CodeConflict, "node %s is %s", n.node.Name, n.node.Status)
 		}

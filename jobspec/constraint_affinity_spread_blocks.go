@@ -19,7 +19,7 @@ func (p *parser) readPlacement(b *body, t *api.Task) {
 		readCondition(r, &c.Attribute, &c.Operator, &c.Value)
 		if distinct {
 			if len(r.block.Body.Attributes) > 1 {
-				p.addf(r.block.DefRange(), "distinct_hosts must be the only key in its constraint")
+				p.addf(r.block.DefRange(), "distinct_hosts must be the only key in its constraint block")
 			}
 			c = api.Constraint{Operator: api.OpDistinctHosts}
 		} else if r.attr("distinct_hosts") != nil {

@@ -69,7 +69,7 @@ func (p *parser) jobName(b *body) (string, bool) {
 			return "", false
 		}
 		if api.NamespaceOf(api.ResolveName(namespace, name)) != namespace {
-			p.addf(at, "namespace %q conflicts with the name %q; remove one of the two namespaces", namespace, name)
+			p.addf(at, "namespace %q conflicts with the namespace in %q; remove one of them", namespace, name)
 			return "", false
 		}
 	}

@@ -49,7 +49,7 @@ func TestBadRoutesAreRefusedWithTheirLine(t *testing.T) {
 		{route("https://a.test"), "scheme"},
 		{route("a.test:8080"), "or a port"},
 		{route("10.0.0.1"), "not an IP address"},
-		{route("10.1"), "must not be a number"},
+		{route("10.1"), "must not be numeric"},
 		{route("bücher.test"), "Punycode"},
 		{route(strings.Repeat("a.", 400) + "test"), "at most 253"},
 		{route("db.CUBE.internal."), "reserved"},
@@ -92,7 +92,7 @@ func TestBadRoutesAreRefusedWithTheirLine(t *testing.T) {
 		{`check "up" { type = "tcp" }` + udpPort, "require a TCP port"},
 		{`port "a" { protocol = "sctp" }` + "\ncheck \"up\" { type = \"tcp\" }", "tcp, udp"},
 		{`port "a" { on_unhealthy = "cut" }`, "keep, close"},
-		{`port "a" { at = 80 }` + httpPort, "already reach"},
+		{`port "a" { at = 80 }` + httpPort, "already uses service port"},
 		{`drain = "-1s"`, "between"},
 	} {
 		_, err := parseWeb(c[0])

@@ -45,7 +45,7 @@ func TestInvalidScaleBlocks(t *testing.T) {
 		{`scale {;max = 3;cpu = "60%";};count = 4`, `7:9: count must be between the scale block's min (1)`},
 		{`scale {;max = 3;cpu = "60%";};type = "batch"`, `3:3: scale is only allowed in service jobs`},
 		{`scale {;min = 2;};type = "system"`, `3:3: scale is only allowed in service jobs`},
-		{`scale {;at "@daily" {};}`, `4:1: a schedule needs at least two "at" blocks`},
+		{`scale {;at "@daily" {};}`, `4:1: a schedule requires at least two "at" blocks`},
 		{`scale {;at "@daily" {};at "8 * *" {};}`, `5:1: "8 * *" must have 5 fields`},
 		{`scale {;at "@daily" {};at "@hourly" {;max=0;};}`, `6:5: max must be at least min (1), got 0`},
 		{`scale {;at "@daily" {};at "@hourly" {};time_zone = "Mars";}`, `6:13: unknown time_zone "Mars"`},

@@ -207,7 +207,7 @@ func numberFromText(text string) (cty.Value, error) {
 		}
 	}
 	if count > maxDigits {
-		return cty.NilVal, fmt.Errorf("got %d digits; the limit is %d", count, maxDigits)
+		return cty.NilVal, fmt.Errorf("the number has %d digits; the limit is %d", count, maxDigits)
 	}
 	f, _, err := big.ParseFloat(text, 10, 512, big.ToNearestEven)
 	if err != nil {

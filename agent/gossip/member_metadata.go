@@ -38,7 +38,7 @@ func encodeMeta(m api.Member, incarnation uint64) ([]byte, error) {
 	b = binary.AppendUvarint(b, uint64(max(m.Expect, 0)))
 	for _, s := range []string{m.Datacenter, m.Version, m.RPCAddr, m.HTTPAddr, m.ClusterID, m.NodeID} {
 		if len(s) > 255 {
-			return nil, api.Errorf(api.CodeTooLarge, "%.20q... must not exceed 255 bytes", s)
+			return nil, api.Errorf(api.CodeTooLarge, "metadata value %.20q... must not exceed 255 bytes", s)
 		}
 		b = append(append(b, byte(len(s))), s...)
 	}

@@ -56,7 +56,7 @@ func (j *Joiner) withCode(ctx context.Context, servers []string) error {
 		return err
 	}
 	if !c.ConfirmedBy(answer.Receipt) {
-		return intercepted("the server accepted this machine without knowing its code")
+		return intercepted("the server accepted this machine but failed to confirm its join code")
 	}
 	*c = shownCode{}
 	return j.Credentials.Install(answer.Credentials)

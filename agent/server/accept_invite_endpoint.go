@@ -25,7 +25,7 @@ func (s *Server) AcceptMachine(ctx context.Context, r api.AcceptRequest, w api.W
 	m, confirm := l.waiting.find(code, time.Now())
 	switch {
 	case m == nil:
-		return nil, api.Errorf(api.CodeNotFound, "no machine is waiting with this code. Use the latest code shown by "+
+		return nil, api.Errorf(api.CodeNotFound, "no pending machine matches this code. Use the latest code shown by "+
 			"the machine's agent. If the code is correct, the machine is connected to another cluster or an impostor")
 	case m.Role != role && m.Role == api.RoleServer:
 		return nil, api.Errorf(api.CodeConflict, "%s (%s) wants to join as a server, which can read all secrets. "+

@@ -32,7 +32,7 @@ func allocationPage(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow], q 
 			continue
 		case len(page) == api.MaxPageSize:
 			return nil, api.Errorf(api.CodeInvalid,
-				"there are more than %d instances: read them in pages with ?limit= and ?offset=", api.MaxPageSize)
+				"the result exceeds %d instances: use ?limit= and ?offset= to paginate", api.MaxPageSize)
 		}
 		if page = append(page, row); len(page) == q.Limit {
 			break

@@ -299,7 +299,7 @@ func TestForgedBackupIsNotRestored(t *testing.T) {
 
 		withKey := api.RestoreOptions{RecoveryKey: key.RecoveryKey()}
 		fresh := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 5))
-		wantWords(t, fresh.RestoreBackup(t.Context(), b.Name, withKey, api.WriteMeta{}), "signature is not valid")
+		wantWords(t, fresh.RestoreBackup(t.Context(), b.Name, withKey, api.WriteMeta{}), "has an invalid signature")
 		fresh.as("mallory").expect(403, "", "GET /v1/operator/backups", "")
 
 		err = m.RestoreBackup(t.Context(), b.Name, api.RestoreOptions{}, api.WriteMeta{})
@@ -309,7 +309,7 @@ func TestForgedBackupIsNotRestored(t *testing.T) {
 		time.Sleep(time.Second)
 		plant(t, second, b.Name, b.Name, forged)
 		for _, o := range []api.RestoreOptions{{}, withKey, {WithoutKey: true}} {
-			wantWords(t, m.RestoreBackup(t.Context(), b.Name, o, api.WriteMeta{}), "signature is not valid")
+			wantWords(t, m.RestoreBackup(t.Context(), b.Name, o, api.WriteMeta{}), "has an invalid signature")
 		}
 
 		// Without the key, a real backup can't be checked, but it can still be restored.

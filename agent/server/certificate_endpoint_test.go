@@ -71,7 +71,7 @@ func TestCustomCertificateRefusals(t *testing.T) {
 			wantWords(t, err, want)
 		}
 		m.wantServed(good)
-		wantWords(t, m.DeleteCertificate(t.Context(), "site", api.WriteMeta{}), "in use for a.test")
+		wantWords(t, m.DeleteCertificate(t.Context(), "site", api.WriteMeta{}), "in use by routes for a.test")
 		wantWords(t, m.submitTLSRoute("", "b.test", "site"), "site.hcl:5:")
 		wantWords(t, m.submitTLSRoute("", "b.test", "site"), "does not cover b.test")
 		wantWords(t, m.submitTLSRoute("shop", "b.test", "site"), "certificate shop:site does not exist")

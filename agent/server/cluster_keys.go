@@ -104,7 +104,7 @@ func (s *Server) newTrust(ctx context.Context) (*fsm.TrustState, error) {
 		id, peer := string(server.ID), s.cfg.Credentials.Self()
 		if id != s.cfg.ID {
 			if peer, err = s.greet(ctx, id, string(server.Address)); err != nil {
-				return nil, fmt.Errorf("waiting for all servers that bootstrap the cluster: %w", err)
+				return nil, fmt.Errorf("waiting for all initial servers to be reachable: %w", err)
 			}
 		}
 		m := api.MemberKey{ID: id, Role: api.RoleServer, Name: s.serverName(id), PublicKey: peer.PublicKey,

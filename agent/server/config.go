@@ -110,7 +110,7 @@ func (c *Config) complete() error {
 	case c.Listener == nil || c.Dial == nil || c.Membership == nil:
 		return api.Errorf(api.CodeInvalid, "server configuration requires a listener, a dialer and a gossip pool")
 	case !c.Wire.complete():
-		return api.Errorf(api.CodeInvalid, "server configuration requires all functions in Wire")
+		return api.Errorf(api.CodeInvalid, "server configuration requires all Wire functions to be set")
 	case c.Dev && (c.Joining || c.BootstrapExpect > 1):
 		return api.Errorf(api.CodeInvalid,
 			"-join and -bootstrap-expect cannot be used with -dev, which starts a single server")

@@ -126,7 +126,7 @@ func (s *Server) CommitImage(ctx context.Context, p api.ImagePush, w api.WriteMe
 	if i := s.machine.Snapshot().Image(fsm.ImageKey{Namespace: p.Namespace, Digest: p.Digest()}); i != nil {
 		return i, nil
 	}
-	return nil, api.Errorf(api.CodeConflict, "the image was deleted right after the push")
+	return nil, api.Errorf(api.CodeConflict, "the image was deleted immediately after it was pushed")
 }
 
 // DeleteImage implements api.Images.

@@ -60,8 +60,8 @@ func (p imagePinner) pinField(j *api.Job, t *api.Task, field *api.ImageField) (a
 		case ref.Digest == "" && p.purpose == forSimulate:
 			return "", nil
 		case ref.Digest == "":
-			return "", fmt.Errorf("the image of task %q has to be built first: run 'cube task run' with this file "+
-				"on a computer that has the source code", t.Name)
+			return "", fmt.Errorf("the image for task %q must be built first: run 'cube task run' with this file "+
+				"on a machine that has the source code", t.Name)
 		case p.purpose != forSubmit && architecture != "":
 			*field.Image = ref.String()
 			return architecture, ref.Check()

@@ -161,7 +161,7 @@ func (s *Server) copyBlob(ctx context.Context, from raft.ServerID, namespace str
 	defer stream.Close()
 	offset, err := s.blobs.Append(namespace, api.BlobUpload{Blob: b}, stream, b.Size)
 	if err == nil && offset < b.Size {
-		return errors.New("the copy is incomplete")
+		return errors.New("the layer transfer is incomplete")
 	}
 	return err
 }

@@ -124,7 +124,8 @@ func (s *Server) admit(h session.Hello) error {
 	switch h.Role {
 	case api.RoleServer:
 		if h.TargetAddress != "" && h.TargetAddress != s.cfg.Advertise {
-			return api.Errorf(api.CodeConflict, "this server's address is %s, not %s", s.cfg.Advertise, h.TargetAddress)
+			return api.Errorf(api.CodeConflict, "address mismatch: this server advertises %s, not %s",
+				s.cfg.Advertise, h.TargetAddress)
 		}
 		return cmp.Or(s.checkCompatible(h.Sender, h.Name, h.StateVersions, h.FSMVersion),
 			s.checkInConfiguration(h.Sender))

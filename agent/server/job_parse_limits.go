@@ -32,7 +32,7 @@ func (g *parseLimiter) acquire(ctx context.Context) (release func(), err error) 
 	case g.admitted <- struct{}{}:
 	default:
 		return nil, api.Errorf(api.CodeBusy,
-			"%d task files are already waiting to be parsed: nothing was written, try again",
+			"too many task files are waiting to be parsed (%d). Nothing was changed; try again",
 			maxParses)
 	}
 	select {

@@ -45,7 +45,7 @@ func errorForStranger(err error) *api.Error {
 	case api.CodeInvalid, api.CodeForbidden, api.CodeUnauthenticated, api.CodeConflict, api.CodeBusy:
 		return api.Errorf(code, "%s", err)
 	}
-	return api.Errorf(api.CodeUnavailable, "the cluster cannot add machines right now. Check that it has a leader")
+	return api.Errorf(api.CodeUnavailable, "machines cannot join right now. Check that the cluster has a leader")
 }
 
 // JoinOwnClient gets a certificate for the client that runs in the same process as this server.

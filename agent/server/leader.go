@@ -144,7 +144,7 @@ func (s *Server) catchUp(ctx context.Context) error {
 	if s.machine.FSMVersion() == 0 {
 		// Set the FSM version right away so that a new cluster never applies entries with an outdated version.
 		if err := s.tryRaiseFSMVersion(context.Background()); err != nil {
-			return fmt.Errorf("failed to raise the FSM version: %w", err)
+			return fmt.Errorf("failed to upgrade the FSM version: %w", err)
 		}
 	}
 	if s.node.Recovered() {

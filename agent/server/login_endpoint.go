@@ -32,7 +32,7 @@ func (s *Server) InviteUser(ctx context.Context, r api.TokenRequest, w api.Write
 		}
 		t.Offer = &offer
 	} else if len(before.GrantsOf(t.Subject(), time.Now())) == 0 {
-		return nil, api.Errorf(api.CodeInvalid, "%s has no role yet: choose one, for example -role viewer", r.Name)
+		return nil, api.Errorf(api.CodeInvalid, "%s has no role yet: specify a role, such as -role viewer", r.Name)
 	}
 	issued, err := s.issueToken(ctx, &fsm.IssueToken{Token: t}, secret, w)
 	if err != nil {

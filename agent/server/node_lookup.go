@@ -45,7 +45,7 @@ func matchNode(snapshot *fsm.Snapshot, text string, choose func([]*api.Node) []*
 		func(n *api.Node) bool { return n.Name != text }):
 		// Nodes choose their own names, so a malicious node could name itself after another node's ID to receive that
 		// node's volume.
-		return nil, api.Errorf(api.CodeAmbiguous, "%q is one node's name and another node's ID: use a full ID", text)
+		return nil, api.Errorf(api.CodeAmbiguous, "%q matches both a node name and a node ID: use a full ID", text)
 	case len(found) > 1:
 		found = choose(found)
 	case len(found) == 0 && text != "":

@@ -152,7 +152,7 @@ func (s *Server) awaitState(ctx context.Context, index uint64) error {
 		}
 		if !time.Now().Before(deadline) {
 			return api.Errorf(api.CodeUnavailable,
-				"this server is behind: it is at index %d, but the node is at index %d. Try another server",
+				"this server is stale (server index %d, node index %d). Try another server",
 				s.machine.Snapshot().Index(), index)
 		}
 		if !signal.Wait(ctx, changed, deadline) {

@@ -83,7 +83,7 @@ func (s *Server) admitNode(ctx context.Context, l *leadership,
 	}
 	if encoded, _ := json.Marshal(r.Node); len(encoded) > maxNodeBytes {
 		return nil, nil, api.Errorf(api.CodeTooLarge,
-			"the node's attributes, metadata, devices and volumes take up %d bytes; the limit is %d", len(encoded),
+			"the node's attributes, metadata, devices and volumes total %d bytes; the limit is %d", len(encoded),
 			maxNodeBytes)
 	}
 	c := &fsm.RegisterNode{Node: r.Node, Ready: clean}

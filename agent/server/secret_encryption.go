@@ -70,7 +70,7 @@ func openTask(key *seal.Key, j *api.Job, t *api.Task) (_ *api.Task, failure erro
 	opened := one.ReplaceSensitive(func(location, text string) string {
 		value, err := openSensitive(key, location, text)
 		if err != nil {
-			failure = api.Errorf(api.CodeConflict, "the sensitive value in %s %s. Run the task file again", location,
+			failure = api.Errorf(api.CodeConflict, "the sensitive value in %s %s. Resubmit the task file", location,
 				whyUnreadable(err))
 		}
 		return string(value)

@@ -89,7 +89,7 @@ func TestSecretsAfterRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = m.AllocationSecrets(t.Context(), &q)
-		wantWords(t, err, "env TOKEN was lost in a restore without the recovery key. Run the task file again")
+		wantWords(t, err, "env TOKEN was lost in a restore without the recovery key. Resubmit the task file")
 		key, _ = m.clusterKey()
 		_, _, err = pinnedValue(m.machine.Snapshot(), key, "db", 1)
 		wantWords(t, err, "was lost in a restore without the recovery key. Run 'cube secret set db'")

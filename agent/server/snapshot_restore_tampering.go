@@ -17,7 +17,7 @@ func checkUnsigned(saved *fsm.Snapshot, clusterKey *seal.Key) error {
 	if _, err := openKeys(saved, clusterKey); errors.Is(err, seal.ErrWrongKey) {
 		return nil
 	}
-	return api.Errorf(api.CodeInvalid, "the backup's signature is not valid, so someone may have changed it: "+
+	return api.Errorf(api.CodeInvalid, "the backup has an invalid signature and may have been tampered with: "+
 		"check who can write to the store, and choose another backup")
 }
 

@@ -29,7 +29,7 @@ func TestPlanWarnsAboutManualScaling(t *testing.T) {
 	withTenants(t, func(t *testing.T, w tenants) {
 		w.granted("ada", api.RoleDeveloper, "shop").expect(200, "", "POST /v1/jobs/shop:web/scale", `{"Count": 5}`)
 		root := w.as("root")
-		root.expect(200, `"ScaleWarning":"ada scaled web from 3 to 5 by hand. This file sets the count to 3"`,
+		root.expect(200, `"ScaleWarning":"ada manually scaled web from 3 to 5. This file sets the count to 3"`,
 			"POST /v1/plan", api.Submission{Job: tenantJob("shop:web", 3)})
 		plan := root.expect(200, `"Summary":"version 2"`, "POST /v1/plan",
 			api.Submission{Job: tenantJob("shop:web", 5)})

@@ -67,7 +67,7 @@ func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	caller, _ := api.CallerFrom(r.Context())
 	if !h.sockets.TryAcquire(caller.Subject, maxSocketsPerCaller, maxSockets) {
 		rest.WriteError(w, api.Errorf(api.CodeBusy,
-			"too many tabs are connected to this server: close some tabs, or use another server"))
+			"too many browser tabs are connected to this server: close some tabs, or use another server"))
 		return
 	}
 	defer h.sockets.Release(caller.Subject)

@@ -82,7 +82,7 @@ func (s *socket) serve(ctx context.Context) {
 		var r request
 		err := s.conn.ReadJSON(context.Background(), &r)
 		if err == nil && r.Sub == 0 {
-			err = api.Errorf(api.CodeInvalid, "invalid message: Sub must be a positive number")
+			err = api.Errorf(api.CodeInvalid, `invalid message: "Sub" must be a positive number`)
 		}
 		if err != nil {
 			cancel(err)

@@ -28,7 +28,7 @@ func ParseWindow(text string) (*Window, error) {
 		parts = append(parts, "UTC")
 	}
 	if len(parts) != 3 {
-		return nil, errors.New(`use days, hours and a time zone, such as "mon-fri 08:00-20:00 Europe/Berlin"`)
+		return nil, errors.New(`expected days, hours and a time zone, such as "mon-fri 08:00-20:00 Europe/Berlin"`)
 	}
 	var w Window
 	var err error
@@ -78,7 +78,7 @@ func parseHours(text string) (start, end int, err error) {
 	from, errFrom := time.Parse("15:04", first)
 	to, errTo := time.Parse("15:04", strings.Replace(last, "24:00", "00:00", 1))
 	if errFrom != nil || errTo != nil || from.Equal(to) && last != "24:00" {
-		return 0, 0, fmt.Errorf("the hours must be two different times, such as 08:00-20:00, got %.40q", text)
+		return 0, 0, fmt.Errorf("the hours must be a non-empty range such as 08:00-20:00, got %.40q", text)
 	}
 	start = from.Hour()*60 + from.Minute()
 	if end = to.Hour()*60 + to.Minute(); end <= start {

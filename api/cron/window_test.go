@@ -43,8 +43,8 @@ func TestWindowEnd(t *testing.T) {
 
 func TestInvalidWindows(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                         "use days, hours and a time zone",
-		"mon-fri":                  "use days, hours and a time zone",
+		"":                         "expected days, hours and a time zone",
+		"mon-fri":                  "expected days, hours and a time zone",
 		"mon-fry 08:00-20:00":      `got "fry"`,
 		"mon 8-20":                 "the hours must be",
 		"mon 08:00-08:00":          "the hours must be",

@@ -47,7 +47,7 @@ func checkResponses(f *Facts, found *findings) {
 }
 
 func checkNodeHealth(f *Facts, found *findings) {
-	unhealthy := warning("Node reports a problem", "Some instances may not start or work on the node.",
+	unhealthy := warning("Node reports a problem", "Some instances may fail to start or run on the node.",
 		"Fix the reported problem, then verify with 'cube node status'.")
 	for _, m := range f.Nodes {
 		if m.Node.Status != api.NodeReady {
@@ -76,7 +76,7 @@ func checkVersions(f *Facts, found *findings) {
 	mixed := warning("Agents are running different versions of Cube",
 		fmt.Sprintf("Server %s is running %s. Versions should only differ during an upgrade.",
 			plain(self.Name), plain(self.Version)),
-		"Install the newest version on all machines. Run 'systemctl restart cube' on one at a time, servers first.")
+		"Install the newest version on all machines. Run 'systemctl restart cube' on each in turn, servers first.")
 	for _, s := range f.Servers {
 		if s.Incompatible != "" {
 			found.add(incompatible, s.Name, "%s", s.Incompatible)

@@ -51,7 +51,7 @@ func checkDataDir(f *Facts, found *findings) {
 // plenty, and a small disk can have little free space even when it is mostly empty.
 func checkDiskSpace(f *Facts, found *findings) {
 	full := warning("Disk is almost full",
-		"With a full disk, a server can't store changes, and a node can't pull images or start instances.",
+		"If the disk fills up, a server can't save changes and a node can't pull images or start instances.",
 		"Check disk usage with 'du -xh -d 2 PATH | sort -h' and 'docker system df', or enlarge the disk.")
 	for m, d := range f.disks() {
 		if free := d.Space.Free(); d.Space.Above(90) && free < 50*gib {

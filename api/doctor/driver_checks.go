@@ -41,9 +41,9 @@ func checkLiveRestore(f *Facts, found *findings) {
 // read and rotate the logs, so instance logs never reach the configured destination.
 func checkLogDriver(f *Facts, found *findings) {
 	bypassed := warning("Instance logs bypass Docker's log driver",
-		"Cube always uses the json-file driver, so the logs of instances don't reach your log service.",
-		"Add a logs block to the client configuration. If a log collector already reads Docker's files, add "+
-			"'-ignore log-driver'.")
+		"Cube always uses the json-file driver, so instance logs don't reach your log service.",
+		"Add a logs block to the client configuration. If a log collector already reads Docker's files, skip this "+
+			"check with '-ignore log-driver'.")
 	local := []string{"", "json-file", "local", "journald", "k8s-file", "none"}
 	for _, m := range f.engines() {
 		if driver := m.Facts.Engine.DefaultLogDriver; !slices.Contains(local, driver) && m.Facts.LogShipping == nil {

@@ -20,7 +20,7 @@ func checkVoters(f *Facts, found *findings) {
 			"Run three servers. "+addServer), "", "")
 	case voters > 0 && voters%2 == 0:
 		found.add(warning("Even number of servers",
-			"The extra server is one more machine that can fail, and it doesn't improve fault tolerance.",
+			"The extra server doesn't improve fault tolerance and adds another point of failure.",
 			"Run three or five servers. "+addServer+" To remove one, run 'cube server leave' on it."),
 			"", "%d servers, failure tolerance: %d", voters, (voters-1)/2)
 	}
@@ -28,7 +28,8 @@ func checkVoters(f *Facts, found *findings) {
 
 func checkSharedMachine(f *Facts, found *findings) {
 	shared := warning("Servers share a machine", "If that machine fails, the cluster loses its quorum.",
-		"Add a server on another machine with 'cube server invite', then run 'cube server leave' on one of these.")
+		"Add a server on another machine with 'cube server invite', then run 'cube server leave' on one of "+
+			"the listed servers.")
 	voters := slices.DeleteFunc(responding(f.Servers), func(s *Machine) bool { return !s.Server.Voter })
 	count := map[string]int{}
 	for _, s := range voters {
@@ -70,7 +71,7 @@ func checkReplication(f *Facts, found *findings) {
 func checkServerSettings(f *Facts, found *findings) {
 	different := warning("Servers have different settings",
 		"The leader's settings apply, so the cluster will behave differently after the next election.",
-		"Use the same settings on all servers, and run 'systemctl restart cube' on one at a time.")
+		"Use the same settings on all servers, and restart them one at a time with 'systemctl restart cube'.")
 	self := f.self()
 	if self == nil {
 		return

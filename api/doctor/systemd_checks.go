@@ -20,11 +20,11 @@ func checkKillMode(f *Facts, found *findings) {
 func checkAutostart(f *Facts, found *findings) {
 	for _, m := range f.agents() {
 		if m.Facts.Unit.Restart == "no" {
-			found.add(warning("Agent won't restart after a crash", "The machine stays down until someone notices.",
+			found.add(warning("Agent won't restart after a crash", "The agent must be started manually.",
 				editUnit(m, "Restart=on-failure")), m.Name, "Restart=no")
 		}
 		if m.Facts.Unit.UnitFileState == "disabled" {
-			found.add(warning("Agent won't start after a reboot", "The machine stays down until someone notices.",
+			found.add(warning("Agent won't start after a reboot", "The agent must be started manually.",
 				"Run 'systemctl enable "+unitName(m)+"'."), m.Name, "the unit is disabled")
 		}
 	}

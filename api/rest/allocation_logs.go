@@ -72,7 +72,7 @@ func parseLogRequest(v url.Values) (api.LogRequest, error) {
 		at, err := time.Parse(time.RFC3339Nano, s)
 		if err != nil {
 			return req, api.Errorf(api.CodeInvalid,
-				"since must be a timestamp such as 2026-11-23T10:00:00Z, got %.40q", s)
+				"\"since\" must be a timestamp such as 2026-11-23T10:00:00Z, got %.40q", s)
 		}
 		req.Since = at
 	}

@@ -35,7 +35,7 @@ func parseAuditQuery(v url.Values) (q api.AuditQuery, err error) {
 	if s := v.Get("after"); s != "" {
 		q.After = new(uint64)
 		if *q.After, err = strconv.ParseUint(s, 10, 64); err != nil {
-			return q, api.Errorf(api.CodeInvalid, "after must be a number, got %.40q", s)
+			return q, api.Errorf(api.CodeInvalid, "parameter \"after\" must be a number, got %.40q", s)
 		}
 	}
 	if s := v.Get("limit"); s != "" {

@@ -79,7 +79,7 @@ func (d *dialer) dialLocal(ctx context.Context) (net.Conn, error) {
 		return nil, untrusted
 	}
 	if local.IsLocal(ctx, agent.Servers[0]) { // The server is probably shutting down, so the caller should retry.
-		return nil, api.Errorf(api.CodeUnavailable, "%s is a client, and the socket of its server at %s is unavailable",
+		return nil, api.Errorf(api.CodeUnavailable, "client %s cannot reach the local socket of server %s",
 			agent.Name, agent.Servers[0])
 	}
 	return nil, api.Errorf(api.CodeUnauthenticated, "%s is a client, so you need to log in: %s", agent.Name, howToLogIn)
@@ -156,8 +156,8 @@ func dialTLS(ctx context.Context, addr string, config *tls.Config) (net.Conn, er
 	}
 	raw.Close()
 	if errors.Is(err, identity.ErrUnknownRoot) {
-		return nil, api.Errorf(api.CodeForbidden, "%s is not a server of the cluster that issued your credentials, "+
-			"so they were not sent: check the address", addr)
+		return nil, api.Errorf(api.CodeForbidden, "refusing to send credentials: %s is not a server of the cluster "+
+			"that issued them. Check the address", addr)
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		return nil, errors.New("the agent closed the connection. If the agent is a client, " +

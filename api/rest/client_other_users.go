@@ -33,7 +33,7 @@ func (t *otherUserTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 		return resp, err
 	}
 	if mayContainSecrets(r) {
-		return nil, api.Errorf(api.CodeForbidden, "this request can contain secrets, and %w", err)
+		return nil, api.Errorf(api.CodeForbidden, "refusing to send a request that may contain secrets: %w", err)
 	}
 	if r = r.Clone(r.Context()); r.GetBody != nil { // The first attempt closed the request body.
 		if r.Body, err = r.GetBody(); err != nil {

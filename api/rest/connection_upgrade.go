@@ -17,7 +17,7 @@ func ForwardUpgrade(w http.ResponseWriter, r *http.Request, resp *http.Response)
 	stream, ok := resp.Body.(io.ReadWriteCloser)
 	if !ok {
 		resp.Body.Close()
-		writeError(w, api.Errorf(api.CodeInternal, "%s: cannot forward an upgrade to %.40q", r.URL.Path,
+		writeError(w, api.Errorf(api.CodeInternal, "%s: failed to forward the %.40q connection upgrade", r.URL.Path,
 			resp.Header.Get("Upgrade")))
 		return
 	}

@@ -56,7 +56,7 @@ func parseJobLogRequest(r *http.Request) (logmerge.Request, error) {
 		MaxLine: maxJobLogLine, HintName: func(job string) string { return job }, Now: time.Now}
 	if s := v.Get("instance"); s != "" && err == nil {
 		if request.Instance, err = strconv.Atoi(s); err != nil || request.Instance < 0 {
-			err = api.Errorf(api.CodeInvalid, "instance must be a number such as 0, got %.40q", s)
+			err = api.Errorf(api.CodeInvalid, "instance must be a non-negative integer, got %.40q", s)
 		}
 	}
 	return request, err

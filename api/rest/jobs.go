@@ -53,7 +53,7 @@ func readSubmission(w http.ResponseWriter, r *http.Request) (api.Submission, err
 		return s, api.Errorf(api.CodeInvalid,
 			`the request body must contain {"Source": "task \"web\" { ... }"} or {"Job": {...}}`)
 	case len(s.Source) > api.MaxSourceBytes:
-		return s, api.Errorf(api.CodeTooLarge, "the source is %d bytes; the limit is %d", len(s.Source),
+		return s, api.Errorf(api.CodeTooLarge, "the task file is %d bytes; the limit is %d", len(s.Source),
 			api.MaxSourceBytes)
 	}
 	return s, nil

@@ -78,7 +78,7 @@ func (r Route) requirement() string {
 	}
 	return "Requires the capability `" + string(r.Capability) + "` " + map[Scope]string{
 		ScopeCluster: "in all namespaces.", ScopeName: "in the namespace of `name`.",
-		ScopeFiltered: "in any namespace, and only applies to the objects that you can access."}[r.Scope]
+		ScopeFiltered: "in at least one namespace. Only objects that you can access are included."}[r.Scope]
 }
 
 func (op operation) responses(types schemas) object {

@@ -29,7 +29,7 @@ func (h *handler) secretRoutes(r *router) {
 func (h *handler) setSecret(ctx context.Context, r *http.Request, m api.WriteMeta) (*api.SecretChange, error) {
 	value, err := io.ReadAll(io.LimitReader(r.Body, api.MaxSecretSize+1))
 	if err != nil {
-		return nil, api.Errorf(api.CodeInvalid, "failed to read the value: %w", err)
+		return nil, api.Errorf(api.CodeInvalid, "failed to read the secret value: %w", err)
 	}
 	return h.cluster.SetSecret(ctx, param(r, "name"), value, m)
 }

@@ -17,7 +17,7 @@ func (h *handler) usage(w http.ResponseWriter, r *http.Request) {
 		q.Jobs[i] = api.CanonicalName(job)
 	}
 	if len(q.Jobs)+len(q.Nodes)+len(q.Allocations) == 0 {
-		writeError(w, api.Errorf(api.CodeInvalid, "select instances with ?job=, ?node= or ?allocation="))
+		writeError(w, api.Errorf(api.CodeInvalid, "a job, node or allocation query parameter is required"))
 		return
 	}
 	report, err := h.cluster.Usage(r.Context(), q)

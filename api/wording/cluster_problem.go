@@ -12,7 +12,7 @@ import (
 // NodeDownProblem describes a node that is down.
 func NodeDownProblem(n *api.Node) api.Problem {
 	p := api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Node is down",
-		Reason: "The servers can't reach it: " + cmp.Or(Reason(n.StatusReason), "connection lost") + ".",
+		Reason: "The servers can't reach the node: " + cmp.Or(Reason(n.StatusReason), "connection lost") + ".",
 		Hint: fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run 'cube node remove %s'.",
 			n.Name)}
 	if n.Drain != nil && !n.Drain.Active() {
@@ -25,7 +25,7 @@ func NodeDownProblem(n *api.Node) api.Problem {
 func NodeDisconnectedProblem(n *api.Node) api.Problem {
 	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning,
 		Summary: "Node is disconnected",
-		Reason:  "It has lost its connection to the servers. Unless it reconnects soon, it will be marked as down.",
+		Reason:  "The node lost its connection to the servers and will be marked as down unless it reconnects soon.",
 		Hint:    "Check the machine's network and its Cube agent."}
 }
 
@@ -47,7 +47,7 @@ func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
 		missing = append(missing, s.Name)
 		p := api.Problem{Kind: api.ProblemServer, Name: s.Name, Severity: api.SeverityWarning,
 			Summary: "Server is unhealthy",
-			Reason:  "Its health check failed: " + cmp.Or(s.Trouble, "no known leader") + ".",
+			Reason:  "The server's health check failed: " + cmp.Or(s.Trouble, "no known leader") + ".",
 			Hint: fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run "+
 				"'cube operator raft remove-peer %s'.", s.Name)}
 		if s.Voter && c.Spare == 0 {
@@ -73,13 +73,13 @@ func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
 func NoEdgeProblem(route, job string, edges []api.EdgeView) api.Problem {
 	p := api.Problem{Kind: api.ProblemRoute, Name: route, Severity: api.SeverityWarning,
 		Summary: "Not reachable from outside",
-		Reason:  "Traffic for job " + job + " enters through an edge node, and the cluster has none.",
+		Reason:  "Traffic for job " + job + " requires an edge node, but the cluster has none.",
 		Hint:    "Start the agent with -edge on a node that your users can reach."}
 	if len(edges) > 0 {
 		p.Severity = api.SeverityError
-		p.Reason = "Traffic for job " + job + " enters through an edge node, and all of them are down, disconnected " +
+		p.Reason = "Traffic for job " + job + " requires an edge node, but all edge nodes are down, disconnected " +
 			"or draining."
-		p.Hint = "To see what is wrong, run 'cube node status " + edges[0].Name + "'."
+		p.Hint = "For details, run 'cube node status " + edges[0].Name + "'."
 	}
 	return p
 }

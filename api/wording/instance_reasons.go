@@ -22,7 +22,7 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonDriverDisabled: "driver {1} is no longer enabled; the instance may still be running",
 	api.ReasonAwaitSecrets:   "waiting for a server to provide secrets",
 	api.ReasonFileChanged:    "restarting because {1} has changed",
-	api.ReasonLaterRun:       "restarted: this node's state was older than the state on the servers",
+	api.ReasonLaterRun:       "restarted because this node's local state was out of date",
 	api.ReasonRestart:        "restart {1} in {2}",
 	api.ReasonAwaitingJob:    "waiting for the job specification",
 	api.ReasonCheck:          "check {1}: {2}",
@@ -36,7 +36,7 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonStopFailed:      "stop failed: {1}; retrying in {2}",
 	api.ReasonHookStopped:     "the hook was stopped along with its instance",
 	api.ReasonEndedElsewhere:  "stopped: the servers have marked this instance as {1}",
-	api.ReasonUnknown:         "stopped: unknown to the servers",
+	api.ReasonUnknown:         "stopped: the servers have no record of this instance",
 	api.ReasonOrphan:          "stopped: not in the restored snapshot",
 	api.ReasonAgentStopped:    "stopped because the -dev agent shut down",
 

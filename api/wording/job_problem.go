@@ -146,7 +146,7 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	case api.FailureCheck:
 		return f.describe(severity, state, verb, cmp.Or(message, "its health check failed"), checkHint(f.Row.Job))
 	case api.FailureTimeout:
-		return f.describe(severity, state, verb, cmp.Or(message, "it ran for too long"),
+		return f.describe(severity, state, verb, cmp.Or(message, "it exceeded its time limit"),
 			"Raise max_run_duration, or find out why it is slow with "+logs+".")
 	}
 	hint := "The program's output usually shows the cause: run " + logs + "."

@@ -50,7 +50,7 @@ func NotifySummary(suppressed map[api.NotifyEvent]int, dropped uint64) string {
 		}
 	}
 	if len(counts) > 0 {
-		sentences = append(sentences, "Events over the hourly limit: "+strings.Join(counts, ", ")+".")
+		sentences = append(sentences, "Events suppressed by the hourly limit: "+strings.Join(counts, ", ")+".")
 	}
 	if dropped > 0 {
 		sentences = append(sentences, "Cube dropped up to "+count(int(dropped), "event")+" because its queue was full.")
@@ -74,6 +74,6 @@ func WebhookProblem(server, webhook, failure string) api.Problem {
 // TraceExportProblem describes a trace collector that didn't accept the latest trace.
 func TraceExportProblem(server, failure string) api.Problem {
 	return api.Problem{Kind: api.ProblemServer, Name: server, Severity: api.SeverityWarning,
-		Summary: "Traces can't be sent", Reason: "The latest attempt failed: " + failure + ".",
+		Summary: "Trace export is failing", Reason: "The latest attempt failed: " + failure + ".",
 		Hint: "Check the collector and the server's traces block. The collector must accept OTLP/HTTP with JSON."}
 }

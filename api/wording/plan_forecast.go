@@ -48,10 +48,10 @@ func versionSummary(j *api.JobForecast) string {
 func gapWarning(t *api.TaskForecast) string {
 	why := Reason(t.Gap.Reason)
 	if t.Gap.Instances >= t.Wanted {
-		return "Expect a gap: " + t.Task + " is down until a new instance is ready, because " + why
+		return "Expect downtime: " + t.Task + " will be down until a new instance is ready, because " + why
 	}
-	return fmt.Sprintf("Expect a gap: %d of %d instances will be down at a time, because %s", t.Gap.Instances, t.Wanted,
-		why)
+	return fmt.Sprintf("Expect reduced capacity: %d of %d instances will be down at a time, because %s",
+		t.Gap.Instances, t.Wanted, why)
 }
 
 func effects(t *api.TaskForecast) string {

@@ -29,6 +29,6 @@ func ScaleWarning(current, next *api.Job) string {
 	if who == "" {
 		who = "Someone"
 	}
-	return fmt.Sprintf("%s scaled %s by hand. This file sets the count to %d", who, Reason(current.Scaled.What),
+	return fmt.Sprintf("%s manually scaled %s. This file sets the count to %d", who, Reason(current.Scaled.What),
 		after.Count)
 }

@@ -13,9 +13,9 @@ func ServiceProblem(c api.EndpointCounts, failsOpen bool) string {
 	case c.Healthy > 0:
 		return ""
 	case c.Disconnected > 0:
-		return "no healthy instance is connected, so traffic goes to instances on disconnected nodes"
+		return "no healthy instances on connected nodes; routing traffic to instances on disconnected nodes"
 	case c.Unhealthy > 0 && failsOpen:
-		return "all instances are unhealthy, so traffic goes to any instances that were previously healthy"
+		return "all instances are unhealthy; routing traffic to previously healthy instances, if any"
 	case c.Total > 0:
 		return "waiting for an instance to become healthy"
 	}

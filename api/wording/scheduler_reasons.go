@@ -25,7 +25,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonVolumeMissing:   "volume {1} is missing",
 	api.ReasonNamespaceDenied: "not allowed for namespace {1}",
 	api.ReasonVolumeDenied:    "namespace {2} may not use volume {1}",
-	api.ReasonVolumeOnHost:    "{1} is a host volume, which the submitter of this version may not use",
+	api.ReasonVolumeOnHost:    "the user who submitted this version is not allowed to use host volume {1}",
 	api.ReasonVolumeReadOnly:  "volume {1} is read-only",
 	api.ReasonVolumeOneWriter: "volume {1} allows only one writer",
 	api.ReasonVolumeAccess:    "{1}",
@@ -60,7 +60,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 
 	api.ReasonTaskRemoved:        "task removed from the job",
 	api.ReasonReplacementHealthy: "its replacement is healthy",
-	api.ReasonOvertaken:          "replaced by version {1} before it took over",
+	api.ReasonOvertaken:          "superseded by version {1} before it could replace the previous instance",
 	api.ReasonCompletedBefore:    "another instance with the same name has completed",
 	api.ReasonNodeUnwanted:       "its node no longer matches the constraints or datacenters",
 	api.ReasonMakesRoom:          "the old {1} must leave draining node {2} first",
@@ -73,7 +73,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonAbout:           "{1}: {2}",
 	api.ReasonNotPlacedOn:     "{1}: not placed on {2} of {3} nodes",
 	api.ReasonNoMatchingNode:  "no suitable nodes yet; instances will be placed as nodes become available",
-	api.ReasonPlacedAgainOn:   "{1} placed on {2} again despite failing there: no other node can run it",
+	api.ReasonPlacedAgainOn:   "{1} placed on {2} again, where it previously failed: no other node can run it",
 	api.ReasonReschedulingOff: "restart limit reached, rescheduling is disabled",
 	api.ReasonRescheduleLimit: "restart limit and reschedule limit reached",
 	api.ReasonPreempted:       "preempted by job {1} (priority {2}, this job has {3})",
@@ -85,7 +85,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonOrderSet:         "the {1} block sets order to stop-first",
 	api.ReasonOrderVolume:      "the task writes to volume {1}",
 	api.ReasonOrderStaticPort:  "the task uses static port {1}",
-	api.ReasonOrderHostNetwork: "a {1} task without a port block may listen on a fixed port",
+	api.ReasonOrderHostNetwork: "the task uses {1} and has no port block, so it might listen on a fixed port",
 	api.ReasonOrderStickyDisk:  "the task has a sticky disk",
 	api.ReasonOrderDevices:     "the task uses devices",
 	api.ReasonOrderNoReplace:   "the disconnect block sets replace to false",
@@ -132,12 +132,12 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonNoProgress:      "no progress for {3}: {1} of {2} instances healthy",
 
 	api.ReasonTypeNotMoved:    "{1} jobs are not moved",
-	api.ReasonRoundRobin:      "round-robin scheduling does not prefer any node",
+	api.ReasonRoundRobin:      "rebalancing has no effect with round-robin scheduling",
 	api.ReasonBeingDeployed:   "the job is being deployed",
 	api.ReasonJobUnsettled:    "some of the job's instances are unhealthy or outdated",
 	api.ReasonJobWrongCount:   "the job is not at its desired count",
 	api.ReasonStickyDisk:      "the sticky disk can only be moved after the instance has stopped",
-	api.ReasonStopFirst:       "migrate order is stop-first: two instances must not run at the same time",
+	api.ReasonStopFirst:       "migrate order is stop-first, so the old and new instances cannot overlap",
 	api.ReasonUsesVolumes:     "uses volumes on its node",
 	api.ReasonUsesDevices:     "uses devices on its node",
 	api.ReasonNodeUnavailable: "its node is not ready or not eligible",
@@ -155,7 +155,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonAgentFailed:    "connection lost, and other agents cannot reach the node",
 	api.ReasonNodeRemoved:    "removed from the cluster",
 	api.ReasonConnectionLost: "connection lost for {1}",
-	api.ReasonNoConnection:   "no server has reported a connection for {1}",
+	api.ReasonNoConnection:   "not connected to any server for {1}",
 }
 
 var schedulerPhrases = map[api.ReasonCode]func(a arguments) string{
@@ -212,7 +212,7 @@ var schedulerPhrases = map[api.ReasonCode]func(a arguments) string{
 	},
 	api.ReasonNotHealthyOn: func(a arguments) string { return a.notHealthyOn(1) + ", the old instance keeps running" },
 	api.ReasonNewNotHealthy: func(a arguments) string {
-		return "its replacement was " + a.notHealthyOn(1) + ", retrying after the other instances"
+		return "its replacement was " + a.notHealthyOn(1) + ", will retry after moving the other instances"
 	},
 	api.ReasonOriginalKept:    func(a arguments) string { return a.reconnect("the original instance") },
 	api.ReasonReplacementKept: func(a arguments) string { return a.reconnect("the replacement") },
@@ -235,7 +235,7 @@ var schedulerPhrases = map[api.ReasonCode]func(a arguments) string{
 		return text
 	},
 	api.ReasonRoomSoon: func(a arguments) string {
-		return "waiting for stopping instances to make room for " + a.count(1, "instance")
+		return "waiting for instances to stop and free up capacity for " + a.count(1, "instance")
 	},
 	api.ReasonDependency: func(a arguments) string {
 		text := "waiting for " + a.dependency()

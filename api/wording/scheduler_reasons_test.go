@@ -12,7 +12,7 @@ func TestSchedulerReasons(t *testing.T) {
 		"job stopped":          api.NewReason(api.ReasonStoppedWithJob, ""),
 		"job stopped by alice": api.NewReason(api.ReasonStoppedWithJob, "alice"),
 		"not healthy within 1m, the old instance keeps running": api.NewReason(api.ReasonNotHealthyOn, "", time.Minute),
-		"its replacement was not healthy on n2 within 5m, retrying after the other instances": api.NewReason(
+		"its replacement was not healthy on n2 within 5m, will retry after moving the other instances": api.NewReason(
 			api.ReasonNewNotHealthy, "n2", 5*time.Minute),
 
 		"web[0] failed and will not be rescheduled": api.NewReason(api.ReasonNotPlacedAgain, "web[0]", 0, ""),

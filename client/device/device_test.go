@@ -177,7 +177,7 @@ func TestInvalidBlocks(t *testing.T) {
 		"got \"/dev/a:/b\"":               {{Type: "gpu", Count: 1, Attributes: path("/dev/a:/b")}},
 		"path must not be set":            {{Type: "gpu", IDs: []string{"/dev/a"}, Attributes: path("/dev/b")}},
 		"invalid path \"/dev//a\" in ids": {{Type: "gpu", IDs: []string{"/dev//a"}}},
-		"attributes must not contain model": {{Type: "gpu", Count: 1,
+		`attribute name "model" is reserved`: {{Type: "gpu", Count: 1,
 			Attributes: map[string]string{"model": "x"}}},
 	} {
 		_, err := Static(blocks)

@@ -21,7 +21,7 @@ func (p *process) serveControl(l *net.UnixListener) {
 		go func() {
 			defer conn.Close()
 			if err := p.answer(conn); err != nil {
-				p.log.Debug("connection from the agent ended", "error", err)
+				p.log.Debug("agent connection closed", "error", err)
 			}
 		}()
 	}

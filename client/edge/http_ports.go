@@ -32,7 +32,7 @@ func (s *Supervisor) listenHTTP() (err error) {
 	defer running.close()
 	if s.current != nil {
 		if err := fetchSockets(s.cfg.Dir, running); err != nil {
-			s.log.Warn("failed to get the sockets of the running edge process", "error", err)
+			s.log.Warn("failed to get listening sockets from the running edge process", "error", err)
 		}
 	}
 	in := &s.cfg.Ingress

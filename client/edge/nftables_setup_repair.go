@@ -100,7 +100,7 @@ func (n *serviceNames) run(ctx context.Context) {
 		}
 		err := n.reconcile()
 		if err != nil && !failing {
-			n.Logger.Error("failed to set up service names, retrying", "error", err)
+			n.Logger.Error("failed to set up service discovery, retrying", "error", err)
 		}
 		failing = err != nil
 	}
@@ -128,7 +128,7 @@ func (n *serviceNames) reconcile() error {
 		if n.Block.Installed(want) {
 			return nil
 		}
-		n.Logger.Warn("another program changed the nftables rules for service names, restoring them")
+		n.Logger.Warn("nftables rules for service discovery were modified externally; restoring them")
 	}
 	n.installed = vip.Redirect{}
 	if err := n.Block.Install(want); err != nil {

@@ -108,7 +108,7 @@ func (p *process) start(ctx context.Context, in *startup) error {
 		if in.RequireNames {
 			return err
 		}
-		p.log.Warn("service names are not available", "error", err)
+		p.log.Warn("service discovery is unavailable", "error", err)
 		p.fixed.NamesError = describeNamesError(err)
 	}
 	if ingress.Enabled {

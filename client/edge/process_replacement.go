@@ -48,7 +48,7 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 // replace starts a process that shares the listening sockets of the current one.
 func (s *Supervisor) replace(ctx context.Context, in startup) error {
 	if in.RequireNames && !in.Block.IsValid() {
-		return errors.New("no addresses are available for service names")
+		return errors.New("no virtual IP addresses are available for service discovery")
 	}
 	running := socketFiles{}
 	defer running.close()

@@ -85,7 +85,7 @@ func (s *Supervisor) adopt() error {
 	}
 	if first.Settings.NodeID != s.cfg.NodeID {
 		h.conn.Close()
-		s.log.Info("stopping the edge process of this node's previous identity")
+		s.log.Info("stopping edge process started under the previous node ID")
 		_, err := Stop(s.cfg.Dir)
 		return errors.Join(err, os.RemoveAll(filepath.Join(s.cfg.Dir, tableFile)))
 	}

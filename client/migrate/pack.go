@@ -84,7 +84,7 @@ func (p *packer) walk(visit func(name string, info fs.FileInfo, stat *syscall.St
 		}
 		stat, ok := info.Sys().(*syscall.Stat_t)
 		if !ok {
-			return fmt.Errorf("%s: the file system does not report an owner", name)
+			return fmt.Errorf("failed to get the owner of %s: not supported by the file system", name)
 		}
 		return visit(name, info, stat)
 	})

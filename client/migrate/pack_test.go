@@ -162,7 +162,7 @@ func TestTruncatedStream(t *testing.T) {
 func TestLimits(t *testing.T) {
 	b := pack(t, furnish(t))
 	for says, l := range map[string]Limits{
-		"the data size is 137 KiB; the limit is 100 KiB": {Bytes: 100 << 10, Entries: 100},
+		"data size 137 KiB exceeds the limit of 100 KiB": {Bytes: 100 << 10, Entries: 100},
 		"the archive contains more than 5 files":         {Bytes: 1 << 20, Entries: 5},
 	} {
 		if _, _, err := unpack(t, b, l); err == nil || err.Error() != says {

@@ -88,7 +88,7 @@ func (u *unpacker) readAll() error {
 		return errInvalid
 	}
 	if u.total > u.limits.Bytes {
-		return fmt.Errorf("the data size is %s; the limit is %s", wording.Size(u.total), wording.Size(u.limits.Bytes))
+		return fmt.Errorf("data size %s exceeds the limit of %s", wording.Size(u.total), wording.Size(u.limits.Bytes))
 	}
 	for n := 0; ; n++ {
 		h, err := u.next()

@@ -107,7 +107,8 @@ func promote(d *api.Deployment, f Inputs, conflict func(string, ...any) error) e
 			continue
 		}
 		if healthy, wanted := f.Healthy(t.Task), min(t.Canaries, t.Desired); healthy < wanted {
-			return conflict("cannot be promoted: task %s has %d of %d healthy canaries", t.Task, healthy, wanted)
+			return conflict("cannot be promoted: only %d of %d canaries are healthy in task %s",
+				healthy, wanted, t.Task)
 		}
 		t.Promoted, some = true, true
 	}

@@ -281,7 +281,7 @@ func TestBuildBlockWithoutSource(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := newImageCluster(t, 1)
 		image := archivetest.New(t, "app")
-		const unbuilt = `web.hcl:2:1: the image of task "web" has to be built first`
+		const unbuilt = `web.hcl:2:1: the image for task "web" must be built first`
 		c.expect(c.submit(imageTask("", "build {}")), unbuilt)
 		_, _, err := c.Up().Simulate(t.Context(),
 			api.SimulationRequest{Changes: []api.Assumption{{Run: new(imageTask("", "build {}"))}}}, api.Query{})

@@ -159,7 +159,7 @@ func TestFailedDeploymentIsReportedAndTraced(t *testing.T) {
 		c.Submit(fakeTask("web", `config { start_error = "no such file" }`))
 		time.Sleep(15 * time.Minute)
 		chat.accepts("ops", time.Minute, "Job web: deployment of version 1 failed: ")
-		c.hasProblem(c.Leader(), "Traces can't be sent", "HTTP 503")
+		c.hasProblem(c.Leader(), "Trace export is failing", "HTTP 503")
 
 		chat.setFault("collector", nil)
 		time.Sleep(5 * time.Minute)
@@ -290,7 +290,7 @@ func TestNotifyRateLimit(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.Submit(fakeTask("next", "count = 0"))
 		got := chat.accepts("ops", time.Minute,
-			append(want, "Events over the hourly limit: 4 deployment-started.", "Job next:")...)
+			append(want, "Events suppressed by the hourly limit: 4 deployment-started.", "Job next:")...)
 		if summary := got[20]; summary.Event != "summary" || summary.Suppressed["deployment-started"] != 4 {
 			t.Errorf("got %+v", summary)
 		}

@@ -148,7 +148,7 @@ func (c tokenCluster) interceptedJoin(t *testing.T) {
 	// The attacker passes the request on with its own key, and the user enters the code on the real server.
 	wantCode(t, "the attacker's request", askToJoin(t.Context(), "127.0.131.3", *latest.Load()), "")
 	cli(t, nil, nil, "node", "accept", "-address", tokenServer, code).
-		complains(t, "no machine is waiting with this code")
+		complains(t, "no pending machine matches this code")
 
 	// The attacker accepts the machine without knowing its code.
 	pretend.Store(true)

@@ -122,8 +122,8 @@ func TestAttackSocketOfAnotherUser(t *testing.T) {
 	bob.says(1, owner, "node", "status")
 	root.says(0, owner, "node", "status")
 	root.says(0, owner, "access", "grant", fmt.Sprint("unix:", bob.uid), "viewer")
-	root.says(1, "can contain secrets", "task", "run", taskFile(t, "web", "cube/hello:1"))
-	root.says(1, "can contain secrets", "node", "accept", "k7fd-29qa-xtmw")
+	root.says(1, "may contain secrets", "task", "run", taskFile(t, "web", "cube/hello:1"))
+	root.says(1, "may contain secrets", "node", "accept", "k7fd-29qa-xtmw")
 	set := root.command("secret", "set", "db")
 	set.Stdin = strings.NewReader("root's password")
 	if out, err := set.CombinedOutput(); err == nil || !strings.Contains(string(out), owner) {

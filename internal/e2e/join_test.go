@@ -57,7 +57,7 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 	if out := f.says(0, "1 machine waiting to join", "node", "status"); strings.Contains(out, code) {
 		t.Error("the server shows the code, so users would not copy it from the machine")
 	}
-	f.says(1, "no machine is waiting with this code", "node", "accept", "k7fd-29qa-xtmw")
+	f.says(1, "no pending machine matches this code", "node", "accept", "k7fd-29qa-xtmw")
 	f.says(0, "Accepted client n2", "node", "accept", code)
 	ready(2)
 
@@ -65,13 +65,13 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 	n3 := f.elsewhere("n3", "127.0.150.3", "-client", "-join", n2.bind, "-invite", invitation)
 	ready(3)
 	f.agentLogs(f.elsewhere("n4", "127.0.150.4", "-client", "-join", n2.bind, "-invite", invitation),
-		"the invitation is invalid, expired or used up")
+		"the invitation is invalid, has expired or has no uses left")
 	reusable := strings.TrimSpace(f.does("node", "invite", "-count", "2", "-t", "{{.Invitation}}"))
 	f.says(1, "CUBE_INVITE", "agent", "-client", "-join", n2.bind, "-invite", reusable)
 
 	f.says(0, "Removed node n3", "node", "remove", "n3")
 	f.agentLogs(n3, "this node was removed from the cluster")
-	f.says(0, "Created the new root", "operator", "trust", "rotate")
+	f.says(0, "Created root certificate", "operator", "trust", "rotate")
 
 	// Simulate losing the server, and restore its snapshot on a new one.
 	key, snapshot := write(t, "key", f.does("operator", "recovery-key")), filepath.Join(t.TempDir(), "cube.snap")

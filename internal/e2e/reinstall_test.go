@@ -110,7 +110,7 @@ func TestReinstalledServer(t *testing.T) {
 	if left := old.containers(); len(left) != 0 {
 		t.Errorf("containers of the old cluster are left: %v", left)
 	}
-	f.agentLogs(client, "stopping an instance of this node's previous identity")
+	f.agentLogs(client, "stopping instance started under the previous node ID")
 	f.does("volume", "status", "data")
 	if out := f.does("node", "status"); strings.Contains(out, "Refused") {
 		t.Errorf("the client is still listed as refused:\n%s", out)

@@ -108,7 +108,7 @@ func (f uiFleet) onAServer() {
 	}
 	f.says(0, "Revoked browser token", "token", "revoke", id[1])
 	f.expect(server, whoami, "^401")
-	f.says(1, "either a job or -node", "ui", "web", "-node", "n1")
+	f.says(1, "-node cannot be combined with a job", "ui", "web", "-node", "n1")
 	f.says(1, "between 1 second and 10m", "ui", "-for", "1h")
 }
 

@@ -48,7 +48,7 @@ func (a *Acceptor) Accept(ctx context.Context, conn net.Conn) (*Conn, error) {
 				return config, limited.throttle(hello.Context(), a.cpus[protocol])
 			}
 		}
-		return nil, errors.New("the peer did not request any of Cube's protocols")
+		return nil, errors.New("the peer did not request a supported protocol (ALPN)")
 	}
 	return handshake(ctx, tls.Server(limited, config))
 }

@@ -70,7 +70,7 @@ func TestAttackServerCertificates(t *testing.T) {
 		{"self-signed", must(New(api.RoleServer, "")).Self(), root, now, "not signed"},
 		{"another cluster's, with our root appended", spliced, root, now, "not signed"},
 		{"signed by a client", byClient, root, now, "not signed"},
-		{"a client's", client.Self(), root, now, "does not belong to a server"},
+		{"a client's", client.Self(), root, now, "is not a server certificate"},
 		{"clock ahead", server, root, now.Add(time.Hour), "<nil>"},
 		{"clock in 1970", server, root, time.Unix(0, 0), "<nil>"},
 		{"clock years ahead", server, root, now.AddDate(10, 0, 0), "Check both clocks"},

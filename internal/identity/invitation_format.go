@@ -35,7 +35,7 @@ func ParseInvitation(text string) (Invitation, error) {
 	parts := strings.Split(text, "-")
 	if len(parts) != 3 || parts[0] != invitationPrefix || !encodes(parts[1], hashBytes) ||
 		!encodes(parts[2], secretBytes) {
-		return Invitation{}, errors.New("invalid invitation: copy the whole text, starting with " + invitationPrefix)
+		return Invitation{}, errors.New("invalid invitation: copy the entire string, starting with " + invitationPrefix)
 	}
 	return Invitation{Pin: parts[1], Secret: parts[2], Reusable: reusable}, nil
 }

@@ -33,7 +33,7 @@ func withChecksum(text string) string {
 // TokenPin returns the root CA pin in a token. The error does not include the token.
 func TokenPin(token string) (string, error) {
 	if token == "" || tokenRegexp().FindString(token) != token || withChecksum(token[:len(token)-8]) != token {
-		return "", errors.New("invalid token: copy the whole text, starting with cube_")
+		return "", errors.New("invalid token: copy the entire token, starting with cube_")
 	}
 	return strings.Split(token, "_")[1], nil
 }

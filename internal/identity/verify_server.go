@@ -12,7 +12,7 @@ import (
 )
 
 // ErrUnknownRoot means that a certificate was not signed by the expected root CA or by one of its successors.
-var ErrUnknownRoot = errors.New("its certificate was not signed by this cluster")
+var ErrUnknownRoot = errors.New("the certificate was not signed by this cluster")
 
 // Peer is the other end of a TLS connection. The handshake only proves that the peer owns PublicKey. Everything else is
 // untrusted until it has been checked with VerifyServer or against the list of members.
@@ -55,10 +55,10 @@ func (p Peer) VerifyServer(pin string, now time.Time) error {
 		}
 	}
 	if p.Role != api.RoleServer {
-		return errors.New("its certificate does not belong to a server")
+		return errors.New("the certificate is not a server certificate")
 	}
 	if now.After(p.Expires) {
-		return fmt.Errorf("its certificate expired at %s, and the local time is %s. Check both clocks",
+		return fmt.Errorf("the certificate expired at %s (local time is %s). Check both clocks",
 			p.Expires.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
 	return nil

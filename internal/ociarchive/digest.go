@@ -21,7 +21,7 @@ func BlobOf(content []byte) api.Blob {
 // CheckSum returns an error with api.CodeInvalid if the SHA-256 hash doesn't match the given digest.
 func CheckSum(sum hash.Hash, want string) error {
 	if got := digestOf(sum); got != want {
-		return invalid("%w: expected %s, but the data has %s", ErrDigest, want, got)
+		return invalid("%w: expected %s, got %s", ErrDigest, want, got)
 	}
 	return nil
 }

@@ -133,7 +133,7 @@ func (a *Archive) decode(e entry, v any) error {
 		return err
 	}
 	if err := json.Unmarshal(text, v); err != nil {
-		return invalid("the archive's table of contents is not valid: %w", err)
+		return invalid("failed to parse the archive's manifest or index: %w", err)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func newRelease(version, platforms string) (release, error) {
 		r.platforms = append(r.platforms, platform{os, arch})
 	}
 	if len(r.platforms) == 0 {
-		return r, fmt.Errorf("no platforms: choose from %s", supportedPlatforms)
+		return r, fmt.Errorf("no platforms specified: choose from %s", supportedPlatforms)
 	}
 	return r, nil
 }

@@ -30,7 +30,7 @@ const (
 // Errors returned by Key.Open.
 var (
 	ErrWrongKey = errors.New("the data was encrypted with a different key")
-	ErrDamaged  = errors.New("the data is damaged or was encrypted under a different name")
+	ErrDamaged  = errors.New("the data is corrupt or was encrypted under a different name")
 )
 
 // Key is a symmetric key. It is safe for concurrent use.

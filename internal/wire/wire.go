@@ -115,7 +115,7 @@ func (r *Reader) Uvarint32() uint32 { return uint32(r.atMost(math.MaxUint32)) }
 func (r *Reader) atMost(limit uint64) uint64 {
 	v := r.Uvarint()
 	if v > limit {
-		r.Fail("%d exceeds the limit of %d", v, limit)
+		r.Fail("value %d exceeds the limit of %d", v, limit)
 		return 0
 	}
 	return v
@@ -126,7 +126,7 @@ func (r *Reader) atMost(limit uint64) uint64 {
 func (r *Reader) Count(size int) int {
 	n := r.Uvarint()
 	if n > uint64(len(r.B)/size) {
-		r.Fail("%d elements do not fit in the remaining %d bytes", n, len(r.B))
+		r.Fail("element count %d is too large for the remaining %d bytes", n, len(r.B))
 		return 0
 	}
 	return int(n)

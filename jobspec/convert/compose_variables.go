@@ -181,7 +181,7 @@ func (c *compose) text(t *tree, secret bool) text { return c.expand(t.text, t.li
 func (c *compose) expand(s string, line int, secret bool, depth int) text {
 	parts, ok := scan(s)
 	if !ok && depth == 0 {
-		c.warn(line, strconv.Quote(short(s)), "a $ that does not start a variable is treated as a literal",
+		c.warn(line, strconv.Quote(short(s)), "a $ that is not part of a variable reference is treated as a literal",
 			"write $$ instead")
 	}
 	out := text{}

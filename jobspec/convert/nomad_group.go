@@ -28,7 +28,7 @@ func (n *nomad) readGroup(b *hclsyntax.Block, from inherited) {
 	g.singleTask = len(tasks) == 1
 	if len(tasks) > 1 {
 		n.warn(r.line, r.path, "the group's tasks may run on different nodes and do not share a network",
-			"connect the tasks by name")
+			"use service names to connect the tasks")
 	}
 	r.copy(g.settings, "count shutdown_delay")
 	r.each("network", func(c *reader) { g.ports = append(g.ports, c.readNetwork()...) })

@@ -59,7 +59,7 @@ type Store interface {
 func readAtMost(r io.Reader, limit int64) ([]byte, error) {
 	content, err := io.ReadAll(io.LimitReader(r, limit+1))
 	if int64(len(content)) > limit {
-		return nil, fmt.Errorf("the content is larger than %d bytes", limit)
+		return nil, fmt.Errorf("the file exceeds the limit of %d bytes", limit)
 	}
 	return content, err
 }

@@ -46,7 +46,7 @@ func testStore(t *testing.T, store Store, dir string) {
 		t.Errorf("read %d of %d bytes: %v", len(got), len(content), err)
 	}
 	_, err := store.Get(ctx, "cube-a", 10)
-	wantError(t, err, "larger than 10 bytes")
+	wantError(t, err, "exceeds the limit of 10 bytes")
 	check(t, store.Delete(ctx, "cube-a"))
 	check(t, store.Delete(ctx, "cube-a"))
 	if _, err := store.Get(ctx, "cube-a", 10); !errors.Is(err, fs.ErrNotExist) {

@@ -16,7 +16,7 @@ import (
 )
 
 // errRetryable marks failures after which a new order can succeed immediately, for example with another challenge type.
-var errRetryable = errors.New("a new order is needed")
+var errRetryable = errors.New("a new ACME order is required")
 
 // obtain places an order or resumes the pending order, and drives it to completion.
 func (a *attempt) obtain(ctx context.Context) (*fsm.KeyPair, *acme.RenewalInfo, error) {

@@ -31,7 +31,7 @@ type observer struct {
 
 func (o *observer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if o.retryAfter > 0 { // the library retries some requests immediately
-		return nil, errors.New("the CA has asked Cube to wait before retrying")
+		return nil, errors.New("the CA requested a delay before the next attempt")
 	}
 	resp, err := o.next.RoundTrip(r)
 	if o.outage = err; err != nil {

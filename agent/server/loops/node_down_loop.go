@@ -60,8 +60,8 @@ func (l *Liveness) pass(now time.Time) (wakeup, error) {
 	holding := !l.massFailure.until.IsZero()
 	if until := l.massFailure.check(now, up, overdue, soon); !until.IsZero() {
 		if !holding {
-			l.Logger.Error("more than half of the nodes are disconnected: not marking them as down yet in case the "+
-				"problem is with the servers",
+			l.Logger.Error("more than half of the nodes are disconnected: not marking them as down yet because the "+
+				"servers may be at fault",
 				"nodes", up, "disconnected", soon, "until", until.Format(time.RFC3339))
 		}
 		wake.at = api.Earliest(wake.at, until)

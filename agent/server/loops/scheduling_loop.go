@@ -89,7 +89,7 @@ func (s *Scheduling) warn(plan *api.Plan, snapshot *fsm.Snapshot) {
 		if e == nil || e.Rejections < rejectionsBeforeBackoff {
 			continue
 		}
-		s.Logger.Warn("plans for job are being rejected repeatedly", "job", j.Job, "plans", e.Rejections)
+		s.Logger.Warn("the job's plans were rejected repeatedly", "job", j.Job, "plans", e.Rejections)
 		j.Message = api.JoinReasons(j.Message,
 			api.NewReason(api.ReasonPlansRejected, e.Rejections, backoff(e.Rejections+1)))
 	}

@@ -103,7 +103,7 @@ func (v *VolumeMoves) advance(m *api.VolumeMove, c fsm.AdvanceVolumeMove) {
 	}
 	c.ID = m.ID
 	if err := v.Apply(&c); err != nil {
-		v.Logger.Debug("failed to advance volume move", "volume", m.Volume.Name, "error", err)
+		v.Logger.Debug("failed to update volume move", "volume", m.Volume.Name, "error", err)
 	}
 }
 

@@ -139,7 +139,7 @@ func TestAttackLoadedImageOfOtherNamespace(t *testing.T) {
 		{api.ShortDigest(source.Digest()), api.ShortDigest(source.Digest()), "an ID or alias"},
 		{local, local, "has no digest"},
 		{"cube.internal/web:", "cube.internal/web:", "cannot use image"},
-		{source.name(), "${meta.image}", "must appear in the task file"},
+		{source.name(), "${meta.image}", "must not contain variables"},
 	} {
 		if _, err := s.provide("web", c.name, c.written, source); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %q", c.name, err, c.want)

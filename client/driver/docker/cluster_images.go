@@ -51,7 +51,7 @@ func pinnedRef(use driver.ImageUse) (api.ImageRef, error) {
 	ref, err := api.ParseImageRef(use.Name)
 	switch {
 	case use.Name != use.Written:
-		return ref, fmt.Errorf("image %s must appear in the task file without variables", use.Name)
+		return ref, fmt.Errorf("cannot use image %s: cluster image names must not contain variables", use.Name)
 	case err != nil:
 		return ref, fmt.Errorf("cannot use image %s: %w", use.Name, err)
 	case ref.Digest == "":

@@ -47,7 +47,7 @@ func checkMounts(h *container.HostConfig, volumes []driver.Volume) error {
 		if !private || !slices.ContainsFunc(volumes, func(v driver.Volume) bool {
 			return v.Path == m.Source && v.ReadOnly == m.ReadOnly && v.NonRecursive == m.BindOptions.NonRecursive
 		}) {
-			return fmt.Errorf("the mount of %s does not match any of the instance's volumes", m.Source)
+			return fmt.Errorf("mount source %s does not match any of the instance's volumes", m.Source)
 		}
 	}
 	for _, options := range h.Tmpfs {

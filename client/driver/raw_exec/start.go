@@ -56,15 +56,15 @@ func (d *Driver) start(ctx context.Context, c *driver.Config) (*runState, error)
 	dir := runDir(c.Dir, c.Key.Restarts)
 	have, err := readState(dir)
 	if err != nil {
-		d.log.Warn("replacing run with corrupt state files", "dir", dir, "error", err)
+		d.log.Warn("instance state files are corrupt; recreating the run directory", "dir", dir, "error", err)
 	}
 	if have != nil && have.Labels == labelsOf(c) {
 		return have, nil
 	}
 	if have != nil {
-		d.log.Info("replacing run that belongs to another instance", "dir", dir)
+		d.log.Info("run directory belongs to another instance; recreating the directory", "dir", dir)
 		if err := d.Stop(ctx, driver.Handle{Key: c.Key, Data: have.data()}, "SIGKILL", 0); err != nil {
-			return nil, startError(false, fmt.Errorf("failed to stop existing run: %w", err))
+			return nil, startError(false, fmt.Errorf("failed to stop existing process: %w", err))
 		}
 	}
 	if err := os.RemoveAll(dir); err != nil {

@@ -54,7 +54,7 @@ func (d *Driver) eachRun(fn func(dir string, s *runState) error) error {
 			s, err := readState(dir)
 			if err != nil {
 				// Don't let one corrupt file hide the other instances.
-				d.log.Warn("ignoring run with corrupt state files", "dir", dir, "error", err)
+				d.log.Warn("ignoring run directory with corrupt state files", "dir", dir, "error", err)
 				continue
 			}
 			if s == nil || s.Labels.Owner != d.owner {
@@ -79,7 +79,7 @@ func (d *Driver) runs(id api.ID) ([]uint32, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("failed to list runs: %w", err)
+		return nil, fmt.Errorf("failed to list run directories: %w", err)
 	}
 	var all []uint32
 	for _, e := range entries {

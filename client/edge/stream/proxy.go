@@ -18,7 +18,7 @@ import (
 // errorPause keeps a loop from spinning while the process is out of file descriptors or memory.
 const errorPause = 50 * time.Millisecond
 
-var errNoPort = errors.New("the service has no such port")
+var errNoPort = errors.New("service port not found")
 
 // Sockets opens listening sockets. If a previous process handed over a socket with the same name, that socket is
 // reused. The results must be of type *net.TCPListener and *net.UDPConn.

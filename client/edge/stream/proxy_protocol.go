@@ -33,7 +33,7 @@ func AcceptProxyHeader(l net.Listener, trusted []netip.Prefix) net.Listener {
 
 func checkHeader(h *proxyproto.Header) error {
 	if _, tcp := h.SourceAddr.(*net.TCPAddr); !tcp && h.SourceAddr != nil {
-		return errors.New("PROXY header does not describe a TCP connection")
+		return errors.New("unsupported protocol in PROXY header: must be TCP")
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ test('the overview says why a job is not running and how to fix it', async (t) =
     .waitFor();
   await checkPage(page, 'overview');
   await problem('analytics').getByRole('link', { name: 'Why' }).click();
-  await page.getByText('What would make it fit').waitFor();
+  await page.getByText('How to fix this').waitFor();
   await checkPage(page, 'overview-why');
 });
 

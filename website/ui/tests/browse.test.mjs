@@ -67,7 +67,7 @@ test('the events page follows, pauses, filters and links to a moment', async (t)
   await page.getByRole('button', { name: 'Resume' }).click();
   await about('second').waitFor();
 
-  await about('first').getByTitle('Link to this moment').click();
+  await about('first').getByTitle('Link to this event').click();
   await page.reload();
   await about('second').waitFor();
   assert.deepEqual(await rows.locator('.subject').allInnerTexts(), ['first', 'second']);

@@ -75,7 +75,7 @@ test('the keyboard leads from the overview to the reason why a job does not fit'
   await page.goto(`${cluster.server.url}/ui/jobs/big/file`);
   await replaceText(page, taskFile('big', 'count = 1', 'resources { memory = 3000000 }'));
   await planSays(page, 'not enough memory on the only node');
-  await planSays(page, 'Not everything can be placed');
+  await planSays(page, 'Some instances cannot be placed');
   await checkPage(page, 'file-does-not-fit');
 });
 
@@ -202,7 +202,7 @@ test('the file follows the job, and the plan warns about manual scaling', async 
   await cluster.submit(untidy);
   await hasText(page, untidy);
   await cluster.api('/v1/jobs/queue/scale', { Count: 1 });
-  await planSays(page, 'scaled queue from 0 to 1 by hand. This file sets the count to 0');
+  await planSays(page, 'manually scaled queue from 0 to 1. This file sets the count to 0');
 
   await button(page, 'Format').click();
   await hasText(page, `# <b>hello</b>\n${taskFile('queue')}`);

@@ -10,7 +10,7 @@
       await navigator.clipboard.writeText(command);
       toast('Copied');
     } catch {
-      toast('The browser does not allow copying. Select the command instead.');
+      toast('Clipboard access is blocked. Copy the command manually.');
     }
   }
 </script>

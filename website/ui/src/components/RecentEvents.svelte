@@ -37,7 +37,7 @@
   <Load of={events}>
     {#snippet children(list)}
       {#if list.length === 0}
-        <p class="muted">Nothing has happened yet.</p>
+        <p class="muted">No events yet.</p>
       {:else}
         <ol class="plain-list">
           {#each list as event}

@@ -118,7 +118,7 @@
     view?.focus();
   }
 
-  const unseen = 'Nothing was run. Review the new plan first.';
+  const unseen = 'Nothing was submitted. Review the new plan first.';
 
   async function run(): Promise<string> {
     if (!(await review.settle())) return unseen;
@@ -128,7 +128,7 @@
       return leave(await review.submit());
     } catch (e) {
       await explainRefusal(e as ApiError);
-      return conflict ? 'Nothing was run, because the job has changed' : 'The file was not accepted';
+      return conflict ? 'Nothing was submitted because the job has changed' : 'The file was rejected';
     } finally {
       submitting = false;
     }
@@ -179,7 +179,7 @@
       <p>
         Where the two differ, their lines are shown above yours.
         {#if merging.collisions > 0}
-          You both changed the same lines in {plural(merging.collisions, 'place')}. Your draft is kept there unless you
+          You both changed the same lines in {plural(merging.collisions, 'place')}. Your changes are kept unless you
           choose theirs.
         {/if}
       </p>

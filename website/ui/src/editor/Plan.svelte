@@ -33,7 +33,7 @@
     const tasks = Jobs.flatMap((job) => job.Tasks ?? []);
     if (tasks.some((task) => task.Stuck)) return ['warning', 'The update would get stuck'];
     if (tasks.some(({ Explanation: e }) => e && e.Placed < e.Wanted))
-      return ['warning', 'Not everything can be placed'];
+      return ['warning', 'Some instances cannot be placed'];
     return ['ok', tasks.length > 0 ? 'Everything fits' : 'Ready to run'];
   }
 </script>

@@ -54,7 +54,7 @@
     <label class="field">
       Namespace
       <input bind:value={draft.namespace} placeholder="default" autocapitalize="off" spellcheck="false" />
-      <span class="muted small">For jobs that don't specify one.</span>
+      <span class="muted small">Used for jobs that don't specify a namespace.</span>
     </label>
     <label class="field">
       File name

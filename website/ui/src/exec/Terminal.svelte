@@ -165,8 +165,8 @@
       <div class="intro">
         <h2>Connect to run a command in {instance.Name}</h2>
         <p>
-          The command has the instance's environment, files and user. It ends when you close this tab. The audit log
-          records that {access.caller?.Name} ran it.
+          The command runs with the instance's environment, files and user. It ends when you close this tab. The audit
+          log records that {access.caller?.Name} ran it.
         </p>
       </div>
     {/if}

@@ -69,7 +69,7 @@ class Session {
     this.signIn(code).then(() => {
       this.pending = false;
       if (!this.token) this.#askTabs();
-      else if (this.error) toast('This link no longer works. You are still signed in as before.');
+      else if (this.error) toast('This link is no longer valid. Your current session is still active.');
     });
     return true;
   }

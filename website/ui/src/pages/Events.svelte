@@ -81,7 +81,7 @@
   {#if events.error?.code === 'too_old'}
     <Card>
       <Empty title="These events are no longer available" icon="busy">
-        <p>Servers only keep recent events. Each job's timeline goes back further.</p>
+        <p>Servers only keep recent events. For older events, see each job's timeline.</p>
       </Empty>
     </Card>
   {:else if events.error}
@@ -92,7 +92,7 @@
         {const list = $derived(paused ?? latest)}
         {#if list.length === 0}
           <Card>
-            <Empty title={filtered ? 'No events match these filters' : 'Nothing has happened yet'} icon="busy">
+            <Empty title={filtered ? 'No events match these filters' : 'No events yet'} icon="busy">
               {#if !index}<p>New events appear here as they happen.</p>{/if}
             </Empty>
           </Card>

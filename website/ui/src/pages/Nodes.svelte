@@ -74,9 +74,9 @@
         {#if all.length === 0}
           <Card>
             <Empty title="No nodes yet">
-              <p>Nodes are the machines that run your tasks. To add one, run this on it:</p>
+              <p>Nodes are the machines that run your tasks. Run this command on the machine you want to add:</p>
               <JoinCommand role="client" />
-              <p>The machine then appears here, and you can accept it with the code that it shows.</p>
+              <p>When the machine appears here, accept it with the code that the command prints.</p>
             </Empty>
           </Card>
         {:else}

@@ -6,7 +6,7 @@
 
 <Page title="Page not found">
   <Card>
-    <Empty title="There is no page at this address" icon="search">
+    <Empty title="This page doesn't exist" icon="search">
       <a class="button" href="/ui/">Go to the overview</a>
     </Empty>
   </Card>

@@ -70,7 +70,7 @@
         <Notice tone="ok">You are signed out.</Notice>
       {:else if session.ended === 'not-revoked'}
         <Notice tone="warning">
-          This browser has deleted its token, but could not tell the servers. The token stays valid until it expires or
+          Your token was removed from this browser, but could not be revoked. The token stays valid until it expires or
           an administrator revokes it.
         </Notice>
       {/if}
@@ -80,7 +80,7 @@
       <section class="stack">
         <div class="stack tight">
           <h2>From a terminal</h2>
-          <p class="muted">Run this wherever you use the Cube CLI. It opens the UI and signs you in.</p>
+          <p class="muted">Run this command to open the UI and sign in.</p>
         </div>
         <div class="command"><Command command="cube ui" /></div>
       </section>

@@ -21,7 +21,7 @@
         <span class="subject">Cluster</span>
       {/if}
       <p class={{ muted: event.Topic === 'evaluation' }}>{sentence(event.Text ?? '')}</p>
-      <a class="time muted small" href={router.with({ index: event.Index })} title="Link to this moment">
+      <a class="time muted small" href={router.with({ index: event.Index })} title="Link to this event">
         {timeOfDay(event.At!)}
       </a>
     </li>

@@ -79,7 +79,7 @@
       </p>
     {/if}
   {:else}
-    <Empty title="No node has this name" icon="search" />
+    <Empty title="No matching nodes" icon="search" />
   {/if}
 </Card>
 

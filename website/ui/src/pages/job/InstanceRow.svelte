@@ -67,7 +67,7 @@
       <td colspan="2"></td>
     {/if}
   {:else}
-    <td class="muted" colspan="3">Not on any node</td>
+    <td class="muted" colspan="3">No node assigned</td>
   {/if}
   <td class="wide">
     <div class="links">

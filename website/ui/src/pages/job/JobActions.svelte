@@ -70,7 +70,7 @@
     {/if}
     <label class="field">Instances<input type="number" min="0" max="100000" required bind:value={count} /></label>
     <p class="muted">
-      The count is {countOf(task)} now. The next time you submit the task file, the count in the file applies again.
+      The current count is {countOf(task)}. Submitting the task file again resets it to the count in the file.
     </p>
   </Action>
 {/if}
@@ -118,7 +118,7 @@
   run={() => (seen!.Stopped ? change('revert', { To: 'current' }, `Starting ${job.Name}`) : stop())}
 >
   {#if seen?.Stopped}
-    <p>Cube runs the job again as it was before it was stopped.</p>
+    <p>Cube starts the job again with the same specification.</p>
   {:else if launches}
     <p>No more runs will start. You can start the job again later.</p>
   {:else}

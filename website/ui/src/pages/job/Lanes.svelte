@@ -107,7 +107,7 @@
     <span><i class="bar busy"></i>Starting or stopping</span>
     <span><i class="bar idle"></i>Stopped</span>
     <span><i class="bar error"></i>Failing, failed or lost</span>
-    <span class="note">Quiet periods are shortened.</span>
+    <span class="note">Periods of inactivity are collapsed.</span>
   </figcaption>
 </figure>
 

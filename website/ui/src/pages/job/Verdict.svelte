@@ -34,7 +34,7 @@
           {#if !report.NotPlaced}
             <p class="muted">No instance is waiting for a node.</p>
           {:else if report.Fit === 0 && groups.length > 0}
-            <p class="muted">Cube places the missing instances as soon as a node fits.</p>
+            <p class="muted">Cube places the missing instances as soon as a suitable node is available.</p>
           {:else}
             {#each report.NotPlaced as line}<p class="muted"><Prose text={line} /></p>{/each}
           {/if}
@@ -42,7 +42,7 @@
       </div>
       <ul class="plain-list" aria-label="Nodes by reason">
         {#if report.Fit > 0}
-          <li>{@render share(report.Fit, 'ok')}Can run it</li>
+          <li>{@render share(report.Fit, 'ok')}Can run the task</li>
         {/if}
         {#each groups as group}
           <li>
@@ -62,7 +62,7 @@
 
     {#if report.Closest || report.Notes?.length || report.Nodes === 0}
       <div class="fix stack">
-        <h3>{report.Fit > 0 ? 'Good to know' : 'What would make it fit'}</h3>
+        <h3>{report.Fit > 0 ? 'Good to know' : 'How to fix this'}</h3>
         {#if report.Closest}<p>{report.Closest}.</p>{/if}
         {#if report.Fix}
           <pre>{['resources {', ...report.Fix.map((line) => `  ${line}`), '}'].join('\n')}</pre>

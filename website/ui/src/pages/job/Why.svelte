@@ -50,7 +50,7 @@
   {#snippet children(report)}
     {#if !report.Task}
       <Card>
-        <Empty title={report.Summary} icon="idle"><p>There is nothing to place until you start it.</p></Empty>
+        <Empty title={report.Summary} icon="idle"><p>There is nothing to place until you start the job.</p></Empty>
       </Card>
     {:else}
       {#if job.Tasks.length > 1 || oneInstance}<div class="row"><Selection {job} shown={report.Task} /></div>{/if}

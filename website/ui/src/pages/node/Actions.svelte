@@ -49,7 +49,7 @@
 {/snippet}
 
 {#snippet drainForm()}
-  <p>Instances move to other nodes, a few at a time. The node then stays ineligible until you change that.</p>
+  <p>Instances move to other nodes, a few at a time. The node then stays ineligible until you mark it as eligible.</p>
   <Prediction change="drain" {node} />
   <label class="field">
     Stop any remaining instances

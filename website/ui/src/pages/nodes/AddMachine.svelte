@@ -19,7 +19,7 @@
       <h2>Add a {noun}</h2>
       <p>Run this on the new machine:</p>
       <JoinCommand {role} />
-      <p>Then run this wherever you use the Cube CLI, with the code from the new machine:</p>
+      <p>Then accept the new machine from the Cube CLI, using the code shown on that machine:</p>
       <div><Command command="cube {noun} accept CODE" /></div>
       <p class="muted small">
         {#if role === 'server'}

@@ -58,8 +58,8 @@
           {#if Moves.length > 0}
             <Action label="Rebalance" title="Rebalance the cluster?" needs="node" look="primary" run={start}>
               <p>
-                Instances move a few at a time. The moves are planned again when you start, so they can differ if the
-                cluster has changed.
+                Instances move a few at a time. The plan is recalculated when you start, so it may differ if the cluster
+                has changed.
               </p>
             </Action>
           {/if}

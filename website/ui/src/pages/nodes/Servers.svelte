@@ -32,10 +32,11 @@
 <Load of={status}>
   {#snippet children({ Leader, Servers, Voters, Healthy, Spare })}
     {#if !Leader}
-      <Notice tone="error">There is no leader. Instances keep running, but nothing can be changed.</Notice>
+      <Notice tone="error">There is no leader. Instances keep running, but you can't make changes.</Notice>
     {:else if Voters === 1}
       <Notice>
-        If this server fails, instances keep running, but nothing can be changed. With three servers, one can fail.
+        If this server fails, instances keep running, but you can't make changes. Use three servers for high
+        availability.
       </Notice>
     {:else}
       <Notice tone={Spare > 0 ? 'ok' : 'warning'}>

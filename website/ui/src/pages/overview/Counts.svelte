@@ -12,8 +12,8 @@
 
   function tolerance({ Voters, Spare, Leader }: ClusterStatus): string {
     if (!Leader) return 'No leader';
-    if (Voters === 1) return 'Use three for high availability';
-    return Spare > 0 ? `Can lose ${plural(Spare, 'server')}` : "Can't lose a server";
+    if (Voters === 1) return 'Not highly available';
+    return Spare > 0 ? `Tolerates ${plural(Spare, 'failure')}` : 'No fault tolerance';
   }
 
   const tiles = $derived.by(() => {
