@@ -67,8 +67,8 @@ func (f *clientFile) applyServiceRange(c *ClientConfig) (err error) {
 	return nil
 }
 
-// completeEdge fills in the edge's defaults. It must be called before Bind is defaulted, because that default excludes
-// the public addresses that an edge needs to listen on.
+// completeEdge fills in the edge's defaults. It must be called before Bind is set to its default, which excludes the
+// public addresses that an edge needs to listen on.
 func (c *Config) completeEdge() error {
 	if !c.Client.ServiceRange.IsValid() {
 		c.Client.ServiceRange = netip.MustParsePrefix(vip.DefaultRange)

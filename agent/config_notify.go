@@ -38,7 +38,7 @@ func (f *serverFile) applyNotify(c *notify.Config) (err error) {
 		return nil
 	}
 	for _, block := range f.Notify {
-		if api.CheckName(block.Name) != nil { // Don't quote the name, in case the user put the URL there.
+		if api.CheckName(block.Name) != nil { // Omit the name from the error in case it is the URL.
 			return errors.New(`server.notify: the name must consist of lowercase letters, digits and hyphens, ` +
 				`such as "ops"`)
 		}

@@ -67,8 +67,8 @@ func (a *Agent) edgeAddresses() string {
 // ServeEdge implements the hidden command that runs the edge process. See package edge.
 func ServeEdge() int { return edge.Serve() }
 
-// StopEdge stops the edge process that an agent has left running, and reports whether there was one. An empty dataDir
-// means the default. It fails if the agent is running.
+// StopEdge stops the edge process that an agent has left running, and reports whether there was one. If dataDir is
+// empty, the default directory is used. StopEdge fails if the agent is still running.
 func StopEdge(dataDir string) (running bool, err error) {
 	c := Config{DataDir: dataDir}
 	if err := c.completeDataDir(); err != nil {

@@ -88,8 +88,8 @@ func (c *clientAPI) describe(w http.ResponseWriter, r *http.Request) {
 	rest.WriteLocalAgent(w, rest.LocalAgent{Name: c.name, Node: c.node, Servers: append([]string{addr}, others...)})
 }
 
-// tunnel connects conn to the client's server until either side closes. It always returns nil because it handles the
-// connection itself.
+// tunnel proxies conn to the client's current server until either side closes the connection. It always returns nil
+// because it takes ownership of conn.
 func (c *clientAPI) tunnel(ctx context.Context, conn net.Conn) net.Conn {
 	addr, err := c.waitForServer(ctx)
 	if err != nil {

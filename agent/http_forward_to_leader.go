@@ -19,7 +19,7 @@ const (
 	// more hops indicate a forwarding loop between two servers.
 	maxHops = 2
 
-	// electionWait is how long to wait for a leader if rest.AllowedWithoutLeader applies. After this time,
+	// electionWait is how long a request that matches rest.AllowedWithoutLeader waits for a leader. After this time,
 	// the request is served locally so that users can diagnose why there is no leader.
 	electionWait = 2 * time.Second
 )

@@ -57,7 +57,7 @@ func (a *Agent) serveServerMetrics(w http.ResponseWriter, r *http.Request, nameO
 	defer cancel()
 	out := outgoingRequest(r.WithContext(ctx), http.NoBody)
 	out.ContentLength = 0
-	out.URL.RawQuery = url.Values{"server": {id}}.Encode() // The receiver never forwards a request for its own ID.
+	out.URL.RawQuery = url.Values{"server": {id}}.Encode() // A server always handles requests for its own ID locally.
 	setCallerHeader(out)
 	resp, err := a.server.Transport(id).RoundTrip(out)
 	if err != nil {

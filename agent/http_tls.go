@@ -52,7 +52,7 @@ func newSplitListener(inner net.Listener, onTLS func(context.Context, net.Conn) 
 func (l *splitListener) classify(raw net.Conn) {
 	defer context.AfterFunc(l.ctx, func() { raw.Close() })()
 	first := make([]byte, 1)
-	_ = raw.SetReadDeadline(time.Now().Add(headerTimeout)) // If this fails, so does the read.
+	_ = raw.SetReadDeadline(time.Now().Add(headerTimeout)) // If this fails, the read below fails too.
 	if _, err := io.ReadFull(raw, first); err != nil {
 		raw.Close()
 		return

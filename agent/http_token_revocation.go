@@ -10,7 +10,7 @@ import (
 	"cube/internal/signal"
 )
 
-// tokenCheckInterval is how long an open request can outlive its token.
+// tokenCheckInterval is how often the token of an in-flight request is revalidated.
 const tokenCheckInterval = time.Second
 
 // abortWhenInvalid aborts a request once its token is revoked or expires. It closes the connection, because canceling

@@ -8,8 +8,8 @@ import (
 	"cube/internal/local"
 )
 
-// listenLocal opens the Unix sockets for the HTTP API. The first one is named after the HTTP address. Servers also name
-// sockets after their RPC addresses, because other agents only know those addresses.
+// listenLocal opens the Unix sockets for the HTTP API. The first socket is named after the HTTP address. Servers open
+// additional sockets named after their RPC addresses, because other agents only know those addresses.
 func (a *Agent) listenLocal() error {
 	addrs := []string{a.http.Addr().String()}
 	if a.rpc != nil {
@@ -39,7 +39,7 @@ type (
 	connKey      struct{}
 )
 
-// withConnection adds conn and its local user, if any, to ctx. It is an http.Server's ConnContext.
+// withConnection adds conn and its local user, if any, to ctx. It is used as http.Server.ConnContext.
 func withConnection(ctx context.Context, conn net.Conn) context.Context {
 	ctx = context.WithValue(ctx, connKey{}, conn)
 	uid, ok := local.PeerUID(conn)

@@ -28,7 +28,7 @@ func (a *Agent) localInvitation(ctx context.Context, addr string, role api.Role)
 	defer cancel()
 	server := rest.NewTransportClient(&http.Transport{DisableKeepAlives: true,
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil }})
-	// A server's machine already holds all keys, so clients on that machine are allowed to be edges.
+	// A machine that runs a server already has all the keys, so its clients are allowed to act as edges.
 	request := api.NodeInvitationRequest{Role: role, For: 5 * time.Minute, Edge: role == api.RoleClient}
 	created, err := server.InviteMachines(ctx, request, api.WriteMeta{})
 	if api.CodeOf(err) == api.CodeForbidden {

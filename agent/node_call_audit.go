@@ -11,7 +11,7 @@ import (
 // A node that makes requests on behalf of other machines has probably been compromised, so operators need to know. The
 // entries contain no node-controlled data, so repeated attempts are merged into one line.
 
-// auditNodeCalls records the RPCs that nodes are not allowed to make.
+// auditNodeCalls records unauthorized RPCs from nodes in the audit log.
 func auditNodeCalls(record func(api.AuditEntry), next rest.CallFunc) rest.CallFunc {
 	return func(ctx context.Context, method string, body []byte) ([]byte, error) {
 		answer, err := next(ctx, method, body)
@@ -22,7 +22,7 @@ func auditNodeCalls(record func(api.AuditEntry), next rest.CallFunc) rest.CallFu
 	}
 }
 
-// auditNodeRequests is like auditNodeCalls for an internal HTTP route.
+// auditNodeRequests is like auditNodeCalls, but for an internal HTTP route.
 func auditNodeRequests(record func(api.AuditEntry), route string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if role, _ := sender(r.Context()); role != api.RoleServer { // relayed requests need the original writer
@@ -39,7 +39,7 @@ func recordNodeCall(ctx context.Context, record func(api.AuditEntry), call strin
 	}
 }
 
-// forbiddenWatcher calls a function before it sends status 403.
+// forbiddenWatcher is a ResponseWriter that invokes a callback before writing a 403 status.
 type forbiddenWatcher struct {
 	http.ResponseWriter
 	forbidden func()

@@ -22,11 +22,11 @@ const reloadAuditTimeout = 5 * time.Second
 type reloadState struct {
 	mu      sync.Mutex // held during a reload
 	written Config     // the configuration at startup, without defaults
-	current Config     // has the current values of the reloadable keys; guarded by mu
+	current Config     // holds the current values of the reloadable keys; guarded by mu
 }
 
-// Reload rereads the configuration in response to a signal, applies the reloadable keys, and logs the outcome. An
-// invalid configuration changes nothing. Reload is safe for concurrent use.
+// Reload rereads the configuration in response to a signal, applies the reloadable keys, and logs the outcome. If the
+// configuration is invalid, no changes are applied. Reload is safe for concurrent use.
 func (a *Agent) Reload(ctx context.Context) {
 	caller := api.Caller{Name: "SIGHUP", From: a.cfg.Name, Owner: true}
 	_, _ = a.reload(ctx, caller) // The outcome has been logged.
@@ -69,7 +69,7 @@ func (a *Agent) reload(ctx context.Context, caller api.Caller) (rest.ReloadResul
 	return result, nil
 }
 
-// planReload reads and checks the configuration, and compares it with the running one. It changes nothing.
+// planReload reads and checks the configuration, and compares it with the running one. It has no side effects.
 func (a *Agent) planReload() (*Config, rest.ReloadResult, error) {
 	result := rest.ReloadResult{Agent: a.cfg.Name, Reloaded: []string{}, NeedsRestart: []string{}}
 	if a.cfg.Reread == nil {

@@ -7,15 +7,16 @@ import (
 	"time"
 )
 
-// notifyTimeout keeps a service manager that doesn't read its socket from blocking the agent's shutdown.
+// notifyTimeout prevents the agent's shutdown from hanging if the service manager isn't reading its socket.
 const notifyTimeout = 5 * time.Second
 
 // reportToSystemd tells systemd that the agent is ready, and keeps its status line up to date until ctx is done. The
 // protocol is described in sd_notify(3).
 //
-// "Ready" means that the agent has loaded its data and opened its ports. It must not depend on other machines: the
-// first server of three has no leader until someone starts the second, and a new node waits for an operator to accept
-// it. In both cases 'systemctl start' would block, and systemd would eventually kill a healthy agent.
+// "Ready" means that the agent has loaded its data and opened its ports. Readiness must not depend on other machines:
+// in a three-server cluster, there is no leader until the second server is started, and a new node waits for an
+// operator to accept it. In both cases 'systemctl start' would block, and systemd would eventually kill a healthy
+// agent.
 func (a *Agent) reportToSystemd(ctx context.Context) error {
 	if a.client != nil {
 		select {

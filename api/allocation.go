@@ -114,8 +114,8 @@ type AllocationStatus struct {
 	Message    Reason // what the instance is waiting for, or why it exited
 	StartedAt  int64  // last start time in Unix milliseconds (node's clock)
 	FinishedAt int64  // last exit time in Unix milliseconds (node's clock)
-	// ProvenVersion is the job version of the instance's files when it last stayed healthy for min_healthy_time. The
-	// field is 0 unless the task is Reloadable.
+	// ProvenVersion is the job version of the most recent files with which the instance stayed healthy for
+	// min_healthy_time. The field is 0 unless the task is Reloadable.
 	ProvenVersion uint64 `json:",omitempty"`
 }
 

@@ -19,8 +19,8 @@ type AuditQuery struct {
 	Object       string // prefix of a name
 	Result       AuditResult
 	Since, Until time.Time
-	// After selects the first entries that follow this Seq, excluding denied requests. If it is nil, the most recent
-	// entries are selected.
+	// After selects the entries immediately after this sequence number, excluding denied requests. If it is nil, the
+	// most recent entries are selected.
 	After *uint64
 	Limit int // default: DefaultAuditLimit
 }

@@ -57,7 +57,7 @@ func AuditFrom(ctx context.Context) *AuditEntry {
 
 type auditObjectKey struct{}
 
-// WithAuditObject returns a context in which SetAuditObject stores its argument in object.
+// WithAuditObject returns a context that makes SetAuditObject store the object name in the given pointer.
 func WithAuditObject(ctx context.Context, object *atomic.Pointer[string]) context.Context {
 	return context.WithValue(ctx, auditObjectKey{}, object)
 }

@@ -5,12 +5,12 @@ import (
 	"strings"
 )
 
-// Latest returns the backup that "latest" refers to. It returns an error rather than guess if a store can't be read or
-// if several clusters qualify.
+// Latest returns the backup that "latest" refers to. It returns an error instead of guessing if a store can't be read
+// or if several clusters qualify.
 //
-// A server that replaces a lost cluster starts as a new cluster and writes backups of its own. These must not shadow
-// the lost cluster's backups, so Latest prefers clusters that have run jobs, then other clusters, and finally this
-// cluster.
+// After a cluster is lost, a replacement server bootstraps a new cluster and writes its own backups. These must not
+// shadow the lost cluster's backups, so Latest prefers clusters that have run jobs, then other clusters, and finally
+// this cluster.
 func (l *BackupList) Latest() (Backup, error) {
 	if len(l.Errors) > 0 {
 		return Backup{}, Errorf(CodeUnavailable, "failed to find the latest backup: %s: %s. Fix the error, or specify "+

@@ -23,7 +23,8 @@ type Caller struct {
 	TokenID string `json:",omitempty"` // set if Method is AuthToken
 	From    string `json:",omitempty"` // source IP address, or the server's name if Method is AuthSocket
 	// Owner is true for callers who are administrators without needing a grant. This applies to the servers themselves.
-	// It also applies to root and the agent's user on a server's machine, even when they use a browser.
+	// It also applies to root and the user running the agent on a server machine, even when they connect through a
+	// browser.
 	Owner bool `json:",omitempty"`
 	// Browser is true if the token is a browser token, which can't be used to get other credentials.
 	Browser bool `json:",omitempty"`

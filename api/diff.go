@@ -262,8 +262,8 @@ func isDefault(v reflect.Value, i int) bool {
 	return reflect.DeepEqual(v.Field(i).Interface(), defaults.Field(i).Interface())
 }
 
-// blockOf returns the name that v's block has in a task file. Sidecar and hook blocks are named after their kind. For
-// all other blocks, it returns the fallback name.
+// blockOf returns the block name used for v in a task file. Sidecar and hook blocks are named after their kind. For all
+// other blocks, it returns the fallback name.
 func blockOf(fallback string, v reflect.Value) string {
 	if p, ok := v.Interface().(TaskPart); ok {
 		return string(p.Kind)

@@ -19,5 +19,5 @@ func IsTransient(err error) bool {
 	return true
 }
 
-// IsOutage is like IsTransient, but excludes errors that are unrelated to the connection to the servers.
+// IsOutage is like IsTransient, but only matches errors related to server connectivity.
 func IsOutage(err error) bool { return IsTransient(err) && CodeOf(err) != CodeRoleEnded }

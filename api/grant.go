@@ -24,7 +24,7 @@ type Grant struct {
 // Expired reports whether the grant has expired at the given time.
 func (g *Grant) Expired(now time.Time) bool { return !g.Expires.IsZero() && !now.Before(g.Expires) }
 
-// Allows reports whether the grant includes c in a namespace, which may be AllNamespaces.
+// Allows reports whether the grant includes capability c in the given namespace, which may be AllNamespaces.
 func (g *Grant) Allows(c Capability, namespace string) bool {
 	return g.Role.Has(c) && (g.Namespace == AllNamespaces || g.Namespace == namespace && !c.ClusterWide())
 }
@@ -39,7 +39,7 @@ func inNamespace(namespace string) string {
 	return "in namespace " + namespace
 }
 
-// Grantee returns the name under which roles are granted to the caller.
+// Grantee returns the name that identifies the caller in grants.
 func (c Caller) Grantee() string {
 	if c.Method == AuthSocket || strings.HasPrefix(c.Subject, "unix:") { // a local user may use a browser token
 		return "unix:" + c.Name
@@ -140,7 +140,7 @@ func (p *Permissions) Explain(c Capability, namespace string) *AccessDecision {
 	return &AccessDecision{Grants: p.Grants, Reason: p.Require(c, namespace).Error()}
 }
 
-// CallerInfo describes a caller and the caller's grants.
+// CallerInfo describes a caller's identity and grants.
 type CallerInfo struct {
 	Caller
 	Grants []Grant
@@ -156,7 +156,7 @@ type Access interface {
 	GrantRole(ctx context.Context, r GrantRequest, w WriteMeta) (*Grant, error)
 	// RevokeRoles returns CodeNotFound if no grant matches.
 	RevokeRoles(ctx context.Context, r RevokeRequest, w WriteMeta) (*Revocation, error)
-	// ExplainAccess requires CapAccess, unless callers query their own access.
+	// ExplainAccess requires CapAccess, except when callers are checking their own access.
 	ExplainAccess(ctx context.Context, q AccessQuery) (*AccessDecision, error)
 	WhoAmI(ctx context.Context) (*CallerInfo, error)
 }

@@ -19,11 +19,11 @@ type Images interface {
 	// atomically. UploadBlob returns CodeConflict if the offset is wrong. If the complete blob doesn't match its
 	// digest, UploadBlob discards the blob and returns CodeInvalid.
 	UploadBlob(ctx context.Context, namespace string, at BlobUpload, chunk io.Reader) (*BlobUpload, error)
-	// CommitImage makes an image available to jobs once a majority of the servers has all of its blobs. It returns
-	// CodeConflict if a blob is missing. It is safe to commit the same image twice.
+	// CommitImage makes an image available to jobs once a majority of the servers have all of the image's blobs. It
+	// returns CodeConflict if a blob is missing. It is safe to commit the same image twice.
 	CommitImage(ctx context.Context, p ImagePush, w WriteMeta) (*Image, error)
 	// DeleteImage removes a tag and deletes the image if no other tags remain. It returns CodeConflict if this would
-	// delete an image that a retained job version uses.
+	// delete an image that is still used by a retained job version.
 	DeleteImage(ctx context.Context, r ImageRemoval, w WriteMeta) error
 }
 
@@ -102,7 +102,7 @@ type Image struct {
 // ImageView is the API representation of an image.
 type ImageView struct {
 	Image
-	UsedBy []string `json:",omitempty"` // jobs that have a retained version with this image
+	UsedBy []string `json:",omitempty"` // jobs with a retained version that uses this image
 	// Incomplete is set if the responding server lacks some of the image's blobs, for example after a restore.
 	Incomplete bool `json:",omitempty"`
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// SameInstance reports whether an instance of task a can be updated to task b without being replaced. Settings that can
-// be updated in place include those for counts, placement, dependencies, checks, restarts, updates, drains and meta.
-// See Task.instance for the full list.
+// SameInstance reports whether an instance of task a can be updated to task b without being replaced. The count,
+// placement, dependency, check, restart, update, drain and meta settings, among others, can be updated in place. See
+// Task.instance for the full list.
 func SameInstance(a, b *Task) bool { return sameJSON(a.instance(), b.instance()) }
 
 // SameLineage reports whether batch instances that completed under task a still count as complete under task b. Unlike

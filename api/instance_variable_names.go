@@ -44,7 +44,7 @@ func (j *Job) Variables(t *Task) []string {
 	return slices.Compact(names)
 }
 
-// VariableName converts label for use in a variable name, where shells do not allow hyphens.
+// VariableName replaces the hyphens in label with underscores, because shells do not allow hyphens in variable names.
 func VariableName(label string) string { return strings.ReplaceAll(label, "-", "_") }
 
 // VolumeKey converts a volume name to the NAME part of its CUBE_VOLUME_NAME variable.

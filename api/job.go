@@ -62,8 +62,8 @@ type Job struct {
 	Launched          *Launched   `json:",omitempty"` // most recent periodic launch for this version
 	Scaled            *Scaling    `json:",omitempty"` // most recent scaling operation for this version
 	Restarted         *Restarted  `json:",omitempty"` // instances to replace even though their task has not changed
-	// NoRevertTo lists the earlier versions that this version's submitter was not allowed to run. A failed deployment
-	// is never reverted to them.
+	// NoRevertTo lists the earlier versions that the user who submitted this version was not allowed to run. A failed
+	// deployment is never reverted to them.
 	NoRevertTo []uint64 `json:",omitempty"`
 	// NoHostVolumes is set if this version's submitter lacked CapHost. In that case, the job can only use volumes
 	// created through the API, even if a node later configures a host volume with the same name.

@@ -18,8 +18,8 @@ type RestartRequest struct {
 
 // Restarted describes the restarts that apply to a job version.
 type Restarted struct {
-	// Of holds the version that was restarted, or 0 if this version was not created by a restart. After consecutive
-	// restarts, this field still refers to the originally submitted version.
+	// The Of field holds the version that was restarted, or 0 if this version was not created by a restart. After
+	// consecutive restarts, it still refers to the originally submitted version.
 	Of uint64 `json:",omitempty"`
 	// Renewals lists all restarts that may still be in progress, including those carried over from earlier versions.
 	Renewals []Renewal `json:",omitempty"`

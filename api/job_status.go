@@ -39,8 +39,8 @@ func (s *JobSummary) DeriveStatus(j *Job, live int, open bool) string {
 		(s.Desired > 0 || live == 0 && !open): // a job with a count of 0 is also complete
 		return JobComplete
 	case c.Failed > 0 && j.Type.Completes() && live == 0 && !open:
-		// The job has only failed once it has no live instances and no open evaluation. Until then, failed instances
-		// may still be rescheduled.
+		// The job is not considered failed until it has no live instances and no open evaluation. Before that, failed
+		// instances may still be rescheduled.
 		return JobFailed
 	case c.Failed > 0:
 		return JobDegraded

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// JoinRequest requests a member certificate. A machine that is already a member sets neither Invitation nor Ticket.
+// JoinRequest is a request for a member certificate. A machine that is already a member sets neither Invitation nor
+// Ticket.
 type JoinRequest struct {
 	ID         string
 	Role       Role
@@ -37,7 +38,7 @@ func (r Role) Check() error {
 	return nil
 }
 
-// Applicant is a JoinRequest along with the sender details known to the receiving server.
+// Applicant combines a JoinRequest with what the receiving server knows about the sender.
 type Applicant struct {
 	JoinRequest
 	PublicKey []byte // from the TLS handshake

@@ -19,8 +19,8 @@ const logTime = "2006-01-02T15:04:05.000000000Z"
 // noLogTime marks a line whose time is unknown.
 const noLogTime = "- "
 
-// AppendLogTime appends the line prefix used by LogRequest.Timestamps to b: a timestamp ("-" for the zero time)
-// followed by a space.
+// AppendLogTime appends a timestamp ("-" for the zero time) and a space to b. This is the line prefix used when
+// LogRequest.Timestamps is set.
 func AppendLogTime(b []byte, at time.Time) []byte {
 	if at.IsZero() {
 		return append(b, noLogTime...)

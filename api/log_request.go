@@ -20,8 +20,9 @@ type LogRequest struct {
 	// Runs is set by client agents to follow an allocation across restarts. If nil, all runs are selected. This field
 	// is not part of the HTTP API.
 	Runs *LogRuns
-	// Records selects the transcript package's format, which keeps each record's stream and time and marks every gap.
-	// Client agents use it to ship logs, with Tail set to -1. This field is not part of the HTTP API.
+	// Records requests output in the transcript package's format, which marks gaps and preserves the stream and
+	// timestamp of each record. Client agents use it to ship logs, with Tail set to -1. This field is not part of the
+	// HTTP API.
 	Records bool
 }
 

@@ -19,7 +19,7 @@ type FactsRequest struct {
 	Images []JobImage `json:",omitempty"` // images to look up in their registries; at most MaxImageChecks
 }
 
-// JobImage is an image and a job that uses it. The job's namespace determines which registry logins apply.
+// JobImage pairs an image with a job that uses it. The job's namespace determines which registry logins apply.
 type JobImage struct{ Image, Job string }
 
 // MachineFacts holds the machine details that an agent reports for 'cube operator doctor'. Facts are collected on
@@ -41,7 +41,7 @@ type LogShippingFacts struct {
 	Error      string        `json:",omitempty"` // why the latest attempt failed; empty if it succeeded
 	FailingFor time.Duration `json:",omitempty"`
 
-	// The counts start at zero when the agent starts.
+	// These counters are reset when the agent restarts.
 	Gaps          int           `json:",omitempty"` // number of times output was deleted before being shipped
 	RejectedLines int           `json:",omitempty"`
 	SinceLoss     time.Duration `json:",omitempty"` // time since the latest gap or rejection

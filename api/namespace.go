@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// DefaultNamespace is the namespace of all names that have no prefix.
+// DefaultNamespace is the namespace used for names without a namespace prefix.
 const DefaultNamespace = "default"
 
 // Namespaces is the API for listing namespaces and setting their quotas. A namespace exists as long as it has a job or
@@ -73,7 +73,7 @@ func ResolveName(namespace, name string) string {
 	return QualifiedName(namespace, name)
 }
 
-// HiddenName replaces the name of a job or instance that belongs to another namespace.
+// HiddenName is the placeholder shown instead of the name of a job or instance in another namespace.
 const HiddenName = "(other namespace)"
 
 // NameSeenBy returns name if it is in the same namespace as job, and HiddenName otherwise. Use NameSeenBy when building

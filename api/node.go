@@ -229,6 +229,6 @@ type NodeView struct {
 
 // NodeRemoval contains the options for removing a node.
 type NodeRemoval struct {
-	// Force removes the node even if it has volumes or its removal would cause instances to start on other nodes.
+	// Force removes the node even if it has volumes, or if removing it would cause instances to start on other nodes.
 	Force bool `json:",omitempty"`
 }

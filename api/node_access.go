@@ -77,8 +77,8 @@ func (a *NodeAccess) AllowsDriver(namespace, driver string) bool {
 	return !TraitsOf(driver).HostFiles || a.RawExec.Allows(namespace)
 }
 
-// LacksVolume returns a reason if the node does not have the volume or does not allow the job or the access
-// mode. It ignores whether the volume is in use.
+// LacksVolume returns a non-empty reason if the node does not have the volume, the job may not use it, or the access
+// mode is not allowed. It ignores whether the volume is in use.
 func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 	switch v := n.Volume(r.Source); {
 	case slices.Contains(n.MovingVolumes, r.Source):

@@ -30,7 +30,7 @@ func (n *Node) Attribute(name string) (value string, ok bool) {
 	return value, ok
 }
 
-// CheckAttribute checks the name of a node attribute.
+// CheckAttribute validates the name of a node attribute.
 func CheckAttribute(name string) error {
 	root, key, dotted := strings.Cut(name, ".")
 	if len(name) > maxKey || !printable(name) || dotted && key == "" {

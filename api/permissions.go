@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Permissions is a snapshot of a caller's permissions at the time a request arrived. It is immutable. The zero value
-// allows nothing.
+// Permissions is a snapshot of what a caller is allowed to do, taken when a request arrives. It is immutable. The zero
+// value allows nothing.
 type Permissions struct {
 	Who    string // see Caller.Grantee
 	Owner  bool   // see Caller.Owner
@@ -33,12 +33,12 @@ func PermissionsFrom(ctx context.Context) *Permissions {
 	return &Permissions{Who: c.Name, Owner: c.Owner || !ok}
 }
 
-// Allows reports whether the caller has c in a namespace, which may be AllNamespaces.
+// Allows reports whether the caller has capability c in the given namespace, which may be AllNamespaces.
 func (p *Permissions) Allows(c Capability, namespace string) bool {
 	return p.Owner || slices.ContainsFunc(p.Grants, func(g Grant) bool { return g.Allows(c, namespace) })
 }
 
-// AllowsAnywhere reports whether the caller has c in at least one namespace.
+// AllowsAnywhere reports whether the caller has capability c in at least one namespace.
 func (p *Permissions) AllowsAnywhere(c Capability) bool {
 	return p.Owner || slices.ContainsFunc(p.Grants, func(g Grant) bool { return g.Allows(c, g.Namespace) })
 }
@@ -91,8 +91,8 @@ func (p *Permissions) Require(c Capability, namespace string) error {
 		"'cube access grant %s %s%s'", p.Who, c, inNamespace(namespace), p.roles(), ask, p.Who, suggested, flag)
 }
 
-// NamespaceHint explains how to select a namespace in which the caller has c. It returns "" if there is no such
-// namespace, or if the caller already has c in the default namespace.
+// NamespaceHint explains how to select a namespace in which the caller has capability c. It returns "" if there is no
+// such namespace, or if the caller already has the capability in the default namespace.
 func (p *Permissions) NamespaceHint(c Capability) string {
 	i := slices.IndexFunc(p.Grants, func(g Grant) bool { return g.Allows(c, g.Namespace) })
 	if i < 0 || p.Allows(c, DefaultNamespace) {

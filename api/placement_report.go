@@ -68,7 +68,8 @@ type PlacedInstance struct {
 	Reason  string
 }
 
-// BestFirst returns the nodes that fit, sorted by score, followed by the remaining nodes, closest match first.
+// BestFirst returns the nodes that can run the task, sorted by score, followed by the remaining nodes, closest match
+// first.
 func (d *TaskDiagnosis) BestFirst() []NodeDiagnosis {
 	out := slices.Clone(d.Nodes)
 	stablesort.By(out, func(a, b NodeDiagnosis) int {
@@ -81,9 +82,9 @@ func (d *TaskDiagnosis) BestFirst() []NodeDiagnosis {
 	return out
 }
 
-// distance measures how far a node is from fitting. The elements, in order of significance, are the number of filters
-// that reject the node, the number of filters that would also reject a smaller request, and the fraction of the
-// requested resources that the node lacks.
+// distance measures how far a node is from meeting the task's requirements. The elements of the result, in order of
+// significance, are the number of filters that reject the node, the number of filters that would also reject a smaller
+// request, and the fraction of the requested resources that the node lacks.
 func (n *NodeDiagnosis) distance() (d [3]float64) {
 	for i := range n.Failures {
 		d[0]++

@@ -12,7 +12,7 @@ type Quota struct {
 	Hosts *[]string `json:",omitempty"`
 }
 
-// Unlimited removes a limit when it is passed to SetQuota.
+// Unlimited can be passed to SetQuota to remove a limit.
 const Unlimited = -1
 
 // CheckChange validates the argument to SetQuota.

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// AnyHost removes a namespace's host limit when it is passed to SetQuota as the only entry of Quota.Hosts.
+// AnyHost can be passed to SetQuota as the only entry in Quota.Hosts to remove a namespace's host restriction.
 const AnyHost = "*"
 
 func removesHostLimit(hosts *[]string) bool {

@@ -25,7 +25,7 @@ const (
 	ReasonTagged   ReasonCode = "tagged"   // args: version, tag
 	ReasonUntagged ReasonCode = "untagged" // args: version, tag
 
-	// The autoscaler's decisions and their reasons.
+	// Autoscaler decisions and the reasons for them.
 	ReasonCountKept      ReasonCode = "count-kept"      // args: count, why
 	ReasonCountChanged   ReasonCode = "count-changed"   // args: previous count, new count, why
 	ReasonUtilization    ReasonCode = "utilization"     // args: resource, percent used, target, period (optional)
@@ -35,7 +35,7 @@ const (
 	ReasonUsageMissing   ReasonCode = "usage-missing"   // a running instance could not be measured
 	ReasonWarmingUp      ReasonCode = "warming-up"      // args: how long an instance must run to be measured
 
-	// The autoscaler's reasons that only apply to a requests target.
+	// Autoscaler reasons that only apply when scaling on requests.
 	ReasonRequests        ReasonCode = "requests"         // args: requests in flight, target, period (optional)
 	ReasonRequestsMissing ReasonCode = "requests-missing" // an edge did not report, or there is no authorized edge
 	ReasonNoneHealthy     ReasonCode = "none-healthy"     // the task has no healthy instance

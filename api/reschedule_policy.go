@@ -45,8 +45,8 @@ type RescheduleTracker struct {
 // RescheduleHistory holds the information needed to decide how to reschedule a failed instance.
 type RescheduleHistory struct {
 	Tracker  RescheduleTracker
-	PlacedAt int64 // Unix nanoseconds, by the leader's clock
-	EndedAt  int64 // Unix nanoseconds, by the leader's clock
+	PlacedAt int64 // Unix nanoseconds, from the leader's clock
+	EndedAt  int64 // Unix nanoseconds, from the leader's clock
 	// FailedNodes lists the nodes where instances with the same slot and version recently failed, most recent first.
 	FailedNodes []string
 }

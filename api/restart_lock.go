@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// RestartLockTimeout is how long a server holds the restart lock if it doesn't come back. It covers a slow shutdown and
-// the time to load a large state, and is short enough that an abandoned lock doesn't delay an upgrade for long.
+// RestartLockTimeout is the time after which the restart lock expires if its holder hasn't rejoined. It is long enough
+// for a server to shut down slowly and load a large state, but short enough that an abandoned lock doesn't delay an
+// upgrade for long.
 const RestartLockTimeout = 2 * time.Minute
 
 // RestartLocker lets servers restart one at a time.
@@ -29,10 +30,10 @@ type RestartLock struct {
 
 // RestartPeer contains the server-to-server RPCs for the restart lock.
 type RestartPeer interface {
-	// GrantRestartLock forwards a call of RestartLocker.AcquireRestartLock to the leader.
+	// GrantRestartLock forwards a RestartLocker.AcquireRestartLock call to the leader.
 	GrantRestartLock(ctx context.Context, r *RestartLockRequest) (*RestartLock, error)
-	// Progress waits briefly until the server has applied the log up to index, and then reports how far it got. Any
-	// server can handle this call.
+	// Progress waits briefly for the server to apply the log up to the given index, then returns the last applied
+	// index. Any server can handle this call.
 	Progress(ctx context.Context, index *uint64) (*ServerProgress, error)
 }
 
@@ -44,7 +45,7 @@ type RestartLockRequest struct {
 	Audit  *AuditEntry `json:",omitempty"`
 }
 
-// ServerProgress tells the leader whether a server is following it.
+// ServerProgress reports a server's replication status to the leader.
 type ServerProgress struct {
 	Boot   uint64 // changes each time the server starts
 	Leader string // Raft ID of the server's leader; "" if it has none

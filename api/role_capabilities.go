@@ -97,7 +97,7 @@ func checkChoice[T ~string](what string, got T, choices []T) error {
 	return Errorf(CodeInvalid, "unknown %s %.40q: must be %s", what, got, joinChoices(choices))
 }
 
-// joinChoices returns "a, b or c".
+// joinChoices formats the choices as a list, such as "a, b or c".
 func joinChoices[T ~string](choices []T) string {
 	var b strings.Builder
 	for i, c := range choices {

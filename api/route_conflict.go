@@ -51,7 +51,7 @@ func (e *RouteError) WithoutOwner() *RouteError {
 	return e.Claim.Errorf("host %s is already used by another namespace: choose another host", e.Claim.Host)
 }
 
-// ConflictWith returns an error describing the conflict between c and the existing claim, held. See RouteClaimSet.
+// ConflictWith returns an error describing the conflict between c and an existing claim. See RouteClaimSet.
 func (c RouteClaim) ConflictWith(held RouteClaim) (err *RouteError) {
 	owner := fmt.Sprintf("job %q", held.Job)
 	if held.Job == c.Job {

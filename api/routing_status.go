@@ -26,7 +26,7 @@ type RouteView struct {
 	Edges   []EdgeView `json:",omitempty"` // sorted by name
 	Problem string     `json:",omitempty"` // what the route is waiting for
 
-	Certificate *CertificateStatus `json:",omitempty"` // nil for exposed ports, and if TLS is off
+	Certificate *CertificateStatus `json:",omitempty"` // nil for exposed ports or if TLS is off
 }
 
 // EdgeView is the status of an edge node.
@@ -35,7 +35,7 @@ type EdgeView struct {
 	Address string
 	EdgeInfo
 	Status string
-	Denied bool `json:",omitempty"` // the node may not receive certificates; see MemberKey.Edge
+	Denied bool `json:",omitempty"` // the node is not allowed to receive certificates; see MemberKey.Edge
 }
 
 // Values for EdgeView.Status.

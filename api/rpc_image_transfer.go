@@ -5,7 +5,7 @@ import (
 	"io"
 )
 
-// ImageRequest is a node's request for an image that one of its allocations uses.
+// ImageRequest is sent by a node to download an image for one of its allocations.
 type ImageRequest struct {
 	Node       string // set by the server, from the node's certificate
 	Allocation ID

@@ -12,8 +12,8 @@ type Dispatcher interface {
 	// has instances to stop, it stays in the initializing state until it reports Ready. Register returns CodeConflict
 	// if another process with the same node ID is connected.
 	Register(ctx context.Context, r *Registration) (*RegistrationAnswer, error)
-	// Poll is a long poll. It returns when something changes for the node after r.Index, or after about a minute. If
-	// the server's state is older than r.Index or r.Seen, Poll waits for the server to catch up, or returns
+	// Poll long-polls for assignments. It returns when something changes for the node after r.Index, or after about a
+	// minute. If the server's state is older than r.Index or r.Seen, Poll waits for the server to catch up, or returns
 	// CodeUnavailable so that the node tries another server.
 	Poll(ctx context.Context, r *PollRequest) (*PollAnswer, error)
 	// Follow long-polls for routing updates. It returns as soon as the routing data differs from the subscription, or

@@ -59,7 +59,7 @@ type CertificateSet struct {
 	Version      uint64
 	Certificates []ServedCertificate `json:",omitempty"`
 	Challenges   []Challenge         `json:",omitempty"`
-	Denied       bool                `json:",omitempty"` // the node may not receive certificates; see MemberKey.Edge
+	Denied       bool                `json:",omitempty"` // the node has no access to certificates; see MemberKey.Edge
 	UI           *UIBackend          `json:",omitempty"` // nil if Denied is set or the UI has no host name
 }
 

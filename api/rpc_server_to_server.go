@@ -21,8 +21,8 @@ type Peer interface {
 	Admit(ctx context.Context, a *Applicant) (*JoinAnswer, error)
 }
 
-// AccessPeer contains the server-to-server RPCs for access control and auditing. CommitAudit requires the leader, but
-// any server can handle the other calls.
+// AccessPeer contains the server-to-server RPCs for access control and auditing. CommitAudit must be sent to the
+// leader, but any server can handle the other calls.
 type AccessPeer interface {
 	// LookupUser finds an account on the server's machine by name or user ID.
 	LookupUser(ctx context.Context, name *string) (*LocalUser, error)

@@ -26,18 +26,18 @@ const MaxRequestsTarget = 100_000
 type Scale struct {
 	Min, Max int
 	// CPU and Memory are targets for the average usage of the instances, as a percentage of their reservation. Zero
-	// means no target. If several targets are set, the one that needs the most instances wins.
+	// means no target. If several targets are set, the one that results in the highest count is used.
 	CPU    float64 `json:",omitempty"`
 	Memory float64 `json:",omitempty"`
 	// Requests is the target for the average number of HTTP requests in flight per instance. Zero means no target.
 	Requests int    `json:",omitempty"`
 	TimeZone string `json:",omitempty"` // IANA name of the time zone for At; defaults to UTC
-	// At changes the limits on a schedule. The entry that was due most recently applies. If several were due at the
-	// same time, the last one in the list wins.
+	// At lists scheduled changes to the limits. The most recently triggered entry applies. If several were triggered at
+	// the same time, the last one in the list wins.
 	At []ScaleSchedule `json:",omitempty"`
 }
 
-// ScaleSchedule replaces a policy's Min and Max whenever its cron expression is due.
+// ScaleSchedule overrides a policy's Min and Max each time the cron expression fires.
 type ScaleSchedule struct {
 	Cron     string
 	Min, Max int

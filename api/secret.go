@@ -60,7 +60,7 @@ type SecretChange struct {
 	Name       string
 	Version    uint64
 	Changed    bool // false if the secret already had this value
-	Registered      // the job versions that roll out the value
+	Registered      // job versions created to roll out the new value
 	// Skipped lists the jobs that keep the old value because their deployment is paused or has failed.
 	Skipped []string `json:",omitempty"`
 }

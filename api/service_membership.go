@@ -1,6 +1,6 @@
 package api
 
-// EndpointState reports whether an instance is listed in its service, and in which state.
+// EndpointState reports whether an instance is listed as an endpoint of its service and, if so, returns its state.
 //
 // An instance is listed from the moment its health is known until it exits or is told to stop. Health is unknown after
 // every start or restart, until the checks pass and min_healthy_time has elapsed. Unhealthy instances stay listed, so

@@ -58,7 +58,8 @@ func canonicalizeTemplates(list []Template) {
 	}
 }
 
-// withoutLiveContent returns the templates without the settings that can change while an instance is running.
+// withoutLiveContent returns a copy of the templates, clearing any settings that can change while an instance is
+// running.
 func withoutLiveContent(list []Template) []Template {
 	list = slices.Clone(list)
 	for i := range list {

@@ -16,7 +16,7 @@ func NeedsReload(a, b *Task) bool {
 	})
 }
 
-// liveTemplates returns the templates of all containers whose change mode is signal or noop.
+// liveTemplates returns the templates whose change mode is signal or noop, across all of the task's containers.
 func (t *Task) liveTemplates() (live []Template) {
 	add := func(list []Template) {
 		for _, f := range list {

@@ -54,7 +54,7 @@ func (t *Token) Holder() string {
 	return t.Name
 }
 
-// Caller returns the identity of a request that carries the token.
+// Caller returns the identity used for requests authenticated with the token.
 func (t *Token) Caller(from string) Caller {
 	return Caller{Name: t.Holder(), Subject: t.Subject(), Method: AuthToken, TokenID: t.ID, From: from, Owner: t.Owner,
 		Browser: t.Kind == TokenBrowser}
@@ -66,7 +66,7 @@ func (t *Token) ForBrowser() bool { return t.Kind == TokenBrowser || t.Kind == T
 // Expired reports whether the token is no longer valid at the given time.
 func (t *Token) Expired(now time.Time) bool { return !now.Before(t.Expires) }
 
-// TokenRequest creates a service token or invites a user. The user gets the role when they log in.
+// TokenRequest is a request to create a service token or invite a user. An invited user is granted the role on login.
 type TokenRequest struct {
 	Name      string
 	Role      AccessRole    `json:",omitempty"` // optional for a person who already has a role

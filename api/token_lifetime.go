@@ -12,8 +12,8 @@ const (
 )
 
 const (
-	// BrowserLifetime is long enough for a working day. It can't be extended, which limits how long a stolen browser
-	// token is useful.
+	// BrowserLifetime is long enough for a workday. It can't be extended, which limits how long a stolen browser token
+	// can be used.
 	BrowserLifetime = 12 * time.Hour
 
 	defaultCodeLifetime = time.Minute

@@ -8,7 +8,7 @@ import (
 // Trust holds the cluster's root certificate and gossip keys. All private keys in it are encrypted with the cluster
 // key.
 type Trust struct {
-	// Version increases with every change. A member whose credentials have a lower version gets new credentials.
+	// Version increases with every change. Members with an older version are issued new credentials.
 	Version uint64
 
 	Root []byte // current root certificate, self-signed and DER-encoded

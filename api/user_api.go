@@ -64,7 +64,7 @@ type Submission struct {
 type Registered struct {
 	Jobs  []RegisteredJob // in file order
 	Index uint64
-	// OutdatedSecrets lists the secrets for which a submitted job uses an older value because the job was rolled back.
+	// OutdatedSecrets lists the secrets that are pinned to an older value because a submitted job was rolled back.
 	OutdatedSecrets []string `json:",omitempty"`
 }
 

@@ -79,8 +79,8 @@ func checkStrings(key string, value any, check func(key, text string) error) err
 	return nil
 }
 
-// suggestVariables suggests known variables of the same kind as the given one. For example, if a variable refers to an
-// unknown port, it lists the task's port variables.
+// suggestVariables suggests valid variables of the same kind as the given variable. For example, if a variable refers
+// to an unknown port, it lists the task's port variables.
 func suggestVariables(name string, known []string) string {
 	kind := name
 	if parts := strings.SplitN(name, "_", 3); len(parts) == 3 {

@@ -62,7 +62,8 @@ func (p Port) validateAt(all []Port) error {
 	return nil
 }
 
-// checkPortLabel checks that label refers to one of the ports. The user argument names the block that needs the port.
+// checkPortLabel checks that label refers to one of the ports. The user argument is the name of the block that
+// references the port.
 func checkPortLabel(user, label string, ports []Port) error {
 	var labels []string
 	for _, p := range ports {

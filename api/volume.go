@@ -23,7 +23,7 @@ type NodeVolume struct {
 	Namespaces NamespaceList `json:",omitempty"`
 	// System is set for system paths, such as /proc and Docker's socket. Such volumes cannot be moved.
 	System bool `json:",omitempty"`
-	// Empty is set if the node's recent checks found no files in the volume. It is never set for a shared volume.
+	// Empty is set if the volume contained no files in the node's recent checks. It is never set for a shared volume.
 	Empty bool `json:",omitempty"`
 }
 

@@ -17,8 +17,8 @@ type VolumeBinding struct {
 	NodeID   string
 	NodeName string // NodeName is stored so that it can still be displayed after the node is removed.
 	Shared   bool   `json:",omitempty"` // see NodeVolume.Shared
-	// Created is the volume's creation time. It distinguishes the volume from a later one with the same name on the
-	// same node.
+	// Created is the volume's creation time. It distinguishes this volume from any volume created later with the same
+	// name on the same node.
 	Created time.Time `json:",omitzero"`
 }
 

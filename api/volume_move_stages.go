@@ -14,7 +14,7 @@ type VolumeMoveRequest struct {
 type VolumeMoveStage string
 
 // A successful move goes through the first four stages. A move can fail or be canceled at any point before MoveCopying
-// completes. It then goes through the last two stages.
+// completes. In that case, it goes through the last two stages.
 const (
 	MoveStopping  VolumeMoveStage = "stopping"  // the instances that use the volume are stopping
 	MoveCopying   VolumeMoveStage = "copying"   // the data is being copied

@@ -25,8 +25,8 @@ type Volumes interface {
 	CancelVolumeMove(ctx context.Context, name string, from VolumeLocation, w WriteMeta) (*VolumeMove, error)
 	// ListVolumeMoves returns active and recent moves, oldest first.
 	ListVolumeMoves(ctx context.Context, q Query) ([]*VolumeMove, ReadMeta, error)
-	// ReleaseVolume deletes a volume's bindings so that the bound slots can start on other nodes with different data.
-	// It returns CodeConflict if the volume is in use. It works even if the node no longer exists.
+	// ReleaseVolume deletes a volume's bindings so that the bound slots can start on other nodes, where the data will
+	// be different. It returns CodeConflict if the volume is in use. It works even if the node no longer exists.
 	ReleaseVolume(ctx context.Context, name string, on VolumeLocation, w WriteMeta) (*VolumeView, error)
 }
 

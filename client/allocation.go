@@ -25,7 +25,7 @@ const (
 	stageCleanup // The main instance has exited, but its sidecars and poststop hooks have not finished.
 )
 
-// op is a call to a driver. An allocation has at most one call in flight, and so does each of its hooks.
+// op is a call to a driver. Each allocation and each hook has at most one call in flight.
 type op uint8
 
 const (
@@ -43,8 +43,8 @@ type allocation struct {
 
 	Stage  stage
 	Status api.AllocationStatus // the latest status, which may not have been reported yet
-	// Instance is the current instance, or the zero value if there is none. It may have exited without the client
-	// noticing yet.
+	// Instance is the current instance, or the zero value if there is none. The instance may have exited without the
+	// client having noticed.
 	Instance       driver.Handle
 	StartedVersion uint64          // the job version of the current or latest instance
 	Old            []driver.Handle // previous instances that have not been removed yet

@@ -85,7 +85,7 @@ func step(a allocation, event any, p *policy, now time.Time) allocation {
 	return a
 }
 
-// checkDeadlines stops the allocation if any of its deadlines has passed.
+// checkDeadlines stops the allocation if any of its deadlines have passed.
 func (a *allocation) checkDeadlines(p *policy, now time.Time) {
 	passed := func(deadline time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 	if passed(a.OrphanDeadline) {

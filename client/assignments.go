@@ -15,7 +15,7 @@ const (
 	actionStop                  // stop the allocation
 	actionUpdate                // update the running instance's job version in place
 	actionRestart               // start a new run, because the servers have a higher restart count
-	actionReport                // resend the latest status, which the servers are missing
+	actionReport                // resend the latest status because the servers don't have it
 )
 
 // change is a single difference between the servers' assignments and the client's allocations.
@@ -47,8 +47,8 @@ func diff(assigned []api.Assignment, known func(api.ID) *allocation) []change {
 		case w.Phase.Terminal():
 			add(actionStop, api.NewReason(api.ReasonEndedElsewhere, w.Phase))
 		case w.Desired == api.DesiredStop:
-			// Resend the status before stopping. This advances our sequence number past the one that the servers have,
-			// so they will accept the updates that follow.
+			// Resend the status before stopping. This advances our sequence number past the servers' sequence number,
+			// so they will accept subsequent updates.
 			if serversMissStatus(w, a) {
 				add(actionReport, "")
 			}
@@ -105,7 +105,7 @@ func newerRun(a allocation, w *api.Assignment) allocation {
 	return a
 }
 
-// update copies the fields that can change in place from w to the allocation.
+// update applies assignment w to the allocation, copying only the fields that can be updated in place.
 func update(a allocation, w *api.Assignment) allocation {
 	a.Job = w.Job
 	a.Task = w.Task

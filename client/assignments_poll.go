@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// pollTimeout must outlast a long poll, which takes about a minute if nothing changes.
+// pollTimeout must be longer than a long poll, which takes about a minute if nothing changes.
 const pollTimeout = 3 * time.Minute
 
 // poll keeps polling for new assignments until the session ends.

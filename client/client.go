@@ -168,7 +168,7 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	return nil
 }
 
-// Started returns a channel that is closed once Run is past the startup steps that can fail.
+// Started returns a channel that is closed once Run has completed all startup steps that can fail.
 func (c *Client) Started() <-chan struct{} { return c.started }
 
 // NodeID returns the node's ID as 32 hexadecimal digits. The ID is stable across agent restarts.

@@ -59,7 +59,8 @@ type Config struct {
 	// ServersChanged returns a channel that is closed when the list of discovered servers changes. The function is
 	// optional. Without it, the client takes longer to notice new servers.
 	ServersChanged func() <-chan struct{}
-	// Joined, if set, reports whether the client has a certificate. Until then, the client waits on ServersChanged.
+	// Joined, if set, reports whether the client has a certificate. While it returns false, the client waits on
+	// ServersChanged.
 	Joined func() bool
 	// DecodeJob decodes api.JobSpec.Body.
 	DecodeJob func([]byte) (*api.Job, error)

@@ -9,7 +9,7 @@ import (
 
 const (
 	// rotationDelay is the maximum time it takes other nodes to learn that an instance is stopping. It is twice the
-	// maximum time that a busy server delays routing updates.
+	// maximum delay for routing updates on a busy server.
 	rotationDelay = 2 * time.Second
 	// countInterval is how often a stopping instance's connections are counted. Each change in the count causes a Raft
 	// write.
@@ -63,8 +63,8 @@ func (a *allocation) counted(e evCounted, now time.Time) {
 	}
 }
 
-// advanceDrain counts a draining instance's connections when the next count is due. Unlike other driver calls, a count
-// that hangs doesn't delay stopping the instance.
+// advanceDrain counts a draining instance's connections when the next count is due. Unlike other driver calls, this
+// call doesn't prevent the instance from being stopped if it hangs.
 func (r *runner) advanceDrain(a *allocation, now time.Time) {
 	if !a.draining(now) || a.counting || r.drivers[a.Driver] == nil {
 		return

@@ -120,8 +120,9 @@ func (r *runner) inBackground(ref instanceRef, d *managedDriver, do op, f func()
 	})
 }
 
-// growStack grows a new goroutine's stack to the size that a driver call needs. The runtime would otherwise grow it in
-// several steps from deep inside the call, which made up an eighth of the client's CPU time when starting instances.
+// growStack grows a new goroutine's stack to the size that a driver call needs. Otherwise, the runtime grows the stack
+// repeatedly from deep inside the call. This used to account for an eighth of the client's CPU time when starting
+// instances.
 //
 //go:noinline
 func growStack() {

@@ -22,23 +22,24 @@ const (
 	metricsTimeout = 5 * time.Second
 )
 
-// SlotName identifies a slot across the instances that fill it. For a job that was launched by a periodic or
-// parameterized job, Job is the parent's name. The zero value represents all slots over the limit.
+// SlotName identifies a slot. It stays the same when the instance in that slot is replaced. For a job that was launched
+// by a periodic or parameterized job, Job is the parent's name. The zero value represents all slots beyond the
+// maxInstanceMetrics limit.
 type SlotName struct {
 	Job, Task string
 	Slot      uint32
 }
 
-// InstanceMetrics is the total for a slot's instances on this node, including their sidecars and hooks. CPU and
-// Restarts never decrease for as long as the slot has an instance on this node, unless the agent restarts.
+// InstanceMetrics holds the combined metrics for a slot's instances on this node, including their sidecars and hooks.
+// CPU and Restarts never decrease for as long as the slot has an instance on this node, unless the agent restarts.
 type InstanceMetrics struct {
 	SlotName
 	CPU      time.Duration
 	Restarts int64
 	Memory   int64 // bytes in use, excluding reclaimable page cache
 	Reserved api.Resources
-	// Incomplete is set if a driver failed to measure a running instance. Memory is then too low, and CPU catches up
-	// with the next measurement.
+	// Incomplete is set if a driver failed to measure a running instance. In that case, Memory is underreported, and
+	// the missing CPU time is included in the next measurement.
 	Incomplete bool
 }
 
@@ -106,7 +107,7 @@ func (t *slotTotals) update(instances []meteredInstance, usage map[driver.Key]dr
 	}
 	slots := map[SlotName]InstanceMetrics{}
 	cpu, restarts := map[driver.Key]time.Duration{}, map[api.ID]uint32{}
-	// The oldest instances come first, so that new ones don't push them over the limit.
+	// Sort oldest first, so that new instances don't displace existing ones when the limit is reached.
 	stablesort.By(instances, func(a, b meteredInstance) int { return cmp.Compare(a.id, b.id) })
 	for _, in := range instances {
 		name := in.name

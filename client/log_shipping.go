@@ -11,8 +11,9 @@ import (
 	"cube/client/logship"
 )
 
-// maxRemovalsForLogs is how many times the removal of an exited instance is postponed while its log is being shipped.
-// Removal deletes all but the tail of the log, but a receiver that is down must not make containers pile up.
+// maxRemovalsForLogs limits how many times removing an exited instance can be postponed while its log is being shipped.
+// Postponing is needed because removal only keeps the tail of the log. The limit prevents containers from piling up
+// while the receiver is down.
 const maxRemovalsForLogs = 4
 
 // errShippingLogs postpones a removal, using the same backoff as a failure.
@@ -27,9 +28,9 @@ type logShipping struct {
 	enabled bool // the drivers are open and the data directory is locked
 }
 
-// SetLogShipping replaces the receiver of the instances' logs. Lines that have not been delivered yet go to the new
-// receiver. A nil target stops shipping, which can take up to two seconds. SetLogShipping is safe for concurrent use,
-// and may be called before or after Run.
+// SetLogShipping changes the receiver that instance logs are shipped to. Lines that have not been delivered yet go to
+// the new receiver. A nil target stops shipping, which can take up to two seconds. SetLogShipping is safe for
+// concurrent use, and may be called before or after Run.
 func (c *Client) SetLogShipping(target *logship.Target) {
 	c.shipping.mu.Lock()
 	defer c.shipping.mu.Unlock()
@@ -68,7 +69,7 @@ func (c *Client) updateShipper() {
 	}
 }
 
-// shipLogs tells the shipper which runs of an allocation and its hooks have started.
+// shipLogs notifies the shipper of each run that has started, for both the allocation and its hooks.
 func (r *runner) shipLogs(a *allocation) {
 	shipper, d := r.c.shipping.shipper.Load(), r.drivers[a.Driver]
 	if shipper == nil || d == nil {
@@ -76,7 +77,7 @@ func (r *runner) shipLogs(a *allocation) {
 	}
 	job := a.Job
 	if s := r.spec(a); s != nil && s.job != nil {
-		job = cmp.Or(s.job.Parent, job) // Each launch has a new name, which would create too many label values.
+		job = cmp.Or(s.job.Parent, job) // Use the parent's name to keep label cardinality low.
 	}
 	labels := logship.Labels{Namespace: api.NamespaceOf(a.Job), Job: api.ShortName(job), Task: a.Task,
 		Node: r.c.cfg.Name, Slot: a.Slot, Instance: r.text.Format(a.ID)}
@@ -104,8 +105,8 @@ func (a *allocation) startedRuns() uint64 {
 	return a.key().Run()
 }
 
-// removalCanWaitForLogs reports whether the removal of a's old instance can be postponed without delaying a start or a
-// shutdown.
+// removalCanWaitForLogs reports whether removing the allocation's previous instance can be postponed without delaying a
+// start or a shutdown.
 func (r *runner) removalCanWaitForLogs(a *allocation) bool {
 	return len(a.Old) == 1 && !a.Replacing && !r.closing && a.Failures < maxRemovalsForLogs
 }

@@ -46,7 +46,7 @@ func (d *dataDir) replaceIdentity() (string, error) {
 	return id, d.setNodeID(id)
 }
 
-// recordIdentity adds the identity in state.db to the previous identities.
+// recordIdentity adds the identity stored in state.db to the list of previous identities.
 func (d *dataDir) recordIdentity() error {
 	st, saved, err := openStore(d.statePath())
 	if errors.Is(err, errCorrupt) {

@@ -10,7 +10,7 @@ import (
 )
 
 // maxNamedOrphans caps the number of orphans listed by name, to keep the node's description small. The rest are listed
-// after the first ones have been removed.
+// once the listed orphans have been removed.
 const maxNamedOrphans = 20
 
 // fingerprintOrphans looks for containers that the agent started before it lost its data directory. It never stops

@@ -40,8 +40,7 @@ func (a *allocation) markUnknown() {
 	}
 }
 
-// awaitsDriver reports whether the client is still waiting for the driver to list the instances of the allocation or
-// its hooks.
+// awaitsDriver reports whether the allocation or any of its hooks is still waiting for the driver's instance list.
 func (a *allocation) awaitsDriver() bool {
 	return a.Stage == stageUnknown ||
 		slices.ContainsFunc(a.Hooks, func(h allocation) bool { return h.Stage == stageUnknown })

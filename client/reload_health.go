@@ -30,7 +30,7 @@ func (a *allocation) reloadEnd(p *policy) time.Time {
 }
 
 // updateReload sets Status.ProvenVersion once min_healthy_time has elapsed and every check has passed since then. A
-// single failed probe restarts the wait, because it can take several failures to make the instance unhealthy.
+// single failed probe restarts the wait, since the instance may only be marked unhealthy after several failures.
 func (a *allocation) updateReload(p *policy, now time.Time) {
 	if !a.reloading() || p == nil {
 		return

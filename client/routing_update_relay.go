@@ -105,9 +105,9 @@ func (s *session) watchFollow(ctx context.Context, sub *api.Subscription, change
 	}
 }
 
-// followRequest builds a request whose minimum index ensures that the node never receives older state than it has
-// already seen. A routing table left over from before a snapshot restore may have an index that the servers never
-// reach, so the index from the registration takes precedence.
+// followRequest builds a Follow request. It sets a minimum index so that the node never receives state older than what
+// it has already seen. A routing table left over from before a snapshot restore may have an index that the servers
+// never reach, so the index from the registration takes precedence.
 func (s *session) followRequest(sub *api.Subscription) *api.FollowRequest {
 	r := &api.FollowRequest{Node: s.c.id, Incarnation: s.c.incarnation, Subscription: *sub}
 	s.mu.Lock()

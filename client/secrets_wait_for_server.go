@@ -9,7 +9,7 @@ import (
 	"cube/internal/signal"
 )
 
-// secretQueryTimeout exceeds the time that a server may wait for its state to catch up.
+// secretQueryTimeout is longer than the maximum time a server waits for its state to catch up.
 const secretQueryTimeout = 10 * time.Second
 
 // cachedSecrets is a server's response, together with the job version for which it was requested.

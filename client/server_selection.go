@@ -22,7 +22,8 @@ var (
 const maxGossipCandidates = 3
 
 // candidates returns a shuffled list of servers to try. Servers discovered through gossip come first, followed by those
-// from earlier sessions. The leader of a large cluster and the server that was tried last go to the end.
+// from earlier sessions. The most recently tried server is moved to the end of the list, as is the leader in a large
+// cluster.
 func (l *link) candidates(lastTried string) []string {
 	out := slices.Clone(l.c.cfg.Servers())
 	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })

@@ -127,7 +127,7 @@ func (c *Client) refreshFiles(ctx context.Context, r startRequest, containers []
 	if c.dir != nil {
 		dir = c.dir.allocation(r.id)
 	}
-	if t.Confidential() { // Fetch the values even if only a hook needs them, in case the servers are down by then.
+	if t.Confidential() { // Prefetch the values for hooks too, in case the servers go down before a hook runs.
 		if _, err := c.awaitSecrets(ctx, &r); err != nil {
 			return "", err
 		}
@@ -163,7 +163,7 @@ func (out *rendered) update(signal func(string) error) (restart string, err erro
 		case changed && f.ChangeMode == api.ChangeRestart && out.substituted:
 			continue // A rolling update delivers the new value. Don't restart all instances at once.
 		case changed && f.ChangeMode == api.ChangeRestart:
-			// The node must have changed, since the scheduler replaces the instance if the job changes.
+			// This must be due to a change to the node; after a job change, the scheduler replaces the instance.
 			return f.Destination, nil
 		case changed && f.ChangeMode == api.ChangeSignal:
 			if err := out.dir.QueueSignal(f.ChangeSignal); err != nil {

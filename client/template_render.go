@@ -16,7 +16,7 @@ import (
 
 // rendered holds a container's rendered files and the data needed to render its environment.
 type rendered struct {
-	files  []api.Template // Data is the content of the file
+	files  []api.Template // the Data field holds the rendered content
 	dir    *memfile.Dir   // nil if there are no files
 	mounts []driver.Volume
 	// substituted is set if the files may contain secret versions other than those that the job specifies.

@@ -63,7 +63,7 @@ const roleNamespaceUsage = "Limit the role to this `namespace`. Default: the " +
 	" environment variable, or all namespaces if it is not set."
 
 // roleNamespace returns the namespace for a new role. Revocations don't call this function, because a stray
-// CUBE_NAMESPACE could otherwise leave a role in place.
+// CUBE_NAMESPACE could cause them to miss a role.
 func (s *session) roleNamespace(flagValue string) string {
 	return cmp.Or(flagValue, s.Getenv(namespaceVariable))
 }

@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// exitNo is the exit code of a check that ran successfully, but whose answer is negative.
+// exitNo is the exit code used when a check runs successfully and the answer is "no".
 const exitNo = 2
 
 func newAccessWhy(m *Meta) *command {

@@ -55,7 +55,7 @@ $ cube agent -check -config /etc/cube`,
 			cfg.Announce = func(message string) { fmt.Fprintln(s.Stdout, "==> "+message) }
 			cfg.Executable = "/proc/self/exe" // refers to the running binary even if the file is replaced
 			cfg.Reread = func() (agent.Config, error) { return f.config(s.Getenv) }
-			hangups := make(chan os.Signal, 1) // A signal that arrives during startup waits here.
+			hangups := make(chan os.Signal, 1) // buffered so that a signal sent during startup isn't lost
 			signal.Notify(hangups, syscall.SIGHUP)
 			defer signal.Stop(hangups)
 			tuneGC(cfg)

@@ -77,8 +77,8 @@ func (s *session) printReloadResult(r rest.ReloadResult) {
 	}
 }
 
-// agentSocket returns the address of an API socket that a process has open. A service manager knows the agent's process
-// ID, but not its address, and the address in the configuration may have changed since the agent started.
+// agentSocket returns the address of the API socket opened by the given process. A service manager knows the agent's
+// process ID, but not its address, and the address in the configuration may have changed since the agent started.
 func agentSocket(pid int) (string, error) {
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // the pattern is valid
 	open := map[string]bool{}
@@ -87,7 +87,7 @@ func agentSocket(pid int) (string, error) {
 		open[target] = true
 	}
 	sockets, _ := os.ReadFile("/proc/net/unix") // Agents only run on Linux.
-	// A line ends with the socket's inode and path. API sockets are named HOST:PORT.sock.NETNS.
+	// Each line ends with the socket's inode and path. API sockets are named HOST:PORT.sock.NETNS.
 	line := regexp.MustCompile(`(?m) (\d+) (/.*:\d+\.sock\.\d+)$`)
 	for _, m := range line.FindAllStringSubmatch(string(sockets), -1) {
 		if open["socket:["+m[1]+"]"] {

@@ -52,7 +52,7 @@ func (l *commandLine) setFlag(arg string) bool {
 	return true
 }
 
-// nameLength returns how many of the words form the name of a command. The first word is always included.
+// nameLength returns the number of leading words that make up a command name. The first word is always included.
 func nameLength(commands map[string]runner, words []string) int {
 	n := 1
 	for n < len(words) && !strings.Contains(words[n], " ") && commands[strings.Join(words[:n+1], " ")] != nil {

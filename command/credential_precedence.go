@@ -43,9 +43,9 @@ func (m *Meta) connect(address string) (api.Cluster, error) {
 	return client, err
 }
 
-// chooseLogin returns the login to use for an address, which may be empty. It returns nil if the local socket should be
-// used instead. A server on this machine takes precedence over logins to other clusters. Otherwise, commands meant for
-// 'cube agent -dev' could end up in production.
+// chooseLogin returns the login to use for the given address. The address may be empty. The result is nil if the local
+// socket should be used instead. A server on this machine takes precedence over logins to other clusters. Otherwise,
+// commands meant for 'cube agent -dev' could end up in production.
 func chooseLogin(ctx context.Context, logins []savedLogin, address string) *savedLogin {
 	if len(logins) == 0 || strings.HasPrefix(address, "unix://") {
 		return nil

@@ -12,7 +12,7 @@ import (
 // helpWidth is the width of the help text.
 const helpWidth = 80
 
-// topHelp returns the help for the whole program, which lists the common commands first.
+// topHelp returns the top-level help text, which lists the common commands first.
 func topHelp(commands map[string]runner) string {
 	var b strings.Builder
 	b.WriteString("Usage: cube [-version] [-help] [-autocomplete-(un)install] <command> [args]\n")
@@ -34,7 +34,7 @@ func writeGroup(b *strings.Builder, title string, names []string, commands map[s
 	}
 }
 
-// commandHelp returns the help of a command, followed by a list of its subcommands if it has any.
+// commandHelp returns a command's help text, followed by a list of its subcommands if it has any.
 func commandHelp(commands map[string]runner, name string) string {
 	var b strings.Builder
 	b.WriteString(commands[name].Help() + "\n")

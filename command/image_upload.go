@@ -14,8 +14,8 @@ import (
 const (
 	// uploadPatience is how long a push keeps retrying after it stops making progress.
 	uploadPatience = 2 * time.Minute
-	// A commit waits for the servers to copy the image, which can take much longer than uploadPatience. The first
-	// maxSlowCommits commits that take at least slowCommit therefore don't count toward that timeout.
+	// A commit waits for the servers to copy the image, which can take much longer than uploadPatience. Commits that
+	// take at least slowCommit therefore don't count toward that timeout, up to a limit of maxSlowCommits.
 	slowCommit     = 10 * time.Second
 	maxSlowCommits = 3
 	// uploadReportInterval is the minimum time between two progress lines.

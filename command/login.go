@@ -46,7 +46,7 @@ func (s *session) login(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	// The invitation only works once, so check first that the login can be saved.
+	// The invitation can only be used once, so first check that the login can be saved.
 	if err := s.saveLogins(logins); err != nil {
 		return err
 	}

@@ -59,7 +59,7 @@ func (m *Meta) main(args []string) int {
 	}
 	line := parseCommandLine(commands, args)
 	switch c := commands[line.name]; {
-	case m.Getenv("COMP_LINE") != "": // Bash also passes arguments, but they aren't a command.
+	case m.Getenv("COMP_LINE") != "": // Ignore the arguments that Bash passes during completion.
 		m.printCompletions(commands)
 	case line.name != "" && c == nil:
 		unknownCommand(m, "", append([]string{line.name}, line.args...), subcommands(commands, ""))

@@ -22,7 +22,7 @@ func (g *generalFlags) declareNamespace(f *flag.FlagSet) {
 	})
 }
 
-// inNamespace reports whether lists should include name. If no namespace is selected, they include everything.
+// inNamespace reports whether the named object should be listed. If no namespace is selected, all objects are listed.
 func (s *session) inNamespace(name string) bool {
 	return s.general.namespace == "" || api.NamespaceOf(name) == s.general.namespace
 }

@@ -54,7 +54,7 @@ func (s *session) checkNamespaceFlag(name string) error {
 	return nil
 }
 
-// checkFileNamespaces returns an error if the namespace of a job in the file conflicts with -namespace.
+// checkFileNamespaces returns an error if any job in the file has a namespace that conflicts with -namespace.
 func (s *session) checkFileNamespaces(sub api.Submission) error {
 	if !s.general.explicitNamespace {
 		return nil

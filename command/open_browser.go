@@ -50,15 +50,15 @@ func openBrowser(ctx context.Context, link string) error {
 	return openThroughRedirect(ctx, link)
 }
 
-// openThroughRedirect opens a temporary URL that redirects to link. Only the current user's processes are redirected.
-// It returns once the browser has visited the URL. A private HTML file would be simpler, but browsers installed with
-// Snap can't read it.
+// openThroughRedirect opens a temporary URL that redirects to link. The URL only accepts requests from the current
+// user's processes. The function returns once the browser has visited the URL. A private HTML file would be simpler,
+// but browsers installed with Snap can't read it.
 func openThroughRedirect(ctx context.Context, link string) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
-	path := "/" + rand.Text() // Web pages also connect as this user, but they can't learn this random path.
+	path := "/" + rand.Text() // Requests from web pages also come from this user, so use an unguessable path.
 	done := make(chan struct{}, 1)
 	server := &http.Server{ReadHeaderTimeout: 5 * time.Second}
 	server.SetKeepAlivesEnabled(false)

@@ -52,8 +52,8 @@ $ cube route web.example.com`,
 	}
 }
 
-// matchingRoutes returns the routes for a host, including the wildcards that match it, or the exposed ports with a
-// given number. It ignores paths.
+// matchingRoutes returns the routes for the given host, including matching wildcard routes. If arg is a port number, it
+// returns the exposed ports with that number. Paths are ignored.
 func matchingRoutes(all []*api.RouteView, arg string) ([]*api.RouteView, error) {
 	host := api.NewRoute(arg).Host
 	if u, err := url.Parse(arg); err == nil && u.Host != "" {

@@ -56,7 +56,7 @@ func addCertificate(b *block, f format, v *api.RouteView) {
 	}
 }
 
-// plainLocalhost reports whether a route with TLS enabled is for a .localhost name and has no custom certificate.
+// plainLocalhost reports whether a TLS route serves a .localhost name without a custom certificate.
 func plainLocalhost(v *api.RouteView) bool {
 	return v.Certificate.Name == "" && strings.HasSuffix("."+v.Route.Host, ".localhost")
 }

@@ -40,12 +40,12 @@ func printSecrets(s *session, f format, all []*api.Secret) {
 	}
 	s.printTable(f, t)
 	if lost {
-		s.print("\nSome values were lost in a restore without the recovery key. Set them again\n")
+		s.print("\nSome values were lost because the cluster was restored without the recovery key. Set them again\n")
 	}
 }
 
-// secretUsers lists the jobs that use a secret. If a job uses an older version of the secret, its entry also lists the
-// versions that the job uses.
+// secretUsers lists the jobs that use a secret. If a job uses an older version of the secret, its entry includes the
+// version numbers.
 func secretUsers(c *api.Secret) (users []string) {
 	versions := map[string][]string{}
 	for _, v := range slices.Backward(c.Versions) {

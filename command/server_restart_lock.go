@@ -42,7 +42,8 @@ it prints the reason and exits with 1.`,
 			if wait < 0 {
 				return fmt.Errorf("-wait must not be negative, got %s", wait)
 			}
-			// A login could send the request to another server, which would then acquire the lock for itself.
+			// Don't use a saved login. It could direct the request to another server, which would then acquire the lock
+			// for itself.
 			agent, err := rest.NewClient(cmp.Or(s.general.address, s.Getenv("CUBE_ADDR")))
 			if err != nil {
 				return failed(err, "connecting")

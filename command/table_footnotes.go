@@ -1,6 +1,6 @@
 package command
 
-// problemList collects the notes below a table. It maps each problem to the names of the affected rows.
+// problemList collects the notes to print below a table. It maps each problem to the names of the affected rows.
 type problemList map[string][]string
 
 func (l problemList) add(name, problem string) {

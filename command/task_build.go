@@ -30,7 +30,7 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission) (images b
 	}
 	file, err := jobspec.ParseIn(sub.Namespace, []byte(sub.Source), sub.FileName, sub.Variables)
 	if err != nil {
-		return nil, nil // The servers report this error.
+		return nil, nil // The servers will report this error when the file is submitted.
 	}
 	for _, j := range file.Jobs {
 		for _, b := range j.Builds() {
@@ -96,7 +96,7 @@ func buildOptions(b api.Build, dir, dockerfile string) []string {
 	return append(options, dir)
 }
 
-// buildError returns an error that starts with the position of a key in the build block.
+// buildError returns an error prefixed with the source position of the given key in the build block.
 func buildError(j *api.Job, b api.Build, key, format string, args ...any) error {
 	field := &api.FieldError{Path: []string{fmt.Sprintf("task %q", b.Task), "build", key},
 		Err: fmt.Errorf(format, args...)}

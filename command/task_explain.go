@@ -222,7 +222,7 @@ func scoreText(n *api.NodeDiagnosis, everyNode bool) string {
 	return fmt.Sprintf("%.3f", n.Score.Total)
 }
 
-// fitLine describes a node that can run an instance or is already hosting one.
+// fitLine describes a node that can run an instance or is already running one.
 func fitLine(n *api.NodeDiagnosis, algorithm string) string {
 	text := n.Name + ": " + wording.Fit(n, algorithm)
 	if algorithm != "" {

@@ -26,7 +26,8 @@ func (u uncheckedTasks) load(ctx context.Context, c api.Cluster, job string) {
 	}
 }
 
-// note explains where the task must listen for the ports with the given labels. It returns "" if the task has a check.
+// note explains where the task must be listening in order to serve the named ports. It returns "" if the task has a
+// check.
 func (u uncheckedTasks) note(job, task string, labels ...string) string {
 	t := u[taskPath(job, task)]
 	if t == nil {

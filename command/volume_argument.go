@@ -41,7 +41,7 @@ func (s *session) resolveVolumes(ctx context.Context, cluster api.Cluster, node 
 	return nil
 }
 
-// usableIn reports whether the namespace is allowed to use the volume or has data in the volume.
+// usableIn reports whether the namespace is allowed to use the volume or already has data stored there.
 func usableIn(v *api.VolumeView, namespace string) bool {
 	return !v.Gone && v.Namespaces.Allows(namespace) ||
 		slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return api.NamespaceOf(b.Job) == namespace })

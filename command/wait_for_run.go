@@ -196,8 +196,8 @@ func (c *runCondition) retry(task string) *api.Retry {
 	return nil
 }
 
-// reasons explains why instances are not ready. The argument is a message that the caller will print anyway, so any
-// error it already mentions is omitted.
+// reasons explains why instances are not ready. It omits errors that already appear in the given message, which the
+// caller prints separately.
 func (c *runCondition) reasons(known string) []string {
 	var out []string
 	if e := c.status.Evaluation; e != nil {

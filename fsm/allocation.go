@@ -105,7 +105,7 @@ func (t *allocationTables) copy() allocationTables {
 }
 
 func (t *allocationTables) get(id api.ID) (allocation, bool) {
-	if id == 0 { // Most placements replace nothing and go into an empty slot, so this is the most common lookup.
+	if id == 0 { // Fast path: most placements go into an empty slot and have no allocation to replace.
 		return allocation{}, false
 	}
 	return t.rows.Get(id)

@@ -52,8 +52,8 @@ func (s *Snapshot) NodeRows(node string, since uint64) iter.Seq[api.AllocationRo
 	}
 }
 
-// JobRows yields the allocations that the scheduler needs to plan a job: those that are not terminal, and the newest
-// one in each slot. They are ordered by task, slot and ID.
+// JobRows yields the allocations that the scheduler needs in order to plan a job: all non-terminal allocations, plus
+// the newest allocation in each slot. They are ordered by task, slot and ID.
 func (s *Snapshot) JobRows(name string) iter.Seq[api.AllocationRow] {
 	return func(yield func(api.AllocationRow) bool) {
 		s.eachByTask(name, func(a allocation) bool {

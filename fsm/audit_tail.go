@@ -6,9 +6,9 @@ import (
 	"cube/api"
 )
 
-// AuditWindow is the number of recent audit entries in the state. Each server copies the entries to its audit log file
-// in the background, so Apply never waits for the disk. The window covers a few seconds at the peak write rate and uses
-// about 3 MiB.
+// AuditWindow is the number of recent audit entries kept in the state. Each server copies the entries to its audit log
+// file in the background, so Apply never waits for the disk. The window covers a few seconds at the peak write rate and
+// uses about 3 MiB.
 const AuditWindow = 8192
 
 // AuditTail holds the most recent entries in the audit log.
@@ -30,7 +30,7 @@ type RecordAccess struct{}
 
 func (*RecordAccess) kind() Kind { return kindRecordAccess }
 
-// appendAudit records a command that a user has requested.
+// appendAudit adds an audit entry for a user-issued command.
 func (s *state) appendAudit(c *Command, result Result) {
 	e := *c.Audit
 	e.Index = s.index

@@ -65,7 +65,8 @@ func (s *state) revertFailed(d *api.Deployment) {
 	s.registerJob(&spec, registration{cause: api.CauseRevert, who: d.By, automatic: true})
 }
 
-// noteRolledBackSecrets updates Secret.RolledBack if the deployment can only have failed because of new secret values.
+// noteRolledBackSecrets updates Secret.RolledBack if new secret values are the only possible cause of the deployment's
+// failure.
 func (s *state) noteRolledBackSecrets(failed, stable *api.Job) {
 	tried, working := failed.SecretVersions(), stable.SecretVersions()
 	if len(tried) == 0 || !api.SameExceptSecrets(failed, stable) {

@@ -90,8 +90,8 @@ func runnableKey(e *api.Evaluation) queued {
 	return l
 }
 
-// takeFreed collects the blocked evaluations that have not been processed since resources were last freed and appends
-// them to *out. Within each priority, it seeks past the remaining evaluations instead of scanning them.
+// takeFreed appends blocked evaluations to *out if they have not been processed since resources were last freed. Within
+// each priority, it seeks past the remaining evaluations instead of scanning them.
 func (s *Snapshot) takeFreed(limit int, out *[]*api.Evaluation) {
 	n := 0
 	for next := (queued{}); n < limit; {

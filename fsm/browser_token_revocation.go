@@ -10,8 +10,8 @@ import (
 // Any user with a role can create tokens and codes, so the table would otherwise be unbounded.
 const maxBrowserTokens = 50
 
-// tokenValid reports whether a stored token can be used. A browser token is only valid as long as the credential used
-// to obtain it, which is either another token or a local account on a server.
+// tokenValid reports whether a stored token can be used. A browser token is only valid while the credential used to
+// obtain it remains valid. That credential is either another token or a local account on a server.
 func (t *tables) tokenValid(token StoredToken, now time.Time) bool {
 	if token.Expired(now) {
 		return false

@@ -48,7 +48,7 @@ type ACMEHost struct {
 // Renewal specifies when to replace a certificate. At is zero if the certificate must be replaced ahead of schedule.
 type Renewal struct {
 	At      time.Time
-	CheckAt time.Time `json:",omitzero"` // when to ask the CA whether At is still valid; zero for never
+	CheckAt time.Time `json:",omitzero"` // when to ask the CA whether At is still valid; zero means never
 }
 
 // Progress records the attempts to obtain a certificate, so that a new leader can pick up where the old one left off.

@@ -21,7 +21,8 @@ func newCounterTree[K cmp.Ordered, T interface{ key() K }]() counterTree[K, T] {
 
 // Copy returns a read-only copy of t.
 func (t *counterTree[K, T]) Copy() counterTree[K, T] {
-	// A map never shrinks, and clearing it takes time in proportion to its capacity. A restore fills it with all rows.
+	// Replace the map if it has grown large, as it does after a restore. Maps never shrink, and clearing one takes time
+	// proportional to its capacity.
 	const maxReused = 1024
 	if len(t.unshared) > maxReused {
 		t.unshared = map[K]*T{}

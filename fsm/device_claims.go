@@ -10,8 +10,8 @@ import (
 	"cube/internal/wire"
 )
 
-// claim records an allocation's share of a single device. index is the claim's position in the placement. The share is
-// released when the allocation terminates, but the claim is kept until the allocation's row is deleted.
+// claim records an allocation's share of a single device. The index field is the claim's position in the placement. The
+// share is released when the allocation terminates, but the claim is kept until the allocation's row is deleted.
 type claim struct {
 	owner  api.ID
 	kind   uint32 // handle of the device type

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// queued is the position of an evaluation in a queue. Evaluations with the highest priority come first.
+// queued is the sort key for an evaluation in a queue. Evaluations with the highest priority come first.
 type queued struct {
 	rank uint32 // rank is MaxPriority minus the priority, so higher priorities sort first.
 	// seen is only used for blocked evaluations. It is the index of the snapshot that the scheduler last used to

@@ -17,7 +17,7 @@ type PutImage struct {
 	api.ImagePush
 	Architecture string
 	// Since is the log index at which the leader started verifying that the blobs exist. If an image was deleted after
-	// that, servers may have removed blobs that both images share, so the command fails with CodeBusy.
+	// that, servers may have removed blobs that it shared with this image, so the command fails with CodeBusy.
 	Since uint64
 }
 

@@ -14,7 +14,7 @@ func (t *tables) expiredChildren(parent string) []string {
 	return t.jobs.launches.Expired(parent, t.isJob(parent), t.finished)
 }
 
-// expiredAmong looks up the parent of each named job and returns the set of those parents' expired children. Each
+// expiredAmong looks up the parent of each named job and returns the expired children of those parents as a set. Each
 // parent is scanned only once.
 func (t *tables) expiredAmong(names []string) map[string]bool {
 	expired, visited := map[string]bool{}, map[string]bool{}

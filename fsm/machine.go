@@ -124,7 +124,7 @@ func (m *Machine) Restore(r io.Reader) error {
 // state is the writer's mutable state: the tables plus bookkeeping that snapshots do not need.
 type state struct {
 	tables
-	handles    map[string]uint32     // This map looks up a handle by name. It is the inverse of tables.names.
+	handles    map[string]uint32     // maps names to handles; the inverse of tables.names
 	replies    map[string]*request   // recent requests by ID, to detect retries
 	changes    []WatchKey            // rows that the current entry has changed
 	systemJobs *btree.BTreeG[string] // system jobs to evaluate when a node becomes available

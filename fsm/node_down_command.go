@@ -14,7 +14,7 @@ func (*NodesDown) kind() Kind { return kindNodesDown }
 // single log entry ensures that readers never see running allocations on a down node. Nodes that are unknown or already
 // down are skipped.
 func (s *state) nodesDown(b *NodesDown) Result {
-	affected := map[string]string{} // For each affected job, record the first of its nodes that went down.
+	affected := map[string]string{} // maps each affected job to the first down node it was running on
 	for _, id := range b.Nodes {
 		n, ok := s.nodes.get(id)
 		if !ok || n.node.Status == api.NodeDown {

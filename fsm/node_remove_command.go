@@ -43,7 +43,7 @@ func (s *state) removeNode(b *RemoveNode) Result {
 }
 
 // checkUnneeded returns an error if removing the node is unsafe. This is the case if the node may still be running
-// instances, has a failed instance that would be started again elsewhere, or has volumes.
+// instances, has a failed instance that would be restarted elsewhere, or has volumes.
 func (t *tables) checkUnneeded(n nodeRow) error {
 	for _, a := range t.allocationsOn(n.handle) {
 		j := t.jobs.get(t.names[a.job])

@@ -110,7 +110,7 @@ func (s *state) queueNotification(n api.Notification) {
 }
 
 // queueDeploymentChange queues a notification if a deployment has started or ended. It must be called right after the
-// change's event is emitted.
+// corresponding event is emitted.
 func (s *state) queueDeploymentChange(change api.DeploymentChange, d *api.Deployment) {
 	n := api.Notification{Deployment: d}
 	switch change {

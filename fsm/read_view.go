@@ -83,8 +83,8 @@ func (t *tables) copy() tables {
 	return c
 }
 
-// treeDegree performed best in benchmarks with rows of about 100 bytes: inserts cost half as much as with degree 8, and
-// copies cost no more than with degree 64.
+// treeDegree is the B-tree degree. This value performed best in benchmarks with rows of about 100 bytes: inserts cost
+// half as much as with degree 8, and copies cost no more than with degree 64.
 const treeDegree = 32
 
 // newTree returns an empty tree with internal locking disabled, since the machine's lock protects writes and readers

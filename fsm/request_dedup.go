@@ -10,7 +10,7 @@ import (
 	"cube/internal/wire"
 )
 
-// request records an applied API request, so that retries can be deduplicated.
+// request records an API request that has been applied, so that retries can be deduplicated.
 type request struct {
 	index      uint64 // index uniquely identifies the request, because each log entry contains at most one request.
 	id         string

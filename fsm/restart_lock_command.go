@@ -2,8 +2,8 @@ package fsm
 
 import "cube/api"
 
-// RestartLock records which server last acquired the restart lock. The record stays until the next grant replaces it,
-// because only the leader can tell whether the server is back.
+// RestartLock records which server last acquired the restart lock. The record is kept until the lock is granted again,
+// because only the leader can tell whether the server has finished restarting.
 type RestartLock struct {
 	Server  string // Raft ID
 	Boot    uint64 // identifies the process that is going to be restarted; see api.ServerProgress
@@ -11,8 +11,8 @@ type RestartLock struct {
 	Expires int64  // Unix nanoseconds
 }
 
-// GrantRestartLock grants the lock to a server. It fails with CodeConflict unless After is the Index of the latest
-// grant, so the leader can't grant the lock twice based on the same observation.
+// GrantRestartLock grants the lock to a server. It fails with CodeConflict unless After matches the latest
+// RestartLock.Index. This prevents the leader from granting the lock twice based on the same state.
 type GrantRestartLock struct {
 	Server string
 	Boot   uint64
@@ -30,6 +30,6 @@ func (s *state) grantRestartLock(b *GrantRestartLock) Result {
 	return s.done()
 }
 
-// RestartLock returns the latest lock, which may have been released or expired. It is the zero value if no server has
-// ever acquired the lock.
+// RestartLock returns the latest lock, which may have expired or been released. It returns the zero value if no server
+// has ever acquired the lock.
 func (s *Snapshot) RestartLock() RestartLock { return s.trust.restartLock }

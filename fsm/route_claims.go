@@ -8,8 +8,8 @@ import (
 )
 
 // CheckRoutes verifies that the jobs can claim their routes and exposed ports if they are submitted together. A job may
-// claim a route or port that another of the jobs releases. The error wraps an *api.RouteError, which may reveal the
-// name of a job in another namespace.
+// claim a route or port that another job in the same submission releases. The error wraps an *api.RouteError, which may
+// reveal the name of a job in another namespace.
 func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
 	var wanted api.RouteClaimSet
 	submitted, changed := map[string]bool{}, false

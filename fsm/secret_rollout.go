@@ -19,9 +19,9 @@ func rotated(j *api.Job, c *Secret) *api.Job {
 	return &spec
 }
 
-// rolloutHalted reports whether the current deployment is paused, or failed while rolling out changes other than
-// secrets. In either case, a new version would resume the rollout. A job's first deployment may be retried, since it
-// has no working instances to lose.
+// rolloutHalted reports whether the current deployment is paused, or whether it failed while rolling out changes other
+// than secrets. In either case, a new version would resume the rollout. A job's first deployment may be retried, since
+// it has no working instances to lose.
 func (s *state) rolloutHalted(j *job) bool {
 	d := s.deployments.Newest(j.name)
 	if d == nil || d.Version != j.current().Version {

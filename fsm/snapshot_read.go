@@ -127,7 +127,7 @@ func (src *snapshotReader) end() error {
 }
 
 // Inspect verifies a persisted snapshot and returns its header. The error is an *api.Error. It wraps ErrNewer if this
-// version cannot read the format, the reader's error if reading failed, and ErrDamaged otherwise.
+// build cannot read the format, the reader's error if reading failed, and ErrDamaged otherwise.
 func Inspect(r io.Reader) (Header, error) {
 	var h Header
 	s := newState()

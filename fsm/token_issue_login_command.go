@@ -47,7 +47,8 @@ func (s *state) issueToken(b *IssueToken) Result {
 	return s.done()
 }
 
-// exchangedFor returns the kind of token that must be exchanged for a token of the given kind, or "" if none is needed.
+// exchangedFor returns the kind of token that must be redeemed to obtain the given kind, or "" if no exchange is
+// required.
 func exchangedFor(kind api.TokenKind) api.TokenKind {
 	switch kind {
 	case api.TokenLogin:

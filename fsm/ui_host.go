@@ -30,8 +30,8 @@ func (s *state) setUIHost(b *SetUIHost) Result {
 // UIHost returns the web UI's host name.
 func (t *tables) UIHost() api.UIHost { return t.certificates.ui }
 
-// checkUIHost rejects claims for the UI's host. A page from the same origin could read the tokens of the UI's users.
-// Wildcards are allowed, because edges never route the UI's host to a job.
+// checkUIHost rejects route claims for the UI's host, because a page served from the same origin could read users'
+// tokens. Wildcards are allowed, because edges never route the UI's host to a job.
 func (t *tables) checkUIHost(claims []api.RouteClaim) error {
 	for _, c := range claims {
 		if c.Host != "" && c.Host == t.UIHost().Host {

@@ -133,7 +133,7 @@ func (b *body) duration(name string, to *time.Duration) {
 }
 
 // positiveDuration reads a duration and rejects 0, which package api would treat as unset. ifUnset describes the
-// default behavior for the error message.
+// default behavior and is used in the error message.
 func (b *body) positiveDuration(name string, to *time.Duration, ifUnset string) {
 	before := b.p.errorCount
 	b.duration(name, to)

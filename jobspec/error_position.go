@@ -69,8 +69,8 @@ func (p *parser) pathStep(block *hclsyntax.Block) string {
 	return fmt.Sprintf("%s %q", block.Type, block.Labels[0])
 }
 
-// reportError records a validation error from package api at the position of the invalid value. The first "outer"
-// elements of the error's field path lead to this block, and are skipped when locating the value.
+// reportError records a validation error from package api at the position of the invalid value. The outer argument is
+// the number of leading field path elements that identify this block. They are skipped when locating the value.
 func (b *body) reportError(err error, outer int) {
 	code := api.CodeInvalid
 	if api.CodeOf(err) == api.CodeNotSupported {

@@ -20,8 +20,8 @@ func Format(src []byte, fileName string) ([]byte, error) {
 	if p.parse() == nil {
 		return nil, p.err()
 	}
-	// Parse the file so that it can be streamed to measure its formatted size. The result is not used for the output,
-	// because parsing can move tokens.
+	// Parse the file so that its formatted size can be measured without buffering the output. The parsed file is not
+	// used for the actual output, because parsing can move tokens.
 	file, diags := hclwrite.ParseConfig(src, fileName, hcl.InitialPos)
 	if diags.HasErrors() {
 		return nil, api.Errorf(api.CodeInvalid, "%w", diags)

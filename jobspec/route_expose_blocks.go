@@ -69,7 +69,7 @@ func readExposes(b *body, t *api.Task) {
 	})
 }
 
-// textOr is like text, but adds advice to the error for a value that is not a string.
+// textOr is like body.text, but includes the given advice in the error if the value is not a string.
 func (b *body) textOr(name string, to *string, advice string) {
 	switch v, rng, ok := b.value(name, 0); {
 	case !ok:

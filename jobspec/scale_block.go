@@ -4,7 +4,8 @@ import "cube/api"
 
 // readScale reads the scale block. The task's count defaults to the minimum.
 func (p *parser) readScale(b *body, t *api.Task) {
-	// The scale block also has cpu and memory keys, but a user who sets them on the task usually means resources.
+	// The scale block also has cpu and memory keys, but users who set them directly on the task usually meant to put
+	// them in the resources block.
 	for _, key := range []string{"cpu", "memory"} {
 		b.hints[key] = "; it belongs in resources { ... }"
 	}

@@ -38,7 +38,7 @@ func (p *parser) checkSensitiveAllowed(at hcl.Range, v cty.Value, opts evalOptio
 	return true
 }
 
-// checkDefaultAllowed rejects a default in a sensitive variable.
+// checkDefaultAllowed rejects default values for sensitive variables.
 func (p *parser) checkDefaultAllowed(v *variable, name string, at hcl.Range) bool {
 	if v.sensitive {
 		p.addf(at, "default is not allowed in a sensitive variable, because the file is stored with the job: "+

@@ -10,7 +10,7 @@ import (
 func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	t := api.DefaultTask(name)
 	b.integer("count", &t.Count, 0, api.MaxTaskInstances)
-	// Package api can't tell an explicit count of 1 from the default, so check for it here.
+	// Check this here, because package api can't distinguish an explicit count of 1 from the default.
 	if a := b.attr("count"); a != nil && j.Type.EveryNode() && t.Count == 1 {
 		p.addf(a.Expr.Range(), "count is not allowed in a %s job, which runs one instance on every node", j.Type)
 	}

@@ -102,9 +102,9 @@ func (c *reconciler) isFirstStart(r *request, last *api.AllocationRow) bool {
 	return old != nil && old.Stopped || !c.unchanged(r, last)
 }
 
-// neverReady returns the reason t can never satisfy a dependency condition unless the job changes, or "" if it still
-// can. A task can never be ready if one of its instances has failed and will not be rescheduled, or if it depends on a
-// task that will never be ready.
+// neverReady explains why task t cannot satisfy a dependency condition until the job changes. It returns "" if t may
+// still become ready. A task can never be ready if one of its instances has failed and will not be rescheduled, or if
+// it depends on a task that will never be ready.
 func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 	if why, known := c.unsatisfiable[t.Name]; known {
 		return why

@@ -93,7 +93,7 @@ func newFitEstimate(v *view, typ int32) *fitEstimate {
 func (p *fitEstimate) measureUsage(v *view) (largest int, left int64) {
 	d := v.devices
 	t := &d.types[p.typ]
-	var all, held, cpu, memory int64 // all and held are in thousandths of a device
+	var all, held, cpu, memory int64 // device totals (all, held) are in thousandths
 	var has api.Resources
 	for node, n := range v.nodes {
 		if t.total[node] == 0 {
@@ -129,7 +129,7 @@ func (p *fitEstimate) value(node int, cpu, memory int64, left []int16) float64 {
 	p.estimate(node, cpu, memory, left)
 	sum := 0.0
 	for i, u := range p.usable {
-		// The conversion prevents a fused multiply-add, which gives different results on different machines.
+		// The explicit conversion prevents a fused multiply-add, which would make the result machine-dependent.
 		sum += float64(p.price[i] * float64(u))
 	}
 	return sum
@@ -145,8 +145,8 @@ func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 	clear(p.usable)
 	at := d.first[d.groups[node]]
 	// The rest of p.usable is for multi-device tasks, with one row per device count. Such a task can only use a group
-	// that has enough completely free devices. The loop adds up the capacity of those devices in the first entry of
-	// each row.
+	// that has enough completely free devices. The loop sums the capacity of those devices and stores the total in each
+	// row's first entry.
 	whole := p.usable[assumedShares*assumedAmounts:]
 	for g := d.groups[node]; g < d.groups[node+1]; g++ {
 		if d.kinds[d.kind[g]].typ != p.typ {

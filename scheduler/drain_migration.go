@@ -116,9 +116,9 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 	return begun
 }
 
-// movedAtOldVersion reports whether a drain placed the replacement using the same outdated version as the original.
-// Normally, the rolling update moves outdated instances off draining nodes. While the deployment is on hold, the update
-// makes no progress, so the drain moves them itself.
+// movedAtOldVersion reports whether the replacement was placed by a drain and runs the same outdated version as the
+// original instance. Normally, the rolling update moves outdated instances off draining nodes. While the deployment is
+// on hold, the update makes no progress, so the drain moves them itself.
 func (c *reconciler) movedAtOldVersion(r *request, holder, successor *api.AllocationRow) bool {
 	return successor.Version == holder.Version && holder.Version != c.job.Version && c.evicting(holder) != nil &&
 		c.evicting(successor) == nil && !c.job.Type.EveryNode() && c.state.Deployment(c.job.Name).OnHold(r.task.Name)

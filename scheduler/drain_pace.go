@@ -37,7 +37,7 @@ func (c *reconciler) drainProgress(r *request, slots []slot) (p drainProgress) {
 		s := &slots[i]
 		switch {
 		case s.broken(), s.state == slotWaiting && s.last != nil,
-			// Outdated, unhealthy instances are left to the update.
+			// The rolling update handles instances that are both outdated and unhealthy.
 			s.state == slotOutdated && r.before == nil && s.last.Health != api.HealthHealthy && c.leaving(r, s) == nil:
 			p.failed = append(p.failed, i)
 		case s.state == slotIgnored, s.missing():
@@ -58,8 +58,8 @@ func (c *reconciler) drainProgress(r *request, slots []slot) (p drainProgress) {
 	return p
 }
 
-// listOfStaying classifies a slot that is not being drained. It returns the list in p to add the slot to, or nil if the
-// slot does not affect the drain.
+// listOfStaying classifies a slot that is not being drained. It returns the list in p that the slot belongs in, or nil
+// if the slot does not affect the drain.
 func (c *reconciler) listOfStaying(t *api.Task, s *slot, p *drainProgress) *[]int {
 	unhealthy := s.last.Health != api.HealthHealthy
 	switch {
@@ -75,8 +75,8 @@ func (c *reconciler) listOfStaying(t *api.Task, s *slot, p *drainProgress) *[]in
 	return &p.pending
 }
 
-// listOfLeaving classifies a slot that is being drained. It returns the list to add the slot to, or nil if its instance
-// cannot move yet.
+// listOfLeaving classifies a slot that is being drained. It returns the list that the slot belongs in, or nil if the
+// slot's instance cannot move yet.
 func (p *drainProgress) listOfLeaving(s *slot, leaving *api.AllocationRow, order string) *[]int {
 	unhealthy := s.last.Health != api.HealthHealthy
 	switch {

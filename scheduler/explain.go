@@ -86,7 +86,7 @@ func (r *request) nearest(nodes []api.NodeDiagnosis) int {
 	return best
 }
 
-// filterNames returns all filters, in order.
+// filterNames returns the names of all filters, in order.
 func (r *request) filterNames() []api.Filter {
 	var names []api.Filter
 	for _, filters := range [2][]filter{r.fixed, r.others} {

@@ -124,8 +124,8 @@ func (r *Headroom) cannotFill(t *taskRoom, load api.Resources, others, ports, wi
 		}
 	}
 	// We don't know which nodes will be blocked, so assume the worst case. Each node's contribution to the sum is
-	// capped, which also bounds how much is lost if that node is blocked. Raise the threshold by that amount for each
-	// blocked node.
+	// capped, so blocking a node can reduce the sum by at most the cap. Raise the threshold by the cap for each blocked
+	// node.
 	ceiling := kinds + 1
 	enough := kinds + float64(others)*ceiling
 	sum := 0.0

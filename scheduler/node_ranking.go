@@ -37,9 +37,8 @@ type group struct {
 	cost   float64
 }
 
-// candidate is a scored node. If scores are equal, the candidate with the lower tie field wins. That field combines the
-// job's instance count on the node with a hash of the node and job. The hash keeps different jobs from favoring the
-// same node.
+// candidate is a scored node. Ties are broken by the tie field (lower wins), which combines the job's instance count on
+// the node with a hash of the node and job. The hash keeps different jobs from favoring the same node.
 type candidate struct {
 	score float64
 	tie   uint64

@@ -100,7 +100,8 @@ func (p *placer) next(r *request, slot uint32, avoid []int32) (node int, given g
 // incrementally.
 const manyPlacements = 16
 
-// fill places instances in slots with the given vacant state until all are filled, no node fits, or the plan is full.
+// fill places instances in the vacant slots that are in the given state. It stops when all of those slots are filled,
+// no node has room, or the plan is full.
 func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed int) {
 	r.count(c.rows, c.result.Placements)
 	if r.task.Sticky() {

@@ -56,8 +56,8 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 	c.messages = append(c.messages, note)
 }
 
-// Preempting returns the reason for preempting the named instances. Long lists of names are truncated. The first
-// argument is the number of new instances that will fit as a result. If it is 0, the reason doesn't mention it.
+// Preempting returns the reason for preempting the named instances. Long lists of names are truncated. The room
+// argument is the number of new instances that will fit as a result, and is omitted from the reason if it is 0.
 func Preempting(room int, names []string) api.Reason {
 	return listReason(api.ReasonPreempting, 5, names, room)
 }

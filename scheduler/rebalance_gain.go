@@ -204,8 +204,8 @@ func (h *search) clusterGain(t *movableTask, a *scores, from, to int, preference
 	return size*preference + h.sign*load/2 - rounding
 }
 
-// loaded returns the node's CPU and memory utilization with half of the requested resources added. This is the average
-// of its utilization before and after the move. Measured load is taken into account if the cluster's scheduling
+// loaded returns the node's CPU and memory utilization averaged over the states before and after the move, which is the
+// same as adding half of the requested resources. Measured load is taken into account if the cluster's scheduling
 // algorithm uses it.
 func (h *search) loaded(node int, ask api.Resources) (cpu, memory float64) {
 	v := h.view

@@ -113,7 +113,7 @@ type location struct {
 	moved bool
 }
 
-// option is the best move that is currently possible for a task.
+// option is the best move currently available for a task.
 type option struct {
 	instance, to int // instance is -1 if there is no move
 	gain         float64

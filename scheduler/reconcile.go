@@ -18,7 +18,7 @@ type reconciler struct {
 	quota     api.QuotaStatus // includes the placements in this plan
 	result    *api.JobPlan
 	messages  []api.Reason
-	unplaced  []*request // one for each task with an instance that no node has room for; see reclaimRoom
+	unplaced  []*request // one per task that has an instance that doesn't fit on any node; see reclaimRoom
 	// unsatisfiable caches the results of neverReady by task name. The map is only used for lookups.
 	unsatisfiable map[string]api.Reason
 	full          bool // the plan is full; remaining changes are deferred to the next plan

@@ -4,8 +4,8 @@ import (
 	"cube/api"
 )
 
-// reconnected reports whether successor was placed to stand in for h while h was disconnected, in which case one of the
-// two is now redundant. It returns false if h is due to be replaced anyway.
+// reconnected reports whether successor was placed as a temporary replacement while instance h was disconnected. If so,
+// one of the two instances is now redundant. It returns false if h is due to be replaced anyway.
 func (c *reconciler) reconnected(r *request, h, successor *api.AllocationRow) bool {
 	return h.NodeOrdinal >= 0 &&
 		placedForDisconnection(c.view.nodes[h.NodeOrdinal].Disconnection, successor.CreatedAt) &&

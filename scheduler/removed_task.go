@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// renameRecheck is how long to wait before rechecking a renamed task that is still starting. The timer only keeps the
-// evaluation open, since any health change wakes it sooner.
+// renameRecheck is how long to wait before rechecking a renamed task that is still starting. The timer exists only to
+// keep the evaluation open. Any change in health triggers an earlier recheck.
 const renameRecheck = time.Hour
 
 // stopRemoved stops the instances of tasks that are no longer in the job. If a task with routes was only renamed, its

@@ -48,8 +48,9 @@ func (c *reconciler) base(r *request) scoring {
 }
 
 // bestFit prefers the node that would be fullest after the placement, weighting CPU and memory equally. It subtracts an
-// anti-affinity penalty to spread out tasks that have few instances. For example, a task with two instances puts both
-// on one node only if the alternative is 25% emptier. For tasks with many instances, the penalty is negligible.
+// anti-affinity penalty to spread out tasks that have few instances. For example, if a task has two instances, they are
+// placed on the same node only if the next best node is 25% emptier. For tasks with many instances, the penalty is
+// negligible.
 func (r *request) bestFit(node int) float64 { return r.fullAfter(node) - r.antiAffinity(node) }
 
 // fullAfter returns the fraction of the node's capacity that would be reserved after placing another instance.

@@ -53,7 +53,8 @@ func (s *slot) hasTwo() bool {
 	return s.next == slotStarting || s.next == slotHealthy || s.next == slotStopping
 }
 
-// missing reports whether the slot once had an instance but is now empty, not counting an instance that is stopping.
+// missing reports whether the slot once had an instance but is now empty. A slot whose instance is stopping counts as
+// empty.
 func (s *slot) missing() bool {
 	return (s.state <= slotWaiting || s.state == slotStopping) && s.last != nil
 }

@@ -39,12 +39,13 @@ func (c *reconciler) freesRoomSoon(t *api.Task) bool {
 	return false
 }
 
-// reclaimRoom makes room for a missing instance of one task by stopping outdated instances of the job's other tasks
-// early. Normally, those instances keep running until their replacements are healthy. But the replacements may depend
-// on the missing instance, in which case the update would deadlock.
+// reclaimRoom stops outdated instances early to make room for a missing instance of another task in the same job.
+// Normally, outdated instances keep running until their replacements are healthy. But the replacements may depend on
+// the missing instance, in which case the update would deadlock.
 //
-// It must run after all tasks have been reconciled, so that it sees the replacements that this plan places. A
-// replacement that waits for the missing instance in a prestart hook never triggers another evaluation.
+// reclaimRoom must run after all tasks have been reconciled, so that it sees the replacements placed by this plan.
+// There may be no later chance: a replacement whose prestart hook is waiting for the missing instance never triggers
+// another evaluation.
 func (c *reconciler) reclaimRoom() {
 	if len(c.unplaced) == 0 || c.full || slices.ContainsFunc(c.job.Tasks, c.freesRoomSoon) {
 		return
@@ -67,7 +68,7 @@ func (c *reconciler) reclaimRoom() {
 	}
 }
 
-// stopEarly stops outdated instances because r's task needs their resources.
+// stopEarly stops the given outdated instances to free resources for the task in request r.
 func (c *reconciler) stopEarly(r *request, rows []*api.AllocationRow) {
 	for _, row := range rows {
 		c.stop(row, api.JoinReasons(c.whyReplaced(), api.NewReason(api.ReasonOrderRoomNeeded, r.task.Name)))

@@ -127,7 +127,7 @@ func (s *indexedSection) score(terms []string, phrase string) (total float64) {
 		total += score
 	}
 	if !inSection {
-		return 0 // If only the title matches, the page's top section already covers it.
+		return 0 // Title-only matches are already covered by the page's top section.
 	}
 	if len(terms) > 1 && strings.Contains(s.heading+s.text, phrase) {
 		total += 8

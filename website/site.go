@@ -16,8 +16,8 @@ import (
 //go:embed docs/*.md layout dist ui/src/styles/tokens.css
 var embedded embed.FS
 
-// Site is the handler for all paths for which Serves returns true. It prepares each response on first request, so the
-// site costs no time or memory until someone visits it.
+// Site is the HTTP handler for the paths that Serves accepts. Responses are built on first request, so the site uses no
+// CPU or memory until someone visits it.
 type Site struct {
 	files     fs.FS
 	ui        bool

@@ -30,7 +30,7 @@ func uiFile(urlPath string) string {
 	case !isTopLevelFile && !strings.HasPrefix(name, "assets/"):
 		return "dist/index.html"
 	case path.Ext(name) == ".html":
-		return "" // A document is only served at the paths where its security policy applies.
+		return "" // Only serve HTML documents at paths that have the correct security policy.
 	}
 	return "dist/" + name
 }

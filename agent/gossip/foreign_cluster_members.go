@@ -9,7 +9,7 @@ import (
 )
 
 // NotifyAlive rejects members of other clusters. This includes members that we hear about from an agent that has no
-// cluster ID yet. It also rejects invalid names, because the names of servers end up in hints.
+// cluster ID yet. It also rejects invalid names, because server names are included in hints shown to users.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	m, _, err := decodeNode(n)
 	if err != nil {

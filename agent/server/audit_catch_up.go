@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// auditFetchPatience is how long a leader waits for unreachable servers that may have its missing audit entries.
-	// The leader rejects exec and snapshot requests in the meantime.
+	// auditFetchPatience is how long a leader waits for unreachable servers that may have the audit entries it is
+	// missing. The leader rejects exec and snapshot requests in the meantime.
 	auditFetchPatience = time.Minute
 	auditFetchBytes    = 2 << 20
 )
 
-// fetchAuditLines copies entries from another server's files. This is necessary after catching up by snapshot. If no
-// server has the next entry, fetchAuditLines skips to the oldest entry that still exists.
+// fetchAuditLines copies entries from another server's files. This is necessary after this server has caught up from a
+// snapshot. If no server has the next entry, fetchAuditLines skips to the oldest entry that still exists.
 func (s *Server) fetchAuditLines(ctx context.Context, written uint64, tail fsm.AuditTail, impatient bool) error {
 	after := max(written, s.audit.layout.Oldest(tail.Head.Seq)-1)
 	oldest, allAnswered := tail, s.inConfiguration(s.cfg.ID)

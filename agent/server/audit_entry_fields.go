@@ -17,8 +17,8 @@ const (
 	maxAuditText   = 256
 )
 
-// about returns w with the object and the details that the audit log should show. Use it when the request path does not
-// contain the object's name, or contains only an ID prefix.
+// about returns a copy of w with the given object and details set on its audit entry. Use it when the request path does
+// not contain the object's name, or contains only an ID prefix.
 func about(w api.WriteMeta, object, detail string) api.WriteMeta {
 	if w.Audit != nil {
 		e := *w.Audit

@@ -35,8 +35,8 @@ func newAuditFiles(cfg *Config) *auditFiles {
 		refusals: auditlog.NewRefusals(auditlog.Writer{Layout: refusals, NoSync: cfg.Dev})}
 }
 
-// write appends the entries of tail that are missing from the files, and returns the Seq at which the files previously
-// ended. Unless skip is set, it returns errAuditBehind instead of leaving a gap.
+// write appends any entries in tail that are missing from the files, and returns the last Seq written before the call.
+// Unless skip is set, it returns errAuditBehind instead of leaving a gap.
 func (f *auditFiles) write(tail fsm.AuditTail, skip bool) (uint64, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

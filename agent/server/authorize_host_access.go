@@ -57,8 +57,8 @@ func (c *hostCheck) newVersion(j *api.Job) error {
 	return cmp.Or(c.tasks(j.Name, j.Tasks...), c.routes(j))
 }
 
-// routes requires the host capability for exposed ports, which are opened on the edge nodes themselves, and for
-// wildcard hosts, which make a whole domain unavailable to other namespaces.
+// routes checks that the caller has the host capability if the job uses exposed ports or wildcard hosts. Exposed ports
+// are opened on the edge nodes themselves, and wildcard hosts make a whole domain unavailable to other namespaces.
 func (c *hostCheck) routes(j *api.Job) error {
 	for _, claim := range j.RouteClaims() {
 		switch {
@@ -149,8 +149,8 @@ func (c *hostCheck) refusal(job, what string) error {
 	return fmt.Errorf("job %q uses %s: %w", job, what, c.permissions.RequireFor(api.CapHost, job))
 }
 
-// volumesOf returns the names of the volumes that a namespace can use. The value is true if any node defines a volume
-// of that name in its configuration.
+// volumesOf returns the volumes that a namespace can use, keyed by name. A map value is true if any node defines a
+// volume with that name in its configuration.
 func (c *hostCheck) volumesOf(namespace string) map[string]bool {
 	if names, ok := c.volumes[namespace]; ok {
 		return names

@@ -95,7 +95,7 @@ func (s *Server) serverStatuses(ctx context.Context, leader string) []api.Server
 				status.Trouble = "no response within " + statusTimeout.String()
 			case api.CodeOf(err) == api.CodeNoLeader: // The server is reachable but unhealthy.
 			case api.CodeOf(err) == api.CodeUnavailable:
-				status.Trouble = "cannot connect to " + status.Address // The error's advice is meant for the CLI.
+				status.Trouble = "cannot connect to " + status.Address // The original error has CLI-specific hints.
 			case err != nil:
 				status.Trouble = err.Error()
 			default:

@@ -18,7 +18,7 @@ type leaderView struct {
 	mu    sync.Mutex
 	id    string
 	addr  string
-	since time.Time // when the leader was first seen; if there is none, when it was lost
+	since time.Time // when the current leader was first seen, or when the last leader was lost
 	seen  bool      // whether there has been a leader since this server started
 }
 

@@ -52,7 +52,7 @@ func findDeployment(p *api.Permissions, s *fsm.Snapshot, id string) (*api.Deploy
 	if d := s.Deployments().Newest(id); d != nil && p.Sees(d.Job) {
 		return d, nil
 	}
-	namespace, prefix := api.SplitName(id) // The CLI adds the namespace to IDs too, since they look like job names.
+	namespace, prefix := api.SplitName(id) // IDs look like job names, so the CLI adds a namespace to them too.
 	var found []*api.Deployment
 	s.Deployments().Reverse(func(d *api.Deployment) bool {
 		if strings.HasPrefix(s.Text().Format(d.ID), prefix) && (prefix == id || api.NamespaceOf(d.Job) == namespace) &&

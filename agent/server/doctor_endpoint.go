@@ -64,7 +64,7 @@ func (s *Server) knownFacts(ctx context.Context, snapshot *fsm.Snapshot, status 
 		m := doctor.Machine{ID: server.ID, Name: server.Name, Version: server.Version, Server: server}
 		for _, member := range members {
 			if member.Role == api.RoleServer && member.ID == server.ID {
-				m.Version = member.Version // also known if the server is unhealthy
+				m.Version = member.Version // available even if the server is unhealthy
 				m.Gossip = member.Status
 				m.NodeID = member.NodeID
 				m.Incompatible = member.Incompatible

@@ -69,8 +69,8 @@ func (s *Server) consistentEdgeChanges(ctx context.Context, call *routing.Call, 
 	}
 }
 
-// edgeChanges returns everything that differs from an edge's subscription. Until the node has registered as an edge, it
-// only gets services.
+// edgeChanges returns the changes since the versions in an edge's subscription. A node that hasn't registered as an
+// edge yet only receives service updates.
 func (s *Server) edgeChanges(ctx context.Context, call *routing.Call, r *api.FollowRequest,
 	first bool) (*api.RoutingUpdate, error) {
 	snapshot := s.machine.Snapshot()
@@ -147,8 +147,8 @@ func (s *Server) connectedEdges(snapshot *fsm.Snapshot) (map[string]api.EdgeVers
 	return edges, nil
 }
 
-// certificatesFor returns the certificates to send to a node that claims to be an edge. Any node can claim that, so
-// private keys are only included if its member record has the edge permission. The result is nil while this server
+// certificatesFor returns the certificates to send to a node that claims to be an edge. Any node can make this claim,
+// so private keys are only included if its member record has the edge permission. The result is nil while this server
 // can't decrypt anything.
 func (s *Server) certificatesFor(snapshot *fsm.Snapshot, nodeID string) *api.CertificateSet {
 	key, err := s.clusterKey()

@@ -135,8 +135,8 @@ func (j *journal) jobEvents(job string, from, to uint64) (events []api.Event, co
 	return events, from > j.evictedIndex
 }
 
-// tailIndex returns the index to start reading from to get the last n matching events. If n is negative or there aren't
-// enough events, the result covers the whole buffer.
+// tailIndex returns the starting index for reading the last n matching events. If n is negative or there aren't enough
+// events, the result covers the whole buffer.
 func (j *journal) tailIndex(n int, match func(*api.Event) bool) uint64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()

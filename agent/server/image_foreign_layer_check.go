@@ -10,8 +10,8 @@ import (
 )
 
 // checkImageConfig verifies that the manifest lists exactly the layers in the image's configuration, and returns the
-// image's architecture. Nodes reuse the layers that their engine already has. Without this check, an image could
-// include another namespace's layer just by naming its digest.
+// image's architecture. Nodes reuse the layers that their container engine already has. Without this check, an image
+// could include another namespace's layer just by naming its digest.
 func (s *Server) checkImageConfig(p api.ImagePush) (architecture string, err error) {
 	file, err := s.blobs.OpenBlob(imagestore.Key{Namespace: p.Namespace, Digest: p.Digest()})
 	if err != nil {

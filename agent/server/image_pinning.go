@@ -18,8 +18,8 @@ const (
 	forSimulate         // build blocks don't have to be built at all
 )
 
-// imagePinner replaces the references to the cluster's store with digests. This way, a job version always runs the same
-// code, even after its tag has moved to another image.
+// imagePinner replaces references to images in the cluster's store with their digests. This way, a job version always
+// runs the same code, even after its tag has moved to another image.
 type imagePinner struct {
 	snapshot *fsm.Snapshot
 	built    []api.BuiltImage
@@ -77,8 +77,9 @@ func (p imagePinner) pinField(j *api.Job, t *api.Task, field *api.ImageField) (a
 	return image.Architecture, nil
 }
 
-// resultOf returns the digest of the image that was built for a task. If the submission has none and the build block is
-// unchanged, it returns the task's current image, so that the other settings can be edited without the source code.
+// resultOf returns the digest of the image that was built for a task. If the submission doesn't include a built image
+// and the build block is unchanged, it returns the task's current image. This lets users edit other settings without
+// having the source code.
 func (p imagePinner) resultOf(j *api.Job, build api.Build) (digest, architecture string) {
 	for _, b := range p.built {
 		if b.Job == j.Name && b.Task == build.Task {

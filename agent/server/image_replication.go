@@ -20,7 +20,7 @@ import (
 // imageBlobs stores and transfers the blobs of the cluster's images.
 type imageBlobs struct {
 	blobs     *imagestore.Store
-	transfers imagestore.Transfers // between this server and nodes or users
+	transfers imagestore.Transfers // transfers to and from nodes and users
 	copies    signal.Slots         // the blobs that are being copied from other servers
 	copied    signal.Broadcast
 }

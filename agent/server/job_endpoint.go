@@ -70,7 +70,7 @@ func (s *Server) DispatchJob(ctx context.Context, name string, r api.DispatchReq
 	if err := r.Check(); err != nil {
 		return nil, err
 	}
-	// The payload and the metadata can determine what the job runs.
+	// The payload and metadata can control what the job executes.
 	if err := s.newHostCheck(ctx).currentVersion(name); err != nil {
 		return nil, err
 	}

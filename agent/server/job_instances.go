@@ -22,7 +22,7 @@ type instance struct {
 // been replaced, and slots that are waiting for an instance. It yields the slots of each task in order.
 func jobInstances(snapshot *fsm.Snapshot, job *api.Job) iter.Seq[instance] {
 	return func(yield func(instance) bool) {
-		next := map[string]uint32{} // the first slot of each task that has not been yielded
+		next := map[string]uint32{} // the next slot to yield for each task
 		fill := func(task string, until uint32) bool {
 			from := next[task]
 			next[task] = until

@@ -18,7 +18,7 @@ func (s *Server) JobPlacement(ctx context.Context, name string, f api.InstanceFi
 	return read(ctx, s, q, lookup[*api.PlacementReport]{
 		keys: func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
 			keys, err := own(snapshot)
-			// Instances of any job take up capacity.
+			// Watch all allocations, since other jobs also affect the available capacity.
 			return append(keys, fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableAllocations}), err
 		},
 		get: func(*fsm.Snapshot) (*api.PlacementReport, error) {

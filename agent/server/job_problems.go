@@ -25,7 +25,7 @@ const (
 	// maxDiagnoses limits how many jobs get a full diagnosis, which checks every node. The remaining jobs use the
 	// reason recorded by the scheduler, which names only the first filter that rejected the closest matching node.
 	maxDiagnoses = 2 * api.MaxProblems
-	// minRemembered is the minimum job size at which it is worth caching the fact that no instance has a problem.
+	// minRemembered is the minimum job size for which a "no problems" result is worth caching.
 	minRemembered = 64
 )
 
@@ -35,14 +35,14 @@ type jobInspector struct {
 	options   scheduler.Options
 	now       time.Time
 	diagnoses int
-	// These maps hold the index of the last change for each job that has no instance problems, so that only changed
-	// jobs are scanned again. wasFine is from the previous inspection.
+	// For each job without instance problems, these maps record the index of its last change so that unchanged jobs
+	// aren't rescanned. wasFine holds the results of the previous inspection.
 	wasFine, fine map[string]uint64
 }
 
 // problems returns the problems of all jobs, highest priority first.
 func (in *jobInspector) problems() (found []ownedProblem) {
-	launched := map[string]int{} // position in found, by parent
+	launched := map[string]int{} // maps a parent job to its index in found
 	for j := range in.Jobs() {
 		p, ok := in.problem(j)
 		if !ok {
@@ -60,7 +60,8 @@ func (in *jobInspector) problems() (found []ownedProblem) {
 	return found
 }
 
-// problem returns the job's root cause: a crashing database takes precedence over a task that depends on it.
+// problem returns the root cause of the job's problems. For example, a crashing database takes precedence over a task
+// that depends on it.
 func (in *jobInspector) problem(j *api.Job) (api.Problem, bool) {
 	summary := in.Summary(j.Name)
 	if j.Stopped || j.Launches() || summary.Status == api.JobComplete {

@@ -17,8 +17,8 @@ func anyJobKeys() []fsm.WatchKey {
 		{Table: fsm.TableEvaluations}}
 }
 
-// problemRefresh is the maximum time that a query for a job's problem can block. Some problems begin or end only
-// because time passes.
+// problemRefresh is the maximum time that a query for a job's problem can block. Some problems are time-based, so they
+// can appear or clear without a state change.
 const problemRefresh = 30 * time.Second
 
 // listedJob holds the fields needed to filter and sort a job.

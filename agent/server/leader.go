@@ -96,7 +96,7 @@ func (s *Server) lead(ctx context.Context) error {
 	if err := s.catchUp(ctx); err != nil {
 		return err
 	}
-	notifier, err := s.newNotifier() // This comes before the loops so that their first events are queued.
+	notifier, err := s.newNotifier() // Create this first so that the loops' initial events are queued.
 	if err != nil {
 		return fmt.Errorf("failed to register the webhooks: %w", err)
 	}

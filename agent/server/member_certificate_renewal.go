@@ -41,7 +41,7 @@ type certificateSigner struct {
 
 	ownMu      sync.Mutex
 	own        renewal   // guarded by ownMu
-	ownExpires time.Time // guarded by ownMu; detects a certificate that another server has signed
+	ownExpires time.Time // guarded by ownMu; used to detect a certificate signed by another server
 }
 
 // renewOwnCertificate signs a new certificate for this server if a renewal is due. A renewal is always due after

@@ -27,7 +27,7 @@ type memberConn struct {
 	session *session.Session // nil for Raft
 	revoked atomic.Bool
 
-	renewing atomic.Bool // set by the goroutine that owns renewal
+	renewing atomic.Bool // set while a goroutine has exclusive access to the renewal field
 	renewal  renewal
 }
 
@@ -114,8 +114,8 @@ func (s *Server) checkConnection(ctx context.Context, c *memberConn) {
 	}
 }
 
-// onlyFromPeer wraps the handler of a session with the given server. Servers have full privileges, so each request
-// checks that the sender is still part of the cluster.
+// onlyFromPeer wraps the handler of a session with the given server. Servers have full privileges, so the wrapper
+// checks on every request that the sender is still part of the cluster.
 func (s *Server) onlyFromPeer(id string, next session.Handler) session.Handler {
 	h := next
 	h.Call = func(ctx context.Context, method string, body []byte) ([]byte, error) {

@@ -7,7 +7,8 @@ import (
 	"cube/api"
 )
 
-// nodeLossMetricAge is how long scrapes of a large cluster reuse the node-loss check, which visits every instance.
+// nodeLossMetricAge is how long the result of the node-loss check is cached for metrics in a large cluster. The check
+// has to scan every instance.
 const nodeLossMetricAge = time.Minute
 
 // ClusterMetrics describes the whole cluster rather than one server.

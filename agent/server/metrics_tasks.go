@@ -24,7 +24,7 @@ type JobMetrics struct {
 	created uint64
 }
 
-// TaskMetrics counts a task's instances. Batch instances that have completed are no longer wanted.
+// TaskMetrics counts a task's instances. Completed batch instances don't count toward Wanted.
 type TaskMetrics struct {
 	Name            string
 	Wanted, Healthy int
@@ -62,7 +62,8 @@ func jobMetrics(s *fsm.Snapshot) (out []*JobMetrics) {
 	return out
 }
 
-// taskMetrics counts the instances of each task. For most jobs, it can use the job's summary instead of scanning them.
+// taskMetrics counts the instances of each task. For most jobs, it uses the job summary to avoid scanning the
+// instances.
 func taskMetrics(s *fsm.Snapshot, j *api.Job) []TaskMetrics {
 	out := make([]TaskMetrics, len(j.Tasks))
 	for i, t := range j.Tasks {

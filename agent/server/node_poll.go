@@ -110,8 +110,8 @@ func (s *Server) shouldRedirectNodes() bool {
 	return s.leadership.Load() != nil && s.registry.ShouldRedirect()
 }
 
-// serverToAvoid returns the leader's address if it would redirect nodes, or "". Without this hint, half the nodes of a
-// failed follower would complete a TLS handshake with the leader only to be redirected.
+// serverToAvoid returns the leader's address if the leader would redirect nodes, and "" otherwise. Without this hint,
+// when a follower fails, half of its nodes would complete a TLS handshake with the leader only to be redirected.
 func (s *Server) serverToAvoid() string {
 	if !s.registry.AvoidLeader() {
 		return ""

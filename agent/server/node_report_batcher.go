@@ -17,8 +17,8 @@ const (
 	batchBytes    = 256 << 10
 	statusSize    = 64 // approximate encoded size of a status in bytes, excluding its message
 
-	// commitInterval is the minimum time between two log entries with status updates, unless the first is full. Every
-	// entry costs each server a disk sync, so a busy cluster is better off with fewer, larger entries.
+	// commitInterval is the minimum time between log entries that contain status updates. It doesn't apply after a
+	// full batch. Every entry costs each server a disk sync, so a busy cluster is better off with larger entries.
 	commitInterval = 25 * time.Millisecond
 )
 
@@ -28,7 +28,7 @@ type batcher[In, Out any] struct {
 	size    func(In) (statuses, bytes int)
 	fatal   func(error) bool // optional; reports whether an error should stop the batcher
 	arrived signal.Broadcast
-	// interval is the minimum time from the start of one batch to the start of the next, unless the first one was full.
+	// interval is the minimum time between the starts of consecutive batches. It doesn't apply after a full batch.
 	interval time.Duration
 
 	mu      sync.Mutex

@@ -54,7 +54,7 @@ type checkedServer struct {
 	id, name string
 	voter    bool
 	boot     uint64
-	problem  string // completes "server NAME ..."; "" if the server is healthy and has caught up
+	problem  string // text to follow "server NAME"; "" if the server is healthy and has caught up
 }
 
 // checkServers asks every server whether it follows this leader and has applied the log up to index. Gossip is not

@@ -97,7 +97,8 @@ func (s *Server) routeViews(snapshot *fsm.Snapshot, j *api.Job, edges []api.Edge
 	return out
 }
 
-// exposeProblem lists the edge nodes that failed to open an exposed port. They report this in an attribute.
+// exposeProblem lists the edge nodes that failed to open an exposed port. Nodes report such failures in a node
+// attribute.
 func exposeProblem(snapshot *fsm.Snapshot, v *api.RouteView) string {
 	if v.Expose == nil {
 		return ""

@@ -7,8 +7,8 @@ import (
 	"cube/api"
 )
 
-// explainRouteError adds the position in the task file to the error for a rejected route, and hides the route's owner
-// from callers who may not see it. Other errors are returned unchanged.
+// explainRouteError annotates a route error with the route's position in the task file. It also hides the route's owner
+// from callers who aren't allowed to see that owner. Other errors are returned unchanged.
 func explainRouteError(ctx context.Context, err error, jobs ...*api.Job) error {
 	var refusal *api.RouteError
 	if !errors.As(err, &refusal) {

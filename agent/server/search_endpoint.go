@@ -107,8 +107,8 @@ func (b *bestMatches) add(r api.SearchResult) {
 	b.results = b.results[:min(len(b.results), api.MaxSearchResults)]
 }
 
-// compare puts names that start with the text first. Then it prefers short names, so that an exact match wins and a job
-// comes before the jobs that it has launched.
+// compare ranks prefix matches first. Ties go to the shorter name, so that an exact match wins and a job comes before
+// the jobs that it has launched.
 func (b *bestMatches) compare(x, y api.SearchResult) int {
 	position := func(name string) int {
 		if strings.HasPrefix(strings.ToLower(name), b.text) || strings.HasPrefix(api.ShortName(name), b.text) {

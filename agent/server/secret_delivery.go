@@ -67,7 +67,7 @@ func (s *Server) AllocationSecrets(ctx context.Context, q *api.SecretQuery) (*ap
 const maxTaskSecrets = 2 << 20
 
 // pinnedValue decrypts a version of a secret. If that version is lost or deleted, it returns the current value instead.
-// This way, setting the secret again also repairs batch jobs and older job versions.
+// As a result, setting a new value for the secret also fixes batch jobs and older job versions.
 func pinnedValue(snapshot *fsm.Snapshot, key *seal.Key, name string,
 	version uint64) (value []byte, substituted bool, err error) {
 	c, err := snapshot.Secret(name)

@@ -89,8 +89,8 @@ func (s *Server) asStored(snapshot *fsm.Snapshot, jobs []*api.Job) (err error) {
 	return s.sealJobs(jobs)
 }
 
-// lostSecrets describes the values that a job needs but that can't be decrypted. Running instances still have them, so
-// the problem would otherwise go unnoticed until an instance has to be replaced.
+// lostSecrets describes any values required by the job that can't be decrypted. Running instances already have these
+// values, so the problem would otherwise go unnoticed until an instance has to be replaced.
 func (s *Server) lostSecrets(snapshot *fsm.Snapshot, j *api.Job) (problems []string) {
 	if j.Stopped || !slices.ContainsFunc(j.Tasks, (*api.Task).Confidential) {
 		return nil

@@ -149,8 +149,8 @@ func (s *Server) RevertSecret(ctx context.Context, name string, r api.SecretReve
 	if err != nil {
 		return nil, err
 	}
-	// Check that the value can be decrypted. The state machine has no key to check this, so it would roll out a value
-	// that has been lost. Missing versions are left for the state machine to report.
+	// Check that the value can be decrypted. The state machine doesn't have the key, so it would otherwise roll out an
+	// unreadable value. Missing versions are left for the state machine to report.
 	if to, err := c.RevertTarget(r); err == nil {
 		if _, err := openSecret(key, c.Name, to); err != nil {
 			return nil, err

@@ -16,7 +16,7 @@ func (s *Server) ServerFacts(ctx context.Context, _ *struct{}) (*api.MachineFact
 	facts := &api.MachineFacts{Settings: s.sharedSettings()}
 	facts.Settings["quiet_hours"] = s.quietHours.String()
 	if measure := s.cfg.MeasureHost; measure != nil {
-		// A write to a stalled disk can't be canceled, so measure in a goroutine that can be abandoned.
+		// A write to a stalled disk can't be canceled, so take the measurements in a goroutine that can be abandoned.
 		measured := make(chan api.HostFacts, 1)
 		go func() { measured <- measure(ctx, api.HostQuery{DataDir: s.cfg.DataDir, Sync: !s.cfg.Dev}) }()
 		select {

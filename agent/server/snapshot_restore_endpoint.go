@@ -18,7 +18,7 @@ import (
 const (
 	// maxSnapshot is the largest snapshot that RestoreSnapshot accepts.
 	maxSnapshot = backup.MaxSize
-	// maxSkippedEpochs is small because looking up a short ID tries every epoch.
+	// maxSkippedEpochs is kept small because a short ID lookup has to try every epoch.
 	maxSkippedEpochs = 4093
 	// restoreTimeout is the timeout for restoring a snapshot into Raft.
 	restoreTimeout = time.Minute

@@ -39,7 +39,7 @@ func (s *Server) trustAfterRestore(saved *fsm.Snapshot, o api.RestoreOptions) (*
 			"Without that cluster's recovery key, %s", lostWithoutKey(saved))
 	}
 	next.Trust.Version = max(current.Trust.Version, saved.TrustState().Trust.Version) + lostTrustVersions
-	// The clock keeps the version increasing even if other servers have restored the same snapshot before.
+	// Use the current time so that the version increases even if other servers have restored the same snapshot before.
 	next.Trust.Version = max(next.Trust.Version, uint64(time.Now().UnixMicro()))
 	return next, clusterKey, nil
 }
@@ -75,7 +75,7 @@ func mergeTrust(current, saved *fsm.TrustState) {
 	}
 }
 
-// adoptTrust combines the root CA and clients of a snapshot with the servers of the current cluster.
+// adoptTrust combines a snapshot's root CA and clients with the current cluster's servers.
 func adoptTrust(saved *fsm.Snapshot, current *fsm.TrustState, recoveryKey string) (*fsm.TrustState, *seal.Key, error) {
 	clusterKey, err := seal.ParseRecoveryKey(recoveryKey)
 	if err == nil {
@@ -112,7 +112,7 @@ func revokeServers(t *fsm.TrustState, except string) {
 	}
 }
 
-// encryptedContents lists what a snapshot's jobs would lose without its key.
+// encryptedContents lists the data in a snapshot that would be lost without the snapshot's key.
 func encryptedContents(saved *fsm.Snapshot) (parts []string) {
 	var secrets, custom, jobs []string
 	for c := range saved.CustomCertificates() {

@@ -22,7 +22,7 @@ func (s *Server) FileVariables(ctx context.Context, f api.TaskFile) ([]api.Varia
 	return parseFile(ctx, s, f, jobspec.Declared)
 }
 
-// parseFile calls parse within the same limits as a submission.
+// parseFile calls parse, applying the same limits as for a job submission.
 func parseFile[T any](ctx context.Context, s *Server, f api.TaskFile,
 	parse func(src []byte, fileName string) (T, error)) (v T, err error) {
 	name := cmp.Or(f.FileName, unnamedFile)

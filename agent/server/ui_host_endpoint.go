@@ -40,7 +40,7 @@ func (s *Server) SetUIHost(_ context.Context, u api.UIHost, w api.WriteMeta) (*a
 	return &u, nil
 }
 
-// uiRouteView describes the UI's host, which must be set.
+// uiRouteView describes the route to the UI. The UI host must be configured.
 func (s *Server) uiRouteView(snapshot *fsm.Snapshot, edges []api.EdgeView) *api.RouteView {
 	ui := snapshot.UIHost()
 	v := &api.RouteView{Name: ui.Host, UI: true, Route: &api.Route{Host: ui.Host, TLS: ui.Certificate}, Edges: edges,

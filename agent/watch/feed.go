@@ -15,12 +15,14 @@ import (
 )
 
 const (
-	readInterval = time.Second     // minimum time between two reads; users can't follow faster updates
+	readInterval = time.Second     // minimum time between reads; users can't keep up with faster updates
 	mapInterval  = 2 * time.Second // replaces readInterval for the map, which covers every node
 	pollInterval = 3 * time.Second // for routes that don't block
-	// refusedInterval applies after errors that are unlikely to go away. Each denied request is audited.
+	// refusedInterval applies after errors that are unlikely to go away. It is long because every denied request is
+	// written to the audit log.
 	refusedInterval = 15 * time.Second
-	// blockFor is the maximum wait time for a blocking query, because some responses change without a new index.
+	// blockFor is the maximum wait time for a blocking query. The limit is needed because some responses can change
+	// without the index advancing.
 	blockFor = 10 * time.Second
 	// electionWait is how long to wait for a new leader before falling back to stale reads. Most elections are faster,
 	// and shouldn't cause a warning in the UI.
@@ -111,7 +113,8 @@ func (f *feed) pause(failure api.Code, newIndex bool, took time.Duration) time.D
 	return readInterval
 }
 
-// read makes one request and returns its result and index. The caller must publish a result that has a body.
+// read makes one request and returns its result and index. If the result has a body, the caller must publish the
+// result.
 func (f *feed) read(ctx context.Context, index uint64, stale bool) (result, uint64) {
 	target := *f.target
 	query := target.Query()

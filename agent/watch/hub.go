@@ -52,7 +52,7 @@ type feedKey struct {
 	target      string
 }
 
-// New returns a hub that sends its requests to routes, with an api.Caller in their context.
+// New returns a hub that sends requests to the given handler. Each request's context carries an api.Caller.
 func New(routes http.Handler, l Leadership) *Hub {
 	return &Hub{routes: routes, leadership: l, watchable: sync.OnceValue(rest.NewWatchableRoutes),
 		feeds: map[feedKey]*feed{}}

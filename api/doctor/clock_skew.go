@@ -31,8 +31,8 @@ func offsetOf(m *Machine) offset {
 	return offset{most - max(inTransit, 0), most}
 }
 
-// checkClocks compares each clock with the median of the servers' clocks. If only the leader's clock is wrong, the
-// finding then names the leader instead of every other machine.
+// checkClocks compares each clock with the median of the servers' clocks. That way, if only the leader's clock is
+// wrong, the finding names the leader rather than every other machine.
 func checkClocks(f *Facts, found *findings) {
 	unknown := func(m *Machine) bool { return m.Facts.Clock.IsZero() }
 	servers := slices.DeleteFunc(responding(f.Servers), unknown)

@@ -14,7 +14,7 @@ const (
 	urgentSync = 250 * time.Millisecond
 )
 
-// disks yields each file system of each agent once.
+// disks iterates over the file systems of all agents, without duplicates.
 func (f *Facts) disks() iter.Seq2[*Machine, api.DiskFacts] {
 	return func(yield func(*Machine, api.DiskFacts) bool) {
 		for _, m := range slices.Concat(responding(f.Servers), responding(f.Nodes)) {

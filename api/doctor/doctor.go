@@ -148,7 +148,7 @@ func responding(machines []Machine) (out []*Machine) {
 	return out
 }
 
-// agents returns each responding agent once. An agent that has both roles is represented by its server.
+// agents returns the responding agents, without duplicates. An agent that has both roles is represented by its server.
 func (f *Facts) agents() []*Machine {
 	all := responding(f.Servers)
 	for _, n := range responding(f.Nodes) {
@@ -159,7 +159,7 @@ func (f *Facts) agents() []*Machine {
 	return all
 }
 
-// serverOf returns the responding server that runs in the same agent as a node, or nil.
+// serverOf returns the responding server that runs in the same agent as the given node, or nil if there is none.
 func (f *Facts) serverOf(node *Machine) *Machine {
 	for i := range f.Servers {
 		if s := &f.Servers[i]; s.NodeID == node.ID && s.Facts != nil {

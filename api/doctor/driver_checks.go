@@ -15,8 +15,9 @@ func dockerAttribute(m *Machine, name string) string {
 	return m.Node.Drivers[api.DefaultDriver].Attributes[name]
 }
 
-// checkDockerVersion warns about outdated engines. It compares API versions, because other engines use their own
-// version numbers. Engines that are too old to be supported make the driver unhealthy, which checkNodeHealth reports.
+// checkDockerVersion warns about outdated engines. It compares API versions, because engines other than Docker have
+// their own version numbers. If an engine is too old to be supported, the driver is unhealthy and checkNodeHealth
+// reports it.
 func checkDockerVersion(f *Facts, found *findings) {
 	old := warning("Docker is outdated", "Docker 19.03 no longer gets security fixes and lacks cgroup v2 support.",
 		"Drain the node with 'cube node drain', and install a current Docker Engine.")

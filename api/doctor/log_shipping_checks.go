@@ -6,7 +6,8 @@ import (
 	"cube/api"
 )
 
-// recentLogLoss is how long lost logs are reported. It is long enough for a daily doctor run to catch every loss.
+// recentLogLoss is how long the doctor keeps reporting lost logs. It is long enough that a daily run never misses a
+// loss.
 const recentLogLoss = 24 * time.Hour
 
 func checkLogShipping(f *Facts, found *findings) {

@@ -79,7 +79,7 @@ func checkServerSettings(f *Facts, found *findings) {
 	for _, s := range responding(f.Servers) {
 		var differences []string
 		for _, name := range slices.Sorted(maps.Keys(self.Facts.Settings)) {
-			// A server that runs another version may not know the setting.
+			// A server running a different version may not support this setting.
 			if value, known := s.Facts.Settings[name]; known && value != self.Facts.Settings[name] {
 				differences = append(differences, name+" is "+cmp.Or(value, "not set")+", but "+
 					cmp.Or(self.Facts.Settings[name], "not set")+" on "+self.Name)

@@ -84,7 +84,8 @@ func (f *Follower) Follow(ctx context.Context) error {
 	}
 }
 
-// prepareRetry changes the request so that it doesn't repeat any lines. It returns false if lines may be skipped.
+// prepareRetry adjusts the request so that no lines are repeated after reconnecting. It returns false if some lines may
+// be lost.
 func (f *Follower) prepareRetry() (lossless bool) {
 	if f.resume == nil {
 		f.Request.Tail = 0

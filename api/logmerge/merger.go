@@ -11,7 +11,7 @@ import (
 
 const (
 	// followDelay is how long lines are buffered in follow mode, so that lines from different instances can be sorted.
-	// It covers typical network latency but is too short to notice.
+	// The delay is long enough to absorb typical network latency, but too short for users to notice.
 	followDelay = 100 * time.Millisecond
 	// mergeTimeout is how long to wait for a slow instance when not in follow mode. Nodes need time to read their log
 	// files, but an unresponsive node must not hold up the output.

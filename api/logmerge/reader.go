@@ -130,7 +130,7 @@ func (r *Reader) Run(ctx context.Context, out Output) error {
 		r.abort(nil)
 	}()
 	status := r.initial
-	r.initial = nil // A large job's status must not stay in memory for the lifetime of the stream.
+	r.initial = nil // Avoid keeping a large job's status in memory for the lifetime of the stream.
 	var err error
 	if r.request.Follow {
 		err = r.followAll(ctx, status)

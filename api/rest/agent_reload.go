@@ -18,7 +18,7 @@ type ReloadResult struct {
 // WriteReloadResult responds to a request for RouteReload.
 func WriteReloadResult(w http.ResponseWriter, r ReloadResult) { writeJSON(w, http.StatusOK, r) }
 
-// ReloadAgent tells the agent at the client's address to read its configuration again. Like LocalRole, it only uses the
+// ReloadAgent tells the agent at the client's address to reload its configuration. Like LocalRole, it only uses the
 // agent's Unix socket. It returns CodeInvalid if the configuration is invalid, in which case nothing has changed.
 func (c *Client) ReloadAgent(ctx context.Context) (result ReloadResult, err error) {
 	conn, err := c.connectToAgent(ctx)

@@ -16,7 +16,7 @@ type Authority interface {
 	Permissions(api.Caller) *api.Permissions
 	// GrantsChanged returns a channel that is closed when any grant changes.
 	GrantsChanged() <-chan struct{}
-	// RecordAccess returns nil once the entry is committed and on disk.
+	// RecordAccess writes an audit entry. It returns nil once the entry has been committed and persisted to disk.
 	RecordAccess(context.Context, api.AuditEntry) error
 	// RecordRefusal records a denied request. It does not block.
 	RecordRefusal(api.AuditEntry)

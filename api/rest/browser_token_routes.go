@@ -25,7 +25,7 @@ func (r Route) deniedToBrowsers() bool {
 	return r.Capability == api.CapAccess || r.Capability == api.CapOperator
 }
 
-// IsSignIn reports whether r is a sign-in request. No other route accepts a code as its credential.
+// IsSignIn reports whether r is a sign-in request. This is the only route that accepts a sign-in code as a credential.
 func IsSignIn(r *http.Request) bool { return r.Method+" "+r.URL.EscapedPath() == routeSignIn.Pattern }
 
 // CreateCode implements api.Tokens.

@@ -26,8 +26,8 @@ const (
 	howToLogIn = "run 'cube access invite' on a server and then 'cube login' here, or set CUBE_TOKEN"
 )
 
-// dialer connects a Client to a server whose identity is known. Requests can contain secrets and any user can listen on
-// a free port, so the dialer never returns a plain TCP connection.
+// dialer connects a Client to a server and verifies the server's identity. Requests can contain secrets and any user
+// can listen on a free port, so the dialer never returns a plain TCP connection.
 type dialer struct {
 	host   string                     // host:port; "" if socket is set
 	socket string                     // socket path specified by the user; always trusted
@@ -58,7 +58,8 @@ func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	return nil, api.Errorf(api.CodeUnauthenticated, "you are not logged in to %s: %s", d.host, howToLogIn)
 }
 
-// dialLocal connects to the agent's socket or, if the agent is only a client, to one of its servers on this machine.
+// dialLocal connects to the agent's socket. If the agent is only a client, dialLocal instead connects to one of the
+// agent's servers that runs on this machine.
 func (d *dialer) dialLocal(ctx context.Context) (net.Conn, error) {
 	conn, agent, err := d.greet(ctx)
 	if err != nil || len(agent.Servers) == 0 {

@@ -44,7 +44,7 @@ func (t *otherUserTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	return t.untrusted.RoundTrip(r)
 }
 
-// mayContainSecrets returns false for requests that only consist of names and options. New routes are assumed to
+// mayContainSecrets returns false for requests that contain only names and options. New routes are assumed to
 // contain secrets until they are listed here.
 func mayContainSecrets(r *http.Request) bool {
 	if r.Method == http.MethodGet {

@@ -8,7 +8,7 @@ import (
 	"cube/internal/identity"
 )
 
-// Credential is a secret together with the information needed to verify a server before sending it the secret.
+// Credential holds a secret and the information needed to verify the server before the secret is sent.
 type Credential struct {
 	Secret  string              // a token or an invitation
 	Pin     string              // identifies the cluster's root certificate

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// maxExecIdle limits how long a forgotten tab keeps a shell open. Keepalives don't count as activity, because the
-	// page sends them automatically.
+	// maxExecIdle limits how long an idle browser tab can keep a shell open. Keepalives don't count as activity,
+	// because the page sends them automatically.
 	maxExecIdle = 30 * time.Minute
 	// Browsers send the exec request right after the token, so this timeout can be short.
 	execRequestTimeout = 10 * time.Second

@@ -23,7 +23,7 @@ const (
 func NewImageSourceHandler(source api.ImageSource, sender senderFunc) http.Handler {
 	request := func(r *http.Request, id api.ID) api.ImageRequest {
 		_, node := sender(r.Context())
-		index, _ := strconv.ParseUint(r.URL.Query().Get("index"), 10, 64) // Without an index, the server doesn't wait.
+		index, _ := strconv.ParseUint(r.URL.Query().Get("index"), 10, 64) // a missing index means no waiting
 		return api.ImageRequest{Node: node, Allocation: id, Image: param(r, "image"), Index: index}
 	}
 	r := chi.NewRouter()

@@ -17,7 +17,7 @@ const (
 	maxLogStreams          = 8 * logmerge.MaxInstances
 	maxLogStreamsPerCaller = 4 * logmerge.MaxInstances
 
-	// Each read of a job lists all of its instances, so larger jobs are read less often.
+	// Fetching a job lists all of its instances, so larger jobs are fetched less often.
 	jobReadPause            = 100 * time.Millisecond
 	jobReadPausePerInstance = 100 * time.Microsecond
 )

@@ -65,7 +65,7 @@ func (s schemas) reference(t reflect.Type) object {
 		name = pkg + "." + name
 	}
 	if _, known := s[name]; !known {
-		s[name] = nil // The struct may contain itself.
+		s[name] = nil // Reserve the name first, in case the type is recursive.
 		s[name] = s.fields(t)
 	}
 	return object{"$ref": "#/components/schemas/" + name}

@@ -45,7 +45,7 @@ func read[T any](h *handler, key string, f readFunc[T]) http.HandlerFunc {
 	}
 }
 
-// selection returns the parts of a URL that determine what a read returns: the path and all query parameters except
+// selection returns the parts of a URL that determine the result of a read: the path and all query parameters except
 // index and wait, which only control blocking.
 func selection(u *url.URL) string {
 	v := u.Query()

@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// The methods of api.RestartPeer.
+// RPC methods for api.RestartPeer.
 var (
 	methodGrantRestartLock = newJSONMethod[api.RestartLockRequest, api.RestartLock]("grant-restart-lock")
 	methodProgress         = newJSONMethod[uint64, api.ServerProgress]("progress")

@@ -13,8 +13,8 @@ import (
 // much sooner.
 const watchAfter = 250 * time.Millisecond
 
-// cancelWhenRoleEnds cancels a request if the caller loses any of the permissions in p, the caller's permissions at the
-// start of the request. The function returns early if ctx is done.
+// cancelWhenRoleEnds cancels a request if the caller loses any of the permissions in p, which holds the permissions it
+// had when the request started. The function returns early if ctx is done.
 func cancelWhenRoleEnds(ctx context.Context, cancel context.CancelCauseFunc, a Authority, caller api.Caller,
 	p *api.Permissions) {
 	defer cancel(api.Errorf(api.CodeRoleEnded, "a role granted to %s was revoked or has expired", p.Who))

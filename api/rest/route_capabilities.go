@@ -25,8 +25,9 @@ const (
 	ScopeCaller
 )
 
-// This table defines who may use each route. Both handler registration and request paths use these rows, so code that
-// uses an unlisted route does not compile. After a change, run: go test ./api/rest -run TestRouteDocs -rewrite
+// This table defines who may use each route. These rows are used both to register handlers and to build request paths,
+// so code that uses an unlisted route does not compile.
+// After a change, run: go test ./api/rest -run TestRouteDocs -rewrite
 var (
 	// Jobs
 	routeJobs        = Route{"GET /v1/jobs", api.CapRead, ScopeFiltered, "job.list"}

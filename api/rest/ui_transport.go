@@ -21,8 +21,8 @@ func NewServerTransport(pin string, servers []string) *http.Transport {
 		IdleConnTimeout: 90 * time.Second}
 }
 
-// LocalUI returns the web UI's loopback address if one of the given cluster's servers serves it on this machine, and ""
-// otherwise. The address comes from a trusted socket, so the port can't belong to another user.
+// LocalUI returns the loopback address of the given cluster's web UI, or "" if no server on this machine serves the UI.
+// The address comes from a trusted socket, so the port can't belong to another user.
 func (c *Client) LocalUI(ctx context.Context, cluster string) string {
 	if c.dialer.host == "" { // A socket specified by path may lead to another machine or network namespace.
 		return ""

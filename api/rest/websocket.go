@@ -40,9 +40,9 @@ type WebSocket struct {
 	*websocket.Conn
 }
 
-// AcceptWebSocket completes the handshake and returns the token from the first message, which must arrive within wait.
-// Cross-origin requests are rejected. If AcceptWebSocket returns an error, a response has already been sent. Otherwise,
-// the caller must call Serve.
+// AcceptWebSocket completes the handshake and returns the token from the first message, which must arrive before the
+// wait timeout expires. Cross-origin requests are rejected. If AcceptWebSocket returns an error, a response has already
+// been sent. Otherwise, the caller must call Serve.
 func AcceptWebSocket(w http.ResponseWriter, r *http.Request,
 	wait time.Duration) (s *WebSocket, token string, err error) {
 	conn, err := websocket.Accept(w, r, nil)
@@ -63,9 +63,9 @@ func AcceptWebSocket(w http.ResponseWriter, r *http.Request,
 
 type webSocketKey struct{}
 
-// Serve passes the request that opened s to h, and closes s when h returns. This way, a WebSocket goes through the same
-// authentication and authorization as any other request. If h responds with an error, the client receives it as a
-// message. The handler at the end of the chain gets s from WebSocketFrom.
+// Serve calls h with the WebSocket's handshake request and closes the WebSocket when h returns. This way, a WebSocket
+// goes through the same authentication and authorization as any other request. If h responds with an error, the client
+// receives it as a message. The final handler can retrieve the WebSocket with WebSocketFrom.
 func (s *WebSocket) Serve(h http.Handler, r *http.Request) {
 	defer s.CloseNow()
 	w := &errorRecorder{header: http.Header{}}

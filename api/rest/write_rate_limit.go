@@ -19,8 +19,8 @@ const (
 // to use.
 type writeLimiter struct {
 	mu sync.Mutex
-	// fullAt is when each subject's bucket will be full again. The map stays small because rate-limited callers can't
-	// create new subjects.
+	// fullAt maps each subject to the time at which its bucket will be full again. The map stays small because
+	// rate-limited callers can't create new subjects.
 	fullAt map[string]time.Time
 }
 

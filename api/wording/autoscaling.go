@@ -29,8 +29,8 @@ func ScalePolicy(s *api.Scale, limits api.ScaleSchedule) string {
 	return strings.Join(parts, ", ")
 }
 
-// MaximumWarning warns that a task would not fit at its maximum count. It takes the forecast for that count, and
-// returns "" if the task fits.
+// MaximumWarning returns a warning if a task would not fit when scaled to its maximum count, and "" otherwise. The
+// forecast t must be for the maximum count.
 func MaximumWarning(t *api.TaskForecast) string {
 	e := t.Explanation
 	if e == nil || e.Placed >= e.Wanted {

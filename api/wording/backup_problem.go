@@ -6,8 +6,9 @@ import (
 	"cube/api"
 )
 
-// BackupProblem describes a backup store whose latest backup failed or that has had no verified backup for two
-// intervals. The given server has been the leader since leaderSince. ok is false if the store needs no attention.
+// BackupProblem describes the problem with a backup store if the latest backup failed or no backup has been verified
+// for two intervals. leaderSince is the time at which the given server became the leader. ok is false if the store
+// needs no attention.
 func BackupProblem(server string, t api.BackupTarget, leaderSince, now time.Time) (_ api.Problem, ok bool) {
 	overdue := now.Sub(t.LastVerified) > 2*t.Every
 	// Give a new leader time to take its first backup, for example after the whole cluster was shut down.

@@ -84,7 +84,7 @@ func NoEdgeProblem(route, job string, edges []api.EdgeView) api.Problem {
 	return p
 }
 
-// CertificateProblem describes a route's certificate. ok is false if the certificate needs no attention.
+// CertificateProblem describes a problem with a route's certificate. ok is false if the certificate needs no attention.
 func CertificateProblem(route string, c *api.CertificateStatus, now time.Time) (_ api.Problem, ok bool) {
 	switch c.Code {
 	case "", api.ReasonOrdering, api.ReasonACMEDev, api.ReasonACMEDisabled, api.ReasonHostNotPublic:

@@ -50,7 +50,7 @@ func whyNotPlaced(e *api.Explanation) string {
 	return strings.TrimSuffix("No node can run task "+e.Task+": "+strings.Join(append(reasons, note), "; "), "; ")
 }
 
-// whatWouldFit is like remedy, but states the amounts to request instead of the shortfall.
+// whatWouldFit is like remedy, but reports how much to request rather than how much is missing.
 func whatWouldFit(nearest *api.NodeDiagnosis) string {
 	var limits, conditions []string
 	var others api.NodeDiagnosis

@@ -34,14 +34,15 @@ func Notification(n *api.Notification, name func(id string) string) string {
 	return text
 }
 
-// NotifyLimitReached returns the notice that is appended to the last message that a webhook's rate limit allows.
+// NotifyLimitReached returns a notice that a webhook has reached its rate limit. The notice is appended to the last
+// message sent before the limit takes effect.
 func NotifyLimitReached(limit int, until time.Time) string {
 	return fmt.Sprintf("This webhook has reached its limit of %d messages an hour. Further events will be summarized "+
 		"at %s.", limit, until.UTC().Format("15:04 MST"))
 }
 
-// NotifySummary describes the events that a webhook didn't get, because they exceeded its rate limit or were dropped
-// from a full queue.
+// NotifySummary describes the events that were not delivered to a webhook because they exceeded its rate limit or were
+// dropped from a full queue.
 func NotifySummary(suppressed map[api.NotifyEvent]int, dropped uint64) string {
 	var sentences, counts []string
 	for _, event := range api.NotifyEvents() {

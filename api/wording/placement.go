@@ -14,8 +14,8 @@ import (
 // maxExamples is the maximum number of node names or distinct values listed for a group of nodes.
 const maxExamples = 3
 
-// NodeGroups groups the rejected nodes by the filters that they fail. The largest group comes first. Each group's
-// examples are its first few nodes.
+// NodeGroups groups the rejected nodes by which filters they fail, largest group first. The first few nodes in each
+// group are listed as examples.
 func NodeGroups(nodes []api.NodeDiagnosis) []api.NodeGroup {
 	var keys []string
 	members := map[string][]*api.NodeDiagnosis{}
@@ -48,7 +48,7 @@ func NodeGroups(nodes []api.NodeDiagnosis) []api.NodeGroup {
 	return groups
 }
 
-// commonFailure describes the i-th failure of a group of nodes that all fail the same filters.
+// commonFailure describes the i-th failure shared by the given nodes, which must all fail the same filters.
 func commonFailure(nodes []*api.NodeDiagnosis, i int) string {
 	first := &nodes[0].Failures[i].FilterResult
 	least, most := first.Least, first.Most

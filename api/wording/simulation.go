@@ -44,7 +44,7 @@ func plainTaskOutcome(t *api.TaskOutcome) {
 	}
 }
 
-// outcomeCount is the number of instances with one outcome.
+// outcomeCount is the number of instances with a particular outcome.
 type outcomeCount struct {
 	n    int
 	what string

@@ -21,8 +21,8 @@ import (
 type Target struct {
 	Address string // host:port to probe; "" if the instance has no such port
 	Exec    Exec   // nil if the instance cannot run commands
-	// Redact, if set, filters messages that may contain the instance's output. It runs before they are reformatted and
-	// shortened.
+	// Redact, if set, filters messages that may contain the instance's output. It is called before the messages are
+	// reformatted and shortened.
 	Redact func(string) string
 }
 

@@ -55,7 +55,7 @@ func probeHTTP(ctx context.Context, c *api.Check, address string) error {
 }
 
 // roundTrip writes a request and then reads the final response. It avoids http.Transport, which reads and writes
-// concurrently and therefore returns unpredictable errors if the server speaks first, as SSH and MySQL do.
+// concurrently and therefore returns unpredictable errors if the server sends data first, as SSH and MySQL do.
 func roundTrip(conn net.Conn, request *http.Request) (*http.Response, error) {
 	request.Close = true
 	if err := request.Write(conn); err != nil {

@@ -52,6 +52,6 @@ type EngineInspector interface {
 
 // HostUsers is implemented by drivers that run programs under host user accounts.
 type HostUsers interface {
-	// UserID returns the ID of the user that an instance with the given Config.User runs as.
+	// UserID returns the UID that an instance runs as, given its Config.User.
 	UserID(user string) (int, error)
 }

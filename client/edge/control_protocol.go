@@ -43,8 +43,8 @@ type startup struct {
 	Block    netip.Prefix // see vip.Block; invalid if no block was claimed
 	Sockets  []string     // keys of the inherited sockets, starting at firstSocketFD
 	Table    savedTable
-	// RequireNames makes startup fail if service names can't be set up. It is set if the previous process is serving
-	// them.
+	// RequireNames makes startup fail if service names can't be set up. It is set if the previous process is already
+	// serving service names.
 	RequireNames bool
 }
 

@@ -20,7 +20,8 @@ import (
 
 const (
 	defaultBridge = "docker0"
-	// repairInterval is short enough that a resolver's retry succeeds after a firewall has flushed the rules.
+	// repairInterval is short so that if a firewall flushes the rules, they are restored before a resolver retries its
+	// query.
 	repairInterval = time.Second
 )
 

@@ -104,7 +104,7 @@ func (p *process) runUntilExit(stopped context.Context, stopAccepting func()) {
 }
 
 // Stop stops the edge process that uses dir, and waits until it has removed its nftables table and exited. It reports
-// whether a process was running. If an agent is using the directory, the agent starts a new process.
+// whether a process was running. If an agent is still using the directory, it will start a new process.
 func Stop(dir string) (running bool, err error) {
 	h, _, attachErr := attach(dir)
 	err = changeSocketFile(dir, func() error { return os.Remove(filepath.Join(dir, socketFile)) })

@@ -45,7 +45,7 @@ func readHeaders(path string) (http.Header, error) {
 		if entry = strings.TrimSpace(entry); entry == "" || entry[0] == '#' {
 			continue
 		}
-		// Requiring the space catches files that contain USER:PASSWORD.
+		// Require a space after the colon, so that USER:PASSWORD isn't mistaken for a header.
 		name, value, ok := strings.Cut(entry, ": ")
 		if !ok || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
 			return nil, fmt.Errorf(`credentials_file: line %d of %s must be an HTTP header, such as `+

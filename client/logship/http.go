@@ -20,7 +20,7 @@ import (
 const (
 	maxResponseBytes = 64 << 10
 	maxReasonBytes   = 300
-	maxRetryAfter    = 5 * time.Minute // A wrong Retry-After header must not stop shipping for days.
+	maxRetryAfter    = 5 * time.Minute // A bogus Retry-After header must not stop shipping for days.
 )
 
 // httpFormat is a protocol that posts JSON.

@@ -10,7 +10,8 @@ type lokiStream struct {
 	Values [][3]any          `json:"values"` // timestamp, text and lokiMetadata
 }
 
-// lokiMetadata is a line's structured metadata. As labels, these fields would create new streams on every deployment.
+// lokiMetadata is a line's structured metadata. If these fields were labels, they would create new streams on every
+// deployment.
 type lokiMetadata struct {
 	Slot     uint32 `json:"slot,string"` // Loki only accepts strings.
 	Instance string `json:"instance"`

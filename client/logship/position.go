@@ -17,7 +17,8 @@ import (
 // long after the agent.
 const claimTimeout = time.Hour
 
-// position is a place in a source's log. It uses timestamps because offsets change when a log is rotated or archived.
+// position is a place in a source's log. It is based on timestamps because byte offsets change when a log is rotated or
+// archived.
 type position struct {
 	Run   uint64  // all earlier runs are complete
 	Marks [2]mark // the last line of each stream; timestamps aren't ordered across stdout and stderr

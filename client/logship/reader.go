@@ -62,7 +62,7 @@ type streamState struct {
 	caughtUp bool // the reader has passed the lines that were queued earlier
 }
 
-// run reads until it reaches the end of all runs that have started, or until ctx is done.
+// run reads until the logs of all started runs are exhausted or ctx is done.
 func (r *reader) run(ctx context.Context) {
 	failures := 0
 	for ctx.Err() == nil {
@@ -86,8 +86,8 @@ func (r *reader) run(ctx context.Context) {
 	}
 }
 
-// nextRuns publishes the reader's progress and returns the end of the range of runs to read next. If there are none, it
-// returns false, and Track will start a new reader for the next run.
+// nextRuns publishes the reader's progress and returns the exclusive upper bound of the runs to read next. If no runs
+// are left, it returns false, and Track will start a new reader for the next run.
 func (r *reader) nextRuns() (before uint64, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -100,8 +100,8 @@ func (r *reader) nextRuns() (before uint64, ok bool) {
 	return r.source.started, true
 }
 
-// read queues the new lines of all runs numbered lower than before. It returns nil once the last of these runs has
-// exited.
+// read queues new lines from all runs up to, but not including, the given run number. It returns nil once the last of
+// these runs has exited.
 func (r *reader) read(ctx context.Context, before uint64) error {
 	r.streams = [2]streamState{}
 	// When resuming, assume that lines were lost to log rotation until we find the last queued line.
@@ -201,7 +201,7 @@ func (r *reader) addLine(ctx context.Context, s stream, text string) error {
 	return r.enqueue(ctx, line{r.labels, s, state.at.Add(time.Duration(state.last.Count - 1)), text})
 }
 
-// reportGap counts a pending gap and marks its place in the shipped log.
+// reportGap records the pending gap, if any, and inserts a gap marker into the shipped log.
 func (r *reader) reportGap(ctx context.Context, at time.Time) error {
 	if !r.gap {
 		return nil

@@ -54,7 +54,7 @@ func retryDelay(failures int) time.Duration {
 // sender delivers the queue's entries, one batch at a time.
 type sender struct {
 	*Shipper
-	current    *Target // the target that receiver belongs to
+	current    *Target // the target for which the receiver was created
 	receiver   receiver
 	lines      []line
 	bytes      int
@@ -64,7 +64,7 @@ type sender struct {
 
 // run sends batches until the shipper is stopped.
 func (s *sender) run() {
-	// Requests outlive the shipper's context, so that a clean restart sends nothing twice.
+	// Requests outlive the shipper's context, so that a clean restart doesn't cause duplicate lines.
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	context.AfterFunc(s.ctx, func() { time.AfterFunc(stopTimeout, cancel) })

@@ -87,14 +87,15 @@ func (s *Shipper) Stop() {
 	s.running.Wait()
 }
 
-// SetTarget sends all lines that have not been delivered yet to another receiver. The target must not be nil.
+// SetTarget switches to a new receiver, which gets all lines that have not been delivered yet. The target must not be
+// nil.
 func (s *Shipper) SetTarget(t *Target) {
 	s.target.Store(t)
 	s.targetChanged.Notify()
 }
 
-// Track ships the logs of all runs below the given number (see driver.Key.Run). These runs must have started. Call
-// Track again whenever another run starts.
+// Track starts shipping logs for all runs up to, but not including, the given run number (see driver.Key.Run). These
+// runs must have started. Call Track again whenever another run starts.
 func (s *Shipper) Track(allocation api.ID, started uint64, d Driver, labels Labels) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	// maxSyslogMessage is below rsyslog's default limit of 8096 bytes. A server may parse the rest of a longer message
-	// as a new one, which would let an instance forge the labels.
+	// maxSyslogMessage is below rsyslog's default limit of 8096 bytes. A server may parse the remainder of an oversized
+	// message as a separate message, which would let an instance forge the labels.
 	maxSyslogMessage = 8000
-	// syslogElement names the structured data. Cube has no enterprise number, so it uses the one that RFC 5612 reserves
-	// for examples.
+	// syslogElement is the ID of the structured data element. Cube has no enterprise number, so it uses the one that
+	// RFC 5612 reserves for examples.
 	syslogElement = "cube@32473"
-	// syslogRefusalWait is how long to wait for the server to close a new connection before we use it. A TLS 1.3 server
-	// rejects a client certificate only after the handshake, and a load balancer accepts connections even if it has no
-	// backend.
+	// syslogRefusalWait is how long to wait before using a new connection, in case the server closes it. A TLS 1.3
+	// server rejects a client certificate only after the handshake, and a load balancer accepts connections even if it
+	// has no backend.
 	syslogRefusalWait = 500 * time.Millisecond
 )
 
@@ -92,7 +92,7 @@ func (s *syslogReceiver) close() {
 	}
 }
 
-// writeSyslog writes a line as one or more messages. The writer remembers any error.
+// writeSyslog writes a line as one or more messages. Write errors are reported when w is flushed.
 func writeSyslog(w *bufio.Writer, l line) {
 	const userInfo, userError = 14, 11 // facility * 8 + severity
 	priority := userInfo

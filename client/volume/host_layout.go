@@ -93,7 +93,7 @@ func sameFile(a, b string) bool {
 	return errX == nil && errY == nil && os.SameFile(x, y)
 }
 
-// exposed returns the first of the patterns that overlaps with path, or "" if there is none.
+// exposed returns the first pattern that overlaps path, or "" if there is none.
 func exposed(path string, patterns []string) string {
 	for _, pattern := range patterns {
 		if overlap(path, pattern) {
@@ -103,7 +103,7 @@ func exposed(path string, patterns []string) string {
 	return ""
 }
 
-// overlap reports whether path contains a directory that matches the pattern, or is inside one.
+// overlap reports whether path contains, or is inside, a directory that matches the pattern.
 func overlap(path, pattern string) bool {
 	if within(path, pattern) || within(pattern, path) {
 		return true

@@ -288,7 +288,7 @@ func (s *Store) write(name string, r record) error {
 // remove removes the named volume. If the "data" argument is true, it also deletes the volume's directory and any
 // leftovers from an earlier removal.
 func (s *Store) remove(name string, data bool) error {
-	if err := s.saveOwner(name); err != nil && !data { // A full disk must not prevent deleting the data.
+	if err := s.saveOwner(name); err != nil && !data { // Allow deleting the data even if the disk is full.
 		return fmt.Errorf("failed to delete volume %s: %w", name, err)
 	}
 	if err := os.Remove(s.path(name) + ".json"); err != nil && !errors.Is(err, fs.ErrNotExist) {

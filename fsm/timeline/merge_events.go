@@ -61,7 +61,8 @@ func merge(first, next *api.TimelineEntry) api.TimelineEntry {
 
 // addSlots adds a range of slots to an entry, unless the entry already lists maxListed ranges.
 func addSlots(m *api.TimelineEntry, s api.Span) {
-	// Find the first range that touches or follows s. Slots usually arrive in order, so search from the end.
+	// Find the first range that overlaps, is adjacent to or follows s. Slots usually arrive in order, so search from
+	// the end.
 	at := len(m.Slots)
 	for at > 0 && m.Slots[at-1].To+1 >= s.From {
 		at--

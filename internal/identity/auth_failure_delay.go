@@ -16,7 +16,7 @@ const (
 // cluster.
 const maxSources = 10_000
 
-// Attempts counts the attempts from each source per minute. The zero value is ready to use, and safe for concurrent
+// Attempts counts attempts per source in one-minute windows. The zero value is ready to use. It is safe for concurrent
 // use.
 type Attempts struct {
 	mu     sync.Mutex

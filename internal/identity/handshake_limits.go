@@ -10,7 +10,8 @@ import (
 	"sync"
 )
 
-// maxPending is the maximum number of unfinished handshakes. It is enough for all nodes of the largest cluster.
+// maxPending is the maximum number of pending handshakes. It allows every node in the largest supported cluster to
+// connect at once.
 const maxPending = 6000
 
 // Acceptor performs the server side of TLS handshakes. It is safe for concurrent use.
@@ -74,7 +75,7 @@ func (a *Acceptor) track(conn net.Conn) (done func()) {
 type throttledConn struct {
 	net.Conn
 	cpus *handshakeQueue // nil unless the connection holds the semaphore
-	ctx  context.Context // canceled when the handshake ends; nil before the first turn
+	ctx  context.Context // canceled when the handshake ends; nil until the semaphore is first acquired
 }
 
 func (c *throttledConn) throttle(ctx context.Context, cpus *handshakeQueue) error {

@@ -14,8 +14,8 @@ import (
 
 const (
 	codeLength = 12 // in characters; each character encodes 5 bits
-	// codeRounds slows down guessing. Finding the code for a ticket takes about 2^76 hashes, and the code is only valid
-	// for minutes.
+	// codeRounds slows down brute-force attacks. Recovering the code from a ticket takes about 2^76 hashes, and the
+	// code is only valid for a few minutes.
 	codeRounds = 1 << 16
 )
 

@@ -33,7 +33,7 @@ type Credentials struct {
 	path string // "" if the credentials are only kept in memory
 	key  *ecdsa.PrivateKey
 
-	installing sync.Mutex // keeps the file consistent with current
+	installing sync.Mutex // keeps the file in sync with the current field
 	current    atomic.Pointer[installed]
 }
 
@@ -44,7 +44,7 @@ type installed struct {
 	gossipKeys  []*seal.Key
 }
 
-// New returns credentials with a new key, which are only kept in memory. id is ignored for servers; see ServerID.
+// New returns in-memory credentials with a newly generated key. id is ignored for servers; see ServerID.
 func New(role api.Role, id string) (*Credentials, error) {
 	key, err := newKey()
 	if err != nil {

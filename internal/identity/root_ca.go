@@ -15,7 +15,7 @@ import (
 
 const (
 	// maxRoots limits the length of api.Trust.Chain, which is sent in every handshake. A machine that has missed more
-	// root CA rotations than this must be accepted again.
+	// root CA rotations than this must be readmitted to the cluster.
 	maxRoots     = 10
 	rootKeyLabel = "root key"
 )
@@ -87,8 +87,8 @@ func WithNewRoot(t api.Trust, clusterKey *seal.Key, now time.Time) (api.Trust, e
 // Pin returns a hash of the root CA's public key, which is all that is needed to verify the cluster's certificates.
 func (r *Root) Pin() string { return pinOf(r.certificate) }
 
-// Issue signs a certificate for the given public key and returns it followed by the root CA's chain. The IP addresses
-// are only needed by third-party tools that connect to a server.
+// Issue signs a certificate for the given public key and returns the certificate, followed by the root CA's chain. The
+// IP addresses are only needed by third-party tools that connect to a server.
 func (r *Root) Issue(s Subject, publicKey []byte, now time.Time, addresses ...net.IP) ([][]byte, error) {
 	key, err := ParsePublicKey(publicKey)
 	if err != nil {
@@ -103,7 +103,7 @@ func (r *Root) Issue(s Subject, publicKey []byte, now time.Time, addresses ...ne
 	return append([][]byte{leaf}, r.chain...), nil
 }
 
-// Signed reports whether p's certificate was signed by this root CA or by one that it has replaced.
+// Signed reports whether p's certificate was signed by this root CA or by one of its predecessors.
 func (r *Root) Signed(p Peer) bool {
 	if p.chain[0].CheckSignatureFrom(r.certificate) == nil {
 		return true

@@ -27,7 +27,7 @@ func baseTLS(protocol string) *tls.Config {
 		SessionTicketsDisabled: true,
 		// Servers are verified by their root CA's pin or their ID, not by host name and the system trust store.
 		InsecureSkipVerify: true,
-		// Small records only help browsers render pages sooner, and each one costs a system call.
+		// Small TLS records cost a system call each, and their only benefit is faster page rendering in browsers.
 		DynamicRecordSizingDisabled: true,
 	}
 }
@@ -69,7 +69,8 @@ func (c *Conn) Close() error {
 // Closed returns a channel that is closed when Close is called.
 func (c *Conn) Closed() <-chan struct{} { return c.closed }
 
-// Connect starts TLS on an outgoing connection, and returns it if verify accepts the peer. Otherwise, it closes conn.
+// Connect performs the TLS handshake on an outgoing connection and returns the TLS connection if the verify callback
+// accepts the peer. Otherwise, it closes conn.
 //
 // The peer is verified after the handshake. An unverified peer therefore sees this agent's certificate, but no other
 // data. This lets a new cluster warn its operator about clients that still belong to the old one.

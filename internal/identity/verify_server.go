@@ -39,10 +39,10 @@ func (p Peer) RootPin() string {
 	return pinOf(p.chain[1])
 }
 
-// VerifyServer checks that the peer is a server of the cluster whose current or former root CA has the given pin. It
-// accepts certificates that aren't valid yet, because machines without a real-time clock start in 1970. It also
-// tolerates a local clock that is up to three days fast, because servers renew their certificates halfway through
-// Lifetime.
+// VerifyServer checks that the peer is a server in the cluster identified by pin, which may refer to the current root
+// CA or a previous one. It accepts certificates that aren't valid yet, because machines without a real-time clock boot
+// with the date set to 1970. It also tolerates a local clock that is up to three days fast, because servers renew their
+// certificates halfway through Lifetime.
 func (p Peer) VerifyServer(pin string, now time.Time) error {
 	root := slices.IndexFunc(p.chain, func(c *x509.Certificate) bool { return pinOf(c) == pin })
 	if root < 1 {

@@ -12,8 +12,8 @@ import (
 	"syscall"
 )
 
-// Dial connects to the socket of the agent on this machine that listens on addr (host:port). It returns ErrNoSocket if
-// there is none, and an *UntrustedError if the agent is run by another, unprivileged user.
+// Dial connects to the Unix socket of the local agent listening on addr (host:port). It returns ErrNoSocket if there is
+// no such socket, and an *UntrustedError if the agent is run by another, unprivileged user.
 func Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return dial(ctx, addr, func(uid int) bool { return IsOwner(uid) || controlsDocker(uid) })
 }
@@ -87,8 +87,8 @@ func dialTrusted(ctx context.Context, dir, name string, trusted func(uid int) bo
 // isBusy reports whether a socket has a listener whose backlog is full.
 func isBusy(err error) bool { return errors.Is(err, syscall.EAGAIN) }
 
-// controlsDocker reports whether uid is in the group that can use root's Docker daemon. Such a user can become root at
-// any time and has nothing to gain from impersonating an agent.
+// controlsDocker reports whether uid belongs to the group with write access to the root-owned Docker socket. Such a
+// user can become root at any time and has nothing to gain from impersonating an agent.
 func controlsDocker(uid int) bool {
 	var socket syscall.Stat_t
 	if syscall.Stat("/var/run/docker.sock", &socket) != nil || socket.Uid != 0 || socket.Mode&syscall.S_IWGRP == 0 {

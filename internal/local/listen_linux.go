@@ -39,11 +39,11 @@ func Listen(addr string) (net.Listener, error) {
 	return &aliasedListener{Listener: socket, alias: alias}, nil
 }
 
-// socketName includes the network namespace, because namespaces that share a file system each have their own
-// 127.0.0.1:5555.
+// socketName returns the socket's file name. The name includes the network namespace, because several namespaces can
+// share a file system and each has its own 127.0.0.1:5555.
 func socketName(addr netip.AddrPort) string {
 	var namespace syscall.Stat_t
-	_ = syscall.Stat("/proc/thread-self/ns/net", &namespace) // Without /proc, all processes use 0.
+	_ = syscall.Stat("/proc/thread-self/ns/net", &namespace) // The inode is 0 if /proc is unavailable.
 	return fmt.Sprintf("%s.%d", aliasName(addr), namespace.Ino)
 }
 

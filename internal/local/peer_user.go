@@ -6,9 +6,9 @@ import (
 	"strconv"
 )
 
-// PeerUID returns the user at the other end of c. ok is false unless c is a Unix socket or an in-memory connection
-// with a PeerUID method. TCP connections are not supported, because the kernel reports root for a peer that has closed
-// its end.
+// PeerUID returns the user ID of the process at the other end of c. ok is false unless c is a Unix socket or an
+// in-memory connection with a PeerUID method. TCP connections are not supported, because the kernel reports root for a
+// peer that has closed its end.
 func PeerUID(c net.Conn) (uid int, ok bool) {
 	switch c := c.(type) {
 	case *net.UnixConn:

@@ -24,7 +24,7 @@ type dockerManifest struct {
 // annotationImageName holds an image's full name in an OCI index that containerd reads or writes.
 const annotationImageName = "io.containerd.image.name"
 
-// maxIndexDepth is the number of nested OCI indexes to follow. Docker writes two.
+// maxIndexDepth is the maximum nesting depth for OCI indexes. Docker uses two levels.
 const maxIndexDepth = 4
 
 // findImage reads the table of contents and checks that all of the image's layers are present.
@@ -99,7 +99,8 @@ func (a *Archive) ociConfig(next entry) (entry, error) {
 			}
 			return config, nil
 		}
-		// An index can list platforms that were not exported, and attestations, whose platform is unknown.
+		// An index can list platforms that were not exported. It can also list attestations, which have the platform
+		// "unknown".
 		present := slices.DeleteFunc(node.Manifests, func(d ocispec.Descriptor) bool {
 			_, ok := a.byDigest[string(d.Digest)]
 			return !ok || d.Platform != nil && d.Platform.OS == "unknown"

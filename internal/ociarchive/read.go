@@ -17,10 +17,11 @@ import (
 )
 
 const (
-	// maxEntries is ten times what 'docker save' writes for an image with the maximum number of layers.
+	// maxEntries is ten times the number of entries that 'docker save' writes for an image with the maximum number of
+	// layers.
 	maxEntries   = 5000
 	maxEntryName = 1 << 10
-	// maxArchiveSize leaves room for the metadata next to the largest image.
+	// maxArchiveSize allows for the largest possible image plus its metadata.
 	maxArchiveSize = api.MaxImageSize + 64<<20
 )
 
@@ -30,7 +31,7 @@ type Archive struct {
 	Architecture string
 	Tags         []string // the image's tags in the archive, if any
 
-	// spool holds the uncompressed content of all files. Names from the archive are never used on the file system.
+	// spool holds the uncompressed content of all files. File names from the archive are never used as paths on disk.
 	spool    *os.File
 	byName   map[string]entry
 	byDigest map[string]entry

@@ -16,8 +16,9 @@ import (
 // Write writes an archive that 'docker load' imports under the given name. The archive has a table of contents in both
 // formats, because Docker's classic image store and containerd each read a different format.
 //
-// The first skip layers are listed but not included. An engine accepts such an archive if it already has an image that
-// starts with the same layers. Write calls open for one blob at a time, and verifies each blob's digest.
+// The skip argument is the number of leading layers that are listed but not included. An engine accepts such an archive
+// if it already has an image that starts with the same layers. Write opens one blob at a time and verifies each blob's
+// digest.
 func Write(w io.Writer, name string, m api.ImageManifest, skip int, open func(api.Blob) (io.ReadCloser, error)) error {
 	files := tar.NewWriter(w)
 	for _, b := range Included(m, skip) {

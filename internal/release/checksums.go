@@ -29,7 +29,7 @@ func checksumsOf(dir string) (checksums, error) {
 	return sums, nil
 }
 
-// String returns the format that 'sha256sum --check' reads.
+// String returns the checksums in the format expected by 'sha256sum --check'.
 func (c checksums) String() string {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(c)) {

@@ -39,7 +39,8 @@ func run(ctx context.Context, number, platforms, out string) error {
 	if r.commit, r.date, err = currentCommit(ctx); err != nil {
 		return err
 	}
-	// The work directory is next to out, so that a rename can make all files appear at once.
+	// Create the work directory next to the output directory, so that the files can be moved into place with one atomic
+	// rename.
 	if out, err = filepath.Abs(out); err != nil {
 		return err
 	}

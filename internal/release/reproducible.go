@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// buildTwice returns the directory that holds the release's files. The two builds differ in their directory, time and
-// time zone. The second one also has an empty build cache, or else it would just reuse the output of the first.
+// buildTwice builds the release twice and returns the directory containing the artifacts. The two builds differ in
+// their directory, time and time zone. The second build also starts with an empty build cache, so that it can't reuse
+// the first build's output.
 func (r release) buildTwice(ctx context.Context, work string) (string, error) {
 	var sums [2]checksums
 	var files string

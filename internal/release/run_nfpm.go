@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// nfpmCommand is not in go.mod, so that its dependencies can't affect the versions that Cube is built with. Later
-// versions require Go 1.27.
+// nfpmCommand is not in go.mod, so that its dependencies can't affect the module versions that Cube is built with.
+// Newer nfpm releases require Go 1.27.
 const nfpmCommand = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0"
 
 // installNFPM builds nfpm into dir and returns its path. A copy on PATH isn't used, because another version would

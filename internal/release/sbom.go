@@ -29,8 +29,8 @@ func library(ecosystem, name, version string) component {
 	return component{"library", name, version, fmt.Sprintf("pkg:%s/%s@%s", ecosystem, escape(name), escape(version))}
 }
 
-// writePartsList writes the binary's software bill of materials in the CycloneDX 1.6 format. It has no serial number,
-// which would have to be different every time.
+// writePartsList writes the binary's software bill of materials in the CycloneDX 1.6 format. The serial number is
+// omitted, because it would have to differ between builds.
 func (b build) writePartsList(p platform, program []byte) error {
 	modules, err := goModules(program)
 	if err != nil {

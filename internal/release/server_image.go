@@ -76,8 +76,8 @@ func serverFileSystem(program []byte) []entry {
 		entry{name: "var/lib/cube/", mode: 0o700, owner: imageUser})
 }
 
-// rootCertificates returns the roots that a server needs to reach Let's Encrypt. They come from a module rather than
-// from this machine, so that the image is reproducible.
+// rootCertificates returns the root CA certificates that a server needs to reach Let's Encrypt. They come from a module
+// rather than from this machine, so that the image is reproducible.
 func rootCertificates() (file []byte) {
 	for root := range bundle.Roots() {
 		if root.Constraint == nil { // A PEM file can't express that a root is only partially trusted.

@@ -28,8 +28,8 @@ const (
 	frameMux      = 7 // body: yamux data
 
 	frameHeader = 9
-	// maxFrame is the maximum size of a frame body. The largest messages are the registration and first poll response
-	// of a fully loaded node.
+	// maxFrame is the maximum size of a frame body. The largest messages are a fully loaded node's registration and the
+	// response to its first poll.
 	maxFrame = 64 << 20
 	// maxPrealloc limits how much memory is allocated for a frame body before any of it has been received.
 	maxPrealloc = 64 << 10

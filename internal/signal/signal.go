@@ -60,8 +60,8 @@ func Pause(ctx context.Context, d time.Duration) bool { return Wait(ctx, nil, ti
 // discovered quickly.
 const retryDelay = 50 * time.Millisecond
 
-// Retry calls try until it reports that it is done. Between calls, Retry waits for a change notification. If try sent a
-// request, the wait is capped at retryDelay. Retry returns false if ctx is done or the timeout expires. However, a
+// Retry calls try repeatedly until try returns done. Between calls, Retry waits for a change notification. If try sent
+// a request, the wait is capped at retryDelay. Retry returns false if ctx is done or the timeout expires. However, a
 // single call that outlasts the timeout, such as a long poll, resets the timeout.
 func Retry(ctx context.Context, timeout time.Duration, changed func() <-chan struct{},
 	try func() (done, attempted bool)) bool {

@@ -25,7 +25,7 @@ func (s *Slots) TryAcquire(holder string, perHolder, total int) bool {
 	return true
 }
 
-// Release returns a slot that TryAcquire has granted.
+// Release frees a slot acquired with TryAcquire.
 func (s *Slots) Release(holder string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

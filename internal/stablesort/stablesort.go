@@ -1,8 +1,8 @@
 // Package stablesort sorts slices of structs without adding much code to the binary.
 //
 // The compiler generates a copy of slices.SortFunc for every struct type, and each copy takes about 25 kB. This package
-// sorts indexes instead, so that all types share one copy. Use package slices for pointers, strings and numbers, which
-// already share their copies, and for long slices on hot paths.
+// sorts indexes instead, so that all types share one copy. Use package slices for pointers, strings and numbers, whose
+// instantiations are already shared, and for long slices on hot paths.
 package stablesort
 
 import "slices"

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// These are variables only so that a release can set them with the linker's -X flag. Nothing assigns to them.
+// These are variables rather than constants so that release builds can set them with the linker's -X flag. They are
+// never modified at run time.
 var (
 	// Number is the version of this build. Release versions have no "-dev" suffix.
 	Number = "0.1.0-dev"

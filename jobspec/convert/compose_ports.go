@@ -174,7 +174,7 @@ func (s *service) ensurePort(p port) int {
 	return len(s.ports) - 1
 }
 
-// writePorts labels the ports, adds the ports to the task, and updates the checks and routes.
+// writePorts assigns a label to each port, adds it to the task, and updates the checks and routes.
 func (s *service) writePorts() {
 	labels := nameSet{}
 	fixed := false

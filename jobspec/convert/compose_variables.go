@@ -204,7 +204,7 @@ func (c *compose) expression(ref reference, line int, secret bool, depth int) st
 	v := c.variable(ref.name, line)
 	v.used, v.public = true, v.public || !secret
 	name := "var." + identifier(ref.name)
-	if depth > 8 { // Stop expanding here, since task files don't allow deeply nested expressions either.
+	if depth > 8 { // Limit the depth, because task files don't allow deeply nested expressions.
 		return name
 	}
 	empty := name + ` == ""`

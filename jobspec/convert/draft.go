@@ -120,8 +120,8 @@ func (n *node) at(line int) []*node {
 	return nil
 }
 
-// title returns the name that identifies the last node of path in findings. It takes the innermost node that has a
-// source path and appends the keys and labels of the nodes below it.
+// title returns the name to use in findings for the last node in path. The name is the source path of the innermost
+// node that has one, followed by the keys and labels of the nodes below that node.
 func title(path []*node) string {
 	var out string
 	for _, n := range path {

@@ -98,8 +98,8 @@ func (t *nomadTask) readLifecycle() bool {
 	return ok
 }
 
-// readPart converts a lifecycle task to a sidecar or hook on the main task. It first converts b as a regular task, then
-// copies over the supported settings.
+// readPart converts a lifecycle task to a sidecar or hook on the main task. It first converts block b as a regular
+// task, then copies over the supported settings.
 func (n *nomad) readPart(b *hclsyntax.Block, g *group, main *nomadTask, taken nameSet) {
 	t := n.readTask(b, &group{name: g.name, ports: g.ports, claims: g.claims, part: true}, inherited{})
 	if t == nil {

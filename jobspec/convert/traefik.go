@@ -128,11 +128,11 @@ func (r *traefikRouter) readService(services traefik, name string) error {
 
 func commaList(s string) []string { return strings.Fields(strings.ReplaceAll(s, ",", " ")) }
 
-// writeRoutes adds routes to a task, and reports whether they replace the Traefik settings. portOf returns the value of
-// the port attribute for traefikRouter.port, or "" to omit the attribute.
+// writeRoutes adds routes to a task, and reports whether they replace the Traefik settings. portOf maps a router's port
+// to the value for the route's port attribute. If it returns "", the attribute is omitted.
 //
-// writeRoutes converts either all routers or none. Otherwise, a route for the whole host would also serve a path that a
-// dropped router protects.
+// Routers are converted all or nothing. If a router that protects a path were dropped, the route for the whole host
+// would expose that path.
 func (c *conversion) writeRoutes(task *node, t traefik, what string, portOf func(port string, line int) string) bool {
 	if t["enable"].value == "false" {
 		return false

@@ -95,7 +95,7 @@ type count struct {
 }
 
 func (j *assessment) count(c *count, row *api.AllocationRow) {
-	row.CreatedAt = max(row.CreatedAt, row.ReloadedAt) // A reload resets all deadlines, like a new placement.
+	row.CreatedAt = max(row.CreatedAt, row.ReloadedAt) // Like a new placement, a reload resets all deadlines.
 	ours, wanted := row.Version == j.d.Version, row.Wanted()
 	if placed := time.Unix(0, row.CreatedAt); ours && placed.After(c.newest) {
 		c.newest = placed

@@ -26,7 +26,7 @@ type taskCount struct {
 	done int      // number of completed slots
 }
 
-// markSlot marks the slot as occupied and reports whether it already was.
+// markSlot marks the slot as occupied and reports whether it was already marked.
 func (m *taskCount) markSlot(slot uint32) bool {
 	word, bit := &m.held[slot/64], uint64(1)<<(slot%64)
 	if *word&bit != 0 {

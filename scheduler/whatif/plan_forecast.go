@@ -172,8 +172,8 @@ func (p *planning) classify(plan *api.JobPlan) {
 		case task == nil || int64(row.Slot) >= int64(job.Slots(task)) || hasSuccessor(rows[i:]):
 			fates[row.ID] = isStopped
 		case stops[row.ID] && job.Type.EveryNode():
-			// The node may no longer match the task, so assume that the instance won't be replaced. The outcome
-			// function corrects this if a replacement is placed.
+			// The node may no longer match the task, so assume that the instance won't be replaced. If a replacement is
+			// placed, outcome() corrects this prediction.
 			fates[row.ID] = isStopped
 		case stops[row.ID] || row.Version != job.Version:
 			fates[row.ID] = isReplaced

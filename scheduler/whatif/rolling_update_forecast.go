@@ -21,7 +21,7 @@ type rollingUpdate struct {
 	placed map[string][]api.Placement // by job
 	// gaps records the downtime that each task incurs because of insufficient capacity.
 	gaps map[taskOf]*api.Gap
-	// final is the last plan, computed once no more progress was possible. It is nil if the simulation was cut short.
+	// final is the plan computed after the update stopped making progress. It is nil if the simulation was cut short.
 	final *api.Plan
 }
 

@@ -13,7 +13,7 @@ import (
 const (
 	// maxWaiting is the maximum number of waiting jobs in a simulation. It is the same as the leader's batch size.
 	maxWaiting = 1000
-	// maxListed is the maximum number of nodes to list in the result, starting with the fullest.
+	// maxListed is the maximum number of nodes to list in the result. The fullest nodes are listed first.
 	maxListed = 5
 	// maxPreemptRounds limits cascading preemptions. A preempted instance can preempt others in turn, but the priority
 	// drops by at least preempt.Gap in each round.

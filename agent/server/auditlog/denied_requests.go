@@ -113,7 +113,7 @@ func (r *Refusals) Run(ctx context.Context, failed func(error)) {
 		}
 		signal.Pause(ctx, delay)
 		select {
-		case <-r.added: // covered by this write
+		case <-r.added: // the flush below includes these entries
 		default:
 		}
 		if _, err := r.Flush(); err != nil {

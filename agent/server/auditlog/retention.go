@@ -20,7 +20,7 @@ func RefusalsLayout(dir string) Layout {
 	return Layout{Dir: dir, Name: "denied", PerFile: entriesPerFile, Keep: 10}
 }
 
-// Oldest returns the Seq of the oldest entry that must exist given the Seq of the last entry.
+// Oldest takes the last entry's Seq and returns the oldest Seq that must still be retained.
 func (l Layout) Oldest(last uint64) uint64 {
 	file := l.fileOf(last)
 	return file - min(file-1, l.Keep*l.PerFile)

@@ -32,8 +32,8 @@ func listEntries(ctx context.Context, store Store) ([]entry, error) {
 	return parseFileList(files), err
 }
 
-// List returns the verified backups of all clusters in the given stores. It doesn't set the Cluster field of the list.
-// It doesn't check signatures, because that would require each cluster's key.
+// List returns the verified backups of all clusters in the given stores. The result's Cluster field is left unset.
+// Signatures are not checked, because that would require each cluster's key.
 func List(ctx context.Context, targets []Target) *api.BackupList {
 	out := &api.BackupList{Backups: []api.Backup{}, Errors: []api.BackupError{}}
 	var stores [][]api.Backup
@@ -64,7 +64,7 @@ func readManifests(ctx context.Context, store Store) (found []api.Backup, failed
 	for i, err := range errs {
 		if err == nil {
 			found = append(found, backups[i])
-		} else if !errors.Is(err, fs.ErrNotExist) { // Retention may have just deleted the backup.
+		} else if !errors.Is(err, fs.ErrNotExist) { // The backup may have just expired and been deleted.
 			failed = append(failed, err)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // cluster key, which is also the recovery key and is never rotated.
 type manifest struct {
 	api.Backup
-	Signature []byte // an empty message, sealed with the other fields as its label
+	Signature []byte // an empty message, sealed using the other fields as the label
 }
 
 func sign(b api.Backup, key *seal.Key) manifest {
@@ -32,8 +32,8 @@ func (m manifest) signedWith(key *seal.Key) bool {
 	return err == nil
 }
 
-// authenticate returns the entries of a cluster, and sets their signed field. If a manifest can't be read, its entry is
-// treated as unsigned.
+// authenticate returns the entries that belong to the given cluster, with their signed field populated. If a manifest
+// can't be read, its entry is treated as unsigned.
 func authenticate(ctx context.Context, store Store, all []entry, cluster string, key *seal.Key) []entry {
 	own := slices.DeleteFunc(slices.Clone(all), func(e entry) bool { return e.cluster != cluster })
 	forEachManifest(ctx, store, own, func(i int, m manifest, err error) {

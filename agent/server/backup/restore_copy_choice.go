@@ -18,7 +18,7 @@ func Fetch(ctx context.Context, targets []Target, name string, keys []*seal.Key)
 	name = strings.TrimSuffix(name, snapshotSuffix)
 	notFound := api.Errorf(api.CodeNotFound, "backup %.80q not found: see 'cube operator backup list'", name)
 	if len(parseFileList([]string{name + snapshotSuffix})) == 0 {
-		return nil, false, notFound // This also keeps the name from being used as a path.
+		return nil, false, notFound // This check also prevents path traversal.
 	}
 	var failures []string
 	var unsigned []byte

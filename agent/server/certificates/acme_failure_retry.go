@@ -82,8 +82,8 @@ func detailOf(err error) string {
 	return cmp.Or(problem.Detail, err.Error())
 }
 
-// backoff returns the delay after a failed order: a minute, doubling up to a day. The delay shrinks again as the
-// current certificate nears its expiry, and stays short for a week afterward.
+// backoff returns the delay after a failed order: it starts at one minute and doubles up to a maximum of one day. The
+// delay shrinks again as the current certificate nears its expiry, and stays short for a week afterward.
 func backoff(failures int, current *fsm.KeyPair, now time.Time) time.Duration {
 	delay := min(time.Minute<<min(failures-1, 11), day)
 	if current == nil || now.Sub(current.NotAfter) > 7*day {

@@ -36,7 +36,7 @@ type ACMELoop struct {
 
 	transport *http.Transport
 	accountMu sync.Mutex        // held while reading, changing and writing back the account
-	running   map[string]string // namespace by host; only used by the loop's own goroutine
+	running   map[string]string // maps host to namespace; only used by the loop's own goroutine
 	finished  chan string       // hosts
 }
 

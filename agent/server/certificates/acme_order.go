@@ -80,7 +80,7 @@ func (a *attempt) newOrder(ctx context.Context) (acme.Order, error) {
 	request := acme.Order{Identifiers: []acme.Identifier{{Type: "dns", Value: a.row.Host}}}
 	if valid(&a.row, a.now()) && !a.row.Renewal.CheckAt.IsZero() {
 		if leaf, _, err := parseChain(a.row.Current.Chain); err == nil {
-			request.Replaces, _ = acme.ARIUniqueIdentifier(leaf) // the order is valid without it
+			request.Replaces, _ = acme.ARIUniqueIdentifier(leaf) // this field is optional
 		}
 	}
 	order, err := a.client.NewOrder(ctx, a.account, request)

@@ -31,7 +31,7 @@ func (s *Store) checkSpace(needed int64) error {
 			api.FormatBytes(s.used), api.FormatBytes(s.limit), api.FormatBytes(needed))
 	}
 	_, free, err := s.disk()
-	free = max(free-s.unwritten, 0) // The file system doesn't know about space that is only reserved.
+	free = max(free-s.unwritten, 0) // Subtract space that is reserved but not yet written.
 	if err == nil && needed > free-diskReserve {
 		return api.Errorf(api.CodeTooLarge,
 			"the image store's disk is almost full: %s free, %s required",

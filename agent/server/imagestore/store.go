@@ -53,7 +53,7 @@ type blob struct {
 func (b *blob) complete() bool { return b != nil && b.sum == nil }
 
 // Open indexes the blobs in dir and deletes interrupted uploads. The directory is created on the first upload, but its
-// parent must exist. limit is the store's size in bytes, or 0 for the default.
+// parent must exist. limit is the store's maximum size in bytes, or 0 for the default.
 func Open(dir string, limit int64, logger hclog.Logger) (*Store, error) {
 	s := &Store{dir: dir, limit: limit, logger: logger, blobs: map[Key]*blob{}}
 	if limit == 0 {

@@ -48,8 +48,8 @@ func (t *Transfers) Begin(ctx context.Context, holder string) (end func(), err e
 	}
 }
 
-// EndOnStall wraps a stream. It closes the stream and calls end when the result is closed, or when no read has
-// finished for a minute.
+// EndOnStall returns a wrapper around stream. When the wrapper is closed, or if no read completes for a minute, it
+// closes the underlying stream and calls end.
 func EndOnStall(stream io.ReadCloser, end func()) io.ReadCloser {
 	w := &watchedStream{stream: stream, end: sync.OnceFunc(func() {
 		stream.Close()

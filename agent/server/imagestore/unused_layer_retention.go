@@ -5,7 +5,7 @@ import "time"
 const (
 	// pushLease protects the blobs of an image that is not in the state yet. It must exceed MaxCommitTime.
 	pushLease = time.Hour
-	// MaxCommitTime is how long after a call to Lease the image may still be added to the state.
+	// MaxCommitTime is the maximum time allowed between calling Lease and adding the image to the state.
 	MaxCommitTime = 45 * time.Minute
 	// uploadLease is how long an interrupted upload can be resumed.
 	uploadLease = 10 * time.Minute
@@ -32,9 +32,9 @@ type Roots struct {
 // Sweep removes the blobs that have no lease and don't belong to an image. It also releases the leases on blobs that do
 // belong to an image, so that deleting the image frees their space.
 //
-// The roots function must return a state that includes every write that was acknowledged before the function was
-// called. It is not called if the store is empty. Blobs that are leased while it runs are left alone.
-// Concurrent calls are serialized.
+// The result of the roots callback must reflect every write acknowledged before the call. The callback is skipped if
+// the store is empty. Blobs that are leased while the callback is running are left alone. Concurrent calls are
+// serialized.
 func (s *Store) Sweep(roots func() (Roots, error)) error {
 	// If sweeps overlapped, one could release the lease on a new image's blob, and another could then remove the blob
 	// because its older roots don't include that image.

@@ -30,7 +30,7 @@ type usageSample struct {
 	missing     bool // a running instance couldn't be measured
 
 	requests        float64 // average number in flight since the previous sample, summed over all edges
-	requestsMissing bool    // an edge's requests are unknown, so the real number may be higher
+	requestsMissing bool    // an edge's count is missing, so the actual total may be higher
 }
 
 // scaleInput contains everything that a scaling decision depends on.
@@ -42,8 +42,8 @@ type scaleInput struct {
 	now       time.Time
 }
 
-// decideCount returns the count that a task should have, and the reason. If the count is unchanged, the reason says
-// why. decideCount is a pure function.
+// decideCount returns the count that a task should have, and the reason. A reason is returned even if the count is
+// unchanged. decideCount is a pure function.
 func decideCount(in scaleInput) (int, api.Reason) {
 	limits, err := in.policy.LimitsAt(in.now)
 	atMin := api.NewReason(api.ReasonScaleMin, limits.Min, limits.Cron)

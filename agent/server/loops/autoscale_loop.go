@@ -123,7 +123,7 @@ func autoscaledTasks(s *fsm.Snapshot, now time.Time) map[taskName]*autoscaledTas
 	return tasks
 }
 
-// previous returns the task as of the latest pass, or nil if that pass didn't see the same version of the job.
+// previous returns the task's state from the latest pass, or nil if that pass didn't see the same version of the job.
 func (a *Autoscaler) previous(j *api.Job, task string) *autoscaledTask {
 	if tasks := a.tasks.Load(); tasks != nil {
 		if t := (*tasks)[taskName{j.Name, task}]; t != nil && t.job.Version == j.Version &&

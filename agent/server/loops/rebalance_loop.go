@@ -83,7 +83,7 @@ func (r *Rebalances) due(s *fsm.Snapshot, now time.Time) (entry *fsm.Rebalance, 
 	return &fsm.Rebalance{Begin: &balance.Request{Budget: *r.Auto, Automatic: true, Moves: moves}}, time.Time{}
 }
 
-// earliest returns the time at which the next automatic rebalance is allowed to start, based on the previous one.
+// earliest returns the earliest start time for the next automatic rebalance, given the previous rebalance.
 func (r *Rebalances) earliest(last *api.Rebalance) time.Time {
 	at := r.lastSearch.Add(r.Auto.Per)
 	if last == nil {

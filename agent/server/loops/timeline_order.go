@@ -28,8 +28,8 @@ func causesFirst(entries []*api.TimelineEntry) (out []*api.TimelineEntry) {
 	return out
 }
 
-// resultsFrom reports whether the first entry is a consequence of the second. That is the case if it describes a later
-// lifecycle stage for any of the same instances.
+// resultsFrom reports whether e is a consequence of cause, meaning that e describes a later lifecycle stage for any of
+// the same instances.
 func resultsFrom(e, cause *api.TimelineEntry) bool {
 	later := false
 	switch cause.Type {

@@ -82,7 +82,7 @@ func (e *endpoint) load() (c connection, err error) {
 }
 
 func readFile(key, path string) (string, error) {
-	// Opening a named pipe would block, and the leader couldn't step down.
+	// Opening a named pipe would block and prevent the leader from stepping down.
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return "", fmt.Errorf("%s: %s is not a regular file", key, path)
 	}

@@ -61,7 +61,7 @@ func (h *deploymentHistory) trace() *otlp.Traces {
 	if h.complete {
 		spans = append(spans, h.scheduleSpans(instances)...)
 	}
-	// If there are too many instances, keep those that explain a failure.
+	// If there are too many instances, prefer the ones that have a recorded failure.
 	stablesort.By(instances, func(a, b *instanceHistory) int { return min(len(b.failure), 1) - min(len(a.failure), 1) })
 	for _, in := range instances[:min(len(instances), maxTracedInstances)] {
 		spans = append(spans, h.instanceSpans(in)...)
@@ -77,7 +77,7 @@ func (h *deploymentHistory) failed() bool {
 	return h.deployment.Status == api.DeploymentFailed || h.deployment.Status == api.DeploymentReverted
 }
 
-// instances returns the instances that the deployment placed or updated, in that order.
+// instances returns the instances that the deployment placed or updated, in chronological order.
 func (h *deploymentHistory) instances() (all []*instanceHistory) {
 	byID := map[api.ID]*instanceHistory{}
 	for i := range h.events {
@@ -131,7 +131,7 @@ func (h *deploymentHistory) scheduleSpans(instances []*instanceHistory) []otlp.S
 // instanceSpans returns an instance's span, followed by a span for each stage.
 func (h *deploymentHistory) instanceSpans(in *instanceHistory) []otlp.Span {
 	e, key := in.first, fmt.Sprint(in.first.Allocation)
-	// A stage that never finished lasts until the instance or the deployment ended.
+	// If a stage never finished, use the end time of the instance or the deployment instead.
 	cutoff := cmp.Or(in.ended, h.deployment.ModifiedAt.UnixNano())
 	end, unfinished := cmp.Or(in.healthy, in.started, e.At), ""
 	var stages []otlp.Span

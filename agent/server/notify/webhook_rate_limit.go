@@ -11,7 +11,7 @@ import (
 )
 
 // A webhook gets at most rateLimit messages per rateWindow, so that a large outage doesn't flood a chat channel. The
-// window starts with its first message. When it ends, one summary covers the events that weren't sent.
+// first message starts the window. When the window ends, any suppressed events are reported in a single summary.
 const (
 	rateLimit  = 20
 	rateWindow = time.Hour

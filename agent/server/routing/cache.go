@@ -36,7 +36,7 @@ type Cache struct {
 	followers map[string]*follower // by node ID
 }
 
-// job is the cache entry for a job that at least one followed name refers to. The job doesn't have to exist.
+// job is the cache entry for a job referenced by at least one subscription. The job doesn't have to exist.
 type job struct {
 	name     string
 	views    map[*view]struct{}

@@ -14,13 +14,13 @@ const (
 	subsetSize = 32
 	// edgeSubsetSize is much larger because a few edges have to spread all external traffic.
 	edgeSubsetSize = 4096
-	// edgeCanaries is how many healthy canaries an edge always gets, so that the canaries receive their share of a
-	// route's traffic. Other nodes get canaries like any other instance. A canary that was in every subset would be
-	// overloaded.
+	// edgeCanaries is the number of healthy canaries always included in an edge's subset, so that the canaries receive
+	// their share of a route's traffic. For other nodes, canaries get no special treatment, since including a canary in
+	// every subset would overload it.
 	edgeCanaries = 32
 )
 
-// subset selects the endpoints that one node gets. The endpoints are ranked for each node by distance and then by
+// subset selects the endpoints to send to a node. The endpoints are ranked for each node by distance and then by
 // rendezvous hashing (Thaler and Ravishankar, 1998), which spreads the nodes evenly and changes as few subsets as
 // possible.
 //

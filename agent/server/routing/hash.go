@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// mix adds a value to a hash, using the finalizer of SplitMix64. Unlike hash/maphash, it gives the same result on every
+// mix adds a value to a hash, using the SplitMix64 finalizer. Unlike hash/maphash, it gives the same result on every
 // server.
 func mix(hash, value uint64) uint64 {
 	x := (hash ^ value) + 0x9e3779b97f4a7c15

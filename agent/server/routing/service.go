@@ -20,7 +20,7 @@ type service struct {
 
 type endpoint struct {
 	instance
-	ports []api.PortBinding // never change during an allocation's life
+	ports []api.PortBinding // fixed for the lifetime of the allocation
 }
 
 type instance struct {

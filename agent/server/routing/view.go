@@ -9,8 +9,8 @@ import (
 	"cube/fsm"
 )
 
-// view is one name as seen by one node. It doesn't store the endpoints, only enough information to detect when they
-// change.
+// view tracks a single node's view of a service name. It doesn't store the endpoints, only enough information to detect
+// when they change.
 type view struct {
 	name     string
 	follower *follower

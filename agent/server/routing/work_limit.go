@@ -11,11 +11,11 @@ import (
 // server's machine stalls.
 const (
 	costPerCall = 20 * time.Microsecond
-	costPerName = 200 * time.Nanosecond // a name in a subscription
-	costPerView = 2 * time.Microsecond  // a name that is resolved
-	costPerRow  = time.Microsecond      // an allocation that is read from the state
-	costPerRank = 20 * time.Nanosecond  // an endpoint that is considered for a subset
-	costPerPort = 300 * time.Nanosecond // a port of an endpoint in a response
+	costPerName = 200 * time.Nanosecond // per name in a subscription
+	costPerView = 2 * time.Microsecond  // per name resolved
+	costPerRow  = time.Microsecond      // per allocation read from the state
+	costPerRank = 20 * time.Nanosecond  // per endpoint considered for a subset
+	costPerPort = 300 * time.Nanosecond // per endpoint port in a response
 
 	costPerEdgeCall    = 500 * time.Microsecond // may cause a session report to the leader
 	costPerRoute       = 2 * time.Microsecond

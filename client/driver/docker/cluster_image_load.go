@@ -89,8 +89,8 @@ func (d *Driver) loadMissingLayers(ctx context.Context, l *imageLoad) error {
 	}
 }
 
-// sharedLayers returns how many of the layers the engine already has, counting from the base. A layer is only usable if
-// the layers below it are the same too. Errors are ignored, since they only make the download larger.
+// sharedLayers returns the number of layers that the engine already has, counting from the base layer. A layer can only
+// be reused if all layers below it also match. Errors are ignored, since they only make the download larger.
 func (d *Driver) sharedLayers(ctx context.Context, layers []api.Blob) (most int) {
 	list, cancel := d.withTimeout(ctx)
 	defer cancel()

@@ -61,8 +61,8 @@ func pinnedRef(use driver.ImageUse) (api.ImageRef, error) {
 }
 
 // engineName returns the name of a cluster image in the engine. The digest becomes the tag, because Docker only
-// resolves digests for images that came from a registry. The namespace is included so that each namespace has to be
-// authorized by a server before it can use the image.
+// resolves digests for images that came from a registry. Including the namespace forces each namespace to get its own
+// authorization from a server before using the image.
 func engineName(namespace string, ref api.ImageRef) string {
 	return api.ClusterImagePrefix + namespace + "/" + ref.Name + ":" + strings.TrimPrefix(ref.Digest, "sha256:")
 }

@@ -45,7 +45,7 @@ func setDNS(h *container.HostConfig, dns *driver.DNS) {
 	}
 }
 
-// localBridge returns the interface of Docker's default network. If the interface is not in the agent's network
+// localBridge returns the bridge interface for Docker's default network. If the interface is not in the agent's network
 // namespace, it reports the problem and returns "".
 func (d *Driver) localBridge(ctx context.Context) (string, error) {
 	if known := d.names.bridge.Load(); known != nil {

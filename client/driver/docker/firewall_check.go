@@ -132,8 +132,7 @@ func openCommand(bridge string, dns *driver.DNS) string {
 	return fmt.Sprintf("iptables -I INPUT -i %s -d %s -j ACCEPT", bridge, dns.Range)
 }
 
-// The total probe time must stay under five seconds, after which a new container's resolver gives up on its first
-// query.
+// Probing must finish within five seconds, before a new container's first DNS query times out.
 const (
 	probeAttempts = 3
 	probeTimeout  = 700 * time.Millisecond

@@ -33,8 +33,8 @@ func (d *Driver) follow(
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	defer func() { cancel(); <-ended }()
-	// The container is removed shortly after it exits. Open its log as soon as it stops so that a slow reader can still
-	// get the remaining output.
+	// The container is removed shortly after it exits. Open the log as soon as the container stops so that a slow
+	// reader can still get the remaining output.
 	var final logSource
 	var waitErr error
 	go func() {

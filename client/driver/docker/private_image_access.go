@@ -72,7 +72,8 @@ func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, 
 }
 
 // hasName reports whether name is one of an image's known names. The repositories must match as well, because Docker
-// also finds ghcr.io/acme/app under docker.io/ghcr.io/acme/app, to which different access rules apply.
+// treats docker.io/ghcr.io/acme/app as another name for ghcr.io/acme/app, even though the two have different access
+// rules.
 func hasName(known []string, name string) bool {
 	return slices.ContainsFunc(known, func(k string) bool {
 		return api.CanonicalImage(k) == api.CanonicalImage(name) && api.ImageRepository(k) == api.ImageRepository(name)

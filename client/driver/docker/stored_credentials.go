@@ -16,7 +16,7 @@ const hubKey = "https://index.docker.io/v1/"
 
 // registryAuth returns the credentials for the image's registry, encoded for the engine. It looks for them in the same
 // places as `docker pull`: in the Docker CLI's configuration ($DOCKER_CONFIG or ~/.docker), or through the credential
-// helper named there. It returns "" if there are none, which is fine for public images.
+// helper named there. It returns "" if no credentials are found, which is fine for public images.
 func registryAuth(ctx context.Context, named reference.Named) (string, error) {
 	host := reference.Domain(named)
 	if host == "docker.io" {

@@ -45,8 +45,8 @@ func canonical(names []string) (out []string) {
 // UnusedImages implements driver.ImageStore. An image is in use if any container on the engine was created from it, or
 // if it has a tag that the driver didn't add.
 //
-// The driver never removes an image that another cluster is known to have used. The other cluster may need it to
-// revert a job, and there is no way to know for how long.
+// The driver never removes an image that another cluster is known to have used. The other cluster may need the image to
+// revert a job, and we can't tell when it stops needing it.
 func (d *Driver) UnusedImages(ctx context.Context) ([]driver.Image, error) {
 	pulled := d.pulled.all()
 	if len(pulled) == 0 {

@@ -53,8 +53,8 @@ type forwarder struct {
 	fallback atomic.Pointer[fallback]
 }
 
-// fallback is the server to query first while the servers listed before it are down. It is only used temporarily
-// because the configured order can matter: the first server may resolve private names that the others can't.
+// fallback is the server to query first while the servers listed before it are down. The fallback expires because the
+// configured order can matter: the first server may resolve private names that the others can't.
 type fallback struct {
 	server int
 	until  time.Time

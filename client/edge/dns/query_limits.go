@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// Each new name triggers a request to the servers. A node sends at most 100 requests in any second, including the
-	// burst.
+	// Looking up a new name triggers a request to the servers. These limits cap a node at 100 requests per second,
+	// including bursts.
 	nodeNameRate, nodeNameBurst     = 80, 20
 	clientNameRate, clientNameBurst = 20, 40
 	// Forwarded queries are limited because each one keeps sockets open until it is answered.

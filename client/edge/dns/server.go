@@ -16,7 +16,7 @@ import (
 	"cube/client/edge/table"
 )
 
-// maxUDPSize avoids fragmentation on almost all networks (DNS Flag Day 2020).
+// maxUDPSize is small enough to avoid fragmentation on almost all networks (DNS Flag Day 2020).
 const maxUDPSize = 1232
 
 // Addresses maps names to service addresses and back. See vip.Addresses.

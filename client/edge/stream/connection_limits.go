@@ -27,8 +27,9 @@ func connectionLimit() int {
 	return int(min(files.Cur/8, maxConnections))
 }
 
-// flowLimit limits internal and exposed UDP flows to a third of the machine's ephemeral ports each. Every flow holds a
-// port, and if a flood used them all up, no program on the machine could send a DNS query.
+// flowLimit returns the maximum number of UDP flows, which is a third of the machine's ephemeral ports. The limit
+// applies separately to internal and exposed traffic. Every flow holds a port, and if a flood used them all up, no
+// program on the machine could send a DNS query.
 func flowLimit() int {
 	first, last := 32768, 60999 // the kernel's default
 	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")

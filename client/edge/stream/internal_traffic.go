@@ -15,8 +15,8 @@ type Destinations interface {
 	Name(netip.Addr) string
 }
 
-// ServeNames forwards the traffic that the kernel redirects from service addresses to tcp and udp. When ctx is done, it
-// closes both sockets and returns. Open TCP connections continue until Shutdown.
+// ServeNames proxies traffic sent to service addresses, which the kernel redirects to the given TCP and UDP sockets.
+// When ctx is done, ServeNames closes both sockets and returns. Open TCP connections continue until Shutdown.
 func (p *Proxy) ServeNames(ctx context.Context, d Destinations, udp net.PacketConn, tcp net.Listener) {
 	var wg sync.WaitGroup
 	wg.Go(func() {

@@ -42,7 +42,7 @@ func (c *connection) start(open func(*connection) error) {
 	c.proxy.running.Go(func() { c.relay(c.client, c.instance) })
 }
 
-// count counts the connection against the given limit until it is closed.
+// count acquires a slot from the given limit and holds it until the connection is closed.
 func (c *connection) count(l *limit, client netip.Addr) error {
 	release, err := l.acquire(client)
 	if err == nil {

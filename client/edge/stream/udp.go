@@ -148,7 +148,8 @@ func (u *udpProxy) flush(f *flow, instance *net.UDPConn) {
 
 // run chooses the instance and forwards its replies.
 func (u *udpProxy) run(ctx context.Context, f *flow) {
-	// The client's next datagram then starts a new flow, while the old flow still delivers outstanding replies.
+	// After detach is called, the client's next datagram starts a new flow, but this flow still delivers any
+	// outstanding replies.
 	detach := func() { u.flows.CompareAndDelete(f.flowKey, f) }
 	defer detach()
 	var instance *net.UDPConn

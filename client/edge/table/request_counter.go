@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// requestCounter integrates the number of HTTP requests in flight over time. Sampling that number instead would miss
-// bursts, and adding up completed requests would miss those that hang.
+// requestCounter tracks the time integral of the number of in-flight HTTP requests. Periodic sampling would miss
+// bursts, and summing completed requests would miss hung requests.
 type requestCounter struct {
 	mu       sync.Mutex // guards the fields below
 	total    api.RequestTotal

@@ -78,7 +78,8 @@ func (t *Table) ensure(name string, now time.Time) *Service {
 	return s
 }
 
-// Updated returns a channel that is closed by the next Apply. To avoid missing a change, call it before reading.
+// Updated returns a channel that is closed by the next Apply. To avoid missing a change, call Updated before reading
+// the table.
 func (t *Table) Updated() <-chan struct{} { return t.updated.Wait() }
 
 // Ingress returns the current ingress. It is never nil, and the pointer changes whenever the content does.

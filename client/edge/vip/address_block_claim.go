@@ -119,7 +119,7 @@ func (r *registry) free(match func(first netip.Addr, owner string) bool) error {
 	if err != nil {
 		return err
 	}
-	// A block whose table was flushed still has its routes.
+	// Include registered blocks too, since a block's routes remain even if its nftables table was flushed.
 	for _, first := range slices.AppendSeq(installed, maps.Keys(r.owners)) {
 		if owner, ok := r.owners[first]; ok && !match(first, owner) {
 			continue

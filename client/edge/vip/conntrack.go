@@ -49,7 +49,7 @@ func (c *Conntrack) TCPDestination(conn *net.TCPConn) (netip.AddrPort, error) {
 	if !local.Addr().Is4() {
 		return c.destination(tuple{unix.IPPROTO_TCP, local, conn.RemoteAddr().(*net.TCPAddr).AddrPort()})
 	}
-	// The socket option is faster than netlink. Package unix has no getter for a sockaddr_in, but this type is large
+	// The socket option is faster than netlink. Package unix has no getter for a sockaddr_in, but IPv6Mreq is large
 	// enough to hold one.
 	var option *unix.IPv6Mreq
 	raw, err := conn.SyscallConn()

@@ -67,7 +67,7 @@ func (x *exchange) rewriteRequest(r *httputil.ProxyRequest) {
 func (x *exchange) rewriteResponse(res *http.Response) error {
 	applyHeaderRules(res.Header, x.route.Headers)
 	if res.StatusCode == http.StatusSwitchingProtocols {
-		x.stopCounting() // A WebSocket is usually idle, and new instances couldn't take it over.
+		x.stopCounting() // WebSockets are usually idle and can't be moved to new instances.
 		return nil
 	}
 	if res.Header["Content-Type"] == nil {

@@ -51,8 +51,8 @@ func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// announceClose makes this the connection's last response if the proxy is shutting down, or if the rest of the request
-// body could be mistaken for the next request. In HTTP/2, the header turns into a GOAWAY frame.
+// announceClose sets the "Connection: close" header if the proxy is shutting down, or if the rest of the request body
+// could be mistaken for the next request. In HTTP/2, the header turns into a GOAWAY frame.
 func (x *exchange) announceClose() {
 	unread := x.in.ProtoMajor == 1 && x.body.stream != nil && !x.body.stream.complete()
 	if unread || x.proxy.stopping.Err() != nil {

@@ -9,7 +9,8 @@ const (
 	headerTimeout   = 10 * time.Second // applies separately to the TLS handshake and the request headers
 	idleTimeout     = 60 * time.Second // applies between requests and to clients that stall mid-body
 	responseTimeout = 60 * time.Second // time to wait for response headers after sending the request
-	// Closing an idle connection races with the client's next request, which is unlikely to arrive after shutdownGrace.
+	// shutdownGrace is how long idle connections stay open during shutdown. Closing them right away would race with the
+	// client's next request.
 	shutdownGrace = 5 * time.Second
 
 	maxHeaderBytes         = 64 << 10

@@ -101,7 +101,7 @@ func (p *Proxy) Serve(l net.Listener) error {
 	return nil
 }
 
-// ServeTLS is like Serve for HTTPS. The listener must return unencrypted connections.
+// ServeTLS is like Serve, but serves HTTPS. The listener must return unencrypted connections.
 func (p *Proxy) ServeTLS(l net.Listener) error { return p.Serve(tls.NewListener(l, p.tls)) }
 
 // Shutdown closes the listeners and waits for all connections to end, including websockets. The next response on each

@@ -2,8 +2,8 @@ package web
 
 import "cube/client/edge/table"
 
-// startCounting counts the request toward its service's load, for autoscaling. Waiting for an instance doesn't count.
-// Otherwise, a service whose instances keep crashing would be scaled to its maximum.
+// startCounting counts the request toward its service's load, for autoscaling. Time spent waiting for an instance is
+// excluded. Otherwise, a service whose instances keep crashing would be scaled to its maximum.
 func (x *exchange) startCounting(b *table.Backend) {
 	x.counted = b
 	b.BeginRequest()

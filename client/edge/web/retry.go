@@ -142,8 +142,7 @@ func (x *exchange) replayable() bool {
 }
 
 // admitReplay reports whether the retry budget allows a replay, and deducts the cost if so. The budget keeps retries
-// from adding load to an overloaded service. The budget doesn't apply to a dead instance, since all of its requests
-// fail at once.
+// from adding load to an overloaded service. Requests to a dead instance are exempt, since they all fail at once.
 func (p *pool) admitReplay(ctx context.Context) bool {
 	if ctx.Err() != nil {
 		return false
@@ -162,8 +161,8 @@ func (p *pool) probeDead() bool {
 		return true
 	}
 	defer conn.Close()
-	// A process that is being killed may close its listener last, and docker-proxy accepts connections for a dead
-	// container.
+	// A successful dial doesn't prove that the instance is alive. A dying process may close its listener last, and
+	// docker-proxy accepts connections even if the container is dead.
 	_ = conn.SetReadDeadline(time.Now().Add(250 * time.Millisecond))
 	_, err = conn.Read(make([]byte, 1))
 	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)

@@ -41,8 +41,8 @@ func (p *Proxy) currentUITransport() *uiTransport {
 	return t
 }
 
-// sendToServers forwards a request for the UI's host to a server, which authenticates the user. The edge's key only
-// tells the server that it can trust the host name and the client's address.
+// sendToServers forwards a request for the UI's host to a server, which authenticates the user. The edge's key is only
+// used to prove to the server that the forwarded host name and client address can be trusted.
 func (x *exchange) sendToServers(out *http.Request) (res *http.Response, err error) {
 	t := x.proxy.currentUITransport()
 	switch {

@@ -143,7 +143,7 @@ func (c *instanceConn) readResponse(out *http.Request) (*http.Response, error) {
 	}
 }
 
-// http1Body returns its connection to the pool once the body has been read completely.
+// http1Body is a response body that returns its connection to the pool once it has been fully read.
 type http1Body struct {
 	source    io.Reader
 	conn      *instanceConn // nil once the body is finished

@@ -14,7 +14,8 @@ const (
 	// livenessInterval is how often to check that the instance's machine is alive while waiting for a response.
 	livenessInterval = time.Second
 	// After suspectAfter unanswered packets in a row, the backend is ejected and replayable requests are retried on
-	// another backend. Other requests can't be retried, so they wait for deadAfter packets (about six seconds).
+	// another backend. Other requests can't be retried, so they only fail after deadAfter unanswered packets (about six
+	// seconds).
 	suspectAfter = 2
 	deadAfter    = 5
 )
@@ -22,8 +23,8 @@ const (
 var errUnreachable = errors.New("upstream host stopped responding")
 
 // awaitResponse waits for the first byte of the response. It detects a dead host by watching for unacknowledged
-// packets: a host that loses power never closes its connections, but it stops sending ACKs, whereas a slow instance
-// doesn't. We can't use TCP_USER_TIMEOUT because it would also abort uploads that the instance reads slowly.
+// packets. A host that loses power stops sending ACKs without closing its connections, whereas a slow instance keeps
+// sending ACKs. We can't use TCP_USER_TIMEOUT because it would also abort uploads that the instance reads slowly.
 func (c *instanceConn) awaitResponse(x *exchange) error {
 	for probing := false; ; probing = true {
 		_ = c.tcp.SetReadDeadline(time.Now().Add(livenessInterval))
