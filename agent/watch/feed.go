@@ -72,7 +72,7 @@ func (f *feed) runUntilLeaderChanges(ctx context.Context) {
 	_, _, hasLeader := f.hub.leadership.LeaderInfo()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() { // ends with ctx
+	go func() { // exits when ctx is canceled
 		signal.Wait(ctx, changed, time.Time{})
 		cancel()
 	}()
