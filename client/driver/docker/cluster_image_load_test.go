@@ -6,14 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/docker/docker/api/types/image"
+	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/driver/drivertest"
+	"cube/internal/hello/helloimage"
 	"cube/internal/ociarchive/archivetest"
 )
 
@@ -83,7 +87,7 @@ func (s *harness) wantDownload(source *testSource, layers int) {
 
 func TestLoadOnlyMissingLayers(t *testing.T) {
 	s, base := newHarness(t), rand.Text()
-	v1, v2, v3 := s.source(base, "1"), s.source(base, "2"), s.source(base, "3")
+	v1, v2 := s.source(base, "1"), s.source(base, "2")
 	s.wantDownload(v1, 2)
 	s.wantDownload(v1, 0)
 	s.wantDownload(v2, 1)
@@ -101,13 +105,48 @@ func TestLoadOnlyMissingLayers(t *testing.T) {
 	if _, err := s.inspectImage(s.ctx, unused[i].ID); !isNotFound(err) {
 		t.Errorf("after the cleanup: %v", err)
 	}
+}
+
+func TestBaseImageIsPrunedDuringLoad(t *testing.T) {
+	s := newHarness(t)
+	var log strings.Builder
+	logger := hclog.NewInterceptLogger(&hclog.LoggerOptions{Output: io.Discard})
+	sink := hclog.NewSinkAdapter(&hclog.LoggerOptions{Output: &log})
+	logger.RegisterSink(sink)
+	s.log = logger
+	path, err := helloimage.Binary(s.ctx, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	program, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	base := string(program) + rand.Text() // The engine must not have this layer from another test.
+	v1, v2 := s.source(base, "1"), s.source(base, "2")
+	s.wantDownload(v1, 2)
 
 	// The base layer disappears after the driver has decided to skip it.
-	v3.beforeLayer = func() io.Reader {
-		s.removeByID(v2)
+	v2.beforeLayer = func() io.Reader {
+		s.removeByID(v1)
 		return nil
 	}
-	s.wantDownload(v3, 1+2)
+	c := s.config(drivertest.Program{})
+	c.Image, c.ImageSource = v2.name(), v2
+	c.Images = []driver.ImageUse{{Name: v2.name(), Written: v2.name()}}
+	c.Command, c.Args = "/file0", []string{"-listen", "none"}
+	h, _, err := s.Start(s.ctx, c, func(string) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.discard(h.Data) // Docker can't remove the image while the container is running.
+	if all := s.containers(); len(all) != 1 || all[0].State != "running" {
+		t.Errorf("want one running container, got %+v", all)
+	}
+	logger.DeregisterSink(sink)
+	if v2.layers != 1+2 || strings.Count(log.String(), "loading the whole image") != 1 {
+		t.Errorf("downloaded %d layers, want the top layer and then both, with one warning in:\n%s", v2.layers, &log)
+	}
 }
 
 func TestLoadRetriesBadDownloads(t *testing.T) {

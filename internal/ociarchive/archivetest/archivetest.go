@@ -21,6 +21,7 @@ type Image struct {
 }
 
 // New returns an image for this machine's architecture. Each argument is the content of the only file in a layer.
+// The files are executable, and are named /file0, /file1 and so on.
 func New(t testing.TB, files ...string) *Image { return NewFor(t, runtime.GOARCH, files...) }
 
 // NewFor is like New, but for the given architecture.
@@ -66,7 +67,7 @@ func Tar(t testing.TB, files ...string) []byte {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
 	for ; len(files) > 0; files = files[2:] {
-		if err := w.WriteHeader(&tar.Header{Name: files[0], Mode: 0o644, Size: int64(len(files[1]))}); err != nil {
+		if err := w.WriteHeader(&tar.Header{Name: files[0], Mode: 0o755, Size: int64(len(files[1]))}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := io.WriteString(w, files[1]); err != nil {
