@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/agent"
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/memnet"
@@ -38,12 +39,15 @@ func (d recordingDriver) Start(ctx context.Context, c *driver.Config,
 	return d.Driver.Start(ctx, c, progress)
 }
 
-func newImageCluster(t *testing.T, servers int) imageCluster {
+func newImageCluster(t *testing.T, servers int, configure ...func(*agent.ServerConfig)) imageCluster {
 	c, dir := imageCluster{newCluster(t), &sync.Map{}}, t.TempDir()
 	for i := 1; i <= servers; i++ {
 		a := c.agent(dir, fmt.Sprint("s", i), fmt.Sprint("10.0.0.", i))
 		c.enableServer(a, servers)
 		a.cfg.Server.ImageStoreSize = 1 << 20
+		for _, f := range configure {
+			f(&a.cfg.Server)
+		}
 		c.Servers = append(c.Servers, a)
 	}
 	n := c.agent(dir, "n1", "10.0.1.1")
@@ -213,9 +217,14 @@ func TestAttackImageOfOtherNamespace(t *testing.T) {
 		unassigned := archivetest.New(t, "unassigned")
 		c.expect(c.push("blog", "3", unassigned), "")
 		for _, other := range []*archivetest.Image{private, unassigned} {
-			c.expect(c.download(source, other), "its own instances")
-			_, err = source.OpenBlob(ctx, own.Digest(), other.Layers[0].Digest)
-			c.expect(err, "its own instances")
+			_, otherImage := source.OpenBlob(ctx, other.Digest(), other.Layers[0].Digest)
+			_, otherLayer := source.OpenBlob(ctx, own.Digest(), other.Layers[0].Digest)
+			for _, err := range []error{c.download(source, other), otherImage, otherLayer} {
+				c.expect(err, "its own instances")
+				if code := api.CodeOf(err); code != api.CodeForbidden {
+					t.Errorf("got code %q, want %q", code, api.CodeForbidden)
+				}
+			}
 		}
 	})
 }

@@ -101,54 +101,74 @@ func series(metric, job, task string) string {
 }
 
 const measuredTask = `
-task "web" {
-  driver = "fake"
-  count  = 20
-  env    = { ROUND = "%d" }
-  config {
-    use_cpu    = 10
-    use_memory = 7
+job "web" {
+  scheduler = "spread"
+  task "web" {
+    driver = "fake"
+    count  = %d
+    env    = { ROUND = "%d" }
+    config {
+      use_cpu    = 10
+      use_memory = 7
+    }
+    resources {
+      cpu    = 0.002
+      memory = 8
+    }
+    update { max_parallel = %d }
   }
-  resources {
-    cpu    = 0.01
-    memory = 16
-  }
-  update { max_parallel = 10 }
 }
 `
 
+// withoutNodes returns the sorted series, without the targets of the instances' series. A new instance may run on a
+// different node than the one that it replaces.
+func (s scraped) withoutNodes() []string {
+	all := s.matching()
+	for i, series := range all {
+		if _, name, _ := strings.Cut(series, " "); strings.HasPrefix(name, "cube_instance_") {
+			all[i] = name
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
 func TestReplacingInstancesAddsNoSeries(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := New(t, 1, 1)
-		c.NodesReady(1, time.Minute)
+		nodes, count := edition(1, 20), edition(20, 5000)
+		c := New(t, 1, nodes)
+		c.NodesReady(nodes, time.Minute)
 		client := c.Up()
 		seen := map[string]bool{}
-		var first scraped
+		var first []string
 		for round := range 4 {
-			c.Submit(fmt.Sprintf(measuredTask, round))
+			c.Submit(fmt.Sprintf(measuredTask, count, round, count/2))
 			time.Sleep(2 * time.Minute)
-			for _, a := range c.Runs("web", 20, time.Minute) {
+			for _, a := range c.Runs("web", count, time.Minute) {
 				if seen[a.ID] {
 					t.Fatalf("round %d did not replace %s", round, a.Name)
 				}
 				seen[a.ID] = true
 			}
 			c.reports(client, map[string]float64{
-				series("task_instances_healthy", "web", "web"):         20,
-				series("instance_memory_bytes", "web", "web"):          20 * 7 << 20,
-				series("instance_memory_reserved_bytes", "web", "web"): 20 * 16 << 20,
-				"cube_reserved_memory_bytes":                           20 * 16 << 20,
+				series("task_instances_healthy", "web", "web"):         float64(count),
+				series("instance_memory_bytes", "web", "web"):          float64(count * 7 << 20),
+				series("instance_memory_reserved_bytes", "web", "web"): float64(count * 8 << 20),
+				"cube_reserved_memory_bytes":                           float64(count * 8 << 20),
 			})
 			now := c.scrape(client)
+			t.Logf("round %d: %d series", round, len(now))
 			if round == 0 {
-				first = now
+				first = now.withoutNodes()
 			}
-			if diff := cmp.Diff(first.matching(), now.matching()); diff != "" {
-				t.Fatalf("round %d changed the series:\n%s", round, diff)
+			if got := now.withoutNodes(); !slices.Equal(first, got) {
+				t.Fatalf("round %d changed the series:\n%s", round, cmp.Diff(first, got))
 			}
+			// Each round adds two minutes at 0.01 cores, but a counter starts over if its slot moves to another node.
+			atLeast := edition(round+1, 1)
 			for _, cpu := range now.matching("cube_instance_cpu_seconds_total") {
-				if now[cpu] < float64(round+1) { // Each round adds two minutes at 0.01 cores.
-					t.Errorf("round %d: %s is %v", round, cpu, now[cpu])
+				if now[cpu] < float64(atLeast) {
+					t.Fatalf("round %d: %s is %v", round, cpu, now[cpu])
 				}
 			}
 		}

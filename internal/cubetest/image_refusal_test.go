@@ -1,0 +1,59 @@
+package cubetest
+
+import (
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/internal/memnet"
+	"cube/internal/ociarchive"
+	"cube/internal/ociarchive/archivetest"
+)
+
+func TestRefusedImagesChangeNothing(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newImageCluster(t, 1)
+		ofSize := func(kib int) *archivetest.Image { return archivetest.New(t, strings.Repeat("x", kib<<10)) }
+		used := ofSize(300)
+		for tag, image := range map[string]*archivetest.Image{"used": used, "small": ofSize(70), "large": ofSize(200)} {
+			c.expect(c.push("default", tag, image), "")
+		}
+		c.Submit(imageTask("", `image = "cube.internal/web:used"`).Source)
+		before, files := c.Runs("web", 1, time.Minute)[0], c.Servers[0].blobFiles()
+		refused := func(err error, want ...string) {
+			t.Helper()
+			for _, part := range want {
+				c.expect(err, part)
+			}
+			if now := c.Servers[0].blobFiles(); !slices.Equal(now, files) || strings.Contains(err.Error(), "\n") {
+				t.Fatalf("want one line and the files %q, got %q and %q", files, err, now)
+			}
+		}
+
+		refused(c.push("default", "huge", ofSize(500)), "the image store is full: 766.5 KiB of 1 MiB are in use",
+			"565.5 KiB more are needed", "'cube image delete': web:large (201.7 KiB)", "web:small (71.7 KiB)")
+
+		// The configuration is sent first, so no other blob of this image has been stored.
+		flipped := archivetest.New(t, "app")
+		flipped.Content[flipped.Digest()][10] ^= 1
+		refused(c.push("default", "flipped", flipped), "expected "+flipped.Digest(),
+			"got "+ociarchive.BlobOf(flipped.Content[flipped.Digest()]).Digest)
+
+		// The CLI asks for a plan before it uploads the result of a build block.
+		_, err := c.Up().PlanJobs(t.Context(), imageTask("", "build {}",
+			api.BuiltImage{Job: "web", Task: "web", Digest: flipped.Digest(), Architecture: "s390x"}))
+		refused(err, "web.hcl:2:1: the image is for s390x", `use build { platform = "linux/`+runtime.GOARCH+`" }`)
+
+		time.Sleep(time.Minute)
+		if after := c.Runs("web", 1, 0)[0]; after.ID != before.ID || after.Restarts != 0 {
+			t.Errorf("the instance has changed from %+v to %+v", before, after)
+		}
+		c.expect(c.download(c.source("web", used), used), "")
+		if images, _, err := c.Up().ListImages(t.Context(), api.Query{}); len(images) != 3 {
+			t.Errorf("got %+v, %v, want the first three images", images, err)
+		}
+	})
+}
