@@ -57,6 +57,13 @@ test-packages: docker ## install, upgrade and remove the packages in containers 
 	@./.ci/package-machine
 	$(GO) test $(TAGS),packages -count=1 -timeout 30m ./internal/release
 
+.PHONY: test-long
+test-long: docker ## run at full size the tests that CI shortens; needs an idle machine and 15 GB of free disk space
+	$(GO) test $(TAGS) -count=1 -timeout 90m ./internal/cubetest -v -full \
+		-run '^(TestRevertAfterAMonth|TestReplacingInstancesAddsNoSeries)$$'
+	$(GO) test $(TAGS) -count=1 -timeout 60m ./internal/e2e -v -full \
+		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestShipCode|TestRollingUpgrade)$$'
+
 .PHONY: ui
 ui: $(UI_PACKAGES) ## format the web UI's source and build it into website/dist
 	cd website/ui && npm run --silent format && npm run --silent build

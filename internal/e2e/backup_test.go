@@ -56,7 +56,21 @@ server {
 	f.does("operator", "backup", "now") // With keep = 1, this deletes the new cluster's first backup.
 	f.says(0, "this 0\nother 1\n", "operator", "backup", "list", "-t",
 		`{{range .Backups}}{{if eq .Cluster $.Cluster}}this{{else}}other{{end}} {{.Jobs}}{{"\n"}}{{end}}`)
-	f.says(1, "encrypted by a different cluster", "operator", "backup", "restore", "-yes", "latest")
+	refuses := func(want string, args ...string) {
+		t.Helper()
+		identity := []string{"operator", "backup", "list", "-t", "{{.Cluster}}"}
+		cluster := f.does(identity...)
+		out := f.says(1, want, args...)
+		if _, refusal, _ := strings.Cut(out, "\nError"); strings.Count(refusal, "\n") != 1 {
+			t.Errorf("want the name of the latest backup, and an error of one line:\n%s", out)
+		}
+		f.says(0, cluster, identity...)
+		f.says(1, "not found", "task", "status", "web")
+		if left, _ := filepath.Glob(filepath.Join(server.dir, "server", "restore-*")); len(left) > 0 {
+			t.Errorf("a refused restore has left the files %q", left)
+		}
+	}
+	refuses("encrypted by a different cluster", "operator", "backup", "restore", "-yes", "latest")
 
 	restore := []string{"operator", "backup", "restore", "-yes", "-recovery-key", key, "latest"}
 	file := filepath.Join(store.Dir, "prod", name+".snap")
@@ -67,7 +81,7 @@ server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.says(1, "the file is incomplete", restore...)
+	refuses("the file is incomplete", restore...)
 	if err := os.WriteFile(file, content, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -5,4 +5,6 @@
 // measured latencies. To run the long tests at full length:
 //
 //	go test ./internal/e2e -run TestRouting -v -timeout 1h -full
+//
+// 'make test-long' runs the other tests that have a full size.
 package e2e

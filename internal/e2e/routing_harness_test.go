@@ -3,7 +3,6 @@ package e2e
 import (
 	"cmp"
 	"crypto/tls"
-	"flag"
 	"fmt"
 	"net/http"
 	"os"
@@ -17,16 +16,6 @@ import (
 	"cube/api"
 	"cube/internal/hello/helloimage"
 )
-
-var fullLength = flag.Bool("full", false, "run the long routing tests at full length (about 25 minutes more)")
-
-// edition chooses between the short and full sizes for a long-running test.
-func edition[T any](short, full T) T {
-	if *fullLength {
-		return full
-	}
-	return short
-}
 
 // routing is a site with three nodes. The first two are edges, so they forward to both local and remote instances.
 type routing struct {

@@ -61,11 +61,11 @@ func (l *meteredLink) Write(p []byte) (int, error) {
 // TestShipCode builds images with this machine's engine and runs them on a machine that has its own engine and no
 // network, so each layer has to pass through the cluster's store.
 func TestShipCode(t *testing.T) {
-	const assets = 48 << 20
+	assets := edition[int64](48<<20, 200<<20)
 	node := bootMachine(t, "vm")
 	awaitText(t, "Docker's log", "API listen on", node.startDocker(t).String)
-	config := write(t, "agent.hcl", "server {\nimage_store_size = \"80MiB\"\nraft_multiplier = 5\n}\n"+
-		"client {\nimage_gc { interval = \"1s\" }\n}")
+	config := write(t, "agent.hcl", fmt.Sprintf("server {\nimage_store_size = \"%dMiB\"\nraft_multiplier = 5\n}\n"+
+		"client {\nimage_gc { interval = \"1s\" }\n}", assets>>20+32))
 	agent := newSoloAgent(t, node, "127.0.0.1", "-config", config).boot()
 	link := newMeteredLink(t, node.apiAddress())
 	cube := func(stdin []byte, code int, want string, args ...string) string {
@@ -140,8 +140,8 @@ func TestShipCode(t *testing.T) {
 
 	began := time.Now()
 	change("two", 0, "sent ", "run", file)
-	t.Logf("a changed line was running after %s (the goal is 5s), and %d bytes were sent", time.Since(began),
-		link.sent.Load())
+	t.Logf("a changed line was running after %s (the goal is 5s), and %d bytes were sent for an image of %d MiB",
+		time.Since(began).Round(time.Millisecond), link.sent.Load(), assets>>20)
 	wantRunning("two")
 	if sent := link.sent.Load(); sent > assets/100 {
 		t.Errorf("a changed line sent %d bytes", sent)

@@ -16,7 +16,8 @@ import (
 	"cube/internal/signal"
 )
 
-// slowestWriteGoal applies to an idle machine. The test fails at ten times the goal.
+// slowestWriteGoal applies to an idle machine. With -full, the test fails if it misses the goal.
+// Otherwise, it allows ten times as long.
 const slowestWriteGoal = 2 * time.Second
 
 // upgradeUnderLoad upgrades three servers and a client while they run instances and accept writes. If serversFirst is
@@ -51,7 +52,7 @@ func upgradeUnderLoad(t *testing.T, next string, serversFirst bool) {
 
 	t.Logf("%d writes, the slowest took %s (goal: %s)", len(w.acknowledged), w.slowest.Round(time.Millisecond),
 		slowestWriteGoal)
-	if len(w.acknowledged) == 0 || w.slowest > 10*slowestWriteGoal {
+	if len(w.acknowledged) == 0 || w.slowest >= edition(10*slowestWriteGoal, slowestWriteGoal) {
 		t.Errorf("writes stalled, most recently with: %v", w.lastErr)
 	}
 	for i, p := range u.servers {

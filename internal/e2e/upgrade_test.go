@@ -246,7 +246,10 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 	u.startWith(s1, binary)
 	u.leader()
 	restore := []string{"operator", "snapshot", "restore", "-yes", "-recovery-key", write(t, "key", key.Key)}
-	u.says(1, "supports up to", append(restore, newSnapshot)...)
+	bothVersions := regexp.MustCompile(`unsupported (format|FSM version) \d+ \(.*supports up to \d+\)`)
+	if out := u.says(1, "", append(restore, newSnapshot)...); !bothVersions.MatchString(out) {
+		t.Errorf("the error doesn't name both versions: %s", out)
+	}
 	u.does(append(restore, snapshot)...)
 	u.replicates(1, "")
 	u.awaitNodes(1)
