@@ -3,6 +3,7 @@ package notify
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -39,7 +40,7 @@ type receiver struct {
 	recovered signal.Broadcast // ends the backoff after a successful test message
 
 	mu      sync.Mutex
-	failure string // why the latest attempt failed; guarded by mu
+	failure error // why the latest attempt failed; guarded by mu
 }
 
 // run sends messages until ctx is done or a Raft write fails.
@@ -52,7 +53,7 @@ func (r *receiver) run(ctx context.Context) error {
 	}
 	// Report a missing or invalid file now, rather than when the first notification is due.
 	if _, err := r.endpoint.load(); err != nil {
-		r.record(err)
+		r.record(fileError{err})
 	}
 	committed, backoff := cursor.Position, firstRetry
 	for ctx.Err() == nil {
@@ -62,7 +63,9 @@ func (r *receiver) run(ctx context.Context) error {
 		if next.body != nil {
 			if err := r.send(ctx, next.body); err != nil && !errors.Is(err, errRejected) {
 				signal.Wait(ctx, recovered, time.Now().Add(backoff))
-				backoff = min(2*backoff, maxRetry)
+				if !errors.As(err, new(fileError)) { // Without a request, there is no receiver to protect.
+					backoff = min(2*backoff, maxRetry)
+				}
 				continue
 			}
 		}
@@ -98,12 +101,9 @@ func (r *receiver) record(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	previous := r.failure
-	r.failure = ""
-	if err != nil {
-		r.failure = err.Error()
-	}
+	r.failure = err
 	switch {
-	case r.failure == previous && !errors.Is(err, errRejected):
+	case fmt.Sprint(err) == fmt.Sprint(previous) && !errors.Is(err, errRejected):
 	case err != nil:
 		r.logger.Warn("delivery failed", "error", err)
 	default:
@@ -111,8 +111,14 @@ func (r *receiver) record(err error) {
 	}
 }
 
-func (r *receiver) lastFailure() string {
+// problem returns why the receiver is failing, or nil. If a file was at fault, it reads the files again, because the
+// next message may be days away.
+func (r *receiver) problem() error {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.failure
+	err := r.failure
+	r.mu.Unlock()
+	if errors.As(err, new(fileError)) {
+		_, err = r.endpoint.load()
+	}
+	return err
 }

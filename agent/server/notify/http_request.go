@@ -26,6 +26,9 @@ const (
 // errRejected means that the receiver will never accept this message. Retrying would block all later messages.
 var errRejected = errors.New("the message was rejected and will not be retried")
 
+// fileError means that one of an endpoint's files is missing or invalid.
+type fileError struct{ error }
+
 // DialFunc opens a TCP connection to host:port.
 type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
 
@@ -121,7 +124,7 @@ func readHeaders(path string) (http.Header, error) {
 func (e *endpoint) post(ctx context.Context, dial DialFunc, body any) error {
 	c, err := e.load()
 	if err != nil {
-		return err
+		return fileError{err}
 	}
 	encoded, err := json.Marshal(body)
 	if err != nil {

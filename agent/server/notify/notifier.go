@@ -98,15 +98,16 @@ func (s *receiverSet) run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// Problems returns a problem for each receiver whose latest delivery failed.
+// Problems returns a problem for each receiver whose latest delivery failed, unless the cause was a file that has
+// since been fixed.
 func (n *Notifier) Problems() (problems []api.Problem) {
 	for _, r := range n.current.Load().all {
-		switch failure := r.lastFailure(); {
-		case failure == "":
+		switch err := r.problem(); {
+		case err == nil:
 		case r.webhook == "":
-			problems = append(problems, wording.TraceExportProblem(n.leader.Name, failure))
+			problems = append(problems, wording.TraceExportProblem(n.leader.Name, err.Error()))
 		default:
-			problems = append(problems, wording.WebhookProblem(n.leader.Name, r.webhook, failure))
+			problems = append(problems, wording.WebhookProblem(n.leader.Name, r.webhook, err.Error()))
 		}
 	}
 	return problems

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -21,6 +23,7 @@ import (
 // soleLeader is a leader without Raft, with a webhook server at 10.0.0.2.
 type soleLeader struct {
 	Leader
+	notifier *Notifier
 
 	mu       sync.Mutex
 	writes   uint64
@@ -42,6 +45,7 @@ func startLeader(t *testing.T, config Config) *soleLeader {
 	if err != nil {
 		t.Fatal(err)
 	}
+	l.notifier = n
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- n.Run(ctx) }()
@@ -95,6 +99,30 @@ func TestChangingTheSettings(t *testing.T) {
 		slices.Sort(l.received)
 		if want := []string{"/new second", "/old first", "/ops first", "/ops second"}; !slices.Equal(l.received, want) {
 			t.Errorf("got %q, want %q", l.received, want)
+		}
+	})
+}
+
+func TestProblemEndsWhenFileIsFixed(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		headers, url := filepath.Join(t.TempDir(), "headers"), writeFile(t, "typo")
+		l := startLeader(t, Config{Traces: &Traces{URL: "http://10.0.0.2/v1/traces", HeadersFile: headers},
+			Webhooks: []Webhook{{Name: "ops", URLFile: url, On: api.NotifyEvents()}}})
+		l.failBackup(t, "first")
+		time.Sleep(time.Hour)
+		if problems := l.notifier.Problems(); len(problems) != 2 {
+			t.Errorf("got %v, want a problem for each file", problems)
+		}
+
+		for path, text := range map[string]string{headers: "X-Tenant: 7", url: "http://10.0.0.2/ops"} {
+			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(firstRetry)
+		synctest.Wait()
+		if problems := l.notifier.Problems(); len(problems) != 0 || !slices.Equal(l.received, []string{"/ops first"}) {
+			t.Errorf("after fixing the files, got the problems %v and the messages %q", problems, l.received)
 		}
 	})
 }
