@@ -35,10 +35,10 @@ func (s *Shipper) Facts() *api.LogShippingFacts {
 	facts := &api.LogShippingFacts{To: s.target.Load().to, Error: st.failure, Gaps: st.total.gaps,
 		RejectedLines: st.total.rejectedLines}
 	if st.failure != "" {
-		facts.FailingFor = time.Since(st.failingSince)
+		facts.FailingFor = time.Since(st.failingSince).Round(time.Second)
 	}
 	if st.total != (loss{}) {
-		facts.SinceLoss = time.Since(st.lastLoss)
+		facts.SinceLoss = time.Since(st.lastLoss).Round(time.Second)
 	}
 	return facts
 }
