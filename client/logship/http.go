@@ -2,6 +2,7 @@ package logship
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"crypto/tls"
@@ -21,14 +22,18 @@ const (
 	maxResponseBytes = 64 << 10
 	maxReasonBytes   = 300
 	maxRetryAfter    = 5 * time.Minute // A bogus Retry-After header must not stop shipping for days.
+
+	// The line that follows a rejected batch, and the job and task that it is labeled with.
+	rejectionNotice = "[cube: the receiver rejected log lines from this node]"
+	noticeJob       = "cube-agent"
 )
 
 // httpFormat is a protocol that posts JSON.
 type httpFormat struct {
 	path    string
 	request func([]line) any
-	// rejected, if set, returns how many lines a successful response reports as rejected, and why.
-	rejected func(response []byte) (lines int, reason string)
+	// rejected returns how many of the lines that were sent a successful response reports as rejected, and why.
+	rejected func(status int, response []byte, sent int) (lines int, reason string)
 }
 
 type httpReceiver struct {
@@ -52,7 +57,25 @@ func newHTTPReceiver(address string, f httpFormat, credentialsFile string, tlsCo
 
 func (h *httpReceiver) close() { h.client.CloseIdleConnections() }
 
+// send posts lines. Status 400 can mean that the lines are invalid, but also that the address, the tenant or the
+// receiver's settings are wrong. To tell these cases apart, send then posts a line that is known to be valid. If that
+// line fails as well, the error can be fixed, so the lines must be kept.
 func (h *httpReceiver) send(ctx context.Context, lines []line) error {
+	err := h.post(ctx, lines)
+	if rejected, ok := errors.AsType[*rejection](err); !ok || !rejected.invalid {
+		return err
+	}
+	// Use a separate stream. Once a stream has a current line, Loki rejects lines that are more than an hour older.
+	from := lines[0].labels
+	labels := &Labels{Namespace: from.Namespace, Job: noticeJob, Task: noticeJob, Node: from.Node}
+	noticeErr := h.post(ctx, []line{{labels, stderr, time.Now(), rejectionNotice}})
+	if rejected, ok := errors.AsType[*rejection](noticeErr); ok {
+		return errors.New(rejected.reason)
+	}
+	return cmp.Or(noticeErr, err)
+}
+
+func (h *httpReceiver) post(ctx context.Context, lines []line) error {
 	credentials, err := readHeaders(h.credentialsFile)
 	if err != nil {
 		return err
@@ -87,20 +110,25 @@ func (h *httpReceiver) send(ctx context.Context, lines []line) error {
 func (h *httpReceiver) outcome(response *http.Response, body string, lines int) error {
 	code := response.StatusCode
 	if code/100 == 2 {
-		if h.format.rejected != nil {
-			if n, reason := h.format.rejected([]byte(body)); n > 0 {
-				return &rejection{lines: min(n, lines), reason: oneLine(reason)}
-			}
+		if n, reason := h.format.rejected(code, []byte(body), lines); n > 0 {
+			return &rejection{lines: n, reason: oneLine(reason)}
 		}
 		return nil
 	}
 	reason := strings.TrimSuffix(oneLine(response.Status+": "+body), ":")
-	switch code {
-	case http.StatusBadRequest, http.StatusUnprocessableEntity, http.StatusRequestEntityTooLarge:
-		return &rejection{lines: lines, reason: reason, tooLarge: code == http.StatusRequestEntityTooLarge}
-	}
+	var wait time.Duration
 	if seconds, err := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 31); err == nil {
-		return &throttled{errors.New(reason), min(time.Duration(seconds)*time.Second, maxRetryAfter)}
+		wait = min(time.Duration(seconds)*time.Second, maxRetryAfter)
+	}
+	switch {
+	case code == http.StatusBadRequest, code == http.StatusUnprocessableEntity:
+		return &rejection{lines: lines, reason: reason, invalid: true}
+	case code == http.StatusRequestEntityTooLarge:
+		return &rejection{lines: lines, reason: reason, tooLarge: true}
+	case code == http.StatusTooManyRequests:
+		return &rateLimited{throttled{errors.New(reason), wait}}
+	case wait > 0:
+		return &throttled{errors.New(reason), wait}
 	}
 	return errors.New(reason)
 }

@@ -99,13 +99,15 @@ func TestHTTPResponses(t *testing.T) {
 		{200, "", `{"partialSuccess":{}}`, "delivered"},
 		{200, "", `{"partialSuccess":{"rejectedLogRecords":"1","errorMessage":"too old"}}`, "drop 1: too old"},
 		{200, "", `{"partialSuccess":{"rejectedLogRecords":9}}`, "drop 2: "},
-		{400, "", "entry too\nfar behind", "drop 2: 400 Bad Request: entry too far behind"},
+		{400, "", "unknown\ntenant", "retry: 400 Bad Request: unknown tenant"},
+		{422, "", "", "retry: 422 Unprocessable Entity"},
 		{413, "", "", "split"},
 		{401, "", "bad token s3cr3t-t0k3n", "retry: 401 Unauthorized: bad token [hidden]"},
 		{302, "Location: /login", "", "retry: 302 Found"},
 		{503, "", "", "retry: 503 Service Unavailable"},
-		{429, "Retry-After: 90", "", "wait 1m30s"},
-		{429, "Retry-After: 999999", "", "wait 5m0s"},
+		{503, "Retry-After: 90", "", "wait 1m30s"},
+		{429, "", "", "limit the job for 0s"},
+		{429, "Retry-After: 999999", "", "limit the job for 5m0s"},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if name, value, ok := strings.Cut(c.header, ": "); ok {
@@ -119,6 +121,43 @@ func TestHTTPResponses(t *testing.T) {
 			t.Errorf("%d %s: got %q, want %q", c.code, c.body, got, c.want)
 		}
 		server.Close()
+	}
+}
+
+// The statuses, and the situations that cause them, are those of Loki's distributor and ingester.
+func TestLokiRejections(t *testing.T) {
+	for _, c := range []struct {
+		code                   int
+		trigger, message, want string
+	}{
+		{400, `"1700000000`, "entry too far behind", "drop 2: 400 Bad Request: entry too far behind"},
+		{400, `"slot"`, "this feature is disallowed", "retry: 400 Bad Request: this feature is disallowed"},
+		{260, "", "ingestion blocked", "drop 2: ingestion blocked"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			var body []byte
+			if unzipped, err := gzip.NewReader(r.Body); err == nil {
+				body, _ = io.ReadAll(unzipped)
+			}
+			if strings.Contains(string(body), c.trigger) {
+				http.Error(w, c.message, c.code)
+			} else if strings.Contains(string(body), `"job":"web"`) {
+				t.Errorf("a current line in the job's stream would make Loki reject the job's older lines: %s", body)
+			}
+		}))
+		if got := describe(connect(t, "loki+"+server.URL, "", nil).send(t.Context(), sampleLines())); got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+		server.Close()
+	}
+}
+
+func TestPlainHTTPToHTTPSServerKeepsLines(t *testing.T) {
+	server := httptest.NewTLSServer(http.NotFoundHandler())
+	defer server.Close()
+	r := connect(t, "loki+http://"+server.Listener.Addr().String(), "", nil)
+	if got := describe(r.send(t.Context(), sampleLines())); !strings.HasPrefix(got, "retry: ") {
+		t.Errorf("got %q, want a retry", got)
 	}
 }
 
@@ -146,9 +185,12 @@ func TestErrorsAreShortAndHideCredentials(t *testing.T) {
 func describe(err error) string {
 	rejected, _ := errors.AsType[*rejection](err)
 	slow, _ := errors.AsType[*throttled](err)
+	limited, _ := errors.AsType[*rateLimited](err)
 	switch {
 	case err == nil:
 		return "delivered"
+	case limited != nil:
+		return fmt.Sprint("limit the job for ", limited.wait)
 	case slow != nil:
 		return fmt.Sprint("wait ", slow.wait)
 	case rejected == nil:

@@ -3,7 +3,19 @@ package logship
 import "strconv"
 
 // lokiFormat is the JSON form of Loki's push API. See https://grafana.com/docs/loki/latest/reference/loki-http-api/.
-func lokiFormat() httpFormat { return httpFormat{path: "/loki/api/v1/push", request: lokiRequest} }
+func lokiFormat() httpFormat {
+	return httpFormat{path: "/loki/api/v1/push", request: lokiRequest, rejected: lokiRejected}
+}
+
+// lokiBlocked is the status with which Loki discards lines while its administrator has blocked ingestion.
+const lokiBlocked = 260
+
+func lokiRejected(status int, body []byte, sent int) (lines int, reason string) {
+	if status == lokiBlocked {
+		return sent, string(body)
+	}
+	return 0, ""
+}
 
 type lokiStream struct {
 	Labels map[string]string `json:"stream"`

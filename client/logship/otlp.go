@@ -42,11 +42,11 @@ func otlpRequest(lines []line) any {
 	return request
 }
 
-func otlpRejected(body []byte) (lines int, reason string) {
+func otlpRejected(_ int, body []byte, sent int) (lines int, reason string) {
 	var response otlp.LogsResponse
 	if json.Unmarshal(body, &response) != nil {
 		return 0, "" // Some receivers send an empty body.
 	}
 	lines, _ = strconv.Atoi(response.PartialSuccess.RejectedLogRecords.String()) // 0 if the field is missing
-	return lines, response.PartialSuccess.ErrorMessage
+	return min(lines, sent), response.PartialSuccess.ErrorMessage
 }

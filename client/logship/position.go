@@ -3,6 +3,7 @@ package logship
 import (
 	"encoding/json"
 	"errors"
+	"hash/crc32"
 	"io/fs"
 	"maps"
 	"os"
@@ -26,16 +27,18 @@ type position struct {
 
 // mark identifies a line within a stream.
 type mark struct {
-	Time  int64 // nanoseconds since the Unix epoch
-	Count int   // the line's number among the lines with this timestamp, starting at 1
+	Time  int64  // nanoseconds since the Unix epoch
+	Count int    // the line's number among the lines with this timestamp, starting at 1
+	Sum   uint32 // checksum of the text, because a timestamp can occur again after the clock is set back
 }
 
-// next returns the mark of the following line, given that line's timestamp.
-func (m mark) next(at int64) mark {
+// next returns the mark of the following line, given that line's timestamp and text.
+func (m mark) next(at int64, text string) mark {
+	next := mark{at, 1, crc32.ChecksumIEEE([]byte(text))}
 	if at == m.Time {
-		return mark{at, m.Count + 1}
+		next.Count = m.Count + 1
 	}
-	return mark{at, 1}
+	return next
 }
 
 func (m mark) after(o mark) bool { return m.Time > o.Time || m.Time == o.Time && m.Count > o.Count }

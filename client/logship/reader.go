@@ -2,6 +2,7 @@ package logship
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -43,11 +44,19 @@ type entry struct {
 	position position // the source's position once the entry has been delivered
 }
 
+// size approximates the number of bytes that an entry needs, both in memory and in a request.
+func (e entry) size() int { return len(e.text) + lineOverhead }
+
+// errSkippedNewLines means that the reader has skipped lines in search of a mark that is no longer in the log. Logs
+// lose their oldest lines first, so the skipped lines are new. They only looked old because the clock was set back.
+var errSkippedNewLines = errors.New("the log must be read again")
+
 // reader copies a source's lines to the queue.
 type reader struct {
 	*Shipper
 	source   *source
 	position position // the last line that was queued
+	deleted  [2]mark  // for each stream, a mark that is known not to be in the log
 
 	// The remaining fields are reset each time the log is opened.
 	labels  *Labels
@@ -59,6 +68,7 @@ type streamState struct {
 	partial  []byte    // the start of a line whose end has not been read yet
 	at       time.Time // when the current line began; zero between lines
 	last     mark
+	skipped  bool // lines were skipped in search of the last line that was queued
 	caughtUp bool // the reader has passed the lines that were queued earlier
 }
 
@@ -75,7 +85,7 @@ func (r *reader) run(ctx context.Context) {
 		if r.position != from {
 			failures = 0
 		}
-		if err == nil || ctx.Err() != nil {
+		if err == nil || errors.Is(err, errSkippedNewLines) || ctx.Err() != nil {
 			continue
 		}
 		if failures == 0 {
@@ -103,15 +113,21 @@ func (r *reader) nextRuns() (before uint64, ok bool) {
 // read queues new lines from all runs up to, but not including, the given run number. It returns nil once the last of
 // these runs has exited.
 func (r *reader) read(ctx context.Context, before uint64) error {
-	r.streams = [2]streamState{}
+	request := api.LogRequest{Tail: -1, Records: true, Part: r.source.part,
+		Runs: &api.LogRuns{From: r.position.Run, Before: before, Resumed: true}}
+	if err := r.checkFutureMarks(ctx, request); err != nil {
+		return err
+	}
+	for s, m := range r.position.Marks {
+		r.streams[s] = streamState{caughtUp: m == mark{} || m == r.deleted[s]}
+	}
 	// When resuming, assume that lines were lost to log rotation until we find the last queued line.
 	r.gap = r.position.Marks != [2]mark{}
-	log, err := r.source.driver.Logs(ctx, r.source.allocation, api.LogRequest{Tail: -1, Follow: true, Records: true,
-		Part: r.source.part, Runs: &api.LogRuns{From: r.position.Run, Before: before, Resumed: true}})
-	if err == nil {
-		err = errors.Join(r.copyRecords(ctx, transcript.NewReader(log)), log.Close())
+	request.Follow = true
+	if err := r.eachRecord(ctx, request, r.addRecord); err != nil {
+		return err
 	}
-	if err != nil && api.CodeOf(err) != api.CodeNotFound { // An instance that failed to start has no log.
+	if err := cmp.Or(r.endSearch(stdout), r.endSearch(stderr)); err != nil {
 		return err
 	}
 	if err := r.reportGap(ctx, time.Now()); err != nil {
@@ -121,30 +137,72 @@ func (r *reader) read(ctx context.Context, before uint64) error {
 	return r.enqueue(ctx, line{})
 }
 
-func (r *reader) copyRecords(ctx context.Context, records *transcript.Reader) error {
-	for {
+// checkFutureMarks finds out whether marks with a timestamp in the future are still in the log. Otherwise, the reader
+// would skip new lines until the clock has caught up. This takes an extra pass over the log, so other marks aren't
+// checked.
+func (r *reader) checkFutureMarks(ctx context.Context, request api.LogRequest) error {
+	marks := r.position.Marks
+	if max(marks[stdout].Time, marks[stderr].Time) <= time.Now().UnixNano() {
+		return nil
+	}
+	deleted := marks
+	err := r.eachRecord(ctx, request, func(_ context.Context, record transcript.Record) error {
+		if s := streamOf(record); record.At.UnixNano() == marks[s].Time {
+			deleted[s] = r.deleted[s]
+		}
+		return nil
+	})
+	if err == nil {
+		r.deleted = deleted
+	}
+	return err
+}
+
+func (r *reader) eachRecord(
+	ctx context.Context, request api.LogRequest, fn func(context.Context, transcript.Record) error,
+) error {
+	log, err := r.source.driver.Logs(ctx, r.source.allocation, request)
+	if err != nil {
+		return ignoreNotFound(err)
+	}
+	defer log.Close()
+	for records := transcript.NewReader(log); ; {
 		record, err := records.Next()
-		switch {
-		case errors.Is(err, io.EOF):
+		if errors.Is(err, io.EOF) {
 			return nil
-		case err != nil:
-			return err
-		case record.Stream == transcript.Gap:
-			r.gap = true
-		case record.Stream == transcript.Stderr:
-			err = r.addRecord(ctx, stderr, record)
-		default:
-			err = r.addRecord(ctx, stdout, record)
 		}
 		if err != nil {
+			return ignoreNotFound(err)
+		}
+		if err := fn(ctx, record); err != nil {
 			return err
 		}
 	}
 }
 
+// ignoreNotFound treats a missing log as empty. An instance that failed to start has no log.
+func ignoreNotFound(err error) error {
+	if api.CodeOf(err) == api.CodeNotFound {
+		return nil
+	}
+	return err
+}
+
+func streamOf(record transcript.Record) stream {
+	if record.Stream == transcript.Stderr {
+		return stderr
+	}
+	return stdout
+}
+
 // addRecord joins records into lines. The result doesn't depend on where the driver has split a line, because the
 // records of a running container differ from those in its archive.
-func (r *reader) addRecord(ctx context.Context, s stream, record transcript.Record) error {
+func (r *reader) addRecord(ctx context.Context, record transcript.Record) error {
+	if record.Stream == transcript.Gap {
+		r.gap = true
+		return nil
+	}
+	s := streamOf(record)
 	state := &r.streams[s]
 	if state.at.IsZero() {
 		state.at = record.At
@@ -185,20 +243,35 @@ func (r *reader) addLine(ctx context.Context, s stream, text string) error {
 	if state.at.IsZero() { // Without a timestamp, the line can't be deduplicated, so it may be sent twice.
 		return r.enqueue(ctx, line{r.labels, s, time.Now(), text})
 	}
-	state.last = state.last.next(state.at.UnixNano())
+	state.last = state.last.next(state.at.UnixNano(), text)
 	if !state.caughtUp && !state.last.after(r.position.Marks[s]) {
-		if state.last.Time == max(r.position.Marks[stdout].Time, r.position.Marks[stderr].Time) {
+		state.skipped = true
+		state.caughtUp = state.last == r.position.Marks[s]
+		if state.caughtUp && state.last.Time == max(r.position.Marks[stdout].Time, r.position.Marks[stderr].Time) {
 			r.gap = false
 		}
 		return nil
 	}
-	state.caughtUp = true // From now on, no lines are skipped, even if the clock jumps backward.
+	if err := r.endSearch(s); err != nil {
+		return err
+	}
 	if err := r.reportGap(ctx, state.at); err != nil {
 		return err
 	}
 	r.position.Marks[s] = state.last
 	// Make the timestamps unique. Receivers sort by time, and Loki drops identical lines with the same timestamp.
 	return r.enqueue(ctx, line{r.labels, s, state.at.Add(time.Duration(state.last.Count - 1)), text})
+}
+
+// endSearch stops looking for a stream's mark. From now on, no lines are skipped, even if the clock jumps backward.
+func (r *reader) endSearch(s stream) error {
+	state := &r.streams[s]
+	if state.skipped && !state.caughtUp {
+		r.deleted[s] = r.position.Marks[s]
+		return errSkippedNewLines
+	}
+	state.caughtUp = true
+	return nil
 }
 
 // reportGap records the pending gap, if any, and inserts a gap marker into the shipped log.
@@ -212,7 +285,7 @@ func (r *reader) reportGap(ctx context.Context, at time.Time) error {
 }
 
 func (r *reader) enqueue(ctx context.Context, l line) error {
-	if err := ctx.Err(); err != nil {
+	if err := r.waitForJob(ctx, r.source.job); err != nil {
 		return err
 	}
 	select {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"cube/internal/signal"
@@ -35,6 +36,7 @@ type rejection struct {
 	lines    int
 	reason   string
 	tooLarge bool // the receiver may accept a smaller batch
+	invalid  bool // the receiver considers the request invalid, which may or may not be due to the lines
 }
 
 func (r *rejection) Error() string { return r.reason }
@@ -56,10 +58,15 @@ type sender struct {
 	*Shipper
 	current    *Target // the target for which the receiver was created
 	receiver   receiver
-	lines      []line
-	bytes      int
-	positions  map[*source]position // the positions after the current batch
 	saveFailed bool
+
+	batch    []entry // contains no entries of jobs that have a backlog
+	bytes    int
+	batchDue <-chan time.Time // nil if the batch is empty
+
+	backlogs     map[jobKey]*backlog
+	backlogBytes int
+	retryDue     <-chan time.Time // nil if there are no backlogs
 }
 
 // run sends batches until the shipper is stopped.
@@ -70,21 +77,29 @@ func (s *sender) run() {
 	context.AfterFunc(s.ctx, func() { time.AfterFunc(stopTimeout, cancel) })
 	save := time.NewTicker(saveInterval)
 	defer save.Stop()
-	s.positions = map[*source]position{}
-	var due <-chan time.Time
+	s.backlogs = map[jobKey]*backlog{}
+	targetChanged := s.targetChanged.Wait()
 	for s.ctx.Err() == nil {
+		queue := s.queue
+		if s.backlogBytes >= maxBacklogBytes {
+			queue = nil
+		}
 		select {
-		case e := <-s.queue:
+		case e := <-queue:
 			s.add(e)
 			if s.bytes >= batchBytes {
 				s.flush(ctx)
-				due = nil
-			} else if due == nil {
-				due = time.After(batchDelay)
 			}
-		case <-due:
+		case <-s.batchDue:
 			s.flush(ctx)
-			due = nil
+		case <-s.retryDue:
+			s.retryBacklogs(ctx)
+		case <-targetChanged:
+			targetChanged = s.targetChanged.Wait()
+			for _, b := range s.backlogs {
+				b.retryAt = time.Time{}
+			}
+			s.retryBacklogs(ctx)
 		case <-save.C:
 			s.save()
 			s.status.logLoss(s.log, lossReportDelay)
@@ -100,48 +115,62 @@ func (s *sender) run() {
 }
 
 func (s *sender) add(e entry) {
-	s.positions[e.source] = e.position
-	if e.labels != nil {
-		s.lines = append(s.lines, e.line)
-		s.bytes += len(e.text) + lineOverhead
-	}
-}
-
-// flush delivers the current batch and advances the positions. It only gives up if the shipper is stopped.
-func (s *sender) flush(ctx context.Context) {
-	if len(s.lines) > 0 && !s.deliver(ctx, s.lines) {
+	if s.backlogs[e.source.job] != nil {
+		s.addToBacklog(e)
 		return
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for src, p := range s.positions {
-		src.sent = p
-		s.file.changed = true
+	s.batch = append(s.batch, e)
+	s.bytes += e.size()
+	if s.batchDue == nil {
+		s.batchDue = time.After(batchDelay)
 	}
-	clear(s.positions)
-	s.lines = nil
-	s.bytes = 0
 }
 
-// deliver sends lines until the receiver accepts or rejects them. It returns false if the shipper was stopped first.
-func (s *sender) deliver(ctx context.Context, lines []line) bool {
-	for failures := 0; ; failures++ {
+// flush delivers the current batch. If the batch is rate-limited, its entries move to the backlogs of their jobs.
+func (s *sender) flush(ctx context.Context) {
+	done, limited := s.deliver(ctx, s.batch)
+	rest := s.batch[done:]
+	if len(rest) > 0 && limited == nil { // The shipper is stopping, and run makes one last attempt.
+		s.batch = rest
+		return
+	}
+	s.batch = nil
+	s.bytes = 0
+	s.batchDue = nil
+	if limited == nil {
+		return
+	}
+	for _, e := range rest {
+		s.addToBacklog(e)
+	}
+	if job := rest[0].source.job; !slices.ContainsFunc(rest, func(e entry) bool { return e.source.job != job }) {
+		s.postpone(job, limited)
+	}
+	s.retryBacklogs(ctx)
+}
+
+// deliver sends entries until the receiver accepts or rejects them, and advances the positions. It returns how many
+// entries are done. It only stops early if the receiver rate-limits the request or the shipper is stopped.
+func (s *sender) deliver(ctx context.Context, entries []entry) (done int, _ *rateLimited) {
+	lines := linesOf(entries)
+	for failures := 0; len(lines) > 0; failures++ {
 		targetChanged := s.targetChanged.Wait()
 		err := s.send(ctx, lines)
 		rejected, isRejection := errors.AsType[*rejection](err)
-		if err == nil || isRejection {
-			s.status.recovered(s.log)
+		if isRejection && rejected.tooLarge && len(lines) > 1 {
+			return s.deliverHalves(ctx, entries)
 		}
-		switch {
-		case err == nil:
-			return true
-		case isRejection && rejected.tooLarge && len(lines) > 1:
-			return s.deliver(ctx, lines[:len(lines)/2]) && s.deliver(ctx, lines[len(lines)/2:])
-		case isRejection:
+		if isRejection {
 			s.status.addRejection(rejected)
-			return true
-		case s.ctx.Err() != nil:
-			return false
+		}
+		if err == nil || isRejection {
+			if len(s.backlogs) == 0 {
+				s.status.recovered(s.log)
+			}
+			break
+		}
+		if limited, ok := errors.AsType[*rateLimited](err); ok || s.ctx.Err() != nil {
+			return 0, limited
 		}
 		s.status.failed(s.log, s.current, err)
 		s.save() // Save now in case the agent crashes during the outage.
@@ -150,8 +179,39 @@ func (s *sender) deliver(ctx context.Context, lines []line) bool {
 			wait = max(wait, t.wait)
 		}
 		if !signal.Wait(s.ctx, targetChanged, time.Now().Add(wait)) {
-			return false
+			return 0, nil
 		}
+	}
+	s.advance(entries)
+	return len(entries), nil
+}
+
+func (s *sender) deliverHalves(ctx context.Context, entries []entry) (done int, _ *rateLimited) {
+	half := len(entries) / 2
+	if done, limited := s.deliver(ctx, entries[:half]); done < half {
+		return done, limited
+	}
+	done, limited := s.deliver(ctx, entries[half:])
+	return half + done, limited
+}
+
+func linesOf(entries []entry) []line {
+	lines := make([]line, 0, len(entries))
+	for _, e := range entries {
+		if e.labels != nil {
+			lines = append(lines, e.line)
+		}
+	}
+	return lines
+}
+
+// advance records that the entries don't have to be sent again.
+func (s *sender) advance(entries []entry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range entries {
+		e.source.sent = e.position
+		s.file.changed = true
 	}
 }
 

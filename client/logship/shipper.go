@@ -38,6 +38,7 @@ type Labels struct {
 type source struct {
 	allocation api.ID
 	part       string
+	job        jobKey
 	driver     Driver
 	cancel     context.CancelFunc // stops the reader; nil if no reader is running
 
@@ -62,13 +63,15 @@ type Shipper struct {
 
 	mu      sync.Mutex // guards the fields below
 	sources map[api.ID]map[string]*source
+	paused  map[jobKey]chan struct{} // rate-limited jobs; a channel is closed when the job's readers can resume
 	file    positionFile
 }
 
 // Start starts a shipper that saves its positions in the given file. If the path is empty, positions are not saved. If
 // the file is missing or damaged, all logs are sent from the beginning. The caller must call Stop.
 func Start(target *Target, positionPath string, log hclog.Logger) *Shipper {
-	s := &Shipper{log: log, queue: make(chan entry, queueLength), sources: map[api.ID]map[string]*source{}}
+	s := &Shipper{log: log, queue: make(chan entry, queueLength), sources: map[api.ID]map[string]*source{},
+		paused: map[jobKey]chan struct{}{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.target.Store(target)
 	if err := s.file.load(positionPath); err != nil {
@@ -102,7 +105,8 @@ func (s *Shipper) Track(allocation api.ID, started uint64, d Driver, labels Labe
 	src := s.sources[allocation][labels.Part]
 	if src == nil {
 		from := s.file.claim(allocation, labels.Part)
-		src = &source{allocation: allocation, part: labels.Part, driver: d, queued: from, sent: from}
+		src = &source{allocation: allocation, part: labels.Part, job: jobKey{labels.Namespace, labels.Job}, driver: d,
+			queued: from, sent: from}
 		if s.sources[allocation] == nil {
 			s.sources[allocation] = map[string]*source{}
 		}
