@@ -197,7 +197,7 @@ func (a *Agent) newClient() error {
 	}
 	a.connector = &Connector{Dial: a.cfg.Network.Dial, rejectedBy: make(chan string),
 		Worker: func() http.Handler { return withMetrics(a.nodeMetrics(), rest.NewWorkerHandler(a.client)) }}
-	guard := volume.NewGuard(privatePaths(a.cfg.DataDir), volumes)
+	guard := volume.NewGuard(privatePaths(a.cfg.DataDir), volumes, filepath.Join(dir, "writable-volumes.json"))
 	a.devices.Store(&device.Finder{Root: "/", Static: static})
 	a.volumes = volume.New(filepath.Join(dir, "volumes"), volumes, guard)
 	cfg := client.Config{
@@ -207,7 +207,7 @@ func (a *Agent) newClient() error {
 			Devices: func() ([]api.DeviceGroup, error) { return a.devices.Load().Find() },
 			Volumes: a.volumes,
 		},
-		Access: a.cfg.Client.Access, HostMounts: guard.Mounts, Edge: supervisor, EdgeProcess: supervisor,
+		Access: a.cfg.Client.Access, HostPaths: guard, Edge: supervisor, EdgeProcess: supervisor,
 		NewIdentity: a.cfg.Client.NewIdentity, Dev: a.cfg.Dev, NewDrivers: drivers, Logs: a.cfg.Client.Logs,
 		KeepImages: a.cfg.Client.KeepImages, Tuning: client.Tuning{ImageGC: a.cfg.Client.ImageGCInterval},
 		Connect: a.connect, Joined: func() bool { return a.connector.Credentials.Joined() },

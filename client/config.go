@@ -31,9 +31,8 @@ type Config struct {
 	EdgeProcess EdgeProcess // optional
 	// Access specifies which namespaces may use raw_exec and the registry logins.
 	Access api.NodeAccess
-	// HostMounts validates a configured volume's path and returns its mounts; see volume.Guard. If it is
-	// nil, paths are mounted unchanged.
-	HostMounts func(driver.Volume) ([]driver.Volume, error)
+	// HostPaths checks the paths of configured volumes. If it is nil, paths are mounted unchanged.
+	HostPaths HostPaths
 
 	// NewIdentity gives the node a new ID and lets it join any cluster; see previousIdentity.
 	NewIdentity bool
@@ -90,6 +89,15 @@ type Volumes interface {
 	Change(api.VolumeChange) (*api.VolumeDone, error)
 	// Receive creates a volume with data from another node; see api.Worker.ReceiveVolume.
 	Receive(api.VolumeChange, io.Reader) error
+}
+
+// HostPaths keeps configured volumes from exposing the rest of the host; see volume.Guard. Its methods must be safe for
+// concurrent use.
+type HostPaths interface {
+	// Mounts validates a volume's path and returns its mounts. The client calls it before each start.
+	Mounts(driver.Volume) ([]driver.Volume, error)
+	// Release lifts the restrictions for volumes that instances no longer write to. The client calls it periodically.
+	Release(inUse func(volume string) bool) error
 }
 
 // Edge is the node's routing table. The client only relays updates between the table and the servers.

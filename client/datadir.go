@@ -22,6 +22,7 @@ import (
 //	previous   earlier identities that may still have instances; see previousIdentity
 //	alloc/ID/  an allocation's directory
 //	log-positions.json  how far each log has been shipped; see package logship
+//	writable-volumes.json  the host directories that tasks have had write access to; see volume.Guard
 type dataDir struct {
 	path string
 	lock *os.File

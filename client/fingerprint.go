@@ -32,6 +32,7 @@ func (c *Client) watchNode(ctx context.Context) {
 			return
 		}
 		c.fingerprintDevices(all)
+		c.releaseHostPaths(ctx)
 		c.fingerprintVolumes()
 		c.fingerprintOrphans(ctx)
 		c.fingerprintDrivers(ctx, func(i api.DriverInfo) bool { return all || !i.Healthy })

@@ -37,7 +37,7 @@ func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error
 			return nil, fmt.Errorf("on node %s: %s", n.Name, wording.Reason(reason))
 		}
 		out = append(out, driver.Volume{Name: v.Name, Path: n.Volume(v.Source).Path, Destination: v.Destination,
-			ReadOnly: v.Reads(), Configured: n.Volume(v.Source).Made == nil})
+			ReadOnly: v.Reads(), Source: v.Source, Configured: n.Volume(v.Source).Made == nil})
 	}
 	return out, nil
 }

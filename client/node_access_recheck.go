@@ -23,11 +23,11 @@ func (c *Client) enforceAccess(driverName string, cfg *driver.Config) error {
 	}
 	var volumes []driver.Volume
 	for _, v := range cfg.Volumes {
-		if !v.Configured || c.cfg.HostMounts == nil {
+		if !v.Configured || c.cfg.HostPaths == nil {
 			volumes = append(volumes, v)
 			continue
 		}
-		mounts, err := c.cfg.HostMounts(v)
+		mounts, err := c.cfg.HostPaths.Mounts(v)
 		if err != nil {
 			return fmt.Errorf("volume %s: %w", v.Name, err)
 		}

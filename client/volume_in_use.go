@@ -54,3 +54,34 @@ func (r *runner) usesVolume(a *allocation, volume string) bool {
 	return a.Stage != stageTerminal && t != nil &&
 		slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume })
 }
+
+// releaseHostPaths tells Config.HostPaths which volumes are no longer being written to.
+func (c *Client) releaseHostPaths(ctx context.Context) {
+	if c.cfg.HostPaths == nil {
+		return
+	}
+	err := c.cfg.HostPaths.Release(func(volume string) bool {
+		inUse := false
+		err := c.runner.postAndWait(ctx, func() { inUse = c.runner.mayWriteTo(volume) })
+		return err != nil || inUse
+	})
+	if err != nil {
+		c.log.Debug("failed to release volume paths, will retry", "error", err)
+	}
+}
+
+// mayWriteTo reports whether a local instance may have write access to the volume. After an agent restart, it returns
+// true until the client knows all instances and their tasks.
+func (r *runner) mayWriteTo(volume string) bool {
+	if len(r.drivers) == 0 || !r.allDriversListed() {
+		return true
+	}
+	writes := func(v api.VolumeRequest) bool { return v.Source == volume && !v.Reads() }
+	for _, a := range r.allocs {
+		t := r.spec(a).task(a.Task)
+		if a.Stage != stageTerminal && (t == nil || slices.ContainsFunc(t.Volumes, writes)) {
+			return true
+		}
+	}
+	return false
+}

@@ -93,8 +93,9 @@ type Volume struct {
 	Destination string // mount point inside the container
 	ReadOnly    bool
 
-	Configured   bool // Path comes from the node's configuration, rather than being managed by Cube.
-	NonRecursive bool // exclude file systems mounted under Path
+	Source       string // the volume's name on the node; "" for the instance's own directories
+	Configured   bool   // Path comes from the node's configuration, rather than being managed by Cube.
+	NonRecursive bool   // exclude file systems mounted under Path
 }
 
 // Handle identifies an instance to its driver, even after an agent restart. Clients save handles in their state file.

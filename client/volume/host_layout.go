@@ -128,3 +128,35 @@ func resolve(path string) string {
 	}
 	return filepath.Join(resolve(filepath.Dir(path)), filepath.Base(path))
 }
+
+// lookup is one step of resolving a path.
+type lookup struct {
+	dir     string // the directory that is searched, with symlinks resolved
+	symlink bool   // whether the entry is a symlink
+}
+
+// lookups returns the steps that the kernel takes to resolve an absolute path, including those for the targets of
+// symlinks. Anyone who can write to one of the directories can redirect the path.
+func lookups(path string) (steps []lookup) {
+	const maxSymlinks = 255 // as in filepath.EvalSymlinks
+	dir, rest := "/", strings.Split(path, "/")
+	for followed := 0; len(rest) > 0 && followed <= maxSymlinks; {
+		entry := filepath.Join(dir, rest[0])
+		rest = rest[1:]
+		if entry == dir {
+			continue
+		}
+		target, err := os.Readlink(entry)
+		steps = append(steps, lookup{dir: dir, symlink: err == nil})
+		if err != nil {
+			dir = entry
+			continue
+		}
+		followed++
+		if filepath.IsAbs(target) {
+			dir = "/"
+		}
+		rest = append(strings.Split(target, "/"), rest...)
+	}
+	return steps
+}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 
@@ -17,17 +16,20 @@ import (
 type Guard struct {
 	private []string
 	static  atomic.Pointer[[]api.NodeVolume]
+	history writableHistory
 }
 
 // NewGuard returns a Guard for the given configured volumes. The "private" argument lists the directories that must
-// remain inaccessible to tasks. The last element of each path can be a pattern.
-func NewGuard(private []string, static []api.NodeVolume) *Guard {
-	g := &Guard{private: private}
+// remain inaccessible to tasks. The last element of each path can be a pattern. The Guard records the directories that
+// tasks have had write access to in historyFile.
+func NewGuard(private []string, static []api.NodeVolume, historyFile string) *Guard {
+	g := &Guard{private: private, history: writableHistory{file: historyFile}}
 	g.static.Store(&static)
 	return g
 }
 
-// Mounts checks a volume's path and returns the mounts for it, with symbolic links resolved.
+// Mounts checks a volume's path and returns the mounts for it, with symbolic links resolved. If the mount is writable,
+// paths inside it are rejected until Release finds that the volume is no longer in use.
 func (g *Guard) Mounts(v driver.Volume) ([]driver.Volume, error) {
 	h, err := inspectHost(g.private)
 	if err != nil {
@@ -39,15 +41,33 @@ func (g *Guard) Mounts(v driver.Volume) ([]driver.Volume, error) {
 	if _, err := os.Stat(v.Path); err != nil { // Docker must not follow links that the agent couldn't check.
 		return nil, err
 	}
+	real := resolve(v.Path)
+	if !v.ReadOnly && !isSystem(v.Path) {
+		if err := g.history.add(v.Source, real); err != nil {
+			return nil, err
+		}
+	}
 	// Docker before version 25 leaves nested mounts writable, and write access to /sys/fs/cgroup is enough to gain root
 	// access.
 	byEntry := mountedByEntry(v.Path)
 	v.NonRecursive = byEntry || v.Path == "/dev" || v.ReadOnly && isSystem(v.Path)
-	v.Path = resolve(v.Path)
+	v.Path = real
 	if byEntry {
 		return h.safeEntries(v), nil
 	}
 	return []driver.Volume{v}, nil
+}
+
+// Release allows paths inside formerly writable volumes again, once no instance writes to those volumes. The inUse
+// callback must return true if an instance that is starting or running may have write access to the named volume. It
+// must not call the Guard.
+func (g *Guard) Release(inUse func(volume string) bool) error {
+	return g.history.release(func(d writableDir) bool {
+		// Skip volumes that are still writable, so that short-lived instances don't cause disk writes.
+		return !slices.ContainsFunc(*g.static.Load(), func(v api.NodeVolume) bool {
+			return v.Name == d.Volume && !v.ReadOnly && resolve(v.Path) == d.Path
+		}) && !inUse(d.Volume)
+	})
 }
 
 // filter returns the volumes that are safe to use. The error explains why the others are not.
@@ -86,23 +106,45 @@ func (g *Guard) check(h *host, path string) error {
 			return fmt.Errorf("%s would expose %s: to mount %[2]s, use that exact path", path, system)
 		}
 	}
-	return g.checkParents(h, path)
+	steps := lookups(path)
+	if err := g.checkParents(h, path, steps); err != nil {
+		return err
+	}
+	return g.checkHistory(path, steps)
 }
 
 // checkParents rejects a path that passes through a writable volume. A task could replace part of such a path with a
 // symbolic link just before Docker mounts it.
-func (g *Guard) checkParents(h *host, path string) error {
+func (g *Guard) checkParents(h *host, path string, steps []lookup) error {
 	for _, outer := range *g.static.Load() {
 		writable := resolve(outer.Path)
 		if outer.ReadOnly || outer.System || exposed(writable, h.privateFor(outer.Path)) != "" {
 			continue // Tasks either can't write to this volume, or are trusted with the whole host.
 		}
-		for _, start := range []string{path, resolve(path)} {
-			for dir := filepath.Dir(start); dir != "/"; dir = filepath.Dir(dir) {
-				if within(resolve(dir), writable) {
-					return fmt.Errorf("%s is inside volume %s, where tasks could replace it with a symlink: "+
-						"use another path, or set read_only on volume %[2]s", path, outer.Name)
-				}
+		if slices.ContainsFunc(steps, func(l lookup) bool { return within(l.dir, writable) }) {
+			return fmt.Errorf("%s is inside volume %s, where tasks could replace it with a symlink: "+
+				"use another path, or set read_only on volume %[2]s", path, outer.Name)
+		}
+	}
+	return nil
+}
+
+// checkHistory is like checkParents for volumes that were writable in an earlier configuration.
+func (g *Guard) checkHistory(path string, steps []lookup) error {
+	dirs, err := g.history.list()
+	if err != nil {
+		return err
+	}
+	for _, outer := range dirs {
+		for _, l := range steps {
+			switch {
+			case !within(l.dir, outer.Path):
+			case outer.Mounted:
+				return fmt.Errorf("%s is inside %s, where a running instance could replace it with a symlink: "+
+					"stop the tasks that write to volume %s", path, outer.Path, outer.Volume)
+			case l.symlink:
+				return fmt.Errorf("%s follows a symlink that a task may have created in volume %s (%s): "+
+					"use a path without symlinks", path, outer.Volume, outer.Path)
 			}
 		}
 	}

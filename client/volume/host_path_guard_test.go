@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -22,19 +23,19 @@ func TestAttackHostPaths(t *testing.T) {
 		}
 	}
 	for link, target := range map[string]string{"to-lib": "lib", "to-etc": "/etc", "to-root": "/", "to-rw": "rw/in",
-		"to-socket": "engine/socket"} {
+		"to-socket": "engine/socket", "via-rw": "rw/out", "rw/out": "../run/other"} {
 		if err := os.Symlink(target, filepath.Join(dir, link)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	g := NewGuard([]string{dir + "/to-lib/cube", dir + "/run/cube-*"},
-		[]api.NodeVolume{{Name: "rw", Path: dir + "/rw"}})
+		[]api.NodeVolume{{Name: "rw", Path: dir + "/rw"}}, dir+"/history")
 	for want, paths := range map[string][]string{
 		"<nil>": {"lib/cubes", "to-lib/cubes", "run/other", "rw", "engine/socket", "/etc", "/proc", "/sys/fs"},
 		"Cube's own files": {".", "lib", "lib/cube", "lib/cube/alloc", "to-lib", "to-root", "run", "run/cube-7/x",
 			"/proc/self/root"},
 		"use that exact path": {"to-etc", "to-root/proc", "to-socket", "engine"},
-		"inside volume rw":    {"rw/in", "to-rw"},
+		"inside volume rw":    {"rw/in", "to-rw", "rw/out", "via-rw"},
 	} {
 		for _, path := range paths {
 			if !filepath.IsAbs(path) {
@@ -57,7 +58,7 @@ func TestBindMountAliases(t *testing.T) {
 }
 
 func TestRootVolumeOmitsPrivateDirectories(t *testing.T) {
-	mounts, err := NewGuard([]string{"/usr/share"}, nil).Mounts(driver.Volume{Path: "/", Destination: "/host"})
+	mounts, err := NewGuard([]string{"/usr/share"}, nil, "").Mounts(driver.Volume{Path: "/", Destination: "/host"})
 	if !slices.Contains(mounts, driver.Volume{Path: "/usr/bin", Destination: "/host/usr/bin", NonRecursive: true}) {
 		t.Errorf("/usr/bin is missing from %v, %v", mounts, err)
 	}
@@ -83,7 +84,8 @@ func TestTmpVolumeOnlyWithoutAgentFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(sockets)
-	g, h := NewGuard(nil, []api.NodeVolume{{Name: "tmp", Path: "/tmp"}}), &host{private: []string{sockets + "*"}}
+	g := NewGuard(nil, []api.NodeVolume{{Name: "tmp", Path: "/tmp"}}, "")
+	h := &host{private: []string{sockets + "*"}}
 	if err := g.check(h, "/tmp"); err != nil {
 		t.Error(err)
 	}
@@ -99,7 +101,7 @@ func TestTmpVolumeOnlyWithoutAgentFiles(t *testing.T) {
 }
 
 func TestDevVolumeRequiresSeparateShm(t *testing.T) {
-	g, h := NewGuard(nil, nil), &host{private: []string{"/dev/shm/files-*"}, mounts: []hostMount{{point: "/dev"}}}
+	g, h := NewGuard(nil, nil, ""), &host{private: []string{"/dev/shm/files-*"}, mounts: []hostMount{{point: "/dev"}}}
 	if g.check(h, "/dev") == nil {
 		t.Error("allowed /dev although the secret files are part of it")
 	}
@@ -110,7 +112,7 @@ func TestDevVolumeRequiresSeparateShm(t *testing.T) {
 }
 
 func TestRunVolumeOmitsSockets(t *testing.T) {
-	mounts, err := NewGuard([]string{"/run/cube", "/run/cube-files-*"}, nil).Mounts(driver.Volume{Path: "/var/run"})
+	mounts, err := NewGuard([]string{"/run/cube", "/run/cube-files-*"}, nil, "").Mounts(driver.Volume{Path: "/var/run"})
 	if err != nil || len(mounts) == 0 {
 		t.Fatalf("got %v, %v", mounts, err)
 	}
@@ -118,5 +120,52 @@ func TestRunVolumeOmitsSockets(t *testing.T) {
 		if dir := exposed(m.Path, append(engineSockets(), "/run/cube", "/run/cube-files-*")); dir != "" {
 			t.Errorf("%s exposes %s", m.Path, dir)
 		}
+	}
+}
+
+func TestAttackFormerlyWritableVolume(t *testing.T) {
+	dir := resolve(t.TempDir())
+	outer, inner, planted := dir+"/data", dir+"/data/inner", dir+"/data/planted"
+	if err := errors.Join(os.MkdirAll(inner, 0o700), os.Symlink(t.TempDir(), planted)); err != nil {
+		t.Fatal(err)
+	}
+	for name, changed := range map[string][]api.NodeVolume{
+		"removed":   nil,
+		"read-only": {{Name: "data", Path: outer, ReadOnly: true}},
+		"moved":     {{Name: "data", Path: inner}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			history, static := t.TempDir()+"/history", []api.NodeVolume{{Name: "data", Path: outer}}
+			g := NewGuard(nil, static, history)
+			mount := func(path, want string) {
+				t.Helper()
+				_, err := g.Mounts(driver.Volume{Source: "data", Path: path})
+				if !strings.Contains(fmt.Sprint(err), want) {
+					t.Errorf("%s: got %v, want %s", path, err, want)
+				}
+			}
+			release := func(inUse bool) {
+				if err := g.Release(func(volume string) bool { return inUse && volume == "data" }); err != nil {
+					t.Fatal(err)
+				}
+			}
+			mount(outer, "<nil>")
+			New(t.TempDir(), static, g).SetStatic(changed)
+			release(true)
+			mount(inner, "stop the tasks that write to volume data")
+			g = NewGuard(nil, changed, history)
+			mount(inner, "stop the tasks that write to volume data")
+
+			release(false)
+			g = NewGuard(nil, changed, history)
+			mount(inner, "<nil>")
+			mount(planted, "use a path without symlinks")
+
+			if err := os.WriteFile(history, []byte("[{"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			g = NewGuard(nil, changed, history)
+			mount(inner, "failed to read "+history)
+		})
 	}
 }

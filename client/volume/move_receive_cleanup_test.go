@@ -64,7 +64,7 @@ func describeFiles(t *testing.T, dir string) (text string) {
 func TestReceive(t *testing.T) {
 	original, stream := oddFiles(t)
 	dir := t.TempDir()
-	s := New(dir, nil, NewGuard(nil, nil))
+	s := New(dir, nil, NewGuard(nil, nil, ""))
 	move := api.VolumeChange{Step: api.VolumeProgress, Name: "data", Request: "move"}
 	fails := func(data []byte, want api.Code) {
 		t.Helper()
@@ -82,7 +82,7 @@ func TestReceive(t *testing.T) {
 	fails(unreadable.Bytes(), api.CodeConflict)
 
 	succeed(t, s.Receive(move, bytes.NewReader(stream)))
-	s = New(dir, nil, NewGuard(nil, nil))
+	s = New(dir, nil, NewGuard(nil, nil, ""))
 	if done, err := s.Change(move); err != nil || !done.Received {
 		t.Errorf("after a restart: %+v, %v", done, err)
 	}
@@ -107,14 +107,14 @@ func TestReceive(t *testing.T) {
 
 func TestRetireConfiguredVolume(t *testing.T) {
 	dir, static := t.TempDir(), []api.NodeVolume{{Name: "data", Path: t.TempDir()}}
-	_, err := New(dir, static, NewGuard(nil, nil)).Change(api.VolumeChange{Step: api.VolumeRetire, Name: "data"})
+	_, err := New(dir, static, NewGuard(nil, nil, "")).Change(api.VolumeChange{Step: api.VolumeRetire, Name: "data"})
 	succeed(t, err)
-	if found, err := New(dir, static, NewGuard(nil, nil)).Find(); len(found) > 0 || err == nil {
+	if found, err := New(dir, static, NewGuard(nil, nil, "")).Find(); len(found) > 0 || err == nil {
 		t.Errorf("the outdated data is still offered: %v, %v", found, err)
 	}
-	_, err = New(dir, nil, NewGuard(nil, nil)).Find()
+	_, err = New(dir, nil, NewGuard(nil, nil, "")).Find()
 	succeed(t, err)
-	if found, err := New(dir, static, NewGuard(nil, nil)).Find(); len(found) != 1 {
+	if found, err := New(dir, static, NewGuard(nil, nil, "")).Find(); len(found) != 1 {
 		t.Errorf("the volume cannot be configured again: %v", err)
 	}
 }

@@ -60,7 +60,7 @@ func newNode(t *testing.T) *node {
 // start simulates an agent restart.
 func (n *node) start() {
 	n.s = New(filepath.Join(n.dir, "volumes"), []api.NodeVolume{{Name: "assets", Path: filepath.Join(n.dir, "assets"),
-		ReadOnly: true}}, NewGuard(nil, nil))
+		ReadOnly: true}}, NewGuard(nil, nil, ""))
 }
 
 func TestLifecycle(t *testing.T) {
@@ -163,7 +163,7 @@ func TestUnavailableVolumes(t *testing.T) {
 	if err := os.Remove(filepath.Join(volumes, "gone")); err != nil {
 		t.Fatal(err)
 	}
-	n.s = New(volumes, []api.NodeVolume{{Name: "mine", Path: n.dir}}, NewGuard(nil, nil))
+	n.s = New(volumes, []api.NodeVolume{{Name: "mine", Path: n.dir}}, NewGuard(nil, nil, ""))
 	found, err := n.s.Find()
 	if len(found) != 2 || found[0].Name != "fine" || found[1].Path != n.dir {
 		t.Errorf("it offers %+v", found)

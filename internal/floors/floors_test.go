@@ -49,7 +49,7 @@ client/driver/raw_exec     api client/driver client/driver/cgroup client/driver/
 client/driver/fake         api client/driver client/driver/transcript internal/signal
 client/device              api
 client/check               api
-client/volume              api client/driver client/migrate internal/stablesort
+client/volume              api client/driver client/migrate internal/atomicfile internal/stablesort
 client/migrate             api api/wording internal/signal
 internal/atomicfile
 client/memfile             api
