@@ -30,7 +30,7 @@ type NotifyCursor struct {
 	Position uint64 // Seq of the latest notification that was processed
 
 	WindowEnd  int64                   `json:",omitempty"` // end of the rate limit's window, in Unix nanoseconds
-	Sent       int                     `json:",omitempty"` // messages sent in that window
+	Sent       map[string]int          `json:",omitempty"` // messages in that window, by source; immutable once stored
 	Suppressed map[api.NotifyEvent]int `json:",omitempty"` // events over the limit; immutable once stored
 	Dropped    uint64                  `json:",omitempty"` // notifications lost because the queue was full
 }

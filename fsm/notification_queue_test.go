@@ -36,7 +36,7 @@ func TestNotificationQueue(t *testing.T) {
 	c.refused(api.CodeConflict, &AdvanceNotifyCursor{NotifyCursor{Receiver: "b", Position: 2}})
 	c.refused(api.CodeConflict, &AdvanceNotifyCursor{NotifyCursor{Receiver: "b", Position: 5}})
 	c.refused(api.CodeConflict, &AdvanceNotifyCursor{NotifyCursor{Receiver: "c", Position: 4}})
-	c.ok(&AdvanceNotifyCursor{NotifyCursor{Receiver: "a", Position: 4, Sent: 4}})
+	c.ok(&AdvanceNotifyCursor{NotifyCursor{Receiver: "a", Position: 4, Sent: map[string]int{"x": 4}}})
 	equals(t, "what b still needs", queuedEvents(c.m.Snapshot(), 0), want[3:])
 
 	restored := New()
@@ -44,7 +44,7 @@ func TestNotificationQueue(t *testing.T) {
 		t.Fatal(err)
 	}
 	equals(t, "restored queue", queuedEvents(restored.Snapshot(), 0), want[3:])
-	equal(t, "restored rate limit", restored.Snapshot().NotifyCursors()[0].Sent, 4)
+	equal(t, "restored rate limit", restored.Snapshot().NotifyCursors()[0].Sent["x"], 4)
 
 	c.ok(&SetNotifyReceivers{})
 	equals(t, "queue without receivers", queuedEvents(c.m.Snapshot(), 0), nil)

@@ -34,11 +34,21 @@ func Notification(n *api.Notification, name func(id string) string) string {
 	return text
 }
 
-// NotifyLimitReached returns a notice that a webhook has reached its rate limit. The notice is appended to the last
-// message sent before the limit takes effect.
-func NotifyLimitReached(limit int, until time.Time) string {
-	return fmt.Sprintf("This webhook has reached its limit of %d messages an hour. Further events will be summarized "+
-		"at %s.", limit, until.UTC().Format("15:04 MST"))
+// NotifyLimitReached returns a notice that the source of n has reached a webhook's rate limit. The notice is appended
+// to the last message sent before the limit takes effect.
+func NotifyLimitReached(n *api.Notification, limit int, until time.Time) string {
+	source := string(n.Event) + " events"
+	if n.Event.Namespaced() {
+		source = "namespace " + api.NamespaceOf(n.Entry.Job)
+	}
+	return fmt.Sprintf("This webhook has reached its limit of %d messages an hour for %s. The rest will be summarized "+
+		"at %s.", limit, source, until.UTC().Format("15:04 MST"))
+}
+
+// NotifyRejected returns the text that replaces a message that a webhook has rejected.
+func NotifyRejected(event string) string {
+	return "Cube discarded a message (" + event + ") because this webhook rejected it. For the current state, run " +
+		"'cube cluster status'."
 }
 
 // NotifySummary describes the events that were not delivered to a webhook because they exceeded its rate limit or were

@@ -200,15 +200,14 @@ func TestFailingWebhooks(t *testing.T) {
 				t.Errorf("%s: the attempts were %v apart, want %s", name, gaps, want)
 			}
 		}
-		if followed, rejected := chat.received("internal"), chat.received("rejects"); len(followed) != 0 ||
-			len(rejected) != 2 {
-			t.Errorf("followed %d redirects and sent %d rejected messages, want 0 and 2", len(followed), len(rejected))
+		if followed := chat.received("internal"); len(followed) != 0 {
+			t.Errorf("followed %d redirects", len(followed))
 		}
 		s := c.Leader()
 		c.hasProblem(s, `warning server s1 | Webhook "broken" is failing`, "HTTP 500")
 		c.hasProblem(s, `Webhook "hangs"`, "no response within 5s")
 		c.hasProblem(s, `Webhook "redirects"`, "redirects are not followed")
-		c.hasProblem(s, `Webhook "rejects"`, "will not be retried")
+		c.hasProblem(s, `Webhook "rejects"`, "HTTP 400")
 
 		chat.setFault("broken", nil)
 		results, err := s.API().SendTestNotification(t.Context(), api.NotifyTestRequest{}, api.WriteMeta{})
@@ -294,5 +293,76 @@ func TestNotifyRateLimit(t *testing.T) {
 		if summary := got[20]; summary.Event != "summary" || summary.Suppressed["deployment-started"] != 4 {
 			t.Errorf("got %+v", summary)
 		}
+	})
+}
+
+// TestWrongURLLosesNothing uses receivers that reject every request, as Mattermost does if a webhook doesn't exist.
+func TestWrongURLLosesNothing(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
+			a.addWebhook(deploymentsStarted("ops"))
+			a.cfg.Server.Notify.Traces = &notify.Traces{URL: "http://10.0.9.1/collector"}
+		})
+		chat.setFault("ops", respondWith(http.StatusBadRequest))
+		chat.setFault("collector", respondWith(http.StatusBadRequest))
+		c.Submit(fakeTask("web"))
+		time.Sleep(time.Minute)
+		s := c.Servers[0]
+		s.check(s.Stop())
+		s.Start()
+		c.hasProblem(c.Leader(), `Webhook "ops" is failing`, "HTTP 400", "the URL may be wrong")
+		c.hasProblem(s, "Trace export is failing", "HTTP 400", "the URL may be wrong")
+
+		chat.setFault("ops", nil)
+		chat.setFault("collector", nil)
+		chat.accepts("ops", 5*time.Minute, "Job web:")
+		if trace := chat.accepts("collector", 5*time.Minute, "")[0].body; !strings.Contains(trace, "deploy web") {
+			t.Errorf("got %s", trace)
+		}
+	})
+}
+
+func TestRejectedMessageIsReplaced(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
+			a.addWebhook(deploymentsStarted("ops"))
+			a.cfg.Server.Notify.Traces = &notify.Traces{URL: "http://10.0.9.1/collector"}
+		})
+		for _, name := range []string{"ops", "collector"} {
+			chat.setFault(name, func(w http.ResponseWriter, _ *http.Request) {
+				chat.setFault(name, nil)
+				w.WriteHeader(http.StatusBadRequest)
+			})
+		}
+		c.Submit(fakeTask("bad"))
+		time.Sleep(time.Minute)
+		c.hasProblem(c.Leader(), `Webhook "ops" is failing`, "will not be retried")
+		c.hasProblem(c.Leader(), "Trace export is failing", "will not be retried")
+		c.Submit(fakeTask("good"))
+		chat.accepts("ops", time.Minute, "Cube discarded a message (deployment-started)", "Job good:")
+		if got := chat.accepts("collector", time.Minute, "", ""); got[0].body != `{"resourceSpans":[]}` ||
+			!strings.Contains(got[1].body, "deploy good") {
+			t.Errorf("got %+v", got)
+		}
+	})
+}
+
+func TestRateLimitIsPerNamespace(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
+			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyInstanceRestarted,
+				api.NotifyDeploymentStarted, api.NotifyNodeDown}})
+		})
+		// The namespace is named after an event, but must not use up that event's limit.
+		for i := range 6 {
+			c.Submit(fakeTask(fmt.Sprint("loop", i), `namespace = "node-down"`,
+				"resources {\n cpu = 0.01\n memory = 16\n}", "config {\n run_for = \"1s\"\n exit_code = 3\n}"))
+		}
+		want := slices.Repeat([]string{"Job node-down:loop"}, 20)
+		time.Sleep(2 * time.Minute)
+		chat.accepts("ops", time.Minute, want...)
+		c.Submit(fakeTask("web", "count = 0"))
+		c.Clients[0].Crash()
+		chat.accepts("ops", 2*time.Minute, append(want, "Job web:", "Node n1 is down")...)
 	})
 }

@@ -21,6 +21,10 @@ const (
 	commitLag = 100
 )
 
+// errDiscarded means that the receiver works, but will never accept this message. Retrying would block all later
+// messages.
+var errDiscarded = errors.New("the message was rejected and will not be retried")
+
 // step is what a receiver should do next.
 type step struct {
 	body   any              // the message to send; nil if there is none
@@ -34,8 +38,10 @@ type receiver struct {
 	webhook  string // name of the notify block; empty for the collector
 	endpoint endpoint
 	next     func(c fsm.NotifyCursor, s *fsm.Snapshot, now time.Time) step
-	leader   *Leader
-	logger   hclog.Logger
+	// probe returns a minimal message that any working receiver accepts. It is sent after a message has been rejected.
+	probe  func(rejected any) any
+	leader *Leader
+	logger hclog.Logger
 
 	recovered signal.Broadcast // ends the backoff after a successful test message
 
@@ -61,7 +67,7 @@ func (r *receiver) run(ctx context.Context) error {
 		recovered := r.recovered.Wait()
 		next := r.next(cursor, r.leader.Machine.Snapshot(), r.leader.Now())
 		if next.body != nil {
-			if err := r.send(ctx, next.body); err != nil && !errors.Is(err, errRejected) {
+			if err := r.deliver(ctx, next.body); err != nil && !errors.Is(err, errDiscarded) {
 				signal.Wait(ctx, recovered, time.Now().Add(backoff))
 				if !errors.As(err, new(fileError)) { // Without a request, there is no receiver to protect.
 					backoff = min(2*backoff, maxRetry)
@@ -86,9 +92,27 @@ func (r *receiver) run(ctx context.Context) error {
 	return nil
 }
 
-// send makes one attempt and records the outcome.
-func (r *receiver) send(ctx context.Context, body any) error {
+// deliver makes one attempt to send a queued message and records the outcome. A rejection can mean that either the
+// message or the URL is wrong, so deliver only gives up on the message if the receiver accepts a probe.
+func (r *receiver) deliver(ctx context.Context, body any) error {
 	err := r.endpoint.post(ctx, r.leader.Dial, body)
+	if _, rejected := errors.AsType[rejectedError](err); rejected {
+		if r.endpoint.post(ctx, r.leader.Dial, r.probe(body)) == nil {
+			err = fmt.Errorf("%w: %w", err, errDiscarded)
+		} else {
+			err = fmt.Errorf("%w: the receiver also refused a minimal message, so the URL may be wrong", err)
+		}
+	}
+	return r.finish(ctx, err)
+}
+
+// send makes one attempt to send a test message and records the outcome.
+func (r *receiver) send(ctx context.Context, body any) error {
+	return r.finish(ctx, r.endpoint.post(ctx, r.leader.Dial, body))
+}
+
+// finish records the outcome of an attempt and returns err.
+func (r *receiver) finish(ctx context.Context, err error) error {
 	if ctx.Err() == nil { // A canceled attempt says nothing about the receiver.
 		r.record(err)
 	}
@@ -103,7 +127,7 @@ func (r *receiver) record(err error) {
 	previous := r.failure
 	r.failure = err
 	switch {
-	case fmt.Sprint(err) == fmt.Sprint(previous) && !errors.Is(err, errRejected):
+	case fmt.Sprint(err) == fmt.Sprint(previous) && !errors.Is(err, errDiscarded):
 	case err != nil:
 		r.logger.Warn("delivery failed", "error", err)
 	default:

@@ -23,8 +23,11 @@ const (
 	maxFileSize    = 4 << 20 // large enough for a CA bundle
 )
 
-// errRejected means that the receiver will never accept this message. Retrying would block all later messages.
-var errRejected = errors.New("the message was rejected and will not be retried")
+// rejectedError is a response that blames the content of the request. Some services also send such a response if the
+// URL is wrong.
+type rejectedError string
+
+func (e rejectedError) Error() string { return string(e) }
 
 // fileError means that one of an endpoint's files is missing or invalid.
 type fileError struct{ error }
@@ -128,7 +131,7 @@ func (e *endpoint) post(ctx context.Context, dial DialFunc, body any) error {
 	}
 	encoded, err := json.Marshal(body)
 	if err != nil {
-		return fmt.Errorf("%w: %w", errRejected, err)
+		return rejectedError(err.Error())
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -185,7 +188,7 @@ func statusError(code int) error {
 		return errors.New(status + ": redirects are not followed, so use the final URL")
 	case code == http.StatusBadRequest, code == http.StatusRequestEntityTooLarge,
 		code == http.StatusUnprocessableEntity:
-		return fmt.Errorf("%s: %w", status, errRejected)
+		return rejectedError(status)
 	}
 	// Errors such as 403 and 404 are retried too, so that the message arrives once the URL has been corrected.
 	return errors.New(status)

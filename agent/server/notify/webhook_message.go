@@ -16,7 +16,7 @@ import (
 type message struct {
 	Text    string    `json:"text"`
 	ID      string    `json:"id"`    // stays the same if the message is sent again
-	Event   string    `json:"event"` // an api.NotifyEvent, "summary" or "test"
+	Event   string    `json:"event"` // an api.NotifyEvent, "summary", "rejected" or "test"
 	Time    time.Time `json:"time"`
 	Cluster string    `json:"cluster"`
 
@@ -71,6 +71,13 @@ func summaryMessage(s *fsm.Snapshot, c fsm.NotifyCursor, now time.Time) *message
 	return &message{Text: wording.NotifySummary(c.Suppressed, c.Dropped),
 		ID: fmt.Sprintf("summary-%d", c.WindowEnd), Event: "summary", Time: now.UTC(),
 		Cluster: s.ClusterID(), Suppressed: c.Suppressed, Dropped: c.Dropped}
+}
+
+// rejectedMessage returns the notice that replaces a rejected *message. It contains no text from tasks or users.
+func rejectedMessage(rejected any) any {
+	m := rejected.(*message)
+	return &message{Text: wording.NotifyRejected(m.Event), ID: "rejected-" + m.ID, Event: "rejected", Time: m.Time,
+		Cluster: m.Cluster}
 }
 
 func testMessage(s *fsm.Snapshot, webhook, server string, now time.Time) *message {

@@ -10,21 +10,31 @@ import (
 	"cube/fsm"
 )
 
-// A webhook gets at most rateLimit messages per rateWindow, so that a large outage doesn't flood a chat channel. The
-// first message starts the window. When the window ends, any suppressed events are reported in a single summary.
+// A webhook gets at most rateLimit messages per rateWindow from each source, so that a large outage doesn't flood a
+// chat channel. The first message starts the window, which all sources share. When the window ends, any suppressed
+// events are reported in a single summary.
 const (
 	rateLimit  = 20
 	rateWindow = time.Hour
 )
 
 func (w Webhook) receiver(l *Leader) *receiver {
-	return &receiver{name: "notify/" + w.Name, webhook: w.Name, next: w.next, leader: l,
+	return &receiver{name: "notify/" + w.Name, webhook: w.Name, next: w.next, probe: rejectedMessage, leader: l,
 		endpoint: endpoint{urlFile: w.URLFile, caFile: w.CAFile}, logger: l.Logger.With("webhook", w.Name)}
 }
 
 func (w Webhook) wants(n *api.Notification) bool {
 	return slices.Contains(w.On, n.Event) && (len(w.Namespaces) == 0 || !n.Event.Namespaced() ||
 		slices.Contains(w.Namespaces, api.NamespaceOf(n.Entry.Job)))
+}
+
+// sourceOf returns the key that a notification is counted under. Namespaces, nodes and backups are counted separately,
+// so that a crash loop in one namespace can't suppress messages about anything else.
+func sourceOf(n *api.Notification) string {
+	if n.Event.Namespaced() {
+		return "namespace/" + api.NamespaceOf(n.Entry.Job)
+	}
+	return string(n.Event)
 }
 
 // next returns the webhook's next message, if one is due.
@@ -48,12 +58,16 @@ func (w Webhook) next(c fsm.NotifyCursor, s *fsm.Snapshot, now time.Time) step {
 			continue
 		}
 		if expired {
-			c.WindowEnd, c.Sent = now.Add(rateWindow).UnixNano(), 0
+			c.WindowEnd, c.Sent = now.Add(rateWindow).UnixNano(), nil
 		}
-		if c.Sent < rateLimit {
+		if source := sourceOf(n); c.Sent[source] < rateLimit {
+			sent := map[string]int{}
+			maps.Copy(sent, c.Sent)
+			sent[source]++
+			c.Sent = sent
 			m := eventMessage(s, n)
-			if c.Sent++; c.Sent == rateLimit {
-				m.Text += "\n" + wording.NotifyLimitReached(rateLimit, time.Unix(0, c.WindowEnd))
+			if sent[source] == rateLimit {
+				m.Text += "\n" + wording.NotifyLimitReached(n, rateLimit, time.Unix(0, c.WindowEnd))
 			}
 			return step{body: m, cursor: c}
 		}
