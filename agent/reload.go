@@ -14,7 +14,8 @@ import (
 	"cube/api/rest"
 )
 
-// reloadAuditTimeout is long enough for an election, but keeps a reload from hanging if the cluster has lost quorum.
+// reloadAuditTimeout is long enough for an election, but keeps a reload from hanging if the cluster has lost quorum or
+// a disk has stalled.
 const reloadAuditTimeout = 5 * time.Second
 
 // reloadState holds the configurations that a reload uses to detect changes. Agent.cfg is never modified, so it keeps
