@@ -2,7 +2,10 @@ package server
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -13,17 +16,20 @@ import (
 
 // ServerFacts implements api.Peer.
 func (s *Server) ServerFacts(ctx context.Context, _ *struct{}) (*api.MachineFacts, error) {
-	facts := &api.MachineFacts{Settings: s.sharedSettings()}
-	facts.Settings["quiet_hours"] = s.quietHours.String()
-	if measure := s.cfg.MeasureHost; measure != nil {
-		// A write to a stalled disk can't be canceled, so take the measurements in a goroutine that can be abandoned.
-		measured := make(chan api.HostFacts, 1)
-		go func() { measured <- measure(ctx, api.HostQuery{DataDir: s.cfg.DataDir, Sync: !s.cfg.Dev}) }()
-		select {
-		case facts.HostFacts = <-measured:
-		case <-ctx.Done():
-			return nil, ctx.Err()
+	// I/O on a stalled disk can't be canceled, so use a goroutine that can be abandoned.
+	collected := make(chan *api.MachineFacts, 1)
+	go func() {
+		facts := &api.MachineFacts{Settings: s.sharedSettings()}
+		if measure := s.cfg.MeasureHost; measure != nil {
+			facts.HostFacts = measure(ctx, api.HostQuery{DataDir: s.cfg.DataDir, Sync: !s.cfg.Dev})
 		}
+		collected <- facts
+	}()
+	var facts *api.MachineFacts
+	select {
+	case facts = <-collected:
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
 	start := time.Now()
 	facts.Unreachable = s.unreachableServers(ctx)
@@ -58,7 +64,7 @@ func (s *Server) sharedSettings() map[string]string {
 	if c.Policy.Rebalance != nil {
 		rebalance = fmt.Sprintf("%+v", *c.Policy.Rebalance)
 	}
-	return map[string]string{
+	settings := map[string]string{
 		"scheduler":        c.Policy.Algorithm,
 		"preempt":          fmt.Sprint(slices.Sorted(slices.Values(c.Policy.Preempt))),
 		"backup":           strconv.Itoa(len(s.backupTargets())) + " configured", // Directories may differ.
@@ -66,5 +72,21 @@ func (s *Server) sharedSettings() map[string]string {
 		"raft_multiplier":  strconv.Itoa(max(1, c.RaftMultiplier)),
 		"node_grace":       api.Brief(c.GracePeriods.Node),
 		"disconnect_after": api.Brief(c.GracePeriods.Disconnect),
+		"quiet_hours":      s.quietHours.String(),
+	}
+	maps.Copy(settings, s.notifySettings.Describe(s.urlFingerprinter()))
+	return settings
+}
+
+// urlFingerprinter returns a function that gives the same short result for a URL on every server. The result depends on
+// the cluster key, so it can't be used to check a guess. The function is nil if this server doesn't have the key yet.
+func (s *Server) urlFingerprinter() func(url string) string {
+	key, err := s.clusterKey()
+	if err != nil {
+		return nil
+	}
+	return func(url string) string {
+		sum := sha256.Sum256(key.SealDeterministic("URL fingerprint", []byte(url)))
+		return hex.EncodeToString(sum[:4])
 	}
 }

@@ -71,7 +71,8 @@ func checkReplication(f *Facts, found *findings) {
 func checkServerSettings(f *Facts, found *findings) {
 	different := warning("Servers have different settings",
 		"The leader's settings apply, so the cluster will behave differently after the next election.",
-		"Use the same settings on all servers, and restart them one at a time with 'systemctl restart cube'.")
+		"Use the same settings on all servers, and run 'cube agent reload' on each. If a setting needs a restart, "+
+			"restart the servers one at a time with 'systemctl restart cube'.")
 	self := f.self()
 	if self == nil {
 		return
