@@ -18,8 +18,8 @@ func TestInvalidBackupBlock(t *testing.T) {
 		`to = "/b"` + keys:                       "credentials_file, region and ca_file cannot be used",
 		`to = "/b"; }; backup {; to = "/b/"`:     "duplicate destination /b/",
 		`to = "s3://host/b"`:                     "an s3:// address requires credentials_file",
-		`to = "s3://bucket"` + keys:              "the address must have the form s3://HOST/BUCKET/FOLDER",
-		`to = "s3://id:hunter2@host/b"` + keys:   "the address must not contain credentials",
+		`to = "s3://bucket"` + keys:              `"to" must have the form s3://HOST/BUCKET/FOLDER`,
+		`to = "s3://id:hunter2@host/b"` + keys:   `"to" must not contain credentials`,
 		`to = "s3://h/b"; region = "a/b"` + keys: "region must be a name",
 
 		`to = "s3://h/b"; ca_file = "/dev/null"` + keys: "ca_file: /dev/null contains no PEM certificates",

@@ -91,7 +91,7 @@ func (c *Config) completeScheduler() error {
 			return fmt.Errorf("rebalance: %w", err)
 		}
 		if b.Per == 0 {
-			return fmt.Errorf("rebalance: per must be a positive duration such as 10m, got 0")
+			return fmt.Errorf(`rebalance: "per" must be a positive duration such as 10m, got 0`)
 		}
 	}
 	for _, a := range api.Algorithms() {

@@ -241,7 +241,7 @@ func TestInvalidConfig(t *testing.T) {
 			Rebalance: &api.RebalanceBudget{Per: time.Minute, MinGain: 5}}},
 		"rebalance: min_gain must be": {Server: ServerConfig{Enabled: true,
 			Rebalance: &api.RebalanceBudget{MaxMoves: 1, Per: time.Minute, MinGain: -1}}},
-		"rebalance: per must": {Server: ServerConfig{Enabled: true,
+		`rebalance: "per" must`: {Server: ServerConfig{Enabled: true,
 			Rebalance: &api.RebalanceBudget{MaxMoves: 1, MinGain: 5}}},
 		"raft_multiplier": {Server: ServerConfig{Enabled: true, RaftMultiplier: 11}},
 		"invalid name":    {Server: ServerConfig{Enabled: true}, Name: "a\x1b[2J"},

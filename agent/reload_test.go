@@ -160,9 +160,9 @@ func TestReloadReportsFileAndLine(t *testing.T) {
 		`ui = true; log_level = "loud"; debug = true`:       ":2: invalid log level",
 		`ui = true; bind = "eth0"; log_level = "loud"`:      ":3: invalid log level",
 		`client {; reserved {; cpu = 1; disk = -1; }; }`:    ":4: client.reserved",
-		`server {; backup {; to = "/b"; keep = 0; }; }`:     ":4: server.backup: keep",
+		`server {; backup {; to = "/b"; keep = 0; }; }`:     `:4: server.backup: "keep"`,
 		`server {; backup {; to = "b"; keep = 1; }; }`:      `:2: server.backup: "to" must be`,
-		`server {; backup {to="/b"}; backup {to="/b"}; }`:   ":3: server.backup: two blocks",
+		`server {; backup {to="/b"}; backup {to="/b"}; }`:   ":3: server.backup: duplicate destination",
 		`client {; enabled = true; volume "v" {path=""}; }`: ":3: client: ",
 
 		`server {; backup {; to = "s3://h/b"; credentials_file = "/none"; }; }`: ":2: server.backup: credentials_file",

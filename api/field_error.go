@@ -43,8 +43,18 @@ func in(block string, err error) error {
 
 // outOfRange returns an error such as "count must be between 0 and 100000, got -1".
 func outOfRange(key string, lowest, limit, got any) error {
-	return errorAt(key, "%s must be between %s and %s, got %s", key, formatLimit(lowest), formatLimit(limit),
-		formatLimit(got))
+	return errorAt(key, "%s must be between %s and %s, got %s", QuoteKey(key), formatLimit(lowest),
+		formatLimit(limit), formatLimit(got))
+}
+
+// QuoteKey returns an attribute's name as it should appear in an error. Names that are prepositions are quoted, because
+// "to must be a number" doesn't read as a sentence.
+func QuoteKey(key string) string {
+	switch key {
+	case "at", "from", "per", "to":
+		return `"` + key + `"`
+	}
+	return key
 }
 
 // notOneOf returns an error such as `invalid access "all": must be one of single-writer, multi-writer, multi-reader`.

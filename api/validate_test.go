@@ -121,7 +121,7 @@ func TestInvalidJobs(t *testing.T) {
 		"env key":    {func(_ *Job, k *Task) { k.Env["A=B"] = "" }, "env"},
 		"env NUL":    {func(_ *Job, k *Task) { k.Env["A"] = "\x00" }, "NUL"},
 		"port 65536": {func(_ *Job, k *Task) { k.Ports[0].Static = 65536 }, "65536"},
-		"port to -1": {func(_ *Job, k *Task) { k.Ports[0].To = -1 }, "to must be between 1 and 65535, got -1"},
+		"port to -1": {func(_ *Job, k *Task) { k.Ports[0].To = -1 }, `"to" must be between 1 and 65535, got -1`},
 		"port twice": {func(_ *Job, k *Task) { k.Ports[1].Static = 8081 },
 			`static port 8081 is already used by port "admin"`},
 		"label twice":   {func(_ *Job, k *Task) { k.Ports[1].Label = "admin" }, `port "admin" is defined twice`},

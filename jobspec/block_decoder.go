@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"cube/api"
+
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
@@ -65,7 +67,7 @@ func (b *body) value(name string, opts evalOptions) (v cty.Value, rng hcl.Range,
 	}
 	rng = a.Expr.Range()
 	if v, ok = b.p.value(a.Expr, opts); ok && v.IsNull() {
-		b.p.addf(rng, "%s must not be null; remove it to use the default", name)
+		b.p.addf(rng, "%s must not be null; remove it to use the default", api.QuoteKey(name))
 		ok = false
 	}
 	return v, rng, ok
@@ -74,7 +76,7 @@ func (b *body) value(name string, opts evalOptions) (v cty.Value, rng hcl.Range,
 // typed evaluates the named attribute and checks its type. No type conversion is performed.
 func (b *body) typed(name string, kind cty.Type, opts evalOptions) (v cty.Value, rng hcl.Range, ok bool) {
 	if v, rng, ok = b.value(name, opts); ok && v.Type() != kind {
-		b.p.addf(rng, "%s must be %s, not %s", name, typeName(kind), typeName(v.Type()))
+		b.p.addf(rng, "%s must be %s, not %s", api.QuoteKey(name), typeName(kind), typeName(v.Type()))
 		ok = false
 	}
 	return v, rng, ok
@@ -104,11 +106,11 @@ func (b *body) integer(name string, to *int, minValue, maxValue int) bool {
 	}
 	n, exact := v.AsBigFloat().Int64()
 	if exact != big.Exact {
-		b.p.addf(rng, "%s must be a whole number, got %s", name, v.AsBigFloat().Text('f', -1))
+		b.p.addf(rng, "%s must be a whole number, got %s", api.QuoteKey(name), v.AsBigFloat().Text('f', -1))
 		return false
 	}
 	if n < int64(minValue) || n > int64(maxValue) {
-		b.p.addf(rng, "%s must be between %d and %d, got %d", name, minValue, maxValue, n)
+		b.p.addf(rng, "%s must be between %d and %d, got %d", api.QuoteKey(name), minValue, maxValue, n)
 		return false
 	}
 	*to = int(n)
@@ -149,7 +151,7 @@ func (b *body) stringList(name string, to *[]string, opts evalOptions) {
 		return
 	}
 	if t := v.Type(); !t.IsTupleType() && !t.IsListType() {
-		b.p.addf(rng, `%s must be a list such as ["a", "b"], got %s`, name, typeName(t))
+		b.p.addf(rng, `%s must be a list such as ["a", "b"], got %s`, api.QuoteKey(name), typeName(t))
 		return
 	}
 	var list []string

@@ -88,7 +88,7 @@ func TestSingleErrors(t *testing.T) {
 			`4:3: sidecar is not supported by the raw_exec driver, which does not run containers`},
 		// Ports
 		{inTask(`port "http" { static = 65536 }`), `3:26: static must be between 1 and 65535, got 65536`},
-		{inTask(`port "http" { to = 0 }`), `3:22: to must be between 1 and 65535, got 0`},
+		{inTask(`port "http" { to = 0 }`), `3:22: "to" must be between 1 and 65535, got 0`},
 		{inTask(`port "http" { static = 25000 }`),
 			`3:26: static port 25000 is in the dynamic port range (20000 to 32000): choose another port, or`},
 		{inTask("port \"a\" { static = 80 }\n  port \"b\" { static = 80 }"),

@@ -53,7 +53,7 @@ func badFiles() []badFile {
 		{"no cpu", task("resources { cpu = -0.5 }"), ":3:21: cpu must not be negative, got -0.5 cores"},
 		{"port 0", task(`port "a" { static = 0 }`), ":3:23: static must be between 1 and 65535, got 0"},
 		{"port 65536", task(`port "a" { static = 65536 }`), ":3:23: static must be between 1 and 65535, got 65536"},
-		{"port 65536 inside", task(`port "a" { to = 65536 }`), ":3:19: to must be between 1 and 65535, got 65536"},
+		{"port 65536 inside", task(`port "a" { to = 65536 }`), `:3:19: "to" must be between 1 and 65535, got 65536`},
 		{"a port twice", task("port \"a\" { static = 8080 }\n  port \"b\" { static = 8080 }"),
 			`:4:23: static port 8080 is already used by port "a"`},
 		{"a port's name twice", task("port \"a\" {}\n  port \"a\" {}"), `:4:8: port "a" is already defined`},

@@ -44,15 +44,15 @@ type s3 struct {
 func NewS3(c S3Config) (Store, error) {
 	// Don't include the address in errors, because it may contain a secret key.
 	if strings.Contains(c.Address, "@") {
-		return nil, errors.New("the address must not contain credentials: put them in credentials_file")
+		return nil, errors.New(`"to" must not contain credentials: put them in credentials_file`)
 	}
 	u, err := url.Parse(c.Address)
 	if err != nil || u.Hostname() == "" || strings.ContainsAny(c.Address, "?#") {
-		return nil, errors.New("the address must have the form s3://HOST/BUCKET/FOLDER")
+		return nil, errors.New(`"to" must have the form s3://HOST/BUCKET/FOLDER`)
 	}
 	parts := strings.Split(strings.Trim(u.Path, "/"), "/")
 	if slices.ContainsFunc(parts, func(p string) bool { return p == "" || p == "." || p == ".." }) {
-		return nil, errors.New("the address must have the form s3://HOST/BUCKET/FOLDER, such as " +
+		return nil, errors.New(`"to" must have the form s3://HOST/BUCKET/FOLDER, such as ` +
 			"s3://s3.eu-west-1.amazonaws.com/acme/cube")
 	}
 	c.Region = cmp.Or(c.Region, "us-east-1")
