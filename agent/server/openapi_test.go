@@ -3,28 +3,25 @@ package server
 import (
 	"encoding/json"
 	"net/url"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/pb33f/libopenapi/datamodel"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"cube/api"
 	"cube/api/rest"
 )
 
-// openAPISchema compiles the OpenAPI Initiative's schema for version 3.1. It comes from a module that is only
-// downloaded, because compiling that module would take longer than the test.
+// openAPISchema compiles the OpenAPI Initiative's schema for version 3.1.
 func openAPISchema(t *testing.T) *jsonschema.Schema {
-	download := exec.Command("go", "mod", "download", "-json", "github.com/pb33f/libopenapi@v0.46.0")
-	download.Dir = t.TempDir() // keeps go.sum unchanged
-	out, err := download.Output()
-	var module struct{ Dir string }
-	if err != nil || json.Unmarshal(out, &module) != nil {
-		t.Fatalf("download the OpenAPI schema: %v\n%s", err, out)
+	compiler := jsonschema.NewCompiler()
+	if err := compiler.AddResource("oas.json", parseJSON(t, datamodel.OpenAPI31SchemaData)); err != nil {
+		t.Fatal(err)
 	}
-	schema, err := jsonschema.NewCompiler().Compile(module.Dir + "/datamodel/schemas/oas31-schema.json")
+	schema, err := compiler.Compile("oas.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,6 +101,61 @@ func TestOpenAPI(t *testing.T) {
 		t.Logf("validated successful responses of %d of %d routes", succeeded, len(routes))
 		if succeeded < 80 {
 			t.Errorf("only %d routes succeeded", succeeded)
+		}
+	})
+}
+
+// describedOperation is the part of an OpenAPI operation that tells clients what they can send.
+type describedOperation struct {
+	Parameters  []struct{ Name string }
+	RequestBody *struct{ Required bool }
+}
+
+func (op describedOperation) has(parameter string) bool {
+	return slices.Contains(op.Parameters, struct{ Name string }{parameter})
+}
+
+// TestOpenAPIPromises checks that the routes support the optional features that the document lists for them.
+func TestOpenAPIPromises(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		root := w.as("root")
+		root.expect(200, "", "PUT /v1/secrets/shop:web", "password")
+		var document struct {
+			Paths map[string]map[string]describedOperation
+		}
+		if err := json.Unmarshal([]byte(root.expect(200, "", "GET /v1/openapi.json", "")), &document); err != nil {
+			t.Fatal(err)
+		}
+		blocking := 0
+		var withoutBody []string
+		for _, r := range rest.Routes() {
+			method, path, _ := strings.Cut(r.Pattern, " ")
+			op := document.Paths[path][strings.ToLower(method)]
+			request, _ := w.exampleFor(r)
+			if op.has("prefix") {
+				if got := root.expect(200, "", request+"?prefix=zzz", ""); strings.TrimSpace(got) != "[]" {
+					t.Errorf("%s ignores the prefix: %.100s", request, got)
+				}
+			}
+			if op.has("wait") {
+				blocking++
+				start := time.Now()
+				status, text := root.send(request+"?index=999999&wait=100ms", "")
+				if time.Since(start) < 100*time.Millisecond {
+					t.Errorf("%s doesn't block: %d %.100s", request, status, text)
+				}
+			}
+			if op.RequestBody != nil && !op.RequestBody.Required {
+				withoutBody = append(withoutBody, request)
+			}
+		}
+		if blocking == 0 || len(withoutBody) == 0 {
+			t.Errorf("the document has %d blocking queries and %d optional bodies", blocking, len(withoutBody))
+		}
+		for _, request := range withoutBody { // These come last, because they stop the example job.
+			if status, text := root.send(request, ""); status == 400 {
+				t.Errorf("%s requires a body: %s", request, text)
+			}
 		}
 	})
 }

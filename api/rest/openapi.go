@@ -146,7 +146,7 @@ func (op operation) arguments() []reflect.Type {
 
 // takesQuery reports whether the route supports blocking queries.
 func (op operation) takesQuery() bool {
-	return slices.Contains(op.arguments(), reflect.TypeFor[api.Query]()) && op.body == noBody && op.route != routeSearch
+	return slices.Contains(op.arguments(), reflect.TypeFor[api.Query]()) && op.body == noBody && !op.neverBlocks
 }
 
 // bodyType returns the type of the last argument that doesn't come from headers or query parameters.

@@ -13,6 +13,8 @@ type operation struct {
 	query     string // parameters as NAME or NAME:TYPE; blocking query parameters are added automatically
 	media     string // media type of the response; defaults to JSON
 	upgrades  bool   // the route switches to another protocol
+	// neverBlocks is set if the signature has an api.Query, but the route ignores all of its fields except Stale.
+	neverBlocks bool
 }
 
 type bodyKind int
@@ -104,7 +106,7 @@ func operations() []operation {
 			query: paging},
 		{route: routeDrainStatus, signature: api.Cluster.NodeDrain, summary: "Show the progress of a drain"},
 		{route: routeRefused, signature: api.Cluster.RefusedClients,
-			summary: "List rejected clients from other clusters"},
+			summary: "List rejected clients from other clusters", query: "stale:boolean", neverBlocks: true},
 		{route: routeRemoveNode, signature: api.Cluster.RemoveNode, summary: "Remove a node", body: optionalBody},
 		{route: routeEligibility, signature: (*handler).setEligibility,
 			summary: "Set whether a node accepts new instances", body: requiredBody},
@@ -115,17 +117,17 @@ func operations() []operation {
 		{route: routeJobServices, signature: api.Cluster.JobServices, summary: "List a job's services"},
 		{route: routeVolumes, signature: api.Cluster.ListVolumes, summary: "List volumes"},
 		{route: routeVolumeMoves, signature: api.Cluster.ListVolumeMoves, summary: "List volume moves"},
-		{route: routeCreateVolume, signature: api.Cluster.CreateVolume, summary: "Create a volume", body: optionalBody},
+		{route: routeCreateVolume, signature: api.Cluster.CreateVolume, summary: "Create a volume", body: requiredBody},
 		{route: routeDeleteVolume, signature: api.Cluster.DeleteVolume, summary: "Delete a volume", body: optionalBody},
 		{route: routeReleaseVolume, signature: api.Cluster.ReleaseVolume, summary: "Release a volume's bindings",
 			body: optionalBody},
 		{route: routeMoveVolume, signature: api.Cluster.MoveVolume, summary: "Move a volume to another node",
-			body: optionalBody},
+			body: requiredBody},
 		{route: routeCancelMove, signature: api.Cluster.CancelVolumeMove, summary: "Cancel a volume move",
 			body: optionalBody},
 		{route: routeNamespaces, signature: api.Cluster.ListNamespaces, summary: "List namespaces"},
 		{route: routeNamespace, signature: api.Cluster.Namespace, summary: "Get a namespace"},
-		{route: routeSetQuota, signature: api.Cluster.SetQuota, summary: "Set a namespace's quota", body: optionalBody},
+		{route: routeSetQuota, signature: api.Cluster.SetQuota, summary: "Set a namespace's quota", body: requiredBody},
 		{route: routeSecrets, signature: api.Cluster.ListSecrets, summary: "List secrets"},
 		{route: routeSecret, signature: api.Cluster.Secret, summary: "List the versions of a secret"},
 		{route: routeSecretValue, signature: api.Cluster.SecretValue, summary: "Read the value of a secret",
@@ -160,7 +162,7 @@ func operations() []operation {
 		{route: routeDoctor, signature: api.Cluster.Diagnose, summary: "Check all servers and nodes",
 			query: "ignore:array"},
 		{route: routeSearch, signature: api.Cluster.Search, summary: "Search jobs, nodes, instances and routes",
-			query: "q stale:boolean"},
+			query: "q stale:boolean", neverBlocks: true},
 		{route: routeLeader, signature: api.Cluster.Leader, summary: "Get the leader"},
 		{route: routeMembers, signature: api.Cluster.Members, summary: "List the agents in the gossip pool"},
 		{route: routeEvents, signature: returns[eventLine], summary: "Stream events", media: mediaLines,
@@ -179,7 +181,7 @@ func operations() []operation {
 			body: requiredBody},
 		{route: routeTrust, signature: api.Cluster.TrustStatus, summary: "Get the root certificate and invitations"},
 		{route: routeWaiting, signature: api.Cluster.WaitingMachines,
-			summary: "List machines that are waiting to join"},
+			summary: "List machines that are waiting to join", query: "stale:boolean", neverBlocks: true},
 		{route: routeAccept, signature: api.Cluster.AcceptMachine, summary: "Accept a machine", body: requiredBody},
 		{route: routeInvite, signature: api.Cluster.InviteMachines, summary: "Create a machine invitation",
 			body: optionalBody},
