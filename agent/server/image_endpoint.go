@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"cube/agent/server/imagestore"
 	"cube/api"
@@ -19,7 +20,7 @@ func (s *Server) ListImages(ctx context.Context, q api.Query) ([]*api.ImageView,
 		get: func(snapshot *fsm.Snapshot) (views []*api.ImageView, _ error) {
 			users := snapshot.ImageUsers()
 			for i := range snapshot.Images() {
-				if !api.PermissionsFrom(ctx).Allows(api.CapRead, i.Namespace) {
+				if !strings.HasPrefix(i.Name, q.Prefix) || !api.PermissionsFrom(ctx).Allows(api.CapRead, i.Namespace) {
 					continue
 				}
 				v := &api.ImageView{Image: *i, Incomplete: !s.blobs.Has(blobsOf(i))}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"cube/api"
 	"cube/api/wording"
@@ -133,7 +134,9 @@ func (s *Server) ListVolumeMoves(ctx context.Context, q api.Query) ([]*api.Volum
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableVolumes}),
 		get: func(snapshot *fsm.Snapshot) (out []*api.VolumeMove, _ error) {
 			for _, m := range visibleMoves(api.PermissionsFrom(ctx), snapshot.VolumeMoves()) {
-				out = append(out, viewMove(m))
+				if strings.HasPrefix(m.Volume.Name, q.Prefix) {
+					out = append(out, viewMove(m))
+				}
 			}
 			return out, nil
 		},

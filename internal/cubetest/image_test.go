@@ -308,3 +308,15 @@ func TestBuildBlockWithoutSource(t *testing.T) {
 		c.expect(c.submit(imageTask("", `build { target = "debug" }`)), unbuilt)
 	})
 }
+
+func TestImagesAreFilteredByPrefix(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newImageCluster(t, 1)
+		c.expect(c.push("default", "1", archivetest.New(t, "app")), "")
+		for prefix, want := range map[string]int{"we": 1, "db": 0} {
+			if images, _, err := c.Up().ListImages(t.Context(), api.Query{Prefix: prefix}); len(images) != want {
+				t.Errorf("prefix %q: got %d images (%v), want %d", prefix, len(images), err, want)
+			}
+		}
+	})
+}

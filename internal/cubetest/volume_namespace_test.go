@@ -52,6 +52,11 @@ func TestAttackVolumeOfOtherNamespace(t *testing.T) {
 			}
 			return err
 		})
+		for prefix, want := range map[string]int{"d": 1, "web": 0} {
+			if moves, _, err := client.ListVolumeMoves(ctx, api.Query{Prefix: prefix}); len(moves) != want {
+				t.Errorf("prefix %q: got %d moves (%v), want %d", prefix, len(moves), err, want)
+			}
+		}
 		submit("default", "may not use volume")
 		submit("shop", "")
 
