@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cube/agent/server/imagestore"
 	"cube/api"
 )
 
@@ -12,18 +13,20 @@ import (
 // the leader. The leader stays in the cluster, so the removal is safe if the leader has all of the other server's
 // blobs. The leader fetches missing blobs in the background, so a later attempt will succeed.
 //
-// A failed server can always be removed, and so can a server that is missing the same blobs as the leader, for example
-// after a restore.
+// A server that is down can always be removed, and so can a server that lacks the same blobs, for example after a
+// restore. Gossip alone doesn't decide whether a server is down, because a firewall may block only the gossip port.
 func (s *Server) checkImagesWithout(ctx context.Context, id raft.ServerID) error {
-	if m, known := s.roster.Server(string(id)); !known || m.Status != api.MemberAlive {
-		return nil
-	}
+	asked := map[imagestore.Key]bool{} // Versions of an image share most of their layers.
 	for image := range s.machine.Snapshot().Images() {
 		for _, b := range image.Blobs() {
-			if s.blobs.Has(api.BlobSet{Namespace: image.Namespace, Blobs: []api.Blob{b}}) {
+			key := imagestore.Key{Namespace: image.Namespace, Digest: b.Digest}
+			if asked[key] || s.blobs.Has(api.BlobSet{Namespace: image.Namespace, Blobs: []api.Blob{b}}) {
 				continue
 			}
-			switch has, err := s.peerHasBlob(ctx, id, image.Namespace, b); {
+			asked[key] = true
+			switch has, err := s.peerHasBlob(ctx, id, key); {
+			case err != nil && ctx.Err() == nil && !s.aliveInGossip(id):
+				return nil
 			case err != nil:
 				return api.Errorf(api.CodeConflict, "cannot check whether server %s has the last copy of an image "+
 					"(%v): try again", s.serverName(string(id)), err)
@@ -37,10 +40,15 @@ func (s *Server) checkImagesWithout(ctx context.Context, id raft.ServerID) error
 	return nil
 }
 
-func (s *Server) peerHasBlob(ctx context.Context, id raft.ServerID, namespace string, b api.Blob) (bool, error) {
+func (s *Server) aliveInGossip(id raft.ServerID) bool {
+	m, known := s.roster.Server(string(id))
+	return known && m.Status == api.MemberAlive
+}
+
+func (s *Server) peerHasBlob(ctx context.Context, id raft.ServerID, key imagestore.Key) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerCallTimeout)
 	defer cancel()
-	stream, err := s.imagePeer(id).OpenLocalBlob(ctx, namespace, b.Digest)
+	stream, err := s.imagePeer(id).OpenLocalBlob(ctx, key.Namespace, key.Digest)
 	if api.CodeOf(err) == api.CodeNotFound {
 		return false, nil
 	} else if err != nil {

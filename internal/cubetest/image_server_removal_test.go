@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/memberlist"
+
 	"cube/api"
 	"cube/internal/memnet"
 	"cube/internal/ociarchive/archivetest"
@@ -58,5 +60,43 @@ func TestLostImageDoesNotKeepAServerFromLeaving(t *testing.T) {
 			c.loseImages(s)
 		}
 		c.expect(c.Servers[1].API().Leave(t.Context()), "")
+	})
+}
+
+// gossipBlocked is a host behind a firewall that blocks only gossip.
+type gossipBlocked struct {
+	host
+	elsewhere *memnet.Host // has the same address, but on a network of its own
+}
+
+func (h gossipBlocked) Gossip(addr string) (memberlist.NodeAwareTransport, error) {
+	return h.elsewhere.Transport(addr)
+}
+
+func TestLastCopyIsFoundWithoutGossip(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newImageCluster(t, 2)
+		staying, leaving := c.Servers[0], c.Servers[1]
+		c.expect(c.push("default", "1", archivetest.New(t, "app")), "")
+		isolated := memnet.New(1)
+		defer isolated.Close()
+		c.expect(leaving.Stop(), "")
+		leaving.cfg.Network = gossipBlocked{host{Host: c.Net.Host(leaving.IP)}, isolated.Host(leaving.IP)}
+		leaving.Start()
+		c.loseImages(staying)
+		c.expect(leaving.API().Leave(t.Context()), "may have the last copy of image")
+	})
+}
+
+func TestDeadServerWithLastCopyCanBeRemoved(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newImageCluster(t, 3)
+		c.expect(c.push("default", "1", archivetest.New(t, "app")), "")
+		c.loseImages(c.Servers[0])
+		c.loseImages(c.Servers[1])
+		dead := c.Servers[2]
+		dead.Crash()
+		time.Sleep(time.Minute) // virtual time, in which gossip reports the failure
+		c.expect(c.Leader().API().RemovePeer(t.Context(), dead.ServerID(), api.WriteMeta{}), "")
 	})
 }
