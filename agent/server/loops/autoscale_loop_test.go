@@ -18,7 +18,8 @@ import (
 // share the load evenly.
 type autoscaleRig struct {
 	*rebalanceRig
-	stop func()
+	stop         func()
+	readRequests func(ctx context.Context, edges, services []string) []map[string]api.RequestTotal
 
 	guard  sync.Mutex                  // guards load and counts
 	load   func(time.Duration) float64 // the sum of the instances' usage in percent, or NaN if it can't be measured
@@ -60,7 +61,7 @@ func (r *autoscaleRig) elect() {
 		r.stop()
 	}
 	start := time.Now()
-	a := &Autoscaler{State: r.State}
+	a := &Autoscaler{State: r.State, ReadRequests: r.readRequests}
 	a.Apply = func(b fsm.Body) error {
 		r.guard.Lock()
 		defer r.guard.Unlock()

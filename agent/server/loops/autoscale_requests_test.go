@@ -1,12 +1,16 @@
 package loops
 
 import (
+	"context"
 	"math"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cube/api"
+	"cube/fsm"
 )
 
 func TestRequestsAreSummedOverEdges(t *testing.T) {
@@ -53,4 +57,55 @@ func TestOnlyAuthorizedEdgesAreAsked(t *testing.T) {
 	if !slices.Equal(got, []string{"edge"}) {
 		t.Errorf("asked %q, want only the ready and authorized edge", got)
 	}
+}
+
+// restartWithRoute stops the job, and starts it again with a route and the given policy.
+func (r *autoscaleRig) restartWithRoute(policy *api.Scale) {
+	job := r.Machine.Snapshot().Job("web").UserSpec()
+	task := *job.Tasks[0]
+	task.Ports = []api.Port{{Label: "http"}}
+	task.Routes = []api.Route{{Host: "web.test", Port: "http"}}
+	task.Scale = policy
+	job.Tasks[0] = &task
+	for _, change := range []fsm.Body{&fsm.StopJob{Name: "web"}, &fsm.RegisterJobs{Jobs: []*api.Job{job}}} {
+		r.apply(change)
+		r.schedule()
+		r.report(api.HealthHealthy)
+	}
+	r.finishDeployment()
+}
+
+// TestLoopScalesOnRequests runs the whole loop with an edge that has a constant number of requests in flight.
+func TestLoopScalesOnRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &autoscaleRig{rebalanceRig: newRebalanceRig(t, nil)}
+		r.apply(&fsm.AcceptMember{Member: api.MemberKey{ID: "edge", Role: api.RoleClient, Edge: true}})
+		r.apply(&fsm.RegisterNode{Ready: true, Node: &api.Node{ID: "edge", Name: "edge", Edge: &api.EdgeInfo{},
+			Resources: api.Resources{CPU: 1, Memory: 1, Disk: 1}}})
+		r.restartWithRoute(&api.Scale{Min: 2, Max: 10, Requests: 10})
+
+		var inFlight atomic.Int64 // -1 while the edge doesn't respond
+		var total api.RequestTotal
+		r.readRequests = func(_ context.Context, edges, services []string) []map[string]api.RequestTotal {
+			if !slices.Equal(edges, []string{"edge"}) || !slices.Equal(services, []string{"web.web"}) {
+				t.Errorf("the loop asked the edges %q about the services %q", edges, services)
+			}
+			if inFlight.Load() < 0 {
+				return make([]map[string]api.RequestTotal, 1)
+			}
+			total.Elapsed += autoscaleInterval
+			total.Busy += time.Duration(inFlight.Load()) * autoscaleInterval
+			return []map[string]api.RequestTotal{{"web.web": total}}
+		}
+		inFlight.Store(55)
+		r.elect()
+		defer r.stop()
+		r.wantCounts(time.Minute) // The first reading yields no average.
+		r.wantCounts(time.Minute, 6)
+		inFlight.Store(-1)
+		r.wantCounts(time.Hour, 6)
+		inFlight.Store(5)
+		r.wantCounts(scaleDownAfter, 6)
+		r.wantCounts(time.Minute, 6, 5)
+	})
 }
