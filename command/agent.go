@@ -58,6 +58,9 @@ $ cube agent -check -config /etc/cube`,
 			hangups := make(chan os.Signal, 1) // buffered so that a signal sent during startup isn't lost
 			signal.Notify(hangups, syscall.SIGHUP)
 			defer signal.Stop(hangups)
+			// In 'cube agent | tee', Ctrl-C also ends tee, and the next log line would kill the agent halfway through
+			// its shutdown. signal.Ignore isn't used, because tasks would inherit it.
+			signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 			tuneGC(cfg)
 			a, err := agent.New(cfg, s.Stderr)
 			if err != nil {
