@@ -112,8 +112,10 @@ func (s suite) lifecycle(t *testing.T, install, remove string) {
 	stillServes()
 	expect(t, m.run(edgePID), "^"+edge+"$")
 
-	t.Log("An upgrade finds a mistake in the configuration")
 	agent := m.unit("MainPID")
+	m.checkReload()
+
+	t.Log("An upgrade finds a mistake in the configuration")
 	m.run(`printf '\nlog_levle = "debug"\n' > /etc/cube/typo.hcl`)
 	out = m.run(s.withFiles(t, middle, install))
 	expect(t, out, `/etc/cube/typo\.hcl:2`)
@@ -144,6 +146,24 @@ func (s suite) lifecycle(t *testing.T, install, remove string) {
 	t.Log("A new installation finds the old data")
 	m.run(s.withFiles(t, newest, install) + "\n" + s.block(t, "systemctl enable"))
 	m.await("cube task status", "web")
+}
+
+// checkReload checks that 'systemctl reload' only succeeds if the whole change has taken effect.
+func (m *machine) checkReload() {
+	m.t.Helper()
+	const reload = "echo '%s' >/etc/cube/change.hcl; systemctl reload cube"
+	for setting, reason := range map[string]string{
+		`log_level = "loud"`:      `change\.hcl:1: invalid log level`,
+		`http = "127.0.0.1:5599"`: "http: needs a restart",
+	} {
+		if _, err := m.try(fmt.Sprintf(reload, setting)); err == nil {
+			m.t.Errorf("the reload of %s succeeded", setting)
+		}
+		m.await("journalctl -u cube", reason)
+	}
+	m.run(fmt.Sprintf(reload, `log_level = "debug"`))
+	m.await("journalctl -u cube", "log_level: reloaded")
+	m.run("rm /etc/cube/change.hcl; systemctl reload cube")
 }
 
 // fetchRoute sends a request to the task through the machine's edge.
