@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/image"
@@ -65,8 +66,11 @@ func (d *Driver) loadMissingLayers(ctx context.Context, l *imageLoad) error {
 		return err
 	}
 	skip := d.sharedLayers(ctx, l.manifest.Layers)
-	for failures := 0; ; {
+	for failures, repeated := 0, false; ; {
 		downloadErr, engineErr := d.load(ctx, l, skip)
+		if engineErr != nil {
+			d.discardImage(ctx, l.name)
+		}
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -79,6 +83,11 @@ func (d *Driver) loadMissingLayers(ctx context.Context, l *imageLoad) error {
 			d.log.Warn("Docker rejected the image without its base layers; loading the whole image", "image", l.title,
 				"error", d.reason(engineErr))
 			skip = 0
+		case engineErr != nil && !repeated && hasText(engineErr, "content digest"):
+			// containerd keeps the bytes of an interrupted layer and resumes from there, even if they were corrupt. It
+			// then can't find the layer under its digest, but the failure has cleared those bytes.
+			d.log.Warn("Docker failed to store a layer, retrying", "image", l.title, "error", d.reason(engineErr))
+			repeated = true
 		case engineErr != nil:
 			return errors.New(d.reason(engineErr))
 		default:
@@ -89,12 +98,22 @@ func (d *Driver) loadMissingLayers(ctx context.Context, l *imageLoad) error {
 	}
 }
 
+// discardImage removes what a failed load has left behind. The containerd image store names an image before it unpacks
+// the layers, so the next start would find the name and try to run an incomplete image.
+func (d *Driver) discardImage(ctx context.Context, name string) {
+	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
+	defer cancel()
+	if _, err := d.engine.ImageRemove(ctx, name, image.RemoveOptions{}); err != nil && !isNotFound(err) {
+		d.log.Warn("failed to remove incomplete image", "image", name, "error", d.reason(err))
+	}
+}
+
 // sharedLayers returns the number of layers that the engine already has, counting from the base layer. A layer can only
 // be reused if all layers below it also match. Errors are ignored, since they only make the download larger.
 func (d *Driver) sharedLayers(ctx context.Context, layers []api.Blob) (most int) {
 	list, cancel := d.withTimeout(ctx)
 	defer cancel()
-	images, _ := d.engine.ImageList(list, image.ListOptions{})
+	images, _ := d.imageSummaries(list, image.ListOptions{})
 	for _, candidate := range images[:min(len(images), maxBaseCandidates)] {
 		i, _ := d.inspectImage(list, candidate.ID)
 		n := 0
@@ -155,6 +174,10 @@ func (d *Driver) importArchive(ctx context.Context, archive io.Reader) error {
 		}
 		if m.Error != nil {
 			return m.Error
+		}
+		// With the containerd image store, Docker reports a missing or broken layer as ordinary output.
+		if strings.HasPrefix(m.Stream, "Error unpacking image") {
+			return errors.New(m.Stream)
 		}
 	}
 }

@@ -22,7 +22,7 @@ type imageNames struct{ tags, digests []string }
 func (d *Driver) listImages(ctx context.Context) (map[string]imageNames, error) {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	all, err := d.engine.ImageList(ctx, image.ListOptions{All: true})
+	all, err := d.imageSummaries(ctx, image.ListOptions{All: true})
 	if err != nil {
 		return nil, fmt.Errorf("failed to list images: %s", d.reason(err))
 	}
@@ -31,6 +31,30 @@ func (d *Driver) listImages(ctx context.Context) (map[string]imageNames, error) 
 		images[i.ID] = imageNames{canonical(i.RepoTags), canonical(i.RepoDigests)}
 	}
 	return images, nil
+}
+
+// imageSummaries lists the engine's images. With the containerd image store, Docker 26 doesn't list an image that was
+// loaded without its base layers if it keeps those layers in compressed form. Such an image runs and takes up space
+// like any other, so the driver looks up its own images if they aren't listed. They come first in the result.
+func (d *Driver) imageSummaries(ctx context.Context, o image.ListOptions) ([]image.Summary, error) {
+	listed, err := d.engine.ImageList(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	missing := d.pulled.all()
+	for _, i := range listed {
+		delete(missing, i.ID)
+	}
+	var unlisted []image.Summary
+	for id := range missing {
+		i, err := d.engine.ImageInspect(ctx, id)
+		if err == nil {
+			unlisted = append(unlisted, image.Summary{ID: i.ID, RepoTags: i.RepoTags, RepoDigests: i.RepoDigests})
+		} else if !isNotFound(err) {
+			return nil, err
+		}
+	}
+	return append(unlisted, listed...), nil
 }
 
 func canonical(names []string) (out []string) {
