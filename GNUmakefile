@@ -64,6 +64,11 @@ test-long: docker ## run at full size the tests that CI shortens; needs an idle 
 	$(GO) test $(TAGS) -count=1 -timeout 60m ./internal/e2e -v -full \
 		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestShipCode|TestRollingUpgrade)$$'
 
+.PHONY: test-engines
+test-engines: build docker ## build and run images on several versions of Docker and Podman
+	@./.ci/engine-machines
+	$(GO) test $(TAGS),engines -count=1 -timeout 40m -v ./internal/engines -cube $(abspath $(BIN))
+
 .PHONY: ui
 ui: $(UI_PACKAGES) ## format the web UI's source and build it into website/dist
 	cd website/ui && npm run --silent format && npm run --silent build
@@ -82,7 +87,7 @@ test-race: docker ## run the tests under the race detector
 .PHONY: check
 check: check-ui ## check formatting, vet and the structure of the code
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$unformatted" ]; then echo "run gofmt -w on: $$unformatted"; exit 1; fi
-	$(GO) vet $(TAGS),packages ./...
+	$(GO) vet $(TAGS),packages,engines ./...
 	$(GO) test $(TAGS) ./internal/floors
 
 .PHONY: check-ui

@@ -110,6 +110,7 @@ internal/cubetest          agent api api/rest client/driver client/driver/fake f
 internal/lifecycle
 internal/floors
 internal/e2e
+internal/engines
 internal/bench/result
 internal/bench/process
 internal/bench/proxies     api client/edge client/edge/vip internal/bench/process internal/bench/result
