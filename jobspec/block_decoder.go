@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"cube/api"
-
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
+
+	"cube/api"
 )
 
 // body decodes the attributes and nested blocks of an HCL block. It records every key that is looked up, so that the

@@ -67,6 +67,8 @@ func (d *Driver) localBridge(ctx context.Context) (string, error) {
 		problem = "Docker is running in rootless mode. Use a Docker engine that runs as root"
 	case isRemote(d.engine.DaemonHost()) || strings.Contains(info.OperatingSystem, "Docker Desktop"):
 		problem = "Docker is running on another machine or in a VM. Run the agent on the same host as Docker Engine"
+	case name == "":
+		problem = "the container engine doesn't report a default bridge. Use Docker with its default network"
 	case !hasInterface(name, bridge.IPAM.Config):
 		problem = "Docker's bridge is not in the agent's network namespace. Run the agent in Docker's network namespace"
 	}
