@@ -116,7 +116,7 @@ func (f uiHostFleet) routeFile(name, pattern string) string {
 
 func (f uiHostFleet) onlyOperatorsClaimTheHost() {
 	f.does("task", "run", "-detach", f.routeFile("earlier", uiHost+"/app"))
-	f.says(1, `job "earlier" has a route`, "operator", "ui-host", uiHost)
+	f.says(1, `job "earlier" already has a route`, "operator", "ui-host", uiHost)
 	f.does("task", "stop", "earlier")
 	f.says(1, "wildcard", "operator", "ui-host", "*.corp.test")
 	f.says(1, "nope", "operator", "ui-host", uiHost, "-tls", "nope")
