@@ -16,7 +16,6 @@ func newKeyedTree[K cmp.Ordered, T interface{ key() K }]() keyedTree[K, T] {
 
 func (t keyedTree[K, T]) Copy() keyedTree[K, T] { return keyedTree[K, T]{t.rows.Copy()} }
 func (t keyedTree[K, T]) Len() int              { return t.rows.Len() }
-func (t keyedTree[K, T]) Items() []T            { return t.rows.Values() }
 func (t keyedTree[K, T]) Get(key K) (T, bool)   { return t.rows.Get(key) }
 func (t keyedTree[K, T]) Set(row T)             { t.rows.Set(row.key(), row) }
 func (t keyedTree[K, T]) Delete(row T)          { t.rows.Delete(row.key()) }
