@@ -76,7 +76,15 @@ func pushNamedImage(ctx context.Context, s *session, cluster api.Cluster, source
 	} else if ref.Digest != "" {
 		return nil, ref, errors.New("the name must not contain a digest: use a name such as web:7")
 	}
-	image, err = pushImage(ctx, s, cluster, s.imageNamespace(), ref, archive)
+	push := api.ImagePush{Namespace: s.imageNamespace(), Name: ref.Name, Tag: ref.Tag}
+	var known []api.Blob
+	if source != "-" { // An archive from standard input may be corrupt, so it is checked completely.
+		known = pushedLayers(ctx, cluster, push.Namespace, push.Name)
+	}
+	if push.ImageManifest, err = archive.Manifest(known); err != nil {
+		return nil, ref, err
+	}
+	image, err = pushImage(ctx, s, cluster, push, archive)
 	return image, ref, err
 }
 

@@ -36,16 +36,27 @@ type imageUpload struct {
 	reportedAt  time.Time
 }
 
+// pushedLayers returns the layers of the namespace's images whose names start with name; see
+// ociarchive.Archive.Manifest. Errors are ignored, because the list only saves time.
+func pushedLayers(ctx context.Context, cluster api.Cluster, namespace, name string) (layers []api.Blob) {
+	images, _, _ := cluster.ListImages(ctx, api.Query{Prefix: name})
+	for _, i := range images {
+		if i.Namespace == namespace {
+			layers = append(layers, i.Layers...)
+		}
+	}
+	return layers
+}
+
 // pushImage uploads any blobs that are missing from the servers and commits the image. It resumes after a lost
 // connection or a change of leader. Progress goes to standard error.
-func pushImage(ctx context.Context, s *session, cluster api.Cluster, namespace string, ref api.ImageRef,
+func pushImage(ctx context.Context, s *session, cluster api.Cluster, push api.ImagePush,
 	archive *ociarchive.Archive) (*api.Image, error) {
-	u := &imageUpload{s: s, cluster: cluster, archive: archive, progressAt: s.Now(), reportedAt: s.Now(),
-		push: api.ImagePush{Namespace: namespace, Name: ref.Name, Tag: ref.Tag, ImageManifest: archive.ImageManifest}}
+	u := &imageUpload{s: s, cluster: cluster, push: push, archive: archive, progressAt: s.Now(), reportedAt: s.Now()}
 	for warned := ""; ; {
 		image, err := u.attempt(ctx)
 		if err == nil {
-			s.logStep(false, "sent %s of %s", api.FormatBytes(u.sent), api.FormatBytes(archive.Size()))
+			s.logStep(false, "sent %s of %s", api.FormatBytes(u.sent), api.FormatBytes(push.Size()))
 			return image, nil
 		}
 		if !u.shouldRetry(err) {
@@ -78,8 +89,12 @@ func (u *imageUpload) attempt(ctx context.Context) (*api.Image, error) {
 		total += b.Size - b.Offset
 	}
 	for _, at := range missing {
+		content, err := u.archive.Open(at.Digest)
+		if err != nil {
+			return nil, err
+		}
 		for at.Offset < at.Size {
-			chunk := io.NewSectionReader(u.archive.Open(at.Digest), at.Offset, api.MaxBlobChunk)
+			chunk := io.NewSectionReader(content, at.Offset, api.MaxBlobChunk)
 			next, err := u.cluster.UploadBlob(ctx, u.push.Namespace, at, chunk)
 			if err != nil {
 				return nil, err

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/ociarchive"
 )
 
 // slowCommits is a cluster that has all layers. Its commits take long, and the first ones fail.
@@ -34,7 +33,7 @@ func TestPushRetriesSlowCommits(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := &session{Meta: &Meta{Now: time.Now, Stderr: io.Discard}}
 			c := &slowCommits{failures: failures}
-			_, err := pushImage(t.Context(), s, c, "shop", api.ImageRef{Name: "web"}, &ociarchive.Archive{})
+			_, err := pushImage(t.Context(), s, c, api.ImagePush{Namespace: "shop", Name: "web"}, nil)
 			if api.CodeOf(err) != want || c.calls != maxSlowCommits+1 {
 				t.Errorf("%d failures: got %v after %d commits, want code %q", failures, err, c.calls, want)
 			}

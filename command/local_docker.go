@@ -40,7 +40,7 @@ func saveImage(ctx context.Context, s *session, name string) (*ociarchive.Archiv
 	}
 	archive, err := ociarchive.Read(stdout)
 	if err == nil {
-		// Every digest has been verified, so the exit status can be ignored.
+		// The exit status can be ignored, because everything that is uploaded is checked against its digest.
 		_, _ = io.Copy(io.Discard, stdout)
 		_ = cmd.Wait()
 		return archive, nil

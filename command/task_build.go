@@ -117,7 +117,12 @@ func (images builtImages) push(ctx context.Context, s *session, cluster api.Clus
 	}
 	for _, i := range images {
 		s.logStep(true, "Pushing the image of %q (%s)", i.task, api.ShortDigest(i.archive.Digest()))
-		if _, err := pushImage(ctx, s, cluster, i.namespace, api.ImageRef{Name: i.task}, i.archive); err != nil {
+		manifest, err := i.archive.Manifest(pushedLayers(ctx, cluster, i.namespace, i.task))
+		if err != nil {
+			return err
+		}
+		push := api.ImagePush{Namespace: i.namespace, Name: i.task, ImageManifest: manifest}
+		if _, err := pushImage(ctx, s, cluster, push, i.archive); err != nil {
 			return err
 		}
 	}

@@ -113,11 +113,13 @@ func TestShipCode(t *testing.T) {
 		}
 	}
 	t.Cleanup(forget)
-	change := func(line string, code int, want string, args ...string) {
+	change := func(line string, code int, want string, args ...string) time.Duration {
 		t.Helper()
 		defer func() { built = append(built, strings.Fields(docker(t, "images", "-q", "cube-build/"+task))...) }()
 		put("app.txt", line)
+		began := time.Now()
 		cube(nil, code, want, args...)
+		return time.Since(began)
 	}
 	wantRunning := func(line string) {
 		t.Helper()
@@ -138,10 +140,9 @@ func TestShipCode(t *testing.T) {
 		t.Errorf("the upload started over: %d bytes were sent", sent)
 	}
 
-	began := time.Now()
-	change("two", 0, "sent ", "run", file)
+	took := change("two", 0, "sent ", "run", file)
 	t.Logf("a changed line was running after %s (the goal is 5s), and %d bytes were sent for an image of %d MiB",
-		time.Since(began).Round(time.Millisecond), link.sent.Load(), assets>>20)
+		took.Round(time.Millisecond), link.sent.Load(), assets>>20)
 	wantRunning("two")
 	if sent := link.sent.Load(); sent > assets/100 {
 		t.Errorf("a changed line sent %d bytes", sent)

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -50,15 +51,54 @@ func TestReadFormats(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		if !reflect.DeepEqual(a.ImageManifest, image.ImageManifest) || fmt.Sprint(a.Tags) != "[web:7]" {
-			t.Errorf("%s: got %+v with tags %v", name, a.ImageManifest, a.Tags)
+		m, err := a.Manifest(nil)
+		if err != nil || !reflect.DeepEqual(m, image.ImageManifest) || fmt.Sprint(a.Tags) != "[web:7]" {
+			t.Errorf("%s: got %+v with tags %v: %v", name, m, a.Tags, err)
 		}
-		for _, b := range a.Blobs() {
-			if got, err := io.ReadAll(a.Open(b.Digest)); err != nil || !bytes.Equal(got, image.Content[b.Digest]) {
+		for _, b := range m.Blobs() {
+			if got, err := readBlob(a, b); err != nil || !bytes.Equal(got, image.Content[b.Digest]) {
 				t.Errorf("%s: blob %s has the wrong content: %v", name, b.Digest, err)
 			}
 		}
 		a.Close()
+	}
+}
+
+func readBlob(a *ociarchive.Archive, b api.Blob) ([]byte, error) {
+	content, err := a.Open(b.Digest)
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(content)
+}
+
+// noise returns text that is too large to be metadata, even after compression.
+func noise(size int) string {
+	b := make([]byte, api.MaxImageConfigSize+size)
+	rand.Read(b)
+	return string(b)
+}
+
+func TestKnownLayersAreOnlyReadOnDemand(t *testing.T) {
+	image := archivetest.New(t, noise(200_000), noise(100_000))
+	base, known := compress(t, image.Content[image.Layers[0].Digest]), image.Layers[:1]
+	// A truncated base layer causes an error if, and only if, it is read.
+	for _, cut := range []int{0, 100} {
+		a, err := ociarchive.Read(bytes.NewReader(archivetest.Tar(t, "base", string(base[:len(base)-cut]),
+			"app", string(image.Content[image.Layers[1].Digest]), "config", string(image.Content[image.Digest()]),
+			"manifest.json", `[{"Config": "config"}]`)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer a.Close()
+		if m, err := a.Manifest(known); err != nil || !reflect.DeepEqual(m, image.ImageManifest) {
+			t.Errorf("%d bytes cut: got %+v, %v", cut, m, err)
+		}
+		got, err := readBlob(a, known[0])
+		intact := bytes.Equal(got, image.Content[known[0].Digest])
+		if cut == 0 && !intact || cut > 0 && api.CodeOf(err) != api.CodeInvalid {
+			t.Errorf("%d bytes cut: read %d bytes of the known layer: %v", cut, len(got), err)
+		}
 	}
 }
 
@@ -100,6 +140,8 @@ func TestAttackHostileArchives(t *testing.T) {
 		{"many entries", "more than 5000 entries", archivetest.Tar(t, many...)},
 		{"bomb in a layer", "expands to more than", archivetest.Tar(t, "layer", string(compress(t, bomb)))},
 		{"bomb around the archive", "expands to more than", compress(t, archivetest.Tar(t, "layer", string(bomb)))},
+		{"bomb in a large layer", "expands to more than", archivetest.Tar(t, "c", string(image.Content[image.Digest()]),
+			"manifest.json", `[{"Config": "c"}]`, "layer", string(compress(t, append([]byte(noise(1)), bomb...))))},
 		{"zstd", "zstd", archivetest.Tar(t, "layer", "\x28\xb5\x2f\xfd....")},
 		{"changed layer", "missing from the archive or is corrupt",
 			bytes.Replace(good, []byte("the content"), []byte("bad content"), 1)},
@@ -113,7 +155,11 @@ func TestAttackHostileArchives(t *testing.T) {
 			withConfig(`{"os": "linux", "architecture": "amd64", "rootfs": {"diff_ids": ["sha256:../../x"]}}`)},
 		{"huge configuration", "larger than", withConfig(strings.Repeat(" ", 2<<20))},
 	} {
-		_, err := ociarchive.ReadWithLimit(bytes.NewReader(c.archive), 10<<20)
+		a, err := ociarchive.ReadWithLimit(bytes.NewReader(c.archive), 10<<20)
+		if err == nil {
+			_, err = a.Manifest(nil)
+			a.Close()
+		}
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n") ||
 			api.CodeOf(err) == api.CodeInternal {
 			t.Errorf("%s: got %v, want %q", c.name, err, c.want)

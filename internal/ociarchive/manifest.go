@@ -27,7 +27,7 @@ const annotationImageName = "io.containerd.image.name"
 // maxIndexDepth is the maximum nesting depth for OCI indexes. Docker uses two levels.
 const maxIndexDepth = 4
 
-// findImage reads the table of contents and checks that all of the image's layers are present.
+// findImage reads the table of contents and the image's configuration.
 func (a *Archive) findImage() error {
 	config, err := a.findConfig()
 	if err != nil {
@@ -43,14 +43,8 @@ func (a *Archive) findImage() error {
 	}
 	a.Config = config.Blob
 	a.Architecture = c.Architecture
-	for _, digest := range c.RootFS.Layers {
-		layer, ok := a.byDigest[digest]
-		if !ok {
-			return invalid("layer %s is missing from the archive or is corrupt", api.ShortDigest(digest))
-		}
-		a.Layers = append(a.Layers, layer.Blob)
-	}
-	return a.Check()
+	a.layers = c.RootFS.Layers
+	return nil
 }
 
 func (a *Archive) findConfig() (entry, error) {
@@ -125,7 +119,7 @@ func (a *Archive) metadata(e entry) ([]byte, error) {
 		return nil, invalid("the archive has a manifest or configuration that is larger than %s",
 			api.FormatBytes(api.MaxImageConfigSize))
 	}
-	return io.ReadAll(a.Open(e.Digest))
+	return io.ReadAll(a.spool.open(e))
 }
 
 func (a *Archive) decode(e entry, v any) error {

@@ -4,14 +4,13 @@ import (
 	"archive/tar"
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/gzip"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path"
+	"slices"
 
 	"cube/api"
 )
@@ -25,37 +24,30 @@ const (
 	maxArchiveSize = api.MaxImageSize + 64<<20
 )
 
-// Archive is an image that has been read from an archive.
+// Archive is an image that has been read from an archive. It is not safe for concurrent use.
 type Archive struct {
-	api.ImageManifest
+	Config       api.Blob
 	Architecture string
 	Tags         []string // the image's tags in the archive, if any
 
-	// spool holds the uncompressed content of all files. File names from the archive are never used as paths on disk.
-	spool    *os.File
+	layers []string // digests, base layer first
+	// spool holds the content of all files. File names from the archive are never used as paths on disk.
+	spool    *spool
 	byName   map[string]entry
 	byDigest map[string]entry
-}
-
-// entry is a file in the spool.
-type entry struct {
-	api.Blob
-	offset int64
+	unhashed []entry // large files whose digests haven't been needed yet, smallest first
 }
 
 // Read reads an archive that contains exactly one Linux image. The archive and its layers may be compressed with gzip.
 // The content is kept in a temporary file, because an archive's table of contents can come last. The caller must close
-// the result. A malformed archive results in api.CodeInvalid.
+// the result. A malformed archive results in api.CodeInvalid. To check the layers as well, call Archive.Manifest.
 func Read(r io.Reader) (*Archive, error) { return read(r, maxArchiveSize) }
 
 func read(r io.Reader, limit int64) (*Archive, error) {
-	spool, err := os.CreateTemp("", "cube-image-")
+	spool, err := newSpool(limit)
 	if err != nil {
-		return nil, fmt.Errorf("failed to create a temporary file: %w", err)
+		return nil, err
 	}
-	// Unlink the file now, so that it disappears even if the process is killed. This fails on Windows, where Close
-	// removes the file instead.
-	_ = os.Remove(spool.Name())
 	a := &Archive{spool: spool, byName: map[string]entry{}, byDigest: map[string]entry{}}
 	if err = a.unpack(r, limit); err == nil {
 		err = a.findImage()
@@ -64,38 +56,82 @@ func read(r io.Reader, limit int64) (*Archive, error) {
 		a.Close()
 		return nil, err
 	}
+	slices.SortFunc(a.unhashed, func(x, y entry) int { return cmp.Compare(x.Size, y.Size) })
 	return a, nil
 }
 
-// Open returns the content of one of the image's blobs. It is safe for concurrent use.
-func (a *Archive) Open(digest string) *io.SectionReader {
-	e := a.byDigest[digest]
-	return io.NewSectionReader(a.spool, e.offset, e.Size)
+// Digest returns the image's digest.
+func (a *Archive) Digest() string { return a.Config.Digest }
+
+// Manifest returns the digests and sizes of the image's blobs. It returns api.CodeInvalid if a layer is missing or
+// corrupt.
+//
+// Layers that are listed in known are not checked. This avoids decompressing and hashing them, which takes seconds for
+// a typical base image.
+func (a *Archive) Manifest(known []api.Blob) (api.ImageManifest, error) {
+	m := api.ImageManifest{Config: a.Config}
+	for _, digest := range a.layers {
+		if i := slices.IndexFunc(known, func(b api.Blob) bool { return b.Digest == digest }); i >= 0 {
+			m.Layers = append(m.Layers, known[i])
+			continue
+		}
+		layer, err := a.find(digest)
+		if err != nil {
+			return m, err
+		}
+		m.Layers = append(m.Layers, layer.Blob)
+	}
+	return m, m.Check()
+}
+
+// Open returns the uncompressed content of one of the image's blobs. It returns api.CodeInvalid if the blob is missing
+// or corrupt.
+func (a *Archive) Open(digest string) (*io.SectionReader, error) {
+	e, err := a.find(digest)
+	if err != nil {
+		return nil, err
+	}
+	return a.spool.open(e), nil
 }
 
 // Close deletes the temporary file.
-func (a *Archive) Close() {
-	a.spool.Close()
-	_ = os.Remove(a.spool.Name()) // see read
+func (a *Archive) Close() { a.spool.close() }
+
+// find hashes files until one has the given digest. It starts with the smallest file, because the layers that change
+// most often are usually small.
+func (a *Archive) find(digest string) (entry, error) {
+	for {
+		if e, ok := a.byDigest[digest]; ok {
+			return e, nil
+		}
+		if len(a.unhashed) == 0 {
+			return entry{}, invalid("layer %s is missing from the archive or is corrupt", api.ShortDigest(digest))
+		}
+		e, err := a.spool.hash(a.unhashed[0])
+		if err != nil {
+			return entry{}, damaged(err)
+		}
+		a.byDigest[e.Digest] = e
+		a.unhashed = a.unhashed[1:]
+	}
 }
 
 func (a *Archive) unpack(r io.Reader, limit int64) error {
-	plain, err := decompress(r)
+	plain, _, err := decompress(r)
 	if err != nil {
 		return damaged(err)
 	}
 	// The limit also covers tar headers, which can expand as much as file contents when decompressed.
 	input := &io.LimitedReader{R: plain, N: limit}
 	files := tar.NewReader(input)
-	size := int64(0)
 	for range maxEntries + 1 {
 		h, err := files.Next()
 		if err == nil {
-			size, err = a.add(h, files, size, limit)
+			err = a.add(h, files)
 		}
 		switch {
-		case input.N == 0 || size > limit:
-			return api.Errorf(api.CodeTooLarge, "the archive expands to more than %s", api.FormatBytes(limit))
+		case input.N == 0:
+			return tooLarge(limit)
 		case err == io.EOF:
 			return nil
 		case err != nil:
@@ -105,43 +141,54 @@ func (a *Archive) unpack(r io.Reader, limit int64) error {
 	return invalid("the archive has more than %d entries: it is not an image", maxEntries)
 }
 
-// add appends an entry to the spool and returns the spool's new size. It stops as soon as the size exceeds the limit.
-func (a *Archive) add(h *tar.Header, content io.Reader, offset, limit int64) (int64, error) {
+// add stores a file. Files that are small enough to be metadata are hashed right away.
+func (a *Archive) add(h *tar.Header, content io.Reader) error {
 	name := path.Clean(h.Name)
 	if !fs.ValidPath(name) || len(name) > maxEntryName {
-		return offset, invalid("the archive contains an invalid path: %.80q", h.Name)
+		return invalid("the archive contains an invalid path: %.80q", h.Name)
 	}
 	if h.Typeflag != tar.TypeReg {
-		return offset, nil // Layers are found by their digests, so there is no need to follow links.
+		return nil // Layers are found by their digests, so there is no need to follow links.
 	}
-	content, err := decompress(content)
+	e, err := a.spool.store(content)
 	if err != nil {
-		return offset, err
+		return err
 	}
-	sum := sha256.New()
-	n, err := io.CopyBuffer(io.MultiWriter(a.spool, sum), io.LimitReader(content, limit-offset+1),
-		make([]byte, min(1<<20, max(h.Size, 32<<10))))
-	e := entry{api.Blob{Digest: digestOf(sum), Size: n}, offset}
+	if e.Size > api.MaxImageConfigSize {
+		a.byName[name] = e
+		a.unhashed = append(a.unhashed, e)
+		return nil
+	}
+	if e, err = a.spool.hash(e); err != nil {
+		return err
+	}
 	a.byName[name] = e
 	a.byDigest[e.Digest] = e
-	return offset + n, err
+	return nil
 }
 
 // decompress removes gzip compression, if there is any.
-func decompress(r io.Reader) (io.Reader, error) {
+func decompress(r io.Reader) (plain io.Reader, compressed bool, err error) {
 	buffered := bufio.NewReader(r)
 	magic, _ := buffered.Peek(4) // Ignore the error, because the next read will also fail.
 	switch {
 	case bytes.HasPrefix(magic, []byte{0x1f, 0x8b, 0x08}):
-		return gzip.NewReader(buffered)
+		plain, err = gzip.NewReader(buffered)
+		return plain, true, err
 	case bytes.Equal(magic, []byte{0x28, 0xb5, 0x2f, 0xfd}):
-		return nil, invalid("zstd compression is not supported: export the image with gzip or without compression")
+		return nil, true,
+			invalid("zstd compression is not supported: export the image with gzip or without compression")
 	}
-	return buffered, nil
+	return buffered, false, nil
+}
+
+func tooLarge(limit int64) error {
+	return api.Errorf(api.CodeTooLarge, "the archive expands to more than %s", api.FormatBytes(limit))
 }
 
 func damaged(err error) error {
-	if _, ok := errors.AsType[*fs.PathError](err); ok || api.CodeOf(err) == api.CodeInvalid {
+	code := api.CodeOf(err)
+	if _, ok := errors.AsType[*fs.PathError](err); ok || code == api.CodeInvalid || code == api.CodeTooLarge {
 		return err
 	}
 	return invalid("the archive is incomplete or is not an image archive (%w): create one with 'docker save'", err)
