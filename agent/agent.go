@@ -212,7 +212,7 @@ func (a *Agent) newClient() error {
 		KeepImages: a.cfg.Client.KeepImages, Tuning: client.Tuning{ImageGC: a.cfg.Client.ImageGCInterval},
 		Connect: a.connect, Joined: func() bool { return a.connector.Credentials.Joined() },
 		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rest.DecodeJob,
-		MeasureHost: a.hostMeasurer(), Logger: a.logger.Named("client"),
+		RestoredCluster: a.restoredCluster, MeasureHost: a.hostMeasurer(), Logger: a.logger.Named("client"),
 	}
 	if customize := a.cfg.Client.Customize; customize != nil {
 		customize(&cfg)

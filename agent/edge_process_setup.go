@@ -50,6 +50,11 @@ func (a *Agent) edgeStage() stage {
 // connect implements client.Config.Connect. It stops the edge process if the node has been removed, so that the machine
 // doesn't keep serving old routes with the cluster's certificates.
 func (a *Agent) connect(ctx context.Context, addr string, h client.Hello) (client.Conn, error) {
+	if h.ClusterID == "" {
+		if err := a.joinRestoredCluster(ctx); err != nil {
+			return nil, err
+		}
+	}
 	conn, err := a.connector.Connect(ctx, addr, h)
 	if a.edge != nil && api.CodeOf(err) == api.CodeNodeRemoved {
 		a.edge.NodeRemoved()

@@ -52,3 +52,20 @@ func (a *Agent) joinOwnServer(ctx context.Context) error {
 		}
 	}
 }
+
+// restoredCluster implements client.Config.RestoredCluster.
+func (a *Agent) restoredCluster() string {
+	if a.server == nil {
+		return ""
+	}
+	return a.server.RestoredCluster()
+}
+
+// joinRestoredCluster replaces the client's certificate if it was issued before the agent's own server was restored
+// from a backup of another cluster. The client must have left its old cluster.
+func (a *Agent) joinRestoredCluster(ctx context.Context) error {
+	if restored := a.restoredCluster(); restored == "" || restored == a.connector.Credentials.Self().Cluster {
+		return nil
+	}
+	return a.server.JoinOwnClient(ctx, a.connector.Credentials)
+}

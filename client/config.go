@@ -48,7 +48,8 @@ type Config struct {
 
 	// NewDrivers creates the drivers. On a new node, it is called twice. The first call has an empty ClusterID and is
 	// only used for fingerprinting. The second happens once registration has provided the cluster ID. If the node has
-	// been given a new identity (see NewIdentity), NewDrivers is also called with the previous identity.
+	// been given a new identity (see NewIdentity), NewDrivers is also called with the previous identity. It is called
+	// again whenever the node switches clusters; see RestoredCluster.
 	NewDrivers func(driver.Owner) ([]driver.Driver, error)
 	// Connect opens a session with the server at addr. It must return when ctx is done.
 	Connect func(ctx context.Context, addr string, h Hello) (Conn, error)
@@ -61,6 +62,9 @@ type Config struct {
 	// Joined, if set, reports whether the client has a certificate. While it returns false, the client waits on
 	// ServersChanged.
 	Joined func() bool
+	// RestoredCluster, if set, returns the cluster ID of the server that runs in the same agent. It returns "" unless
+	// that server's state was restored from a snapshot. An idle client switches to that cluster.
+	RestoredCluster func() string
 	// DecodeJob decodes api.JobSpec.Body.
 	DecodeJob func([]byte) (*api.Job, error)
 	// Edge receives routes and service endpoints. It is optional.

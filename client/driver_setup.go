@@ -22,6 +22,8 @@ type managedDriver struct {
 	listed bool // the driver has listed its instances, and the client has adopted them
 	starts gate
 	stops  gate // limits concurrent Stop and Remove calls
+
+	stopWatching context.CancelFunc // ends the goroutine of watchDriver
 }
 
 // adoptTimeout limits how long the first registration waits for the drivers to list their instances. On timeout, the
@@ -147,7 +149,9 @@ const (
 // watchDriver starts a goroutine that adopts a driver's instances and then watches for exits until the runner stops.
 // The callback is invoked once, after the first attempt to list the instances.
 func (r *runner) watchDriver(d *managedDriver, listed func()) {
-	ctx, name := r.calls, d.Name()
+	var ctx context.Context
+	ctx, d.stopWatching = context.WithCancel(r.calls)
+	name := d.Name()
 	listed = sync.OnceFunc(listed)
 	r.ops.Go(func() {
 		defer listed()

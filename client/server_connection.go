@@ -69,6 +69,7 @@ func (l *link) run(ctx context.Context) {
 			signal.Wait(ctx, gossipChanged, time.Time{})
 			continue
 		}
+		l.switchToRestoredCluster(ctx)
 		servers := l.candidates(lastTried)
 		if len(servers) == 0 {
 			l.logError("", errors.New("no known servers"))

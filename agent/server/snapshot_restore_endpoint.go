@@ -29,6 +29,14 @@ func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, o api.Restore
 	return s.restore(ctx, snapshotOrigin{}, r, o, w)
 }
 
+// RestoredCluster returns the cluster's ID if its state has ever been restored from a snapshot, and "" otherwise.
+func (s *Server) RestoredCluster() string {
+	if snapshot := s.machine.Snapshot(); snapshot.Epoch() > 0 {
+		return snapshot.ClusterID()
+	}
+	return ""
+}
+
 // snapshotOrigin describes the source of a snapshot. It is the zero value for uploaded files, which are trusted.
 type snapshotOrigin struct {
 	backup   string // the name of the backup, for the audit log

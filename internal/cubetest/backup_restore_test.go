@@ -1,7 +1,9 @@
 package cubetest
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"testing"
 	"time"
 
@@ -63,4 +65,86 @@ func TestRestoreAfterLosingAllServers(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestRestoreOnServerWithClient restores another cluster's snapshot on a machine that also runs a client, which is how
+// the packages configure it.
+func TestRestoreOnServerWithClient(t *testing.T) {
+	for _, test := range []struct {
+		name             string
+		withKey, running bool
+	}{
+		{name: "with the recovery key", withKey: true},
+		{name: "without the recovery key"},
+		{name: "with a running instance", withKey: true, running: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			memnet.Bubble(t, func(t *testing.T) {
+				lost := NewBoth(t, 1, 0)
+				lost.NodesReady(1, time.Minute)
+				lost.Submit(fakeTask("web", "count = 2"))
+				lost.Runs("web", 2, time.Minute)
+				original := saveSnapshot(t, lost)
+				if !test.withKey {
+					original.options = api.RestoreOptions{WithoutKey: true}
+				}
+				lost.Servers[0].Crash()
+
+				c := NewBoth(t, 1, 0)
+				a := c.Servers[0]
+				c.NodesReady(1, time.Minute)
+				c.Submit(fakeTask("web", "count = 1"))
+				c.Runs("web", 1, time.Minute)
+				if !test.running {
+					c.Submit(fakeTask("web", "count = 0"))
+					time.Sleep(time.Minute)
+				}
+				replaced := saveSnapshot(t, c)
+				original.restore(t, c)
+
+				if test.running {
+					time.Sleep(15 * time.Minute)
+					refused, _, err := c.Up().RefusedClients(t.Context(), api.Query{})
+					if a.check(err); len(refused) != 1 || a.Instances() != 1 {
+						t.Fatalf("got %d instances and refused %v, want one of each", a.Instances(), refused)
+					}
+					replaced.restore(t, c)
+					c.NodesReady(1, time.Minute)
+					c.Runs("web", 1, time.Minute)
+					return
+				}
+				for range 2 { // The switch must survive a restart.
+					time.Sleep(2 * time.Minute) // The lost node is marked as down.
+					c.NodesReady(1, 0)
+					if c.Runs("web", 2, time.Minute); a.Instances() != 2 {
+						t.Fatalf("the machine runs %d instances, want 2", a.Instances())
+					}
+					a.check(a.Stop())
+					a.Start()
+				}
+			})
+		})
+	}
+}
+
+type savedSnapshot struct {
+	content []byte
+	options api.RestoreOptions
+}
+
+func saveSnapshot(t *testing.T, c *Cluster) savedSnapshot {
+	t.Helper()
+	key, err := c.Up().RecoveryKey(t.Context())
+	c.Servers[0].check(err)
+	body, err := c.Up().SaveSnapshot(t.Context())
+	c.Servers[0].check(err)
+	defer body.Close()
+	content, err := io.ReadAll(body)
+	c.Servers[0].check(err)
+	return savedSnapshot{content, api.RestoreOptions{RecoveryKey: key.Key}}
+}
+
+func (s savedSnapshot) restore(t *testing.T, c *Cluster) {
+	t.Helper()
+	c.Servers[0].check(c.Up().RestoreSnapshot(t.Context(), bytes.NewReader(s.content), s.options, api.WriteMeta{}))
 }
