@@ -63,7 +63,7 @@ type Config struct {
 	// ServersChanged.
 	Joined func() bool
 	// RestoredCluster, if set, returns the cluster ID of the server that runs in the same agent. It returns "" unless
-	// that server's state was restored from a snapshot. An idle client switches to that cluster.
+	// that server's state has been restored or recovered. An idle client switches to that cluster.
 	RestoredCluster func() string
 	// DecodeJob decodes api.JobSpec.Body.
 	DecodeJob func([]byte) (*api.Job, error)

@@ -69,6 +69,7 @@ func (c *Client) joinCluster(clusterID string) (<-chan struct{}, error) {
 	}
 	c.mu.Lock()
 	c.driverOwner.ClusterID = clusterID
+	c.orphans.searched = false // Containers from any other cluster are orphans now.
 	c.mu.Unlock()
 	if err := c.makeDrivers(); err != nil {
 		return nil, err

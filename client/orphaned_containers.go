@@ -17,7 +17,7 @@ const maxNamedOrphans = 20
 // these containers, because they may have the only copy of their data. The result is published by the next call to
 // updateNode.
 //
-// New orphans cannot appear while the agent is running. Once a search comes up empty, all later searches are skipped.
+// New orphans cannot appear once the node has joined a cluster. If a search comes up empty, later searches are skipped.
 func (c *Client) fingerprintOrphans(ctx context.Context) {
 	c.mu.Lock()
 	drivers, before := c.drivers, c.orphans

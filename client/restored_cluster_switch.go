@@ -2,9 +2,9 @@ package client
 
 import (
 	"context"
+	"maps"
 	"slices"
 
-	"cube/api"
 	"cube/client/driver"
 )
 
@@ -26,8 +26,7 @@ func (l *link) switchToRestoredCluster(ctx context.Context) {
 	if err := l.runner.postAndWait(ctx, func() { left = l.runner.leaveClusterIfIdle() }); err != nil || !left {
 		return
 	}
-	l.log.Info("a backup was restored on this agent's server; joining the restored cluster", "from", old,
-		"to", restored)
+	l.log.Info("joining the restored cluster of this agent's server", "from", old, "to", restored)
 	l.c.mu.Lock()
 	l.c.driverOwner = driver.Owner{NodeID: l.c.id}
 	l.c.mu.Unlock()
@@ -38,16 +37,22 @@ func (l *link) switchToRestoredCluster(ctx context.Context) {
 }
 
 // leaveClusterIfIdle deletes the ended allocations and releases the drivers. It returns false and changes nothing if an
-// allocation is still active or has data to hand over.
+// instance may still be running, or if an allocation has the only copy of its sticky data.
 func (r *runner) leaveClusterIfIdle() bool {
-	hasData := func(id api.ID) bool { return r.mustKeepData(r.allocs[id]) }
-	if len(r.allocs) > len(r.ended) || slices.ContainsFunc(r.ended, hasData) {
+	if !r.allDriversListed() {
 		return false
 	}
+	for _, a := range r.allocs {
+		if a.Stage != stageTerminal || !a.isCleanedUp() || r.isSticky(a) && !a.DataTaken {
+			return false
+		}
+	}
+	r.ended = slices.Collect(maps.Keys(r.allocs)) // Include those whose last status never reached a server.
 	for i := range slices.Backward(r.ended) {
 		r.forget(i)
 	}
 	r.forgetSpecs()
+	r.flush() // After a crash, the old allocations must not reappear in the new cluster.
 	for _, d := range r.drivers {
 		d.stopWatching()
 	}

@@ -29,7 +29,8 @@ func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, o api.Restore
 	return s.restore(ctx, snapshotOrigin{}, r, o, w)
 }
 
-// RestoredCluster returns the cluster's ID if its state has ever been restored from a snapshot, and "" otherwise.
+// RestoredCluster returns the cluster's ID if its state has ever been restored from a snapshot or recovered after
+// a loss of quorum, and "" otherwise.
 func (s *Server) RestoredCluster() string {
 	if snapshot := s.machine.Snapshot(); snapshot.Epoch() > 0 {
 		return snapshot.ClusterID()

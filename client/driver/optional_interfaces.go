@@ -30,7 +30,8 @@ type ImageStore interface {
 	ImageDiskUsage(ctx context.Context) (float64, error)
 }
 
-// Orphan is a container that this agent started under another node ID, usually before it lost its data directory.
+// Orphan is a container that this agent started under another node ID or in another cluster, usually before it lost its
+// data directory.
 type Orphan struct {
 	Name   string
 	NodeID string

@@ -71,11 +71,12 @@ func TestRestoreAfterLosingAllServers(t *testing.T) {
 // the packages configure it.
 func TestRestoreOnServerWithClient(t *testing.T) {
 	for _, test := range []struct {
-		name             string
-		withKey, running bool
+		name                    string
+		withKey, running, batch bool
 	}{
 		{name: "with the recovery key", withKey: true},
 		{name: "without the recovery key"},
+		{name: "with an instance that ends later", withKey: true, batch: true},
 		{name: "with a running instance", withKey: true, running: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -98,6 +99,10 @@ func TestRestoreOnServerWithClient(t *testing.T) {
 				if !test.running {
 					c.Submit(fakeTask("web", "count = 0"))
 					time.Sleep(time.Minute)
+				}
+				if test.batch {
+					c.Submit(fakeTask("report", `type = "batch"`, `config { run_for = "1m" }`))
+					c.Runs("report", 1, time.Minute)
 				}
 				replaced := saveSnapshot(t, c)
 				original.restore(t, c)

@@ -3,8 +3,10 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -49,6 +51,30 @@ func TestOrphanedContainers(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// TestOrphansOfAnotherCluster deletes the state of a client that a restored cluster has refused. The client then can't
+// know that it has a running container, so it joins under the same node ID.
+func TestOrphansOfAnotherCluster(t *testing.T) {
+	replaced := &fleet{t: t}
+	t.Cleanup(replaced.close)
+	f := newAlone(t, "127.0.121.4")
+	agent, snapshot := f.servers[0], filepath.Join(t.TempDir(), "snapshot")
+	f.does("operator", "snapshot", "save", snapshot)
+	agent.reinstall(t)
+	f.eventually("the new node is ready", time.Minute, func() error { return f.nodesReady(1) })
+	f.learnID()
+	replaced.id = f.id
+	orphan := f.runPinned(agent.name)
+	f.does("operator", "snapshot", "restore", "-yes", "-without-recovery-key", snapshot)
+	f.comesToSay(time.Minute, "Refused 1 client", "node", "status")
+
+	agent.end(t, syscall.SIGTERM)
+	if err := os.Remove(filepath.Join(agent.dir, "client", "state.db")); err != nil {
+		t.Fatal(err)
+	}
+	agent.start(t)
+	f.agentLogs(agent, "docker rm -f "+orphan+"\n")
 }
 
 // TestPortHolderAfterRestore restores a snapshot that predates the container holding a static port.

@@ -14,7 +14,7 @@ import (
 
 var _ driver.OrphanLister = (*Driver)(nil)
 
-// Orphans returns the containers that have this agent's label but another node's ID.
+// Orphans returns the containers that have this agent's label but belong to another node or cluster.
 func (d *Driver) Orphans(ctx context.Context) ([]driver.Orphan, error) {
 	if err := d.negotiate(ctx); err != nil {
 		return nil, err
@@ -28,7 +28,8 @@ func (d *Driver) Orphans(ctx context.Context) ([]driver.Orphan, error) {
 	}
 	var orphans []driver.Orphan
 	for _, s := range all {
-		if node := s.Labels[labelNode]; d.agent != "" && node != d.owner.NodeID {
+		otherCluster := d.owner.ClusterID != "" && s.Labels[labelCluster] != d.owner.ClusterID
+		if node := s.Labels[labelNode]; d.agent != "" && (node != d.owner.NodeID || otherCluster) {
 			orphans = append(orphans, driver.Orphan{Name: containerName(s), NodeID: node, Job: s.Labels[labelJob]})
 		}
 	}
