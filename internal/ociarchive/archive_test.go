@@ -126,6 +126,8 @@ func TestAttackHostileArchives(t *testing.T) {
 		many = append(many, fmt.Sprint(i), "")
 	}
 	bomb := make([]byte, 20<<20)
+	huge := strings.Repeat(" ", 2<<20)
+	hugeName := ociarchive.BlobOf([]byte(huge)).Digest
 	for _, c := range []struct {
 		name, want string
 		archive    []byte
@@ -153,7 +155,9 @@ func TestAttackHostileArchives(t *testing.T) {
 		{"Windows", "only runs Linux images", withConfig(`{"os": "windows"}`)},
 		{"path as digest", "invalid digest",
 			withConfig(`{"os": "linux", "architecture": "amd64", "rootfs": {"diff_ids": ["sha256:../../x"]}}`)},
-		{"huge configuration", "larger than", withConfig(strings.Repeat(" ", 2<<20))},
+		{"huge configuration", "larger than", withConfig(huge)},
+		{"huge configuration named after its digest", "larger than", archivetest.Tar(t, hugeName, huge,
+			"manifest.json", fmt.Sprintf(`[{"Config": %q}]`, hugeName))},
 	} {
 		a, err := ociarchive.ReadWithLimit(bytes.NewReader(c.archive), 10<<20)
 		if err == nil {

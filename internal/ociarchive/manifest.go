@@ -70,7 +70,8 @@ func (a *Archive) dockerConfig(contents entry) (entry, error) {
 	config, ok := a.byName[name]
 	// Tools name the file after its digest, with various prefixes and suffixes.
 	hex := regexp.MustCompile(`[0-9a-f]{64}`).FindString(name)
-	if !ok || hex != "" && config.Digest != "sha256:"+hex {
+	oversized := config.Size > api.MaxImageConfigSize // Such a file has no digest yet, and is rejected when it is read.
+	if !ok || hex != "" && !oversized && config.Digest != "sha256:"+hex {
 		return entry{}, invalid("the image's configuration %.100q is missing from the archive or is corrupt", name)
 	}
 	return config, nil
