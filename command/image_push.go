@@ -57,10 +57,12 @@ $ cube image push -name web:7 - < image.tar`,
 func pushNamedImage(ctx context.Context, s *session, cluster api.Cluster, source,
 	name string) (image *api.Image, ref api.ImageRef, err error) {
 	var archive *ociarchive.Archive
-	if source == "-" {
+	var stored []api.Blob
+	if source == "-" { // An archive from standard input may be corrupt, so all of its layers are checked.
 		archive, err = ociarchive.Read(s.Stdin)
 	} else {
-		archive, err = saveImage(ctx, s, source)
+		stored = storedLayers(ctx, cluster, s.imageNamespace())
+		archive, err = exportImage(ctx, s, source, notAmong(stored))
 	}
 	if err != nil {
 		return nil, ref, err
@@ -77,11 +79,7 @@ func pushNamedImage(ctx context.Context, s *session, cluster api.Cluster, source
 		return nil, ref, errors.New("the name must not contain a digest: use a name such as web:7")
 	}
 	push := api.ImagePush{Namespace: s.imageNamespace(), Name: ref.Name, Tag: ref.Tag}
-	var known []api.Blob
-	if source != "-" { // An archive from standard input may be corrupt, so it is checked completely.
-		known = pushedLayers(ctx, cluster, push.Namespace, push.Name)
-	}
-	if push.ImageManifest, err = archive.Manifest(known); err != nil {
+	if push.ImageManifest, err = archive.Manifest(stored); err != nil {
 		return nil, ref, err
 	}
 	image, err = pushImage(ctx, s, cluster, push, archive)

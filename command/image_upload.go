@@ -36,18 +36,6 @@ type imageUpload struct {
 	reportedAt  time.Time
 }
 
-// pushedLayers returns the layers of the namespace's images whose names start with name; see
-// ociarchive.Archive.Manifest. Errors are ignored, because the list only saves time.
-func pushedLayers(ctx context.Context, cluster api.Cluster, namespace, name string) (layers []api.Blob) {
-	images, _, _ := cluster.ListImages(ctx, api.Query{Prefix: name})
-	for _, i := range images {
-		if i.Namespace == namespace {
-			layers = append(layers, i.Layers...)
-		}
-	}
-	return layers
-}
-
 // pushImage uploads any blobs that are missing from the servers and commits the image. It resumes after a lost
 // connection or a change of leader. Progress goes to standard error.
 func pushImage(ctx context.Context, s *session, cluster api.Cluster, push api.ImagePush,

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os/exec"
 	"strings"
@@ -23,7 +24,25 @@ func dockerCommand(ctx context.Context, s *session, args ...string) (*exec.Cmd, 
 	return cmd, nil
 }
 
-// saveImage exports an image from the local engine. The caller must close the result.
+// runDocker runs a docker command and returns its standard output.
+func runDocker(ctx context.Context, s *session, args ...string) ([]byte, error) {
+	cmd, err := dockerCommand(ctx, s, args...)
+	if err != nil {
+		return nil, err
+	}
+	out, err := cmd.Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(exit.Stderr) > 0 {
+		err = fmt.Errorf("'docker %s' failed: %s", args[0], dockerMessage(string(exit.Stderr)))
+	}
+	return out, err
+}
+
+// dockerMessage turns the error output of a docker command into a single line.
+func dockerMessage(stderr string) string {
+	return strings.TrimPrefix(strings.Join(strings.Fields(stderr), " "), "Error response from daemon: ")
+}
+
+// saveImage exports a whole image from the local engine. The caller must close the result.
 func saveImage(ctx context.Context, s *session, name string) (*ociarchive.Archive, error) {
 	cmd, err := dockerCommand(ctx, s, "save", "--", name)
 	if err != nil {
@@ -47,8 +66,7 @@ func saveImage(ctx context.Context, s *session, name string) (*ociarchive.Archiv
 	}
 	stdout.Close() // This terminates the command if it is still writing.
 	if cmd.Wait() != nil && stderr.Len() > 0 {
-		text := strings.TrimPrefix(strings.Join(strings.Fields(stderr.String()), " "), "Error response from daemon: ")
-		return nil, errors.New("failed to export the image from Docker: " + text)
+		return nil, errors.New("failed to export the image from Docker: " + dockerMessage(stderr.String()))
 	}
 	return nil, err
 }

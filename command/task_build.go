@@ -18,13 +18,16 @@ import (
 type builtImage struct {
 	namespace, task string
 	archive         *ociarchive.Archive
+	stored          []api.Blob // layers that the servers already have, and that the archive may lack
 }
 
 type builtImages []builtImage
 
-// buildImages runs the file's build blocks with the local Docker engine and records the results in sub. The caller must
-// close the result, even if there is an error.
-func buildImages(ctx context.Context, s *session, sub *api.Submission) (images builtImages, err error) {
+// buildImages runs the file's build blocks with the local Docker engine and records the results in sub. The result has
+// the layers that are missing from the cluster pushTo, which is nil if nothing will be pushed. The caller must close
+// the result, even if there is an error.
+func buildImages(ctx context.Context, s *session, sub *api.Submission,
+	pushTo api.Cluster) (images builtImages, err error) {
 	if !strings.Contains(sub.Source, "build") {
 		return nil, nil // Skip parsing, which is slow for large files.
 	}
@@ -34,45 +37,65 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission) (images b
 	}
 	for _, j := range file.Jobs {
 		for _, b := range j.Builds() {
-			archive, err := buildImage(ctx, s, j, b)
+			i := builtImage{namespace: j.Namespace(), task: b.Task}
+			tag, err := buildImage(ctx, s, j, b)
+			if err == nil {
+				err = i.export(ctx, s, tag, pushTo)
+			}
 			if err != nil {
 				return images, failed(err, "building %q", taskPath(j.Name, b.Task))
 			}
-			images = append(images, builtImage{j.Namespace(), b.Task, archive})
-			sub.Built = append(sub.Built,
-				api.BuiltImage{Job: j.Name, Task: b.Task, Digest: archive.Digest(), Architecture: archive.Architecture})
+			images = append(images, i)
+			sub.Built = append(sub.Built, api.BuiltImage{Job: j.Name, Task: b.Task, Digest: i.archive.Digest(),
+				Architecture: i.archive.Architecture})
 		}
 	}
 	return images, nil
 }
 
-func buildImage(ctx context.Context, s *session, j *api.Job, b api.Build) (*ociarchive.Archive, error) {
+// buildImage runs 'docker build' and returns the image's name in the engine.
+func buildImage(ctx context.Context, s *session, j *api.Job, b api.Build) (string, error) {
 	// If the file was read from standard input, its paths are relative to the working directory.
 	dir, err := filepath.Abs(resolvePath(filepath.Dir(j.Source.FileName), b.Context))
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	dockerfile := resolvePath(dir, b.Dockerfile)
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return nil, buildError(j, b, "context", "directory not found: %s", dir)
+		return "", buildError(j, b, "context", "directory not found: %s", dir)
 	}
 	if info, err := os.Stat(dockerfile); err != nil || info.IsDir() {
-		return nil, buildError(j, b, "dockerfile", "file not found: %s. Create it, or set dockerfile", dockerfile)
+		return "", buildError(j, b, "dockerfile", "file not found: %s. Create it, or set dockerfile", dockerfile)
 	}
 	options := buildOptions(b, dir, dockerfile)
 	// The tag keeps the image in Docker's build cache. It is derived from the build options, so that concurrent builds
 	// of different projects don't export each other's images.
 	tag := fmt.Sprintf("cube-build/%s:%.6x", b.Task, sha256.Sum256(fmt.Appendf(nil, "%q", options)))
-	cmd, err := dockerCommand(ctx, s, slices.Concat([]string{"build", "--tag=" + tag}, options)...)
+	args := []string{"build", "--tag=" + tag}
+	if s.Getenv("BUILDX_BUILDER") != "" {
+		// Such a builder may keep the result to itself, and the tag would still refer to an earlier build.
+		args = append(args, "--load")
+	}
+	cmd, err := dockerCommand(ctx, s, slices.Concat(args, options)...)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	cmd.Stdout, cmd.Stderr = s.Stderr, s.Stderr
 	s.logStep(true, "Building %q", taskPath(j.Name, b.Task))
 	if err := cmd.Run(); err != nil {
-		return nil, fmt.Errorf("'docker build' failed (%w): see its output above. Nothing was submitted", err)
+		return "", fmt.Errorf("'docker build' failed (%w): see its output above. Nothing was submitted", err)
 	}
-	return saveImage(ctx, s, tag)
+	return tag, nil
+}
+
+func (i *builtImage) export(ctx context.Context, s *session, tag string, pushTo api.Cluster) (err error) {
+	needed := func(string) bool { return false }
+	if pushTo != nil {
+		i.stored = storedLayers(ctx, pushTo, i.namespace)
+		needed = notAmong(i.stored)
+	}
+	i.archive, err = exportImage(ctx, s, tag, needed)
+	return err
 }
 
 func resolvePath(dir, path string) string {
@@ -117,7 +140,7 @@ func (images builtImages) push(ctx context.Context, s *session, cluster api.Clus
 	}
 	for _, i := range images {
 		s.logStep(true, "Pushing the image of %q (%s)", i.task, api.ShortDigest(i.archive.Digest()))
-		manifest, err := i.archive.Manifest(pushedLayers(ctx, cluster, i.namespace, i.task))
+		manifest, err := i.archive.Manifest(i.stored)
 		if err != nil {
 			return err
 		}
@@ -137,7 +160,7 @@ func (images builtImages) close() {
 
 // buildAndPush runs the file's build blocks, uploads the images and records them in sub.
 func buildAndPush(ctx context.Context, s *session, cluster api.Cluster, sub *api.Submission, path string) error {
-	images, err := buildImages(ctx, s, sub)
+	images, err := buildImages(ctx, s, sub, cluster)
 	defer images.close()
 	if err != nil {
 		return err

@@ -11,6 +11,8 @@ import (
 	"io"
 	"io/fs"
 	"math/rand/v2"
+	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -141,6 +143,36 @@ func TestResumeImagePush(t *testing.T) {
 	agent.wantLowMemory(t)
 }
 
+// TestAttackExportFromRemoteEngine pushes an image from an engine in another network namespace. There, a stranger
+// listens on the address at which the command would receive the image.
+func TestAttackExportFromRemoteEngine(t *testing.T) {
+	f, remote := newAlone(t, "127.0.231.2"), bootMachine(t, "builder")
+	awaitText(t, "Docker's log", "API listen on", remote.startDocker(t).String)
+	remote.sh(t, "docker load -i %s", write(t, "image.tar", string(archivetest.New(t, "code").Archive(t, "web:1"))))
+	var listener net.Listener
+	if err := inNamespace(string(remote.network), func() (err error) {
+		listener, err = net.Listen("tcp", "127.0.0.1:5559")
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	requests := &lockedBuffer{}
+	stranger := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if fmt.Fprintln(requests, r.Method, r.URL); r.URL.Path != "/v2/" {
+			http.NotFound(w, r)
+		}
+	})}
+	defer stranger.Close()
+	go stranger.Serve(listener)
+
+	t.Setenv("DOCKER_HOST", "unix://"+remote.path("/run/docker.sock"))
+	f.says(0, "exporting the whole image: the engine cannot reach", "image", "push", "web:1")
+	f.says(0, "[web:1]", "image", "list", "-t", "{{range .}}{{.Tags}}{{end}}")
+	if seen := requests.String(); !strings.Contains(seen, "/manifests/") || strings.Contains(seen, "/blobs/") {
+		t.Errorf("the stranger must only see the test pull, but has seen:\n%s", seen)
+	}
+}
+
 func fromBytes(archive []byte) func(io.Writer) error {
 	return func(w io.Writer) error {
 		_, err := w.Write(archive)
@@ -194,8 +226,10 @@ func TestBadImagesAreRefused(t *testing.T) {
 			return tar.Header{Name: fmt.Sprint(i)}
 		})},
 		// The short bomb exceeds maxPushMemory, but not the size limit for archives.
-		{"gzip bomb", edition("no manifest.json", "expands to more than 10"),
-			fromBytes(archivetest.Tar(t, "layer", string(gzipBomb(t, edition(200, 20<<10)))))},
+		{"gzip bomb", edition("is corrupt", "expands to more than 10"),
+			fromBytes(archivetest.Tar(t, "layer", string(gzipBomb(t, edition(200, 20<<10))),
+				"config", string(image.Content[image.Digest()]),
+				"manifest.json", `[{"Config": "config", "RepoTags": ["web:1"]}]`))},
 	} {
 		code, out := pushArchive(t, address, c.archive)
 		if code != 1 || !strings.Contains(out, c.want) || strings.Count(out, "\n") != 1 {

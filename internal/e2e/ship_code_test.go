@@ -118,7 +118,9 @@ func TestShipCode(t *testing.T) {
 		defer func() { built = append(built, strings.Fields(docker(t, "images", "-q", "cube-build/"+task))...) }()
 		put("app.txt", line)
 		began := time.Now()
-		cube(nil, code, want, args...)
+		if out := cube(nil, code, want, args...); strings.Contains(out, "exporting the whole image") {
+			t.Errorf("the engine did not push the image:\n%s", out)
+		}
 		return time.Since(began)
 	}
 	wantRunning := func(line string) {
@@ -148,6 +150,9 @@ func TestShipCode(t *testing.T) {
 		t.Errorf("a changed line sent %d bytes", sent)
 	}
 	agent.logs("layers=2 reused=1")
+	if left := docker(t, "images", "--digests"); strings.Contains(left, "cube-export") {
+		t.Errorf("a temporary tag was left behind:\n%s", left)
+	}
 	change("two", 0, "", "task", "plan", file)
 
 	// Neither engine has the first version anymore.

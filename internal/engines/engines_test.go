@@ -6,8 +6,11 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"regexp"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"cube/internal/hello/helloimage"
 )
@@ -69,6 +72,7 @@ func TestEngines(t *testing.T) {
 			m.cleanUp()
 			s.compareDigests(m)
 			s.testDriver(m)
+			m.timeChangedLine(e)
 		})
 	}
 }
@@ -141,6 +145,46 @@ func (s *suite) build(m *machine, e engine) {
 	m.expectVersion(1)
 	s.first = cmp.Or(s.first, e.name)
 	s.previous = cmp.Or(s.previous, e.name)
+}
+
+// timeChangedLine logs how long it takes to build and deploy a small change on top of a 200 MiB base image.
+func (m *machine) timeChangedLine(e engine) {
+	m.run(`mkdir /base; cp /shared/hello /base; head -c 200M /dev/urandom >/base/assets
+		printf 'FROM scratch\nCOPY hello assets /\nENTRYPOINT ["/hello"]\n' >/base/Dockerfile
+		docker build -t base /base
+		printf 'FROM base\nCOPY version.txt /\n' >Dockerfile
+		cat >web.hcl <<-EOF
+			task "web" {
+			  build {}
+			  port "http" { to = 8080 }
+			  update { min_healthy_time = "0s" }
+			}
+		EOF`)
+	var running, ended []time.Duration
+	for version := range 6 {
+		out := m.run(fmt.Sprintf(`echo version %d >version.txt; began=$(date +%%s%%3N)
+			cube run web.hcl 2>&1 | while read -r line; do echo "$(($(date +%%s%%3N) - began))ms $line"; done`, version))
+		if strings.Contains(out, "exporting the whole image") != (e.start == podman) {
+			m.Errorf("only Podman should have to export the whole image:\n%s", out)
+		}
+		running = append(running, m.timeOfLine(out, `: running$`))
+		ended = append(ended, m.timeOfLine(out, `1 of 1 instances running`))
+	}
+	m.expect(`cube task exec web -- /hello -print /version.txt -listen none -exit-after 0s`, "^version 5$")
+	m.expect(`echo "left: [$(docker images --digests | grep cube-export)]"`, `left: \[\]`)
+	m.Logf("The first version was running after %s. A changed line was running after %v (the goal is 5s), and the "+
+		"command ended after %v", running[0], running[1:], ended[1:])
+}
+
+// timeOfLine returns the duration at the start of the first line that matches pattern.
+func (m *machine) timeOfLine(out, pattern string) time.Duration {
+	m.Helper()
+	found := regexp.MustCompile(`(?m)^(\d+)ms .*` + pattern).FindStringSubmatch(out)
+	if found == nil {
+		m.Fatalf("no line matches %q:\n%s", pattern, out)
+	}
+	ms, _ := strconv.Atoi(found[1]) // The pattern only matches digits.
+	return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond)
 }
 
 // storeSize returns the number of bytes that have been uploaded to the agent's image store.

@@ -1,5 +1,6 @@
 // Package ociarchive reads and writes the tar archives that container engines use to import and export images. It
-// supports the format of 'docker save' and the OCI image layout.
+// supports the format of 'docker save' and the OCI image layout. It can also receive part of an image from
+// 'docker push'.
 //
 // A layer is identified by the digest of its uncompressed content, as in the image's configuration. This way, the same
 // layer has the same name no matter which tool compressed it.

@@ -33,6 +33,10 @@ func (a *Archive) findImage() error {
 	if err != nil {
 		return err
 	}
+	return a.useConfig(config)
+}
+
+func (a *Archive) useConfig(config entry) error {
 	text, err := a.metadata(config)
 	if err != nil {
 		return err

@@ -30,12 +30,13 @@ type Archive struct {
 	Architecture string
 	Tags         []string // the image's tags in the archive, if any
 
-	layers []string // digests, base layer first
+	layers  []string // digests, base layer first
+	partial bool     // some layers were left out on purpose; see Receiver
 	// spool holds the content of all files. File names from the archive are never used as paths on disk.
 	spool    *spool
 	byName   map[string]entry
 	byDigest map[string]entry
-	unhashed []entry // large files whose digests haven't been needed yet, smallest first
+	unhashed []entry // large files whose digests haven't been needed yet
 }
 
 // Read reads an archive that contains exactly one Linux image. The archive and its layers may be compressed with gzip.
@@ -44,11 +45,10 @@ type Archive struct {
 func Read(r io.Reader) (*Archive, error) { return read(r, maxArchiveSize) }
 
 func read(r io.Reader, limit int64) (*Archive, error) {
-	spool, err := newSpool(limit)
+	a, err := newArchive(limit)
 	if err != nil {
 		return nil, err
 	}
-	a := &Archive{spool: spool, byName: map[string]entry{}, byDigest: map[string]entry{}}
 	if err = a.unpack(r, limit); err == nil {
 		err = a.findImage()
 	}
@@ -56,8 +56,15 @@ func read(r io.Reader, limit int64) (*Archive, error) {
 		a.Close()
 		return nil, err
 	}
-	slices.SortFunc(a.unhashed, func(x, y entry) int { return cmp.Compare(x.Size, y.Size) })
 	return a, nil
+}
+
+func newArchive(limit int64) (*Archive, error) {
+	spool, err := newSpool(limit)
+	if err != nil {
+		return nil, err
+	}
+	return &Archive{spool: spool, byName: map[string]entry{}, byDigest: map[string]entry{}}, nil
 }
 
 // Digest returns the image's digest.
@@ -100,9 +107,14 @@ func (a *Archive) Close() { a.spool.close() }
 // find hashes files until one has the given digest. It starts with the smallest file, because the layers that change
 // most often are usually small.
 func (a *Archive) find(digest string) (entry, error) {
+	slices.SortFunc(a.unhashed, func(x, y entry) int { return cmp.Compare(x.Size, y.Size) })
 	for {
 		if e, ok := a.byDigest[digest]; ok {
 			return e, nil
+		}
+		if len(a.unhashed) == 0 && a.partial {
+			return entry{}, invalid("layer %s was skipped, but is needed after all: run the command again",
+				api.ShortDigest(digest))
 		}
 		if len(a.unhashed) == 0 {
 			return entry{}, invalid("layer %s is missing from the archive or is corrupt", api.ShortDigest(digest))
@@ -141,7 +153,6 @@ func (a *Archive) unpack(r io.Reader, limit int64) error {
 	return invalid("the archive has more than %d entries: it is not an image", maxEntries)
 }
 
-// add stores a file. Files that are small enough to be metadata are hashed right away.
 func (a *Archive) add(h *tar.Header, content io.Reader) error {
 	name := path.Clean(h.Name)
 	if !fs.ValidPath(name) || len(name) > maxEntryName {
@@ -150,21 +161,25 @@ func (a *Archive) add(h *tar.Header, content io.Reader) error {
 	if h.Typeflag != tar.TypeReg {
 		return nil // Layers are found by their digests, so there is no need to follow links.
 	}
+	e, err := a.store(content)
+	a.byName[name] = e
+	return err
+}
+
+// store adds a file to the spool. Files that are small enough to be metadata are hashed right away.
+func (a *Archive) store(content io.Reader) (entry, error) {
 	e, err := a.spool.store(content)
 	if err != nil {
-		return err
+		return e, err
 	}
 	if e.Size > api.MaxImageConfigSize {
-		a.byName[name] = e
 		a.unhashed = append(a.unhashed, e)
-		return nil
+		return e, nil
 	}
-	if e, err = a.spool.hash(e); err != nil {
-		return err
+	if e, err = a.spool.hash(e); err == nil {
+		a.byDigest[e.Digest] = e
 	}
-	a.byName[name] = e
-	a.byDigest[e.Digest] = e
-	return nil
+	return e, err
 }
 
 // decompress removes gzip compression, if there is any.
