@@ -69,12 +69,11 @@ func exportImage(ctx context.Context, s *session, name string, needed func(strin
 		archive, err := receiveImage(ctx, s, image, needed)
 		if err == nil {
 			archive.Tags = []string{name}
-			return archive, nil
+		}
+		if err == nil || errors.Is(err, context.Canceled) {
+			return archive, err
 		}
 		why = ": " + err.Error()
-	}
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
 	}
 	s.logStep(false, "exporting the whole image%s", why)
 	return saveImage(ctx, s, name)
@@ -92,19 +91,29 @@ func engineIsLocal(ctx context.Context, s *session) bool {
 
 // receiveImage makes the engine push an image to a temporary registry in this process.
 func receiveImage(ctx context.Context, s *session, image localImage,
-	needed func(string) bool) (*ociarchive.Archive, error) {
+	needed func(string) bool) (archive *ociarchive.Archive, err error) {
+	ctx, stop := s.Interrupt(ctx) // The temporary tag must also be removed after Ctrl-C.
+	defer stop()
+	defer func() {
+		if ctx.Err() != nil {
+			if archive != nil {
+				archive.Close()
+			}
+			archive, err = nil, ctx.Err()
+		}
+	}()
 	receiver, err := ociarchive.NewReceiver(image.ID, image.RootFS.Layers, needed)
 	if err != nil {
 		return nil, err
 	}
 	defer receiver.Close()
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	target, err := serveToEngine(ctx, s, receiver)
+	serving, stopServing := context.WithCancel(ctx)
+	defer stopServing()
+	target, err := serveToEngine(serving, s, receiver)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { // If this doesn't happen, the next export reuses the tag and removes it.
+	defer func() { // If the process is killed first, the next export to the same port removes the tag.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), quickDockerTimeout)
 		defer cancel()
 		_, _ = runDocker(ctx, s, "rmi", "--no-prune", target)
