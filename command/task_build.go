@@ -46,6 +46,9 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission,
 				return images, failed(err, "building %q", taskPath(j.Name, b.Task))
 			}
 			images = append(images, i)
+			if err := checkPlatform(j, b, i.archive.Architecture); err != nil {
+				return images, failed(err, "building %q", taskPath(j.Name, b.Task))
+			}
 			sub.Built = append(sub.Built, api.BuiltImage{Job: j.Name, Task: b.Task, Digest: i.archive.Digest(),
 				Architecture: i.archive.Architecture})
 		}
@@ -96,6 +99,18 @@ func (i *builtImage) export(ctx context.Context, s *session, tag string, pushTo 
 	}
 	i.archive, err = exportImage(ctx, s, tag, needed)
 	return err
+}
+
+// checkPlatform catches a build that has ignored its platform. Docker does that if a local base image only exists for
+// another architecture.
+func checkPlatform(j *api.Job, b api.Build, built string) error {
+	wanted, _, _ := strings.Cut(strings.TrimPrefix(b.Platform, "linux/"), "/")
+	aliases := map[string]string{"x86_64": "amd64", "aarch64": "arm64", "armhf": "arm", "armel": "arm", "i386": "386"}
+	if wanted == "" || built == wanted || built == aliases[wanted] {
+		return nil
+	}
+	return buildError(j, b, "platform",
+		"Docker built the image for %s instead of %s. Use a base image that supports %s", built, wanted, b.Platform)
 }
 
 func resolvePath(dir, path string) string {

@@ -58,6 +58,48 @@ func (l *meteredLink) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// TestBuildChecksPlatform builds on a base image that only exists for another architecture. Depending on the builder,
+// either Docker or Cube refuses.
+func TestBuildChecksPlatform(t *testing.T) {
+	f, dockerfile := newAlone(t, "127.0.231.3"), write(t, "Dockerfile", "FROM "+helloimage.Tag+"\n")
+	t.Cleanup(func() { removeTags(t, "cube-build/mismatch") })
+	file := write(t, "web.hcl", fmt.Sprintf("task \"mismatch\" {\nbuild {\nplatform = \"linux/s390x\"\n"+
+		"dockerfile = %q\n}\n}", dockerfile))
+	if out := f.says(1, "s390x", "run", file); !strings.Contains(out, "Error building") {
+		t.Errorf("the build must fail:\n%s", out)
+	}
+	f.says(1, "not found", "task", "status", "mismatch")
+}
+
+func removeTags(t *testing.T, repository string) {
+	for tag := range strings.FieldsSeq(docker(t, "images", "--format={{.Repository}}:{{.Tag}}", repository)) {
+		docker(t, "rmi", tag)
+	}
+}
+
+// TestInterruptImageExport presses Ctrl-C while the engine has the temporary tag.
+func TestInterruptImageExport(t *testing.T) {
+	f := newAlone(t, "127.0.231.4")
+	content := make([]byte, 40<<20)
+	rand.Read(content)
+	archive := archivetest.New(t, string(content)).Archive(t, "cube-slow:1")
+	docker(t, "load", "-i", write(t, "image.tar", string(archive)))
+	t.Cleanup(func() { removeTags(t, "cube-slow") })
+	cmd, out := exec.CommandContext(t.Context(), binary, "image", "push", "cube-slow:1"), &lockedBuffer{}
+	cmd.Env, cmd.Stderr = append(os.Environ(), "CUBE_ADDR="+f.up().Address()), out
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	awaitText(t, "the output", "exporting 1 of 1 layer", out.String)
+	if err := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()); err == nil {
+		t.Errorf("the command has succeeded:\n%s", out)
+	}
+	images := docker(t, "images")
+	if strings.Contains(images, "cube-export") || !strings.Contains(images, "cube-slow") {
+		t.Errorf("the engine must only keep the original tag:\n%s", images)
+	}
+}
+
 // TestShipCode builds images with this machine's engine and runs them on a machine that has its own engine and no
 // network, so each layer has to pass through the cluster's store.
 func TestShipCode(t *testing.T) {
