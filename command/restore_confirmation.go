@@ -49,6 +49,7 @@ func (r *restoreFlags) prepare(s *session) (api.Cluster, error) {
 // but missing.
 func (r *restoreFlags) confirmAndRestore(s *session, from restoreSource) error {
 	err := from.restore(func() error { return s.confirm(r.yes, from.question) }, r.options)
+	withoutKey := r.options.WithoutKey
 	var noKey *api.Error
 	if errors.As(err, &noKey) && noKey.Code == api.CodeConflict {
 		if r.yes || from.once {
@@ -58,9 +59,14 @@ func (r *restoreFlags) confirmAndRestore(s *session, from restoreSource) error {
 		fmt.Fprintf(s.Stdout, "Warning: %s. If you have the key, use -recovery-key.\n", printable(noKey.Message))
 		err = from.restore(func() error { return s.confirm(r.yes, "Restore the "+from.kind+" without the key?") },
 			api.RestoreOptions{WithoutKey: true})
+		withoutKey = true
 	}
 	if err == nil {
 		fmt.Fprintf(s.Stdout, "Restored %s %s\n", from.kind, printable(from.name))
+	}
+	if err == nil && withoutKey {
+		fmt.Fprintln(s.Stdout, "To restore future backups, you need this cluster's key. Save the output of "+
+			"'cube operator recovery-key'.")
 	}
 	return err
 }
