@@ -26,7 +26,8 @@
   let anchor = $state.raw<{ line?: Line; offset: number }>({ offset: 0 });
   let lastScrollTop = 0;
 
-  const allColumns = $derived(rulerWidth ? Math.floor((100 * width) / rulerWidth) : 80);
+  // One column is kept free, because wrapped text gets an extra half column to absorb rounding errors.
+  const allColumns = $derived(rulerWidth ? Math.floor((100 * width) / rulerWidth) - 1 : 80);
   const showTime = $derived(allColumns >= 70);
   const nameColumns = $derived(Math.min(nameWidth, Math.floor(allColumns / 3)));
   const textColumns = $derived(Math.max(10, allColumns - nameColumns - 6 - (showTime ? timeColumns : 0)));
