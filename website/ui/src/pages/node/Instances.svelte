@@ -107,4 +107,10 @@
   .note {
     padding: var(--space-2) var(--padding) var(--padding);
   }
+  /* Without the table's columns, only the color would set the link apart from the ID next to it. */
+  @media (max-width: 720px) {
+    th a {
+      text-decoration: underline;
+    }
+  }
 </style>
