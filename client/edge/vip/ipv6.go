@@ -1,9 +1,12 @@
 package vip
 
 import (
-	"net"
+	"encoding/binary"
 	"net/netip"
 	"slices"
+
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
 )
 
 // IPv6 returns the IPv6 address that maps to the same service as the IPv4 address addr. It embeds addr in the unique
@@ -25,13 +28,43 @@ func toIPv4(addr netip.Addr) netip.Addr {
 func (b *Block) prefix6() netip.Prefix { return netip.PrefixFrom(IPv6(b.first), 96+blockBits) }
 
 // HasIPv6 reports whether the containers on a bridge have IPv6 addresses. Link-local addresses don't count.
+//
+// It is called every second, so it only asks the kernel about the bridge. The net package would list all interfaces and
+// their addresses, and every container adds one.
 func HasIPv6(bridge string) bool {
-	link, err := net.InterfaceByName(bridge)
+	index, err := interfaceIndex(bridge)
 	if err != nil {
 		return false
 	}
-	addrs, _ := link.Addrs()
-	return slices.ContainsFunc(prefixes(addrs), func(p netip.Prefix) bool {
-		return p.Addr().Is6() && p.Addr().IsGlobalUnicast()
+	conn, err := netlink.Dial(unix.NETLINK_ROUTE, nil)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	// Before Linux 4.20, this option doesn't exist, and the reply covers all interfaces.
+	_ = conn.SetOption(netlink.GetStrictCheck, true)
+	request := binary.NativeEndian.AppendUint32([]byte{unix.AF_INET6, 0, 0, 0}, index) // struct ifaddrmsg
+	addresses, _ := conn.Execute(netlink.Message{
+		Header: netlink.Header{Type: unix.RTM_GETADDR, Flags: netlink.Request | netlink.Dump}, Data: request})
+	return slices.ContainsFunc(addresses, func(m netlink.Message) bool {
+		if len(m.Data) < unix.SizeofIfAddrmsg || binary.NativeEndian.Uint32(m.Data[4:]) != index {
+			return false
+		}
+		addr, _ := netip.AddrFromSlice(attribute(m.Data[unix.SizeofIfAddrmsg:], unix.IFA_ADDRESS))
+		return addr.Is6() && addr.IsGlobalUnicast()
 	})
+}
+
+func interfaceIndex(name string) (uint32, error) {
+	request, err := unix.NewIfreq(name)
+	if err != nil {
+		return 0, err
+	}
+	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return 0, err
+	}
+	defer unix.Close(socket)
+	err = unix.IoctlIfreq(socket, unix.SIOCGIFINDEX, request)
+	return request.Uint32(), err
 }
