@@ -19,7 +19,9 @@ func unknownCommand(m *Meta, parent string, args, known []string) {
 }
 
 // foreignGroups maps Nomad's command groups to their Cube equivalents.
-var foreignGroups = map[string]string{"job": "task", "allocation": "alloc", "evaluation": "eval", "client": "node"}
+var foreignGroups = map[string]string{
+	"job": "task", "allocation": "alloc", "evaluation": "eval", "client": "node", "var": "secret",
+}
 
 // foreignCommands maps Compose and Nomad commands to their Cube equivalents. Single-word keys also match after "cube
 // task".
@@ -30,12 +32,20 @@ var foreignCommands = map[string]string{
 	"allocs": "task status", "config": "task validate", "rollback": "task revert", "undo": "task revert",
 	"deployments": "deployment list", "monitor": "events",
 	"alloc list": "task status", "alloc ls": "task status", "alloc exec": "task exec", "alloc restart": "task restart",
-	"deployment ls": "deployment list", "deployment unblock": "deployment resume",
-	"eval list": "eval status", "eval ls": "eval status",
-	"node list": "node status", "node ls": "node status", "node inspect": "node status",
-	"node rm": "node remove", "node delete": "node remove", "node purge": "node remove",
-	"server list": "server members", "server ls": "server members", "server status": "server members",
-	"volume ls": "volume list", "volume inspect": "volume status", "volume rm": "volume delete",
+	"deployment unblock": "deployment resume", "server status": "server members",
+}
+
+// foreignVerbs maps the verbs that Docker and Nomad use in many command groups to Cube's. The first one that exists in
+// the group is suggested.
+var foreignVerbs = map[string][]string{
+	"ls":      {"list", "status", "members"},
+	"list":    {"status", "members"},
+	"inspect": {"status", "get"},
+	"create":  {"set"},
+	"put":     {"set"},
+	"rm":      {"delete", "remove", "revoke"},
+	"delete":  {"remove", "revoke"},
+	"purge":   {"delete", "remove"},
 }
 
 // suggest returns the command that the user probably meant. It recognizes commands from other tools, subcommands typed
@@ -49,9 +59,9 @@ func suggest(commands map[string]runner, parent string, args, known []string) st
 		if verb := noun + " " + args[1]; commands[verb] != nil {
 			return verb
 		}
-		return cmp.Or(foreignCommand(noun+" ", args[1]), noun)
+		return cmp.Or(foreignCommand(commands, noun+" ", args[1]), noun)
 	}
-	if verb := foreignCommand(parent, word); verb != "" {
+	if verb := foreignCommand(commands, parent, word); verb != "" {
 		return verb
 	}
 	for _, name := range sortedKeys(commands) {
@@ -66,11 +76,19 @@ func suggest(commands map[string]runner, parent string, args, known []string) st
 }
 
 // foreignCommand returns the Cube equivalent of another tool's command, or "" if there is none.
-func foreignCommand(parent, verb string) string {
+func foreignCommand(commands map[string]runner, parent, verb string) string {
 	if parent == "task " {
 		parent = ""
 	}
-	return foreignCommands[parent+verb]
+	if command := foreignCommands[parent+verb]; command != "" || parent == "" {
+		return command
+	}
+	for _, own := range foreignVerbs[verb] {
+		if commands[parent+own] != nil {
+			return parent + own
+		}
+	}
+	return ""
 }
 
 // nearest returns the candidate most similar to the given word, or "" if there is no close match.
