@@ -56,7 +56,7 @@ func notAmong(layers []api.Blob) func(digest string) bool {
 func exportImage(ctx context.Context, s *session, name string, needed func(string) bool) (*ociarchive.Archive, error) {
 	image, err := inspectImage(ctx, s, name)
 	if err != nil {
-		return saveImage(ctx, s, name) // This reports a missing image.
+		return nil, err
 	}
 	i := slices.IndexFunc(image.RepoTags,
 		func(tag string) bool { return api.CanonicalImage(tag) == api.CanonicalImage(name) })
@@ -180,6 +180,12 @@ func inspectImage(ctx context.Context, s *session, name string) (image localImag
 	out, err := runDocker(ctx, s, "image", "inspect", "--format={{json .}}", "--", name)
 	if err == nil {
 		err = json.Unmarshal(out, &image)
+		return image, err
+	}
+	// The exit code is the same for all errors. The second message is Podman's.
+	if text := strings.ToLower(err.Error()); strings.Contains(text, "no such image") ||
+		strings.Contains(text, "image not known") {
+		err = errors.New("the local Docker engine has no such image: build or pull it first, or check 'docker images'")
 	}
 	return image, err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"cube/api"
@@ -56,6 +57,15 @@ $ cube image push -name web:7 - < image.tar`,
 // pushNamedImage pushes the image named by source. It reads an archive from standard input if source is "-".
 func pushNamedImage(ctx context.Context, s *session, cluster api.Cluster, source,
 	name string) (image *api.Image, ref api.ImageRef, err error) {
+	// Check the name first if possible, because exporting an image takes a while.
+	if name != "" {
+		ref, err = parsePushName(name)
+	} else if isIDOrDigest(source) {
+		err = errors.New("an image ID or digest has no name: use -name, such as -name web:7")
+	}
+	if err != nil {
+		return nil, ref, err
+	}
 	var archive *ociarchive.Archive
 	var stored []api.Blob
 	if source == "-" { // An archive from standard input may be corrupt, so all of its layers are checked.
@@ -68,15 +78,13 @@ func pushNamedImage(ctx context.Context, s *session, cluster api.Cluster, source
 		return nil, ref, err
 	}
 	defer archive.Close()
-	if name == "" && len(archive.Tags) != 1 {
-		return nil, ref, errors.New("the image has no tag or multiple tags: use -name, such as -name web:7")
-	} else if name == "" {
-		name = withoutRegistry(archive.Tags[0])
-	}
-	if ref, err = api.ParseImageRef(name); err != nil {
-		return nil, ref, err
-	} else if ref.Digest != "" {
-		return nil, ref, errors.New("the name must not contain a digest: use a name such as web:7")
+	if name == "" {
+		if len(archive.Tags) != 1 {
+			return nil, ref, errors.New("the image has no tag or multiple tags: use -name, such as -name web:7")
+		}
+		if ref, err = parsePushName(withoutRegistry(archive.Tags[0])); err != nil {
+			return nil, ref, err
+		}
 	}
 	push := api.ImagePush{Namespace: s.imageNamespace(), Name: ref.Name, Tag: ref.Tag}
 	if push.ImageManifest, err = archive.Manifest(stored); err != nil {
@@ -84,6 +92,19 @@ func pushNamedImage(ctx context.Context, s *session, cluster api.Cluster, source
 	}
 	image, err = pushImage(ctx, s, cluster, push, archive)
 	return image, ref, err
+}
+
+// isIDOrDigest reports whether source is an image ID as 'docker images' prints it, or ends in a digest.
+func isIDOrDigest(source string) bool {
+	return regexp.MustCompile(`(^|sha256:)[0-9a-f]{12,64}$`).MatchString(source)
+}
+
+func parsePushName(name string) (api.ImageRef, error) {
+	ref, err := api.ParseImageRef(name)
+	if err == nil && ref.Digest != "" {
+		err = errors.New("the name must not contain a digest: use a name such as web:7")
+	}
+	return ref, err
 }
 
 func (s *session) imageNamespace() string { return cmp.Or(s.general.namespace, api.DefaultNamespace) }

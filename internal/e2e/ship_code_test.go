@@ -217,7 +217,10 @@ func TestShipCode(t *testing.T) {
 			t.Errorf("the error takes more than one line:\n%s", out)
 		}
 	}
-	cube(nil, 1, "failed to export the image from Docker", "image", "push", task)
+	cube(nil, 1, "has no such image: build or pull it first", "image", "push", task)
+	// The names are checked before the engine is asked for the image.
+	cube(nil, 1, "has no name: use -name", "image", "push", "0123456789ab")
+	cube(nil, 1, "must not contain a digest", "image", "push", "-name", "web@sha256:"+strings.Repeat("0", 64), task)
 	if now := node.sh(t, "ls %s/server/images/*", agent.dir); now != files {
 		t.Errorf("rejected pushes have changed the store from\n%s\nto\n%s", files, now)
 	}
