@@ -184,6 +184,32 @@ func TestLines(t *testing.T) {
 	})
 }
 
+// Loki stores the instances of a task as one stream per node, and drops a line if the stream already has the same text
+// with the same timestamp.
+func TestIdenticalLinesGetDifferentTimestamps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		first, second, b := newProgram(t), newProgram(t), &inbox{}
+		b.ship(t, "", first, second)
+		for range 20 {
+			for _, p := range []*program{first, second} {
+				for _, s := range []transcript.Stream{transcript.Stdout, transcript.Stdout, transcript.Stderr} {
+					p.print(s, "same\nsame\n")
+					time.Sleep(20 * time.Microsecond)
+				}
+			}
+		}
+		time.Sleep(time.Second)
+		b.want(t, 1, slices.Repeat([]string{"same"}, 120)...)
+		times := map[int64]bool{}
+		for _, l := range slices.Concat(b.batches...) {
+			times[l.at.UnixNano()] = true
+		}
+		if len(times) != 240 {
+			t.Errorf("240 lines have %d different timestamps", len(times))
+		}
+	})
+}
+
 func TestReceiverIsDownForAnHour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		quiet, noisy, deleted, b := newProgram(t), newProgram(t), newProgram(t), &inbox{refuse: down}

@@ -30,6 +30,8 @@ type Writer struct {
 	file    *os.File
 	encoder encoder
 	buffer  []byte
+	stream  Stream    // the stream of the previous write
+	at      time.Time // the timestamp of the previous write
 }
 
 // NewWriter creates the first file in dir. The caller must keep dir open until Close.
@@ -74,10 +76,12 @@ func (w *Writer) Write(s Stream, p []byte) error {
 		}
 	}
 	w.buffer = w.buffer[:0]
-	// A timestamp line is only written when the time changes. Truncate to milliseconds so that writes in quick
-	// succession share a timestamp.
-	now := time.Now().Truncate(time.Millisecond)
-	err := Split(s, now, p, func(r Record) error {
+	// To save space, a stream's writes share a timestamp for up to a millisecond. It is not rounded, because other
+	// instances would then have the same timestamps, and Loki would drop their identical lines as duplicates.
+	if now := time.Now(); s != w.stream || now.Sub(w.at) >= time.Millisecond {
+		w.stream, w.at = s, now
+	}
+	err := Split(s, w.at, p, func(r Record) error {
 		w.buffer = w.encoder.append(w.buffer, r)
 		return nil
 	})
