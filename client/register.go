@@ -72,7 +72,9 @@ func (s *session) register(ctx context.Context) error {
 			return nil
 		}
 	}
-	if err := s.runner.postAndWait(ctx, func() {
+	// Apply the response even if the session has ended. The new epoch is already saved, so the next session
+	// wouldn't notice a restore.
+	if err := s.runner.postAndWait(context.WithoutCancel(ctx), func() {
 		if resp.Resend {
 			s.runner.reportAll()
 		}

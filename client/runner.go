@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -61,18 +62,30 @@ func newRunner(c *Client, out *outbox, save *saver) *runner {
 // post queues f to run on the runner goroutine and returns immediately. Functions run in the order they were posted.
 func (r *runner) post(f func()) { r.mail.put(f) }
 
-// postAndWait runs f on the runner goroutine and waits for it to return.
-func (r *runner) postAndWait(ctx context.Context, f func()) error {
+// postAndWait runs f on the runner goroutine and waits for it to return. If it returns an error, f has not run and
+// never will, so f may write to the caller's variables.
+func (r *runner) postAndWait(ctx context.Context, f func()) (err error) {
+	var decided atomic.Bool // set by whichever comes first: f starts, or the caller gives up
 	called := make(chan struct{})
-	r.post(func() { f(); close(called) })
+	r.post(func() {
+		if !decided.Swap(true) {
+			f()
+			close(called)
+		}
+	})
 	select {
 	case <-called:
 		return nil
 	case <-ctx.Done():
-		return ctx.Err()
+		err = ctx.Err()
 	case <-r.done:
-		return api.Errorf(api.CodeUnavailable, "the client has shut down")
+		err = api.Errorf(api.CodeUnavailable, "the client has shut down")
 	}
+	if !decided.Swap(true) {
+		return err
+	}
+	<-called
+	return nil
 }
 
 // run handles posted functions and timers until ctx is done. If Config.Dev is set, it then stops and removes all

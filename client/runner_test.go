@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"runtime"
 	"testing"
 	"time"
@@ -21,5 +22,28 @@ func TestRunningInstancesNeedNoGoroutine(t *testing.T) {
 			t.Errorf("%d goroutines with one instance, %d with 301", before, after)
 		}
 		t.Logf("%d goroutines with 301 instances, the test's own among them", before)
+	})
+}
+
+// Callers of postAndWait read what the function has written, so it must never run after postAndWait has returned.
+func TestPostAndWaitCanceled(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		ctx, cancel := context.WithCancel(t.Context())
+		finished := false
+		err := w.c.runner.postAndWait(ctx, func() {
+			cancel()
+			time.Sleep(time.Second)
+			finished = true
+		})
+		if err != nil || !finished {
+			t.Errorf("canceled while the function was running: error %v, finished: %t", err, finished)
+		}
+
+		w.c.runner.post(func() { time.Sleep(time.Second) })
+		if w.c.runner.postAndWait(ctx, func() { t.Error("the function ran after it was canceled") }) == nil {
+			t.Error("canceled while the function was queued: no error")
+		}
+		w.after(time.Minute)
 	})
 }
