@@ -100,7 +100,8 @@ func (s Benchmark) measure(ctx context.Context, binary string, cfg Config, out i
 	cmd := exec.CommandContext(ctx, binary, "-test.run", "^$", "-test.bench", s.Name, "-test.benchmem", "-test.count",
 		strconv.Itoa(cfg.Count), "-test.benchtime", cfg.Time)
 	var text bytes.Buffer
-	cmd.Stdout, cmd.Stderr = io.MultiWriter(out, &text), &text
+	cmd.Stdout = io.MultiWriter(out, &text)
+	cmd.Stderr = cmd.Stdout // The same writer is never called concurrently.
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("failed to run the benchmark: %w\n%s", err, text.Bytes())
 	}
