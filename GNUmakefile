@@ -82,7 +82,7 @@ $(UI_PACKAGES): website/ui/package-lock.json
 test-race: docker ## run the tests under the race detector
 	@./.ci/rclone
 	@./.ci/rsyslog
-	CGO_ENABLED=1 $(GO) test $(TAGS) -race -skip TestHostileText $$($(GO) list ./... | grep -v /internal/e2e)
+	CGO_ENABLED=1 $(GO) test $(TAGS) -race -timeout 70m -skip TestHostileText $$($(GO) list ./... | grep -v /internal/e2e)
 
 .PHONY: check
 check: check-ui ## check formatting, vet and the structure of the code

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -103,11 +104,11 @@ func (c *counter) Read(p []byte) (int, error) {
 
 func TestOutputWaitsForItsReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		written := 0
+		var written atomic.Int64
 		s := serve(t, t.Context(), func(ctx context.Context, c *Command) (int, error) {
 			for {
 				n, err := c.Stdout.Write(make([]byte, 1000))
-				written += n
+				written.Add(int64(n))
 				if err != nil {
 					return -1, ctx.Err()
 				}
@@ -124,8 +125,8 @@ func TestOutputWaitsForItsReader(t *testing.T) {
 			done <- err
 		}()
 		time.Sleep(10 * time.Minute) // longer than the idle timeout, so keepalives are needed
-		if written > 3000 {
-			t.Errorf("the command wrote %d bytes, but nobody has read them", written)
+		if n := written.Load(); n > 3000 {
+			t.Errorf("the command wrote %d bytes, but nobody has read them", n)
 		}
 		close(stuck)
 		if err := <-done; err == nil || !strings.Contains(err.Error(), "stdout is closed") {

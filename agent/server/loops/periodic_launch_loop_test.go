@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,6 +25,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type launchRig struct {
 	t     *testing.T
 	m     *fsm.Machine
+	mu    sync.Mutex // held while an entry is applied
 	index uint64
 	done  []string // names of the jobs that were launched, in order
 }
@@ -37,6 +39,8 @@ func newLaunchRig(t *testing.T) *launchRig {
 }
 
 func (c *launchRig) apply(b fsm.Body) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.index++
 	r := c.m.Apply(c.index, &fsm.Command{At: time.Now().UnixNano(), Body: b})
 	if _, launch := b.(*fsm.LaunchJob); launch {

@@ -23,7 +23,7 @@ import (
 type rebalanceRig struct {
 	*testing.T
 	Rebalances
-	mu    sync.Mutex // guards index
+	mu    sync.Mutex // guards the fields below
 	index uint64
 	told  []string // entries that the loop has written
 	first func()   // called before the loop's next entry is applied
@@ -79,15 +79,18 @@ func (r *rebalanceRig) apply(body fsm.Body) {
 // commit applies an entry written by the loop.
 func (r *rebalanceRig) commit(body fsm.Body) error {
 	b := body.(*fsm.Rebalance)
-	if f := r.first; f != nil {
-		r.first = nil
-		f()
-	}
 	what := "step"
 	if b.Begin != nil {
 		what = fmt.Sprintf("begin %d", len(b.Begin.Moves))
 	}
+	r.mu.Lock()
+	first := r.first
+	r.first = nil
 	r.told = append(r.told, what)
+	r.mu.Unlock()
+	if first != nil {
+		first()
+	}
 	return r.write(b, "leader/balancer")
 }
 
@@ -156,6 +159,8 @@ func (r *rebalanceRig) run() (stop func()) {
 func (r *rebalanceRig) want(what string, entries ...string) {
 	r.Helper()
 	synctest.Wait()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if got, want := strings.Join(r.told, ", "), strings.Join(entries, ", "); got != want {
 		r.Fatalf("%s: loop wrote %q, want %q", what, got, want)
 	}
@@ -241,11 +246,11 @@ func TestCooldownAfterFailedMove(t *testing.T) {
 func TestUserRebalanceWins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRebalanceRig(t, &tenMinutes)
-		stop := r.run()
 		r.first = func() {
 			_, moves := PlanRebalance(r.Machine.Snapshot(), api.DefaultRebalanceBudget(), r.Options(time.Now()))
 			r.apply(&fsm.Rebalance{Begin: &balance.Request{Budget: api.DefaultRebalanceBudget(), Moves: moves}})
 		}
+		stop := r.run()
 		r.sleep(10 * time.Minute)
 		r.want("the user's rebalance takes precedence", "begin 1", "step")
 		r.status("moving", "web[0] not placed on n2 yet", "web[1] not placed on n2 yet")
