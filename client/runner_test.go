@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -33,17 +34,19 @@ func TestPostAndWaitCanceled(t *testing.T) {
 		finished := false
 		err := w.c.runner.postAndWait(ctx, func() {
 			cancel()
-			time.Sleep(time.Second)
+			synctest.Wait() // until the caller has seen the cancellation
 			finished = true
 		})
 		if err != nil || !finished {
 			t.Errorf("canceled while the function was running: error %v, finished: %t", err, finished)
 		}
 
-		w.c.runner.post(func() { time.Sleep(time.Second) })
+		busy := make(chan struct{})
+		w.c.runner.post(func() { <-busy })
 		if w.c.runner.postAndWait(ctx, func() { t.Error("the function ran after it was canceled") }) == nil {
 			t.Error("canceled while the function was queued: no error")
 		}
-		w.after(time.Minute)
+		close(busy)
+		synctest.Wait()
 	})
 }
