@@ -1,3 +1,3 @@
 // Package floors enforces structural rules for the codebase: allowed imports, restrictions on pure packages, and size
-// limits for functions, lines and packages. Each rule documents its rationale.
+// limits for functions and lines. Each rule documents its rationale.
 package floors

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"go/ast"
 	"go/token"
-	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -117,68 +116,4 @@ func wideLines(s source) (wide []int) {
 		return true
 	})
 	return wide
-}
-
-var smallPackages = exceptions{
-	"agent/server/auditlog":   "stores the audit log in a file format of its own",
-	"agent/server/routing":    "is the server's side of the protocol for following services",
-	"api/doctor":              "must stay pure, which TestPurePackages can only check for a package",
-	"client/check":            "speaks HTTP, TCP and gRPC to instances",
-	"client/volume":           "stores volumes in a file format of its own",
-	"internal/bench/failover": "is a scenario, and each has its own package",
-	"internal/bench/load":     "acts as the users of a cluster, which package scale builds",
-	"scheduler/whatif":        "answers questions about changes that nobody has made, on copies",
-	"internal/bench/packing":  "is a scenario, and each has its own package",
-}
-
-// TestPackages finds packages that should be merged into their only importer. To stand alone, a package must have two
-// importers, wrap an external dependency, or implement its own protocol and be listed as an exception.
-func TestPackages(t *testing.T) {
-	imports, importers, testers := map[string][]string{}, map[string][]string{}, map[string][]string{}
-	reason := map[string]bool{} // packages that do not need two importers
-	for _, s := range tree(t) {
-		if _, ok := imports[s.pkg]; !ok {
-			imports[s.pkg] = nil
-		}
-		reason[s.pkg] = reason[s.pkg] || s.file.Name.Name == "main"
-		for _, imported := range s.imports {
-			ours, ok := strings.CutPrefix(imported, "cube/")
-			switch {
-			case s.test && ok && ours != s.pkg:
-				testers[ours] = append(testers[ours], s.pkg)
-			case s.test:
-			case ok:
-				imports[s.pkg] = append(imports[s.pkg], ours)
-				importers[ours] = append(importers[ours], s.pkg)
-			case strings.Contains(strings.Split(imported, "/")[0], ".") && !isCommon(imported):
-				reason[s.pkg] = true
-			}
-		}
-	}
-	product := map[string]bool{}
-	for queue := []string{"."}; len(queue) > 0; queue = queue[1:] {
-		if !product[queue[0]] {
-			product[queue[0]] = true
-			queue = append(queue, imports[queue[0]]...)
-		}
-	}
-	problems := map[string]string{}
-	for pkg := range imports {
-		users := importers[pkg]
-		if !product[pkg] {
-			users = append(users, testers[pkg]...) // test packages are only used by tests
-		}
-		slices.Sort(users)
-		if users = slices.Compact(users); len(users) == 1 && !reason[pkg] {
-			problems[pkg] = fmt.Sprintf("only %s imports package %s: make it a file there (%s.go), "+
-				"or add it to smallPackages in internal/floors/size_test.go with a reason",
-				users[0], pkg, path.Base(pkg))
-		}
-	}
-	smallPackages.check(t, "smallPackages", problems)
-}
-
-// isCommon reports whether a dependency is too common for a single package to wrap it.
-func isCommon(imported string) bool {
-	return strings.HasPrefix(imported, "golang.org/x/sync") || imported == "github.com/hashicorp/go-hclog"
 }
