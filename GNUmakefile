@@ -3,8 +3,6 @@ SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 
-# Without this tag, some libraries use the older module armon/go-metrics, and Cube would not see their metrics.
-TAGS := -tags hashicorpmetrics
 # All targets compile with the same settings, so that they share Go's build cache.
 export CGO_ENABLED := 0
 export GOFLAGS += -trimpath
@@ -20,18 +18,18 @@ help: ## show this help
 
 .PHONY: build
 build: ## build bin/cube
-	$(GO) build $(TAGS) -ldflags '$(LDFLAGS)' -o $(BIN) .
+	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) .
 
 .PHONY: cross
 cross: PLATFORMS ?= darwin/arm64 windows/amd64
 cross: ## build the command line, without the agent, for macOS and Windows
 	for platform in $(PLATFORMS); do \
-		GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build $(TAGS) -ldflags '$(LDFLAGS)' -o bin/$$platform/ .; \
+		GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build -ldflags '$(LDFLAGS)' -o bin/$$platform/ .; \
 	done
 
 .PHONY: release
 release: ## build packages, archives and images into bin/release, twice: VERSION=1.2.0 PLATFORMS=linux/amd64
-	$(GO) run $(TAGS) ./internal/release $(if $(VERSION),-version '$(VERSION)') $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
+	$(GO) run ./internal/release $(if $(VERSION),-version '$(VERSION)') $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
 
 .PHONY: dev
 dev: build ## build and run a single agent (cube agent -dev)
@@ -45,7 +43,7 @@ test-go: docker ## run the Go tests, or some: PKGS=./fsm
 	@./.ci/rclone
 	@./.ci/rsyslog
 	@./.ci/prometheus
-	$(GO) test $(TAGS) -timeout 70m $(PKGS)
+	$(GO) test -timeout 70m $(PKGS)
 
 .PHONY: test-ui
 test-ui: build docker $(UI_PACKAGES) ## run the browser tests
@@ -55,19 +53,19 @@ test-ui: build docker $(UI_PACKAGES) ## run the browser tests
 .PHONY: test-packages
 test-packages: docker ## install, upgrade and remove the packages in containers that run systemd
 	@./.ci/package-machine
-	$(GO) test $(TAGS),packages -count=1 -timeout 30m ./internal/release
+	$(GO) test -tags packages -count=1 -timeout 30m ./internal/release
 
 .PHONY: test-long
 test-long: docker ## run at full size the tests that CI shortens; needs an idle machine and 15 GB of free disk space
-	$(GO) test $(TAGS) -count=1 -timeout 90m ./internal/cubetest -v -full \
+	$(GO) test -count=1 -timeout 90m ./internal/cubetest -v -full \
 		-run '^(TestRevertAfterAMonth|TestReplacingInstancesAddsNoSeries)$$'
-	$(GO) test $(TAGS) -count=1 -timeout 60m ./internal/e2e -v -full \
+	$(GO) test -count=1 -timeout 60m ./internal/e2e -v -full \
 		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestShipCode|TestRollingUpgrade)$$'
 
 .PHONY: test-engines
 test-engines: build docker ## build and run images on several versions of Docker and Podman
 	@./.ci/engine-machines
-	$(GO) test $(TAGS),engines -count=1 -timeout 40m -v ./internal/engines -cube $(abspath $(BIN))
+	$(GO) test -tags engines -count=1 -timeout 40m -v ./internal/engines -cube $(abspath $(BIN))
 
 .PHONY: ui
 ui: $(UI_PACKAGES) ## format the web UI's source and build it into website/dist
@@ -82,13 +80,13 @@ $(UI_PACKAGES): website/ui/package-lock.json
 test-race: docker ## run the tests under the race detector
 	@./.ci/rclone
 	@./.ci/rsyslog
-	CGO_ENABLED=1 $(GO) test $(TAGS) -race -timeout 70m -skip TestHostileText $$($(GO) list ./... | grep -v /internal/e2e)
+	CGO_ENABLED=1 $(GO) test -race -timeout 70m -skip TestHostileText $$($(GO) list ./... | grep -v /internal/e2e)
 
 .PHONY: check
 check: check-ui ## check formatting, vet and the structure of the code
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$unformatted" ]; then echo "run gofmt -w on: $$unformatted"; exit 1; fi
-	$(GO) vet $(TAGS),packages,engines ./...
-	$(GO) test $(TAGS) ./internal/floors
+	$(GO) vet -tags packages,engines ./...
+	$(GO) test ./internal/floors
 
 .PHONY: check-ui
 check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that website/dist is up to date
@@ -102,12 +100,12 @@ SCENARIOS ?= agent c1m c100k churn nodeloss reconnect idle watch restart failove
 .PHONY: bench
 bench: build docker ## run the benchmarks of website/docs/performance.md (25 minutes), or some: SCENARIOS="c1m idle"
 	$(if $(filter edge,$(SCENARIOS)),./.ci/bench-tools)
-	$(GO) build $(TAGS) -o bin/bench ./internal/bench
+	$(GO) build -o bin/bench ./internal/bench
 	@for scenario in $(SCENARIOS); do bin/bench $$scenario -cube $(BIN) || exit; echo; done
 
 .PHONY: ratios
 ratios: build ## run small benchmarks, which fail if a ratio exceeds its limit
-	$(GO) run $(TAGS) ./internal/bench ci -cube $(BIN)
+	$(GO) run ./internal/bench ci -cube $(BIN)
 
 .PHONY: size
 size: build ## fail if the binary exceeds 40 MB, or the web UI's files exceed 1.5 MB

@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"cube/internal/stablesort"
 )
 
 // Canonicalize fills in defaults and sorts lists so that equivalent jobs compare equal. It modifies the job in place.
@@ -77,7 +75,7 @@ func (t *Task) canonicalize() {
 	t.KillSignal = canonicalSignal(t.KillSignal)
 	t.canonicalizeVolumes()
 	t.canonicalizeEphemeralDisk()
-	stablesort.By(t.Devices, func(a, b DeviceRequest) int { return cmp.Compare(a.Type, b.Type) })
+	slices.SortStableFunc(t.Devices, func(a, b DeviceRequest) int { return cmp.Compare(a.Type, b.Type) })
 	for i := range t.Devices {
 		d := &t.Devices[i]
 		d.Count, d.Share = cmp.Or(d.Count, 1), cmp.Or(d.Share, WholeDevice)

@@ -2,9 +2,8 @@ package api
 
 import (
 	"cmp"
+	"slices"
 	"time"
-
-	"cube/internal/stablesort"
 )
 
 // Dependency makes a task wait for another task in the same job. New placements and updates are held until every
@@ -47,7 +46,7 @@ const (
 func DependConditions() []string { return []string{DependHealthy, DependRunning, DependComplete} }
 
 func (t *Task) canonicalizeDependencies() {
-	stablesort.By(t.DependsOn, func(a, b Dependency) int { return cmp.Compare(a.Task, b.Task) })
+	slices.SortStableFunc(t.DependsOn, func(a, b Dependency) int { return cmp.Compare(a.Task, b.Task) })
 	for i := range t.DependsOn {
 		d := &t.DependsOn[i]
 		d.Condition = cmp.Or(d.Condition, DependHealthy)

@@ -1,6 +1,6 @@
 // Package api defines the types shared by users, servers and clients. Each type has its own file.
 //
-// Of Cube's packages, it only imports api/cron and internal/stablesort. It never performs I/O, reads the clock or
+// Of Cube's packages, it only imports api/cron. It never performs I/O, reads the clock or
 // generates random numbers. The same structs are parsed from task files, stored in the Raft log and in snapshots, sent
 // over HTTP and used by the scheduler, so no conversions are needed.
 //

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-
-	"cube/internal/stablesort"
 )
 
 // The default ports of an agent's HTTP API, RPC and gossip listeners.
@@ -48,7 +46,7 @@ func (t *Task) canonicalizeExposes() {
 		slices.Sort(networks)
 		e.From = slices.Compact(networks)
 	}
-	stablesort.By(t.Exposes, func(a, b Expose) int {
+	slices.SortStableFunc(t.Exposes, func(a, b Expose) int {
 		return cmp.Or(cmp.Compare(a.Listen, b.Listen), cmp.Compare(a.Port, b.Port))
 	})
 }

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"cube/internal/stablesort"
 )
 
 // HealthStatus is the result of an instance's health checks. It is HealthUnknown for instances that are not running.
@@ -94,7 +92,7 @@ func (c *Check) UnmarshalJSON(b []byte) error {
 // canonicalizeChecks sets defaults that depend on the task.
 func (t *Task) canonicalizeChecks() {
 	port := onlyLabel(t.tcpPorts())
-	stablesort.By(t.Checks, func(a, b Check) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(t.Checks, func(a, b Check) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range t.Checks {
 		c := &t.Checks[i]
 		if c.Port == "" && c.Type != CheckExec {

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"time"
-
-	"cube/internal/stablesort"
 )
 
 // MaxCandidates limits the number of nodes, node groups and instances listed in a PlacementReport.
@@ -72,7 +70,7 @@ type PlacedInstance struct {
 // first.
 func (d *TaskDiagnosis) BestFirst() []NodeDiagnosis {
 	out := slices.Clone(d.Nodes)
-	stablesort.By(out, func(a, b NodeDiagnosis) int {
+	slices.SortStableFunc(out, func(a, b NodeDiagnosis) int {
 		if a.Score != nil && b.Score != nil {
 			return cmp.Or(cmp.Compare(b.Score.Total, a.Score.Total), cmp.Compare(a.Name, b.Name))
 		}

@@ -3,8 +3,6 @@ package api
 import (
 	"cmp"
 	"slices"
-
-	"cube/internal/stablesort"
 )
 
 // Port is a port that a task listens on.
@@ -42,7 +40,7 @@ type PortBinding struct {
 }
 
 func (t *Task) canonicalizePorts() {
-	stablesort.By(t.Ports, func(a, b Port) int { return cmp.Compare(a.Label, b.Label) })
+	slices.SortStableFunc(t.Ports, func(a, b Port) int { return cmp.Compare(a.Label, b.Label) })
 	for i := range t.Ports {
 		p := &t.Ports[i]
 		p.Protocol = omitDefault(p.Protocol, portTCP)

@@ -3,9 +3,8 @@ package api
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
-
-	"cube/internal/stablesort"
 )
 
 // Route makes a task reachable over HTTP from outside the cluster.
@@ -68,5 +67,5 @@ func (t *Task) canonicalizeRoutes() {
 			r.Port = cmp.Or(r.Port, port)
 		}
 	}
-	stablesort.By(t.Routes, func(a, b Route) int { return cmp.Compare(a.Pattern(), b.Pattern()) })
+	slices.SortStableFunc(t.Routes, func(a, b Route) int { return cmp.Compare(a.Pattern(), b.Pattern()) })
 }

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"cube/internal/stablesort"
 )
 
 // PartKind identifies a task part as a sidecar or a particular type of hook.
@@ -114,7 +112,7 @@ func (t *Task) Reserved() Resources {
 // canonicalizeParts sorts sidecars and hooks into execution order. Hooks of the same kind stay in the order they appear
 // in the task file.
 func (t *Task) canonicalizeParts() {
-	stablesort.By(t.Parts, func(a, b TaskPart) int {
+	slices.SortStableFunc(t.Parts, func(a, b TaskPart) int {
 		kinds := PartKinds()
 		byKind := cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind))
 		if byKind == 0 && a.Kind == KindSidecar {

@@ -6,8 +6,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-
-	"cube/internal/stablesort"
 )
 
 // SecretsDirectory is where secret files are mounted in a container. Programs that run on the host read the path from
@@ -46,7 +44,7 @@ func (t Template) InSecretsDirectory() bool {
 }
 
 func canonicalizeTemplates(list []Template) {
-	stablesort.By(list, func(a, b Template) int { return cmp.Compare(a.Destination, b.Destination) })
+	slices.SortStableFunc(list, func(a, b Template) int { return cmp.Compare(a.Destination, b.Destination) })
 	for i := range list {
 		t := &list[i]
 		t.ChangeMode = cmp.Or(t.ChangeMode, ChangeRestart)

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"cube/internal/stablesort"
 )
 
 // Device limits per node and per task. Most machines have a few accelerators and at most a few dozen slots for a shared
@@ -85,7 +83,7 @@ func SortDevices(groups []DeviceGroup) {
 	for _, g := range groups {
 		slices.Sort(g.IDs)
 	}
-	stablesort.By(groups, compareGroups)
+	slices.SortStableFunc(groups, compareGroups)
 }
 
 func compareGroups(a, b DeviceGroup) int {

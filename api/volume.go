@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"time"
-
-	"cube/internal/stablesort"
 )
 
 // NodeVolume is a directory on a node that instances can mount. Volumes with the same name on different nodes contain
@@ -81,7 +79,7 @@ func (n *Node) Volume(name string) *NodeVolume {
 }
 
 func (t *Task) canonicalizeVolumes() {
-	stablesort.By(t.Volumes, func(a, b VolumeRequest) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(t.Volumes, func(a, b VolumeRequest) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range t.Volumes {
 		v := &t.Volumes[i]
 		v.Source, v.Access = cmp.Or(v.Source, v.Name), cmp.Or(v.Access, AccessSingleWriter)

@@ -10,7 +10,6 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/stablesort"
 )
 
 const (
@@ -108,7 +107,7 @@ func (t *slotTotals) update(instances []meteredInstance, usage map[driver.Key]dr
 	slots := map[SlotName]InstanceMetrics{}
 	cpu, restarts := map[driver.Key]time.Duration{}, map[api.ID]uint32{}
 	// Sort oldest first, so that new instances don't displace existing ones when the limit is reached.
-	stablesort.By(instances, func(a, b meteredInstance) int { return cmp.Compare(a.id, b.id) })
+	slices.SortStableFunc(instances, func(a, b meteredInstance) int { return cmp.Compare(a.id, b.id) })
 	for _, in := range instances {
 		name := in.name
 		if _, ok := slots[name]; !ok && len(slots) >= maxInstanceMetrics {
@@ -134,7 +133,7 @@ func (t *slotTotals) update(instances []meteredInstance, usage map[driver.Key]dr
 	t.cpu = cpu
 	t.restarts = restarts
 	t.slots = slices.Collect(maps.Values(slots))
-	stablesort.By(t.slots, func(a, b InstanceMetrics) int {
+	slices.SortStableFunc(t.slots, func(a, b InstanceMetrics) int {
 		return cmp.Or(cmp.Compare(a.Job, b.Job), cmp.Compare(a.Task, b.Task), cmp.Compare(a.Slot, b.Slot))
 	})
 }

@@ -2,11 +2,11 @@ package client
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/stablesort"
 )
 
 // defaultOrphanAfter is the default for Tuning.OrphanAfter.
@@ -27,7 +27,7 @@ func (r *runner) inventory() []api.InventoryItem {
 				Phase: a.Status.Phase})
 		}
 	}
-	stablesort.By(out, func(a, b api.InventoryItem) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(out, func(a, b api.InventoryItem) int { return cmp.Compare(a.ID, b.ID) })
 	return out
 }
 

@@ -3,11 +3,11 @@ package command
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"cube/api"
-	"cube/internal/stablesort"
 )
 
 // topData holds all the data displayed by 'cube top'. It is also used as the -json output.
@@ -57,7 +57,7 @@ type topTable struct {
 }
 
 func (t *topTable) sort(order string) {
-	stablesort.By(t.rows, func(a, b topRow) int {
+	slices.SortStableFunc(t.rows, func(a, b topRow) int {
 		switch order {
 		case byCPU:
 			return cmp.Compare(b.cpu, a.cpu)

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/hcl/v2"
 
 	"cube/api"
-	"cube/internal/stablesort"
 )
 
 const (
@@ -78,7 +77,7 @@ func (p *problems) at(offset int) hcl.Range {
 // sorted returns all errors in source order, without duplicates.
 func (p *problems) sorted() []problem {
 	list := slices.Clone(p.list)
-	stablesort.By(list, func(a, b problem) int { return cmp.Compare(a.rng.Start.Byte, b.rng.Start.Byte) })
+	slices.SortStableFunc(list, func(a, b problem) int { return cmp.Compare(a.rng.Start.Byte, b.rng.Start.Byte) })
 	return slices.Compact(list)
 }
 

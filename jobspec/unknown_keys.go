@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
 	"cube/api"
-	"cube/internal/stablesort"
 )
 
 func (b *body) reportUnknownKey(name string, rng hcl.Range, known []string) {
@@ -55,7 +54,7 @@ func collectKeys() map[string][]keyLocation {
 	p.collector = &keyCollector{locations: map[string][]keyLocation{}}
 	p.readJob(emptyBlock("job", 1))
 	for _, locs := range p.collector.locations {
-		stablesort.By(locs, func(a, b keyLocation) int { return cmp.Compare(a.depth, b.depth) })
+		slices.SortStableFunc(locs, func(a, b keyLocation) int { return cmp.Compare(a.depth, b.depth) })
 	}
 	return p.collector.locations
 }

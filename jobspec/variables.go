@@ -13,7 +13,6 @@ import (
 	"github.com/zclconf/go-cty/cty"
 
 	"cube/api"
-	"cube/internal/stablesort"
 )
 
 // maxNames is the maximum number of variables in a file. The same limit applies separately to locals.
@@ -262,6 +261,6 @@ func Declared(src []byte, fileName string) ([]api.Variable, error) {
 		out = append(out, api.Variable{Name: name, Description: v.description, Type: typeName(v.typ),
 			Default: v.defaultText, Sensitive: v.sensitive, Line: at.Line, Column: at.Column})
 	}
-	stablesort.By(out, func(a, b api.Variable) int { return cmp.Compare(a.Line, b.Line) })
+	slices.SortStableFunc(out, func(a, b api.Variable) int { return cmp.Compare(a.Line, b.Line) })
 	return out, nil
 }

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-
-	"cube/internal/stablesort"
 )
 
 const (
@@ -87,7 +85,7 @@ func (index searchIndex) search(query string) []searchResult {
 			matches = append(matches, match{&index[i], score})
 		}
 	}
-	stablesort.By(matches, func(a, b match) int { return cmp.Compare(b.score, a.score) })
+	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(b.score, a.score) })
 	results := []searchResult{}
 	perPage := map[*page]int{}
 	for _, m := range matches {

@@ -14,7 +14,6 @@ import (
 
 	"cube/api"
 	"cube/internal/signal"
-	"cube/internal/stablesort"
 )
 
 const (
@@ -165,7 +164,7 @@ func (p *Pool) joinAll(ctx context.Context, targets []string) (reached int, fail
 			return reached, append(failed, joinError{strings.Join(targets, ", "), context.Cause(ctx)})
 		}
 	}
-	stablesort.By(failed, func(a, b joinError) int { return strings.Compare(a.addr, b.addr) })
+	slices.SortStableFunc(failed, func(a, b joinError) int { return strings.Compare(a.addr, b.addr) })
 	return reached, failed
 }
 

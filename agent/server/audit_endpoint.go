@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"cube/agent/server/auditlog"
 	"cube/api"
-	"cube/internal/stablesort"
 )
 
 // auditVerifyTimeout is long enough to read and hash a million entries on a slow machine.
@@ -55,7 +55,7 @@ func (s *Server) addRefusals(ctx context.Context, page *api.AuditPage, q api.Aud
 		page.Warnings = append(page.Warnings, refusals.Warnings...)
 		page.More = page.More || refusals.More
 	}
-	stablesort.By(page.Entries, func(a, b api.AuditEntry) int { return a.At.Compare(b.At) })
+	slices.SortStableFunc(page.Entries, func(a, b api.AuditEntry) int { return a.At.Compare(b.At) })
 	if extra := len(page.Entries) - q.Limit; extra > 0 {
 		page.Entries = page.Entries[extra:]
 		page.More = true
@@ -95,7 +95,7 @@ func (s *Server) VerifyAudit(ctx context.Context) (*api.AuditVerification, error
 		c.Server = name
 		return *c
 	})
-	stablesort.By(copies, func(a, b api.AuditCopy) int { return cmp.Compare(a.Server, b.Server) })
+	slices.SortStableFunc(copies, func(a, b api.AuditCopy) int { return cmp.Compare(a.Server, b.Server) })
 	return &api.AuditVerification{Head: head, Servers: copies}, nil
 }
 

@@ -10,7 +10,6 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/stablesort"
 	"cube/scheduler"
 	"cube/scheduler/whatif"
 )
@@ -106,7 +105,7 @@ func (s *Server) routeProblems(snapshot *fsm.Snapshot) (found []ownedProblem) {
 func keepWorstProblems(c *api.ClusterStatus) {
 	severities := []api.Severity{api.SeverityError, api.SeverityWarning}
 	kinds := []api.ProblemKind{api.ProblemServer, api.ProblemJob, api.ProblemNode, api.ProblemRoute}
-	stablesort.By(c.Problems, func(a, b api.Problem) int {
+	slices.SortStableFunc(c.Problems, func(a, b api.Problem) int {
 		return cmp.Or(slices.Index(severities, a.Severity)-slices.Index(severities, b.Severity),
 			slices.Index(kinds, a.Kind)-slices.Index(kinds, b.Kind))
 	})

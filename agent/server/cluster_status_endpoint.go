@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,7 +13,6 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/stablesort"
 )
 
 // statusTimeout is the timeout for querying another server's health. It is short because the request is
@@ -106,7 +106,7 @@ func (s *Server) serverStatuses(ctx context.Context, leader string) []api.Server
 		})
 	}
 	all.Wait()
-	stablesort.By(out, func(a, b api.ServerStatus) int {
+	slices.SortStableFunc(out, func(a, b api.ServerStatus) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
 	return out

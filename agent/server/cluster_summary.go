@@ -2,11 +2,11 @@ package server
 
 import (
 	"cmp"
+	"slices"
 
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/stablesort"
 )
 
 // clusterStatus summarizes the cluster's nodes, capacity and jobs without looking at individual instances. The optional
@@ -28,7 +28,7 @@ func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node stri
 	for _, d := range devices {
 		out.Devices = append(out.Devices, *d)
 	}
-	stablesort.By(out.Devices, func(a, b api.DeviceFill) int { return cmp.Compare(a.Type, b.Type) })
+	slices.SortStableFunc(out.Devices, func(a, b api.DeviceFill) int { return cmp.Compare(a.Type, b.Type) })
 	for j := range s.Jobs() {
 		if !p.Sees(j.Name) {
 			continue
@@ -37,7 +37,7 @@ func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node stri
 		countJob(&out.Jobs, &summary)
 		addPhases(&out.Phases, &summary.Counts)
 	}
-	stablesort.By(out.Problems, func(a, b api.Problem) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(out.Problems, func(a, b api.Problem) int { return cmp.Compare(a.Name, b.Name) })
 	return out
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,7 +13,6 @@ import (
 	"cube/fsm"
 	"cube/internal/identity"
 	"cube/internal/session"
-	"cube/internal/stablesort"
 )
 
 const (
@@ -88,7 +88,7 @@ func (r *refusedClients) list(ownCluster string, now time.Time) []api.RefusedCli
 			out = append(out, last.client)
 		}
 	}
-	stablesort.By(out, func(a, b api.RefusedClient) int {
+	slices.SortStableFunc(out, func(a, b api.RefusedClient) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Address, b.Address))
 	})
 	return out

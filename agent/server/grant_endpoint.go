@@ -9,7 +9,6 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/stablesort"
 )
 
 // Permissions returns the caller's permissions according to this server's state.
@@ -31,7 +30,7 @@ func (s *Server) ListGrants(ctx context.Context, q api.Query) ([]api.Grant, api.
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableGrants}),
 		get: func(snapshot *fsm.Snapshot) ([]api.Grant, error) {
 			all := snapshot.Grants(time.Now())
-			stablesort.By(all, func(a, b api.Grant) int { return cmp.Compare(a.Who, b.Who) })
+			slices.SortStableFunc(all, func(a, b api.Grant) int { return cmp.Compare(a.Who, b.Who) })
 			return slices.DeleteFunc(all, func(g api.Grant) bool { return !strings.HasPrefix(g.Who, q.Prefix) }), nil
 		},
 	})

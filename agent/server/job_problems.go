@@ -8,7 +8,6 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/stablesort"
 	"cube/scheduler"
 	"cube/scheduler/rollout"
 )
@@ -56,7 +55,7 @@ func (in *jobInspector) problems() (found []ownedProblem) {
 		launched[j.Parent] = len(found)
 		found = append(found, ownedProblem{p, j.Name, j.Priority})
 	}
-	stablesort.By(found, func(a, b ownedProblem) int { return b.priority - a.priority })
+	slices.SortStableFunc(found, func(a, b ownedProblem) int { return b.priority - a.priority })
 	return found
 }
 

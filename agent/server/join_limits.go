@@ -9,7 +9,6 @@ import (
 
 	"cube/api"
 	"cube/internal/identity"
-	"cube/internal/stablesort"
 )
 
 const (
@@ -103,7 +102,7 @@ func (w *waitingMachines) list(now time.Time) []api.WaitingMachine {
 			out = append(out, m.view())
 		}
 	}
-	stablesort.By(out, func(a, b api.WaitingMachine) int {
+	slices.SortStableFunc(out, func(a, b api.WaitingMachine) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.ID, b.ID))
 	})
 	return out

@@ -2,9 +2,9 @@ package server
 
 import (
 	"cmp"
+	"slices"
 
 	"cube/api"
-	"cube/internal/stablesort"
 )
 
 // MetricsTarget is a server or node whose metrics can be scraped.
@@ -43,7 +43,7 @@ func (s *Server) MetricsTargets() (out []MetricsTarget) {
 	for _, name := range names {
 		nodes := s.currentNodes(byName[name])
 		// The oldest node keeps the name, so that a new node can't take over its series.
-		stablesort.By(nodes, func(a, b *api.Node) int { return cmp.Compare(a.CreateIndex, b.CreateIndex) })
+		slices.SortStableFunc(nodes, func(a, b *api.Node) int { return cmp.Compare(a.CreateIndex, b.CreateIndex) })
 		for i, n := range nodes {
 			add(MetricsTarget{Role: api.RoleClient, ID: n.ID, Name: name, Datacenter: n.Datacenter}, i > 0)
 		}

@@ -6,7 +6,6 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/stablesort"
 )
 
 // These limits keep the number of series in the low thousands, however many jobs there are.
@@ -58,7 +57,7 @@ func jobMetrics(s *fsm.Snapshot) (out []*JobMetrics) {
 			m.add(t)
 		}
 	}
-	stablesort.By(out, func(a, b *JobMetrics) int { return cmp.Compare(a.created, b.created) })
+	slices.SortStableFunc(out, func(a, b *JobMetrics) int { return cmp.Compare(a.created, b.created) })
 	return out
 }
 

@@ -9,7 +9,6 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/stablesort"
 )
 
 // ListRoutes implements api.Routing.
@@ -65,7 +64,7 @@ func (s *Server) edgeViews(snapshot *fsm.Snapshot) (edges []api.EdgeView) {
 		}
 		edges = append(edges, e)
 	}
-	stablesort.By(edges, func(a, b api.EdgeView) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(edges, func(a, b api.EdgeView) int { return cmp.Compare(a.Name, b.Name) })
 	return edges
 }
 

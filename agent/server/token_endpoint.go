@@ -10,7 +10,6 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/identity"
-	"cube/internal/stablesort"
 )
 
 // minTokenIDPrefix keeps a mistyped name, such as "db", from matching another token's ID.
@@ -35,7 +34,7 @@ func selectTokens(snapshot *fsm.Snapshot, match func(api.Token) bool) (tokens []
 			tokens = append(tokens, t.Token)
 		}
 	}
-	stablesort.By(tokens, func(a, b api.Token) int {
+	slices.SortStableFunc(tokens, func(a, b api.Token) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), a.CreatedAt.Compare(b.CreatedAt))
 	})
 	return tokens

@@ -8,7 +8,6 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/stablesort"
 )
 
 // list returns the volumes that the caller can see and whose names start with prefix, sorted by name and node.
@@ -82,7 +81,7 @@ func (c *volumes) ofNode(s *fsm.Snapshot, n *api.Node) iter.Seq[*api.VolumeView]
 			}
 		}
 		for _, v := range views {
-			stablesort.By(v.Claims, func(a, b api.VolumeClaim) int {
+			slices.SortStableFunc(v.Claims, func(a, b api.VolumeClaim) int {
 				return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Allocation, b.Allocation))
 			})
 			if !yield(v) {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/stablesort"
 )
 
 // Facts holds the cluster information that Diagnose uses as input.
@@ -132,7 +131,7 @@ func Diagnose(f *Facts, ignore []string) *api.DoctorReport {
 		report.Checks++
 	}
 	severities := []api.Severity{api.SeverityError, api.SeverityWarning}
-	stablesort.By(report.Findings, func(a, b api.Finding) int {
+	slices.SortStableFunc(report.Findings, func(a, b api.Finding) int {
 		return slices.Index(severities, a.Severity) - slices.Index(severities, b.Severity)
 	})
 	return report

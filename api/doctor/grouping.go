@@ -8,7 +8,6 @@ import (
 	"unicode"
 
 	"cube/api"
-	"cube/internal/stablesort"
 )
 
 // maxText is the size limit for a name, detail or fix, in bytes.
@@ -63,7 +62,7 @@ func (f *findings) add(i issue, name, format string, args ...any) {
 func (f *findings) grouped() []api.Finding {
 	for i := range f.list {
 		subjects := f.list[i].Subjects
-		stablesort.By(subjects, func(a, b api.FindingSubject) int { return cmp.Compare(a.Name, b.Name) })
+		slices.SortStableFunc(subjects, func(a, b api.FindingSubject) int { return cmp.Compare(a.Name, b.Name) })
 		if slices.ContainsFunc(subjects, func(s api.FindingSubject) bool { return s.Fix != subjects[0].Fix }) {
 			continue
 		}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/stablesort"
 )
 
 // maxExamples is the maximum number of node names or distinct values listed for a group of nodes.
@@ -44,7 +43,7 @@ func NodeGroups(nodes []api.NodeDiagnosis) []api.NodeGroup {
 		}
 		groups = append(groups, g)
 	}
-	stablesort.By(groups, func(a, b api.NodeGroup) int { return cmp.Compare(b.Nodes, a.Nodes) })
+	slices.SortStableFunc(groups, func(a, b api.NodeGroup) int { return cmp.Compare(b.Nodes, a.Nodes) })
 	return groups
 }
 

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"cube/api"
-	"cube/internal/stablesort"
 )
 
 // Block is a volume block in a node's configuration.
@@ -32,7 +32,7 @@ func Static(blocks []Block) ([]api.NodeVolume, error) {
 		volumes = append(volumes, api.NodeVolume{Name: b.Name, Path: b.Path, ReadOnly: *cmp.Or(b.ReadOnly, &system),
 			Shared: b.Shared, Namespaces: b.Namespaces, System: system})
 	}
-	stablesort.By(volumes, func(a, b api.NodeVolume) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(volumes, func(a, b api.NodeVolume) int { return cmp.Compare(a.Name, b.Name) })
 	return volumes, api.CheckVolumes(volumes)
 }
 

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/stablesort"
 )
 
 // withdrawTime is how long a volume stays unavailable while waiting for the servers to confirm its deletion. If the
@@ -98,7 +97,7 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 			all = append(all, s.volume(name))
 		}
 	}
-	stablesort.By(all, func(a, b api.NodeVolume) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(all, func(a, b api.NodeVolume) int { return cmp.Compare(a.Name, b.Name) })
 	found, problem := Find(all)
 	s.markEmpty(found)
 	if err = errors.Join(err, problem); err != nil {

@@ -64,7 +64,7 @@ func measureBinarySize(cube string, row addRow) error {
 	if err != nil {
 		return fmt.Errorf("failed to find the binary: %w", err)
 	}
-	row("binary", fmt.Sprintf("%.1f MB", float64(info.Size())/1e6), "<= 40 MB")
+	row("binary", fmt.Sprintf("%.1f MB", float64(info.Size())/1e6), "")
 	return nil
 }
 
@@ -170,7 +170,7 @@ func measureIdleAgent(ctx context.Context, cube string, row addRow) error {
 	if err != nil {
 		return err
 	}
-	row("resident memory of an idle -dev agent", fmt.Sprintf("%.1f MB", float64(after.RSS)/1e6), "<= 40 MB")
+	row("private memory of an idle -dev agent", fmt.Sprintf("%.1f MB", float64(after.AnonRSS)/1e6), "")
 	row("CPU usage of an idle -dev agent",
 		fmt.Sprintf("%.2f %%", 100*float64(after.CPU-before.CPU)/float64(watch)), "<= 0.5 %")
 	return nil

@@ -1,6 +1,6 @@
 // Command bench benchmarks Cube end to end, using real servers, clients and sockets, and an on-disk Raft log.
 //
-//	go run -tags hashicorpmetrics ./internal/bench SCENARIO [flags]
+//	go run ./internal/bench SCENARIO [flags]
 //
 // Each scenario prints a table of metrics. With -json FILE it also writes them as JSON. Run bench without arguments to
 // list the scenarios.
@@ -82,7 +82,7 @@ func dispatch(ctx context.Context, args []string, help io.Writer) error {
 }
 
 func usage(w io.Writer) {
-	fmt.Fprintln(w, "Usage: go run -tags hashicorpmetrics ./internal/bench SCENARIO [flags]")
+	fmt.Fprintln(w, "Usage: go run ./internal/bench SCENARIO [flags]")
 	fmt.Fprintln(w)
 	for _, s := range scenarios() {
 		if s.description == "" {

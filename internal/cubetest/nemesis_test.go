@@ -50,7 +50,7 @@ func TestNemesis(t *testing.T) {
 }
 
 func history(t *testing.T, seed uint64) {
-	t.Logf("to repeat: go test -tags hashicorpmetrics ./internal/cubetest -run Nemesis -seed %d", seed)
+	t.Logf("to repeat: go test ./internal/cubetest -run Nemesis -seed %d", seed)
 	var c *Cluster
 	if seed%3 == 0 {
 		c = NewBoth(t, 3, 1)

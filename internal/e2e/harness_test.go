@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 		}
 		defer os.RemoveAll(dir)
 		binary = filepath.Join(dir, "cube")
-		build := exec.Command("go", "build", "-tags", "hashicorpmetrics", "-o", binary, "cube")
+		build := exec.Command("go", "build", "-o", binary, "cube")
 		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := build.CombinedOutput(); err != nil {
 			fmt.Fprintf(os.Stderr, "build cube: %v\n%s", err, out)

@@ -44,7 +44,7 @@ func buildWith(t *testing.T, edits map[string]string) string {
 		t.Fatal(err)
 	}
 	exe := filepath.Join(t.TempDir(), "cube")
-	build := exec.Command("go", "build", "-tags", "hashicorpmetrics", "-ldflags", "-s -w", "-o", exe,
+	build := exec.Command("go", "build", "-ldflags", "-s -w", "-o", exe,
 		"-overlay", write(t, "overlay.json", string(config)), "cube")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {

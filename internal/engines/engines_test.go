@@ -56,7 +56,7 @@ func TestEngines(t *testing.T) {
 	if _, err := helloimage.Binary(t.Context(), s.shared); err != nil {
 		t.Fatal(err)
 	}
-	_, err := execute(t.Context(), "go", "test", "-c", "-vet=off", "-tags=hashicorpmetrics", "-o",
+	_, err := execute(t.Context(), "go", "test", "-c", "-vet=off", "-o",
 		s.shared+"/driver.test", "cube/client/driver/docker")
 	if err != nil {
 		t.Fatal(err)

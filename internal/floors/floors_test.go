@@ -11,15 +11,13 @@ import (
 // may import anything.
 const importTable = `
 .                          command
-api                        api/cron internal/stablesort
+api                        api/cron
 api/cron
-internal/stablesort
-internal/notracing
 internal/signal            api
 internal/wire
 internal/otlp
-api/wording                api internal/stablesort
-api/doctor                 api api/wording internal/stablesort
+api/wording                api
+api/doctor                 api api/wording
 fsm/rowtree
 fsm/balance                api
 fsm/deployment             api
@@ -30,9 +28,9 @@ scheduler                  api scheduler/preempt
 scheduler/preempt          api
 scheduler/rollout          api
 scheduler/schedtest        api
-scheduler/whatif           api internal/stablesort scheduler scheduler/preempt
-jobspec                    api internal/stablesort
-jobspec/convert            api internal/stablesort jobspec
+scheduler/whatif           api scheduler scheduler/preempt
+jobspec                    api
+jobspec/convert            api jobspec
 api/attach                 api
 api/logmerge               api internal/signal
 internal/local
@@ -43,13 +41,13 @@ client/driver              api
 client/driver/drivertest   api client/driver client/driver/cgroup internal/signal
 client/driver/transcript   api client/driver
 client/driver/cgroup       client/driver
-client/driver/docker       api client/driver client/driver/cgroup client/driver/transcript internal/stablesort
+client/driver/docker       api client/driver client/driver/cgroup client/driver/transcript
                            internal/ociarchive
 client/driver/raw_exec     api client/driver client/driver/cgroup client/driver/transcript
 client/driver/fake         api client/driver client/driver/transcript internal/signal
 client/device              api
 client/check               api
-client/volume              api client/driver client/migrate internal/atomicfile internal/stablesort
+client/volume              api client/driver client/migrate internal/atomicfile
 client/migrate             api api/wording internal/signal
 internal/atomicfile
 client/memfile             api
@@ -63,19 +61,19 @@ client/edge/vip            internal/atomicfile
 client/edge                api client/driver client/edge/dns client/edge/stream client/edge/table client/edge/vip
                            client/edge/web internal/atomicfile internal/seal internal/signal internal/version
 client                     api api/attach api/wording client/check client/device client/driver client/memfile
-                           client/logship client/migrate internal/atomicfile internal/signal internal/stablesort
+                           client/logship client/migrate internal/atomicfile internal/signal
 internal/session           api
 internal/memnet
 internal/version
 internal/seal
-agent/gossip               api internal/seal internal/signal internal/stablesort
+agent/gossip               api internal/seal internal/signal
 agent/server/raftnode      api fsm internal/atomicfile internal/signal
 agent/server/routing       api fsm internal/signal
-agent/server/members       api internal/signal internal/stablesort
+agent/server/members       api internal/signal
 agent/server/sessions      api fsm internal/signal
 agent/server/loops         agent/server/members agent/server/raftnode agent/server/sessions api api/wording fsm
                            fsm/balance fsm/deployment fsm/launch fsm/timeline internal/seal internal/signal
-                           internal/stablesort scheduler scheduler/rollout api/cron
+                           scheduler scheduler/rollout api/cron
 internal/identity          api internal/atomicfile internal/seal internal/signal
 agent/server/imagestore    api internal/ociarchive internal/signal
 agent/server/auditlog      api internal/signal
@@ -83,15 +81,15 @@ agent/server/certificates  agent/server/loops api api/wording fsm internal/seal 
 agent/server/certificates/certtest api
 agent/server/backup/s3test agent/server/certificates/certtest
 agent/server/backup        api fsm internal/atomicfile internal/seal internal/signal
-agent/server/notify        agent/server/loops api api/wording fsm internal/otlp internal/signal internal/stablesort
+agent/server/notify        agent/server/loops api api/wording fsm internal/otlp internal/signal
 agent/server               agent/server/auditlog agent/server/certificates agent/server/loops agent/server/members
                            agent/server/raftnode agent/server/routing agent/server/sessions api api/wording fsm
                            fsm/balance fsm/launch internal/identity internal/local internal/seal internal/session
-                           internal/signal internal/stablesort jobspec scheduler scheduler/rollout scheduler/whatif
+                           internal/signal jobspec scheduler scheduler/rollout scheduler/whatif
                            agent/server/backup api/doctor agent/server/notify
                            agent/server/imagestore internal/ociarchive
 agent/join                 api internal/identity
-website                    internal/stablesort
+website
 agent/watch                api api/rest internal/signal
 agent                      agent/gossip agent/join agent/server agent/server/certificates agent/watch api api/rest
                            client client/device client/driver client/driver/docker client/driver/raw_exec client/edge
@@ -99,7 +97,7 @@ agent                      agent/gossip agent/join agent/server agent/server/cer
                            internal/seal internal/session internal/signal internal/version website client/logship
                            agent/server/backup agent/server/notify internal/otlp
 command                    agent api api/attach api/logmerge api/rest api/wording fsm internal/identity
-                           internal/seal internal/signal internal/stablesort internal/version jobspec
+                           internal/seal internal/signal internal/version jobspec
                            jobspec/convert website
                            internal/ociarchive
 internal/hello

@@ -48,7 +48,7 @@ func TestAnyLife(t *testing.T) {
 }
 
 func checkHistories(t *testing.T, count int, history func(*rapid.T)) {
-	t.Logf("to repeat: go test -tags hashicorpmetrics ./internal/lifecycle -seeds %d -seed %d", *seeds, *seed)
+	t.Logf("to repeat: go test ./internal/lifecycle -seeds %d -seed %d", *seeds, *seed)
 	for name, value := range map[string]string{"rapid.checks": strconv.Itoa(count),
 		"rapid.seed": strconv.FormatUint(*seed, 10)} {
 		if err := flag.Set(name, value); err != nil {

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"cube/internal/stablesort"
 )
 
 // Finding describes a setting that was not converted or that behaves differently in Cube.
@@ -59,7 +57,7 @@ func (c *conversion) annotate(n *node, line int, what, why, advice string) {
 // mergeFindings sorts findings and merges duplicates on the same line. Duplicates occur because a YAML anchor is
 // converted each time it is referenced.
 func mergeFindings(findings []Finding) []Finding {
-	stablesort.By(findings, func(a, b Finding) int { return cmp.Compare(a.Line, b.Line) })
+	slices.SortStableFunc(findings, func(a, b Finding) int { return cmp.Compare(a.Line, b.Line) })
 	var out []Finding
 	for _, f := range findings {
 		i := slices.IndexFunc(out, func(o Finding) bool {

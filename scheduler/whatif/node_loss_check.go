@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/stablesort"
 	"cube/scheduler"
 )
 
@@ -51,7 +50,7 @@ func CheckNodeLoss(ctx context.Context, s State, simulations int, o scheduler.Op
 			out.Critical = append(out.Critical, l)
 		}
 	}
-	stablesort.By(out.Critical, func(a, b api.NodeLoss) int {
+	slices.SortStableFunc(out.Critical, func(a, b api.NodeLoss) int {
 		return cmp.Or(cmp.Compare(b.Missing, a.Missing), cmp.Compare(a.Name, b.Name))
 	})
 	switch {

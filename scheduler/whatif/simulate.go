@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/stablesort"
 	"cube/scheduler"
 	"cube/scheduler/preempt"
 )
@@ -178,7 +177,7 @@ func (m *simulation) fill(p *api.Plan, before []api.Resources, out *api.Simulati
 		}
 		i++
 	}
-	stablesort.By(nodes, func(a, b api.NodeOutcome) int {
+	slices.SortStableFunc(nodes, func(a, b api.NodeOutcome) int {
 		x, _ := a.After.Fullest()
 		y, _ := b.After.Fullest()
 		return cmp.Or(cmp.Compare(min(len(b.Gone), 1), min(len(a.Gone), 1)), cmp.Compare(y, x))
@@ -195,6 +194,6 @@ func destinations(nodes []api.NodeOutcome) []api.NodeOutcome {
 			out = append(out, nodes[i])
 		}
 	}
-	stablesort.By(out, func(a, b api.NodeOutcome) int { return cmp.Compare(b.Arrive, a.Arrive) })
+	slices.SortStableFunc(out, func(a, b api.NodeOutcome) int { return cmp.Compare(b.Arrive, a.Arrive) })
 	return out[:min(len(out), api.MaxDestinations)]
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/stablesort"
 	"cube/scheduler"
 )
 
@@ -63,7 +62,7 @@ func (m *simulation) outcomes(p *api.Plan, out *api.Simulation) {
 		}
 		return 1
 	}
-	stablesort.By(out.Jobs, func(a, b api.JobOutcome) int {
+	slices.SortStableFunc(out.Jobs, func(a, b api.JobOutcome) int {
 		return cmp.Or(cmp.Compare(lacks(&a), lacks(&b)), cmp.Compare(a.Name, b.Name))
 	})
 }

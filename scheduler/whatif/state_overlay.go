@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/stablesort"
 	"cube/scheduler"
 )
 
@@ -277,7 +276,7 @@ func (d *draft) counted(counts map[int]int) []api.NodeCount {
 		// Node names are not unique, so iterate in ordinal order to keep the result deterministic.
 		out = append(out, api.NodeCount{Node: d.nodes[node].Name, Count: counts[node]})
 	}
-	stablesort.By(out, func(a, b api.NodeCount) int {
+	slices.SortStableFunc(out, func(a, b api.NodeCount) int {
 		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Node, b.Node))
 	})
 	return out

@@ -8,7 +8,6 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/stablesort"
 )
 
 // DrainStatus reports the progress of a node's drain.
@@ -27,7 +26,7 @@ func DrainStatus(s *fsm.Snapshot, n *api.Node) *api.DrainStatus {
 		out.Left = append(out.Left, pendingDataMigrations(s, n)...)
 	}
 	out.Volumes = leavingVolumes(s, n)
-	stablesort.By(out.Left, func(a, b api.DrainingInstance) int {
+	slices.SortStableFunc(out.Left, func(a, b api.DrainingInstance) int {
 		return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name)) // web[9] before web[10]
 	})
 	return out

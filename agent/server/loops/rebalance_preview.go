@@ -2,11 +2,11 @@ package loops
 
 import (
 	"cmp"
+	"slices"
 
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/stablesort"
 	"cube/scheduler"
 )
 
@@ -59,7 +59,7 @@ func PlanRebalance(s *fsm.Snapshot, b api.RebalanceBudget, o scheduler.Options) 
 			p.Nodes = append(p.Nodes, n)
 		}
 	}
-	stablesort.By(p.Nodes, func(a, b api.NodeOutcome) int {
+	slices.SortStableFunc(p.Nodes, func(a, b api.NodeOutcome) int {
 		x, _ := a.Before.Fullest()
 		y, _ := b.Before.Fullest()
 		return cmp.Compare(y, x)

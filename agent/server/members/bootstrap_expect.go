@@ -3,9 +3,9 @@ package members
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"cube/api"
-	"cube/internal/stablesort"
 )
 
 // BootstrapPeers decides whether a server with no Raft state can bootstrap a cluster and, if so, returns the initial
@@ -41,7 +41,7 @@ func BootstrapPeers(self api.Member, joining bool, servers []MemberState) (peers
 	if len(peers) != self.Expect {
 		return nil, fmt.Sprintf("waiting for more servers: found %d of %d", len(peers), self.Expect)
 	}
-	stablesort.By(peers, func(a, b api.Member) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(peers, func(a, b api.Member) int { return cmp.Compare(a.ID, b.ID) })
 	if peers[0].ID != self.ID {
 		return nil, fmt.Sprintf("waiting for server %s to bootstrap the cluster with %d servers", peers[0].Name,
 			self.Expect)

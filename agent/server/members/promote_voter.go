@@ -9,7 +9,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cube/api"
-	"cube/internal/stablesort"
 )
 
 // StabilizationTime is how long a new server must be healthy before it is promoted to voter. Promoting an unstable
@@ -38,7 +37,7 @@ type Voters struct {
 // responding to the leader's heartbeats.
 func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, servers []MemberState,
 	failing map[string]bool) (change *Change, recheckAt time.Time) {
-	stablesort.By(servers, func(a, b MemberState) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(servers, func(a, b MemberState) int { return cmp.Compare(a.ID, b.ID) })
 	seen := make(map[string]MemberState, len(servers))
 	for _, s := range servers {
 		seen[s.ID] = s

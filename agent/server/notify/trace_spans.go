@@ -5,13 +5,13 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
 	"cube/api"
 	"cube/api/wording"
 	"cube/internal/otlp"
-	"cube/internal/stablesort"
 )
 
 // maxTracedInstances limits a trace to 302 spans, or about 150 kB.
@@ -62,7 +62,9 @@ func (h *deploymentHistory) trace() *otlp.Traces {
 		spans = append(spans, h.scheduleSpans(instances)...)
 	}
 	// If there are too many instances, prefer the ones that have a recorded failure.
-	stablesort.By(instances, func(a, b *instanceHistory) int { return min(len(b.failure), 1) - min(len(a.failure), 1) })
+	slices.SortStableFunc(instances, func(a, b *instanceHistory) int {
+		return min(len(b.failure), 1) - min(len(a.failure), 1)
+	})
 	for _, in := range instances[:min(len(instances), maxTracedInstances)] {
 		spans = append(spans, h.instanceSpans(in)...)
 	}

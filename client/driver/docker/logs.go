@@ -20,7 +20,6 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/transcript"
-	"cube/internal/stablesort"
 )
 
 // keepLines limits how many lines are read from a container before it is removed. The engine can limit its output by
@@ -67,7 +66,7 @@ func (d *Driver) runs(ctx context.Context, allocation api.ID, part string) ([]co
 		}
 		return n
 	}
-	stablesort.By(all, func(a, b container.Summary) int {
+	slices.SortStableFunc(all, func(a, b container.Summary) int {
 		return cmp.Or(cmp.Compare(number(a, labelRun), number(b, labelRun)),
 			cmp.Compare(number(a, labelRestarts), number(b, labelRestarts)))
 	})

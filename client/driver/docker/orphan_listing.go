@@ -3,13 +3,13 @@ package docker
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/filters"
 
 	"cube/client/driver"
-	"cube/internal/stablesort"
 )
 
 var _ driver.OrphanLister = (*Driver)(nil)
@@ -33,7 +33,7 @@ func (d *Driver) Orphans(ctx context.Context) ([]driver.Orphan, error) {
 			orphans = append(orphans, driver.Orphan{Name: containerName(s), NodeID: node, Job: s.Labels[labelJob]})
 		}
 	}
-	stablesort.By(orphans, func(a, b driver.Orphan) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(orphans, func(a, b driver.Orphan) int { return strings.Compare(a.Name, b.Name) })
 	return orphans, nil
 }
 

@@ -62,5 +62,6 @@ func findCredentials(host string) (registry.AuthConfig, error) {
 	if err != nil {
 		return registry.AuthConfig{}, fmt.Errorf("failed to read credentials for %s: %w", host, err)
 	}
-	return registry.AuthConfig(auth), nil
+	return registry.AuthConfig{Username: auth.Username, Password: auth.Password, Auth: auth.Auth,
+		ServerAddress: auth.ServerAddress, IdentityToken: auth.IdentityToken, RegistryToken: auth.RegistryToken}, nil
 }

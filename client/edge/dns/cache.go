@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru"
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/miekg/dns"
 )
 
@@ -17,7 +17,9 @@ const (
 )
 
 // cache stores responses from the upstream name servers. It is safe for concurrent use.
-type cache struct{ entries *lru.Cache }
+type cache struct {
+	entries *lru.Cache[question, cacheEntry]
+}
 
 type cacheEntry struct {
 	packed   []byte
@@ -26,17 +28,16 @@ type cacheEntry struct {
 }
 
 func newCache() *cache {
-	entries, _ := lru.New(cacheEntries) // This only fails if the size isn't positive.
+	entries, _ := lru.New[question, cacheEntry](cacheEntries) // This only fails if the size isn't positive.
 	return &cache{entries}
 }
 
 // get returns a copy of the cached answer with its TTLs adjusted for age, or nil on a cache miss.
 func (c *cache) get(q question) *dns.Msg {
-	value, ok := c.entries.Get(q)
+	entry, ok := c.entries.Get(q)
 	if !ok {
 		return nil
 	}
-	entry := value.(cacheEntry)
 	age := uint32(time.Since(entry.storedAt) / time.Second)
 	answer := new(dns.Msg)
 	if age >= entry.ttl || answer.Unpack(entry.packed) != nil {

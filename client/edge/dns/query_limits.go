@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/golang-lru/simplelru"
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 )
@@ -28,7 +28,7 @@ type limits struct {
 	logging rate.Sometimes
 
 	mu      sync.Mutex
-	clients *simplelru.LRU // netip.Addr -> quota
+	clients *simplelru.LRU[netip.Addr, quota]
 }
 
 type quota struct {
@@ -37,7 +37,7 @@ type quota struct {
 }
 
 func newLimits() *limits {
-	clients, _ := simplelru.NewLRU(maxClients, nil) // This only fails if the size isn't positive.
+	clients, _ := simplelru.NewLRU[netip.Addr, quota](maxClients, nil) // It only fails if the size isn't positive.
 	return &limits{clients: clients, logging: rate.Sometimes{Interval: time.Minute},
 		node: quota{rate.NewLimiter(nodeNameRate, nodeNameBurst), semaphore.NewWeighted(nodeForwards)}}
 }
@@ -50,7 +50,7 @@ func (l *limits) of(client netip.Addr) quota {
 		q = quota{rate.NewLimiter(clientNameRate, clientNameBurst), semaphore.NewWeighted(clientForwards)}
 		l.clients.Add(client, q)
 	}
-	return q.(quota)
+	return q
 }
 
 // waitForNewName waits until the rate limit allows the client to look up a new name. It fails immediately if the wait

@@ -118,7 +118,7 @@ func createDataDir(dir string) error {
 
 // Build builds the binary from this checkout in the same way as make build.
 func Build(ctx context.Context, path string) error {
-	cmd := exec.CommandContext(ctx, "go", "build", "-tags", "hashicorpmetrics", "-trimpath", "-ldflags",
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags",
 		"-s -w", "-o", path, "cube")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {

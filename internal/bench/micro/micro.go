@@ -89,7 +89,7 @@ func compile(ctx context.Context, pkg, binary string) error {
 	if _, err := os.Stat(binary); err == nil {
 		return nil
 	}
-	cmd := exec.CommandContext(ctx, "go", "test", "-tags", "hashicorpmetrics", "-c", "-o", binary, "cube/"+pkg)
+	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-o", binary, "cube/"+pkg)
 	if text, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("failed to compile the tests of %s: %w\n%s", pkg, err, text)
 	}

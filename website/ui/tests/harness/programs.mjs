@@ -19,7 +19,7 @@ async function build(pkg) {
   const prebuilt = process.env[`UI_TEST_${name.toUpperCase()}`];
   if (prebuilt) return prebuilt;
   const output = path.join(repository, 'bin', name);
-  const flags = ['-tags', 'hashicorpmetrics', '-trimpath', '-ldflags', '-s -w'];
+  const flags = ['-trimpath', '-ldflags', '-s -w'];
   await exec('go', ['build', ...flags, '-o', output, pkg], {
     cwd: repository,
     env: { ...process.env, CGO_ENABLED: '0' },
