@@ -323,7 +323,8 @@ func (c *Cluster) NodesReady(want int, within time.Duration) {
 	})
 }
 
-// Eventually calls the check function every 20 ms of virtual time until it succeeds, then returns the elapsed time.
+// Eventually calls the check function until it succeeds, then returns the elapsed virtual time. The result is accurate
+// to 20 ms or half a percent, whichever is more.
 func (c *Cluster) Eventually(what string, within time.Duration, check func(context.Context) error) time.Duration {
 	c.t.Helper()
 	start := time.Now()
@@ -338,7 +339,8 @@ func (c *Cluster) Eventually(what string, within time.Duration, check func(conte
 		if took > within {
 			c.t.Fatalf("timed out after %s: %s: %v", within, what, err)
 		}
-		time.Sleep(20 * time.Millisecond)
+		// Each check costs real time, so long waits poll less often.
+		time.Sleep(max(20*time.Millisecond, min(took/200, within-took)))
 	}
 }
 
