@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -17,6 +19,9 @@ import (
 
 // TestAttackBeyondRole has a developer use a token to try to exceed their role, and then tampers with the audit log.
 func TestAttackBeyondRole(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.135.1")
 	server := f.servers[0]
 	token, err := f.up().CreateToken(t.Context(),

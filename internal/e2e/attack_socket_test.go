@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -101,6 +103,9 @@ func (a account) startServer(name string) {
 
 // TestAttackLocalUsers runs two servers that both have the address 127.0.0.1:5555 and share /run.
 func TestAttackLocalUsers(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	root, elsewhere := account{t: t, ns: newNamespace(t)}, account{t: t, ns: newNamespace(t)}
 	sudoer, bob := account{t, root.ns, firstTestUID + 1, nil}, account{t, root.ns, firstTestUID + 2, nil}
 	root.with(fmt.Sprint("SUDO_UID=", sudoer.uid)).startServer("first")
@@ -115,6 +120,9 @@ func TestAttackLocalUsers(t *testing.T) {
 }
 
 func TestAttackSocketOfAnotherUser(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	root := account{t: t, ns: newNamespace(t)}
 	eve, bob := account{t, root.ns, firstTestUID + 3, nil}, account{t, root.ns, firstTestUID + 4, nil}
 	eve.startServer("impostor")
@@ -138,6 +146,9 @@ func TestAttackSocketOfAnotherUser(t *testing.T) {
 }
 
 func TestAttackSocketDirectory(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	victim := account{t, newNamespace(t), firstTestUID + 5, nil}
 	dir, home := socketDirOf(victim.uid), homeFor(t, victim.uid)
 	directory := func(owner int, mode os.FileMode) func() error {
@@ -175,6 +186,9 @@ func TestAttackSocketDirectory(t *testing.T) {
 
 // TestAttackAPIFromContainer runs the CLI as root in a container on the server's machine.
 func TestAttackAPIFromContainer(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	// Docker doesn't report the gateway until it has been restarted once. It is the subnet's first address.
 	subnet := strings.TrimSpace(docker(t, "network", "inspect", "bridge", "-f", "{{(index .IPAM.Config 0).Subnet}}"))
 	gateway := netip.MustParsePrefix(subnet).Masked().Addr().Next().String()

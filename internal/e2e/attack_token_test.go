@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -52,6 +54,9 @@ type tokenCluster struct {
 const tokenServer, tokenClient = "127.0.131.1", "127.0.131.2"
 
 func TestAttackTokens(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, tokenServer, "-config", write(t, "agent.hcl", "debug = true\n"))
 	f.join("n2", tokenClient)
 	c := tokenCluster{f, &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "server.cube",

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -44,6 +46,9 @@ job "shop" {
 // TestScaleOnRealUsage checks that the measurements of a real edge and a real engine reach the autoscaler. The rules
 // for scaling are tested in virtual time; see cubetest.
 func TestScaleOnRealUsage(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.190.1", "-edge", "-config",
 		write(t, "edge.hcl", "edge {\nhttp_port = 18190\nhttps_port = 18191\n}"))
 	t.Cleanup(func() { // The edge process outlives the agent.

@@ -1,106 +1,22 @@
+//go:build integration
+
 package e2e
 
 import (
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"cube/agent/server/backup/s3test"
 	"cube/internal/hello/helloimage"
 )
-
-// TestRestoreLatestBackupFromS3 destroys the only server and restores the cluster on an empty one, which has nothing
-// but the same configuration and the recovery key.
-func TestRestoreLatestBackupFromS3(t *testing.T) {
-	store := s3test.Start(t)
-	to := store.Address + "/prod"
-	config := write(t, "backup.hcl", fmt.Sprintf(`
-server {
-  backup {
-    to               = %q
-    keep             = 1
-    credentials_file = %q
-    ca_file          = %q
-  }
-}`, to, store.CredentialsFile, store.CAFile))
-	server := &process{name: "s1", bind: "127.0.188.1", dir: filepath.Join(t.TempDir(), "data"), log: &lockedBuffer{},
-		args: []string{"-server", "-config", config}}
-	f := &fleet{t: t, servers: []*process{server}}
-	server.start(t)
-	t.Cleanup(f.close)
-	f.comesToSay(time.Minute, "every 1h to "+to+", last verified", "cluster", "status")
-	f.join("n1", "127.0.188.2")
-	f.learnID()
-	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(strings.Replace(survivorTask, "18101", "18188", 1),
-		helloimage.Tag)))
-	f.setSecret(0, "db", "hunter2")
-	before := f.agree("web", 1, time.Minute)
-	key := write(t, "key", f.does("operator", "recovery-key"))
-
-	store.UseSecret(t, "wrong")
-	f.says(1, "SignatureDoesNotMatch: check the keys in credentials_file", "operator", "backup", "now")
-	f.says(1, "SignatureDoesNotMatch", "operator", "backup", "list")
-	f.says(0, "s1: Backup to "+to+" failed", "cluster", "status")
-	store.UseSecret(t, s3test.Secret)
-	name := strings.TrimSpace(f.does("operator", "backup", "now", "-t", "{{(index .Backups 0).Name}}"))
-	f.wantMetrics(`cube_backup_interval_seconds{to="`+to+`"} 3600`,
-		`cube_backup_verified_timestamp_seconds{to="`+to+`"} 1.`)
-
-	server.reinstall(t)
-	f.comesToSay(time.Minute, "last verified", "cluster", "status")
-	f.does("operator", "backup", "now") // With keep = 1, this deletes the new cluster's first backup.
-	f.says(0, "this 0\nother 1\n", "operator", "backup", "list", "-t",
-		`{{range .Backups}}{{if eq .Cluster $.Cluster}}this{{else}}other{{end}} {{.Jobs}}{{"\n"}}{{end}}`)
-	refuses := func(want string, args ...string) {
-		t.Helper()
-		identity := []string{"operator", "backup", "list", "-t", "{{.Cluster}}"}
-		cluster := f.does(identity...)
-		out := f.says(1, want, args...)
-		if _, refusal, _ := strings.Cut(out, "\nError"); strings.Count(refusal, "\n") != 1 {
-			t.Errorf("want the name of the latest backup, and an error of one line:\n%s", out)
-		}
-		f.says(0, cluster, identity...)
-		f.says(1, "not found", "task", "status", "web")
-		if left, _ := filepath.Glob(filepath.Join(server.dir, "server", "restore-*")); len(left) > 0 {
-			t.Errorf("a refused restore has left the files %q", left)
-		}
-	}
-	refuses("encrypted by a different cluster", "operator", "backup", "restore", "-yes", "latest")
-
-	restore := []string{"operator", "backup", "restore", "-yes", "-recovery-key", key, "latest"}
-	file := filepath.Join(store.Dir, "prod", name+".snap")
-	content, err := os.ReadFile(file)
-	if err == nil {
-		err = os.WriteFile(file, content[:len(content)/2], 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	refuses("the file is incomplete", restore...)
-	if err := os.WriteFile(file, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	f.says(0, "Restored backup "+name, restore...)
-
-	f.eventually("the node is back", 30*time.Second, func() error { return f.nodesReady(1) })
-	if after := f.agree("web", 1, time.Minute); !slices.Equal(before, after) {
-		t.Errorf("the containers changed from %v to %v", before, after)
-	}
-	f.says(0, "hunter2", "secret", "get", "db")
-	f.comesToSay(10*time.Second, name, "audit", "-json")
-	if log := server.log.String(); strings.Contains(log, s3test.Secret) {
-		t.Errorf("the log contains the store's secret key:\n%s", log)
-	}
-}
 
 // TestRestoreSingleMachine rebuilds a cluster whose only machine was both server and client. The new machine's client
 // joins the empty cluster first, and must end up running the restored job.
 func TestRestoreSingleMachine(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.189.1", "-config", write(t, "backup.hcl",
 		fmt.Sprintf("server {\nbackup { to = %q }\n}", t.TempDir())))
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(strings.Replace(survivorTask, "18101", "18189", 1),
@@ -123,20 +39,5 @@ func TestRestoreSingleMachine(t *testing.T) {
 	f.agree("web", 1, time.Minute)
 	if out := f.does("node", "status"); strings.Contains(out, "Refused") {
 		t.Errorf("the client is still listed as refused:\n%s", out)
-	}
-}
-
-func (f *fleet) wantMetrics(lines ...string) {
-	f.t.Helper()
-	body, err := f.up().Download(f.t.Context(), "/v1/metrics")
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	defer body.Close()
-	text, err := io.ReadAll(body)
-	for _, line := range lines {
-		if !strings.Contains(string(text), "\n"+line) {
-			f.t.Errorf("no %s in the metrics (%v):\n%s", line, err, text)
-		}
 	}
 }

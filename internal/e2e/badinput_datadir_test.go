@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -25,6 +27,9 @@ import (
 // TestBadDataDirectories starts agents with data directories that are damaged, or belong to another agent or a newer
 // version. Each agent must exit with one line that names the file and suggests a fix, and must not change any files.
 func TestBadDataDirectories(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	whole := usedDirectory(t)
 	at := func(dir string, names ...string) string { return filepath.Join(append([]string{dir}, names...)...) }
 	other := strings.Repeat("ab", 16)
@@ -241,6 +246,9 @@ func newerState(t *testing.T, dir string) {
 // TestJoinToNothing starts agents that cannot reach any other agent. They must report the problem, keep retrying, and
 // return the same reason from their API.
 func TestJoinToNothing(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	for i, role := range []string{"-client", "-server"} {
 		t.Run(role, func(t *testing.T) {
 			t.Parallel()
@@ -279,6 +287,9 @@ func TestJoinToNothing(t *testing.T) {
 // TestCopiedClient starts a second agent with a copy of a client's data directory. It must be rejected with a message
 // that suggests a solution.
 func TestCopiedClient(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	v := newVictim(t)
 	v.client.end(t, syscall.SIGTERM)
 	dir := copied(t, v.client.dir)

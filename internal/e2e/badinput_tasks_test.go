@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -58,6 +60,9 @@ func (v *victim) tasks(t *testing.T) {
 // TestFullDisk fills the disk of a client. Tasks that need no disk space must still start, and the others must say why
 // they cannot. The client must survive kill -9, and continue once space is freed.
 func TestFullDisk(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	v := newVictim(t)
 	disk := smallDisk(t, 1) // create it first, so that it is unmounted after the agent stops
 	full := &process{name: "full", bind: "127.0.9.3", dir: filepath.Join(disk, "data"), log: &lockedBuffer{},

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -24,6 +26,9 @@ const patience = time.Minute
 // TestBadInput sends all kinds of invalid input to a cluster. After each one, the agents must still be running, there
 // must be a leader, and no job may have changed.
 func TestBadInput(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	v := newVictim(t)
 	t.Run("packets", v.packets) // run first: this test and the next measure memory and need a small heap
 	t.Run("bodies", v.bodies)

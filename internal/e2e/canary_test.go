@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -30,6 +32,9 @@ task "web" {
 
 // TestDeploymentCommands promotes, pauses, resumes and fails deployments. A failed deployment must be reverted.
 func TestDeploymentCommands(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.22")
 	submit := func(args string, canary int, settles string) {
 		t.Helper()

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -11,6 +13,9 @@ import (
 
 // In 'cube agent -dev | tee', Ctrl-C ends tee first. The agent must still finish its shutdown.
 func TestAgentShutsDownAfterItsOutputIsClosed(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, "agent", "-dev", "-bind", "127.0.213.1")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -35,6 +37,9 @@ task "web" {
 
 // TestMachineFailure runs a job with six instances through a series of failures.
 func TestMachineFailure(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newFleet(t)
 	file := write(t, "web.hcl", fmt.Sprintf(spreadTask, helloimage.Tag))
 	f.does("task", "run", file)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -46,6 +48,9 @@ job "web" {
 
 // TestDependsOn checks that a task waits until another one is healthy, and that it gives up after the timeout.
 func TestDependsOn(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.41")
 	file := write(t, "web.hcl", fmt.Sprintf(dependentTask, helloimage.Tag))
 	f.does("task", "run", "-detach", file)
@@ -98,6 +103,9 @@ job "web" {
 
 // TestStopOrder checks that a task outlives a task on another node that depends on it.
 func TestStopOrder(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.132.1")
 	f.join("n2", "127.0.132.2")
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(tasksOnTwoNodes, helloimage.Tag)))

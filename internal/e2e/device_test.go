@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -13,6 +15,9 @@ import (
 // TestDevices configures a device file twice, and a GPU that Docker cannot provide. Instances must get their devices in
 // their containers until none are left. When one stops, the next one must start.
 func TestDevices(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	path := ""
 	for _, p := range []string{"/dev/fuse", "/dev/net/tun", "/dev/kvm", "/dev/loop-control"} {
 		if _, err := os.Stat(p); err == nil {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -78,6 +80,9 @@ func (f *fleet) of(job string) []*api.Allocation {
 // TestDisconnect suspends a client. Its instance must be kept, and a replacement must start. After the reconnect, the
 // original must continue and the replacement must be stopped. Then cutOff kills the server.
 func TestDisconnect(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := apart(t, "127.0.9.170", "127.0.9.171", "127.0.9.172")
 	file := write(t, "web.hcl", fmt.Sprintf(keptTask, helloimage.Tag))
 	f.does("task", "run", file)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -44,6 +46,9 @@ job "resize" {
 // metadata. Invalid requests must be rejected. A request with an ID must start only one job, even if the only server is
 // killed in between.
 func TestDispatch(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.91")
 	file, photo := write(t, "resize.hcl", fmt.Sprintf(resize, helloimage.Tag)),
 		write(t, "photo.json", `{"photo": 17}`+"\n")
@@ -132,6 +137,9 @@ func TestDispatch(t *testing.T) {
 // TestDispatchPeriodicJob starts a periodic job immediately, but not while it is already running if it prohibits
 // overlaps.
 func TestDispatchPeriodicJob(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.92")
 	f.says(0, "First run at "+leapDay(0)+" 02:30 UTC", "task", "run", write(t, "backup.hcl", fmt.Sprintf(`
 task "backup" {
@@ -168,6 +176,9 @@ task "backup" {
 
 // TestRawExecPayload checks that a process without a container can read its payload.
 func TestRawExecPayload(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.93", "-config", write(t, "agent.hcl", "client {\n  raw_exec = true\n}\n"))
 	f.says(0, "To run it: cube task dispatch shout", "task", "run", write(t, "shout.hcl", `
 task "shout" {

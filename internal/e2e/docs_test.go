@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -31,6 +33,7 @@ import (
 // the output matches, because readers type more slowly than the test.
 // Each page runs on its own machine, which has Docker but no network.
 func TestDocumentation(t *testing.T) {
+	t.Parallel()
 	for _, page := range []string{
 		"README.md",
 		"website/docs/getting-started.md",
@@ -63,6 +66,7 @@ func TestDocumentation(t *testing.T) {
 
 // runPage runs the transcripts of a page as the given user.
 func runPage(t *testing.T, page string, uid int) {
+	t.Parallel()
 	text, err := os.ReadFile(filepath.Join("..", "..", page))
 	if err != nil {
 		t.Fatal(err)

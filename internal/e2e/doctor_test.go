@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -35,6 +37,9 @@ func (f *fleet) findings() (code int, lines []string) {
 // TestDoctor causes real faults. The machine that runs the test has its own shortcomings, so the test only looks at the
 // findings that it causes.
 func TestDoctor(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	registry := newRegistry(t)
 	image := registry.push("1")
 	f := newAlone(t, "127.0.226.1")

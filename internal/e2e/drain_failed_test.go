@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -39,6 +41,9 @@ task "web" {
 // TestDrainAfterFailedDeployment drains a node that runs a job whose deployment failed halfway. The old instances must
 // keep their version when they move. The failed ones must not block the drain.
 func TestDrainAfterFailedDeployment(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.14")
 	file := func(args string) string {
 		return write(t, "web.hcl", fmt.Sprintf(halfRolledTask, helloimage.Tag, args))

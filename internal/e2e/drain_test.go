@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -50,6 +52,9 @@ task "pinned" {
 // TestDrain drains a node while another node takes over its instances, which must stay healthy. An instance that cannot
 // move must keep running until the deadline. Every stopped instance must report why it was stopped.
 func TestDrain(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.12")
 	file := write(t, "shop.hcl", "job \"web\" {\n"+fmt.Sprintf(drainedTask, helloimage.Tag, helloimage.Tag)+"}\n")
 	f.does("task", "run", file)

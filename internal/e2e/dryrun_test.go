@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -15,6 +17,9 @@ import (
 
 // TestSimulation simulates the loss of a node, kills the node, and compares the results.
 func TestSimulation(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newFleet(t)
 	file := write(t, "web.hcl", fmt.Sprintf(`task "web" {
   count = 6
@@ -74,6 +79,9 @@ func TestSimulation(t *testing.T) {
 
 // TestClusterStatus checks the status of a cluster that can lose a node and a server, and of one that cannot.
 func TestClusterStatus(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newFleet(t)
 	file := write(t, "web.hcl", fmt.Sprintf(`task "web" {
   count = 3

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -27,13 +29,18 @@ const routedHello = `task "web" {
 // withDocker starts the machine's Docker engine and imports the test image.
 func (m *machine) withDocker(t *testing.T, flags ...string) *machine {
 	t.Helper()
-	log, dir := m.startDocker(t, flags...), t.TempDir()
-	if _, err := helloimage.Binary(t.Context(), dir); err != nil {
+	log := m.startDocker(t, flags...)
+	awaitText(t, "Docker's log", "API listen on", log.String)
+	m.importHello(t)
+	return m
+}
+
+func (m *machine) importHello(t *testing.T) {
+	t.Helper()
+	if err := helloimage.Import(t.Context(), "unix://"+m.path("/run/docker.sock"), helloimage.Tag,
+		helloBinary); err != nil {
 		t.Fatal(err)
 	}
-	awaitText(t, "Docker's log", "API listen on", log.String)
-	m.sh(t, `tar -cC %s hello | docker import -c 'ENTRYPOINT ["/hello"]' - %s`, dir, helloimage.Tag)
-	return m
 }
 
 // awaitText waits until the result of get contains want.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -22,6 +24,7 @@ const (
 )
 
 func TestEdgeProcessLifecycle(t *testing.T) {
+	t.Parallel()
 	m := bootMachine(t, "m").withDocker(t)
 	a := newSoloAgent(t, m, "127.0.0.1", "-edge").boot()
 	a.logs("Edge: 127.0.0.1:80 (HTTP), 127.0.0.1:443 (HTTPS)")
@@ -107,6 +110,9 @@ func TestEdgeProcessLifecycle(t *testing.T) {
 }
 
 func TestEdgeProcessEndsWithDevAgent(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	m := bootMachine(t, "m")
 	a := newSoloAgent(t, m, "127.0.0.1", "-dev")
 	t.Setenv("TMPDIR", "/run") // a killed agent leaves its directory behind
@@ -120,6 +126,7 @@ func TestEdgeProcessEndsWithDevAgent(t *testing.T) {
 }
 
 func TestEdgeProcessFollowsItsNode(t *testing.T) {
+	t.Parallel()
 	m := bootMachine(t, "m")
 	server := newSoloAgent(t, m, "127.0.0.1").boot()
 	a := newSoloAgent(t, m, "127.0.0.2", "-edge", "-join", "127.0.0.1")
@@ -143,6 +150,7 @@ func TestEdgeProcessFollowsItsNode(t *testing.T) {
 }
 
 func TestEdgeProcessPorts(t *testing.T) {
+	t.Parallel()
 	m := bootMachine(t, "m")
 	occupy := func(address string) (l net.Listener) {
 		if err := inNamespace(string(m.network), func() (err error) {
@@ -191,6 +199,7 @@ func TestEdgeProcessPorts(t *testing.T) {
 }
 
 func TestEdgeProcessesOfTwoClusters(t *testing.T) {
+	t.Parallel()
 	m := bootMachine(t, "m").withDocker(t)
 	edge, plain := newSoloAgent(t, m, "127.0.0.2", "-edge").boot(), newSoloAgent(t, m, "127.0.0.3").boot()
 	edge.submit(strings.Replace(routedHello, "route", "env = { CLUSTER = \"one\" }\n  route", 1))
@@ -214,6 +223,7 @@ func TestEdgeProcessesOfTwoClusters(t *testing.T) {
 }
 
 func TestEdgeProcessBehindFirewall(t *testing.T) {
+	t.Parallel()
 	m := bootMachine(t, "m").withDocker(t)
 	m.sh(t, "iptables -A INPUT -i docker0 -m conntrack --ctstate NEW -j DROP")
 	a := newSoloAgent(t, m, "127.0.0.1", "-edge").boot()
@@ -229,6 +239,7 @@ func TestEdgeProcessBehindFirewall(t *testing.T) {
 
 // TestEdgeProcessWithoutNames checks that containers keep Docker's DNS settings if they can't use the node's server.
 func TestEdgeProcessWithoutNames(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ name, wrapper, edge, advice string }{
 		{"not root", "setpriv --reuid=64999 --regid=64999 --clear-groups", "127.0.0.1:5580", "Start it with sudo"},
 		{"no capability", "setpriv --bounding-set=-net_admin", "127.0.0.1:80", "Give the agent the CAP_NET_ADMIN"},

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -17,6 +19,9 @@ import (
 
 // TestExec runs commands in instances of both drivers, with and without a terminal, and through different agents.
 func TestExec(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	config := write(t, "agent.hcl", "client {\n  raw_exec = true\n}\n")
 	f := &fleet{t: t,
 		servers: []*process{{name: "s1", bind: "127.0.9.5", dir: t.TempDir(), log: &lockedBuffer{},
@@ -112,6 +117,9 @@ func onATerminal(t *testing.T, address string) {
 
 // TestExecClientKilled kills `cube task exec` with -9. The command must end, but the instance must keep running.
 func TestExecClientKilled(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.7")
 	file := write(t, "web.hcl", "task \"web\" {\n  image = \"cube/hello:1\"\n  args  = [\"-listen\", \"none\"]\n}\n")
 	f.does("task", "run", file)

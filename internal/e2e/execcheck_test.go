@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -34,6 +36,9 @@ task "web" {
 
 // TestExecChecks uses exec checks that pass, that fail with a reason, and that hang until the instance is restarted.
 func TestExecChecks(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.21")
 	run := func(args string, restartAfter int) {
 		t.Helper()

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -34,6 +36,9 @@ func smallDisk(t *testing.T, mib int) string {
 // writes. Once space is freed, it must catch up without a restart. If it is killed while its disk is full, it must be
 // able to start again once there is space.
 func TestLeaderDiskFull(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	disks := map[string]string{}
 	f := &fleet{t: t}
 	for i := 1; i <= 3; i++ {
@@ -130,6 +135,9 @@ func TestLeaderDiskFull(t *testing.T) {
 
 // TestAttackAuditDiskFull fills a disk that only holds the audit log.
 func TestAttackAuditDiskFull(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	disk := smallDisk(t, 1)
 	f := newAlone(t, "127.0.178.1")
 	server := f.servers[0]

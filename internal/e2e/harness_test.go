@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -19,42 +21,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/hello/helloimage"
 )
-
-// binary is the path of the cube binary. TestMain builds it once.
-var binary string
-
-func TestMain(m *testing.M) {
-	os.Exit(func() int {
-		dir, err := os.MkdirTemp("", "cube-e2e-")
-		if err != nil {
-			fmt.Fprintln(os.Stderr, "create a directory for the binary:", err)
-			return 1
-		}
-		defer os.RemoveAll(dir)
-		binary = filepath.Join(dir, "cube")
-		build := exec.Command("go", "build", "-o", binary, "cube")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			fmt.Fprintf(os.Stderr, "build cube: %v\n%s", err, out)
-			return 1
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
-		defer cancel()
-		if _, err := helloimage.Ensure(ctx); err != nil {
-			fmt.Fprintln(os.Stderr, "build the test image (is a Docker engine running? See make docker):", err)
-			return 1
-		}
-		// Some tests run the binary as other users. None of them may use the developer's own credentials.
-		if err := errors.Join(os.Chmod(dir, 0o755), os.Chmod(binary, 0o755), os.Setenv("XDG_CONFIG_HOME", dir),
-			os.Unsetenv("CUBE_TOKEN"), os.Unsetenv("CUBE_TOKEN_FILE")); err != nil {
-			fmt.Fprintln(os.Stderr, "prepare the environment:", err)
-			return 1
-		}
-		return m.Run()
-	}())
-}
 
 // process is an agent.
 type process struct {
@@ -92,6 +59,7 @@ func (p *process) start(t *testing.T) {
 	t.Helper()
 	start := (*exec.Cmd).Start
 	if p.host == nil {
+		needsOwnMachine(t)
 		p.cmd = exec.Command(cmp.Or(p.exe, binary), "agent", "-bind", p.bind)
 	} else {
 		p.cmd = p.host.command(cmp.Or(p.exe, binary), "agent")
@@ -466,6 +434,7 @@ func (f *fleet) eventually(what string, within time.Duration, check func() error
 
 func docker(t *testing.T, args ...string) string {
 	t.Helper()
+	needsOwnMachine(t)
 	out, err := exec.Command("docker", args...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("docker %s: %v: %s", strings.Join(args, " "), err, out)

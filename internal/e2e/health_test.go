@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -41,6 +43,9 @@ task "web" {
 // TestHealth covers an instance that becomes unhealthy and recovers, an instance that is restarted by its check, and
 // versions that never become healthy.
 func TestHealth(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.5")
 	file := func(args, more string) string {
 		return write(t, "web.hcl", fmt.Sprintf(checkedTask, helloimage.Tag, args, more))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -19,6 +21,9 @@ import (
 
 // TestAttackHostileImage runs an image whose settings are designed to put its container beyond the agent's control.
 func TestAttackHostileImage(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	const image = "cube/hostile:1"
 	source := strings.TrimSpace(docker(t, "create", helloimage.Tag))
 	t.Cleanup(func() { docker(t, "rm", source) })

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -39,6 +41,9 @@ type httpsFleet struct {
 }
 
 func TestHTTPS(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newHTTPSFleet(t)
 	f.firstCertificateAndPermission()
 	f.indirectHosts()

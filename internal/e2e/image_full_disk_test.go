@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -6,13 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"cube/internal/hello/helloimage"
 	"cube/internal/ociarchive/archivetest"
 )
 
 // TestImageGCOnAFullDisk runs two jobs on an engine whose disk is 90% full. Cube has loaded one of the images, and a
 // person has loaded the other one.
 func TestImageGCOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	// If the disk has room, an image is kept for at least this long after its job has been purged.
 	const interval = 40 * time.Second
 	node := bootMachine(t, "vm")
@@ -26,11 +28,7 @@ func TestImageGCOnAFullDisk(t *testing.T) {
 			t.Fatalf("cube %v: exit code %d:\n%s", args, code, out)
 		}
 	}
-	path, err := helloimage.Binary(t.Context(), t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	program, err := os.ReadFile(path)
+	program, err := os.ReadFile(helloBinary)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -120,6 +122,7 @@ func randomImage(t *testing.T, size int64) (layer api.Blob, archive func(io.Writ
 
 // TestResumeImagePush cuts the connection after 60% of a layer. Only the interrupted chunk may be sent again.
 func TestResumeImagePush(t *testing.T) {
+	t.Parallel()
 	layer, archive := randomImage(t, edition[int64](36<<20, 2<<30))
 	node := bootMachine(t, "vm")
 	agent := newSoloAgent(t, node, "127.0.0.1", "-config",
@@ -146,6 +149,9 @@ func TestResumeImagePush(t *testing.T) {
 // TestAttackExportFromRemoteEngine pushes an image from an engine in another network namespace. There, a stranger
 // listens on the address at which the command would receive the image.
 func TestAttackExportFromRemoteEngine(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f, remote := newAlone(t, "127.0.231.2"), bootMachine(t, "builder")
 	awaitText(t, "Docker's log", "API listen on", remote.startDocker(t).String)
 	remote.sh(t, "docker load -i %s", write(t, "image.tar", string(archivetest.New(t, "code").Archive(t, "web:1"))))
@@ -204,6 +210,9 @@ func gzipBomb(t *testing.T, mib int) []byte {
 }
 
 func TestBadImagesAreRefused(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.231.1", "-config", stableLeader(t))
 	address, store := f.up().Address(), filepath.Join(f.servers[0].dir, "server", "images")
 	image := archivetest.New(t, "the content of the layer")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -10,6 +12,9 @@ import (
 )
 
 func TestImageGC(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	r := newRegistry(t)
 	config := write(t, "agent.hcl", "client {\nimage_gc { interval = \"2s\" }\n}")
 	f := newAlone(t, "127.0.123.1", "-config", config)
@@ -63,6 +68,9 @@ func TestImageGC(t *testing.T) {
 }
 
 func TestMissingImageOfPart(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	r := newRegistry(t)
 	f := newAlone(t, "127.0.123.3")
 	deleted := r.push("deleted")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -8,6 +10,9 @@ import (
 
 // TestRunsInJobList checks that finished runs do not fill the job list, and that they are purged with their parent.
 func TestRunsInJobList(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.112.1")
 	f.does("task", "run", write(t, "tick.hcl", `job "tick" {
   type = "batch"

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -33,6 +35,9 @@ job %q {
 // TestOnEveryNode runs a system and a sysbatch job. Each must have one instance per node, including a node that becomes
 // eligible later.
 func TestOnEveryNode(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newFleet(t)
 	eligible := func(on bool) {
 		t.Helper()
@@ -89,6 +94,9 @@ func TestOnEveryNode(t *testing.T) {
 // TestMaxRunDuration checks that an instance is killed when it exceeds its max_run_duration, and is only restarted if
 // its restart policy allows it.
 func TestMaxRunDuration(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.61")
 	const file = `
 task "web" {
@@ -130,6 +138,9 @@ func leapDay(n int) string {
 // TestPeriodicJob registers a periodic job. The job must not run immediately, and its status must show the next launch
 // times. These must still be correct after a change and after a server restart. Invalid times must be rejected.
 func TestPeriodicJob(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.0.1")
 	nightly := func(cron string) string {
 		return write(t, "backup.hcl", fmt.Sprintf(`

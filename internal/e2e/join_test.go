@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -47,6 +49,9 @@ func (f *fleet) codeOf(p *process) string {
 }
 
 func TestJoinFromAnotherMachine(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.150.1")
 	ready := func(want int) {
 		t.Helper()
@@ -94,6 +99,9 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 
 // TestAttackServerPort connects to port 5556 without being a member.
 func TestAttackServerPort(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.151.1")
 	dial := func() net.Conn { return dialTCP(t, "127.0.151.1:5556") }
 	node := strings.TrimSpace(f.does("node", "status", "-t", "{{.ID}}", "n1"))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -16,6 +18,9 @@ import (
 // immediately. When the old one resumes, it still believes that it is the leader. It must become a follower and answer
 // the requests it has received. Nothing may be lost or done twice.
 func TestLeaderSuspended(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newFleet(t)
 	job := func(name string, count int) string {
 		return write(t, name+".hcl", fmt.Sprintf("task %q {\n  count = %d\n  image = %q\n  port \"http\" {}\n  "+

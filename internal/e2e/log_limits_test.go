@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -12,20 +14,18 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"cube/internal/hello/helloimage"
 )
 
 // TestLogLimits checks with both drivers that long lines stay whole, and that a follower gets either every line or a
 // warning.
 func TestLogLimits(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	dir := t.TempDir()
 	f := newAlone(t, "127.0.121.1", "-config", write(t, "agent.hcl",
 		fmt.Sprintf("client {\nraw_exec = true\nvolume \"input\" { path = %q }\n}", dir)))
-	hello, err := helloimage.Binary(t.Context(), dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	hello := copyHello(t, dir)
 	for driver, program := range map[string]string{
 		"docker":   `image = "cube/hello:1"` + "\n" + fmt.Sprintf(`volume "input" { destination = %q }`, dir),
 		"raw-exec": `driver = "raw_exec"` + "\n" + fmt.Sprintf("command = %q", hello),

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -67,6 +69,9 @@ func (l *lokiEndpoint) has(want map[string][]string) error {
 
 // TestLogShipping ships logs from both drivers, through a wrong token and a crash of the agent.
 func TestLogShipping(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	loki := &lokiEndpoint{seen: map[string]bool{}, logs: map[string][]string{}}
 	server := httptest.NewTLSServer(loki)
 	t.Cleanup(server.Close)
@@ -82,10 +87,7 @@ func TestLogShipping(t *testing.T) {
 			ca_file          = %q
 		}
 	}`, dir, server.URL, credentials, ca)))
-	hello, err := helloimage.Binary(t.Context(), dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	hello := copyHello(t, dir)
 	put := func(path, text string) {
 		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 			t.Fatal(err)

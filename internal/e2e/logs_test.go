@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -39,6 +41,9 @@ task "raw" {
 // TestLogs follows the logs of three instances while one is replaced and the agent is killed and restarted. It then
 // checks the order of all lines since a given time.
 func TestLogs(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	config := write(t, "agent.hcl", "client {\n  raw_exec = true\n}\n")
 	f := newAlone(t, "127.0.9.71", "-config", config)
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(printingTask, helloimage.Tag)))

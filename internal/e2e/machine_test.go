@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -27,6 +29,9 @@ const (
 	routerIP6 = "fd77::254"
 )
 
+// cgroupVariable names the cgroup of the machine that this process runs on. PIDs are only unique within that machine.
+const cgroupVariable = "CUBE_TEST_CGROUP"
+
 // bootScript runs as PID 1 on a machine. It exits when its input is closed, which also happens if the test crashes. The
 // kernel then kills the machine's other processes, and removes its mounts, interfaces and firewall rules.
 const bootScript = `
@@ -50,6 +55,7 @@ type machine struct {
 	name    string
 	ip, ip6 string
 	pid     int    // PID of its init process, as seen by the test
+	cgroup  string // parent of its containers' cgroups
 	halt    func() // kills all processes and waits for them
 }
 
@@ -66,6 +72,7 @@ func bootMachine(t *testing.T, name string) *machine {
 		t.Fatalf("boot %s (this test must run as root): %v", name, err)
 	}
 	m := &machine{name: name, pid: cmd.Process.Pid, network: network(fmt.Sprintf("/proc/%d/ns/net", cmd.Process.Pid))}
+	m.cgroup = fmt.Sprint(os.Getenv(cgroupVariable), "/cube-e2e-", m.pid)
 	m.halt = sync.OnceFunc(func() {
 		cmd.Process.Kill()
 		cmd.Wait() // it was killed
@@ -170,16 +177,14 @@ func (m *machine) startDocker(t *testing.T, flags ...string) *lockedBuffer {
 	t.Helper()
 	return m.daemon(t, "dockerd", append(flags,
 		"--config-file", write(t, "daemon.json", "{}"), "--data-root", "/run/docker-data",
-		"--exec-opt", "native.cgroupdriver=cgroupfs", "--cgroup-parent", m.cgroup())...)
+		"--exec-opt", "native.cgroupdriver=cgroupfs", "--cgroup-parent", m.cgroup)...)
 }
-
-func (m *machine) cgroup() string { return fmt.Sprint("/cube-e2e-", m.pid) }
 
 // removeCgroups removes the only trace that the containers of a halted machine leave behind.
 func (m *machine) removeCgroups(t *testing.T) {
 	retry := time.Tick(10 * time.Millisecond)
-	version1, _ := filepath.Glob("/sys/fs/cgroup/*" + m.cgroup()) // the pattern is valid
-	for _, root := range append(version1, "/sys/fs/cgroup"+m.cgroup()) {
+	version1, _ := filepath.Glob("/sys/fs/cgroup/*" + m.cgroup) // the pattern is valid
+	for _, root := range append(version1, "/sys/fs/cgroup"+m.cgroup) {
 		var dirs []string
 		filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 			if err == nil && entry.IsDir() {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -23,6 +25,9 @@ services:
 
 // TestTasksReachEachOther runs a converted Compose file as it is, with -dev and on a node with a normal address.
 func TestTasksReachEachOther(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	file := filepath.Join(t.TempDir(), "shop.hcl")
 	run(t, "", "task", "convert", "-o", file, write(t, "compose.yml", shopCompose))
 	check := func(f *fleet) {
@@ -43,6 +48,7 @@ func TestTasksReachEachOther(t *testing.T) {
 }
 
 func TestRouteShowsThatAnExposedPortIsTaken(t *testing.T) {
+	t.Parallel()
 	s := newSite(t, newRouter(t), nil, []string{"-edge"})
 	other := s.clients[0].host.listenUDP(t, ":8125")
 	s.does("task", "run", "-detach", write(t, "stats.hcl", `task "stats" {
@@ -63,6 +69,9 @@ func TestRouteShowsThatAnExposedPortIsTaken(t *testing.T) {
 
 // TestLoopbackNodesShareAMachine publishes the same port on two nodes, and connects to both from each.
 func TestLoopbackNodesShareAMachine(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.122.2")
 	f.join("n2", "127.0.122.3")
 	aliases := map[string]string{"n1": "244.122.2.1", "n2": "244.122.3.1"}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -16,6 +18,9 @@ func taskFile(t *testing.T, job, image string, lines ...string) string {
 }
 
 func TestAttackHostVolumes(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.140.1")
 	config := ""
 	for name, path := range map[string]string{"root": "/", "sys": "/sys", "engine": "/var/run/docker.sock",
@@ -57,6 +62,9 @@ func TestAttackHostVolumes(t *testing.T) {
 }
 
 func TestAttackPrivateImages(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	listed, unlisted, public := newRegistry(t), newRegistry(t), newRegistry(t)
 	login := base64.StdEncoding.EncodeToString([]byte("node:password"))
 	listed.login.Store(&login)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -33,6 +35,9 @@ task "web" {
 
 // TestWebhookAndTrace deploys a container and expects a message and a trace.
 func TestWebhookAndTrace(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	requests := &lockedBuffer{}
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // A partial body fails the checks below.

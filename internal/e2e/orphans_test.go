@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -28,6 +30,9 @@ func pinnedPortTask(t *testing.T, name, node string) string {
 
 // TestOrphanedContainers empties the data directory of a client that shares its engine with another one.
 func TestOrphanedContainers(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.121.1")
 	n2 := f.join("n2", "127.0.121.2")
 	orphan := f.runPinned("n2")
@@ -56,6 +61,9 @@ func TestOrphanedContainers(t *testing.T) {
 // TestOrphansOfAnotherCluster deletes the state of a client that a restored cluster has refused. The client then can't
 // know that it has a running container, so it joins under the same node ID.
 func TestOrphansOfAnotherCluster(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	replaced := &fleet{t: t}
 	t.Cleanup(replaced.close)
 	f := newAlone(t, "127.0.121.4")
@@ -79,6 +87,9 @@ func TestOrphansOfAnotherCluster(t *testing.T) {
 
 // TestPortHolderAfterRestore restores a snapshot that predates the container holding a static port.
 func TestPortHolderAfterRestore(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.121.3")
 	node, snapshot := f.servers[0].name, filepath.Join(t.TempDir(), "snapshot")
 	f.does("operator", "snapshot", "save", snapshot)

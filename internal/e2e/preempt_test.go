@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -27,6 +29,9 @@ task "%s" {
 // TestPreemption submits a task that needs the disk space of others. Two instances with a lower priority must be
 // preempted. The plan must show the preemptions, and the instances must report the reason.
 func TestPreemption(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.42", "-config", write(t, "agent.hcl", "server {\n  preempt = [\"service\"]\n}\n"))
 	nodes, _, err := f.up().ListNodes(t.Context(), api.Query{})
 	if err != nil || len(nodes) != 1 {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -36,7 +38,7 @@ task "web" {
 }
 `
 
-// prometheusProgram returns the path of prometheus or promtool. It prefers the copy that .ci/prometheus unpacks.
+// prometheusProgram returns the path of prometheus or promtool. It prefers the copy that .ci/install unpacks.
 func prometheusProgram(t *testing.T, name string) string {
 	t.Helper()
 	unpacked, _ := filepath.Abs(filepath.Join("..", "..", "bin", "prometheus", "usr", "bin", name))
@@ -45,7 +47,7 @@ func prometheusProgram(t *testing.T, name string) string {
 			return path
 		}
 	}
-	t.Fatalf("%s is not installed: run .ci/prometheus", name)
+	t.Fatalf("%s is not installed: run .ci/install", name)
 	return ""
 }
 
@@ -68,6 +70,7 @@ func readRepositoryFile(t *testing.T, path string) string {
 }
 
 func TestAlertRules(t *testing.T) {
+	t.Parallel()
 	const tests = "website/monitoring/alerts_test.yml"
 	promtool(t, "", "test", "rules", filepath.Join("..", "..", tests))
 	for _, m := range regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(website.AlertRules(), -1) {
@@ -83,6 +86,9 @@ func TestAlertRules(t *testing.T) {
 // TestPrometheus follows monitor.md with a server, a separate client and a real Prometheus. The cluster has a backup
 // and a certificate, so that it exports every metric.
 func TestPrometheus(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	config := write(t, "backup.hcl", fmt.Sprintf("server {\n  backup { to = %q }\n}\n", t.TempDir()))
 	server := &process{name: "s1", bind: monitoredServer, dir: filepath.Join(t.TempDir(), "data"), log: &lockedBuffer{},
 		args: []string{"-server", "-config", config}}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -34,6 +36,9 @@ task "web" {
 // TestRebalance adds a second node and moves half of the instances there. No requests may fail during the move.
 // Afterwards, there must be nothing left to move.
 func TestRebalance(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.44")
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(unevenTask, helloimage.Tag)))
 	f.deployed(1, api.DeploymentSuccessful)

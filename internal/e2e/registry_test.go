@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -18,8 +20,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-
-	"cube/internal/hello/helloimage"
 )
 
 // registry serves images of the hello program in one repository.
@@ -36,9 +36,7 @@ const manifestType = "application/vnd.docker.distribution.manifest.v2+json"
 func newRegistry(t *testing.T) *registry {
 	t.Helper()
 	dir := t.TempDir()
-	if _, err := helloimage.Binary(t.Context(), dir); err != nil {
-		t.Fatal(err)
-	}
+	copyHello(t, dir)
 	var layer bytes.Buffer
 	archive := tar.NewWriter(&layer)
 	if err := errors.Join(archive.AddFS(os.DirFS(dir)), archive.Close()); err != nil {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -51,6 +53,9 @@ func (f *fleet) agentLogs(p *process, want string) {
 
 // TestReinstalledNode replaces a node with a new one of the same name, and removes the old one.
 func TestReinstalledNode(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.101.1")
 	f.agentLogs(f.servers[0], "export CUBE_ADDR=http://127.0.101.1:5555\n")
 	n2 := f.join("n2", "127.0.101.2")
@@ -74,6 +79,9 @@ func TestReinstalledNode(t *testing.T) {
 // TestReinstalledServer destroys the only server, which has no snapshot, and follows the advice that the new server
 // prints.
 func TestReinstalledServer(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	server := &process{name: "s1", bind: "127.0.102.1", dir: filepath.Join(t.TempDir(), "data"), log: &lockedBuffer{},
 		args: []string{"-server"}}
 	client := &process{name: "n1", bind: "127.0.102.2", dir: filepath.Join(t.TempDir(), "data"), log: &lockedBuffer{},

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -16,6 +18,9 @@ import (
 
 // TestReload changes the configuration of a running server and of a running client.
 func TestReload(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	const wait = time.Minute
 	config := write(t, "agent.hcl", "client { raw_exec = true }\n")
 	edit := func(path, text string) {

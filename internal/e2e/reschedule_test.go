@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -44,6 +46,9 @@ task "hog" {
 // TestReschedule runs an instance that crashes until its restarts and reschedules are used up, and one that exceeds its
 // memory limit. The delays are long, because the status only shows some of the messages during a delay.
 func TestReschedule(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.22")
 	f.join("n2", "127.0.9.23")
 	f.does("task", "run", "-detach", write(t, "web.hcl", fmt.Sprintf(crashingTask, helloimage.Tag)))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -56,6 +58,9 @@ task "frail" {
 // TestRestart restarts three instances without dropping requests, then a single one, and then one that has failed
 // permanently.
 func TestRestart(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.31")
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(restartedTask, helloimage.Tag)))
 	f.deployed(1, api.DeploymentSuccessful)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -43,6 +45,9 @@ task "web" {
 // TestRollingUpdate updates six instances without dropping requests. It then deploys an image that does not exist,
 // which must be reverted automatically.
 func TestRollingUpdate(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.21")
 	file := func(image, args string) string { return write(t, "web.hcl", fmt.Sprintf(rolledTask, image, args)) }
 	f.does("task", "run", file(helloimage.Tag, ""))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -21,6 +23,7 @@ import (
 
 // TestRoutingUnderAttack sends hostile requests to an edge. Other clients of the same route must not notice.
 func TestRoutingUnderAttack(t *testing.T) {
+	t.Parallel()
 	r := newRouting(t)
 	w := workload{name: "web", count: 3}
 	r.deploy(w)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -16,6 +18,7 @@ import (
 )
 
 func TestRoutingOfLongConnections(t *testing.T) {
+	t.Parallel()
 	r := newRouting(t)
 	r.scenario("slow request during a stop", (*routing).slowRequest)
 	r.scenario("websockets", (*routing).websocketsStay)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -39,6 +41,7 @@ const behindBalancer = `edge {
 `
 
 func TestRoutingOfExposedPorts(t *testing.T) {
+	t.Parallel()
 	r := newRouting(t, "-config", write(t, "edge.hcl", behindBalancer))
 	w := workload{name: "echo", args: `"-echo-on", ":7"`, task: exposedEcho + on("n1")}
 	r.deploy(w)

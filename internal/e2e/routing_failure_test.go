@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -14,6 +16,7 @@ import (
 )
 
 func TestRoutingAroundFailedInstances(t *testing.T) {
+	t.Parallel()
 	r := newRouting(t)
 	r.scenario("killed", (*routing).killedInstances)
 	r.scenario("one unhealthy", (*routing).oneUnhealthy)
@@ -106,6 +109,7 @@ func (r *routing) allUnhealthy(*testing.T) {
 // TestRoutingAfterPowerLoss removes a node without letting it close its connections. An edge can't distinguish this
 // from a slow response, so one POST may be lost per open connection.
 func TestRoutingAfterPowerLoss(t *testing.T) {
+	t.Parallel()
 	r := newRoutingWith(t, nil, nil) // The server has to notice the loss.
 	w := workload{name: "web", count: 6}
 	node := r.clients[2]
@@ -143,6 +147,7 @@ func TestRoutingAfterPowerLoss(t *testing.T) {
 }
 
 func TestRoutingWithoutServers(t *testing.T) {
+	t.Parallel()
 	r := newRouting(t)
 	w := workload{name: "web", count: 3, task: `restart { delay = "5m" }`}
 	instances := r.deploy(w)
@@ -173,6 +178,7 @@ func TestRoutingWithoutServers(t *testing.T) {
 
 // TestRoutingAfterRestore checks that the edges accept a state that is older than their tables.
 func TestRoutingAfterRestore(t *testing.T) {
+	t.Parallel()
 	r := newRouting(t)
 	w, later := workload{name: "web", count: 2}, workload{name: "later"}
 	r.deploy(w)
@@ -195,6 +201,7 @@ func TestRoutingAfterRestore(t *testing.T) {
 
 // TestRoutingDuringAgentRestart restarts and upgrades the agent of an edge node. Routes and names must keep working.
 func TestRoutingDuringAgentRestart(t *testing.T) {
+	t.Parallel()
 	r := newRouting(t)
 	w := workload{name: "web", count: 3}
 	r.deploy(w)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -19,6 +21,7 @@ import (
 )
 
 func TestRoutingByName(t *testing.T) {
+	t.Parallel()
 	r := newRouting(t)
 	r.scenario("during an update", (*routing).callsDuringUpdate)
 	r.scenario("without instances", (*routing).nameWithoutInstances)
@@ -236,6 +239,7 @@ func (r *routing) randomNames(t *testing.T) {
 // TestRoutingBesideNodeSoftware runs nodes alongside other software: a resolver at systemd-resolved's address, a DNS
 // server listening on all addresses, and a firewall.
 func TestRoutingBesideNodeSoftware(t *testing.T) {
+	t.Parallel()
 	r := newRouting(t)
 	for i, listen := range []string{"127.0.0.53:53", "0.0.0.0:53"} {
 		r.scenario("DNS server on "+listen, func(r *routing, t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -8,6 +10,7 @@ import (
 
 // TestRoutingAcrossRenames renames a task and its port under load, first in a version that never becomes healthy.
 func TestRoutingAcrossRenames(t *testing.T) {
+	t.Parallel()
 	r := newRouting(t)
 	w := workload{name: "shop", count: 2, update: "auto_revert = true"}
 	renamed := func(w workload) string {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -24,6 +26,7 @@ const slowAnswer = "250ms"
 
 // TestRoutingDuringUpdates checks that planned changes don't drop any requests.
 func TestRoutingDuringUpdates(t *testing.T) {
+	t.Parallel()
 	r := newRouting(t)
 	r.scenario("graceful program", rollOut(workload{name: "graceful", count: 6}, "20ms"))
 	r.scenario("abrupt program", rollOut(workload{name: "abrupt", count: 6, args: abrupt}, slowAnswer))
@@ -89,6 +92,7 @@ func (r *routing) scaleDownAndUp(*testing.T) {
 
 // TestRoutingDuringDrain empties a plain node and then an edge node, and fills each of them again.
 func TestRoutingDuringDrain(t *testing.T) {
+	t.Parallel()
 	r := newRouting(t)
 	w := workload{name: "web", count: 6, args: abrupt, task: "migrate { max_parallel = 2 }"}
 	r.deploy(w)

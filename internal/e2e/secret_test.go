@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -103,6 +105,9 @@ task "host" {
 // TestAttackSearchForPlantedSecrets delivers secrets in every supported way, and then searches for them in everything
 // that Cube has written or sent. An ordinary variable serves as a control: the same search has to find it.
 func TestAttackSearchForPlantedSecrets(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	const patience = 2 * time.Minute
 	traffic := capture(t, "127.0.145.1")
 	f := &fleet{t: t}
@@ -228,6 +233,9 @@ func TestAttackSearchForPlantedSecrets(t *testing.T) {
 
 // TestAttackRotationToBadSecret also checks an image in which /secrets is a link, and a reboot without servers.
 func TestAttackRotationToBadSecret(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	const patience = 2 * time.Minute
 	server := &process{name: "s1", bind: "127.0.146.1", dir: filepath.Join(t.TempDir(), "data"), log: &lockedBuffer{},
 		args: []string{"-server"}}

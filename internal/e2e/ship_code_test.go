@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -61,6 +63,9 @@ func (l *meteredLink) Write(p []byte) (int, error) {
 // TestBuildChecksPlatform builds on a base image that only exists for another architecture. Depending on the builder,
 // either Docker or Cube refuses.
 func TestBuildChecksPlatform(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f, dockerfile := newAlone(t, "127.0.231.3"), write(t, "Dockerfile", "FROM "+helloimage.Tag+"\n")
 	t.Cleanup(func() { removeTags(t, "cube-build/mismatch") })
 	file := write(t, "web.hcl", fmt.Sprintf("task \"mismatch\" {\nbuild {\nplatform = \"linux/s390x\"\n"+
@@ -79,6 +84,9 @@ func removeTags(t *testing.T, repository string) {
 
 // TestInterruptImageExport presses Ctrl-C while the engine has the temporary tag.
 func TestInterruptImageExport(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.231.4")
 	content := make([]byte, 40<<20)
 	rand.Read(content)
@@ -103,6 +111,9 @@ func TestInterruptImageExport(t *testing.T) {
 // TestShipCode builds images with this machine's engine and runs them on a machine that has its own engine and no
 // network, so each layer has to pass through the cluster's store.
 func TestShipCode(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	assets := edition[int64](48<<20, 200<<20)
 	node := bootMachine(t, "vm")
 	awaitText(t, "Docker's log", "API listen on", node.startDocker(t).String)
@@ -138,9 +149,7 @@ func TestShipCode(t *testing.T) {
 		update { min_healthy_time = "0s" }
 	}`, task))
 	cube(nil, 1, "web.hcl:2:3: file not found", "run", file)
-	if _, err := helloimage.Binary(t.Context(), dir); err != nil {
-		t.Fatal(err)
-	}
+	copyHello(t, dir)
 	random := make([]byte, assets)
 	rand.Read(random)
 	put("assets", string(random))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -30,6 +32,9 @@ task "web" {
 // TestShutdownDelay checks that a stopping instance keeps serving requests until its shutdown_delay has passed, even if
 // its agent restarts. With -no-shutdown-delay, it must stop immediately.
 func TestShutdownDelay(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.11")
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(leavingTask, helloimage.Tag)))
 	f.health("web[0]", api.HealthHealthy, 0)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -50,6 +52,9 @@ task "web" {
 
 // TestSidecars runs hooks and a sidecar with an instance, and kills the agent in each phase.
 func TestSidecars(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.81")
 	file := func(migrate string) string {
 		return write(t, "web.hcl", fmt.Sprintf(partedTask, helloimage.Tag, migrate))

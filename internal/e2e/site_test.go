@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -7,8 +9,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"cube/internal/hello/helloimage"
 )
 
 // site is a cluster of separate machines: the server s1 at 10.77.0.100, and the nodes n1, n2, ... at 10.77.0.1, .2, ...
@@ -38,9 +38,6 @@ func newSite(t *testing.T, router *machine, serverFlags []string, nodeFlags ...[
 		engineLogs = append(engineLogs, node.host.startDocker(t))
 	}
 	t.Cleanup(s.logFailure)
-	if _, err := helloimage.Binary(t.Context(), dir); err != nil {
-		t.Fatal(err)
-	}
 	s.learnID()
 	for i, node := range s.clients {
 		s.eventually("Docker is running on "+node.name, 20*time.Second, func() error {
@@ -49,7 +46,7 @@ func newSite(t *testing.T, router *machine, serverFlags []string, nodeFlags ...[
 			}
 			return nil
 		})
-		node.host.sh(t, `tar -cC %s hello | docker import -c 'ENTRYPOINT ["/hello"]' - %s`, dir, helloimage.Tag)
+		node.host.importHello(t)
 		edge := fmt.Sprint("-edge=", slices.Contains(node.args, "-edge"))
 		invitation := strings.TrimSpace(s.does("node", "invite", edge, "-t", "{{.Invitation}}"))
 		node.args = append(node.args, "-client", "-join", server.bind, "-invite", invitation)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -12,6 +14,9 @@ import (
 // TestStickyDisk checks that a sticky ephemeral disk survives restarts and replacements of its instance. Without
 // sticky, a new instance must start with an empty disk.
 func TestStickyDisk(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.21")
 	file := func(open, sticky string) string {
 		t.Helper()
@@ -65,6 +70,9 @@ func TestStickyDisk(t *testing.T) {
 // TestStickyDiskMoves checks that sticky data moves to another node and back when nodes are drained. If the node with
 // the data is lost, the instance must start with an empty disk, and the timeline must say so.
 func TestStickyDiskMoves(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.31")
 	file := write(t, "cache.hcl", `task "cache" {
   image = "cube/hello:1"

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -51,6 +53,9 @@ func (n *notifications) await(want string) {
 // TestAgentsAreReadyWithoutACluster starts and restarts agents in the situations in which 'systemctl start' or a
 // package upgrade must not wait for another machine.
 func TestAgentsAreReadyWithoutACluster(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	agent := func(n int, args ...string) *process {
 		return &process{name: fmt.Sprint("a", n), bind: fmt.Sprint("127.0.104.", n), dir: t.TempDir(),
 			log: &lockedBuffer{}, args: append(args, "-server", "-join", "127.0.104.1", "-config", stableLeader(t))}
@@ -121,6 +126,9 @@ func checkSocketStaysWithAgent(t *testing.T, agent *process, socket string) {
 }
 
 func TestAgentCheck(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	taken, err := net.Listen("tcp", "127.0.104.9:5556")
 	if err != nil {
 		t.Fatal(err)

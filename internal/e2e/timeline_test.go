@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -31,6 +33,9 @@ task "web" {
 // TestTimeline kills a container. The event stream and the timeline must show it with its cause, even if the server was
 // restarted in between.
 func TestTimeline(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.47")
 	type seen struct {
 		batches []api.EventBatch

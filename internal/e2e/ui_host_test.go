@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -32,6 +34,9 @@ type uiHostFleet struct {
 }
 
 func TestUIHost(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	ca, zone := newPebble(t, false), newPebbleZone(t)
 	f := uiHostFleet{fleet: newAlone(t, uiServer, "-config", ca.config),
 		url: fmt.Sprintf("https://%s:%d", uiHost, pebbleTLSPort)}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -26,6 +28,9 @@ import (
 type uiFleet struct{ *fleet }
 
 func TestUISignIn(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := uiFleet{&fleet{t: t}}
 	for i := 1; i <= 3; i++ {
 		p := &process{name: fmt.Sprint("s", i), bind: fmt.Sprint("127.0.183.", i), log: &lockedBuffer{},

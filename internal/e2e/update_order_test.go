@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -24,6 +26,9 @@ task "web" {
 
 // TestUpdateOrder checks that plan, run and the job list agree about the update of a single instance.
 func TestUpdateOrder(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.131.1")
 	release := 0
 	file := func(port, order string) string {
@@ -62,6 +67,9 @@ task "web" {
 
 // TestFailedUpdateKeepsOldInstance checks that the old instance keeps running, and that its logs are still shown.
 func TestFailedUpdateKeepsOldInstance(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.133.1")
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(crashingUpdate, helloimage.Tag, `"-lines", "3"`)))
 	const crash = `"-exit-after", "0s", "-exit-code", "3"`
@@ -77,6 +85,9 @@ func TestFailedUpdateKeepsOldInstance(t *testing.T) {
 
 // TestRecoverFromFailedUpdate checks that an instance that outlived its replacement is still the current one.
 func TestRecoverFromFailedUpdate(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.131.2")
 	good := write(t, "web.hcl", fmt.Sprintf(crashingUpdate, helloimage.Tag, ""))
 	bad := write(t, "bad.hcl", fmt.Sprintf(crashingUpdate, helloimage.Tag, `"-exit-after", "0s", "-exit-code", "3"`))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -17,7 +19,7 @@ import (
 )
 
 // buildWith builds Cube with changes to package fsm. edits maps regular expressions to their replacements.
-func buildWith(t *testing.T, edits map[string]string) string {
+func buildWith(t *testing.T, exe string, edits map[string]string) {
 	t.Helper()
 	files, _ := filepath.Glob("../../fsm/*.*") // the pattern is valid
 	overlay := map[string]string{}
@@ -43,14 +45,12 @@ func buildWith(t *testing.T, edits map[string]string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	exe := filepath.Join(t.TempDir(), "cube")
 	build := exec.Command("go", "build", "-ldflags", "-s -w", "-o", exe,
 		"-overlay", write(t, "overlay.json", string(config)), "cube")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build cube: %v\n%s", err, out)
 	}
-	return exe
 }
 
 // withNewBehavior returns the edits that change the FSM's behavior from the given version on: an exclamation mark is
@@ -64,7 +64,7 @@ func withNewBehavior(version uint16) map[string]string {
 }
 
 // buildNextVersion builds Cube with the next FSM version, which also has new formats.
-func buildNextVersion(t *testing.T) string {
+func buildNextVersion(t *testing.T, exe string) {
 	current := strings.Fields(strings.NewReplacer(".", " ", "-", " ").Replace(fsm.StateVersion(fsm.LatestVersion)))
 	edits := withNewBehavior(fsm.LatestVersion + 1)
 	edits[`const LatestVersion uint16 = \d+`] = "$0 + 1"
@@ -72,7 +72,7 @@ func buildNextVersion(t *testing.T) string {
 	edits[`snapshotFormat += \d+`] = "$0 + 1"
 	edits[`if f, ok := frozen\[`] = fmt.Sprintf("frozen[%s] = formats{%s, %s, %q}; $0", current[0], current[1],
 		current[2], current[3])
-	return buildWith(t, edits)
+	buildWith(t, exe, edits)
 }
 
 // upgrade is a cluster of three servers whose binaries are replaced.
@@ -165,10 +165,17 @@ func (u *upgrade) hasReason(server int, q api.Query, want string) error {
 
 // TestRollingUpgrade runs servers of different builds that all have the same version number.
 func TestRollingUpgrade(t *testing.T) {
-	next := buildNextVersion(t)
+	next, changedInPlace := binary+"-next", binary+"-changed"
+	if !isCopy() { // Compile before the parallel tests start. Next to them, it takes many minutes.
+		buildNextVersion(t, next)
+		buildWith(t, changedInPlace, withNewBehavior(0))
+	}
+	if onOwnMachine(t) {
+		return
+	}
 	t.Run("servers first", func(t *testing.T) { upgradeUnderLoad(t, next, true) })
 	t.Run("client first", func(t *testing.T) { upgradeUnderLoad(t, next, false) })
-	t.Run("incompatible builds", func(t *testing.T) { mixBuilds(t, next, buildWith(t, withNewBehavior(0))) })
+	t.Run("incompatible builds", func(t *testing.T) { mixBuilds(t, next, changedInPlace) })
 }
 
 func mixBuilds(t *testing.T, next, changedInPlace string) {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -16,6 +18,9 @@ import (
 // TestCreateVolume creates a volume on a running node. Its data must outlive tasks and survive agent restarts. The
 // volume can't be deleted while it is in use, and its data must only be deleted on request.
 func TestCreateVolume(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	f := newAlone(t, "127.0.9.20")
 	volumes := func() (all []api.VolumeView) {
 		t.Helper()

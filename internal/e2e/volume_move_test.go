@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -13,6 +15,9 @@ import (
 // TestVolumeMove drains the node of a database while another node has an empty volume with the same name. The database
 // must stay with its data until a user moves or releases the volume.
 func TestVolumeMove(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	const patience = 3 * time.Minute
 	f := newAlone(t, "127.0.111.1")
 	rows := func(p *process) string { return filepath.Join(p.dir, "client", "volumes", "dbdata", "rows") }

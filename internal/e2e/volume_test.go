@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -13,6 +15,9 @@ import (
 // must allow only one writer, and a read-only volume must not be writable. A task without a matching volume must say
 // why it is not placed.
 func TestVolumes(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
 	root := t.TempDir()
 	for _, dir := range []string{"data", "assets"} {
 		if err := os.MkdirAll(filepath.Join(root, dir), 0o755); err != nil {

@@ -51,10 +51,6 @@ func EnsureTag(ctx context.Context, tag string) error {
 	if err != nil {
 		return err
 	}
-	content, err := os.ReadFile(path)
-	if err != nil {
-		return fmt.Errorf("failed to read the built binary: %w", err)
-	}
 	// Test packages run in parallel. Without the lock, each would import its own image, and only the last image would
 	// keep the tag.
 	unlock, err := lock(filepath.Join(os.TempDir(), "cube-hello-image.lock"))
@@ -62,7 +58,7 @@ func EnsureTag(ctx context.Context, tag string) error {
 		return err
 	}
 	defer unlock()
-	return importImage(ctx, tag, content)
+	return Import(ctx, os.Getenv("DOCKER_HOST"), tag, path)
 }
 
 // Binary builds the program as a static binary in dir and returns its path.
@@ -89,8 +85,13 @@ func lock(path string) (unlock func(), err error) {
 	return func() { f.Close() }, nil
 }
 
-func importImage(ctx context.Context, tag string, content []byte) error {
-	e, err := dial()
+// Import makes an image of a program that Binary has built. The host is given as in DOCKER_HOST, and "" is the default.
+func Import(ctx context.Context, host, tag, binary string) error {
+	content, err := os.ReadFile(binary)
+	if err != nil {
+		return fmt.Errorf("failed to read the built binary: %w", err)
+	}
+	e, err := dial(host)
 	if err != nil {
 		return err
 	}
@@ -152,9 +153,8 @@ type engine struct {
 	host   string
 }
 
-// dial connects to the engine specified by DOCKER_HOST, as the docker CLI does. TLS is not supported.
-func dial() (*engine, error) {
-	host := os.Getenv("DOCKER_HOST")
+// dial connects to an engine. TLS is not supported.
+func dial(host string) (*engine, error) {
 	if host == "" {
 		host = "unix:///var/run/docker.sock"
 	}
