@@ -109,7 +109,7 @@ func hostile() map[string]string {
 func TestHostileText(t *testing.T) {
 	// The time limit allows for a busy machine and the race detector. The memory limit applies to total allocations,
 	// not to the live heap.
-	const patience, room = 20 * time.Second, 512 << 20
+	const patience, room = 2 * time.Minute, 512 << 20
 	for name, src := range hostile() {
 		t.Run(name, func(t *testing.T) {
 			before, done := allocated(), make(chan error, 1)

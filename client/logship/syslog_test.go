@@ -1,12 +1,8 @@
+//go:build integration
+
 package logship
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
 	"net"
 	"os"
@@ -60,7 +56,7 @@ func (s *rsyslog) start() {
 	}
 	s.cmd.Stderr = s.t.Output()
 	if err := s.cmd.Start(); err != nil {
-		s.t.Fatalf("%v: run .ci/rsyslog", err)
+		s.t.Fatalf("%v: run .ci/install", err)
 	}
 	eventually(s.t, func() error {
 		conn, err := net.Dial("tcp", s.address)
@@ -97,30 +93,6 @@ func eventually(t *testing.T, check func() error) {
 		}
 		<-tick.C
 	}
-}
-
-// selfSigned returns a PEM file with a certificate for 127.0.0.1 and its key, and a pool that trusts the certificate.
-func selfSigned(t *testing.T) (string, *x509.CertPool) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: "logs"}, IPAddresses: []net.IP{{127, 0, 0, 1}},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IsCA: true,
-		BasicConstraintsValid: true}
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...)
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(text)
-	return writeFile(t, string(text)), roots
 }
 
 const (

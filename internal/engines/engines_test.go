@@ -1,4 +1,4 @@
-//go:build engines
+//go:build long
 
 package engines
 
@@ -50,13 +50,13 @@ type suite struct {
 
 func TestEngines(t *testing.T) {
 	if *cubeBinary == "" {
-		t.Fatal("missing flag -cube: run 'make test-engines'")
+		t.Fatal("missing flag -cube: run 'make test-long'")
 	}
 	s := &suite{shared: t.TempDir()}
 	if _, err := helloimage.Binary(t.Context(), s.shared); err != nil {
 		t.Fatal(err)
 	}
-	_, err := execute(t.Context(), "go", "test", "-c", "-vet=off", "-o",
+	_, err := execute(t.Context(), "go", "test", "-c", "-vet=off", "-tags=integration", "-o",
 		s.shared+"/driver.test", "cube/client/driver/docker")
 	if err != nil {
 		t.Fatal(err)

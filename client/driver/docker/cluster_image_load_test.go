@@ -1,3 +1,5 @@
+//go:build integration
+
 package docker
 
 import (
@@ -120,7 +122,7 @@ func TestLoadOnlyMissingLayers(t *testing.T) {
 		t.Errorf("after the cleanup: %v", err)
 	}
 
-	// Each engine reports a missing base layer differently, so 'make test-engines' runs this case on all of them.
+	// Each engine reports a missing base layer differently, so 'make test-long' runs this case on all of them.
 	v3.beforeLayer = func() io.Reader {
 		s.removeLoaded(v2)
 		return nil

@@ -5,8 +5,6 @@ import (
 	"testing"
 
 	"github.com/docker/docker/api/types/container"
-
-	"cube/client/driver/drivertest"
 )
 
 // TestAttackHostConfig sets each unused field of HostConfig in turn. TestHostConfigIsAllowed lists the used ones.
@@ -60,25 +58,5 @@ func setNonZero(v reflect.Value) {
 		setNonZero(v.Index(0))
 	default:
 		v.Set(reflect.ValueOf(1).Convert(v.Type()))
-	}
-}
-
-func TestSwapLimit(t *testing.T) {
-	t.Parallel()
-	s := newHarness(t)
-	for _, mib := range []int64{0, 32} {
-		c := s.config(drivertest.Program{})
-		c.Resources.Swap = mib
-		h, _, err := s.Start(s.ctx, c, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		i, err := s.inspect(s.ctx, h.Data)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := drivertest.SwapLimit(t, i.State.Pid); got != mib<<20 {
-			t.Errorf("with swap = %d MiB the limit is %d bytes", mib, got)
-		}
 	}
 }

@@ -13,8 +13,7 @@ import (
 	"cube/client/driver/cgroup"
 )
 
-// SwapLimit returns the swap limit, in bytes, of the cgroup containing pid. It skips the test if swap accounting is
-// unavailable.
+// SwapLimit returns the swap limit, in bytes, of the cgroup containing pid. The kernel must account for swap.
 func SwapLimit(t testing.TB, pid int) int64 {
 	t.Helper()
 	g, ok := cgroup.Of(fmt.Sprintf("/proc/%d/cgroup", pid), cgroup.Root)
@@ -36,7 +35,7 @@ func SwapLimit(t testing.TB, pid int) int64 {
 			sum, err = read("memory.memsw.limit_in_bytes")
 		}
 		if errors.Is(err, fs.ErrNotExist) {
-			t.Skip("swap accounting is disabled on this machine")
+			t.Fatal("swap accounting is disabled on this machine: boot it with swapaccount=1")
 		}
 		swap = sum - memory
 	}

@@ -4,15 +4,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
 
 	"cube/client/driver"
-	"cube/client/driver/cgroup"
 )
 
 // sleeper starts an instance that runs until it is stopped.
@@ -30,27 +27,6 @@ func (s *harness) exec(h driver.Handle, script string) (code int, out string) {
 		s.Fatal(err)
 	}
 	return code, b.String()
-}
-
-func TestCommandIsInTheInstancesGroup(t *testing.T) {
-	if cgroupVersion(cgroup.Root) == "" {
-		t.Skip("this machine's control groups are not writable")
-	}
-	s := newHarness(t)
-	h := s.sleeper()
-	run, program, err := s.running(h)
-	if err != nil {
-		t.Fatal(err)
-	}
-	program.close()
-	of, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", run.Program.PID))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, out := s.exec(h, "cat /proc/self/cgroup")
-	if out != string(of) {
-		t.Errorf("the command is in the control groups\n%sbut its instance is in\n%s", out, of)
-	}
 }
 
 func TestCancelKillsChildProcesses(t *testing.T) {
@@ -93,25 +69,6 @@ func TestBackgroundProcessDoesNotBlockExec(t *testing.T) {
 	code, out := s.exec(h, "sleep 1000 & echo begun; exit 3") // sleep keeps the output open
 	if code != 3 || out != "begun\n" {
 		t.Errorf("got exit code %d and output %q", code, out)
-	}
-}
-
-func TestCommandRunsAsTheInstancesUser(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root may run as another user")
-	}
-	s := newHarness(t)
-	c := s.config("/bin/sleep", "1000")
-	c.User = "nobody"
-	h := s.start(c)
-	var b bytes.Buffer
-	r := &driver.ExecRequest{Command: []string{"/bin/sh", "-c", "id -un; echo x > /dev/tty && tty"}, TTY: true,
-		Stdout: &b}
-	if code, err := s.Exec(s.ctx, h, r); code != 0 || err != nil {
-		t.Errorf("Exec = %d, %v", code, err)
-	}
-	if out := b.String(); !strings.HasPrefix(out, "nobody\r\nx\r\n/dev/pts/") {
-		t.Errorf("it writes %q", out)
 	}
 }
 

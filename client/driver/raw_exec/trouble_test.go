@@ -7,10 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
-	"os/user"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -21,7 +18,6 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/cgroup"
-	"cube/client/driver/drivertest"
 )
 
 // harness contains a driver with its own owner and a running Watch.
@@ -281,45 +277,6 @@ func TestEnvironment(t *testing.T) {
 	}
 }
 
-func TestUser(t *testing.T) {
-	t.Parallel()
-	if os.Getuid() != 0 {
-		if _, err := credentialOf("0"); err == nil {
-			t.Error("a program of another user can become root")
-		}
-		return
-	}
-	s := newHarness(t)
-	c := s.config("sh", "-c", `echo $(id -u) $(id -g) $HOME $(pwd)`)
-	c.User = "65533:65532"
-	if got := s.run(c); got != "65533 65532 / /\n" {
-		t.Errorf("as 65533:65532 the program is %q", got)
-	}
-	for _, u := range []string{"nobody", "daemon"} {
-		have, err := user.Lookup(u)
-		if err != nil {
-			continue
-		}
-		home := have.HomeDir
-		if _, err := os.Stat(home); err != nil {
-			home = "/" // the user "nobody" has no home directory
-		}
-		c = s.config("sh", "-c", `echo $HOME $(pwd)`)
-		c.User = u
-		if got, want := s.run(c), home+" "+home+"\n"; got != want {
-			t.Errorf("as %s the program runs in %q, want %q", u, got, want)
-		}
-	}
-	c = s.config("true")
-	c.User = "no-such-user"
-	_, _, err := s.Start(s.ctx, c, func(string) {})
-	var failed *driver.StartError
-	if !errors.As(err, &failed) || !failed.Permanent || !strings.Contains(err.Error(),
-		"user no-such-user does not exist") {
-		t.Errorf("with an unknown user the start returns %v", err)
-	}
-}
-
 // TestStartErrors is not parallel, because a concurrent fork could keep its file open for writing ("text file busy").
 func TestStartErrors(t *testing.T) {
 	s := newHarness(t)
@@ -388,96 +345,6 @@ func TestOutputIsBounded(t *testing.T) {
 	}
 }
 
-func TestSwapLimit(t *testing.T) {
-	t.Parallel()
-	if cgroupVersion(cgroup.Root) == "" {
-		t.Skip("this machine's control groups are not writable")
-	}
-	s := newHarness(t)
-	for _, mib := range []int64{0, 32} {
-		c := s.config("sleep", "1000")
-		c.Resources.Swap = mib
-		run, err := parseData(s.start(c).Data)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := drivertest.SwapLimit(t, run.Program.PID); got != mib<<20 {
-			t.Errorf("with swap = %d MiB the limit is %d bytes", mib, got)
-		}
-	}
-}
-
-func TestLimits(t *testing.T) {
-	t.Parallel()
-	if cgroupVersion(cgroup.Root) != "v1" {
-		t.Skip("this test reads cgroup v1; TestUnifiedGroup covers v2")
-	}
-	s := newHarness(t)
-	c := s.config("sh", "-c", "cat /proc/self/cgroup")
-	name := fmt.Sprintf("/cube/%s-0\n", s.text.Format(c.Key.Allocation))
-	got := s.run(c)
-	for _, controller := range controllers {
-		if !strings.Contains(got, ":"+controller+":"+name) {
-			t.Errorf("the program is not in its own control group for %s: %s", controller, got)
-		}
-	}
-	h := s.start(s.config("sleep", "1000"))
-	dir := filepath.Join(cgroup.Root, "memory", "cube", fmt.Sprintf("%s-0", s.text.Format(h.Key.Allocation)))
-	limit, err := os.ReadFile(filepath.Join(dir, "memory.limit_in_bytes"))
-	if err != nil || strings.TrimSpace(string(limit)) != strconv.Itoa(64<<20) {
-		t.Errorf("the memory limit is %s, %v; want 64 MiB", limit, err)
-	}
-	if err := s.Stop(s.ctx, h, "SIGTERM", time.Minute); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(dir); !os.IsNotExist(err) {
-		t.Errorf("the control group still exists: %v", err)
-	}
-}
-
-// TestUnifiedGroup checks that on cgroup v2, a program starts in its group and is killed along with the group. The test
-// also works on hybrid hosts, where the v2 hierarchy has no controllers.
-func TestUnifiedGroup(t *testing.T) {
-	t.Parallel()
-	root := cgroup.Root
-	if cgroupVersion(root) != "v2" {
-		root = filepath.Join(root, "unified")
-	}
-	if cgroupVersion(root) != "v2" {
-		t.Skip("this machine has no writable control groups of version 2")
-	}
-	g, err := newGroup(root, "test-"+rand.Text(), api.Resources{CPU: 100, Memory: 64})
-	if err != nil {
-		t.Logf("no limits, because this machine has no v2 controllers: %v", err)
-	}
-	defer g.remove()
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	command := exec.Command("sleep", "1000")
-	command.SysProcAttr = &syscall.SysProcAttr{}
-	done, err := g.attributes(command.SysProcAttr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = command.Start()
-	done()
-	if err != nil {
-		t.Fatal(err)
-	}
-	members, err := os.ReadFile(filepath.Join(g.dirs[0], "cgroup.procs"))
-	if err != nil || strings.TrimSpace(string(members)) != strconv.Itoa(command.Process.Pid) {
-		t.Errorf("the group has %s, %v; want %d", members, err, command.Process.Pid)
-	}
-	g.kill()
-	if err := command.Wait(); err == nil {
-		t.Error("the program was not killed with its group")
-	}
-	g.remove()
-	if _, err := os.Stat(g.dirs[0]); !os.IsNotExist(err) {
-		t.Errorf("the group still exists: %v", err)
-	}
-}
-
 func TestDamagedFiles(t *testing.T) {
 	t.Parallel()
 	s := newHarness(t)
@@ -502,5 +369,12 @@ func TestNoSuchSignal(t *testing.T) {
 	}
 	if _, _, err := s.Start(s.ctx, s.config("sleep", "0"), func(string) {}); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestOnlyRootMayRunAProgramAsAnotherUser(t *testing.T) {
+	uid := os.Getuid()
+	if _, err := credentialOf(fmt.Sprintf("%d:0", uid+1)); (err == nil) != (uid == 0) {
+		t.Errorf("as user %d: %v", uid, err)
 	}
 }

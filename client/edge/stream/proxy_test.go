@@ -1,3 +1,5 @@
+//go:build integration
+
 package stream
 
 import (
@@ -12,10 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"cube/api"
-	"cube/client/edge/table"
 	"cube/internal/netnstest"
 )
 
@@ -37,17 +36,6 @@ func (newSockets) Listen(_, network, address string) (net.Listener, error) {
 
 func (newSockets) ListenPacket(_, network, address string) (net.PacketConn, error) {
 	return net.ListenPacket(network, address)
-}
-
-type fixture struct {
-	*Proxy
-	t              *testing.T
-	closeUnhealthy bool
-	stopAccepting  func()
-}
-
-func newFixture(t *testing.T) *fixture {
-	return &fixture{t: t, Proxy: New(Config{Table: table.New(true), Logger: hclog.NewNullLogger()})}
 }
 
 // start exposes the service and waits until its ports are open.
@@ -75,16 +63,6 @@ func (f *fixture) awaitSockets(n int) {
 		}
 		return nil
 	})
-}
-
-func (f *fixture) setEndpoints(endpoints ...api.Endpoint) {
-	f.config.Table.Apply(&api.RoutingUpdate{Services: []*api.Service{{Name: "mqtt", Version: 1, Endpoints: endpoints,
-		Ports: []api.ServicePort{{Label: "tcp", CloseUnhealthy: f.closeUnhealthy}, {Label: "udp", UDP: true}}}}})
-}
-
-func endpoint(address string) api.Endpoint {
-	a := netip.MustParseAddrPort(address)
-	return api.Endpoint{ID: api.ID(a.Port()), Address: a.Addr(), Ports: []uint16{a.Port(), a.Port()}}
 }
 
 // fallback returns an endpoint that is only chosen if the others fail.

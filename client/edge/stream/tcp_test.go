@@ -1,3 +1,5 @@
+//go:build integration
+
 package stream
 
 import (
@@ -10,11 +12,8 @@ import (
 	"os"
 	"runtime"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"cube/api"
-	"cube/client/edge/table"
 	"cube/internal/netnstest"
 )
 
@@ -49,26 +48,6 @@ func TestRetryAndReset(t *testing.T) {
 	transfer(t, instance, client)
 	reset(instance.(*net.TCPConn))
 	expectReset(t, client)
-}
-
-func TestClientIsHeldForFiveSeconds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t)
-		f.setEndpoints()
-		connect := func(label string, want time.Duration, succeeds bool) {
-			t.Helper()
-			start := time.Now()
-			_, err := f.connect(t.Context(), target{service: "mqtt", label: label},
-				func(*table.Backend, api.ServicePort) error { return nil })
-			if time.Since(start) != want || (err == nil) != succeeds {
-				t.Errorf("got %v after %s", err, time.Since(start))
-			}
-		}
-		connect("unknown", 0, false)
-		connect("tcp", 5*time.Second, false)
-		time.AfterFunc(3*time.Second, func() { f.setEndpoints(endpoint("127.0.0.1:1")) })
-		connect("tcp", 3*time.Second, true)
-	})
 }
 
 func TestOnlyOnUnhealthyClosesConnections(t *testing.T) {

@@ -66,3 +66,10 @@ func TestFullBlockReusesTheLeastRecentlyUsedAddress(t *testing.T) {
 		expect(other, "job0", "198.18.8.2")
 	})
 }
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

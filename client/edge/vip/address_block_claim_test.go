@@ -1,3 +1,5 @@
+//go:build integration
+
 package vip
 
 import (
@@ -9,13 +11,6 @@ import (
 
 	"cube/internal/netnstest"
 )
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func newClient(t *testing.T, registry, serviceRange string) Config {
 	return Config{Dir: t.TempDir(), Range: netip.MustParsePrefix(serviceRange), Registry: registry}

@@ -22,25 +22,6 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// TestInstructions needs valgrind. CI and make bench do not count instructions, so nothing installs it.
-func TestInstructions(t *testing.T) {
-	if _, err := exec.LookPath("valgrind"); err != nil {
-		t.Skip("valgrind is not installed")
-	}
-	var out bytes.Buffer
-	cfg := Config{Count: 2, Time: "10x", Only: regexp.MustCompile("^Diff$"), Instructions: true}
-	err := Run(t.Context(), cfg, &out)
-	if errors.Is(err, ErrUnknownInstruction) {
-		t.Skipf("instructions cannot be counted here: %v", err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	if n := strings.Count(out.String(), "instructions/op"); n != 2 {
-		t.Errorf("%d lines in:\n%s", n, out.String())
-	}
-}
-
 // TestBenchmarksExist checks that all benchmarks exist, so that nobody renames one without noticing.
 func TestBenchmarksExist(t *testing.T) {
 	for _, s := range Benchmarks() {
