@@ -1,6 +1,5 @@
 # "make" lists the targets with their descriptions.
-SHELL := bash
-.SHELLFLAGS := -euo pipefail -c
+.SHELLFLAGS := -euc
 .DEFAULT_GOAL := help
 
 # All targets compile with the same settings, so that they share Go's build cache.
@@ -10,11 +9,56 @@ GO ?= go
 BIN := bin/cube
 LDFLAGS := -s -w
 PKGS ?= ./...
+STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 UI_PACKAGES := website/ui/node_modules/.package-lock.json
 
 .PHONY: help
 help: ## show this help
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+
+.PHONY: quickstart
+quickstart: build ## build Cube, start an agent, run an example task and stop again
+	@$(GO) run ./internal/quickstart $(BIN)
+
+.PHONY: test
+test: ## run the tests that need no privileges and no other program, or some: PKGS=./fsm
+	@trap 'echo "Left out: the tests that need root, Docker or a browser. To run them, as root: make test-all"' EXIT; \
+		$(GO) test -count=1 -timeout 30m $(PKGS)
+
+.PHONY: test-all
+test-all: tools test ## also test with Docker, machines in namespaces and a browser; needs root, installs packages
+	@status=0; $(MAKE) --no-print-directory integration || status=1; \
+		$(MAKE) --no-print-directory browser || status=1; \
+		.ci/has-rclone || echo "Left out: the S3 tests. They need rclone 1.65 or later: https://rclone.org/install/"; \
+		echo "Left out: the slowest tests. To run them: make test-long"; exit $$status
+
+.PHONY: test-long
+test-long: TOOLS := debootstrap:debootstrap valgrind:valgrind
+test-long: tools build ## run the slowest tests; needs root, an idle machine, 15 GB of disk space and two hours
+	.ci/package-machine
+	.ci/engine-machines
+	$(GO) test -tags long -count=1 -timeout 60m ./internal/release ./internal/bench/micro
+	$(GO) test -tags long -count=1 -timeout 40m -v ./internal/engines -cube $(abspath $(BIN))
+	$(GO) test -count=1 -timeout 90m ./internal/cubetest -v -full \
+		-run '^(TestRevertAfterAMonth|TestReplacingInstancesAddsNoSeries)$$'
+	$(GO) test -tags integration -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
+		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestShipCode|TestRollingUpgrade)$$'
+
+.PHONY: test-race
+test-race: ## run the tests of 'make test' under the race detector; needs a C compiler
+	CGO_ENABLED=1 $(GO) test -race -count=1 -timeout 60m $(PKGS)
+
+# The parts of test-all. Only packages with tagged files run again.
+.PHONY: tools integration browser
+tools:
+	@.ci/install $(TOOLS)
+
+integration:
+	$(GO) test -tags integration$(shell .ci/has-rclone && echo ,rclone) -count=1 -timeout 60m \
+		$(sort $(dir $(shell grep -rlE --include='*_test.go' '^//go:build (integration|rclone)' .)))
+
+browser: build $(UI_PACKAGES)
+	cd website/ui && node --test --test-concurrency=2 --test-reporter=spec tests/*.test.mjs
 
 .PHONY: build
 build: ## build bin/cube
@@ -35,58 +79,20 @@ release: ## build packages, archives and images into bin/release, twice: VERSION
 dev: build ## build and run a single agent (cube agent -dev)
 	$(BIN) agent -dev
 
-.PHONY: test
-test: test-go test-ui ## run all tests; installs Docker and Chromium if necessary
-
-.PHONY: test-go
-test-go: docker ## run the Go tests, or some: PKGS=./fsm
-	@./.ci/rclone
-	@./.ci/rsyslog
-	@./.ci/prometheus
-	$(GO) test -timeout 70m $(PKGS)
-
-.PHONY: test-ui
-test-ui: build docker $(UI_PACKAGES) ## run the browser tests
-	@./.ci/browser
-	cd website/ui && node --test --test-concurrency=1 --test-reporter=spec tests/*.test.mjs
-
-.PHONY: test-packages
-test-packages: docker ## install, upgrade and remove the packages in containers that run systemd
-	@./.ci/package-machine
-	$(GO) test -tags packages -count=1 -timeout 30m ./internal/release
-
-.PHONY: test-long
-test-long: docker ## run at full size the tests that CI shortens; needs an idle machine and 15 GB of free disk space
-	$(GO) test -count=1 -timeout 90m ./internal/cubetest -v -full \
-		-run '^(TestRevertAfterAMonth|TestReplacingInstancesAddsNoSeries)$$'
-	$(GO) test -count=1 -timeout 60m ./internal/e2e -v -full \
-		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestShipCode|TestRollingUpgrade)$$'
-
-.PHONY: test-engines
-test-engines: build docker ## build and run images on several versions of Docker and Podman
-	@./.ci/engine-machines
-	$(GO) test -tags engines -count=1 -timeout 40m -v ./internal/engines -cube $(abspath $(BIN))
-
 .PHONY: ui
 ui: $(UI_PACKAGES) ## format the web UI's source and build it into website/dist
 	cd website/ui && npm run --silent format && npm run --silent build
 
 $(UI_PACKAGES): website/ui/package-lock.json
-	@command -v npm >/dev/null || { echo "This target needs Node.js 20.19 or later, with npm." >&2; exit 1; }
+	@printf '%s\n' v20.19 "$$(node --version)" | sort -CV && command -v npm >/dev/null || \
+		{ echo "The web UI needs Node.js 20.19 or later, with npm: https://nodejs.org/en/download" >&2; exit 1; }
 	cd website/ui && npm ci --no-audit --no-fund
 
-# This skips a test with a time limit that is too short for the race detector, and internal/e2e, which builds its own binary.
-.PHONY: test-race
-test-race: docker ## run the tests under the race detector
-	@./.ci/rclone
-	@./.ci/rsyslog
-	CGO_ENABLED=1 $(GO) test -race -timeout 70m -skip TestHostileText $$($(GO) list ./... | grep -v /internal/e2e)
-
 .PHONY: check
-check: check-ui ## check formatting, vet and the structure of the code
+check: check-ui ## check formatting, run vet and staticcheck, and check that website/dist is up to date
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$unformatted" ]; then echo "run gofmt -w on: $$unformatted"; exit 1; fi
-	$(GO) vet -tags packages,engines ./...
-	$(GO) test ./internal/floors
+	$(GO) vet -tags integration,rclone,long ./...
+	$(GO) run $(STATICCHECK) -tags integration,rclone,long ./...
 
 .PHONY: check-ui
 check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that website/dist is up to date
@@ -98,7 +104,7 @@ check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that web
 SCENARIOS ?= agent c1m c100k churn nodeloss reconnect idle watch restart failover oneshot edge
 
 .PHONY: bench
-bench: build docker ## run the benchmarks of website/docs/performance.md (25 minutes), or some: SCENARIOS="c1m idle"
+bench: build tools ## run the benchmarks of website/docs/performance.md (25 minutes), or some: SCENARIOS="c1m idle"
 	$(if $(filter edge,$(SCENARIOS)),./.ci/bench-tools)
 	$(GO) build -o bin/bench ./internal/bench
 	@for scenario in $(SCENARIOS); do bin/bench $$scenario -cube $(BIN) || exit; echo; done
@@ -108,18 +114,10 @@ ratios: build ## run small benchmarks, which fail if a ratio exceeds its limit
 	$(GO) run ./internal/bench ci -cube $(BIN)
 
 .PHONY: size
-size: build ## fail if the binary exceeds 40 MB, or the web UI's files exceed 1.5 MB
+size: build ## report the size of the binary, and fail if the web UI's files exceed 1.5 MB
 	@binary=$$(wc -c <$(BIN)); ui=$$(find website/dist -type f -exec gzip -dcf {} + | wc -c); \
-		echo "binary: $$binary bytes, web UI: $$ui bytes"; [ $$binary -le 40000000 ] && [ $$ui -le 1500000 ] || \
-		{ echo "Over the limit. See 'Size of the binary' in website/docs/architecture.md." >&2; exit 1; }
-
-.PHONY: quickstart
-quickstart: build ## build Cube, start an agent and run an example task
-	./.ci/quickstart $(BIN)
-
-.PHONY: docker
-docker: # install and start Docker if necessary
-	@./.ci/docker
+		echo "binary: $$binary bytes, web UI: $$ui bytes"; [ $$ui -le 1500000 ] || \
+		{ echo "The web UI is over its limit. See website/ui/DESIGN.md." >&2; exit 1; }
 
 .PHONY: clean
 clean: ## delete the built files

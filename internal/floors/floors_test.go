@@ -108,6 +108,8 @@ internal/cubetest          agent api api/rest client/driver client/driver/fake f
 internal/lifecycle
 internal/floors
 internal/e2e
+internal/smoke
+internal/quickstart        internal/hello/helloimage
 internal/engines
 internal/bench/result
 internal/bench/process
@@ -240,6 +242,18 @@ func TestSleeps(t *testing.T) {
 		for _, call := range selectors(s, "time") {
 			if call.Sel.Name == "Sleep" {
 				t.Errorf("%s:%d: time.Sleep in a test: wait for the event itself", s.path, s.line(call))
+			}
+		}
+	}
+}
+
+// TestSkips finds tests that can skip themselves, because a skipped test looks as if it had passed.
+func TestSkips(t *testing.T) {
+	for _, s := range tree(t) {
+		for _, call := range slices.Concat(selectors(s, "t"), selectors(s, "b"), selectors(s, "tb")) {
+			if slices.Contains([]string{"Skip", "Skipf", "SkipNow"}, call.Sel.Name) {
+				t.Errorf("%s:%d: a test may not skip itself: give its file a build tag (see .github/CONTRIBUTING.md)",
+					s.path, s.line(call))
 			}
 		}
 	}
