@@ -73,9 +73,6 @@ func (f *backupFile) target() (t backup.Target, err error) {
 
 func (f *backupFile) s3() (_ backup.Store, err error) {
 	c := backup.S3Config{Address: f.To, Region: f.Region, CredentialsFile: f.CredentialsFile}
-	if f.CredentialsFile == "" {
-		return nil, errors.New("an s3:// address requires credentials_file")
-	}
 	if !regexp.MustCompile(`^[\w.-]*$`).MatchString(f.Region) {
 		return nil, fmt.Errorf("region must be a name such as eu-west-1, got %.40q", f.Region)
 	}

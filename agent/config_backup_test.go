@@ -17,7 +17,7 @@ func TestInvalidBackupBlock(t *testing.T) {
 		`to = "/b"; keep = 0`:                    `"keep" must be between 1 and 1000`,
 		`to = "/b"` + keys:                       "credentials_file, region and ca_file cannot be used",
 		`to = "/b"; }; backup {; to = "/b/"`:     "duplicate destination /b/",
-		`to = "s3://host/b"`:                     "an s3:// address requires credentials_file",
+		`to = "s3://host/b"`:                     `"to" has an invalid bucket: bucket name cannot be shorter`,
 		`to = "s3://bucket"` + keys:              `"to" must have the form s3://HOST/BUCKET/FOLDER`,
 		`to = "s3://id:hunter2@host/b"` + keys:   `"to" must not contain credentials`,
 		`to = "s3://h/b"; region = "a/b"` + keys: "region must be a name",

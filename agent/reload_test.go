@@ -98,7 +98,7 @@ func TestReloadFindsChangedKeys(t *testing.T) {
 	url := filepath.Join(t.TempDir(), "url")
 	writeConfig(t, url, "https://chat.example.com/hook")
 	caFile := `ca_file = "` + ca + `"; `
-	s3 := `server {; backup {; to = "s3://h/b"; credentials_file = "` + keys + `"; `
+	s3 := `server {; backup {; to = "s3://h/bkt"; credentials_file = "` + keys + `"; `
 	withCA := s3 + caFile + `}; acme {; ` + caFile + `}; }`
 	const restricted = `client {; raw_exec = ["ops"]; registry "ghcr.io" { namespaces = ["ops"] }; }`
 	for _, c := range []struct{ before, after, reloaded, restart string }{
@@ -165,7 +165,7 @@ func TestReloadReportsFileAndLine(t *testing.T) {
 		`server {; backup {to="/b"}; backup {to="/b"}; }`:   ":3: server.backup: duplicate destination",
 		`client {; enabled = true; volume "v" {path=""}; }`: ":3: client: ",
 
-		`server {; backup {; to = "s3://h/b"; credentials_file = "/none"; }; }`: ":2: server.backup: credentials_file",
+		`server {; backup {; to = "s3://h/bkt"; credentials_file = "/no"; }; }`: ":4: server.backup: credentials_file",
 		`server {; notify "a" {; on = ["all"]; url_file = "/none"; }; }`:        `:2: server.notify "a": url_file`,
 	} {
 		writeConfig(t, path, text)

@@ -188,6 +188,7 @@ func TestDependencies(t *testing.T) {
 		{"github.com/hashicorp/memberlist", "agent agent/gossip internal/cubetest internal/memnet",
 			"package gossip hides how members find each other"},
 		{"github.com/docker/docker/", "client/driver/docker", "only the docker driver knows Docker"},
+		{"github.com/minio/", "agent/server/backup", "backup.Store hides where backups are kept"},
 	} {
 		for _, s := range tree(t) {
 			if s.test || slices.Contains(strings.Fields(d.packages), s.pkg) {

@@ -14,8 +14,8 @@ import (
 	"cube/internal/signal"
 )
 
-// retryDelay is the delay before retrying a failed backup. If the store is unreachable, each attempt makes only one
-// request.
+// retryDelay is the delay before retrying a failed backup. If the store is unreachable, each attempt ends with the
+// listing.
 const retryDelay = time.Minute
 
 // Source returns the current state and its cluster key. It fails unless this server is the leader.

@@ -22,7 +22,7 @@ type directory struct {
 func NewDirectory(path string) Store { return &directory{path: path, busy: make(chan struct{}, 1)} }
 
 func (d *directory) List(ctx context.Context) ([]string, error) {
-	return interruptible(ctx, d, func() (names []string, _ error) {
+	return interruptible(ctx, d.busy, func() (names []string, _ error) {
 		entries, err := os.ReadDir(d.path)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, errors.New("the directory does not exist: create it or mount its disk")
@@ -37,14 +37,14 @@ func (d *directory) List(ctx context.Context) ([]string, error) {
 }
 
 func (d *directory) Put(ctx context.Context, name string, content []byte) error {
-	_, err := interruptible(ctx, d, func() (any, error) {
+	_, err := interruptible(ctx, d.busy, func() (any, error) {
 		return nil, atomicfile.Write(filepath.Join(d.path, name), content)
 	})
 	return err
 }
 
 func (d *directory) Get(ctx context.Context, name string, limit int64) ([]byte, error) {
-	return interruptible(ctx, d, func() ([]byte, error) {
+	return interruptible(ctx, d.busy, func() ([]byte, error) {
 		f, err := os.Open(filepath.Join(d.path, name))
 		if err != nil {
 			return nil, err
@@ -55,34 +55,9 @@ func (d *directory) Get(ctx context.Context, name string, limit int64) ([]byte, 
 }
 
 func (d *directory) Delete(ctx context.Context, name string) error {
-	_, err := interruptible(ctx, d, func() (any, error) { return nil, os.Remove(filepath.Join(d.path, name)) })
+	_, err := interruptible(ctx, d.busy, func() (any, error) { return nil, os.Remove(filepath.Join(d.path, name)) })
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return err
-}
-
-// interruptible runs call, but stops waiting for it when ctx is done. A call to a network file system can block
-// forever, and a server can't resume leadership until all of its previous loops have returned. Calls run one at a time,
-// so at most one goroutine is leaked.
-func interruptible[T any](ctx context.Context, d *directory, call func() (T, error)) (none T, _ error) {
-	select {
-	case d.busy <- struct{}{}:
-	case <-ctx.Done():
-		return none, context.Cause(ctx)
-	}
-	var result T
-	done := make(chan error, 1)
-	go func() {
-		defer func() { <-d.busy }()
-		var err error
-		result, err = call()
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return result, err
-	case <-ctx.Done():
-		return none, context.Cause(ctx)
-	}
 }

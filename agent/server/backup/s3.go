@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/md5"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/xml"
+	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"net/http"
@@ -17,27 +17,38 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
 const (
-	maxListPage  = 4 << 20 // bytes; a page has at most 1,000 entries
+	maxResponse  = 4 << 20 // bytes, unless the response is a file; a page of a listing has at most 1,000 entries
 	maxListPages = 100     // guards against endless pagination
+	maxAttempts  = 4       // for each request; four connection timeouts still fit into listTimeout
 )
 
 // S3Config describes a folder in a bucket of an S3-compatible store.
 type S3Config struct {
-	Address         string         // s3://HOST/BUCKET or s3://HOST/BUCKET/FOLDER
-	Region          string         // defaults to us-east-1, which most stores without regions expect
-	CredentialsFile string         // read before each request, so that keys can be rotated without a restart
+	Address string // s3://HOST/BUCKET or s3://HOST/BUCKET/FOLDER
+	// Region defaults to the region in the name of an AWS host, or else to us-east-1, which most stores without regions
+	// expect.
+	Region string
+	// CredentialsFile is read before each operation, so that keys can be rotated without a restart. If it is empty, the
+	// keys come from the AWS environment variables, an AWS profile or the machine's role.
+	CredentialsFile string
 	Roots           *x509.CertPool // nil for the system's root certificates
 }
 
-// s3 is a Store that uses path-style requests over HTTPS.
+// s3 is a Store in a bucket. It only uses HTTPS and doesn't follow redirects.
 type s3 struct {
 	S3Config
 	host, bucket string
 	folder       string // empty, or ends with a slash
-	client       *http.Client
+	lookup       minio.BucketLookupType
+	keys         *keyFinder
+	transport    *http.Transport
 }
 
 // NewS3 checks the address and returns a Store. It neither reads the credentials nor connects to the store.
@@ -55,133 +66,158 @@ func NewS3(c S3Config) (Store, error) {
 		return nil, errors.New(`"to" must have the form s3://HOST/BUCKET/FOLDER, such as ` +
 			"s3://s3.eu-west-1.amazonaws.com/acme/cube")
 	}
-	c.Region = cmp.Or(c.Region, "us-east-1")
-	s := &s3{S3Config: c, host: strings.TrimSuffix(u.Host, ":443"), bucket: parts[0]}
+	if err := s3utils.CheckValidBucketName(parts[0]); err != nil {
+		return nil, fmt.Errorf(`"to" has an invalid bucket: %s`, strings.ToLower(err.Error()))
+	}
+	endpoint := url.URL{Scheme: "https", Host: strings.TrimSuffix(u.Host, ":443")}
+	// Without a region, minio-go would ask the store for it, which needs another permission.
+	c.Region = cmp.Or(c.Region, s3utils.GetRegionFromURL(endpoint), "us-east-1")
+	s := &s3{S3Config: c, host: endpoint.Host, bucket: parts[0], lookup: bucketLookup(endpoint, parts[0]),
+		keys: newKeyFinder(c.CredentialsFile)}
 	for _, p := range parts[1:] {
 		s.folder += p + "/"
 	}
-	s.client = &http.Client{
-		// A redirect would fail anyway, because the signature covers the host. Return the response so that its error is
-		// reported.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport: &http.Transport{
-			Proxy:                 http.ProxyFromEnvironment,
-			DialContext:           (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
-			TLSClientConfig:       &tls.Config{RootCAs: c.Roots},
-			TLSHandshakeTimeout:   30 * time.Second,
-			ResponseHeaderTimeout: time.Minute,
-			DisableKeepAlives:     true, // Backups are infrequent and make only a few requests.
-			DisableCompression:    true,
-		},
+	s.transport = &http.Transport{
+		Proxy:                 http.ProxyFromEnvironment,
+		DialContext:           (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+		TLSClientConfig:       &tls.Config{RootCAs: c.Roots},
+		TLSHandshakeTimeout:   30 * time.Second,
+		ResponseHeaderTimeout: time.Minute,
+		DisableKeepAlives:     true, // Backups are infrequent and make only a few requests.
+		DisableCompression:    true,
 	}
 	return s, nil
 }
 
-func (s *s3) List(ctx context.Context) (names []string, _ error) {
-	query := url.Values{"list-type": {"2"}, "prefix": {s.folder + filePrefix}, "delimiter": {"/"}}
-	for range maxListPages {
-		body, err := s.do(ctx, http.MethodGet, "", query, nil, maxListPage)
-		if err != nil {
-			return nil, err
-		}
-		var page struct {
-			XMLName               xml.Name `xml:"ListBucketResult"`
-			Contents              []struct{ Key string }
-			IsTruncated           bool
-			NextContinuationToken string
-		}
-		if err := xml.Unmarshal(body, &page); err != nil {
-			return nil, fmt.Errorf("failed to parse the S3 list response: %w", err)
-		}
-		for _, file := range page.Contents {
-			names = append(names, strings.TrimPrefix(file.Key, s.folder))
-		}
-		if !page.IsTruncated {
-			return names, nil
-		}
-		query.Set("continuation-token", page.NextContinuationToken)
+// bucketLookup decides whether the bucket goes in the host name or in the path. The path needs no wildcard in DNS or in
+// the certificate, so it is the choice for all stores except the providers that prefer or require the host name.
+func bucketLookup(endpoint url.URL, bucket string) minio.BucketLookupType {
+	// minio-go knows AWS, Google and Alibaba. These are Tencent, Huawei, Volcengine and CoreWeave.
+	others := []string{".myqcloud.com", ".myhuaweicloud.com", ".volces.com", ".cwobject.com"}
+	wanted := s3utils.IsVirtualHostSupported(endpoint, bucket) ||
+		slices.ContainsFunc(others, func(domain string) bool { return strings.HasSuffix("."+endpoint.Host, domain) })
+	// A wildcard certificate only covers one label.
+	if wanted && s3utils.CheckValidBucketNameStrict(bucket) == nil && !strings.Contains(bucket, ".") {
+		return minio.BucketLookupDNS
 	}
-	return nil, fmt.Errorf("the bucket listing exceeds %d pages", maxListPages)
+	return minio.BucketLookupPath
 }
 
+func (s *s3) List(ctx context.Context) (names []string, _ error) {
+	transport := &listTransport{next: limitedTransport{s.transport, maxResponse}}
+	err := s.do(ctx, transport, func(client *minio.Core) error {
+		options := minio.ListObjectsOptions{Prefix: s.folder + filePrefix, FetchOwner: new(false)}
+		for file := range client.ListObjectsIter(ctx, s.bucket, options) {
+			if file.Err != nil {
+				return file.Err
+			}
+			if !strings.HasSuffix(file.Key, "/") { // Skip folders.
+				names = append(names, strings.TrimPrefix(file.Key, s.folder))
+			}
+		}
+		return ctx.Err() // If ctx is done between two pages, the listing ends early without an error.
+	})
+	if err != nil {
+		return nil, err
+	}
+	return names, nil
+}
+
+// Put uses a single request, which can hold a backup of MaxSize and leaves no parts behind if it fails.
 func (s *s3) Put(ctx context.Context, name string, content []byte) error {
-	_, err := s.do(ctx, http.MethodPut, name, nil, content, maxListPage)
-	return err
+	// Object Lock requires a checksum. Content-MD5 is the only one that all stores understand.
+	sum := md5.Sum(content)
+	return s.do(ctx, limitedTransport{s.transport, maxResponse}, func(client *minio.Core) error {
+		_, err := client.PutObject(ctx, s.bucket, s.folder+name, bytes.NewReader(content), int64(len(content)),
+			base64.StdEncoding.EncodeToString(sum[:]), digest(content), minio.PutObjectOptions{})
+		return err
+	})
 }
 
-func (s *s3) Get(ctx context.Context, name string, limit int64) ([]byte, error) {
-	return s.do(ctx, http.MethodGet, name, nil, nil, limit)
+func (s *s3) Get(ctx context.Context, name string, limit int64) (content []byte, _ error) {
+	err := s.do(ctx, limitedTransport{s.transport, limit + maxResponse}, func(client *minio.Core) error {
+		body, _, _, err := client.GetObject(ctx, s.bucket, s.folder+name, minio.GetObjectOptions{})
+		if err != nil {
+			return err
+		}
+		defer body.Close()
+		content, err = readAtMost(body, limit)
+		return err
+	})
+	return content, err
 }
 
 func (s *s3) Delete(ctx context.Context, name string) error {
-	if _, err := s.do(ctx, http.MethodDelete, name, nil, nil, maxListPage); !errors.Is(err, fs.ErrNotExist) {
+	err := s.do(ctx, limitedTransport{s.transport, maxResponse}, func(client *minio.Core) error {
+		err := client.RemoveObject(ctx, s.bucket, s.folder+name, minio.RemoveObjectOptions{})
+		if minio.ToErrorResponse(err).StatusCode == http.StatusOK { // minio-go only expects 204.
+			return nil
+		}
 		return err
-	}
-	return nil
-}
-
-// do sends a request for the named file, or for the bucket if name is empty, and returns the response body.
-func (s *s3) do(ctx context.Context, method, name string, query url.Values, body []byte, limit int64) ([]byte, error) {
-	keys, err := readCredentials(s.CredentialsFile)
-	if err != nil {
-		return nil, err
-	}
-	path := "/" + s.bucket
-	if name != "" {
-		path += "/" + s.folder + name
-	}
-	r, err := http.NewRequestWithContext(ctx, method, "https://"+s.host+escapePath(path), bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	r.URL.RawQuery = escapeQuery(query)
-	keys.sign(r, body, s.Region, time.Now())
-	resp, err := s.client.Do(r)
-	if err != nil {
-		return nil, connectionError(err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode/100 != 2 {
-		return nil, readRefusal(resp)
-	}
-	return readAtMost(resp.Body, limit)
-}
-
-func connectionError(err error) error {
-	if u, ok := errors.AsType[*url.Error](err); ok {
-		err = u.Err // The caller adds the store's address to the error.
-	}
-	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return fmt.Errorf("%w: if the store uses a private CA, set ca_file", err)
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
 	return err
 }
 
-// refusal is an S3 error response. The remaining response fields are omitted because they can echo the request's
-// credentials.
-type refusal struct {
-	status        int
-	Code, Message string
-}
-
-func readRefusal(resp *http.Response) error {
-	r := &refusal{status: resp.StatusCode}
-	// Errors from proxies are not XML. In that case, fall back to the status code.
-	_ = xml.NewDecoder(io.LimitReader(resp.Body, 64<<10)).Decode(r)
-	return r
-}
-
-func (r *refusal) Error() string {
-	text := fmt.Sprintf("the store responded with %d %.60s", r.status, cmp.Or(r.Code, http.StatusText(r.status)))
-	switch r.Code {
-	case "SignatureDoesNotMatch", "InvalidAccessKeyId":
-		return text + ": check the keys in credentials_file"
-	case "":
-		return text
+// do runs an operation with the current keys, and explains its error. Each operation gets a new client with fixed keys.
+// If the client fetched the keys itself, it would ignore ctx, and use the store's root certificates and proxy.
+func (s *s3) do(ctx context.Context, transport http.RoundTripper, operation func(*minio.Core) error) error {
+	k, err := s.keys.find(ctx)
+	if err != nil {
+		return err
 	}
-	return fmt.Sprintf("%s: %.200s", text, strings.TrimSuffix(strings.Join(strings.Fields(r.Message), " "), "."))
+	client, err := minio.NewCore(s.host, &minio.Options{Creds: credentials.NewStaticV4(k.id, k.secret, k.token),
+		Secure: true, Transport: transport, Region: s.Region, BucketLookup: s.lookup, MaxRetries: maxAttempts})
+	if err != nil {
+		return fmt.Errorf(`"to" has an invalid host: %w`, err)
+	}
+	// By default, minio-go switches to AWS's dual-stack hosts, which a firewall may not allow.
+	client.SetS3EnableDualstack(strings.Contains(s.host, ".dualstack."))
+	switch err := operation(client); {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	default:
+		return explainS3Error(err, k, s.Region)
+	}
 }
 
-func (r *refusal) Is(target error) bool {
-	return target == fs.ErrNotExist && r.status == http.StatusNotFound && r.Code != "NoSuchBucket"
+// limitedTransport limits the size of responses. minio-go would read them to the end.
+type limitedTransport struct {
+	next  http.RoundTripper
+	limit int64 // bytes
+}
+
+func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := t.next.RoundTrip(r)
+	if err == nil {
+		resp.Body = http.MaxBytesReader(nil, resp.Body, t.limit)
+	}
+	return resp, err
+}
+
+// listTransport checks the pages of one listing. minio-go would ask for pages forever, and can mistake a web page for
+// an empty bucket.
+type listTransport struct {
+	next  http.RoundTripper
+	pages int
+}
+
+func (t *listTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if t.pages == maxListPages {
+		return nil, fmt.Errorf("the bucket listing exceeds %d pages", maxListPages)
+	}
+	resp, err := t.next.RoundTrip(r)
+	if err != nil || resp.StatusCode != http.StatusOK {
+		return resp, err
+	}
+	if strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
+		resp.Body.Close()
+		return nil, errors.New(`the host responded with a web page: put the address of the S3 API in "to"`)
+	}
+	t.pages++
+	return resp, nil
 }

@@ -30,7 +30,7 @@ func (t Target) Equal(other Target) bool {
 // CheckCredentials reads the target's credentials file, if it has one. It doesn't connect to the store.
 func (t Target) CheckCredentials() (err error) {
 	if file := t.s3Config().CredentialsFile; file != "" {
-		_, err = readCredentials(file)
+		_, err = readCredentialsFile(file)
 	}
 	return err
 }
@@ -62,4 +62,29 @@ func readAtMost(r io.Reader, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("the file exceeds the limit of %d bytes", limit)
 	}
 	return content, err
+}
+
+// interruptible runs call, but stops waiting for it when ctx is done. A call to a network file system can block
+// forever, and a server can't resume leadership until all of its previous loops have returned. Each call holds the
+// semaphore busy until it returns, so at most one goroutine is leaked.
+func interruptible[T any](ctx context.Context, busy chan struct{}, call func() (T, error)) (none T, _ error) {
+	select {
+	case busy <- struct{}{}:
+	case <-ctx.Done():
+		return none, context.Cause(ctx)
+	}
+	var result T
+	done := make(chan error, 1)
+	go func() {
+		defer func() { <-busy }()
+		var err error
+		result, err = call()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return result, err
+	case <-ctx.Done():
+		return none, context.Cause(ctx)
+	}
 }

@@ -1,0 +1,141 @@
+package backup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+const maxProfileFile = 1 << 20 // bytes
+
+var errNoProfile = errors.New("no AWS profile has keys")
+
+// profile holds the settings in one section of an AWS credentials or configuration file, by their lowercase names.
+type profile map[string]string
+
+func (p profile) keys(origin string) keys {
+	return keys{id: p["aws_access_key_id"], secret: p["aws_secret_access_key"], token: p["aws_session_token"],
+		origin: origin}
+}
+
+func profileName() string { return cmp.Or(os.Getenv("AWS_PROFILE"), "default") }
+
+// readProfiles reads lines of the form NAME=VALUE. Lines outside of a section belong to the profile "default", so an
+// environment file works too. The parser in minio-go can't read those, and its errors quote the file's contents.
+func readProfiles(path string) (map[string]profile, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	text, err := readAtMost(f, maxProfileFile)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read %s: %w", path, err)
+	}
+	profiles, section := map[string]profile{}, "default"
+	for line := range strings.Lines(string(text)) {
+		line = strings.TrimSpace(line)
+		if header, ok := strings.CutPrefix(line, "["); ok {
+			header, _, _ = strings.Cut(header, "]")
+			section = strings.TrimSpace(strings.TrimPrefix(header, "profile "))
+			continue
+		}
+		name, value, ok := strings.Cut(strings.TrimPrefix(line, "export "), "=")
+		if !ok || line[0] == '#' || line[0] == ';' {
+			continue
+		}
+		name = strings.ToLower(strings.TrimSpace(name))
+		if profiles[section] == nil {
+			profiles[section] = profile{}
+		}
+		isKey := slices.Contains([]string{"aws_access_key_id", "aws_secret_access_key", "aws_session_token"}, name)
+		if isKey && profiles[section][name] != "" {
+			return nil, fmt.Errorf("%s sets %s twice: keep only one set of keys in each profile", path,
+				strings.ToUpper(name))
+		}
+		profiles[section][name] = strings.Trim(strings.TrimSpace(value), `"'`)
+	}
+	return profiles, nil
+}
+
+// readCredentialsFile returns the keys of the file's only profile, or else of the profile that AWS_PROFILE names.
+func readCredentialsFile(path string) (keys, error) {
+	profiles, err := readProfiles(path)
+	if err != nil {
+		return keys{}, fmt.Errorf("credentials_file: %v", err) // not wrapped, to avoid confusion with a missing backup
+	}
+	name := profileName()
+	if names := slices.Collect(maps.Keys(profiles)); len(names) == 1 {
+		name = names[0]
+	}
+	if len(profiles) > 1 && profiles[name] == nil {
+		return keys{}, fmt.Errorf("credentials_file: %s has no profile %q: add it, or choose another with AWS_PROFILE",
+			path, name)
+	}
+	k := profiles[name].keys("in credentials_file")
+	if !k.complete() {
+		return keys{}, fmt.Errorf("credentials_file: %s must set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", path)
+	}
+	return k, nil
+}
+
+// sharedProfileKeys returns the keys of the profile that the aws command would use. It returns errNoProfile if
+// AWS_PROFILE isn't set and the default profile says nothing about keys.
+func sharedProfileKeys(cc *credentials.CredContext) (keys, error) {
+	name, files := profileName(), sharedFiles()
+	settings, lastFile := profile{}, ""
+	for _, path := range files {
+		profiles, err := readProfiles(path)
+		// The sandbox of a server hides home directories.
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
+			return keys{}, fmt.Errorf("AWS profile %q: %v", name, err)
+		}
+		if p := profiles[name]; p != nil {
+			maps.Copy(settings, p)
+			lastFile = path
+		}
+	}
+	origin := fmt.Sprintf("of the AWS profile %q", name)
+	switch k := settings.keys(origin); {
+	case settings["role_arn"] != "":
+		return keys{}, fmt.Errorf("AWS profile %q has role_arn, which Cube doesn't support: use credential_process, "+
+			"or set credentials_file", name)
+	case k.complete():
+		return k, nil
+	case settings["credential_process"] != "" || settings["sso_role_name"] != "":
+		v, err := (&credentials.FileAWSCredentials{Filename: lastFile, Profile: name}).RetrieveWithCredContext(cc)
+		if k = keysFrom(v, origin); err != nil || !k.complete() { // The error can quote the file or the keys.
+			return keys{}, fmt.Errorf("cannot get the keys %s in %s: run 'aws sts get-caller-identity --profile %s' "+
+				"as the agent's user to see why", origin, lastFile, name)
+		}
+		return k, nil
+	case os.Getenv("AWS_PROFILE") != "" || k.id != "" || k.secret != "":
+		return keys{}, fmt.Errorf("AWS profile %q must set aws_access_key_id and aws_secret_access_key in %s", name,
+			files[1])
+	}
+	return keys{}, errNoProfile
+}
+
+// sharedFiles returns the paths of the AWS configuration file and of the credentials file, which overrides it.
+func sharedFiles() [2]string {
+	home := os.Getenv("HOME")
+	if home == "" { // systemd doesn't set HOME for a service that runs as root.
+		home = "/"
+		if u, err := user.Current(); err == nil {
+			home = u.HomeDir
+		}
+	}
+	return [2]string{
+		cmp.Or(os.Getenv("AWS_CONFIG_FILE"), filepath.Join(home, ".aws", "config")),
+		cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(home, ".aws", "credentials")),
+	}
+}
