@@ -6,7 +6,6 @@ import (
 	"compress/gzip"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -28,12 +27,15 @@ const (
 	noticeJob       = "cube-agent"
 )
 
-// httpFormat is a protocol that posts JSON.
+// httpFormat is a protocol that posts batches of lines.
 type httpFormat struct {
-	path    string
-	request func([]line) any
+	path        string
+	contentType string
+	request     func([]line) ([]byte, error)
 	// rejected returns how many of the lines that were sent a successful response reports as rejected, and why.
 	rejected func(status int, response []byte, sent int) (lines int, reason string)
+	// errorText returns the explanation in the body of an error response.
+	errorText func(response []byte) string
 }
 
 type httpReceiver struct {
@@ -75,22 +77,32 @@ func (h *httpReceiver) send(ctx context.Context, lines []line) error {
 	return cmp.Or(noticeErr, err)
 }
 
+func (h *httpReceiver) encode(lines []line) (*bytes.Buffer, error) {
+	plain, err := h.format.request(lines)
+	if err != nil {
+		return nil, err
+	}
+	var compressed bytes.Buffer
+	h.gzip.Reset(&compressed)
+	_, err = h.gzip.Write(plain)
+	return &compressed, errors.Join(err, h.gzip.Close())
+}
+
 func (h *httpReceiver) post(ctx context.Context, lines []line) error {
 	credentials, err := readHeaders(h.credentialsFile)
 	if err != nil {
 		return err
 	}
-	var body bytes.Buffer
-	h.gzip.Reset(&body)
-	if err := errors.Join(json.NewEncoder(h.gzip).Encode(h.format.request(lines)), h.gzip.Close()); err != nil {
+	body, err := h.encode(lines)
+	if err != nil {
 		return err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, h.address, &body)
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, h.address, body)
 	if err != nil {
 		return err
 	}
 	request.Header = credentials.Clone()
-	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("Content-Type", h.format.contentType)
 	request.Header.Set("Content-Encoding", "gzip")
 	request.Header.Set("User-Agent", "cube/"+version.Number)
 	response, err := h.client.Do(request)
@@ -101,21 +113,21 @@ func (h *httpReceiver) post(ctx context.Context, lines []line) error {
 	defer response.Body.Close()
 	// The status code decides the outcome, even if the body is incomplete.
 	text, _ := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
-	response.Status = hideCredentials(response.Status, credentials)
-	return h.outcome(response, hideCredentials(string(text), credentials), len(lines))
+	return h.outcome(response, text, len(lines), credentials)
 }
 
 // outcome decides whether a batch was delivered, was rejected or must be sent again. Lines are only dropped if the
 // receiver rejects their content. A wrong password or path can be fixed, so those errors are retried.
-func (h *httpReceiver) outcome(response *http.Response, body string, lines int) error {
+func (h *httpReceiver) outcome(response *http.Response, body []byte, lines int, credentials http.Header) error {
 	code := response.StatusCode
 	if code/100 == 2 {
-		if n, reason := h.format.rejected(code, []byte(body), lines); n > 0 {
-			return &rejection{lines: n, reason: oneLine(reason)}
+		if n, reason := h.format.rejected(code, body, lines); n > 0 {
+			return &rejection{lines: n, reason: oneLine(hideCredentials(reason, credentials))}
 		}
 		return nil
 	}
-	reason := strings.TrimSuffix(oneLine(response.Status+": "+body), ":")
+	reason := hideCredentials(response.Status+": "+h.format.errorText(body), credentials)
+	reason = strings.TrimSuffix(oneLine(reason), ":")
 	var wait time.Duration
 	if seconds, err := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 31); err == nil {
 		wait = min(time.Duration(seconds)*time.Second, maxRetryAfter)

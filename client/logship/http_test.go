@@ -1,8 +1,10 @@
 package logship
 
 import (
+	"bytes"
 	"compress/gzip"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +15,11 @@ import (
 	"testing"
 	"time"
 
+	collectorpb "go.opentelemetry.io/proto/slim/otlp/collector/logs/v1"
+	statuspb "google.golang.org/genproto/googleapis/rpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
 	"cube/internal/version"
 )
 
@@ -22,6 +29,17 @@ func sampleLines() []line {
 	proxy.Part = "proxy"
 	at := time.Unix(1700000000, 123456789)
 	return []line{{web, stdout, at, `say "hi"`}, {&proxy, stderr, at.Add(time.Second), "café"}}
+}
+
+// otlpAsJSON decodes a request, and returns it in a form that is easy to compare.
+func otlpAsJSON(t *testing.T, body []byte) []byte {
+	var request collectorpb.ExportLogsServiceRequest
+	var compact bytes.Buffer
+	err := proto.Unmarshal(body, &request)
+	if err := errors.Join(err, json.Compact(&compact, []byte(protojson.Format(&request)))); err != nil {
+		t.Error(err)
+	}
+	return compact.Bytes()
 }
 
 func connect(t *testing.T, to, credentialsFile string, roots *x509.CertPool) receiver {
@@ -62,16 +80,19 @@ func TestHTTPFormats(t *testing.T) {
 		if unzipped, err := gzip.NewReader(r.Body); err == nil && r.Header.Get("Content-Encoding") == "gzip" {
 			body, _ = io.ReadAll(unzipped)
 		}
+		if r.Header.Get("Content-Type") == "application/x-protobuf" {
+			body = otlpAsJSON(t, body)
+		}
 		requests <- fmt.Sprintln(r.Method, r.URL, r.Header.Get("Content-Type"), r.Header.Get("Authorization"),
 			r.Header.Get("X-Scope-OrgID"), strings.TrimSpace(string(body)))
 	}))
 	defer server.Close()
 	roots := x509.NewCertPool()
 	roots.AddCert(server.Certificate())
-	for _, c := range []struct{ to, path, body string }{
-		{"loki+" + server.URL, "/loki/api/v1/push", loki},
-		{"loki+" + server.URL + "/loki/api/v1/push", "/loki/api/v1/push", loki},
-		{"otlp+" + server.URL + "/otlp/", "/otlp/v1/logs", otlp},
+	for _, c := range []struct{ to, path, contentType, body string }{
+		{"loki+" + server.URL, "/loki/api/v1/push", "application/json", loki},
+		{"loki+" + server.URL + "/loki/api/v1/push", "/loki/api/v1/push", "application/json", loki},
+		{"otlp+" + server.URL + "/otlp/", "/otlp/v1/logs", "application/x-protobuf", otlp},
 	} {
 		credentials := writeFile(t, "Authorization: Bearer old\n")
 		r := connect(t, c.to, credentials, roots)
@@ -81,7 +102,8 @@ func TestHTTPFormats(t *testing.T) {
 		if err := r.send(t.Context(), sampleLines()); err != nil {
 			t.Fatal(err)
 		}
-		if got, want := <-requests, fmt.Sprintln("POST", c.path, "application/json Bearer new 7", c.body); got != want {
+		want := fmt.Sprintln("POST", c.path, c.contentType, "Bearer new 7", c.body)
+		if got := <-requests; got != want {
 			t.Errorf("%s:\ngot  %swant %s", c.to, got, want)
 		}
 	}
@@ -90,19 +112,42 @@ func TestHTTPFormats(t *testing.T) {
 	}
 }
 
+func TestOTLPReplacesInvalidUTF8(t *testing.T) {
+	body, err := otlpRequest([]line{{&Labels{Node: "n\xff"}, stdout, time.Unix(1, 0), "caf\xe9 \x00"}})
+	if got := string(otlpAsJSON(t, body)); err != nil || !strings.Contains(got, "caf\uFFFD \\u0000") {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
 func TestHTTPResponses(t *testing.T) {
+	encode := func(m proto.Message) string {
+		body, err := proto.Marshal(m)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(body)
+	}
+	partial := func(rejected int64, reason string) string {
+		return encode(&collectorpb.ExportLogsServiceResponse{
+			PartialSuccess: &collectorpb.ExportLogsPartialSuccess{RejectedLogRecords: rejected, ErrorMessage: reason}})
+	}
 	for _, c := range []struct {
 		code               int
 		header, body, want string
 	}{
 		{204, "", "", "delivered"},
 		{200, "", `{"partialSuccess":{}}`, "delivered"},
-		{200, "", `{"partialSuccess":{"rejectedLogRecords":"1","errorMessage":"too old"}}`, "drop 1: too old"},
-		{200, "", `{"partialSuccess":{"rejectedLogRecords":9}}`, "drop 2: "},
+		{200, "", partial(0, "a warning"), "delivered"},
+		{200, "", partial(-1, ""), "delivered"},
+		{200, "", partial(1, "too old for s3cr3t-t0k3n"), "drop 1: too old for [hidden]"},
+		{200, "", partial(9, ""), "drop 2: "},
 		{400, "", "unknown\ntenant", "retry: 400 Bad Request: unknown tenant"},
 		{422, "", "", "retry: 422 Unprocessable Entity"},
 		{413, "", "", "split"},
 		{401, "", "bad token s3cr3t-t0k3n", "retry: 401 Unauthorized: bad token [hidden]"},
+		{401, "", encode(&statuspb.Status{Message: "s3cr3t-t0k3n?"}), "retry: 401 Unauthorized: [hidden]?"},
+		{401, "", encode(&statuspb.Status{Code: 16}), "retry: 401 Unauthorized"},
+		{401, "", "hi", "retry: 401 Unauthorized: hi"}, // also valid protobuf
 		{302, "Location: /login", "", "retry: 302 Found"},
 		{503, "", "", "retry: 503 Service Unavailable"},
 		{503, "Retry-After: 90", "", "wait 1m30s"},

@@ -1,10 +1,14 @@
 package logship
 
-import "strconv"
+import (
+	"encoding/json"
+	"strconv"
+)
 
 // lokiFormat is the JSON form of Loki's push API. See https://grafana.com/docs/loki/latest/reference/loki-http-api/.
 func lokiFormat() httpFormat {
-	return httpFormat{path: "/loki/api/v1/push", request: lokiRequest, rejected: lokiRejected}
+	return httpFormat{path: "/loki/api/v1/push", contentType: "application/json", request: lokiRequest,
+		rejected: lokiRejected, errorText: func(body []byte) string { return string(body) }}
 }
 
 // lokiBlocked is the status with which Loki discards lines while its administrator has blocked ingestion.
@@ -31,7 +35,7 @@ type lokiMetadata struct {
 	Part     string `json:"container,omitempty"`
 }
 
-func lokiRequest(lines []line) any {
+func lokiRequest(lines []line) ([]byte, error) {
 	streamOf := func(l Labels) Labels { return Labels{Namespace: l.Namespace, Job: l.Job, Task: l.Task, Node: l.Node} }
 	var streams []lokiStream
 	for _, group := range groupLines(lines, streamOf) {
@@ -44,5 +48,5 @@ func lokiRequest(lines []line) any {
 		}
 		streams = append(streams, s)
 	}
-	return map[string]any{"streams": streams}
+	return json.Marshal(map[string]any{"streams": streams})
 }

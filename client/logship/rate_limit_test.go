@@ -20,7 +20,7 @@ func limit(matches func([]line) bool) func([]line) error {
 			return nil
 		}
 		response := &http.Response{StatusCode: http.StatusTooManyRequests, Status: "429 Too Many Requests"}
-		return (&httpReceiver{}).outcome(response, "", len(lines))
+		return (&httpReceiver{format: lokiFormat()}).outcome(response, nil, len(lines), nil)
 	}
 }
 

@@ -15,6 +15,10 @@ import (
 	"testing"
 	"time"
 
+	collectorpb "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
 	"cube/agent/server/backup"
 	"cube/agent/server/notify"
 	"cube/api"
@@ -77,6 +81,10 @@ func (a *Agent) addWebhook(w notify.Webhook) {
 func (s *chatServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := strings.Split(r.URL.Path, "/")[1]
 	body, _ := io.ReadAll(r.Body) // A request that is cut off leaves an empty message.
+	if trace := new(collectorpb.ExportTraceServiceRequest); r.Header.Get("Content-Type") == "application/x-protobuf" {
+		_ = proto.Unmarshal(body, trace) // An invalid trace fails the checks on its content.
+		body, _ = protojson.Marshal(trace)
+	}
 	m := chatMessage{at: time.Now(), body: string(body)}
 	_ = json.Unmarshal(body, &m)
 	s.mu.Lock()
@@ -167,7 +175,7 @@ func TestFailedDeploymentIsReportedAndTraced(t *testing.T) {
 		if first := chat.received("collector")[0].body; trace != first {
 			t.Errorf("the trace changed between attempts:\n%s\n%s", first, trace)
 		}
-		if !regexp.MustCompile(`"deploy web".*"code":2.*"web\[0\]".*"code":2,"message":"[^"]*no such file`).
+		if !regexp.MustCompile(`"deploy web".*CODE_ERROR.*"web\[0\]".*"message":"[^"]*no such file[^}]*CODE_ERROR`).
 			MatchString(trace) {
 			t.Errorf("the trace doesn't explain the failure: %s", trace)
 		}
@@ -340,7 +348,7 @@ func TestRejectedMessageIsReplaced(t *testing.T) {
 		c.hasProblem(c.Leader(), "Trace export is failing", "will not be retried")
 		c.Submit(fakeTask("good"))
 		chat.accepts("ops", time.Minute, "Cube discarded a message (deployment-started)", "Job good:")
-		if got := chat.accepts("collector", time.Minute, "", ""); got[0].body != `{"resourceSpans":[]}` ||
+		if got := chat.accepts("collector", time.Minute, "", ""); strings.Contains(got[0].body, `"spans"`) ||
 			!strings.Contains(got[1].body, "deploy good") {
 			t.Errorf("got %+v", got)
 		}

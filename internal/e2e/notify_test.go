@@ -12,6 +12,10 @@ import (
 	"testing"
 	"time"
 
+	collectorpb "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
 	"cube/internal/hello/helloimage"
 )
 
@@ -41,6 +45,11 @@ func TestWebhookAndTrace(t *testing.T) {
 	requests := &lockedBuffer{}
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // A partial body fails the checks below.
+		if r.Header.Get("Content-Type") == "application/x-protobuf" {
+			trace := new(collectorpb.ExportTraceServiceRequest)
+			_ = proto.Unmarshal(body, trace) // An invalid trace fails the checks on its content.
+			body, _ = protojson.Marshal(trace)
+		}
 		fmt.Fprintf(requests, "%s %s %s %s\n", r.URL.Path, r.Header.Get("Content-Type"), r.Header.Get("X-Key"), body)
 	}))
 	t.Cleanup(receiver.Close)
@@ -76,7 +85,8 @@ server {
 
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(tracedTask, helloimage.Tag)))
 	receives(`/hunter2 application/json  {"text":"Job web: deployment of version 1 succeeded.*"deployment-succeeded"`)
-	receives(`/v1/traces application/json hunter2 .*"deploy web".*"schedule".*"web\[0\]".*"start".*"health check"`)
+	receives(`/v1/traces application/x-protobuf hunter2 .*"deploy web".*"schedule".*"web\[0\]".*` +
+		`"start".*"health check"`)
 	t.Log(requests)
 	if log := f.servers[0].log.String(); strings.Contains(log, "hunter2") {
 		t.Errorf("the log contains a secret:\n%s", log)

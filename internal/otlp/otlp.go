@@ -1,42 +1,52 @@
-// Package otlp defines the JSON encoding of the OpenTelemetry protocol (OTLP/HTTP) for the logs and traces that Cube
-// exports. The official SDK would add about 4 MB to the binary.
+// Package otlp holds what Cube's logs and traces share of the OpenTelemetry protocol (OTLP/HTTP with protobuf). Cube
+// sends the messages itself, because the queue in the official SDK would hide whether a message was delivered.
 //
-// See https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding.
+// See https://opentelemetry.io/docs/specs/otlp/#otlphttp.
 package otlp
 
 import (
-	"strconv"
-	"time"
+	"strings"
+
+	commonpb "go.opentelemetry.io/proto/slim/otlp/common/v1"
+	"google.golang.org/genproto/googleapis/rpc/status"
+	"google.golang.org/protobuf/proto"
 )
 
-// Resource identifies the source of logs or spans.
-type Resource struct {
-	Attributes []Attribute `json:"attributes"`
+// ContentType is the media type of requests.
+const ContentType = "application/x-protobuf"
+
+// The paths at which a collector accepts requests.
+const (
+	LogsPath   = "/v1/logs"
+	TracesPath = "/v1/traces"
+)
+
+// Text replaces each run of invalid UTF-8 with U+FFFD. Protobuf refuses to encode a whole message if one of its strings
+// is invalid, so all text from tasks and users must pass through Text.
+func Text(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
+
+// Value returns a string value. The text may contain any bytes.
+func Value(text string) *commonpb.AnyValue {
+	return &commonpb.AnyValue{Value: &commonpb.AnyValue_StringValue{StringValue: Text(text)}}
 }
 
-// Scope identifies the program that exported logs or spans.
-type Scope struct {
-	Name    string `json:"name"`
-	Version string `json:"version,omitempty"`
+// String returns an attribute with a string value. The value may contain any bytes.
+func String(key, value string) *commonpb.KeyValue {
+	return &commonpb.KeyValue{Key: key, Value: Value(value)}
 }
 
-// Attribute is a key-value pair.
-type Attribute struct {
-	Key   string `json:"key"`
-	Value Value  `json:"value"`
+// Scope identifies Cube as the program that exports logs or spans.
+func Scope(version string) *commonpb.InstrumentationScope {
+	return &commonpb.InstrumentationScope{Name: "cube", Version: version}
 }
 
-// Value is an attribute's value or a log record's body. Cube only sends strings.
-type Value struct {
-	String string `json:"stringValue"`
-}
-
-// String returns an attribute with a string value.
-func String(key, value string) Attribute {
-	return Attribute{Key: key, Value: Value{String: value}}
-}
-
-// UnixNano formats a timestamp. OTLP encodes 64-bit integers as strings, because JSON numbers would lose precision.
-func UnixNano(t time.Time) string {
-	return strconv.FormatInt(t.UnixNano(), 10)
+// ErrorText returns the explanation in the body of an error response. A collector sends a Status message, but a proxy
+// in front of it sends plain text, which is returned unchanged. Receivers don't agree on the Content-Type of a Status,
+// so only the body decides.
+func ErrorText(body []byte) string {
+	var s status.Status
+	if proto.Unmarshal(body, &s) != nil || len(s.ProtoReflect().GetUnknown()) > 0 {
+		return string(body)
+	}
+	return s.GetMessage()
 }

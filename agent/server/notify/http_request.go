@@ -16,6 +16,10 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"cube/internal/otlp"
 )
 
 const (
@@ -123,13 +127,23 @@ func readHeaders(path string) (http.Header, error) {
 	return header, nil
 }
 
-// post sends body as JSON and gives up after requestTimeout.
+// encode returns a trace as protobuf, and a webhook's message as JSON.
+func encode(body any) (encoded []byte, contentType string, err error) {
+	if trace, ok := body.(proto.Message); ok {
+		encoded, err = proto.Marshal(trace)
+		return encoded, otlp.ContentType, err
+	}
+	encoded, err = json.Marshal(body)
+	return encoded, "application/json", err
+}
+
+// post sends body and gives up after requestTimeout.
 func (e *endpoint) post(ctx context.Context, dial DialFunc, body any) error {
 	c, err := e.load()
 	if err != nil {
 		return fileError{err}
 	}
-	encoded, err := json.Marshal(body)
+	encoded, contentType, err := encode(body)
 	if err != nil {
 		return rejectedError(err.Error())
 	}
@@ -140,7 +154,7 @@ func (e *endpoint) post(ctx context.Context, dial DialFunc, body any) error {
 		return errors.New("the URL is invalid")
 	}
 	request.Header = c.header
-	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("Content-Type", contentType)
 	request.Header.Set("User-Agent", "Cube")
 	client := http.Client{
 		// Messages are rare, so an idle connection would only use memory.

@@ -4,13 +4,13 @@ import (
 	"time"
 
 	"cube/fsm"
-	"cube/internal/otlp"
 )
 
 func (t *Traces) receiver(l *Leader) *receiver {
 	r := &receiver{name: "traces", leader: l, logger: l.Logger.Named("traces"),
 		endpoint: endpoint{url: t.URL, headersFile: t.HeadersFile, caFile: t.CAFile}}
-	r.probe = func(any) any { return &otlp.Traces{ResourceSpans: []otlp.ResourceSpans{}} }
+	// The probe has a resource but no spans. A receiver might refuse a request that has no body at all.
+	r.probe = func(any) any { return traceRequest(l.Machine.Snapshot().ClusterID(), l.Version, nil) }
 	r.next = func(c fsm.NotifyCursor, s *fsm.Snapshot, _ time.Time) step {
 		pending := s.NotificationsAfter(c.Position)
 		if len(pending) > 0 && pending[0].Seq > c.Position+1 {

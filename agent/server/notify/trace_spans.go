@@ -3,18 +3,21 @@ package notify
 import (
 	"cmp"
 	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strconv"
-	"time"
+
+	collectorpb "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
+	commonpb "go.opentelemetry.io/proto/slim/otlp/common/v1"
+	resourcepb "go.opentelemetry.io/proto/slim/otlp/resource/v1"
+	tracepb "go.opentelemetry.io/proto/slim/otlp/trace/v1"
 
 	"cube/api"
 	"cube/api/wording"
 	"cube/internal/otlp"
 )
 
-// maxTracedInstances limits a trace to 302 spans, or about 150 kB.
+// maxTracedInstances limits a trace to 302 spans.
 const maxTracedInstances = 100
 
 // deploymentHistory holds the data needed to build the trace for a finished deployment.
@@ -41,11 +44,11 @@ type instanceHistory struct {
 // trace returns the deployment's trace. It has a root span, a span for scheduling, and up to three spans per instance.
 // The IDs depend only on the cluster, the deployment and its instances, so resending a trace doesn't create a
 // duplicate.
-func (h *deploymentHistory) trace() *otlp.Traces {
+func (h *deploymentHistory) trace() *collectorpb.ExportTraceServiceRequest {
 	d := h.deployment
 	instances := h.instances()
 	root := h.span("root", "", "deploy "+d.Job, d.CreatedAt.UnixNano(), d.ModifiedAt.UnixNano())
-	root.Attributes = []otlp.Attribute{
+	root.Attributes = []*commonpb.KeyValue{
 		otlp.String("cube.namespace", api.NamespaceOf(d.Job)), otlp.String("cube.job", api.ShortName(d.Job)),
 		otlp.String("cube.job.version", strconv.FormatUint(d.Version, 10)),
 		otlp.String("cube.deployment.id", api.NewIDText(h.cluster).Format(d.ID)),
@@ -57,7 +60,7 @@ func (h *deploymentHistory) trace() *otlp.Traces {
 	if !h.complete || len(instances) > maxTracedInstances {
 		root.Attributes = append(root.Attributes, otlp.String("cube.trace.incomplete", "true"))
 	}
-	spans := []otlp.Span{root}
+	spans := []*tracepb.Span{root}
 	if h.complete {
 		spans = append(spans, h.scheduleSpans(instances)...)
 	}
@@ -68,10 +71,14 @@ func (h *deploymentHistory) trace() *otlp.Traces {
 	for _, in := range instances[:min(len(instances), maxTracedInstances)] {
 		spans = append(spans, h.instanceSpans(in)...)
 	}
-	return &otlp.Traces{ResourceSpans: []otlp.ResourceSpans{{
-		Resource: otlp.Resource{Attributes: []otlp.Attribute{otlp.String("service.name", "cube"),
-			otlp.String("cube.cluster.id", h.cluster)}},
-		ScopeSpans: []otlp.ScopeSpans{{Scope: otlp.Scope{Name: "cube", Version: h.cubeVersion}, Spans: spans}},
+	return traceRequest(h.cluster, h.cubeVersion, spans)
+}
+
+func traceRequest(cluster, cubeVersion string, spans []*tracepb.Span) *collectorpb.ExportTraceServiceRequest {
+	return &collectorpb.ExportTraceServiceRequest{ResourceSpans: []*tracepb.ResourceSpans{{
+		Resource: &resourcepb.Resource{Attributes: []*commonpb.KeyValue{otlp.String("service.name", "cube"),
+			otlp.String("cube.cluster.id", cluster)}},
+		ScopeSpans: []*tracepb.ScopeSpans{{Scope: otlp.Scope(cubeVersion), Spans: spans}},
 	}}}
 }
 
@@ -115,28 +122,28 @@ func (in *instanceHistory) apply(e *api.Event) {
 
 // scheduleSpans returns a span from the submission to the first placement, or to the end of the deployment if nothing
 // could be placed. It returns no span if there was nothing to schedule.
-func (h *deploymentHistory) scheduleSpans(instances []*instanceHistory) []otlp.Span {
+func (h *deploymentHistory) scheduleSpans(instances []*instanceHistory) []*tracepb.Span {
 	d := h.deployment
 	if len(instances) > 0 {
-		return []otlp.Span{h.span("schedule", "root", "schedule", d.CreatedAt.UnixNano(), instances[0].first.At)}
+		return []*tracepb.Span{h.span("schedule", "root", "schedule", d.CreatedAt.UnixNano(), instances[0].first.At)}
 	}
 	for i := len(h.events) - 1; i >= 0; i-- {
 		if e := &h.events[i]; e.Type == api.EventUnplaced {
 			span := h.span("schedule", "root", "schedule", d.CreatedAt.UnixNano(), d.ModifiedAt.UnixNano())
 			span.Status = errorStatus(wording.Reason(e.Detail))
-			return []otlp.Span{span}
+			return []*tracepb.Span{span}
 		}
 	}
 	return nil
 }
 
 // instanceSpans returns an instance's span, followed by a span for each stage.
-func (h *deploymentHistory) instanceSpans(in *instanceHistory) []otlp.Span {
+func (h *deploymentHistory) instanceSpans(in *instanceHistory) []*tracepb.Span {
 	e, key := in.first, fmt.Sprint(in.first.Allocation)
 	// If a stage never finished, use the end time of the instance or the deployment instead.
 	cutoff := cmp.Or(in.ended, h.deployment.ModifiedAt.UnixNano())
 	end, unfinished := cmp.Or(in.healthy, in.started, e.At), ""
-	var stages []otlp.Span
+	var stages []*tracepb.Span
 	if e.Type == api.EventPlaced {
 		// An instance whose first attempt fails has no start event, even if a later attempt succeeds.
 		stages = append(stages, h.span(key+"/start", key, "start", e.At, cmp.Or(in.started, in.healthy, cutoff)))
@@ -155,12 +162,13 @@ func (h *deploymentHistory) instanceSpans(in *instanceHistory) []otlp.Span {
 		end = cutoff
 	}
 	span := h.span(key, "root", api.InstanceName(e.Job, e.Task, e.Slot), e.At, max(end, in.ended))
-	span.Attributes = []otlp.Attribute{otlp.String("cube.task", e.Task), otlp.String("cube.node", h.nodeName(e.Node)),
+	span.Attributes = []*commonpb.KeyValue{otlp.String("cube.task", e.Task),
+		otlp.String("cube.node", h.nodeName(e.Node)),
 		otlp.String("cube.instance.id", api.NewIDText(h.cluster).Format(e.Allocation))}
 	if in.failure != "" || unfinished != "" && h.failed() {
 		span.Status = errorStatus(cmp.Or(in.failure, unfinished))
 	}
-	return append([]otlp.Span{span}, stages...)
+	return append([]*tracepb.Span{span}, stages...)
 }
 
 func (h *deploymentHistory) hasChecks(task string) bool {
@@ -168,22 +176,22 @@ func (h *deploymentHistory) hasChecks(task string) bool {
 }
 
 // span returns a span whose ID is derived from key. The root span has no parent key.
-func (h *deploymentHistory) span(key, parentKey, name string, start, end int64) otlp.Span {
-	s := otlp.Span{TraceID: h.id("trace", 16), SpanID: h.id(key, 8), Name: name, Kind: otlp.SpanKindInternal,
-		Start: otlp.UnixNano(time.Unix(0, start)), End: otlp.UnixNano(time.Unix(0, end))}
+func (h *deploymentHistory) span(key, parentKey, name string, start, end int64) *tracepb.Span {
+	s := &tracepb.Span{TraceId: h.id("trace", 16), SpanId: h.id(key, 8), Name: otlp.Text(name),
+		Kind: tracepb.Span_SPAN_KIND_INTERNAL, StartTimeUnixNano: uint64(start), EndTimeUnixNano: uint64(end)}
 	if parentKey != "" {
-		s.ParentSpanID = h.id(parentKey, 8)
+		s.ParentSpanId = h.id(parentKey, 8)
 	}
 	return s
 }
 
 // id returns an ID of the given size in bytes. It includes the index at which the deployment ended, because a failed
 // deployment can be resumed and end again.
-func (h *deploymentHistory) id(key string, size int) string {
+func (h *deploymentHistory) id(key string, size int) []byte {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d/%d/%s", h.cluster, h.deployment.ID, h.deployment.ModifyIndex, key))
-	return hex.EncodeToString(sum[:size])
+	return sum[:size]
 }
 
-func errorStatus(message string) otlp.Status {
-	return otlp.Status{Code: otlp.StatusError, Message: message}
+func errorStatus(message string) *tracepb.Status {
+	return &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR, Message: otlp.Text(message)}
 }

@@ -1,14 +1,16 @@
 package notify
 
 import (
-	"encoding/json"
+	"bytes"
 	"fmt"
-	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	collectorpb "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
+	tracepb "go.opentelemetry.io/proto/slim/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
 
 	"cube/api"
 	"cube/internal/otlp"
@@ -29,15 +31,17 @@ func event(at int64, t api.EventType, slot uint32, detail string) api.Event {
 		Allocation: api.ID(100 + slot), Detail: api.TextReason(detail)}
 }
 
-func spansOf(h *deploymentHistory) []otlp.Span { return h.trace().ResourceSpans[0].ScopeSpans[0].Spans }
+func spansOf(h *deploymentHistory) []*tracepb.Span {
+	return h.trace().ResourceSpans[0].ScopeSpans[0].Spans
+}
 
 // outline returns one line for each span, with its path, times and error.
 func outline(h *deploymentHistory) (lines []string) {
 	paths := map[string]string{}
 	for _, s := range spansOf(h) {
-		paths[s.SpanID] = paths[s.ParentSpanID] + "/" + s.Name
-		lines = append(lines, strings.TrimSpace(fmt.Sprint(paths[s.SpanID], " ", s.Start, "-", s.End, " ",
-			s.Status.Message)))
+		paths[string(s.SpanId)] = paths[string(s.ParentSpanId)] + "/" + s.Name
+		lines = append(lines, strings.TrimSpace(fmt.Sprint(paths[string(s.SpanId)], " ", s.StartTimeUnixNano, "-",
+			s.EndTimeUnixNano, " ", s.Status.GetMessage())))
 	}
 	return lines
 }
@@ -85,34 +89,44 @@ func TestLargeDeploymentKeepsFailures(t *testing.T) {
 	h.events = append(h.events, event(30, api.EventFailed, 999, "crash"))
 	spans, ids := spansOf(h), map[string]bool{}
 	for _, s := range spans {
-		ids[s.SpanID] = true
+		ids[string(s.SpanId)] = true
 	}
 	if len(spans) != 302 || len(ids) != 302 || spans[2].Name != "web[999]" {
 		t.Errorf("got %d spans with %d IDs, starting with %+v", len(spans), len(ids), spans[:3])
 	}
-	if !slices.Contains(spans[0].Attributes, otlp.String("cube.trace.incomplete", "true")) {
+	if last := spans[0].Attributes[len(spans[0].Attributes)-1]; last.Key != "cube.trace.incomplete" {
 		t.Errorf("the trace is not marked as incomplete: %+v", spans[0])
 	}
 }
 
 func TestTraceIDs(t *testing.T) {
 	h := history(api.DeploymentFailed, event(12, api.EventPlaced, 0, ""))
-	first := spansOf(h)
-	if again := spansOf(h); !reflect.DeepEqual(first, again) {
+	first := h.trace()
+	if again := h.trace(); !proto.Equal(first, again) {
 		t.Errorf("the trace changed from %+v to %+v", first, again)
 	}
+	id := spansOf(h)[0].TraceId
 	h.deployment.ModifyIndex++
-	if spansOf(h)[0].TraceID == first[0].TraceID {
+	if bytes.Equal(spansOf(h)[0].TraceId, id) {
 		t.Error("a deployment that was resumed and ended again reused its trace ID")
 	}
 }
 
 func TestTraceEncoding(t *testing.T) {
-	encoded, err := json.Marshal(history(api.DeploymentFailed).trace())
-	want := `^{"resourceSpans":\[{"resource":{"attributes":\[{"key":"service.name","value":{"stringValue":"cube"}}.*` +
-		`"scopeSpans":.*"spans":\[{"traceId":"[0-9a-f]{32}","spanId":"[0-9a-f]{16}","name":"deploy web","kind":1,` +
-		`"startTimeUnixNano":"10","endTimeUnixNano":"90",.*"status":{"code":2,`
-	if err != nil || !regexp.MustCompile(want).Match(encoded) {
-		t.Errorf("got %s, %v", encoded, err)
+	h := history(api.DeploymentFailed, event(12, api.EventPlaced, 0, ""), event(20, api.EventFailed, 0, "bad \xff"))
+	h.nodeName = func(string) string { return "\xff" }
+	encoded, contentType, err := encode(h.trace())
+	if err != nil || contentType != "application/x-protobuf" {
+		t.Fatalf("got %s, %v", contentType, err)
+	}
+	var got collectorpb.ExportTraceServiceRequest
+	if err := proto.Unmarshal(encoded, &got); err != nil {
+		t.Fatal(err)
+	}
+	root := got.ResourceSpans[0].ScopeSpans[0].Spans[0]
+	if !proto.Equal(got.ResourceSpans[0].Resource.Attributes[0], otlp.String("service.name", "cube")) ||
+		len(root.TraceId) != 16 || len(root.SpanId) != 8 || root.Kind != tracepb.Span_SPAN_KIND_INTERNAL ||
+		root.Status.GetCode() != tracepb.Status_STATUS_CODE_ERROR {
+		t.Errorf("got %v", &got)
 	}
 }
