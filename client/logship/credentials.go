@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"golang.org/x/net/http/httpguts"
+	"cube/internal/httpheader"
 )
 
 // The credentials file is read each time it is needed, so it can be replaced while the agent is running.
@@ -33,28 +33,16 @@ func readCredentials(path string) ([]byte, error) {
 
 // readHeaders reads a file with one HTTP header per line. It returns no headers if path is empty.
 func readHeaders(path string) (http.Header, error) {
-	header := http.Header{}
 	if path == "" {
-		return header, nil
+		return http.Header{}, nil
 	}
 	text, err := readCredentials(path)
 	if err != nil {
 		return nil, err
 	}
-	for i, entry := range strings.Split(string(text), "\n") {
-		if entry = strings.TrimSpace(entry); entry == "" || entry[0] == '#' {
-			continue
-		}
-		// Require a space after the colon, so that USER:PASSWORD isn't mistaken for a header.
-		name, value, ok := strings.Cut(entry, ": ")
-		if !ok || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
-			return nil, fmt.Errorf(`credentials_file: line %d of %s must be an HTTP header, such as `+
-				`"Authorization: Bearer TOKEN"`, i+1, path)
-		}
-		header.Add(name, strings.TrimSpace(value))
-	}
-	if len(header) == 0 {
-		return nil, fmt.Errorf("credentials_file: %s is empty", path)
+	header, err := httpheader.ParseFile(string(text))
+	if err != nil {
+		return nil, fmt.Errorf("credentials_file: %s: %w", path, err)
 	}
 	return header, nil
 }

@@ -9,11 +9,11 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
 	"cube/api"
+	"cube/internal/httpheader"
 	"cube/internal/version"
 )
 
@@ -128,10 +128,7 @@ func (h *httpReceiver) outcome(response *http.Response, body []byte, lines int, 
 	}
 	reason := hideCredentials(response.Status+": "+h.format.errorText(body), credentials)
 	reason = strings.TrimSuffix(oneLine(reason), ":")
-	var wait time.Duration
-	if seconds, err := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 31); err == nil {
-		wait = min(time.Duration(seconds)*time.Second, maxRetryAfter)
-	}
+	wait := httpheader.RetryAfter(response.Header, time.Now(), maxRetryAfter)
 	switch {
 	case code == http.StatusBadRequest, code == http.StatusUnprocessableEntity:
 		return &rejection{lines: lines, reason: reason, invalid: true}

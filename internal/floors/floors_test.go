@@ -16,6 +16,7 @@ api/cron
 internal/signal            api
 internal/wire
 internal/otlp
+internal/httpheader
 api/wording                api
 api/doctor                 api api/wording
 fsm/rowtree
@@ -52,7 +53,7 @@ client/migrate             api api/wording internal/signal
 internal/atomicfile
 client/memfile             api
 client/logship             api client/driver/transcript internal/atomicfile internal/otlp internal/signal
-                           internal/version
+                           internal/httpheader internal/version
 client/edge/table          api internal/signal
 client/edge/web            api api/rest client/edge/table
 client/edge/dns            api client/edge/table client/edge/vip
@@ -78,10 +79,11 @@ internal/identity          api internal/atomicfile internal/seal internal/signal
 agent/server/imagestore    api internal/ociarchive internal/signal
 agent/server/auditlog      api internal/signal
 agent/server/certificates  agent/server/loops api api/wording fsm internal/seal internal/signal internal/version
+                           internal/httpheader
 agent/server/certificates/certtest api
 agent/server/backup/s3test agent/server/certificates/certtest
 agent/server/backup        api fsm internal/atomicfile internal/seal internal/signal
-agent/server/notify        agent/server/loops api api/wording fsm internal/otlp internal/signal
+agent/server/notify        agent/server/loops api api/wording fsm internal/httpheader internal/otlp internal/signal
 agent/server               agent/server/auditlog agent/server/certificates agent/server/loops agent/server/members
                            agent/server/raftnode agent/server/routing agent/server/sessions api api/wording fsm
                            fsm/balance fsm/launch internal/identity internal/local internal/seal internal/session

@@ -5,8 +5,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"net/http"
-	"strconv"
 	"time"
+
+	"cube/internal/httpheader"
 )
 
 const (
@@ -45,17 +46,7 @@ func (o *observer) RoundTrip(r *http.Request) (*http.Response, error) {
 		o.limited = true
 	}
 	if resp.StatusCode >= http.StatusTooManyRequests {
-		o.retryAfter = parseRetryAfter(resp.Header.Get("Retry-After"), time.Now())
+		o.retryAfter = httpheader.RetryAfter(resp.Header, time.Now(), maxRetryAfter)
 	}
 	return resp, nil
-}
-
-// parseRetryAfter parses a Retry-After header given in seconds or as a date. It returns 0 for anything else.
-func parseRetryAfter(value string, now time.Time) (d time.Duration) {
-	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
-		d = time.Duration(seconds) * time.Second
-	} else if at, err := http.ParseTime(value); err == nil {
-		d = at.Sub(now)
-	}
-	return min(max(d, 0), maxRetryAfter)
 }

@@ -1,7 +1,6 @@
 package certificates
 
 import (
-	"net/http"
 	"net/netip"
 	"testing"
 	"time"
@@ -90,17 +89,6 @@ func TestOrderLimit(t *testing.T) {
 	}
 	if n := place("greedy", later); n != 20 {
 		t.Errorf("placed %d orders an hour later", n)
-	}
-}
-
-func TestParseRetryAfter(t *testing.T) {
-	for value, want := range map[string]time.Duration{
-		"120": 2 * time.Minute, "": 0, "-1": 0, "4000000000": maxRetryAfter,
-		onDay(1).Format(http.TimeFormat): day, onDay(-1).Format(http.TimeFormat): 0,
-	} {
-		if got := parseRetryAfter(value, onDay(0)); got != want {
-			t.Errorf("%q: got %s, want %s", value, got, want)
-		}
 	}
 }
 

@@ -68,7 +68,8 @@ func (r *receiver) run(ctx context.Context) error {
 		next := r.next(cursor, r.leader.Machine.Snapshot(), r.leader.Now())
 		if next.body != nil {
 			if err := r.deliver(ctx, next.body); err != nil && !errors.Is(err, errDiscarded) {
-				signal.Wait(ctx, recovered, time.Now().Add(backoff))
+				throttled, _ := errors.AsType[throttledError](err)
+				signal.Wait(ctx, recovered, time.Now().Add(max(backoff, throttled.wait)))
 				if !errors.As(err, new(fileError)) { // Without a request, there is no receiver to protect.
 					backoff = min(2*backoff, maxRetry)
 				}

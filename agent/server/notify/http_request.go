@@ -19,6 +19,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"cube/internal/httpheader"
 	"cube/internal/otlp"
 )
 
@@ -35,6 +36,12 @@ func (e rejectedError) Error() string { return string(e) }
 
 // fileError means that one of an endpoint's files is missing or invalid.
 type fileError struct{ error }
+
+// throttledError is a response that asks for a delay before the next attempt.
+type throttledError struct {
+	error
+	wait time.Duration
+}
 
 // DialFunc opens a TCP connection to host:port.
 type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
@@ -70,6 +77,7 @@ func (e *endpoint) load() (c connection, err error) {
 		if c.url, err = readFile("url_file", e.urlFile); err != nil {
 			return c, err
 		}
+		c.url = strings.TrimSpace(c.url)
 		if _, ok := ParseURL(c.url); !ok {
 			return c, fmt.Errorf("url_file: %s must contain one http:// or https:// URL", e.urlFile)
 		}
@@ -105,7 +113,7 @@ func readFile(key, path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", key, err)
 	}
-	return strings.TrimSpace(string(text)), nil
+	return string(text), nil
 }
 
 func readHeaders(path string) (http.Header, error) {
@@ -113,16 +121,9 @@ func readHeaders(path string) (http.Header, error) {
 	if err != nil {
 		return nil, err
 	}
-	header := http.Header{}
-	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line == "" {
-			continue
-		}
-		name, value, ok := strings.Cut(line, ":")
-		if !ok || name == "" || strings.ContainsAny(name, " \t=\"") {
-			return nil, fmt.Errorf(`headers_file: each line of %s must have the form "Name: value"`, path)
-		}
-		header.Add(name, strings.TrimSpace(value))
+	header, err := httpheader.ParseFile(text)
+	if err != nil {
+		return nil, fmt.Errorf("headers_file: %s: %w", path, err)
 	}
 	return header, nil
 }
@@ -170,7 +171,7 @@ func (e *endpoint) post(ctx context.Context, dial DialFunc, body any) error {
 		return networkError(err)
 	}
 	response.Body.Close()
-	return statusError(response.StatusCode)
+	return statusError(response.StatusCode, httpheader.RetryAfter(response.Header, time.Now(), maxRetry))
 }
 
 // networkError replaces an error with one that doesn't mention the URL or the host.
@@ -193,7 +194,7 @@ func networkError(err error) error {
 	return errors.New("the connection failed")
 }
 
-func statusError(code int) error {
+func statusError(code int, retryAfter time.Duration) error {
 	status := strings.TrimSpace(fmt.Sprintf("HTTP %d %s", code, http.StatusText(code)))
 	switch {
 	case code/100 == 2:
@@ -203,6 +204,8 @@ func statusError(code int) error {
 	case code == http.StatusBadRequest, code == http.StatusRequestEntityTooLarge,
 		code == http.StatusUnprocessableEntity:
 		return rejectedError(status)
+	case retryAfter > 0:
+		return throttledError{errors.New(status), retryAfter}
 	}
 	// Errors such as 403 and 404 are retried too, so that the message arrives once the URL has been corrected.
 	return errors.New(status)

@@ -50,7 +50,7 @@ func TestErrorsDoNotRevealSecrets(t *testing.T) {
 		"must contain one http://":     {urlFile: writeFile(t, "https://a/hunter2\nhttps://b/hunter2")},
 		"no such file":                 {urlFile: url + ".missing"},
 		"not a regular file":           {urlFile: t.TempDir()},
-		`the form "Name: value"`:       {urlFile: url, headersFile: writeFile(t, "hunter2")},
+		"must be an HTTP header":       {urlFile: url, headersFile: writeFile(t, "hunter2")},
 	} {
 		err := e.post(t.Context(), dialTCP, "hello")
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") ||

@@ -67,12 +67,16 @@ func (l *soleLeader) apply(b fsm.Body) error {
 	return l.Machine.Apply(l.writes, &fsm.Command{Body: b}).Err
 }
 
-func (l *soleLeader) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+func (l *soleLeader) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var m message
 	_ = json.NewDecoder(r.Body).Decode(&m) // An invalid message is recorded without a store.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.received = append(l.received, r.URL.Path+" "+m.Store)
+	if r.URL.Path == "/busy" {
+		w.Header().Set("Retry-After", "100")
+		w.WriteHeader(http.StatusTooManyRequests)
+	}
 }
 
 // failBackup queues a notification and lets a second of virtual time pass.
@@ -99,6 +103,19 @@ func TestChangingTheSettings(t *testing.T) {
 		slices.Sort(l.received)
 		if want := []string{"/new second", "/old first", "/ops first", "/ops second"}; !slices.Equal(l.received, want) {
 			t.Errorf("got %q, want %q", l.received, want)
+		}
+	})
+}
+
+func TestRetryAfterDelaysTheNextAttempt(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		l := startLeader(t, Config{Webhooks: []Webhook{{Name: "ops", URLFile: writeFile(t, "http://10.0.0.2/busy"),
+			On: api.NotifyEvents()}}})
+		l.failBackup(t, "first")
+		time.Sleep(150 * time.Second)
+		synctest.Wait()
+		if len(l.received) != 2 {
+			t.Errorf("got %d attempts in 150 seconds, want 2", len(l.received))
 		}
 	})
 }
