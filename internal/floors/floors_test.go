@@ -43,7 +43,7 @@ client/driver/drivertest   api client/driver client/driver/cgroup internal/signa
 client/driver/transcript   api client/driver
 client/driver/cgroup       client/driver
 client/driver/docker       api client/driver client/driver/cgroup client/driver/transcript
-                           internal/ociarchive
+                           internal/atomicfile internal/ociarchive
 client/driver/raw_exec     api client/driver client/driver/cgroup client/driver/transcript
 client/driver/fake         api client/driver client/driver/transcript internal/signal
 client/device              api

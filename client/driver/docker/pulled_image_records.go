@@ -15,6 +15,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/atomicfile"
 )
 
 // pulledImages tracks the images that the driver has added to the engine. The list is stored in a file because existing
@@ -138,10 +139,7 @@ func (p *pulledImages) all() map[string]pulledImage {
 func (p *pulledImages) save() {
 	text, err := json.Marshal(p.images)
 	if err == nil {
-		err = os.WriteFile(p.path+".new", text, 0o600)
-	}
-	if err == nil {
-		err = os.Rename(p.path+".new", p.path)
+		err = atomicfile.Write(p.path, text)
 	}
 	if err != nil {
 		p.log.Warn("failed to save the list of pulled images", "error", err)

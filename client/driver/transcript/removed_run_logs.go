@@ -173,6 +173,8 @@ func (a *Archive) Keep(k driver.Key, t *Tail) error {
 			text = e.append(text, Record{Stream: line.Stream, At: line.At, Text: piece})
 		}
 	}
+	// The file isn't synced, because removing an instance must not wait for the disk. A power failure can cut off the
+	// file, like any other log, and readers accept that. The rename only hides the file while it is being written.
 	path := filepath.Join(dir, fileOf(k))
 	if err := os.WriteFile(path+".new", text, 0o600); err != nil {
 		return fmt.Errorf("failed to save instance logs: %w", err)
