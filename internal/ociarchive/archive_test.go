@@ -10,8 +10,11 @@ import (
 	"io"
 	"os"
 	"reflect"
+	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/klauspost/compress/zstd"
 
 	"cube/api"
 	"cube/internal/ociarchive"
@@ -27,6 +30,22 @@ func compress(t *testing.T, content []byte) []byte {
 	return b.Bytes()
 }
 
+func compressZstd(t *testing.T, content []byte) []byte {
+	w, err := zstd.NewWriter(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return w.EncodeAll(content, nil)
+}
+
+// skippableFrame is a zstd frame without content. The pzstd command starts its output with one.
+const skippableFrame = "\x50\x2a\x4d\x18\x02\x00\x00\x00hi"
+
+// zstdWithWindow returns a frame that holds one byte, and asks the decoder for a window of 2^log bytes.
+func zstdWithWindow(log byte) string {
+	return "\x28\xb5\x2f\xfd\x00" + string([]byte{(log - 10) << 3}) + "\x09\x00\x00x"
+}
+
 func TestReadFormats(t *testing.T) {
 	image := archivetest.New(t, "base", "app")
 	config := string(image.Content[image.Digest()])
@@ -39,6 +58,10 @@ func TestReadFormats(t *testing.T) {
 	for name, archive := range map[string][]byte{
 		"our own":    image.Archive(t, "web:7"),
 		"compressed": compress(t, image.Archive(t, "web:7")),
+		"zstd":       compressZstd(t, image.Archive(t, "web:7")),
+		"zstd around zstd layers": compressZstd(t, archivetest.Tar(t, "a", string(compressZstd(t, base)),
+			"b", skippableFrame+string(compressZstd(t, app))+skippableFrame, "c.json", config,
+			"manifest.json", `[{"Config": "c.json", "RepoTags": ["web:7"]}]`)),
 		"old Docker": archivetest.Tar(t, "b/layer.tar", string(app), "./a/layer.tar", string(base), "c.json", config,
 			"manifest.json", `[{"Config": "c.json", "RepoTags": ["web:7"]}]`),
 		"OCI with compressed layers and an attestation": archivetest.Tar(t, "index.json", fmt.Sprintf(
@@ -144,7 +167,12 @@ func TestAttackHostileArchives(t *testing.T) {
 		{"bomb around the archive", "expands to more than", compress(t, archivetest.Tar(t, "layer", string(bomb)))},
 		{"bomb in a large layer", "expands to more than", archivetest.Tar(t, "c", string(image.Content[image.Digest()]),
 			"manifest.json", `[{"Config": "c"}]`, "layer", string(compress(t, append([]byte(noise(1)), bomb...))))},
-		{"zstd", "zstd", archivetest.Tar(t, "layer", "\x28\xb5\x2f\xfd....")},
+		{"zstd bomb in a layer", "expands to more than", archivetest.Tar(t, "layer", string(compressZstd(t, bomb)))},
+		{"zstd bomb around", "expands to more than", compressZstd(t, archivetest.Tar(t, "layer", string(bomb)))},
+		{"zstd that is cut off", "incomplete", compressZstd(t, good)[:100]},
+		{"zstd window in a layer", "zstd window", archivetest.Tar(t, "layer", zstdWithWindow(28))},
+		{"zstd window around", "zstd window", []byte(zstdWithWindow(40))},
+		{"zstd size as the window", "zstd window", []byte("\x28\xb5\x2f\xfd\xa0\x00\x00\x00\x40\x09\x00\x00x")},
 		{"changed layer", "missing from the archive or is corrupt",
 			bytes.Replace(good, []byte("the content"), []byte("bad content"), 1)},
 		{"changed configuration", "missing from the archive or is corrupt",
@@ -171,6 +199,22 @@ func TestAttackHostileArchives(t *testing.T) {
 	}
 	if left, err := os.ReadDir(temp); len(left) > 0 || err != nil {
 		t.Errorf("left behind: %v, %v", left, err)
+	}
+}
+
+func TestZstdLayersShareOneWindow(t *testing.T) {
+	var files []string
+	for i := range 100 {
+		files = append(files, fmt.Sprint(i), zstdWithWindow(27))
+	}
+	archive := archivetest.Tar(t, files...)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := ociarchive.Read(bytes.NewReader(archive))
+	runtime.ReadMemStats(&after)
+	if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; mib > 200 ||
+		!strings.Contains(fmt.Sprint(err), "no manifest.json") {
+		t.Errorf("allocated %d MiB, and got %v", mib, err)
 	}
 }
 

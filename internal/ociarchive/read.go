@@ -2,15 +2,14 @@ package ociarchive
 
 import (
 	"archive/tar"
-	"bufio"
-	"bytes"
 	"cmp"
-	"compress/gzip"
 	"errors"
 	"io"
 	"io/fs"
 	"path"
 	"slices"
+
+	"github.com/klauspost/compress/zstd"
 
 	"cube/api"
 )
@@ -39,9 +38,10 @@ type Archive struct {
 	unhashed []entry // large files whose digests haven't been needed yet
 }
 
-// Read reads an archive that contains exactly one Linux image. The archive and its layers may be compressed with gzip.
-// The content is kept in a temporary file, because an archive's table of contents can come last. The caller must close
-// the result. A malformed archive results in api.CodeInvalid. To check the layers as well, call Archive.Manifest.
+// Read reads an archive that contains exactly one Linux image. The archive and its layers may be compressed with gzip
+// or zstd. The content is kept in a temporary file, because an archive's table of contents can come last. The caller
+// must close the result. A malformed archive results in api.CodeInvalid. To check the layers as well, call
+// Archive.Manifest.
 func Read(r io.Reader) (*Archive, error) { return read(r, maxArchiveSize) }
 
 func read(r io.Reader, limit int64) (*Archive, error) {
@@ -129,7 +129,7 @@ func (a *Archive) find(digest string) (entry, error) {
 }
 
 func (a *Archive) unpack(r io.Reader, limit int64) error {
-	plain, _, err := decompress(r)
+	plain, _, err := new(decompressor).open(r)
 	if err != nil {
 		return damaged(err)
 	}
@@ -182,21 +182,6 @@ func (a *Archive) store(content io.Reader) (entry, error) {
 	return e, err
 }
 
-// decompress removes gzip compression, if there is any.
-func decompress(r io.Reader) (plain io.Reader, compressed bool, err error) {
-	buffered := bufio.NewReader(r)
-	magic, _ := buffered.Peek(4) // Ignore the error, because the next read will also fail.
-	switch {
-	case bytes.HasPrefix(magic, []byte{0x1f, 0x8b, 0x08}):
-		plain, err = gzip.NewReader(buffered)
-		return plain, true, err
-	case bytes.Equal(magic, []byte{0x28, 0xb5, 0x2f, 0xfd}):
-		return nil, true,
-			invalid("zstd compression is not supported: export the image with gzip or without compression")
-	}
-	return buffered, false, nil
-}
-
 func tooLarge(limit int64) error {
 	return api.Errorf(api.CodeTooLarge, "the archive expands to more than %s", api.FormatBytes(limit))
 }
@@ -205,6 +190,10 @@ func damaged(err error) error {
 	code := api.CodeOf(err)
 	if _, ok := errors.AsType[*fs.PathError](err); ok || code == api.CodeInvalid || code == api.CodeTooLarge {
 		return err
+	}
+	if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded) {
+		return invalid("the archive is corrupt or needs a zstd window of more than %s: compress it without --long",
+			api.FormatBytes(maxZstdWindow))
 	}
 	return invalid("the archive is incomplete or is not an image archive (%w): create one with 'docker save'", err)
 }

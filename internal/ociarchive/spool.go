@@ -17,6 +17,8 @@ type spool struct {
 	// limit applies separately to the files as they are stored in the archive and to their uncompressed content.
 	limit            int64
 	stored, expanded int64
+
+	decompressor decompressor
 }
 
 // entry is a file in the spool. Its digest is empty until it has been hashed.
@@ -50,7 +52,7 @@ func (s *spool) store(content io.Reader) (entry, error) {
 
 // hash returns the entry for a stored file's uncompressed content, including the digest.
 func (s *spool) hash(e entry) (entry, error) {
-	content, compressed, err := decompress(s.open(e))
+	content, compressed, err := s.decompressor.open(s.open(e))
 	if err != nil {
 		return e, err
 	}
