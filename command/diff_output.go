@@ -1,9 +1,10 @@
 package command
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/aymanbagabas/go-udiff"
 
 	"cube/api"
 )
@@ -31,19 +32,68 @@ func printDiff(s *session, d *api.Diff, depth int, note string) {
 	s.print(indent + s.style.diffMark(d.Kind) + " " + s.style.heading(printable(head)) + note + replacesNote(d.Forces) +
 		"\n")
 	for _, f := range d.Fields {
-		text := f.New
-		switch f.Kind {
-		case api.DiffEdited:
-			text = f.Old + " => " + f.New
-		case api.DiffRemoved:
-			text = f.Old
-		}
-		s.print(fmt.Sprintf("%s    %s %s: %s%s\n", indent, s.style.diffMark(f.Kind), printable(f.Name), printable(text),
-			replacesNote(f.Forces)))
+		printFieldDiff(s, f, indent+"    ")
 	}
 	for _, b := range d.Blocks {
 		printDiff(s, b, depth+1, "")
 	}
+}
+
+func printFieldDiff(s *session, f api.FieldDiff, indent string) {
+	head := indent + s.style.diffMark(f.Kind) + " " + printable(f.Name) + ":"
+	if hunks := lineDiff(f); hunks != "" {
+		s.print(head + replacesNote(f.Forces) + "\n" + s.style.hunks(hunks, indent+"    "))
+		return
+	}
+	text := f.New
+	switch f.Kind {
+	case api.DiffEdited:
+		text = f.Old + " => " + f.New
+	case api.DiffRemoved:
+		text = f.Old
+	}
+	s.print(head + " " + printable(text) + replacesNote(f.Forces) + "\n")
+}
+
+// lineDiff returns the hunks of a unified diff if the field holds several lines of text, and "" otherwise.
+//
+// It takes time in proportion to the size of the text. If there are too many changes to align, the library reports the
+// lines between them as replaced.
+func lineDiff(f api.FieldDiff) string {
+	before, beforeOK := unquote(f.Old)
+	after, afterOK := unquote(f.New)
+	if !beforeOK || !afterOK || !hasSeveralLines(before) && !hasSeveralLines(after) {
+		return ""
+	}
+	diff, err := udiff.ToUnified("", "", before, udiff.Lines(before, after), udiff.DefaultContextLines)
+	if err != nil {
+		return "" // The caller prints both values in full.
+	}
+	return strings.TrimPrefix(diff, "--- \n+++ \n")
+}
+
+// unquote returns the text in a value of an api.FieldDiff. ok is false if the value is set, but is not a string.
+func unquote(value string) (text string, ok bool) {
+	text, err := strconv.Unquote(value)
+	return text, err == nil || value == ""
+}
+
+func hasSeveralLines(text string) bool { return strings.Contains(strings.TrimSuffix(text, "\n"), "\n") }
+
+// hunks indents, escapes and colors the lines of a unified diff.
+func (s style) hunks(diff, indent string) string {
+	var b strings.Builder
+	for line := range strings.Lines(diff) {
+		text := printable(strings.TrimSuffix(line, "\n"))
+		switch line[0] {
+		case '+':
+			text = s.paint(green, text)
+		case '-':
+			text = s.paint(red, text)
+		}
+		b.WriteString(indent + text + "\n")
+	}
+	return b.String()
 }
 
 func replacesNote(forces bool) string {
