@@ -69,7 +69,7 @@ func TestReferenceIsComplete(t *testing.T) {
 			names = append(names, o.Name)
 		}
 	}
-	for f := range functions() {
+	for f := range new(parser).bindFunctions() {
 		names = append(names, f+"(")
 	}
 	for _, op := range api.Operators() {

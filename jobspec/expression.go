@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
@@ -32,16 +31,16 @@ type expression struct {
 	refs   map[string]map[string]cty.Value // "var" or "local" -> name -> value
 	cost   int
 	values int // number of values so far, including nested ones
-	// unifyStarts is a stack with one entry for each enclosing AST node that converts its operands to a common type.
-	// Each entry records how many values had been counted when the walker entered that node.
-	unifyStarts []int
-	numbers     []hclsyntax.Expression // operands that must be numbers, outermost first
-	keys        []hclsyntax.Expression // keys of index expressions
-	loops       int                    // nesting depth of "for" expressions
-	opaque      int                    // nesting depth of operations that can't use runtime names
-	runtime     bool                   // whether the expression contains a runtime name
-	secret      bool                   // whether the expression calls secret()
-	failed      bool
+	// compareStarts is a stack with one entry for each enclosing == or != operator. Each entry records how many values
+	// had been counted when the walker entered that node.
+	compareStarts []int
+	numbers       []hclsyntax.Expression // operands that must be numbers, outermost first
+	keys          []hclsyntax.Expression // keys of index expressions
+	loops         int                    // nesting depth of "for" expressions
+	opaque        int                    // nesting depth of operations that can't use runtime names
+	runtime       bool                   // whether the expression contains a runtime name
+	secret        bool                   // whether the expression calls secret()
+	failed        bool
 }
 
 func (e *expression) addf(rng hcl.Range, format string, args ...any) {
@@ -73,9 +72,7 @@ func (e *expression) Enter(n hclsyntax.Node) hcl.Diagnostics {
 			e.deferSecret(n)
 		}
 		if _, ok := e.p.functions[n.Name]; !ok {
-			names := slices.Sorted(maps.Keys(e.p.functions))
-			e.addf(n.NameRange, "unknown function %q%s", n.Name,
-				cmp.Or(didYouMean(n.Name, names), "; must be one of "+strings.Join(names, ", ")))
+			e.addf(n.NameRange, "unknown function %q%s", n.Name, e.p.functionHint(n.Name))
 		}
 	case *hclsyntax.BinaryOpExpr:
 		if takesNumbers(n.Op) {
@@ -92,8 +89,8 @@ func (e *expression) Enter(n hclsyntax.Node) hcl.Diagnostics {
 	case *hclsyntax.SplatExpr:
 		e.addf(n.Range(), "[*] is not supported in a task file")
 	}
-	if unifies(n) {
-		e.unifyStarts = append(e.unifyStarts, e.values)
+	if compares(n) {
+		e.compareStarts = append(e.compareStarts, e.values)
 	}
 	e.opaque += opaque(n)
 	e.loops += loops(n)
@@ -104,11 +101,15 @@ func (e *expression) Enter(n hclsyntax.Node) hcl.Diagnostics {
 func (e *expression) Exit(n hclsyntax.Node) hcl.Diagnostics {
 	n = operandOf(n)
 	setOperands(n)
-	if unifies(n) {
-		last := len(e.unifyStarts) - 1
-		within := e.values - e.unifyStarts[last]
+	if c, ok := n.(*hclsyntax.ConditionalExpr); ok {
+		c.TrueResult = chargedBranch{operandOf(c.TrueResult).(hclsyntax.Expression), e.p}
+		c.FalseResult = chargedBranch{operandOf(c.FalseResult).(hclsyntax.Expression), e.p}
+	}
+	if compares(n) {
+		last := len(e.compareStarts) - 1
+		within := e.values - e.compareStarts[last]
 		e.cost += within * within
-		e.unifyStarts = e.unifyStarts[:last]
+		e.compareStarts = e.compareStarts[:last]
 	}
 	e.opaque -= opaque(n)
 	e.loops -= loops(n)
@@ -185,6 +186,15 @@ func (e *expression) resolve(t *hclsyntax.ScopeTraversalExpr) {
 	}
 }
 
+// functionHint returns a hint for an unknown function.
+func (p *parser) functionHint(name string) string {
+	if name == "file" { // It is common in Nomad jobs, and is not a typo for "title".
+		return "; a task file cannot read other files, so use a variable or a heredoc"
+	}
+	return cmp.Or(didYouMean(name, slices.Sorted(maps.Keys(p.functions))),
+		`; see "Functions" in the task file reference`)
+}
+
 // rootHint returns a "did you mean" hint for an unknown name.
 func (p *parser) rootHint(root string) string {
 	if p.variables[root] != nil {
@@ -247,9 +257,7 @@ func (p *parser) evalChecked(x hclsyntax.Expression, e *expression) (v cty.Value
 	if !p.checkOperands(e, ctx) {
 		return cty.NilVal, false
 	}
-	v, diags := x.Value(ctx)
-	if diags.HasErrors() {
-		p.addHCL(diags)
+	if v, ok = p.evalOnce(x, ctx); !ok {
 		return cty.NilVal, false
 	}
 	if err := p.checkValue(v); err != nil {
@@ -257,4 +265,15 @@ func (p *parser) evalChecked(x hclsyntax.Expression, e *expression) (v cty.Value
 		return cty.NilVal, false
 	}
 	return v, true
+}
+
+// evalOnce evaluates x and records its errors.
+func (p *parser) evalOnce(x hclsyntax.Expression, ctx *hcl.EvalContext) (v cty.Value, ok bool) {
+	v, diags := x.Value(ctx)
+	// Don't rely on diags for this limit, because HCL drops the errors in the unused branch of a conditional.
+	if !p.checkWork(x.Range()) {
+		return cty.NilVal, false
+	}
+	p.addHCL(diags)
+	return v, !diags.HasErrors()
 }

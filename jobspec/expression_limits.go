@@ -30,35 +30,63 @@ func (e *expression) withinLimits(x hclsyntax.Expression) bool {
 	case e.failed:
 	case operands > maxOperands:
 		e.addf(x.Range(), "the expression is too long: the limit is %d operands", maxOperands)
-	case e.p.work > maxWork:
+	case !e.p.checkWork(x.Range()):
 		e.failed = true
-		if !e.p.exhausted {
-			e.addf(x.Range(), "the values in this file are too large: the limit is %d MiB", maxWork>>20)
-		}
-		e.p.exhausted = true
 	}
 	return !e.failed
 }
 
-// unifies reports whether a node converts its operands to a common type. Type unification is quadratic: a conditional
-// with lists of 30,000 and 20,000 numbers took 100 seconds.
-func unifies(n hclsyntax.Node) bool {
-	switch n := n.(type) {
-	case *hclsyntax.ConditionalExpr:
-		return true
-	case *hclsyntax.BinaryOpExpr:
-		return n.Op == hclsyntax.OpEqual || n.Op == hclsyntax.OpNotEqual
+var errTooMuchWork = fmt.Errorf("the values in this file are too large: the limit is %d MiB", maxWork>>20)
+
+// spend charges for work whose size is only known during evaluation. After an error, the work must not be done.
+func (p *parser) spend(cost int) error {
+	if p.work += cost; p.work > maxWork {
+		return errTooMuchWork
 	}
+	return nil
+}
+
+// checkWork reports whether the file is within maxWork. It records the error only once.
+func (p *parser) checkWork(at hcl.Range) bool {
+	if p.work <= maxWork {
+		return true
+	}
+	if !p.exhausted {
+		p.addf(at, "%s", errTooMuchWork)
+	}
+	p.exhausted = true
 	return false
+}
+
+// chargedBranch wraps a branch of a conditional, and charges for converting both branches to a common type. That is
+// quadratic: lists of 30,000 and 20,000 numbers took 100 seconds. A function can return a list of any length, so the
+// cost is only known once the branch has been evaluated.
+type chargedBranch struct {
+	hclsyntax.Expression
+	p *parser
+}
+
+// Value implements hcl.Expression.
+func (b chargedBranch) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
+	v, diags := b.Expression.Value(ctx)
+	if n := countValues(v); b.p.spend(n*n) != nil {
+		return cty.DynamicVal, diags // evalOnce reports the error.
+	}
+	return v, diags
+}
+
+// compares reports whether a node is an == or != operator. It is charged for each pair of the values in its operands.
+func compares(n hclsyntax.Node) bool {
+	op, ok := n.(*hclsyntax.BinaryOpExpr)
+	return ok && (op.Op == hclsyntax.OpEqual || op.Op == hclsyntax.OpNotEqual)
 }
 
 // checkOperands checks that arithmetic operands are numbers within range, and that index keys are short. Otherwise HCL
 // would accept strings such as "1e9999999", and formatting the result could take minutes.
 func (p *parser) checkOperands(e *expression, ctx *hcl.EvalContext) bool {
 	check := func(x hclsyntax.Expression, fits func(cty.Value) bool, message string) bool {
-		v, diags := x.Value(ctx)
-		if diags.HasErrors() {
-			p.addHCL(diags)
+		v, ok := p.evalOnce(x, ctx)
+		if !ok {
 			return false
 		}
 		if v, _ = v.UnmarkDeep(); v.IsNull() || !fits(v) {

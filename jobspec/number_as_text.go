@@ -27,8 +27,17 @@ func withSourceText(v cty.Value, text string) cty.Value {
 
 // numbersToText converts all numbers in v to strings.
 func numbersToText(v cty.Value) cty.Value {
+	return someNumbersToText(v, func(cty.Value) bool { return true })
+}
+
+// sourceTextToText converts only the numbers in v that have a sourceText mark.
+func sourceTextToText(v cty.Value) cty.Value {
+	return someNumbersToText(v, func(n cty.Value) bool { return len(withoutSourceText(n).Marks()) < len(n.Marks()) })
+}
+
+func someNumbersToText(v cty.Value, selected func(number cty.Value) bool) cty.Value {
 	out, err := cty.Transform(v, func(_ cty.Path, v cty.Value) (cty.Value, error) {
-		if v.Type() != cty.Number || v.IsNull() || !v.IsKnown() {
+		if v.Type() != cty.Number || v.IsNull() || !v.IsKnown() || !selected(v) {
 			return v, nil
 		}
 		text, err := toString(v)
@@ -92,12 +101,14 @@ func (o valueOperand) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
 	return withoutSourceText(v), diags
 }
 
-// operandOf unwraps a textOperand or valueOperand. This avoids wrapping twice if an expression is evaluated again.
+// operandOf unwraps a subexpression. This avoids wrapping twice if an expression is evaluated again.
 func operandOf(n hclsyntax.Node) hclsyntax.Node {
 	switch n := n.(type) {
 	case textOperand:
 		return n.Expression
 	case valueOperand:
+		return n.Expression
+	case chargedBranch:
 		return n.Expression
 	}
 	return n
@@ -117,14 +128,6 @@ func setOperands(n hclsyntax.Node) {
 	case *hclsyntax.ObjectConsExpr:
 		for i := range n.Items {
 			text(&n.Items[i].KeyExpr)
-		}
-	case *hclsyntax.FunctionCallExpr:
-		for i := range n.Args {
-			if n.Name == "jsonencode" {
-				value(&n.Args[i])
-			} else {
-				text(&n.Args[i])
-			}
 		}
 	case *hclsyntax.BinaryOpExpr:
 		_, left := n.LHS.(*hclsyntax.TemplateExpr)

@@ -40,11 +40,13 @@ type parser struct {
 }
 
 func newParser(src []byte, fileName string, vars map[string]string) *parser {
-	return &parser{
-		problems:  problems{file: sanitize(api.Shorten(fileName, maxFileName)), src: src},
-		functions: functions(), inputs: vars, variables: map[string]*variable{}, locals: map[string]*local{},
+	p := &parser{
+		problems: problems{file: sanitize(api.Shorten(fileName, maxFileName)), src: src},
+		inputs:   vars, variables: map[string]*variable{}, locals: map[string]*local{},
 		jobs: map[string]hcl.Range{}, builds: map[*api.Job][]api.Build{},
 	}
+	p.functions = p.bindFunctions()
+	return p
 }
 
 // parse returns the syntax tree, or nil if there is an error.

@@ -68,15 +68,11 @@ func dotted(t hcl.Traversal) (string, bool) {
 }
 
 // opaque returns 1 if the node inspects or transforms its operands, and 0 otherwise. Such a node can't use runtime
-// names, because it would see the placeholder instead of the value.
+// names, because it would see the placeholder instead of the value. Functions check their own arguments.
 func opaque(n hclsyntax.Node) int {
-	switch n := n.(type) {
+	switch n.(type) {
 	case *hclsyntax.BinaryOpExpr, *hclsyntax.UnaryOpExpr, *hclsyntax.IndexExpr:
 		return 1
-	case *hclsyntax.FunctionCallExpr:
-		if changesCase(n.Name) {
-			return 1
-		}
 	}
 	return 0
 }

@@ -14,14 +14,17 @@ import (
 // node.
 func secretFunction() function.Function {
 	return function.New(&function.Spec{
-		Params: []function.Parameter{{Name: "name", Type: cty.String, AllowMarked: true}},
+		Params: []function.Parameter{{Name: "name", Type: cty.DynamicPseudoType, AllowMarked: true}},
 		Type:   function.StaticReturnType(cty.String),
 		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
 			if args[0].HasMark(sensitive{}) {
 				return cty.NilVal, errors.New("the name of a secret cannot be sensitive")
 			}
-			name, _ := args[0].Unmark()
-			return cty.StringVal(api.SecretPlaceholder(name.AsString())), api.CheckSecretReference(name.AsString())
+			name, err := toString(args[0])
+			if err != nil {
+				return cty.NilVal, function.NewArgError(0, err)
+			}
+			return cty.StringVal(api.SecretPlaceholder(name)), api.CheckSecretReference(name)
 		},
 	})
 }

@@ -2,13 +2,14 @@ package convert
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
+
+	"cube/jobspec"
 )
 
 // expression converts x. It records a finding and returns false if x is not supported.
@@ -57,7 +58,7 @@ type supportChecker struct{ why string }
 func (w *supportChecker) Enter(n hclsyntax.Node) hcl.Diagnostics {
 	switch n := n.(type) {
 	case *hclsyntax.FunctionCallExpr:
-		if !slices.Contains([]string{"join", "jsonencode", "lower", "upper", "tostring"}, n.Name) {
+		if !jobspec.HasFunction(n.Name) {
 			w.why = "unsupported function " + short(n.Name) + "()"
 		}
 	case *hclsyntax.ScopeTraversalExpr:
