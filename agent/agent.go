@@ -47,7 +47,7 @@ type Agent struct {
 	edge         *edge.Supervisor // nil on server-only agents and without Config.Executable
 	notes        []string         // messages to show to the user at startup
 	knownServers peerCache        // used to rejoin the cluster after a restart
-	requests     requestMetrics
+	requests     *requestMetrics  // nil on client-only agents
 
 	reloading reloadState
 	devices   atomic.Pointer[device.Finder] // nil on server-only agents
@@ -152,6 +152,7 @@ func (a *Agent) open() error {
 	if !a.cfg.Server.Enabled {
 		return nil
 	}
+	a.requests = newRequestMetrics()
 	a.server, err = server.New(server.Config{
 		Credentials: a.serverCredentials, Name: a.cfg.Name, Version: version.Number, DataDir: serverDir,
 		Listener: a.rpc, Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr, ACME: a.cfg.Server.ACME,

@@ -57,6 +57,8 @@ type Config struct {
 	// Executable is the cube binary to run as the edge process. If it is empty, as for agents that are embedded in
 	// tests and benchmarks, the node serves neither routes nor service names.
 	Executable string
+	// Timings is the result of RecordTimings. Agents that share a process leave it empty, and report no timings.
+	Timings Timings
 
 	// Reread loads the configuration again from the files and flags. If it is nil, the agent can't reload.
 	Reread func() (Config, error)

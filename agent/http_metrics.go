@@ -1,10 +1,15 @@
 package agent
 
 import (
+	"bytes"
+	"compress/gzip"
 	"context"
+	"fmt"
 	"io"
+	"mime"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"cube/api"
@@ -50,7 +55,7 @@ func (a *Agent) serveServerMetrics(w http.ResponseWriter, r *http.Request, nameO
 		}
 	}
 	if id == a.serverID {
-		serveMetrics(r.Context(), w, a.serverMetrics)
+		a.serveMetrics(w, r, a.serverMetrics)
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), metricsHopTimeout)
@@ -68,6 +73,7 @@ func (a *Agent) serveServerMetrics(w http.ResponseWriter, r *http.Request, nameO
 	return nil
 }
 
+// serveNodeMetrics lets the node encode and compress the response, because the leader relays the scrapes of all nodes.
 func (a *Agent) serveNodeMetrics(w http.ResponseWriter, r *http.Request, nameOrID string) error {
 	rt, err := a.server.RouteToNode(nameOrID)
 	if err != nil {
@@ -75,23 +81,57 @@ func (a *Agent) serveNodeMetrics(w http.ResponseWriter, r *http.Request, nameOrI
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), metricsHopTimeout)
 	defer cancel()
-	query := url.Values{"namespace": readableNamespaces(api.PermissionsFrom(ctx))}
-	body, err := rest.NewTransportClient(rt).Download(ctx, "/v1/metrics?"+query.Encode())
-	var text []byte
+	resp, err := rest.NewTransportClient(rt).NodeMetrics(ctx, readableNamespaces(api.PermissionsFrom(ctx)), r.Header)
 	if err == nil {
-		defer body.Close()
-		text, err = io.ReadAll(io.LimitReader(body, maxNodeMetrics+1))
+		defer resp.Body.Close()
+		err = relayNodeMetrics(w, resp)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return api.Errorf(api.CodeUnavailable, "failed to get metrics from node %s: %v", nameOrID, err)
-	case len(text) > maxNodeMetrics:
-		return api.Errorf(api.CodeUnavailable, "the metrics response from node %s exceeds %s", nameOrID,
-			api.FormatBytes(maxNodeMetrics))
 	}
-	setMetricsHeaders(w)
-	w.Write(text) // An error means that the scraper has disconnected.
 	return nil
+}
+
+// relayNodeMetrics writes nothing if it fails. It checks the response, so that a compromised node can neither serve a
+// web page from the server's address nor exhaust the scraper's memory.
+func relayNodeMetrics(w http.ResponseWriter, resp *http.Response) error {
+	contentType, encoding := resp.Header.Get("Content-Type"), resp.Header.Get("Content-Encoding")
+	formats := []string{"text/plain", "application/openmetrics-text", "application/vnd.google.protobuf"}
+	if format, _, err := mime.ParseMediaType(contentType); err != nil || !slices.Contains(formats, format) {
+		return fmt.Errorf("unexpected Content-Type %.40q", contentType)
+	}
+	body, err := readNodeMetrics(resp.Body, encoding)
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Add("Vary", "Accept, Accept-Encoding")
+	if encoding != "" {
+		w.Header().Set("Content-Encoding", encoding)
+	}
+	w.Write(body) // An error means that the scraper has disconnected.
+	return nil
+}
+
+// readNodeMetrics returns the body as it was sent. It fails if the body is too large, compressed or not.
+func readNodeMetrics(r io.Reader, encoding string) (_ []byte, err error) {
+	var body bytes.Buffer
+	plain := io.TeeReader(io.LimitReader(r, maxNodeMetrics+1), &body)
+	switch encoding {
+	case "":
+	case "gzip":
+		if plain, err = gzip.NewReader(plain); err != nil {
+			return nil, err
+		}
+	default:
+		return nil, fmt.Errorf("unexpected Content-Encoding %.40q", encoding)
+	}
+	size, err := io.Copy(io.Discard, io.LimitReader(plain, maxNodeMetrics+1))
+	if size > maxNodeMetrics || body.Len() > maxNodeMetrics {
+		return nil, fmt.Errorf("the response exceeds %s", api.FormatBytes(maxNodeMetrics))
+	}
+	return body.Bytes(), err
 }
 
 // readableNamespaces returns the namespaces that p can read. The result may include api.AllNamespaces.
@@ -112,20 +152,20 @@ func (a *Agent) nodeMetrics() http.Handler {
 		for _, namespace := range r.URL.Query()["namespace"] {
 			p.Grants = append(p.Grants, api.Grant{Role: api.RoleViewer, Namespace: namespace})
 		}
-		serveMetrics(api.WithPermissions(r.Context(), &p), w, a.clientMetrics)
+		a.serveMetrics(w, r.WithContext(api.WithPermissions(r.Context(), &p)), a.clientMetrics)
 	})
 }
 
 // ownMetrics serves the metrics of this agent's server and client.
 func (a *Agent) ownMetrics(w http.ResponseWriter, r *http.Request) {
-	var collectors []collector
+	var sources []metricsSource
 	if a.server != nil {
-		collectors = append(collectors, a.serverMetrics)
+		sources = append(sources, a.serverMetrics)
 	}
 	if a.client != nil {
-		collectors = append(collectors, a.clientMetrics)
+		sources = append(sources, a.clientMetrics)
 	}
-	serveMetrics(r.Context(), w, collectors...)
+	a.serveMetrics(w, r, sources...)
 }
 
 // withMetrics serves /v1/metrics locally rather than forwarding it to the leader. All other requests are passed to the

@@ -9,83 +9,81 @@ import (
 	"cube/api"
 )
 
-// serverMetrics writes this server's metrics. On the leader, it also writes the cluster's metrics. It omits anything
+// serverMetrics adds this server's metrics. On the leader, it also adds the cluster's metrics. It omits anything
 // that the caller in ctx can't see.
-func (a *Agent) serverMetrics(ctx context.Context, p *prometheus) error {
-	ownServerMetrics(p, a.server.Metrics())
-	certificateMetrics(p, a.server.CertificateMetrics())
-	backupMetrics(p, a.server.BackupStatus(ctx))
+func (a *Agent) serverMetrics(ctx context.Context, s *scrape) error {
+	ownServerMetrics(s, a.server.Metrics())
+	s.include(a.cfg.Timings.raft...)
+	certificateMetrics(s, a.server.CertificateMetrics())
+	backupMetrics(s, a.server.BackupStatus(ctx))
 	if api.PermissionsFrom(ctx).SeesAll() { // Request metrics reveal activity in other namespaces.
-		a.requests.write(p)
+		s.include(a.requests.total, a.requests.duration)
 	}
 	cluster, err := a.server.ClusterMetrics(ctx)
 	if cluster != nil {
-		capacityMetrics(p, cluster)
-		taskMetrics(p, cluster)
+		capacityMetrics(s, cluster)
+		taskMetrics(s, cluster)
 	}
 	return err
 }
 
-func ownServerMetrics(p *prometheus, m server.Metrics) {
-	p.gauge("cube_raft_applied_index", "Index of the last applied log entry.", "", float64(m.AppliedIndex))
-	p.gauge("cube_raft_commit_index", "Index of the last committed log entry.", "", float64(m.CommitIndex))
-	p.gauge("cube_raft_last_index", "Index of the last stored log entry.", "", float64(m.LastIndex))
-	p.gauge("cube_raft_term", "Current Raft term.", "", float64(m.Term))
-	p.gauge("cube_raft_servers", "Number of servers in the Raft configuration.", "", float64(m.Servers))
-	p.gauge("cube_server_leading", "1 if this server is the leader, otherwise 0.", "", boolValue(m.Leading))
-	p.gauge("cube_server_leader_known", "1 if this server has a known leader, otherwise 0.",
-		"", boolValue(m.LeaderKnown))
-	p.gauge("cube_server_sessions", "Number of nodes connected to this server.", "", float64(m.Sessions))
-	p.counter("cube_plans_total", "Number of plans that this server committed as leader.", float64(m.Plans))
-	p.counter("cube_plan_seconds_total", "Total time spent creating and committing plans.", m.PlanTime.Seconds())
-	p.counter("cube_placements_total", "Number of accepted placements.", float64(m.Placements))
-	p.counter("cube_rejections_total", "Number of placements rejected at commit time.", float64(m.Rejections))
-	p.counter("cube_reads_total", "Number of state reads for API requests. Coalesced reads are counted once.",
+func ownServerMetrics(s *scrape, m server.Metrics) {
+	s.gauge("cube_raft_applied_index", "Index of the last applied log entry.", float64(m.AppliedIndex))
+	s.gauge("cube_raft_commit_index", "Index of the last committed log entry.", float64(m.CommitIndex))
+	s.gauge("cube_raft_last_index", "Index of the last stored log entry.", float64(m.LastIndex))
+	s.gauge("cube_raft_term", "Current Raft term.", float64(m.Term))
+	s.gauge("cube_raft_servers", "Number of servers in the Raft configuration.", float64(m.Servers))
+	s.gauge("cube_server_leading", "1 if this server is the leader, otherwise 0.", boolValue(m.Leading))
+	s.gauge("cube_server_leader_known", "1 if this server has a known leader, otherwise 0.",
+		boolValue(m.LeaderKnown))
+	s.gauge("cube_server_sessions", "Number of nodes connected to this server.", float64(m.Sessions))
+	s.counter("cube_plans_total", "Number of plans that this server committed as leader.", float64(m.Plans))
+	s.counter("cube_plan_seconds_total", "Total time spent creating and committing plans.", m.PlanTime.Seconds())
+	s.counter("cube_placements_total", "Number of accepted placements.", float64(m.Placements))
+	s.counter("cube_rejections_total", "Number of placements rejected at commit time.", float64(m.Rejections))
+	s.counter("cube_reads_total", "Number of state reads for API requests. Coalesced reads are counted once.",
 		float64(m.Reads))
-	p.counter("cube_reports_total", "Number of status reports from nodes.", float64(m.Reports))
-	p.counter("cube_report_entries_total", "Number of log entries that contain node reports.", float64(m.ReportEntries))
-	p.counter("cube_snapshots_total", "Number of snapshots taken.", float64(m.Snapshots))
-	p.counter("cube_snapshot_seconds_total", "Total time spent taking snapshots.", m.SnapshotTime.Seconds())
-	p.gauge("cube_image_store_used_bytes", "Size of the images on this server, including unfinished uploads.", "",
+	s.counter("cube_reports_total", "Number of status reports from nodes.", float64(m.Reports))
+	s.counter("cube_report_entries_total", "Number of log entries that contain node reports.", float64(m.ReportEntries))
+	s.counter("cube_snapshots_total", "Number of snapshots taken.", float64(m.Snapshots))
+	s.counter("cube_snapshot_seconds_total", "Total time spent taking snapshots.", m.SnapshotTime.Seconds())
+	s.gauge("cube_image_store_used_bytes", "Size of the images on this server, including unfinished uploads.",
 		float64(m.ImageBytes))
-	p.gauge("cube_image_store_limit_bytes", "Maximum size of the images on this server.", "", float64(m.ImageLimit))
+	s.gauge("cube_image_store_limit_bytes", "Maximum size of the images on this server.", float64(m.ImageLimit))
 }
 
-func certificateMetrics(p *prometheus, c server.CertificateMetrics) {
-	p.gauge("cube_certificates_pending", "Number of hosts that are waiting for a new or renewed certificate.", "",
+func certificateMetrics(s *scrape, c server.CertificateMetrics) {
+	s.gauge("cube_certificates_pending", "Number of hosts that are waiting for a new or renewed certificate.",
 		float64(c.Pending))
 	if !c.FirstExpiry.IsZero() {
-		p.gauge("cube_certificate_expiry_timestamp_seconds", "Earliest expiry time of any route's certificate.", "",
+		s.gauge("cube_certificate_expiry_timestamp_seconds", "Earliest expiry time of any route's certificate.",
 			float64(c.FirstExpiry.Unix()))
 	}
 }
 
 // backupMetrics omits targets with an unknown status, so only the leader reports backup metrics.
-func backupMetrics(p *prometheus, targets []api.BackupTarget) {
-	verified, interval := map[string]float64{}, map[string]float64{}
+func backupMetrics(s *scrape, targets []api.BackupTarget) {
+	verified := s.gauges("cube_backup_verified_timestamp_seconds",
+		"Time of the last verified backup, or 0 if none is known.")
+	interval := s.gauges("cube_backup_interval_seconds", "Configured time between backups.")
 	for _, t := range targets {
 		if !t.Unknown {
-			verified[t.To] = float64(max(0, t.LastVerified.Unix()))
-			interval[t.To] = t.Every.Seconds()
+			verified.add(float64(max(0, t.LastVerified.Unix())), labels("to", t.To))
+			interval.add(t.Every.Seconds(), labels("to", t.To))
 		}
 	}
-	p.gauges("cube_backup_verified_timestamp_seconds", "Time of the last verified backup, or 0 if none is known.", "to",
-		verified)
-	p.gauges("cube_backup_interval_seconds", "Configured time between backups.", "to", interval)
 }
 
-func capacityMetrics(p *prometheus, m *server.ClusterMetrics) {
-	nodes := map[string]float64{}
+func capacityMetrics(s *scrape, m *server.ClusterMetrics) {
+	nodes := s.gauges("cube_nodes", "Number of nodes.")
 	for _, state := range []api.NodeState{api.NodeState(api.NodeInitializing), api.NodeStateReady,
 		api.NodeStateIneligible, api.NodeStateDraining, api.NodeStateDrained, api.NodeState(api.NodeDown)} {
-		nodes[string(state)] = float64(m.Nodes[state])
+		nodes.add(float64(m.Nodes[state]), labels("status", string(state)))
 	}
-	p.gauges("cube_nodes", "Number of nodes.", "status", nodes)
 	if m.NodeLossTolerated != api.ToleratedUnknown {
-		p.gauge("cube_node_loss_tolerated", "1 if all instances would fit after losing any one node, otherwise 0.",
-			"", boolValue(m.NodeLossTolerated == api.ToleratedYes))
+		s.gauge("cube_node_loss_tolerated", "1 if all instances would fit after losing any one node, otherwise 0.",
+			boolValue(m.NodeLossTolerated == api.ToleratedYes))
 	}
-	datacenters := slices.Sorted(maps.Keys(m.Capacity))
 	for _, resource := range []struct {
 		name, help string
 		of         func(api.Resources) float64
@@ -94,30 +92,25 @@ func capacityMetrics(p *prometheus, m *server.ClusterMetrics) {
 		{"memory_bytes", "Memory", func(r api.Resources) float64 { return bytesOf(r.Memory) }},
 		{"disk_bytes", "Disk space", func(r api.Resources) float64 { return bytesOf(r.Disk) }},
 	} {
-		var capacity, reserved []sample
-		for _, name := range datacenters {
-			capacity = append(capacity, sample{labels("datacenter", name), resource.of(m.Capacity[name].Total)})
-			reserved = append(reserved, sample{labels("datacenter", name), resource.of(m.Capacity[name].Held)})
+		capacity := s.gauges("cube_capacity_"+resource.name, resource.help+" capacity of ready nodes.")
+		reserved := s.gauges("cube_reserved_"+resource.name, resource.help+" reserved on ready nodes.")
+		for _, name := range slices.Sorted(maps.Keys(m.Capacity)) {
+			capacity.add(resource.of(m.Capacity[name].Total), labels("datacenter", name))
+			reserved.add(resource.of(m.Capacity[name].Held), labels("datacenter", name))
 		}
-		p.family("cube_capacity_"+resource.name, resource.help+" capacity of ready nodes.", "gauge", capacity...)
-		p.family("cube_reserved_"+resource.name, resource.help+" reserved on ready nodes.", "gauge", reserved...)
 	}
 }
 
-func taskMetrics(p *prometheus, m *server.ClusterMetrics) {
-	var wanted, healthy []sample
+func taskMetrics(s *scrape, m *server.ClusterMetrics) {
+	wanted := s.gauges("cube_task_instances_wanted", "Number of instances that should be running.")
+	healthy := s.gauges("cube_task_instances_healthy", "Number of healthy instances.")
 	for _, j := range m.Jobs {
 		for _, t := range j.Tasks {
-			name := otherJobs
-			if j.Name != "" {
-				name = taskLabels(j.Name, t.Name, "type", string(j.Type))
-			}
-			wanted = append(wanted, sample{name, float64(t.Wanted)})
-			healthy = append(healthy, sample{name, float64(t.Healthy)})
+			name := taskLabels(j.Name, t.Name, "type", string(j.Type))
+			wanted.add(float64(t.Wanted), name)
+			healthy.add(float64(t.Healthy), name)
 		}
 	}
-	p.family("cube_task_instances_wanted", "Number of instances that should be running.", "gauge", wanted...)
-	p.family("cube_task_instances_healthy", "Number of healthy instances.", "gauge", healthy...)
-	p.gauge("cube_jobs_over_limit", `Number of jobs aggregated under job_name="other" because of the series limit.`,
-		"", float64(m.SummedJobs))
+	s.gauge("cube_jobs_over_limit", `Number of jobs aggregated under job_name="other" because of the series limit.`,
+		float64(m.SummedJobs))
 }

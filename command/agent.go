@@ -62,6 +62,7 @@ $ cube agent -check -config /etc/cube`,
 			// its shutdown. signal.Ignore isn't used, because tasks would inherit it.
 			signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 			tuneGC(cfg)
+			cfg.Timings = agent.RecordTimings()
 			a, err := agent.New(cfg, s.Stderr)
 			if err != nil {
 				return failed(err, "starting the agent")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -297,6 +298,31 @@ func TestAttackMetricsOfOtherNamespaces(t *testing.T) {
 	})
 }
 
+// TestMetricsAreNegotiatedOnEveryHop asks each server for the metrics of each agent, as Prometheus does.
+func TestMetricsAreNegotiatedOnEveryHop(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 3, 2)
+		c.NodesReady(2, time.Minute)
+		for _, entry := range c.Servers {
+			client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: entry.dialAPI}}
+			for _, target := range []string{"server=" + c.Leader().Name, "node=n1", "node=n2"} {
+				r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://cube/v1/metrics?"+target, nil)
+				r.Header.Set("Accept", "application/openmetrics-text;version=1.0.0")
+				resp, err := client.Do(r) // The transport asks for gzip.
+				if err != nil {
+					t.Fatal(err)
+				}
+				text, err := io.ReadAll(resp.Body)
+				resp.Body.Close()
+				if err != nil || !resp.Uncompressed || !strings.HasSuffix(string(text), "# EOF\n") ||
+					!strings.HasPrefix(resp.Header.Get("Content-Type"), "application/openmetrics-text") {
+					t.Errorf("%s through %s: %v, %+v\n%.200s", target, entry.Name, err, resp, text)
+				}
+			}
+		}
+	})
+}
+
 func TestMetricsDuringFailures(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)
@@ -316,9 +342,9 @@ func TestMetricsDuringFailures(t *testing.T) {
 		}
 		// The leader answered these requests, but only the first server counts them.
 		c.reports(client, map[string]float64{
-			`cube_http_requests_total{route="GET /v1/jobs/{name}",code="404"}`:   1,
+			`cube_http_requests_total{code="404",route="GET /v1/jobs/{name}"}`:   1,
 			`cube_http_request_duration_seconds_bucket{route="other",le="+Inf"}`: 2,
-			entry.Name + ` cube_http_requests_total{route="other",code="404"}`:   2,
+			entry.Name + ` cube_http_requests_total{code="404",route="other"}`:   2,
 		})
 
 		c.Clients[0].Crash()

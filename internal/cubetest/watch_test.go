@@ -3,6 +3,7 @@ package cubetest
 import (
 	"crypto/rand"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -130,11 +131,11 @@ func (c *Cluster) metric(a *Agent, name string) (value int) {
 		c.t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	var text strings.Builder
-	if err := resp.Write(&text); err != nil {
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
 		c.t.Fatal(err)
 	}
-	_, rest, _ := strings.Cut(text.String(), "\n"+name+" ")
+	_, rest, _ := strings.Cut(string(text), "\n"+name+" ")
 	if _, err := fmt.Sscan(rest, &value); err != nil {
 		c.t.Fatalf("metric %s: %v", name, err)
 	}

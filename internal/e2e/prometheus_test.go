@@ -111,6 +111,8 @@ func TestPrometheus(t *testing.T) {
 		`cube_task_instances_healthy{instance="s1", job="cube", namespace="default", job_name="web", task="web"} == 2`,
 		`count(0 < cube_instance_memory_bytes{instance="n1", job_name="web", slot=~"0|1"} < 32 * 2^20) == 2`,
 		`cube_instance_cpu_seconds_total{instance="n1", job_name="web", slot="1"} > 0`,
+		`count(process_resident_memory_bytes > 0 and go_goroutines > 0 and cube_gossip_probe_seconds_count > 0) == 2`,
+		`cube_raft_log_write_seconds_sum > 0 and cube_raft_commit_seconds_sum > 0 and cube_raft_apply_seconds_sum > 0`,
 	} {
 		f.prometheusFinds(query)
 	}
@@ -239,7 +241,7 @@ func dashboardQueries(t *testing.T, path string) (queries []string) {
 
 // metricNames returns the names of all metrics that a text mentions.
 func metricNames(text string) []string {
-	names := regexp.MustCompile(`\b(cube|go)_\w+`).FindAllString(text, -1)
+	names := regexp.MustCompile(`\b(cube|go|process)_\w+`).FindAllString(text, -1)
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == "cube_role" })
 }

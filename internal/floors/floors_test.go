@@ -191,6 +191,7 @@ func TestDependencies(t *testing.T) {
 			"package gossip hides how members find each other"},
 		{"github.com/docker/docker/", "client/driver/docker", "only the docker driver knows Docker"},
 		{"github.com/minio/", "agent/server/backup", "backup.Store hides where backups are kept"},
+		{"github.com/prometheus/", "agent", "other packages return plain numbers, and the agent names them"},
 	} {
 		for _, s := range tree(t) {
 			if s.test || slices.Contains(strings.Fields(d.packages), s.pkg) {

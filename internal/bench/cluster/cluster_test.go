@@ -30,7 +30,7 @@ func TestKillAndRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m["cube_raft_servers"] != 3 || m["cube_server_leading"] != 1 || m["cube_raft_term"] < 1 ||
-		m["go_memory_total_bytes"] < 1<<20 {
+		m["go_memstats_sys_bytes"] < 1<<20 {
 		t.Errorf("metrics of the leader: %v", m)
 	}
 	dir := t.TempDir()

@@ -172,7 +172,7 @@ func (s *testbed) reportPerMinute(r *result.Result, samples []sample, rounds []l
 		r.Add(fmt.Sprintf("minute %d: leader's share of a core", i), s.cpuPercent(a, b, s.leader), "%")
 		r.Add(fmt.Sprintf("minute %d: RSS of the leader", i), float64(b.servers[s.leader].RSS)/gib, "GiB")
 		r.Add(fmt.Sprintf("minute %d: live heap of the leader", i),
-			b.metrics[s.leader]["go_heap_live_bytes"]/gib, "GiB")
+			b.metrics[s.leader]["go_gc_heap_live_bytes"]/gib, "GiB")
 		r.Add(fmt.Sprintf("minute %d: live heap of the simulated nodes", i), float64(b.live)/gib, "GiB")
 	}
 }

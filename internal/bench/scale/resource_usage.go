@@ -77,9 +77,9 @@ func (s *testbed) reportUsage(ctx context.Context, r *result.Result, before, aft
 	r.Add("highest peak RSS of any follower", followersPeak, "GiB")
 	r.Add("peak RSS of the simulated nodes", float64(after.fleet.PeakRSS)/gib, "GiB")
 	more := func(name string) float64 { return after.metrics[s.leader][name] - before.metrics[s.leader][name] }
-	r.Add("leader GC CPU time", more("go_gc_cpu_seconds_total"), "s")
-	r.Add("leader GC pause time", more("go_gc_pause_seconds_total")*1000, "ms")
-	r.Add("leader GC cycles", more("go_gc_cycles_total"), "")
+	r.Add("leader GC CPU time", more("go_cpu_classes_gc_total_cpu_seconds_total"), "s")
+	r.Add("leader GC pause time", more("go_gc_duration_seconds_sum")*1000, "ms")
+	r.Add("leader GC cycles", more("go_gc_duration_seconds_count"), "")
 	r.Add("plans", more("cube_plans_total"), "")
 	r.Add("placements rejected at commit", more("cube_rejections_total"), "")
 	r.Add("node reports", more("cube_reports_total"), "")

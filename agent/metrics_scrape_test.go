@@ -1,0 +1,112 @@
+package agent
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"cube/agent/server"
+)
+
+func scrapeOf(a *Agent, encoding string, sources ...metricsSource) *httptest.ResponseRecorder {
+	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/v1/metrics", nil)
+	r.Header.Set("Accept-Encoding", encoding)
+	a.serveMetrics(w, r, sources...)
+	return w
+}
+
+func wantSeries(t *testing.T, text string, series ...string) {
+	t.Helper()
+	for _, s := range series {
+		if !strings.Contains(text, "\n"+s) {
+			t.Errorf("%s is missing in\n%s", s, text)
+		}
+	}
+}
+
+func tasksOf(jobs ...*server.JobMetrics) metricsSource {
+	return func(_ context.Context, s *scrape) error {
+		taskMetrics(s, &server.ClusterMetrics{Jobs: jobs})
+		return nil
+	}
+}
+
+// TestRuntimeMetrics checks the names that the dashboard and the benchmarks use.
+func TestRuntimeMetrics(t *testing.T) {
+	wantSeries(t, scrapeOf(&Agent{}, "").Body.String(), "go_goroutines ", "go_memstats_sys_bytes ",
+		"go_gc_heap_live_bytes ", "go_cpu_classes_gc_total_cpu_seconds_total ", "go_gc_duration_seconds_sum ",
+		"go_gc_duration_seconds_count ", "process_resident_memory_bytes ", "process_cpu_seconds_total ")
+}
+
+func TestMetricsLabels(t *testing.T) {
+	w := scrapeOf(&Agent{}, "", tasksOf(
+		&server.JobMetrics{Name: "shop:other", Type: "batch", Tasks: []server.TaskMetrics{{Name: "\xff", Wanted: 1}}},
+		&server.JobMetrics{Tasks: []server.TaskMetrics{{Wanted: 2}}}))
+	wantSeries(t, w.Body.String(),
+		`cube_task_instances_wanted{namespace="shop",job_name="other",task="?",type="batch"} 1`,
+		`cube_task_instances_wanted{job_name="other"} 2`)
+}
+
+func TestFailingMetricsSourceFailsTheScrape(t *testing.T) {
+	w := scrapeOf(&Agent{}, "", func(context.Context, *scrape) error { return errors.New("no answer") })
+	if w.Code == http.StatusOK || strings.Contains(w.Body.String(), "cube_build_info") {
+		t.Errorf("got %d: %s", w.Code, w.Body)
+	}
+}
+
+func TestMetricsOfCompromisedNode(t *testing.T) {
+	huge := make([]byte, maxNodeMetrics+1)
+	var bomb bytes.Buffer
+	z := gzip.NewWriter(&bomb)
+	z.Write(huge)
+	z.Close()
+	for _, c := range []struct {
+		contentType, encoding string
+		body                  []byte
+		want                  string
+	}{
+		{"text/html", "", nil, "unexpected Content-Type"},
+		{"text/plain; a=b, text/html", "", nil, "unexpected Content-Type"},
+		{"text/plain", "br", nil, "unexpected Content-Encoding"},
+		{"text/plain", "", huge, "exceeds"},
+		{"text/plain", "gzip", bomb.Bytes(), "exceeds"},
+		{"text/plain", "gzip", bomb.Bytes()[:100], "unexpected EOF"},
+	} {
+		w := httptest.NewRecorder()
+		err := relayNodeMetrics(w, &http.Response{Body: io.NopCloser(bytes.NewReader(c.body)),
+			Header: http.Header{"Content-Type": {c.contentType}, "Content-Encoding": {c.encoding}}})
+		if err == nil || !strings.Contains(err.Error(), c.want) || len(w.Header())+w.Body.Len() > 0 {
+			t.Errorf("%s, %s: got %v and %v, want %q", c.contentType, c.encoding, err, w.Header(), c.want)
+		}
+	}
+}
+
+// BenchmarkScrape measures a leader's scrape. It reports at most 1,000 jobs and 5,000 tasks.
+func BenchmarkScrape(b *testing.B) {
+	var jobs []*server.JobMetrics
+	for i := range 1000 {
+		j := &server.JobMetrics{Name: fmt.Sprintf("shop:job-%d", i), Type: "service"}
+		for k := range 5 {
+			j.Tasks = append(j.Tasks, server.TaskMetrics{Name: fmt.Sprint("task", k), Wanted: 3, Healthy: 3})
+		}
+		jobs = append(jobs, j)
+	}
+	for _, count := range []int{1, len(jobs)} {
+		for _, encoding := range []string{"identity", "gzip"} {
+			b.Run(fmt.Sprintf("jobs=%d/%s", count, encoding), func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					w := scrapeOf(&Agent{}, encoding, tasksOf(jobs[:count]...))
+					b.ReportMetric(float64(w.Body.Len()), "bytes")
+				}
+			})
+		}
+	}
+}
