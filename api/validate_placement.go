@@ -6,6 +6,7 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 const (
@@ -127,13 +128,27 @@ func (s Spread) validate() error {
 const MaxPatternSize = 20_000
 
 // PatternSize estimates the number of instructions in a regular expression with its repetitions expanded. It stops
-// counting once MaxPatternSize is exceeded. It returns 0 if the expression is invalid.
+// counting once MaxPatternSize is exceeded. It doesn't report invalid expressions.
 func PatternSize(pattern string) int {
+	size := 500 * UnicodeClasses(pattern) // They count as large, because parsing them is slow.
+	if size > MaxPatternSize {
+		return size
+	}
 	re, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
-		return 0
+		return size
 	}
-	return expandedSize(re)
+	return size + expandedSize(re)
+}
+
+// UnicodeClasses returns an upper bound for the number of classes such as \pL and ranges of non-ASCII characters in a
+// regular expression, without parsing it. If the expression ignores case, each one takes milliseconds to parse.
+func UnicodeClasses(pattern string) int {
+	classes := strings.Count(strings.ToLower(pattern), `\p`)
+	if strings.Contains(pattern, `\x{`) || utf8.RuneCountInString(pattern) < len(pattern) {
+		classes += strings.Count(pattern, "-")
+	}
+	return classes
 }
 
 func expandedSize(re *syntax.Regexp) int {

@@ -106,7 +106,10 @@ func readAttribute(r *body, to *string) {
 func (p *parser) checkOperand(operator, value string) error {
 	switch operator {
 	case api.OpRegexp:
-		if p.patterns += api.PatternSize(value); p.patterns > api.MaxPatternSize {
+		if p.patterns <= api.MaxPatternSize { // Measuring takes time, so stop at the limit.
+			p.patterns += api.PatternSize(value)
+		}
+		if p.patterns > api.MaxPatternSize {
 			return fmt.Errorf(
 				"the regular expressions in this file are too large: repetitions such as {100} multiply their size")
 		}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/zclconf/go-cty/cty"
 
@@ -25,11 +24,9 @@ const (
 	// costPerNumber is high because formatting a 512-bit number takes tens of microseconds.
 	costPerNumber = 256
 
-	maxPatternLength = 1 << 10
-	maxSearchCost    = maxWork / 4 // for one call with a regular expression
-	// costPerUnicodeClass is for a class such as \pL, or a range of non-ASCII characters. If the pattern ignores case,
-	// parsing such a class takes milliseconds.
-	costPerUnicodeClass = 128 << 10
+	maxPatternLength    = 1 << 10
+	maxSearchCost       = maxWork / 4 // for one call with a regular expression
+	costPerUnicodeClass = 128 << 10   // see api.UnicodeClasses
 )
 
 var (
@@ -236,7 +233,7 @@ func (p *parser) findMatches(pattern, text string, n int) ([][]int, error) {
 	if len(pattern) > maxPatternLength {
 		return nil, fmt.Errorf("the pattern is too long: the limit is %d bytes", maxPatternLength)
 	}
-	if err := p.spend(parseCost(pattern)); err != nil {
+	if err := p.spend(64*len(pattern) + api.UnicodeClasses(pattern)*costPerUnicodeClass); err != nil {
 		return nil, err
 	}
 	size := api.PatternSize(pattern)
@@ -258,13 +255,4 @@ func (p *parser) findMatches(pattern, text string, n int) ([][]int, error) {
 		return nil, errSlowPattern
 	}
 	return matches, nil
-}
-
-// parseCost estimates the work of parsing a regular expression.
-func parseCost(pattern string) int {
-	classes := strings.Count(strings.ToLower(pattern), `\p`)
-	if strings.Contains(pattern, `\x{`) || utf8.RuneCountInString(pattern) < len(pattern) {
-		classes += strings.Count(pattern, "-")
-	}
-	return 64*len(pattern) + classes*costPerUnicodeClass
 }

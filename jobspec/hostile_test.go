@@ -81,6 +81,9 @@ func hostile() map[string]string {
 		"large patterns": inTask("\n" +
 			times(3000, "constraint {\n attribute = \"node.name\"\n operator = \"regexp\"\n value = \"#"+r("a{1,1000}",
 				40)+"\"\n}\n")),
+		"patterns that are slow to parse": inTask("\n" + times(20,
+			"constraint {\n attribute = \"node.name\"\n operator = \"regexp\"\n value = \"(?i)["+
+				r("B-\U0001e942", 2000)+"]\"\n}\n")),
 		"many patterns": times(3000,
 			"task \"t#\" {\n image = \"i\"\n constraint {\n attribute = \"node.name\"\n operator = \"regexp\"\n "+
 				"value = \"a{1,1000}\"\n}\n}\n"),
