@@ -52,5 +52,5 @@ func CheckAttribute(name string) error {
 		return fmt.Errorf("unknown attribute %.80q: must be one of node.id, node.name, node.datacenter, node.address",
 			name)
 	}
-	return fmt.Errorf("unknown attribute %.80q: must start with node., attr. or meta.", name)
+	return fmt.Errorf(`unknown attribute %.80q: must start with "node.", "attr." or "meta."`, name)
 }

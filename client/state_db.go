@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 
 	"cube/api"
 )
@@ -93,7 +94,7 @@ func recoverCorruption(err *error) func() {
 func isSystemError(err error) bool {
 	var path *os.PathError
 	var call *os.SyscallError
-	return errors.As(err, &path) || errors.As(err, &call) || errors.Is(err, bbolt.ErrTimeout)
+	return errors.As(err, &path) || errors.As(err, &call) || errors.Is(err, bolterrors.ErrTimeout)
 }
 
 func load(db *bbolt.DB, file *os.File) (*savedState, error) {

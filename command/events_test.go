@@ -44,7 +44,6 @@ func TestTimeline(t *testing.T) {
 	p = eventTerminal(t, c)
 	p.cube(0, "task", "timeline", "-t", "{{range .}}{{.Type}} {{end}}", "-n", "-1", "web")
 	p.shows("submitted placed restarted")
-	p = eventTerminal(t, c)
 	for _, n := range []string{"-2", "0"} {
 		p = eventTerminal(t, c)
 		p.cube(1, "task", "timeline", "-n", n, "web")

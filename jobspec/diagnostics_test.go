@@ -171,7 +171,7 @@ func TestSingleErrors(t *testing.T) {
 		{inTask("constraint {\n attribute = \"rack\"\n value = \"x\"\n }"),
 			`4:14: unknown attribute "rack"; did you mean meta.rack?`},
 		{inTask("constraint {\n attribute = \"env.HOME\"\n value = \"x\"\n }"),
-			`4:14: unknown attribute "env.HOME": must start with node., attr. or meta.`},
+			`4:14: unknown attribute "env.HOME": must start with "node.", "attr." or "meta."`},
 		{inTask("constraint {\n attribute = \"node.nmae\"\n value = \"x\"\n }"),
 			`4:14: unknown attribute "node.nmae": must be one of node.id, node.name, node.datacenter,`},
 		{inTask("constraint {\n attribute = node.name\n value = \"x\"\n }"),

@@ -72,9 +72,7 @@ func TestReferenceIsComplete(t *testing.T) {
 	for f := range new(parser).bindFunctions() {
 		names = append(names, f+"(")
 	}
-	for _, op := range api.Operators() {
-		names = append(names, op)
-	}
+	names = append(names, api.Operators()...)
 	for _, name := range names {
 		if !strings.Contains(string(text), "`"+name) && !strings.Contains(string(text), name+" = true`") {
 			t.Errorf("the reference does not say what %s is", name)

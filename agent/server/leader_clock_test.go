@@ -63,7 +63,7 @@ func TestClockAhead(t *testing.T) {
 		}
 		time.Sleep(11 * time.Minute)
 		if due := m.machine.Snapshot().Due(); due != 0 {
-			t.Errorf("the port is still in quarantine for %s", time.Unix(0, due).Sub(time.Now()))
+			t.Errorf("the port is still in quarantine for %s", time.Until(time.Unix(0, due)))
 		}
 	})
 }

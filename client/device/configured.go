@@ -67,7 +67,7 @@ func (b *Block) check() error {
 	case hasFile && b.Attributes[attributeVendor] == VendorNvidia:
 		return fmt.Errorf("path is not allowed for vendor nvidia: NVIDIA devices are passed to containers by ID")
 	case b.Count != 0 && b.Attributes[attributeVendor] == VendorNvidia:
-		return fmt.Errorf("count is not allowed for vendor nvidia: use ids, such as GPU-5d3c...")
+		return fmt.Errorf("count is not allowed for vendor nvidia: use ids, such as those that nvidia-smi -L lists")
 	case hasFile && !isFile(file):
 		return fmt.Errorf("path must be an absolute path, such as /dev/kvm, got %.80q", file)
 	}

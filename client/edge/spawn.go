@@ -34,15 +34,21 @@ func (s *Supervisor) spawn(ctx context.Context, in startup, listeners socketFile
 	}
 	next := filepath.Join(s.cfg.Dir, nextSocketFile)
 	defer os.Remove(next)
-	log, logErr := os.OpenFile(s.LogPath(), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
-	defer log.Close()
-	dir, dirErr := os.Open(s.cfg.Dir)
-	defer dir.Close()
-	control, controlErr := bindControl(s.cfg.Dir)
-	defer control.Close()
-	if err := cmp.Or(logErr, dirErr, controlErr); err != nil {
+	log, err := os.OpenFile(s.LogPath(), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
+	if err != nil {
 		return err
 	}
+	defer log.Close()
+	dir, err := os.Open(s.cfg.Dir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	control, err := bindControl(s.cfg.Dir)
+	if err != nil {
+		return err
+	}
+	defer control.Close()
 	_, _ = boundedLog{log}.Write(nil) // trim the log here, in case the process crashes at startup
 	files := []*os.File{dir, control}
 	for key, f := range listeners {
@@ -67,12 +73,14 @@ func (s *Supervisor) spawn(ctx context.Context, in startup, listeners socketFile
 
 // startAndWait starts the command, sends it the startup message and waits until it is ready.
 func (s *Supervisor) startAndWait(ctx context.Context, cmd exec.Cmd, in *startup) (*os.Process, error) {
-	stdin, input, inErr := os.Pipe()
-	output, stdout, outErr := os.Pipe()
+	output, stdout, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
 	defer output.Close()
-	cmd.Stdin, cmd.Stdout = stdin, stdout
-	err := cmp.Or(inErr, outErr)
+	stdin, input, err := os.Pipe()
 	if err == nil {
+		cmd.Stdin, cmd.Stdout = stdin, stdout
 		err = s.startUnprivileged(&cmd)
 	}
 	stdin.Close()

@@ -183,10 +183,3 @@ func (c *cluster) places() map[string]map[string]int {
 	}
 	return out
 }
-
-func (c *cluster) live(job string) (n int) {
-	for _, of := range c.places()[job] {
-		n += of
-	}
-	return n
-}

@@ -146,7 +146,7 @@ func TestS3Errors(t *testing.T) {
 			http.Error(w, fmt.Sprint(r.Header), 400)
 		}},
 		"307 Temporary Redirect: Cube doesn't follow redirects": {1, func(w http.ResponseWriter, r *http.Request) {
-			http.Redirect(w, r, "https://s3.eu-west-1.amazonaws.com/acme", 307)
+			http.Redirect(w, r, "https://s3.eu-west-1.amazonaws.com/acme", http.StatusTemporaryRedirect)
 		}},
 		`301 PermanentRedirect: the bucket is in region "eu-west-1"`: {1, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("X-Amz-Bucket-Region", "eu-west-1")

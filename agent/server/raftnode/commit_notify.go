@@ -32,9 +32,8 @@ type position struct{ index, term uint64 }
 type follower struct {
 	address     raft.ServerAddress
 	header      raft.RPCHeader // copied from Raft's last request to the follower
-	leader      []byte
-	matchIndex  uint64 // last index that the follower has stored
-	commitIndex uint64 // last index that the follower knows is committed
+	matchIndex  uint64         // last index that the follower has stored
+	commitIndex uint64         // last index that the follower knows is committed
 	inFlight    bool
 }
 
@@ -62,7 +61,6 @@ func (a *commitNotifier) acknowledged(id raft.ServerID, address raft.ServerAddre
 	}
 	f.address = address
 	f.header = r.RPCHeader
-	f.leader = r.Leader
 	f.matchIndex = max(f.matchIndex, matchIndex)
 	f.commitIndex = max(f.commitIndex, min(r.LeaderCommitIndex, matchIndex))
 	a.notify(id, f)
@@ -87,7 +85,7 @@ func (a *commitNotifier) notify(id raft.ServerID, f *follower) {
 	}
 	f.inFlight = true
 	request := &raft.AppendEntriesRequest{
-		RPCHeader: f.header, Leader: f.leader, Term: a.term,
+		RPCHeader: f.header, Term: a.term,
 		PrevLogEntry: c.index, PrevLogTerm: c.term, LeaderCommitIndex: c.index,
 	}
 	address := f.address

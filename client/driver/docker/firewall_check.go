@@ -193,8 +193,8 @@ func inNamespace(namespace *os.File, f func()) error {
 	go func() {
 		runtime.LockOSThread() // If the namespace can't be restored, the thread exits with this goroutine.
 		own, err := os.Open("/proc/thread-self/ns/net")
-		defer own.Close()
 		if err == nil {
+			defer own.Close()
 			err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET)
 		}
 		if err == nil {

@@ -96,7 +96,7 @@ func TestEjectionDoubles(t *testing.T) {
 			s.backends["http"][0].Eject()
 			time.Sleep(seconds*time.Second - 1)
 			wantUsed(t, s, Request{Sticky: 1}, 2)
-			time.Sleep(1)
+			time.Sleep(time.Nanosecond)
 			wantUsed(t, s, Request{}, 1, 2)
 		}
 	})

@@ -114,7 +114,9 @@ func TestFullDuplexWithTrailers(t *testing.T) {
 func TestUploadEndsEarly(t *testing.T) {
 	const upload = postHead + "Content-Length: 9000000\r\n\r\nstart"
 	eachProtocol(t, func(t *testing.T, e *edge) {
-		e.serve(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "too large", 413) })
+		e.serve(func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, "too large", http.StatusRequestEntityTooLarge)
+		})
 		c := e.dial().send(upload)
 		equal(t, "rejected", c.reply().body, "too large\n")
 		equal(t, "closed", c.ended(), true)

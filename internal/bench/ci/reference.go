@@ -47,7 +47,10 @@ func cpuTime() (time.Duration, error) {
 
 // insert fills a B-tree with keys in a scattered but deterministic order.
 func insert() {
-	type row struct{ key, a, b, c, d, e, f, g uint64 }
+	type row struct {
+		key uint64
+		_   [7]uint64
+	}
 	t := btree.NewBTreeGOptions(func(a, b row) bool { return a.key < b.key }, btree.Options{NoLocks: true, Degree: 32})
 	for i := range uint64(treeRows) {
 		t.Set(row{key: i * 0x9e3779b97f4a7c15})
