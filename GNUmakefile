@@ -62,6 +62,7 @@ browser: build $(UI_PACKAGES)
 
 .PHONY: build
 build: ## build bin/cube
+	@[ -e $(BIN) ] || echo "Building Cube. The first build takes a few minutes."
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) .
 
 .PHONY: cross

@@ -77,7 +77,10 @@ func run(ctx context.Context, binary string) error {
 	}
 	program, note := fmt.Sprintf("image = %q\n  port \"http\" { to = 8080 }", helloimage.Tag), ""
 	if err := helloimage.Import(ctx, os.Getenv("DOCKER_HOST"), helloimage.Tag, hello); err != nil {
-		fmt.Printf("==> Docker is not available, so the example runs as a plain process\n    (%v)\n", err)
+		if errno, ok := errors.AsType[syscall.Errno](err); ok {
+			err = fmt.Errorf("its socket: %w", errno)
+		}
+		fmt.Printf("Docker is not available (%v), so the example runs as a plain process.\n", err)
 		program = fmt.Sprintf("driver  = \"raw_exec\"\n  command = %q\n  port \"http\" {}", hello)
 		note = "\nThat task runs in a container, so install Docker first and give your user access to it."
 	}
