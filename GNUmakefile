@@ -9,6 +9,8 @@ GO ?= go
 BIN := bin/cube
 LDFLAGS := -s -w
 PKGS ?= ./...
+# Many tests wait for timers or processes, so run two packages on each core.
+TEST := $(GO) test -count=1 -p $(shell expr 2 \* $$(nproc 2>/dev/null || echo 2))
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 UI_PACKAGES := website/ui/node_modules/.package-lock.json
 
@@ -23,7 +25,7 @@ quickstart: build ## build Cube, start an agent, run an example task and stop ag
 .PHONY: test
 test: ## run the tests that need no privileges and no other program, or some: PKGS=./fsm
 	@trap 'echo "Left out: the tests that need root, Docker or a browser. To run them, as root: make test-all"' EXIT; \
-		$(GO) test -count=1 -timeout 30m $(PKGS)
+		$(TEST) -timeout 30m $(PKGS)
 
 .PHONY: test-all
 test-all: tools test ## also test with Docker, machines in namespaces and a browser; needs root, installs packages
@@ -46,7 +48,7 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 
 .PHONY: test-race
 test-race: ## run the tests of 'make test' under the race detector; needs a C compiler
-	CGO_ENABLED=1 $(GO) test -race -count=1 -timeout 60m $(PKGS)
+	CGO_ENABLED=1 $(TEST) -race -timeout 60m $(PKGS)
 
 # The parts of test-all. Only packages with tagged files run again.
 .PHONY: tools integration browser

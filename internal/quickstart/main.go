@@ -54,6 +54,7 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // clean up even if nobody reads the output any more
 	if err := run(ctx, os.Args[1]); err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
 		os.Exit(1)
@@ -129,8 +130,9 @@ func (d *demo) startAgent(ctx context.Context) (stop func(), err error) {
 	defer log.Close()
 	agent := d.command(context.WithoutCancel(ctx), "agent", "-dev")
 	agent.Stdout, agent.Stderr = log, log
-	// A second interrupt would cut the agent's cleanup short, so keep the terminal's Ctrl-C away from it.
-	agent.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	// A second interrupt would cut the agent's cleanup short, so keep the terminal's Ctrl-C away from it. If this
+	// process is killed, the kernel stops the agent.
+	agent.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGINT}
 	if err := agent.Start(); err != nil {
 		return nil, err
 	}

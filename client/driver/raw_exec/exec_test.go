@@ -7,6 +7,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"cube/client/driver"
@@ -66,9 +67,14 @@ func TestCancelKillsChildProcesses(t *testing.T) {
 func TestBackgroundProcessDoesNotBlockExec(t *testing.T) {
 	s := newHarness(t)
 	h := s.sleeper()
-	code, out := s.exec(h, "sleep 1000 & echo begun; exit 3") // sleep keeps the output open
-	if code != 3 || out != "begun\n" {
-		t.Errorf("got exit code %d and output %q", code, out)
+	code, out := s.exec(h, "sleep 1000 & echo $!; exit 3") // sleep keeps the output open
+	pid, err := strconv.Atoi(strings.TrimSpace(out))
+	if code != 3 || err != nil {
+		t.Fatalf("got exit code %d and output %q", code, out)
+	}
+	// Without cgroups, stopping the instance doesn't find this process.
+	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+		t.Errorf("the background process has ended: %v", err)
 	}
 }
 
