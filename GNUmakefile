@@ -46,9 +46,12 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 	$(GO) test -tags integration -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
 		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestShipCode|TestRollingUpgrade)$$'
 
+# The tests of these packages compute in one goroutine. Under the race detector, they take minutes and can't find a race.
+SEQUENTIAL := fsm|jobspec|scheduler|internal/(lifecycle|floors|bench/micro|bench/packing)
+
 .PHONY: test-race
-test-race: ## run the tests of 'make test' under the race detector; needs a C compiler
-	CGO_ENABLED=1 $(TEST) -race -timeout 60m $(PKGS)
+test-race: ## run the concurrent tests of 'make test' under the race detector; needs a C compiler
+	CGO_ENABLED=1 $(TEST) -race -timeout 60m $$($(GO) list $(PKGS) | grep -vE '^cube/($(SEQUENTIAL))(/|$$)')
 
 # The parts of test-all. Only packages with tagged files run again.
 .PHONY: tools integration browser

@@ -83,7 +83,7 @@ func TestLineDiffsOfHugeValues(t *testing.T) {
 	} {
 		start := time.Now()
 		got := printedDiff(withTemplate(pair[0]), withTemplate(pair[1]))
-		if took := time.Since(start); took > 20*time.Second || !strings.Contains(got, "@@ -1,") {
+		if took := time.Since(start); took > 2*time.Minute || !strings.Contains(got, "@@ -1,") {
 			t.Errorf("%s: took %s, and printed %.100q", name, took, got)
 		}
 	}

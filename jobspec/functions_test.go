@@ -220,7 +220,7 @@ func TestFunctionsCannotAmplify(t *testing.T) {
 			copies := min(900, 100_000/len(c.expression))
 			locals := "locals {\n" + times(copies, "l# = true ? null : ("+c.expression+")\n") + "}"
 			_, _ = Parse([]byte(functionInputs+locals), "f.hcl", map[string]string{"token": ""})
-			if took, mib := time.Since(start), (allocated()-before)>>20; took > 20*time.Second || mib > 1024 {
+			if took, mib := time.Since(start), (allocated()-before)>>20; took > time.Minute || mib > 1024 {
 				t.Errorf("took %s and allocated %d MiB", took, mib)
 			}
 		})

@@ -21,7 +21,7 @@ task "backup" {
   type   = "batch"
   driver = "fake"
   periodic {
-    crons = ["*/10 * * * *"]
+    crons = ["*/2 * * * *"]
   }
   config {
     run_for = "30s"
@@ -50,7 +50,7 @@ task "backup" {
 				return nil
 			}
 		}
-		c.Eventually("two jobs have been launched and are complete", 22*time.Minute, launched(2))
+		c.Eventually("two jobs have been launched and are complete", 6*time.Minute, launched(2))
 		status, _, err := c.Up().Job(t.Context(), "backup", api.Query{})
 		if err != nil {
 			t.Fatal(err)
@@ -58,7 +58,7 @@ task "backup" {
 		time.Sleep(time.Until(status.Launches.Next[0]) - 200*time.Millisecond)
 		c.Leader().Crash()
 		c.Eventually("the next leader launches the third job once", 2*time.Minute, launched(3))
-		c.Eventually("it launches the fourth job", 10*time.Minute, launched(4))
+		c.Eventually("it launches the fourth job", 3*time.Minute, launched(4))
 	})
 }
 
