@@ -106,9 +106,9 @@ func TestExecFailures(t *testing.T) {
 		if r := <-told; r.code != 130 || r.err != nil {
 			t.Errorf("after SIGINT: %d, %v", r.code, r.err)
 		}
-		quiet := begin(t.Context(), allocs[0], nil, "echo begun ; sleep 2h")
+		quiet := begin(t.Context(), allocs[0], nil, "echo begun ; sleep 40m") // longer than any idle limit
 		if r := <-quiet; r.code != 0 || r.err != nil {
-			t.Errorf("after two hours without output: %d, %v", r.code, r.err)
+			t.Errorf("after 40 minutes without output: %d, %v", r.code, r.err)
 		}
 
 		c.refused(allocs[0].ID, "no-such-command")
