@@ -110,7 +110,7 @@ check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that web
 SCENARIOS ?= agent c1m c100k churn nodeloss reconnect idle watch restart failover oneshot edge
 
 .PHONY: bench
-bench: build tools ## run the benchmarks of website/docs/performance.md (25 minutes), or some: SCENARIOS="c1m idle"
+bench: build ## run the benchmarks of website/docs/performance.md (25 minutes; needs Docker), or some: SCENARIOS="c1m idle"
 	$(if $(filter edge,$(SCENARIOS)),./.ci/bench-tools)
 	$(GO) build -o bin/bench ./internal/bench
 	@for scenario in $(SCENARIOS); do bin/bench $$scenario -cube $(BIN) || exit; echo; done
