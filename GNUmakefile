@@ -51,7 +51,8 @@ SEQUENTIAL := fsm|jobspec|scheduler|internal/(lifecycle|floors|bench/micro|bench
 
 .PHONY: test-race
 test-race: ## run the concurrent tests of 'make test' under the race detector; needs a C compiler
-	CGO_ENABLED=1 $(TEST) -race -timeout 60m $$($(GO) list $(PKGS) | grep -vE '^cube/($(SEQUENTIAL))(/|$$)')
+	@# The reverse order starts internal/cubetest early. It takes as long as all the others together.
+	CGO_ENABLED=1 $(TEST) -race -timeout 60m $$($(GO) list $(PKGS) | grep -vE '^cube/($(SEQUENTIAL))(/|$$)' | sort -r)
 
 # The parts of test-all. Only packages with tagged files run again.
 .PHONY: tools integration browser
