@@ -33,7 +33,8 @@ require (
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
 	github.com/hashicorp/yamux v0.1.2
 	github.com/letsencrypt/pebble/v2 v2.10.3
-	github.com/mdlayher/netlink v1.11.2
+	// Version 1.11 waits forever for the end of a reply that conntrack flags as multipart but never terminates.
+	github.com/mdlayher/netlink v1.7.3-0.20250113171957-fbb4dce95f42
 	github.com/mholt/acmez/v3 v3.1.7
 	github.com/miekg/dns v1.1.74
 	github.com/moby/docker-image-spec v1.3.1
