@@ -50,6 +50,9 @@ type Submission struct {
 	FileName  string            `json:",omitempty"`
 	Variables map[string]string `json:",omitempty"` // unparsed values from -var, -var-file and CUBE_VAR_x
 	Job       *Job              `json:",omitempty"`
+	// Files holds the contents of the files that Source reads with file() and env_file, by path. Servers read no other
+	// files, and don't store these.
+	Files map[string]string `json:",omitempty"`
 	// Namespace applies to jobs that don't specify a namespace themselves.
 	Namespace string `json:",omitempty"`
 	// Built holds the results of the file's build blocks. A task with no entry here keeps its current image, provided

@@ -59,7 +59,7 @@ func (s *session) checkFileNamespaces(sub api.Submission) error {
 	if !s.general.explicitNamespace {
 		return nil
 	}
-	file, err := jobspec.ParseIn(sub.Namespace, []byte(sub.Source), sub.FileName, sub.Variables)
+	file, err := jobspec.ParseSubmission(sub)
 	for i := 0; err == nil && i < len(file.Jobs); i++ {
 		err = s.checkNamespaceFlag(file.Jobs[i].Name)
 	}

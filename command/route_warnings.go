@@ -14,7 +14,7 @@ func (s *session) warnAboutRoutes(sub api.Submission) {
 	if !strings.Contains(sub.Source, "canary") && !strings.Contains(sub.Source, "traefik.") {
 		return // Skip parsing, which is slow for large files.
 	}
-	file, err := jobspec.ParseIn(sub.Namespace, []byte(sub.Source), sub.FileName, sub.Variables)
+	file, err := jobspec.ParseSubmission(sub)
 	if err != nil {
 		return // The command reports this error later, when it uses the file.
 	}

@@ -16,7 +16,7 @@ func TestRouteWarnings(t *testing.T) {
 		{`config { labels = { team = "shop" } }`, ""},
 	} {
 		source := "task \"web\" {\nimage = \"x\"\nport \"http\" {}\n" + c[0] + "\n}"
-		file, err := jobspec.ParseIn("", []byte(source), "f.hcl", nil)
+		file, err := jobspec.Parse([]byte(source), "f.hcl", nil)
 		if err != nil {
 			t.Fatal(err)
 		}

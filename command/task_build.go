@@ -31,7 +31,7 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission,
 	if !strings.Contains(sub.Source, "build") {
 		return nil, nil // Skip parsing, which is slow for large files.
 	}
-	file, err := jobspec.ParseIn(sub.Namespace, []byte(sub.Source), sub.FileName, sub.Variables)
+	file, err := jobspec.ParseSubmission(*sub)
 	if err != nil {
 		return nil, nil // The servers will report this error when the file is submitted.
 	}

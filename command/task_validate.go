@@ -33,8 +33,7 @@ prints the jobs in the file with defaults filled in.`,
 			if err != nil {
 				return err
 			}
-			file, err := jobspec.ParseIn(submission.Namespace, []byte(submission.Source), submission.FileName,
-				submission.Variables)
+			file, err := jobspec.ParseSubmission(submission)
 			if err != nil {
 				return failed(err, "validating %q", args[0])
 			}

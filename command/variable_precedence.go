@@ -16,10 +16,11 @@ import (
 // variablePrefix is the prefix of environment variables that set task file variables.
 const variablePrefix = "CUBE_VAR_"
 
-// variableFlags are the flags that set task file variables.
+// variableFlags are the flags that give a task file its inputs: variables and other files.
 type variableFlags struct {
-	values keyValues
-	files  stringList
+	values  keyValues
+	files   stringList
+	project projectFiles
 }
 
 func (v *variableFlags) declare(f *flag.FlagSet) {
@@ -27,6 +28,7 @@ func (v *variableFlags) declare(f *flag.FlagSet) {
 	f.Var(v.values, "var", "Set a variable, as `name=value`. Can be repeated. Overrides -var-file and the environment.")
 	f.Var(&v.files, "var-file",
 		"Read variables from a `file`, one name = value per line. Can be repeated. The last value wins.")
+	v.project.declare(f)
 }
 
 // submission reads the task file at path and collects its variables. If path is "-", it reads from standard input.
@@ -41,6 +43,11 @@ func (v *variableFlags) submission(s *session, path string) (api.Submission, err
 		return api.Submission{}, err
 	}
 	sub := api.Submission{Source: string(source), FileName: name, Variables: values, Namespace: s.general.namespace}
+	if strings.Contains(sub.Source, "file") { // Otherwise skip parsing, which is slow for large files.
+		if sub.Files, err = jobspec.ReadFiles(sub, v.project.reader(name)); err != nil {
+			return sub, failed(err, "reading %q", path)
+		}
+	}
 	s.warnAboutRoutes(sub)
 	return sub, s.checkFileNamespaces(sub)
 }
@@ -77,21 +84,18 @@ func (v *variableFlags) collect(m *Meta, source []byte) (map[string]string, erro
 	return all, nil
 }
 
-// repeatFlags reconstructs the -var and -var-file flags for a suggested command, with a leading space. Sensitive
+// repeatFlags reconstructs the flags for a suggested command, with a leading space. Sensitive
 // variables are omitted, so the user has to add them back.
 func (v *variableFlags) repeatFlags(source string) string {
 	var out strings.Builder
+	out.WriteString(v.project.repeatFlags())
 	for _, path := range v.files {
 		out.WriteString(" -var-file " + shellQuote(path))
 	}
 	sensitive := map[string]bool{}
-	if body, err := jobspec.Syntax([]byte(source), ""); err == nil {
-		// Parse errors can be ignored because the server has already validated the file.
-		for _, b := range body.Blocks {
-			if b.Type == "variable" && len(b.Labels) == 1 {
-				sensitive[b.Labels[0]] = b.Body.Attributes["sensitive"] != nil
-			}
-		}
+	declared, _ := jobspec.Declared([]byte(source), "") // The server has already validated the file.
+	for _, variable := range declared {
+		sensitive[variable.Name] = variable.Sensitive
 	}
 	for _, name := range sortedKeys(v.values) {
 		if !sensitive[name] {

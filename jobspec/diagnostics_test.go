@@ -472,7 +472,7 @@ func TestSingleErrors(t *testing.T) {
 		{inTask(`user = local.x`), `3:10: local "x" is not defined`},
 		{inTask(`user = var`), `3:10: var requires a name: write var.NAME`},
 		{inTask(`user = file("/etc/passwd")`),
-			`3:10: unknown function "file"; a task file cannot read other files`},
+			`3:10: error in function call: call to function "file" failed: cannot read "/etc/passwd": it was not sent`},
 		{inTask(`user = timestamp()`), `3:10: unknown function "timestamp"; see "Functions" in the task file`},
 		{inTask(`user = uper("a")`), `3:10: unknown function "uper"; did you mean "upper"?`},
 		{inTask(`args = [for x in ["a"] : x]`), `3:10: for expressions are not supported`},

@@ -42,7 +42,9 @@ func TestDocumentedExamples(t *testing.T) {
 				}
 			}
 			place := fmt.Sprintf("%s, the example at line %d", page, 1+strings.Count(string(text[:e[2]]), "\n"))
-			if _, err := Parse(src, place, vars); err != nil {
+			sub := api.Submission{Source: string(src), FileName: place, Variables: vars}
+			sub.Files, _ = ReadFiles(sub, func(string) (string, error) { return "TAG=1", nil })
+			if _, err := ParseSubmission(sub); err != nil {
 				t.Error(err)
 			}
 			if formatted, err := Format(src, place); err != nil || string(formatted) != string(src) {

@@ -188,9 +188,6 @@ func (e *expression) resolve(t *hclsyntax.ScopeTraversalExpr) {
 
 // functionHint returns a hint for an unknown function.
 func (p *parser) functionHint(name string) string {
-	if name == "file" { // It is common in Nomad jobs, and is not a typo for "title".
-		return "; a task file cannot read other files, so use a variable or a heredoc"
-	}
 	return cmp.Or(didYouMean(name, slices.Sorted(maps.Keys(p.functions))),
 		`; see "Functions" in the task file reference`)
 }

@@ -19,7 +19,7 @@ func (p *parser) bindFunctions() map[string]function.Function {
 		return function.Parameter{Name: param.Name, Type: cty.DynamicPseudoType, AllowNull: param.AllowNull,
 			AllowDynamicType: true, AllowMarked: true}
 	}
-	bound := map[string]function.Function{"secret": secretFunction()}
+	bound := map[string]function.Function{"secret": secretFunction(), "file": p.fileFunction()}
 	for name, b := range functions() {
 		spec := &function.Spec{
 			Type: function.StaticReturnType(cty.DynamicPseudoType),

@@ -26,12 +26,18 @@ type File struct {
 // Errors are of type *api.Error and list each problem with its position and source line. The code is CodeNotSupported
 // if the only problems are unsupported features, and CodeInvalid otherwise.
 func Parse(src []byte, fileName string, vars map[string]string) (*File, error) {
-	return ParseIn(api.DefaultNamespace, src, fileName, vars)
+	return newParser(src, fileName, vars).parseFile(api.DefaultNamespace)
 }
 
-// ParseIn is like Parse, but places jobs in the given namespace unless they specify their own.
-func ParseIn(namespace string, src []byte, fileName string, vars map[string]string) (*File, error) {
-	p := newParser(src, fileName, vars)
+// ParseSubmission is like Parse, but places jobs in sub's namespace unless they specify their own, and lets the task
+// file read sub.Files.
+func ParseSubmission(sub api.Submission) (*File, error) {
+	p := newParser([]byte(sub.Source), sub.FileName, sub.Variables)
+	p.read = readFrom(sub.Files)
+	return p.parseFile(sub.Namespace)
+}
+
+func (p *parser) parseFile(namespace string) (*File, error) {
 	p.namespace = namespace
 	file := &File{}
 	if body := p.parse(); body != nil {
@@ -44,9 +50,10 @@ func ParseIn(namespace string, src []byte, fileName string, vars map[string]stri
 }
 
 // Diagnostics returns all of a file's errors, in source order, whereas Parse only reports the first few. It is intended
-// for programs that generate task files.
+// for programs that generate task files. It takes all other files to be empty.
 func Diagnostics(src []byte, fileName string, vars map[string]string) []api.ErrorDetail {
 	p := newParser(src, fileName, vars)
+	p.read = func(string) (string, error) { return "", nil }
 	if body := p.parse(); body != nil {
 		p.readFile(body)
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"cube/api"
 )
 
 func TestNamespaces(t *testing.T) {
@@ -20,7 +22,7 @@ func TestNamespaces(t *testing.T) {
 		{label: "shop:web", key: `args = ["${CUBE_NOPE}"]`, problem: "f.hcl:3:"},
 	} {
 		source := fmt.Appendf(nil, "task %q {\nimage = \"x\"\n%s\n}\n", c.label, c.key)
-		f, err := ParseIn(c.fallback, source, "f.hcl", nil)
+		f, err := ParseSubmission(api.Submission{Namespace: c.fallback, Source: string(source), FileName: "f.hcl"})
 		if err != nil {
 			if c.problem == "" || !strings.Contains(err.Error(), c.problem) {
 				t.Errorf("%+v: %v", c, err)

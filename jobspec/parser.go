@@ -24,7 +24,8 @@ type parser struct {
 	problems
 	functions map[string]function.Function
 	namespace string            // for jobs that don't specify one
-	inputs    map[string]string // variable values provided by the user
+	inputs    map[string]string // variable values provided by the user or by env files
+	read      ReadFunc
 	variables map[string]*variable
 	locals    map[string]*local
 	declared  bool                 // all variables and locals have been declared
@@ -43,7 +44,7 @@ func newParser(src []byte, fileName string, vars map[string]string) *parser {
 	p := &parser{
 		problems: problems{file: sanitize(api.Shorten(fileName, maxFileName)), src: src},
 		inputs:   vars, variables: map[string]*variable{}, locals: map[string]*local{},
-		jobs: map[string]hcl.Range{}, builds: map[*api.Job][]api.Build{},
+		jobs: map[string]hcl.Range{}, builds: map[*api.Job][]api.Build{}, read: readFrom(nil),
 	}
 	p.functions = p.bindFunctions()
 	return p
@@ -81,6 +82,7 @@ func (p *parser) readVariables(root *hclsyntax.Body) {
 		}
 	}
 	p.declared = true
+	p.readVariableFiles()
 	p.setVariables()
 }
 

@@ -13,7 +13,7 @@ const httpPort = "\nport \"http\" { to = 80 }"
 
 // parseWeb parses a task whose body begins on line 3.
 func parseWeb(body string) (*api.Job, error) {
-	f, err := ParseIn("", fmt.Appendf(nil, "task \"web\" {\nimage = \"x\"\n%s\n}\n", body), "f.hcl", nil)
+	f, err := Parse(fmt.Appendf(nil, "task \"web\" {\nimage = \"x\"\n%s\n}\n", body), "f.hcl", nil)
 	if err != nil {
 		return nil, err
 	}

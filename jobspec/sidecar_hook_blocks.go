@@ -17,7 +17,7 @@ func (p *parser) readParts(b *body, t *api.Task) {
 			r.textWith("image", &part.Image, runtimeNames)
 			r.textWith("command", &part.Command, runtimeNames)
 			r.stringList("args", &part.Args, runtimeNames)
-			part.Sensitive = r.stringMap("env", &part.Env, runtimeNames|sensitiveValues)
+			part.Sensitive = r.readEnv(&part.Env)
 			r.textWith("user", &part.User, runtimeNames)
 			r.textWith("work_dir", &part.WorkDir, runtimeNames)
 			r.stringList("volumes", &part.Volumes, 0)

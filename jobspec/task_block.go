@@ -19,7 +19,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	p.readBuild(b, j, t)
 	b.textWith("command", &t.Command, runtimeNames)
 	b.stringList("args", &t.Args, runtimeNames)
-	t.Sensitive = b.stringMap("env", &t.Env, runtimeNames|sensitiveValues)
+	t.Sensitive = b.readEnv(&t.Env)
 	b.textWith("user", &t.User, runtimeNames)
 	b.textWith("work_dir", &t.WorkDir, runtimeNames)
 	drain := api.DefaultDrain

@@ -25,6 +25,7 @@ type variable struct {
 	defaultValue cty.Value // default value; cty.NilVal if there is none
 	defaultText  string    // the default value as written
 	description  string
+	envFile      string // path of the env file that sets the variable
 	sensitive    bool
 	value        cty.Value
 	missing      bool // true if the value is missing or invalid and the error has been reported
@@ -57,6 +58,7 @@ func (p *parser) declareVariable(block *hclsyntax.Block) {
 		v.typ = p.declaredType(a.Expr)
 	}
 	b.text("description", &v.description)
+	v.sensitive = b.text("env_file", &v.envFile) // unless the block says otherwise
 	b.boolean("sensitive", &v.sensitive)
 	if a := b.attr("default"); a != nil {
 		v.defaultText = string(a.Expr.Range().SliceBytes(p.src))
@@ -120,6 +122,9 @@ func (p *parser) setVariables() {
 			v.value, v.missing = value, false
 		case v.defaultValue != cty.NilVal:
 			v.value = v.defaultValue
+		case !v.missing && v.envFile != "":
+			v.missing = true
+			p.addf(v.rng, "variable %q has no value; set it in %.200q", name, v.envFile)
 		case !v.missing:
 			v.missing = true
 			p.addf(v.rng,

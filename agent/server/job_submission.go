@@ -40,7 +40,7 @@ func (s *Server) parseSubmission(ctx context.Context, sub api.Submission) ([]*ap
 		}
 		return []*api.Job{job}, nil
 	}
-	file, err := jobspec.ParseIn(sub.Namespace, []byte(sub.Source), sub.FileName, sub.Variables)
+	file, err := jobspec.ParseSubmission(sub)
 	if err != nil {
 		return nil, err
 	}

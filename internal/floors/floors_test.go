@@ -30,7 +30,8 @@ scheduler/preempt          api
 scheduler/rollout          api
 scheduler/schedtest        api
 scheduler/whatif           api scheduler scheduler/preempt
-jobspec                    api
+jobspec/shell
+jobspec                    api jobspec/shell
 jobspec/convert            api jobspec
 api/attach                 api
 api/logmerge               api internal/signal
