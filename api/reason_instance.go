@@ -30,6 +30,13 @@ const (
 	ReasonHook         ReasonCode = "hook"          // args: kind, name, reason
 	ReasonRunning      ReasonCode = "running"       // the hook is running
 
+	// ReasonKilled ends a status message for some time after a kill. Its args are the number of kills and their cause,
+	// which is ReasonChildMemory or one of the codes below.
+	ReasonKilled      ReasonCode = "killed"
+	ReasonKillTimeout ReasonCode = "kill-timeout" // args: kill_timeout
+	ReasonRebooted    ReasonCode = "rebooted"     // The machine went down while the instance was running.
+	ReasonEngineDied  ReasonCode = "engine-died"  // The container engine went down, usually with its machine.
+
 	// Why an instance is stopping or has stopped.
 	ReasonStopped        ReasonCode = "stopped"         // stopped on request
 	ReasonNeverStarted   ReasonCode = "never-started"   // The instance was stopped before it could start.

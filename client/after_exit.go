@@ -22,6 +22,9 @@ func (a *allocation) afterExit(x driver.Exit, p *policy, now time.Time) {
 	}
 	a.Exit = nil
 	a.recordExit(x)
+	if x.KilledBy != "" && a.Part == "" {
+		a.recordKill(api.NewReason(x.KilledBy), now)
+	}
 	success := x.Code == 0 && x.Signal == 0 && !x.OOM
 	reason := exitReason(x, p.Memory)
 	if success && p.Batch && !x.Interrupted {

@@ -51,6 +51,7 @@ type allocation struct {
 	Exit           *driver.Exit    // set if the instance exited before the driver's Start returned
 
 	Tracker    restartTracker
+	Kills      killReport `json:",omitzero"`
 	StopReason api.Reason // why the allocation is being stopped; "" if it should keep running
 	// Outcome holds the failure that triggered the stop (in stageStopping) or the final result (in stageCleanup).
 	Outcome *outcome
@@ -175,7 +176,7 @@ func (a *allocation) retire() {
 func (a *allocation) setStatus(change func(*api.AllocationStatus)) {
 	s := a.Status
 	change(&s)
-	s.Message = api.LimitReason(s.Message, api.MaxStatusMessage)
+	s.Message = a.Kills.appendTo(s.Message)
 	s.Health = api.HealthOf(s.Phase, s.Health)
 	sameRun := s.Phase == api.PhaseRunning && s.Restarts == a.Status.Restarts
 	a.WasHealthy = s.Health == api.HealthHealthy || a.WasHealthy && sameRun

@@ -57,6 +57,8 @@ func step(a allocation, event any, p *policy, now time.Time) allocation {
 		a.startFailed(e.Err, p, now)
 	case evExited:
 		a.exited(e, p, now)
+	case evKilled:
+		a.recordKill(e.Cause, now)
 	case evStopped:
 		a.stopped(e.Err, now)
 	case evRemoved:
@@ -91,6 +93,9 @@ func (a *allocation) checkDeadlines(p *policy, now time.Time) {
 	if passed(a.OrphanDeadline) {
 		a.OrphanDeadline = time.Time{}
 		a.requestStop(api.NewReason(api.ReasonOrphan))
+	}
+	if passed(a.killExpiry()) {
+		a.forgetKills()
 	}
 	if passed(a.disconnectDeadline(p)) {
 		a.stopDisconnected(p, now)

@@ -39,6 +39,7 @@ func (r *runner) advance(a *allocation) {
 	r.wakeAt(a, wake)
 	r.wakeAt(a, a.maxRunDeadline(p))
 	r.wakeAt(a, a.disconnectDeadline(p))
+	r.wakeAt(a, a.killExpiry())
 	r.advanceInputs(a, p, now)
 	r.advanceDrain(a, now)
 	mayStart := r.mayStart(a)
@@ -178,7 +179,7 @@ func (r *runner) stop(a *allocation, d *managedDriver) {
 	h := a.Instance
 	signal, timeout := r.killSettings(a)
 	r.inBackground(a.ref(), d, opStop, func() any {
-		return evStopped{Err: d.Stop(r.calls, h, signal, timeout)}
+		return evStopped{Err: r.stopInstance(d.Driver, h, signal, timeout)}
 	})
 }
 
@@ -190,7 +191,7 @@ func (r *runner) remove(a *allocation, d *managedDriver) {
 	shipper := r.c.shipping.shipper.Load()
 	canWait := shipper != nil && r.removalCanWaitForLogs(a)
 	r.inBackground(a.ref(), d, opRemove, func() any {
-		err := d.Stop(r.calls, h, signal, timeout)
+		err := r.stopInstance(d.Driver, h, signal, timeout)
 		if err == nil && canWait && shipper.Reading(h.Key.Allocation, h.Key.Part, h.Key.Run()) {
 			return evRemoved{Handle: h, Err: errShippingLogs}
 		}

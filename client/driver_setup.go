@@ -174,13 +174,13 @@ func (r *runner) watchDriver(d *managedDriver, listed func()) {
 			signal.Pause(ctx, backoff(driverRetryDelay, driverMaxRetryDelay, failures))
 		}
 		listed()
+		if watcher, ok := d.Driver.(driver.OOMWatcher); ok {
+			r.ops.Go(func() { r.watchOOM(ctx, watcher) })
+		}
 		for failures := 0; ctx.Err() == nil; failures++ {
 			start := time.Now()
 			err := d.Watch(ctx, func(h driver.Handle, x driver.Exit) {
-				r.post(func() {
-					r.send(instanceRef{h.Key.Allocation, h.Key.Part, h.Key.Of},
-						evExited{Key: h.Key, Exit: x})
-				})
+				r.post(func() { r.send(refOf(h.Key), evExited{Key: h.Key, Exit: x}) })
 			})
 			if time.Since(start) > driverMaxRetryDelay {
 				failures = 0

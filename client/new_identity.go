@@ -130,7 +130,7 @@ func (c *Client) removeInstancesOf(ctx context.Context, d driver.Driver, old pre
 			log.Warn("stopping instance started under the previous node ID", "job", in.Job, "task", in.Task)
 		}
 		stops.Go(func() error {
-			if err := d.Stop(ctx, in.Handle, "", previousKillTimeout); err != nil {
+			if _, err := d.Stop(ctx, in.Handle, "", previousKillTimeout); err != nil {
 				return err
 			}
 			return errors.Join(memfile.New(old.NodeID).Remove(in.Handle.Key.Allocation), d.Remove(ctx, in.Handle))

@@ -268,8 +268,7 @@ func splitHooks(found []driver.Instance) (mains, hooks []driver.Instance) {
 func (a *allocation) adoptHooks(found []driver.Instance, p *policy, now time.Time) {
 	byHook := map[instanceRef][]driver.Instance{}
 	for _, in := range found {
-		k := in.Handle.Key
-		ref := instanceRef{k.Allocation, k.Part, k.Of}
+		ref := refOf(in.Handle.Key)
 		byHook[ref] = append(byHook[ref], in)
 	}
 	a.Hooks = slices.Clone(a.Hooks)

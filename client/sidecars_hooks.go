@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/driver"
 )
 
 // In this package, "hook" covers sidecars as well as prestart and poststop hooks. Hooks have the same lifecycle as main
@@ -20,6 +21,8 @@ type instanceRef struct {
 }
 
 func (a *allocation) ref() instanceRef { return instanceRef{a.ID, a.Part, a.Of} }
+
+func refOf(k driver.Key) instanceRef { return instanceRef{k.Allocation, k.Part, k.Of} }
 
 // evHook is an event addressed to a specific hook.
 type evHook struct {

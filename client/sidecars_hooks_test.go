@@ -118,13 +118,14 @@ func TestHookOrder(t *testing.T) {
 		w.wantPhase(id, 0, api.PhaseRunning)
 		w.after(api.DefaultKillTimeout)
 		w.wantRuns("tidy 0.0")
-		st := w.wantMessage(id, 0, api.PhaseRunning,
-			"stopped; poststop tidy: running")
+		killed := "; sidecar proxy: killed because it did not stop within kill_timeout (" +
+			api.DefaultKillTimeout.String() + ")"
+		st := w.wantMessage(id, 0, api.PhaseRunning, "stopped; poststop tidy: running"+killed)
 		if st.Health != api.HealthUnknown {
 			t.Errorf("unexpected final status: %+v", st)
 		}
 		w.after(5 * time.Second)
-		w.wantMessage(id, 0, api.PhaseComplete, "stopped")
+		w.wantMessage(id, 0, api.PhaseComplete, "stopped"+killed)
 		w.wantCount(0)
 		got := calls()
 		for i, c := range []string{"start migrate", "start seed", "start", "start proxy"} {

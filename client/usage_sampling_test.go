@@ -65,7 +65,7 @@ func TestMeasureLeavesOutStoppedInstances(t *testing.T) {
 		one, two := measured(t, d, 1, 250, 40), measured(t, d, 2, 0, 3)
 		var m meter
 		m.measure(t.Context(), []meterTarget{one, two})
-		if err := d.Stop(t.Context(), two.Handle, "SIGTERM", 0); err != nil {
+		if _, err := d.Stop(t.Context(), two.Handle, "SIGTERM", 0); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(maxSample + time.Second)

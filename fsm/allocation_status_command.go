@@ -58,6 +58,7 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 	a.finished = st.FinishedAt
 	a.reloading = a.reloading && st.ProvenVersion != uint64(a.version)
 	text := s.messages(a.id)
+	before := text.message
 	if message := api.LimitReason(st.Message, api.MaxStatusMessage); message != text.message {
 		text.message = message
 		s.setMessages(text)
@@ -66,7 +67,8 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 		s.quarantinePort(a.node, st.Port, text.message)
 	}
 	j := s.jobs.get(s.names[a.job])
-	s.emitStatus(&old, &a, text.message)
+	s.emitKilled(&a, before, text.message)
+	s.emitStatus(&old, &a, api.WithoutReason(text.message, api.ReasonKilled))
 	s.change(j, old, a)
 	if a.live() {
 		return

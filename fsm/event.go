@@ -113,6 +113,19 @@ func (s *state) emitReplaceRequested(a *allocation) {
 	s.emit(e)
 }
 
+// emitKilled emits an event if a status message reports a kill that the previous message did not.
+func (s *state) emitKilled(a *allocation, before, message api.Reason) {
+	isKill := func(c api.ReasonCode) bool { return c == api.ReasonKilled }
+	kill := api.PickReason(message, isKill)
+	if kill == "" || kill == api.PickReason(before, isKill) {
+		return
+	}
+	// The event omits the number of kills, so that the timeline can merge repeated kills into one entry.
+	if args := api.ReasonParts(kill)[0].Args; len(args) == 2 {
+		s.emit(s.eventOf(api.EventKilled, a, args[1]))
+	}
+}
+
 // emitStatus emits the events for a status update. Redundant events are suppressed: there is no health event for an
 // instance that starts out healthy, and no start event after a restart.
 func (s *state) emitStatus(old, a *allocation, message api.Reason) {

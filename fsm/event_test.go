@@ -441,3 +441,26 @@ func TestNodeDownDuringUpdate(t *testing.T) {
 		web[1] placed on host-n3: update to version 2
 		web[0] placed on host-n3: node host-n1 is down`)
 }
+
+func TestEachKillIsOneEvent(t *testing.T) {
+	c, o := newRecorder(t)
+	c.nodes("n1")
+	c.register(testJob("web", api.JobService, 1))
+	id := c.run("web", 1, "n1")[0]
+	c.report(id, api.PhaseRunning)
+	before := c.index
+	oom := func(times int) api.Reason {
+		return api.NewReason(api.ReasonKilled, times, api.NewReason(api.ReasonChildMemory, 64))
+	}
+	c.report(id, api.PhaseRunning, says(oom(1)))
+	c.report(id, api.PhaseRunning, says(oom(2)))
+	c.report(id, api.PhasePending, again(1), says(exited, oom(2)))
+	c.report(id, api.PhasePending, says(api.NewReason(api.ReasonKilled))) // only a faulty node sends this
+	wants(t, "events", c.eventLines(o.after(before)), `
+		web[0]: one of its processes ran out of memory (limit 64 MiB)
+		web[0]: one of its processes ran out of memory (limit 64 MiB)
+		web[0] restarted: `+wording.Reason(exited))
+	if got := strings.Join(c.timeline("web"), "\n"); !strings.Contains(got, "web[0], 2 times: one of its") {
+		t.Errorf("the kills were not merged:\n%s", got)
+	}
+}

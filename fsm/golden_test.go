@@ -130,6 +130,16 @@ func healthStory(t failer) *cluster {
 	return c
 }
 
+// killStory returns a cluster with an instance that has lost a process.
+func killStory(t failer) *cluster {
+	c := newCluster(t)
+	c.nodes("n1")
+	c.register(testJob("web", api.JobService, 1))
+	c.report(c.run("web", 1, "n1")[0], api.PhaseRunning,
+		says(api.NewReason(api.ReasonKilled, 1, api.NewReason(api.ReasonChildMemory, 64))))
+	return c
+}
+
 // shutdownDelayStory returns a cluster with a job and instances that stop without a shutdown delay.
 func shutdownDelayStory(t failer) *cluster {
 	c := newCluster(t)
@@ -209,6 +219,7 @@ func TestGoldenHistory(t *testing.T) {
 	events := &recorder{}
 	for name, story := range map[string]func(failer) *cluster{
 		"basics": story, "devices": deviceStory, "versions": historyStory, "health": healthStory,
+		"kill":       killStory,
 		"stop":       shutdownDelayStory,
 		"everynode":  everyNodeStory,
 		"deployment": deploymentStory, "timeline": timelineStory, "retry": retryStory, "drain": drainStory,

@@ -112,6 +112,11 @@ func describeInstances(m *api.TimelineEntry, nodes []string, detail string) (wha
 		return "stopping " + who + repeats(m), detail
 	case api.EventTerminated:
 		return who + " stopped" + repeats(m), detail
+	case api.EventKilled:
+		if times := repeats(m); times != "" {
+			return who + "," + times, detail
+		}
+		return who, detail
 	case api.EventHealthy:
 		return is("healthy"), detail
 	case api.EventUnhealthy:

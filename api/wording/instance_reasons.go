@@ -29,6 +29,10 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonHook:           "{1} {2}: {3}",
 	api.ReasonRunning:        "running",
 
+	api.ReasonKillTimeout: "killed because it did not stop within kill_timeout ({1})",
+	api.ReasonRebooted:    "killed when the node rebooted or lost power",
+	api.ReasonEngineDied:  "killed when the node lost power or Docker crashed",
+
 	api.ReasonStopped:         "stopped",
 	api.ReasonNeverStarted:    "stopped before it started",
 	api.ReasonShutdownDelay:   "stopping after a shutdown delay of {1}",
@@ -56,6 +60,12 @@ var instancePhrases = map[api.ReasonCode]func(a arguments) string{
 	api.ReasonChildMemory: func(a arguments) string {
 		return "one of its processes ran out of memory" +
 			limit(a.number(1))
+	},
+	api.ReasonKilled: func(a arguments) string {
+		if a.number(1) > 1 {
+			return a.text(2) + ", " + a.count(1, "time")
+		}
+		return a.text(2)
 	},
 	api.ReasonRestartLimit: func(a arguments) string {
 		if a.number(1) == 0 {

@@ -118,19 +118,21 @@ type Instance struct {
 // Exit describes how an instance exited.
 type Exit struct {
 	Code       int
-	Signal     int // the signal that terminated the instance, or 0
-	OOM        bool
+	Signal     int    // the signal that terminated the instance, or 0
+	OOM        bool   // an out-of-memory kill caused the exit; earlier kills that the instance survived don't count
 	Message    string // optional one-line description
 	FinishedAt time.Time
 	// Interrupted means that the instance was told to stop, either by Cube or externally, and then exited with code 0.
 	// Its work may be unfinished. Drivers that cannot detect this never set it.
 	Interrupted bool
+	// KilledBy is set if the instance went down with its machine or its engine.
+	KilledBy api.ReasonCode `json:",omitempty"`
 }
 
 // Usage is the resource usage of an instance and its child processes.
 type Usage struct {
 	CPU    time.Duration // cumulative CPU time since the instance started
-	Memory int64         // bytes in use, excluding reclaimable page cache
+	Memory int64         // bytes in use, excluding the page cache
 	At     time.Time     // time of the measurement
 }
 
@@ -167,8 +169,8 @@ type Driver interface {
 	Start(ctx context.Context, c *Config, progress Progress) (Handle, time.Time, error)
 	// Stop signals the instance and kills it if it is still running after the timeout. An empty signal means the
 	// image's stop signal, or SIGTERM if there is none. Stop returns nil once the instance has exited or if it does not
-	// exist.
-	Stop(ctx context.Context, h Handle, signal string, timeout time.Duration) error
+	// exist. The first result is true if the timeout expired and Stop killed the instance.
+	Stop(ctx context.Context, h Handle, signal string, timeout time.Duration) (killed bool, err error)
 	// Signal sends a signal, such as "SIGHUP", to the instance's program. It returns nil if the instance has exited.
 	Signal(ctx context.Context, h Handle, signal string) error
 	// Remove deletes an exited instance. It saves the tail of the instance's output so that the Logs method can still

@@ -56,3 +56,11 @@ type HostUsers interface {
 	// UserID returns the UID that an instance runs as, given its Config.User.
 	UserID(user string) (int, error)
 }
+
+// OOMWatcher is implemented by drivers that enforce memory limits.
+type OOMWatcher interface {
+	// WatchOOM invokes the callback when the kernel has killed one of an instance's processes for lack of memory and
+	// the instance keeps running. Kills in quick succession may be reported as one. The callback must not block.
+	// WatchOOM runs until ctx is done or the driver fails.
+	WatchOOM(ctx context.Context, survived func(Handle)) error
+}

@@ -45,7 +45,7 @@ client/driver/transcript   api client/driver
 client/driver/cgroup       client/driver
 client/driver/docker       api client/driver client/driver/cgroup client/driver/transcript
                            internal/atomicfile internal/ociarchive
-client/driver/raw_exec     api client/driver client/driver/cgroup client/driver/transcript
+client/driver/raw_exec     api client/driver client/driver/cgroup client/driver/transcript internal/signal
 client/driver/fake         api client/driver client/driver/transcript internal/signal
 client/device              api
 client/check               api

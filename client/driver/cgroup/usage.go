@@ -56,24 +56,44 @@ func Of(file, root string) (g Group, ok bool) {
 	return g, g.Memory != "" && g.CPU != ""
 }
 
-// Usage reads the group's counters. Memory usage excludes inactive page cache, which the kernel can reclaim. ok is
-// false if the counters are unavailable, for example because the group no longer exists.
+// Usage reads the group's counters. Memory usage excludes the page cache, which the kernel can reclaim even if it is
+// active. Shared memory and tmpfs files do count. ok is false if the counters are unavailable, for example because the
+// group no longer exists.
 func (g Group) Usage() (u driver.Usage, ok bool) {
 	u.At = time.Now()
 	if g.Memory == "" || g.CPU == "" {
 		return u, false
 	}
 	if memory, ok := readCounter(g.Memory, "memory.current", ""); ok {
-		files, _ := readCounter(g.Memory, "memory.stat", "inactive_file")
+		files := g.pageCache("")
 		used, counted := readCounter(g.CPU, "cpu.stat", "usage_usec")
 		u.CPU, u.Memory = time.Duration(used)*time.Microsecond, max(0, memory-files)
 		return u, counted
 	}
 	memory, counted := readCounter(g.Memory, "memory.usage_in_bytes", "")
-	files, _ := readCounter(g.Memory, "memory.stat", "total_inactive_file")
+	files := g.pageCache("total_")
 	used, counts := readCounter(g.CPU, "cpuacct.usage", "")
 	u.CPU, u.Memory = time.Duration(used), max(0, memory-files)
 	return u, counted && counts
+}
+
+// pageCache returns the size of the group's page cache. In cgroup v1, the counters that cover subgroups have a prefix.
+func (g Group) pageCache(prefix string) int64 {
+	active, _ := readCounter(g.Memory, "memory.stat", prefix+"active_file")
+	inactive, _ := readCounter(g.Memory, "memory.stat", prefix+"inactive_file")
+	return active + inactive
+}
+
+// OOMKills returns how many of the group's processes the kernel has killed for lack of memory.
+func (g Group) OOMKills() int64 {
+	if g.Memory == "" {
+		return 0
+	}
+	n, ok := readCounter(g.Memory, "memory.events", "oom_kill")
+	if !ok {
+		n, _ = readCounter(g.Memory, "memory.oom_control", "oom_kill") // cgroup v1
+	}
+	return n
 }
 
 // readCounter reads an integer from a cgroup file. If name is set, it reads the value of that key; otherwise the file

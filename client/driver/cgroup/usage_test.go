@@ -30,14 +30,15 @@ func TestUsage(t *testing.T) {
 		"proc": "9:name=systemd:/docker/x\n4:memory:/docker/x\n" +
 			"2:cpu,cpuacct:/docker/x\n0::/docker/x\n",
 		"memory/docker/x/memory.usage_in_bytes": "5000000\n",
-		"memory/docker/x/memory.stat":           "inactive_file 1\ntotal_inactive_file 1000000\n",
-		"cpuacct/docker/x/cpuacct.usage":        "2500000000\n",
-		"docker/x/memory.current":               "1\n",
+		"memory/docker/x/memory.stat": "inactive_file 1\ntotal_inactive_file 400000\n" +
+			"total_active_file 600000\n",
+		"cpuacct/docker/x/cpuacct.usage": "2500000000\n",
+		"docker/x/memory.current":        "1\n",
 	}
 	v2 := map[string]string{
 		"proc": "0::/system.slice/docker-x.scope\n",
 		"system.slice/docker-x.scope/memory.current": "7000000\n",
-		"system.slice/docker-x.scope/memory.stat":    "anon 5\ninactive_file 3000000\n",
+		"system.slice/docker-x.scope/memory.stat":    "anon 5\ninactive_file 1000000\nactive_file 2000000\n",
 		"system.slice/docker-x.scope/cpu.stat":       "usage_usec 1500000\nuser_usec 1\n",
 	}
 	for name, c := range map[string]struct {

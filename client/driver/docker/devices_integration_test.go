@@ -57,7 +57,7 @@ func TestEngineUsage(t *testing.T) {
 	if err != nil || u.CPU <= 0 || u.Memory <= 0 || u.Memory > 64<<20 {
 		t.Errorf("the engine reports a usage of %+v, %v", u, err)
 	}
-	if err := s.Stop(s.ctx, h, "SIGKILL", 0); err != nil {
+	if _, err := s.Stop(s.ctx, h, "SIGKILL", 0); err != nil {
 		t.Fatal(err)
 	}
 	if u, err := s.engineUsage(s.ctx, h); api.CodeOf(err) != api.CodeConflict {

@@ -15,44 +15,63 @@ import (
 	"github.com/docker/docker/api/types/events"
 	"github.com/docker/docker/api/types/filters"
 	"golang.org/x/sys/unix"
+
+	"cube/api"
+	"cube/client/driver"
 )
 
 // eventHistorySize is the number of past events that Docker retains. The history is lost when the daemon restarts.
 const eventHistorySize = 256
 
-// wasInterrupted reports whether a container that exited with code 0 was stopped by "docker stop" or an engine
-// shutdown. The exit code alone is not enough, because many programs exit cleanly when asked to stop even if their work
-// is incomplete.
+// exitUnknown is the exit code that a starting engine gives to the containers that went down with its predecessor.
+const exitUnknown = 255
+
+// explainExit returns the exit status of a container that has ended, with the causes that only Docker's event history
+// shows. On error, the status is valid but may lack its cause.
 //
-// Docker's event history shows whether the container was signaled. The history is cleared when the daemon restarts, so
-// if it has no events for the container, a daemon restart most likely caused the exit.
-func (d *Driver) wasInterrupted(ctx context.Context, c container.InspectResponse) (bool, error) {
+// Exit code 0 may follow "docker stop" or an engine shutdown, because many programs exit cleanly when asked to stop
+// even if their work is incomplete. The history shows whether the container was signaled. It is cleared when the daemon
+// restarts, so if it has no events for the container, a daemon restart most likely caused the exit.
+func (d *Driver) explainExit(ctx context.Context, c container.InspectResponse) (driver.Exit, error) {
 	s := c.State
-	if !hasEnded(s) || s.ExitCode != 0 || s.OOMKilled {
-		return false, nil
+	d.checkOOM(ctx, c.ID, s)
+	x := exitOf(s)
+	if x.Code != exitUnknown && (x.Code != 0 || x.OOM) {
+		return x, nil
 	}
-	known, stopped := 0, false
-	err := d.pastEvents(ctx, s.StartedAt, filters.NewArgs(filters.Arg("container", c.ID)), func(m events.Message) {
-		known++
-		stopped = stopped || m.Action == events.ActionKill &&
-			isStopSignal(m.Actor.Attributes["signal"], c.Config.StopSignal)
-	})
-	if err != nil || known > 0 {
-		return stopped, err
+	known, stopped := false, false
+	since := parseTime(s.StartedAt)
+	err := d.eventsBetween(ctx, since, time.Now(), filters.NewArgs(filters.Arg("container", c.ID)),
+		func(m events.Message) {
+			known = true
+			stopped = stopped || m.Action == events.ActionKill &&
+				isStopSignal(m.Actor.Attributes["signal"], c.Config.StopSignal)
+		})
+	if err != nil || known {
+		x.Interrupted = stopped && x.Code == 0
+		return x, err
 	}
 	all := 0
-	err = d.pastEvents(ctx, s.StartedAt, filters.NewArgs(), func(events.Message) { all++ })
-	// Assume that the daemon restarted unless the history is full, in which case the container's events may simply have
-	// been evicted.
-	return all < eventHistorySize, err
+	err = d.eventsBetween(ctx, since, time.Now(), filters.NewArgs(), func(events.Message) { all++ })
+	switch {
+	case err != nil || all >= eventHistorySize: // the container's events may simply have been evicted
+	case x.Code == 0:
+		x.Interrupted = true
+	default:
+		x.OOM = false
+		x.KilledBy = api.ReasonEngineDied
+	}
+	return x, err
 }
 
-// pastEvents calls visit for each matching event in Docker's event history.
-func (d *Driver) pastEvents(ctx context.Context, since string, f filters.Args, visit func(events.Message)) error {
+// eventsBetween calls visit for each matching event in Docker's event history. It waits if until is in the future.
+func (d *Driver) eventsBetween(
+	ctx context.Context, since, until time.Time, f filters.Args, visit func(events.Message),
+) error {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	messages, errs := d.engine.Events(ctx, events.ListOptions{Since: since, Until: time.Now().Format(time.RFC3339Nano),
-		Filters: f})
+	messages, errs := d.engine.Events(ctx, events.ListOptions{Since: since.Format(time.RFC3339Nano),
+		Until: until.Format(time.RFC3339Nano), Filters: f})
 	for {
 		select {
 		case m := <-messages:

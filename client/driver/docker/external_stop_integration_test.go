@@ -86,8 +86,8 @@ func TestInterrupted(t *testing.T) {
 			}(others * (calls - 1)) // the first call asks for the container's own events
 			return messages, errs
 		}
-		if got, err := s.wasInterrupted(s.ctx, c); got != want || err != nil {
-			t.Errorf("with %d events of other containers, wasInterrupted returns %v, %v, want %v", others, got,
+		if got, err := s.explainExit(s.ctx, c); got.Interrupted != want || err != nil {
+			t.Errorf("with %d events of other containers, the exit is %+v, %v; want Interrupted = %v", others, got,
 				err, want)
 		}
 	}

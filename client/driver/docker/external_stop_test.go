@@ -1,7 +1,16 @@
 package docker
 
 import (
+	"context"
+	"io"
 	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/events"
+
+	"cube/api"
+	"cube/client/driver"
 )
 
 func TestIsStopSignal(t *testing.T) {
@@ -15,6 +24,65 @@ func TestIsStopSignal(t *testing.T) {
 		if got := isStopSignal(c.number, c.stopSignal); got != c.want {
 			t.Errorf("signal %s to a container with the stop signal %q: %v, want %v", c.number, c.stopSignal, got,
 				c.want)
+		}
+	}
+}
+
+// eventHistory is an engine that remembers the events of one container.
+type eventHistory struct {
+	engine
+	past []events.Message
+}
+
+func (h eventHistory) Events(_ context.Context, o events.ListOptions) (<-chan events.Message, <-chan error) {
+	messages, errs := make(chan events.Message), make(chan error, 1)
+	go func() {
+		for _, m := range h.past {
+			if m.Time >= parseTime(o.Since).Unix() {
+				messages <- m
+			}
+		}
+		errs <- io.EOF
+	}()
+	return messages, errs
+}
+
+func TestExplainExit(t *testing.T) {
+	end := time.Now()
+	ago := func(seconds int64, action events.Action) events.Message {
+		return events.Message{Action: action, Time: end.Unix() - seconds,
+			Actor: events.Actor{Attributes: map[string]string{"signal": "9"}}}
+	}
+	type past = []events.Message
+	die := ago(0, events.ActionDie)
+	for name, c := range map[string]struct {
+		code int
+		flag bool
+		past past
+		oom  bool
+		by   api.ReasonCode
+	}{
+		"out of memory":                   {137, true, past{ago(1, events.ActionOOM), die}, true, ""},
+		"the flag is late":                {137, false, past{die, ago(0, events.ActionOOM)}, true, ""},
+		"the history is gone":             {137, true, nil, true, ""},
+		"a worker was killed long before": {137, true, past{ago(60, events.ActionOOM), die}, false, ""},
+		"a clean exit after that":         {0, true, past{ago(60, events.ActionOOM), die}, false, ""},
+		"docker kill right after a worker": {137, true, past{ago(2, events.ActionOOM), ago(1, events.ActionKill), die},
+			false, ""},
+		"the program exits with 255": {255, false, past{die}, false, ""},
+		"power loss":                 {255, true, nil, false, api.ReasonEngineDied},
+	} {
+		d, err := newDriver(Config{Owner: driver.Owner{ClusterID: "c", NodeID: "n"}, DataDir: t.TempDir()},
+			eventHistory{past: c.past})
+		if err != nil {
+			t.Fatal(err)
+		}
+		state := &container.State{ExitCode: c.code, OOMKilled: c.flag, FinishedAt: end.Format(time.RFC3339Nano),
+			StartedAt: end.Add(-time.Hour).Format(time.RFC3339Nano)}
+		x, err := d.explainExit(t.Context(), container.InspectResponse{
+			ContainerJSONBase: &container.ContainerJSONBase{State: state}, Config: &container.Config{}})
+		if err != nil || x.OOM != c.oom || x.KilledBy != c.by {
+			t.Errorf("%s: exit = %+v, %v; want OOM %v, killed by %q", name, x, err, c.oom, c.by)
 		}
 	}
 }

@@ -58,7 +58,7 @@ func TestSettingsOfTheImage(t *testing.T) {
 		t.Error("the container has no init process")
 	}
 	s.reads(h, "out 1") // a signal is lost if it arrives before the init process is ready
-	if err := s.Stop(s.ctx, h, "", 30*time.Second); err != nil {
+	if _, err := s.Stop(s.ctx, h, "", 30*time.Second); err != nil {
 		t.Fatal(err)
 	}
 	if i, err = s.inspect(s.ctx, h.Data); err != nil {

@@ -2,6 +2,7 @@ package docker
 
 import (
 	"context"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -13,30 +14,82 @@ import (
 )
 
 // An OOM event is attributed to a container's exit if it falls within this window around the exit. An older event means
-// that the main process survived the OOM kill.
+// that the main process survived the OOM kill. A busy engine can take seconds to notice an exit.
 const (
-	oomEarly = time.Second
+	oomEarly = 5 * time.Second
 	oomLate  = 200 * time.Millisecond
 )
 
-// checkOOM sets OOMKilled if the engine sent an out-of-memory event for the container. Docker's own flag is racy: it is
-// only set if the OOM notification arrives before the exit notification.
+// checkOOM corrects OOMKilled from the engine's events. Docker's own flag is missing if the OOM notification arrives
+// after the exit notification, and it stays set after a kill that the main process survived.
 func (d *Driver) checkOOM(ctx context.Context, id string, s *container.State) {
-	if !hasEnded(s) || s.OOMKilled || s.ExitCode != 128+int(syscall.SIGKILL) {
+	if !hasEnded(s) || !s.OOMKilled && s.ExitCode != 128+int(syscall.SIGKILL) {
 		return
 	}
-	ctx, cancel := d.withTimeout(ctx)
-	defer cancel()
-	messages, errs := d.engine.Events(ctx, events.ListOptions{
-		Since:   parseTime(s.FinishedAt).Add(-oomEarly).Format(time.RFC3339Nano),
-		Until:   time.Now().Add(oomLate).Format(time.RFC3339Nano),
-		Filters: filters.NewArgs(filters.Arg("container", id), filters.Arg("event", string(events.ActionOOM))),
+	oom, died := false, false
+	since, until := parseTime(s.FinishedAt).Add(-oomEarly), time.Now().Add(oomLate)
+	err := d.eventsBetween(ctx, since, until, filters.NewArgs(filters.Arg("container", id)), func(m events.Message) {
+		switch m.Action {
+		case events.ActionOOM:
+			oom = true
+		case events.ActionKill:
+			oom = oom && m.Actor.Attributes["signal"] != strconv.Itoa(int(syscall.SIGKILL))
+		case events.ActionDie:
+			died = true
+		}
 	})
-	select {
-	case <-messages:
-		s.OOMKilled = true
-	case <-errs: // Either there was no OOM event or the engine did not respond.
+	if oom || died && err == nil { // Otherwise, the engine has forgotten the exit, and its flag is all we have.
+		s.OOMKilled = oom
 	}
+}
+
+var _ driver.OOMWatcher = (*Driver)(nil)
+
+// WatchOOM implements driver.OOMWatcher. A container has survived an OOM event if it still runs oomEarly later.
+func (d *Driver) WatchOOM(ctx context.Context, survived func(driver.Handle)) error {
+	if err := d.negotiate(ctx); err != nil {
+		return err
+	}
+	stream, opened, cancel := d.withStartTimeout(ctx)
+	defer cancel()
+	messages, errs := d.engine.Events(stream, events.ListOptions{Filters: d.ownFilters(
+		filters.Arg("type", string(events.ContainerEventType)), filters.Arg("event", string(events.ActionOOM)),
+	)})
+	opened()
+	pending := map[driver.Handle]time.Time{} // when to look at each container
+	var tick <-chan time.Time
+	for {
+		select {
+		case m := <-messages:
+			if h, ok := d.handle(m.Actor.ID, m.Actor.Attributes); ok && pending[h].IsZero() {
+				pending[h] = time.Now().Add(oomEarly)
+			}
+		case now := <-tick:
+			tick = nil
+			for h, due := range pending {
+				if now.Before(due) {
+					continue
+				}
+				delete(pending, h)
+				if d.outlived(ctx, h, due) {
+					survived(h)
+				}
+			}
+		case err := <-errs:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if tick == nil && len(pending) > 0 {
+			tick = time.After(time.Second)
+		}
+	}
+}
+
+// outlived reports whether the container was still running at the given time.
+func (d *Driver) outlived(ctx context.Context, h driver.Handle, at time.Time) bool {
+	full, err := d.inspect(ctx, h.Data)
+	return err == nil && (full.State.Running || parseTime(full.State.FinishedAt).After(at))
 }
 
 // exitOf returns the container's exit status. When a process is killed by a signal, Docker reports exit code 128 plus

@@ -18,16 +18,16 @@ const killTimeout = 15 * time.Second
 
 // Stop signals the container and kills it after the timeout; see driver.Driver. It does not lock the instance, which
 // allows a concurrent Stop with a shorter timeout to take effect.
-func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeout time.Duration) error {
+func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeout time.Duration) (bool, error) {
 	if err := d.negotiate(ctx); err != nil {
-		return err
+		return false, err
 	}
 	if signal == "" {
 		var err error
 		if signal, err = d.stopSignal(ctx, h.Data); isNotFound(err) {
-			return nil
+			return false, nil
 		} else if err != nil {
-			return fmt.Errorf("failed to inspect container %.12s: %w", h.Data, err)
+			return false, fmt.Errorf("failed to inspect container %.12s: %w", h.Data, err)
 		}
 	}
 	err := d.kill(ctx, h.Data, signal)
@@ -36,23 +36,23 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 		err = d.kill(ctx, h.Data, "SIGKILL")
 	}
 	if err != nil {
-		return ignoreEnded(err)
+		return false, ignoreEnded(err)
 	}
 	graceCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err = d.await(graceCtx, h.Data, container.WaitConditionNotRunning)
 	if err == nil || ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
-		return err
+		return false, err
 	}
 	if err := d.kill(ctx, h.Data, "SIGKILL"); err != nil {
-		return ignoreEnded(err)
+		return false, ignoreEnded(err)
 	}
 	final, cancel := context.WithTimeout(ctx, killTimeout)
 	defer cancel()
 	if err := d.await(final, h.Data, container.WaitConditionNotRunning); err != nil {
-		return fmt.Errorf("container %.12s did not stop after SIGKILL: %w", h.Data, err)
+		return true, fmt.Errorf("container %.12s did not stop after SIGKILL: %w", h.Data, err)
 	}
-	return nil
+	return true, nil
 }
 
 // Signal implements driver.Driver.

@@ -60,10 +60,9 @@ func (d *Driver) engineUsage(ctx context.Context, h driver.Handle) (driver.Usage
 	if s.Read.IsZero() || s.MemoryStats.Usage == 0 {
 		return driver.Usage{}, d.notRunning(h) // the engine reports zero if the container has exited
 	}
-	files, ok := s.MemoryStats.Stats["total_inactive_file"] // cgroup v1
-	if !ok {
-		files = s.MemoryStats.Stats["inactive_file"]
-	}
+	stats := s.MemoryStats.Stats
+	// Only cgroup v1 has the totals, which also cover subgroups.
+	files := max(stats["total_active_file"]+stats["total_inactive_file"], stats["active_file"]+stats["inactive_file"])
 	return driver.Usage{
 		CPU:    time.Duration(s.CPUStats.CPUUsage.TotalUsage),
 		Memory: int64(s.MemoryStats.Usage - min(files, s.MemoryStats.Usage)),

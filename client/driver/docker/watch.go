@@ -80,8 +80,8 @@ func (d *Driver) describe(ctx context.Context, s container.Summary) *driver.Inst
 	if !hasEnded(full.State) {
 		return i
 	}
-	x := exitOf(full.State)
-	if x.Interrupted, err = d.wasInterrupted(ctx, full); err != nil {
+	x, err := d.explainExit(ctx, full)
+	if err != nil {
 		d.log.Warn("failed to determine why container exited", "container", s.ID, "error", err)
 		return i
 	}
@@ -122,10 +122,8 @@ type candidate struct {
 type watchResult struct {
 	container *candidate
 	list      []container.Summary
-	state     *container.State
-	// The container was stopped by "docker stop" or an engine shutdown; see wasInterrupted.
-	interrupted bool
-	err         error
+	exit      *driver.Exit // nil if the container has not ended
+	err       error
 }
 
 // Watch reports when the owner's containers exit; see driver.Driver. It inspects a container whenever an event arrives
@@ -250,15 +248,14 @@ func (w *watcher) next(ctx context.Context) {
 		w.running++
 		w.request(ctx, func() watchResult {
 			full, err := w.d.inspect(ctx, c.id)
-			if err != nil {
+			if err != nil || !hasEnded(full.State) {
 				return watchResult{container: &c, err: err}
 			}
-			w.d.checkOOM(ctx, c.id, full.State)
-			interrupted, err := w.d.wasInterrupted(ctx, full)
+			x, err := w.d.explainExit(ctx, full)
 			if err != nil && ctx.Err() == nil { // report the exit even if we can't determine its cause
-				w.d.log.Warn("failed to check whether container was stopped", "container", c.id, "error", err)
+				w.d.log.Warn("failed to determine why container exited", "container", c.id, "error", err)
 			}
-			return watchResult{container: &c, state: full.State, interrupted: interrupted}
+			return watchResult{container: &c, exit: &x}
 		})
 	}
 }
@@ -276,11 +273,9 @@ func (w *watcher) handleResult(ctx context.Context, a watchResult) {
 	case a.err != nil:
 		w.failed(a.err)
 		w.syncTimer.Reset(retryAfter)
-	case hasEnded(a.state):
+	case a.exit != nil:
 		w.reported[a.container.id] = true
-		x := exitOf(a.state)
-		x.Interrupted = a.interrupted
-		w.ended(a.container.handle, x)
+		w.ended(a.container.handle, *a.exit)
 	default: // The event arrived before Docker updated the container's state, so check again shortly.
 		w.syncTimer.Reset(retryAfter)
 	}

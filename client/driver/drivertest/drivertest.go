@@ -181,7 +181,7 @@ func (b *bench) driverOf(owner driver.Owner) driver.Driver {
 			b.Errorf("failed to list remaining instances: %v", err)
 		}
 		for _, i := range left {
-			if err := d.Stop(ctx, i.Handle, "SIGKILL", 0); err != nil {
+			if _, err := d.Stop(ctx, i.Handle, "SIGKILL", 0); err != nil {
 				b.Errorf("failed to stop a remaining instance: %v", err)
 			}
 			if err := d.Remove(ctx, i.Handle); err != nil {
@@ -242,7 +242,7 @@ func (b *bench) start(d driver.Driver, c *driver.Config) (driver.Handle, time.Ti
 
 func (b *bench) stop(d driver.Driver, h driver.Handle, signal string, timeout time.Duration) {
 	b.Helper()
-	if err := d.Stop(b.ctx, h, signal, timeout); err != nil {
+	if _, err := d.Stop(b.ctx, h, signal, timeout); err != nil {
 		b.Fatalf("stop %v: %v", h.Key, err)
 	}
 }

@@ -131,7 +131,10 @@ func oneThatHangs(b *bench) {
 	b.awaitOutput(d, slow.Key.Allocation, "out 1\n")
 	ctx, cancel := context.WithCancel(b.ctx)
 	stopped := make(chan error, 1)
-	go func() { stopped <- d.Stop(ctx, slow, "SIGTERM", 10*testTimeout) }()
+	go func() {
+		_, err := d.Stop(ctx, slow, "SIGTERM", 10*testTimeout)
+		stopped <- err
+	}()
 
 	other := b.config(Program{})
 	h, _ := b.start(d, other)

@@ -79,7 +79,9 @@ func stopAsks(b *bench) {
 	h, at := b.start(d, b.config(Program{Lines: 1, ExitCode: 7}))
 	// Wait for output to be sure that the program has installed its signal handlers.
 	b.awaitOutput(d, h.Key.Allocation, "out 1\n")
-	b.stop(d, h, "SIGTERM", 10*testTimeout)
+	if killed, err := d.Stop(b.ctx, h, "SIGTERM", 10*testTimeout); killed || err != nil {
+		b.Fatalf("Stop = %v, %v; want no kill", killed, err)
+	}
 	x := e.of(h)
 	if x.Code != 7 || x.Signal != 0 || x.OOM {
 		b.Errorf("exit after SIGTERM = %+v, want code 7 and no signal", x)
@@ -99,7 +101,9 @@ func stopKills(b *bench) {
 	h, _ := b.start(d, b.config(Program{IgnoreTerm: true, Lines: 1}))
 	b.awaitOutput(d, h.Key.Allocation, "out 1\n")
 	before := time.Now()
-	b.stop(d, h, "SIGTERM", timeout)
+	if killed, err := d.Stop(b.ctx, h, "SIGTERM", timeout); !killed || err != nil {
+		b.Fatalf("Stop = %v, %v; want a kill", killed, err)
+	}
 	if took := time.Since(before); took < timeout {
 		b.Errorf("killed after %v, want %v", took, timeout)
 	}
@@ -114,7 +118,7 @@ func stopEndsWithItsContext(b *bench) {
 	b.awaitOutput(d, h.Key.Allocation, "out 1\n")
 	ctx, cancel := context.WithTimeout(b.ctx, 200*time.Millisecond)
 	defer cancel()
-	if err := d.Stop(ctx, h, "SIGTERM", 10*testTimeout); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := d.Stop(ctx, h, "SIGTERM", 10*testTimeout); !errors.Is(err, context.DeadlineExceeded) {
 		b.Errorf("Stop with an expired context returned %v", err)
 	}
 	if i := b.only(d); !i.Running {

@@ -146,16 +146,16 @@ func (d *Driver) find(h driver.Handle) *instance {
 }
 
 // Stop stops an instance according to its script.
-func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeout time.Duration) error {
+func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeout time.Duration) (bool, error) {
 	if err := d.injectFaults(ctx, "stop", h.Key); err != nil {
-		return err
+		return false, err
 	}
 	e := d.engine
 	e.mu.Lock()
 	i := d.find(h)
 	if i == nil || i.exit != nil {
 		e.mu.Unlock()
-		return nil
+		return false, nil
 	}
 	if signal == "SIGKILL" || !i.script.ignoreSignal {
 		x := driver.Exit{Code: i.script.exitCode}
@@ -165,7 +165,7 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 		notify := e.end(i, x)
 		e.mu.Unlock()
 		notify()
-		return nil
+		return false, nil
 	}
 	gone := i.wait()
 	e.mu.Unlock()
@@ -173,11 +173,12 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 	defer t.Stop()
 	select {
 	case <-gone:
-		return nil
+		return false, nil
 	case <-ctx.Done():
-		return ctx.Err()
+		return false, ctx.Err()
 	case <-t.C:
-		return d.Stop(ctx, h, "SIGKILL", 0)
+		_, err := d.Stop(ctx, h, "SIGKILL", 0)
+		return err == nil, err
 	}
 }
 

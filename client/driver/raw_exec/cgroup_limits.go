@@ -183,27 +183,6 @@ func currentGroups(root string) (map[string]string, error) {
 	return current, nil
 }
 
-// outOfMemory reports whether a process was OOM-killed because the group hit its memory limit.
-func (g group) outOfMemory() bool {
-	if len(g.dirs) == 0 {
-		return false
-	}
-	file := "memory.oom_control"
-	if g.unified {
-		file = "memory.events"
-	}
-	text, err := os.ReadFile(filepath.Join(g.dirs[0], file))
-	if err != nil {
-		return false
-	}
-	for line := range strings.Lines(string(text)) {
-		if name, n, _ := strings.Cut(strings.TrimSpace(line), " "); name == "oom_kill" && n != "0" {
-			return true
-		}
-	}
-	return false
-}
-
 // accounting returns the directories that contain the group's usage counters.
 func (g group) accounting() cgroup.Group {
 	switch len(g.dirs) {

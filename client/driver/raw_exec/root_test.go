@@ -4,6 +4,7 @@ package rawexec
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -95,7 +96,7 @@ func TestLimits(t *testing.T) {
 	if err != nil || strings.TrimSpace(string(limit)) != strconv.Itoa(64<<20) {
 		t.Errorf("the memory limit is %s, %v; want 64 MiB", limit, err)
 	}
-	if err := s.Stop(s.ctx, h, "SIGTERM", time.Minute); err != nil {
+	if _, err := s.Stop(s.ctx, h, "SIGTERM", time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
@@ -177,5 +178,28 @@ func TestCommandRunsAsTheInstancesUser(t *testing.T) {
 	}
 	if out := b.String(); !strings.HasPrefix(out, "nobody\r\nx\r\n/dev/pts/") {
 		t.Errorf("it writes %q", out)
+	}
+}
+
+// The shell survives the kill of its child. Its own kill later on has nothing to do with memory.
+func TestSurvivedOOM(t *testing.T) {
+	t.Parallel()
+	s := newHarness(t)
+	h := s.start(s.config("sh", "-c", "dd if=/dev/zero of=/dev/null bs=200M count=1; exec sleep 1000"))
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	var got driver.Handle
+	err := s.WatchOOM(ctx, func(h driver.Handle) {
+		got = h
+		cancel()
+	})
+	if got != h {
+		t.Fatalf("WatchOOM reported %+v and returned %v, want %+v", got, err, h)
+	}
+	if _, err := s.Stop(s.ctx, h, "SIGKILL", time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	if list, err := s.List(s.ctx); err != nil || len(list) != 1 || list[0].Exit == nil || list[0].Exit.OOM {
+		t.Errorf("List = %+v, %v; want an exit that is not blamed on memory", list, err)
 	}
 }

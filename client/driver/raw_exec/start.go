@@ -63,7 +63,7 @@ func (d *Driver) start(ctx context.Context, c *driver.Config) (*runState, error)
 	}
 	if have != nil {
 		d.log.Info("run directory belongs to another instance; recreating the directory", "dir", dir)
-		if err := d.Stop(ctx, driver.Handle{Key: c.Key, Data: have.data()}, "SIGKILL", 0); err != nil {
+		if _, err := d.Stop(ctx, driver.Handle{Key: c.Key, Data: have.data()}, "SIGKILL", 0); err != nil {
 			return nil, startError(false, fmt.Errorf("failed to stop existing process: %w", err))
 		}
 	}

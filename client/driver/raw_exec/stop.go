@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/transcript"
 )
@@ -20,38 +21,38 @@ const killTimeout = 15 * time.Second
 
 // Stop signals the program, then kills it and all its descendants after the timeout; see driver.Driver. Stop does not
 // lock the instance, which allows a concurrent call with a shorter timeout to take effect.
-func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeout time.Duration) error {
+func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeout time.Duration) (bool, error) {
 	number := unix.SignalNum(cmp.Or(signal, "SIGTERM"))
 	if number == 0 {
-		return fmt.Errorf("unknown signal %s", signal)
+		return false, fmt.Errorf("unknown signal %s", signal)
 	}
 	s, err := parseData(h.Data)
 	if err != nil {
-		return err
+		return false, err
 	}
 	supervisor, err := d.supervisorOf(&s)
 	if supervisor == nil {
-		return err
+		return false, err
 	}
 	defer supervisor.close()
 	program, err := s.Program.open()
 	if err != nil {
-		return err
+		return false, err
 	}
 	if program == nil { // the program has exited, and its supervisor is about to exit
-		return d.awaitEnd(ctx, supervisor, killTimeout)
+		return false, d.awaitEnd(ctx, supervisor, killTimeout)
 	}
 	defer program.close()
 	if err := program.signal(number); err != nil {
-		return err
+		return false, err
 	}
 	if err := d.awaitEnd(ctx, supervisor, timeout); !errors.Is(err, errStillRunning) {
-		return err
+		return false, err
 	}
 	if err := program.signal(syscall.SIGKILL); err != nil {
-		return err
+		return false, err
 	}
-	return d.awaitEnd(ctx, supervisor, killTimeout)
+	return true, d.awaitEnd(ctx, supervisor, killTimeout)
 }
 
 // Signal implements driver.Driver.
@@ -178,7 +179,8 @@ func (d *Driver) exitOf(dir string, s *runState) (*driver.Exit, error) {
 		left.kill()
 		left.remove() // This fails if processes are still exiting, in which case Driver.Remove deletes the group later.
 	} else {
-		x.Message = "the node rebooted"
+		x.Message = ""
+		x.KilledBy = api.ReasonRebooted
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {

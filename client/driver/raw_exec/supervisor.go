@@ -255,7 +255,7 @@ func (s *supervisor) finish() error {
 		x.Signal = int(status.Signal())
 		x.Code = 128 + x.Signal // Use the same exit code convention as shells and Docker.
 	}
-	x.OOM = x.Signal == int(syscall.SIGKILL) && s.group.outOfMemory()
+	x.OOM = x.Signal == int(syscall.SIGKILL) && s.group.accounting().OOMKills() > survivedKills(s.dir.FS())
 	s.group.remove()
 
 	for _, p := range s.pipes {

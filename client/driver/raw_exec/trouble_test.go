@@ -50,7 +50,7 @@ func newHarness(t *testing.T) *harness {
 			t.Error(err)
 		}
 		for _, i := range left {
-			if err := s.Stop(context.Background(), i.Handle, "SIGKILL", 0); err != nil {
+			if _, err := s.Stop(context.Background(), i.Handle, "SIGKILL", 0); err != nil {
 				t.Error(err)
 			}
 		}
@@ -191,7 +191,7 @@ func TestSupervisorIgnoresShutdownSignals(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := s.Stop(s.ctx, h, "SIGINT", 20*time.Second); err != nil {
+	if _, err := s.Stop(s.ctx, h, "SIGINT", 20*time.Second); err != nil {
 		t.Fatal(err)
 	}
 	if x := s.end(h); x.Signal != int(syscall.SIGINT) || x.Code != 130 {
@@ -221,7 +221,7 @@ func TestDescendantsEndToo(t *testing.T) {
 	if len(children) != 2 {
 		t.Fatalf("got the descendants %v, want two", children)
 	}
-	if err := s.Stop(s.ctx, h, "SIGTERM", 20*time.Second); err != nil {
+	if _, err := s.Stop(s.ctx, h, "SIGTERM", 20*time.Second); err != nil {
 		t.Fatal(err)
 	}
 	for _, i := range children {
@@ -251,7 +251,7 @@ func TestAnotherProcessIsLeftAlone(t *testing.T) {
 	} {
 		h := driver.Handle{Key: driver.Key{Allocation: 99}, Data: st.data()}
 		// If Stop signalled this process, the test would end here.
-		if err := s.Stop(s.ctx, h, "SIGKILL", 0); err != nil {
+		if _, err := s.Stop(s.ctx, h, "SIGKILL", 0); err != nil {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -364,7 +364,7 @@ func TestNoSuchSignal(t *testing.T) {
 	t.Parallel()
 	s := newHarness(t)
 	h := s.start(s.config("sleep", "1000"))
-	if err := s.Stop(s.ctx, h, "SIGNOTHING", 0); err == nil {
+	if _, err := s.Stop(s.ctx, h, "SIGNOTHING", 0); err == nil {
 		t.Error("an unknown signal is accepted")
 	}
 	if _, _, err := s.Start(s.ctx, s.config("sleep", "0"), func(string) {}); err != nil {

@@ -26,7 +26,7 @@ func TestExitLeavesNoStaleEvent(t *testing.T) {
 	if err := w.take(h); err != nil || len(w.alive) != 1 {
 		t.Fatalf("watching %d instances, want 1: %v", len(w.alive), err)
 	}
-	if err := s.Stop(s.ctx, h, "SIGKILL", 0); err != nil {
+	if _, err := s.Stop(s.ctx, h, "SIGKILL", 0); err != nil {
 		t.Fatal(err)
 	}
 	for fd := range w.alive {
