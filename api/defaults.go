@@ -10,16 +10,26 @@ const (
 
 // Task defaults.
 const (
-	DefaultDriver      = "docker"
-	DefaultCPU         = 100             // A tenth of a core is enough for a small service and fits on any node.
-	DefaultMemory      = 128             // MiB
-	DefaultKillTimeout = 5 * time.Second // This matches Nomad's default. Docker waits 10 seconds.
+	DefaultDriver = "docker"
+	DefaultCPU    = 100 // A tenth of a core is enough for a small service and fits on any node.
+	DefaultMemory = 128 // MiB; a machine with 1 GiB fits several tasks
+	// DefaultMemoryMax is the limit for a task that doesn't set its memory, in MiB. Apache, PostgreSQL and Django all
+	// exceed DefaultMemory with their own default settings.
+	DefaultMemoryMax = maxMemoryFactor * DefaultMemory
+	// DefaultKillTimeout matches Kubernetes. It lets a worker finish its job and a database write a checkpoint.
+	DefaultKillTimeout = 30 * time.Second
 )
+
+// DefaultResources returns the resources of a container that has no resources block.
+func DefaultResources() Resources {
+	return Resources{CPU: DefaultCPU, Memory: DefaultMemory, MemoryMax: DefaultMemoryMax}
+}
 
 // DefaultDrain is the default for Task.Drain.
 const DefaultDrain = 10 * time.Second
 
-// DefaultTask returns a task with all defaults set.
+// DefaultTask returns a task with all defaults set, except for Resources.MemoryMax. That default only applies if the
+// caller leaves the memory alone; see DefaultResources.
 func DefaultTask(name string) *Task {
 	return &Task{
 		Name:        name,

@@ -241,7 +241,7 @@ func forcesReplace(a, b reflect.Value, i int) bool {
 
 // isDefault reports whether a field of an added or removed block has its default value.
 func isDefault(v reflect.Value, i int) bool {
-	if v.Field(i).IsZero() {
+	if v.Field(i).IsZero() || v.Field(i).Interface() == any(DefaultResources()) {
 		return true
 	}
 	var defaults reflect.Value
@@ -390,7 +390,7 @@ func formatValue(block, field string, v reflect.Value) string {
 		return "[" + strings.Join(quoted, ", ") + "]"
 	}
 	switch {
-	case v.Kind() == reflect.String && v.Len() == 0:
+	case v.Kind() == reflect.String && v.Len() == 0, field == "MemoryMax" && v.IsZero():
 		return ""
 	case v.Kind() == reflect.String:
 		return strconv.Quote(v.String())

@@ -45,7 +45,10 @@ var driverTypes = []driverType{
 			{"log_max_files", OptionNumber, "Maximum number of log files to keep (1 to 100)."},
 			{"log_max_size", OptionSize, "Maximum size of a log file before it is rotated."},
 			{"read_only", OptionBool, "Make the root file system read-only."},
+			{"shm_size", OptionSize, "Size of /dev/shm. Default: 64 MiB."},
+			{"sysctls", OptionMap, "Kernel parameters that only affect the container, such as net.core.somaxconn."},
 			{"tmpfs", OptionList, "Paths at which to mount an empty in-memory file system."},
+			{"ulimits", OptionMap, "Process limits such as nofile, each as a number or as soft:hard."},
 		},
 	},
 	{

@@ -1,5 +1,10 @@
 package api
 
+import (
+	"cmp"
+	"math"
+)
+
 // Resources is a quantity of CPU, memory and disk. The values are integers to avoid rounding differences between
 // servers.
 type Resources struct {
@@ -9,6 +14,26 @@ type Resources struct {
 	// Swap is the amount of swap, in MiB, that an instance may use on top of Memory. It is a limit rather than a
 	// reservation, so it is excluded from totals and ignored by Fits.
 	Swap int64 `json:",omitempty"`
+	// MemoryMax is the memory limit in MiB, or 0 if Memory is the limit. Like Swap, it is not reserved.
+	MemoryMax int64 `json:",omitempty"`
+}
+
+// maxMemoryFactor limits MemoryMax to a multiple of Memory. Placement and quotas only count Memory, so without this
+// limit a tiny reservation could take a whole node.
+const maxMemoryFactor = 4
+
+// MemoryLimit returns the amount of memory, in MiB, above which the kernel kills a process of the container.
+func (r Resources) MemoryLimit() int64 { return max(r.Memory, r.MemoryMax) }
+
+// memoryUnset marks Memory before decoding, to tell an absent value from an explicit one.
+const memoryUnset = math.MinInt64
+
+// defaultMemory applies the default reservation and limit if Memory is still memoryUnset.
+func (r *Resources) defaultMemory() {
+	if r.Memory == memoryUnset {
+		r.Memory = DefaultMemory
+		r.MemoryMax = cmp.Or(r.MemoryMax, DefaultMemoryMax)
+	}
 }
 
 func (r Resources) Add(o Resources) Resources {
@@ -62,6 +87,10 @@ func (r Resources) validate() error {
 		case amount.value > maxResource:
 			return errorAt(amount.key, "%s must be at most %s, got %s", amount.key, amount.format(maxResource), got)
 		}
+	}
+	if most := maxMemoryFactor * r.Memory; r.MemoryMax != 0 && (r.MemoryMax < r.Memory || r.MemoryMax > most) {
+		return errorAt("memory_max", "memory_max must be between memory (%s) and %d times as much (%s), got %s",
+			FormatMiB(r.Memory), maxMemoryFactor, FormatMiB(most), FormatMiB(r.MemoryMax))
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -50,9 +51,11 @@ const MaxTaskParts = 16
 func (p *TaskPart) UnmarshalJSON(b []byte) error {
 	type plain TaskPart // avoids infinite recursion
 	v := plain(DefaultPart("", ""))
+	v.Resources.Memory = memoryUnset
 	if err := DecodeJSON(b, &v); err != nil {
 		return err
 	}
+	v.Resources.defaultMemory()
 	*p = TaskPart(v)
 	return nil
 }
@@ -94,7 +97,7 @@ func (p *TaskPart) AsTask(t *Task) *Task {
 // together, so their requests are summed. Hooks run on their own, so a hook only increases the reservation for a
 // resource if it needs more than that sum.
 func (t *Task) Reserved() Resources {
-	// Swap is never reserved. Adding to a zero value copies every field except Swap.
+	// Swap and MemoryMax are never reserved. Adding to a zero value copies every other field.
 	held := Resources{}.Add(t.Resources)
 	for i := range t.Parts {
 		if p := &t.Parts[i]; p.Kind == KindSidecar {
@@ -192,6 +195,14 @@ func (p *TaskPart) validate(t *Task) error {
 					errorAt(name,
 						"%s must be set in the task's config, because sidecars share the main container's network",
 						name))
+			}
+		}
+		sysctls, _ := OptionStringMap(p.Config["sysctls"])
+		for _, name := range sortedKeys(sysctls) {
+			if strings.HasPrefix(name, "net.") {
+				return in("config", errorAt("sysctls",
+					"%.80s must be set in the task's config, because sidecars share the main container's network",
+					name))
 			}
 		}
 	}

@@ -65,9 +65,11 @@ type Task struct {
 func (t *Task) UnmarshalJSON(b []byte) error {
 	type plain Task // avoids infinite recursion
 	p := plain(*DefaultTask(""))
+	p.Resources.Memory = memoryUnset
 	if err := DecodeJSON(b, &p); err != nil {
 		return err
 	}
+	p.Resources.defaultMemory()
 	*t = Task(p)
 	return nil
 }

@@ -51,8 +51,18 @@ func (o DriverOption) check(v any) error {
 	if !ok {
 		return fmt.Errorf("must be a %s, got %.80q", o.Kind, fmt.Sprint(v))
 	}
-	if o.Name == "labels" {
+	switch o.Name {
+	case "labels":
 		return checkLabels(v)
+	case "shm_size":
+		if n, _ := ParseBytes(v.(string)); n < 1<<20 {
+			return fmt.Errorf("must be at least 1 MiB, got %.80q", v)
+		}
+	case "sysctls":
+		return checkSysctls(v)
+	case "ulimits":
+		_, err := ParseUlimits(v)
+		return err
 	}
 	return nil
 }

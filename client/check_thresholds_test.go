@@ -217,6 +217,7 @@ func TestFailedCheckReachesRestartLimit(t *testing.T) {
 		id := w.s.place(w.c.NodeID(), job(map[string]any{"ignore_signal": true}, checked(restartAfter(3)),
 			func(j *api.Job) {
 				j.Tasks[0].Restart.Attempts, j.Tasks[0].Restart.Mode = 1, api.RestartFail
+				j.Tasks[0].KillTimeout = 5 * time.Second
 			}), 0, api.PortBinding{Label: "http", Host: 20001, To: 80})
 		w.after(50 * time.Second)
 		if w.wantPhase(id, 1, api.PhaseRunning); !strings.Contains(wording.Reason(w.s.status(id).Message),

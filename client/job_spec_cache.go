@@ -105,7 +105,7 @@ func (s *spec) policy(task string, moved bool) *policy {
 func newPolicy(j *api.Job, t *api.Task, moved bool) *policy {
 	p := &policy{
 		Restart: t.Restart, Batch: j.Type.Completes(), Checks: t.Checks, MinHealthy: t.Update.MinHealthyTime,
-		Memory:        t.Resources.Memory,
+		Memory:        t.Resources.MemoryLimit(),
 		ShutdownDelay: t.ShutdownDelay, MaxRun: t.MaxRunDuration, StopDisconnected: t.Disconnect.StopOnClientAfter,
 		Hooks: t.Parts, HasInputs: hasInputs(t), Drain: t.DrainTimeout(),
 	}

@@ -166,9 +166,9 @@ func (p *policy) hook(name string) *policy {
 		switch {
 		case h.Name != name:
 		case h.Kind == api.KindSidecar:
-			return &policy{Restart: p.Restart, Batch: p.Batch, Memory: h.Resources.Memory}
+			return &policy{Restart: p.Restart, Batch: p.Batch, Memory: h.Resources.MemoryLimit()}
 		default:
-			return &policy{RunsOnce: true, Batch: true, Memory: h.Resources.Memory, MaxRun: h.Timeout}
+			return &policy{RunsOnce: true, Batch: true, Memory: h.Resources.MemoryLimit(), MaxRun: h.Timeout}
 		}
 	}
 	return &policy{RunsOnce: true, Batch: true} // the hook is from an older job version and just needs to be stopped

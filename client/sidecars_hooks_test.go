@@ -230,7 +230,7 @@ func TestRestartReplacesSidecars(t *testing.T) {
 		w.after(3 * time.Second)
 		w.wantRuns("proxy 0.0") // the proxy ignores signals, so it stops slowly
 		w.wantPhase(id, 1, api.PhasePending)
-		w.after(2500 * time.Millisecond)
+		w.after(api.DefaultKillTimeout - 2500*time.Millisecond)
 		w.wantRuns("migrate 1.0")
 		w.after(2 * time.Second)
 		w.wantRuns("main 1", "proxy 1.0")

@@ -17,7 +17,7 @@ type size struct {
 }
 
 func sizes(r *api.Resources) []size {
-	return []size{{"memory", &r.Memory}, {"disk", &r.Disk}, {"swap", &r.Swap}}
+	return []size{{"memory", &r.Memory}, {"memory_max", &r.MemoryMax}, {"disk", &r.Disk}, {"swap", &r.Swap}}
 }
 
 func readResources(b *body, r *api.Resources) {
@@ -27,6 +27,9 @@ func readResources(b *body, r *api.Resources) {
 			b.p.addf(rng, "%s", err)
 		}
 		r.CPU = n
+	}
+	if b.attr("memory") != nil {
+		r.MemoryMax = 0 // The default limit belongs to the default reservation.
 	}
 	for _, s := range sizes(r) {
 		if v, rng, ok := b.value(s.name, 0); ok {

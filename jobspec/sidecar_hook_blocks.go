@@ -25,6 +25,7 @@ func (p *parser) readParts(b *body, t *api.Task) {
 			if kind != api.KindSidecar {
 				r.positiveDuration("timeout", &part.Timeout, "use the default")
 			}
+			part.Resources = api.DefaultResources()
 			r.singleBlock("resources", func(r *body) { readResources(r, &part.Resources) })
 			stub := api.DefaultTask("x")
 			stub.Driver = t.Driver

@@ -33,6 +33,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	p.readPorts(b, t)
 	readRoutes(b, t)
 	readExposes(b, t)
+	t.Resources = api.DefaultResources()
 	b.singleBlock("resources", func(r *body) {
 		readResources(r, &t.Resources)
 		p.readDevices(r, t)

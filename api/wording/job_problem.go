@@ -142,7 +142,7 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	case api.FailureOOM:
 		return f.describe(api.SeverityError, "out of memory", verb, cmp.Or(message, "out of memory"), fmt.Sprintf(
 			"Task %s is limited to %s. Raise memory in its resources block and run the job again.", t.Name,
-			api.FormatMiB(t.Resources.Memory)))
+			api.FormatMiB(t.Resources.MemoryLimit())))
 	case api.FailureCheck:
 		return f.describe(severity, state, verb, cmp.Or(message, "its health check failed"), checkHint(f.Row.Job))
 	case api.FailureTimeout:

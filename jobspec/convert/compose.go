@@ -139,7 +139,7 @@ func (c *compose) readServices(root, services *tree) {
 	}
 	if len(c.unlimited) > 0 {
 		c.warn(services.line, "services", "no memory limit for "+strings.Join(c.unlimited, ", ")+
-			": Cube's default is 128 MiB, and containers that exceed it are killed", "set resources { memory = ... }")
+			": Cube's default is 512 MiB, and containers that exceed it are killed", "set resources { memory = ... }")
 	}
 }
 

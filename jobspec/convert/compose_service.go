@@ -68,7 +68,7 @@ func (s *service) read() {
 	}
 	s.warnIfTraefik()
 	if r := s.task.find("resources"); r == nil || r.find("memory") == nil {
-		s.task.ensure("resources", s.task.origin).note("memory: the default limit is 128 MiB")
+		s.task.ensure("resources", s.task.origin).note("memory: the default limit is 512 MiB")
 		s.unlimited = append(s.unlimited, s.task.label)
 	}
 }

@@ -22,7 +22,7 @@ func everything() *driver.Config {
 		User: "1000", WorkDir: "/srv",
 		Network: driver.Network{Address: "127.0.0.2", Ports: []api.PortBinding{{Label: "http", Host: 20001, To: 8080},
 			{Label: "raw", Host: 20002}}},
-		Resources: api.Resources{CPU: 250, Memory: 64, Swap: 16},
+		Resources: api.Resources{CPU: 250, Memory: 32, MemoryMax: 64, Swap: 16},
 		Devices: []driver.Device{
 			{DeviceClaim: api.DeviceClaim{Type: "fuse", ID: "/dev/fuse", Share: 1000}, Path: "/dev/fuse"},
 			{DeviceClaim: api.DeviceClaim{Type: "gpu", ID: "GPU-2", Share: 1000}, Vendor: "nvidia"},
@@ -39,6 +39,8 @@ func everything() *driver.Config {
 			"hostname":   "web1", "init": true, "labels": map[string]any{"team": "shop"}, "log_max_files": float64(3),
 			"log_max_size": "1MiB",
 			"read_only":    true, "tmpfs": []any{"/tmp", "/run:size=64m"},
+			"shm_size": "256MiB", "sysctls": map[string]any{"net.core.somaxconn": "1024"},
+			"ulimits": map[string]any{"nofile": "1024:4096", "memlock": "unlimited"},
 		},
 	}
 }
@@ -49,6 +51,7 @@ func TestHostConfigIsAllowed(t *testing.T) {
 	allowed := map[string]bool{
 		"LogConfig": true, "PortBindings": true, "RestartPolicy": true, "CapDrop": true, "ExtraHosts": true,
 		"ReadonlyRootfs": true, "SecurityOpt": true, "Tmpfs": true,
+		"ShmSize": true, "Sysctls": true, "Resources.Ulimits": true,
 		"Resources.CPUShares": true, "Resources.Memory": true, "Resources.MemorySwap": true,
 		"Resources.PidsLimit": true,
 		"Init":                true, "Mounts": true, "Resources.Devices": true, "Resources.DeviceRequests": true,
@@ -101,6 +104,10 @@ func TestContainer(t *testing.T) {
 		{"log", host.LogConfig, container.LogConfig{Type: "json-file",
 			Config: map[string]string{"max-size": "1048576", "max-file": "3"}}},
 		{"tmpfs", host.Tmpfs, map[string]string{"/tmp": "", "/run": "size=64m"}},
+		{"shared memory", host.ShmSize, int64(256 << 20)},
+		{"sysctls", host.Sysctls, map[string]string{"net.core.somaxconn": "1024"}},
+		{"ulimits", host.Ulimits, []*container.Ulimit{{Name: "memlock", Soft: -1, Hard: -1},
+			{Name: "nofile", Soft: 1024, Hard: 4096}}},
 		{"hosts", host.ExtraHosts, []string{"db:10.0.0.1"}},
 		{"root", host.ReadonlyRootfs, true},
 		{"http", host.PortBindings["8080/tcp"][0].HostIP + ":" + host.PortBindings["8080/tcp"][0].HostPort,

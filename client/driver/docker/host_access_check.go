@@ -9,6 +9,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
 
+	"cube/api"
 	"cube/client/driver"
 )
 
@@ -16,7 +17,7 @@ import (
 // versions of the SDK add.
 var allowedHostFields = [...]string{"CapDrop", "CPUShares", "DeviceRequests", "Devices", "ExtraHosts", "Init",
 	"LogConfig", "Memory", "MemorySwap", "Mounts", "NetworkMode", "PidsLimit", "PortBindings", "ReadonlyRootfs",
-	"RestartPolicy", "SecurityOpt", "Tmpfs"}
+	"RestartPolicy", "SecurityOpt", "ShmSize", "Sysctls", "Tmpfs", "Ulimits"}
 
 // checkHostConfig is the last check before a container is created. It returns an error if h grants more access to the
 // host than the client has approved in c, so that a mistake in a driver option can't expose the host.
@@ -32,6 +33,11 @@ func checkHostConfig(h *container.HostConfig, c *driver.Config) error {
 	}
 	if !slices.Equal(h.SecurityOpt, []string{"no-new-privileges"}) {
 		return fmt.Errorf("security options %q are not allowed", h.SecurityOpt)
+	}
+	for name := range h.Sysctls {
+		if !api.SafeSysctl(name) {
+			return fmt.Errorf("sysctl %s is not allowed", name)
+		}
 	}
 	for _, file := range h.Devices {
 		if !slices.ContainsFunc(c.Devices, func(d driver.Device) bool { return d.Path == file.PathOnHost }) {

@@ -28,7 +28,7 @@ var droppedCaps = [...]string{"NET_RAW", "MKNOD"}
 // hostConfig defines the container's access to the host. Tasks can't use privileged mode or host namespaces, and can
 // only access their own volumes and devices.
 func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
-	memory, pids := c.Resources.Memory*mib, int64(pidsLimit)
+	memory, pids := c.Resources.MemoryLimit()*mib, int64(pidsLimit)
 	network := container.NetworkMode("") // An empty mode selects Docker's default bridge network.
 	if c.NetworkOf != "" {
 		network = container.NetworkMode("container:" + c.NetworkOf)
@@ -45,12 +45,15 @@ func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 		ReadonlyRootfs: o.readOnly,
 		ExtraHosts:     o.extraHosts,
 		Tmpfs:          o.tmpfs,
+		ShmSize:        o.shmSize,
+		Sysctls:        o.sysctls,
 		Mounts:         mounts(c),
 		Resources: container.Resources{
 			CPUShares:  max(minShares, c.Resources.CPU*sharesPerCore/1000),
 			Memory:     memory,
 			MemorySwap: memory + c.Resources.Swap*mib, // Docker limits the sum of memory and swap
 			PidsLimit:  &pids,
+			Ulimits:    o.ulimits,
 
 			Devices:        deviceFiles(c),
 			DeviceRequests: deviceRequests(c),

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/docker/docker/api/types/container"
+
 	"cube/api"
 )
 
@@ -21,6 +23,9 @@ type options struct {
 	capDrop     []string
 	extraHosts  []string
 	tmpfs       map[string]string // mount options by path
+	shmSize     int64             // bytes; 0 for Docker's default
+	sysctls     map[string]string
+	ulimits     []*container.Ulimit
 }
 
 // parseOptions validates a config block against the driver's option schema, then applies the checks that the schema
@@ -72,18 +77,39 @@ func (o *options) set(key string, value any) (err error) {
 				return api.Errorf(api.CodeInvalid, "must be name:address, got %q", h)
 			}
 		}
+	case "shm_size":
+		text, _ := value.(string)
+		o.shmSize, err = api.ParseBytes(text)
+	case "sysctls":
+		o.sysctls, _ = api.OptionStringMap(value)
+	case "ulimits":
+		o.ulimits, err = ulimits(value)
 	case "tmpfs":
 		paths, _ := api.OptionStrings(value)
-		o.tmpfs = make(map[string]string, len(paths))
-		for _, p := range paths {
-			path, mount, _ := strings.Cut(p, ":")
-			if !strings.HasPrefix(path, "/") {
-				return api.Errorf(api.CodeInvalid, "must be an absolute path, got %q", path)
-			}
-			o.tmpfs[path] = mount
-		}
+		o.tmpfs, err = tmpfsMounts(paths)
 	default:
 		return api.Errorf(api.CodeInternal, "is not supported by the docker driver")
 	}
 	return err
+}
+
+// tmpfsMounts returns the mount options by path.
+func tmpfsMounts(paths []string) (map[string]string, error) {
+	mounts := make(map[string]string, len(paths))
+	for _, p := range paths {
+		path, options, _ := strings.Cut(p, ":")
+		if !strings.HasPrefix(path, "/") {
+			return nil, api.Errorf(api.CodeInvalid, "must be an absolute path, got %q", path)
+		}
+		mounts[path] = options
+	}
+	return mounts, nil
+}
+
+func ulimits(option any) (out []*container.Ulimit, err error) {
+	limits, err := api.ParseUlimits(option)
+	for _, l := range limits {
+		out = append(out, &container.Ulimit{Name: l.Name, Soft: l.Soft, Hard: l.Hard})
+	}
+	return out, err
 }

@@ -95,7 +95,7 @@ func (g group) limit(limits api.Resources) error {
 		return nil
 	}
 	shares := max(2, limits.CPU*1024/1000)
-	bytes, swap := limits.Memory<<20, limits.Swap<<20
+	bytes, swap := limits.MemoryLimit()<<20, limits.Swap<<20
 	if bytes <= 0 {
 		return errors.New("memory must be positive")
 	}

@@ -6,7 +6,7 @@ job "shop" {
     command = "sleep"
     args    = ["60"]
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     config {
@@ -22,7 +22,7 @@ job "shop" {
   task "two-words" {
     image = "busybox:1.37"
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     config {
@@ -40,7 +40,7 @@ job "shop" {
     image = "busybox:1.37"
     user  = "1000"
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     config {

@@ -71,7 +71,7 @@ job "django-shop" {
       DJANGO_SETTINGS_MODULE = "shop.settings"
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     depends_on "db" {}
@@ -89,7 +89,7 @@ job "django-shop" {
       POSTGRES_PASSWORD = var.POSTGRES_PASSWORD
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     volume "pgdata" {
@@ -115,7 +115,7 @@ job "django-shop" {
       to = 6379
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 }
@@ -138,7 +138,7 @@ job "django-shop-migrate" {
       DJANGO_SETTINGS_MODULE = "shop.settings"
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     restart {

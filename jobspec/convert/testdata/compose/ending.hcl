@@ -4,7 +4,7 @@ job "shop" {
   task "web" {
     image = "shop/web:1"
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 }

@@ -42,7 +42,7 @@ job "shop" {
       OLLAMA_BASE_URL = "http://llm:11434"
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     config {
@@ -53,7 +53,7 @@ job "shop" {
   task "trainer" {
     image = "trainer:1"
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {
       # requesting all devices is not supported; set count
       device "gpu" {}

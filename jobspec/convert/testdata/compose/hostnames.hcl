@@ -16,7 +16,7 @@ job "shop" {
       to = 5432
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 
@@ -30,7 +30,7 @@ job "shop" {
       HOSTNAME   = "broker"
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     # a task can't listen on its own name, and only reaches itself by name once it is healthy; use localhost or
@@ -58,14 +58,14 @@ job "shop" {
       WORKERS    = "workers:9000"
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 
   task "cache" {
     image = "example/cache:1"
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 
@@ -76,7 +76,7 @@ job "shop" {
       to = 5432
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 
@@ -88,7 +88,7 @@ job "shop" {
       to = 9000
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 }

@@ -10,7 +10,7 @@ job "shop" {
       to     = 80
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 
@@ -22,7 +22,7 @@ job "shop" {
       COLOUR = "green"
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 }

@@ -20,7 +20,7 @@ job "shop" {
       to     = 9090
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     check "health" {
@@ -52,7 +52,7 @@ job "shop" {
       GF_USERS_ALLOW_SIGN_UP     = "false"
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     config {
@@ -73,7 +73,7 @@ job "shop-node-exporter" {
     command = "--path.rootfs=/rootfs"
     args    = ["--collector.filesystem.mount-points-exclude=^/(sys|proc|dev|host|etc)($|/)"]
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 }

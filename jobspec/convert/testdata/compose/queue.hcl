@@ -14,7 +14,7 @@ job "shop" {
       to     = 15672
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     check "health" {
@@ -41,7 +41,7 @@ job "shop" {
       CONSUMER_NAME = "consumer:1"
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     depends_on "rabbitmq" {}

@@ -20,7 +20,7 @@ job "shop" {
       strip  = true
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     config {
@@ -33,7 +33,7 @@ job "shop" {
   task "guarded" {
     image = "shop/blog"
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     config {
@@ -51,7 +51,7 @@ job "shop" {
       "traefik.http.routers.office.rule" = "Host(`office.example.com`) && ClientIP(`10.0.0.0/8`)"
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 
@@ -78,7 +78,7 @@ job "shop" {
       to = 853
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 }

@@ -61,7 +61,7 @@ job "shop" {
       to = 9101
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     volume "web-data" {
@@ -86,14 +86,14 @@ job "shop" {
     # no image is specified; set the image name here
     image = "shop-worker"
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 
   task "cron" {
     image = "shop/cron:1"
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 }

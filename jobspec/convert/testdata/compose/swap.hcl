@@ -37,7 +37,7 @@ job "shop" {
   task "alone" {
     image = "redis:8"
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 }

@@ -35,7 +35,7 @@ job "shop" {
       protocol = "udp"
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     restart {
@@ -86,7 +86,7 @@ job "shop-report" {
     image = "registry.example.org/report:3"
     count = 3
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     restart {

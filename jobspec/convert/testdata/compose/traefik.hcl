@@ -27,7 +27,7 @@ job "shop" {
       to     = 443
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 
@@ -43,7 +43,7 @@ job "shop" {
       port = "http"
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 }

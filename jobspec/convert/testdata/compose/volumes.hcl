@@ -7,7 +7,7 @@ job "shop" {
     image = "shop/api:3"
     count = 3
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     volume "uploads" {
@@ -35,7 +35,7 @@ job "shop" {
   task "worker" {
     image = "shop/worker:3"
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     volume "uploads" {
@@ -60,7 +60,7 @@ job "shop-agent" {
   task "agent" {
     image = "shop/agent:1"
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 }
@@ -72,7 +72,7 @@ job "shop-sweep" {
   task "sweep" {
     image = "shop/sweep:1"
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
   }
 }

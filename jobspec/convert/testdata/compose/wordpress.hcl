@@ -23,7 +23,7 @@ job "shop" {
       MYSQL_RANDOM_ROOT_PASSWORD = "1"
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     volume "db" {
@@ -46,7 +46,7 @@ job "shop" {
       WORDPRESS_DB_NAME     = "wordpress"
     }
 
-    # memory: the default limit is 128 MiB
+    # memory: the default limit is 512 MiB
     resources {}
 
     volume "wordpress" {
