@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -30,8 +31,12 @@ const (
 // Template is a read-only file that the node renders and keeps in memory. A secret block in a task file is shorthand
 // for a template that contains only the secret.
 type Template struct {
-	Destination  string // absolute path in the container
-	Data         string // may contain runtime variables and references to secrets
+	Destination string // absolute path in the container
+	Data        string // may contain runtime variables and references to secrets
+	Mode        string `json:",omitempty"` // permissions in octal, such as "0400"; see FileMode
+	// Owner is "user" or "user:group", as numbers or as names from the image. If only Mode is set, the file belongs to
+	// the container's user. If neither is set, it belongs to the agent's user.
+	Owner        string `json:",omitempty"`
 	ChangeMode   string
 	ChangeSignal string         `json:",omitempty"`
 	Sensitive    bool           `json:",omitempty"` // Data contains a sensitive variable
@@ -43,10 +48,30 @@ func (t Template) InSecretsDirectory() bool {
 	return strings.HasPrefix(t.Destination, SecretsDirectory+"/")
 }
 
+// FileMode returns the file's permissions. Without an owner, everybody in the container can read the file by default,
+// because many images start as root and then switch to a user that Cube can't know.
+func (t Template) FileMode() uint32 {
+	if mode, ok := parseFileMode(t.Mode); ok {
+		return mode
+	}
+	if t.Owner != "" {
+		return 0o400
+	}
+	return 0o444
+}
+
+func parseFileMode(text string) (mode uint32, ok bool) {
+	n, err := strconv.ParseUint(text, 8, 32)
+	return uint32(n), err == nil && len(text) >= 3 && n <= 0o777
+}
+
 func canonicalizeTemplates(list []Template) {
 	slices.SortStableFunc(list, func(a, b Template) int { return cmp.Compare(a.Destination, b.Destination) })
 	for i := range list {
 		t := &list[i]
+		if mode, ok := parseFileMode(t.Mode); ok {
+			t.Mode = fmt.Sprintf("%04o", mode)
+		}
 		t.ChangeMode = cmp.Or(t.ChangeMode, ChangeRestart)
 		t.ChangeSignal = canonicalSignal(t.ChangeSignal)
 		if t.ChangeMode == ChangeSignal {
@@ -62,7 +87,7 @@ func withoutLiveContent(list []Template) []Template {
 	list = slices.Clone(list)
 	for i := range list {
 		if list[i].ChangeMode != ChangeRestart {
-			list[i] = Template{Destination: list[i].Destination}
+			list[i] = Template{Destination: list[i].Destination, Mode: list[i].Mode, Owner: list[i].Owner}
 		}
 	}
 	return list
@@ -86,6 +111,9 @@ func (t *Task) CheckTemplate(f Template, others []Template) error {
 	if err := t.checkDestination(f, others); err != nil {
 		return errorAt("destination", "invalid path %.80q: %w", f.Destination, err)
 	}
+	if err := t.checkPermissions(f); err != nil {
+		return err
+	}
 	modes := []string{ChangeRestart, ChangeSignal, ChangeNoop}
 	switch signal := canonicalSignal(f.ChangeSignal); {
 	case len(f.Data) > maxValue:
@@ -98,6 +126,30 @@ func (t *Task) CheckTemplate(f Template, others []Template) error {
 		return notOneOf("change_signal", f.ChangeSignal, KillSignals()...)
 	}
 	return nil
+}
+
+func (t *Task) checkPermissions(f Template) error {
+	mode, valid := parseFileMode(f.Mode)
+	user, group, hasGroup := strings.Cut(f.Owner, ":")
+	onHost := TraitsOf(t.Driver).HostFiles
+	switch {
+	case f.Mode != "" && !valid:
+		return errorAt("mode", `invalid mode %.40q: use octal permissions such as "0400"`, f.Mode)
+	case f.Owner != "" && (!isAccount(user) || hasGroup && !isAccount(group)):
+		return errorAt("owner", `invalid owner %.80q: use a user such as "postgres", "999" or "999:999"`, f.Owner)
+	case onHost && f.Owner != "":
+		return errorAt("owner", "the %s driver does not support owner: files belong to the task's user", t.Driver)
+	case onHost && mode&0o077 != 0:
+		return errorAt("mode", `with the %s driver, mode %s would open the file to other users of the node: use "0400"`,
+			t.Driver, f.Mode)
+	}
+	return nil
+}
+
+// isAccount reports whether s has the form of a user's or group's name or ID.
+func isAccount(s string) bool {
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+	return s != "" && len(s) <= 64 && s[0] != '-' && strings.Trim(s, allowed) == ""
 }
 
 func (t *Task) checkDestination(f Template, others []Template) error {
@@ -122,17 +174,27 @@ func (t *Task) checkDestination(f Template, others []Template) error {
 			return fmt.Errorf("conflicts with the file %s", o.Destination)
 		}
 	}
-	if f.InSecretsDirectory() {
-		file = SecretsDirectory // the whole directory is mounted
+	return t.checkFileMount(f)
+}
+
+// checkFileMount checks that the file can be mounted along with the task's volumes. A file may lie inside a volume. If
+// another task puts a symlink there, the container runtime resolves it within the container.
+func (t *Task) checkFileMount(f Template) error {
+	conflicts := func(dir string) bool {
+		if f.InSecretsDirectory() { // the whole directory is mounted
+			return pathsOverlap(SecretsDirectory, dir)
+		}
+		return strings.HasPrefix(dir+"/", f.Destination+"/")
 	}
-	// Docker would create the mount point inside the volume, where other tasks could replace the mount point with a
-	// symlink.
 	for _, v := range t.Volumes {
-		if pathsOverlap(file, v.Destination) {
+		switch {
+		case conflicts(v.Destination):
 			return fmt.Errorf("conflicts with volume %q, which is mounted at %s", v.Name, v.Destination)
+		case v.Reads() && pathsOverlap(f.Destination, v.Destination):
+			return fmt.Errorf("cannot be created inside volume %q, which is read-only", v.Name)
 		}
 	}
-	if d := t.EphemeralDisk; d != nil && pathsOverlap(file, d.Destination) {
+	if d := t.EphemeralDisk; d != nil && conflicts(d.Destination) {
 		return fmt.Errorf("conflicts with the ephemeral disk, which is mounted at %s", d.Destination)
 	}
 	return nil

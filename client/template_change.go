@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -170,7 +171,7 @@ func (out *rendered) update(signal func(string) error) (restart string, err erro
 				return "", err
 			}
 		}
-		if err := out.dir.Write(f.Destination, []byte(f.Data)); err != nil {
+		if err := out.dir.Write(f.Destination, []byte(f.Data), os.FileMode(f.FileMode())); err != nil {
 			return "", err
 		}
 	}

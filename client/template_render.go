@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -47,6 +48,12 @@ func (c *Client) configureWithInputs(ctx context.Context, r *startRequest, t *ap
 		return nil, nil, err
 	}
 	cfg.Volumes = append(cfg.Volumes, out.mounts...)
+	for _, f := range out.files {
+		if f.Mode != "" || f.Owner != "" {
+			cfg.Files = append(cfg.Files,
+				driver.File{Path: out.dir.Path(f.Destination), Destination: f.Destination, Owner: f.Owner})
+		}
+	}
 	return cfg, out, nil
 }
 
@@ -133,7 +140,7 @@ func (out *rendered) writeForStart() error {
 		return nil
 	}
 	for _, f := range out.files {
-		if err := out.dir.Write(f.Destination, []byte(f.Data)); err != nil {
+		if err := out.dir.Write(f.Destination, []byte(f.Data), os.FileMode(f.FileMode())); err != nil {
 			return err
 		}
 	}

@@ -50,6 +50,8 @@ func (p *parser) readTemplates(b *body, t *api.Task) (list []api.Template) {
 	// add reads the keys that secret and template blocks share. pathKey is the name of the attribute that holds the
 	// destination path.
 	add := func(r *body, f api.Template, pathKey string) {
+		r.textOr("mode", &f.Mode, `put it in quotes, as in "0400"`)
+		r.textOr("owner", &f.Owner, `put it in quotes, as in "999"`)
 		r.text("change_mode", &f.ChangeMode)
 		r.text("change_signal", &f.ChangeSignal)
 		if r.finish(); r.hasErrors() {
@@ -73,10 +75,7 @@ func (p *parser) readTemplates(b *body, t *api.Task) (list []api.Template) {
 			p.addf(r.block.DefRange(), "%s", err)
 		}
 		f := api.Template{Destination: api.SecretsDirectory + "/" + name, Data: api.SecretPlaceholder(name)}
-		if r.text("file", &f.Destination) && !f.InSecretsDirectory() {
-			p.addf(r.attr("file").Expr.Range(), "file must be a path in %s, got %.80q", api.SecretsDirectory,
-				f.Destination)
-		}
+		r.text("file", &f.Destination)
 		add(r, f, "file")
 	})
 	b.each("template", 0, func(r *body) {

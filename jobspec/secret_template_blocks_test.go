@@ -25,7 +25,16 @@ func templateBlock(destination, data, more string) string {
 
 func TestAttackSecretsInTaskFiles(t *testing.T) {
 	for _, c := range []struct{ body, want string }{
-		{`secret "db" { file = "/etc/passwd" }`, `f.hcl:4:22: file must be a path in /secrets`},
+		{`secret "db" { file = "/etc/passwd" }`, `f.hcl:4:22: invalid path "/etc/passwd"`},
+		{`secret "db" { mode = "4755" }`, `f.hcl:4:22: invalid mode "4755"`},
+		{`secret "db" { mode = "rw" }`, `invalid mode`},
+		{`secret "db" { mode = 0400 }`, `put it in quotes`},
+		{`secret "db" { owner = "a:" }`, `invalid owner`},
+		{`secret "db" { owner = "-1" }`, `invalid owner`},
+		{"driver = \"raw_exec\"\ncommand = \"x\"\nsecret \"a\" { mode = \"0440\" }", `other users of the node`},
+		{"driver = \"raw_exec\"\ncommand = \"x\"\nsecret \"a\" { owner = \"0\" }", `does not support owner`},
+		{"volume \"v\" { destination = \"/x/v\" }\n" + templateBlock("/x", `""`, ""), `conflicts with volume "v"`},
+		{"volume \"v\" {\ndestination = \"/v\"\nread_only = true\n}\n" + templateBlock("/v/x", `""`, ""), `read-only`},
 		{`secret "db" { file = "/secrets/../x" }`, `f.hcl:4:22: invalid path "/secrets/../x"`},
 		{`secret "db" { file = "/secrets/" }`, `invalid path`},
 		{`secret "db" { file = "/secrets/a\u0000" }`, `control characters`},
@@ -35,7 +44,7 @@ func TestAttackSecretsInTaskFiles(t *testing.T) {
 		{`secret "db" { change_mode = "reload" }`, `invalid change_mode`},
 		{"secret \"a\" {}\nsecret \"b\" { file = \"/secrets/a/b\" }", `conflicts with the file /secrets/a`},
 		{"secret \"a\" {}\nvolume \"v\" { destination = \"/secrets/v\" }", `conflicts with volume "v"`},
-		{"ephemeral_disk {}\n" + templateBlock("/alloc/x", `""`, ""), `conflicts with the ephemeral disk`},
+		{"ephemeral_disk {}\n" + templateBlock("/alloc", `""`, ""), `conflicts with the ephemeral disk`},
 		{templateBlock("/etc/passwd", `""`, ""), `/etc/passwd is reserved`},
 		{templateBlock("/proc/self/x", `""`, ""), `/proc is reserved`},
 		{templateBlock("local/x", `""`, ""), `absolute path`},

@@ -49,6 +49,7 @@ type Config struct {
 	Network
 	Devices   []Device
 	Volumes   []Volume
+	Files     []File
 	Resources api.Resources
 	Options   map[string]any // the task's config block, already validated by CheckOptions
 	Dir       string         // the allocation directory on the node; guaranteed to exist
@@ -96,6 +97,14 @@ type Volume struct {
 	Source       string // the volume's name on the node; "" for the instance's own directories
 	Configured   bool   // Path comes from the node's configuration, rather than being managed by Cube.
 	NonRecursive bool   // exclude file systems mounted under Path
+}
+
+// File is a secret file or template that needs an owner. Drivers that run containers set the owner before the program
+// starts, because only the image knows its users.
+type File struct {
+	Path        string // path on the host
+	Destination string // path inside the container
+	Owner       string // "user" or "user:group"; "" for the container's user
 }
 
 // Handle identifies an instance to its driver, even after an agent restart. Clients save handles in their state file.

@@ -93,8 +93,8 @@ func (s *Store) Remove(id api.ID) error {
 	return err
 }
 
-// Mounted is the reader value for files that are mounted into a container. Such files are readable by every user in the
-// container. Users on the host can't access them, because only the agent can enter the parent directory.
+// Mounted is the reader value for files that are mounted into a container. Whatever their mode, users on the host can't
+// access such files, because only the agent can enter the parent directory.
 const Mounted = -1
 
 // Dir holds the files of one container or process.
@@ -153,18 +153,22 @@ func (d *Dir) Differs(destination string, content []byte) bool {
 }
 
 // Write creates or updates a file. Files in api.SecretsDirectory are replaced atomically. Other files are mounted
-// individually and have to be overwritten in place, because a mount keeps referring to the original file.
-func (d *Dir) Write(destination string, content []byte) error {
+// individually and have to be overwritten in place, because a mount keeps referring to the original file. An
+// updated file keeps its owner, which the driver may have set.
+func (d *Dir) Write(destination string, content []byte, mode os.FileMode) error {
 	d.store.mu.Lock()
 	defer d.store.mu.Unlock()
+	if d.reader != Mounted {
+		mode &= 0o700
+	}
 	file := d.Path(destination)
 	old, err := os.ReadFile(file)
 	switch {
 	case err == nil && bytes.Equal(old, content):
 	case err == nil && !strings.HasPrefix(destination, api.SecretsDirectory+"/"):
-		err = overwrite(file, content)
+		err = overwrite(file, content, mode)
 	default:
-		err = d.replace(file, content)
+		err = d.replace(file, content, mode)
 	}
 	if err != nil {
 		return fmt.Errorf("failed to write %s: %w", destination, err)
@@ -173,8 +177,8 @@ func (d *Dir) Write(destination string, content []byte) error {
 }
 
 // overwrite updates a file in place. It truncates after writing, so that readers never see an empty file.
-func overwrite(file string, content []byte) error {
-	if err := os.Chmod(file, 0o644); err != nil {
+func overwrite(file string, content []byte, mode os.FileMode) error {
+	if err := os.Chmod(file, mode|0o200); err != nil {
 		return err
 	}
 	f, err := os.OpenFile(file, os.O_WRONLY, 0)
@@ -182,20 +186,22 @@ func overwrite(file string, content []byte) error {
 		return err
 	}
 	_, err = f.Write(content)
-	return errors.Join(err, f.Truncate(int64(len(content))), f.Chmod(0o444), f.Close())
+	return errors.Join(err, f.Truncate(int64(len(content))), f.Chmod(mode), f.Close())
 }
 
-func (d *Dir) replace(file string, content []byte) error {
+func (d *Dir) replace(file string, content []byte, mode os.FileMode) error {
 	f, err := os.CreateTemp(d.path, "new-")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name())
 	_, err = f.Write(content)
-	if d.reader == Mounted {
-		err = errors.Join(err, f.Chmod(0o444))
-	} else {
-		err = errors.Join(err, f.Chmod(0o400), f.Chown(d.reader, -1))
+	err = errors.Join(err, f.Chmod(mode))
+	var old unix.Stat_t
+	if d.reader != Mounted {
+		err = errors.Join(err, f.Chown(d.reader, -1))
+	} else if unix.Stat(file, &old) == nil {
+		err = errors.Join(err, f.Chown(int(old.Uid), int(old.Gid)))
 	}
 	if err := errors.Join(err, f.Close(), makeDirs(filepath.Dir(file), 0o755)); err != nil {
 		return err
