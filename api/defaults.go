@@ -51,6 +51,14 @@ func DefaultRestart() Restart {
 		Mode: RestartDelay}
 }
 
+// DefaultBatchRestart returns the restart policy for jobs that run to completion. They give up, because somebody is
+// waiting for the result, and a run that never ends blocks the next one. The interval is long, so that a program that
+// takes hours to fail also uses up its attempts.
+func DefaultBatchRestart() Restart {
+	return Restart{Attempts: 2, Interval: 24 * time.Hour, Delay: time.Second, MaxDelay: 10 * time.Second,
+		Mode: RestartFail}
+}
+
 // DefaultReschedule returns the policy used when a task has no reschedule block. Services are retried indefinitely, at
 // least every ten minutes, so that they recover once the problem is fixed. Batch instances are retried only once in 24
 // hours, since a second failure on a different node suggests that the instance itself is at fault. For jobs that run on

@@ -241,7 +241,11 @@ func forcesReplace(a, b reflect.Value, i int) bool {
 
 // isDefault reports whether a field of an added or removed block has its default value.
 func isDefault(v reflect.Value, i int) bool {
-	if v.Field(i).IsZero() || v.Field(i).Interface() == any(DefaultResources()) {
+	if v.Field(i).IsZero() {
+		return true
+	}
+	// DefaultTask doesn't have these defaults, because they depend on other settings.
+	if value := v.Field(i).Interface(); value == any(DefaultResources()) || value == any(DefaultBatchRestart()) {
 		return true
 	}
 	var defaults reflect.Value

@@ -50,6 +50,11 @@ func (s *JobSummary) DeriveStatus(j *Job, live int, open bool) string {
 	return JobRunning
 }
 
+// Finished reports whether the job has ended: nothing of it runs, and nothing will.
+func (s *JobSummary) Finished() bool {
+	return s.Status == JobComplete || s.Status == JobFailed || s.Status == JobDead
+}
+
 // JobSummary is an entry in a list of jobs.
 type JobSummary struct {
 	Name        string

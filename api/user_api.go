@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 )
 
@@ -61,6 +62,28 @@ type Submission struct {
 	// CheckIndex, if set, must equal the highest modify index among the submitted jobs, or 0 if none of them exists
 	// yet. On a mismatch, the request fails with CodeConflict and nothing is written.
 	CheckIndex *uint64 `json:",omitempty"`
+}
+
+// UnmarshalJSON rejects unknown keys and applies the default that depends on the job's type, which Task.UnmarshalJSON
+// can't see.
+func (s *Submission) UnmarshalJSON(b []byte) error {
+	type plain Submission // avoids infinite recursion
+	*s = Submission{}
+	if err := DecodeJSON(b, (*plain)(s)); err != nil || s.Job == nil || !s.Job.Type.Completes() {
+		return err
+	}
+	var given struct {
+		Job struct{ Tasks []struct{ Restart *struct{} } }
+	}
+	if err := json.Unmarshal(b, &given); err != nil {
+		return err
+	}
+	for i, t := range s.Job.Tasks {
+		if t != nil && i < len(given.Job.Tasks) && given.Job.Tasks[i].Restart == nil {
+			t.Restart = DefaultBatchRestart()
+		}
+	}
+	return nil
 }
 
 // Registered is the response to a submission. All jobs in a file are registered atomically, in a single log entry.

@@ -29,6 +29,7 @@ func TestMaxRunDuration(t *testing.T) {
 		message string
 	}{
 		{"unlimited", unlimited, stageStopping, text},
+		{"default", api.DefaultBatchRestart(), stageStopping, text},
 		{"none", none, stageStopping, text + "; restarts are disabled"},
 		{"two", two, stagePending, text + "; restart 1 in 1s"},
 	} {

@@ -622,6 +622,9 @@ func (c *fakeCluster) status(name string) *api.JobStatus {
 			s.Evaluation = e
 		}
 	}
+	if s.Summary.Status == api.JobFailed && s.Evaluation != nil && s.Evaluation.Status.Open() {
+		s.Summary.Status = api.JobDegraded // The failed instance may still be rescheduled.
+	}
 	if j.Type.EveryNode() {
 		s.Summary.Desired = occupied
 		if s.Evaluation != nil {

@@ -797,8 +797,8 @@ func TestRunWaitsForReschedule(t *testing.T) {
 				c.evaluate("web", api.EvalComplete)
 				c.phase(first, api.PhaseRunning, "")
 				time.Sleep(time.Second)
-				c.phase(first, api.PhaseFailed, message)
 				c.evaluate("web", api.EvalWaiting, retry(1, 40*time.Second))
+				c.phase(first, api.PhaseFailed, message)
 				time.Sleep(40 * time.Second)
 				second := c.place(job, "web", 0, n2, nil)
 				c.evaluate("web", api.EvalComplete)
@@ -808,8 +808,8 @@ func TestRunWaitsForReschedule(t *testing.T) {
 					c.phase(second, api.PhaseComplete, "")
 					return
 				}
-				c.phase(second, api.PhaseFailed, message)
 				c.evaluate("web", api.EvalWaiting, retry(2, 80*time.Second))
+				c.phase(second, api.PhaseFailed, message)
 			}
 			job := webJob(1)
 			job.Type = api.JobBatch

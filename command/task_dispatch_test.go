@@ -51,6 +51,7 @@ func runsFor(c *fakeCluster, d time.Duration, end api.Phase, message string) fun
 			return
 		}
 		id := c.place(j, "web", 0, node, nil)
+		c.evaluate(j.Name, api.EvalComplete)
 		c.phase(id, api.PhaseRunning, "")
 		signal.Pause(context.Background(), d)
 		c.phase(id, end, message)

@@ -21,7 +21,7 @@ are started again.
 
 To restart one task, use job/task. To restart individual instances, use -instance. A restart creates a new version and
 a deployment, so you can pause it with 'cube deployment pause'. You cannot restart a job that is stopped or being
-deployed. Completed instances of a batch job are not restarted.
+deployed. A batch job that is complete runs again. In any other batch job, completed instances are not restarted.
 
 Like 'cube task run', this command waits for the result and uses the same exit codes.`,
 		example: `

@@ -16,12 +16,13 @@ func newTaskRun(m *Meta) *command {
 		synopsis:   "Run a task file",
 		description: `
 Submits a task file: starts new jobs and updates existing ones. Use - to read from standard input. If any job in the
-file is invalid, nothing is submitted. Submitting an unchanged file does nothing.
+file is invalid, nothing is submitted. Submitting an unchanged file does nothing. To run a finished batch job again,
+use 'cube task restart'.
 
 If a task has a build block, its image is first built with Docker on this computer and uploaded to the cluster.
 
-Waits until all instances are healthy, as defined by their checks and min_healthy_time. For batch jobs, waits until
-all instances complete. If you press Ctrl-C, the command detaches and the job keeps running.
+Waits until all instances are healthy, as defined by their checks and min_healthy_time. Instances of a batch job may
+also complete instead. If you press Ctrl-C, the command detaches and the job keeps running.
 
 Exit codes: 0 if everything is running, 1 if the file was rejected, 2 if some instances could not be placed or started
 in time. In that case, the command prints the reasons and the last log lines of failing instances.`,
@@ -57,9 +58,24 @@ $ cube task run -var version=1.28 web.hcl`,
 			}
 			if o.detach {
 				printEvaluations(s, registered)
+				printRerunHints(ctx, s, cluster, registered)
 				return nil
 			}
 			return waitForRun(ctx, s, cluster, &o, registered)
 		},
+	}
+}
+
+// printRerunHints names the unchanged batch jobs that have finished, since submitting them did not run them.
+func printRerunHints(ctx context.Context, s *session, cluster api.Cluster, r *api.Registered) {
+	for _, j := range r.Jobs {
+		if j.Changed {
+			continue
+		}
+		// The submission has succeeded, so a failed read only costs the hint.
+		if status, _, err := cluster.Job(ctx, j.Name, api.Query{}); err == nil && status.Summary.Finished() {
+			fmt.Fprintf(s.Stderr, "Job %q has finished, so nothing was run. %s\n", j.Name,
+				rerunHint(s.hintName(j.Name)))
+		}
 	}
 }

@@ -35,14 +35,15 @@ func newTaskStop(m *Meta) *command {
 		synopsis: "Stop a job",
 		description: `
 Stops all instances of a job. The job and its version history are kept, and 'cube task run' starts it again. With
--purge, the job is deleted once all its instances have stopped.
+-purge, the job is deleted once all its instances have stopped. The runs of a periodic or parameterized job continue
+unless you use -purge.
 
 Waits until all instances have stopped. Pressing Ctrl-C detaches without canceling the request. The exit code is 2 if
 some instances did not stop in time.`,
 		example: "$ cube task stop web",
 		flags: func(f *flag.FlagSet) {
 			o.declare(f)
-			f.BoolVar(&o.purge, "purge", false, "Also delete the job, its version history and its finished runs.")
+			f.BoolVar(&o.purge, "purge", false, "Also delete the job and its history, and stop and delete its runs.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			if o.purge && o.detach {
@@ -90,6 +91,11 @@ func waitForStop(ctx context.Context, s *session, cluster api.Cluster, o stopFla
 	err := m.report(r, fmt.Sprintf("Detached. To check the job, run 'cube task status %s'", m.hintName(job)))
 	if err != nil || r.detached || !o.purge {
 		return err
+	}
+	if c.status != nil && c.status.Job.Launches() {
+		if err := m.stopRuns(ctx, job, o.request()); err != nil || ctx.Err() != nil {
+			return err
+		}
 	}
 	if err := purgeJob(ctx, s, cluster, job); err != nil {
 		return err

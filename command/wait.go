@@ -29,11 +29,12 @@ type monitor struct {
 	cluster api.Cluster
 	screen  screen
 	timeout timeoutFlag
+	verbose bool
 	printed map[string]bool // explanations that were already printed
 }
 
 func newMonitor(s *session, cluster api.Cluster, timeout timeoutFlag, verbose bool) *monitor {
-	m := &monitor{session: s, cluster: cluster, timeout: timeout, printed: map[string]bool{}}
+	m := &monitor{session: s, cluster: cluster, timeout: timeout, verbose: verbose, printed: map[string]bool{}}
 	if s.isTerminal() {
 		m.screen = &terminalScreen{out: s.Stdout, now: s.Now, size: s.Size, style: s.style, verbose: verbose,
 			started: s.Now()}

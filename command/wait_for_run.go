@@ -19,12 +19,15 @@ type runCondition struct {
 	version   uint64
 	reverts   bool // a failed deployment is reverted even without auto_revert
 	untilDone bool // wait until all instances have completed
+	unchanged bool // the submission did not create a new version
 
 	status     *api.JobStatus
 	readErr    error     // permanent error from reading the job
 	noNodes    bool      // true if the cluster has no nodes
 	progress   string    // snapshot of the instance states, used to detect progress
 	progressAt time.Time // when the instances last made progress
+
+	completeAtFirst bool // the job was already complete when it was first read
 }
 
 func newRunCondition(r api.RegisteredJob, now time.Time) *runCondition {
@@ -37,6 +40,9 @@ func (c *runCondition) observe(status *api.JobStatus, err error, now time.Time) 
 			c.readErr = err
 		}
 		return
+	}
+	if c.status == nil {
+		c.completeAtFirst = status.Summary.Status == api.JobComplete
 	}
 	c.status = status
 	var b strings.Builder
@@ -72,9 +78,9 @@ func (c *runCondition) check(now time.Time) outcome {
 	case job.Launches():
 		return metOutcome("job %q version %d is registered. %s", c.name, c.version, firstRun(c.status, c.hintName, now))
 	case c.status.Summary.Status == api.JobComplete && c.evaluated() && !c.untilDone:
-		return metOutcome("job %q version %d is complete", c.name, c.version)
-	case c.untilDone && c.status.Summary.Status == api.JobFailed:
-		return unmetOutcome(fmt.Sprintf("job %q has failed", c.name), c.reasons("")...)
+		return c.completed()
+	case c.status.Summary.Status == api.JobFailed:
+		return c.failed()
 	case e != nil && e.Status == api.EvalFailed:
 		return unmetOutcome(fmt.Sprintf("the scheduler failed to evaluate job %q", c.name), printable(e.Message))
 	}
@@ -87,6 +93,27 @@ func (c *runCondition) check(now time.Time) outcome {
 	instances.hasDeadline = c.deploying()
 	return instances
 }
+
+// completed returns the outcome for a batch job that is complete.
+func (c *runCondition) completed() outcome {
+	if c.unchanged && c.completeAtFirst {
+		return metOutcome("job %q version %d is complete, so nothing was run. %s", c.name, c.version,
+			rerunHint(c.hintName))
+	}
+	return metOutcome("job %q version %d is complete", c.name, c.version)
+}
+
+// failed returns the outcome for a batch job that has used up its attempts.
+func (c *runCondition) failed() outcome {
+	reasons := c.reasons("")
+	if !c.untilDone { // A dispatched job is better dispatched again, so that it gets its parent's corrections.
+		reasons = append(reasons, rerunHint(c.hintName))
+	}
+	return unmetOutcome(fmt.Sprintf("job %q has failed", c.name), reasons...)
+}
+
+// rerunHint says how to run a finished batch job again.
+func rerunHint(hintName string) string { return "To run it again: cube task restart " + hintName }
 
 // evaluated reports whether the scheduler has finished evaluating this version.
 func (c *runCondition) evaluated() bool {

@@ -65,8 +65,11 @@ func (c *runCondition) isFailing(a *api.Allocation, task *api.Task) bool {
 	switch {
 	case a.Phase == api.PhaseFailed:
 		// The instance may succeed on another node, so wait for the first reschedule attempt.
-		retry := c.retry(a.Task)
-		return retry == nil || retry.Attempt > 1
+		if retry := c.retry(a.Task); retry != nil {
+			return retry.Attempt > 1
+		}
+		e := c.status.Evaluation
+		return e == nil || e.Status != api.EvalPending // The scheduler has not seen the failure yet.
 	case a.Phase == api.PhaseRunning:
 		restarts := slices.ContainsFunc(task.Checks, func(check api.Check) bool { return check.RestartAfter > 0 })
 		return a.Health == api.HealthUnhealthy && !restarts && !c.untilDone

@@ -47,6 +47,7 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 	m := newRunMonitor(s, cluster, o)
 	for _, j := range registered.Jobs {
 		m.add(j, false)
+		m.jobs[j.Name].unchanged = !j.Changed
 		m.jobs[j.Name].reverts = o.secret != ""
 		id := format{verbose: o.verbose}.id(j.Evaluation)
 		text := fmt.Sprintf("Submitted job %q version %d (evaluation %s)", j.Name, j.Version, id)
@@ -59,13 +60,21 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 		m.screen.log(true, "Nothing to run: the file defines no tasks")
 		return nil
 	}
-	err := m.run(ctx)
-	if err != nil {
+	if err := m.run(ctx); err != nil {
 		m.troubleshoot(ctx)
-	} else if o.showAddresses && ctx.Err() == nil {
+		return err
+	}
+	for _, j := range registered.Jobs {
+		if j.Changed && ctx.Err() == nil {
+			if err := m.reportEarlierRuns(ctx, m.jobs[j.Name].status); err != nil {
+				return err
+			}
+		}
+	}
+	if o.showAddresses && ctx.Err() == nil {
 		m.printAddresses(ctx)
 	}
-	return err
+	return nil
 }
 
 // onUpdate prints new placement failures for the job and checks whether the cluster has any nodes.

@@ -21,6 +21,10 @@ func (s *state) launchJob(b *LaunchJob, who string) Result {
 	if b.Dispatch != nil {
 		return s.dispatchJob(b, parent, jobs, who)
 	}
+	if err := b.CheckDue(parent, s.time()); err != nil {
+		return refused(s.index, err)
+	}
+	s.stopBrokenRuns(parent, who) // A run may have broken since the parent was changed.
 	noted, child, err := s.jobs.launches.Launch(&b.Request, parent, jobs, s.time())
 	if err != nil {
 		return refused(s.index, err)
@@ -55,6 +59,36 @@ func (s *state) dispatchJob(b *LaunchJob, parent *api.Job, jobs launch.Jobs, who
 	s.emit(launch.LaunchedEvent(d.Child))
 	r.Registered = []RegisteredJob{s.registerJob(d.Child, registration{cause: api.CauseLaunch, who: who})}
 	return r
+}
+
+// stopBrokenRuns stops the broken runs that a periodic job launched before it was last changed. They can't get the
+// correction, and they would keep later runs from starting, or hold on to their volumes and capacity. Runs of a
+// parameterized job are left alone, because no later run does their work.
+func (s *state) stopBrokenRuns(parent *api.Job, who string) {
+	if parent.Periodic == nil {
+		return
+	}
+	for _, name := range s.jobs.launches.Children(parent.Name) {
+		row := s.jobs.get(name)
+		if run := row.current(); run.CreateIndex < parent.ModifyIndex && !run.Stopped && !s.finished(name) &&
+			s.brokenRun(row) {
+			s.stopJob(&StopJob{Name: name}, who)
+		}
+	}
+}
+
+// brokenRun reports whether an unfinished run keeps failing or can't be placed. An instance that runs again after one
+// restart doesn't count, because a reboot has the same effect.
+func (t *tables) brokenRun(j *job) (broken bool) {
+	if sum := t.counters(j.handle); sum.live == 0 {
+		e := t.evaluations.get(sum.open)
+		return e != nil && len(e.Explanations) > 0
+	}
+	t.eachOfJob(j.handle, func(a allocation) bool {
+		broken = a.wanted() && (a.restarts > 1 || a.restarts == 1 && a.phase != api.PhaseRunning)
+		return !broken
+	})
+	return broken
 }
 
 // Launches returns the table of launched jobs and their parents.

@@ -14,7 +14,7 @@ type RestartJob struct {
 
 func (*RestartJob) kind() Kind { return kindRestartJob }
 
-// restartJob resubmits the current version.
+// restartJob resubmits the current version. If the whole of a completed batch job is restarted, the job runs again.
 func (s *state) restartJob(b *RestartJob, who string) Result {
 	row := s.jobs.get(b.Name)
 	old := row.current()
@@ -25,32 +25,38 @@ func (s *state) restartJob(b *RestartJob, who string) Result {
 		return refused(s.index, err)
 	}
 	slots, err := old.CheckRestart(b.RestartRequest)
-	if err == nil {
-		err = s.restartable(row, b.Task, slots)
-	}
 	if err != nil {
 		return refused(s.index, err)
+	}
+	completed, err := s.checkRestartSelection(row, b.Task, slots)
+	if err != nil {
+		return refused(s.index, err)
+	}
+	if completed && (len(slots) > 0 || b.Task != "" && len(old.Tasks) > 1) {
+		return refused(s.index, api.Errorf(api.CodeConflict, "the selected instances of job %.80q have completed. "+
+			"Once the whole job is complete, 'cube task restart %s' runs it again", row.name, row.name))
 	}
 	spec := *old
 	spec.Restarted, spec.Origin = old.Restart(b.Task, slots, row.next)
 	spec.SubmittedBy = who
 	r := s.done()
-	r.Registered = []RegisteredJob{s.registerJob(&spec, registration{cause: api.CauseRestart, who: who, restart: true})}
+	how := registration{cause: api.CauseRestart, who: who, restart: true, rerun: completed}
+	r.Registered = []RegisteredJob{s.registerJob(&spec, how)}
 	return r
 }
 
-// restartable returns an error if the job cannot be restarted now. If task is empty, all tasks are selected. If slots
-// is empty, all slots are selected.
-func (s *state) restartable(row *job, task string, slots []int) error {
+// checkRestartSelection returns an error if the job cannot be restarted now, and reports whether all selected instances
+// have completed. If task is empty, all tasks are selected. If slots is empty, all slots are selected.
+func (s *state) checkRestartSelection(row *job, task string, slots []int) (completed bool, err error) {
 	if d := s.deployments.Newest(row.name); d != nil && d.Status.Active() {
-		return api.Errorf(api.CodeConflict,
+		return false, api.Errorf(api.CodeConflict,
 			"version %d of job %.80q is being deployed, so its instances are already being replaced. Wait for the "+
 				"deployment to finish, or mark it as failed",
 			d.Version, row.name)
 	}
 	v := &row.versions[0]
 	if !v.job.Type.Completes() && !v.job.Type.EveryNode() {
-		return nil
+		return false, nil
 	}
 	left := false
 	for i, t := range v.job.Tasks {
@@ -60,7 +66,7 @@ func (s *state) restartable(row *job, task string, slots []int) error {
 		existing := s.placedSlots(row, i)
 		for _, slot := range slots {
 			if _, found := slices.BinarySearch(existing, slot); !found {
-				return api.Errorf(api.CodeNotFound, "instance %s not found",
+				return false, api.Errorf(api.CodeNotFound, "instance %s not found",
 					api.InstanceName(row.name, t.Name, uint32(slot)))
 			}
 		}
@@ -70,12 +76,7 @@ func (s *state) restartable(row *job, task string, slots []int) error {
 		left = left || slices.ContainsFunc(existing,
 			func(slot int) bool { return !s.completed(row, v.job.Version, v.handles[i], uint32(slot)) })
 	}
-	if !left && v.job.Type.Completes() {
-		return api.Errorf(api.CodeConflict,
-			"the selected instances of job %.80q have completed. To run the job again, stop and resubmit it",
-			row.name)
-	}
-	return nil
+	return !left && v.job.Type.Completes(), nil
 }
 
 // placedSlots returns the given task's slots in sorted order. For system jobs, only slots that have allocations are

@@ -127,7 +127,10 @@ func TestRestartErrors(t *testing.T) {
 	c.refusedSaying(api.CodeConflict, `the selected instances of job "sum" have completed`, ask("sum", "", 0))
 	c.ok(ask("sum", "", 1))
 	c.report(ids[1], api.PhaseComplete)
-	c.refusedSaying(api.CodeConflict, "To run the job again, stop and resubmit it", ask("sum", ""))
+	c.refusedSaying(api.CodeConflict, "'cube task restart sum' runs it again", ask("sum", "", 1))
+	equal(t, "a partial restart keeps what has completed", c.m.Snapshot().Completed("sum", "sum", 2, 0), true)
+	c.ok(ask("sum", ""))
+	equal(t, "a completed job runs again", c.m.Snapshot().Completed("sum", "sum", 3, 0), false)
 
 	c.register(testJob("logger", api.JobSystem, 1))
 	c.refusedSaying(api.CodeNotFound, "instance logger[0] not found", ask("logger", "", 0))

@@ -92,6 +92,7 @@ type registration struct {
 	who       string
 	automatic bool // true for an automatic revert after a failed deployment
 	restart   bool // A restart forces a new version even though the job is unchanged.
+	rerun     bool // completed instances run again
 }
 
 func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
@@ -122,13 +123,18 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 		accepted.Restarted = s.pendingRestarts(row)
 	}
 	next.next++
-	next.versions = append([]version{s.newVersion(&accepted, row)}, next.versions...)
+	before := row
+	if r.rerun {
+		before = nil // Every task starts a new lineage.
+	}
+	next.versions = append([]version{s.newVersion(&accepted, before)}, next.versions...)
 	s.dropVersions(next)
 	s.putJob(next)
 	s.recount(next)
 	s.emit(api.Event{Type: api.EventSubmitted, Job: next.name, Version: accepted.Version, By: s.by,
 		Detail: accepted.Provenance()})
 	s.beginDeployment(&accepted, old, r)
+	s.stopBrokenRuns(&accepted, r.who)
 	return RegisteredJob{Name: next.name, Version: accepted.Version, Changed: true,
 		Evaluation: s.evaluate(next, r.cause, "", nil)}
 }

@@ -6,9 +6,27 @@ import (
 	"cube/api"
 )
 
-// readRestart reads the restart block. If max_delay is not set, its default is raised as needed so that it is never
-// shorter than the initial delay.
-func readRestart(r *body, policy *api.Restart) {
+// readRestart reads the restart block. The defaults depend on the job type.
+func readRestart(b *body, t *api.Task, kind api.JobType) {
+	if kind.Completes() {
+		t.Restart = api.DefaultBatchRestart()
+	}
+	b.singleBlock("restart", func(r *body) {
+		if r.attr("attempts") != nil { // More attempts need room to back off.
+			t.Restart.MaxDelay = api.DefaultRestart().MaxDelay
+		}
+		readRestartKeys(r, &t.Restart)
+		if kind.Completes() && !r.hasErrors() && (t.Restart.Attempts < 0 || t.Restart.Mode == api.RestartDelay) {
+			// The task asks never to give up, like a service.
+			t.Restart = api.DefaultRestart()
+			readRestartKeys(r, &t.Restart)
+		}
+	})
+}
+
+// readRestartKeys overrides the policy with the keys that are set. If max_delay is not set, its default is raised as
+// needed so that it is never shorter than the initial delay.
+func readRestartKeys(r *body, policy *api.Restart) {
 	r.integer("attempts", &policy.Attempts, -1, api.MaxTaskInstances)
 	r.duration("interval", &policy.Interval)
 	r.duration("delay", &policy.Delay)

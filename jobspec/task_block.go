@@ -38,7 +38,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 		readResources(r, &t.Resources)
 		p.readDevices(r, t)
 	})
-	b.singleBlock("restart", func(r *body) { readRestart(r, &t.Restart) })
+	readRestart(b, t, j.Type)
 	readEphemeralDisk(b, t)
 	p.readVolumes(b, t)
 	b.singleBlock("dispatch_payload", func(r *body) {

@@ -63,7 +63,8 @@ func (in *jobInspector) problems() (found []ownedProblem) {
 // that depends on it.
 func (in *jobInspector) problem(j *api.Job) (api.Problem, bool) {
 	summary := in.Summary(j.Name)
-	if j.Stopped || j.Launches() || summary.Status == api.JobComplete {
+	if j.Stopped || j.Launches() || summary.Status == api.JobComplete ||
+		summary.Status == api.JobFailed && in.laterRunCompleted(j) {
 		return api.Problem{}, false
 	}
 	failing, unhealthy, slow := in.scanInstances(j, &summary)
@@ -86,6 +87,18 @@ func (in *jobInspector) problem(j *api.Job) (api.Problem, bool) {
 		return p, false
 	}
 	return wording.DuringUpdate(p, &summary), true
+}
+
+// laterRunCompleted reports whether j is a run of a periodic job that has succeeded since.
+func (in *jobInspector) laterRunCompleted(j *api.Job) (found bool) {
+	if parent := in.Job(j.Parent); parent == nil || parent.Periodic == nil {
+		return false
+	}
+	in.Launches().Each(j.Parent, func(name string) bool { // newest first
+		found = in.Summary(name).Status == api.JobComplete
+		return !found && name != j.Name
+	})
+	return found
 }
 
 func (in *jobInspector) scanInstances(j *api.Job,

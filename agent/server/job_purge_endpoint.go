@@ -11,8 +11,8 @@ import (
 // purgeBatchSize is the maximum number of allocations deleted per log entry.
 const purgeBatchSize = 900
 
-// PurgeJob implements api.Jobs. It deletes the job's allocations first, using multiple log entries if necessary. An
-// interrupted purge can safely be retried.
+// PurgeJob implements api.Jobs. It stops the job's runs and deletes its allocations first, using multiple log entries
+// if necessary. An interrupted purge can safely be retried.
 func (s *Server) PurgeJob(_ context.Context, name string, w api.WriteMeta) error {
 	if err := s.checkWrite(w); err != nil {
 		return err
@@ -24,6 +24,9 @@ func (s *Server) PurgeJob(_ context.Context, name string, w api.WriteMeta) error
 		return jobNotFound(name)
 	case !job.Stopped:
 		return api.Errorf(api.CodeConflict, "job %.80q must be stopped before it can be purged", name)
+	}
+	if err := s.stopRuns(snapshot, name, w); err != nil {
+		return err
 	}
 	ended := []api.ID{}
 	for row := range snapshot.JobAllRows(name) {
@@ -46,9 +49,24 @@ func (s *Server) PurgeJob(_ context.Context, name string, w api.WriteMeta) error
 		return api.Errorf(api.CodeConflict, "job %.80q may still have instances on nodes that are down. "+
 			"Try again once those nodes reconnect, or run 'cube node remove' first", name)
 	}
-	// The state machine skips child jobs that haven't finished. The retention loop deletes those later.
+	// The state machine skips child jobs that are still stopping. The retention loop deletes those later.
 	for runs := range slices.Chunk(snapshot.Launches().Children(name), purgeBatchSize) {
 		if _, err := s.proposer.apply(&fsm.Reap{Jobs: runs}, origin{Who: w.Who}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stopRuns stops the unfinished jobs that parent has launched.
+func (s *Server) stopRuns(snapshot *fsm.Snapshot, parent string, w api.WriteMeta) error {
+	for _, name := range snapshot.Launches().Children(parent) {
+		if run := snapshot.Summary(name); run.Stopped || run.Finished() {
+			continue
+		}
+		// The run may have finished and been deleted in the meantime.
+		_, err := s.proposer.apply(&fsm.StopJob{Name: name}, origin{Who: w.Who})
+		if err != nil && api.CodeOf(err) != api.CodeNotFound {
 			return err
 		}
 	}

@@ -27,7 +27,8 @@ func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who
 	if p := parent.Periodic; p != nil && p.ProhibitOverlap {
 		if other := t.unfinished(parent.Name, 1, jobs); len(other) > 0 {
 			return d, api.Errorf(api.CodeConflict,
-				"cannot dispatch job %.80q: %s is still running and prohibit_overlap is set", parent.Name, other[0])
+				"cannot dispatch job %.80q: %s is still running and prohibit_overlap is set. Wait for it, or run "+
+					"'cube task stop %[2]s'", parent.Name, other[0])
 		}
 	}
 	if len(t.unfinished(parent.Name, api.MaxUnfinished, jobs)) == api.MaxUnfinished {

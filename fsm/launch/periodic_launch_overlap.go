@@ -26,21 +26,29 @@ type Jobs struct {
 	Job      func(name string) *api.Job // Job returns the current version of the job.
 }
 
-// Launch handles a scheduled launch. It returns the parent, updated with the launch time, and the child job to submit.
-// If the launch is skipped, child is nil and the parent records the reason. Launch times must be strictly increasing,
-// which guards against retries and stale leaders.
-func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (updated, child *api.Job, err error) {
+// CheckDue returns an error unless the scheduled launch is due. Launch times must be strictly increasing, which guards
+// against retries and stale leaders.
+func (o *Request) CheckDue(parent *api.Job, now time.Time) error {
 	due := time.Unix(o.Time, 0).UTC()
 	switch {
 	case parent.Periodic == nil || parent.Stopped:
-		return nil, nil, api.Errorf(api.CodeConflict, "job %.80q is stopped or is not periodic",
-			o.Name)
+		return api.Errorf(api.CodeConflict, "job %.80q is stopped or is not periodic", o.Name)
 	case parent.Launched != nil && !due.After(parent.Launched.Time):
-		return nil, nil, api.Errorf(api.CodeConflict, "the launch of job %.80q at %s was already processed", o.Name,
+		return api.Errorf(api.CodeConflict, "the launch of job %.80q at %s was already processed", o.Name,
 			due.Format(time.RFC3339))
 	case due.After(now):
-		return nil, nil, api.Errorf(api.CodeInvalid, "launch time %s is in the future", due.Format(time.RFC3339))
+		return api.Errorf(api.CodeInvalid, "launch time %s is in the future", due.Format(time.RFC3339))
 	}
+	return nil
+}
+
+// Launch handles a scheduled launch. It returns the parent, updated with the launch time, and the child job to submit.
+// If the launch is skipped, child is nil and the parent records the reason. It fails if CheckDue fails.
+func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (updated, child *api.Job, err error) {
+	if err := o.CheckDue(parent, now); err != nil {
+		return nil, nil, err
+	}
+	due := time.Unix(o.Time, 0).UTC()
 	name := api.LaunchName(o.Name, due)
 	note := t.blockedBy(parent, name, jobs)
 	switch {

@@ -179,7 +179,8 @@ func TestSkippedLaunches(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := w.dispatch("backup", api.DispatchRequest{}); err == nil ||
-		err.Error() != `cannot dispatch job "backup": backup-00000001 is still running and prohibit_overlap is set` {
+		err.Error() != `cannot dispatch job "backup": backup-00000001 is still running and prohibit_overlap is set. `+
+			`Wait for it, or run 'cube task stop backup-00000001'` {
 		t.Errorf("an overlap: %v", err)
 	}
 	if _, note, _ := w.due("backup"); wording.Reason(note) != "backup-00000001 is still running" {

@@ -124,7 +124,7 @@ func (w *world) checkLaunch(before, after *fsm.Snapshot, order *fsm.LaunchJob, r
 				asked.ID == order.Dispatch.ID {
 				w.fatalf("%s was launched, although request %q had already launched %s", n.Name, asked.ID, other)
 			}
-			if parent.Periodic != nil && parent.Periodic.ProhibitOverlap && !finished(before, other) {
+			if parent.Periodic != nil && parent.Periodic.ProhibitOverlap && !finished(after, other) {
 				w.fatalf("%s was launched, although %s has not finished", n.Name, other)
 			}
 		}

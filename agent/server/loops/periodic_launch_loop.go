@@ -43,9 +43,7 @@ func (l *Launches) pass(now time.Time) (wakeup, error) {
 func atLaunchLimit(snapshot *fsm.Snapshot, parent string) bool {
 	left := api.MaxUnfinished
 	snapshot.Launches().Each(parent, func(name string) bool {
-		switch snapshot.Summary(name).Status {
-		case api.JobComplete, api.JobFailed, api.JobDead:
-		default:
+		if run := snapshot.Summary(name); !run.Finished() {
 			left--
 		}
 		return left > 0

@@ -1,0 +1,242 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/internal/cubetest"
+	"cube/internal/memnet"
+)
+
+// user runs commands against a whole cluster on virtual time, and follows the advice that they print.
+type user struct {
+	*terminal
+	c *cubetest.Cluster
+}
+
+func withCluster(t *testing.T, clients int, f func(u user)) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := cubetest.New(t, 1, clients)
+		c.Leader()
+		c.NodesReady(clients, time.Minute)
+		f(user{newTerminal(t, c.Up()), c})
+	})
+}
+
+// types runs a command on a fresh screen.
+func (u user) types(wantCode int, args ...string) {
+	u.t.Helper()
+	u.fresh()
+	u.cube(wantCode, args...)
+}
+
+// runs submits a task file.
+func (u user) runs(wantCode int, source string, flags ...string) {
+	u.t.Helper()
+	path := filepath.Join(u.t.TempDir(), "job.hcl")
+	if err := os.WriteFile(path, []byte(source), 0o600); err != nil {
+		u.t.Fatal(err)
+	}
+	u.types(wantCode, append(append([]string{"run"}, flags...), path)...)
+}
+
+// follows runs the command that the screen suggests after the given words. It must succeed.
+func (u user) follows(words string) {
+	u.t.Helper()
+	screen := u.stdout.String() + u.stderr.String()
+	found := regexp.MustCompile(regexp.QuoteMeta(words) + ` '?cube ([^'\n]+)`).FindStringSubmatch(screen)
+	if found == nil {
+		u.t.Fatalf("no command after %q:\n%s", words, screen)
+	}
+	u.types(0, strings.Fields(found[1])...)
+}
+
+func (u user) neverShows(text string) {
+	u.t.Helper()
+	if strings.Contains(u.stdout.String(), text) {
+		u.t.Errorf("stdout contains %q:\n%s", text, &u.stdout)
+	}
+}
+
+// comesToShow repeats a command until it shows the text.
+func (u user) comesToShow(text string, args ...string) {
+	u.t.Helper()
+	u.c.Eventually(text, 5*time.Minute, func(context.Context) error {
+		u.fresh()
+		if u.meta.main(args); !strings.Contains(u.stdout.String(), text) {
+			time.Sleep(time.Second)
+			return fmt.Errorf("got:\n%s%s", &u.stdout, &u.stderr)
+		}
+		return nil
+	})
+}
+
+func (u user) job(name string) *api.JobStatus {
+	u.t.Helper()
+	status, _, err := u.c.Up().Job(u.t.Context(), name, api.Query{})
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	return status
+}
+
+// fakeTask returns a task block for the fake driver.
+func fakeTask(name string, lines ...string) string {
+	return fmt.Sprintf("task %q {\ndriver = \"fake\"\n%s\n}\n", name, strings.Join(lines, "\n"))
+}
+
+const (
+	batchType = `type = "batch"`
+	succeeds  = `config { run_for = "1s" }`
+	exits3    = "config {\nrun_for = \"1s\"\nexit_code = 3\n}"
+	nightly   = "periodic {\ncrons = [\"30 2 * * *\"]\nprohibit_overlap = true\n}"
+)
+
+func TestBatchJobGivesUp(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.runs(2, fakeTask("migrate", batchType, exits3))
+		u.shows(`Job "migrate" has failed`, "exit code 3", "To run it again: cube task restart migrate")
+		u.neverShows("Cube will keep trying")
+		time.Sleep(time.Hour)
+		status, tries := u.job("migrate"), 0
+		for _, a := range status.Allocations {
+			tries += a.Restarts + 1
+		}
+		if status.Summary.Status != api.JobFailed || tries != 6 {
+			u.t.Errorf("an hour later, the job is %s after %d tries", status.Summary.Status, tries)
+		}
+	})
+}
+
+func TestAdviceOnFailedBatchJob(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.runs(2, fakeTask("migrate", batchType, succeeds, `max_run_duration = "500ms"`))
+		failed := u.job("migrate").Allocations[0].ID
+		u.types(0, "task", "restart", "-detach", "migrate")
+		time.Sleep(time.Minute)
+		if u.job("migrate").Allocations[0].ID == failed {
+			u.t.Error("the job did not run again")
+		}
+	})
+}
+
+func TestAdviceOnCompleteBatchJob(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		file := fakeTask("migrate", batchType, succeeds)
+		u.runs(0, file)
+		u.neverShows("To run it again")
+		for _, flags := range [][]string{nil, {"-detach"}} {
+			before := u.job("migrate").Allocations[0].ID
+			u.runs(0, file, flags...)
+			u.follows("nothing was run. To run it again:")
+			u.shows("is complete")
+			if a := u.job("migrate").Allocations[0]; a.ID == before || a.Phase != api.PhaseComplete {
+				u.t.Errorf("the job did not run again: %+v", a)
+			}
+		}
+	})
+}
+
+func TestBrokenRunDoesNotBlockCorrectedSchedule(t *testing.T) {
+	for name, fault := range map[string]string{
+		"crash loop": exits3 + "\nrestart { attempts = -1 }",
+		"no room":    `resources { memory = "900GiB" }`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 1, func(u user) {
+				u.runs(0, fakeTask("backup", batchType, nightly, fault))
+				u.types(2, "task", "dispatch", "-timeout=1m", "backup")
+				u.runs(0, fakeTask("backup", batchType, nightly, succeeds))
+				u.shows("it is failing, and it uses an older version")
+				u.types(0, "task", "dispatch", "backup")
+			})
+		})
+	}
+}
+
+// A run that only starts to fail after the correction must not block the schedule either.
+func TestRunBreaksAfterCorrection(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		const often = "periodic {\ncrons = [\"*/5 * * * *\"]\nprohibit_overlap = true\n}"
+		u.runs(0, fakeTask("backup", batchType, often, "restart { attempts = -1 }",
+			"config {\nrun_for = \"30s\"\nexit_code = 3\n}"))
+		u.types(2, "task", "dispatch", "-timeout=10s", "backup")
+		u.runs(0, fakeTask("backup", batchType, often, succeeds))
+		u.neverShows("Stopping run")
+		time.Sleep(11 * time.Minute)
+		if counts := u.job("backup").Launches.Counts; counts[api.JobComplete] == 0 || counts[api.JobDead] != 1 {
+			u.t.Errorf("runs: %v", counts)
+		}
+	})
+}
+
+// Cube can't tell a run that hangs from one that is busy, so the user decides.
+func TestAdviceOnHangingRun(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		for _, refused := range []bool{false, true} {
+			u.runs(0, fakeTask("backup", batchType, nightly))
+			u.types(2, "task", "dispatch", "-timeout=1m", "backup")
+			u.runs(0, fakeTask("backup", batchType, nightly, succeeds))
+			words := "If it is stuck, run"
+			if refused {
+				u.types(1, "task", "dispatch", "backup")
+				words = "Wait for it, or run"
+			}
+			u.follows(words)
+			u.types(0, "task", "dispatch", "backup")
+		}
+	})
+}
+
+func TestFailedRunIsAProblemUntilALaterOneCompletes(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.runs(0, fakeTask("backup", batchType, nightly, exits3))
+		u.types(2, "task", "dispatch", "backup")
+		u.shows("has failed")
+		u.comesToShow("code 3", "cluster", "status")
+		u.runs(0, fakeTask("backup", batchType, nightly, succeeds))
+		u.types(0, "task", "dispatch", "backup")
+		time.Sleep(time.Minute)
+		u.types(0, "cluster", "status")
+		u.neverShows("code 3")
+	})
+}
+
+func TestPurgeStopsRuns(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		start := func() {
+			u.runs(0, fakeTask("backup", batchType, `periodic { crons = ["30 2 * * *"] }`))
+			u.types(0, "task", "dispatch", "-detach", "backup")
+			u.types(2, "task", "dispatch", "-timeout=10s", "backup")
+		}
+		left := func(ctx context.Context) error {
+			jobs, _, err := u.c.Up().ListJobs(ctx, api.Query{})
+			if n := u.c.Clients[0].Instances(); err == nil && len(jobs)+n > 0 {
+				return fmt.Errorf("%d jobs and %d instances are left", len(jobs), n)
+			}
+			return err
+		}
+		start()
+		u.types(0, "task", "stop", "-purge", "backup")
+		if err := left(u.t.Context()); err != nil {
+			u.t.Error(err)
+		}
+
+		start()
+		u.types(0, "task", "stop", "backup")
+		if n := u.c.Clients[0].Instances(); n != 2 {
+			u.t.Errorf("a plain stop left %d of 2 runs", n)
+		}
+		if err := u.c.Up().PurgeJob(u.t.Context(), "backup", api.WriteMeta{}); err != nil {
+			u.t.Fatal(err)
+		}
+		u.c.Eventually("a purge through the API stops the runs too", 10*time.Minute, left)
+	})
+}

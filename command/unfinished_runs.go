@@ -1,0 +1,63 @@
+package command
+
+import (
+	"context"
+	"fmt"
+
+	"cube/api"
+)
+
+// stopRuns stops the unfinished runs of a job and waits for them. A purge would stop them too, but without waiting.
+func (m *monitor) stopRuns(ctx context.Context, parent string, r api.StopRequest) error {
+	jobs, _, err := m.cluster.ListJobs(ctx, api.Query{Prefix: parent})
+	if err != nil {
+		return failed(err, "listing the runs of %q", parent)
+	}
+	var runs []string
+	for _, run := range jobs {
+		if run.Parent != parent || run.Finished() {
+			continue
+		}
+		_, err := write(ctx, m.session, func(ctx context.Context, w api.WriteMeta) (*api.EvaluationView, error) {
+			return m.cluster.StopJob(ctx, run.Name, r, w)
+		})
+		if err != nil && api.CodeOf(err) != api.CodeNotFound {
+			return failed(err, "stopping %q", run.Name)
+		}
+		runs = append(runs, run.Name)
+	}
+	return m.awaitRuns(ctx, runs)
+}
+
+// awaitRuns waits until the given runs have stopped. It takes one at a time, because there can be a thousand.
+func (m *monitor) awaitRuns(ctx context.Context, runs []string) error {
+	for _, name := range runs {
+		each := newMonitor(m.session, m.cluster, m.timeout, m.verbose)
+		r := each.wait(ctx, map[string]condition{name: newStopCondition("", fmt.Sprintf("run %q", name))}, nil)
+		err := each.report(r, fmt.Sprintf("Detached. To check the run, run 'cube task status %s'", m.hintName(name)))
+		if err != nil || r.detached {
+			return err
+		}
+	}
+	return nil
+}
+
+// reportEarlierRuns says what has become of the runs that a periodic job launched before its current version. It waits
+// for those that the servers have stopped, so that the job can be dispatched right afterwards.
+func (m *monitor) reportEarlierRuns(ctx context.Context, status *api.JobStatus) error {
+	if status == nil || status.Job.Periodic == nil || status.Launches == nil {
+		return nil
+	}
+	var stopped []string
+	for _, run := range status.Launches.Children {
+		switch job := status.Job; {
+		case run.Stopped && run.ModifyIndex == job.ModifyIndex:
+			m.screen.log(true, fmt.Sprintf("Stopping run %q: it is failing, and it uses an older version", run.Name))
+			stopped = append(stopped, run.Name)
+		case job.Periodic.ProhibitOverlap && run.CreateIndex < job.ModifyIndex && !run.Stopped && !run.Finished():
+			m.screen.log(true, fmt.Sprintf("Run %q still uses an older version, and no run starts until it ends. "+
+				"If it is stuck, run 'cube task stop %s'", run.Name, m.hintName(run.Name)))
+		}
+	}
+	return m.awaitRuns(ctx, stopped)
+}
