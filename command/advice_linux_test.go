@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/driver"
 	"cube/internal/cubetest"
 	"cube/internal/memnet"
 )
@@ -115,15 +116,31 @@ func TestBatchJobGivesUp(t *testing.T) {
 	})
 }
 
+// crash makes the first client's instances exit with an error, if they match.
+func (u user) crash(match func(driver.Key) bool) {
+	engine := u.c.Clients[0].Engine
+	for _, owner := range engine.Owners() {
+		for _, i := range engine.Instances(owner) {
+			if match(i.Handle.Key) {
+				engine.Kill(i.Handle.Key.Allocation, driver.Exit{Code: 1, FinishedAt: time.Now()})
+			}
+		}
+	}
+}
+
+func anyInstance(driver.Key) bool { return true }
+
 func TestAdviceOnFailedBatchJob(t *testing.T) {
 	withCluster(t, 1, func(u user) {
-		u.runs(2, fakeTask("migrate", batchType, succeeds, `max_run_duration = "500ms"`))
-		failed := u.job("migrate").Allocations[0].ID
-		u.types(0, "task", "restart", "-detach", "migrate")
-		time.Sleep(time.Minute)
-		if u.job("migrate").Allocations[0].ID == failed {
-			u.t.Error("the job did not run again")
+		file := fakeTask("migrate", batchType, `config { run_for = "3s" }`)
+		u.runs(0, file, "-detach")
+		for range 60 {
+			time.Sleep(time.Second)
+			u.crash(anyInstance)
 		}
+		u.runs(2, file)
+		u.follows("To run it again:")
+		u.shows("is complete")
 	})
 }
 
@@ -238,5 +255,73 @@ func TestPurgeStopsRuns(t *testing.T) {
 			u.t.Fatal(err)
 		}
 		u.c.Eventually("a purge through the API stops the runs too", 10*time.Minute, left)
+	})
+}
+
+func TestAdviceWhileClientWaits(t *testing.T) {
+	withCluster(t, 0, func(u user) {
+		client := u.c.AddRemoteClient()
+		u.comesToShow("waiting to join", "node", "status")
+		u.runs(2, fakeTask("web"))
+		u.shows("run 'cube node accept' with the code that its agent shows")
+		u.neverShows("Start a client")
+		codes := regexp.MustCompile(`cube node accept (\S+)`).FindAllStringSubmatch(client.Output(), -1)
+		u.types(0, "node", "accept", codes[len(codes)-1][1])
+		u.c.Runs("web", 1, time.Minute)
+	})
+}
+
+func TestAdviceOnNodeLoss(t *testing.T) {
+	withCluster(t, 2, func(u user) {
+		u.types(0, "volume", "create", "-node", "n1", "data")
+		u.runs(0, fakeTask("db", `volume "data" { destination = "/data" }`))
+		u.comesToShow("(db[0]: its volume data is on that node)", "cluster", "status")
+		u.comesToShow("db[0] keeps its data in volume data", "operator", "doctor")
+		u.neverShows("Add a node")
+	})
+}
+
+func TestRunWaitsForSlowStart(t *testing.T) {
+	for _, kind := range []string{"service", "system"} {
+		withCluster(t, 1, func(u user) {
+			up := make(chan struct{})
+			time.AfterFunc(90*time.Second, func() { close(up) })
+			u.c.Clients[0].Engine.Hang(func(op string, _ driver.Key) <-chan struct{} {
+				if op == "exec" {
+					return up
+				}
+				return nil
+			})
+			u.runs(0, fakeTask("slow", fmt.Sprintf("type = %q", kind),
+				"check \"up\" {\ntype = \"exec\"\ncommand = [\"echo\"]\n}"))
+			u.shows("slow[0] may still be starting", "1 of 1 instances healthy")
+		})
+	}
+}
+
+func TestAdviceOnBadSecret(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		set := func(wantCode int, value string, flags ...string) {
+			u.stdin.WriteString(value)
+			u.types(wantCode, append(append([]string{"secret", "set"}, flags...), "password")...)
+		}
+		set(0, "first")
+		u.runs(0, "job \"shop\" {\n"+fakeTask("web", `env = { P = secret("password") }`)+fakeTask("cache")+"}")
+		u.crash(anyInstance)
+		time.Sleep(time.Minute)
+		set(0, "second")
+		u.neverShows("new value")
+
+		known := map[api.ID]bool{}
+		u.crash(func(k driver.Key) bool { known[k.Allocation] = true; return false })
+		for i := range 10 {
+			time.AfterFunc(time.Duration(2*i+1)*time.Second, func() {
+				u.crash(func(k driver.Key) bool { return !known[k.Allocation] })
+			})
+		}
+		set(2, "wrong", "-timeout=20s")
+		u.shows(`Job "shop" is failing with the new value`)
+		u.follows("press Ctrl-C and run:")
+		u.shows("2 of 2 instances running")
 	})
 }

@@ -62,12 +62,16 @@ func newAccept(m *Meta, role api.Role, synopsis, description string) *command {
 	}
 }
 
-// waitingText lists the machines that are waiting to be accepted. It returns "" if there are none or the user isn't
-// allowed to see them.
-func waitingText(ctx context.Context, cluster api.Cluster, q api.Query) string {
+// waitingMachines returns the machines that are waiting to be accepted, if the user is allowed to see them.
+func waitingMachines(ctx context.Context, cluster api.Cluster, q api.Query) []api.WaitingMachine {
 	ctx, cancel := context.WithTimeout(ctx, refusedTimeout)
 	defer cancel()
 	waiting, _, _ := cluster.WaitingMachines(ctx, q)
+	return waiting
+}
+
+// waitingText lists the waiting machines and explains how to add them. It returns "" if there are none.
+func waitingText(waiting []api.WaitingMachine) string {
 	if len(waiting) == 0 {
 		return ""
 	}

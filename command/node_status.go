@@ -62,7 +62,7 @@ $ cube node status -self`,
 				return err
 			}
 			refused := refusedClients(ctx, cluster, api.Query{Stale: read.stale})
-			waiting := waitingText(ctx, cluster, api.Query{Stale: read.stale})
+			waiting := waitingText(waitingMachines(ctx, cluster, api.Query{Stale: read.stale}))
 			if len(nodes) == 0 && (len(refused) > 0 || waiting != "") {
 				s.print("No nodes\n")
 			} else {

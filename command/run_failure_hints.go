@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -47,13 +48,21 @@ func (m *runMonitor) adviseOnSecret(c *runCondition) {
 	if m.secret == "" || m.advised || c.status == nil || !c.deploying() {
 		return
 	}
-	if !slices.ContainsFunc(c.status.Allocations, func(a *api.Allocation) bool {
-		return a.JobVersion == c.version && (a.Restarts > 0 || isFailing(a, m.Now()))
-	}) {
+	var state string
+	for _, a := range c.status.Allocations {
+		switch {
+		case a.JobVersion != c.version || !usesSecret(c.status.Job, a.Task, m.secret):
+		case a.Phase == api.PhaseFailed || a.Restarts > c.earlierRestarts[a.ID]:
+			state = "is failing"
+		case a.Health == api.HealthUnhealthy && a.Desired == api.DesiredRun: // It may only be slow to start.
+			state = cmp.Or(state, "is not healthy yet")
+		}
+	}
+	if state == "" {
 		return
 	}
 	m.advised = true
-	text := fmt.Sprintf("Job %q is failing with the new value", c.name)
+	text := fmt.Sprintf("Job %q %s with the new value", c.name, state)
 	if left := c.status.Deployment.Deadline.Sub(m.Now()); left > 0 {
 		text += ". Unless the job recovers, the deployment will fail within " + duration(left)
 	}
@@ -61,10 +70,47 @@ func (m *runMonitor) adviseOnSecret(c *runCondition) {
 	m.screen.log(false, "To undo the change now, press Ctrl-C and run: cube secret revert "+m.hintName(m.secret))
 }
 
+// usesSecret reports whether any container of the task uses the secret with the given full name.
+func usesSecret(job *api.Job, task, secret string) bool {
+	t := job.Task(task)
+	if t == nil {
+		return false
+	}
+	for _, in := range t.AllInputs() {
+		for name := range in.AllSecrets() {
+			if job.SecretName(name) == secret {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// noteSlowStart says once why the command keeps waiting for an instance that fails its checks.
+func (m *runMonitor) noteSlowStart(c *runCondition) {
+	if m.notedSlowStart || m.advised || c.status == nil {
+		return
+	}
+	for _, a := range c.instances() {
+		if left := c.startDeadline(a).Sub(m.Now()); left > 0 && a.Health == api.HealthUnhealthy {
+			m.notedSlowStart = true
+			m.screen.log(false, fmt.Sprintf("%s may still be starting: it has %s left to become healthy "+
+				"(healthy_deadline). Press Ctrl-C to detach", printable(a.Name), duration(left)))
+			return
+		}
+	}
+}
+
 // explainNoNodes prints how to add nodes to an empty cluster.
 func (m *runMonitor) explainNoNodes(ctx context.Context) {
 	if refused := refusedClients(ctx, m.cluster, api.Query{}); len(refused) > 0 {
 		m.print(refusedText(format{}, refused) + "\n")
+		return
+	}
+	waiting := slices.DeleteFunc(waitingMachines(ctx, m.cluster, api.Query{}),
+		func(w api.WaitingMachine) bool { return w.Role != api.RoleClient })
+	if len(waiting) > 0 {
+		m.print(waitingText(waiting) + "\n")
 		return
 	}
 	m.print("    Start a client on each machine that should run tasks:\n\n")

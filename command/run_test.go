@@ -247,7 +247,7 @@ func TestRunWaitsForHealth(t *testing.T) {
 	})
 }
 
-// An unhealthy instance that is not restarted ends the wait.
+// An unhealthy instance that is not restarted ends the wait at its healthy_deadline.
 func TestRunGivesUpOnUnhealthyInstance(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		node := c.addNode("n1", nil)
@@ -260,8 +260,10 @@ func TestRunGivesUpOnUnhealthyInstance(t *testing.T) {
 			c.setHealth(id, api.HealthUnhealthy, "check up: 503 Service Unavailable")
 		}
 		begun := time.Now()
-		p.cube(2, "run", jobFile(t, webJob(1, api.DefaultCheck("up"))))
-		if took := since(begun); took != 45*time.Second {
+		job := webJob(1, api.DefaultCheck("up"))
+		job.Tasks[0].Update.HealthyDeadline = 2 * time.Minute
+		p.cube(2, "run", jobFile(t, job))
+		if took := since(begun); took != 2*time.Minute {
 			t.Errorf("it took %s", took)
 		}
 		golden(t, "run_unhealthy", p.stdout.String())

@@ -28,6 +28,13 @@ type runCondition struct {
 	progressAt time.Time // when the instances last made progress
 
 	completeAtFirst bool // the job was already complete when it was first read
+
+	now time.Time // time of the latest observation or check
+	// earlierRestarts holds, by instance ID, the restarts from before this version's deployment.
+	earlierRestarts map[string]int
+	mostHealthy     int // the highest number of healthy instances seen
+	// excused holds, by instance ID, the restarts from before the latest rise of mostHealthy.
+	excused map[string]int
 }
 
 func newRunCondition(r api.RegisteredJob, now time.Time) *runCondition {
@@ -43,8 +50,11 @@ func (c *runCondition) observe(status *api.JobStatus, err error, now time.Time) 
 	}
 	if c.status == nil {
 		c.completeAtFirst = status.Summary.Status == api.JobComplete
+		c.earlierRestarts = restartsBeforeDeployment(status)
 	}
 	c.status = status
+	c.now = now
+	c.excuseCrashes()
 	var b strings.Builder
 	for _, a := range status.Allocations {
 		fmt.Fprintln(&b, a.ID)
@@ -57,7 +67,19 @@ func (c *runCondition) observe(status *api.JobStatus, err error, now time.Time) 
 	}
 }
 
+// restartsBeforeDeployment returns the restart counts of the instances that are older than the job's deployment.
+func restartsBeforeDeployment(status *api.JobStatus) map[string]int {
+	restarts := map[string]int{}
+	for _, a := range status.Allocations {
+		if d := status.Deployment; d != nil && a.CreateIndex < d.CreateIndex {
+			restarts[a.ID] = a.Restarts
+		}
+	}
+	return restarts
+}
+
 func (c *runCondition) check(now time.Time) outcome {
+	c.now = now
 	switch {
 	case c.readErr != nil:
 		return unmetOutcome(fmt.Sprintf("failed to read job %q", c.name), printable(c.readErr.Error()))
@@ -242,16 +264,30 @@ func (c *runCondition) reasons(known string) []string {
 	if n := len(c.surplus()); n > 0 {
 		out = append(out, "Still stopping: "+countOf(n, "instance"))
 	}
-	if n := c.outdated(); n > 0 {
+	failing := 0
+	for _, a := range c.status.Allocations {
+		if c.isOutdated(a) && isFailing(a, c.now) {
+			failing++
+		}
+	}
+	if n := c.outdated() - failing; n > 0 {
 		out = append(out, "Still running an older version: "+countOf(n, "instance"))
+	}
+	if failing > 0 {
+		out = append(out, "Failing on an older version: "+countOf(failing, "instance"))
 	}
 	return out
 }
 
-// outdated returns how many instances are still running an older version.
+// isOutdated reports whether an instance is meant to keep running, but has an older version.
+func (c *runCondition) isOutdated(a *api.Allocation) bool {
+	return a.JobVersion < c.version && !a.Phase.Terminal() && a.Desired == api.DesiredRun
+}
+
+// outdated returns how many instances still have an older version.
 func (c *runCondition) outdated() (n int) {
 	for _, a := range c.status.Allocations {
-		if a.JobVersion < c.version && !a.Phase.Terminal() && a.Desired == api.DesiredRun {
+		if c.isOutdated(a) {
 			n++
 		}
 	}

@@ -52,7 +52,7 @@ func (c *runCondition) checkInstances(now time.Time) outcome {
 		result = unmetOutcome(fmt.Sprintf("job %q version %d was submitted, but %d of %d %s are %s",
 			c.name, c.version, ready, desired, which, c.targetState()), c.reasons("")...)
 	default:
-		return outcome{}
+		return outcome{recheckAt: c.nextStartDeadline()}
 	}
 	if now.Before(giveUp) {
 		return outcome{recheckAt: giveUp}
@@ -72,9 +72,46 @@ func (c *runCondition) isFailing(a *api.Allocation, task *api.Task) bool {
 		return e == nil || e.Status != api.EvalPending // The scheduler has not seen the failure yet.
 	case a.Phase == api.PhaseRunning:
 		restarts := slices.ContainsFunc(task.Checks, func(check api.Check) bool { return check.RestartAfter > 0 })
-		return a.Health == api.HealthUnhealthy && !restarts && !c.untilDone
+		// The checks of a slow program fail until it is up. If there is a deployment, it decides how long to wait.
+		slow := c.deploying() || c.now.Before(c.startDeadline(a))
+		return a.Health == api.HealthUnhealthy && !restarts && !c.untilDone && !slow
 	case a.StartedAt.IsZero():
 		return a.Restarts >= maxFailedStarts || a.Restarts > 0 && a.Phase == api.PhasePending
 	}
-	return a.Restarts >= maxCrashes
+	return a.Restarts >= maxCrashes && a.Restarts > c.excused[a.ID]
+}
+
+// startDeadline returns when an instance of this version must be healthy. It is zero for all other instances.
+func (c *runCondition) startDeadline(a *api.Allocation) time.Time {
+	if a.JobVersion != c.version || c.untilDone {
+		return time.Time{}
+	}
+	return a.CreatedAt.Add(c.status.Job.Task(a.Task).Update.HealthyDeadline)
+}
+
+// nextStartDeadline returns when the next unhealthy instance runs out of time, or zero if none will.
+func (c *runCondition) nextStartDeadline() (next time.Time) {
+	for _, a := range c.instances() {
+		if at := c.startDeadline(a); a.Health == api.HealthUnhealthy && at.After(c.now) {
+			next = api.Earliest(next, at)
+		}
+	}
+	return next
+}
+
+// excuseCrashes gives crashing instances another try whenever one more instance has become healthy. They may have
+// crashed only because that instance, such as a database, was slow to start.
+func (c *runCondition) excuseCrashes() {
+	healthy := 0
+	restarts := map[string]int{}
+	for _, a := range c.status.Allocations {
+		restarts[a.ID] = a.Restarts
+		if a.JobVersion == c.version && a.Health == api.HealthHealthy {
+			healthy++
+		}
+	}
+	if healthy > c.mostHealthy && c.deploying() {
+		c.mostHealthy = healthy
+		c.excused = restarts
+	}
 }

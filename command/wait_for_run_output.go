@@ -15,6 +15,8 @@ type runMonitor struct {
 	explained map[string]string // last placement failure printed for each job
 	secret    string            // see runFlags
 	advised   bool              // adviseOnSecret has printed its advice
+
+	notedSlowStart bool // noteSlowStart has printed its note
 }
 
 func newRunMonitor(s *session, cluster api.Cluster, o *runFlags) *runMonitor {
@@ -81,6 +83,7 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	c := m.jobs[job]
 	m.adviseOnSecret(c)
+	m.noteSlowStart(c)
 	if c.status == nil || c.status.Job.Version != c.version || c.status.Evaluation == nil {
 		return
 	}

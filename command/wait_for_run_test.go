@@ -1,6 +1,7 @@
 package command
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -67,4 +68,38 @@ func TestRunWithAbandonedReplacement(t *testing.T) {
 	if got := c.check(now); got.state != met {
 		t.Errorf("after the old instance was updated in place: %+v", got)
 	}
+}
+
+func TestRunNamesOldInstancesThatCrash(t *testing.T) {
+	crashing := &api.Allocation{Task: "web", Slot: 1, JobVersion: 1, Phase: api.PhasePending, Restarts: 7}
+	c, _ := observedRun(&api.JobStatus{Job: webJob(2),
+		Allocations: []*api.Allocation{healthyInstance("web", 1), crashing}})
+	want := []string{"Still running an older version: 1 instance", "Failing on an older version: 1 instance"}
+	if got := c.reasons(""); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// A task that crashed while its database was starting gets one more try once the database is up.
+func TestRunExcusesCrashesDuringSlowStart(t *testing.T) {
+	job, db := webJob(1), healthyInstance("db", 2)
+	job.Tasks = append(job.Tasks, api.DefaultTask("db"))
+	db.Health = api.HealthUnhealthy
+	web := &api.Allocation{ID: "w", Task: "web", JobVersion: 2, Restarts: maxCrashes + 1, StartedAt: time.Unix(1, 0)}
+	c, now := observedRun(&api.JobStatus{Job: job, Summary: api.JobSummary{Desired: 2},
+		Allocations: []*api.Allocation{db, web},
+		Deployment:  &api.DeploymentView{Version: 2, Status: api.DeploymentRunning}})
+	wants := func(when string, state conditionState) {
+		t.Helper()
+		c.observe(c.status, nil, now)
+		now = now.Add(time.Minute)
+		if got := c.check(now); got.state != state {
+			t.Errorf("%s: %+v", when, got)
+		}
+	}
+	wants("while db is starting", waiting)
+	db.Health = api.HealthHealthy
+	wants("before web has tried again", waiting)
+	web.Restarts++
+	wants("after web has crashed again", unmet)
 }

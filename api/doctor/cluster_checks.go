@@ -143,10 +143,22 @@ func checkNodeLoss(f *Facts, found *findings) {
 		return
 	}
 	for _, n := range loss.Critical {
+		if n.Lacks.Kind == api.FilterVolumeData {
+			found.add(warning("Some instances can't leave their node",
+				"If the node fails, instances that keep data in its volumes stay down until it returns.",
+				"More nodes would not help. Back up the volume, or have the program replicate its data."),
+				n.Name, "%s keeps its data in volume %s", n.Instance, n.Lacks.Name)
+			continue
+		}
+		node := "a node"
+		if kind := n.Lacks.Kind; kind == api.FilterConstraint || kind == api.FilterVolume || kind == api.FilterDriver ||
+			kind == api.FilterDevice || kind == api.FilterDatacenter {
+			node = "a node that meets the task's requirement (" + wording.Filter(n.Lacks) + ")"
+		}
 		found.add(warning("Not enough capacity to survive a node failure",
 			"If the node fails, some of its instances can't run anywhere else.",
-			fmt.Sprintf("Add a node with 'cube node invite'. To see what is missing, run 'cube sim node-down %s'.",
-				shellWord(fmt.Sprintf("%.8s", n.ID), "NODE"))),
+			fmt.Sprintf("Add %s with 'cube node invite'. To see what is missing, run 'cube sim node-down %s'.",
+				node, shellWord(fmt.Sprintf("%.8s", n.ID), "NODE"))),
 			n.Name, "instances that would not fit: %d, such as %s", n.Missing, n.Instance)
 	}
 }

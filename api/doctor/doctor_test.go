@@ -228,6 +228,10 @@ func faults() []fault {
 			c.Status.NodeLossCheck = &api.NodeLossCheck{Tolerated: api.ToleratedNo,
 				Critical: []api.NodeLoss{{ID: "0123abcd4567", Name: "n1", Missing: 3, Instance: "web[2]"}}}
 		}},
+		{"warning node-loss n1", "1, such as ml[0]", "requirement (device gpu)", func(c cluster) {
+			c.Status.NodeLossCheck = &api.NodeLossCheck{Tolerated: api.ToleratedNo, Critical: []api.NodeLoss{
+				{Name: "n1", Missing: 1, Instance: "ml[0]", Lacks: api.Filter{Kind: api.FilterDevice, Name: "gpu"}}}}
+		}},
 		{"warning single-edge n1", "", "-edge", func(c cluster) { c.n2.Node.Edge = nil }},
 		{"warning token deploy", "2030-01-11", "-role ci -namespace shop'", func(c cluster) {
 			c.token(api.TokenService, 90*day, 10*day)

@@ -19,6 +19,8 @@ func NodeLossCheck(s *api.NodeLossCheck) string {
 		switch {
 		case l.Lacks.Kind == api.FilterReady:
 			line += ": no other node is ready"
+		case l.Lacks.Kind == api.FilterVolumeData:
+			line += ": its volume " + l.Lacks.Name + " is on that node"
 		case l.Lacks.Kind.Numeric():
 			line += ": not enough " + resource(l.Lacks)
 		case l.Lacks.Kind != "":

@@ -29,7 +29,7 @@ func EdgeProblem(edges []api.EdgeView) string {
 	}
 	switch {
 	case len(edges) == 0:
-		return "the cluster has no edge node. To add one, run 'cube agent -client -edge'"
+		return "the cluster has no edge node. To add one, restart a client's agent with -edge"
 	case has(api.EdgeReady) || has(api.EdgeUnknown):
 		return ""
 	case has(api.EdgeUpdating):

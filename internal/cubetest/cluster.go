@@ -84,6 +84,17 @@ func NewBoth(t *testing.T, both, clients int) *Cluster {
 	return c
 }
 
+// AddRemoteClient starts a client on a machine of its own. It waits to be accepted.
+func (c *Cluster) AddRemoteClient() *Agent {
+	i := len(c.Clients) + 1
+	a := c.agent(c.t.TempDir(), fmt.Sprintf("n%d", i), fmt.Sprintf("10.0.1.%d", i))
+	a.enableClient()
+	a.cfg.Network = host{Host: c.Net.Host(a.IP), remote: true}
+	c.Clients = append(c.Clients, a)
+	a.Start()
+	return a
+}
+
 func newCluster(t *testing.T) *Cluster {
 	key := filepath.Join(t.TempDir(), "bootstrap-key")
 	if err := os.WriteFile(key, []byte("a bootstrap key for tests"), 0o600); err != nil {
@@ -201,6 +212,9 @@ func (a *Agent) Return() {
 	a.net.Restart(a.IP)
 	a.Start()
 }
+
+// Output returns everything that the agent has printed.
+func (a *Agent) Output() string { return a.log.String() }
 
 // Running reports whether the agent is running.
 func (a *Agent) Running() bool { return a.cancel != nil }

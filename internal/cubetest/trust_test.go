@@ -22,13 +22,8 @@ import (
 // newRemote starts three servers and some clients on separate machines, and accepts the clients by their codes.
 func newRemote(t *testing.T, clients int) *Cluster {
 	c := New(t, 3, 0)
-	for i := 1; i <= clients; i++ {
-		a := c.agent(t.TempDir(), fmt.Sprintf("n%d", i), fmt.Sprintf("10.0.1.%d", i))
-		a.enableClient()
-		a.cfg.Network = host{Host: c.Net.Host(a.IP), remote: true}
-		c.Clients = append(c.Clients, a)
-		a.Start()
-		c.accept(a)
+	for range clients {
+		c.accept(c.AddRemoteClient())
 	}
 	c.NodesReady(clients, time.Minute)
 	return c

@@ -79,7 +79,8 @@ func TestHealth(t *testing.T) {
 		t.Errorf("want only one container restarted; containers changed from %v to %v", before, now)
 	}
 
-	f.oneSlotFalls("a version that answers 503", file(`"-health", "503"`, ""), "check up: 503", 2)
+	// Without a timeout, the command would wait for healthy_deadline, because the version might only be slow to start.
+	f.oneSlotFalls("a version that answers 503", file(`"-health", "503"`, ""), "check up: 503", 2, "-timeout=20s")
 	// A busy engine reports exits late, so the crash must happen well before min_healthy_time.
 	crashing := fmt.Sprintf(checkedTask, helloimage.Tag, `"-exit-after", "500ms", "-exit-code", "3"`, "")
 	crashing = strings.Replace(crashing, `min_healthy_time = "1s"`, `min_healthy_time = "5s"`, 1)
@@ -89,7 +90,7 @@ func TestHealth(t *testing.T) {
 }
 
 // oneSlotFalls submits a version that never becomes healthy. Only web[0] may be affected.
-func (f *fleet) oneSlotFalls(what, file, says string, code int) {
+func (f *fleet) oneSlotFalls(what, file, says string, code int, flags ...string) {
 	f.t.Helper()
 	others := func() (ids []string) {
 		for _, name := range []string{"web[1]", "web[2]"} {
@@ -102,8 +103,8 @@ func (f *fleet) oneSlotFalls(what, file, says string, code int) {
 		return ids
 	}
 	before := others()
-	out := f.says(code, says, "task", "run", file)
-	if !strings.Contains(out, "0 of 3 instances of this version are healthy") {
+	out := f.says(code, says, slices.Concat([]string{"task", "run"}, flags, []string{file})...)
+	if !regexp.MustCompile(`0 of 3 instances (of this version are )?healthy`).MatchString(out) {
 		f.t.Errorf("%s: task run does not say how many instances are healthy:\n%s", what, out)
 	}
 	if now := others(); !slices.Equal(now, before) {

@@ -75,7 +75,12 @@ func simulateLoss(d *draft, node int, o scheduler.Options) api.NodeLoss {
 		p := &plan.Jobs[i]
 		for _, t := range m.outcome(p).Tasks {
 			if t.Missing > 0 && out.Missing == 0 {
-				out.Instance, out.Lacks = m.firstMissing(p, t.Task), nearestFilter(t.Explanation)
+				slot := m.firstMissing(p, t.Task)
+				out.Instance, out.Lacks = api.InstanceName(p.Job, t.Task, slot), nearestFilter(t.Explanation)
+				if volume := volumeOnNode(d, d.Job(p.Job), t.Task, slot, out.ID); volume != "" {
+					// The closest match is the lost node itself, so its filter would hide the real reason.
+					out.Lacks = api.Filter{Kind: api.FilterVolumeData, Name: volume}
+				}
 			}
 			out.Missing += t.Missing
 		}
@@ -83,8 +88,8 @@ func simulateLoss(d *draft, node int, o scheduler.Options) api.NodeLoss {
 	return out
 }
 
-// firstMissing returns the name of the task's first instance that lost its node and was not replaced.
-func (m *simulation) firstMissing(p *api.JobPlan, task string) string {
+// firstMissing returns the slot of the task's first instance that lost its node and was not replaced.
+func (m *simulation) firstMissing(p *api.JobPlan, task string) uint32 {
 	placed := map[uint32]bool{}
 	for i := range p.Placements {
 		if p.Placements[i].Task == task {
@@ -93,10 +98,26 @@ func (m *simulation) firstMissing(p *api.JobPlan, task string) string {
 	}
 	for row := range m.JobRows(p.Job) {
 		if row.Task == task && m.fateByJob[p.Job][row.ID] == losesNode && !placed[row.Slot] {
-			return api.InstanceName(p.Job, task, row.Slot)
+			return row.Slot
 		}
 	}
-	return api.InstanceName(p.Job, task, 0)
+	return 0
+}
+
+// volumeOnNode returns the name of a volume that binds the slot to the given node, or "" if there is none.
+func volumeOnNode(d *draft, job *api.Job, task string, slot uint32, nodeID string) string {
+	t := job.Task(task)
+	if t == nil {
+		return ""
+	}
+	for _, volume := range job.BoundVolumes(t) {
+		candidates := slices.DeleteFunc(slices.Collect(d.VolumeBindings(job.VolumeOwner(), volume)),
+			func(b api.VolumeBinding) bool { return b.Slot != slot })
+		if b, ok := job.BindingOf(task, candidates); ok && !b.Shared && b.NodeID == nodeID {
+			return volume
+		}
+	}
+	return ""
 }
 
 // nearestFilter returns the filter that rejected the closest-matching node.
