@@ -18,7 +18,7 @@ const (
 )
 
 // Drain describes a node's current or most recent drain. A drained node remains ineligible until a user marks it
-// eligible again.
+// eligible again or, if Reboot is set, until its agent starts again.
 type Drain struct {
 	Stage        DrainStage
 	By           string    `json:",omitempty"` // user who started the drain; "" if unknown
@@ -27,6 +27,7 @@ type Drain struct {
 	Deadline     time.Time // when any remaining instances will be stopped
 	EndedAt      time.Time // zero while the drain is in progress
 	IgnoreSystem bool      `json:",omitempty"` // leave instances of system jobs on the node
+	Reboot       bool      `json:",omitempty"` // see DrainRequest
 	Instances    int       // number of instances that needed to be migrated when the drain started
 }
 
@@ -56,6 +57,9 @@ type DrainRequest struct {
 	Deadline     time.Duration `json:",omitempty"`
 	Force        bool          `json:",omitempty"` // stop all instances immediately
 	IgnoreSystem bool          `json:",omitempty"` // leave instances of system jobs on the node
+	// Reboot prepares the node for a short absence. System jobs and services that are bound to its volumes stay in
+	// place. The drain ends, and the node becomes eligible, when its agent next starts.
+	Reboot bool `json:",omitempty"`
 	// Message is the reason for the drain and is recorded on each evicted instance. It is limited to MaxReason bytes.
 	Message string `json:",omitempty"`
 }

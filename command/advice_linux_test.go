@@ -325,3 +325,45 @@ func TestAdviceOnBadSecret(t *testing.T) {
 		u.shows("2 of 2 instances running")
 	})
 }
+
+func TestAdviceOnDrainingDatabase(t *testing.T) {
+	withCluster(t, 2, func(u user) {
+		u.types(0, "volume", "create", "-node", "n1", "data")
+		u.runs(0, fakeTask("db", `volume "data" { destination = "/data" }`))
+		u.types(0, "node", "eligibility", "-disable", "n2")
+		u.runs(0, fakeTask("web"))
+		u.types(0, "node", "eligibility", "-enable", "n2")
+		db := u.job("db").Allocations[0]
+
+		time.AfterFunc(time.Minute, u.interrupt)
+		u.types(0, "node", "drain", "n1")
+		u.meta.Interrupt = context.WithCancel
+		u.follows("press Ctrl-C and run:")
+		u.shows("You can reboot the machine now")
+		time.Sleep(2 * api.DefaultDrainDeadline)
+		if now := u.c.Runs("db", 1, 0)[0]; now.ID != db.ID || u.c.Runs("web", 1, 0)[0].NodeName != "n2" {
+			u.t.Errorf("db must stay and web must move, got %+v", now)
+		}
+
+		machine := u.c.Clients[0]
+		machine.Crash()
+		u.crash(anyInstance)
+		time.Sleep(3 * time.Minute)
+		machine.Return()
+		u.c.Runs("db", 1, time.Minute)
+		u.types(0, "node", "status")
+		u.neverShows("drain")
+		u.neverShows("ineligible")
+	})
+}
+
+// Not even a forced drain for a reboot stops a database.
+func TestForcedDrainForReboot(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.types(0, "volume", "create", "-node", "n1", "data")
+		u.runs(0, fakeTask("db", `volume "data" { destination = "/data" }`)+fakeTask("web"))
+		u.types(0, "node", "drain", "-reboot", "-force", "n1")
+		u.c.Runs("web", 0, time.Minute)
+		u.c.Runs("db", 1, 0)
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 // drainFlags holds the flags for 'cube node drain'.
 type drainFlags struct {
 	deadline                       time.Duration
-	force, ignoreSystem            bool
+	force, ignoreSystem, reboot    bool
 	message                        string
 	cancel, keepIneligible, detach bool
 	isSet                          func(name string) bool
@@ -26,6 +27,8 @@ func (o *drainFlags) declare(f *flag.FlagSet) {
 		"Stop all remaining instances after this `duration`, such as 90m.")
 	f.BoolVar(&o.force, "force", false, "Stop all instances immediately, without waiting for replacements.")
 	f.BoolVar(&o.ignoreSystem, "ignore-system", false, "Do not stop instances of system jobs.")
+	f.BoolVar(&o.reboot, "reboot", false,
+		"Leave system jobs and services with volumes in place, and end the drain when the node's agent next starts.")
 	f.StringVar(&o.message, "message", "", "Record a `message` explaining why the node is being drained.")
 	f.BoolVar(&o.cancel, "cancel", false, "Cancel the drain. Instances that have already moved do not move back.")
 	f.BoolVar(&o.keepIneligible, "keep-ineligible", false,
@@ -40,7 +43,7 @@ func (o *drainFlags) declare(f *flag.FlagSet) {
 // check rejects conflicting flags.
 func (o *drainFlags) check() error {
 	if o.cancel {
-		for _, other := range []string{"deadline", "force", "ignore-system", "message"} {
+		for _, other := range []string{"deadline", "force", "ignore-system", "message", "reboot"} {
 			if o.isSet(other) {
 				return fmt.Errorf("-cancel cannot be combined with -%s", other)
 			}
@@ -61,7 +64,8 @@ func (o *drainFlags) check() error {
 }
 
 func (o *drainFlags) request() api.DrainRequest {
-	r := api.DrainRequest{Deadline: o.deadline, Force: o.force, IgnoreSystem: o.ignoreSystem, Message: o.message}
+	r := api.DrainRequest{Deadline: o.deadline, Force: o.force, IgnoreSystem: o.ignoreSystem, Message: o.message,
+		Reboot: o.reboot}
 	if o.force {
 		r.Deadline = 0
 	}
@@ -81,10 +85,14 @@ remaining instances are stopped.
 
 The node stays ineligible until you run 'cube node eligibility -enable'.
 
+Before a reboot, use -reboot. Services that are bound to the node's volumes then keep running until the machine shuts
+down, and start again when it is back. The node becomes eligible by itself.
+
 Waits until the drain is complete. If you press Ctrl-C, the command detaches and the drain continues. To cancel the
 drain, use -cancel.`,
 		example: `
 $ cube node drain -deadline 30m -message 'kernel update' n2
+$ cube node drain -reboot n2
 $ cube node drain -cancel n2`,
 		flags: o.declare,
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -138,6 +146,7 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 	m.screen.log(true,
 		printable(fmt.Sprintf("Node %s (%s): %s", node.Name, format{}.id(node.ID), drainText(node.Drain, s.Now()))))
 	printed, offline := map[string]string{}, false
+	advised := false
 	for index := uint64(0); ; {
 		status, meta, err := cluster.NodeDrain(ctx, node.ID, api.Query{Index: index, Wait: watchWait})
 		index = meta.Index // After an error the index is 0, so the next query returns immediately.
@@ -160,7 +169,29 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 			return printDrainResult(m, status)
 		}
 		showDrain(m.screen, status, s.Now(), printed)
+		if !advised && waitsForVolume(ctx, cluster, &node.Node, status) {
+			advised = true
+			m.screen.log(false, "If the machine will be back soon, press Ctrl-C and run: cube node drain -reboot "+
+				printable(node.Name))
+		}
 	}
+}
+
+// waitsForVolume reports whether the drain is stuck on an instance that writes to one of the node's own volumes. It
+// only looks at the first stuck instance that it can read, because there may be very many.
+func waitsForVolume(ctx context.Context, cluster api.Cluster, node *api.Node, status *api.DrainStatus) bool {
+	for _, left := range status.Left {
+		if !left.Stuck {
+			continue
+		}
+		if a, _, err := cluster.Allocation(ctx, left.Allocation, api.Query{}); err == nil {
+			return slices.ContainsFunc(a.Volumes, func(r api.VolumeRequest) bool {
+				v := node.Volume(r.Source)
+				return !r.Reads() && v != nil && !v.Shared
+			})
+		}
+	}
+	return false
 }
 
 // showDrain prints drain progress since the last call. The map records the last line printed for each subject.
@@ -219,6 +250,9 @@ func printDrainResult(m *monitor, status *api.DrainStatus) error {
 	m.screen.log(true,
 		printable(fmt.Sprintf("Node %s is drained: %s moved or stopped in %s%s", status.NodeName,
 			countOf(d.Instances, "instance"), duration(d.EndedAt.Sub(d.StartedAt)), how)))
+	if d.Reboot {
+		m.screen.log(true, "You can reboot the machine now. The node becomes eligible when its agent starts again")
+	}
 	return nil
 }
 
@@ -246,6 +280,9 @@ func drainText(d *api.Drain, now time.Time) string {
 		text = "draining, deadline reached, stopping the remaining instances"
 	default:
 		text = "draining, " + duration(d.Deadline.Sub(now)) + " left"
+	}
+	if d.Reboot {
+		text += ", for a reboot"
 	}
 	if d.By != "" {
 		text += ", by " + d.By

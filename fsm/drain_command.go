@@ -32,7 +32,7 @@ func (s *state) drainNode(b *DrainNode, who string) Result {
 	case b.Cancel != nil:
 		changed, err = s.cancelDrain(n.node, b.Cancel)
 	default:
-		changed = nextDrainStage(n.node, s.remainingOn(n.handle), s.time())
+		changed = nextDrainStage(n.node, s.remainingOn(n.handle, n.node), s.time())
 	}
 	switch {
 	case err != nil:
@@ -66,7 +66,8 @@ func (s *state) beginDrain(row nodeRow, r *api.DrainRequest, by string) (*api.No
 		return nil, api.Errorf(api.CodeConflict, "node %s is down and has no instances to drain. "+
 			"To keep the node ineligible when it comes back, run 'cube node eligibility -disable %s'", n.Name, n.Name)
 	}
-	d := &api.Drain{Stage: api.DrainMoving, By: by, Message: r.Message, StartedAt: now, IgnoreSystem: r.IgnoreSystem}
+	d := &api.Drain{Stage: api.DrainMoving, By: by, Message: r.Message, StartedAt: now,
+		IgnoreSystem: r.IgnoreSystem || r.Reboot, Reboot: r.Reboot}
 	switch {
 	case r.Force:
 		d.Deadline = now
@@ -75,13 +76,13 @@ func (s *state) beginDrain(row nodeRow, r *api.DrainRequest, by string) (*api.No
 	default:
 		d.Deadline = now.Add(r.Deadline)
 	}
-	left := s.remainingOn(row.handle)
+	changed := s.withEligibility(n, false, r.Message)
+	changed.Drain = d
+	left := s.remainingOn(row.handle, changed)
 	d.Instances = left.toDrain(d)
 	if n.Drain.Active() {
 		d.StartedAt, d.Instances = n.Drain.StartedAt, max(d.Instances, n.Drain.Instances)
 	}
-	changed := s.withEligibility(n, false, r.Message)
-	changed.Drain = d
 	if next := nextDrainStage(changed, left, now); next != nil {
 		return next, nil
 	}
@@ -104,9 +105,19 @@ func (s *state) cancelDrain(n *api.Node, r *api.CancelDrainRequest) (*api.Node, 
 	return changed, nil
 }
 
+// endRebootDrain makes a node eligible again if it was drained for a reboot and its agent has started since. n is the
+// new registration, which is changed in place.
+func (s *state) endRebootDrain(n, old *api.Node) {
+	if old.AwaitsReboot() && old.Incarnation != n.Incarnation {
+		*n = *s.withEligibility(n, true, "")
+		n.Drain = nil
+		s.emit(api.Event{Type: api.EventEligible, Node: n.ID})
+	}
+}
+
 // DrainDue reports whether a drain can advance to its next stage at the given time, in Unix nanoseconds. If so, the
 // leader commits a DrainNode.
 func (s *Snapshot) DrainDue(n *api.Node, now int64) bool {
 	row, ok := s.nodes.get(n.ID)
-	return ok && nextDrainStage(n, s.remainingOn(row.handle), time.Unix(0, now)) != nil
+	return ok && nextDrainStage(n, s.remainingOn(row.handle, n), time.Unix(0, now)) != nil
 }

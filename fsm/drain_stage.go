@@ -35,11 +35,14 @@ type remaining struct {
 	others int // allocations of service and batch jobs
 }
 
-func (t *tables) remainingOn(node uint32) (left remaining) {
-	for _, a := range t.liveAllocations(node) {
-		if t.jobs.get(t.names[a.job]).everyNode() {
+// remainingOn counts the allocations on the node with the given handle, except those that its drain keeps there.
+func (t *tables) remainingOn(handle uint32, n *api.Node) (left remaining) {
+	for _, a := range t.liveAllocations(handle) {
+		j := t.jobs.get(t.names[a.job])
+		switch v := j.version(uint64(a.version)); {
+		case j.everyNode():
 			left.system++
-		} else {
+		case v == nil || !n.KeepsForReboot(v.job, t.names[a.task]):
 			left.others++
 		}
 	}

@@ -64,6 +64,7 @@ func (s *state) registerNode(b *RegisterNode) Result {
 		node.Status = old.Status
 		node.StatusAt = old.StatusAt
 		node.Disconnection = old.Disconnection
+		s.endRebootDrain(&node, old)
 		if old.Status == api.NodeReady && old.Incarnation == node.Incarnation {
 			// The agent has not restarted and is only reporting a change, so it has no leftover instances to clean up.
 			status = api.NodeReady

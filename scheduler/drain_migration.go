@@ -12,7 +12,11 @@ func (c *reconciler) evicting(row *api.AllocationRow) *api.Node {
 	if row == nil || row.NodeOrdinal < 0 || !c.view.nodes[row.NodeOrdinal].Evicts(c.job.Type) {
 		return nil
 	}
-	return c.view.nodes[row.NodeOrdinal]
+	n := c.view.nodes[row.NodeOrdinal]
+	if n.AwaitsReboot() && n.KeepsForReboot(c.state.JobVersion(row.Job, row.Version), row.Task) {
+		return nil
+	}
+	return n
 }
 
 // leaving returns the instance in a slot that the drain must migrate, or nil. Outdated instances are normally left to
