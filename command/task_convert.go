@@ -25,6 +25,7 @@ type converter struct {
 	json    bool
 	name    string
 	coreMHz int
+	project projectFiles
 }
 
 func newTaskConvert(m *Meta) *command {
@@ -58,6 +59,7 @@ $ cube task convert -core-mhz 3200 web.nomad.hcl > web.hcl`,
 				"`Name` of the job, if the Compose file does not set one. Default: the directory name.")
 			f.IntVar(&o.coreMHz, "core-mhz", convert.DefaultCoreMHz,
 				"Clock speed of one core in `MHz`, used to convert Nomad's CPU values.")
+			o.project.declare(f)
 			f.BoolVar(&o.json, "json", false, "Print the task file and the findings as JSON.")
 		},
 		run: func(_ context.Context, s *session, args []string) error {
@@ -79,7 +81,12 @@ func (o *converter) convert(path string) error {
 	if err != nil {
 		return err
 	}
-	result, err := read(source, convert.Options{FileName: fileName, Name: o.jobName(path), CoreMHz: o.coreMHz})
+	dir, err := o.sourceDir(fileName)
+	if err != nil {
+		return failed(plainPathError(err), "writing %q", o.out)
+	}
+	result, err := read(source, convert.Options{FileName: fileName, Name: o.jobName(path), CoreMHz: o.coreMHz,
+		ReadFile: o.project.reader(fileName), Dir: dir})
 	if err != nil {
 		return failed(err, "converting %q", path)
 	}
@@ -98,10 +105,30 @@ func (o *converter) convert(path string) error {
 		fmt.Fprintln(o.Stderr, printable(f.String()))
 	}
 	if o.out != "" {
-		fmt.Fprintf(o.Stdout, "Created %s with %s to review. To preview the changes, run: cube task plan %s\n",
-			printable(o.out), countOf(len(result.Findings), "finding"), printable(o.out))
+		o.project.allowed = append(o.project.allowed, result.Outside...)
+		fmt.Fprintf(o.Stdout, "Created %s with %s to review. To preview the changes, run: cube task plan%s %s\n",
+			printable(o.out), countOf(len(result.Findings), "finding"), printable(o.project.repeatFlags()),
+			printable(o.out))
 	}
 	return nil
+}
+
+// sourceDir returns the path from the task file's directory to the source's. Without -o, it assumes that they are the
+// same.
+func (o *converter) sourceDir(fileName string) (string, error) {
+	if o.out == "" {
+		return "", nil
+	}
+	from, err := realPath(filepath.Dir(o.out))
+	if err != nil {
+		return "", err
+	}
+	to, err := realPath(filepath.Dir(fileName))
+	if err != nil {
+		return "", err
+	}
+	dir, err := filepath.Rel(from, to)
+	return filepath.ToSlash(dir), err
 }
 
 // reader returns the conversion function for the file at path.

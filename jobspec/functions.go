@@ -8,6 +8,8 @@ import (
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/function"
 	"github.com/zclconf/go-cty/cty/function/stdlib"
+
+	"cube/jobspec/shell"
 )
 
 // builtin is a function that task files can call. Every call goes through parser.call, which enforces the limits.
@@ -32,7 +34,7 @@ const (
 	copyWritten                    // like copyValue, but drops marks, so a number such as 1.20 must become text
 )
 
-// functions returns the functions that Cube shares with Nomad. All are pure.
+// functions returns the functions that Cube shares with Nomad, and shellwords. All are pure.
 func functions() map[string]builtin {
 	use := func(uses ...argumentUse) []argumentUse { return uses }
 	text, number, value := use(readText), use(readNumber), use(copyValue)
@@ -47,6 +49,7 @@ func functions() map[string]builtin {
 		"regex_replace": {stdlib.RegexReplaceFunc, text, checkRegexReplace},
 		"regexall":      {stdlib.RegexAllFunc, text, checkRegexAll},
 		"replace":       {stdlib.ReplaceFunc, text, checkReplace},
+		"shellwords":    {shellWordsFunction(), text, nil},
 		"split":         {stdlib.SplitFunc, text, checkSplit},
 		"strlen":        {stdlib.StrlenFunc, text, nil},
 		"strrev":        {stdlib.ReverseFunc, text, nil},
@@ -110,6 +113,31 @@ func lengthFunction() function.Function {
 					typeName(collection.Type()))
 			}
 			return cty.NumberIntVal(int64(collection.LengthInt())).WithMarks(marks), nil
+		},
+	})
+}
+
+// shellWordsFunction splits a command line, so that one variable can hold several arguments.
+func shellWordsFunction() function.Function {
+	return function.New(&function.Spec{
+		Params: []function.Parameter{{Name: "text", Type: cty.String}},
+		Type:   function.StaticReturnType(cty.List(cty.String)),
+		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
+			line := args[0].AsString()
+			words, operator, err := shell.Split(line)
+			switch {
+			case err != nil:
+				return cty.NilVal, err
+			case operator >= 0:
+				return cty.NilVal, fmt.Errorf("only a shell understands %c; quote it, or use sh -c", line[operator])
+			case len(words) == 0:
+				return cty.ListValEmpty(cty.String), nil
+			}
+			values := make([]cty.Value, len(words))
+			for i, word := range words {
+				values[i] = cty.StringVal(word)
+			}
+			return cty.ListVal(values), nil
 		},
 	})
 }

@@ -46,6 +46,7 @@ func TestFunctions(t *testing.T) {
 	results := map[string]string{
 		`format("%s-%03d %.1f%% %[1]q", "a", 7, 2.25)`:                `a-007 2.2% "a"`,
 		`join(" ", formatlist("%s:%d", ["a", "b"], 80))`:              "a:80 b:80",
+		`join("+", shellwords(" a 'b c' "), shellwords(""))`:          "a+b c",
 		`join("+", split(",", "a,b"), ["c"])`:                         "a+b+c",
 		`indent(2, chomp("a\nb\n"))`:                                  "a\n  b",
 		`replace(upper("a.b"), ".", lower("X"))`:                      "AxB",
@@ -79,6 +80,8 @@ func TestFunctions(t *testing.T) {
 		`contains(["a"], null)`: "error: null",
 		`format("%s %s", "a")`:  "error: not enough arguments",
 		`indent(-1, "a\nb")`:    "error: must be between 0 and",
+		`shellwords("a && b")`:  "error: only a shell understands &",
+		`shellwords("'a")`:      "error: unterminated quote",
 		`regex("(", "a")`:       "error: missing closing )",
 	}
 	wantResults(t, results)
@@ -140,6 +143,7 @@ func TestPlaceholdersAreKeptOrRefused(t *testing.T) {
 func TestFunctionsKeepValuesSensitive(t *testing.T) {
 	for _, expression := range []string{
 		`format("%s", #)`, `formatlist("%s", [#])[0]`, `split("2", #)[0]`, `join("", [#])`, `strlen(#)`,
+		`shellwords(#)[0]`,
 		`coalesce(null, #)`, `coalescelist([#])[0]`, `concat(split("2", #), ["a"])[0]`, `element(split("2", #), 0)`,
 		`flatten([split("2", #)])[0]`, `distinct([#])[0]`, `distinct(split("2", #))[0]`, `length(split("2", #))`,
 		`lookup({}, "a", #)`, `lookup({ a = 1 }, #, 2)`, `merge({ a = # }).a`, `keys(merge({ (#) = 1 }))[0]`,

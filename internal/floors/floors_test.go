@@ -32,7 +32,7 @@ scheduler/schedtest        api
 scheduler/whatif           api scheduler scheduler/preempt
 jobspec/shell
 jobspec                    api jobspec/shell
-jobspec/convert            api jobspec
+jobspec/convert            api jobspec jobspec/shell
 api/attach                 api
 api/logmerge               api internal/signal
 internal/local
@@ -191,6 +191,7 @@ func TestDependencies(t *testing.T) {
 		{"github.com/hashicorp/memberlist", "agent agent/gossip internal/cubetest internal/memnet",
 			"package gossip hides how members find each other"},
 		{"github.com/docker/docker/", "client/driver/docker", "only the docker driver knows Docker"},
+		{"github.com/compose-spec/", "", "it slows down every start, so only tests use it"},
 		{"github.com/minio/", "agent/server/backup", "backup.Store hides where backups are kept"},
 		{"github.com/prometheus/", "agent", "other packages return plain numbers, and the agent names them"},
 	} {

@@ -13,6 +13,7 @@ type compose struct {
 	conversion
 	variables   map[string]*composeVariable
 	order       []*composeVariable // in source order
+	dotEnv      map[string]string  // the values in .env
 	services    []*service
 	unlimited   []string       // tasks without a memory limit
 	mountCounts map[string]int // number of mounts per volume
@@ -21,13 +22,15 @@ type compose struct {
 // service holds the state for converting a Compose service to a task.
 type service struct {
 	*compose
-	name  string
-	path  string // path in the source (services.NAME), for findings
-	body  *tree
-	job   string
-	task  *node
-	ports []port
-	kind  api.JobType
+	name      string
+	path      string // path in the source (services.NAME), for findings
+	body      *tree
+	job       string
+	task      *node
+	ports     []port
+	kind      api.JobType
+	fileEnv   map[string]string // the values in the service's env files
+	addressed bool              // true if the address of this service was found in another one
 }
 
 // Compose converts a Compose file. Its services become the tasks of one job, except for one-shot and global services,
@@ -42,7 +45,10 @@ func Compose(src []byte, o Options) (*Result, error) {
 	if !root.isMap() || services == nil || !services.isMap() || len(services.entries) == 0 {
 		return nil, api.Errorf(api.CodeInvalid, "%s: not a Compose file: it defines no services", o.FileName)
 	}
-	c := &compose{conversion: newConversion(o), variables: map[string]*composeVariable{}, mountCounts: map[string]int{}}
+	c := &compose{conversion: newConversion(o), variables: map[string]*composeVariable{}, mountCounts: map[string]int{},
+		dotEnv: map[string]string{}}
+	c.readDotEnv()
+	c.warnAboutOverride()
 	services.scalars(func(t *tree) { c.collectDefaults(t.text, t.line, 0) })
 	c.readTopLevel(root)
 	if second > 0 {
@@ -107,7 +113,8 @@ func (c *compose) readServices(root, services *tree) {
 		if name != e.key {
 			c.warn(e.line, path, "renamed to "+name, validNames)
 		}
-		s := &service{compose: c, name: e.key, path: path, body: e.value, kind: jobType(e.value, finished[e.key])}
+		s := &service{compose: c, name: e.key, path: path, body: e.value, kind: jobType(e.value, finished[e.key]),
+			fileEnv: map[string]string{}}
 		s.task = &node{key: "task", label: name, origin: e.line, isBlock: true, what: path}
 		c.services = append(c.services, s)
 		if s.kind == api.JobService {
@@ -135,6 +142,7 @@ func (c *compose) readServices(root, services *tree) {
 		s.findHostNames() // This can add ports to other services, so it must run before writePorts.
 	}
 	for _, s := range c.services {
+		s.ensureReachable()
 		s.writePorts()
 	}
 	if len(c.unlimited) > 0 {

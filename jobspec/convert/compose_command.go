@@ -1,8 +1,8 @@
 package convert
 
-import "strings"
+import "cube/jobspec/shell"
 
-// commandLine reads a command given as a list, or as a string that is split using shell rules.
+// commandLine reads a command given as a list, or as a string without variables that is split using shell rules.
 func (s *service) commandLine(e entry) ([]text, bool) {
 	if e.value.isList() {
 		return s.texts(e), true
@@ -10,16 +10,31 @@ func (s *service) commandLine(e entry) ([]text, bool) {
 	if !e.value.isScalar() {
 		return nil, true
 	}
-	list, ok := words(e.value.text)
-	if !ok {
-		s.drop(e.line, e.key, "unterminated quote", "")
+	line := s.text(e.value, false)[0].literal
+	words, operator, err := shell.Split(line)
+	if err != nil {
+		s.drop(e.line, e.key, err.Error(), "")
 		return nil, false
 	}
-	out := make([]text, len(list))
-	for i, word := range list {
-		out[i] = s.expand(word, e.line, false, 0)
+	if operator >= 0 {
+		s.warn(e.line, e.key, "no shell runs this command, so as in Compose, it ends at "+line[operator:operator+1],
+			"to run all of it, use sh -c")
+		words, _, _ = shell.Split(line[:operator])
+	}
+	out := make([]text, len(words))
+	for i, word := range words {
+		out[i] = literal(word)
 	}
 	return out, true
+}
+
+// splitLater returns the expression for a command that is a string with variables. Compose splits such a string after
+// it has replaced them, so one variable can hold several words, or none.
+func (s *service) splitLater(e entry) (string, bool) {
+	if !e.value.isScalar() || len(variablesIn(e.value.text)) == 0 {
+		return "", false
+	}
+	return "shellwords(" + s.text(e.value, false).String() + ")", true
 }
 
 // texts reads a list of strings.
@@ -36,6 +51,10 @@ func (s *service) texts(e entry) []text {
 }
 
 func (s *service) readEntrypoint(e entry) {
+	if words, ok := s.splitLater(e); ok {
+		s.task.ensure("config", e.line).attr("entrypoint", words, e.line).named(s.path + ".entrypoint")
+		return
+	}
 	line, ok := s.commandLine(e)
 	switch {
 	case !ok || e.value.isNull():
@@ -49,6 +68,10 @@ func (s *service) readEntrypoint(e entry) {
 }
 
 func (s *service) readCommand(e entry) {
+	if words, ok := s.splitLater(e); ok {
+		s.task.attr("args", words, e.line).named(s.path + ".command") // Without a command, these are the whole line.
+		return
+	}
 	line, ok := s.commandLine(e)
 	if !ok || e.value.isNull() {
 		return
@@ -61,45 +84,4 @@ func (s *service) readCommand(e entry) {
 	if len(line) > 1 {
 		s.task.attr("args", list(expressions(line[1:])), e.line).named(s.path + ".command")
 	}
-}
-
-// words splits a command line using shell rules but performs no expansion. Quotes group words, a backslash escapes the
-// next character, and ${...} is never split. ok is false if a quote is unterminated.
-func words(s string) (list []string, ok bool) {
-	var b strings.Builder
-	var open rune
-	inWord, escaped, depth := false, false, 0
-	for i, r := range s {
-		switch {
-		case escaped:
-			b.WriteRune(r)
-			escaped = false
-		case r == '\\' && open != '\'':
-			escaped = true
-			inWord = true
-		case open != 0 && r == open:
-			open = 0
-		case open == 0 && depth == 0 && (r == '"' || r == '\''):
-			open = r
-			inWord = true
-		case open == 0 && depth == 0 && strings.ContainsRune(" \t\n\r", r):
-			if inWord {
-				list = append(list, b.String())
-				b.Reset()
-			}
-			inWord = false
-		default:
-			if r == '{' && (depth > 0 || i > 0 && s[i-1] == '$') {
-				depth++
-			} else if r == '}' && depth > 0 {
-				depth--
-			}
-			b.WriteRune(r)
-			inWord = true
-		}
-	}
-	if inWord {
-		list = append(list, b.String())
-	}
-	return list, open == 0 && !escaped
 }

@@ -1,48 +1,44 @@
 package convert
 
-import "strings"
+import (
+	"strings"
 
-// readEnvironment reads a map or a list of NAME=value entries. Entries with no value become variables, because Compose
-// would look them up in the shell environment.
+	"cube/jobspec/shell"
+)
+
 func (s *service) readEnvironment(e entry) {
+	s.task.pairs("env", s.assignments(e.value, "environment", true), e.line)
+}
+
+// assignments reads a map or a list of NAME=value entries. Entries with no value become variables, because Compose
+// would look them up in the shell environment. If secret is true, the field allows sensitive variables.
+func (s *service) assignments(t *tree, key string, secret bool) []pair {
 	var entries []pair
-	add := func(key string, line int, value *tree) {
+	add := func(name string, line int, value *tree) {
 		if value == nil || value.isNull() {
-			s.variable(key, line).used = true
-			entries = append(entries, pair{key, "var." + identifier(key), line})
+			s.variable(name, line).use(secret)
+			entries = append(entries, pair{name, "var." + identifier(name), line})
 			return
 		}
-		entries = append(entries, pair{key, s.text(value, true).String(), line})
+		entries = append(entries, pair{name, s.text(value, secret).String(), line})
 	}
-	for _, item := range e.value.items {
+	for _, item := range t.items {
 		name, value, ok := strings.Cut(item.text, "=")
 		switch {
-		case !item.isScalar() || strings.ContainsAny(name, "$") || leadingName(name) != name && !ok:
-			s.drop(item.line, "environment", "entries must be in the form NAME=value", "")
+		case !item.isScalar() || strings.ContainsAny(name, "$") || shell.LeadingName(name) != name && !ok:
+			s.drop(item.line, key, "entries must be in the form NAME=value", "")
 		case ok:
 			add(name, item.line, &tree{kind: item.kind, tag: "!!str", text: value, line: item.line})
 		default:
 			add(name, item.line, nil)
 		}
 	}
-	for _, v := range e.value.entries {
-		if v.value.isScalar() || v.value.isNull() && leadingName(v.key) == v.key {
+	for _, v := range t.entries {
+		if v.value.isScalar() || v.value.isNull() && shell.LeadingName(v.key) == v.key {
 			add(v.key, v.line, v.value)
 			continue
 		}
-		s.drop(v.line, "environment."+short(v.key), "must be a single value", "")
+		s.drop(v.line, key+"."+short(v.key), "must be a single value", "")
 	}
-	s.task.pairs("env", entries, e.line)
-}
-
-func (s *service) readEnvFile(e entry) {
-	var files []string
-	e.value.scalars(func(t *tree) {
-		if t.tag == "!!str" {
-			files = append(files, short(t.text))
-		}
-	})
-	s.annotate(s.task.ensure("env", e.line), e.line, "env_file", "external files are not read",
-		"copy the variables from "+strings.Join(files, ", ")+
-			" to env, and use sensitive variables for secrets")
+	return entries
 }

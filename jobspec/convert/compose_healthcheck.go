@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/jobspec/shell"
 )
 
 // readHealth converts a health check. A simple curl or wget request to localhost becomes an HTTP check, and anything
@@ -19,24 +20,26 @@ func (s *service) readHealth(e entry) {
 		s.drop(e.line, "healthcheck", "Cube ignores health checks defined in the image", "add a check block")
 		return
 	}
-	line, shell, ok := s.healthCommand(test)
+	line, script, ok := s.healthCommand(test)
 	if !ok {
 		return
 	}
 	check := (&node{}).block("check", "health", e.line).named(s.path + ".healthcheck")
 	command := line
-	if shell != "" {
-		command, _ = words(shell)
+	if script != "" {
+		command, _, _ = shell.Split(script)
 	}
 	if p, clear := readProbe(command); clear {
 		check.attr("type", `"http"`, e.line)
 		// Ports don't have labels yet, so store the index for now. writePorts replaces it with the label.
 		check.attr("port", strconv.Itoa(s.portIndex(p.port, e.line)), e.line)
 		p.write(check, e.line)
+		s.warn(e.line, "healthcheck", "the request now comes from outside the container",
+			"make sure that the program doesn't only listen on localhost")
 	} else {
 		check.attr("type", `"exec"`, e.line)
-		if shell != "" {
-			line = []string{"/bin/sh", "-c", shell}
+		if script != "" {
+			line = []string{"/bin/sh", "-c", script}
 		}
 		for _, word := range line {
 			check.item("command", s.expand(word, test.line, false, 0).String(), e.line)
@@ -48,7 +51,7 @@ func (s *service) readHealth(e entry) {
 
 // healthCommand reads a health check's test field, which is either a command line or a list starting with CMD,
 // CMD-SHELL or NONE.
-func (s *service) healthCommand(test *tree) (line []string, shell string, ok bool) {
+func (s *service) healthCommand(test *tree) (line []string, script string, ok bool) {
 	if test.isScalar() {
 		return nil, test.text, true
 	}

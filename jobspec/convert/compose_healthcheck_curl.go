@@ -31,13 +31,14 @@ func (p probe) write(check *node, line int) {
 // anything else.
 func readProbe(line []string) (probe, bool) {
 	line = withoutShell(line)
-	if len(line) < 2 {
+	// An HTTP check would not expand a variable.
+	if len(line) < 2 || strings.Contains(strings.Join(line, " "), "$") {
 		return probe{}, false
 	}
 	var p probe
 	var target string
 	tool := path.Base(line[0])
-	if tool != "curl" && tool != "wget" {
+	if tool != "wget" && (tool != "curl" || !slices.ContainsFunc(line, failsOnStatus)) {
 		return p, false
 	}
 	for i := 1; i < len(line); i++ {
@@ -70,12 +71,14 @@ func readProbe(line []string) (probe, bool) {
 			p.method = "HEAD"
 		}
 	}
-	for _, h := range p.headers {
-		if strings.Contains(h.value, "$") { // The header contains a variable, which an HTTP check would not expand.
-			return p, false
-		}
-	}
-	return p, p.setURL(target)
+	ok := p.setURL(target)
+	return p, ok
+}
+
+// failsOnStatus recognizes the flags without which curl accepts any response. An HTTP check never does that.
+func failsOnStatus(word string) bool {
+	combined := strings.HasPrefix(word, "-") && !strings.HasPrefix(word, "--")
+	return strings.HasPrefix(word, "--fail") || combined && strings.Contains(word, "f")
 }
 
 // withoutShell strips shell constructs that do not affect the command's result, such as "|| exit 1" and "> /dev/null".
@@ -128,7 +131,7 @@ func (p *probe) setURL(target string) bool {
 		target = "http://" + target
 	}
 	u, err := url.Parse(target)
-	if err != nil || u.Scheme != "http" || u.User != nil || strings.Contains(target, "$") {
+	if err != nil || u.Scheme != "http" || u.User != nil {
 		return false
 	}
 	if !slices.Contains([]string{"localhost", "127.0.0.1", "0.0.0.0", "::1"}, u.Hostname()) {
@@ -141,5 +144,9 @@ func (p *probe) setURL(target string) bool {
 		}
 	}
 	p.path = u.RequestURI()
+	// A check would send the node's address, which programs with a list of allowed hosts reject.
+	if !slices.ContainsFunc(p.headers, func(h pair) bool { return strings.EqualFold(h.key, "Host") }) {
+		p.headers = append(p.headers, pair{key: "Host", value: quote(u.Host)})
+	}
 	return true
 }

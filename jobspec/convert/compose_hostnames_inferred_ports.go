@@ -2,6 +2,7 @@ package convert
 
 import (
 	"cmp"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -16,7 +17,7 @@ import (
 func (s *service) findHostNames() {
 	check := func(key string, t *tree) {
 		text := t.text
-		if resolved, ok := s.resolved(text, 0); ok {
+		if resolved, ok := s.resolved(text); ok {
 			text = resolved
 		}
 		for _, other := range s.services {
@@ -38,6 +39,33 @@ func (s *service) findHostNames() {
 		if t.isScalar() {
 			check(key, t)
 		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.fileEnv)) {
+		for _, other := range s.services {
+			if other != s { // Services often share one file, and then each finds its own address in it.
+				s.findHostName(s.body.get("env_file").line, "env_file."+name, s.fileEnv[name], other)
+			}
+		}
+	}
+}
+
+// ensureReachable gives a port to a service that others depend on, or says that it needs one. Its address may only be
+// in a program's code or configuration.
+func (s *service) ensureReachable() {
+	if len(s.services) == 1 || s.kind != api.JobService {
+		return
+	}
+	needed := slices.ContainsFunc(s.services, func(o *service) bool {
+		on := o.body.get("depends_on")
+		names := func(t *tree) bool { return t.text == s.name }
+		return on.get(s.name) != nil || slices.ContainsFunc(on.itemsOf(), names)
+	})
+	if needed && !s.addressed {
+		s.declarePort(s.defaultPort(), s.task.origin)
+	}
+	if len(s.ports) == 0 && (needed || s.defaultPort() != 0) {
+		s.compose.annotate(s.task, s.task.origin, s.path, s.task.label+" has no ports, so other tasks can't reach it",
+			"if it accepts connections, add a port block")
 	}
 }
 
@@ -66,6 +94,7 @@ func (s *service) findHostName(line int, key, text string, other *service) {
 	if name != inCube {
 		report("the name "+short(name)+" does not resolve in this task", "use "+inCube)
 	}
+	other.addressed = true
 	other.declarePort(cmp.Or(portAfter(text, name), other.defaultPort()), line)
 	if len(other.ports) == 0 {
 		report(other.task.label+" has no ports, so other tasks can't reach it", "add a port block to "+other.task.label)
@@ -115,7 +144,12 @@ func portAfter(text, name string) int {
 
 // defaultPort returns the default client port if the service uses a well-known image, or 0 otherwise.
 func (s *service) defaultPort() int {
-	name, _, _ := strings.Cut(path.Base(s.task.text("image")), ":")
+	image, _ := s.resolved(s.body.get("image").scalar())
+	image, _, _ = strings.Cut(image, "@")
+	name, tag, _ := strings.Cut(path.Base(image), ":")
+	if slices.Contains(strings.Split(tag, "-"), "fpm") { // PHP images have such a variant.
+		return 9000
+	}
 	return map[string]int{
 		"postgres": 5432, "mysql": 3306, "mariadb": 3306, "redis": 6379, "valkey": 6379, "mongo": 27017,
 		"rabbitmq": 5672, "memcached": 11211,

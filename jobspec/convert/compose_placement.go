@@ -81,7 +81,7 @@ func swarmAttribute(name string) (string, bool) {
 
 // readPlatform converts an architecture to a constraint.
 func (s *service) readPlatform(e entry) {
-	if v, ok := s.resolved(e.value.text, 0); ok && v == "" {
+	if v, ok := s.resolved(e.value.text); ok && v == "" {
 		return
 	}
 	v, ok := s.constant(e.value, s.path+".platform")

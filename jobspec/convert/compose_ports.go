@@ -13,13 +13,14 @@ import (
 
 // port is a port that a service listens on.
 type port struct {
-	label  string // preferred label; can be empty
-	static string // expression for the host port; empty for a dynamic port
-	to     int
-	udp    bool
-	line   int
-	what   string // path in the source
-	note   string
+	label     string // preferred label; can be empty
+	static    string // expression for the host port; empty for a dynamic port
+	published int    // the host port, unless it is dynamic or unknown
+	to        int
+	udp       bool
+	line      int
+	what      string // path in the source
+	note      string
 }
 
 // readPorts parses ports in either the long form or the short form, [address:][published:]target[/protocol]. Port
@@ -78,7 +79,7 @@ func fields(s string) []string {
 
 // newPort returns a port whose number is not set yet. It returns false if Cube doesn't support the protocol.
 func (s *service) newPort(line int, what, protocol string) (port, bool) {
-	protocol, _ = s.resolved(protocol, 0)
+	protocol = s.freeze(protocol, line, what)
 	if protocol = strings.ToLower(protocol); protocol != "" && protocol != "tcp" && protocol != api.PortUDP {
 		s.compose.drop(line, what, "Cube only supports TCP and UDP ports, not "+short(protocol), "")
 		return port{}, false
@@ -89,7 +90,7 @@ func (s *service) newPort(line int, what, protocol string) (port, bool) {
 // addPorts adds a copy of p for a single port or for every port in a range.
 func (s *service) addPorts(p port, target *tree, published, host string) {
 	what := p.what
-	if host, _ := s.resolved(host, 0); host != "" && host != "0.0.0.0" && host != "::" {
+	if host, _ := s.resolved(host); host != "" && host != "0.0.0.0" && host != "::" {
 		p.note = "Compose publishes this port on " + short(host) + " only, but Cube publishes it on the node's address"
 		s.compose.warn(target.line, what, p.note, "use a firewall to restrict access")
 	}
@@ -106,12 +107,15 @@ func (s *service) addPorts(p port, target *tree, published, host string) {
 		// The published port may be a variable, unless the target is a range.
 		if n, ok := s.number(&tree{kind: target.kind, tag: "!!str", text: published, line: target.line}, what); ok {
 			p.static, p.to = n, first
+			current, _ := s.resolved(published)
+			p.published, _ = strconv.Atoi(current)
 			s.ports = append(s.ports, p)
 			return
 		}
 	}
 	from := 0
-	if published, _ = s.resolved(published, 0); published != "" && published != "0" { // 0 means any free port
+	published = s.freeze(published, target.line, what)
+	if published != "" && published != "0" { // 0 means any free port
 		to := 0
 		from, to, ok = portRange(published)
 		switch {
@@ -125,11 +129,12 @@ func (s *service) addPorts(p port, target *tree, published, host string) {
 	}
 	for i := range last - first + 1 {
 		p.to = first + i
-		p.static = ""
+		p.static, p.published = "", 0
 		if isDynamic(from + i) {
 			s.compose.warn(target.line, what, dynamicPort(from+i), fixedPort)
 		} else if from > 0 {
-			p.static = strconv.Itoa(from + i)
+			p.published = from + i
+			p.static = strconv.Itoa(p.published)
 		}
 		s.ports = append(s.ports, p)
 	}
@@ -195,6 +200,8 @@ func (s *service) writePorts() {
 		b.attr("to", strconv.Itoa(p.to), p.line)
 		if p.udp {
 			b.attr("protocol", quote(api.PortUDP), p.line)
+		} else {
+			s.warnIfEdgePort(b, p.published)
 		}
 	}
 	for _, user := range s.task.children {

@@ -71,7 +71,7 @@ func (s *service) readSwap(e entry) {
 	}
 	memory := ""
 	if limit != nil && limit.isScalar() {
-		memory, _ = s.resolved(limit.text, 0)
+		memory, _ = s.resolved(limit.text)
 	}
 	swap, ok := swapSize(total, memory)
 	switch {

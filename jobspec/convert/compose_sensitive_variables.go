@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// declare adds the variable declarations to the top of the file. It returns dummy values for variables that have no
+// declare adds the variable declarations to the top of the file. It returns values for variables that have no
 // default, so that the file can be validated.
 func (c *compose) declare() map[string]string {
 	given := map[string]string{}
@@ -22,7 +22,11 @@ func (c *compose) declare() map[string]string {
 		if v.message != "" {
 			b.attr("description", quote(v.message), v.line)
 		}
+		value, set := c.dotEnv[v.name]
 		switch {
+		case set:
+			c.declareFromDotEnv(b, v, value)
+			given[b.label] = value
 		case ok && v.number:
 			n, _ := strconv.Atoi(d) // The default has already been validated by compose.number.
 			b.attr("default", strconv.Itoa(n), v.line)
@@ -33,6 +37,9 @@ func (c *compose) declare() map[string]string {
 				b.attr("sensitive", "true", v.line)
 			}
 			given[b.label] = "1"
+			if v.hostname {
+				given[b.label] = "host" + strconv.Itoa(len(given)) + ".example"
+			}
 			if v.number {
 				// Give each variable a different number, to avoid conflicts if they are used as ports.
 				given[b.label] = strconv.Itoa(1 + len(given))
@@ -42,6 +49,28 @@ func (c *compose) declare() map[string]string {
 	}
 	c.draft.children = append(blocks, c.draft.children...)
 	return given
+}
+
+// declareFromDotEnv completes the block of a variable that .env sets. The value stays in that file, because people
+// commit task files.
+func (c *compose) declareFromDotEnv(b *node, v *composeVariable, value string) {
+	hasPassword := regexp.MustCompile(`://[^/@]*:[^/@]+@`).MatchString(value)
+	if v.public && value != "" && (secretName(v.name) || hasPassword) {
+		c.annotate(b, v.line, b.what, "the value in .env is not used, because it looks like a secret, "+
+			"and Cube can only keep it secret in env",
+			"only use it in env, or set it with -var to store it unencrypted")
+		return
+	}
+	b.attr("env_file", c.fromTaskFile(dotEnv, v.line), v.line)
+	c.checkInProject(dotEnv, 1, dotEnv)
+	if !v.public {
+		return
+	}
+	unencrypted := b.attr("sensitive", "false", v.line)
+	if v.inEnv {
+		c.annotate(unencrypted, v.line, b.what, "the value in .env is also used outside env, so it is stored "+
+			"unencrypted", "if it is a secret, only use it in env")
+	}
 }
 
 // secretName reports whether the name of a variable suggests that its value is secret.

@@ -16,7 +16,8 @@ type handler struct {
 // handlers returns the handlers for all supported keys, in output order.
 func (s *service) handlers() []handler {
 	return []handler{
-		{"build", "sm", s.readBuild}, {"image", "s", s.copy("image")}, {"profiles", "l", s.readProfiles},
+		{"build", "sm", func(entry) {}}, {"image", "s", func(entry) {}}, // see readImage
+		{"profiles", "l", s.readProfiles},
 		{"scale", "s", func(e entry) { s.readCount(e, "scale") }},
 		{"entrypoint", "sl", s.readEntrypoint}, {"command", "sl", s.readCommand},
 		{"user", "s", s.copy("user")}, {"working_dir", "s", s.copy("work_dir")},
@@ -40,6 +41,7 @@ func (s *service) handlers() []handler {
 
 // read converts the service.
 func (s *service) read() {
+	s.readImage()
 	handlers := s.handlers()
 	for _, h := range handlers {
 		for _, e := range s.body.entries {
@@ -61,10 +63,6 @@ func (s *service) read() {
 		case !rejected:
 			s.drop(e.line, short(e.key), "unknown key", "")
 		}
-	}
-	if s.task.find("image") == nil && s.body.get("provider") == nil {
-		image := s.task.attr("image", placeholder(s.jobName(), s.name), s.task.origin)
-		s.annotate(image, s.task.origin, "image", "no image is specified", writeImage)
 	}
 	s.warnIfTraefik()
 	if r := s.task.find("resources"); r == nil || r.find("memory") == nil {
@@ -132,16 +130,6 @@ func (s *service) flag(as, when string) func(entry) {
 			s.task.ensure("config", e.line).attr(as, "true", e.line)
 		}
 	}
-}
-
-func (s *service) readBuild(e entry) {
-	if s.body.get("image") != nil {
-		s.drop(e.line, "build", "a task cannot have both an image and a build block",
-			"push the image, or write a build block")
-		return
-	}
-	image := s.task.attr("image", placeholder(s.jobName(), s.name), e.line)
-	s.annotate(image, e.line, "build", "Cube's build block uses different options", buildImage)
 }
 
 func (s *service) jobName() string {
@@ -225,6 +213,7 @@ func (s *service) labels(e entry) []pair {
 	var out []pair
 	for _, item := range e.value.items {
 		if name, value, _ := strings.Cut(item.text, "="); item.isScalar() {
+			name = s.freeze(name, item.line, s.path+"."+e.key)
 			out = append(out, pair{name, s.expand(value, item.line, false, 0).String(), item.line})
 		}
 	}

@@ -68,7 +68,7 @@ func (s *service) readVolumes(e entry) {
 			continue
 		}
 		written := m.source
-		if source, ok := s.resolved(m.source, 0); ok {
+		if source, ok := s.resolved(m.source); ok {
 			m.source = source
 		}
 		destination := s.expand(m.target, v.line, false, 0)
@@ -82,7 +82,7 @@ func (s *service) readVolumes(e entry) {
 		case named && volume:
 			if written != m.source {
 				s.warn(v.line, "volumes",
-					"volume names cannot be variables, so the default "+short(m.source)+" is used",
+					"volume names cannot be variables, so the value "+short(m.source)+" is used",
 					"")
 			}
 			s.readNamed(v.line, m, destination.String())
@@ -119,7 +119,7 @@ func (c *compose) countMounts(services *tree) {
 			if source == "" {
 				source = fields(v.text)[0]
 			}
-			if source, ok := c.resolved(source, 0); ok {
+			if source, ok := c.resolved(source); ok {
 				c.mountCounts[source]++
 			}
 		}

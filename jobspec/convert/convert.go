@@ -1,16 +1,24 @@
 // Package convert converts Compose files and Nomad jobs to task files.
 //
-// Like package jobspec, it does no I/O and uses bounded time and memory. It doesn't read referenced files or evaluate
-// functions. The result is always a valid task file.
+// Like package jobspec, it does no I/O and uses bounded time and memory. It doesn't evaluate functions. The result is
+// always a valid task file.
 package convert
 
-import "fmt"
+import (
+	"fmt"
+
+	"cube/jobspec"
+)
 
 // Options configures a conversion.
 type Options struct {
 	FileName string // used in findings and in the header comment
 	// Name is the job name to use if the Compose file does not set one. Compose itself defaults to the directory name.
 	Name string
+	// ReadFile reads .env and the env files of a Compose project. If it is nil, the project has no other files.
+	ReadFile jobspec.ReadFunc
+	// Dir is the Compose file's directory, relative to the task file's. It is empty if they are the same.
+	Dir string
 	// CoreMHz is the clock speed used to convert Nomad's MHz to cores. It defaults to DefaultCoreMHz.
 	CoreMHz int
 }
@@ -19,14 +27,15 @@ type Options struct {
 type Result struct {
 	HCL      []byte    `json:"-"` // formatted like jobspec.Format
 	Findings []Finding // sorted by line
+	// Outside lists the files that the task file reads outside its directory. The paths start where FileName does.
+	Outside []string `json:"-"`
 }
 
 // These limits apply in addition to the task file limits in package jobspec.
 const (
-	maxRounds     = 200    // maxRounds limits the number of validation passes in renderValid.
-	maxNodes      = 50_000 // maxNodes limits the number of values in a Compose file, after expanding aliases.
-	maxReferences = 200    // variable references per string
-	maxDepth      = 64     // nesting depth
+	maxRounds = 200    // maxRounds limits the number of validation passes in renderValid.
+	maxNodes  = 50_000 // maxNodes limits the number of values in a Compose file, after expanding aliases.
+	maxDepth  = 64     // nesting depth
 )
 
 // conversion holds the state for converting a single file.
@@ -34,7 +43,8 @@ type conversion struct {
 	Options
 	draft    *node
 	findings []Finding
-	unlisted int // number of findings dropped after reaching maxFindings
+	outside  []string // see Result.Outside
+	unlisted int      // number of findings dropped after reaching maxFindings
 }
 
 func newConversion(o Options) conversion {
@@ -55,5 +65,5 @@ func (c *conversion) finish(values map[string]string) (*Result, error) {
 		c.findings = append(c.findings, Finding{File: c.FileName, Line: 1, What: "file",
 			Why: fmt.Sprintf("%d more findings omitted", c.unlisted)})
 	}
-	return &Result{HCL: hcl, Findings: c.findings}, nil
+	return &Result{HCL: hcl, Findings: c.findings, Outside: c.outside}, nil
 }

@@ -2,14 +2,18 @@ package convert
 
 import (
 	"flag"
+	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/rogpeppe/go-internal/txtar"
 
+	"cube/api"
 	"cube/jobspec"
 )
 
@@ -34,12 +38,13 @@ func TestGolden(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				result, err := convert(src, Options{FileName: name, Name: "shop"})
+				read := projectOf(strings.TrimSuffix(file, ".in") + ".txtar")
+				result, err := convert(src, Options{FileName: name, Name: "shop", ReadFile: read})
 				if err != nil {
 					compare(t, strings.TrimSuffix(file, ".in")+".err", err.Error()+"\n")
 					return
 				}
-				checkResult(t, result)
+				checkResult(t, result, read)
 				var findings strings.Builder
 				for _, f := range result.Findings {
 					findings.WriteString(f.String() + "\n")
@@ -48,6 +53,19 @@ func TestGolden(t *testing.T) {
 				compare(t, strings.TrimSuffix(file, ".in")+".findings", findings.String())
 			})
 		}
+	}
+}
+
+// projectOf returns a function that reads the files in an archive, which need not exist.
+func projectOf(archive string) jobspec.ReadFunc {
+	text, _ := os.ReadFile(archive)
+	return func(name string) (string, error) {
+		for _, f := range txtar.Parse(text).Files {
+			if f.Name == path.Clean(name) {
+				return string(f.Data), nil
+			}
+		}
+		return "", fs.ErrNotExist
 	}
 }
 
@@ -75,9 +93,13 @@ type fataler interface {
 }
 
 // checkResult checks that a result is a valid and formatted task file, and that all findings are complete.
-func checkResult(t fataler, r *Result) {
+func checkResult(t fataler, r *Result, read jobspec.ReadFunc) {
 	t.Helper()
-	if _, err := jobspec.Parse(r.HCL, "f.hcl", needed(t, r.HCL)); err != nil {
+	orEmpty := func(name string) (string, error) {
+		text, _ := read(name)
+		return text, nil
+	}
+	if _, err := parse(r.HCL, needed(t, r.HCL), orEmpty); err != nil {
 		t.Fatalf("Cube does not take it: %v\n%s", err, r.HCL)
 	}
 	formatted, err := jobspec.Format(r.HCL, "f.hcl")
@@ -91,6 +113,14 @@ func checkResult(t fataler, r *Result) {
 	}
 }
 
+func parse(src []byte, vars map[string]string, read jobspec.ReadFunc) (_ *jobspec.File, err error) {
+	sub := api.Submission{Source: string(src), FileName: "f.hcl", Variables: vars}
+	if sub.Files, err = jobspec.ReadFiles(sub, read); err != nil {
+		return nil, err
+	}
+	return jobspec.ParseSubmission(sub)
+}
+
 // needed returns a value for each variable without a default.
 func needed(t fataler, src []byte) map[string]string {
 	t.Helper()
@@ -100,8 +130,11 @@ func needed(t fataler, src []byte) map[string]string {
 	}
 	given := map[string]string{}
 	for _, b := range body.Blocks {
-		if b.Type == "variable" && b.Body.Attributes["default"] == nil {
+		if b.Type == "variable" && b.Body.Attributes["default"] == nil && b.Body.Attributes["env_file"] == nil {
 			given[b.Labels[0]] = "1"
+			if strings.Contains(b.Labels[0], "DOMAIN") {
+				given[b.Labels[0]] = strings.ToLower(b.Labels[0]) + ".example"
+			}
 			if a := b.Body.Attributes["type"]; a != nil {
 				given[b.Labels[0]] = valueOf(string(a.Expr.Range().SliceBytes(src)), 1+len(given))
 			}

@@ -1,9 +1,6 @@
 package convert
 
-const (
-	writeImage = "set the image name here"
-	buildImage = "replace this with a build block, or push the image and set its name here"
-)
+const writeImage = "set the image name here"
 
 // placeholder returns a placeholder image name, so that a task without a valid image can still be converted. The job
 // name is included to avoid accidentally matching a public image.

@@ -1,6 +1,7 @@
 package convert
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -107,6 +108,36 @@ func (t *nomadTask) writePorts() {
 	for _, label := range t.ports {
 		if t.port(label) == nil {
 			t.warn(t.line, t.path+".config.ports", "the group does not define port "+short(label), "")
+		}
+	}
+}
+
+// keepUDP deals with Nomad publishing each port for both TCP and UDP. A job doesn't say which one the program uses, so
+// the port's label and numbers decide. It must be called once the task has all of its ports.
+func (t *nomadTask) keepUDP() {
+	tcp := strings.Fields(`http https web www ui api admin db metrics grpc rpc tcp ssh smtp redis postgres mysql amqp
+		22 25 80 3000 3306 5432 5672 6379 8000 8080 9090 27017`)
+	udp := strings.Fields(`udp dns ntp snmp syslog statsd quic wireguard serf gossip 53 123 161 514 8125 51820`)
+	for _, port := range slices.Clone(t.out.children) {
+		if port.key != "port" {
+			continue
+		}
+		static, _ := strconv.Atoi(port.text("static"))
+		t.warnIfEdgePort(port, static)
+		hints := strings.FieldsFunc(strings.ToLower(port.label), func(r rune) bool { return r == '-' || r == '_' })
+		hints = append(hints, port.text("static"), port.text("to"))
+		suggests := func(list []string) bool {
+			return slices.ContainsFunc(hints, func(hint string) bool { return slices.Contains(list, hint) })
+		}
+		switch label := port.label + "-udp"; {
+		case suggests(udp) && port.find("static") != nil && t.port(label) == nil:
+			twin := port.clone()
+			twin.label = label
+			twin.attr("protocol", quote(api.PortUDP), port.origin)
+			t.out.children = append(t.out.children, twin)
+		case suggests(udp) || !suggests(tcp):
+			t.warn(port.origin, cmp.Or(port.what, t.path), "Nomad publishes a port for TCP and UDP, but this one is "+
+				"only TCP", `if the program uses UDP, add a port with protocol = "udp"`)
 		}
 	}
 }

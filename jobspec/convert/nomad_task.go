@@ -56,6 +56,7 @@ func (n *nomad) readTask(b *hclsyntax.Block, g *group, from inherited) *nomadTas
 		t.readResources(&reader{nomad: n, body: &hclsyntax.Body{}, path: path + ".resources", line: t.line})
 	}
 	t.writePorts()
+	t.keepUDP()
 	for _, block := range slices.Concat(common.blocks, common.placement) {
 		t.out.children = append(t.out.children, block.clone())
 	}

@@ -76,7 +76,7 @@ func check(t fataler, convert func([]byte, Options) (*Result, error), src string
 		}
 		return
 	}
-	checkResult(t, result)
+	checkResult(t, result, projectOf(""))
 	again, err := convert([]byte(src), Options{FileName: "source", Name: "shop"})
 	if err != nil || string(again.HCL) != string(result.HCL) || len(again.Findings) != len(result.Findings) {
 		t.Fatalf("another time it is something else: %v", err)

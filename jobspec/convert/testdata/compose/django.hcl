@@ -4,10 +4,6 @@ variable "WORKERS" {
   default = "3"
 }
 
-variable "TAG" {
-  description = "which release to run"
-}
-
 variable "POSTGRES_PASSWORD" {
   default = "dev"
 }
@@ -19,10 +15,9 @@ variable "WORKER_COUNT" {
 
 job "django-shop" {
   task "web" {
-    image   = "registry.example.org/shop/web:${var.TAG}"
-    count   = 2
-    command = "gunicorn"
-    args    = ["shop.wsgi", "--bind", "0.0.0.0:8000", "--workers", var.WORKERS]
+    count    = 2
+    args     = shellwords("gunicorn shop.wsgi --bind 0.0.0.0:8000 --workers \"${var.WORKERS}\"")
+    env_file = ".env"
 
     # Compose publishes this port on 127.0.0.1 only, but Cube publishes it on the node's address
     port "http" {
@@ -30,7 +25,10 @@ job "django-shop" {
       to     = 8000
     }
 
-    # external files are not read; copy the variables from .env to env, and use sensitive variables for secrets
+    build {
+      context = "."
+    }
+
     env {
       DATABASE_URL           = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
       REDIS_URL              = "redis://cache:6379/0"
@@ -50,20 +48,27 @@ job "django-shop" {
       timeout                  = "3s"
       start_period             = "40s"
       failures_before_critical = 5
+
+      headers {
+        Host = "localhost:8000"
+      }
     }
 
     depends_on "db" {}
   }
 
   task "worker" {
-    image        = "registry.example.org/shop/web:${var.TAG}"
     count        = var.WORKER_COUNT
     command      = "celery"
     args         = ["-A", "shop", "worker", "--loglevel=info"]
+    env_file     = ".env"
     kill_signal  = "SIGINT"
     kill_timeout = "1m30s"
 
-    # external files are not read; copy the variables from .env to env, and use sensitive variables for secrets
+    build {
+      context = "."
+    }
+
     env {
       C_FORCE_ROOT           = "true"
       DATABASE_URL           = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
@@ -125,11 +130,14 @@ job "django-shop-migrate" {
   type = "batch"
 
   task "migrate" {
-    image   = "registry.example.org/shop/web:${var.TAG}"
-    command = "python"
-    args    = ["manage.py", "migrate", "--noinput"]
+    command  = "python"
+    args     = ["manage.py", "migrate", "--noinput"]
+    env_file = ".env"
 
-    # external files are not read; copy the variables from .env to env, and use sensitive variables for secrets
+    build {
+      context = "."
+    }
+
     env {
       # the name db does not resolve in this task; use db.django-shop.cube.internal
       DATABASE_URL = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"

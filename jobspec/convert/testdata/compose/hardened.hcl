@@ -9,11 +9,15 @@ job "shop" {
     work_dir    = "/usr/local/etc/haproxy"
     kill_signal = "SIGUSR1"
 
+    # edge nodes use port 80 themselves, so the task can't run on them; to serve HTTP through the edge, remove
+    # "static" and add a route
     port "http" {
       static = 80
       to     = 80
     }
 
+    # edge nodes use port 443 themselves, so the task can't run on them; to serve HTTP through the edge, remove
+    # "static" and add a route
     port "https" {
       static = 443
       to     = 443

@@ -29,6 +29,10 @@ job "shop" {
       path     = "/-/healthy"
       interval = "30s"
       timeout  = "30s"
+
+      headers {
+        Host = "127.0.0.1:9090"
+      }
     }
 
     config {

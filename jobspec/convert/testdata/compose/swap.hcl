@@ -1,6 +1,7 @@
 # Converted from swap. Review the settings that are marked with comments.
 
 job "shop" {
+  # some has no ports, so other tasks can't reach it; if it accepts connections, add a port block
   task "some" {
     image = "redis:8"
 
@@ -10,6 +11,7 @@ job "shop" {
     }
   }
 
+  # swarm has no ports, so other tasks can't reach it; if it accepts connections, add a port block
   task "swarm" {
     image = "redis:8"
 
@@ -18,6 +20,7 @@ job "shop" {
     }
   }
 
+  # unlimited has no ports, so other tasks can't reach it; if it accepts connections, add a port block
   task "unlimited" {
     image = "redis:8"
 
@@ -26,6 +29,7 @@ job "shop" {
     }
   }
 
+  # less has no ports, so other tasks can't reach it; if it accepts connections, add a port block
   task "less" {
     image = "redis:8"
 
@@ -34,6 +38,7 @@ job "shop" {
     }
   }
 
+  # alone has no ports, so other tasks can't reach it; if it accepts connections, add a port block
   task "alone" {
     image = "redis:8"
 

@@ -5,6 +5,8 @@ job "shop" {
     image = "registry.example.org/api:3"
     count = 6
 
+    # edge nodes use port 80 themselves, so the task can't run on them; to serve HTTP through the edge, remove
+    # "static" and add a route
     port "http" {
       static = 80
       to     = 8080

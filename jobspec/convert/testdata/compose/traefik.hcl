@@ -10,6 +10,8 @@ job "shop" {
     command = "--providers.docker=true"
     args    = ["--entrypoints.web.address=:80"]
 
+    # edge nodes use port 80 themselves, so the task can't run on them; to serve HTTP through the edge, remove
+    # "static" and add a route
     port "http" {
       static = 80
       to     = 80
