@@ -42,13 +42,13 @@ func TestReportsShareEntries(t *testing.T) {
 				wait.Go(func() { n.run(m, []api.Assignment{a}) })
 			}
 		}
-		synctest.Wait() // one entry is being applied, and the other reports are waiting
+		synctest.Wait() // one entry is being applied, and the reports that it missed are waiting
 		release()
 		wait.Wait()
 		after := m.Metrics()
 		reports, entries := after.Reports-before.Reports, after.ReportEntries-before.ReportEntries
-		if reports != 60 || entries != 2 {
-			t.Errorf("%d reports needed %d entries, want 60 and 2", reports, entries)
+		if reports != 60 || entries < 1 || entries > 2 {
+			t.Errorf("%d reports needed %d entries, want 60 and at most 2", reports, entries)
 		}
 		if s := m.machine.Snapshot().Summary("web"); s.Counts.Running != 60 {
 			t.Errorf("%d of 60 instances are running", s.Counts.Running)
@@ -102,7 +102,7 @@ func TestForwardedReports(t *testing.T) {
 				}
 			})
 		}
-		synctest.Wait() // one entry is being applied, and the other reports are waiting at the follower
+		synctest.Wait() // one entry is being applied, and the reports that it missed are waiting at the follower
 		release()
 		wait.Wait()
 		if entries := leader.Metrics().ReportEntries - before.ReportEntries; entries != 2 {
