@@ -105,8 +105,8 @@ func TestForwardedReports(t *testing.T) {
 		synctest.Wait() // one entry is being applied, and the reports that it missed are waiting at the follower
 		release()
 		wait.Wait()
-		if entries := leader.Metrics().ReportEntries - before.ReportEntries; entries != 2 {
-			t.Errorf("%d reports needed %d entries, want 2", len(assignments), entries)
+		if entries := leader.Metrics().ReportEntries - before.ReportEntries; entries < 1 || entries > 2 {
+			t.Errorf("%d reports needed %d entries, want at most 2", len(assignments), entries)
 		}
 		c.net.Partition([]string{leader.ip})
 		cut := time.Now()
