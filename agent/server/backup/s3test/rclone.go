@@ -63,7 +63,7 @@ func startAndReadPort(t *testing.T, cmd *exec.Cmd) string {
 	t.Helper()
 	output, err := cmd.StderrPipe()
 	if err = errors.Join(err, cmd.Start()); err != nil {
-		t.Fatalf("start rclone (to install it, run .ci/rclone): %v", err)
+		t.Fatalf("start rclone (to install it, run .ci/install): %v", err)
 	}
 	port, ended := make(chan string, 1), make(chan struct{})
 	var log strings.Builder // only read after ended is closed
@@ -91,11 +91,11 @@ func startAndReadPort(t *testing.T, cmd *exec.Cmd) string {
 	case <-ended:
 	case <-time.After(2 * time.Minute):
 	}
-	t.Fatal("rclone did not start (to install version 1.65 or later, run .ci/rclone)")
+	t.Fatal("rclone did not start (to install version 1.65 or later, run .ci/install)")
 	return ""
 }
 
-// rclone returns the path of the binary installed by .ci/rclone, falling back to PATH.
+// rclone returns the path of the binary installed by .ci/install, falling back to PATH.
 func rclone() string {
 	for dir, _ := os.Getwd(); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err != nil {
