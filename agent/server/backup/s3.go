@@ -10,6 +10,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"net/http"
@@ -127,7 +128,8 @@ func (s *s3) List(ctx context.Context) (names []string, _ error) {
 func (s *s3) Put(ctx context.Context, name string, content []byte) error {
 	// Object Lock requires a checksum. Content-MD5 is the only one that all stores understand.
 	sum := md5.Sum(content)
-	return s.do(ctx, limitedTransport{s.transport, maxResponse}, func(client *minio.Core) error {
+	transport := uploadTransport{limitedTransport{s.transport, maxResponse}, content}
+	return s.do(ctx, transport, func(client *minio.Core) error {
 		_, err := client.PutObject(ctx, s.bucket, s.folder+name, bytes.NewReader(content), int64(len(content)),
 			base64.StdEncoding.EncodeToString(sum[:]), digest(content), minio.PutObjectOptions{})
 		return err
@@ -197,6 +199,22 @@ func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		resp.Body = http.MaxBytesReader(nil, resp.Body, t.limit)
 	}
 	return resp, err
+}
+
+// uploadTransport gives each attempt its own reader. minio-go rewinds one shared reader for a retry, while net/http may
+// still be reading it for the previous attempt.
+type uploadTransport struct {
+	next    http.RoundTripper
+	content []byte
+}
+
+func (t uploadTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Body != nil {
+		r.Body.Close()
+		r = r.Clone(r.Context())
+		r.Body = io.NopCloser(bytes.NewReader(t.content))
+	}
+	return t.next.RoundTrip(r)
 }
 
 // listTransport checks the pages of one listing. minio-go would ask for pages forever, and can mistake a web page for
