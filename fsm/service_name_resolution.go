@@ -43,13 +43,16 @@ func ParseServiceName(name string) (target ServiceTarget, ok bool) {
 		target.Task = labels[1]
 	}
 	if len(labels) > 2 {
-		slot, err := strconv.Atoi(labels[2])
-		if err != nil || strconv.Itoa(slot) != labels[2] || len(labels) > 3 {
+		if target.Slot, ok = parseSlot(labels[2]); !ok || len(labels) > 3 {
 			return ServiceTarget{}, false
 		}
-		target.Slot = slot
 	}
 	return target, true
+}
+
+func parseSlot(label string) (slot int, ok bool) {
+	slot, err := strconv.Atoi(label)
+	return slot, err == nil && strconv.Itoa(slot) == label
 }
 
 // ResolveService returns the task or slot that a name refers to. Only tasks with ports have service names. Stopped jobs
@@ -59,6 +62,10 @@ func (s *Snapshot) ResolveService(name string) (target ServiceTarget, ok bool) {
 	job := s.Job(target.Job)
 	if !ok || job == nil || job.Periodic != nil || job.Parameterized != nil {
 		return ServiceTarget{}, false
+	}
+	// If JOB names a task, 0.JOB names its first instance.
+	if slot, ok := parseSlot(target.Task); ok && target.Slot == AllSlots && job.Task(target.Task) == nil {
+		target.Task, target.Slot = "", slot
 	}
 	if target.Task == "" {
 		target.Task = mainTask(job)

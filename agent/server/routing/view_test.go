@@ -18,11 +18,11 @@ func TestNames(t *testing.T) {
 	s.submit("shop:cart", task("cart", 1, p))
 	for name, want := range map[string]string{
 		"web": "web web", "db.web": "web db", "1.db.web": "web db", "one": "one api", "web.default.ns": "web web",
-		"web.shop.ns": "shop:web db", "0.db.web.shop.ns": "shop:web db",
+		"web.shop.ns": "shop:web db", "0.db.web.shop.ns": "shop:web db", "0.web": "web web", "0.one": "one api",
 
 		"two": "", "worker.web": "", "db": "", "2.db.web": "", "01.db.web": "", "-1.db.web": "", "x.0.db.web": "",
 		"cart": "", "cart.shop": "", "shop:cart": "", "one.shop.ns": "", "shop.ns": "", "ns": "", "": "", ".web": "",
-		"x.0.db.web.shop.ns": "",
+		"x.0.db.web.shop.ns": "", "0.two": "", "1.one": "", "0.0.one": "",
 	} {
 		service := s.follow(0, name).service()
 		if got := strings.TrimSpace(service.Job + " " + service.Task); got != want || service.Missing != (want == "") {
