@@ -65,6 +65,10 @@ func describe(m *api.TimelineEntry, nodes []string) (what, why string) {
 		return "evaluation created", causeText(m)
 	case api.EventEvaluated:
 		return "evaluation " + detail, ""
+	case api.EventUnplaced:
+		if parts := api.ReasonParts(m.Detail); len(parts) > 1 && parts[1].Code != api.ReasonUnplaced {
+			return detail, "" // The second part is about another task, so it doesn't explain the first.
+		}
 	}
 	// For deployment, tag and placement failure events, the first part of the detail says what happened and the
 	// remaining parts say why.

@@ -1,0 +1,17 @@
+package wording
+
+import (
+	"testing"
+
+	"cube/api"
+)
+
+func TestOneTaskDoesNotExplainAnother(t *testing.T) {
+	var m api.TimelineEntry
+	m.Type = api.EventUnplaced
+	m.Detail = api.JoinReasons(api.NewReason(api.ReasonNotPlaced, "db", 1, 1),
+		api.NewReason(api.ReasonAbout, "web", api.TextReason("waiting for db")))
+	if what, why := describe(&m, nil); what != "db: 1 of 1 instance not placed; web: waiting for db" || why != "" {
+		t.Errorf("got %q because of %q", what, why)
+	}
+}
