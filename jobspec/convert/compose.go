@@ -67,7 +67,11 @@ func (c *compose) readTopLevel(root *tree) {
 		case slices.Contains([]string{"services", "name", "version"}, e.key) || strings.HasPrefix(e.key, "x-"):
 		case e.key == "include":
 			c.drop(e.line, "include", "external files are not read", useConfig)
-		case e.key == "networks" || e.key == "secrets" || e.key == "configs":
+		case e.key == "secrets":
+			for _, secret := range e.value.entries {
+				c.adviseOnSecret(secret)
+			}
+		case e.key == "networks" || e.key == "configs":
 			why, advice := "Cube does not support networks", "all tasks can reach each other by name"
 			if e.key != "networks" {
 				why, advice = "", unsupported()[e.key]

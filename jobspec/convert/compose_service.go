@@ -23,6 +23,7 @@ func (s *service) handlers() []handler {
 		{"user", "s", s.copy("user")}, {"working_dir", "s", s.copy("work_dir")},
 		{"stop_signal", "s", s.readSignal}, {"stop_grace_period", "s", s.readGrace},
 		{"environment", "lm", s.readEnvironment}, {"env_file", "sl", s.readEnvFile},
+		{"secrets", "l", s.readSecrets},
 		{"ports", "l", s.readPorts}, {"expose", "l", s.readExpose},
 		{"cpus", "s", func(e entry) { s.writeCPU(e, "cpus") }},
 		{"mem_limit", "s", func(e entry) { s.writeMemory(e, "mem_limit") }},

@@ -37,7 +37,7 @@ func unsupported() map[string]string {
 		// Files and secrets
 		{"artifact configs mount mounts", "add the files to the image, or put their contents in a template block"},
 		{"template", "rewrite it as a Cube template block, which uses ${...} instead of {{ ... }}"},
-		{"secret secrets vault", "store the value with 'cube secret set' and add a secret block"},
+		{"secret vault", "store the value with 'cube secret set' and add a secret block"},
 		{"volumes_from", "define each volume in the task"},
 		{"volume_driver", "Cube only supports node-local volumes"},
 

@@ -63,6 +63,10 @@ job "shop" {
       log_max_size  = "10MiB"
       log_max_files = 3
     }
+
+    secret "admin_password" {
+      file = "/run/secrets/admin_password"
+    }
   }
 }
 
