@@ -209,6 +209,9 @@ type Allocation struct {
 	FinishedAt    time.Time // zero if the instance hasn't finished
 	CreateIndex   uint64
 	ModifyIndex   uint64
+
+	// ListensElsewhere is set if a check fails because the program listens on the wrong address or port.
+	ListensElsewhere bool `json:",omitempty"`
 }
 
 // InstanceName returns an instance's display name, such as web[0]. If the job and task names differ, both are included,

@@ -41,6 +41,7 @@ func (t *Task) instance() *Task {
 	for i := range c.Ports {
 		c.Ports[i].At = 0
 		c.Ports[i].OnUnhealthy = ""
+		c.Ports[i].NoCheck = false
 	}
 	c.Templates = withoutLiveContent(c.Templates)
 	c.Parts = slices.Clone(c.Parts)

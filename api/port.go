@@ -14,6 +14,7 @@ type Port struct {
 
 	Protocol    string `json:",omitempty"` // PortUDP, or "" for TCP
 	OnUnhealthy string `json:",omitempty"` // PortClose, or "" to keep connections open
+	NoCheck     bool   `json:",omitempty"` // the port gets no default check; see Task.DefaultChecks
 }
 
 // Values for the fields of Port.

@@ -30,6 +30,11 @@ const (
 	ReasonHook         ReasonCode = "hook"          // args: kind, name, reason
 	ReasonRunning      ReasonCode = "running"       // the hook is running
 
+	// These replace the output of a failed check.
+	ReasonNotListening ReasonCode = "not-listening" // args: port
+	ReasonOtherPort    ReasonCode = "other-port"    // args: addresses that the program listens on, port
+	ReasonLoopbackOnly ReasonCode = "loopback-only" // args: address that the program listens on, port
+
 	// ReasonKilled ends a status message for some time after a kill. Its args are the number of kills and their cause,
 	// which is ReasonChildMemory or one of the codes below.
 	ReasonKilled      ReasonCode = "killed"

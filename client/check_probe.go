@@ -36,10 +36,12 @@ func (r *runner) probe(a *allocation, check int) {
 // startProbe runs a probe in its own goroutine and posts the result.
 func (r *runner) startProbe(a *allocation, q probeRequest) {
 	task := r.spec(a).task(a.Task)
-	if task == nil || q.check >= len(task.Checks) {
+	p := r.policy(a)
+	if task == nil || p == nil || q.check >= len(p.Checks) {
 		return
 	}
-	c := &task.Checks[q.check]
+	c := &p.Checks[q.check]
+	diagnose := r.portDiagnosis(a, c)
 	target := r.probeTarget(a, c)
 	if task.Confidential() {
 		target.Redact = r.inputs[a.ID].redactOutput
@@ -47,9 +49,11 @@ func (r *runner) startProbe(a *allocation, q probeRequest) {
 	r.probing++
 	r.ops.Go(func() {
 		start := time.Now()
-		ctx, cancel := context.WithTimeout(r.calls, c.Timeout)
-		failure := r.c.probe(ctx, c, target)
-		cancel()
+		failure := runProbe(p.DefaultChecks, diagnose, func() string {
+			ctx, cancel := context.WithTimeout(r.calls, c.Timeout)
+			defer cancel()
+			return r.c.probe(ctx, c, target)
+		})
 		r.post(func() {
 			r.probing--
 			if a := r.allocs[q.key.Allocation]; a != nil {

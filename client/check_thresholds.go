@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/wording"
 	"cube/client/driver"
 )
 
@@ -66,7 +67,7 @@ func (a *allocation) probed(e evProbed, p *policy, now time.Time) {
 	a.health = &t
 	check := &p.Checks[e.Check]
 	c := &t.checks[e.Check]
-	starting := now.Before(time.UnixMilli(a.Status.StartedAt).Add(check.StartPeriod))
+	starting := now.Before(time.UnixMilli(a.Status.StartedAt).Add(p.startPeriod(check, e.Failure)))
 	c.record(check, e.Failure, starting)
 	c.began = e.Began
 
@@ -114,6 +115,9 @@ func (a *allocation) checkStatuses(p *policy) []api.CheckStatus {
 		check := &p.Checks[i]
 		all[i] = api.CheckStatus{Name: check.Name, Type: check.Type, Every: check.Interval, Health: c.health,
 			Message: c.output}
+		if api.IsReason(c.output) {
+			all[i].Message = wording.Reason(c.output)
+		}
 	}
 	return all
 }

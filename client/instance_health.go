@@ -76,6 +76,8 @@ func (a *allocation) updateHealth(event any, p *policy, now time.Time) {
 		if a.Status.Health != api.HealthUnhealthy {
 			a.recordUnhealthy(now)
 			a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthUnhealthy, failure })
+		} else if api.ListensElsewhere(failure) != api.ListensElsewhere(a.Status.Message) {
+			a.reportCheckOutput(failure, now) // A slow program has opened its port in the meantime.
 		}
 		return
 	}
@@ -85,8 +87,14 @@ func (a *allocation) updateHealth(event any, p *policy, now time.Time) {
 		a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthHealthy, a.DataNote })
 		return
 	}
-	if a.Status.Health == api.HealthUnknown && failure != "" && failure != a.Status.Message &&
-		now.Sub(a.health.reported) >= outputInterval {
+	if a.Status.Health == api.HealthUnknown && failure != "" && !a.isOrdinaryStart(p, failure, now) {
+		a.reportCheckOutput(failure, now)
+	}
+}
+
+// reportCheckOutput copies a check's failure to the status, at most once per outputInterval.
+func (a *allocation) reportCheckOutput(failure api.Reason, now time.Time) {
+	if a.health != nil && failure != a.Status.Message && now.Sub(a.health.reported) >= outputInterval {
 		t := *a.health
 		t.reported = now
 		a.health = &t

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/driver"
 )
 
 // specKey identifies a job version.
@@ -60,6 +61,7 @@ type policy struct {
 	RunsOnce         bool // RunsOnce is set for prestart and poststop hooks, which are never restarted.
 	HasInputs        bool // see hasInputs
 	Checks           []api.Check
+	DefaultChecks    bool          // Checks comes from api.Task.DefaultChecks.
 	MinHealthy       time.Duration // see api.Update and api.Task.Move
 	Memory           int64         // memory limit in MiB
 	ShutdownDelay    time.Duration
@@ -67,6 +69,8 @@ type policy struct {
 	MaxRun           time.Duration  // 0 means no limit
 	StopDisconnected time.Duration  // how long an instance may keep running on a disconnected node; 0 means forever
 	Hooks            []api.TaskPart // Hooks are listed in the order they appear in the task file.
+
+	withDefaultChecks *policy // the variant for instances with real sockets; nil if it would be the same
 }
 
 // shutdownDelay returns how long an instance keeps running after a stop was requested.
@@ -112,7 +116,24 @@ func newPolicy(j *api.Job, t *api.Task, moved bool) *policy {
 	if moved {
 		p.MinHealthy, _ = t.MigrateTimes()
 	}
+	if checks := t.DefaultChecks(j.Type); len(checks) > 0 {
+		checked := *p
+		checked.Checks = checks
+		checked.DefaultChecks = true
+		p.withDefaultChecks = &checked
+	}
 	return p
 }
 
-func (r *runner) policy(a *allocation) *policy { return r.spec(a).policy(a.Task, a.Moved) }
+func (r *runner) policy(a *allocation) *policy {
+	p := r.spec(a).policy(a.Task, a.Moved)
+	if p == nil || p.withDefaultChecks == nil {
+		return p
+	}
+	if d := r.drivers[a.Driver]; d != nil {
+		if _, ok := d.Driver.(driver.SocketLister); !ok {
+			return p
+		}
+	}
+	return p.withDefaultChecks
+}

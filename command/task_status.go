@@ -123,7 +123,7 @@ func printJob(s *session, f format, status *api.JobStatus, used usage) {
 		return
 	}
 	b.add("Running", "%s", runningOf(sum))
-	if hasChecks(j) {
+	if anyShowsHealth(status) {
 		b.add("Healthy", "%d/%d", sum.Healthy, sum.Desired)
 	}
 	b.add("Submitted", "%s", f.ago(j.SubmittedAt))
@@ -156,8 +156,8 @@ func printJob(s *session, f format, status *api.JobStatus, used usage) {
 	}
 	for _, task := range tasksOf(shown) {
 		s.section("Instances of " + printable(task))
-		t := j.Task(task)
-		printInstances(s, f, instancesOf(shown, task), t != nil && len(t.Checks) > 0, used)
+		instances := instancesOf(shown, task)
+		printInstances(s, f, instances, showsHealth(j.Task(task), instances), used)
 	}
 	for _, note := range used.notes() {
 		s.print(note + "\n")

@@ -20,7 +20,7 @@ func (u uncheckedTasks) load(ctx context.Context, c api.Cluster, job string) {
 		return
 	}
 	for _, t := range status.Job.Tasks {
-		if len(t.Checks) == 0 {
+		if len(t.Checks) == 0 && len(t.DefaultChecks(status.Job.Type)) == 0 {
 			u[taskPath(job, t.Name)] = t
 		}
 	}

@@ -312,7 +312,7 @@ func (c *runCondition) targetState() string {
 	switch {
 	case c.untilDone:
 		return "complete"
-	case hasChecks(c.status.Job):
+	case anyShowsHealth(c.status):
 		return "healthy"
 	case c.status.Job.Type.Completes():
 		return "running or complete"

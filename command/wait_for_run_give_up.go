@@ -18,6 +18,9 @@ const (
 	// maxFailedStarts, because tasks often crash until a dependency is up. With the default backoff, the limit is
 	// reached after about 15 seconds.
 	maxCrashes = 5
+	// elsewhereTimeout is how long to wait for an unhealthy instance that listens on the wrong address or port. Some
+	// programs open a management port long before their main one.
+	elsewhereTimeout = time.Minute
 )
 
 // checkInstances evaluates the instances' states, ignoring the deployment.
@@ -72,8 +75,9 @@ func (c *runCondition) isFailing(a *api.Allocation, task *api.Task) bool {
 		return e == nil || e.Status != api.EvalPending // The scheduler has not seen the failure yet.
 	case a.Phase == api.PhaseRunning:
 		restarts := slices.ContainsFunc(task.Checks, func(check api.Check) bool { return check.RestartAfter > 0 })
-		// The checks of a slow program fail until it is up. If there is a deployment, it decides how long to wait.
-		slow := c.deploying() || c.now.Before(c.startDeadline(a))
+		// The checks of a slow program fail until it is up. If there is a deployment, it decides how long to wait,
+		// unless the program is evidently up and listens somewhere else.
+		slow := c.deploying() && !a.ListensElsewhere || c.now.Before(c.startDeadline(a))
 		return a.Health == api.HealthUnhealthy && !restarts && !c.untilDone && !slow
 	case a.StartedAt.IsZero():
 		return a.Restarts >= maxFailedStarts || a.Restarts > 0 && a.Phase == api.PhasePending
@@ -86,7 +90,11 @@ func (c *runCondition) startDeadline(a *api.Allocation) time.Time {
 	if a.JobVersion != c.version || c.untilDone {
 		return time.Time{}
 	}
-	return a.CreatedAt.Add(c.status.Job.Task(a.Task).Update.HealthyDeadline)
+	deadline := a.CreatedAt.Add(c.status.Job.Task(a.Task).Update.HealthyDeadline)
+	if a.ListensElsewhere {
+		return api.Earliest(deadline, a.StartedAt.Add(elsewhereTimeout))
+	}
+	return deadline
 }
 
 // nextStartDeadline returns when the next unhealthy instance runs out of time, or zero if none will.

@@ -17,6 +17,9 @@ func (p *parser) readPorts(b *body, t *api.Task) {
 		r.integer("at", &port.At, 1, maxPort)
 		r.text("protocol", &port.Protocol)
 		r.text("on_unhealthy", &port.OnUnhealthy)
+		check := true
+		r.boolean("check", &check)
+		port.NoCheck = !check
 		host := hostPort{port.Static, port.UDP()}
 		if other, ok := static[host]; ok && port.Static != 0 {
 			p.addf(r.attr("static").Expr.Range(), "static port %d is already used by port %q", port.Static, other)

@@ -15,6 +15,7 @@ func allocationView(s *fsm.Snapshot, id api.ID) (*api.Allocation, bool) {
 	a, ok := s.Allocation(id)
 	if ok {
 		a.Part = partOf(a.Message)
+		a.ListensElsewhere = api.ListensElsewhere(a.Message)
 		a.Message, a.DesiredReason = wording.Reason(a.Message), wording.Reason(a.DesiredReason)
 	}
 	return a, ok

@@ -29,6 +29,10 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonHook:           "{1} {2}: {3}",
 	api.ReasonRunning:        "running",
 
+	api.ReasonNotListening: "nothing listens on port {1}",
+	api.ReasonOtherPort:    "listens on {1}, but the port block says {2}",
+	api.ReasonLoopbackOnly: "listens on {1}, which can't be reached from outside. Make it listen on 0.0.0.0:{2}",
+
 	api.ReasonKillTimeout: "killed because it did not stop within kill_timeout ({1})",
 	api.ReasonRebooted:    "killed when the node rebooted or lost power",
 	api.ReasonEngineDied:  "killed when the node lost power or Docker crashed",

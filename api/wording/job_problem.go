@@ -144,7 +144,7 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 			"Task %s is limited to %s. Raise memory in its resources block and run the job again.", t.Name,
 			api.FormatMiB(t.Resources.MemoryLimit())))
 	case api.FailureCheck:
-		return f.describe(severity, state, verb, cmp.Or(message, "its health check failed"), checkHint(f.Row.Job))
+		return f.describe(severity, state, verb, cmp.Or(message, "its health check failed"), checkHint(f))
 	case api.FailureTimeout:
 		return f.describe(severity, state, verb, cmp.Or(message, "it exceeded its time limit"),
 			"Raise max_run_duration, or find out why it is slow with "+logs+".")
@@ -163,22 +163,24 @@ func UnhealthyProblem(f *FailingInstances) api.Problem {
 	if f.Count >= f.Desired {
 		severity = api.SeverityError
 	}
-	return f.describe(severity, "unhealthy", "is failing its health check", Reason(f.Status.Message),
-		checkHint(f.Row.Job))
+	return f.describe(severity, "unhealthy", "is failing its health check", Reason(f.Status.Message), checkHint(f))
 }
 
 // SlowStartProblem describes instances that are taking unusually long to start or to become healthy.
 func SlowStartProblem(f *FailingInstances) api.Problem {
 	if f.Row.Phase == api.PhaseRunning {
 		return f.describe(api.SeverityWarning, "not healthy yet", "has not passed its health check yet",
-			Reason(f.Status.Message), checkHint(f.Row.Job))
+			Reason(f.Status.Message), checkHint(f))
 	}
 	return f.describe(api.SeverityWarning, "slow to start", "has not started yet", Reason(f.Status.Message), "")
 }
 
-func checkHint(job string) string {
+func checkHint(f *FailingInstances) string {
+	if api.ListensElsewhere(f.Status.Message) {
+		return "Make the program listen on 0.0.0.0, and on the port that its port block names."
+	}
 	return "Make sure that the check uses the right port and path. To see the program's output, run " +
-		"'cube task logs " + job + "'."
+		"'cube task logs " + f.Row.Job + "'."
 }
 
 // DeploymentProblem describes a deployment that has failed, is paused, or is waiting for promotion.

@@ -16,33 +16,60 @@ import (
 
 // CountConnections counts the established TCP connections in a process's network namespace. A connection is only
 // counted if match returns true for its local address. proc is the process's directory, such as /proc/self.
-func CountConnections(ctx context.Context, proc string, match func(local netip.AddrPort) bool) (int, error) {
-	v4, err := countInTable(ctx, filepath.Join(proc, "net/tcp"), match)
-	if err != nil {
-		return 0, err
-	}
-	v6, err := countInTable(ctx, filepath.Join(proc, "net/tcp6"), match)
-	if errors.Is(err, fs.ErrNotExist) { // IPv6 is disabled
-		return v4, nil
-	}
-	return v4 + v6, err
+func CountConnections(ctx context.Context, proc string, match func(local netip.AddrPort) bool) (n int, err error) {
+	err = scanSockets(ctx, proc, func(local netip.AddrPort, state string) bool {
+		if state == stateEstablished && match(local) {
+			n++
+		}
+		return true
+	})
+	return n, err
 }
 
-func countInTable(ctx context.Context, path string, match func(netip.AddrPort) bool) (n int, err error) {
-	const established = "01"
+// ListeningAddresses returns the TCP addresses that are being listened on in a process's network namespace.
+func ListeningAddresses(ctx context.Context, proc string) (found []netip.AddrPort, err error) {
+	err = scanSockets(ctx, proc, func(local netip.AddrPort, state string) bool {
+		if state == stateListen {
+			found = append(found, local)
+		}
+		return state == stateListen // The kernel lists these first, and a busy server has many connections.
+	})
+	return found, err
+}
+
+// Socket states, as the kernel prints them.
+const (
+	stateEstablished = "01"
+	stateListen      = "0A"
+)
+
+// scanSockets visits the IPv4 sockets and then the IPv6 sockets. If visit returns false, it skips the rest of a table.
+func scanSockets(ctx context.Context, proc string, visit func(local netip.AddrPort, state string) bool) error {
+	if err := scanTable(ctx, filepath.Join(proc, "net/tcp"), visit); err != nil {
+		return err
+	}
+	err := scanTable(ctx, filepath.Join(proc, "net/tcp6"), visit)
+	if errors.Is(err, fs.ErrNotExist) { // IPv6 is disabled
+		return nil
+	}
+	return err
+}
+
+func scanTable(ctx context.Context, path string, visit func(local netip.AddrPort, state string) bool) error {
 	f, err := os.Open(path)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer f.Close()
 	lines := bufio.NewScanner(f)
+	lines.Scan() // the heading
 	for ctx.Err() == nil && lines.Scan() {
 		// The columns are the line number, the local address, the remote address and the state.
-		if c := strings.Fields(lines.Text()); len(c) > 3 && c[3] == established && match(parseTableAddress(c[1])) {
-			n++
+		if c := strings.Fields(lines.Text()); len(c) > 3 && !visit(parseTableAddress(c[1]), c[3]) {
+			break
 		}
 	}
-	return n, errors.Join(ctx.Err(), lines.Err())
+	return errors.Join(ctx.Err(), lines.Err())
 }
 
 // parseTableAddress parses an address such as 0100007F:1F90. The kernel prints it as 32-bit words in host byte order.

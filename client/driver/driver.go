@@ -230,4 +230,7 @@ type ServiceNames interface {
 	// SetNamesProblem reports why containers can't reach the server, and how to fix it. An empty string clears the
 	// problem.
 	SetNamesProblem(string)
+	// SetCallers maps the address of each running container to the name of its slot, such as "0.db.web". The caller
+	// must repeat it now and then, because a new server process starts without this knowledge.
+	SetCallers(context.Context, map[netip.Addr]string)
 }

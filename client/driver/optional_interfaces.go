@@ -2,6 +2,7 @@ package driver
 
 import (
 	"context"
+	"net/netip"
 
 	"cube/api"
 )
@@ -49,6 +50,19 @@ type EngineInspector interface {
 	// EngineFacts returns information about the engine and checks whether the given images can still be pulled, using
 	// only the permitted registry logins. No layers are downloaded. On error, the result is nil.
 	EngineFacts(ctx context.Context, access api.NodeAccess, images []api.JobImage) (*api.EngineFacts, error)
+}
+
+// SocketLister is implemented by drivers whose instances have real sockets. Only those get default checks.
+type SocketLister interface {
+	// Listening returns the TCP addresses on which a running instance listens, as the instance sees them. If it shares
+	// the node's network, the result is limited to the given ports.
+	Listening(ctx context.Context, h Handle, ports []api.PortBinding) (Sockets, error)
+}
+
+// Sockets lists the addresses on which an instance listens.
+type Sockets struct {
+	Addresses []netip.AddrPort
+	OnHost    bool // the instance listens on the host ports themselves
 }
 
 // HostUsers is implemented by drivers that run programs under host user accounts.

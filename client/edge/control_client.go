@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 
 	"cube/api"
 	"cube/client/driver"
@@ -86,4 +87,9 @@ func (s *Supervisor) ContainerDNS(ctx context.Context, job, bridge string) *driv
 	}
 	return &driver.DNS{Server: latest.DNS, Range: latest.Settings.ServiceRange, Search: dns.SearchList(job),
 		Options: dns.Options()}
+}
+
+// SetCallers implements driver.ServiceNames.
+func (s *Supervisor) SetCallers(ctx context.Context, callers map[netip.Addr]string) {
+	_ = call(ctx, s.cfg.Dir, request{Method: methodCallers, Callers: callers}, &status{}) // The driver repeats it.
 }

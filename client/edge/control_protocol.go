@@ -22,6 +22,7 @@ const (
 	methodCheck   = "check"   // tells the process that socketFile has changed; returns a status
 
 	methodRequests = "requests" // returns a requestTotals
+	methodCallers  = "callers"  // returns a status
 )
 
 // callTimeout is generous because heartbeats already detect a hung process.
@@ -54,6 +55,8 @@ type request struct {
 	Bridge string             `json:",omitempty"` // see savedTable.Bridge
 
 	Services []string `json:",omitempty"` // for methodRequests
+
+	Callers map[netip.Addr]string `json:",omitempty"` // for methodCallers
 }
 
 // requestTotals wraps the map in a struct. A process that doesn't support the method responds with its status, which

@@ -44,6 +44,8 @@ func (p *process) answer(conn *net.UnixConn) error {
 		return sendSockets(conn, p.sockets.open())
 	case methodCheck:
 		p.socketFileChanged.Notify()
+	case methodCallers:
+		p.streams.SetCallers(r.Callers)
 	case methodApply:
 		p.apply(r.Update, r.Bridge)
 	}

@@ -16,20 +16,9 @@ import (
 // Connections implements driver.Driver. It ignores connections over the container's loopback interface, because
 // sidecars keep those open until the main container has exited.
 func (d *Driver) Connections(ctx context.Context, h driver.Handle, ports []api.PortBinding) (int, error) {
-	if err := d.negotiate(ctx); err != nil {
+	proc, err := d.procDir(ctx, h)
+	if proc == "" {
 		return 0, err
-	}
-	full, err := d.inspect(ctx, h.Data)
-	if isNotFound(err) || err == nil && !full.State.Running {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, fmt.Errorf("failed to inspect container %.12s: %w", h.Data, err)
-	}
-	// With a remote engine, the process ID may belong to an unrelated process on this machine.
-	proc := fmt.Sprintf("/proc/%d", full.State.Pid)
-	if groups, _ := os.ReadFile(proc + "/cgroup"); !strings.Contains(string(groups), full.ID) {
-		return 0, api.Errorf(api.CodeNotSupported, "processes in container %.12s are not visible to the agent", h.Data)
 	}
 	return driver.CountConnections(ctx, proc, func(local netip.AddrPort) bool {
 		return !local.Addr().IsLoopback() &&
@@ -37,4 +26,34 @@ func (d *Driver) Connections(ctx context.Context, h driver.Handle, ports []api.P
 				return cmp.Or(p.To, p.Host) == int(local.Port())
 			})
 	})
+}
+
+// Listening implements driver.SocketLister.
+func (d *Driver) Listening(ctx context.Context, h driver.Handle, _ []api.PortBinding) (driver.Sockets, error) {
+	proc, err := d.procDir(ctx, h)
+	if proc == "" {
+		return driver.Sockets{}, err
+	}
+	addresses, err := driver.ListeningAddresses(ctx, proc)
+	return driver.Sockets{Addresses: addresses}, err
+}
+
+// procDir returns the directory in /proc of a container's first process, or "" if the container is not running.
+func (d *Driver) procDir(ctx context.Context, h driver.Handle) (string, error) {
+	if err := d.negotiate(ctx); err != nil {
+		return "", err
+	}
+	full, err := d.inspect(ctx, h.Data)
+	if isNotFound(err) || err == nil && !full.State.Running {
+		return "", nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("failed to inspect container %.12s: %w", h.Data, err)
+	}
+	// With a remote engine, the process ID may belong to an unrelated process on this machine.
+	proc := fmt.Sprintf("/proc/%d", full.State.Pid)
+	if groups, _ := os.ReadFile(proc + "/cgroup"); !strings.Contains(string(groups), full.ID) {
+		return "", api.Errorf(api.CodeNotSupported, "processes in container %.12s are not visible to the agent", h.Data)
+	}
+	return proc, nil
 }

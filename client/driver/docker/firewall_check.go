@@ -43,14 +43,24 @@ func (d *Driver) watchFirewall(ctx context.Context) {
 		if err := f.run(ctx); err != nil {
 			d.log.Debug("failed to check whether containers can reach the DNS server", "error", err)
 		}
-		started := d.names.started
-		if f.passed {
-			started = nil
-		}
+		f.wait(ctx)
+	}
+}
+
+// wait returns when the next test is due. Until then, it keeps the edge informed about new containers.
+func (f *firewallCheck) wait(ctx context.Context) {
+	due := time.After(firewallCheckInterval)
+	for {
 		select {
-		case <-started:
-		case <-time.After(firewallCheckInterval):
+		case <-f.d.names.started:
+			if !f.passed {
+				return
+			}
+			f.d.refreshCallers(ctx)
+		case <-due:
+			return
 		case <-ctx.Done():
+			return
 		}
 	}
 }
@@ -73,6 +83,7 @@ func (f *firewallCheck) run(ctx context.Context) error {
 	}
 	dns := d.names.server.ContainerDNS(ctx, running[0].Labels[labelJob], bridge)
 	if dns != nil {
+		d.names.server.SetCallers(ctx, callersOf(running))
 		if f.passed, err = d.anyReaches(ctx, running, dns); err != nil {
 			return err
 		}

@@ -15,3 +15,11 @@ func (d *Driver) Connections(ctx context.Context, _ driver.Handle, ports []api.P
 		return slices.ContainsFunc(ports, func(p api.PortBinding) bool { return p.Host == int(local.Port()) })
 	})
 }
+
+// Listening implements driver.SocketLister.
+func (d *Driver) Listening(ctx context.Context, _ driver.Handle, ports []api.PortBinding) (driver.Sockets, error) {
+	all, err := driver.ListeningAddresses(ctx, "/proc/self")
+	return driver.Sockets{OnHost: true, Addresses: slices.DeleteFunc(all, func(local netip.AddrPort) bool {
+		return !slices.ContainsFunc(ports, func(p api.PortBinding) bool { return p.Host == int(local.Port()) })
+	})}, err
+}

@@ -2,6 +2,7 @@ package stream
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -18,6 +19,7 @@ type target struct {
 	at      uint16
 	label   string
 	udp     bool
+	caller  netip.Addr // the container that connects; invalid for exposed ports
 }
 
 func (t target) matches(port api.ServicePort) bool {
@@ -45,7 +47,7 @@ func (p *Proxy) connect(ctx context.Context, t target, dial func(*table.Backend,
 	}
 	request := table.Request{Port: ports[i].Label, Local: t.label == "", Deadline: deadline}
 	for {
-		backend, err := service.Pick(ctx, request)
+		backend, err := p.pick(ctx, service, t.caller, request)
 		if err != nil {
 			return nil, err
 		}

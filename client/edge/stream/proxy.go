@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -36,7 +38,8 @@ type Config struct {
 // Proxy forwards traffic for any number of sockets. It is safe for concurrent use.
 type Proxy struct {
 	config  Config
-	buffers sync.Pool // pool of *buffer
+	buffers sync.Pool                             // pool of *buffer
+	callers atomic.Pointer[map[netip.Addr]string] // see SetCallers
 	// The limits are separate so that a flood of external traffic or spoofed datagrams can't block other traffic.
 	internalTCP, internalUDP, exposedTCP, exposedUDP *limit
 

@@ -2,6 +2,7 @@ package table
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"cube/api"
@@ -28,4 +29,11 @@ func (b *Backend) Unhealthy() context.Context {
 	b.service.mu.Lock()
 	defer b.service.mu.Unlock()
 	return b.unhealthy.Context
+}
+
+// Usable reports whether Pick has any instance to choose from for the port with the given label.
+func (s *Service) Usable(port string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.backends[port], func(b *Backend) bool { return b.usable })
 }
