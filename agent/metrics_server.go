@@ -104,7 +104,12 @@ func capacityMetrics(s *scrape, m *server.ClusterMetrics) {
 func taskMetrics(s *scrape, m *server.ClusterMetrics) {
 	wanted := s.gauges("cube_task_instances_wanted", "Number of instances that should be running.")
 	healthy := s.gauges("cube_task_instances_healthy", "Number of healthy instances.")
+	status := s.gauges("cube_job_status", "1 for the job's current status, as 'cube status' shows it.")
 	for _, j := range m.Jobs {
+		if j.Status != "" {
+			namespace, name := api.SplitName(j.Name)
+			status.add(1, labels("namespace", namespace, "job_name", name, "status", j.Status))
+		}
 		for _, t := range j.Tasks {
 			name := taskLabels(j.Name, t.Name, "type", string(j.Type))
 			wanted.add(float64(t.Wanted), name)

@@ -56,6 +56,9 @@ type JobCounts struct {
 	Total, Running, Pending, Degraded, Failed, Complete, Stopped int
 	Waiting                                                      int `json:",omitzero"` // periodic or parameterized
 
+	Starting  int `json:",omitzero"`
+	Unhealthy int `json:",omitzero"`
+
 	Updating     int `json:",omitzero"` // including paused updates
 	UpdateStuck  int `json:",omitzero"`
 	UpdateFailed int `json:",omitzero"`

@@ -1,16 +1,24 @@
 package api
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
-// Job statuses. They are computed from the instances and never stored.
+// Job statuses. A job's status is its health: fsm.Snapshot.Summary computes it, and every screen shows it unchanged.
 const (
-	JobPending  = "pending"  // some instances have yet to be placed or started
-	JobRunning  = "running"  // all instances are running or complete
-	JobDegraded = "degraded" // some instances failed
-	JobFailed   = "failed"   // a batch job with failed instances, none of which will be retried
-	JobComplete = "complete" // a batch job whose instances are all complete
-	JobWaiting  = "waiting"  // a periodic or parameterized job
-	JobDead     = "stopped"  // the job is stopped and has no instances left
+	JobPending   = "pending"   // no instance is healthy, and some have yet to be placed or started
+	JobStarting  = "starting"  // some instances are not healthy yet, but nothing has gone wrong
+	JobRunning   = "running"   // all instances are healthy; in a batch job, all are running or complete
+	JobDegraded  = "degraded"  // some instances work, while others crash, fail their checks, or can't be placed
+	JobUnhealthy = "unhealthy" // no instance works, and some crash, fail their checks or were lost
+	JobFailed    = "failed"    // a batch job with failed instances, none of which will be retried
+	JobComplete  = "complete"  // a batch job whose instances are all complete
+	JobWaiting   = "waiting"   // a periodic or parameterized job
+	JobStopping  = "stopping"  // the job is stopped, but some instances have yet to exit
+	JobDead      = "stopped"   // the job is stopped and has no instances left
+
+	JobLastRunFailed = "last-run-failed" // a periodic job whose latest finished run has failed
 
 	JobUpdating     = "updating"      // a new version is replacing an older one
 	JobUpdateStuck  = "update-stuck"  // the update cannot continue, because new instances cannot be placed
@@ -20,19 +28,20 @@ const (
 
 // JobStatuses returns all job statuses, worst first.
 func JobStatuses() []string {
-	return []string{JobFailed, JobUpdateFailed, JobDegraded, JobUpdateStuck, JobPending, JobUpdatePaused, JobUpdating,
-		JobRunning, JobWaiting, JobComplete, JobDead}
+	return []string{JobFailed, JobUnhealthy, JobLastRunFailed, JobUpdateFailed, JobDegraded, JobUpdateStuck, JobPending,
+		JobUpdatePaused, JobUpdating, JobStarting, JobRunning, JobWaiting, JobComplete, JobStopping, JobDead}
 }
 
 // DeriveStatus computes the job's status from the summary's other fields. The caller passes in the number of
-// non-terminal allocations and whether the job has an open evaluation.
-func (s *JobSummary) DeriveStatus(j *Job, live int, open bool) string {
+// non-terminal allocations and the job's open evaluation, if there is one.
+func (s *JobSummary) DeriveStatus(j *Job, live int, e *Evaluation) string {
 	c := &s.Counts
+	open := e != nil
 	switch {
 	case j.Stopped && live == 0:
 		return JobDead
 	case j.Stopped:
-		return JobRunning // A stopped job counts as running until its last instance has exited.
+		return JobStopping
 	case j.Launches():
 		return JobWaiting
 	case j.Type.Completes() && c.Complete == s.Desired &&
@@ -42,10 +51,31 @@ func (s *JobSummary) DeriveStatus(j *Job, live int, open bool) string {
 		// The job is not considered failed until it has no live instances and no open evaluation. Before that, failed
 		// instances may still be rescheduled.
 		return JobFailed
-	case c.Failed > 0:
+	}
+	return s.activeStatus(open && slices.ContainsFunc(e.Explanations, func(x Explanation) bool {
+		return x.Wanted > x.Placed+x.Waiting
+	}))
+}
+
+// activeStatus returns the status of a job that should have instances. unplaced means that the scheduler has tried to
+// place some of them and failed.
+func (s *JobSummary) activeStatus(unplaced bool) string {
+	c := &s.Counts
+	broken := c.Failed+c.Lost+s.Failing+s.Unhealthy > 0
+	notStarted := c.Queued+c.Pending+c.Preparing > 0
+	switch {
+	case broken && s.Healthy+c.Complete == 0:
+		return JobUnhealthy
+	case broken:
 		return JobDegraded
-	case c.Queued+c.Pending+c.Preparing+c.Lost > 0:
+	case notStarted && (s.Healthy == 0 || s.Type.Completes()): // It is normal for batch instances to queue.
 		return JobPending
+	case s.Type.Completes():
+		return JobRunning
+	case unplaced && c.Queued > 0:
+		return JobDegraded
+	case notStarted || s.Healthy < s.Desired:
+		return JobStarting
 	}
 	return JobRunning
 }
@@ -67,6 +97,8 @@ type JobSummary struct {
 	Desired     int // desired number of instances across all tasks
 	Counts      PhaseCounts
 	Healthy     int // healthy running instances
+	Unhealthy   int `json:",omitempty"` // running instances that fail a check
+	Failing     int `json:",omitempty"` // instances that crashed or failed to start, and have not been healthy since
 	SubmittedAt time.Time
 	CreateIndex uint64
 	ModifyIndex uint64

@@ -37,7 +37,8 @@ func printCluster(s *session, f format, c *api.ClusterStatus) {
 	b.add("Servers", "%s", serversLine(c))
 	b.add("Nodes", "%s", nodesLine(&c.Nodes))
 	b.add("Jobs", "%s",
-		counts([]labeledCount{{c.Jobs.Running, "running"}, {c.Jobs.Pending, "pending"}, {c.Jobs.Degraded, "degraded"},
+		counts([]labeledCount{{c.Jobs.Running, "running"}, {c.Jobs.Starting, "starting"}, {c.Jobs.Pending, "pending"},
+			{c.Jobs.Degraded, "degraded"}, {c.Jobs.Unhealthy, "unhealthy"},
 			{c.Jobs.Updating, "updating"}, {c.Jobs.UpdateStuck, "with a stuck update"},
 			{c.Jobs.UpdateFailed, "with a failed update"},
 			{c.Jobs.Failed, "failed"}, {c.Jobs.Complete, "complete"}, {c.Jobs.Waiting, "waiting"},

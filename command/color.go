@@ -31,10 +31,10 @@ func (s style) state(word string) string {
 	switch word {
 	case "running", "ready", "complete", "alive", "eligible", "healthy":
 		return s.paint(green, word)
-	case "failed", "lost", "down", "degraded", "unhealthy", "update-stuck", "update-failed":
+	case "failed", "lost", "down", "degraded", "unhealthy", "update-stuck", "update-failed", "last-run-failed":
 		return s.paint(red, word)
 	case "pending", "preparing", "initializing", "blocked", "ineligible", "draining", "drained", "left", "updating",
-		"update-paused":
+		"update-paused", "starting", "stopping":
 		return s.paint(yellow, word)
 	}
 	return word

@@ -107,6 +107,8 @@ func statusPhrase(status string) string {
 		return "is paused"
 	case api.JobUpdateFailed:
 		return "failed to roll out"
+	case api.JobLastRunFailed:
+		return "failed in its last run"
 	}
 	return "is " + status
 }

@@ -5,12 +5,14 @@ import "cube/api"
 // counters caches per-job totals so that readers do not have to scan allocations. The totals are stored separately from
 // the job because they change with every allocation update.
 type counters struct {
-	job      uint32
-	counts   [api.PhaseLost + 1]int32 // slot counts by instance phase (see counted)
-	healthy  int32                    // healthy is the number of counted instances that are healthy.
-	occupied int32                    // slots that have an instance and are still needed by their task
-	live     int32                    // non-terminal allocations
-	wanted   int32                    // live allocations that are not stopping
+	job       uint32
+	counts    [api.PhaseLost + 1]int32 // slot counts by instance phase (see counted)
+	healthy   int32                    // healthy is the number of counted instances that are healthy.
+	unhealthy int32                    // see api.JobSummary
+	failing   int32                    // see api.JobSummary
+	occupied  int32                    // slots that have an instance and are still needed by their task
+	live      int32                    // non-terminal allocations
+	wanted    int32                    // live allocations that are not stopping
 	// current counts the live allocations that run the current version and are not stopping.
 	current        int32
 	currentHealthy int32  // number of healthy allocations among those counted in current
@@ -57,8 +59,15 @@ func (t *counters) countSlot(j *job, a allocation, by int32) {
 	if counts {
 		t.counts[a.phase] += by
 	}
-	if counts && a.health == api.HealthHealthy {
+	switch {
+	case !counts:
+	case a.health == api.HealthHealthy:
 		t.healthy += by
+	case !a.wanted():
+	case a.health == api.HealthUnhealthy:
+		t.unhealthy += by
+	case a.failure != api.FailureNone:
+		t.failing += by
 	}
 	if occupies {
 		t.occupied += by
@@ -96,6 +105,8 @@ func (s *state) recount(j *job) {
 	fresh := s.countOf(j)
 	row.counts = fresh.counts
 	row.healthy = fresh.healthy
+	row.unhealthy = fresh.unhealthy
+	row.failing = fresh.failing
 	row.occupied = fresh.occupied
 	row.current, row.currentHealthy = fresh.current, fresh.currentHealthy
 	s.jobs.counters.Set(row)

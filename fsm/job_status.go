@@ -17,6 +17,8 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 	sum := api.JobSummary{Name: j.Name, Type: j.Type, Priority: j.Priority, Version: j.Version, Stopped: j.Stopped,
 		Healthy: int(t.healthy), SubmittedAt: j.SubmittedAt, CreateIndex: j.CreateIndex, ModifyIndex: j.ModifyIndex}
 	sum.Parent = j.Parent
+	sum.Unhealthy = int(t.unhealthy)
+	sum.Failing = int(t.failing)
 	sum.Desired = s.desired(j, &t)
 	sum.Counts = api.PhaseCounts{
 		Queued:  max(0, sum.Desired-int(t.occupied)),
@@ -24,14 +26,38 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 		Running: int(t.counts[api.PhaseRunning]), Complete: int(t.counts[api.PhaseComplete]),
 		Failed: int(t.counts[api.PhaseFailed]), Lost: int(t.counts[api.PhaseLost]),
 	}
-	sum.Status = sum.DeriveStatus(j, int(t.live), t.open != 0)
-	if j.Type.EveryNode() && !j.Stopped && !j.Launches() && s.nodesUndecided(&t, sum.Desired) {
-		sum.Status = api.JobPending
-	}
-	if status := s.updateStatus(j, &t, sum.Desired); status != "" && sum.Status != api.JobDegraded {
-		sum.Status = status
-	}
+	sum.Status = s.jobStatus(j, &t, &sum)
 	return sum
+}
+
+// jobStatus decides a job's health. It reads counters instead of allocations, because job lists call it for every job.
+func (s *Snapshot) jobStatus(j *api.Job, t *counters, sum *api.JobSummary) string {
+	status := sum.DeriveStatus(j, int(t.live), s.evaluations.get(t.open))
+	update := s.updateStatus(j, t, sum.Desired)
+	broken := status == api.JobUnhealthy || status == api.JobDegraded
+	switch {
+	case status == api.JobWaiting && j.Periodic != nil && s.lastRunFailed(j):
+		return api.JobLastRunFailed
+	case sum.Counts.Failed > 0, status == api.JobUnhealthy && update == api.JobUpdating && t.wanted == t.current:
+		return status // An update must not hide these.
+	case update != "":
+		return update
+	case !broken && j.Type.EveryNode() && !j.Stopped && !j.Launches() && s.nodesUndecided(t, sum.Desired):
+		return api.JobPending
+	}
+	return status
+}
+
+// lastRunFailed reports whether the latest of a periodic job's runs that came to a result has failed.
+func (s *Snapshot) lastRunFailed(j *api.Job) (failed bool) {
+	left := 3 // Runs may pile up, and the cost must not grow with them.
+	s.Launches().Each(j.Name, func(run string) bool {
+		status := s.Summary(run).Status
+		failed = status == api.JobFailed
+		left--
+		return !failed && status != api.JobComplete && left > 0
+	})
+	return failed
 }
 
 // desired returns how many instances a job should have. For a system job, this is the number of existing instances plus

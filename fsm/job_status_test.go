@@ -71,6 +71,7 @@ func TestFailedBatchJob(t *testing.T) {
 	c.register(testJob("sum", api.JobBatch, 2))
 	ids := c.run("sum", 2, "n1")
 	status := func() string { return c.m.Snapshot().Summary("sum").Status }
+	c.report(ids[1], api.PhaseRunning)
 	c.report(ids[0], api.PhaseFailed)
 	equal(t, "one may be placed again", status(), api.JobDegraded)
 	c.ok(&CommitPlan{Plan: c.plan("sum", api.EvalComplete)})

@@ -23,7 +23,7 @@ func TestStopAndResubmitJob(t *testing.T) {
 	p := c.plan("web", api.EvalComplete)
 	p.Jobs[0].Stops = []api.Stop{{Allocation: id, Reason: "the job is stopped"}}
 	c.ok(&CommitPlan{Plan: p})
-	equal(t, "status", c.m.Snapshot().Summary("web").Status, api.JobRunning)
+	equal(t, "status", c.m.Snapshot().Summary("web").Status, api.JobStopping)
 	c.report(id, api.PhaseComplete)
 	equal(t, "status", c.m.Snapshot().Summary("web").Status, api.JobDead)
 	equal(t, "nothing is left to look at", c.status("web"), "")

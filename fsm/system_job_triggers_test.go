@@ -170,7 +170,7 @@ func TestMissingSystemInstancesAreQueued(t *testing.T) {
 	sum := c.m.Snapshot().Summary("logger")
 	equal(t, "counts", sum.Counts, api.PhaseCounts{Queued: 1, Running: 2})
 	equal(t, "desired", sum.Desired, 3)
-	equal(t, "status", sum.Status, api.JobPending)
+	equal(t, "status", sum.Status, api.JobDegraded)
 
 	c.ok(&CommitPlan{Plan: c.plan("logger", api.EvalComplete)})
 	equal(t, "status", c.m.Snapshot().Summary("logger").Status, api.JobRunning)

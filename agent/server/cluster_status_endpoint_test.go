@@ -59,7 +59,7 @@ func TestClusterStatus(t *testing.T) {
 		got.Capacity.Total != (api.Resources{CPU: 4000, Memory: 8192, Disk: 1000}) {
 		t.Errorf("got status %+v", got)
 	}
-	if got.Jobs.Total != 14 || got.Jobs.Stopped != 1 || got.Jobs.Pending != 13 {
+	if got.Jobs.Total != 14 || got.Jobs.Stopped != 1 || got.Jobs.Pending != 12 || got.Jobs.Unhealthy != 1 {
 		t.Errorf("got jobs %+v", got.Jobs)
 	}
 	if len(got.Devices) != 1 || got.Devices[0].Type != "gpu" || got.Devices[0].Total != api.WholeDevice {

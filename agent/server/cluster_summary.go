@@ -102,11 +102,15 @@ func countJob(c *api.JobCounts, j *api.JobSummary) {
 		c.UpdateFailed++
 	case api.JobDegraded:
 		c.Degraded++
-	case api.JobFailed:
+	case api.JobStarting:
+		c.Starting++
+	case api.JobUnhealthy:
+		c.Unhealthy++
+	case api.JobFailed, api.JobLastRunFailed:
 		c.Failed++
 	case api.JobComplete:
 		c.Complete++
-	case api.JobDead:
+	case api.JobStopping, api.JobDead:
 		c.Stopped++
 	case api.JobWaiting:
 		c.Waiting++

@@ -80,7 +80,7 @@ func TestJobSummaries(t *testing.T) {
 			}
 		}
 		page := getAs[api.JobPage](u, "/v1/job-summaries")
-		if diff := cmp.Diff(map[string]int{"pending": 1, "running": 2, "waiting": 1}, page.Statuses); diff != "" {
+		if diff := cmp.Diff(map[string]int{"degraded": 1, "running": 2, "waiting": 1}, page.Statuses); diff != "" {
 			t.Error(diff)
 		}
 		if problem := page.Jobs[0].Problem; problem == nil || !strings.Contains(problem.Reason, "out of memory") {

@@ -16,9 +16,10 @@ const (
 
 // JobMetrics counts the instances of a job, including those of the jobs that it has launched.
 type JobMetrics struct {
-	Name  string // "" for the entry that aggregates all jobs over the limit
-	Type  api.JobType
-	Tasks []TaskMetrics
+	Name   string // "" for the entry that aggregates all jobs over the limit
+	Type   api.JobType
+	Status string // see api.JobSummary; "" for the aggregate, and if only launched jobs are left
+	Tasks  []TaskMetrics
 
 	created uint64
 }
@@ -52,6 +53,9 @@ func jobMetrics(s *fsm.Snapshot) (out []*JobMetrics) {
 			m = &JobMetrics{Name: name, Type: j.Type, created: j.CreateIndex}
 			byName[name] = m
 			out = append(out, m)
+		}
+		if j.Parent == "" {
+			m.Status = s.Summary(j.Name).Status
 		}
 		for _, t := range taskMetrics(s, j) {
 			m.add(t)

@@ -19,11 +19,13 @@ export function fillOf(state: string): string {
 }
 
 /** Approximates the states of a job's instances from its summary, which the servers can produce without a scan. */
-export const statesOf = ({ Counts: c, Healthy }: JobSummary): Counts => ({
+export const statesOf = ({ Counts: c, Healthy, Failing = 0, Unhealthy = 0 }: JobSummary): Counts => ({
   failed: c.Failed,
   lost: c.Lost,
+  failing: Failing,
+  unhealthy: Unhealthy,
   unplaced: c.Queued,
-  starting: c.Pending + c.Preparing + c.Running - Healthy,
+  starting: c.Pending + c.Preparing + c.Running - Healthy - Failing - Unhealthy,
   running: Healthy,
   complete: c.Complete,
 });

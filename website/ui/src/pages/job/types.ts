@@ -14,6 +14,8 @@ export interface JobSummary {
   Desired: number;
   Counts: Record<'Queued' | 'Pending' | 'Preparing' | 'Running' | 'Complete' | 'Failed' | 'Lost', number>;
   Healthy: number;
+  Unhealthy?: number;
+  Failing?: number;
   SubmittedAt: string;
   ModifyIndex: number;
 }

@@ -9,7 +9,7 @@
 
   let { job }: { job: JobRow } = $props();
 
-  const launches = $derived(job.Status === 'waiting');
+  const launches = $derived(job.Status === 'waiting' || job.Status === 'last-run-failed');
   const done = $derived(runsToCompletion(job) ? job.Counts.Complete : job.Healthy);
 </script>
 

@@ -25,7 +25,8 @@
         value: jobs.Running,
         unit: 'running',
         detail: list({
-          failing: jobs.Degraded + jobs.Failed + (jobs.UpdateFailed ?? 0),
+          failing: jobs.Degraded + jobs.Failed + (jobs.Unhealthy ?? 0) + (jobs.UpdateFailed ?? 0),
+          starting: jobs.Starting,
           pending: jobs.Pending,
           updating: (jobs.Updating ?? 0) + (jobs.UpdateStuck ?? 0),
           scheduled: jobs.Waiting,

@@ -25,7 +25,7 @@ export interface ClusterStatus {
   Spare: number;
   Nodes: Record<'Total' | 'Ready' | 'Ineligible' | 'Initializing' | 'Down', number>;
   Jobs: Record<'Total' | 'Running' | 'Pending' | 'Degraded' | 'Failed' | 'Complete' | 'Stopped', number> &
-    Partial<Record<'Waiting' | 'Updating' | 'UpdateStuck' | 'UpdateFailed', number>>;
+    Partial<Record<'Waiting' | 'Starting' | 'Unhealthy' | 'Updating' | 'UpdateStuck' | 'UpdateFailed', number>>;
   Phases: Record<'Queued' | 'Pending' | 'Preparing' | 'Running' | 'Failed' | 'Lost', number>;
   Capacity: Fill;
   Used?: { CPU: number; Memory: number };
