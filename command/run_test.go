@@ -490,15 +490,17 @@ func TestRunBatchJob(t *testing.T) {
 			c.phase(a, api.PhaseComplete, "")
 			time.Sleep(time.Second)
 			c.phase(b, api.PhaseRunning, "")
+			time.Sleep(time.Hour)
+			c.phase(b, api.PhaseComplete, "")
 		}
 		job := webJob(2)
 		job.Type = api.JobBatch
 		begun := time.Now()
 		p.cube(0, "run", jobFile(t, job))
-		if took := since(begun); took != 6*time.Second {
-			t.Errorf("it took %s; what has not completed starts after 1 s and is healthy 5 s later", took)
+		if took := since(begun); took != time.Hour+time.Second {
+			t.Errorf("it took %s; the last instance starts after 1 s and completes an hour later", took)
 		}
-		p.shows("2 of 2 instances running or complete")
+		p.shows("complete")
 	})
 }
 

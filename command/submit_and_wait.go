@@ -20,6 +20,7 @@ type runFlags struct {
 	secret    string // the secret that is being rolled out, if any
 
 	showAddresses bool // print the jobs' URLs and names at the end
+	awaitsBatch   bool // wait until batch jobs have ended, not only until they run
 }
 
 func (o *runFlags) declareFollow(f *flag.FlagSet) {

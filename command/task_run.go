@@ -21,8 +21,8 @@ use 'cube task restart'.
 
 If a task has a build block, its image is first built with Docker on this computer and uploaded to the cluster.
 
-Waits until all instances are healthy, as defined by their checks and min_healthy_time. Instances of a batch job may
-also complete instead. If you press Ctrl-C, the command detaches and the job keeps running.
+Waits until all instances are healthy, as defined by their checks and min_healthy_time. For a batch job, waits until
+it is complete or has failed. If you press Ctrl-C, the command detaches and the job keeps running.
 
 Exit codes: 0 if everything is running, 1 if the file was rejected, 2 if some instances could not be placed or started
 in time. In that case, the command prints the reasons and the last log lines of failing instances.`,
@@ -61,6 +61,7 @@ $ cube task run -var version=1.28 web.hcl`,
 				printRerunHints(ctx, s, cluster, registered)
 				return nil
 			}
+			o.awaitsBatch = true
 			return waitForRun(ctx, s, cluster, &o, registered)
 		},
 	}

@@ -21,6 +21,9 @@ type runCondition struct {
 	untilDone bool // wait until all instances have completed
 	unchanged bool // the submission did not create a new version
 
+	// awaitsBatch is like untilDone, but only for batch jobs, and it gives up on instances that can't be placed.
+	awaitsBatch bool
+
 	status     *api.JobStatus
 	readErr    error     // permanent error from reading the job
 	noNodes    bool      // true if the cluster has no nodes
@@ -112,8 +115,21 @@ func (c *runCondition) check(now time.Time) outcome {
 	if instances.state == met && c.deploying() || instances.state == unmet && deployment.hasDeadline && !stuck {
 		return outcome{hasDeadline: true} // wait for the deployment's result
 	}
-	instances.hasDeadline = c.deploying()
+	instances.hasDeadline = c.outlastsTimeout()
 	return instances
+}
+
+// outlastsTimeout reports whether only an explicit -timeout ends the wait. A deployment has its own deadline, and a
+// batch job takes as long as it takes.
+func (c *runCondition) outlastsTimeout() bool {
+	counts := &c.status.Summary.Counts
+	return c.deploying() ||
+		c.awaitsBatch && c.status.Job.Type.Completes() && counts.Pending+counts.Preparing+counts.Running > 0
+}
+
+// awaitsExit reports whether instances must complete, as opposed to being healthy.
+func (c *runCondition) awaitsExit() bool {
+	return c.untilDone || c.awaitsBatch && c.status.Job.Type.Completes()
 }
 
 // completed returns the outcome for a batch job that is complete.
@@ -161,7 +177,7 @@ func (c *runCondition) count() (ready, starting, failing int) {
 			(a.JobVersion >= c.version || c.evaluated()):
 			ready++
 		case a.JobVersion < c.version:
-		case a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy && !c.untilDone:
+		case a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy && !c.awaitsExit():
 			ready++
 		case a.Desired == api.DesiredRun && c.isFailing(a, task):
 			failing++
@@ -310,7 +326,7 @@ func (c *runCondition) timedOut() outcome {
 // targetState returns the state that instances must reach.
 func (c *runCondition) targetState() string {
 	switch {
-	case c.untilDone:
+	case c.awaitsExit():
 		return "complete"
 	case anyShowsHealth(c.status):
 		return "healthy"

@@ -78,7 +78,7 @@ func (c *runCondition) isFailing(a *api.Allocation, task *api.Task) bool {
 		// The checks of a slow program fail until it is up. If there is a deployment, it decides how long to wait,
 		// unless the program is evidently up and listens somewhere else.
 		slow := c.deploying() && !a.ListensElsewhere || c.now.Before(c.startDeadline(a))
-		return a.Health == api.HealthUnhealthy && !restarts && !c.untilDone && !slow
+		return a.Health == api.HealthUnhealthy && !restarts && !c.awaitsExit() && !slow
 	case a.StartedAt.IsZero():
 		return a.Restarts >= maxFailedStarts || a.Restarts > 0 && a.Phase == api.PhasePending
 	}
