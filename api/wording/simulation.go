@@ -39,9 +39,23 @@ func plainTaskOutcome(t *api.TaskOutcome) {
 		t.Reasons = append(t.Reasons, fmt.Sprintf("and %d more", more))
 	}
 	if t.Explanation != nil {
+		t.Explanation = conditional(t.Explanation)
 		t.Reasons = append(t.Reasons, Explanation(t.Explanation, time.Time{})...)
 		t.Explanation = PlainExplanation(t.Explanation)
 	}
+}
+
+// conditional rewords a note about a lost volume. The loss is only simulated, so the advice to release the volume would
+// cut a healthy instance off from its data.
+func conditional(e *api.Explanation) *api.Explanation {
+	out := *e
+	for _, p := range api.ReasonParts(e.Note) {
+		if p.Code == api.ReasonBoundToLost {
+			text := fill("{1} would wait for its data, which is in volume {2} on {3}", p.Args)
+			out.Note = api.JoinReasons(api.WithoutReason(out.Note, p.Code), api.TextReason(text))
+		}
+	}
+	return &out
 }
 
 // outcomeCount is the number of instances with a particular outcome.
