@@ -19,6 +19,8 @@ type Worker interface {
 	// Usage returns resource usage and health check status for the given allocations. Allocations that are not running
 	// or have nothing to report are omitted.
 	Usage(ctx context.Context, allocations []ID) ([]AllocationUsage, error)
+	// ImageData returns what the given allocations have written to the VOLUMEs of their images.
+	ImageData(ctx context.Context, allocations []ID) ([]ImageData, error)
 	// RequestTotals reads the edge process's request counters for the named services; see ServiceName. Services that
 	// the node doesn't route to are omitted. It returns an error if the edge process is not running.
 	RequestTotals(ctx context.Context, services []string) (map[string]RequestTotal, error)

@@ -122,6 +122,11 @@ func (c *Client) Run(ctx context.Context) (err error) {
 		running.Wait()
 		c.streams.running.Wait()
 		c.enableLogShipping(false)
+		if c.cfg.Dev {
+			if err := removeImageVolumes(context.WithoutCancel(ctx), c.imageVolumes()); err != nil {
+				c.log.Debug("failed to remove image volumes", "error", err) // the engine may not be running
+			}
+		}
 		err = errors.Join(err, c.closeDrivers())
 		stopSaver()
 		saving.Wait()
@@ -162,6 +167,9 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	watching.Go(func() { c.watchNode(ctx) })
 	if !c.cfg.KeepImages && !c.cfg.Ephemeral {
 		watching.Go(func() { c.collectImages(ctx) })
+	}
+	if !c.cfg.Ephemeral {
+		watching.Go(func() { c.collectImageVolumes(ctx) })
 	}
 	c.link.run(ctx)
 	watching.Wait()

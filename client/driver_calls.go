@@ -146,6 +146,7 @@ func (r *runner) start(a *allocation, d *managedDriver) {
 	request := startRequest{
 		main: &main, instance: instance, spec: r.spec(&main), driver: d.Driver,
 		id: r.text.Format(ref.ID), previous: r.previousData(&main), inputs: r.inputs[ref.ID], progress: r.progress(ref),
+		predecessors: r.predecessors(&main),
 	}
 	if request.inputs != nil {
 		request.inputs.version = 0 // Recheck the files after the start, in case a concurrent refresh overwrites them.

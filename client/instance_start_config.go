@@ -21,6 +21,8 @@ type startRequest struct {
 	previous []migrate.Previous // see runner.previousData
 	inputs   *inputState        // nil unless the task has secrets, sensitive values or templates
 	progress driver.Progress
+
+	predecessors []api.ID // see driver.Config.Previous
 }
 
 // prepareStart creates and populates the allocation directory and returns the driver configuration. Non-retryable
@@ -78,6 +80,8 @@ func (c *Client) configureStart(r *startRequest, t *api.Task, p placement) (cfg 
 	if err != nil {
 		return nil, permanentFailure(err)
 	}
+	cfg.KeepImageVolumes = r.instance.Part == "" || r.instance.Kind == api.KindSidecar
+	cfg.Previous = r.predecessors
 	cfg.ImageSource = imageSource{c, r.main.ID, r.progress}
 	return cfg, nil
 }

@@ -136,5 +136,8 @@ func (c *Client) removeInstancesOf(ctx context.Context, d driver.Driver, old pre
 			return errors.Join(memfile.New(old.NodeID).Remove(in.Handle.Key.Allocation), d.Remove(ctx, in.Handle))
 		})
 	}
-	return stops.Wait()
+	if err := stops.Wait(); err != nil {
+		return err
+	}
+	return removeImageVolumes(ctx, d)
 }

@@ -51,6 +51,7 @@ $ cube secret set shop:tls.key < tls.key`,
 func (o *runFlags) declareRotation(f *flag.FlagSet) {
 	f.BoolVar(&o.detach, "detach", false, "Return immediately instead of waiting for the jobs that use the secret.")
 	f.BoolVar(&o.json, "json", false, "Print the API response as JSON and return immediately.")
+	o.declareDiscard(f)
 	timeoutVar(f, &o.timeout, ", or longer while a deployment is in progress")
 }
 
@@ -62,6 +63,7 @@ func changeSecret(ctx context.Context, s *session, o *runFlags, action, name str
 		return err
 	}
 	c, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.SecretChange, error) {
+		w.DiscardData = o.discardData
 		return change(ctx, cluster, w)
 	})
 	if err != nil {

@@ -19,6 +19,7 @@ type runFlags struct {
 	check     indexFlag
 	secret    string // the secret that is being rolled out, if any
 
+	discardData   bool
 	showAddresses bool // print the jobs' URLs and names at the end
 	awaitsBatch   bool // wait until batch jobs have ended, not only until they run
 }
@@ -30,6 +31,17 @@ func (o *runFlags) declareFollow(f *flag.FlagSet) {
 	o.check.declareCheck(f)
 }
 
+// declareReplace declares the flags of commands that may replace instances.
+func (o *runFlags) declareReplace(f *flag.FlagSet) {
+	o.declareFollow(f)
+	o.declareDiscard(f)
+}
+
+func (o *runFlags) declareDiscard(f *flag.FlagSet) {
+	f.BoolVar(&o.discardData, "discard-data", false,
+		"Replace instances even if they have written files to a VOLUME of their image, which are then lost.")
+}
+
 // changeJob submits a change for the named job and waits for the result.
 func changeJob(ctx context.Context, s *session, o *runFlags, action, name string,
 	change func(context.Context, api.Cluster, api.WriteMeta) (*api.Registered, error)) error {
@@ -38,6 +50,7 @@ func changeJob(ctx context.Context, s *session, o *runFlags, action, name string
 		return err
 	}
 	registered, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
+		w.DiscardData = o.discardData
 		return change(ctx, cluster, w)
 	})
 	switch {

@@ -30,7 +30,7 @@ $ cube task restart -instance 0 -instance 2 shop/cart`,
 		flags: func(f *flag.FlagSet) {
 			f.Var(&instances, "instance", "Restart only the instance with this `number`. Can be repeated.")
 			f.BoolVar(&o.json, "json", false, "Print the API response as JSON and return immediately.")
-			o.declareFollow(f)
+			o.declareReplace(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			job, task := splitName(args[0])

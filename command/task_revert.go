@@ -21,7 +21,7 @@ Like 'cube task run', this command waits for the result and uses the same exit c
 		example: `
 $ cube task revert web
 $ cube task revert web 3`,
-		flags: o.declareFollow,
+		flags: o.declareReplace,
 		run: func(ctx context.Context, s *session, args []string) error {
 			to := ""
 			if len(args) == 2 {

@@ -31,7 +31,7 @@ $ cube task run web.hcl
 $ cube task run -var version=1.28 web.hcl`,
 		flags: func(f *flag.FlagSet) {
 			o.variables.declare(f)
-			o.declareFollow(f)
+			o.declareReplace(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			submission, err := o.variables.submission(s, args[0])
@@ -47,6 +47,7 @@ $ cube task run -var version=1.28 web.hcl`,
 			}
 			submission.CheckIndex = o.check.index
 			registered, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
+				w.DiscardData = o.discardData
 				return cluster.RegisterJobs(ctx, submission, w)
 			})
 			if err != nil {

@@ -158,6 +158,8 @@ func (worker) EphemeralDisk(_ context.Context, id api.ID, taken bool) (io.ReadCl
 	return io.NopCloser(strings.NewReader(fmt.Sprintf("data of %d", id))), nil
 }
 
+func (worker) ImageData(context.Context, []api.ID) ([]api.ImageData, error) { return nil, nil }
+
 func (worker) SendVolume(context.Context, string) (io.ReadCloser, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }

@@ -32,6 +32,10 @@ func (s *Server) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wri
 	if err := s.sealJobs(jobs); err != nil {
 		return nil, err
 	}
+	before := s.machine.Snapshot()
+	if err := s.refuseDiscard(ctx, before, w, pinned(before, jobs)...); err != nil {
+		return nil, err
+	}
 	out, err := s.writeJobs(&fsm.RegisterJobs{Jobs: jobs, CheckIndex: sub.CheckIndex}, w)
 	if err == nil {
 		out.OutdatedSecrets = outdatedSecrets(s.machine.Snapshot(), out.Jobs)
@@ -55,11 +59,15 @@ func (s *Server) ScaleJob(_ context.Context, name string, r api.ScaleRequest,
 }
 
 // RestartJob implements api.History.
-func (s *Server) RestartJob(_ context.Context, name string, r api.RestartRequest,
+func (s *Server) RestartJob(ctx context.Context, name string, r api.RestartRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	if j := s.machine.Snapshot().Job(name); j != nil && j.Launches() {
 		return nil, api.Errorf(api.CodeInvalid,
 			"job %.80q has no instances of its own: restart one of its child jobs instead", name)
+	}
+	snapshot := s.machine.Snapshot()
+	if err := s.refuseDiscard(ctx, snapshot, w, restarted(snapshot.Job(name), r)...); err != nil {
+		return nil, err
 	}
 	return s.writeJobs(&fsm.RestartJob{Name: name, RestartRequest: r}, w)
 }

@@ -112,6 +112,9 @@ func (s *Server) RevertJob(ctx context.Context, name string, r api.RevertRequest
 		if err := checkNodeAccess(snapshot, target); err != nil {
 			return nil, err
 		}
+		if err := s.refuseDiscard(ctx, snapshot, w, target); err != nil {
+			return nil, err
+		}
 	}
 	// The target is only resolved when the command is applied, so the command has to carry the restriction.
 	revert := &fsm.RevertJob{Name: name, To: r.To, CheckIndex: r.CheckIndex, Forbidden: check.forbiddenVersions(name)}

@@ -43,7 +43,7 @@ func (s *Server) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecas
 	if err != nil {
 		return nil, err
 	}
-	return onLeader(ctx, s, func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Forecast, error) {
+	f, err := onLeader(ctx, s, func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Forecast, error) {
 		if err := checkNodeAccess(snapshot, jobs...); err != nil {
 			return nil, err
 		}
@@ -61,6 +61,10 @@ func (s *Server) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecas
 		}
 		return f, nil
 	})
+	if err == nil { // Waiting for nodes must not count toward onLeader's concurrency limit.
+		s.warnAboutDiscard(ctx, s.machine.Snapshot(), f, jobs)
+	}
+	return f, err
 }
 
 // Simulate implements api.DryRuns. Any server can serve a stale query from its local state, but only the leader takes

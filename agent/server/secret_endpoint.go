@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"slices"
@@ -132,7 +133,14 @@ func (s *Server) SetSecret(ctx context.Context, name string, value []byte, w api
 	if err != nil {
 		return nil, err
 	}
-	return s.writeSecret(ctx, name, &fsm.SetSecret{Name: name, Sealed: sealSecret(key, name, value)}, w)
+	same := false
+	if c, err := s.machine.Snapshot().Secret(name); err == nil {
+		if v, err := c.Version(c.Last); err == nil {
+			current, err := openSecret(key, name, v)
+			same = err == nil && bytes.Equal(current, value)
+		}
+	}
+	return s.writeSecret(ctx, name, &fsm.SetSecret{Name: name, Sealed: sealSecret(key, name, value)}, !same, w)
 }
 
 // RevertSecret implements api.Secrets.
@@ -156,12 +164,17 @@ func (s *Server) RevertSecret(ctx context.Context, name string, r api.SecretReve
 			return nil, err
 		}
 	}
-	return s.writeSecret(ctx, c.Name, &fsm.RevertSecret{Name: c.Name, SecretRevert: r}, w)
+	return s.writeSecret(ctx, c.Name, &fsm.RevertSecret{Name: c.Name, SecretRevert: r}, true, w)
 }
 
-func (s *Server) writeSecret(ctx context.Context, name string, body fsm.Body,
+// writeSecret commits a change to a secret. newValue is false if the secret already has the value.
+func (s *Server) writeSecret(ctx context.Context, name string, body fsm.Body, newValue bool,
 	w api.WriteMeta) (*api.SecretChange, error) {
 	if err := s.newHostCheck(ctx).secretUsers(name); err != nil {
+		return nil, err
+	}
+	snapshot := s.machine.Snapshot()
+	if err := s.refuseDiscard(ctx, snapshot, w, withLatestSecret(snapshot, name, newValue)...); err != nil {
 		return nil, err
 	}
 	r, err := s.writeJobs(body, w)

@@ -152,6 +152,9 @@ func post[T any](ctx context.Context, c *Client, path string, body any, m api.Wr
 }
 
 func setMeta(header http.Header, m api.WriteMeta) {
+	if m.DiscardData {
+		header.Set(HeaderDiscardData, "true")
+	}
 	if m.RequestID != "" {
 		header.Set(HeaderRequestID, m.RequestID)
 	}

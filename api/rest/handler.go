@@ -18,6 +18,8 @@ const (
 	HeaderIndex     = "X-Cube-Index"
 	HeaderStale     = "X-Cube-Stale"      // "true" if the read was not confirmed by the leader
 	HeaderRequestID = "X-Cube-Request-ID" // idempotency key that makes it safe to retry a write
+	// HeaderDiscardData is "true" to set api.WriteMeta.DiscardData.
+	HeaderDiscardData = "X-Cube-Discard-Data"
 	// HeaderCode holds the error's api.Code. Agents use it when forwarding requests.
 	HeaderCode = "X-Cube-Code"
 )

@@ -979,6 +979,8 @@ func (*node) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage, 
 func (*node) RequestTotals(_ context.Context, services []string) (map[string]api.RequestTotal, error) {
 	return map[string]api.RequestTotal{services[0]: {Counter: 1<<64 - 1, Elapsed: 2, Busy: -3}}, nil
 }
+func (*node) ImageData(context.Context, []api.ID) ([]api.ImageData, error) { return nil, nil }
+
 func (*node) SendVolume(context.Context, string) (io.ReadCloser, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }

@@ -16,6 +16,7 @@ const (
 	pathPing          = "/v1/worker/ping"
 	pathStats         = "/v1/worker/stats"
 	pathUsage         = "/v1/worker/usage"
+	pathImageData     = "/v1/worker/image-data"
 	pathRequests      = "/v1/worker/requests"
 	pathVolume        = "/v1/worker/volume"
 	pathLogs          = "/v1/worker/logs/"           // followed by the numeric ID of the allocation
@@ -43,6 +44,10 @@ func NewWorkerHandler(worker api.Worker) http.Handler {
 	r.Post(pathUsage, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]api.AllocationUsage, error) {
 		measured, err := worker.Usage(ctx, *ids)
 		return &measured, err
+	}))
+	r.Post(pathImageData, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]api.ImageData, error) {
+		found, err := worker.ImageData(ctx, *ids)
+		return &found, err
 	}))
 	r.Post(pathRequests, internalHandler(func(ctx context.Context, services *[]string) (*requestTotals, error) {
 		totals, err := worker.RequestTotals(ctx, *services)
@@ -110,6 +115,14 @@ func (w worker) Usage(ctx context.Context, allocations []api.ID) ([]api.Allocati
 		return nil, err
 	}
 	return *measured, nil
+}
+
+func (w worker) ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error) {
+	found, err := call[[]api.ID, []api.ImageData](ctx, w.internalClient, pathImageData, &allocations)
+	if err != nil {
+		return nil, err
+	}
+	return *found, nil
 }
 
 func (w worker) RequestTotals(ctx context.Context, services []string) (requestTotals, error) {

@@ -18,6 +18,7 @@ func write[T any](f func(ctx context.Context, r *http.Request, m api.WriteMeta) 
 			writeError(w, api.Errorf(api.CodeInvalid, "%s must not exceed %d bytes", HeaderRequestID, maxRequestID))
 			return
 		}
+		m.DiscardData = r.Header.Get(HeaderDiscardData) == "true"
 		m.Audit = api.AuditFrom(r.Context())
 		v, err := f(r.Context(), r, m)
 		if err != nil {

@@ -60,6 +60,11 @@ type Config struct {
 	ImageSource ImageSource
 	// Access determines whether the job may use the node's registry logins and private images.
 	Access api.NodeAccess
+	// KeepImageVolumes makes the data in the image's VOLUMEs outlast the container; see ImageVolumes.
+	KeepImageVolumes bool
+	// Previous lists the slot's ended allocations on this node, latest first. A new volume takes over the data that
+	// they left in an image volume at its destination.
+	Previous []api.ID
 }
 
 // ImageSource downloads an instance's images from the servers. Images are identified by their digests. Both methods

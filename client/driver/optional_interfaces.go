@@ -78,3 +78,15 @@ type OOMWatcher interface {
 	// WatchOOM runs until ctx is done or the driver fails.
 	WatchOOM(ctx context.Context, survived func(Handle)) error
 }
+
+// ImageVolumes is implemented by drivers whose images can declare volumes. These belong to an allocation, and stay when
+// its containers are removed.
+type ImageVolumes interface {
+	// ImageData returns the image volumes of the allocations that hold files written by their programs. Volumes that
+	// can't be read before ctx is done are included.
+	ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error)
+	// ImageVolumeOwners returns the allocations that have image volumes.
+	ImageVolumeOwners(ctx context.Context) ([]api.ID, error)
+	// RemoveImageVolumes removes the allocations' image volumes. It fails for those that a container still uses.
+	RemoveImageVolumes(ctx context.Context, allocations []api.ID) error
+}

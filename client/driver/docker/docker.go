@@ -53,6 +53,7 @@ type Driver struct {
 	log     hclog.Logger
 	locks   driver.Locks
 	loads   driver.Locks // by image name
+	fills   driver.Locks // by volume path
 	pulled  *pulledImages
 	alias   loopbackAlias
 	names   serviceNames

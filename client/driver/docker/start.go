@@ -96,7 +96,12 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, o *options, progre
 	if err := d.ensureAlias(ctx, c.Alias); err != nil {
 		c = d.withoutAlias(c, err)
 	}
+	unlockVolumes, err := d.fillVolumes(ctx, c, progress)
+	if err != nil {
+		return startResult{err: err}
+	}
 	r := d.create(ctx, c, o, progress)
+	unlockVolumes()
 	if r.err != nil || !r.fresh {
 		return r
 	}
@@ -191,6 +196,11 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, na
 		return "", fmt.Errorf("%w: %w", errdefs.ErrInvalidArgument, err)
 	}
 	setDNS(host, dns) // set after the check, which rejects any DNS settings
+	kept, err := d.imageVolumeMounts(ctx, c, o)
+	if err != nil {
+		return "", err
+	}
+	host.Mounts = append(host.Mounts, kept...) // likewise: the check only allows the instance's directories
 	created, err := d.engine.ContainerCreate(ctx, d.containerConfig(c, o), host, nil, nil, name)
 	return created.ID, err
 }

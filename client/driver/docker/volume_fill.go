@@ -1,0 +1,167 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/mount"
+	"golang.org/x/sys/unix"
+
+	"cube/client/driver"
+)
+
+// fillVolumes gives each of the container's new volumes the files, owner and mode that the image has at its
+// destination. If an earlier instance left an image volume at that path, the volume gets that data instead.
+//
+// The caller must call unlock once the container exists. From then on, other starts see that the volumes are mounted.
+func (d *Driver) fillVolumes(ctx context.Context, c *driver.Config, p driver.Progress) (unlock func(), err error) {
+	if slices.ContainsFunc(c.Volumes, isNew) { // Otherwise, the image is pulled when the container is created.
+		if _, err := d.inspectImage(ctx, c.Image); isNotFound(err) {
+			if err := d.pullImage(ctx, c, c.Image, p); err != nil {
+				return nil, err
+			}
+		}
+	}
+	var held []func()
+	unlock = func() {
+		for _, release := range held {
+			release()
+		}
+	}
+	// Lock in a fixed order, so that two instances can't wait for each other.
+	sorted := slices.Clone(c.Volumes)
+	slices.SortStableFunc(sorted, func(a, b driver.Volume) int { return strings.Compare(a.Path, b.Path) })
+	for _, v := range slices.CompactFunc(sorted, func(a, b driver.Volume) bool { return a.Path == b.Path }) {
+		if !isNew(v) {
+			continue
+		}
+		release, err := d.fills.Lock(ctx, driver.Key{Part: v.Path})
+		if err == nil {
+			held = append(held, release)
+		}
+		if err == nil && isNew(v) && !v.ReadOnly {
+			err = d.fillVolume(ctx, c, v, p)
+		}
+		if err != nil {
+			unlock()
+			return nil, startFailed(false, fmt.Errorf("failed to fill volume %s: %s", v.Name, d.reason(err))).err
+		}
+	}
+	return unlock, nil
+}
+
+// isNew reports whether Cube created the volume and it is still as it was then: empty and open to everybody.
+func isNew(v driver.Volume) bool {
+	if v.Source == "" || v.Configured {
+		return false
+	}
+	if info, err := os.Lstat(v.Path); err != nil || !info.IsDir() || info.Mode().Perm() != 0o777 {
+		return false
+	}
+	dir, err := os.Open(v.Path)
+	if err != nil {
+		return false
+	}
+	defer dir.Close()
+	_, err = dir.Readdirnames(1)
+	return errors.Is(err, io.EOF)
+}
+
+func (d *Driver) fillVolume(ctx context.Context, c *driver.Config, v driver.Volume, progress driver.Progress) error {
+	// Filling replaces the directory, which a container that has mounted it would not notice.
+	if mounted, err := d.isMounted(ctx, v.Path); err != nil || mounted {
+		return err
+	}
+	previous, err := d.previousVolume(ctx, c, v.Destination)
+	if err != nil {
+		return err
+	}
+	from := v.Destination
+	var mounts []mount.Mount
+	if previous != "" {
+		progress("copying the previous instance's files to volume " + v.Name)
+		from = helperPath()
+		mounts = append(mounts, readVolume(previous, from))
+	}
+	return d.withHelper(ctx, c.Image, mounts, func(id string) error {
+		archive, name, err := d.openDir(ctx, id, from)
+		if archive == nil {
+			return err
+		}
+		defer archive.Close()
+		return replaceEmptyDir(v.Path, func(dir string) error { return d.extract(ctx, c.Image, archive, name, dir) })
+	})
+}
+
+// isMounted reports whether a container that is running, or is about to, uses the directory.
+func (d *Driver) isMounted(ctx context.Context, dir string) (bool, error) {
+	all, err := d.list(ctx)
+	return slices.ContainsFunc(all, func(c container.Summary) bool {
+		return c.State != "exited" && c.State != "dead" &&
+			slices.ContainsFunc(c.Mounts, func(m container.MountPoint) bool { return m.Source == dir })
+	}), err
+}
+
+// previousVolume returns the name of the image volume that the slot's latest instance had at a path, or "".
+func (d *Driver) previousVolume(ctx context.Context, c *driver.Config, destination string) (string, error) {
+	if len(c.Previous) == 0 {
+		return "", nil
+	}
+	all, err := d.imageVolumes(ctx)
+	for _, id := range c.Previous {
+		for _, v := range all[id] {
+			if v.Labels[labelPath] == path.Clean(destination) {
+				return v.Name, nil
+			}
+		}
+	}
+	return "", err
+}
+
+// extract makes dir a copy of the archive's directory with the given name, including its owner and mode.
+func (d *Driver) extract(ctx context.Context, image string, archive io.Reader, name, dir string) error {
+	parent := helperPath()
+	mounts := []mount.Mount{{Type: mount.TypeBind, Source: dir, Target: path.Join(parent, name)}}
+	return d.withHelper(ctx, image, mounts, func(id string) error {
+		return d.engine.CopyToContainer(ctx, id, parent, archive, container.CopyToContainerOptions{})
+	})
+}
+
+// replaceEmptyDir fills a directory beside dir and then renames it, so that a crash leaves dir either empty or
+// complete. If dir has got files in the meantime, it stays as it is.
+func replaceEmptyDir(dir string, fill func(dir string) error) error {
+	parent, prefix := filepath.Dir(dir), ".filling-"+filepath.Base(dir)+"."
+	leftovers, _ := filepath.Glob(filepath.Join(parent, prefix+"*"))
+	for _, l := range leftovers {
+		_ = os.RemoveAll(l) // An agent that is not root may be unable to, which only costs space.
+	}
+	disk, err := os.Open(parent)
+	if err != nil {
+		return err
+	}
+	defer disk.Close()
+	staged, err := os.MkdirTemp(parent, prefix)
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(staged)
+	if err := fill(staged); err != nil {
+		return err
+	}
+	if err := unix.Syncfs(int(disk.Fd())); err != nil {
+		return err
+	}
+	err = unix.Rename(staged, dir) // os.Rename refuses to replace a directory
+	if err != nil && !errors.Is(err, unix.ENOTEMPTY) && !errors.Is(err, unix.EEXIST) && !errors.Is(err, unix.EBUSY) {
+		return err
+	}
+	return disk.Sync()
+}

@@ -1,0 +1,95 @@
+//go:build integration
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+const imageWithVolume = `
+FROM cube/hello:1
+COPY --chown=999:998 seed /data
+COPY --chown=999:998 seed /uploads
+VOLUME /uploads
+USER 999
+`
+
+const taskWithImageVolume = `
+task "blog" {
+  image = "with-volume:1"
+  args  = ["-listen", "none"]
+  update { min_healthy_time = "0s" }
+  volume "data" { destination = "/data" }
+  %s
+}
+`
+
+// TestImageVolume follows a file in an image's VOLUME through a crash, a refused update and the suggested fix.
+func TestImageVolume(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
+	f := newAlone(t, "127.0.9.171")
+	dir := t.TempDir()
+	put := func(file, text string) {
+		t.Helper()
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	put(dir+"/Dockerfile", imageWithVolume)
+	put(dir+"/seed/defaults", "from the image")
+	docker(t, "build", "-t", "with-volume:1", dir)
+	file := func(more string) string { return write(t, "blog.hcl", fmt.Sprintf(taskWithImageVolume, more)) }
+	current := func() string { return f.agree("blog", 1, time.Minute)[0].ID }
+	root := func() string {
+		return "/proc/" + strings.TrimSpace(docker(t, "inspect", "-f", "{{.State.Pid}}", current())) + "/root"
+	}
+	check := func(name, want string) {
+		t.Helper()
+		var s syscall.Stat_t
+		text, err := os.ReadFile(root() + name)
+		if err == nil {
+			err = syscall.Stat(root()+filepath.Dir(name), &s)
+		}
+		if err != nil || string(text) != want || s.Uid != 999 || s.Mode&0o777 != 0o755 {
+			t.Fatalf("%s has %q (%v) in a directory with owner %d and mode %o", name, text, err, s.Uid, s.Mode)
+		}
+	}
+
+	f.does("volume", "create", "data")
+	f.does("task", "run", file(""))
+	check("/data/defaults", "from the image")
+	f.does("task", "restart", "blog") // the image's own files are nothing to lose
+
+	put(root()+"/uploads/photo", "a cat")
+	docker(t, "kill", current())
+	f.comesToSay(time.Minute, "restarted", "task", "timeline", "blog")
+	check("/uploads/photo", "a cat")
+
+	const fix = `volume "files" { destination = "/uploads" }`
+	before, update := current(), file(`env = { A = "b" }`)
+	for _, args := range [][]string{{"task", "plan", update}, {"task", "run", update}, {"task", "restart", "blog"}} {
+		if f.says(1, fix, args...); current() != before {
+			t.Fatalf("%v replaced the instance", args)
+		}
+	}
+	f.does("task", "restart", "-discard-data", "blog")
+	put(root()+"/uploads/photo", "a dog")
+
+	f.does("volume", "create", "files")
+	f.does("task", "run", file(fix))
+	check("/uploads/photo", "a dog")
+	if all := docker(t, "ps", "-aq", "--filter", "label=cube.helper"); strings.TrimSpace(all) != "" {
+		t.Errorf("temporary containers were left behind:\n%s", all)
+	}
+}
