@@ -107,6 +107,7 @@ type AllocationStatus struct {
 	Restarts   uint32
 	Phase      Phase
 	Health     HealthStatus // HealthUnknown unless the instance is running
+	Routing    RoutingState `json:",omitempty"`
 	Failure    Failure
 	ExitCode   int32
 	Signal     uint8  // signal that terminated the instance; 0 if none
@@ -152,6 +153,7 @@ type AllocationRow struct {
 	Reloading         bool // the instance is not yet known to be healthy after a reload
 	Phase             Phase
 	Health            HealthStatus
+	Routing           RoutingState
 	Failure           Failure
 	Restarts          uint32
 	Seq               uint64

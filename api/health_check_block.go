@@ -73,6 +73,8 @@ type Check struct {
 	SuccessBeforePassing   int // number of consecutive successes before the check passes
 	FailuresBeforeCritical int // number of consecutive failures before the check is critical
 	RestartAfter           int // consecutive failures that trigger a restart; 0 disables restarts
+	// RoutingOnly makes the check decide whether the instance gets traffic, but not whether it is healthy.
+	RoutingOnly bool `json:",omitempty"`
 }
 
 // MaxChecks is the maximum number of checks in a task.
@@ -136,6 +138,9 @@ func (c *Check) validateType() error {
 		return errorAt("type", "type is required: must be one of %s", typeNames())
 	case !slices.Contains(CheckTypes(), c.Type):
 		return notOneOf("type", string(c.Type), typeNames())
+	case c.RoutingOnly && c.RestartAfter > 0:
+		return errorAt("restart_after", "restart_after is not allowed with routing_only, which may fail on a healthy "+
+			"instance: use a second check")
 	case c.Type == CheckExec && len(c.Command) == 0:
 		return errorAt("command", "command is required for exec checks, for example [\"pg_isready\"]")
 	}

@@ -75,7 +75,7 @@ func (c *EndpointCounts) Add(row *AllocationRow) {
 		c.Total++
 	}
 	switch state, listed := row.EndpointState(); {
-	case !listed:
+	case !listed, row.Standby():
 	case state == EndpointHealthy:
 		c.Healthy++
 	case state == EndpointDisconnected:

@@ -123,6 +123,8 @@ type Assignment struct {
 	Desired Desired
 	// SkipShutdownDelay tells the node to ignore the task's ShutdownDelay. It applies only to DesiredStop.
 	SkipShutdownDelay bool
+	// SkipDrain tells the node not to wait for open connections. It applies only to DesiredStop.
+	SkipDrain bool
 	// Moved is set if the allocation replaces an instance that is migrating from another node (see Task.MigrateTimes).
 	Moved bool
 	// Previous lists earlier terminal allocations in the same slot, newest first. A task with a sticky disk can inherit

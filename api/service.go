@@ -65,8 +65,9 @@ const (
 	// The instance is failing its checks. An edge node only uses such an instance if the edge previously saw it pass
 	// its checks.
 	EndpointUnhealthy
-	// The instance is starting or unhealthy, but receives connections anyway. This state is only used for per-slot
-	// service names, because replicas may have to reach each other before they can pass their checks.
+	// The instance is starting or unhealthy, but receives connections anyway. This state is used for per-slot
+	// service names, because replicas may have to reach each other before they can pass their checks, and for
+	// RoutingEarly.
 	EndpointUnready
 )
 

@@ -178,6 +178,7 @@ func (a *allocation) setStatus(change func(*api.AllocationStatus)) {
 	change(&s)
 	s.Message = a.Kills.appendTo(s.Message)
 	s.Health = api.HealthOf(s.Phase, s.Health)
+	s.Routing = api.RoutingOf(s.Phase, s.Routing)
 	sameRun := s.Phase == api.PhaseRunning && s.Restarts == a.Status.Restarts
 	a.WasHealthy = s.Health == api.HealthHealthy || a.WasHealthy && sameRun
 	if s != a.Status {

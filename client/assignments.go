@@ -177,6 +177,8 @@ func (r *runner) apply(c change) {
 	case actionStop:
 		if w.SkipShutdownDelay {
 			a.stopNow(c.Reason)
+		} else if w.SkipDrain {
+			a.stopAfter(r.policy(a).shutdownDelay(), c.Reason, time.Now())
 		} else {
 			a.stopGracefully(r.policy(a), c.Reason, time.Now())
 		}

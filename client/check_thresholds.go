@@ -11,13 +11,14 @@ import (
 
 // checkState tracks the results of a single health check.
 type checkState struct {
-	due      time.Time // when to probe next
-	began    time.Time // start time of the last completed probe
-	inFlight bool      // a probe is running or queued
-	passed   int       // consecutive successes
-	failed   int       // consecutive failures
-	health   api.HealthStatus
-	output   string // why the latest probe failed; "" if it passed
+	due         time.Time // when to probe next
+	began       time.Time // start time of the last completed probe
+	inFlight    bool      // a probe is running or queued
+	passed      int       // consecutive successes
+	failed      int       // consecutive failures
+	health      api.HealthStatus
+	routingOnly bool   // see api.Check
+	output      string // why the latest probe failed; "" if it passed
 }
 
 // evProbed is the result of one probe.
@@ -46,6 +47,10 @@ func (a *allocation) trackHealth(p *policy, now time.Time) {
 			spread = startSpread
 		}
 		t.checks[i] = checkState{health: a.Status.Health, due: now.Add(probeJitter(a.ID, i, spread))}
+		t.checks[i].routingOnly = p.Checks[i].RoutingOnly
+		if p.Checks[i].RoutingOnly && (a.Status.Routing == api.RoutingStandby || a.Status.Health != api.HealthHealthy) {
+			t.checks[i].health = api.HealthUnknown
+		}
 	}
 	if a.Status.Health == api.HealthHealthy {
 		t.passingSince = now
@@ -71,7 +76,8 @@ func (a *allocation) probed(e evProbed, p *policy, now time.Time) {
 	c.record(check, e.Failure, starting)
 	c.began = e.Began
 
-	if slices.ContainsFunc(t.checks, func(c checkState) bool { return c.health != api.HealthHealthy }) {
+	failing := func(c checkState) bool { return c.health != api.HealthHealthy && !c.routingOnly }
+	if slices.ContainsFunc(t.checks, failing) {
 		t.passingSince = time.Time{}
 	} else if t.passingSince.IsZero() {
 		t.passingSince = now

@@ -75,7 +75,7 @@ func (a *allocation) updateHealth(event any, p *policy, now time.Time) {
 	if unhealthy {
 		if a.Status.Health != api.HealthUnhealthy {
 			a.recordUnhealthy(now)
-			a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthUnhealthy, failure })
+			a.setHealth(p, api.HealthUnhealthy, failure)
 		} else if api.ListensElsewhere(failure) != api.ListensElsewhere(a.Status.Message) {
 			a.reportCheckOutput(failure, now) // A slow program has opened its port in the meantime.
 		}
@@ -84,8 +84,11 @@ func (a *allocation) updateHealth(event any, p *policy, now time.Time) {
 	_, probed := event.(evProbed)
 	at := a.healthyAt(p)
 	if a.Status.Health != api.HealthHealthy && !at.IsZero() && !now.Before(at) && (probed || len(p.Checks) == 0) {
-		a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthHealthy, a.DataNote })
+		a.setHealth(p, api.HealthHealthy, a.DataNote)
 		return
+	}
+	if a.routing(p, a.Status.Health) != a.Status.Routing {
+		a.setHealth(p, a.Status.Health, a.Status.Message)
 	}
 	if a.Status.Health == api.HealthUnknown && failure != "" && !a.isOrdinaryStart(p, failure, now) {
 		a.reportCheckOutput(failure, now)
@@ -113,6 +116,9 @@ func (a *allocation) findFailure(p *policy) (critical bool, failure api.Reason) 
 		return false, ""
 	}
 	for i, c := range a.health.checks {
+		if p.Checks[i].RoutingOnly {
+			continue
+		}
 		failed := c.health == api.HealthUnhealthy
 		if c.health != api.HealthHealthy && c.output != "" && (failure == "" || failed && !critical) {
 			failure = api.NewReason(api.ReasonCheck, p.Checks[i].Name, c.output)

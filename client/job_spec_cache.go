@@ -60,6 +60,7 @@ type policy struct {
 	Batch            bool // If Batch is set, an instance that exits with code 0 is complete.
 	RunsOnce         bool // RunsOnce is set for prestart and poststop hooks, which are never restarted.
 	HasInputs        bool // see hasInputs
+	RoutesEarly      bool // see api.RoutingEarly
 	Checks           []api.Check
 	DefaultChecks    bool          // Checks comes from api.Task.DefaultChecks.
 	MinHealthy       time.Duration // see api.Update and api.Task.Move
@@ -113,6 +114,8 @@ func newPolicy(j *api.Job, t *api.Task, moved bool) *policy {
 		ShutdownDelay: t.ShutdownDelay, MaxRun: t.MaxRunDuration, StopDisconnected: t.Disconnect.StopOnClientAfter,
 		Hooks: t.Parts, HasInputs: hasInputs(t), Drain: t.DrainTimeout(),
 	}
+	// The extra status update is only worth its Raft write if there may be no other instance to take the traffic.
+	p.RoutesEarly = j.Type == api.JobService && len(t.Ports) > 0 && (t.Count == 1 || t.HasStandbys())
 	if moved {
 		p.MinHealthy, _ = t.MigrateTimes()
 	}

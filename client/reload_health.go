@@ -40,7 +40,7 @@ func (a *allocation) updateReload(p *policy, now time.Time) {
 		checks = a.health.checks
 	}
 	if a.Stage != stageRunning || a.Status.Health == api.HealthUnhealthy ||
-		slices.ContainsFunc(checks, func(c checkState) bool { return c.output != "" }) {
+		slices.ContainsFunc(checks, func(c checkState) bool { return c.output != "" && !c.routingOnly }) {
 		a.reload.since = time.Time{}
 		return
 	}

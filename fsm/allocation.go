@@ -32,6 +32,7 @@ type allocation struct {
 	failure api.Failure
 	signal  uint8
 	health  api.HealthStatus // health is HealthUnknown unless the allocation is running.
+	routing api.RoutingState
 
 	reloading bool // see api.AllocationRow.Reloading
 	// followed is false only if the allocation is the newest in its slot. It saves an index lookup for most status
@@ -147,6 +148,7 @@ func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []
 // reported status may change. When an allocation becomes terminal, its resources, ports and devices are released.
 func (s *state) change(j *job, old, a allocation) {
 	a.modify, a.modifiedAt, a.health = s.index, s.now, api.HealthOf(a.phase, a.health)
+	a.routing = api.RoutingOf(a.phase, a.routing)
 	before, after := old, a
 	// The job's counters track one representative allocation per slot. If this allocation is the newest in its slot and
 	// is not a replacement, it must be the representative, so we can skip the lookup.
@@ -269,6 +271,7 @@ func (t *tables) persistAllocations(k *snapshotWriter) {
 		k.Uint8(a.signal)
 		k.Bool(a.reloading)
 		k.Varint(a.reloadedAt)
+		k.Uint8(uint8(a.routing))
 		text := t.messages(a.id)
 		k.String(text.message)
 		k.String(text.reason)
@@ -296,7 +299,7 @@ func (l *loader) restoreAllocation(r *reader) {
 		exit: int32(r.Varint()), desiredState: desiredState{desired: api.Desired(r.Uint8()),
 			skipShutdownDelay: r.Bool()},
 		phase: api.Phase(r.Uint8()), health: api.HealthStatus(r.Uint8()), failure: api.Failure(r.Uint8()),
-		signal: r.Uint8(), reloading: r.Bool(), reloadedAt: r.Varint()}
+		signal: r.Uint8(), reloading: r.Bool(), reloadedAt: r.Varint(), routing: api.RoutingState(r.Uint8())}
 	text := messages{id: a.id, message: r.String(), reason: r.String()}
 	const boundSize = 5
 	ports := wire.Slice[binding](r.Count(boundSize))

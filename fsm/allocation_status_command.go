@@ -52,6 +52,7 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 	a.phase = st.Phase
 	a.failure = st.Failure
 	a.health = api.HealthOf(st.Phase, st.Health)
+	a.routing = st.Routing
 	a.exit = st.ExitCode
 	a.signal = st.Signal
 	a.started = st.StartedAt
@@ -102,6 +103,7 @@ func encodeReports(reports []NodeReport) []byte {
 			w.Varint(int64(st.ExitCode))
 			w.Uvarint(uint64(st.Port))
 			w.Uvarint(st.ProvenVersion)
+			w.Uint8(uint8(st.Routing))
 		}
 		lastStart := int64(0)
 		for i := range r.Statuses {
@@ -117,9 +119,9 @@ func encodeReports(reports []NodeReport) []byte {
 	return w.B
 }
 
-// statusSize is the minimum size of an encoded status in bytes: the ID, nine small fields, two timestamps and the
+// statusSize is the minimum size of an encoded status in bytes: the ID, ten small fields, two timestamps and the
 // message length.
-const statusSize = 1 + 9 + 2 + 1
+const statusSize = 1 + 10 + 2 + 1
 
 func decodeReports(raw []byte) ([]NodeReport, error) {
 	r := newReader(raw)
@@ -139,6 +141,7 @@ func decodeReports(raw []byte) ([]NodeReport, error) {
 			st.Seq, st.Restarts = r.Uvarint(), r.Uvarint32()
 			st.ExitCode, st.Port = int32(r.Varint()), r.Uvarint16()
 			st.ProvenVersion = r.Uvarint()
+			st.Routing = api.RoutingState(r.Uint8())
 		}
 		lastStart := int64(0)
 		for k := range statuses {

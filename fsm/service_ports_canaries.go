@@ -15,7 +15,7 @@ func ServicePortsOf(job *api.Job, task string) (ports []api.ServicePort) {
 	}
 	for _, p := range job.Task(task).Ports {
 		ports = append(ports, api.ServicePort{Label: p.Label, At: uint16(p.ServicePort()),
-			UDP: p.UDP(), CloseUnhealthy: p.OnUnhealthy == api.PortClose})
+			UDP: p.UDP(), CloseUnhealthy: p.OnUnhealthy == api.PortClose || job.Task(task).HasStandbys()})
 	}
 	return ports
 }

@@ -31,6 +31,7 @@ func (p *parser) readChecks(b *body, t *api.Task) {
 		r.integer("success_before_passing", &c.SuccessBeforePassing, 1, maxThreshold)
 		r.integer("failures_before_critical", &c.FailuresBeforeCritical, 1, maxThreshold)
 		r.integer("restart_after", &c.RestartAfter, 0, maxThreshold)
+		r.boolean("routing_only", &c.RoutingOnly)
 		if r.finish(); taskValid && !r.hasErrors() {
 			stub := api.DefaultTask("x")
 			stub.Image = "x"

@@ -44,6 +44,9 @@ func (c *reconciler) awaitsRenamed(old *api.AllocationRow) bool {
 	for i := range c.rows {
 		if c.rows[i].Task == t.Name {
 			counts.Add(&c.rows[i])
+			if c.rows[i].Standby() {
+				counts.Healthy++
+			}
 		}
 	}
 	return counts.Healthy < t.Count

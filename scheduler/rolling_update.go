@@ -96,13 +96,26 @@ func (c *reconciler) oldIsStopping(s *slot) bool {
 // replaceOlder replaces as many outdated instances as the limit allows. Unhealthy instances are replaced first to
 // minimize disruption to healthy ones.
 func (c *reconciler) replaceOlder(r *request, slots []slot, p *updateProgress) {
-	next := firstFree(r.task.Update.MaxParallel, len(p.busy), p.unhealthy, p.healthy)
+	next := firstFree(r.task.Update.MaxParallel, len(p.busy), p.unhealthy, standbysFirst(slots, p.healthy))
 	c.replaceInOrder(r, slots, c.reload(r, slots, next))
 	if waits := append(p.busy, next...); len(waits) > 0 {
 		c.waitInUpdate(c.waitsFor(r.task, &slots[waits[0]]))
 	} else {
 		c.reportLeftovers(r.task, slots)
 	}
+}
+
+// standbysFirst reorders slots that have an instance. A primary goes last, so that it fails over only once.
+func standbysFirst(slots []slot, some []int) []int {
+	var standbys, others []int
+	for _, i := range some {
+		if slots[i].last.Standby() {
+			standbys = append(standbys, i)
+		} else {
+			others = append(others, i)
+		}
+	}
+	return append(standbys, others...)
 }
 
 // waitInUpdate reports what the update is waiting for and keeps the evaluation open.

@@ -183,7 +183,7 @@ func (s *Server) buildPollResponse(snapshot *fsm.Snapshot, r *api.PollRequest, c
 			SkipShutdownDelay: row.SkipShutdownDelay,
 			Ports:             snapshot.Ports(row.ID), Devices: snapshot.Claims(row.ID), Restarts: row.Restarts,
 			Phase: row.Phase,
-			Seq:   row.Seq,
+			Seq:   row.Seq, SkipDrain: snapshot.SkipsDrain(row),
 		}
 		assignPrevious(snapshot, row, &assignment)
 		resp.Assignments = append(resp.Assignments, assignment)

@@ -106,7 +106,12 @@ func serviceInstances(snapshot *fsm.Snapshot, v *api.ServiceView, rows []api.All
 		state, listed := rows[i].EndpointState()
 		out[i] = api.ServiceInstance{Allocation: a, InUse: listed && state == inUse,
 			Canary: snapshot.IsCanary(&rows[i])}
-		if !listed || state != api.EndpointHealthy {
+		if rows[i].Early() && v.Counts.Healthy+v.Counts.Disconnected == 0 {
+			out[i].InUse = true
+		}
+		if rows[i].Standby() {
+			out[i].Reason = wording.Standby
+		} else if !listed || state != api.EndpointHealthy {
 			out[i].Reason = wording.NotHealthy(a)
 		}
 	}

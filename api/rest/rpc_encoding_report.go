@@ -30,6 +30,7 @@ func (w *layoutWriter) report(p *api.Report) {
 		w.String(s.Message)
 		w.Varint(s.FinishedAt)
 		w.Uvarint(s.ProvenVersion)
+		w.Uint8(uint8(s.Routing))
 	}
 }
 
@@ -46,6 +47,7 @@ func (r *layoutReader) report(p *api.Report) {
 		s.Failure, s.ExitCode = api.Failure(r.Uint8()), int32(r.Varint())
 		s.Signal, s.Port, s.Message, s.FinishedAt = r.Uint8(), r.Uvarint16(), r.String(), r.Varint()
 		s.ProvenVersion = r.Uvarint()
+		s.Routing = api.RoutingState(r.Uint8())
 	}
 }
 

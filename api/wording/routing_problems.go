@@ -58,3 +58,6 @@ func NotHealthy(a *api.Allocation) string {
 	}
 	return text
 }
+
+// Standby explains why a healthy instance gets no traffic.
+const Standby = "standby: a routing-only check does not pass"

@@ -46,7 +46,7 @@ func newSubset(s *service, slot int, from location, edge bool) subset {
 	all, healthy, canaries := newLowest(size), newLowest(size/2), newLowest(edgeCanaries)
 	for i := range s.endpoints {
 		e := &s.endpoints[i].instance
-		if e.state == api.EndpointUnready {
+		if e.state == api.EndpointUnready && !e.early {
 			continue
 		}
 		rank := sub.rank(e)
@@ -76,7 +76,7 @@ func (s *subset) contains(e *instance) bool {
 	if s.slot != fsm.AllSlots {
 		return int(e.slot) == s.slot
 	}
-	if e.state == api.EndpointUnready {
+	if e.state == api.EndpointUnready && !e.early {
 		return false
 	}
 	rank := s.rank(e)

@@ -28,6 +28,7 @@ type instance struct {
 	version uint64
 	slot    uint32
 	state   api.EndpointState
+	early   bool // see api.RoutingEarly
 	location
 	address netip.Addr
 	alias   netip.Addr
@@ -92,7 +93,7 @@ func (c *Cache) instanceOf(row *api.AllocationRow) (_ instance, listed bool) {
 		return instance{}, false
 	}
 	e := instance{id: row.ID, version: row.Version, slot: row.Slot, state: state, location: locationOf(node),
-		address: address.WithZone("")}
+		address: address.WithZone(""), early: row.Early()}
 	if job := c.snapshot.JobVersion(row.Job, row.Version); address.IsLoopback() && job != nil {
 		if task := job.Task(row.Task); task != nil && task.Driver == "docker" {
 			e.alias, _ = netip.ParseAddr(node.LoopbackAlias())

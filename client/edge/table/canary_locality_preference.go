@@ -42,6 +42,7 @@ const (
 	penaltyOtherVersion
 	penaltyDisconnected
 	penaltyEjected
+	penaltyUnready
 	penaltyUnhealthy
 )
 
@@ -61,7 +62,9 @@ func (b *Backend) penalty(r *Request, wantCanary bool, now time.Time) (p int) {
 	switch b.state {
 	case api.EndpointDisconnected:
 		p += penaltyDisconnected
-	case api.EndpointUnhealthy, api.EndpointUnready:
+	case api.EndpointUnready:
+		p += penaltyUnready
+	case api.EndpointUnhealthy:
 		p += penaltyUnhealthy
 	}
 	return p
