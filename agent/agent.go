@@ -215,6 +215,7 @@ func (a *Agent) newClient() error {
 		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rest.DecodeJob,
 		RestoredCluster: a.restoredCluster, MeasureHost: a.hostMeasurer(), Logger: a.logger.Named("client"),
 	}
+	cfg.BootID = bootID()
 	if customize := a.cfg.Client.Customize; customize != nil {
 		customize(&cfg)
 	}

@@ -20,7 +20,7 @@ func (d *Drain) Drains(t JobType) bool {
 	return !d.IgnoreSystem || t != JobSystem && t != JobSysbatch
 }
 
-// AwaitsReboot reports whether the node's drain ends when its agent next starts.
+// AwaitsReboot reports whether the node's drain ends when its machine next boots.
 func (n *Node) AwaitsReboot() bool { return n.Drain != nil && n.Drain.Reboot }
 
 // KeepsForReboot reports whether the drain leaves the task's instances on the node, because they can't run anywhere

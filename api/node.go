@@ -38,6 +38,8 @@ type Node struct {
 	Edge       *EdgeInfo     `json:",omitempty"` // nil unless the node accepts traffic from outside the cluster
 	// Incarnation changes each time the agent starts. It distinguishes the node's current process from earlier ones.
 	Incarnation uint64
+	// BootID changes each time the machine boots. It is empty if the agent can't tell.
+	BootID string `json:",omitempty"`
 
 	Status       NodeStatus
 	StatusReason string `json:",omitempty"`

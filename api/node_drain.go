@@ -18,7 +18,7 @@ const (
 )
 
 // Drain describes a node's current or most recent drain. A drained node remains ineligible until a user marks it
-// eligible again or, if Reboot is set, until its agent starts again.
+// eligible again or, if Reboot is set, until its machine has rebooted.
 type Drain struct {
 	Stage        DrainStage
 	By           string    `json:",omitempty"` // user who started the drain; "" if unknown
@@ -58,7 +58,7 @@ type DrainRequest struct {
 	Force        bool          `json:",omitempty"` // stop all instances immediately
 	IgnoreSystem bool          `json:",omitempty"` // leave instances of system jobs on the node
 	// Reboot prepares the node for a short absence. System jobs and services that are bound to its volumes stay in
-	// place. The drain ends, and the node becomes eligible, when its agent next starts.
+	// place. The drain ends, and the node becomes eligible, when its machine has rebooted.
 	Reboot bool `json:",omitempty"`
 	// Message is the reason for the drain and is recorded on each evicted instance. It is limited to MaxReason bytes.
 	Message string `json:",omitempty"`

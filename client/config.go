@@ -20,6 +20,7 @@ type Config struct {
 	Address    string // IP address on which ports are published
 	HTTPAddr   string // address of the agent's HTTP API, shown to users
 	Version    string // Cube version
+	BootID     string // see api.Node
 
 	// DataDir is the client's data directory. It must not be shared with another agent. The free space on its file
 	// system determines the node's disk capacity.

@@ -346,6 +346,14 @@ func TestAdviceOnDrainingDatabase(t *testing.T) {
 		}
 
 		machine := u.c.Clients[0]
+		if err := machine.Stop(); err != nil {
+			u.t.Fatal(err)
+		}
+		machine.Start()
+		time.Sleep(time.Minute)
+		u.types(0, "node", "status")
+		u.shows("drained") // restarting the agent is no reboot
+
 		machine.Crash()
 		u.crash(anyInstance)
 		time.Sleep(3 * time.Minute)

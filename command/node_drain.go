@@ -28,7 +28,7 @@ func (o *drainFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.force, "force", false, "Stop all instances immediately, without waiting for replacements.")
 	f.BoolVar(&o.ignoreSystem, "ignore-system", false, "Do not stop instances of system jobs.")
 	f.BoolVar(&o.reboot, "reboot", false,
-		"Leave system jobs and services with volumes in place, and end the drain when the node's agent next starts.")
+		"Leave system jobs and services with volumes in place, and end the drain when the machine has rebooted.")
 	f.StringVar(&o.message, "message", "", "Record a `message` explaining why the node is being drained.")
 	f.BoolVar(&o.cancel, "cancel", false, "Cancel the drain. Instances that have already moved do not move back.")
 	f.BoolVar(&o.keepIneligible, "keep-ineligible", false,
@@ -251,7 +251,7 @@ func printDrainResult(m *monitor, status *api.DrainStatus) error {
 		printable(fmt.Sprintf("Node %s is drained: %s moved or stopped in %s%s", status.NodeName,
 			countOf(d.Instances, "instance"), duration(d.EndedAt.Sub(d.StartedAt)), how)))
 	if d.Reboot {
-		m.screen.log(true, "You can reboot the machine now. The node becomes eligible when its agent starts again")
+		m.screen.log(true, "You can reboot the machine now. The node becomes eligible when it is back")
 	}
 	return nil
 }

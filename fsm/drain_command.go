@@ -105,10 +105,10 @@ func (s *state) cancelDrain(n *api.Node, r *api.CancelDrainRequest) (*api.Node, 
 	return changed, nil
 }
 
-// endRebootDrain makes a node eligible again if it was drained for a reboot and its agent has started since. n is the
-// new registration, which is changed in place.
+// endRebootDrain makes a node eligible again if it was drained for a reboot and has rebooted since. Without a boot ID,
+// a restart of the agent counts. n is the new registration, which is changed in place.
 func (s *state) endRebootDrain(n, old *api.Node) {
-	if old.AwaitsReboot() && old.Incarnation != n.Incarnation {
+	if old.AwaitsReboot() && old.Incarnation != n.Incarnation && (n.BootID == "" || n.BootID != old.BootID) {
 		*n = *s.withEligibility(n, true, "")
 		n.Drain = nil
 		s.emit(api.Event{Type: api.EventEligible, Node: n.ID})

@@ -16,6 +16,7 @@ import (
 	"cube/agent"
 	"cube/api"
 	"cube/api/rest"
+	"cube/client"
 	"cube/client/driver"
 	"cube/client/driver/fake"
 	"cube/internal/identity"
@@ -46,6 +47,7 @@ type Agent struct {
 	log    *log
 	cancel context.CancelFunc // nil while the agent is stopped
 	ended  chan error
+	boots  int // how often the machine has crashed
 }
 
 // New starts a cluster that is stopped automatically when the test ends. It must be called inside a synctest bubble and
@@ -125,7 +127,8 @@ func (c *Cluster) enableServer(a *Agent, expect int) {
 
 func (a *Agent) enableClient() {
 	a.Engine = fake.NewEngine()
-	a.cfg.Client = agent.ClientConfig{Enabled: true, Drivers: a.drivers}
+	a.cfg.Client = agent.ClientConfig{Enabled: true, Drivers: a.drivers,
+		Customize: func(cfg *client.Config) { cfg.BootID = fmt.Sprint(a.boots) }}
 }
 
 func (c *Cluster) start() {
@@ -204,6 +207,7 @@ func (a *Agent) Crash() {
 	a.net.Crash(a.IP, memnet.Reset)
 	// Errors are expected, since the agent is disconnected.
 	_ = a.Stop()
+	a.boots++
 }
 
 // Return restarts a crashed agent.

@@ -106,8 +106,8 @@ command                    agent api api/attach api/logmerge api/rest api/wordin
 internal/hello
 internal/hello/helloimage
 internal/hello/image       internal/hello/helloimage
-internal/cubetest          agent api api/rest client/driver client/driver/fake fsm internal/identity internal/local
-                           internal/memnet
+internal/cubetest          agent api api/rest client client/driver client/driver/fake fsm internal/identity
+                           internal/local internal/memnet
 internal/lifecycle
 internal/floors
 internal/e2e
