@@ -32,6 +32,7 @@ func (s *service) handlers() []handler {
 		{"platform", "s", s.readPlatform},
 		{"hostname", "s", s.option("hostname")}, {"cap_drop", "sl", s.option("cap_drop")},
 		{"tmpfs", "sl", s.option("tmpfs")},
+		{"shm_size", "s", s.readShmSize}, {"ulimits", "m", s.readUlimits}, {"sysctls", "lm", s.readSysctls},
 		{"read_only", "s", s.flag("read_only", "true")}, {"pull_policy", "s", s.readPull},
 		{"extra_hosts", "lm", s.readHosts}, {"labels", "lm", s.readLabels}, {"logging", "m", s.readLogging},
 		{"volumes", "l", s.readVolumes}, {"depends_on", "lm", s.readDependsOn},

@@ -71,6 +71,7 @@ func (t *nomadTask) readDocker(c *reader) {
 		config := t.out.ensure("config", c.line)
 		config.children = append(config.children, options.children...)
 	}
+	t.readKernelSettings(c)
 	if a := c.attr("ports"); a != nil {
 		t.ports, _ = plainTexts(a.Expr)
 	}

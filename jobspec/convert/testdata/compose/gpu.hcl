@@ -26,6 +26,10 @@ job "shop" {
       attribute = "attr.cpu.arch"
       value     = "amd64"
     }
+
+    config {
+      shm_size = "2GiB"
+    }
   }
 
   task "webui" {

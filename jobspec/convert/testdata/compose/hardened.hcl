@@ -39,8 +39,16 @@ job "shop" {
       hostname   = "edge"
       cap_drop   = ["ALL"]
       tmpfs      = ["/run:size=16m", "/tmp"]
+      sysctls = {
+        "net.core.somaxconn" = "1024"
+      }
       force_pull = true
       init       = true
+
+      ulimits {
+        nofile  = "1024:65536"
+        memlock = "-1"
+      }
     }
   }
 }

@@ -111,13 +111,21 @@ job "shop-web" {
     }
 
     config {
-      read_only     = true
+      read_only = true
+      shm_size  = "256MiB"
+      sysctls = {
+        "net.core.somaxconn" = "1024"
+      }
       tmpfs         = ["/tmp"]
       log_max_files = 3
       log_max_size  = "20MiB"
 
       labels {
         team = "shop"
+      }
+
+      ulimits {
+        nofile = "65536:65536"
       }
     }
   }
