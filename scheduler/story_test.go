@@ -172,8 +172,12 @@ func (s *story) node(words []string) error {
 		case "device":
 			addDevices(n, sub, value)
 		case "volume":
-			n.Volumes = append(n.Volumes, api.NodeVolume{Name: sub, Path: "/srv/" + sub, ReadOnly: value == "ro",
-				SingleWriter: value == "one", Shared: value == "shared", Empty: value == "empty"})
+			v := api.NodeVolume{Name: sub, Path: "/srv/" + sub, ReadOnly: value == "ro",
+				SingleWriter: value == "one", Shared: value == "shared", Empty: value == "empty"}
+			if value == "created" {
+				v.Made = &api.VolumeOrigin{}
+			}
+			n.Volumes = append(n.Volumes, v)
 		case "driver":
 			info := api.DriverInfo{Detected: true, Healthy: value == "ok"}
 			if value != "ok" {

@@ -17,6 +17,8 @@ type bindings struct {
 	bySlot map[uint32][]api.VolumeBinding // never iterated
 	// taken records the single-writer volumes that are already bound to a slot, keyed by node ID.
 	taken map[string]string
+	// foreign records the volumes that belong to other jobs, keyed by node ID.
+	foreign map[string]foreignVolume
 	// requests caches the results of forSlot. Slots that are bound to the same nodes share a request.
 	requests map[string]*request
 	// choices holds the rules that determine which volumes an unbound slot may use.
@@ -42,6 +44,7 @@ func (r *request) loadBindings() {
 			}
 			rest = rest[end:]
 		}
+		r.loadForeignVolumes(volume)
 		if choice := r.newVolumeChoice(volume); choice != nil {
 			r.bound.choices = append(r.bound.choices, choice)
 			// Create the map now so that the per-slot copies of this request share it. See claimVolumes.
@@ -54,7 +57,7 @@ func (r *request) loadBindings() {
 // must not use a single-writer volume that is bound to another slot, even if the volume is idle.
 func (r *request) forSlot(slot uint32) *request {
 	own := r.bound.bySlot[slot]
-	if len(own) == 0 && len(r.bound.taken) == 0 && len(r.bound.choices) == 0 {
+	if len(own) == 0 && len(r.bound.taken) == 0 && len(r.bound.foreign) == 0 && len(r.bound.choices) == 0 {
 		return r
 	}
 	key := ""
@@ -116,6 +119,9 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 			return why
 		}
 	}
+	if f, ok := r.bound.foreign[n.ID]; ok {
+		return api.NewReason(api.ReasonVolumeOfJob, f.volume, f.owner)
+	}
 	if slices.ContainsFunc(own, func(b api.VolumeBinding) bool { return !b.Shared }) {
 		return ""
 	}
@@ -174,10 +180,13 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 		if len(own) > 0 {
 			return r.choiceAdvice()
 		}
-		return cmp.Or(r.createAdvice(r.view.nodes), r.choiceAdvice())
+		return cmp.Or(r.createAdvice(r.view.nodes), r.choiceAdvice(), r.ownerAdvice())
 	}
 	if create := r.createAdvice([]*api.Node{home}); len(own) < len(r.task.Volumes) && create != "" {
 		return create
+	}
+	if _, ok := r.bound.foreign[home.ID]; ok {
+		return r.ownerAdvice()
 	}
 	if len(r.view.nodes) == 1 {
 		return ""
