@@ -78,11 +78,12 @@ func (a *NodeAccess) AllowsDriver(namespace, driver string) bool {
 }
 
 // LacksVolume returns a non-empty reason if the node does not have the volume, the job may not use it, or the access
-// mode is not allowed. It ignores whether the volume is in use.
+// mode is not allowed. It ignores whether the volume is in use. A volume that the node would create counts as present.
 func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 	switch v := n.Volume(r.Source); {
 	case slices.Contains(n.MovingVolumes, r.Source):
 		return NewReason(ReasonVolumeMoving, r.Source)
+	case v == nil && r.Creates():
 	case v == nil:
 		return NewReason(ReasonVolumeMissing, r.Source)
 	case !v.Namespaces.Allows(j.Namespace()):

@@ -34,6 +34,8 @@ type JobForecast struct {
 	Summary string
 	// ScaleWarning is set if the submission would undo the most recent 'cube task scale'.
 	ScaleWarning string `json:",omitempty"`
+	// NewVolumes lists the volumes that Cube would create.
+	NewVolumes []NewVolume `json:",omitempty"`
 }
 
 // Effects that a change can have on a task's running instances.

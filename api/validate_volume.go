@@ -21,7 +21,7 @@ func CheckVolumes(volumes []NodeVolume) error {
 		return Errorf(CodeInvalid, "at most %d volumes are allowed, got %d", MaxNodeVolumes, len(volumes))
 	}
 	for i, v := range volumes {
-		if err := CheckName(v.Name); err != nil {
+		if err := CheckVolumeName(v.Name); err != nil {
 			return Errorf(CodeInvalid, "volume name %.80q %w", v.Name, err)
 		}
 		if err := v.Namespaces.Check(); err != nil {
@@ -90,7 +90,7 @@ func (t *Task) validateVolumes() error {
 }
 
 func (r *VolumeRequest) validate(driver string) error {
-	if err := CheckName(r.Source); err != nil {
+	if err := CheckVolumeName(r.Source); err != nil {
 		return errorAt("source", "source %.80q %w", r.Source, err)
 	}
 	if !slices.Contains(AccessModes(), r.Access) {

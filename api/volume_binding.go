@@ -20,6 +20,8 @@ type VolumeBinding struct {
 	// Created is the volume's creation time. It distinguishes this volume from any volume created later with the same
 	// name on the same node.
 	Created time.Time `json:",omitzero"`
+	// Pending is set until the node reports the volume that it creates for the slot.
+	Pending bool `json:",omitempty"`
 }
 
 // Instance returns the name of the slot, such as db[0].
@@ -30,7 +32,7 @@ func (b *VolumeBinding) Instance() string { return InstanceName(b.Job, b.Task, b
 func (b *VolumeBinding) Allows(n *Node) bool {
 	v := n.Volume(b.Volume)
 	if !b.Shared {
-		return n.ID == b.NodeID && (v == nil || v.Created().Equal(b.Created))
+		return n.ID == b.NodeID && (v == nil || b.Pending || v.Created().Equal(b.Created))
 	}
 	return v != nil && v.Shared
 }
@@ -46,6 +48,11 @@ func (b *VolumeBinding) Lacks(n *Node) Reason {
 		return NewReason(ReasonVolumeRecreated, b.Volume)
 	}
 	return NewReason(ReasonVolumeElsewhere, b.Volume, b.NodeName)
+}
+
+// Lost reports whether the slot had a volume on n that is gone, and that n would create again if it ran the slot.
+func (b *VolumeBinding) Lost(n *Node) bool {
+	return HasOwnerInName(b.Volume) && !b.Pending && n.Volume(b.Volume) == nil
 }
 
 // VolumeOwner returns the name under which the job's bindings are stored. All runs of a periodic or parameterized job

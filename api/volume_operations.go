@@ -55,7 +55,7 @@ type VolumeOrder struct {
 
 // Check validates the request without consulting the cluster state.
 func (o *VolumeOrder) Check() error {
-	if err := CheckName(o.Name); err != nil {
+	if err := CheckVolumeName(o.Name); err != nil {
 		return Errorf(CodeInvalid, "volume name %.80q %w", o.Name, err)
 	}
 	if o.Access != "" && !slices.Contains(AccessModes(), o.Access) {

@@ -89,6 +89,10 @@ type Finders struct {
 
 // Volumes manages the node's volumes; see package client/volume. Its methods must be safe for concurrent use.
 type Volumes interface {
+	// CreateOnce creates a volume unless it exists or has disappeared.
+	CreateOnce(api.VolumeChange) error
+	// Missing returns the names of the configured volumes that Find did not return.
+	Missing(found []api.NodeVolume) []string
 	Find() ([]api.NodeVolume, error) // sorted by name
 	// Change executes one step of creating, moving or deleting a volume; see api.VolumeStep.
 	Change(api.VolumeChange) (*api.VolumeDone, error)

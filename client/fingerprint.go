@@ -114,6 +114,9 @@ func (c *Client) updateNode() {
 	if volumes.problem != "" {
 		attributes["volume.trouble"] = volumes.problem
 	}
+	if len(volumes.missing) > 0 {
+		attributes[api.AttributeMissingVolumes] = strings.Join(volumes.missing, " ")
+	}
 	if orphans.problem != "" {
 		attributes["container.trouble"] = orphans.problem
 	}

@@ -35,6 +35,9 @@ func (c *Client) prepareStart(ctx context.Context, r *startRequest) (*driver.Con
 	if err := c.checkEdgePorts(t, r.instance.Ports); err != nil {
 		return nil, err
 	}
+	if err := c.createVolumes(r.spec.job, t); err != nil {
+		return nil, err
+	}
 	dir, err := c.prepareDir(r, t)
 	if err != nil {
 		return nil, err

@@ -33,7 +33,11 @@ func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error
 	var out []driver.Volume
 	for i := range t.Volumes {
 		v := &t.Volumes[i]
-		if reason := n.LacksVolume(j, v); reason != "" {
+		reason := n.LacksVolume(j, v)
+		if reason == "" && n.Volume(v.Source) == nil {
+			reason = api.NewReason(api.ReasonVolumeMissing, v.Source)
+		}
+		if reason != "" {
 			return nil, fmt.Errorf("on node %s: %s", n.Name, wording.Reason(reason))
 		}
 		out = append(out, driver.Volume{Name: v.Name, Path: n.Volume(v.Source).Path, Destination: v.Destination,

@@ -7,7 +7,8 @@ import (
 // foundVolumes is the result of the latest volume fingerprint.
 type foundVolumes struct {
 	list    []api.NodeVolume
-	problem string // which volumes are unavailable, and why
+	missing []string // configured volumes that are unavailable
+	problem string   // which volumes are unavailable, and why
 }
 
 // fingerprintVolumes detects the node's volumes. The result is published by the next call to updateNode.
@@ -23,6 +24,7 @@ func (c *Client) fingerprintVolumes() {
 	if found.list, err = c.cfg.Volumes.Find(); err != nil {
 		found.problem = err.Error()
 	}
+	found.missing = c.cfg.Volumes.Missing(found.list)
 	c.mu.Lock()
 	before := c.volumes.problem
 	c.volumes = found

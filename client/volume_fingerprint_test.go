@@ -112,3 +112,11 @@ func TestAttackReusingNameOfMountedVolume(t *testing.T) {
 		}
 	})
 }
+
+func (s *memVolumes) CreateOnce(c api.VolumeChange) error {
+	c.Step = api.VolumeMake
+	_, err := s.Change(c)
+	return err
+}
+
+func (s *memVolumes) Missing([]api.NodeVolume) []string { return nil }

@@ -89,6 +89,10 @@ func printForecast(s *session, f *api.Forecast, what string) {
 		if j.ScaleWarning != "" {
 			s.print("\n" + s.style.paint(yellow, printable(j.ScaleWarning)) + "\n")
 		}
+		if len(j.NewVolumes) > 0 {
+			s.print("\n")
+			printNewVolumes(s, j.NewVolumes)
+		}
 		printEffects(s, j)
 	}
 	if f.Changes() {

@@ -53,6 +53,7 @@ $ cube task run -var version=1.28 web.hcl`,
 			if err != nil {
 				return failed(err, "running %q", args[0])
 			}
+			printNewVolumes(s, registered.NewVolumes)
 			for _, name := range registered.OutdatedSecrets {
 				fmt.Fprintf(s.Stderr, "Warning: using an earlier value of secret %q, because the current value was "+
 					"rolled back. To try again, run 'cube secret set %s'\n", name, printable(s.hintName(name)))

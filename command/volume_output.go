@@ -39,6 +39,12 @@ func printAllocVolumes(s *session, f format, a *api.Allocation) {
 	s.printTable(f, t)
 }
 
+func printNewVolumes(s *session, volumes []api.NewVolume) {
+	for _, v := range volumes {
+		s.print(printable(v.String()) + "\n")
+	}
+}
+
 // accessText formats the volume's access mode.
 func accessText(v *api.VolumeView) string {
 	if v.Gone && v.NodeStatus == "" {

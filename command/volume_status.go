@@ -30,7 +30,7 @@ Shows a volume and the instances that use it. If multiple nodes have a volume wi
 				return c.ListVolumes(ctx, q)
 			})
 			found := slices.DeleteFunc(all, func(v *api.VolumeView) bool {
-				return v.Name != name || namespace != "" && !usableIn(v, namespace)
+				return v.Name != name && api.PlainVolumeName(v.Name) != name || namespace != "" && !usableIn(v, namespace)
 			})
 			if err == nil && len(found) == 0 {
 				err = api.Errorf(api.CodeNotFound, "volume %q not found", args[0])

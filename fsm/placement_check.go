@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 
 	"cube/api"
@@ -38,7 +39,7 @@ func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) 
 	if reason := s.checkQuota(j, p); reason != "" {
 		return 0, reason
 	}
-	return task, s.checkBindings(planned.job, p.Task, p.Slot, p.Node)
+	return task, cmp.Or(s.checkBindings(planned.job, p.Task, p.Slot, p.Node), s.checkLostVolumes(planned.job, p))
 }
 
 // checkSlot ensures that a slot has at most one live allocation, plus at most one live replacement. If p.Beside is

@@ -93,6 +93,17 @@ func (t *tables) checkBindings(job *api.Job, task string, slot uint32, node stri
 	return ""
 }
 
+// checkLostVolumes returns a rejection reason if the placement would replace a slot's lost volume with an empty one.
+func (t *tables) checkLostVolumes(job *api.Job, p *api.Placement) api.Reason {
+	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
+		n, _ := t.nodes.get(p.Node)
+		if b, ok := t.volumes.of(job, p.Task, p.Slot, volume); ok && b.Lost(n.node) {
+			return api.NewReason(api.ReasonVolumeMissing, volume)
+		}
+	}
+	return ""
+}
+
 // bind binds the placement's slot to its writable volumes. This must happen at placement time, because an instance
 // could write data and its node could go down before reporting that the instance has started.
 func (s *state) bind(job *api.Job, p *api.Placement) {
@@ -105,9 +116,14 @@ func (s *state) bind(job *api.Job, p *api.Placement) {
 	}
 	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
 		n, _ := s.nodes.get(p.Node)
-		v := n.node.Volume(volume)
-		s.volumes.put(api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot, Volume: volume,
-			NodeID: p.Node, NodeName: n.node.Name, Shared: v.Shared, Created: v.Created()})
+		b := api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot, Volume: volume, NodeID: p.Node,
+			NodeName: n.node.Name, Pending: true}
+		if v := n.node.Volume(volume); v != nil {
+			b.Shared = v.Shared
+			b.Created = v.Created()
+			b.Pending = false
+		}
+		s.volumes.put(b)
 	}
 }
 
@@ -117,6 +133,11 @@ func (s *state) refreshBindings(n *api.Node) {
 	replaced := false
 	for _, v := range n.Volumes {
 		for _, b := range s.volumes.on(n.ID, v.Name) {
+			if b.Pending {
+				b.Pending = false
+				b.Created = v.Created()
+				s.volumes.put(b)
+			}
 			if !v.Created().Equal(b.Created) {
 				replaced = true
 			} else if b.NodeName != n.Name || b.Shared != v.Shared {

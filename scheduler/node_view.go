@@ -30,6 +30,7 @@ type view struct {
 	portCursor  []int32
 	counts      counts                             // counts for the task that is being placed
 	devices     *devices                           // nil if no node has devices
+	volumeHomes map[string]int                     // the node on which this batch has put each volume that Cube creates
 	held        map[int]map[string]api.VolumeUsers // volume users by node; loaded on demand
 	scratch     []candidate                        // scratch buffer shared by rankings
 	lastRotated int                                // last node used by round-robin in this batch; -1 if none
@@ -76,6 +77,7 @@ func (v *view) begin(s State, o Options) {
 	v.measured, v.opportunity = nil, nil
 	clear(v.taken)
 	v.held = nil
+	v.volumeHomes = nil
 	clear(v.planned)
 	clear(v.portCursor)
 	v.counts.clear()

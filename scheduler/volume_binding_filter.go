@@ -118,6 +118,9 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 		if why := b.Lacks(n); why != "" {
 			return why
 		}
+		if b.Lost(n) {
+			return api.NewReason(api.ReasonVolumeMissing, b.Volume)
+		}
 	}
 	if f, ok := r.bound.foreign[n.ID]; ok {
 		return api.NewReason(api.ReasonVolumeOfJob, f.volume, f.owner)
@@ -164,7 +167,7 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	for _, b := range own {
 		switch n := r.view.node(b.NodeID); {
 		case b.Shared:
-		case n == nil || n.Status == api.NodeDown || n.Volume(b.Volume) == nil || !b.Allows(n):
+		case n == nil || n.Status == api.NodeDown || n.Volume(b.Volume) == nil && !b.Pending || !b.Allows(n):
 			if id, status := r.replacedNode(b); id != "" {
 				return api.NewReason(api.ReasonBoundToOldNode, name, b.Volume, b.NodeName, id, status)
 			}
@@ -199,6 +202,7 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 func (r *request) createAdvice(candidates []*api.Node) api.Reason {
 	for _, v := range r.task.Volumes {
 		switch name := api.QualifiedName(r.job.Namespace(), v.Source); {
+		case api.HasOwnerInName(v.Source):
 		case slices.ContainsFunc(r.view.nodes, func(n *api.Node) bool { return n.Volume(v.Source) != nil }):
 		case len(candidates) == 1:
 			return api.NewReason(api.ReasonCreateVolume, name, candidates[0].Name)

@@ -12,8 +12,9 @@ import (
 //   - An empty volume is excluded if another volume holds data that no active job is bound to. This may be the slot's
 //     own data, if the job was renamed or the servers lost their state.
 //   - Another job's volume is excluded if there is an unbound volume.
+//   - No volume is created while there is an unbound one.
 //
-// If the choice is between an empty volume and a stopped job's data, both rules apply, and the user has to decide.
+// If the choice is between an empty volume and a stopped job's data, the first two rules apply, and the user has to decide.
 type volumeChoice struct {
 	volume   string
 	orphaned []*api.Node       // nodes with data that no active job is bound to
@@ -35,7 +36,8 @@ func (r *request) newVolumeChoice(volume string) *volumeChoice {
 			c.classify(r, node)
 		}
 	}
-	if len(c.orphaned) > 0 && len(c.empty) > 0 || len(c.unbound) > 0 && len(c.otherJob) > 0 {
+	creates := r.task.Volumes[i].Creates()
+	if len(c.orphaned) > 0 && len(c.empty) > 0 || len(c.unbound) > 0 && (len(c.otherJob) > 0 || creates) {
 		return c
 	}
 	return nil
@@ -78,6 +80,8 @@ func (c *volumeChoice) rulesOut(n *api.Node) api.Reason {
 	switch {
 	case c.empty[n.ID] && len(c.orphaned) > 0:
 		return api.NewReason(api.ReasonVolumeEmpty, c.volume, c.orphaned[0].Name)
+	case len(c.unbound) > 0 && api.HasOwnerInName(c.volume) && n.Volume(c.volume) == nil:
+		return api.NewReason(api.ReasonVolumeMissing, c.volume)
 	case c.otherJob[n.ID] != "" && len(c.unbound) > 0:
 		return api.NewReason(api.ReasonVolumeOfJob, c.volume, c.otherJob[n.ID])
 	}

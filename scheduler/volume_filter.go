@@ -26,6 +26,35 @@ func (r *request) requireVolume(wanted api.VolumeRequest) {
 			return api.NewReason(api.ReasonVolumeHeld, held.Writers, held.Readers)
 		},
 	})
+	if wanted.Creates() && wanted.Access == api.AccessMultiWriter && !job.Type.EveryNode() {
+		r.requireOneVolume(wanted.Source)
+	}
+}
+
+// requireOneVolume keeps the writers that share a volume on one node. On another node, they would get a second volume.
+func (r *request) requireOneVolume(volume string) {
+	homes := map[string]bool{} // by node ID
+	for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), volume) {
+		homes[b.NodeID] = true
+	}
+	if len(homes) == 0 {
+		for _, n := range r.view.nodes {
+			// A volume on a down node only counts if somebody is still bound to it. Otherwise, it was released.
+			if len(r.view.state.VolumeBindingsOn(n.ID, volume)) > 0 || n.Volume(volume) != nil && n.Status != api.NodeDown {
+				homes[n.ID] = true
+			}
+		}
+	}
+	r.others = append(r.others, filter{
+		Filter: api.Filter{Kind: api.FilterVolumeData},
+		passes: func(node int) bool {
+			if first, ok := r.view.volumeHomes[volume]; ok && len(homes) == 0 {
+				return node == first
+			}
+			return len(homes) == 0 || homes[r.view.nodes[node].ID]
+		},
+		seen: func(int) api.Reason { return api.NewReason(api.ReasonVolumeMissing, volume) },
+	})
 }
 
 // volumes returns the users of each volume on a node, including the instances placed in this batch.
@@ -47,5 +76,8 @@ func (v *view) useVolumes(node int, wanted []api.VolumeRequest) {
 		hold := held[wanted[i].Source]
 		hold.Add(wanted[i].Access)
 		held[wanted[i].Source] = hold
+		if wanted[i].Creates() {
+			set(&v.volumeHomes, wanted[i].Source, node)
+		}
 	}
 }

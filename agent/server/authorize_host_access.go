@@ -38,8 +38,8 @@ func (c *hostCheck) currentVersion(name string) error {
 	return nil
 }
 
-// newVersion checks a version that is about to be submitted. Its volumes must already exist, since there is no
-// other way to tell whether they are host volumes.
+// newVersion checks a version that is about to be submitted. Volumes that Cube does not create must already
+// exist, since there is no other way to tell whether they are host volumes.
 func (c *hostCheck) newVersion(j *api.Job) error {
 	if c.exempt(j.Name) {
 		return nil
@@ -47,7 +47,7 @@ func (c *hostCheck) newVersion(j *api.Job) error {
 	namespace := api.NamespaceOf(j.Name)
 	for _, t := range j.Tasks {
 		for _, v := range t.Volumes {
-			if _, exists := c.volumesOf(namespace)[v.Source]; !exists {
+			if _, exists := c.volumesOf(namespace)[v.Source]; !exists && !api.HasOwnerInName(v.Source) {
 				return api.Errorf(api.CodeForbidden, "job %[1]q uses volume %[2]s, which was not created for "+
 					"namespace %[3]s. Run 'cube volume create -namespace %[3]s %[2]s' first",
 					j.Name, v.Source, namespace)

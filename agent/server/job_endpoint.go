@@ -36,8 +36,10 @@ func (s *Server) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wri
 	if err := s.refuseDiscard(ctx, before, w, pinned(before, jobs)...); err != nil {
 		return nil, err
 	}
+	volumes := newVolumes(before, jobs...)
 	out, err := s.writeJobs(&fsm.RegisterJobs{Jobs: jobs, CheckIndex: sub.CheckIndex}, w)
 	if err == nil {
+		out.NewVolumes = volumes
 		out.OutdatedSecrets = outdatedSecrets(s.machine.Snapshot(), out.Jobs)
 	}
 	return out, explainRouteError(ctx, err, jobs...)

@@ -57,6 +57,7 @@ func (s *Server) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecas
 		wording.PlainForecast(f)
 		warnAboutMaximums(f, snapshot, jobs, o)
 		for i, j := range jobs {
+			f.Jobs[i].NewVolumes = newVolumes(snapshot, j)
 			f.Jobs[i].ScaleWarning = wording.ScaleWarning(snapshot.Job(j.Name), j)
 		}
 		return f, nil

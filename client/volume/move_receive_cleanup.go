@@ -91,7 +91,7 @@ func (c connection) Read(p []byte) (int, error) {
 }
 
 func (s *Store) beginTransfer(c api.VolumeChange) (*transfer, error) {
-	if api.CheckName(c.Name) != nil || c.Request == "" {
+	if api.CheckVolumeName(c.Name) != nil || c.Request == "" {
 		return nil, api.Errorf(api.CodeInvalid, "invalid move request for volume %.80q", c.Name)
 	}
 	s.mu.Lock()

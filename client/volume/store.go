@@ -112,7 +112,7 @@ func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	problem := s.load()
-	if err := api.CheckName(c.Name); err != nil { // Validate the name because it is used in file paths.
+	if err := api.CheckVolumeName(c.Name); err != nil { // Validate the name because it is used in file paths.
 		return nil, api.Errorf(api.CodeInvalid, "volume name %.80q %w", c.Name, err)
 	}
 	if _, ok := s.made[c.Name]; !ok && problem != nil {
@@ -133,6 +133,33 @@ func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 		return s.retire(c)
 	}
 	return s.removalStep(c)
+}
+
+// CreateOnce creates a volume unless the Store has a record of it. Unlike VolumeMake, it doesn't replace a directory
+// that has disappeared.
+func (s *Store) CreateOnce(c api.VolumeChange) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := api.CheckVolumeName(c.Name); err != nil {
+		return err
+	}
+	if _, err := os.Stat(s.path(c.Name) + ".json"); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	_, err := s.create(c)
+	return err
+}
+
+// Missing returns the names of the configured volumes that are not among those that Find returned.
+func (s *Store) Missing(found []api.NodeVolume) (names []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, v := range s.static {
+		if !slices.ContainsFunc(found, func(o api.NodeVolume) bool { return o.Name == v.Name }) {
+			names = append(names, v.Name)
+		}
+	}
+	return names
 }
 
 func (s *Store) removalStep(c api.VolumeChange) (*api.VolumeDone, error) {
@@ -203,7 +230,7 @@ func (s *Store) load() error {
 			err = json.Unmarshal(b, &r)
 		}
 		if err == nil {
-			if wrong := api.CheckName(name); wrong != nil {
+			if wrong := api.CheckVolumeName(name); wrong != nil {
 				err = fmt.Errorf("the name %w", wrong)
 			}
 		}

@@ -41,7 +41,17 @@ func TestAttackVolumeOfOtherNamespace(t *testing.T) {
 		}
 
 		expect(os.WriteFile(filepath.Join(create("shop", "n1", "").Path, "orders"), nil, 0o600), "")
-		submit("blog", `db.hcl:4:1: namespace blog may not use volume "db"`)
+		// Other namespaces get a volume of their own.
+		ownVolume := func(job, want string) {
+			t.Helper()
+			submit(api.NamespaceOf(job), "")
+			status, _, err := client.Job(ctx, job, api.Query{})
+			expect(err, "")
+			if got := status.Job.Tasks[0].Volumes[0].Source; got != want {
+				t.Fatalf("%s uses volume %s, want %s", job, got, want)
+			}
+		}
+		ownVolume("blog:db", "db_db_blog")
 
 		_, err := client.MoveVolume(ctx, "db", api.VolumeMoveRequest{To: "n2"}, w)
 		expect(err, "")
@@ -57,7 +67,7 @@ func TestAttackVolumeOfOtherNamespace(t *testing.T) {
 				t.Errorf("prefix %q: got %d moves (%v), want %d", prefix, len(moves), err, want)
 			}
 		}
-		submit("default", "may not use volume")
+		ownVolume("db", "db_db")
 		submit("shop", "")
 
 		create("blog", "n1", "")

@@ -38,6 +38,7 @@ func TestVolumeMove(t *testing.T) {
 			return err
 		})
 	}
+	f.says(0, "on node n1", "volume", "create", "dbdata")
 	f.does("task", "run", "-detach", write(t, "db.hcl", `task "db" {
   image          = "cube/hello:1"
   args           = ["-listen", "none", "-open", "/v/rows"]
@@ -50,8 +51,6 @@ func TestVolumeMove(t *testing.T) {
   }
 }
 `))
-	f.comesToSay(patience, "cube volume create -node n1 dbdata", "task", "status", "db")
-	f.says(0, "on node n1", "volume", "create", "dbdata")
 	n1 := f.servers[0]
 	fill(n1)
 	runsOn("n1")

@@ -79,10 +79,11 @@ func TestVolumes(t *testing.T) {
 		return nil
 	})
 
-	// A second writer has to wait, and the other task has no matching volume.
+	// A second writer has to wait, and a reader has no matching volume.
 	for name, want := range map[string]string{"second": "in use (1 writer)", "lost": "No node has volume nowhere"} {
 		volume := map[string]string{"second": "data", "lost": "nowhere"}[name]
-		f.does("task", "run", "-detach", task(name, volume, "single-writer", "/v/mark"))
+		access := map[string]string{"second": "single-writer", "lost": "multi-reader"}[name]
+		f.does("task", "run", "-detach", task(name, volume, access, "/v/mark"))
 		f.comesToSay(10*time.Second, want, "task", "explain", name)
 	}
 	f.does("task", "stop", "db")

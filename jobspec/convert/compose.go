@@ -83,7 +83,12 @@ func (c *compose) readTopLevel(root *tree) {
 			for _, volume := range e.value.entries {
 				for _, o := range volume.value.entries {
 					local := o.key == "driver" && o.value.text == "local"
-					if !local && o.key != "name" && o.key != "labels" && !strings.HasPrefix(o.key, "x-") {
+					if o.key == "external" {
+						if !o.value.isDefault() {
+							c.drop(o.line, "volumes."+short(volume.key)+".external",
+								"the task starts without the data in Docker's volume", keepData)
+						}
+					} else if !local && o.key != "name" && o.key != "labels" && !strings.HasPrefix(o.key, "x-") {
 						c.drop(o.line, "volumes."+short(volume.key+"."+o.key), "Cube only supports node-local volumes",
 							"")
 					}

@@ -8,6 +8,7 @@ import (
 
 const (
 	lostData = "data written there is lost when the container is removed"
+	keepData = "add its directory to the node's configuration"
 	addFiles = "add the files to the image"
 	addMount = addFiles + ", or add the directory to the node's configuration and use a volume block"
 )
@@ -36,8 +37,6 @@ func (c *conversion) addVolume(task *node, line int, what, source, destination s
 	}
 	v := task.block("volume", name, line).named(what)
 	v.attr("destination", cleanPath(destination), line)
-	c.warn(line, what, "the task only runs on nodes that have the volume "+name,
-		"create it with 'cube volume create -node NODE "+name+"'")
 	return v
 }
 
@@ -87,6 +86,8 @@ func (t *nomadTask) readClaims() {
 		if v == nil {
 			return
 		}
+		t.warn(r.line, r.path,
+			"Cube does not know Nomad's host volume "+short(source)+", so the task starts without its data", keepData)
 		readOnly, _ := plainAttribute(claim, "read_only")
 		mode, _ := plainAttribute(claim, "access_mode")
 		switch {

@@ -14,7 +14,8 @@ func (w *World) bind(job *api.Job, p *api.Placement) {
 		i, _ := w.ordinal(p.Node)
 		n := w.nodes[i]
 		b := api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot, Volume: volume, NodeID: n.ID,
-			NodeName: n.Name, Shared: n.Volume(volume).Shared}
+			NodeName: n.Name, Pending: n.Volume(volume) == nil}
+		b.Shared = !b.Pending && n.Volume(volume).Shared
 		at, found := slices.BinarySearchFunc(w.bindings, b, func(a, b api.VolumeBinding) int {
 			return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.Task, b.Task), cmp.Compare(a.Job, b.Job),
 				cmp.Compare(a.Volume, b.Volume))
