@@ -25,7 +25,7 @@ func PartKinds() []PartKind { return []PartKind{KindPrestart, KindSidecar, KindP
 type TaskPart struct {
 	Name      string
 	Kind      PartKind
-	Image     string            `json:",omitempty"`
+	Image     string            `json:",omitempty"` // if empty, the task's image is used; see ImageIn
 	Command   string            `json:",omitempty"`
 	Args      []string          `json:",omitempty"`
 	Env       map[string]string `json:",omitempty"`
@@ -69,11 +69,15 @@ func (t *Task) Part(name string) *TaskPart {
 	return &t.Parts[i]
 }
 
+// ImageIn returns the image that p runs as a part of t. The default isn't stored, because the digest of a built image
+// is only known once the job is submitted.
+func (p *TaskPart) ImageIn(t *Task) string { return cmp.Or(p.Image, t.Image) }
+
 // AsTask returns the sidecar or hook as a standalone task: a copy of t with p's settings and only the volumes that p
 // mounts.
 func (p *TaskPart) AsTask(t *Task) *Task {
 	c := *t
-	c.Image = p.Image
+	c.Image = p.ImageIn(t)
 	c.Command = p.Command
 	c.Args = p.Args
 	c.Env = p.Env

@@ -56,6 +56,25 @@ func TestCanonicalizeParts(t *testing.T) {
 	}
 }
 
+func TestPartsDefaultToTheTasksImage(t *testing.T) {
+	task := DefaultTask("web")
+	task.Image = ClusterImagePrefix + "web"
+	task.Parts = []TaskPart{DefaultPart(KindPrestart, "own"), DefaultPart(KindSidecar, "other")}
+	task.Parts[1].Image = "proxy:3"
+	j := &Job{Name: "web", Tasks: []*Task{task}}
+	j.Canonicalize()
+	if err := j.Validate(); err != nil {
+		t.Fatal(err)
+	}
+	task.Image += "@sha256:" + strings.Repeat("a", 64) // as the servers do for a built image
+	if got := task.Part("own").AsTask(task).Image; got != task.Image {
+		t.Errorf("a hook without an image runs %q, want %q", got, task.Image)
+	}
+	if got := task.Part("other").AsTask(task).Image; got != "proxy:3" {
+		t.Errorf("a sidecar with an image runs %q", got)
+	}
+}
+
 func TestRedactAndDiffParts(t *testing.T) {
 	with := func(change func(*TaskPart)) *Job {
 		task := DefaultTask("web")

@@ -49,7 +49,7 @@ func (t *Task) checkNodeAccess(namespace string, nodes iter.Seq2[*Node, Resource
 	err := checkImage(t.Image)
 	for i := range t.Parts {
 		p := &t.Parts[i]
-		err = cmp.Or(err, in(fmt.Sprintf("%s %q", p.Kind, p.Name), checkImage(p.Image)))
+		err = cmp.Or(err, in(fmt.Sprintf("%s %q", p.Kind, p.Name), checkImage(p.ImageIn(t))))
 	}
 	return err
 }

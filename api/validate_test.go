@@ -192,7 +192,7 @@ func TestInvalidJobs(t *testing.T) {
 		"sensitive":     {func(_ *Job, k *Task) { k.Sensitive = []string{"X"} }, "sensitive"},
 		"update": {func(_ *Job, k *Task) { k.Update.MinHealthyTime = -1 },
 			"min_healthy_time must be between 0 and 24h, got -1ns"},
-		"sidecar, no image": {func(_ *Job, k *Task) { k.Parts[0].Image = "" }, `sidecar "proxy": image is required`},
+		"sidecar, bad image": {func(_ *Job, k *Task) { k.Parts[0].Image = "-" }, `sidecar "proxy": invalid image`},
 		"sidecar, image": {func(_ *Job, k *Task) { k.Parts[0].Image = "Proxy" },
 			`sidecar "proxy": invalid image "Proxy": invalid reference format: repository name`},
 		"sidecar, name": {func(_ *Job, k *Task) { k.Parts[0].Name = "Proxy" },

@@ -156,7 +156,7 @@ func configure(j *api.Job, a *allocation, t *api.Task, p placement) (*driver.Con
 func imagesOf(t *api.Task, main bool, i *interpolator) []driver.ImageUse {
 	images := []driver.ImageUse{{Name: i.text(t.Image), Written: t.Image}}
 	for n := range t.Parts {
-		if p := &t.Parts[n]; main && p.Kind != api.KindPrestart {
+		if p := &t.Parts[n]; main && p.Kind != api.KindPrestart && p.Image != "" {
 			// Prestart hooks have already run, so only sidecar and poststop images are needed.
 			images = append(images,
 				driver.ImageUse{Name: i.text(p.Image), Written: p.Image, Part: string(p.Kind) + " " + p.Name})

@@ -60,7 +60,6 @@ func TestSingleErrors(t *testing.T) {
 		{inTask(`resources { cpus = 1 }`), `3:15: unknown key "cpus"; did you mean "cpu"?`},
 		{inTask("resources {}\n  resources {}"), `4:3: resources is already defined at f.hcl:3:3`},
 		// Sidecars and hooks
-		{inTask(`sidecar "p" {}`), `3:3: image is required for the docker driver`},
 		{inTask(`sidecar { image = "i" }`), `3:3: sidecar requires exactly one name: use sidecar "name" { ... }`},
 		{inTask(`sidecar "P" { image = "i" }`),
 			`3:3: the name must contain only lowercase letters, digits and hyphens, and must not start or end`},

@@ -90,7 +90,7 @@ func (r *request) requireImages() {
 	}
 	namespace, images := r.job.Namespace(), []string{r.task.Image}
 	for i := range r.task.Parts {
-		images = append(images, r.task.Parts[i].Image)
+		images = append(images, r.task.Parts[i].ImageIn(r.task))
 	}
 	for _, image := range images {
 		if repository := api.ImageRepository(image); repository != "" {

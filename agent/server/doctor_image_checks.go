@@ -49,7 +49,7 @@ func assignImageChecks(snapshot *fsm.Snapshot, reachable func(node string) bool)
 func fixedImages(t *api.Task) []string {
 	images := []string{t.Image}
 	for i := range t.Parts {
-		images = append(images, t.Parts[i].Image)
+		images = append(images, t.Parts[i].ImageIn(t))
 	}
 	return slices.DeleteFunc(images, func(name string) bool {
 		return name == "" || strings.Contains(name, "${") || api.IsClusterImage(name)

@@ -80,7 +80,7 @@ func keptImages(snapshot *fsm.Snapshot) map[string]bool {
 			for _, t := range version.Tasks {
 				images[api.CanonicalImage(t.Image)] = true
 				for i := range t.Parts {
-					images[api.CanonicalImage(t.Parts[i].Image)] = true
+					images[api.CanonicalImage(t.Parts[i].ImageIn(t))] = true
 				}
 			}
 		}
