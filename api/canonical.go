@@ -84,6 +84,7 @@ func (t *Task) canonicalize() {
 	t.canonicalizeChecks()
 	t.canonicalizeDependencies()
 	t.canonicalizeParts()
+	t.Release = t.Release.canonical()
 	canonicalizeConstraints(t.Constraints)
 	for i := range t.Affinities {
 		a := &t.Affinities[i]

@@ -21,12 +21,16 @@ func (t *Task) Inputs() Inputs { return Inputs{t.Env, t.Sensitive, t.Secrets, t.
 
 func (p *TaskPart) inputs() Inputs { return Inputs{p.Env, p.Sensitive, p.Secrets, p.Templates} }
 
-// AllInputs yields the inputs of the main container under the name "", followed by those of the sidecars and hooks.
+// AllInputs yields the inputs of the main container under the name "", followed by those of the sidecars and hooks,
+// and finally those of the release step under the name ReleaseInputs.
 func (t *Task) AllInputs() iter.Seq2[string, Inputs] {
 	return func(yield func(string, Inputs) bool) {
 		more := yield("", t.Inputs())
 		for i := 0; more && i < len(t.Parts); i++ {
 			more = yield(t.Parts[i].Name, t.Parts[i].inputs())
+		}
+		if more && t.Release != nil {
+			yield(ReleaseInputs, t.Release.inputs())
 		}
 	}
 }
@@ -39,7 +43,7 @@ func (in Inputs) Confidential() bool {
 
 // Confidential reports whether any of the task's containers uses secrets or sensitive values.
 func (t *Task) Confidential() bool {
-	return t.Inputs().Confidential() ||
+	return t.Inputs().Confidential() || t.Release.inputs().Confidential() ||
 		slices.ContainsFunc(t.Parts, func(p TaskPart) bool { return p.inputs().Confidential() })
 }
 
@@ -86,6 +90,13 @@ func (j *Job) editInputs(edit func(task, part string, in Inputs)) *Job {
 			in := p.inputs().clone()
 			edit(t.Name, p.Name, in)
 			p.Env, p.Secrets, p.Templates = in.Env, in.Secrets, in.Templates
+		}
+		if t.Release != nil {
+			// These variables end up in the main container of a one-off job, so they count as the main container's.
+			r, in := *t.Release, t.Release.inputs().clone()
+			edit(t.Name, "", in)
+			r.Env, r.Secrets = in.Env, in.Secrets
+			t.Release = &r
 		}
 		out.Tasks[i] = &t
 	}

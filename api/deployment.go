@@ -67,6 +67,8 @@ type DeploymentTask struct {
 	// Unproven is set if the task was scaled to 0 before any instance became healthy. This flag prevents the version
 	// from being marked as stable.
 	Unproven bool `json:",omitempty"`
+	// Release is the one-off job that the deployment has started for the task's release step, if any.
+	Release string `json:",omitempty"`
 }
 
 // Task returns the named task's progress, or nil if the task isn't part of the deployment.
@@ -159,6 +161,7 @@ const (
 const (
 	StepProgress = "progress" // record progress
 	StepPromote  = "promote"  // promote healthy canaries, for jobs with auto_promote
+	StepRelease  = "release"  // start a task's release step
 	StepSucceed  = "succeed"
 	StepFail     = "fail"
 )

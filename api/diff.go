@@ -78,7 +78,8 @@ func (d differ) block(block, name string, a, b reflect.Value) *Diff {
 	case !b.IsValid():
 		out.Kind = DiffRemoved
 	}
-	if t := present.Type(); t == reflect.TypeFor[Task]() || t == reflect.TypeFor[TaskPart]() {
+	if t := present.Type(); t == reflect.TypeFor[Task]() || t == reflect.TypeFor[TaskPart]() ||
+		t == reflect.TypeFor[Release]() {
 		d = differ{secrets: secretsOf(a, b)}
 	}
 	for i := range present.NumField() {

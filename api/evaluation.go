@@ -41,6 +41,7 @@ const (
 	CausePreempted  = "preempted"   // instances were preempted by a higher-priority job
 	CauseVolumeMove = "volume-move" // instances were stopped because their volume is moving to another node
 	CauseRelease    = "release"     // a volume that instances were bound to was released or deleted
+	CauseOneOff     = "one-off"     // a release step has succeeded, or a one-off job needs an instance's volumes
 	CauseLaunch     = "launch"      // the job was launched by a periodic or parameterized parent
 	CauseRestore    = "restore"     // a snapshot was restored
 )

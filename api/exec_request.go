@@ -11,6 +11,8 @@ type ExecRequest struct {
 	TTY     bool              `json:",omitempty"` // allocate a terminal, which merges stdout and stderr
 	Size    WindowSize        // initial size of the terminal
 	Part    string            `json:",omitempty"` // name of a running sidecar or hook; defaults to the main container
+	// Fresh runs the command as the main program of an allocation from OpenConsole, which is waiting for it.
+	Fresh bool `json:",omitempty"`
 }
 
 // WindowSize is the size of a terminal in characters. The zero value means unknown.
@@ -23,6 +25,9 @@ type WindowSize struct {
 func (r *ExecRequest) Check() error {
 	if len(r.Command) == 0 || r.Command[0] == "" {
 		return Errorf(CodeInvalid, "command is required: specify a program to run, such as sh")
+	}
+	if r.Fresh && r.Part != "" {
+		return Errorf(CodeInvalid, "a fresh container has no sidecars or hooks")
 	}
 	for _, s := range r.Command {
 		if strings.ContainsRune(s, 0) {

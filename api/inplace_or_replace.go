@@ -29,6 +29,7 @@ func (t *Task) instance() *Task {
 	c.Checks = nil
 	c.Update = Update{}
 	c.DependsOn = nil
+	c.Release = nil
 	c.Meta = nil
 	c.ShutdownDelay = 0
 	c.MaxRunDuration = 0

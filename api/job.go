@@ -62,6 +62,9 @@ type Job struct {
 	Launched          *Launched   `json:",omitempty"` // most recent periodic launch for this version
 	Scaled            *Scaling    `json:",omitempty"` // most recent scaling operation for this version
 	Restarted         *Restarted  `json:",omitempty"` // instances to replace even though their task has not changed
+	OneOff            *OneOff     `json:",omitempty"` // nil unless the job is a release step or a console
+	// Unreleased lists the tasks whose release step has yet to succeed for this version.
+	Unreleased []string `json:",omitempty"`
 	// NoRevertTo lists the earlier versions that the user who submitted this version was not allowed to run. A failed
 	// deployment is never reverted to them.
 	NoRevertTo []uint64 `json:",omitempty"`

@@ -126,6 +126,8 @@ func (j *Job) CheckRestart(r RestartRequest) ([]int, error) {
 	}
 	t := j.Task(r.Task)
 	switch {
+	case j.OneOff != nil:
+		return nil, j.CheckNotOneOff()
 	case j.Stopped:
 		return nil, Errorf(CodeConflict, "job %.80q is stopped: start it with 'cube task run' instead", j.Name)
 	case r.Task != "" && t == nil:

@@ -32,6 +32,8 @@ func (j *Job) CheckScale(task string, count int) (int, error) {
 	switch {
 	case count < 0 || count > MaxTaskInstances:
 		return 0, Errorf(CodeInvalid, "%w", outOfRange("count", 0, MaxTaskInstances, count))
+	case j.OneOff != nil:
+		return 0, j.CheckNotOneOff()
 	case j.Stopped:
 		return 0, Errorf(CodeConflict, "job %.80q is stopped: start it with 'cube task run' first", j.Name)
 	case j.Type.EveryNode():

@@ -89,6 +89,7 @@ func (s *JobSummary) Finished() bool {
 type JobSummary struct {
 	Name        string
 	Parent      string `json:",omitempty"` // the job that launched this one
+	OneOff      bool   `json:",omitempty"` // the job is a release step or a console
 	Type        JobType
 	Priority    int
 	Version     uint64
@@ -119,6 +120,8 @@ type JobStatus struct {
 	Launches    *LaunchStatus   `json:",omitempty"` // only set for periodic and parameterized jobs
 	Routes      []*RouteView    `json:",omitempty"`
 	Services    []*ServiceView  `json:",omitempty"` // the Instances field of each service is omitted
+	// Releases has an entry for each task whose release step has been started, now or for an earlier version.
+	Releases []ReleaseStatus `json:",omitempty"`
 	// Autoscaling has an entry for each task with a scale block, unless the job is stopped.
 	Autoscaling []AutoscaleStatus `json:",omitempty"`
 	// LostSecrets explains which of the job's secrets and sensitive values can't be decrypted, and how to replace them.

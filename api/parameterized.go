@@ -72,6 +72,10 @@ type Dispatches interface {
 	// stopped, has too many unfinished children, or prohibits overlap and is already running. It returns CodeInvalid if
 	// the request is not valid for the job.
 	DispatchJob(ctx context.Context, name string, r DispatchRequest, w WriteMeta) (*Registered, error)
+	// OpenConsole launches a one-off job for a fresh container of one of the job's tasks, and returns that job. Once it
+	// has an allocation, call Exec with ExecRequest.Fresh to start the container. The job is deleted when the command
+	// has ended, or if nobody calls Exec.
+	OpenConsole(ctx context.Context, name string, r ConsoleRequest, w WriteMeta) (*Registered, error)
 }
 
 // DispatchEnv returns the job's dispatch metadata as environment variables, or nil if the job was not dispatched. If

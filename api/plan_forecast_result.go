@@ -57,6 +57,7 @@ type TaskForecast struct {
 	Place       int          // new instances
 	Replace     int          // instances that are replaced
 	Stop        int          // instances that are stopped and not replaced
+	Release     Reason       `json:",omitempty"` // set if the release step would run
 	RollOut     string       `json:",omitempty"` // human-readable description of the update strategy
 	Gap         *Gap         `json:",omitempty"` // nil if the update causes no instance downtime
 	Stuck       bool         `json:",omitempty"` // the update would not finish; Explanation says why

@@ -54,6 +54,8 @@ type Task struct {
 	// Parts lists each instance's sidecars and hooks, ordered as in PartKinds.
 	Parts []TaskPart `json:",omitempty"`
 
+	Release *Release `json:",omitempty"` // optional step that runs once before a new image is deployed
+
 	// Sensitive lists the env keys whose values come from sensitive variables. In a stored job, these values are
 	// encrypted. The Job.Redacted method hides them.
 	Sensitive []string       `json:",omitempty"`

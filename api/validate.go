@@ -46,7 +46,7 @@ func (j *Job) ValidateTasks() error {
 		} else {
 			err = in(fmt.Sprintf("task %q", t.Name),
 				cmp.Or(t.validate(), t.validateScale(j.Type), t.validateKind(j.Type),
-					in("update", t.Update.validateFor(j.Type))))
+					in("update", t.Update.validateFor(j.Type)), in("release", t.validateRelease(j.Type))))
 		}
 	}
 	if err == nil {

@@ -18,6 +18,9 @@ func (j *Job) validateVariables(t *Task) error {
 			return in(fmt.Sprintf("%s %q", p.Kind, p.Name), err)
 		}
 	}
+	if t.Release != nil {
+		return in("release", j.checkVariables(t.releaseTask()))
+	}
 	return nil
 }
 

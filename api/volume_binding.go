@@ -62,6 +62,9 @@ func (j *Job) VolumeOwner() string { return cmp.Or(j.Parent, j.Name) }
 // BoundVolumes returns the names of the volumes that t writes to. Writing to a volume pins a slot to the node that
 // holds the data. Jobs that run on every node don't need bindings because their instances never move.
 func (j *Job) BoundVolumes(t *Task) (names []string) {
+	if j.OneOff != nil && j.OneOff.NoBindings {
+		return nil
+	}
 	for i := range t.Volumes {
 		if v := &t.Volumes[i]; !v.Reads() && !j.Type.EveryNode() {
 			names = append(names, v.Source)

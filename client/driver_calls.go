@@ -42,7 +42,8 @@ func (r *runner) advance(a *allocation) {
 	r.wakeAt(a, a.killExpiry())
 	r.advanceInputs(a, p, now)
 	r.advanceDrain(a, now)
-	mayStart := r.mayStart(a)
+	r.advanceConsole(a, now)
+	mayStart := r.mayStart(a) && (!r.isConsole(a) || r.sessionOf(a.ID) != nil)
 	if r.call(a, a, now, mayStart && !a.waitsForHooks(p), true) {
 		return
 	}
@@ -147,6 +148,7 @@ func (r *runner) start(a *allocation, d *managedDriver) {
 		main: &main, instance: instance, spec: r.spec(&main), driver: d.Driver,
 		id: r.text.Format(ref.ID), previous: r.previousData(&main), inputs: r.inputs[ref.ID], progress: r.progress(ref),
 		predecessors: r.predecessors(&main),
+		console:      r.sessionOf(ref.ID),
 	}
 	if request.inputs != nil {
 		request.inputs.version = 0 // Recheck the files after the start, in case a concurrent refresh overwrites them.

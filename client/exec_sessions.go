@@ -33,6 +33,11 @@ func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest)
 	if err := r.Check(); err != nil {
 		return nil, err
 	}
+	if r.Fresh {
+		return c.serveExec(ctx, &r, func(ctx context.Context, request *driver.ExecRequest) (int, error) {
+			return c.runConsole(ctx, allocation, request)
+		})
+	}
 	v, err := c.runner.view(ctx, allocation, r.Part)
 	switch {
 	case err != nil:
@@ -46,6 +51,14 @@ func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest)
 	case v.instance == driver.Handle{}:
 		return nil, api.Errorf(api.CodeConflict, "allocation %.8s is not running on node %s", v.id, c.cfg.Name)
 	}
+	return c.serveExec(ctx, &r, func(ctx context.Context, request *driver.ExecRequest) (int, error) {
+		return v.driver.Exec(ctx, v.instance, request)
+	})
+}
+
+// serveExec starts a session in which run executes the command, and returns the user's end of it.
+func (c *Client) serveExec(ctx context.Context, r *api.ExecRequest,
+	run func(context.Context, *driver.ExecRequest) (int, error)) (io.ReadWriteCloser, error) {
 	select {
 	case c.streams.execSlots <- struct{}{}:
 	default:
@@ -57,7 +70,7 @@ func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest)
 	c.streams.running.Go(func() {
 		defer func() { <-c.streams.execSlots }()
 		attach.Serve(ctx, local, func(ctx context.Context, command *attach.Command) (int, error) {
-			return v.driver.Exec(ctx, v.instance, execRequest(&r, command))
+			return run(ctx, execRequest(r, command))
 		})
 	})
 	return remote, nil

@@ -73,6 +73,7 @@ func environment(a *allocation, t *api.Task, n *api.Node, id string) map[string]
 func runtimeEnv(j *api.Job, a *allocation, t *api.Task, p placement) (env map[string]string, dirs []driver.Volume) {
 	env = environment(a, t, p.node, p.id)
 	maps.Copy(env, j.DispatchEnv())
+	maps.Copy(env, oneOffEnv(j))
 	if p.secretsDir != "" {
 		env[api.SecretsVariable] = p.secretsDir
 	}

@@ -22,7 +22,8 @@ type startRequest struct {
 	inputs   *inputState        // nil unless the task has secrets, sensitive values or templates
 	progress driver.Progress
 
-	predecessors []api.ID // see driver.Config.Previous
+	predecessors []api.ID        // see driver.Config.Previous
+	console      *driver.Console // nil unless the allocation is a console
 }
 
 // prepareStart creates and populates the allocation directory and returns the driver configuration. Non-retryable
@@ -85,6 +86,7 @@ func (c *Client) configureStart(r *startRequest, t *api.Task, p placement) (cfg 
 	}
 	cfg.KeepImageVolumes = r.instance.Part == "" || r.instance.Kind == api.KindSidecar
 	cfg.Previous = r.predecessors
+	configureOneOff(cfg, r.spec.job, r.console)
 	cfg.ImageSource = imageSource{c, r.main.ID, r.progress}
 	return cfg, nil
 }

@@ -72,7 +72,7 @@ func (c *Client) updateShipper() {
 // shipLogs notifies the shipper of each run that has started, for both the allocation and its hooks.
 func (r *runner) shipLogs(a *allocation) {
 	shipper, d := r.c.shipping.shipper.Load(), r.drivers[a.Driver]
-	if shipper == nil || d == nil {
+	if shipper == nil || d == nil || r.isConsole(a) {
 		return
 	}
 	job := a.Job

@@ -30,6 +30,7 @@ type runner struct {
 	allocs     map[api.ID]*allocation
 	specs      map[specKey]*spec
 	inputs     map[api.ID]*inputState
+	consoles   map[api.ID]*console
 	drivers    map[string]*managedDriver
 	text       api.IDText
 	dirty      []api.ID  // allocations that may need a driver call; see advanceAll
@@ -55,7 +56,7 @@ func newRunner(c *Client, out *outbox, save *saver) *runner {
 		allocs: map[api.ID]*allocation{}, specs: map[specKey]*spec{}, drivers: map[string]*managedDriver{},
 		migrations: gate{limit: maxTransfers}, cancels: map[instanceRef]context.CancelFunc{},
 		pending: pendingStops{allocs: map[api.ID]struct{}{}}, watchers: map[api.ID]chan struct{}{},
-		inputs: map[api.ID]*inputState{},
+		inputs: map[api.ID]*inputState{}, consoles: map[api.ID]*console{},
 	}
 }
 

@@ -418,6 +418,11 @@ func (c *fakeCluster) RestartJob(_ context.Context, name string, r api.RestartRe
 	return c.changeJob("RestartJob", name, r)
 }
 
+// OpenConsole fails, because internal/cubetest and internal/e2e test consoles with real agents.
+func (c *fakeCluster) OpenConsole(context.Context, string, api.ConsoleRequest, api.WriteMeta) (*api.Registered, error) {
+	return nil, api.Errorf(api.CodeNotSupported, "the fake cluster has no consoles")
+}
+
 // DispatchJob creates a child job, numbered in order.
 func (c *fakeCluster) DispatchJob(_ context.Context, name string, r api.DispatchRequest,
 	w api.WriteMeta) (*api.Registered, error) {

@@ -32,13 +32,16 @@ func runningOf(j *api.JobSummary) string {
 }
 
 // withoutEarlierRuns omits the finished runs of periodic and parameterized jobs, except for the latest run of each.
+// It also omits finished release steps and consoles.
 func withoutEarlierRuns(jobs []*api.JobSummary) []*api.JobSummary {
 	latest := map[string]uint64{}
 	for _, j := range jobs {
-		latest[j.Parent] = max(latest[j.Parent], j.CreateIndex)
+		if !j.OneOff {
+			latest[j.Parent] = max(latest[j.Parent], j.CreateIndex)
+		}
 	}
 	return slices.DeleteFunc(slices.Clone(jobs), func(j *api.JobSummary) bool {
 		finished := j.Stopped || j.Status == api.JobComplete || j.Status == api.JobFailed
-		return j.Parent != "" && finished && j.CreateIndex < latest[j.Parent]
+		return j.Parent != "" && finished && (j.OneOff || j.CreateIndex < latest[j.Parent])
 	})
 }

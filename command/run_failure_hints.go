@@ -24,6 +24,7 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 		if c.status != nil {
 			failing = append(failing, failingInstances(api.OnePerSlot(c.status.Allocations, c.version), m.Now())...)
 			failing = append(failing, c.abandoned()...)
+			failing = append(failing, failedReleases(c.status, c.version)...)
 		}
 	}
 	if noNodes {
@@ -35,6 +36,9 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 		m.print("    Cube will keep trying to start the missing instances\n")
 	}
 	for _, job := range sortedKeys(m.jobs) {
+		if c := m.jobs[job]; c.status != nil && len(c.status.Job.Unreleased) > 0 && !c.deploying() {
+			m.print("    To try the release step again, run the same task file again\n")
+		}
 		if m.canRevert(ctx, m.jobs[job]) {
 			m.print("    To roll back: cube task revert " + m.hintName(job) + "\n")
 		}

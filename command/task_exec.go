@@ -20,6 +20,8 @@ const exitExec = 125
 // execFlags holds the flags for 'cube task exec'.
 type execFlags struct {
 	stdin, tty, both bool
+	fresh            bool
+	memory           int64
 	instance         int
 	dir, part        string
 	env              keyValues
@@ -31,7 +33,7 @@ func newTaskExec(m *Meta) *command {
 		meta: m, name: "task exec", args: "<name> -- <command> [<argument> ...]", min: 2, max: -1, predict: predictJobs,
 		errorCode: exitExec, readsInput: true,
 		jobArg:   true,
-		synopsis: "Run a command in a running instance",
+		synopsis: "Run a command in an instance",
 		description: `
 Runs a command in a running instance, with the instance's environment, working directory and user. Use -- to separate
 the command from Cube's options. The command is executed directly, not through a shell.
@@ -41,6 +43,11 @@ Without -instance, the command runs in the first running instance. If the job ha
 Use -it for an interactive shell. Without -t, signals are forwarded to the command. Press Ctrl-C three times to
 terminate it.
 
+With -fresh, the command runs in a new container with the task's image, environment, secrets and volumes, but without
+the image's entrypoint. This also works if the task is crashing, stopped or scaled to 0. Standard input is passed on,
+and the command gets a terminal if you are using one. A single-writer volume is read-only while its instance is running.
+If the instance is crashing, it stays stopped and the command can write. The container is removed afterwards.
+
 Exits with the command's exit code. If Cube itself reports an error, the exit code is 126 if the command could not be
 started, 127 if it was not found, and 125 otherwise. The command is terminated if the instance stops or the connection
 is lost. The audit log records who ran which program.`,
@@ -48,11 +55,14 @@ is lost. The audit log records who ran which program.`,
 $ cube task exec -it web -- sh
 $ cube task exec web -instance 2 -- cat /etc/hosts
 $ cube task exec web -part proxy -- sh
+$ cube task exec -fresh shop/web -- python manage.py shell
 $ cube task exec -i shop/db -- psql < dump.sql`,
 		flags: func(f *flag.FlagSet) {
 			f.BoolVar(&o.stdin, "i", false, "Pass standard input to the command.")
 			f.BoolVar(&o.tty, "t", false, "Allocate a terminal for the command.")
 			f.BoolVar(&o.both, "it", false, "Short for -i -t.")
+			f.BoolVar(&o.fresh, "fresh", false, "Run the command in a new container.")
+			f.Var((*memoryFlag)(&o.memory), "memory", "With -fresh, limit the container's memory to this `size`.")
 			o.instance = -1
 			f.Var((*slotFlag)(&o.instance), "instance", "Run the command in the instance with this `number`.")
 			f.StringVar(&o.part, "part", "",
@@ -68,7 +78,7 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 			if err != nil {
 				return err
 			}
-			a, err := s.instanceFor(ctx, cluster, args[0], o.instance)
+			a, err := s.execTarget(ctx, cluster, args[0], &o)
 			if err != nil {
 				return failed(err, "running a command in %q", args[0])
 			}
@@ -85,10 +95,29 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 	}
 }
 
+// execTarget returns the allocation to run the command in. For a fresh container, it also sets the flags it implies.
+func (s *session) execTarget(ctx context.Context, cluster api.Cluster, name string,
+	o *execFlags) (*api.Allocation, error) {
+	_, typed := terminalOf(s.Stdin)
+	switch {
+	case !o.fresh && o.memory > 0:
+		return nil, api.Errorf(api.CodeInvalid, "-memory requires -fresh")
+	case !o.fresh:
+		return s.instanceFor(ctx, cluster, name, o.instance)
+	case o.tty && !typed: // Find out before an instance is stopped.
+		return nil, errNoTerminal()
+	}
+	_, shown := terminalOf(s.Stdout) // A terminal would garble output that goes to a file.
+	o.stdin = true
+	o.tty = o.tty || typed && shown
+	return s.openConsole(ctx, cluster, name, o)
+}
+
 // exec runs the command and connects its streams. It restores the terminal before it returns.
 func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocation, o *execFlags,
 	args []string) (code int, err error) {
-	r := api.ExecRequest{Command: args, Env: o.env, WorkDir: o.dir, Part: o.part, Stdin: o.stdin, TTY: o.tty}
+	r := api.ExecRequest{Command: args, Env: o.env, WorkDir: o.dir, Part: o.part, Stdin: o.stdin, TTY: o.tty,
+		Fresh: o.fresh}
 	p := &attach.Client{Stdout: s.Stdout, Stderr: s.Stderr}
 	if !o.tty { // With -t, the remote command is allowed to control the terminal.
 		_, stderrIsTerminal := terminalOf(s.Stderr)
@@ -102,7 +131,7 @@ func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocati
 	}
 	stdin, isTTY := terminalOf(s.Stdin)
 	if o.tty && !isTTY {
-		return -1, api.Errorf(api.CodeInvalid, "-t requires standard input to be a terminal. Omit -t in scripts")
+		return -1, errNoTerminal()
 	}
 	ctx, signals, stop := relaySignals(ctx, stdin, o.tty)
 	defer stop()
@@ -129,6 +158,10 @@ func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocati
 		return -1, fmt.Errorf("the node reported invalid exit code %d", code)
 	}
 	return code, err
+}
+
+func errNoTerminal() error {
+	return api.Errorf(api.CodeInvalid, "-t requires standard input to be a terminal. Omit -t in scripts")
 }
 
 // terminalOf returns the stream's underlying file and reports whether it is a terminal.

@@ -45,8 +45,8 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 	})
 	if instance < 0 {
 		if len(running) == 0 {
-			return nil, api.Errorf(api.CodeConflict, "no instances are running. To see why, run 'cube task status %s'",
-				s.hintName(name))
+			return nil, api.Errorf(api.CodeConflict, "no instances are running. To see why, run "+
+				"'cube task status %s'. To run the command in a new container, add -fresh", s.hintName(name))
 		}
 		if n := len(running); n > 1 {
 			fmt.Fprintf(s.Stderr, "Using %s on %s (%d instances are running)\n", printable(running[0].Name),
@@ -59,8 +59,8 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 		return running[i], nil
 	}
 	if i := slices.IndexFunc(status.Allocations, inSlot); i >= 0 {
-		return nil, api.Errorf(api.CodeConflict, "instance %d is not running (status: %s)", instance,
-			status.Allocations[i].Phase)
+		return nil, api.Errorf(api.CodeConflict, "instance %d is not running (status: %s). To run the command in a "+
+			"new container, add -fresh", instance, status.Allocations[i].Phase)
 	}
 	var slots []string
 	for _, a := range running {

@@ -11,6 +11,7 @@ import (
 func newTaskLogs(m *Meta) *command {
 	var o logFlags
 	var instance int
+	var release bool
 	return &command{
 		meta: m, name: "task logs", args: "<name>", min: 1, max: 1, predict: predictJobs,
 		jobArg:   true,
@@ -29,6 +30,7 @@ $ cube task logs web -since 10m -stderr
 $ cube task logs web -part proxy`,
 		flags: func(f *flag.FlagSet) {
 			o.declare(f)
+			f.BoolVar(&release, "release", false, "Show the latest run of the release step.")
 			instance = -1
 			f.Var((*slotFlag)(&instance), "instance", "Show only the instance with this `number`.")
 		},
@@ -42,6 +44,11 @@ $ cube task logs web -part proxy`,
 				return err
 			}
 			job, task := splitName(args[0])
+			if release {
+				if job, err = latestRelease(ctx, cluster, job, task); err != nil {
+					return failed(err, "reading logs for %q", args[0])
+				}
+			}
 			reader, err := logmerge.Open(ctx, cluster, logmerge.Request{LogRequest: request, Job: job, Task: task,
 				Instance: instance, RetryOutages: true, HintName: s.hintName, Now: s.Now})
 			if err == nil {

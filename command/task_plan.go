@@ -107,6 +107,9 @@ func printEffects(s *session, j *api.JobForecast) {
 	for i := range j.Tasks {
 		t := &j.Tasks[i]
 		s.print(printable(t.Task+": "+t.Summary) + "\n")
+		if t.Release != "" {
+			s.print("    " + printable(t.Release) + "\n")
+		}
 		if t.RollOut != "" {
 			s.print("    " + printable(t.RollOut) + "\n")
 		}

@@ -86,6 +86,7 @@ func jobDetail(ctx context.Context, s *session, cluster api.Cluster, read *readF
 	used, events := awaitUsage(), recent(filterByTask(awaitTimeline(), task))
 	current, _ := currentInstances(status)
 	failing, more := newestFailing(current, s.Now())
+	failing = append(failing, failedReleases(status, status.Job.Version)...)
 	outputs := readLastOutputs(ctx, cluster, failing)
 	if done, err := read.emit(s, jobReport{status, used.UsageReport, events, outputs}); done {
 		return err
@@ -149,6 +150,7 @@ func printJob(s *session, f format, status *api.JobStatus, used usage) {
 			s.print(printable(d.Reason) + "\n")
 		}
 	}
+	printReleases(s, f, status.Releases)
 	printAutoscaling(s, f, status.Autoscaling)
 	shown, hidden := status.Allocations, 0
 	if !f.verbose {

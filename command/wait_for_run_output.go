@@ -85,6 +85,7 @@ func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	c := m.jobs[job]
 	m.adviseOnSecret(c)
 	m.noteSlowStart(c)
+	m.noteReleases(c)
 	if c.status == nil || c.status.Job.Version != c.version || c.status.Evaluation == nil {
 		return
 	}

@@ -76,6 +76,9 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 	}
 	if a.phase == api.PhaseComplete && a.desired == api.DesiredRun && j.current().Type.Completes() {
 		s.complete(j, a)
+		if run := j.current(); run.OneOff != nil && !run.IsConsole() {
+			s.releaseSucceeded(run)
+		}
 	}
 	s.evaluateAfterEnd(j, a)
 }

@@ -40,6 +40,7 @@ func (s *state) cancelDeployment(job string, reason api.Reason, who string) {
 		next.Reason = reason
 		next.By = who
 		s.putDeployment(&next)
+		s.stopReleases(job, false)
 	}
 }
 
@@ -94,7 +95,8 @@ func (s *state) advanceDeployments(b *AdvanceDeployments, who string) Result {
 		if old == nil {
 			continue
 		}
-		if d := deployment.Apply(old, &b.Moves[i], s.deploymentInputs(old, who)); d != nil {
+		d := deployment.Apply(old, &b.Moves[i], s.deploymentInputs(old, who))
+		if d != nil && (b.Moves[i].To != api.StepRelease || s.startRelease(d, b.Moves[i].Task)) {
 			s.updateDeployment(d)
 		}
 	}
@@ -127,6 +129,7 @@ func (s *state) updateDeployment(d *api.Deployment) {
 	old := s.deployments.Get(d.ID)
 	row := s.jobs.get(d.Job)
 	if d.Status == api.DeploymentFailed {
+		s.stopReleases(d.Job, true)
 		s.revertFailed(d)
 	}
 	s.putDeployment(d)

@@ -1,6 +1,10 @@
 package fsm
 
-import "cube/api"
+import (
+	"slices"
+
+	"cube/api"
+)
 
 // finished reports whether a job has no live allocations and nothing left to schedule.
 func (t *tables) finished(name string) bool {
@@ -11,7 +15,7 @@ func (t *tables) finished(name string) bool {
 
 // expiredChildren returns a parent's finished children that exceed the retention limit, oldest first.
 func (t *tables) expiredChildren(parent string) []string {
-	return t.jobs.launches.Expired(parent, t.isJob(parent), t.finished)
+	return append(t.jobs.launches.Expired(parent, t.isJob(parent), t.finished), t.expiredOneOffs(parent)...)
 }
 
 // expiredAmong looks up the parent of each named job and returns the expired children of those parents as a set. Each
@@ -56,7 +60,9 @@ func (s *state) removeChild(name string) {
 
 // childGarbage adds expired child jobs to r.
 func (s *Snapshot) childGarbage(left *int, r *Reap) {
-	for _, parent := range s.jobs.launches.Parents(0) {
+	parents := append(s.jobs.launches.Parents(0), s.jobs.launches.OneOffParents()...)
+	slices.Sort(parents)
+	for _, parent := range slices.Compact(parents) {
 		for _, name := range s.expiredChildren(parent) {
 			if *left > 0 && s.removable(name) {
 				r.Jobs = append(r.Jobs, name)

@@ -19,6 +19,7 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 	sum.Parent = j.Parent
 	sum.Unhealthy = int(t.unhealthy)
 	sum.Failing = int(t.failing)
+	sum.OneOff = j.OneOff != nil
 	sum.Desired = s.desired(j, &t)
 	sum.Counts = api.PhaseCounts{
 		Queued:  max(0, sum.Desired-int(t.occupied)),
@@ -27,6 +28,9 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 		Failed: int(t.counts[api.PhaseFailed]), Lost: int(t.counts[api.PhaseLost]),
 	}
 	sum.Status = s.jobStatus(j, &t, &sum)
+	if sum.OneOff && !j.Stopped && s.oneOffRun(row).Status == api.OneOffFailed {
+		sum.Status = api.JobFailed // It is not replaced if it gets lost.
+	}
 	return sum
 }
 

@@ -17,6 +17,9 @@ func (s *state) launchJob(b *LaunchJob, who string) Result {
 	if parent == nil {
 		return refused(s.index, noJob(b.Name))
 	}
+	if b.Console != nil {
+		return s.openConsole(parent, b.Console, who)
+	}
 	jobs := launch.Jobs{Exists: s.isJob, Finished: s.finished, Job: s.currentJob}
 	if b.Dispatch != nil {
 		return s.dispatchJob(b, parent, jobs, who)

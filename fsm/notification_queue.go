@@ -138,6 +138,9 @@ func (s *state) queueFailures() {
 	}
 	var failures []api.Event
 	for i := range s.events {
+		if s.currentJob(s.events[i].Job).IsConsole() { // Its user has already seen the exit code.
+			continue
+		}
 		if t := s.events[i].Type; t == api.EventRestarted || t == api.EventFailed || t == api.EventDown {
 			failures = append(failures, s.events[i])
 		}

@@ -18,6 +18,9 @@ func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) 
 	if planned == nil || planned.job.Task(p.Task) == nil {
 		return 0, fmt.Sprintf("the task does not exist in job version %d", p.Version)
 	}
+	if planned.job.AwaitsRelease(p.Task) {
+		return 0, "the release step has not succeeded"
+	}
 	task, known := s.handles[p.Task]
 	if !known || p.Slot >= current.count(task) {
 		return 0, "the task no longer needs this slot"

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -25,7 +26,7 @@ func (s *state) revertJob(b *RevertJob, who string) Result {
 	if row.current() == nil {
 		return refused(s.index, noJob(b.Name))
 	}
-	if err := s.checkIndex(b.CheckIndex, row.current()); err != nil {
+	if err := cmp.Or(s.checkIndex(b.CheckIndex, row.current()), row.current().CheckNotOneOff()); err != nil {
 		return refused(s.index, err)
 	}
 	pos, err := row.revertTarget(b.To)

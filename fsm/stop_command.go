@@ -121,6 +121,7 @@ func (s *state) stopJob(b *StopJob, who string) Result {
 	}
 	s.emit(api.Event{Type: api.EventStopped, Job: next.name, Version: stopped.Version, By: s.by})
 	s.cancelDeployment(b.Name, api.NewReason(api.ReasonJobStopped), who)
+	s.stopReleases(b.Name, false)
 	r.Evaluation = s.evaluate(next, api.CauseStop, "", nil)
 	return r
 }

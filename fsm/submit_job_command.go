@@ -98,7 +98,7 @@ type registration struct {
 func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	row := s.jobs.get(spec.Name)
 	old := row.current()
-	if old != nil && !old.Stopped && !r.restart && api.SpecEqual(old, spec) {
+	if old != nil && !old.Stopped && !r.restart && api.SpecEqual(old, spec) && !s.retriesRelease(old) {
 		return RegisteredJob{Name: old.Name, Version: old.Version, Evaluation: s.counters(row.handle).open}
 	}
 	next := &job{name: spec.Name, handle: s.intern(spec.Name), next: 1}
@@ -115,6 +115,7 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	accepted.Tags = nil
 	accepted.StoppedBy = ""
 	accepted.Stable = false
+	accepted.Unreleased = pendingReleases(next, spec, r)
 	accepted.Launched = launch.FirstLaunch(old, &accepted, accepted.SubmittedAt)
 	if old != nil {
 		accepted.CreateIndex = old.CreateIndex

@@ -47,6 +47,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	})
 	t.Templates = p.readTemplates(b, t)
 	p.readParts(b, t)
+	readRelease(b, t)
 	p.readReschedule(b, t, j.Type)
 	p.readChecks(b, t)
 	readMigrate(b, t)

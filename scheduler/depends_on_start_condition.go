@@ -47,11 +47,14 @@ func (c *reconciler) explainWait(t *api.Task, slots []slot, e *api.Explanation, 
 }
 
 // unmet returns the task's first unmet dependency. Dependencies that have timed out or can never be met take
-// precedence.
+// precedence. The task's release step comes after its dependencies.
 func (c *reconciler) unmet(t *api.Task) wait {
 	var due time.Time
 	var first []any
 	for _, d := range t.DependsOn {
+		if w := c.awaitRelease(d.Task); w.reason != "" {
+			return w
+		}
 		on := c.job.Task(d.Task)
 		n := c.countReady(on, d.Condition)
 		if n >= on.Count {
@@ -77,7 +80,7 @@ func (c *reconciler) unmet(t *api.Task) wait {
 		}
 	}
 	if first == nil {
-		return wait{}
+		return c.awaitRelease(t.Name)
 	}
 	if !due.IsZero() {
 		first = append(first, due.UTC().Format(time.RFC3339))

@@ -125,7 +125,8 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 // on hold, the update makes no progress, so the drain moves them itself.
 func (c *reconciler) movedAtOldVersion(r *request, holder, successor *api.AllocationRow) bool {
 	return successor.Version == holder.Version && holder.Version != c.job.Version && c.evicting(holder) != nil &&
-		c.evicting(successor) == nil && !c.job.Type.EveryNode() && c.state.Deployment(c.job.Name).OnHold(r.task.Name)
+		c.evicting(successor) == nil && !c.job.Type.EveryNode() &&
+		(c.state.Deployment(c.job.Name).OnHold(r.task.Name) || c.heldByRelease(r.task))
 }
 
 // reportHeldUpdate reports an instance that is stuck on a draining node because the deployment is on hold and there is

@@ -13,7 +13,9 @@ import (
 // failed.
 func (c *reconciler) previous(r *request) *request {
 	d := c.state.Deployment(c.job.Name)
-	if !d.OnHold(r.task.Name) || d.Automatic {
+	// A migration can take long, and the old version has to keep serving until then.
+	migrating := d != nil && d.Before != 0 && c.heldByRelease(r.task)
+	if !d.OnHold(r.task.Name) && !migrating || d.Automatic {
 		return nil
 	}
 	failed := map[uint64]bool{} // for each older version, whether one of its instances failed

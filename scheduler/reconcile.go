@@ -68,6 +68,8 @@ func (c *reconciler) addNote(t *api.Task, note api.Reason) (e *api.Explanation, 
 // updates, drains and moves.
 func (c *reconciler) task(t *api.Task) {
 	r := newRequest(c.view, c.job, t)
+	borrowers := c.borrowers(t)
+	c.stopForBorrowers(t, borrowers)
 	c.updateInPlace(r)
 	if c.job.Type.EveryNode() {
 		c.stopOnUnsuitableNodes(r)
@@ -79,6 +81,7 @@ func (c *reconciler) task(t *api.Task) {
 	waits := c.unmet(t)
 	r.waits, r.before = waits.reason != "", c.previous(r)
 	slots := c.slots(r)
+	keepEmpty(slots, borrowers)
 	held := r.waits && slices.ContainsFunc(slots, func(s slot) bool {
 		return s.state == slotWaiting || s.state == slotOutdated
 	})

@@ -63,6 +63,8 @@ type State interface {
 	Completed(job, task string, version uint64, slot uint32) bool
 	// Deployment returns the deployment for the job's current version, or nil if there is none.
 	Deployment(job string) *api.Deployment
+	// OneOffs returns the state of the job's release steps and consoles.
+	OneOffs(job string) []api.OneOffRun
 	// PortHeld reports whether a host port is in use on the node with the given ordinal.
 	PortHeld(node int, port int) bool
 	// NodeRows yields the allocations on a node that have changed since the given index, or all of its live allocations
@@ -195,9 +197,12 @@ func (b *batch) process(e *api.Evaluation) api.JobPlan {
 	for row := range b.state.JobRows(e.Job) {
 		c.rows = append(c.rows, row)
 	}
-	if job == nil || job.Stopped || job.Launches() {
+	switch {
+	case job == nil || job.Stopped || job.Launches():
 		c.stopAll()
-	} else {
+	case job.OneOff != nil:
+		c.oneOff()
+	default:
 		c.stopUnwanted()
 		for _, t := range job.Tasks {
 			c.task(t)

@@ -29,8 +29,8 @@ func (c *reconciler) updateInPlace(r *request) {
 }
 
 // unchanged reports whether an instance from an older job version can be kept, meaning that its program and settings
-// match the current version and no restart was requested. The comparison is expensive, so the result is cached per
-// version.
+// match the current version and neither a restart nor a release step is pending. The comparison is expensive, so the
+// result is cached per version.
 func (c *reconciler) unchanged(r *request, row *api.AllocationRow) bool {
 	same, known := r.unchanged[row.Version]
 	if !known {
@@ -43,5 +43,5 @@ func (c *reconciler) unchanged(r *request, row *api.AllocationRow) bool {
 		}
 		r.unchanged[row.Version] = same
 	}
-	return same && !c.job.Renews(row.Task, row.Slot, row.Version)
+	return same && !c.job.AwaitsRelease(row.Task) && !c.job.Renews(row.Task, row.Slot, row.Version)
 }

@@ -30,7 +30,7 @@ func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node stri
 	}
 	slices.SortStableFunc(out.Devices, func(a, b api.DeviceFill) int { return cmp.Compare(a.Type, b.Type) })
 	for j := range s.Jobs() {
-		if !p.Sees(j.Name) {
+		if !p.Sees(j.Name) || j.OneOff != nil { // A failed release step counts as its parent's failure.
 			continue
 		}
 		summary := s.Summary(j.Name)

@@ -20,7 +20,7 @@ func viewDeployment(s *fsm.Snapshot, d *api.Deployment) *api.DeploymentView {
 	}
 	v := d.View(s.Text())
 	if job := s.Job(d.Job); d.Status.Active() && job != nil {
-		now := rollout.Assess(d, job, loops.DeploymentRows(s, d.Job), time.Now())
+		now := rollout.Assess(d, job, loops.DeploymentRows(s, d.Job), time.Now(), s.OneOffs(d.Job)...)
 		v.Tasks = now.Tasks
 		v.Reason = now.Reason
 		v.Deadline = now.Deadline

@@ -143,6 +143,7 @@ func (s *Server) Job(ctx context.Context, name string, q api.Query) (*api.JobSta
 			if !job.Stopped && len(job.RouteClaims()) > 0 {
 				status.Routes = s.routeViews(snapshot, job, s.edgeViews(snapshot))
 			}
+			status.Releases = releaseStatus(snapshot, job)
 			status.Autoscaling = s.autoscaleStatus(job)
 			status.LostSecrets = s.lostSecrets(snapshot, job)
 			status.Launches = loops.LaunchStatus(snapshot, job, time.Now())

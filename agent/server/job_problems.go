@@ -63,7 +63,8 @@ func (in *jobInspector) problems() (found []ownedProblem) {
 // that depends on it.
 func (in *jobInspector) problem(j *api.Job) (api.Problem, bool) {
 	summary := in.Summary(j.Name)
-	if j.Stopped || j.Launches() || summary.Status == api.JobComplete ||
+	// If a release step fails, the problem is its parent's deployment.
+	if j.Stopped || j.Launches() || j.OneOff != nil || summary.Status == api.JobComplete ||
 		summary.Status == api.JobFailed && in.laterRunCompleted(j) {
 		return api.Problem{}, false
 	}

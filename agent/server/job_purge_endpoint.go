@@ -50,7 +50,8 @@ func (s *Server) PurgeJob(_ context.Context, name string, w api.WriteMeta) error
 			"Try again once those nodes reconnect, or run 'cube node remove' first", name)
 	}
 	// The state machine skips child jobs that are still stopping. The retention loop deletes those later.
-	for runs := range slices.Chunk(snapshot.Launches().Children(name), purgeBatchSize) {
+	children := append(snapshot.Launches().Children(name), snapshot.Launches().OneOffs(name)...)
+	for runs := range slices.Chunk(children, purgeBatchSize) {
 		if _, err := s.proposer.apply(&fsm.Reap{Jobs: runs}, origin{Who: w.Who}); err != nil {
 			return err
 		}
@@ -60,7 +61,7 @@ func (s *Server) PurgeJob(_ context.Context, name string, w api.WriteMeta) error
 
 // stopRuns stops the unfinished jobs that parent has launched.
 func (s *Server) stopRuns(snapshot *fsm.Snapshot, parent string, w api.WriteMeta) error {
-	for _, name := range snapshot.Launches().Children(parent) {
+	for _, name := range append(snapshot.Launches().Children(parent), snapshot.Launches().OneOffs(parent)...) {
 		if run := snapshot.Summary(name); run.Stopped || run.Finished() {
 			continue
 		}

@@ -50,7 +50,10 @@ func (s *Server) Exec(ctx context.Context, id string, r api.ExecRequest) (io.Rea
 	if err := s.newHostCheck(ctx).instance(row); err != nil {
 		return nil, err
 	}
-	if row.Phase != api.PhaseRunning && (r.Part == "" || row.Phase.Terminal()) {
+	if r.Fresh && !s.machine.Snapshot().Job(row.Job).IsConsole() {
+		return nil, api.Errorf(api.CodeInvalid, "allocation %.8s is not a console", id)
+	}
+	if row.Phase != api.PhaseRunning && (r.Part == "" && !r.Fresh || row.Phase.Terminal()) {
 		if _, err := s.currentLeadership(); err != nil {
 			return nil, err // our state may be stale, so let the leader handle the request
 		}

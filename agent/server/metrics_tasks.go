@@ -44,7 +44,7 @@ func (j *JobMetrics) add(t TaskMetrics) {
 func jobMetrics(s *fsm.Snapshot) (out []*JobMetrics) {
 	byName := map[string]*JobMetrics{}
 	for j := range s.Jobs() {
-		if j.Stopped {
+		if j.Stopped || j.OneOff != nil { // A release step or console is no instance of its parent.
 			continue
 		}
 		name := cmp.Or(j.Parent, j.Name)

@@ -54,6 +54,7 @@ func (s *Server) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecas
 			return nil, err
 		}
 		f := whatif.Plan(snapshot, jobs, o)
+		forecastReleases(f, snapshot, jobs)
 		wording.PlainForecast(f)
 		warnAboutMaximums(f, snapshot, jobs, o)
 		for i, j := range jobs {

@@ -44,6 +44,9 @@ func (s *Server) AllocationSecrets(ctx context.Context, q *api.SecretQuery) (*ap
 	answer := &api.SecretAnswer{Inputs: map[string]api.Inputs{}, Values: map[string][]byte{}}
 	versions := api.SecretVersions{}
 	for part, in := range task.AllInputs() {
+		if part == api.ReleaseInputs { // The step has a job of its own, and may well have stronger credentials.
+			continue
+		}
 		answer.Inputs[part] = in
 		maps.Copy(versions, in.AllSecrets())
 	}

@@ -12,6 +12,7 @@ func (h *handler) historyRoutes(r *router) {
 	r.handle(routeRevertJob, writeBody("name", h.cluster.RevertJob))
 	r.handle(routeScaleJob, writeBody("name", h.scaleJob))
 	r.handle(routeRestartJob, writeBody("name", h.cluster.RestartJob))
+	r.handle(routeOpenConsole, writeBody("name", h.cluster.OpenConsole))
 	r.handle(routeDispatchJob, writeBody("name", h.cluster.DispatchJob))
 }
 
@@ -63,4 +64,10 @@ func (c *Client) RestartJob(ctx context.Context, name string, r api.RestartReque
 func (c *Client) DispatchJob(ctx context.Context, name string, r api.DispatchRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	return post[*api.Registered](ctx, c, routeDispatchJob.path(name), r, w)
+}
+
+// OpenConsole implements api.Dispatches.
+func (c *Client) OpenConsole(ctx context.Context, name string, r api.ConsoleRequest,
+	w api.WriteMeta) (*api.Registered, error) {
+	return post[*api.Registered](ctx, c, routeOpenConsole.path(name), r, w)
 }

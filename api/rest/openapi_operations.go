@@ -68,6 +68,8 @@ func operations() []operation {
 		{route: routeTagJob, signature: api.Cluster.TagVersion, summary: "Tag a version of a job", body: requiredBody},
 		{route: routeDispatchJob, signature: api.Cluster.DispatchJob,
 			summary: "Launch a parameterized or periodic job", body: requiredBody},
+		{route: routeOpenConsole, signature: api.Cluster.OpenConsole,
+			summary: "Prepare a fresh container of a task", body: requiredBody},
 		{route: routeJobSummaries, signature: api.Cluster.JobSummaries, summary: "List job summaries",
 			query: paging + " status search parent sort"},
 		{route: routeJobOverview, signature: api.Cluster.JobOverview, summary: "Get a summary of a job"},

@@ -140,6 +140,11 @@ func (e *echo) DispatchJob(_ context.Context, name string, r api.DispatchRequest
 	e.sent, e.write = r, w
 	return &api.Registered{Jobs: []api.RegisteredJob{{Name: name + "-1"}}}, e.err
 }
+func (e *echo) OpenConsole(_ context.Context, name string, r api.ConsoleRequest,
+	w api.WriteMeta) (*api.Registered, error) {
+	e.sent, e.write = r, w
+	return &api.Registered{Jobs: []api.RegisteredJob{{Name: name + "-exec-1"}}}, e.err
+}
 func (e *echo) RestartJob(_ context.Context, name string, r api.RestartRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	e.sent, e.write = r, w
@@ -466,6 +471,9 @@ func TestEveryMethod(t *testing.T) {
 		},
 		"RestartJob": func(c api.Cluster) (any, error) {
 			return c.RestartJob(ctx, "web", api.RestartRequest{Task: "x", Instances: []int{2}, CheckIndex: &nine}, w)
+		},
+		"OpenConsole": func(c api.Cluster) (any, error) {
+			return c.OpenConsole(ctx, "web", api.ConsoleRequest{Task: "x", Instance: 2, Memory: 64}, w)
 		},
 		"DispatchJob": func(c api.Cluster) (any, error) {
 			return c.DispatchJob(ctx, "web",

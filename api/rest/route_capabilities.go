@@ -50,6 +50,7 @@ var (
 	routeRestartJob  = Route{"POST /v1/jobs/{name}/restart", api.CapRun, ScopeName, "job.restart"}
 	routeRevertJob   = Route{"POST /v1/jobs/{name}/revert", api.CapRun, ScopeName, "job.revert"}
 	routeTagJob      = Route{"POST /v1/jobs/{name}/tag", api.CapRun, ScopeName, "job.tag"}
+	routeOpenConsole = Route{"POST /v1/jobs/{name}/console", api.CapExec, ScopeName, "job.console"}
 	routeDispatchJob = Route{"POST /v1/jobs/{name}/dispatch", api.CapRun, ScopeName, "job.dispatch"}
 
 	// Paged job views for the UI

@@ -207,7 +207,7 @@ func causeText(m *api.TimelineEntry) string {
 		return Reason(m.Detail)
 	}
 	switch m.Cause {
-	case api.CauseRegister, api.CauseRevert, api.CauseLaunch:
+	case api.CauseRegister, api.CauseRevert, api.CauseLaunch, api.CauseOneOff:
 		return fmt.Sprintf("version %d", m.Version)
 	case api.CauseUpdate:
 		return fmt.Sprintf("update to version %d", m.Version)
@@ -231,6 +231,7 @@ var causes = map[string]string{
 	api.CauseAllocEnded: "an instance exited",
 	api.CauseUpdate:     "deployment in progress",
 	api.CauseLaunch:     "started on schedule or dispatched",
+	api.CauseOneOff:     "a release step or a fresh container",
 	api.CauseRevert:     "rolled back to an earlier version",
 	api.CauseScale:      "count changed",
 	api.CauseSecret:     "secret changed",

@@ -22,6 +22,7 @@ func PlainForecast(f *api.Forecast) {
 
 func plainTaskForecast(t *api.TaskForecast) {
 	t.Summary = effects(t)
+	t.Release = Reason(t.Release)
 	if t.Gap != nil {
 		t.GapWarning = gapWarning(t)
 		t.Gap.Reason = Reason(t.Gap.Reason)

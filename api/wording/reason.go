@@ -50,7 +50,8 @@ func part(p api.ReasonPart, depth int) string {
 
 // template returns the text for a code, with placeholders for the arguments.
 func template(code api.ReasonCode) (string, bool) {
-	for _, t := range []map[api.ReasonCode]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts} {
+	for _, t := range []map[api.ReasonCode]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts,
+		oneOffTexts} {
 		if text, ok := t[code]; ok {
 			return text, true
 		}

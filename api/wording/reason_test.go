@@ -18,7 +18,8 @@ func TestEveryCodeHasOneText(t *testing.T) {
 	for name, code := range constants(t, "Reason") {
 		found++
 		texts := 0
-		for _, set := range []map[api.ReasonCode]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts} {
+		for _, set := range []map[api.ReasonCode]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts,
+			oneOffTexts} {
 			if _, ok := set[api.ReasonCode(code)]; ok {
 				texts++
 			}

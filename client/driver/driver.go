@@ -65,6 +65,9 @@ type Config struct {
 	// Previous lists the slot's ended allocations on this node, latest first. A new volume takes over the data that
 	// they left in an image volume at its destination.
 	Previous []api.ID
+	// NamesOf is the job whose tasks the instance reaches by their short names, if that is not Job.
+	NamesOf string
+	Console *Console // nil unless a user is attached to the instance's program
 }
 
 // ImageSource downloads an instance's images from the servers. Images are identified by their digests. Both methods

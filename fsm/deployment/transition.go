@@ -123,7 +123,8 @@ func promote(d *api.Deployment, f Inputs, conflict func(string, ...any) error) e
 type Step struct {
 	ID      api.ID
 	Seen    uint64
-	To      string     // api.StepProgress, api.StepPromote, api.StepSucceed or api.StepFail
+	To      string     // one of the steps in package api, such as api.StepProgress
+	Task    string     `json:",omitempty"` // only for api.StepRelease
 	Reason  api.Reason `json:",omitempty"`
 	Healthy int        `json:",omitempty"`
 	Tasks   []api.DeploymentTask
@@ -141,13 +142,14 @@ func Apply(old *api.Deployment, m *Step, f Inputs) *api.Deployment {
 		// Keep the stored canary counts and promotion flags, ignoring the values proposed by the leader.
 		if was := old.Task(d.Tasks[i].Task); was != nil {
 			d.Tasks[i].Canaries, d.Tasks[i].Promoted = was.Canaries, was.Promoted
+			d.Tasks[i].Release = was.Release
 			scaledToZero := was.Desired > 0 && d.Tasks[i].Desired == 0 && was.Healthy == 0
 			d.Tasks[i].Unproven = d.Tasks[i].Healthy == 0 && (was.Unproven || scaledToZero)
 		}
 	}
 	d.Reason = m.Reason
 	switch m.To {
-	case api.StepProgress:
+	case api.StepProgress, api.StepRelease:
 		d.ProgressAt = f.Now
 	case api.StepPromote:
 		refused := func(string, ...any) error { return api.Errorf(api.CodeConflict, "not yet") }

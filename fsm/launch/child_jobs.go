@@ -16,6 +16,7 @@ type Table struct {
 	periodic *btree.BTreeG[string] // periodic jobs that are not stopped
 	children rowtree.Tree[child]
 	requests rowtree.Tree[request]
+	oneOffs  rowtree.Tree[child] // not among the children, because they are no runs of their parent
 }
 
 // request maps a dispatch request ID to the resulting child job.
@@ -31,11 +32,11 @@ type child struct {
 // New returns an empty table.
 func New() Table {
 	o := btree.Options{NoLocks: true, Degree: 32}
+	byAge := func(a, b *child) bool { return a.parent < b.parent || a.parent == b.parent && a.create < b.create }
 	return Table{
 		periodic: btree.NewBTreeGOptions(func(a, b string) bool { return a < b }, o),
-		children: rowtree.New(func(a, b *child) bool {
-			return a.parent < b.parent || a.parent == b.parent && a.create < b.create
-		}),
+		children: rowtree.New(byAge),
+		oneOffs:  rowtree.New(byAge),
 		requests: rowtree.New(func(a, b *request) bool {
 			return a.parent < b.parent || a.parent == b.parent && a.id < b.id
 		}),
@@ -44,7 +45,8 @@ func New() Table {
 
 // Copy returns a copy in constant time.
 func (t *Table) Copy() Table {
-	return Table{periodic: t.periodic.Copy(), children: t.children.Copy(), requests: t.requests.Copy()}
+	return Table{periodic: t.periodic.Copy(), children: t.children.Copy(), requests: t.requests.Copy(),
+		oneOffs: t.oneOffs.Copy()}
 }
 
 // Len returns the number of launched jobs.
@@ -60,7 +62,7 @@ func (t *Table) Update(name string, current *api.Job) (changed bool) {
 		t.periodic.Delete(name)
 	}
 	if current != nil && current.Parent != "" {
-		t.children.Set(child{current.Parent, current.CreateIndex, name})
+		t.treeOf(current).Set(child{current.Parent, current.CreateIndex, name})
 		if d := current.Dispatched; d != nil && d.ID != "" {
 			t.requests.Set(request{current.Parent, d.ID, name})
 		}
@@ -71,11 +73,40 @@ func (t *Table) Update(name string, current *api.Job) (changed bool) {
 // Delete removes a purged job, given its last version.
 func (t *Table) Delete(current *api.Job) {
 	if current.Parent != "" {
-		t.children.Delete(child{parent: current.Parent, create: current.CreateIndex})
+		t.treeOf(current).Delete(child{parent: current.Parent, create: current.CreateIndex})
 		if d := current.Dispatched; d != nil {
 			t.requests.Delete(request{parent: current.Parent, id: d.ID})
 		}
 	}
+}
+
+func (t *Table) treeOf(j *api.Job) *rowtree.Tree[child] {
+	if j.OneOff != nil {
+		return &t.oneOffs
+	}
+	return &t.children
+}
+
+// OneOffs returns the one-off jobs of parent, newest first.
+func (t *Table) OneOffs(parent string) (names []string) {
+	t.oneOffs.Descend(child{parent: parent, create: ^uint64(0)}, func(c child) bool {
+		if c.parent == parent {
+			names = append(names, c.name)
+		}
+		return c.parent == parent
+	})
+	return names
+}
+
+// OneOffParents returns the sorted names of all jobs that have one-off jobs.
+func (t *Table) OneOffParents() (out []string) {
+	t.oneOffs.Scan(func(c child) bool {
+		if len(out) == 0 || out[len(out)-1] != c.parent {
+			out = append(out, c.parent)
+		}
+		return true
+	})
+	return out
 }
 
 // Periodic returns the sorted names of the periodic jobs that are not stopped.

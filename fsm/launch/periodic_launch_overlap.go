@@ -16,6 +16,7 @@ type Request struct {
 	Missed   bool                 `json:",omitempty"` // skip the launch because the scheduled time was missed
 	Full     bool                 `json:",omitempty"` // skip the launch because too many runs are unfinished
 	Dispatch *api.DispatchRequest `json:",omitempty"`
+	Console  *api.ConsoleRequest  `json:",omitempty"` // launch a console, which any job can have
 }
 
 // Jobs provides information about other jobs.

@@ -17,6 +17,8 @@ type Outcome struct {
 	Step    string     // transition to commit, such as api.StepProgress; empty if there is none
 	Reason  api.Reason // reason for the change, or what the deployment is waiting for
 	Culprit api.ID     // instance that caused the failure, if any
+	Advice  api.Reason // what to do about the failure, if there is anything to say
+	Task    string     // only for api.StepRelease
 	Tasks   []api.DeploymentTask
 	Healthy int // number of healthy instances running the target version
 	// Next is the time by which the deployment must be reassessed. It is always set for an active deployment.
@@ -37,7 +39,10 @@ type Outcome struct {
 // out waiting for a dependency (depends_on), or if the deployment is not promoted or resumed within api.MaxHold. It
 // succeeds once every slot has one healthy instance of the target version and no other instance that should keep
 // running.
-func Assess(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], now time.Time) Outcome {
+//
+// Before that, the release steps must succeed. The last argument holds the job's one-off jobs.
+func Assess(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], now time.Time,
+	runs ...api.OneOffRun) Outcome {
 	j := assessment{d: d, job: job, now: now, tasks: map[string]*count{}}
 	for _, t := range job.Tasks {
 		c := &count{task: t, healthy: make([]bool, t.Count), running: make([]bool, t.Count),
@@ -45,6 +50,7 @@ func Assess(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], n
 		c.DeploymentTask = api.DeploymentTask{Task: t.Name, Desired: t.Count}
 		if was := d.Task(t.Name); was != nil {
 			c.Canaries, c.Promoted = was.Canaries, was.Promoted
+			c.Release = was.Release
 		}
 		j.tasks[t.Name] = c
 	}
@@ -62,6 +68,7 @@ func Assess(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], n
 		j.tasks[t.Name].addDisconnected()
 	}
 	j.checkDependencies()
+	j.checkReleases(runs)
 	return j.outcome()
 }
 
@@ -75,7 +82,9 @@ type assessment struct {
 	culprit api.ID            // instance that caused the failure, if any
 	next    time.Time         // earliest upcoming healthy_deadline across all instances
 
-	awaitsDependent bool // see Outcome
+	awaitsDependent bool       // see Outcome
+	advice          api.Reason // see Outcome
+	release         release
 }
 
 // count holds the assessment results for a single task.
@@ -174,11 +183,7 @@ func (j *assessment) checkDependencies() {
 			continue
 		}
 		for _, d := range t.DependsOn {
-			due, on := d.Deadline(j.job, j.d), j.tasks[d.Task]
-			met := on.running
-			if d.Condition == api.DependHealthy {
-				met = on.healthy
-			}
+			due, met := d.Deadline(j.job, j.d), j.tasks[d.Task].meets(d)
 			switch {
 			case due.IsZero():
 			case !c.newest.Before(due.Add(-d.Timeout)):
@@ -239,7 +244,7 @@ func (j *assessment) sum() sum {
 		c := j.tasks[t.Name]
 		s.healthy += c.Healthy
 		s.desired += c.Desired
-		if !c.complete() {
+		if !c.complete() || j.job.AwaitsRelease(t.Name) {
 			s.complete = false
 			if s.deadline == 0 || t.Update.ProgressDeadline < s.deadline {
 				s.deadline = t.Update.ProgressDeadline
@@ -284,8 +289,10 @@ func (j *assessment) outcome() Outcome {
 	case s.complete && !s.unpromoted:
 		v.Step, v.Reason = api.StepSucceed, progress
 	case j.cause != "":
-		v.Culprit = j.culprit
+		v.Culprit, v.Advice = j.culprit, j.advice
 		fail(j.cause)
+	case j.release.reason != "":
+		j.awaitRelease(&v, s.deadline)
 	case s.unpromoted && s.ready && s.autoPromote:
 		v.Step, v.Reason = api.StepPromote, api.NewReason(api.ReasonCanariesHealthy)
 	case j.resized(), progressed && !j.now.Before(storeAt):
@@ -303,13 +310,20 @@ func (j *assessment) outcome() Outcome {
 		wait(j.d.ProgressAt.Add(s.deadline), api.NewReason(api.ReasonNoProgress, s.healthy, s.desired,
 			s.deadline), progress)
 	}
+	j.setNext(&v, progressed, storeAt)
+	return v
+}
+
+// setNext sets when the deployment must be reassessed. If it has made progress, storeAt is when to record that.
+func (j *assessment) setNext(v *Outcome, progressed bool, storeAt time.Time) {
 	v.Next = v.Deadline
-	if v.Step == "" && progressed {
+	if j.release.reason != "" {
+		v.Next = api.Earliest(v.Next, j.now.Add(releaseRecheck))
+	} else if v.Step == "" && progressed {
 		v.Next = api.Earliest(v.Next, storeAt)
 	}
 	if v.Step == "" && j.d.Status == api.DeploymentRunning {
 		v.Next = api.Earliest(v.Next, j.next)
 		v.Deadline = api.Earliest(v.Deadline, j.next)
 	}
-	return v
 }

@@ -463,3 +463,6 @@ func (w *World) PortHolder(int, int) api.Reason { return "" }
 
 // Quota implements scheduler.State. A World has no quotas.
 func (w *World) Quota(string) api.QuotaStatus { return api.QuotaStatus{} }
+
+// OneOffs implements scheduler.State. Only the state machine launches one-off jobs.
+func (w *World) OneOffs(string) []api.OneOffRun { return nil }

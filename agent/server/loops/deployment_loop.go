@@ -110,7 +110,7 @@ func (d *Deployments) due(s *fsm.Snapshot, row *api.Deployment, last deploymentC
 	switch {
 	case last.row != row.ModifyIndex, last.job != job.ModifyIndex, last.worsened != worsened, !now.Before(last.next):
 		return true
-	case last.awaitsDependent:
+	case last.awaitsDependent, len(job.Unreleased) > 0:
 		return true
 	case healthy >= desired && placed >= desired: // the deployment may be complete
 		return true
@@ -122,7 +122,7 @@ func (d *Deployments) due(s *fsm.Snapshot, row *api.Deployment, last deploymentC
 func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (deploymentCheck, *deployment.Step) {
 	job := s.Job(row.Job)
 	_, healthy, worsened := s.CurrentHealth(row.Job)
-	v := rollout.Assess(row, job, DeploymentRows(s, row.Job), now)
+	v := rollout.Assess(row, job, DeploymentRows(s, row.Job), now, s.OneOffs(row.Job)...)
 	j := deploymentCheck{row: row.ModifyIndex, job: job.ModifyIndex, worsened: worsened, healthy: healthy, at: now,
 		next: v.Next, awaitsDependent: v.AwaitsDependent}
 	if v.Step == "" {
@@ -133,8 +133,8 @@ func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (de
 		}
 		return j, nil
 	}
-	return j, &deployment.Step{ID: row.ID, Seen: row.ModifyIndex, To: v.Step, Reason: transitionReason(s, &v),
-		Healthy: v.Healthy, Tasks: v.Tasks}
+	return j, &deployment.Step{ID: row.ID, Seen: row.ModifyIndex, To: v.Step, Task: v.Task,
+		Reason: api.JoinReasons(transitionReason(s, &v), v.Advice), Healthy: v.Healthy, Tasks: v.Tasks}
 }
 
 // transitionReason returns the reason for a status change. For failures, it includes the message of the offending

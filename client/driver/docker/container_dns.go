@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -34,7 +35,7 @@ func (d *Driver) containerDNS(ctx context.Context, c *driver.Config) (*driver.DN
 	if bridge == "" {
 		return nil, err
 	}
-	return d.names.server.ContainerDNS(ctx, c.Job, bridge), ctx.Err()
+	return d.names.server.ContainerDNS(ctx, cmp.Or(c.NamesOf, c.Job), bridge), ctx.Err()
 }
 
 func setDNS(h *container.HostConfig, dns *driver.DNS) {

@@ -35,6 +35,8 @@ type engine interface {
 		network *network.NetworkingConfig, platform *ocispec.Platform, name string) (container.CreateResponse, error)
 	ContainerStart(ctx context.Context, id string, options container.StartOptions) error
 	ContainerInspect(ctx context.Context, id string) (container.InspectResponse, error)
+	ContainerAttach(ctx context.Context, id string, options container.AttachOptions) (types.HijackedResponse, error)
+	ContainerResize(ctx context.Context, id string, options container.ResizeOptions) error
 	ContainerKill(ctx context.Context, id, signal string) error
 	ContainerWait(ctx context.Context, id string,
 		condition container.WaitCondition) (<-chan container.WaitResponse, <-chan error)

@@ -69,6 +69,9 @@ func (d *Driver) loadAndStart(ctx context.Context, c *driver.Config, progress dr
 	if err != nil {
 		return startFailed(true, err)
 	}
+	if c.Console != nil {
+		o.entrypoint = c.Console.Request.Command
+	}
 	if err := d.negotiate(ctx); err != nil {
 		return startFailed(false, err)
 	}
@@ -109,7 +112,7 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, o *options, progre
 		d.discard(r.id)
 		return startResult{err: err}
 	}
-	if err := d.run(ctx, c, &r); err != nil {
+	if err := d.runAttached(ctx, c, &r); err != nil {
 		d.discard(r.id)
 		if c.Alias != "" && hasText(err, c.Alias+":") {
 			return d.start(ctx, d.withoutAlias(c, err), o, progress)
@@ -201,7 +204,9 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, na
 		return "", err
 	}
 	host.Mounts = append(host.Mounts, kept...) // likewise: the check only allows the instance's directories
-	created, err := d.engine.ContainerCreate(ctx, d.containerConfig(c, o), host, nil, nil, name)
+	config := d.containerConfig(c, o)
+	configureConsole(config, host, c.Console)
+	created, err := d.engine.ContainerCreate(ctx, config, host, nil, nil, name)
 	return created.ID, err
 }
 

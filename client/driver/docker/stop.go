@@ -126,7 +126,8 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 	if err := d.negotiate(ctx); err != nil {
 		return err
 	}
-	if err := d.keepOutput(ctx, h); err != nil && !isNotFound(err) {
+	// The engine reports "not implemented" for a console, which has no log.
+	if err := d.keepOutput(ctx, h); err != nil && !isNotFound(err) && !errdefs.IsNotImplemented(err) {
 		// Remove the container even if its output is unreadable.
 		d.log.Warn("failed to save container logs", "container", d.name(h.Key), "error", err)
 	}

@@ -83,6 +83,9 @@ func (d *Driver) Start(
 			return none(ctx.Err())
 		}
 	}
+	if c.Console != nil {
+		close(c.Console.Drained) // A simulated program writes nothing to its console.
+	}
 	return d.engine.start(d.owner, c, s)
 }
 

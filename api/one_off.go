@@ -1,0 +1,167 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// OneOff marks a job that runs one container of its parent's task once: a release step, or a console for 'cube task
+// exec -fresh'. It is a batch job with a single task, which has the name of the parent's task. It gets at most one
+// allocation, and is never restarted or rescheduled.
+type OneOff struct {
+	Console bool   `json:",omitempty"` // the container only starts once a user has attached to it
+	Version uint64 // the parent's version that the task was copied from
+	Slot    uint32 `json:",omitempty"` // the parent's slot whose volumes it mounts
+	// Exclusive is set if it writes to a single-writer volume in place of the slot's instance. That instance is
+	// stopped, and the slot stays empty until the container is gone.
+	Exclusive bool `json:",omitempty"`
+	// ReadOnly names the volumes that it can only read because the slot's instance is their single writer.
+	ReadOnly []string `json:",omitempty"`
+	// NoBindings is set if it must not use or change volume bindings, because its own slot, 0, is not the slot that
+	// the data belongs to. A constraint keeps it on the right node instead.
+	NoBindings bool `json:",omitempty"`
+}
+
+// IsConsole reports whether j is the one-off job of a console. j may be nil.
+func (j *Job) IsConsole() bool { return j != nil && j.OneOff != nil && j.OneOff.Console }
+
+// CheckNotOneOff returns an error if j is a one-off job. Those can be stopped, but not changed or run again.
+func (j *Job) CheckNotOneOff() error {
+	if j.OneOff == nil {
+		return nil
+	}
+	return Errorf(CodeConflict, "job %.80q only runs once, for job %.80q. Use that job instead", j.Name, j.Parent)
+}
+
+// ConsolePlacementTimeout is how long a console may wait for a node. It leaves time for an instance to stop.
+const ConsolePlacementTimeout = 2 * time.Minute
+
+// ConsoleRequest asks for a fresh container of a task. The command is not part of it, because it may contain passwords.
+// It is sent in an ExecRequest instead.
+type ConsoleRequest struct {
+	Task     string `json:",omitempty"` // optional if the job has only one task
+	Instance int    `json:",omitempty"` // the instance whose volumes to mount
+	Memory   int64  `json:",omitempty"` // memory limit in MiB; the default is the task's
+}
+
+// CheckConsole validates r and returns the task that it selects.
+func (j *Job) CheckConsole(r *ConsoleRequest) (*Task, error) {
+	t := j.Task(r.Task)
+	if r.Task == "" && len(j.Tasks) == 1 {
+		t = j.Tasks[0]
+	}
+	switch {
+	case j.Parent != "":
+		return nil, Errorf(CodeInvalid, "job %.80q was launched by job %.80q. Use that job instead", j.Name, j.Parent)
+	case t == nil && r.Task == "":
+		return nil, Errorf(CodeAmbiguous, "job %.80q has %d tasks: specify a task, such as %s/%s", j.Name,
+			len(j.Tasks), j.Name, j.Tasks[0].Name)
+	case t == nil:
+		return nil, Errorf(CodeNotFound, "job %.80q has no task %.80q", j.Name, r.Task)
+	case TraitsOf(t.Driver).HostFiles:
+		return nil, Errorf(CodeNotSupported, "the %s driver does not run containers, so it cannot start a fresh one",
+			t.Driver)
+	case r.Instance < 0 || r.Instance >= MaxTaskInstances:
+		return nil, Errorf(CodeInvalid, "%w", outOfRange("instance", 0, MaxTaskInstances-1, r.Instance))
+	case r.Memory != 0 && (r.Memory < minConsoleMemory || r.Memory > maxResource):
+		return nil, Errorf(CodeInvalid, "memory must be between %s and %s", FormatMiB(minConsoleMemory),
+			FormatMiB(maxResource))
+	}
+	return t, nil
+}
+
+// minConsoleMemory is the lowest limit that Docker accepts, in MiB.
+const minConsoleMemory = 6
+
+// ReleaseJob returns the one-off job for t's release step. The caller has to name it and to decide about its volumes.
+func (j *Job) ReleaseJob(t *Task) *Job {
+	return j.oneOffJob(t.releaseTask(), NewReason(ReasonReleaseOf, j.Name, j.Version))
+}
+
+// ConsoleJob is like ReleaseJob, but for a console.
+func (j *Job) ConsoleJob(t *Task, r *ConsoleRequest) *Job {
+	c := t.oneOffTask()
+	// The container is only stopped when its user is gone. Shells ignore SIGTERM, but not a hangup.
+	c.KillSignal = "SIGHUP"
+	c.KillTimeout = ConsoleKillTimeout
+	if r.Memory > 0 {
+		c.Resources = oneOffResources(r.Memory)
+	}
+	out := j.oneOffJob(c, NewReason(ReasonConsoleOf, j.Name, j.Version))
+	out.OneOff.Console = true
+	out.OneOff.Slot = uint32(r.Instance)
+	return out
+}
+
+// ConsoleKillTimeout is short, because the task's own instance may be waiting for its volume.
+const ConsoleKillTimeout = 5 * time.Second
+
+func (j *Job) oneOffJob(t *Task, origin Reason) *Job {
+	return &Job{Type: JobBatch, Datacenters: j.Datacenters, Priority: j.Priority, Meta: j.Meta, Scheduler: j.Scheduler,
+		Tasks: []*Task{t}, Parent: j.Name, Origin: origin, NoHostVolumes: j.NoHostVolumes,
+		OneOff: &OneOff{Version: j.Version}}
+}
+
+// oneOffTask returns a task with t's container settings, but without its program and without anything that would bring
+// it traffic or start it again.
+func (t *Task) oneOffTask() *Task {
+	c := DefaultTask(t.Name)
+	c.Driver = t.Driver
+	c.Image = t.Image
+	c.Config = t.Config
+	c.User = t.User
+	c.WorkDir = t.WorkDir
+	c.Meta = t.Meta
+	c.Env = t.Env
+	c.Sensitive = t.Sensitive
+	c.Secrets = t.Secrets
+	c.Templates = t.Templates
+	c.KillSignal = t.KillSignal
+	c.KillTimeout = t.KillTimeout
+	c.Volumes = slices.Clone(t.Volumes)
+	c.Constraints = slices.Clone(t.Constraints)
+	c.Affinities = t.Affinities
+	c.Resources = oneOffResources(max(t.Resources.MemoryLimit(), DefaultMemoryMax))
+	c.Restart.Attempts = 0
+	c.Restart.Mode = RestartFail
+	c.Drain = new(time.Duration)
+	// The environment may refer to the ports. Their static numbers are taken by the task's instances.
+	for _, p := range t.Ports {
+		c.Ports = append(c.Ports, Port{Label: p.Label, To: cmp.Or(p.To, p.Static), Protocol: p.Protocol})
+	}
+	if d := t.EphemeralDisk; d != nil {
+		c.EphemeralDisk = &EphemeralDisk{Destination: d.Destination}
+	}
+	return c
+}
+
+// oneOffResources reserves as little as the memory limit allows, so that the container fits beside the task.
+func oneOffResources(limit int64) Resources {
+	reserved := max(min(limit, DefaultMemory), (limit+maxMemoryFactor-1)/maxMemoryFactor)
+	return Resources{CPU: DefaultCPU, Memory: reserved, MemoryMax: limit}
+}
+
+// OneOffStatus is the progress of a one-off job.
+type OneOffStatus string
+
+const (
+	OneOffPending  OneOffStatus = "pending" // the container has not started yet
+	OneOffRunning  OneOffStatus = "running"
+	OneOffComplete OneOffStatus = "complete"
+	OneOffFailed   OneOffStatus = "failed" // includes jobs that were stopped, lost or never placed
+)
+
+// OneOffRun is the state of a one-off job.
+type OneOffRun struct {
+	Job    *Job
+	Status OneOffStatus
+	// Active is set as long as the container may exist, now or later. This includes failed runs that are still
+	// stopping, or whose node is down.
+	Active     bool
+	Allocation ID     // 0 if it has not been placed
+	DownNode   string // name of its node, if that node is down
+}
+
+// Task returns the name of the task that is run.
+func (r *OneOffRun) Task() string { return r.Job.Tasks[0].Name }

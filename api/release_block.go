@@ -1,0 +1,170 @@
+package api
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+// Release is a task's release step: a command that has to succeed once before instances of a new image start. It runs
+// as a one-off job; see OneOff.
+type Release struct {
+	Command string            `json:",omitempty"`
+	Args    []string          `json:",omitempty"`
+	Env     map[string]string `json:",omitempty"` // added to the task's environment
+	Timeout time.Duration     `json:",omitempty"` // 0 means DefaultReleaseTimeout
+	// Resources is nil unless the block sets them. The step then gets the same memory limit as the task.
+	Resources *Resources `json:",omitempty"`
+	// Volumes lists the volumes that the step must write to, sorted by name. If one of them has a single writer, the
+	// task's instance is stopped while the step runs.
+	Volumes   []string       `json:",omitempty"`
+	Sensitive []string       `json:",omitempty"` // see Task.Sensitive
+	Secrets   SecretVersions `json:",omitempty"` // see Task.Secrets
+}
+
+// DefaultReleaseTimeout is generous, because a migration that is killed halfway is worse than a slow deployment.
+const DefaultReleaseTimeout = time.Hour
+
+// ReleaseInputs is the name under which Task.AllInputs yields the release step. No sidecar or hook can have it.
+const ReleaseInputs = "(release)"
+
+func (r *Release) inputs() Inputs {
+	if r == nil {
+		return Inputs{}
+	}
+	return Inputs{Env: r.Env, Sensitive: r.Sensitive, Secrets: r.Secrets}
+}
+
+func (r *Release) canonical() *Release {
+	if r == nil {
+		return nil
+	}
+	c := *r
+	c.Volumes = slices.Compact(slices.Sorted(slices.Values(r.Volumes)))
+	c.Sensitive, c.Secrets = canonicalEnv(r.Env, slices.Clone(r.Sensitive))
+	if c.Timeout == DefaultReleaseTimeout {
+		c.Timeout = 0
+	}
+	return &c
+}
+
+// releaseTask returns the task that runs t's release step.
+func (t *Task) releaseTask() *Task {
+	r, c := t.Release, t.oneOffTask()
+	c.Command = r.Command
+	c.Args = r.Args
+	c.MaxRunDuration = cmp.Or(r.Timeout, DefaultReleaseTimeout)
+	// A migration may well finish while its node can't reach the servers.
+	c.Disconnect = Disconnect{LostAfter: c.MaxRunDuration, Reconcile: ReconcileOriginal}
+	if r.Resources != nil {
+		c.Resources = *r.Resources
+	}
+	c.Env = map[string]string{}
+	maps.Copy(c.Env, t.Env)
+	maps.Copy(c.Env, r.Env)
+	inherited := slices.DeleteFunc(slices.Clone(t.Sensitive), func(key string) bool {
+		_, overridden := r.Env[key]
+		return overridden
+	})
+	c.Sensitive = slices.Sorted(slices.Values(append(inherited, r.Sensitive...)))
+	// The names can't be derived from Env again, because sensitive values are encrypted by now.
+	c.Secrets = SecretVersions{}
+	maps.Copy(c.Secrets, t.Secrets)
+	maps.Copy(c.Secrets, r.Secrets)
+	return c
+}
+
+func (t *Task) validateRelease(kind JobType) error {
+	r := t.Release
+	switch {
+	case r == nil:
+		return nil
+	case kind != JobService:
+		return errorAt("", "release is only allowed in a service job: use a prestart hook in a %s job", kind)
+	case r.Command == "" && len(r.Args) == 0:
+		return errorAt("", "release requires a command or args")
+	case r.Timeout != 0 && (r.Timeout < time.Second || r.Timeout > maxTimeout):
+		return outOfRange("timeout", time.Second, maxTimeout, r.Timeout)
+	}
+	for _, name := range r.Volumes {
+		switch i := slices.IndexFunc(t.Volumes, func(v VolumeRequest) bool { return v.Name == name }); {
+		case i < 0:
+			return errorAt("volumes", "volumes: the task does not define volume %.80q", name)
+		case t.Volumes[i].Reads():
+			return errorAt("volumes", "volumes: volume %q is read-only", name)
+		case t.Volumes[i].Access == AccessSingleWriter && t.Count > 1:
+			return errorAt("volumes", "volumes: each instance has its own volume %q, but the step only runs once: "+
+				"use a prestart hook", name)
+		}
+	}
+	c := t.releaseTask()
+	return cmp.Or(c.validateProgram(), c.validateEnvironment(), c.validateSecretReferences(),
+		in("resources", c.Resources.validate()))
+}
+
+// sameRelease reports whether two versions of a task have the same image and release step. The values of secrets and
+// sensitive variables don't count.
+func sameRelease(a, b *Task) bool {
+	step := func(t *Task) Release {
+		r := *t.Release
+		r.Secrets = nil
+		r.Env = maps.Clone(r.Env)
+		for _, key := range r.Sensitive {
+			delete(r.Env, key)
+		}
+		return r
+	}
+	return a != nil && b != nil && a.Release != nil && b.Release != nil && a.Image == b.Image &&
+		sameJSON(step(a), step(b))
+}
+
+// AwaitsRelease reports whether the task's release step has yet to succeed. Until it has, no instance of the task may
+// run this version of the job.
+func (j *Job) AwaitsRelease(task string) bool { return slices.Contains(j.Unreleased, task) }
+
+// PendingReleases returns the value of Unreleased for a new version. The earlier versions must be sorted newest first.
+// A task is compared with its latest version that was allowed to run, so that a failed release doesn't count.
+func (j *Job) PendingReleases(earlier []*Job) (tasks []string) {
+	for _, t := range j.Tasks {
+		if t.Release == nil {
+			continue
+		}
+		i := slices.IndexFunc(earlier, func(v *Job) bool { return !v.AwaitsRelease(t.Name) })
+		if i < 0 || !sameRelease(earlier[i].Task(t.Name), t) {
+			tasks = append(tasks, t.Name)
+		}
+	}
+	return tasks
+}
+
+// Released returns j as it is after the release step of t has succeeded. The result is j itself if j doesn't wait for
+// that step. The task may be from another version of the job.
+func (j *Job) Released(t *Task) *Job {
+	if !j.AwaitsRelease(t.Name) || !sameRelease(j.Task(t.Name), t) {
+		return j
+	}
+	next := *j
+	next.Unreleased = nil
+	for _, name := range j.Unreleased {
+		if name != t.Name {
+			next.Unreleased = append(next.Unreleased, name)
+		}
+	}
+	return &next
+}
+
+// RetriesRelease reports whether submitting j again creates a new version although nothing has changed. d is the
+// deployment of j, or nil.
+func (j *Job) RetriesRelease(d *Deployment) bool {
+	return len(j.Unreleased) > 0 && d != nil && d.Status == DeploymentFailed
+}
+
+// ReleaseStatus describes the latest run of a task's release step.
+type ReleaseStatus struct {
+	Task       string
+	Job        string // the one-off job that runs the step
+	Version    uint64 // the version that it was started for
+	Status     OneOffStatus
+	Allocation *Allocation `json:",omitempty"` // nil until the step has been placed
+}

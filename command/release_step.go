@@ -1,0 +1,72 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"cube/api"
+	"cube/api/logmerge"
+)
+
+// noteReleases says when the release steps for the version being deployed start and succeed.
+func (m *runMonitor) noteReleases(c *runCondition) {
+	if c.status == nil || c.unchanged && !c.deploying() {
+		return
+	}
+	for _, r := range c.status.Releases {
+		text := fmt.Sprintf("Running the release step of %s. To follow it: cube task logs -f %s", r.Task,
+			m.hintName(r.Job))
+		if r.Status == api.OneOffComplete {
+			text = fmt.Sprintf("The release step of %s succeeded", r.Task)
+		}
+		if r.Version == c.version && r.Status != api.OneOffFailed && !m.printed[text] {
+			m.printed[text] = true
+			m.screen.log(false, printable(text))
+		}
+	}
+}
+
+// failedReleases returns the allocations of the release steps that have failed for the given version and have written
+// logs.
+func failedReleases(status *api.JobStatus, version uint64) (out []*api.Allocation) {
+	for _, r := range status.Releases {
+		if a := r.Allocation; r.Version == version && r.Status == api.OneOffFailed && a != nil &&
+			logmerge.MayHaveLogs(a, "") {
+			named := *a
+			named.Name = "the release step of " + r.Task
+			out = append(out, &named)
+		}
+	}
+	return out
+}
+
+func printReleases(s *session, f format, releases []api.ReleaseStatus) {
+	if len(releases) == 0 {
+		return
+	}
+	s.section("Release steps")
+	t := newTable("Task", "Version", "Status", "Job")
+	t.colorColumn(2, s.style.state)
+	for _, r := range releases {
+		t.add(r.Task, fmt.Sprint(r.Version), string(r.Status), r.Job)
+	}
+	s.printTable(f, t)
+}
+
+// latestRelease returns the one-off job that most recently ran the release step of a job or task.
+func latestRelease(ctx context.Context, cluster api.Cluster, job, task string) (string, error) {
+	status, _, err := cluster.Job(ctx, job, api.Query{})
+	if err == nil {
+		status, err = status.OnlyTask(task)
+	}
+	switch {
+	case err != nil:
+		return "", err
+	case len(status.Releases) > 0:
+		return status.Releases[0].Job, nil
+	case slices.ContainsFunc(status.Job.Tasks, func(t *api.Task) bool { return t.Release != nil }):
+		return "", api.Errorf(api.CodeNotFound, "the release step has not been started yet")
+	}
+	return "", api.Errorf(api.CodeNotFound, "job %q has no release step", job)
+}

@@ -1,0 +1,93 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"cube/api"
+)
+
+// openConsole prepares a fresh container for 'cube task exec -fresh' and returns its allocation. The container starts
+// when the command is sent.
+func (s *session) openConsole(ctx context.Context, cluster api.Cluster, name string,
+	o *execFlags) (*api.Allocation, error) {
+	if o.part != "" {
+		return nil, api.Errorf(api.CodeInvalid, "-part cannot be used with -fresh, which starts no sidecars or hooks")
+	}
+	job, task := splitName(name)
+	r := api.ConsoleRequest{Task: task, Instance: max(o.instance, 0), Memory: o.memory}
+	ctx, stop := s.Interrupt(ctx)
+	defer stop()
+	opened, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
+		return cluster.OpenConsole(ctx, job, r, w)
+	})
+	if err != nil {
+		return nil, err
+	}
+	a, err := s.awaitConsole(ctx, cluster, opened.Jobs[0].Name)
+	if err != nil {
+		// The job would expire by itself, but an instance may be waiting for its volumes.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tailTimeout)
+		defer cancel()
+		_, _ = write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.EvaluationView, error) {
+			return cluster.StopJob(ctx, opened.Jobs[0].Name, api.StopRequest{}, w)
+		})
+	}
+	return a, err
+}
+
+// awaitConsole waits until the one-off job of a console has been placed.
+func (s *session) awaitConsole(ctx context.Context, cluster api.Cluster, name string) (*api.Allocation, error) {
+	status, meta, err := cluster.Job(ctx, name, api.Query{})
+	if err != nil {
+		return nil, err
+	}
+	s.explainVolumes(status.Job)
+	patience := progressTimeout
+	if status.Job.OneOff.Exclusive { // The instance has to stop first.
+		patience += 2 * api.DefaultKillTimeout
+	}
+	for giveUp := s.Now().Add(patience); len(status.Allocations) == 0; {
+		if e := status.Evaluation; e != nil && !s.Now().Before(giveUp) {
+			return nil, api.Errorf(api.CodeConflict, "no node can run the container: %s",
+				strings.Join(strings.Fields(strings.Join(explainAll(e.Explanations), " ")), " "))
+		}
+		if status, meta, err = cluster.Job(ctx, name, api.Query{Index: meta.Index, Wait: time.Second}); err != nil {
+			return nil, err
+		}
+	}
+	return status.Allocations[0], nil
+}
+
+// explainVolumes says what a console means for the single-writer volumes of its task.
+func (s *session) explainVolumes(console *api.Job) {
+	o, task := console.OneOff, console.Tasks[0].Name
+	instance := printable(api.InstanceName(console.Parent, task, o.Slot))
+	switch {
+	case o.Exclusive:
+		fmt.Fprintf(s.Stderr, "%s stays stopped while the command can write to its volumes\n", instance)
+	case len(o.ReadOnly) > 0:
+		fmt.Fprintf(s.Stderr, "Volume %s is read-only, because %s is using it. To write to it, leave out -fresh, or "+
+			"first run 'cube task scale %s 0'\n", printable(strings.Join(o.ReadOnly, ", ")), instance,
+			printable(s.hintName(console.Parent+"/"+task)))
+	}
+}
+
+// memoryFlag is an amount of memory in MiB.
+type memoryFlag int64
+
+// String implements flag.Value.
+func (m *memoryFlag) String() string { return "" }
+
+// Set implements flag.Value.
+func (m *memoryFlag) Set(text string) error {
+	const mib = 1 << 20
+	n, err := api.ParseBytes(text)
+	if err != nil || n < mib {
+		return fmt.Errorf("must be a size such as 512MiB or 2GiB")
+	}
+	*m = memoryFlag(n / mib)
+	return nil
+}

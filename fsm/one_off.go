@@ -1,0 +1,170 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+
+	"cube/api"
+)
+
+// OneOffs returns the state of a job's release steps and consoles, newest first.
+func (t *tables) OneOffs(parent string) (runs []api.OneOffRun) {
+	for _, name := range t.jobs.launches.OneOffs(parent) {
+		runs = append(runs, t.oneOffRun(t.jobs.get(name)))
+	}
+	return runs
+}
+
+func (t *tables) oneOffRun(j *job) api.OneOffRun {
+	run := api.OneOffRun{Job: j.current(), Status: api.OneOffFailed}
+	var a allocation
+	t.eachOfJob(j.handle, func(only allocation) bool { a = only; return false })
+	if a.id != 0 {
+		run.Allocation, run.Active = a.id, !t.confirmedGone(&a)
+		if n, _ := t.nodes.get(t.names[a.node]); run.Active && n.node.Status == api.NodeDown {
+			run.DownNode = n.node.Name
+		}
+	}
+	open := t.evaluations.get(t.counters(j.handle).open)
+	switch {
+	case t.completed(j, run.Job.Version, j.versions[0].handles[0], 0):
+		run.Status = api.OneOffComplete
+	case run.Job.Stopped:
+	case a.id == 0 && open != nil:
+		run.Status, run.Active = api.OneOffPending, true
+	case a.id == 0 || !a.wanted():
+	case a.phase == api.PhaseRunning:
+		run.Status = api.OneOffRunning
+	default:
+		run.Status = api.OneOffPending
+	}
+	return run
+}
+
+// openConsole launches the one-off job for a console.
+func (s *state) openConsole(parent *api.Job, r *api.ConsoleRequest, who string) Result {
+	t, err := parent.CheckConsole(r)
+	if err != nil {
+		return refused(s.index, err)
+	}
+	child := parent.ConsoleJob(t, r)
+	child.SubmittedBy = who
+	// Only a crashing instance has to make way. One that has never restarted may just be slow to start, and it could
+	// be in the middle of a recovery.
+	yields := func(a *allocation, _ api.VolumeRequest) bool {
+		return a.phase != api.PhaseRunning || a.restarts > 0 && a.health != api.HealthHealthy
+	}
+	if err := s.lendVolumes(parent, child, yields); err != nil {
+		return refused(s.index, err)
+	}
+	result := s.done()
+	result.Registered = []RegisteredJob{s.launchOneOff(child, "-exec-", who)}
+	return result
+}
+
+// lendVolumes decides how a new one-off job may use the volumes of its parent's slot, and changes it accordingly. It
+// writes to a single-writer volume if each instance that does so yields. Otherwise, it only reads that volume.
+func (s *state) lendVolumes(parent, child *api.Job, yields func(*allocation, api.VolumeRequest) bool) error {
+	o, task := child.OneOff, child.Tasks[0]
+	var instances []allocation
+	if handle, known := s.handles[task.Name]; known {
+		instances = s.allocations.ofSlot(s.jobs.get(parent.Name).handle, handle, o.Slot)
+	}
+	// A second console doesn't wait for the first, because somebody is waiting for it in turn.
+	taken := o.Console && slices.ContainsFunc(s.OneOffs(parent.Name), func(r api.OneOffRun) bool {
+		return r.Active && r.Job.OneOff.Exclusive && r.Task() == task.Name && r.Job.OneOff.Slot == o.Slot
+	})
+	var shared []int // positions of the volumes that an instance keeps writing to
+	for i, v := range task.Volumes {
+		if v.Access != api.AccessSingleWriter {
+			continue
+		}
+		switch writer := s.writerAmong(instances, v); {
+		case taken || writer != nil && !yields(writer, v):
+			shared = append(shared, i)
+		case writer != nil || !slices.ContainsFunc(instances, func(a allocation) bool { return a.wanted() }):
+			o.Exclusive = true
+		}
+	}
+	if o.Exclusive { // The instance is stopped anyway.
+		shared = nil
+	}
+	for _, i := range shared {
+		task.Volumes[i].Access = api.AccessMultiReader
+		o.ReadOnly = append(o.ReadOnly, task.Volumes[i].Name)
+	}
+	return s.pinToData(parent, child, instances)
+}
+
+// writerAmong returns the instance that writes to the volume and is not being stopped, or nil.
+func (t *tables) writerAmong(instances []allocation, v api.VolumeRequest) *allocation {
+	same := func(o api.VolumeRequest) bool { return o.Source == v.Source && !o.Reads() }
+	for i := range instances {
+		if a := &instances[i]; a.wanted() && slices.ContainsFunc(t.volumesOf(a), same) {
+			return a
+		}
+	}
+	return nil
+}
+
+// pinToData keeps a one-off job on the node with its slot's data, wherever its own bindings would not.
+func (t *tables) pinToData(parent, child *api.Job, instances []allocation) error {
+	o, task := child.OneOff, child.Tasks[0]
+	o.NoBindings = o.Slot > 0 || parent.Type.EveryNode()
+	if !o.NoBindings && len(o.ReadOnly) == 0 {
+		return nil
+	}
+	node := ""
+	for _, volume := range parent.BoundVolumes(parent.Task(task.Name)) {
+		if b, ok := t.volumes.of(parent, task.Name, o.Slot, volume); ok && (node == "" || !b.Shared) {
+			node = b.NodeID
+		}
+	}
+	if parent.Type.EveryNode() && len(instances) > 0 {
+		node = t.names[instances[len(instances)-1].node]
+	}
+	writes := slices.ContainsFunc(task.Volumes, func(v api.VolumeRequest) bool { return !v.Reads() })
+	switch {
+	case node != "":
+		task.Constraints = append(task.Constraints,
+			api.Constraint{Attribute: "node.id", Operator: api.OpEqual, Value: node})
+	case o.NoBindings && writes:
+		return api.Errorf(api.CodeNotFound, "instance %s has no volumes, because it has never run",
+			api.InstanceName(parent.Name, task.Name, o.Slot))
+	}
+	return nil
+}
+
+// launchOneOff names a one-off job after its parent and submits it.
+func (s *state) launchOneOff(child *api.Job, infix, who string) RegisteredJob {
+	const digits = 8
+	namespace, stem := api.SplitName(child.Parent)
+	stem = strings.TrimRight(stem[:min(len(stem), api.MaxNameLength-len(infix)-digits)], "-")
+	for child.Name == "" || s.isJob(child.Name) {
+		child.Name = api.QualifiedName(namespace, stem+infix+s.text.Format(s.newID())[:digits])
+	}
+	r := s.registerJob(child, registration{cause: api.CauseLaunch, who: who})
+	if parent := s.jobs.get(child.Parent); child.OneOff.Exclusive && !s.fullyStopped(parent) {
+		s.evaluate(parent, api.CauseOneOff, "", nil)
+	}
+	return r
+}
+
+// expiredOneOffs returns the one-off jobs of parent that can be deleted. A console is deleted as soon as it has ended.
+// The latest release steps of each task are kept for their logs.
+func (t *tables) expiredOneOffs(parent string) (names []string) {
+	const keptReleases = 3
+	seen := map[string]int{}
+	for _, run := range t.OneOffs(parent) {
+		kept := false
+		if current := t.currentJob(parent); !run.Job.IsConsole() && current != nil {
+			seen[run.Task()]++
+			kept = seen[run.Task()] <= keptReleases && current.Task(run.Task()) != nil &&
+				run.Job.CreateIndex > current.CreateIndex
+		}
+		if !kept && !run.Active {
+			names = append(names, run.Job.Name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,281 @@
+package cubetest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/internal/memnet"
+)
+
+// shop returns a job with a database, a web task that has a release step, and a worker that waits for that task.
+func shop(image string) string {
+	return fmt.Sprintf(`
+job "shop" {
+  task "db" {
+    driver = "fake"
+  }
+  task "web" {
+    driver = "fake"
+    image  = %[1]q
+    count  = 2
+    depends_on "db" {
+      condition = "healthy"
+    }
+    release {
+      args = ["migrate"]
+    }
+  }
+  task "worker" {
+    driver = "fake"
+    image  = %[1]q
+    depends_on "web" {}
+  }
+}`, image)
+}
+
+// oneOffs follows the one-off jobs of one job. Simulated programs run until the test ends them.
+type oneOffs struct {
+	*Cluster
+	job string
+}
+
+func (c oneOffs) must(_ any, err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// await waits until the job's status meets a condition.
+func (c oneOffs) await(what string, met func(*api.JobStatus) bool) (status *api.JobStatus) {
+	c.t.Helper()
+	c.Eventually(what, 3*time.Minute, func(ctx context.Context) (err error) {
+		if status, _, err = c.Up().Job(ctx, c.job, api.Query{}); err == nil && !met(status) {
+			err = fmt.Errorf("deployment %+v, releases %+v, evaluation %+v", status.Deployment, status.Releases,
+				status.Evaluation)
+		}
+		return err
+	})
+	return status
+}
+
+func (c oneOffs) deployment(want api.DeploymentStatus, reason string) *api.JobStatus {
+	c.t.Helper()
+	return c.await(fmt.Sprintf("the deployment is %s: %s", want, reason), func(s *api.JobStatus) bool {
+		return s.Deployment.Status == want && strings.Contains(s.Deployment.Reason, reason)
+	})
+}
+
+// step waits until the release step for a version is running.
+func (c oneOffs) step(version uint64) *api.Allocation {
+	c.t.Helper()
+	return c.await("the release step runs", func(s *api.JobStatus) bool {
+		return len(s.Releases) == 1 && s.Releases[0].Version == version && s.Releases[0].Status == api.OneOffRunning
+	}).Releases[0].Allocation
+}
+
+func (c oneOffs) node(a *api.Allocation) *Agent {
+	return c.Clients[slices.IndexFunc(c.Clients, func(n *Agent) bool { return n.Name == a.NodeName })]
+}
+
+// containers returns the running containers of all engines whose job has the given prefix.
+func (c oneOffs) containers(prefix string) (found []driver.Instance) {
+	for _, n := range c.Clients {
+		for _, owner := range n.Engine.Owners() {
+			found = append(found, n.Engine.Instances(owner)...)
+		}
+	}
+	return slices.DeleteFunc(found, func(i driver.Instance) bool {
+		return !i.Running || !strings.HasPrefix(i.Job, prefix)
+	})
+}
+
+// exit ends the only running container of the given one-off job.
+func (c oneOffs) exit(a *api.Allocation, x driver.Exit) {
+	c.t.Helper()
+	found := c.containers(a.Job)
+	if len(found) != 1 || !c.node(a).Engine.Kill(found[0].Handle.Key.Allocation, x) {
+		c.t.Fatalf("%s has %d containers, want 1", a.Job, len(found))
+	}
+}
+
+// runs waits until the task's running instances have exactly the given versions.
+func (c oneOffs) runs(task string, versions ...uint64) (running []*api.Allocation) {
+	c.t.Helper()
+	c.await(fmt.Sprintf("%s runs versions %v", task, versions), func(s *api.JobStatus) bool {
+		var got []uint64
+		running = nil
+		for _, a := range s.Allocations {
+			if a.Task == task && !a.Phase.Terminal() {
+				got, running = append(got, a.JobVersion), append(running, a)
+			}
+		}
+		return slices.Equal(got, versions) && !slices.ContainsFunc(running, func(a *api.Allocation) bool {
+			return a.Phase != api.PhaseRunning || a.Desired != api.DesiredRun
+		})
+	})
+	return running
+}
+
+func (c oneOffs) steps(want int) {
+	c.t.Helper()
+	if got := c.containers(c.job + "-release-"); len(got) != want {
+		c.t.Fatalf("%d release steps are running, want %d", len(got), want)
+	}
+}
+
+func TestReleaseStep(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c, ctx, w := oneOffs{New(t, 1, 2), "shop"}, t.Context(), api.WriteMeta{}
+		c.NodesReady(2, 30*time.Second)
+		c.Submit(shop("shop:1"))
+		step := c.step(1)
+		if db := c.runs("db", 1); db[0].Health != api.HealthHealthy {
+			t.Error("the step started before its dependency was healthy")
+		}
+		time.Sleep(15 * time.Minute) // virtual time; longer than progress_deadline
+		c.runs("web")
+		c.runs("worker")
+		c.exit(step, driver.Exit{})
+		c.deployment(api.DeploymentSuccessful, "")
+
+		// None of these runs the step. If one did, its deployment would wait for it forever.
+		c.must(c.Up().RestartJob(ctx, "shop", api.RestartRequest{}, w))
+		c.deployment(api.DeploymentSuccessful, "")
+		c.Submit(strings.Replace(shop("shop:1"), "count  = 2", "count = 2\nenv = { A = 1 }", 1))
+		c.deployment(api.DeploymentSuccessful, "")
+
+		// The old version keeps serving while the step runs and after it has failed.
+		c.Submit(shop("shop:2"))
+		step = c.step(4)
+		c.must(c.Up().StopAllocation(ctx, c.runs("web", 3, 3)[0].ID, api.StopRequest{}, w))
+		time.Sleep(time.Minute)
+		c.runs("web", 3, 3)
+		c.exit(step, driver.Exit{Code: 3})
+		c.deployment(api.DeploymentFailed, "the release step of web failed")
+		c.must(c.Up().ScaleJob(ctx, "shop", api.ScaleRequest{Task: "web", Count: 3}, w))
+		c.runs("web", 3, 3, 3)
+		c.runs("worker", 3)
+		if _, err := c.Up().RestartJob(ctx, "shop", api.RestartRequest{}, w); api.CodeOf(err) != api.CodeConflict {
+			t.Errorf("restarting an unreleased version: %v", err)
+		}
+		c.must(c.Up().ScaleJob(ctx, "shop", api.ScaleRequest{Task: "web", Count: 2}, w))
+		c.steps(0)
+
+		plan, err := c.Up().PlanJobs(ctx, api.Submission{Source: shop("shop:2")})
+		if err != nil || !plan.Changes() || plan.Jobs[0].Tasks[1].Release == "" {
+			t.Fatalf("the plan does not retry the step: %+v, %v", plan, err)
+		}
+		c.Submit(shop("shop:2"))
+		c.exit(c.step(5), driver.Exit{})
+		c.deployment(api.DeploymentSuccessful, "")
+		c.runs("worker", 5)
+
+		c.must(c.Up().RevertJob(ctx, "shop", api.RevertRequest{}, w))
+		c.deployment(api.DeploymentSuccessful, "")
+		c.runs("web", 6, 6)
+	})
+}
+
+// TestReleaseStepsNeverOverlap loses the leader, submits a newer version and cuts off the node while a step is running.
+func TestReleaseStepsNeverOverlap(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := oneOffs{New(t, 3, 2), "web"}
+		web := func(image string) string {
+			return fmt.Sprintf("task \"web\" {\ndriver = \"fake\"\nimage = %q\n"+
+				"release {\nargs = [\"migrate\"]\ntimeout = \"10m\"\n}\n}", image)
+		}
+		c.NodesReady(2, 30*time.Second)
+		c.Submit(web("web:1"))
+		first := c.step(1)
+		c.Leader().Crash()
+		c.Submit(web("web:2"))
+		c.deployment(api.DeploymentRunning, "waiting for another release step")
+		c.node(first).Crash()
+		c.deployment(api.DeploymentRunning, "which is down")
+		time.Sleep(30 * time.Minute) // virtual time; long enough for the step to count as lost
+		c.deployment(api.DeploymentFailed, "cube node remove")
+		c.Submit(web("web:2"))
+		time.Sleep(time.Minute)
+		c.steps(1)
+
+		c.node(first).Return()
+		second := c.step(3)
+		c.steps(1)
+		// A version with the same image and step profits from the step that is already running.
+		c.Submit(strings.Replace(web("web:2"), "release {", "count = 2\nrelease {", 1))
+		c.exit(second, driver.Exit{})
+		c.deployment(api.DeploymentSuccessful, "")
+		c.runs("web", 4, 4)
+	})
+}
+
+func TestReleaseStepAndSecrets(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := oneOffs{New(t, 1, 1), "web"}
+		web := func(image string) string {
+			return fmt.Sprintf("task \"web\" {\ndriver = \"fake\"\nimage = %q\nenv = { A = secret(\"a\") }\n"+
+				"release {\nargs = [\"migrate\"]\nenv = { B = secret(\"b\") }\n}\n}", image)
+		}
+		set := func(name, value string) {
+			c.must(c.Up().SetSecret(t.Context(), name, []byte(value), api.WriteMeta{}))
+		}
+		c.NodesReady(1, 30*time.Second)
+		set("a", "1")
+		set("b", "1")
+		c.Submit(web("web:1"))
+		c.exit(c.step(1), driver.Exit{})
+		c.deployment(api.DeploymentSuccessful, "")
+		set("b", "2")
+		c.runs("web", 2)
+		c.deployment(api.DeploymentSuccessful, "")
+
+		c.Submit(web("web:2"))
+		c.exit(c.step(3), driver.Exit{Code: 1})
+		c.deployment(api.DeploymentFailed, "")
+		set("a", "2")
+		time.Sleep(time.Minute) // virtual time
+		c.runs("web", 2)
+		c.steps(0)
+	})
+}
+
+func TestReleaseStepAndSingleWriter(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := oneOffs{New(t, 1, 2), "app"}
+		app := func(image, volumes string) string {
+			return fmt.Sprintf("task \"app\" {\ndriver = \"fake\"\nimage = %q\n"+
+				"volume \"data\" { destination = \"/v\" }\nrelease {\nargs = [\"migrate\"]\nvolumes = [%s]\n}\n}",
+				image, volumes)
+		}
+		c.NodesReady(2, 30*time.Second)
+		volume := api.VolumeOrder{Name: "data", Node: c.Clients[1].Name}
+		c.must(c.Up().CreateVolume(t.Context(), volume, api.WriteMeta{}))
+		c.Submit(app("app:1", ""))
+		c.exit(c.step(1), driver.Exit{})
+		c.deployment(api.DeploymentSuccessful, "")
+
+		c.Submit(app("app:2", ""))
+		step := c.step(2)
+		if old := c.runs("app", 1); !step.Volumes[0].Reads() || step.NodeID != old[0].NodeID {
+			t.Errorf("the step has %+v on %s, want to read the instance's volume", step.Volumes, step.NodeName)
+		}
+		c.exit(step, driver.Exit{Code: 1})
+		c.deployment(api.DeploymentFailed, `add volumes = ["data"]`)
+
+		c.Submit(app("app:2", `"data"`))
+		if step = c.step(3); step.Volumes[0].Reads() {
+			t.Error("the step cannot write to a volume that it lists")
+		}
+		c.runs("app")
+		c.exit(step, driver.Exit{Code: 1})
+		c.deployment(api.DeploymentFailed, "")
+		c.runs("app", 1)
+	})
+}

@@ -1,0 +1,88 @@
+package scheduler
+
+import (
+	"slices"
+	"time"
+
+	"cube/api"
+)
+
+// oneOff reconciles a one-off job. It gets a single allocation, which is not replaced however it ends.
+func (c *reconciler) oneOff() {
+	t := c.job.Tasks[0]
+	giveUp := c.job.SubmittedAt.Add(api.ConsolePlacementTimeout)
+	switch {
+	case len(c.rows) > 0:
+		c.stopUnwanted()
+		c.stopSurplus(newRequest(c.view, c.job, t))
+	case c.job.IsConsole() && giveUp.UnixNano() <= c.options.Now:
+		c.report(api.ReasonConsoleNotPlaced, api.ConsolePlacementTimeout)
+	default:
+		c.task(t)
+		if c.job.IsConsole() && len(c.result.Placements) == 0 {
+			c.wake(giveUp)
+		}
+	}
+}
+
+// borrowerRecheck is how often a job looks whether it has its volumes back. It notices at once if the borrower's
+// container exits, because that frees resources. The timer is for borrowers that never get a container.
+const borrowerRecheck = 10 * time.Second
+
+// borrowers returns the one-off jobs that write to the volumes of the task's slots.
+func (c *reconciler) borrowers(t *api.Task) (jobs []*api.Job) {
+	if len(t.Volumes) == 0 {
+		return nil
+	}
+	for _, run := range c.state.OneOffs(c.job.Name) {
+		if run.Active && run.Job.OneOff.Exclusive && run.Task() == t.Name {
+			jobs = append(jobs, run.Job)
+		}
+	}
+	return jobs
+}
+
+// stopForBorrowers stops the instances whose volumes a one-off job needs.
+func (c *reconciler) stopForBorrowers(t *api.Task, borrowers []*api.Job) {
+	for _, j := range borrowers {
+		why := api.NewReason(api.ReasonVolumesLent, api.InstanceName(c.job.Name, t.Name, j.OneOff.Slot), j.Name)
+		for i := range c.rows {
+			if row := &c.rows[i]; row.Task == t.Name && row.Slot == j.OneOff.Slot {
+				c.stop(row, why)
+			}
+		}
+		c.addNote(t, why)
+		c.result.Status = api.EvalBlocked
+		c.wake(time.Unix(0, c.options.Now).Add(borrowerRecheck))
+	}
+}
+
+// keepEmpty keeps the borrowers' slots from being filled.
+func keepEmpty(slots []slot, borrowers []*api.Job) {
+	for _, j := range borrowers {
+		i := slices.IndexFunc(slots, func(s slot) bool { return s.number == j.OneOff.Slot })
+		if i >= 0 && slots[i].state <= slotPrevious {
+			slots[i].state = slotStopping
+			if slots[i].last == nil {
+				slots[i].state = slotIgnored
+			}
+		}
+	}
+}
+
+// awaitRelease returns the wait for a task's release step. It is the zero value if there is nothing to wait for.
+func (c *reconciler) awaitRelease(task string) wait {
+	switch {
+	case !c.job.AwaitsRelease(task):
+		return wait{}
+	case failed(c.state.Deployment(c.job.Name)):
+		return wait{failed: true, reason: api.NewReason(api.ReasonNotReleased, task)}
+	}
+	return wait{reason: api.NewReason(api.ReasonAwaitRelease, task)}
+}
+
+// heldByRelease reports whether the task's update waits for its own release step, or for that of a dependency.
+func (c *reconciler) heldByRelease(t *api.Task) bool {
+	return c.job.AwaitsRelease(t.Name) ||
+		slices.ContainsFunc(t.DependsOn, func(d api.Dependency) bool { return c.job.AwaitsRelease(d.Task) })
+}

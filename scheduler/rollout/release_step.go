@@ -1,0 +1,94 @@
+package rollout
+
+import (
+	"slices"
+	"time"
+
+	"cube/api"
+)
+
+// releaseRecheck is how often a deployment with a pending release step is assessed if no allocation changes. It has to
+// notice when a node with an earlier step comes back.
+const releaseRecheck = 5 * time.Second
+
+// release is what the pending release steps mean for a deployment. A job runs one step at a time.
+type release struct {
+	start   string     // the task whose step should start now
+	reason  api.Reason // what the deployment is waiting for
+	running *api.Job   // a step that is running, which has a timeout of its own
+}
+
+// checkReleases fails the deployment if one of its steps has failed. Otherwise, it decides what to start or wait for.
+func (j *assessment) checkReleases(runs []api.OneOffRun) {
+	if len(j.job.Unreleased) == 0 {
+		return
+	}
+	for i := range runs {
+		run := &runs[i]
+		c := j.tasks[run.Task()]
+		ours := c != nil && c.Release == run.Job.Name
+		switch {
+		case run.Job.IsConsole():
+		case ours && run.Status == api.OneOffFailed && !run.Job.SubmittedAt.Before(j.d.Since) && j.cause == "":
+			j.cause, j.culprit = api.NewReason(api.ReasonReleaseFailed, run.Task()), run.Allocation
+			if volumes := run.Job.OneOff.ReadOnly; len(volumes) > 0 {
+				j.advice = api.NewReason(api.ReasonReleaseReadOnly, volumes[0])
+			}
+		case run.Active:
+			j.release = waitFor(run, ours)
+		}
+	}
+	i := slices.IndexFunc(j.job.Unreleased, j.dependenciesMet)
+	if i >= 0 && j.release.reason == "" {
+		j.release = release{start: j.job.Unreleased[i],
+			reason: api.NewReason(api.ReasonAwaitRelease, j.job.Unreleased[i])}
+	}
+}
+
+func waitFor(run *api.OneOffRun, ours bool) (r release) {
+	if run.Status == api.OneOffRunning {
+		r.running = run.Job
+	}
+	switch {
+	case run.DownNode != "":
+		r.reason = api.NewReason(api.ReasonReleaseUnreachable, run.Job.Name, run.DownNode)
+	case !ours:
+		r.reason = api.NewReason(api.ReasonReleaseEarlier, run.Job.Name)
+	case run.Status == api.OneOffRunning:
+		r.reason = api.NewReason(api.ReasonReleaseRunning, run.Task())
+	default:
+		r.reason = api.NewReason(api.ReasonReleaseNotStarted, run.Task(), run.Job.Name)
+	}
+	return r
+}
+
+func (j *assessment) dependenciesMet(task string) bool {
+	return !slices.ContainsFunc(j.job.Task(task).DependsOn, func(d api.Dependency) bool {
+		return j.job.AwaitsRelease(d.Task) || slices.Contains(j.tasks[d.Task].meets(d), false)
+	})
+}
+
+// meets returns which of the task's slots meet the condition of a dependency on it.
+func (c *count) meets(d api.Dependency) []bool {
+	if d.Condition == api.DependHealthy {
+		return c.healthy
+	}
+	return c.running
+}
+
+// awaitRelease fills in the outcome for a deployment that starts a release step or waits for one.
+func (j *assessment) awaitRelease(v *Outcome, progressDeadline time.Duration) {
+	v.Reason, v.Deadline = j.release.reason, j.d.ProgressAt.Add(progressDeadline)
+	switch {
+	case j.release.start != "":
+		v.Step, v.Task = api.StepRelease, j.release.start
+	case j.release.running != nil:
+		// This is only an estimate. The node enforces the timeout, counting from the actual start.
+		v.Deadline = j.release.running.SubmittedAt.Add(j.release.running.Tasks[0].MaxRunDuration)
+		if soon := j.now.Add(releaseRecheck); v.Deadline.Before(soon) {
+			v.Deadline = soon
+		}
+	case !v.Deadline.After(j.now):
+		v.Step = api.StepFail
+	}
+}
