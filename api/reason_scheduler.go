@@ -54,6 +54,8 @@ const (
 	ReasonVolumeOnOldNode ReasonCode = "volume-on-old-node" // args: volume, node, node ID, node status
 	ReasonBoundToOldNode  ReasonCode = "bound-to-old-node"  // args: instance, volume, node, node ID, node status
 
+	ReasonVolumePerInstance ReasonCode = "volume-per-instance" // args: volume
+
 	ReasonDevices         ReasonCode = "devices"           // args: count, model (optional), constraints (optional)
 	ReasonNoDevices       ReasonCode = "no-devices"        // the node has no devices of this type
 	ReasonDevicesFree     ReasonCode = "devices-free"      // args: number of free devices, total number, model

@@ -135,6 +135,8 @@ type Assignment struct {
 	Restarts uint32 // last recorded restart count; the node resumes counting from here
 	Phase    Phase
 	Seq      uint64
+	// HadVolumes lists the task's volumes that the node has reported before. It must not create them again.
+	HadVolumes []string
 }
 
 // JobSpec is an encoded job version. It is encoded once and shared by all responses that contain it.

@@ -62,7 +62,8 @@ type NewVolume struct {
 
 func (v NewVolume) String() string {
 	if v.PerInstance {
-		return fmt.Sprintf("Cube will create an empty volume %s for each new instance of %s, one per node", v.Name, v.Task)
+		return fmt.Sprintf("Cube will create an empty volume %s for each new instance of %s, one per node",
+			v.Name, v.Task)
 	}
 	return fmt.Sprintf("Cube will create an empty volume %s for %s", v.Name, v.Task)
 }

@@ -87,6 +87,8 @@ type assigned struct {
 	Devices []api.DeviceClaim `json:",omitempty"`
 	// Moved is set if the allocation replaces an instance that is migrating off another node.
 	Moved bool `json:",omitempty"`
+	// HadVolumes lists the volumes that existed when the allocation was assigned; see api.Assignment.
+	HadVolumes []string `json:",omitempty"`
 
 	// Previous lists the slot's previous allocations on other nodes, from which sticky data is fetched.
 	Previous  []api.PreviousAllocation `json:",omitempty"`

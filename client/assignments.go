@@ -84,7 +84,7 @@ func newAllocation(w *api.Assignment) allocation {
 		ID: w.ID, Stage: stageUnknown,
 		assigned: assigned{
 			Job: w.Job, Task: w.Task, Slot: w.Slot, Version: w.Version, Ports: w.Ports, Devices: w.Devices,
-			Moved: w.Moved, Previous: w.Previous,
+			Moved: w.Moved, Previous: w.Previous, HadVolumes: w.HadVolumes,
 		},
 		Status: api.AllocationStatus{ID: w.ID, Seq: w.Seq, Restarts: w.Restarts, Phase: w.Phase},
 	}

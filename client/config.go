@@ -89,7 +89,7 @@ type Finders struct {
 
 // Volumes manages the node's volumes; see package client/volume. Its methods must be safe for concurrent use.
 type Volumes interface {
-	// CreateOnce creates a volume unless it exists or has disappeared.
+	// CreateOnce creates a volume unless it exists.
 	CreateOnce(api.VolumeChange) error
 	// Missing returns the names of the configured volumes that Find did not return.
 	Missing(found []api.NodeVolume) []string

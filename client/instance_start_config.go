@@ -36,7 +36,7 @@ func (c *Client) prepareStart(ctx context.Context, r *startRequest) (*driver.Con
 	if err := c.checkEdgePorts(t, r.instance.Ports); err != nil {
 		return nil, err
 	}
-	if err := c.createVolumes(r.spec.job, t); err != nil {
+	if err := c.createVolumes(r.spec.job, t, r.main); err != nil {
 		return nil, err
 	}
 	dir, err := c.prepareDir(r, t)

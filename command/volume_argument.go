@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -17,28 +18,46 @@ func (s *session) volumeName(arg string) (namespace, name string, err error) {
 	return api.NamespaceOf(full), api.ShortName(full), err
 }
 
-// resolveVolumes removes the namespace prefixes from args. Volume names are not scoped by namespace, so it also checks
-// that each volume is available to the selected namespace on the given node. An empty node matches any node.
+// resolveVolumes replaces each of args with the volume's full name, without a namespace prefix. Volume names are not
+// scoped by namespace, so it also checks that each volume is available to the selected namespace on the given node. An
+// empty node matches any node.
 func (s *session) resolveVolumes(ctx context.Context, cluster api.Cluster, node string, args []string) error {
 	for i, arg := range args {
 		namespace, name, err := s.volumeName(arg)
 		if err != nil {
 			return err
 		}
-		if args[i] = name; namespace == "" {
-			continue
-		}
 		all, _, err := cluster.ListVolumes(ctx, api.Query{Prefix: name})
 		if err != nil {
 			return failed(err, "reading volume %q", arg)
 		}
-		if !slices.ContainsFunc(all, func(v *api.VolumeView) bool {
-			return v.Name == name && usableIn(v, namespace) && (v.NodeName == node || strings.HasPrefix(v.NodeID, node))
-		}) {
+		args[i] = name
+		switch names := volumesMeant(all, namespace, name, node); {
+		case len(names) == 1:
+			args[i] = names[0]
+		case len(names) > 1:
+			return api.Errorf(api.CodeAmbiguous, "several jobs have a volume %s. Specify one of: %s", name,
+				strings.Join(names, ", "))
+		case namespace != "":
 			return api.Errorf(api.CodeNotFound, "volume %q not found in namespace %s", name, namespace)
 		}
 	}
 	return nil
+}
+
+// volumesMeant returns the names of the volumes that a user may mean by name: the one that has exactly that name, or
+// else the ones that Cube created for that source.
+func volumesMeant(all []*api.VolumeView, namespace, name, node string) (names []string) {
+	for _, v := range all {
+		switch {
+		case v.NodeName != node && !strings.HasPrefix(v.NodeID, node):
+		case v.Name == name && (namespace == "" || usableIn(v, namespace)):
+			return []string{name}
+		case api.PlainVolumeName(v.Name) == name && usableIn(v, cmp.Or(namespace, api.DefaultNamespace)):
+			names = append(names, v.Name)
+		}
+	}
+	return slices.Compact(names)
 }
 
 // usableIn reports whether the namespace is allowed to use the volume or already has data stored there.

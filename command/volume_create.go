@@ -16,8 +16,8 @@ func newVolumeCreate(m *Meta) *command {
 		meta: m, name: "volume create", args: "<name>", min: 1, max: 1, jobArg: true,
 		synopsis: "Create a volume on a node",
 		description: `
-Creates a volume: an empty directory on a node that tasks can mount by name. It exists until you run 'cube volume
-delete'. Tasks that use the volume only run on this node. Only jobs in the volume's namespace can use it.
+Cube creates volumes when tasks need them. Use this command to choose the node, or to fill the directory first. The
+volume belongs to the first job of its namespace that writes to it, and exists until you run 'cube volume delete'.
 
 If a volume with the same name was previously deleted from the node without -data, its data is reused.`,
 		example: `

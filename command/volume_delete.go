@@ -16,7 +16,7 @@ func newVolumeDelete(m *Meta) *command {
 		namespaced: true,
 		synopsis:   "Delete a volume",
 		description: `
-Deletes a volume that was created with 'cube volume create'. The volume must not be in use.
+Deletes a volume. It must not be in use, and must not come from a node's configuration.
 
 The data stays on the node and is reused if you create another volume with the same name. To also delete the data, use
 -data.`,

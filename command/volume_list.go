@@ -28,10 +28,10 @@ Lists volumes on all nodes. Volumes with the same name on different nodes do not
 
 func printVolumes(s *session, f format, all []*api.VolumeView) {
 	if len(all) == 0 {
-		s.print("No volumes. To create one: cube volume create -node <node> <name>\n")
+		s.print("No volumes. Cube creates one when you run a task that has a volume block\n")
 		return
 	}
-	t := newTable("Name", "Node", "Access", "Empty", "Used By", "Source", "Path")
+	t := newTable("Name", "Node", "Job", "Access", "Empty", "Used By", "Source", "Path")
 	if slices.ContainsFunc(all, func(v *api.VolumeView) bool { return v.Namespaces.String() != api.DefaultNamespace }) {
 		t = newTable(append(t.header, "Namespaces")...)
 	}
@@ -41,7 +41,8 @@ func printVolumes(s *session, f format, all []*api.VolumeView) {
 		if v.Gone {
 			namespaces = ""
 		}
-		t.add(v.Name, volumeNode(v), accessText(v), emptyText(v), usedBy(v), volumeSource(v), v.Path, namespaces)
+		t.add(v.Name, volumeNode(v), volumeOwners(v), accessText(v), emptyText(v), usedBy(v), volumeSource(v), v.Path,
+			namespaces)
 	}
 	s.printTable(f, t)
 }

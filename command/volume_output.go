@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"cube/api"
 )
@@ -89,6 +90,24 @@ func usedBy(v *api.VolumeView) string {
 		return boundTo(v) + " (not running)"
 	}
 	return someNames(names)
+}
+
+// volumeOwners lists the jobs whose data is in the volume. It returns "" if there are none.
+func volumeOwners(v *api.VolumeView) string {
+	var jobs []string
+	for _, b := range v.Bindings {
+		jobs = append(jobs, b.Job)
+	}
+	for _, c := range v.Claims {
+		if len(v.Bindings) == 0 && c.Access != api.AccessMultiReader { // Jobs that run on every node aren't bound.
+			jobs = append(jobs, c.Job)
+		}
+	}
+	if len(jobs) == 0 {
+		return ""
+	}
+	slices.Sort(jobs)
+	return someNames(slices.Compact(jobs))
 }
 
 // boundTo lists the instances whose data is stored in the volume.

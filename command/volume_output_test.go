@@ -11,7 +11,7 @@ import (
 func TestVolumes(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		p.cube(0, "volume", "list")
-		p.shows("No volumes. To create one: cube volume create -node <node> <name>")
+		p.shows("No volumes. Cube creates one when you run a task that has a volume block")
 		populated(c)
 		c.nodes[0].Volumes = []api.NodeVolume{{Name: "assets", Path: "/srv/assets", ReadOnly: true}}
 		c.allocs[1].Volumes = []api.VolumeRequest{{Name: "v", Source: "db-data", Access: api.AccessSingleWriter}}

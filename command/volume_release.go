@@ -16,14 +16,15 @@ func newVolumeRelease(m *Meta) *command {
 	return &command{
 		meta: m, name: "volume release", args: "<name>", min: 1, max: 1, predict: predictVolumes,
 		namespaced: true,
-		synopsis:   "Release a volume whose data has been lost",
+		synopsis:   "Release a volume from the job that owns it",
 		description: `
 An instance that has written to a volume can only run on the node that stores the data. If the node or its disk is
-permanently lost, release the volume. The instance then starts on a node that has a volume with this name,
-so create the new volume and restore your backup first. Unbound volumes that contain data are used first. The command
-lists the candidates before it asks for confirmation.
+permanently lost, release the volume. The instance then starts with a new, empty volume. To restore a backup instead,
+first create a volume with the same name and fill it. The command lists such volumes before it asks for confirmation.
 
-No data is deleted. If the node is still available, use 'cube volume move' instead.`,
+To give a stopped job's data to another job, release the volume and run that job.
+
+No data is deleted. To get the data to another node, use 'cube volume move' instead.`,
 		example: "$ cube volume release -node n1 db-data",
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&on.Node, "node", "", "`Node` where the data was stored (name or ID).")
@@ -92,6 +93,10 @@ func printReleasePreview(s *session, volumes []*api.VolumeView, on api.VolumeLoc
 		}
 		candidates += "  " + printable(v.NodeName+": "+state) + "\n"
 	}
+	if candidates == "" && len(volumes) > 0 && api.HasOwnerInName(volumes[0].Name) {
+		s.print("No available node has a volume with this name, so Cube will create an empty one.\n")
+		return
+	}
 	if candidates == "" {
 		s.print("No available node has a writable volume with this name.\n")
 		return
@@ -101,5 +106,8 @@ func printReleasePreview(s *session, volumes []*api.VolumeView, on api.VolumeLoc
 
 // released describes the effect of removing the volume's bindings.
 func released(v *api.VolumeView) string {
+	if api.HasOwnerInName(v.Name) {
+		return boundTo(v) + " can now start without its data"
+	}
 	return boundTo(v) + " can now start on any node that has a volume named " + v.Name
 }

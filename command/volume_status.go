@@ -30,7 +30,8 @@ Shows a volume and the instances that use it. If multiple nodes have a volume wi
 				return c.ListVolumes(ctx, q)
 			})
 			found := slices.DeleteFunc(all, func(v *api.VolumeView) bool {
-				return v.Name != name && api.PlainVolumeName(v.Name) != name || namespace != "" && !usableIn(v, namespace)
+				named := v.Name == name || api.PlainVolumeName(v.Name) == name
+				return !named || namespace != "" && !usableIn(v, namespace)
 			})
 			if err == nil && len(found) == 0 {
 				err = api.Errorf(api.CodeNotFound, "volume %q not found", args[0])
@@ -51,6 +52,7 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 	var b block
 	b.add("Name", "%s", v.Name)
 	b.add("Node", "%s (%s), %s", printable(v.NodeName), f.id(v.NodeID), cmp.Or(v.NodeStatus, "removed"))
+	b.addIf("Job", printable(volumeOwners(v)))
 	b.addIf("Path", v.Path)
 	b.add("Access", "%s", accessText(v))
 	if list := v.Namespaces.String(); list != api.DefaultNamespace {

@@ -21,8 +21,10 @@ type bindings struct {
 	foreign map[string]foreignVolume
 	// requests caches the results of forSlot. Slots that are bound to the same nodes share a request.
 	requests map[string]*request
-	// choices holds the rules that determine which volumes an unbound slot may use.
-	choices []*volumeChoice
+	// unclaimed holds the volumes that unbound slots must use before any other.
+	unclaimed []*unclaimedVolumes
+	// common holds the volumes that all slots share.
+	common []commonVolume
 }
 
 // loadBindings loads the task's volume bindings.
@@ -45,8 +47,13 @@ func (r *request) loadBindings() {
 			rest = rest[end:]
 		}
 		r.loadForeignVolumes(volume)
-		if choice := r.newVolumeChoice(volume); choice != nil {
-			r.bound.choices = append(r.bound.choices, choice)
+		if u := r.findUnclaimed(volume); u != nil {
+			r.bound.unclaimed = append(r.bound.unclaimed, u)
+		}
+		if !single && api.HasOwnerInName(volume) {
+			r.bound.common = append(r.bound.common, r.findCommonVolume(volume))
+		}
+		if len(r.bound.unclaimed)+len(r.bound.common) > 0 {
 			// Create the map now so that the per-slot copies of this request share it. See claimVolumes.
 			r.bound.requests = map[string]*request{}
 		}
@@ -57,7 +64,7 @@ func (r *request) loadBindings() {
 // must not use a single-writer volume that is bound to another slot, even if the volume is idle.
 func (r *request) forSlot(slot uint32) *request {
 	own := r.bound.bySlot[slot]
-	if len(own) == 0 && len(r.bound.taken) == 0 && len(r.bound.foreign) == 0 && len(r.bound.choices) == 0 {
+	if len(own)+len(r.bound.taken)+len(r.bound.foreign)+len(r.bound.unclaimed)+len(r.bound.common) == 0 {
 		return r
 	}
 	key := ""
@@ -122,14 +129,19 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 			return api.NewReason(api.ReasonVolumeMissing, b.Volume)
 		}
 	}
+	for _, c := range r.bound.common {
+		if len(c.homes) > 0 && !c.homes[n.ID] {
+			return api.NewReason(api.ReasonVolumeMissing, c.volume)
+		}
+	}
 	if f, ok := r.bound.foreign[n.ID]; ok {
 		return api.NewReason(api.ReasonVolumeOfJob, f.volume, f.owner)
 	}
 	if slices.ContainsFunc(own, func(b api.VolumeBinding) bool { return !b.Shared }) {
 		return ""
 	}
-	for _, choice := range r.bound.choices {
-		if why := choice.rulesOut(n); why != "" {
+	for _, u := range r.bound.unclaimed {
+		if why := u.rulesOut(n); why != "" {
 			return why
 		}
 	}
@@ -181,9 +193,9 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	}
 	if home == nil {
 		if len(own) > 0 {
-			return r.choiceAdvice()
+			return r.unclaimedAdvice()
 		}
-		return cmp.Or(r.createAdvice(r.view.nodes), r.choiceAdvice(), r.ownerAdvice())
+		return cmp.Or(r.createAdvice(r.view.nodes), r.unclaimedAdvice(), r.ownerAdvice(), r.perInstanceAdvice())
 	}
 	if create := r.createAdvice([]*api.Node{home}); len(own) < len(r.task.Volumes) && create != "" {
 		return create

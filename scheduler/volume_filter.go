@@ -26,35 +26,33 @@ func (r *request) requireVolume(wanted api.VolumeRequest) {
 			return api.NewReason(api.ReasonVolumeHeld, held.Writers, held.Readers)
 		},
 	})
-	if wanted.Creates() && wanted.Access == api.AccessMultiWriter && !job.Type.EveryNode() {
-		r.requireOneVolume(wanted.Source)
-	}
 }
 
-// requireOneVolume keeps the writers that share a volume on one node. On another node, they would get a second volume.
-func (r *request) requireOneVolume(volume string) {
-	homes := map[string]bool{} // by node ID
+// commonVolume keeps the writers that share a created volume on one node. On another node, they would get a second one.
+type commonVolume struct {
+	volume string
+	homes  map[string]bool // by node ID; empty until the first writer is placed
+}
+
+func (r *request) findCommonVolume(volume string) commonVolume {
+	homes := map[string]bool{}
 	for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), volume) {
 		homes[b.NodeID] = true
 	}
-	if len(homes) == 0 {
-		for _, n := range r.view.nodes {
-			// A volume on a down node only counts if somebody is still bound to it. Otherwise, it was released.
-			if len(r.view.state.VolumeBindingsOn(n.ID, volume)) > 0 || n.Volume(volume) != nil && n.Status != api.NodeDown {
-				homes[n.ID] = true
-			}
+	if len(homes) > 0 {
+		return commonVolume{volume, homes}
+	}
+	if node, ok := r.view.volumeHomes[volume]; ok {
+		return commonVolume{volume, map[string]bool{r.view.nodes[node].ID: true}}
+	}
+	for _, n := range r.view.nodes {
+		// A volume on a down node only counts if somebody is still bound to it. Otherwise, it was released.
+		bound := len(r.view.state.VolumeBindingsOn(n.ID, volume)) > 0
+		if bound || n.Volume(volume) != nil && n.Status != api.NodeDown {
+			homes[n.ID] = true
 		}
 	}
-	r.others = append(r.others, filter{
-		Filter: api.Filter{Kind: api.FilterVolumeData},
-		passes: func(node int) bool {
-			if first, ok := r.view.volumeHomes[volume]; ok && len(homes) == 0 {
-				return node == first
-			}
-			return len(homes) == 0 || homes[r.view.nodes[node].ID]
-		},
-		seen: func(int) api.Reason { return api.NewReason(api.ReasonVolumeMissing, volume) },
-	})
+	return commonVolume{volume, homes}
 }
 
 // volumes returns the users of each volume on a node, including the instances placed in this batch.

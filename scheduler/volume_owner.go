@@ -6,25 +6,25 @@ import (
 	"cube/api"
 )
 
-// foreignVolume is a created volume that holds another job's data. The task must not write to it, even while it is
-// idle: its owner may only be restarting.
+// foreignVolume is a volume that holds another job's data. The task must not write to it, even while it is idle:
+// its owner may only be restarting.
 type foreignVolume struct {
 	volume string
 	owner  string // as the task's namespace may see it
 	left   bool   // the owner is stopped or purged
 }
 
-// loadForeignVolumes records the nodes on which the named volume belongs to another job. Host volumes have no owner,
-// because the node's configuration decides who may use them.
+// loadForeignVolumes records the nodes on which the named volume belongs to another job. Volumes that the
+// node's configuration marks as shared have no owner.
 func (r *request) loadForeignVolumes(volume string) {
 	for node, n := range r.view.nodes {
-		if v := n.Volume(volume); v == nil || v.Made == nil || !r.allowed.has(node) ||
+		if v := n.Volume(volume); v == nil || v.Shared || !r.allowed.has(node) ||
 			!v.Namespaces.Allows(r.job.Namespace()) {
 			continue
 		}
 		bound := r.view.state.VolumeBindingsOn(n.ID, volume)
 		own := slices.ContainsFunc(bound, func(b api.VolumeBinding) bool { return b.Job == r.job.VolumeOwner() })
-		if len(bound) == 0 || own || r.sharesWith(bound) {
+		if len(bound) == 0 || own || r.sharesWith(bound, n.Volume(volume).Made == nil) {
 			continue
 		}
 		f := foreignVolume{volume: volume, owner: api.NameSeenBy(r.job.Name, bound[0].Job), left: true}
@@ -39,14 +39,14 @@ func (r *request) loadForeignVolumes(volume string) {
 }
 
 // sharesWith reports whether the task and the tasks that are bound to a volume all agree to share it. A purged job
-// can't agree, so at least one of those tasks must still exist.
-func (r *request) sharesWith(bound []api.VolumeBinding) bool {
+// can't agree, so at least one of those tasks must still exist, unless the volume is the host's.
+func (r *request) sharesWith(bound []api.VolumeBinding, onHost bool) bool {
 	shares := func(t *api.Task) bool {
 		return slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool {
 			return v.Source == bound[0].Volume && v.Access == api.AccessMultiWriter
 		})
 	}
-	agreed := false
+	agreed := onHost
 	for _, b := range bound {
 		if job := r.view.state.Job(b.Job); job != nil && job.Task(b.Task) != nil {
 			if !shares(job.Task(b.Task)) {
@@ -63,6 +63,30 @@ func (r *request) ownerAdvice() api.Reason {
 	for _, n := range r.view.nodes {
 		if f := r.bound.foreign[n.ID]; f.left {
 			return api.NewReason(api.ReasonStoppedJobData, f.volume, n.Name, f.owner)
+		}
+	}
+	return ""
+}
+
+// perInstanceAdvice explains that the task has more instances than there are nodes for their volumes. It returns "" if
+// that is not the problem.
+func (r *request) perInstanceAdvice() api.Reason {
+	for _, v := range r.task.Volumes {
+		if !v.Creates() || v.Access != api.AccessSingleWriter || r.task.Count < 2 || r.job.Type.EveryNode() {
+			continue
+		}
+		used, free := 0, 0
+		for node, n := range r.view.nodes {
+			switch {
+			case !r.feasible.has(node):
+			case r.bound.taken[n.ID] != "" || r.view.volumes(node)[v.Source].Writers > 0:
+				used++
+			default:
+				free++
+			}
+		}
+		if used > 0 && free == 0 {
+			return api.NewReason(api.ReasonVolumePerInstance, v.Source)
 		}
 	}
 	return ""

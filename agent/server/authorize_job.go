@@ -17,13 +17,15 @@ func (s *Server) parseAuthorized(ctx context.Context, sub api.Submission, p purp
 	}
 	api.SetAuditObject(ctx, describeJobs(jobs))
 	check := s.newHostCheck(ctx)
-	for i, j := range jobs {
+	for _, j := range jobs {
 		if err := check.permissions.RequireFor(api.CapRun, j.Name); err != nil {
 			return nil, fmt.Errorf("job %q: %w", j.Name, err)
 		}
-		if err := (volumeNamer{s.machine.Snapshot(), j, jobs[:i]}).nameVolumes(); err != nil {
-			return nil, err
-		}
+	}
+	if err := nameVolumes(s.machine.Snapshot(), jobs); err != nil {
+		return nil, err
+	}
+	for _, j := range jobs {
 		if err := check.newVersion(j); err != nil {
 			return nil, explainRouteError(ctx, err, j)
 		}

@@ -223,11 +223,22 @@ func TestAttackHostAccess(t *testing.T) {
 			developer.expect(200, "", path+"/revert", api.RevertRequest{To: "2"})
 			operator.expect(200, "", path+"/revert", api.RevertRequest{To: "1"})
 		}
-		for volume, status := range map[string]int{"shop-data": 200, "hidden-data": 403, "not-yet": 403} {
-			developer.expect(status, "", "POST /v1/jobs", api.Submission{Job: tenantJob("shop:db", 1, volume)})
+		for volume, status := range map[string]int{"shop-data_web": 200, "hidden-data": 403, "not-yet": 403} {
+			reader := tenantJob("shop:db", 1, "data")
+			reader.Tasks[0].Volumes[0].Source = volume
+			reader.Tasks[0].Volumes[0].Access = api.AccessMultiReader
+			developer.expect(status, "", "POST /v1/jobs", api.Submission{Job: reader})
 		}
+		developer.expect(400, "has no volume", "POST /v1/jobs", api.Submission{Job: usingVolume("hidden-data_web")})
+		developer.expect(200, "hidden-data_db_shop", "POST /v1/jobs", api.Submission{Job: usingVolume("hidden-data")})
 		developer.expect(403, "host volume", "POST /v1/volumes/etc/release", "{}")
 	})
+}
+
+func usingVolume(source string) *api.Job {
+	j := tenantJob("shop:db", 1, "data")
+	j.Tasks[0].Volumes[0].Source = source
+	return j
 }
 
 func TestAttackRaisingOwnRole(t *testing.T) {
@@ -317,6 +328,7 @@ func TestAttackHostVolumeWithSameName(t *testing.T) {
 	withTenants(t, func(t *testing.T, w tenants) {
 		for name, role := range map[string]api.AccessRole{"eve": api.RoleDeveloper, "bob": api.RoleOperator} {
 			j := tenantJob("shop:"+name, 1, "shop-data")
+			j.Tasks[0].Volumes[0].Source = "shop-data_web"
 			j.Datacenters = []string{"later"}
 			w.granted(name, role, "shop").expect(200, "", "POST /v1/jobs", api.Submission{Job: j})
 		}

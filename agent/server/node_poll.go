@@ -186,6 +186,7 @@ func (s *Server) buildPollResponse(snapshot *fsm.Snapshot, r *api.PollRequest, c
 			Seq:   row.Seq, SkipDrain: snapshot.SkipsDrain(row),
 		}
 		assignPrevious(snapshot, row, &assignment)
+		assignment.HadVolumes = hadVolumes(snapshot, row)
 		resp.Assignments = append(resp.Assignments, assignment)
 		if v := (version{row.Job, row.Version}); row.Desired == api.DesiredRun && !specs[v] {
 			specs[v] = true

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,57 +13,84 @@ import (
 // volumeNamer decides which volume a submitted job means by a source. The decision is stored in the job, so that
 // everything after the submission deals with unambiguous names.
 type volumeNamer struct {
-	state   *fsm.Snapshot
-	job     *api.Job
-	earlier []*api.Job // the jobs before job in the same submission
+	state  *fsm.Snapshot
+	job    *api.Job
+	others []*api.Job // the jobs of the same submission whose own volumes are already named
 }
 
-// nameVolumes replaces each source in the job with the name of the volume that it stands for.
-func (v volumeNamer) nameVolumes() error {
-	names := map[string]string{}
-	for _, t := range v.job.Tasks {
-		for _, r := range t.Volumes {
-			if names[r.Source] != "" {
-				continue
-			}
-			name, err := v.name(r.Source)
-			if err != nil {
+// nameVolumes replaces each source in the submitted jobs with the name of the volume that it stands for. References to
+// other jobs' volumes are resolved last, so that the order of the jobs doesn't matter.
+func nameVolumes(state *fsm.Snapshot, jobs []*api.Job) error {
+	type reference struct {
+		job     *api.Job
+		request *api.VolumeRequest
+	}
+	var references []reference
+	for i, j := range jobs {
+		namer := volumeNamer{state, j, jobs[:i]}
+		names := map[string]string{}
+		requests := cloneVolumeRequests(j)
+		for _, r := range requests {
+			if api.HasOwnerInName(r.Source) && r.Source != j.OwnVolume(api.PlainVolumeName(r.Source)) {
+				references = append(references, reference{j, r})
+			} else if name, err := namer.name(r.Source); err == nil {
+				names[r.Source] = name
+			} else {
 				return err
 			}
-			names[r.Source] = name
+		}
+		for _, r := range requests {
+			r.Source = cmp.Or(names[r.Source], r.Source)
 		}
 	}
-	if len(names) == 0 {
-		return nil
-	}
-	for i, t := range v.job.Tasks {
-		named := *t
-		named.Volumes = slices.Clone(t.Volumes)
-		for k := range named.Volumes {
-			named.Volumes[k].Source = names[named.Volumes[k].Source]
+	for _, r := range references {
+		name, err := volumeNamer{state, r.job, jobs}.nameShared(r.request.Source)
+		if err != nil {
+			return err
 		}
-		v.job.Tasks[i] = &named
+		r.request.Source = name
 	}
-	return v.job.Validate() // Two sources may have turned out to be the same volume.
+	for _, j := range jobs {
+		if slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.Volumes) > 1 }) {
+			if err := j.Validate(); err != nil { // Two sources may have turned out to be the same volume.
+				return err
+			}
+		}
+	}
+	return nil
 }
 
+// cloneVolumeRequests gives the job its own copy of its volume requests, and returns them so that they can be changed.
+func cloneVolumeRequests(j *api.Job) (requests []*api.VolumeRequest) {
+	for i, t := range j.Tasks {
+		if len(t.Volumes) == 0 {
+			continue
+		}
+		clone := *t
+		clone.Volumes = slices.Clone(t.Volumes)
+		j.Tasks[i] = &clone
+		for k := range clone.Volumes {
+			requests = append(requests, &clone.Volumes[k])
+		}
+	}
+	return requests
+}
+
+// name resolves a source that doesn't refer to another job.
 func (v volumeNamer) name(source string) (string, error) {
 	own := v.job.OwnVolume(api.PlainVolumeName(source))
-	if api.HasOwnerInName(source) {
-		// Don't let a job create volumes under a name that is meant for another job.
-		if source != own && !v.exists(source) && v.inUse(api.PlainVolumeName(source)) != source {
-			return "", api.Errorf(api.CodeInvalid, "job %q: namespace %s has no volume %s: see 'cube volume list'",
-				v.job.Name, v.job.Namespace(), source)
-		}
-		return source, nil
+	if source == own {
+		return own, nil
 	}
 	switch name := v.inUse(source); {
 	case name != "":
 		return name, nil
 	case v.exists(own):
 		return own, nil
-	case len(writers(v.job, source)) == 0 || v.onHost(source):
-		return source, nil
+	case v.onHost(source):
+		return source, v.checkLeftOnHost(source)
+	case len(writers(v.job, source)) == 0:
+		return source, v.checkReader(source)
 	}
 	if err := v.checkLeftData(source); err != nil {
 		return "", err
@@ -77,6 +105,35 @@ func (v volumeNamer) name(source string) (string, error) {
 	return own, nil
 }
 
+// nameShared resolves a source that names another job's volume, which is how jobs share a volume. The result differs
+// from source if that job uses a volume that it adopted or that a user created.
+func (v volumeNamer) nameShared(source string) (string, error) {
+	plain, name := api.PlainVolumeName(source), ""
+	if v.exists(source) || v.inUse(plain) == source {
+		name = source
+	}
+	for _, j := range v.neighbors() {
+		// The namespace is optional, so that one task file works in all of them.
+		if j.OwnVolume(plain) == source || plain+"_"+api.ShortName(j.Name) == source {
+			name = cmp.Or(writtenAs(j, plain), name)
+		}
+	}
+	if name == "" { // Don't let a job create volumes under a name that is meant for another job.
+		return "", api.Errorf(api.CodeInvalid, "job %q: namespace %s has no volume %s: see 'cube volume list'",
+			v.job.Name, v.job.Namespace(), source)
+	}
+	mine := writers(v.job, source)
+	for _, j := range v.neighbors() {
+		theirs := writers(j, name)
+		if len(mine) > 0 && len(theirs) > 0 && !j.Stopped &&
+			slices.Contains(append(theirs, mine...), api.AccessSingleWriter) {
+			return "", api.Errorf(api.CodeConflict, "job %q: job %q writes to volume %s. To share it, set "+
+				`read_only = true, or set access = "multi-writer" in both jobs`, v.job.Name, j.Name, source)
+		}
+	}
+	return name, nil
+}
+
 // inUse returns the volume that the job already uses for source, or "" if there is none.
 func (v volumeNamer) inUse(source string) string {
 	if current := v.state.Job(v.job.Name); current != nil {
@@ -84,6 +141,9 @@ func (v volumeNamer) inUse(source string) string {
 			for _, r := range t.Volumes {
 				if api.PlainVolumeName(r.Source) == source && (r.Creates() || current.Type.EveryNode() && !r.Reads()) {
 					return r.Source
+				}
+				if r.Source == source && len(writers(v.job, source)) == 0 {
+					return source
 				}
 			}
 		}
@@ -94,6 +154,33 @@ func (v volumeNamer) inUse(source string) string {
 		}
 	}
 	return ""
+}
+
+// neighbors returns the other jobs of the namespace, including those in this submission.
+func (v volumeNamer) neighbors() []*api.Job {
+	return slices.DeleteFunc(slices.AppendSeq(slices.Clone(v.others), v.state.Jobs()), func(j *api.Job) bool {
+		resubmitted := slices.ContainsFunc(v.others, func(e *api.Job) bool { return e.Name == j.Name && e != j })
+		return resubmitted || j.Parent != "" || j.Name == v.job.Name || j.Namespace() != v.job.Namespace()
+	})
+}
+
+// checkReader refuses a job that would read another job's volume, or wait forever for one, because of a common name.
+func (v volumeNamer) checkReader(source string) error {
+	for _, j := range v.neighbors() {
+		if name := writtenAs(j, source); name == source || name != "" && !v.exists(source) {
+			return api.Errorf(api.CodeConflict, "job %q: volume %s belongs to job %q. To read it, set source = %q",
+				v.job.Name, source, j.Name, source+"_"+api.ShortName(j.Name))
+		}
+	}
+	return nil
+}
+
+// checkLeftOnHost is checkLeftData for a host volume. A job that shares the volume expects other jobs' data in it.
+func (v volumeNamer) checkLeftOnHost(source string) error {
+	if v.job.Type.EveryNode() || !slices.Contains(writers(v.job, source), api.AccessSingleWriter) {
+		return nil
+	}
+	return v.checkLeftData(source)
 }
 
 func (v volumeNamer) exists(name string) bool {
@@ -121,7 +208,7 @@ func (v volumeNamer) onHost(name string) bool {
 func (v volumeNamer) checkLeftData(source string) error {
 	namespace := v.job.Namespace()
 	for _, b := range v.state.AllVolumeBindings() {
-		if api.NamespaceOf(b.Job) != namespace || api.PlainVolumeName(b.Volume) != source {
+		if b.Shared || api.NamespaceOf(b.Job) != namespace || api.PlainVolumeName(b.Volume) != source {
 			continue
 		}
 		if slices.ContainsFunc(v.state.VolumeBindingsOn(b.NodeID, b.Volume), func(b api.VolumeBinding) bool {
@@ -145,26 +232,39 @@ func (v volumeNamer) checkLeftData(source string) error {
 }
 
 // mayTake reports whether the job may use a volume that was not made for it. That is so if a user created or released
-// the volume and no other job waits for it, or if a user created it and all its writers ask to share it.
+// the volume, and no other job could end up in it.
 func (v volumeNamer) mayTake(n *api.Node, o *api.NodeVolume) bool {
-	if !o.Namespaces.Allows(v.job.Namespace()) || api.IsEveryNodeVolume(o.Name) {
+	if !o.Namespaces.Allows(v.job.Namespace()) || api.IsEveryNodeVolume(o.Name) ||
+		len(v.state.VolumeBindingsOn(n.ID, o.Name)) > 0 {
 		return false
 	}
-	byHand := !api.HasOwnerInName(o.Name)
-	free := len(v.state.VolumeBindingsOn(n.ID, o.Name)) == 0
-	modes := writers(v.job, api.PlainVolumeName(o.Name))
-	shared := false
-	for _, j := range slices.AppendSeq(slices.Clone(v.earlier), v.state.Jobs()) {
-		theirs := writers(j, o.Name)
-		if len(theirs) == 0 || j.Stopped || j.VolumeOwner() == v.job.Name || j.Namespace() != v.job.Namespace() {
-			continue
+	// If a user created the name on several nodes, the scheduler keeps single writers apart.
+	keptApart := !api.HasOwnerInName(o.Name) && !v.job.Type.EveryNode() &&
+		!slices.Contains(writers(v.job, o.Name), api.AccessMultiWriter)
+	for _, j := range v.neighbors() {
+		uses := slices.ContainsFunc(j.Tasks, func(t *api.Task) bool {
+			return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool { return r.Source == o.Name })
+		})
+		placed := len(slices.Collect(v.state.VolumeBindings(j.Name, o.Name))) > 0
+		// Readers that follow a released volume have asked for it by its full name.
+		follows := api.HasOwnerInName(o.Name) && len(writers(j, o.Name)) == 0
+		if uses && !j.Stopped && !follows && !(keptApart && placed) {
+			return false
 		}
-		placed := len(slices.Collect(v.state.VolumeBindings(j.VolumeOwner(), o.Name))) > 0
-		free = free && byHand && placed
-		modes = append(modes, theirs...)
-		shared = byHand
 	}
-	return free || shared && !slices.Contains(modes, api.AccessSingleWriter)
+	return true
+}
+
+// writtenAs returns the volume that a stored job writes to under the given plain name, or "" if there is none.
+func writtenAs(j *api.Job, plain string) string {
+	for _, t := range j.Tasks {
+		for _, r := range t.Volumes {
+			if api.PlainVolumeName(r.Source) == plain && !r.Reads() {
+				return r.Source
+			}
+		}
+	}
+	return ""
 }
 
 // writers returns the access mode of each task that writes to the volume.
@@ -199,10 +299,26 @@ func newVolumes(s *fsm.Snapshot, jobs ...*api.Job) (out []api.NewVolume) {
 				each := r.Access == api.AccessSingleWriter && t.Count > 1
 				if (len(have) == 0 || each && len(have) < int(t.Count)) &&
 					!slices.ContainsFunc(out, func(v api.NewVolume) bool { return v.Name == r.Source }) {
-					out = append(out, api.NewVolume{Name: r.Source, Task: t.Name, PerInstance: each || j.Type.EveryNode()})
+					each = each || j.Type.EveryNode()
+					out = append(out, api.NewVolume{Name: r.Source, Task: t.Name, PerInstance: each})
 				}
 			}
 		}
 	}
 	return out
+}
+
+// hadVolumes returns the allocation's volumes that its node must not create, because it has reported them before.
+func hadVolumes(s *fsm.Snapshot, row *api.AllocationRow) (names []string) {
+	t := taskOf(s, row)
+	if t == nil || row.Desired != api.DesiredRun {
+		return nil
+	}
+	reported := func(b api.VolumeBinding) bool { return !b.Pending }
+	for _, v := range t.Volumes {
+		if v.Creates() && slices.ContainsFunc(s.VolumeBindingsOn(row.Node, v.Source), reported) {
+			names = append(names, v.Source)
+		}
+	}
+	return names
 }

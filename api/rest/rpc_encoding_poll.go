@@ -99,6 +99,10 @@ func (w *layoutWriter) assignments(list []api.Assignment) {
 			w.name(&node, f.Node)
 			w.name(&nodeName, f.NodeName)
 		}
+		w.Uvarint(uint64(len(a.HadVolumes)))
+		for _, volume := range a.HadVolumes {
+			w.String(volume)
+		}
 	}
 }
 
@@ -131,6 +135,10 @@ func (r *layoutReader) assignments() []api.Assignment {
 		for k := range a.Previous {
 			a.Previous[k] = api.PreviousAllocation{Allocation: api.ID(r.Uvarint()),
 				Node: r.name(&node), NodeName: r.name(&nodeName)}
+		}
+		a.HadVolumes = wire.Slice[string](r.Count(1))
+		for k := range a.HadVolumes {
+			a.HadVolumes[k] = r.String()
 		}
 	}
 	return list

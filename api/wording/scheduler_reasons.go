@@ -51,6 +51,8 @@ var schedulerTexts = map[api.ReasonCode]string{
 		"-to <node> {1}'. To start without it, add a constraint that excludes {2}",
 	api.ReasonStoppedJobData: "volume {1} on {2} has data from job {3}. To use it, run 'cube volume release -node " +
 		"{2} {1}'. To start without it, create a volume with another name and use that",
+	api.ReasonVolumePerInstance: "each instance needs its own volume {1}, and a node holds only one. Add nodes or " +
+		`lower the count. If the instances can share their files, set access = "multi-writer"`,
 	api.ReasonVolumeOnOldNode: "the data for volume {1} is on the old {2} ({3}, {4})",
 	api.ReasonBoundToOldNode: "{1} is waiting for its data, which is in volume {2} on the old {3} ({4}, {5}). If the " +
 		"data is permanently lost, run 'cube volume release -node {4} {2}'",

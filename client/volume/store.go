@@ -135,16 +135,21 @@ func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 	return s.removalStep(c)
 }
 
-// CreateOnce creates a volume unless the Store has a record of it. Unlike VolumeMake, it doesn't replace a directory
-// that has disappeared.
+// CreateOnce creates a volume unless it exists. Normally, the servers decide whether a volume that has disappeared may
+// be replaced. They don't track the volumes of jobs that run on every node, so CreateOnce never replaces those.
 func (s *Store) CreateOnce(c api.VolumeChange) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := api.CheckVolumeName(c.Name); err != nil {
 		return err
 	}
-	if _, err := os.Stat(s.path(c.Name) + ".json"); !errors.Is(err, fs.ErrNotExist) {
-		return err
+	problem := s.load()
+	_, known := s.made[c.Name]
+	if known && (s.exists(c.Name) || api.IsEveryNodeVolume(c.Name)) {
+		return nil
+	}
+	if _, err := os.Stat(s.path(c.Name) + ".json"); !known && err == nil && problem != nil {
+		return problem
 	}
 	_, err := s.create(c)
 	return err

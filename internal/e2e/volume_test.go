@@ -80,13 +80,15 @@ func TestVolumes(t *testing.T) {
 	})
 
 	// A second writer has to wait, and a reader has no matching volume.
-	for name, want := range map[string]string{"second": "in use (1 writer)", "lost": "No node has volume nowhere"} {
+	for name, want := range map[string]string{"second": "bound to job db", "lost": "No node has volume nowhere"} {
 		volume := map[string]string{"second": "data", "lost": "nowhere"}[name]
 		access := map[string]string{"second": "single-writer", "lost": "multi-reader"}[name]
 		f.does("task", "run", "-detach", task(name, volume, access, "/v/mark"))
 		f.comesToSay(10*time.Second, want, "task", "explain", name)
 	}
 	f.does("task", "stop", "db")
+	f.comesToSay(patience, "cube volume release -node n1 data", "task", "explain", "second")
+	f.comesToSay(patience, "Released volume data", "volume", "release", "-yes", "data")
 	f.eventually("the second task gets the volume", 15*time.Second, func() error { return f.placed("second", 1) })
 
 	// A reader cannot write to a read-only volume.

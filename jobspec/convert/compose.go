@@ -30,6 +30,7 @@ type service struct {
 	ports     []port
 	kind      api.JobType
 	fileEnv   map[string]string // the values in the service's env files
+	written   []string          // the named volumes that the service writes to
 	addressed bool              // true if the address of this service was found in another one
 }
 
@@ -154,6 +155,7 @@ func (c *compose) readServices(root, services *tree) {
 		s.ensureReachable()
 		s.writePorts()
 	}
+	c.shareVolumes()
 	if len(c.unlimited) > 0 {
 		c.warn(services.line, "services", "no memory limit for "+strings.Join(c.unlimited, ", ")+
 			": Cube's default is 512 MiB, and containers that exceed it are killed", "set resources { memory = ... }")

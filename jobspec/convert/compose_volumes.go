@@ -3,12 +3,14 @@ package convert
 import (
 	"slices"
 	"strings"
+
+	"cube/api"
 )
 
 // mount is an entry in a service's volumes list, in either short or long form.
 type mount struct {
 	source, target, kind, options string
-	readOnly                      bool
+	readOnly, noCopy              bool
 }
 
 // shortMount parses the short mount syntax: source:target:options or a bare target.
@@ -18,7 +20,8 @@ func shortMount(text string) mount {
 		return mount{target: parts[0]}
 	}
 	modes := strings.Split(strings.Join(parts[2:], ":"), ",")
-	return mount{source: parts[0], target: parts[1], readOnly: slices.Contains(modes, "ro")}
+	return mount{source: parts[0], target: parts[1], readOnly: slices.Contains(modes, "ro"),
+		noCopy: slices.Contains(modes, "nocopy")}
 }
 
 // readMount parses a mount and reports any options that Cube does not support.
@@ -46,9 +49,9 @@ func (s *service) readMount(t *tree) mount {
 			s.drop(o.line, "volumes."+short(o.key), "", "")
 		default:
 			for _, option := range o.value.entries {
-				if option.key != "nocopy" {
-					// Report every option except "nocopy". That option has no effect, because Cube never copies image
-					// contents into a volume.
+				if option.key == "nocopy" {
+					m.noCopy = option.value.text == "true"
+				} else {
 					s.drop(option.line, "volumes."+short(o.key+"."+option.key), "", "")
 				}
 			}
@@ -66,6 +69,9 @@ func (s *service) readVolumes(e entry) {
 		if m.target == "" {
 			s.drop(v.line, "volumes", "no container path is specified", "")
 			continue
+		}
+		if m.noCopy {
+			s.drop(v.line, "volumes.nocopy", "a new volume always gets the image's files", "")
 		}
 		written := m.source
 		if source, ok := s.resolved(m.source); ok {
@@ -102,6 +108,9 @@ func (s *service) readNamed(line int, m mount, destination string) {
 	if volume == nil {
 		return
 	}
+	if !m.readOnly {
+		s.written = append(s.written, volume.label)
+	}
 	replicas := s.body.get("deploy").get("replicas").scalar() + s.body.get("scale").scalar()
 	switch {
 	case m.readOnly:
@@ -121,6 +130,37 @@ func (c *compose) countMounts(services *tree) {
 			}
 			if source, ok := c.resolved(source); ok {
 				c.mountCounts[source]++
+			}
+		}
+	}
+}
+
+// shareVolumes keeps a volume common to its services even if they became separate jobs. The first job that writes to
+// it owns it, and the others refer to it by its full name.
+func (c *compose) shareVolumes() {
+	owners := map[string]*service{}
+	// Prefer the job of the long-running services, since finished jobs are eventually purged.
+	for _, kind := range []api.JobType{api.JobService, api.JobBatch} {
+		for _, s := range c.services {
+			for _, name := range s.written {
+				if s.kind == kind && owners[name] == nil {
+					owners[name] = s
+				}
+			}
+		}
+	}
+	for _, s := range c.services {
+		for _, v := range s.task.children {
+			owner := owners[v.label]
+			if v.key != "volume" || owner == nil || owner.job == s.job {
+				continue
+			}
+			name := (&api.Job{Name: owner.job}).OwnVolume(v.label)
+			if s.kind.EveryNode() {
+				s.warn(v.origin, "volumes", "volume "+v.label+" is not shared with job "+owner.job+
+					", because this service runs on every node", "add a directory to the nodes' configuration")
+			} else {
+				v.attr("source", quote(name), v.origin)
 			}
 		}
 	}

@@ -76,3 +76,21 @@ job "shop-sweep" {
     resources {}
   }
 }
+
+# This service runs to completion, so it needs a separate job.
+job "shop-seed" {
+  type = "batch"
+
+  task "seed" {
+    image = "shop/seed:1"
+
+    # memory: the default limit is 512 MiB
+    resources {}
+
+    volume "uploads" {
+      source      = "uploads_shop"
+      destination = "/uploads"
+      access      = "multi-writer"
+    }
+  }
+}

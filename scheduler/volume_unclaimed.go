@@ -1,0 +1,82 @@
+package scheduler
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// unclaimedVolumes holds the volumes of one name that no slot is bound to. A user has released or created them for the
+// task, or the servers have lost their state. The first placement binds a slot for good, so an unbound slot waits for
+// such a volume instead of starting without its data.
+type unclaimedVolumes struct {
+	volume   string
+	all      []*api.Node
+	withData []*api.Node
+}
+
+// findUnclaimed looks at the nodes that the task's constraints allow. It returns nil if it finds nothing.
+func (r *request) findUnclaimed(volume string) *unclaimedVolumes {
+	u := &unclaimedVolumes{volume: volume}
+	i := slices.IndexFunc(r.task.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume })
+	for node, n := range r.view.nodes {
+		switch v := n.Volume(volume); {
+		case v == nil || v.Shared || !r.allowed.has(node):
+		case n.LacksVolume(r.job, &r.task.Volumes[i]) != "" && !slices.Contains(n.MovingVolumes, volume):
+		case n.Status == api.NodeDown:
+			// Otherwise, a slot would stay stuck even after the user released its volume on that node.
+		case len(r.view.state.VolumeBindingsOn(n.ID, volume)) > 0 || r.view.volumes(node)[volume].Writers > 0:
+		case !v.Empty:
+			u.withData = append(u.withData, n)
+			u.all = append(u.all, n)
+		case r.feasible.has(node):
+			u.all = append(u.all, n)
+		}
+	}
+	if len(u.all) == 0 {
+		return nil
+	}
+	return u
+}
+
+// rulesOut returns the reason an unbound slot must not start on n, or "" if it may.
+func (u *unclaimedVolumes) rulesOut(n *api.Node) api.Reason {
+	switch v := n.Volume(u.volume); {
+	case v == nil && len(u.all) > 0 && api.HasOwnerInName(u.volume):
+		return api.NewReason(api.ReasonVolumeMissing, u.volume)
+	case v != nil && v.Empty && !v.Shared && len(u.withData) > 0:
+		return api.NewReason(api.ReasonVolumeEmpty, u.volume, u.withData[0].Name)
+	}
+	return ""
+}
+
+// claimVolumes records a placement on the node. Once the unclaimed volumes are taken, the task's remaining slots may
+// start empty. The first placement also decides where a common volume is created.
+func (r *request) claimVolumes(node int) {
+	for _, c := range r.bound.common {
+		if len(c.homes) == 0 {
+			c.homes[r.view.nodes[node].ID] = true
+			clear(r.bound.requests)
+		}
+	}
+	for _, u := range r.bound.unclaimed {
+		for _, nodes := range []*[]*api.Node{&u.withData, &u.all} {
+			if i := slices.Index(*nodes, r.view.nodes[node]); i >= 0 {
+				if *nodes = slices.Delete(*nodes, i, i+1); len(*nodes) == 0 {
+					clear(r.bound.requests)
+				}
+			}
+		}
+	}
+}
+
+// unclaimedAdvice explains how to use or ignore the data that a slot is waiting for. It returns "" if there is none.
+func (r *request) unclaimedAdvice() api.Reason {
+	for _, u := range r.bound.unclaimed {
+		elsewhere := api.HasOwnerInName(u.volume) || len(u.all) > len(u.withData)
+		if len(u.withData) > 0 && elsewhere {
+			return api.NewReason(api.ReasonUnboundData, u.volume, u.withData[0].Name)
+		}
+	}
+	return ""
+}
