@@ -53,7 +53,7 @@ func TestOneServer(t *testing.T) {
 			t.Errorf("report returned %+v", report)
 		}
 		status, meta, err := m.Job(ctx, "web", api.Query{})
-		if err != nil || status.Summary.Status != api.JobRunning || len(status.Allocations) != 3 || meta.Index == 0 {
+		if err != nil || status.Summary.Status != api.JobStarting || len(status.Allocations) != 3 || meta.Index == 0 {
 			t.Errorf("job status: %+v, %+v, %v", status, meta, err)
 		}
 		nodes, _, err := m.ListNodes(ctx, api.Query{})

@@ -66,7 +66,6 @@ func TestImageVolume(t *testing.T) {
 		}
 	}
 
-	f.does("volume", "create", "data")
 	f.does("task", "run", file(""))
 	check("/data/defaults", "from the image")
 	f.does("task", "restart", "blog") // the image's own files are nothing to lose
@@ -86,7 +85,6 @@ func TestImageVolume(t *testing.T) {
 	f.does("task", "restart", "-discard-data", "blog")
 	put(root()+"/uploads/photo", "a dog")
 
-	f.does("volume", "create", "files")
 	f.does("task", "run", file(fix))
 	check("/uploads/photo", "a dog")
 	if all := docker(t, "ps", "-aq", "--filter", "label=cube.helper"); strings.TrimSpace(all) != "" {
