@@ -35,7 +35,7 @@ test-all: tools test ## also test with Docker, machines in namespaces and a brow
 		echo "Left out: the slowest tests. To run them: make test-long"; exit $$status
 
 .PHONY: test-long
-test-long: TOOLS := debootstrap:debootstrap valgrind:valgrind
+test-long: TOOLS := valgrind:valgrind
 test-long: tools build ## run the slowest tests; needs root, an idle machine, 15 GB of disk space and two hours
 	.ci/package-machine
 	.ci/engine-machines
@@ -57,7 +57,8 @@ test-race: ## run the concurrent tests of 'make test' under the race detector; n
 # The parts of test-all. Only packages with tagged files run again.
 .PHONY: tools integration browser
 tools:
-	@.ci/install $(TOOLS)
+	@.ci/install debootstrap:debootstrap $(TOOLS)
+	@.ci/example-images
 
 integration:
 	$(GO) test -tags integration$(shell .ci/has-rclone && echo ,rclone) -count=1 -timeout 60m \

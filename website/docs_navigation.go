@@ -15,6 +15,7 @@ func navigation() []group {
 		}},
 		{Title: "Guides", entries: []entry{
 			{"web-app", "Deploy a web app", "Run an app with a database, a password and a host name."},
+			{"examples", "Run real applications", "Copy task files for Django, WordPress, etcd and Patroni."},
 			{"ship-code", "Ship your code", "Build and upload images without a registry."},
 			{"scheduled-jobs", "Run a cron job", "Run batch jobs on a schedule or on demand."},
 			{"updates", "Update safely", "Roll out a new version without downtime, and roll it back."},

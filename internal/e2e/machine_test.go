@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,6 +57,7 @@ type machine struct {
 	ip, ip6 string
 	pid     int    // PID of its init process, as seen by the test
 	cgroup  string // parent of its containers' cgroups
+	disk    string // directory for Docker's data; "" to keep it in memory
 	halt    func() // kills all processes and waits for them
 }
 
@@ -172,11 +174,11 @@ func (m *machine) path(name string) string { return fmt.Sprintf("/proc/%d/root%s
 
 func (m *machine) apiAddress() string { return "unix://" + m.path("/run/cube/127.0.0.1:5555.sock") }
 
-// startDocker starts a Docker engine that keeps its data in memory. It doesn't wait until the engine is ready.
+// startDocker starts a Docker engine. It doesn't wait until the engine is ready.
 func (m *machine) startDocker(t *testing.T, flags ...string) *lockedBuffer {
 	t.Helper()
 	return m.daemon(t, "dockerd", append(flags,
-		"--config-file", write(t, "daemon.json", "{}"), "--data-root", "/run/docker-data",
+		"--config-file", write(t, "daemon.json", "{}"), "--data-root", cmp.Or(m.disk, "/run/docker-data"),
 		"--exec-opt", "native.cgroupdriver=cgroupfs", "--cgroup-parent", m.cgroup)...)
 }
 

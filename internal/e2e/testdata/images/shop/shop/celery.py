@@ -1,0 +1,13 @@
+from celery import Celery
+from django.db import Error
+
+app = Celery("shop")
+app.config_from_object("django.conf:settings", namespace="CELERY")
+
+
+# The database may be restarting.
+@app.task(acks_late=True, autoretry_for=[Error], default_retry_delay=1, max_retries=300)
+def ship(number):
+    from .models import Order
+
+    Order.objects.filter(pk=number).update(shipped=True)

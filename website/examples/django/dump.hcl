@@ -1,0 +1,27 @@
+# Dumps the database of shop.hcl every night, and keeps one dump for each day of the week.
+#
+#   cube run dump.hcl
+#   cube task dispatch shop-dump    # dump now
+
+variable "postgres_image" { default = "postgres:18" }
+
+task "shop-dump" {
+  type  = "batch"
+  image = var.postgres_image
+  args  = ["sh", "-ec", "pg_dump --format custom --file /dumps/partial; mv /dumps/partial /dumps/$(date +%a).dump"]
+
+  env {
+    PGHOST     = "db.shop.cube.internal"
+    PGDATABASE = "shop"
+    PGUSER     = "postgres"
+    PGPASSWORD = secret("shop-db-password")
+  }
+
+  volume "dumps" { destination = "/dumps" }
+
+  periodic {
+    crons            = ["30 2 * * *"]
+    prohibit_overlap = true
+    on_missed        = "run"
+  }
+}

@@ -1,0 +1,34 @@
+name: blog
+
+services:
+  db:
+    image: ${MARIADB_IMAGE:-mariadb:11}
+    environment:
+      MARIADB_DATABASE: wordpress
+      MARIADB_USER: wordpress
+      MARIADB_PASSWORD_FILE: /run/secrets/blog-password
+      MARIADB_RANDOM_ROOT_PASSWORD: "yes"
+    secrets: [blog-password]
+    volumes: [db-data:/var/lib/mysql]
+
+  wordpress:
+    image: ${WORDPRESS_IMAGE:-wordpress:6}
+    depends_on: [db]
+    environment:
+      WORDPRESS_DB_HOST: db
+      WORDPRESS_DB_NAME: wordpress
+      WORDPRESS_DB_USER: wordpress
+      WORDPRESS_DB_PASSWORD_FILE: /run/secrets/blog-password
+    secrets: [blog-password]
+    volumes: [html:/var/www/html]
+    labels:
+      traefik.http.routers.blog.rule: Host(`${DOMAIN:-blog.localhost}`)
+      traefik.http.services.blog.loadbalancer.server.port: 80
+
+secrets:
+  blog-password:
+    external: true
+
+volumes:
+  db-data:
+  html:
