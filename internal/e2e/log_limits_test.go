@@ -27,7 +27,8 @@ func TestLogLimits(t *testing.T) {
 		fmt.Sprintf("client {\nraw_exec = true\nvolume \"input\" { path = %q }\n}", dir)))
 	hello := copyHello(t, dir)
 	for driver, program := range map[string]string{
-		"docker":   `image = "cube/hello:1"` + "\n" + fmt.Sprintf(`volume "input" { destination = %q }`, dir),
+		"docker": `image = "cube/hello:1"` + "\n" +
+			fmt.Sprintf("volume \"input\" {\ndestination = %q\nread_only = true\n}", dir),
 		"raw-exec": `driver = "raw_exec"` + "\n" + fmt.Sprintf("command = %q", hello),
 	} {
 		// follow starts a job and its follower. While the follower is stalled, the job prints text and exits.
