@@ -24,7 +24,9 @@ test('the routes page shows where traffic goes', async (t) => {
   const request = 'req -x509 -newkey rsa:2048 -nodes -days 60 -keyout key.pem -out chain.pem -subj /CN=shop.test';
   await exec('openssl', [...request.split(' '), '-addext', 'subjectAltName=DNS:shop.test'], { cwd: cluster.dir });
   await cluster.cube('certificate', 'set', '-cert', 'chain.pem', '-key', 'key.pem', 'shop');
-  await cluster.submit(task('shop', 'count = 2', 'port "http" {}', 'route "shop.test" { tls = "shop" }'));
+  await cluster.submit(
+    task('shop', 'count = 2', 'port "http" { check = false }', 'route "shop.test" { tls = "shop" }'),
+  );
   await cluster.submit(task('blog', 'count = 0', 'port "http" {}', 'route "blog.test" {}'));
   const shop = page.getByRole('row', { name: /shop.test/ });
   await shop.getByText('2 of 2 healthy').waitFor();
