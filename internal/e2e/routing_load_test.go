@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"cube/internal/signal"
 )
 
@@ -27,9 +29,12 @@ const (
 	longStall = 2 * time.Second
 	// shortStall is only long enough to distort latencies.
 	shortStall = 100 * time.Millisecond
+	// maxInFlight limits the unanswered requests of each target. On a machine that can't keep up with loadRate, they
+	// would pile up until the test's own programs run into their timeouts and memory limits.
+	maxInFlight = 250
 )
 
-// load sends requests at a fixed rate, whether or not earlier ones have been answered. Every other request is a POST.
+// load sends requests at a fixed rate, without waiting for answers, up to maxInFlight. Every other request is a POST.
 type load struct {
 	rate     int
 	answered signal.Broadcast
@@ -44,15 +49,20 @@ type period struct{ from, to time.Time }
 func (p period) overlaps(a *answer) bool { return a.began.Before(p.to) && a.ended.After(p.from) }
 
 func (l *load) run(ctx context.Context, targets []*target) {
-	var requests sync.WaitGroup
+	requests := make([]errgroup.Group, len(targets))
+	for n := range requests {
+		requests[n].SetLimit(maxInFlight)
+	}
 	next := time.Now()
 	for i := 0; ctx.Err() == nil; i++ {
-		requests.Go(func() {
-			a := targets[i/2%len(targets)].send([]string{http.MethodGet, http.MethodPost}[i%2], rand.Text())
+		n := i / 2 % len(targets)
+		requests[n].TryGo(func() error {
+			a := targets[n].send([]string{http.MethodGet, http.MethodPost}[i%2], rand.Text())
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.answers = append(l.answers, a)
 			l.answered.Notify()
+			return nil
 		})
 		next = next.Add(time.Second / time.Duration(l.rate))
 		signal.Pause(ctx, time.Until(next))
@@ -64,8 +74,8 @@ func (l *load) run(ctx context.Context, targets []*target) {
 			next = now // Catching up would send a flood instead of a steady load.
 		}
 	}
-	requests.Wait()
-	for _, to := range targets {
+	for n, to := range targets {
+		_ = requests[n].Wait() // failures are in the answers
 		to.closeIdle()
 	}
 }
