@@ -54,18 +54,20 @@ func (r *routing) scenario(name string, test func(*routing, *testing.T)) {
 	defer func() { r.t = parent }()
 	parent.Run(name, func(t *testing.T) {
 		r.t = t
-		defer r.purgeJobs()
+		defer r.stopJobs()
 		test(r, t)
 	})
 }
 
-func (r *routing) purgeJobs() {
+func (r *routing) stopJobs() {
 	jobs, _, err := r.up().ListJobs(r.t.Context(), api.Query{})
 	if err != nil {
 		r.t.Error(err)
 	}
 	for _, job := range jobs {
-		r.cube("task", "stop", "-purge", "-detach", job.Name) // an earlier purge may finish first
+		if !job.Stopped {
+			r.does("task", "stop", "-detach", job.Name)
+		}
 	}
 }
 
