@@ -48,7 +48,7 @@ func (v *variableFlags) submission(s *session, path string) (api.Submission, err
 			return sub, failed(err, "reading %q", path)
 		}
 	}
-	s.warnAboutRoutes(sub)
+	s.warnAboutTasks(sub)
 	return sub, s.checkFileNamespaces(sub)
 }
 

@@ -9,9 +9,10 @@ import (
 	"cube/jobspec"
 )
 
-// warnAboutRoutes warns about routing settings that are valid but have no effect.
-func (s *session) warnAboutRoutes(sub api.Submission) {
-	if !strings.Contains(sub.Source, "canary") && !strings.Contains(sub.Source, "traefik.") {
+// warnAboutTasks warns about settings that are valid, but probably don't do what the user expects.
+func (s *session) warnAboutTasks(sub api.Submission) {
+	mentions := func(word string) bool { return strings.Contains(sub.Source, word) }
+	if !mentions("canary") && !mentions("traefik.") && !mentions("prestart") {
 		return // Skip parsing, which is slow for large files.
 	}
 	file, err := jobspec.ParseSubmission(sub)
@@ -20,17 +21,24 @@ func (s *session) warnAboutRoutes(sub api.Submission) {
 	}
 	for _, j := range file.Jobs {
 		for _, t := range j.Tasks {
-			for _, warning := range routeWarnings(t) {
+			for _, warning := range taskWarnings(t) {
 				fmt.Fprintf(s.Stderr, "Warning: task %q: %s\n", taskPath(j.Name, t.Name), warning)
 			}
 		}
 	}
 }
 
-func routeWarnings(t *api.Task) (warnings []string) {
+func taskWarnings(t *api.Task) (warnings []string) {
 	if t.Update.Canary == 0 && slices.ContainsFunc(t.Routes, func(r api.Route) bool { return r.Canary != nil }) {
 		warnings = append(warnings,
 			`a route's "canary" attribute has no effect without canaries. Add update { canary = 1 }`)
+	}
+	for _, p := range t.Parts {
+		migrates := strings.Contains(p.Name+" "+strings.Join(p.Args, " "), "migrat")
+		if p.Kind == api.KindPrestart && migrates && (t.Count > 1 || t.Scale != nil) {
+			warnings = append(warnings, fmt.Sprintf("prestart %q runs in every instance, possibly at the same time. "+
+				"To run a migration once, use a release block", p.Name))
+		}
 	}
 	labels, _ := t.Config["labels"].(map[string]any)
 	for name := range labels {
