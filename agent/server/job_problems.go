@@ -77,7 +77,7 @@ func (in *jobInspector) problem(j *api.Job) (api.Problem, bool) {
 	case unplaced != nil && unplaced.NoNodeFits():
 		p = wording.NotPlacedProblem(j, unplaced, in.nearestNode(j, unplaced))
 	case unhealthy.Count > 0:
-		p = wording.UnhealthyProblem(&unhealthy)
+		p = wording.UnhealthyProblem(&unhealthy, j.Task(unhealthy.Row.Task))
 	case slow.Count > 0:
 		p = wording.SlowStartProblem(&slow)
 	case in.deploymentNeedsUser(j, &summary):

@@ -3,6 +3,7 @@ package wording
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -127,17 +128,18 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	if f.Row.Phase != api.PhaseRunning && !api.HasReason(f.Status.Message, api.ReasonProgress) {
 		message = Reason(f.Status.Message)
 	}
+	retrying := "the node is trying again. For the last error, run 'cube task timeline " + f.Row.Job + "'"
 	switch f.Row.Failure {
 	case api.FailureImage:
 		if api.IsClusterImage(t.Image) {
-			return f.describe(api.SeverityError, "cannot pull the image", "cannot start", message,
+			return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
 				"Push the image again, or run the task file again if the task has a build block.")
 		}
-		return f.describe(api.SeverityError, "cannot pull the image", "cannot start", message, fmt.Sprintf(
-			"Check the name and tag of the image %s. If it is private, the node needs credentials for the registry.",
-			t.Image))
+		return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
+			"Check the name and tag of the image "+t.Image+
+				". If it is private, the node needs credentials for the registry.")
 	case api.FailureStart, api.FailurePortTaken:
-		return f.describe(api.SeverityError, "cannot start", "is not running", message,
+		return f.describe(api.SeverityError, "cannot start", "is not running", cmp.Or(message, retrying),
 			"Fix the error in the task file or on the node, then run the job again.")
 	case api.FailureOOM:
 		return f.describe(api.SeverityError, "out of memory", verb, cmp.Or(message, "out of memory"), fmt.Sprintf(
@@ -157,13 +159,19 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	return f.describe(severity, state, verb, cmp.Or(message, exit), hint)
 }
 
-// UnhealthyProblem describes running instances whose checks fail.
-func UnhealthyProblem(f *FailingInstances) api.Problem {
+// UnhealthyProblem describes running instances whose checks fail. t is their task.
+func UnhealthyProblem(f *FailingInstances, t *api.Task) api.Problem {
 	severity := api.SeverityWarning
 	if f.Count >= f.Desired {
 		severity = api.SeverityError
 	}
-	return f.describe(severity, "unhealthy", "is failing its health check", Reason(f.Status.Message), checkHint(f))
+	hint := checkHint(f)
+	failsOver := slices.ContainsFunc(t.Ports, func(p api.Port) bool { return p.OnUnhealthy == api.PortClose })
+	knowsRoles := slices.ContainsFunc(t.Checks, func(c api.Check) bool { return c.RoutingOnly })
+	if failsOver && !knowsRoles && f.Count == t.Count-1 {
+		hint = "If the check only passes on a primary, set routing_only = true in it. " + hint
+	}
+	return f.describe(severity, "unhealthy", "is failing its health check", Reason(f.Status.Message), hint)
 }
 
 // SlowStartProblem describes instances that are taking unusually long to start or to become healthy.

@@ -26,7 +26,13 @@ func TestProblems(t *testing.T) {
 			instances(api.FailureImage, api.NewReason(api.ReasonDriver, "not found")), &api.Task{Image: "ngnix:1"}),
 		"warning|1 of 3 instances unhealthy|Instance web[2] on n1 is failing its health check: check http: " +
 			"status 500.|": UnhealthyProblem(
-			instances(api.FailureNone, api.NewReason(api.ReasonCheck, "http", "status 500"))),
+			instances(api.FailureNone, api.NewReason(api.ReasonCheck, "http", "status 500")), &api.Task{}),
+		"warning|1 of 3 instances unhealthy|Instance web[2] on n1 is failing its health check.|If the check only " +
+			"passes on a primary": UnhealthyProblem(instances(api.FailureNone, ""),
+			&api.Task{Count: 2, Ports: []api.Port{{OnUnhealthy: api.PortClose}}}),
+		"error|1 of 3 instances cannot start|Instance web[2] on n1 is not running: the node is trying again. For " +
+			"the last error": FailureProblem(
+			instances(api.FailureStart, api.NewReason(api.ReasonProgress, "pulling")), &api.Task{}),
 		"warning|Update to version 2 is paused|It was paused by anna.|To continue, run 'cube deployment " +
 			"resume web'.": DeploymentProblem(
 			&api.Deployment{Job: "web", Version: 2, Status: api.DeploymentPaused, By: "anna"}),
