@@ -97,3 +97,13 @@ func TestAdviceOnStoppingOneTask(t *testing.T) {
 		u.comesToShow("stopped", "task", "status", "shop:app")
 	})
 }
+
+func TestUpdateDoesNotHideCrashLoop(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.runs(0, fakeTask("web", "count = 3"))
+		u.runs(2, fakeTask("web", "count = 3", exits3))
+		u.types(0, "task", "status", "web")
+		u.shows("= degraded", "restarting")
+		u.neverShows("pending")
+	})
+}

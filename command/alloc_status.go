@@ -75,7 +75,7 @@ func listAllocations(ctx context.Context, s *session, cluster api.Cluster, read 
 	t.noTruncate, t.optional = []string{"Instance"}, []string{"Desired", "Version", "Age", "Restarts"}
 	for _, a := range allocs {
 		t.add(f.id(a.ID), a.Name, a.NodeName, strconv.FormatUint(a.JobVersion, 10), a.Desired.String(),
-			a.Phase.String(), strconv.Itoa(a.Restarts), f.ago(a.CreatedAt))
+			statusOf(a), strconv.Itoa(a.Restarts), f.ago(a.CreatedAt))
 	}
 	s.printTable(f, t)
 	return nil
@@ -113,7 +113,7 @@ func printAllocation(s *session, f format, report *allocationReport, used usage)
 	b.add("Evaluation", "%s", f.id(a.Evaluation))
 	b.add("Desired", "%s", a.Desired)
 	b.addIf("Reason", a.DesiredReason)
-	b.add("Status", "%s", a.Phase)
+	b.add("Status", "%s", statusOf(a))
 	if a.Phase == api.PhaseRunning {
 		b.add("Health", "%s", a.Health)
 	}
@@ -186,7 +186,7 @@ func printOthers(s *session, f format, a *api.Allocation, others []*api.Allocati
 		if why == "" {
 			why = o.DesiredReason
 		}
-		t.add(f.id(o.ID), o.NodeName, strconv.FormatUint(o.JobVersion, 10), o.Desired.String(), o.Phase.String(),
+		t.add(f.id(o.ID), o.NodeName, strconv.FormatUint(o.JobVersion, 10), o.Desired.String(), statusOf(o),
 			strconv.Itoa(o.Restarts), f.ago(o.CreatedAt), f.ago(o.FinishedAt), why)
 	}
 	s.printTable(f, t)

@@ -44,7 +44,8 @@ func printCluster(s *session, f format, c *api.ClusterStatus) {
 			{c.Jobs.Failed, "failed"}, {c.Jobs.Complete, "complete"}, {c.Jobs.Waiting, "waiting"},
 			{c.Jobs.Stopped, "stopped"}}))
 	b.add("Instances", "%s",
-		counts([]labeledCount{{c.Phases.Running, "running"}, {c.Phases.Preparing + c.Phases.Pending, "starting"},
+		counts([]labeledCount{{c.Phases.Running, "running"},
+			{c.Phases.Preparing + c.Phases.Pending, "starting or restarting"},
 			{c.Phases.Queued, "not placed"}, {c.Phases.Failed, "failed"}}))
 	for _, t := range c.Backups {
 		b.add("Backup", "%s", backupLine(f, t))

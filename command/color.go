@@ -31,7 +31,8 @@ func (s style) state(word string) string {
 	switch word {
 	case "running", "ready", "complete", "alive", "eligible", "healthy":
 		return s.paint(green, word)
-	case "failed", "lost", "down", "degraded", "unhealthy", "update-stuck", "update-failed", "last-run-failed":
+	case "failed", "lost", "down", "degraded", "unhealthy", "update-stuck", "update-failed", "last-run-failed",
+		"restarting":
 		return s.paint(red, word)
 	case "pending", "preparing", "initializing", "blocked", "ineligible", "draining", "drained", "left", "updating",
 		"update-paused", "starting", "stopping":

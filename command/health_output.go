@@ -79,3 +79,12 @@ func printChecks(s *session, checks []api.CheckStatus) {
 	}
 	s.print(t.render(s.style, 0)) // don't truncate the check output
 }
+
+// statusOf formats an instance's phase. An instance that waits between two runs is "restarting", because "pending"
+// would hide a crash loop.
+func statusOf(a *api.Allocation) string {
+	if a.Phase == api.PhasePending && a.Restarts > 0 {
+		return "restarting"
+	}
+	return a.Phase.String()
+}

@@ -40,7 +40,7 @@ func printInstances(s *session, f format, allocs []*api.Allocation, withHealth b
 			name = ` \_ ` + name
 		}
 		row := []string{name, f.id(a.ID), a.NodeName, strconv.FormatUint(a.JobVersion, 10), a.Desired.String(),
-			a.Phase.String(), used.cpu(a), used.memory(a), strconv.Itoa(a.Restarts), f.ago(a.CreatedAt), addresses(a)}
+			statusOf(a), used.cpu(a), used.memory(a), strconv.Itoa(a.Restarts), f.ago(a.CreatedAt), addresses(a)}
 		if withHealth {
 			row = slices.Insert(row, healthColumn, healthOf(a))
 		}

@@ -198,7 +198,7 @@ func printNodeInstances(s *session, f format, allocs []*api.Allocation, used usa
 		t.colorColumn(5, s.style.state)
 		prioritizeInstanceColumns(t)
 		for _, a := range shown {
-			t.add(a.Name, f.id(a.ID), strconv.FormatUint(a.JobVersion, 10), a.Desired.String(), a.Phase.String(),
+			t.add(a.Name, f.id(a.ID), strconv.FormatUint(a.JobVersion, 10), a.Desired.String(), statusOf(a),
 				healthOf(a), used.cpu(a), used.memory(a), strconv.Itoa(a.Restarts), f.ago(a.CreatedAt), addresses(a))
 		}
 		s.printTable(f, t)

@@ -40,7 +40,8 @@ func (p *plainScreen) show(lines []instanceLine) {
 		}
 		same := known && old.line.id == l.id && old.line.phase == l.phase && old.line.restarts == l.restarts &&
 			old.line.done == l.done
-		if same && now.Sub(old.at) < noteInterval {
+		// The note of a running instance says why a check fails. No later update may come that would print it.
+		if same && l.phase != "running" && now.Sub(old.at) < noteInterval {
 			continue
 		}
 		p.last[l.name] = printedLine{l, now}

@@ -177,7 +177,7 @@ func (d *topData) instanceTable(f format, used usage, p topScope) *topTable {
 		if i := used.byAlloc[a.ID]; i != nil {
 			row.cpu, row.memory = i.CPU, i.Memory
 		}
-		row.cells = []string{a.Name, f.id(a.ID), a.NodeName, a.Phase.String(), healthOf(a), used.cpu(a), used.memory(a),
+		row.cells = []string{a.Name, f.id(a.ID), a.NodeName, statusOf(a), healthOf(a), used.cpu(a), used.memory(a),
 			strconv.Itoa(a.Restarts), f.ago(a.CreatedAt), addresses(a)}
 		t.rows = append(t.rows, row)
 	}

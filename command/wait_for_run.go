@@ -398,7 +398,7 @@ func (c *runCondition) line(a *api.Allocation) instanceLine {
 }
 
 func lineOf(a *api.Allocation) instanceLine {
-	line := instanceLine{name: a.Name, id: a.ID, node: a.NodeName, phase: a.Phase.String(), restarts: a.Restarts}
+	line := instanceLine{name: a.Name, id: a.ID, node: a.NodeName, phase: statusOf(a), restarts: a.Restarts}
 	if a.Phase != api.PhaseRunning {
 		line.note = a.Message
 	}

@@ -66,8 +66,6 @@ func (t *counters) countSlot(j *job, a allocation, by int32) {
 	case !a.wanted():
 	case a.health == api.HealthUnhealthy:
 		t.unhealthy += by
-	case a.failure != api.FailureNone:
-		t.failing += by
 	}
 	if occupies {
 		t.occupied += by
@@ -86,6 +84,9 @@ func (t *counters) countLive(j *job, a allocation, by int32) {
 		return
 	}
 	t.wanted += by
+	if a.health == api.HealthUnknown && a.failure != api.FailureNone {
+		t.failing += by // even while the instance that it replaces still serves
+	}
 	if current := j.current(); current != nil && uint64(a.version) == current.Version {
 		t.current += by
 		if a.proven() {
@@ -106,7 +107,6 @@ func (s *state) recount(j *job) {
 	row.counts = fresh.counts
 	row.healthy = fresh.healthy
 	row.unhealthy = fresh.unhealthy
-	row.failing = fresh.failing
 	row.occupied = fresh.occupied
 	row.current, row.currentHealthy = fresh.current, fresh.currentHealthy
 	s.jobs.counters.Set(row)

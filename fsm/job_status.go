@@ -39,10 +39,11 @@ func (s *Snapshot) jobStatus(j *api.Job, t *counters, sum *api.JobSummary) strin
 	status := sum.DeriveStatus(j, int(t.live), s.evaluations.get(t.open))
 	update := s.updateStatus(j, t, sum.Desired)
 	broken := status == api.JobUnhealthy || status == api.JobDegraded
+	looksFine := update == api.JobUpdating || update == api.JobUpdatePaused
 	switch {
 	case status == api.JobWaiting && j.Periodic != nil && s.lastRunFailed(j):
 		return api.JobLastRunFailed
-	case sum.Counts.Failed > 0, status == api.JobUnhealthy && update == api.JobUpdating && t.wanted == t.current:
+	case sum.Counts.Failed > 0, looksFine && (status == api.JobUnhealthy || sum.Failing > 0):
 		return status // An update must not hide these.
 	case update != "":
 		return update

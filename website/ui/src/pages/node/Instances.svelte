@@ -26,6 +26,7 @@
 
   function statusOf(a: Allocation): string {
     if (!ended(a) && a.Desired === 'stop') return 'stopping';
+    if (a.Phase === 'pending' && a.Restarts > 0) return 'failing';
     return a.Phase === 'running' && a.Health !== 'unknown' ? a.Health : a.Phase;
   }
 </script>
