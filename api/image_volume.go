@@ -6,7 +6,7 @@ import (
 )
 
 // ImageData says that a program has written to a VOLUME of its image that no volume block covers. The data belongs to
-// the allocation, so a replacement starts without it.
+// the allocation, so an instance of another version or on another node starts without it.
 type ImageData struct {
 	Allocation ID
 	Part       string `json:",omitempty"` // the sidecar; "" for the main container

@@ -50,6 +50,9 @@ type allocation struct {
 	Old            []driver.Handle // previous instances that have not been removed yet
 	Exit           *driver.Exit    // set if the instance exited before the driver's Start returned
 
+	// ImageVolumesOf is the allocation after which this one's image volumes are named. It is set at the first start.
+	ImageVolumesOf api.ID `json:",omitempty"`
+
 	Tracker    restartTracker
 	Kills      killReport `json:",omitzero"`
 	StopReason api.Reason // why the allocation is being stopped; "" if it should keep running

@@ -73,6 +73,12 @@ func (r *runner) call(a, m *allocation, now time.Time, mayStart, mayRemove bool)
 		r.failWithoutDriver(m, do)
 		return true
 	}
+	if _, keeps := d.Driver.(driver.ImageVolumes); keeps && do == opStart && a.ImageVolumesOf == 0 {
+		if a.ImageVolumesOf = r.imageVolumesFor(a); a.ImageVolumesOf == 0 {
+			r.wakeAt(a, now.Add(predecessorPoll))
+			return false
+		}
+	}
 	if !d.gate(do).enter(m) {
 		return false // the gate is full, so m has been queued
 	}

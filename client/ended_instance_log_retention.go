@@ -26,7 +26,7 @@ func (r *runner) retain(a *allocation) {
 	r.ended = append(r.ended, a.ID)
 	same := 0
 	for i := len(r.ended) - 1; i >= 0; i-- {
-		if o := r.allocs[r.ended[i]]; o.Job == a.Job && o.Task == a.Task && o.Slot == a.Slot {
+		if r.allocs[r.ended[i]].sameSlot(a) {
 			same++
 			if same > keepPerSlot {
 				r.forget(i)

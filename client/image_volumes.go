@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -19,6 +20,8 @@ const (
 	imageVolumeScan = 30 * time.Second
 	// imageDataTimeout is shorter than the servers' timeout, so that they learn about volumes that are slow to read.
 	imageDataTimeout = 8 * time.Second
+	// predecessorPoll is how often an allocation checks whether the one whose image volumes it gets has ended.
+	predecessorPoll = 250 * time.Millisecond
 )
 
 // imageVolumes returns the driver that keeps image volumes, or nil if there is none or the node has not joined a
@@ -36,23 +39,77 @@ func (c *Client) ImageData(ctx context.Context, allocations []api.ID) ([]api.Ima
 	}
 	ctx, cancel := context.WithTimeout(ctx, imageDataTimeout)
 	defer cancel()
-	return volumes.ImageData(ctx, allocations)
+	users := map[api.ID]api.ID{} // by owner
+	err := c.runner.postAndWait(ctx, func() {
+		for _, id := range allocations {
+			if a := c.runner.allocs[id]; a != nil {
+				users[a.imageVolumeOwner()] = id
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	found, err := volumes.ImageData(ctx, slices.Sorted(maps.Keys(users)))
+	for i := range found {
+		found[i].Allocation = users[found[i].Allocation]
+	}
+	return found, err
 }
 
-// predecessors returns the slot's allocations that have run and ended on this node, the last one to end first.
+// imageVolumeOwner returns the ID under which the driver knows the allocation's image volumes.
+func (a *allocation) imageVolumeOwner() api.ID { return cmp.Or(a.ImageVolumesOf, a.ID) }
+
+// imageVolumesFor returns the owner of the image volumes that a new allocation gets, or 0 if it has to wait until their
+// user has stopped. If it replaces an instance that was lost, failed or was restarted, it continues with that data.
+func (r *runner) imageVolumesFor(a *allocation) api.ID {
+	j := r.spec(a).job
+	if j == nil || j.Type.Completes() || a.everStarted() {
+		return a.ID
+	}
+	continues := func(o *allocation) bool {
+		return o.Version == a.Version || j.RenewsWithData(a.Task, a.Slot, o.Version)
+	}
+	for _, o := range r.allocs {
+		switch {
+		case o.ID >= a.ID || !o.sameSlot(a) || o.Stage == stageTerminal:
+		case o.StopReason != "" && continues(o):
+			return 0
+		default: // The two run side by side.
+			return a.ID
+		}
+	}
+	if ended := r.endedInSlot(a); len(ended) > 0 && continues(ended[0]) {
+		return ended[0].imageVolumeOwner()
+	}
+	return a.ID
+}
+
+func (a *allocation) sameSlot(o *allocation) bool {
+	return o.Job == a.Job && o.Task == a.Task && o.Slot == a.Slot
+}
+
+// endedInSlot returns the slot's ended allocations that may have left data on this node, the last one to end first.
+func (r *runner) endedInSlot(a *allocation) (ended []*allocation) {
+	for _, o := range r.allocs {
+		if o.Stage == stageTerminal && o.sameSlot(a) && (o.Status.StartedAt > 0 || o.imageVolumeOwner() != o.ID) {
+			ended = append(ended, o)
+		}
+	}
+	slices.SortFunc(ended, func(x, y *allocation) int {
+		return cmp.Or(cmp.Compare(y.Status.FinishedAt, x.Status.FinishedAt), cmp.Compare(y.ID, x.ID))
+	})
+	return ended
+}
+
+// predecessors returns the value for driver.Config.Previous.
 func (r *runner) predecessors(a *allocation) (ids []api.ID) {
 	if t := r.spec(a).task(a.Task); t == nil || len(t.Volumes) == 0 {
 		return nil // only volumes take over data
 	}
-	for id, o := range r.allocs {
-		ran := o.Stage == stageTerminal && o.Status.StartedAt > 0
-		if ran && o.Job == a.Job && o.Task == a.Task && o.Slot == a.Slot {
-			ids = append(ids, id)
-		}
+	for _, o := range r.endedInSlot(a) {
+		ids = append(ids, o.imageVolumeOwner())
 	}
-	slices.SortFunc(ids, func(x, y api.ID) int {
-		return cmp.Or(cmp.Compare(r.allocs[y].Status.FinishedAt, r.allocs[x].Status.FinishedAt), cmp.Compare(y, x))
-	})
 	return ids
 }
 
@@ -85,11 +142,17 @@ func (c *Client) collectImageVolumes(ctx context.Context) {
 func (r *runner) expiredVolumes(owners []api.ID, before map[api.ID]time.Time,
 	now time.Time) (expired []api.ID, unused map[api.ID]time.Time) {
 	unused = map[api.ID]time.Time{}
+	used := map[api.ID]bool{}
+	for _, a := range r.allocs {
+		if a.Stage != stageTerminal {
+			used[a.imageVolumeOwner()] = true
+		}
+	}
 	for _, id := range owners {
-		a := r.allocs[id]
-		if a != nil && a.Stage != stageTerminal {
+		if used[id] {
 			continue
 		}
+		a := r.allocs[id]
 		unused[id] = cmp.Or(before[id], now)
 		batch := a != nil && r.policy(a) != nil && r.policy(a).Batch
 		if batch || now.Sub(unused[id]) >= imageVolumeRetention {

@@ -9,9 +9,13 @@ import (
 )
 
 func TestImageVolumesExpire(t *testing.T) {
-	const waiting, ended, forgotten = 1, 2, 3
-	r := &runner{allocs: map[api.ID]*allocation{waiting: {Stage: stagePending}, ended: {Stage: stageTerminal}}}
-	owners := []api.ID{waiting, ended, forgotten}
+	const waiting, ended, forgotten, inherited, heir = 1, 2, 3, 4, 5
+	r := &runner{allocs: map[api.ID]*allocation{
+		waiting: {ID: waiting, Stage: stagePending},
+		ended:   {ID: ended, Stage: stageTerminal},
+		heir:    {ID: heir, Stage: stageRunning, ImageVolumesOf: inherited},
+	}}
+	owners := []api.ID{waiting, ended, forgotten, inherited}
 	expired, unused := r.expiredVolumes(owners, nil, at(0))
 	if len(expired) > 0 {
 		t.Fatalf("expired at once: %v", expired)
@@ -23,5 +27,37 @@ func TestImageVolumesExpire(t *testing.T) {
 	expired, _ = r.expiredVolumes(owners, unused, at(0).Add(imageVolumeRetention))
 	if !slices.Equal(expired, []api.ID{ended, forgotten}) {
 		t.Errorf("expired: %v", expired)
+	}
+}
+
+func TestReplacementGetsImageVolumes(t *testing.T) {
+	const wait, first, old, next = 0, 1, 2, 3
+	for name, c := range map[string]struct {
+		stage    stage
+		slot     uint32
+		version  uint64
+		keepData bool
+		want     api.ID
+	}{
+		"lost":           {stage: stageTerminal, version: 2, want: first},
+		"still stopping": {stage: stageStopping, version: 2, want: wait},
+		"side by side":   {stage: stageRunning, version: 2, want: next},
+		"another slot":   {stage: stageTerminal, version: 2, slot: 1, want: next},
+		"restarted":      {stage: stageTerminal, version: 1, keepData: true, want: first},
+		"discarded":      {stage: stageTerminal, version: 1, want: next},
+	} {
+		j := &api.Job{Type: api.JobService,
+			Restarted: &api.Restarted{Renewals: []api.Renewal{{Before: 2, KeepData: c.keepData}}}}
+		r := &runner{specs: map[specKey]*spec{{Version: 2}: {job: j}}, allocs: map[api.ID]*allocation{
+			old: {ID: old, Stage: c.stage, ImageVolumesOf: first,
+				assigned: assigned{Version: c.version, Slot: c.slot}},
+			next: {ID: next, Stage: stagePending, assigned: assigned{Version: 2}},
+		}}
+		if c.stage == stageStopping {
+			r.allocs[old].StopReason = api.NewReason(api.ReasonStopped)
+		}
+		if got := r.imageVolumesFor(r.allocs[next]); got != c.want {
+			t.Errorf("%s: got the volumes of %d, want %d", name, got, c.want)
+		}
 	}
 }

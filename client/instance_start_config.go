@@ -84,7 +84,9 @@ func (c *Client) configureStart(r *startRequest, t *api.Task, p placement) (cfg 
 	if err != nil {
 		return nil, permanentFailure(err)
 	}
-	cfg.KeepImageVolumes = r.instance.Part == "" || r.instance.Kind == api.KindSidecar
+	if r.instance.Part == "" || r.instance.Kind == api.KindSidecar {
+		cfg.ImageVolumesOf = r.main.imageVolumeOwner()
+	}
 	cfg.Previous = r.predecessors
 	configureOneOff(cfg, r.spec.job, r.console)
 	cfg.ImageSource = imageSource{c, r.main.ID, r.progress}

@@ -44,7 +44,7 @@ func (r *runner) previousData(a *allocation) []migrate.Previous {
 	}
 	previous := map[api.ID]migrate.Previous{}
 	for id, o := range r.allocs {
-		if o.Stage == stageTerminal && id < a.ID && o.Job == a.Job && o.Task == a.Task && o.Slot == a.Slot {
+		if o.Stage == stageTerminal && id < a.ID && o.sameSlot(a) {
 			previous[id] = migrate.Previous{Dir: r.c.dir.allocation(r.text.Format(id))}
 		}
 	}

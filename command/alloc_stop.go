@@ -30,6 +30,7 @@ Waits until the instance has stopped. Pressing Ctrl-C detaches without canceling
 				return failed(err, "reading allocation %q", args[0])
 			}
 			eval, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.EvaluationView, error) {
+				w.DiscardData = o.discardData
 				return cluster.StopAllocation(ctx, a.ID, o.request(), w)
 			})
 			if err != nil {

@@ -19,6 +19,7 @@ type drainFlags struct {
 	force, ignoreSystem, reboot    bool
 	message                        string
 	cancel, keepIneligible, detach bool
+	discardData                    bool
 	isSet                          func(name string) bool
 }
 
@@ -34,6 +35,7 @@ func (o *drainFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.keepIneligible, "keep-ineligible", false,
 		"Keep the node ineligible after canceling the drain. Requires -cancel.")
 	f.BoolVar(&o.detach, "detach", false, "Do not wait for the drain to complete.")
+	discardVar(f, &o.discardData)
 	o.isSet = func(name string) (yes bool) {
 		f.Visit(func(g *flag.Flag) { yes = yes || g.Name == name })
 		return yes
@@ -111,6 +113,7 @@ $ cube node drain -cancel n2`,
 				return cancelDrain(ctx, s, cluster, id, args[0], o.keepIneligible)
 			}
 			node, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NodeView, error) {
+				w.DiscardData = o.discardData
 				return cluster.DrainNode(ctx, id, o.request(), w)
 			})
 			if err != nil {

@@ -51,7 +51,7 @@ $ cube secret set shop:tls.key < tls.key`,
 func (o *runFlags) declareRotation(f *flag.FlagSet) {
 	f.BoolVar(&o.detach, "detach", false, "Return immediately instead of waiting for the jobs that use the secret.")
 	f.BoolVar(&o.json, "json", false, "Print the API response as JSON and return immediately.")
-	o.declareDiscard(f)
+	discardVar(f, &o.discardData)
 	timeoutVar(f, &o.timeout, ", or longer while a deployment is in progress")
 }
 

@@ -34,12 +34,12 @@ func (o *runFlags) declareFollow(f *flag.FlagSet) {
 // declareReplace declares the flags of commands that may replace instances.
 func (o *runFlags) declareReplace(f *flag.FlagSet) {
 	o.declareFollow(f)
-	o.declareDiscard(f)
+	discardVar(f, &o.discardData)
 }
 
-func (o *runFlags) declareDiscard(f *flag.FlagSet) {
-	f.BoolVar(&o.discardData, "discard-data", false,
-		"Replace instances even if they have written files to a VOLUME of their image, which are then lost.")
+func discardVar(f *flag.FlagSet, discard *bool) {
+	f.BoolVar(discard, "discard-data", false,
+		"Continue even if instances have written files to a VOLUME of their image, which are then lost.")
 }
 
 // changeJob submits a change for the named job and waits for the result.

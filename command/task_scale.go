@@ -25,7 +25,7 @@ Like 'cube task run', this command waits for the result and uses the same exit c
 		example: `
 $ cube task scale web 5
 $ cube task scale shop/cart 3`,
-		flags: o.declareFollow,
+		flags: o.declareReplace,
 		run: func(ctx context.Context, s *session, args []string) error {
 			count, err := strconv.Atoi(args[1])
 			if err != nil || count < 0 || count > api.MaxTaskInstances {

@@ -15,6 +15,7 @@ type stopFlags struct {
 	detach, verbose bool
 	timeout         timeoutFlag
 	noDelay         bool
+	discardData     bool
 }
 
 func (o *stopFlags) declare(f *flag.FlagSet) {
@@ -22,6 +23,7 @@ func (o *stopFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.verbose, "verbose", false, "Show full IDs and exact times.")
 	f.BoolVar(&o.noDelay, "no-shutdown-delay", false,
 		"Ignore the task's shutdown_delay and drain settings, even for instances that are already shutting down.")
+	discardVar(f, &o.discardData)
 	timeoutVar(f, &o.timeout, "")
 }
 
@@ -60,6 +62,7 @@ some instances did not stop in time.`,
 				return err
 			}
 			eval, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.EvaluationView, error) {
+				w.DiscardData = o.discardData || o.purge
 				return cluster.StopJob(ctx, name, o.request(), w)
 			})
 			if err != nil {

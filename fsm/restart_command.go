@@ -10,6 +10,7 @@ import (
 type RestartJob struct {
 	Name string
 	api.RestartRequest
+	KeepData []string `json:",omitempty"` // names of tasks; see api.Renewal.KeepData
 }
 
 func (*RestartJob) kind() Kind { return kindRestartJob }
@@ -37,7 +38,7 @@ func (s *state) restartJob(b *RestartJob, who string) Result {
 			"Once the whole job is complete, 'cube task restart %s' runs it again", row.name, row.name))
 	}
 	spec := *old
-	spec.Restarted, spec.Origin = old.Restart(b.Task, slots, row.next)
+	spec.Restarted, spec.Origin = old.Restart(b.Task, slots, row.next, b.KeepData...)
 	spec.SubmittedBy = who
 	r := s.done()
 	how := registration{cause: api.CauseRestart, who: who, restart: true, rerun: completed}

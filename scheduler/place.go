@@ -104,7 +104,7 @@ const manyPlacements = 16
 // no node has room, or the plan is full.
 func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed int) {
 	r.count(c.rows, c.result.Placements)
-	if r.task.Sticky() || c.gainsVolume(r.task, slots) {
+	if r.task.Sticky() || c.gainsVolume(r.task, slots) || c.restartsWithData(slots) {
 		placed = c.fillSticky(r, slots, vacant)
 		r.count(c.rows, c.result.Placements)
 	}

@@ -27,6 +27,13 @@ func (c *reconciler) gainsVolume(t *api.Task, slots []slot) bool {
 	})
 }
 
+// restartsWithData reports whether a restart replaces instances whose data is in their image's VOLUME.
+func (c *reconciler) restartsWithData(slots []slot) bool {
+	return c.job.Restarted != nil && slices.ContainsFunc(slots, func(s slot) bool {
+		return s.last != nil && c.job.RenewsWithData(s.last.Task, s.number, s.last.Version)
+	})
+}
+
 // fillSticky fills vacant slots whose previous instance left data on a node. That node is reused if the new instance
 // fits and the previous instance did not fail on it.
 func (c *reconciler) fillSticky(r *request, slots []slot, vacant slotState) (placed int) {

@@ -126,6 +126,11 @@ func (s *Server) StopAllocation(ctx context.Context, id string, r api.StopReques
 	if err != nil {
 		return nil, err
 	}
+	snapshot := s.machine.Snapshot()
+	chosen := func(o *api.AllocationRow) bool { return o.ID == row.ID }
+	if err := s.refuseStop(ctx, snapshot, w, snapshot.NodeRows(row.Node, 0), chosen); err != nil {
+		return nil, err
+	}
 	w = about(w, api.InstanceName(row.Job, row.Task, row.Slot), "")
 	return s.writeForEvaluation(&fsm.StopAllocation{ID: row.ID, NoShutdownDelay: r.NoShutdownDelay}, w)
 }

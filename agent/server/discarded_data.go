@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 	"sync"
 	"time"
@@ -36,10 +37,65 @@ func (s *Server) refuseDiscard(ctx context.Context, snapshot *fsm.Snapshot, w ap
 	if w.DiscardData {
 		return nil
 	}
-	if lost := s.findDiscarded(ctx, snapshot, jobs); len(lost) > 0 {
-		return api.Errorf(api.CodeConflict, "%s", lost[0].describe(snapshot))
+	return discardError(snapshot, s.findDiscarded(ctx, snapshot, jobs))
+}
+
+// refuseStop is like refuseDiscard for a change that stops those of the rows for which stops returns true.
+func (s *Server) refuseStop(ctx context.Context, snapshot *fsm.Snapshot, w api.WriteMeta,
+	rows iter.Seq[api.AllocationRow], stops func(*api.AllocationRow) bool) error {
+	if w.DiscardData {
+		return nil
 	}
-	return nil
+	if err := s.checkWrite(w); err != nil {
+		return err
+	}
+	return discardError(snapshot, s.askForImageData(ctx, snapshot, withImageVolumes(snapshot, rows, stops)))
+}
+
+func discardError(snapshot *fsm.Snapshot, lost []discardedData) error {
+	if len(lost) == 0 {
+		return nil
+	}
+	return api.Errorf(api.CodeConflict, "%s", lost[0].describe(snapshot))
+}
+
+// keptByRestart returns the tasks that need api.Renewal.KeepData. It refuses the restart if an instance with data can't
+// be stopped first and replaced on its node.
+func (s *Server) keptByRestart(ctx context.Context, name string, r api.RestartRequest,
+	w api.WriteMeta) (tasks []string, err error) {
+	snapshot := s.machine.Snapshot()
+	j := snapshot.Job(name)
+	if j == nil || w.DiscardData {
+		return nil, nil
+	}
+	rows := withImageVolumes(snapshot, snapshot.JobRows(name), func(row *api.AllocationRow) bool {
+		return j.Task(row.Task) != nil && (r.Task == "" || r.Task == row.Task) &&
+			(len(r.Instances) == 0 || slices.Contains(r.Instances, int(row.Slot)))
+	})
+	var lost []discardedData
+	for _, d := range s.askForImageData(ctx, snapshot, rows) {
+		t := j.Task(d.row.Task)
+		if t.Update.Order == api.OrderStartFirst || t.Update.Canary > 0 || !snapshot.Node(d.row.Node).Ready() {
+			lost = append(lost, d)
+		} else if !slices.Contains(tasks, t.Name) {
+			tasks = append(tasks, t.Name)
+		}
+	}
+	return tasks, discardError(snapshot, lost)
+}
+
+// withImageVolumes returns the selected rows that may have data in an image's VOLUME. A batch instance's data doesn't
+// count, because it ends with the run anyway.
+func withImageVolumes(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow],
+	selected func(*api.AllocationRow) bool) (out []api.AllocationRow) {
+	for row := range rows {
+		j, t := snapshot.Job(row.Job), taskOf(snapshot, &row)
+		service := j != nil && t != nil && t.Driver == "docker" && !j.Type.Completes()
+		if service && row.Wanted() && !row.Disconnected && selected(&row) {
+			out = append(out, row)
+		}
+	}
+	return out
 }
 
 // warnAboutDiscard adds to the forecast what refuseDiscard would say, once for each task and path.
@@ -67,32 +123,27 @@ func taskForecast(f *api.Forecast, row *api.AllocationRow) *api.TaskForecast {
 
 // findDiscarded returns the data that storing the jobs would lose, ordered by allocation.
 func (s *Server) findDiscarded(ctx context.Context, snapshot *fsm.Snapshot, jobs []*api.Job) (lost []discardedData) {
-	replaced := map[string][]api.ID{} // by node
+	var replaced []api.AllocationRow
 	next := map[string]*api.Job{}
 	for _, j := range jobs {
 		next[j.Name] = j
-		for row := range snapshot.JobRows(j.Name) {
-			if row.Wanted() && !row.Disconnected && replacesContainer(snapshot, j, &row) {
-				replaced[row.Node] = append(replaced[row.Node], row.ID)
-			}
-		}
+		replaces := func(row *api.AllocationRow) bool { return replacesContainer(snapshot, j, row) }
+		replaced = append(replaced, withImageVolumes(snapshot, snapshot.JobRows(j.Name), replaces)...)
 	}
 	forecast := sync.OnceValue(func() *api.Forecast {
 		return whatif.Plan(snapshot, jobs, options(s.cfg.Policy, nil, s.proposer.clock.now()))
 	})
 	taken := map[[4]string]bool{} // A volume can only take over the data of one of the node's instances.
-	for _, d := range s.askForImageData(ctx, replaced) {
-		row, _ := snapshot.Row(d.Allocation)
+	for _, d := range s.askForImageData(ctx, snapshot, replaced) {
+		row := d.row
 		j, n := next[row.Job], snapshot.Node(row.Node)
 		t, volume := j.Task(row.Task), [4]string{row.Node, row.Job, row.Task, d.Path}
-		if t == nil || taken[volume] || !t.TakesOver(d, j.Type, n) || leaves(taskForecast(forecast(), &row), n) {
-			lost = append(lost, discardedData{d, row})
+		if t == nil || taken[volume] || scalesAway(j, &row) || !t.TakesOver(d.ImageData, j.Type, n) ||
+			leaves(taskForecast(forecast(), &row), n) {
+			lost = append(lost, d)
 		}
 		taken[volume] = true
 	}
-	slices.SortFunc(lost, func(a, b discardedData) int {
-		return cmp.Or(cmp.Compare(a.Allocation, b.Allocation), cmp.Compare(a.Part, b.Part), cmp.Compare(a.Path, b.Path))
-	})
 	return lost
 }
 
@@ -102,15 +153,17 @@ func leaves(t *api.TaskForecast, n *api.Node) bool {
 		!slices.ContainsFunc(t.Nodes, func(c api.NodeCount) bool { return c.Node == n.Name })
 }
 
-// replacesContainer reports whether the next version of a job gives a new reason to replace or remove a container. A
-// restart is described by a job whose version is higher than the current one.
+// scalesAway reports whether the next version of a job has a count that leaves no slot for the instance.
+func scalesAway(next *api.Job, row *api.AllocationRow) bool {
+	t := next.Task(row.Task)
+	return t != nil && t.Scale == nil && !next.Type.EveryNode() && int(row.Slot) >= t.Count
+}
+
+// replacesContainer reports whether the next version of a job gives a new reason to replace or remove a container.
 func replacesContainer(snapshot *fsm.Snapshot, next *api.Job, row *api.AllocationRow) bool {
 	current, running, t := snapshot.Job(row.Job), taskOf(snapshot, row), next.Task(row.Task)
-	if current == nil || running == nil || running.Driver != "docker" || current.Type.Completes() {
-		return false
-	}
-	if next.Version > current.Version {
-		return next.Renews(row.Task, row.Slot, current.Version)
+	if scalesAway(next, row) {
+		return !scalesAway(current, row)
 	}
 	now := current.Task(row.Task)
 	if t == nil {
@@ -119,8 +172,13 @@ func replacesContainer(snapshot *fsm.Snapshot, next *api.Job, row *api.Allocatio
 	return !api.SameInstance(running, t) && (now == nil || !api.SameInstance(now, t))
 }
 
-// askForImageData asks each node about the given allocations.
-func (s *Server) askForImageData(ctx context.Context, byNode map[string][]api.ID) (all []api.ImageData) {
+// askForImageData asks the nodes about the given allocations. The result is ordered by allocation.
+func (s *Server) askForImageData(ctx context.Context, snapshot *fsm.Snapshot,
+	rows []api.AllocationRow) (all []discardedData) {
+	byNode := map[string][]api.ID{}
+	for i := range rows {
+		byNode[rows[i].Node] = append(byNode[rows[i].Node], rows[i].ID)
+	}
 	ctx, cancel := context.WithTimeout(ctx, imageDataTimeout)
 	defer cancel()
 	var mu sync.Mutex // guards all
@@ -136,11 +194,17 @@ func (s *Server) askForImageData(ctx context.Context, byNode map[string][]api.ID
 			found = slices.DeleteFunc(found, func(d api.ImageData) bool { return !slices.Contains(ids, d.Allocation) })
 			mu.Lock()
 			defer mu.Unlock()
-			all = append(all, found...)
+			for _, d := range found {
+				row, _ := snapshot.Row(d.Allocation)
+				all = append(all, discardedData{d, row})
+			}
 			return err
 		})
 	}
 	_ = group.Wait() // see imageDataTimeout
+	slices.SortFunc(all, func(a, b discardedData) int {
+		return cmp.Or(cmp.Compare(a.Allocation, b.Allocation), cmp.Compare(a.Part, b.Part), cmp.Compare(a.Path, b.Path))
+	})
 	return all
 }
 
@@ -153,21 +217,6 @@ func pinned(snapshot *fsm.Snapshot, jobs []*api.Job) (out []*api.Job) {
 		}
 	}
 	return out
-}
-
-// restarted returns the version that a restart would create, or nothing if the state machine will reject the request.
-func restarted(j *api.Job, r api.RestartRequest) []*api.Job {
-	if j == nil {
-		return nil
-	}
-	slots, err := j.CheckRestart(r)
-	if err != nil {
-		return nil
-	}
-	next := *j
-	next.Version++
-	next.Restarted, _ = j.Restart(r.Task, slots, next.Version)
-	return []*api.Job{&next}
 }
 
 // withLatestSecret returns the jobs that use a secret, as they would be after it is set.

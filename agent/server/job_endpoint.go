@@ -46,15 +46,27 @@ func (s *Server) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wri
 }
 
 // StopJob implements api.Jobs.
-func (s *Server) StopJob(_ context.Context, name string, r api.StopRequest,
+func (s *Server) StopJob(ctx context.Context, name string, r api.StopRequest,
 	w api.WriteMeta) (*api.EvaluationView, error) {
+	snapshot := s.machine.Snapshot()
+	all := func(*api.AllocationRow) bool { return true }
+	if err := s.refuseStop(ctx, snapshot, w, snapshot.JobRows(name), all); err != nil {
+		return nil, err
+	}
 	return s.writeForEvaluation(&fsm.StopJob{Name: name, NoShutdownDelay: r.NoShutdownDelay}, w)
 }
 
 // ScaleJob implements api.History.
-func (s *Server) ScaleJob(_ context.Context, name string, r api.ScaleRequest,
+func (s *Server) ScaleJob(ctx context.Context, name string, r api.ScaleRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	if err := s.checkAutoscaledCount(name, r); err != nil {
+		return nil, err
+	}
+	snapshot := s.machine.Snapshot()
+	surplus := func(row *api.AllocationRow) bool {
+		return int(row.Slot) >= r.Count && (row.Task == r.Task || r.Task == "" && len(snapshot.Job(name).Tasks) == 1)
+	}
+	if err := s.refuseStop(ctx, snapshot, w, snapshot.JobRows(name), surplus); err != nil {
 		return nil, err
 	}
 	return s.writeJobs(&fsm.ScaleJob{Name: name, Task: r.Task, Count: r.Count, CheckIndex: r.CheckIndex}, w)
@@ -67,11 +79,11 @@ func (s *Server) RestartJob(ctx context.Context, name string, r api.RestartReque
 		return nil, api.Errorf(api.CodeInvalid,
 			"job %.80q has no instances of its own: restart one of its child jobs instead", name)
 	}
-	snapshot := s.machine.Snapshot()
-	if err := s.refuseDiscard(ctx, snapshot, w, restarted(snapshot.Job(name), r)...); err != nil {
+	keep, err := s.keptByRestart(ctx, name, r, w)
+	if err != nil {
 		return nil, err
 	}
-	return s.writeJobs(&fsm.RestartJob{Name: name, RestartRequest: r}, w)
+	return s.writeJobs(&fsm.RestartJob{Name: name, RestartRequest: r, KeepData: keep}, w)
 }
 
 // DispatchJob implements api.Dispatches. Malformed requests are rejected before anything is written to the log.

@@ -60,10 +60,11 @@ type Config struct {
 	ImageSource ImageSource
 	// Access determines whether the job may use the node's registry logins and private images.
 	Access api.NodeAccess
-	// KeepImageVolumes makes the data in the image's VOLUMEs outlast the container; see ImageVolumes.
-	KeepImageVolumes bool
-	// Previous lists the slot's ended allocations on this node, latest first. A new volume takes over the data that
-	// they left in an image volume at its destination.
+	// ImageVolumesOf is the allocation whose image volumes the container mounts; see ImageVolumes. If it is zero, the
+	// data in the image's VOLUMEs is removed with the container.
+	ImageVolumesOf api.ID
+	// Previous lists the ImageVolumesOf of the slot's ended allocations on this node, latest first. A new volume takes
+	// over the data that they left at its destination.
 	Previous []api.ID
 	// NamesOf is the job whose tasks the instance reaches by their short names, if that is not Job.
 	NamesOf string

@@ -30,7 +30,7 @@ task "blog" {
 }
 `
 
-// TestImageVolume follows a file in an image's VOLUME through a crash, a refused update and the suggested fix.
+// TestImageVolume follows a file in an image's VOLUME through a crash, a restart, a refused update and its fix.
 func TestImageVolume(t *testing.T) {
 	if onOwnMachine(t) {
 		return
@@ -74,10 +74,12 @@ func TestImageVolume(t *testing.T) {
 	docker(t, "kill", current())
 	f.comesToSay(time.Minute, "restarted", "task", "timeline", "blog")
 	check("/uploads/photo", "a cat")
+	f.does("task", "restart", "blog")
+	check("/uploads/photo", "a cat")
 
 	const fix = `volume "files" { destination = "/uploads" }`
 	before, update := current(), file(`env = { A = "b" }`)
-	for _, args := range [][]string{{"task", "plan", update}, {"task", "run", update}, {"task", "restart", "blog"}} {
+	for _, args := range [][]string{{"task", "plan", update}, {"task", "run", update}, {"task", "stop", "blog"}} {
 		if f.says(1, fix, args...); current() != before {
 			t.Fatalf("%v replaced the instance", args)
 		}

@@ -21,8 +21,8 @@ import (
 	"cube/client/driver"
 )
 
-// An image volume is a Docker volume for a VOLUME of an image that nothing else is mounted on. It is named after its
-// allocation, so that each of the allocation's containers finds the data of the one before.
+// An image volume is a Docker volume for a VOLUME of an image that nothing else is mounted on. It is named after the
+// allocation that had it first, so that each later container finds the data of the one before.
 
 const (
 	labelPath  = "cube.path"  // where an image volume is mounted
@@ -36,7 +36,7 @@ var _ driver.ImageVolumes = (*Driver)(nil)
 // imageVolumeMounts returns the mounts for the image volumes of a new container. Docker creates and fills the missing
 // volumes along with the container.
 func (d *Driver) imageVolumeMounts(ctx context.Context, c *driver.Config, o *options) ([]mount.Mount, error) {
-	if !c.KeepImageVolumes {
+	if c.ImageVolumesOf == 0 {
 		return nil, nil
 	}
 	i, err := d.engine.ImageInspect(ctx, c.Image)
@@ -54,7 +54,7 @@ func (d *Driver) imageVolumeMounts(ctx context.Context, c *driver.Config, o *opt
 		covered[path.Clean(p)] = true
 	}
 	var mounts []mount.Mount
-	id := d.text.Format(c.Key.Allocation)
+	id := d.text.Format(c.ImageVolumesOf)
 	for _, p := range slices.Sorted(maps.Keys(i.Config.Volumes)) {
 		if p = path.Clean(p); covered[p] || !path.IsAbs(p) {
 			continue
