@@ -15,8 +15,10 @@ type compose struct {
 	order       []*composeVariable // in source order
 	dotEnv      map[string]string  // the values in .env
 	services    []*service
-	unlimited   []string       // tasks without a memory limit
-	mountCounts map[string]int // number of mounts per volume
+	unlimited   []string          // tasks without a memory limit
+	mountCounts map[string]int    // number of mounts per volume, by its name in the task file
+	volumes     map[string]string // names in the task file by name in the Compose file
+	volumeNames nameSet
 }
 
 // service holds the state for converting a Compose service to a task.
@@ -47,7 +49,7 @@ func Compose(src []byte, o Options) (*Result, error) {
 		return nil, api.Errorf(api.CodeInvalid, "%s: not a Compose file: it defines no services", o.FileName)
 	}
 	c := &compose{conversion: newConversion(o), variables: map[string]*composeVariable{}, mountCounts: map[string]int{},
-		dotEnv: map[string]string{}}
+		dotEnv: map[string]string{}, volumes: map[string]string{}, volumeNames: nameSet{}}
 	c.readDotEnv()
 	c.warnAboutOverride()
 	services.scalars(func(t *tree) { c.collectDefaults(t.text, t.line, 0) })
@@ -59,7 +61,8 @@ func Compose(src []byte, o Options) (*Result, error) {
 	return c.finish(c.declare())
 }
 
-const useConfig = "convert the output of 'docker compose config'"
+// Without these flags, Compose would copy the passwords from .env and the env files into its output.
+const useConfig = "convert the output of 'docker compose config --no-interpolate --no-env-resolution'"
 
 // readTopLevel reads everything except the services.
 func (c *compose) readTopLevel(root *tree) {
@@ -112,6 +115,7 @@ func (c *compose) readServices(root, services *tree) {
 	jobName = jobs.unique(dnsLabel(jobName, "app"))
 	job := &node{key: "job", label: jobName, origin: root.line, isBlock: true, what: "name"}
 	finished := oneShotServices(services)
+	c.nameVolumes(root.get("volumes"))
 	c.countMounts(services)
 	for _, e := range services.entries {
 		path := "services." + short(e.key)

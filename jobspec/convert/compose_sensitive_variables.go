@@ -58,7 +58,7 @@ func (c *compose) declareFromDotEnv(b *node, v *composeVariable, value string) {
 	if v.public && value != "" && (secretName(v.name) || hasPassword) {
 		c.annotate(b, v.line, b.what, "the value in .env is not used, because it looks like a secret, "+
 			"and Cube can only keep it secret in env",
-			"only use it in env, or set it with -var to store it unencrypted")
+			"only use it in env, where 'sh -c' can read it, or set it with -var to store it unencrypted")
 		return
 	}
 	b.attr("env_file", c.fromTaskFile(dotEnv, v.line), v.line)
@@ -67,17 +67,31 @@ func (c *compose) declareFromDotEnv(b *node, v *composeVariable, value string) {
 		return
 	}
 	unencrypted := b.attr("sensitive", "false", v.line)
-	if v.inEnv {
-		c.annotate(unencrypted, v.line, b.what, "the value in .env is also used outside env, so it is stored "+
+	if v.inEnv || v.inCommand && !v.number {
+		c.annotate(unencrypted, v.line, b.what, "the value in .env is used outside env, so it is stored "+
 			"unencrypted", "if it is a secret, only use it in env")
+	}
+}
+
+// markCommandVariables sets inCommand for the variables in the service's commands.
+func (s *service) markCommandVariables() {
+	for _, e := range s.body.entries {
+		if e.key == "command" || e.key == "entrypoint" || e.key == "healthcheck" {
+			e.value.scalars(func(t *tree) {
+				for _, name := range variablesIn(t.text) {
+					s.variable(name, t.line).inCommand = true
+				}
+			})
+		}
 	}
 }
 
 // secretName reports whether the name of a variable suggests that its value is secret.
 func secretName(name string) bool {
 	const (
-		words = `pass|passwd|password|passphrase|secret|token|credentials?`
-		keys  = `(api|access|private|secret|encryption)_?key`
+		words   = `pass|pw|salt|[a-z]*(passwd|password|passphrase|secret|token|credentials?)`
+		keys    = `(api|access|private|secret|encryption)_?key`
+		endings = `(pass|.pwd|key)$`
 	)
-	return regexp.MustCompile(`(?i)(^|_)(` + words + `|` + keys + `)(_|$)`).MatchString(name)
+	return regexp.MustCompile(`(?i)(^|_)(` + words + `|` + keys + `)(_|$)|` + endings).MatchString(name)
 }

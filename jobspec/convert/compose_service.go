@@ -67,6 +67,7 @@ func (s *service) read() {
 		}
 	}
 	s.warnIfTraefik()
+	s.markCommandVariables()
 	if r := s.task.find("resources"); r == nil || r.find("memory") == nil {
 		s.task.ensure("resources", s.task.origin).note("memory: the default limit is 512 MiB")
 		s.unlimited = append(s.unlimited, s.task.label)

@@ -21,6 +21,7 @@ type composeVariable struct {
 	number      bool     // true if used as a number
 	used        bool
 	inEnv       bool // true if its value is put into the environment
+	inCommand   bool // true if used in a command or a health check, where passwords are common
 	hostname    bool // true if used in the host of a route
 	public      bool // true if used in a field that doesn't allow sensitive values
 }

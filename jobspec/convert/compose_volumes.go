@@ -1,6 +1,8 @@
 package convert
 
 import (
+	"cmp"
+	"path"
 	"slices"
 	"strings"
 
@@ -60,9 +62,33 @@ func (s *service) readMount(t *tree) mount {
 	return m
 }
 
-// readVolumes converts mounts. Named volumes become node volumes. An anonymous volume becomes a sticky ephemeral disk,
-// because Compose preserves its data when recreating the container. Bind mounts are dropped, because host directories
-// must be declared in the node's configuration.
+// nameVolumes names the declared volumes. Those with the same "name" are one volume in Docker.
+func (c *compose) nameVolumes(declared *tree) {
+	first := map[string]string{} // key by name in Docker
+	for _, e := range declared.pairsOf() {
+		if name := e.value.get("name").scalar(); name != "" {
+			first[name] = cmp.Or(first[name], e.key)
+			c.volumes[e.key] = c.volumeName(first[name])
+		}
+	}
+}
+
+// volumeName returns a volume's name in the task file. It keeps names such as db_data and db-data apart.
+func (c *compose) volumeName(source string) string {
+	if c.volumes[source] == "" {
+		c.volumes[source] = c.volumeNames.unique(dnsLabel(source, "data"))
+	}
+	return c.volumes[source]
+}
+
+// isVolumeName reports whether the source of a mount is a name rather than a path.
+func isVolumeName(source string) bool {
+	return source != "" && source[0] != '.' && !strings.ContainsAny(source, "/~$\\")
+}
+
+// readVolumes converts mounts. Named volumes become node volumes. So do anonymous ones, because Compose fills them from
+// the image and keeps their data. With replicas, that would take a node for each, so they get a sticky ephemeral disk.
+// Bind mounts are dropped, because host directories must be declared in the node's configuration.
 func (s *service) readVolumes(e entry) {
 	for _, v := range e.value.items {
 		m := s.readMount(v)
@@ -79,23 +105,29 @@ func (s *service) readVolumes(e entry) {
 		}
 		destination := s.expand(m.target, v.line, false, 0)
 		volume := m.kind == "" || m.kind == "volume"
-		switch named := m.source != "" && !strings.ContainsAny(m.source, "./~$\\"); {
+		switch {
 		case m.kind == "tmpfs":
 			if m.options != "" {
 				destination = append(destination, s.expand(":"+m.options, v.line, false, 0)...)
 			}
 			s.task.ensure("config", v.line).item("tmpfs", destination.String(), v.line).named(s.path + ".volumes")
-		case named && volume:
+		case isVolumeName(m.source) && volume:
 			if written != m.source {
 				s.warn(v.line, "volumes",
 					"volume names cannot be variables, so the value "+short(m.source)+" is used",
 					"")
 			}
+			m.source = s.volumeName(m.source)
+			s.readNamed(v.line, m, destination.String())
+		case m.source == "" && volume && !s.hasReplicas():
+			m.source = s.volumeNames.unique(dnsLabel(s.task.label+"-"+path.Base(m.target), "data"))
 			s.readNamed(v.line, m, destination.String())
 		case m.source == "" && volume && s.task.find("ephemeral_disk") == nil:
 			disk := s.task.ensure("ephemeral_disk", v.line).named(s.path + ".volumes")
 			disk.attr("destination", cleanPath(destination.String()), v.line)
 			disk.attr("sticky", "true", v.line)
+			s.annotate(disk, v.line, "volumes", short(m.target)+" starts empty, without the image's files",
+				"if the program needs them, remove this disk")
 		default:
 			s.notMounted(s.task, v.line, s.path+".volumes", m, addMount)
 		}
@@ -111,13 +143,17 @@ func (s *service) readNamed(line int, m mount, destination string) {
 	if !m.readOnly {
 		s.written = append(s.written, volume.label)
 	}
-	replicas := s.body.get("deploy").get("replicas").scalar() + s.body.get("scale").scalar()
 	switch {
 	case m.readOnly:
 		volume.attr("read_only", "true", line)
-	case s.mountCounts[m.source] > 1 || replicas != "" && replicas != "1":
+	case s.mountCounts[m.source] > 1 || s.hasReplicas():
 		volume.attr("access", `"multi-writer"`, line)
 	}
+}
+
+func (s *service) hasReplicas() bool {
+	replicas := s.body.get("deploy").get("replicas").scalar() + s.body.get("scale").scalar()
+	return replicas != "" && replicas != "1"
 }
 
 // countMounts counts how many times each volume is mounted.
@@ -128,8 +164,8 @@ func (c *compose) countMounts(services *tree) {
 			if source == "" {
 				source = fields(v.text)[0]
 			}
-			if source, ok := c.resolved(source); ok {
-				c.mountCounts[source]++
+			if source, ok := c.resolved(source); ok && isVolumeName(source) {
+				c.mountCounts[c.volumeName(source)]++
 			}
 		}
 	}
@@ -152,6 +188,10 @@ func (c *compose) shareVolumes() {
 	for _, s := range c.services {
 		for _, v := range s.task.children {
 			owner := owners[v.label]
+			if v.key == "volume" && owner == nil {
+				s.annotate(v, v.origin, "volumes", "no service writes to volume "+v.label+", so Cube doesn't create it",
+					"remove read_only to get the image's files, or use 'cube volume create'")
+			}
 			if v.key != "volume" || owner == nil || owner.job == s.job {
 				continue
 			}

@@ -29,8 +29,7 @@ variable "LEVEL" {
 
 variable "VERSION" {
   env_file = ".env"
-  # the value in .env is also used outside env, so it is stored unencrypted; if it is a secret, only use it in
-  # env
+  # the value in .env is used outside env, so it is stored unencrypted; if it is a secret, only use it in env
   sensitive = false
 }
 
@@ -53,7 +52,7 @@ variable "CACHE" {
 }
 
 # the value in .env is not used, because it looks like a secret, and Cube can only keep it secret in env; only
-# use it in env, or set it with -var to store it unencrypted
+# use it in env, where 'sh -c' can read it, or set it with -var to store it unencrypted
 variable "CACHE_PASSWORD" {}
 
 variable "DB_PASSWORD" {

@@ -24,9 +24,8 @@ job "library" {
       destination = "${var.ROOT}/prints"
     }
 
-    ephemeral_disk {
+    volume "catalogue-books" {
       destination = "/var/cache/books"
-      sticky      = true
     }
 
     check "health" {

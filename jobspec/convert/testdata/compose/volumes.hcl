@@ -15,11 +15,14 @@ job "shop" {
       access      = "multi-writer"
     }
 
+    # no service writes to volume my-assets, so Cube doesn't create it; remove read_only to get the image's files,
+    # or use 'cube volume create'
     volume "my-assets" {
       destination = "/srv/assets"
       read_only   = true
     }
 
+    # /srv/cache starts empty, without the image's files; if the program needs them, remove this disk
     ephemeral_disk {
       destination = "/srv/cache"
       sticky      = true
