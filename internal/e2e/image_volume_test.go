@@ -30,6 +30,27 @@ task "blog" {
 }
 `
 
+const readerBeforeWriter = `
+job "site" {
+  task "reader" {
+    image = "cube/hello:1"
+    args  = ["-listen", "none"]
+    update { min_healthy_time = "0s" }
+    volume "static" {
+      destination = "/data"
+      read_only   = true
+    }
+  }
+  task "writer" {
+    image = "with-volume:1"
+    args  = ["-listen", "none"]
+    update { min_healthy_time = "0s" }
+    volume "static" { destination = "/data" }
+    depends_on "reader" {}
+  }
+}
+`
+
 // TestImageVolume follows a file in an image's VOLUME through a crash, a restart, a refused update and its fix.
 func TestImageVolume(t *testing.T) {
 	if onOwnMachine(t) {
@@ -89,6 +110,14 @@ func TestImageVolume(t *testing.T) {
 
 	f.does("task", "run", file(fix))
 	check("/uploads/photo", "a dog")
+
+	// A volume is filled even if a reader has mounted it first.
+	f.does("task", "stop", "blog")
+	f.does("volume", "create", "static")
+	f.does("task", "run", write(t, "site.hcl", readerBeforeWriter))
+	for _, c := range f.agree("site", 2, time.Minute) {
+		docker(t, "cp", c.ID+":/data/defaults", dir)
+	}
 	if all := docker(t, "ps", "-aq", "--filter", "label=cube.helper"); strings.TrimSpace(all) != "" {
 		t.Errorf("temporary containers were left behind:\n%s", all)
 	}

@@ -76,8 +76,8 @@ func isNew(v driver.Volume) bool {
 }
 
 func (d *Driver) fillVolume(ctx context.Context, c *driver.Config, v driver.Volume, progress driver.Progress) error {
-	// Filling replaces the directory, which a container that has mounted it would not notice.
-	if mounted, err := d.isMounted(ctx, v.Path); err != nil || mounted {
+	mounted, err := d.isMounted(ctx, v.Path)
+	if err != nil {
 		return err
 	}
 	previous, err := d.previousVolume(ctx, c, v.Destination)
@@ -97,6 +97,9 @@ func (d *Driver) fillVolume(ctx context.Context, c *driver.Config, v driver.Volu
 			return err
 		}
 		defer archive.Close()
+		if mounted { // Another task was faster. Its container would not notice if the directory were replaced.
+			return d.extract(ctx, c.Image, archive, name, v.Path)
+		}
 		return replaceEmptyDir(v.Path, func(dir string) error { return d.extract(ctx, c.Image, archive, name, dir) })
 	})
 }
