@@ -17,6 +17,7 @@ type VolumeBinding struct {
 	NodeID   string
 	NodeName string // NodeName is stored so that it can still be displayed after the node is removed.
 	Shared   bool   `json:",omitempty"` // see NodeVolume.Shared
+	Borrowed bool   `json:",omitempty"` // see VolumeRequest.Borrowed
 	// Created is the volume's creation time. It distinguishes this volume from any volume created later with the same
 	// name on the same node.
 	Created time.Time `json:",omitzero"`

@@ -184,3 +184,54 @@ func TestReaderBeforeOwnerInOneFile(t *testing.T) {
 		}
 	})
 }
+
+func TestTasksOfOneJobDoNotMeetInVolume(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		shop := "job \"shop\" {\n" + fakeTask("db", dataVolume) + fakeTask("redis", dataVolume) + "}"
+		u.runs(1, shop)
+		u.complains("tasks db and redis both write to volume data")
+
+		// A user may create the name on several nodes, one for each task.
+		u.types(0, "volume", "create", "-node", "n1", "data")
+		u.runs(exitNotPlaced, shop)
+		u.types(0, "task", "scale", "-detach", "shop/db", "0")
+		u.waits(time.Minute)
+		if v := u.volumesAre("data")[0]; len(v.Claims) > 0 {
+			u.t.Errorf("%+v took the directory of db", v.Claims)
+		}
+	})
+}
+
+func multiWriter(source string) string {
+	return fmt.Sprintf("volume \"v\" {\nsource = %q\naccess = \"multi-writer\"\ndestination = \"/v\"\n}", source)
+}
+
+func TestBorrowedVolumeIsNotTheJobsOwn(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.runs(0, fakeTask("shop", multiWriter("data")))
+		both := "job \"blog\" {\n" + fakeTask("a", multiWriter("data_shop")) + fakeTask("b", multiWriter("data")) + "}"
+		u.runs(0, both)
+		u.runs(0, both)
+		u.runs(0, fakeTask("wiki", multiWriter("data_shop")))
+		u.runs(0, fakeTask("wiki", multiWriter("data")))
+		if v := u.volumesAre("data_blog", "data_shop", "data_wiki")[1]; len(v.Claims) != 2 {
+			u.t.Errorf("only shop and blog/a must use the volume, got %+v", v.Claims)
+		}
+	})
+}
+
+func TestJobDoesNotReturnToAdoptedVolume(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.runs(0, fakeTask("old", multiWriter("data")))
+		u.types(0, "task", "stop", "old")
+		u.types(0, "volume", "release", "-yes", "data_old")
+		u.runs(0, fakeTask("new", multiWriter("data")))
+		u.types(1, "task", "revert", "old", "1")
+		u.complains(`now belongs to job "new"`)
+		u.types(0, "task", "stop", "new")
+		u.runs(1, fakeTask("old", multiWriter("data")))
+		u.follows("stop that job and run")
+		u.runs(0, fakeTask("old", multiWriter("data")))
+		u.volumesAre("data_old")
+	})
+}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"iter"
+	"slices"
 
 	"cube/api"
 	"cube/fsm/rowtree"
@@ -118,6 +119,9 @@ func (s *state) bind(job *api.Job, p *api.Placement) {
 		n, _ := s.nodes.get(p.Node)
 		b := api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot, Volume: volume, NodeID: p.Node,
 			NodeName: n.node.Name, Pending: true}
+		b.Borrowed = slices.ContainsFunc(job.Task(p.Task).Volumes, func(r api.VolumeRequest) bool {
+			return r.Source == volume && r.Borrowed
+		})
 		if v := n.node.Volume(volume); v != nil {
 			b.Shared = v.Shared
 			b.Created = v.Created()

@@ -46,6 +46,9 @@ func (r *request) loadBindings() {
 			}
 			rest = rest[end:]
 		}
+		if single && !r.job.Type.Completes() {
+			r.loadOtherTasksVolumes(volume)
+		}
 		r.loadForeignVolumes(volume)
 		if u := r.findUnclaimed(volume); u != nil {
 			r.bound.unclaimed = append(r.bound.unclaimed, u)
@@ -56,6 +59,17 @@ func (r *request) loadBindings() {
 		if len(r.bound.unclaimed)+len(r.bound.common) > 0 {
 			// Create the map now so that the per-slot copies of this request share it. See claimVolumes.
 			r.bound.requests = map[string]*request{}
+		}
+	}
+}
+
+// loadOtherTasksVolumes keeps the task out of a directory that another task of the job writes to, even while that task
+// is restarting.
+func (r *request) loadOtherTasksVolumes(volume string) {
+	for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), volume) {
+		t := r.job.Task(b.Task)
+		if t != nil && t.Name != r.task.Name && !b.Shared && slices.Contains(r.job.BoundVolumes(t), volume) {
+			set(&r.bound.taken, b.NodeID, volume)
 		}
 	}
 }

@@ -112,6 +112,9 @@ func (s *Server) RevertJob(ctx context.Context, name string, r api.RevertRequest
 		if err := checkNodeAccess(snapshot, target); err != nil {
 			return nil, err
 		}
+		if err := checkNotAdopted(snapshot, target); err != nil {
+			return nil, err
+		}
 		if err := s.refuseDiscard(ctx, snapshot, w, target); err != nil {
 			return nil, err
 		}

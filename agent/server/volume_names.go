@@ -41,20 +41,68 @@ func nameVolumes(state *fsm.Snapshot, jobs []*api.Job) error {
 		}
 		for _, r := range requests {
 			r.Source = cmp.Or(names[r.Source], r.Source)
+			r.Borrowed = false
 		}
 	}
 	for _, r := range references {
-		name, err := volumeNamer{state, r.job, jobs}.nameShared(r.request.Source)
+		namer := volumeNamer{state, r.job, jobs}
+		name, err := namer.nameShared(r.request.Source)
 		if err != nil {
 			return err
 		}
 		r.request.Source = name
+		r.request.Borrowed = !r.request.Reads() && name != namer.inUse(api.PlainVolumeName(name))
 	}
 	for _, j := range jobs {
+		if err := cmp.Or(checkNotAdopted(state, j), checkSingleWriters(j)); err != nil {
+			return err
+		}
 		if slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.Volumes) > 1 }) {
 			if err := j.Validate(); err != nil { // Two sources may have turned out to be the same volume.
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// checkNotAdopted refuses a job that returns to its volume after the user has handed that volume to another job.
+func checkNotAdopted(state *fsm.Snapshot, j *api.Job) error {
+	for _, t := range j.Tasks {
+		for _, r := range t.Volumes {
+			if !r.Creates() || r.Borrowed {
+				continue
+			}
+			owners := slices.DeleteFunc(state.AllVolumeBindings(), func(b api.VolumeBinding) bool {
+				return b.Volume != r.Source || b.Borrowed || api.NamespaceOf(b.Job) != j.Namespace()
+			})
+			own := func(b api.VolumeBinding) bool { return b.Job == j.VolumeOwner() }
+			if len(owners) > 0 && !slices.ContainsFunc(owners, own) {
+				return api.Errorf(api.CodeConflict, "job %q: volume %s now belongs to job %q. To start empty, choose "+
+					"another source. To take it back, stop that job and run 'cube volume release -yes -node %s %s'",
+					j.Name, r.Source, owners[0].Job, owners[0].NodeName, api.QualifiedName(j.Namespace(), r.Source))
+			}
+		}
+	}
+	return nil
+}
+
+// checkSingleWriters refuses tasks that name the same created volume without agreeing to share it. Whether they got one
+// directory or two would depend on where they are placed.
+func checkSingleWriters(j *api.Job) error {
+	first := map[string]string{} // task by volume
+	for _, t := range j.Tasks {
+		for _, r := range t.Volumes {
+			if !r.Creates() {
+				continue
+			}
+			if o := first[r.Source]; o != "" && o != t.Name &&
+				slices.Contains(writers(j, r.Source), api.AccessSingleWriter) {
+				return api.Errorf(api.CodeInvalid, "job %q: tasks %s and %s both write to volume %s. Give each its "+
+					`own source, or set access = "multi-writer" in both to share it`,
+					j.Name, o, t.Name, api.PlainVolumeName(r.Source))
+			}
+			first[r.Source] = t.Name
 		}
 	}
 	return nil
@@ -109,7 +157,8 @@ func (v volumeNamer) name(source string) (string, error) {
 // from source if that job uses a volume that it adopted or that a user created.
 func (v volumeNamer) nameShared(source string) (string, error) {
 	plain, name := api.PlainVolumeName(source), ""
-	if v.exists(source) || v.inUse(plain) == source {
+	if v.exists(source) || v.inUse(plain) == source ||
+		len(slices.Collect(v.state.VolumeBindings(v.job.VolumeOwner(), source))) > 0 {
 		name = source
 	}
 	for _, j := range v.neighbors() {
@@ -134,11 +183,14 @@ func (v volumeNamer) nameShared(source string) (string, error) {
 	return name, nil
 }
 
-// inUse returns the volume that the job already uses for source, or "" if there is none.
+// inUse returns the volume that the job already uses for source, or "" if there is none or it is borrowed.
 func (v volumeNamer) inUse(source string) string {
 	if current := v.state.Job(v.job.Name); current != nil {
 		for _, t := range current.Tasks {
 			for _, r := range t.Volumes {
+				if r.Borrowed {
+					continue
+				}
 				if api.PlainVolumeName(r.Source) == source && (r.Creates() || current.Type.EveryNode() && !r.Reads()) {
 					return r.Source
 				}
@@ -149,7 +201,7 @@ func (v volumeNamer) inUse(source string) string {
 		}
 	}
 	for _, b := range v.state.AllVolumeBindings() {
-		if b.Job == v.job.VolumeOwner() && api.PlainVolumeName(b.Volume) == source {
+		if b.Job == v.job.VolumeOwner() && !b.Borrowed && api.PlainVolumeName(b.Volume) == source {
 			return b.Volume
 		}
 	}
@@ -208,7 +260,7 @@ func (v volumeNamer) onHost(name string) bool {
 func (v volumeNamer) checkLeftData(source string) error {
 	namespace := v.job.Namespace()
 	for _, b := range v.state.AllVolumeBindings() {
-		if b.Shared || api.NamespaceOf(b.Job) != namespace || api.PlainVolumeName(b.Volume) != source {
+		if b.Shared || b.Borrowed || api.NamespaceOf(b.Job) != namespace || api.PlainVolumeName(b.Volume) != source {
 			continue
 		}
 		if slices.ContainsFunc(v.state.VolumeBindingsOn(b.NodeID, b.Volume), func(b api.VolumeBinding) bool {
@@ -256,15 +308,16 @@ func (v volumeNamer) mayTake(n *api.Node, o *api.NodeVolume) bool {
 }
 
 // writtenAs returns the volume that a stored job writes to under the given plain name, or "" if there is none.
-func writtenAs(j *api.Job, plain string) string {
+// The job's own volume comes before one that it borrows.
+func writtenAs(j *api.Job, plain string) (name string) {
 	for _, t := range j.Tasks {
 		for _, r := range t.Volumes {
-			if api.PlainVolumeName(r.Source) == plain && !r.Reads() {
-				return r.Source
+			if api.PlainVolumeName(r.Source) == plain && !r.Reads() && (name == "" || !r.Borrowed) {
+				name = r.Source
 			}
 		}
 	}
-	return ""
+	return name
 }
 
 // writers returns the access mode of each task that writes to the volume.
