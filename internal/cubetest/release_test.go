@@ -279,3 +279,35 @@ func TestReleaseStepAndSingleWriter(t *testing.T) {
 		c.runs("app", 1)
 	})
 }
+
+func TestTasksWithTheSameImageWaitForReleaseStep(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := oneOffs{New(t, 1, 1), "shop"}
+		// All tasks have the same image, and the worker doesn't depend on anything.
+		submit := func(image string) {
+			c.Submit(strings.NewReplacer(`depends_on "web" {}`, "",
+				`task "db" {`, fmt.Sprintf("task \"db\" {\nimage = %q", image)).Replace(shop(image)))
+		}
+		c.NodesReady(1, 30*time.Second)
+		submit("shop:1")
+		c.exit(c.step(1), driver.Exit{})
+		c.deployment(api.DeploymentSuccessful, "")
+
+		submit("shop:2")
+		step := c.step(2)
+		c.runs("db", 2)
+		c.must(c.Up().StopAllocation(t.Context(), c.runs("worker", 1)[0].ID, api.StopRequest{}, api.WriteMeta{}))
+		time.Sleep(time.Minute) // virtual time
+		c.runs("worker", 1)
+		c.exit(step, driver.Exit{Code: 1})
+		c.deployment(api.DeploymentFailed, "")
+
+		submit("shop:2")
+		step = c.step(3)
+		time.Sleep(time.Minute)
+		c.runs("worker", 1)
+		c.exit(step, driver.Exit{})
+		c.deployment(api.DeploymentSuccessful, "")
+		c.runs("worker", 3)
+	})
+}
