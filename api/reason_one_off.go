@@ -17,6 +17,7 @@ const (
 	ReasonReleaseWillRun     ReasonCode = "release-will-run"
 	ReasonReleaseWillStop    ReasonCode = "release-will-stop"  // args: volume
 	ReasonVolumesLent        ReasonCode = "volumes-lent"       // args: instance, one-off job
+	ReasonVolumesKept        ReasonCode = "volumes-kept"       // args: instance, one-off job
 	ReasonConsoleNotPlaced   ReasonCode = "console-not-placed" // args: timeout
 	ReasonConsoleUnattended  ReasonCode = "console-unattended"
 )

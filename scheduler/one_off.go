@@ -42,19 +42,32 @@ func (c *reconciler) borrowers(t *api.Task) (jobs []*api.Job) {
 	return jobs
 }
 
-// stopForBorrowers stops the instances whose volumes a one-off job needs.
+// stopForBorrowers stops the instances whose volumes a one-off job needs. An instance keeps running as long as
+// the borrower could not start in its place.
 func (c *reconciler) stopForBorrowers(t *api.Task, borrowers []*api.Job) {
 	for _, j := range borrowers {
-		why := api.NewReason(api.ReasonVolumesLent, api.InstanceName(c.job.Name, t.Name, j.OneOff.Slot), j.Name)
+		instance := api.InstanceName(c.job.Name, t.Name, j.OneOff.Slot)
+		why := api.NewReason(api.ReasonVolumesLent, instance, j.Name)
 		for i := range c.rows {
-			if row := &c.rows[i]; row.Task == t.Name && row.Slot == j.OneOff.Slot {
+			switch row := &c.rows[i]; {
+			case row.Task != t.Name || row.Slot != j.OneOff.Slot || !row.Wanted():
+			case c.fitsInPlaceOf(j, row):
 				c.stop(row, why)
+			default:
+				why = api.NewReason(api.ReasonVolumesKept, instance, j.Name)
 			}
 		}
 		c.addNote(t, why)
 		c.result.Status = api.EvalBlocked
 		c.wake(time.Unix(0, c.options.Now).Add(borrowerRecheck))
 	}
+}
+
+// fitsInPlaceOf reports whether a one-off job could be placed once the instance has stopped.
+func (c *reconciler) fitsInPlaceOf(j *api.Job, row *api.AllocationRow) bool {
+	r := newRequest(c.view, j, j.Tasks[0])
+	quota := quotaWithout(c.quota, row)
+	return quota.Fits(r.task.Reserved()) && r.forSlot(0).canReplace(row)
 }
 
 // keepEmpty keeps the borrowers' slots from being filled.

@@ -18,9 +18,11 @@ var oneOffTexts = map[api.ReasonCode]string{
 		"machine is gone for good, run 'cube node remove {2}'",
 	api.ReasonReleaseReadOnly: "volume {1} is read-only for the release step, because the instance writes to it. " +
 		"To stop the instance and write instead, add volumes = [\"{1}\"] to the release block",
-	api.ReasonReleaseWillRun:    "The release step runs first",
-	api.ReasonReleaseWillStop:   "expect downtime, because it writes to volume {1} in place of the instance",
-	api.ReasonVolumesLent:       "{1} stays stopped while {2} writes to its volumes",
+	api.ReasonReleaseWillRun:  "The release step runs first",
+	api.ReasonReleaseWillStop: "expect downtime, because it writes to volume {1} in place of the instance",
+	api.ReasonVolumesLent:     "{1} stays stopped while {2} writes to its volumes",
+	api.ReasonVolumesKept: "{1} is not stopped, because {2} could not start in its place. For the reasons, " +
+		"run 'cube task explain {2}'",
 	api.ReasonConsoleNotPlaced:  "no node could run the container within {1}",
 	api.ReasonConsoleUnattended: "'cube task exec' is not connected",
 }

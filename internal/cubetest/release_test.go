@@ -269,8 +269,13 @@ func TestReleaseStepAndSingleWriter(t *testing.T) {
 		c.exit(step, driver.Exit{Code: 1})
 		c.deployment(api.DeploymentFailed, `add volumes = ["data"]`)
 
+		// The instance isn't stopped for a step that can't be placed.
+		c.Submit(strings.Replace(app("app:2", `"data"`), "release {", "release {\nresources { memory = 900000 }", 1))
+		time.Sleep(time.Minute) // virtual time
+		c.runs("app", 1)
+
 		c.Submit(app("app:2", `"data"`))
-		if step = c.step(3); step.Volumes[0].Reads() {
+		if step = c.step(4); step.Volumes[0].Reads() {
 			t.Error("the step cannot write to a volume that it lists")
 		}
 		c.runs("app")
