@@ -50,6 +50,12 @@ func (a *allocation) live() bool { return !a.phase.Terminal() }
 // wanted reports whether the instance should be running (see api.AllocationRow.Wanted).
 func (a *allocation) wanted() bool { return a.live() && a.desired == api.DesiredRun }
 
+// keepsFailing reports whether restarting the instance has not helped. One that runs again after one restart doesn't
+// count, because a reboot has the same effect.
+func (a *allocation) keepsFailing() bool {
+	return a.restarts > 1 || a.restarts == 1 && a.phase != api.PhaseRunning
+}
+
 // proven reports whether the instance is healthy and not reloading, so that a rolling update can proceed (see
 // api.AllocationRow.Proven).
 func (a *allocation) proven() bool { return a.health == api.HealthHealthy && !a.reloading }

@@ -80,15 +80,14 @@ func (s *state) stopBrokenRuns(parent *api.Job, who string) {
 	}
 }
 
-// brokenRun reports whether an unfinished run keeps failing or can't be placed. An instance that runs again after one
-// restart doesn't count, because a reboot has the same effect.
+// brokenRun reports whether an unfinished run keeps failing or can't be placed.
 func (t *tables) brokenRun(j *job) (broken bool) {
 	if sum := t.counters(j.handle); sum.live == 0 {
 		e := t.evaluations.get(sum.open)
 		return e != nil && len(e.Explanations) > 0
 	}
 	t.eachOfJob(j.handle, func(a allocation) bool {
-		broken = a.wanted() && (a.restarts > 1 || a.restarts == 1 && a.phase != api.PhaseRunning)
+		broken = a.wanted() && a.keepsFailing()
 		return !broken
 	})
 	return broken

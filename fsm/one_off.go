@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"cube/api"
 )
@@ -49,11 +50,9 @@ func (s *state) openConsole(parent *api.Job, r *api.ConsoleRequest, who string) 
 	}
 	child := parent.ConsoleJob(t, r)
 	child.SubmittedBy = who
-	// Only a crashing instance has to make way. One that has never restarted may just be slow to start, and it could
-	// be in the middle of a recovery.
-	yields := func(a *allocation, _ api.VolumeRequest) bool {
-		return a.phase != api.PhaseRunning || a.restarts > 0 && a.health != api.HealthHealthy
-	}
+	// Only a crashing instance has to make way. A run of a periodic or parameterized job never does, because it gives
+	// up by itself.
+	yields := func(a *allocation, _ api.VolumeRequest) bool { return !parent.Launches() && s.crashing(a) }
 	if err := s.lendVolumes(parent, child, yields); err != nil {
 		return refused(s.index, err)
 	}
@@ -62,14 +61,31 @@ func (s *state) openConsole(parent *api.Job, r *api.ConsoleRequest, who string) 
 	return result
 }
 
+// crashing reports whether an instance is in a crash loop. One that is slow to start is not: it may be restoring a
+// backup, or recovering from a power cut.
+func (s *state) crashing(a *allocation) bool {
+	const settled = time.Minute // Restarts add up over months, so they say little about a program that has run so long.
+	return a.keepsFailing() && a.health != api.HealthHealthy &&
+		(a.phase != api.PhaseRunning || s.time().Sub(time.UnixMilli(a.started)) < settled)
+}
+
+// slotInstances returns the allocations in a slot of a job and of the runs that it has launched.
+func (s *state) slotInstances(job, task string, slot uint32) (instances []allocation) {
+	handle, known := s.handles[task]
+	if !known {
+		return nil
+	}
+	for _, name := range append(s.jobs.launches.Children(job), job) {
+		instances = append(instances, s.allocations.ofSlot(s.jobs.get(name).handle, handle, slot)...)
+	}
+	return instances
+}
+
 // lendVolumes decides how a new one-off job may use the volumes of its parent's slot, and changes it accordingly. It
 // writes to a single-writer volume if each instance that does so yields. Otherwise, it only reads that volume.
 func (s *state) lendVolumes(parent, child *api.Job, yields func(*allocation, api.VolumeRequest) bool) error {
 	o, task := child.OneOff, child.Tasks[0]
-	var instances []allocation
-	if handle, known := s.handles[task.Name]; known {
-		instances = s.allocations.ofSlot(s.jobs.get(parent.Name).handle, handle, o.Slot)
-	}
+	instances := s.slotInstances(parent.Name, task.Name, o.Slot)
 	// A second console doesn't wait for the first, because somebody is waiting for it in turn.
 	taken := o.Console && slices.ContainsFunc(s.OneOffs(parent.Name), func(r api.OneOffRun) bool {
 		return r.Active && r.Job.OneOff.Exclusive && r.Task() == task.Name && r.Job.OneOff.Slot == o.Slot

@@ -132,3 +132,25 @@ func TestConsoleAndSingleWriter(t *testing.T) {
 		c.await("the instance is back", instance(true))
 	})
 }
+
+func TestConsoleLeavesBusyWritersAlone(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := oneOffs{New(t, 1, 1), "db"}
+		c.NodesReady(1, 30*time.Second)
+		const task = "task %q {\ndriver = \"fake\"\nvolume \"data\" { destination = \"/v\" }\n%s\n}"
+		c.Submit(fmt.Sprintf(task, "db", `update { min_healthy_time = "1m" }`))
+		c.exit(c.runs("db", 1)[0], driver.Exit{Code: 1})
+		time.Sleep(10 * time.Second) // virtual time
+		if a := c.open(api.ConsoleRequest{}); !a.Volumes[0].Reads() {
+			t.Error("the console stopped a database that is recovering from one crash")
+		}
+
+		c.job = "dump"
+		c.Submit(fmt.Sprintf(task, "dump", "type = \"batch\"\nperiodic { crons = [\"30 2 * * *\"] }"))
+		c.must(c.Up().DispatchJob(t.Context(), "dump", api.DispatchRequest{}, api.WriteMeta{}))
+		time.Sleep(10 * time.Second)
+		if a := c.open(api.ConsoleRequest{}); !a.Volumes[0].Reads() {
+			t.Error("the console can write beside a run")
+		}
+	})
+}
