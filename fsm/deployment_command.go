@@ -20,7 +20,9 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 		d = deployment.Begin(s.newID(), j, before, last, r.who, time.Unix(0, s.now).UTC())
 		d.CreateIndex, d.Automatic = s.index, r.automatic
 		for i := range d.Tasks {
-			if r.automatic { // An automatic revert restores a stable version, so it doesn't need canaries.
+			// An automatic revert restores a stable version, so it doesn't need canaries. Nor does a return to what is
+			// still running because a release step has held the update back.
+			if r.automatic || before != nil && len(before.Unreleased) > 0 && s.alreadyRuns(j, d.Tasks[i].Task) {
 				d.Tasks[i].Canaries = 0
 			}
 		}
@@ -30,6 +32,20 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 		s.putDeployment(d)
 		s.pruneDeployments(j.Name, api.KeptDeployments)
 	}
+}
+
+// alreadyRuns reports whether the task has instances, and j replaces none of them.
+func (s *state) alreadyRuns(j *api.Job, task string) (same bool) {
+	var compared *api.Task // Most instances have the same version, and the comparison is expensive.
+	s.eachOfJob(s.jobs.get(j.Name).handle, func(a allocation) bool {
+		if !a.wanted() || s.names[a.task] != task || s.taskOf(&a) == compared {
+			return true
+		}
+		compared = s.taskOf(&a)
+		same = api.SameInstance(compared, j.Task(task))
+		return same
+	})
+	return same
 }
 
 // cancelDeployment cancels the job's active deployment, if any.

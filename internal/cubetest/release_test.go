@@ -316,3 +316,25 @@ func TestTasksWithTheSameImageWaitForReleaseStep(t *testing.T) {
 		c.runs("worker", 3)
 	})
 }
+
+func TestReleaseStepAndCanaries(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := oneOffs{New(t, 1, 1), "shop"}
+		release := func(image string, version uint64, code int) {
+			c.Submit(strings.Replace(shop(image), "release {", "update { canary = 1 }\nrelease {", 1))
+			c.exit(c.step(version), driver.Exit{Code: code})
+		}
+		c.NodesReady(1, 30*time.Second)
+		release("shop:1", 1, 0)
+		c.deployment(api.DeploymentSuccessful, "")
+		release("shop:2", 2, 1)
+		c.deployment(api.DeploymentFailed, "")
+		c.must(c.Up().RevertJob(t.Context(), "shop", api.RevertRequest{}, api.WriteMeta{}))
+		c.deployment(api.DeploymentSuccessful, "") // There is nothing to promote.
+
+		release("shop:2", 4, 1)
+		c.deployment(api.DeploymentFailed, "")
+		release("shop:2", 5, 0)
+		c.deployment(api.DeploymentRunning, "promot")
+	})
+}
