@@ -107,9 +107,8 @@ func (s *session) execTarget(ctx context.Context, cluster api.Cluster, name stri
 	case o.tty && !typed: // Find out before an instance is stopped.
 		return nil, errNoTerminal()
 	}
-	_, shown := terminalOf(s.Stdout) // A terminal would garble output that goes to a file.
 	o.stdin = true
-	o.tty = o.tty || typed && shown
+	o.tty = o.tty || typed && s.isTerminal() // A terminal would garble output that goes to a file.
 	return s.openConsole(ctx, cluster, name, o)
 }
 

@@ -3,9 +3,9 @@
 package e2e
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
-	"io"
 	"os/exec"
 	"strings"
 	"testing"
@@ -59,18 +59,21 @@ func TestReleaseAndFreshContainer(t *testing.T) {
 		}
 	}
 
-	// On a terminal, both streams are one. Killing the CLI must remove the container.
-	cmd := fresh("-listen none -lines 1")
-	screen, err := pty.Start(cmd)
+	// On a terminal, the program gets one too. Killing the CLI must remove the container.
+	cmd := fresh("-size")
+	screen, err := pty.StartWithSize(cmd, &pty.Winsize{Rows: 30, Cols: 97})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer screen.Close()
 	watchdog := time.AfterFunc(time.Minute, func() { cmd.Process.Kill() })
 	defer watchdog.Stop()
-	seen := make([]byte, len("out 1\r\nerr 1\r\n"))
-	if _, err := io.ReadFull(screen, seen); err != nil || !strings.Contains(string(seen), "err 1\r\n") {
-		t.Errorf("the terminal shows %q, %v", seen, err)
+	seen := "0x0" // Older engines only set the size once the program has started.
+	for lines := bufio.NewScanner(screen); seen == "0x0" && lines.Scan(); {
+		seen = lines.Text()
+	}
+	if seen != "30x97" {
+		t.Errorf("the terminal shows %q, want its size", seen)
 	}
 	cmd.Process.Kill()
 	cmd.Wait()
