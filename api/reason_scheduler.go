@@ -147,7 +147,7 @@ const (
 	ReasonAwaitPromotion   ReasonCode = "await-promotion"   // args: new version whose canaries are healthy
 	ReasonCanariesWait     ReasonCode = "canaries-wait"     // args: new version (blocked by a drain)
 	ReasonRebalancing      ReasonCode = "rebalancing"       // args: what the move is waiting for
-	ReasonDraining         ReasonCode = "draining"          // args: node, what the moving instance is waiting for
+	ReasonDraining         ReasonCode = "drain-moving"      // args: node, what the moving instance is waiting for
 	ReasonDrainWaits       ReasonCode = "drain-waits"       // args: what must happen before the next instance can move
 	ReasonDrainUpdate      ReasonCode = "drain-update"      // args: node, instance that only an update can move
 	ReasonCannotLeave      ReasonCode = "cannot-leave"      // args: instance, draining node, reason

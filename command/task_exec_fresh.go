@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,12 +45,16 @@ func (s *session) awaitConsole(ctx context.Context, cluster api.Cluster, name st
 	if err != nil {
 		return nil, err
 	}
-	s.explainVolumes(status.Job)
-	patience := progressTimeout
-	if status.Job.OneOff.Exclusive { // The instance has to stop first.
-		patience += 2 * api.DefaultKillTimeout
+	console := status.Job
+	parent, _, err := cluster.Job(ctx, console.Parent, api.Query{})
+	if err != nil {
+		return nil, err
 	}
-	for giveUp := s.Now().Add(patience); len(status.Allocations) == 0; {
+	s.explainConsole(console, parent.Job)
+	for giveUp := s.Now().Add(progressTimeout); len(status.Allocations) == 0; {
+		if console.OneOff.Exclusive && writerIsStopping(ctx, cluster, console) {
+			giveUp = s.Now().Add(progressTimeout)
+		}
 		if e := status.Evaluation; e != nil && !s.Now().Before(giveUp) {
 			return nil, api.Errorf(api.CodeConflict, "no node can run the container: %s",
 				strings.Join(strings.Fields(strings.Join(explainAll(e.Explanations), " ")), " "))
@@ -61,17 +66,39 @@ func (s *session) awaitConsole(ctx context.Context, cluster api.Cluster, name st
 	return status.Allocations[0], nil
 }
 
-// explainVolumes says what a console means for the single-writer volumes of its task.
-func (s *session) explainVolumes(console *api.Job) {
+// writerIsStopping reports whether the instance whose volumes a console needs is about to give them up.
+func writerIsStopping(ctx context.Context, cluster api.Cluster, console *api.Job) bool {
+	instance := api.InstanceName(console.Parent, console.Tasks[0].Name, console.OneOff.Slot)
+	all, _, err := cluster.JobAllocations(ctx, console.Parent, api.Query{})
+	return err == nil && slices.ContainsFunc(all, func(a *api.Allocation) bool {
+		return a.Name == instance && a.Desired == api.DesiredStop && !a.Phase.Terminal()
+	})
+}
+
+// explainConsole says how a console differs from the task's instances, and what it means for single-writer volumes.
+func (s *session) explainConsole(console, parent *api.Job) {
 	o, task := console.OneOff, console.Tasks[0].Name
-	instance := printable(api.InstanceName(console.Parent, task, o.Slot))
+	if parent.AwaitsRelease(task) {
+		fmt.Fprintf(s.Stderr, "Using version %d (image %s), whose release step has not succeeded\n", o.Version,
+			printable(console.Tasks[0].Image))
+	}
+	instance := printable(api.InstanceName(parent.Name, task, o.Slot))
+	volumes := printable(strings.Join(o.ReadOnly, ", "))
 	switch {
+	case o.Exclusive && parent.Launches():
+		fmt.Fprintln(s.Stderr, "New runs wait while the command can write to the job's volumes")
 	case o.Exclusive:
 		fmt.Fprintf(s.Stderr, "%s stays stopped while the command can write to its volumes\n", instance)
-	case len(o.ReadOnly) > 0:
+	case volumes == "":
+	case parent.Type.Completes():
+		fmt.Fprintf(s.Stderr, "Volume %s is read-only, because the job is running\n", volumes)
+	default:
+		stop := fmt.Sprintf("scale %s 0", s.hintName(parent.Name+"/"+task))
+		if parent.Type.EveryNode() { // Such a job can't be scaled.
+			stop = "stop " + s.hintName(parent.Name)
+		}
 		fmt.Fprintf(s.Stderr, "Volume %s is read-only, because %s is using it. To write to it, leave out -fresh, or "+
-			"first run 'cube task scale %s 0'\n", printable(strings.Join(o.ReadOnly, ", ")), instance,
-			printable(s.hintName(console.Parent+"/"+task)))
+			"first run 'cube task %s'\n", volumes, instance, printable(stop))
 	}
 }
 
