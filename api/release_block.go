@@ -167,4 +167,6 @@ type ReleaseStatus struct {
 	Version    uint64 // the version that it was started for
 	Status     OneOffStatus
 	Allocation *Allocation `json:",omitempty"` // nil until the step has been placed
+	// Explanations say why no node can run the step at the moment.
+	Explanations []Explanation `json:",omitempty"`
 }

@@ -58,7 +58,7 @@ func (r *runner) addSpec(s *api.JobSpec) {
 type policy struct {
 	Restart          api.Restart
 	Batch            bool // If Batch is set, an instance that exits with code 0 is complete.
-	RunsOnce         bool // RunsOnce is set for prestart and poststop hooks, which are never restarted.
+	RunsOnce         bool // RunsOnce is set for hooks and one-off jobs, which are never restarted.
 	HasInputs        bool // see hasInputs
 	RoutesEarly      bool // see api.RoutingEarly
 	Checks           []api.Check
@@ -112,7 +112,7 @@ func newPolicy(j *api.Job, t *api.Task, moved bool) *policy {
 		Restart: t.Restart, Batch: j.Type.Completes(), Checks: t.Checks, MinHealthy: t.Update.MinHealthyTime,
 		Memory:        t.Resources.MemoryLimit(),
 		ShutdownDelay: t.ShutdownDelay, MaxRun: t.MaxRunDuration, StopDisconnected: t.Disconnect.StopOnClientAfter,
-		Hooks: t.Parts, HasInputs: hasInputs(t), Drain: t.DrainTimeout(),
+		Hooks: t.Parts, HasInputs: hasInputs(t), Drain: t.DrainTimeout(), RunsOnce: j.OneOff != nil,
 	}
 	// The extra status update is only worth its Raft write if there may be no other instance to take the traffic.
 	p.RoutesEarly = j.Type == api.JobService && len(t.Ports) > 0 && (t.Count == 1 || t.HasStandbys())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"cube/api"
 	"cube/api/logmerge"
@@ -15,16 +16,33 @@ func (m *runMonitor) noteReleases(c *runCondition) {
 		return
 	}
 	for _, r := range c.status.Releases {
-		text := fmt.Sprintf("Running the release step of %s. To follow it: cube task logs -f %s", r.Task,
-			m.hintName(r.Job))
-		if r.Status == api.OneOffComplete {
+		text := unplacedRelease(&r)
+		switch {
+		case r.Status == api.OneOffComplete:
 			text = fmt.Sprintf("The release step of %s succeeded", r.Task)
+		case r.Allocation != nil:
+			text = fmt.Sprintf("Running the release step of %s. To follow it: cube task logs -f %s", r.Task,
+				m.hintName(r.Job))
 		}
-		if r.Version == c.version && r.Status != api.OneOffFailed && !m.printed[text] {
+		if text != "" && r.Version == c.version && r.Status != api.OneOffFailed && !m.printed[text] {
 			m.printed[text] = true
 			m.screen.log(false, printable(text))
 		}
 	}
+}
+
+// unplacedRelease says why no node can run a release step. It returns "" if there is no such problem. Waiting for the
+// instance to give up its volume is none.
+func unplacedRelease(r *api.ReleaseStatus) string {
+	inUse := func(f api.FilterCount) bool { return f.Kind == api.FilterFreeVolume }
+	if len(r.Explanations) == 0 || slices.ContainsFunc(r.Explanations[0].Filters, inUse) {
+		return ""
+	}
+	return "The release step is waiting for a node: " + explainInOneLine(r.Explanations)
+}
+
+func explainInOneLine(explanations []api.Explanation) string {
+	return strings.Join(strings.Fields(strings.Join(explainAll(explanations), " ")), " ")
 }
 
 // failedReleases returns the allocations of the release steps that have failed for the given version and have written
@@ -52,6 +70,11 @@ func printReleases(s *session, f format, releases []api.ReleaseStatus) {
 		t.add(r.Task, fmt.Sprint(r.Version), string(r.Status), r.Job)
 	}
 	s.printTable(f, t)
+	for _, r := range releases {
+		if text := unplacedRelease(&r); text != "" {
+			s.print(text + "\n")
+		}
+	}
 }
 
 // latestRelease returns the one-off job that most recently ran the release step of a job or task.

@@ -57,7 +57,7 @@ func (s *session) awaitConsole(ctx context.Context, cluster api.Cluster, name st
 		}
 		if e := status.Evaluation; e != nil && !s.Now().Before(giveUp) {
 			return nil, api.Errorf(api.CodeConflict, "no node can run the container: %s",
-				strings.Join(strings.Fields(strings.Join(explainAll(e.Explanations), " ")), " "))
+				explainInOneLine(e.Explanations))
 		}
 		if status, meta, err = cluster.Job(ctx, name, api.Query{Index: meta.Index, Wait: time.Second}); err != nil {
 			return nil, err

@@ -23,7 +23,7 @@ func (s *Server) awaitIndex(ctx context.Context, q api.Query, lost <-chan struct
 		if err != nil {
 			return 0, err
 		}
-		var changed [4]<-chan struct{}
+		var changed [5]<-chan struct{}
 		if len(named) > len(changed) {
 			return 0, api.Errorf(api.CodeInternal, "a blocking query can watch at most %d keys, got %d", len(changed),
 				len(named))
@@ -43,6 +43,7 @@ func (s *Server) awaitIndex(ctx context.Context, q api.Query, lost <-chan struct
 		case <-changed[1]:
 		case <-changed[2]:
 		case <-changed[3]:
+		case <-changed[4]:
 		case <-timer.C:
 			return index, nil
 		case <-lost:

@@ -133,8 +133,12 @@ func jobKeys(name string, tables ...fsm.Table) func(*fsm.Snapshot) ([]fsm.WatchK
 
 // Job implements api.Jobs.
 func (s *Server) Job(ctx context.Context, name string, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
+	own := jobKeys(name, fsm.TableJobs, fsm.TableJobAllocations, fsm.TableJobEvaluations, fsm.TableDeployments)
 	return read(ctx, s, q, lookup[*api.JobStatus]{
-		keys: jobKeys(name, fsm.TableJobs, fsm.TableJobAllocations, fsm.TableJobEvaluations, fsm.TableDeployments),
+		keys: func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
+			keys, err := own(snapshot)
+			return append(keys, releaseKeys(snapshot, name)...), err
+		},
 		get: func(snapshot *fsm.Snapshot) (*api.JobStatus, error) {
 			job := snapshot.Job(name)
 			if job == nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/wording"
 	"cube/fsm"
 	"cube/fsm/launch"
 )
@@ -27,6 +28,16 @@ func (s *Server) OpenConsole(ctx context.Context, name string, r api.ConsoleRequ
 	return s.writeJobs(&fsm.LaunchJob{Request: launch.Request{Name: name, Console: &r}}, w)
 }
 
+// releaseKeys returns the keys to watch for the placement of a job's latest release step.
+func releaseKeys(snapshot *fsm.Snapshot, job string) []fsm.WatchKey {
+	for _, run := range snapshot.OneOffs(job) {
+		if !run.Job.IsConsole() {
+			return []fsm.WatchKey{{Table: fsm.TableJobEvaluations, Key: run.Job.Name}}
+		}
+	}
+	return nil
+}
+
 // releaseStatus returns the latest run of each task's release step.
 func releaseStatus(snapshot *fsm.Snapshot, job *api.Job) (out []api.ReleaseStatus) {
 	for _, run := range snapshot.OneOffs(job.Name) {
@@ -37,6 +48,8 @@ func releaseStatus(snapshot *fsm.Snapshot, job *api.Job) (out []api.ReleaseStatu
 		r := api.ReleaseStatus{Task: run.Task(), Job: run.Job.Name, Version: run.Job.OneOff.Version, Status: run.Status}
 		if all := allocationsOfJob(snapshot, run.Job.Name); len(all) > 0 {
 			r.Allocation = all[0]
+		} else if e := snapshot.Open(run.Job.Name); e != nil {
+			r.Explanations = wording.PlainExplanations(e.Explanations)
 		}
 		out = append(out, r)
 	}
