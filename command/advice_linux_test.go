@@ -375,3 +375,17 @@ func TestForcedDrainForReboot(t *testing.T) {
 		u.c.Runs("db", 1, 0)
 	})
 }
+
+func TestRebootOfTheOnlyMachine(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.runs(0, fakeTask("web", "count = 2"))
+		time.AfterFunc(15*time.Second, u.interrupt)
+		u.types(0, "node", "drain", "-reboot", "n1")
+		u.shows("you can reboot it now")
+		u.c.Clients[0].Crash()
+		u.crash(anyInstance)
+		u.c.Clients[0].Return()
+		time.Sleep(2 * api.DefaultDrainDeadline)
+		u.c.Runs("web", 2, 0)
+	})
+}

@@ -149,7 +149,7 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 	m.screen.log(true,
 		printable(fmt.Sprintf("Node %s (%s): %s", node.Name, format{}.id(node.ID), drainText(node.Drain, s.Now()))))
 	printed, offline := map[string]string{}, false
-	advised := false
+	advice := ""
 	for index := uint64(0); ; {
 		status, meta, err := cluster.NodeDrain(ctx, node.ID, api.Query{Index: index, Wait: watchWait})
 		index = meta.Index // After an error the index is 0, so the next query returns immediately.
@@ -172,12 +172,24 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 			return printDrainResult(m, status)
 		}
 		showDrain(m.screen, status, s.Now(), printed)
-		if !advised && waitsForVolume(ctx, cluster, &node.Node, status) {
-			advised = true
-			m.screen.log(false, "If the machine will be back soon, press Ctrl-C and run: cube node drain -reboot "+
-				printable(node.Name))
+		if advice == "" {
+			if advice = drainAdvice(ctx, cluster, &node.Node, status); advice != "" {
+				m.screen.log(false, advice)
+			}
 		}
 	}
+}
+
+// drainAdvice says what to do about a drain that is stuck. It returns "" if there is nothing to say.
+func drainAdvice(ctx context.Context, cluster api.Cluster, node *api.Node, status *api.DrainStatus) string {
+	moving := slices.ContainsFunc(status.Left, func(i api.DrainingInstance) bool { return !i.Stuck })
+	switch {
+	case status.Drain.Reboot && len(status.Left) > 0 && !moving && len(status.Volumes) == 0:
+		return "If these instances may be down until the machine is back, you can reboot it now. That ends the drain"
+	case !status.Drain.Reboot && waitsForVolume(ctx, cluster, node, status):
+		return "If the machine will be back soon, press Ctrl-C and run: cube node drain -reboot " + printable(node.Name)
+	}
+	return ""
 }
 
 // waitsForVolume reports whether the drain is stuck on an instance that writes to one of the node's own volumes. It
