@@ -21,7 +21,7 @@ func (c *reconciler) stopRemoved() {
 			continue
 		}
 		if _, known := kept[row.Task]; !known {
-			kept[row.Task] = c.awaitsRenamed(row)
+			kept[row.Task] = c.awaitsRenamed(row) || c.outlastsRelease(row)
 		}
 		switch {
 		case !kept[row.Task]:
@@ -32,6 +32,16 @@ func (c *reconciler) stopRemoved() {
 		}
 	}
 	c.stopInOrder(func(task string) bool { return c.job.Task(task) == nil && !kept[task] }, reason)
+}
+
+// outlastsRelease reports whether an instance of a removed task keeps serving because a release step has yet to
+// succeed. It doesn't if it holds something exclusive, such as a volume, which the new version may need first.
+func (c *reconciler) outlastsRelease(old *api.AllocationRow) bool {
+	if len(c.job.Unreleased) == 0 {
+		return false
+	}
+	j := c.state.JobVersion(old.Job, old.Version)
+	return j != nil && j.Task(old.Task).StopsFirst(j.Type) == ""
 }
 
 // awaitsRenamed reports whether the instance's task has been renamed and the new task is not healthy yet.

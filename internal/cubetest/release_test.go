@@ -338,3 +338,25 @@ func TestReleaseStepAndCanaries(t *testing.T) {
 		c.deployment(api.DeploymentRunning, "promot")
 	})
 }
+
+func TestRemovedTaskOutlastsFailedReleaseStep(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := oneOffs{New(t, 1, 1), "shop"}
+		c.NodesReady(1, 30*time.Second)
+		c.Submit(shop("shop:1"))
+		c.exit(c.step(1), driver.Exit{})
+		c.deployment(api.DeploymentSuccessful, "")
+
+		next := strings.Replace(shop("shop:2"), `task "worker"`, `task "mailer"`, 1)
+		c.Submit(next)
+		c.exit(c.step(2), driver.Exit{Code: 1})
+		c.deployment(api.DeploymentFailed, "")
+		time.Sleep(time.Minute) // virtual time
+		c.runs("worker", 1)
+
+		c.Submit(next)
+		c.exit(c.step(3), driver.Exit{})
+		c.deployment(api.DeploymentSuccessful, "")
+		c.runs("worker")
+	})
+}
