@@ -22,6 +22,7 @@ import (
 	"cube/client/driver"
 	"cube/client/edge"
 	"cube/client/volume"
+	"cube/fsm"
 	"cube/internal/identity"
 	"cube/internal/seal"
 	"cube/internal/signal"
@@ -129,7 +130,7 @@ func (a *Agent) open() error {
 		self.Role = api.RoleServer
 		self.ID = id
 		a.serverID = id
-		self.StateVersions = server.StateVersions()
+		self.StateVersions = fsm.StateVersions()
 		self.Expect = a.cfg.Server.BootstrapExpect
 		self.RPCAddr = a.advertised(a.rpc)
 		a.knownServers.path = filepath.Join(serverDir, serversFile)
@@ -158,10 +159,7 @@ func (a *Agent) open() error {
 		Listener: a.rpc, Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr, ACME: a.cfg.Server.ACME,
 		Joining: len(a.cfg.Join) > 0, BootstrapExpect: a.cfg.Server.BootstrapExpect, Dev: a.cfg.Dev,
 		Backups: a.cfg.Server.Backups, Notify: a.cfg.Server.Notify, MeasureHost: a.hostMeasurer(),
-		Membership: a.pool, Wire: server.Wire{NewWorker: rest.NewWorker, NewPeer: rest.NewPeer,
-			NewCluster:   func(rt http.RoundTripper) api.Cluster { return rest.NewTransportClient(rt) },
-			NewMigrator:  func(rt http.RoundTripper) api.DataMigrator { return rest.NewTransportClient(rt) },
-			NewImagePeer: rest.NewImagePeer, EncodeJob: rest.EncodeJob},
+		Membership:     a.pool,
 		ImageStoreSize: a.cfg.Server.ImageStoreSize,
 		Policy: server.Policy{Algorithm: a.cfg.Server.Scheduler, Preempt: a.cfg.Server.Preempt,
 			Rebalance: a.cfg.Server.Rebalance, QuietHours: a.cfg.Server.QuietHours},

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"cube/agent/server"
+	"cube/agent/server/dispatcher"
 	"cube/api"
 	"cube/api/rest"
 	"cube/client"
@@ -93,7 +93,7 @@ func (c *Connector) verifyServer(p identity.Peer) error {
 	case p.Cluster != own:
 		return api.Errorf(api.CodeForbidden,
 			"the server belongs to cluster %s, but this client belongs to cluster %s. If -join is correct, %s",
-			p.Cluster, own, server.HowToJoin)
+			p.Cluster, own, dispatcher.HowToJoin)
 	}
 	return api.Errorf(api.CodeUnauthenticated, "the server has an unknown root certificate. If the cluster was "+
 		"restored without its recovery key, this client must be accepted again")

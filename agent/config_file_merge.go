@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2/gohcl"
 
-	"cube/agent/server"
+	"cube/agent/server/rebalance"
 	"cube/api"
 	"cube/client/device"
 	"cube/client/volume"
@@ -182,7 +182,7 @@ func (f *imageGCFile) apply(c *ClientConfig, path string) error {
 
 func (s *serverFile) applyQuietHours(c *ServerConfig, path string) error {
 	set(&c.QuietHours, s.QuietHours)
-	if err := server.CheckQuietHours(c.QuietHours); err != nil {
+	if err := rebalance.CheckQuietHours(c.QuietHours); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	return nil

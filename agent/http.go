@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
 
-	"cube/agent/server"
+	"cube/agent/server/events"
 	"cube/agent/watch"
 	"cube/api/rest"
 	"cube/website"
@@ -97,7 +97,7 @@ func (a *Agent) newAuthenticator() *authenticator {
 // withWatch serves /v1/watch on top of routes.
 func (a *Agent) withWatch(routes http.Handler) http.Handler {
 	paced := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		routes.ServeHTTP(w, r.WithContext(server.WithPacedEvents(r.Context())))
+		routes.ServeHTTP(w, r.WithContext(events.WithPacedEvents(r.Context())))
 	})
 	hub := rest.Guard(a.server, rest.RouteWatch, watch.New(paced, a.server))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"cube/agent/server"
+	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/local"
@@ -107,7 +107,7 @@ func (c *clientAPI) waitForServer(ctx context.Context) (addr string, err error) 
 		return "", api.Errorf(api.CodeUnavailable, "this client is waiting to be accepted: "+
 			"on a server, run 'cube node accept' with the code from the agent's output")
 	}
-	if signal.Retry(ctx, server.LeaderWait, c.changed, func() (connected, attempted bool) {
+	if signal.Retry(ctx, replica.LeaderWait, c.changed, func() (connected, attempted bool) {
 		addr, connected = c.current()
 		return connected, connected
 	}) {

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"cube/agent/server"
+	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/signal"
@@ -45,7 +45,7 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	hops, _ := strconv.Atoi(r.Header.Get(headerHops)) // A missing or invalid header counts as zero hops.
-	timeout := server.LeaderWait
+	timeout := replica.LeaderWait
 	if rest.AllowedWithoutLeader(r) {
 		timeout = electionWait
 	}
@@ -142,7 +142,7 @@ func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, rt http.Roun
 			return true, nil
 		}
 		abortIfGone(r)
-		if body.replayable && (r.Method == http.MethodGet || errors.Is(err, server.ErrNotSent)) {
+		if body.replayable && (r.Method == http.MethodGet || errors.Is(err, replica.ErrNotSent)) {
 			return false, err
 		}
 		rest.WriteError(w, api.Errorf(api.CodeUnknown,

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cube/agent/server"
+	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/rest"
 )
@@ -113,8 +113,8 @@ func TestForwardWaitsForLeaderBubble(t *testing.T) {
 		if code, body := ask(h, "GET", "/v1/jobs", ""); code != 503 || !strings.Contains(body, "no_leader") {
 			t.Errorf("without a leader: %d %s", code, body)
 		}
-		if waited := time.Since(start); waited != server.LeaderWait {
-			t.Errorf("waited %s, want %s", waited, server.LeaderWait)
+		if waited := time.Since(start); waited != replica.LeaderWait {
+			t.Errorf("waited %s, want %s", waited, replica.LeaderWait)
 		}
 		start = time.Now()
 		if code, body := ask(h, "GET", "/v1/operator/raft/peers", ""); code != 200 || body != "here " ||
@@ -138,7 +138,7 @@ func TestForwardToUnreachableLeaderBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServers("b")
 		s.handlers["b"] = roundTrip(func(*http.Request) (*http.Response, error) {
-			return nil, fmt.Errorf("%w: connection refused", server.ErrNotSent)
+			return nil, fmt.Errorf("%w: connection refused", replica.ErrNotSent)
 		})
 		h := forwarding(s)
 		for _, method := range []string{"GET", "POST"} {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"cube/agent/server"
+	"cube/agent/server/status"
 )
 
 func scrapeOf(a *Agent, encoding string, sources ...metricsSource) *httptest.ResponseRecorder {
@@ -31,9 +31,9 @@ func wantSeries(t *testing.T, text string, series ...string) {
 	}
 }
 
-func tasksOf(jobs ...*server.JobMetrics) metricsSource {
+func tasksOf(jobs ...*status.JobMetrics) metricsSource {
 	return func(_ context.Context, s *scrape) error {
-		taskMetrics(s, &server.ClusterMetrics{Jobs: jobs})
+		taskMetrics(s, &status.ClusterMetrics{Jobs: jobs})
 		return nil
 	}
 }
@@ -47,8 +47,8 @@ func TestRuntimeMetrics(t *testing.T) {
 
 func TestMetricsLabels(t *testing.T) {
 	w := scrapeOf(&Agent{}, "", tasksOf(
-		&server.JobMetrics{Name: "shop:other", Type: "batch", Tasks: []server.TaskMetrics{{Name: "\xff", Wanted: 1}}},
-		&server.JobMetrics{Tasks: []server.TaskMetrics{{Wanted: 2}}}))
+		&status.JobMetrics{Name: "shop:other", Type: "batch", Tasks: []status.TaskMetrics{{Name: "\xff", Wanted: 1}}},
+		&status.JobMetrics{Tasks: []status.TaskMetrics{{Wanted: 2}}}))
 	wantSeries(t, w.Body.String(),
 		`cube_task_instances_wanted{namespace="shop",job_name="other",task="?",type="batch"} 1`,
 		`cube_task_instances_wanted{job_name="other"} 2`)
@@ -90,11 +90,11 @@ func TestMetricsOfCompromisedNode(t *testing.T) {
 
 // BenchmarkScrape measures a leader's scrape. It reports at most 1,000 jobs and 5,000 tasks.
 func BenchmarkScrape(b *testing.B) {
-	var jobs []*server.JobMetrics
+	var jobs []*status.JobMetrics
 	for i := range 1000 {
-		j := &server.JobMetrics{Name: fmt.Sprintf("shop:job-%d", i), Type: "service"}
+		j := &status.JobMetrics{Name: fmt.Sprintf("shop:job-%d", i), Type: "service"}
 		for k := range 5 {
-			j.Tasks = append(j.Tasks, server.TaskMetrics{Name: fmt.Sprint("task", k), Wanted: 3, Healthy: 3})
+			j.Tasks = append(j.Tasks, status.TaskMetrics{Name: fmt.Sprint("task", k), Wanted: 3, Healthy: 3})
 		}
 		jobs = append(jobs, j)
 	}

@@ -5,7 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"cube/agent/server"
+	"cube/agent/server/ingress"
+	"cube/agent/server/status"
 	"cube/api"
 )
 
@@ -27,7 +28,7 @@ func (a *Agent) serverMetrics(ctx context.Context, s *scrape) error {
 	return err
 }
 
-func ownServerMetrics(s *scrape, m server.Metrics) {
+func ownServerMetrics(s *scrape, m status.Metrics) {
 	s.gauge("cube_raft_applied_index", "Index of the last applied log entry.", float64(m.AppliedIndex))
 	s.gauge("cube_raft_commit_index", "Index of the last committed log entry.", float64(m.CommitIndex))
 	s.gauge("cube_raft_last_index", "Index of the last stored log entry.", float64(m.LastIndex))
@@ -52,7 +53,7 @@ func ownServerMetrics(s *scrape, m server.Metrics) {
 	s.gauge("cube_image_store_limit_bytes", "Maximum size of the images on this server.", float64(m.ImageLimit))
 }
 
-func certificateMetrics(s *scrape, c server.CertificateMetrics) {
+func certificateMetrics(s *scrape, c ingress.CertificateMetrics) {
 	s.gauge("cube_certificates_pending", "Number of hosts that are waiting for a new or renewed certificate.",
 		float64(c.Pending))
 	if !c.FirstExpiry.IsZero() {
@@ -74,7 +75,7 @@ func backupMetrics(s *scrape, targets []api.BackupTarget) {
 	}
 }
 
-func capacityMetrics(s *scrape, m *server.ClusterMetrics) {
+func capacityMetrics(s *scrape, m *status.ClusterMetrics) {
 	nodes := s.gauges("cube_nodes", "Number of nodes.")
 	for _, state := range []api.NodeState{api.NodeState(api.NodeInitializing), api.NodeStateReady,
 		api.NodeStateIneligible, api.NodeStateDraining, api.NodeStateDrained, api.NodeState(api.NodeDown)} {
@@ -101,7 +102,7 @@ func capacityMetrics(s *scrape, m *server.ClusterMetrics) {
 	}
 }
 
-func taskMetrics(s *scrape, m *server.ClusterMetrics) {
+func taskMetrics(s *scrape, m *status.ClusterMetrics) {
 	wanted := s.gauges("cube_task_instances_wanted", "Number of instances that should be running.")
 	healthy := s.gauges("cube_task_instances_healthy", "Number of healthy instances.")
 	status := s.gauges("cube_job_status", "1 for the job's current status, as 'cube status' shows it.")

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"cube/agent/server"
+	"cube/agent/server/replica"
 )
 
 // Recover reconfigures the server whose state is in dataDir as the cluster's only voter and returns a message for the
@@ -18,7 +18,7 @@ func Recover(dataDir string) (string, error) {
 			return "", err
 		}
 	}
-	p, err := server.Recover(filepath.Join(dataDir, "server"), hclog.NewNullLogger())
+	p, err := replica.Recover(filepath.Join(dataDir, "server"), hclog.NewNullLogger())
 	if err != nil {
 		return "", err
 	}

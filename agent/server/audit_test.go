@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/memnet"
@@ -36,7 +37,7 @@ func (m *member) wantAudit(want string) {
 
 // refusalCount returns the number of refusals in the server's audit log.
 func (m *member) refusalCount() (n int) {
-	page, err := m.audit.refusals.Search(m.cluster.t.Context(), api.AuditQuery{Limit: api.MaxAuditLimit})
+	page, err := m.Refusals(m.cluster.t.Context(), &api.AuditQuery{Limit: api.MaxAuditLimit})
 	if err != nil {
 		m.cluster.t.Fatal(err)
 	}
@@ -49,9 +50,9 @@ func (m *member) refusalCount() (n int) {
 // fillAudit commits n entries.
 func (m *member) fillAudit(n int) {
 	for i := range n {
-		p := m.proposer.begin(&fsm.RecordAccess{}, origin{Audit: &api.AuditEntry{Who: "eve", Action: "test"}})
+		p := m.Begin(&fsm.RecordAccess{}, replica.Origin{Audit: &api.AuditEntry{Who: "eve", Action: "test"}})
 		if i%1000 == 0 || i == n-1 {
-			if _, err := p.wait(); err != nil {
+			if _, err := p.Wait(); err != nil {
 				m.cluster.t.Fatal(err)
 			}
 			time.Sleep(time.Second)
@@ -65,7 +66,7 @@ func TestAttackAuditFiles(t *testing.T) {
 		leader := leaderOf(all...)
 		leader.fillAudit(4)
 		leader.wantAudit("")
-		lines := leader.machine.Snapshot().AuditTail().Lines
+		lines := leader.Snapshot().AuditTail().Lines
 		forge := func(from, to int) []string { // rewrites the entries after from, with valid hashes
 			e, _ := api.ParseAuditLine(lines[from-1])
 			forged, head := lines[:from:from], e.Head()
@@ -117,16 +118,16 @@ func TestAuditAfterCatchingUp(t *testing.T) {
 			}
 			leader.fillAudit(missed)
 			leader.wantAudit(follower.cfg.Name + " unchecked at 0")
-			if err := leader.node.Raft.Snapshot().Error(); err != nil {
+			if err := leader.Raft().Raft.Snapshot().Error(); err != nil {
 				t.Fatal(err)
 			}
 			follower = c.start(n+1, follower.cfg.ID, follower.dir, func(cfg *Config) { cfg.Joining = true })
-			head := leader.machine.Snapshot().AuditTail().Head
+			head := leader.Snapshot().AuditTail().Head
 			follower.until("caught up", func(s *fsm.Snapshot) bool { return s.AuditTail().Head == head })
 			time.Sleep(20 * time.Second)
 			leader.wantAudit("")
 		}
-		if follower.node.RestoredAt() == 0 {
+		if follower.Raft().RestoredAt() == 0 {
 			t.Error("the follower did not need a snapshot")
 		}
 	})
@@ -138,7 +139,7 @@ func TestAttackRestoringRevokedGrant(t *testing.T) {
 		snapshot := eve.expect(200, "", "GET /v1/operator/snapshot", "")
 		root.expect(200, "", "POST /v1/access/grants/revoke", api.RevokeRequest{Who: "eve"})
 		w.wantAudit("")
-		first := w.leadership.Load()
+		first := w.Leadership()
 		root.expect(200, "", "PUT /v1/operator/snapshot", snapshot)
 		w.leadsAfter(first)
 		eve.expect(403, "has no role", "GET /v1/jobs", "")
@@ -205,7 +206,7 @@ func TestAttackSecretsInAuditLog(t *testing.T) {
 func TestAttackRefusalFlood(t *testing.T) {
 	withTenants(t, func(t *testing.T, w tenants) {
 		root, eve := w.as("root"), w.as("eve")
-		head := w.machine.Snapshot().AuditTail().Head
+		head := w.Snapshot().AuditTail().Head
 		for i := range 10_000 {
 			w.RecordRefusal(api.AuditEntry{Action: "join", From: fmt.Sprint(i)})
 		}
@@ -214,7 +215,7 @@ func TestAttackRefusalFlood(t *testing.T) {
 		}
 		root.expect(200, `"Count":50,`, "GET /v1/audit?who=eve&object=shop:&action=job.stop", "")
 		text := root.expect(200, `"Count":9900,`, "GET /v1/audit?result=denied&limit=1000", "")
-		if n := strings.Count(text, `"Seq"`); n != 102 || w.machine.Snapshot().AuditTail().Head != head {
+		if n := strings.Count(text, `"Seq"`); n != 102 || w.Snapshot().AuditTail().Head != head {
 			t.Errorf("got %d entries, or refusals were replicated", n)
 		}
 		w.wantAudit("")

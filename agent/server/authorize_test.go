@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/server/replica"
+	"cube/agent/server/view"
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
@@ -62,7 +64,7 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 						request, body, namespaced := w.requestFor(r, namespace)
 						foreign := scope == "shop" && (r.Scope == rest.ScopeCluster || namespaced && namespace != scope)
 						allowed := r.Scope == rest.ScopeCaller || role.Has(r.Capability) && !foreign
-						before := w.machine.Snapshot().AuditTail().Head
+						before := w.Snapshot().AuditTail().Head
 						status, text := u.send(request, body)
 						if status == 403 {
 							denied++
@@ -72,7 +74,7 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 						unseen := foreign && r.Scope == rest.ScopeFiltered &&
 							(status == 404 || strings.Contains(text, "is not being moved"))
 						if allowed == (refused || unseen) || status == 500 ||
-							!allowed && w.machine.Snapshot().AuditTail().Head != before {
+							!allowed && w.Snapshot().AuditTail().Head != before {
 							t.Errorf("%s in %q: %s: allowed is %v, got %d %.200s", role, scope, request, allowed,
 								status,
 								text)
@@ -103,7 +105,7 @@ func TestAttackReadingOtherNamespaces(t *testing.T) {
 			t.Helper()
 			_, text := u.send(request, body)
 			secrets := []string{"hidden"}
-			for _, a := range allocationsOfJob(w.machine.Snapshot(), "hidden:web") {
+			for _, a := range view.AllocationsOfJob(w.Snapshot(), "hidden:web") {
 				secrets = append(secrets, a.ID, a.Evaluation)
 			}
 			for _, secret := range secrets {
@@ -150,7 +152,7 @@ func TestAttackSharedRead(t *testing.T) {
 		w.granted("eve", api.RoleViewer, "shop")
 		w.granted("bob", api.RoleViewer, "hidden")
 		h := rest.NewHandler(w.Server, w.Server, hclog.NewNullLogger())
-		request := fmt.Sprint("GET /v1/jobs?index=", w.machine.Snapshot().Index())
+		request := fmt.Sprint("GET /v1/jobs?index=", w.Snapshot().Index())
 		done := make(chan bool)
 		for _, name := range []string{"root", "eve", "bob"} {
 			go func() {
@@ -274,9 +276,9 @@ func TestAttackOldHostVersion(t *testing.T) {
 		old := tenantJob("shop:app", 1, "etc")
 		old.Tasks[0].Env = map[string]string{"A": api.SecretPlaceholder("script")}
 		w.start(old)
-		d := w.machine.Snapshot().Deployment(old.Name)
+		d := w.Snapshot().Deployment(old.Name)
 		succeed := deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: api.StepSucceed, Healthy: 1, Tasks: d.Tasks}
-		_, err := w.proposer.apply(&fsm.AdvanceDeployments{Moves: []deployment.Step{succeed}}, origin{})
+		_, err := w.Apply(&fsm.AdvanceDeployments{Moves: []deployment.Step{succeed}}, replica.Origin{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -310,7 +312,7 @@ func TestAttackHoldingAllEventStreams(t *testing.T) {
 	withTenants(t, func(t *testing.T, w tenants) {
 		eve, bob := w.granted("eve", api.RoleViewer, "shop"), w.granted("bob", api.RoleViewer, "shop")
 		ctx, cancel := context.WithCancel(api.WithPermissions(t.Context(), w.Permissions(callerNamed("eve"))))
-		for range defaultJournalLimits().readers {
+		for range 100 { // more than a server admits
 			go w.Events(ctx, api.EventRequest{Follow: true}, func(api.EventBatch) error { return nil })
 		}
 		synctest.Wait()
@@ -340,7 +342,7 @@ func TestAttackHostVolumeWithSameName(t *testing.T) {
 		w.as("eve").send("POST /v1/jobs/shop:eve/restart", "{}")
 		time.Sleep(10 * time.Second)
 		for job, want := range map[string]int{"shop:eve": 0, "shop:bob": 1} {
-			if got := len(allocationsOfJob(w.machine.Snapshot(), job)); got != want {
+			if got := len(view.AllocationsOfJob(w.Snapshot(), job)); got != want {
 				t.Errorf("%s has %d instances, want %d", job, got, want)
 			}
 		}

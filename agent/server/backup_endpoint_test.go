@@ -183,7 +183,7 @@ func TestBadBackupsAreNeitherVerifiedNorRestored(t *testing.T) {
 			"the file belongs to another cluster": func([]byte) []byte { return foreign },
 			"the file has changed":                func(b []byte) []byte { b[len(b)/2]++; return b },
 		} {
-			good, epoch := m.backUp(), m.machine.Snapshot().Epoch()
+			good, epoch := m.backUp(), m.Snapshot().Epoch()
 			store.fault.Store(&fault)
 			time.Sleep(2*time.Minute + time.Second)
 			m.wantBackupProblem(api.SeverityError, want)
@@ -192,7 +192,7 @@ func TestBadBackupsAreNeitherVerifiedNorRestored(t *testing.T) {
 				t.Errorf("%s: the store has %q and lists %+v, want only %+v", want, files, list, good)
 			}
 			m.as("root").expect(400, want, "POST /v1/operator/backups/"+good.Name+"/restore", "")
-			if m.machine.Snapshot().Epoch() != epoch {
+			if m.Snapshot().Epoch() != epoch {
 				t.Errorf("%s, but it was restored", want)
 			}
 			store.fault.Store(nil)
@@ -228,7 +228,7 @@ func TestNewClusterNeitherHidesNorDeletesOldBackups(t *testing.T) {
 		old := startWithBackups(t, nil, directoryTarget(dir, time.Minute, 1))
 		old.register(job("web", 0))
 		last := old.backUp()
-		key, err := old.clusterKey()
+		key, err := old.ClusterKey()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -243,7 +243,7 @@ func TestNewClusterNeitherHidesNorDeletesOldBackups(t *testing.T) {
 		m.as("root").expect(409, "recovery key", "POST /v1/operator/backups/"+last.Name+"/restore", "")
 		withKey := api.RestoreOptions{RecoveryKey: key.RecoveryKey()}
 		err = m.RestoreBackup(t.Context(), last.Name, withKey, api.WriteMeta{})
-		if err != nil || m.machine.Snapshot().Job("web") == nil {
+		if err != nil || m.Snapshot().Job("web") == nil {
 			t.Fatalf("the job was not restored: %v", err)
 		}
 
@@ -286,7 +286,7 @@ func TestForgedBackupIsNotRestored(t *testing.T) {
 		dir, second := t.TempDir(), t.TempDir()
 		m := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 5), directoryTarget(second, time.Hour, 5))
 		b := m.backUp()
-		key, err := m.clusterKey()
+		key, err := m.ClusterKey()
 		if err != nil {
 			t.Fatal(err)
 		}

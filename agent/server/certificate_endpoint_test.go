@@ -8,7 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cube/agent/server/certificates"
 	"cube/agent/server/certificates/certtest"
+	"cube/agent/server/ingress"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/memnet"
@@ -36,12 +38,12 @@ func (m *member) serveCustom(r api.CertificateRequest) {
 // wantServed checks the certificate that edges get. If want is empty, no certificate is expected.
 func (m *member) wantServed(want api.CertificateRequest) {
 	m.cluster.t.Helper()
-	key, err := m.clusterKey()
+	key, err := m.ClusterKey()
 	if err != nil {
 		m.cluster.t.Fatal(err)
 	}
 	var got api.CertificateRequest
-	for _, c := range m.edgeSets.Get(m.machine.Snapshot(), key, true).Certificates {
+	for _, c := range new(certificates.EdgeSets).Get(m.Snapshot(), key, true).Certificates {
 		got.Chain += string(c.Chain)
 		got.Key += string(c.Key)
 	}
@@ -120,13 +122,13 @@ func TestCertificatesAfterRestore(t *testing.T) {
 		old := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), nil))
 		pair := certtest.SelfSigned(t, certificateMonth, "a.test")
 		old.serveCustom(pair)
-		key, err := old.clusterKey()
+		key, err := old.ClusterKey()
 		if err != nil {
 			t.Fatal(err)
 		}
 		restore := func(o api.RestoreOptions) *member {
 			m := leaderOf(newCluster(t).start(1, "s2", t.TempDir(), nil))
-			first := m.leadership.Load()
+			first := m.Leadership()
 			err := m.RestoreSnapshot(t.Context(), bytes.NewReader(old.saved()), api.RestoreOptions{}, api.WriteMeta{})
 			wantWords(t, err, "its custom certificates (site)")
 			if err := m.RestoreSnapshot(t.Context(), bytes.NewReader(old.saved()), o, api.WriteMeta{}); err != nil {
@@ -154,7 +156,7 @@ func TestNoOrderWithoutEdge(t *testing.T) {
 		m.serveCustom(certtest.SelfSigned(t, certificateMonth, "a.test"))
 		wantCode(t, m.submitTLSRoute("shop", "b.test", "auto"), "")
 		time.Sleep(time.Minute)
-		if p := m.machine.Snapshot().ACMEHost("b.test").Progress; !p.Since.IsZero() {
+		if p := m.Snapshot().ACMEHost("b.test").Progress; !p.Since.IsZero() {
 			t.Errorf("the leader made an attempt: %+v", p)
 		}
 		m.as("root").expect(200, string(api.ReasonWaitingForEdge), "GET /v1/routes", "")
@@ -177,18 +179,18 @@ func TestChallengeWaitsForEdges(t *testing.T) {
 		waits := func(want time.Duration) {
 			t.Helper()
 			start := time.Now()
-			if m.awaitEdges(t.Context()); time.Since(start).Truncate(time.Second) != want {
+			if m.AwaitEdges(t.Context()); time.Since(start).Truncate(time.Second) != want {
 				t.Errorf("waited for %s, want %s", time.Since(start), want)
 			}
 		}
 		time.AfterFunc(3*time.Second, func() {
 			m.Follow(t.Context(), &api.FollowRequest{Node: n.row.ID, Incarnation: n.row.Incarnation,
 				Subscription: api.Subscription{Epoch: n.epoch, Edge: true,
-					Certificates: m.certificatesFor(m.machine.Snapshot(), n.row.ID).Version}})
+					Certificates: m.CertificatesFor(m.Snapshot(), n.row.ID).Version}})
 		})
 		waits(3 * time.Second)
 		synctest.Wait()
 		m.serveCustom(certtest.SelfSigned(t, certificateMonth, "a.test")) // the edge never acknowledges this
-		waits(challengeWait)
+		waits(ingress.ChallengeWait)
 	})
 }

@@ -15,6 +15,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/memnet"
@@ -164,14 +165,14 @@ func TestPartitions(t *testing.T) {
 		last.register(job("last", 1))
 		synctest.Wait()
 		time.Sleep(5 * time.Second) // virtual time, so that all servers catch up
-		want := last.machine.Snapshot()
+		want := last.Snapshot()
 		for _, name := range acknowledged {
 			if want.Job(name) == nil {
 				t.Errorf("confirmed job %s is lost", name)
 			}
 		}
 		for _, m := range servers {
-			if s := m.machine.Snapshot(); s.Fingerprint() != want.Fingerprint() {
+			if s := m.Snapshot(); s.Fingerprint() != want.Fingerprint() {
 				t.Errorf("the state of server %s at index %d differs from the leader's at %d", m.cfg.ID, s.Index(),
 					want.Index())
 			}
@@ -284,7 +285,7 @@ func TestEmptyLogIsRejected(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "is empty") {
 			t.Errorf("empty raft.db: got error %v", err)
 		}
-		if _, err := Recover(dir, c.log); err == nil {
+		if _, err := replica.Recover(dir, c.log); err == nil {
 			t.Error("Recover accepted an empty raft.db")
 		}
 	})

@@ -4,19 +4,17 @@ import (
 	"cmp"
 	"context"
 	"net"
-	"net/http"
 
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/server/backup"
 	"cube/agent/server/certificates"
-	"cube/agent/server/loops"
+	"cube/agent/server/nodes"
 	"cube/agent/server/notify"
 	"cube/agent/server/raftnode"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/identity"
-	"cube/internal/session"
 )
 
 // Config configures a Server. All fields are required unless marked optional.
@@ -42,7 +40,6 @@ type Config struct {
 	MeasureHost func(context.Context, api.HostQuery) api.HostFacts
 
 	Membership Membership
-	Wire
 
 	ACME    certificates.Authority // optional
 	Backups []backup.Target        // optional
@@ -58,23 +55,6 @@ type Config struct {
 	Logger     hclog.Logger
 }
 
-// Wire holds the protocol-specific functions that create RPC clients and encode jobs.
-type Wire struct {
-	// NewWorker creates a client for calling a node; the other constructors create clients for calling a server. Each
-	// takes an open session's transport or call function.
-	NewWorker    func(http.RoundTripper) api.Worker
-	NewPeer      func(session.CallFunc) api.Peer
-	NewCluster   func(http.RoundTripper) api.Cluster
-	NewMigrator  func(http.RoundTripper) api.DataMigrator
-	NewImagePeer func(http.RoundTripper) api.ImagePeer
-	EncodeJob    func(*api.Job) ([]byte, error) // see api.JobSpec
-}
-
-func (w *Wire) complete() bool {
-	return w.NewWorker != nil && w.NewPeer != nil && w.NewCluster != nil && w.NewMigrator != nil &&
-		w.NewImagePeer != nil && w.EncodeJob != nil
-}
-
 // Policy holds the server's scheduler settings.
 type Policy struct {
 	Algorithm string        // default algorithm for jobs; binpack if empty
@@ -86,7 +66,7 @@ type Policy struct {
 }
 
 // GracePeriods defines how long a node can be unreachable before it is marked as down. Zero fields use the defaults.
-type GracePeriods = loops.GracePeriods
+type GracePeriods = nodes.GracePeriods
 
 // AfterApply is a callback that inspects the state. It blocks the state machine, so it must be fast.
 type AfterApply = func(*fsm.Snapshot)
@@ -109,8 +89,6 @@ func (c *Config) complete() error {
 			"server configuration requires credentials, a data directory and an advertise address")
 	case c.Listener == nil || c.Dial == nil || c.Membership == nil:
 		return api.Errorf(api.CodeInvalid, "server configuration requires a listener, a dialer and a gossip pool")
-	case !c.Wire.complete():
-		return api.Errorf(api.CodeInvalid, "server configuration requires all Wire functions to be set")
 	case c.Dev && (c.Joining || c.BootstrapExpect > 1):
 		return api.Errorf(api.CodeInvalid,
 			"-join and -bootstrap-expect cannot be used with -dev, which starts a single server")
@@ -123,8 +101,8 @@ func (c *Config) complete() error {
 		c.Name = c.ID
 	}
 	c.Policy.Algorithm = cmp.Or(c.Policy.Algorithm, api.AlgorithmBinpack)
-	c.GracePeriods.Node = cmp.Or(c.GracePeriods.Node, loops.DefaultNodeGrace)
-	c.GracePeriods.Disconnect = cmp.Or(c.GracePeriods.Disconnect, loops.DefaultDisconnectAfter)
+	c.GracePeriods.Node = cmp.Or(c.GracePeriods.Node, nodes.DefaultNodeGrace)
+	c.GracePeriods.Disconnect = cmp.Or(c.GracePeriods.Disconnect, nodes.DefaultDisconnectAfter)
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}

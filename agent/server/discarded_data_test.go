@@ -67,7 +67,7 @@ func TestRestartKeepsImageData(t *testing.T) {
 	for _, discard := range []bool{false, true} {
 		withUploads(t, func(t *testing.T, w tenants) {
 			_, err := w.RestartJob(t.Context(), "blog", api.RestartRequest{}, api.WriteMeta{DiscardData: discard})
-			j := w.machine.Snapshot().Job("blog")
+			j := w.Snapshot().Job("blog")
 			if err != nil || j.RenewsWithData(j.Tasks[0].Name, 0, 1) == discard {
 				t.Errorf("with DiscardData %t, got %+v, %v", discard, j.Restarted, err)
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/server/view"
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
@@ -125,5 +126,5 @@ func (w tenants) start(j *api.Job) {
 }
 
 func (w tenants) instanceOf(job string) *api.Allocation {
-	return allocationsOfJob(w.machine.Snapshot(), job)[0]
+	return view.AllocationsOfJob(w.Snapshot(), job)[0]
 }

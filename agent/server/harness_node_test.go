@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"cube/agent/server/dispatcher"
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
@@ -28,7 +29,7 @@ type node struct {
 }
 
 func (c *cluster) node(n int) *node {
-	id := strings.Repeat(fmt.Sprintf("%x", n%16), nodeIDLength)
+	id := strings.Repeat(fmt.Sprintf("%x", n%16), dispatcher.NodeIDLength)
 	row := api.Node{
 		ID: id, Name: fmt.Sprintf("node-%d", n), Datacenter: api.DefaultDatacenter, Address: ip(100 + n),
 		Incarnation: 1,
@@ -44,7 +45,7 @@ func (c *cluster) node(n int) *node {
 func (n *node) join(m *member) *identity.Credentials {
 	n.t.Helper()
 	m.until("initialized", func(s *fsm.Snapshot) bool { return s.Trust() != nil })
-	m.renewOwnCertificate()
+	m.RenewOwnCertificate()
 	if n.cluster.keys[n.row.ID] == nil {
 		created, err := identity.New(api.RoleClient, n.row.ID)
 		if err == nil {

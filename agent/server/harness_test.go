@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/join"
+	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
@@ -103,12 +104,6 @@ func (c *cluster) open(n int, id, dir string, change func(*Config)) (*Server, er
 	cfg := Config{
 		Credentials: c.credentials(id), Name: fmt.Sprintf("server-%d", n), Version: "test", DataDir: dir,
 		Listener: listener, Dial: host.Dial, Advertise: listener.Addr().String(),
-		Wire: Wire{NewWorker: rest.NewWorker, NewPeer: rest.NewPeer, EncodeJob: rest.EncodeJob,
-			NewImagePeer: rest.NewImagePeer,
-			NewMigrator: func(rt http.RoundTripper) api.DataMigrator {
-				return rest.NewTransportClient(rt)
-			},
-			NewCluster: func(rt http.RoundTripper) api.Cluster { return rest.NewTransportClient(rt) }},
 		Logger: c.log.Named(id),
 	}
 	if change != nil {
@@ -116,7 +111,7 @@ func (c *cluster) open(n int, id, dir string, change func(*Config)) (*Server, er
 	}
 	id = cfg.Credentials.Self().ID
 	m := api.Member{ID: id, Name: cfg.Name, Role: api.RoleServer, Status: api.MemberAlive, RPCAddr: cfg.Advertise,
-		Expect: cfg.BootstrapExpect, StateVersions: StateVersions()}
+		Expect: cfg.BootstrapExpect, StateVersions: fsm.StateVersions()}
 	cfg.Membership = c.board.sit(m)
 	s, err := New(cfg)
 	if err != nil {
@@ -145,7 +140,7 @@ func (c *cluster) start(n int, id, dir string, change func(*Config)) *member {
 		if err := m.halt(); err != nil {
 			c.t.Errorf("server %s failed: %v", id, err)
 		}
-		for _, err := range fsm.Check(s.machine.Snapshot()) {
+		for _, err := range fsm.Check(s.Snapshot()) {
 			c.t.Errorf("the state of server %s is invalid: %v", id, err)
 		}
 	})
@@ -200,16 +195,16 @@ func leaderOf(members ...*member) *member {
 
 // renew resets the leader state of m, as if it had just been elected.
 func (m *member) renew() {
-	first := m.leadership.Load()
-	first.restart()
+	first := m.Leadership()
+	first.Restart()
 	m.leadsAfter(first)
 }
 
 // leadsAfter waits until m is the leader and has replaced the given leader state with a new one.
-func (m *member) leadsAfter(first *leadership) {
+func (m *member) leadsAfter(first *replica.Leadership) {
 	for {
 		changed := m.LeaderChanged()
-		if t := m.leadership.Load(); t != nil && t != first {
+		if t := m.Leadership(); t != nil && t != first {
 			return
 		}
 		<-changed
@@ -221,8 +216,8 @@ func (m *member) until(what string, ok func(*fsm.Snapshot) bool) {
 	m.cluster.t.Helper()
 	deadline := time.After(time.Minute)
 	for {
-		changed := m.machine.Watch(fsm.WatchKey{Table: fsm.TableAny})
-		if ok(m.machine.Snapshot()) {
+		changed := m.Watch(fsm.WatchKey{Table: fsm.TableAny})
+		if ok(m.Snapshot()) {
 			return
 		}
 		select {

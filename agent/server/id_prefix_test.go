@@ -4,22 +4,23 @@ import (
 	"strings"
 	"testing"
 
+	"cube/agent/server/view"
 	"cube/api"
 )
 
 func TestResolve(t *testing.T) {
 	same := func(s string) string { return s }
-	if got, err := resolve("node", "ab", []string{"abc"}, same); got != "abc" || err != nil {
+	if got, err := view.Resolve("node", "ab", []string{"abc"}, same); got != "abc" || err != nil {
 		t.Errorf("got %q, %v", got, err)
 	}
-	if got, err := resolve("node", "ab", []string{"ab", "abc"}, same); got != "ab" || err != nil {
+	if got, err := view.Resolve("node", "ab", []string{"ab", "abc"}, same); got != "ab" || err != nil {
 		t.Errorf("exact ID that is also a prefix: got %q, %v", got, err)
 	}
-	_, err := resolve("node", "a", []string{"ab", "ac"}, same)
+	_, err := view.Resolve("node", "a", []string{"ab", "ac"}, same)
 	wantCode(t, err, api.CodeAmbiguous)
 	if !strings.Contains(err.Error(), "ab, ac") {
 		t.Errorf("the error does not list the matches: %v", err)
 	}
-	_, err = resolve("node", "x", nil, same)
+	_, err = view.Resolve("node", "x", nil, same)
 	wantCode(t, err, api.CodeNotFound)
 }

@@ -15,7 +15,7 @@ func TestIncompatibleHello(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		servers := newCluster(t).three()
 		leader := leaderOf(servers...)
-		if got := leader.machine.FSMVersion(); got != fsm.LatestVersion {
+		if got := leader.FSMVersion(); got != fsm.LatestVersion {
 			t.Errorf("a new cluster has FSM version %d", got)
 		}
 		for _, c := range []struct {
@@ -23,15 +23,15 @@ func TestIncompatibleHello(t *testing.T) {
 			fsmVersion uint16
 			accepted   bool
 		}{
-			{StateVersions(), 0, true},
-			{StateVersions() + ",99.1.1-abc", fsm.LatestVersion, true},
-			{StateVersions() + ",99.1.1-abc", 99, false},
+			{fsm.StateVersions(), 0, true},
+			{fsm.StateVersions() + ",99.1.1-abc", fsm.LatestVersion, true},
+			{fsm.StateVersions() + ",99.1.1-abc", 99, false},
 			{"1.1.1-abc", 1, false},
 			{"", 0, false},
 		} {
-			h := successors(servers, leader)[0].hello(leader.cfg.ID)
+			h := successors(servers, leader)[0].Hello(leader.cfg.ID)
 			h.StateVersions, h.FSMVersion = c.versions, c.fsmVersion
-			if err := leader.admit(h); (err == nil) != c.accepted {
+			if err := leader.CheckHello(h); (err == nil) != c.accepted {
 				t.Errorf("%+v: got error %v", c, err)
 			}
 		}
@@ -46,7 +46,7 @@ func TestNoBootstrapWithIncompatibleServer(t *testing.T) {
 		expectTwo := func(cfg *Config) { cfg.BootstrapExpect = 2 }
 		first := c.start(1, "s1", t.TempDir(), expectTwo)
 		time.Sleep(time.Minute)
-		if peers := first.node.Servers(); len(peers) != 0 {
+		if peers := first.Servers(); len(peers) != 0 {
 			t.Fatalf("bootstrapped a cluster of %v", peers)
 		}
 		leaderOf(first, c.start(2, "s2", t.TempDir(), expectTwo))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"cube/agent/server/jobs"
 	"cube/api"
 	"cube/fsm"
 )
@@ -31,7 +32,7 @@ func (w tenants) startHealthy(j *api.Job, crashing ...uint32) {
 	w.register(j)
 	time.Sleep(time.Second)
 	r := &api.Report{Node: w.worker.row.ID, Incarnation: w.worker.row.Incarnation}
-	for row := range w.machine.Snapshot().JobRows(j.Name) {
+	for row := range w.Snapshot().JobRows(j.Name) {
 		s := api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhaseRunning, Health: api.HealthHealthy}
 		if slices.Contains(crashing, row.Slot) {
 			s = api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhasePreparing, Restarts: 2,
@@ -224,7 +225,7 @@ func TestJobPlacement(t *testing.T) {
 		start := time.Now()
 		for _, route := range routes {
 			go func() {
-				u.expect(200, "", fmt.Sprintf("GET /v1/%s?index=%d", route, w.machine.Snapshot().Index()), "")
+				u.expect(200, "", fmt.Sprintf("GET /v1/%s?index=%d", route, w.Snapshot().Index()), "")
 				done <- true
 			}()
 		}
@@ -241,7 +242,7 @@ func TestJobPlacement(t *testing.T) {
 			<-done
 		}
 		p = getAs[api.PlacementReport](u, "/v1/jobs/big/placement")
-		if len(p.Instances) != 1 || p.Instances[0].Node != "node-4" || time.Since(start) >= problemRefresh {
+		if len(p.Instances) != 1 || p.Instances[0].Node != "node-4" || time.Since(start) >= jobs.ProblemRefresh {
 			t.Errorf("after %s, got %+v", time.Since(start), p)
 		}
 		changes := getAs[api.ChangePage](u, "/v1/jobs/big/changes?limit=1")

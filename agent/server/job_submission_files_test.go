@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"cube/agent/server/keyring"
 	"cube/api"
 	"cube/internal/memnet"
 )
@@ -35,15 +36,15 @@ func TestSubmittedFiles(t *testing.T) {
 		if _, err := m.RevertJob(t.Context(), "web", api.RevertRequest{To: "1"}, api.WriteMeta{}); err != nil {
 			t.Fatal(err)
 		}
-		j := m.machine.Snapshot().Job("web")
+		j := m.Snapshot().Job("web")
 		if stored, _ := json.Marshal(j); j.Version != 3 || strings.Contains(string(stored), "hunter-") {
 			t.Errorf("the state holds %s", stored)
 		}
-		key, err := m.clusterKey()
+		key, err := m.ClusterKey()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if task, err := openTask(key, j, j.Tasks[0]); err != nil || task.Env["KEY"] != "hunter-1" {
+		if task, err := keyring.OpenTask(key, j, j.Tasks[0]); err != nil || task.Env["KEY"] != "hunter-1" {
 			t.Errorf("after the revert, the environment is %v (%v)", task.Env, err)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"cube/agent/server/keyring"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/memnet"
@@ -36,9 +37,9 @@ func TestJobHistory(t *testing.T) {
 			again.Jobs[0] != reverted.Jobs[0] {
 			t.Errorf("repeated request: got %+v, %v", again, err)
 		}
-		key, _ := m.clusterKey()
-		web := m.machine.Snapshot().Job("web")
-		if got, err := openTask(key, web, web.Tasks[0]); got.Env["KEY"] != "hush" {
+		key, _ := m.ClusterKey()
+		web := m.Snapshot().Job("web")
+		if got, err := keyring.OpenTask(key, web, web.Tasks[0]); got.Env["KEY"] != "hush" {
 			t.Errorf("the reverted job has KEY=%q: %v", got.Env["KEY"], err)
 		}
 		if r, err := m.ScaleJob(ctx, "web", api.ScaleRequest{Count: 4}, ada); err != nil || r.Jobs[0].Version != 3 ||
@@ -59,7 +60,7 @@ func TestJobHistory(t *testing.T) {
 			t.Errorf("the history contains a secret, or does not show its change: %s", text)
 		}
 
-		index := m.machine.Snapshot().Index()
+		index := m.Snapshot().Index()
 		stale := uint64(1)
 		for what, err := range map[string]error{
 			"unknown version": second(m.RevertJob(ctx, "web", api.RevertRequest{To: "9"}, ada)),
@@ -75,7 +76,7 @@ func TestJobHistory(t *testing.T) {
 		wantCode(t, second(m.ScaleJob(ctx, "web", api.ScaleRequest{Count: 1, CheckIndex: &stale}, ada)),
 			api.CodeConflict)
 		m.until("evaluated", func(s *fsm.Snapshot) bool { return s.Index() > index })
-		if j := m.machine.Snapshot().Job("web"); j.Version != 3 || j.Tasks[0].Count != 4 {
+		if j := m.Snapshot().Job("web"); j.Version != 3 || j.Tasks[0].Count != 4 {
 			t.Errorf("a rejected request changed the job: %+v", j)
 		}
 	})

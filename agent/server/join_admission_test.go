@@ -2,10 +2,12 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -60,20 +62,20 @@ func TestAttackInvitations(t *testing.T) {
 		wantCode(t, use(5, api.RoleClient, revoked), api.CodeForbidden)
 		wrongPin.Pin = wrongPin.Secret
 		wantCode(t, use(5, api.RoleClient, wrongPin), api.CodeForbidden)
-		if leader.machine.Snapshot().NodeInvitation(wrongPin.Hash()) == nil {
+		if leader.Snapshot().NodeInvitation(wrongPin.Hash()) == nil {
 			t.Error("the secret was sent to a server with the wrong root")
 		}
 		time.Sleep(2 * time.Minute)
 		wantCode(t, use(5, api.RoleClient, expired), api.CodeForbidden)
 
-		index, start := leader.machine.Snapshot().Index(), time.Now()
+		index, start := leader.Snapshot().Index(), time.Now()
 		for range identity.FreeFailures + 5 {
 			wantCode(t, use(6, api.RoleClient, identity.NewInvitation(once.Pin)), api.CodeForbidden)
 		}
-		if took := time.Since(start); took < 5*identity.FailureDelay || leader.machine.Snapshot().Index() != index {
+		if took := time.Since(start); took < 5*identity.FailureDelay || leader.Snapshot().Index() != index {
 			t.Errorf("guesses took only %s, or were written to the log", took)
 		}
-		page, err := servers[0].audit.refusals.Search(t.Context(), api.AuditQuery{Action: "machine.join", Limit: 100})
+		page, err := servers[0].Refusals(t.Context(), &api.AuditQuery{Action: "machine.join", Limit: 100})
 		if err != nil || !slices.ContainsFunc(page.Entries, func(e api.AuditEntry) bool {
 			return e.From == ip(200) && e.Count >= identity.FreeFailures
 		}) {
@@ -116,6 +118,34 @@ func TestAttackCodes(t *testing.T) {
 	})
 }
 
+// answersJoin lets j ask to join at a port that has m's certificate, but gives any answer that the test likes. It
+// returns the last request, and the result that j got.
+func (m *member) answersJoin(j *join.Joiner, answer *api.JoinAnswer) (a *api.Applicant, err error) {
+	t := m.cluster.t
+	listener, err := m.cluster.net.Host(m.ip).Listen(m.ip + ":6666")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for raw, err := listener.Accept(); err == nil; raw, err = listener.Accept() {
+			if conn, err := identity.NewAcceptor(m.cfg.Credentials).Accept(t.Context(), raw); err == nil {
+				a = &api.Applicant{PublicKey: conn.Peer.PublicKey}
+				json.NewDecoder(conn).Decode(&a.JoinRequest)
+				json.NewEncoder(conn).Encode(answer)
+			}
+			raw.Close()
+		}
+	})
+	err = j.Join(t.Context(), []string{listener.Addr().String()})
+	listener.Close()
+	serving.Wait()
+	if a == nil || a.Ticket == nil {
+		t.Fatalf("the machine sent no ticket: %v", err)
+	}
+	return a, err
+}
+
 // TestAttackImpostor lets a new machine talk to an attacker's server instead of the real one.
 func TestAttackImpostor(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
@@ -124,19 +154,24 @@ func TestAttackImpostor(t *testing.T) {
 		fake := leaderOf(c.start(2, "fake", t.TempDir(), nil))
 		var code string
 		j := c.applicant(1, api.RoleClient, &code)
-		j.Join(t.Context(), []string{fake.cfg.Advertise})
-		stolen := fake.leadership.Load().waiting.byKey[string(j.Credentials.Self().PublicKey)]
+		stolen, _ := fake.answersJoin(j, &api.JoinAnswer{})
 
 		// The attacker passes the request on, and the user enters the code on the real server.
-		_, err := real.Admit(t.Context(), stolen.Applicant)
+		_, err := real.Admit(t.Context(), stolen)
 		wantCode(t, err, "")
 		_, err = real.AcceptMachine(t.Context(), api.AcceptRequest{Code: code}, api.WriteMeta{})
 		wantCode(t, err, api.CodeNotFound)
 
 		// The attacker accepts the machine without knowing its code.
-		wantCode(t, fake.acceptMember(stolen.Applicant, "", false, origin{}), "")
-		stolen.receipt = stolen.Ticket
-		wantCode(t, j.Join(t.Context(), []string{fake.cfg.Advertise}), api.CodeForbidden)
+		sponsored := *stolen
+		sponsored.Sponsor = "fake"
+		forged, err := fake.Admit(t.Context(), &sponsored)
+		if err != nil {
+			t.Fatal(err)
+		}
+		forged.Receipt = stolen.Ticket
+		_, err = fake.answersJoin(j, forged)
+		wantCode(t, err, api.CodeForbidden)
 		if j.Credentials.Joined() {
 			t.Error("the machine joined the impostor")
 		}
@@ -147,19 +182,6 @@ func TestAttackImpostor(t *testing.T) {
 		}
 		wantCode(t, err, api.CodeForbidden)
 	})
-}
-
-func TestAttackJoinFlood(t *testing.T) {
-	for addresses, want := range map[int]int{1: maxWaitingPerAddress, 10_000: maxWaiting} {
-		var w waitingMachines
-		now := time.Now()
-		for i := range 10_000 {
-			w.add(&api.Applicant{PublicKey: fmt.Append(nil, i), Address: fmt.Sprint(i % addresses)}, now)
-		}
-		if got := len(w.list(now)); got != want || len(w.list(now.Add(time.Minute))) != 0 {
-			t.Errorf("kept %d requests from %d addresses, want %d for less than a minute", got, addresses, want)
-		}
-	}
 }
 
 func TestEdgePermissionIsGrantedOnAccept(t *testing.T) {
@@ -179,7 +201,7 @@ func TestEdgePermissionIsGrantedOnAccept(t *testing.T) {
 			if err := errors.Join(err, j.Join(t.Context(), servers)); err != nil {
 				t.Fatal(err)
 			}
-			if allowed := m.machine.Snapshot().EdgeAllowed(shown.ID); shown.Edge != asks || allowed != asks {
+			if allowed := m.Snapshot().EdgeAllowed(shown.ID); shown.Edge != asks || allowed != asks {
 				t.Errorf("asked %v, but shown as %v and stored as %v", asks, shown.Edge, allowed)
 			}
 		}

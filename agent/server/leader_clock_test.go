@@ -3,32 +3,12 @@ package server
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/memnet"
 )
-
-func TestClockNeverGoesBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var c clock
-		start := time.Now()
-		if got := c.now(); got != start.UnixNano() {
-			t.Errorf("got %s, want the current time", time.Unix(0, got))
-		}
-		c.begin(start.Add(-time.Hour).UnixNano())
-		if got := c.now(); got != start.UnixNano() {
-			t.Errorf("got %s after an older state, want the current time", time.Unix(0, got))
-		}
-		c.begin(start.Add(time.Hour).UnixNano())
-		time.Sleep(time.Minute)
-		if got := c.now(); got != start.Add(time.Hour+time.Minute).UnixNano() {
-			t.Errorf("got %s one minute after a state that is an hour ahead", time.Unix(0, got))
-		}
-	})
-}
 
 // TestClockAhead checks that timers still work after an earlier leader's clock was a year ahead: something that expires
 // in ten minutes still does so.
@@ -41,7 +21,7 @@ func TestClockAhead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := m.node.Apply(ahead, 0).Error(); err != nil {
+		if err := m.Raft().Apply(ahead, 0).Error(); err != nil {
 			t.Fatal(err)
 		}
 		m.renew()
@@ -58,11 +38,11 @@ func TestClockAhead(t *testing.T) {
 				Statuses: []api.AllocationStatus{taken}}); err != nil {
 			t.Fatal(err)
 		}
-		if m.machine.Snapshot().Due() == 0 {
+		if m.Snapshot().Due() == 0 {
 			t.Fatal("the port is not in quarantine")
 		}
 		time.Sleep(11 * time.Minute)
-		if due := m.machine.Snapshot().Due(); due != 0 {
+		if due := m.Snapshot().Due(); due != 0 {
 			t.Errorf("the port is still in quarantine for %s", time.Until(time.Unix(0, due)))
 		}
 	})

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/loops"
+	"cube/agent/server/nodes"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/memnet"
@@ -34,10 +34,10 @@ func TestNodeFails(t *testing.T) {
 		two.register(leader)
 
 		for _, ok := leader.SessionServer(one.row.ID); !ok; _, ok = leader.SessionServer(one.row.ID) {
-			<-leader.leadership.Load().directory.Changed.Wait()
+			<-leader.Directory(leader.Leadership()).Changed.Wait()
 		}
 		logs, err := leader.Logs(context.Background(),
-			leader.machine.Snapshot().Text().Format(before.Assignments[0].ID), api.LogRequest{})
+			leader.Snapshot().Text().Format(before.Assignments[0].ID), api.LogRequest{})
 		if err != nil {
 			t.Fatalf("logs through the follower: %v", err)
 		}
@@ -53,11 +53,11 @@ func TestNodeFails(t *testing.T) {
 		one.disconnect()
 		c.board.setStatus(one.row.ID, api.MemberFailed)
 		after := two.poll()
-		if took := time.Since(start); len(after.Assignments) != 2 || took < loops.DefaultNodeGrace ||
-			took > loops.DefaultNodeGrace+2*time.Second {
+		if took := time.Since(start); len(after.Assignments) != 2 || took < nodes.DefaultNodeGrace ||
+			took > nodes.DefaultNodeGrace+2*time.Second {
 			t.Errorf("%d instances moved after %s, want 2 after the grace period", len(after.Assignments), took)
 		}
-		_, err = leader.Logs(context.Background(), leader.machine.Snapshot().Text().Format(before.Assignments[0].ID),
+		_, err = leader.Logs(context.Background(), leader.Snapshot().Text().Format(before.Assignments[0].ID),
 			api.LogRequest{})
 		wantCode(t, err, api.CodeUnavailable)
 		_, err = leader.Usage(context.Background(), api.UsageQuery{Jobs: []string{"nothing"}})
@@ -80,14 +80,14 @@ func TestNodeFails(t *testing.T) {
 			&api.Report{Node: one.row.ID, Incarnation: 1, Ready: true}); err != nil {
 			t.Fatal(err)
 		}
-		if got := leader.machine.Snapshot().Node(one.row.ID).Status; got != api.NodeReady {
+		if got := leader.Snapshot().Node(one.row.ID).Status; got != api.NodeReady {
 			t.Errorf("the node is %s, want ready", got)
 		}
 	})
 }
 
 // TestDisconnectedNode checks that a node whose session is lost, but which gossip still sees, goes down only after
-// loops.DefaultDisconnectAfter.
+// nodes.DefaultDisconnectAfter.
 func TestDisconnectedNode(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := newCluster(t)
@@ -103,8 +103,8 @@ func TestDisconnectedNode(t *testing.T) {
 		start := time.Now()
 		n.disconnect()
 		m.until("down", func(s *fsm.Snapshot) bool { return s.Node(n.row.ID).Status == api.NodeDown })
-		if took := time.Since(start); took < loops.DefaultDisconnectAfter ||
-			took > loops.DefaultDisconnectAfter+2*time.Second {
+		if took := time.Since(start); took < nodes.DefaultDisconnectAfter ||
+			took > nodes.DefaultDisconnectAfter+2*time.Second {
 			t.Errorf("the node went down after %s", took)
 		}
 	})

@@ -11,7 +11,10 @@ import (
 	"time"
 
 	"cube/agent/join"
+	"cube/agent/server/dispatcher"
 	"cube/agent/server/members"
+	"cube/agent/server/membership"
+	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
@@ -32,7 +35,7 @@ func (m *member) sayHello(c *identity.Credentials, h session.Hello) error {
 	}
 	defer conn.Close()
 	h.Role, h.Sender = cmp.Or(h.Role, c.Self().Role), cmp.Or(h.Sender, c.Self().ID)
-	h.StateVersions = StateVersions()
+	h.StateVersions = fsm.StateVersions()
 	if h.Protocol == session.Raft {
 		_, err = session.DialRaw(ctx, conn, h)
 	} else {
@@ -47,10 +50,10 @@ func TestAttackCertificates(t *testing.T) {
 		m, foreign := leaderOf(c.start(1, "s1", t.TempDir(), nil)), leaderOf(other.start(1, "s1", t.TempDir(), nil))
 		n1, n2, expired, revoked := c.node(1).join(m), c.node(2).join(m), c.node(3).join(m), c.node(4).join(m)
 		selfSigned, _ := identity.New(api.RoleClient, n1.Self().ID)
-		k, _ := m.keys()
-		old, err := k.root.Issue(expired.Self().Subject, expired.Self().PublicKey, time.Now().Add(-2*identity.Lifetime))
+		k, _ := m.Keys()
+		old, err := k.Root.Issue(expired.Self().Subject, expired.Self().PublicKey, time.Now().Add(-2*identity.Lifetime))
 		if err := errors.Join(err, expired.Install(&api.MemberCredentials{Chain: old}), m.invite("idle"),
-			m.revokeMember(revoked.Self().ID, api.WriteMeta{})); err != nil {
+			m.RevokeMember(revoked.Self().ID, api.WriteMeta{})); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute) // The revocation causes a new gossip key to be written.
@@ -73,11 +76,11 @@ func TestAttackCertificates(t *testing.T) {
 			{"expired", expired, session.Hello{}, api.CodeUnauthenticated},
 			{"revoked", revoked, session.Hello{}, api.CodeNodeRemoved},
 		} {
-			before, index := m.refusalCount(), m.machine.Snapshot().Index()
+			before, index := m.refusalCount(), m.Snapshot().Index()
 			if err := m.sayHello(tc.with, tc.hello); api.CodeOf(err) != tc.want {
 				t.Errorf("%s: got %v, want code %q", tc.name, err, tc.want)
 			}
-			if tc.want != "" && (m.refusalCount() != before+1 || m.machine.Snapshot().Index() != index) {
+			if tc.want != "" && (m.refusalCount() != before+1 || m.Snapshot().Index() != index) {
 				t.Errorf("%s: the refusal was not audited, or something was written", tc.name)
 			}
 		}
@@ -103,15 +106,15 @@ func TestAttackForgedGossip(t *testing.T) {
 		servers := c.three()
 		leader := leaderOf(servers...)
 		victim := successors(servers, leader)[0]
-		before := leader.node.Servers()
+		before := leader.Servers()
 		c.start(9, "rogue", t.TempDir(), func(cfg *Config) { cfg.Joining = true })
 		relayed := relayTo(t, c.net.Host(ip(8)), victim.cfg.Advertise)
 		forge := func(id, addr string, status api.MemberStatus) {
 			t.Helper()
 			c.board.say(api.Member{ID: id, Role: api.RoleServer, Status: status, RPCAddr: addr,
-				StateVersions: StateVersions()})
+				StateVersions: fsm.StateVersions()})
 			time.Sleep(2 * members.StabilizationTime)
-			if got := leader.node.Servers(); !slices.Equal(got, before) {
+			if got := leader.Servers(); !slices.Equal(got, before) {
 				t.Fatalf("gossip about %s at %s changed the configuration to %v", id, addr, got)
 			}
 		}
@@ -162,17 +165,17 @@ func TestAttackStolenRoot(t *testing.T) {
 		c := newCluster(t)
 		servers := c.three()
 		leader, forged := leaderOf(servers...), c.credentials("forged")
-		k, _ := leader.keys()
-		issued, err := k.issue(&api.MemberKey{ID: forged.Self().ID, Role: api.RoleServer,
+		k, _ := leader.Keys()
+		issued, err := k.Issue(&api.MemberKey{ID: forged.Self().ID, Role: api.RoleServer,
 			PublicKey: forged.Self().PublicKey})
 		wantCode(t, errors.Join(err, forged.Install(issued)), "")
 		thief := c.start(9, "forged", t.TempDir(), nil)
 		c.net.Partition([]string{leader.ip, thief.ip})
 		time.Sleep(10 * time.Second)
-		if len(thief.node.Servers()) > 0 {
+		if len(thief.Servers()) > 0 {
 			t.Error("a server with a certificate bootstrapped a cluster of its own")
 		}
-		open, err := thief.peers.get(t.Context(), leader.cfg.ID)
+		open, err := thief.Session(t.Context(), leader.cfg.ID)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -181,7 +184,7 @@ func TestAttackStolenRoot(t *testing.T) {
 			t.Error("an unknown server can make requests")
 		}
 		c.net.Heal()
-		time.Sleep(3 * memberCheckInterval)
+		time.Sleep(3 * membership.MemberCheckInterval)
 		if open.Err() == nil {
 			t.Error("the session outlived the election")
 		}
@@ -194,10 +197,10 @@ func TestInterruptedRemovalIsFinished(t *testing.T) {
 			servers := newCluster(t).three()
 			leader := leaderOf(servers...)
 			id := successors(servers, leader)[0].cfg.ID
-			_, err := leader.proposer.apply(&fsm.RevokeMember{ID: id, Later: later}, origin{})
+			_, err := leader.Apply(&fsm.RevokeMember{ID: id, Later: later}, replica.Origin{})
 			wantCode(t, err, "")
 			leader.until("removed and revoked", func(s *fsm.Snapshot) bool {
-				return s.MemberKey(id).Revoked && !leader.inConfiguration(id)
+				return s.MemberKey(id).Revoked && !leader.InConfiguration(id)
 			})
 		})
 	}
@@ -208,17 +211,20 @@ func TestAttackGreedyNode(t *testing.T) {
 		c := newCluster(t)
 		m, n := leaderOf(c.start(1, "s1", t.TempDir(), nil)), c.node(1)
 		n.connect(m)
-		n.row.Meta = map[string]string{"filler": strings.Repeat("x", maxNodeBytes)}
+		n.row.Meta = map[string]string{"filler": strings.Repeat("x", dispatcher.MaxNodeBytes)}
 		_, err := n.dispatcher().Register(t.Context(), &api.Registration{Node: &n.row})
 		wantCode(t, err, api.CodeTooLarge)
-		_, err = n.session.Call(t.Context(), "report", make([]byte, maxNodeCallBytes))
+		_, err = n.session.Call(t.Context(), "report", make([]byte, membership.MaxNodeCallBytes))
 		wantCode(t, err, api.CodeUnavailable)
-		for range 2 * maxNodeSessions {
+		var opened []*session.Session
+		for range 2 * membership.MaxNodeSessions {
 			n.row.Incarnation++
 			n.connect(m)
+			opened = append(opened, n.session)
 		}
 		time.Sleep(time.Second)
-		if got := m.memberConns.count(n.row.ID); got > maxNodeSessions {
+		closed := func(s *session.Session) bool { return s.Err() != nil }
+		if got := len(slices.DeleteFunc(opened, closed)); got == 0 || got > membership.MaxNodeSessions {
 			t.Errorf("one node has %d sessions", got)
 		}
 	})

@@ -50,7 +50,7 @@ func TestNodeNames(t *testing.T) {
 		leader.until("down", func(s *fsm.Snapshot) bool { return s.Node(old.row.ID).Status == api.NodeDown })
 		means("db", current)
 		means("111", old)
-		if err := remove(); err != nil || leader.machine.Snapshot().Node(old.row.ID) != nil {
+		if err := remove(); err != nil || leader.Snapshot().Node(old.row.ID) != nil {
 			t.Fatalf("the old node was not removed: %v", err)
 		}
 		means("db", current)

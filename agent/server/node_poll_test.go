@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cube/agent/server/dispatcher"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/memnet"
@@ -24,7 +25,7 @@ func TestServerBehindNode(t *testing.T) {
 		n.connect(m)
 		n.register(m)
 		ctx, row := context.Background(), n.row
-		seen := m.machine.Snapshot().Index() + 1
+		seen := m.Snapshot().Index() + 1
 
 		registered := make(chan *api.RegistrationAnswer, 1)
 		go func() {
@@ -46,7 +47,7 @@ func TestServerBehindNode(t *testing.T) {
 			t.Errorf("answered at index %d, but the node has seen %d", resp.Index, seen)
 		}
 
-		seen = m.machine.Snapshot().Index() + 100
+		seen = m.Snapshot().Index() + 100
 		_, err := m.Register(ctx, &api.Registration{Node: &row, Index: seen})
 		wantCode(t, err, api.CodeUnavailable)
 		_, err = m.Poll(ctx, &api.PollRequest{Node: row.ID, Incarnation: row.Incarnation, Seen: seen})
@@ -119,10 +120,10 @@ func TestLeaderRedirectsNodes(t *testing.T) {
 		here.register(leader)
 		there.register(leader)
 		for _, n := range []*node{here, there} {
-			n.index = leader.machine.Snapshot().Index()
+			n.index = leader.Snapshot().Index()
 		}
 		for i := range 400 { // more sessions than the leader should have
-			remove := follower.registry.Add(fmt.Sprint(i), 1, noLink{})
+			remove := follower.Registry().Add(fmt.Sprint(i), 1, noLink{})
 			defer remove()
 		}
 		start := time.Now()
@@ -131,7 +132,7 @@ func TestLeaderRedirectsNodes(t *testing.T) {
 		if got := here.poll(); !got.Redirect || time.Since(start) > 20*time.Second {
 			t.Errorf("the leader answered after %s: %+v", time.Since(start), got)
 		}
-		if got := <-resp; got.Redirect || got.Avoid != leader.cfg.Advertise || time.Since(start) < pollWait {
+		if got := <-resp; got.Redirect || got.Avoid != leader.cfg.Advertise || time.Since(start) < dispatcher.PollWait {
 			t.Errorf("the follower answered after %s: %+v", time.Since(start), got)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cube/agent/server/replica"
 	"cube/agent/server/sessions"
 	"cube/api"
 	"cube/api/rest"
@@ -29,7 +30,7 @@ func TestCopiedDataDirectoryIsRejected(t *testing.T) {
 		}
 		n.register(leader)
 		for time.Sleep(time.Second); ; time.Sleep(time.Second) {
-			if _, ok := leader.SessionServer(n.row.ID); ok || leader.leadership.Load().directory.Sessions() > 0 {
+			if _, ok := leader.SessionServer(n.row.ID); ok || leader.Directory(leader.Leadership()).Sessions() > 0 {
 				break
 			}
 		}
@@ -77,7 +78,7 @@ func TestNodeGoesDownDuringRegistration(t *testing.T) {
 					Phase: api.PhaseRunning}}})
 		}()
 		time.Sleep(time.Second)
-		if _, err := m.proposer.apply(&fsm.NodesDown{Nodes: []string{n.row.ID}, Reason: "test"}, origin{}); err != nil {
+		if _, err := m.Apply(&fsm.NodesDown{Nodes: []string{n.row.ID}, Reason: "test"}, replica.Origin{}); err != nil {
 			t.Fatal(err)
 		}
 		<-done

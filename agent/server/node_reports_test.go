@@ -50,7 +50,7 @@ func TestReportsShareEntries(t *testing.T) {
 		if reports != 60 || entries < 1 || entries > 2 {
 			t.Errorf("%d reports needed %d entries, want 60 and at most 2", reports, entries)
 		}
-		if s := m.machine.Snapshot().Summary("web"); s.Counts.Running != 60 {
+		if s := m.Snapshot().Summary("web"); s.Counts.Running != 60 {
 			t.Errorf("%d of 60 instances are running", s.Counts.Running)
 		}
 	})
@@ -76,7 +76,7 @@ func TestForwardedReports(t *testing.T) {
 		}
 		stray.row.Incarnation++ // the servers do not know this incarnation
 		follower.until("placed", func(s *fsm.Snapshot) bool { return s.Summary("web").Counts.Pending == 40 })
-		n.epoch = follower.machine.Snapshot().Epoch()
+		n.epoch = follower.Snapshot().Epoch()
 		assignments := n.poll().Assignments
 		if len(assignments) < 4 {
 			t.Fatalf("got only %d assignments", len(assignments))
@@ -114,7 +114,7 @@ func TestForwardedReports(t *testing.T) {
 			t.Errorf("report without a leader, after %s: %v", time.Since(cut), err)
 		}
 		leader = leaderOf(others[0], others[1], others[1])
-		if got := leader.machine.Snapshot().Summary("web").Counts.Running; got != len(assignments) {
+		if got := leader.Snapshot().Summary("web").Counts.Running; got != len(assignments) {
 			t.Errorf("%d of %d instances are running", got, len(assignments))
 		}
 	})

@@ -31,13 +31,13 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 		n.connect(m)
 		n.register(m)
 
-		before := m.machine.Snapshot().Index()
+		before := m.Snapshot().Index()
 		f, err := m.PlanJobs(ctx, api.Submission{Source: secretFile, Variables: map[string]string{"key": "hush"}})
 		if err != nil || len(f.Jobs) != 1 || f.CheckIndex != 0 || f.Jobs[0].Tasks[0].Place != 1 ||
 			f.Jobs[0].Tasks[0].Nodes[0].Node != "node-1" {
 			t.Fatalf("got plan %+v, %v", f, err)
 		}
-		if after := m.machine.Snapshot(); after.Index() != before || after.Job("web") != nil {
+		if after := m.Snapshot(); after.Index() != before || after.Job("web") != nil {
 			t.Errorf("planning changed the state: index %d, was %d", after.Index(), before)
 		}
 		none := f.CheckIndex
@@ -48,14 +48,14 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 		again, err := m.RegisterJobs(ctx, api.Submission{Source: secretFile,
 			Variables: map[string]string{"key": "other"}, CheckIndex: &none}, api.WriteMeta{})
 		wantCode(t, err, api.CodeConflict)
-		if again != nil || m.machine.Snapshot().Job("web").Version != 1 {
+		if again != nil || m.Snapshot().Job("web").Version != 1 {
 			t.Errorf("a rejected submission changed the job: %+v", again)
 		}
 
 		m.until("placed", func(s *fsm.Snapshot) bool { return s.Open("web") == nil })
 		f, err = m.PlanJobs(ctx, api.Submission{Source: secretFile, Variables: map[string]string{"key": "other"}})
 		if err != nil || !f.Changes() || f.Jobs[0].Tasks[0].Replace != 1 ||
-			f.CheckIndex != m.machine.Snapshot().Job("web").ModifyIndex {
+			f.CheckIndex != m.Snapshot().Job("web").ModifyIndex {
 			t.Fatalf("got plan %+v, %v", f, err)
 		}
 		text, _ := json.Marshal(f)
@@ -84,13 +84,13 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 			}
 		}
 
-		before = m.machine.Snapshot().Index()
+		before = m.Snapshot().Index()
 		file := api.Submission{Source: secretFile, Variables: map[string]string{"key": "other"}}
 		for _, q := range []api.Query{{}, {Stale: true}} {
 			sim, meta, err := m.Simulate(ctx, api.SimulationRequest{Changes: []api.Assumption{{NodeDown: "node-1"},
 				{Run: &file}}}, q)
 			if err != nil || sim.Missing != 1 || sim.Fits() || len(sim.Jobs) != 1 || meta.Stale != q.Stale ||
-				m.machine.Snapshot().Index() != before {
+				m.Snapshot().Index() != before {
 				t.Fatalf("got simulation %+v with %+v, %v", sim, meta, err)
 			}
 			task := sim.Jobs[0].Tasks[0]

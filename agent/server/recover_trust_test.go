@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/server/replica"
 	"cube/fsm"
 	"cube/internal/memnet"
 )
@@ -24,7 +25,7 @@ func TestRecoveredServerStartsEpoch(t *testing.T) {
 			m.kill()
 		}
 		left := servers[1]
-		if _, err := Recover(left.dir, hclog.NewNullLogger()); err != nil {
+		if _, err := replica.Recover(left.dir, hclog.NewNullLogger()); err != nil {
 			t.Fatal(err)
 		}
 		c.net.Restart(left.ip)
@@ -37,7 +38,7 @@ func TestRecoveredServerStartsEpoch(t *testing.T) {
 		}
 		left = c.start(2, left.cfg.ID, left.dir, nil)
 		leaderOf(left).register(job("later", 1))
-		if epoch := left.machine.Snapshot().Epoch(); epoch != 1 {
+		if epoch := left.Snapshot().Epoch(); epoch != 1 {
 			t.Errorf("after a restart the epoch is %d, want 1", epoch)
 		}
 	})

@@ -64,7 +64,7 @@ func TestRemovePeer(t *testing.T) {
 			<-changed
 		}
 		// Raft doesn't always deliver the removal. If it didn't, the server finds out when it asks for votes.
-		_, err := other.dialRaft(t.Context(), leader.cfg.Advertise, leader.cfg.ID)
+		_, err := other.DialRaft(t.Context(), leader.cfg.Advertise, leader.cfg.ID)
 		if !strings.Contains(fmt.Sprint(err), "this server was removed from the cluster") {
 			t.Errorf("the removed server was not told about its removal: %v", err)
 		}

@@ -62,7 +62,7 @@ func TestServiceStatusExplainsTraffic(t *testing.T) {
 				"true unhealthy, true unhealthy, all instances are unhealthy"},
 		} {
 			report := &api.Report{Node: w.worker.row.ID, Incarnation: w.worker.row.Incarnation}
-			for row := range w.machine.Snapshot().JobRows("site") {
+			for row := range w.Snapshot().JobRows("site") {
 				report.Statuses = append(report.Statuses, api.AllocationStatus{ID: row.ID, Seq: uint64(seq + 1),
 					Phase: api.PhaseRunning, Health: step.health[row.Slot]})
 			}

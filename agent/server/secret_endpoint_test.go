@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/memnet"
@@ -96,7 +97,7 @@ func TestAttackSecretNamesAndValues(t *testing.T) {
 			_, err := m.SetSecret(t.Context(), "db", make([]byte, size), api.WriteMeta{})
 			wantCode(t, err, code)
 		}
-		for c := range m.machine.Snapshot().Secrets() {
+		for c := range m.Snapshot().Secrets() {
 			t.Errorf("secret %q was stored", c.Name)
 		}
 	})
@@ -108,7 +109,7 @@ func TestSensitiveValuesAreComparedEncrypted(t *testing.T) {
 		if m.register(confidentialJob("hunter4")).Jobs[0].Changed {
 			t.Error("the same job created a new version")
 		}
-		stored := m.machine.Snapshot().Job("web").Tasks[0].Env["TOKEN"]
+		stored := m.Snapshot().Job("web").Tasks[0].Env["TOKEN"]
 		for token, want := range map[string]api.DiffKind{"hunter4": api.DiffNone, "hunter5": api.DiffEdited,
 			stored: api.DiffEdited} {
 			f, err := m.PlanJobs(t.Context(), api.Submission{Job: confidentialJob(token)})
@@ -145,7 +146,7 @@ func TestSecretUsersDuringRollout(t *testing.T) {
 func TestJobViewDoesNotModifyTheState(t *testing.T) {
 	j := job("web", 1)
 	j.Origin = api.NewReason(api.ReasonSecretChanged, "db", 2)
-	if view := jobView(j); view.Origin == j.Origin {
+	if view := view.Job(j); view.Origin == j.Origin {
 		t.Errorf("the stored origin became %q", j.Origin)
 	}
 }

@@ -1,5 +1,5 @@
-// Package server implements a Cube server. Servers replicate the cluster state with Raft. The leader schedules jobs,
-// detects failed nodes, and garbage collects old state.
+// Package server builds a Cube server from its subsystems, runs them, and tells them when to lead. Each subsystem is a
+// package below this one that owns its state, its endpoints and its leader loops. All of them build on package replica.
 //
 // Server implements three interfaces from package api: Cluster (for users), Dispatcher (for nodes) and Peer (for other
 // servers). It does not expose them over HTTP itself; session requests are served by the handler passed to Run.
@@ -11,103 +11,105 @@ package server
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"path/filepath"
-	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
 
+	"cube/agent/server/access"
+	"cube/agent/server/audit"
+	"cube/agent/server/autoscale"
 	"cube/agent/server/backup"
-	"cube/agent/server/certificates"
+	"cube/agent/server/deployments"
+	"cube/agent/server/dispatcher"
+	"cube/agent/server/events"
+	"cube/agent/server/images"
 	"cube/agent/server/imagestore"
-	"cube/agent/server/loops"
+	"cube/agent/server/ingress"
+	"cube/agent/server/jobs"
+	"cube/agent/server/keyring"
 	"cube/agent/server/members"
+	"cube/agent/server/membership"
+	"cube/agent/server/namespaces"
+	"cube/agent/server/nodes"
 	"cube/agent/server/notify"
+	"cube/agent/server/peers"
 	"cube/agent/server/raftnode"
-	"cube/agent/server/routing"
+	"cube/agent/server/rebalance"
+	"cube/agent/server/replica"
+	"cube/agent/server/scheduling"
+	"cube/agent/server/secrets"
 	"cube/agent/server/sessions"
+	"cube/agent/server/snapshots"
+	"cube/agent/server/status"
+	"cube/agent/server/volumes"
 	"cube/api"
-	"cube/fsm"
-	"cube/internal/identity"
 	"cube/internal/session"
-	"cube/internal/signal"
 )
 
 // shutdownTimeout is how long to wait for goroutines to exit during shutdown. After a disk failure, some of them
 // may be blocked on I/O forever.
 const shutdownTimeout = 5 * time.Second
 
-// Server is a Cube server. It implements api.Cluster, api.Dispatcher and api.Peer. All methods are safe for concurrent
-// use.
+// Server is a Cube server. It gets the methods of api.Cluster, api.Dispatcher and api.Peer from its subsystems. All
+// methods are safe for concurrent use.
 type Server struct {
 	cfg    Config
-	logger hclog.Logger
-	boot   uint64 // changes each time the server starts
+	roster *members.Roster
+	stream *raftnode.Stream
 
-	machine  *fsm.Machine
-	node     *raftnode.Node
-	proposer *proposer
-	stream   *raftnode.Stream
-	roster   *members.Roster
-	registry *sessions.Registry // nodes connected to this server
-	refused  refusedClients
-	journal  *journal
-	audit    *auditFiles
-	peers    *peers // sessions with other servers
-	nodeTraffic
-	memberTrust
-	imageBlobs
-
-	leader       *leaderView
-	leadership   atomic.Pointer[leadership] // nil unless this server is the leader and has caught up
-	reads        *verifier
-	parseLimiter *parseLimiter
-	specs        *specCache
-	images       *imageIndex
-	status       *statusCache
-	metrics      *counters
-	diagnosing   chan struct{} // serializes Diagnose calls so that they can't flood the nodes
-
-	reloadedBackups atomic.Pointer[[]backup.Target] // nil until SetBackups is called
-	backupsChanged  signal.Broadcast
-
-	upgrade      fsmVersionUpgrade
-	incompatible incompatibleServers
-	quietHours   loops.QuietHours
-
-	notifySettings notify.Settings
-
-	leaving   chan struct{} // closed once the server has left the cluster
-	leaveOnce sync.Once
+	// A subsystem only uses those that are listed before it.
+	*core
+	*peerService
+	*keyService
+	*auditService
+	*dispatchService
+	*eventService
+	*schedulingService
+	*imageService
+	*ingressService
+	*accessService
+	*volumeService
+	*secretService
+	*memberService
+	*snapshotService
+	*notifyService
+	*backupService
+	*nodeService
+	*rebalanceService
+	*autoscaleService
+	*deploymentService
+	*namespaceService
+	*jobService
+	*statusService
 }
 
-// nodeTraffic handles polls and reports from the nodes connected to this server.
-type nodeTraffic struct {
-	forwarder  *batcher[*api.Report, api.ReportOutcome] // forwards node reports to the leader
-	cursors    *sessions.Cursors                        // tracks the assignments sent to each node
-	reportRate sessions.Rate
-	pollRate   sessions.Rate // rate of polls that returned changes
-	followRate sessions.Rate // rate of routing updates, not counting those for edges
-	routing    *routing.Cache
-}
-
-// memberTrust authenticates other machines and issues their certificates.
-type memberTrust struct {
-	acceptor       *identity.Acceptor
-	apiConns       *apiListener
-	cachedKeys     atomic.Pointer[clusterKeys] // see Server.keys
-	edgeSets       certificates.EdgeSets
-	signer         certificateSigner
-	memberConns    memberConns
-	joinFailures   identity.Attempts // by address
-	renewals       identity.Attempts // by member ID; see auditRenewal
-	forwardedJoins chan struct{}     // a semaphore
-}
+// Embedded fields are named after their types, so each needs an alias.
+type (
+	core              = replica.Replica
+	peerService       = peers.Service
+	keyService        = keyring.Service
+	auditService      = audit.Service
+	dispatchService   = dispatcher.Service
+	eventService      = events.Service
+	schedulingService = scheduling.Service
+	imageService      = images.Service
+	ingressService    = ingress.Service
+	accessService     = access.Service
+	volumeService     = volumes.Service
+	secretService     = secrets.Service
+	memberService     = membership.Service
+	snapshotService   = snapshots.Service
+	notifyService     = notify.Service
+	backupService     = backup.Service
+	nodeService       = nodes.Service
+	rebalanceService  = rebalance.Service
+	autoscaleService  = autoscale.Service
+	deploymentService = deployments.Service
+	namespaceService  = namespaces.Service
+	jobService        = jobs.Service
+	statusService     = status.Service
+)
 
 var (
 	_ api.Cluster      = (*Server)(nil)
@@ -124,51 +126,69 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
 	}
-	s := &Server{
-		cfg:          cfg,
-		boot:         rand.Uint64(),
-		status:       newStatusCache(),
-		diagnosing:   make(chan struct{}, 1),
-		logger:       cfg.Logger,
-		machine:      fsm.New(),
-		registry:     sessions.NewRegistry(),
-		nodeTraffic:  nodeTraffic{forwarder: newForwarder(), cursors: sessions.NewCursors()},
-		leader:       new(leaderView),
-		parseLimiter: newParseLimiter(),
-		metrics:      new(counters),
-		leaving:      make(chan struct{}),
-		memberTrust: memberTrust{acceptor: identity.NewAcceptor(cfg.Credentials),
-			apiConns: newAPIListener(cfg.Listener.Addr()), forwardedJoins: make(chan struct{}, maxForwardedJoins)},
-	}
+	s := &Server{cfg: cfg}
+	s.buildBeforeRaft()
 	if err := s.SetQuietHours(cfg.Policy.QuietHours); err != nil {
 		return nil, err
 	}
-	s.journal = newJournal(defaultJournalLimits(), s.machine.Snapshot)
-	s.machine.Observe(s.journal)
-	s.SetNotify(cfg.Notify)
-	s.roster = members.NewRoster(cfg.Membership.Members(), s.registry.Probe)
-	s.audit = newAuditFiles(&cfg)
-	s.routing = routing.New(s.machine)
-	s.images = newImageIndex()
-	s.specs = newSpecCache(cfg.EncodeJob)
-	s.stream = raftnode.NewStream(cfg.Advertise, s.dialRaft)
-	s.peers = newPeers(s.dialServer)
-	var err error
-	s.node, err = raftnode.Open(raftnode.Config{
-		Dir: cfg.DataDir, ID: cfg.ID, Machine: s.machine, Stream: s.stream, Timing: cfg.timing(), NoSync: cfg.Dev,
-		AfterApply: cfg.AfterApply, Logger: cfg.Logger,
-	})
+	err := s.core.Open(raftnode.Config{Dir: cfg.DataDir, Stream: s.stream, Timing: cfg.timing(), NoSync: cfg.Dev,
+		AfterApply: cfg.AfterApply})
 	if err != nil {
 		return nil, err
 	}
 	// Open the store only now that the data directory is locked.
-	s.blobs, err = imagestore.Open(filepath.Join(cfg.DataDir, "images"), cfg.ImageStoreSize, cfg.Logger)
+	blobs, err := imagestore.Open(filepath.Join(cfg.DataDir, "images"), cfg.ImageStoreSize, cfg.Logger)
 	if err != nil {
 		return nil, errors.Join(err, s.close(false))
 	}
-	s.proposer = &proposer{raft: s.node.Raft, fsmVersion: s.machine.FSMVersion}
-	s.reads = newVerifier(func() error { return s.node.VerifyLeader().Error() })
+	s.buildAfterRaft(blobs)
 	return s, nil
+}
+
+// buildBeforeRaft creates the subsystems that Raft uses, that observe its first entry, or that can reject a setting.
+func (s *Server) buildBeforeRaft() {
+	c := &s.cfg
+	registry := sessions.NewRegistry()
+	s.roster = members.NewRoster(c.Membership.Members(), registry.Probe)
+	s.core = replica.New(replica.Self{ID: c.ID, Name: c.Name, Address: c.Advertise}, s.roster, c.Logger)
+	s.peerService = peers.New(s.core, s.roster, c.Credentials, peers.Config{Dial: c.Dial, Gossip: c.Membership,
+		Joining: c.Joining, BootstrapExpect: c.BootstrapExpect}, c.Logger)
+	s.stream = raftnode.NewStream(c.Advertise, s.peerService.DialRaft)
+	s.keyService = keyring.New(s.core, s.peerService, c.Credentials)
+	s.dispatchService = dispatcher.New(s.core, s.peerService, registry, c.Logger)
+	s.eventService = events.New(s.core, s.dispatchService)
+	s.ingressService = ingress.New(s.core, s.keyService, s.dispatchService, c.ACME, c.Logger)
+	s.schedulingService = scheduling.New(s.core, s.dispatchService,
+		scheduling.Policy{Algorithm: c.Policy.Algorithm, Preempt: c.Policy.Preempt})
+	s.rebalanceService = rebalance.New(s.core, s.schedulingService, c.Policy.Rebalance)
+}
+
+// buildAfterRaft creates all other subsystems.
+func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
+	c := &s.cfg
+	s.auditService = audit.New(s.core, s.peerService, c.DataDir, c.Dev, c.Logger)
+	s.imageService = images.New(s.core, s.peerService, s.roster, blobs, c.Logger)
+	s.accessService = access.New(s.core, s.peerService, s.keyService, s.auditService, s.ingressService)
+	s.volumeService = volumes.New(s.core, s.auditService, s.dispatchService, s.schedulingService)
+	s.secretService = secrets.New(s.core, s.keyService, s.auditService, s.accessService, s.volumeService)
+	s.memberService = membership.New(s.core, s.roster, c.Credentials, s.peerService, s.keyService, s.auditService,
+		s.dispatchService, s.imageService, membership.Config{Listener: c.Listener, Stream: s.stream,
+			Gossip: c.Membership, Version: c.Version, Dev: c.Dev}, c.Logger)
+	s.snapshotService = snapshots.New(s.core, s.peerService, s.keyService, s.auditService, c.DataDir, c.Logger)
+	s.notifyService = notify.NewService(s.core, s.auditService, s.eventService, c.Dial, c.Version)
+	s.notifyService.SetNotify(c.Notify)
+	s.backupService = backup.New(s.core, s.keyService, s.auditService, s.snapshotService, c.Backups, c.Logger)
+	s.nodeService = nodes.New(s.core, s.roster, s.dispatchService, s.volumeService, s.memberService, c.GracePeriods)
+	s.autoscaleService = autoscale.New(s.core, s.dispatchService, c.Logger)
+	s.deploymentService = deployments.New(s.core)
+	s.namespaceService = namespaces.New(s.core)
+	s.jobService = jobs.New(s.core, s.keyService, s.auditService, s.dispatchService, s.schedulingService,
+		s.ingressService, s.accessService, s.volumeService, s.secretService, s.autoscaleService)
+	s.statusService = status.New(s.core, s.roster, s.peerService, s.keyService, s.dispatchService, s.schedulingService,
+		s.imageService, s.ingressService, s.memberService, status.Config{
+			Reporters:   []status.Reporter{s.backupService, s.notifyService},
+			Configured:  []status.Configured{s.backupService, s.notifyService, s.nodeService, s.rebalanceService},
+			MeasureHost: c.MeasureHost, DataDir: c.DataDir, RaftMultiplier: c.RaftMultiplier, Dev: c.Dev})
 }
 
 // Run runs the server until ctx is done, a call to Leave succeeds, or a fatal error occurs, such as a stalled disk or a
@@ -181,29 +201,33 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 	run, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	g, run := errgroup.WithContext(run)
-	g.Go(func() error { return s.node.Run(run, s.metrics.snapshotTook) })
-	g.Go(func() error { return s.roster.Run(run, s.cfg.Membership.Events()) })
-	g.Go(func() error { return s.maybeBootstrap(run) })
-	g.Go(func() error { return s.advertiseClusterID(run) })
-	g.Go(func() error { return s.writeAuditFiles(run) })
-	g.Go(func() error { return s.writeRefusals(run) })
-	g.Go(func() error { return s.watchLeader(run) })
-	g.Go(func() error { return s.watchMembers(run) })
-	g.Go(func() error { return s.serveLeadership(run) })
-	g.Go(func() error { return s.reporter().Run(run) })
-	g.Go(func() error { return s.forwarder.run(run, s.forwardReports) })
-	g.Go(func() error { return s.routing.Run(run) })
-	g.Go(func() error { return s.status.nodeLoss.run(run) })
-	g.Go(func() error { return s.maintainImages(run) })
-	g.Go(func() error { return s.accept(run, handler) })
+	for _, work := range []func(context.Context) error{
+		s.core.RunRaft,
+		s.core.WatchLeader,
+		func(ctx context.Context) error { return s.core.ServeLeadership(ctx, leader{s}) },
+		func(ctx context.Context) error { return s.roster.Run(ctx, s.cfg.Membership.Events()) },
+		s.peerService.MaybeBootstrap,
+		s.peerService.AdvertiseClusterID,
+		s.auditService.WriteFiles,
+		s.auditService.WriteRefusals,
+		s.dispatchService.ReportSessions,
+		s.dispatchService.ForwardReports,
+		s.ingressService.TrackEndpoints,
+		s.imageService.Maintain,
+		s.statusService.RefreshNodeLoss,
+		s.memberService.WatchMembers,
+		func(ctx context.Context) error { return s.memberService.AcceptConnections(ctx, handler) },
+	} {
+		g.Go(func() error { return work(run) })
+	}
 	g.Go(func() error {
 		select {
 		case <-ctx.Done():
-		case <-s.leaving:
+		case <-s.memberService.Left():
 		case <-run.Done():
 			return nil
 		}
-		s.transferLeadership()
+		s.core.TransferLeadership()
 		stop()
 		return nil
 	})
@@ -217,8 +241,8 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 		return api.Errorf(api.CodeInternal, "the server did not shut down within %s: %w", shutdownTimeout,
 			context.Cause(run))
 	}
-	s.memberConns.tasks.Wait()
-	s.peers.close()
+	s.memberService.Wait()
+	s.peerService.Close()
 	return errors.Join(err, s.close(err != nil))
 }
 
@@ -230,15 +254,11 @@ func (s *Server) close(failed bool) error {
 		timeout = time.After(shutdownTimeout)
 	}
 	closed := make(chan error, 1)
-	go func() { closed <- errors.Join(s.node.Close(), s.stream.Close()) }()
+	go func() { closed <- errors.Join(s.core.Raft().Close(), s.stream.Close()) }()
 	select {
 	case err := <-closed:
 		return err
 	case <-timeout:
 		return nil // Return nil so that the caller reports the original error.
 	}
-}
-
-func (s *Server) inConfiguration(id string) bool {
-	return slices.ContainsFunc(s.node.Servers(), func(p raft.Server) bool { return string(p.ID) == id })
 }

@@ -34,7 +34,7 @@ func (m *member) saved() []byte {
 
 func (m *member) restore(snapshot []byte) {
 	m.cluster.t.Helper()
-	first := m.leadership.Load()
+	first := m.Leadership()
 	err := m.RestoreSnapshot(context.Background(), bytes.NewReader(snapshot), api.RestoreOptions{WithoutKey: true},
 		api.WriteMeta{})
 	if err != nil {
@@ -81,10 +81,10 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 			!strings.Contains(err.Error(), "connection lost") {
 			t.Errorf("truncated snapshot: got error %v", err)
 		}
-		if leader.machine.Snapshot().Job("forgotten") == nil {
+		if leader.Snapshot().Job("forgotten") == nil {
 			t.Fatal("a rejected snapshot changed the state")
 		}
-		epoch := leader.machine.Snapshot().Epoch()
+		epoch := leader.Snapshot().Epoch()
 		if err := restore(bytes.NewReader(saved)); err != nil {
 			t.Fatal(err)
 		}
@@ -122,7 +122,7 @@ func TestRestoreTwice(t *testing.T) {
 		saved := m.saved()
 		seen := map[string]bool{}
 		for epoch := range uint32(3) {
-			if got := m.machine.Snapshot().Epoch(); got != epoch {
+			if got := m.Snapshot().Epoch(); got != epoch {
 				t.Errorf("got epoch %d after %d restores", got, epoch)
 			}
 			id := m.register(job("later", 1)).Jobs[0].Evaluation
@@ -170,7 +170,7 @@ func TestRestoreInNewCluster(t *testing.T) {
 		gone := newCluster(t)
 		old := gone.start(9, "old", t.TempDir(), nil)
 		leaderOf(old).register(job("web", 1))
-		name, saved := old.machine.Snapshot().ClusterID(), old.saved()
+		name, saved := old.Snapshot().ClusterID(), old.saved()
 
 		c := newCluster(t)
 		servers := c.three()
@@ -179,10 +179,10 @@ func TestRestoreInNewCluster(t *testing.T) {
 		away.until("up to date", func(s *fsm.Snapshot) bool { return s.ClusterID() != "" })
 		c.net.Partition([]string{away.ip}) // it will come back with the old state and cluster ID
 		leader.restore(saved)
-		hello := leader.hello(away.cfg.ID)
-		wantCode(t, away.admit(session.Hello{Protocol: session.Raft, ClusterID: name, Role: api.RoleServer,
+		hello := leader.Hello(away.cfg.ID)
+		wantCode(t, away.CheckHello(session.Hello{Protocol: session.Raft, ClusterID: name, Role: api.RoleServer,
 			Sender: "stranger"}), api.CodeForbidden)
-		if err := away.admit(hello); hello.ClusterID != name || err != nil {
+		if err := away.CheckHello(hello); hello.ClusterID != name || err != nil {
 			t.Errorf("a server rejected the leader, which now has cluster ID %s: %v", hello.ClusterID, err)
 		}
 		c.net.Heal()
@@ -201,12 +201,12 @@ func TestRestoreNewerSnapshot(t *testing.T) {
 		revoked := gone.node(1).join(old)
 		monday := old.saved()
 		_, err := old.RotateRoot(t.Context(), api.WriteMeta{})
-		wantCode(t, errors.Join(err, old.revokeMember(revoked.Self().ID, api.WriteMeta{})), "")
+		wantCode(t, errors.Join(err, old.RevokeMember(revoked.Self().ID, api.WriteMeta{})), "")
 		added := gone.node(2).join(old)
-		key, _ := old.clusterKey()
+		key, _ := old.ClusterKey()
 
 		m := leaderOf(newCluster(t).start(1, "new", t.TempDir(), nil))
-		first := m.leadership.Load()
+		first := m.Leadership()
 		wantCode(t, m.RestoreSnapshot(t.Context(), bytes.NewReader(monday),
 			api.RestoreOptions{RecoveryKey: key.RecoveryKey()}, api.WriteMeta{}), "")
 		m.leadsAfter(first)
@@ -228,7 +228,7 @@ func TestRestoreInTwoNewClusters(t *testing.T) {
 		first.restore(saved)
 		time.Sleep(time.Minute)
 		second.restore(saved)
-		a, b := first.machine.Snapshot(), second.machine.Snapshot()
+		a, b := first.Snapshot(), second.Snapshot()
 		if a.Epoch() == b.Epoch() || a.Trust().Version >= b.Trust().Version {
 			t.Errorf("got epochs %d and %d, and trust versions %d and %d", a.Epoch(), b.Epoch(), a.Trust().Version,
 				b.Trust().Version)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/agent/server/certificates/certtest"
+	"cube/agent/server/secrets"
 	"cube/api"
 	"cube/internal/memnet"
 )
@@ -26,7 +27,7 @@ func TestAttackSwappedCiphertext(t *testing.T) {
 		for _, name := range []string{"site", "stolen"} {
 			m.as("root").expect(200, "", "POST /v1/certificates/"+name, certtest.SelfSigned(t, time.Hour, "a.test"))
 		}
-		state := m.machine.Snapshot()
+		state := m.Snapshot()
 		privateKey := func(name string) string {
 			return base64.StdEncoding.EncodeToString(state.CustomCertificate(name).SealedKey)
 		}
@@ -46,7 +47,7 @@ func TestAttackSwappedCiphertext(t *testing.T) {
 			err := m.RestoreSnapshot(t.Context(), bytes.NewReader(forged), api.RestoreOptions{}, api.WriteMeta{})
 			wantWords(t, err, want)
 		}
-		if m.machine.Snapshot().Epoch() != state.Epoch() {
+		if m.Snapshot().Epoch() != state.Epoch() {
 			t.Error("a forged snapshot was restored")
 		}
 	})
@@ -55,19 +56,19 @@ func TestAttackSwappedCiphertext(t *testing.T) {
 func TestSecretsAfterRestore(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		old, _, q := placeConfidential(t)
-		key, err := old.clusterKey()
+		key, err := old.ClusterKey()
 		if err != nil {
 			t.Fatal(err)
 		}
 		saved := old.saved()
 		restore := func(o api.RestoreOptions) (*member, error) {
 			m := leaderOf(newCluster(t).start(1, "s2", t.TempDir(), nil))
-			first := m.leadership.Load()
+			first := m.Leadership()
 			err := m.RestoreSnapshot(t.Context(), bytes.NewReader(saved), o, api.WriteMeta{})
 			if err == nil {
 				m.leadsAfter(first)
 			}
-			q.Epoch = m.machine.Snapshot().Epoch()
+			q.Epoch = m.Snapshot().Epoch()
 			return m, err
 		}
 		_, err = restore(api.RestoreOptions{})
@@ -90,8 +91,8 @@ func TestSecretsAfterRestore(t *testing.T) {
 		}
 		_, err = m.AllocationSecrets(t.Context(), &q)
 		wantWords(t, err, "env TOKEN was lost in a restore without the recovery key. Resubmit the task file")
-		key, _ = m.clusterKey()
-		_, _, err = pinnedValue(m.machine.Snapshot(), key, "db", 1)
+		key, _ = m.ClusterKey()
+		_, _, err = secrets.PinnedValue(m.Snapshot(), key, "db", 1)
 		wantWords(t, err, "was lost in a restore without the recovery key. Run 'cube secret set db'")
 		if c, _, err := m.Secret(t.Context(), "db", api.Query{}); err != nil || !c.Versions[0].Lost {
 			t.Errorf("the secret is not shown as lost: %+v, %v", c, err)
@@ -105,7 +106,7 @@ func TestSecretsAfterRestore(t *testing.T) {
 		wantLost(2)
 		m.setSecret("db", "hunter2")
 		wantLost(1)
-		if got, _, err := pinnedValue(m.machine.Snapshot(), key, "db", 1); string(got) != "hunter2" {
+		if got, _, err := secrets.PinnedValue(m.Snapshot(), key, "db", 1); string(got) != "hunter2" {
 			t.Errorf("setting the secret did not repair the old job version: %q, %v", got, err)
 		}
 		_, err = m.RevertSecret(t.Context(), "db", api.SecretRevert{}, api.WriteMeta{})

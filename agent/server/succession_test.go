@@ -49,7 +49,7 @@ func TestSuccession(t *testing.T) {
 					t.Errorf("%s is the leader, want %s", next.cfg.ID, others[0].cfg.ID)
 				}
 				for i := range 10 {
-					if next.machine.Snapshot().Job(fmt.Sprintf("job-%d", i)) == nil {
+					if next.Snapshot().Job(fmt.Sprintf("job-%d", i)) == nil {
 						t.Errorf("job-%d is lost", i)
 					}
 				}
@@ -77,8 +77,8 @@ func TestFirstSuccessorIsBehind(t *testing.T) {
 		if took := time.Since(start); took > 500*time.Millisecond {
 			t.Errorf("the next leader was ready after %s", took)
 		}
-		if next != others[1] || next.machine.Snapshot().Job("late") == nil {
-			t.Errorf("%s is the leader; it has job late: %v", next.cfg.ID, next.machine.Snapshot().Job("late") != nil)
+		if next != others[1] || next.Snapshot().Job("late") == nil {
+			t.Errorf("%s is the leader; it has job late: %v", next.cfg.ID, next.Snapshot().Job("late") != nil)
 		}
 		leader.halt()
 	})

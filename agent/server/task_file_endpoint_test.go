@@ -11,13 +11,13 @@ import (
 func TestEditingIsNotAudited(t *testing.T) {
 	withTenants(t, func(t *testing.T, w tenants) {
 		eve := w.granted("eve", api.RoleDeveloper, "shop")
-		before := w.machine.Snapshot().AuditTail().Head
+		before := w.Snapshot().AuditTail().Head
 		for source, status := range map[string]int{`task "shop:a" { image = "x" }`: 200, `task "shop:a" {`: 400} {
 			for _, route := range []string{"variables", "validate", "plan", "fmt"} {
 				eve.expect(status, "", "POST /v1/"+route, api.TaskFile{Source: source})
 			}
 		}
-		if after := w.machine.Snapshot().AuditTail().Head; after != before || w.refusalCount() != 0 {
+		if after := w.Snapshot().AuditTail().Head; after != before || w.refusalCount() != 0 {
 			t.Errorf("the audit log grew from %+v to %+v, with %d refusals", before, after, w.refusalCount())
 		}
 		eve.expect(413, "must not exceed", "POST /v1/fmt",

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/memnet"
@@ -12,10 +13,14 @@ import (
 func TestUseTokenRenewsLogin(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), func(cfg *Config) { cfg.Dev = true }))
-		invitation := m.newToken(api.TokenInvitation, "alice", "a", time.Hour, api.WriteMeta{})
-		login := m.newToken(api.TokenLogin, "alice", "b", time.Hour, api.WriteMeta{})
+		token := func(kind api.TokenKind, id string) fsm.StoredToken {
+			return fsm.StoredToken{Hash: id, Token: api.Token{ID: id, Kind: kind, Name: "alice", CreatedAt: time.Now(),
+				Expires: time.Now().Add(time.Hour)}}
+		}
+		invitation := token(api.TokenInvitation, "a")
+		login := token(api.TokenLogin, "b")
 		for _, command := range []*fsm.IssueToken{{Token: invitation}, {Token: login, Invitation: invitation.ID}} {
-			if _, err := m.proposer.apply(command, origin{}); err != nil {
+			if _, err := m.Apply(command, replica.Origin{}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -23,12 +28,12 @@ func TestUseTokenRenewsLogin(t *testing.T) {
 			if err := m.UseToken(login.ID); err != nil {
 				t.Fatal(err)
 			}
-			return m.machine.Snapshot().TableIndex(fsm.WatchKey{Table: fsm.TableTokens})
+			return m.Snapshot().TableIndex(fsm.WatchKey{Table: fsm.TableTokens})
 		}
 		if first := use(); use() != first {
 			t.Error("the login was renewed twice")
 		}
-		if _, valid := m.machine.Snapshot().Token(login.ID, time.Now().Add(api.LoginLifetime-time.Hour)); !valid {
+		if _, valid := m.Snapshot().Token(login.ID, time.Now().Add(api.LoginLifetime-time.Hour)); !valid {
 			t.Error("the login was not renewed")
 		}
 	})

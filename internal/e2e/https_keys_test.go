@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"cube/agent/server/certificates"
-	"cube/agent/server/loops"
+	"cube/agent/server/keyring"
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
@@ -170,7 +170,7 @@ func (f *httpsFleet) clusterKeys(state *fsm.Snapshot, clusterKey *seal.Key) []so
 	rootDER, err1 := clusterKey.Open("root key", state.Trust().RootKey)
 	root, err2 := x509.ParseECPrivateKey(rootDER)
 	account, err3 := clusterKey.Open("acme account", state.ACMEAccount(f.ca.directory).SealedKey)
-	gossip, err4 := loops.OpenGossipKeys(state.Trust().Gossip, clusterKey)
+	gossip, err4 := keyring.OpenGossipKeys(state.Trust().Gossip, clusterKey)
 	singleUse, err5 := identity.ParseInvitation(f.singleUse)
 	reusable, err6 := identity.ParseInvitation(f.reusable)
 	if err := errors.Join(err1, err2, err3, err4, err5, err6); err != nil {

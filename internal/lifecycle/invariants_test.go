@@ -4,7 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"cube/agent/server/loops"
+	"cube/agent/server/deployments"
+	"cube/agent/server/nodes"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
@@ -295,7 +296,7 @@ func (w *world) checkIdle() {
 		}
 	}
 	s.Deployments().Active(func(d *api.Deployment) bool {
-		v := rollout.Assess(d, s.Job(d.Job), loops.DeploymentRows(s, d.Job), w.at)
+		v := rollout.Assess(d, s.Job(d.Job), deployments.Rows(s, d.Job), w.at)
 		if v.Step == "" && v.Next.IsZero() {
 			w.fatalf("an active deployment has no deadline: %+v", d)
 		}
@@ -314,7 +315,7 @@ func (w *world) checkIdle() {
 			w.fatalf("%s #%d should be lost by now: %+v", a.Name, row.ID, *a.Disconnected)
 		}
 	}
-	if due, _ := loops.DueDrains(s, w.at); len(due) > 0 {
+	if due, _ := nodes.DueDrains(s, w.at); len(due) > 0 {
 		w.fatalf("drains of %v are due", due)
 	}
 	if due, _ := s.RebalanceDue(w.at.UnixNano()); due {

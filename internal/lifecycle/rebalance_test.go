@@ -3,7 +3,7 @@ package lifecycle
 import (
 	"time"
 
-	"cube/agent/server/loops"
+	"cube/agent/server/rebalance"
 	"cube/api"
 	"cube/fsm"
 	"cube/fsm/balance"
@@ -25,7 +25,7 @@ func (w *world) rebalance() {
 // move starts a rebalance with the given budget. It returns false if there is nothing to move.
 func (w *world) move(b api.RebalanceBudget) bool {
 	s := w.m.Snapshot()
-	_, moves := loops.PlanRebalance(s, b, w.options())
+	_, moves := rebalance.Plan(s, b, w.options())
 	for _, m := range moves {
 		row, _ := s.Row(m.Allocation)
 		t := s.Job(m.Job).Task(m.Task)

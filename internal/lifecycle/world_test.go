@@ -10,7 +10,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"pgregory.net/rapid"
 
-	"cube/agent/server/loops"
+	"cube/agent/server/deployments"
+	"cube/agent/server/loop"
+	"cube/agent/server/nodes"
 	"cube/api"
 	"cube/fsm"
 	"cube/scheduler"
@@ -51,7 +53,7 @@ type entry struct {
 // leader holds the leader's in-memory state, which is lost on every election.
 type leader struct {
 	memory       scheduler.Cache
-	deployer     *loops.Deployments
+	deployer     *deployments.Loop
 	planning     bool // a plan is in the log; the same applies to the fields below
 	judging      bool
 	draining     bool
@@ -108,7 +110,7 @@ func (w *world) elect() {
 	w.leader = &leader{silent: map[string]time.Time{}, declared: map[string]bool{}, unproductive: map[api.ID]attempt{},
 		launching: map[string]bool{}}
 	l := w.leader
-	l.deployer = &loops.Deployments{State: loops.State{Machine: w.m, Now: func() time.Time { return w.at },
+	l.deployer = &deployments.Loop{State: loop.State{Machine: w.m, Now: func() time.Time { return w.at },
 		Logger: hclog.NewNullLogger(),
 		Apply: func(b fsm.Body) error {
 			l.judging = true
@@ -270,7 +272,7 @@ func (w *world) drains() bool {
 	if l.draining {
 		return false
 	}
-	due, _ := loops.DueDrains(w.m.Snapshot(), w.at)
+	due, _ := nodes.DueDrains(w.m.Snapshot(), w.at)
 	for i, node := range due {
 		l.draining = true
 		last := i == len(due)-1

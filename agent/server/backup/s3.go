@@ -124,7 +124,7 @@ func (s *s3) List(ctx context.Context) (names []string, _ error) {
 	return names, nil
 }
 
-// Put uses a single request, which can hold a backup of MaxSize and leaves no parts behind if it fails.
+// Put uses a single request, which can hold a backup of snapshots.MaxSize and leaves no parts behind if it fails.
 func (s *s3) Put(ctx context.Context, name string, content []byte) error {
 	// Object Lock requires a checksum. Content-MD5 is the only one that all stores understand.
 	sum := md5.Sum(content)

@@ -9,15 +9,13 @@ import (
 	"fmt"
 	"time"
 
+	"cube/agent/server/snapshots"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/seal"
 )
 
 const (
-	// MaxSize is the size of the largest snapshot that can be restored, in bytes. It is ten times what the largest
-	// supported cluster needs.
-	MaxSize = 4 << 30
 	// sizeSlack is the number of bytes to read beyond a file's expected size, so that an oversized file gets a more
 	// specific error.
 	sizeSlack   = 16 << 20
@@ -113,7 +111,7 @@ func readManifest(ctx context.Context, store Store, name string) (b manifest, _ 
 	if err != nil {
 		return b, fmt.Errorf("cannot read %s: %w", name+manifestSuffix, err)
 	}
-	if json.Unmarshal(text, &b) != nil || b.Name != name || b.Size <= 0 || b.Size > MaxSize {
+	if json.Unmarshal(text, &b) != nil || b.Name != name || b.Size <= 0 || b.Size > snapshots.MaxSize {
 		return b, fmt.Errorf("%s is damaged", name+manifestSuffix)
 	}
 	return b, nil

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"cube/agent/server/loops"
+	"cube/agent/server/loop"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/seal"
@@ -28,7 +28,7 @@ const (
 // ACMELoop is the leader's loop for automatic certificates. It starts an attempt for each host that is due, and deletes
 // the certificates that are no longer needed.
 type ACMELoop struct {
-	loops.State
+	loop.State
 	Authority  Authority
 	ClusterKey func() (*seal.Key, error)
 	// AwaitEdges returns once the edges have received all challenges in the state, or after a timeout.

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cube/agent/server/loops"
+	"cube/agent/server/loop"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/seal"
@@ -16,7 +16,7 @@ func loopWithCertificate(t *testing.T, key *seal.Key) *ACMELoop {
 	machine := fsm.New()
 	l := &ACMELoop{Authority: Authority{Directory: "https://ca.test/dir"},
 		ClusterKey: func() (*seal.Key, error) { return key, nil },
-		State: loops.State{Machine: machine, Now: time.Now, Apply: func(b fsm.Body) error {
+		State: loop.State{Machine: machine, Now: time.Now, Apply: func(b fsm.Body) error {
 			return machine.Apply(machine.Snapshot().Index()+1, &fsm.Command{Body: b}).Err
 		}}}
 	now := time.Now()

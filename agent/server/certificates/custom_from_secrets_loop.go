@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"cube/agent/server/loops"
+	"cube/agent/server/loop"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
@@ -16,7 +16,7 @@ import (
 // CustomLoop is the leader's loop for custom certificates. It picks up new versions of their secrets and warns before
 // they expire.
 type CustomLoop struct {
-	loops.State
+	loop.State
 	ClusterKey func() (*seal.Key, error)
 	ReadSecret SecretReader
 }

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"cube/agent/server/loops"
+	"cube/agent/server/loop"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
@@ -16,7 +16,7 @@ import (
 
 // Leader holds the dependencies that the server provides to a Notifier.
 type Leader struct {
-	loops.State
+	loop.State
 	Name     string // the server's name
 	Version  string // Cube version
 	Settings *Settings

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"cube/agent/server/loops"
+	"cube/agent/server/loop"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/memnet"
@@ -33,7 +33,7 @@ type soleLeader struct {
 func startLeader(t *testing.T, config Config) *soleLeader {
 	l, network := &soleLeader{}, memnet.New(1)
 	l.Leader = Leader{Settings: &Settings{}, Dial: network.Host("10.0.0.1").Dial,
-		State: loops.State{Machine: fsm.New(), Now: time.Now, Apply: l.apply, Logger: hclog.NewNullLogger()}}
+		State: loop.State{Machine: fsm.New(), Now: time.Now, Apply: l.apply, Logger: hclog.NewNullLogger()}}
 	l.Settings.Set(config)
 	listener, err := network.Host("10.0.0.2").Listen("10.0.0.2:80")
 	if err != nil {

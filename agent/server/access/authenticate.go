@@ -1,0 +1,113 @@
+package access
+
+import (
+	"context"
+	"crypto/subtle"
+	"time"
+
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/api/rest"
+	"cube/fsm"
+	"cube/internal/identity"
+	"cube/internal/signal"
+)
+
+const (
+	tokenIDLength = 16 // A token's ID is a prefix of its hash.
+	// loginRenewalInterval is the minimum interval between renewals of a login token, each of which writes a log entry.
+	loginRenewalInterval = 24 * time.Hour
+)
+
+// Authenticate returns the token or invitation with the given secret. All invalid secrets get the same error.
+func (s *Service) Authenticate(ctx context.Context, secret string) (api.Token, error) {
+	t, err := s.authenticateHash(ctx, identity.HashToken(secret))
+	if t.Kind == api.TokenCode {
+		return api.Token{}, api.AuthenticationRequired()
+	}
+	return t, err
+}
+
+// AuthenticateCode is like Authenticate, but only accepts the codes that browsers sign in with.
+func (s *Service) AuthenticateCode(ctx context.Context, code string) (api.Token, error) {
+	t, err := s.authenticateHash(ctx, identity.HashSignInCode(code))
+	if err == nil && t.Kind != api.TokenCode {
+		return api.Token{}, api.AuthenticationRequired()
+	}
+	return t, err
+}
+
+func (s *Service) tokenWithHash(hash string) (api.Token, bool) {
+	t, valid := s.replica.Snapshot().Token(hash[:tokenIDLength], time.Now())
+	return t.Token, subtle.ConstantTimeCompare([]byte(t.Hash), []byte(hash)) == 1 && valid
+}
+
+// UseToken revalidates a token and must be called right before a request is served. The second check is needed because
+// the server that authenticated the request may have missed a revocation. On the leader, UseToken also extends the
+// lifetime of a login token.
+func (s *Service) UseToken(id string) error {
+	t, valid := s.replica.Snapshot().Token(id, time.Now())
+	if !valid {
+		return api.AuthenticationRequired()
+	}
+	due := t.Kind == api.TokenLogin && time.Until(t.Expires) < api.LoginLifetime-loginRenewalInterval
+	if due && s.replica.Leadership() != nil {
+		// If this fails, the next request tries again.
+		_, _ = s.replica.Apply(&fsm.RenewLogin{ID: id}, replica.LoopOrigin("logins"))
+	}
+	return nil
+}
+
+const (
+	catchUpPollInterval = 10 * time.Millisecond
+	// maxTokenStaleness is how long a server without a leader keeps accepting tokens, even though they may have been
+	// revoked in the meantime. The period is long enough for alerts to fire and for operators to start investigating
+	// the outage.
+	maxTokenStaleness = 15 * time.Minute
+)
+
+func (s *Service) authenticateHash(ctx context.Context, hash string) (api.Token, error) {
+	if t, ok := s.tokenWithHash(hash); ok && s.replica.HadLeaderWithin(maxTokenStaleness) {
+		return t, nil
+	}
+	// The token may be so new that this server hasn't applied it yet.
+	if !s.catchUpWithLeader(ctx) {
+		return api.Token{}, api.Errorf(api.CodeNoLeader,
+			"this server cannot verify credentials right now: try again, or run the command as root on a server")
+	}
+	if t, ok := s.tokenWithHash(hash); ok {
+		return t, nil
+	}
+	return api.Token{}, api.AuthenticationRequired()
+}
+
+// catchUpWithLeader waits until this server has applied all entries that the leader has applied. It returns false on
+// timeout.
+func (s *Service) catchUpWithLeader(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, replica.LeaderWait)
+	defer cancel()
+	var index uint64
+	ok := signal.Retry(ctx, replica.LeaderWait, s.replica.LeaderChanged, func() (done, attempted bool) {
+		leader, self, known := s.replica.LeaderInfo()
+		if self || !known {
+			return self, self
+		}
+		health, err := rest.NewTransportClient(s.peers.Transport(leader.ID)).Health(ctx)
+		if err != nil {
+			return false, true
+		}
+		index = health.Index
+		return health.Leading, true
+	})
+	for ok && s.replica.Snapshot().Index() < index {
+		ok = signal.Pause(ctx, catchUpPollInterval)
+	}
+	return ok
+}
+
+// TokenValid reports whether a token is still valid, as far as this server knows. It returns false if the server has
+// had no leader for so long that it may have missed a revocation.
+func (s *Service) TokenValid(id string) bool {
+	_, valid := s.replica.Snapshot().Token(id, time.Now())
+	return valid && s.replica.HadLeaderWithin(maxTokenStaleness)
+}

@@ -1,0 +1,89 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"sync"
+
+	"cube/agent/server/snapshots"
+	"cube/api"
+	"cube/internal/seal"
+)
+
+// ListBackups implements api.Backups.
+func (s *Service) ListBackups(ctx context.Context) (*api.BackupList, error) {
+	if _, err := s.leaderBackups(); err != nil {
+		return nil, err
+	}
+	list := List(ctx, *s.targets.Load())
+	list.Cluster = s.replica.ClusterID()
+	return list, nil
+}
+
+// BackUp implements api.Backups.
+func (s *Service) BackUp(ctx context.Context, w api.WriteMeta) (*api.BackupList, error) {
+	set, err := s.leaderBackups()
+	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+		return nil, err
+	}
+	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(set.ctx, cancel)()
+	written, errs := make([]*api.Backup, len(set.loops)), make([]error, len(set.loops))
+	var all sync.WaitGroup
+	for i, loop := range set.loops {
+		all.Go(func() { written[i], errs[i] = loop.BackUp(ctx) })
+	}
+	all.Wait()
+	if set.ctx.Err() != nil {
+		return nil, api.Errorf(api.CodeUnknown, "the leader or its configuration changed during the backup: try again")
+	}
+	s.audit.RecordFailure(ctx, w.Audit, cmp.Or(errs...))
+	out := &api.BackupList{Cluster: s.replica.ClusterID(), Backups: []api.Backup{}, Errors: []api.BackupError{}}
+	for i, target := range set.targets {
+		if written[i] != nil {
+			out.Backups = append(out.Backups, *written[i])
+		}
+		if errs[i] != nil {
+			out.Errors = append(out.Errors, api.BackupError{To: target.To, Message: errs[i].Error()})
+		}
+	}
+	return out, nil
+}
+
+// RestoreBackup implements api.Backups.
+func (s *Service) RestoreBackup(ctx context.Context, name string, o api.RestoreOptions, w api.WriteMeta) error {
+	if _, err := s.leaderBackups(); err != nil {
+		return err
+	}
+	own, err := s.keyring.ClusterKey()
+	if err != nil {
+		return err
+	}
+	keys := []*seal.Key{own}
+	if key, err := seal.ParseRecoveryKey(o.RecoveryKey); err == nil { // malformed keys are reported by restore
+		keys = append(keys, key)
+	}
+	snapshot, signed, err := Fetch(ctx, *s.targets.Load(), name, keys)
+	if err != nil {
+		return err
+	}
+	return s.snapshots.Restore(ctx, snapshots.Origin{Backup: name, Unsigned: !signed}, bytes.NewReader(snapshot), o, w)
+}
+
+// leaderBackups returns the leader's backup loops. It fails if this server isn't the leader or has no backup block.
+func (s *Service) leaderBackups() (*backupSet, error) {
+	l, err := s.replica.CurrentLeadership()
+	if err != nil {
+		return nil, err
+	}
+	if set := s.backups.Get(l).Load(); len(set.loops) > 0 {
+		return set, nil
+	}
+	return nil, api.Errorf(api.CodeInvalid,
+		"server %s has no backup block: add one to the server block of its configuration", s.replica.Name())
+}

@@ -1,0 +1,191 @@
+package deployments
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"time"
+
+	"cube/agent/server/loop"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/fsm/deployment"
+	"cube/scheduler/rollout"
+)
+
+const (
+	// The loop sleeps between passes so that a burst of status reports is handled in one go. The delay is
+	// pausePerDeployment for each active deployment, clamped to these bounds.
+	minDeploymentPause = 50 * time.Millisecond
+	pausePerDeployment = time.Millisecond
+	maxDeploymentPause = time.Second
+	// recountInterval limits how often a job's instances are recounted when the only change is that more of them have
+	// become healthy. It is long enough to keep the cost low for a job with 100,000 instances, yet well below the
+	// default progress_deadline.
+	recountInterval = 15 * time.Second
+	// maxTransitionsPerEntry is the maximum number of deployment status changes in one log entry.
+	maxTransitionsPerEntry = 256
+	// maxQuoted is the maximum number of bytes of an instance's status message to include in a deployment's failure
+	// reason.
+	maxQuoted = 240
+)
+
+// Loop watches active deployments and promotes, completes or fails them based on their health and deadlines.
+type Loop struct {
+	loop.State
+	lastChecks map[api.ID]deploymentCheck // keyed by deployment ID
+}
+
+// deploymentCheck records when a deployment was last evaluated and with which inputs.
+type deploymentCheck struct {
+	row uint64 // modify index of the deployment
+	job uint64 // modify index of the job
+	// worsened is the index of the latest change that could cause the deployment to fail; see
+	// fsm.Snapshot.CurrentHealth.
+	worsened uint64
+	healthy  int
+	at       time.Time
+	next     time.Time
+	// awaitsDependent disables caching, because the counters above don't reflect disconnected instances.
+	awaitsDependent bool
+}
+
+// Run runs the loop until ctx is canceled or a Raft write fails.
+func (d *Loop) Run(ctx context.Context) error { return loop.Run(ctx, d.Now, d.pass) }
+
+func (d *Loop) pass(now time.Time) (loop.Wakeup, error) {
+	deployments, allocations, jobs := d.Watch(fsm.TableDeployments), d.Watch(fsm.TableAllocations),
+		d.Watch(fsm.TableJobs)
+	active, at, err := d.Evaluate(now)
+	wake := loop.Wakeup{Changes: [4]<-chan struct{}{deployments}, At: at}
+	if active > 0 {
+		wake.Changes = [4]<-chan struct{}{deployments, allocations, jobs}
+	}
+	wake.Pause = min(maxDeploymentPause, max(minDeploymentPause, time.Duration(active)*pausePerDeployment))
+	return wake, err
+}
+
+// Evaluate checks every deployment whose inputs have changed. It returns the number of active deployments and the next
+// deadline.
+func (d *Loop) Evaluate(now time.Time) (active int, deadline time.Time, err error) {
+	s := d.Machine.Snapshot()
+	table := s.Deployments()
+	var moves []deployment.Step
+	checks := make(map[api.ID]deploymentCheck, table.NumActive())
+	table.Active(func(row *api.Deployment) bool {
+		j := d.lastChecks[row.ID]
+		if d.due(s, row, j, now) {
+			var m *deployment.Step
+			if j, m = evaluateDeployment(s, row, now); m != nil && len(moves) < maxTransitionsPerEntry {
+				moves = append(moves, *m)
+				d.log(row, m)
+				j = deploymentCheck{} // the transition invalidates the cached result
+			}
+		}
+		checks[row.ID] = j
+		if !j.next.IsZero() {
+			deadline = api.Earliest(deadline, j.next)
+		}
+		return true
+	})
+	d.lastChecks = checks
+	if len(moves) > 0 {
+		if err := d.Apply(&fsm.AdvanceDeployments{Moves: moves}); err != nil {
+			return 0, deadline, fmt.Errorf("failed to update deployments: %w", err)
+		}
+	}
+	return table.NumActive(), deadline, nil
+}
+
+// due reports whether the deployment needs to be re-evaluated. The cost of this check is independent of the instance
+// count, so a large job is only scanned when the outcome may have changed.
+func (d *Loop) due(s *fsm.Snapshot, row *api.Deployment, last deploymentCheck, now time.Time) bool {
+	job := s.Job(row.Job)
+	placed, healthy, worsened := s.CurrentHealth(row.Job)
+	desired, unpromoted := 0, false
+	for _, t := range job.Tasks {
+		desired += t.Count
+		unpromoted = unpromoted || row.Unpromoted(t.Name)
+	}
+	switch {
+	case last.row != row.ModifyIndex, last.job != job.ModifyIndex, last.worsened != worsened, !now.Before(last.next):
+		return true
+	case last.awaitsDependent, len(job.Unreleased) > 0:
+		return true
+	case healthy >= desired && placed >= desired: // the deployment may be complete
+		return true
+	}
+	return healthy > last.healthy && (unpromoted || now.Sub(last.at) >= recountInterval)
+}
+
+// evaluateDeployment evaluates one deployment and returns its status transition, or nil if the status is unchanged.
+func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (deploymentCheck, *deployment.Step) {
+	job := s.Job(row.Job)
+	_, healthy, worsened := s.CurrentHealth(row.Job)
+	v := rollout.Assess(row, job, Rows(s, row.Job), now, s.OneOffs(row.Job)...)
+	j := deploymentCheck{row: row.ModifyIndex, job: job.ModifyIndex, worsened: worsened, healthy: healthy, at: now,
+		next: v.Next, awaitsDependent: v.AwaitsDependent}
+	if v.Step == "" {
+		// Instances that are placed after this check will have their own health deadlines. Schedule the next check
+		// early enough that none of those deadlines is missed.
+		if row.Status == api.DeploymentRunning {
+			j.next = api.Earliest(j.next, now.Add(shortestDeadline(job)))
+		}
+		return j, nil
+	}
+	return j, &deployment.Step{ID: row.ID, Seen: row.ModifyIndex, To: v.Step, Task: v.Task,
+		Reason: api.JoinReasons(transitionReason(s, &v), v.Advice), Healthy: v.Healthy, Tasks: v.Tasks}
+}
+
+// transitionReason returns the reason for a status change. For failures, it includes the message of the offending
+// instance, which is usually more informative.
+func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
+	if v.Step == api.StepFail && v.Culprit != 0 {
+		if a, ok := s.Allocation(v.Culprit); ok && a.Message != "" {
+			return api.NewReason(api.ReasonAbout, v.Reason, api.LimitReason(a.Message, maxQuoted))
+		}
+	}
+	return v.Reason
+}
+
+// Rows returns the allocations that determine the health of a job's deployment. For instances on a node that
+// has reconnected, CreatedAt is set to the reconnect time, which resets their healthy_deadline. They need the extra
+// time because their health was unknown during the outage and they may have to restart.
+func Rows(s *fsm.Snapshot, job string) iter.Seq[api.AllocationRow] {
+	return func(yield func(api.AllocationRow) bool) {
+		var node *api.Node // Remember the last node, since consecutive rows are often on the same one.
+		for row := range s.JobRows(job) {
+			if node == nil || node.ID != row.Node {
+				node = s.Node(row.Node)
+			}
+			if node != nil && node.Disconnection != nil && !node.Disconnection.Until.IsZero() && row.Live() {
+				row.CreatedAt = max(row.CreatedAt, node.Disconnection.Until.UnixNano())
+			}
+			if !yield(row) {
+				return
+			}
+		}
+	}
+}
+
+// shortestDeadline returns the shortest healthy_deadline among the job's tasks.
+func shortestDeadline(job *api.Job) time.Duration {
+	shortest := job.Tasks[0].Update.HealthyDeadline
+	for _, t := range job.Tasks {
+		shortest = min(shortest, t.Update.HealthyDeadline)
+	}
+	return shortest
+}
+
+func (d *Loop) log(row *api.Deployment, m *deployment.Step) {
+	switch m.To {
+	case api.StepFail:
+		d.Logger.Warn("deployment failed", "job", row.Job, "version", row.Version, "reason",
+			wording.Reason(m.Reason))
+	case api.StepSucceed:
+		d.Logger.Info("deployment succeeded", "job", row.Job, "version", row.Version)
+	case api.StepPromote:
+		d.Logger.Info("deployment promoted", "job", row.Job, "version", row.Version)
+	}
+}

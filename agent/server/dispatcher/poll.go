@@ -1,0 +1,196 @@
+package dispatcher
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"cube/agent/server/sessions"
+	"cube/agent/server/view"
+	"cube/api"
+	"cube/fsm"
+)
+
+const (
+	// PollWait is how long a poll blocks if nothing changes. Up to 10% jitter is added so that polls don't all expire
+	// at once.
+	PollWait = time.Minute
+	// unknownWait is how long a follower waits for an unknown node to appear in its state, since the node may have only
+	// just registered with the leader.
+	unknownWait = time.Second
+	// leaderlessWait is how long a poll waits for an election before telling the node that there is no leader.
+	leaderlessWait = 3 * time.Second
+	// In a large cluster, a new leader redirects its nodes to the followers. redirectAfter is the initial delay, which
+	// gives the other servers time to report their sessions. redirectOver is the period over which the redirects are
+	// then spread.
+	redirectAfter = sessions.OffloadDelay + 3*time.Second
+	redirectOver  = 10 * time.Second
+)
+
+// poll holds the deadlines for a single poll request.
+type poll struct {
+	start    time.Time
+	end      time.Time // when the poll times out
+	redirect time.Time // when to redirect the node to another server; zero on followers
+}
+
+// deadline returns the time at which the poll must be answered even if nothing has changed.
+func (p *poll) deadline(s *Service, unregistered bool, now time.Time) time.Time {
+	if s.replica.Leadership() == nil {
+		if unregistered {
+			return api.Earliest(p.end, p.start.Add(unknownWait))
+		}
+		return p.end
+	}
+	if p.redirect.IsZero() {
+		p.redirect = now.Add(redirectAfter + rand.N(redirectOver))
+	}
+	switch {
+	case unregistered: // The leader's state is current, so there is no point in waiting for the node to appear.
+		return now
+	case now.Before(p.redirect):
+		return api.Earliest(p.end, p.redirect)
+	case s.shouldRedirectNodes():
+		return now
+	}
+	return p.end
+}
+
+// Poll implements api.Dispatcher. Any server can serve the request from its local state.
+func (s *Service) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer, error) {
+	s.registry.SetLoad(r.Node, r.Incarnation, r.Load)
+	if r.Epoch >= s.replica.Snapshot().Epoch() {
+		// Don't wait for an index from an older epoch, since indexes can't be compared across epochs.
+		if err := s.replica.AwaitIndex(ctx, max(r.Index, r.Seen)); err != nil {
+			return nil, err
+		}
+	}
+	p := &poll{start: time.Now()}
+	p.end = p.start.Add(PollWait + rand.N(PollWait/10))
+	cursor := s.cursors.Take(r)
+	defer s.cursors.Put(r, cursor)
+	for {
+		allocations := s.replica.Watch(fsm.WatchKey{Table: fsm.TableNodeAllocations, Key: r.Node})
+		node := s.replica.Watch(fsm.WatchKey{Table: fsm.TableNodes, Key: r.Node})
+		elected := s.replica.LeaderChanged()
+		now, snapshot := time.Now(), s.replica.Snapshot()
+		resp := &api.PollAnswer{Epoch: snapshot.Epoch(), Index: snapshot.Index(), Register: mustRegister(snapshot, r)}
+		changes := !resp.Register && cursor.HasChanges(snapshot, r)
+		deadline := p.deadline(s, resp.Register, now)
+		if changes && cursor.Next.Before(deadline) {
+			deadline = cursor.Next
+		}
+		if _, _, known := s.replica.LeaderInfo(); !known {
+			since := s.replica.LeaderChangedAt()
+			resp.NoLeader = now.Sub(since) >= leaderlessWait && now.Sub(p.start) >= leaderlessWait
+			deadline = api.Earliest(deadline, now.Add(leaderlessWait))
+		}
+		if resp.NoLeader || !now.Before(deadline) {
+			if changes {
+				s.pollRate.Count(now)
+				cursor.Next = now.Add(s.pollRate.Spacing(s.registry.Len(), now))
+			}
+			return s.buildPollResponse(snapshot, r, cursor, resp)
+		}
+		if changes {
+			// There are changes to send, but the response is being delayed by the rate limiter. Stop watching for
+			// further changes, since they will be included in the same response.
+			allocations = nil
+		}
+		if err := awaitPoll(ctx, deadline, allocations, node, elected); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// shouldRedirectNodes reports whether this server is the leader and should offload its nodes to the followers.
+func (s *Service) shouldRedirectNodes() bool {
+	return s.replica.Leadership() != nil && s.registry.ShouldRedirect()
+}
+
+// serverToAvoid returns the leader's address if the leader would redirect nodes, and "" otherwise. Without this hint,
+// when a follower fails, half of its nodes would complete a TLS handshake with the leader only to be redirected.
+func (s *Service) serverToAvoid() string {
+	if !s.registry.AvoidLeader() {
+		return ""
+	}
+	leader, _, _ := s.replica.LeaderInfo()
+	return leader.Address
+}
+
+// awaitPoll waits for the deadline or for a change that may affect the response.
+func awaitPoll(ctx context.Context, deadline time.Time, allocations, node, elected <-chan struct{}) error {
+	timer := time.NewTimer(time.Until(deadline))
+	defer timer.Stop()
+	select {
+	case <-allocations:
+	case <-node:
+	case <-elected:
+	case <-timer.C:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return nil
+}
+
+// mustRegister reports whether a node must register before it can receive assignments.
+func mustRegister(snapshot *fsm.Snapshot, r *api.PollRequest) bool {
+	node := snapshot.Node(r.Node)
+	return node == nil || node.Incarnation != r.Incarnation || node.Status == api.NodeDown ||
+		r.Epoch != snapshot.Epoch()
+}
+
+// buildPollResponse fills in the server list, load balancing hints, and any assignments that changed since the node's
+// last poll.
+func (s *Service) buildPollResponse(snapshot *fsm.Snapshot, r *api.PollRequest, cursor *sessions.Cursor,
+	resp *api.PollAnswer) (*api.PollAnswer, error) {
+	resp.Servers = s.replica.ServerAddresses()
+	resp.Excess = s.registry.Excess()
+	resp.Redirect = s.shouldRedirectNodes()
+	resp.Avoid = s.serverToAvoid()
+	if resp.Register {
+		return resp, nil
+	}
+	type version struct {
+		job     string
+		version uint64
+	}
+	specs := make(map[version]bool)
+	for row := range cursor.Advance(snapshot, r) {
+		assignment := api.Assignment{
+			ID: row.ID, Job: row.Job, Version: row.Version, Task: row.Task, Slot: row.Slot, Desired: row.Desired,
+			SkipShutdownDelay: row.SkipShutdownDelay,
+			Ports:             snapshot.Ports(row.ID), Devices: snapshot.Claims(row.ID), Restarts: row.Restarts,
+			Phase: row.Phase,
+			Seq:   row.Seq, SkipDrain: snapshot.SkipsDrain(row),
+		}
+		assignPrevious(snapshot, row, &assignment)
+		assignment.HadVolumes = hadVolumes(snapshot, row)
+		resp.Assignments = append(resp.Assignments, assignment)
+		if v := (version{row.Job, row.Version}); row.Desired == api.DesiredRun && !specs[v] {
+			specs[v] = true
+			spec, err := s.specs.get(snapshot, row.Job, row.Version)
+			if err != nil {
+				return nil, err
+			}
+			resp.Specs = append(resp.Specs, spec)
+		}
+	}
+	return resp, nil
+}
+
+// hadVolumes returns the allocation's volumes that its node must not create, because it has reported them before.
+func hadVolumes(s *fsm.Snapshot, row *api.AllocationRow) (names []string) {
+	t := view.TaskOf(s, row)
+	if t == nil || row.Desired != api.DesiredRun {
+		return nil
+	}
+	reported := func(b api.VolumeBinding) bool { return !b.Pending }
+	for _, v := range t.Volumes {
+		if v.Creates() && slices.ContainsFunc(s.VolumeBindingsOn(row.Node, v.Source), reported) {
+			names = append(names, v.Source)
+		}
+	}
+	return names
+}

@@ -1,0 +1,216 @@
+package dispatcher
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"cube/agent/server/replica"
+	"cube/agent/server/sessions"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/signal"
+)
+
+const (
+	maxInventory = 100_000 // maximum number of instances per node
+	MaxNodeBytes = 1 << 20
+	NodeIDLength = 32 // hexadecimal digits
+)
+
+// Register implements api.Dispatcher. Followers forward the registration to the leader.
+func (s *Service) Register(ctx context.Context, r *api.Registration) (*api.RegistrationAnswer, error) {
+	resp, err := replica.CallLeader(ctx, s.replica, replica.NotWritten,
+		func() (*api.RegistrationAnswer, error) { return s.Enroll(ctx, r) },
+		func(leader string) (*api.RegistrationAnswer, error) { return s.peers.Peer(leader).Enroll(ctx, r) })
+	if err == nil {
+		resp.Redirect = s.shouldRedirectNodes()
+		resp.Avoid = s.serverToAvoid()
+	}
+	return resp, err
+}
+
+// Enroll implements api.Peer.
+func (s *Service) Enroll(ctx context.Context, r *api.Registration) (*api.RegistrationAnswer, error) {
+	l, err := s.replica.CurrentLeadership()
+	if err != nil {
+		return nil, err
+	}
+	if err := checkRegistration(r); err != nil {
+		return nil, err
+	}
+	snapshot := s.replica.Snapshot()
+	if r.ClusterID != "" && r.ClusterID != snapshot.ClusterID() {
+		return nil, api.Errorf(api.CodeConflict, "node %s belongs to cluster %s, but this is cluster %s. "+
+			"Join the other cluster, or start the client with -new-identity", r.Node.ID, r.ClusterID,
+			snapshot.ClusterID())
+	}
+	if r.Epoch == snapshot.Epoch() {
+		// Indexes can't be compared across epochs, so only wait if the node is in the same epoch.
+		if err := s.replica.AwaitIndex(ctx, r.Index); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.checkIdentity(ctx, l, s.replica.Snapshot().Node(r.Node.ID), r.Node); err != nil {
+		return nil, err
+	}
+	snapshot, directives, err := s.admitNode(ctx, l, r)
+	if err != nil {
+		return nil, err
+	}
+	// Remove the client from the refused list. The handshake normally does this, but the client may have connected
+	// through another server.
+	s.refused.remove(r.Node.Name, r.Node.Address)
+	resp := &api.RegistrationAnswer{
+		ClusterID: snapshot.ClusterID(), Epoch: snapshot.Epoch(), Index: snapshot.Index(), Directives: directives,
+		Servers: s.replica.ServerAddresses(),
+	}
+	if n := snapshot.Node(r.Node.ID); n != nil {
+		resp.Ready = n.Status == api.NodeReady
+		resp.Resend = n.Disconnected()
+	}
+	return resp, nil
+}
+
+// admitNode commits any changes to the node and decides which of its instances may keep running. It fails if this
+// server is no longer the leader. A deposed leader may not know about recently placed instances and would wrongly tell
+// the node to stop them.
+func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
+	r *api.Registration) (*fsm.Snapshot, []api.Directive, error) {
+	snapshot := s.replica.Snapshot()
+	known := snapshot.Node(r.Node.ID)
+	directives, clean := reconcileInventory(snapshot, r)
+	if known != nil && known.Status != api.NodeDown && sameNode(known, r.Node) {
+		return snapshot, directives, s.replica.VerifyLeadership(ctx, l)
+	}
+	if encoded, _ := json.Marshal(r.Node); len(encoded) > MaxNodeBytes {
+		return nil, nil, api.Errorf(api.CodeTooLarge,
+			"the node's attributes, metadata, devices and volumes total %d bytes; the limit is %d", len(encoded),
+			MaxNodeBytes)
+	}
+	c := &fsm.RegisterNode{Node: r.Node, Ready: clean}
+	if known != nil {
+		c.SeenIndex = known.ModifyIndex
+		// An agent that has no cluster ID yet may not have discovered all of its containers, so don't mark its node as
+		// ready.
+		c.Ready = clean && r.ClusterID != ""
+	}
+	if _, err := s.replica.Apply(c, replica.NodeOrigin(r.Node.ID)); err != nil {
+		return nil, nil, err
+	}
+	// Reconcile again: the node may have been marked as down in the meantime, in which case its lost instances must be
+	// stopped.
+	snapshot = s.replica.Snapshot()
+	directives, _ = reconcileInventory(snapshot, r)
+	return snapshot, directives, nil
+}
+
+func checkRegistration(r *api.Registration) error {
+	switch {
+	case r.Node == nil || len(r.Node.ID) != NodeIDLength:
+		return api.Errorf(api.CodeInvalid, "node ID must be %d hexadecimal digits", NodeIDLength)
+	case r.Node.Resources.CPU < 0 || r.Node.Resources.Memory < 0 || r.Node.Resources.Disk < 0:
+		return api.Errorf(api.CodeInvalid, "node %s reported negative resources: %+v", r.Node.ID,
+			r.Node.Resources)
+	case len(r.Inventory) > maxInventory:
+		return api.Errorf(api.CodeTooLarge, "node %s reports %d instances; the limit is %d", r.Node.ID,
+			len(r.Inventory), maxInventory)
+	}
+	return api.CheckAgentName(r.Node.Name)
+}
+
+// sameNode reports whether a registration matches the stored node, in which case the Raft write can be skipped.
+func sameNode(known, claimed *api.Node) bool {
+	return known.Incarnation == claimed.Incarnation && known.Name == claimed.Name &&
+		known.Datacenter == claimed.Datacenter && known.Address == claimed.Address &&
+		known.HTTPAddr == claimed.HTTPAddr && known.Version == claimed.Version &&
+		known.Resources == claimed.Resources && maps.Equal(known.Attributes, claimed.Attributes) &&
+		maps.Equal(known.Meta, claimed.Meta) && sameDrivers(known.Drivers, claimed.Drivers) &&
+		slices.EqualFunc(known.Devices, claimed.Devices, api.DeviceGroup.Equal) &&
+		slices.EqualFunc(known.Volumes, claimed.Volumes, sameVolume) && known.Access.Equal(&claimed.Access)
+}
+
+func sameVolume(a, b api.NodeVolume) bool { return a.Same(b) && a.Empty == b.Empty }
+
+func sameDrivers(a, b map[string]api.DriverInfo) bool {
+	return maps.EqualFunc(a, b, func(v, w api.DriverInfo) bool {
+		return v.Detected == w.Detected && v.Healthy == w.Healthy && v.Reason == w.Reason &&
+			maps.Equal(v.Attributes, w.Attributes)
+	})
+}
+
+// reconcileInventory decides what to do with each instance in a node's inventory. The boolean result is false if any
+// instance must be stopped before the node can become ready.
+func reconcileInventory(snapshot *fsm.Snapshot, r *api.Registration) (directives []api.Directive, clean bool) {
+	directives = make([]api.Directive, len(r.Inventory))
+	clean = true
+	for i, item := range r.Inventory {
+		row, ok := snapshot.Row(item.ID)
+		switch {
+		case !ok:
+			directives[i] = api.DirectiveUnknown
+		case row.Node != r.Node.ID || row.Phase.Terminal() || row.SkipShutdownDelay && row.Desired == api.DesiredStop:
+			directives[i] = api.DirectiveStop
+		case row.Desired == api.DesiredStop:
+			// A graceful shutdown can take a long time, so don't let it keep the node from becoming ready.
+			directives[i] = api.DirectiveShutdown
+			continue
+		default:
+			directives[i] = api.DirectiveRun
+			continue
+		}
+		if !item.Phase.Terminal() {
+			clean = false
+		}
+	}
+	return directives, clean
+}
+
+// pingTimeout is how long to wait for a ping response from an existing agent with the same node ID.
+const pingTimeout = 3 * time.Second
+
+// checkIdentity rejects a node whose ID is already in use by another running agent. This usually means that the data
+// directory was copied.
+func (s *Service) checkIdentity(ctx context.Context, l *replica.Leadership, known, claimed *api.Node) error {
+	if known == nil || known.Incarnation == claimed.Incarnation {
+		return nil
+	}
+	if err := s.AwaitSessions(ctx, l); err != nil {
+		return err
+	}
+	if s.Directory(l).ServerOf(known.ID, known.Incarnation, time.Now()) == "" {
+		return nil
+	}
+	worker, err := s.WorkerOf(known.ID)
+	if err != nil {
+		return nil // the other agent has since disconnected
+	}
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	if err := worker.Ping(ctx); err != nil {
+		return nil
+	}
+	return api.Errorf(api.CodeConflict,
+		"node %s is already connected from %s. "+
+			"If its data directory was copied, start one of the two agents with -new-identity", known.ID, known.Address)
+}
+
+// AwaitSessions waits until all servers have reported their sessions to this leader, or until the timeout expires.
+func (s *Service) AwaitSessions(ctx context.Context, l *replica.Leadership) error {
+	var servers []string
+	for _, peer := range s.replica.Servers() {
+		servers = append(servers, string(peer.ID))
+	}
+	deadline := time.Now().Add(sessions.InitialReportTimeout)
+	for {
+		changed := s.Directory(l).Changed.Wait()
+		if s.Directory(l).AllReported(servers, time.Now()) {
+			return nil
+		}
+		if !signal.Wait(ctx, changed, deadline) {
+			return ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,101 @@
+// Package dispatcher is the servers' side of the nodes' sessions. It registers nodes, answers their polls, commits
+// their reports, and finds the way to a node for calls in the other direction.
+package dispatcher
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"cube/agent/server/peers"
+	"cube/agent/server/replica"
+	"cube/agent/server/sessions"
+	"cube/api"
+	"cube/api/rest"
+	"cube/fsm"
+	"cube/internal/session"
+)
+
+// Replica is what this package needs from a replica.Replica.
+type Replica interface {
+	replica.Reader
+	replica.LeaderFinder
+	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
+	AwaitIndex(ctx context.Context, index uint64) error
+	Begin(body fsm.Body, o replica.Origin) replica.Proposal
+	Boot() uint64
+	CurrentLeadership() (*replica.Leadership, error)
+	ID() string
+	LeaderChangedAt() time.Time
+	Leadership() *replica.Leadership
+	ServerAddresses() []string
+	Servers() []raft.Server
+	Snapshot() *fsm.Snapshot
+	VerifyLeadership(ctx context.Context, l *replica.Leadership) error
+	Watch(k fsm.WatchKey) <-chan struct{}
+}
+
+// Service serves the nodes that are connected to this server. It is safe for concurrent use.
+type Service struct {
+	replica  Replica
+	peers    *peers.Service
+	registry *sessions.Registry
+	logger   hclog.Logger
+
+	forwarder  *batcher[*api.Report, api.ReportOutcome] // forwards node reports to the leader
+	cursors    *sessions.Cursors                        // tracks the assignments sent to each node
+	reportRate sessions.Rate
+	pollRate   sessions.Rate // rate of polls that returned changes
+	specs      *specCache
+	refused    refusedClients
+
+	directory replica.LeaderLocal[*sessions.Directory]
+	reports   replica.LeaderLocal[*batcher[[]fsm.NodeReport, commitResult]]
+
+	reportCount, entryCount atomic.Uint64
+}
+
+// New returns the service. The caller must run ReportSessions and ForwardReports.
+func New(r Replica, peers *peers.Service, registry *sessions.Registry, logger hclog.Logger) *Service {
+	return &Service{replica: r, peers: peers, registry: registry, logger: logger, forwarder: newForwarder(),
+		cursors: sessions.NewCursors(), specs: newSpecCache(rest.EncodeJob)}
+}
+
+// Lead tracks the sessions of all servers, and commits the nodes' reports.
+func (s *Service) Lead(l *replica.Leadership) {
+	s.directory.Set(l, sessions.NewDirectory(s.replica.ID(), time.Now()))
+	reports := newCommitter()
+	s.reports.Set(l, reports)
+	l.Go(func(ctx context.Context) error { return reports.run(ctx, s.commitReports) })
+}
+
+// ReportSessions tells the leader which nodes are connected to this server, until ctx is done.
+func (s *Service) ReportSessions(ctx context.Context) error { return s.reporter().Run(ctx) }
+
+// ForwardReports sends the nodes' reports to the leader in batches, until ctx is done.
+func (s *Service) ForwardReports(ctx context.Context) error {
+	return s.forwarder.run(ctx, s.forwardBatch)
+}
+
+// AddSession registers the session of an authenticated node. The caller must call remove when the session has ended.
+func (s *Service) AddSession(h session.Hello, link *session.Session) (remove func()) {
+	unregister := s.registry.Add(h.Sender, h.Incarnation, link)
+	return func() {
+		s.cursors.Remove(h.Sender, h.Incarnation)
+		unregister()
+	}
+}
+
+// Registry returns the nodes that are connected to this server.
+func (s *Service) Registry() *sessions.Registry { return s.registry }
+
+// Directory returns what the leader knows about the sessions of all nodes.
+func (s *Service) Directory(l *replica.Leadership) *sessions.Directory { return s.directory.Get(l) }
+
+// ReportCounts returns how many reports this server has received as the leader, and how many log entries they took.
+func (s *Service) ReportCounts() (reports, entries uint64) {
+	return s.reportCount.Load(), s.entryCount.Load()
+}

@@ -1,0 +1,60 @@
+package dispatcher
+
+import (
+	"sync"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// specCache caches encoded job versions so that every node running a given version receives the same bytes.
+type specCache struct {
+	encode func(*api.Job) ([]byte, error)
+
+	mu    sync.Mutex
+	specs map[specKey]api.JobSpec
+	bytes int
+}
+
+type specKey struct {
+	job     string
+	version uint64
+	// The create index is part of the key because a snapshot restore can bring in a different job with the same name
+	// and version.
+	created uint64
+}
+
+// maxSpecCacheBytes is the maximum cache size. When the cache fills up, it is cleared and versions are re-encoded on
+// demand.
+const maxSpecCacheBytes = 64 << 20
+
+func newSpecCache(encode func(*api.Job) ([]byte, error)) *specCache {
+	return &specCache{encode: encode, specs: make(map[specKey]api.JobSpec)}
+}
+
+func (c *specCache) get(snapshot *fsm.Snapshot, name string, version uint64) (api.JobSpec, error) {
+	job := snapshot.JobVersion(name, version)
+	if job == nil {
+		return api.JobSpec{}, api.Errorf(api.CodeInternal, "version %d of job %s was deleted while still in use",
+			version, name)
+	}
+	key := specKey{name, version, job.CreateIndex}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if spec, ok := c.specs[key]; ok {
+		return spec, nil
+	}
+	plain := *job
+	plain.Source = nil // nodes do not need the source, which can be large
+	body, err := c.encode(&plain)
+	if err != nil {
+		return api.JobSpec{}, err
+	}
+	if c.bytes += len(body); c.bytes > maxSpecCacheBytes {
+		clear(c.specs)
+		c.bytes = len(body)
+	}
+	spec := api.JobSpec{Job: name, Version: version, Body: body}
+	c.specs[key] = spec
+	return spec, nil
+}

@@ -1,0 +1,38 @@
+package dispatcher
+
+import (
+	"testing"
+
+	"cube/agent/server/loop/looptest"
+	"cube/agent/server/replica"
+	"cube/agent/server/sessions"
+	"cube/api"
+	"cube/api/rest"
+)
+
+// TestVersionIsEncodedOnce checks that a version is encoded once for all polls.
+func TestVersionIsEncodedOnce(t *testing.T) {
+	snapshot := looptest.New(t).Machine.Snapshot()
+	s := New(follower{}, nil, sessions.NewRegistry(), nil)
+	encoded := 0
+	s.specs.encode = func(j *api.Job) ([]byte, error) {
+		encoded++
+		return rest.EncodeJob(j)
+	}
+	for range 3 {
+		r := &api.PollRequest{Node: "n1"}
+		a, err := s.buildPollResponse(snapshot, r, s.cursors.Take(r), &api.PollAnswer{})
+		if err != nil || len(a.Assignments) != 4 || len(a.Specs) != 1 {
+			t.Fatalf("got %+v, %v", a, err)
+		}
+	}
+	if encoded != 1 {
+		t.Errorf("the version was encoded %d times", encoded)
+	}
+}
+
+// follower is a server that knows no other server.
+type follower struct{ Replica }
+
+func (follower) ServerAddresses() []string       { return nil }
+func (follower) Leadership() *replica.Leadership { return nil }

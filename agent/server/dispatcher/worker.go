@@ -1,0 +1,84 @@
+package dispatcher
+
+import (
+	"net/http"
+	"time"
+
+	"cube/api"
+	"cube/api/rest"
+)
+
+// NodeTransport returns a transport that sends requests over the given node's session with this server. ok is false if
+// there is no such session or the node's current incarnation hasn't been recorded in the state yet.
+func (s *Service) NodeTransport(nodeID string) (rt http.RoundTripper, ok bool) {
+	n := s.replica.Snapshot().Node(nodeID)
+	if n == nil {
+		return nil, false
+	}
+	return s.registry.Transport(nodeID, n.Incarnation)
+}
+
+// SessionServer returns the ID of the server that a node is connected to, if any. Only the leader knows about
+// connections to other servers.
+func (s *Service) SessionServer(nodeID string) (serverID string, ok bool) {
+	if _, here := s.NodeTransport(nodeID); here {
+		return s.replica.ID(), true
+	}
+	n, t := s.replica.Snapshot().Node(nodeID), s.replica.Leadership()
+	if n == nil || t == nil {
+		return "", false
+	}
+	holder := s.Directory(t).ServerOf(nodeID, n.Incarnation, time.Now())
+	return holder, holder != "" && holder != s.replica.ID()
+}
+
+// WorkerOf returns an RPC client for a node.
+func (s *Service) WorkerOf(nodeID string) (api.Worker, error) {
+	transport, err := s.routeTo(nodeID)
+	if err != nil {
+		return nil, err
+	}
+	return rest.NewWorker(transport), nil
+}
+
+// RouteToNode returns a transport to the node with the given name or ID prefix.
+func (s *Service) RouteToNode(nameOrID string) (http.RoundTripper, error) {
+	n, err := s.FindNode(s.replica.Snapshot(), nameOrID)
+	if err != nil {
+		return nil, err
+	}
+	return s.routeTo(n.ID)
+}
+
+// routeTo returns a transport to a node. If the node is connected to another server, requests are relayed through that
+// server.
+func (s *Service) routeTo(nodeID string) (http.RoundTripper, error) {
+	if rt, ok := s.NodeTransport(nodeID); ok {
+		return rt, nil
+	}
+	if holder, ok := s.SessionServer(nodeID); ok {
+		return relay{s.peers.Transport(holder), nodeID}, nil
+	}
+	if _, err := s.replica.CurrentLeadership(); err != nil {
+		return nil, err
+	}
+	name := nodeID
+	if n := s.replica.Snapshot().Node(nodeID); n != nil {
+		name = n.Name
+	}
+	return nil, api.Errorf(api.CodeUnavailable,
+		"node %s is not connected: its logs and live data are unavailable until it reconnects", name)
+}
+
+// relay sends requests to a node via the server that holds the node's session.
+type relay struct {
+	via  http.RoundTripper
+	node string
+}
+
+func (t relay) RoundTrip(r *http.Request) (*http.Response, error) {
+	out := r.Clone(r.Context())
+	out.URL.Path = "/v1/relay/" + t.node + r.URL.Path
+	out.URL.RawPath = ""
+	return t.via.RoundTrip(out)
+}

@@ -1,0 +1,66 @@
+// Package events streams recent events from memory, and reads the timelines of jobs from the state.
+package events
+
+import (
+	"context"
+
+	"cube/agent/server/dispatcher"
+	"cube/agent/server/replica"
+	"cube/agent/server/view"
+	"cube/api"
+	"cube/fsm"
+)
+
+// Replica is what this package needs from a replica.Replica.
+type Replica interface {
+	replica.Reader
+	Machine() *fsm.Machine
+	Snapshot() *fsm.Snapshot
+}
+
+// Service implements api.Events. It is safe for concurrent use.
+type Service struct {
+	replica    Replica
+	dispatcher *dispatcher.Service
+
+	journal *journal
+}
+
+// New returns the service. It must be called before the replica is opened, so that it sees every entry.
+func New(r Replica, dispatcher *dispatcher.Service) *Service {
+	s := &Service{replica: r, dispatcher: dispatcher, journal: newJournal(defaultJournalLimits(), r.Snapshot)}
+	s.replica.Machine().Observe(s.journal)
+	return s
+}
+
+// JobEvents returns a job's events between two log indexes, inclusive. complete is false if some may have been evicted.
+func (s *Service) JobEvents(job string, from, to uint64) (events []api.Event, complete bool) {
+	return s.journal.jobEvents(job, from, to)
+}
+
+// JobTimeline implements api.Events.
+func (s *Service) JobTimeline(ctx context.Context, name string, q api.Query) ([]*api.EventView, api.ReadMeta, error) {
+	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.EventView]{
+		Keys: view.JobStatusKeys(name),
+		Get: func(snapshot *fsm.Snapshot) ([]*api.EventView, error) {
+			return Timeline(snapshot, name), nil
+		},
+	})
+}
+
+// Events implements api.Events.
+func (s *Service) Events(ctx context.Context, r api.EventRequest, send func(api.EventBatch) error) error {
+	if r.Job != "" {
+		if err := api.PermissionsFrom(ctx).RequireFor(api.CapRead, r.Job); err != nil {
+			return err
+		}
+	}
+	if r.Node != "" {
+		n, err := s.dispatcher.FindNode(s.replica.Snapshot(), r.Node)
+		if err != nil {
+			return err
+		}
+		r.Node = n.ID
+	}
+	return s.journal.Events(ctx, r, send)
+}

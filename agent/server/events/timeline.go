@@ -1,0 +1,90 @@
+package events
+
+import (
+	"cmp"
+	"slices"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/fsm/launch"
+	"cube/fsm/timeline"
+)
+
+// Timeline returns a job's events, oldest first. For periodic and parameterized jobs, it includes their launches and
+// the most recent skipped launch. Launch events aren't stored; they are derived from the child jobs.
+func Timeline(snapshot *fsm.Snapshot, name string) []*api.EventView {
+	entries := causesFirst(snapshot.Timeline(name))
+	if job := snapshot.Job(name); job != nil && job.Launches() {
+		entries = append(launchEvents(snapshot, job), entries...)
+		slices.SortStableFunc(entries, func(a, b *api.TimelineEntry) int {
+			return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Index, b.Index))
+		})
+		entries = entries[max(0, len(entries)-timeline.MaxEntries):]
+	}
+	out := []*api.EventView{}
+	for _, m := range entries {
+		out = append(out, wording.Event(m, snapshot.Text(), snapshot.NodeName))
+	}
+	return out
+}
+
+// launchEvents returns a job's most recent launches, oldest first, up to timeline.MaxEntries.
+func launchEvents(snapshot *fsm.Snapshot, job *api.Job) (out []*api.TimelineEntry) {
+	add := func(e api.Event) {
+		m := e.TimelineEntry()
+		out = append(out, &m)
+	}
+	if e, ok := launch.SkippedEvent(job); ok {
+		add(e)
+	}
+	snapshot.Launches().Each(job.Name, func(child string) bool {
+		versions := snapshot.Versions(child)
+		add(launch.LaunchedEvent(versions[len(versions)-1]))
+		return len(out) < timeline.MaxEntries
+	})
+	slices.Reverse(out)
+	return out
+}
+
+// causesFirst reorders a timeline so that every entry comes after the entry that caused it.
+//
+// Merged entries are ordered by their latest event. During a rolling update, this could put "web[0] stopped" before
+// "stopping web[0..1]". In that case, the "stopped" entry is moved after the "stopping" entry and given the same
+// timestamp.
+func causesFirst(entries []*api.TimelineEntry) (out []*api.TimelineEntry) {
+	for _, cause := range entries {
+		var effects []*api.TimelineEntry
+		out = slices.DeleteFunc(out, func(e *api.TimelineEntry) bool {
+			if !resultsFrom(e, cause) {
+				return false
+			}
+			moved := *e
+			moved.At = cause.At
+			effects = append(effects, &moved)
+			return true
+		})
+		out = append(append(out, cause), effects...)
+	}
+	return out
+}
+
+// resultsFrom reports whether e is a consequence of cause, meaning that e describes a later lifecycle stage for any of
+// the same instances.
+func resultsFrom(e, cause *api.TimelineEntry) bool {
+	later := false
+	switch cause.Type {
+	case api.EventStopping:
+		later = e.Type == api.EventTerminated || e.Type == api.EventLost
+	case api.EventPlaced:
+		later = e.Type == api.EventStarted || e.Type == api.EventHealthy
+	case api.EventStarted:
+		later = e.Type == api.EventHealthy
+	}
+	if !later || e.Task != cause.Task || e.Version != cause.Version || e.At < cause.Since {
+		return false
+	}
+	return slices.ContainsFunc(e.Slots, func(a api.Span) bool {
+		return slices.ContainsFunc(cause.Slots, func(b api.Span) bool { return a.From <= b.To && b.From <= a.To })
+	})
+}

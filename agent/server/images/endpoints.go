@@ -1,0 +1,176 @@
+package images
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/imagestore"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/ociarchive"
+)
+
+// ListImages implements api.Images.
+func (s *Service) ListImages(ctx context.Context, q api.Query) ([]*api.ImageView, api.ReadMeta, error) {
+	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.ImageView]{
+		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableImages}, fsm.WatchKey{Table: fsm.TableJobs}),
+		Get: func(snapshot *fsm.Snapshot) (views []*api.ImageView, _ error) {
+			users := snapshot.ImageUsers()
+			for i := range snapshot.Images() {
+				if !strings.HasPrefix(i.Name, q.Prefix) || !api.PermissionsFrom(ctx).Allows(api.CapRead, i.Namespace) {
+					continue
+				}
+				v := &api.ImageView{Image: *i, Incomplete: !s.blobs.Has(blobsOf(i))}
+				for _, j := range users[fsm.KeyOf(i)] {
+					v.UsedBy = append(v.UsedBy, cmp.Or(j.Parent, j.Name))
+				}
+				slices.Sort(v.UsedBy)
+				v.UsedBy = slices.Compact(v.UsedBy)
+				views = append(views, v)
+			}
+			slices.SortStableFunc(views, func(a, b *api.ImageView) int {
+				return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), b.PushedAt.Compare(a.PushedAt))
+			})
+			return views, nil
+		},
+	})
+}
+
+func blobsOf(i *api.Image) api.BlobSet { return api.BlobSet{Namespace: i.Namespace, Blobs: i.Blobs()} }
+
+// checkImageWrite verifies that the caller may change a namespace's images and that this server is the leader.
+func (s *Service) checkImageWrite(ctx context.Context, namespace string, w api.WriteMeta) error {
+	if err := api.CheckNamespace(namespace); err != nil {
+		return err
+	}
+	return cmp.Or(api.PermissionsFrom(ctx).Require(api.CapRun, namespace), s.replica.CheckWrite(w))
+}
+
+// BeginImagePush implements api.Images.
+func (s *Service) BeginImagePush(ctx context.Context, p api.ImagePush) ([]api.BlobUpload, error) {
+	if err := cmp.Or(s.checkImageWrite(ctx, p.Namespace, api.WriteMeta{}), p.Check()); err != nil {
+		return nil, err
+	}
+	missing, err := s.leaseBlobs(ctx, api.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()})
+	if api.CodeOf(err) == api.CodeTooLarge {
+		err = fmt.Errorf("%w. %s", err, howToFreeSpace(s.replica.Snapshot(), p.Namespace))
+	}
+	return missing, err
+}
+
+// howToFreeSpace returns a hint that lists the namespace's largest unused images.
+func howToFreeSpace(snapshot *fsm.Snapshot, namespace string) string {
+	users := snapshot.ImageUsers()
+	unused := slices.DeleteFunc(slices.Collect(snapshot.Images()), func(i *api.Image) bool {
+		return i.Namespace != namespace || len(users[fsm.KeyOf(i)]) > 0
+	})
+	if len(unused) == 0 {
+		return "Purge old jobs and delete their images, or give the servers more space (image_store_size)"
+	}
+	slices.SortStableFunc(unused, func(a, b *api.Image) int { return cmp.Compare(b.Size(), a.Size()) })
+	var names []string
+	for _, i := range unused {
+		name := api.ShortDigest(i.Digest())
+		if len(i.Tags) == 1 {
+			name = i.Tags[0]
+		}
+		names = append(names, fmt.Sprintf("%s (%s)", name, api.FormatBytes(i.Size())))
+	}
+	return "Delete unused images with 'cube image delete': " + api.FirstOf(names, 3)
+}
+
+// UploadBlob implements api.Images.
+func (s *Service) UploadBlob(ctx context.Context, namespace string, at api.BlobUpload,
+	chunk io.Reader) (*api.BlobUpload, error) {
+	if err := cmp.Or(s.checkImageWrite(ctx, namespace, api.WriteMeta{}), at.Check()); err != nil {
+		return nil, err
+	}
+	end, err := s.transfers.Begin(ctx, "namespace/"+namespace)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	if at.Offset, err = s.blobs.Append(namespace, at, chunk, api.MaxBlobChunk); err != nil {
+		return nil, err
+	}
+	return &at, nil
+}
+
+// CommitImage implements api.Images.
+func (s *Service) CommitImage(ctx context.Context, p api.ImagePush, w api.WriteMeta) (*api.Image, error) {
+	if err := cmp.Or(s.checkImageWrite(ctx, p.Namespace, w), p.Check()); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, imagestore.MaxCommitTime)
+	defer cancel()
+	since := s.replica.Snapshot().Index() // must be read before any lease is taken; see fsm.PutImage
+	set := api.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()}
+	if missing, err := s.blobs.Lease(set); err != nil || len(missing) > 0 {
+		return nil, api.Errorf(api.CodeConflict, "some of the image's layers have not been uploaded: push again")
+	}
+	architecture, err := s.checkImageConfig(p)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.replicateToMajority(ctx, set); err != nil {
+		return nil, err
+	}
+	ref := api.ImageRef{Name: p.Name, Tag: p.Tag}
+	w = auditlog.About(w, ref.String(), auditlog.Fields("namespace", p.Namespace, "digest", p.Digest()))
+	put := &fsm.PutImage{ImagePush: p, Architecture: architecture, Since: since}
+	if _, err := s.replica.Apply(put, replica.WithoutRequestID(w)); err != nil {
+		return nil, err
+	}
+	if i := s.replica.Snapshot().Image(fsm.ImageKey{Namespace: p.Namespace, Digest: p.Digest()}); i != nil {
+		return i, nil
+	}
+	return nil, api.Errorf(api.CodeConflict, "the image was deleted immediately after it was pushed")
+}
+
+// DeleteImage implements api.Images.
+func (s *Service) DeleteImage(ctx context.Context, r api.ImageRemoval, w api.WriteMeta) error {
+	if err := s.checkImageWrite(ctx, r.Namespace, w); err != nil {
+		return err
+	}
+	const maxName = 512
+	if r.Image == "" || len(r.Image) > maxName {
+		return api.Errorf(api.CodeInvalid, "invalid image %.80q: use a name and a tag, or a digest", r.Image)
+	}
+	// Release the leases from a recent push while the image is still in the state. Otherwise, its blobs would stay
+	// until the leases expire.
+	if err := s.sweepBlobs(ctx); err != nil {
+		return err
+	}
+	w = auditlog.About(w, r.Image, auditlog.Fields("namespace", r.Namespace))
+	_, err := s.replica.Apply(&fsm.DeleteImage{ImageRemoval: r}, replica.UserOrigin(w))
+	return err
+}
+
+// checkImageConfig verifies that the manifest lists exactly the layers in the image's configuration, and returns the
+// image's architecture. Nodes reuse the layers that their container engine already has. Without this check, an image
+// could include another namespace's layer just by naming its digest.
+func (s *Service) checkImageConfig(p api.ImagePush) (architecture string, err error) {
+	file, err := s.blobs.OpenBlob(imagestore.Key{Namespace: p.Namespace, Digest: p.Digest()})
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	text, err := io.ReadAll(file)
+	if err != nil {
+		return "", err
+	}
+	config, err := ociarchive.ParseConfig(text)
+	if err != nil {
+		return "", err
+	}
+	if !slices.EqualFunc(p.Layers, config.RootFS.Layers, func(b api.Blob, d string) bool { return b.Digest == d }) {
+		return "", api.Errorf(api.CodeInvalid, "the list of layers does not match the image's configuration")
+	}
+	return config.Architecture, nil
+}

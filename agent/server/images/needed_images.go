@@ -1,0 +1,89 @@
+package images
+
+import (
+	"context"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/signal"
+)
+
+// NeededImages implements api.Dispatcher. Any server can serve the request from its local state.
+func (s *Service) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.ImageAnswer, error) {
+	snapshot := s.replica.Snapshot()
+	if _, _, known := s.replica.LeaderInfo(); !known || snapshot.Epoch() != q.Epoch || snapshot.Index() < q.Index {
+		return nil, api.Errorf(api.CodeUnavailable, "server %s may have stale state", s.replica.Name())
+	}
+	images, err := s.index.get(ctx, s.replica.Machine())
+	if err != nil {
+		return nil, err
+	}
+	answer := &api.ImageAnswer{}
+	for _, name := range q.Images {
+		if images[name] {
+			answer.Needed = append(answer.Needed, name)
+		}
+	}
+	return answer, nil
+}
+
+// Building the index requires scanning every retained job version, so builds are rate limited. The pause after each
+// build is the build time multiplied by imagePauseFactor. Queries that arrive during the pause share the next build.
+// This limits the cost to about 1% of a core regardless of the number of nodes.
+const (
+	imagePauseFactor = 100
+	maxImagePause    = 10 * time.Second // This must stay well below the timeout for node requests.
+)
+
+// imageIndex caches the set of images referenced by retained job versions.
+type imageIndex struct {
+	lock      chan struct{} // guards the fields below
+	images    map[string]bool
+	epoch     uint32
+	index     uint64
+	nextBuild time.Time
+}
+
+func newImageIndex() *imageIndex { return &imageIndex{lock: make(chan struct{}, 1)} }
+
+// get returns the set of referenced images, which is at least as recent as the state at the time of the call. The
+// caller must not modify the result.
+func (x *imageIndex) get(ctx context.Context, machine *fsm.Machine) (map[string]bool, error) {
+	snapshot := machine.Snapshot()
+	select {
+	case x.lock <- struct{}{}:
+		defer func() { <-x.lock }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if x.epoch == snapshot.Epoch() && x.index >= snapshot.Index() {
+		return x.images, nil
+	}
+	if !signal.Pause(ctx, time.Until(x.nextBuild)) {
+		return nil, ctx.Err()
+	}
+	began := time.Now()
+	snapshot = machine.Snapshot()
+	x.images = keptImages(snapshot)
+	x.epoch, x.index = snapshot.Epoch(), snapshot.Index()
+	x.nextBuild = time.Now().Add(min(imagePauseFactor*time.Since(began), maxImagePause))
+	return x.images, nil
+}
+
+// keptImages returns the images referenced by all retained job versions. Stopped jobs are included because they can
+// still be reverted.
+func keptImages(snapshot *fsm.Snapshot) map[string]bool {
+	images := map[string]bool{}
+	for job := range snapshot.Jobs() {
+		for _, version := range snapshot.Versions(job.Name) {
+			for _, t := range version.Tasks {
+				images[api.CanonicalImage(t.Image)] = true
+				for i := range t.Parts {
+					images[api.CanonicalImage(t.Parts[i].ImageIn(t))] = true
+				}
+			}
+		}
+	}
+	return images
+}

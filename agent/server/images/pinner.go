@@ -1,0 +1,121 @@
+package images
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"cube/agent/server/view"
+	"cube/api"
+	"cube/fsm"
+)
+
+// Purpose indicates how a submission will be used. A dry run accepts images that only a real run would create.
+type Purpose int
+
+const (
+	ForSubmit   Purpose = iota
+	ForPlan             // built images don't have to be in the store yet
+	ForSimulate         // build blocks don't have to be built at all
+)
+
+// Pin replaces the names of j's cluster images and the results of its build blocks with digests.
+func Pin(snapshot *fsm.Snapshot, j *api.Job, built []api.BuiltImage, p Purpose) error {
+	return pinner{snapshot, built, p}.pinJob(j)
+}
+
+// pinner replaces references to images in the cluster's store with their digests. This way, a job version always
+// runs the same code, even after its tag has moved to another image.
+type pinner struct {
+	snapshot *fsm.Snapshot
+	built    []api.BuiltImage
+	purpose  Purpose
+}
+
+// pinJob modifies j, which must not be a stored job. It also restricts each task to nodes that can run its images.
+func (p pinner) pinJob(j *api.Job) error {
+	for _, t := range j.Tasks {
+		for field := range t.ClusterImages() {
+			architecture, err := p.pinField(j, t, &field)
+			if err == nil && architecture != "" {
+				err = p.requireArchitecture(t, architecture)
+			}
+			if err != nil {
+				return view.ErrorInFile(api.CodeInvalid, j, &api.FieldError{Path: field.Path, Err: err})
+			}
+		}
+	}
+	return nil
+}
+
+// pinField returns the image's architecture, or "" if the image has not been built and no build is required.
+func (p pinner) pinField(j *api.Job, t *api.Task, field *api.ImageField) (architecture string, err error) {
+	if strings.Contains(*field.Image, "${") {
+		return "", fmt.Errorf("the name of a %s image cannot contain runtime variables", api.ClusterImagePrefix)
+	}
+	ref, err := api.ParseImageRef(*field.Image)
+	if err != nil {
+		return "", err
+	}
+	i := slices.IndexFunc(j.Builds(), func(b api.Build) bool { return b.Task == t.Name })
+	if i >= 0 && field.Image == &t.Image {
+		field.Path = []string{field.Path[0], "build"}
+		ref.Tag = ""
+		ref.Digest, architecture = p.resultOf(j, j.Builds()[i])
+		switch {
+		case ref.Digest == "" && p.purpose == ForSimulate:
+			return "", nil
+		case ref.Digest == "":
+			return "", fmt.Errorf("the image for task %q must be built first: run 'cube task run' with this file "+
+				"on a machine that has the source code", t.Name)
+		case p.purpose != ForSubmit && architecture != "":
+			*field.Image = ref.String()
+			return architecture, ref.Check()
+		}
+	}
+	image := p.snapshot.ResolveImage(j.Namespace(), ref)
+	if image == nil {
+		return "", fmt.Errorf("image %s not found in namespace %s: upload it with 'cube image push', or check "+
+			"'cube image list'", ref, j.Namespace())
+	}
+	ref.Digest = image.Digest()
+	*field.Image = ref.String()
+	return image.Architecture, nil
+}
+
+// resultOf returns the digest of the image that was built for a task. If the submission doesn't include a built image
+// and the build block is unchanged, it returns the task's current image. This lets users edit other settings without
+// having the source code.
+func (p pinner) resultOf(j *api.Job, build api.Build) (digest, architecture string) {
+	for _, b := range p.built {
+		if b.Job == j.Name && b.Task == build.Task {
+			return b.Digest, b.Architecture
+		}
+	}
+	if current := p.snapshot.Job(j.Name); slices.ContainsFunc(current.Builds(), build.Equal) {
+		_, digest, _ = strings.Cut(current.Task(build.Task).Image, "@")
+	}
+	return digest, ""
+}
+
+// architectureAttribute is the node attribute that must match an image's architecture.
+const architectureAttribute = "attr.cpu.arch"
+
+// requireArchitecture adds a constraint for the architecture. It fails if the cluster has nodes, but none that match.
+func (p pinner) requireArchitecture(t *api.Task, architecture string) error {
+	other := ""
+	for n := range p.snapshot.Nodes() {
+		if other, _ = n.Attribute(architectureAttribute); other == architecture {
+			break
+		}
+	}
+	if other != "" && other != architecture {
+		return fmt.Errorf(`the image is for %.20s, but no node has that architecture: use build { platform = `+
+			`"linux/%s" } or 'docker build --platform linux/%[2]s'`, architecture, other)
+	}
+	c := api.Constraint{Attribute: architectureAttribute, Operator: api.OpEqual, Value: architecture}
+	if !slices.Contains(t.Constraints, c) {
+		t.Constraints = append(t.Constraints, c)
+	}
+	return nil
+}

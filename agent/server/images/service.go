@@ -1,0 +1,61 @@
+// Package images stores pushed and built images. It receives their layers, copies them between servers, delivers them
+// to nodes, and deletes those that nothing needs. Package imagestore has the files.
+package images
+
+import (
+	"context"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"cube/agent/server/imagestore"
+	"cube/agent/server/members"
+	"cube/agent/server/peers"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/signal"
+)
+
+// Replica is what this package needs from a replica.Replica.
+type Replica interface {
+	replica.Reader
+	replica.LeaderFinder
+	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
+	AwaitIndex(ctx context.Context, index uint64) error
+	CheckWrite(w api.WriteMeta) error
+	CurrentLeadership() (*replica.Leadership, error)
+	ID() string
+	Leadership() *replica.Leadership
+	Machine() *fsm.Machine
+	Name() string
+	ServerName(id string) string
+	Servers() []raft.Server
+	Snapshot() *fsm.Snapshot
+	VerifyLeadership(ctx context.Context, l *replica.Leadership) error
+	Watch(k fsm.WatchKey) <-chan struct{}
+}
+
+// Service implements api.Images, api.ImageSource and api.ImagePeer. It is safe for concurrent use.
+type Service struct {
+	replica Replica
+	peers   *peers.Service
+	roster  *members.Roster
+	blobs   *imagestore.Store
+	logger  hclog.Logger
+
+	transfers imagestore.Transfers // transfers to and from nodes and users
+	copies    signal.Slots         // the blobs that are being copied from other servers
+	copied    signal.Broadcast
+	index     *imageIndex
+}
+
+// New returns the service. The caller must run Maintain.
+func New(r Replica, peers *peers.Service, roster *members.Roster, blobs *imagestore.Store,
+	logger hclog.Logger) *Service {
+	return &Service{replica: r, peers: peers, roster: roster, blobs: blobs, logger: logger,
+		index: newImageIndex()}
+}
+
+// StoreSize returns the used and the maximum size of this server's image store in bytes.
+func (s *Service) StoreSize() (used, limit int64) { return s.blobs.Size() }

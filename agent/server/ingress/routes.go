@@ -1,0 +1,156 @@
+package ingress
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// ListRoutes implements api.Routing.
+func (s *Service) ListRoutes(ctx context.Context, q api.Query) ([]*api.RouteView, api.ReadMeta, error) {
+	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.RouteView]{
+		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableRoutes}, fsm.WatchKey{Table: fsm.TableAllocations},
+			fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableCertificates}),
+		Get: func(snapshot *fsm.Snapshot) (out []*api.RouteView, _ error) {
+			edges := s.EdgeViews(snapshot)
+			if snapshot.UIHost().Host != "" {
+				out = append(out, s.uiRouteView(snapshot, edges))
+			}
+			for j := range snapshot.RoutedJobs() {
+				if api.PermissionsFrom(ctx).Sees(j.Name) {
+					out = append(out, s.RouteViews(snapshot, j, edges)...)
+				}
+			}
+			out = slices.DeleteFunc(out, func(v *api.RouteView) bool { return !strings.HasPrefix(v.Name, q.Prefix) })
+			slices.SortFunc(out, func(a, b *api.RouteView) int {
+				return cmp.Or(cmp.Compare(exposedPort(a), exposedPort(b)), cmp.Compare(a.Name, b.Name))
+			})
+			return out, nil
+		},
+	})
+}
+
+func exposedPort(v *api.RouteView) int {
+	if v.Expose == nil {
+		return 0
+	}
+	return v.Expose.Listen
+}
+
+func (s *Service) EdgeViews(snapshot *fsm.Snapshot) (edges []api.EdgeView) {
+	connected, notLeader := s.connectedEdges(snapshot)
+	for n := range snapshot.Nodes() {
+		if n.Edge == nil {
+			continue
+		}
+		e := api.EdgeView{Name: n.Name, Address: n.Address, EdgeInfo: *n.Edge, Status: api.EdgeReady,
+			Denied: !snapshot.EdgeAllowed(n.ID)}
+		switch has, ok := connected[n.ID]; {
+		case n.Status == api.NodeDown:
+			e.Status = api.EdgeDown
+		case n.Drain != nil:
+			e.Status = api.EdgeDraining
+		case notLeader != nil:
+			e.Status = api.EdgeUnknown
+		case !ok:
+			e.Status = api.EdgeDisconnected
+		case has.Ingress != snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableRoutes}):
+			e.Status = api.EdgeUpdating
+		}
+		edges = append(edges, e)
+	}
+	slices.SortStableFunc(edges, func(a, b api.EdgeView) int { return cmp.Compare(a.Name, b.Name) })
+	return edges
+}
+
+// RouteViews describes the routes and exposed ports of a job that is not stopped.
+func (s *Service) RouteViews(snapshot *fsm.Snapshot, j *api.Job, edges []api.EdgeView) (out []*api.RouteView) {
+	counts := countEndpoints(snapshot, j.Name)
+	add := func(t *api.Task, label string, v *api.RouteView) {
+		v.Job, v.Task = j.Name, t.Name
+		v.Edges = edges
+		if v.Route != nil && v.Route.TLS != api.RouteTLSOff {
+			v.Certificate = s.CertificateStatus(snapshot, fsm.TLSHostOf(j.Name, v.Route), edges)
+		}
+		v.URL = urlOf(v)
+		v.Problem = cmp.Or(wording.EdgeProblem(edges), exposeProblem(snapshot, v))
+		if port, ok := t.Port(label); ok {
+			v.Counts = counts[t.Name]
+			v.Problem = cmp.Or(v.Problem, wording.ServiceProblem(v.Counts, port.OnUnhealthy != api.PortClose))
+		}
+		out = append(out, v)
+	}
+	for _, t := range j.Tasks {
+		for _, r := range t.Routes {
+			add(t, r.Port, &api.RouteView{Name: r.Pattern(), Route: &r})
+		}
+		for _, e := range t.Exposes {
+			add(t, e.Port, &api.RouteView{Name: e.Name(t), Expose: &e})
+		}
+	}
+	return out
+}
+
+// exposeProblem lists the edge nodes that failed to open an exposed port. Nodes report such failures in a node
+// attribute.
+func exposeProblem(snapshot *fsm.Snapshot, v *api.RouteView) string {
+	if v.Expose == nil {
+		return ""
+	}
+	var problems []string
+	for n := range snapshot.Nodes() {
+		if n.Edge == nil || n.Status == api.NodeDown {
+			continue
+		}
+		if reason := n.Attributes["edge.expose."+v.Name]; reason != "" {
+			problems = append(problems, "node "+n.Name+" can't open the port: "+reason)
+		}
+	}
+	slices.Sort(problems)
+	return strings.Join(problems, "; ")
+}
+
+// urlOf returns the value of api.RouteView.URL. Edges can listen on different ports, so urlOf uses the port of a ready
+// edge if possible.
+func urlOf(v *api.RouteView) string {
+	i := slices.IndexFunc(v.Edges, func(e api.EdgeView) bool { return e.Status == api.EdgeReady })
+	if i < 0 {
+		i = slices.IndexFunc(v.Edges, func(e api.EdgeView) bool { return e.Status != api.EdgeDown })
+	}
+	if i < 0 {
+		return ""
+	}
+	edge := v.Edges[i]
+	if v.Expose != nil {
+		port, protocol, _ := strings.Cut(v.Name, "/")
+		return protocol + "://" + net.JoinHostPort(edge.Address, port)
+	}
+	if c := v.Certificate; c != nil && !c.NotAfter.IsZero() {
+		for _, e := range v.Edges[i:] {
+			if servesHTTPS(e) {
+				return routeURL(v.Route, "https", e.HTTPSPort, 443)
+			}
+		}
+	}
+	return routeURL(v.Route, "http", edge.HTTPPort, 80)
+}
+
+func servesHTTPS(e api.EdgeView) bool {
+	return !e.Denied && e.Status != api.EdgeDown && e.HTTPSPort != 0
+}
+
+func routeURL(r *api.Route, scheme string, port, defaultPort int) string {
+	host := r.Host
+	if port != defaultPort {
+		host += ":" + strconv.Itoa(port)
+	}
+	return scheme + "://" + host + r.Path
+}

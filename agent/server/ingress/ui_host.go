@@ -1,0 +1,89 @@
+package ingress
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/certificates"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/internal/seal"
+)
+
+// edgeKeyLabel is the label used to seal an edge's node ID, which produces api.UIBackend.Key.
+const edgeKeyLabel = "edge key"
+
+// SetUIHost implements api.UIHosts.
+func (s *Service) SetUIHost(_ context.Context, u api.UIHost, w api.WriteMeta) (*api.UIHost, error) {
+	if err := cmp.Or(u.Complete(), s.replica.CheckWrite(w)); err != nil {
+		return nil, err
+	}
+	if u.Certificate != "" {
+		key, err := s.keyring.ClusterKey()
+		if err != nil {
+			return nil, err
+		}
+		if why := certificates.Unusable(s.replica.Snapshot(), key, u.Certificate, u.Host, time.Now()); why != "" {
+			return nil, api.Errorf(api.CodeInvalid, "%s", wording.Reason(why))
+		}
+	}
+	w = auditlog.About(w, u.Host, auditlog.Fields("certificate", u.Certificate))
+	if _, err := s.replica.Apply(&fsm.SetUIHost{UIHost: u}, replica.UserOrigin(w)); err != nil {
+		return nil, err
+	}
+	return &u, nil
+}
+
+// uiRouteView describes the route to the UI. The UI host must be configured.
+func (s *Service) uiRouteView(snapshot *fsm.Snapshot, edges []api.EdgeView) *api.RouteView {
+	ui := snapshot.UIHost()
+	v := &api.RouteView{Name: ui.Host, UI: true, Route: &api.Route{Host: ui.Host, TLS: ui.Certificate}, Edges: edges,
+		Problem:     wording.EdgeProblem(edges),
+		Certificate: s.CertificateStatus(snapshot, fsm.TLSHost{Host: ui.Host, Certificate: ui.Certificate}, edges)}
+	// Unlike other routes, the UI doesn't fall back to HTTP while it has no certificate.
+	if i := slices.IndexFunc(edges, servesHTTPS); i >= 0 {
+		v.URL = routeURL(v.Route, "https", edges[i].HTTPSPort, 443)
+	}
+	return v
+}
+
+// UIURL returns the value of api.IssuedToken.UI.
+func (s *Service) UIURL(snapshot *fsm.Snapshot) string {
+	if snapshot.UIHost().Host == "" {
+		return ""
+	}
+	return s.uiRouteView(snapshot, s.EdgeViews(snapshot)).URL
+}
+
+// withUIBackend returns a copy of set that also lets the given edge serve the UI's host.
+func (s *Service) withUIBackend(set api.CertificateSet, key *seal.Key, nodeID string) *api.CertificateSet {
+	set.UI = &api.UIBackend{Servers: s.replica.ServerAddresses(), Pin: s.keyring.RootPin(),
+		Key: base64.RawURLEncoding.EncodeToString(key.SealDeterministic(edgeKeyLabel, []byte(nodeID)))}
+	slices.Sort(set.UI.Servers)
+	sum := fnv.New64a()
+	fmt.Fprintln(sum, set.Version, *set.UI)
+	set.Version = sum.Sum64() | 1 // 0 means none
+	return &set
+}
+
+// UIHostFor returns the UI's host name if edgeKey belongs to a node that may serve it, and "" otherwise.
+func (s *Service) UIHostFor(edgeKey string) string {
+	key, err := s.keyring.ClusterKey()
+	sealed, invalid := base64.RawURLEncoding.DecodeString(edgeKey)
+	if err != nil || invalid != nil {
+		return ""
+	}
+	snapshot := s.replica.Snapshot()
+	if nodeID, err := key.Open(edgeKeyLabel, sealed); err != nil || !snapshot.EdgeAllowed(string(nodeID)) {
+		return ""
+	}
+	return snapshot.UIHost().Host
+}

@@ -1,0 +1,172 @@
+package jobs
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"cube/agent/server/deployments"
+	"cube/agent/server/images"
+	"cube/agent/server/ingress"
+	"cube/agent/server/periodic"
+	"cube/agent/server/replica"
+	"cube/agent/server/view"
+	"cube/agent/server/volumes"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	order "cube/fsm/launch"
+)
+
+// RegisterJobs implements api.Jobs.
+func (s *Service) RegisterJobs(ctx context.Context, sub api.Submission, w api.WriteMeta) (*api.Registered, error) {
+	if err := s.replica.CheckWrite(w); err != nil {
+		return nil, err
+	}
+	jobs, err := s.parseAuthorized(ctx, sub, images.ForSubmit)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkNodeAccess(s.replica.Snapshot(), jobs...); err != nil {
+		return nil, err
+	}
+	check := s.access.NewHostCheck(ctx)
+	for _, j := range jobs {
+		j.SubmittedBy = w.Who
+		j.NoRevertTo = check.ForbiddenVersions(j.Name)
+	}
+	if err := s.keyring.SealJobs(jobs); err != nil {
+		return nil, err
+	}
+	before := s.replica.Snapshot()
+	if err := s.volumes.RefuseDiscard(ctx, before, w, pinned(before, jobs)...); err != nil {
+		return nil, err
+	}
+	volumes := volumes.ToCreate(before, jobs...)
+	out, err := s.replica.WriteJobs(&fsm.RegisterJobs{Jobs: jobs, CheckIndex: sub.CheckIndex}, w)
+	if err == nil {
+		out.NewVolumes = volumes
+		out.OutdatedSecrets = outdatedSecrets(s.replica.Snapshot(), out.Jobs)
+	}
+	return out, explainRouteError(ctx, err, jobs...)
+}
+
+// StopJob implements api.Jobs.
+func (s *Service) StopJob(ctx context.Context, name string, r api.StopRequest,
+	w api.WriteMeta) (*api.EvaluationView, error) {
+	snapshot := s.replica.Snapshot()
+	all := func(*api.AllocationRow) bool { return true }
+	if err := s.volumes.RefuseStop(ctx, snapshot, w, snapshot.JobRows(name), all); err != nil {
+		return nil, err
+	}
+	return s.writeForEvaluation(&fsm.StopJob{Name: name, NoShutdownDelay: r.NoShutdownDelay}, w)
+}
+
+// ScaleJob implements api.History.
+func (s *Service) ScaleJob(ctx context.Context, name string, r api.ScaleRequest,
+	w api.WriteMeta) (*api.Registered, error) {
+	if err := s.autoscale.CheckAutoscaledCount(name, r); err != nil {
+		return nil, err
+	}
+	snapshot := s.replica.Snapshot()
+	surplus := func(row *api.AllocationRow) bool {
+		return int(row.Slot) >= r.Count && (row.Task == r.Task || r.Task == "" && len(snapshot.Job(name).Tasks) == 1)
+	}
+	if err := s.volumes.RefuseStop(ctx, snapshot, w, snapshot.JobRows(name), surplus); err != nil {
+		return nil, err
+	}
+	return s.replica.WriteJobs(&fsm.ScaleJob{Name: name, Task: r.Task, Count: r.Count, CheckIndex: r.CheckIndex}, w)
+}
+
+// RestartJob implements api.History.
+func (s *Service) RestartJob(ctx context.Context, name string, r api.RestartRequest,
+	w api.WriteMeta) (*api.Registered, error) {
+	if j := s.replica.Snapshot().Job(name); j != nil && j.Launches() {
+		return nil, api.Errorf(api.CodeInvalid,
+			"job %.80q has no instances of its own: restart one of its child jobs instead", name)
+	}
+	keep, err := s.volumes.KeptByRestart(ctx, name, r, w)
+	if err != nil {
+		return nil, err
+	}
+	return s.replica.WriteJobs(&fsm.RestartJob{Name: name, RestartRequest: r, KeepData: keep}, w)
+}
+
+// DispatchJob implements api.Dispatches. Malformed requests are rejected before anything is written to the log.
+func (s *Service) DispatchJob(ctx context.Context, name string, r api.DispatchRequest,
+	w api.WriteMeta) (*api.Registered, error) {
+	if err := r.Check(); err != nil {
+		return nil, err
+	}
+	// The payload and metadata can control what the job executes.
+	if err := s.access.NewHostCheck(ctx).CurrentVersion(name); err != nil {
+		return nil, err
+	}
+	return s.replica.WriteJobs(&fsm.LaunchJob{Request: order.Request{Name: name, Dispatch: &r}}, w)
+}
+
+// ListJobs implements api.Jobs.
+func (s *Service) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary, api.ReadMeta, error) {
+	p := api.PermissionsFrom(ctx)
+	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.JobSummary]{
+		Keys: replica.StaticKeys(view.AnyJobKeys()...),
+		Get: func(snapshot *fsm.Snapshot) ([]*api.JobSummary, error) {
+			out := []*api.JobSummary{}
+			for j := range snapshot.Jobs() {
+				if strings.HasPrefix(j.Name, q.Prefix) && p.Sees(j.Name) {
+					summary := snapshot.Summary(j.Name)
+					out = append(out, &summary)
+				}
+			}
+			return out, nil
+		},
+	})
+}
+
+// Job implements api.Jobs.
+func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
+	own := view.JobKeys(name, fsm.TableJobs, fsm.TableJobAllocations, fsm.TableJobEvaluations, fsm.TableDeployments)
+	return replica.Read(ctx, s.replica, q, replica.Lookup[*api.JobStatus]{
+		Keys: func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
+			keys, err := own(snapshot)
+			return append(keys, releaseKeys(snapshot, name)...), err
+		},
+		Get: func(snapshot *fsm.Snapshot) (*api.JobStatus, error) {
+			job := snapshot.Job(name)
+			if job == nil {
+				return nil, view.JobNotFound(name)
+			}
+			status := &api.JobStatus{Job: view.Job(job),
+				Deployment: deployments.View(snapshot, snapshot.Deployment(name)), Summary: snapshot.Summary(name),
+				Allocations: view.AllocationsOfJob(snapshot, name)}
+			if all := snapshot.JobEvaluations(name); len(all) > 0 {
+				last := *newest(all)
+				last.Message = wording.Reason(last.Message)
+				last.Explanations = wording.PlainExplanations(last.Explanations)
+				status.Evaluation = &last
+			}
+			if !job.Stopped && !job.Type.Completes() {
+				status.Services = ingress.ServiceViews(snapshot, job)
+			}
+			if !job.Stopped && len(job.RouteClaims()) > 0 {
+				status.Routes = s.ingress.RouteViews(snapshot, job, s.ingress.EdgeViews(snapshot))
+			}
+			status.Releases = releaseStatus(snapshot, job)
+			status.Autoscaling = s.autoscale.AutoscaleStatus(job)
+			status.LostSecrets = s.secrets.LostSecrets(snapshot, job)
+			status.Launches = periodic.Status(snapshot, job, time.Now())
+			return status, nil
+		},
+	})
+}
+
+// JobAllocations implements api.Jobs.
+func (s *Service) JobAllocations(ctx context.Context, name string,
+	q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
+	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.Allocation]{
+		Keys: view.JobKeys(name, fsm.TableJobAllocations),
+		Get: func(snapshot *fsm.Snapshot) ([]*api.Allocation, error) {
+			return view.AllocationsOfJob(snapshot, name), nil
+		},
+	})
+}

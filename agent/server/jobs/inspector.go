@@ -1,0 +1,226 @@
+package jobs
+
+import (
+	"slices"
+	"time"
+
+	"cube/agent/server/deployments"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/scheduler"
+	"cube/scheduler/rollout"
+)
+
+const (
+	// normalWait is how long an instance can be waiting or starting before that counts as a problem.
+	normalWait = time.Minute
+	// crashMemory is how long a restarted instance must run before its crash is forgotten. Without this delay, the
+	// problem reported for a crash loop would appear and disappear with every restart.
+	crashMemory = time.Minute
+	// failedBatchMemory is how long a failed batch job counts as a problem. The job itself stays in the job list for
+	// much longer.
+	failedBatchMemory = 24 * time.Hour
+	// maxDiagnoses limits how many jobs get a full diagnosis, which checks every node. The remaining jobs use the
+	// reason recorded by the scheduler, which names only the first filter that rejected the closest matching node.
+	maxDiagnoses = 2 * api.MaxProblems
+	// minRemembered is the minimum job size for which a "no problems" result is worth caching.
+	minRemembered = 64
+)
+
+// Problems returns the most important problem of each job, highest priority first. To skip the jobs that were fine and
+// haven't changed, pass the fine result of one call as wasFine to the next.
+func Problems(s *fsm.Snapshot, o scheduler.Options, now time.Time,
+	wasFine map[string]uint64) (found []OwnedProblem, fine map[string]uint64) {
+	in := &inspector{Snapshot: s, options: o, now: now, wasFine: wasFine, fine: map[string]uint64{}}
+	return in.problems(), in.fine
+}
+
+// inspector finds the most important problem of each job in one snapshot.
+type inspector struct {
+	*fsm.Snapshot
+	options   scheduler.Options
+	now       time.Time
+	diagnoses int
+	// For each job without instance problems, these maps record the index of its last change so that unchanged jobs
+	// aren't rescanned. wasFine holds the results of the previous inspection.
+	wasFine, fine map[string]uint64
+}
+
+// problems returns the problems of all jobs, highest priority first.
+func (in *inspector) problems() (found []OwnedProblem) {
+	launched := map[string]int{} // maps a parent job to its index in found
+	for j := range in.Jobs() {
+		p, ok := in.problem(j)
+		if !ok {
+			continue
+		}
+		// A broken periodic job launches many jobs that fail in the same way. Their names sort by time.
+		if at, seen := launched[j.Parent]; seen && j.Parent != "" {
+			found[at] = OwnedProblem{p, j.Name, j.Priority}
+			continue
+		}
+		launched[j.Parent] = len(found)
+		found = append(found, OwnedProblem{p, j.Name, j.Priority})
+	}
+	slices.SortStableFunc(found, func(a, b OwnedProblem) int { return b.priority - a.priority })
+	return found
+}
+
+// problem returns the root cause of the job's problems. For example, a crashing database takes precedence over a task
+// that depends on it.
+func (in *inspector) problem(j *api.Job) (api.Problem, bool) {
+	summary := in.Summary(j.Name)
+	// If a release step fails, the problem is its parent's deployment.
+	if j.Stopped || j.Launches() || j.OneOff != nil || summary.Status == api.JobComplete ||
+		summary.Status == api.JobFailed && in.laterRunCompleted(j) {
+		return api.Problem{}, false
+	}
+	failing, unhealthy, slow := in.scanInstances(j, &summary)
+	unplaced := in.unplaced(j)
+	var p api.Problem
+	switch {
+	case failing.Count > 0:
+		p = wording.FailureProblem(&failing, j.Task(failing.Row.Task))
+	case unplaced != nil && unplaced.NoNodeFits():
+		p = wording.NotPlacedProblem(j, unplaced, in.nearestNode(j, unplaced))
+	case unhealthy.Count > 0:
+		p = wording.UnhealthyProblem(&unhealthy, j.Task(unhealthy.Row.Task))
+	case slow.Count > 0:
+		p = wording.SlowStartProblem(&slow)
+	case in.deploymentNeedsUser(j, &summary):
+		return wording.DeploymentProblem(in.Deployment(j.Name)), true
+	case unplaced != nil:
+		p = wording.NotPlacedProblem(j, unplaced, nil)
+	default:
+		return p, false
+	}
+	return wording.DuringUpdate(p, &summary), true
+}
+
+// laterRunCompleted reports whether j is a run of a periodic job that has succeeded since.
+func (in *inspector) laterRunCompleted(j *api.Job) (found bool) {
+	if parent := in.Job(j.Parent); parent == nil || parent.Periodic == nil {
+		return false
+	}
+	in.Launches().Each(j.Parent, func(name string) bool { // newest first
+		found = in.Summary(name).Status == api.JobComplete
+		return !found && name != j.Name
+	})
+	return found
+}
+
+func (in *inspector) scanInstances(j *api.Job,
+	summary *api.JobSummary) (failing, unhealthy, slow wording.FailingInstances) {
+	index := in.TableIndex(fsm.WatchKey{Table: fsm.TableJobAllocations, Key: j.Name})
+	if in.wasFine[j.Name] == index {
+		in.fine[j.Name] = index
+		return failing, unhealthy, slow
+	}
+	fine := true
+	for row := range in.JobRows(j.Name) {
+		if !matters(j, summary, &row) {
+			continue
+		}
+		ready := row.Phase == api.PhaseRunning && (row.Health == api.HealthHealthy || j.Type.Completes())
+		if ready && row.Failure == api.FailureNone {
+			continue
+		}
+		status, _ := in.AllocationStatusOf(row.ID)
+		group := &slow
+		switch {
+		case in.isFailing(j, &status):
+			group = &failing
+		case ready || !row.Live():
+			continue
+		case row.Health == api.HealthUnhealthy:
+			group = &unhealthy
+		case in.now.Sub(time.Unix(0, max(row.CreatedAt, status.StartedAt*int64(time.Millisecond)))) < normalWait:
+			fine = false
+			continue
+		}
+		fine = false
+		if group.Count++; group.Count == 1 {
+			*group = wording.FailingInstances{Count: 1, Desired: summary.Desired, Row: row, Status: status,
+				Node: in.NodeName(row.Node)}
+		}
+	}
+	if fine && summary.Desired >= minRemembered {
+		in.fine[j.Name] = index
+	}
+	return failing, unhealthy, slow
+}
+
+// matters reports whether the instance should be running. Lost and disconnected instances are reported as a problem
+// with their node instead.
+func matters(j *api.Job, summary *api.JobSummary, row *api.AllocationRow) bool {
+	t := j.Task(row.Task)
+	if t == nil || row.Desired != api.DesiredRun || row.Disconnected ||
+		!j.Type.EveryNode() && int(row.Slot) >= t.Count {
+		return false
+	}
+	return row.Live() || row.FailedPermanently() && (summary.Counts.Failed > 0 || summary.Status == api.JobUpdateFailed)
+}
+
+func (in *inspector) isFailing(j *api.Job, s *api.AllocationStatus) bool {
+	sinceExit := in.now.Sub(time.UnixMilli(s.FinishedAt))
+	switch {
+	case s.Phase == api.PhaseFailed:
+		return !j.Type.Completes() || s.FinishedAt == 0 || sinceExit < failedBatchMemory
+	case s.Phase == api.PhaseRunning:
+		return s.Failure != api.FailureNone && sinceExit < crashMemory
+	}
+	return s.Failure != api.FailureNone
+}
+
+// unplaced returns why the scheduler can't place all of the job's instances. It returns nil if they can be placed or
+// haven't been waiting unusually long.
+func (in *inspector) unplaced(j *api.Job) *api.Explanation {
+	e := in.Open(j.Name)
+	if e == nil || e.JobVersion != j.Version {
+		return nil
+	}
+	at := slices.IndexFunc(e.Explanations, func(x api.Explanation) bool {
+		return x.NoNodeFits() || x.GaveUp || api.HasReason(x.Note, api.ReasonNoNodes)
+	})
+	if at < 0 && in.now.Sub(e.At) >= normalWait {
+		at = slices.IndexFunc(e.Explanations, func(x api.Explanation) bool { return x.Note != "" })
+	}
+	if at < 0 {
+		return nil
+	}
+	return &e.Explanations[at]
+}
+
+func (in *inspector) nearestNode(j *api.Job, e *api.Explanation) *api.NodeDiagnosis {
+	if in.diagnoses++; in.diagnoses <= maxDiagnoses && j.Task(e.Task) != nil {
+		if d := scheduler.Diagnose(in.Snapshot, j, e.Task, in.options); d.Nearest >= 0 {
+			return &d.Nodes[d.Nearest]
+		}
+	}
+	if e.Nearest == nil {
+		return nil
+	}
+	return &api.NodeDiagnosis{Name: e.Nearest.Node,
+		Failures: []api.FilterFailure{{FilterResult: e.Nearest.FilterResult}}}
+}
+
+func (in *inspector) deploymentNeedsUser(j *api.Job, summary *api.JobSummary) bool {
+	d := in.Deployment(j.Name)
+	switch {
+	case d == nil:
+		return false
+	case summary.Status == api.JobUpdateFailed || d.Status == api.DeploymentPaused:
+		return true
+	}
+	hasCanaries := slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return d.Unpromoted(t.Name) })
+	return hasCanaries && d.Status.Active() && api.HasReason(
+		rollout.Assess(d, j, deployments.Rows(in.Snapshot, j.Name), in.now).Reason, api.ReasonAwaitPromotion)
+}
+
+// OwnedProblem is a problem that is only shown to callers who can see the affected job or instance.
+type OwnedProblem struct {
+	api.Problem
+	Owner    string // name of a job or instance
+	priority int
+}

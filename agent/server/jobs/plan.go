@@ -1,0 +1,141 @@
+package jobs
+
+import (
+	"context"
+	"slices"
+
+	"cube/agent/server/images"
+	"cube/agent/server/scheduling"
+	"cube/agent/server/volumes"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/scheduler"
+	"cube/scheduler/whatif"
+)
+
+// PlanJobs implements api.DryRuns.
+func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecast, error) {
+	jobs, err := s.parseAuthorized(ctx, sub, images.ForPlan)
+	if err != nil {
+		return nil, err
+	}
+	f, err := scheduling.OnLeader(ctx, s.scheduling, func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Forecast, error) {
+		if err := checkNodeAccess(snapshot, jobs...); err != nil {
+			return nil, err
+		}
+		if err := snapshot.CheckRoutes(jobs...); err != nil {
+			return nil, explainRouteError(ctx, err, jobs...)
+		}
+		if err := s.asStored(snapshot, jobs); err != nil {
+			return nil, err
+		}
+		f := whatif.Plan(snapshot, jobs, o)
+		forecastReleases(f, snapshot, jobs)
+		wording.PlainForecast(f)
+		warnAboutMaximums(f, snapshot, jobs, o)
+		for i, j := range jobs {
+			f.Jobs[i].NewVolumes = volumes.ToCreate(snapshot, j)
+			f.Jobs[i].ScaleWarning = wording.ScaleWarning(snapshot.Job(j.Name), j)
+		}
+		return f, nil
+	})
+	if err == nil { // Waiting for nodes must not count toward OnLeader's concurrency limit.
+		s.volumes.WarnAboutDiscard(ctx, s.replica.Snapshot(), f, jobs)
+	}
+	return f, err
+}
+
+// Simulate implements api.DryRuns. Any server can serve a stale query from its local state, but only the leader takes
+// node load into account.
+func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
+	q api.Query) (out *api.Simulation, meta api.ReadMeta, err error) {
+	if err := r.Check(); err != nil {
+		return nil, meta, err
+	}
+	steps := make([]whatif.Step, len(r.Changes))
+	for i := range r.Changes {
+		if run := r.Changes[i].Run; run != nil {
+			if steps[i].Run, err = s.parseAuthorized(ctx, *run, images.ForSimulate); err != nil {
+				return nil, meta, err
+			}
+		}
+	}
+	compute := func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Simulation, error) {
+		for i := range r.Changes {
+			if err := s.resolveStep(snapshot, &r.Changes[i], &steps[i]); err != nil {
+				return nil, err
+			}
+		}
+		found, err := whatif.Simulate(snapshot, steps, o)
+		if err != nil {
+			return nil, err
+		}
+		wording.PlainSimulation(found)
+		return found, nil
+	}
+	if q.Stale {
+		out, err = scheduling.OnServer(ctx, s.scheduling, nil, compute)
+	} else {
+		out, err = scheduling.OnLeader(ctx, s.scheduling, compute)
+	}
+	if err != nil {
+		return nil, meta, err
+	}
+	return out, api.ReadMeta{Index: max(1, out.Index), Stale: q.Stale}, nil
+}
+
+// resolveStep replaces node names with IDs, and submitted jobs with their stored form.
+func (s *Service) resolveStep(snapshot *fsm.Snapshot, from *api.Assumption, to *whatif.Step) error {
+	if from.Scale != nil {
+		scale := *from.Scale
+		scale.Job = api.CanonicalName(scale.Job)
+		to.Scale = &scale
+	}
+	for _, node := range []struct {
+		name string
+		id   *string
+	}{{from.NodeDown, &to.Down}, {from.Drain, &to.Drain}} {
+		if node.name == "" {
+			continue
+		}
+		n, err := s.dispatcher.FindNode(snapshot, node.name)
+		if err != nil {
+			return err
+		}
+		*node.id = n.ID
+	}
+	return s.asStored(snapshot, to.Run)
+}
+
+// warnAboutMaximums adds a warning to the forecast for each task that would not fit if all autoscaled tasks in the
+// submission were at their maximum.
+func warnAboutMaximums(f *api.Forecast, snapshot *fsm.Snapshot, jobs []*api.Job, o scheduler.Options) {
+	largest := make([]*api.Job, len(jobs))
+	autoscaled := false
+	for i, j := range jobs {
+		largest[i] = new(*j)
+		largest[i].Tasks = slices.Clone(j.Tasks)
+		for k, t := range j.Tasks {
+			if t.Scale != nil {
+				fixed := *t
+				_, fixed.Count = t.Scale.Bounds()
+				fixed.Scale = nil
+				largest[i].Tasks[k] = &fixed
+				autoscaled = true
+			}
+		}
+	}
+	if !autoscaled || !f.Changes() {
+		return
+	}
+	for i, job := range whatif.Plan(snapshot, largest, o).Jobs {
+		for _, atMax := range job.Tasks {
+			k := slices.IndexFunc(f.Jobs[i].Tasks, func(t api.TaskForecast) bool { return t.Task == atMax.Task })
+			if warning := wording.MaximumWarning(&atMax); warning != "" && k >= 0 &&
+				f.Jobs[i].Tasks[k].Wanted < atMax.Wanted {
+				f.Jobs[i].Tasks[k].Obstacles = append(f.Jobs[i].Tasks[k].Obstacles, warning)
+			}
+		}
+	}
+}

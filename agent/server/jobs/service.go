@@ -1,0 +1,51 @@
+// Package jobs takes task files and changes to jobs, and answers questions about jobs, their versions and their
+// instances.
+package jobs
+
+import (
+	"cube/agent/server/access"
+	"cube/agent/server/audit"
+	"cube/agent/server/autoscale"
+	"cube/agent/server/dispatcher"
+	"cube/agent/server/ingress"
+	"cube/agent/server/keyring"
+	"cube/agent/server/replica"
+	"cube/agent/server/scheduling"
+	"cube/agent/server/secrets"
+	"cube/agent/server/volumes"
+	"cube/api"
+	"cube/fsm"
+)
+
+// Replica is what this package needs from a replica.Replica.
+type Replica interface {
+	replica.Reader
+	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
+	CheckWrite(w api.WriteMeta) error
+	CurrentLeadership() (*replica.Leadership, error)
+	Snapshot() *fsm.Snapshot
+	WriteJobs(body fsm.Body, w api.WriteMeta) (*api.Registered, error)
+}
+
+// Service implements api.Jobs and the other interfaces about jobs, allocations and evaluations. It is safe for
+// concurrent use.
+type Service struct {
+	replica    Replica
+	keyring    *keyring.Service
+	audit      *audit.Service
+	dispatcher *dispatcher.Service
+	scheduling *scheduling.Service
+	ingress    *ingress.Service
+	access     *access.Service
+	volumes    *volumes.Service
+	secrets    *secrets.Service
+	autoscale  *autoscale.Service
+}
+
+// New returns the service.
+func New(r Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,
+	scheduling *scheduling.Service, ingress *ingress.Service, access *access.Service, volumes *volumes.Service,
+	secrets *secrets.Service, autoscale *autoscale.Service) *Service {
+	return &Service{replica: r, keyring: keyring, audit: audit, dispatcher: dispatcher, scheduling: scheduling,
+		ingress: ingress, access: access, volumes: volumes, secrets: secrets, autoscale: autoscale}
+}

@@ -1,0 +1,201 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/images"
+	"cube/agent/server/view"
+	"cube/agent/server/volumes"
+	"cube/api"
+	"cube/fsm"
+	"cube/jobspec"
+)
+
+// unnamedFile stands in for a missing file name, since error messages start with the name.
+const unnamedFile = "<source>"
+
+// parseSubmission parses and validates sub and returns its jobs in canonical form.
+func (s *Service) parseSubmission(ctx context.Context, sub api.Submission) ([]*api.Job, error) {
+	if (sub.Source == "") == (sub.Job == nil) {
+		return nil, api.Errorf(api.CodeInvalid, "the request must include either a non-empty source or a job")
+	}
+	if sub.Namespace != "" {
+		if err := api.CheckNamespace(sub.Namespace); err != nil {
+			return nil, err
+		}
+	}
+	sub.FileName = cmp.Or(sub.FileName, unnamedFile)
+	release, err := s.beginParse(ctx, sub.Source, sub.FileName)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	if sub.Job != nil {
+		job := sub.Job.UserSpec() // make a copy, because the state retains references to the tasks
+		job.Name = api.ResolveName(sub.Namespace, job.Name)
+		job.Canonicalize()
+		if err := job.Validate(); err != nil {
+			return nil, err
+		}
+		return []*api.Job{job}, nil
+	}
+	file, err := jobspec.ParseSubmission(sub)
+	if err != nil {
+		return nil, err
+	}
+	return file.Jobs, nil
+}
+
+func (s *Service) ValidateJobs(ctx context.Context, sub api.Submission) (*api.Validation, error) {
+	jobs, err := s.parseSubmission(ctx, sub)
+	if err != nil {
+		return nil, err
+	}
+	// The result reveals which hosts are taken or allowed, so only check the jobs that the caller could submit.
+	own := slices.DeleteFunc(slices.Clone(jobs), func(j *api.Job) bool {
+		return !api.PermissionsFrom(ctx).Allows(api.CapRun, j.Namespace())
+	})
+	if err := s.replica.Snapshot().CheckRoutes(own...); err != nil {
+		return nil, explainRouteError(ctx, err, own...)
+	}
+	if err := s.ingress.CheckCertificates(own); err != nil {
+		return nil, err
+	}
+	v := &api.Validation{}
+	for _, j := range jobs {
+		v.Jobs = append(v.Jobs, j.Redacted())
+	}
+	return v, nil
+}
+
+// checkNodeAccess rejects jobs that are not allowed to run on any node. It only provides an early error: the scheduler
+// and the clients enforce the nodes' allowlists.
+func checkNodeAccess(snapshot *fsm.Snapshot, jobs ...*api.Job) error {
+	for _, j := range jobs {
+		var field *api.FieldError
+		if errors.As(j.CheckNodeAccess(snapshot.Nodes()), &field) {
+			return view.ErrorInFile(api.CodeForbidden, j, field)
+		}
+	}
+	return nil
+}
+
+// parseAuthorized parses a submission and checks that the caller may run every job in it. The check cannot happen any
+// earlier, because only the parsed file shows which namespaces, drivers and volumes it uses. It also pins
+// the jobs' images.
+func (s *Service) parseAuthorized(ctx context.Context, sub api.Submission, p images.Purpose) ([]*api.Job, error) {
+	jobs, err := s.parseSubmission(ctx, sub)
+	if err != nil {
+		return nil, err
+	}
+	api.SetAuditObject(ctx, auditlog.DescribeJobs(jobs))
+	check := s.access.NewHostCheck(ctx)
+	for _, j := range jobs {
+		if err := check.Permissions.RequireFor(api.CapRun, j.Name); err != nil {
+			return nil, fmt.Errorf("job %q: %w", j.Name, err)
+		}
+	}
+	if err := volumes.Name(s.replica.Snapshot(), jobs); err != nil {
+		return nil, err
+	}
+	for _, j := range jobs {
+		if err := check.NewVersion(j); err != nil {
+			return nil, explainRouteError(ctx, err, j)
+		}
+		// Also authorize the current version. The new version inherits its sticky disks, and the job can later be
+		// reverted to the current version.
+		if err := check.CurrentVersion(j.Name); err != nil {
+			return nil, err
+		}
+		if err := s.authorizePriority(check.Permissions, j); err != nil {
+			return nil, err
+		}
+		if err := images.Pin(s.replica.Snapshot(), j, sub.Built, p); err != nil {
+			return nil, err
+		}
+		j.NoHostVolumes = !check.Exempt(j.Name)
+	}
+	return jobs, s.ingress.CheckCertificates(jobs)
+}
+
+// authorizePriority prevents jobs in one namespace from preempting normal-priority jobs in another. An existing job may
+// keep its current priority so that CI can redeploy it. Callers who can already stop any job are exempt.
+func (s *Service) authorizePriority(p *api.Permissions, j *api.Job) error {
+	limit := api.DefaultPriority
+	if current := s.replica.Snapshot().Job(j.Name); current != nil && current.Type == j.Type {
+		limit = max(limit, current.Priority)
+	}
+	if j.Priority <= limit || !slices.Contains(s.scheduling.Policy().Preempt, j.Type) ||
+		p.Allows(api.CapRun, api.AllNamespaces) {
+		return nil
+	}
+	if err := p.RequireFor(api.CapHost, j.Name); err != nil {
+		return fmt.Errorf("job %q has a priority above %d and could preempt jobs in other namespaces: %w",
+			j.Name, limit, err)
+	}
+	return nil
+}
+
+// explainRouteError annotates a route error with the route's position in the task file. It also hides the route's owner
+// from callers who aren't allowed to see that owner. Other errors are returned unchanged.
+func explainRouteError(ctx context.Context, err error, jobs ...*api.Job) error {
+	var refusal *api.RouteError
+	if !errors.As(err, &refusal) {
+		return err
+	}
+	if refusal.Owner != "" && !api.PermissionsFrom(ctx).Sees(refusal.Owner) {
+		refusal = refusal.WithoutOwner()
+	}
+	job := &api.Job{Name: refusal.Claim.Job}
+	for _, j := range jobs {
+		if j.Name == job.Name {
+			job = j
+		}
+	}
+	return view.ErrorInFile(api.CodeOf(err), job, refusal.Field)
+}
+
+// asStored converts submitted jobs to the form in which they would be stored, so that a dry run can compare them with
+// the current versions.
+func (s *Service) asStored(snapshot *fsm.Snapshot, jobs []*api.Job) (err error) {
+	for i := range jobs {
+		if jobs[i], err = snapshot.PinSecrets(jobs[i]); err != nil {
+			return err
+		}
+	}
+	return s.keyring.SealJobs(jobs)
+}
+
+// pinned returns the jobs with the secret versions that a submission would give them. It omits jobs whose secrets are
+// missing, which the state machine rejects.
+func pinned(snapshot *fsm.Snapshot, jobs []*api.Job) (out []*api.Job) {
+	for _, j := range jobs {
+		if p, err := snapshot.PinSecrets(j); err == nil {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// outdatedSecrets returns the value for api.Registered.OutdatedSecrets.
+func outdatedSecrets(snapshot *fsm.Snapshot, jobs []api.RegisteredJob) (names []string) {
+	for _, registered := range jobs {
+		j := snapshot.JobVersion(registered.Name, registered.Version)
+		if j == nil {
+			continue
+		}
+		for name, version := range j.SecretVersions() {
+			c, err := snapshot.Secret(name)
+			if err == nil && version != c.Last && slices.Contains(c.RolledBack, j.Name) {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

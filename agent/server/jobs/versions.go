@@ -1,0 +1,144 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"cube/agent/server/replica"
+	"cube/agent/server/view"
+	"cube/agent/server/volumes"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// JobVersions implements api.Jobs.
+func (s *Service) JobVersions(ctx context.Context, name string, q api.Query) ([]*api.Job, api.ReadMeta, error) {
+	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.Job]{
+		Keys: view.JobKeys(name, fsm.TableJobs),
+		Get: func(snapshot *fsm.Snapshot) ([]*api.Job, error) {
+			versions := snapshot.Versions(name)
+			if q.Limit > 0 {
+				versions = view.PageOf(versions, q)
+			}
+			out := []*api.Job{}
+			for _, j := range versions {
+				out = append(out, view.Job(j))
+			}
+			slices.SortFunc(out, func(a, b *api.Job) int { return view.CompareIDs(api.ID(b.Version), api.ID(a.Version)) })
+			return out, nil
+		},
+	})
+}
+
+// JobHistory implements api.History. It diffs the unredacted versions so that changes to secrets show up, but never
+// includes their values.
+func (s *Service) JobHistory(ctx context.Context, name string, q api.Query) ([]*api.Revision, api.ReadMeta, error) {
+	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.Revision]{
+		Keys: view.JobKeys(name, fsm.TableJobs),
+		Get: func(snapshot *fsm.Snapshot) ([]*api.Revision, error) {
+			out := []*api.Revision{}
+			versions := snapshot.Versions(name)
+			for i, j := range versions {
+				r := &api.Revision{Job: view.Job(j)}
+				if i+1 < len(versions) {
+					r.Diff = api.DiffJobs(versions[i+1], j)
+				}
+				out = append(out, r)
+			}
+			return out, nil
+		},
+	})
+}
+
+// JobChanges implements api.JobBrowser.
+func (s *Service) JobChanges(ctx context.Context, name string, q api.Query) (*api.ChangePage, api.ReadMeta, error) {
+	return replica.Read(ctx, s.replica, q, replica.Lookup[*api.ChangePage]{
+		Keys: view.JobKeys(name, fsm.TableJobs, fsm.TableDeployments),
+		Get: func(snapshot *fsm.Snapshot) (*api.ChangePage, error) {
+			deployments := map[uint64]api.DeploymentStatus{}
+			snapshot.Deployments().Each(func(d *api.Deployment) bool {
+				if d.Job == name {
+					deployments[d.Version] = d.Status
+				}
+				return true
+			})
+			versions := snapshot.Versions(name)
+			page := &api.ChangePage{Versions: []api.VersionChange{}, Total: len(versions)}
+			for i, j := range view.PageOf(versions, q) {
+				c := api.VersionChange{Version: j.Version, SubmittedAt: j.SubmittedAt, SubmittedBy: j.SubmittedBy,
+					Origin: wording.Reason(j.Provenance()), Stable: j.Stable, Stopped: j.Stopped, Tags: j.Tags,
+					Scaled: view.Job(j).Scaled, Deployment: deployments[j.Version]}
+				if older := q.Offset + i + 1; older < len(versions) {
+					c.Diff = api.DiffJobs(versions[older], j)
+				}
+				page.Versions = append(page.Versions, c)
+			}
+			return page, nil
+		},
+	})
+}
+
+// TagVersion implements api.History.
+func (s *Service) TagVersion(_ context.Context, name string, r api.TagRequest, w api.WriteMeta) (*api.Job, error) {
+	if err := validateVersionName("version", r.Version, r.Remove); err != nil {
+		return nil, err
+	}
+	out, err := s.replica.WriteJobs(&fsm.TagVersion{Name: name, Version: r.Version, Tag: r.Tag, Remove: r.Remove}, w)
+	if err != nil {
+		return nil, err
+	}
+	j := s.replica.Snapshot().JobVersion(name, out.Jobs[0].Version)
+	if j == nil {
+		return nil, api.Errorf(api.CodeConflict, "job %.80q no longer exists", name)
+	}
+	return view.Job(j), nil
+}
+
+// RevertJob implements api.History.
+func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertRequest,
+	w api.WriteMeta) (*api.Registered, error) {
+	if err := validateVersionName("To", r.To, true); err != nil {
+		return nil, err
+	}
+	check := s.access.NewHostCheck(ctx)
+	if err := check.CurrentVersion(name); err != nil {
+		return nil, err
+	}
+	snapshot := s.replica.Snapshot()
+	if target := snapshot.RevertTarget(name, r.To); target != nil {
+		if err := s.authorizePriority(check.Permissions, target); err != nil {
+			return nil, err
+		}
+		if err := checkNodeAccess(snapshot, target); err != nil {
+			return nil, err
+		}
+		if err := volumes.CheckNotAdopted(snapshot, target); err != nil {
+			return nil, err
+		}
+		if err := s.volumes.RefuseDiscard(ctx, snapshot, w, target); err != nil {
+			return nil, err
+		}
+	}
+	// The target is only resolved when the command is applied, so the command has to carry the restriction.
+	revert := &fsm.RevertJob{Name: name, To: r.To, CheckIndex: r.CheckIndex, Forbidden: check.ForbiddenVersions(name)}
+	out, err := s.replica.WriteJobs(revert, w)
+	if errors.As(err, new(*api.RouteError)) {
+		return nil, explainRouteError(ctx, err)
+	}
+	if api.CodeOf(err) == api.CodeForbidden && len(revert.Forbidden) > 0 {
+		err = fmt.Errorf("%w: %w", err, check.Permissions.RequireFor(api.CapHost, name))
+	}
+	return out, err
+}
+
+// validateVersionName rejects invalid version names before they are written to the log.
+func validateVersionName(field, text string, optional bool) error {
+	if text == "" && !optional || len(text) > api.MaxNameLength {
+		return api.Errorf(api.CodeInvalid, "invalid %s %.80q: use a number, a tag, %s or %s", field, text,
+			api.VersionCurrent, api.VersionPrevious)
+	}
+	return nil
+}

@@ -1,0 +1,107 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"cube/agent/server/replica"
+	"cube/agent/server/view"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/identity"
+)
+
+// AcceptMachine implements api.Admissions.
+func (s *Service) AcceptMachine(ctx context.Context, r api.AcceptRequest, w api.WriteMeta) (*api.WaitingMachine, error) {
+	role := cmp.Or(r.Role, api.RoleClient)
+	l, err := s.replica.CurrentLeadership()
+	if err = cmp.Or(err, role.Check(), authorizeAdmission(ctx, role)); err != nil {
+		return nil, err
+	}
+	code, err := identity.EnterCode(r.Code, s.keyring.RootPin())
+	if err != nil {
+		return nil, err
+	}
+	m, confirm := s.waiting.Get(l).find(code, time.Now())
+	switch {
+	case m == nil:
+		return nil, api.Errorf(api.CodeNotFound, "no pending machine matches this code. Use the latest code shown by "+
+			"the machine's agent. If the code is correct, the machine is connected to another cluster or an impostor")
+	case m.Role != role && m.Role == api.RoleServer:
+		return nil, api.Errorf(api.CodeConflict, "%s (%s) wants to join as a server, which can read all secrets. "+
+			"To allow that, run 'cube server accept %s'", m.Name, m.Address, r.Code)
+	case m.Role != role:
+		return nil, api.Errorf(api.CodeConflict, "%s (%s) wants to join as a client: run 'cube node accept %s'",
+			m.Name, m.Address, r.Code)
+	}
+	if err := s.acceptMember(m.Applicant, "", m.Edge, replica.WithoutRequestID(w)); err != nil {
+		return nil, err
+	}
+	confirm()
+	view := m.view()
+	return &view, nil
+}
+
+// authorizeAdmission checks that the caller may add a machine. Only administrators can add servers, because a server
+// holds all keys and secrets.
+func authorizeAdmission(ctx context.Context, role api.Role) error {
+	needs := api.CapNode
+	if role == api.RoleServer {
+		needs = api.CapOperator
+	}
+	return api.PermissionsFrom(ctx).Require(needs, api.AllNamespaces)
+}
+
+// WaitingMachines implements api.Admissions. The list is empty on followers, and for callers who cannot accept
+// machines.
+func (s *Service) WaitingMachines(ctx context.Context, q api.Query) ([]api.WaitingMachine, api.ReadMeta, error) {
+	return replica.Read(ctx, s.replica, api.Query{Stale: q.Stale}, replica.Lookup[[]api.WaitingMachine]{
+		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableTrust}),
+		Get: func(*fsm.Snapshot) ([]api.WaitingMachine, error) {
+			if l := s.replica.Leadership(); l != nil && authorizeAdmission(ctx, api.RoleClient) == nil {
+				return s.waiting.Get(l).list(time.Now()), nil
+			}
+			return nil, nil
+		},
+	})
+}
+
+// InviteMachines implements api.Admissions.
+func (s *Service) InviteMachines(ctx context.Context, r api.NodeInvitationRequest,
+	w api.WriteMeta) (*api.NewNodeInvitation, error) {
+	if err := cmp.Or(r.Complete(), s.replica.CheckWrite(w), authorizeAdmission(ctx, r.Role)); err != nil {
+		return nil, err
+	}
+	secret := identity.NewInvitation(s.keyring.RootPin())
+	secret.Reusable = r.Count > 1
+	i := api.NodeInvitation{ID: secret.Hash(), Role: r.Role, Remaining: r.Count, CreatedBy: w.Who, Edge: r.Edge,
+		Expires: time.Unix(0, s.replica.Now()).UTC().Add(r.For)}
+	if _, err := s.replica.Apply(&fsm.InviteMachines{Invitation: i}, replica.WithoutRequestID(w)); err != nil {
+		return nil, err
+	}
+	self, _ := s.roster.Server(s.replica.ID())
+	return &api.NewNodeInvitation{NodeInvitation: i, Invitation: secret.String(), Join: self.GossipAddr}, nil
+}
+
+// RevokeNodeInvitation implements api.Admissions. id may be a unique prefix.
+func (s *Service) RevokeNodeInvitation(ctx context.Context, id string, w api.WriteMeta) (*api.NodeInvitation, error) {
+	if err := s.replica.CheckWrite(w); err != nil {
+		return nil, err
+	}
+	var found []*api.NodeInvitation
+	for i := range s.replica.Snapshot().NodeInvitations() {
+		if id != "" && strings.HasPrefix(i.ID, id) {
+			found = append(found, i)
+		}
+	}
+	i, err := view.Resolve("invitation", id, found, func(i *api.NodeInvitation) string { return i.ID })
+	if err == nil {
+		err = authorizeAdmission(ctx, i.Role)
+	}
+	if err == nil {
+		_, err = s.replica.Apply(&fsm.RevokeNodeInvitation{ID: i.ID}, replica.UserOrigin(w))
+	}
+	return i, err
+}

@@ -1,0 +1,154 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"time"
+
+	"cube/agent/server/dispatcher"
+	"cube/agent/server/keyring"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/identity"
+	"cube/internal/signal"
+)
+
+const joinIOTimeout = 5 * time.Second
+
+// serveJoin handles the single request on a connection from a machine that may not be a member.
+func (s *Service) serveJoin(ctx context.Context, conn *identity.Conn) {
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	a := &api.Applicant{PublicKey: conn.Peer.PublicKey, Address: dispatcher.HostOf(conn.RemoteAddr())}
+	conn.SetDeadline(time.Now().Add(joinIOTimeout))
+	if json.NewDecoder(io.LimitReader(conn, maxJoinRequest)).Decode(&a.JoinRequest) != nil {
+		return
+	}
+	member, _ := s.memberWithKey(a.Role, a.ID, a.PublicKey)
+	answer, err := s.join(ctx, a)
+	if err != nil {
+		if api.CodeOf(err) == api.CodeForbidden && s.joinFailures.Add(a.Address, time.Now()) > identity.FreeFailures {
+			signal.Pause(ctx, identity.FailureDelay)
+		}
+		s.noteRefusal("join", conn.RemoteAddr(), err)
+		answer = &api.JoinAnswer{Error: errorForStranger(err)}
+	}
+	conn.SetDeadline(time.Now().Add(joinIOTimeout))
+	_ = json.NewEncoder(conn).Encode(answer) // the machine retries if this fails
+	if member != nil && answer.Credentials != nil && answer.Receipt == nil {
+		s.auditRenewal(ctx, member, conn)
+	}
+}
+
+// errorForStranger hides errors that could reveal details about the cluster.
+func errorForStranger(err error) *api.Error {
+	switch code := api.CodeOf(err); code {
+	case api.CodeInvalid, api.CodeForbidden, api.CodeUnauthenticated, api.CodeConflict, api.CodeBusy:
+		return api.Errorf(code, "%s", err)
+	}
+	return api.Errorf(api.CodeUnavailable, "machines cannot join right now. Check that the cluster has a leader")
+}
+
+// JoinOwnClient gets a certificate for the client that runs in the same process as this server.
+func (s *Service) JoinOwnClient(ctx context.Context, client *identity.Credentials) error {
+	self := client.Self()
+	answer, err := s.join(ctx, &api.Applicant{PublicKey: self.PublicKey, Sponsor: s.replica.Name(),
+		JoinRequest: api.JoinRequest{ID: self.ID, Role: api.RoleClient, Name: s.replica.Name()}})
+	if err != nil {
+		return err
+	}
+	return client.Install(answer.Credentials)
+}
+
+// join renews a member's certificate, or forwards a new machine's request to the leader.
+func (s *Service) join(ctx context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
+	if err := s.checkApplicant(a); err != nil {
+		return nil, err
+	}
+	if answer, err := s.renewMember(a); err == nil && a.Ticket == nil || api.CodeOf(err) == api.CodeForbidden {
+		return answer, err
+	}
+	select {
+	case s.forwardedJoins <- struct{}{}:
+		defer func() { <-s.forwardedJoins }()
+	default:
+		return nil, api.Errorf(api.CodeBusy, "too many machines are joining at once")
+	}
+	return replica.CallLeader(ctx, s.replica, replica.NotWritten,
+		func() (*api.JoinAnswer, error) { return s.Admit(ctx, a) },
+		func(leader string) (*api.JoinAnswer, error) { return s.peers.Peer(leader).Admit(ctx, a) })
+}
+
+func (s *Service) checkApplicant(a *api.Applicant) error {
+	if _, err := identity.ParsePublicKey(a.PublicKey); err != nil {
+		return api.Errorf(api.CodeInvalid, "%w", err)
+	}
+	switch {
+	case a.Role == api.RoleServer && s.cfg.Dev:
+		return api.Errorf(api.CodeForbidden,
+			"cannot join a server running in -dev mode: restart that server with -server instead")
+	case a.Role == api.RoleServer && a.ID != identity.ServerID(a.PublicKey):
+		return api.Errorf(api.CodeInvalid, "the server's ID does not match its key")
+	}
+	return a.Check()
+}
+
+// Admit implements api.Peer.
+func (s *Service) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
+	l, err := s.replica.CurrentLeadership()
+	if err != nil {
+		return nil, err
+	}
+	var receipt []byte
+	switch {
+	case a.Sponsor != "":
+		err = s.acceptMember(a, "", true, replica.Origin{Who: "server/" + a.Sponsor})
+	case a.Invitation != "":
+		err = s.acceptInvited(a)
+	case a.Ticket != nil:
+		if receipt, err = s.waiting.Get(l).add(a, time.Now()); err == nil && receipt == nil {
+			return &api.JoinAnswer{}, nil
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	answer, err := s.renewMember(a)
+	if err != nil {
+		return nil, err
+	}
+	answer.Receipt = receipt
+	return answer, nil
+}
+
+func (s *Service) acceptInvited(a *api.Applicant) error {
+	if m, err := s.memberWithKey(a.Role, a.ID, a.PublicKey); m != nil || err != nil {
+		return err // the machine has already used the invitation, but missed the response
+	}
+	// The state machine checks the invitation too. Checking it here keeps unauthenticated clients from writing to the
+	// Raft log.
+	i := s.replica.Snapshot().NodeInvitation(identity.Invitation{Secret: a.Invitation}.Hash())
+	if err := fsm.CheckNodeInvitation(i, a.Role, time.Now()); err != nil {
+		return err
+	}
+	return s.acceptMember(a, i.ID, i.Edge, replica.Origin{Who: i.CreatedBy})
+}
+
+func (s *Service) acceptMember(a *api.Applicant, invitation string, edge bool, o replica.Origin) error {
+	clusterKey, err := s.keyring.ClusterKey()
+	if err != nil {
+		return err
+	}
+	m := api.MemberKey{ID: a.ID, Role: a.Role, Name: a.Name, PublicKey: a.PublicKey,
+		Edge: edge && a.Role == api.RoleClient}
+	if err := keyring.ShareClusterKey(clusterKey, &m); err != nil {
+		return err
+	}
+	if o.Audit == nil {
+		o.Audit = &api.AuditEntry{Action: "machine.join", From: a.Address}
+	}
+	_, err = s.replica.Apply(&fsm.AcceptMember{Member: m, Invitation: invitation}, o)
+	return err
+}

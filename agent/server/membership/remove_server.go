@@ -1,0 +1,131 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/members"
+	"cube/agent/server/replica"
+	"cube/agent/server/view"
+	"cube/api"
+	"cube/api/rest"
+	"cube/fsm"
+	"cube/internal/signal"
+)
+
+// leaveTimeout is the timeout for leaving the cluster, including the leadership transfer and the configuration
+// change.
+const leaveTimeout = 15 * time.Second
+
+// RemovePeer implements api.Operator. id may be a server ID, a unique ID prefix or an address.
+func (s *Service) RemovePeer(ctx context.Context, id string, w api.WriteMeta) error {
+	if _, err := s.replica.CurrentLeadership(); err != nil {
+		return err
+	}
+	var found []raft.Server
+	for _, peer := range s.replica.Servers() {
+		if string(peer.Address) == id || id != "" && strings.HasPrefix(string(peer.ID), id) {
+			found = append(found, peer)
+		}
+	}
+	if len(found) == 0 { // a server may have been accepted but never added to the configuration
+		if m, err := s.FindMemberKey(api.RoleServer, id); err == nil && !s.replica.InConfiguration(m.ID) {
+			return s.RevokeMember(m.ID, w)
+		}
+		return api.Errorf(api.CodeNotFound, "no Raft peer matches %.40q. Check 'cube operator raft list-peers'", id)
+	}
+	peer, err := view.Resolve("server", id, found, func(p raft.Server) string { return string(p.ID) })
+	if err != nil {
+		return err
+	}
+	if string(peer.ID) == s.replica.ID() {
+		return api.Errorf(api.CodeInvalid, "server %s is the leader: run 'cube server leave' on that server instead",
+			peer.ID)
+	}
+	if err := s.checkQuorumWithout(string(peer.ID)); err != nil {
+		return err
+	}
+	if err := s.images.CheckImagesWithout(ctx, peer.ID); err != nil {
+		return err
+	}
+	// Record the decision first, so that the next leader can finish the removal if the current leader fails.
+	leaving := &fsm.RevokeMember{ID: string(peer.ID), Later: true}
+	if _, err := s.replica.Apply(leaving, replica.UserOrigin(auditlog.About(w, s.replica.ServerName(leaving.ID), ""))); err != nil {
+		return err
+	}
+	if err := s.replica.Raft().RemoveServer(peer.ID, 0, members.ChangeTimeout).Error(); err != nil {
+		return fmt.Errorf("failed to remove server %s: %w", peer.ID, replica.RaftError(err))
+	}
+	s.logger.Info("removed server at operator's request", "server", peer.ID, "address", peer.Address)
+	_, err = s.replica.Apply(&fsm.RevokeMember{ID: leaving.ID}, replica.LoopOrigin("members"))
+	return err
+}
+
+// Leave implements api.Operator. The server transfers leadership and is removed from the cluster by the new leader,
+// after which Run returns.
+func (s *Service) Leave(ctx context.Context) error {
+	if s.replica.OtherVoters() == 0 {
+		return api.Errorf(api.CodeForbidden,
+			"this server is the only voter and cannot leave the cluster: stop the agent instead")
+	}
+	if err := s.checkQuorumWithout(s.replica.ID()); err != nil {
+		return err
+	}
+	if err := s.audit.RecordChange(ctx, auditlog.About(api.WriteMeta{Audit: api.AuditFrom(ctx)}, s.replica.Name(), "").Audit); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	if err := s.leave(ctx); err != nil {
+		return err
+	}
+	s.logger.Info("left the cluster")
+	s.leaveOnce.Do(func() { close(s.leaving) })
+	return nil
+}
+
+// checkQuorumWithout returns an error if removing the given voter would leave too few live voters for a quorum. A
+// failed voter can always be removed as long as the cluster has a leader.
+func (s *Service) checkQuorumWithout(id string) error {
+	voters, alive := 0, 0
+	for _, peer := range s.replica.Servers() {
+		if peer.Suffrage != raft.Voter || string(peer.ID) == id {
+			continue
+		}
+		voters++
+		if m, known := s.roster.Server(string(peer.ID)); !known || m.Status == api.MemberAlive {
+			alive++
+		}
+	}
+	if alive <= voters/2 {
+		return api.Errorf(api.CodeForbidden, "only %d of the remaining %d servers are alive, which is not a majority. "+
+			"Start the other servers, or remove lost servers with 'cube operator raft remove-peer'", alive, voters)
+	}
+	return nil
+}
+
+func (s *Service) leave(ctx context.Context) error {
+	s.replica.TransferLeadership()
+	for {
+		changed := s.replica.LeaderChanged()
+		leader, self, known := s.replica.LeaderInfo()
+		if known && !self {
+			err := rest.NewTransportClient(s.peers.Transport(leader.ID)).RemovePeer(ctx, s.replica.ID(), api.WriteMeta{})
+			if err == nil {
+				return nil
+			}
+			if api.CodeOf(err) != api.CodeNotLeader {
+				return fmt.Errorf("leader %s failed to remove this server: %w", leader.Name, err)
+			}
+		}
+		if !signal.Wait(ctx, changed, time.Now().Add(replica.LeadRetry)) {
+			return api.Errorf(api.CodeNoLeader,
+				"no other server became leader within %s: this server is still in the cluster", leaveTimeout)
+		}
+	}
+}

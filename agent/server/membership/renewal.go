@@ -1,0 +1,164 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"time"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/dispatcher"
+	"cube/agent/server/keyring"
+	"cube/api"
+	"cube/internal/identity"
+)
+
+// renewTimeout allows time for a client to sync its new certificate to a slow disk.
+const renewTimeout = 30 * time.Second
+
+// renewal tracks when a certificate has to be replaced.
+type renewal struct {
+	version uint64 // see api.Trust.Version
+	at      time.Time
+}
+
+// newRenewal picks a random time between a third and half of the certificate's lifetime, so that machines that joined
+// together don't all renew together.
+func newRenewal(version uint64, expires time.Time) renewal {
+	// Round(0) strips the monotonic reading. Certificates expire by the wall clock, even if it jumps.
+	return renewal{version, expires.Round(0).Add(-identity.Lifetime/2 - rand.N(identity.Lifetime/6))}
+}
+
+// due reports whether the certificate needs to be renewed. It returns false if this server's state is older than the
+// certificate, so that no member reverts to an old root CA.
+func (r renewal) due(k *keyring.Keys) bool {
+	return r.version < k.Trust.Version || r.version == k.Trust.Version && time.Now().After(r.at)
+}
+
+// certificateSigner serializes renewals. After a rotation, all nodes need new certificates at once, and signing them in
+// parallel could starve Raft.
+type certificateSigner struct {
+	clients sync.Mutex
+
+	ownMu      sync.Mutex
+	own        renewal   // guarded by ownMu
+	ownExpires time.Time // guarded by ownMu; used to detect a certificate signed by another server
+}
+
+// RenewOwnCertificate signs a new certificate for this server if a renewal is due. A renewal is always due after
+// startup, since the server's address may have changed.
+func (s *Service) RenewOwnCertificate() {
+	s.signer.ownMu.Lock()
+	defer s.signer.ownMu.Unlock()
+	self := s.credentials.Self()
+	k, err := s.keyring.Keys()
+	if err != nil || self.Version > k.Trust.Version || !s.signer.own.due(k) && self.Expires.Equal(s.signer.ownExpires) {
+		return
+	}
+	credentials, err := k.Issue(&api.MemberKey{ID: self.ID, Role: self.Role, Name: s.replica.Name(),
+		PublicKey: self.PublicKey}, s.ownAddresses()...)
+	if err == nil {
+		err = s.credentials.Install(credentials)
+	}
+	if err != nil {
+		s.logger.Error("failed to renew this server's certificate, retrying", "error", err)
+		return
+	}
+	s.signer.ownExpires = s.credentials.Self().Expires
+	s.signer.own = newRenewal(k.Trust.Version, s.signer.ownExpires)
+}
+
+func (s *Service) ownAddresses() []net.IP {
+	addresses := []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
+	host, _, _ := net.SplitHostPort(s.replica.Address())
+	if ip := net.ParseIP(host); ip != nil {
+		addresses = append(addresses, ip)
+	}
+	return addresses
+}
+
+// renewClientCertificate sends the client new credentials in the background if a renewal is due. Servers decide when to
+// renew, so a client's clock doesn't matter. A failed renewal is retried at the next check.
+func (s *Service) renewClientCertificate(ctx context.Context, c *memberConn) {
+	if c.renewing.Swap(true) {
+		return
+	}
+	k, err := s.keyring.Keys()
+	if err != nil || !c.renewal.due(k) {
+		c.renewing.Store(false)
+		return
+	}
+	s.memberConns.tasks.Go(func() {
+		err := s.sendCredentials(ctx, c, k)
+		c.renewing.Store(false)
+		if err != nil {
+			s.logger.Debug("failed to renew a node's certificate", "node", c.Peer.ID, "error", err)
+			return
+		}
+		s.renewClientCertificate(ctx, c) // the keys may have changed again in the meantime
+	})
+}
+
+func (s *Service) sendCredentials(ctx context.Context, c *memberConn, k *keyring.Keys) error {
+	// Look up the member after reading the keys. Otherwise, a revoked member could receive the gossip key that was
+	// created to lock it out.
+	m, _ := s.memberWithKey(c.Peer.Role, c.Peer.ID, c.Peer.PublicKey)
+	if m == nil {
+		return errNotMember
+	}
+	s.signer.clients.Lock()
+	credentials, err := k.Issue(m)
+	s.signer.clients.Unlock()
+	if err != nil {
+		return err
+	}
+	body, err := json.Marshal(credentials)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
+	defer cancel()
+	if _, err := c.session.Call(ctx, api.MethodCredentials, body); err != nil {
+		return err
+	}
+	c.renewal = newRenewal(k.Trust.Version, time.Now().Add(identity.Lifetime))
+	return nil
+}
+
+// renewMember issues credentials if the requester's key belongs to a member. The requester's certificate is not
+// checked, so that a machine can rejoin after any length of time.
+func (s *Service) renewMember(a *api.Applicant) (*api.JoinAnswer, error) {
+	k, err := s.keyring.Keys()
+	if err != nil {
+		return nil, err
+	}
+	m, err := s.memberWithKey(a.Role, a.ID, a.PublicKey)
+	if err != nil {
+		return nil, err
+	}
+	if m == nil {
+		return nil, errNotMember
+	}
+	credentials, err := k.Issue(m)
+	return &api.JoinAnswer{Credentials: credentials}, err
+}
+
+// auditRenewal records that a member has used its key to get a new certificate. Connected members never need to do
+// this, so either the machine was offline or its key was stolen. The renewal succeeds even if the entry can't be
+// written, because renewals must work without a leader.
+func (s *Service) auditRenewal(ctx context.Context, m *api.MemberKey, conn *identity.Conn) {
+	if s.renewals.Add(m.ID, time.Now()) > 1 {
+		return // A compromised node must not be able to flood the log.
+	}
+	e := &api.AuditEntry{Who: string(m.Role) + "/" + m.ID, Method: api.AuthCertificate, Action: "machine.renew",
+		From: dispatcher.HostOf(conn.RemoteAddr()), Object: m.Name}
+	if late := time.Since(conn.Peer.Expires); late > 0 {
+		e.Detail = auditlog.Fields("late", late.Round(time.Minute).String())
+	}
+	if err := s.audit.RecordChange(ctx, e); err != nil {
+		s.logger.Warn("failed to write audit entry for certificate renewal", "member", m.Name, "from", e.From,
+			"detail", e.Detail, "error", err)
+	}
+}

@@ -1,0 +1,114 @@
+// Package membership decides which machines belong to the cluster. It admits them, authenticates their connections,
+// renews their certificates and removes them. It also lets one server restart at a time.
+package membership
+
+import (
+	"net"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"cube/agent/server/audit"
+	"cube/agent/server/dispatcher"
+	"cube/agent/server/images"
+	"cube/agent/server/keyring"
+	"cube/agent/server/loop"
+	"cube/agent/server/members"
+	"cube/agent/server/peers"
+	"cube/agent/server/raftnode"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/identity"
+)
+
+// Replica is what this package needs from a replica.Replica.
+type Replica interface {
+	replica.Reader
+	replica.LeaderFinder
+	Address() string
+	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
+	Boot() uint64
+	CheckWrite(w api.WriteMeta) error
+	CurrentLeadership() (*replica.Leadership, error)
+	ID() string
+	InConfiguration(id string) bool
+	Leadership() *replica.Leadership
+	LoopState(name string) loop.State
+	Name() string
+	Now() int64
+	OtherVoters() int
+	Raft() *raftnode.Node
+	ServerName(id string) string
+	Servers() []raft.Server
+	Snapshot() *fsm.Snapshot
+	TransferLeadership()
+	Watch(k fsm.WatchKey) <-chan struct{}
+}
+
+// Config says how other machines reach this server.
+type Config struct {
+	Listener net.Listener     // closed when AcceptConnections returns
+	Stream   *raftnode.Stream // receives the connections that are meant for Raft
+	Gossip   interface{ Members() []api.Member }
+	Version  string
+	Dev      bool // rejects other servers
+}
+
+// Service guards the server's port, and implements api.Admissions and api.RestartLocker. It is safe for concurrent use.
+type Service struct {
+	replica     Replica
+	roster      *members.Roster
+	credentials *identity.Credentials
+	peers       *peers.Service
+	keyring     *keyring.Service
+	audit       *audit.Service
+	dispatcher  *dispatcher.Service
+	images      *images.Service
+	cfg         Config
+	logger      hclog.Logger
+
+	acceptor       *identity.Acceptor
+	apiConns       *apiListener
+	signer         certificateSigner
+	memberConns    memberConns
+	joinFailures   identity.Attempts // by address
+	renewals       identity.Attempts // by member ID; see auditRenewal
+	forwardedJoins chan struct{}     // a semaphore
+	waiting        replica.LeaderLocal[*waitingMachines]
+
+	leaving   chan struct{}
+	leaveOnce sync.Once
+}
+
+// New returns the service. The caller must run AcceptConnections and WatchMembers, and then call Wait.
+func New(r Replica, roster *members.Roster, credentials *identity.Credentials, peers *peers.Service,
+	keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service, images *images.Service, cfg Config,
+	logger hclog.Logger) *Service {
+	return &Service{replica: r, roster: roster, credentials: credentials, peers: peers, keyring: keyring,
+		audit: audit, dispatcher: dispatcher, images: images, cfg: cfg, logger: logger,
+		acceptor: identity.NewAcceptor(credentials), apiConns: newAPIListener(cfg.Listener.Addr()),
+		forwardedJoins: make(chan struct{}, maxForwardedJoins), leaving: make(chan struct{})}
+}
+
+// Lead queues the machines that ask to join, and keeps Raft's configuration in line with the accepted servers.
+func (s *Service) Lead(l *replica.Leadership) {
+	s.waiting.Set(l, new(waitingMachines))
+	if s.cfg.Dev { // a -dev server never has peers
+		return
+	}
+	servers := &serverLoop{State: s.replica.LoopState("members"), Node: s.replica.Raft(), Roster: s.roster,
+		Self: s.replica.ID(), ClusterID: s.replica.Snapshot().ClusterID(), Compatible: s.peers.CompatibleMember,
+		Greet: func(m members.MemberState) error {
+			_, err := s.peers.Greet(l.Context(), m.ID, m.RPCAddr)
+			return err
+		}}
+	l.Go(servers.Run)
+}
+
+// Left returns a channel that is closed once a call to Leave has succeeded.
+func (s *Service) Left() <-chan struct{} { return s.leaving }
+
+// Wait waits for the goroutines that renew certificates and close revoked connections.
+func (s *Service) Wait() { s.memberConns.tasks.Wait() }

@@ -1,0 +1,164 @@
+package nodes
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"cube/agent/server/loop"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+)
+
+// DrainNode implements api.Drains.
+func (s *Service) DrainNode(ctx context.Context, id string, r api.DrainRequest, w api.WriteMeta) (*api.NodeView, error) {
+	if err := r.Check(); err != nil {
+		return nil, err
+	}
+	snapshot := s.replica.Snapshot()
+	if n, err := s.dispatcher.FindNode(snapshot, id); err == nil { // Otherwise, writeNode reports the error.
+		drained := *n
+		drained.Drain = &api.Drain{IgnoreSystem: r.IgnoreSystem || r.Reboot, Reboot: r.Reboot}
+		evicts := func(row *api.AllocationRow) bool {
+			j := snapshot.JobVersion(row.Job, row.Version)
+			return drained.Drain.Drains(j.Type) && !drained.KeepsForReboot(j, row.Task)
+		}
+		if err := s.volumes.RefuseStop(ctx, snapshot, w, snapshot.NodeRows(n.ID, 0), evicts); err != nil {
+			return nil, err
+		}
+	}
+	return s.writeNode(id, w, func(node string) fsm.Body { return &fsm.DrainNode{Node: node, Begin: &r} })
+}
+
+// CancelDrain implements api.Drains.
+func (s *Service) CancelDrain(_ context.Context, id string, r api.CancelDrainRequest,
+	w api.WriteMeta) (*api.NodeView, error) {
+	return s.writeNode(id, w, func(node string) fsm.Body { return &fsm.DrainNode{Node: node, Cancel: &r} })
+}
+
+// NodeDrain implements api.Drains.
+func (s *Service) NodeDrain(ctx context.Context, id string, q api.Query) (*api.DrainStatus, api.ReadMeta, error) {
+	return replica.Read(ctx, s.replica, q, replica.Lookup[*api.DrainStatus]{
+		Keys: func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
+			n, err := s.dispatcher.FindNode(snapshot, id)
+			if err != nil {
+				return nil, err
+			}
+			keys := []fsm.WatchKey{{Table: fsm.TableNodes, Key: n.ID}}
+			if n.Drain.Active() { // drain progress also depends on evaluations and on instances on other nodes
+				keys = append(keys, fsm.WatchKey{Table: fsm.TableEvaluations},
+					fsm.WatchKey{Table: fsm.TableAllocations})
+			}
+			return keys, nil
+		},
+		Get: func(snapshot *fsm.Snapshot) (*api.DrainStatus, error) {
+			n, err := s.dispatcher.FindNode(snapshot, id)
+			if err != nil {
+				return nil, err
+			}
+			return filterDrain(api.PermissionsFrom(ctx), DrainStatus(snapshot, n)), nil
+		},
+	})
+}
+
+// DrainLoop advances each drain to its next stage once its instances have left the node or its deadline has passed.
+// Deadlines are replicated, so a new leader picks up where the previous one left off.
+type DrainLoop struct{ loop.State }
+
+// Run runs the loop until ctx is canceled or a Raft write fails.
+func (d *DrainLoop) Run(ctx context.Context) error { return loop.Run(ctx, d.Now, d.pass) }
+
+func (d *DrainLoop) pass(now time.Time) (loop.Wakeup, error) {
+	nodes, allocations := d.Watch(fsm.TableNodes), d.Watch(fsm.TableAllocations)
+	due, deadline := DueDrains(d.Machine.Snapshot(), now)
+	for _, node := range due {
+		if err := d.Apply(&fsm.DrainNode{Node: node}); err != nil {
+			return loop.Wakeup{}, fmt.Errorf("failed to drain node %s: %w", node, err)
+		}
+	}
+	switch {
+	case len(due) > 0:
+		return loop.Wakeup{At: now}, nil
+	case deadline.IsZero(): // No drain is in progress.
+		return loop.Wakeup{Changes: [4]<-chan struct{}{nodes}}, nil
+	}
+	return loop.Wakeup{Changes: [4]<-chan struct{}{nodes, allocations}, At: deadline, Pause: loop.MigrationInterval}, nil
+}
+
+// DueDrains returns the IDs of the nodes whose drains are ready to advance to the next stage. It also returns the
+// earliest deadline among the remaining drains, or zero if there are none.
+func DueDrains(s *fsm.Snapshot, now time.Time) (due []string, deadline time.Time) {
+	for n := range s.Nodes() {
+		if !n.Drain.Active() {
+			continue
+		}
+		expired := !now.Before(n.Drain.Deadline)
+		if s.DrainDue(n, now.UnixNano()) &&
+			(expired || len(pendingDataMigrations(s, n))+len(leavingVolumes(s, n)) == 0) {
+			due = append(due, n.ID)
+			continue
+		}
+		at := n.Drain.Deadline
+		if n.Drain.Stage == api.DrainForced {
+			// The deadline has passed and the remaining instances are stopping. The loop wakes up when they exit, so
+			// this timer is only a fallback.
+			at = now.Add(time.Hour)
+		}
+		if deadline.IsZero() || at.Before(deadline) {
+			deadline = at
+		}
+	}
+	return due, deadline
+}
+
+// pendingDataMigrations returns the instances that have moved off n but whose data hasn't been fetched by their
+// replacements yet. The drain waits for these migrations because a drained machine is likely to be shut down.
+func pendingDataMigrations(s *fsm.Snapshot, n *api.Node) (out []api.DrainingInstance) {
+	const ended = 1 // passing 0 would make NodeRows skip terminal allocations
+	for row := range s.NodeRows(n.ID, ended) {
+		job := s.Job(row.Job)
+		if row.Live() || row.Desired != api.DesiredStop || job == nil || job.Stopped {
+			continue
+		}
+		t := job.Task(row.Task)
+		if t == nil || !t.MovesData() || int64(row.Slot) >= int64(t.Count) {
+			continue
+		}
+		successor, ok := s.Successor(row.ID)
+		i := drainingInstance(s, &row)
+		switch {
+		case ok && (successor.Node == n.ID || successor.Phase >= api.PhaseRunning):
+			continue
+		case ok:
+			i.Successor, i.Node, i.Health = s.Text().Format(successor.ID), s.NodeName(successor.Node), successor.Health
+			i.Waits = i.Name + " is starting on " + i.Node + " and still has to copy its data from this node"
+		case isReplaced(s, &row):
+			continue
+		default:
+			i.Waits = i.Name + " has no replacement yet, and its data is still on this node"
+		}
+		out = append(out, i)
+	}
+	return out
+}
+
+// leavingVolumes returns the volumes that are being copied off n. The drain also waits for these copies to finish.
+func leavingVolumes(s *fsm.Snapshot, n *api.Node) (out []*api.VolumeMove) {
+	for _, m := range s.VolumeMoves() {
+		if m.From == n.ID && m.Undecided() {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
+// isReplaced reports whether the given allocation has been superseded by another one in the same slot.
+func isReplaced(s *fsm.Snapshot, row *api.AllocationRow) bool {
+	for other := range s.JobAllRows(row.Job) {
+		if other.Task == row.Task && other.Slot == row.Slot && fsm.CurrentFirst(other, *row) < 0 {
+			return true
+		}
+	}
+	return false
+}

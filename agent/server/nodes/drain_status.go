@@ -1,0 +1,114 @@
+package nodes
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"cube/agent/server/view"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// DrainStatus reports the progress of a node's drain.
+func DrainStatus(s *fsm.Snapshot, n *api.Node) *api.DrainStatus {
+	out := &api.DrainStatus{Node: n.ID, NodeName: n.Name, Drain: n.Drain, Left: []api.DrainingInstance{}}
+	if !n.Drain.Active() {
+		return out
+	}
+	for row := range s.NodeRows(n.ID, 0) {
+		job := s.Job(row.Job)
+		if row.Live() && job != nil && n.Drain.Drains(job.Type) &&
+			!n.KeepsForReboot(s.JobVersion(row.Job, row.Version), row.Task) {
+			out.Left = append(out.Left, drainProgress(s, job, &row))
+		}
+	}
+	if stage := n.Drain.Stage; stage == api.DrainMoving || stage == api.DrainSystem {
+		out.Left = append(out.Left, pendingDataMigrations(s, n)...)
+	}
+	out.Volumes = leavingVolumes(s, n)
+	slices.SortStableFunc(out.Left, func(a, b api.DrainingInstance) int {
+		return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name)) // web[9] before web[10]
+	})
+	return out
+}
+
+func drainingInstance(s *fsm.Snapshot, row *api.AllocationRow) api.DrainingInstance {
+	return api.DrainingInstance{
+		Allocation: s.Text().Format(row.ID), Name: api.InstanceName(row.Job, row.Task, row.Slot), Desired: row.Desired,
+		Phase: row.Phase,
+	}
+}
+
+// drainProgress describes why an instance hasn't left the draining node yet.
+func drainProgress(s *fsm.Snapshot, job *api.Job, row *api.AllocationRow) api.DrainingInstance {
+	i := drainingInstance(s, row)
+	successor, placed := s.Successor(row.ID)
+	if placed {
+		i.Successor, i.Node, i.Health = s.Text().Format(successor.ID), s.NodeName(successor.Node), successor.Health
+	}
+	n := s.Node(row.Node)
+	switch volumes := localVolumes(s, n, row); {
+	case row.Desired == api.DesiredStop:
+		i.Waits = i.Name + " is stopping"
+	case placed:
+		i.Waits = i.Name + " is " + ReplacementProgress(&successor, i.Node)
+	case job.Type == api.JobBatch || job.Type == api.JobSysbatch:
+		i.Waits = "batch instances have until the deadline to finish"
+	case job.Type == api.JobSystem:
+		i.Waits = "system jobs are stopped last"
+	case volumes != "":
+		i.Waits = wording.Reason(api.NewReason(api.ReasonBound, i.Name, volumes, n.Name))
+		i.Stuck = true
+	default:
+		i.Waits, i.Stuck = unplacedReason(s, row)
+	}
+	return i
+}
+
+// localVolumes returns a space-separated list of the volumes that pin a live instance to its node.
+func localVolumes(s *fsm.Snapshot, n *api.Node, row *api.AllocationRow) string {
+	job := s.JobVersion(row.Job, row.Version)
+	return strings.Join(slices.DeleteFunc(job.BoundVolumes(job.Task(row.Task)), func(name string) bool {
+		v := n.Volume(name)
+		return v != nil && v.Shared
+	}), " ")
+}
+
+// ReplacementProgress describes the progress of a replacement that is not healthy yet.
+func ReplacementProgress(successor *api.AllocationRow, node string) string {
+	if successor.Phase == api.PhaseRunning {
+		return "running on " + node + ", but not healthy yet"
+	}
+	return "starting on " + node
+}
+
+// unplacedReason explains why an instance has no replacement yet. stuck is true if the scheduler couldn't find a
+// suitable node.
+func unplacedReason(s *fsm.Snapshot, row *api.AllocationRow) (text string, stuck bool) {
+	e := s.Open(row.Job)
+	if e == nil {
+		return "waiting for job " + row.Job + " to be evaluated", false
+	}
+	for i := range e.Explanations {
+		if x := &e.Explanations[i]; x.Task == row.Task && x.Note != "" {
+			return wording.Reason(x.Note), true
+		}
+	}
+	if e.Message == "" || api.HasReason(e.Message, api.ReasonDraining) {
+		return "waiting for other instances of " + row.Job + " to move first", false
+	}
+	return wording.Reason(e.Message), false
+}
+
+func filterDrain(p *api.Permissions, d *api.DrainStatus) *api.DrainStatus {
+	for i, left := range d.Left {
+		if !p.Sees(left.Name) {
+			d.Left[i] = api.DrainingInstance{Name: api.HiddenName, Desired: left.Desired, Phase: left.Phase,
+				Waits: "waiting for instances in other namespaces"}
+		}
+	}
+	d.Volumes = view.VisibleMoves(p, d.Volumes)
+	return d
+}

@@ -1,0 +1,111 @@
+package nodes
+
+import (
+	"context"
+	"time"
+
+	"cube/agent/server/loop"
+	"cube/agent/server/members"
+	"cube/agent/server/sessions"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// livenessInterval limits how often all nodes are scanned while nodes are connecting or disconnecting.
+const livenessInterval = 250 * time.Millisecond
+
+// Liveness marks unreachable nodes as down.
+type Liveness struct {
+	loop.State
+	Directory    *sessions.Directory
+	Roster       *members.Roster
+	GracePeriods GracePeriods
+
+	massFailure massFailureDetector
+}
+
+// Run runs the loop until ctx is canceled or a Raft write fails. It wakes up on session changes, gossip events, node
+// registrations and deadlines.
+func (l *Liveness) Run(ctx context.Context) error { return loop.Run(ctx, time.Now, l.pass) }
+
+func (l *Liveness) pass(now time.Time) (loop.Wakeup, error) {
+	wake := loop.Wakeup{
+		Changes: [4]<-chan struct{}{l.Directory.Changed.Wait(), l.Roster.Changed.Wait(), l.Watch(fsm.TableNodes)},
+		Pause:   livenessInterval,
+	}
+	due := make(map[api.Reason][]string) // node IDs
+	up, overdue, soon := 0, 0, 0
+	for n := range l.Machine.Snapshot().Nodes() {
+		if n.Status == api.NodeDown {
+			continue
+		}
+		up++
+		at, reason, ok := l.GracePeriods.deadline(l.Directory.Contact(n.ID, now), l.Roster.Node(n.ID))
+		if !ok {
+			continue
+		}
+		if !at.After(now.Add(massFailureWindow)) {
+			soon++
+		}
+		if at.After(now) {
+			wake.At = api.Earliest(wake.At, at)
+			continue
+		}
+		due[reason] = append(due[reason], n.ID)
+		overdue++
+	}
+	if at := l.Directory.NextTimeout(now); !at.IsZero() && up > 0 {
+		wake.At = api.Earliest(wake.At, at)
+	}
+	holding := !l.massFailure.until.IsZero()
+	if until := l.massFailure.check(now, up, overdue, soon); !until.IsZero() {
+		if !holding {
+			l.Logger.Error("more than half of the nodes are disconnected: not marking them as down yet because the "+
+				"servers may be at fault",
+				"nodes", up, "disconnected", soon, "until", until.Format(time.RFC3339))
+		}
+		wake.At = api.Earliest(wake.At, until)
+		return wake, nil
+	}
+	for reason, nodes := range due {
+		l.Logger.Warn("marking nodes as down", "count", len(nodes), "reason", wording.Reason(reason), "nodes",
+			nodes[:min(5, len(nodes))])
+		if err := l.Apply(&fsm.NodesDown{Nodes: nodes, Reason: reason}); err != nil {
+			return wake, err
+		}
+		l.massFailure.recordDown(now, len(nodes))
+	}
+	return wake, nil
+}
+
+const (
+	// DefaultNodeGrace is how long a node has to reconnect once its session has closed and gossip has reported it as
+	// failed. It is long enough to cover an agent restart.
+	DefaultNodeGrace = 5 * time.Second
+	// DefaultDisconnectAfter is how long a node has to reconnect if gossip has not reported it as failed.
+	DefaultDisconnectAfter = 30 * time.Second
+)
+
+// GracePeriods defines how long a node can be out of contact before it is marked as down.
+type GracePeriods struct {
+	// Node is the grace period used when the session has closed and gossip reports the agent as failed.
+	Node       time.Duration
+	Disconnect time.Duration // Disconnect is the grace period used in all other cases.
+}
+
+// deadline returns the time at which a node will be marked as down, and the reason. ok is false while the node is
+// connected: gossip alone never causes a node to be marked as down.
+func (g GracePeriods) deadline(c sessions.Contact, gossip api.MemberStatus) (at time.Time, reason api.Reason, ok bool) {
+	switch {
+	case c.Connected:
+		return time.Time{}, "", false
+	// An agent that left gracefully may be restarting, so it gets more time.
+	case c.Observed && gossip == api.MemberFailed:
+		return c.Since.Add(g.Node), api.NewReason(api.ReasonAgentFailed), true
+	case c.Observed:
+		return c.Since.Add(g.Disconnect), api.NewReason(api.ReasonConnectionLost, g.Disconnect), true
+	default:
+		return c.Since.Add(g.Disconnect), api.NewReason(api.ReasonNoConnection, g.Disconnect), true
+	}
+}

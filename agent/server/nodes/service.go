@@ -1,0 +1,55 @@
+// Package nodes lists, drains and removes nodes, and marks those that stay unreachable as down.
+package nodes
+
+import (
+	"cube/agent/server/dispatcher"
+	"cube/agent/server/loop"
+	"cube/agent/server/members"
+	"cube/agent/server/membership"
+	"cube/agent/server/replica"
+	"cube/agent/server/volumes"
+	"cube/api"
+	"cube/fsm"
+)
+
+// Replica is what this package needs from a replica.Replica.
+type Replica interface {
+	replica.Reader
+	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
+	CheckWrite(w api.WriteMeta) error
+	Leadership() *replica.Leadership
+	LoopState(name string) loop.State
+	Snapshot() *fsm.Snapshot
+}
+
+// Service implements api.Drains and the requests about nodes. It is safe for concurrent use.
+type Service struct {
+	replica    Replica
+	roster     *members.Roster
+	dispatcher *dispatcher.Service
+	volumes    *volumes.Service
+	membership *membership.Service
+	grace      GracePeriods
+}
+
+// New returns the service.
+func New(r Replica, roster *members.Roster, dispatcher *dispatcher.Service, volumes *volumes.Service,
+	membership *membership.Service, grace GracePeriods) *Service {
+	return &Service{replica: r, roster: roster, dispatcher: dispatcher, volumes: volumes, membership: membership,
+		grace: grace}
+}
+
+// Lead advances drains, and detects failed nodes.
+func (s *Service) Lead(l *replica.Leadership) {
+	drains := &DrainLoop{State: s.replica.LoopState("drain")}
+	l.Go(drains.Run)
+	liveness := &Liveness{State: s.replica.LoopState("liveness"), Directory: s.dispatcher.Directory(l),
+		Roster: s.roster, GracePeriods: s.grace}
+	l.Go(liveness.Run)
+}
+
+// AddSettings implements status.Configured.
+func (s *Service) AddSettings(settings map[string]string, _ func(string) string) {
+	settings["node_grace"] = api.Brief(s.grace.Node)
+	settings["disconnect_after"] = api.Brief(s.grace.Disconnect)
+}

@@ -1,0 +1,191 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/raftnode"
+	"cube/api"
+	"cube/fsm"
+)
+
+// enqueueTimeout is how long an entry may wait before Raft accepts it. Raft's queue is short, so a leader whose queue
+// is stuck for this long is overloaded.
+const enqueueTimeout = 5 * time.Second
+
+// proposer writes entries to the Raft log, with timestamps from the leader's clock. All log entries from this package
+// go through it.
+type proposer struct {
+	raft       *raft.Raft
+	clock      clock
+	fsmVersion func() uint16 // returns the active FSM version
+	// requests is locked for reading while a user's command is enqueued, and for writing during a restore.
+	requests sync.RWMutex
+}
+
+// Origin identifies who initiated a write.
+type Origin struct {
+	RequestID string          // idempotency key, so that a retried request is applied only once
+	Who       string          // user name, leader/<loop> or node/<ID>
+	Audit     *api.AuditEntry // nil unless a user requested the write
+}
+
+func UserOrigin(w api.WriteMeta) Origin { return Origin{w.RequestID, w.Who, w.Audit} }
+func LoopOrigin(name string) Origin     { return Origin{Who: "leader/" + name} }
+func NodeOrigin(node string) Origin     { return Origin{Who: "node/" + node} }
+
+// Proposal is an entry that is being committed.
+type Proposal struct {
+	future raft.ApplyFuture
+	err    error
+}
+
+// Apply commits a log entry and returns its result. If the state machine rejects the entry, the error is Result.Err.
+// For any other error, the error code indicates either that nothing was written (CodeNotLeader, CodeBusy) or that the
+// outcome is unknown (CodeUnknown).
+func (p *proposer) Apply(body fsm.Body, o Origin) (fsm.Result, error) { return p.Begin(body, o).Wait() }
+
+// Begin enqueues an entry. Entries are committed in call order.
+func (p *proposer) Begin(body fsm.Body, o Origin) Proposal {
+	c := fsm.Command{At: p.clock.now(), RequestID: o.RequestID, Who: o.Who, Body: body}
+	if c.Audit = auditEntryFor(body, o); c.Audit != nil {
+		if !p.requests.TryRLock() {
+			return Proposal{err: restoreInProgress()}
+		}
+		defer p.requests.RUnlock()
+	}
+	b, err := c.EncodeFor(p.fsmVersion())
+	if err != nil {
+		return Proposal{err: err}
+	}
+	return Proposal{future: p.raft.Apply(b, enqueueTimeout)}
+}
+
+// PauseRequests rejects user commands until resume is called, and waits until earlier ones have been applied. A restore
+// would otherwise drop revocations and audit entries that are committed while it prepares the snapshot.
+func (p *proposer) PauseRequests() (resume func(), err error) {
+	p.requests.Lock()
+	if err := p.raft.Barrier(enqueueTimeout).Error(); err != nil {
+		p.requests.Unlock()
+		return nil, RaftError(err)
+	}
+	return p.requests.Unlock, nil
+}
+
+func restoreInProgress() error {
+	return api.Errorf(api.CodeBusy, "a snapshot is being restored: nothing was written, try again")
+}
+
+// Wait blocks until the entry has been applied locally or the write has failed.
+func (p Proposal) Wait() (fsm.Result, error) {
+	if p.err != nil {
+		return fsm.Result{}, p.err
+	}
+	if err := p.future.Error(); err != nil {
+		return fsm.Result{}, RaftError(err)
+	}
+	result, ok := p.future.Response().(fsm.Result)
+	if !ok {
+		return fsm.Result{}, api.Errorf(api.CodeInternal, "unexpected result of type %T from the state machine",
+			p.future.Response())
+	}
+	return result, result.Err
+}
+
+// RaftError maps a Raft error to an API error whose code tells the caller whether the write may have taken effect.
+func RaftError(err error) error {
+	switch {
+	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
+		return NotLeader()
+	case raftnode.DiskFull(err):
+		return api.Errorf(api.CodeNotLeader, "the leader's disk is full (%w): nothing was written", err)
+	case errors.Is(err, raft.ErrEnqueueTimeout):
+		return api.Errorf(api.CodeBusy,
+			"the leader is overloaded (log queue full for %s): nothing was written, try again", enqueueTimeout)
+	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrRaftShutdown),
+		errors.Is(err, raft.ErrAbortedByRestore):
+		return api.Errorf(api.CodeUnknown,
+			"leadership was lost during the write (%w): the change may or may not have been applied", err)
+	}
+	return fmt.Errorf("failed to write to the Raft log: %w", err)
+}
+
+func NotLeader() error {
+	return api.Errorf(api.CodeNotLeader, "this server is not the leader: nothing was written")
+}
+
+// LostLeadership reports whether a loop's error was caused solely by this server losing leadership.
+func LostLeadership(err error) bool {
+	switch api.CodeOf(err) {
+	case api.CodeNotLeader, api.CodeUnknown:
+		return true
+	}
+	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipLost) ||
+		errors.Is(err, raft.ErrRaftShutdown) ||
+		errors.Is(err, raft.ErrLeadershipTransferInProgress)
+}
+
+const (
+	maxRequestID = 64  // bytes
+	maxWho       = 256 // bytes
+)
+
+// CheckWrite verifies that this server is the leader and that the request's metadata is valid.
+func (r *Replica) CheckWrite(w api.WriteMeta) error {
+	if _, err := r.CurrentLeadership(); err != nil {
+		return err
+	}
+	if len(w.RequestID) > maxRequestID || len(w.Who) > maxWho {
+		return api.Errorf(api.CodeTooLarge,
+			"the request ID must not exceed %d bytes and the username must not exceed %d bytes",
+			maxRequestID, maxWho)
+	}
+	return nil
+}
+
+// WriteJobs commits a command that registers or updates jobs on behalf of a user.
+func (r *Replica) WriteJobs(body fsm.Body, w api.WriteMeta) (*api.Registered, error) {
+	if err := r.CheckWrite(w); err != nil {
+		return nil, err
+	}
+	result, err := r.Apply(body, UserOrigin(w))
+	if err != nil {
+		return nil, err
+	}
+	out := &api.Registered{Index: result.Index}
+	text := r.machine.Snapshot().Text()
+	for _, r := range result.Registered {
+		job := api.RegisteredJob{Name: r.Name, Version: r.Version, Changed: r.Changed}
+		if r.Evaluation != 0 {
+			job.Evaluation = text.Format(r.Evaluation)
+		}
+		out.Jobs = append(out.Jobs, job)
+	}
+	return out, nil
+}
+
+// WithoutRequestID returns the origin for a command that contains random data. A retry would have different contents,
+// so the state machine would reject it for reusing the request ID.
+func WithoutRequestID(w api.WriteMeta) Origin {
+	w.RequestID = ""
+	return UserOrigin(w)
+}
+
+// auditEntryFor completes the audit entry for a command. It returns nil unless a user requested the command.
+func auditEntryFor(body fsm.Body, o Origin) *api.AuditEntry {
+	if o.Audit == nil {
+		return nil
+	}
+	e := *o.Audit
+	object, detail := auditlog.DescribeCommand(body)
+	e.Who = cmp.Or(e.Who, o.Who)
+	e.Object = auditlog.Text(cmp.Or(object, e.Object), auditlog.MaxObject)
+	e.Detail = auditlog.Text(cmp.Or(detail, e.Detail), auditlog.MaxText)
+	return &e
+}

@@ -1,0 +1,141 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/signal"
+)
+
+// catchUpWait is how long a request waits if this server's state is older than what the node has already seen.
+const catchUpWait = 5 * time.Second
+
+// Lookup describes a blocking query: what to watch and how to compute the result.
+type Lookup[T any] struct {
+	// Keys returns up to five watch keys that the result depends on. It returns an error if the requested object does
+	// not exist.
+	Keys func(*fsm.Snapshot) ([]fsm.WatchKey, error)
+	// Get computes the result from a state snapshot.
+	Get func(*fsm.Snapshot) (T, error)
+}
+
+// Read executes a query. Unless q.Stale is set, reads are linearizable: the result reflects every write acknowledged
+// before the query arrived. To guarantee this, the leader reads first and then verifies its leadership. If the order
+// were reversed, a new leader could acknowledge a write between the two steps.
+func Read[T any](ctx context.Context, r Reader, q api.Query, l Lookup[T]) (result T, meta api.ReadMeta, err error) {
+	meta, err = r.read(ctx, q, l.Keys, func(s *fsm.Snapshot) (err error) {
+		result, err = l.Get(s)
+		return err
+	})
+	return result, meta, err
+}
+
+// Reader is the part of a Replica that Read needs.
+type Reader interface {
+	read(context.Context, api.Query, keysFunc, func(*fsm.Snapshot) error) (api.ReadMeta, error)
+}
+
+type keysFunc = func(*fsm.Snapshot) ([]fsm.WatchKey, error)
+
+func (r *Replica) read(ctx context.Context, q api.Query, keys keysFunc,
+	get func(*fsm.Snapshot) error) (meta api.ReadMeta, err error) {
+	var t *Leadership
+	lost := (<-chan struct{})(nil)
+	if !q.Stale {
+		if t, err = r.CurrentLeadership(); err != nil {
+			return meta, err
+		}
+		lost = t.ctx.Done()
+	}
+	meta.Stale = q.Stale
+	if meta.Index, err = r.awaitChange(ctx, q, lost, keys); err != nil {
+		return meta, err
+	}
+	if q.Awake != nil {
+		q.Awake()
+	}
+	r.readCount.Add(1)
+	// The result may be newer than meta.Index. This is harmless: the caller's next blocking query will return
+	// immediately, so it can't miss a change.
+	if err = get(r.machine.Snapshot()); err != nil {
+		return meta, err
+	}
+	if !q.Stale {
+		if err := r.VerifyLeadership(ctx, t); err != nil {
+			return meta, err
+		}
+	}
+	return meta, nil
+}
+
+// StaticKeys returns a Lookup.Keys function for a fixed set of watch keys.
+func StaticKeys(keys ...fsm.WatchKey) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
+	return func(*fsm.Snapshot) ([]fsm.WatchKey, error) { return keys, nil }
+}
+
+// awaitChange blocks until one of the watched keys changes after q.Index or the query times out. It returns the index of
+// the latest change.
+func (r *Replica) awaitChange(ctx context.Context, q api.Query, lost <-chan struct{},
+	keys func(*fsm.Snapshot) ([]fsm.WatchKey, error)) (uint64, error) {
+	wait := q.Wait
+	if wait <= 0 {
+		wait = api.DefaultWait
+	}
+	timer := time.NewTimer(min(wait, api.MaxWait))
+	defer timer.Stop()
+	for {
+		named, err := keys(r.machine.Snapshot())
+		if err != nil {
+			return 0, err
+		}
+		var changed [5]<-chan struct{}
+		if len(named) > len(changed) {
+			return 0, api.Errorf(api.CodeInternal, "a blocking query can watch at most %d keys, got %d", len(changed),
+				len(named))
+		}
+		for i, k := range named {
+			changed[i] = r.machine.Watch(k)
+		}
+		snapshot, index := r.machine.Snapshot(), max(1, r.node.RestoredAt())
+		for _, k := range named {
+			index = max(index, snapshot.TableIndex(k))
+		}
+		if q.Index == 0 || index > q.Index {
+			return index, nil
+		}
+		select {
+		case <-changed[0]:
+		case <-changed[1]:
+		case <-changed[2]:
+		case <-changed[3]:
+		case <-changed[4]:
+		case <-timer.C:
+			return index, nil
+		case <-lost:
+			return 0, NotLeader()
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		}
+	}
+}
+
+// AwaitIndex blocks until the local state has caught up to the given index.
+func (r *Replica) AwaitIndex(ctx context.Context, index uint64) error {
+	deadline := time.Now().Add(catchUpWait)
+	for {
+		changed := r.machine.Watch(fsm.WatchKey{Table: fsm.TableAny})
+		if r.machine.Snapshot().Index() >= index {
+			return nil
+		}
+		if !time.Now().Before(deadline) {
+			return api.Errorf(api.CodeUnavailable,
+				"this server is stale (server index %d, node index %d). Try another server",
+				r.machine.Snapshot().Index(), index)
+		}
+		if !signal.Wait(ctx, changed, deadline) {
+			return ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package scheduling
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"cube/agent/server/loop"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/scheduler"
+)
+
+const (
+	// batchEvaluations and batchChanges limit the size of a single plan. Every plan scans all nodes, so batches must be
+	// large enough to amortize that cost but small enough that small jobs don't get stuck behind large ones.
+	batchEvaluations = 1000
+	batchChanges     = 16_000
+)
+
+// Loop turns pending evaluations into committed plans, one plan at a time.
+type Loop struct {
+	loop.State
+	// Begin appends a plan to the log. Entries are committed in call order. The returned function blocks until the
+	// entry is applied.
+	Begin func(*api.Plan) (wait func() (fsm.Result, error))
+	// Options returns the scheduler options, which include the cluster configuration and measured node load.
+	Options       func(now time.Time) scheduler.Options
+	RecordMetrics func(took time.Duration, placed, rejected int) // RecordMetrics is called after each plan.
+
+	pacer  pacer
+	memory scheduler.Cache // Lookups are cached here so that later plans can reuse them.
+}
+
+// Run runs the loop until ctx is canceled or a plan can't be committed.
+func (s *Loop) Run(ctx context.Context) error { return loop.Run(ctx, s.Now, s.pass) }
+
+func (s *Loop) pass(now time.Time) (loop.Wakeup, error) {
+	wake := loop.Wakeup{Changes: [4]<-chan struct{}{s.Watch(fsm.TableRunnable)}}
+	snapshot := s.Machine.Snapshot()
+	runnable := snapshot.RunnableAt(now.UnixNano(), batchEvaluations+len(s.pacer.jobs))
+	var admitted []*api.Evaluation
+	admitted, wake.At = s.pacer.admit(runnable, now)
+	if len(admitted) > 0 {
+		return loop.Wakeup{At: now}, s.plan(snapshot, admitted, now)
+	}
+	if alarm := snapshot.NextWake(); alarm > now.UnixNano() {
+		wake.At = api.Earliest(wake.At, time.Unix(0, alarm))
+	}
+	return wake, nil
+}
+
+// plan runs the scheduler once and commits the resulting plan.
+func (s *Loop) plan(snapshot *fsm.Snapshot, evaluations []*api.Evaluation, now time.Time) error {
+	start := time.Now()
+	o := s.Options(now)
+	o.MaxPlacements = batchChanges
+	o.Cache = &s.memory
+	plan := scheduler.Schedule(snapshot, evaluations, o)
+	s.warn(plan, snapshot)
+	var entries []func() (fsm.Result, error)
+	for _, part := range split(plan, entryChanges, entryBytes) {
+		entries = append(entries, s.Begin(part))
+	}
+	placed, rejected := 0, 0
+	for _, wait := range entries {
+		result, err := wait()
+		if err != nil {
+			return fmt.Errorf("failed to commit plan: %w", err)
+		}
+		placed += result.Accepted
+		rejected += len(result.Rejections)
+		if n := len(result.Rejections); n > 0 {
+			r := result.Rejections[0]
+			s.Logger.Debug("placements rejected", "count", n, "first", api.InstanceName(r.Job, r.Task, r.Slot),
+				"reason", wording.Reason(r.Reason))
+		}
+	}
+	s.RecordMetrics(time.Since(start), placed, rejected)
+	s.pacer.planned(plan, s.Machine.Snapshot(), s.Now())
+	return nil
+}
+
+// warn logs a warning for each job whose plans keep being rejected and notes the rejections in the job's evaluation.
+func (s *Loop) warn(plan *api.Plan, snapshot *fsm.Snapshot) {
+	for i := range plan.Jobs {
+		j := &plan.Jobs[i]
+		e := snapshot.Evaluation(j.Evaluation)
+		if e == nil || e.Rejections < rejectionsBeforeBackoff {
+			continue
+		}
+		s.Logger.Warn("the job's plans were rejected repeatedly", "job", j.Job, "plans", e.Rejections)
+		j.Message = api.JoinReasons(j.Message,
+			api.NewReason(api.ReasonPlansRejected, e.Rejections, backoff(e.Rejections+1)))
+	}
+}

@@ -1,0 +1,221 @@
+package secrets
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"strings"
+
+	"cube/agent/server/keyring"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+)
+
+// ListSecrets implements api.Secrets.
+func (s *Service) ListSecrets(ctx context.Context, q api.Query) ([]*api.Secret, api.ReadMeta, error) {
+	return s.readSecrets(ctx, q, func(snapshot *fsm.Snapshot) (rows []*fsm.Secret, _ error) {
+		for c := range snapshot.Secrets() {
+			namespace, _ := api.SplitName(c.Name)
+			if strings.HasPrefix(c.Name, q.Prefix) && api.PermissionsFrom(ctx).Allows(api.CapSecretUse, namespace) {
+				rows = append(rows, c)
+			}
+		}
+		return rows, nil
+	})
+}
+
+// Secret implements api.Secrets.
+func (s *Service) Secret(ctx context.Context, name string, q api.Query) (*api.Secret, api.ReadMeta, error) {
+	found, meta, err := s.readSecrets(ctx, q, func(snapshot *fsm.Snapshot) ([]*fsm.Secret, error) {
+		c, err := keyring.FindSecret(snapshot, name)
+		return []*fsm.Secret{c}, err
+	})
+	if err != nil {
+		return nil, meta, err
+	}
+	return found[0], meta, nil
+}
+
+// readSecrets describes the secrets selected by the find callback.
+func (s *Service) readSecrets(ctx context.Context, q api.Query,
+	find func(*fsm.Snapshot) ([]*fsm.Secret, error)) ([]*api.Secret, api.ReadMeta, error) {
+	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.Secret]{
+		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableSecrets}, fsm.WatchKey{Table: fsm.TableJobs}),
+		Get: func(snapshot *fsm.Snapshot) (out []*api.Secret, _ error) {
+			rows, err := find(snapshot)
+			if err != nil || len(rows) == 0 {
+				return nil, err
+			}
+			key, err := s.keyring.ClusterKey()
+			if err != nil {
+				return nil, err
+			}
+			users := secretUsers(snapshot)
+			for _, c := range rows {
+				view := &api.Secret{Name: c.Name}
+				for _, v := range c.Versions {
+					_, err := keyring.OpenSecret(key, c.Name, &v)
+					view.Versions = append(view.Versions, api.SecretVersion{Version: v.Version, SetAt: v.SetAt,
+						SetBy: v.SetBy, CopyOf: v.CopyOf, UsedBy: users[secretKey{c.Name, v.Version}],
+						Lost: err != nil})
+				}
+				out = append(out, view)
+			}
+			return out, nil
+		},
+	})
+}
+
+type secretKey struct {
+	name    string
+	version uint64
+}
+
+// SecretUsers returns the jobs that use each version of a secret, except for stopped jobs and child jobs.
+func secretUsers(snapshot *fsm.Snapshot) map[secretKey][]string {
+	users := map[secretKey][]string{}
+	for j := range snapshot.Jobs() {
+		if j.Stopped || j.Parent != "" {
+			continue
+		}
+		used := map[secretKey]bool{}
+		for _, v := range append(snapshot.VersionsHoldingOtherSecrets(j.Name), j) {
+			for name, version := range v.SecretVersions() {
+				used[secretKey{name, version}] = true
+			}
+		}
+		for key := range used {
+			users[key] = append(users[key], j.Name)
+		}
+	}
+	return users
+}
+
+// SecretValue implements api.Secrets.
+func (s *Service) SecretValue(ctx context.Context, name string, version uint64) (*api.SecretValue, error) {
+	c, _, err := replica.Read(ctx, s.replica, api.Query{}, replica.Lookup[*fsm.Secret]{
+		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableSecrets}),
+		Get:  func(snapshot *fsm.Snapshot) (*fsm.Secret, error) { return keyring.FindSecret(snapshot, name) },
+	})
+	if err != nil {
+		return nil, err
+	}
+	v, err := c.Version(cmp.Or(version, c.Last))
+	if err != nil {
+		return nil, err
+	}
+	key, err := s.keyring.ClusterKey()
+	if err != nil {
+		return nil, err
+	}
+	value, err := keyring.OpenSecret(key, c.Name, v)
+	if err != nil {
+		return nil, err
+	}
+	return &api.SecretValue{Name: c.Name, Version: v.Version, Value: value}, nil
+}
+
+// SetSecret implements api.Secrets.
+func (s *Service) SetSecret(ctx context.Context, name string, value []byte, w api.WriteMeta) (*api.SecretChange, error) {
+	name, err := api.CheckSecretName(name)
+	if err := cmp.Or(err, api.CheckSecretValue(value), s.replica.CheckWrite(w)); err != nil {
+		return nil, err
+	}
+	key, err := s.keyring.ClusterKey()
+	if err != nil {
+		return nil, err
+	}
+	same := false
+	if c, err := s.replica.Snapshot().Secret(name); err == nil {
+		if v, err := c.Version(c.Last); err == nil {
+			current, err := keyring.OpenSecret(key, name, v)
+			same = err == nil && bytes.Equal(current, value)
+		}
+	}
+	return s.writeSecret(ctx, name, &fsm.SetSecret{Name: name, Sealed: keyring.SealSecret(key, name, value)}, !same, w)
+}
+
+// RevertSecret implements api.Secrets.
+func (s *Service) RevertSecret(ctx context.Context, name string, r api.SecretRevert,
+	w api.WriteMeta) (*api.SecretChange, error) {
+	if err := s.replica.CheckWrite(w); err != nil {
+		return nil, err
+	}
+	c, err := keyring.FindSecret(s.replica.Snapshot(), name)
+	if err != nil {
+		return nil, err
+	}
+	key, err := s.keyring.ClusterKey()
+	if err != nil {
+		return nil, err
+	}
+	// Check that the value can be decrypted. The state machine doesn't have the key, so it would otherwise roll out an
+	// unreadable value. Missing versions are left for the state machine to report.
+	if to, err := c.RevertTarget(r); err == nil {
+		if _, err := keyring.OpenSecret(key, c.Name, to); err != nil {
+			return nil, err
+		}
+	}
+	return s.writeSecret(ctx, c.Name, &fsm.RevertSecret{Name: c.Name, SecretRevert: r}, true, w)
+}
+
+// writeSecret commits a change to a secret. newValue is false if the secret already has the value.
+func (s *Service) writeSecret(ctx context.Context, name string, body fsm.Body, newValue bool,
+	w api.WriteMeta) (*api.SecretChange, error) {
+	if err := s.access.NewHostCheck(ctx).SecretUsers(name); err != nil {
+		return nil, err
+	}
+	snapshot := s.replica.Snapshot()
+	if err := s.volumes.RefuseDiscard(ctx, snapshot, w, withLatestSecret(snapshot, name, newValue)...); err != nil {
+		return nil, err
+	}
+	r, err := s.replica.WriteJobs(body, w)
+	if err != nil {
+		return nil, err
+	}
+	secret := r.Jobs[0] // see fsm.SetSecret
+	change := &api.SecretChange{Name: secret.Name, Version: secret.Version, Changed: secret.Changed,
+		Registered: api.Registered{Index: r.Index, Jobs: []api.RegisteredJob{}}}
+	for _, j := range r.Jobs[1:] {
+		if j.Changed {
+			change.Jobs = append(change.Jobs, j)
+		} else {
+			change.Skipped = append(change.Skipped, j.Name)
+		}
+	}
+	return change, nil
+}
+
+// DeleteSecret implements api.Secrets.
+func (s *Service) DeleteSecret(ctx context.Context, name string, w api.WriteMeta) error {
+	name, err := api.CheckSecretName(name)
+	if err := cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+		return err
+	}
+	if err := s.access.NewHostCheck(ctx).SecretUsers(name); err != nil {
+		return err
+	}
+	_, err = s.replica.Apply(&fsm.DeleteSecret{Name: name}, replica.UserOrigin(w))
+	return err
+}
+
+// withLatestSecret returns the jobs that use a secret, as they would be after it is set.
+func withLatestSecret(snapshot *fsm.Snapshot, name string, newValue bool) (out []*api.Job) {
+	c, err := snapshot.Secret(name)
+	if err != nil {
+		return nil
+	}
+	next := c.Last
+	if newValue {
+		next++
+	}
+	for j := range snapshot.Jobs() {
+		versions := j.SecretVersions()
+		if _, uses := versions[name]; uses && !j.Stopped {
+			versions[name] = next
+			out = append(out, j.WithSecretVersions(versions))
+		}
+	}
+	return out
+}

@@ -1,0 +1,237 @@
+package snapshots
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/certificates"
+	"cube/agent/server/keyring"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/seal"
+)
+
+// MaxSize is the size of the largest snapshot that can be restored, in bytes. It is ten times what the largest
+// supported cluster needs.
+const MaxSize = 4 << 30
+
+const (
+	// maxSkippedEpochs is kept small because a short ID lookup has to try every epoch.
+	maxSkippedEpochs = 4093
+	// restoreTimeout is the timeout for restoring a snapshot into Raft.
+	restoreTimeout = time.Minute
+)
+
+// RestoreSnapshot implements api.Operator.
+func (s *Service) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
+	return s.Restore(ctx, Origin{}, r, o, w)
+}
+
+// Origin describes the source of a snapshot. It is the zero value for uploaded files, which are trusted.
+type Origin struct {
+	Backup   string // the name of the backup, for the audit log
+	Unsigned bool   // the backup isn't signed with this cluster's key or the given recovery key
+}
+
+// Restore replaces the state with the snapshot in r.
+func (s *Service) Restore(ctx context.Context, from Origin, r io.Reader, o api.RestoreOptions,
+	w api.WriteMeta) (err error) {
+	t, err := s.replica.CurrentLeadership()
+	if err != nil {
+		return err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
+		return err
+	}
+	f, err := s.createTempFile("restore")
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	header, err := receive(f, r)
+	if err != nil {
+		return err
+	}
+	w = auditlog.About(w, from.Backup, auditlog.Fields("cluster", header.ClusterID, "index", header.Index))
+	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
+		return err
+	}
+	defer func() { s.audit.RecordFailure(ctx, w.Audit, err) }() // runs after requests have resumed
+	resume, err := s.replica.PauseRequests()
+	if err != nil {
+		return err
+	}
+	defer resume()
+	meta, err := s.raiseEpoch(f, from, o, w.Who)
+	if api.CodeOf(err) == api.CodeConflict {
+		return err // the CLI turns this error into a confirmation prompt
+	}
+	if err != nil {
+		return fmt.Errorf("failed to restore snapshot: %w. Nothing was changed", err)
+	}
+	if err := s.peers.RequireFSMVersion(ctx, header.FSMVersion); err != nil {
+		return fmt.Errorf("the snapshot requires a newer FSM version on all servers: %w. Nothing was changed", err)
+	}
+	if err := s.replica.Raft().Restore(meta, f, restoreTimeout); err != nil {
+		return fmt.Errorf("failed to restore snapshot: %w", replica.RaftError(err))
+	}
+	t.Restart() // discard anything the loops cached from the old state
+	s.logger.Warn("restored a snapshot", "cluster", header.ClusterID, "snapshot_index", header.Index,
+		"who", w.Who)
+	return nil
+}
+
+// raiseEpoch rewrites the snapshot in f with a new epoch. This happens before the snapshot is passed to Raft so that
+// the state and the epoch change atomically. Otherwise, a leader crash between the two steps could cause IDs to be
+// reused. raiseEpoch also validates the snapshot, because Raft panics if a restore fails.
+func (s *Service) raiseEpoch(f *os.File, from Origin, o api.RestoreOptions,
+	who string) (*raft.SnapshotMeta, error) {
+	m := fsm.New()
+	if err := m.Restore(f); err != nil {
+		return nil, err
+	}
+	now := s.replica.Snapshot()
+	index := max(m.Snapshot().Index(), now.Index()) + 1
+	trust, clusterKey, err := s.trustAfterRestore(m.Snapshot(), o)
+	if err == nil && from.Unsigned {
+		err = checkUnsigned(m.Snapshot(), clusterKey)
+	}
+	if err == nil {
+		err = checkCiphertexts(m.Snapshot(), clusterKey)
+	}
+	if err != nil {
+		return nil, err
+	}
+	audit := now.AuditTail() // keep the current chain, which must match the servers' audit files
+	raise := &fsm.RaiseEpoch{Above: now.Epoch(), Trust: trust, Audit: &audit}
+	raise.Grants = grantsAfterRestore(now, m.Snapshot())
+	raise.Tokens = new(tokensAfterRestore(now, m.Snapshot()))
+	if now.ClusterID() == m.Snapshot().ClusterID() {
+		raise.Bindings = now.AllVolumeBindings()
+	} else {
+		// Other servers may have restored this snapshot before, and the nodes would remember the epoch from that
+		// restore. Skip an arbitrary number of epochs to make reuse very unlikely.
+		raise.Above = max(raise.Above, m.Snapshot().Epoch()) + uint32(time.Now().Unix()%maxSkippedEpochs)
+	}
+	c := &fsm.Command{At: s.replica.Now(), Who: who, Why: "snapshot restore", Body: raise}
+	if err := m.Apply(index, c).Err; err != nil {
+		return nil, err
+	}
+	if err := errors.Join(rewind(f), f.Truncate(0), m.Snapshot().Persist(f)); err != nil {
+		return nil, err
+	}
+	size, err := f.Seek(0, io.SeekCurrent)
+	return &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: index, Size: size}, errors.Join(err, rewind(f))
+}
+
+// receive validates a snapshot while writing it to f and returns the snapshot header. It stops at the first error to
+// avoid wasting time and disk space on invalid data.
+func receive(f *os.File, r io.Reader) (fsm.Header, error) {
+	in := &snapshotReader{from: r, to: f}
+	header, err := fsm.Inspect(in)
+	switch {
+	case in.size > MaxSize:
+		return header, api.Errorf(api.CodeTooLarge, "the snapshot is larger than %d bytes. Nothing was changed",
+			int64(MaxSize))
+	case in.err != nil:
+		return header, api.Errorf(api.CodeUnavailable, "failed to receive snapshot: %w. Nothing was changed",
+			in.err)
+	case err != nil:
+		return header, fmt.Errorf("failed to restore snapshot: %w. Nothing was changed", err)
+	}
+	if err := rewind(f); err != nil {
+		return header, fmt.Errorf("failed to read snapshot: %w", err)
+	}
+	return header, nil
+}
+
+// snapshotReader is like io.TeeReader, but fails after MaxSize bytes and records I/O errors.
+type snapshotReader struct {
+	from io.Reader
+	to   io.Writer
+	size int64
+	err  error // read or write error
+}
+
+func (in *snapshotReader) Read(p []byte) (int, error) {
+	n, err := in.from.Read(p)
+	if in.size += int64(n); in.size > MaxSize {
+		err = errors.New("too large")
+	} else if _, e := in.to.Write(p[:n]); e != nil {
+		err = e
+	}
+	if err != nil && !errors.Is(err, io.EOF) {
+		in.err = err
+	}
+	return n, err
+}
+
+// grantsAfterRestore returns the grants that replace those in the snapshot. It keeps the current grants, so that a
+// restore can't undo a revocation. For a new cluster it returns nil, and the snapshot's grants apply.
+func grantsAfterRestore(current, saved *fsm.Snapshot) *[]api.Grant {
+	if current.ClusterID() != saved.ClusterID() {
+		return nil
+	}
+	return new(current.Grants(time.Now()))
+}
+
+// tokensAfterRestore returns the tokens that apply after a restore. It keeps the current tokens, so that a restore
+// can't undo a revocation. A new cluster inherits the snapshot's tokens, except for invitations and browser tokens.
+// Since the snapshot was taken, the invitations may have been used and the users may have signed out.
+func tokensAfterRestore(current, saved *fsm.Snapshot) []fsm.StoredToken {
+	if current.ClusterID() == saved.ClusterID() {
+		return current.Tokens(time.Now())
+	}
+	return slices.DeleteFunc(saved.Tokens(time.Now()), func(t fsm.StoredToken) bool {
+		return t.Kind == api.TokenInvitation || t.ForBrowser()
+	})
+}
+
+// checkUnsigned rejects a backup without a valid signature if its keys were encrypted with ClusterKey, because the
+// cluster with that key signs all of its backups. Unsigned backups are only accepted when the operator explicitly
+// restores without the recovery key, in which case the signature can't be verified.
+func checkUnsigned(saved *fsm.Snapshot, clusterKey *seal.Key) error {
+	if _, err := keyring.OpenKeys(saved, clusterKey); errors.Is(err, seal.ErrWrongKey) {
+		return nil
+	}
+	return api.Errorf(api.CodeInvalid, "the backup has an invalid signature and may have been tampered with: "+
+		"check who can write to the store, and choose another backup")
+}
+
+// checkCiphertexts rejects a snapshot in which encrypted values were modified or swapped. The checksum has already
+// ruled out accidental corruption. Values encrypted with a different key are accepted, since they indicate a lost key
+// rather than tampering.
+func checkCiphertexts(saved *fsm.Snapshot, key *seal.Key) error {
+	damaged := certificates.Damaged(saved, key)
+	for c := range saved.Secrets() {
+		for _, v := range c.Versions {
+			if _, err := key.Open(keyring.SecretLabel+c.Name, v.Sealed); errors.Is(err, seal.ErrDamaged) {
+				damaged = append(damaged, fmt.Sprintf("secret %q version %d", c.Name, v.Version))
+			}
+		}
+	}
+	for current := range saved.Jobs() {
+		for _, j := range saved.Versions(current.Name) {
+			j.ReplaceSensitive(func(location, text string) string {
+				if _, err := keyring.OpenSensitive(key, location, text); errors.Is(err, seal.ErrDamaged) {
+					damaged = append(damaged, fmt.Sprintf("%s in job version %d", location, j.Version))
+				}
+				return ""
+			})
+		}
+	}
+	if len(damaged) > 0 {
+		return api.Errorf(api.CodeInvalid, "the snapshot was modified after it was saved: cannot decrypt %s",
+			api.FirstOf(damaged, 5))
+	}
+	return nil
+}

@@ -1,0 +1,236 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/api/rest"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// statusTimeout is the timeout for querying another server's health. It is short because the request is
+// interactive, and a server that slow is unhealthy anyway.
+const statusTimeout = time.Second
+
+// statusRefresh is the maximum time that a cluster status query can block. See api.Operator.
+const statusRefresh = 2 * time.Second
+
+// ClusterStatus implements api.Operator. It queries the health of every server.
+func (s *Service) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
+	out, meta, err := s.statusWithAllProblems(ctx, q)
+	if err == nil {
+		keepWorstProblems(out)
+	}
+	return out, meta, err
+}
+
+func (s *Service) statusWithAllProblems(ctx context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
+	q.Wait = min(cmp.Or(q.Wait, statusRefresh), statusRefresh)
+	out, meta, err := replica.Read(ctx, s.replica, q, replica.Lookup[*api.ClusterStatus]{
+		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableAny}),
+		Get: func(snapshot *fsm.Snapshot) (*api.ClusterStatus, error) {
+			var connected func(string) bool
+			var loads map[string]api.NodeLoad
+			if t := s.replica.Leadership(); t != nil {
+				connected = func(node string) bool { return s.dispatcher.Directory(t).Contact(node, time.Now()).Connected }
+				loads = s.dispatcher.Directory(t).Loads(time.Now())
+			}
+			out := clusterStatus(api.PermissionsFrom(ctx), snapshot, connected, loads)
+			return out, s.addFindings(ctx, out, snapshot, s.scheduling.Options(loads))
+		},
+	})
+	if err != nil {
+		return nil, api.ReadMeta{}, err
+	}
+	leader, _, _ := s.replica.LeaderInfo()
+	out.Leader = leader.Name
+	out.Refused = s.dispatcher.ForeignClients(out.Cluster)
+	out.Servers = s.serverStatuses(ctx, leader.ID)
+	for i := range out.Servers {
+		status := &out.Servers[i]
+		if status.Index < out.Index && status.Index > 0 {
+			status.Behind = out.Index - status.Index
+		}
+		if status.Voter {
+			out.Voters++
+			if status.Healthy {
+				out.Healthy++
+			}
+		}
+	}
+	out.Spare = max(0, out.Healthy-out.Voters/2-1)
+	out.Problems = append(out.Problems, wording.ServerProblems(out)...)
+	for _, r := range s.cfg.Reporters {
+		r.AddStatus(ctx, out)
+	}
+	return out, meta, nil
+}
+
+// serverStatuses queries the health of all servers concurrently.
+func (s *Service) serverStatuses(ctx context.Context, leader string) []api.ServerStatus {
+	peers := s.replica.Servers()
+	out := make([]api.ServerStatus, len(peers))
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	var all sync.WaitGroup
+	for i, peer := range peers {
+		id := string(peer.ID)
+		status := &out[i]
+		*status = api.ServerStatus{ID: id, Name: s.replica.ServerName(id), Address: string(peer.Address),
+			Voter: peer.Suffrage == raft.Voter, Leader: id == leader}
+		all.Go(func() {
+			getHealth := s.membership.Health
+			if id != s.replica.ID() {
+				getHealth = rest.NewTransportClient(s.peers.Transport(id)).Health
+			}
+			h, err := getHealth(ctx)
+			switch {
+			case errors.Is(err, context.DeadlineExceeded):
+				status.Trouble = "no response within " + statusTimeout.String()
+			case api.CodeOf(err) == api.CodeNoLeader: // The server is reachable but unhealthy.
+			case api.CodeOf(err) == api.CodeUnavailable:
+				status.Trouble = "cannot connect to " + status.Address // The original error has CLI-specific hints.
+			case err != nil:
+				status.Trouble = err.Error()
+			default:
+				status.Healthy = h.Leader != ""
+				status.Index = h.Index
+				status.Version = h.Version
+			}
+		})
+	}
+	all.Wait()
+	slices.SortStableFunc(out, func(a, b api.ServerStatus) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+	})
+	return out
+}
+
+// clusterStatus summarizes the cluster's nodes, capacity and jobs without looking at individual instances. The optional
+// connected callback reports whether a node has a session.
+func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node string) bool,
+	loads map[string]api.NodeLoad) *api.ClusterStatus {
+	out := &api.ClusterStatus{Cluster: s.ClusterID(), Index: s.Index()}
+	devices := map[string]*api.DeviceFill{}
+	for n, held := range s.Nodes() {
+		countNode(out, n, connected)
+		if n.Ready() {
+			out.Capacity.Held, out.Capacity.Total = out.Capacity.Held.Add(held), out.Capacity.Total.Add(n.Resources)
+			addLoad(out, loads[n.ID])
+			if len(n.Devices) > 0 {
+				addDevices(devices, s.NodeDevices(n.ID))
+			}
+		}
+	}
+	for _, d := range devices {
+		out.Devices = append(out.Devices, *d)
+	}
+	slices.SortStableFunc(out.Devices, func(a, b api.DeviceFill) int { return cmp.Compare(a.Type, b.Type) })
+	for j := range s.Jobs() {
+		if !p.Sees(j.Name) || j.OneOff != nil { // A failed release step counts as its parent's failure.
+			continue
+		}
+		summary := s.Summary(j.Name)
+		countJob(&out.Jobs, &summary)
+		addPhases(&out.Phases, &summary.Counts)
+	}
+	slices.SortStableFunc(out.Problems, func(a, b api.Problem) int { return cmp.Compare(a.Name, b.Name) })
+	return out
+}
+
+func addLoad(out *api.ClusterStatus, load api.NodeLoad) {
+	if load.MemoryTotal == 0 {
+		return // not measured yet
+	}
+	if out.Used == nil {
+		out.Used, out.UsedOf = &api.MachineLoad{}, &api.MachineLoad{}
+	}
+	out.Used.CPU += load.CPU
+	out.Used.Memory += load.Memory
+	out.UsedOf.CPU += load.CPUTotal
+	out.UsedOf.Memory += load.MemoryTotal
+}
+
+func countNode(out *api.ClusterStatus, n *api.Node, connected func(string) bool) {
+	c := &out.Nodes
+	c.Total++
+	switch {
+	case n.Status == api.NodeDown:
+		c.Down++
+		out.Problems = append(out.Problems, wording.NodeDownProblem(n))
+		return
+	case n.Status == api.NodeInitializing:
+		c.Initializing++
+		return
+	case n.Ready():
+		c.Ready++
+	default:
+		c.Ineligible++
+	}
+	if connected != nil && !connected(n.ID) {
+		c.Disconnected++
+		out.Problems = append(out.Problems, wording.NodeDisconnectedProblem(n))
+	}
+}
+
+func addDevices(to map[string]*api.DeviceFill, uses []api.DeviceUse) {
+	for _, u := range uses {
+		if u.Gone {
+			continue
+		}
+		if to[u.Type] == nil {
+			to[u.Type] = &api.DeviceFill{Type: u.Type}
+		}
+		to[u.Type].Held += u.Held
+		to[u.Type].Total += api.WholeDevice
+	}
+}
+
+func countJob(c *api.JobCounts, j *api.JobSummary) {
+	c.Total++
+	switch j.Status {
+	case api.JobRunning:
+		c.Running++
+	case api.JobUpdating, api.JobUpdatePaused:
+		c.Updating++
+	case api.JobUpdateStuck:
+		c.UpdateStuck++
+	case api.JobUpdateFailed:
+		c.UpdateFailed++
+	case api.JobDegraded:
+		c.Degraded++
+	case api.JobStarting:
+		c.Starting++
+	case api.JobUnhealthy:
+		c.Unhealthy++
+	case api.JobFailed, api.JobLastRunFailed:
+		c.Failed++
+	case api.JobComplete:
+		c.Complete++
+	case api.JobStopping, api.JobDead:
+		c.Stopped++
+	case api.JobWaiting:
+		c.Waiting++
+	default:
+		c.Pending++
+	}
+}
+
+func addPhases(to, from *api.PhaseCounts) {
+	to.Queued += from.Queued
+	to.Pending += from.Pending
+	to.Preparing += from.Preparing
+	to.Running += from.Running
+	to.Complete += from.Complete
+	to.Failed += from.Failed
+	to.Lost += from.Lost
+}

@@ -1,0 +1,212 @@
+package status
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"cube/agent/server/access"
+	"cube/api"
+	"cube/api/doctor"
+	"cube/fsm"
+)
+
+// Diagnose implements api.Doctor. Without a leader, it only checks the nodes that are connected to this server.
+func (s *Service) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.DoctorReport, error) {
+	if err := doctor.CheckNames(r.Ignore); err != nil {
+		return nil, err
+	}
+	select {
+	case s.diagnosing <- struct{}{}:
+		defer func() { <-s.diagnosing }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	// A new leader would report nodes as disconnected until it has heard from the other servers.
+	if _, leading, _ := s.replica.LeaderInfo(); leading {
+		l, err := s.replica.CurrentLeadership()
+		if err == nil {
+			err = s.dispatcher.AwaitSessions(ctx, l)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	status, _, err := s.statusWithAllProblems(ctx, api.Query{Stale: true})
+	if err != nil {
+		return nil, err
+	}
+	snapshot := s.replica.Snapshot()
+	facts := s.knownFacts(ctx, snapshot, status)
+	var images imageChecks
+	if !slices.Contains(r.Ignore, doctor.ImageCheck) {
+		images = assignImageChecks(snapshot, func(node string) bool { return s.reachableWorker(node) != nil })
+	}
+	var all sync.WaitGroup
+	for i := range facts.Servers {
+		all.Go(func() { s.askServer(ctx, &facts.Servers[i]) })
+	}
+	askNodes(ctx, facts.Nodes, images.byNode, s.reachableWorker)
+	all.Wait()
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	report := doctor.Diagnose(facts, r.Ignore)
+	report.ImagesOmitted = images.omitted
+	return report, nil
+}
+
+// knownFacts returns the facts that are available locally, without querying other agents.
+func (s *Service) knownFacts(ctx context.Context, snapshot *fsm.Snapshot, status *api.ClusterStatus) *doctor.Facts {
+	f := &doctor.Facts{Now: time.Now(), Dev: s.cfg.Dev, Status: status, Self: s.replica.ID()}
+	members, _ := s.membership.Members(ctx) // never fails
+	for _, server := range status.Servers {
+		m := doctor.Machine{ID: server.ID, Name: server.Name, Version: server.Version, Server: server}
+		for _, member := range members {
+			if member.Role == api.RoleServer && member.ID == server.ID {
+				m.Version = member.Version // available even if the server is unhealthy
+				m.Gossip = member.Status
+				m.NodeID = member.NodeID
+				m.Incompatible = member.Incompatible
+			}
+		}
+		f.Servers = append(f.Servers, m)
+	}
+	for n := range snapshot.Nodes() {
+		f.Nodes = append(f.Nodes,
+			doctor.Machine{ID: n.ID, Name: n.Name, Version: n.Version, Gossip: s.roster.Node(n.ID), Node: n})
+	}
+	for range snapshot.RoutedJobs() {
+		f.Routed = true
+		break
+	}
+	if api.PermissionsFrom(ctx).Allows(api.CapAccess, api.AllNamespaces) {
+		f.Tokens = access.SelectTokens(snapshot, func(api.Token) bool { return true })
+	}
+	return f
+}
+
+// reachableWorker returns a client for a node, or nil if the node has no session. Disconnected nodes are already
+// reported in the cluster status.
+func (s *Service) reachableWorker(node string) api.Worker {
+	w, err := s.dispatcher.WorkerOf(node)
+	if err != nil {
+		return nil
+	}
+	return w
+}
+
+const (
+	// factsTimeout is how long one agent has to respond. Agents give up on Docker and on registries sooner than this.
+	factsTimeout = 10 * time.Second
+	// doctorTimeout is the overall time limit for querying nodes.
+	doctorTimeout = 45 * time.Second
+	// maxConcurrentFacts is the maximum number of nodes queried concurrently. At one second per node, 5,000 nodes can
+	// be queried within doctorTimeout.
+	maxConcurrentFacts = 128
+)
+
+func (s *Service) askServer(ctx context.Context, m *doctor.Machine) {
+	get := s.ServerFacts
+	if m.ID != s.replica.ID() {
+		get = s.peers.Peer(m.ID).ServerFacts
+	}
+	askMachine(ctx, m, func(ctx context.Context) (*api.MachineFacts, error) { return get(ctx, &struct{}{}) })
+}
+
+// askNodes fills in the facts of all nodes for which WorkerOf returns a client.
+func askNodes(ctx context.Context, nodes []doctor.Machine, images map[string][]api.JobImage,
+	workerOf func(node string) api.Worker) {
+	deadline := time.Now().Add(doctorTimeout)
+	slots := make(chan struct{}, maxConcurrentFacts)
+	var all sync.WaitGroup
+	for i := range nodes {
+		m := &nodes[i]
+		w := workerOf(m.ID)
+		if w == nil {
+			continue
+		}
+		slots <- struct{}{}
+		if m.OutOfTime = ctx.Err() != nil || time.Now().After(deadline); m.OutOfTime {
+			<-slots
+			continue
+		}
+		all.Go(func() {
+			defer func() { <-slots }()
+			r := api.FactsRequest{Images: images[m.ID]}
+			askMachine(ctx, m, func(ctx context.Context) (*api.MachineFacts, error) { return w.Facts(ctx, &r) })
+			if m.Facts != nil {
+				m.Facts.LimitForNode(r)
+			}
+		})
+	}
+	all.Wait()
+}
+
+// askMachine queries a machine and records its response, along with the request and response times.
+func askMachine(ctx context.Context, m *doctor.Machine, get func(context.Context) (*api.MachineFacts, error)) {
+	const maxError = 300 // bytes
+	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
+	defer cancel()
+	m.Asked = time.Now()
+	facts, err := get(ctx)
+	m.Answered = time.Now()
+	switch {
+	case err == nil:
+		m.Facts = facts
+	case ctx.Err() != nil:
+		m.Error = "no response within " + factsTimeout.String()
+	default:
+		m.Error = api.Shorten("request failed: "+err.Error(), maxError)
+	}
+}
+
+// imageChecks assigns image registry lookups to nodes.
+type imageChecks struct {
+	byNode  map[string][]api.JobImage
+	omitted int // images skipped because all eligible nodes had reached their limit
+}
+
+// assignImageChecks picks one node for each image and namespace. The node must be running the image. Such a node has
+// the right registry login, and learns nothing about jobs that run elsewhere.
+func assignImageChecks(snapshot *fsm.Snapshot, reachable func(node string) bool) imageChecks {
+	type use struct{ image, namespace string }
+	out, assigned := imageChecks{byNode: map[string][]api.JobImage{}}, map[use]bool{}
+	for j := range snapshot.Jobs() {
+		for row := range snapshot.JobRows(j.Name) {
+			t := j.Task(row.Task)
+			if t == nil || row.Phase != api.PhaseRunning || row.Desired != api.DesiredRun || row.Version != j.Version {
+				continue
+			}
+			for _, image := range fixedImages(t) {
+				key := use{image, api.NamespaceOf(j.Name)}
+				if assigned[key] || !reachable(row.Node) {
+					continue
+				}
+				if assigned[key] = len(out.byNode[row.Node]) < api.MaxImageChecks; assigned[key] {
+					out.byNode[row.Node] = append(out.byNode[row.Node], api.JobImage{Image: image, Job: j.Name})
+				}
+			}
+		}
+	}
+	for _, ok := range assigned {
+		if !ok {
+			out.omitted++
+		}
+	}
+	return out
+}
+
+// fixedImages returns the images of a task, its sidecars and its hooks. It omits images that differ between nodes or
+// come from the cluster's own store.
+func fixedImages(t *api.Task) []string {
+	images := []string{t.Image}
+	for i := range t.Parts {
+		images = append(images, t.Parts[i].ImageIn(t))
+	}
+	return slices.DeleteFunc(images, func(name string) bool {
+		return name == "" || strings.Contains(name, "${") || api.IsClusterImage(name)
+	})
+}

@@ -1,0 +1,106 @@
+package status
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cube/api"
+	"cube/api/doctor"
+	"cube/api/rest"
+)
+
+// factsNode is a node that only answers Facts. Requests to it pass through the real client and handler.
+type factsNode struct {
+	api.Worker
+	answer func(context.Context) (*api.MachineFacts, error)
+}
+
+func (n factsNode) Facts(ctx context.Context, _ *api.FactsRequest) (*api.MachineFacts, error) {
+	return n.answer(ctx)
+}
+
+func (n factsNode) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	rest.NewWorkerHandler(n).ServeHTTP(w, r)
+	return w.Result(), nil
+}
+
+func TestAskThousandsOfNodes(t *testing.T) {
+	for _, c := range []struct{ frozen, answered, silent, late int }{
+		{frozen: 0, answered: 5000},
+		{frozen: 50, answered: 4950, silent: 50},
+		{frozen: 5000, silent: 5 * maxConcurrentFacts, late: 5000 - 5*maxConcurrentFacts},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes := make([]doctor.Machine, 5000)
+			var asked, active atomic.Int32
+			start := time.Now()
+			askNodes(t.Context(), nodes, nil, func(string) api.Worker {
+				return factsNode{answer: func(ctx context.Context) (*api.MachineFacts, error) {
+					if active.Add(1) > maxConcurrentFacts {
+						t.Error("too many concurrent requests")
+					}
+					defer active.Add(-1)
+					if int(asked.Add(1)) <= c.frozen {
+						<-ctx.Done()
+						return nil, ctx.Err()
+					}
+					time.Sleep(time.Second)
+					return &api.MachineFacts{}, nil
+				}}
+			})
+			got := c
+			got.answered, got.silent, got.late = 0, 0, 0
+			for _, m := range nodes {
+				switch {
+				case m.Facts != nil:
+					got.answered++
+				case m.OutOfTime:
+					got.late++
+				case m.Error == "no response within 10s":
+					got.silent++
+				}
+			}
+			if took := time.Since(start); got != c || took > doctorTimeout+factsTimeout {
+				t.Errorf("got %+v after %s, want %+v", got, took, c)
+			}
+		})
+	}
+}
+
+func TestAttackOversizedFacts(t *testing.T) {
+	ask := func(f *api.MachineFacts, err error) (m doctor.Machine, size int) {
+		nodes := []doctor.Machine{{ID: "n"}}
+		askNodes(t.Context(), nodes, map[string][]api.JobImage{"n": {{Image: "mine", Job: "web"}}},
+			func(string) api.Worker {
+				answer := func(context.Context) (*api.MachineFacts, error) { return f, err }
+				return rest.NewWorker(factsNode{answer: answer})
+			})
+		kept, _ := json.Marshal(nodes[0])
+		return nodes[0], len(kept)
+	}
+	long := strings.Repeat("x", 10_000)
+	m, size := ask(&api.MachineFacts{
+		HostFacts: api.HostFacts{WriteError: long, Disks: make([]api.DiskFacts, 200)}, Unreachable: []string{"s1"},
+		Engine: &api.EngineFacts{PullFailures: []api.PullFailure{{JobImage: api.JobImage{Image: "theirs", Job: "db"}},
+			{JobImage: api.JobImage{Image: "mine", Job: "web"}, Error: long}}},
+	}, nil)
+	if f := m.Facts; f == nil || size > 5000 || f.Unreachable != nil || len(f.Engine.PullFailures) != 1 ||
+		f.Engine.PullFailures[0].Image != "mine" {
+		t.Errorf("kept %d bytes: %.500s", size, fmt.Sprintf("%+v", m))
+	}
+	huge := &api.MachineFacts{HostFacts: api.HostFacts{BootID: strings.Repeat(long, 10)}}
+	for _, err := range []error{nil, api.Errorf(api.CodeInternal, "%s", long)} {
+		if m, size := ask(huge, err); m.Facts != nil || m.Error == "" || size > 1000 {
+			t.Errorf("kept %d bytes, with the error %.500q", size, m.Error)
+		}
+	}
+}

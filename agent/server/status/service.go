@@ -1,0 +1,88 @@
+// Package status reports on the whole cluster: its summary and problems, its metrics, the search, and the facts for the
+// doctor. It only reads.
+package status
+
+import (
+	"context"
+
+	"github.com/hashicorp/raft"
+
+	"cube/agent/server/dispatcher"
+	"cube/agent/server/images"
+	"cube/agent/server/ingress"
+	"cube/agent/server/keyring"
+	"cube/agent/server/members"
+	"cube/agent/server/membership"
+	"cube/agent/server/peers"
+	"cube/agent/server/raftnode"
+	"cube/agent/server/replica"
+	"cube/agent/server/scheduling"
+	"cube/api"
+	"cube/fsm"
+)
+
+// Replica is what this package needs from a replica.Replica.
+type Replica interface {
+	replica.Reader
+	CurrentLeadership() (*replica.Leadership, error)
+	ID() string
+	LeaderInfo() (leader api.Leader, self, known bool)
+	Leadership() *replica.Leadership
+	Raft() *raftnode.Node
+	ServerName(id string) string
+	Servers() []raft.Server
+	Snapshot() *fsm.Snapshot
+	Stats() replica.Stats
+}
+
+// Reporter is a subsystem that has a part in the cluster's status.
+type Reporter interface {
+	// AddStatus adds what the caller in ctx may see.
+	AddStatus(ctx context.Context, out *api.ClusterStatus)
+}
+
+// Configured is a subsystem whose settings should be the same on all servers. The doctor compares them.
+type Configured interface {
+	// AddSettings adds the settings by their configuration keys. fingerprint hides a confidential value. It is nil if
+	// this server doesn't have the cluster's key yet.
+	AddSettings(settings map[string]string, fingerprint func(string) string)
+}
+
+// Config holds what the service reports on besides the state.
+type Config struct {
+	Reporters      []Reporter
+	Configured     []Configured
+	MeasureHost    func(context.Context, api.HostQuery) api.HostFacts // optional
+	DataDir        string
+	RaftMultiplier int
+	Dev            bool
+}
+
+// Service implements api.Searcher, api.Doctor and the cluster's status. It is safe for concurrent use.
+type Service struct {
+	replica    Replica
+	roster     *members.Roster
+	peers      *peers.Service
+	keyring    *keyring.Service
+	dispatcher *dispatcher.Service
+	scheduling *scheduling.Service
+	images     *images.Service
+	ingress    *ingress.Service
+	membership *membership.Service
+	cfg        Config
+
+	cache      *cache
+	diagnosing chan struct{} // serializes Diagnose calls so that they can't flood the nodes
+}
+
+// New returns the service. The caller must run RefreshNodeLoss.
+func New(r Replica, roster *members.Roster, peers *peers.Service, keyring *keyring.Service,
+	dispatcher *dispatcher.Service, scheduling *scheduling.Service, images *images.Service, ingress *ingress.Service,
+	membership *membership.Service, cfg Config) *Service {
+	return &Service{replica: r, roster: roster, peers: peers, keyring: keyring, dispatcher: dispatcher,
+		scheduling: scheduling, images: images, ingress: ingress, membership: membership, cfg: cfg, cache: newCache(),
+		diagnosing: make(chan struct{}, 1)}
+}
+
+// RefreshNodeLoss computes the node-loss check in the background if it is slow, until ctx is done.
+func (s *Service) RefreshNodeLoss(ctx context.Context) error { return s.cache.nodeLoss.run(ctx) }

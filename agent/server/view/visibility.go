@@ -1,0 +1,57 @@
+package view
+
+import (
+	"iter"
+	"slices"
+
+	"cube/api"
+)
+
+// Nodes are shared by all namespaces. The functions in this file remove the jobs, instances and volumes of other
+// namespaces from responses about nodes. Totals, such as a node's reserved memory, are not filtered.
+
+func VisibleRows(p *api.Permissions, rows iter.Seq[api.AllocationRow]) iter.Seq[api.AllocationRow] {
+	if p.SeesAll() {
+		return rows
+	}
+	return func(yield func(api.AllocationRow) bool) {
+		for row := range rows {
+			if p.Sees(row.Job) && !yield(row) {
+				return
+			}
+		}
+	}
+}
+
+func SeesAnyOf(p *api.Permissions, list api.NamespaceList) bool {
+	return p.SeesAll() || slices.ContainsFunc(p.Grants, func(g api.Grant) bool { return list.Allows(g.Namespace) })
+}
+
+// FilterNamespaces hides the namespaces that the caller cannot see. It replaces names instead of removing them, because
+// an empty list means the default namespace.
+func FilterNamespaces(p *api.Permissions, list api.NamespaceList) api.NamespaceList {
+	list = slices.Clone(list)
+	for i, namespace := range list {
+		if namespace != "*" && !p.Allows(api.CapRead, namespace) {
+			list[i] = api.HiddenName
+		}
+	}
+	return slices.Compact(list)
+}
+
+func VisibleMoves(p *api.Permissions, moves []*api.VolumeMove) (out []*api.VolumeMove) {
+	for _, m := range moves {
+		if SeesVolume(p, &m.Volume) {
+			out = append(out, FilterMove(p, m))
+		}
+	}
+	return out
+}
+
+func FilterMove(p *api.Permissions, m *api.VolumeMove) *api.VolumeMove {
+	view := *m
+	view.Volume.Namespaces = FilterNamespaces(p, m.Volume.Namespaces)
+	return &view
+}
+
+func SeesVolume(p *api.Permissions, v *api.NodeVolume) bool { return SeesAnyOf(p, v.Namespaces) }

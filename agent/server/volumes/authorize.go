@@ -1,0 +1,64 @@
+package volumes
+
+import (
+	"fmt"
+	"slices"
+
+	"cube/agent/server/view"
+	"cube/api"
+)
+
+// seesVolumeView is like SeesVolume. If the volume no longer exists, ownership is inferred from the jobs that used it.
+func seesVolumeView(p *api.Permissions, v *api.VolumeView) bool {
+	return p.SeesAll() || !v.Gone && view.SeesVolume(p, &v.NodeVolume) || slices.ContainsFunc(volumeJobs(v), p.Sees)
+}
+
+// volumeJobs returns the jobs that use v or have data in it.
+func volumeJobs(v *api.VolumeView) (jobs []string) {
+	for _, c := range v.Claims {
+		jobs = append(jobs, c.Job)
+	}
+	for _, b := range v.Bindings {
+		jobs = append(jobs, b.Job)
+	}
+	return jobs
+}
+
+// authorizeVolumeChange checks that the caller may delete, move or release v. A volume that was created for a namespace
+// is managed by users who can run jobs in that namespace. All other volumes are treated as part of their node.
+func authorizeVolumeChange(p *api.Permissions, v *api.VolumeView) error {
+	switch {
+	case p.Allows(api.CapNode, api.AllNamespaces):
+		return nil
+	case !v.Gone && v.Made == nil,
+		slices.ContainsFunc(volumeJobs(v), func(job string) bool { return !p.Sees(job) }):
+		return fmt.Errorf("volume %s is a host volume or is used by another namespace: %w", v.Name,
+			p.Require(api.CapNode, api.AllNamespaces))
+	}
+	for _, job := range volumeJobs(v) {
+		if err := p.RequireFor(api.CapRun, job); err != nil {
+			return err
+		}
+	}
+	if v.Gone {
+		return nil
+	}
+	for _, g := range p.Grants {
+		if g.Namespace != api.AllNamespaces && v.Namespaces.Allows(g.Namespace) {
+			return p.Require(api.CapRun, g.Namespace)
+		}
+	}
+	return p.Require(api.CapRun, api.AllNamespaces)
+}
+
+func filterVolumes(p *api.Permissions, volumes []*api.VolumeView) []*api.VolumeView {
+	for _, v := range volumes {
+		v.Namespaces = view.FilterNamespaces(p, v.Namespaces)
+		if v.Move != nil {
+			v.Move = view.FilterMove(p, v.Move)
+		}
+		v.Claims = slices.DeleteFunc(v.Claims, func(c api.VolumeClaim) bool { return !p.Sees(c.Job) })
+		v.Bindings = slices.DeleteFunc(v.Bindings, func(b api.VolumeBinding) bool { return !p.Sees(b.Job) })
+	}
+	return volumes
+}

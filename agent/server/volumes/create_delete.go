@@ -1,0 +1,277 @@
+package volumes
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+)
+
+// registerWait is how long to wait for a node to register a change to its volumes. Connected nodes do so immediately;
+// the timeout gives a disconnected node time to find another server.
+const registerWait = 10 * time.Second
+
+// create asks a node to create a volume and waits until the node has registered it. The caller must have validated the
+// request.
+func (c *catalog) create(ctx context.Context, n *api.Node, o api.VolumeOrder,
+	w api.WriteMeta) (*api.VolumeView, error) {
+	if slices.Contains(n.MovingVolumes, o.Name) {
+		return nil, api.Errorf(api.CodeConflict, "volume %s is being moved to or from node %s", o.Name, n.Name)
+	}
+	worker, err := c.connected(n, "create volume "+o.Name)
+	if err != nil {
+		return nil, err
+	}
+	done, err := worker.Volume(ctx, api.VolumeChange{Step: api.VolumeMake, Name: o.Name, Access: o.Access, By: w.Who,
+		Request: w.RequestID, Namespaces: api.NamespaceList{cmp.Or(o.Namespace, api.DefaultNamespace)}})
+	if err != nil {
+		return nil, withNode(n, err)
+	}
+	err = c.await(ctx, n.ID, func(s *fsm.Snapshot) bool {
+		v := c.get(s, n.ID, o.Name)
+		return v != nil && !v.Gone
+	})
+	if err != nil {
+		return nil, api.Errorf(api.CodeUnknown,
+			"node %s created volume %s, but has not registered it with the leader yet (%w). See 'cube volume list'",
+			n.Name, o.Name, err)
+	}
+	v := c.get(c.snapshot(), n.ID, o.Name)
+	if v == nil {
+		return nil, api.Errorf(api.CodeConflict, "volume %s was created on node %s but has since been deleted",
+			o.Name, n.Name)
+	}
+	v.Kept = done.Kept
+	return v, nil
+}
+
+// delete deletes a volume in two phases. First, the node stops advertising the volume so that no new instances can
+// claim it. Then the node deletes the volume. If the volume turns out to be in use, the node resumes advertising it
+// instead.
+func (c *catalog) delete(ctx context.Context, v *api.VolumeView, data bool) (*api.VolumeView, error) {
+	n := c.snapshot().Node(v.NodeID)
+	switch {
+	case n == nil:
+		return nil, api.Errorf(api.CodeNotFound, "node %s no longer exists", v.NodeName)
+	case v.Move != nil:
+		return nil, api.Errorf(api.CodeConflict, "volume %s is being moved to or from node %s", v.Name, n.Name)
+	case v.Made == nil:
+		return nil, api.Errorf(api.CodeConflict,
+			"volume %s is defined in the agent configuration on node %s and must be removed there", v.Name, n.Name)
+	case len(v.Claims) > 0:
+		return nil, volumeInUse(v)
+	case len(v.Bindings) > 0 && !data && c.existsElsewhere(v):
+		return nil, api.Errorf(api.CodeConflict, "%[1]s would start with different data because another node also "+
+			"has a volume named %[2]s. To allow this, run 'cube volume release -node %[3]s %[2]s' first",
+			v.Bindings[0].Instance(), v.Name, n.Name)
+	}
+	worker, err := c.connected(n, "delete volume "+v.Name)
+	if err != nil {
+		return nil, err
+	}
+	change := api.VolumeChange{Step: api.VolumeWithdraw, Name: v.Name, Data: data}
+	if _, err := worker.Volume(ctx, change); err != nil {
+		return nil, withNode(n, err)
+	}
+	if err := c.awaitUnused(ctx, n, v.Name); err != nil {
+		change.Step = api.VolumeOffer
+		if _, again := worker.Volume(context.WithoutCancel(ctx), change); again != nil {
+			return nil, api.Errorf(api.CodeOf(err), "%w. The volume will be available again in 30 seconds (%w)", err,
+				again)
+		}
+		return nil, err
+	}
+	change.Step = api.VolumeRemove
+	done, err := worker.Volume(ctx, change)
+	if err != nil {
+		return nil, withNode(n, err)
+	}
+	deleted := *v
+	deleted.Kept = done.Kept
+	return &deleted, nil
+}
+
+func (c *catalog) existsElsewhere(v *api.VolumeView) bool {
+	return slices.ContainsFunc(c.snapshot().FindNodes(""), func(n *api.Node) bool {
+		return n.ID != v.NodeID && n.Volume(v.Name) != nil
+	})
+}
+
+// awaitUnused waits until the node no longer advertises the volume. It fails if an instance is still using the volume
+// at that point.
+func (c *catalog) awaitUnused(ctx context.Context, n *api.Node, name string) error {
+	err := c.await(ctx, n.ID, func(s *fsm.Snapshot) bool {
+		v := c.get(s, n.ID, name)
+		return v == nil || v.Gone
+	})
+	if err != nil {
+		return api.Errorf(api.CodeUnavailable,
+			"failed to delete volume %s: node %s did not register the change with the leader: %w", name, n.Name, err)
+	}
+	if v := c.get(c.snapshot(), n.ID, name); v != nil {
+		return volumeInUse(v)
+	}
+	return nil
+}
+
+func volumeInUse(v *api.VolumeView) error {
+	by := v.Hold.String()
+	if len(v.Claims) > 0 {
+		by = v.Claims[0].Name
+		if more := len(v.Claims) - 1; more > 0 {
+			by += " and others"
+		}
+	}
+	return api.Errorf(api.CodeConflict, "volume %s on node %s is in use by %s: stop the job first", v.Name, v.NodeName,
+		by)
+}
+
+// connected returns the RPC client for a node, or an error if the node isn't ready and connected. The action is used in
+// error messages.
+func (c *catalog) connected(n *api.Node, action string) (api.Worker, error) {
+	if n.Status != api.NodeReady {
+		return nil, api.Errorf(api.CodeUnavailable, "cannot %s: node %s is %s", action, n.Name, n.Status)
+	}
+	worker, err := c.worker(n.ID)
+	if api.CodeOf(err) == api.CodeUnavailable {
+		return nil, api.Errorf(api.CodeUnavailable, "cannot %s: node %s is not connected", action, n.Name)
+	}
+	return worker, err
+}
+
+// withNode annotates err with the node's name.
+func withNode(n *api.Node, err error) error {
+	return api.Errorf(api.CodeOf(err), "node %s: %w", n.Name, err)
+}
+
+// await blocks until the given condition is met, rechecking it whenever the node changes.
+func (c *catalog) await(ctx context.Context, node string, condition func(*fsm.Snapshot) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, registerWait)
+	defer cancel()
+	for {
+		changed := c.watch(fsm.WatchKey{Table: fsm.TableNodes, Key: node})
+		if condition(c.snapshot()) {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// CreateVolume implements api.Volumes.
+func (s *Service) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.WriteMeta) (*api.VolumeView, error) {
+	if err := o.Check(); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
+		return nil, err
+	}
+	if err := api.PermissionsFrom(ctx).Require(api.CapRun, cmp.Or(o.Namespace, api.DefaultNamespace)); err != nil {
+		return nil, err
+	}
+	n, err := s.nodeForVolume(s.replica.Snapshot(), o.Node)
+	if err != nil {
+		return nil, err
+	}
+	w = auditlog.About(w, o.Name, auditlog.Fields("node", n.Name, "namespace", o.Namespace))
+	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
+		return nil, err
+	}
+	created, err := s.catalog().create(ctx, n, o, w)
+	s.audit.RecordFailure(ctx, w.Audit, err)
+	return created, err
+}
+
+// nodeForVolume returns the node on which to create a volume. If name is empty and exactly one node is up, it
+// returns that node.
+func (s *Service) nodeForVolume(snapshot *fsm.Snapshot, name string) (*api.Node, error) {
+	if name != "" {
+		return s.dispatcher.FindNode(snapshot, name)
+	}
+	all := slices.DeleteFunc(snapshot.FindNodes(""), func(n *api.Node) bool { return n.Status == api.NodeDown })
+	switch len(all) {
+	case 0:
+		return nil, api.Errorf(api.CodeConflict, "no nodes are up")
+	case 1:
+		return all[0], nil
+	default:
+		return nil, api.Errorf(api.CodeInvalid, "%d nodes are up: specify a node, for example -node %s",
+			len(all), all[0].Name)
+	}
+}
+
+// DeleteVolume implements api.Volumes.
+func (s *Service) DeleteVolume(ctx context.Context, name string, r api.VolumeRemoval,
+	w api.WriteMeta) (*api.VolumeView, error) {
+	p := api.PermissionsFrom(ctx)
+	if err := s.replica.CheckWrite(w); err != nil {
+		return nil, err
+	}
+	snapshot, node := s.replica.Snapshot(), (*api.Node)(nil)
+	if r.Node != "" {
+		var err error
+		if node, err = s.dispatcher.FindNode(snapshot, r.Node); err != nil {
+			return nil, err
+		}
+	}
+	v, err := s.catalog().find(p, snapshot, name, node)
+	if err != nil {
+		return nil, err
+	}
+	if err := authorizeVolumeChange(p, v); err != nil {
+		return nil, err
+	}
+	w = auditlog.About(w, name, auditlog.Fields("node", v.NodeName, "data", r.Data))
+	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
+		return nil, err
+	}
+	deleted, err := s.catalog().delete(ctx, v, r.Data)
+	s.audit.RecordFailure(ctx, w.Audit, err)
+	if err != nil || len(v.Bindings) == 0 {
+		return deleted, err
+	}
+	if _, err := s.replica.Apply(&fsm.ReleaseVolume{Node: v.NodeID, Volume: name}, replica.UserOrigin(w)); err != nil {
+		return nil, api.Errorf(api.CodeInternal, "the volume was deleted, but instances are still bound to it (%w). "+
+			"Run 'cube volume release -node %s %s'", err, v.NodeName, name)
+	}
+	return deleted, nil
+}
+
+// ReleaseVolume implements api.Volumes.
+func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeLocation,
+	w api.WriteMeta) (*api.VolumeView, error) {
+	p := api.PermissionsFrom(ctx)
+	if err := s.replica.CheckWrite(w); err != nil {
+		return nil, err
+	}
+	// Match the node against the volume's bindings rather than looking it up by name. The node may have been removed,
+	// and another node may now have its name.
+	found := slices.DeleteFunc(s.catalog().list(p, s.replica.Snapshot(), name), func(v *api.VolumeView) bool {
+		return v.Name != name || len(v.Bindings) == 0 || !on.Matches(v.NodeID, v.NodeName)
+	})
+	switch {
+	case len(found) == 0 && on.Node != "":
+		return nil, api.Errorf(api.CodeNotFound, "no instance is bound to volume %.80q on node %.80q", name, on.Node)
+	case len(found) == 0:
+		return nil, api.Errorf(api.CodeNotFound, "no instance is bound to volume %.80q", name)
+	case len(found) > 1:
+		return nil, api.Errorf(api.CodeAmbiguous, "instances are bound to volume %[1]s on %[2]d nodes: use -node to "+
+			"select a node. See 'cube volume status %[1]s'", name, len(found))
+	}
+	if err := authorizeVolumeChange(p, found[0]); err != nil {
+		return nil, err
+	}
+	w = auditlog.About(w, name, auditlog.Fields("node", found[0].NodeName))
+	if _, err := s.replica.Apply(&fsm.ReleaseVolume{Node: found[0].NodeID, Volume: name}, replica.UserOrigin(w)); err != nil {
+		return nil, err
+	}
+	return found[0], nil
+}

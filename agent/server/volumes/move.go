@@ -1,0 +1,163 @@
+package volumes
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/replica"
+	"cube/agent/server/view"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// MoveVolume implements api.Volumes. It only starts the move; moveLoop carries it out.
+func (s *Service) MoveVolume(ctx context.Context, name string, r api.VolumeMoveRequest,
+	w api.WriteMeta) (*api.VolumeMove, error) {
+	p := api.PermissionsFrom(ctx)
+	if r.To == "" {
+		return nil, api.Errorf(api.CodeInvalid, "a destination node is required")
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
+		return nil, err
+	}
+	snapshot := s.replica.Snapshot()
+	to, err := s.dispatcher.FindNode(snapshot, r.To)
+	if err != nil {
+		return nil, err
+	}
+	if m := lockingMove(snapshot, to.ID, name); m != nil && m.To == to.ID && m.Undecided() &&
+		(api.VolumeLocation{Node: r.From}).Matches(m.From, m.FromName) && view.SeesVolume(p, &m.Volume) {
+		return view.FilterMove(p, m), nil
+	}
+	from, err := s.moveSource(p, snapshot, name, r.From, to)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.authorizeMove(p, snapshot, name, from); err != nil {
+		return nil, err
+	}
+	w = auditlog.About(w, name, auditlog.Fields("from", snapshot.NodeName(from), "to", to.Name))
+	move := &fsm.MoveVolume{Volume: name, From: from, To: to.ID}
+	if err := snapshot.CheckMove(move); err != nil {
+		return nil, err
+	}
+	// Check with the destination node first to avoid stopping instances for a move that can't succeed.
+	worker, err := s.catalog().connected(to, "move volume "+name)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := worker.Volume(ctx, api.VolumeChange{Step: api.VolumeAccept, Name: name}); err != nil {
+		return nil, withNode(to, err)
+	}
+	if _, err := s.replica.Apply(move, replica.UserOrigin(w)); err != nil {
+		return nil, err
+	}
+	for _, m := range slices.Backward(s.replica.Snapshot().VolumeMoves()) {
+		if m.Volume.Name == name && m.From == from {
+			return viewMove(m), nil
+		}
+	}
+	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
+}
+
+func (s *Service) authorizeMove(p *api.Permissions, snapshot *fsm.Snapshot, name, from string) error {
+	if p.Allows(api.CapNode, api.AllNamespaces) {
+		return nil
+	}
+	v, err := s.catalog().find(p, snapshot, name, snapshot.Node(from))
+	if err != nil {
+		return err
+	}
+	return authorizeVolumeChange(p, v)
+}
+
+// moveSource returns the ID of the source node for a volume move.
+func (s *Service) moveSource(p *api.Permissions, snapshot *fsm.Snapshot, name, from string,
+	to *api.Node) (string, error) {
+	if from != "" {
+		n, err := s.dispatcher.FindNode(snapshot, from)
+		if err != nil {
+			return "", err
+		}
+		return n.ID, nil
+	}
+	found := slices.DeleteFunc(s.catalog().list(p, snapshot, name), func(v *api.VolumeView) bool {
+		return v.Name != name || v.Gone || v.NodeID == to.ID
+	})
+	switch {
+	case len(found) == 1:
+		return found[0].NodeID, nil
+	case len(found) > 1:
+		return "", api.Errorf(api.CodeAmbiguous,
+			"%[1]d other nodes have a volume named %[2]s: use -from to select the source node. See 'cube volume "+
+				"status %[2]s'",
+			len(found), name)
+	case to.Volume(name) != nil && view.SeesVolume(p, to.Volume(name)):
+		return to.ID, nil // let CheckMove report the error
+	}
+	return "", api.Errorf(api.CodeNotFound, "volume %.80q not found", name)
+}
+
+// CancelVolumeMove implements api.Volumes.
+func (s *Service) CancelVolumeMove(ctx context.Context, name string, from api.VolumeLocation,
+	w api.WriteMeta) (*api.VolumeMove, error) {
+	p := api.PermissionsFrom(ctx)
+	if err := s.replica.CheckWrite(w); err != nil {
+		return nil, err
+	}
+	found := slices.DeleteFunc(view.VisibleMoves(p, s.replica.Snapshot().VolumeMoves()), func(m *api.VolumeMove) bool {
+		return m.Volume.Name != name || !m.Undecided() || !from.Matches(m.From, m.FromName)
+	})
+	switch {
+	case len(found) == 0:
+		return nil, api.Errorf(api.CodeConflict, "volume %.80q is not being moved", name)
+	case len(found) > 1:
+		return nil, api.Errorf(api.CodeAmbiguous,
+			"volume %s is being moved from %d nodes: use -from to select the source node", name,
+			len(found))
+	}
+	if err := authorizeVolumeChange(p, &api.VolumeView{NodeVolume: found[0].Volume}); err != nil {
+		return nil, err
+	}
+	cancel := &fsm.AdvanceVolumeMove{ID: found[0].ID, Stage: api.MoveReverting,
+		Failure: api.NewReason(api.ReasonVolumeCancelled, cmp.Or(w.Who, "unknown"))}
+	if _, err := s.replica.Apply(cancel, replica.UserOrigin(w)); err != nil {
+		return nil, err
+	}
+	return viewMove(cmp.Or(s.replica.Snapshot().VolumeMove(cancel.ID), found[0])), nil
+}
+
+// ListVolumeMoves implements api.Volumes.
+func (s *Service) ListVolumeMoves(ctx context.Context, q api.Query) ([]*api.VolumeMove, api.ReadMeta, error) {
+	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.VolumeMove]{
+		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableVolumes}),
+		Get: func(snapshot *fsm.Snapshot) (out []*api.VolumeMove, _ error) {
+			for _, m := range view.VisibleMoves(api.PermissionsFrom(ctx), snapshot.VolumeMoves()) {
+				if strings.HasPrefix(m.Volume.Name, q.Prefix) {
+					out = append(out, viewMove(m))
+				}
+			}
+			return out, nil
+		},
+	})
+}
+
+// lockingMove returns the move that is preventing tasks from using a volume on the given node, or nil if there is none.
+func lockingMove(s *fsm.Snapshot, node, volume string) *api.VolumeMove {
+	for _, m := range s.VolumeMoves() {
+		if m.Volume.Name == volume && m.Locks(node) {
+			return viewMove(m)
+		}
+	}
+	return nil
+}
+
+func viewMove(m *api.VolumeMove) *api.VolumeMove {
+	view := *m
+	view.Failure = wording.Reason(m.Failure)
+	return &view
+}

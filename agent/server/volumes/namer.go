@@ -1,0 +1,362 @@
+package volumes
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// namer decides which volume a submitted job means by a source. The decision is stored in the job, so that
+// everything after the submission deals with unambiguous names.
+type namer struct {
+	state  *fsm.Snapshot
+	job    *api.Job
+	others []*api.Job // the jobs of the same submission whose own volumes are already named
+}
+
+// Name replaces each source in the submitted jobs with the name of the volume that it stands for. References to
+// other jobs' volumes are resolved last, so that the order of the jobs doesn't matter.
+func Name(state *fsm.Snapshot, jobs []*api.Job) error {
+	type reference struct {
+		job     *api.Job
+		request *api.VolumeRequest
+	}
+	var references []reference
+	for i, j := range jobs {
+		namer := namer{state, j, jobs[:i]}
+		names := map[string]string{}
+		requests := cloneVolumeRequests(j)
+		for _, r := range requests {
+			if api.HasOwnerInName(r.Source) && r.Source != j.OwnVolume(api.PlainVolumeName(r.Source)) {
+				references = append(references, reference{j, r})
+			} else if name, err := namer.name(r.Source); err == nil {
+				names[r.Source] = name
+			} else {
+				return err
+			}
+		}
+		for _, r := range requests {
+			r.Source = cmp.Or(names[r.Source], r.Source)
+			r.Borrowed = false
+		}
+	}
+	for _, r := range references {
+		namer := namer{state, r.job, jobs}
+		name, err := namer.nameShared(r.request.Source)
+		if err != nil {
+			return err
+		}
+		r.request.Source = name
+		r.request.Borrowed = !r.request.Reads() && name != namer.inUse(api.PlainVolumeName(name))
+	}
+	for _, j := range jobs {
+		if err := cmp.Or(CheckNotAdopted(state, j), checkSingleWriters(j)); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.Volumes) > 1 }) {
+			if err := j.Validate(); err != nil { // Two sources may have turned out to be the same volume.
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// CheckNotAdopted refuses a job that returns to its volume after the user has handed that volume to another job.
+func CheckNotAdopted(state *fsm.Snapshot, j *api.Job) error {
+	for _, t := range j.Tasks {
+		for _, r := range t.Volumes {
+			if !r.Creates() || r.Borrowed {
+				continue
+			}
+			owners := slices.DeleteFunc(state.AllVolumeBindings(), func(b api.VolumeBinding) bool {
+				return b.Volume != r.Source || b.Borrowed || api.NamespaceOf(b.Job) != j.Namespace()
+			})
+			own := func(b api.VolumeBinding) bool { return b.Job == j.VolumeOwner() }
+			if len(owners) > 0 && !slices.ContainsFunc(owners, own) {
+				return api.Errorf(api.CodeConflict, "job %q: volume %s now belongs to job %q. To start empty, choose "+
+					"another source. To take it back, stop that job and run 'cube volume release -yes -node %s %s'",
+					j.Name, r.Source, owners[0].Job, owners[0].NodeName, api.QualifiedName(j.Namespace(), r.Source))
+			}
+		}
+	}
+	return nil
+}
+
+// checkSingleWriters refuses tasks that name the same created volume without agreeing to share it. Whether they got one
+// directory or two would depend on where they are placed.
+func checkSingleWriters(j *api.Job) error {
+	first := map[string]string{} // task by volume
+	for _, t := range j.Tasks {
+		for _, r := range t.Volumes {
+			if !r.Creates() {
+				continue
+			}
+			if o := first[r.Source]; o != "" && o != t.Name &&
+				slices.Contains(writers(j, r.Source), api.AccessSingleWriter) {
+				return api.Errorf(api.CodeInvalid, "job %q: tasks %s and %s both write to volume %s. Give each its "+
+					`own source, or set access = "multi-writer" in both to share it`,
+					j.Name, o, t.Name, api.PlainVolumeName(r.Source))
+			}
+			first[r.Source] = t.Name
+		}
+	}
+	return nil
+}
+
+// cloneVolumeRequests gives the job its own copy of its volume requests, and returns them so that they can be changed.
+func cloneVolumeRequests(j *api.Job) (requests []*api.VolumeRequest) {
+	for i, t := range j.Tasks {
+		if len(t.Volumes) == 0 {
+			continue
+		}
+		clone := *t
+		clone.Volumes = slices.Clone(t.Volumes)
+		j.Tasks[i] = &clone
+		for k := range clone.Volumes {
+			requests = append(requests, &clone.Volumes[k])
+		}
+	}
+	return requests
+}
+
+// name resolves a source that doesn't refer to another job.
+func (v namer) name(source string) (string, error) {
+	own := v.job.OwnVolume(api.PlainVolumeName(source))
+	if source == own {
+		return own, nil
+	}
+	switch name := v.inUse(source); {
+	case name != "":
+		return name, nil
+	case v.exists(own):
+		return own, nil
+	case v.onHost(source):
+		return source, v.checkLeftOnHost(source)
+	case len(writers(v.job, source)) == 0:
+		return source, v.checkReader(source)
+	}
+	if err := v.checkLeftData(source); err != nil {
+		return "", err
+	}
+	for n := range v.state.Nodes() {
+		for i := range n.Volumes {
+			if o := &n.Volumes[i]; api.PlainVolumeName(o.Name) == source && v.mayTake(n, o) {
+				return o.Name, nil
+			}
+		}
+	}
+	return own, nil
+}
+
+// nameShared resolves a source that names another job's volume, which is how jobs share a volume. The result differs
+// from source if that job uses a volume that it adopted or that a user created.
+func (v namer) nameShared(source string) (string, error) {
+	plain, name := api.PlainVolumeName(source), ""
+	if v.exists(source) || v.inUse(plain) == source ||
+		len(slices.Collect(v.state.VolumeBindings(v.job.VolumeOwner(), source))) > 0 {
+		name = source
+	}
+	for _, j := range v.neighbors() {
+		// The namespace is optional, so that one task file works in all of them.
+		if j.OwnVolume(plain) == source || plain+"_"+api.ShortName(j.Name) == source {
+			name = cmp.Or(writtenAs(j, plain), name)
+		}
+	}
+	if name == "" { // Don't let a job create volumes under a name that is meant for another job.
+		return "", api.Errorf(api.CodeInvalid, "job %q: namespace %s has no volume %s: see 'cube volume list'",
+			v.job.Name, v.job.Namespace(), source)
+	}
+	mine := writers(v.job, source)
+	for _, j := range v.neighbors() {
+		theirs := writers(j, name)
+		if len(mine) > 0 && len(theirs) > 0 && !j.Stopped &&
+			slices.Contains(append(theirs, mine...), api.AccessSingleWriter) {
+			return "", api.Errorf(api.CodeConflict, "job %q: job %q writes to volume %s. To share it, set "+
+				`read_only = true, or set access = "multi-writer" in both jobs`, v.job.Name, j.Name, source)
+		}
+	}
+	return name, nil
+}
+
+// inUse returns the volume that the job already uses for source, or "" if there is none or it is borrowed.
+func (v namer) inUse(source string) string {
+	if current := v.state.Job(v.job.Name); current != nil {
+		for _, t := range current.Tasks {
+			for _, r := range t.Volumes {
+				if r.Borrowed {
+					continue
+				}
+				if api.PlainVolumeName(r.Source) == source && (r.Creates() || current.Type.EveryNode() && !r.Reads()) {
+					return r.Source
+				}
+				if r.Source == source && len(writers(v.job, source)) == 0 {
+					return source
+				}
+			}
+		}
+	}
+	for _, b := range v.state.AllVolumeBindings() {
+		if b.Job == v.job.VolumeOwner() && !b.Borrowed && api.PlainVolumeName(b.Volume) == source {
+			return b.Volume
+		}
+	}
+	return ""
+}
+
+// neighbors returns the other jobs of the namespace, including those in this submission.
+func (v namer) neighbors() []*api.Job {
+	return slices.DeleteFunc(slices.AppendSeq(slices.Clone(v.others), v.state.Jobs()), func(j *api.Job) bool {
+		resubmitted := slices.ContainsFunc(v.others, func(e *api.Job) bool { return e.Name == j.Name && e != j })
+		return resubmitted || j.Parent != "" || j.Name == v.job.Name || j.Namespace() != v.job.Namespace()
+	})
+}
+
+// checkReader refuses a job that would read another job's volume, or wait forever for one, because of a common name.
+func (v namer) checkReader(source string) error {
+	for _, j := range v.neighbors() {
+		if name := writtenAs(j, source); name == source || name != "" && !v.exists(source) {
+			return api.Errorf(api.CodeConflict, "job %q: volume %s belongs to job %q. To read it, set source = %q",
+				v.job.Name, source, j.Name, source+"_"+api.ShortName(j.Name))
+		}
+	}
+	return nil
+}
+
+// checkLeftOnHost is checkLeftData for a host volume. A job that shares the volume expects other jobs' data in it.
+func (v namer) checkLeftOnHost(source string) error {
+	if v.job.Type.EveryNode() || !slices.Contains(writers(v.job, source), api.AccessSingleWriter) {
+		return nil
+	}
+	return v.checkLeftData(source)
+}
+
+func (v namer) exists(name string) bool {
+	for n := range v.state.Nodes() {
+		if o := n.Volume(name); o != nil && o.Namespaces.Allows(v.job.Namespace()) {
+			return true
+		}
+	}
+	return false
+}
+
+// onHost reports whether any node's configuration has the volume, whether or not it is available right now.
+func (v namer) onHost(name string) bool {
+	for n := range v.state.Nodes() {
+		missing := strings.Fields(n.Attributes[api.AttributeMissingVolumes])
+		if o := n.Volume(name); o != nil && o.Made == nil || slices.Contains(missing, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkLeftData refuses the job if a stopped or purged job of its namespace has data under the same name. The job may
+// be the old one under a new name, so only the user knows whether it should have that data.
+func (v namer) checkLeftData(source string) error {
+	namespace := v.job.Namespace()
+	for _, b := range v.state.AllVolumeBindings() {
+		if b.Shared || b.Borrowed || api.NamespaceOf(b.Job) != namespace || api.PlainVolumeName(b.Volume) != source {
+			continue
+		}
+		if slices.ContainsFunc(v.state.VolumeBindingsOn(b.NodeID, b.Volume), func(b api.VolumeBinding) bool {
+			j := v.state.Job(b.Job)
+			return j != nil && !j.Stopped
+		}) {
+			continue
+		}
+		adopt := fmt.Sprintf("run 'cube volume release -yes -node %s %s'", b.NodeName,
+			api.QualifiedName(namespace, b.Volume))
+		node := b.NodeName
+		if n := v.state.Node(b.NodeID); n == nil || n.Status == api.NodeDown {
+			adopt = "bring that node back first"
+			node = "<node>"
+		}
+		return api.Errorf(api.CodeConflict, "job %q left data in volume %s on node %s. To give it to job %q, %s. "+
+			"To start empty, run 'cube volume create -node %s %s'. Then run the job again", b.Job, b.Volume, b.NodeName,
+			v.job.Name, adopt, node, api.QualifiedName(namespace, v.job.OwnVolume(source)))
+	}
+	return nil
+}
+
+// mayTake reports whether the job may use a volume that was not made for it. That is so if a user created or released
+// the volume, and no other job could end up in it.
+func (v namer) mayTake(n *api.Node, o *api.NodeVolume) bool {
+	if !o.Namespaces.Allows(v.job.Namespace()) || api.IsEveryNodeVolume(o.Name) ||
+		len(v.state.VolumeBindingsOn(n.ID, o.Name)) > 0 {
+		return false
+	}
+	// If a user created the name on several nodes, the scheduler keeps single writers apart.
+	keptApart := !api.HasOwnerInName(o.Name) && !v.job.Type.EveryNode() &&
+		!slices.Contains(writers(v.job, o.Name), api.AccessMultiWriter)
+	for _, j := range v.neighbors() {
+		uses := slices.ContainsFunc(j.Tasks, func(t *api.Task) bool {
+			return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool { return r.Source == o.Name })
+		})
+		placed := len(slices.Collect(v.state.VolumeBindings(j.Name, o.Name))) > 0
+		// Readers that follow a released volume have asked for it by its full name.
+		follows := api.HasOwnerInName(o.Name) && len(writers(j, o.Name)) == 0
+		if uses && !j.Stopped && !follows && !(keptApart && placed) {
+			return false
+		}
+	}
+	return true
+}
+
+// writtenAs returns the volume that a stored job writes to under the given plain name, or "" if there is none.
+// The job's own volume comes before one that it borrows.
+func writtenAs(j *api.Job, plain string) (name string) {
+	for _, t := range j.Tasks {
+		for _, r := range t.Volumes {
+			if api.PlainVolumeName(r.Source) == plain && !r.Reads() && (name == "" || !r.Borrowed) {
+				name = r.Source
+			}
+		}
+	}
+	return name
+}
+
+// writers returns the access mode of each task that writes to the volume.
+func writers(j *api.Job, volume string) (modes []string) {
+	for _, t := range j.Tasks {
+		for _, r := range t.Volumes {
+			if r.Source == volume && !r.Reads() {
+				modes = append(modes, r.Access)
+			}
+		}
+	}
+	return modes
+}
+
+// ToCreate returns the volumes that the jobs need and that don't exist yet.
+func ToCreate(s *fsm.Snapshot, jobs ...*api.Job) (out []api.NewVolume) {
+	for _, j := range jobs {
+		for _, t := range j.Tasks {
+			for _, r := range t.Volumes {
+				if !r.Creates() {
+					continue
+				}
+				have := map[string]bool{} // by node ID
+				for b := range s.VolumeBindings(j.VolumeOwner(), r.Source) {
+					have[b.NodeID] = true
+				}
+				for n := range s.Nodes() {
+					if n.Volume(r.Source) != nil {
+						have[n.ID] = true
+					}
+				}
+				each := r.Access == api.AccessSingleWriter && t.Count > 1
+				if (len(have) == 0 || each && len(have) < int(t.Count)) &&
+					!slices.ContainsFunc(out, func(v api.NewVolume) bool { return v.Name == r.Source }) {
+					each = each || j.Type.EveryNode()
+					out = append(out, api.NewVolume{Name: r.Source, Task: t.Name, PerInstance: each})
+				}
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,42 @@
+// Package volumes decides which volume a task file means. It creates, lists, moves and deletes volumes, and refuses
+// changes that would discard data.
+package volumes
+
+import (
+	"cube/agent/server/audit"
+	"cube/agent/server/dispatcher"
+	"cube/agent/server/loop"
+	"cube/agent/server/replica"
+	"cube/agent/server/scheduling"
+	"cube/api"
+	"cube/fsm"
+)
+
+// Replica is what this package needs from a replica.Replica.
+type Replica interface {
+	replica.Reader
+	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
+	CheckWrite(w api.WriteMeta) error
+	LoopState(name string) loop.State
+	Snapshot() *fsm.Snapshot
+	Watch(k fsm.WatchKey) <-chan struct{}
+}
+
+// Service implements api.Volumes. It is safe for concurrent use.
+type Service struct {
+	replica    Replica
+	audit      *audit.Service
+	dispatcher *dispatcher.Service
+	scheduling *scheduling.Service
+}
+
+// New returns the service.
+func New(r Replica, audit *audit.Service, dispatcher *dispatcher.Service, scheduling *scheduling.Service) *Service {
+	return &Service{replica: r, audit: audit, dispatcher: dispatcher, scheduling: scheduling}
+}
+
+// Lead carries out the moves of volumes.
+func (s *Service) Lead(l *replica.Leadership) {
+	moves := &moveLoop{State: s.replica.LoopState("volumes"), Worker: s.dispatcher.WorkerOf}
+	l.Go(moves.Run)
+}
