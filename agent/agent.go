@@ -23,10 +23,10 @@ import (
 	"cube/client/edge"
 	"cube/client/volume"
 	"cube/fsm"
-	"cube/internal/identity"
-	"cube/internal/seal"
-	"cube/internal/signal"
-	"cube/internal/version"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/seal"
+	"cube/internal/lib/signal"
+	"cube/internal/lib/version"
 )
 
 // Agent is a Cube agent: a server, a client or both in one process.

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"cube/internal/local"
-	"cube/internal/seal"
+	"cube/internal/lib/local"
+	"cube/internal/lib/seal"
 )
 
 // Servers that bootstrap a cluster with -bootstrap-expect have no existing cluster to accept them. They recognize each

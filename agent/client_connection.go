@@ -13,8 +13,8 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/client"
-	"cube/internal/identity"
-	"cube/internal/session"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/session"
 )
 
 // clientConn is a client's session with a server. The client uses it to call the server and, through the server, to

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
-	"cube/internal/identity"
-	"cube/internal/seal"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/seal"
 )
 
 func TestClockWarning(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"cube/client/edge"
 	"cube/client/logship"
 	"cube/client/volume"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // Config holds the agent configuration. Call Complete to fill in defaults for unset fields.

@@ -11,7 +11,7 @@ import (
 
 	"cube/agent/server/notify"
 	"cube/api"
-	"cube/internal/otlp"
+	"cube/internal/lib/otlp"
 )
 
 const allNotifyEvents = "all"

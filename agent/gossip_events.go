@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // followGossip broadcasts a notification for every gossip event. It blocks until ctx is done even if the events channel

@@ -7,9 +7,9 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/identity"
-	"cube/internal/local"
-	"cube/internal/signal"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/local"
+	"cube/internal/lib/signal"
 )
 
 // headerCaller carries the api.Caller of a request that one server forwards to another.

@@ -11,8 +11,8 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/local"
-	"cube/internal/signal"
+	"cube/internal/lib/local"
+	"cube/internal/lib/signal"
 )
 
 // clientAPI is the HTTP API of a client-only agent. It never makes requests on behalf of users: if it could, root on

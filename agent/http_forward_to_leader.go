@@ -10,7 +10,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

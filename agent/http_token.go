@@ -8,8 +8,8 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/identity"
-	"cube/internal/signal"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/signal"
 )
 
 // tokenVerifier is the part of the server that validates tokens.

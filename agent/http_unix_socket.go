@@ -5,7 +5,7 @@ import (
 	"net"
 	"sync"
 
-	"cube/internal/local"
+	"cube/internal/lib/local"
 )
 
 // listenLocal opens the Unix sockets for the HTTP API. The first socket is named after the HTTP address. Servers open

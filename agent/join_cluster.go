@@ -10,8 +10,8 @@ import (
 
 	"cube/agent/join"
 	"cube/api"
-	"cube/internal/identity"
-	"cube/internal/signal"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/signal"
 )
 
 const (

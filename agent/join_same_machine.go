@@ -9,8 +9,8 @@ import (
 	"cube/agent/join"
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/identity"
-	"cube/internal/signal"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/signal"
 )
 
 // localInvitation implements join.Joiner.LocalInvitation. The server identifies this agent's user from the socket's

@@ -5,7 +5,7 @@ import (
 	"os"
 	"strings"
 
-	"cube/internal/atomicfile"
+	"cube/internal/lib/atomicfile"
 
 	"github.com/hashicorp/go-hclog"
 )

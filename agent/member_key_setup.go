@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"cube/api"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // credentials returns the credentials that the agent uses for gossip.

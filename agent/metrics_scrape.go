@@ -15,7 +15,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/version"
+	"cube/internal/lib/version"
 )
 
 // metricsSource adds a group of metrics to a scrape, limited to what the caller in ctx can see.

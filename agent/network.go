@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cube/api"
-	"cube/internal/local"
+	"cube/internal/lib/local"
 )
 
 // Network abstracts the agent's network access so that tests can use an in-memory network.

@@ -8,7 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/session"
+	"cube/internal/lib/session"
 )
 
 // sessionHandler returns a server's handler for sessions with other agents. In addition to the API routes, it serves

@@ -4,7 +4,7 @@ import (
 	"net"
 
 	"cube/api/rest"
-	"cube/internal/version"
+	"cube/internal/lib/version"
 )
 
 // StartupInfo is a single line in the agent's startup banner.

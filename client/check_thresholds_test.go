@@ -14,7 +14,7 @@ import (
 	"cube/api/wording"
 	"cube/client/check"
 	"cube/client/driver"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // After a failed check, the next instance waits until the previous one has been removed.

@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // imageSource lets a driver download an allocation's images from whichever server the node is connected to. It

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
-	"cube/internal/atomicfile"
+	"cube/internal/lib/atomicfile"
 )
 
 // dataDir is the client's data directory. A lock prevents other agents from using it while it is open.

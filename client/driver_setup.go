@@ -13,7 +13,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // managedDriver wraps a driver with the runner's per-driver state.

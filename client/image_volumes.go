@@ -9,7 +9,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

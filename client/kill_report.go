@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // killShown is how long an instance's status mentions a kill. After that, only the timeline does.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // secretQueryTimeout is longer than the maximum time a server waits for its state to catch up.

@@ -8,7 +8,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

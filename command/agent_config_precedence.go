@@ -7,7 +7,7 @@ import (
 	"errors"
 
 	"cube/agent"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // config merges the configuration files with the command-line flags.

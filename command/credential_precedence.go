@@ -12,7 +12,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 const maxSecretInput = 4 << 10 // maximum size of a token or invitation, in bytes

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/ociarchive"
+	"cube/internal/lib/ociarchive"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/ociarchive"
-	"cube/internal/signal"
+	"cube/internal/lib/ociarchive"
+	"cube/internal/lib/signal"
 )
 
 const (

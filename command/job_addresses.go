@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"cube/internal/ociarchive"
+	"cube/internal/lib/ociarchive"
 )
 
 // dockerCommand builds a docker CLI command. Unlike the Engine API, the CLI respects the user's Docker

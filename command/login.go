@@ -11,7 +11,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 func newLogin(m *Meta) *command {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"cube/internal/version"
+	"cube/internal/lib/version"
 )
 
 // Main runs the CLI and returns the exit code. args must not include the program name.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // drainFlags holds the flags for 'cube node drain'.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 func showRebalance(ctx context.Context, s *session, cluster api.Cluster, read *readFlags) error {

@@ -3,7 +3,7 @@ package command
 import (
 	"errors"
 
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 func (r *restoreFlags) readKey(s *session) (err error) {

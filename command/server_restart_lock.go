@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

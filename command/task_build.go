@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/internal/ociarchive"
+	"cube/internal/lib/ociarchive"
 	"cube/jobspec"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 func TestPeriodicJob(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // rejectTokenArguments prints an error and returns true if the command line contains a token.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cube/fsm"
-	"cube/internal/version"
+	"cube/internal/lib/version"
 )
 
 // buildInfo is the output of 'cube version -json'.

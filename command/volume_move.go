@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // cleanupWait is how long to wait for a node to delete leftover data after a move. The wait is bounded because the node

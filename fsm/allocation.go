@@ -4,7 +4,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"cube/api"
-	"cube/internal/wire"
+	"cube/internal/lib/wire"
 )
 
 // allocation is a row in the allocation table, the largest table in the state. It contains no pointers so that the

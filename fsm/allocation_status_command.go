@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"cube/api"
-	"cube/internal/wire"
+	"cube/internal/lib/wire"
 )
 
 // UpdateStatuses records allocation statuses reported by clients. A single log entry batches reports from many nodes.

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"cube/api"
-	"cube/internal/wire"
+	"cube/internal/lib/wire"
 )
 
 type writer struct{ wire.Writer }

@@ -7,7 +7,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"cube/api"
-	"cube/internal/wire"
+	"cube/internal/lib/wire"
 )
 
 // claim records an allocation's share of a single device. The index field is the claim's position in the placement. The

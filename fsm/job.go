@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/launch"
-	"cube/internal/wire"
+	"cube/internal/lib/wire"
 )
 
 // job is a row in the job table and holds the job's retained versions. Stored rows are immutable: to change a row,

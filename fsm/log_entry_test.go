@@ -12,7 +12,7 @@ import (
 	"cube/fsm/balance"
 	"cube/fsm/deployment"
 	"cube/fsm/launch"
-	"cube/internal/wire"
+	"cube/internal/lib/wire"
 )
 
 // everyCommand returns a command of each kind. Commands with a compact format have all their fields set.

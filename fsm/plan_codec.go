@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/wire"
+	"cube/internal/lib/wire"
 )
 
 // dictionary assigns indexes to values in order of first use, so that a log entry stores each distinct value only once.

@@ -7,7 +7,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"cube/api"
-	"cube/internal/wire"
+	"cube/internal/lib/wire"
 )
 
 // request records an API request that has been applied, so that retries can be deduplicated.

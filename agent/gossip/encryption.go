@@ -9,7 +9,7 @@ import (
 	"net"
 	"slices"
 
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // Gossip is encrypted in the transport rather than with memberlist's keyring, for two reasons. First, the filters need

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/seal"
 	"cube/internal/memnet"
-	"cube/internal/seal"
 )
 
 func TestAttackWithoutKey(t *testing.T) {

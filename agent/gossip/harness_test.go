@@ -13,8 +13,8 @@ import (
 	"go.uber.org/goleak"
 
 	"cube/api"
+	"cube/internal/lib/seal"
 	"cube/internal/memnet"
-	"cube/internal/seal"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

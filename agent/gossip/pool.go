@@ -24,7 +24,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/api"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // DefaultPort is the default gossip port, for TCP and UDP.

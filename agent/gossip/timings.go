@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // Timings for a local network with up to a few thousand members.

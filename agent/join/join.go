@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 const (

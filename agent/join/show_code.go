@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"cube/agent/server/raftnode"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // Config configures a Server. All fields are required unless marked optional.

@@ -11,8 +11,8 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
-	"cube/internal/identity"
-	"cube/internal/session"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/session"
 )
 
 // node is a fake client without instances. Tests report the statuses.

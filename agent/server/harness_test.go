@@ -19,9 +19,9 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/session"
 	"cube/internal/memnet"
-	"cube/internal/session"
 )
 
 type cluster struct {

@@ -6,8 +6,8 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/ociarchive/archivetest"
 	"cube/internal/memnet"
-	"cube/internal/ociarchive/archivetest"
 )
 
 func TestAttackImagesWithoutPermission(t *testing.T) {

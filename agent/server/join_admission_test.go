@@ -13,7 +13,7 @@ import (
 
 	"cube/agent/join"
 	"cube/api"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 	"cube/internal/memnet"
 )
 

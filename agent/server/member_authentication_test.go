@@ -18,9 +18,9 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/session"
 	"cube/internal/memnet"
-	"cube/internal/session"
 )
 
 // sayHello connects to m with the given credentials and returns the result of the handshake.

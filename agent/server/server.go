@@ -44,7 +44,7 @@ import (
 	"cube/agent/server/status"
 	"cube/agent/server/volumes"
 	"cube/api"
-	"cube/internal/session"
+	"cube/internal/lib/session"
 )
 
 // shutdownTimeout is how long to wait for goroutines to exit during shutdown. After a disk failure, some of them

@@ -13,8 +13,8 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/session"
 	"cube/internal/memnet"
-	"cube/internal/session"
 )
 
 // saved returns a snapshot of the leader's state.

@@ -11,7 +11,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

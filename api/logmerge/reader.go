@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // ErrIncomplete means that the logs of some instances could not be read. A notice was sent for each affected instance.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/local"
+	"cube/internal/lib/local"
 )
 
 // DefaultAddress is the default address of an agent's HTTP API.

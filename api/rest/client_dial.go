@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/identity"
-	"cube/internal/local"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/local"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"cube/api"
-	"cube/internal/local"
+	"cube/internal/lib/local"
 )
 
 // AllowOtherUsers lets a client created by NewClient fall back to an agent run by an unprivileged user on this machine.

@@ -5,7 +5,7 @@ import (
 	"net/url"
 
 	"cube/api"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // Credential holds a secret and the information needed to verify the server before the secret is sent.

@@ -8,7 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/logmerge"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

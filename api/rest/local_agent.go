@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/local"
+	"cube/internal/lib/local"
 )
 
 // PathLocalAgent is the endpoint that returns a LocalAgent. It is only served on an agent's Unix socket.

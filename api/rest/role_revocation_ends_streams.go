@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // watchAfter is how long a request runs before the server starts watching the caller's grants. Most requests finish

@@ -2,7 +2,7 @@ package rest
 
 import (
 	"cube/api"
-	"cube/internal/wire"
+	"cube/internal/lib/wire"
 )
 
 // Polls and reports make up most of the traffic in a busy cluster, so they use a handwritten binary encoding. Each

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 
 	"cube/api"
-	"cube/internal/wire"
+	"cube/internal/lib/wire"
 )
 
 // maxServiceName is large enough for the longest DNS name, even if each of its bytes is escaped.

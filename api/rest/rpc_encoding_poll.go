@@ -2,7 +2,7 @@ package rest
 
 import (
 	"cube/api"
-	"cube/internal/wire"
+	"cube/internal/lib/wire"
 )
 
 func encodePollRequest(p *api.PollRequest) []byte {

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/wire"
+	"cube/internal/lib/wire"
 )
 
 func (w *layoutWriter) report(p *api.Report) {

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // HeaderEdgeKey carries api.UIBackend.Key in requests that an edge forwards to a server.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // Files in Config.Dir. The edge process can only create files in workDir, which the agent never reads.

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // serveControl handles the agent's requests until the process exits.

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cube/internal/atomicfile"
+	"cube/internal/lib/atomicfile"
 )
 
 // The names of the HTTP listeners; see socketKey.

@@ -15,7 +15,7 @@ import (
 	"cube/client/edge/stream"
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

@@ -22,8 +22,8 @@ import (
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
 	"cube/client/edge/web"
-	"cube/internal/signal"
-	"cube/internal/version"
+	"cube/internal/lib/signal"
+	"cube/internal/lib/version"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/atomicfile"
-	"cube/internal/signal"
+	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/signal"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

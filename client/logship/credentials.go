@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"cube/internal/httpheader"
+	"cube/internal/lib/httpheader"
 )
 
 // The credentials file is read each time it is needed, so it can be replaced while the agent is running.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/httpheader"
-	"cube/internal/version"
+	"cube/internal/lib/httpheader"
+	"cube/internal/lib/version"
 )
 
 const (

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"cube/internal/version"
+	"cube/internal/lib/version"
 )
 
 func sampleLines() []line {

@@ -9,8 +9,8 @@ import (
 	resourcepb "go.opentelemetry.io/proto/slim/otlp/resource/v1"
 	"google.golang.org/protobuf/proto"
 
-	"cube/internal/otlp"
-	"cube/internal/version"
+	"cube/internal/lib/otlp"
+	"cube/internal/lib/version"
 )
 
 func otlpFormat() httpFormat {

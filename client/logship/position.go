@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/atomicfile"
+	"cube/internal/lib/atomicfile"
 )
 
 // claimTimeout is how long saved positions are kept for instances that the client has not found yet. Docker may start

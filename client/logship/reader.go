@@ -12,7 +12,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver/transcript"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // maxLine is the size in bytes at which lines are split. It bounds a reader's memory, and is well below Loki's default

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // queueLength lets readers work ahead of the sender. The queue holds at most queueLength * maxLine bytes (4 MiB).

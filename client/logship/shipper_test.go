@@ -20,7 +20,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver/transcript"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // Previous is an earlier allocation in the same slot. Either Dir or Remote is set.

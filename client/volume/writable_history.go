@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"cube/internal/atomicfile"
+	"cube/internal/lib/atomicfile"
 )
 
 // writableDir is a configured volume that has been mounted with write access.

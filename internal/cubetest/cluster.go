@@ -19,7 +19,7 @@ import (
 	"cube/client"
 	"cube/client/driver"
 	"cube/client/driver/fake"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 	"cube/internal/memnet"
 )
 

@@ -12,10 +12,10 @@ import (
 	"cube/agent/server/imagestore"
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/ociarchive"
+	"cube/internal/lib/ociarchive/archivetest"
+	"cube/internal/lib/signal"
 	"cube/internal/memnet"
-	"cube/internal/ociarchive"
-	"cube/internal/ociarchive/archivetest"
-	"cube/internal/signal"
 )
 
 // downloads counts the downloads of a layer on all nodes.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/ociarchive"
+	"cube/internal/lib/ociarchive/archivetest"
 	"cube/internal/memnet"
-	"cube/internal/ociarchive"
-	"cube/internal/ociarchive/archivetest"
 )
 
 func TestRefusedImagesChangeNothing(t *testing.T) {

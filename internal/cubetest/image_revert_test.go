@@ -7,8 +7,8 @@ import (
 
 	"cube/agent"
 	"cube/api"
+	"cube/internal/lib/ociarchive/archivetest"
 	"cube/internal/memnet"
-	"cube/internal/ociarchive/archivetest"
 )
 
 // TestRevertAfterAMonth reverts to the oldest of the ten retained versions. Its image has no tag, so only that version

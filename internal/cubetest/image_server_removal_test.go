@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cube/api"
+	"cube/internal/lib/ociarchive/archivetest"
 	"cube/internal/memnet"
-	"cube/internal/ociarchive/archivetest"
 )
 
 // loseImages restarts a server without its blobs. The server can't store any until the returned file is removed.

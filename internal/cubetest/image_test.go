@@ -17,9 +17,9 @@ import (
 	"cube/agent"
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/ociarchive"
+	"cube/internal/lib/ociarchive/archivetest"
 	"cube/internal/memnet"
-	"cube/internal/ociarchive"
-	"cube/internal/ociarchive/archivetest"
 )
 
 // imageCluster is a cluster with one node. Tests download images with the credentials of that node's instances.

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cube/api/rest"
-	"cube/internal/local"
+	"cube/internal/lib/local"
 	"cube/internal/memnet"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 	"cube/internal/memnet"
 )
 

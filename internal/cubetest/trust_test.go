@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/seal"
 	"cube/internal/memnet"
-	"cube/internal/seal"
 )
 
 // newRemote starts three servers and some clients on separate machines, and accepts the clients by their codes.

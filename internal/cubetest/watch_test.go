@@ -13,7 +13,7 @@ import (
 	"github.com/coder/websocket"
 
 	"cube/api"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 	"cube/internal/memnet"
 )
 

@@ -20,7 +20,7 @@ import (
 
 	"cube/agent/join"
 	"cube/api"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 func joinerFor(c *identity.Credentials) *join.Joiner {

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/identity"
-	"cube/internal/seal"
-	"cube/internal/session"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/seal"
+	"cube/internal/lib/session"
 )
 
 // firstTestUID and the following IDs are not expected to belong to an account.

@@ -22,9 +22,9 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/identity"
-	"cube/internal/seal"
-	"cube/internal/session"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/seal"
+	"cube/internal/lib/session"
 )
 
 // stealKey returns a copy of an agent's credentials.

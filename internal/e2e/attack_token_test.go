@@ -25,7 +25,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // overTCP sends a raw request, with TLS unless config is nil, and returns the status and body.

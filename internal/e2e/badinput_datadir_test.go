@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 
 	"go.etcd.io/bbolt"
 )

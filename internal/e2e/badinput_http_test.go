@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/local"
+	"cube/internal/lib/local"
 )
 
 // exchange sends raw text to an agent's socket and returns the response, or nil if there is none.

@@ -18,8 +18,8 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/identity"
-	"cube/internal/seal"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/seal"
 )
 
 // hello returns the first message on the servers' port. Package session describes its format.

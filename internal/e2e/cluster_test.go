@@ -16,7 +16,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 const spreadTask = `

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const examplesDir = "../../website/examples/"

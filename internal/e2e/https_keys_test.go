@@ -19,8 +19,8 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
-	"cube/internal/identity"
-	"cube/internal/seal"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/seal"
 )
 
 // saveSnapshot returns the path of a new snapshot. Nothing else, such as its key, may be stored beside it.

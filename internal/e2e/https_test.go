@@ -22,7 +22,7 @@ import (
 
 	"cube/agent/server/certificates/certtest"
 	"cube/internal/hello/helloimage"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const httpsEdge1, httpsEdge2 = "127.0.176.4", "127.0.176.5"

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/internal/ociarchive/archivetest"
+	"cube/internal/lib/ociarchive/archivetest"
 )
 
 // TestImageGCOnAFullDisk runs two jobs on an engine whose disk is 90% full. Cube has loaded one of the images, and a

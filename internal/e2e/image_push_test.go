@@ -25,8 +25,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/ociarchive"
-	"cube/internal/ociarchive/archivetest"
+	"cube/internal/lib/ociarchive"
+	"cube/internal/lib/ociarchive/archivetest"
 )
 
 // maxPushMemory limits the memory of the CLI and the agent during a push, whatever the size of the archive.

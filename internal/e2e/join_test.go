@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/identity"
-	"cube/internal/local"
-	"cube/internal/session"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/local"
+	"cube/internal/lib/session"
 )
 
 // elsewhere starts an agent that can't see the sockets of other agents, as if it ran on another machine.

@@ -12,7 +12,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const rolledTask = `

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

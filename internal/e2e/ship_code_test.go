@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"cube/internal/hello/helloimage"
-	"cube/internal/ociarchive/archivetest"
+	"cube/internal/lib/ociarchive/archivetest"
 )
 
 // meteredLink relays connections to an agent's socket and counts the bytes that are sent to the agent.

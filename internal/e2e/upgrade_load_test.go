@@ -15,7 +15,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/hello/helloimage"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // slowestWriteGoal applies to an idle machine. With -full, the test fails if it misses the goal.

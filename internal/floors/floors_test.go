@@ -13,17 +13,17 @@ const importTable = `
 .                          command
 api                        api/cron
 api/cron
-internal/signal            api
-internal/wire
-internal/otlp
-internal/httpheader
+internal/lib/signal            api
+internal/lib/wire
+internal/lib/otlp
+internal/lib/httpheader
 api/wording                api
 api/doctor                 api api/wording
 fsm/rowtree
 fsm/balance                api
 fsm/deployment             api
 fsm/launch                 api fsm/rowtree
-fsm                        api fsm/balance fsm/deployment fsm/launch fsm/rowtree fsm/timeline internal/wire
+fsm                        api fsm/balance fsm/deployment fsm/launch fsm/rowtree fsm/timeline internal/lib/wire
 fsm/timeline               api
 scheduler                  api scheduler/preempt
 scheduler/preempt          api
@@ -34,80 +34,80 @@ jobspec/shell
 jobspec                    api jobspec/shell
 jobspec/convert            api jobspec jobspec/shell
 api/attach                 api
-api/logmerge               api internal/signal
-internal/local
-api/rest                   api api/attach api/logmerge internal/identity internal/local internal/signal internal/wire
-internal/ociarchive        api
-internal/ociarchive/archivetest api internal/ociarchive
+api/logmerge               api internal/lib/signal
+internal/lib/local
+api/rest                   api api/attach api/logmerge internal/lib/identity internal/lib/local internal/lib/signal internal/lib/wire
+internal/lib/ociarchive        api
+internal/lib/ociarchive/archivetest api internal/lib/ociarchive
 client/driver              api
-client/driver/drivertest   api client/driver client/driver/cgroup internal/signal
+client/driver/drivertest   api client/driver client/driver/cgroup internal/lib/signal
 client/driver/transcript   api client/driver
 client/driver/cgroup       client/driver
 client/driver/docker       api client/driver client/driver/cgroup client/driver/transcript
-                           internal/atomicfile internal/ociarchive
-client/driver/raw_exec     api client/driver client/driver/cgroup client/driver/transcript internal/signal
-client/driver/fake         api client/driver client/driver/transcript internal/signal
+                           internal/lib/atomicfile internal/lib/ociarchive
+client/driver/raw_exec     api client/driver client/driver/cgroup client/driver/transcript internal/lib/signal
+client/driver/fake         api client/driver client/driver/transcript internal/lib/signal
 client/device              api
 client/check               api
-client/volume              api client/driver client/migrate internal/atomicfile
-client/migrate             api api/wording internal/signal
-internal/atomicfile
+client/volume              api client/driver client/migrate internal/lib/atomicfile
+client/migrate             api api/wording internal/lib/signal
+internal/lib/atomicfile
 client/memfile             api
-client/logship             api client/driver/transcript internal/atomicfile internal/otlp internal/signal
-                           internal/httpheader internal/version
-client/edge/table          api internal/signal
+client/logship             api client/driver/transcript internal/lib/atomicfile internal/lib/otlp internal/lib/signal
+                           internal/lib/httpheader internal/lib/version
+client/edge/table          api internal/lib/signal
 client/edge/web            api api/rest client/edge/table
 client/edge/dns            api client/edge/table client/edge/vip
-client/edge/stream         api client/edge/table internal/signal
-client/edge/vip            internal/atomicfile
+client/edge/stream         api client/edge/table internal/lib/signal
+client/edge/vip            internal/lib/atomicfile
 client/edge                api client/driver client/edge/dns client/edge/stream client/edge/table client/edge/vip
-                           client/edge/web internal/atomicfile internal/seal internal/signal internal/version
+                           client/edge/web internal/lib/atomicfile internal/lib/seal internal/lib/signal internal/lib/version
 client                     api api/attach api/wording client/check client/device client/driver client/memfile
-                           client/logship client/migrate internal/atomicfile internal/signal
-internal/session           api
+                           client/logship client/migrate internal/lib/atomicfile internal/lib/signal
+internal/lib/session           api
 internal/memnet
-internal/version
-internal/seal
-agent/gossip               api internal/seal internal/signal
-agent/server/raftnode      api fsm internal/atomicfile internal/signal
-agent/server/routing       api fsm internal/signal
-agent/server/members       api internal/signal
-agent/server/sessions      api fsm internal/signal
+internal/lib/version
+internal/lib/seal
+agent/gossip               api internal/lib/seal internal/lib/signal
+agent/server/raftnode      api fsm internal/lib/atomicfile internal/lib/signal
+agent/server/routing       api fsm internal/lib/signal
+agent/server/members       api internal/lib/signal
+agent/server/sessions      api fsm internal/lib/signal
 agent/server/loops         agent/server/members agent/server/raftnode agent/server/sessions api api/wording fsm
-                           fsm/balance fsm/deployment fsm/launch fsm/timeline internal/seal internal/signal
+                           fsm/balance fsm/deployment fsm/launch fsm/timeline internal/lib/seal internal/lib/signal
                            scheduler scheduler/rollout api/cron
-internal/identity          api internal/atomicfile internal/seal internal/signal
-agent/server/imagestore    api internal/ociarchive internal/signal
-agent/server/auditlog      api internal/signal
-agent/server/certificates  agent/server/loops api api/wording fsm internal/seal internal/signal internal/version
-                           internal/httpheader
+internal/lib/identity          api internal/lib/atomicfile internal/lib/seal internal/lib/signal
+agent/server/imagestore    api internal/lib/ociarchive internal/lib/signal
+agent/server/auditlog      api internal/lib/signal
+agent/server/certificates  agent/server/loops api api/wording fsm internal/lib/seal internal/lib/signal internal/lib/version
+                           internal/lib/httpheader
 agent/server/certificates/certtest api
 agent/server/backup/s3test agent/server/certificates/certtest
-agent/server/backup        api fsm internal/atomicfile internal/seal internal/signal
-agent/server/notify        agent/server/loops api api/wording fsm internal/httpheader internal/otlp internal/signal
+agent/server/backup        api fsm internal/lib/atomicfile internal/lib/seal internal/lib/signal
+agent/server/notify        agent/server/loops api api/wording fsm internal/lib/httpheader internal/lib/otlp internal/lib/signal
 agent/server               agent/server/auditlog agent/server/certificates agent/server/loops agent/server/members
                            agent/server/raftnode agent/server/routing agent/server/sessions api api/wording fsm
-                           fsm/balance fsm/launch internal/identity internal/local internal/seal internal/session
-                           internal/signal jobspec scheduler scheduler/rollout scheduler/whatif
+                           fsm/balance fsm/launch internal/lib/identity internal/lib/local internal/lib/seal internal/lib/session
+                           internal/lib/signal jobspec scheduler scheduler/rollout scheduler/whatif
                            agent/server/backup api/doctor agent/server/notify
-                           agent/server/imagestore internal/ociarchive
-agent/join                 api internal/identity
+                           agent/server/imagestore internal/lib/ociarchive
+agent/join                 api internal/lib/identity
 website
-agent/watch                api api/rest internal/signal
+agent/watch                api api/rest internal/lib/signal
 agent                      agent/gossip agent/join agent/server agent/server/certificates agent/watch api api/rest
                            client client/device client/driver client/driver/docker client/driver/raw_exec client/edge
-                           client/edge/vip client/volume internal/atomicfile internal/identity internal/local
-                           internal/seal internal/session internal/signal internal/version website client/logship
-                           agent/server/backup agent/server/notify internal/otlp
-command                    agent api api/attach api/logmerge api/rest api/wording fsm internal/identity
-                           internal/seal internal/signal internal/version jobspec
+                           client/edge/vip client/volume internal/lib/atomicfile internal/lib/identity internal/lib/local
+                           internal/lib/seal internal/lib/session internal/lib/signal internal/lib/version website client/logship
+                           agent/server/backup agent/server/notify internal/lib/otlp
+command                    agent api api/attach api/logmerge api/rest api/wording fsm internal/lib/identity
+                           internal/lib/seal internal/lib/signal internal/lib/version jobspec
                            jobspec/convert website
-                           internal/ociarchive
+                           internal/lib/ociarchive
 internal/hello
 internal/hello/helloimage
 internal/hello/image       internal/hello/helloimage
-internal/cubetest          agent api api/rest client client/driver client/driver/fake fsm internal/identity
-                           internal/local internal/memnet
+internal/cubetest          agent api api/rest client client/driver client/driver/fake fsm internal/lib/identity
+                           internal/lib/local internal/memnet
 internal/lifecycle
 internal/floors
 internal/e2e
@@ -117,26 +117,26 @@ internal/engines
 internal/bench/result
 internal/bench/process
 internal/bench/proxies     api client/edge client/edge/vip internal/bench/process internal/bench/result
-                           internal/signal
+                           internal/lib/signal
 internal/bench/packing     api internal/bench/result scheduler scheduler/schedtest
 internal/bench/failover    api internal/bench/cluster internal/bench/result
 internal/bench/micro
 internal/bench/ci          api internal/bench/cluster internal/bench/micro internal/bench/result
                            internal/bench/scale internal/bench/watch
-internal/bench/watch       api internal/bench/cluster internal/bench/process internal/bench/result internal/local
-                           internal/signal
+internal/bench/watch       api internal/bench/cluster internal/bench/process internal/bench/result internal/lib/local
+                           internal/lib/signal
 internal/bench/cluster     agent api/rest internal/bench/process
 internal/bench/load        api api/rest
 internal/bench/scale       agent/server/sessions api api/rest internal/bench/cluster internal/bench/fleet
-                           internal/bench/load internal/bench/process internal/bench/result internal/identity
+                           internal/bench/load internal/bench/process internal/bench/result internal/lib/identity
 internal/bench/fleet       agent agent/join api api/rest client client/driver client/driver/fake
-                           internal/bench/process internal/identity internal/signal internal/version
+                           internal/bench/process internal/lib/identity internal/lib/signal internal/lib/version
 internal/bench             agent api api/rest client/driver client/driver/fake internal/bench/ci
                            internal/bench/cluster internal/bench/failover internal/bench/fleet internal/bench/micro
                            internal/bench/packing internal/bench/process internal/bench/proxies
                            internal/bench/result internal/bench/scale internal/bench/watch internal/hello/helloimage
 internal/netnstest
-internal/release           internal/version
+internal/release           internal/lib/version
 `
 
 // TestImports checks that packages only import packages below them in importTable.

@@ -47,7 +47,7 @@ func (b build) run(ctx context.Context) (checksums, error) {
 // compile uses the same flags as 'make build', so that the released binary matches the one that was tested.
 func (b build) compile(ctx context.Context, p platform, binary string) error {
 	ldflags := fmt.Sprintf("-s -w -X %[1]s.Number=%[2]s -X %[1]s.commit=%[3]s -X %[1]s.date=%[4]s",
-		"cube/internal/version", b.version, b.commit, b.date.Format(time.RFC3339))
+		"cube/internal/lib/version", b.version, b.commit, b.date.Format(time.RFC3339))
 	env := append([]string{"CGO_ENABLED=0", "GOOS=" + p.os, "GOARCH=" + p.arch}, b.env...)
 	_, err := execute(ctx, b.source, env, "go", "build", "-trimpath", "-buildvcs=false",
 		"-ldflags", ldflags, "-o", binary, ".")

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"cube/internal/version"
+	"cube/internal/lib/version"
 )
 
 func main() {

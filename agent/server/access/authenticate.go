@@ -9,8 +9,8 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
-	"cube/internal/identity"
-	"cube/internal/signal"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/signal"
 )
 
 const (

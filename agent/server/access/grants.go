@@ -14,7 +14,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/local"
+	"cube/internal/lib/local"
 )
 
 // Permissions returns the caller's permissions according to this server's state.

@@ -8,7 +8,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // InviteUser implements api.Tokens.

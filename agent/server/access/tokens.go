@@ -11,7 +11,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // minTokenIDPrefix keeps a mistyped name, such as "db", from matching another token's ID.

@@ -11,7 +11,7 @@ import (
 	"cube/agent/server/peers"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // auditWriteInterval batches writes to the audit files, so that they don't compete with Raft for the disk.

@@ -11,7 +11,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // RecordChange audits a change that is not made by a command. Unlike RecordAccess, it doesn't depend on the audit

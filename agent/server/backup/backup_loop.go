@@ -10,8 +10,8 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/seal"
-	"cube/internal/signal"
+	"cube/internal/lib/seal"
+	"cube/internal/lib/signal"
 )
 
 // retryDelay is the delay before retrying a failed backup. If the store is unreachable, each attempt ends with the

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"cube/internal/atomicfile"
+	"cube/internal/lib/atomicfile"
 )
 
 // directory is a Store on the leader's file system.

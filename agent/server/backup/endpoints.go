@@ -8,7 +8,7 @@ import (
 
 	"cube/agent/server/snapshots"
 	"cube/api"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // ListBackups implements api.Backups.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 func TestLatestAcrossStores(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // manifest is the metadata file stored next to a snapshot. A checksum alone is not enough: anyone with write access to

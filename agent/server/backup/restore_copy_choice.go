@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // Fetch returns the snapshot of the named backup from the first store that has an intact copy signed with one of the

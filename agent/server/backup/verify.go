@@ -12,7 +12,7 @@ import (
 	"cube/agent/server/snapshots"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 const (

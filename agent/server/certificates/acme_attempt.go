@@ -10,8 +10,8 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/seal"
-	"cube/internal/version"
+	"cube/internal/lib/seal"
+	"cube/internal/lib/version"
 )
 
 const attemptTimeout = 3 * time.Minute

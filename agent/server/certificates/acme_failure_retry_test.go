@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/fsm"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 func TestWhichFailuresKeepTheOrder(t *testing.T) {

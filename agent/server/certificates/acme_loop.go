@@ -13,8 +13,8 @@ import (
 	"cube/agent/server/loop"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/seal"
-	"cube/internal/signal"
+	"cube/internal/lib/seal"
+	"cube/internal/lib/signal"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // errRetryable marks failures after which a new order can succeed immediately, for example with another challenge type.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"cube/internal/httpheader"
+	"cube/internal/lib/httpheader"
 )
 
 const (

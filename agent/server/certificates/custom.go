@@ -9,7 +9,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // SecretReader returns the current value of a secret.

@@ -9,8 +9,8 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/seal"
-	"cube/internal/signal"
+	"cube/internal/lib/seal"
+	"cube/internal/lib/signal"
 )
 
 // CustomLoop is the leader's loop for custom certificates. It picks up new versions of their secrets and warns before

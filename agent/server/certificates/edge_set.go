@@ -8,7 +8,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // EdgeSets builds and caches the certificate sets that a server sends to edges. The zero value is ready to use and is

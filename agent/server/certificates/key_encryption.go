@@ -10,7 +10,7 @@ import (
 	"fmt"
 
 	"cube/fsm"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // The labels bind each encrypted key to its row.

@@ -8,7 +8,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"cube/fsm"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 const day = 24 * time.Hour

@@ -7,7 +7,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // Status describes a host's certificate. hasEdge indicates whether any live edge may serve HTTPS.

@@ -14,7 +14,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // RSA keys below this range are insecure. Keys above it would let one namespace exhaust the edges' CPU with handshakes.

@@ -12,7 +12,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/session"
+	"cube/internal/lib/session"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"cube/agent/server/sessions"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
-	"cube/internal/session"
+	"cube/internal/lib/session"
 )
 
 // Replica is what this package needs from a replica.Replica.

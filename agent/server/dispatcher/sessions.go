@@ -6,7 +6,7 @@ import (
 
 	"cube/agent/server/sessions"
 	"cube/api"
-	"cube/internal/session"
+	"cube/internal/lib/session"
 )
 
 // reporter returns the loop that reports this server's node sessions to the leader.

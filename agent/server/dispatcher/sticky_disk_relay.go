@@ -8,7 +8,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
-	"cube/internal/session"
+	"cube/internal/lib/session"
 )
 
 // Sticky data follows its instance between nodes: the node running the replacement fetches the data directory from the

@@ -13,7 +13,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/ociarchive"
+	"cube/internal/lib/ociarchive"
 )
 
 // ListImages implements api.Images.

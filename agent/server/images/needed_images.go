@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // NeededImages implements api.Dispatcher. Any server can serve the request from its local state.

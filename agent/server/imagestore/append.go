@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 
 	"cube/api"
-	"cube/internal/ociarchive"
+	"cube/internal/lib/ociarchive"
 )
 
 // Append writes a chunk of at most maxChunk bytes at the given offset and returns the new offset. If it fails, the blob

@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"cube/api"
-	"cube/internal/ociarchive"
+	"cube/internal/lib/ociarchive"
 )
 
 // OpenBlob streams a complete blob, or returns api.CodeNotFound. If the file turns out to be corrupt, the stream ends

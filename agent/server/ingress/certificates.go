@@ -15,8 +15,8 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/seal"
-	"cube/internal/signal"
+	"cube/internal/lib/seal"
+	"cube/internal/lib/signal"
 )
 
 // ListCertificates implements api.Certificates.

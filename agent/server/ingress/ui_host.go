@@ -15,7 +15,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // edgeKeyLabel is the label used to seal an edge's node ID, which produces api.UIBackend.Key.

@@ -8,7 +8,7 @@ import (
 	"cube/agent/server/loop"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/identity"
-	"cube/internal/seal"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/seal"
 )
 
 // Keys is the decrypted form of an api.Trust.

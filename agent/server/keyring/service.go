@@ -11,7 +11,7 @@ import (
 	"cube/agent/server/peers"
 	"cube/agent/server/replica"
 	"cube/fsm"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // Replica is what this package needs from a replica.Replica.

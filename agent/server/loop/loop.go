@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // State gives a loop access to the replicated state.

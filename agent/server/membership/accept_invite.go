@@ -10,7 +10,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // AcceptMachine implements api.Admissions.

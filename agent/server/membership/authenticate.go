@@ -9,9 +9,9 @@ import (
 	"cube/agent/server/dispatcher"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/identity"
-	"cube/internal/session"
-	"cube/internal/signal"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/session"
+	"cube/internal/lib/signal"
 )
 
 // memberWait is how long a follower waits to learn about a client that the leader has just accepted.

@@ -11,8 +11,8 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/identity"
-	"cube/internal/signal"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/signal"
 )
 
 const joinIOTimeout = 5 * time.Second

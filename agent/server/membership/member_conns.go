@@ -15,9 +15,9 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/identity"
-	"cube/internal/session"
-	"cube/internal/signal"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/session"
+	"cube/internal/lib/signal"
 )
 
 // MemberCheckInterval is how often a server looks for certificates that are due for renewal.

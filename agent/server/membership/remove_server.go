@@ -15,7 +15,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // leaveTimeout is the timeout for leaving the cluster, including the leadership transfer and the configuration

@@ -12,7 +12,7 @@ import (
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/keyring"
 	"cube/api"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // renewTimeout allows time for a client to sync its new certificate to a slow disk.

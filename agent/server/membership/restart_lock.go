@@ -14,7 +14,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // progressWait is how long a server has to reach the leader's applied index before it is considered behind. In a busy

@@ -12,9 +12,9 @@ import (
 
 	"cube/agent/server/dispatcher"
 	"cube/api"
-	"cube/internal/identity"
-	"cube/internal/session"
-	"cube/internal/signal"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/session"
+	"cube/internal/lib/signal"
 )
 
 // These limits keep a compromised node from exhausting a server's memory.

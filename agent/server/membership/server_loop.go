@@ -16,7 +16,7 @@ import (
 	"cube/agent/server/raftnode"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // configurationRetry is how long to wait before retrying a failed Raft configuration change. The usual cause of failure

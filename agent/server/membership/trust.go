@@ -8,7 +8,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // TrustStatus implements api.Admissions. It ignores q.Stale, because only the leader knows which nodes are connected.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 const (

@@ -19,8 +19,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"cube/internal/httpheader"
-	"cube/internal/otlp"
+	"cube/internal/lib/httpheader"
+	"cube/internal/lib/otlp"
 )
 
 const (

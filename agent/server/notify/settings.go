@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // Config holds a server's notify and traces blocks. It must not be modified once it is in use.

@@ -14,7 +14,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/otlp"
+	"cube/internal/lib/otlp"
 )
 
 // maxTracedInstances limits a trace to 302 spans.

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"cube/api"
-	"cube/internal/otlp"
+	"cube/internal/lib/otlp"
 )
 
 // history returns a deployment of version 2 that runs from time 10 to time 90.

@@ -10,7 +10,7 @@ import (
 	"cube/agent/server/members"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // MaybeBootstrap bootstraps a new cluster if this server is eligible to do so. It rechecks on every gossip change and

@@ -12,7 +12,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // raiseRetry is how long to wait before retrying an FSM version upgrade if a server didn't confirm that it supports the

@@ -13,8 +13,8 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
-	"cube/internal/identity"
-	"cube/internal/session"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/session"
 )
 
 // CallTimeout limits calls to other servers that a user is waiting for.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cube/agent/server/replica"
-	"cube/internal/session"
+	"cube/internal/lib/session"
 )
 
 // TestRequestsShareOneAttempt checks that all requests to an unreachable server share one attempt to connect. Requests

@@ -14,7 +14,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // Replica is what this package needs from a replica.Replica.

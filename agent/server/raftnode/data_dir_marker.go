@@ -14,7 +14,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/atomicfile"
+	"cube/internal/lib/atomicfile"
 )
 
 // markerInterval is how often the marker is updated. The marker only has to detect major data loss, so it is

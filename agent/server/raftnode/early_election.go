@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // retainSnapshots is the number of snapshots to keep. The older one is a fallback in case the latest is corrupt.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/api/cron"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // QuietHours holds the weekly period in which the leader doesn't move healthy instances on its own. The zero value has

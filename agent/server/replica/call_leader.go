@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // LeaderFinder is the part of a Replica that CallLeader needs.

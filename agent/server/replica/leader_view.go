@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // leaderView tracks which server this server believes to be the leader.

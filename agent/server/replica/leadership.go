@@ -10,7 +10,7 @@ import (
 
 	"cube/agent/server/loop"
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // Leadership is one period in which this server leads. It begins once a newly elected server has caught up with the

@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // catchUpWait is how long a request waits if this server's state is older than what the node has already seen.

@@ -13,7 +13,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

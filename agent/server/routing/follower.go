@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // follower is the state that the cache keeps for a node between calls, so that unchanged names cost almost nothing.

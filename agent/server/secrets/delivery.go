@@ -8,7 +8,7 @@ import (
 	"cube/agent/server/keyring"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // AllocationSecrets implements api.Dispatcher. Any server that has a leader can respond from its local state.

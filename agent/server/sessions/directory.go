@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // serverTimeout is how long a server can go without reporting before the status of its sessions is considered unknown.

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // Link is a server's connection to a node.

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -17,7 +17,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // MaxSize is the size of the largest snapshot that can be restored, in bytes. It is ten times what the largest

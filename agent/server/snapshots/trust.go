@@ -11,7 +11,7 @@ import (
 	"cube/agent/server/keyring"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 // lostTrustVersions is added to the trust version when log entries may have been lost. Members could hold credentials

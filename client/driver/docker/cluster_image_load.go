@@ -14,7 +14,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/ociarchive"
+	"cube/internal/lib/ociarchive"
 )
 
 const (

@@ -22,7 +22,7 @@ import (
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
 	"cube/internal/hello/helloimage"
-	"cube/internal/ociarchive/archivetest"
+	"cube/internal/lib/ociarchive/archivetest"
 )
 
 // testSource serves one image and counts the layers that are downloaded.

@@ -15,7 +15,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/atomicfile"
+	"cube/internal/lib/atomicfile"
 )
 
 // pulledImages tracks the images that the driver has added to the engine. The list is stored in a file because existing

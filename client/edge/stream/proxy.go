@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/client/edge/table"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // errorPause keeps a loop from spinning while the process is out of file descriptors or memory.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // Service represents a service that the node subscribes to, along with the local state of its instances.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 // Table holds the latest routing data from the servers. The data never expires while the servers are unreachable.

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cube/internal/atomicfile"
+	"cube/internal/lib/atomicfile"
 )
 
 // defaultRegistry is outside of all data directories, because the clients on a machine share it.

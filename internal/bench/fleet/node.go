@@ -23,9 +23,9 @@ import (
 	"cube/client"
 	"cube/client/driver"
 	"cube/client/driver/fake"
-	"cube/internal/identity"
-	"cube/internal/signal"
-	"cube/internal/version"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/signal"
+	"cube/internal/lib/version"
 )
 
 // machine is the hardware of a simulated node. It has the configured resources and no load.

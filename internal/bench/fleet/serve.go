@@ -16,7 +16,7 @@ import (
 	"syscall"
 
 	"cube/api"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // Config configures a fleet process.

@@ -9,7 +9,7 @@ import (
 
 	"cube/internal/bench/process"
 	"cube/internal/bench/result"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const waitingConnections = 2000

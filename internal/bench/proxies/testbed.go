@@ -27,7 +27,7 @@ import (
 	"cube/client/edge"
 	"cube/client/edge/vip"
 	"cube/internal/bench/process"
-	"cube/internal/signal"
+	"cube/internal/lib/signal"
 )
 
 const (

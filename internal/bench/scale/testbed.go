@@ -18,7 +18,7 @@ import (
 	"cube/internal/bench/cluster"
 	"cube/internal/bench/fleet"
 	"cube/internal/bench/result"
-	"cube/internal/identity"
+	"cube/internal/lib/identity"
 )
 
 // Config holds the configuration shared by all scenarios in this package.

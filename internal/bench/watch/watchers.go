@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"cube/internal/local"
-	"cube/internal/signal"
+	"cube/internal/lib/local"
+	"cube/internal/lib/signal"
 )
 
 const (

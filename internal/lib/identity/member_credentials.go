@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/seal"
-	"cube/internal/signal"
+	"cube/internal/lib/seal"
+	"cube/internal/lib/signal"
 )
 
 // ErrNotSaved means that new credentials are in use, but could not be written to disk.

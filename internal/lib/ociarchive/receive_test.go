@@ -8,8 +8,8 @@ import (
 	"reflect"
 	"testing"
 
-	"cube/internal/ociarchive"
-	"cube/internal/ociarchive/archivetest"
+	"cube/internal/lib/ociarchive"
+	"cube/internal/lib/ociarchive/archivetest"
 )
 
 // TestAttackPushToReceiver lets another user of the machine push an image. Pushes by real engines are tested in the

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"cube/api"
-	"cube/internal/atomicfile"
+	"cube/internal/lib/atomicfile"
 )
 
 // FileName is the name of the credentials file in the data directory of a server or client.

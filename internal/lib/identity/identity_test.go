@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/seal"
 	"cube/internal/memnet"
-	"cube/internal/seal"
 )
 
 func must[T any](v T, err error) T {

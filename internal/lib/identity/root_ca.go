@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/seal"
+	"cube/internal/lib/seal"
 )
 
 const (

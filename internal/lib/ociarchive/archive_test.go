@@ -17,8 +17,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"cube/api"
-	"cube/internal/ociarchive"
-	"cube/internal/ociarchive/archivetest"
+	"cube/internal/lib/ociarchive"
+	"cube/internal/lib/ociarchive/archivetest"
 )
 
 func compress(t *testing.T, content []byte) []byte {

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/ociarchive"
+	"cube/internal/lib/ociarchive"
 )
 
 // Image is an image that Docker can load.
