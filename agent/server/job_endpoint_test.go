@@ -43,7 +43,8 @@ func TestTaskFile(t *testing.T) {
 		if wantCode(t, err, api.CodeInvalid); err != nil && !strings.HasPrefix(err.Error(), "<source>:1:") {
 			t.Errorf("without a file name: %v", err)
 		}
-		_, err = m.RegisterJobs(ctx, api.Submission{Source: "task {", FileName: strings.Repeat("x", jobs.MaxFileName+1)},
+		_, err = m.RegisterJobs(ctx,
+			api.Submission{Source: "task {", FileName: strings.Repeat("x", jobs.MaxFileName+1)},
 			api.WriteMeta{})
 		wantCode(t, err, api.CodeTooLarge)
 	})

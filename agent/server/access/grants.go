@@ -70,7 +70,8 @@ func (s *Service) GrantRole(ctx context.Context, r api.GrantRequest, w api.Write
 		return nil, api.Errorf(api.CodeNotFound, "token %q not found. See 'cube token list'", name)
 	}
 	r.Who = g.Who
-	if _, err := s.replica.Apply(&fsm.GrantRole{Subject: g.Subject, GrantRequest: r}, replica.UserOrigin(w)); err != nil {
+	command := &fsm.GrantRole{Subject: g.Subject, GrantRequest: r}
+	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
 	for _, stored := range s.replica.Snapshot().GrantsOf(g.Subject, time.Time{}) {
@@ -101,7 +102,8 @@ func (s *Service) RevokeRoles(ctx context.Context, r api.RevokeRequest, w api.Wr
 			out.Remaining = append(out.Remaining, g)
 		}
 	}
-	if _, err := s.replica.Apply(&fsm.RevokeRoles{Subjects: subjects, RevokeRequest: r}, replica.UserOrigin(w)); err != nil {
+	command := &fsm.RevokeRoles{Subjects: subjects, RevokeRequest: r}
+	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
 	_, out.Tokens = s.splitByValidity(tokensOf(before, subjects...))

@@ -19,10 +19,12 @@ type HostCheck struct {
 	volumes     map[string]map[string]bool // cache for volumesOf
 }
 
+// NewHostCheck returns the check for the caller in ctx. It serves one request, and is not safe for concurrent use.
 func (s *Service) NewHostCheck(ctx context.Context) *HostCheck {
 	return &HostCheck{Permissions: api.PermissionsFrom(ctx), snapshot: s.replica.Snapshot}
 }
 
+// Exempt reports whether the caller may use the nodes' own files in the job's namespace.
 func (c *HostCheck) Exempt(job string) bool {
 	namespace := api.NamespaceOf(job)
 	return c.Permissions.Allows(api.CapHost, namespace)
@@ -131,6 +133,7 @@ func (c *HostCheck) ForbiddenVersions(name string) (versions []uint64) {
 	return versions
 }
 
+// Tasks returns CodeForbidden if one of the tasks reaches a node's own files. The caller must not be Exempt.
 func (c *HostCheck) Tasks(job string, tasks ...*api.Task) error {
 	namespace := api.NamespaceOf(job)
 	for _, t := range tasks {

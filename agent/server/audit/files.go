@@ -81,6 +81,7 @@ func (s *Service) WriteFiles(ctx context.Context) error {
 	}
 }
 
+// WriteRefusals writes the denied requests to disk until ctx is done.
 func (s *Service) WriteRefusals(ctx context.Context) error {
 	s.files.refusals.Run(ctx, func(err error) {
 		s.logger.Error("failed to write denied requests to the audit log", "error", err)

@@ -32,7 +32,8 @@ func (s *Service) AuditEntries(ctx context.Context, q api.AuditQuery) (*api.Audi
 			return nil, fmt.Errorf("server %s: %w", s.replica.Name(), err)
 		}
 		if incomplete != nil {
-			page.Warnings = []string{fmt.Sprintf("audit log on server %s is incomplete: %s", s.replica.Name(), incomplete)}
+			page.Warnings = []string{fmt.Sprintf("audit log on server %s is incomplete: %s", s.replica.Name(),
+				incomplete)}
 		}
 	}
 	if q.After == nil && (q.Result == "" || q.Result == api.AuditDenied) {

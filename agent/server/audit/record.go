@@ -40,7 +40,8 @@ func (s *Service) RecordFailure(ctx context.Context, e *api.AuditEntry, err erro
 
 func (s *Service) commitAuditOnLeader(ctx context.Context, e *api.AuditEntry) (*api.AuditHead, error) {
 	// Retry even if the outcome is unknown. A duplicate entry is harmless.
-	return replica.CallLeader(ctx, s.replica, func(err error) bool { return replica.NotWritten(err) || replica.LostLeadership(err) },
+	return replica.CallLeader(ctx, s.replica,
+		func(err error) bool { return replica.NotWritten(err) || replica.LostLeadership(err) },
 		func() (*api.AuditHead, error) { return s.CommitAudit(ctx, e) },
 		func(leader string) (*api.AuditHead, error) { return s.peers.Peer(leader).CommitAudit(ctx, e) })
 }

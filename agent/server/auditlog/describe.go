@@ -75,6 +75,7 @@ func trueOrEmpty(b bool) string {
 	return ""
 }
 
+// DescribeJobs returns the object of an entry about the jobs.
 func DescribeJobs(jobs []*api.Job) string {
 	var names []string
 	for _, j := range jobs {
@@ -83,6 +84,7 @@ func DescribeJobs(jobs []*api.Job) string {
 	return strings.Join(names, " ")
 }
 
+// DescribeGrant returns the detail of an entry about a grant.
 func DescribeGrant(r api.GrantRequest) string {
 	duration := ""
 	if r.For > 0 {
@@ -123,6 +125,7 @@ func Fields(pairs ...any) string {
 // credentialPattern matches tokens and invitations, which users sometimes paste into name fields by mistake.
 var credentialPattern = regexp.MustCompile(`(cube_|cube1-\w{20,}-)[\w-]{16,}`)
 
+// Text removes credentials from a user's text, and shortens it to limit bytes.
 func Text(text string, limit int) string {
 	return api.Shorten(credentialPattern.ReplaceAllString(text, "${1}(redacted)"), limit)
 }

@@ -68,6 +68,7 @@ func (s *Service) readRequestTotals(ctx context.Context, edges, services []strin
 	return totals
 }
 
+// AutoscaleStatus describes each of the job's tasks that has a scale block. Only the leader has measurements.
 func (s *Service) AutoscaleStatus(j *api.Job) []api.AutoscaleStatus {
 	var autoscaler *Autoscaler
 	if l := s.replica.Leadership(); l != nil {

@@ -137,7 +137,8 @@ func (s *Service) ChangeDeployment(ctx context.Context, id string, o api.Deploym
 		return nil, err
 	}
 	w = auditlog.About(w, d.Job, auditlog.Fields("action", o.Action, "version", d.Version))
-	if _, err := s.replica.Apply(&fsm.ChangeDeployment{ID: d.ID, DeploymentAction: o}, replica.UserOrigin(w)); err != nil {
+	command := &fsm.ChangeDeployment{ID: d.ID, DeploymentAction: o}
+	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
 	snapshot := s.replica.Snapshot()

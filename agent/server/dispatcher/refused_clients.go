@@ -124,6 +124,7 @@ func (s *Service) RefusedClients(ctx context.Context, q api.Query) ([]api.Refuse
 	})
 }
 
+// HostOf returns the address without its port.
 func HostOf(addr net.Addr) string {
 	host, _, _ := net.SplitHostPort(addr.String())
 	return host

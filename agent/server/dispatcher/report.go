@@ -168,7 +168,8 @@ func (s *Service) commitReady(snapshot *fsm.Snapshot, reports []api.Report, resu
 	for i := range reports {
 		r := &reports[i]
 		if results[i].Refused == nil && r.Ready && snapshot.Node(r.Node).Status == api.NodeInitializing {
-			entries[i] = s.replica.Begin(&fsm.NodeReady{Node: r.Node, Incarnation: r.Incarnation}, replica.NodeOrigin(r.Node))
+			entries[i] = s.replica.Begin(&fsm.NodeReady{Node: r.Node, Incarnation: r.Incarnation},
+				replica.NodeOrigin(r.Node))
 		}
 	}
 	for i := range reports {

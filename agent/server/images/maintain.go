@@ -49,7 +49,8 @@ func (s *Service) expireImages() {
 	if s.replica.Leadership() == nil || len(s.replica.Snapshot().ExpiredImages(time.Now())) == 0 {
 		return
 	}
-	if _, err := s.replica.Apply(&fsm.ExpireImages{}, replica.LoopOrigin("images")); err != nil && !replica.LostLeadership(err) {
+	_, err := s.replica.Apply(&fsm.ExpireImages{}, replica.LoopOrigin("images"))
+	if err != nil && !replica.LostLeadership(err) {
 		s.logger.Warn("failed to delete expired images", "error", err)
 	}
 }

@@ -106,7 +106,8 @@ func (s *Service) RenewCertificate(ctx context.Context, host string, w api.Write
 }
 
 // CertificateStatus describes a host's certificate. The result is empty while this server is still joining.
-func (s *Service) CertificateStatus(snapshot *fsm.Snapshot, h fsm.TLSHost, edges []api.EdgeView) *api.CertificateStatus {
+func (s *Service) CertificateStatus(snapshot *fsm.Snapshot, h fsm.TLSHost,
+	edges []api.EdgeView) *api.CertificateStatus {
 	key, err := s.keyring.ClusterKey()
 	if err != nil {
 		return &api.CertificateStatus{}

@@ -45,6 +45,7 @@ func exposedPort(v *api.RouteView) int {
 	return v.Expose.Listen
 }
 
+// EdgeViews returns the edge nodes, sorted by name. Only the leader knows whether they are connected.
 func (s *Service) EdgeViews(snapshot *fsm.Snapshot) (edges []api.EdgeView) {
 	connected, notLeader := s.connectedEdges(snapshot)
 	for n := range snapshot.Nodes() {

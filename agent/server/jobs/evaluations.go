@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -13,11 +14,11 @@ import (
 )
 
 func newest(all []*api.Evaluation) *api.Evaluation {
-	return slices.MaxFunc(all, func(a, b *api.Evaluation) int { return view.CompareIDs(a.ID, b.ID) })
+	return slices.MaxFunc(all, func(a, b *api.Evaluation) int { return cmp.Compare(a.ID, b.ID) })
 }
 
 func evaluationViews(snapshot *fsm.Snapshot, all []*api.Evaluation) []*api.EvaluationView {
-	all = slices.SortedFunc(slices.Values(all), func(a, b *api.Evaluation) int { return view.CompareIDs(b.ID, a.ID) })
+	all = slices.SortedFunc(slices.Values(all), func(a, b *api.Evaluation) int { return cmp.Compare(b.ID, a.ID) })
 	out := make([]*api.EvaluationView, len(all))
 	for i, e := range all {
 		out[i] = evaluationView(snapshot, e)

@@ -18,29 +18,30 @@ import (
 
 // ExplainJob implements api.DryRuns.
 func (s *Service) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosis, error) {
-	return scheduling.OnLeader(ctx, s.scheduling, func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.JobDiagnosis, error) {
-		job := snapshot.Job(name)
-		if job == nil {
-			return nil, view.JobNotFound(name)
-		}
-		d := &api.JobDiagnosis{Job: name, Summary: snapshot.Summary(name), MadeAt: job.SubmittedAt,
-			MadeBy: job.SubmittedBy, MadeFrom: wording.Reason(job.Provenance()),
-			Deployment: deployments.View(snapshot, snapshot.Deployment(name)), Index: snapshot.Index()}
-		if all := snapshot.JobEvaluations(name); len(all) > 0 {
-			d.Evaluation = evaluationView(snapshot, newest(all))
-		}
-		if job.Stopped {
+	return scheduling.OnLeader(ctx, s.scheduling,
+		func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.JobDiagnosis, error) {
+			job := snapshot.Job(name)
+			if job == nil {
+				return nil, view.JobNotFound(name)
+			}
+			d := &api.JobDiagnosis{Job: name, Summary: snapshot.Summary(name), MadeAt: job.SubmittedAt,
+				MadeBy: job.SubmittedBy, MadeFrom: wording.Reason(job.Provenance()),
+				Deployment: deployments.View(snapshot, snapshot.Deployment(name)), Index: snapshot.Index()}
+			if all := snapshot.JobEvaluations(name); len(all) > 0 {
+				d.Evaluation = evaluationView(snapshot, newest(all))
+			}
+			if job.Stopped {
+				return d, nil
+			}
+			d.Warnings = namesWarnings(snapshot, job)
+			for _, t := range job.Tasks {
+				diagnosis := scheduler.Diagnose(snapshot, job, t.Name, o)
+				wording.PlainDiagnosis(&diagnosis)
+				diagnosis.Instances, diagnosis.More = instanceReasons(snapshot, name, t.Name, nil, api.MaxExplained)
+				d.Tasks = append(d.Tasks, diagnosis)
+			}
 			return d, nil
-		}
-		d.Warnings = namesWarnings(snapshot, job)
-		for _, t := range job.Tasks {
-			diagnosis := scheduler.Diagnose(snapshot, job, t.Name, o)
-			wording.PlainDiagnosis(&diagnosis)
-			diagnosis.Instances, diagnosis.More = instanceReasons(snapshot, name, t.Name, nil, api.MaxExplained)
-			d.Tasks = append(d.Tasks, diagnosis)
-		}
-		return d, nil
-	})
+		})
 }
 
 // instanceReasons explains why each of a task's instances was placed on its node, including failed instances that

@@ -20,26 +20,27 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 	if err != nil {
 		return nil, err
 	}
-	f, err := scheduling.OnLeader(ctx, s.scheduling, func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Forecast, error) {
-		if err := checkNodeAccess(snapshot, jobs...); err != nil {
-			return nil, err
-		}
-		if err := snapshot.CheckRoutes(jobs...); err != nil {
-			return nil, explainRouteError(ctx, err, jobs...)
-		}
-		if err := s.asStored(snapshot, jobs); err != nil {
-			return nil, err
-		}
-		f := whatif.Plan(snapshot, jobs, o)
-		forecastReleases(f, snapshot, jobs)
-		wording.PlainForecast(f)
-		warnAboutMaximums(f, snapshot, jobs, o)
-		for i, j := range jobs {
-			f.Jobs[i].NewVolumes = volumes.ToCreate(snapshot, j)
-			f.Jobs[i].ScaleWarning = wording.ScaleWarning(snapshot.Job(j.Name), j)
-		}
-		return f, nil
-	})
+	f, err := scheduling.OnLeader(ctx, s.scheduling,
+		func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Forecast, error) {
+			if err := checkNodeAccess(snapshot, jobs...); err != nil {
+				return nil, err
+			}
+			if err := snapshot.CheckRoutes(jobs...); err != nil {
+				return nil, explainRouteError(ctx, err, jobs...)
+			}
+			if err := s.asStored(snapshot, jobs); err != nil {
+				return nil, err
+			}
+			f := whatif.Plan(snapshot, jobs, o)
+			forecastReleases(f, snapshot, jobs)
+			wording.PlainForecast(f)
+			warnAboutMaximums(f, snapshot, jobs, o)
+			for i, j := range jobs {
+				f.Jobs[i].NewVolumes = volumes.ToCreate(snapshot, j)
+				f.Jobs[i].ScaleWarning = wording.ScaleWarning(snapshot.Job(j.Name), j)
+			}
+			return f, nil
+		})
 	if err == nil { // Waiting for nodes must not count toward OnLeader's concurrency limit.
 		s.volumes.WarnAboutDiscard(ctx, s.replica.Snapshot(), f, jobs)
 	}

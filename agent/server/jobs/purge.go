@@ -39,12 +39,14 @@ func (s *Service) PurgeJob(_ context.Context, name string, w api.WriteMeta) erro
 		ended = append(ended, row.ID)
 	}
 	for len(ended) > purgeBatchSize {
-		if _, err := s.replica.Apply(&fsm.Reap{Allocations: ended[:purgeBatchSize]}, replica.Origin{Who: w.Who}); err != nil {
+		command := &fsm.Reap{Allocations: ended[:purgeBatchSize]}
+		if _, err := s.replica.Apply(command, replica.Origin{Who: w.Who}); err != nil {
 			return err
 		}
 		ended = ended[purgeBatchSize:]
 	}
-	if _, err := s.replica.Apply(&fsm.Reap{Allocations: ended, Jobs: []string{name}}, replica.UserOrigin(w)); err != nil {
+	command := &fsm.Reap{Allocations: ended, Jobs: []string{name}}
+	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
 		return err
 	}
 	if s.replica.Snapshot().Job(name) != nil {

@@ -51,6 +51,7 @@ func (s *Service) parseSubmission(ctx context.Context, sub api.Submission) ([]*a
 	return file.Jobs, nil
 }
 
+// ValidateJobs implements api.Jobs.
 func (s *Service) ValidateJobs(ctx context.Context, sub api.Submission) (*api.Validation, error) {
 	jobs, err := s.parseSubmission(ctx, sub)
 	if err != nil {

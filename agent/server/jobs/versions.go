@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,7 @@ func (s *Service) JobVersions(ctx context.Context, name string, q api.Query) ([]
 			for _, j := range versions {
 				out = append(out, view.Job(j))
 			}
-			slices.SortFunc(out, func(a, b *api.Job) int { return view.CompareIDs(api.ID(b.Version), api.ID(a.Version)) })
+			slices.SortFunc(out, func(a, b *api.Job) int { return cmp.Compare(b.Version, a.Version) })
 			return out, nil
 		},
 	})

@@ -17,10 +17,12 @@ const (
 	sensitiveLabel = "sensitive "
 )
 
+// SealSecret encrypts a value. The result can only be opened under the same name.
 func SealSecret(key *seal.Key, name string, value []byte) []byte {
 	return key.SealDeterministic(SecretLabel+name, value)
 }
 
+// OpenSecret decrypts a version of a secret. It returns CodeConflict if the value is lost or damaged.
 func OpenSecret(key *seal.Key, name string, v *fsm.SecretVersion) ([]byte, error) {
 	value, err := key.Open(SecretLabel+name, v.Sealed)
 	if err != nil {
@@ -55,6 +57,7 @@ func (s *Service) SealJobs(jobs []*api.Job) error {
 	return nil
 }
 
+// OpenSensitive decrypts a value that SealJobs has stored at the given location of a job.
 func OpenSensitive(key *seal.Key, location, text string) ([]byte, error) {
 	sealed, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
@@ -91,6 +94,7 @@ func (s *Service) CurrentSecret(name string) ([]byte, error) {
 	return OpenSecret(key, c.Name, &c.Versions[0])
 }
 
+// FindSecret returns the secret with a name that a user has given.
 func FindSecret(snapshot *fsm.Snapshot, name string) (*fsm.Secret, error) {
 	name, err := api.CheckSecretName(name)
 	if err != nil {

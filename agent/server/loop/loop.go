@@ -23,6 +23,7 @@ type State struct {
 	Logger hclog.Logger
 }
 
+// Watch returns a channel that is closed at the table's next change.
 func (s *State) Watch(t fsm.Table) <-chan struct{} { return s.Machine.Watch(fsm.WatchKey{Table: t}) }
 
 // Wakeup determines when a loop runs its next pass. The channels must be obtained before reading the state, or a change
@@ -45,6 +46,7 @@ func Run(ctx context.Context, clock func() time.Time, pass func(now time.Time) (
 	return nil
 }
 
+// Wait blocks until the next pass is due or ctx is done.
 func (n *Wakeup) Wait(ctx context.Context, clock func() time.Time) {
 	var deadline <-chan time.Time
 	if !n.At.IsZero() {

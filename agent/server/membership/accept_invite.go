@@ -14,7 +14,8 @@ import (
 )
 
 // AcceptMachine implements api.Admissions.
-func (s *Service) AcceptMachine(ctx context.Context, r api.AcceptRequest, w api.WriteMeta) (*api.WaitingMachine, error) {
+func (s *Service) AcceptMachine(ctx context.Context, r api.AcceptRequest,
+	w api.WriteMeta) (*api.WaitingMachine, error) {
 	role := cmp.Or(r.Role, api.RoleClient)
 	l, err := s.replica.CurrentLeadership()
 	if err = cmp.Or(err, role.Check(), authorizeAdmission(ctx, role)); err != nil {

@@ -122,6 +122,7 @@ func notPeer(id string) error {
 func (s *Service) noteRefusal(action string, from net.Addr, err error) {
 	s.logger.Debug("refused a machine", "action", action, "from", from, "error", err)
 	if !api.NothingWritten(err) || api.CodeOf(err) == api.CodeBusy { // don't audit failures caused by a missing leader
-		s.audit.RecordRefusal(api.AuditEntry{Action: "machine." + action, From: dispatcher.HostOf(from), Detail: err.Error()})
+		s.audit.RecordRefusal(api.AuditEntry{Action: "machine." + action, From: dispatcher.HostOf(from),
+			Detail: err.Error()})
 	}
 }

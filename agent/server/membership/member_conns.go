@@ -147,6 +147,7 @@ func (s *Service) FindMemberKey(role api.Role, text string) (*api.MemberKey, err
 	return view.Resolve(string(role), text, found, func(m *api.MemberKey) string { return m.ID })
 }
 
+// RevokeMember makes a machine's key invalid. All servers then close its connections.
 func (s *Service) RevokeMember(id string, w api.WriteMeta) error {
 	_, err := s.replica.Apply(&fsm.RevokeMember{ID: id}, replica.UserOrigin(w))
 	return err

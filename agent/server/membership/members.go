@@ -26,6 +26,7 @@ func (s *Service) Health(context.Context) (*api.Health, error) {
 	}, nil
 }
 
+// Leader implements api.Operator.
 func (s *Service) Leader(context.Context) (*api.Leader, error) {
 	leader, _, known := s.replica.LeaderInfo()
 	if !known {
@@ -69,8 +70,9 @@ func (s *Service) RaftPeers(context.Context) ([]api.RaftPeer, error) {
 	out := []api.RaftPeer{}
 	for _, peer := range s.replica.Servers() {
 		id := string(peer.ID)
-		p := api.RaftPeer{ID: id, Name: s.replica.ServerName(id), Address: string(peer.Address), Leader: id == leader.ID,
-			Voter: peer.Suffrage == raft.Voter}
+		p := api.RaftPeer{ID: id, Name: s.replica.ServerName(id), Address: string(peer.Address),
+			Leader: id == leader.ID,
+			Voter:  peer.Suffrage == raft.Voter}
 		m, seen := s.roster.Server(id)
 		p.Alive = id == s.replica.ID() || m.Status == api.MemberAlive
 		if p.Alive {

@@ -55,7 +55,8 @@ func (s *Service) RemovePeer(ctx context.Context, id string, w api.WriteMeta) er
 	}
 	// Record the decision first, so that the next leader can finish the removal if the current leader fails.
 	leaving := &fsm.RevokeMember{ID: string(peer.ID), Later: true}
-	if _, err := s.replica.Apply(leaving, replica.UserOrigin(auditlog.About(w, s.replica.ServerName(leaving.ID), ""))); err != nil {
+	w = auditlog.About(w, s.replica.ServerName(leaving.ID), "")
+	if _, err := s.replica.Apply(leaving, replica.UserOrigin(w)); err != nil {
 		return err
 	}
 	if err := s.replica.Raft().RemoveServer(peer.ID, 0, members.ChangeTimeout).Error(); err != nil {
@@ -76,7 +77,8 @@ func (s *Service) Leave(ctx context.Context) error {
 	if err := s.checkQuorumWithout(s.replica.ID()); err != nil {
 		return err
 	}
-	if err := s.audit.RecordChange(ctx, auditlog.About(api.WriteMeta{Audit: api.AuditFrom(ctx)}, s.replica.Name(), "").Audit); err != nil {
+	w := auditlog.About(api.WriteMeta{Audit: api.AuditFrom(ctx)}, s.replica.Name(), "")
+	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
@@ -115,7 +117,8 @@ func (s *Service) leave(ctx context.Context) error {
 		changed := s.replica.LeaderChanged()
 		leader, self, known := s.replica.LeaderInfo()
 		if known && !self {
-			err := rest.NewTransportClient(s.peers.Transport(leader.ID)).RemovePeer(ctx, s.replica.ID(), api.WriteMeta{})
+			cluster := rest.NewTransportClient(s.peers.Transport(leader.ID))
+			err := cluster.RemovePeer(ctx, s.replica.ID(), api.WriteMeta{})
 			if err == nil {
 				return nil
 			}

@@ -139,7 +139,8 @@ func (s *Service) checkServers(ctx context.Context, index uint64) []checkedServe
 }
 
 func (s *Service) checkServer(ctx context.Context, peer raft.Server, index uint64) checkedServer {
-	c := checkedServer{id: string(peer.ID), name: s.replica.ServerName(string(peer.ID)), voter: peer.Suffrage == raft.Voter}
+	c := checkedServer{id: string(peer.ID), name: s.replica.ServerName(string(peer.ID)),
+		voter: peer.Suffrage == raft.Voter}
 	var server api.RestartPeer = s
 	if c.id != s.replica.ID() {
 		server = s.peers.Peer(c.id)

@@ -189,7 +189,8 @@ func (l *apiListener) Addr() net.Addr { return l.addr }
 // doesn't trust this server, so it disconnects without sending a hello.
 func (s *Service) noteForeignClient(conn *identity.Conn) {
 	if p := conn.Peer; p.RootPin() != "" && p.Cluster != "" && p.Cluster != s.credentials.Self().Cluster {
-		_ = s.dispatcher.CheckClientCluster(session.Hello{Role: p.Role, Sender: p.ID, Name: p.Name, ClusterID: p.Cluster},
+		_ = s.dispatcher.CheckClientCluster(session.Hello{Role: p.Role, Sender: p.ID, Name: p.Name,
+			ClusterID: p.Cluster},
 			conn.RemoteAddr())
 	}
 }

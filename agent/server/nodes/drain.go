@@ -12,7 +12,8 @@ import (
 )
 
 // DrainNode implements api.Drains.
-func (s *Service) DrainNode(ctx context.Context, id string, r api.DrainRequest, w api.WriteMeta) (*api.NodeView, error) {
+func (s *Service) DrainNode(ctx context.Context, id string, r api.DrainRequest,
+	w api.WriteMeta) (*api.NodeView, error) {
 	if err := r.Check(); err != nil {
 		return nil, err
 	}
@@ -83,7 +84,8 @@ func (d *DrainLoop) pass(now time.Time) (loop.Wakeup, error) {
 	case deadline.IsZero(): // No drain is in progress.
 		return loop.Wakeup{Changes: [4]<-chan struct{}{nodes}}, nil
 	}
-	return loop.Wakeup{Changes: [4]<-chan struct{}{nodes, allocations}, At: deadline, Pause: loop.MigrationInterval}, nil
+	return loop.Wakeup{Changes: [4]<-chan struct{}{nodes, allocations}, At: deadline,
+		Pause: loop.MigrationInterval}, nil
 }
 
 // DueDrains returns the IDs of the nodes whose drains are ready to advance to the next stage. It also returns the

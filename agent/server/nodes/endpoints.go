@@ -80,7 +80,8 @@ func (s *Service) Node(ctx context.Context, id string, q api.Query) (*api.NodeVi
 }
 
 // NodeAllocations implements api.Nodes.
-func (s *Service) NodeAllocations(ctx context.Context, id string, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
+func (s *Service) NodeAllocations(ctx context.Context, id string,
+	q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
 	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.Allocation]{
 		Keys: s.nodeKeys(id, fsm.TableNodeAllocations),
 		Get: func(snapshot *fsm.Snapshot) ([]*api.Allocation, error) {
@@ -88,7 +89,8 @@ func (s *Service) NodeAllocations(ctx context.Context, id string, q api.Query) (
 			if err != nil {
 				return nil, err
 			}
-			return view.AllocationPage(snapshot, view.VisibleRows(api.PermissionsFrom(ctx), snapshot.NodeRows(n.ID, 0)), q)
+			return view.AllocationPage(snapshot,
+				view.VisibleRows(api.PermissionsFrom(ctx), snapshot.NodeRows(n.ID, 0)), q)
 		},
 	})
 }
@@ -162,7 +164,8 @@ func filterNode(p *api.Permissions, v *api.NodeView) *api.NodeView {
 	if p.SeesAll() {
 		return v
 	}
-	v.Volumes = slices.DeleteFunc(slices.Clone(v.Volumes), func(v api.NodeVolume) bool { return !view.SeesVolume(p, &v) })
+	v.Volumes = slices.DeleteFunc(slices.Clone(v.Volumes),
+		func(v api.NodeVolume) bool { return !view.SeesVolume(p, &v) })
 	v.MovingVolumes = slices.DeleteFunc(slices.Clone(v.MovingVolumes),
 		func(name string) bool { return v.Volume(name) == nil })
 	use := map[string]api.VolumeUsers{}

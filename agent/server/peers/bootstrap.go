@@ -19,7 +19,8 @@ func (s *Service) MaybeBootstrap(ctx context.Context) error {
 	last := ""
 	for !s.replica.Raft().HadState && s.replica.Raft().LastIndex() == 0 {
 		gossip := s.roster.Changed.Wait()
-		self := api.Member{ID: s.replica.ID(), Name: s.replica.Name(), RPCAddr: s.replica.Address(), Expect: s.cfg.BootstrapExpect}
+		self := api.Member{ID: s.replica.ID(), Name: s.replica.Name(), RPCAddr: s.replica.Address(),
+			Expect: s.cfg.BootstrapExpect}
 		peers, reason := members.BootstrapPeers(self, s.cfg.Joining, s.roster.Servers())
 		if s.credentials.Joined() {
 			// This server has been accepted into a cluster, so it can no longer trust gossip: any node can send gossip

@@ -21,7 +21,8 @@ func (s *Service) CheckCompatible(id, name, versions string, fsmVersion uint16) 
 	fsmVersion = max(fsmVersion, s.RequiredFSMVersion())
 	if !fsm.Compatible(versions, fsmVersion) {
 		err = api.Errorf(api.CodeIncompatible, "servers %s and %s must agree on FSM version %d, but %[1]s "+
-			"supports %[4]s and %[2]s supports %[5]s. Run the same build of Cube on both", cmp.Or(name, id), s.replica.Name(),
+			"supports %[4]s and %[2]s supports %[5]s. Run the same build of Cube on both", cmp.Or(name, id),
+			s.replica.Name(),
 			fsmVersion, cmp.Or(versions, "unknown versions"), fsm.StateVersions())
 	}
 	s.noteCompatibility(id, err)

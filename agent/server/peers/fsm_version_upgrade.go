@@ -44,6 +44,7 @@ func (s *Service) raiseFSMVersion(ctx context.Context) error {
 	}
 }
 
+// TryRaiseFSMVersion switches to the highest FSM version that all servers support. It only fails if the write does.
 func (s *Service) TryRaiseFSMVersion(ctx context.Context) error {
 	version := s.commonFSMVersion()
 	if version <= s.replica.FSMVersion() {
@@ -68,7 +69,8 @@ func (s *Service) commonFSMVersion() uint16 {
 	version := fsm.LatestVersion
 	lacks := func(peer raft.Server) bool {
 		m, _ := s.roster.Server(string(peer.ID))
-		return string(peer.ID) != s.replica.ID() && (m.Status != api.MemberAlive || !fsm.Compatible(m.StateVersions, version))
+		return string(peer.ID) != s.replica.ID() &&
+			(m.Status != api.MemberAlive || !fsm.Compatible(m.StateVersions, version))
 	}
 	for version > 1 && slices.ContainsFunc(s.replica.Servers(), lacks) {
 		version--

@@ -191,6 +191,7 @@ func (s *Service) Greet(ctx context.Context, id, address string) (identity.Peer,
 	return conn.Peer, err
 }
 
+// Hello returns this server's greeting for the server with the given ID.
 func (s *Service) Hello(target string) session.Hello {
 	return session.Hello{ClusterID: s.replica.Snapshot().ClusterID(), Role: api.RoleServer, Sender: s.replica.ID(),
 		Target: target, Name: s.replica.Name(), StateVersions: fsm.StateVersions(), FSMVersion: s.RequiredFSMVersion()}

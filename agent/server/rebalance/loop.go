@@ -50,7 +50,8 @@ func (r *Loop) pass(now time.Time) (loop.Wakeup, error) {
 	if s.Rebalancing() == nil {
 		return loop.Wakeup{Changes: [4]<-chan struct{}{row, quiet}, At: at}, nil
 	}
-	return loop.Wakeup{Changes: [4]<-chan struct{}{row, allocations, evaluations}, At: at, Pause: loop.MigrationInterval}, nil
+	return loop.Wakeup{Changes: [4]<-chan struct{}{row, allocations, evaluations}, At: at,
+		Pause: loop.MigrationInterval}, nil
 }
 
 // due returns the log entry to write now. If there is none, it returns the time of the next check, or zero to wait for

@@ -60,10 +60,11 @@ func (s *Service) PlanRebalance(ctx context.Context, r api.RebalanceRequest) (*a
 	if err := r.Check(); err != nil {
 		return nil, err
 	}
-	return scheduling.OnLeader(ctx, s.scheduling, func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.RebalancePlan, error) {
-		p, _ := Plan(snapshot, r.Budget, o)
-		return p, nil
-	})
+	return scheduling.OnLeader(ctx, s.scheduling,
+		func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.RebalancePlan, error) {
+			p, _ := Plan(snapshot, r.Budget, o)
+			return p, nil
+		})
 }
 
 // BeginRebalance implements api.Rebalances.
@@ -75,10 +76,11 @@ func (s *Service) BeginRebalance(ctx context.Context, r api.RebalanceRequest,
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
-	moves, err := scheduling.OnLeader(ctx, s.scheduling, func(snapshot *fsm.Snapshot, o scheduler.Options) ([]api.Move, error) {
-		_, moves := Plan(snapshot, r.Budget, o)
-		return moves, nil
-	})
+	moves, err := scheduling.OnLeader(ctx, s.scheduling,
+		func(snapshot *fsm.Snapshot, o scheduler.Options) ([]api.Move, error) {
+			_, moves := Plan(snapshot, r.Budget, o)
+			return moves, nil
+		})
 	switch {
 	case err != nil:
 		return nil, err

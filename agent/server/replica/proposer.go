@@ -36,9 +36,14 @@ type Origin struct {
 	Audit     *api.AuditEntry // nil unless a user requested the write
 }
 
+// UserOrigin returns the origin of a write that a user has requested.
 func UserOrigin(w api.WriteMeta) Origin { return Origin{w.RequestID, w.Who, w.Audit} }
-func LoopOrigin(name string) Origin     { return Origin{Who: "leader/" + name} }
-func NodeOrigin(node string) Origin     { return Origin{Who: "node/" + node} }
+
+// LoopOrigin returns the origin of a write by one of the leader's loops.
+func LoopOrigin(name string) Origin { return Origin{Who: "leader/" + name} }
+
+// NodeOrigin returns the origin of a write on behalf of a node.
+func NodeOrigin(node string) Origin { return Origin{Who: "node/" + node} }
 
 // Proposal is an entry that is being committed.
 type Proposal struct {
@@ -116,6 +121,7 @@ func RaftError(err error) error {
 	return fmt.Errorf("failed to write to the Raft log: %w", err)
 }
 
+// NotLeader returns the error that makes the HTTP layer forward a request to the leader.
 func NotLeader() error {
 	return api.Errorf(api.CodeNotLeader, "this server is not the leader: nothing was written")
 }

@@ -75,8 +75,8 @@ func StaticKeys(keys ...fsm.WatchKey) func(*fsm.Snapshot) ([]fsm.WatchKey, error
 	return func(*fsm.Snapshot) ([]fsm.WatchKey, error) { return keys, nil }
 }
 
-// awaitChange blocks until one of the watched keys changes after q.Index or the query times out. It returns the index of
-// the latest change.
+// awaitChange blocks until one of the watched keys changes after q.Index or the query times out. It returns the index
+// of the latest change.
 func (r *Replica) awaitChange(ctx context.Context, q api.Query, lost <-chan struct{},
 	keys func(*fsm.Snapshot) ([]fsm.WatchKey, error)) (uint64, error) {
 	wait := q.Wait

@@ -126,6 +126,7 @@ func (r *Replica) RestoredCluster() string {
 	return ""
 }
 
+// InConfiguration reports whether the server with the given ID is in the Raft configuration.
 func (r *Replica) InConfiguration(id string) bool {
 	return slices.ContainsFunc(r.node.Servers(), func(p raft.Server) bool { return string(p.ID) == id })
 }
@@ -150,6 +151,7 @@ func (r *Replica) ServerAddresses() []string {
 	return out
 }
 
+// OtherVoters returns the number of voters besides this server.
 func (r *Replica) OtherVoters() int {
 	n := 0
 	for _, peer := range r.node.Servers() {

@@ -22,7 +22,8 @@ func (s *Service) AllocationSecrets(ctx context.Context, q *api.SecretQuery) (*a
 	snapshot := s.replica.Snapshot()
 	row, ok := snapshot.Row(q.Allocation)
 	if ok && row.Node != q.Node {
-		s.audit.RecordRefusal(api.AuditEntry{Who: "client/" + q.Node, Method: api.AuthCertificate, Action: "machine.call",
+		s.audit.RecordRefusal(api.AuditEntry{Who: "client/" + q.Node, Method: api.AuthCertificate,
+			Action: "machine.call",
 			Object: "secrets", Detail: "the instance belongs to another node"})
 	}
 	if !ok || row.Node != q.Node || !row.Live() {

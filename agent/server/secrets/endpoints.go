@@ -117,7 +117,8 @@ func (s *Service) SecretValue(ctx context.Context, name string, version uint64) 
 }
 
 // SetSecret implements api.Secrets.
-func (s *Service) SetSecret(ctx context.Context, name string, value []byte, w api.WriteMeta) (*api.SecretChange, error) {
+func (s *Service) SetSecret(ctx context.Context, name string, value []byte,
+	w api.WriteMeta) (*api.SecretChange, error) {
 	name, err := api.CheckSecretName(name)
 	if err := cmp.Or(err, api.CheckSecretValue(value), s.replica.CheckWrite(w)); err != nil {
 		return nil, err

@@ -41,8 +41,9 @@ func (s *Service) statusWithAllProblems(ctx context.Context, q api.Query) (*api.
 			var connected func(string) bool
 			var loads map[string]api.NodeLoad
 			if t := s.replica.Leadership(); t != nil {
-				connected = func(node string) bool { return s.dispatcher.Directory(t).Contact(node, time.Now()).Connected }
-				loads = s.dispatcher.Directory(t).Loads(time.Now())
+				directory := s.dispatcher.Directory(t)
+				connected = func(node string) bool { return directory.Contact(node, time.Now()).Connected }
+				loads = directory.Loads(time.Now())
 			}
 			out := clusterStatus(api.PermissionsFrom(ctx), snapshot, connected, loads)
 			return out, s.addFindings(ctx, out, snapshot, s.scheduling.Options(loads))

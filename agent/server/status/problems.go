@@ -58,7 +58,8 @@ func drainProblems(s *fsm.Snapshot) (found []jobs.OwnedProblem) {
 		}
 		left := nodes.DrainStatus(s, n).Left
 		if at := slices.IndexFunc(left, func(i api.DrainingInstance) bool { return i.Stuck }); at >= 0 {
-			found = append(found, jobs.OwnedProblem{Problem: wording.StuckDrainProblem(n, &left[at]), Owner: left[at].Name})
+			found = append(found, jobs.OwnedProblem{Problem: wording.StuckDrainProblem(n, &left[at]),
+				Owner: left[at].Name})
 		}
 	}
 	return found

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 // The state stores reasons as codes. The views in this file return copies for API responses, with the codes
 // rendered as English text.
 
+// Allocation returns an allocation with its reasons in words, or false if it doesn't exist.
 func Allocation(s *fsm.Snapshot, id api.ID) (*api.Allocation, bool) {
 	a, ok := s.Allocation(id)
 	if ok {
@@ -70,7 +72,7 @@ func AllocationsOfJob(snapshot *fsm.Snapshot, job string) []*api.Allocation {
 			return c
 		}
 		if a.Slot != b.Slot {
-			return CompareIDs(api.ID(a.Slot), api.ID(b.Slot))
+			return cmp.Compare(a.Slot, b.Slot)
 		}
 		return fsm.CurrentFirst(a, b)
 	})
@@ -86,6 +88,7 @@ func MatchAllocations(p *api.Permissions, snapshot *fsm.Snapshot, prefix string)
 	})
 }
 
+// FindAllocation resolves an ID prefix among the allocations that the caller sees.
 func FindAllocation(p *api.Permissions, snapshot *fsm.Snapshot, id string) (api.ID, error) {
 	var found []api.ID
 	if id != "" {

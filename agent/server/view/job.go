@@ -24,6 +24,7 @@ func Job(j *api.Job) *api.Job {
 	return &v
 }
 
+// JobNotFound returns the error for a job that doesn't exist.
 func JobNotFound(name string) error {
 	return api.Errorf(api.CodeNotFound, "job %.80q not found", name)
 }

@@ -43,13 +43,3 @@ func Resolve[T any](what, prefix string, found []T, text func(T) string) (T, err
 	return found[0], api.Errorf(api.CodeAmbiguous, "%.40q matches %d %ss: %s", prefix,
 		len(found), what, names)
 }
-
-func CompareIDs(a, b api.ID) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
-}

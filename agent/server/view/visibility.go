@@ -10,6 +10,7 @@ import (
 // Nodes are shared by all namespaces. The functions in this file remove the jobs, instances and volumes of other
 // namespaces from responses about nodes. Totals, such as a node's reserved memory, are not filtered.
 
+// VisibleRows leaves out the allocations that the caller may not see.
 func VisibleRows(p *api.Permissions, rows iter.Seq[api.AllocationRow]) iter.Seq[api.AllocationRow] {
 	if p.SeesAll() {
 		return rows
@@ -23,6 +24,7 @@ func VisibleRows(p *api.Permissions, rows iter.Seq[api.AllocationRow]) iter.Seq[
 	}
 }
 
+// SeesAnyOf reports whether the caller has a role in one of the namespaces.
 func SeesAnyOf(p *api.Permissions, list api.NamespaceList) bool {
 	return p.SeesAll() || slices.ContainsFunc(p.Grants, func(g api.Grant) bool { return list.Allows(g.Namespace) })
 }
@@ -39,6 +41,7 @@ func FilterNamespaces(p *api.Permissions, list api.NamespaceList) api.NamespaceL
 	return slices.Compact(list)
 }
 
+// VisibleMoves returns the moves of the volumes that the caller sees.
 func VisibleMoves(p *api.Permissions, moves []*api.VolumeMove) (out []*api.VolumeMove) {
 	for _, m := range moves {
 		if SeesVolume(p, &m.Volume) {
@@ -48,10 +51,12 @@ func VisibleMoves(p *api.Permissions, moves []*api.VolumeMove) (out []*api.Volum
 	return out
 }
 
+// FilterMove returns a copy of m that only names the namespaces that the caller sees.
 func FilterMove(p *api.Permissions, m *api.VolumeMove) *api.VolumeMove {
 	view := *m
 	view.Volume.Namespaces = FilterNamespaces(p, m.Volume.Namespaces)
 	return &view
 }
 
+// SeesVolume reports whether one of the caller's namespaces may use the volume.
 func SeesVolume(p *api.Permissions, v *api.NodeVolume) bool { return SeesAnyOf(p, v.Namespaces) }

@@ -270,7 +270,8 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 		return nil, err
 	}
 	w = auditlog.About(w, name, auditlog.Fields("node", found[0].NodeName))
-	if _, err := s.replica.Apply(&fsm.ReleaseVolume{Node: found[0].NodeID, Volume: name}, replica.UserOrigin(w)); err != nil {
+	command := &fsm.ReleaseVolume{Node: found[0].NodeID, Volume: name}
+	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
 	return found[0], nil

@@ -34,9 +34,10 @@ func (s *Service) catalog() *catalog {
 			if len(snapshot.NodeVolumes(node)) == 0 {
 				return nil
 			}
-			return slices.DeleteFunc(view.Allocations(snapshot, snapshot.NodeRows(node, 0)), func(a *api.Allocation) bool {
-				return a.Phase.Terminal()
-			})
+			return slices.DeleteFunc(view.Allocations(snapshot, snapshot.NodeRows(node, 0)),
+				func(a *api.Allocation) bool {
+					return a.Phase.Terminal()
+				})
 		},
 	}
 }
