@@ -58,7 +58,8 @@ func (c *clientAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case isLocal && isReload(r):
 		c.serveReload(w, r, peer)
 	case isLocal && local.IsOwner(peer.uid):
-		c.diagnostics(http.HandlerFunc(c.refuse)).ServeHTTP(w, r)
+		ctx := api.WithCaller(r.Context(), api.Caller{Name: peer.name(), Owner: true})
+		c.diagnostics(http.HandlerFunc(c.refuse)).ServeHTTP(w, r.WithContext(ctx))
 	default:
 		c.refuse(w, r)
 	}

@@ -23,14 +23,14 @@ func WithPermissions(ctx context.Context, p *Permissions) context.Context {
 	return context.WithValue(ctx, permissionsKey{}, p)
 }
 
-// PermissionsFrom returns the permissions of a request. If WithPermissions was not called, owners and calls from within
-// the process have full access, and all other callers have none.
+// PermissionsFrom returns the permissions of a request. If WithPermissions was not called, an owner has full access.
+// Any other caller has none, and neither has a context without a caller.
 func PermissionsFrom(ctx context.Context) *Permissions {
 	if p, ok := ctx.Value(permissionsKey{}).(*Permissions); ok {
 		return p
 	}
-	c, ok := CallerFrom(ctx)
-	return &Permissions{Who: c.Name, Owner: c.Owner || !ok}
+	c, _ := CallerFrom(ctx)
+	return &Permissions{Who: c.Name, Owner: c.Owner}
 }
 
 // Allows reports whether the caller has capability c in the given namespace, which may be AllNamespaces.

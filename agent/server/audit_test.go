@@ -20,7 +20,7 @@ func (m *member) auditFile() string { return filepath.Join(m.dir, "audit", "audi
 func (m *member) wantAudit(want string) {
 	t := m.cluster.t
 	t.Helper()
-	v, err := m.VerifyAudit(t.Context())
+	v, err := m.VerifyAudit(asOwner())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func (m *member) wantAudit(want string) {
 
 // refusalCount returns the number of refusals in the server's audit log.
 func (m *member) refusalCount() (n int) {
-	page, err := m.Refusals(m.cluster.t.Context(), &api.AuditQuery{Limit: api.MaxAuditLimit})
+	page, err := m.Refusals(asOwner(), &api.AuditQuery{Limit: api.MaxAuditLimit})
 	if err != nil {
 		m.cluster.t.Fatal(err)
 	}
@@ -144,7 +144,7 @@ func TestAttackRestoringRevokedGrant(t *testing.T) {
 		w.leadsAfter(first)
 		eve.expect(403, "has no role", "GET /v1/jobs", "")
 		w.wantAudit("")
-		page, err := w.AuditEntries(t.Context(), api.AuditQuery{After: new(uint64)})
+		page, err := w.AuditEntries(asOwner(), api.AuditQuery{After: new(uint64)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -378,3 +378,14 @@ func TestAttackReservedLabel(t *testing.T) {
 		}
 	})
 }
+
+func TestRequestWithoutCallerHasNoPermissions(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		w.register(job("seen", 1))
+		if jobs, _, err := w.ListJobs(t.Context(), api.Query{}); err != nil || len(jobs) > 0 {
+			t.Errorf("got %d jobs and error %v", len(jobs), err)
+		}
+		_, err := w.RegisterJobs(t.Context(), api.Submission{Job: job("web", 1)}, api.WriteMeta{})
+		wantCode(t, err, api.CodeForbidden)
+	})
+}

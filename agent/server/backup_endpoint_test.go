@@ -39,7 +39,7 @@ func startWithBackups(t *testing.T, log hclog.Logger, targets ...backup.Target) 
 
 func (m *member) backups() *api.BackupList {
 	m.cluster.t.Helper()
-	list, err := m.ListBackups(context.Background())
+	list, err := m.ListBackups(asOwner())
 	if err != nil {
 		m.cluster.t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func (m *member) backups() *api.BackupList {
 
 func (m *member) backUp() api.Backup {
 	m.cluster.t.Helper()
-	list, err := m.BackUp(context.Background(), api.WriteMeta{})
+	list, err := m.BackUp(asOwner(), api.WriteMeta{})
 	if err != nil || len(list.Errors) > 0 {
 		m.cluster.t.Fatal(list, err)
 	}
@@ -242,7 +242,7 @@ func TestNewClusterNeitherHidesNorDeletesOldBackups(t *testing.T) {
 		}
 		m.as("root").expect(409, "recovery key", "POST /v1/operator/backups/"+last.Name+"/restore", "")
 		withKey := api.RestoreOptions{RecoveryKey: key.RecoveryKey()}
-		err = m.RestoreBackup(t.Context(), last.Name, withKey, api.WriteMeta{})
+		err = m.RestoreBackup(asOwner(), last.Name, withKey, api.WriteMeta{})
 		if err != nil || m.Snapshot().Job("web") == nil {
 			t.Fatalf("the job was not restored: %v", err)
 		}
@@ -299,21 +299,21 @@ func TestForgedBackupIsNotRestored(t *testing.T) {
 
 		withKey := api.RestoreOptions{RecoveryKey: key.RecoveryKey()}
 		fresh := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 5))
-		wantWords(t, fresh.RestoreBackup(t.Context(), b.Name, withKey, api.WriteMeta{}), "has an invalid signature")
+		wantWords(t, fresh.RestoreBackup(asOwner(), b.Name, withKey, api.WriteMeta{}), "has an invalid signature")
 		fresh.as("mallory").expect(403, "", "GET /v1/operator/backups", "")
 
-		err = m.RestoreBackup(t.Context(), b.Name, api.RestoreOptions{}, api.WriteMeta{})
+		err = m.RestoreBackup(asOwner(), b.Name, api.RestoreOptions{}, api.WriteMeta{})
 		if err != nil || m.ClusterID() != b.Cluster {
 			t.Fatalf("the copy in the second store was not restored: %v", err)
 		}
 		time.Sleep(time.Second)
 		plant(t, second, b.Name, b.Name, forged)
 		for _, o := range []api.RestoreOptions{{}, withKey, {WithoutKey: true}} {
-			wantWords(t, m.RestoreBackup(t.Context(), b.Name, o, api.WriteMeta{}), "has an invalid signature")
+			wantWords(t, m.RestoreBackup(asOwner(), b.Name, o, api.WriteMeta{}), "has an invalid signature")
 		}
 
 		// Without the key, a real backup can't be checked, but it can still be restored.
-		if err := fresh.RestoreBackup(t.Context(), m.backUp().Name, api.RestoreOptions{WithoutKey: true},
+		if err := fresh.RestoreBackup(asOwner(), m.backUp().Name, api.RestoreOptions{WithoutKey: true},
 			api.WriteMeta{}); err != nil {
 			t.Error(err)
 		}

@@ -21,7 +21,7 @@ const certificateMonth = 30 * 24 * time.Hour
 func (m *member) submitTLSRoute(namespace, host, certificate string) error {
 	source := fmt.Sprintf("task \"site\" {\nimage = \"web\"\nport \"http\" {}\nroute %q {\ntls = %q\n}\n}\n", host,
 		certificate)
-	_, err := m.RegisterJobs(m.cluster.t.Context(),
+	_, err := m.RegisterJobs(asOwner(),
 		api.Submission{Source: source, FileName: "site.hcl", Namespace: namespace}, api.WriteMeta{})
 	return err
 }
@@ -69,11 +69,11 @@ func TestCustomCertificateRefusals(t *testing.T) {
 			"not in the certificate's namespace": {
 				CertificateSecrets: api.CertificateSecrets{ChainSecret: "hidden:crt", KeySecret: "hidden:key"}},
 		} {
-			_, err := m.SetCertificate(t.Context(), "site", r, api.WriteMeta{})
+			_, err := m.SetCertificate(asOwner(), "site", r, api.WriteMeta{})
 			wantWords(t, err, want)
 		}
 		m.wantServed(good)
-		wantWords(t, m.DeleteCertificate(t.Context(), "site", api.WriteMeta{}), "in use by routes for a.test")
+		wantWords(t, m.DeleteCertificate(asOwner(), "site", api.WriteMeta{}), "in use by routes for a.test")
 		wantWords(t, m.submitTLSRoute("", "b.test", "site"), "site.hcl:5:")
 		wantWords(t, m.submitTLSRoute("", "b.test", "site"), "does not cover b.test")
 		wantWords(t, m.submitTLSRoute("shop", "b.test", "site"), "certificate shop:site does not exist")
@@ -129,9 +129,9 @@ func TestCertificatesAfterRestore(t *testing.T) {
 		restore := func(o api.RestoreOptions) *member {
 			m := leaderOf(newCluster(t).start(1, "s2", t.TempDir(), nil))
 			first := m.Leadership()
-			err := m.RestoreSnapshot(t.Context(), bytes.NewReader(old.saved()), api.RestoreOptions{}, api.WriteMeta{})
+			err := m.RestoreSnapshot(asOwner(), bytes.NewReader(old.saved()), api.RestoreOptions{}, api.WriteMeta{})
 			wantWords(t, err, "its custom certificates (site)")
-			if err := m.RestoreSnapshot(t.Context(), bytes.NewReader(old.saved()), o, api.WriteMeta{}); err != nil {
+			if err := m.RestoreSnapshot(asOwner(), bytes.NewReader(old.saved()), o, api.WriteMeta{}); err != nil {
 				t.Fatal(err)
 			}
 			m.leadsAfter(first)
@@ -179,7 +179,7 @@ func TestChallengeWaitsForEdges(t *testing.T) {
 		waits := func(want time.Duration) {
 			t.Helper()
 			start := time.Now()
-			if m.AwaitEdges(t.Context()); time.Since(start).Truncate(time.Second) != want {
+			if m.AwaitEdges(asOwner()); time.Since(start).Truncate(time.Second) != want {
 				t.Errorf("waited for %s, want %s", time.Since(start), want)
 			}
 		}

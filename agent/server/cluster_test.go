@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -27,7 +26,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // polled, reported and read.
 func TestOneServer(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		ctx := context.Background()
+		ctx := asOwner()
 		c := newCluster(t)
 		m := c.start(1, "s1", t.TempDir(), func(cfg *Config) { cfg.Dev = true })
 		leaderOf(m)
@@ -100,9 +99,9 @@ func TestLeaderFails(t *testing.T) {
 				others = append(others, m)
 			}
 		}
-		_, err := others[0].RegisterJobs(context.Background(), api.Submission{Job: job("x", 1)}, api.WriteMeta{})
+		_, err := others[0].RegisterJobs(asOwner(), api.Submission{Job: job("x", 1)}, api.WriteMeta{})
 		wantCode(t, err, api.CodeNotLeader)
-		_, _, err = others[0].ListJobs(context.Background(), api.Query{})
+		_, _, err = others[0].ListJobs(asOwner(), api.Query{})
 		wantCode(t, err, api.CodeNotLeader)
 
 		start := time.Now()
@@ -112,12 +111,12 @@ func TestLeaderFails(t *testing.T) {
 		if took := time.Since(start); took > 3*time.Second {
 			t.Errorf("the first write after the failure took %s", took)
 		}
-		jobs, _, err := next.ListJobs(context.Background(), api.Query{})
+		jobs, _, err := next.ListJobs(asOwner(), api.Query{})
 		if err != nil || len(jobs) != 11 {
 			t.Errorf("%d of 11 confirmed jobs are left (%v)", len(jobs), err)
 		}
 		others[0].until("up to date", func(s *fsm.Snapshot) bool { return s.Job("after") != nil })
-		stale, meta, err := others[0].ListJobs(context.Background(), api.Query{Stale: true})
+		stale, meta, err := others[0].ListJobs(asOwner(), api.Query{Stale: true})
 		if err != nil || !meta.Stale || len(stale) != 11 {
 			t.Errorf("stale read: %d jobs, %+v, %v", len(stale), meta, err)
 		}
@@ -135,7 +134,7 @@ func TestLeaderFails(t *testing.T) {
 func TestPartitions(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		const rounds = 10
-		ctx := context.Background()
+		ctx := asOwner()
 		c := newCluster(t)
 		servers := c.three()
 		var acknowledged []string
@@ -192,7 +191,7 @@ func TestReplaceServer(t *testing.T) {
 		second := c.start(2, "b", t.TempDir(), func(cfg *Config) { cfg.Joining = true })
 		third := c.start(3, "c", t.TempDir(), func(cfg *Config) { cfg.Joining = true })
 		voters := func(m *member) string {
-			peers, err := m.RaftPeers(context.Background())
+			peers, err := m.RaftPeers(asOwner())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -231,7 +230,7 @@ func TestReplaceServer(t *testing.T) {
 
 func TestLeaveKeepsMajority(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		ctx := context.Background()
+		ctx := asOwner()
 		c := newCluster(t)
 		servers := c.three()
 		leader := leaderOf(servers...)
@@ -303,10 +302,10 @@ func TestDevServerIsAlone(t *testing.T) {
 			t.Errorf("a -dev server accepted another server: %v", err)
 		}
 		time.Sleep(time.Minute)
-		if peers, err := m.RaftPeers(context.Background()); err != nil || len(peers) != 1 {
+		if peers, err := m.RaftPeers(asOwner()); err != nil || len(peers) != 1 {
 			t.Errorf("servers are %+v, %v", peers, err)
 		}
-		_, err = other.Health(context.Background())
+		_, err = other.Health(asOwner())
 		wantCode(t, err, api.CodeNoLeader)
 	})
 }

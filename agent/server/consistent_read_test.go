@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"testing"
 	"time"
 
@@ -13,7 +12,7 @@ import (
 // TestBlockingQueries checks that a blocking query returns only when the requested data changes.
 func TestBlockingQueries(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		ctx := context.Background()
+		ctx := asOwner()
 		c := newCluster(t)
 		m := c.start(1, "s1", t.TempDir(), func(cfg *Config) { cfg.Dev = true })
 		leaderOf(m).register(job("web", 1))

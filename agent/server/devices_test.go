@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"slices"
 	"testing"
 
@@ -13,7 +12,7 @@ import (
 // and the node. When an instance ends, a waiting one gets its devices.
 func TestDevices(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		ctx := context.Background()
+		ctx := asOwner()
 		c := newCluster(t)
 		m := c.start(1, "s1", t.TempDir(), func(cfg *Config) { cfg.Dev = true })
 		leaderOf(m)

@@ -33,7 +33,7 @@ func withUploads(t *testing.T, test func(*testing.T, tenants)) {
 }
 
 func TestDiscardingImageDataNeedsConsent(t *testing.T) {
-	ctx := context.Background()
+	ctx := asOwner()
 	for name, change := range map[string]func(tenants, api.WriteMeta) (any, error){
 		"stop": func(w tenants, m api.WriteMeta) (any, error) {
 			return w.StopJob(ctx, "blog", api.StopRequest{}, m)
@@ -66,7 +66,7 @@ func TestDiscardingImageDataNeedsConsent(t *testing.T) {
 func TestRestartKeepsImageData(t *testing.T) {
 	for _, discard := range []bool{false, true} {
 		withUploads(t, func(t *testing.T, w tenants) {
-			_, err := w.RestartJob(t.Context(), "blog", api.RestartRequest{}, api.WriteMeta{DiscardData: discard})
+			_, err := w.RestartJob(asOwner(), "blog", api.RestartRequest{}, api.WriteMeta{DiscardData: discard})
 			j := w.Snapshot().Job("blog")
 			if err != nil || j.RenewsWithData(j.Tasks[0].Name, 0, 1) == discard {
 				t.Errorf("with DiscardData %t, got %+v, %v", discard, j.Restarted, err)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -128,3 +129,6 @@ func (w tenants) start(j *api.Job) {
 func (w tenants) instanceOf(job string) *api.Allocation {
 	return view.AllocationsOfJob(w.Snapshot(), job)[0]
 }
+
+// asOwner returns the context of a request by root on a server.
+func asOwner() context.Context { return api.WithCaller(context.Background(), api.Caller{Owner: true}) }

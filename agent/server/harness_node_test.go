@@ -49,7 +49,7 @@ func (n *node) join(m *member) *identity.Credentials {
 	if n.cluster.keys[n.row.ID] == nil {
 		created, err := identity.New(api.RoleClient, n.row.ID)
 		if err == nil {
-			err = m.JoinOwnClient(context.Background(), created)
+			err = m.JoinOwnClient(asOwner(), created)
 		}
 		if err != nil {
 			n.t.Fatal(err)
@@ -62,7 +62,7 @@ func (n *node) join(m *member) *identity.Credentials {
 // connect opens a session with a server.
 func (n *node) connect(m *member) {
 	n.t.Helper()
-	ctx := context.Background()
+	ctx := asOwner()
 	credentials := n.join(m)
 	conn, err := n.cluster.net.Host(n.row.Address).Dial(ctx, m.cfg.Advertise)
 	if err == nil {

@@ -84,7 +84,7 @@ func (c *cluster) credentials(label string) *identity.Credentials {
 
 // invite lets the server with the given label join the cluster that m leads.
 func (m *member) invite(label string) error {
-	ctx := context.Background()
+	ctx := asOwner()
 	created, err := m.InviteMachines(ctx, api.NodeInvitationRequest{Role: api.RoleServer}, api.WriteMeta{})
 	if err != nil {
 		return err
@@ -266,7 +266,7 @@ func job(name string, count int) *api.Job {
 
 func (m *member) register(j *api.Job) *api.Registered {
 	m.cluster.t.Helper()
-	r, err := m.RegisterJobs(context.Background(), api.Submission{Job: j}, api.WriteMeta{})
+	r, err := m.RegisterJobs(asOwner(), api.Submission{Job: j}, api.WriteMeta{})
 	if err != nil {
 		m.cluster.t.Fatal(err)
 	}

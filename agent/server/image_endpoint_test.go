@@ -14,7 +14,7 @@ func TestAttackImagesWithoutPermission(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := newCluster(t)
 		m := leaderOf(c.start(1, "s1", t.TempDir(), nil))
-		ctx, w := t.Context(), api.WriteMeta{}
+		ctx, w := asOwner(), api.WriteMeta{}
 		image := archivetest.NewFor(t, "amd64", "app")
 		push := api.ImagePush{Namespace: "default", Name: "web", Tag: "1", ImageManifest: image.ImageManifest}
 		for _, b := range image.Blobs() {

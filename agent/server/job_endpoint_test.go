@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"strings"
 	"testing"
 
@@ -14,7 +13,7 @@ import (
 // conflict.
 func TestTaskFile(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		ctx := context.Background()
+		ctx := asOwner()
 		c := newCluster(t)
 		m := c.start(1, "s1", t.TempDir(), func(cfg *Config) { cfg.Dev = true })
 		leaderOf(m)

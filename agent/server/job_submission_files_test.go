@@ -22,18 +22,18 @@ func TestSubmittedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		sub := api.Submission{Source: fmt.Sprintf("task \"web\" {\nimage = \"web\"\nenv_file = %q\n}", path)}
-		_, err := m.RegisterJobs(t.Context(), sub, api.WriteMeta{})
+		_, err := m.RegisterJobs(asOwner(), sub, api.WriteMeta{})
 		if wantCode(t, err, api.CodeInvalid); !strings.Contains(err.Error(), "not sent with the task file") {
 			t.Errorf("without the file: %v", err)
 		}
 
 		for _, value := range []string{"hunter-1", "hunter-2"} {
 			sub.Files = map[string]string{path: "KEY=" + value}
-			if _, err := m.RegisterJobs(t.Context(), sub, api.WriteMeta{}); err != nil {
+			if _, err := m.RegisterJobs(asOwner(), sub, api.WriteMeta{}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if _, err := m.RevertJob(t.Context(), "web", api.RevertRequest{To: "1"}, api.WriteMeta{}); err != nil {
+		if _, err := m.RevertJob(asOwner(), "web", api.RevertRequest{To: "1"}, api.WriteMeta{}); err != nil {
 			t.Fatal(err)
 		}
 		j := m.Snapshot().Job("web")

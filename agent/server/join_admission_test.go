@@ -35,7 +35,7 @@ func TestAttackInvitations(t *testing.T) {
 		leader := leaderOf(servers...)
 		time.Sleep(time.Second) // the followers get their certificates
 		invite := func() identity.Invitation {
-			created, err := leader.InviteMachines(t.Context(), api.NodeInvitationRequest{For: time.Minute},
+			created, err := leader.InviteMachines(asOwner(), api.NodeInvitationRequest{For: time.Minute},
 				api.WriteMeta{})
 			wantCode(t, err, "")
 			i, _ := identity.ParseInvitation(created.Invitation)
@@ -57,7 +57,7 @@ func TestAttackInvitations(t *testing.T) {
 		wantCode(t, use(4, api.RoleServer, invite()), api.CodeForbidden)
 
 		revoked, expired, wrongPin := invite(), invite(), invite()
-		_, err := leader.RevokeNodeInvitation(t.Context(), revoked.Hash()[:8], api.WriteMeta{})
+		_, err := leader.RevokeNodeInvitation(asOwner(), revoked.Hash()[:8], api.WriteMeta{})
 		wantCode(t, err, "")
 		wantCode(t, use(5, api.RoleClient, revoked), api.CodeForbidden)
 		wrongPin.Pin = wrongPin.Secret
@@ -75,7 +75,7 @@ func TestAttackInvitations(t *testing.T) {
 		if took := time.Since(start); took < 5*identity.FailureDelay || leader.Snapshot().Index() != index {
 			t.Errorf("guesses took only %s, or were written to the log", took)
 		}
-		page, err := servers[0].Refusals(t.Context(), &api.AuditQuery{Action: "machine.join", Limit: 100})
+		page, err := servers[0].Refusals(asOwner(), &api.AuditQuery{Action: "machine.join", Limit: 100})
 		if err != nil || !slices.ContainsFunc(page.Entries, func(e api.AuditEntry) bool {
 			return e.From == ip(200) && e.Count >= identity.FreeFailures
 		}) {
@@ -97,7 +97,7 @@ func TestAttackCodes(t *testing.T) {
 			}
 		}
 		accept := func(code string, role api.Role) error {
-			_, err := m.AcceptMachine(t.Context(), api.AcceptRequest{Code: code, Role: role}, api.WriteMeta{})
+			_, err := m.AcceptMachine(asOwner(), api.AcceptRequest{Code: code, Role: role}, api.WriteMeta{})
 			return err
 		}
 		ask(join.ErrWaiting)
@@ -108,7 +108,7 @@ func TestAttackCodes(t *testing.T) {
 		wantCode(t, accept("k7fd-29qa-xtmw", api.RoleServer), api.CodeNotFound)
 		wantCode(t, accept("new", api.RoleServer), api.CodeInvalid)
 		wantCode(t, accept(code, api.RoleClient), api.CodeConflict)
-		_, err := m.RotateRoot(t.Context(), api.WriteMeta{})
+		_, err := m.RotateRoot(asOwner(), api.WriteMeta{})
 		wantCode(t, err, "")
 		ask(join.ErrWaiting) // notices the new root
 		ask(join.ErrWaiting) // shows a code for it
@@ -159,7 +159,7 @@ func TestAttackImpostor(t *testing.T) {
 		// The attacker passes the request on, and the user enters the code on the real server.
 		_, err := real.Admit(t.Context(), stolen)
 		wantCode(t, err, "")
-		_, err = real.AcceptMachine(t.Context(), api.AcceptRequest{Code: code}, api.WriteMeta{})
+		_, err = real.AcceptMachine(asOwner(), api.AcceptRequest{Code: code}, api.WriteMeta{})
 		wantCode(t, err, api.CodeNotFound)
 
 		// The attacker accepts the machine without knowing its code.
@@ -196,7 +196,7 @@ func TestEdgePermissionIsGrantedOnAccept(t *testing.T) {
 			if err := j.Join(t.Context(), servers); !errors.Is(err, join.ErrWaiting) {
 				t.Fatal(err)
 			}
-			shown, err := m.AcceptMachine(t.Context(), api.AcceptRequest{Code: code}, api.WriteMeta{})
+			shown, err := m.AcceptMachine(asOwner(), api.AcceptRequest{Code: code}, api.WriteMeta{})
 			j.Edge = true // asking afterward must have no effect
 			if err := errors.Join(err, j.Join(t.Context(), servers)); err != nil {
 				t.Fatal(err)

@@ -36,13 +36,13 @@ func TestNodeFails(t *testing.T) {
 		for _, ok := leader.SessionServer(one.row.ID); !ok; _, ok = leader.SessionServer(one.row.ID) {
 			<-leader.Directory(leader.Leadership()).Changed.Wait()
 		}
-		logs, err := leader.Logs(context.Background(),
+		logs, err := leader.Logs(asOwner(),
 			leader.Snapshot().Text().Format(before.Assignments[0].ID), api.LogRequest{})
 		if err != nil {
 			t.Fatalf("logs through the follower: %v", err)
 		}
 		logs.Close()
-		used, err := leader.Usage(context.Background(),
+		used, err := leader.Usage(asOwner(),
 			api.UsageQuery{Jobs: []string{"web"}, Nodes: []string{one.row.ID}})
 		if err != nil || len(used.Instances) != 2 || used.Instances[1].Memory != 20 ||
 			used.Instances[1].Reserved.CPU == 0 || len(used.Silent) > 0 {
@@ -57,10 +57,10 @@ func TestNodeFails(t *testing.T) {
 			took > nodes.DefaultNodeGrace+2*time.Second {
 			t.Errorf("%d instances moved after %s, want 2 after the grace period", len(after.Assignments), took)
 		}
-		_, err = leader.Logs(context.Background(), leader.Snapshot().Text().Format(before.Assignments[0].ID),
+		_, err = leader.Logs(asOwner(), leader.Snapshot().Text().Format(before.Assignments[0].ID),
 			api.LogRequest{})
 		wantCode(t, err, api.CodeUnavailable)
-		_, err = leader.Usage(context.Background(), api.UsageQuery{Jobs: []string{"nothing"}})
+		_, err = leader.Usage(asOwner(), api.UsageQuery{Jobs: []string{"nothing"}})
 		wantCode(t, err, api.CodeNotFound)
 
 		c.board.setStatus(one.row.ID, api.MemberAlive)

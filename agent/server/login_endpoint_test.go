@@ -11,7 +11,7 @@ import (
 func (m *member) inviteAlice(role api.AccessRole) *api.IssuedToken {
 	t := m.cluster.t
 	t.Helper()
-	invitation, err := m.InviteUser(t.Context(), api.TokenRequest{Name: "alice", Role: role}, api.WriteMeta{})
+	invitation, err := m.InviteUser(asOwner(), api.TokenRequest{Name: "alice", Role: role}, api.WriteMeta{})
 	if err != nil {
 		t.Fatal(err)
 	}

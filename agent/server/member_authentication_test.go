@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"io"
 	"slices"
@@ -25,7 +24,7 @@ import (
 
 // sayHello connects to m with the given credentials and returns the result of the handshake.
 func (m *member) sayHello(c *identity.Credentials, h session.Hello) error {
-	ctx := context.Background()
+	ctx := asOwner()
 	conn, err := m.cluster.net.Host(ip(200)).Dial(ctx, m.cfg.Advertise)
 	if err == nil {
 		conn, err = c.Connect(ctx, conn, identity.ProtocolClient, func(identity.Peer) error { return nil })
@@ -150,9 +149,9 @@ func TestAttackRemovedServer(t *testing.T) {
 		leader := leaderOf(servers...)
 		removed := successors(servers, leader)[0]
 		open := rest.NewTransportClient(removed.Transport(leader.cfg.ID))
-		wantCode(t, open.RemovePeer(t.Context(), removed.cfg.ID, api.WriteMeta{}), "")
+		wantCode(t, open.RemovePeer(asOwner(), removed.cfg.ID, api.WriteMeta{}), "")
 		time.Sleep(time.Second)
-		if _, _, err := open.ListJobs(t.Context(), api.Query{}); err == nil {
+		if _, _, err := open.ListJobs(asOwner(), api.Query{}); err == nil {
 			t.Error("a removed server can still use its session")
 		}
 		wantCode(t, leader.sayHello(removed.cfg.Credentials, session.Hello{Protocol: session.Raft}), api.CodeForbidden)
@@ -179,7 +178,7 @@ func TestAttackStolenRoot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := rest.NewTransportClient(open.Transport()).ListJobs(t.Context(),
+		if _, _, err := rest.NewTransportClient(open.Transport()).ListJobs(asOwner(),
 			api.Query{Stale: true}); err == nil {
 			t.Error("an unknown server can make requests")
 		}

@@ -23,23 +23,23 @@ func TestNodeNames(t *testing.T) {
 		}
 		means := func(text string, want *node) {
 			t.Helper()
-			if got, _, err := leader.Node(t.Context(), text, api.Query{}); err != nil || got.ID != want.row.ID {
+			if got, _, err := leader.Node(asOwner(), text, api.Query{}); err != nil || got.ID != want.row.ID {
 				t.Fatalf("%q: got %+v, %v, want node %s", text, got, err, want.row.ID)
 			}
 		}
 		remove := func() error {
-			_, err := leader.RemoveNode(t.Context(), "db", api.NodeRemoval{}, api.WriteMeta{})
+			_, err := leader.RemoveNode(asOwner(), "db", api.NodeRemoval{}, api.WriteMeta{})
 			return err
 		}
 		old := join(1, "db")
 		means("11", old)
 		means("11", join(3, "11"))
 
-		_, _, err := leader.Node(t.Context(), join(4, old.row.ID[:8]).row.Name, api.Query{})
+		_, _, err := leader.Node(asOwner(), join(4, old.row.ID[:8]).row.Name, api.Query{})
 		wantCode(t, err, api.CodeAmbiguous)
 
 		current := join(2, "db")
-		_, _, err = leader.Node(t.Context(), "db", api.Query{})
+		_, _, err = leader.Node(asOwner(), "db", api.Query{})
 		wantCode(t, err, api.CodeAmbiguous)
 		wantCode(t, remove(), api.CodeAmbiguous)
 

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"testing"
@@ -24,7 +23,7 @@ func TestServerBehindNode(t *testing.T) {
 		n := c.node(1)
 		n.connect(m)
 		n.register(m)
-		ctx, row := context.Background(), n.row
+		ctx, row := asOwner(), n.row
 		seen := m.Snapshot().Index() + 1
 
 		registered := make(chan *api.RegistrationAnswer, 1)

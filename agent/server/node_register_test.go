@@ -40,7 +40,7 @@ func TestCopiedDataDirectoryIsRejected(t *testing.T) {
 		row := double.row
 		_, err := leader.Register(context.Background(), &api.Registration{Node: &row})
 		wantCode(t, err, api.CodeConflict)
-		_, err = rest.NewPeer(double.session.Call).Sessions(context.Background(),
+		_, err = rest.NewPeer(double.session.Call).Sessions(asOwner(),
 			&api.SessionReport{Server: "s1", Full: true})
 		wantCode(t, err, api.CodeForbidden)
 		n.disconnect()
@@ -118,13 +118,13 @@ func TestChangedDevices(t *testing.T) {
 		} {
 			n.row.Devices = devices
 			n.register(m)
-			v, _, err := m.Node(t.Context(), n.row.ID, api.Query{})
+			v, _, err := m.Node(asOwner(), n.row.ID, api.Query{})
 			if err != nil || len(v.Devices) != len(devices) ||
 				len(devices) > 0 && !v.Devices[0].Equal(devices[0]) {
 				t.Fatalf("got devices %+v (%v), want %+v", v.Devices, err, devices)
 			}
 			n.register(m)
-			if again, _, err := m.Node(t.Context(), n.row.ID, api.Query{}); err != nil ||
+			if again, _, err := m.Node(asOwner(), n.row.ID, api.Query{}); err != nil ||
 				again.ModifyIndex != v.ModifyIndex {
 				t.Errorf("a repeated registration was written: modify index %d, was %d (%v)", again.ModifyIndex,
 					v.ModifyIndex, err)
@@ -163,7 +163,7 @@ func TestOldLeaderRejectsRegistration(t *testing.T) {
 		c.net.Partition([]string{leader.ip})
 		synctest.Wait() // otherwise, a heartbeat response that has already arrived would confirm the leader
 		row := n.row
-		_, err := leader.Enroll(context.Background(),
+		_, err := leader.Enroll(asOwner(),
 			&api.Registration{Node: &row, Inventory: []api.InventoryItem{{ID: 1 << 40}}})
 		wantCode(t, err, api.CodeNotLeader)
 		c.net.Heal()

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"encoding/json"
 	"strings"
 	"testing"
@@ -24,7 +23,7 @@ task "web" {
 
 func TestPlanExplainAndSimulate(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		ctx := context.Background()
+		ctx := asOwner()
 		c := newCluster(t)
 		m := leaderOf(c.start(1, "s1", t.TempDir(), func(cfg *Config) { cfg.Dev = true }))
 		n := c.node(1)

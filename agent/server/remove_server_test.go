@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -16,7 +15,7 @@ func TestServerLeaves(t *testing.T) {
 		c := newCluster(t)
 		servers := c.three()
 		leader := leaderOf(servers...)
-		if err := leader.Leave(context.Background()); err != nil {
+		if err := leader.Leave(asOwner()); err != nil {
 			t.Fatal(err)
 		}
 		if err := leader.halt(); err != nil {
@@ -29,13 +28,13 @@ func TestServerLeaves(t *testing.T) {
 			}
 		}
 		next := leaderOf(others...)
-		peers, err := next.RaftPeers(context.Background())
+		peers, err := next.RaftPeers(asOwner())
 		if err != nil || len(peers) != 2 {
 			t.Errorf("servers are %+v, %v", peers, err)
 		}
 		one := c.start(4, "alone", t.TempDir(), func(cfg *Config) { cfg.Dev = true })
 		leaderOf(one)
-		wantCode(t, one.Leave(context.Background()), api.CodeForbidden)
+		wantCode(t, one.Leave(asOwner()), api.CodeForbidden)
 	})
 }
 
@@ -52,13 +51,13 @@ func TestRemovePeer(t *testing.T) {
 			}
 		}
 		other.until("up to date", func(s *fsm.Snapshot) bool { return s.ClusterID() != "" })
-		wantCode(t, leader.RemovePeer(context.Background(), "nobody", api.WriteMeta{}), api.CodeNotFound)
-		if err := leader.RemovePeer(context.Background(), other.cfg.ID, api.WriteMeta{}); err != nil {
+		wantCode(t, leader.RemovePeer(asOwner(), "nobody", api.WriteMeta{}), api.CodeNotFound)
+		if err := leader.RemovePeer(asOwner(), other.cfg.ID, api.WriteMeta{}); err != nil {
 			t.Fatal(err)
 		}
 		for {
 			changed := other.LeaderChanged()
-			if _, err := other.Health(context.Background()); api.CodeOf(err) == api.CodeNoLeader {
+			if _, err := other.Health(asOwner()); api.CodeOf(err) == api.CodeNoLeader {
 				break
 			}
 			<-changed

@@ -18,7 +18,7 @@ func (m *member) acquiresLock() *api.RestartLock {
 	t := m.cluster.t
 	t.Helper()
 	for start := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		lock, err := m.AcquireRestartLock(t.Context(), api.WriteMeta{})
+		lock, err := m.AcquireRestartLock(asOwner(), api.WriteMeta{})
 		if err == nil {
 			return lock
 		}
@@ -31,7 +31,7 @@ func (m *member) acquiresLock() *api.RestartLock {
 func (m *member) isDeniedLock(reason string) {
 	t := m.cluster.t
 	t.Helper()
-	_, err := m.AcquireRestartLock(t.Context(), api.WriteMeta{})
+	_, err := m.AcquireRestartLock(asOwner(), api.WriteMeta{})
 	if api.CodeOf(err) != api.CodeConflict || !strings.Contains(err.Error(), reason) {
 		t.Errorf("%s: got %v, want a conflict with %q", m.cfg.Name, err, reason)
 	}
@@ -60,7 +60,7 @@ func TestServersThatAskTogetherRestartOneAtATime(t *testing.T) {
 		errs := make([]error, len(servers))
 		var asking sync.WaitGroup
 		for i, m := range servers {
-			asking.Go(func() { _, errs[i] = m.AcquireRestartLock(t.Context(), api.WriteMeta{}) })
+			asking.Go(func() { _, errs[i] = m.AcquireRestartLock(asOwner(), api.WriteMeta{}) })
 		}
 		asking.Wait()
 		first := slices.Index(errs, nil)

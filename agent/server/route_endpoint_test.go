@@ -69,7 +69,7 @@ func TestServiceStatusExplainsTraffic(t *testing.T) {
 			if _, err := w.Report(t.Context(), report); err != nil {
 				t.Fatal(err)
 			}
-			services, _, err := w.JobServices(t.Context(), "site", api.Query{})
+			services, _, err := w.JobServices(asOwner(), "site", api.Query{})
 			if err != nil {
 				t.Fatal(err)
 			}

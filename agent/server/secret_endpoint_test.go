@@ -15,7 +15,7 @@ import (
 func (m *member) setSecret(name, value string) {
 	t := m.cluster.t
 	t.Helper()
-	if _, err := m.SetSecret(t.Context(), name, []byte(value), api.WriteMeta{}); err != nil {
+	if _, err := m.SetSecret(asOwner(), name, []byte(value), api.WriteMeta{}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -87,14 +87,14 @@ func TestAttackSecretNamesAndValues(t *testing.T) {
 		m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), nil))
 		for _, name := range []string{"", "..", "../x", "a/../../b", "%2e%2e", "a\x00", "a b", "a}b", `a"b`, "shop:",
 			":db", "a:b:c", "Shop:db", strings.Repeat("x", 64<<10)} {
-			_, err := m.SetSecret(t.Context(), name, []byte("x"), api.WriteMeta{})
+			_, err := m.SetSecret(asOwner(), name, []byte("x"), api.WriteMeta{})
 			wantCode(t, err, api.CodeInvalid)
-			_, err = m.SecretValue(t.Context(), name, 0)
+			_, err = m.SecretValue(asOwner(), name, 0)
 			wantCode(t, err, api.CodeInvalid)
-			wantCode(t, m.DeleteSecret(t.Context(), name, api.WriteMeta{}), api.CodeInvalid)
+			wantCode(t, m.DeleteSecret(asOwner(), name, api.WriteMeta{}), api.CodeInvalid)
 		}
 		for size, code := range map[int]api.Code{0: api.CodeInvalid, 2 << 20: api.CodeTooLarge} {
-			_, err := m.SetSecret(t.Context(), "db", make([]byte, size), api.WriteMeta{})
+			_, err := m.SetSecret(asOwner(), "db", make([]byte, size), api.WriteMeta{})
 			wantCode(t, err, code)
 		}
 		for c := range m.Snapshot().Secrets() {
@@ -112,14 +112,14 @@ func TestSensitiveValuesAreComparedEncrypted(t *testing.T) {
 		stored := m.Snapshot().Job("web").Tasks[0].Env["TOKEN"]
 		for token, want := range map[string]api.DiffKind{"hunter4": api.DiffNone, "hunter5": api.DiffEdited,
 			stored: api.DiffEdited} {
-			f, err := m.PlanJobs(t.Context(), api.Submission{Job: confidentialJob(token)})
+			f, err := m.PlanJobs(asOwner(), api.Submission{Job: confidentialJob(token)})
 			shown, _ := json.Marshal(f)
 			if err != nil || f.Jobs[0].Diff.Kind != want || bytes.Contains(shown, []byte(stored)) {
 				t.Errorf("plan with %s: %s, %v", token, shown, err)
 			}
 		}
 		for range 2 {
-			r, err := m.RegisterJobs(t.Context(), api.Submission{Job: confidentialJob("hunter5")},
+			r, err := m.RegisterJobs(asOwner(), api.Submission{Job: confidentialJob("hunter5")},
 				api.WriteMeta{RequestID: "retried"})
 			if err != nil || !r.Jobs[0].Changed || r.Jobs[0].Version != 2 {
 				t.Errorf("got %+v, %v", r, err)

@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"slices"
@@ -20,7 +19,7 @@ import (
 // saved returns a snapshot of the leader's state.
 func (m *member) saved() []byte {
 	m.cluster.t.Helper()
-	r, err := m.SaveSnapshot(context.Background())
+	r, err := m.SaveSnapshot(asOwner())
 	if err != nil {
 		m.cluster.t.Fatal(err)
 	}
@@ -35,7 +34,7 @@ func (m *member) saved() []byte {
 func (m *member) restore(snapshot []byte) {
 	m.cluster.t.Helper()
 	first := m.Leadership()
-	err := m.RestoreSnapshot(context.Background(), bytes.NewReader(snapshot), api.RestoreOptions{WithoutKey: true},
+	err := m.RestoreSnapshot(asOwner(), bytes.NewReader(snapshot), api.RestoreOptions{WithoutKey: true},
 		api.WriteMeta{})
 	if err != nil {
 		m.cluster.t.Fatal(err)
@@ -45,7 +44,7 @@ func (m *member) restore(snapshot []byte) {
 
 func TestSnapshotSaveAndRestore(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		ctx := context.Background()
+		ctx := asOwner()
 		c := newCluster(t)
 		servers := c.three()
 		leader := leaderOf(servers...)
@@ -144,20 +143,20 @@ func TestRestoreWakesBlockingQueries(t *testing.T) {
 		leaderOf(m).register(job("web", 1))
 		saved := m.saved()
 		m.register(job("web", 2))
-		_, before, err := m.JobVersions(context.Background(), "web", api.Query{})
+		_, before, err := m.JobVersions(asOwner(), "web", api.Query{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		m.restore(saved)
 		start := time.Now()
-		versions, after, err := m.JobVersions(context.Background(), "web",
+		versions, after, err := m.JobVersions(asOwner(), "web",
 			api.Query{Index: before.Index, Wait: time.Minute})
 		if err != nil || len(versions) != 1 || after.Index <= before.Index || time.Since(start) > time.Second {
 			t.Errorf("after %s: got %d versions at index %d, %v; the index was %d", time.Since(start), len(versions),
 				after.Index, err, before.Index)
 		}
 		start = time.Now()
-		if _, _, err := m.JobVersions(context.Background(), "web",
+		if _, _, err := m.JobVersions(asOwner(), "web",
 			api.Query{Index: after.Index, Wait: time.Minute}); err != nil || time.Since(start) != time.Minute {
 			t.Errorf("without a change: returned after %s, %v", time.Since(start), err)
 		}
@@ -200,14 +199,14 @@ func TestRestoreNewerSnapshot(t *testing.T) {
 		old := leaderOf(gone.start(1, "old", t.TempDir(), nil))
 		revoked := gone.node(1).join(old)
 		monday := old.saved()
-		_, err := old.RotateRoot(t.Context(), api.WriteMeta{})
+		_, err := old.RotateRoot(asOwner(), api.WriteMeta{})
 		wantCode(t, errors.Join(err, old.RevokeMember(revoked.Self().ID, api.WriteMeta{})), "")
 		added := gone.node(2).join(old)
 		key, _ := old.ClusterKey()
 
 		m := leaderOf(newCluster(t).start(1, "new", t.TempDir(), nil))
 		first := m.Leadership()
-		wantCode(t, m.RestoreSnapshot(t.Context(), bytes.NewReader(monday),
+		wantCode(t, m.RestoreSnapshot(asOwner(), bytes.NewReader(monday),
 			api.RestoreOptions{RecoveryKey: key.RecoveryKey()}, api.WriteMeta{}), "")
 		m.leadsAfter(first)
 		for _, snapshot := range [][]byte{old.saved(), monday} {

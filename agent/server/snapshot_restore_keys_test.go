@@ -44,7 +44,7 @@ func TestAttackSwappedCiphertext(t *testing.T) {
 			end := len(forged) - sha256.Size
 			sum := sha256.Sum256(forged[:end])
 			copy(forged[end:], sum[:])
-			err := m.RestoreSnapshot(t.Context(), bytes.NewReader(forged), api.RestoreOptions{}, api.WriteMeta{})
+			err := m.RestoreSnapshot(asOwner(), bytes.NewReader(forged), api.RestoreOptions{}, api.WriteMeta{})
 			wantWords(t, err, want)
 		}
 		if m.Snapshot().Epoch() != state.Epoch() {
@@ -64,7 +64,7 @@ func TestSecretsAfterRestore(t *testing.T) {
 		restore := func(o api.RestoreOptions) (*member, error) {
 			m := leaderOf(newCluster(t).start(1, "s2", t.TempDir(), nil))
 			first := m.Leadership()
-			err := m.RestoreSnapshot(t.Context(), bytes.NewReader(saved), o, api.WriteMeta{})
+			err := m.RestoreSnapshot(asOwner(), bytes.NewReader(saved), o, api.WriteMeta{})
 			if err == nil {
 				m.leadsAfter(first)
 			}
@@ -94,12 +94,12 @@ func TestSecretsAfterRestore(t *testing.T) {
 		key, _ = m.ClusterKey()
 		_, _, err = secrets.PinnedValue(m.Snapshot(), key, "db", 1)
 		wantWords(t, err, "was lost in a restore without the recovery key. Run 'cube secret set db'")
-		if c, _, err := m.Secret(t.Context(), "db", api.Query{}); err != nil || !c.Versions[0].Lost {
+		if c, _, err := m.Secret(asOwner(), "db", api.Query{}); err != nil || !c.Versions[0].Lost {
 			t.Errorf("the secret is not shown as lost: %+v, %v", c, err)
 		}
 		wantLost := func(n int) {
 			t.Helper()
-			if status, _, err := m.Job(t.Context(), "web", api.Query{}); err != nil || len(status.LostSecrets) != n {
+			if status, _, err := m.Job(asOwner(), "web", api.Query{}); err != nil || len(status.LostSecrets) != n {
 				t.Errorf("want %d lost values in the job's status: %+v, %v", n, status, err)
 			}
 		}
@@ -109,7 +109,7 @@ func TestSecretsAfterRestore(t *testing.T) {
 		if got, _, err := secrets.PinnedValue(m.Snapshot(), key, "db", 1); string(got) != "hunter2" {
 			t.Errorf("setting the secret did not repair the old job version: %q, %v", got, err)
 		}
-		_, err = m.RevertSecret(t.Context(), "db", api.SecretRevert{}, api.WriteMeta{})
+		_, err = m.RevertSecret(asOwner(), "db", api.SecretRevert{}, api.WriteMeta{})
 		wantWords(t, err, "was lost")
 		if !m.register(confidentialJob("hunter4")).Jobs[0].Changed {
 			t.Error("running the job again did not replace the lost sensitive value")

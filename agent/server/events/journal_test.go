@@ -43,7 +43,7 @@ func fillJournal(j *journal, from, to uint64, each int) {
 // readJournal returns the events for a request that does not follow the journal.
 func readJournal(t *testing.T, j *journal, r api.EventRequest) (lines []string, index uint64, err error) {
 	t.Helper()
-	err = j.Events(t.Context(), r, func(b api.EventBatch) error {
+	err = j.Events(asOwner(), r, func(b api.EventBatch) error {
 		if b.Index < index {
 			t.Fatalf("a batch up to %d comes after one up to %d", b.Index, index)
 		}
@@ -164,7 +164,7 @@ func TestFollowEvents(t *testing.T) {
 		expect(2, 1, 2)
 		time.Sleep(api.EventHeartbeat)
 		expect(3, 2, 0)
-		if err := j.Events(t.Context(), api.EventRequest{}, nil); api.CodeOf(err) != api.CodeBusy {
+		if err := j.Events(asOwner(), api.EventRequest{}, nil); api.CodeOf(err) != api.CodeBusy {
 			t.Errorf("a second reader: %v", err)
 		}
 		stop()
@@ -185,7 +185,7 @@ func TestSlowEventReader(t *testing.T) {
 	var last uint64
 	batches := 0
 	from := uint64(0)
-	err := j.Events(t.Context(), api.EventRequest{After: &from, Follow: true}, func(b api.EventBatch) error {
+	err := j.Events(asOwner(), api.EventRequest{After: &from, Follow: true}, func(b api.EventBatch) error {
 		batches++
 		last = b.Index
 		fillJournal(j, j.latest+1, j.latest+1000, 2)
@@ -252,3 +252,6 @@ func TestEventsArriveOnce(t *testing.T) {
 		}
 	})
 }
+
+// asOwner returns the context of a request by root on a server.
+func asOwner() context.Context { return api.WithCaller(context.Background(), api.Caller{Owner: true}) }
