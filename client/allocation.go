@@ -73,9 +73,9 @@ type allocation struct {
 	OrphanDeadline time.Time
 	Failures       int // number of consecutive failed stop or remove calls
 
-	Acked uint64       // the latest Status.Seq that the servers have acknowledged
-	Hooks []allocation `json:",omitempty"` // sidecars, prestarts and poststops; see sidecars_hooks.go
-	transient
+	Acked     uint64       // the latest Status.Seq that the servers have acknowledged
+	Hooks     []allocation `json:",omitempty"` // sidecars, prestarts and poststops; see hooks.go
+	transient `json:"-"`
 }
 
 // assigned holds the fields that are set by the servers. Hooks inherit most of them from the main
@@ -127,9 +127,16 @@ type transient struct {
 	reload       reloadState
 }
 
-// next returns the next driver call to make for the allocation. If no call is due, it returns the time at which to
-// check again. A zero time means that the caller should wait for an event. The mayStart and mayRemove flags restrict
-// which calls can be returned.
+// nextCall returns the next driver call to make for m, which is either a itself or one of its hooks. If no call is due,
+// it returns the time at which to ask again. A zero time means that the caller should wait for an event.
+func (a *allocation) nextCall(m *allocation, p *policy, now time.Time, mayStart bool) (do op, wake time.Time) {
+	if m == a {
+		return a.next(now, mayStart && !a.waitsForHooks(p), true)
+	}
+	return m.next(now, mayStart, !a.mustKeepHook(m))
+}
+
+// next is nextCall for a single container. The mayStart and mayRemove flags restrict which calls it can return.
 func (a *allocation) next(now time.Time, mayStart, mayRemove bool) (do op, wake time.Time) {
 	if a.busy != opNone || a.Stage == stageUnknown {
 		return opNone, a.OrphanDeadline

@@ -87,6 +87,11 @@ func step(a allocation, event any, p *policy, now time.Time) allocation {
 	return a
 }
 
+// deadline returns when the allocation needs an evTick to enforce a time limit, or zero if it has none.
+func (a *allocation) deadline(p *policy) time.Time {
+	return api.Earliest(a.maxRunDeadline(p), api.Earliest(a.disconnectDeadline(p), a.killExpiry()))
+}
+
 // checkDeadlines stops the allocation if any of its deadlines have passed.
 func (a *allocation) checkDeadlines(p *policy, now time.Time) {
 	passed := func(deadline time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }

@@ -90,6 +90,37 @@ func newAllocation(w *api.Assignment) allocation {
 	}
 }
 
+// apply makes a change that Diff has found. If it returns true, the caller must report the status even if it is the
+// same as before.
+func (a *allocation) apply(c change, p *policy, now time.Time) (resend bool) {
+	w := c.Assignment
+	switch c.Do {
+	case actionRefuse:
+		if w.Seq == 0 {
+			// This node has never reported the allocation, so it was never started. Don't wait for the driver to list
+			// its instances, since an unresponsive engine would block the job. If an instance does turn up later, it is
+			// removed.
+			a.Stage = stagePending
+		}
+		a.requestStop(api.NewReason(api.ReasonNeverStarted))
+	case actionStop:
+		if w.SkipShutdownDelay {
+			a.stopNow(c.Reason)
+		} else if w.SkipDrain {
+			a.stopAfter(p.shutdownDelay(), c.Reason, now)
+		} else {
+			a.stopGracefully(p, c.Reason, now)
+		}
+	case actionUpdate:
+		*a = update(*a, w)
+	case actionRestart:
+		*a = newerRun(*a, w)
+	case actionReport:
+		*a = renumber(*a, w.Seq)
+	}
+	return c.Do == actionReport
+}
+
 // newerRun retires the current instance and schedules a new one, bumping the restart count past the value recorded by
 // the servers.
 func newerRun(a allocation, w *api.Assignment) allocation {
@@ -165,34 +196,13 @@ func (r *runner) apply(c change) {
 	}
 	r.fillFromSpec(a)
 	seq := a.Status.Seq
-	switch c.Do {
-	case actionRefuse:
-		if w.Seq == 0 {
-			// This node has never reported the allocation, so it was never started. Don't wait for the driver to list
-			// its instances, since an unresponsive engine would block the job. If an instance does turn up later, it is
-			// removed.
-			a.Stage = stagePending
-		}
-		a.requestStop(api.NewReason(api.ReasonNeverStarted))
-	case actionStop:
-		if w.SkipShutdownDelay {
-			a.stopNow(c.Reason)
-		} else if w.SkipDrain {
-			a.stopAfter(r.policy(a).shutdownDelay(), c.Reason, time.Now())
-		} else {
-			a.stopGracefully(r.policy(a), c.Reason, time.Now())
-		}
-	case actionUpdate:
-		*a = update(*a, w)
-		r.fillFromSpec(a)
-	case actionRestart:
-		*a = newerRun(*a, w)
-	case actionReport:
-		*a = renumber(*a, w.Seq)
-		r.out.put(a.Status, time.Now())
+	now := time.Now()
+	if resend := a.apply(c, r.policy(a), now); resend {
+		r.out.put(a.Status, now)
 	}
+	r.fillFromSpec(a) // the job version may have changed
 	if a.Stage == stageUnknown && r.driverListed(a) {
-		r.adoptWithoutInstance(a)
+		a.reattach(a.Driver, nil, r.policy, time.Now())
 	}
 	r.changed(a, seq)
 }

@@ -49,7 +49,7 @@ func (r *runner) portDiagnosis(a *allocation, c *api.Check) portDiagnosis {
 	if d := r.drivers[a.Driver]; d != nil {
 		lister, _ = d.Driver.(driver.SocketLister)
 	}
-	instance, ports := a.Instance, a.Ports
+	handle, ports := a.Instance, a.Ports
 	i := slices.IndexFunc(ports, func(b api.PortBinding) bool { return b.Label == c.Port })
 	return func() (api.Reason, bool) {
 		if lister == nil || i < 0 {
@@ -57,7 +57,7 @@ func (r *runner) portDiagnosis(a *allocation, c *api.Check) portDiagnosis {
 		}
 		ctx, cancel := context.WithTimeout(r.calls, listingTimeout)
 		defer cancel()
-		sockets, err := lister.Listening(ctx, instance, ports)
+		sockets, err := lister.Listening(ctx, handle, ports)
 		if err != nil {
 			return "", false
 		}

@@ -74,11 +74,11 @@ func (r *runner) advanceDrain(a *allocation, now time.Time) {
 		return
 	}
 	a.counting = true
-	d, ref, instance, ports := r.drivers[a.Driver], a.ref(), a.Instance, a.Ports
+	d, ref, handle, ports := r.drivers[a.Driver], a.ref(), a.Instance, a.Ports
 	ctx, cancel := context.WithDeadline(r.calls, a.StopAt)
 	r.ops.Go(func() {
 		defer cancel()
-		open, err := d.Connections(ctx, instance, ports)
+		open, err := d.Connections(ctx, handle, ports)
 		if err != nil {
 			r.log.Debug("failed to count connections for draining instance", "error", err)
 		}

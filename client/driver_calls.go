@@ -37,20 +37,18 @@ func (r *runner) advance(a *allocation) {
 		r.probe(a, check)
 	}
 	r.wakeAt(a, wake)
-	r.wakeAt(a, a.maxRunDeadline(p))
-	r.wakeAt(a, a.disconnectDeadline(p))
-	r.wakeAt(a, a.killExpiry())
+	r.wakeAt(a, a.deadline(p))
 	r.advanceInputs(a, p, now)
 	r.advanceDrain(a, now)
 	r.advanceConsole(a, now)
 	mayStart := r.mayStart(a) && (!r.isConsole(a) || r.sessionOf(a.ID) != nil)
-	if r.call(a, a, now, mayStart && !a.waitsForHooks(p), true) {
+	if r.call(a, a, p, now, mayStart) {
 		return
 	}
 	for i := range a.Hooks {
 		h := &a.Hooks[i]
-		r.wakeAt(a, h.maxRunDeadline(p.hook(h.Part)))
-		if r.call(a, h, now, mayStart, !a.mustKeepHook(h)) {
+		r.wakeAt(a, h.deadline(p.hook(h.Part)))
+		if r.call(a, h, p, now, mayStart) {
 			return
 		}
 	}
@@ -59,8 +57,8 @@ func (r *runner) advance(a *allocation) {
 // call starts the next driver call for m, which is either the allocation itself or one of its hooks. It returns true if
 // the allocation may have changed. In that case, the allocation has been marked dirty, and any pointers to its hooks
 // are no longer valid.
-func (r *runner) call(a, m *allocation, now time.Time, mayStart, mayRemove bool) (changed bool) {
-	do, wake := m.next(now, mayStart, mayRemove)
+func (r *runner) call(a, m *allocation, p *policy, now time.Time, mayStart bool) (changed bool) {
+	do, wake := a.nextCall(m, p, now, mayStart)
 	if do == opNone {
 		r.wakeAt(a, wake)
 		return false
@@ -111,9 +109,9 @@ func (r *runner) failWithoutDriver(a *allocation, do op) {
 
 // inBackground runs f, which calls a driver, in a separate goroutine. f returns the resulting event.
 func (r *runner) inBackground(ref instanceRef, d *managedDriver, do op, f func() (event any)) {
-	instance := r.find(ref)
-	instance.busy = do
-	job := instance.Job
+	subject := r.find(ref)
+	subject.busy = do
+	job := subject.Job
 	r.ops.Go(func() {
 		growStack()
 		event := f()
@@ -146,12 +144,12 @@ func (r *runner) start(a *allocation, d *managedDriver) {
 	r.cancels[ref] = cancel
 	// Pass copies to the background call, because the runner may modify the originals while the call is in progress.
 	main := *r.allocs[ref.ID]
-	instance := &main
+	subject := &main
 	if ref.Part != "" {
-		instance = new(*r.find(ref))
+		subject = new(*r.find(ref))
 	}
 	request := startRequest{
-		main: &main, instance: instance, spec: r.spec(&main), driver: d.Driver,
+		main: &main, instance: subject, spec: r.spec(&main), driver: d.Driver,
 		id: r.text.Format(ref.ID), previous: r.previousData(&main), inputs: r.inputs[ref.ID], progress: r.progress(ref),
 		predecessors: r.predecessors(&main),
 		console:      r.sessionOf(ref.ID),

@@ -13,6 +13,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
 )
 
@@ -171,7 +172,7 @@ func (r *runner) watchDriver(d *managedDriver, listed func()) {
 				r.log.Warn("failed to list instances, retrying; new instances will wait for the driver",
 					"driver", name, "error", err)
 			}
-			signal.Pause(ctx, backoff(driverRetryDelay, driverMaxRetryDelay, failures))
+			signal.Pause(ctx, backoff.Delay(driverRetryDelay, driverMaxRetryDelay, failures))
 		}
 		listed()
 		if watcher, ok := d.Driver.(driver.OOMWatcher); ok {
@@ -187,7 +188,7 @@ func (r *runner) watchDriver(d *managedDriver, listed func()) {
 			}
 			if ctx.Err() == nil {
 				r.log.Warn("failed to watch instances, retrying", "driver", name, "error", err)
-				signal.Pause(ctx, backoff(driverRetryDelay, driverMaxRetryDelay, failures))
+				signal.Pause(ctx, backoff.Delay(driverRetryDelay, driverMaxRetryDelay, failures))
 			}
 		}
 	})

@@ -1,6 +1,10 @@
 package client
 
-import "time"
+import (
+	"time"
+
+	"cube/internal/lib/backoff"
+)
 
 // These constants dampen flapping. Each time an instance becomes unhealthy again, its checks must pass for longer
 // before it is considered healthy. This delay grows from flapDelay to flapMaxDelay, which limits a flapping check
@@ -16,7 +20,7 @@ func (t *healthTracker) recoveryDelay() time.Duration {
 	if t.flaps < 2 {
 		return 0
 	}
-	return backoff(flapDelay, flapMaxDelay, t.flaps-2)
+	return backoff.Delay(flapDelay, flapMaxDelay, t.flaps-2)
 }
 
 // recordUnhealthy records that the instance became unhealthy.

@@ -79,26 +79,13 @@ func (r *runner) adoptListed(d *managedDriver, found []driver.Instance) {
 // adopt reconciles a single allocation with the instances listed by its driver. If the allocation is unknown to the
 // client, it is created.
 func (r *runner) adopt(id api.ID, d *managedDriver, found []driver.Instance) {
-	a, now := r.allocs[id], time.Now()
-	mains, hooks := splitHooks(found)
-	var seq uint64
+	a := r.allocs[id]
 	if a == nil {
-		added := adopt(nil, id, mains, nil, now)
-		if len(mains) == 0 { // only hooks were found
-			last := hooks[len(hooks)-1]
-			added.Job = last.Job
-			added.Task = last.Task
-			added.Version = last.Version
-			added.Status.Restarts = last.Handle.Key.Of
-		}
-		a = &added
+		a = &allocation{}
 		r.allocs[id] = a
-	} else {
-		seq = a.Status.Seq
-		*a = adopt(a, id, mains, r.policy(a), now)
 	}
-	a.Driver = d.Name()
-	a.adoptHooks(hooks, r.policy(a), now)
+	seq := a.Status.Seq
+	a.reattach(d.Name(), found, r.policy, time.Now())
 	r.changed(a, seq)
 }
 
@@ -109,7 +96,7 @@ func (r *runner) allListed() {
 	for id, a := range r.allocs {
 		if a.awaitsDriver() {
 			seq := a.Status.Seq
-			r.adoptWithoutInstance(a)
+			a.reattach(a.Driver, nil, r.policy, time.Now())
 			r.changed(a, seq)
 		}
 		keep[r.text.Format(id)] = true
@@ -136,14 +123,6 @@ func (r *runner) allListed() {
 	})
 }
 
-// adoptWithoutInstance updates an allocation for which no driver has listed an instance. The caller must call r.changed
-// afterward.
-func (r *runner) adoptWithoutInstance(a *allocation) {
-	now := time.Now()
-	*a = adopt(a, a.ID, nil, r.policy(a), now)
-	a.adoptHooks(nil, r.policy(a), now)
-}
-
 func (r *runner) allDriversListed() bool {
 	for _, d := range r.drivers {
 		if !d.listed {
@@ -160,6 +139,29 @@ func (r *runner) driverListed(a *allocation) bool {
 	}
 	d := r.drivers[a.Driver]
 	return d == nil || d.listed
+}
+
+// reattach reconciles the allocation and its hooks with the instances that the named driver has listed. A zero
+// allocation is rebuilt from the instances' labels, in which case found must not be empty. The job is only known after
+// that, so the policy is passed as a function.
+func (a *allocation) reattach(
+	driverName string, found []driver.Instance, policyOf func(*allocation) *policy, now time.Time,
+) {
+	mains, hooks := splitHooks(found)
+	if a.ID != 0 {
+		*a = adopt(a, a.ID, mains, policyOf(a), now)
+	} else {
+		last := found[len(found)-1]
+		*a = adopt(nil, last.Handle.Key.Allocation, mains, nil, now)
+		if len(mains) == 0 { // only hooks were found
+			a.Job = last.Job
+			a.Task = last.Task
+			a.Version = last.Version
+			a.Status.Restarts = last.Handle.Key.Of
+		}
+	}
+	a.Driver = driverName
+	a.adoptHooks(hooks, policyOf(a), now)
 }
 
 // adopt returns a copy of the allocation, reconciled with the instances listed by its driver. The first argument is nil

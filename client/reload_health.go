@@ -14,6 +14,9 @@ type reloadState struct {
 	since   time.Time // when the instance became healthy after the reload; zero while it is failing
 }
 
+// reloadedVersion returns the job version whose files were last written and reloaded, or 0 if there is none.
+func (a *allocation) reloadedVersion() uint64 { return a.reload.version }
+
 // reloading reports whether the instance's files have been updated to its job version, but the instance hasn't yet been
 // healthy for long enough.
 func (a *allocation) reloading() bool {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/backoff"
 )
 
 // restartTracker counts an allocation's restarts to enforce its restart policy.
@@ -82,7 +83,7 @@ func nextRestart(
 		t.Since, t.Used = now, 0
 	}
 	longest := max(p.Delay, p.MaxDelay)
-	delay = backoff(p.Delay, longest, t.Streak)
+	delay = backoff.Delay(p.Delay, longest, t.Streak)
 	if useMaxDelay {
 		delay = longest
 	}
@@ -97,13 +98,4 @@ func nextRestart(
 	t.Used++
 	t.Streak++
 	return t, delay, true
-}
-
-// backoff returns base * 2^n, capped at ceiling.
-func backoff(base, ceiling time.Duration, n int) time.Duration {
-	d := base
-	for ; n > 0 && d < ceiling; n-- {
-		d *= 2
-	}
-	return min(d, ceiling)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
 )
 
@@ -32,7 +33,7 @@ func (s *session) follow(ctx context.Context) error {
 			if failures++; failures == 20 {
 				s.log.Warn("failed to update routes and service names, retrying", "server", s.addr, "error", err)
 			}
-			next = time.Now().Add(backoff(followSpacing, followRetry, failures))
+			next = time.Now().Add(backoff.Delay(followSpacing, followRetry, failures))
 		}
 		if !signal.Wait(ctx, nil, next) {
 			return ctx.Err()

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
+	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
 )
 
@@ -46,7 +47,7 @@ type link struct {
 	// cancelPoll cancels the in-flight poll when pollIndex changes. It is nil if no poll is in flight.
 	cancelPoll        func()
 	conn              Conn      // nil if there is no session
-	disconnectedSince time.Time // disconnectedSince is zero while the node is connected. See stop_on_client_after.go.
+	disconnectedSince time.Time // disconnectedSince is zero while the node is connected. See disconnect.go.
 	connChanged       signal.Broadcast
 	loggedErrors      map[string]string // last error logged for each server, to suppress repeats
 }
@@ -193,5 +194,5 @@ func (l *link) rewrite() {
 
 // retryDelay returns a random delay to wait before the next attempt. The maximum delay doubles with each failure.
 func retryDelay(failures int) time.Duration {
-	return time.Duration(rand.Int64N(int64(backoff(retryBase, retryCeiling, failures)))) + time.Millisecond
+	return time.Duration(rand.Int64N(int64(backoff.Delay(retryBase, retryCeiling, failures)))) + time.Millisecond
 }

@@ -15,7 +15,7 @@ type clusterState struct {
 	// DataDir is the data directory's path as of the last registration. It is used to detect that the directory has
 	// been copied.
 	DataDir string
-	// DisconnectedSince is zero while the node is connected; see stop_on_client_after.go.
+	// DisconnectedSince is zero while the node is connected; see disconnect.go.
 	DisconnectedSince time.Time `json:",omitzero"`
 }
 

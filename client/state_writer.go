@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"cube/internal/lib/backoff"
 )
 
 // saver writes the client's state in the background, so that instances never have to wait for the disk. After a crash,
@@ -59,7 +61,7 @@ func (s *saver) run(ctx context.Context) error {
 	for {
 		wake, retry := s.wake, (<-chan time.Time)(nil)
 		if err := s.write(); err != nil {
-			wake, retry = nil, time.After(backoff(saveRetryDelay, saveMaxRetryDelay, failures))
+			wake, retry = nil, time.After(backoff.Delay(saveRetryDelay, saveMaxRetryDelay, failures))
 			failures++
 		} else {
 			failures = 0

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/backoff"
 )
 
 // requestStop begins stopping the allocation. If a shutdown delay is in progress, the instance keeps running until
@@ -58,7 +59,7 @@ func (a *allocation) stopped(err error, now time.Time) {
 		a.finishStop()
 		return
 	}
-	delay := backoff(stopRetryDelay, stopMaxRetryDelay, a.Failures)
+	delay := backoff.Delay(stopRetryDelay, stopMaxRetryDelay, a.Failures)
 	a.Failures++
 	a.Due = now.Add(delay)
 	a.setStatus(func(s *api.AllocationStatus) {
@@ -68,7 +69,7 @@ func (a *allocation) stopped(err error, now time.Time) {
 
 func (a *allocation) removed(e evRemoved, now time.Time) {
 	if e.Err != nil {
-		a.RemoveAt = now.Add(backoff(stopRetryDelay, stopMaxRetryDelay, a.Failures))
+		a.RemoveAt = now.Add(backoff.Delay(stopRetryDelay, stopMaxRetryDelay, a.Failures))
 		a.Failures++
 		return
 	}

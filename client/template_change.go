@@ -113,7 +113,7 @@ func (r *runner) refresh(a *allocation, s *inputState) {
 			if restart != "" && a.key() == main.key() {
 				r.handle(a, evFileChanged{File: restart})
 			}
-			if err == nil && a.reload.version != main.Version && request.spec.task(main.Task).Reloadable() {
+			if err == nil && a.reloadedVersion() != main.Version && request.spec.task(main.Task).Reloadable() {
 				r.handleIfChanged(a, evReloaded{Version: main.Version})
 			}
 			r.markDirty(a)
