@@ -14,6 +14,7 @@ import (
 	"cube/api"
 	"cube/client/check"
 	"cube/client/driver"
+	"cube/client/instance"
 	"cube/client/memfile"
 )
 
@@ -202,7 +203,7 @@ func (c *Client) HasContainers() bool {
 		return true
 	}
 	for _, a := range c.runner.allocs {
-		if a.Driver == api.DefaultDriver && a.Stage != stageTerminal {
+		if a.Driver == api.DefaultDriver && a.Stage != instance.StageTerminal {
 			return true
 		}
 	}

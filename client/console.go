@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/driver"
+	"cube/client/instance"
 )
 
 // The container of a console ('cube task exec -fresh') is an ordinary allocation with one more rule: it only runs while
@@ -34,12 +35,12 @@ type consoleExit struct {
 
 // advanceConsole stops a console that has no session, and tells the session when its console has ended. It does
 // nothing for other allocations.
-func (r *runner) advanceConsole(a *allocation, now time.Time) {
+func (r *runner) advanceConsole(a *instance.Allocation, now time.Time) {
 	if !r.isConsole(a) {
 		return
 	}
 	c := r.consoles[a.ID]
-	if a.Stage == stageTerminal {
+	if a.Stage == instance.StageTerminal {
 		if c != nil {
 			c.ended <- consoleExit{a.Status, a.StopReason != "", r.policy(a).Memory}
 			delete(r.consoles, a.ID)
@@ -59,11 +60,11 @@ func (r *runner) advanceConsole(a *allocation, now time.Time) {
 	case now.Before(c.deadline):
 		r.wakeAt(a, c.deadline)
 	default:
-		r.handle(a, evStop{Reason: api.NewReason(api.ReasonConsoleUnattended)})
+		r.handle(a, instance.Stop{Reason: api.NewReason(api.ReasonConsoleUnattended)})
 	}
 }
 
-func (r *runner) isConsole(a *allocation) bool {
+func (r *runner) isConsole(a *instance.Allocation) bool {
 	s := r.spec(a)
 	return s != nil && s.job.IsConsole()
 }
@@ -85,7 +86,7 @@ func (r *runner) attach(ctx context.Context, id api.ID, session *driver.Console)
 		var changed chan struct{}
 		failure := r.postAndWait(ctx, func() {
 			switch a, c := r.allocs[id], r.consoles[id]; {
-			case a != nil && (a.ended() || a.StopReason != ""), c != nil && c.session != nil:
+			case a != nil && (a.Ended() || a.StopReason != ""), c != nil && c.session != nil:
 				err = api.Errorf(api.CodeConflict, "the container has already been used or stopped")
 			case c != nil:
 				c.session, ended = session, c.ended
@@ -122,7 +123,7 @@ func (c *Client) runConsole(ctx context.Context, id api.ID, request *driver.Exec
 	case exit = <-ended:
 	case <-ctx.Done():
 		c.runner.post(func() {
-			c.runner.send(instanceRef{ID: id}, evStop{Reason: api.NewReason(api.ReasonConsoleUnattended)})
+			c.runner.send(instance.Ref{ID: id}, instance.Stop{Reason: api.NewReason(api.ReasonConsoleUnattended)})
 		})
 		select { // If the agent is shutting down, this is its chance to stop the container.
 		case <-ended:

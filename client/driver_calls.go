@@ -2,17 +2,18 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/instance"
 )
 
 // markDirty queues the allocation for the next call to advanceAll.
-func (r *runner) markDirty(a *allocation) { r.dirty = append(r.dirty, a.ID) }
+func (r *runner) markDirty(a *instance.Allocation) { r.dirty = append(r.dirty, a.ID) }
 
 // advanceAll issues pending driver calls for all dirty allocations. It loops until none are dirty, since a call may
 // dirty its allocation again. The run loop calls advanceAll after each posted function.
@@ -29,15 +30,15 @@ func (r *runner) advanceAll() {
 }
 
 // advance issues any driver calls that are due for the allocation and its hooks, then sets a timer for future calls.
-func (r *runner) advance(a *allocation) {
+func (r *runner) advance(a *instance.Allocation) {
 	now := time.Now()
 	p := r.policy(a)
-	due, wake := a.dueChecks(p, now)
+	due, wake := a.DueChecks(p, now)
 	for _, check := range due {
 		r.probe(a, check)
 	}
 	r.wakeAt(a, wake)
-	r.wakeAt(a, a.deadline(p))
+	r.wakeAt(a, a.Deadline(p))
 	r.advanceInputs(a, p, now)
 	r.advanceDrain(a, now)
 	r.advanceConsole(a, now)
@@ -47,7 +48,7 @@ func (r *runner) advance(a *allocation) {
 	}
 	for i := range a.Hooks {
 		h := &a.Hooks[i]
-		r.wakeAt(a, h.deadline(p.hook(h.Part)))
+		r.wakeAt(a, h.Deadline(p.Hook(h.Part)))
 		if r.call(a, h, p, now, mayStart) {
 			return
 		}
@@ -57,13 +58,13 @@ func (r *runner) advance(a *allocation) {
 // call starts the next driver call for m, which is either the allocation itself or one of its hooks. It returns true if
 // the allocation may have changed. In that case, the allocation has been marked dirty, and any pointers to its hooks
 // are no longer valid.
-func (r *runner) call(a, m *allocation, p *policy, now time.Time, mayStart bool) (changed bool) {
-	do, wake := a.nextCall(m, p, now, mayStart)
-	if do == opNone {
+func (r *runner) call(a, m *instance.Allocation, p *instance.Policy, now time.Time, mayStart bool) (changed bool) {
+	do, wake := a.NextCall(m, p, now, mayStart)
+	if do == instance.OpNone {
 		r.wakeAt(a, wake)
 		return false
 	}
-	if do == opStart && !r.dataReady(a) {
+	if do == instance.OpStart && !r.dataReady(a) {
 		return false
 	}
 	d := r.drivers[a.Driver]
@@ -71,7 +72,7 @@ func (r *runner) call(a, m *allocation, p *policy, now time.Time, mayStart bool)
 		r.failWithoutDriver(m, do)
 		return true
 	}
-	if _, keeps := d.Driver.(driver.ImageVolumes); keeps && do == opStart && a.ImageVolumesOf == 0 {
+	if _, keeps := d.Driver.(driver.ImageVolumes); keeps && do == instance.OpStart && a.ImageVolumesOf == 0 {
 		if a.ImageVolumesOf = r.imageVolumesFor(a); a.ImageVolumesOf == 0 {
 			r.wakeAt(a, now.Add(predecessorPoll))
 			return false
@@ -81,11 +82,11 @@ func (r *runner) call(a, m *allocation, p *policy, now time.Time, mayStart bool)
 		return false // the gate is full, so m has been queued
 	}
 	switch do {
-	case opStart:
+	case instance.OpStart:
 		r.start(m, d)
-	case opStop:
+	case instance.OpStop:
 		r.stop(m, d)
-	case opRemove:
+	case instance.OpRemove:
 		r.remove(m, d)
 	}
 	r.markDirty(a)
@@ -93,24 +94,24 @@ func (r *runner) call(a, m *allocation, p *policy, now time.Time, mayStart bool)
 }
 
 // failWithoutDriver fails a call for an allocation whose driver is not enabled.
-func (r *runner) failWithoutDriver(a *allocation, do op) {
+func (r *runner) failWithoutDriver(a *instance.Allocation, do instance.Op) {
 	err := fmt.Errorf("driver %q is not enabled on this node", a.Driver)
-	ref := a.ref()
+	ref := a.Ref()
 	switch do {
-	case opStart:
-		r.send(ref, evStarting{})
-		r.send(ref, evStartFailed{Err: &driver.StartError{Failure: api.FailureStart, Permanent: true, Err: err}})
-	case opStop:
-		r.send(ref, evStopped{Err: err})
-	case opRemove:
-		r.send(ref, evRemoved{Handle: a.Old[0], Err: err})
+	case instance.OpStart:
+		r.send(ref, instance.Starting{})
+		r.send(ref, instance.StartFailed{Err: &driver.StartError{Failure: api.FailureStart, Permanent: true, Err: err}})
+	case instance.OpStop:
+		r.send(ref, instance.Stopped{Err: err})
+	case instance.OpRemove:
+		r.send(ref, instance.Removed{Handle: a.Old[0], Err: err})
 	}
 }
 
 // inBackground runs f, which calls a driver, in a separate goroutine. f returns the resulting event.
-func (r *runner) inBackground(ref instanceRef, d *managedDriver, do op, f func() (event any)) {
+func (r *runner) inBackground(ref instance.Ref, d *managedDriver, do instance.Op, f func() (event any)) {
 	subject := r.find(ref)
-	subject.busy = do
+	subject.Busy = do
 	job := subject.Job
 	r.ops.Go(func() {
 		growStack()
@@ -118,7 +119,7 @@ func (r *runner) inBackground(ref instanceRef, d *managedDriver, do op, f func()
 		r.post(func() {
 			delete(r.cancels, ref)
 			if a := r.find(ref); a != nil {
-				a.busy = opNone
+				a.Busy = instance.OpNone
 			}
 			r.send(ref, event)
 			d.gate(do).leave(job)
@@ -137,9 +138,9 @@ func growStack() {
 }
 
 // start starts the next instance of the given allocation or hook.
-func (r *runner) start(a *allocation, d *managedDriver) {
-	ref := a.ref()
-	r.send(ref, evStarting{})
+func (r *runner) start(a *instance.Allocation, d *managedDriver) {
+	ref := a.Ref()
+	r.send(ref, instance.Starting{})
 	ctx, cancel := context.WithCancel(r.calls)
 	r.cancels[ref] = cancel
 	// Pass copies to the background call, because the runner may modify the originals while the call is in progress.
@@ -157,57 +158,48 @@ func (r *runner) start(a *allocation, d *managedDriver) {
 	if request.inputs != nil {
 		request.inputs.version = 0 // Recheck the files after the start, in case a concurrent refresh overwrites them.
 	}
-	r.inBackground(ref, d, opStart, func() any {
+	r.inBackground(ref, d, instance.OpStart, func() any {
 		defer cancel()
 		c, err := r.c.prepareStart(ctx, &request)
 		if err != nil {
-			return evStartFailed{Err: err}
+			return instance.StartFailed{Err: err}
 		}
 		h, at, err := d.Start(ctx, c, request.progress)
 		if err != nil {
-			return evStartFailed{Err: request.inputs.redactError(err)}
+			return instance.StartFailed{Err: request.inputs.redactError(err)}
 		}
-		return evStarted{Handle: h, At: at}
+		return instance.Started{Handle: h, At: at}
 	})
 }
 
 // cancelObsolete cancels a start or data migration that is no longer needed.
-func (r *runner) cancelObsolete(a *allocation) {
-	cancel := r.cancels[a.ref()]
+func (r *runner) cancelObsolete(a *instance.Allocation) {
+	cancel := r.cancels[a.Ref()]
 	if cancel == nil {
 		return
 	}
-	if a.Stage == stageStopping && a.busy == opStart || a.Stage != stagePending && a.data == dataFetching {
+	if a.Stage == instance.StageStopping && a.Busy == instance.OpStart ||
+		a.Stage != instance.StagePending && a.Data == instance.DataFetching {
 		cancel()
 	}
 }
 
-func (r *runner) stop(a *allocation, d *managedDriver) {
-	h := a.Instance
-	signal, timeout := r.killSettings(a)
-	r.inBackground(a.ref(), d, opStop, func() any {
-		return evStopped{Err: r.stopInstance(d.Driver, h, signal, timeout)}
-	})
-}
+// progressInterval throttles progress updates while an instance is starting, because each update is a Raft write.
+const progressInterval = time.Second
 
-// remove stops and removes the oldest of the allocation's previous instances.
-func (r *runner) remove(a *allocation, d *managedDriver) {
-	h := a.Old[0]
-	signal, timeout := r.killSettings(a)
-	name, id := api.InstanceName(a.Job, a.Task, a.Slot), r.text.Format(a.ID)
-	shipper := r.c.shipping.shipper.Load()
-	canWait := shipper != nil && r.removalCanWaitForLogs(a)
-	r.inBackground(a.ref(), d, opRemove, func() any {
-		err := r.stopInstance(d.Driver, h, signal, timeout)
-		if err == nil && canWait && shipper.Reading(h.Key.Allocation, h.Key.Part, h.Key.Run()) {
-			return evRemoved{Handle: h, Err: errShippingLogs}
+// progress returns the callback through which a driver reports startup progress. Updates that arrive within
+// progressInterval of the previous one are dropped.
+func (r *runner) progress(ref instance.Ref) driver.Progress {
+	var last atomic.Int64 // Unix nanoseconds
+	return func(message string) {
+		now, before := time.Now().UnixNano(), last.Load()
+		if now-before < int64(progressInterval) || !last.CompareAndSwap(before, now) {
+			return
 		}
-		if err == nil {
-			err = d.Remove(r.calls, h)
-		}
-		if err != nil && !errors.Is(err, context.Canceled) {
-			r.log.Warn("failed to remove old instance, retrying", "instance", name, "allocation", id, "error", err)
-		}
-		return evRemoved{Handle: h, Err: err}
-	})
+		r.post(func() {
+			if a := r.find(ref); a != nil && (a.Busy == instance.OpStart || a.Data == instance.DataFetching) {
+				r.send(ref, instance.Progress{Message: instance.TextReason(api.ReasonProgress, message)})
+			}
+		})
+	}
 }

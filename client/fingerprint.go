@@ -2,13 +2,16 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"cube/api"
+	"cube/client/driver"
 )
 
 // fingerprintTimeout is the timeout for fingerprinting a driver. It is shorter than adoptTimeout so that an
@@ -149,4 +152,130 @@ func (c *Client) load() *api.NodeLoad {
 		return nil
 	}
 	return load
+}
+
+// foundDevices is the result of the latest device fingerprint.
+type foundDevices struct {
+	groups  []api.DeviceGroup
+	problem string // which devices are unavailable, and why
+}
+
+// fingerprintDevices detects the node's devices. The result is published by the next call to updateNode. Unless the
+// "all" flag is set, detection only runs if the previous attempt reported a problem.
+func (c *Client) fingerprintDevices(all bool) {
+	c.mu.Lock()
+	before := c.devices.problem
+	c.mu.Unlock()
+	if c.cfg.Devices == nil || !all && before == "" {
+		return
+	}
+	var found foundDevices
+	var err error
+	if found.groups, err = c.cfg.Devices(); err != nil {
+		found.problem = err.Error()
+	}
+	c.mu.Lock()
+	c.devices = found
+	c.mu.Unlock()
+	if found.problem != "" && found.problem != before {
+		c.log.Warn("some devices are not available to tasks", "reason", found.problem)
+	}
+}
+
+// foundVolumes is the result of the latest volume fingerprint.
+type foundVolumes struct {
+	list    []api.NodeVolume
+	missing []string // configured volumes that are unavailable
+	problem string   // which volumes are unavailable, and why
+}
+
+// fingerprintVolumes detects the node's volumes. The result is published by the next call to updateNode.
+func (c *Client) fingerprintVolumes() {
+	if c.cfg.Volumes == nil {
+		return
+	}
+	// Hold the lock for the whole scan so that an older result can't overwrite a newer one.
+	c.findingVolumes.Lock()
+	defer c.findingVolumes.Unlock()
+	var found foundVolumes
+	var err error
+	if found.list, err = c.cfg.Volumes.Find(); err != nil {
+		found.problem = err.Error()
+	}
+	found.missing = c.cfg.Volumes.Missing(found.list)
+	c.mu.Lock()
+	before := c.volumes.problem
+	c.volumes = found
+	c.mu.Unlock()
+	if found.problem != "" && found.problem != before {
+		c.log.Warn("some volumes are not available to tasks", "reason", found.problem)
+	}
+}
+
+// maxNamedOrphans caps the number of orphans listed by name, to keep the node's description small. The rest are listed
+// once the listed orphans have been removed.
+const maxNamedOrphans = 20
+
+// fingerprintOrphans looks for containers that the agent started before it lost its data directory. It never stops
+// these containers, because they may have the only copy of their data. The result is published by the next call to
+// updateNode.
+//
+// New orphans cannot appear once the node has joined a cluster. If a search comes up empty, later searches are skipped.
+func (c *Client) fingerprintOrphans(ctx context.Context) {
+	c.mu.Lock()
+	drivers, before := c.drivers, c.orphans
+	c.mu.Unlock()
+	if before.searched && before.problem == "" || len(drivers) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, fingerprintTimeout)
+	defer cancel()
+	var all []driver.Orphan
+	for _, d := range drivers {
+		if lister, ok := d.(driver.OrphanLister); ok {
+			found, err := lister.Orphans(ctx)
+			if err != nil {
+				c.log.Debug("failed to look for orphaned containers", "error", err)
+				return
+			}
+			all = append(all, found...)
+		}
+	}
+	all = slices.DeleteFunc(all, func(o driver.Orphan) bool { // removePreviousInstances handles these
+		return slices.ContainsFunc(c.previous, func(p previousIdentity) bool { return p.NodeID == o.NodeID })
+	})
+	problem := describeOrphans(all)
+	c.mu.Lock()
+	c.orphans = foundOrphans{searched: true, problem: problem}
+	c.mu.Unlock()
+	if problem != "" && problem != before.problem {
+		c.log.Warn(problem)
+	}
+}
+
+// foundOrphans is the result of the latest successful search for orphans.
+type foundOrphans struct {
+	searched bool
+	problem  string
+}
+
+func describeOrphans(all []driver.Orphan) string {
+	if len(all) == 0 {
+		return ""
+	}
+	var names, jobs []string
+	for _, o := range all[:min(len(all), maxNamedOrphans)] {
+		names, jobs = append(names, o.Name), append(jobs, "job "+o.Job)
+	}
+	slices.Sort(jobs)
+	what, which := fmt.Sprintf("%d containers", len(all)), "them"
+	switch {
+	case len(all) == 1:
+		what, which = "1 container", "it"
+	case len(all) > len(names):
+		which = fmt.Sprintf("the first %d", len(names))
+	}
+	return fmt.Sprintf("Cube no longer manages %s (%s) started before this node's data directory was reset. "+
+		"To remove %s, run this on the node: docker rm -f %s",
+		what, strings.Join(slices.Compact(jobs), ", "), which, strings.Join(names, " "))
 }

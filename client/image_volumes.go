@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/instance"
 	"cube/internal/lib/signal"
 )
 
@@ -43,7 +44,7 @@ func (c *Client) ImageData(ctx context.Context, allocations []api.ID) ([]api.Ima
 	err := c.runner.postAndWait(ctx, func() {
 		for _, id := range allocations {
 			if a := c.runner.allocs[id]; a != nil {
-				users[a.imageVolumeOwner()] = id
+				users[a.ImageVolumeOwner()] = id
 			}
 		}
 	})
@@ -57,22 +58,19 @@ func (c *Client) ImageData(ctx context.Context, allocations []api.ID) ([]api.Ima
 	return found, err
 }
 
-// imageVolumeOwner returns the ID under which the driver knows the allocation's image volumes.
-func (a *allocation) imageVolumeOwner() api.ID { return cmp.Or(a.ImageVolumesOf, a.ID) }
-
 // imageVolumesFor returns the owner of the image volumes that a new allocation gets, or 0 if it has to wait until their
 // user has stopped. If it replaces an instance that was lost, failed or was restarted, it continues with that data.
-func (r *runner) imageVolumesFor(a *allocation) api.ID {
+func (r *runner) imageVolumesFor(a *instance.Allocation) api.ID {
 	j := r.spec(a).job
-	if j == nil || j.Type.Completes() || a.everStarted() {
+	if j == nil || j.Type.Completes() || a.EverStarted() {
 		return a.ID
 	}
-	continues := func(o *allocation) bool {
+	continues := func(o *instance.Allocation) bool {
 		return o.Version == a.Version || j.RenewsWithData(a.Task, a.Slot, o.Version)
 	}
 	for _, o := range r.allocs {
 		switch {
-		case o.ID >= a.ID || !o.sameSlot(a) || o.Stage == stageTerminal:
+		case o.ID >= a.ID || !o.SameSlot(a) || o.Stage == instance.StageTerminal:
 		case o.StopReason != "" && continues(o):
 			return 0
 		default: // The two run side by side.
@@ -80,35 +78,31 @@ func (r *runner) imageVolumesFor(a *allocation) api.ID {
 		}
 	}
 	if ended := r.endedInSlot(a); len(ended) > 0 && continues(ended[0]) {
-		return ended[0].imageVolumeOwner()
+		return ended[0].ImageVolumeOwner()
 	}
 	return a.ID
 }
 
-func (a *allocation) sameSlot(o *allocation) bool {
-	return o.Job == a.Job && o.Task == a.Task && o.Slot == a.Slot
-}
-
 // endedInSlot returns the slot's ended allocations that may have left data on this node, the last one to end first.
-func (r *runner) endedInSlot(a *allocation) (ended []*allocation) {
+func (r *runner) endedInSlot(a *instance.Allocation) (ended []*instance.Allocation) {
 	for _, o := range r.allocs {
-		if o.Stage == stageTerminal && o.sameSlot(a) && (o.Status.StartedAt > 0 || o.imageVolumeOwner() != o.ID) {
+		if o.Stage == instance.StageTerminal && o.SameSlot(a) && (o.Status.StartedAt > 0 || o.ImageVolumeOwner() != o.ID) {
 			ended = append(ended, o)
 		}
 	}
-	slices.SortFunc(ended, func(x, y *allocation) int {
+	slices.SortFunc(ended, func(x, y *instance.Allocation) int {
 		return cmp.Or(cmp.Compare(y.Status.FinishedAt, x.Status.FinishedAt), cmp.Compare(y.ID, x.ID))
 	})
 	return ended
 }
 
 // predecessors returns the value for driver.Config.Previous.
-func (r *runner) predecessors(a *allocation) (ids []api.ID) {
+func (r *runner) predecessors(a *instance.Allocation) (ids []api.ID) {
 	if t := r.spec(a).task(a.Task); t == nil || len(t.Volumes) == 0 {
 		return nil // only volumes take over data
 	}
 	for _, o := range r.endedInSlot(a) {
-		ids = append(ids, o.imageVolumeOwner())
+		ids = append(ids, o.ImageVolumeOwner())
 	}
 	return ids
 }
@@ -144,8 +138,8 @@ func (r *runner) expiredVolumes(owners []api.ID, before map[api.ID]time.Time,
 	unused = map[api.ID]time.Time{}
 	used := map[api.ID]bool{}
 	for _, a := range r.allocs {
-		if a.Stage != stageTerminal {
-			used[a.imageVolumeOwner()] = true
+		if a.Stage != instance.StageTerminal {
+			used[a.ImageVolumeOwner()] = true
 		}
 	}
 	for _, id := range owners {

@@ -6,14 +6,15 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/instance"
 )
 
 func TestImageVolumesExpire(t *testing.T) {
 	const waiting, ended, forgotten, inherited, heir = 1, 2, 3, 4, 5
-	r := &runner{allocs: map[api.ID]*allocation{
-		waiting: {ID: waiting, Stage: stagePending},
-		ended:   {ID: ended, Stage: stageTerminal},
-		heir:    {ID: heir, Stage: stageRunning, ImageVolumesOf: inherited},
+	r := &runner{allocs: map[api.ID]*instance.Allocation{
+		waiting: {ID: waiting, Stage: instance.StagePending},
+		ended:   {ID: ended, Stage: instance.StageTerminal},
+		heir:    {ID: heir, Stage: instance.StageRunning, ImageVolumesOf: inherited},
 	}}
 	owners := []api.ID{waiting, ended, forgotten, inherited}
 	expired, unused := r.expiredVolumes(owners, nil, at(0))
@@ -33,27 +34,27 @@ func TestImageVolumesExpire(t *testing.T) {
 func TestReplacementGetsImageVolumes(t *testing.T) {
 	const wait, first, old, next = 0, 1, 2, 3
 	for name, c := range map[string]struct {
-		stage    stage
+		stage    instance.Stage
 		slot     uint32
 		version  uint64
 		keepData bool
 		want     api.ID
 	}{
-		"lost":           {stage: stageTerminal, version: 2, want: first},
-		"still stopping": {stage: stageStopping, version: 2, want: wait},
-		"side by side":   {stage: stageRunning, version: 2, want: next},
-		"another slot":   {stage: stageTerminal, version: 2, slot: 1, want: next},
-		"restarted":      {stage: stageTerminal, version: 1, keepData: true, want: first},
-		"discarded":      {stage: stageTerminal, version: 1, want: next},
+		"lost":           {stage: instance.StageTerminal, version: 2, want: first},
+		"still stopping": {stage: instance.StageStopping, version: 2, want: wait},
+		"side by side":   {stage: instance.StageRunning, version: 2, want: next},
+		"another slot":   {stage: instance.StageTerminal, version: 2, slot: 1, want: next},
+		"restarted":      {stage: instance.StageTerminal, version: 1, keepData: true, want: first},
+		"discarded":      {stage: instance.StageTerminal, version: 1, want: next},
 	} {
 		j := &api.Job{Type: api.JobService,
 			Restarted: &api.Restarted{Renewals: []api.Renewal{{Before: 2, KeepData: c.keepData}}}}
-		r := &runner{specs: map[specKey]*spec{{Version: 2}: {job: j}}, allocs: map[api.ID]*allocation{
+		r := &runner{specs: map[specKey]*spec{{Version: 2}: {job: j}}, allocs: map[api.ID]*instance.Allocation{
 			old: {ID: old, Stage: c.stage, ImageVolumesOf: first,
-				assigned: assigned{Version: c.version, Slot: c.slot}},
-			next: {ID: next, Stage: stagePending, assigned: assigned{Version: 2}},
+				Assigned: instance.Assigned{Version: c.version, Slot: c.slot}},
+			next: {ID: next, Stage: instance.StagePending, Assigned: instance.Assigned{Version: 2}},
 		}}
-		if c.stage == stageStopping {
+		if c.stage == instance.StageStopping {
 			r.allocs[old].StopReason = api.NewReason(api.ReasonStopped)
 		}
 		if got := r.imageVolumesFor(r.allocs[next]); got != c.want {

@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/instance"
 )
 
 const (
@@ -80,7 +81,7 @@ type meteredInstance struct {
 func (r *runner) meteredInstances() (out []meteredInstance) {
 	for _, a := range r.allocs {
 		spec := r.spec(a)
-		if task := spec.task(a.Task); task != nil && a.Stage != stageTerminal {
+		if task := spec.task(a.Task); task != nil && a.Stage != instance.StageTerminal {
 			out = append(out, meteredInstance{id: a.ID, name: SlotName{cmp.Or(spec.job.Parent, a.Job), a.Task, a.Slot},
 				restarts: a.Status.Restarts, reserved: task.Reserved(), targets: r.meterTargets(a)})
 		}

@@ -2,12 +2,10 @@ package client
 
 import (
 	"context"
-	"strings"
 	"testing"
 	"time"
 
 	"cube/api"
-	"cube/api/wording"
 	"cube/client/driver"
 )
 
@@ -44,7 +42,7 @@ func TestSurvivedOOMIsReported(t *testing.T) {
 		w.after(time.Minute) // becoming healthy must not erase the report
 		w.wantMessage(id, 0, api.PhaseRunning, report)
 		kills <- w.only().Handle
-		w.after(killShown - time.Second)
+		w.after(10*time.Minute - time.Second)
 		w.wantMessage(id, 0, api.PhaseRunning, report+", 2 times")
 		w.after(2 * time.Second)
 		w.wantMessage(id, 0, api.PhaseRunning, "")
@@ -88,12 +86,4 @@ func TestPowerLossIsReportedAfterTheRestart(t *testing.T) {
 		w.after(time.Minute)
 		w.wantMessage(id, 1, api.PhaseRunning, "killed when the node lost power or Docker crashed")
 	})
-}
-
-func TestLongMessageKeepsKillReport(t *testing.T) {
-	long := api.NewReason(api.ReasonCheck, strings.Repeat("a", 120), strings.Repeat("b", 380))
-	got := killReport{Cause: api.NewReason(api.ReasonRebooted), Times: 1}.appendTo(long)
-	if len(got) > api.MaxStatusMessage || !strings.HasSuffix(wording.Reason(got), "lost power") {
-		t.Errorf("the message has %d bytes: %s", len(got), wording.Reason(got))
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"cube/api"
+	"cube/client/instance"
 	"cube/client/logship"
 )
 
@@ -70,7 +71,7 @@ func (c *Client) updateShipper() {
 }
 
 // shipLogs notifies the shipper of each run that has started, for both the allocation and its hooks.
-func (r *runner) shipLogs(a *allocation) {
+func (r *runner) shipLogs(a *instance.Allocation) {
 	shipper, d := r.c.shipping.shipper.Load(), r.drivers[a.Driver]
 	if shipper == nil || d == nil || r.isConsole(a) {
 		return
@@ -81,8 +82,8 @@ func (r *runner) shipLogs(a *allocation) {
 	}
 	labels := logship.Labels{Namespace: api.NamespaceOf(a.Job), Job: api.ShortName(job), Task: a.Task,
 		Node: r.c.cfg.Name, Slot: a.Slot, Instance: r.text.Format(a.ID)}
-	track := func(m *allocation) {
-		if started := m.startedRuns(); started > 0 {
+	track := func(m *instance.Allocation) {
+		if started := m.StartedRuns(); started > 0 {
 			labels.Part = m.Part
 			shipper.Track(a.ID, started, d.Driver, labels)
 		}
@@ -93,20 +94,8 @@ func (r *runner) shipLogs(a *allocation) {
 	}
 }
 
-// startedRuns returns an exclusive upper bound on the run numbers that have started, or 0 if the bound is not known
-// yet. See driver.Key.Run.
-func (a *allocation) startedRuns() uint64 {
-	switch {
-	case a.Stage == stageUnknown:
-		return 0
-	case a.hasInstance(), a.ended(), a.Stage == stageCleanup:
-		return a.key().Run() + 1
-	}
-	return a.key().Run()
-}
-
 // removalCanWaitForLogs reports whether removing the allocation's previous instance can be postponed without delaying a
 // start or a shutdown.
-func (r *runner) removalCanWaitForLogs(a *allocation) bool {
+func (r *runner) removalCanWaitForLogs(a *instance.Allocation) bool {
 	return len(a.Old) == 1 && !a.Replacing && !r.closing && a.Failures < maxRemovalsForLogs
 }

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,57 +9,6 @@ import (
 	"cube/api"
 	"cube/client/driver"
 )
-
-func TestAdopt(t *testing.T) {
-	p := &policy{Restart: api.DefaultRestart(), MinHealthy: time.Hour}
-	look := with(run(2), func(a *allocation) { a.Stage = stageUnknown })
-	in := func(restarts uint32, running bool, change ...func(*driver.Instance)) driver.Instance {
-		i := driver.Instance{Handle: driver.Handle{Key: driver.Key{Allocation: 7, Restarts: restarts},
-			Data: fmt.Sprint("i", restarts)},
-			Job: "web", Task: "web", Version: 1, Running: running, StartedAt: at(0)}
-		if !running {
-			i.Exit = &driver.Exit{Code: 3, FinishedAt: at(5)}
-		}
-		for _, c := range change {
-			c(&i)
-		}
-		return i
-	}
-	other := func(i *driver.Instance) { i.Version = 9 }
-	for _, c := range []struct {
-		name     string
-		known    *allocation
-		found    []driver.Instance
-		stage    stage
-		restarts uint32
-		run      string
-		old      int
-	}{
-		{"it runs", &look, []driver.Instance{in(2, true)}, stageRunning, 2, "i2", 0},
-		{"exited", &look, []driver.Instance{in(2, false)}, stagePending, 3, "", 1},
-		{"missing", &look, nil, stagePending, 3, "", 0},
-		{"leftover previous instance", &look, []driver.Instance{in(1, false), in(2, true)}, stageRunning, 2, "i2", 1},
-		{"newer than the state file", &look, []driver.Instance{in(3, true)}, stageRunning, 3, "i3", 0},
-		{"different version", &look, []driver.Instance{in(2, true, other)}, stagePending, 3, "", 1},
-		{"different task", &look, []driver.Instance{in(2, true, func(i *driver.Instance) { i.Task = "db" })},
-			stagePending, 3, "", 1},
-		{"the state file is lost", nil, []driver.Instance{in(4, false), in(5, true)}, stageRunning, 5, "i5", 1},
-		{"the state file is lost, and it has ended", nil, []driver.Instance{in(5, false)}, stagePending, 6, "", 1},
-		{"wanted gone", ptr(with(look, func(a *allocation) { a.StopReason = "stopped" })),
-			[]driver.Instance{in(2, true)}, stageStopping, 2, "i2", 0},
-		{"stopped and missing", ptr(with(look, func(a *allocation) { a.StopReason = "stopped" })), nil,
-			stageTerminal, 3, "", 0},
-		{"already terminal", ptr(with(run(2), func(a *allocation) { a.finish(api.PhaseFailed, ""); a.Old = nil })),
-			[]driver.Instance{in(2, true)}, stageTerminal, 2, "", 1},
-	} {
-		a := adopt(c.known, 7, c.found, p, at(10))
-		if a.Stage != c.stage || a.Status.Restarts != c.restarts || a.Instance.Data != c.run || len(a.Old) != c.old ||
-			a.Job == "" && len(c.found) > 0 {
-			t.Errorf("%s: stage %d, %d restarts, runs %q, old %v; want stage %d, %d restarts, runs %q, %d old", c.name,
-				a.Stage, a.Status.Restarts, a.Instance.Data, a.Old, c.stage, c.restarts, c.run, c.old)
-		}
-	}
-}
 
 func TestAgentRestartAdoptsInstances(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"container/heap"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
+	"cube/client/instance"
 )
 
 // runner owns all allocations on the node. A single goroutine (see run) applies events, decides what to do next and
@@ -27,7 +29,7 @@ type runner struct {
 
 	// The fields below are only accessed from the runner goroutine.
 
-	allocs     map[api.ID]*allocation
+	allocs     map[api.ID]*instance.Allocation
 	specs      map[specKey]*spec
 	inputs     map[api.ID]*inputState
 	consoles   map[api.ID]*console
@@ -39,8 +41,8 @@ type runner struct {
 	probing    int       // number of probes in flight
 	probeQueue []probeRequest
 
-	calls   context.Context                    // parent context for driver calls and watches
-	cancels map[instanceRef]context.CancelFunc // cancels in-flight starts and data migrations
+	calls   context.Context                     // parent context for driver calls and watches
+	cancels map[instance.Ref]context.CancelFunc // cancels in-flight starts and data migrations
 	// registered is set once the node has registered since agent startup. No instances are started until then.
 	registered bool
 	closing    bool // set during shutdown to prevent new instances from starting
@@ -53,8 +55,8 @@ type runner struct {
 func newRunner(c *Client, out *outbox, save *saver) *runner {
 	return &runner{
 		c: c, log: c.log, out: out, save: save, mail: mailbox{wake: make(chan struct{}, 1)}, done: make(chan struct{}),
-		allocs: map[api.ID]*allocation{}, specs: map[specKey]*spec{}, drivers: map[string]*managedDriver{},
-		migrations: gate{limit: maxTransfers}, cancels: map[instanceRef]context.CancelFunc{},
+		allocs: map[api.ID]*instance.Allocation{}, specs: map[specKey]*spec{}, drivers: map[string]*managedDriver{},
+		migrations: gate{limit: maxTransfers}, cancels: map[instance.Ref]context.CancelFunc{},
 		pending: pendingStops{allocs: map[api.ID]struct{}{}}, watchers: map[api.ID]chan struct{}{},
 		inputs: map[api.ID]*inputState{}, consoles: map[api.ID]*console{},
 	}
@@ -127,19 +129,19 @@ func (r *runner) run(ctx context.Context) {
 }
 
 // handle applies an event to an allocation.
-func (r *runner) handle(a *allocation, event any) {
+func (r *runner) handle(a *instance.Allocation, event any) {
 	seq, p, now := a.Status.Seq, r.policy(a), time.Now()
-	*a = step(*a, event, p, now)
+	*a = instance.Step(*a, event, p, now)
 	r.changedAt(a, seq, p, now)
 }
 
 // handleIfChanged is like handle, but only saves and reports the allocation if it changed. It is meant for frequent
 // events that are usually no-ops.
-func (r *runner) handleIfChanged(a *allocation, event any) {
+func (r *runner) handleIfChanged(a *instance.Allocation, event any) {
 	seq, stage, reason, hooks := a.Status.Seq, a.Stage, a.StopReason, a.Hooks
 	p, now := r.policy(a), time.Now()
-	*a = step(*a, event, p, now)
-	if a.Status.Seq == seq && a.Stage == stage && a.StopReason == reason && sameHooks(a.Hooks, hooks) {
+	*a = instance.Step(*a, event, p, now)
+	if a.Status.Seq == seq && a.Stage == stage && a.StopReason == reason && instance.SameHooks(a.Hooks, hooks) {
 		r.markDirty(a)
 		return
 	}
@@ -147,34 +149,36 @@ func (r *runner) handleIfChanged(a *allocation, event any) {
 }
 
 // send applies an event to an allocation or to one of its hooks. Events for removed allocations are ignored.
-func (r *runner) send(to instanceRef, event any) {
+func (r *runner) send(to instance.Ref, event any) {
 	a := r.allocs[to.ID]
 	switch {
 	case a == nil:
 	case to.Part == "":
 		r.handle(a, event)
 	default:
-		r.handle(a, evHook{Ref: to, Event: event})
+		r.handle(a, instance.HookEvent{Ref: to, Event: event})
 	}
 }
 
 // find returns the allocation or hook identified by ref, or nil if it no longer exists. Hook pointers are only valid
 // until the next event.
-func (r *runner) find(ref instanceRef) *allocation {
+func (r *runner) find(ref instance.Ref) *instance.Allocation {
 	a := r.allocs[ref.ID]
 	if a == nil || ref.Part == "" {
 		return a
 	}
-	return a.hook(ref.Part, ref.Of)
+	return a.Hook(ref.Part, ref.Of)
 }
 
 // changed must be called after every change to an allocation. It updates the hooks, reports and saves the new state,
 // and notifies watchers. seq is the Status.Seq from before the change.
-func (r *runner) changed(a *allocation, seq uint64) { r.changedAt(a, seq, r.policy(a), time.Now()) }
+func (r *runner) changed(a *instance.Allocation, seq uint64) {
+	r.changedAt(a, seq, r.policy(a), time.Now())
+}
 
 // changedAt is like changed, for callers that already have the policy and the time.
-func (r *runner) changedAt(a *allocation, seq uint64, p *policy, now time.Time) {
-	a.syncHooks(p, now, !r.closing)
+func (r *runner) changedAt(a *instance.Allocation, seq uint64, p *instance.Policy, now time.Time) {
+	a.SyncHooks(p, now, !r.closing)
 	if a.Status.Seq != seq {
 		r.out.put(a.Status, now)
 	}
@@ -184,7 +188,7 @@ func (r *runner) changedAt(a *allocation, seq uint64, p *policy, now time.Time) 
 	}
 	r.notifyWatchers(a.ID)
 	r.shipLogs(a)
-	if a.Stage == stageTerminal {
+	if a.Stage == instance.StageTerminal {
 		delete(r.pending.allocs, a.ID)
 		r.reportReady()
 	}
@@ -198,4 +202,109 @@ func (r *runner) notifyWatchers(id api.ID) {
 		close(w)
 		delete(r.watchers, id)
 	}
+}
+
+// close initiates shutdown. If Config.Dev is set, it tells all instances to stop and returns the maximum time to wait
+// for them.
+func (r *runner) close() time.Duration {
+	r.closing = true
+	if !r.c.cfg.Dev {
+		return 0
+	}
+	const margin = 15 * time.Second // Give the drivers extra time to kill and remove instances on a busy machine.
+	longest := time.Duration(0)
+	for _, a := range r.allocs {
+		_, timeout := r.killSettings(a)
+		if len(a.Hooks) > 0 {
+			timeout *= 2 // Sidecars only begin stopping after the main instance has exited, so allow twice as long.
+		}
+		longest = max(longest, timeout)
+		r.handle(a, instance.Stop{Reason: api.NewReason(api.ReasonAgentStopped)})
+	}
+	return longest + margin
+}
+
+// idle reports whether all instances have terminated and been removed.
+func (r *runner) idle() bool {
+	for _, a := range r.allocs {
+		if a.Stage != instance.StageTerminal || !a.IsCleanedUp() {
+			return false
+		}
+	}
+	return true
+}
+
+// mailbox is an unbounded queue of functions for the runner to call. Adding a function never blocks.
+type mailbox struct {
+	wake chan struct{} // signals that the queue may be non-empty
+
+	mu    sync.Mutex // guards queue
+	queue []func()
+}
+
+func (m *mailbox) put(f func()) {
+	m.mu.Lock()
+	m.queue = append(m.queue, f)
+	m.mu.Unlock()
+	select {
+	case m.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (m *mailbox) take() []func() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	q := m.queue
+	m.queue = nil
+	return q
+}
+
+// allocTimer records when an allocation is next due to be checked.
+type allocTimer struct {
+	at time.Time
+	id api.ID
+}
+
+// timerHeap is a min-heap of timers ordered by deadline. Stale timers are not removed because firing them is harmless.
+type timerHeap []allocTimer
+
+func (h timerHeap) Len() int           { return len(h) }
+func (h timerHeap) Less(i, j int) bool { return h[i].at.Before(h[j].at) }
+func (h timerHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *timerHeap) Push(x any)        { *h = append(*h, x.(allocTimer)) }
+func (h *timerHeap) Pop() any {
+	old := *h
+	last := old[len(old)-1]
+	*h = old[:len(old)-1]
+	return last
+}
+
+// wait returns the time until the next timer fires, or one hour if the heap is empty.
+func (h timerHeap) wait(now time.Time) time.Duration {
+	if len(h) == 0 {
+		return time.Hour
+	}
+	return max(0, h[0].at.Sub(now))
+}
+
+// fireTimers sends Tick to all allocations with expired timers.
+func (r *runner) fireTimers() {
+	now := time.Now()
+	for len(r.timers) > 0 && !r.timers[0].at.After(now) {
+		id := heap.Pop(&r.timers).(allocTimer).id
+		if a := r.allocs[id]; a != nil && !a.Wake.After(now) {
+			a.Wake = time.Time{}
+			r.handleIfChanged(a, instance.Tick{})
+		}
+	}
+}
+
+// wakeAt sets the allocation's timer unless it is already set to fire earlier. A zero time is ignored.
+func (r *runner) wakeAt(a *instance.Allocation, at time.Time) {
+	if at.IsZero() || !a.Wake.IsZero() && !at.Before(a.Wake) {
+		return
+	}
+	a.Wake = at
+	heap.Push(&r.timers, allocTimer{at, a.ID})
 }

@@ -1,128 +1,71 @@
 package client
 
 import (
-	"cmp"
+	"context"
+	"errors"
 	"time"
 
 	"cube/api"
-	"cube/client/driver"
-	"cube/internal/lib/backoff"
+	"cube/client/instance"
 )
 
-// requestStop begins stopping the allocation. If a shutdown delay is in progress, the instance keeps running until
-// StopAt.
-func (a *allocation) requestStop(reason api.Reason) {
-	if a.Stage == stageTerminal || a.Stage == stageStopping || a.Stage == stageCleanup {
-		a.StopReason = cmp.Or(a.StopReason, reason)
-		return
-	}
-	a.StopReason = reason
-	a.Failures = 0
-	a.Due = time.Time{}
-	switch a.Stage {
-	case stageUnknown: // the instance is stopped once the driver has listed it
-	case stageStarting, stageRunning:
-		// The runner cancels any in-flight start call. The result of that call determines whether there is an instance
-		// to stop.
-		a.Stage, a.Due = stageStopping, a.StopAt
-	default:
-		if a.waitsForOld() {
-			a.Stage = stageStopping
-			return
-		}
-		a.finish(api.PhaseComplete, reason)
-	}
-}
-
-// stopFailed stops the current instance and then marks the allocation as failed with the given reason. The failure type
-// is taken from the current status.
-func (a *allocation) stopFailed(reason api.Reason) {
-	a.Stage = stageStopping
-	a.Failures = 0
-	a.Due = time.Time{}
-	a.Outcome = &outcome{Phase: api.PhaseFailed, Failure: a.Status.Failure, Message: reason}
-	a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthUnhealthy, reason })
-}
-
-// These constants control the backoff after a failed attempt to stop or remove an instance. Retrying more often would
-// not help if the engine is unresponsive.
-const (
-	stopRetryDelay    = time.Second
-	stopMaxRetryDelay = time.Minute
-)
-
-func (a *allocation) stopped(err error, now time.Time) {
-	if err == nil {
-		if a.Status.FinishedAt < a.Status.StartedAt || a.Status.FinishedAt == 0 {
-			a.setStatus(func(s *api.AllocationStatus) { s.FinishedAt = now.UnixMilli() })
-		}
-		a.finishStop()
-		return
-	}
-	delay := backoff.Delay(stopRetryDelay, stopMaxRetryDelay, a.Failures)
-	a.Failures++
-	a.Due = now.Add(delay)
-	a.setStatus(func(s *api.AllocationStatus) {
-		s.Message = api.NewReason(api.ReasonStopFailed, err, delay)
+func (r *runner) stop(a *instance.Allocation, d *managedDriver) {
+	h := a.Instance
+	signal, timeout := r.killSettings(a)
+	r.inBackground(a.Ref(), d, instance.OpStop, func() any {
+		return instance.Stopped{Err: r.stopInstance(d.Driver, h, signal, timeout)}
 	})
 }
 
-func (a *allocation) removed(e evRemoved, now time.Time) {
-	if e.Err != nil {
-		a.RemoveAt = now.Add(backoff.Delay(stopRetryDelay, stopMaxRetryDelay, a.Failures))
-		a.Failures++
-		return
-	}
-	var left []driver.Handle
-	for _, h := range a.Old {
-		if h != e.Handle {
-			left = append(left, h)
+// remove stops and removes the oldest of the allocation's previous instances.
+func (r *runner) remove(a *instance.Allocation, d *managedDriver) {
+	h := a.Old[0]
+	signal, timeout := r.killSettings(a)
+	name, id := api.InstanceName(a.Job, a.Task, a.Slot), r.text.Format(a.ID)
+	shipper := r.c.shipping.shipper.Load()
+	canWait := shipper != nil && r.removalCanWaitForLogs(a)
+	r.inBackground(a.Ref(), d, instance.OpRemove, func() any {
+		err := r.stopInstance(d.Driver, h, signal, timeout)
+		if err == nil && canWait && shipper.Reading(h.Key.Allocation, h.Key.Part, h.Key.Run()) {
+			return instance.Removed{Handle: h, Err: errShippingLogs}
 		}
-	}
-	a.Old = left
-	a.Failures = 0
-	a.RemoveAt = time.Time{}
-	if !a.Replacing || len(left) > 0 {
-		return
-	}
-	a.Replacing = false
-	if a.Stage == stageStopping && !a.hasInstance() {
-		a.finishStop()
-	}
-}
-
-// finishStop finalizes the allocation once its instance has stopped.
-func (a *allocation) finishStop() {
-	o := a.Outcome
-	if o == nil {
-		a.finish(api.PhaseComplete, a.StopReason)
-		return
-	}
-	a.setStatus(func(s *api.AllocationStatus) { s.Failure = o.Failure })
-	a.finish(o.Phase, o.Message)
-}
-
-// finish finalizes an allocation that has no running instance. The allocation becomes terminal as soon as its hooks, if
-// any, have finished.
-func (a *allocation) finish(phase api.Phase, message api.Reason) {
-	a.retire()
-	a.Exit = nil
-	a.Outcome = nil
-	a.Replacing = false
-	a.OrphanDeadline, a.StopAt = time.Time{}, time.Time{}
-	if a.HasHooks || len(a.Hooks) > 0 {
-		a.Stage, a.Outcome = stageCleanup, &outcome{Phase: phase, Message: message}
-		a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthUnknown, message })
-		return
-	}
-	a.Stage = stageTerminal
-	a.setStatus(func(s *api.AllocationStatus) { s.Phase, s.Message = phase, message })
+		if err == nil {
+			err = d.Remove(r.calls, h)
+		}
+		if err != nil && !errors.Is(err, context.Canceled) {
+			r.log.Warn("failed to remove old instance, retrying", "instance", name, "allocation", id, "error", err)
+		}
+		return instance.Removed{Handle: h, Err: err}
+	})
 }
 
 // killSettings returns the task's kill signal and kill timeout. An empty signal selects the driver's default.
-func (r *runner) killSettings(a *allocation) (signal string, timeout time.Duration) {
+func (r *runner) killSettings(a *instance.Allocation) (signal string, timeout time.Duration) {
 	if t := r.spec(a).task(a.Task); t != nil {
 		return t.KillSignal, t.KillTimeout
 	}
 	return "", api.DefaultKillTimeout
+}
+
+// advanceDrain counts a draining instance's connections when the next count is due. Unlike other driver calls, this
+// call doesn't prevent the instance from being stopped if it hangs.
+func (r *runner) advanceDrain(a *instance.Allocation, now time.Time) {
+	if !a.Draining(now) || a.Counting || r.drivers[a.Driver] == nil {
+		return
+	}
+	if now.Before(a.CountAt) {
+		r.wakeAt(a, a.CountAt)
+		return
+	}
+	a.Counting = true
+	d, ref, handle, ports := r.drivers[a.Driver], a.Ref(), a.Instance, a.Ports
+	ctx, cancel := context.WithDeadline(r.calls, a.StopAt)
+	r.ops.Go(func() {
+		defer cancel()
+		open, err := d.Connections(ctx, handle, ports)
+		if err != nil {
+			r.log.Debug("failed to count connections for draining instance", "error", err)
+		}
+		r.post(func() { r.send(ref, instance.Counted{Open: open, Err: err}) })
+	})
 }

@@ -72,51 +72,6 @@ func shutdownDelay(delay time.Duration) func(*api.Job) {
 	return func(j *api.Job) { j.Tasks[0].ShutdownDelay = delay }
 }
 
-// TestStopStages stops allocations in each stage, with and without a shutdown delay.
-func TestStopStages(t *testing.T) {
-	const delay = 10 * time.Second
-	healthy := func(a *allocation) { a.Status.Health = api.HealthHealthy }
-	waiting := with(run(1), func(a *allocation) {
-		a.Stage, a.Instance, a.Due, a.Status.Phase = stagePending, driver.Handle{}, at(20), api.PhasePending
-	})
-	for _, c := range []struct {
-		name      string
-		a         allocation
-		delay     time.Duration
-		skipDelay bool
-		stage     stage
-		due       time.Time
-		says      string
-	}{
-		{"healthy instance is delayed", with(run(0), healthy), delay, false, stageStopping, at(15),
-			"stopping after a shutdown delay of 10s"},
-		{"new instance is delayed", run(0), delay, false, stageStopping, at(15),
-			"stopping after a shutdown delay of 10s"},
-		{"no delay configured", with(run(0), healthy), 0, false, stageStopping, time.Time{}, ""},
-		{"delay skipped on request", with(run(0), healthy), delay, true, stageStopping, time.Time{}, ""},
-		{"unhealthy instance is not delayed", with(run(0),
-			func(a *allocation) { a.Status.Health = api.HealthUnhealthy }), delay, false, stageStopping, time.Time{},
-			""},
-		{"waiting to restart", waiting, delay, false, stageTerminal, time.Time{}, "stopped"},
-		{"start in flight", with(waiting, func(a *allocation) { a.Stage = stageStarting }),
-			delay, false, stageStopping, time.Time{}, ""},
-		{"not yet listed by the driver", with(run(0), func(a *allocation) { a.Stage = stageUnknown }),
-			delay, false, stageUnknown, time.Time{}, "stopping after a shutdown delay of 10s"},
-	} {
-		a := c.a
-		if c.skipDelay {
-			a.stopNow("stopped")
-		} else {
-			a.stopAfter(c.delay, "stopped", at(5))
-		}
-		if a.Stage != c.stage || !a.Due.Equal(c.due) || wording.Reason(a.Status.Message) != c.says ||
-			a.Status.Health == api.HealthHealthy && c.delay > 0 && !c.skipDelay {
-			t.Errorf("%s: stage %d, due %v, %v, %q; want stage %d, due %v, %q", c.name, a.Stage, a.Due,
-				a.Status.Health, a.Status.Message, c.stage, c.due, c.says)
-		}
-	}
-}
-
 func TestShutdownDelay(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.up()
@@ -196,5 +151,100 @@ func TestExitDuringShutdownDelay(t *testing.T) {
 			t.Errorf("unexpected final status: %+v", st)
 		}
 		w.wantCount(0)
+	})
+}
+
+func drainFor(d time.Duration) func(*api.Job) {
+	return func(j *api.Job) {
+		j.Tasks[0].Ports = []api.Port{{Label: "http"}}
+		j.Tasks[0].Drain = &d
+	}
+}
+
+// serving returns a healthy instance with open connections.
+func (w *world) serving(connections int, edits ...func(*api.Job)) api.ID {
+	w.up()
+	id := w.s.place(w.c.NodeID(), job(nil, edits...), 0, api.PortBinding{Label: "http", Host: 20000})
+	w.after(time.Second + api.DefaultMinHealthyTime)
+	w.wantHealth(id, api.HealthHealthy)
+	w.engine.SetConnections(id, connections)
+	return id
+}
+
+func (w *world) wantStopAfter(id api.ID, d time.Duration) {
+	const margin = 200 * time.Millisecond
+	if d > 0 {
+		w.after(d - margin)
+		w.wantPhase(id, 0, api.PhaseRunning)
+	}
+	w.after(2 * margin)
+	w.wantPhase(id, 0, api.PhaseComplete)
+}
+
+func TestDrainDuration(t *testing.T) {
+	for _, c := range []struct {
+		name               string
+		connections        int
+		drain, delay, want time.Duration // in seconds
+	}{
+		{"no connections", 0, 10, 0, 2},
+		{"connections that stay open", 3, 10, 0, 10},
+		{"disabled", 3, 0, 0, 0},
+		{"shorter than the minimum", 0, 1, 0, 1},
+		{"short shutdown delay", 0, 10, 1, 2},
+		{"shutdown delay is the minimum", 0, 10, 5, 5},
+		{"shutdown delay is not added", 3, 10, 5, 10},
+		{"long shutdown delay", 3, 10, 30, 30},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				id := w.serving(c.connections, drainFor(c.drain*time.Second), shutdownDelay(c.delay*time.Second))
+				w.s.stop(id)
+				w.wantStopAfter(id, c.want*time.Second)
+			})
+		})
+	}
+}
+
+func TestDrainEndsWithLastConnection(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		id := w.serving(3, drainFor(time.Hour))
+		w.s.stop(id)
+		w.after(time.Second)
+		w.wantMessage(id, 0, api.PhaseRunning, "stopping: taken out of rotation")
+		w.after(time.Minute)
+		w.wantMessage(id, 0, api.PhaseRunning, "stopping: 3 connections left")
+		w.down()
+		w.engine.SetConnections(id, 1)
+		w.up()
+		w.after(time.Minute)
+		w.wantMessage(id, 0, api.PhaseRunning, "stopping: 1 connection left")
+		w.engine.SetConnections(id, 0)
+		w.after(2 * time.Second)
+		w.wantMessage(id, 0, api.PhaseComplete, "stopped")
+	})
+}
+
+func TestDrainCanBeSkipped(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		id := w.serving(3, drainFor(time.Hour))
+		w.s.stop(id)
+		w.after(time.Minute)
+		w.s.stopNow(id)
+		w.wantStopAfter(id, 0)
+	})
+}
+
+func TestDrainWhenCountHangs(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		id := w.serving(0, drainFor(10*time.Second))
+		w.engine.Hang(func(op string, _ driver.Key) <-chan struct{} {
+			if op == "connections" {
+				return make(chan struct{})
+			}
+			return nil
+		})
+		w.s.stop(id)
+		w.wantStopAfter(id, 10*time.Second)
 	})
 }

@@ -1,0 +1,110 @@
+package client
+
+import (
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+func TestUnknownInstanceIsStopped(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		id := w.s.place(w.c.NodeID(), job(nil), 0)
+		keep := w.s.place(w.c.NodeID(), job(nil), 1)
+		w.after(time.Second)
+		w.down()
+		w.s.set(func() { delete(w.s.rows, id) })
+		w.up()
+		w.after(time.Second)
+		if i := w.only(); i.Handle.Key.Allocation != keep {
+			t.Errorf("unexpected remaining instance: %+v", i)
+		}
+		if w.s.readies() != 1 {
+			t.Errorf("the node reported ready %d times, want 1", w.s.readies())
+		}
+	})
+}
+
+func TestReadyAfterStops(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		id := w.s.place(w.c.NodeID(), job(map[string]any{"ignore_signal": true}), 0)
+		w.after(time.Second)
+		w.down()
+		w.s.stopNow(id)
+		w.up()
+		w.after(api.DefaultKillTimeout - time.Second)
+		if w.s.readies() != 0 {
+			t.Error("the node is ready although a stale instance is still running")
+		}
+		w.after(2 * time.Second)
+		if w.s.readies() != 1 {
+			t.Errorf("the node reported ready %d times, want 1", w.s.readies())
+		}
+	})
+}
+
+func TestRestoredServers(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		forgotten := w.s.place(w.c.NodeID(), job(nil), 0)
+		known := w.s.place(w.c.NodeID(), job(nil), 1)
+		w.after(time.Second)
+		w.s.change(func(index uint64) {
+			w.s.epoch = 2
+			delete(w.s.rows, forgotten)
+		})
+		w.after(9 * time.Minute)
+		w.wantCount(2)
+		w.down() // the deadline survives an agent restart
+		w.up()
+		w.after(30 * time.Second)
+		w.wantCount(2)
+		w.after(time.Minute)
+		if i := w.only(); i.Handle.Key.Allocation != known {
+			t.Errorf("unexpected remaining instance: %+v", i)
+		}
+		w.wantPhase(known, 0, api.PhaseRunning)
+	})
+}
+
+func TestLostAllocationStaysLost(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		id := w.s.place(w.c.NodeID(), job(nil), 0)
+		w.after(time.Second)
+		w.s.shut("s1")
+		w.s.shut("s2")
+		w.s.change(func(index uint64) { w.s.rows[id].status.Phase, w.s.rows[id].index = api.PhaseLost, index })
+		w.s.open("s1")
+		w.after(10 * time.Second)
+		w.wantCount(0)
+		w.wantPhase(id, 0, api.PhaseLost)
+	})
+}
+
+func TestSilentServersStopNothing(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		id := w.s.place(w.c.NodeID(), job(nil), 0)
+		w.after(time.Second)
+		w.s.shut("s1")
+		w.s.shut("s2")
+		w.after(time.Hour)
+		if i := w.only(); !i.Running || i.Handle.Key.Restarts != 0 {
+			t.Errorf("unexpected instance during the outage: %+v", i)
+		}
+		w.engine.Kill(id, driver.Exit{Code: 1})
+		w.after(time.Minute)
+		if i := w.only(); !i.Running || i.Handle.Key.Restarts != 1 {
+			t.Errorf("not restarted during the outage: %+v", i)
+		}
+		w.s.open("s1")
+		w.after(10 * time.Second)
+		if st := w.wantPhase(id, 1, api.PhaseRunning); st.ExitCode != 1 {
+			t.Errorf("unexpected status after the outage: %+v", st)
+		}
+	})
+}

@@ -1,0 +1,189 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/memfile"
+)
+
+// nodeID reads the node's ID. It returns "" if the file does not exist yet.
+func (d *dataDir) nodeID() (string, error) {
+	name := filepath.Join(d.path, "node-id")
+	b, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("failed to read node ID: %w", err)
+	}
+	id := strings.TrimSpace(string(b))
+	if _, err := hex.DecodeString(id); err != nil || len(id) != 32 {
+		return "", api.Errorf(api.CodeInvalid,
+			"%s must contain 32 hexadecimal digits, got %.40q. Restore the file, or start with -new-identity", name, id)
+	}
+	return id, nil
+}
+
+func (d *dataDir) setNodeID(id string) error { return d.writeFile("node-id", id+"\n") }
+
+func newNodeID() string {
+	var b [16]byte
+	_, _ = rand.Read(b[:]) // crypto/rand.Read never fails
+	return hex.EncodeToString(b[:])
+}
+
+// resolveNodeID returns the node's ID. fromFile is the ID in the node-id file, and fromState is the ID in state.db.
+// Either can be empty.
+func resolveNodeID(dir *dataDir, fromFile, fromState string) (string, error) {
+	switch {
+	case fromFile == "" && fromState == "":
+		id := newNodeID()
+		return id, dir.setNodeID(id)
+	case fromFile == "":
+		return fromState, dir.setNodeID(fromState)
+	case fromState != "" && fromState != fromFile:
+		return "", api.Errorf(api.CodeConflict, "state.db in %s belongs to node %s, but node-id contains %s. "+
+			"Restore the correct file, or start with -new-identity", dir.path, fromState, fromFile)
+	}
+	return fromFile, nil
+}
+
+const (
+	previousFile = "previous"
+	// previousKillTimeout is the kill timeout for instances that were started under a previous node identity. It is
+	// generous because their configured timeouts are no longer known.
+	previousKillTimeout = 30 * time.Second
+)
+
+// previousIdentity is a node identity that was replaced using Config.NewIdentity. Instances started under that identity
+// are no longer managed by any server, but they still use ports and write to volumes. The client removes these
+// instances after joining a cluster and before their driver starts any new instances. The identity is kept on disk
+// until all of its instances are gone.
+type previousIdentity struct {
+	driver.Owner
+	// Copied is true if the data directory's path has changed, which suggests that it is a copy. Another agent on this
+	// machine may still be using the original, so the client reports the instances instead of removing them.
+	Copied bool
+}
+
+// replaceIdentity gives the node a new ID and sets the old state aside by renaming it.
+func (d *dataDir) replaceIdentity() (string, error) {
+	if err := d.recordIdentity(); err != nil {
+		return "", err
+	}
+	if err := d.setStateAside("replaced"); err != nil {
+		return "", err
+	}
+	id := newNodeID()
+	return id, d.setNodeID(id)
+}
+
+// recordIdentity adds the identity stored in state.db to the list of previous identities.
+func (d *dataDir) recordIdentity() error {
+	st, saved, err := openStore(d.statePath())
+	if errors.Is(err, errCorrupt) {
+		return nil // The old cluster ID can't be read, so there is nothing to record.
+	}
+	if err != nil {
+		return err
+	}
+	if err := st.Close(); err != nil || saved.Cluster.Cluster == "" {
+		return err
+	}
+	all, err := d.previousIdentities()
+	if err != nil {
+		return err
+	}
+	b, err := encode(append(all, previousIdentity{
+		Owner:  driver.Owner{ClusterID: saved.Cluster.Cluster, NodeID: saved.Node},
+		Copied: saved.Cluster.DataDir != d.realPath(),
+	}))
+	if err != nil {
+		return err
+	}
+	return d.writeFile(previousFile, string(b))
+}
+
+func (d *dataDir) previousIdentities() (all []previousIdentity, err error) {
+	name := filepath.Join(d.path, previousFile)
+	b, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(b, &all)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("failed to read %s: %w. Delete the file and check for leftover containers", name, err)
+	}
+	return all, nil
+}
+
+func (d *dataDir) forgetPreviousIdentities() error {
+	return os.RemoveAll(filepath.Join(d.path, previousFile))
+}
+
+// removePreviousInstances stops and removes any of the driver's instances that were started under a previous node
+// identity.
+func (c *Client) removePreviousInstances(ctx context.Context, driverName string) error {
+	for _, old := range c.previous {
+		if old.Owner == c.owner() {
+			continue // This identity is still current because the agent crashed before replacing it.
+		}
+		drivers, err := c.cfg.NewDrivers(old.Owner)
+		for _, d := range drivers {
+			if d.Name() == driverName {
+				err = errors.Join(err, c.removeInstancesOf(ctx, d, old))
+			}
+			err = errors.Join(err, d.Close())
+		}
+		if err != nil {
+			return fmt.Errorf("failed to remove instances started under the previous node ID: %w", err)
+		}
+	}
+	return nil
+}
+
+func (c *Client) removeInstancesOf(ctx context.Context, d driver.Driver, old previousIdentity) error {
+	found, err := d.List(ctx)
+	if err != nil || len(found) == 0 {
+		return err
+	}
+	log := c.log.With("driver", d.Name(), "cluster", old.ClusterID, "node", old.NodeID)
+	if old.Copied {
+		log.Warn("not stopping instances started under the previous node ID, because the data directory was copied "+
+			"or moved. If no other agent manages them, remove them manually", "instances", len(found))
+		return nil
+	}
+	var stops errgroup.Group
+	stops.SetLimit(maxStops)
+	for _, in := range found {
+		if in.Running {
+			log.Warn("stopping instance started under the previous node ID", "job", in.Job, "task", in.Task)
+		}
+		stops.Go(func() error {
+			if _, err := d.Stop(ctx, in.Handle, "", previousKillTimeout); err != nil {
+				return err
+			}
+			return errors.Join(memfile.New(old.NodeID).Remove(in.Handle.Key.Allocation), d.Remove(ctx, in.Handle))
+		})
+	}
+	if err := stops.Wait(); err != nil {
+		return err
+	}
+	return removeImageVolumes(ctx, d)
+}

@@ -1,0 +1,185 @@
+package instance
+
+import (
+	"time"
+
+	"cube/api"
+)
+
+// action is the client's response to an assignment.
+type action uint8
+
+const (
+	actionCreate  action = iota // create and run a new allocation
+	actionRefuse                // The allocation was stopped before it could start, so report it as terminal.
+	actionStop                  // stop the allocation
+	actionUpdate                // update the running instance's job version in place
+	actionRestart               // start a new run, because the servers have a higher restart count
+	actionReport                // resend the latest status because the servers don't have it
+)
+
+// Change is a single difference between the servers' assignments and the client's allocations.
+type Change struct {
+	do         action
+	Assignment *api.Assignment
+	reason     api.Reason // reason for the final status; only set with actionStop
+}
+
+// Diff compares the servers' assignments with the client's allocations. It ignores allocations that have no matching
+// assignment, so an instance is never stopped just because its assignment is missing.
+func Diff(assigned []api.Assignment, known func(api.ID) *Allocation) []Change {
+	var changes []Change
+	for i := range assigned {
+		w := &assigned[i]
+		a := known(w.ID)
+		add := func(do action, reason api.Reason) {
+			changes = append(changes, Change{do: do, Assignment: w, reason: reason})
+		}
+		switch {
+		case a == nil && w.Phase.Terminal():
+		case a == nil && w.Desired == api.DesiredStop:
+			add(actionRefuse, "")
+		case a == nil:
+			add(actionCreate, "")
+		case a.Stage == StageTerminal && !w.Phase.Terminal():
+			add(actionReport, "")
+		case a.Stage == StageTerminal:
+		case w.Phase.Terminal():
+			add(actionStop, api.NewReason(api.ReasonEndedElsewhere, w.Phase))
+		case w.Desired == api.DesiredStop:
+			// Resend the status before stopping. This advances our sequence number past the servers' sequence number,
+			// so they will accept subsequent updates.
+			if serversMissStatus(w, a) {
+				add(actionReport, "")
+			}
+			add(actionStop, api.NewReason(api.ReasonStopped))
+		case w.Restarts > a.Status.Restarts && a.Stage != StageUnknown && a.Stage != StageCleanup:
+			add(actionRestart, "")
+		default:
+			if w.Version != a.Version || a.Driver == "" {
+				add(actionUpdate, "")
+			}
+			if serversMissStatus(w, a) {
+				add(actionReport, "")
+			}
+		}
+	}
+	return changes
+}
+
+// serversMissStatus reports whether the servers' copy of the status is out of sync, in which case the status must be
+// resent. This can happen after a snapshot restore. It can also happen if the agent crashes between reporting a status
+// and persisting it, because the agent then reuses the sequence number.
+func serversMissStatus(w *api.Assignment, a *Allocation) bool {
+	if w.Seq == a.Status.Seq {
+		return w.Restarts != a.Status.Restarts || w.Phase != a.Status.Phase
+	}
+	return w.Seq > a.Status.Seq || w.Seq < a.Acked
+}
+
+// NewAllocation creates the allocation for a new assignment, starting from the status that the servers last saw. It
+// begins in StageUnknown because the driver may already have an instance for it.
+func NewAllocation(w *api.Assignment) Allocation {
+	return Allocation{
+		ID: w.ID, Stage: StageUnknown,
+		Assigned: Assigned{
+			Job: w.Job, Task: w.Task, Slot: w.Slot, Version: w.Version, Ports: w.Ports, Devices: w.Devices,
+			Moved: w.Moved, Previous: w.Previous, HadVolumes: w.HadVolumes,
+		},
+		Status: api.AllocationStatus{ID: w.ID, Seq: w.Seq, Restarts: w.Restarts, Phase: w.Phase},
+	}
+}
+
+// Apply makes a change that Diff has found. If it returns true, the caller must report the status even if it is the
+// same as before.
+func (a *Allocation) Apply(c Change, p *Policy, now time.Time) (resend bool) {
+	w := c.Assignment
+	switch c.do {
+	case actionRefuse:
+		if w.Seq == 0 {
+			// This node has never reported the allocation, so it was never started. Don't wait for the driver to list
+			// its instances, since an unresponsive engine would block the job. If an instance does turn up later, it is
+			// removed.
+			a.Stage = StagePending
+		}
+		a.requestStop(api.NewReason(api.ReasonNeverStarted))
+	case actionStop:
+		if w.SkipShutdownDelay {
+			a.stopNow(c.reason)
+		} else if w.SkipDrain {
+			a.stopAfter(p.shutdownDelay(), c.reason, now)
+		} else {
+			a.stopGracefully(p, c.reason, now)
+		}
+	case actionUpdate:
+		*a = update(*a, w)
+	case actionRestart:
+		*a = newerRun(*a, w)
+	case actionReport:
+		*a = renumber(*a, w.Seq)
+	}
+	return c.do == actionReport
+}
+
+// newerRun retires the current instance and schedules a new one, bumping the restart count past the value recorded by
+// the servers.
+func newerRun(a Allocation, w *api.Assignment) Allocation {
+	a.retire()
+	a.Stage = StagePending
+	a.Exit = nil
+	a.Due = time.Time{}
+	a.Status.Seq = max(a.Status.Seq, w.Seq)
+	a.setStatus(func(s *api.AllocationStatus) {
+		s.Restarts, s.Phase = w.Restarts+1, api.PhasePending
+		s.Message = api.NewReason(api.ReasonLaterRun)
+	})
+	return a
+}
+
+// update applies assignment w to the allocation, copying only the fields that can be updated in place.
+func update(a Allocation, w *api.Assignment) Allocation {
+	a.Job = w.Job
+	a.Task = w.Task
+	a.Slot = w.Slot
+	a.Version = w.Version
+	a.Ports, a.Devices = w.Ports, w.Devices
+	return a
+}
+
+// renumber advances the status's sequence number past seq, the last number that the servers have seen. Otherwise, the
+// servers would reject the status.
+func renumber(a Allocation, seq uint64) Allocation {
+	if a.Status.Seq <= seq {
+		a.Status.Seq = seq + 1
+	}
+	a.Acked = 0
+	return a
+}
+
+// ApplyDirective applies the servers' decision to keep or stop an allocation. If the servers' state was restored
+// from an old snapshot, it may not contain allocations that should be running. Unknown allocations therefore keep
+// running for orphanAfter, which gives operators time to restore a newer snapshot.
+func ApplyDirective(a Allocation, v api.Directive, p *Policy, restored bool, now time.Time,
+	orphanAfter time.Duration) Allocation {
+	if a.Stage == StageTerminal {
+		return a
+	}
+	switch v {
+	case api.DirectiveRun:
+		a.OrphanDeadline = time.Time{}
+	// There is no shutdown delay, because the servers may already have assigned the resources to other instances.
+	case api.DirectiveStop:
+		a.stopNow(api.NewReason(api.ReasonStopped))
+	case api.DirectiveShutdown:
+		a.stopGracefully(p, api.NewReason(api.ReasonStopped), now)
+	default:
+		switch {
+		case !a.OrphanDeadline.IsZero(): // keep the existing deadline
+		case restored:
+			a.OrphanDeadline = now.Add(orphanAfter)
+		default:
+			a.requestStop(api.NewReason(api.ReasonUnknown))
+		}
+	}
+	return a
+}

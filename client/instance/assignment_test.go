@@ -1,0 +1,108 @@
+package instance
+
+import (
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"cube/api"
+)
+
+func TestDiff(t *testing.T) {
+	assigned := func(change func(*api.Assignment)) []api.Assignment {
+		w := api.Assignment{ID: 7, Job: "web", Task: "web", Version: 1, Phase: api.PhaseRunning, Seq: 5}
+		change(&w)
+		return []api.Assignment{w}
+	}
+	as := func(*api.Assignment) {}
+	stop := func(w *api.Assignment) { w.Desired = api.DesiredStop }
+	lost := func(w *api.Assignment) { w.Phase = api.PhaseLost }
+	running := run(0)
+	reported := with(running, func(a *Allocation) { a.Acked = 5 })
+	done := with(running, func(a *Allocation) { a.Finish(api.PhaseComplete, "stopped") })
+	for _, c := range []struct {
+		name   string
+		known  *Allocation
+		change func(*api.Assignment)
+		want   []action
+	}{
+		{"new", nil, as, []action{actionCreate}},
+		{"stop of an unknown allocation", nil, stop, []action{actionRefuse}},
+		{"terminal and unknown", nil, lost, nil},
+		{"unchanged", &reported, as, nil},
+		{"to stop", &running, stop, []action{actionStop}},
+		{"stop with a higher server Seq", &reported, func(w *api.Assignment) { stop(w); w.Seq = 9 },
+			[]action{actionReport, actionStop}},
+		{"lost allocation stays lost", &running, lost, []action{actionStop}},
+		{"another version", &reported, func(w *api.Assignment) { w.Version = 2 }, []action{actionUpdate}},
+		{"not reported yet", &running, func(w *api.Assignment) { w.Seq = 3 }, nil},
+		{"reported, and forgotten by the servers", &reported, func(w *api.Assignment) { w.Seq = 3 },
+			[]action{actionReport}},
+		{"higher server Seq", &reported, func(w *api.Assignment) { w.Seq = 9 }, []action{actionReport}},
+		{"different status with the same Seq", &reported, func(w *api.Assignment) { w.Phase = api.PhasePreparing },
+			[]action{actionReport}},
+		{"a later run is known", &running, func(w *api.Assignment) { w.Restarts = 4 }, []action{actionRestart}},
+		{"terminal only on the client", &done, as, []action{actionReport}},
+		{"stop of a terminal allocation", &done, stop, []action{actionReport}},
+		{"ended on both sides", &done, lost, nil},
+	} {
+		var got []action
+		for _, ch := range Diff(assigned(c.change), func(api.ID) *Allocation { return c.known }) {
+			got = append(got, ch.do)
+		}
+		if !cmp.Equal(got, c.want) {
+			t.Errorf("%s: %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+// BenchmarkDiff compares the assignments from one poll: 200 known allocations and a new one.
+func BenchmarkDiff(b *testing.B) {
+	const instances = 200
+	known := make(map[api.ID]*Allocation, instances)
+	var assigned []api.Assignment
+	for id := api.ID(1); id <= instances; id++ {
+		a := run(0)
+		a.ID, a.Acked = id, 5
+		known[id] = &a
+		assigned = append(assigned, api.Assignment{ID: id, Job: "web", Task: "web", Version: 1,
+			Phase: api.PhaseRunning, Seq: 5})
+	}
+	assigned = append(assigned, api.Assignment{ID: instances + 1, Job: "web", Task: "web", Version: 1})
+	b.ReportAllocs()
+	for b.Loop() {
+		if got := Diff(assigned, func(id api.ID) *Allocation { return known[id] }); len(got) != 1 ||
+			got[0].do != actionCreate {
+			b.Fatalf("%v", got)
+		}
+	}
+	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*instances), "ns/instance")
+}
+
+func TestApplyDirective(t *testing.T) {
+	orphan := with(run(0), func(a *Allocation) { a.OrphanDeadline = at(100) })
+	for _, c := range []struct {
+		name      string
+		a         Allocation
+		directive api.Directive
+		strange   bool
+		stage     Stage
+		orphan    time.Time
+	}{
+		{"run", run(0), api.DirectiveRun, false, StageRunning, time.Time{}},
+		{"run again", orphan, api.DirectiveRun, true, StageRunning, time.Time{}},
+		{"stop", run(0), api.DirectiveStop, true, StageStopping, time.Time{}},
+		{"leave", run(0), api.DirectiveShutdown, true, StageStopping, time.Time{}},
+		{"unknown", run(0), api.DirectiveUnknown, false, StageStopping, time.Time{}},
+		{"unknown to a restored state", run(0), api.DirectiveUnknown, true, StageRunning, at(610)},
+		{"unknown still", orphan, api.DirectiveUnknown, false, StageRunning, at(100)},
+	} {
+		if a := ApplyDirective(c.a, c.directive, nil, c.strange, at(10), 10*time.Minute); a.Stage != c.stage ||
+			!a.OrphanDeadline.Equal(c.orphan) {
+			t.Errorf("%s: stage %d, orphan %v; want stage %d, %v", c.name, a.Stage, a.OrphanDeadline, c.stage, c.orphan)
+		}
+	}
+}
+
+func ptr[T any](v T) *T { return &v }

@@ -1,0 +1,43 @@
+package instance
+
+import (
+	"testing"
+	"time"
+
+	"cube/api/wording"
+	"cube/client/driver"
+)
+
+func TestExitReason(t *testing.T) {
+	for want, x := range map[string]driver.Exit{
+		"exit code 0":                          {},
+		"exit code 1":                          {Code: 1},
+		"exit code 137 (SIGKILL)":              {Code: 137},
+		"exit code 143 (SIGTERM)":              {Code: 143, Signal: 15},
+		"exit code 139 (SIGSEGV)":              {Code: 139, Signal: 11},
+		"exit code 139 (SIGSEGV); core dumped": {Code: 139, Message: "core dumped"},
+		"exit code 192":                        {Code: 192},
+		"out of memory (limit 64 MiB)":         {Code: 137, Signal: 9, OOM: true},
+		"exit code 1; one of its processes ran out of memory (limit 64 MiB)": {Code: 1, OOM: true},
+		"exit code 127 (command not found); no such command": {Code: 127,
+			Message: "no such command"},
+		"exit code 255": {Code: 255},
+		"it is gone":    {Code: -1, Message: "it is gone"},
+	} {
+		if got := wording.Reason(exitReason(x, 64)); got != want {
+			t.Errorf("%+v: %q, want %q", x, got, want)
+		}
+	}
+}
+
+func TestFormatDuration(t *testing.T) {
+	for d, want := range map[time.Duration]string{
+		0: "0s", time.Second: "1s", 90 * time.Second: "1m30s", time.Minute: "1m", 20 * time.Minute: "20m",
+		time.Hour:               "1h",
+		time.Hour + time.Minute: "1h1m", time.Hour + time.Second: "1h0m1s", 1234567 * time.Microsecond: "1.235s",
+	} {
+		if got := formatDuration(d); got != want {
+			t.Errorf("brief(%d) = %s, want %s", d, got, want)
+		}
+	}
+}

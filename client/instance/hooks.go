@@ -1,0 +1,345 @@
+package instance
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/client/driver"
+)
+
+// In this package, "hook" covers sidecars as well as prestart and poststop hooks. Hooks have the same lifecycle as main
+// instances, so each one is modeled as a nested allocation in allocation.Hooks. The servers only see the main
+// allocation.
+
+// Ref identifies an allocation or one of its hooks.
+type Ref struct {
+	ID   api.ID
+	Part string // "" for the allocation itself
+	Of   uint32 // the main instance's run that this hook belongs to
+}
+
+func (a *Allocation) Ref() Ref { return Ref{a.ID, a.Part, a.Of} }
+
+func RefOf(k driver.Key) Ref { return Ref{k.Allocation, k.Part, k.Of} }
+
+// HookEvent is an event addressed to a specific hook.
+type HookEvent struct {
+	Ref   Ref
+	Event any
+}
+
+// stepHook delivers e to the target hook. Events for removed hooks are ignored.
+func (a *Allocation) stepHook(e HookEvent, p *Policy, now time.Time) {
+	a.Hooks = slices.Clone(a.Hooks)
+	if h := a.Hook(e.Ref.Part, e.Ref.Of); h != nil {
+		*h = Step(*h, e.Event, p.Hook(h.Part), now)
+	}
+}
+
+// stepHooks passes an event to all hooks.
+func (a *Allocation) stepHooks(event any, p *Policy, now time.Time) {
+	a.Hooks = slices.Clone(a.Hooks)
+	for i := range a.Hooks {
+		a.Hooks[i] = Step(a.Hooks[i], event, p.Hook(a.Hooks[i].Part), now)
+	}
+}
+
+// Hook returns the hook with the given name and run, or nil if there is none.
+func (a *Allocation) Hook(name string, run uint32) *Allocation {
+	for i := range a.Hooks {
+		if h := &a.Hooks[i]; h.Part == name && h.Of == run {
+			return h
+		}
+	}
+	return nil
+}
+
+// hookAssigned derives a hook's assignment fields from the main allocation.
+func (a *Allocation) hookAssigned(name string, run uint32, kind api.PartKind) Assigned {
+	return Assigned{Job: a.Job, Task: a.Task, Slot: a.Slot, Version: a.Version, Driver: a.Driver, Part: name, Of: run,
+		Kind: kind}
+}
+
+// currentHook reports whether h belongs to the current run. Hooks from previous runs must be stopped.
+func (a *Allocation) currentHook(h *Allocation) bool { return h.Of == a.Status.Restarts }
+
+// Ended reports whether the hook has terminated and will not be restarted.
+func (a *Allocation) Ended() bool { return a.Stage == StageTerminal }
+
+// isRemoved reports whether the hook is terminal and all of its instances have been removed.
+func (a *Allocation) isRemoved() bool { return a.Ended() && len(a.Old) == 0 && a.Busy == OpNone }
+
+// IsCleanedUp reports whether everything that belongs to a terminal allocation has been removed.
+func (a *Allocation) IsCleanedUp() bool {
+	return len(a.Old) == 0 && a.Busy == OpNone && a.Data != DataFetching &&
+		!slices.ContainsFunc(a.Hooks, func(h Allocation) bool { return !h.isRemoved() })
+}
+
+// SyncHooks determines which hooks to start or stop and propagates hook failures to the allocation. It performs no I/O.
+// The runner calls it after every change to the allocation. New poststop hooks are only started if mayStart is true.
+func (a *Allocation) SyncHooks(p *Policy, now time.Time, mayStart bool) {
+	if a.Part != "" || !a.HasHooks && len(a.Hooks) == 0 && !p.hasHooks() {
+		return
+	}
+	a.HasHooks = a.HasHooks || p.hasHooks()
+	a.Hooks = slices.Clone(a.Hooks)
+	for i := range a.Hooks {
+		h := &a.Hooks[i]
+		h.Assigned = a.hookAssigned(h.Part, h.Of, cmp.Or(h.Kind, p.HookKind(h.Part)))
+	}
+	a.applyHookFailures(p, now)
+	a.stopHooks(now, mayStart)
+	a.addHooks(p, mayStart)
+	a.Hooks = slices.DeleteFunc(a.Hooks, func(h Allocation) bool { return !a.currentHook(&h) && h.isRemoved() })
+	if a.Stage == StageCleanup && !slices.ContainsFunc(a.Hooks, func(h Allocation) bool { return !h.Ended() }) {
+		a.finishCleanup()
+	}
+	a.reportHookProgress()
+	a.reportMissingImage()
+}
+
+// mustKeepHook reports whether a finished hook's container must be kept. A prestart container is kept until the main
+// instance starts, so that a restarted agent can tell that the hook has already run.
+func (a *Allocation) mustKeepHook(h *Allocation) bool {
+	return h.Kind == api.KindPrestart && a.currentHook(h) && (a.Stage == StagePending || a.Stage == StageStarting)
+}
+
+// reportHookProgress updates the status to show which hook the allocation is waiting for.
+func (a *Allocation) reportHookProgress() {
+	for i := range a.Hooks {
+		h := &a.Hooks[i]
+		progress := h.Status.Message
+		switch {
+		case h.Stage == StageRunning:
+			progress = api.NewReason(api.ReasonRunning)
+		case h.Stage != StageStarting || progress == "":
+			continue
+		}
+		switch {
+		case h.Kind == api.KindPrestart && a.Stage == StagePending:
+			a.setStatus(func(s *api.AllocationStatus) {
+				s.Phase, s.Message = api.PhasePreparing, h.HookReason(progress)
+			})
+		case h.Kind == api.KindPoststop && a.Stage == StageCleanup:
+			a.setStatus(func(s *api.AllocationStatus) {
+				s.Message = api.JoinReasons(a.Outcome.Message, h.HookReason(progress))
+			})
+		}
+	}
+}
+
+// HookReason annotates r with the hook's name.
+func (a *Allocation) HookReason(r api.Reason) api.Reason {
+	return api.NewReason(api.ReasonHook, a.Kind, a.Part, r)
+}
+
+// SameHooks reports whether two lists of hooks would be stored identically in state.db.
+func SameHooks(a, b []Allocation) bool {
+	return slices.EqualFunc(a, b, func(x, y Allocation) bool {
+		return x.Stage == y.Stage && x.Status == y.Status && x.StopReason == y.StopReason
+	})
+}
+
+// stopHooks stops the hooks that should no longer run.
+func (a *Allocation) stopHooks(now time.Time, mayStart bool) {
+	for i := range a.Hooks {
+		if h := &a.Hooks[i]; !h.Ended() && h.StopReason == "" && !a.mayRunHook(h, mayStart) {
+			*h = Step(*h, Stop{Reason: api.NewReason(api.ReasonHookStopped)}, nil, now)
+		}
+	}
+}
+
+// mayRunHook reports whether h may run in the allocation's current stage. It returns true if there isn't enough
+// information to decide yet.
+func (a *Allocation) mayRunHook(h *Allocation, mayStart bool) bool {
+	if a.Stage == StageUnknown || a.Stage == StageExited || h.Stage == StageUnknown {
+		return true
+	}
+	switch h.Kind {
+	case api.KindPrestart:
+		return a.currentHook(h) && a.Stage == StagePending
+	case api.KindSidecar:
+		return a.HasInstance() || a.waitsForOld() // sidecars stop after the main instance
+	case api.KindPoststop:
+		return a.Stage == StageCleanup && mayStart
+	}
+	// The hook's kind is unknown until the job specification arrives.
+	return a.Stage != StageCleanup && a.Stage != StageTerminal
+}
+
+// addHooks adds the hooks that are due to start: the next prestart hook, all sidecars, or the next poststop hook.
+func (a *Allocation) addHooks(p *Policy, mayStart bool) {
+	kind := a.hooksToStart(mayStart)
+	if p == nil || kind == "" {
+		return
+	}
+	for i := range p.Hooks {
+		hook := &p.Hooks[i]
+		if hook.Kind != kind {
+			continue
+		}
+		h := a.Hook(hook.Name, a.Status.Restarts)
+		if h == nil {
+			added := Allocation{
+				ID: a.ID, Stage: StagePending, Status: api.AllocationStatus{ID: a.ID},
+				Assigned: a.hookAssigned(hook.Name, a.Status.Restarts, kind),
+			}
+			if kind == api.KindPrestart {
+				added.Due = a.Due
+			}
+			a.Hooks = append(a.Hooks, added)
+			h = &a.Hooks[len(a.Hooks)-1]
+		}
+		switch kind {
+		case api.KindPrestart:
+			if !h.Ended() || h.Status.Phase != api.PhaseComplete {
+				return // each prestart hook must succeed before the next starts
+			}
+		case api.KindPoststop:
+			if !h.Ended() {
+				return // each poststop hook must finish, successfully or not, before the next starts
+			}
+		}
+	}
+}
+
+// hooksToStart returns the kind of hook that may start in the current stage, or "" if there is none.
+func (a *Allocation) hooksToStart(mayStart bool) api.PartKind {
+	switch a.Stage {
+	case StagePending:
+		if a.previousRunEnded() {
+			return api.KindPrestart
+		}
+	case StageRunning:
+		return api.KindSidecar
+	case StageCleanup:
+		othersRun := slices.ContainsFunc(a.Hooks, func(h Allocation) bool {
+			return h.Kind != api.KindPoststop && !h.Ended()
+		})
+		if mayStart && a.Status.StartedAt != 0 && !othersRun {
+			return api.KindPoststop
+		}
+	}
+	return ""
+}
+
+// previousRunEnded reports whether all instances and hooks from previous runs have terminated, allowing the next run to
+// start.
+func (a *Allocation) previousRunEnded() bool {
+	return !a.waitsForOld() &&
+		!slices.ContainsFunc(a.Hooks, func(h Allocation) bool { return !a.currentHook(&h) && !h.Ended() })
+}
+
+// waitsForHooks reports whether the main instance is blocked on prestart hooks or on hooks from previous runs.
+func (a *Allocation) waitsForHooks(p *Policy) bool {
+	if !a.HasHooks && len(a.Hooks) == 0 && !p.hasHooks() {
+		return false
+	}
+	if p == nil || !a.previousRunEnded() {
+		return true
+	}
+	for i := range p.Hooks {
+		if p.Hooks[i].Kind != api.KindPrestart {
+			continue
+		}
+		if h := a.Hook(p.Hooks[i].Name, a.Status.Restarts); h == nil || !h.Ended() ||
+			h.Status.Phase != api.PhaseComplete {
+			return true
+		}
+	}
+	return false
+}
+
+// applyHookFailures restarts or stops the allocation if any hook in the current run has failed permanently.
+func (a *Allocation) applyHookFailures(p *Policy, now time.Time) {
+	if p == nil {
+		return
+	}
+	for i := range a.Hooks {
+		h := &a.Hooks[i]
+		if !a.currentHook(h) || !h.Ended() || h.StopReason != "" || h.Status.Phase != api.PhaseFailed {
+			continue
+		}
+		reason := h.HookReason(h.Status.Message)
+		switch {
+		case h.Kind == api.KindPrestart && a.Stage == StagePending:
+			a.recordHookFailure(h)
+			a.restartOrFail(p, restartRequest{reason: reason}, now)
+			return
+		case h.Kind == api.KindSidecar && a.Stage == StageRunning:
+			a.recordHookFailure(h)
+			a.stopFailed(reason)
+			return
+		}
+	}
+}
+
+// recordHookFailure copies the result of a failed hook to the allocation's status.
+func (a *Allocation) recordHookFailure(h *Allocation) {
+	a.setStatus(func(s *api.AllocationStatus) {
+		s.Failure = cmp.Or(h.Status.Failure, api.FailureExit)
+		s.ExitCode = h.Status.ExitCode
+		s.Signal = h.Status.Signal
+		s.FinishedAt = h.Status.FinishedAt
+	})
+}
+
+// reportMissingImage notifies the servers when a sidecar can't pull its image, so that deployments don't wait for the
+// allocation. If the sidecar sets force_pull, this can happen even after the main instance has started.
+func (a *Allocation) reportMissingImage() {
+	if a.Stage != StageRunning {
+		return
+	}
+	missing := slices.ContainsFunc(a.Hooks, func(h Allocation) bool {
+		return a.currentHook(&h) && h.Status.Failure == api.FailureImage
+	})
+	a.setStatus(func(s *api.AllocationStatus) {
+		if missing {
+			s.Failure = api.FailureImage
+		} else if s.Failure == api.FailureImage {
+			s.Failure = api.FailureNone
+		}
+	})
+}
+
+// finishCleanup marks the allocation as terminal once its last hook has finished.
+func (a *Allocation) finishCleanup() {
+	phase, message := a.Outcome.Phase, a.Outcome.Message
+	for i := range a.Hooks {
+		if h := &a.Hooks[i]; h.Kind == api.KindPoststop && h.Status.Phase == api.PhaseFailed {
+			message = api.JoinReasons(message, h.HookReason(h.Status.Message))
+		}
+	}
+	a.Stage, a.Outcome = StageTerminal, nil
+	a.setStatus(func(s *api.AllocationStatus) { s.Phase, s.Message = phase, message })
+}
+
+// HookStatuses returns the state of the current run's hooks, in the order they appear in the task file.
+func (a *Allocation) HookStatuses(p *Policy) []api.PartStatus {
+	if p == nil {
+		return nil
+	}
+	var out []api.PartStatus
+	for i := range p.Hooks {
+		s := api.PartStatus{Name: p.Hooks[i].Name, Kind: p.Hooks[i].Kind}
+		if h := a.Hook(s.Name, a.Status.Restarts); h != nil {
+			st := &h.Status
+			s.Phase, s.Restarts, s.Message = st.Phase, int(st.Restarts), wording.Reason(st.Message)
+			if st.StartedAt > 0 {
+				s.StartedAt = time.UnixMilli(st.StartedAt).UTC()
+			}
+			if st.FinishedAt > 0 {
+				code := int(st.ExitCode)
+				s.FinishedAt = time.UnixMilli(st.FinishedAt).UTC()
+				s.ExitCode = &code
+				s.Signal = int(st.Signal)
+				s.OOM = st.Failure == api.FailureOOM
+			}
+		}
+		out = append(out, s)
+	}
+	return out
+}

@@ -1,0 +1,58 @@
+package instance
+
+import (
+	"time"
+
+	"cube/api"
+)
+
+// killShown is how long an instance's status mentions a kill. After that, only the timeline does.
+const killShown = 10 * time.Minute
+
+// killReport describes the recent kills in an allocation that an exit status doesn't explain. It is part of every
+// status message until it expires, because the servers may only receive the last of several updates.
+type killReport struct {
+	Cause api.Reason
+	Times int
+	Until time.Time
+}
+
+// Killed reports a kill in any of an allocation's containers.
+type Killed struct{ Cause api.Reason }
+
+// appendTo returns the status message with this report in place of any earlier one.
+func (k killReport) appendTo(message api.Reason) api.Reason {
+	var report api.Reason
+	if k.Times > 0 {
+		report = api.NewReason(api.ReasonKilled, k.Times, k.Cause)
+	}
+	if api.HasReason(message, api.ReasonKilled) {
+		message = api.WithoutReason(message, api.ReasonKilled)
+	}
+	return api.JoinReasons(api.LimitReason(message, api.MaxStatusMessage-len(report)), report)
+}
+
+func (a *Allocation) recordKill(cause api.Reason, now time.Time) {
+	if a.Stage == StageTerminal {
+		return // the servers accept no further status
+	}
+	if cause != a.Kills.Cause {
+		a.Kills = killReport{Cause: cause}
+	}
+	a.Kills.Times++
+	a.Kills.Until = now.Add(killShown)
+	a.setStatus(func(*api.AllocationStatus) {})
+}
+
+// killExpiry returns when to remove the kill report from the status, or the zero time if it stays.
+func (a *Allocation) killExpiry() time.Time {
+	if a.Stage == StageTerminal {
+		return time.Time{}
+	}
+	return a.Kills.Until
+}
+
+func (a *Allocation) forgetKills() {
+	a.Kills = killReport{}
+	a.setStatus(func(*api.AllocationStatus) {})
+}

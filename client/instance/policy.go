@@ -1,0 +1,104 @@
+package instance
+
+import (
+	"slices"
+	"time"
+
+	"cube/api"
+)
+
+// Policy holds the task or hook settings that drive an allocation's lifecycle. It is nil until the job spec has
+// arrived. Policies are shared and must not be modified.
+type Policy struct {
+	Restart          api.Restart
+	Batch            bool // If Batch is set, an instance that exits with code 0 is complete.
+	RunsOnce         bool // RunsOnce is set for hooks and one-off jobs, which are never restarted.
+	HasInputs        bool // see hasInputs
+	RoutesEarly      bool // see api.RoutingEarly
+	Checks           []api.Check
+	DefaultChecks    bool          // Checks comes from api.Task.DefaultChecks.
+	MinHealthy       time.Duration // see api.Update and api.Task.Move
+	Memory           int64         // memory limit in MiB
+	ShutdownDelay    time.Duration
+	Drain            time.Duration  // see api.Task.DrainTimeout
+	MaxRun           time.Duration  // 0 means no limit
+	StopDisconnected time.Duration  // how long an instance may keep running on a disconnected node; 0 means forever
+	Hooks            []api.TaskPart // Hooks are listed in the order they appear in the task file.
+
+	WithDefaultChecks *Policy // the variant for instances with real sockets; nil if it would be the same
+}
+
+// shutdownDelay returns how long an instance keeps running after a stop was requested.
+func (p *Policy) shutdownDelay() time.Duration {
+	if p == nil {
+		return 0
+	}
+	return p.ShutdownDelay
+}
+
+func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
+	p := &Policy{
+		Restart: t.Restart, Batch: j.Type.Completes(), Checks: t.Checks, MinHealthy: t.Update.MinHealthyTime,
+		Memory:        t.Resources.MemoryLimit(),
+		ShutdownDelay: t.ShutdownDelay, MaxRun: t.MaxRunDuration, StopDisconnected: t.Disconnect.StopOnClientAfter,
+		Hooks: t.Parts, HasInputs: hasInputs(t), Drain: t.DrainTimeout(), RunsOnce: j.OneOff != nil,
+	}
+	// The extra status update is only worth its Raft write if there may be no other instance to take the traffic.
+	p.RoutesEarly = j.Type == api.JobService && len(t.Ports) > 0 && (t.Count == 1 || t.HasStandbys())
+	if moved {
+		p.MinHealthy, _ = t.MigrateTimes()
+	}
+	if checks := t.DefaultChecks(j.Type); len(checks) > 0 {
+		checked := *p
+		checked.Checks = checks
+		checked.DefaultChecks = true
+		p.WithDefaultChecks = &checked
+	}
+	return p
+}
+
+// hasInputs reports whether any of the task's containers has secrets, sensitive values or templates.
+func hasInputs(t *api.Task) bool {
+	return t.Confidential() || len(t.Templates) > 0 ||
+		slices.ContainsFunc(t.Parts, func(p api.TaskPart) bool { return len(p.Templates) > 0 })
+}
+
+// startPeriod returns for how long after the instance's start the given failure of a check is ignored.
+func (p *Policy) startPeriod(c *api.Check, failure string) time.Duration {
+	if p.DefaultChecks && api.ListensElsewhere(failure) {
+		return min(c.StartPeriod, elsewhereGrace)
+	}
+	return c.StartPeriod
+}
+
+func (p *Policy) hasHooks() bool { return p != nil && len(p.Hooks) > 0 }
+
+// HookKind returns the kind of the named hook, or "" if it is unknown.
+func (p *Policy) HookKind(name string) api.PartKind {
+	if p != nil {
+		for i := range p.Hooks {
+			if p.Hooks[i].Name == name {
+				return p.Hooks[i].Kind
+			}
+		}
+	}
+	return ""
+}
+
+// Hook returns the policy for the named hook.
+func (p *Policy) Hook(name string) *Policy {
+	if p == nil {
+		return nil
+	}
+	for i := range p.Hooks {
+		h := &p.Hooks[i]
+		switch {
+		case h.Name != name:
+		case h.Kind == api.KindSidecar:
+			return &Policy{Restart: p.Restart, Batch: p.Batch, Memory: h.Resources.MemoryLimit()}
+		default:
+			return &Policy{RunsOnce: true, Batch: true, Memory: h.Resources.MemoryLimit(), MaxRun: h.Timeout}
+		}
+	}
+	return &Policy{RunsOnce: true, Batch: true} // the hook is from an older job version and just needs to be stopped
+}

@@ -1,0 +1,178 @@
+package instance
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// MarkUnknown moves the allocation and its hooks to StageUnknown, skipping any that are terminal.
+func (a *Allocation) MarkUnknown() {
+	if a.Stage != StageTerminal && a.Stage != StageCleanup {
+		a.Stage = StageUnknown
+	}
+	for i := range a.Hooks {
+		a.Hooks[i].MarkUnknown()
+	}
+}
+
+// AwaitsDriver reports whether the allocation or any of its hooks is still waiting for the driver's instance list.
+func (a *Allocation) AwaitsDriver() bool {
+	return a.Stage == StageUnknown ||
+		slices.ContainsFunc(a.Hooks, func(h Allocation) bool { return h.Stage == StageUnknown })
+}
+
+// Reattach reconciles the allocation and its hooks with the instances that the named driver has listed. A zero
+// allocation is rebuilt from the instances' labels, in which case found must not be empty. The job is only known after
+// that, so the policy is passed as a function.
+func (a *Allocation) Reattach(
+	driverName string, found []driver.Instance, policyOf func(*Allocation) *Policy, now time.Time,
+) {
+	mains, hooks := splitHooks(found)
+	if a.ID != 0 {
+		*a = adopt(a, a.ID, mains, policyOf(a), now)
+	} else {
+		last := found[len(found)-1]
+		*a = adopt(nil, last.Handle.Key.Allocation, mains, nil, now)
+		if len(mains) == 0 { // only hooks were found
+			a.Job = last.Job
+			a.Task = last.Task
+			a.Version = last.Version
+			a.Status.Restarts = last.Handle.Key.Of
+		}
+	}
+	a.Driver = driverName
+	a.adoptHooks(hooks, policyOf(a), now)
+}
+
+// adopt returns a copy of the allocation, reconciled with the instances listed by its driver. The first argument is nil
+// if the allocation is not in state.db. The latest instance is adopted if its labels match. All others will be removed.
+func adopt(known *Allocation, id api.ID, found []driver.Instance, p *Policy, now time.Time) Allocation {
+	a := Allocation{ID: id, Stage: StageUnknown, Status: api.AllocationStatus{ID: id}}
+	if known != nil {
+		a = *known
+	}
+	var latest *driver.Instance
+	for i := range found {
+		in := &found[i]
+		if (known == nil || a.matches(in)) && (latest == nil || in.Handle.Key.Restarts > latest.Handle.Key.Restarts) {
+			latest = in
+		}
+	}
+	a.Instance = driver.Handle{}
+	for i := range found {
+		if in := &found[i]; in != latest && !slices.Contains(a.Old, in.Handle) {
+			a.Old = append(slices.Clip(a.Old), in.Handle)
+		}
+	}
+	if a.Stage != StageUnknown {
+		return a
+	}
+	a.Outcome = nil
+	if latest != nil {
+		a.adoptInstance(latest, p, now)
+	} else {
+		a.adoptMissing(p, now)
+	}
+	if a.StopReason != "" {
+		a.requestStop(a.StopReason)
+	}
+	return a
+}
+
+// matches reports whether an instance belongs to the current run or a later one. A later run exists if the agent
+// crashed before it saved its state.
+func (a *Allocation) matches(in *driver.Instance) bool {
+	if a.Stage != StageUnknown || in.Handle.Key.Restarts < a.Status.Restarts {
+		return false
+	}
+	return in.Job == a.Job && in.Task == a.Task && (in.Version == a.StartedVersion || in.Version == a.Version)
+}
+
+// adoptInstance makes an existing instance the current one.
+func (a *Allocation) adoptInstance(in *driver.Instance, p *Policy, now time.Time) {
+	if a.Job == "" {
+		a.Job = in.Job
+		a.Task = in.Task
+		a.Version = in.Version
+	}
+	a.Instance, a.StartedVersion = in.Handle, in.Version
+	a.Stage, a.Replacing = StageRunning, false
+	a.setStatus(func(s *api.AllocationStatus) {
+		if s.Phase != api.PhaseRunning || s.Restarts != in.Handle.Key.Restarts {
+			s.Message, s.Health = "", api.HealthUnknown
+		}
+		s.Restarts, s.Phase = in.Handle.Key.Restarts, api.PhaseRunning
+		if !in.StartedAt.IsZero() {
+			s.StartedAt = in.StartedAt.UnixMilli()
+		}
+	})
+	if in.Running {
+		a.Exit = nil
+		return
+	}
+	x := driver.Exit{Code: -1, Message: api.NewReason(api.ReasonExitUnseen), FinishedAt: now}
+	if in.Exit != nil {
+		x = *in.Exit
+		if x.FinishedAt.IsZero() {
+			x.FinishedAt = now
+		}
+	}
+	a.afterExit(x, p, now)
+}
+
+// adoptMissing updates an allocation that has no instance.
+func (a *Allocation) adoptMissing(p *Policy, now time.Time) {
+	if a.Status.Phase != api.PhaseRunning {
+		a.Stage = StagePending
+		return
+	}
+	x := driver.Exit{Code: -1, Message: api.NewReason(api.ReasonInstanceGone), FinishedAt: now}
+	if a.Exit != nil {
+		x = *a.Exit
+	}
+	a.afterExit(x, p, now)
+}
+
+// splitHooks separates main instances from hooks.
+func splitHooks(found []driver.Instance) (mains, hooks []driver.Instance) {
+	for _, in := range found {
+		if in.Handle.Key.Part == "" {
+			mains = append(mains, in)
+		} else {
+			hooks = append(hooks, in)
+		}
+	}
+	return mains, hooks
+}
+
+// adoptHooks reconciles the allocation's hooks with the instances listed by the driver. The main instance must be
+// adopted first.
+func (a *Allocation) adoptHooks(found []driver.Instance, p *Policy, now time.Time) {
+	byHook := map[Ref][]driver.Instance{}
+	for _, in := range found {
+		ref := RefOf(in.Handle.Key)
+		byHook[ref] = append(byHook[ref], in)
+	}
+	a.Hooks = slices.Clone(a.Hooks)
+	for i := range a.Hooks {
+		h := &a.Hooks[i]
+		*h = adopt(h, h.ID, byHook[h.Ref()], p.Hook(h.Part), now)
+		delete(byHook, h.Ref())
+	}
+	for ref, instances := range byHook {
+		first := &instances[0]
+		h := Allocation{
+			ID: ref.ID, Stage: StageUnknown, StartedVersion: first.Version, Status: api.AllocationStatus{ID: ref.ID},
+			Assigned: Assigned{Job: first.Job, Task: first.Task, Version: first.Version, Part: ref.Part, Of: ref.Of,
+				Kind: p.HookKind(ref.Part)},
+		}
+		a.Hooks = append(a.Hooks, adopt(&h, ref.ID, instances, p.Hook(ref.Part), now))
+	}
+	slices.SortFunc(a.Hooks, func(x, y Allocation) int {
+		return cmp.Or(cmp.Compare(x.Of, y.Of), cmp.Compare(x.Part, y.Part))
+	})
+}

@@ -1,0 +1,101 @@
+package instance
+
+import (
+	"time"
+
+	"cube/api"
+	"cube/internal/lib/backoff"
+)
+
+// restartTracker counts an allocation's restarts to enforce its restart policy.
+type restartTracker struct {
+	Since time.Time // start of the current interval
+	Used  int       // restarts in the current interval
+	// Streak counts the restarts since the instance last ran for a full interval. It is used as the backoff exponent.
+	Streak int
+}
+
+// restartRequest is a request to restart an instance that exited, failed to start or needs to be replaced.
+type restartRequest struct {
+	reason      api.Reason
+	uptime      time.Duration // how long the instance ran
+	useMaxDelay bool          // Permanent errors use the maximum delay because a quick retry wouldn't help.
+}
+
+// scheduleRestart schedules the next instance. If the restart policy allows no more restarts, it returns the final
+// failure reason and false.
+func (a *Allocation) scheduleRestart(p *Policy, r restartRequest, now time.Time) (reason api.Reason, ok bool) {
+	// Fall back to the default restart policy if the job specification could not be decoded.
+	restart := api.DefaultRestart()
+	if p != nil {
+		restart = p.Restart
+		if p.RunsOnce {
+			return r.reason, false
+		}
+	}
+	var delay time.Duration
+	a.Tracker, delay, ok = nextRestart(restart, a.Tracker, now, r.uptime, r.useMaxDelay)
+	if !ok {
+		limit := api.NewReason(api.ReasonRestartLimit, restart.Attempts, formatDuration(restart.Interval))
+		return api.JoinReasons(r.reason, limit), false
+	}
+	a.retire()
+	a.Stage, a.Due = StagePending, now.Add(delay)
+	a.setStatus(func(s *api.AllocationStatus) {
+		s.Restarts++
+		s.Phase = api.PhasePending
+		s.Message = api.JoinReasons(r.reason, api.NewReason(api.ReasonRestart, s.Restarts, formatDuration(delay)))
+	})
+	return r.reason, true
+}
+
+// restartOrFail restarts a terminated instance, or fails the allocation if the restart policy allows no more restarts.
+func (a *Allocation) restartOrFail(p *Policy, r restartRequest, now time.Time) {
+	if reason, ok := a.scheduleRestart(p, r, now); !ok {
+		a.Finish(api.PhaseFailed, reason)
+	}
+}
+
+// replace stops the running instance and schedules a replacement to start after it exits. If the restart policy does
+// not allow a restart, the allocation fails.
+func (a *Allocation) replace(p *Policy, reason api.Reason, now time.Time) {
+	uptime := now.Sub(time.UnixMilli(a.Status.StartedAt))
+	reason, ok := a.scheduleRestart(p, restartRequest{reason: reason, uptime: uptime}, now)
+	if !ok {
+		a.stopFailed(reason)
+		return
+	}
+	a.Replacing = true
+}
+
+// nextRestart applies a restart policy, given the uptime of the last instance. It returns the updated tracker and the
+// delay before the next start. ok is false if the policy doesn't allow another restart.
+func nextRestart(
+	p api.Restart, t restartTracker, now time.Time, uptime time.Duration, useMaxDelay bool,
+) (next restartTracker, delay time.Duration, ok bool) {
+	if p.Interval <= 0 {
+		p.Interval = api.DefaultRestart().Interval
+	}
+	if uptime >= p.Interval {
+		t = restartTracker{}
+	}
+	if t.Since.IsZero() || now.Before(t.Since) || now.Sub(t.Since) >= p.Interval {
+		t.Since, t.Used = now, 0
+	}
+	longest := max(p.Delay, p.MaxDelay)
+	delay = backoff.Delay(p.Delay, longest, t.Streak)
+	if useMaxDelay {
+		delay = longest
+	}
+	if p.Attempts >= 0 && t.Used >= p.Attempts {
+		if p.Mode == api.RestartFail {
+			return t, 0, false
+		}
+		interval := t.Since.Add(p.Interval) // No attempts are left in this interval, so wait for the next one.
+		delay = max(delay, interval.Sub(now))
+		t.Since, t.Used = interval, 0
+	}
+	t.Used++
+	t.Streak++
+	return t, delay, true
+}

@@ -1,0 +1,199 @@
+package instance
+
+import (
+	"errors"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// Events that drive an allocation's state machine.
+type (
+	Stop     struct{ Reason api.Reason }  // stop without a shutdown delay
+	Starting struct{}                     // the client is about to call the driver's Start
+	Progress struct{ Message api.Reason } // progress update from a driver or data migration
+	Migrated struct {                     // sticky data migration has finished
+		Note api.Reason
+		Err  error
+	}
+	Started struct { // Start has succeeded
+		Handle driver.Handle
+		At     time.Time
+	}
+	StartFailed struct{ Err error }
+	Exited      struct { // an instance has exited
+		Key  driver.Key
+		Exit driver.Exit
+	}
+	Stopped struct{ Err error } // Stop has returned
+	Removed struct {            // an old instance was removed, or its removal failed
+		Handle driver.Handle
+		Err    error
+	}
+	FileChanged struct{ File string }    // a template has changed in a way that requires a restart
+	Reloaded    struct{ Version uint64 } // this job version's files have been written and reloaded
+	JobArrived  struct{}                 // the job specification has arrived
+	Tick        struct{}                 // a timer has fired
+)
+
+// Step is a pure function that applies an event and returns the allocation's new state. The stage is changed only here
+// and in SyncHooks. The policy p is nil until the job spec arrives. Call allocation.next afterward to get the next
+// driver call.
+func Step(a Allocation, event any, p *Policy, now time.Time) Allocation {
+	switch e := event.(type) {
+	case Stop:
+		a.stopNow(e.Reason)
+	case Starting:
+		a.Stage, a.Exit = StageStarting, nil
+		a.StartedVersion, a.HasHooks = a.Version, p.hasHooks()
+		a.setStatus(func(s *api.AllocationStatus) { s.Phase, s.Message = api.PhasePreparing, "" })
+	case Progress:
+		a.progressed(e.Message)
+	case Migrated:
+		a.migrated(e, p, now)
+	case Started:
+		a.started(e, p, now)
+	case StartFailed:
+		a.startFailed(e.Err, p, now)
+	case Exited:
+		a.exited(e, p, now)
+	case Killed:
+		a.recordKill(e.Cause, now)
+	case Stopped:
+		a.stopped(e.Err, now)
+	case Removed:
+		a.removed(e, now)
+	case FileChanged:
+		a.restartForFile(e.File)
+	case Reloaded:
+		a.reload = reloadState{version: e.Version}
+	case Probed:
+		a.probed(e, p, now)
+	case Counted:
+		a.counted(e, now)
+	case HookEvent:
+		a.stepHook(e, p, now)
+	case JobArrived:
+		a.stepHooks(e, p, now)
+		if a.Stage == StageExited && p != nil {
+			a.afterExit(*a.Exit, p, now)
+		}
+	case Tick:
+		a.stepHooks(e, p, now)
+		a.checkDeadlines(p, now)
+	}
+	a.updateHealth(event, p, now)
+	a.updateReload(p, now)
+	return a
+}
+
+func (a *Allocation) progressed(message api.Reason) {
+	switch a.Stage {
+	case StageStarting:
+		a.setStatus(func(s *api.AllocationStatus) { s.Message = message })
+	case StagePending:
+		a.setStatus(func(s *api.AllocationStatus) { s.Phase, s.Message = api.PhasePreparing, message })
+	}
+}
+
+func (a *Allocation) started(e Started, p *Policy, now time.Time) {
+	early := a.Exit
+	a.Instance, a.Exit = e.Handle, nil
+	if a.Stage == StageStopping {
+		return // the next driver call will stop this instance
+	}
+	a.Stage = StageRunning
+	a.setStatus(func(s *api.AllocationStatus) {
+		s.Phase = api.PhaseRunning
+		s.Health = api.HealthUnknown
+		s.Message = a.DataNote
+		s.StartedAt, s.Port = e.At.UnixMilli(), 0
+		switch s.Failure {
+		case api.FailureStart, api.FailurePortTaken, api.FailureImage:
+			s.Failure = api.FailureNone
+		}
+	})
+	if early != nil {
+		a.afterExit(*early, p, now)
+	}
+}
+
+func (a *Allocation) exited(e Exited, p *Policy, now time.Time) {
+	if e.Key != a.Key() {
+		return // the event is for a previous instance that is being removed
+	}
+	if e.Exit.FinishedAt.IsZero() {
+		e.Exit.FinishedAt = now
+	}
+	switch a.Stage {
+	case StageStarting:
+		a.Exit = &e.Exit
+	case StageRunning:
+		a.afterExit(e.Exit, p, now)
+	case StageStopping:
+		a.recordExit(e.Exit)
+		// The instance has exited, so the driver's Stop call will now succeed. Retry it immediately.
+		a.Due = time.Time{}
+	}
+}
+
+// recordExit copies the instance's exit result to the status.
+func (a *Allocation) recordExit(x driver.Exit) {
+	a.setStatus(func(s *api.AllocationStatus) {
+		s.ExitCode, s.Signal, s.FinishedAt = int32(x.Code), uint8(x.Signal), x.FinishedAt.UnixMilli()
+		s.Failure = api.FailureExit
+		switch {
+		case x.OOM:
+			s.Failure = api.FailureOOM
+		case x.Code == 0 && x.Signal == 0:
+			s.Failure = api.FailureNone
+		}
+	})
+}
+
+func (a *Allocation) startFailed(err error, p *Policy, now time.Time) {
+	a.Exit = nil
+	if a.Stage == StageStopping {
+		a.finishStop()
+		return
+	}
+	var start *driver.StartError
+	failure, permanent := api.FailureStart, false
+	if errors.As(err, &start) {
+		permanent = start.Permanent
+		if start.Failure != api.FailureNone {
+			failure = start.Failure
+		}
+	}
+	a.setStatus(func(s *api.AllocationStatus) { s.Failure, s.FinishedAt = failure, now.UnixMilli() })
+	if failure == api.FailurePortTaken {
+		// The port is in use, so restarting would fail again. Fail the allocation and let the scheduler choose another
+		// port or node.
+		a.setStatus(func(s *api.AllocationStatus) { s.Port = uint16(start.Port) })
+		a.Finish(api.PhaseFailed, api.JoinReasons(api.NewReason(api.ReasonStartFailed, err), start.Holder))
+		return
+	}
+	a.restartOrFail(p, restartRequest{reason: api.NewReason(api.ReasonStartFailed, err), useMaxDelay: permanent}, now)
+}
+
+// DataState tracks whether an allocation has received its sticky data.
+type DataState uint8
+
+const (
+	DataUnknown  DataState = iota // not checked yet, or the last attempt failed
+	DataFetching                  // a migration from another node is in flight
+	DataReady
+)
+
+// migrated handles the result of a data migration. A failed migration counts as a failed start.
+func (a *Allocation) migrated(e Migrated, p *Policy, now time.Time) {
+	switch {
+	case a.Stage != StagePending:
+	case e.Err != nil:
+		a.startFailed(e.Err, p, now)
+	case e.Note != "":
+		a.DataNote = e.Note
+		a.setStatus(func(s *api.AllocationStatus) { s.Message = e.Note })
+	}
+}

@@ -1,0 +1,198 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/instance"
+	"cube/internal/lib/backoff"
+	"cube/internal/lib/signal"
+)
+
+// managedDriver wraps a driver with the runner's per-driver state.
+type managedDriver struct {
+	driver.Driver
+	listed bool // the driver has listed its instances, and the client has adopted them
+	starts gate
+	stops  gate // limits concurrent Stop and Remove calls
+
+	stopWatching context.CancelFunc // ends the goroutine of watchDriver
+}
+
+// adoptTimeout limits how long the first registration waits for the drivers to list their instances. On timeout, the
+// node registers using the data in state.db and re-registers once the slow driver responds.
+const adoptTimeout = 5 * time.Second
+
+func (c *Client) makeDrivers() error {
+	list, err := c.cfg.NewDrivers(c.owner())
+	if err != nil {
+		return fmt.Errorf("failed to create drivers: %w", err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.drivers = list
+	c.driverGeneration++
+	return nil
+}
+
+func (c *Client) closeDrivers() error {
+	c.mu.Lock()
+	list := c.drivers
+	c.drivers = nil
+	c.mu.Unlock()
+	var err error
+	for _, d := range list {
+		err = errors.Join(err, d.Close())
+	}
+	return err
+}
+
+// owner identifies the cluster and node that own the drivers' instances.
+func (c *Client) owner() driver.Owner {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.driverOwner
+}
+
+// joinCluster recreates the drivers after the first registration, once the cluster ID is known. The returned channel is
+// closed when every driver has tried to list its instances.
+func (c *Client) joinCluster(clusterID string) (<-chan struct{}, error) {
+	if err := c.closeDrivers(); err != nil {
+		c.log.Warn("failed to close drivers after initial fingerprinting", "error", err)
+	}
+	c.mu.Lock()
+	c.driverOwner.ClusterID = clusterID
+	c.orphans.searched = false // Containers from any other cluster are orphans now.
+	c.mu.Unlock()
+	if err := c.makeDrivers(); err != nil {
+		return nil, err
+	}
+	return c.startDrivers(), nil
+}
+
+// startDrivers passes the drivers to the runner, which adopts their instances. The returned channel is closed when
+// every driver has tried once to list its instances.
+func (c *Client) startDrivers() <-chan struct{} {
+	c.mu.Lock()
+	list, cluster := c.drivers, c.driverOwner.ClusterID
+	c.mu.Unlock()
+	listed := make(chan struct{})
+	waiting := int64(len(list))
+	if waiting == 0 {
+		close(listed)
+	}
+	c.runner.post(func() {
+		c.runner.useDrivers(list, cluster, func() {
+			if atomic.AddInt64(&waiting, -1) == 0 {
+				close(listed)
+			}
+		})
+	})
+	return listed
+}
+
+// waitForDrivers waits up to adoptTimeout for the drivers to list their instances.
+func (c *Client) waitForDrivers(ctx context.Context, listed <-chan struct{}) {
+	t := time.NewTimer(adoptTimeout)
+	defer t.Stop()
+	select {
+	case <-listed:
+	case <-t.C:
+	case <-ctx.Done():
+	}
+}
+
+// useDrivers starts adopting and watching the drivers' instances. The callback is invoked once per driver, after the
+// first attempt to list its instances. Allocations fail if their driver is no longer enabled, because the client can
+// neither watch nor stop them.
+func (r *runner) useDrivers(list []driver.Driver, clusterID string, listed func()) {
+	r.text = api.NewIDText(clusterID)
+	for _, d := range list {
+		r.drivers[d.Name()] = &managedDriver{Driver: d, starts: gate{limit: r.c.cfg.Tuning.Starts},
+			stops: gate{limit: maxStops}}
+	}
+	all := slices.Collect(maps.Values(r.allocs))
+	slices.SortFunc(all, func(a, b *instance.Allocation) int {
+		return cmp.Compare(a.Status.FinishedAt, b.Status.FinishedAt)
+	})
+	for _, a := range all {
+		if a.Driver != "" && r.drivers[a.Driver] == nil && a.AwaitsDriver() {
+			seq := a.Status.Seq
+			a.Hooks, a.HasHooks = nil, false
+			a.Finish(api.PhaseFailed, api.NewReason(api.ReasonDriverDisabled, a.Driver))
+			r.log.Error(
+				"marked instance as failed because its driver is no longer enabled; the instance may still be running",
+				"allocation", r.text.Format(a.ID), "driver", a.Driver)
+			r.changed(a, seq)
+			continue
+		}
+		r.handle(a, instance.Tick{})
+	}
+	for _, d := range r.drivers {
+		r.watchDriver(d, listed)
+	}
+	if len(r.drivers) == 0 {
+		r.allListed()
+	}
+}
+
+// Backoff for listing or watching a driver's instances. The driver's engine may be restarting.
+const (
+	driverRetryDelay    = time.Second
+	driverMaxRetryDelay = 15 * time.Second
+)
+
+// watchDriver starts a goroutine that adopts a driver's instances and then watches for exits until the runner stops.
+// The callback is invoked once, after the first attempt to list the instances.
+func (r *runner) watchDriver(d *managedDriver, listed func()) {
+	var ctx context.Context
+	ctx, d.stopWatching = context.WithCancel(r.calls)
+	name := d.Name()
+	listed = sync.OnceFunc(listed)
+	r.ops.Go(func() {
+		defer listed()
+		for failures := 0; ctx.Err() == nil; failures++ {
+			var found []driver.Instance
+			err := r.c.removePreviousInstances(ctx, name)
+			if err == nil {
+				found, err = d.List(ctx)
+			}
+			if err == nil {
+				_ = r.postAndWait(ctx, func() { r.adoptListed(d, found) })
+				break
+			}
+			listed()
+			if failures == 0 && ctx.Err() == nil {
+				r.log.Warn("failed to list instances, retrying; new instances will wait for the driver",
+					"driver", name, "error", err)
+			}
+			signal.Pause(ctx, backoff.Delay(driverRetryDelay, driverMaxRetryDelay, failures))
+		}
+		listed()
+		if watcher, ok := d.Driver.(driver.OOMWatcher); ok {
+			r.ops.Go(func() { r.watchOOM(ctx, watcher) })
+		}
+		for failures := 0; ctx.Err() == nil; failures++ {
+			start := time.Now()
+			err := d.Watch(ctx, func(h driver.Handle, x driver.Exit) {
+				r.post(func() { r.send(instance.RefOf(h.Key), instance.Exited{Key: h.Key, Exit: x}) })
+			})
+			if time.Since(start) > driverMaxRetryDelay {
+				failures = 0
+			}
+			if ctx.Err() == nil {
+				r.log.Warn("failed to watch instances, retrying", "driver", name, "error", err)
+				signal.Pause(ctx, backoff.Delay(driverRetryDelay, driverMaxRetryDelay, failures))
+			}
+		}
+	})
+}

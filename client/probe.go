@@ -1,0 +1,189 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/client/check"
+	"cube/client/driver"
+	"cube/client/instance"
+)
+
+// maxProbes limits the number of concurrent probes on a node. It is high enough for hundreds of instances, even if all
+// their checks time out, but keeps a node with thousands of instances from spending all its time probing.
+const maxProbes = 64
+
+// probeRequest describes a probe that is due.
+type probeRequest struct {
+	key     driver.Key
+	version uint64 // job version that defines the check
+	check   int    // index of the check in the task
+}
+
+// probe starts a probe for one of the allocation's checks. If too many probes are in flight, the probe is queued.
+func (r *runner) probe(a *instance.Allocation, check int) {
+	q := probeRequest{key: a.Key(), version: a.Version, check: check}
+	if r.probing == maxProbes {
+		r.probeQueue = append(r.probeQueue, q)
+		return
+	}
+	r.startProbe(a, q)
+}
+
+// startProbe runs a probe in its own goroutine and posts the result.
+func (r *runner) startProbe(a *instance.Allocation, q probeRequest) {
+	task := r.spec(a).task(a.Task)
+	p := r.policy(a)
+	if task == nil || p == nil || q.check >= len(p.Checks) {
+		return
+	}
+	c := &p.Checks[q.check]
+	diagnose := r.portDiagnosis(a, c)
+	target := r.probeTarget(a, c)
+	if task.Confidential() {
+		target.Redact = r.inputs[a.ID].redactOutput
+	}
+	r.probing++
+	r.ops.Go(func() {
+		start := time.Now()
+		failure := runProbe(p.DefaultChecks, diagnose, func() string {
+			ctx, cancel := context.WithTimeout(r.calls, c.Timeout)
+			defer cancel()
+			return r.c.probe(ctx, c, target)
+		})
+		r.post(func() {
+			r.probing--
+			if a := r.allocs[q.key.Allocation]; a != nil {
+				r.handleIfChanged(a, instance.Probed{Key: q.key, Version: q.version, Check: q.check, Began: start,
+					Failure: failure})
+			}
+			r.startQueuedProbes()
+		})
+	})
+}
+
+// startQueuedProbes starts queued probes up to the concurrency limit. It drops probes for instances that are no longer
+// running.
+func (r *runner) startQueuedProbes() {
+	for len(r.probeQueue) > 0 && r.probing < maxProbes {
+		q := r.probeQueue[0]
+		r.probeQueue = r.probeQueue[1:]
+		if a := r.allocs[q.key.Allocation]; a != nil && a.Stage == instance.StageRunning && a.Key() == q.key &&
+			a.Version == q.version {
+			r.startProbe(a, q)
+		}
+	}
+}
+
+// probeTarget returns the target to probe for check c.
+func (r *runner) probeTarget(a *instance.Allocation, c *api.Check) (t check.Target) {
+	if d := r.drivers[a.Driver]; d != nil && c.Type == api.CheckExec {
+		t.Exec = execIn(d.Driver, a.Instance)
+	}
+	for _, b := range a.Ports {
+		if b.Label == c.Port {
+			t.Address = net.JoinHostPort(r.c.cfg.Address, strconv.Itoa(b.Host))
+		}
+	}
+	return t
+}
+
+// execIn returns a function that runs commands in the given instance.
+func execIn(d driver.Driver, h driver.Handle) check.Exec {
+	return func(ctx context.Context, command []string, out io.Writer) (int, error) {
+		return d.Exec(ctx, h, &driver.ExecRequest{Command: command, Stdout: out, Stderr: out})
+	}
+}
+
+const (
+	// listingTimeout keeps a hung engine from delaying a probe for long.
+	listingTimeout = time.Second
+	// maxListedSockets keeps a message on one line.
+	maxListedSockets = 3
+)
+
+// portDiagnosis looks at an instance's sockets. It returns why a port can't be reached, or "" if the instance listens
+// on it. known is false if the sockets can't be seen.
+type portDiagnosis func() (problem api.Reason, known bool)
+
+// runProbe returns the result of connect, explained by the instance's sockets where possible.
+//
+// A default check only connects if it sees no suitable socket. The program never asked for these connections: it may
+// log each one, close it at once, or block the node after a hundred of them, as MySQL does.
+func runProbe(isDefault bool, diagnose portDiagnosis, connect func() string) (failure string) {
+	if isDefault {
+		if problem, known := diagnose(); known && problem == "" {
+			return ""
+		}
+	}
+	if failure = connect(); failure == "" {
+		return ""
+	}
+	problem, _ := diagnose()
+	return cmp.Or(problem, failure)
+}
+
+// portDiagnosis returns the diagnosis for the port of check c. Unlike this method, it may be called on any goroutine.
+func (r *runner) portDiagnosis(a *instance.Allocation, c *api.Check) portDiagnosis {
+	var lister driver.SocketLister
+	if d := r.drivers[a.Driver]; d != nil {
+		lister, _ = d.Driver.(driver.SocketLister)
+	}
+	handle, ports := a.Instance, a.Ports
+	i := slices.IndexFunc(ports, func(b api.PortBinding) bool { return b.Label == c.Port })
+	return func() (api.Reason, bool) {
+		if lister == nil || i < 0 {
+			return "", false
+		}
+		ctx, cancel := context.WithTimeout(r.calls, listingTimeout)
+		defer cancel()
+		sockets, err := lister.Listening(ctx, handle, ports)
+		if err != nil {
+			return "", false
+		}
+		return portProblem(sockets, ports[i], ports, r.c.cfg.Address), true
+	}
+}
+
+// portProblem returns why the wanted port can't be reached at the node's address, or "" if it can.
+func portProblem(s driver.Sockets, wanted api.PortBinding, all []api.PortBinding, node string) api.Reason {
+	number := func(b api.PortBinding) int {
+		if s.OnHost {
+			return b.Host
+		}
+		return cmp.Or(b.To, b.Host)
+	}
+	var loopback netip.AddrPort
+	var others []string
+	for _, local := range slices.SortedFunc(slices.Values(s.Addresses), netip.AddrPort.Compare) {
+		port := int(local.Port())
+		switch {
+		case port != number(wanted):
+			// Another of the task's ports is no sign of a mistake.
+			if !slices.ContainsFunc(all, func(b api.PortBinding) bool { return number(b) == port }) {
+				others = append(others, local.String())
+			}
+		case !local.Addr().IsLoopback(), s.OnHost && local.Addr().String() == node:
+			return ""
+		default:
+			loopback = cmp.Or(loopback, local)
+		}
+	}
+	others = slices.Compact(others)
+	switch {
+	case loopback.IsValid():
+		return api.NewReason(api.ReasonLoopbackOnly, loopback, number(wanted))
+	case len(others) > 0:
+		others = others[:min(len(others), maxListedSockets)]
+		return api.NewReason(api.ReasonOtherPort, strings.Join(others, " and "), number(wanted))
+	}
+	return api.NewReason(api.ReasonNotListening, number(wanted))
+}

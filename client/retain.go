@@ -1,0 +1,88 @@
+package client
+
+import (
+	"os"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/client/instance"
+)
+
+// Terminal allocations are kept for their logs and sticky data.
+const (
+	keepPerSlot = 3 // keepPerSlot matches the retention limit on the servers.
+	keepTotal   = 32
+	// stickyDataRetention is how long sticky data remains available to other nodes, even if keepTotal is exceeded. It
+	// matches the default drain deadline.
+	stickyDataRetention = api.DefaultDrainDeadline
+)
+
+// retain adds a terminal allocation to the retention list once it has been cleaned up, and garbage collects older
+// allocations that exceed the limits. It ignores non-terminal allocations.
+func (r *runner) retain(a *instance.Allocation) {
+	if a.Stage != instance.StageTerminal || a.Acked < a.Status.Seq || !a.IsCleanedUp() || slices.Contains(r.ended, a.ID) {
+		return
+	}
+	r.ended = append(r.ended, a.ID)
+	same := 0
+	for i := len(r.ended) - 1; i >= 0; i-- {
+		if r.allocs[r.ended[i]].SameSlot(a) {
+			same++
+			if same > keepPerSlot {
+				r.forget(i)
+			}
+		}
+	}
+	if len(r.ended) > keepTotal {
+		if i := slices.IndexFunc(r.ended, func(id api.ID) bool { return !r.mustKeepData(r.allocs[id]) }); i >= 0 {
+			r.forget(i)
+		}
+	}
+}
+
+// mustKeepData reports whether another node may still fetch the terminal allocation's data.
+func (r *runner) mustKeepData(a *instance.Allocation) bool {
+	return !a.DataTaken && r.isSticky(a) && time.Since(time.UnixMilli(a.Status.FinishedAt)) < stickyDataRetention
+}
+
+// forget deletes the terminal allocation at index i, along with its directory.
+func (r *runner) forget(i int) {
+	id := r.ended[i]
+	r.ended = slices.Delete(r.ended, i, i+1)
+	delete(r.allocs, id)
+	r.out.drop(id)
+	r.notifyWatchers(id)
+	if shipper := r.c.shipping.shipper.Load(); shipper != nil {
+		shipper.Forget(id)
+	}
+	if r.save != nil {
+		r.unsaved.setAllocation(id, nil)
+	}
+	if dir := r.c.dir; dir != nil {
+		path := dir.allocation(r.text.Format(id))
+		r.ops.Go(func() {
+			if err := os.RemoveAll(path); err != nil {
+				r.log.Warn("failed to remove old allocation directory", "directory", path, "error", err)
+			}
+		})
+	}
+	r.forgetSpecs()
+}
+
+// forgetSpecs deletes the job versions that are no longer used by any allocation.
+func (r *runner) forgetSpecs() {
+	used := map[specKey]bool{}
+	for _, a := range r.allocs {
+		used[specKey{a.Job, a.Version}] = true
+	}
+	for key := range r.specs {
+		if used[key] {
+			continue
+		}
+		delete(r.specs, key)
+		if r.save != nil {
+			r.unsaved.setSpec(key, nil)
+		}
+	}
+}

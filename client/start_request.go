@@ -1,0 +1,285 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/client/device"
+	"cube/client/driver"
+	"cube/client/instance"
+	"cube/client/migrate"
+)
+
+// startRequest describes an instance to start.
+type startRequest struct {
+	main     *instance.Allocation // the main allocation
+	instance *instance.Allocation // the main allocation or the hook being started
+	spec     *spec
+	driver   driver.Driver
+	id       string             // the user-facing allocation ID
+	previous []migrate.Previous // see runner.previousData
+	inputs   *inputState        // nil unless the task has secrets, sensitive values or templates
+	progress driver.Progress
+
+	predecessors []api.ID        // see driver.Config.Previous
+	console      *driver.Console // nil unless the allocation is a console
+}
+
+// prepareStart creates and populates the allocation directory and returns the driver configuration. Non-retryable
+// failures are returned as a permanent driver.StartError.
+func (c *Client) prepareStart(ctx context.Context, r *startRequest) (*driver.Config, error) {
+	t, err := r.task()
+	if err != nil {
+		return nil, permanentFailure(err)
+	}
+	if err := c.checkEdgePorts(t, r.instance.Ports); err != nil {
+		return nil, err
+	}
+	if err := c.createVolumes(r.spec.job, t, r.main); err != nil {
+		return nil, err
+	}
+	dir, err := c.prepareDir(r, t)
+	if err != nil {
+		return nil, err
+	}
+	if r.inputs == nil {
+		return c.configureStart(r, t, placement{node: c.describe(), owner: c.owner(), id: r.id, dir: dir})
+	}
+	cfg, files, err := c.configureWithInputs(ctx, r, t, dir)
+	if err != nil {
+		return nil, err
+	}
+	return cfg, files.writeForStart()
+}
+
+func permanentFailure(err error) error {
+	return &driver.StartError{Failure: api.FailureStart, Permanent: true, Err: err}
+}
+
+// placement holds the node-specific parts of an instance's configuration.
+type placement struct {
+	node       *api.Node
+	owner      driver.Owner
+	id         string // the user-facing allocation ID
+	dir        string // the allocation directory
+	secretsDir string // secrets directory as seen by the instance; "" if there is none
+	// env, if set, is the task's own environment with all secrets and variables interpolated.
+	env map[string]string
+}
+
+// configureStart returns the driver configuration for the main instance or hook.
+func (c *Client) configureStart(r *startRequest, t *api.Task, p placement) (cfg *driver.Config, err error) {
+	if hook := t.Part(r.instance.Part); hook != nil {
+		cfg, err = configureHook(r.spec.job, r.main, r.instance, t, hook, p)
+	} else {
+		cfg, err = configure(r.spec.job, r.main, t, p)
+	}
+	if err == nil {
+		err = c.enforceAccess(r.driver.Name(), cfg)
+	}
+	if err == nil {
+		err = r.driver.CheckOptions(cfg.Options)
+	}
+	if err != nil {
+		return nil, permanentFailure(err)
+	}
+	if r.instance.Part == "" || r.instance.Kind == api.KindSidecar {
+		cfg.ImageVolumesOf = r.main.ImageVolumeOwner()
+	}
+	cfg.Previous = r.predecessors
+	configureOneOff(cfg, r.spec.job, r.console)
+	cfg.ImageSource = imageSource{c, r.main.ID, r.progress}
+	return cfg, nil
+}
+
+// task returns the allocation's task. It returns an error if the task or the requested hook doesn't exist.
+func (r *startRequest) task() (*api.Task, error) {
+	a, name := r.main, r.instance.Part
+	t := r.spec.task(a.Task)
+	if t == nil && r.spec.err != nil {
+		return nil, fmt.Errorf("failed to decode version %d of job %s: %w", a.Version, a.Job, r.spec.err)
+	}
+	if t == nil {
+		return nil, fmt.Errorf("version %d of job %s has no task %s", a.Version, a.Job, a.Task)
+	}
+	if name != "" && t.Part(name) == nil {
+		return nil, fmt.Errorf("task %s in version %d of job %s has no sidecar or hook %s", a.Task, a.Version,
+			a.Job, name)
+	}
+	return t, nil
+}
+
+// configure returns the driver configuration for the next instance of an allocation. It returns an error if the task
+// uses an unknown ${name}, or if a device or volume no longer exists.
+func configure(j *api.Job, a *instance.Allocation, t *api.Task, p placement) (*driver.Config, error) {
+	n := p.node
+	env, dirs := runtimeEnv(j, a, t, p)
+	// Images are pulled by the host, so their names must be interpolated with the host's address. Do this before
+	// switching to the address that the instance sees.
+	i := interpolator{lookup: variablesOf(env, n, n.Address)}
+	images := imagesOf(t, a.Part == "", &i)
+	i.lookup = variablesOf(env, n, nodeAddress(n, t.Driver))
+	devices, err := driverDevices(a, n)
+	if err != nil {
+		return nil, err
+	}
+	volumes, err := driverVolumes(j, t, n)
+	if err != nil {
+		return nil, err
+	}
+	volumes = append(volumes, dirs...)
+	c := &driver.Config{
+		Owner: p.owner, Key: a.Key(), ID: p.id, Job: a.Job, Task: a.Task, Slot: a.Slot, Version: a.Version,
+		Image: images[0].Name, Command: i.text(t.Command), Args: i.list(t.Args), User: i.text(t.User),
+		WorkDir: i.text(t.WorkDir), Images: images,
+		Network: driver.Network{Address: n.Address, Alias: n.LoopbackAlias(), Ports: a.Ports},
+		Devices: devices, Volumes: volumes, Resources: t.Resources, Dir: p.dir, Env: env,
+	}
+	for _, port := range t.Ports {
+		if port.UDP() {
+			c.UDP = append(c.UDP, port.Label)
+		}
+	}
+	if len(t.Config) > 0 {
+		c.Options = i.value(t.Config).(map[string]any)
+	}
+	addTaskEnv(env, t, p.env, &i) // do this last so that the task's own variables can't be referenced
+	if i.tooLarge() {
+		return nil, errRenderedTooLarge
+	}
+	if len(i.unknown) > 0 {
+		slices.Sort(i.unknown)
+		return nil, fmt.Errorf("unknown variables on node %s: ${%s}", n.Name, strings.Join(slices.Compact(i.unknown),
+			"}, ${"))
+	}
+	return c, nil
+}
+
+// imagesOf returns the images required by an instance. The instance's own image comes first; see driver.Config.Images.
+func imagesOf(t *api.Task, main bool, i *interpolator) []driver.ImageUse {
+	images := []driver.ImageUse{{Name: i.text(t.Image), Written: t.Image}}
+	for n := range t.Parts {
+		if p := &t.Parts[n]; main && p.Kind != api.KindPrestart && p.Image != "" {
+			// Prestart hooks have already run, so only sidecar and poststop images are needed.
+			images = append(images,
+				driver.ImageUse{Name: i.text(p.Image), Written: p.Image, Part: string(p.Kind) + " " + p.Name})
+		}
+	}
+	return images
+}
+
+// configureHook returns the driver configuration for hook h in allocation a. The main instance's ports are passed to
+// the hook as environment variables, but the hook does not publish them.
+func configureHook(
+	j *api.Job, a, h *instance.Allocation, t *api.Task, hook *api.TaskPart, p placement,
+) (*driver.Config, error) {
+	withPorts := *h
+	withPorts.Ports = a.Ports
+	c, err := configure(j, &withPorts, hook.AsTask(t), p)
+	if err != nil {
+		return nil, err
+	}
+	c.Ports, c.Env["CUBE_PART_NAME"] = nil, hook.Name
+	if hook.Kind == api.KindSidecar {
+		c.NetworkOf = a.Instance.Data
+	}
+	return c, nil
+}
+
+// driverDevices returns the devices assigned to the allocation. It returns an error if any of them is no longer present
+// on the node.
+func driverDevices(a *instance.Allocation, n *api.Node) ([]driver.Device, error) {
+	var out []driver.Device
+	for _, claim := range a.Devices {
+		i := slices.IndexFunc(n.Devices, func(g api.DeviceGroup) bool {
+			return g.Type == claim.Type && slices.Contains(g.IDs, claim.ID)
+		})
+		if i < 0 {
+			return nil, fmt.Errorf("node %s no longer has %s %s", n.Name, claim.Type, claim.ID)
+		}
+		g := &n.Devices[i]
+		out = append(out, driver.Device{DeviceClaim: claim, Vendor: device.Vendor(g), Path: device.Path(g, claim.ID)})
+	}
+	return out, nil
+}
+
+// driverVolumes returns the task's volumes. It returns an error if a volume no longer exists on the node or the
+// requested access mode is no longer allowed.
+func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error) {
+	var out []driver.Volume
+	for i := range t.Volumes {
+		v := &t.Volumes[i]
+		reason := n.LacksVolume(j, v)
+		if reason == "" && n.Volume(v.Source) == nil {
+			reason = api.NewReason(api.ReasonVolumeMissing, v.Source)
+		}
+		if reason != "" {
+			return nil, fmt.Errorf("on node %s: %s", n.Name, wording.Reason(reason))
+		}
+		out = append(out, driver.Volume{Name: v.Name, Path: n.Volume(v.Source).Path, Destination: v.Destination,
+			ReadOnly: v.Reads(), Source: v.Source, Configured: n.Volume(v.Source).Made == nil})
+	}
+	return out, nil
+}
+
+// enforceAccess checks an instance against the node's own configuration before each start, and resolves the paths of
+// its volumes. The scheduler's checks are not enough, because the configuration or the file system may have changed
+// since, and image names can contain variables.
+func (c *Client) enforceAccess(driverName string, cfg *driver.Config) error {
+	namespace := api.NamespaceOf(cfg.Job)
+	cfg.Access = c.nodeSettings().Access
+	if !cfg.Access.AllowsDriver(namespace, driverName) {
+		return fmt.Errorf("namespace %s may not use driver %s on node %s", namespace, driverName, c.cfg.Name)
+	}
+	for _, image := range cfg.Images {
+		if !cfg.Access.AllowsImage(namespace, image.Name) {
+			return fmt.Errorf("namespace %s may not use image %s on node %s", namespace, image.Name, c.cfg.Name)
+		}
+	}
+	var volumes []driver.Volume
+	for _, v := range cfg.Volumes {
+		if !v.Configured || c.cfg.HostPaths == nil {
+			volumes = append(volumes, v)
+			continue
+		}
+		mounts, err := c.cfg.HostPaths.Mounts(v)
+		if err != nil {
+			return fmt.Errorf("volume %s: %w", v.Name, err)
+		}
+		volumes = append(volumes, mounts...)
+	}
+	cfg.Volumes = volumes
+	return nil
+}
+
+// EdgeProcess provides information about the node's edge process; see package client/edge. Its methods must be safe for
+// concurrent use.
+type EdgeProcess interface {
+	// Fingerprint records the edge's ports and any errors in the node's description.
+	Fingerprint(*api.Node)
+	// UsesPort reports whether the edge accepts traffic on the given IP address and port.
+	UsesPort(address string, port int, udp bool) bool
+	// RequestTotals implements api.Worker.RequestTotals.
+	RequestTotals(ctx context.Context, services []string) (map[string]api.RequestTotal, error)
+}
+
+// checkEdgePorts returns an error if an instance's port conflicts with the edge process. Docker doesn't always detect
+// this, for example while the edge restarts, and its NAT rules would then divert the edge's traffic to the container.
+func (c *Client) checkEdgePorts(t *api.Task, ports []api.PortBinding) error {
+	for _, p := range ports {
+		if c.cfg.EdgeProcess != nil && c.cfg.EdgeProcess.UsesPort(c.cfg.Address, p.Host, isUDP(t, p.Label)) {
+			return &driver.StartError{Failure: api.FailurePortTaken, Port: p.Host,
+				Holder: api.NewReason(api.ReasonPortEdge),
+				Err:    fmt.Errorf("port %d on %s is in use", p.Host, c.cfg.Address)}
+		}
+	}
+	return nil
+}
+
+func isUDP(t *api.Task, label string) bool {
+	return slices.ContainsFunc(t.Ports, func(p api.Port) bool { return p.Label == label && p.Protocol == api.PortUDP })
+}

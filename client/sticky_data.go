@@ -1,0 +1,175 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"os"
+	"slices"
+
+	"cube/api"
+	"cube/client/instance"
+	"cube/client/migrate"
+)
+
+// Sticky ephemeral disk data is carried over between allocations in the same slot. On the same node, the new allocation
+// takes over the directory at startup. On a different node, the client fetches the data before starting the allocation
+// or any of its hooks.
+
+// maxTransfers limits the number of concurrent directory transfers per node in each direction. A few transfers are
+// enough to saturate the network.
+const maxTransfers = 4
+
+// isSticky reports whether the allocation's data is carried over to the next allocation in the slot.
+func (r *runner) isSticky(a *instance.Allocation) bool {
+	t := r.spec(a).task(a.Task)
+	return t != nil && t.Sticky()
+}
+
+// previousData returns the slot's previous allocations on this and other nodes, newest first. It returns nil if the
+// disk is not sticky.
+func (r *runner) previousData(a *instance.Allocation) []migrate.Previous {
+	if !r.isSticky(a) || r.c.dir == nil {
+		return nil
+	}
+	previous := map[api.ID]migrate.Previous{}
+	for id, o := range r.allocs {
+		if o.Stage == instance.StageTerminal && id < a.ID && o.SameSlot(a) {
+			previous[id] = migrate.Previous{Dir: r.c.dir.allocation(r.text.Format(id))}
+		}
+	}
+	for _, f := range a.Previous {
+		if f.Node != r.c.id {
+			previous[f.Allocation] = migrate.Previous{Remote: f}
+		}
+	}
+	var out []migrate.Previous
+	for _, id := range slices.Backward(slices.Sorted(maps.Keys(previous))) {
+		out = append(out, previous[id])
+	}
+	return out
+}
+
+// DataReady reports whether the data that the allocation needs to start is in place. If the data might be on another
+// node, DataReady starts or queues a migration.
+func (r *runner) dataReady(a *instance.Allocation) bool {
+	if len(a.Previous) == 0 || a.Data == instance.DataReady {
+		return true
+	}
+	if a.Data == instance.DataUnknown && r.migrations.enter(a) {
+		r.migrateData(a)
+	}
+	return a.Data == instance.DataReady
+}
+
+// migrateData fetches the allocation's data in a separate goroutine and sends Migrated when done.
+func (r *runner) migrateData(a *instance.Allocation) {
+	ref, t, id := a.Ref(), r.spec(a).task(a.Task), r.text.Format(a.ID)
+	job := a.Job
+	previous := r.previousData(a)
+	if len(previous) == 0 || t == nil {
+		a.Data = instance.DataReady
+		r.migrations.leave(job)
+		return
+	}
+	a.Data = instance.DataFetching
+	ctx, cancel := context.WithCancel(r.calls)
+	r.cancels[ref] = cancel
+	migration := &migrate.Migration{
+		Dir: r.c.dir.allocation(id), Previous: previous, MountPath: t.EphemeralDisk.Destination,
+		Required: t.EphemeralDisk.Move == api.DiskMoveMust,
+		Fetch: func(ctx context.Context, previous api.ID, taken bool) (io.ReadCloser, error) {
+			return r.c.link.fetch(ctx, api.FetchRequest{Allocation: ref.ID, Previous: previous, Copied: taken})
+		},
+		Progress: r.progress(ref),
+	}
+	r.c.streams.transfers.Add(1)
+	r.ops.Go(func() {
+		defer cancel()
+		err := os.MkdirAll(migration.Dir, 0o700)
+		note := api.Reason("")
+		if err == nil {
+			note, err = migration.Run(ctx)
+		}
+		r.c.streams.transfers.Add(-1)
+		r.post(func() {
+			delete(r.cancels, ref)
+			if a := r.allocs[ref.ID]; a != nil {
+				a.Data = instance.DataUnknown
+				if err == nil {
+					a.Data = instance.DataReady
+				}
+				r.handle(a, instance.Migrated{Note: note, Err: err})
+			}
+			r.migrations.leave(job)
+		})
+	})
+}
+
+// fetch streams data from another node via the currently connected server. See api.DataMigrator.
+func (l *link) fetch(ctx context.Context, r api.FetchRequest) (io.ReadCloser, error) {
+	l.mu.Lock()
+	conn := l.conn
+	l.mu.Unlock()
+	if conn == nil {
+		return nil, api.Errorf(api.CodeUnavailable, "this node is not connected to a server")
+	}
+	return conn.Fetch(ctx, l.c.id, r)
+}
+
+// EphemeralDisk streams the sticky data left by a terminal allocation on this node. The "taken" flag means that another
+// node already has a copy, in which case the data is deleted instead. See api.Worker.
+func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken bool) (io.ReadCloser, error) {
+	data, id, err := c.runner.endedData(ctx, allocation, taken)
+	if err != nil {
+		return nil, err
+	}
+	if taken {
+		if err := os.RemoveAll(data); err != nil {
+			return nil, api.Errorf(api.CodeInternal, "failed to remove migrated data: %w", err)
+		}
+		return nil, nil
+	}
+	if _, err := os.Stat(data); err != nil {
+		return nil, api.Errorf(api.CodeNotFound, "node %s no longer has data for allocation %s", c.cfg.Name, id)
+	}
+	select {
+	case c.streams.sendSlots <- struct{}{}:
+	default:
+		return nil, api.Errorf(api.CodeBusy, "node %s is already sending data for %d allocations", c.cfg.Name,
+			maxTransfers)
+	}
+	c.streams.transfers.Add(1)
+	in, out := io.Pipe()
+	c.streams.running.Go(func() {
+		defer func() { <-c.streams.sendSlots }()
+		defer c.streams.transfers.Add(-1)
+		out.CloseWithError(migrate.Pack(ctx, out, data)) // never fails
+	})
+	return in, nil
+}
+
+// endedData returns the path to a terminal allocation's sticky data. If the "taken" flag is set, it also marks the data
+// as migrated so that it can be garbage collected.
+func (r *runner) endedData(ctx context.Context, allocation api.ID, taken bool) (path, id string, err error) {
+	var failure error
+	err = r.postAndWait(ctx, func() {
+		a := r.allocs[allocation]
+		id = r.text.Format(allocation)
+		if a == nil || r.c.dir == nil || !r.isSticky(a) {
+			failure = api.Errorf(api.CodeNotFound, "node %s has no data for allocation %s", r.c.cfg.Name, id)
+			return
+		}
+		if a.Stage != instance.StageTerminal {
+			failure = api.Errorf(api.CodeBusy, "allocation %s is still running on node %s", id, r.c.cfg.Name)
+			return
+		}
+		if taken {
+			a.DataTaken = true
+			r.saveAllocation(a)
+		}
+		path = migrate.DataDir(r.c.dir.allocation(id))
+	})
+	return path, id, errors.Join(err, failure)
+}

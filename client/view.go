@@ -1,0 +1,76 @@
+package client
+
+import (
+	"context"
+	"math"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/instance"
+)
+
+// view is a copy of an allocation's or hook's state for use outside the runner's goroutine.
+type view struct {
+	id       string        // user-facing allocation ID
+	driver   driver.Driver // nil if the driver is not enabled
+	instance driver.Handle // zero if no instance is running
+	nextRun  uint64        // nextRun identifies the next run to start; see driver.Key.Run.
+	terminal bool
+	changed  chan struct{} // closed when the allocation changes
+}
+
+// view returns the current state of an allocation or of one of its hooks.
+func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err error) {
+	found, known := false, true
+	err = r.postAndWait(ctx, func() {
+		v.id = r.text.Format(id)
+		a := r.allocs[id]
+		if a == nil {
+			return
+		}
+		found = true
+		v.terminal = a.Stage == instance.StageTerminal
+		subject := a
+		if hook != "" {
+			subject, known = r.latestHook(a, hook)
+		}
+		v.nextRun = subject.Key().Run()
+		switch {
+		case v.terminal:
+			v.nextRun = math.MaxUint64
+		case subject.HasInstance(), subject.Ended(), subject.Stage == instance.StageCleanup:
+			v.nextRun++
+		}
+		if subject.Stage == instance.StageRunning {
+			v.instance = subject.Instance
+		}
+		if d := r.drivers[a.Driver]; d != nil {
+			v.driver = d.Driver
+		}
+		if r.watchers[id] == nil {
+			r.watchers[id] = make(chan struct{})
+		}
+		v.changed = r.watchers[id]
+	})
+	if err == nil && !known {
+		err = api.Errorf(api.CodeNotFound, "allocation %.8s has no sidecar or hook named %.80q",
+			v.id, hook)
+	}
+	if err == nil && !found {
+		err = api.Errorf(api.CodeNotFound, "allocation %s not found on node %s", v.id, r.c.cfg.Name)
+	}
+	return v, err
+}
+
+// latestHook returns the latest run of the named hook, or an empty allocation if the hook has not run yet. The second
+// result is false if the task has no such hook.
+func (r *runner) latestHook(a *instance.Allocation, name string) (latest *instance.Allocation, known bool) {
+	latest, known = &instance.Allocation{}, r.policy(a).HookKind(name) != ""
+	latest.Of = a.Status.Restarts
+	for i := range a.Hooks {
+		if h := &a.Hooks[i]; h.Part == name && (latest.ID == 0 || h.Of > latest.Of) {
+			latest, known = h, true
+		}
+	}
+	return latest, known
+}
