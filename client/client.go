@@ -14,7 +14,6 @@ import (
 	"cube/api"
 	"cube/client/check"
 	"cube/client/driver"
-	"cube/client/instance"
 	"cube/client/memfile"
 )
 
@@ -203,7 +202,7 @@ func (c *Client) HasContainers() bool {
 		return true
 	}
 	for _, a := range c.runner.allocs {
-		if a.Driver == api.DefaultDriver && a.Stage != instance.StageTerminal {
+		if a.Driver == api.DefaultDriver && !a.Ended() {
 			return true
 		}
 	}

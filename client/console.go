@@ -40,7 +40,7 @@ func (r *runner) advanceConsole(a *instance.Allocation, now time.Time) {
 		return
 	}
 	c := r.consoles[a.ID]
-	if a.Stage == instance.StageTerminal {
+	if a.Ended() {
 		if c != nil {
 			c.ended <- consoleExit{a.Status, a.StopReason != "", r.policy(a).Memory}
 			delete(r.consoles, a.ID)

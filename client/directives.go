@@ -20,7 +20,7 @@ type pendingStops struct {
 func (r *runner) inventory() []api.InventoryItem {
 	var out []api.InventoryItem
 	for _, a := range r.allocs {
-		if a.Stage != instance.StageTerminal {
+		if !a.Ended() {
 			out = append(out, api.InventoryItem{ID: a.ID, Version: a.Version, Restarts: a.Status.Restarts,
 				Phase: a.Status.Phase})
 		}
@@ -42,7 +42,7 @@ func (r *runner) applyDirectives(items []api.InventoryItem, directives []api.Dir
 		}
 		seq := a.Status.Seq
 		*a = instance.ApplyDirective(*a, directives[i], r.policy(a), restored, time.Now(), r.c.cfg.Tuning.OrphanAfter)
-		if a.StopReason != "" && a.Stage != instance.StageTerminal {
+		if a.StopReason != "" && !a.Ended() {
 			if directives[i] != api.DirectiveShutdown {
 				// The node is not ready until this instance has stopped. Graceful shutdowns are exempt because their
 				// resources are still reserved.

@@ -109,7 +109,7 @@ func (r *runner) failWithoutDriver(a *instance.Allocation, do instance.Op) {
 }
 
 // inBackground runs f, which calls a driver, in a separate goroutine. f returns the resulting event.
-func (r *runner) inBackground(ref instance.Ref, d *managedDriver, do instance.Op, f func() (event any)) {
+func (r *runner) inBackground(ref instance.Ref, d *managedDriver, do instance.Op, f func() (event instance.Event)) {
 	subject := r.find(ref)
 	subject.Busy = do
 	job := subject.Job
@@ -158,7 +158,7 @@ func (r *runner) start(a *instance.Allocation, d *managedDriver) {
 	if request.inputs != nil {
 		request.inputs.version = 0 // Recheck the files after the start, in case a concurrent refresh overwrites them.
 	}
-	r.inBackground(ref, d, instance.OpStart, func() any {
+	r.inBackground(ref, d, instance.OpStart, func() instance.Event {
 		defer cancel()
 		c, err := r.c.prepareStart(ctx, &request)
 		if err != nil {

@@ -70,7 +70,7 @@ func (r *runner) imageVolumesFor(a *instance.Allocation) api.ID {
 	}
 	for _, o := range r.allocs {
 		switch {
-		case o.ID >= a.ID || !o.SameSlot(a) || o.Stage == instance.StageTerminal:
+		case o.ID >= a.ID || !o.SameSlot(a) || o.Ended():
 		case o.StopReason != "" && continues(o):
 			return 0
 		default: // The two run side by side.
@@ -86,7 +86,7 @@ func (r *runner) imageVolumesFor(a *instance.Allocation) api.ID {
 // endedInSlot returns the slot's ended allocations that may have left data on this node, the last one to end first.
 func (r *runner) endedInSlot(a *instance.Allocation) (ended []*instance.Allocation) {
 	for _, o := range r.allocs {
-		if o.Stage == instance.StageTerminal && o.SameSlot(a) && (o.Status.StartedAt > 0 || o.ImageVolumeOwner() != o.ID) {
+		if o.Ended() && o.SameSlot(a) && (o.Status.StartedAt > 0 || o.ImageVolumeOwner() != o.ID) {
 			ended = append(ended, o)
 		}
 	}
@@ -138,7 +138,7 @@ func (r *runner) expiredVolumes(owners []api.ID, before map[api.ID]time.Time,
 	unused = map[api.ID]time.Time{}
 	used := map[api.ID]bool{}
 	for _, a := range r.allocs {
-		if a.Stage != instance.StageTerminal {
+		if !a.Ended() {
 			used[a.ImageVolumeOwner()] = true
 		}
 	}

@@ -32,16 +32,16 @@ const refreshRetry = 10 * time.Second
 func (r *runner) advanceInputs(a *instance.Allocation, p *instance.Policy, now time.Time) {
 	s, needed := r.inputs[a.ID], p != nil && p.HasInputs
 	if s == nil {
-		if !needed || a.Stage == instance.StageTerminal {
+		if !needed || a.Ended() {
 			return
 		}
 		s = &inputState{}
 		r.inputs[a.ID] = s
 	}
 	switch {
-	case a.Stage == instance.StageTerminal && s.cancel != nil:
+	case a.Ended() && s.cancel != nil:
 		s.cancel()
-	case a.Stage == instance.StageTerminal:
+	case a.Ended():
 		r.removeFiles(a.ID)
 	case !needed || s.cancel != nil:
 	case !r.registered:

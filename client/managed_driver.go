@@ -127,8 +127,7 @@ func (r *runner) useDrivers(list []driver.Driver, clusterID string, listed func(
 	for _, a := range all {
 		if a.Driver != "" && r.drivers[a.Driver] == nil && a.AwaitsDriver() {
 			seq := a.Status.Seq
-			a.Hooks, a.HasHooks = nil, false
-			a.Finish(api.PhaseFailed, api.NewReason(api.ReasonDriverDisabled, a.Driver))
+			a.Abandon(api.NewReason(api.ReasonDriverDisabled, a.Driver))
 			r.log.Error(
 				"marked instance as failed because its driver is no longer enabled; the instance may still be running",
 				"allocation", r.text.Format(a.ID), "driver", a.Driver)

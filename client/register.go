@@ -179,7 +179,7 @@ func (r *runner) leaveClusterIfIdle() bool {
 		return false
 	}
 	for _, a := range r.allocs {
-		if a.Stage != instance.StageTerminal || !a.IsCleanedUp() || r.isSticky(a) && !a.DataTaken {
+		if !a.Ended() || !a.IsCleanedUp() || r.isSticky(a) && !a.DataTaken {
 			return false
 		}
 	}
@@ -200,7 +200,7 @@ func (r *runner) leaveClusterIfIdle() bool {
 // replaced on other nodes, and can no longer be stopped through the cluster.
 func (r *runner) nodeRemoved() {
 	for _, a := range r.allocs {
-		if a.Stage != instance.StageTerminal {
+		if !a.Ended() {
 			r.handle(a, instance.Stop{Reason: api.NewReason(api.ReasonNodeRemoved)})
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/instance"
 	"cube/internal/lib/signal"
 )
 
@@ -84,7 +83,7 @@ func (r *runner) acknowledged(statuses []api.AllocationStatus, unknown []api.ID)
 			continue
 		}
 		a.Acked = s.Seq
-		if slices.Contains(unknown, s.ID) && a.Stage != instance.StageTerminal {
+		if slices.Contains(unknown, s.ID) && !a.Ended() {
 			register = true
 		}
 		r.saveAllocation(a)
@@ -99,7 +98,7 @@ func (r *runner) acknowledged(statuses []api.AllocationStatus, unknown []api.ID)
 // date.
 func (r *runner) reportAll() {
 	for _, a := range r.allocs {
-		if a.Stage != instance.StageTerminal && a.Status.Seq > 0 {
+		if !a.Ended() && a.Status.Seq > 0 {
 			a.Acked = 0
 			r.out.put(a.Status, time.Now())
 		}

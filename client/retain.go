@@ -21,7 +21,7 @@ const (
 // retain adds a terminal allocation to the retention list once it has been cleaned up, and garbage collects older
 // allocations that exceed the limits. It ignores non-terminal allocations.
 func (r *runner) retain(a *instance.Allocation) {
-	if a.Stage != instance.StageTerminal || a.Acked < a.Status.Seq || !a.IsCleanedUp() || slices.Contains(r.ended, a.ID) {
+	if !a.Ended() || a.Acked < a.Status.Seq || !a.IsCleanedUp() || slices.Contains(r.ended, a.ID) {
 		return
 	}
 	r.ended = append(r.ended, a.ID)

@@ -129,7 +129,7 @@ func (r *runner) run(ctx context.Context) {
 }
 
 // handle applies an event to an allocation.
-func (r *runner) handle(a *instance.Allocation, event any) {
+func (r *runner) handle(a *instance.Allocation, event instance.Event) {
 	seq, p, now := a.Status.Seq, r.policy(a), time.Now()
 	*a = instance.Step(*a, event, p, now)
 	r.changedAt(a, seq, p, now)
@@ -137,7 +137,7 @@ func (r *runner) handle(a *instance.Allocation, event any) {
 
 // handleIfChanged is like handle, but only saves and reports the allocation if it changed. It is meant for frequent
 // events that are usually no-ops.
-func (r *runner) handleIfChanged(a *instance.Allocation, event any) {
+func (r *runner) handleIfChanged(a *instance.Allocation, event instance.Event) {
 	seq, stage, reason, hooks := a.Status.Seq, a.Stage, a.StopReason, a.Hooks
 	p, now := r.policy(a), time.Now()
 	*a = instance.Step(*a, event, p, now)
@@ -149,7 +149,7 @@ func (r *runner) handleIfChanged(a *instance.Allocation, event any) {
 }
 
 // send applies an event to an allocation or to one of its hooks. Events for removed allocations are ignored.
-func (r *runner) send(to instance.Ref, event any) {
+func (r *runner) send(to instance.Ref, event instance.Event) {
 	a := r.allocs[to.ID]
 	switch {
 	case a == nil:
@@ -188,7 +188,7 @@ func (r *runner) changedAt(a *instance.Allocation, seq uint64, p *instance.Polic
 	}
 	r.notifyWatchers(a.ID)
 	r.shipLogs(a)
-	if a.Stage == instance.StageTerminal {
+	if a.Ended() {
 		delete(r.pending.allocs, a.ID)
 		r.reportReady()
 	}
@@ -227,7 +227,7 @@ func (r *runner) close() time.Duration {
 // idle reports whether all instances have terminated and been removed.
 func (r *runner) idle() bool {
 	for _, a := range r.allocs {
-		if a.Stage != instance.StageTerminal || !a.IsCleanedUp() {
+		if !a.Ended() || !a.IsCleanedUp() {
 			return false
 		}
 	}

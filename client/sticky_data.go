@@ -35,7 +35,7 @@ func (r *runner) previousData(a *instance.Allocation) []migrate.Previous {
 	}
 	previous := map[api.ID]migrate.Previous{}
 	for id, o := range r.allocs {
-		if o.Stage == instance.StageTerminal && id < a.ID && o.SameSlot(a) {
+		if o.Ended() && id < a.ID && o.SameSlot(a) {
 			previous[id] = migrate.Previous{Dir: r.c.dir.allocation(r.text.Format(id))}
 		}
 	}
@@ -161,7 +161,7 @@ func (r *runner) endedData(ctx context.Context, allocation api.ID, taken bool) (
 			failure = api.Errorf(api.CodeNotFound, "node %s has no data for allocation %s", r.c.cfg.Name, id)
 			return
 		}
-		if a.Stage != instance.StageTerminal {
+		if !a.Ended() {
 			failure = api.Errorf(api.CodeBusy, "allocation %s is still running on node %s", id, r.c.cfg.Name)
 			return
 		}

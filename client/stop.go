@@ -12,7 +12,7 @@ import (
 func (r *runner) stop(a *instance.Allocation, d *managedDriver) {
 	h := a.Instance
 	signal, timeout := r.killSettings(a)
-	r.inBackground(a.Ref(), d, instance.OpStop, func() any {
+	r.inBackground(a.Ref(), d, instance.OpStop, func() instance.Event {
 		return instance.Stopped{Err: r.stopInstance(d.Driver, h, signal, timeout)}
 	})
 }
@@ -24,7 +24,7 @@ func (r *runner) remove(a *instance.Allocation, d *managedDriver) {
 	name, id := api.InstanceName(a.Job, a.Task, a.Slot), r.text.Format(a.ID)
 	shipper := r.c.shipping.shipper.Load()
 	canWait := shipper != nil && r.removalCanWaitForLogs(a)
-	r.inBackground(a.Ref(), d, instance.OpRemove, func() any {
+	r.inBackground(a.Ref(), d, instance.OpRemove, func() instance.Event {
 		err := r.stopInstance(d.Driver, h, signal, timeout)
 		if err == nil && canWait && shipper.Reading(h.Key.Allocation, h.Key.Part, h.Key.Run()) {
 			return instance.Removed{Handle: h, Err: errShippingLogs}

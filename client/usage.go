@@ -29,7 +29,7 @@ func (c *Client) Usage(ctx context.Context, allocations []api.ID) ([]api.Allocat
 	found := map[api.ID]*api.AllocationUsage{}
 	err := c.runner.postAndWait(ctx, func() {
 		for _, id := range allocations {
-			if a := c.runner.allocs[id]; a != nil && a.Stage != instance.StageTerminal {
+			if a := c.runner.allocs[id]; a != nil && !a.Ended() {
 				p := c.runner.policy(a)
 				found[id] = &api.AllocationUsage{ID: id, Checks: a.CheckStatuses(p), Parts: a.HookStatuses(p)}
 				targets = append(targets, c.runner.meterTargets(a)...)

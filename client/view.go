@@ -29,7 +29,7 @@ func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err 
 			return
 		}
 		found = true
-		v.terminal = a.Stage == instance.StageTerminal
+		v.terminal = a.Ended()
 		subject := a
 		if hook != "" {
 			subject, known = r.latestHook(a, hook)

@@ -106,7 +106,7 @@ func (c *Client) checkNameUnmounted(ctx context.Context, name string) error {
 		return nil // Let the store decide whether this is a retry or a name conflict.
 	}
 	started := func(a instance.Allocation) bool {
-		return a.Stage != instance.StagePending && a.Stage != instance.StageTerminal
+		return a.Stage != instance.StagePending && !a.Ended()
 	}
 	mounted := false
 	err := c.runner.postAndWait(ctx, func() {
@@ -144,7 +144,7 @@ func (r *runner) volumeUser(volume string) string {
 
 func (r *runner) usesVolume(a *instance.Allocation, volume string) bool {
 	t := r.spec(a).task(a.Task)
-	return a.Stage != instance.StageTerminal && t != nil &&
+	return !a.Ended() && t != nil &&
 		slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume })
 }
 
@@ -172,7 +172,7 @@ func (r *runner) mayWriteTo(volume string) bool {
 	writes := func(v api.VolumeRequest) bool { return v.Source == volume && !v.Reads() }
 	for _, a := range r.allocs {
 		t := r.spec(a).task(a.Task)
-		if a.Stage != instance.StageTerminal && (t == nil || slices.ContainsFunc(t.Volumes, writes)) {
+		if !a.Ended() && (t == nil || slices.ContainsFunc(t.Volumes, writes)) {
 			return true
 		}
 	}

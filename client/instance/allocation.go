@@ -14,7 +14,7 @@ import (
 type Stage uint8
 
 const (
-	StagePending  Stage = iota // No instance is running. The next one starts at the time in allocation.Due.
+	StagePending  Stage = iota // No instance is running. The next one starts at the time in Allocation.Due.
 	StageStarting              // the driver is starting an instance
 	StageRunning               // an instance is running, as far as the client knows
 	// The instance has exited, but the client needs the job spec to decide whether to restart it.
@@ -36,7 +36,7 @@ const (
 	OpRemove    // remove Old[0], stopping it first if necessary
 )
 
-// Allocation is the client-side state of an allocation. It has value semantics: the step function takes the current
+// Allocation is the client-side state of an allocation. It has value semantics: the Step function takes the current
 // state and returns an updated copy. The current state is owned by the runner goroutine.
 type Allocation struct {
 	ID api.ID
@@ -114,7 +114,8 @@ type outcome struct {
 	Message api.Reason
 }
 
-// transient contains the fields that are not preserved when the agent restarts.
+// transient contains the fields that are not preserved when the agent restarts. The caller uses the exported ones to
+// record what it is doing for the allocation.
 type transient struct {
 	Busy     Op   // the driver call in flight
 	Queued   bool // Queued is true while a driver call is held back by the concurrency limit.
@@ -203,6 +204,7 @@ func (a *Allocation) setStatus(change func(*api.AllocationStatus)) {
 // ImageVolumeOwner returns the ID under which the driver knows the allocation's image volumes.
 func (a *Allocation) ImageVolumeOwner() api.ID { return cmp.Or(a.ImageVolumesOf, a.ID) }
 
+// SameSlot reports whether both allocations belong to the same slot of the same task.
 func (a *Allocation) SameSlot(o *Allocation) bool {
 	return o.Job == a.Job && o.Task == a.Task && o.Slot == a.Slot
 }

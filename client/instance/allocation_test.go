@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"encoding/json"
+
 	"cube/client/driver"
 )
 
@@ -36,5 +38,15 @@ func TestNext(t *testing.T) {
 		if do, wake := c.a.next(at(c.now), c.start, true); do != c.do || !wake.Equal(c.wake) {
 			t.Errorf("%s: %d, %v; want %d, %v", c.name, do, wake, c.do, c.wake)
 		}
+	}
+}
+
+// A saved call would still be in flight after an agent restart, and would block its allocation forever.
+func TestTransientFieldsAreNotSaved(t *testing.T) {
+	a := run(0)
+	want, _ := json.Marshal(a)
+	a.transient = transient{Busy: OpStop, Queued: true, Wake: at(1), Data: DataFetching}
+	if got, err := json.Marshal(a); err != nil || string(got) != string(want) {
+		t.Errorf("got %s, %v; want %s", got, err, want)
 	}
 }

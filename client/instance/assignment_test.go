@@ -20,7 +20,7 @@ func TestDiff(t *testing.T) {
 	lost := func(w *api.Assignment) { w.Phase = api.PhaseLost }
 	running := run(0)
 	reported := with(running, func(a *Allocation) { a.Acked = 5 })
-	done := with(running, func(a *Allocation) { a.Finish(api.PhaseComplete, "stopped") })
+	done := with(running, func(a *Allocation) { a.finish(api.PhaseComplete, "stopped") })
 	for _, c := range []struct {
 		name   string
 		known  *Allocation

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// Deadline returns when the allocation needs an Tick to enforce a time limit, or zero if it has none.
+// Deadline returns when the allocation needs a Tick to enforce a time limit, or zero if it has none.
 func (a *Allocation) Deadline(p *Policy) time.Time {
 	return api.Earliest(a.maxRunDeadline(p), api.Earliest(a.DisconnectDeadline(p), a.killExpiry()))
 }
@@ -72,7 +72,7 @@ func (a *Allocation) stopDisconnected(p *Policy, now time.Time) {
 	reason := api.NewReason(api.ReasonDisconnected, formatDuration(elapsed), formatDuration(p.StopDisconnected))
 	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureDisconnect })
 	if a.Stage == StagePending && !a.waitsForOld() {
-		a.Finish(api.PhaseFailed, reason)
+		a.finish(api.PhaseFailed, reason)
 		return
 	}
 	a.stopFailed(reason)

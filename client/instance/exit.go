@@ -29,7 +29,7 @@ func (a *Allocation) afterExit(x driver.Exit, p *Policy, now time.Time) {
 	success := x.Code == 0 && x.Signal == 0 && !x.OOM
 	reason := exitReason(x, p.Memory)
 	if success && p.Batch && !x.Interrupted {
-		a.Finish(api.PhaseComplete, reason)
+		a.finish(api.PhaseComplete, reason)
 		return
 	}
 	if success {

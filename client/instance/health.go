@@ -68,7 +68,7 @@ func (a *Allocation) sidecarsRunningSince(p *Policy) (since time.Time, ok bool) 
 
 // updateHealth recomputes the instance's health status. An instance with checks only becomes healthy on a passing
 // probe, never on a timer alone, because it may have exited since the last probe.
-func (a *Allocation) updateHealth(event any, p *Policy, now time.Time) {
+func (a *Allocation) updateHealth(event Event, p *Policy, now time.Time) {
 	if a.Stage != StageRunning || p == nil {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // In this package, "hook" covers sidecars as well as prestart and poststop hooks. Hooks have the same lifecycle as main
-// instances, so each one is modeled as a nested allocation in allocation.Hooks. The servers only see the main
+// instances, so each one is modeled as a nested allocation in Allocation.Hooks. The servers only see the main
 // allocation.
 
 // Ref identifies an allocation or one of its hooks.
@@ -21,14 +21,16 @@ type Ref struct {
 	Of   uint32 // the main instance's run that this hook belongs to
 }
 
+// Ref returns the reference to this allocation or hook.
 func (a *Allocation) Ref() Ref { return Ref{a.ID, a.Part, a.Of} }
 
+// RefOf returns the reference to the allocation or hook that an instance belongs to.
 func RefOf(k driver.Key) Ref { return Ref{k.Allocation, k.Part, k.Of} }
 
 // HookEvent is an event addressed to a specific hook.
 type HookEvent struct {
 	Ref   Ref
-	Event any
+	Event Event
 }
 
 // stepHook delivers e to the target hook. Events for removed hooks are ignored.
@@ -40,7 +42,7 @@ func (a *Allocation) stepHook(e HookEvent, p *Policy, now time.Time) {
 }
 
 // stepHooks passes an event to all hooks.
-func (a *Allocation) stepHooks(event any, p *Policy, now time.Time) {
+func (a *Allocation) stepHooks(event Event, p *Policy, now time.Time) {
 	a.Hooks = slices.Clone(a.Hooks)
 	for i := range a.Hooks {
 		a.Hooks[i] = Step(a.Hooks[i], event, p.Hook(a.Hooks[i].Part), now)
@@ -66,7 +68,7 @@ func (a *Allocation) hookAssigned(name string, run uint32, kind api.PartKind) As
 // currentHook reports whether h belongs to the current run. Hooks from previous runs must be stopped.
 func (a *Allocation) currentHook(h *Allocation) bool { return h.Of == a.Status.Restarts }
 
-// Ended reports whether the hook has terminated and will not be restarted.
+// Ended reports whether the allocation or hook has terminated and will not be restarted.
 func (a *Allocation) Ended() bool { return a.Stage == StageTerminal }
 
 // isRemoved reports whether the hook is terminal and all of its instances have been removed.

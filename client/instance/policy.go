@@ -36,6 +36,7 @@ func (p *Policy) shutdownDelay() time.Duration {
 	return p.ShutdownDelay
 }
 
+// NewPolicy returns the policy for a task's instances. Set moved if they replace instances on other nodes.
 func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 	p := &Policy{
 		Restart: t.Restart, Batch: j.Type.Completes(), Checks: t.Checks, MinHealthy: t.Update.MinHealthyTime,

@@ -48,7 +48,7 @@ func TestAdopt(t *testing.T) {
 			[]driver.Instance{in(2, true)}, StageStopping, 2, "i2", 0},
 		{"stopped and missing", ptr(with(look, func(a *Allocation) { a.StopReason = "stopped" })), nil,
 			StageTerminal, 3, "", 0},
-		{"already terminal", ptr(with(run(2), func(a *Allocation) { a.Finish(api.PhaseFailed, ""); a.Old = nil })),
+		{"already terminal", ptr(with(run(2), func(a *Allocation) { a.finish(api.PhaseFailed, ""); a.Old = nil })),
 			[]driver.Instance{in(2, true)}, StageTerminal, 2, "", 1},
 	} {
 		a := adopt(c.known, 7, c.found, p, at(10))

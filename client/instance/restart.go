@@ -52,7 +52,7 @@ func (a *Allocation) scheduleRestart(p *Policy, r restartRequest, now time.Time)
 // restartOrFail restarts a terminated instance, or fails the allocation if the restart policy allows no more restarts.
 func (a *Allocation) restartOrFail(p *Policy, r restartRequest, now time.Time) {
 	if reason, ok := a.scheduleRestart(p, r, now); !ok {
-		a.Finish(api.PhaseFailed, reason)
+		a.finish(api.PhaseFailed, reason)
 	}
 }
 

@@ -8,6 +8,10 @@ import (
 	"cube/client/driver"
 )
 
+// Event is something that has happened to an allocation: one of the types below, or Probed, Counted, Killed or
+// HookEvent.
+type Event any
+
 // Events that drive an allocation's state machine.
 type (
 	Stop     struct{ Reason api.Reason }  // stop without a shutdown delay
@@ -37,10 +41,9 @@ type (
 	Tick        struct{}                 // a timer has fired
 )
 
-// Step is a pure function that applies an event and returns the allocation's new state. The stage is changed only here
-// and in SyncHooks. The policy p is nil until the job spec arrives. Call allocation.next afterward to get the next
-// driver call.
-func Step(a Allocation, event any, p *Policy, now time.Time) Allocation {
+// Step is a pure function that applies an event and returns the allocation's new state. The policy p is nil until the
+// job spec arrives. Call SyncHooks afterward, and then NextCall to get the next driver call.
+func Step(a Allocation, event Event, p *Policy, now time.Time) Allocation {
 	switch e := event.(type) {
 	case Stop:
 		a.stopNow(e.Reason)
@@ -171,7 +174,7 @@ func (a *Allocation) startFailed(err error, p *Policy, now time.Time) {
 		// The port is in use, so restarting would fail again. Fail the allocation and let the scheduler choose another
 		// port or node.
 		a.setStatus(func(s *api.AllocationStatus) { s.Port = uint16(start.Port) })
-		a.Finish(api.PhaseFailed, api.JoinReasons(api.NewReason(api.ReasonStartFailed, err), start.Holder))
+		a.finish(api.PhaseFailed, api.JoinReasons(api.NewReason(api.ReasonStartFailed, err), start.Holder))
 		return
 	}
 	a.restartOrFail(p, restartRequest{reason: api.NewReason(api.ReasonStartFailed, err), useMaxDelay: permanent}, now)

@@ -30,7 +30,7 @@ func (a *Allocation) requestStop(reason api.Reason) {
 			a.Stage = StageStopping
 			return
 		}
-		a.Finish(api.PhaseComplete, reason)
+		a.finish(api.PhaseComplete, reason)
 	}
 }
 
@@ -91,20 +91,26 @@ func (a *Allocation) removed(e Removed, now time.Time) {
 	}
 }
 
+// Abandon fails the allocation without waiting for its instance or its hooks. Use it if no driver can reach them.
+func (a *Allocation) Abandon(reason api.Reason) {
+	a.Hooks, a.HasHooks = nil, false
+	a.finish(api.PhaseFailed, reason)
+}
+
 // finishStop finalizes the allocation once its instance has stopped.
 func (a *Allocation) finishStop() {
 	o := a.Outcome
 	if o == nil {
-		a.Finish(api.PhaseComplete, a.StopReason)
+		a.finish(api.PhaseComplete, a.StopReason)
 		return
 	}
 	a.setStatus(func(s *api.AllocationStatus) { s.Failure = o.Failure })
-	a.Finish(o.Phase, o.Message)
+	a.finish(o.Phase, o.Message)
 }
 
-// Finish finalizes an allocation that has no running instance. The allocation becomes terminal as soon as its hooks, if
+// finish finalizes an allocation that has no running instance. The allocation becomes terminal as soon as its hooks, if
 // any, have finished.
-func (a *Allocation) Finish(phase api.Phase, message api.Reason) {
+func (a *Allocation) finish(phase api.Phase, message api.Reason) {
 	a.retire()
 	a.Exit = nil
 	a.Outcome = nil

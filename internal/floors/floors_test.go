@@ -83,7 +83,8 @@ func TestPurePackages(t *testing.T) {
 	banned := []string{"crypto/rand", "log", "math/rand", "math/rand/v2", "net", "net/http", "os", "os/exec"}
 	clock := []string{"Now", "Since", "Until", "After", "AfterFunc", "NewTimer", "NewTicker", "Tick", "Sleep"}
 	for _, s := range tree(t) {
-		if s.test || !pure(s.pkg) {
+		// The client's state machine follows the same rules, but needs the types of client/driver, which isn't pure.
+		if s.test || !pure(s.pkg) && s.pkg != "client/instance" {
 			continue
 		}
 		for _, path := range s.imports {
