@@ -58,7 +58,7 @@ func (c *Connector) Connect(ctx context.Context, addr string, h client.Hello) (c
 		// session has ended.
 		_ = s.Serve(context.WithoutCancel(ctx), session.Handler{HTTP: c.Worker(), Call: c.receiveCredentials})
 	})
-	return &clientConn{Dispatcher: rest.NewDispatcher(s.Call), DataMigrator: rest.NewTransportClient(s.Transport()),
+	return &clientConn{Dispatcher: rest.NewDispatcher(s.Call), DataMigrator: rest.NewDataMigrator(s.Transport()),
 		ImageSource: rest.NewImageSource(s.Transport()), session: s}, nil
 }
 

@@ -8,7 +8,8 @@ import (
 	"net/http"
 )
 
-// ReloadResult is the response body for RouteReload. The lists contain configuration keys such as client.meta.
+// ReloadResult is the response body for POST /v1/agent/reload. The lists contain configuration keys such as
+// client.meta.
 type ReloadResult struct {
 	Agent        string   // the agent's name
 	Reloaded     []string // keys that have changed since the last reload and are now in effect
@@ -27,7 +28,7 @@ func (c *Client) ReloadAgent(ctx context.Context) (result ReloadResult, err erro
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	request := RouteReload.Pattern + " HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n"
+	request := "POST /v1/agent/reload HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n"
 	if _, err := io.WriteString(conn, request); err != nil {
 		return result, c.connectionError(ctx, err)
 	}

@@ -16,12 +16,12 @@ func serveLogs(w http.ResponseWriter, r *http.Request,
 	open func(context.Context, api.LogRequest) (io.ReadCloser, error)) {
 	req, err := parseLogRequest(r.URL.Query())
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	body, err := open(r.Context(), req)
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	defer body.Close()
@@ -101,7 +101,7 @@ func logQuery(r api.LogRequest) string {
 
 // Logs implements api.Allocations.
 func (c *Client) Logs(ctx context.Context, id string, r api.LogRequest) (io.ReadCloser, error) {
-	resp, err := c.send(ctx, http.MethodGet, routeLogs.path(id)+logQuery(r), nil, nil)
+	resp, err := c.send(ctx, http.MethodGet, expand("/v1/allocations/{id}/logs", id)+logQuery(r), nil, nil)
 	if err != nil {
 		return nil, err
 	}

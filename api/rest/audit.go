@@ -10,17 +10,25 @@ import (
 	"cube/api"
 )
 
-func (h *handler) auditRoutes(r *router) {
-	r.handle(routeAudit, func(w http.ResponseWriter, r *http.Request) {
-		q, err := parseAuditQuery(r.URL.Query())
-		if err != nil {
-			writeError(w, err)
-			return
-		}
-		h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.AuditEntries(ctx, q) })(w, r)
-	})
-	r.handle(routeVerifyAudit,
-		h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.VerifyAudit(ctx) }))
+func (h *handler) auditRoutes() []Route {
+	return []Route{{
+		Pattern: "GET /v1/audit", summary: "Read the audit log",
+		Capability: api.CapAudit, Scope: ScopeCluster, Action: "audit.read",
+		signature: api.Cluster.AuditEntries, query: "who action object result since until after:integer limit:integer",
+		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			q, err := parseAuditQuery(r.URL.Query())
+			if err != nil {
+				WriteError(w, err)
+				return
+			}
+			h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.AuditEntries(ctx, q) })(w, r)
+		}),
+	}, {
+		Pattern: "GET /v1/audit/verify", summary: "Verify the audit files",
+		Capability: api.CapAudit, Scope: ScopeCluster, Action: "audit.verify",
+		signature: api.Cluster.VerifyAudit,
+		handler:   h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.VerifyAudit(ctx) }),
+	}}
 }
 
 func parseAuditQuery(v url.Values) (q api.AuditQuery, err error) {
@@ -58,12 +66,12 @@ func (c *Client) AuditEntries(ctx context.Context, q api.AuditQuery) (*api.Audit
 	if q.After != nil {
 		v.Set("after", strconv.FormatUint(*q.After, 10))
 	}
-	page, _, err := get[*api.AuditPage](ctx, c, routeAudit.path()+"?"+v.Encode(), api.Query{})
+	page, _, err := get[*api.AuditPage](ctx, c, "/v1/audit?"+v.Encode(), api.Query{})
 	return page, err
 }
 
 // VerifyAudit implements api.AuditLog.
 func (c *Client) VerifyAudit(ctx context.Context) (*api.AuditVerification, error) {
-	v, _, err := get[*api.AuditVerification](ctx, c, routeVerifyAudit.path(), api.Query{})
+	v, _, err := get[*api.AuditVerification](ctx, c, "/v1/audit/verify", api.Query{})
 	return v, err
 }

@@ -34,13 +34,13 @@ func Guard(a Authority, route Route, next http.Handler) http.Handler {
 		switch {
 		case caller.Browser && route.deniedToBrowsers():
 			a.RecordRefusal(route.auditEntry(r))
-			writeError(w, api.Errorf(api.CodeForbidden,
+			WriteError(w, api.Errorf(api.CodeForbidden,
 				"credentials, machines and servers cannot be managed from a browser: use the CLI"))
 		case caller.Owner:
 			next.ServeHTTP(w, r)
 		case !known:
 			a.RecordRefusal(route.auditEntry(r))
-			writeError(w, api.Errorf(api.CodeUnauthenticated, "authentication is required"))
+			WriteError(w, api.Errorf(api.CodeUnauthenticated, "authentication is required"))
 		default:
 			serveRestricted(a, route, caller, next, w, r)
 		}
@@ -60,7 +60,7 @@ func serveRestricted(a Authority, route Route, caller api.Caller, next http.Hand
 	}}
 	p := a.Permissions(caller)
 	if err := route.authorize(p, r); err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	ctx, cancel := context.WithCancelCause(api.WithPermissions(r.Context(), p))
@@ -94,11 +94,11 @@ func (r Route) auditEntry(req *http.Request) api.AuditEntry {
 	return api.NewAuditEntry(caller, r.Action, param(req, r.parameter()))
 }
 
-// refusalRecorder lets writeError report denied requests to the audit log, including those denied by the endpoint
+// refusalRecorder lets WriteError report denied requests to the audit log, including those denied by the endpoint
 // itself.
 type refusalRecorder struct {
 	http.ResponseWriter
-	record func(message string)
+	record func(message string) // called for each CodeForbidden error
 }
 
 // Unwrap lets http.ResponseController access the connection.

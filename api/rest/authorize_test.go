@@ -38,13 +38,14 @@ func ownerHandler(c api.Cluster) http.Handler {
 // router's mux directly.
 func TestAttackUnguardedRoute(t *testing.T) {
 	r := &router{mux: chi.NewRouter(), authority: noGrants{}}
-	(&handler{cluster: &echo{}}).register(r)
+	routes := (&handler{cluster: &echo{}}).routes()
+	r.register(routes)
 	err := chi.Walk(r.mux, func(method, path string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
-		i := slices.IndexFunc(r.routes, func(r Route) bool { return r.Pattern == method+" "+path })
+		i := slices.IndexFunc(routes, func(r Route) bool { return r.Pattern == method+" "+path })
 		if i < 0 {
-			t.Fatalf("%s %s has no row in route_capabilities.go", method, path)
+			t.Fatalf("%s %s has no Route", method, path)
 		}
-		row := r.routes[i]
+		row := routes[i]
 		if row.Action == "" || (row.Capability.Check() != nil) != (row.Scope == ScopeCaller) ||
 			row.Scope == ScopeName && row.parameter() != "name" {
 			t.Errorf("invalid row %+v", row)

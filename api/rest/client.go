@@ -233,3 +233,10 @@ func (c *Client) connectionError(ctx context.Context, err error) error {
 
 // noRedirects prevents a node from redirecting a server's requests. The API itself never redirects.
 func noRedirects(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+
+// expand replaces the parameter in a path such as /v1/jobs/{name}.
+func expand(path, value string) string {
+	before, rest, _ := strings.Cut(path, "{")
+	_, after, _ := strings.Cut(rest, "}")
+	return before + url.PathEscape(value) + after
+}

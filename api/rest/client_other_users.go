@@ -51,15 +51,21 @@ func mayContainSecrets(r *http.Request) bool {
 		return false
 	}
 	harmless := http.NewServeMux()
-	for _, route := range []Route{
-		routeStopJob, routePurgeJob, routeScaleJob, routeRestartJob, routeRevertJob, routeTagJob, routeChangeDeployment,
-		routeStopAlloc, routeRemoveNode, routeEligibility, routeDrain, routeCancelDrain, routeCreateVolume,
-		routeDeleteVolume, routeReleaseVolume, routeMoveVolume, routeCancelMove, routeSetQuota, routeRevertSecret,
-		routeDeleteSecret, routePlanRebalance, routeBeginRebalance, routeCancelRebalance, routeRemovePeer, routeLeave,
-		routeInvite, routeUninvite, routeRotateRoot, routeGrant, routeRevoke, routeCreateToken, routeRevokeToken,
-		routeInviteUser, routeDeleteCert, routeRenewCert, routeAllowEdge,
+	for _, pattern := range []string{
+		"POST /v1/jobs/{name}/stop", "POST /v1/jobs/{name}/purge", "POST /v1/jobs/{name}/scale",
+		"POST /v1/jobs/{name}/restart", "POST /v1/jobs/{name}/revert", "POST /v1/jobs/{name}/tag",
+		"POST /v1/deployments/{id}", "POST /v1/allocations/{id}/stop", "POST /v1/nodes/{id}/remove",
+		"POST /v1/nodes/{id}/eligibility", "POST /v1/nodes/{id}/drain", "POST /v1/nodes/{id}/drain/cancel",
+		"POST /v1/volumes", "POST /v1/volumes/{name}/delete", "POST /v1/volumes/{name}/release",
+		"POST /v1/volumes/{name}/move", "POST /v1/volumes/{name}/move/cancel", "POST /v1/namespaces/{name}/quota",
+		"POST /v1/secrets/{name}/revert", "DELETE /v1/secrets/{name}", "POST /v1/rebalance/plan",
+		"POST /v1/rebalance", "POST /v1/rebalance/cancel", "POST /v1/operator/raft/peers/{id}/remove",
+		"POST /v1/operator/leave", "POST /v1/trust/invitations", "POST /v1/trust/invitations/{id}/revoke",
+		"POST /v1/trust/rotate", "POST /v1/access/grants", "POST /v1/access/grants/revoke", "POST /v1/access/tokens",
+		"POST /v1/access/tokens/{id}/revoke", "POST /v1/access/invitations", "POST /v1/certificates/{name}/delete",
+		"POST /v1/certificates/{name}/renew", "POST /v1/nodes/{id}/edge",
 	} {
-		harmless.Handle(route.Pattern, http.NotFoundHandler())
+		harmless.Handle(pattern, http.NotFoundHandler())
 	}
 	_, pattern := harmless.Handler(r)
 	return pattern == ""

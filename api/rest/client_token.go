@@ -47,7 +47,7 @@ func (t bearerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", "Bearer "+t.secret)
 	// This request removes whichever server receives it, so it must not fall back to another server.
-	if r.URL.Path == routeLeave.path() {
+	if r.URL.Path == "/v1/operator/leave" {
 		return t.exact.RoundTrip(r)
 	}
 	return t.next.RoundTrip(r)

@@ -17,7 +17,7 @@ func ForwardUpgrade(w http.ResponseWriter, r *http.Request, resp *http.Response)
 	stream, ok := resp.Body.(io.ReadWriteCloser)
 	if !ok {
 		resp.Body.Close()
-		writeError(w, api.Errorf(api.CodeInternal, "%s: failed to forward the %.40q connection upgrade", r.URL.Path,
+		WriteError(w, api.Errorf(api.CodeInternal, "%s: failed to forward the %.40q connection upgrade", r.URL.Path,
 			resp.Header.Get("Upgrade")))
 		return
 	}
@@ -39,7 +39,7 @@ func upgrade(w http.ResponseWriter, r *http.Request, protocol string, stream io.
 	conn, buffered, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		stream.Close()
-		writeError(w, api.Errorf(api.CodeInternal, "failed to upgrade the connection: %w", err))
+		WriteError(w, api.Errorf(api.CodeInternal, "failed to upgrade the connection: %w", err))
 		return
 	}
 	head := "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + protocol + "\r\n\r\n"

@@ -48,6 +48,6 @@ func TestRouteDocs(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if want != string(text) {
-		t.Errorf("%s is out of date. Run: go test ./api/rest -run TestRouteDocs -rewrite", docsFile)
+		t.Errorf("%s is out of date. Run: go test ./agent/httpapi -run TestRouteDocs -rewrite", docsFile)
 	}
 }

@@ -19,7 +19,7 @@ var methodServerFacts = newJSONMethod[struct{}, api.MachineFacts]("server-facts"
 func (h *handler) diagnose(w http.ResponseWriter, r *http.Request) {
 	report, err := h.cluster.Diagnose(r.Context(), api.DoctorRequest{Ignore: r.URL.Query()["ignore"]})
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	writeJSON(w, http.StatusOK, report)
@@ -28,7 +28,7 @@ func (h *handler) diagnose(w http.ResponseWriter, r *http.Request) {
 // Diagnose implements api.Doctor.
 func (c *Client) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.DoctorReport, error) {
 	query := url.Values{"ignore": r.Ignore}.Encode()
-	report, _, err := get[*api.DoctorReport](ctx, c, routeDoctor.path()+"?"+query, api.Query{})
+	report, _, err := get[*api.DoctorReport](ctx, c, "/v1/operator/doctor?"+query, api.Query{})
 	return report, err
 }
 

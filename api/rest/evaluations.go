@@ -6,17 +6,24 @@ import (
 	"cube/api"
 )
 
-func (h *handler) evaluationRoutes(r *router) {
-	r.handle(routeEvaluations, listAll(h, h.cluster.ListEvaluations))
-	r.handle(routeEvaluation, read(h, "id", h.cluster.Evaluation))
+func (h *handler) evaluationRoutes() []Route {
+	return []Route{{
+		Pattern: "GET /v1/evaluations", summary: "List evaluations",
+		Capability: api.CapRead, Scope: ScopeFiltered, Action: "evaluation.list",
+		handler: listAll(h, h.cluster.ListEvaluations),
+	}, {
+		Pattern: "GET /v1/evaluations/{id}", summary: "Get an evaluation",
+		Capability: api.CapRead, Scope: ScopeFiltered, Action: "evaluation.read",
+		handler: read(h, "id", h.cluster.Evaluation),
+	}}
 }
 
 // ListEvaluations implements api.Evaluations.
 func (c *Client) ListEvaluations(ctx context.Context, q api.Query) ([]*api.EvaluationView, api.ReadMeta, error) {
-	return get[[]*api.EvaluationView](ctx, c, routeEvaluations.path(), q)
+	return get[[]*api.EvaluationView](ctx, c, "/v1/evaluations", q)
 }
 
 // Evaluation implements api.Evaluations.
 func (c *Client) Evaluation(ctx context.Context, id string, q api.Query) (*api.EvaluationView, api.ReadMeta, error) {
-	return get[*api.EvaluationView](ctx, c, routeEvaluation.path(id), q)
+	return get[*api.EvaluationView](ctx, c, expand("/v1/evaluations/{id}", id), q)
 }

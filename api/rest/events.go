@@ -17,9 +17,18 @@ import (
 // eventWriteTimeout is how long to wait for a slow client to read events before disconnecting it.
 const eventWriteTimeout = 30 * time.Second
 
-func (h *handler) eventRoutes(r *router) {
-	r.handle(routeEvents, h.events)
-	r.handle(routeJobTimeline, list(h, "name", h.cluster.JobTimeline))
+func (h *handler) eventRoutes() []Route {
+	return []Route{{
+		Pattern: "GET /v1/events", summary: "Stream events",
+		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.events", forwarding: neverForward,
+		signature: returns[eventLine], media: mediaLines,
+		query:   "follow:boolean topic:array job namespace node tail:integer index:integer",
+		handler: http.HandlerFunc(h.events),
+	}, {
+		Pattern: "GET /v1/jobs/{name}/timeline", summary: "Get a job's timeline",
+		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
+		handler: list(h, "name", h.cluster.JobTimeline),
+	}}
 }
 
 // eventLine is a single line in the event stream. It holds an event, an error that terminates the stream, or a marker.
@@ -33,7 +42,7 @@ type eventLine struct {
 func (h *handler) events(w http.ResponseWriter, r *http.Request) {
 	req, err := parseEventRequest(r.URL.Query())
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	control := http.NewResponseController(w)
@@ -59,7 +68,7 @@ func (h *handler) events(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case err == nil || r.Context().Err() != nil:
 	case !started:
-		writeError(w, err)
+		WriteError(w, err)
 	default:
 		lines.Encode(eventLine{Error: &api.Error{Code: api.CodeOf(err),
 			Message: err.Error()}}) // an error only means that the client has disconnected
@@ -106,7 +115,7 @@ func (c *Client) Events(ctx context.Context, r api.EventRequest, handle func(api
 	if r.Follow {
 		v.Set("follow", "true")
 	}
-	resp, err := c.send(ctx, http.MethodGet, routeEvents.path()+"?"+v.Encode(), nil, nil)
+	resp, err := c.send(ctx, http.MethodGet, "/v1/events?"+v.Encode(), nil, nil)
 	if err != nil {
 		return err
 	}
@@ -139,5 +148,5 @@ func (c *Client) Events(ctx context.Context, r api.EventRequest, handle func(api
 
 // JobTimeline implements api.Events.
 func (c *Client) JobTimeline(ctx context.Context, name string, q api.Query) ([]*api.EventView, api.ReadMeta, error) {
-	return get[[]*api.EventView](ctx, c, routeJobTimeline.path(name), q)
+	return get[[]*api.EventView](ctx, c, expand("/v1/jobs/{name}/timeline", name), q)
 }

@@ -21,22 +21,22 @@ func serveExec(w http.ResponseWriter, r *http.Request,
 	open func(context.Context, api.ExecRequest) (io.ReadWriteCloser, error)) {
 	var req api.ExecRequest
 	if err := readJSON(w, r, &req); err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	if err := req.Check(); err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	if r.Header.Get("Upgrade") != protocolExec {
-		writeError(w, api.Errorf(api.CodeInvalid,
+		WriteError(w, api.Errorf(api.CodeInvalid,
 			"this endpoint requires a connection upgrade: send the headers Connection: Upgrade and Upgrade: %s",
 			protocolExec))
 		return
 	}
 	stream, err := open(r.Context(), req)
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	upgrade(w, r, protocolExec, stream)
@@ -80,7 +80,7 @@ func upgraded(resp *http.Response, from string) (io.ReadWriteCloser, error) {
 
 // Exec implements api.Allocations.
 func (c *Client) Exec(ctx context.Context, id string, r api.ExecRequest) (io.ReadWriteCloser, error) {
-	resp, err := requestExec(ctx, c.http, c.base+routeExec.path(id), r)
+	resp, err := requestExec(ctx, c.http, c.base+expand("/v1/allocations/{id}/exec", id), r)
 	if err != nil {
 		return nil, c.connectionError(ctx, err)
 	}

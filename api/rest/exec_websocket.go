@@ -30,7 +30,7 @@ func WithExecWebSocket(a Authority, routes http.Handler) http.Handler {
 	r.add(RouteExecWebSocket, func(w http.ResponseWriter, r *http.Request) {
 		exec, err := readExecRequest(r)
 		if err != nil {
-			writeError(w, err)
+			WriteError(w, err)
 			return
 		}
 		routes.ServeHTTP(w, exec)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"runtime/debug"
+	"slices"
 
 	"github.com/go-chi/chi/v5"
 	"github.com/hashicorp/go-hclog"
@@ -20,8 +21,6 @@ const (
 	HeaderRequestID = "X-Cube-Request-ID" // idempotency key that makes it safe to retry a write
 	// HeaderDiscardData is "true" to set api.WriteMeta.DiscardData.
 	HeaderDiscardData = "X-Cube-Discard-Data"
-	// HeaderCode holds the error's api.Code. Agents use it when forwarding requests.
-	HeaderCode = "X-Cube-Code"
 )
 
 // handler serves an api.Cluster.
@@ -40,44 +39,47 @@ func NewHandler(c api.Cluster, a Authority, logger hclog.Logger) http.Handler {
 	r := chi.NewRouter()
 	r.Use(h.recoverPanics)
 	r.NotFound(func(w http.ResponseWriter, r *http.Request) {
-		writeError(w, api.Errorf(api.CodeNotFound, "unknown route %s %s", r.Method, r.URL.Path))
+		WriteError(w, api.Errorf(api.CodeNotFound, "unknown route %s %s", r.Method, r.URL.Path))
 	})
 	r.MethodNotAllowed(func(w http.ResponseWriter, r *http.Request) {
 		writeStatus(w, http.StatusMethodNotAllowed,
 			api.Errorf(api.CodeInvalid, "%s does not support the method %s", r.URL.Path, r.Method))
 	})
-	h.register(&router{mux: r, authority: a})
+	(&router{mux: r, authority: a}).register(h.routes())
 	return resetRouteContext(r)
 }
 
-func (h *handler) register(r *router) {
-	h.jobRoutes(r)
-	h.taskFileRoutes(r)
-	h.jobBrowsingRoutes(r)
-	h.historyRoutes(r)
-	h.planRoutes(r)
-	h.nodeRoutes(r)
-	h.trustRoutes(r)
-	h.volumeRoutes(r)
-	h.namespaceRoutes(r)
-	h.routingRoutes(r)
-	h.secretRoutes(r)
-	h.certificateRoutes(r)
-	h.imageRoutes(r)
-	h.rebalanceRoutes(r)
-	h.allocationRoutes(r)
-	h.evaluationRoutes(r)
-	h.eventRoutes(r)
-	h.deploymentRoutes(r)
-	h.operatorRoutes(r)
-	h.backupRoutes(r)
-	h.notifyRoutes(r)
-	h.restartLockRoutes(r)
-	h.grantRoutes(r)
-	h.tokenRoutes(r)
-	h.browserRoutes(r)
-	h.auditRoutes(r)
-	h.openAPIRoutes(r)
+// routes returns the routes of all subjects.
+func (h *handler) routes() []Route {
+	return slices.Concat(
+		h.jobRoutes(),
+		h.taskFileRoutes(),
+		h.jobBrowsingRoutes(),
+		h.historyRoutes(),
+		h.planRoutes(),
+		h.nodeRoutes(),
+		h.trustRoutes(),
+		h.volumeRoutes(),
+		h.namespaceRoutes(),
+		h.routingRoutes(),
+		h.secretRoutes(),
+		h.certificateRoutes(),
+		h.imageRoutes(),
+		h.rebalanceRoutes(),
+		h.allocationRoutes(),
+		h.evaluationRoutes(),
+		h.eventRoutes(),
+		h.deploymentRoutes(),
+		h.operatorRoutes(),
+		h.backupRoutes(),
+		h.notifyRoutes(),
+		h.restartLockRoutes(),
+		h.grantRoutes(),
+		h.tokenRoutes(),
+		h.browserRoutes(),
+		h.auditRoutes(),
+		h.openAPIRoutes(),
+	)
 }
 
 // resetRouteContext removes the state that an earlier router left in the request context. Otherwise, this router would
@@ -112,5 +114,5 @@ func (h *handler) recoverPanics(next http.Handler) http.Handler {
 func (h *handler) fail(w http.ResponseWriter, r *http.Request, p *panicError) {
 	h.logger.Error("request panicked", "method", r.Method, "path", r.URL.Path, "panic", p.value, "stack",
 		string(p.stack))
-	writeError(w, api.Errorf(api.CodeInternal, "%s %s failed: %v", r.Method, r.URL.Path, p.value))
+	WriteError(w, api.Errorf(api.CodeInternal, "%s %s failed: %v", r.Method, r.URL.Path, p.value))
 }

@@ -15,7 +15,7 @@ import (
 func (h *handler) health(w http.ResponseWriter, r *http.Request) {
 	v, err := h.cluster.Health(r.Context())
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	status := http.StatusOK
@@ -39,7 +39,7 @@ func WriteHealthStatus(w http.ResponseWriter, healthy bool) {
 
 // Health implements api.Operator. Leader is empty if the agent has no known leader.
 func (c *Client) Health(ctx context.Context) (*api.Health, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+routeHealth.path(), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+"/v1/health", nil)
 	if err != nil {
 		return nil, api.Errorf(api.CodeInvalid, "failed to create health request for %s: %w", c.address, err)
 	}

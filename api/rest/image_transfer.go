@@ -2,6 +2,7 @@ package rest
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -30,7 +31,7 @@ func NewImageSourceHandler(source api.ImageSource, sender senderFunc) http.Handl
 	r.Get(PathImageSource+"{id}/{image}", withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
 		manifest, err := source.ImageManifest(r.Context(), request(r, id))
 		if err != nil {
-			writeError(w, err)
+			WriteError(w, err)
 			return
 		}
 		writeJSON(w, http.StatusOK, manifest)
@@ -59,7 +60,7 @@ func NewImagePeerHandler(p api.ImagePeer, sender senderFunc) http.Handler {
 	routes := resetRouteContext(r)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if role, _ := sender(r.Context()); role != api.RoleServer {
-			writeError(w, api.Errorf(api.CodeForbidden, "only servers can copy images"))
+			WriteError(w, api.Errorf(api.CodeForbidden, "only servers can copy images"))
 			return
 		}
 		routes.ServeHTTP(w, r)
@@ -68,7 +69,7 @@ func NewImagePeerHandler(p api.ImagePeer, sender senderFunc) http.Handler {
 
 func serveBlob(w http.ResponseWriter, stream io.ReadCloser, err error) {
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	defer stream.Close()
@@ -79,23 +80,36 @@ func serveBlob(w http.ResponseWriter, stream io.ReadCloser, err error) {
 }
 
 // imageTransfer is the client for both handlers.
-type imageTransfer struct{ client *Client }
+type imageTransfer struct {
+	internalClient
+	client *Client
+}
 
 // NewImageSource returns a client for the server at the other end of a node's session.
 func NewImageSource(rt http.RoundTripper) api.ImageSource {
-	return imageTransfer{NewTransportClient(rt)}
+	return imageTransfer{newInternalClient(rt), NewTransportClient(rt)}
 }
 
 // NewImagePeer returns a client for the remote end of a server-to-server session.
-func NewImagePeer(rt http.RoundTripper) api.ImagePeer { return imageTransfer{NewTransportClient(rt)} }
+func NewImagePeer(rt http.RoundTripper) api.ImagePeer {
+	return imageTransfer{newInternalClient(rt), NewTransportClient(rt)}
+}
 
 func imagePath(r api.ImageRequest, suffix string) string {
 	return fmt.Sprintf("%s%d/%s%s?index=%d", PathImageSource, r.Allocation, url.PathEscape(r.Image), suffix, r.Index)
 }
 
 func (t imageTransfer) ImageManifest(ctx context.Context, r api.ImageRequest) (*api.ImageManifest, error) {
-	manifest, _, err := get[*api.ImageManifest](ctx, t.client, imagePath(r, ""), api.Query{})
-	return manifest, err
+	body, err := t.client.Download(ctx, imagePath(r, ""))
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	var manifest *api.ImageManifest
+	if err := json.NewDecoder(body).Decode(&manifest); err != nil {
+		return nil, fmt.Errorf("failed to read the response to GET %s from the server: %w", imagePath(r, ""), err)
+	}
+	return manifest, nil
 }
 
 func (t imageTransfer) OpenImageBlob(ctx context.Context, r api.ImageRequest, digest string) (io.ReadCloser, error) {
@@ -107,12 +121,12 @@ func (t imageTransfer) OpenLocalBlob(ctx context.Context, namespace, digest stri
 }
 
 func (t imageTransfer) ReplicateBlobs(ctx context.Context, set api.BlobSet) error {
-	_, err := call[api.BlobSet, struct{}](ctx, internalClient{t.client.http}, PathImagePeer+"replicate", &set)
+	_, err := call[api.BlobSet, struct{}](ctx, t.internalClient, PathImagePeer+"replicate", &set)
 	return err
 }
 
 func (t imageTransfer) LeaderIndex(ctx context.Context) (uint64, error) {
-	index, err := call[struct{}, uint64](ctx, internalClient{t.client.http}, PathImagePeer+"index", &struct{}{})
+	index, err := call[struct{}, uint64](ctx, t.internalClient, PathImagePeer+"index", &struct{}{})
 	if err != nil {
 		return 0, err
 	}

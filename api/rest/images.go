@@ -15,15 +15,34 @@ import (
 	"cube/api"
 )
 
-func (h *handler) imageRoutes(r *router) {
-	r.handle(routeImages, listAll(h, h.cluster.ListImages))
-	r.handle(routeBeginPush, writeBody("", withoutMeta(h.beginImagePush)))
-	r.handle(routeUploadBlob, write(h.uploadBlob))
-	r.handle(routeCommitImage, writeBody("", withoutID(h.cluster.CommitImage)))
-	r.handle(routeDeleteImage, writeBody("",
-		func(ctx context.Context, _ string, in api.ImageRemoval, m api.WriteMeta) (struct{}, error) {
-			return struct{}{}, h.cluster.DeleteImage(ctx, in, m)
-		}))
+func (h *handler) imageRoutes() []Route {
+	return []Route{{
+		Pattern: "GET /v1/images", summary: "List images",
+		Capability: api.CapRead, Scope: ScopeFiltered, Action: "image.list",
+		handler: listAll(h, h.cluster.ListImages),
+	}, {
+		Pattern: "POST /v1/images/uploads", summary: "Begin an image push",
+		Capability: api.CapRun, Scope: ScopeFiltered, Action: "image.upload",
+		signature: api.Cluster.BeginImagePush,
+		handler:   writeBody("", withoutMeta(h.beginImagePush)),
+	}, {
+		Pattern: "PUT /v1/images/uploads/{digest}", summary: "Upload part of a blob",
+		Capability: api.CapRun, Scope: ScopeFiltered, Action: "image.upload",
+		signature: api.Cluster.UploadBlob, body: rawBody, query: "namespace size:integer offset:integer",
+		handler: write(h.uploadBlob),
+	}, {
+		Pattern: "POST /v1/images", summary: "Complete an image push",
+		Capability: api.CapRun, Scope: ScopeFiltered, Action: "image.push",
+		handler: writeBody("", withoutID(h.cluster.CommitImage)),
+	}, {
+		Pattern: "POST /v1/images/delete", summary: "Delete an image",
+		Capability: api.CapRun, Scope: ScopeFiltered, Action: "image.delete",
+		signature: api.Cluster.DeleteImage,
+		handler: writeBody("",
+			func(ctx context.Context, _ string, in api.ImageRemoval, m api.WriteMeta) (struct{}, error) {
+				return struct{}{}, h.cluster.DeleteImage(ctx, in, m)
+			}),
+	}}
 }
 
 func (h *handler) beginImagePush(ctx context.Context, p api.ImagePush) ([]api.BlobUpload, error) {
@@ -57,12 +76,12 @@ func (h *handler) uploadBlob(ctx context.Context, r *http.Request, _ api.WriteMe
 
 // ListImages implements api.Images.
 func (c *Client) ListImages(ctx context.Context, q api.Query) ([]*api.ImageView, api.ReadMeta, error) {
-	return get[[]*api.ImageView](ctx, c, routeImages.path(), q)
+	return get[[]*api.ImageView](ctx, c, "/v1/images", q)
 }
 
 // BeginImagePush implements api.Images.
 func (c *Client) BeginImagePush(ctx context.Context, p api.ImagePush) ([]api.BlobUpload, error) {
-	return post[[]api.BlobUpload](ctx, c, routeBeginPush.path(), p, api.WriteMeta{})
+	return post[[]api.BlobUpload](ctx, c, "/v1/images/uploads", p, api.WriteMeta{})
 }
 
 // UploadBlob implements api.Images. It compresses the chunk for the transfer.
@@ -75,7 +94,8 @@ func (c *Client) UploadBlob(ctx context.Context, namespace string, at api.BlobUp
 	}
 	query := url.Values{"namespace": {namespace}, "size": {fmt.Sprint(at.Size)}, "offset": {fmt.Sprint(at.Offset)}}
 	header := http.Header{"Content-Type": {"application/octet-stream"}, "Content-Encoding": {"gzip"}}
-	resp, err := c.send(ctx, http.MethodPut, routeUploadBlob.path(at.Digest)+"?"+query.Encode(), header, &body)
+	resp, err := c.send(ctx, http.MethodPut, expand("/v1/images/uploads/{digest}", at.Digest)+"?"+query.Encode(),
+		header, &body)
 	if err != nil {
 		return nil, err
 	}
@@ -88,11 +108,11 @@ func (c *Client) UploadBlob(ctx context.Context, namespace string, at api.BlobUp
 
 // CommitImage implements api.Images.
 func (c *Client) CommitImage(ctx context.Context, p api.ImagePush, w api.WriteMeta) (*api.Image, error) {
-	return post[*api.Image](ctx, c, routeCommitImage.path(), p, w)
+	return post[*api.Image](ctx, c, "/v1/images", p, w)
 }
 
 // DeleteImage implements api.Images.
 func (c *Client) DeleteImage(ctx context.Context, r api.ImageRemoval, w api.WriteMeta) error {
-	_, err := post[struct{}](ctx, c, routeDeleteImage.path(), r, w)
+	_, err := post[struct{}](ctx, c, "/v1/images/delete", r, w)
 	return err
 }

@@ -25,22 +25,22 @@ func internalHandler[In, Out any](f func(ctx context.Context, in *In) (*Out, err
 				err = api.Errorf(api.CodeTooLarge, "%s: the request body must not exceed %d bytes", r.URL.Path,
 					maxInternalBody)
 			}
-			writeError(w, err)
+			WriteError(w, err)
 			return
 		}
 		in := new(In)
 		if err := json.Unmarshal(b, in); err != nil {
-			writeError(w, api.Errorf(api.CodeInvalid, "%s: failed to decode the request body: %w", r.URL.Path, err))
+			WriteError(w, api.Errorf(api.CodeInvalid, "%s: failed to decode the request body: %w", r.URL.Path, err))
 			return
 		}
 		out, err := f(r.Context(), in)
 		if err != nil {
-			writeError(w, err)
+			WriteError(w, err)
 			return
 		}
 		body, err := json.Marshal(out)
 		if err != nil {
-			writeError(w, fmt.Errorf("failed to encode the response to %s: %w", r.URL.Path, err))
+			WriteError(w, fmt.Errorf("failed to encode the response to %s: %w", r.URL.Path, err))
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
@@ -50,6 +50,10 @@ func internalHandler[In, Out any](f func(ctx context.Context, in *In) (*Out, err
 
 // internalClient sends JSON requests to another agent over a session. See internalHandler for the server side.
 type internalClient struct{ http *http.Client }
+
+func newInternalClient(rt http.RoundTripper) internalClient {
+	return internalClient{&http.Client{CheckRedirect: noRedirects, Transport: rt}}
+}
 
 func call[In, Out any](ctx context.Context, m internalClient, path string, in *In) (*Out, error) {
 	return callWithLimit[In, Out](ctx, m, path, in, maxInternalBody)

@@ -9,16 +9,40 @@ import (
 	"cube/api"
 )
 
-func (h *handler) jobBrowsingRoutes(r *router) {
-	r.handle(routeJobSummaries, readFiltered(h, "", parseJobFilter,
-		func(ctx context.Context, _ string, f api.JobFilter, q api.Query) (*api.JobPage, api.ReadMeta, error) {
-			return h.cluster.JobSummaries(ctx, f, q)
-		}))
-	r.handle(routeJobOverview, read(h, "name", h.cluster.JobOverview))
-	r.handle(routeJobInstances, readFiltered(h, "name", parseInstanceFilter, h.cluster.JobInstances))
-	r.handle(routeJobLanes, readFiltered(h, "name", parseInstanceFilter, h.cluster.JobLanes))
-	r.handle(routeJobPlacement, readFiltered(h, "name", parseInstanceFilter, h.cluster.JobPlacement))
-	r.handle(routeJobChanges, read(h, "name", h.cluster.JobChanges))
+func (h *handler) jobBrowsingRoutes() []Route {
+	return []Route{{
+		Pattern: "GET /v1/job-summaries", summary: "List job summaries",
+		Capability: api.CapRead, Scope: ScopeFiltered, Action: "job.list",
+		signature: api.Cluster.JobSummaries, query: pagingParameters + " status search parent sort",
+		handler: readFiltered(h, "", parseJobFilter,
+			func(ctx context.Context, _ string, f api.JobFilter, q api.Query) (*api.JobPage, api.ReadMeta, error) {
+				return h.cluster.JobSummaries(ctx, f, q)
+			}),
+	}, {
+		Pattern: "GET /v1/jobs/{name}/overview", summary: "Get a summary of a job",
+		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
+		handler: read(h, "name", h.cluster.JobOverview),
+	}, {
+		Pattern: "GET /v1/jobs/{name}/instances", summary: "List a job's current instances",
+		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
+		signature: api.Cluster.JobInstances, query: instanceFilterParameters,
+		handler: readFiltered(h, "name", parseInstanceFilter, h.cluster.JobInstances),
+	}, {
+		Pattern: "GET /v1/jobs/{name}/lanes", summary: "Get a job's placement history",
+		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
+		signature: api.Cluster.JobLanes, query: instanceFilterParameters,
+		handler: readFiltered(h, "name", parseInstanceFilter, h.cluster.JobLanes),
+	}, {
+		Pattern: "GET /v1/jobs/{name}/placement", summary: "Explain where one task can run",
+		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
+		signature: api.Cluster.JobPlacement, query: "task node instance:integer",
+		handler: readFiltered(h, "name", parseInstanceFilter, h.cluster.JobPlacement),
+	}, {
+		Pattern: "GET /v1/jobs/{name}/changes", summary: "List the changes to a job",
+		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
+		query:   pagingParameters,
+		handler: read(h, "name", h.cluster.JobChanges),
+	}}
 }
 
 // readFiltered is like read, but for an endpoint that has its own query parameters.
@@ -27,12 +51,12 @@ func readFiltered[F, T any](h *handler, key string, parse func(url.Values) (F, e
 	return func(w http.ResponseWriter, r *http.Request) {
 		filter, err := parse(r.URL.Query())
 		if err != nil {
-			writeError(w, err)
+			WriteError(w, err)
 			return
 		}
 		read(h, key, func(ctx context.Context, id string, q api.Query) (T, api.ReadMeta, error) {
 			return f(ctx, id, filter, q)
-		})(w, r)
+		}).ServeHTTP(w, r)
 	}
 }
 
@@ -83,34 +107,35 @@ func instanceParameters(f api.InstanceFilter) map[string]string {
 
 // JobSummaries implements api.JobBrowser.
 func (c *Client) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query) (*api.JobPage, api.ReadMeta, error) {
-	return getFiltered[*api.JobPage](ctx, c, routeJobSummaries.path(),
+	return getFiltered[*api.JobPage](ctx, c, "/v1/job-summaries",
 		map[string]string{"status": f.Status, "search": f.Search, "parent": f.Parent, "sort": f.Sort}, q)
 }
 
 // JobOverview implements api.JobBrowser.
 func (c *Client) JobOverview(ctx context.Context, name string, q api.Query) (*api.JobOverview, api.ReadMeta, error) {
-	return get[*api.JobOverview](ctx, c, routeJobOverview.path(name), q)
+	return get[*api.JobOverview](ctx, c, expand("/v1/jobs/{name}/overview", name), q)
 }
 
 // JobInstances implements api.JobBrowser.
 func (c *Client) JobInstances(ctx context.Context, name string, f api.InstanceFilter,
 	q api.Query) (*api.InstancePage, api.ReadMeta, error) {
-	return getFiltered[*api.InstancePage](ctx, c, routeJobInstances.path(name), instanceParameters(f), q)
+	return getFiltered[*api.InstancePage](ctx, c, expand("/v1/jobs/{name}/instances", name), instanceParameters(f), q)
 }
 
 // JobLanes implements api.JobBrowser.
 func (c *Client) JobLanes(ctx context.Context, name string, f api.InstanceFilter,
 	q api.Query) (*api.LanePage, api.ReadMeta, error) {
-	return getFiltered[*api.LanePage](ctx, c, routeJobLanes.path(name), instanceParameters(f), q)
+	return getFiltered[*api.LanePage](ctx, c, expand("/v1/jobs/{name}/lanes", name), instanceParameters(f), q)
 }
 
 // JobPlacement implements api.JobBrowser.
 func (c *Client) JobPlacement(ctx context.Context, name string, f api.InstanceFilter,
 	q api.Query) (*api.PlacementReport, api.ReadMeta, error) {
-	return getFiltered[*api.PlacementReport](ctx, c, routeJobPlacement.path(name), instanceParameters(f), q)
+	return getFiltered[*api.PlacementReport](ctx, c, expand("/v1/jobs/{name}/placement", name), instanceParameters(f),
+		q)
 }
 
 // JobChanges implements api.JobBrowser.
 func (c *Client) JobChanges(ctx context.Context, name string, q api.Query) (*api.ChangePage, api.ReadMeta, error) {
-	return get[*api.ChangePage](ctx, c, routeJobChanges.path(name), q)
+	return get[*api.ChangePage](ctx, c, expand("/v1/jobs/{name}/changes", name), q)
 }

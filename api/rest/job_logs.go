@@ -29,12 +29,12 @@ type JobLogLine struct {
 func (h *handler) jobLogs(w http.ResponseWriter, r *http.Request) {
 	request, err := parseJobLogRequest(r)
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	reader, err := logmerge.Open(r.Context(), &limitedLogSource{Source: h.cluster, open: &h.logStreams}, request)
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")

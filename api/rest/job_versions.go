@@ -6,14 +6,36 @@ import (
 	"cube/api"
 )
 
-func (h *handler) historyRoutes(r *router) {
-	r.handle(routeJobHistory, list(h, "name", h.cluster.JobHistory))
-	r.handle(routeTagJob, writeBody("name", h.cluster.TagVersion))
-	r.handle(routeRevertJob, writeBody("name", h.cluster.RevertJob))
-	r.handle(routeScaleJob, writeBody("name", h.scaleJob))
-	r.handle(routeRestartJob, writeBody("name", h.cluster.RestartJob))
-	r.handle(routeOpenConsole, writeBody("name", h.cluster.OpenConsole))
-	r.handle(routeDispatchJob, writeBody("name", h.cluster.DispatchJob))
+func (h *handler) historyRoutes() []Route {
+	return []Route{{
+		Pattern: "GET /v1/jobs/{name}/history", summary: "List a job's versions with their changes",
+		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
+		handler: list(h, "name", h.cluster.JobHistory),
+	}, {
+		Pattern: "POST /v1/jobs/{name}/tag", summary: "Tag a version of a job",
+		Capability: api.CapRun, Scope: ScopeName, Action: "job.tag",
+		handler: writeBody("name", h.cluster.TagVersion),
+	}, {
+		Pattern: "POST /v1/jobs/{name}/revert", summary: "Revert a job to an earlier version",
+		Capability: api.CapRun, Scope: ScopeName, Action: "job.revert",
+		handler: writeBody("name", h.cluster.RevertJob),
+	}, {
+		Pattern: "POST /v1/jobs/{name}/scale", summary: "Change a task's instance count",
+		Capability: api.CapRun, Scope: ScopeName, Action: "job.scale",
+		handler: writeBody("name", h.scaleJob),
+	}, {
+		Pattern: "POST /v1/jobs/{name}/restart", summary: "Replace a job's instances",
+		Capability: api.CapRun, Scope: ScopeName, Action: "job.restart",
+		handler: writeBody("name", h.cluster.RestartJob),
+	}, {
+		Pattern: "POST /v1/jobs/{name}/console", summary: "Prepare a fresh container of a task",
+		Capability: api.CapExec, Scope: ScopeName, Action: "job.console",
+		handler: writeBody("name", h.cluster.OpenConsole),
+	}, {
+		Pattern: "POST /v1/jobs/{name}/dispatch", summary: "Launch a parameterized or periodic job",
+		Capability: api.CapRun, Scope: ScopeName, Action: "job.dispatch",
+		handler: writeBody("name", h.cluster.DispatchJob),
+	}}
 }
 
 // scaleBody is the request body for POST /v1/jobs/NAME/scale. Unlike api.ScaleRequest, it can distinguish an omitted
@@ -34,40 +56,40 @@ func (h *handler) scaleJob(ctx context.Context, name string, in scaleBody, m api
 
 // JobHistory implements api.History.
 func (c *Client) JobHistory(ctx context.Context, name string, q api.Query) ([]*api.Revision, api.ReadMeta, error) {
-	return get[[]*api.Revision](ctx, c, routeJobHistory.path(name), q)
+	return get[[]*api.Revision](ctx, c, expand("/v1/jobs/{name}/history", name), q)
 }
 
 // TagVersion implements api.History.
 func (c *Client) TagVersion(ctx context.Context, name string, r api.TagRequest, w api.WriteMeta) (*api.Job, error) {
-	return post[*api.Job](ctx, c, routeTagJob.path(name), r, w)
+	return post[*api.Job](ctx, c, expand("/v1/jobs/{name}/tag", name), r, w)
 }
 
 // RevertJob implements api.History.
 func (c *Client) RevertJob(ctx context.Context, name string, r api.RevertRequest,
 	w api.WriteMeta) (*api.Registered, error) {
-	return post[*api.Registered](ctx, c, routeRevertJob.path(name), r, w)
+	return post[*api.Registered](ctx, c, expand("/v1/jobs/{name}/revert", name), r, w)
 }
 
 // ScaleJob implements api.History.
 func (c *Client) ScaleJob(ctx context.Context, name string, r api.ScaleRequest,
 	w api.WriteMeta) (*api.Registered, error) {
-	return post[*api.Registered](ctx, c, routeScaleJob.path(name), r, w)
+	return post[*api.Registered](ctx, c, expand("/v1/jobs/{name}/scale", name), r, w)
 }
 
 // RestartJob implements api.History.
 func (c *Client) RestartJob(ctx context.Context, name string, r api.RestartRequest,
 	w api.WriteMeta) (*api.Registered, error) {
-	return post[*api.Registered](ctx, c, routeRestartJob.path(name), r, w)
+	return post[*api.Registered](ctx, c, expand("/v1/jobs/{name}/restart", name), r, w)
 }
 
 // DispatchJob implements api.Dispatches.
 func (c *Client) DispatchJob(ctx context.Context, name string, r api.DispatchRequest,
 	w api.WriteMeta) (*api.Registered, error) {
-	return post[*api.Registered](ctx, c, routeDispatchJob.path(name), r, w)
+	return post[*api.Registered](ctx, c, expand("/v1/jobs/{name}/dispatch", name), r, w)
 }
 
 // OpenConsole implements api.Dispatches.
 func (c *Client) OpenConsole(ctx context.Context, name string, r api.ConsoleRequest,
 	w api.WriteMeta) (*api.Registered, error) {
-	return post[*api.Registered](ctx, c, routeOpenConsole.path(name), r, w)
+	return post[*api.Registered](ctx, c, expand("/v1/jobs/{name}/console", name), r, w)
 }

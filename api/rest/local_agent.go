@@ -80,7 +80,7 @@ func (c *Client) LocalRole(ctx context.Context) (api.Role, error) {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	resp, err := getOnce(conn, routeHealth.path())
+	resp, err := getOnce(conn, "/v1/health")
 	if err != nil {
 		return "", c.connectionError(ctx, err)
 	}

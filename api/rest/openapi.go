@@ -20,27 +20,38 @@ const (
 )
 
 // openAPIRoutes serves the OpenAPI document. The document is rarely needed, so it is built on the first request.
-func (h *handler) openAPIRoutes(r *router) {
+func (h *handler) openAPIRoutes() []Route {
 	document := sync.OnceValues(func() ([]byte, error) { return encodeJSON(openAPIDocument()) })
-	r.handle(routeOpenAPI, func(w http.ResponseWriter, _ *http.Request) {
-		body, err := document()
-		if err != nil {
-			writeError(w, err)
-			return
-		}
-		w.Header().Set("Content-Type", mediaJSON)
-		w.Write(body) // an error only means that the client has disconnected
-	})
+	return []Route{{
+		Pattern: "GET /v1/openapi.json", summary: "Get this document",
+		Scope: ScopeCaller, Action: "cluster.openapi", forwarding: neverForward,
+		signature: returns[object],
+		handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			body, err := document()
+			if err != nil {
+				WriteError(w, err)
+				return
+			}
+			w.Header().Set("Content-Type", mediaJSON)
+			w.Write(body) // an error only means that the client has disconnected
+		}),
+	}}
 }
 
 func openAPIDocument() object {
 	types, paths := schemas{}, map[string]object{}
-	for _, op := range operations() {
-		method, path, _ := strings.Cut(op.route.Pattern, " ")
+	for _, r := range Routes() {
+		if typed, ok := r.handler.(typedHandler); ok {
+			r.body = cmp.Or(r.body, typed.body)
+			if r.signature == nil {
+				r.signature = typed.signature
+			}
+		}
+		method, path, _ := strings.Cut(r.Pattern, " ")
 		if paths[path] == nil {
 			paths[path] = object{}
 		}
-		paths[path][strings.ToLower(method)] = op.describe(types)
+		paths[path][strings.ToLower(method)] = r.describe(types)
 	}
 	failure := object{"description": "Error response. The HTTP status depends on the error code.",
 		"content": content(types, mediaJSON, reflect.TypeFor[api.Error]())}
@@ -54,18 +65,18 @@ func openAPIDocument() object {
 	}
 }
 
-func (op operation) describe(types schemas) object {
-	tag, _, _ := strings.Cut(op.route.Action, ".")
-	id := regexp.MustCompile(`\W+`).ReplaceAllString(strings.Replace(op.route.Pattern, "/v1", "", 1), "_")
-	out := object{"operationId": strings.ToLower(strings.Trim(id, "_")), "summary": op.summary, "tags": []string{tag},
-		"description": op.route.requirement(), "parameters": op.parameters(), "responses": op.responses(types)}
-	if op.route.Capability != "" {
-		out["x-capability"] = op.route.Capability
+func (r Route) describe(types schemas) object {
+	tag, _, _ := strings.Cut(r.Action, ".")
+	id := regexp.MustCompile(`\W+`).ReplaceAllString(strings.Replace(r.Pattern, "/v1", "", 1), "_")
+	out := object{"operationId": strings.ToLower(strings.Trim(id, "_")), "summary": r.summary, "tags": []string{tag},
+		"description": r.requirement(), "parameters": r.parameters(), "responses": r.responses(types)}
+	if r.Capability != "" {
+		out["x-capability"] = r.Capability
 	}
-	switch op.body {
+	switch r.body {
 	case requiredBody, optionalBody:
-		out["requestBody"] = object{"required": op.body == requiredBody,
-			"content": content(types, mediaJSON, op.bodyType())}
+		out["requestBody"] = object{"required": r.body == requiredBody,
+			"content": content(types, mediaJSON, r.bodyType())}
 	case rawBody:
 		out["requestBody"] = object{"required": true, "content": content(types, mediaBinary, nil)}
 	}
@@ -81,20 +92,20 @@ func (r Route) requirement() string {
 		ScopeFiltered: "in at least one namespace. Only objects that you can access are included."}[r.Scope]
 }
 
-func (op operation) responses(types schemas) object {
+func (r Route) responses(types schemas) object {
 	out := object{"default": object{"$ref": "#/components/responses/Error"}}
-	if op.upgrades {
+	if r.upgrades {
 		out["101"] = object{"description": "The connection has been upgraded."}
 		return out
 	}
-	media := cmp.Or(op.media, mediaJSON)
-	success := object{"description": "Success.", "content": content(types, media, op.responseType())}
-	if op.takesQuery() {
+	media := cmp.Or(r.media, mediaJSON)
+	success := object{"description": "Success.", "content": content(types, media, r.responseType())}
+	if r.takesQuery() {
 		success["headers"] = object{HeaderIndex: object{"schema": object{"type": "integer"},
 			"description": "The index to pass to a blocking query."}}
 	}
 	out["200"] = success
-	if op.route == routeHealth {
+	if r.Pattern == patternHealth {
 		out["503"] = object{"description": "There is no known leader.", "content": success["content"]}
 	}
 	return out
@@ -108,18 +119,18 @@ func content(types schemas, media string, t reflect.Type) object {
 	return object{media: object{"schema": types.of(dereference(t))}}
 }
 
-func (op operation) parameters() []object {
+func (r Route) parameters() []object {
 	list := []object{}
 	add := func(in, name string, schema object) {
 		list = append(list, object{"in": in, "name": name, "required": in == "path", "schema": schema})
 	}
-	if name := op.route.parameter(); name != "" {
+	if name := r.parameter(); name != "" {
 		add("path", name, object{"type": "string"})
 	}
-	query := op.query
-	if op.takesQuery() {
+	query := r.query
+	if r.takesQuery() {
 		query += " index:integer wait stale:boolean"
-		if op.responseType().Kind() == reflect.Slice && op.route.parameter() == "" {
+		if r.responseType().Kind() == reflect.Slice && r.parameter() == "" {
 			query += " prefix"
 		}
 	}
@@ -131,34 +142,34 @@ func (op operation) parameters() []object {
 		}
 		add("query", name, schema)
 	}
-	if slices.Contains(op.arguments(), reflect.TypeFor[api.WriteMeta]()) {
+	if slices.Contains(r.arguments(), reflect.TypeFor[api.WriteMeta]()) {
 		add("header", HeaderRequestID, object{"type": "string", "maxLength": maxRequestID})
 	}
-	if slices.Contains(op.arguments(), reflect.TypeFor[api.RestoreOptions]()) {
+	if slices.Contains(r.arguments(), reflect.TypeFor[api.RestoreOptions]()) {
 		add("header", headerRecoveryKey, object{"type": "string"})
 	}
 	return list
 }
 
-func (op operation) arguments() []reflect.Type {
-	return slices.Collect(reflect.TypeOf(op.signature).Ins())
+func (r Route) arguments() []reflect.Type {
+	return slices.Collect(reflect.TypeOf(r.signature).Ins())
 }
 
 // takesQuery reports whether the route supports blocking queries.
-func (op operation) takesQuery() bool {
-	return slices.Contains(op.arguments(), reflect.TypeFor[api.Query]()) && op.body == noBody && !op.neverBlocks
+func (r Route) takesQuery() bool {
+	return slices.Contains(r.arguments(), reflect.TypeFor[api.Query]()) && r.body == noBody && !r.neverBlocks
 }
 
 // bodyType returns the type of the last argument that doesn't come from headers or query parameters.
-func (op operation) bodyType() reflect.Type {
-	arguments := slices.DeleteFunc(op.arguments(), func(t reflect.Type) bool {
+func (r Route) bodyType() reflect.Type {
+	arguments := slices.DeleteFunc(r.arguments(), func(t reflect.Type) bool {
 		return t == reflect.TypeFor[api.WriteMeta]() || t == reflect.TypeFor[api.Query]()
 	})
 	return arguments[len(arguments)-1]
 }
 
-func (op operation) responseType() reflect.Type {
-	if t := reflect.TypeOf(op.signature).Out(0); t != reflect.TypeFor[error]() {
+func (r Route) responseType() reflect.Type {
+	if t := reflect.TypeOf(r.signature).Out(0); t != reflect.TypeFor[error]() {
 		return t
 	}
 	return reflect.TypeFor[struct{}]()

@@ -7,17 +7,30 @@ import (
 	"cube/api"
 )
 
-func (h *handler) planRoutes(r *router) {
-	r.handle(routePlan, h.planJobs)
-	r.handle(routeSimulate, h.simulate)
-	r.handle(routeExplainJob, func(w http.ResponseWriter, r *http.Request) {
-		d, err := h.cluster.ExplainJob(r.Context(), param(r, "name"))
-		if err != nil {
-			writeError(w, err)
-			return
-		}
-		writeJSON(w, http.StatusOK, d)
-	})
+func (h *handler) planRoutes() []Route {
+	return []Route{{
+		Pattern: "POST /v1/plan", summary: "Preview the changes to a job",
+		Capability: api.CapRun, Scope: ScopeFiltered, Action: "job.plan",
+		signature: api.Cluster.PlanJobs, body: requiredBody,
+		handler: http.HandlerFunc(h.planJobs),
+	}, {
+		Pattern: "POST /v1/simulate", summary: "Simulate changes to the cluster",
+		Capability: api.CapRead, Scope: ScopeCluster, Action: "cluster.simulate", forwarding: forwardUnlessStale,
+		signature: api.Cluster.Simulate, body: requiredBody, query: "stale:boolean",
+		handler: http.HandlerFunc(h.simulate),
+	}, {
+		Pattern: "GET /v1/jobs/{name}/explain", summary: "Explain where a job's instances can run",
+		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
+		signature: api.Cluster.ExplainJob,
+		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			d, err := h.cluster.ExplainJob(r.Context(), param(r, "name"))
+			if err != nil {
+				WriteError(w, err)
+				return
+			}
+			writeJSON(w, http.StatusOK, d)
+		}),
+	}}
 }
 
 func (h *handler) planJobs(w http.ResponseWriter, r *http.Request) {
@@ -32,12 +45,12 @@ func (h *handler) planJobs(w http.ResponseWriter, r *http.Request) {
 
 // PlanJobs implements api.DryRuns.
 func (c *Client) PlanJobs(ctx context.Context, s api.Submission) (*api.Forecast, error) {
-	return post[*api.Forecast](ctx, c, routePlan.path(), s, api.WriteMeta{})
+	return post[*api.Forecast](ctx, c, "/v1/plan", s, api.WriteMeta{})
 }
 
 // ExplainJob implements api.DryRuns.
 func (c *Client) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosis, error) {
-	d, _, err := get[*api.JobDiagnosis](ctx, c, routeExplainJob.path(name), api.Query{})
+	d, _, err := get[*api.JobDiagnosis](ctx, c, expand("/v1/jobs/{name}/explain", name), api.Query{})
 	return d, err
 }
 
@@ -64,7 +77,7 @@ func (h *handler) simulate(w http.ResponseWriter, r *http.Request) {
 // Simulate implements api.DryRuns.
 func (c *Client) Simulate(ctx context.Context, r api.SimulationRequest,
 	q api.Query) (*api.Simulation, api.ReadMeta, error) {
-	to := routeSimulate.path()
+	to := "/v1/simulate"
 	if q.Stale {
 		to += "?stale=true"
 	}

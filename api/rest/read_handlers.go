@@ -16,11 +16,11 @@ type readFunc[T any] func(ctx context.Context, id string, q api.Query) (T, api.R
 
 // read returns a handler for a read endpoint. The key argument is the name of the path parameter, or "" if there is
 // none.
-func read[T any](h *handler, key string, f readFunc[T]) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
+func read[T any](h *handler, key string, f readFunc[T]) typedHandler {
+	serve := func(w http.ResponseWriter, r *http.Request) {
 		q, err := parseQuery(r.URL.Query())
 		if err != nil {
-			writeError(w, err)
+			WriteError(w, err)
 			return
 		}
 		id := param(r, key)
@@ -38,11 +38,12 @@ func read[T any](h *handler, key string, f readFunc[T]) http.HandlerFunc {
 		case errors.As(err, &p):
 			h.fail(w, r, p)
 		case err != nil:
-			writeError(w, err)
+			WriteError(w, err)
 		default:
 			a.send(w)
 		}
 	}
+	return typedHandler{serve, f, noBody}
 }
 
 // selection returns the parts of a URL that determine the result of a read: the path and all query parameters except
@@ -55,13 +56,13 @@ func selection(u *url.URL) string {
 }
 
 // readAll returns a handler for a read endpoint that has no path parameter.
-func readAll[T any](h *handler, f func(ctx context.Context, q api.Query) (T, api.ReadMeta, error)) http.HandlerFunc {
+func readAll[T any](h *handler, f func(ctx context.Context, q api.Query) (T, api.ReadMeta, error)) typedHandler {
 	return read(h, "", func(ctx context.Context, _ string, q api.Query) (T, api.ReadMeta, error) { return f(ctx, q) })
 }
 
 // list returns a handler for a read endpoint that responds with a list. An empty list is encoded as [] rather than
 // null.
-func list[T any](h *handler, key string, f readFunc[[]T]) http.HandlerFunc {
+func list[T any](h *handler, key string, f readFunc[[]T]) typedHandler {
 	return read(h, key, func(ctx context.Context, id string, q api.Query) ([]T, api.ReadMeta, error) {
 		v, meta, err := f(ctx, id, q)
 		if v == nil {
@@ -72,7 +73,7 @@ func list[T any](h *handler, key string, f readFunc[[]T]) http.HandlerFunc {
 }
 
 // listAll returns a handler for a list endpoint that has no path parameter.
-func listAll[T any](h *handler, f func(ctx context.Context, q api.Query) ([]T, api.ReadMeta, error)) http.HandlerFunc {
+func listAll[T any](h *handler, f func(ctx context.Context, q api.Query) ([]T, api.ReadMeta, error)) typedHandler {
 	return list(h, "", func(ctx context.Context, _ string, q api.Query) ([]T, api.ReadMeta, error) { return f(ctx, q) })
 }
 

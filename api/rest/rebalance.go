@@ -7,11 +7,26 @@ import (
 	"cube/api"
 )
 
-func (h *handler) rebalanceRoutes(r *router) {
-	r.handle(routeRebalance, readAll(h, h.cluster.Rebalance))
-	r.handle(routeBeginRebalance, writeOptions("", withoutID(h.cluster.BeginRebalance)))
-	r.handle(routePlanRebalance, writeOptions("", h.planRebalance))
-	r.handle(routeCancelRebalance, write(h.cancelRebalance))
+func (h *handler) rebalanceRoutes() []Route {
+	return []Route{{
+		Pattern: "GET /v1/rebalance", summary: "Get the latest rebalance",
+		Capability: api.CapRead, Scope: ScopeCluster, Action: "rebalance.read",
+		handler: readAll(h, h.cluster.Rebalance),
+	}, {
+		Pattern: "POST /v1/rebalance", summary: "Start a rebalance",
+		Capability: api.CapNode, Scope: ScopeCluster, Action: "rebalance.start",
+		handler: writeOptions("", withoutID(h.cluster.BeginRebalance)),
+	}, {
+		Pattern: "POST /v1/rebalance/plan", summary: "Preview a rebalance",
+		Capability: api.CapRead, Scope: ScopeCluster, Action: "rebalance.plan",
+		signature: api.Cluster.PlanRebalance,
+		handler:   writeOptions("", h.planRebalance),
+	}, {
+		Pattern: "POST /v1/rebalance/cancel", summary: "Cancel a rebalance",
+		Capability: api.CapNode, Scope: ScopeCluster, Action: "rebalance.cancel",
+		signature: api.Cluster.CancelRebalance,
+		handler:   write(h.cancelRebalance),
+	}}
 }
 
 func (h *handler) planRebalance(ctx context.Context, _ string, in api.RebalanceRequest,
@@ -25,21 +40,21 @@ func (h *handler) cancelRebalance(ctx context.Context, _ *http.Request, m api.Wr
 
 // PlanRebalance implements api.Rebalances.
 func (c *Client) PlanRebalance(ctx context.Context, r api.RebalanceRequest) (*api.RebalancePlan, error) {
-	return post[*api.RebalancePlan](ctx, c, routePlanRebalance.path(), r, api.WriteMeta{})
+	return post[*api.RebalancePlan](ctx, c, "/v1/rebalance/plan", r, api.WriteMeta{})
 }
 
 // BeginRebalance implements api.Rebalances.
 func (c *Client) BeginRebalance(ctx context.Context, r api.RebalanceRequest,
 	w api.WriteMeta) (*api.RebalanceStatus, error) {
-	return post[*api.RebalanceStatus](ctx, c, routeBeginRebalance.path(), r, w)
+	return post[*api.RebalanceStatus](ctx, c, "/v1/rebalance", r, w)
 }
 
 // CancelRebalance implements api.Rebalances.
 func (c *Client) CancelRebalance(ctx context.Context, w api.WriteMeta) (*api.RebalanceStatus, error) {
-	return post[*api.RebalanceStatus](ctx, c, routeCancelRebalance.path(), nil, w)
+	return post[*api.RebalanceStatus](ctx, c, "/v1/rebalance/cancel", nil, w)
 }
 
 // Rebalance implements api.Rebalances.
 func (c *Client) Rebalance(ctx context.Context, q api.Query) (*api.RebalanceStatus, api.ReadMeta, error) {
-	return get[*api.RebalanceStatus](ctx, c, routeRebalance.path(), q)
+	return get[*api.RebalanceStatus](ctx, c, "/v1/rebalance", q)
 }

@@ -10,6 +10,9 @@ import (
 	"cube/api"
 )
 
+// HeaderCode holds the error's api.Code. Agents use it when forwarding requests.
+const HeaderCode = "X-Cube-Code"
+
 func encodeJSON(v any) ([]byte, error) {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -21,7 +24,7 @@ func encodeJSON(v any) ([]byte, error) {
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	b, err := encodeJSON(v)
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
@@ -29,10 +32,8 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 	w.Write(b) // an error only means that the client has disconnected
 }
 
-// WriteError writes an error response in the format used by this package's handlers.
-func WriteError(w http.ResponseWriter, err error) { writeError(w, err) }
-
-func writeError(w http.ResponseWriter, err error) {
+// WriteError responds with err as an api.Error. The status depends on the error's code.
+func WriteError(w http.ResponseWriter, err error) {
 	code := api.CodeOf(err)
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		code = api.CodeUnavailable

@@ -13,16 +13,20 @@ var (
 	methodProgress         = newJSONMethod[uint64, api.ServerProgress]("progress")
 )
 
-func (h *handler) restartLockRoutes(r *router) {
-	r.handle(routeRestartLock,
-		write(func(ctx context.Context, _ *http.Request, m api.WriteMeta) (*api.RestartLock, error) {
+func (h *handler) restartLockRoutes() []Route {
+	return []Route{{
+		Pattern: "POST /v1/operator/restart-lock", summary: "Acquire the restart lock for this server",
+		Capability: api.CapOperator, Scope: ScopeCluster, Action: "server.restart-lock", forwarding: neverForward,
+		signature: api.Cluster.AcquireRestartLock,
+		handler: write(func(ctx context.Context, _ *http.Request, m api.WriteMeta) (*api.RestartLock, error) {
 			return h.cluster.AcquireRestartLock(ctx, m)
-		}))
+		}),
+	}}
 }
 
 // AcquireRestartLock implements api.RestartLocker.
 func (c *Client) AcquireRestartLock(ctx context.Context, w api.WriteMeta) (*api.RestartLock, error) {
-	return post[*api.RestartLock](ctx, c, routeRestartLock.path(), struct{}{}, w)
+	return post[*api.RestartLock](ctx, c, "/v1/operator/restart-lock", struct{}{}, w)
 }
 
 func serveRestartPeer(methods map[string]CallFunc, p api.Peer, sender senderFunc) {

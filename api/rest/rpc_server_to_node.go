@@ -82,7 +82,7 @@ func withAllocID(h func(http.ResponseWriter, *http.Request, api.ID)) http.Handle
 	return func(w http.ResponseWriter, r *http.Request) {
 		id, err := strconv.ParseUint(chi.URLParam(r, "id"), 10, 64)
 		if err != nil {
-			writeError(w, api.Errorf(api.CodeInvalid, "invalid allocation ID %.40q", chi.URLParam(r, "id")))
+			WriteError(w, api.Errorf(api.CodeInvalid, "invalid allocation ID %.40q", chi.URLParam(r, "id")))
 			return
 		}
 		h(w, r, api.ID(id))
@@ -94,7 +94,7 @@ type worker struct{ internalClient }
 
 // NewWorker returns a client for the node at the other end of a session.
 func NewWorker(rt http.RoundTripper) api.Worker {
-	return worker{internalClient{&http.Client{CheckRedirect: noRedirects, Transport: rt}}}
+	return worker{newInternalClient(rt)}
 }
 
 func (w worker) Ping(ctx context.Context) error {

@@ -15,7 +15,7 @@ func (h *handler) search(w http.ResponseWriter, r *http.Request) {
 		body, err = encodeJSON(append([]api.SearchResult{}, results...))
 	}
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	response{body, meta}.send(w)
@@ -25,5 +25,5 @@ func (h *handler) search(w http.ResponseWriter, r *http.Request) {
 func (c *Client) Search(ctx context.Context, text string, q api.Query) ([]api.SearchResult, api.ReadMeta, error) {
 	v := queryValues(api.Query{Stale: q.Stale})
 	v.Set("q", text)
-	return get[[]api.SearchResult](ctx, c, routeSearch.path()+"?"+v.Encode(), api.Query{})
+	return get[[]api.SearchResult](ctx, c, "/v1/search?"+v.Encode(), api.Query{})
 }

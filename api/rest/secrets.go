@@ -13,15 +13,37 @@ import (
 	"cube/api"
 )
 
-func (h *handler) secretRoutes(r *router) {
-	r.handle(routeSecrets, listAll(h, h.cluster.ListSecrets))
-	r.handle(routeSecret, read(h, "name", h.cluster.Secret))
-	r.handleAudited(routeSecretValue, h.secretValue)
-	r.handle(routeSetSecret, write(h.setSecret))
-	r.handle(routeRevertSecret, writeOptions("name", h.cluster.RevertSecret))
-	r.handle(routeDeleteSecret, write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
-		return struct{}{}, h.cluster.DeleteSecret(ctx, param(r, "name"), m)
-	}))
+func (h *handler) secretRoutes() []Route {
+	return []Route{{
+		Pattern: "GET /v1/secrets", summary: "List secrets",
+		Capability: api.CapSecretUse, Scope: ScopeFiltered, Action: "secret.list",
+		handler: listAll(h, h.cluster.ListSecrets),
+	}, {
+		Pattern: "GET /v1/secrets/{name}", summary: "List the versions of a secret",
+		Capability: api.CapSecretUse, Scope: ScopeName, Action: "secret.history",
+		handler: read(h, "name", h.cluster.Secret),
+	}, {
+		Pattern: "GET /v1/secrets/{name}/value", summary: "Read the value of a secret",
+		Capability: api.CapSecretRead, Scope: ScopeName, Action: "secret.get", sensitive: true,
+		signature: api.Cluster.SecretValue, query: "version:integer",
+		handler: http.HandlerFunc(h.secretValue),
+	}, {
+		Pattern: "PUT /v1/secrets/{name}", summary: "Set a secret",
+		Capability: api.CapSecretWrite, Scope: ScopeName, Action: "secret.set",
+		signature: api.Cluster.SetSecret, body: rawBody,
+		handler: write(h.setSecret),
+	}, {
+		Pattern: "POST /v1/secrets/{name}/revert", summary: "Restore an earlier value of a secret",
+		Capability: api.CapSecretWrite, Scope: ScopeName, Action: "secret.revert",
+		handler: writeOptions("name", h.cluster.RevertSecret),
+	}, {
+		Pattern: "DELETE /v1/secrets/{name}", summary: "Delete a secret",
+		Capability: api.CapSecretWrite, Scope: ScopeName, Action: "secret.delete",
+		signature: api.Cluster.DeleteSecret,
+		handler: write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
+			return struct{}{}, h.cluster.DeleteSecret(ctx, param(r, "name"), m)
+		}),
+	}}
 }
 
 // setSecret reads the value from the raw request body. This allows binary values, and keeps them out of parser error
@@ -40,12 +62,12 @@ func (h *handler) secretValue(w http.ResponseWriter, r *http.Request) {
 	text := cmp.Or(r.URL.Query().Get("version"), "0")
 	version, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		writeError(w, api.Errorf(api.CodeInvalid, "version must be a number, got %.40q", text))
+		WriteError(w, api.Errorf(api.CodeInvalid, "version must be a number, got %.40q", text))
 		return
 	}
 	v, err := h.cluster.SecretValue(r.Context(), param(r, "name"), version)
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	w.Header().Set("Cache-Control", "no-store")
@@ -54,18 +76,18 @@ func (h *handler) secretValue(w http.ResponseWriter, r *http.Request) {
 
 // ListSecrets implements api.Secrets.
 func (c *Client) ListSecrets(ctx context.Context, q api.Query) ([]*api.Secret, api.ReadMeta, error) {
-	return get[[]*api.Secret](ctx, c, routeSecrets.path(), q)
+	return get[[]*api.Secret](ctx, c, "/v1/secrets", q)
 }
 
 // Secret implements api.Secrets.
 func (c *Client) Secret(ctx context.Context, name string, q api.Query) (*api.Secret, api.ReadMeta, error) {
-	return get[*api.Secret](ctx, c, routeSecret.path(name), q)
+	return get[*api.Secret](ctx, c, expand("/v1/secrets/{name}", name), q)
 }
 
 // SecretValue implements api.Secrets.
 func (c *Client) SecretValue(ctx context.Context, name string, version uint64) (*api.SecretValue, error) {
 	query := "?version=" + strconv.FormatUint(version, 10)
-	v, _, err := get[*api.SecretValue](ctx, c, routeSecretValue.path(name)+query, api.Query{})
+	v, _, err := get[*api.SecretValue](ctx, c, expand("/v1/secrets/{name}/value", name)+query, api.Query{})
 	return v, err
 }
 
@@ -73,7 +95,7 @@ func (c *Client) SecretValue(ctx context.Context, name string, version uint64) (
 func (c *Client) SetSecret(ctx context.Context, name string, value []byte, w api.WriteMeta) (*api.SecretChange, error) {
 	header := http.Header{"Content-Type": {"application/octet-stream"}}
 	setMeta(header, w)
-	resp, err := c.send(ctx, http.MethodPut, routeSetSecret.path(name), header, bytes.NewReader(value))
+	resp, err := c.send(ctx, http.MethodPut, expand("/v1/secrets/{name}", name), header, bytes.NewReader(value))
 	if err != nil {
 		return nil, err
 	}
@@ -88,14 +110,14 @@ func (c *Client) SetSecret(ctx context.Context, name string, value []byte, w api
 // RevertSecret implements api.Secrets.
 func (c *Client) RevertSecret(ctx context.Context, name string, r api.SecretRevert,
 	w api.WriteMeta) (*api.SecretChange, error) {
-	return post[*api.SecretChange](ctx, c, routeRevertSecret.path(name), r, w)
+	return post[*api.SecretChange](ctx, c, expand("/v1/secrets/{name}/revert", name), r, w)
 }
 
 // DeleteSecret implements api.Secrets.
 func (c *Client) DeleteSecret(ctx context.Context, name string, w api.WriteMeta) error {
 	header := http.Header{}
 	setMeta(header, w)
-	resp, err := c.send(ctx, http.MethodDelete, routeDeleteSecret.path(name), header, nil)
+	resp, err := c.send(ctx, http.MethodDelete, expand("/v1/secrets/{name}", name), header, nil)
 	if err != nil {
 		return err
 	}

@@ -1,22 +1,39 @@
 package rest
 
-import "net/http"
+import (
+	"net/http"
+	"strings"
+	"sync"
+)
+
+// forwarding says when a server passes a route's requests to the leader. By default, it forwards everything except
+// stale GET requests. The other values apply to all methods of a path, which must have no parameter.
+type forwarding int
+
+const (
+	neverForward       forwarding = iota + 1
+	forwardUnlessStale            // for a POST request that only reads
+	forwardIfPossible             // serve the request locally if there is no leader
+)
+
+var forwardingByPath = sync.OnceValue(func() map[string]forwarding {
+	paths := map[string]forwarding{}
+	for _, r := range Routes() {
+		if _, path, _ := strings.Cut(r.Pattern, " "); r.forwarding != 0 {
+			paths[path] = r.forwarding
+		}
+	}
+	return paths
+})
 
 // Local reports whether r should be handled by the receiving agent rather than forwarded to the leader.
 func Local(r *http.Request) bool {
-	switch r.URL.Path {
-	case "/v1/health", "/v1/leader", "/v1/members", "/v1/metrics", "/v1/events":
-		return true
-	case "/v1/operator/leave", "/v1/operator/restart-lock":
-		return true
-	case "/v1/validate", "/v1/fmt", "/v1/variables", "/v1/openapi.json":
-		return true
-	}
-	return isSet(r.URL.Query(), "stale") && (r.Method == http.MethodGet || r.URL.Path == "/v1/simulate")
+	f := forwardingByPath()[r.URL.Path]
+	return f == neverForward || isSet(r.URL.Query(), "stale") && (r.Method == http.MethodGet || f == forwardUnlessStale)
 }
 
 // AllowedWithoutLeader reports whether r can be served by any server while the cluster has no leader. This applies to
 // the peer list and the doctor, which operators need to diagnose the outage.
 func AllowedWithoutLeader(r *http.Request) bool {
-	return r.URL.Path == "/v1/operator/raft/peers" || r.URL.Path == "/v1/operator/doctor"
+	return forwardingByPath()[r.URL.Path] == forwardIfPossible
 }

@@ -21,7 +21,7 @@ const (
 func (h *handler) saveSnapshot(w http.ResponseWriter, r *http.Request) {
 	body, err := h.cluster.SaveSnapshot(r.Context())
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	defer body.Close()
@@ -64,7 +64,7 @@ func restoreHeader(o api.RestoreOptions, w api.WriteMeta) http.Header {
 
 // SaveSnapshot implements api.Operator.
 func (c *Client) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
-	resp, err := c.send(ctx, http.MethodGet, routeSnapshot.path(), nil, nil)
+	resp, err := c.send(ctx, http.MethodGet, "/v1/operator/snapshot", nil, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (c *Client) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
 func (c *Client) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
 	header := restoreHeader(o, w)
 	header.Set("Content-Type", "application/octet-stream")
-	resp, err := c.send(ctx, http.MethodPut, routeRestore.path(), header, r)
+	resp, err := c.send(ctx, http.MethodPut, "/v1/operator/snapshot", header, r)
 	if err != nil {
 		return err
 	}

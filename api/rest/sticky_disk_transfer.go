@@ -20,12 +20,12 @@ func NewMigrationHandler(e api.DataMigrator, sender func(context.Context) (api.R
 	fetch := withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
 		node := chi.URLParam(r, "node")
 		if role, who := sender(r.Context()); role != api.RoleServer && who != node {
-			writeError(w, wrongNodeError(role, who, node))
+			WriteError(w, wrongNodeError(role, who, node))
 			return
 		}
 		previous, err := strconv.ParseUint(chi.URLParam(r, "previous"), 10, 64)
 		if err != nil {
-			writeError(w, api.Errorf(api.CodeInvalid, "invalid allocation ID %.40q", chi.URLParam(r, "previous")))
+			WriteError(w, api.Errorf(api.CodeInvalid, "invalid allocation ID %.40q", chi.URLParam(r, "previous")))
 			return
 		}
 		serveDirectory(w, r, func(ctx context.Context, copied bool) (io.ReadCloser, error) {
@@ -44,7 +44,7 @@ func serveDirectory(w http.ResponseWriter, r *http.Request,
 	copied := r.Method == http.MethodDelete
 	in, err := open(r.Context(), copied)
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	w.Header().Set("Content-Type", "application/x-tar")
@@ -82,8 +82,15 @@ func fetch(ctx context.Context, client *http.Client, path, from string, copied b
 	return nil, responseError(resp, from)
 }
 
-// Fetch implements api.DataMigrator. It only works over a session between agents.
-func (c *Client) Fetch(ctx context.Context, node string, r api.FetchRequest) (io.ReadCloser, error) {
+// dataMigrator implements api.DataMigrator over a session.
+type dataMigrator struct{ internalClient }
+
+// NewDataMigrator returns a client for the server at the other end of a session.
+func NewDataMigrator(rt http.RoundTripper) api.DataMigrator {
+	return dataMigrator{newInternalClient(rt)}
+}
+
+func (c dataMigrator) Fetch(ctx context.Context, node string, r api.FetchRequest) (io.ReadCloser, error) {
 	return fetch(ctx, c.http, fmt.Sprintf("%s%s/%d/%d", pathFetch, node, r.Allocation, r.Previous), "the server",
 		r.Copied)
 }

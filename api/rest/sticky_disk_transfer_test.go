@@ -30,7 +30,7 @@ func TestFetchDirectory(t *testing.T) {
 	defer server.Close()
 	defer http.DefaultTransport.(*http.Transport).CloseIdleConnections()
 	fetch := func(node string, previous api.ID, taken bool) (string, error) {
-		in, err := NewTransportClient(redirect{server.URL}).Fetch(t.Context(), node,
+		in, err := NewDataMigrator(redirect{server.URL}).Fetch(t.Context(), node,
 			api.FetchRequest{Allocation: 9, Previous: previous, Copied: taken})
 		if err != nil || in == nil {
 			return "", err

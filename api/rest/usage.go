@@ -17,12 +17,12 @@ func (h *handler) usage(w http.ResponseWriter, r *http.Request) {
 		q.Jobs[i] = api.CanonicalName(job)
 	}
 	if len(q.Jobs)+len(q.Nodes)+len(q.Allocations) == 0 {
-		writeError(w, api.Errorf(api.CodeInvalid, "a job, node or allocation query parameter is required"))
+		WriteError(w, api.Errorf(api.CodeInvalid, "a job, node or allocation query parameter is required"))
 		return
 	}
 	report, err := h.cluster.Usage(r.Context(), q)
 	if err != nil {
-		writeError(w, err)
+		WriteError(w, err)
 		return
 	}
 	writeJSON(w, http.StatusOK, report)
@@ -34,6 +34,6 @@ func (c *Client) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport,
 	if q.Stale {
 		v.Set("stale", "true")
 	}
-	report, _, err := get[*api.UsageReport](ctx, c, routeUsage.path()+"?"+v.Encode(), api.Query{})
+	report, _, err := get[*api.UsageReport](ctx, c, "/v1/usage?"+v.Encode(), api.Query{})
 	return report, err
 }

@@ -27,7 +27,7 @@ func volumeDataRoutes(r chi.Router, worker api.Worker) {
 		c := api.VolumeChange{Name: chi.URLParam(r, "name"), Access: q.Get("access"), By: q.Get("by"),
 			Request: q.Get("move"), Namespaces: q["namespace"]}
 		if err := worker.ReceiveVolume(r.Context(), c, r.Body); err != nil {
-			writeError(w, err)
+			WriteError(w, err)
 		}
 	})
 }

@@ -15,10 +15,23 @@ import (
 // WatchableRoutes decides which paths a client of RouteWatch may subscribe to: all of NewHandler's GET routes, except
 // those that disclose sensitive data. Such data must be requested explicitly, so that each access gets its own audit
 // entry.
-type WatchableRoutes struct{ routes *router }
+type WatchableRoutes struct {
+	mux       *chi.Mux // only used to find patterns
+	sensitive []string // patterns
+}
 
 // NewWatchableRoutes builds the routing table. The result is safe for concurrent use.
-func NewWatchableRoutes() WatchableRoutes { return WatchableRoutes{describeRoutes()} }
+func NewWatchableRoutes() WatchableRoutes {
+	w := WatchableRoutes{mux: chi.NewRouter()}
+	for _, route := range clusterRoutes() {
+		method, path, _ := strings.Cut(route.Pattern, " ")
+		w.mux.Method(method, path, http.NotFoundHandler())
+		if route.sensitive {
+			w.sensitive = append(w.sensitive, route.Pattern)
+		}
+	}
+	return w
+}
 
 // Parse converts a path with an optional query to the URL to request. It returns an error if the path can't be watched.
 func (w WatchableRoutes) Parse(path string) (*url.URL, error) {
@@ -33,8 +46,8 @@ func (w WatchableRoutes) Parse(path string) (*url.URL, error) {
 	if err != nil || !strings.HasPrefix(path, "/v1/") {
 		return nil, api.Errorf(api.CodeInvalid, "invalid path %.80q: use a path such as /v1/jobs", path)
 	}
-	pattern := w.routes.mux.Find(chi.NewRouteContext(), http.MethodGet, cmp.Or(u.RawPath, u.Path))
-	if pattern == "" || slices.Contains(w.routes.audited, http.MethodGet+" "+pattern) {
+	pattern := w.mux.Find(chi.NewRouteContext(), http.MethodGet, cmp.Or(u.RawPath, u.Path))
+	if pattern == "" || slices.Contains(w.sensitive, http.MethodGet+" "+pattern) {
 		return nil, api.Errorf(api.CodeInvalid, "%.80q cannot be watched", u.Path)
 	}
 	return u, nil

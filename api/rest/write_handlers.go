@@ -15,14 +15,14 @@ func write[T any](f func(ctx context.Context, r *http.Request, m api.WriteMeta) 
 		caller, _ := api.CallerFrom(r.Context())
 		m := api.WriteMeta{RequestID: r.Header.Get(HeaderRequestID), Who: caller.Name}
 		if len(m.RequestID) > maxRequestID {
-			writeError(w, api.Errorf(api.CodeInvalid, "%s must not exceed %d bytes", HeaderRequestID, maxRequestID))
+			WriteError(w, api.Errorf(api.CodeInvalid, "%s must not exceed %d bytes", HeaderRequestID, maxRequestID))
 			return
 		}
 		m.DiscardData = r.Header.Get(HeaderDiscardData) == "true"
 		m.Audit = api.AuditFrom(r.Context())
 		v, err := f(r.Context(), r, m)
 		if err != nil {
-			writeError(w, err)
+			WriteError(w, err)
 			return
 		}
 		writeJSON(w, http.StatusOK, v)
@@ -34,8 +34,8 @@ type writeFunc[In, Out any] func(ctx context.Context, id string, in In, m api.Wr
 
 // writeBody returns a handler for a write endpoint that takes a request body. key is the name of the path parameter, or
 // "" if there is none.
-func writeBody[In, Out any](key string, f writeFunc[In, Out]) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
+func writeBody[In, Out any](key string, f writeFunc[In, Out]) typedHandler {
+	serve := func(w http.ResponseWriter, r *http.Request) {
 		write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (out Out, err error) {
 			var in In
 			if err := readJSON(w, r, &in); err != nil {
@@ -44,6 +44,7 @@ func writeBody[In, Out any](key string, f writeFunc[In, Out]) http.HandlerFunc {
 			return f(ctx, param(r, key), in, m)
 		})(w, r)
 	}
+	return typedHandler{serve, f, requiredBody}
 }
 
 // withoutID adapts f for routes that have no path parameter.
@@ -52,11 +53,11 @@ func withoutID[In, Out any](f func(context.Context, In, api.WriteMeta) (Out, err
 }
 
 // writeOptions is like writeBody, but the body is optional. If the body is omitted, f is called with a zero value.
-func writeOptions[In, Out any](key string, f writeFunc[In, Out]) http.HandlerFunc {
+func writeOptions[In, Out any](key string, f writeFunc[In, Out]) typedHandler {
 	withBody := writeBody(key, f)
-	return func(w http.ResponseWriter, r *http.Request) {
+	serve := func(w http.ResponseWriter, r *http.Request) {
 		if r.ContentLength != 0 {
-			withBody(w, r)
+			withBody.ServeHTTP(w, r)
 			return
 		}
 		write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (Out, error) {
@@ -64,4 +65,5 @@ func writeOptions[In, Out any](key string, f writeFunc[In, Out]) http.HandlerFun
 			return f(ctx, param(r, key), none, m)
 		})(w, r)
 	}
+	return typedHandler{serve, f, optionalBody}
 }

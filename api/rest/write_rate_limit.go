@@ -50,7 +50,7 @@ func (l *writeLimiter) limit(next http.HandlerFunc) http.HandlerFunc {
 			return
 		}
 		w.Header().Set("Retry-After", "1")
-		writeError(w, api.Errorf(api.CodeBusy, "%s has exceeded the limit of %d writes per second. Try again later",
+		WriteError(w, api.Errorf(api.CodeBusy, "%s has exceeded the limit of %d writes per second. Try again later",
 			caller.Name, writesPerSecond))
 	}
 }

@@ -233,8 +233,10 @@ func (c tokenCluster) callsForAnotherNode(t *testing.T) {
 		"admit":    func() error { return errorOf(peer.Admit(ctx, &api.Applicant{Sponsor: "n1"})) },
 		"relay":    func() error { return errorOf(streams.Download(ctx, "/v1/relay/"+n1+"/v1/metrics")) },
 
-		"commit-audit":   func() error { return errorOf(peer.CommitAudit(ctx, &api.AuditEntry{Who: "root"})) },
-		"ephemeral-disk": func() error { return errorOf(streams.Fetch(ctx, n1, api.FetchRequest{Allocation: victim})) },
+		"commit-audit": func() error { return errorOf(peer.CommitAudit(ctx, &api.AuditEntry{Who: "root"})) },
+		"ephemeral-disk": func() error {
+			return errorOf(rest.NewDataMigrator(s.Transport()).Fetch(ctx, n1, api.FetchRequest{Allocation: victim}))
+		},
 	} {
 		c.refused(t, api.CodeForbidden, "machine.call", "client/"+n2+" "+call+" ", attack)
 	}

@@ -95,7 +95,7 @@ func (s *Service) Fetch(ctx context.Context, node string, r api.FetchRequest) (i
 		if !known || self {
 			return nil, err
 		}
-		return rest.NewTransportClient(s.peers.Transport(leader.ID)).Fetch(ctx, node, r)
+		return rest.NewDataMigrator(s.peers.Transport(leader.ID)).Fetch(ctx, node, r)
 	}
 	if err != nil {
 		return nil, err
