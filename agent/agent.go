@@ -16,7 +16,6 @@ import (
 	"cube/agent/gossip"
 	"cube/agent/server"
 	"cube/api"
-	"cube/api/rest"
 	"cube/client"
 	"cube/client/device"
 	"cube/client/driver"
@@ -24,6 +23,7 @@ import (
 	"cube/client/volume"
 	"cube/fsm"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/version"
@@ -195,7 +195,7 @@ func (a *Agent) newClient() error {
 		return err
 	}
 	a.connector = &Connector{Dial: a.cfg.Network.Dial, rejectedBy: make(chan string),
-		Worker: func() http.Handler { return withMetrics(a.nodeMetrics(), rest.NewWorkerHandler(a.client)) }}
+		Worker: func() http.Handler { return withMetrics(a.nodeMetrics(), rpc.NewWorkerHandler(a.client)) }}
 	guard := volume.NewGuard(privatePaths(a.cfg.DataDir), volumes, filepath.Join(dir, "writable-volumes.json"))
 	a.devices.Store(&device.Finder{Root: "/", Static: static})
 	a.volumes = volume.New(filepath.Join(dir, "volumes"), volumes, guard)
@@ -210,7 +210,7 @@ func (a *Agent) newClient() error {
 		NewIdentity: a.cfg.Client.NewIdentity, Dev: a.cfg.Dev, NewDrivers: drivers, Logs: a.cfg.Client.Logs,
 		KeepImages: a.cfg.Client.KeepImages, Tuning: client.Tuning{ImageGC: a.cfg.Client.ImageGCInterval},
 		Connect: a.connect, Joined: func() bool { return a.connector.Credentials.Joined() },
-		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rest.DecodeJob,
+		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rpc.DecodeJob,
 		RestoredCluster: a.restoredCluster, MeasureHost: a.hostMeasurer(), Logger: a.logger.Named("client"),
 	}
 	cfg.BootID = bootID()

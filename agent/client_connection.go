@@ -11,9 +11,9 @@ import (
 
 	"cube/agent/server/dispatcher"
 	"cube/api"
-	"cube/api/rest"
 	"cube/client"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 )
 
@@ -58,8 +58,8 @@ func (c *Connector) Connect(ctx context.Context, addr string, h client.Hello) (c
 		// session has ended.
 		_ = s.Serve(context.WithoutCancel(ctx), session.Handler{HTTP: c.Worker(), Call: c.receiveCredentials})
 	})
-	return &clientConn{Dispatcher: rest.NewDispatcher(s.Call), DataMigrator: rest.NewDataMigrator(s.Transport()),
-		ImageSource: rest.NewImageSource(s.Transport()), session: s}, nil
+	return &clientConn{Dispatcher: rpc.NewDispatcher(s.Call), DataMigrator: rpc.NewDataMigrator(s.Transport()),
+		ImageSource: rpc.NewImageSource(s.Transport()), session: s}, nil
 }
 
 // Wait blocks until all sessions have closed.

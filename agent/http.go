@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
 
+	"cube/agent/httpapi"
 	"cube/agent/server/events"
 	"cube/agent/watch"
 	"cube/api/rest"
@@ -91,7 +92,7 @@ func (a *Agent) newAuthenticator() *authenticator {
 		self.Node = a.client.NodeID()
 	}
 	return &authenticator{serverID: a.serverID, self: self, server: a.server, tokens: a.server,
-		next: a.withWatch(rest.WithExecWebSocket(a.server, a.routes()))}
+		next: a.withWatch(httpapi.WithExecWebSocket(a.server, a.routes()))}
 }
 
 // withWatch serves /v1/watch on top of routes.
@@ -99,9 +100,9 @@ func (a *Agent) withWatch(routes http.Handler) http.Handler {
 	paced := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		routes.ServeHTTP(w, r.WithContext(events.WithPacedEvents(r.Context())))
 	})
-	hub := rest.Guard(a.server, rest.RouteWatch, watch.New(paced, a.server))
+	hub := httpapi.Guard(a.server, httpapi.RouteWatch, watch.New(paced, a.server))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method+" "+r.URL.Path == rest.RouteWatch.Pattern {
+		if r.Method+" "+r.URL.Path == httpapi.RouteWatch.Pattern {
 			hub.ServeHTTP(w, r)
 			return
 		}
@@ -111,17 +112,17 @@ func (a *Agent) withWatch(routes http.Handler) http.Handler {
 
 // routes returns a server's handler for authenticated requests. It serves them locally or forwards them to the leader.
 func (a *Agent) routes() http.Handler {
-	cluster := rest.NewHandler(a.server, a.server, a.logger.Named("http"))
-	forwarding := &forwarder{leadership: a.server, local: rest.Local, next: recheckToken(a.server, cluster)}
-	routes := withMetrics(rest.Guard(a.server, rest.RouteMetrics, a.clusterMetrics()), forwarding)
-	profiles := rest.Guard(a.server, rest.RouteProfiles, withProfiles(a.cfg.Debug, routes))
-	targets := rest.Guard(a.server, rest.RouteMetricsTargets, http.HandlerFunc(a.metricsTargets))
-	reload := rest.Guard(a.server, rest.RouteReload, http.HandlerFunc(a.serveReload))
+	cluster := httpapi.NewHandler(a.server, a.server, a.logger.Named("http"))
+	forwarding := &forwarder{leadership: a.server, local: httpapi.Local, next: recheckToken(a.server, cluster)}
+	routes := withMetrics(httpapi.Guard(a.server, httpapi.RouteMetrics, a.clusterMetrics()), forwarding)
+	profiles := httpapi.Guard(a.server, httpapi.RouteProfiles, withProfiles(a.cfg.Debug, routes))
+	targets := httpapi.Guard(a.server, httpapi.RouteMetricsTargets, http.HandlerFunc(a.metricsTargets))
+	reload := httpapi.Guard(a.server, httpapi.RouteReload, http.HandlerFunc(a.serveReload))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasPrefix(r.URL.Path, "/debug/"):
 			profiles.ServeHTTP(w, r)
-		case r.Method+" "+r.URL.Path == rest.RouteMetricsTargets.Pattern:
+		case r.Method+" "+r.URL.Path == httpapi.RouteMetricsTargets.Pattern:
 			targets.ServeHTTP(w, r)
 		case isReload(r):
 			reload.ServeHTTP(w, r)

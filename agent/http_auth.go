@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"cube/agent/httpapi"
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/httpio"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/local"
 	"cube/internal/lib/signal"
@@ -34,8 +36,8 @@ func (a *authenticator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case isLocal && r.URL.Path == rest.PathLocalAgent:
 		self := a.self
 		self.Cluster = a.tokens.ClusterID()
-		rest.WriteLocalAgent(w, self)
-	case rest.IsWebSocket(r):
+		httpio.WriteJSON(w, http.StatusOK, self)
+	case httpapi.IsWebSocket(r):
 		a.serveWebSocket(w, r)
 	case len(r.Header["Authorization"]) > 0:
 		a.serveWithToken(w, r)
@@ -43,7 +45,7 @@ func (a *authenticator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.next.ServeHTTP(w, r.WithContext(api.WithCaller(r.Context(), a.localCaller(peer))))
 	case isHealthCheck(r):
 		_, _, known := a.server.LeaderInfo()
-		rest.WriteHealthStatus(w, known)
+		httpapi.WriteHealthStatus(w, known)
 	default:
 		a.recordFailure(r, "no credentials")
 		writeUnauthenticated(w, api.AuthenticationRequired())
@@ -92,5 +94,5 @@ func setCallerHeader(r *http.Request) {
 
 func writeUnauthenticated(w http.ResponseWriter, err error) {
 	w.Header().Set("WWW-Authenticate", `Bearer realm="cube"`)
-	rest.WriteError(w, err)
+	httpio.WriteError(w, err)
 }

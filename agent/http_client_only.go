@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	"cube/agent/httpapi"
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/httpio"
 	"cube/internal/lib/local"
 	"cube/internal/lib/signal"
 )
@@ -52,7 +54,7 @@ func (c *clientAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case isHealthCheck(r):
 		_, connected := c.current()
 		w.Header().Set(rest.HeaderClientOnly, "true")
-		rest.WriteHealthStatus(w, connected)
+		httpapi.WriteHealthStatus(w, connected)
 	case isLocal && r.URL.Path == rest.PathLocalAgent:
 		c.describe(w, r)
 	case isLocal && isReload(r):
@@ -68,7 +70,7 @@ func (c *clientAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // serveReload only accepts requests from the agent's owner, because a client doesn't know the cluster's grants.
 func (c *clientAPI) serveReload(w http.ResponseWriter, r *http.Request, peer localPeer) {
 	if !local.IsOwner(peer.uid) {
-		rest.WriteError(w, api.Errorf(api.CodeForbidden, "only root and the agent's own user can reload a client"))
+		httpio.WriteError(w, api.Errorf(api.CodeForbidden, "only root and the agent's own user can reload a client"))
 		return
 	}
 	c.reload(w, r.WithContext(api.WithCaller(r.Context(), api.Caller{Name: peer.name(), Owner: true})))
@@ -82,11 +84,12 @@ func (c *clientAPI) refuse(w http.ResponseWriter, _ *http.Request) {
 func (c *clientAPI) describe(w http.ResponseWriter, r *http.Request) {
 	addr, err := c.waitForServer(r.Context())
 	if err != nil {
-		rest.WriteError(w, err)
+		httpio.WriteError(w, err)
 		return
 	}
 	others := slices.DeleteFunc(c.servers(), func(s string) bool { return s == addr })
-	rest.WriteLocalAgent(w, rest.LocalAgent{Name: c.name, Node: c.node, Servers: append([]string{addr}, others...)})
+	httpio.WriteJSON(w, http.StatusOK, rest.LocalAgent{Name: c.name, Node: c.node,
+		Servers: append([]string{addr}, others...)})
 }
 
 // tunnel proxies conn to the client's current server until either side closes the connection. It always returns nil
@@ -97,7 +100,7 @@ func (c *clientAPI) tunnel(ctx context.Context, conn net.Conn) net.Conn {
 		return nil
 	}
 	if upstream, err := c.dial(ctx, addr); err == nil {
-		rest.Splice(ctx, conn, upstream)
+		httpio.Splice(ctx, conn, upstream)
 	}
 	return nil
 }

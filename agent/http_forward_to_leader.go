@@ -7,9 +7,10 @@ import (
 	"strconv"
 	"time"
 
+	"cube/agent/httpapi"
 	"cube/agent/server/replica"
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/httpio"
 	"cube/internal/lib/signal"
 )
 
@@ -19,7 +20,7 @@ const (
 	// more hops indicate a forwarding loop between two servers.
 	maxHops = 2
 
-	// electionWait is how long a request that matches rest.AllowedWithoutLeader waits for a leader. After this time,
+	// electionWait is how long a request that matches httpapi.AllowedWithoutLeader waits for a leader. After this time,
 	// the request is served locally so that users can diagnose why there is no leader.
 	electionWait = 2 * time.Second
 )
@@ -46,7 +47,7 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	hops, _ := strconv.Atoi(r.Header.Get(headerHops)) // A missing or invalid header counts as zero hops.
 	timeout := replica.LeaderWait
-	if rest.AllowedWithoutLeader(r) {
+	if httpapi.AllowedWithoutLeader(r) {
 		timeout = electionWait
 	}
 	var body *replayBody
@@ -55,14 +56,14 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		leader, self, known := f.leadership.LeaderInfo()
 		unreachable = nil
 		if !self && hops >= maxHops {
-			rest.WriteError(w, api.Errorf(api.CodeNotLeader,
+			httpio.WriteError(w, api.Errorf(api.CodeNotLeader,
 				"this server is not the leader and the request has already been forwarded %d times", hops))
 			return true, true
 		}
 		if body == nil && known {
 			var err error
 			if body, err = newReplayBody(r); err != nil {
-				rest.WriteError(w, err)
+				httpio.WriteError(w, err)
 				return true, true
 			}
 		}
@@ -76,12 +77,12 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	})
 	switch {
 	case answered:
-	case rest.AllowedWithoutLeader(r):
+	case httpapi.AllowedWithoutLeader(r):
 		f.next.ServeHTTP(w, r)
 	case unreachable != nil:
-		rest.WriteError(w, api.Errorf(api.CodeUnavailable, "this server cannot reach the leader: %w", unreachable))
+		httpio.WriteError(w, api.Errorf(api.CodeUnavailable, "this server cannot reach the leader: %w", unreachable))
 	default:
-		rest.WriteError(w, api.Errorf(api.CodeNoLeader, "the cluster has no leader: nothing was changed. "+
+		httpio.WriteError(w, api.Errorf(api.CodeNoLeader, "the cluster has no leader: nothing was changed. "+
 			"Check the servers with 'cube server members', then try again"))
 	}
 }
@@ -106,9 +107,9 @@ type notLeaderFilter struct {
 }
 
 func (d *notLeaderFilter) WriteHeader(status int) {
-	if !d.wroteHeader && api.Code(d.Header().Get(rest.HeaderCode)) == api.CodeNotLeader {
+	if !d.wroteHeader && api.Code(d.Header().Get(httpio.HeaderCode)) == api.CodeNotLeader {
 		d.dropped = true
-		d.Header().Del(rest.HeaderCode)
+		d.Header().Del(httpio.HeaderCode)
 	}
 	d.wroteHeader = true
 	if !d.dropped {
@@ -138,19 +139,19 @@ func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, rt http.Roun
 	resp, err := rt.RoundTrip(out)
 	if err != nil {
 		if readErr := sent.readErr.Load(); readErr != nil {
-			rest.WriteError(w, bodyError(*readErr))
+			httpio.WriteError(w, bodyError(*readErr))
 			return true, nil
 		}
 		abortIfGone(r)
 		if body.replayable && (r.Method == http.MethodGet || errors.Is(err, replica.ErrNotSent)) {
 			return false, err
 		}
-		rest.WriteError(w, api.Errorf(api.CodeUnknown,
+		httpio.WriteError(w, api.Errorf(api.CodeUnknown,
 			"the connection to the leader was lost: the request may or may not have been applied (%w)", err))
 		return true, nil
 	}
 	defer resp.Body.Close()
-	if body.replayable && api.Code(resp.Header.Get(rest.HeaderCode)) == api.CodeNotLeader {
+	if body.replayable && api.Code(resp.Header.Get(httpio.HeaderCode)) == api.CodeNotLeader {
 		return false, nil
 	}
 	copyResponse(w, r, resp)
@@ -168,7 +169,7 @@ func outgoingRequest(r *http.Request, body io.ReadCloser) *http.Request {
 	for _, h := range []string{"Connection", "Keep-Alive", "Te", "Trailer", "Transfer-Encoding", "Upgrade"} {
 		out.Header.Del(h)
 	}
-	if protocol, ok := rest.WantsUpgrade(r); ok {
+	if protocol, ok := httpio.WantsUpgrade(r); ok {
 		out.Header.Set("Connection", "Upgrade")
 		out.Header.Set("Upgrade", protocol)
 	}
@@ -179,7 +180,7 @@ func outgoingRequest(r *http.Request, body io.ReadCloser) *http.Request {
 // the response switches protocols, it copies data in both directions.
 func copyResponse(w http.ResponseWriter, r *http.Request, resp *http.Response) {
 	if resp.StatusCode == http.StatusSwitchingProtocols {
-		rest.ForwardUpgrade(w, r, resp)
+		httpio.ForwardUpgrade(w, r, resp)
 		return
 	}
 	for k, v := range resp.Header {

@@ -13,9 +13,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cube/agent/httpapi"
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/httpio"
 )
 
 // servers is a fake implementation of leadership. Tests can change the leader and set each server's request handler.
@@ -65,7 +67,7 @@ func answering(h http.HandlerFunc) roundTrip {
 }
 
 func forwarding(s *servers) *forwarder {
-	return &forwarder{leadership: s, local: rest.Local,
+	return &forwarder{leadership: s, local: httpapi.Local,
 		next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			b, _ := io.ReadAll(r.Body)
 			w.Write([]byte("here " + string(b)))
@@ -164,7 +166,7 @@ func TestForwardRetriesBubble(t *testing.T) {
 			b, _ := io.ReadAll(r.Body)
 			bodies = append(bodies, string(b))
 			if len(bodies) < 3 {
-				rest.WriteError(w, api.Errorf(api.CodeNotLeader, "not me"))
+				httpio.WriteError(w, api.Errorf(api.CodeNotLeader, "not me"))
 				return
 			}
 			w.Write([]byte("done"))
@@ -202,14 +204,14 @@ func TestLongPollSurvivesElectionBubble(t *testing.T) {
 				time.Sleep(time.Minute) // block for a while, then lose leadership
 				s.lead("")
 				time.AfterFunc(3*time.Second, func() { s.lead("c") })
-				rest.WriteError(w, api.Errorf(api.CodeNotLeader, "not any more"))
+				httpio.WriteError(w, api.Errorf(api.CodeNotLeader, "not any more"))
 			}
 			s.handlers["b"] = answering(poll)
 			s.handlers["c"] = answering(func(w http.ResponseWriter, r *http.Request) {
 				b, _ := io.ReadAll(r.Body)
 				w.Write([]byte("c " + string(b)))
 			})
-			h := &forwarder{leadership: s, local: rest.Local, next: http.HandlerFunc(poll)}
+			h := &forwarder{leadership: s, local: httpapi.Local, next: http.HandlerFunc(poll)}
 			start := time.Now()
 			for method, body := range map[string]string{"GET": "", "POST": "x"} {
 				s.lead(first)
@@ -229,7 +231,7 @@ func TestForwardEndsAfterTwoHops(t *testing.T) {
 	r.Header.Set(headerHops, "2")
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r)
-	if w.Code != 503 || w.Header().Get(rest.HeaderCode) != string(api.CodeNotLeader) {
+	if w.Code != 503 || w.Header().Get(httpio.HeaderCode) != string(api.CodeNotLeader) {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }

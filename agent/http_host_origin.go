@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/httpio"
 	"cube/internal/lib/identity"
 	"cube/website"
 )
@@ -17,7 +17,7 @@ func checkHostAndOrigin(r *http.Request, name string) error {
 	switch {
 	case !isLocalHost(r.Host, name) && !askedForCubeServer(r) && !cameThroughEdge(r):
 		return api.Errorf(api.CodeForbidden, "host name %.80q is not allowed: use localhost or an IP address", r.Host)
-	case rest.IsCrossOrigin(r) && !website.FollowsLink(r):
+	case httpio.IsCrossOrigin(r) && !website.FollowsLink(r):
 		return api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed")
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/httpio"
 )
 
 const (
@@ -37,7 +38,7 @@ func (a *Agent) clusterMetrics() http.Handler {
 			a.ownMetrics(w, r)
 		}
 		if err != nil {
-			rest.WriteError(w, err)
+			httpio.WriteError(w, err)
 		}
 	}
 	// Only the leader knows which server a node is connected to.

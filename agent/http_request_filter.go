@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/httpio"
 )
 
 const maxPostBytes = 4 << 20 // upper limit for POST bodies; routes can set lower limits
@@ -28,17 +28,17 @@ func restrictAccess(next http.Handler, name string) http.Handler {
 		}
 		switch err := checkHostAndOrigin(r, name); {
 		case err != nil:
-			rest.WriteError(w, err)
+			httpio.WriteError(w, err)
 			return
 		case hasTokenInURL(r):
-			rest.WriteError(w, api.Errorf(api.CodeInvalid,
+			httpio.WriteError(w, api.Errorf(api.CodeInvalid,
 				"tokens are not allowed in URLs: use the header 'Authorization: Bearer TOKEN'"))
 			return
 		case r.URL.Opaque != "":
-			rest.WriteError(w, api.Errorf(api.CodeInvalid, "the request path must start with a slash"))
+			httpio.WriteError(w, api.Errorf(api.CodeInvalid, "the request path must start with a slash"))
 			return
 		case isInternalRoute(r.URL.Path):
-			rest.WriteError(w, api.Errorf(api.CodeNotFound, "unknown route %s %s", r.Method, r.URL.Path))
+			httpio.WriteError(w, api.Errorf(api.CodeNotFound, "unknown route %s %s", r.Method, r.URL.Path))
 			return
 		}
 		r.Header.Del(headerCaller)

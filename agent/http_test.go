@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/api/rest"
+	"cube/internal/lib/httpio"
 )
 
 // serveAPI serves next as an HTTP API on a loopback address, and returns the address.
@@ -142,7 +142,7 @@ func TestLargeBodyIsRejected(t *testing.T) {
 	r := httptest.NewRequest("POST", "/v1/jobs", io.LimitReader(endless{}, 10<<30))
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r)
-	if w.Code != 413 || w.Header().Get(rest.HeaderCode) != "too_large" {
+	if w.Code != 413 || w.Header().Get(httpio.HeaderCode) != "too_large" {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/httpio"
 )
 
 const tlsHandshakeRecord = 0x16 // first byte of every TLS connection
@@ -109,7 +109,7 @@ func (a *Agent) httpIsLoopback() bool {
 func requireTLS(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if isPlainTCP(r) {
-			rest.WriteError(w, api.Errorf(api.CodeInvalid, "this address requires TLS: use https://"))
+			httpio.WriteError(w, api.Errorf(api.CodeInvalid, "this address requires TLS: use https://"))
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -6,8 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"cube/agent/httpapi"
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/httpio"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/signal"
 )
@@ -30,12 +31,12 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 		secret = ""
 	}
 	authenticate := a.tokens.Authenticate
-	if rest.IsSignIn(r) {
+	if httpapi.IsSignIn(r) {
 		authenticate = a.tokens.AuthenticateCode
 	}
 	token, err := authenticate(r.Context(), strings.TrimSpace(secret))
 	if api.CodeOf(err) == api.CodeNoLeader {
-		rest.WriteError(w, err)
+		httpio.WriteError(w, err)
 		return
 	}
 	if err != nil || !acceptedFor(r, token) {
@@ -49,7 +50,7 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 	w.Header().Del("Connection") // see restrictAccess
 	ctx, cancel := context.WithCancel(api.WithCaller(r.Context(), token.Caller(a.source(r))))
 	defer cancel()
-	if !rest.IsLogin(r) && !rest.IsSignIn(r) && !rest.IsLogout(r) { // These requests revoke their own token.
+	if !httpapi.IsLogin(r) && !httpapi.IsSignIn(r) && !httpapi.IsLogout(r) { // These requests revoke their own token.
 		watch := time.AfterFunc(tokenCheckInterval, func() { a.abortWhenInvalid(ctx, cancel, token.ID) })
 		defer watch.Stop()
 	}

@@ -9,8 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"cube/agent/httpapi"
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/httpio"
 )
 
 type throughEdgeKey struct{}
@@ -31,7 +33,7 @@ func acceptEdges(uiHostFor func(edgeKey string) string, next http.Handler) http.
 		if err != nil || r.TLS == nil || !isForUIHost(r, uiHostFor(key)) {
 			w.Header().Set("Connection", "close")                         // see restrictAccess
 			_ = http.NewResponseController(w).SetReadDeadline(time.Now()) // Otherwise net/http waits for the body.
-			rest.WriteError(w, api.Errorf(api.CodeForbidden,
+			httpio.WriteError(w, api.Errorf(api.CodeForbidden,
 				"the request must come from an authorized edge over TLS and be addressed to the web UI's host"))
 			return
 		}
@@ -58,5 +60,5 @@ func acceptedFor(r *http.Request, token api.Token) bool {
 	if cameThroughEdge(r) {
 		return token.ForBrowser()
 	}
-	return token.Kind != api.TokenInvitation || rest.IsLogin(r)
+	return token.Kind != api.TokenInvitation || httpapi.IsLogin(r)
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/httpio"
 )
 
 // Limits for WebSockets that haven't sent their token yet. Browsers send the token right away, so they hold a slot only
@@ -23,10 +23,11 @@ func (a *authenticator) serveWebSocket(w http.ResponseWriter, r *http.Request) {
 		slots = &a.anonymousEdgeSockets
 	}
 	if !slots.TryAcquire(source, maxAnonymousSocketsPerSource, maxAnonymousSockets) {
-		rest.WriteError(w, api.Errorf(api.CodeBusy, "too many WebSockets are waiting to authenticate: try again later"))
+		httpio.WriteError(w, api.Errorf(api.CodeBusy,
+			"too many WebSockets are waiting to authenticate: try again later"))
 		return
 	}
-	socket, token, err := rest.AcceptWebSocket(w, r, socketTokenTimeout)
+	socket, token, err := httpio.AcceptWebSocket(w, r, socketTokenTimeout)
 	slots.Release(source)
 	if err != nil {
 		a.recordFailure(r, "no credentials")

@@ -10,7 +10,7 @@ import (
 	"github.com/go-chi/chi/v5"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"cube/api/rest"
+	"cube/agent/httpapi"
 )
 
 // requestMetrics counts the API requests that users send to this server. A forwarded request is only counted by the
@@ -34,7 +34,7 @@ func newRequestMetrics() *requestMetrics {
 			Buckets: []float64{0.005, 0.025, 0.1, 0.5, 2.5, 10},
 		}, []string{"route"}),
 	}
-	for _, route := range rest.Routes() {
+	for _, route := range httpapi.Routes() {
 		method, path, _ := strings.Cut(route.Pattern, " ")
 		m.routes.Method(method, path, http.NotFoundHandler())
 	}

@@ -14,7 +14,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/httpio"
 	"cube/internal/lib/version"
 )
 
@@ -26,7 +26,7 @@ type metricsSource func(ctx context.Context, s *scrape) error
 func (a *Agent) serveMetrics(w http.ResponseWriter, r *http.Request, sources ...metricsSource) {
 	families, err := a.gatherMetrics(r.Context(), sources)
 	if err != nil {
-		rest.WriteError(w, fmt.Errorf("failed to collect metrics: %w", err))
+		httpio.WriteError(w, fmt.Errorf("failed to collect metrics: %w", err))
 		return
 	}
 	gathered := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return families, nil })

@@ -5,14 +5,14 @@ import (
 	"net/http"
 
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/rpc"
 )
 
 // A node that makes requests on behalf of other machines has probably been compromised, so operators need to know. The
 // entries contain no node-controlled data, so repeated attempts are merged into one line.
 
 // auditNodeCalls records unauthorized RPCs from nodes in the audit log.
-func auditNodeCalls(record func(api.AuditEntry), next rest.CallFunc) rest.CallFunc {
+func auditNodeCalls(record func(api.AuditEntry), next rpc.CallFunc) rpc.CallFunc {
 	return func(ctx context.Context, method string, body []byte) ([]byte, error) {
 		answer, err := next(ctx, method, body)
 		if api.CodeOf(err) == api.CodeForbidden { // unknown methods have a different code

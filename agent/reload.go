@@ -10,8 +10,10 @@ import (
 	"sync"
 	"time"
 
+	"cube/agent/httpapi"
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/httpio"
 )
 
 // reloadAuditTimeout is long enough for an election, but keeps a reload from hanging if the cluster has lost quorum or
@@ -33,17 +35,17 @@ func (a *Agent) Reload(ctx context.Context) {
 	_, _ = a.reload(ctx, caller) // The outcome has been logged.
 }
 
-func isReload(r *http.Request) bool { return r.Method+" "+r.URL.Path == rest.RouteReload.Pattern }
+func isReload(r *http.Request) bool { return r.Method+" "+r.URL.Path == httpapi.RouteReload.Pattern }
 
-// serveReload handles rest.RouteReload. The caller must already be authorized.
+// serveReload handles httpapi.RouteReload. The caller must already be authorized.
 func (a *Agent) serveReload(w http.ResponseWriter, r *http.Request) {
 	caller, _ := api.CallerFrom(r.Context())
 	result, err := a.reload(r.Context(), caller)
 	if err != nil {
-		rest.WriteError(w, err)
+		httpio.WriteError(w, err)
 		return
 	}
-	rest.WriteReloadResult(w, result)
+	httpio.WriteJSON(w, http.StatusOK, result)
 }
 
 func (a *Agent) reload(ctx context.Context, caller api.Caller) (rest.ReloadResult, error) {
@@ -129,7 +131,7 @@ func (a *Agent) auditReload(ctx context.Context, caller api.Caller, result rest.
 	if a.server == nil {
 		return nil
 	}
-	entry := api.NewAuditEntry(caller, rest.RouteReload.Action, a.cfg.Name)
+	entry := api.NewAuditEntry(caller, httpapi.RouteReload.Action, a.cfg.Name)
 	entry.Detail = strings.Join(result.Reloaded, ", ")
 	if failure != nil {
 		entry.Error = api.CodeOf(failure)

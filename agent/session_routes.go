@@ -7,7 +7,8 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/httpio"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 )
 
@@ -17,11 +18,11 @@ func sessionHandler(s serverAPI, routes http.Handler) session.Handler {
 	internal := chi.NewRouter()
 	internal.Handle("/v1/relay/{node}/*", auditNodeRequests(s.RecordRefusal, "relay", relay(s)))
 	internal.Handle("/v1/dispatch/ephemeral-disk/*",
-		auditNodeRequests(s.RecordRefusal, "ephemeral-disk", rest.NewMigrationHandler(s, sender)))
-	internal.Handle(rest.PathImageSource+"*",
-		auditNodeRequests(s.RecordRefusal, "images", rest.NewImageSourceHandler(s, sender)))
-	internal.Handle(rest.PathImagePeer+"*",
-		auditNodeRequests(s.RecordRefusal, "images", rest.NewImagePeerHandler(s, sender)))
+		auditNodeRequests(s.RecordRefusal, "ephemeral-disk", rpc.NewMigrationHandler(s, sender)))
+	internal.Handle(rpc.PathImageSource+"*",
+		auditNodeRequests(s.RecordRefusal, "images", rpc.NewImageSourceHandler(s, sender)))
+	internal.Handle(rpc.PathImagePeer+"*",
+		auditNodeRequests(s.RecordRefusal, "images", rpc.NewImagePeerHandler(s, sender)))
 	routes = authenticateSession(sender, s.RecordRefusal, routes)
 	internal.Mount("/", routes)
 	// If chi doesn't recognize the HTTP method, let the main handler reject the request.
@@ -33,7 +34,7 @@ func sessionHandler(s serverAPI, routes http.Handler) session.Handler {
 		}
 		internal.ServeHTTP(w, r)
 	}
-	calls := auditNodeCalls(s.RecordRefusal, rest.NewRPCHandler(s, s, sender))
+	calls := auditNodeCalls(s.RecordRefusal, rpc.NewHandler(s, s, sender))
 	return session.Handler{HTTP: http.HandlerFunc(dispatch), Call: calls}
 }
 
@@ -52,13 +53,13 @@ func sender(ctx context.Context) (api.Role, string) {
 func relay(s serverAPI) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if role, _ := sender(r.Context()); role != api.RoleServer {
-			rest.WriteError(w, api.Errorf(api.CodeForbidden, "only servers can relay requests"))
+			httpio.WriteError(w, api.Errorf(api.CodeForbidden, "only servers can relay requests"))
 			return
 		}
 		node := chi.URLParam(r, "node")
 		rt, ok := s.NodeTransport(node)
 		if !ok {
-			rest.WriteError(w, api.Errorf(api.CodeUnavailable, "node %s is not connected to this server", node))
+			httpio.WriteError(w, api.Errorf(api.CodeUnavailable, "node %s is not connected to this server", node))
 			return
 		}
 		out := outgoingRequest(r, r.Body)
@@ -67,7 +68,7 @@ func relay(s serverAPI) http.HandlerFunc {
 		resp, err := rt.RoundTrip(out)
 		if err != nil {
 			abortIfGone(r)
-			rest.WriteError(w, api.Errorf(api.CodeUnavailable, "failed to reach node %s: %w", node, err))
+			httpio.WriteError(w, api.Errorf(api.CodeUnavailable, "failed to reach node %s: %w", node, err))
 			return
 		}
 		defer resp.Body.Close()

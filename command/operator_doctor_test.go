@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"cube/agent/server/doctor"
 	"cube/api"
-	"cube/api/doctor"
 )
 
 // diagnosedCluster returns a fixed report.

@@ -14,8 +14,10 @@ import (
 	"sync"
 	"time"
 
+	"cube/agent/httpapi"
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/httpio"
 	"cube/website"
 )
 
@@ -45,7 +47,7 @@ func newUIProxy(servers *http.Transport) *uiProxy {
 		},
 		ModifyResponse: p.noteSignIn,
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			rest.WriteError(w, api.Errorf(api.CodeUnavailable, "cannot reach any server: %w", err))
+			httpio.WriteError(w, api.Errorf(api.CodeUnavailable, "cannot reach any server: %w", err))
 		},
 		ErrorLog: log.New(io.Discard, "", 0), // The browser already reports truncated responses.
 	}
@@ -75,9 +77,9 @@ func (p *uiProxy) run(ctx context.Context, l net.Listener, warnings io.Writer, s
 func (p *uiProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch host := (&url.URL{Host: r.Host}).Hostname(); {
 	case host != "127.0.0.1" && host != "localhost": // Any other host name indicates a DNS rebinding attack.
-		rest.WriteError(w, api.Errorf(api.CodeForbidden, "host name %.80q is not allowed: use 127.0.0.1", r.Host))
-	case rest.IsCrossOrigin(r) && !website.FollowsLink(r):
-		rest.WriteError(w, api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed"))
+		httpio.WriteError(w, api.Errorf(api.CodeForbidden, "host name %.80q is not allowed: use 127.0.0.1", r.Host))
+	case httpio.IsCrossOrigin(r) && !website.FollowsLink(r):
+		httpio.WriteError(w, api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed"))
 	case website.Serves(r.URL.Path):
 		p.files.ServeHTTP(w, r)
 	default:
@@ -86,7 +88,7 @@ func (p *uiProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (p *uiProxy) noteSignIn(resp *http.Response) error {
-	if !rest.IsSignIn(resp.Request) || resp.StatusCode != http.StatusOK {
+	if !httpapi.IsSignIn(resp.Request) || resp.StatusCode != http.StatusOK {
 		return nil
 	}
 	defer resp.Body.Close()

@@ -10,10 +10,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/httpapi"
 	"cube/agent/server/replica"
 	"cube/agent/server/view"
 	"cube/api"
-	"cube/api/rest"
 	"cube/fsm"
 	"cube/fsm/deployment"
 )
@@ -22,7 +22,7 @@ var execBody = api.ExecRequest{Command: []string{"sh"}}
 
 // requestFor returns a request for the given route. If the route takes an object, the request uses one from the given
 // namespace.
-func (w tenants) requestFor(r rest.Route, namespace string) (request string, body any, namespaced bool) {
+func (w tenants) requestFor(r httpapi.Route, namespace string) (request string, body any, namespaced bool) {
 	name := namespace + ":web"
 	a := w.instanceOf(name)
 	request = strings.NewReplacer("allocations/{id}", "allocations/"+a.ID, "deployments/{id}", "deployments/"+name,
@@ -55,15 +55,17 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 					w.granted("eve", role, scope)
 				}
 				denied := 0
-				for _, r := range rest.Routes() {
-					if r == rest.RouteMetrics || r == rest.RouteMetricsTargets || r == rest.RouteExecWebSocket ||
-						r == rest.RouteReload {
+				for _, r := range httpapi.Routes() {
+					if r == httpapi.RouteMetrics || r == httpapi.RouteMetricsTargets ||
+						r == httpapi.RouteExecWebSocket ||
+						r == httpapi.RouteReload {
 						continue // served by the agent
 					}
 					for _, namespace := range []string{"hidden", "shop"} {
 						request, body, namespaced := w.requestFor(r, namespace)
-						foreign := scope == "shop" && (r.Scope == rest.ScopeCluster || namespaced && namespace != scope)
-						allowed := r.Scope == rest.ScopeCaller || role.Has(r.Capability) && !foreign
+						foreign := scope == "shop" &&
+							(r.Scope == httpapi.ScopeCluster || namespaced && namespace != scope)
+						allowed := r.Scope == httpapi.ScopeCaller || role.Has(r.Capability) && !foreign
 						before := w.Snapshot().AuditTail().Head
 						status, text := u.send(request, body)
 						if status == 403 {
@@ -71,7 +73,7 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 						}
 						refused := status == 403 && strings.Contains(text, "cube access grant eve ")
 						// Objects that are looked up by ID appear not to exist.
-						unseen := foreign && r.Scope == rest.ScopeFiltered &&
+						unseen := foreign && r.Scope == httpapi.ScopeFiltered &&
 							(status == 404 || strings.Contains(text, "is not being moved"))
 						if allowed == (refused || unseen) || status == 500 ||
 							!allowed && w.Snapshot().AuditTail().Head != before {
@@ -118,7 +120,7 @@ func TestAttackReadingOtherNamespaces(t *testing.T) {
 		searchAll := func() {
 			t.Helper()
 			time.Sleep(time.Second)
-			for _, r := range rest.Routes() {
+			for _, r := range httpapi.Routes() {
 				if request, body, _ := w.requestFor(r, "shop"); strings.HasPrefix(request, "GET") {
 					search(request, body)
 				}
@@ -151,7 +153,7 @@ func TestAttackSharedRead(t *testing.T) {
 	withTenants(t, func(t *testing.T, w tenants) {
 		w.granted("eve", api.RoleViewer, "shop")
 		w.granted("bob", api.RoleViewer, "hidden")
-		h := rest.NewHandler(w.Server, w.Server, hclog.NewNullLogger())
+		h := httpapi.NewHandler(w.Server, w.Server, hclog.NewNullLogger())
 		request := fmt.Sprint("GET /v1/jobs?index=", w.Snapshot().Index())
 		done := make(chan bool)
 		for _, name := range []string{"root", "eve", "bob"} {
@@ -192,10 +194,10 @@ func TestAttackNamespacePrefix(t *testing.T) {
 		if err := w.submitTLSRoute("shop", "shop.test", "auto"); err != nil {
 			t.Fatal(err)
 		}
-		for _, r := range rest.Routes() {
+		for _, r := range httpapi.Routes() {
 			request, body, namespaced := w.requestFor(r, "shop")
 			if namespaced && !api.RoleViewer.Has(r.Capability) && r.Action != "volume.move.cancel" &&
-				r != rest.RouteExecWebSocket {
+				r != httpapi.RouteExecWebSocket {
 				u.expect(403, "", request, body)
 			}
 		}

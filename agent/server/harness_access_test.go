@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/httpapi"
 	"cube/agent/server/view"
 	"cube/api"
-	"cube/api/rest"
 	"cube/fsm"
 	"cube/internal/memnet"
 )
@@ -22,7 +22,7 @@ var owner = &api.Permissions{Owner: true}
 
 // apiAs serves the HTTP API as if all requests came from c.
 func apiAs(s *Server, c api.Caller) http.Handler {
-	return withCaller(c, rest.NewHandler(s, s, hclog.NewNullLogger()))
+	return withCaller(c, httpapi.NewHandler(s, s, hclog.NewNullLogger()))
 }
 
 func withCaller(c api.Caller, next http.Handler) http.Handler {

@@ -9,9 +9,9 @@ import (
 
 	"cube/agent/server/dispatcher"
 	"cube/api"
-	"cube/api/rest"
 	"cube/fsm"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 )
 
@@ -78,7 +78,7 @@ func (n *node) connect(m *member) {
 	}
 	n.server, n.serving = m, make(chan error, 1)
 	s, serving := n.session, n.serving
-	go func() { serving <- s.Serve(ctx, session.Handler{HTTP: rest.NewWorkerHandler(n.worker)}) }()
+	go func() { serving <- s.Serve(ctx, session.Handler{HTTP: rpc.NewWorkerHandler(n.worker)}) }()
 	n.t.Cleanup(func() { s.Close(); <-serving; serving <- nil })
 }
 
@@ -89,7 +89,7 @@ func (n *node) disconnect() {
 	n.serving <- err
 }
 
-func (n *node) dispatcher() api.Dispatcher { return rest.NewDispatcher(n.session.Call) }
+func (n *node) dispatcher() api.Dispatcher { return rpc.NewDispatcher(n.session.Call) }
 
 // register registers the node through a server.
 func (n *node) register(leader *member, inventory ...api.InventoryItem) *api.RegistrationAnswer {

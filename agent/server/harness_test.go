@@ -17,9 +17,10 @@ import (
 	"cube/agent/join"
 	"cube/agent/server/replica"
 	"cube/api"
-	"cube/api/rest"
 	"cube/fsm"
+	"cube/internal/lib/httpio"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 	"cube/internal/memnet"
 )
@@ -234,14 +235,14 @@ func handler(s *Server) session.Handler {
 	r.HandleFunc("/v1/relay/{node}/*", func(w http.ResponseWriter, req *http.Request) {
 		rt, ok := s.NodeTransport(chi.URLParam(req, "node"))
 		if !ok {
-			rest.WriteError(w, api.Errorf(api.CodeUnavailable, "no session with this node"))
+			httpio.WriteError(w, api.Errorf(api.CodeUnavailable, "no session with this node"))
 			return
 		}
 		out := req.Clone(req.Context())
 		out.RequestURI, out.URL.Scheme, out.URL.Host, out.URL.Path = "", "http", "node", "/"+chi.URLParam(req, "*")
 		resp, err := rt.RoundTrip(out)
 		if err != nil {
-			rest.WriteError(w, err)
+			httpio.WriteError(w, err)
 			return
 		}
 		defer resp.Body.Close()
@@ -252,7 +253,7 @@ func handler(s *Server) session.Handler {
 		io.Copy(w, resp.Body)
 	})
 	r.Mount("/", apiAs(s, api.Caller{Name: "server", Owner: true}))
-	return session.Handler{HTTP: r, Call: rest.NewRPCHandler(s, s, func(ctx context.Context) (api.Role, string) {
+	return session.Handler{HTTP: r, Call: rpc.NewHandler(s, s, func(ctx context.Context) (api.Role, string) {
 		h, _ := session.From(ctx)
 		return h.Role, h.Sender
 	})}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/httpapi"
 	"cube/api"
-	"cube/api/rest"
 )
 
 func TestNodeMapWakesOnPlacementAndRespectsNamespaces(t *testing.T) {
@@ -21,7 +21,8 @@ func TestNodeMapWakesOnPlacementAndRespectsNamespaces(t *testing.T) {
 		eve.expect(404, "", "GET /v1/map?job=shop:nothing", "")
 
 		// Requests that wait at the same time for different jobs must not get the same answer.
-		root := apiUser{t, withCaller(callerNamed("root"), rest.NewHandler(w.Server, w.Server, hclog.NewNullLogger()))}
+		root := apiUser{t, withCaller(callerNamed("root"),
+			httpapi.NewHandler(w.Server, w.Server, hclog.NewNullLogger()))}
 		request := fmt.Sprint("GET /v1/map?index=", w.Snapshot().Index())
 		done := make(chan bool)
 		for suffix, want := range map[string]string{"": `"Instances":[7]}`, "&job=shop:web": `"JobInstances":[3]`} {

@@ -10,8 +10,8 @@ import (
 	"cube/agent/server/replica"
 	"cube/agent/server/sessions"
 	"cube/api"
-	"cube/api/rest"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
 
@@ -40,7 +40,7 @@ func TestCopiedDataDirectoryIsRejected(t *testing.T) {
 		row := double.row
 		_, err := leader.Register(context.Background(), &api.Registration{Node: &row})
 		wantCode(t, err, api.CodeConflict)
-		_, err = rest.NewPeer(double.session.Call).Sessions(asOwner(),
+		_, err = rpc.NewPeer(double.session.Call).Sessions(asOwner(),
 			&api.SessionReport{Server: "s1", Full: true})
 		wantCode(t, err, api.CodeForbidden)
 		n.disconnect()

@@ -11,8 +11,8 @@ import (
 	"github.com/pb33f/libopenapi/datamodel"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
+	"cube/agent/httpapi"
 	"cube/api"
-	"cube/api/rest"
 )
 
 // openAPISchema compiles the OpenAPI Initiative's schema for version 3.1.
@@ -66,8 +66,8 @@ func TestOpenAPI(t *testing.T) {
 		}
 		const asJSON = "/content/application~1json"
 		root.expect(200, "", "PUT /v1/secrets/shop:web", "password")
-		routes := rest.Routes()
-		slices.SortStableFunc(routes, func(a, b rest.Route) int { return openAPIOrder(a) - openAPIOrder(b) })
+		routes := httpapi.Routes()
+		slices.SortStableFunc(routes, func(a, b httpapi.Route) int { return openAPIOrder(a) - openAPIOrder(b) })
 		succeeded := 0
 		requests, bodies := make([]string, len(routes)), make([]any, len(routes))
 		for i, r := range routes { // Look up the instance before the requests stop it.
@@ -128,7 +128,7 @@ func TestOpenAPIPromises(t *testing.T) {
 		}
 		blocking := 0
 		var withoutBody []string
-		for _, r := range rest.Routes() {
+		for _, r := range httpapi.Routes() {
 			method, path, _ := strings.Cut(r.Pattern, " ")
 			op := document.Paths[path][strings.ToLower(method)]
 			request, _ := w.exampleFor(r)
@@ -161,10 +161,10 @@ func TestOpenAPIPromises(t *testing.T) {
 }
 
 // openAPIOrder sends reads first, and destructive requests last. It is negative for routes that the test can't use.
-func openAPIOrder(r rest.Route) int {
+func openAPIOrder(r httpapi.Route) int {
 	switch {
 	case slices.Contains([]string{"server.leave", "snapshot.save", "instance.logs"}, r.Action),
-		r == rest.RouteExecWebSocket:
+		r == httpapi.RouteExecWebSocket:
 		return -1
 	case strings.HasPrefix(r.Pattern, "GET"):
 		return 0
@@ -175,7 +175,7 @@ func openAPIOrder(r rest.Route) int {
 }
 
 // exampleFor is like requestFor, but has valid requests for more routes.
-func (w tenants) exampleFor(r rest.Route) (request string, body any) {
+func (w tenants) exampleFor(r httpapi.Route) (request string, body any) {
 	request, body, _ = w.requestFor(r, "shop")
 	switch r.Action {
 	case "job.validate":

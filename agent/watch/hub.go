@@ -15,8 +15,9 @@ import (
 	"net/url"
 	"sync"
 
+	"cube/agent/httpapi"
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/httpio"
 	"cube/internal/lib/signal"
 )
 
@@ -31,11 +32,11 @@ type Leadership interface {
 	LeaderChanged() <-chan struct{} // closed when the result of LeaderInfo may have changed
 }
 
-// Hub is the handler for rest.RouteWatch. It must be wrapped in rest.Guard.
+// Hub is the handler for httpapi.RouteWatch. It must be wrapped in httpapi.Guard.
 type Hub struct {
 	routes     http.Handler
 	leadership Leadership
-	watchable  func() rest.WatchableRoutes
+	watchable  func() httpapi.WatchableRoutes
 	sockets    signal.Slots
 	bodies     bodyStore
 
@@ -54,19 +55,19 @@ type feedKey struct {
 
 // New returns a hub that sends requests to the given handler. Each request's context carries an api.Caller.
 func New(routes http.Handler, l Leadership) *Hub {
-	return &Hub{routes: routes, leadership: l, watchable: sync.OnceValue(rest.NewWatchableRoutes),
+	return &Hub{routes: routes, leadership: l, watchable: sync.OnceValue(httpapi.NewWatchableRoutes),
 		feeds: map[feedKey]*feed{}}
 }
 
 func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	conn, err := rest.WebSocketFrom(r)
+	conn, err := httpio.WebSocketFrom(r)
 	if err != nil {
-		rest.WriteError(w, err)
+		httpio.WriteError(w, err)
 		return
 	}
 	caller, _ := api.CallerFrom(r.Context())
 	if !h.sockets.TryAcquire(caller.Subject, maxSocketsPerCaller, maxSockets) {
-		rest.WriteError(w, api.Errorf(api.CodeBusy,
+		httpio.WriteError(w, api.Errorf(api.CodeBusy,
 			"too many browser tabs are connected to this server: close some tabs, or use another server"))
 		return
 	}

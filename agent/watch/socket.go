@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/httpio"
 	"cube/internal/lib/signal"
 )
 
@@ -44,7 +44,7 @@ type message struct {
 // subscriptions instead of using memory.
 type socket struct {
 	hub         *Hub
-	conn        *rest.WebSocket
+	conn        *httpio.WebSocket
 	caller      api.Caller
 	permissions *api.Permissions
 	writing     chan struct{} // semaphore that serializes writes
@@ -58,7 +58,7 @@ type subscription struct {
 	cancel context.CancelFunc
 }
 
-func newSocket(h *Hub, conn *rest.WebSocket, caller api.Caller, p *api.Permissions) *socket {
+func newSocket(h *Hub, conn *httpio.WebSocket, caller api.Caller, p *api.Permissions) *socket {
 	s := &socket{hub: h, conn: conn, caller: caller, permissions: p, writing: make(chan struct{}, 1),
 		subscriptions: map[uint32]subscription{}}
 	// Canceled subscriptions take a moment to stop. The limit keeps a client from accumulating them.

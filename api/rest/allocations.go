@@ -4,49 +4,11 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"net/url"
 
 	"cube/api"
+	"cube/internal/lib/httpio"
 )
-
-func (h *handler) allocationRoutes() []Route {
-	return []Route{{
-		Pattern: "GET /v1/allocations", summary: "List instances",
-		Capability: api.CapRead, Scope: ScopeFiltered, Action: "instance.list",
-		query:   pagingParameters,
-		handler: listAll(h, h.cluster.ListAllocations),
-	}, {
-		Pattern: "GET /v1/allocations/{id}", summary: "Get an instance",
-		Capability: api.CapRead, Scope: ScopeFiltered, Action: "instance.read",
-		handler: read(h, "id", h.cluster.Allocation),
-	}, {
-		Pattern: "POST /v1/allocations/{id}/stop", summary: "Replace an instance",
-		Capability: api.CapRun, Scope: ScopeFiltered, Action: "instance.stop",
-		handler: writeOptions("id", h.cluster.StopAllocation),
-	}, {
-		Pattern: "GET /v1/allocations/{id}/logs", summary: "Read an instance's logs",
-		Capability: api.CapLogs, Scope: ScopeFiltered, Action: "instance.logs",
-		signature: api.Cluster.Logs, media: mediaText, query: logParameters,
-		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			serveLogs(w, r, func(ctx context.Context, req api.LogRequest) (io.ReadCloser, error) {
-				return h.cluster.Logs(ctx, param(r, "id"), req)
-			})
-		}),
-	}, {
-		Pattern: "GET /v1/jobs/{name}/logs", summary: "Read the merged logs of a job",
-		Capability: api.CapLogs, Scope: ScopeName, Action: "job.logs",
-		signature: returns[JobLogLine], media: mediaLines, query: logParameters + " task instance:integer",
-		handler: http.HandlerFunc(h.jobLogs),
-	}, {
-		Pattern: "POST /v1/allocations/{id}/exec", summary: "Run a command in an instance",
-		Capability: api.CapExec, Scope: ScopeFiltered, Action: "instance.exec",
-		signature: api.Cluster.Exec, body: requiredBody, upgrades: true,
-		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			serveExec(w, r, func(ctx context.Context, req api.ExecRequest) (io.ReadWriteCloser, error) {
-				return h.cluster.Exec(ctx, param(r, "id"), req)
-			})
-		}),
-	}}
-}
 
 // ListAllocations implements api.Allocations.
 func (c *Client) ListAllocations(ctx context.Context, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
@@ -62,4 +24,32 @@ func (c *Client) Allocation(ctx context.Context, id string, q api.Query) (*api.A
 func (c *Client) StopAllocation(ctx context.Context, id string, r api.StopRequest,
 	w api.WriteMeta) (*api.EvaluationView, error) {
 	return post[*api.EvaluationView](ctx, c, expand("/v1/allocations/{id}/stop", id), r, w)
+}
+
+// Logs implements api.Allocations.
+func (c *Client) Logs(ctx context.Context, id string, r api.LogRequest) (io.ReadCloser, error) {
+	resp, err := c.send(ctx, http.MethodGet, expand("/v1/allocations/{id}/logs", id)+httpio.LogQuery(r), nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	return resp.Body, nil
+}
+
+// Exec implements api.Allocations.
+func (c *Client) Exec(ctx context.Context, id string, r api.ExecRequest) (io.ReadWriteCloser, error) {
+	resp, err := httpio.RequestExec(ctx, c.http, c.base+expand("/v1/allocations/{id}/exec", id), r)
+	if err != nil {
+		return nil, c.connectionError(ctx, err)
+	}
+	return httpio.Upgraded(resp, c.address)
+}
+
+// Usage implements api.UsageReader.
+func (c *Client) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport, error) {
+	v := url.Values{"job": q.Jobs, "node": q.Nodes, "allocation": q.Allocations}
+	if q.Stale {
+		v.Set("stale", "true")
+	}
+	report, _, err := get[*api.UsageReport](ctx, c, "/v1/usage?"+v.Encode(), api.Query{})
+	return report, err
 }

@@ -2,57 +2,12 @@ package rest
 
 import (
 	"context"
-	"net/http"
 	"net/url"
 	"strconv"
 	"time"
 
 	"cube/api"
 )
-
-func (h *handler) auditRoutes() []Route {
-	return []Route{{
-		Pattern: "GET /v1/audit", summary: "Read the audit log",
-		Capability: api.CapAudit, Scope: ScopeCluster, Action: "audit.read",
-		signature: api.Cluster.AuditEntries, query: "who action object result since until after:integer limit:integer",
-		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			q, err := parseAuditQuery(r.URL.Query())
-			if err != nil {
-				WriteError(w, err)
-				return
-			}
-			h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.AuditEntries(ctx, q) })(w, r)
-		}),
-	}, {
-		Pattern: "GET /v1/audit/verify", summary: "Verify the audit files",
-		Capability: api.CapAudit, Scope: ScopeCluster, Action: "audit.verify",
-		signature: api.Cluster.VerifyAudit,
-		handler:   h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.VerifyAudit(ctx) }),
-	}}
-}
-
-func parseAuditQuery(v url.Values) (q api.AuditQuery, err error) {
-	q = api.AuditQuery{Who: v.Get("who"), Action: v.Get("action"), Object: v.Get("object"),
-		Result: api.AuditResult(v.Get("result"))}
-	for name, t := range map[string]*time.Time{"since": &q.Since, "until": &q.Until} {
-		if s := v.Get(name); s != "" && t.UnmarshalText([]byte(s)) != nil {
-			return q, api.Errorf(api.CodeInvalid, "%s must be a timestamp such as 2026-11-23T10:00:00Z, got %.40q",
-				name, s)
-		}
-	}
-	if s := v.Get("after"); s != "" {
-		q.After = new(uint64)
-		if *q.After, err = strconv.ParseUint(s, 10, 64); err != nil {
-			return q, api.Errorf(api.CodeInvalid, "parameter \"after\" must be a number, got %.40q", s)
-		}
-	}
-	if s := v.Get("limit"); s != "" {
-		if q.Limit, err = strconv.Atoi(s); err != nil {
-			return q, api.Errorf(api.CodeInvalid, "limit must be a number, got %.40q", s)
-		}
-	}
-	return q, nil
-}
 
 // AuditEntries implements api.AuditLog.
 func (c *Client) AuditEntries(ctx context.Context, q api.AuditQuery) (*api.AuditPage, error) {

@@ -7,31 +7,6 @@ import (
 	"cube/api"
 )
 
-func (h *handler) backupRoutes() []Route {
-	return []Route{{
-		Pattern: "GET /v1/operator/backups", summary: "List backups",
-		Capability: api.CapOperator, Scope: ScopeCluster, Action: "backup.list",
-		signature: api.Cluster.ListBackups,
-		handler: h.unindexedRead(func(ctx context.Context) (any, error) {
-			return h.cluster.ListBackups(ctx)
-		}),
-	}, {
-		Pattern: "POST /v1/operator/backups", summary: "Write a backup to every store",
-		Capability: api.CapOperator, Scope: ScopeCluster, Action: "backup.now",
-		signature: api.Cluster.BackUp,
-		handler: write(func(ctx context.Context, _ *http.Request, m api.WriteMeta) (*api.BackupList, error) {
-			return h.cluster.BackUp(ctx, m)
-		}),
-	}, {
-		Pattern: "POST /v1/operator/backups/{name}/restore", summary: "Restore a backup",
-		Capability: api.CapOperator, Scope: ScopeCluster, Action: "backup.restore",
-		signature: api.Cluster.RestoreBackup,
-		handler: write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
-			return struct{}{}, h.cluster.RestoreBackup(ctx, param(r, "name"), restoreOptions(r), m)
-		}),
-	}}
-}
-
 // ListBackups implements api.Backups.
 func (c *Client) ListBackups(ctx context.Context) (*api.BackupList, error) {
 	v, _, err := get[*api.BackupList](ctx, c, "/v1/operator/backups", api.Query{})

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/httpio"
 	"cube/internal/lib/local"
 )
 
@@ -42,7 +43,7 @@ func newClient(address, defaultPort string) (*Client, error) {
 		address = DefaultAddress
 	}
 	c := &Client{base: "http://cube", address: address}
-	c.http = &http.Client{CheckRedirect: noRedirects, Transport: &http.Transport{
+	c.http = &http.Client{CheckRedirect: httpio.NoRedirects, Transport: &http.Transport{
 		DialContext:         c.dialer.dial,
 		MaxIdleConnsPerHost: 64,
 		IdleConnTimeout:     90 * time.Second,
@@ -78,7 +79,7 @@ func newClient(address, defaultPort string) (*Client, error) {
 // sessions.
 func NewTransportClient(rt http.RoundTripper) *Client {
 	return &Client{base: "http://cube", address: "the server",
-		http: &http.Client{CheckRedirect: noRedirects, Transport: rt}}
+		http: &http.Client{CheckRedirect: httpio.NoRedirects, Transport: rt}}
 }
 
 // Address returns the address that appears in error messages.
@@ -178,21 +179,7 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 		return resp, nil
 	}
 	defer resp.Body.Close()
-	return nil, responseError(resp, c.address)
-}
-
-// responseError decodes an *api.Error from resp. If resp does not contain one, it returns an error that quotes the
-// response.
-func responseError(resp *http.Response, from string) error {
-	b, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
-	if err != nil {
-		return api.Errorf(api.CodeUnavailable, "failed to read the response from %s: %w", from, err)
-	}
-	var e api.Error
-	if json.Unmarshal(b, &e) == nil && e.Code != "" {
-		return &e
-	}
-	return api.Errorf(api.CodeInternal, "%s responded with %s: %.200s", from, resp.Status, strings.TrimSpace(string(b)))
+	return nil, httpio.ResponseError(resp, c.address)
 }
 
 // connectionError turns a transport error into a user-friendly message.
@@ -231,12 +218,16 @@ func (c *Client) connectionError(ctx context.Context, err error) error {
 	return api.Errorf(api.CodeUnavailable, "failed to connect to the Cube agent at %s: %w", c.address, err)
 }
 
-// noRedirects prevents a node from redirecting a server's requests. The API itself never redirects.
-func noRedirects(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-
 // expand replaces the parameter in a path such as /v1/jobs/{name}.
 func expand(path, value string) string {
 	before, rest, _ := strings.Cut(path, "{")
 	_, after, _ := strings.Cut(rest, "}")
 	return before + url.PathEscape(value) + after
+}
+
+// NodeMetrics asks a node for its metrics in the given namespaces. Of the scraper's headers, the node only gets those
+// that choose the format and the compression. The caller must close the response's body.
+func (c *Client) NodeMetrics(ctx context.Context, namespaces []string, scraper http.Header) (*http.Response, error) {
+	header := http.Header{"Accept": scraper["Accept"], "Accept-Encoding": scraper["Accept-Encoding"]}
+	return c.send(ctx, http.MethodGet, "/v1/metrics?"+url.Values{"namespace": namespaces}.Encode(), header, nil)
 }

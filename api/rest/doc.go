@@ -1,7 +1,5 @@
-// Package rest exposes the interfaces defined in package api over HTTP. The handler and the client method for each
-// route are defined in the same file.
+// Package rest is the Go client for Cube's HTTP API. Client implements api.Cluster. Use NewClient for an agent on this
+// machine, and NewTokenClient for any other.
 //
-// api.Cluster is the public API, which servers provide as JSON. api.Dispatcher, api.Worker and api.Peer are internal
-// APIs that agents call over their sessions. This package only provides the transport, not the logic behind these
-// interfaces.
+// Package agent/httpapi serves the routes, and its tests run this client against them.
 package rest

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/httpio"
 	"cube/internal/lib/local"
 )
 
@@ -32,9 +33,6 @@ type LocalAgent struct {
 	Servers []string `json:",omitempty"`
 }
 
-// WriteLocalAgent responds to a request for PathLocalAgent.
-func WriteLocalAgent(w http.ResponseWriter, a LocalAgent) { writeJSON(w, http.StatusOK, a) }
-
 // ReadLocalAgent asks the agent at the other end of conn to describe itself. conn can be reused afterward.
 func ReadLocalAgent(conn net.Conn) (a LocalAgent, err error) {
 	_ = conn.SetDeadline(time.Now().Add(greetingTimeout)) // This only fails if conn is closed.
@@ -45,7 +43,7 @@ func ReadLocalAgent(conn net.Conn) (a LocalAgent, err error) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return a, responseError(resp, conn.RemoteAddr().String())
+		return a, httpio.ResponseError(resp, conn.RemoteAddr().String())
 	}
 	err = json.NewDecoder(resp.Body).Decode(&a)
 	return a, err
@@ -66,9 +64,21 @@ func LocalCluster(ctx context.Context, address string) (id string, isLocal bool)
 	return agent.Cluster, true
 }
 
-// HeaderClientOnly is set in the response to a health check if the agent doesn't run a server. In that case, the UI's
-// sign-in page doesn't ask for a code, because root on that node could intercept it.
-const HeaderClientOnly = "X-Cube-Client-Only"
+// getOnce sends a GET request over conn. The response must be small.
+func getOnce(conn net.Conn, path string) (*http.Response, error) {
+	if _, err := io.WriteString(conn, "GET "+path+" HTTP/1.1\r\nHost: cube\r\n\r\n"); err != nil {
+		return nil, err
+	}
+	return http.ReadResponse(bufio.NewReader(io.LimitReader(conn, 64<<10)), nil)
+}
+
+// ReloadResult is the response body for POST /v1/agent/reload. The lists contain configuration keys such as
+// client.meta.
+type ReloadResult struct {
+	Agent        string   // the agent's name
+	Reloaded     []string // keys that have changed since the last reload and are now in effect
+	NeedsRestart []string // keys that have changed since the agent started and are not in effect
+}
 
 // LocalRole asks the agent at the client's address whether it runs a server. Unlike other requests, this one never
 // leaves the machine, and succeeds even if the agent has no connection to its cluster. It returns CodeNotFound if the
@@ -103,10 +113,27 @@ func (c *Client) connectToAgent(ctx context.Context) (net.Conn, error) {
 	return conn, nil
 }
 
-// getOnce sends a GET request over conn. The response must be small.
-func getOnce(conn net.Conn, path string) (*http.Response, error) {
-	if _, err := io.WriteString(conn, "GET "+path+" HTTP/1.1\r\nHost: cube\r\n\r\n"); err != nil {
-		return nil, err
+// ReloadAgent tells the agent at the client's address to reload its configuration. Like LocalRole, it only uses the
+// agent's Unix socket. It returns CodeInvalid if the configuration is invalid, in which case nothing has changed.
+func (c *Client) ReloadAgent(ctx context.Context) (result ReloadResult, err error) {
+	conn, err := c.connectToAgent(ctx)
+	if err != nil {
+		return result, err
 	}
-	return http.ReadResponse(bufio.NewReader(io.LimitReader(conn, 64<<10)), nil)
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	request := "POST /v1/agent/reload HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n"
+	if _, err := io.WriteString(conn, request); err != nil {
+		return result, c.connectionError(ctx, err)
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		return result, c.connectionError(ctx, err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return result, httpio.ResponseError(resp, c.address)
+	}
+	err = json.NewDecoder(resp.Body).Decode(&result)
+	return result, err
 }

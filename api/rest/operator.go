@@ -2,103 +2,13 @@ package rest
 
 import (
 	"context"
+	"encoding/json"
+	"io"
 	"net/http"
-	"strconv"
+	"net/url"
 
 	"cube/api"
 )
-
-const patternHealth = "GET /v1/health"
-
-func (h *handler) operatorRoutes() []Route {
-	return []Route{{
-		Pattern: patternHealth, summary: "Check the agent's health",
-		Scope: ScopeCaller, Action: "cluster.health", forwarding: neverForward,
-		signature: api.Cluster.Health,
-		handler:   http.HandlerFunc(h.health),
-	}, {
-		Pattern: "GET /v1/leader", summary: "Get the leader",
-		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.read", forwarding: neverForward,
-		signature: api.Cluster.Leader,
-		handler:   h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.Leader(ctx) }),
-	}, {
-		Pattern: "GET /v1/members", summary: "List the agents in the gossip pool",
-		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.read", forwarding: neverForward,
-		signature: api.Cluster.Members,
-		handler: h.unindexedRead(func(ctx context.Context) (any, error) {
-			m, err := h.cluster.Members(ctx)
-			if m == nil {
-				m = []api.Member{}
-			}
-			return m, err
-		}),
-	}, {
-		Pattern: "GET /v1/status", summary: "Get the cluster's status",
-		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.read",
-		handler: readAll(h, h.cluster.ClusterStatus),
-	}, {
-		Pattern: "GET /v1/operator/doctor", summary: "Check all servers and nodes",
-		Capability: api.CapNode, Scope: ScopeCluster, Action: "cluster.doctor", forwarding: forwardIfPossible,
-		signature: api.Cluster.Diagnose, query: "ignore:array",
-		handler: http.HandlerFunc(h.diagnose),
-	}, {
-		Pattern: "GET /v1/search", summary: "Search jobs, nodes, instances and routes",
-		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.search",
-		signature: api.Cluster.Search, query: "q stale:boolean", neverBlocks: true,
-		handler: http.HandlerFunc(h.search),
-	}, {
-		Pattern: "GET /v1/operator/raft/peers", summary: "List the Raft peers",
-		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.read", forwarding: forwardIfPossible,
-		signature: api.Cluster.RaftPeers,
-		handler: h.unindexedRead(func(ctx context.Context) (any, error) {
-			p, err := h.cluster.RaftPeers(ctx)
-			if p == nil {
-				p = []api.RaftPeer{}
-			}
-			return p, err
-		}),
-	}, {
-		Pattern: "POST /v1/operator/raft/peers/{id}/remove", summary: "Remove a dead server",
-		Capability: api.CapOperator, Scope: ScopeCluster, Action: "server.remove",
-		signature: api.Cluster.RemovePeer,
-		handler: write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
-			return struct{}{}, h.cluster.RemovePeer(ctx, param(r, "id"), m)
-		}),
-	}, {
-		Pattern: "POST /v1/operator/leave", summary: "Make this server leave the cluster",
-		Capability: api.CapOperator, Scope: ScopeCluster, Action: "server.leave", forwarding: neverForward,
-		signature: api.Cluster.Leave,
-		handler: write(func(ctx context.Context, r *http.Request, _ api.WriteMeta) (struct{}, error) {
-			return struct{}{}, h.cluster.Leave(ctx)
-		}),
-	}, {
-		Pattern: "GET /v1/operator/snapshot", summary: "Download a snapshot",
-		Capability: api.CapOperator, Scope: ScopeCluster, Action: "snapshot.save", sensitive: true,
-		signature: api.Cluster.SaveSnapshot, media: mediaBinary,
-		handler: http.HandlerFunc(h.saveSnapshot),
-	}, {
-		Pattern: "PUT /v1/operator/snapshot", summary: "Restore a snapshot",
-		Capability: api.CapOperator, Scope: ScopeCluster, Action: "snapshot.restore",
-		signature: api.Cluster.RestoreSnapshot, body: rawBody,
-		handler: http.HandlerFunc(h.restoreSnapshot),
-	}}
-}
-
-// unindexedRead returns a handler for reads that don't support blocking queries. The index header is set to the agent's
-// last applied index.
-func (h *handler) unindexedRead(f func(ctx context.Context) (any, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		v, err := f(r.Context())
-		if err != nil {
-			WriteError(w, err)
-			return
-		}
-		if health, err := h.cluster.Health(r.Context()); err == nil {
-			w.Header().Set(HeaderIndex, strconv.FormatUint(health.Index, 10))
-		}
-		writeJSON(w, http.StatusOK, v)
-	}
-}
 
 // Leader implements api.Operator.
 func (c *Client) Leader(ctx context.Context) (*api.Leader, error) {
@@ -133,4 +43,66 @@ func (c *Client) RemovePeer(ctx context.Context, id string, w api.WriteMeta) err
 func (c *Client) Leave(ctx context.Context) error {
 	_, err := post[struct{}](ctx, c, "/v1/operator/leave", struct{}{}, api.WriteMeta{})
 	return err
+}
+
+// Health implements api.Operator. Leader is empty if the agent has no known leader.
+func (c *Client) Health(ctx context.Context) (*api.Health, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+"/v1/health", nil)
+	if err != nil {
+		return nil, api.Errorf(api.CodeInvalid, "failed to create health request for %s: %w", c.address, err)
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return nil, c.connectionError(ctx, err)
+	}
+	defer resp.Body.Close()
+	health, err := decodeHealth(resp, c.address)
+	if err == nil {
+		health.Node = c.dialer.localNode(ctx)
+	}
+	return health, err
+}
+
+// Diagnose implements api.Doctor.
+func (c *Client) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.DoctorReport, error) {
+	query := url.Values{"ignore": r.Ignore}.Encode()
+	report, _, err := get[*api.DoctorReport](ctx, c, "/v1/operator/doctor?"+query, api.Query{})
+	return report, err
+}
+
+// Search implements api.Searcher.
+func (c *Client) Search(ctx context.Context, text string, q api.Query) ([]api.SearchResult, api.ReadMeta, error) {
+	v := queryValues(api.Query{Stale: q.Stale})
+	v.Set("q", text)
+	return get[[]api.SearchResult](ctx, c, "/v1/search?"+v.Encode(), api.Query{})
+}
+
+// AcquireRestartLock implements api.RestartLocker.
+func (c *Client) AcquireRestartLock(ctx context.Context, w api.WriteMeta) (*api.RestartLock, error) {
+	return post[*api.RestartLock](ctx, c, "/v1/operator/restart-lock", struct{}{}, w)
+}
+
+// SendTestNotification implements api.Notifier.
+func (c *Client) SendTestNotification(ctx context.Context, r api.NotifyTestRequest,
+	w api.WriteMeta) ([]api.NotifyTestResult, error) {
+	return post[[]api.NotifyTestResult](ctx, c, "/v1/operator/notify/test", r, w)
+}
+
+func decodeHealth(resp *http.Response, from string) (*api.Health, error) {
+	b, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+	if err != nil {
+		return nil, api.Errorf(api.CodeUnavailable, "failed to read the health response from %s: %w", from, err)
+	}
+	var v struct {
+		api.Health
+		Code    api.Code
+		Message string
+	}
+	if err := json.Unmarshal(b, &v); err != nil {
+		return nil, api.Errorf(api.CodeInternal, "unexpected health response from %s (%s): %w", from, resp.Status, err)
+	}
+	if v.Code != "" {
+		return nil, &api.Error{Code: v.Code, Message: v.Message}
+	}
+	return &v.Health, nil
 }

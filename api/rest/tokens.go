@@ -2,58 +2,9 @@ package rest
 
 import (
 	"context"
-	"net/http"
 
 	"cube/api"
 )
-
-const (
-	patternLogin  = "POST /v1/access/login"
-	patternLogout = "POST /v1/access/logout"
-)
-
-func (h *handler) tokenRoutes() []Route {
-	return []Route{{
-		Pattern: "GET /v1/access/tokens", summary: "List tokens",
-		Capability: api.CapAccess, Scope: ScopeCluster, Action: "token.list",
-		handler: listAll(h, h.cluster.ListTokens),
-	}, {
-		Pattern: "POST /v1/access/tokens", summary: "Create a service token",
-		Capability: api.CapAccess, Scope: ScopeCluster, Action: "token.create",
-		handler: writeBody("", withoutID(h.cluster.CreateToken)),
-	}, {
-		Pattern: "POST /v1/access/tokens/{id}/revoke", summary: "Revoke tokens by ID or name",
-		Capability: api.CapAccess, Scope: ScopeCluster, Action: "token.revoke",
-		signature: api.Cluster.RevokeTokens,
-		handler: write(func(ctx context.Context, r *http.Request, m api.WriteMeta) ([]api.Token, error) {
-			return h.cluster.RevokeTokens(ctx, param(r, "id"), m)
-		}),
-	}, {
-		Pattern: "POST /v1/access/invitations", summary: "Create a login invitation",
-		Capability: api.CapAccess, Scope: ScopeCluster, Action: "access.invite",
-		handler: writeBody("", withoutID(h.cluster.InviteUser)),
-	}, {
-		Pattern: patternLogin, summary: "Exchange an invitation for a token",
-		Scope: ScopeCaller, Action: "access.login",
-		signature: api.Cluster.Login,
-		handler: write(func(ctx context.Context, _ *http.Request, m api.WriteMeta) (*api.IssuedToken, error) {
-			return h.cluster.Login(ctx, m)
-		}),
-	}, {
-		Pattern: patternLogout, summary: "Revoke the current token",
-		Scope: ScopeCaller, Action: "access.logout",
-		signature: api.Cluster.Logout,
-		handler: write(func(ctx context.Context, _ *http.Request, m api.WriteMeta) (struct{}, error) {
-			return struct{}{}, h.cluster.Logout(ctx, m)
-		}),
-	}}
-}
-
-// IsLogin reports whether r is a login request. No other route accepts an invitation as its credential.
-func IsLogin(r *http.Request) bool { return r.Method+" "+r.URL.EscapedPath() == patternLogin }
-
-// IsLogout reports whether r is a logout request, which revokes the caller's own token.
-func IsLogout(r *http.Request) bool { return r.Method+" "+r.URL.EscapedPath() == patternLogout }
 
 // ListTokens implements api.Tokens.
 func (c *Client) ListTokens(ctx context.Context, q api.Query) ([]api.Token, api.ReadMeta, error) {
@@ -84,4 +35,19 @@ func (c *Client) Login(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, 
 func (c *Client) Logout(ctx context.Context, w api.WriteMeta) error {
 	_, err := post[struct{}](ctx, c, "/v1/access/logout", struct{}{}, w)
 	return err
+}
+
+// CreateCode implements api.Tokens.
+func (c *Client) CreateCode(ctx context.Context, r api.CodeRequest, w api.WriteMeta) (*api.IssuedToken, error) {
+	return post[*api.IssuedToken](ctx, c, "/v1/access/codes", r, w)
+}
+
+// SignIn implements api.Tokens.
+func (c *Client) SignIn(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
+	return post[*api.IssuedToken](ctx, c, "/v1/access/sign-in", struct{}{}, w)
+}
+
+// SetUIHost implements api.UIHosts.
+func (c *Client) SetUIHost(ctx context.Context, u api.UIHost, w api.WriteMeta) (*api.UIHost, error) {
+	return post[*api.UIHost](ctx, c, "/v1/operator/ui-host", u, w)
 }

@@ -8,19 +8,6 @@ import (
 	"cube/internal/lib/identity"
 )
 
-// HeaderEdgeKey carries api.UIBackend.Key in requests that an edge forwards to a server.
-const HeaderEdgeKey = "X-Cube-Edge-Key"
-
-// NewServerTransport returns a transport for forwarding browser requests. It ignores the host in the request's http://
-// URL and connects over TLS to the first available server that matches the given root CA pin. The transport adds no
-// credentials. It never uses a Unix socket, because the server would authenticate the request as the local user.
-// servers must not be empty.
-func NewServerTransport(pin string, servers []string) *http.Transport {
-	d := &dialer{host: servers[0], fallbacks: servers, tls: identity.ClientTLS(pin, nil)}
-	return &http.Transport{DialContext: d.dial, DisableCompression: true, MaxIdleConnsPerHost: 16,
-		IdleConnTimeout: 90 * time.Second}
-}
-
 // LocalUI returns the loopback address of the given cluster's web UI, or "" if no server on this machine serves the UI.
 // The address comes from a trusted socket, so the port can't belong to another user.
 func (c *Client) LocalUI(ctx context.Context, cluster string) string {
@@ -44,4 +31,14 @@ func (c *Client) TLSAddress() string {
 		return ""
 	}
 	return c.dialer.host
+}
+
+// NewServerTransport returns a transport for forwarding browser requests. It ignores the host in the request's http://
+// URL and connects over TLS to the first available server that matches the given root CA pin. The transport adds no
+// credentials. It never uses a Unix socket, because the server would authenticate the request as the local user.
+// servers must not be empty.
+func NewServerTransport(pin string, servers []string) *http.Transport {
+	d := &dialer{host: servers[0], fallbacks: servers, tls: identity.ClientTLS(pin, nil)}
+	return &http.Transport{DialContext: d.dial, DisableCompression: true, MaxIdleConnsPerHost: 16,
+		IdleConnTimeout: 90 * time.Second}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/agent/httpapi"
 	"cube/api"
 	"cube/api/logmerge"
 	"cube/api/rest"
@@ -29,24 +30,24 @@ task "web" {
 }
 
 // jobLogs opens a job's merged logs. The returned function reads the lines that arrive in the next five seconds.
-func (c *Cluster) jobLogs(client *rest.Client, query string) (read func() []rest.JobLogLine) {
+func (c *Cluster) jobLogs(client *rest.Client, query string) (read func() []httpapi.JobLogLine) {
 	c.t.Helper()
 	body, err := client.Download(c.t.Context(), "/v1/jobs/web/logs?"+query)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	lines := make(chan rest.JobLogLine, 4096)
+	lines := make(chan httpapi.JobLogLine, 4096)
 	go func() {
 		defer body.Close()
 		for in := json.NewDecoder(body); ; {
-			var l rest.JobLogLine
+			var l httpapi.JobLogLine
 			if in.Decode(&l) != nil {
 				return
 			}
 			lines <- l
 		}
 	}()
-	return func() (all []rest.JobLogLine) {
+	return func() (all []httpapi.JobLogLine) {
 		for time.Sleep(5 * time.Second); len(lines) > 0; {
 			all = append(all, <-lines)
 		}
@@ -55,7 +56,7 @@ func (c *Cluster) jobLogs(client *rest.Client, query string) (read func() []rest
 }
 
 // summarize returns the lines in a form that is easy to compare.
-func summarize(lines []rest.JobLogLine) (all []string) {
+func summarize(lines []httpapi.JobLogLine) (all []string) {
 	for _, l := range lines {
 		if l.Error != nil {
 			all = append(all, string(l.Error.Code))
@@ -70,7 +71,7 @@ func TestJobLogs(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)
 		c.NodesReady(2, 30*time.Second)
-		expect := func(what string, lines []rest.JobLogLine, want ...string) {
+		expect := func(what string, lines []httpapi.JobLogLine, want ...string) {
 			t.Helper()
 			if got := summarize(lines); !slices.Equal(got, want) {
 				t.Errorf("%s: got %q, want %q", what, got, want)

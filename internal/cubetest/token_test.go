@@ -13,8 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"cube/agent/httpapi"
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/httpio"
 	"cube/internal/lib/identity"
 	"cube/internal/memnet"
 )
@@ -84,9 +86,9 @@ func TestAttackInvalidTokens(t *testing.T) {
 		c.revokeTokens("revoked")
 		time.Sleep(time.Second)
 		want := httptest.NewRecorder()
-		rest.WriteError(want, api.AuthenticationRequired())
+		httpio.WriteError(want, api.AuthenticationRequired())
 		delayed := 0
-		for _, route := range append(rest.Routes(), rest.RouteProfiles) {
+		for _, route := range append(httpapi.Routes(), httpapi.RouteProfiles) {
 			method, path, _ := strings.Cut(route.Pattern, " ")
 			for name, secret := range secrets {
 				if name == "none" && path == "/v1/health" || name == "invitation" && path == "/v1/access/login" {

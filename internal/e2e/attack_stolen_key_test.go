@@ -23,6 +23,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/seal"
 	"cube/internal/lib/session"
 )
@@ -150,7 +151,7 @@ func (c tokenCluster) refused(t *testing.T, code api.Code, action, text string, 
 func (c tokenCluster) copiedKey(t *testing.T) {
 	stolen := stealKey(t, c.clients[0], api.RoleClient)
 	node := &api.Node{ID: stolen.Self().ID, Name: "copy", Incarnation: 1}
-	_, err := rest.NewDispatcher(openSession(t, stolen).Call).Register(t.Context(), &api.Registration{Node: node})
+	_, err := rpc.NewDispatcher(openSession(t, stolen).Call).Register(t.Context(), &api.Registration{Node: node})
 	if api.CodeOf(err) != api.CodeConflict || !strings.Contains(err.Error(), "already connected from "+tokenClient) {
 		t.Errorf("got %v, want a conflict with the original's address", err)
 	}
@@ -210,7 +211,7 @@ func (c tokenCluster) callsForAnotherNode(t *testing.T) {
 	}
 	stolen := stealKey(t, c.clients[0], api.RoleClient)
 	n2, s := stolen.Self().ID, openSession(t, stolen)
-	node, peer, streams := rest.NewDispatcher(s.Call), rest.NewPeer(s.Call), rest.NewTransportClient(s.Transport())
+	node, peer, streams := rpc.NewDispatcher(s.Call), rpc.NewPeer(s.Call), rest.NewTransportClient(s.Transport())
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	incarnation := state.Node(n1).Incarnation
@@ -235,7 +236,7 @@ func (c tokenCluster) callsForAnotherNode(t *testing.T) {
 
 		"commit-audit": func() error { return errorOf(peer.CommitAudit(ctx, &api.AuditEntry{Who: "root"})) },
 		"ephemeral-disk": func() error {
-			return errorOf(rest.NewDataMigrator(s.Transport()).Fetch(ctx, n1, api.FetchRequest{Allocation: victim}))
+			return errorOf(rpc.NewDataMigrator(s.Transport()).Fetch(ctx, n1, api.FetchRequest{Allocation: victim}))
 		},
 	} {
 		c.refused(t, api.CodeForbidden, "machine.call", "client/"+n2+" "+call+" ", attack)

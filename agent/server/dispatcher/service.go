@@ -14,8 +14,8 @@ import (
 	"cube/agent/server/replica"
 	"cube/agent/server/sessions"
 	"cube/api"
-	"cube/api/rest"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 )
 
@@ -61,7 +61,7 @@ type Service struct {
 // New returns the service. The caller must run ReportSessions and ForwardReports.
 func New(r Replica, peers *peers.Service, registry *sessions.Registry, logger hclog.Logger) *Service {
 	return &Service{replica: r, peers: peers, registry: registry, logger: logger, forwarder: newForwarder(),
-		cursors: sessions.NewCursors(), specs: newSpecCache(rest.EncodeJob)}
+		cursors: sessions.NewCursors(), specs: newSpecCache(rpc.EncodeJob)}
 }
 
 // Lead tracks the sessions of all servers, and commits the nodes' reports.

@@ -7,7 +7,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/agent/server/sessions"
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/rpc"
 )
 
 // TestVersionIsEncodedOnce checks that a version is encoded once for all polls.
@@ -17,7 +17,7 @@ func TestVersionIsEncodedOnce(t *testing.T) {
 	encoded := 0
 	s.specs.encode = func(j *api.Job) ([]byte, error) {
 		encoded++
-		return rest.EncodeJob(j)
+		return rpc.EncodeJob(j)
 	}
 	for range 3 {
 		r := &api.PollRequest{Node: "n1"}

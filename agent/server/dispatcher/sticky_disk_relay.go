@@ -6,8 +6,8 @@ import (
 
 	"cube/agent/server/view"
 	"cube/api"
-	"cube/api/rest"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 )
 
@@ -95,7 +95,7 @@ func (s *Service) Fetch(ctx context.Context, node string, r api.FetchRequest) (i
 		if !known || self {
 			return nil, err
 		}
-		return rest.NewDataMigrator(s.peers.Transport(leader.ID)).Fetch(ctx, node, r)
+		return rpc.NewDataMigrator(s.peers.Transport(leader.ID)).Fetch(ctx, node, r)
 	}
 	if err != nil {
 		return nil, err

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/rpc"
 )
 
 // NodeTransport returns a transport that sends requests over the given node's session with this server. ok is false if
@@ -38,7 +38,7 @@ func (s *Service) WorkerOf(nodeID string) (api.Worker, error) {
 	if err != nil {
 		return nil, err
 	}
-	return rest.NewWorker(transport), nil
+	return rpc.NewWorker(transport), nil
 }
 
 // RouteToNode returns a transport to the node with the given name or ID prefix.

@@ -15,7 +15,7 @@ import (
 	"cube/agent/server/imagestore"
 	"cube/agent/server/peers"
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/rpc"
 )
 
 // maxBlobCopies limits how many blobs a server copies from its peers at a time. Copies don't count as transfers,
@@ -23,7 +23,7 @@ import (
 const maxBlobCopies = 2
 
 func (s *Service) imagePeer(id raft.ServerID) api.ImagePeer {
-	return rest.NewImagePeer(s.peers.Transport(string(id)))
+	return rpc.NewImagePeer(s.peers.Transport(string(id)))
 }
 
 // replicateToMajority returns once a majority of the voters has all blobs. This server must have them already. The

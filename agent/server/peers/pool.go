@@ -11,9 +11,9 @@ import (
 
 	"cube/agent/server/replica"
 	"cube/api"
-	"cube/api/rest"
 	"cube/fsm"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 )
 
@@ -114,7 +114,7 @@ func (p *pool) close() {
 
 // Peer returns a client for another server. It uses the same sessions and errors as Transport.
 func (s *Service) Peer(id string) api.Peer {
-	return rest.NewPeer(func(ctx context.Context, method string, body []byte) ([]byte, error) {
+	return rpc.NewPeer(func(ctx context.Context, method string, body []byte) ([]byte, error) {
 		link, err := s.Session(ctx, id)
 		if err != nil {
 			return nil, err

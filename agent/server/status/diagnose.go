@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"cube/agent/server/access"
+	"cube/agent/server/doctor"
 	"cube/api"
-	"cube/api/doctor"
 	"cube/fsm"
 )
 

@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cube/agent/server/doctor"
 	"cube/api"
-	"cube/api/doctor"
-	"cube/api/rest"
+	"cube/internal/lib/rpc"
 )
 
 // factsNode is a node that only answers Facts. Requests to it pass through the real client and handler.
@@ -29,7 +29,7 @@ func (n factsNode) Facts(ctx context.Context, _ *api.FactsRequest) (*api.Machine
 
 func (n factsNode) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
-	rest.NewWorkerHandler(n).ServeHTTP(w, r)
+	rpc.NewWorkerHandler(n).ServeHTTP(w, r)
 	return w.Result(), nil
 }
 
@@ -82,7 +82,7 @@ func TestAttackOversizedFacts(t *testing.T) {
 		askNodes(t.Context(), nodes, map[string][]api.JobImage{"n": {{Image: "mine", Job: "web"}}},
 			func(string) api.Worker {
 				answer := func(context.Context) (*api.MachineFacts, error) { return f, err }
-				return rest.NewWorker(factsNode{answer: answer})
+				return rpc.NewWorker(factsNode{answer: answer})
 			})
 		kept, _ := json.Marshal(nodes[0])
 		return nodes[0], len(kept)

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/rpc"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -88,7 +88,7 @@ func TestClasses(t *testing.T) {
 // TestJobCache checks that nodes share a decoded version, and that it is dropped when no node uses it.
 func TestJobCache(t *testing.T) {
 	var s jobCache
-	body, err := rest.EncodeJob(&api.Job{Name: "web"})
+	body, err := rpc.EncodeJob(&api.Job{Name: "web"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,11 +19,11 @@ import (
 	"cube/agent"
 	"cube/agent/join"
 	"cube/api"
-	"cube/api/rest"
 	"cube/client"
 	"cube/client/driver"
 	"cube/client/driver/fake"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/version"
 )
@@ -138,7 +138,7 @@ func (n *nodes) node(ctx context.Context, i int, connector *agent.Connector) (*c
 	if err != nil {
 		return nil, nil, err
 	}
-	connector.Worker = func() http.Handler { return rest.NewWorkerHandler(c) }
+	connector.Worker = func() http.Handler { return rpc.NewWorkerHandler(c) }
 	connector.Credentials, err = identity.New(api.RoleClient, c.NodeID())
 	return c, engine, err
 }
@@ -171,7 +171,7 @@ func (s *jobCache) decode(body []byte) (*api.Job, error) {
 	if j := s.decoded[key].Value(); j != nil {
 		return j, nil
 	}
-	j, err := rest.DecodeJob(body)
+	j, err := rpc.DecodeJob(body)
 	if err != nil {
 		return nil, err
 	}

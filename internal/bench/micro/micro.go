@@ -37,7 +37,7 @@ func Benchmarks() []Benchmark {
 		{"Apply a plan", "fsm", "^BenchmarkCommitPlan$", 0, 0},
 		{"Diff", "client", "^BenchmarkDiff$", 100, 2100},
 		{"Apply statuses", "fsm", "^BenchmarkUpdateStatuses$", 0, 0},
-		{"encode a response", "api/rest", "^BenchmarkEncodeAllocations$", 2, 12},
+		{"encode a response", "agent/httpapi", "^BenchmarkEncodeAllocations$", 2, 12},
 		{"persist", "fsm", "^BenchmarkPersist$", 1, 3},
 		{"restore", "fsm", "^BenchmarkRestore$", 1, 3},
 		{"memory", "fsm", "^BenchmarkMemory$", 0, 0},

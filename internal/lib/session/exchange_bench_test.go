@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/api/rest"
+	"cube/internal/lib/rpc"
 )
 
 // stub returns fixed answers to nodes.
@@ -70,7 +70,7 @@ func pair(b *testing.B, lis net.Listener, s *stub, over *sync.WaitGroup) (*Sessi
 	if err != nil {
 		b.Fatal(err)
 	}
-	call := rest.NewRPCHandler(s, s, func(ctx context.Context) (api.Role, string) {
+	call := rpc.NewHandler(s, s, func(ctx context.Context) (api.Role, string) {
 		h, _ := From(ctx)
 		return h.Role, h.Sender
 	})
@@ -78,7 +78,7 @@ func pair(b *testing.B, lis net.Listener, s *stub, over *sync.WaitGroup) (*Sessi
 	in := <-taken
 	over.Go(func() { in.Serve(b.Context(), Handler{Call: call, PingInterval: quiet}) })
 	over.Go(func() { dialled.Serve(b.Context(), Handler{}) })
-	return dialled, rest.NewDispatcher(dialled.Call)
+	return dialled, rpc.NewDispatcher(dialled.Call)
 }
 
 func BenchmarkExchange(b *testing.B) {

@@ -1,0 +1,97 @@
+package httpapi
+
+import (
+	"context"
+	"io"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/api/logmerge"
+	"cube/internal/lib/signal"
+)
+
+const (
+	// A single request for a job's logs opens a stream to each instance. If the reader is slow, each stream can buffer
+	// about 400 KiB. The per-caller limit keeps one caller from using up all of the server's streams.
+	maxLogStreams          = 8 * logmerge.MaxInstances
+	maxLogStreamsPerCaller = 4 * logmerge.MaxInstances
+
+	// Fetching a job lists all of its instances, so larger jobs are fetched less often.
+	jobReadPause            = 100 * time.Millisecond
+	jobReadPausePerInstance = 100 * time.Microsecond
+)
+
+// maxJobLogLine is the number of bytes to keep from each line. The server buffers a line for each instance, so this
+// limit is much lower than the 16 MiB allowed for a single instance's log.
+const maxJobLogLine = 16 << 10
+
+// limitedLogSource limits the load that a request for a job's logs puts on the server.
+type limitedLogSource struct {
+	logmerge.Source
+	open     *logStreamCounter
+	nextRead time.Time
+}
+
+func (s *limitedLogSource) Job(ctx context.Context, name string, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
+	if q.Index > 0 && !signal.Pause(ctx, time.Until(s.nextRead)) {
+		return nil, api.ReadMeta{}, ctx.Err()
+	}
+	status, meta, err := s.Source.Job(ctx, name, q)
+	if err == nil {
+		s.nextRead = time.Now().Add(jobReadPause + time.Duration(len(status.Allocations))*jobReadPausePerInstance)
+	}
+	return status, meta, err
+}
+
+func (s *limitedLogSource) Logs(ctx context.Context, id string, r api.LogRequest) (io.ReadCloser, error) {
+	caller, _ := api.CallerFrom(ctx)
+	release, err := s.open.acquire(caller.Subject)
+	if err != nil {
+		return nil, err
+	}
+	body, err := s.Source.Logs(ctx, id, r)
+	if err != nil {
+		release()
+		return nil, err
+	}
+	return countedLogStream{body, release}, nil
+}
+
+type countedLogStream struct {
+	io.ReadCloser
+	release func()
+}
+
+func (s countedLogStream) Close() error {
+	s.release()
+	return s.ReadCloser.Close()
+}
+
+// logStreamCounter counts the streams that a server has opened to merge logs.
+type logStreamCounter struct {
+	mu       sync.Mutex
+	total    int
+	byCaller map[string]int
+}
+
+func (c *logStreamCounter) acquire(caller string) (release func(), err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.total >= maxLogStreams || c.byCaller[caller] >= maxLogStreamsPerCaller {
+		return nil, api.Errorf(api.CodeBusy, "too many open log streams: close some, or select fewer instances")
+	}
+	if c.byCaller == nil {
+		c.byCaller = map[string]int{}
+	}
+	c.total++
+	c.byCaller[caller]++
+	return sync.OnceFunc(func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.total--
+		if c.byCaller[caller]--; c.byCaller[caller] == 0 {
+			delete(c.byCaller, caller)
+		}
+	}), nil
+}

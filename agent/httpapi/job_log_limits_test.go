@@ -1,0 +1,31 @@
+package httpapi
+
+import (
+	"testing"
+
+	"cube/api"
+)
+
+func TestLogStreamLimits(t *testing.T) {
+	var c logStreamCounter
+	var release func()
+	for _, caller := range []string{"alice", "bob"} {
+		for range maxLogStreamsPerCaller {
+			var err error
+			if release, err = c.acquire(caller); err != nil {
+				t.Fatalf("%s: %v", caller, err)
+			}
+		}
+		if _, err := c.acquire(caller); api.CodeOf(err) != api.CodeBusy {
+			t.Errorf("%s exceeds the limit for a caller: %v", caller, err)
+		}
+	}
+	release()
+	release()
+	if _, err := c.acquire("carol"); err != nil {
+		t.Errorf("after a stream was closed: %v", err)
+	}
+	if _, err := c.acquire("carol"); api.CodeOf(err) != api.CodeBusy {
+		t.Errorf("carol exceeds the limit for the server: %v", err)
+	}
+}

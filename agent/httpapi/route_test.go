@@ -1,0 +1,101 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"cube/api/rest"
+)
+
+func TestRoutesAreComplete(t *testing.T) {
+	seen := map[string]bool{}
+	for _, r := range Routes() {
+		if seen[r.Pattern] {
+			t.Errorf("%s is declared twice", r.Pattern)
+		}
+		seen[r.Pattern] = true
+		if _, typed := r.handler.(typedHandler); r.summary == "" || !typed && r.signature == nil {
+			t.Fatalf("%s needs a summary and a signature for the OpenAPI document", r.Pattern)
+		}
+		if r.forwarding != 0 && r.parameter() != "" {
+			t.Errorf("%s has a parameter, so it can't set forwarding", r.Pattern)
+		}
+	}
+	if _, err := json.Marshal(openAPIDocument()); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestClientUsesServedRoutes checks every path that the Go client spells out.
+func TestClientUsesServedRoutes(t *testing.T) {
+	served := map[string]bool{rest.PathLocalAgent: true}
+	for _, r := range Routes() {
+		_, path, _ := strings.Cut(r.Pattern, " ")
+		served[path] = true
+		served[r.Pattern] = true
+	}
+	files, err := filepath.Glob("../../api/rest/*.go")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("found no source files: %v", err)
+	}
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range regexp.MustCompile(`"(([A-Z]+ )?/v1/[^"? ]*)`).FindAllSubmatch(source, -1) {
+			if !served[string(m[1])] {
+				t.Errorf("%s uses %s, which is not a route", file, m[1])
+			}
+		}
+	}
+}
+
+var rewrite = flag.Bool("rewrite", false, "update the table of capabilities in the documentation")
+
+const docsFile = "../../website/docs/api.md"
+
+// TestRouteDocs checks that the documentation describes exactly the existing routes and lists their capabilities.
+func TestRouteDocs(t *testing.T) {
+	text, err := os.ReadFile(docsFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var served, documented, rows []string
+	for _, r := range Routes() {
+		served = append(served, r.Pattern)
+		needs := "`" + string(r.Capability) + "`" + map[Scope]string{ScopeCluster: " in all namespaces",
+			ScopeName: " in the namespace of `{name}`", ScopeFiltered: ", filtered"}[r.Scope]
+		if r.Scope == ScopeCaller {
+			needs = "authentication only"
+		}
+		rows = append(rows, fmt.Sprintf("| %s | `%s` | %s |\n", r.Action, r.Pattern, needs))
+	}
+	for _, m := range regexp.MustCompile("(?m)^\\| `([A-Z]+ /v1[^`]*)`").FindAllSubmatch(text, -1) {
+		documented = append(documented, string(m[1]))
+	}
+	slices.Sort(served)
+	slices.Sort(documented)
+	slices.Sort(rows)
+	if diff := cmp.Diff(served, documented); diff != "" {
+		t.Errorf("routes (-served +documented):\n%s", diff)
+	}
+	want := regexp.MustCompile("(?s)<!-- routes -->.*?<!-- end -->").ReplaceAllLiteralString(string(text),
+		"<!-- routes -->\n\n| Action | Route | Requires |\n|---|---|---|\n"+strings.Join(rows, "")+"\n<!-- end -->")
+	if *rewrite {
+		if err := os.WriteFile(docsFile, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	} else if want != string(text) {
+		t.Errorf("%s is out of date. Run: go test ./agent/httpapi -run TestRouteDocs -rewrite", docsFile)
+	}
+}

@@ -1,0 +1,48 @@
+package httpapi
+
+import (
+	"context"
+	"io"
+	"net/http"
+
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/lib/httpio"
+)
+
+// maxSnapshotBody is the maximum size of an uploaded snapshot. The limit can be generous because uploads are written to
+// disk.
+const maxSnapshotBody = 4 << 30
+
+func (h *handler) saveSnapshot(w http.ResponseWriter, r *http.Request) {
+	body, err := h.cluster.SaveSnapshot(r.Context())
+	if err != nil {
+		httpio.WriteError(w, err)
+		return
+	}
+	defer body.Close()
+	w.Header().Set("Content-Type", "application/octet-stream")
+	if _, err := io.Copy(w, body); err != nil {
+		panic(http.ErrAbortHandler) // Abort the response so that the client knows the snapshot is incomplete.
+	}
+}
+
+func (h *handler) restoreSnapshot(w http.ResponseWriter, r *http.Request) {
+	write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
+		if r.ContentLength > maxSnapshotBody {
+			return struct{}{}, api.Errorf(api.CodeTooLarge, "the snapshot is %d bytes; the limit is %d",
+				r.ContentLength, int64(maxSnapshotBody))
+		}
+		body := http.MaxBytesReader(w, r.Body, maxSnapshotBody)
+		return struct{}{}, h.cluster.RestoreSnapshot(ctx, body, restoreOptions(r), m)
+	})(w, r)
+}
+
+// restoreOptions is the inverse of restoreHeader.
+func restoreOptions(r *http.Request) api.RestoreOptions {
+	key := r.Header.Get(rest.HeaderRecoveryKey)
+	if key == rest.NoRecoveryKey {
+		return api.RestoreOptions{WithoutKey: true}
+	}
+	return api.RestoreOptions{RecoveryKey: key}
+}

@@ -1,0 +1,37 @@
+package httpapi
+
+import "cube/api"
+
+func (h *handler) volumeRoutes() []Route {
+	return []Route{{
+		Pattern: "GET /v1/volumes", summary: "List volumes",
+		Capability: api.CapRead, Scope: ScopeFiltered, Action: "volume.list",
+		handler: listAll(h, h.cluster.ListVolumes),
+	}, {
+		Pattern: "POST /v1/volumes", summary: "Create a volume",
+		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.create",
+		body:    requiredBody,
+		handler: writeOptions("", withoutID(h.cluster.CreateVolume)),
+	}, {
+		Pattern: "POST /v1/volumes/{name}/delete", summary: "Delete a volume",
+		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.delete",
+		handler: writeOptions("name", h.cluster.DeleteVolume),
+	}, {
+		Pattern: "POST /v1/volumes/{name}/release", summary: "Release a volume's bindings",
+		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.release",
+		handler: writeOptions("name", h.cluster.ReleaseVolume),
+	}, {
+		Pattern: "POST /v1/volumes/{name}/move", summary: "Move a volume to another node",
+		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.move",
+		body:    requiredBody,
+		handler: writeOptions("name", h.cluster.MoveVolume),
+	}, {
+		Pattern: "POST /v1/volumes/{name}/move/cancel", summary: "Cancel a volume move",
+		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.move.cancel",
+		handler: writeOptions("name", h.cluster.CancelVolumeMove),
+	}, {
+		Pattern: "GET /v1/volume-moves", summary: "List volume moves",
+		Capability: api.CapRead, Scope: ScopeFiltered, Action: "volume.list",
+		handler: listAll(h, h.cluster.ListVolumeMoves),
+	}}
+}

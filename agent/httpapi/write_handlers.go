@@ -1,0 +1,77 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/lib/httpio"
+)
+
+const maxRequestID = 64
+
+// write returns a handler for a write endpoint.
+func write[T any](f func(ctx context.Context, r *http.Request, m api.WriteMeta) (T, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		caller, _ := api.CallerFrom(r.Context())
+		m := api.WriteMeta{RequestID: r.Header.Get(rest.HeaderRequestID), Who: caller.Name}
+		if len(m.RequestID) > maxRequestID {
+			httpio.WriteError(w, api.Errorf(api.CodeInvalid, "%s must not exceed %d bytes", rest.HeaderRequestID,
+				maxRequestID))
+			return
+		}
+		m.DiscardData = r.Header.Get(rest.HeaderDiscardData) == "true"
+		m.Audit = api.AuditFrom(r.Context())
+		v, err := f(r.Context(), r, m)
+		if err != nil {
+			httpio.WriteError(w, err)
+			return
+		}
+		httpio.WriteJSON(w, http.StatusOK, v)
+	}
+}
+
+// writeFunc performs a write, given the path parameter and the decoded request body.
+type writeFunc[In, Out any] func(ctx context.Context, id string, in In, m api.WriteMeta) (Out, error)
+
+// writeBody returns a handler for a write endpoint that takes a request body. key is the name of the path parameter, or
+// "" if there is none.
+func writeBody[In, Out any](key string, f writeFunc[In, Out]) typedHandler {
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (out Out, err error) {
+			var in In
+			if err := httpio.ReadJSON(w, r, &in); err != nil {
+				return out, err
+			}
+			return f(ctx, httpio.Param(r, key), in, m)
+		})(w, r)
+	}
+	return typedHandler{serve, f, requiredBody}
+}
+
+// withoutID adapts f for routes that have no path parameter.
+func withoutID[In, Out any](f func(context.Context, In, api.WriteMeta) (Out, error)) writeFunc[In, Out] {
+	return func(ctx context.Context, _ string, in In, m api.WriteMeta) (Out, error) { return f(ctx, in, m) }
+}
+
+// writeOptions is like writeBody, but the body is optional. If the body is omitted, f is called with a zero value.
+func writeOptions[In, Out any](key string, f writeFunc[In, Out]) typedHandler {
+	withBody := writeBody(key, f)
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		if r.ContentLength != 0 {
+			withBody.ServeHTTP(w, r)
+			return
+		}
+		write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (Out, error) {
+			var none In
+			return f(ctx, httpio.Param(r, key), none, m)
+		})(w, r)
+	}
+	return typedHandler{serve, f, optionalBody}
+}
+
+// withoutMeta adapts f for routes that use POST, but don't write anything.
+func withoutMeta[In, Out any](f func(context.Context, In) (Out, error)) writeFunc[In, Out] {
+	return func(ctx context.Context, _ string, in In, _ api.WriteMeta) (Out, error) { return f(ctx, in) }
+}

@@ -1,0 +1,58 @@
+package httpapi
+
+import (
+	"net/http"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/internal/lib/httpio"
+)
+
+const (
+	// writesPerSecond limits one caller's audit entries to about 350 MB a day.
+	writesPerSecond = 10
+	// writeBurst is enough to redeploy every job or dispatch a large batch without waiting.
+	writeBurst = 10_000
+)
+
+// writeLimiter keeps a token bucket per caller to limit requests that can create audit entries. The zero value is ready
+// to use.
+type writeLimiter struct {
+	mu sync.Mutex
+	// fullAt maps each subject to the time at which its bucket will be full again. The map stays small because
+	// rate-limited callers can't create new subjects.
+	fullAt map[string]time.Time
+}
+
+// take removes a token from the subject's bucket. It returns false if the bucket is empty.
+func (l *writeLimiter) take(subject string) bool {
+	const interval = time.Second / writesPerSecond
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	refill := max(0, l.fullAt[subject].Sub(now)) + interval
+	if refill > writeBurst*interval {
+		return false
+	}
+	if l.fullAt == nil {
+		l.fullAt = map[string]time.Time{}
+	}
+	l.fullAt[subject] = now.Add(refill)
+	return true
+}
+
+// limit applies the rate limit to everyone but the cluster's administrators. It must run inside a Guard.
+func (l *writeLimiter) limit(next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		caller, _ := api.CallerFrom(r.Context())
+		if api.PermissionsFrom(r.Context()).Allows(api.CapOperator, api.AllNamespaces) || l.take(caller.Subject) {
+			next(w, r)
+			return
+		}
+		w.Header().Set("Retry-After", "1")
+		httpio.WriteError(w, api.Errorf(api.CodeBusy,
+			"%s has exceeded the limit of %d writes per second. Try again later",
+			caller.Name, writesPerSecond))
+	}
+}

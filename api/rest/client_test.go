@@ -1,0 +1,43 @@
+package rest
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"cube/api"
+)
+
+func TestServerDown(t *testing.T) {
+	s := httptest.NewServer(http.NotFoundHandler())
+	addr := s.URL
+	s.Close()
+	c, err := NewClient(addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _, err = c.ListJobs(t.Context(), api.Query{})
+	if api.CodeOf(err) != api.CodeUnavailable || !strings.Contains(err.Error(), addr) ||
+		!strings.Contains(err.Error(), "cube agent") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAddresses(t *testing.T) {
+	for in, want := range map[string]string{
+		"": "http://127.0.0.1:5555", "10.0.0.1": "http://10.0.0.1:5555", "10.0.0.1:80": "http://10.0.0.1:80",
+		"http://h:1/": "http://h:1", "https://h": "https://h:5555", "[::1]:7": "http://[::1]:7",
+		"http://[fe80::1%25lo]:7": "http://[fe80::1%25lo]:7",
+	} {
+		c, err := NewClient(in)
+		if err != nil || c.Address() != want {
+			t.Errorf("NewClient(%q) = %v, %v; want %s", in, c, err, want)
+		}
+	}
+	for _, in := range []string{"ftp://h", "http://", "http://h/path", "unix://", "://", "h:0", "h:65536", "h:99999"} {
+		if _, err := NewClient(in); api.CodeOf(err) != api.CodeInvalid {
+			t.Errorf("NewClient(%q): got %v, want CodeInvalid", in, err)
+		}
+	}
+}

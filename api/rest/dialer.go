@@ -1,0 +1,206 @@
+package rest
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"cube/api"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/local"
+)
+
+const (
+	dialTimeout = 5 * time.Second
+	// handshakeTimeout is long enough for a client agent to fail over to another server before forwarding the
+	// connection.
+	handshakeTimeout = 20 * time.Second
+
+	howToLogIn = "run 'cube access invite' on a server and then 'cube login' here, or set CUBE_TOKEN"
+)
+
+// dialer connects a Client to a server and verifies the server's identity. Requests can contain secrets and any user
+// can listen on a free port, so the dialer never returns a plain TCP connection.
+type dialer struct {
+	host   string                     // host:port; "" if socket is set
+	socket string                     // socket path specified by the user; always trusted
+	tls    *tls.Config                // set if the client has a token
+	agent  atomic.Pointer[LocalAgent] // the agent at host, if it runs on this machine
+
+	anyUser bool // accept the sockets of untrusted users; see Client.AllowOtherUsers
+
+	fallbacks []string     // see Credential.Fallbacks
+	lastGood  atomic.Int32 // index of the server that dialServer tries first
+}
+
+func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	if d.tls != nil {
+		return d.dialServer(ctx)
+	}
+	conn, err := d.dialLocal(ctx)
+	if !errors.Is(err, local.ErrNoSocket) {
+		return conn, err
+	}
+	if err := d.probe(ctx); err != nil {
+		return nil, err
+	}
+	// The agent may have been starting up during the first attempt.
+	if conn, err = d.dialLocal(ctx); !errors.Is(err, local.ErrNoSocket) {
+		return conn, err
+	}
+	return nil, api.Errorf(api.CodeUnauthenticated, "you are not logged in to %s: %s", d.host, howToLogIn)
+}
+
+// dialLocal connects to the agent's socket. If the agent is only a client, dialLocal instead connects to one of the
+// agent's servers that runs on this machine.
+func (d *dialer) dialLocal(ctx context.Context) (net.Conn, error) {
+	conn, agent, err := d.greet(ctx)
+	if err != nil || len(agent.Servers) == 0 {
+		return conn, err
+	}
+	conn.Close()
+	var untrusted error
+	for _, server := range agent.Servers {
+		conn, err := d.dialSocket(ctx, server)
+		if err == nil {
+			return conn, nil
+		}
+		if api.CodeOf(err) == api.CodeForbidden {
+			untrusted = err
+		}
+	}
+	if untrusted != nil {
+		return nil, untrusted
+	}
+	if local.IsLocal(ctx, agent.Servers[0]) { // The server is probably shutting down, so the caller should retry.
+		return nil, api.Errorf(api.CodeUnavailable, "client %s cannot reach the local socket of server %s",
+			agent.Name, agent.Servers[0])
+	}
+	return nil, api.Errorf(api.CodeUnauthenticated, "%s is a client, so you need to log in: %s", agent.Name, howToLogIn)
+}
+
+// dialSocket connects to the Unix socket that corresponds to addr.
+func (d *dialer) dialSocket(ctx context.Context, addr string) (net.Conn, error) {
+	if d.anyUser {
+		return local.DialAnyUser(ctx, addr)
+	}
+	conn, err := local.Dial(ctx, addr)
+	if untrusted, ok := errors.AsType[*local.UntrustedError](err); ok {
+		return nil, api.Errorf(api.CodeForbidden, "%w. If you trust that user, set CUBE_ADDR=unix://%s", err,
+			untrusted.Path)
+	}
+	return conn, err
+}
+
+// dialAgent connects to the agent's own socket, regardless of the agent's role.
+func (d *dialer) dialAgent(ctx context.Context) (net.Conn, error) {
+	if d.socket != "" {
+		return new(net.Dialer).DialContext(ctx, "unix", d.socket)
+	}
+	return d.dialSocket(ctx, d.host)
+}
+
+// greet connects to the agent's socket and determines what kind of agent it is.
+func (d *dialer) greet(ctx context.Context) (conn net.Conn, agent LocalAgent, err error) {
+	if conn, err = d.dialAgent(ctx); err != nil {
+		return nil, agent, err
+	}
+	if agent, err = ReadLocalAgent(conn); err != nil {
+		conn.Close()
+		return nil, agent, err
+	}
+	d.agent.Store(&agent)
+	return conn, agent, nil
+}
+
+// probe returns nil if an agent is listening on the TCP address. It sends no sensitive data.
+func (d *dialer) probe(ctx context.Context) error {
+	conn, err := dialTCP(ctx, d.host)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	_, err = ReadLocalAgent(conn)
+	if code := api.CodeOf(err); code == api.CodeUnauthenticated || code == api.CodeInvalid {
+		return nil
+	}
+	// The RPC port only speaks TLS. No certificate matches an empty pin, so the handshake always fails and no data is
+	// sent.
+	if _, tlsErr := dialTLS(ctx, d.host, identity.ClientTLS("", nil)); api.CodeOf(tlsErr) == api.CodeForbidden {
+		return nil
+	}
+	return err
+}
+
+func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
+}
+
+// dialTLS opens a TLS connection and verifies the server using config.
+func dialTLS(ctx context.Context, addr string, config *tls.Config) (net.Conn, error) {
+	raw, err := dialTCP(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	conn := tls.Client(raw, config)
+	if err = conn.HandshakeContext(ctx); err == nil {
+		return conn, nil
+	}
+	raw.Close()
+	if errors.Is(err, identity.ErrUnknownRoot) {
+		return nil, api.Errorf(api.CodeForbidden, "refusing to send credentials: %s is not a server of the cluster "+
+			"that issued them. Check the address", addr)
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		return nil, errors.New("the agent closed the connection. If the agent is a client, " +
+			"check that it can reach a server")
+	}
+	return nil, fmt.Errorf("TLS handshake failed: %w", err)
+}
+
+// localNode returns the ID of the node on this machine, or "" if there is none.
+func (d *dialer) localNode(ctx context.Context) string {
+	if agent := d.agent.Load(); agent != nil {
+		return agent.Node
+	}
+	if d.tls == nil {
+		return ""
+	}
+	for _, host := range []string{d.host, strings.TrimPrefix(DefaultAddress, "http://")} {
+		if conn, agent, err := (&dialer{host: host}).greet(ctx); err == nil {
+			conn.Close()
+			return agent.Node
+		}
+	}
+	return ""
+}
+
+// dialServer connects to the first available server. If all fail, it returns the error for the client's primary
+// address.
+func (d *dialer) dialServer(ctx context.Context) (_ net.Conn, failure error) {
+	others := slices.DeleteFunc(slices.Clone(d.fallbacks), func(addr string) bool { return addr == d.host })
+	servers := append([]string{d.host}, others...)
+	first := int(d.lastGood.Load())
+	for i := range servers {
+		pos := (first + i) % len(servers)
+		conn, err := dialTLS(ctx, servers[pos], d.tls)
+		if err == nil {
+			d.lastGood.Store(int32(pos))
+			return conn, nil
+		}
+		if pos == 0 {
+			failure = err
+		}
+	}
+	return nil, failure
+}

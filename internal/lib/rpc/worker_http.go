@@ -1,0 +1,221 @@
+package rpc
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/go-chi/chi/v5"
+
+	"cube/api"
+	"cube/internal/lib/httpio"
+)
+
+const (
+	pathPing          = "/v1/worker/ping"
+	pathStats         = "/v1/worker/stats"
+	pathUsage         = "/v1/worker/usage"
+	pathImageData     = "/v1/worker/image-data"
+	pathRequests      = "/v1/worker/requests"
+	pathVolume        = "/v1/worker/volume"
+	pathLogs          = "/v1/worker/logs/"           // followed by the numeric ID of the allocation
+	pathExec          = "/v1/worker/exec/"           // followed by the numeric ID of the allocation
+	pathEphemeralDisk = "/v1/worker/ephemeral-disk/" // followed by the numeric ID of the allocation
+	// pathFetch is a path prefix. It is followed by the IDs of the requesting node, the new allocation and the previous
+	// allocation.
+	pathFetch = "/v1/dispatch/ephemeral-disk/"
+)
+
+type requestTotals = map[string]api.RequestTotal
+
+// NewWorkerHandler returns a handler for the requests that servers send to a node.
+func NewWorkerHandler(worker api.Worker) http.Handler {
+	r := chi.NewRouter()
+	r.Post(pathPing, internalHandler(func(ctx context.Context, _ *struct{}) (*struct{}, error) {
+		return &struct{}{}, worker.Ping(ctx)
+	}))
+	r.Post(pathStats, internalHandler(func(ctx context.Context, _ *struct{}) (*api.NodeLoad, error) {
+		return worker.Stats(ctx)
+	}))
+	r.Post(pathFacts, internalHandler(func(ctx context.Context, q *api.FactsRequest) (*api.MachineFacts, error) {
+		return worker.Facts(ctx, q)
+	}))
+	r.Post(pathUsage, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]api.AllocationUsage, error) {
+		measured, err := worker.Usage(ctx, *ids)
+		return &measured, err
+	}))
+	r.Post(pathImageData, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]api.ImageData, error) {
+		found, err := worker.ImageData(ctx, *ids)
+		return &found, err
+	}))
+	r.Post(pathRequests, internalHandler(func(ctx context.Context, services *[]string) (*requestTotals, error) {
+		totals, err := worker.RequestTotals(ctx, *services)
+		return &totals, err
+	}))
+	r.Post(pathVolume, internalHandler(func(ctx context.Context, c *api.VolumeChange) (*api.VolumeDone, error) {
+		return worker.Volume(ctx, *c)
+	}))
+	r.Get(pathLogs+"{id}", withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
+		httpio.ServeLogs(w, r, func(ctx context.Context, req api.LogRequest) (io.ReadCloser, error) {
+			return worker.Logs(ctx, id, req)
+		})
+	}))
+	r.Post(pathExec+"{id}", withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
+		httpio.ServeExec(w, r, func(ctx context.Context, req api.ExecRequest) (io.ReadWriteCloser, error) {
+			return worker.Exec(ctx, id, req)
+		})
+	}))
+	serveData := withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
+		serveDirectory(w, r, func(ctx context.Context, copied bool) (io.ReadCloser, error) {
+			return worker.EphemeralDisk(ctx, id, copied)
+		})
+	})
+	r.Get(pathEphemeralDisk+"{id}", serveData)
+	r.Delete(pathEphemeralDisk+"{id}", serveData)
+	volumeDataRoutes(r, worker)
+	return r
+}
+
+// withAllocID parses the allocation ID from the path and passes it to h.
+func withAllocID(h func(http.ResponseWriter, *http.Request, api.ID)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		id, err := strconv.ParseUint(chi.URLParam(r, "id"), 10, 64)
+		if err != nil {
+			httpio.WriteError(w, api.Errorf(api.CodeInvalid, "invalid allocation ID %.40q", chi.URLParam(r, "id")))
+			return
+		}
+		h(w, r, api.ID(id))
+	}
+}
+
+// worker implements api.Worker over a session.
+type worker struct{ internalClient }
+
+// NewWorker returns a client for the node at the other end of a session.
+func NewWorker(rt http.RoundTripper) api.Worker {
+	return worker{newInternalClient(rt)}
+}
+
+func (w worker) Ping(ctx context.Context) error {
+	_, err := call[struct{}, struct{}](ctx, w.internalClient, pathPing, &struct{}{})
+	return err
+}
+
+func (w worker) Stats(ctx context.Context) (*api.NodeLoad, error) {
+	return call[struct{}, api.NodeLoad](ctx, w.internalClient, pathStats, &struct{}{})
+}
+
+func (w worker) Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error) {
+	measured, err := call[[]api.ID, []api.AllocationUsage](ctx, w.internalClient, pathUsage, &allocations)
+	if api.CodeOf(err) == api.CodeNotFound {
+		err = api.Errorf(api.CodeNotSupported, "the agent does not report resource usage: upgrade the agent")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return *measured, nil
+}
+
+func (w worker) ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error) {
+	found, err := call[[]api.ID, []api.ImageData](ctx, w.internalClient, pathImageData, &allocations)
+	if err != nil {
+		return nil, err
+	}
+	return *found, nil
+}
+
+func (w worker) RequestTotals(ctx context.Context, services []string) (requestTotals, error) {
+	totals, err := call[[]string, requestTotals](ctx, w.internalClient, pathRequests, &services)
+	if err != nil {
+		return nil, err
+	}
+	return *totals, nil
+}
+
+func (w worker) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {
+	url := "http://cube" + pathLogs + strconv.FormatUint(uint64(allocation), 10) + httpio.LogQuery(r)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, fmt.Errorf("failed to create log request: %w", err)
+	}
+	resp, err := w.http.Do(req)
+	if err != nil {
+		return nil, api.Errorf(api.CodeUnavailable, "no response from the node: %w", err)
+	}
+	if resp.StatusCode/100 != 2 {
+		defer resp.Body.Close()
+		return nil, httpio.ResponseError(resp, "the node")
+	}
+	return resp.Body, nil
+}
+
+func (w worker) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest) (io.ReadWriteCloser, error) {
+	resp, err := httpio.RequestExec(ctx, w.http, "http://cube"+pathExec+strconv.FormatUint(uint64(allocation), 10), r)
+	if err != nil {
+		return nil, api.Errorf(api.CodeUnavailable, "no response from the node: %w", err)
+	}
+	return httpio.Upgraded(resp, "the node")
+}
+
+func (w worker) Volume(ctx context.Context, c api.VolumeChange) (*api.VolumeDone, error) {
+	return call[api.VolumeChange, api.VolumeDone](ctx, w.internalClient, pathVolume, &c)
+}
+
+func (w worker) EphemeralDisk(ctx context.Context, allocation api.ID, copied bool) (io.ReadCloser, error) {
+	return fetch(ctx, w.http, pathEphemeralDisk+strconv.FormatUint(uint64(allocation), 10), "the node", copied)
+}
+
+const pathFacts = "/v1/worker/facts"
+
+// maxFactsBody is the maximum size of a node's facts, in bytes. The limit is low because the leader decodes responses
+// from many nodes at once.
+const maxFactsBody = 64 << 10
+
+func (w worker) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFacts, error) {
+	return callWithLimit[api.FactsRequest, api.MachineFacts](ctx, w.internalClient, pathFacts, r, maxFactsBody)
+}
+
+// pathVolumeData is a path prefix. It is followed by the volume name.
+const pathVolumeData = "/v1/worker/volume-data/"
+
+// volumeDataRoutes registers the routes that the leader uses to copy volumes between nodes.
+func volumeDataRoutes(r chi.Router, worker api.Worker) {
+	r.Get(pathVolumeData+"{name}", func(w http.ResponseWriter, r *http.Request) {
+		serveDirectory(w, r, func(ctx context.Context, _ bool) (io.ReadCloser, error) {
+			return worker.SendVolume(ctx, chi.URLParam(r, "name"))
+		})
+	})
+	r.Put(pathVolumeData+"{name}", func(w http.ResponseWriter, r *http.Request) {
+		q := r.URL.Query()
+		c := api.VolumeChange{Name: chi.URLParam(r, "name"), Access: q.Get("access"), By: q.Get("by"),
+			Request: q.Get("move"), Namespaces: q["namespace"]}
+		if err := worker.ReceiveVolume(r.Context(), c, r.Body); err != nil {
+			httpio.WriteError(w, err)
+		}
+	})
+}
+
+func (w worker) SendVolume(ctx context.Context, name string) (io.ReadCloser, error) {
+	return fetch(ctx, w.http, pathVolumeData+name, "the node", false)
+}
+
+func (w worker) ReceiveVolume(ctx context.Context, c api.VolumeChange, data io.Reader) error {
+	q := url.Values{"access": {c.Access}, "by": {c.By}, "move": {c.Request}, "namespace": c.Namespaces}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://cube"+pathVolumeData+c.Name+"?"+q.Encode(),
+		io.NopCloser(data))
+	if err != nil {
+		return fmt.Errorf("failed to create the request for volume %s: %w", c.Name, err)
+	}
+	resp, err := w.http.Do(req)
+	if err != nil {
+		return api.Errorf(api.CodeUnavailable, "the transfer was interrupted: %w", err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode/100 != 2 {
+		return httpio.ResponseError(resp, "the node")
+	}
+	return nil
+}

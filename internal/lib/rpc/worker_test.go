@@ -1,0 +1,124 @@
+package rpc
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"cube/api"
+)
+
+func TestWorker(t *testing.T) {
+	node := &node{}
+	s := httptest.NewServer(NewWorkerHandler(node))
+	defer s.Close()
+	w := NewWorker(redirect{s.URL})
+	if err := w.Ping(t.Context()); err != nil {
+		t.Error(err)
+	}
+	load, err := w.Stats(t.Context())
+	if err != nil || load.CPU != 12 || load.Load1 != 0.5 {
+		t.Errorf("%+v, %v", load, err)
+	}
+	measured, err := w.Usage(t.Context(), []api.ID{7, 8})
+	if want, _ := node.Usage(t.Context(), []api.ID{7, 8}); err != nil || !cmp.Equal(measured, want) {
+		t.Errorf("usage: got %+v, %v; want %+v", measured, err, want)
+	}
+	totals, err := w.RequestTotals(t.Context(), []string{"web.web"})
+	if want, _ := node.RequestTotals(t.Context(), []string{"web.web"}); err != nil || !cmp.Equal(totals, want) {
+		t.Errorf("requests: got %+v, %v; want %+v", totals, err, want)
+	}
+	change := api.VolumeChange{Step: api.VolumeMake, Name: "db", Access: api.AccessMultiReader, By: "ann", Request: "r",
+		Data: true}
+	done, err := w.Volume(t.Context(), change)
+	if want, _ := node.Volume(t.Context(), change); err != nil || !cmp.Equal(done, want) {
+		t.Errorf("volume: got %+v, %v; want %+v", done, err, want)
+	}
+	r, err := w.Logs(t.Context(), api.MakeID(1, 2), api.LogRequest{Tail: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := io.ReadAll(r)
+	r.Close()
+	if err != nil || string(b) != "4294967298 3" {
+		t.Errorf("%q, %v", b, err)
+	}
+	if _, err := w.Logs(t.Context(), 0, api.LogRequest{}); api.CodeOf(err) != api.CodeNotFound {
+		t.Errorf("logs of an unknown allocation: %v", err)
+	}
+}
+
+func (*node) Exec(context.Context, api.ID, api.ExecRequest) (io.ReadWriteCloser, error) {
+	return nil, api.Errorf(api.CodeConflict, "not running")
+}
+
+type node struct{}
+
+func (*node) Ping(context.Context) error { return nil }
+func (*node) Facts(context.Context, *api.FactsRequest) (*api.MachineFacts, error) {
+	return &api.MachineFacts{}, nil
+}
+func (*node) Stats(context.Context) (*api.NodeLoad, error) {
+	return &api.NodeLoad{CPU: 12, Load1: 0.5}, nil
+}
+func (*node) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage, err error) {
+	for _, id := range ids {
+		all = append(all, api.AllocationUsage{ID: id,
+			Usage: api.Usage{CPU: int64(id) * 10, Memory: 5, At: time.Unix(3, 4000).UTC()},
+			Checks: []api.CheckStatus{{Name: "up", Type: api.CheckTCP, Every: time.Second, Health: api.HealthUnhealthy,
+				Message: "refused"}}})
+	}
+	return all, nil
+}
+func (*node) RequestTotals(_ context.Context, services []string) (map[string]api.RequestTotal, error) {
+	return map[string]api.RequestTotal{services[0]: {Counter: 1<<64 - 1, Elapsed: 2, Busy: -3}}, nil
+}
+func (*node) ImageData(context.Context, []api.ID) ([]api.ImageData, error) { return nil, nil }
+
+func (*node) SendVolume(context.Context, string) (io.ReadCloser, error) {
+	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
+}
+
+func (*node) ReceiveVolume(context.Context, api.VolumeChange, io.Reader) error {
+	return api.Errorf(api.CodeNotSupported, "not supported by the fake node")
+}
+
+func (*node) Volume(_ context.Context, c api.VolumeChange) (*api.VolumeDone, error) {
+	made := api.VolumeOrigin{By: c.By + c.Request, At: time.Unix(3, 4000).UTC()}
+	return &api.VolumeDone{Volume: api.NodeVolume{Name: c.Name, ReadOnly: c.Access == api.AccessMultiReader,
+		Made: &made}, Kept: c.Data}, nil
+}
+func (*node) EphemeralDisk(_ context.Context, id api.ID, taken bool) (io.ReadCloser, error) {
+	switch {
+	case id == 0:
+		return nil, api.Errorf(api.CodeNotFound, "no such allocation")
+	case taken:
+		return nil, nil
+	case id == 1: // simulate a broken stream
+		return io.NopCloser(io.MultiReader(strings.NewReader("half"), iotest.ErrReader(io.ErrClosedPipe))), nil
+	}
+	return io.NopCloser(strings.NewReader(fmt.Sprint("of ", id))), nil
+}
+func (*node) Logs(_ context.Context, id api.ID, r api.LogRequest) (io.ReadCloser, error) {
+	if id == 0 {
+		return nil, api.Errorf(api.CodeNotFound, "no such allocation")
+	}
+	return io.NopCloser(strings.NewReader(fmt.Sprintf("%d %d", id, r.Tail))), nil
+}
+
+// redirect sends all requests to one server, like the transport of a session.
+type redirect struct{ base string }
+
+func (d redirect) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.URL.Host = strings.TrimPrefix(d.base, "http://")
+	return http.DefaultTransport.RoundTrip(r)
+}
