@@ -68,11 +68,11 @@ type Agent struct {
 // serverAPI is the subset of the server's methods that the HTTP layer needs.
 type serverAPI interface {
 	api.Cluster
-	api.Dispatcher
-	api.Peer
-	api.DataMigrator
-	api.ImageSource
-	api.ImagePeer
+	rpc.Dispatcher
+	rpc.Peer
+	rpc.DataMigrator
+	rpc.ImageSource
+	rpc.ImagePeer
 	leadership
 	RecordRefusal(api.AuditEntry)
 	NodeTransport(nodeID string) (http.RoundTripper, bool)

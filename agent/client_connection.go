@@ -20,9 +20,9 @@ import (
 // clientConn is a client's session with a server. The client uses it to call the server and, through the server, to
 // fetch data from other nodes.
 type clientConn struct {
-	api.Dispatcher
-	api.DataMigrator
-	api.ImageSource
+	rpc.Dispatcher
+	rpc.DataMigrator
+	rpc.ImageSource
 	session *session.Session
 }
 

@@ -1,4 +1,4 @@
-// Package api defines the types shared by users, servers and clients. Each type has its own file.
+// Package api defines the types shared by users, servers and clients.
 //
 // Of Cube's packages, it only imports api/cron. It never performs I/O, reads the clock or
 // generates random numbers. The same structs are parsed from task files, stored in the Raft log and in snapshots, sent

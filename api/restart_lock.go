@@ -28,23 +28,6 @@ type RestartLock struct {
 	PausesWrites bool `json:",omitempty"`
 }
 
-// RestartPeer contains the server-to-server RPCs for the restart lock.
-type RestartPeer interface {
-	// GrantRestartLock forwards a RestartLocker.AcquireRestartLock call to the leader.
-	GrantRestartLock(ctx context.Context, r *RestartLockRequest) (*RestartLock, error)
-	// Progress waits briefly for the server to apply the log up to the given index, then returns the last applied
-	// index. Any server can handle this call.
-	Progress(ctx context.Context, index *uint64) (*ServerProgress, error)
-}
-
-// RestartLockRequest asks the leader for the restart lock on behalf of a user.
-type RestartLockRequest struct {
-	Server string // Raft ID
-	Boot   uint64 // see ServerProgress
-	Who    string
-	Audit  *AuditEntry `json:",omitempty"`
-}
-
 // ServerProgress reports a server's replication status to the leader.
 type ServerProgress struct {
 	Boot   uint64 // changes each time the server starts

@@ -99,20 +99,3 @@ func CheckSecretValue(value []byte) error {
 	}
 	return nil
 }
-
-// SecretQuery is a node's request for the secrets of one of its allocations.
-type SecretQuery struct {
-	Node       string
-	Allocation ID
-	Epoch      uint32
-	Index      uint64 // the latest index that the node has seen
-}
-
-// SecretAnswer holds an allocation's decrypted secrets and sensitive values. It must never be logged or saved.
-type SecretAnswer struct {
-	Inputs map[string]Inputs // keyed by sidecar or hook name; "" for the main container
-	Values map[string][]byte // keyed by secret name, without the namespace
-	// Substituted is set if a secret's current version was used because the version pinned by the job was lost or
-	// deleted.
-	Substituted bool
-}

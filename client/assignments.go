@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/client/instance"
+	"cube/internal/lib/rpc"
 )
 
 // pollTimeout must be longer than a long poll, which takes about a minute if nothing changes.
@@ -43,7 +44,7 @@ func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 	resynced := false
 	s.cancelPoll = func() { resynced = true; cancel() }
 	s.mu.Unlock()
-	resp, err := s.conn.Poll(call, &api.PollRequest{
+	resp, err := s.conn.Poll(call, &rpc.PollRequest{
 		Node: s.c.id, Incarnation: s.c.incarnation, Epoch: epoch, Index: from, Seen: seen, Load: s.c.load()})
 	s.mu.Lock()
 	s.cancelPoll = nil
@@ -80,7 +81,7 @@ func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 
 // applyPoll passes the response to the runner and updates the poll index. The from argument is the index that was sent
 // in the request.
-func (s *session) applyPoll(resp *api.PollAnswer, from uint64) {
+func (s *session) applyPoll(resp *rpc.PollAnswer, from uint64) {
 	s.mu.Lock()
 	if s.pollIndex == from { // Don't overwrite the index if it was reset while the request was in flight.
 		s.pollIndex = resp.Index
@@ -102,7 +103,7 @@ func (s *session) applyPoll(resp *api.PollAnswer, from uint64) {
 }
 
 // applyAssignments applies the assignments and job specs returned by a poll.
-func (r *runner) applyAssignments(assignments []api.Assignment, specs []api.JobSpec) {
+func (r *runner) applyAssignments(assignments []api.Assignment, specs []rpc.JobSpec) {
 	arrived := make(map[string]bool, len(specs))
 	for i := range specs {
 		r.addSpec(&specs[i])

@@ -15,9 +15,10 @@ import (
 	"cube/client/check"
 	"cube/client/driver"
 	"cube/client/memfile"
+	"cube/internal/lib/rpc"
 )
 
-// Client runs instances on a node. It implements api.Worker. Create it with New, then call Run once.
+// Client runs instances on a node. It implements rpc.Worker. Create it with New, then call Run once.
 type Client struct {
 	cfg         Config // The fields that are also in NodeSettings are guarded by mu.
 	log         hclog.Logger
@@ -57,7 +58,7 @@ type Client struct {
 	orphans          foundOrphans
 }
 
-var _ api.Worker = (*Client)(nil)
+var _ rpc.Worker = (*Client)(nil)
 
 // New opens and locks the data directory. It returns an error if another agent is using the directory, or if the
 // directory belongs to another node or was written by a newer version of Cube. The caller must call Run, which releases

@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/logship"
+	"cube/internal/lib/rpc"
 )
 
 // Config configures a Client. The client accesses the outside world only through these functions and interfaces, so
@@ -66,7 +67,7 @@ type Config struct {
 	// RestoredCluster, if set, returns the cluster ID of the server that runs in the same agent. It returns "" unless
 	// that server's state has been restored or recovered. An idle client switches to that cluster.
 	RestoredCluster func() string
-	// DecodeJob decodes api.JobSpec.Body.
+	// DecodeJob decodes rpc.JobSpec.Body.
 	DecodeJob func([]byte) (*api.Job, error)
 	// Edge receives routes and service endpoints. It is optional.
 	Edge Edge
@@ -96,7 +97,7 @@ type Volumes interface {
 	Find() ([]api.NodeVolume, error) // sorted by name
 	// Change executes one step of creating, moving or deleting a volume; see api.VolumeStep.
 	Change(api.VolumeChange) (*api.VolumeDone, error)
-	// Receive creates a volume with data from another node; see api.Worker.ReceiveVolume.
+	// Receive creates a volume with data from another node; see rpc.Worker.ReceiveVolume.
 	Receive(api.VolumeChange, io.Reader) error
 }
 
@@ -113,9 +114,9 @@ type HostPaths interface {
 type Edge interface {
 	// Subscription returns the routing data to request from the servers, or nil if none is needed. The channel is
 	// closed when the subscription changes for any reason other than Apply.
-	Subscription() (*api.Subscription, <-chan struct{})
+	Subscription() (*rpc.Subscription, <-chan struct{})
 	// Apply merges an update into the table. If it succeeds, the next Subscription reflects the update.
-	Apply(context.Context, *api.RoutingUpdate) error
+	Apply(context.Context, *rpc.RoutingUpdate) error
 }
 
 // Hello identifies the client when it opens a session.
@@ -129,9 +130,9 @@ type Hello struct {
 // Conn is a session with a single server. Its methods must be safe for concurrent use. Closing a Conn aborts all
 // in-flight calls.
 type Conn interface {
-	api.Dispatcher
-	api.DataMigrator
-	api.ImageSource
+	rpc.Dispatcher
+	rpc.DataMigrator
+	rpc.ImageSource
 	// Done returns a channel that is closed when the session has ended.
 	Done() <-chan struct{}
 	// Heard returns the time at which the server last sent data.

@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/instance"
+	"cube/internal/lib/rpc"
 )
 
 // pendingStops tracks the allocations that the servers told the node to stop during registration.
@@ -17,21 +18,21 @@ type pendingStops struct {
 }
 
 // inventory returns all non-terminal allocations, sorted by ID. The list is sent with every registration.
-func (r *runner) inventory() []api.InventoryItem {
-	var out []api.InventoryItem
+func (r *runner) inventory() []rpc.InventoryItem {
+	var out []rpc.InventoryItem
 	for _, a := range r.allocs {
 		if !a.Ended() {
-			out = append(out, api.InventoryItem{ID: a.ID, Version: a.Version, Restarts: a.Status.Restarts,
+			out = append(out, rpc.InventoryItem{ID: a.ID, Version: a.Version, Restarts: a.Status.Restarts,
 				Phase: a.Status.Phase})
 		}
 	}
-	slices.SortStableFunc(out, func(a, b api.InventoryItem) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(out, func(a, b rpc.InventoryItem) int { return cmp.Compare(a.ID, b.ID) })
 	return out
 }
 
 // applyDirectives applies the servers' response to the node's inventory. The "restored" flag means that a snapshot has
 // been restored since the last registration. The "ready" flag means that the servers already consider the node ready.
-func (r *runner) applyDirectives(items []api.InventoryItem, directives []api.Directive, restored, ready bool) {
+func (r *runner) applyDirectives(items []rpc.InventoryItem, directives []api.Directive, restored, ready bool) {
 	first := !r.registered
 	r.registered, r.pending.unready = true, !ready
 	clear(r.pending.allocs)

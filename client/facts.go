@@ -12,7 +12,7 @@ import (
 // as long, so the other facts are still reported if the engine hangs.
 const engineFactsTimeout = 5 * time.Second
 
-// Facts implements api.Worker.
+// Facts implements rpc.Worker.
 func (c *Client) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFacts, error) {
 	start := time.Now()
 	facts := &api.MachineFacts{Engine: c.engineFacts(ctx, r.Images[:min(len(r.Images), api.MaxImageChecks)])}

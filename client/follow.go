@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/backoff"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -85,8 +86,8 @@ func (s *session) followOnce(ctx context.Context) error {
 
 // watchFollow blocks until the request completes or needs to be reissued. While waiting, it probes the server if a
 // response is overdue or if this is an edge node.
-func (s *session) watchFollow(ctx context.Context, sub *api.Subscription, changed <-chan struct{}) {
-	answerDue := slices.ContainsFunc(sub.Names, func(n api.FollowedName) bool { return n.Version == 0 })
+func (s *session) watchFollow(ctx context.Context, sub *rpc.Subscription, changed <-chan struct{}) {
+	answerDue := slices.ContainsFunc(sub.Names, func(n rpc.FollowedName) bool { return n.Version == 0 })
 	if answerDue {
 		changed = nil // Otherwise, a steady stream of new names would cancel every request before its response arrives.
 	}
@@ -109,8 +110,8 @@ func (s *session) watchFollow(ctx context.Context, sub *api.Subscription, change
 // followRequest builds a Follow request. It sets a minimum index so that the node never receives state older than what
 // it has already seen. A routing table left over from before a snapshot restore may have an index that the servers
 // never reach, so the index from the registration takes precedence.
-func (s *session) followRequest(sub *api.Subscription) *api.FollowRequest {
-	r := &api.FollowRequest{Node: s.c.id, Incarnation: s.c.incarnation, Subscription: *sub}
+func (s *session) followRequest(sub *rpc.Subscription) *rpc.FollowRequest {
+	r := &rpc.FollowRequest{Node: s.c.id, Incarnation: s.c.incarnation, Subscription: *sub}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	older := r.Epoch < s.cluster.Epoch || r.Epoch == s.cluster.Epoch && r.Index < s.cluster.Index

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -78,7 +79,7 @@ func (c *Client) withoutNeeded(ctx context.Context, images []driver.Image) ([]dr
 		return nil, api.Errorf(api.CodeUnavailable, "not connected to a server")
 	}
 	c.link.mu.Lock()
-	q := &api.ImageQuery{Node: c.id, Epoch: c.link.cluster.Epoch, Index: max(c.link.cluster.Index, c.link.pollIndex)}
+	q := &rpc.ImageQuery{Node: c.id, Epoch: c.link.cluster.Epoch, Index: max(c.link.cluster.Index, c.link.pollIndex)}
 	c.link.mu.Unlock()
 	for _, i := range images {
 		q.Images = append(q.Images, i.Names...)

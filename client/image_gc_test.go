@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/rpc"
 )
 
 // oneImage is a driver with one unused image.
@@ -37,7 +37,7 @@ type staleConn struct {
 	stale *atomic.Bool
 }
 
-func (c staleConn) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.ImageAnswer, error) {
+func (c staleConn) NeededImages(ctx context.Context, q *rpc.ImageQuery) (*rpc.ImageAnswer, error) {
 	if c.stale.Load() {
 		return nil, errors.New("no leader")
 	}
@@ -85,9 +85,9 @@ type neededConn struct {
 	needed *atomic.Bool
 }
 
-func (c neededConn) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.ImageAnswer, error) {
+func (c neededConn) NeededImages(ctx context.Context, q *rpc.ImageQuery) (*rpc.ImageAnswer, error) {
 	if c.needed.Load() {
-		return &api.ImageAnswer{Needed: q.Images}, nil
+		return &rpc.ImageAnswer{Needed: q.Images}, nil
 	}
 	return c.Conn.NeededImages(ctx, q)
 }

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -18,13 +19,13 @@ type imageSource struct {
 }
 
 func (s imageSource) Manifest(ctx context.Context, image string) (*api.ImageManifest, error) {
-	return awaitImage(ctx, s, image, func(conn Conn, r api.ImageRequest) (*api.ImageManifest, error) {
+	return awaitImage(ctx, s, image, func(conn Conn, r rpc.ImageRequest) (*api.ImageManifest, error) {
 		return conn.ImageManifest(ctx, r)
 	})
 }
 
 func (s imageSource) OpenBlob(ctx context.Context, image, digest string) (io.ReadCloser, error) {
-	return awaitImage(ctx, s, image, func(conn Conn, r api.ImageRequest) (io.ReadCloser, error) {
+	return awaitImage(ctx, s, image, func(conn Conn, r rpc.ImageRequest) (io.ReadCloser, error) {
 		return conn.OpenImageBlob(ctx, r, digest)
 	})
 }
@@ -32,13 +33,13 @@ func (s imageSource) OpenBlob(ctx context.Context, image, digest string) (io.Rea
 // awaitImage retries a request until a server is able to handle it, so that a busy or unreachable server doesn't use up
 // the instance's restart attempts.
 func awaitImage[T any](ctx context.Context, s imageSource, image string,
-	request func(Conn, api.ImageRequest) (T, error)) (answer T, err error) {
+	request func(Conn, rpc.ImageRequest) (T, error)) (answer T, err error) {
 	for failures := 0; ; failures++ {
 		err = errNotConnected
 		if conn, ok := s.c.Current(); ok {
 			l := s.c.link
 			l.mu.Lock()
-			r := api.ImageRequest{Allocation: s.allocation, Image: image, Index: max(l.cluster.Index, l.pollIndex)}
+			r := rpc.ImageRequest{Allocation: s.allocation, Image: image, Index: max(l.cluster.Index, l.pollIndex)}
 			l.mu.Unlock()
 			if answer, err = request(conn, r); !isTemporary(err) {
 				return answer, err

@@ -32,7 +32,7 @@ func (c *Client) imageVolumes() driver.ImageVolumes {
 	return v
 }
 
-// ImageData implements api.Worker.
+// ImageData implements rpc.Worker.
 func (c *Client) ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error) {
 	volumes := c.imageVolumes()
 	if volumes == nil {

@@ -43,7 +43,7 @@ type link struct {
 	registered     bool      // true if the node has registered since the agent started
 	tableCurrent   bool      // true if the routing table's index is valid for the servers' current state
 	lastMove       time.Time // when the node last followed a redirect to another server
-	avoid          string    // see api.PollAnswer.Avoid
+	avoid          string    // see rpc.PollAnswer.Avoid
 	registeredNode *api.Node // the node as last registered
 	// cancelPoll cancels the in-flight poll when pollIndex changes. It is nil if no poll is in flight.
 	cancelPoll        func()

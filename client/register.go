@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/instance"
+	"cube/internal/lib/rpc"
 )
 
 // registerTimeout allows time for a leader election followed by a Raft commit.
@@ -94,12 +95,12 @@ func (s *session) register(ctx context.Context) error {
 
 // sendRegistration registers the node and checks the response.
 func (s *session) sendRegistration(
-	ctx context.Context, cluster clusterState, node *api.Node, items []api.InventoryItem,
-) (*api.RegistrationAnswer, error) {
+	ctx context.Context, cluster clusterState, node *api.Node, items []rpc.InventoryItem,
+) (*rpc.RegistrationAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
 	defer s.probeIfSlow()()
-	resp, err := s.conn.Register(ctx, &api.Registration{
+	resp, err := s.conn.Register(ctx, &rpc.Registration{
 		Node: node, ClusterID: cluster.Cluster, Epoch: cluster.Epoch, Index: cluster.Index, Inventory: items})
 	switch {
 	case err != nil:
@@ -120,7 +121,7 @@ func (s *session) sendRegistration(
 
 // joinCluster creates the drivers for the cluster that the node has just joined. The returned inventory includes the
 // instances listed by those drivers.
-func (s *session) joinCluster(ctx context.Context, clusterID string) ([]api.InventoryItem, error) {
+func (s *session) joinCluster(ctx context.Context, clusterID string) ([]rpc.InventoryItem, error) {
 	answered, err := s.c.joinCluster(clusterID)
 	if err != nil {
 		return nil, err
@@ -129,7 +130,7 @@ func (s *session) joinCluster(ctx context.Context, clusterID string) ([]api.Inve
 	return s.inventory(ctx)
 }
 
-func (s *session) inventory(ctx context.Context) (items []api.InventoryItem, err error) {
+func (s *session) inventory(ctx context.Context) (items []rpc.InventoryItem, err error) {
 	err = s.runner.postAndWait(ctx, func() { items = s.runner.inventory() })
 	return items, err
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -53,12 +54,12 @@ func (s *session) report(ctx context.Context) error {
 	}
 }
 
-func (s *session) reportOnce(ctx context.Context) (*api.ReportAnswer, error) {
+func (s *session) reportOnce(ctx context.Context) (*rpc.ReportAnswer, error) {
 	c := s.out.take()
 	call, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	defer s.probeIfSlow()()
-	resp, err := s.conn.Report(call, &api.Report{
+	resp, err := s.conn.Report(call, &rpc.Report{
 		Node: s.c.id, Incarnation: s.c.incarnation, Ready: c.ready, Statuses: c.statuses, Load: s.c.load()})
 	if err != nil {
 		s.out.putBack(c)

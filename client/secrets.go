@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/instance"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -18,16 +19,16 @@ const secretQueryTimeout = 10 * time.Second
 
 // cachedSecrets is a server's response, together with the job version for which it was requested.
 type cachedSecrets struct {
-	*api.SecretAnswer
+	*rpc.SecretAnswer
 	version uint64
 	// previous is only used for redaction. A program may still print the old value after a rotation.
-	previous *api.SecretAnswer
+	previous *rpc.SecretAnswer
 }
 
 // awaitSecrets returns the allocation's decrypted values. It blocks until a server can provide them, so that an outage
 // doesn't use up the instance's restart attempts.
-func (c *Client) awaitSecrets(ctx context.Context, r *startRequest) (*api.SecretAnswer, error) {
-	var previous *api.SecretAnswer
+func (c *Client) awaitSecrets(ctx context.Context, r *startRequest) (*rpc.SecretAnswer, error) {
+	var previous *rpc.SecretAnswer
 	if cached := r.inputs.secrets.Load(); cached != nil {
 		if cached.version == r.main.Version {
 			return cached.SecretAnswer, nil
@@ -61,13 +62,13 @@ func (c *Client) logWaitingForSecrets(a *instance.Allocation, cause error) {
 		"reason", cause)
 }
 
-func (c *Client) fetchSecrets(ctx context.Context, id api.ID) (*api.SecretAnswer, error) {
+func (c *Client) fetchSecrets(ctx context.Context, id api.ID) (*rpc.SecretAnswer, error) {
 	conn, ok := c.Current()
 	if !ok {
 		return nil, errNotConnected
 	}
 	c.link.mu.Lock()
-	q := &api.SecretQuery{Node: c.id, Allocation: id, Epoch: c.link.cluster.Epoch,
+	q := &rpc.SecretQuery{Node: c.id, Allocation: id, Epoch: c.link.cluster.Epoch,
 		Index: max(c.link.cluster.Index, c.link.pollIndex)}
 	c.link.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, secretQueryTimeout)
@@ -85,7 +86,7 @@ const (
 
 // values returns the secrets and sensitive values.
 func (c *cachedSecrets) values() (values []string) {
-	for _, answer := range []*api.SecretAnswer{c.SecretAnswer, c.previous} {
+	for _, answer := range []*rpc.SecretAnswer{c.SecretAnswer, c.previous} {
 		if answer == nil {
 			continue
 		}

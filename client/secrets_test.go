@@ -15,6 +15,7 @@ import (
 	"cube/client/check"
 	"cube/client/driver"
 	"cube/client/memfile"
+	"cube/internal/lib/rpc"
 )
 
 func TestCheckOutputIsRedacted(t *testing.T) {
@@ -28,8 +29,8 @@ func TestCheckOutputIsRedacted(t *testing.T) {
 			w.tune = func(c *Config) {
 				c.Connect = func(ctx context.Context, addr string, h Hello) (Conn, error) {
 					conn, err := w.s.connect(ctx, addr, h)
-					return secretConn{conn, func() (*api.SecretAnswer, error) {
-						return &api.SecretAnswer{Inputs: map[string]api.Inputs{"": j.Tasks[0].Inputs()},
+					return secretConn{conn, func() (*rpc.SecretAnswer, error) {
+						return &rpc.SecretAnswer{Inputs: map[string]api.Inputs{"": j.Tasks[0].Inputs()},
 							Values: map[string][]byte{"db": []byte(value), "prefix": []byte("hunter")}}, nil
 					}}, err
 				}
@@ -56,10 +57,10 @@ func TestCheckOutputIsRedacted(t *testing.T) {
 // secretConn is a session whose server answers queries for secrets with a function.
 type secretConn struct {
 	Conn
-	answer func() (*api.SecretAnswer, error)
+	answer func() (*rpc.SecretAnswer, error)
 }
 
-func (c secretConn) AllocationSecrets(context.Context, *api.SecretQuery) (*api.SecretAnswer, error) {
+func (c secretConn) AllocationSecrets(context.Context, *rpc.SecretQuery) (*rpc.SecretAnswer, error) {
 	return c.answer()
 }
 
@@ -72,11 +73,11 @@ func TestInstanceWaitsForSecretsOnlyOnce(t *testing.T) {
 		w.tune = func(c *Config) {
 			c.Connect = func(ctx context.Context, addr string, h Hello) (Conn, error) {
 				conn, err := w.s.connect(ctx, addr, h)
-				return secretConn{conn, func() (*api.SecretAnswer, error) {
+				return secretConn{conn, func() (*rpc.SecretAnswer, error) {
 					if !available.Swap(false) {
 						return nil, api.Errorf(api.CodeUnavailable, "no leader")
 					}
-					return &api.SecretAnswer{Inputs: map[string]api.Inputs{"": j.Tasks[0].Inputs()},
+					return &rpc.SecretAnswer{Inputs: map[string]api.Inputs{"": j.Tasks[0].Inputs()},
 						Values: map[string][]byte{"db": []byte("hunter2")}}, nil
 				}}, err
 			}
@@ -190,7 +191,7 @@ func TestRenderSecrets(t *testing.T) {
 
 func TestStartErrorsAreRedacted(t *testing.T) {
 	s := &inputState{}
-	s.secrets.Store(&cachedSecrets{SecretAnswer: &api.SecretAnswer{Values: map[string][]byte{"a": []byte("hunter2")}}})
+	s.secrets.Store(&cachedSecrets{SecretAnswer: &rpc.SecretAnswer{Values: map[string][]byte{"a": []byte("hunter2")}}})
 	var got *driver.StartError
 	if err := s.redactError(permanentFailure(errors.New("not in hunter2"))); !errors.As(err, &got) || !got.Permanent ||
 		err.Error() != "not in <sensitive>" {

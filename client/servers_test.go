@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 // servers is an in-memory cluster for the client's tests. It stores allocations, answers polls and inventories, and
@@ -33,11 +34,11 @@ type servers struct {
 	changed    chan struct{}
 	seen       []api.AllocationStatus // every accepted status, in order
 	ready      int                    // number of reports in which Ready was set
-	enrolled   []api.Registration
+	enrolled   []rpc.Registration
 	reports    int
 	anew       bool // the next registration asks the node to report everything again
 	unreported int  // allocations that had not been reported again when a report with Ready arrived
-	fetch      func(ctx context.Context, node string, r api.FetchRequest) (io.ReadCloser, error)
+	fetch      func(ctx context.Context, node string, r rpc.FetchRequest) (io.ReadCloser, error)
 }
 
 // row is the servers' record of an allocation.
@@ -142,8 +143,8 @@ func (s *servers) readies() int     { return of(s, func(s *servers) int { return
 func (s *servers) reportCount() int { return of(s, func(s *servers) int { return s.reports }) }
 
 // registrations returns copies of all registrations, in order.
-func (s *servers) registrations() []api.Registration {
-	return of(s, func(s *servers) []api.Registration { return slices.Clone(s.enrolled) })
+func (s *servers) registrations() []rpc.Registration {
+	return of(s, func(s *servers) []rpc.Registration { return slices.Clone(s.enrolled) })
 }
 
 // node returns the latest description of a node.
@@ -227,8 +228,8 @@ func (c *memConn) Close() error {
 }
 
 // Fetch calls the function that the test has stored in fetch.
-func (c *memConn) Fetch(ctx context.Context, node string, r api.FetchRequest) (io.ReadCloser, error) {
-	fetch := of(c.s, func(s *servers) func(context.Context, string, api.FetchRequest) (io.ReadCloser, error) {
+func (c *memConn) Fetch(ctx context.Context, node string, r rpc.FetchRequest) (io.ReadCloser, error) {
+	fetch := of(c.s, func(s *servers) func(context.Context, string, rpc.FetchRequest) (io.ReadCloser, error) {
 		return s.fetch
 	})
 	if fetch == nil {
@@ -246,7 +247,7 @@ func (c *memConn) usable() error {
 	return c.s.failing
 }
 
-func (c *memConn) Register(ctx context.Context, r *api.Registration) (*api.RegistrationAnswer, error) {
+func (c *memConn) Register(ctx context.Context, r *rpc.Registration) (*rpc.RegistrationAnswer, error) {
 	c.hang(ctx)
 	s := c.s
 	s.mu.Lock()
@@ -259,7 +260,7 @@ func (c *memConn) Register(ctx context.Context, r *api.Registration) (*api.Regis
 	}
 	s.enrolled = append(s.enrolled, *r)
 	s.nodes[r.Node.ID] = r.Node
-	a := &api.RegistrationAnswer{ClusterID: s.cluster, Epoch: s.epoch, Index: s.index, Ready: true,
+	a := &rpc.RegistrationAnswer{ClusterID: s.cluster, Epoch: s.epoch, Index: s.index, Ready: true,
 		Redirect: s.busy[c.addr]}
 	for _, item := range r.Inventory {
 		v := api.DirectiveUnknown
@@ -288,7 +289,7 @@ func (c *memConn) Register(ctx context.Context, r *api.Registration) (*api.Regis
 	return a, nil
 }
 
-func (c *memConn) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer, error) {
+func (c *memConn) Poll(ctx context.Context, r *rpc.PollRequest) (*rpc.PollAnswer, error) {
 	s := c.s
 	timeout := time.NewTimer(time.Minute)
 	defer timeout.Stop()
@@ -321,8 +322,8 @@ func (c *memConn) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer
 }
 
 // news returns the changes for the node since the index in the request. The caller must hold mu.
-func (s *servers) news(r *api.PollRequest) *api.PollAnswer {
-	a := &api.PollAnswer{Epoch: s.epoch, Index: s.index}
+func (s *servers) news(r *rpc.PollRequest) *rpc.PollAnswer {
+	a := &rpc.PollAnswer{Epoch: s.epoch, Index: s.index}
 	sent := map[specKey]bool{}
 	for _, w := range s.rows {
 		if w.node != r.Node || w.index <= r.Index || r.Index == 0 && w.status.Phase.Terminal() {
@@ -337,14 +338,14 @@ func (s *servers) news(r *api.PollRequest) *api.PollAnswer {
 		if x.Desired == api.DesiredRun && !sent[key] {
 			sent[key] = true
 			body, _ := json.Marshal(s.jobs[key])
-			a.Specs = append(a.Specs, api.JobSpec{Job: key.Job, Version: key.Version, Body: body})
+			a.Specs = append(a.Specs, rpc.JobSpec{Job: key.Job, Version: key.Version, Body: body})
 		}
 	}
 	slices.SortFunc(a.Assignments, func(x, y api.Assignment) int { return cmp.Compare(x.ID, y.ID) })
 	return a
 }
 
-func (c *memConn) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer, error) {
+func (c *memConn) Report(ctx context.Context, r *rpc.Report) (*rpc.ReportAnswer, error) {
 	c.hang(ctx)
 	s := c.s
 	s.mu.Lock()
@@ -356,7 +357,7 @@ func (c *memConn) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer,
 	if r.Ready {
 		s.ready++
 	}
-	a := &api.ReportAnswer{Index: s.index, Spacing: s.spacing}
+	a := &rpc.ReportAnswer{Index: s.index, Spacing: s.spacing}
 	for _, st := range r.Statuses {
 		w := s.rows[st.ID]
 		switch {
@@ -377,22 +378,22 @@ func (c *memConn) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer,
 	return a, nil
 }
 
-func (c *memConn) AllocationSecrets(context.Context, *api.SecretQuery) (*api.SecretAnswer, error) {
+func (c *memConn) AllocationSecrets(context.Context, *rpc.SecretQuery) (*rpc.SecretAnswer, error) {
 	return nil, api.Errorf(api.CodeNotFound, "no secrets")
 }
 
-func (c *memConn) ImageManifest(context.Context, api.ImageRequest) (*api.ImageManifest, error) {
+func (c *memConn) ImageManifest(context.Context, rpc.ImageRequest) (*api.ImageManifest, error) {
 	return nil, api.Errorf(api.CodeNotFound, "no images")
 }
 
-func (c *memConn) OpenImageBlob(context.Context, api.ImageRequest, string) (io.ReadCloser, error) {
+func (c *memConn) OpenImageBlob(context.Context, rpc.ImageRequest, string) (io.ReadCloser, error) {
 	return nil, api.Errorf(api.CodeNotFound, "no images")
 }
 
-func (c *memConn) NeededImages(context.Context, *api.ImageQuery) (*api.ImageAnswer, error) {
-	return &api.ImageAnswer{}, nil
+func (c *memConn) NeededImages(context.Context, *rpc.ImageQuery) (*rpc.ImageAnswer, error) {
+	return &rpc.ImageAnswer{}, nil
 }
 
-func (c *memConn) Follow(context.Context, *api.FollowRequest) (*api.RoutingUpdate, error) {
-	return &api.RoutingUpdate{}, nil
+func (c *memConn) Follow(context.Context, *rpc.FollowRequest) (*rpc.RoutingUpdate, error) {
+	return &rpc.RoutingUpdate{}, nil
 }

@@ -28,7 +28,7 @@ type session struct {
 	// stayUntil is the earliest time at which the node may rebalance to another server. It is only accessed by poll.
 	stayUntil   time.Time
 	established atomic.Bool // the node has registered in this session
-	keysDenied  bool        // the latest value of api.CertificateSet.Denied; only used by follow
+	keysDenied  bool        // the latest value of rpc.CertificateSet.Denied; only used by follow
 }
 
 var errSessionEnded = errors.New("the session ended")

@@ -4,6 +4,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/instance"
+	"cube/internal/lib/rpc"
 )
 
 // specKey identifies a job version.
@@ -35,7 +36,7 @@ func (s *spec) task(name string) *api.Task {
 func (r *runner) spec(a *instance.Allocation) *spec { return r.specs[specKey{a.Job, a.Version}] }
 
 // addSpec stores a job version received from a server.
-func (r *runner) addSpec(s *api.JobSpec) {
+func (r *runner) addSpec(s *rpc.JobSpec) {
 	key := specKey{s.Job, s.Version}
 	sp := r.specs[key]
 	if sp == nil || sp.err != nil {

@@ -12,6 +12,7 @@ import (
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/client/migrate"
+	"cube/internal/lib/rpc"
 )
 
 // startRequest describes an instance to start.
@@ -263,8 +264,8 @@ type EdgeProcess interface {
 	Fingerprint(*api.Node)
 	// UsesPort reports whether the edge accepts traffic on the given IP address and port.
 	UsesPort(address string, port int, udp bool) bool
-	// RequestTotals implements api.Worker.RequestTotals.
-	RequestTotals(ctx context.Context, services []string) (map[string]api.RequestTotal, error)
+	// RequestTotals implements rpc.Worker.RequestTotals.
+	RequestTotals(ctx context.Context, services []string) (map[string]rpc.RequestTotal, error)
 }
 
 // checkEdgePorts returns an error if an instance's port conflicts with the edge process. Docker doesn't always detect

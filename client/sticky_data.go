@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/client/instance"
 	"cube/client/migrate"
+	"cube/internal/lib/rpc"
 )
 
 // Sticky ephemeral disk data is carried over between allocations in the same slot. On the same node, the new allocation
@@ -80,7 +81,7 @@ func (r *runner) migrateData(a *instance.Allocation) {
 		Dir: r.c.dir.allocation(id), Previous: previous, MountPath: t.EphemeralDisk.Destination,
 		Required: t.EphemeralDisk.Move == api.DiskMoveMust,
 		Fetch: func(ctx context.Context, previous api.ID, taken bool) (io.ReadCloser, error) {
-			return r.c.link.fetch(ctx, api.FetchRequest{Allocation: ref.ID, Previous: previous, Copied: taken})
+			return r.c.link.fetch(ctx, rpc.FetchRequest{Allocation: ref.ID, Previous: previous, Copied: taken})
 		},
 		Progress: r.progress(ref),
 	}
@@ -107,8 +108,8 @@ func (r *runner) migrateData(a *instance.Allocation) {
 	})
 }
 
-// fetch streams data from another node via the currently connected server. See api.DataMigrator.
-func (l *link) fetch(ctx context.Context, r api.FetchRequest) (io.ReadCloser, error) {
+// fetch streams data from another node via the currently connected server. See rpc.DataMigrator.
+func (l *link) fetch(ctx context.Context, r rpc.FetchRequest) (io.ReadCloser, error) {
 	l.mu.Lock()
 	conn := l.conn
 	l.mu.Unlock()
@@ -119,7 +120,7 @@ func (l *link) fetch(ctx context.Context, r api.FetchRequest) (io.ReadCloser, er
 }
 
 // EphemeralDisk streams the sticky data left by a terminal allocation on this node. The "taken" flag means that another
-// node already has a copy, in which case the data is deleted instead. See api.Worker.
+// node already has a copy, in which case the data is deleted instead. See rpc.Worker.
 func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken bool) (io.ReadCloser, error) {
 	data, id, err := c.runner.endedData(ctx, allocation, taken)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/migrate"
+	"cube/internal/lib/rpc"
 )
 
 // If an instance replaces one on another node, the migrate block determines when it becomes healthy. For all other
@@ -84,7 +85,7 @@ func (w *world) inherits(t *testing.T) (place func(slot uint32, more ...func(*ap
 		t.Fatal(err)
 	}
 	w.s.set(func() {
-		w.s.fetch = func(ctx context.Context, node string, r api.FetchRequest) (io.ReadCloser, error) {
+		w.s.fetch = func(ctx context.Context, node string, r rpc.FetchRequest) (io.ReadCloser, error) {
 			if node != w.c.NodeID() || r.Previous != 1 {
 				return nil, api.Errorf(api.CodeConflict, "node n0 is down")
 			}

@@ -5,9 +5,10 @@ import (
 
 	"cube/api"
 	"cube/client/instance"
+	"cube/internal/lib/rpc"
 )
 
-// Ping implements api.Worker. A reply proves that the client is alive.
+// Ping implements rpc.Worker. A reply proves that the client is alive.
 func (c *Client) Ping(ctx context.Context) error { return ctx.Err() }
 
 // Stats returns the current load of the node.
@@ -75,7 +76,7 @@ func (r *runner) meterTargets(a *instance.Allocation) (out []meterTarget) {
 }
 
 // RequestTotals reads the edge process's request counters for the named services.
-func (c *Client) RequestTotals(ctx context.Context, services []string) (map[string]api.RequestTotal, error) {
+func (c *Client) RequestTotals(ctx context.Context, services []string) (map[string]rpc.RequestTotal, error) {
 	if c.cfg.EdgeProcess == nil {
 		return nil, api.Errorf(api.CodeNotSupported, "this node has no edge process")
 	}

@@ -11,7 +11,7 @@ import (
 	"cube/client/migrate"
 )
 
-// Volume performs one step of a volume create, move or delete operation on this node; see api.Worker. Before returning,
+// Volume performs one step of a volume create, move or delete operation on this node; see rpc.Worker. Before returning,
 // it triggers a re-registration to publish the updated volumes.
 func (c *Client) Volume(ctx context.Context, change api.VolumeChange) (*api.VolumeDone, error) {
 	if c.cfg.Volumes == nil {
@@ -31,7 +31,7 @@ func (c *Client) Volume(ctx context.Context, change api.VolumeChange) (*api.Volu
 	return c.cfg.Volumes.Change(change)
 }
 
-// SendVolume implements api.Worker.
+// SendVolume implements rpc.Worker.
 func (c *Client) SendVolume(ctx context.Context, name string) (io.ReadCloser, error) {
 	if err := c.checkVolumeUnused(ctx, name); err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (c *Client) SendVolume(ctx context.Context, name string) (io.ReadCloser, er
 	return in, nil
 }
 
-// ReceiveVolume implements api.Worker.
+// ReceiveVolume implements rpc.Worker.
 func (c *Client) ReceiveVolume(ctx context.Context, change api.VolumeChange, data io.Reader) error {
 	if c.cfg.Volumes == nil {
 		return api.Errorf(api.CodeNotSupported, "node %s does not support creating volumes", c.cfg.Name)

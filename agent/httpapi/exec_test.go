@@ -19,7 +19,7 @@ import (
 )
 
 // node is a worker that only runs commands.
-type node struct{ api.Worker }
+type node struct{ rpc.Worker }
 
 func (*node) Exec(ctx context.Context, id api.ID, r api.ExecRequest) (io.ReadWriteCloser, error) {
 	if id == 0 {

@@ -13,6 +13,7 @@ import (
 	"cube/agent/server/ingress"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
 
@@ -184,8 +185,8 @@ func TestChallengeWaitsForEdges(t *testing.T) {
 			}
 		}
 		time.AfterFunc(3*time.Second, func() {
-			m.Follow(t.Context(), &api.FollowRequest{Node: n.row.ID, Incarnation: n.row.Incarnation,
-				Subscription: api.Subscription{Epoch: n.epoch, Edge: true,
+			m.Follow(t.Context(), &rpc.FollowRequest{Node: n.row.ID, Incarnation: n.row.Incarnation,
+				Subscription: rpc.Subscription{Epoch: n.epoch, Edge: true,
 					Certificates: m.CertificatesFor(m.Snapshot(), n.row.ID).Version}})
 		})
 		waits(3 * time.Second)

@@ -17,6 +17,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
 
@@ -45,7 +46,7 @@ func TestOneServer(t *testing.T) {
 			t.Fatalf("poll returned %+v", poll)
 		}
 		// The node's own reports do not end a poll, which blocks until something else changes.
-		polled := make(chan *api.PollAnswer, 1)
+		polled := make(chan *rpc.PollAnswer, 1)
 		go func() { polled <- n.poll() }()
 		synctest.Wait()
 		report := n.run(m, poll.Assignments)

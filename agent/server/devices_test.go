@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
 
@@ -57,7 +58,7 @@ func TestDevices(t *testing.T) {
 
 		// The first instance fails and is not replaced. The waiting instance gets its device.
 		first := poll.Assignments[0]
-		if _, err := m.Report(ctx, &api.Report{Node: n.row.ID, Incarnation: n.row.Incarnation,
+		if _, err := m.Report(ctx, &rpc.Report{Node: n.row.ID, Incarnation: n.row.Incarnation,
 			Statuses: []api.AllocationStatus{{ID: first.ID, Seq: first.Seq + 2, Phase: api.PhaseFailed, ExitCode: 1,
 				FinishedAt: 2}}}); err != nil {
 			t.Fatal(err)

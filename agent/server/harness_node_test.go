@@ -23,7 +23,7 @@ type node struct {
 	session *session.Session
 	server  *member
 	serving chan error
-	worker  api.Worker
+	worker  rpc.Worker
 	epoch   uint32
 	index   uint64
 }
@@ -89,14 +89,14 @@ func (n *node) disconnect() {
 	n.serving <- err
 }
 
-func (n *node) dispatcher() api.Dispatcher { return rpc.NewDispatcher(n.session.Call) }
+func (n *node) dispatcher() rpc.Dispatcher { return rpc.NewDispatcher(n.session.Call) }
 
 // register registers the node through a server.
-func (n *node) register(leader *member, inventory ...api.InventoryItem) *api.RegistrationAnswer {
+func (n *node) register(leader *member, inventory ...rpc.InventoryItem) *rpc.RegistrationAnswer {
 	n.t.Helper()
 	row := n.row
 	resp, err := leader.Register(context.Background(),
-		&api.Registration{Node: &row, Index: n.index, Epoch: n.epoch, Inventory: inventory})
+		&rpc.Registration{Node: &row, Index: n.index, Epoch: n.epoch, Inventory: inventory})
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -105,10 +105,10 @@ func (n *node) register(leader *member, inventory ...api.InventoryItem) *api.Reg
 }
 
 // poll returns the changes since the previous poll.
-func (n *node) poll() *api.PollAnswer {
+func (n *node) poll() *rpc.PollAnswer {
 	n.t.Helper()
 	resp, err := n.dispatcher().Poll(context.Background(),
-		&api.PollRequest{Node: n.row.ID, Incarnation: n.row.Incarnation, Epoch: n.epoch, Index: n.index})
+		&rpc.PollRequest{Node: n.row.ID, Incarnation: n.row.Incarnation, Epoch: n.epoch, Index: n.index})
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -117,9 +117,9 @@ func (n *node) poll() *api.PollAnswer {
 }
 
 // run reports all assignments as running.
-func (n *node) run(leader *member, assignments []api.Assignment) *api.ReportAnswer {
+func (n *node) run(leader *member, assignments []api.Assignment) *rpc.ReportAnswer {
 	n.t.Helper()
-	r := &api.Report{Node: n.row.ID, Incarnation: n.row.Incarnation}
+	r := &rpc.Report{Node: n.row.ID, Incarnation: n.row.Incarnation}
 	for _, a := range assignments {
 		r.Statuses = append(r.Statuses, api.AllocationStatus{ID: a.ID, Seq: a.Seq + 1, Phase: api.PhaseRunning,
 			StartedAt: 1})
@@ -145,7 +145,7 @@ func (worker) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage,
 	}
 	return all, nil
 }
-func (worker) RequestTotals(context.Context, []string) (map[string]api.RequestTotal, error) {
+func (worker) RequestTotals(context.Context, []string) (map[string]rpc.RequestTotal, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "this node has no edge process")
 }
 func (worker) Logs(_ context.Context, id api.ID, _ api.LogRequest) (io.ReadCloser, error) {

@@ -7,6 +7,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/ociarchive/archivetest"
+	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
 
@@ -47,7 +48,7 @@ func TestAttackImagesWithoutPermission(t *testing.T) {
 		j.Tasks[0].Image = "cube.internal/web:1"
 		m.register(j)
 		m.until("placed", func(s *fsm.Snapshot) bool { return s.Summary("web").Counts.Pending == 1 })
-		r := api.ImageRequest{Node: n.row.ID, Allocation: n.poll().Assignments[0].ID, Image: image.Digest()}
+		r := rpc.ImageRequest{Node: n.row.ID, Allocation: n.poll().Assignments[0].ID, Image: image.Digest()}
 		_, err = m.ImageManifest(ctx, r)
 		wantCode(t, err, "")
 		r.Node = c.node(2).row.ID

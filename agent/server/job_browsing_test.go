@@ -14,6 +14,7 @@ import (
 	"cube/agent/server/jobs"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // getAs reads a route over HTTP and decodes the response.
@@ -31,7 +32,7 @@ func (w tenants) startHealthy(j *api.Job, crashing ...uint32) {
 	w.cluster.t.Helper()
 	w.register(j)
 	time.Sleep(time.Second)
-	r := &api.Report{Node: w.worker.row.ID, Incarnation: w.worker.row.Incarnation}
+	r := &rpc.Report{Node: w.worker.row.ID, Incarnation: w.worker.row.Incarnation}
 	for row := range w.Snapshot().JobRows(j.Name) {
 		s := api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhaseRunning, Health: api.HealthHealthy}
 		if slices.Contains(crashing, row.Slot) {

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
 
@@ -34,7 +35,7 @@ func TestClockAhead(t *testing.T) {
 		taken := api.AllocationStatus{ID: a.ID, Seq: a.Seq + 1, Phase: api.PhaseFailed, Failure: api.FailurePortTaken,
 			Port: 8080}
 		if _, err := m.Report(context.Background(),
-			&api.Report{Node: n.row.ID, Incarnation: n.row.Incarnation,
+			&rpc.Report{Node: n.row.ID, Incarnation: n.row.Incarnation,
 				Statuses: []api.AllocationStatus{taken}}); err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 	"cube/agent/server/nodes"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
 
@@ -71,13 +72,13 @@ func TestNodeFails(t *testing.T) {
 			}
 		}
 		resp := one.register(leader,
-			api.InventoryItem{ID: before.Assignments[0].ID, Phase: api.PhaseRunning},
-			api.InventoryItem{ID: api.MakeID(9, 9), Phase: api.PhaseRunning})
+			rpc.InventoryItem{ID: before.Assignments[0].ID, Phase: api.PhaseRunning},
+			rpc.InventoryItem{ID: api.MakeID(9, 9), Phase: api.PhaseRunning})
 		if resp.Ready || resp.Directives[0] != api.DirectiveStop || resp.Directives[1] != api.DirectiveUnknown {
 			t.Errorf("registration returned %+v", resp)
 		}
 		if _, err := leader.Report(context.Background(),
-			&api.Report{Node: one.row.ID, Incarnation: 1, Ready: true}); err != nil {
+			&rpc.Report{Node: one.row.ID, Incarnation: 1, Ready: true}); err != nil {
 			t.Fatal(err)
 		}
 		if got := leader.Snapshot().Node(one.row.ID).Status; got != api.NodeReady {

@@ -18,6 +18,7 @@ import (
 	"cube/api/rest"
 	"cube/fsm"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 	"cube/internal/memnet"
 )
@@ -211,7 +212,7 @@ func TestAttackGreedyNode(t *testing.T) {
 		m, n := leaderOf(c.start(1, "s1", t.TempDir(), nil)), c.node(1)
 		n.connect(m)
 		n.row.Meta = map[string]string{"filler": strings.Repeat("x", dispatcher.MaxNodeBytes)}
-		_, err := n.dispatcher().Register(t.Context(), &api.Registration{Node: &n.row})
+		_, err := n.dispatcher().Register(t.Context(), &rpc.Registration{Node: &n.row})
 		wantCode(t, err, api.CodeTooLarge)
 		_, err = n.session.Call(t.Context(), "report", make([]byte, membership.MaxNodeCallBytes))
 		wantCode(t, err, api.CodeUnavailable)

@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/dispatcher"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
 
@@ -26,9 +27,9 @@ func TestServerBehindNode(t *testing.T) {
 		ctx, row := asOwner(), n.row
 		seen := m.Snapshot().Index() + 1
 
-		registered := make(chan *api.RegistrationAnswer, 1)
+		registered := make(chan *rpc.RegistrationAnswer, 1)
 		go func() {
-			resp, err := m.Register(ctx, &api.Registration{Node: &row, Index: seen})
+			resp, err := m.Register(ctx, &rpc.Registration{Node: &row, Index: seen})
 			if err != nil {
 				t.Error(err)
 			}
@@ -47,12 +48,12 @@ func TestServerBehindNode(t *testing.T) {
 		}
 
 		seen = m.Snapshot().Index() + 100
-		_, err := m.Register(ctx, &api.Registration{Node: &row, Index: seen})
+		_, err := m.Register(ctx, &rpc.Registration{Node: &row, Index: seen})
 		wantCode(t, err, api.CodeUnavailable)
-		_, err = m.Poll(ctx, &api.PollRequest{Node: row.ID, Incarnation: row.Incarnation, Seen: seen})
+		_, err = m.Poll(ctx, &rpc.PollRequest{Node: row.ID, Incarnation: row.Incarnation, Seen: seen})
 		wantCode(t, err, api.CodeUnavailable)
 		// An index from another epoch is ignored.
-		if _, err := m.Register(ctx, &api.Registration{Node: &row, Epoch: 7, Index: seen}); err != nil {
+		if _, err := m.Register(ctx, &rpc.Registration{Node: &row, Epoch: 7, Index: seen}); err != nil {
 			t.Error(err)
 		}
 	})
@@ -126,7 +127,7 @@ func TestLeaderRedirectsNodes(t *testing.T) {
 			defer remove()
 		}
 		start := time.Now()
-		resp := make(chan *api.PollAnswer, 1)
+		resp := make(chan *rpc.PollAnswer, 1)
 		go func() { resp <- there.poll() }()
 		if got := here.poll(); !got.Redirect || time.Since(start) > 20*time.Second {
 			t.Errorf("the leader answered after %s: %+v", time.Since(start), got)

@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
 
@@ -69,7 +70,7 @@ func TestForwardedReports(t *testing.T) {
 		n, stray := c.node(1), c.node(2)
 		for _, n := range []*node{n, stray} {
 			n.connect(follower)
-			if _, err := n.dispatcher().Register(context.Background(), &api.Registration{Node: &n.row}); err != nil {
+			if _, err := n.dispatcher().Register(context.Background(), &rpc.Registration{Node: &n.row}); err != nil {
 				t.Fatal(err)
 			}
 			n.epoch = 1
@@ -81,8 +82,8 @@ func TestForwardedReports(t *testing.T) {
 		if len(assignments) < 4 {
 			t.Fatalf("got only %d assignments", len(assignments))
 		}
-		report := func(a api.Assignment, n *node, incarnation uint64) (*api.ReportAnswer, error) {
-			return n.dispatcher().Report(context.Background(), &api.Report{Node: n.row.ID, Incarnation: incarnation,
+		report := func(a api.Assignment, n *node, incarnation uint64) (*rpc.ReportAnswer, error) {
+			return n.dispatcher().Report(context.Background(), &rpc.Report{Node: n.row.ID, Incarnation: incarnation,
 				Statuses: []api.AllocationStatus{{ID: a.ID, Seq: a.Seq + 1, Phase: api.PhaseRunning},
 					{ID: 1 << 40, Seq: 1}}})
 		}

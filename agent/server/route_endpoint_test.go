@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // routedFile returns a task file that has the given block on line 4.
@@ -61,7 +62,7 @@ func TestServiceStatusExplainsTraffic(t *testing.T) {
 			{[2]api.HealthStatus{api.HealthUnhealthy, api.HealthUnhealthy},
 				"true unhealthy, true unhealthy, all instances are unhealthy"},
 		} {
-			report := &api.Report{Node: w.worker.row.ID, Incarnation: w.worker.row.Incarnation}
+			report := &rpc.Report{Node: w.worker.row.ID, Incarnation: w.worker.row.Incarnation}
 			for row := range w.Snapshot().JobRows("site") {
 				report.Statuses = append(report.Statuses, api.AllocationStatus{ID: row.ID, Seq: uint64(seq + 1),
 					Phase: api.PhaseRunning, Health: step.health[row.Slot]})

@@ -9,6 +9,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
 
@@ -29,7 +30,7 @@ func confidentialJob(token string) *api.Job {
 }
 
 // placeConfidential starts a server and a node, and places one instance of confidentialJob.
-func placeConfidential(t *testing.T) (*member, *node, api.SecretQuery) {
+func placeConfidential(t *testing.T) (*member, *node, rpc.SecretQuery) {
 	c := newCluster(t)
 	m := leaderOf(c.start(1, "s1", t.TempDir(), nil))
 	n := c.node(1)
@@ -43,7 +44,7 @@ func placeConfidential(t *testing.T) (*member, *node, api.SecretQuery) {
 	if bytes.Contains(poll.Specs[0].Body, []byte("hunter")) {
 		t.Error("the job that the node saves contains a value")
 	}
-	return m, n, api.SecretQuery{Node: n.row.ID, Allocation: poll.Assignments[0].ID, Epoch: poll.Epoch}
+	return m, n, rpc.SecretQuery{Node: n.row.ID, Allocation: poll.Assignments[0].ID, Epoch: poll.Epoch}
 }
 
 func TestAttackSecretsOfOtherAllocations(t *testing.T) {
@@ -63,7 +64,7 @@ func TestAttackSecretsOfOtherAllocations(t *testing.T) {
 		messages := map[string]bool{}
 		ask := func(n *node, id api.ID) {
 			_, err := n.dispatcher().AllocationSecrets(t.Context(),
-				&api.SecretQuery{Node: n.row.ID, Allocation: id, Epoch: q.Epoch})
+				&rpc.SecretQuery{Node: n.row.ID, Allocation: id, Epoch: q.Epoch})
 			if api.CodeOf(err) != api.CodeNotFound {
 				t.Fatalf("%s asked for allocation %d: %v", n.row.Name, id, err)
 			}
@@ -71,7 +72,7 @@ func TestAttackSecretsOfOtherAllocations(t *testing.T) {
 		}
 		ask(thief, q.Allocation)
 		ask(thief, q.Allocation+1000)
-		if _, err := m.Report(t.Context(), &api.Report{Node: n.row.ID, Incarnation: n.row.Incarnation,
+		if _, err := m.Report(t.Context(), &rpc.Report{Node: n.row.ID, Incarnation: n.row.Incarnation,
 			Statuses: []api.AllocationStatus{{ID: q.Allocation, Seq: 1, Phase: api.PhaseFailed}}}); err != nil {
 			t.Fatal(err)
 		}

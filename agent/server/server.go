@@ -44,6 +44,7 @@ import (
 	"cube/agent/server/status"
 	"cube/agent/server/volumes"
 	"cube/api"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 )
 
@@ -51,7 +52,7 @@ import (
 // may be blocked on I/O forever.
 const shutdownTimeout = 5 * time.Second
 
-// Server is a Cube server. It gets the methods of api.Cluster, api.Dispatcher and api.Peer from its subsystems. All
+// Server is a Cube server. It gets the methods of api.Cluster, rpc.Dispatcher and rpc.Peer from its subsystems. All
 // methods are safe for concurrent use.
 type Server struct {
 	cfg    Config
@@ -113,11 +114,11 @@ type (
 
 var (
 	_ api.Cluster      = (*Server)(nil)
-	_ api.Dispatcher   = (*Server)(nil)
-	_ api.Peer         = (*Server)(nil)
-	_ api.DataMigrator = (*Server)(nil)
-	_ api.ImageSource  = (*Server)(nil)
-	_ api.ImagePeer    = (*Server)(nil)
+	_ rpc.Dispatcher   = (*Server)(nil)
+	_ rpc.Peer         = (*Server)(nil)
+	_ rpc.DataMigrator = (*Server)(nil)
+	_ rpc.ImageSource  = (*Server)(nil)
+	_ rpc.ImagePeer    = (*Server)(nil)
 )
 
 // New opens the data directory and starts Raft. It fails if the directory has lost data or belongs to another server.

@@ -72,7 +72,7 @@ type Config struct {
 }
 
 // ImageSource downloads an instance's images from the servers. Images are identified by their digests. Both methods
-// block while the servers are busy or unreachable. See api.ImageSource for the errors.
+// block while the servers are busy or unreachable. See rpc.ImageSource for the errors.
 type ImageSource interface {
 	Manifest(ctx context.Context, image string) (*api.ImageManifest, error)
 	OpenBlob(ctx context.Context, image, digest string) (io.ReadCloser, error)

@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"net/netip"
 
-	"cube/api"
 	"cube/client/driver"
 	"cube/client/edge/dns"
+	"cube/internal/lib/rpc"
 )
 
 // Subscription returns the routing data that the process needs from the servers, or nil if it needs nothing or is not
 // running. The channel is closed when the result changes for a reason other than Apply.
-func (s *Supervisor) Subscription() (*api.Subscription, <-chan struct{}) {
+func (s *Supervisor) Subscription() (*rpc.Subscription, <-chan struct{}) {
 	changed := s.resubscribed.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -27,7 +27,7 @@ func (s *Supervisor) Subscription() (*api.Subscription, <-chan struct{}) {
 
 // Apply passes an update to the process. If Apply returns nil, the update has taken effect and is reflected in
 // Subscription.
-func (s *Supervisor) Apply(ctx context.Context, u *api.RoutingUpdate) error {
+func (s *Supervisor) Apply(ctx context.Context, u *rpc.RoutingUpdate) error {
 	return s.apply(ctx, request{Method: methodApply, Update: u})
 }
 
@@ -55,7 +55,7 @@ func (s *Supervisor) apply(ctx context.Context, r request) error {
 }
 
 // RequestTotals reads the process's request counters for the named services; see table.Table.RequestTotals.
-func (s *Supervisor) RequestTotals(ctx context.Context, services []string) (map[string]api.RequestTotal, error) {
+func (s *Supervisor) RequestTotals(ctx context.Context, services []string) (map[string]rpc.RequestTotal, error) {
 	var totals requestTotals
 	if err := call(ctx, s.cfg.Dir, request{Method: methodRequests, Services: services}, &totals); err != nil {
 		return nil, fmt.Errorf("failed to read the edge process's request counters: %w", err)

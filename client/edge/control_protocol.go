@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 // Each connection to the control socket carries one request and its response, in JSON. After an upgrade, the agent
@@ -51,7 +51,7 @@ type startup struct {
 
 type request struct {
 	Method string
-	Update *api.RoutingUpdate `json:",omitempty"`
+	Update *rpc.RoutingUpdate `json:",omitempty"`
 	Bridge string             `json:",omitempty"` // see savedTable.Bridge
 
 	Services []string `json:",omitempty"` // for methodRequests
@@ -62,7 +62,7 @@ type request struct {
 // requestTotals wraps the map in a struct. A process that doesn't support the method responds with its status, which
 // then decodes as an empty result.
 type requestTotals struct {
-	ByService map[string]api.RequestTotal
+	ByService map[string]rpc.RequestTotal
 }
 
 // status is the state of an edge process. It is never modified after it has been sent.
@@ -70,7 +70,7 @@ type status struct {
 	Sequence     uint64 // used to order statuses that arrive on different connections
 	Settings     Settings
 	Build        string
-	Subscription api.Subscription
+	Subscription rpc.Subscription
 	DNS          netip.Addr        // invalid if service names are not available
 	NamesError   string            `json:",omitempty"`
 	PortErrors   map[string]string `json:",omitempty"` // see stream.Proxy.PortErrors

@@ -27,6 +27,7 @@ import (
 	"cube/client/edge/stream"
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
+	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
 )
 
@@ -169,12 +170,12 @@ func (c *namesClient) run(name string, texts ...string) {
 			Address: netip.MustParseAddr("127.0.0.1"),
 			Ports:   []uint16{c.lastPort, c.lastPort}})
 	}
-	c.table.Apply(&api.RoutingUpdate{Services: []*api.Service{s}})
+	c.table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{s}})
 }
 
 func (c *namesClient) missing(names ...string) {
 	for _, name := range names {
-		c.table.Apply(&api.RoutingUpdate{Services: []*api.Service{{Name: name, Version: 1, Missing: true}}})
+		c.table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: name, Version: 1, Missing: true}}})
 	}
 }
 

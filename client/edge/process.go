@@ -17,11 +17,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
 
-	"cube/api"
 	"cube/client/edge/stream"
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
 	"cube/client/edge/web"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/version"
 )
@@ -186,7 +186,7 @@ func (p *process) serveIngress(ctx context.Context, in IngressSettings, keys []s
 }
 
 // apply applies a routing update and sets the bridge interface. A nil update or an empty bridge is ignored.
-func (p *process) apply(u *api.RoutingUpdate, bridge string) {
+func (p *process) apply(u *rpc.RoutingUpdate, bridge string) {
 	if bridge != "" {
 		p.bridge.Store(&bridge)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -24,13 +25,13 @@ const (
 // savedTable holds the state that a new process needs to serve traffic before the first update from a server arrives.
 // The agent keeps it in memory and on disk. The file is encrypted because it contains private keys.
 type savedTable struct {
-	Update *api.RoutingUpdate // never modified in place; may be nil
+	Update *rpc.RoutingUpdate // never modified in place; may be nil
 	Bridge string             // the network interface that containers are attached to; "" if not yet known
 }
 
 // merge applies an update and drops any services that the node no longer subscribes to.
-func (t *savedTable) merge(u *api.RoutingUpdate, followed []api.FollowedName) {
-	old := cmp.Or(t.Update, &api.RoutingUpdate{})
+func (t *savedTable) merge(u *rpc.RoutingUpdate, followed []rpc.FollowedName) {
+	old := cmp.Or(t.Update, &rpc.RoutingUpdate{})
 	services := make(map[string]*api.Service, len(followed))
 	for _, list := range [][]*api.Service{old.Services, u.Services} {
 		for _, service := range list {

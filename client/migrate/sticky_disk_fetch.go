@@ -28,7 +28,7 @@ type Migration struct {
 	MountPath string     // mount point inside the container; empty if the task uses the host path
 	// Required makes the migration fail if the data cannot be fetched. Otherwise, the instance starts without the data.
 	Required bool
-	// Fetch opens the stream from another node; see api.DataMigrator.Fetch.
+	// Fetch opens the stream from another node; see rpc.DataMigrator.Fetch.
 	Fetch func(ctx context.Context, previous api.ID, taken bool) (io.ReadCloser, error)
 	// Progress receives frequent progress updates. It must not block.
 	Progress func(api.Reason)

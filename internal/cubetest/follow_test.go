@@ -15,6 +15,7 @@ import (
 	"cube/client"
 	"cube/client/driver"
 	"cube/client/edge/table"
+	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
 
@@ -28,12 +29,12 @@ type nodeTable struct {
 	questions atomic.Int64
 }
 
-func (n *nodeTable) Subscription() (*api.Subscription, <-chan struct{}) {
+func (n *nodeTable) Subscription() (*rpc.Subscription, <-chan struct{}) {
 	n.questions.Add(1)
 	return n.Table.Subscription()
 }
 
-func (n *nodeTable) Apply(_ context.Context, u *api.RoutingUpdate) error {
+func (n *nodeTable) Apply(_ context.Context, u *rpc.RoutingUpdate) error {
 	if n.broken.Load() {
 		return errors.New("the edge process is not responding")
 	}
@@ -315,7 +316,7 @@ func TestTableFromAnotherHistoryIsReplaced(t *testing.T) {
 		a := c.Clients[0]
 		a.check(a.Stop())
 		edge.leftOver = true
-		edge.Table.Apply(&api.RoutingUpdate{Epoch: edge.Contents().Epoch + 1, Index: 1 << 40,
+		edge.Table.Apply(&rpc.RoutingUpdate{Epoch: edge.Contents().Epoch + 1, Index: 1 << 40,
 			Ingress:  &api.Ingress{Version: edge.Ingress().Version},
 			Services: []*api.Service{{Name: "web.web", Version: 1, Missing: true}}})
 		a.Start()
@@ -357,6 +358,6 @@ func TestLeaderLearnsWhatEdgeHas(t *testing.T) {
 	})
 }
 
-func (*nodeTable) RequestTotals(context.Context, []string) (map[string]api.RequestTotal, error) {
+func (*nodeTable) RequestTotals(context.Context, []string) (map[string]rpc.RequestTotal, error) {
 	return nil, nil
 }

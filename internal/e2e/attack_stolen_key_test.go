@@ -151,7 +151,7 @@ func (c tokenCluster) refused(t *testing.T, code api.Code, action, text string, 
 func (c tokenCluster) copiedKey(t *testing.T) {
 	stolen := stealKey(t, c.clients[0], api.RoleClient)
 	node := &api.Node{ID: stolen.Self().ID, Name: "copy", Incarnation: 1}
-	_, err := rpc.NewDispatcher(openSession(t, stolen).Call).Register(t.Context(), &api.Registration{Node: node})
+	_, err := rpc.NewDispatcher(openSession(t, stolen).Call).Register(t.Context(), &rpc.Registration{Node: node})
 	if api.CodeOf(err) != api.CodeConflict || !strings.Contains(err.Error(), "already connected from "+tokenClient) {
 		t.Errorf("got %v, want a conflict with the original's address", err)
 	}
@@ -215,28 +215,28 @@ func (c tokenCluster) callsForAnotherNode(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	incarnation := state.Node(n1).Incarnation
-	poll := &api.PollRequest{Node: n1, Incarnation: incarnation}
-	registration := &api.Registration{Node: &api.Node{ID: n1, Name: "hijacked", Incarnation: incarnation}}
-	report := api.Report{Node: n1, Incarnation: incarnation,
+	poll := &rpc.PollRequest{Node: n1, Incarnation: incarnation}
+	registration := &rpc.Registration{Node: &api.Node{ID: n1, Name: "hijacked", Incarnation: incarnation}}
+	report := rpc.Report{Node: n1, Incarnation: incarnation,
 		Statuses: []api.AllocationStatus{{ID: victim, Seq: 1000, Phase: api.PhaseFailed}}}
 	secrets := func(as string, id api.ID) error {
-		return errorOf(node.AllocationSecrets(ctx, &api.SecretQuery{Node: as, Allocation: id, Epoch: state.Epoch()}))
+		return errorOf(node.AllocationSecrets(ctx, &rpc.SecretQuery{Node: as, Allocation: id, Epoch: state.Epoch()}))
 	}
 	for call, attack := range map[string]func() error{
 		"register": func() error { return errorOf(node.Register(ctx, registration)) },
 		"poll":     func() error { return errorOf(node.Poll(ctx, poll)) },
-		"follow":   func() error { return errorOf(node.Follow(ctx, &api.FollowRequest{Node: n1})) },
+		"follow":   func() error { return errorOf(node.Follow(ctx, &rpc.FollowRequest{Node: n1})) },
 		"report":   func() error { return errorOf(node.Report(ctx, &report)) },
-		"images":   func() error { return errorOf(node.NeededImages(ctx, &api.ImageQuery{Node: n1})) },
+		"images":   func() error { return errorOf(node.NeededImages(ctx, &rpc.ImageQuery{Node: n1})) },
 		"secrets":  func() error { return secrets(n1, victim) },
 		"enroll":   func() error { return errorOf(peer.Enroll(ctx, registration)) },
-		"deliver":  func() error { return errorOf(peer.Deliver(ctx, &api.ReportBatch{Reports: []api.Report{report}})) },
+		"deliver":  func() error { return errorOf(peer.Deliver(ctx, &rpc.ReportBatch{Reports: []rpc.Report{report}})) },
 		"admit":    func() error { return errorOf(peer.Admit(ctx, &api.Applicant{Sponsor: "n1"})) },
 		"relay":    func() error { return errorOf(streams.Download(ctx, "/v1/relay/"+n1+"/v1/metrics")) },
 
 		"commit-audit": func() error { return errorOf(peer.CommitAudit(ctx, &api.AuditEntry{Who: "root"})) },
 		"ephemeral-disk": func() error {
-			return errorOf(rpc.NewDataMigrator(s.Transport()).Fetch(ctx, n1, api.FetchRequest{Allocation: victim}))
+			return errorOf(rpc.NewDataMigrator(s.Transport()).Fetch(ctx, n1, rpc.FetchRequest{Allocation: victim}))
 		},
 	} {
 		c.refused(t, api.CodeForbidden, "machine.call", "client/"+n2+" "+call+" ", attack)

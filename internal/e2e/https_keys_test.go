@@ -20,6 +20,7 @@ import (
 	"cube/api/rest"
 	"cube/fsm"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/seal"
 )
 
@@ -149,7 +150,7 @@ func (f *httpsFleet) collect(places map[string]string) {
 }
 
 // savedTable waits until an edge has saved all certificates, and returns the file's decrypted content.
-func (f *httpsFleet) savedTable(node *process, want []api.ServedCertificate) (table string) {
+func (f *httpsFleet) savedTable(node *process, want []rpc.ServedCertificate) (table string) {
 	key, err := stealKey(f.t, node, api.RoleClient).DeriveKey("edge")
 	if err != nil {
 		f.t.Fatal(err)
@@ -158,7 +159,7 @@ func (f *httpsFleet) savedTable(node *process, want []api.ServedCertificate) (ta
 		sealed, readErr := os.ReadFile(edgeFile(node, "table"))
 		plain, err := key.Open("edge routing table", sealed)
 		table = string(plain)
-		if slices.ContainsFunc(want, func(c api.ServedCertificate) bool { return !reveals(table, string(c.Key)) }) {
+		if slices.ContainsFunc(want, func(c rpc.ServedCertificate) bool { return !reveals(table, string(c.Key)) }) {
 			return errors.Join(errors.New("a key is missing"), readErr, err)
 		}
 		return nil
@@ -188,7 +189,7 @@ func (f *httpsFleet) clusterKeys(state *fsm.Snapshot, clusterKey *seal.Key) []so
 	return keys
 }
 
-func (f *httpsFleet) certificateKeys(served []api.ServedCertificate) (keys []soughtKey) {
+func (f *httpsFleet) certificateKeys(served []rpc.ServedCertificate) (keys []soughtKey) {
 	for _, c := range served {
 		forms := f.pemKey(fmt.Sprint("the private key for ", c.Hosts), c.Key)
 		forms[0].home = edgeTable

@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/routing"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // follower is a node that follows every task, and only learns about changes from a server's cache.
@@ -26,7 +27,7 @@ func newFollower(m *fsm.Machine) *follower {
 func (w *world) catchUp(f *follower, names []string) {
 	if !slices.Equal(names, f.names) {
 		f.names = names
-		followed := make([]api.FollowedName, len(names))
+		followed := make([]rpc.FollowedName, len(names))
 		for i, name := range names {
 			followed[i].Name = name
 			if s := f.services[name]; s != nil {

@@ -216,7 +216,7 @@ func (s *Service) resolveLocalUser(ctx context.Context, text string) (api.Caller
 	return api.LocalCaller(*u, ids[0], server), nil
 }
 
-// LookupUser implements api.AccessPeer. A numeric user ID is accepted even without an entry in /etc/passwd, which
+// LookupUser implements rpc.AccessPeer. A numeric user ID is accepted even without an entry in /etc/passwd, which
 // doesn't list users from a directory service.
 func (s *Service) LookupUser(_ context.Context, name *string) (*api.LocalUser, error) {
 	id := *name

@@ -128,7 +128,7 @@ func (s *Service) fetchAuditLines(ctx context.Context, written uint64, tail fsm.
 	return err
 }
 
-// AuditLines implements api.AccessPeer.
+// AuditLines implements rpc.AccessPeer.
 func (s *Service) AuditLines(_ context.Context, after *uint64) (*[]string, error) {
 	lines, err := s.files.layout.LinesAfter(*after, auditFetchBytes)
 	return &lines, err

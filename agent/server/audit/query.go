@@ -76,7 +76,7 @@ func askAllServers[T any](s *Service, ask func(name string, p peer) T) []T {
 	return out
 }
 
-// Refusals implements api.AccessPeer.
+// Refusals implements rpc.AccessPeer.
 func (s *Service) Refusals(ctx context.Context, q *api.AuditQuery) (*api.AuditPage, error) {
 	return s.files.refusals.Search(ctx, *q)
 }
@@ -101,7 +101,7 @@ func (s *Service) VerifyAudit(ctx context.Context) (*api.AuditVerification, erro
 	return &api.AuditVerification{Head: head, Servers: copies}, nil
 }
 
-// VerifyAuditCopy implements api.AccessPeer. The head comes from the leader, so tampering is detected even if an
+// VerifyAuditCopy implements rpc.AccessPeer. The head comes from the leader, so tampering is detected even if an
 // attacker rewrites both this server's state and its files.
 func (s *Service) VerifyAuditCopy(ctx context.Context, head *api.AuditHead) (*api.AuditCopy, error) {
 	tail, err := s.AwaitFiles(ctx, head.Seq)

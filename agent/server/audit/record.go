@@ -46,7 +46,7 @@ func (s *Service) commitAuditOnLeader(ctx context.Context, e *api.AuditEntry) (*
 		func(leader string) (*api.AuditHead, error) { return s.peers.Peer(leader).CommitAudit(ctx, e) })
 }
 
-// CommitAudit implements api.AccessPeer.
+// CommitAudit implements rpc.AccessPeer.
 func (s *Service) CommitAudit(_ context.Context, e *api.AuditEntry) (*api.AuditHead, error) {
 	if _, err := s.replica.CurrentLeadership(); err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 const (
@@ -29,7 +30,7 @@ type Autoscaler struct {
 	Measure func(context.Context, *fsm.Snapshot, []api.AllocationRow) []api.InstanceUsage
 	// ReadRequests reads the given services' request counters on the given edge nodes. The result has one entry for
 	// each edge, in the same order. The entry is nil if the edge doesn't respond.
-	ReadRequests func(ctx context.Context, edges, services []string) []map[string]api.RequestTotal
+	ReadRequests func(ctx context.Context, edges, services []string) []map[string]rpc.RequestTotal
 
 	readings edgeReadings                                 // from the latest pass; only used by Run
 	tasks    atomic.Pointer[map[taskName]*autoscaledTask] // result of the latest pass; immutable once stored

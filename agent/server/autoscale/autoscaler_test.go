@@ -16,6 +16,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/fsm/deployment"
+	"cube/internal/lib/rpc"
 )
 
 // autoscaleRig runs an Autoscaler for a task that starts with 4 instances and has a CPU target of 60%. The instances
@@ -23,7 +24,7 @@ import (
 type autoscaleRig struct {
 	*looptest.Cluster
 	stop         func()
-	readRequests func(ctx context.Context, edges, services []string) []map[string]api.RequestTotal
+	readRequests func(ctx context.Context, edges, services []string) []map[string]rpc.RequestTotal
 
 	guard  sync.Mutex                  // guards load and counts
 	load   func(time.Duration) float64 // the sum of the instances' usage in percent, or NaN if it can't be measured

@@ -7,11 +7,12 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // edgeReadings contains the request counters of all queried edges, keyed by node ID and service name. An edge's entry
 // is nil if the edge didn't respond.
-type edgeReadings map[string]map[string]api.RequestTotal
+type edgeReadings map[string]map[string]rpc.RequestTotal
 
 // readEdges reads the request counters for the tasks that scale on requests. If there are none, it makes no calls.
 func (a *Autoscaler) readEdges(ctx context.Context, s *fsm.Snapshot, tasks map[taskName]*autoscaledTask) edgeReadings {

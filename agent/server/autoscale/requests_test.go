@@ -12,11 +12,12 @@ import (
 	"cube/agent/server/loop/looptest"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 func TestRequestsAreSummedOverEdges(t *testing.T) {
-	web := func(counter uint64, elapsed, busy time.Duration) map[string]api.RequestTotal {
-		return map[string]api.RequestTotal{"web": {Counter: counter, Elapsed: elapsed, Busy: busy}}
+	web := func(counter uint64, elapsed, busy time.Duration) map[string]rpc.RequestTotal {
+		return map[string]rpc.RequestTotal{"web": {Counter: counter, Elapsed: elapsed, Busy: busy}}
 	}
 	earlier := edgeReadings{"a": web(1, 100, 500), "b": web(2, 7, math.MaxInt64), "silent": nil}
 	a := web(1, 110, 530) // 3 requests in flight
@@ -86,17 +87,17 @@ func TestLoopScalesOnRequests(t *testing.T) {
 		r.restartWithRoute(&api.Scale{Min: 2, Max: 10, Requests: 10})
 
 		var inFlight atomic.Int64 // -1 while the edge doesn't respond
-		var total api.RequestTotal
-		r.readRequests = func(_ context.Context, edges, services []string) []map[string]api.RequestTotal {
+		var total rpc.RequestTotal
+		r.readRequests = func(_ context.Context, edges, services []string) []map[string]rpc.RequestTotal {
 			if !slices.Equal(edges, []string{"edge"}) || !slices.Equal(services, []string{"web.web"}) {
 				t.Errorf("the loop asked the edges %q about the services %q", edges, services)
 			}
 			if inFlight.Load() < 0 {
-				return make([]map[string]api.RequestTotal, 1)
+				return make([]map[string]rpc.RequestTotal, 1)
 			}
 			total.Elapsed += autoscaleInterval
 			total.Busy += time.Duration(inFlight.Load()) * autoscaleInterval
-			return []map[string]api.RequestTotal{{"web.web": total}}
+			return []map[string]rpc.RequestTotal{{"web.web": total}}
 		}
 		inFlight.Store(55)
 		r.elect()

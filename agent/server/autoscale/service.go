@@ -14,6 +14,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // Replica is what this package needs from a replica.Replica.
@@ -46,8 +47,8 @@ func (s *Service) Lead(l *replica.Leadership) {
 }
 
 // readRequestTotals implements Autoscaler.ReadRequests.
-func (s *Service) readRequestTotals(ctx context.Context, edges, services []string) []map[string]api.RequestTotal {
-	totals := make([]map[string]api.RequestTotal, len(edges))
+func (s *Service) readRequestTotals(ctx context.Context, edges, services []string) []map[string]rpc.RequestTotal {
+	totals := make([]map[string]rpc.RequestTotal, len(edges))
 	var group errgroup.Group
 	group.SetLimit(dispatcher.MaxConcurrentCalls)
 	for i, id := range edges {

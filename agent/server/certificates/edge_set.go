@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/seal"
 )
 
@@ -16,7 +17,7 @@ import (
 type EdgeSets struct {
 	mu               sync.Mutex
 	builtFrom        setInputs
-	full, restricted *api.CertificateSet
+	full, restricted *rpc.CertificateSet
 }
 
 type setInputs struct {
@@ -28,7 +29,7 @@ type setInputs struct {
 // Get returns the certificate set for an edge. Without permission, an edge only gets the challenges, which are not
 // secret. The version is a hash of the contents, so it is the same on all servers. The caller must not modify the
 // result.
-func (e *EdgeSets) Get(snapshot *fsm.Snapshot, clusterKey *seal.Key, allowed bool) *api.CertificateSet {
+func (e *EdgeSets) Get(snapshot *fsm.Snapshot, clusterKey *seal.Key, allowed bool) *rpc.CertificateSet {
 	inputs := setInputs{clusterKey, snapshot.Epoch(), snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableRoutes}),
 		snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableCertificates})}
 	e.mu.Lock()
@@ -36,7 +37,7 @@ func (e *EdgeSets) Get(snapshot *fsm.Snapshot, clusterKey *seal.Key, allowed boo
 	if e.builtFrom != inputs {
 		e.builtFrom = inputs
 		e.full = withVersion(buildSet(snapshot, clusterKey))
-		e.restricted = withVersion(&api.CertificateSet{Challenges: e.full.Challenges, Denied: true})
+		e.restricted = withVersion(&rpc.CertificateSet{Challenges: e.full.Challenges, Denied: true})
 	}
 	if allowed {
 		return e.full
@@ -46,8 +47,8 @@ func (e *EdgeSets) Get(snapshot *fsm.Snapshot, clusterKey *seal.Key, allowed boo
 
 // buildSet builds the certificate set for an edge. It includes expired certificates. Without a certificate, the edges
 // would fall back to serving the host over plain HTTP.
-func buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *api.CertificateSet {
-	set := &api.CertificateSet{}
+func buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *rpc.CertificateSet {
+	set := &rpc.CertificateSet{}
 	position := map[string]int{}
 	add := func(host, label string, pair *fsm.KeyPair) {
 		if i, ok := position[label]; ok {
@@ -55,7 +56,7 @@ func buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *api.CertificateSet 
 		} else if key, err := clusterKey.Open(label, pair.SealedKey); err == nil {
 			position[label] = len(set.Certificates)
 			set.Certificates = append(set.Certificates,
-				api.ServedCertificate{Hosts: []string{host}, Chain: pair.Chain, Key: key})
+				rpc.ServedCertificate{Hosts: []string{host}, Chain: pair.Chain, Key: key})
 		}
 	}
 	for _, h := range snapshot.TLSHosts() {
@@ -76,7 +77,7 @@ func buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *api.CertificateSet 
 	return set
 }
 
-func withVersion(set *api.CertificateSet) *api.CertificateSet {
+func withVersion(set *rpc.CertificateSet) *rpc.CertificateSet {
 	sum := sha256.New()
 	fmt.Fprintln(sum, set.Denied, set.Challenges)
 	for _, c := range set.Certificates {

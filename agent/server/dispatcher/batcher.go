@@ -8,6 +8,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -45,8 +46,8 @@ type request[In, Out any] struct {
 }
 
 // newForwarder returns a batcher for forwarding node reports to the leader.
-func newForwarder() *batcher[*api.Report, api.ReportOutcome] {
-	return &batcher[*api.Report, api.ReportOutcome]{size: func(r *api.Report) (statuses,
+func newForwarder() *batcher[*rpc.Report, rpc.ReportOutcome] {
+	return &batcher[*rpc.Report, rpc.ReportOutcome]{size: func(r *rpc.Report) (statuses,
 		bytes int) {
 		return sizeOf(r.Statuses)
 	}}

@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 const (
@@ -57,8 +58,8 @@ func (p *poll) deadline(s *Service, unregistered bool, now time.Time) time.Time 
 	return p.end
 }
 
-// Poll implements api.Dispatcher. Any server can serve the request from its local state.
-func (s *Service) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer, error) {
+// Poll implements rpc.Dispatcher. Any server can serve the request from its local state.
+func (s *Service) Poll(ctx context.Context, r *rpc.PollRequest) (*rpc.PollAnswer, error) {
 	s.registry.SetLoad(r.Node, r.Incarnation, r.Load)
 	if r.Epoch >= s.replica.Snapshot().Epoch() {
 		// Don't wait for an index from an older epoch, since indexes can't be compared across epochs.
@@ -75,7 +76,7 @@ func (s *Service) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer
 		node := s.replica.Watch(fsm.WatchKey{Table: fsm.TableNodes, Key: r.Node})
 		elected := s.replica.LeaderChanged()
 		now, snapshot := time.Now(), s.replica.Snapshot()
-		resp := &api.PollAnswer{Epoch: snapshot.Epoch(), Index: snapshot.Index(), Register: mustRegister(snapshot, r)}
+		resp := &rpc.PollAnswer{Epoch: snapshot.Epoch(), Index: snapshot.Index(), Register: mustRegister(snapshot, r)}
 		changes := !resp.Register && cursor.HasChanges(snapshot, r)
 		deadline := p.deadline(s, resp.Register, now)
 		if changes && cursor.Next.Before(deadline) {
@@ -135,7 +136,7 @@ func awaitPoll(ctx context.Context, deadline time.Time, allocations, node, elect
 }
 
 // mustRegister reports whether a node must register before it can receive assignments.
-func mustRegister(snapshot *fsm.Snapshot, r *api.PollRequest) bool {
+func mustRegister(snapshot *fsm.Snapshot, r *rpc.PollRequest) bool {
 	node := snapshot.Node(r.Node)
 	return node == nil || node.Incarnation != r.Incarnation || node.Status == api.NodeDown ||
 		r.Epoch != snapshot.Epoch()
@@ -143,8 +144,8 @@ func mustRegister(snapshot *fsm.Snapshot, r *api.PollRequest) bool {
 
 // buildPollResponse fills in the server list, load balancing hints, and any assignments that changed since the node's
 // last poll.
-func (s *Service) buildPollResponse(snapshot *fsm.Snapshot, r *api.PollRequest, cursor *sessions.Cursor,
-	resp *api.PollAnswer) (*api.PollAnswer, error) {
+func (s *Service) buildPollResponse(snapshot *fsm.Snapshot, r *rpc.PollRequest, cursor *sessions.Cursor,
+	resp *rpc.PollAnswer) (*rpc.PollAnswer, error) {
 	resp.Servers = s.replica.ServerAddresses()
 	resp.Excess = s.registry.Excess()
 	resp.Redirect = s.shouldRedirectNodes()

@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/sessions"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -20,11 +21,11 @@ const (
 	NodeIDLength = 32 // hexadecimal digits
 )
 
-// Register implements api.Dispatcher. Followers forward the registration to the leader.
-func (s *Service) Register(ctx context.Context, r *api.Registration) (*api.RegistrationAnswer, error) {
+// Register implements rpc.Dispatcher. Followers forward the registration to the leader.
+func (s *Service) Register(ctx context.Context, r *rpc.Registration) (*rpc.RegistrationAnswer, error) {
 	resp, err := replica.CallLeader(ctx, s.replica, replica.NotWritten,
-		func() (*api.RegistrationAnswer, error) { return s.Enroll(ctx, r) },
-		func(leader string) (*api.RegistrationAnswer, error) { return s.peers.Peer(leader).Enroll(ctx, r) })
+		func() (*rpc.RegistrationAnswer, error) { return s.Enroll(ctx, r) },
+		func(leader string) (*rpc.RegistrationAnswer, error) { return s.peers.Peer(leader).Enroll(ctx, r) })
 	if err == nil {
 		resp.Redirect = s.shouldRedirectNodes()
 		resp.Avoid = s.serverToAvoid()
@@ -32,8 +33,8 @@ func (s *Service) Register(ctx context.Context, r *api.Registration) (*api.Regis
 	return resp, err
 }
 
-// Enroll implements api.Peer.
-func (s *Service) Enroll(ctx context.Context, r *api.Registration) (*api.RegistrationAnswer, error) {
+// Enroll implements rpc.Peer.
+func (s *Service) Enroll(ctx context.Context, r *rpc.Registration) (*rpc.RegistrationAnswer, error) {
 	l, err := s.replica.CurrentLeadership()
 	if err != nil {
 		return nil, err
@@ -63,7 +64,7 @@ func (s *Service) Enroll(ctx context.Context, r *api.Registration) (*api.Registr
 	// Remove the client from the refused list. The handshake normally does this, but the client may have connected
 	// through another server.
 	s.refused.remove(r.Node.Name, r.Node.Address)
-	resp := &api.RegistrationAnswer{
+	resp := &rpc.RegistrationAnswer{
 		ClusterID: snapshot.ClusterID(), Epoch: snapshot.Epoch(), Index: snapshot.Index(), Directives: directives,
 		Servers: s.replica.ServerAddresses(),
 	}
@@ -78,7 +79,7 @@ func (s *Service) Enroll(ctx context.Context, r *api.Registration) (*api.Registr
 // server is no longer the leader. A deposed leader may not know about recently placed instances and would wrongly tell
 // the node to stop them.
 func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
-	r *api.Registration) (*fsm.Snapshot, []api.Directive, error) {
+	r *rpc.Registration) (*fsm.Snapshot, []api.Directive, error) {
 	snapshot := s.replica.Snapshot()
 	known := snapshot.Node(r.Node.ID)
 	directives, clean := reconcileInventory(snapshot, r)
@@ -107,7 +108,7 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 	return snapshot, directives, nil
 }
 
-func checkRegistration(r *api.Registration) error {
+func checkRegistration(r *rpc.Registration) error {
 	switch {
 	case r.Node == nil || len(r.Node.ID) != NodeIDLength:
 		return api.Errorf(api.CodeInvalid, "node ID must be %d hexadecimal digits", NodeIDLength)
@@ -143,7 +144,7 @@ func sameDrivers(a, b map[string]api.DriverInfo) bool {
 
 // reconcileInventory decides what to do with each instance in a node's inventory. The boolean result is false if any
 // instance must be stopped before the node can become ready.
-func reconcileInventory(snapshot *fsm.Snapshot, r *api.Registration) (directives []api.Directive, clean bool) {
+func reconcileInventory(snapshot *fsm.Snapshot, r *rpc.Registration) (directives []api.Directive, clean bool) {
 	directives = make([]api.Directive, len(r.Inventory))
 	clean = true
 	for i, item := range r.Inventory {

@@ -9,25 +9,26 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // deliverTimeout is the timeout for forwarding reports to the leader. It includes the time to commit them, which can be
 // significant in a busy cluster.
 const deliverTimeout = 10 * time.Second
 
-// Report implements api.Dispatcher. It returns after the leader has committed the statuses. A report that contains only
+// Report implements rpc.Dispatcher. It returns after the leader has committed the statuses. A report that contains only
 // the node's load is not forwarded, because load data reaches the leader with the periodic session reports.
-func (s *Service) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer, error) {
+func (s *Service) Report(ctx context.Context, r *rpc.Report) (*rpc.ReportAnswer, error) {
 	now := time.Now()
 	s.registry.SetLoad(r.Node, r.Incarnation, r.Load)
 	s.reportRate.Count(now)
 	spacing, loads := s.reportRate.Spacing(s.registry.Len(), now), s.registry.LoadInterval()
 	if len(r.Statuses) == 0 && !r.Ready {
-		return &api.ReportAnswer{Index: s.replica.Snapshot().Index(), Spacing: spacing, LoadEvery: loads}, nil
+		return &rpc.ReportAnswer{Index: s.replica.Snapshot().Index(), Spacing: spacing, LoadEvery: loads}, nil
 	}
 	outcome, err := replica.CallLeader(ctx, s.replica, canRetryReport,
-		func() (api.ReportOutcome, error) { return s.deliverOne(ctx, r) },
-		func(string) (api.ReportOutcome, error) {
+		func() (rpc.ReportOutcome, error) { return s.deliverOne(ctx, r) },
+		func(string) (rpc.ReportOutcome, error) {
 			forwarded := *r
 			forwarded.Load = nil
 			return s.forwarder.submit(ctx, &forwarded)
@@ -49,16 +50,16 @@ func canRetryReport(err error) bool {
 	return replica.NotWritten(err) || api.CodeOf(err) == api.CodeUnavailable || api.CodeOf(err) == api.CodeUnknown
 }
 
-func (s *Service) deliverOne(ctx context.Context, r *api.Report) (api.ReportOutcome, error) {
-	resp, err := s.Deliver(ctx, &api.ReportBatch{Reports: []api.Report{*r}})
+func (s *Service) deliverOne(ctx context.Context, r *rpc.Report) (rpc.ReportOutcome, error) {
+	resp, err := s.Deliver(ctx, &rpc.ReportBatch{Reports: []rpc.Report{*r}})
 	if err != nil {
-		return api.ReportOutcome{}, err
+		return rpc.ReportOutcome{}, err
 	}
 	return resp.Answers[0], nil
 }
 
 // forwardBatch sends a batch of node reports to the leader.
-func (s *Service) forwardBatch(ctx context.Context, reports []*api.Report) ([]api.ReportOutcome, error) {
+func (s *Service) forwardBatch(ctx context.Context, reports []*rpc.Report) ([]rpc.ReportOutcome, error) {
 	leader, self, known := s.replica.LeaderInfo()
 	if self || !known {
 		return nil, replica.NotLeader()
@@ -68,7 +69,7 @@ func (s *Service) forwardBatch(ctx context.Context, reports []*api.Report) ([]ap
 	defer watching.Wait()
 	defer cancel()
 	watching.Go(func() { s.cancelWhenReplaced(call, leader.ID, cancel) })
-	batch := &api.ReportBatch{Reports: make([]api.Report, len(reports))}
+	batch := &rpc.ReportBatch{Reports: make([]rpc.Report, len(reports))}
 	for i, r := range reports {
 		batch.Reports[i] = *r
 	}
@@ -103,15 +104,15 @@ func (s *Service) cancelWhenReplaced(ctx context.Context, leaderID string, cance
 	}
 }
 
-// Deliver implements api.Peer.
-func (s *Service) Deliver(ctx context.Context, b *api.ReportBatch) (*api.ReportBatchAnswer, error) {
+// Deliver implements rpc.Peer.
+func (s *Service) Deliver(ctx context.Context, b *rpc.ReportBatch) (*rpc.ReportBatchAnswer, error) {
 	l, err := s.replica.CurrentLeadership()
 	if err != nil {
 		return nil, err
 	}
 	snapshot := s.replica.Snapshot()
 	s.reportCount.Add(uint64(len(b.Reports)))
-	results := make([]api.ReportOutcome, len(b.Reports))
+	results := make([]rpc.ReportOutcome, len(b.Reports))
 	var statuses []fsm.NodeReport
 	for i := range b.Reports {
 		r := &b.Reports[i]
@@ -135,11 +136,11 @@ func (s *Service) Deliver(ctx context.Context, b *api.ReportBatch) (*api.ReportB
 	if err := s.commitReady(snapshot, b.Reports, results); err != nil {
 		return nil, err
 	}
-	return &api.ReportBatchAnswer{Answers: results}, nil
+	return &rpc.ReportBatchAnswer{Answers: results}, nil
 }
 
 // acknowledge fills in the responses to reports whose statuses were committed.
-func (s *Service) acknowledge(snapshot *fsm.Snapshot, reports []api.Report, results []api.ReportOutcome,
+func (s *Service) acknowledge(snapshot *fsm.Snapshot, reports []rpc.Report, results []rpc.ReportOutcome,
 	result commitResult) {
 	for i := range reports {
 		if results[i].Refused != nil || len(reports[i].Statuses) == 0 {
@@ -163,7 +164,7 @@ func (s *Service) acknowledge(snapshot *fsm.Snapshot, reports []api.Report, resu
 }
 
 // commitReady records which nodes have cleaned up their inventory and are ready for new instances.
-func (s *Service) commitReady(snapshot *fsm.Snapshot, reports []api.Report, results []api.ReportOutcome) error {
+func (s *Service) commitReady(snapshot *fsm.Snapshot, reports []rpc.Report, results []rpc.ReportOutcome) error {
 	entries := make(map[int]replica.Proposal)
 	for i := range reports {
 		r := &reports[i]

@@ -13,7 +13,6 @@ import (
 	"cube/agent/server/peers"
 	"cube/agent/server/replica"
 	"cube/agent/server/sessions"
-	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
@@ -45,7 +44,7 @@ type Service struct {
 	registry *sessions.Registry
 	logger   hclog.Logger
 
-	forwarder  *batcher[*api.Report, api.ReportOutcome] // forwards node reports to the leader
+	forwarder  *batcher[*rpc.Report, rpc.ReportOutcome] // forwards node reports to the leader
 	cursors    *sessions.Cursors                        // tracks the assignments sent to each node
 	reportRate sessions.Rate
 	pollRate   sessions.Rate // rate of polls that returned changes

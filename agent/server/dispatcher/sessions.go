@@ -6,6 +6,7 @@ import (
 
 	"cube/agent/server/sessions"
 	"cube/api"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 )
 
@@ -18,7 +19,7 @@ func (s *Service) reporter() *sessions.Reporter {
 			return leader.ID
 		},
 		LeaderChanged: s.replica.LeaderChanged,
-		Send: func(ctx context.Context, leader string, r *api.SessionReport) (*api.SessionAnswer, error) {
+		Send: func(ctx context.Context, leader string, r *rpc.SessionReport) (*rpc.SessionAnswer, error) {
 			if leader == s.replica.ID() {
 				return s.Sessions(ctx, r)
 			}
@@ -28,8 +29,8 @@ func (s *Service) reporter() *sessions.Reporter {
 	}
 }
 
-// Sessions implements api.Peer.
-func (s *Service) Sessions(ctx context.Context, r *api.SessionReport) (*api.SessionAnswer, error) {
+// Sessions implements rpc.Peer.
+func (s *Service) Sessions(ctx context.Context, r *rpc.SessionReport) (*rpc.SessionAnswer, error) {
 	t, err := s.replica.CurrentLeadership()
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // specCache caches encoded job versions so that every node running a given version receives the same bytes.
@@ -12,7 +13,7 @@ type specCache struct {
 	encode func(*api.Job) ([]byte, error)
 
 	mu    sync.Mutex
-	specs map[specKey]api.JobSpec
+	specs map[specKey]rpc.JobSpec
 	bytes int
 }
 
@@ -29,13 +30,13 @@ type specKey struct {
 const maxSpecCacheBytes = 64 << 20
 
 func newSpecCache(encode func(*api.Job) ([]byte, error)) *specCache {
-	return &specCache{encode: encode, specs: make(map[specKey]api.JobSpec)}
+	return &specCache{encode: encode, specs: make(map[specKey]rpc.JobSpec)}
 }
 
-func (c *specCache) get(snapshot *fsm.Snapshot, name string, version uint64) (api.JobSpec, error) {
+func (c *specCache) get(snapshot *fsm.Snapshot, name string, version uint64) (rpc.JobSpec, error) {
 	job := snapshot.JobVersion(name, version)
 	if job == nil {
-		return api.JobSpec{}, api.Errorf(api.CodeInternal, "version %d of job %s was deleted while still in use",
+		return rpc.JobSpec{}, api.Errorf(api.CodeInternal, "version %d of job %s was deleted while still in use",
 			version, name)
 	}
 	key := specKey{name, version, job.CreateIndex}
@@ -48,13 +49,13 @@ func (c *specCache) get(snapshot *fsm.Snapshot, name string, version uint64) (ap
 	plain.Source = nil // nodes do not need the source, which can be large
 	body, err := c.encode(&plain)
 	if err != nil {
-		return api.JobSpec{}, err
+		return rpc.JobSpec{}, err
 	}
 	if c.bytes += len(body); c.bytes > maxSpecCacheBytes {
 		clear(c.specs)
 		c.bytes = len(body)
 	}
-	spec := api.JobSpec{Job: name, Version: version, Body: body}
+	spec := rpc.JobSpec{Job: name, Version: version, Body: body}
 	c.specs[key] = spec
 	return spec, nil
 }

@@ -20,8 +20,8 @@ func TestVersionIsEncodedOnce(t *testing.T) {
 		return rpc.EncodeJob(j)
 	}
 	for range 3 {
-		r := &api.PollRequest{Node: "n1"}
-		a, err := s.buildPollResponse(snapshot, r, s.cursors.Take(r), &api.PollAnswer{})
+		r := &rpc.PollRequest{Node: "n1"}
+		a, err := s.buildPollResponse(snapshot, r, s.cursors.Take(r), &rpc.PollAnswer{})
 		if err != nil || len(a.Assignments) != 4 || len(a.Specs) != 1 {
 			t.Fatalf("got %+v, %v", a, err)
 		}

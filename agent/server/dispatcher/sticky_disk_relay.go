@@ -49,8 +49,8 @@ func assignPrevious(s *fsm.Snapshot, row *api.AllocationRow, a *api.Assignment) 
 
 // checkFetch verifies that the given node is allowed to fetch a previous allocation's data and returns that allocation.
 // The node must be running a later instance in the same slot, and the previous allocation must be terminal. See
-// api.DataMigrator for the error codes.
-func checkFetch(s *fsm.Snapshot, node string, r api.FetchRequest) (previous api.AllocationRow, err error) {
+// rpc.DataMigrator for the error codes.
+func checkFetch(s *fsm.Snapshot, node string, r rpc.FetchRequest) (previous api.AllocationRow, err error) {
 	current, ok := s.Row(r.Allocation)
 	if !ok { // Return a retryable error, since this server's state may be stale.
 		return previous, api.Errorf(api.CodeUnavailable, "allocation %s not found", s.Text().Format(r.Allocation))
@@ -82,9 +82,9 @@ func checkFetch(s *fsm.Snapshot, node string, r api.FetchRequest) (previous api.
 	return previous, nil
 }
 
-// Fetch implements api.DataMigrator. If the node holding the data isn't connected to this server, the request is
+// Fetch implements rpc.DataMigrator. If the node holding the data isn't connected to this server, the request is
 // forwarded to the leader, which knows where every node is connected. Requests are forwarded at most once.
-func (s *Service) Fetch(ctx context.Context, node string, r api.FetchRequest) (io.ReadCloser, error) {
+func (s *Service) Fetch(ctx context.Context, node string, r rpc.FetchRequest) (io.ReadCloser, error) {
 	previous, err := checkFetch(s.replica.Snapshot(), node, r)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/nodes"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/scheduler"
 )
 
@@ -130,16 +131,16 @@ func TestDrainMovesData(t *testing.T) {
 	}
 	for _, c := range []struct {
 		node    string
-		request api.FetchRequest
+		request rpc.FetchRequest
 		want    api.Code
 	}{
-		{"n2", api.FetchRequest{Allocation: next.ID, Previous: first.ID}, ""},
-		{"n2", api.FetchRequest{Allocation: next.ID, Previous: first.ID, Copied: true}, ""},
-		{"n1", api.FetchRequest{Allocation: next.ID, Previous: first.ID}, api.CodeForbidden},
-		{"n2", api.FetchRequest{Allocation: next.ID, Previous: next.ID}, api.CodeForbidden},
-		{"n1", api.FetchRequest{Allocation: first.ID, Previous: first.ID}, api.CodeForbidden},
-		{"n2", api.FetchRequest{Allocation: 12345, Previous: first.ID}, api.CodeUnavailable},
-		{"n2", api.FetchRequest{Allocation: next.ID, Previous: 12345}, api.CodeNotFound},
+		{"n2", rpc.FetchRequest{Allocation: next.ID, Previous: first.ID}, ""},
+		{"n2", rpc.FetchRequest{Allocation: next.ID, Previous: first.ID, Copied: true}, ""},
+		{"n1", rpc.FetchRequest{Allocation: next.ID, Previous: first.ID}, api.CodeForbidden},
+		{"n2", rpc.FetchRequest{Allocation: next.ID, Previous: next.ID}, api.CodeForbidden},
+		{"n1", rpc.FetchRequest{Allocation: first.ID, Previous: first.ID}, api.CodeForbidden},
+		{"n2", rpc.FetchRequest{Allocation: 12345, Previous: first.ID}, api.CodeUnavailable},
+		{"n2", rpc.FetchRequest{Allocation: next.ID, Previous: 12345}, api.CodeNotFound},
 	} {
 		previous, err := dispatcher.CheckFetch(r.m.Snapshot(), c.node, c.request)
 		if api.CodeOf(err) != c.want || err == nil && previous.Node != "n1" {
@@ -187,7 +188,7 @@ func TestOnlyStickyDataMoves(t *testing.T) {
 		t.Errorf("the replacement got %+v", a)
 	}
 	if _, err := dispatcher.CheckFetch(r.m.Snapshot(), "n2",
-		api.FetchRequest{Allocation: r.row().ID, Previous: r.row().Replaces}); api.CodeOf(err) != api.CodeForbidden {
+		rpc.FetchRequest{Allocation: r.row().ID, Previous: r.row().Replaces}); api.CodeOf(err) != api.CodeForbidden {
 		t.Errorf("fetched data that is not sticky: %v", err)
 	}
 
@@ -200,7 +201,7 @@ func TestOnlyStickyDataMoves(t *testing.T) {
 		t.Errorf("the replacement of a lost instance got %+v", a)
 	}
 	if _, err := dispatcher.CheckFetch(r.m.Snapshot(), "n2",
-		api.FetchRequest{Allocation: r.row().ID, Previous: first.ID}); api.CodeOf(err) != api.CodeConflict ||
+		rpc.FetchRequest{Allocation: r.row().ID, Previous: first.ID}); api.CodeOf(err) != api.CodeConflict ||
 		err.Error() != "node n1 is down" {
 		t.Errorf("fetched data from a node that is down: %v", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 const (
@@ -57,7 +58,7 @@ func (s *Service) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport
 }
 
 func (s *Service) sendUsageRequest(ctx context.Context, snapshot *fsm.Snapshot, req *usageRequest) *api.UsageReport {
-	return req.send(ctx, func(id string) (name string, w api.Worker, err error) {
+	return req.send(ctx, func(id string) (name string, w rpc.Worker, err error) {
 		w, err = s.WorkerOf(id)
 		return snapshot.NodeName(id), w, err
 	})
@@ -74,7 +75,7 @@ type usageRequest struct {
 
 type measuredNode struct {
 	id, name  string
-	worker    api.Worker // nil if the node is unreachable
+	worker    rpc.Worker // nil if the node is unreachable
 	reason    string     // why the node is unreachable
 	instances map[api.ID]*api.InstanceUsage
 }
@@ -111,7 +112,7 @@ func (q *usageRequest) add(rows iter.Seq[api.AllocationRow]) {
 // send queries the nodes in parallel and collects the responses that arrive before the timeout. The find callback
 // returns a node's name and RPC client, or an error if the node is unreachable.
 func (q *usageRequest) send(ctx context.Context,
-	find func(node string) (name string, w api.Worker, err error)) *api.UsageReport {
+	find func(node string) (name string, w rpc.Worker, err error)) *api.UsageReport {
 	report := &api.UsageReport{Instances: []api.InstanceUsage{}, Omitted: q.omitted}
 	var mu sync.Mutex // guards report
 	var group sync.WaitGroup

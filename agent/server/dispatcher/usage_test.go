@@ -11,11 +11,12 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 // measuring is a node that only answers Usage.
 type measuring struct {
-	api.Worker
+	rpc.Worker
 	answer func(ctx context.Context, ids []api.ID) ([]api.AllocationUsage, error)
 }
 
@@ -38,7 +39,7 @@ func TestUsageDoesNotWaitForSlowNodes(t *testing.T) {
 			usageRow(6, "n1", api.PhaseRunning),
 		}))
 		start := time.Now()
-		report := q.send(t.Context(), func(id string) (string, api.Worker, error) {
+		report := q.send(t.Context(), func(id string) (string, rpc.Worker, error) {
 			name := "node-" + id
 			switch id {
 			case "n1":
@@ -87,7 +88,7 @@ func TestUsageLimit(t *testing.T) {
 			}
 		}
 	})
-	report := q.send(t.Context(), func(string) (string, api.Worker, error) {
+	report := q.send(t.Context(), func(string) (string, rpc.Worker, error) {
 		return "", measuring{answer: func(_ context.Context, ids []api.ID) (all []api.AllocationUsage, _ error) {
 			for _, id := range ids {
 				all = append(all, api.AllocationUsage{ID: id})

@@ -33,7 +33,7 @@ func (s *Service) SessionServer(nodeID string) (serverID string, ok bool) {
 }
 
 // WorkerOf returns an RPC client for a node.
-func (s *Service) WorkerOf(nodeID string) (api.Worker, error) {
+func (s *Service) WorkerOf(nodeID string) (rpc.Worker, error) {
 	transport, err := s.routeTo(nodeID)
 	if err != nil {
 		return nil, err

@@ -9,11 +9,12 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // assignedImage returns the requested image if the node needs it for one of its live allocations. The image is looked
 // up in the allocation's namespace, so a digest alone doesn't grant access.
-func (s *Service) assignedImage(ctx context.Context, r api.ImageRequest) (*api.Image, error) {
+func (s *Service) assignedImage(ctx context.Context, r rpc.ImageRequest) (*api.Image, error) {
 	if err := s.replica.AwaitIndex(ctx, r.Index); err != nil {
 		return nil, err
 	}
@@ -36,8 +37,8 @@ func notAssigned() error {
 	return api.Errorf(api.CodeForbidden, "a node can only download the images of its own instances")
 }
 
-// ImageManifest implements api.ImageSource.
-func (s *Service) ImageManifest(ctx context.Context, r api.ImageRequest) (*api.ImageManifest, error) {
+// ImageManifest implements rpc.ImageSource.
+func (s *Service) ImageManifest(ctx context.Context, r rpc.ImageRequest) (*api.ImageManifest, error) {
 	image, err := s.assignedImage(ctx, r)
 	if err != nil {
 		return nil, err
@@ -45,8 +46,8 @@ func (s *Service) ImageManifest(ctx context.Context, r api.ImageRequest) (*api.I
 	return &image.ImageManifest, nil
 }
 
-// OpenImageBlob implements api.ImageSource. A missing blob is first fetched from another server.
-func (s *Service) OpenImageBlob(ctx context.Context, r api.ImageRequest, digest string) (io.ReadCloser, error) {
+// OpenImageBlob implements rpc.ImageSource. A missing blob is first fetched from another server.
+func (s *Service) OpenImageBlob(ctx context.Context, r rpc.ImageRequest, digest string) (io.ReadCloser, error) {
 	image, err := s.assignedImage(ctx, r)
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/ociarchive"
+	"cube/internal/lib/rpc"
 )
 
 // ListImages implements api.Images.
@@ -42,7 +43,7 @@ func (s *Service) ListImages(ctx context.Context, q api.Query) ([]*api.ImageView
 	})
 }
 
-func blobsOf(i *api.Image) api.BlobSet { return api.BlobSet{Namespace: i.Namespace, Blobs: i.Blobs()} }
+func blobsOf(i *api.Image) rpc.BlobSet { return rpc.BlobSet{Namespace: i.Namespace, Blobs: i.Blobs()} }
 
 // checkImageWrite verifies that the caller may change a namespace's images and that this server is the leader.
 func (s *Service) checkImageWrite(ctx context.Context, namespace string, w api.WriteMeta) error {
@@ -57,7 +58,7 @@ func (s *Service) BeginImagePush(ctx context.Context, p api.ImagePush) ([]api.Bl
 	if err := cmp.Or(s.checkImageWrite(ctx, p.Namespace, api.WriteMeta{}), p.Check()); err != nil {
 		return nil, err
 	}
-	missing, err := s.leaseBlobs(ctx, api.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()})
+	missing, err := s.leaseBlobs(ctx, rpc.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()})
 	if api.CodeOf(err) == api.CodeTooLarge {
 		err = fmt.Errorf("%w. %s", err, howToFreeSpace(s.replica.Snapshot(), p.Namespace))
 	}
@@ -110,7 +111,7 @@ func (s *Service) CommitImage(ctx context.Context, p api.ImagePush, w api.WriteM
 	ctx, cancel := context.WithTimeout(ctx, imagestore.MaxCommitTime)
 	defer cancel()
 	since := s.replica.Snapshot().Index() // must be read before any lease is taken; see fsm.PutImage
-	set := api.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()}
+	set := rpc.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()}
 	if missing, err := s.blobs.Lease(set); err != nil || len(missing) > 0 {
 		return nil, api.Errorf(api.CodeConflict, "some of the image's layers have not been uploaded: push again")
 	}

@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -57,7 +58,7 @@ func (s *Service) expireImages() {
 
 // repairBlobs fetches missing blobs from other servers. It tries all images and returns the last error.
 func (s *Service) repairBlobs(ctx context.Context) (failure error) {
-	var missing []api.BlobSet
+	var missing []rpc.BlobSet
 	for i := range s.replica.Snapshot().Images() {
 		if set := blobsOf(i); !s.blobs.Has(set) {
 			missing = append(missing, set)
@@ -75,7 +76,7 @@ func (s *Service) repairBlobs(ctx context.Context) (failure error) {
 }
 
 // leaseBlobs is like Store.Lease, but removes unused blobs before it reports that the store is full.
-func (s *Service) leaseBlobs(ctx context.Context, set api.BlobSet) ([]api.BlobUpload, error) {
+func (s *Service) leaseBlobs(ctx context.Context, set rpc.BlobSet) ([]api.BlobUpload, error) {
 	missing, err := s.blobs.Lease(set)
 	if api.CodeOf(err) == api.CodeTooLarge && s.sweepBlobs(ctx) == nil {
 		return s.blobs.Lease(set)
@@ -106,7 +107,7 @@ func (s *Service) sweepBlobs(ctx context.Context) error {
 	})
 }
 
-// LeaderIndex implements api.ImagePeer.
+// LeaderIndex implements rpc.ImagePeer.
 func (s *Service) LeaderIndex(ctx context.Context) (uint64, error) {
 	l, err := s.replica.CurrentLeadership()
 	if err != nil {

@@ -6,11 +6,12 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
-// NeededImages implements api.Dispatcher. Any server can serve the request from its local state.
-func (s *Service) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.ImageAnswer, error) {
+// NeededImages implements rpc.Dispatcher. Any server can serve the request from its local state.
+func (s *Service) NeededImages(ctx context.Context, q *rpc.ImageQuery) (*rpc.ImageAnswer, error) {
 	snapshot := s.replica.Snapshot()
 	if _, _, known := s.replica.LeaderInfo(); !known || snapshot.Epoch() != q.Epoch || snapshot.Index() < q.Index {
 		return nil, api.Errorf(api.CodeUnavailable, "server %s may have stale state", s.replica.Name())
@@ -19,7 +20,7 @@ func (s *Service) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.Ima
 	if err != nil {
 		return nil, err
 	}
-	answer := &api.ImageAnswer{}
+	answer := &rpc.ImageAnswer{}
 	for _, name := range q.Images {
 		if images[name] {
 			answer.Needed = append(answer.Needed, name)

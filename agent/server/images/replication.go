@@ -22,13 +22,13 @@ import (
 // because two busy servers that need each other's blobs would otherwise block each other.
 const maxBlobCopies = 2
 
-func (s *Service) imagePeer(id raft.ServerID) api.ImagePeer {
+func (s *Service) imagePeer(id raft.ServerID) rpc.ImagePeer {
 	return rpc.NewImagePeer(s.peers.Transport(string(id)))
 }
 
 // replicateToMajority returns once a majority of the voters has all blobs. This server must have them already. The
 // remaining servers copy the blobs when they see the image in the state.
-func (s *Service) replicateToMajority(ctx context.Context, set api.BlobSet) error {
+func (s *Service) replicateToMajority(ctx context.Context, set rpc.BlobSet) error {
 	voters := slices.DeleteFunc(slices.Clone(s.replica.Servers()), func(p raft.Server) bool {
 		return p.Suffrage != raft.Voter
 	})
@@ -68,8 +68,8 @@ func (s *Service) replicateToMajority(ctx context.Context, set api.BlobSet) erro
 		majority, failure)
 }
 
-// ReplicateBlobs implements api.ImagePeer.
-func (s *Service) ReplicateBlobs(ctx context.Context, set api.BlobSet) error {
+// ReplicateBlobs implements rpc.ImagePeer.
+func (s *Service) ReplicateBlobs(ctx context.Context, set rpc.BlobSet) error {
 	err := api.CheckNamespace(set.Namespace)
 	for _, b := range set.Blobs {
 		err = cmp.Or(err, b.Check())
@@ -86,7 +86,7 @@ func (s *Service) ReplicateBlobs(ctx context.Context, set api.BlobSet) error {
 	return err
 }
 
-// OpenLocalBlob implements api.ImagePeer.
+// OpenLocalBlob implements rpc.ImagePeer.
 func (s *Service) OpenLocalBlob(_ context.Context, namespace, digest string) (io.ReadCloser, error) {
 	return s.blobs.OpenBlob(imagestore.Key{Namespace: namespace, Digest: digest})
 }
@@ -94,7 +94,7 @@ func (s *Service) OpenLocalBlob(_ context.Context, namespace, digest string) (io
 // ensureBlob copies a blob from another server, unless it is already stored locally. The error has CodeNotFound only if
 // every server has confirmed that it lacks the blob.
 func (s *Service) ensureBlob(ctx context.Context, namespace string, b api.Blob) error {
-	has := func() bool { return s.blobs.Has(api.BlobSet{Namespace: namespace, Blobs: []api.Blob{b}}) }
+	has := func() bool { return s.blobs.Has(rpc.BlobSet{Namespace: namespace, Blobs: []api.Blob{b}}) }
 	key := namespace + "/" + b.Digest
 	for {
 		copied := s.copied.Wait()
@@ -170,7 +170,7 @@ func (s *Service) CheckImagesWithout(ctx context.Context, id raft.ServerID) erro
 	for image := range s.replica.Snapshot().Images() {
 		for _, b := range image.Blobs() {
 			key := imagestore.Key{Namespace: image.Namespace, Digest: b.Digest}
-			if asked[key] || s.blobs.Has(api.BlobSet{Namespace: image.Namespace, Blobs: []api.Blob{b}}) {
+			if asked[key] || s.blobs.Has(rpc.BlobSet{Namespace: image.Namespace, Blobs: []api.Blob{b}}) {
 				continue
 			}
 			asked[key] = true

@@ -36,7 +36,7 @@ type Replica interface {
 	Watch(k fsm.WatchKey) <-chan struct{}
 }
 
-// Service implements api.Images, api.ImageSource and api.ImagePeer. It is safe for concurrent use.
+// Service implements api.Images, rpc.ImageSource and rpc.ImagePeer. It is safe for concurrent use.
 type Service struct {
 	replica Replica
 	peers   *peers.Service

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 const partSuffix = ".part"
@@ -105,7 +106,7 @@ func (s *Store) Size() (used, limit int64) {
 }
 
 // Has reports whether all blobs in the set are complete.
-func (s *Store) Has(set api.BlobSet) bool {
+func (s *Store) Has(set rpc.BlobSet) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, want := range set.Blobs {
@@ -118,7 +119,7 @@ func (s *Store) Has(set api.BlobSet) bool {
 
 // Lease protects the blobs in the set from Sweep, and returns those that still have to be written. It fails with
 // api.CodeTooLarge if they don't fit.
-func (s *Store) Lease(set api.BlobSet) ([]api.BlobUpload, error) {
+func (s *Store) Lease(set rpc.BlobSet) ([]api.BlobUpload, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var missing []api.BlobUpload

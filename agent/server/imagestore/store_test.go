@@ -19,6 +19,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/ociarchive"
+	"cube/internal/lib/rpc"
 )
 
 type rig struct {
@@ -34,7 +35,7 @@ func newRig(t *testing.T, dir string) rig {
 	return rig{s, t}
 }
 
-func setOf(blobs ...api.Blob) api.BlobSet { return api.BlobSet{Namespace: "shop", Blobs: blobs} }
+func setOf(blobs ...api.Blob) rpc.BlobSet { return rpc.BlobSet{Namespace: "shop", Blobs: blobs} }
 
 func (r rig) send(b api.Blob, offset int64, chunk io.Reader, want api.Code) {
 	r.t.Helper()
@@ -84,7 +85,7 @@ func TestResumeUpload(t *testing.T) {
 	if got, err := io.ReadAll(stream); string(got) != "0123456789" || err != nil {
 		t.Errorf("got %q, %v", got, err)
 	}
-	if r.Has(api.BlobSet{Namespace: "blog", Blobs: []api.Blob{b}}) {
+	if r.Has(rpc.BlobSet{Namespace: "blog", Blobs: []api.Blob{b}}) {
 		t.Error("another namespace has the blob")
 	}
 }
@@ -193,7 +194,7 @@ func TestSweepNeverBreaksAnImage(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r, random := newRig(t, t.TempDir()), rand.New(rand.NewPCG(seed, 0))
 			type push struct {
-				set   api.BlobSet
+				set   rpc.BlobSet
 				began time.Time
 			}
 			var images, pushes []push

@@ -10,10 +10,11 @@ import (
 	"cube/agent/server/routing"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
-// Follow implements api.Dispatcher. Any server can serve the request from its local state.
-func (s *Service) Follow(ctx context.Context, r *api.FollowRequest) (*api.RoutingUpdate, error) {
+// Follow implements rpc.Dispatcher. Any server can serve the request from its local state.
+func (s *Service) Follow(ctx context.Context, r *rpc.FollowRequest) (*rpc.RoutingUpdate, error) {
 	if err := s.awaitEpoch(ctx, r.Epoch, r.Index); err != nil {
 		return nil, err
 	}
@@ -24,7 +25,7 @@ func (s *Service) Follow(ctx context.Context, r *api.FollowRequest) (*api.Routin
 	if r.Edge {
 		return s.followAsEdge(ctx, call, r, timeout.C)
 	}
-	if err := call.Subscribe(ctx, r.Names[:min(len(r.Names), api.MaxFollowedNames)]); err != nil {
+	if err := call.Subscribe(ctx, r.Names[:min(len(r.Names), rpc.MaxFollowedNames)]); err != nil {
 		return nil, err
 	}
 	for {
@@ -59,7 +60,7 @@ func (s *Service) awaitEpoch(ctx context.Context, epoch uint32, index uint64) er
 	return nil
 }
 
-func serviceChanges(ctx context.Context, call *routing.Call, node *api.Node, edge bool) (*api.RoutingUpdate, error) {
+func serviceChanges(ctx context.Context, call *routing.Call, node *api.Node, edge bool) (*rpc.RoutingUpdate, error) {
 	if node == nil {
 		return nil, api.Errorf(api.CodeUnavailable, "the node has not registered yet")
 	}
@@ -67,7 +68,7 @@ func serviceChanges(ctx context.Context, call *routing.Call, node *api.Node, edg
 	if err != nil {
 		return nil, err
 	}
-	return &api.RoutingUpdate{Epoch: snapshot.Epoch(), Index: snapshot.Index(), Services: services}, nil
+	return &rpc.RoutingUpdate{Epoch: snapshot.Epoch(), Index: snapshot.Index(), Services: services}, nil
 }
 
 const (
@@ -80,8 +81,8 @@ const (
 
 // followAsEdge serves a Follow call from an edge, which also waits for changes to the ingress and the certificates.
 // Responses to edges are not subject to the routing update rate limit.
-func (s *Service) followAsEdge(ctx context.Context, call *routing.Call, r *api.FollowRequest,
-	timeout <-chan time.Time) (*api.RoutingUpdate, error) {
+func (s *Service) followAsEdge(ctx context.Context, call *routing.Call, r *rpc.FollowRequest,
+	timeout <-chan time.Time) (*rpc.RoutingUpdate, error) {
 	if err := call.AdmitEdge(ctx); err != nil {
 		return nil, err
 	}
@@ -117,8 +118,8 @@ func (s *Service) followAsEdge(ctx context.Context, call *routing.Call, r *api.F
 // consistentEdgeChanges is like edgeChanges, but starts over if the routes change in the meantime. Otherwise, an edge
 // could learn that a renamed service is gone before it gets the route to the new service. The number of attempts is
 // limited so that constant changes can't stall the response.
-func (s *Service) consistentEdgeChanges(ctx context.Context, call *routing.Call, r *api.FollowRequest,
-	first bool) (*api.RoutingUpdate, error) {
+func (s *Service) consistentEdgeChanges(ctx context.Context, call *routing.Call, r *rpc.FollowRequest,
+	first bool) (*rpc.RoutingUpdate, error) {
 	routes := fsm.WatchKey{Table: fsm.TableRoutes}
 	for attempt := 0; ; attempt++ {
 		before := s.replica.Snapshot().TableIndex(routes)
@@ -131,8 +132,8 @@ func (s *Service) consistentEdgeChanges(ctx context.Context, call *routing.Call,
 
 // edgeChanges returns the changes since the versions in an edge's subscription. A node that hasn't registered as an
 // edge yet only receives service updates.
-func (s *Service) edgeChanges(ctx context.Context, call *routing.Call, r *api.FollowRequest,
-	first bool) (*api.RoutingUpdate, error) {
+func (s *Service) edgeChanges(ctx context.Context, call *routing.Call, r *rpc.FollowRequest,
+	first bool) (*rpc.RoutingUpdate, error) {
 	snapshot := s.replica.Snapshot()
 	node := snapshot.Node(r.Node)
 	edge := node != nil && node.Edge != nil
@@ -140,7 +141,7 @@ func (s *Service) edgeChanges(ctx context.Context, call *routing.Call, r *api.Fo
 	if r.Epoch != snapshot.Epoch() {
 		r.Ingress, r.Certificates = 0, 0 // Unlike service versions, these are only valid within an epoch.
 	}
-	has := api.EdgeVersions{Ingress: r.Ingress, Certificates: r.Certificates}
+	has := rpc.EdgeVersions{Ingress: r.Ingress, Certificates: r.Certificates}
 	if has.Ingress == ingress.Version^drainingBit {
 		has.Ingress = ingress.Version
 	}
@@ -153,7 +154,7 @@ func (s *Service) edgeChanges(ctx context.Context, call *routing.Call, r *api.Fo
 		draining.Version ^= drainingBit
 		ingress = &draining
 	}
-	names := r.Names[:min(len(r.Names), api.MaxFollowedNames+len(ingress.Routes)+len(ingress.Ports))]
+	names := r.Names[:min(len(r.Names), rpc.MaxFollowedNames+len(ingress.Routes)+len(ingress.Ports))]
 	newIngress := edge && ingress.Version != r.Ingress
 	if newIngress {
 		names = slices.Concat(names, routedNames(ingress))
@@ -178,27 +179,27 @@ func (s *Service) edgeChanges(ctx context.Context, call *routing.Call, r *api.Fo
 }
 
 // routedNames returns the services that an ingress refers to, so that a new route arrives together with its endpoints.
-func routedNames(ingress *api.Ingress) (names []api.FollowedName) {
+func routedNames(ingress *api.Ingress) (names []rpc.FollowedName) {
 	for i := range ingress.Routes {
 		if name := ingress.Routes[i].Service; name != "" {
-			names = append(names, api.FollowedName{Name: name})
+			names = append(names, rpc.FollowedName{Name: name})
 		}
 	}
 	for i := range ingress.Ports {
-		names = append(names, api.FollowedName{Name: ingress.Ports[i].Service})
+		names = append(names, rpc.FollowedName{Name: ingress.Ports[i].Service})
 	}
 	return names
 }
 
 // connectedEdges returns the versions that each connected edge has acknowledged, by node ID. It only works on the
 // leader. The session directory's Changed notifier fires when the versions change.
-func (s *Service) connectedEdges(snapshot *fsm.Snapshot) (map[string]api.EdgeVersions, error) {
+func (s *Service) connectedEdges(snapshot *fsm.Snapshot) (map[string]rpc.EdgeVersions, error) {
 	t, err := s.replica.CurrentLeadership()
 	if err != nil {
 		return nil, err
 	}
 	now := time.Now()
-	edges := map[string]api.EdgeVersions{}
+	edges := map[string]rpc.EdgeVersions{}
 	for node := range snapshot.Nodes() {
 		if node.Edge != nil && s.dispatcher.Directory(t).Contact(node.ID, now).Connected {
 			edges[node.ID] = s.dispatcher.Directory(t).EdgeVersions(node.ID, node.Incarnation)
@@ -210,7 +211,7 @@ func (s *Service) connectedEdges(snapshot *fsm.Snapshot) (map[string]api.EdgeVer
 // CertificatesFor returns the certificates to send to a node that claims to be an edge. Any node can make this claim,
 // so private keys are only included if its member record has the edge permission. The result is nil while this server
 // can't decrypt anything.
-func (s *Service) CertificatesFor(snapshot *fsm.Snapshot, nodeID string) *api.CertificateSet {
+func (s *Service) CertificatesFor(snapshot *fsm.Snapshot, nodeID string) *rpc.CertificateSet {
 	key, err := s.keyring.ClusterKey()
 	if err != nil {
 		return nil

@@ -15,6 +15,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/seal"
 )
 
@@ -64,7 +65,7 @@ func (s *Service) UIURL(snapshot *fsm.Snapshot) string {
 }
 
 // withUIBackend returns a copy of set that also lets the given edge serve the UI's host.
-func (s *Service) withUIBackend(set api.CertificateSet, key *seal.Key, nodeID string) *api.CertificateSet {
+func (s *Service) withUIBackend(set rpc.CertificateSet, key *seal.Key, nodeID string) *rpc.CertificateSet {
 	set.UI = &api.UIBackend{Servers: s.replica.ServerAddresses(), Pin: s.keyring.RootPin(),
 		Key: base64.RawURLEncoding.EncodeToString(key.SealDeterministic(edgeKeyLabel, []byte(nodeID)))}
 	slices.Sort(set.UI.Servers)

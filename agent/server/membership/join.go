@@ -95,7 +95,7 @@ func (s *Service) checkApplicant(a *api.Applicant) error {
 	return a.Check()
 }
 
-// Admit implements api.Peer.
+// Admit implements rpc.Peer.
 func (s *Service) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
 	l, err := s.replica.CurrentLeadership()
 	if err != nil {

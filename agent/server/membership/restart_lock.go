@@ -14,6 +14,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -26,7 +27,7 @@ func (s *Service) AcquireRestartLock(ctx context.Context, w api.WriteMeta) (*api
 	if s.replica.OtherVoters() == 0 || !s.replica.InConfiguration(s.replica.ID()) {
 		return &api.RestartLock{Server: s.replica.Name()}, nil
 	}
-	r := &api.RestartLockRequest{Server: s.replica.ID(), Boot: s.replica.Boot(), Who: w.Who, Audit: w.Audit}
+	r := &rpc.RestartLockRequest{Server: s.replica.ID(), Boot: s.replica.Boot(), Who: w.Who, Audit: w.Audit}
 	leader, self, known := s.replica.LeaderInfo()
 	switch {
 	case !known:
@@ -37,8 +38,8 @@ func (s *Service) AcquireRestartLock(ctx context.Context, w api.WriteMeta) (*api
 	return s.peers.Peer(leader.ID).GrantRestartLock(ctx, r)
 }
 
-// GrantRestartLock implements api.Peer.
-func (s *Service) GrantRestartLock(ctx context.Context, r *api.RestartLockRequest) (*api.RestartLock, error) {
+// GrantRestartLock implements rpc.Peer.
+func (s *Service) GrantRestartLock(ctx context.Context, r *rpc.RestartLockRequest) (*api.RestartLock, error) {
 	w := api.WriteMeta{Who: r.Who, Audit: r.Audit}
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
@@ -65,7 +66,7 @@ func (s *Service) GrantRestartLock(ctx context.Context, r *api.RestartLockReques
 		PausesWrites: len(voters) == 2 && slices.ContainsFunc(voters, isAsking)}, nil
 }
 
-// Progress implements api.Peer.
+// Progress implements rpc.Peer.
 func (s *Service) Progress(ctx context.Context, index *uint64) (*api.ServerProgress, error) {
 	deadline := time.Now().Add(progressWait)
 	for {
@@ -141,7 +142,7 @@ func (s *Service) checkServers(ctx context.Context, index uint64) []checkedServe
 func (s *Service) checkServer(ctx context.Context, peer raft.Server, index uint64) checkedServer {
 	c := checkedServer{id: string(peer.ID), name: s.replica.ServerName(string(peer.ID)),
 		voter: peer.Suffrage == raft.Voter}
-	var server api.RestartPeer = s
+	var server rpc.RestartPeer = s
 	if c.id != s.replica.ID() {
 		server = s.peers.Peer(c.id)
 	}

@@ -113,7 +113,7 @@ func (p *pool) close() {
 }
 
 // Peer returns a client for another server. It uses the same sessions and errors as Transport.
-func (s *Service) Peer(id string) api.Peer {
+func (s *Service) Peer(id string) rpc.Peer {
 	return rpc.NewPeer(func(ctx context.Context, method string, body []byte) ([]byte, error) {
 		link, err := s.Session(ctx, id)
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -99,7 +100,7 @@ func (c *Call) inTurn(ctx context.Context, turn func() time.Time, work func()) e
 
 // Subscribe replaces the names that the node follows. The caller must limit the number of names. If a name appears
 // twice, the first entry is used.
-func (c *Call) Subscribe(ctx context.Context, names []api.FollowedName) error {
+func (c *Call) Subscribe(ctx context.Context, names []rpc.FollowedName) error {
 	f := c.follower
 	return c.inTurn(ctx, f.rested, func() {
 		f.calls++

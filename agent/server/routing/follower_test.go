@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 func TestPacingDelaysChangesButNotNewNames(t *testing.T) {
@@ -14,7 +15,7 @@ func TestPacingDelaysChangesButNotNewNames(t *testing.T) {
 		s := newServer(t, 1)
 		s.submit("web", task("web", 1, port("http", 80)))
 		first := s.follow(0, "web")
-		has := []api.FollowedName{{Name: "web", Version: first.service().Version}}
+		has := []rpc.FollowedName{{Name: "web", Version: first.service().Version}}
 		first.Pace(time.Second)
 		start := time.Now()
 		node := &client{s: s, node: first.node, Call: s.Begin("n0")}
@@ -44,10 +45,10 @@ func TestHostileNode(t *testing.T) {
 		s.start(0, instances, 1)
 		start, answers := time.Now(), 0
 		for round := range 3 {
-			var names []api.FollowedName
-			for i := range api.MaxFollowedNames / 2 {
-				names = append(names, api.FollowedName{Name: fmt.Sprintf("%d.web.web", round*1000+i)},
-					api.FollowedName{Name: fmt.Sprintf("random-%d-%d", round, i)})
+			var names []rpc.FollowedName
+			for i := range rpc.MaxFollowedNames / 2 {
+				names = append(names, rpc.FollowedName{Name: fmt.Sprintf("%d.web.web", round*1000+i)},
+					rpc.FollowedName{Name: fmt.Sprintf("random-%d-%d", round, i)})
 			}
 			call := s.Begin("n0")
 			if err := call.Subscribe(t.Context(), names); err != nil {
@@ -60,7 +61,7 @@ func TestHostileNode(t *testing.T) {
 			}
 			call.Close()
 		}
-		if took := time.Since(start); took < time.Second || answers < 6 || len(s.jobs) > api.MaxFollowedNames {
+		if took := time.Since(start); took < time.Second || answers < 6 || len(s.jobs) > rpc.MaxFollowedNames {
 			t.Errorf("%d answers took %s and left %d jobs in the cache", answers, took, len(s.jobs))
 		}
 		start = time.Now()

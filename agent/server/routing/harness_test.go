@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // server is a state machine with a cache.
@@ -108,7 +109,7 @@ type client struct {
 func (s *server) follow(node int, name string) *client {
 	c := &client{s: s, node: testNode(node)}
 	c.Call = s.Begin(c.node.ID)
-	if err := c.Subscribe(s.Context(), []api.FollowedName{{Name: name}}); err != nil {
+	if err := c.Subscribe(s.Context(), []rpc.FollowedName{{Name: name}}); err != nil {
 		s.Fatal(err)
 	}
 	return c

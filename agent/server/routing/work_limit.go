@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 // Estimates of the CPU time spent on a node's requests. Measuring the actual time would penalize nodes whenever the
@@ -51,7 +51,7 @@ func (c *Call) AdmitEdge(ctx context.Context) error {
 }
 
 // ChargeEdgeData charges the node for the ingress and the certificates in an update.
-func (c *Call) ChargeEdgeData(u *api.RoutingUpdate) {
+func (c *Call) ChargeEdgeData(u *rpc.RoutingUpdate) {
 	c.cache.mu.Lock()
 	defer c.cache.mu.Unlock()
 	if u.Ingress != nil {

@@ -8,11 +8,12 @@ import (
 	"cube/agent/server/keyring"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/seal"
 )
 
-// AllocationSecrets implements api.Dispatcher. Any server that has a leader can respond from its local state.
-func (s *Service) AllocationSecrets(ctx context.Context, q *api.SecretQuery) (*api.SecretAnswer, error) {
+// AllocationSecrets implements rpc.Dispatcher. Any server that has a leader can respond from its local state.
+func (s *Service) AllocationSecrets(ctx context.Context, q *rpc.SecretQuery) (*rpc.SecretAnswer, error) {
 	if _, _, known := s.replica.LeaderInfo(); !known || s.replica.Snapshot().Epoch() != q.Epoch {
 		return nil, api.Errorf(api.CodeUnavailable, "server %s may have stale state", s.replica.Name())
 	}
@@ -43,7 +44,7 @@ func (s *Service) AllocationSecrets(ctx context.Context, q *api.SecretQuery) (*a
 	if err != nil {
 		return nil, err
 	}
-	answer := &api.SecretAnswer{Inputs: map[string]api.Inputs{}, Values: map[string][]byte{}}
+	answer := &rpc.SecretAnswer{Inputs: map[string]api.Inputs{}, Values: map[string][]byte{}}
 	versions := api.SecretVersions{}
 	for part, in := range task.AllInputs() {
 		if part == api.ReleaseInputs { // The step has a job of its own, and may well have stronger credentials.

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // Cursors holds an assignment cursor for each node that polls this server. A cursor tracks which assignments its node
@@ -40,7 +41,7 @@ func NewCursors() *Cursors { return &Cursors{nodes: make(map[string]*Cursor)} }
 
 // Take checks out a node's cursor for the duration of a poll. If the poll's index doesn't match the last response, the
 // node has either missed that response or restarted. In that case, Take resets the cursor to the poll's index.
-func (c *Cursors) Take(r *api.PollRequest) *Cursor {
+func (c *Cursors) Take(r *rpc.PollRequest) *Cursor {
 	c.mu.Lock()
 	n := c.nodes[r.Node]
 	delete(c.nodes, r.Node)
@@ -58,7 +59,7 @@ func (c *Cursors) Take(r *api.PollRequest) *Cursor {
 }
 
 // Put stores a cursor for the node's next poll.
-func (c *Cursors) Put(r *api.PollRequest, n *Cursor) {
+func (c *Cursors) Put(r *rpc.PollRequest, n *Cursor) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.nodes[r.Node] = n
@@ -75,7 +76,7 @@ func (c *Cursors) Remove(node string, incarnation uint64) {
 
 // load initializes the cursor with the allocations that the node has already received, meaning those unchanged since
 // the poll's index.
-func (n *Cursor) load(snapshot *fsm.Snapshot, r *api.PollRequest) {
+func (n *Cursor) load(snapshot *fsm.Snapshot, r *rpc.PollRequest) {
 	if n.received != nil {
 		return
 	}
@@ -91,7 +92,7 @@ func (n *Cursor) load(snapshot *fsm.Snapshot, r *api.PollRequest) {
 }
 
 // HasChanges reports whether there are changes to send to the node.
-func (n *Cursor) HasChanges(snapshot *fsm.Snapshot, r *api.PollRequest) bool {
+func (n *Cursor) HasChanges(snapshot *fsm.Snapshot, r *rpc.PollRequest) bool {
 	n.load(snapshot, r)
 	for row := range snapshot.NodeRows(r.Node, n.scanned) {
 		if n.changed(&row) {
@@ -114,7 +115,7 @@ func (n *Cursor) changed(row *api.AllocationRow) bool {
 }
 
 // Advance returns the changed allocations and records that the node has received them.
-func (n *Cursor) Advance(snapshot *fsm.Snapshot, r *api.PollRequest) iter.Seq[*api.AllocationRow] {
+func (n *Cursor) Advance(snapshot *fsm.Snapshot, r *rpc.PollRequest) iter.Seq[*api.AllocationRow] {
 	return func(yield func(*api.AllocationRow) bool) {
 		n.load(snapshot, r)
 		for row := range snapshot.NodeRows(r.Node, n.scanned) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -48,7 +49,7 @@ type nodeContact struct {
 type heldSession struct {
 	server      string
 	incarnation uint64
-	edge        api.EdgeVersions
+	edge        rpc.EdgeVersions
 }
 
 // Contact is the connection status of a node.
@@ -67,13 +68,13 @@ func NewDirectory(leader string, now time.Time) *Directory {
 }
 
 // Report processes a server's report.
-func (d *Directory) Report(r *api.SessionReport, now time.Time) *api.SessionAnswer {
+func (d *Directory) Report(r *rpc.SessionReport, now time.Time) *rpc.SessionAnswer {
 	d.mu.Lock()
 	s := d.servers[r.Server]
 	known := s != nil && s.boot == r.Boot
 	if !r.Full && (!known || r.Seq != s.seq+1) {
 		d.mu.Unlock()
-		return &api.SessionAnswer{Full: true}
+		return &rpc.SessionAnswer{Full: true}
 	}
 	changed := s == nil || len(r.Down) > 0
 	if s == nil {
@@ -93,7 +94,7 @@ func (d *Directory) Report(r *api.SessionReport, now time.Time) *api.SessionAnsw
 		d.down(r.Server, n.Node, n.Incarnation, true, now)
 	}
 	share, offload := d.fairShare(now)
-	resp := &api.SessionAnswer{Share: share, None: offload && r.Server == d.leader, AvoidLeader: offload}
+	resp := &rpc.SessionAnswer{Share: share, None: offload && r.Server == d.leader, AvoidLeader: offload}
 	d.mu.Unlock()
 	if changed {
 		d.Changed.Notify()
@@ -115,7 +116,7 @@ func (d *Directory) AllReported(servers []string, now time.Time) bool {
 }
 
 // replace removes any of a server's sessions that are missing from its full report.
-func (d *Directory) replace(r *api.SessionReport, observed bool, now time.Time) (changed bool) {
+func (d *Directory) replace(r *rpc.SessionReport, observed bool, now time.Time) (changed bool) {
 	type session struct {
 		node        string
 		incarnation uint64
@@ -138,7 +139,7 @@ func (d *Directory) replace(r *api.SessionReport, observed bool, now time.Time) 
 	return len(gone) > 0
 }
 
-func (d *Directory) up(server string, n api.NodeSession) (changed bool) {
+func (d *Directory) up(server string, n rpc.NodeSession) (changed bool) {
 	c := d.nodes[n.Node]
 	if c == nil {
 		c = new(nodeContact)

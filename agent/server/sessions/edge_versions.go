@@ -1,9 +1,9 @@
 package sessions
 
-import "cube/api"
+import "cube/internal/lib/rpc"
 
 // SetEdgeVersions records the versions that an edge has acknowledged. Changes are reported to the leader immediately.
-func (r *Registry) SetEdgeVersions(node string, incarnation uint64, versions api.EdgeVersions) {
+func (r *Registry) SetEdgeVersions(node string, incarnation uint64, versions rpc.EdgeVersions) {
 	key := nodeIncarnation{node, incarnation}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -16,7 +16,7 @@ func (r *Registry) SetEdgeVersions(node string, incarnation uint64, versions api
 
 // EdgeVersions returns the versions that an edge has acknowledged in its newest session, or zeros if there are none
 // yet.
-func (d *Directory) EdgeVersions(node string, incarnation uint64) (versions api.EdgeVersions) {
+func (d *Directory) EdgeVersions(node string, incarnation uint64) (versions rpc.EdgeVersions) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if c := d.nodes[node]; c != nil {

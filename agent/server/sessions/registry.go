@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -26,7 +27,7 @@ type Registry struct {
 	incarnations map[string][]nodeIncarnation // keys in the links map, grouped by node ID
 	sessions     map[nodeIncarnation]bool     // changes since the last report: true if connected, false if disconnected
 	loads        map[nodeIncarnation]bool     // sessions with unreported load data
-	balance      api.SessionAnswer            // the leader's latest response
+	balance      rpc.SessionAnswer            // the leader's latest response
 }
 
 // nodeIncarnation identifies one run of a node's agent. Two incarnations can overlap briefly during a restart, or
@@ -39,7 +40,7 @@ type nodeIncarnation struct {
 type entry struct {
 	link Link
 	load *api.NodeLoad
-	edge api.EdgeVersions
+	edge rpc.EdgeVersions
 }
 
 // NewRegistry returns an empty registry.
@@ -129,11 +130,11 @@ func (r *Registry) Len() int {
 }
 
 // take returns the changes since the last call. If a full report is requested, it returns all sessions instead.
-func (r *Registry) take(full bool) (up, down []api.NodeSession) {
+func (r *Registry) take(full bool) (up, down []rpc.NodeSession) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	session := func(l nodeIncarnation) api.NodeSession {
-		s := api.NodeSession{Node: l.node, Incarnation: l.incarnation}
+	session := func(l nodeIncarnation) rpc.NodeSession {
+		s := rpc.NodeSession{Node: l.node, Incarnation: l.incarnation}
 		if e := r.links[l]; e != nil {
 			s.Load = e.load
 			s.Edge = e.edge

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"cube/api"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -29,7 +29,7 @@ type Reporter struct {
 	// leader may have changed.
 	Leader        func() string
 	LeaderChanged func() <-chan struct{}
-	Send          func(ctx context.Context, leader string, r *api.SessionReport) (*api.SessionAnswer, error)
+	Send          func(ctx context.Context, leader string, r *rpc.SessionReport) (*rpc.SessionAnswer, error)
 	Logger        hclog.Logger
 }
 
@@ -51,7 +51,7 @@ func (r *Reporter) Run(ctx context.Context) error {
 			continue
 		}
 		seq++
-		report := &api.SessionReport{Server: r.Server, Boot: r.Boot, Seq: seq, Full: leader != last}
+		report := &rpc.SessionReport{Server: r.Server, Boot: r.Boot, Seq: seq, Full: leader != last}
 		report.Up, report.Down = r.Registry.take(report.Full)
 		resp, err := r.send(ctx, leader, report)
 		switch {
@@ -83,7 +83,7 @@ func (r *Reporter) Run(ctx context.Context) error {
 	return nil
 }
 
-func (r *Reporter) send(ctx context.Context, leader string, report *api.SessionReport) (*api.SessionAnswer, error) {
+func (r *Reporter) send(ctx context.Context, leader string, report *rpc.SessionReport) (*rpc.SessionAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	return r.Send(ctx, leader, report)

@@ -3,7 +3,7 @@ package sessions
 import (
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 const (
@@ -63,7 +63,7 @@ func (r *Registry) AvoidLeader() bool {
 	return r.balance.AvoidLeader
 }
 
-func (r *Registry) setBalance(answer api.SessionAnswer) {
+func (r *Registry) setBalance(answer rpc.SessionAnswer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.balance = answer

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -20,18 +21,18 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func at(seconds int) time.Time { return time.Unix(int64(seconds), 0) }
 
-func session(node string) []api.NodeSession {
-	return []api.NodeSession{{Node: node, Incarnation: 1, Load: &api.NodeLoad{CPU: 7}}}
+func session(node string) []rpc.NodeSession {
+	return []rpc.NodeSession{{Node: node, Incarnation: 1, Load: &api.NodeLoad{CPU: 7}}}
 }
 
 // TestDirectory checks the connection status of a node after each of a series of reports.
 func TestDirectory(t *testing.T) {
-	report := func(server string, boot, seq uint64, full bool, up, down []api.NodeSession) *api.SessionReport {
-		return &api.SessionReport{Server: server, Boot: boot, Seq: seq, Full: full, Up: up, Down: down}
+	report := func(server string, boot, seq uint64, full bool, up, down []rpc.NodeSession) *rpc.SessionReport {
+		return &rpc.SessionReport{Server: server, Boot: boot, Seq: seq, Full: full, Up: up, Down: down}
 	}
 	type step struct {
 		at     int
-		report *api.SessionReport // nil to just advance the clock
+		report *rpc.SessionReport // nil to just advance the clock
 		full   bool               // the directory must request all sessions
 		want   Contact
 	}
@@ -102,18 +103,18 @@ func TestExcess(t *testing.T) {
 		for i := range test.sessions {
 			r.Add(string(rune('a'+i)), 1, &link{})
 		}
-		r.setBalance(api.SessionAnswer{Share: test.share})
+		r.setBalance(rpc.SessionAnswer{Share: test.share})
 		if got := r.Excess(); math.Abs(got-test.want) > 1e-9 {
 			t.Errorf("%d sessions with share %g: excess is %g, want %g", test.sessions, test.share, got, test.want)
 		}
 	}
 	d := NewDirectory("leader", at(0))
-	d.Report(&api.SessionReport{Server: "a", Boot: 1, Seq: 1, Full: true, Up: session("n")}, at(1))
-	if got := d.Report(&api.SessionReport{Server: "b", Boot: 1, Seq: 1, Full: true, Up: session("m")},
+	d.Report(&rpc.SessionReport{Server: "a", Boot: 1, Seq: 1, Full: true, Up: session("n")}, at(1))
+	if got := d.Report(&rpc.SessionReport{Server: "b", Boot: 1, Seq: 1, Full: true, Up: session("m")},
 		at(2)).Share; got != 1 {
 		t.Errorf("two servers with two sessions: share is %g, want 1", got)
 	}
-	if got := d.Report(&api.SessionReport{Server: "b", Boot: 1, Seq: 2}, at(12)).Share; got != 2 {
+	if got := d.Report(&rpc.SessionReport{Server: "b", Boot: 1, Seq: 2}, at(12)).Share; got != 2 {
 		t.Errorf("one server with two sessions: share is %g, want 2", got)
 	}
 }
@@ -121,15 +122,15 @@ func TestExcess(t *testing.T) {
 // TestLeaderHasNoSessions checks that the leader of a large cluster is told to shed its sessions, unless it was just
 // elected or no other server is running.
 func TestLeaderHasNoSessions(t *testing.T) {
-	many := func(prefix string, n int) (out []api.NodeSession) {
+	many := func(prefix string, n int) (out []rpc.NodeSession) {
 		for i := range n {
-			out = append(out, api.NodeSession{Node: fmt.Sprint(prefix, i), Incarnation: 1})
+			out = append(out, rpc.NodeSession{Node: fmt.Sprint(prefix, i), Incarnation: 1})
 		}
 		return out
 	}
 	d := NewDirectory("a", at(0))
-	report := func(server string, seq uint64, up []api.NodeSession, second int) *api.SessionAnswer {
-		return d.Report(&api.SessionReport{Server: server, Boot: 1, Seq: seq, Full: seq == 1, Up: up}, at(second))
+	report := func(server string, seq uint64, up []rpc.NodeSession, second int) *rpc.SessionAnswer {
+		return d.Report(&rpc.SessionReport{Server: server, Boot: 1, Seq: seq, Full: seq == 1, Up: up}, at(second))
 	}
 	if got := report("a", 1, many("a", OffloadThreshold), 6); got.None {
 		t.Error("a single server should keep its sessions")
@@ -152,7 +153,7 @@ func TestLeaderHasNoSessions(t *testing.T) {
 	}
 	r := NewRegistry()
 	r.Add("n", 1, &link{})
-	r.setBalance(api.SessionAnswer{Share: 10, None: true})
+	r.setBalance(rpc.SessionAnswer{Share: 10, None: true})
 	if !r.ShouldRedirect() || r.Excess() != 0 {
 		t.Errorf("Redirect is %t and Excess is %g, want true and 0", r.ShouldRedirect(), r.Excess())
 	}
@@ -162,8 +163,8 @@ func TestLeaderHasNoSessions(t *testing.T) {
 func TestLoadsAreCached(t *testing.T) {
 	d := NewDirectory("a", at(0))
 	report := func(seq uint64, cpu int64) {
-		d.Report(&api.SessionReport{Server: "b", Boot: 1, Seq: seq, Full: seq == 1,
-			Up: []api.NodeSession{{Node: "n", Incarnation: 1, Load: &api.NodeLoad{CPU: cpu}},
+		d.Report(&rpc.SessionReport{Server: "b", Boot: 1, Seq: seq, Full: seq == 1,
+			Up: []rpc.NodeSession{{Node: "n", Incarnation: 1, Load: &api.NodeLoad{CPU: cpu}},
 				{Node: "m", Incarnation: 1}}}, at(1))
 	}
 	report(1, 5)
@@ -208,10 +209,10 @@ func TestProbe(t *testing.T) {
 
 func TestTwoIncarnations(t *testing.T) {
 	d := NewDirectory("leader", at(0))
-	d.Report(&api.SessionReport{Server: "a", Boot: 1, Seq: 1, Full: true,
-		Up: []api.NodeSession{{Node: "n", Incarnation: 1}}}, at(1))
-	d.Report(&api.SessionReport{Server: "b", Boot: 1, Seq: 1, Full: true,
-		Up: []api.NodeSession{{Node: "n", Incarnation: 2}}}, at(1))
+	d.Report(&rpc.SessionReport{Server: "a", Boot: 1, Seq: 1, Full: true,
+		Up: []rpc.NodeSession{{Node: "n", Incarnation: 1}}}, at(1))
+	d.Report(&rpc.SessionReport{Server: "b", Boot: 1, Seq: 1, Full: true,
+		Up: []rpc.NodeSession{{Node: "n", Incarnation: 2}}}, at(1))
 	for incarnation, want := range map[uint64]string{1: "a", 2: "b", 3: ""} {
 		if got := d.ServerOf("n", incarnation, at(2)); got != want {
 			t.Errorf("incarnation %d is at server %q, want %q", incarnation, got, want)
@@ -220,12 +221,12 @@ func TestTwoIncarnations(t *testing.T) {
 	if d.Sessions() != 2 {
 		t.Errorf("got %d sessions, want 2", d.Sessions())
 	}
-	d.Report(&api.SessionReport{Server: "a", Boot: 1, Seq: 2,
-		Down: []api.NodeSession{{Node: "n", Incarnation: 1}, {Node: "n", Incarnation: 9}}}, at(2))
+	d.Report(&rpc.SessionReport{Server: "a", Boot: 1, Seq: 2,
+		Down: []rpc.NodeSession{{Node: "n", Incarnation: 1}, {Node: "n", Incarnation: 9}}}, at(2))
 	if d.Sessions() != 1 {
 		t.Errorf("got %d sessions, want 1", d.Sessions())
 	}
-	d.Report(&api.SessionReport{Server: "b", Boot: 1, Seq: 2, Full: true}, at(2))
+	d.Report(&rpc.SessionReport{Server: "b", Boot: 1, Seq: 2, Full: true}, at(2))
 	if d.Sessions() != 0 {
 		t.Errorf("got %d sessions, want 0", d.Sessions())
 	}
@@ -269,19 +270,19 @@ func TestReporter(t *testing.T) {
 			elected signal.Broadcast
 			leader  = ""
 			lose    = false
-			reports = make(chan api.SessionReport, 100)
+			reports = make(chan rpc.SessionReport, 100)
 			reg     = NewRegistry()
 		)
 		r := &Reporter{
 			Server: "a", Boot: 1, Registry: reg, Logger: hclog.NewNullLogger(),
 			Leader: func() string { return leader }, LeaderChanged: elected.Wait,
-			Send: func(_ context.Context, _ string, r *api.SessionReport) (*api.SessionAnswer, error) {
+			Send: func(_ context.Context, _ string, r *rpc.SessionReport) (*rpc.SessionAnswer, error) {
 				if lose {
 					lose = false
 					return nil, api.Errorf(api.CodeUnavailable, "lost")
 				}
 				reports <- *r
-				return &api.SessionAnswer{}, nil
+				return &rpc.SessionAnswer{}, nil
 			},
 		}
 		ctx, cancel := context.WithCancel(context.Background())

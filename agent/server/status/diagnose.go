@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/doctor"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // Diagnose implements api.Doctor. Without a leader, it only checks the nodes that are connected to this server.
@@ -90,7 +91,7 @@ func (s *Service) knownFacts(ctx context.Context, snapshot *fsm.Snapshot, status
 
 // reachableWorker returns a client for a node, or nil if the node has no session. Disconnected nodes are already
 // reported in the cluster status.
-func (s *Service) reachableWorker(node string) api.Worker {
+func (s *Service) reachableWorker(node string) rpc.Worker {
 	w, err := s.dispatcher.WorkerOf(node)
 	if err != nil {
 		return nil
@@ -118,7 +119,7 @@ func (s *Service) askServer(ctx context.Context, m *doctor.Machine) {
 
 // askNodes fills in the facts of all nodes for which WorkerOf returns a client.
 func askNodes(ctx context.Context, nodes []doctor.Machine, images map[string][]api.JobImage,
-	workerOf func(node string) api.Worker) {
+	workerOf func(node string) rpc.Worker) {
 	deadline := time.Now().Add(doctorTimeout)
 	slots := make(chan struct{}, maxConcurrentFacts)
 	var all sync.WaitGroup

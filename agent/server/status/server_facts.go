@@ -13,7 +13,7 @@ import (
 	"cube/api"
 )
 
-// ServerFacts implements api.Peer.
+// ServerFacts implements rpc.Peer.
 func (s *Service) ServerFacts(ctx context.Context, _ *struct{}) (*api.MachineFacts, error) {
 	// I/O on a stalled disk can't be canceled, so use a goroutine that can be abandoned.
 	collected := make(chan *api.MachineFacts, 1)

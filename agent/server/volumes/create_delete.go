@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // registerWait is how long to wait for a node to register a change to its volumes. Connected nodes do so immediately;
@@ -133,7 +134,7 @@ func volumeInUse(v *api.VolumeView) error {
 
 // connected returns the RPC client for a node, or an error if the node isn't ready and connected. The action is used in
 // error messages.
-func (c *catalog) connected(n *api.Node, action string) (api.Worker, error) {
+func (c *catalog) connected(n *api.Node, action string) (rpc.Worker, error) {
 	if n.Status != api.NodeReady {
 		return nil, api.Errorf(api.CodeUnavailable, "cannot %s: node %s is %s", action, n.Name, n.Status)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/scheduler"
 )
 
@@ -27,7 +28,7 @@ type volumeRig struct {
 }
 
 type volumeNode struct {
-	api.Worker
+	rpc.Worker
 	w  *volumeRig
 	id string
 }
@@ -76,7 +77,7 @@ func (w *volumeRig) run(name, volume string) {
 func (w *volumeRig) cluster() *catalog {
 	return &catalog{
 		snapshot: w.m.Snapshot, watch: w.m.Watch,
-		worker: func(id string) (api.Worker, error) {
+		worker: func(id string) (rpc.Worker, error) {
 			if id == "n3" {
 				return nil, api.Errorf(api.CodeUnavailable, "no session")
 			}

@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // catalog implements the operations for listing, creating and deleting volumes. Each node is the source of truth for
@@ -20,7 +21,7 @@ type catalog struct {
 	snapshot func() *fsm.Snapshot
 	// watch returns a channel that is closed the next time the key changes.
 	watch  func(fsm.WatchKey) <-chan struct{}
-	worker func(node string) (api.Worker, error)
+	worker func(node string) (rpc.Worker, error)
 	// allocations returns a node's non-terminal allocations.
 	allocations func(s *fsm.Snapshot, node string) []*api.Allocation
 }

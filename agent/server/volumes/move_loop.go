@@ -8,6 +8,7 @@ import (
 	"cube/agent/server/loop"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -25,7 +26,7 @@ const (
 // is idempotent, so a new leader resumes a move by restarting the current stage.
 type moveLoop struct {
 	loop.State
-	Worker func(node string) (api.Worker, error)
+	Worker func(node string) (rpc.Worker, error)
 }
 
 // Run starts a goroutine for each move. It blocks until ctx is done and all of the goroutines have exited.

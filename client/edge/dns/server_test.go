@@ -20,6 +20,7 @@ import (
 	"cube/api"
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
+	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
 )
 
@@ -40,7 +41,7 @@ func newServer(t *testing.T, resolvConf string) *Server {
 	c := Config{Table: table.New(false), Addresses: addresses, IPv6: func() bool { return false },
 		ResolvConf: filepath.Join(t.TempDir(), "resolv.conf"), Logger: hclog.NewNullLogger()}
 	check(t, os.WriteFile(c.ResolvConf, []byte(resolvConf), 0o600))
-	c.Table.Apply(&api.RoutingUpdate{Services: []*api.Service{
+	c.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{
 		{Name: "db", Version: 1},
 		{Name: "gone", Version: 1, Missing: true},
 		{Name: "db.shop", Version: 1, Job: "shop", Task: "db", Ports: []api.ServicePort{{Label: "sql", At: 5432}},
@@ -126,11 +127,11 @@ func TestRandomNamesAreLimited(t *testing.T) {
 			wg.Go(func() { answerFor(s, 200, "innocent") })
 			time.Sleep(time.Second)
 			sub, _ := s.config.Table.Subscription()
-			asked := slices.DeleteFunc(sub.Names, func(n api.FollowedName) bool { return n.Version != 0 })
+			asked := slices.DeleteFunc(sub.Names, func(n rpc.FollowedName) bool { return n.Version != 0 })
 			if len(asked) > 100 {
 				t.Errorf("%d clients made the node ask for %d names in a second", clients, len(asked))
 			}
-			if clients == 1 && !slices.Contains(asked, api.FollowedName{Name: "innocent"}) {
+			if clients == 1 && !slices.Contains(asked, rpc.FollowedName{Name: "innocent"}) {
 				t.Error("one client blocks the lookups of another")
 			}
 			if answerFor(s, 0, "db") != dns.RcodeSuccess {

@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
+	"cube/internal/lib/rpc"
 )
 
 type fixture struct {
@@ -24,7 +25,7 @@ func newFixture(t *testing.T) *fixture {
 }
 
 func (f *fixture) setEndpoints(endpoints ...api.Endpoint) {
-	f.config.Table.Apply(&api.RoutingUpdate{Services: []*api.Service{{Name: "mqtt", Version: 1, Endpoints: endpoints,
+	f.config.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: "mqtt", Version: 1, Endpoints: endpoints,
 		Ports: []api.ServicePort{{Label: "tcp", CloseUnhealthy: f.closeUnhealthy}, {Label: "udp", UDP: true}}}}})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
+	"cube/internal/lib/rpc"
 )
 
 func TestInstanceReachesItselfBeforeItIsHealthy(t *testing.T) {
@@ -16,7 +17,7 @@ func TestInstanceReachesItselfBeforeItIsHealthy(t *testing.T) {
 		own, sibling := endpoint("127.0.0.1:1"), endpoint("127.0.0.1:2")
 		own.State = api.EndpointUnready
 		set := func(name string, endpoints ...api.Endpoint) {
-			f.config.Table.Apply(&api.RoutingUpdate{Services: []*api.Service{{Name: name, Job: "shop", Task: "db",
+			f.config.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: name, Job: "shop", Task: "db",
 				Version: 1, Endpoints: endpoints, Ports: []api.ServicePort{{Label: "sql"}}}}})
 		}
 		set("db.shop")

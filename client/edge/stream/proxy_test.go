@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
 )
 
@@ -43,7 +44,7 @@ func (f *fixture) start(e api.Expose, proxyFrom ...netip.Prefix) *fixture {
 	tcp, udp := api.IngressPort{Expose: e, Service: "mqtt"}, api.IngressPort{Expose: e, Service: "mqtt", UDP: true}
 	tcp.Listen, tcp.Port = 1883, "tcp"
 	udp.Listen, udp.Port = 1883, "udp"
-	f.config.Table.Apply(&api.RoutingUpdate{Ingress: &api.Ingress{Ports: []api.IngressPort{tcp, udp}}})
+	f.config.Table.Apply(&rpc.RoutingUpdate{Ingress: &api.Ingress{Ports: []api.IngressPort{tcp, udp}}})
 	ctx, cancel := context.WithCancel(f.t.Context())
 	var wg sync.WaitGroup
 	wg.Go(func() { f.Expose(ctx, ExposeConfig{Sockets: newSockets{}, ProxyFrom: proxyFrom}) })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 // followFor is how long the table stays subscribed to a name after the name's last use. After that, the next lookup has
@@ -69,7 +70,7 @@ func (t *Table) find(name string, now time.Time) *Service {
 func (t *Table) follow(name string, now time.Time) *Service {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.services[name] == nil && len(t.services)-len(t.routed) >= api.MaxFollowedNames && !t.evict() {
+	if t.services[name] == nil && len(t.services)-len(t.routed) >= rpc.MaxFollowedNames && !t.evict() {
 		return nil
 	}
 	defer t.requested.Notify()
@@ -109,7 +110,7 @@ func (t *Table) dropUnused(now time.Time) {
 		}
 	}
 	// A service whose route was deleted now counts toward the limit.
-	for len(t.services)-len(t.routed) > api.MaxFollowedNames && t.evict() {
+	for len(t.services)-len(t.routed) > rpc.MaxFollowedNames && t.evict() {
 	}
 }
 
@@ -121,13 +122,13 @@ func (t *Table) drop(s *Service) {
 
 // Subscription returns the routing data to request from the servers, with sorted names. The channel is closed when
 // Lookup adds a name.
-func (t *Table) Subscription() (*api.Subscription, <-chan struct{}) {
+func (t *Table) Subscription() (*rpc.Subscription, <-chan struct{}) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	sub := &api.Subscription{Epoch: t.epoch, Index: t.index, Edge: t.edge, Ingress: t.ingress.Version,
+	sub := &rpc.Subscription{Epoch: t.epoch, Index: t.index, Edge: t.edge, Ingress: t.ingress.Version,
 		Certificates: t.certificates.Version}
 	for _, name := range slices.Sorted(maps.Keys(t.services)) {
-		sub.Names = append(sub.Names, api.FollowedName{Name: name, Version: t.services[name].Spec().Version})
+		sub.Names = append(sub.Names, rpc.FollowedName{Name: name, Version: t.services[name].Spec().Version})
 	}
 	return sub, t.requested.Wait()
 }

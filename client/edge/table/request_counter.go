@@ -5,20 +5,20 @@ import (
 	"sync"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 // requestCounter tracks the time integral of the number of in-flight HTTP requests. Periodic sampling would miss
 // bursts, and summing completed requests would miss hung requests.
 type requestCounter struct {
 	mu       sync.Mutex // guards the fields below
-	total    api.RequestTotal
+	total    rpc.RequestTotal
 	started  time.Time // zero until the first use
 	inFlight int64
 }
 
 // add brings the total up to date, changes the number of requests in flight by delta, and returns the total.
-func (c *requestCounter) add(delta int64) api.RequestTotal {
+func (c *requestCounter) add(delta int64) rpc.RequestTotal {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.started.IsZero() {
@@ -40,10 +40,10 @@ func (b *Backend) BeginRequest() { b.service.requests.add(1) }
 func (b *Backend) EndRequest() { b.service.requests.add(-1) }
 
 // RequestTotals reads the request counters of the named services. It omits services that the ingress doesn't refer to.
-func (t *Table) RequestTotals(services []string) map[string]api.RequestTotal {
+func (t *Table) RequestTotals(services []string) map[string]rpc.RequestTotal {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	totals := map[string]api.RequestTotal{}
+	totals := map[string]rpc.RequestTotal{}
 	for _, name := range services {
 		if t.routed[name] {
 			totals[name] = t.services[name].requests.add(0)

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 func TestRequestsAreWeightedByTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := func() *Table {
 			table := New(true)
-			table.Apply(&api.RoutingUpdate{Ingress: &api.Ingress{Routes: []api.IngressRoute{{Service: "web"}}}})
+			table.Apply(&rpc.RoutingUpdate{Ingress: &api.Ingress{Routes: []api.IngressRoute{{Service: "web"}}}})
 			return table
 		}
 		table := start()

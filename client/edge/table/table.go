@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -24,17 +25,17 @@ type Table struct {
 	services     map[string]*Service
 	routed       map[string]bool // the services that the ingress refers to
 	ingress      *api.Ingress
-	certificates *api.CertificateSet
+	certificates *rpc.CertificateSet
 }
 
 // New returns an empty table. On edge nodes, the table also subscribes to the ingress and the certificates.
 func New(edge bool) *Table {
 	return &Table{edge: edge, services: map[string]*Service{}, ingress: &api.Ingress{},
-		certificates: &api.CertificateSet{}}
+		certificates: &rpc.CertificateSet{}}
 }
 
 // Apply merges an update into the table, and unsubscribes from unused names.
-func (t *Table) Apply(u *api.RoutingUpdate) {
+func (t *Table) Apply(u *rpc.RoutingUpdate) {
 	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -90,17 +91,17 @@ func (t *Table) Ingress() *api.Ingress {
 }
 
 // Certificates returns the current certificates, with the same guarantees as Ingress.
-func (t *Table) Certificates() *api.CertificateSet {
+func (t *Table) Certificates() *rpc.CertificateSet {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.certificates
 }
 
 // Contents returns an update that restores the whole table, including its private keys.
-func (t *Table) Contents() *api.RoutingUpdate {
+func (t *Table) Contents() *rpc.RoutingUpdate {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	u := &api.RoutingUpdate{Epoch: t.epoch, Index: t.index, Ingress: t.ingress, Certificates: t.certificates}
+	u := &rpc.RoutingUpdate{Epoch: t.epoch, Index: t.index, Ingress: t.ingress, Certificates: t.certificates}
 	for _, name := range slices.Sorted(maps.Keys(t.services)) {
 		if spec := t.services[name].Spec(); spec.Version != 0 {
 			u.Services = append(u.Services, spec)

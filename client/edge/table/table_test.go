@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 // setWeb gives the service "web" these endpoints.
@@ -21,7 +22,7 @@ func setWeb(t *testing.T, table *Table, endpoints ...api.Endpoint) *Service {
 		endpoints[i].Address = netip.MustParseAddr("127.0.0.1")
 		endpoints[i].Ports = []uint16{uint16(endpoints[i].ID)}
 	}
-	table.Apply(&api.RoutingUpdate{Services: []*api.Service{
+	table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{
 		{Name: "web", Version: 1, Ports: []api.ServicePort{{Label: "http"}}, Endpoints: endpoints}}})
 	s, err := table.Lookup(t.Context(), "web")
 	if err != nil {
@@ -138,7 +139,7 @@ func TestNamesOnlyExpireWhileServersAnswer(t *testing.T) {
 			t.Error("the name expired while the servers were away")
 		}
 		time.Sleep(24 * time.Hour)
-		table.Apply(&api.RoutingUpdate{})
+		table.Apply(&rpc.RoutingUpdate{})
 		if table.Known("web") {
 			t.Error("an unused name is still followed")
 		}
@@ -150,10 +151,10 @@ func TestRandomNamesDoNotEvictServices(t *testing.T) {
 	setWeb(t, table)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	for i := range 2 * api.MaxFollowedNames {
+	for i := range 2 * rpc.MaxFollowedNames {
 		table.Lookup(ctx, fmt.Sprint("random-", i))
 	}
-	if sub, _ := table.Subscription(); len(sub.Names) != api.MaxFollowedNames || !table.Known("web") {
+	if sub, _ := table.Subscription(); len(sub.Names) != rpc.MaxFollowedNames || !table.Known("web") {
 		t.Errorf("following %d names; web is known: %v", len(sub.Names), table.Known("web"))
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/mholt/acmez/v3"
 	"github.com/mholt/acmez/v3/acme"
 
-	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 // certificateIndex indexes certificates and ACME challenges by host.
 type certificateIndex struct {
-	source     *api.CertificateSet
+	source     *rpc.CertificateSet
 	byHost     map[string]*certificate
 	challenges map[string]*certificate // for TLS-ALPN-01
 }

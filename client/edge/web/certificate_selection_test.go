@@ -13,11 +13,12 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 // setCertificates serves a new certificate for each host, and makes the client trust only those.
 func (e *edge) setCertificates(hosts ...string) {
-	set := &api.CertificateSet{Version: 1}
+	set := &rpc.CertificateSet{Version: 1}
 	roots := x509.NewCertPool()
 	for _, host := range hosts {
 		public, private, _ := ed25519.GenerateKey(nil)
@@ -27,10 +28,10 @@ func (e *edge) setCertificates(hosts ...string) {
 		key, _ := x509.MarshalPKCS8PrivateKey(private)
 		chain := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 		roots.AppendCertsFromPEM(chain)
-		set.Certificates = append(set.Certificates, api.ServedCertificate{Hosts: []string{host}, Chain: chain,
+		set.Certificates = append(set.Certificates, rpc.ServedCertificate{Hosts: []string{host}, Chain: chain,
 			Key: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})})
 	}
-	e.config.Table.Apply(&api.RoutingUpdate{Certificates: set})
+	e.config.Table.Apply(&rpc.RoutingUpdate{Certificates: set})
 	e.transport.CloseIdleConnections()
 	e.transport = e.transport.Clone()
 	e.transport.TLSClientConfig.RootCAs = roots
@@ -91,7 +92,7 @@ func TestChallenges(t *testing.T) {
 	}
 	set := *e.config.Table.Certificates()
 	set.Challenges = []api.Challenge{{Host: "web.test", Token: "token", KeyAuthorization: "token.key"}}
-	e.config.Table.Apply(&api.RoutingUpdate{Certificates: &set})
+	e.config.Table.Apply(&rpc.RoutingUpdate{Certificates: &set})
 	equal(t, "answer", e.get("http://web.test"+challengePath+"token").body, "token.key")
 	equal(t, "other token", e.get("http://web.test"+challengePath+"x").status, 308)
 	equal(t, "other host", e.get("http://other.test"+challengePath+"token").status, 404)

@@ -20,6 +20,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
+	"cube/internal/lib/rpc"
 )
 
 // patience is the wall-clock timeout for every wait.
@@ -85,11 +86,11 @@ func to(service string, r api.Route) api.IngressRoute {
 }
 
 func (e *edge) setRoutes(routes ...api.IngressRoute) {
-	e.config.Table.Apply(&api.RoutingUpdate{Ingress: &api.Ingress{Version: 1, Routes: routes}})
+	e.config.Table.Apply(&rpc.RoutingUpdate{Ingress: &api.Ingress{Version: 1, Routes: routes}})
 }
 
 func (e *edge) setService(name string, endpoints ...api.Endpoint) {
-	e.config.Table.Apply(&api.RoutingUpdate{Services: []*api.Service{{Name: name, Version: 1,
+	e.config.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: name, Version: 1,
 		Ports: []api.ServicePort{{Label: "http"}}, Endpoints: endpoints}}})
 }
 

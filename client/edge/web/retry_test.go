@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 // eachProtocol runs a test against instances that speak HTTP/1.1, and again with h2c.
@@ -186,7 +187,7 @@ func TestRequestFollowsARenamedTask(t *testing.T) {
 		e.setRoutes(to(service, api.Route{Host: "web.test"}))
 		e.setService(service, endpointAt(newInstance(t, says("new")).server.Listener))
 		gone := &api.Service{Name: "old.shop", Version: 1, Missing: true}
-		e.config.Table.Apply(&api.RoutingUpdate{Services: []*api.Service{gone}})
+		e.config.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{gone}})
 		equal(t, service, c.send("!").reply().status, want)
 	}
 }

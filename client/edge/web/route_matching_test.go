@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 func TestMatching(t *testing.T) {
@@ -78,7 +79,7 @@ func TestReadiness(t *testing.T) {
 	equal(t, "not ready", status(), 503)
 	e.SetReady(true)
 	equal(t, "ready", status(), 200)
-	e.config.Table.Apply(&api.RoutingUpdate{Ingress: &api.Ingress{Draining: true}})
+	e.config.Table.Apply(&rpc.RoutingUpdate{Ingress: &api.Ingress{Draining: true}})
 	equal(t, "draining", status(), 503)
 }
 

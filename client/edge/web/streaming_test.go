@@ -9,6 +9,7 @@ import (
 	"golang.org/x/net/websocket"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 func echoesUpgraded(w http.ResponseWriter, _ *http.Request) {
@@ -59,7 +60,7 @@ func TestCloseWhenUnhealthy(t *testing.T) {
 	i := newInstance(t, echoesUpgraded)
 	set := func(state api.EndpointState) {
 		i.State = state
-		e.config.Table.Apply(&api.RoutingUpdate{Services: []*api.Service{{Name: "web", Version: 1,
+		e.config.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: "web", Version: 1,
 			Ports: []api.ServicePort{{Label: "http", CloseUnhealthy: true}}, Endpoints: []api.Endpoint{i.Endpoint}}}})
 	}
 	set(api.EndpointHealthy)

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/client"
+	"cube/internal/lib/rpc"
 )
 
 // Following describes which service names the nodes follow.
@@ -43,7 +44,7 @@ type followers struct {
 // follower is a minimal routing table, because thousands of real routing tables would need more CPU than the servers.
 type follower struct {
 	*followers
-	sub       api.Subscription
+	sub       rpc.Subscription
 	endpoints map[string][]api.ID
 	started   chan struct{} // closed by followers.start
 }
@@ -58,7 +59,7 @@ func (fs *followers) attach(cfg *client.Config, following *Following, i int) {
 			n = edgeNames
 		}
 		for _, k := range r.Perm(len(names))[:min(n, len(names))] {
-			f.sub.Names = append(f.sub.Names, api.FollowedName{Name: names[k]})
+			f.sub.Names = append(f.sub.Names, rpc.FollowedName{Name: names[k]})
 		}
 	}
 	pick(following.Churning, following.ChurningPerNode)
@@ -84,7 +85,7 @@ func (f *follower) Fingerprint(n *api.Node) {
 
 // Subscription returns the current subscription without copying it, because the client is done with the result before
 // it calls Apply.
-func (f *follower) Subscription() (*api.Subscription, <-chan struct{}) {
+func (f *follower) Subscription() (*rpc.Subscription, <-chan struct{}) {
 	select {
 	case <-f.started:
 		return &f.sub, nil
@@ -106,7 +107,7 @@ func (fs *followers) start() {
 	}
 }
 
-func (f *follower) Apply(_ context.Context, u *api.RoutingUpdate) error {
+func (f *follower) Apply(_ context.Context, u *rpc.RoutingUpdate) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.sub.Epoch, f.sub.Index = u.Epoch, u.Index
@@ -122,10 +123,10 @@ func (f *follower) Apply(_ context.Context, u *api.RoutingUpdate) error {
 	}
 	arrivals.Updates++
 	for _, s := range u.Services {
-		if i := slices.IndexFunc(f.sub.Names, func(n api.FollowedName) bool { return n.Name == s.Name }); i >= 0 {
+		if i := slices.IndexFunc(f.sub.Names, func(n rpc.FollowedName) bool { return n.Name == s.Name }); i >= 0 {
 			f.sub.Names[i].Version = s.Version
 		} else {
-			f.sub.Names = append(f.sub.Names, api.FollowedName{Name: s.Name, Version: s.Version})
+			f.sub.Names = append(f.sub.Names, rpc.FollowedName{Name: s.Name, Version: s.Version})
 		}
 		old, ids := f.endpoints[s.Name], make([]api.ID, len(s.Endpoints))
 		for i := range s.Endpoints {
@@ -148,7 +149,7 @@ type reportTimer struct {
 	*followers
 }
 
-func (c reportTimer) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer, error) {
+func (c reportTimer) Report(ctx context.Context, r *rpc.Report) (*rpc.ReportAnswer, error) {
 	c.mu.Lock()
 	for i := range r.Statuses {
 		if s := &r.Statuses[i]; c.healthyAt != nil && s.Health == api.HealthHealthy && c.healthyAt[s.ID].IsZero() {
@@ -201,6 +202,6 @@ func (f *Fleet) EndpointCounts() (counts map[string][]int, err error) {
 }
 
 // RequestTotals reports no services, because a simulated node forwards no requests.
-func (*follower) RequestTotals(context.Context, []string) (map[string]api.RequestTotal, error) {
+func (*follower) RequestTotals(context.Context, []string) (map[string]rpc.RequestTotal, error) {
 	return nil, nil
 }

@@ -27,6 +27,7 @@ import (
 	"cube/client/edge"
 	"cube/client/edge/vip"
 	"cube/internal/bench/process"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -166,8 +167,8 @@ func (b *testbed) startEdge(ctx context.Context, keyPair []byte) error {
 	return b.cube.awaitPort(ctx, tcpPort, supervisor.LogPath())
 }
 
-func routingTable(keyPair []byte) *api.RoutingUpdate {
-	return &api.RoutingUpdate{
+func routingTable(keyPair []byte) *rpc.RoutingUpdate {
+	return &rpc.RoutingUpdate{
 		Services: []*api.Service{{Name: service, Version: 1, Job: "bench", Task: "web",
 			Ports:     []api.ServicePort{{Label: "http", At: 80}},
 			Endpoints: []api.Endpoint{{ID: 1, Address: netip.MustParseAddr(backendIP), Ports: []uint16{httpPort}}}}},
@@ -177,8 +178,8 @@ func routingTable(keyPair []byte) *api.RoutingUpdate {
 				{Service: service, Route: api.Route{Host: host, Port: "http", TLS: api.RouteTLSOff}},
 			},
 			Ports: []api.IngressPort{{Service: service, Expose: api.Expose{Listen: tcpPort, Port: "http"}}}},
-		Certificates: &api.CertificateSet{Version: 1,
-			Certificates: []api.ServedCertificate{{Hosts: []string{host}, Chain: keyPair, Key: keyPair}}},
+		Certificates: &rpc.CertificateSet{Version: 1,
+			Certificates: []rpc.ServedCertificate{{Hosts: []string{host}, Chain: keyPair, Key: keyPair}}},
 	}
 }
 

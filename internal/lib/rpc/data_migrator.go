@@ -13,10 +13,29 @@ import (
 	"cube/internal/lib/httpio"
 )
 
+// FetchRequest is used to fetch the sticky directory from an earlier allocation in the same slot.
+type FetchRequest struct {
+	Allocation api.ID // the allocation that takes over the directory
+	Previous   api.ID // the allocation that owns the directory
+	// Copied tells the old node that the directory has been copied and can be deleted. No data is sent in response.
+	Copied bool
+}
+
+// DataMigrator moves sticky directories between nodes.
+type DataMigrator interface {
+	// Fetch streams a directory through the servers to the node running the new allocation, using the format defined by
+	// package client/migrate. No other node may request the directory. The caller must close the stream, which is nil
+	// if r.Copied is set.
+	//
+	// Fetch returns CodeNotFound if the directory does not exist, CodeConflict if its node is down, and CodeBusy if the
+	// directory is still in use or the node is already sending too many directories.
+	Fetch(ctx context.Context, node string, r FetchRequest) (io.ReadCloser, error)
+}
+
 // NewMigrationHandler returns a handler that lets nodes fetch directories from each other through the server. The
 // sender function identifies the calling agent from the request context. Nodes can make requests only on their own
 // behalf, but servers can act on behalf of any node.
-func NewMigrationHandler(e api.DataMigrator, sender func(context.Context) (api.Role, string)) http.Handler {
+func NewMigrationHandler(e DataMigrator, sender func(context.Context) (api.Role, string)) http.Handler {
 	r := chi.NewRouter()
 	fetch := withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
 		node := chi.URLParam(r, "node")
@@ -31,7 +50,7 @@ func NewMigrationHandler(e api.DataMigrator, sender func(context.Context) (api.R
 			return
 		}
 		serveDirectory(w, r, func(ctx context.Context, copied bool) (io.ReadCloser, error) {
-			return e.Fetch(ctx, node, api.FetchRequest{Allocation: id, Previous: api.ID(previous), Copied: copied})
+			return e.Fetch(ctx, node, FetchRequest{Allocation: id, Previous: api.ID(previous), Copied: copied})
 		})
 	})
 	r.Get(pathFetch+"{node}/{id}/{previous}", fetch)
@@ -84,15 +103,15 @@ func fetch(ctx context.Context, client *http.Client, path, from string, copied b
 	return nil, httpio.ResponseError(resp, from)
 }
 
-// dataMigrator implements api.DataMigrator over a session.
+// dataMigrator implements DataMigrator over a session.
 type dataMigrator struct{ internalClient }
 
 // NewDataMigrator returns a client for the server at the other end of a session.
-func NewDataMigrator(rt http.RoundTripper) api.DataMigrator {
+func NewDataMigrator(rt http.RoundTripper) DataMigrator {
 	return dataMigrator{newInternalClient(rt)}
 }
 
-func (c dataMigrator) Fetch(ctx context.Context, node string, r api.FetchRequest) (io.ReadCloser, error) {
+func (c dataMigrator) Fetch(ctx context.Context, node string, r FetchRequest) (io.ReadCloser, error) {
 	return fetch(ctx, c.http, fmt.Sprintf("%s%s/%d/%d", pathFetch, node, r.Allocation, r.Previous), "the server",
 		r.Copied)
 }

@@ -11,9 +11,9 @@ import (
 )
 
 // migrator forwards requests from node n2 to a worker.
-type migrator struct{ api.Worker }
+type migrator struct{ Worker }
 
-func (m migrator) Fetch(ctx context.Context, node string, r api.FetchRequest) (io.ReadCloser, error) {
+func (m migrator) Fetch(ctx context.Context, node string, r FetchRequest) (io.ReadCloser, error) {
 	if node != "n2" || r.Allocation != 9 {
 		return nil, api.Errorf(api.CodeInternal, "%s requested %+v", node, r)
 	}
@@ -31,7 +31,7 @@ func TestFetchDirectory(t *testing.T) {
 	defer http.DefaultTransport.(*http.Transport).CloseIdleConnections()
 	fetch := func(node string, previous api.ID, taken bool) (string, error) {
 		in, err := NewDataMigrator(redirect{server.URL}).Fetch(t.Context(), node,
-			api.FetchRequest{Allocation: 9, Previous: previous, Copied: taken})
+			FetchRequest{Allocation: 9, Previous: previous, Copied: taken})
 		if err != nil || in == nil {
 			return "", err
 		}

@@ -9,7 +9,7 @@ import (
 
 // BenchmarkReport encodes and decodes a report with 1,000 statuses.
 func BenchmarkReport(b *testing.B) {
-	report := &api.Report{Node: "n1", Ready: true}
+	report := &Report{Node: "n1", Ready: true}
 	for i := range 1000 {
 		report.Statuses = append(report.Statuses,
 			api.AllocationStatus{ID: api.ID(i * 7), Seq: 3, Phase: api.PhaseRunning,
@@ -21,7 +21,7 @@ func BenchmarkReport(b *testing.B) {
 
 // BenchmarkPollAnswer encodes and decodes a poll answer with 1,000 assignments.
 func BenchmarkPollAnswer(b *testing.B) {
-	answer := &api.PollAnswer{Epoch: 1, Index: 9}
+	answer := &PollAnswer{Epoch: 1, Index: 9}
 	for i := range 1000 {
 		answer.Assignments = append(answer.Assignments, api.Assignment{ID: api.ID(i * 7), Job: fmt.Sprint("web-", i/10),
 			Version: 1, Task: "web", Slot: uint32(i % 10),

@@ -12,7 +12,7 @@ import (
 // maxServiceName is large enough for the longest DNS name, even if each of its bytes is escaped.
 const maxServiceName = 1024
 
-func encodeFollowRequest(f *api.FollowRequest) []byte {
+func encodeFollowRequest(f *FollowRequest) []byte {
 	w := newLayoutWriter(96 + 40*len(f.Names))
 	w.String(f.Node)
 	w.Uvarint(f.Incarnation)
@@ -29,13 +29,13 @@ func encodeFollowRequest(f *api.FollowRequest) []byte {
 	return w.B
 }
 
-func decodeFollowRequest(b []byte) (*api.FollowRequest, error) {
+func decodeFollowRequest(b []byte) (*FollowRequest, error) {
 	r := newLayoutReader(b)
-	f := &api.FollowRequest{Node: r.String(), Incarnation: r.Uvarint(), Subscription: api.Subscription{
+	f := &FollowRequest{Node: r.String(), Incarnation: r.Uvarint(), Subscription: Subscription{
 		Epoch: r.Uvarint32(), Index: r.Uvarint(), Edge: r.Bool(), Ingress: r.Uvarint(), Certificates: r.Uvarint()}}
-	f.Names = wire.Slice[api.FollowedName](r.Count(9))
+	f.Names = wire.Slice[FollowedName](r.Count(9))
 	for i := range f.Names {
-		f.Names[i] = api.FollowedName{Name: r.String(), Version: r.hash()}
+		f.Names[i] = FollowedName{Name: r.String(), Version: r.hash()}
 		if len(f.Names[i].Name) > maxServiceName {
 			r.Fail("service name must not exceed %d bytes", maxServiceName)
 		}
@@ -45,7 +45,7 @@ func decodeFollowRequest(b []byte) (*api.FollowRequest, error) {
 
 // encodeRoutingUpdate encodes an update. It uses JSON for the ingress and the certificates, since they rarely change
 // and only edge nodes receive them.
-func encodeRoutingUpdate(u *api.RoutingUpdate) ([]byte, error) {
+func encodeRoutingUpdate(u *RoutingUpdate) ([]byte, error) {
 	w := newLayoutWriter(32 + 256*len(u.Services))
 	w.Uvarint(uint64(u.Epoch))
 	w.Uvarint(u.Index)
@@ -57,15 +57,15 @@ func encodeRoutingUpdate(u *api.RoutingUpdate) ([]byte, error) {
 	return w.B, err
 }
 
-func decodeRoutingUpdate(b []byte) (*api.RoutingUpdate, error) {
+func decodeRoutingUpdate(b []byte) (*RoutingUpdate, error) {
 	r := newLayoutReader(b)
-	u := &api.RoutingUpdate{Epoch: r.Uvarint32(), Index: r.Uvarint()}
+	u := &RoutingUpdate{Epoch: r.Uvarint32(), Index: r.Uvarint()}
 	u.Services = wire.Slice[*api.Service](r.Count(14))
 	for i := range u.Services {
 		u.Services[i] = r.service()
 	}
 	u.Ingress = readOptional[api.Ingress](r)
-	u.Certificates = readOptional[api.CertificateSet](r)
+	u.Certificates = readOptional[CertificateSet](r)
 	return u, r.done()
 }
 

@@ -5,7 +5,7 @@ import (
 	"cube/internal/lib/wire"
 )
 
-func encodePollRequest(p *api.PollRequest) []byte {
+func encodePollRequest(p *PollRequest) []byte {
 	w := newLayoutWriter(128)
 	w.String(p.Node)
 	w.Uvarint(p.Incarnation)
@@ -16,14 +16,14 @@ func encodePollRequest(p *api.PollRequest) []byte {
 	return w.B
 }
 
-func decodePollRequest(b []byte) (*api.PollRequest, error) {
-	r, p := newLayoutReader(b), new(api.PollRequest)
+func decodePollRequest(b []byte) (*PollRequest, error) {
+	r, p := newLayoutReader(b), new(PollRequest)
 	p.Node, p.Incarnation, p.Epoch = r.String(), r.Uvarint(), r.Uvarint32()
 	p.Index, p.Seen, p.Load = r.Uvarint(), r.Uvarint(), r.load()
 	return p, r.done()
 }
 
-func encodePollAnswer(p *api.PollAnswer) []byte {
+func encodePollAnswer(p *PollAnswer) []byte {
 	size := 128 + 32*len(p.Assignments)
 	for i := range p.Specs {
 		size += 32 + len(p.Specs[i].Body)
@@ -47,14 +47,14 @@ func encodePollAnswer(p *api.PollAnswer) []byte {
 	return w.B
 }
 
-func decodePollAnswer(b []byte) (*api.PollAnswer, error) {
-	r, p := newLayoutReader(b), new(api.PollAnswer)
+func decodePollAnswer(b []byte) (*PollAnswer, error) {
+	r, p := newLayoutReader(b), new(PollAnswer)
 	p.Epoch, p.Index = r.Uvarint32(), r.Uvarint()
 	p.Register, p.NoLeader, p.Excess, p.Redirect, p.Servers = r.Bool(), r.Bool(), r.Float(), r.Bool(), r.strings()
 	p.Avoid = r.String()
-	p.Specs = wire.Slice[api.JobSpec](r.Count(3))
+	p.Specs = wire.Slice[JobSpec](r.Count(3))
 	for i := range p.Specs {
-		p.Specs[i] = api.JobSpec{Job: r.String(), Version: r.Uvarint(), Body: r.Bytes()}
+		p.Specs[i] = JobSpec{Job: r.String(), Version: r.Uvarint(), Body: r.Bytes()}
 	}
 	p.Assignments = r.assignments()
 	return p, r.done()

@@ -7,7 +7,7 @@ import (
 	"cube/internal/lib/wire"
 )
 
-func (w *layoutWriter) report(p *api.Report) {
+func (w *layoutWriter) report(p *Report) {
 	w.String(p.Node)
 	w.Uvarint(p.Incarnation)
 	w.Bool(p.Ready)
@@ -34,7 +34,7 @@ func (w *layoutWriter) report(p *api.Report) {
 	}
 }
 
-func (r *layoutReader) report(p *api.Report) {
+func (r *layoutReader) report(p *Report) {
 	p.Node, p.Incarnation, p.Ready, p.Load = r.String(), r.Uvarint(), r.Bool(), r.load()
 	p.Statuses = wire.Slice[api.AllocationStatus](r.Count(13))
 	last, started := api.ID(0), int64(0)
@@ -51,19 +51,19 @@ func (r *layoutReader) report(p *api.Report) {
 	}
 }
 
-func encodeReport(p *api.Report) []byte {
+func encodeReport(p *Report) []byte {
 	w := newLayoutWriter(128 + 32*len(p.Statuses))
 	w.report(p)
 	return w.B
 }
 
-func decodeReport(b []byte) (*api.Report, error) {
-	r, p := newLayoutReader(b), new(api.Report)
+func decodeReport(b []byte) (*Report, error) {
+	r, p := newLayoutReader(b), new(Report)
 	r.report(p)
 	return p, r.done()
 }
 
-func (w *layoutWriter) reportAnswer(p *api.ReportAnswer) {
+func (w *layoutWriter) reportAnswer(p *ReportAnswer) {
 	w.Uvarint(p.Index)
 	w.Varint(int64(p.Spacing))
 	w.Varint(int64(p.LoadEvery))
@@ -73,7 +73,7 @@ func (w *layoutWriter) reportAnswer(p *api.ReportAnswer) {
 	}
 }
 
-func (r *layoutReader) reportAnswer(p *api.ReportAnswer) {
+func (r *layoutReader) reportAnswer(p *ReportAnswer) {
 	p.Index = r.Uvarint()
 	p.Spacing, p.LoadEvery = time.Duration(r.Varint()), time.Duration(r.Varint())
 	p.Unknown = wire.Slice[api.ID](r.Count(1))
@@ -82,19 +82,19 @@ func (r *layoutReader) reportAnswer(p *api.ReportAnswer) {
 	}
 }
 
-func encodeReportAnswer(p *api.ReportAnswer) []byte {
+func encodeReportAnswer(p *ReportAnswer) []byte {
 	w := newLayoutWriter(32)
 	w.reportAnswer(p)
 	return w.B
 }
 
-func decodeReportAnswer(b []byte) (*api.ReportAnswer, error) {
-	r, p := newLayoutReader(b), new(api.ReportAnswer)
+func decodeReportAnswer(b []byte) (*ReportAnswer, error) {
+	r, p := newLayoutReader(b), new(ReportAnswer)
 	r.reportAnswer(p)
 	return p, r.done()
 }
 
-func encodeReportBatch(p *api.ReportBatch) []byte {
+func encodeReportBatch(p *ReportBatch) []byte {
 	size := 16
 	for i := range p.Reports {
 		size += 64 + 32*len(p.Reports[i].Statuses)
@@ -107,16 +107,16 @@ func encodeReportBatch(p *api.ReportBatch) []byte {
 	return w.B
 }
 
-func decodeReportBatch(b []byte) (*api.ReportBatch, error) {
-	r, p := newLayoutReader(b), new(api.ReportBatch)
-	p.Reports = wire.Slice[api.Report](r.Count(5))
+func decodeReportBatch(b []byte) (*ReportBatch, error) {
+	r, p := newLayoutReader(b), new(ReportBatch)
+	p.Reports = wire.Slice[Report](r.Count(5))
 	for i := range p.Reports {
 		r.report(&p.Reports[i])
 	}
 	return p, r.done()
 }
 
-func encodeReportBatchAnswer(p *api.ReportBatchAnswer) []byte {
+func encodeReportBatchAnswer(p *ReportBatchAnswer) []byte {
 	w := newLayoutWriter(16 + 16*len(p.Answers))
 	w.Uvarint(uint64(len(p.Answers)))
 	for i := range p.Answers {
@@ -131,9 +131,9 @@ func encodeReportBatchAnswer(p *api.ReportBatchAnswer) []byte {
 	return w.B
 }
 
-func decodeReportBatchAnswer(b []byte) (*api.ReportBatchAnswer, error) {
-	r, p := newLayoutReader(b), new(api.ReportBatchAnswer)
-	p.Answers = wire.Slice[api.ReportOutcome](r.Count(4))
+func decodeReportBatchAnswer(b []byte) (*ReportBatchAnswer, error) {
+	r, p := newLayoutReader(b), new(ReportBatchAnswer)
+	p.Answers = wire.Slice[ReportOutcome](r.Count(4))
 	for i := range p.Answers {
 		a := &p.Answers[i]
 		r.reportAnswer(&a.ReportAnswer)

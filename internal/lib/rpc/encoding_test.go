@@ -28,7 +28,7 @@ func fill(v reflect.Value, r *rand.Rand) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		switch v.Interface().(type) {
-		case *api.Ingress, *api.CertificateSet: // sent as JSON, so no field can be missing
+		case *api.Ingress, *CertificateSet: // sent as JSON, so no field can be missing
 			v.Set(reflect.New(v.Type().Elem()))
 			return
 		}
@@ -112,44 +112,44 @@ func TestLayouts(t *testing.T) {
 
 // machines is a fake that answers each call with fields from the request.
 type machines struct {
-	api.AccessPeer
-	api.RestartPeer
+	AccessPeer
+	RestartPeer
 	failing error
 }
 
-func (m machines) Register(_ context.Context, r *api.Registration) (*api.RegistrationAnswer, error) {
-	return &api.RegistrationAnswer{ClusterID: "of " + r.Node.Name, Directives: []api.Directive{api.DirectiveStop},
+func (m machines) Register(_ context.Context, r *Registration) (*RegistrationAnswer, error) {
+	return &RegistrationAnswer{ClusterID: "of " + r.Node.Name, Directives: []api.Directive{api.DirectiveStop},
 		Index: r.Index}, m.failing
 }
-func (m machines) Poll(_ context.Context, r *api.PollRequest) (*api.PollAnswer, error) {
-	return &api.PollAnswer{Epoch: r.Epoch, Index: r.Index + 1}, m.failing
+func (m machines) Poll(_ context.Context, r *PollRequest) (*PollAnswer, error) {
+	return &PollAnswer{Epoch: r.Epoch, Index: r.Index + 1}, m.failing
 }
-func (m machines) Report(_ context.Context, r *api.Report) (*api.ReportAnswer, error) {
-	return &api.ReportAnswer{Index: r.Statuses[0].Seq}, m.failing
-}
-
-func (m machines) AllocationSecrets(context.Context, *api.SecretQuery) (*api.SecretAnswer, error) {
-	return &api.SecretAnswer{}, nil
+func (m machines) Report(_ context.Context, r *Report) (*ReportAnswer, error) {
+	return &ReportAnswer{Index: r.Statuses[0].Seq}, m.failing
 }
 
-func (m machines) NeededImages(context.Context, *api.ImageQuery) (*api.ImageAnswer, error) {
-	return &api.ImageAnswer{}, nil
+func (m machines) AllocationSecrets(context.Context, *SecretQuery) (*SecretAnswer, error) {
+	return &SecretAnswer{}, nil
 }
-func (m machines) Sessions(_ context.Context, r *api.SessionReport) (*api.SessionAnswer, error) {
-	return &api.SessionAnswer{Share: float64(len(r.Up)) / 2}, m.failing
+
+func (m machines) NeededImages(context.Context, *ImageQuery) (*ImageAnswer, error) {
+	return &ImageAnswer{}, nil
 }
-func (m machines) Enroll(ctx context.Context, r *api.Registration) (*api.RegistrationAnswer, error) {
+func (m machines) Sessions(_ context.Context, r *SessionReport) (*SessionAnswer, error) {
+	return &SessionAnswer{Share: float64(len(r.Up)) / 2}, m.failing
+}
+func (m machines) Enroll(ctx context.Context, r *Registration) (*RegistrationAnswer, error) {
 	return m.Register(ctx, r)
 }
 func (m machines) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
 	return &api.JoinAnswer{Receipt: a.Ticket}, nil
 }
 
-func (m machines) Deliver(_ context.Context, b *api.ReportBatch) (*api.ReportBatchAnswer, error) {
-	out := &api.ReportBatchAnswer{}
+func (m machines) Deliver(_ context.Context, b *ReportBatch) (*ReportBatchAnswer, error) {
+	out := &ReportBatchAnswer{}
 	for _, r := range b.Reports {
 		out.Answers = append(out.Answers,
-			api.ReportOutcome{ReportAnswer: api.ReportAnswer{Index: r.Incarnation},
+			ReportOutcome{ReportAnswer: ReportAnswer{Index: r.Incarnation},
 				Refused: &api.Error{Code: api.CodeConflict, Message: r.Node}})
 	}
 	return out, m.failing
@@ -167,36 +167,36 @@ func TestCalls(t *testing.T) {
 	}
 	asNode, asServer := calls(machines{}, api.RoleClient, "n1"), calls(machines{}, api.RoleServer, "s1")
 	d, p := NewDispatcher(asNode), NewPeer(asServer)
-	registration := &api.Registration{Node: &api.Node{ID: "n1", Name: "rack"}, Index: 7}
+	registration := &Registration{Node: &api.Node{ID: "n1", Name: "rack"}, Index: 7}
 	if a, err := d.Register(ctx, registration); err != nil || a.ClusterID != "of rack" || a.Index != 7 ||
 		a.Directives[0] != api.DirectiveStop {
 		t.Errorf("register: %+v, %v", a, err)
 	}
-	if a, err := d.Poll(ctx, &api.PollRequest{Node: "n1", Epoch: 3, Index: 4}); err != nil || a.Epoch != 3 ||
+	if a, err := d.Poll(ctx, &PollRequest{Node: "n1", Epoch: 3, Index: 4}); err != nil || a.Epoch != 3 ||
 		a.Index != 5 {
 		t.Errorf("poll: %+v, %v", a, err)
 	}
-	if a, err := d.Report(ctx, &api.Report{Node: "n1", Statuses: []api.AllocationStatus{{Seq: 9}}}); err != nil ||
+	if a, err := d.Report(ctx, &Report{Node: "n1", Statuses: []api.AllocationStatus{{Seq: 9}}}); err != nil ||
 		a.Index != 9 {
 		t.Errorf("report: %+v, %v", a, err)
 	}
-	if a, err := p.Sessions(ctx, &api.SessionReport{Up: make([]api.NodeSession, 3)}); err != nil || a.Share != 1.5 {
+	if a, err := p.Sessions(ctx, &SessionReport{Up: make([]NodeSession, 3)}); err != nil || a.Share != 1.5 {
 		t.Errorf("sessions: %+v, %v", a, err)
 	}
 	if a, err := p.Enroll(ctx, registration); err != nil || a.ClusterID != "of rack" {
 		t.Errorf("enroll: %+v, %v", a, err)
 	}
-	if a, err := p.Deliver(ctx, &api.ReportBatch{Reports: []api.Report{{Node: "a", Incarnation: 1},
+	if a, err := p.Deliver(ctx, &ReportBatch{Reports: []Report{{Node: "a", Incarnation: 1},
 		{Node: "b", Incarnation: 2}}}); err != nil ||
 		len(a.Answers) != 2 || a.Answers[1].Index != 2 || a.Answers[1].Refused.Message != "b" {
 		t.Errorf("deliver: %+v, %v", a, err)
 	}
 
 	for what, err := range map[string]error{
-		"for another node":   func() error { _, err := d.Poll(ctx, &api.PollRequest{Node: "n2"}); return err }(),
-		"a node as a server": func() error { _, err := NewPeer(asNode).Deliver(ctx, &api.ReportBatch{}); return err }(),
+		"for another node":   func() error { _, err := d.Poll(ctx, &PollRequest{Node: "n2"}); return err }(),
+		"a node as a server": func() error { _, err := NewPeer(asNode).Deliver(ctx, &ReportBatch{}); return err }(),
 		"a node asks for the restart lock": func() error {
-			_, err := NewPeer(asNode).GrantRestartLock(ctx, &api.RestartLockRequest{})
+			_, err := NewPeer(asNode).GrantRestartLock(ctx, &RestartLockRequest{})
 			return err
 		}(),
 		"a node asking for facts": func() error {
@@ -205,14 +205,14 @@ func TestCalls(t *testing.T) {
 		}(),
 		"a server as a node": func() error {
 			_,
-				err := NewDispatcher(asServer).Poll(ctx, &api.PollRequest{Node: "s1"})
+				err := NewDispatcher(asServer).Poll(ctx, &PollRequest{Node: "s1"})
 			return err
 		}(),
 		"nobody": func() error {
-			_, err := NewDispatcher(calls(machines{}, "", "")).Poll(ctx, &api.PollRequest{})
+			_, err := NewDispatcher(calls(machines{}, "", "")).Poll(ctx, &PollRequest{})
 			return err
 		}(),
-		"a registration of none": func() error { _, err := d.Register(ctx, &api.Registration{}); return err }(),
+		"a registration of none": func() error { _, err := d.Register(ctx, &Registration{}); return err }(),
 	} {
 		if api.CodeOf(err) != api.CodeForbidden {
 			t.Errorf("%s: %v", what, err)
@@ -226,13 +226,13 @@ func TestCalls(t *testing.T) {
 		t.Errorf("damaged request: %v", err)
 	}
 	failing := NewDispatcher(calls(machines{failing: api.Errorf(api.CodeBusy, "no")}, api.RoleClient, "n1"))
-	if _, err := failing.Poll(ctx, &api.PollRequest{Node: "n1"}); api.CodeOf(err) != api.CodeBusy {
+	if _, err := failing.Poll(ctx, &PollRequest{Node: "n1"}); api.CodeOf(err) != api.CodeBusy {
 		t.Errorf("a failure: %v", err)
 	}
 }
 
-func (m machines) Follow(context.Context, *api.FollowRequest) (*api.RoutingUpdate, error) {
-	return &api.RoutingUpdate{}, nil
+func (m machines) Follow(context.Context, *FollowRequest) (*RoutingUpdate, error) {
+	return &RoutingUpdate{}, nil
 }
 
 func TestEncodeJob(t *testing.T) {
@@ -289,16 +289,16 @@ func TestDecodeJobFromNewerServer(t *testing.T) {
 // TestRegistrationKeepsDriversApart checks that a driver without attributes does not inherit another driver's
 // attributes. Some decoders reuse the memory of one map value for the next.
 func TestRegistrationKeepsDriversApart(t *testing.T) {
-	want := &api.Registration{Node: &api.Node{ID: "n1", Drivers: map[string]api.DriverInfo{
+	want := &Registration{Node: &api.Node{ID: "n1", Drivers: map[string]api.DriverInfo{
 		"docker":   {Detected: true, Healthy: true, Attributes: map[string]string{"version": "28"}},
 		"raw_exec": {Detected: true},
 		"other":    {Reason: "not installed", Attributes: map[string]string{"path": "/opt"}},
 	}}}
-	var got *api.Registration
+	var got *Registration
 	calls := map[string]CallFunc{}
-	serve(calls, registerMethod(), func(_ context.Context, in *api.Registration) (*api.RegistrationAnswer, error) {
+	serve(calls, registerMethod(), func(_ context.Context, in *Registration) (*RegistrationAnswer, error) {
 		got = in
-		return &api.RegistrationAnswer{}, nil
+		return &RegistrationAnswer{}, nil
 	})
 	if _, err := registerMethod().call(t.Context(), calls["register"], want); err != nil {
 		t.Fatal(err)

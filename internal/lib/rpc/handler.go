@@ -11,23 +11,23 @@ type senderFunc = func(context.Context) (api.Role, string)
 
 // NewHandler returns the server-side handler for RPCs from other agents. Nodes can make calls only on their own
 // behalf, and some methods are restricted to servers.
-func NewHandler(d api.Dispatcher, p api.Peer, sender senderFunc) CallFunc {
+func NewHandler(d Dispatcher, p Peer, sender senderFunc) CallFunc {
 	methods := make(map[string]CallFunc)
 	serveAccessPeer(methods, p, sender)
 	serveRestartPeer(methods, p, sender)
-	registering := func(in *api.Registration) string {
+	registering := func(in *Registration) string {
 		if in.Node == nil {
 			return ""
 		}
 		return in.Node.ID
 	}
 	serve(methods, registerMethod(), fromNode(sender, registering, d.Register))
-	serve(methods, pollMethod(), fromNode(sender, func(in *api.PollRequest) string { return in.Node }, d.Poll))
-	serve(methods, followMethod(), fromNode(sender, func(in *api.FollowRequest) string { return in.Node }, d.Follow))
-	serve(methods, reportMethod(), fromNode(sender, func(in *api.Report) string { return in.Node }, d.Report))
-	serve(methods, imagesMethod(), fromNode(sender, func(in *api.ImageQuery) string { return in.Node }, d.NeededImages))
+	serve(methods, pollMethod(), fromNode(sender, func(in *PollRequest) string { return in.Node }, d.Poll))
+	serve(methods, followMethod(), fromNode(sender, func(in *FollowRequest) string { return in.Node }, d.Follow))
+	serve(methods, reportMethod(), fromNode(sender, func(in *Report) string { return in.Node }, d.Report))
+	serve(methods, imagesMethod(), fromNode(sender, func(in *ImageQuery) string { return in.Node }, d.NeededImages))
 	serve(methods, secretsMethod(),
-		fromNode(sender, func(in *api.SecretQuery) string { return in.Node }, d.AllocationSecrets))
+		fromNode(sender, func(in *SecretQuery) string { return in.Node }, d.AllocationSecrets))
 	serve(methods, sessionsMethod(), fromServer(sender, p.Sessions))
 	serve(methods, methodServerFacts, fromServer(sender, p.ServerFacts))
 	serve(methods, enrollMethod(), fromServer(sender, p.Enroll))
@@ -69,7 +69,7 @@ func fromServer[In, Out any](sender senderFunc, f handlerFunc[In, Out]) handlerF
 	}
 }
 
-func serveAccessPeer(methods map[string]CallFunc, p api.Peer, sender senderFunc) {
+func serveAccessPeer(methods map[string]CallFunc, p Peer, sender senderFunc) {
 	serve(methods, methodLookupUser, fromServer(sender, p.LookupUser))
 	serve(methods, methodCommitAudit, fromServer(sender, p.CommitAudit))
 	serve(methods, methodAuditLines, fromServer(sender, p.AuditLines))
@@ -77,7 +77,7 @@ func serveAccessPeer(methods map[string]CallFunc, p api.Peer, sender senderFunc)
 	serve(methods, methodVerifyAuditCopy, fromServer(sender, p.VerifyAuditCopy))
 }
 
-func serveRestartPeer(methods map[string]CallFunc, p api.Peer, sender senderFunc) {
+func serveRestartPeer(methods map[string]CallFunc, p Peer, sender senderFunc) {
 	serve(methods, methodGrantRestartLock, fromServer(sender, p.GrantRestartLock))
 	serve(methods, methodProgress, fromServer(sender, p.Progress))
 }

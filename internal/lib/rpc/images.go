@@ -16,6 +16,41 @@ import (
 	"cube/internal/lib/httpio"
 )
 
+// ImageRequest is sent by a node to download an image for one of its allocations.
+type ImageRequest struct {
+	Node       string // set by the server, from the node's certificate
+	Allocation api.ID
+	Image      string // the image's digest
+	Index      uint64 // the latest index that the node has seen
+}
+
+// ImageSource lets nodes download images from the cluster's store. Its methods return CodeForbidden unless the
+// allocation is on the node and uses the image, and CodeNotFound if the allocation has ended.
+type ImageSource interface {
+	ImageManifest(ctx context.Context, r ImageRequest) (*api.ImageManifest, error)
+	// OpenImageBlob streams one of the image's blobs. The caller must verify the digest and close the stream.
+	// OpenImageBlob returns CodeBusy if the server is already sending too many blobs, and CodeNotFound if no server has
+	// the blob.
+	OpenImageBlob(ctx context.Context, r ImageRequest, digest string) (io.ReadCloser, error)
+}
+
+// BlobSet is a list of blobs in one namespace.
+type BlobSet struct {
+	Namespace string
+	Blobs     []api.Blob
+}
+
+// ImagePeer is the server-to-server API of the image store.
+type ImagePeer interface {
+	// OpenLocalBlob streams a blob from the server's own disk, or returns CodeNotFound.
+	OpenLocalBlob(ctx context.Context, namespace, digest string) (io.ReadCloser, error)
+	// ReplicateBlobs fetches any missing blobs from the other servers. When it returns nil, all blobs are on disk and
+	// are protected from cleanup until the push has had time to finish.
+	ReplicateBlobs(ctx context.Context, set BlobSet) error
+	// LeaderIndex returns an index that includes every acknowledged write. Only the leader can handle this call.
+	LeaderIndex(ctx context.Context) (uint64, error)
+}
+
 // Servers use these paths to serve images to nodes and to other servers. They are only available over sessions.
 const (
 	PathImageSource = "/v1/dispatch/images/"
@@ -23,11 +58,11 @@ const (
 )
 
 // NewImageSourceHandler serves PathImageSource. Each request is made on behalf of the node that opened the session.
-func NewImageSourceHandler(source api.ImageSource, sender senderFunc) http.Handler {
-	request := func(r *http.Request, id api.ID) api.ImageRequest {
+func NewImageSourceHandler(source ImageSource, sender senderFunc) http.Handler {
+	request := func(r *http.Request, id api.ID) ImageRequest {
 		_, node := sender(r.Context())
 		index, _ := strconv.ParseUint(r.URL.Query().Get("index"), 10, 64) // a missing index means no waiting
-		return api.ImageRequest{Node: node, Allocation: id, Image: httpio.Param(r, "image"), Index: index}
+		return ImageRequest{Node: node, Allocation: id, Image: httpio.Param(r, "image"), Index: index}
 	}
 	r := chi.NewRouter()
 	r.Get(PathImageSource+"{id}/{image}", withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
@@ -46,13 +81,13 @@ func NewImageSourceHandler(source api.ImageSource, sender senderFunc) http.Handl
 }
 
 // NewImagePeerHandler serves PathImagePeer to other servers.
-func NewImagePeerHandler(p api.ImagePeer, sender senderFunc) http.Handler {
+func NewImagePeerHandler(p ImagePeer, sender senderFunc) http.Handler {
 	r := chi.NewRouter()
 	r.Get(PathImagePeer+"blobs/{namespace}/{blob}", func(w http.ResponseWriter, r *http.Request) {
 		stream, err := p.OpenLocalBlob(r.Context(), httpio.Param(r, "namespace"), httpio.Param(r, "blob"))
 		serveBlob(w, stream, err)
 	})
-	r.Post(PathImagePeer+"replicate", internalHandler(func(ctx context.Context, set *api.BlobSet) (*struct{}, error) {
+	r.Post(PathImagePeer+"replicate", internalHandler(func(ctx context.Context, set *BlobSet) (*struct{}, error) {
 		return &struct{}{}, p.ReplicateBlobs(ctx, *set)
 	}))
 	r.Post(PathImagePeer+"index", internalHandler(func(ctx context.Context, _ *struct{}) (*uint64, error) {
@@ -88,20 +123,20 @@ type imageTransfer struct {
 }
 
 // NewImageSource returns a client for the server at the other end of a node's session.
-func NewImageSource(rt http.RoundTripper) api.ImageSource {
+func NewImageSource(rt http.RoundTripper) ImageSource {
 	return imageTransfer{newInternalClient(rt), rest.NewTransportClient(rt)}
 }
 
 // NewImagePeer returns a client for the remote end of a server-to-server session.
-func NewImagePeer(rt http.RoundTripper) api.ImagePeer {
+func NewImagePeer(rt http.RoundTripper) ImagePeer {
 	return imageTransfer{newInternalClient(rt), rest.NewTransportClient(rt)}
 }
 
-func imagePath(r api.ImageRequest, suffix string) string {
+func imagePath(r ImageRequest, suffix string) string {
 	return fmt.Sprintf("%s%d/%s%s?index=%d", PathImageSource, r.Allocation, url.PathEscape(r.Image), suffix, r.Index)
 }
 
-func (t imageTransfer) ImageManifest(ctx context.Context, r api.ImageRequest) (*api.ImageManifest, error) {
+func (t imageTransfer) ImageManifest(ctx context.Context, r ImageRequest) (*api.ImageManifest, error) {
 	body, err := t.client.Download(ctx, imagePath(r, ""))
 	if err != nil {
 		return nil, err
@@ -114,7 +149,7 @@ func (t imageTransfer) ImageManifest(ctx context.Context, r api.ImageRequest) (*
 	return manifest, nil
 }
 
-func (t imageTransfer) OpenImageBlob(ctx context.Context, r api.ImageRequest, digest string) (io.ReadCloser, error) {
+func (t imageTransfer) OpenImageBlob(ctx context.Context, r ImageRequest, digest string) (io.ReadCloser, error) {
 	return t.client.Download(ctx, imagePath(r, "/"+url.PathEscape(digest)))
 }
 
@@ -122,8 +157,8 @@ func (t imageTransfer) OpenLocalBlob(ctx context.Context, namespace, digest stri
 	return t.client.Download(ctx, PathImagePeer+"blobs/"+url.PathEscape(namespace)+"/"+url.PathEscape(digest))
 }
 
-func (t imageTransfer) ReplicateBlobs(ctx context.Context, set api.BlobSet) error {
-	_, err := call[api.BlobSet, struct{}](ctx, t.internalClient, PathImagePeer+"replicate", &set)
+func (t imageTransfer) ReplicateBlobs(ctx context.Context, set BlobSet) error {
+	_, err := call[BlobSet, struct{}](ctx, t.internalClient, PathImagePeer+"replicate", &set)
 	return err
 }
 

@@ -41,52 +41,52 @@ func newJSONMethod[In, Out any](name string) method[In, Out] {
 	return method[In, Out]{name, jsonCoder[In](), jsonCoder[Out]()}
 }
 
-func registerMethod() method[api.Registration, api.RegistrationAnswer] {
-	return method[api.Registration, api.RegistrationAnswer]{
-		"register", jsonCoder[api.Registration](), jsonCoder[api.RegistrationAnswer]()}
+func registerMethod() method[Registration, RegistrationAnswer] {
+	return method[Registration, RegistrationAnswer]{
+		"register", jsonCoder[Registration](), jsonCoder[RegistrationAnswer]()}
 }
 
-func enrollMethod() method[api.Registration, api.RegistrationAnswer] {
-	return method[api.Registration, api.RegistrationAnswer]{
-		"enroll", jsonCoder[api.Registration](), jsonCoder[api.RegistrationAnswer]()}
+func enrollMethod() method[Registration, RegistrationAnswer] {
+	return method[Registration, RegistrationAnswer]{
+		"enroll", jsonCoder[Registration](), jsonCoder[RegistrationAnswer]()}
 }
 
 func admitMethod() method[api.Applicant, api.JoinAnswer] {
 	return method[api.Applicant, api.JoinAnswer]{"admit", jsonCoder[api.Applicant](), jsonCoder[api.JoinAnswer]()}
 }
 
-func sessionsMethod() method[api.SessionReport, api.SessionAnswer] {
-	return method[api.SessionReport, api.SessionAnswer]{
-		"sessions", jsonCoder[api.SessionReport](), jsonCoder[api.SessionAnswer]()}
+func sessionsMethod() method[SessionReport, SessionAnswer] {
+	return method[SessionReport, SessionAnswer]{
+		"sessions", jsonCoder[SessionReport](), jsonCoder[SessionAnswer]()}
 }
 
-func imagesMethod() method[api.ImageQuery, api.ImageAnswer] {
-	return method[api.ImageQuery, api.ImageAnswer]{
-		"images", jsonCoder[api.ImageQuery](), jsonCoder[api.ImageAnswer]()}
+func imagesMethod() method[ImageQuery, ImageAnswer] {
+	return method[ImageQuery, ImageAnswer]{
+		"images", jsonCoder[ImageQuery](), jsonCoder[ImageAnswer]()}
 }
 
-func secretsMethod() method[api.SecretQuery, api.SecretAnswer] {
-	return method[api.SecretQuery, api.SecretAnswer]{
-		"secrets", jsonCoder[api.SecretQuery](), jsonCoder[api.SecretAnswer]()}
+func secretsMethod() method[SecretQuery, SecretAnswer] {
+	return method[SecretQuery, SecretAnswer]{
+		"secrets", jsonCoder[SecretQuery](), jsonCoder[SecretAnswer]()}
 }
 
-func pollMethod() method[api.PollRequest, api.PollAnswer] {
-	return method[api.PollRequest, api.PollAnswer]{
+func pollMethod() method[PollRequest, PollAnswer] {
+	return method[PollRequest, PollAnswer]{
 		"poll", binaryCoder(encodePollRequest, decodePollRequest), binaryCoder(encodePollAnswer, decodePollAnswer)}
 }
 
-func followMethod() method[api.FollowRequest, api.RoutingUpdate] {
-	return method[api.FollowRequest, api.RoutingUpdate]{"follow", binaryCoder(encodeFollowRequest, decodeFollowRequest),
-		coder[api.RoutingUpdate]{encodeRoutingUpdate, decodeRoutingUpdate}}
+func followMethod() method[FollowRequest, RoutingUpdate] {
+	return method[FollowRequest, RoutingUpdate]{"follow", binaryCoder(encodeFollowRequest, decodeFollowRequest),
+		coder[RoutingUpdate]{encodeRoutingUpdate, decodeRoutingUpdate}}
 }
 
-func reportMethod() method[api.Report, api.ReportAnswer] {
-	return method[api.Report, api.ReportAnswer]{
+func reportMethod() method[Report, ReportAnswer] {
+	return method[Report, ReportAnswer]{
 		"report", binaryCoder(encodeReport, decodeReport), binaryCoder(encodeReportAnswer, decodeReportAnswer)}
 }
 
-func deliverMethod() method[api.ReportBatch, api.ReportBatchAnswer] {
-	return method[api.ReportBatch, api.ReportBatchAnswer]{
+func deliverMethod() method[ReportBatch, ReportBatchAnswer] {
+	return method[ReportBatch, ReportBatchAnswer]{
 		"deliver", binaryCoder(encodeReportBatch, decodeReportBatch),
 		binaryCoder(encodeReportBatchAnswer, decodeReportBatchAnswer)}
 }

@@ -29,10 +29,10 @@ const (
 	pathFetch = "/v1/dispatch/ephemeral-disk/"
 )
 
-type requestTotals = map[string]api.RequestTotal
+type requestTotals = map[string]RequestTotal
 
 // NewWorkerHandler returns a handler for the requests that servers send to a node.
-func NewWorkerHandler(worker api.Worker) http.Handler {
+func NewWorkerHandler(worker Worker) http.Handler {
 	r := chi.NewRouter()
 	r.Post(pathPing, internalHandler(func(ctx context.Context, _ *struct{}) (*struct{}, error) {
 		return &struct{}{}, worker.Ping(ctx)
@@ -91,11 +91,11 @@ func withAllocID(h func(http.ResponseWriter, *http.Request, api.ID)) http.Handle
 	}
 }
 
-// worker implements api.Worker over a session.
+// worker implements Worker over a session.
 type worker struct{ internalClient }
 
 // NewWorker returns a client for the node at the other end of a session.
-func NewWorker(rt http.RoundTripper) api.Worker {
+func NewWorker(rt http.RoundTripper) Worker {
 	return worker{newInternalClient(rt)}
 }
 
@@ -182,7 +182,7 @@ func (w worker) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFac
 const pathVolumeData = "/v1/worker/volume-data/"
 
 // volumeDataRoutes registers the routes that the leader uses to copy volumes between nodes.
-func volumeDataRoutes(r chi.Router, worker api.Worker) {
+func volumeDataRoutes(r chi.Router, worker Worker) {
 	r.Get(pathVolumeData+"{name}", func(w http.ResponseWriter, r *http.Request) {
 		serveDirectory(w, r, func(ctx context.Context, _ bool) (io.ReadCloser, error) {
 			return worker.SendVolume(ctx, chi.URLParam(r, "name"))

@@ -78,8 +78,8 @@ func (*node) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage, 
 	}
 	return all, nil
 }
-func (*node) RequestTotals(_ context.Context, services []string) (map[string]api.RequestTotal, error) {
-	return map[string]api.RequestTotal{services[0]: {Counter: 1<<64 - 1, Elapsed: 2, Busy: -3}}, nil
+func (*node) RequestTotals(_ context.Context, services []string) (map[string]RequestTotal, error) {
+	return map[string]RequestTotal{services[0]: {Counter: 1<<64 - 1, Elapsed: 2, Busy: -3}}, nil
 }
 func (*node) ImageData(context.Context, []api.ID) ([]api.ImageData, error) { return nil, nil }
 

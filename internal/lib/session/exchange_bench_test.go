@@ -15,31 +15,31 @@ import (
 
 // stub returns fixed answers to nodes.
 type stub struct {
-	api.Peer // nil: nodes don't call these methods
+	rpc.Peer // nil: nodes don't call these methods
 
-	poll api.PollAnswer
+	poll rpc.PollAnswer
 }
 
-func (s *stub) Register(context.Context, *api.Registration) (*api.RegistrationAnswer, error) {
-	return &api.RegistrationAnswer{}, nil
+func (s *stub) Register(context.Context, *rpc.Registration) (*rpc.RegistrationAnswer, error) {
+	return &rpc.RegistrationAnswer{}, nil
 }
-func (s *stub) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer, error) {
+func (s *stub) Poll(ctx context.Context, r *rpc.PollRequest) (*rpc.PollAnswer, error) {
 	if r.Index == 0 {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
 	return &s.poll, nil
 }
-func (s *stub) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer, error) {
-	return &api.ReportAnswer{Index: 12345, Spacing: time.Second}, nil
+func (s *stub) Report(ctx context.Context, r *rpc.Report) (*rpc.ReportAnswer, error) {
+	return &rpc.ReportAnswer{Index: 12345, Spacing: time.Second}, nil
 }
 
-func (s *stub) AllocationSecrets(context.Context, *api.SecretQuery) (*api.SecretAnswer, error) {
-	return &api.SecretAnswer{}, nil
+func (s *stub) AllocationSecrets(context.Context, *rpc.SecretQuery) (*rpc.SecretAnswer, error) {
+	return &rpc.SecretAnswer{}, nil
 }
 
-func (s *stub) NeededImages(context.Context, *api.ImageQuery) (*api.ImageAnswer, error) {
-	return &api.ImageAnswer{}, nil
+func (s *stub) NeededImages(context.Context, *rpc.ImageQuery) (*rpc.ImageAnswer, error) {
+	return &rpc.ImageAnswer{}, nil
 }
 
 func cpu() time.Duration {
@@ -49,7 +49,7 @@ func cpu() time.Duration {
 }
 
 // pair connects a node and a server over TCP.
-func pair(b *testing.B, lis net.Listener, s *stub, over *sync.WaitGroup) (*Session, api.Dispatcher) {
+func pair(b *testing.B, lis net.Listener, s *stub, over *sync.WaitGroup) (*Session, rpc.Dispatcher) {
 	taken := make(chan *Session, 1)
 	go func() {
 		conn, err := lis.Accept()
@@ -92,7 +92,7 @@ func BenchmarkExchange(b *testing.B) {
 			statuses = append(statuses, api.AllocationStatus{ID: api.ID(1<<32 + i), Seq: 2, Phase: 3,
 				StartedAt: 1700000000000})
 		}
-		s.poll.Specs = []api.JobSpec{{Job: "job-0123", Version: 3, Body: make([]byte, 600)}}
+		s.poll.Specs = []rpc.JobSpec{{Job: "job-0123", Version: 3, Body: make([]byte, 600)}}
 		s.poll.Servers = []string{"10.0.0.1:5556", "10.0.0.2:5556", "10.0.0.3:5556"}
 		for _, what := range []string{"poll", "report"} {
 			b.Run(fmt.Sprintf("%s-%d", what, k), func(b *testing.B) {
@@ -101,7 +101,7 @@ func BenchmarkExchange(b *testing.B) {
 				var over sync.WaitGroup
 				const pairs = 64
 				var all []*Session
-				var ds []api.Dispatcher
+				var ds []rpc.Dispatcher
 				for range pairs {
 					p, d := pair(b, lis, s, &over)
 					all, ds = append(all, p), append(ds, d)
@@ -120,11 +120,11 @@ func BenchmarkExchange(b *testing.B) {
 							var err error
 							if what == "poll" {
 								_, err = ds[i].Poll(b.Context(),
-									&api.PollRequest{Node: node.Sender, Incarnation: 99999999999, Epoch: 1,
+									&rpc.PollRequest{Node: node.Sender, Incarnation: 99999999999, Epoch: 1,
 										Index: 12345, Seen: 12345})
 							} else {
 								_, err = ds[i].Report(b.Context(),
-									&api.Report{Node: node.Sender, Incarnation: 99999999999, Statuses: statuses})
+									&rpc.Report{Node: node.Sender, Incarnation: 99999999999, Statuses: statuses})
 							}
 							if err != nil {
 								b.Error(err)
@@ -170,6 +170,6 @@ func BenchmarkQuiet(b *testing.B) {
 	over.Wait()
 }
 
-func (s *stub) Follow(context.Context, *api.FollowRequest) (*api.RoutingUpdate, error) {
-	return &api.RoutingUpdate{}, nil
+func (s *stub) Follow(context.Context, *rpc.FollowRequest) (*rpc.RoutingUpdate, error) {
+	return &rpc.RoutingUpdate{}, nil
 }

@@ -1,12 +1,14 @@
-package api
+package rpc
 
 import (
 	"context"
 	"time"
+
+	"cube/api"
 )
 
-// Dispatcher is the API that servers provide to nodes. The server implements it in process, and package rest implements
-// it over a node's session. All methods are safe for concurrent use.
+// Dispatcher is the API that servers provide to nodes. The server implements it in process, and NewDispatcher
+// implements it over a node's session. All methods are safe for concurrent use.
 type Dispatcher interface {
 	// Register registers the node and returns a directive for each instance that is already on the node. If the node
 	// has instances to stop, it stays in the initializing state until it reports Ready. Register returns CodeConflict
@@ -36,7 +38,7 @@ type Dispatcher interface {
 // Registration announces a node to the servers. It is sent on agent startup, after each reconnect, when the node's
 // properties change, and at a server's request.
 type Registration struct {
-	Node      *Node
+	Node      *api.Node
 	ClusterID string // "" if the node has never joined a cluster
 	Epoch     uint32 // last cluster epoch seen by the node
 	Index     uint64 // Index is the highest index that the node has seen. The response will be at least this recent.
@@ -45,28 +47,18 @@ type Registration struct {
 
 // InventoryItem is an instance that exists on the node.
 type InventoryItem struct {
-	ID       ID
+	ID       api.ID
 	Version  uint64
 	Restarts uint32
-	Phase    Phase
+	Phase    api.Phase
 }
-
-// Directive tells a node what to do with an instance in its inventory.
-type Directive uint8
-
-const (
-	DirectiveRun      Directive = iota // keep the instance running
-	DirectiveStop                      // stop the instance; it should no longer be running
-	DirectiveUnknown                   // stop the instance; the servers have no record of it
-	DirectiveShutdown                  // stop the instance gracefully; its resources are still reserved
-)
 
 // RegistrationAnswer is the response to a Registration.
 type RegistrationAnswer struct {
 	ClusterID  string
 	Epoch      uint32
 	Index      uint64
-	Directives []Directive // in the same order as the inventory
+	Directives []api.Directive // in the same order as the inventory
 	// Ready is false if the node must stop its leftover instances before reporting that it is ready.
 	Ready bool
 	// Resend tells a reconnecting node to resend the status of all running instances before reporting that it is
@@ -84,7 +76,7 @@ type PollRequest struct {
 	Epoch       uint32
 	Index       uint64 // If Index is 0, all of the node's non-terminal allocations are returned.
 	Seen        uint64 // latest index seen by the node, if greater than Index
-	Load        *NodeLoad
+	Load        *api.NodeLoad
 }
 
 // PollAnswer lists the changes affecting the node since the requested index. If Register is set or Epoch does not match
@@ -94,7 +86,7 @@ type PollAnswer struct {
 	Epoch       uint32
 	Index       uint64
 	Register    bool // the node must register before it can receive assignments
-	Assignments []Assignment
+	Assignments []api.Assignment
 	Specs       []JobSpec // job specs for the instances that should be running
 	Servers     []string  // RPC addresses of the servers
 	NoLeader    bool      // this server has no known leader; the node may try another server
@@ -113,32 +105,6 @@ type FollowRequest struct {
 	Subscription
 }
 
-// Assignment is an allocation as sent to its node.
-type Assignment struct {
-	ID      ID
-	Job     string
-	Version uint64
-	Task    string
-	Slot    uint32
-	Desired Desired
-	// SkipShutdownDelay tells the node to ignore the task's ShutdownDelay. It applies only to DesiredStop.
-	SkipShutdownDelay bool
-	// SkipDrain tells the node not to wait for open connections. It applies only to DesiredStop.
-	SkipDrain bool
-	// Moved is set if the allocation replaces an instance that is migrating from another node (see Task.MigrateTimes).
-	Moved bool
-	// Previous lists earlier terminal allocations in the same slot, newest first. A task with a sticky disk can inherit
-	// their data.
-	Previous []PreviousAllocation
-	Ports    []PortBinding
-	Devices  []DeviceClaim
-	Restarts uint32 // last recorded restart count; the node resumes counting from here
-	Phase    Phase
-	Seq      uint64
-	// HadVolumes lists the task's volumes that the node has reported before. It must not create them again.
-	HadVolumes []string
-}
-
 // JobSpec is an encoded job version. It is encoded once and shared by all responses that contain it.
 type JobSpec struct {
 	Job     string
@@ -151,14 +117,14 @@ type Report struct {
 	Node        string
 	Incarnation uint64
 	Ready       bool // the node has stopped all instances that it was told to stop
-	Statuses    []AllocationStatus
-	Load        *NodeLoad
+	Statuses    []api.AllocationStatus
+	Load        *api.NodeLoad
 }
 
 // ReportAnswer confirms that every status in a Report was either committed or already out of date.
 type ReportAnswer struct {
 	Index   uint64
-	Unknown []ID // allocations that do not belong to this node
+	Unknown []api.ID // allocations that do not belong to this node
 	// Spacing is how long the node should batch changes before it sends the next report. The first change after a quiet
 	// period is reported immediately.
 	Spacing time.Duration
@@ -177,3 +143,50 @@ type ImageQuery struct {
 
 // ImageAnswer is the response to an ImageQuery.
 type ImageAnswer struct{ Needed []string }
+
+// SecretQuery is a node's request for the secrets of one of its allocations.
+type SecretQuery struct {
+	Node       string
+	Allocation api.ID
+	Epoch      uint32
+	Index      uint64 // the latest index that the node has seen
+}
+
+// SecretAnswer holds an allocation's decrypted secrets and sensitive values. It must never be logged or saved.
+type SecretAnswer struct {
+	Inputs map[string]api.Inputs // keyed by sidecar or hook name; "" for the main container
+	Values map[string][]byte     // keyed by secret name, without the namespace
+	// Substituted is set if a secret's current version was used because the version pinned by the job was lost or
+	// deleted.
+	Substituted bool
+}
+
+// dispatcher implements Dispatcher over a session.
+type dispatcher struct{ call CallFunc }
+
+func (d dispatcher) Register(ctx context.Context, r *Registration) (*RegistrationAnswer, error) {
+	return registerMethod().call(ctx, d.call, r)
+}
+
+func (d dispatcher) Poll(ctx context.Context, r *PollRequest) (*PollAnswer, error) {
+	return pollMethod().call(ctx, d.call, r)
+}
+
+func (d dispatcher) Follow(ctx context.Context, r *FollowRequest) (*RoutingUpdate, error) {
+	return followMethod().call(ctx, d.call, r)
+}
+
+func (d dispatcher) Report(ctx context.Context, r *Report) (*ReportAnswer, error) {
+	return reportMethod().call(ctx, d.call, r)
+}
+
+func (d dispatcher) NeededImages(ctx context.Context, q *ImageQuery) (*ImageAnswer, error) {
+	return imagesMethod().call(ctx, d.call, q)
+}
+
+func (d dispatcher) AllocationSecrets(ctx context.Context, q *SecretQuery) (*SecretAnswer, error) {
+	return secretsMethod().call(ctx, d.call, q)
+}
+
+// NewDispatcher returns a client for the server at the other end of a session.
+func NewDispatcher(call CallFunc) Dispatcher { return dispatcher{call} }

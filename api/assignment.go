@@ -1,0 +1,44 @@
+package api
+
+// Assignment is an allocation as sent to its node.
+type Assignment struct {
+	ID      ID
+	Job     string
+	Version uint64
+	Task    string
+	Slot    uint32
+	Desired Desired
+	// SkipShutdownDelay tells the node to ignore the task's ShutdownDelay. It applies only to DesiredStop.
+	SkipShutdownDelay bool
+	// SkipDrain tells the node not to wait for open connections. It applies only to DesiredStop.
+	SkipDrain bool
+	// Moved is set if the allocation replaces an instance that is migrating from another node (see Task.MigrateTimes).
+	Moved bool
+	// Previous lists earlier terminal allocations in the same slot, newest first. A task with a sticky disk can inherit
+	// their data.
+	Previous []PreviousAllocation
+	Ports    []PortBinding
+	Devices  []DeviceClaim
+	Restarts uint32 // last recorded restart count; the node resumes counting from here
+	Phase    Phase
+	Seq      uint64
+	// HadVolumes lists the task's volumes that the node has reported before. It must not create them again.
+	HadVolumes []string
+}
+
+// PreviousAllocation describes an earlier allocation in the same slot.
+type PreviousAllocation struct {
+	Allocation ID
+	Node       string // node ID
+	NodeName   string
+}
+
+// Directive tells a node what to do with an instance in its inventory.
+type Directive uint8
+
+const (
+	DirectiveRun      Directive = iota // keep the instance running
+	DirectiveStop                      // stop the instance; it should no longer be running
+	DirectiveUnknown                   // stop the instance; the servers have no record of it
+	DirectiveShutdown                  // stop the instance gracefully; its resources are still reserved
+)

@@ -1,0 +1,63 @@
+package rpc
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"cube/api"
+)
+
+// Worker is the API that nodes provide to servers. Requests travel over the session that the node keeps open.
+type Worker interface {
+	// Ping returns immediately. A response shows that the node's process is alive.
+	Ping(ctx context.Context) error
+	Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error)
+	// Exec runs a command in an instance. See Allocations.Exec.
+	Exec(ctx context.Context, allocation api.ID, r api.ExecRequest) (io.ReadWriteCloser, error)
+	// Stats returns the machine's current load.
+	Stats(ctx context.Context) (*api.NodeLoad, error)
+	// Facts collects machine facts for Doctor.Diagnose.
+	Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFacts, error)
+	// Usage returns resource usage and health check status for the given allocations. Allocations that are not running
+	// or have nothing to report are omitted.
+	Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error)
+	// ImageData returns what the given allocations have written to the VOLUMEs of their images.
+	ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error)
+	// RequestTotals reads the edge process's request counters for the named services; see ServiceName. Services that
+	// the node doesn't route to are omitted. It returns an error if the edge process is not running.
+	RequestTotals(ctx context.Context, services []string) (map[string]RequestTotal, error)
+	// EphemeralDisk streams a terminal allocation's sticky directory. If the taken argument is true, it deletes the
+	// directory instead and returns nil. See DataMigrator.
+	EphemeralDisk(ctx context.Context, allocation api.ID, taken bool) (io.ReadCloser, error)
+	// Volume performs one step of creating, moving or deleting a volume.
+	Volume(ctx context.Context, c api.VolumeChange) (*api.VolumeDone, error)
+	// SendVolume streams the contents of the named volume in the format defined by package client/migrate. The volume
+	// must not be in use.
+	SendVolume(ctx context.Context, name string) (io.ReadCloser, error)
+	// ReceiveVolume creates a volume from a stream produced by SendVolume. The volume does not become visible until all
+	// its data is on disk.
+	ReceiveVolume(ctx context.Context, c api.VolumeChange, data io.Reader) error
+}
+
+// RequestTotal is a reading of an edge's request counter for one service. The average number of requests in flight is
+// computed from two readings. Reading doesn't reset the counter, so any server can read it.
+type RequestTotal struct {
+	// Counter identifies the counter. It changes when the counter is reset, for example when the edge process restarts.
+	Counter uint64
+	Elapsed time.Duration // the counter's age, according to the edge's monotonic clock
+	// Busy is the sum of the durations of all requests, including those still in flight. It wraps around on overflow,
+	// so only differences are meaningful.
+	Busy time.Duration
+}
+
+// AverageSince returns the average number of requests in flight since an earlier reading. It returns false if the
+// readings are from different counters or out of order.
+func (t RequestTotal) AverageSince(earlier RequestTotal) (float64, bool) {
+	busy := t.Busy - earlier.Busy
+	elapsed := t.Elapsed - earlier.Elapsed
+	if t.Counter != earlier.Counter || elapsed <= 0 || busy < 0 {
+		return 0, false
+	}
+	return float64(busy) / float64(elapsed), true
+}
