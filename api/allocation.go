@@ -2,7 +2,9 @@ package api
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -224,4 +226,161 @@ func InstanceName(job, task string, slot uint32) string {
 		return job + "[" + index + "]"
 	}
 	return job + "/" + task + "[" + index + "]"
+}
+
+// SlotKey identifies a slot within a job.
+type SlotKey struct {
+	task string
+	slot int
+}
+
+// SlotKey returns the slot that a occupies.
+func (a *Allocation) SlotKey() SlotKey { return SlotKey{a.Task, a.Slot} }
+
+// OnePerSlot returns one allocation per slot. It prefers an allocation with the given job version, even a failed one,
+// and falls back to the slot's current allocation. The input must be in the order the servers return it: sorted by task
+// and slot, with each slot's current allocation first.
+func OnePerSlot(allocs []*Allocation, version uint64) []*Allocation {
+	index := map[SlotKey]int{}
+	var out []*Allocation
+	for _, a := range allocs {
+		switch i, seen := index[a.SlotKey()]; {
+		case !seen:
+			index[a.SlotKey()] = len(out)
+			out = append(out, a)
+		case a.JobVersion == version && out[i].JobVersion != version:
+			out[i] = a
+		}
+	}
+	return out
+}
+
+// OnlyTask filters the job status down to the given task's instances. If no task is specified, the status is returned
+// unchanged.
+func (s *JobStatus) OnlyTask(task string) (*JobStatus, error) {
+	if task == "" {
+		return s, nil
+	}
+	if s.Job.Task(task) == nil {
+		var names []string
+		for _, t := range s.Job.Tasks {
+			names = append(names, t.Name)
+		}
+		return nil, Errorf(CodeNotFound, "job %q has no task %q. Available tasks: %s", s.Job.Name, task,
+			strings.Join(names, ", "))
+	}
+	one := *s
+	one.Allocations = slices.DeleteFunc(slices.Clone(s.Allocations), func(a *Allocation) bool {
+		return a.Task != task
+	})
+	one.Releases = slices.DeleteFunc(slices.Clone(one.Releases), func(r ReleaseStatus) bool { return r.Task != task })
+	one.Routes = slices.DeleteFunc(slices.Clone(one.Routes), func(v *RouteView) bool { return v.Task != task })
+	one.Services = slices.DeleteFunc(slices.Clone(one.Services), func(v *ServiceView) bool {
+		return v.Task != task
+	})
+	one.Autoscaling = slices.DeleteFunc(slices.Clone(one.Autoscaling), func(a AutoscaleStatus) bool {
+		return a.Task != task
+	})
+	return &one, nil
+}
+
+// InstanceState summarizes an instance's phase, health and desired state in one word.
+type InstanceState string
+
+const (
+	StateFailed       InstanceState = "failed"
+	StateLost         InstanceState = "lost"
+	StateFailing      InstanceState = "failing" // the instance crashed or failed to start, and the node is retrying
+	StateUnhealthy    InstanceState = "unhealthy"
+	StateUnplaced     InstanceState = "unplaced" // the slot needs an instance, but none has been placed
+	StateDisconnected InstanceState = "disconnected"
+	StateStarting     InstanceState = "starting" // the instance is not healthy yet
+	StateStopping     InstanceState = "stopping"
+	StateRunning      InstanceState = "running" // the instance is running and healthy
+	StateComplete     InstanceState = "complete"
+	StateStopped      InstanceState = "stopped"
+)
+
+// InstanceStates returns all states, worst first.
+func InstanceStates() []InstanceState {
+	return []InstanceState{StateFailed, StateLost, StateFailing, StateUnhealthy, StateUnplaced, StateDisconnected,
+		StateStarting, StateStopping, StateRunning, StateComplete, StateStopped}
+}
+
+// State returns the state of the instance.
+func (r *AllocationRow) State() InstanceState {
+	switch {
+	case r.Phase == PhaseFailed:
+		return StateFailed
+	case r.Phase == PhaseLost:
+		return StateLost
+	case r.Phase == PhaseComplete && r.Desired == DesiredRun:
+		return StateComplete
+	case r.Phase == PhaseComplete:
+		return StateStopped
+	case r.Desired == DesiredStop:
+		return StateStopping
+	case r.Disconnected:
+		return StateDisconnected
+	case r.Health == HealthHealthy:
+		return StateRunning
+	case r.Health == HealthUnhealthy:
+		return StateUnhealthy
+	case r.Failure != FailureNone || r.Restarts > 0:
+		return StateFailing
+	}
+	return StateStarting
+}
+
+// Note explains why the instance is stopping or not running. It returns "" if no explanation applies.
+func (a *Allocation) Note() string {
+	switch {
+	case a.Phase == PhaseComplete:
+		return ""
+	case a.Desired == DesiredStop && a.DesiredReason != "":
+		return a.DesiredReason
+	case a.Phase != PhaseRunning || a.Restarts > 0 || a.Health != HealthHealthy:
+		return a.Message
+	}
+	return ""
+}
+
+// signalNames contains the names of the Linux signals on amd64 and arm64.
+var signalNames = [...]string{
+	1: "SIGHUP", 2: "SIGINT", 3: "SIGQUIT", 4: "SIGILL", 5: "SIGTRAP", 6: "SIGABRT", 7: "SIGBUS", 8: "SIGFPE",
+	9: "SIGKILL", 10: "SIGUSR1",
+	11: "SIGSEGV", 12: "SIGUSR2", 13: "SIGPIPE", 14: "SIGALRM", 15: "SIGTERM", 16: "SIGSTKFLT", 17: "SIGCHLD",
+	18: "SIGCONT", 19: "SIGSTOP",
+	20: "SIGTSTP", 21: "SIGTTIN", 22: "SIGTTOU", 23: "SIGURG", 24: "SIGXCPU", 25: "SIGXFSZ", 26: "SIGVTALRM",
+	27: "SIGPROF", 28: "SIGWINCH",
+	29: "SIGIO", 30: "SIGPWR", 31: "SIGSYS",
+}
+
+// SignalName returns the name of the given Linux signal, or "" if it has none.
+func SignalName(signal int) string {
+	if signal < 0 || signal >= len(signalNames) {
+		return ""
+	}
+	return signalNames[signal]
+}
+
+// signalBase is the number that shells and container engines add to the signal number to form the exit code.
+const signalBase = 128
+
+// ExitText returns a description of how a program exited, such as "exit code 3" or "exit code 139 (SIGSEGV)". If signal
+// is 0 and code is greater than 128, the signal is inferred from code.
+func ExitText(code, signal int) string {
+	if signal == 0 {
+		signal = code - signalBase
+	}
+	if name := SignalName(signal); name != "" {
+		return fmt.Sprintf("exit code %d (%s)", code, name)
+	}
+	switch code { // Shells and init processes use these exit codes when they can't run a command.
+	case 126:
+		return "exit code 126 (command is not executable)"
+	case 127:
+		return "exit code 127 (command not found)"
+	}
+	return fmt.Sprintf("exit code %d", code)
 }

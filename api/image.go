@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"io"
+	"path"
 	"slices"
 	"time"
 )
@@ -111,4 +112,66 @@ type ImageView struct {
 type ImageRemoval struct {
 	Namespace string
 	Image     string // name:tag, or a unique prefix of the digest
+}
+
+// Limits for the images in the cluster's store. Sizes are in bytes, before compression.
+const (
+	MaxImageSize       = 10 << 30
+	MaxLayerSize       = 5 << 30
+	MaxImageConfigSize = 1 << 20
+	MaxImageLayers     = 127 // Docker can't run an image with more layers
+	// MaxBlobChunk is the maximum chunk size for a single upload request.
+	MaxBlobChunk = 8 << 20
+)
+
+// Check validates the digest and the size.
+func (b Blob) Check() error {
+	if err := CheckDigest(b.Digest); err != nil {
+		return err
+	}
+	if b.Size < 1 || b.Size > MaxLayerSize {
+		return Errorf(CodeInvalid, "layer %s must be between 1 byte and %s, got %d bytes", ShortDigest(b.Digest),
+			FormatBytes(MaxLayerSize), b.Size)
+	}
+	return nil
+}
+
+// Check validates the digests and enforces the limits.
+func (m ImageManifest) Check() error {
+	if len(m.Layers) > MaxImageLayers {
+		return Errorf(CodeInvalid, "an image can have at most %d layers, got %d", MaxImageLayers, len(m.Layers))
+	}
+	for _, b := range m.Blobs() {
+		if err := b.Check(); err != nil {
+			return err
+		}
+	}
+	switch {
+	case m.Config.Size > MaxImageConfigSize:
+		return Errorf(CodeTooLarge, "the image's configuration must not exceed %s", FormatBytes(MaxImageConfigSize))
+	case m.Size() > MaxImageSize:
+		return Errorf(CodeTooLarge, "an image must not exceed %s, got %s", FormatBytes(MaxImageSize),
+			FormatBytes(m.Size()))
+	}
+	return nil
+}
+
+// ImageData says that a program has written to a VOLUME of its image that no volume block covers. The data belongs to
+// the allocation, so an instance of another version or on another node starts without it.
+type ImageData struct {
+	Allocation ID
+	Part       string `json:",omitempty"` // the sidecar; "" for the main container
+	Path       string
+}
+
+// TakesOver reports whether a volume of the task would receive the data if the task replaced its allocation on node n.
+// Only a new volume can, and only once the old instance has stopped writing.
+func (t *Task) TakesOver(d ImageData, kind JobType, n *Node) bool {
+	if t.StopsFirst(kind) == "" {
+		return false
+	}
+	return slices.ContainsFunc(t.Volumes, func(r VolumeRequest) bool {
+		v := n.Volume(r.Source)
+		return path.Clean(r.Destination) == d.Path && !r.Reads() && (v == nil || v.Made != nil && v.Empty)
+	})
 }

@@ -1,6 +1,10 @@
 package api
 
-import "strings"
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // RuntimeRoots returns the name prefixes of the variables that the client interpolates when an instance starts. All
 // other variables must be known when the task file is parsed.
@@ -53,4 +57,139 @@ func Interpolate(s string, lookup func(name string) (string, bool)) (out string,
 	}
 	b.WriteString(s)
 	return b.String(), unknown
+}
+
+// Variables returns the sorted names of the CUBE_ variables that a task can use as ${NAME}. Hyphens in labels become
+// underscores in these names.
+func (j *Job) Variables(t *Task) []string {
+	names := []string{"CUBE_ALLOC_ID", "CUBE_ALLOC_NAME", "CUBE_ALLOC_INDEX", "CUBE_JOB_NAME", "CUBE_TASK_NAME",
+		"CUBE_NAMESPACE", "CUBE_NODE_ID", "CUBE_NODE_NAME", "CUBE_DATACENTER", "CUBE_CPU", "CUBE_MEMORY"}
+	for _, p := range t.Ports {
+		label := VariableName(p.Label)
+		names = append(names, "CUBE_IP_"+label, "CUBE_ADDR_"+label, "CUBE_HOST_PORT_"+label, "CUBE_PORT_"+label)
+	}
+	for _, d := range t.Devices {
+		device := "CUBE_DEVICE_" + strings.ToUpper(VariableName(d.Type))
+		names = append(names, device, device+"_SHARE")
+	}
+	for _, v := range t.Volumes {
+		names = append(names, "CUBE_VOLUME_"+VolumeKey(v.Name))
+	}
+	if t.EphemeralDisk != nil {
+		names = append(names, "CUBE_ALLOC_DIR")
+	}
+	if t.DispatchPayload != nil {
+		names = append(names, "CUBE_PAYLOAD_FILE")
+	}
+	if slices.ContainsFunc(t.Templates, Template.InSecretsDirectory) {
+		names = append(names, SecretsVariable)
+	}
+	var keys []string
+	if p := j.Parameterized; p != nil {
+		keys = slices.Concat(p.MetaRequired, p.MetaOptional)
+	}
+	if d := j.Dispatched; d != nil {
+		keys = d.Keys
+	}
+	for _, key := range keys {
+		names = append(names, "CUBE_META_"+key)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// VariableName replaces the hyphens in label with underscores, because shells do not allow hyphens in variable names.
+func VariableName(label string) string { return strings.ReplaceAll(label, "-", "_") }
+
+// VolumeKey converts a volume name to the NAME part of its CUBE_VOLUME_NAME variable.
+func VolumeKey(name string) string { return strings.ToUpper(strings.ReplaceAll(name, "-", "_")) }
+
+// validateVariables rejects references to ${CUBE_...} variables that are not defined for any instance of the task.
+// Otherwise, a typo would go unnoticed until the new instance starts, by which time the old one has stopped.
+func (j *Job) validateVariables(t *Task) error {
+	if err := j.checkVariables(t); err != nil {
+		return err
+	}
+	for i := range t.Parts {
+		p := &t.Parts[i]
+		if err := j.checkVariables(p.AsTask(t)); err != nil {
+			return in(fmt.Sprintf("%s %q", p.Kind, p.Name), err)
+		}
+	}
+	if t.Release != nil {
+		return in("release", j.checkVariables(t.releaseTask()))
+	}
+	return nil
+}
+
+func (j *Job) checkVariables(t *Task) error {
+	known := j.Variables(t)
+	checkInput := func(key, text string, sensitive bool) error {
+		_, unknown := Interpolate(text, func(name string) (string, bool) {
+			return "", !strings.HasPrefix(name, "CUBE_") || slices.Contains(known, VariableName(name))
+		})
+		if len(unknown) == 0 {
+			return nil
+		}
+		if sensitive {
+			return errorAt(key, "%s: the sensitive value refers to an unknown ${CUBE_...} variable", key)
+		}
+		return errorAt(key, "%s: unknown variable ${%s}: %s", key, unknown[0], suggestVariables(unknown[0], known))
+	}
+	check := func(key, text string) error {
+		if err := checkNoSecrets(key, text); err != nil {
+			return err
+		}
+		return checkInput(key, text, false)
+	}
+	for _, f := range []struct{ key, text string }{{"image", t.Image}, {"command", t.Command}, {"user", t.User},
+		{"work_dir", t.WorkDir}} {
+		if err := check(f.key, f.text); err != nil {
+			return err
+		}
+	}
+	for _, arg := range t.Args {
+		if err := check("args", arg); err != nil {
+			return err
+		}
+	}
+	if err := t.checkInputs(checkInput); err != nil {
+		return err
+	}
+	return in("config", checkStrings("config", t.Config, check))
+}
+
+// checkStrings applies the given check function to each string in the driver options.
+func checkStrings(key string, value any, check func(key, text string) error) error {
+	switch value := value.(type) {
+	case string:
+		return check(key, value)
+	case []any:
+		for _, v := range value {
+			if err := checkStrings(key, v, check); err != nil {
+				return err
+			}
+		}
+	case map[string]any:
+		for _, k := range sortedKeys(value) {
+			if err := checkStrings(k, value[k], check); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// suggestVariables suggests valid variables of the same kind as the given variable. For example, if a variable refers
+// to an unknown port, it lists the task's port variables.
+func suggestVariables(name string, known []string) string {
+	kind := name
+	if parts := strings.SplitN(name, "_", 3); len(parts) == 3 {
+		kind = parts[0] + "_" + parts[1] + "_"
+	}
+	same := slices.DeleteFunc(slices.Clone(known), func(k string) bool { return !strings.HasPrefix(k, kind) })
+	if len(same) == 0 {
+		same = known
+	}
+	return "known variables are " + FirstOf(same, 5)
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -233,4 +234,86 @@ type NodeView struct {
 type NodeRemoval struct {
 	// Force removes the node even if it has volumes, or if removing it would cause instances to start on other nodes.
 	Force bool `json:",omitempty"`
+}
+
+// Attribute looks up a node attribute for use in constraints and interpolation. Valid names are node.id, node.name,
+// node.datacenter, node.address, attr.KEY and meta.KEY. ok is false if the node has no such attribute.
+func (n *Node) Attribute(name string) (value string, ok bool) {
+	root, key, _ := strings.Cut(name, ".")
+	switch root {
+	case "node":
+		switch key {
+		case "id":
+			return n.ID, true
+		case "name":
+			return n.Name, true
+		case "datacenter":
+			return n.Datacenter, true
+		case "address":
+			return n.Address, true
+		}
+	case "attr":
+		value, ok = n.Attributes[key]
+	case "meta":
+		value, ok = n.Meta[key]
+	}
+	return value, ok
+}
+
+// CheckAttribute validates the name of a node attribute.
+func CheckAttribute(name string) error {
+	root, key, dotted := strings.Cut(name, ".")
+	if len(name) > maxKey || !printable(name) || dotted && key == "" {
+		return fmt.Errorf("invalid attribute %.80q: use a name such as node.name, attr.KEY or meta.KEY", name)
+	}
+	switch {
+	case !dotted && (name == "id" || name == "name" || name == "datacenter" || name == "address"):
+		return fmt.Errorf("unknown attribute %q; did you mean node.%s?", name, name)
+	case !dotted:
+		return fmt.Errorf("unknown attribute %.80q; did you mean meta.%.80s?", name, name)
+	case root == "attr" || root == "meta":
+		return nil
+	case root == "node" && slices.Contains([]string{"id", "name", "datacenter", "address"}, key):
+		return nil
+	case root == "device":
+		return fmt.Errorf("%.80q is a device attribute, "+
+			"which belongs in resources { device \"type\" { constraint { ... } } }", name)
+	case root == "node":
+		return fmt.Errorf("unknown attribute %.80q: must be one of node.id, node.name, node.datacenter, node.address",
+			name)
+	}
+	return fmt.Errorf(`unknown attribute %.80q: must start with "node.", "attr." or "meta."`, name)
+}
+
+// NodeMap is a compact summary of all nodes, sorted by name. Each field has one entry per node. This columnar layout
+// compresses much better than rows, because similar values are adjacent.
+type NodeMap struct {
+	Name []string
+	// ID is "" unless another node has the same name. IDs are random and don't compress, so they would take up more
+	// space than all other columns combined.
+	ID         []string
+	Datacenter []string
+	Version    []string
+	State      []NodeState
+	Problem    []string // the node's first problem, or ""
+	Total      ResourceColumns
+	Held       ResourceColumns // reserved by instances in all namespaces
+	Instances  []int           // number of non-terminal instances in all namespaces
+	// JobInstances is the number of non-terminal instances of the requested job. It is nil if no job was requested.
+	JobInstances []int `json:",omitempty"`
+}
+
+// ResourceColumns is a list of Resources, stored as one column per resource.
+type ResourceColumns struct{ CPU, Memory, Disk []int64 }
+
+// NewResourceColumns returns columns for n entries.
+func NewResourceColumns(n int) ResourceColumns {
+	return ResourceColumns{make([]int64, n), make([]int64, n), make([]int64, n)}
+}
+
+// Set stores r as entry i.
+func (c *ResourceColumns) Set(i int, r Resources) {
+	c.CPU[i] = r.CPU
+	c.Memory[i] = r.Memory
+	c.Disk[i] = r.Disk
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 )
@@ -96,4 +97,84 @@ func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 		return NewReason(ReasonVolumeOneWriter, r.Source)
 	}
 	return ""
+}
+
+// RegistryAccess restricts a set of images, and the node's registry credentials for them, to the listed namespaces.
+type RegistryAccess struct {
+	Prefix     string        // a registry with an optional path, such as ghcr.io or docker.io/acme
+	Namespaces NamespaceList `json:",omitempty"`
+}
+
+// AllowsImage reports whether the namespace is allowed to run the image. It returns true for image names that still
+// contain runtime variables.
+func (a *NodeAccess) AllowsImage(namespace, image string) bool {
+	r := a.registryOf(image)
+	return r.Prefix == "" || r.Namespaces.Allows(namespace)
+}
+
+// AllowsLogin reports whether the namespace may use the node's registry credentials for the image.
+func (a *NodeAccess) AllowsLogin(namespace, image string) bool {
+	return a.registryOf(image).Namespaces.Allows(namespace)
+}
+
+// registryOf returns the most specific entry for an image, or the zero value if there is none.
+func (a *NodeAccess) registryOf(image string) (best RegistryAccess) {
+	if len(a.Registries) == 0 {
+		return best
+	}
+	repository := ImageRepository(image) + "/"
+	for _, r := range a.Registries {
+		if strings.HasPrefix(repository, r.Prefix+"/") && len(r.Prefix) > len(best.Prefix) {
+			best = r
+		}
+	}
+	return best
+}
+
+// CheckNodeAccess returns a FieldError if the job needs a volume, driver or image that exists in the cluster but is not
+// available to the job's namespace on any node. A missing resource is not an error, because it may be added later.
+func (j *Job) CheckNodeAccess(nodes iter.Seq2[*Node, Resources]) error {
+	for _, t := range j.Tasks {
+		if err := t.checkNodeAccess(j.Namespace(), nodes); err != nil {
+			return in(fmt.Sprintf("task %q", t.Name), err)
+		}
+	}
+	return nil
+}
+
+func (t *Task) checkNodeAccess(namespace string, nodes iter.Seq2[*Node, Resources]) error {
+	denied := func(has, allows func(*Node) bool) (found bool) {
+		for n := range nodes {
+			if has(n) && allows(n) {
+				return false
+			}
+			found = found || has(n)
+		}
+		return found
+	}
+	hasDriver := func(n *Node) bool { _, ok := n.Drivers[t.Driver]; return ok }
+	if denied(hasDriver, func(n *Node) bool { return n.Access.AllowsDriver(namespace, t.Driver) }) {
+		return errorAt("driver", "namespace %s may not use driver %s: add the namespace to %[2]s in a node's "+
+			"configuration", namespace, t.Driver)
+	}
+	for _, v := range t.Volumes {
+		if denied(func(n *Node) bool { return n.Volume(v.Source) != nil },
+			func(n *Node) bool { return n.Volume(v.Source).Namespaces.Allows(namespace) }) {
+			return errorAt(fmt.Sprintf("volume %q", v.Name), "namespace %s may not use volume %q: allow it in the "+
+				"node's configuration, or run 'cube volume create -namespace %[1]s <name>'", namespace, v.Source)
+		}
+	}
+	checkImage := func(image string) error {
+		if denied(hasDriver, func(n *Node) bool { return n.Access.AllowsImage(namespace, image) }) {
+			return errorAt("image", "namespace %s may not use image %s: add the namespace to the registry block in a "+
+				"node's configuration", namespace, image)
+		}
+		return nil
+	}
+	err := checkImage(t.Image)
+	for i := range t.Parts {
+		p := &t.Parts[i]
+		err = cmp.Or(err, in(fmt.Sprintf("%s %q", p.Kind, p.Name), checkImage(p.ImageIn(t))))
+	}
+	return err
 }

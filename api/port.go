@@ -2,7 +2,9 @@ package api
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 )
 
 // Port is a port that a task listens on.
@@ -63,4 +65,85 @@ func onlyLabel(ports []Port) string {
 		return ""
 	}
 	return ports[0].Label
+}
+
+// The range of host ports that the scheduler assigns, inclusive. It ends below Linux's ephemeral ports.
+const (
+	MinDynamicPort = 20000
+	MaxDynamicPort = 32000
+)
+
+func (t *Task) validatePorts() error {
+	if len(t.Ports) > MaxNameLength {
+		return tooMany("", "ports", MaxNameLength, len(t.Ports))
+	}
+	taken := map[Port]string{}
+	for i, p := range t.Ports {
+		if err := CheckName(strings.ReplaceAll(strings.ToLower(p.Label), "_", "-")); err != nil {
+			return errorAt(fmt.Sprintf("port %q", p.Label), "port label %.80q %w", p.Label, err)
+		}
+		if i > 0 && t.Ports[i-1].Label == p.Label {
+			return errorAt(fmt.Sprintf("port %q", p.Label), "port %q is defined twice", p.Label)
+		}
+		if err := cmp.Or(p.validate(), p.validateAt(t.Ports)); err != nil {
+			return in(fmt.Sprintf("port %q", p.Label), err)
+		}
+		hostPort := Port{Static: p.Static, Protocol: p.Protocol}
+		if other, ok := taken[hostPort]; ok && p.Static != 0 {
+			return in(fmt.Sprintf("port %q", p.Label),
+				errorAt("static", "static port %d is already used by port %q", p.Static, other))
+		}
+		taken[hostPort] = p.Label
+	}
+	return nil
+}
+
+func (p Port) validate() error {
+	switch {
+	case p.Static < 0 || p.Static > 65535:
+		return outOfRange("static", 1, 65535, p.Static)
+	case p.To < 0 || p.To > 65535:
+		return outOfRange("to", 1, 65535, p.To)
+	case p.At < 0 || p.At > 65535:
+		return outOfRange("at", 1, 65535, p.At)
+	case p.Protocol != "" && p.Protocol != PortUDP:
+		return notOneOf("protocol", p.Protocol, portTCP, PortUDP)
+	case p.OnUnhealthy != "" && p.OnUnhealthy != PortClose:
+		return notOneOf("on_unhealthy", p.OnUnhealthy, portKeep, PortClose)
+	case p.Static >= MinDynamicPort && p.Static <= MaxDynamicPort:
+		return errorAt("static",
+			"static port %d is in the dynamic port range (%d to %d): choose another port, "+
+				"or remove the \"static\" attribute",
+			p.Static, MinDynamicPort, MaxDynamicPort)
+	}
+	return nil
+}
+
+func (p Port) validateAt(all []Port) error {
+	for _, other := range all {
+		if p.At != 0 && other.Label != p.Label && other.Protocol == p.Protocol && other.ServicePort() == p.At {
+			return errorAt("at", "port %q already uses service port %d: choose another port number",
+				other.Label, p.At)
+		}
+	}
+	return nil
+}
+
+// checkPortLabel checks that label refers to one of the ports. The user argument is the name of the block that
+// references the port.
+func checkPortLabel(user, label string, ports []Port) error {
+	var labels []string
+	for _, p := range ports {
+		if p.Label == label {
+			return nil
+		}
+		labels = append(labels, p.Label)
+	}
+	switch {
+	case len(ports) == 0:
+		return errorAt("port", `%s requires a port, but the task defines none: add port "name" { to = 8080 }`, user)
+	case label == "":
+		return errorAt("port", "port is required: must be one of %s", strings.Join(labels, ", "))
+	}
+	return errorAt("port", "port %.80q is not defined: must be one of %s", label, strings.Join(labels, ", "))
 }

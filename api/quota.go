@@ -1,6 +1,10 @@
 package api
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
 
 // Quota limits the total resources that a namespace's instances may reserve. A nil field means no limit.
 type Quota struct {
@@ -99,3 +103,47 @@ func exceeds(amount int64, limit *int64) bool { return limit != nil && amount > 
 
 // OverQuota reports whether instances are missing because of the namespace's quota.
 func (e Explanation) OverQuota() bool { return len(e.Filters) > 0 && e.Filters[0].Kind == FilterQuota }
+
+// AnyHost can be passed to SetQuota as the only entry in Quota.Hosts to remove a namespace's host restriction.
+const AnyHost = "*"
+
+func removesHostLimit(hosts *[]string) bool {
+	return hosts != nil && slices.Equal(*hosts, []string{AnyHost})
+}
+
+func checkHostLimit(hosts *[]string) error {
+	if hosts == nil || removesHostLimit(hosts) {
+		return nil
+	}
+	if len(*hosts) > maxEntries {
+		return Errorf(CodeInvalid, "at most %d hosts are allowed, got %d", maxEntries, len(*hosts))
+	}
+	for _, host := range *hosts {
+		if err := checkHost(host); err != nil {
+			return Errorf(CodeInvalid, "invalid host %.80q: %w", host, err)
+		}
+	}
+	return nil
+}
+
+// CheckClaim returns a *RouteError if the claim is for a host that q does not allow.
+func (q Quota) CheckClaim(c RouteClaim) error {
+	if q.Hosts == nil || c.Host == "" {
+		return nil
+	}
+	for _, allowed := range *q.Hosts {
+		if allowed == c.Host || IsWildcardHost(allowed) && strings.HasSuffix(c.Host, allowed[1:]) {
+			return nil
+		}
+	}
+	return c.Errorf("namespace %[1]s may not use host %[2]s (allowed: %[3]s). An admin can change this with "+
+		"'cube namespace set %[1]s -hosts'", NamespaceOf(c.Job), c.Host,
+		cmp.Or(Shorten(strings.Join(*q.Hosts, ", "), maxKey), "none"))
+}
+
+// IsMovedBy reports whether replacing this instance with one of the given version and size amounts to migrating it off
+// its current node n. Such a replacement may exceed the quota until the original has stopped. Otherwise, a namespace at
+// its quota could block drains, rebalances and failover.
+func (r *AllocationRow) IsMovedBy(version uint64, ask Resources, n *Node) bool {
+	return r.Live() && ask.Fits(r.Held) && (version == r.Version || n.Drain.Active() || n.Status != NodeReady)
+}

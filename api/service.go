@@ -79,3 +79,51 @@ const (
 	SameDatacenter
 	OtherDatacenter
 )
+
+// EndpointState reports whether an instance is listed as an endpoint of its service and, if so, returns its state.
+//
+// An instance is listed from the moment its health is known until it exits or is told to stop. Health is unknown after
+// every start or restart, until the checks pass and min_healthy_time has elapsed. Unhealthy instances stay listed, so
+// that a node can fall back to instances that it previously saw as healthy. A standby is listed as unhealthy, so that
+// nodes close the connections to a former primary.
+func (r *AllocationRow) EndpointState() (state EndpointState, listed bool) {
+	switch {
+	case r.Desired != DesiredRun || r.Phase != PhaseRunning || r.Health == HealthUnknown:
+		return 0, false
+	case r.Health == HealthUnhealthy, r.Routing == RoutingStandby:
+		return EndpointUnhealthy, true
+	case r.Disconnected:
+		return EndpointDisconnected, true
+	}
+	return EndpointHealthy, true
+}
+
+// Containers can't reach a node at a loopback address, because inside a container that address refers to the container
+// itself. Such nodes get a second address for containers to use, called the loopback alias. Aliases come from the
+// reserved range 244.0.0.0/6 (RFC 1112) to avoid colliding with a LAN or VPN. Each loopback address maps to its own
+// subnet so that multiple nodes on one machine can use the same port.
+const (
+	firstAliasByte = 244
+	// LoopbackAliasBits is the prefix length of each loopback alias subnet.
+	LoopbackAliasBits = 30
+)
+
+// LoopbackAlias returns the address that containers use to reach the node, or "" if its regular address works. The
+// alias for 127.0.x.y is 244.x.y.1.
+func (n *Node) LoopbackAlias() string {
+	address, err := netip.ParseAddr(n.Address)
+	if err != nil || !address.IsLoopback() {
+		return ""
+	}
+	var b [4]byte // treat ::1 as 127.0.0.0, which no node uses
+	if address.Unmap().Is4() {
+		b = address.As4()
+	}
+	return netip.AddrFrom4([4]byte{firstAliasByte + b[1]>>6, b[2], b[3], b[1]<<2 + 1}).String()
+}
+
+// IsLoopbackAlias reports whether ip is in the loopback alias range.
+func IsLoopbackAlias(ip string) bool {
+	address, err := netip.ParseAddr(ip)
+	return err == nil && address.Is4() && address.As4()[0]&^3 == firstAliasByte
+}

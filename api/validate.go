@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/distribution/reference"
 )
@@ -225,4 +226,57 @@ func printable(s string) bool {
 		return r < 0x20 || r == 0x7f || r >= 0x80 && r < 0xa0 ||
 			r == 0x202e || r == 0xfffd
 	})
+}
+
+// validateKind rejects settings that the job type does not support.
+func (t *Task) validateKind(kind JobType) error {
+	switch d := t.MaxRunDuration; {
+	case d == 0:
+	case !kind.Completes():
+		return errorAt("max_run_duration",
+			"max_run_duration is only allowed in batch and sysbatch jobs: a %s job runs until it is stopped", kind)
+	case d < time.Second || d > maxRun:
+		return outOfRange("max_run_duration", time.Second, maxRun, d)
+	}
+	if err := t.Disconnect.validateFor(kind); err != nil {
+		return in("disconnect", err)
+	}
+	if !kind.EveryNode() {
+		return nil
+	}
+	switch {
+	case t.Count != 1: // Count defaults to 1, so any other value was set explicitly.
+		return errorAt("count", "count is not allowed in a %s job, which runs one instance on every node", kind)
+	case len(t.Affinities) > 0:
+		return errorAt("affinity",
+			"affinity is not allowed in a %s job, which runs on every node: use constraint to exclude nodes", kind)
+	case len(t.DependsOn) > 0:
+		return in(fmt.Sprintf("depends_on %q", t.DependsOn[0].Task),
+			errorAt("", "%w", Errorf(CodeNotSupported, "depends_on is not supported in a %s job yet", kind)))
+	case len(t.Spreads) > 0:
+		return errorAt("spread", "spread is not allowed in a %s job, which runs one instance on every node", kind)
+	}
+	return nil
+}
+
+// KillSignals lists the signals that kill_signal accepts.
+func KillSignals() []string {
+	return []string{"SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGABRT", "SIGALRM", "SIGWINCH",
+		"SIGKILL"}
+}
+
+func (t *Task) validateShutdown() error {
+	if t.KillTimeout < 0 || t.KillTimeout > maxTimeout {
+		return outOfRange("kill_timeout", 0, maxTimeout, t.KillTimeout)
+	}
+	if t.ShutdownDelay < 0 || t.ShutdownDelay > maxTimeout {
+		return outOfRange("shutdown_delay", 0, maxTimeout, t.ShutdownDelay)
+	}
+	if t.Drain != nil && (*t.Drain < 0 || *t.Drain > maxTimeout) {
+		return outOfRange("drain", 0, maxTimeout, *t.Drain)
+	}
+	if t.KillSignal != "" && !slices.Contains(KillSignals(), t.KillSignal) {
+		return notOneOf("kill_signal", t.KillSignal, KillSignals()...)
+	}
+	return nil
 }

@@ -1,8 +1,10 @@
 package api
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -152,3 +154,103 @@ func (u Update) validateFor(kind JobType) error {
 	}
 	return nil
 }
+
+// StopsFirst returns the reason why an update must stop the old instance before starting the new one, or "" if the two
+// can run side by side. An empty result does not guarantee start-first: OrderAuto still uses stop-first if there is not
+// enough capacity for both instances.
+func (t *Task) StopsFirst(kind JobType) Reason {
+	switch {
+	case kind != JobService:
+		return NewReason(ReasonOrderJobType, kind)
+	case t.Update.Order == OrderStartFirst:
+		return ""
+	case t.Update.Order == OrderStopFirst:
+		return NewReason(ReasonOrderSet, "update")
+	}
+	// Any writable volume requires stop-first, even in multi-writer mode. Otherwise, the new instance could start on
+	// another node, where the volume holds different data.
+	for i := range t.Volumes {
+		if v := &t.Volumes[i]; !v.Reads() {
+			return NewReason(ReasonOrderVolume, v.Source)
+		}
+	}
+	// A static port requires stop-first. The new instance could use the same port on another node, but the task's
+	// address would then change with every update.
+	for _, p := range t.Ports {
+		if p.Static != 0 {
+			return NewReason(ReasonOrderStaticPort, p.Static)
+		}
+	}
+	switch {
+	case t.Sticky():
+		return NewReason(ReasonOrderStickyDisk)
+	case len(t.Devices) > 0:
+		return NewReason(ReasonOrderDevices)
+	case t.Migrate.Order == OrderStopFirst:
+		return NewReason(ReasonOrderSet, "migrate")
+	case t.Disconnect.Tolerated() && !t.Disconnect.Replace:
+		return NewReason(ReasonOrderNoReplace)
+	case TraitsOf(t.Driver).HostNetwork && len(t.Ports) == 0:
+		return NewReason(ReasonOrderHostNetwork, t.Driver)
+	}
+	return ""
+}
+
+// SameInstance reports whether an instance of task a can be updated to task b without being replaced. The count,
+// placement, dependency, check, restart, update, drain and meta settings, among others, can be updated in place. See
+// Task.instance for the full list.
+func SameInstance(a, b *Task) bool { return sameJSON(a.instance(), b.instance()) }
+
+// SameLineage reports whether batch instances that completed under task a still count as complete under task b. Unlike
+// SameInstance, it also compares meta. The state machine calls it when applying log entries, so its behavior must not
+// change between releases.
+func SameLineage(a, b *Task) bool { return SameInstance(a, b) && sameJSON(a.Meta, b.Meta) }
+
+// instance returns a copy of the task without the settings that can change while an instance is running.
+func (t *Task) instance() *Task {
+	c := *t
+	c.Count = 0
+	c.Scale = nil
+	c.Constraints = nil
+	c.Affinities = nil
+	c.Spreads = nil
+	c.Restart = Restart{}
+	c.Reschedule = Reschedule{}
+	c.Checks = nil
+	c.Update = Update{}
+	c.DependsOn = nil
+	c.Release = nil
+	c.Meta = nil
+	c.ShutdownDelay = 0
+	c.MaxRunDuration = 0
+	c.Migrate = Migrate{}
+	c.Disconnect = Disconnect{}
+	c.Routes = nil
+	c.Exposes = nil
+	c.Drain = nil
+	c.Ports = slices.Clone(c.Ports)
+	for i := range c.Ports {
+		c.Ports[i].At = 0
+		c.Ports[i].OnUnhealthy = ""
+		c.Ports[i].NoCheck = false
+	}
+	c.Templates = withoutLiveContent(c.Templates)
+	c.Parts = slices.Clone(c.Parts)
+	for i := range c.Parts {
+		c.Parts[i].Templates = withoutLiveContent(c.Parts[i].Templates)
+	}
+	if d := c.EphemeralDisk; d != nil && d.Move != "" {
+		c.EphemeralDisk = &EphemeralDisk{Destination: d.Destination, Sticky: d.Sticky}
+	}
+	return &c
+}
+
+// sameJSON compares the JSON encodings of a and b, so nil equals an empty map and 3 equals 3.0.
+func sameJSON(a, b any) bool {
+	x, errX := json.Marshal(a)
+	y, errY := json.Marshal(b)
+	return errX == nil && errY == nil && bytes.Equal(x, y)
+}
+
+// SameTask reports whether two tasks are equal.
+func SameTask(a, b *Task) bool { return sameJSON(a, b) }

@@ -1,6 +1,9 @@
 package api
 
-import "context"
+import (
+	"context"
+	"slices"
+)
 
 // Routing is the API for inspecting routes and services. Lists only include the caller's namespaces.
 type Routing interface {
@@ -83,4 +86,38 @@ func (c *EndpointCounts) Add(row *AllocationRow) {
 	default:
 		c.Unhealthy++
 	}
+}
+
+// RoutingState says how the traffic to a running instance differs from what its health implies.
+type RoutingState uint8
+
+const (
+	RoutingByHealth RoutingState = iota
+	// The instance passes its checks but has not run for min_healthy_time. It gets traffic if no instance is healthy.
+	RoutingEarly
+	// The instance doesn't pass a routing-only check. Only its own name leads to it.
+	RoutingStandby
+)
+
+// RoutingOf returns r if p is PhaseRunning, and RoutingByHealth otherwise.
+func RoutingOf(p Phase, r RoutingState) RoutingState {
+	if p != PhaseRunning || r > RoutingStandby {
+		return RoutingByHealth
+	}
+	return r
+}
+
+// HasStandbys reports whether the task has a routing-only check.
+func (t *Task) HasStandbys() bool {
+	return slices.ContainsFunc(t.Checks, func(c Check) bool { return c.RoutingOnly })
+}
+
+// Standby reports whether the instance is healthy, but a routing-only check keeps traffic away from it.
+func (r *AllocationRow) Standby() bool {
+	return r.Wanted() && r.Health == HealthHealthy && r.Routing == RoutingStandby
+}
+
+// Early reports whether the instance is not healthy yet, but can stand in while no other instance is.
+func (r *AllocationRow) Early() bool {
+	return r.Wanted() && r.Health == HealthUnknown && r.Routing == RoutingEarly && !r.Disconnected
 }

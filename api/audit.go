@@ -2,6 +2,11 @@ package api
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -98,4 +103,87 @@ type AuditLog interface {
 	// AuditEntries returns CodeTooOld if entries that follow AuditQuery.After have been deleted.
 	AuditEntries(ctx context.Context, q AuditQuery) (*AuditPage, error)
 	VerifyAudit(ctx context.Context) (*AuditVerification, error)
+}
+
+// AuditHead identifies the last entry of a hash chain. The zero value is the head of an empty chain.
+type AuditHead struct {
+	Seq  uint64
+	Hash string
+}
+
+// hashField is the prefix of a line's last field. That field holds the SHA-256 of all preceding bytes, so a line can be
+// verified without re-encoding the JSON.
+const hashField = `,"Hash":"`
+
+// Append links e to the chain. It returns e as a line of JSON without a newline, and the new head.
+func (h AuditHead) Append(e AuditEntry) (line string, next AuditHead) {
+	e.Seq = h.Seq + 1
+	e.Prev = h.Hash
+	e.Hash = ""
+	b, _ := json.Marshal(e) // only fails for years beyond 9999, which Unix nanoseconds cannot represent
+	body := strings.TrimSuffix(string(b), "}")
+	next = AuditHead{Seq: e.Seq, Hash: hashOfLine(body)}
+	return body + hashField + next.Hash + `"}`, next
+}
+
+// ParseAuditLine decodes a line that was returned by Append. ok is false if the line does not match its hash.
+func ParseAuditLine(line string) (e AuditEntry, ok bool) {
+	body, rest, _ := strings.Cut(line, hashField)
+	ok = rest == hashOfLine(body)+`"}` && json.Unmarshal([]byte(line), &e) == nil
+	return e, ok
+}
+
+func hashOfLine(body string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(body))) }
+
+// Head returns the head of the chain that ends with e.
+func (e *AuditEntry) Head() AuditHead { return AuditHead{Seq: e.Seq, Hash: e.Hash} }
+
+// Limits on the number of entries in an AuditPage.
+const (
+	DefaultAuditLimit = 100
+	MaxAuditLimit     = 10_000
+)
+
+// AuditQuery selects audit entries. Empty fields match everything.
+type AuditQuery struct {
+	Who          string // "bob" also matches bob@s1
+	Action       string // "job" also matches job.stop
+	Object       string // prefix of a name
+	Result       AuditResult
+	Since, Until time.Time
+	// After selects the entries immediately after this sequence number, excluding denied requests. If it is nil, the
+	// most recent entries are selected.
+	After *uint64
+	Limit int // default: DefaultAuditLimit
+}
+
+// Check returns an error if the query is invalid.
+func (q *AuditQuery) Check() error {
+	switch {
+	case q.Limit < 0 || q.Limit > MaxAuditLimit:
+		return Errorf(CodeInvalid, "limit must be between 1 and %d, got %d", MaxAuditLimit, q.Limit)
+	case q.After != nil && q.Result == AuditDenied:
+		return Errorf(CodeInvalid, "'after' is not supported for denied requests: use 'since' instead")
+	case q.Result == "":
+		return nil
+	}
+	return checkChoice("result", q.Result, []AuditResult{AuditOK, AuditFailed, AuditAllowed, AuditDenied})
+}
+
+// Matches reports whether e passes the query's filters.
+func (q *AuditQuery) Matches(e *AuditEntry) bool {
+	who := strings.TrimPrefix(strings.TrimPrefix(q.Who, "unix:"), "token:")
+	isObject := func(name string) bool { return strings.HasPrefix(name, q.Object) }
+	return (q.Who == "" || strings.HasPrefix(strings.TrimPrefix(e.Who, "token:")+"@", who+"@")) &&
+		(q.Action == "" || strings.HasPrefix(e.Action+".", q.Action+".")) &&
+		(q.Object == "" || slices.ContainsFunc(strings.Fields(e.Object), isObject)) &&
+		(q.Result == "" || q.Result == e.Result) &&
+		!e.At.Before(q.Since) && (q.Until.IsZero() || !e.At.After(q.Until))
+}
+
+// AuditPage is the response to an AuditQuery.
+type AuditPage struct {
+	Entries  []AuditEntry // oldest first
+	More     bool         `json:",omitempty"` // the limit was reached
+	Warnings []string     `json:",omitempty"` // why entries may be missing
 }
