@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
@@ -48,11 +49,12 @@ type Agent struct {
 	edge         *edge.Supervisor // nil on server-only agents and without Config.Executable
 	notes        []string         // messages to show to the user at startup
 	knownServers peerCache        // used to rejoin the cluster after a restart
-	requests     *requestMetrics  // nil on client-only agents
+	metrics      *Exporter
 
-	reloading reloadState
-	devices   atomic.Pointer[device.Finder] // nil on server-only agents
-	volumes   *volume.Store                 // nil on server-only agents
+	reloadMu sync.Mutex // held during a reload
+	reloader *Reloader
+	devices  atomic.Pointer[device.Finder] // nil on server-only agents
+	volumes  *volume.Store                 // nil on server-only agents
 
 	membersChanged    signal.Broadcast
 	showedCodeChanged signal.Broadcast
@@ -63,19 +65,6 @@ type Agent struct {
 	showedCode        atomic.Bool              // whether the agent is waiting to be accepted
 	clockBehind       atomic.Bool              // see checkClock
 	discovered        atomic.Pointer[[]string] // RPC addresses of servers found without gossip
-}
-
-// serverAPI is the subset of the server's methods that the HTTP layer needs.
-type serverAPI interface {
-	api.Cluster
-	rpc.Dispatcher
-	rpc.Peer
-	rpc.DataMigrator
-	rpc.ImageSource
-	rpc.ImagePeer
-	leadership
-	RecordRefusal(api.AuditEntry)
-	NodeTransport(nodeID string) (http.RoundTripper, bool)
 }
 
 // New validates the configuration and opens the listeners and data directories so that most errors surface early. Logs
@@ -94,8 +83,7 @@ func New(cfg Config, w io.Writer) (_ *Agent, err error) {
 	level := hclog.LevelFromString(cfg.LogLevel)
 	a := &Agent{cfg: cfg, logger: hclog.New(&hclog.LoggerOptions{Name: "cube", Level: level, JSONFormat: cfg.LogJSON,
 		Output: w})}
-	a.reloading.written = written
-	a.reloading.current = cfg
+	a.reloader = NewReloader(written, cfg)
 	if cfg.Announce == nil {
 		a.cfg.Announce = func(message string) { a.logger.Warn(message) }
 	}
@@ -103,6 +91,7 @@ func New(cfg Config, w io.Writer) (_ *Agent, err error) {
 		a.closeListeners()
 		return nil, err
 	}
+	a.metrics = a.newExporter()
 	return a, nil
 }
 
@@ -153,7 +142,6 @@ func (a *Agent) open() error {
 	if !a.cfg.Server.Enabled {
 		return nil
 	}
-	a.requests = newRequestMetrics()
 	a.server, err = server.New(server.Config{
 		Credentials: a.serverCredentials, Name: a.cfg.Name, Version: version.Number, DataDir: serverDir,
 		Listener: a.rpc, Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr, ACME: a.cfg.Server.ACME,
@@ -195,7 +183,7 @@ func (a *Agent) newClient() error {
 		return err
 	}
 	a.connector = &Connector{Dial: a.cfg.Network.Dial, rejectedBy: make(chan string),
-		Worker: func() http.Handler { return withMetrics(a.nodeMetrics(), rpc.NewWorkerHandler(a.client)) }}
+		Worker: func() http.Handler { return NodeHandler(a.client, a.metrics) }}
 	guard := volume.NewGuard(privatePaths(a.cfg.DataDir), volumes, filepath.Join(dir, "writable-volumes.json"))
 	a.devices.Store(&device.Finder{Root: "/", Static: static})
 	a.volumes = volume.New(filepath.Join(dir, "volumes"), volumes, guard)

@@ -4,12 +4,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/hashicorp/go-hclog"
-
 	"cube/agent/server/backup"
-	"cube/client"
-	"cube/client/device"
-	"cube/client/volume"
 )
 
 // Every key of a configuration file belongs to one of the two tables in this file. A row for a block covers all of its
@@ -20,28 +15,26 @@ type sameFunc func(a, b *Config) bool
 
 // reloadableKey is a key that a running agent can change.
 type reloadableKey struct {
-	name string
-	same sameFunc
-	// apply is only called with a valid configuration, and only if the agent has the role that the key belongs to. It
-	// can't fail, so a reload is never partially applied.
-	apply func(*Agent, *Config)
+	name  string
+	same  sameFunc
+	apply func(Target, *Config)
 }
 
 func reloadableKeys() []reloadableKey {
 	return []reloadableKey{
-		{"log_level", same(func(c *Config) any { return c.LogLevel }), (*Agent).applyLogLevel},
-		{"server.backup", sameBackups, func(a *Agent, c *Config) { a.server.SetBackups(c.Server.Backups) }},
-		{"server.quiet_hours", same(func(c *Config) any { return c.Server.QuietHours }), (*Agent).applyQuietHours},
-		{"server.notify", same(func(c *Config) any { return c.Server.Notify.Webhooks }), (*Agent).applyNotify},
-		{"server.traces", same(func(c *Config) any { return c.Server.Notify.Traces }), (*Agent).applyNotify},
-		{"client.logs", sameLogs, func(a *Agent, c *Config) { a.client.SetLogShipping(c.Client.Logs) }},
-		{"client.meta", same(func(c *Config) any { return c.Client.Meta }), (*Agent).applyNodeSettings},
-		{"client.reserved", same(func(c *Config) any { return c.Client.Reserved }), (*Agent).applyNodeSettings},
-		{"client.device", same(func(c *Config) any { return c.Client.Devices }), (*Agent).applyNodeSettings},
-		{"client.volume", same(func(c *Config) any { return c.Client.Volumes }), (*Agent).applyNodeSettings},
-		{"client.raw_exec", same(func(c *Config) any { return c.Client.Access.RawExec }), (*Agent).applyNodeSettings},
+		{"log_level", same(func(c *Config) any { return c.LogLevel }), Target.ApplyLogLevel},
+		{"server.backup", sameBackups, Target.ApplyBackups},
+		{"server.quiet_hours", same(func(c *Config) any { return c.Server.QuietHours }), Target.ApplyQuietHours},
+		{"server.notify", same(func(c *Config) any { return c.Server.Notify.Webhooks }), Target.ApplyNotify},
+		{"server.traces", same(func(c *Config) any { return c.Server.Notify.Traces }), Target.ApplyNotify},
+		{"client.logs", sameLogs, Target.ApplyLogShipping},
+		{"client.meta", same(func(c *Config) any { return c.Client.Meta }), Target.ApplyNodeSettings},
+		{"client.reserved", same(func(c *Config) any { return c.Client.Reserved }), Target.ApplyNodeSettings},
+		{"client.device", same(func(c *Config) any { return c.Client.Devices }), Target.ApplyNodeSettings},
+		{"client.volume", same(func(c *Config) any { return c.Client.Volumes }), Target.ApplyNodeSettings},
+		{"client.raw_exec", same(func(c *Config) any { return c.Client.Access.RawExec }), Target.ApplyNodeSettings},
 		{"client.registry", same(func(c *Config) any { return c.Client.Access.Registries }),
-			(*Agent).applyNodeSettings},
+			Target.ApplyNodeSettings},
 	}
 }
 
@@ -109,23 +102,4 @@ func sameACME(a, b *Config) bool {
 	sameRoots := x.Roots.Equal(y.Roots)
 	x.Roots, y.Roots = nil, nil
 	return sameRoots && reflect.DeepEqual(x, y)
-}
-
-func (a *Agent) applyLogLevel(c *Config) { a.logger.SetLevel(hclog.LevelFromString(c.LogLevel)) }
-
-func (a *Agent) applyNotify(c *Config) { a.server.SetNotify(c.Server.Notify) }
-
-func (a *Agent) applyQuietHours(c *Config) {
-	_ = a.server.SetQuietHours(c.Server.QuietHours) // LoadConfig has already checked the value.
-}
-
-// applyNodeSettings updates all of the node's registered settings at once, so that the servers see a single change.
-func (a *Agent) applyNodeSettings(c *Config) {
-	// LoadConfig has already validated the devices and volumes.
-	devices, _ := device.Static(c.Client.Devices)
-	volumes, _ := volume.Static(c.Client.Volumes)
-	a.devices.Store(&device.Finder{Root: "/", Static: devices})
-	a.volumes.SetStatic(volumes)
-	a.client.SetNodeSettings(client.NodeSettings{Meta: c.Client.Meta, Reserved: c.Client.Reserved,
-		Access: c.Client.Access})
 }

@@ -2,22 +2,19 @@ package agent
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
 
 	"cube/agent/httpapi"
-	"cube/agent/server/events"
-	"cube/agent/watch"
+	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/httpio"
 	"cube/website"
 )
 
@@ -27,29 +24,45 @@ const (
 	maxHeaderBytes = 64 << 10
 )
 
-// serveAPI serves the HTTP API on the HTTP address, the Unix sockets and a server's RPC port until ctx is done.
-func (a *Agent) serveAPI(ctx context.Context) error {
-	var h http.Handler
-	listeners := slices.Clone(a.sockets)
-	if a.server != nil {
-		h = a.requests.count(a.newAuthenticator())
-		config := a.server.APITLS()
-		startTLS := func(_ context.Context, conn net.Conn) net.Conn { return tls.Server(conn, config) }
-		listeners = append(listeners, a.server.APIListener(), newSplitListener(a.http, startTLS))
-	} else {
-		client := a.newClientAPI()
-		h = client
-		listeners = append(listeners, newSplitListener(a.http, client.tunnel))
-	}
-	if !a.httpIsLoopback() {
+// HTTPConfig holds what servers and client-only agents both need to serve HTTP.
+type HTTPConfig struct {
+	Name      string         // the agent's name
+	NodeID    string         // "" if the agent doesn't run a client
+	Listener  net.Listener   // the HTTP address
+	Sockets   []net.Listener // Unix sockets
+	DisableUI bool
+	Debug     bool // serve Go profiles
+	Metrics   *Exporter
+	// Reload reloads the agent's configuration. The caller has already been authorized.
+	Reload func(context.Context, api.Caller) (rest.ReloadResult, error)
+	Logger hclog.Logger
+}
+
+// IsLoopback reports whether the HTTP address can only be reached from this machine. If not, the API requires TLS.
+func (c HTTPConfig) IsLoopback() bool {
+	addr, ok := c.Listener.Addr().(*net.TCPAddr)
+	return ok && addr.IP.IsLoopback()
+}
+
+// publish adds the website to h, along with the checks that come before authentication.
+func (c HTTPConfig) publish(h http.Handler) http.Handler {
+	if !c.IsLoopback() {
 		h = requireTLS(h)
 	}
-	h = withWebsite(website.New(!a.cfg.DisableUI), !a.httpIsLoopback(), h)
-	h = restrictAccess(h, a.cfg.Name)
-	if a.server != nil {
-		h = acceptEdges(a.server.UIHostFor, h)
+	return restrictAccess(withWebsite(website.New(!c.DisableUI), !c.IsLoopback(), h), c.Name)
+}
+
+func isReload(r *http.Request) bool { return r.Method+" "+r.URL.Path == httpapi.RouteReload.Pattern }
+
+// serveReload handles httpapi.RouteReload. The caller must already be authorized.
+func (c HTTPConfig) serveReload(w http.ResponseWriter, r *http.Request) {
+	caller, _ := api.CallerFrom(r.Context())
+	result, err := c.Reload(r.Context(), caller)
+	if err != nil {
+		httpio.WriteError(w, err)
+		return
 	}
-	return serveHTTP(ctx, listeners, h, a.logger.Named("http"))
+	httpio.WriteJSON(w, http.StatusOK, result)
 }
 
 // serveHTTP serves h until ctx is done, then waits up to one second for in-flight requests to finish.
@@ -81,53 +94,4 @@ func serveHTTP(ctx context.Context, listeners []net.Listener, h http.Handler, lo
 		s.Close() // Graceful shutdown failed, so forcibly close the remaining connections.
 	}
 	return serving.Wait()
-}
-
-func (a *Agent) newAuthenticator() *authenticator {
-	self := rest.LocalAgent{Name: a.cfg.Name}
-	if a.httpIsLoopback() && !a.cfg.DisableUI {
-		self.UI = a.http.Addr().String()
-	}
-	if a.client != nil {
-		self.Node = a.client.NodeID()
-	}
-	return &authenticator{serverID: a.serverID, self: self, server: a.server, tokens: a.server,
-		next: a.withWatch(httpapi.WithExecWebSocket(a.server, a.routes()))}
-}
-
-// withWatch serves /v1/watch on top of routes.
-func (a *Agent) withWatch(routes http.Handler) http.Handler {
-	paced := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		routes.ServeHTTP(w, r.WithContext(events.WithPacedEvents(r.Context())))
-	})
-	hub := httpapi.Guard(a.server, httpapi.RouteWatch, watch.New(paced, a.server))
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method+" "+r.URL.Path == httpapi.RouteWatch.Pattern {
-			hub.ServeHTTP(w, r)
-			return
-		}
-		routes.ServeHTTP(w, r)
-	})
-}
-
-// routes returns a server's handler for authenticated requests. It serves them locally or forwards them to the leader.
-func (a *Agent) routes() http.Handler {
-	cluster := httpapi.NewHandler(a.server, a.server, a.logger.Named("http"))
-	forwarding := &forwarder{leadership: a.server, local: httpapi.Local, next: recheckToken(a.server, cluster)}
-	routes := withMetrics(httpapi.Guard(a.server, httpapi.RouteMetrics, a.clusterMetrics()), forwarding)
-	profiles := httpapi.Guard(a.server, httpapi.RouteProfiles, withProfiles(a.cfg.Debug, routes))
-	targets := httpapi.Guard(a.server, httpapi.RouteMetricsTargets, http.HandlerFunc(a.metricsTargets))
-	reload := httpapi.Guard(a.server, httpapi.RouteReload, http.HandlerFunc(a.serveReload))
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case strings.HasPrefix(r.URL.Path, "/debug/"):
-			profiles.ServeHTTP(w, r)
-		case r.Method+" "+r.URL.Path == httpapi.RouteMetricsTargets.Pattern:
-			targets.ServeHTTP(w, r)
-		case isReload(r):
-			reload.ServeHTTP(w, r)
-		default:
-			routes.ServeHTTP(w, r)
-		}
-	})
 }

@@ -163,10 +163,7 @@ func TestClientAPIBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var connected bool
 		h := &clientAPI{
-			unaccepted: func() bool { return false },
-			name:       "n1", node: "id", current: func() (string, bool) { return "b:5556", connected },
-			changed: func() <-chan struct{} { return nil },
-			servers: func() []string { return []string{"a:5556", "b:5556"} },
+			name: "n1", node: "id", upstream: twoServers{connected: &connected},
 			diagnostics: func(next http.Handler) http.Handler {
 				return withMetrics(http.HandlerFunc(echoCaller), next)
 			},
@@ -191,7 +188,7 @@ func TestClientAPIBubble(t *testing.T) {
 				t.Errorf("%+v: got %s", c, got)
 			}
 		}
-		h.unaccepted = func() bool { return true }
+		h.upstream = twoServers{connected: &connected, unaccepted: true}
 		if got := send(h, 0, "GET", "/v1/agent"); !strings.Contains(got, "cube node accept") {
 			t.Errorf("before joining: got %s", got)
 		}
@@ -225,3 +222,15 @@ func TestAttackSmuggledRelay(t *testing.T) {
 		}
 	}
 }
+
+// twoServers is the Upstream of a client that uses the second of two servers.
+type twoServers struct {
+	Upstream
+	connected  *bool
+	unaccepted bool
+}
+
+func (u twoServers) Current() (string, bool) { return "b:5556", *u.connected }
+func (twoServers) Changed() <-chan struct{}  { return nil }
+func (twoServers) Servers() []string         { return []string{"a:5556", "b:5556"} }
+func (u twoServers) Unaccepted() bool        { return u.unaccepted }

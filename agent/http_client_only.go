@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/http"
 	"slices"
@@ -22,37 +21,35 @@ import (
 // server without decrypting them.
 type clientAPI struct {
 	name, node  string
-	current     func() (addr string, connected bool) // RPC address of the server that the client is connected to
-	changed     func() <-chan struct{}               // closed when the connection changes
-	servers     func() []string                      // RPC addresses of all known servers
-	dial        func(ctx context.Context, addr string) (net.Conn, error)
-	unaccepted  func() bool                          // whether the client is showing a join code
+	upstream    Upstream
 	diagnostics func(next http.Handler) http.Handler // adds the agent's own metrics and profiles
 	reload      http.HandlerFunc
 }
 
-func (a *Agent) newClientAPI() *clientAPI {
-	return &clientAPI{
-		name: a.cfg.Name, node: a.client.NodeID(), changed: a.client.CurrentChanged, servers: a.servers,
-		dial: a.cfg.Network.Dial, unaccepted: a.showedCode.Load, reload: a.serveReload,
-		current: func() (string, bool) {
-			conn, _ := a.client.Current()
-			if c, ok := conn.(*clientConn); ok {
-				return fmt.Sprint(c.session.RemoteAddr()), true
-			}
-			return "", false
-		},
+// Upstream is a client's connection to the servers.
+type Upstream interface {
+	Current() (addr string, connected bool) // RPC address of the server that the client is connected to
+	Changed() <-chan struct{}               // closed when the connection changes
+	Servers() []string                      // RPC addresses of all known servers
+	Dial(ctx context.Context, addr string) (net.Conn, error)
+	Unaccepted() bool // whether the client is showing a join code
+}
+
+// RunClientOnly serves the HTTP address and the Unix sockets of an agent without a server until ctx is done.
+func RunClientOnly(ctx context.Context, cfg HTTPConfig, u Upstream) error {
+	c := &clientAPI{name: cfg.Name, node: cfg.NodeID, upstream: u, reload: cfg.serveReload,
 		diagnostics: func(next http.Handler) http.Handler {
-			return withProfiles(a.cfg.Debug, withMetrics(http.HandlerFunc(a.ownMetrics), next))
-		},
-	}
+			return withProfiles(cfg.Debug, withMetrics(http.HandlerFunc(cfg.Metrics.ServeAgent), next))
+		}}
+	listeners := append(slices.Clone(cfg.Sockets), newSplitListener(cfg.Listener, c.tunnel))
+	return serveHTTP(ctx, listeners, cfg.publish(c), cfg.Logger)
 }
 
 func (c *clientAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	peer, isLocal := localPeerFrom(r.Context())
 	switch {
 	case isHealthCheck(r):
-		_, connected := c.current()
+		_, connected := c.upstream.Current()
 		w.Header().Set(rest.HeaderClientOnly, "true")
 		httpapi.WriteHealthStatus(w, connected)
 	case isLocal && r.URL.Path == rest.PathLocalAgent:
@@ -87,7 +84,7 @@ func (c *clientAPI) describe(w http.ResponseWriter, r *http.Request) {
 		httpio.WriteError(w, err)
 		return
 	}
-	others := slices.DeleteFunc(c.servers(), func(s string) bool { return s == addr })
+	others := slices.DeleteFunc(c.upstream.Servers(), func(s string) bool { return s == addr })
 	httpio.WriteJSON(w, http.StatusOK, rest.LocalAgent{Name: c.name, Node: c.node,
 		Servers: append([]string{addr}, others...)})
 }
@@ -99,7 +96,7 @@ func (c *clientAPI) tunnel(ctx context.Context, conn net.Conn) net.Conn {
 	if err != nil {
 		return nil
 	}
-	if upstream, err := c.dial(ctx, addr); err == nil {
+	if upstream, err := c.upstream.Dial(ctx, addr); err == nil {
 		httpio.Splice(ctx, conn, upstream)
 	}
 	return nil
@@ -107,17 +104,17 @@ func (c *clientAPI) tunnel(ctx context.Context, conn net.Conn) net.Conn {
 
 // waitForServer returns the address of the client's server. It waits long enough for the client to fail over.
 func (c *clientAPI) waitForServer(ctx context.Context) (addr string, err error) {
-	if c.unaccepted() {
+	if c.upstream.Unaccepted() {
 		return "", api.Errorf(api.CodeUnavailable, "this client is waiting to be accepted: "+
 			"on a server, run 'cube node accept' with the code from the agent's output")
 	}
-	if signal.Retry(ctx, replica.LeaderWait, c.changed, func() (connected, attempted bool) {
-		addr, connected = c.current()
+	if signal.Retry(ctx, replica.LeaderWait, c.upstream.Changed, func() (connected, attempted bool) {
+		addr, connected = c.upstream.Current()
 		return connected, connected
 	}) {
 		return addr, nil
 	}
-	known := c.servers()
+	known := c.upstream.Servers()
 	if len(known) == 0 {
 		return "", api.Errorf(api.CodeUnavailable,
 			"no known servers: check that a server is running and that -join points to it")

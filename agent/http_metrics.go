@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"cube/agent/server/status"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/httpio"
@@ -22,20 +23,27 @@ const (
 	metricsHopTimeout = 10 * time.Second
 )
 
+// metricsRouter finds the agents that a scraper can ask for.
+type metricsRouter interface {
+	MetricsTargets() []status.MetricsTarget
+	FindServer(nameOrID string) (id string, err error)
+	RouteToNode(nameOrID string) (http.RoundTripper, error)
+}
+
 // clusterMetrics serves the agent's own metrics or, with ?server=NAME or ?node=NAME, those of any server or node.
 // Scraping through a server means that other agents need no open port and never see the scraper's token.
-func (a *Agent) clusterMetrics() http.Handler {
+func (s *Server) clusterMetrics() http.Handler {
 	serve := func(w http.ResponseWriter, r *http.Request) {
 		var err error
 		switch q := r.URL.Query(); {
 		case q.Has("node") && q.Has("server"):
 			err = api.Errorf(api.CodeInvalid, "use either the node or the server parameter, not both")
 		case q.Has("node"):
-			err = a.serveNodeMetrics(w, r, q.Get("node"))
+			err = s.serveNodeMetrics(w, r, q.Get("node"))
 		case q.Has("server"):
-			err = a.serveServerMetrics(w, r, q.Get("server"))
+			err = s.serveServerMetrics(w, r, q.Get("server"))
 		default:
-			a.ownMetrics(w, r)
+			s.cfg.Metrics.ServeAgent(w, r)
 		}
 		if err != nil {
 			httpio.WriteError(w, err)
@@ -43,20 +51,20 @@ func (a *Agent) clusterMetrics() http.Handler {
 	}
 	// Only the leader knows which server a node is connected to.
 	local := func(r *http.Request) bool { return !r.URL.Query().Has("node") }
-	return &forwarder{leadership: a.server, local: local, next: recheckToken(a.server, http.HandlerFunc(serve))}
+	return &forwarder{leadership: s.backend, local: local, next: recheckToken(s.backend, http.HandlerFunc(serve))}
 }
 
 // serveServerMetrics doesn't involve the leader, because server metrics matter most when the cluster has no leader.
-func (a *Agent) serveServerMetrics(w http.ResponseWriter, r *http.Request, nameOrID string) error {
+func (s *Server) serveServerMetrics(w http.ResponseWriter, r *http.Request, nameOrID string) error {
 	id := nameOrID
-	if id != a.serverID { // A server that is still joining is not in its own Raft configuration.
+	if id != s.serverID { // A server that is still joining is not in its own Raft configuration.
 		var err error
-		if id, err = a.server.FindServer(nameOrID); err != nil {
+		if id, err = s.backend.FindServer(nameOrID); err != nil {
 			return err
 		}
 	}
-	if id == a.serverID {
-		a.serveMetrics(w, r, a.serverMetrics)
+	if id == s.serverID {
+		s.cfg.Metrics.ServeServer(w, r)
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), metricsHopTimeout)
@@ -65,7 +73,7 @@ func (a *Agent) serveServerMetrics(w http.ResponseWriter, r *http.Request, nameO
 	out.ContentLength = 0
 	out.URL.RawQuery = url.Values{"server": {id}}.Encode() // A server always handles requests for its own ID locally.
 	setCallerHeader(out)
-	resp, err := a.server.Transport(id).RoundTrip(out)
+	resp, err := s.backend.Transport(id).RoundTrip(out)
 	if err != nil {
 		return api.Errorf(api.CodeUnavailable, "failed to get metrics from server %s: %v", nameOrID, err)
 	}
@@ -75,8 +83,8 @@ func (a *Agent) serveServerMetrics(w http.ResponseWriter, r *http.Request, nameO
 }
 
 // serveNodeMetrics lets the node encode and compress the response, because the leader relays the scrapes of all nodes.
-func (a *Agent) serveNodeMetrics(w http.ResponseWriter, r *http.Request, nameOrID string) error {
-	rt, err := a.server.RouteToNode(nameOrID)
+func (s *Server) serveNodeMetrics(w http.ResponseWriter, r *http.Request, nameOrID string) error {
+	rt, err := s.backend.RouteToNode(nameOrID)
 	if err != nil {
 		return err
 	}
@@ -143,30 +151,6 @@ func readableNamespaces(p *api.Permissions) (out []string) {
 		}
 	}
 	return out
-}
-
-// nodeMetrics handles the requests that serveNodeMetrics sends to a node. The node doesn't learn who the caller is,
-// only which namespaces the caller can read.
-func (a *Agent) nodeMetrics() http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var p api.Permissions
-		for _, namespace := range r.URL.Query()["namespace"] {
-			p.Grants = append(p.Grants, api.Grant{Role: api.RoleViewer, Namespace: namespace})
-		}
-		a.serveMetrics(w, r.WithContext(api.WithPermissions(r.Context(), &p)), a.clientMetrics)
-	})
-}
-
-// ownMetrics serves the metrics of this agent's server and client.
-func (a *Agent) ownMetrics(w http.ResponseWriter, r *http.Request) {
-	var sources []metricsSource
-	if a.server != nil {
-		sources = append(sources, a.serverMetrics)
-	}
-	if a.client != nil {
-		sources = append(sources, a.clientMetrics)
-	}
-	a.serveMetrics(w, r, sources...)
 }
 
 // withMetrics serves /v1/metrics locally rather than forwarding it to the leader. All other requests are passed to the

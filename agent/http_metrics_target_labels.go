@@ -10,9 +10,9 @@ import (
 
 // metricsTargets lists all servers and nodes for Prometheus. Every target uses the request's host, because that is the
 // only address we know Prometheus can reach. The address may belong to a load balancer or a tunnel.
-func (a *Agent) metricsTargets(w http.ResponseWriter, r *http.Request) {
+func (s *Server) metricsTargets(w http.ResponseWriter, r *http.Request) {
 	groups := []httpapi.TargetGroup{}
-	for _, t := range a.server.MetricsTargets() {
+	for _, t := range s.backend.MetricsTargets() {
 		labels := map[string]string{"__metrics_path__": "/v1/metrics", "instance": t.Name, "cube_role": string(t.Role)}
 		if t.Role == api.RoleServer {
 			labels["__param_server"] = t.ID

@@ -99,12 +99,6 @@ type peekedConn struct {
 
 func (c *peekedConn) Read(p []byte) (int, error) { return c.in.Read(p) }
 
-// httpIsLoopback reports whether the HTTP address can only be reached from this machine.
-func (a *Agent) httpIsLoopback() bool {
-	addr, ok := a.http.Addr().(*net.TCPAddr)
-	return ok && addr.IP.IsLoopback()
-}
-
 // requireTLS rejects requests that arrive over plain TCP.
 func requireTLS(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

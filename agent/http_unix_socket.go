@@ -8,26 +8,6 @@ import (
 	"cube/internal/lib/local"
 )
 
-// listenLocal opens the Unix sockets for the HTTP API. The first socket is named after the HTTP address. Servers open
-// additional sockets named after their RPC addresses, because other agents only know those addresses.
-func (a *Agent) listenLocal() error {
-	addrs := []string{a.http.Addr().String()}
-	if a.rpc != nil {
-		addrs = append(addrs, a.rpc.Addr().String())
-		if !net.ParseIP(a.cfg.Advertise).Equal(net.ParseIP(a.cfg.Bind)) && !net.ParseIP(a.cfg.Bind).IsUnspecified() {
-			addrs = append(addrs, a.advertised(a.rpc))
-		}
-	}
-	for _, addr := range addrs {
-		l, err := a.cfg.Network.ListenLocal(addr)
-		if err != nil {
-			return err
-		}
-		a.sockets = append(a.sockets, l)
-	}
-	return nil
-}
-
 // localPeer is the user at the other end of a Unix socket.
 type localPeer struct {
 	uid  int

@@ -123,3 +123,23 @@ func gossipPort(n Network, host string, allowFallback bool) (port int, moved boo
 	}
 	return 0, false, fmt.Errorf("failed to find a free port for gossip on %s: %w", host, err)
 }
+
+// listenLocal opens the Unix sockets for the HTTP API. The first socket is named after the HTTP address. Servers open
+// additional sockets named after their RPC addresses, because other agents only know those addresses.
+func (a *Agent) listenLocal() error {
+	addrs := []string{a.http.Addr().String()}
+	if a.rpc != nil {
+		addrs = append(addrs, a.rpc.Addr().String())
+		if !net.ParseIP(a.cfg.Advertise).Equal(net.ParseIP(a.cfg.Bind)) && !net.ParseIP(a.cfg.Bind).IsUnspecified() {
+			addrs = append(addrs, a.advertised(a.rpc))
+		}
+	}
+	for _, addr := range addrs {
+		l, err := a.cfg.Network.ListenLocal(addr)
+		if err != nil {
+			return err
+		}
+		a.sockets = append(a.sockets, l)
+	}
+	return nil
+}

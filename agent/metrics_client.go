@@ -8,10 +8,10 @@ import (
 )
 
 // clientMetrics adds metrics for the client and for the instances that the caller in ctx can see.
-func (a *Agent) clientMetrics(ctx context.Context, s *scrape) error {
-	_, connected := a.client.Current()
+func (e *Exporter) clientMetrics(ctx context.Context, s *scrape) error {
+	_, connected := e.client.Current()
 	s.gauge("cube_client_connected", "1 if the client is connected to a server, otherwise 0.", boolValue(connected))
-	slots, err := a.client.InstanceMetrics(ctx)
+	slots, err := e.client.InstanceMetrics(ctx)
 	if err != nil {
 		return err
 	}

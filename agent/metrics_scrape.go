@@ -23,8 +23,8 @@ type metricsSource func(ctx context.Context, s *scrape) error
 
 // serveMetrics responds in the format and with the compression that r asks for. If a source fails, the whole scrape
 // fails, because Prometheus would assume that the missing series had been removed.
-func (a *Agent) serveMetrics(w http.ResponseWriter, r *http.Request, sources ...metricsSource) {
-	families, err := a.gatherMetrics(r.Context(), sources)
+func (e *Exporter) serveMetrics(w http.ResponseWriter, r *http.Request, sources ...metricsSource) {
+	families, err := e.gatherMetrics(r.Context(), sources)
 	if err != nil {
 		httpio.WriteError(w, fmt.Errorf("failed to collect metrics: %w", err))
 		return
@@ -34,7 +34,7 @@ func (a *Agent) serveMetrics(w http.ResponseWriter, r *http.Request, sources ...
 	promhttp.HandlerFor(gathered, promhttp.HandlerOpts{EnableOpenMetrics: true}).ServeHTTP(w, r)
 }
 
-func (a *Agent) gatherMetrics(ctx context.Context, sources []metricsSource) ([]*dto.MetricFamily, error) {
+func (e *Exporter) gatherMetrics(ctx context.Context, sources []metricsSource) ([]*dto.MetricFamily, error) {
 	s := &scrape{}
 	s.gauges("cube_build_info", "A constant 1, labeled with the Cube version.").
 		add(1, labels("version", version.Number))
@@ -43,7 +43,7 @@ func (a *Agent) gatherMetrics(ctx context.Context, sources []metricsSource) ([]*
 		Matcher: regexp.MustCompile(`^/gc/heap/live:bytes$|^/cpu/classes/gc/total:cpu-seconds$`)}
 	s.include(collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(extra)),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	s.include(a.cfg.Timings.gossip...)
+	s.include(e.timings.gossip...)
 	for _, source := range sources {
 		if err := source(ctx, s); err != nil {
 			return nil, err

@@ -15,10 +15,10 @@ import (
 	"cube/agent/server/status"
 )
 
-func scrapeOf(a *Agent, encoding string, sources ...metricsSource) *httptest.ResponseRecorder {
+func scrapeOf(e *Exporter, encoding string, sources ...metricsSource) *httptest.ResponseRecorder {
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/v1/metrics", nil)
 	r.Header.Set("Accept-Encoding", encoding)
-	a.serveMetrics(w, r, sources...)
+	e.serveMetrics(w, r, sources...)
 	return w
 }
 
@@ -40,13 +40,13 @@ func tasksOf(jobs ...*status.JobMetrics) metricsSource {
 
 // TestRuntimeMetrics checks the names that the dashboard and the benchmarks use.
 func TestRuntimeMetrics(t *testing.T) {
-	wantSeries(t, scrapeOf(&Agent{}, "").Body.String(), "go_goroutines ", "go_memstats_sys_bytes ",
+	wantSeries(t, scrapeOf(&Exporter{}, "").Body.String(), "go_goroutines ", "go_memstats_sys_bytes ",
 		"go_gc_heap_live_bytes ", "go_cpu_classes_gc_total_cpu_seconds_total ", "go_gc_duration_seconds_sum ",
 		"go_gc_duration_seconds_count ", "process_resident_memory_bytes ", "process_cpu_seconds_total ")
 }
 
 func TestMetricsLabels(t *testing.T) {
-	w := scrapeOf(&Agent{}, "", tasksOf(
+	w := scrapeOf(&Exporter{}, "", tasksOf(
 		&status.JobMetrics{Name: "shop:other", Type: "batch", Tasks: []status.TaskMetrics{{Name: "\xff", Wanted: 1}}},
 		&status.JobMetrics{Tasks: []status.TaskMetrics{{Wanted: 2}}}))
 	wantSeries(t, w.Body.String(),
@@ -55,7 +55,7 @@ func TestMetricsLabels(t *testing.T) {
 }
 
 func TestFailingMetricsSourceFailsTheScrape(t *testing.T) {
-	w := scrapeOf(&Agent{}, "", func(context.Context, *scrape) error { return errors.New("no answer") })
+	w := scrapeOf(&Exporter{}, "", func(context.Context, *scrape) error { return errors.New("no answer") })
 	if w.Code == http.StatusOK || strings.Contains(w.Body.String(), "cube_build_info") {
 		t.Errorf("got %d: %s", w.Code, w.Body)
 	}
@@ -103,7 +103,7 @@ func BenchmarkScrape(b *testing.B) {
 			b.Run(fmt.Sprintf("jobs=%d/%s", count, encoding), func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
-					w := scrapeOf(&Agent{}, encoding, tasksOf(jobs[:count]...))
+					w := scrapeOf(&Exporter{}, encoding, tasksOf(jobs[:count]...))
 					b.ReportMetric(float64(w.Body.Len()), "bytes")
 				}
 			})

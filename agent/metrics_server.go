@@ -12,15 +12,15 @@ import (
 
 // serverMetrics adds this server's metrics. On the leader, it also adds the cluster's metrics. It omits anything
 // that the caller in ctx can't see.
-func (a *Agent) serverMetrics(ctx context.Context, s *scrape) error {
-	ownServerMetrics(s, a.server.Metrics())
-	s.include(a.cfg.Timings.raft...)
-	certificateMetrics(s, a.server.CertificateMetrics())
-	backupMetrics(s, a.server.BackupStatus(ctx))
+func (e *Exporter) serverMetrics(ctx context.Context, s *scrape) error {
+	ownServerMetrics(s, e.server.Metrics())
+	s.include(e.timings.raft...)
+	certificateMetrics(s, e.server.CertificateMetrics())
+	backupMetrics(s, e.server.BackupStatus(ctx))
 	if api.PermissionsFrom(ctx).SeesAll() { // Request metrics reveal activity in other namespaces.
-		s.include(a.requests.total, a.requests.duration)
+		s.include(e.requests.total, e.requests.duration)
 	}
-	cluster, err := a.server.ClusterMetrics(ctx)
+	cluster, err := e.server.ClusterMetrics(ctx)
 	if cluster != nil {
 		capacityMetrics(s, cluster)
 		taskMetrics(s, cluster)

@@ -11,12 +11,12 @@ import (
 )
 
 func TestTimingsHaveNoSeriesForPeers(t *testing.T) {
-	a := &Agent{cfg: Config{Timings: RecordTimings()}}
+	e := &Exporter{timings: RecordTimings()}
 	raft := func(_ context.Context, s *scrape) error {
-		s.include(a.cfg.Timings.raft...)
+		s.include(e.timings.raft...)
 		return nil
 	}
-	before := strings.Count(scrapeOf(a, "", raft).Body.String(), "\ncube_")
+	before := strings.Count(scrapeOf(e, "", raft).Body.String(), "\ncube_")
 	for i := range 4 {
 		peer := fmt.Sprint("peer-", i)
 		key := []string{"raft", "replication", "appendEntries", "rpc"}
@@ -27,7 +27,7 @@ func TestTimingsHaveNoSeriesForPeers(t *testing.T) {
 		metrics.IncrCounterWithLabels([]string{"raft", "replication", "appendEntries", "logs"}, 1, labels)
 	}
 	metrics.MeasureSince([]string{"raft", "snapshot", "persist"}, time.Now().Add(-11*time.Second))
-	text := scrapeOf(a, "", raft).Body.String()
+	text := scrapeOf(e, "", raft).Body.String()
 	wantSeries(t, text, "cube_raft_replication_seconds_count 4\n", "cube_raft_replication_seconds_sum 1\n",
 		`cube_raft_snapshot_write_seconds_bucket{le="10"} 0`, `cube_raft_snapshot_write_seconds_bucket{le="60"} 1`)
 	if after := strings.Count(text, "\ncube_"); after != before || strings.Contains(text, "peer-") {

@@ -2,31 +2,22 @@ package agent
 
 import (
 	"context"
-	"io/fs"
-	"net/http"
-	"os"
-	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/httpapi"
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/lib/httpio"
+	"cube/client"
+	"cube/client/device"
+	"cube/client/volume"
 )
 
 // reloadAuditTimeout is long enough for an election, but keeps a reload from hanging if the cluster has lost quorum or
 // a disk has stalled.
 const reloadAuditTimeout = 5 * time.Second
-
-// reloadState holds the configurations that a reload uses to detect changes. Agent.cfg is never modified, so it keeps
-// the original values of the reloadable keys.
-type reloadState struct {
-	mu      sync.Mutex // held during a reload
-	written Config     // the configuration at startup, without defaults
-	current Config     // holds the current values of the reloadable keys; guarded by mu
-}
 
 // Reload rereads the configuration in response to a signal, applies the reloadable keys, and logs the outcome. If the
 // configuration is invalid, no changes are applied. Reload is safe for concurrent use.
@@ -35,23 +26,10 @@ func (a *Agent) Reload(ctx context.Context) {
 	_, _ = a.reload(ctx, caller) // The outcome has been logged.
 }
 
-func isReload(r *http.Request) bool { return r.Method+" "+r.URL.Path == httpapi.RouteReload.Pattern }
-
-// serveReload handles httpapi.RouteReload. The caller must already be authorized.
-func (a *Agent) serveReload(w http.ResponseWriter, r *http.Request) {
-	caller, _ := api.CallerFrom(r.Context())
-	result, err := a.reload(r.Context(), caller)
-	if err != nil {
-		httpio.WriteError(w, err)
-		return
-	}
-	httpio.WriteJSON(w, http.StatusOK, result)
-}
-
 func (a *Agent) reload(ctx context.Context, caller api.Caller) (rest.ReloadResult, error) {
-	a.reloading.mu.Lock()
-	defer a.reloading.mu.Unlock()
-	next, result, err := a.planReload()
+	a.reloadMu.Lock()
+	defer a.reloadMu.Unlock()
+	next, result, err := a.reloader.Plan()
 	if auditErr := a.auditReload(ctx, caller, result, err); err == nil {
 		err = auditErr
 	}
@@ -59,69 +37,12 @@ func (a *Agent) reload(ctx context.Context, caller api.Caller) (rest.ReloadResul
 		a.logger.Error("failed to reload the configuration, nothing was changed", "by", caller.Name, "error", err)
 		return rest.ReloadResult{}, err
 	}
-	for _, key := range reloadableKeys() {
-		if slices.Contains(result.Reloaded, key.name) {
-			key.apply(a, next)
-		}
-	}
-	a.reloading.current = *next
+	a.reloader.Apply(next, reloadTarget{a})
 	a.logger.Info("reloaded the configuration", "by", caller.Name, "changed", strings.Join(result.Reloaded, ","))
 	for _, key := range result.NeedsRestart {
 		a.logger.Warn(key + ": needs a restart")
 	}
 	return result, nil
-}
-
-// planReload reads and checks the configuration, and compares it with the running one. It has no side effects.
-func (a *Agent) planReload() (*Config, rest.ReloadResult, error) {
-	result := rest.ReloadResult{Agent: a.cfg.Name, Reloaded: []string{}, NeedsRestart: []string{}}
-	if a.cfg.Reread == nil {
-		return nil, result, api.Errorf(api.CodeNotSupported, "this agent was not started from configuration files")
-	}
-	for _, s := range a.cfg.sources {
-		// Reading a pipe again would either block, or return an empty configuration with no access restrictions.
-		if info, err := os.Stat(s.path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
-			return nil, result, api.Errorf(api.CodeNotSupported,
-				"%s is a pipe and can't be read again: restart the agent to change its configuration", s.path)
-		}
-	}
-	written, err := a.cfg.Reread()
-	next := written
-	if err == nil {
-		err = next.completeForCheck()
-	}
-	if err != nil {
-		return nil, result, api.Errorf(api.CodeInvalid, "%w", err)
-	}
-	for _, key := range restartKeys() {
-		// Ignore keys that were explicitly set to their default, and defaults that are derived from another key.
-		if !key.same(&a.reloading.written, &written) && !key.same(&a.cfg, &next) {
-			result.NeedsRestart = append(result.NeedsRestart, key.name)
-		}
-	}
-	a.keepUntilRestart(&next)
-	for _, key := range reloadableKeys() {
-		if !key.same(&a.reloading.current, &next) {
-			result.Reloaded = append(result.Reloaded, key.name)
-		}
-	}
-	return &next, result, nil
-}
-
-// keepUntilRestart keeps a feature's current settings unless the feature is enabled in both the running agent and the
-// new configuration. For example, deleting the client block must not clear the access lists of a client that is still
-// running.
-func (a *Agent) keepUntilRestart(next *Config) {
-	current := &a.reloading.current
-	if !a.cfg.Server.Enabled || !next.Server.Enabled {
-		next.Server = current.Server
-	}
-	if !a.cfg.Client.Enabled || !next.Client.Enabled {
-		next.Client = current.Client
-	}
-	if !a.cfg.Client.RawExec || !next.Client.RawExec {
-		next.Client.Access.RawExec = current.Client.Access.RawExec
-	}
 }
 
 // auditReload records a reload before it takes effect. Clients can't write to the audit log, so they only log the
@@ -144,4 +65,30 @@ func (a *Agent) auditReload(ctx context.Context, caller api.Caller, result rest.
 		return nil
 	}
 	return err
+}
+
+// reloadTarget implements config.Target.
+type reloadTarget struct{ *Agent }
+
+func (a reloadTarget) ApplyBackups(c *Config) { a.server.SetBackups(c.Server.Backups) }
+
+func (a reloadTarget) ApplyLogShipping(c *Config) { a.client.SetLogShipping(c.Client.Logs) }
+
+func (a reloadTarget) ApplyLogLevel(c *Config) { a.logger.SetLevel(hclog.LevelFromString(c.LogLevel)) }
+
+func (a reloadTarget) ApplyNotify(c *Config) { a.server.SetNotify(c.Server.Notify) }
+
+func (a reloadTarget) ApplyQuietHours(c *Config) {
+	_ = a.server.SetQuietHours(c.Server.QuietHours) // LoadConfig has already checked the value.
+}
+
+// ApplyNodeSettings updates all of the node's registered settings at once, so that the servers see a single change.
+func (a reloadTarget) ApplyNodeSettings(c *Config) {
+	// LoadConfig has already validated the devices and volumes.
+	devices, _ := device.Static(c.Client.Devices)
+	volumes, _ := volume.Static(c.Client.Volumes)
+	a.devices.Store(&device.Finder{Root: "/", Static: devices})
+	a.volumes.SetStatic(volumes)
+	a.client.SetNodeSettings(client.NodeSettings{Meta: c.Client.Meta, Reserved: c.Client.Reserved,
+		Access: c.Client.Access})
 }

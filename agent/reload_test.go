@@ -46,7 +46,7 @@ func TestEveryKeyIsReloadableOrNeedsRestart(t *testing.T) {
 	keys := configKeys(reflect.TypeFor[configFile](), "")
 	for _, key := range keys {
 		if !slices.ContainsFunc(rows, func(row string) bool { return covers(row, key) }) {
-			t.Errorf("add %s to one of the tables in config_reloadable.go", key)
+			t.Errorf("add %s to one of the tables in keys.go", key)
 		}
 	}
 	for _, row := range rows {
@@ -64,8 +64,8 @@ func writeConfig(t *testing.T, path, text string) {
 	}
 }
 
-// startedWith returns an agent that can plan reloads of the returned file. Its base configuration enables both roles.
-func startedWith(t *testing.T, text string) (a *Agent, path string) {
+// startedWith returns a Reloader for the returned file. Its base configuration enables both roles.
+func startedWith(t *testing.T, text string) (reloader *Reloader, path string) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "agent.hcl")
 	writeConfig(t, path, text)
@@ -79,14 +79,12 @@ func startedWith(t *testing.T, text string) (a *Agent, path string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a = &Agent{cfg: written}
-	a.cfg.Reread = reread
-	if err := a.cfg.Complete(); err != nil {
+	started := written
+	started.Reread = reread
+	if err := started.Complete(); err != nil {
 		t.Fatal(err)
 	}
-	a.reloading.written = written
-	a.reloading.current = a.cfg
-	return a, path
+	return NewReloader(written, started), path
 }
 
 func TestReloadFindsChangedKeys(t *testing.T) {
@@ -124,9 +122,9 @@ func TestReloadFindsChangedKeys(t *testing.T) {
 		{`client { enabled = false }`, `client { meta = { a = "b" } }`, "", "client.enabled"},
 		{`server { enabled = false }`, s3 + `}; }`, "", "server.enabled"},
 	} {
-		a, path := startedWith(t, c.before)
+		reloader, path := startedWith(t, c.before)
 		writeConfig(t, path, c.after)
-		_, got, err := a.planReload()
+		_, got, err := reloader.Plan()
 		if err != nil || strings.Join(got.Reloaded, " ") != c.reloaded ||
 			strings.Join(got.NeedsRestart, " ") != c.restart {
 			t.Errorf("%+v: got %+v, %v", c, got, err)
@@ -141,20 +139,20 @@ func TestReloadRejectsPipe(t *testing.T) {
 	}
 	defer r.Close()
 	w.Close()
-	a, path := startedWith(t, `client {; registry "ghcr.io" { namespaces = ["ops"] }; }`)
+	reloader, path := startedWith(t, `client {; registry "ghcr.io" { namespaces = ["ops"] }; }`)
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Symlink(fmt.Sprint("/dev/fd/", r.Fd()), path); err != nil { // like /dev/stdin
 		t.Fatal(err)
 	}
-	if _, got, err := a.planReload(); err == nil || !strings.Contains(err.Error(), "is a pipe") {
+	if _, got, err := reloader.Plan(); err == nil || !strings.Contains(err.Error(), "is a pipe") {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }
 
 func TestReloadReportsFileAndLine(t *testing.T) {
-	a, path := startedWith(t, "")
+	reloader, path := startedWith(t, "")
 	for text, want := range map[string]string{
 		`ui = true; nmae = "a"`:                             ":2:1: Unsupported argument",
 		`ui = true; log_level = "loud"; debug = true`:       ":2: invalid log level",
@@ -169,7 +167,7 @@ func TestReloadReportsFileAndLine(t *testing.T) {
 		`server {; notify "a" {; on = ["all"]; url_file = "/none"; }; }`:        `:2: server.notify "a": url_file`,
 	} {
 		writeConfig(t, path, text)
-		if _, _, err := a.planReload(); err == nil || !strings.HasPrefix(err.Error(), path+want) {
+		if _, _, err := reloader.Plan(); err == nil || !strings.HasPrefix(err.Error(), path+want) {
 			t.Errorf("%s: got %v, want %s", text, err, want)
 		}
 	}

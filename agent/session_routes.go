@@ -12,9 +12,20 @@ import (
 	"cube/internal/lib/session"
 )
 
+// sessionBackend is the part of the server that other agents call.
+type sessionBackend interface {
+	rpc.Dispatcher
+	rpc.Peer
+	rpc.DataMigrator
+	rpc.ImageSource
+	rpc.ImagePeer
+	RecordRefusal(api.AuditEntry)
+	NodeTransport(nodeID string) (http.RoundTripper, bool)
+}
+
 // sessionHandler returns a server's handler for sessions with other agents. In addition to the API routes, it serves
 // internal RPCs and relays requests to nodes.
-func sessionHandler(s serverAPI, routes http.Handler) session.Handler {
+func sessionHandler(s sessionBackend, routes http.Handler) session.Handler {
 	internal := chi.NewRouter()
 	internal.Handle("/v1/relay/{node}/*", auditNodeRequests(s.RecordRefusal, "relay", relay(s)))
 	internal.Handle("/v1/dispatch/ephemeral-disk/*",
@@ -50,7 +61,7 @@ func sender(ctx context.Context) (api.Role, string) {
 
 // relay forwards requests from other servers to a node that has a session with this server. The path is
 // /v1/relay/NODE/PATH.
-func relay(s serverAPI) http.HandlerFunc {
+func relay(s sessionBackend) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if role, _ := sender(r.Context()); role != api.RoleServer {
 			httpio.WriteError(w, api.Errorf(api.CodeForbidden, "only servers can relay requests"))
@@ -74,4 +85,17 @@ func relay(s serverAPI) http.HandlerFunc {
 		defer resp.Body.Close()
 		copyResponse(w, r, resp)
 	}
+}
+
+// NodeHandler returns a node's handler for the requests that servers send over its session. When a server relays a
+// scrape, the node doesn't learn who the caller is, only which namespaces the caller can read.
+func NodeHandler(worker rpc.Worker, e *Exporter) http.Handler {
+	scrape := func(w http.ResponseWriter, r *http.Request) {
+		var p api.Permissions
+		for _, namespace := range r.URL.Query()["namespace"] {
+			p.Grants = append(p.Grants, api.Grant{Role: api.RoleViewer, Namespace: namespace})
+		}
+		e.ServeClient(w, r.WithContext(api.WithPermissions(r.Context(), &p)))
+	}
+	return withMetrics(http.HandlerFunc(scrape), rpc.NewWorkerHandler(worker))
 }

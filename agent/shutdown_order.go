@@ -68,7 +68,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		}, a.joinAsClient}
 	}
 	if a.server != nil {
-		sessions := sessionHandler(a.server, a.routes())
+		sessions := a.httpServer().SessionHandler()
 		servers = stage{func(ctx context.Context) error { return a.server.Run(ctx, sessions) }, a.joinAsServer}
 	}
 	joining := a.joinAddresses()

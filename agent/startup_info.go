@@ -20,7 +20,7 @@ func (a *Agent) StartupInfo() []StartupInfo {
 		role = "server"
 	}
 	scheme := "https://"
-	if a.httpIsLoopback() {
+	if a.httpConfig().IsLoopback() {
 		scheme = "http://"
 	}
 	info := []StartupInfo{{"Version", version.Number}, {"Name", a.cfg.Name}, {"Role", role},

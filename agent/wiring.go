@@ -1,0 +1,56 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"net"
+)
+
+func (a *Agent) httpConfig() HTTPConfig {
+	cfg := HTTPConfig{Name: a.cfg.Name, Listener: a.http, Sockets: a.sockets, DisableUI: a.cfg.DisableUI,
+		Debug: a.cfg.Debug, Metrics: a.metrics, Reload: a.reload, Logger: a.logger.Named("http")}
+	if a.client != nil {
+		cfg.NodeID = a.client.NodeID()
+	}
+	return cfg
+}
+
+func (a *Agent) httpServer() *Server { return NewServer(a.httpConfig(), a.serverID, a.server) }
+
+// serveAPI serves the HTTP API until ctx is done.
+func (a *Agent) serveAPI(ctx context.Context) error {
+	if a.server == nil {
+		return RunClientOnly(ctx, a.httpConfig(), upstream{a})
+	}
+	return a.httpServer().Run(ctx)
+}
+
+// newExporter passes a missing role as a nil interface, not as a nil pointer.
+func (a *Agent) newExporter() *Exporter {
+	switch {
+	case a.server == nil:
+		return NewExporter(a.cfg.Timings, nil, a.client)
+	case a.client == nil:
+		return NewExporter(a.cfg.Timings, a.server, nil)
+	}
+	return NewExporter(a.cfg.Timings, a.server, a.client)
+}
+
+// upstream implements httpserver.Upstream.
+type upstream struct{ agent *Agent }
+
+func (u upstream) Changed() <-chan struct{} { return u.agent.client.CurrentChanged() }
+func (u upstream) Servers() []string        { return u.agent.servers() }
+func (u upstream) Unaccepted() bool         { return u.agent.showedCode.Load() }
+
+func (u upstream) Current() (string, bool) {
+	conn, _ := u.agent.client.Current()
+	if c, ok := conn.(*clientConn); ok {
+		return fmt.Sprint(c.session.RemoteAddr()), true
+	}
+	return "", false
+}
+
+func (u upstream) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return u.agent.cfg.Network.Dial(ctx, addr)
+}
