@@ -5,26 +5,24 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/config"
 	"cube/agent/gossip"
+	"cube/agent/metrics"
 	"cube/agent/server"
 	"cube/api"
 	"cube/client"
 	"cube/client/device"
-	"cube/client/driver"
 	"cube/client/edge"
 	"cube/client/volume"
 	"cube/fsm"
 	"cube/internal/lib/identity"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/version"
@@ -32,7 +30,7 @@ import (
 
 // Agent is a Cube agent: a server, a client or both in one process.
 type Agent struct {
-	cfg    Config
+	cfg    config.Config
 	logger hclog.Logger
 
 	http   net.Listener
@@ -49,10 +47,10 @@ type Agent struct {
 	edge         *edge.Supervisor // nil on server-only agents and without Config.Executable
 	notes        []string         // messages to show to the user at startup
 	knownServers peerCache        // used to rejoin the cluster after a restart
-	metrics      *Exporter
+	metrics      *metrics.Exporter
 
 	reloadMu sync.Mutex // held during a reload
-	reloader *Reloader
+	reloader *config.Reloader
 	devices  atomic.Pointer[device.Finder] // nil on server-only agents
 	volumes  *volume.Store                 // nil on server-only agents
 
@@ -69,7 +67,7 @@ type Agent struct {
 
 // New validates the configuration and opens the listeners and data directories so that most errors surface early. Logs
 // are written to w. On failure, New closes anything it has opened. The caller must call Run exactly once.
-func New(cfg Config, w io.Writer) (_ *Agent, err error) {
+func New(cfg config.Config, w io.Writer) (_ *Agent, err error) {
 	written := cfg
 	if err := cfg.Complete(); err != nil {
 		return nil, err
@@ -83,7 +81,7 @@ func New(cfg Config, w io.Writer) (_ *Agent, err error) {
 	level := hclog.LevelFromString(cfg.LogLevel)
 	a := &Agent{cfg: cfg, logger: hclog.New(&hclog.LoggerOptions{Name: "cube", Level: level, JSONFormat: cfg.LogJSON,
 		Output: w})}
-	a.reloader = NewReloader(written, cfg)
+	a.reloader = config.NewReloader(written, cfg)
 	if cfg.Announce == nil {
 		a.cfg.Announce = func(message string) { a.logger.Warn(message) }
 	}
@@ -156,70 +154,4 @@ func (a *Agent) open() error {
 		Logger: a.logger.Named("server"),
 	})
 	return err
-}
-
-func (a *Agent) newClient() error {
-	dir := filepath.Join(a.cfg.DataDir, "client")
-	var supervisor interface { // stays nil if a.edge is nil
-		client.Edge
-		client.EdgeProcess
-		driver.ServiceNames
-	}
-	if a.cfg.Executable != "" {
-		a.edge = &edge.Supervisor{}
-		supervisor = a.edge
-	}
-	drivers := a.cfg.Client.Drivers
-	if drivers == nil {
-		drivers = hostDrivers(dir, agentLabel(a.cfg.Name, a.cfg.Advertise, dir), a.cfg.Client.RawExec, supervisor,
-			a.logger)
-	}
-	static, err := device.Static(a.cfg.Client.Devices)
-	if err != nil {
-		return err
-	}
-	volumes, err := volume.Static(a.cfg.Client.Volumes)
-	if err != nil {
-		return err
-	}
-	a.connector = &Connector{Dial: a.cfg.Network.Dial, rejectedBy: make(chan string),
-		Worker: func() http.Handler { return NodeHandler(a.client, a.metrics) }}
-	guard := volume.NewGuard(privatePaths(a.cfg.DataDir), volumes, filepath.Join(dir, "writable-volumes.json"))
-	a.devices.Store(&device.Finder{Root: "/", Static: static})
-	a.volumes = volume.New(filepath.Join(dir, "volumes"), volumes, guard)
-	cfg := client.Config{
-		Name: a.cfg.Name, Datacenter: a.cfg.Datacenter, Address: a.cfg.Advertise, HTTPAddr: a.http.Addr().String(),
-		Version: version.Number, DataDir: dir, Meta: a.cfg.Client.Meta, Reserved: a.cfg.Client.Reserved,
-		Finders: client.Finders{
-			Devices: func() ([]api.DeviceGroup, error) { return a.devices.Load().Find() },
-			Volumes: a.volumes,
-		},
-		Access: a.cfg.Client.Access, HostPaths: guard, Edge: supervisor, EdgeProcess: supervisor,
-		NewIdentity: a.cfg.Client.NewIdentity, Dev: a.cfg.Dev, NewDrivers: drivers, Logs: a.cfg.Client.Logs,
-		KeepImages: a.cfg.Client.KeepImages, Tuning: client.Tuning{ImageGC: a.cfg.Client.ImageGCInterval},
-		Connect: a.connect, Joined: func() bool { return a.connector.Credentials.Joined() },
-		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rpc.DecodeJob,
-		RestoredCluster: a.restoredCluster, MeasureHost: a.hostMeasurer(), Logger: a.logger.Named("client"),
-	}
-	cfg.BootID = bootID()
-	if customize := a.cfg.Client.Customize; customize != nil {
-		customize(&cfg)
-	}
-	a.client, err = client.New(cfg)
-	if err == nil {
-		a.connector.Credentials, err = a.openCredentials(api.RoleClient, a.client.NodeID())
-	}
-	if err == nil {
-		err = a.openEdge()
-	}
-	return err
-}
-
-// servers returns the RPC addresses that the client can connect to.
-func (a *Agent) servers() []string {
-	addrs := a.pool.Servers()
-	if discovered := a.discovered.Load(); len(addrs) == 0 && discovered != nil {
-		return slices.Clone(*discovered)
-	}
-	return addrs
 }

@@ -1,4 +1,4 @@
-// Package agent implements the long-running agent process. It reads the configuration, opens the listeners, and runs a
+// Package agent implements the long-running agent process. It opens the listeners, joins the cluster, and runs a
 // server, a client or both, together with gossip and the HTTP API. It contains no scheduling logic.
 //
 // Run starts the agent's components, which are blocking functions grouped into stages. When ctx is done or any

@@ -2,96 +2,60 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
-	"net/http"
-	"time"
 
-	"github.com/hashicorp/go-hclog"
-	"golang.org/x/sync/errgroup"
-
-	"cube/agent/httpapi"
-	"cube/api"
-	"cube/api/rest"
-	"cube/internal/lib/httpio"
-	"cube/website"
+	"cube/agent/httpserver"
+	"cube/agent/metrics"
 )
 
-const (
-	headerTimeout  = 5 * time.Second // timeout for reading request headers
-	idleTimeout    = 2 * time.Minute
-	maxHeaderBytes = 64 << 10
-)
-
-// HTTPConfig holds what servers and client-only agents both need to serve HTTP.
-type HTTPConfig struct {
-	Name      string         // the agent's name
-	NodeID    string         // "" if the agent doesn't run a client
-	Listener  net.Listener   // the HTTP address
-	Sockets   []net.Listener // Unix sockets
-	DisableUI bool
-	Debug     bool // serve Go profiles
-	Metrics   *Exporter
-	// Reload reloads the agent's configuration. The caller has already been authorized.
-	Reload func(context.Context, api.Caller) (rest.ReloadResult, error)
-	Logger hclog.Logger
+func (a *Agent) httpConfig() httpserver.Config {
+	cfg := httpserver.Config{Name: a.cfg.Name, Listener: a.http, Sockets: a.sockets, DisableUI: a.cfg.DisableUI,
+		Debug: a.cfg.Debug, Metrics: a.metrics, Reload: a.reload, Logger: a.logger.Named("http")}
+	if a.client != nil {
+		cfg.NodeID = a.client.NodeID()
+	}
+	return cfg
 }
 
-// IsLoopback reports whether the HTTP address can only be reached from this machine. If not, the API requires TLS.
-func (c HTTPConfig) IsLoopback() bool {
-	addr, ok := c.Listener.Addr().(*net.TCPAddr)
-	return ok && addr.IP.IsLoopback()
+func (a *Agent) httpServer() *httpserver.Server {
+	return httpserver.NewServer(a.httpConfig(), a.serverID, a.server)
 }
 
-// publish adds the website to h, along with the checks that come before authentication.
-func (c HTTPConfig) publish(h http.Handler) http.Handler {
-	if !c.IsLoopback() {
-		h = requireTLS(h)
+// serveAPI serves the HTTP API until ctx is done.
+func (a *Agent) serveAPI(ctx context.Context) error {
+	if a.server == nil {
+		return httpserver.RunClientOnly(ctx, a.httpConfig(), upstream{a})
 	}
-	return restrictAccess(withWebsite(website.New(!c.DisableUI), !c.IsLoopback(), h), c.Name)
+	return a.httpServer().Run(ctx)
 }
 
-func isReload(r *http.Request) bool { return r.Method+" "+r.URL.Path == httpapi.RouteReload.Pattern }
-
-// serveReload handles httpapi.RouteReload. The caller must already be authorized.
-func (c HTTPConfig) serveReload(w http.ResponseWriter, r *http.Request) {
-	caller, _ := api.CallerFrom(r.Context())
-	result, err := c.Reload(r.Context(), caller)
-	if err != nil {
-		httpio.WriteError(w, err)
-		return
+// newExporter passes a missing role as a nil interface, not as a nil pointer.
+func (a *Agent) newExporter() *metrics.Exporter {
+	switch {
+	case a.server == nil:
+		return metrics.NewExporter(a.cfg.Timings, nil, a.client)
+	case a.client == nil:
+		return metrics.NewExporter(a.cfg.Timings, a.server, nil)
 	}
-	httpio.WriteJSON(w, http.StatusOK, result)
+	return metrics.NewExporter(a.cfg.Timings, a.server, a.client)
 }
 
-// serveHTTP serves h until ctx is done, then waits up to one second for in-flight requests to finish.
-func serveHTTP(ctx context.Context, listeners []net.Listener, h http.Handler, logger hclog.Logger) error {
-	s := &http.Server{
-		Handler:           h,
-		ReadHeaderTimeout: headerTimeout,
-		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeaderBytes,
-		ErrorLog:          logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
-		BaseContext:       func(net.Listener) context.Context { return ctx },
-		ConnContext:       withConnection,
+// upstream implements httpserver.Upstream.
+type upstream struct{ agent *Agent }
 
-		DisableGeneralOptionsHandler: true, // "OPTIONS *" must not bypass authentication.
+func (u upstream) Changed() <-chan struct{} { return u.agent.client.CurrentChanged() }
+func (u upstream) Servers() []string        { return u.agent.servers() }
+func (u upstream) Unaccepted() bool         { return u.agent.showedCode.Load() }
+
+func (u upstream) Current() (string, bool) {
+	conn, _ := u.agent.client.Current()
+	if c, ok := conn.(*clientConn); ok {
+		return fmt.Sprint(c.session.RemoteAddr()), true
 	}
-	serving, stopped := errgroup.WithContext(ctx)
-	for _, l := range listeners {
-		serving.Go(func() error {
-			if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-				return fmt.Errorf("failed to serve HTTP on %s: %w", l.Addr(), err)
-			}
-			return nil
-		})
-	}
-	<-stopped.Done()
-	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-	defer cancel()
-	if err := s.Shutdown(grace); err != nil {
-		s.Close() // Graceful shutdown failed, so forcibly close the remaining connections.
-	}
-	return serving.Wait()
+	return "", false
+}
+
+func (u upstream) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return u.agent.cfg.Network.Dial(ctx, addr)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/config"
 	"cube/agent/httpapi"
 	"cube/api"
 	"cube/api/rest"
@@ -70,20 +71,22 @@ func (a *Agent) auditReload(ctx context.Context, caller api.Caller, result rest.
 // reloadTarget implements config.Target.
 type reloadTarget struct{ *Agent }
 
-func (a reloadTarget) ApplyBackups(c *Config) { a.server.SetBackups(c.Server.Backups) }
+func (a reloadTarget) ApplyBackups(c *config.Config) { a.server.SetBackups(c.Server.Backups) }
 
-func (a reloadTarget) ApplyLogShipping(c *Config) { a.client.SetLogShipping(c.Client.Logs) }
+func (a reloadTarget) ApplyLogShipping(c *config.Config) { a.client.SetLogShipping(c.Client.Logs) }
 
-func (a reloadTarget) ApplyLogLevel(c *Config) { a.logger.SetLevel(hclog.LevelFromString(c.LogLevel)) }
+func (a reloadTarget) ApplyLogLevel(c *config.Config) {
+	a.logger.SetLevel(hclog.LevelFromString(c.LogLevel))
+}
 
-func (a reloadTarget) ApplyNotify(c *Config) { a.server.SetNotify(c.Server.Notify) }
+func (a reloadTarget) ApplyNotify(c *config.Config) { a.server.SetNotify(c.Server.Notify) }
 
-func (a reloadTarget) ApplyQuietHours(c *Config) {
+func (a reloadTarget) ApplyQuietHours(c *config.Config) {
 	_ = a.server.SetQuietHours(c.Server.QuietHours) // LoadConfig has already checked the value.
 }
 
 // ApplyNodeSettings updates all of the node's registered settings at once, so that the servers see a single change.
-func (a reloadTarget) ApplyNodeSettings(c *Config) {
+func (a reloadTarget) ApplyNodeSettings(c *config.Config) {
 	// LoadConfig has already validated the devices and volumes.
 	devices, _ := device.Static(c.Client.Devices)
 	volumes, _ := volume.Static(c.Client.Volumes)

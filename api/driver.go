@@ -29,7 +29,7 @@ type driverType struct {
 }
 
 // driverTypes lists all drivers. To add a driver, add an entry here, a package in client/driver, and a call to its
-// constructor in agent/driver_setup.go.
+// constructor in agent/drivers.go.
 var driverTypes = []driverType{
 	{
 		name:   "docker",

@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"cube/agent"
+	"cube/agent/config"
+	"cube/agent/metrics"
 )
 
 // addAgentCommands enables the commands that depend on package agent, which only builds on Linux.
@@ -54,7 +56,7 @@ $ cube agent -check -config /etc/cube`,
 			cfg.NotifySocket = s.Getenv("NOTIFY_SOCKET")
 			cfg.Announce = func(message string) { fmt.Fprintln(s.Stdout, "==> "+message) }
 			cfg.Executable = "/proc/self/exe" // refers to the running binary even if the file is replaced
-			cfg.Reread = func() (agent.Config, error) { return f.config(s.Getenv) }
+			cfg.Reread = func() (config.Config, error) { return f.config(s.Getenv) }
 			hangups := make(chan os.Signal, 1) // buffered so that a signal sent during startup isn't lost
 			signal.Notify(hangups, syscall.SIGHUP)
 			defer signal.Stop(hangups)
@@ -62,7 +64,7 @@ $ cube agent -check -config /etc/cube`,
 			// its shutdown. signal.Ignore isn't used, because tasks would inherit it.
 			signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 			tuneGC(cfg)
-			cfg.Timings = agent.RecordTimings()
+			cfg.Timings = metrics.RecordTimings()
 			a, err := agent.New(cfg, s.Stderr)
 			if err != nil {
 				return failed(err, "starting the agent")
@@ -104,7 +106,7 @@ func reloadOnSignal(ctx context.Context, a *agent.Agent, signals <-chan os.Signa
 	}
 }
 
-func (s *session) checkAgentConfig(cfg agent.Config) error {
+func (s *session) checkAgentConfig(cfg config.Config) error {
 	if err := cfg.Check(); err != nil {
 		return failed(err, "checking the configuration")
 	}
@@ -113,7 +115,7 @@ func (s *session) checkAgentConfig(cfg agent.Config) error {
 }
 
 // stopMessage returns the message to print when the agent begins shutting down. Shutdown can take a few seconds.
-func stopMessage(cfg agent.Config) string {
+func stopMessage(cfg config.Config) string {
 	switch {
 	case cfg.Dev:
 		return "Stopping all instances, then the agent. " +

@@ -6,15 +6,15 @@ import (
 	"cmp"
 	"errors"
 
-	"cube/agent"
+	"cube/agent/config"
 	"cube/internal/lib/identity"
 )
 
 // config merges the configuration files with the command-line flags.
-func (f *agentFlags) config(getenv func(string) string) (agent.Config, error) {
-	var cfg agent.Config
+func (f *agentFlags) config(getenv func(string) string) (config.Config, error) {
+	var cfg config.Config
 	if f.dev {
-		cfg = agent.DevConfig()
+		cfg = config.Dev()
 	}
 	for _, path := range f.files {
 		if err := cfg.LoadConfig(path); err != nil {

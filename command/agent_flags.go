@@ -6,7 +6,7 @@ import (
 	"flag"
 	"strconv"
 
-	"cube/agent"
+	"cube/agent/config"
 )
 
 // agentFlags holds the agent's command-line flags, which override the configuration files.
@@ -14,7 +14,7 @@ type agentFlags struct {
 	dev, server, client bool
 	check               bool
 	edge, ui            *bool // nil if the flag is not set
-	cfg                 agent.Config
+	cfg                 config.Config
 	invite              string
 	join, files         stringList
 }

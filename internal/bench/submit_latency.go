@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/agent"
+	"cube/agent/config"
 	"cube/api"
 	"cube/api/rest"
 	"cube/client/driver"
@@ -53,16 +54,16 @@ func sampleSubmitLatency(ctx context.Context, servers, runs int) (took []time.Du
 	var group agents
 	defer func() { err = errors.Join(err, group.stop()) }()
 	if servers == 0 {
-		c := agent.DevConfig()
+		c := config.Dev()
 		c.Bind, c.Client.Drivers = "127.0.7.2", drivers
 		if err := group.start(ctx, c); err != nil {
 			return nil, err
 		}
 	}
 	for i := range servers {
-		c := agent.Config{Name: fmt.Sprintf("s%d", i), Bind: fmt.Sprintf("127.0.7.%d", 10+i),
+		c := config.Config{Name: fmt.Sprintf("s%d", i), Bind: fmt.Sprintf("127.0.7.%d", 10+i),
 			DataDir: filepath.Join(dir, fmt.Sprintf("s%d", i))}
-		c.Server = agent.ServerConfig{Enabled: true, BootstrapExpect: servers}
+		c.Server = config.Server{Enabled: true, BootstrapExpect: servers}
 		if i > 0 {
 			c.Join = []string{"127.0.7.10"}
 		}
@@ -71,9 +72,9 @@ func sampleSubmitLatency(ctx context.Context, servers, runs int) (took []time.Du
 		}
 	}
 	if servers > 0 {
-		c := agent.Config{Name: "node", Bind: "127.0.7.9", DataDir: filepath.Join(dir, "node"),
+		c := config.Config{Name: "node", Bind: "127.0.7.9", DataDir: filepath.Join(dir, "node"),
 			Join: []string{"127.0.7.10"}}
-		c.Client = agent.ClientConfig{Enabled: true, Drivers: drivers}
+		c.Client = config.Client{Enabled: true, Drivers: drivers}
 		if err := group.start(ctx, c); err != nil {
 			return nil, err
 		}
@@ -176,7 +177,7 @@ type agents struct {
 	ended   []chan error
 }
 
-func (g *agents) start(ctx context.Context, c agent.Config) error {
+func (g *agents) start(ctx context.Context, c config.Config) error {
 	a, err := agent.New(c, io.Discard)
 	if err != nil {
 		return err

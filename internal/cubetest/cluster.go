@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cube/agent"
+	"cube/agent/config"
 	"cube/api"
 	"cube/api/rest"
 	"cube/client"
@@ -43,7 +44,7 @@ type Agent struct {
 
 	t      *testing.T
 	net    *memnet.Network
-	cfg    agent.Config
+	cfg    config.Config
 	log    *log
 	cancel context.CancelFunc // nil while the agent is stopped
 	ended  chan error
@@ -109,7 +110,7 @@ func newCluster(t *testing.T) *Cluster {
 // agent returns an agent that has no role enabled yet.
 func (c *Cluster) agent(dir, name, ip string) *Agent {
 	a := &Agent{Name: name, IP: ip, t: c.t, net: c.Net, log: &log{}}
-	a.cfg = agent.Config{
+	a.cfg = config.Config{
 		Join: []string{"10.0.0.1", "10.0.0.2"}, LogLevel: "debug", Name: name, Bind: ip, HTTP: ip + ":5555",
 		DataDir: filepath.Join(dir, name), Network: host{Host: c.Net.Host(ip)},
 	}
@@ -117,7 +118,7 @@ func (c *Cluster) agent(dir, name, ip string) *Agent {
 }
 
 func (c *Cluster) enableServer(a *Agent, expect int) {
-	a.cfg.Server = agent.ServerConfig{Enabled: true, BootstrapExpect: expect,
+	a.cfg.Server = config.Server{Enabled: true, BootstrapExpect: expect,
 		AfterApply: c.stateChecker.forServer(a.Name)}
 	a.cfg.Server.BootstrapKeyFile = c.bootstrapKey
 	if expect == 1 {
@@ -127,7 +128,7 @@ func (c *Cluster) enableServer(a *Agent, expect int) {
 
 func (a *Agent) enableClient() {
 	a.Engine = fake.NewEngine()
-	a.cfg.Client = agent.ClientConfig{Enabled: true, Drivers: a.drivers,
+	a.cfg.Client = config.Client{Enabled: true, Drivers: a.drivers,
 		Customize: func(cfg *client.Config) { cfg.BootID = fmt.Sprint(a.boots) }}
 }
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent"
+	"cube/agent/config"
 	"cube/api"
 	"cube/internal/lib/ociarchive/archivetest"
 	"cube/internal/memnet"
@@ -15,7 +15,7 @@ import (
 // keeps the image in the store.
 func TestRevertAfterAMonth(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newImageCluster(t, 1, func(s *agent.ServerConfig) {
+		c := newImageCluster(t, 1, func(s *config.Server) {
 			s.ImageStoreSize = 10 << 20
 			s.RaftMultiplier = 10 // Fewer timers make the month cheaper to simulate.
 		})

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent"
+	"cube/agent/config"
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/lib/ociarchive"
@@ -39,7 +39,7 @@ func (d recordingDriver) Start(ctx context.Context, c *driver.Config,
 	return d.Driver.Start(ctx, c, progress)
 }
 
-func newImageCluster(t *testing.T, servers int, configure ...func(*agent.ServerConfig)) imageCluster {
+func newImageCluster(t *testing.T, servers int, configure ...func(*config.Server)) imageCluster {
 	c, dir := imageCluster{newCluster(t), &sync.Map{}}, t.TempDir()
 	for i := 1; i <= servers; i++ {
 		a := c.agent(dir, fmt.Sprint("s", i), fmt.Sprint("10.0.0.", i))

@@ -56,12 +56,12 @@ func TestImports(t *testing.T) {
 func TestDependencies(t *testing.T) {
 	for _, d := range []struct{ path, packages, reason string }{
 		{"github.com/hashicorp/raft", "agent/server/...", "only servers vote"},
-		{"github.com/hashicorp/memberlist", "agent agent/gossip internal/cubetest internal/memnet",
+		{"github.com/hashicorp/memberlist", "agent/config agent/gossip internal/cubetest internal/memnet",
 			"package gossip hides how members find each other"},
 		{"github.com/docker/docker/", "client/driver/docker", "only the docker driver knows Docker"},
 		{"github.com/compose-spec/", "", "it slows down every start, so only tests use it"},
 		{"github.com/minio/", "agent/server/backup", "backup.Store hides where backups are kept"},
-		{"github.com/prometheus/", "agent", "other packages return plain numbers, and the agent names them"},
+		{"github.com/prometheus/", "agent/metrics", "other packages return plain numbers, and this one names them"},
 	} {
 		for _, s := range tree(t) {
 			dir, below := strings.CutSuffix(d.packages, "/...")

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"cube/agent"
+	"cube/agent/config"
 	"cube/api/rest"
 	"cube/internal/bench/process"
 )
@@ -88,7 +88,7 @@ func Start(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	}
 	for i := range cfg.Servers {
 		address := fmt.Sprint(c.network, i+1)
-		api, err := rest.NewClient(fmt.Sprintf("http://%s:%d", address, agent.DefaultHTTPPort))
+		api, err := rest.NewClient(fmt.Sprintf("http://%s:%d", address, config.DefaultHTTPPort))
 		if err != nil {
 			return nil, err
 		}
@@ -133,7 +133,7 @@ func freeNetwork() (string, error) {
 	pid := os.Getpid()
 	for n := range 64 {
 		network := fmt.Sprintf("127.%d.%d.", 64+(pid>>8+n)%128, pid&0xff)
-		l, err := net.Listen("tcp", fmt.Sprintf("%s1:%d", network, agent.DefaultRPCPort))
+		l, err := net.Listen("tcp", fmt.Sprintf("%s1:%d", network, config.DefaultRPCPort))
 		if err != nil {
 			continue
 		}
@@ -183,7 +183,7 @@ func (c *Cluster) API(i int) *rest.Client { return c.servers[i].api }
 func (c *Cluster) RPC() []string {
 	var out []string
 	for _, s := range c.servers {
-		out = append(out, fmt.Sprintf("%s:%d", s.address, agent.DefaultRPCPort))
+		out = append(out, fmt.Sprintf("%s:%d", s.address, config.DefaultRPCPort))
 	}
 	return out
 }

@@ -1,0 +1,121 @@
+package agent
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"cube/agent/config"
+	"cube/agent/httpserver"
+	"cube/api"
+	"cube/client"
+	"cube/client/device"
+	"cube/client/driver"
+	"cube/client/edge"
+	"cube/client/volume"
+	"cube/internal/lib/rpc"
+	"cube/internal/lib/version"
+)
+
+func (a *Agent) newClient() error {
+	dir := filepath.Join(a.cfg.DataDir, "client")
+	var supervisor interface { // stays nil if a.edge is nil
+		client.Edge
+		client.EdgeProcess
+		driver.ServiceNames
+	}
+	if a.cfg.Executable != "" {
+		a.edge = &edge.Supervisor{}
+		supervisor = a.edge
+	}
+	drivers := a.cfg.Client.Drivers
+	if drivers == nil {
+		drivers = hostDrivers(dir, agentLabel(a.cfg.Name, a.cfg.Advertise, dir), a.cfg.Client.RawExec, supervisor,
+			a.logger)
+	}
+	static, err := device.Static(a.cfg.Client.Devices)
+	if err != nil {
+		return err
+	}
+	volumes, err := volume.Static(a.cfg.Client.Volumes)
+	if err != nil {
+		return err
+	}
+	a.connector = &Connector{Dial: a.cfg.Network.Dial, rejectedBy: make(chan string),
+		Worker: func() http.Handler { return httpserver.NodeHandler(a.client, a.metrics) }}
+	guard := volume.NewGuard(privatePaths(a.cfg.DataDir), volumes, filepath.Join(dir, "writable-volumes.json"))
+	a.devices.Store(&device.Finder{Root: "/", Static: static})
+	a.volumes = volume.New(filepath.Join(dir, "volumes"), volumes, guard)
+	cfg := client.Config{
+		Name: a.cfg.Name, Datacenter: a.cfg.Datacenter, Address: a.cfg.Advertise, HTTPAddr: a.http.Addr().String(),
+		Version: version.Number, DataDir: dir, Meta: a.cfg.Client.Meta, Reserved: a.cfg.Client.Reserved,
+		Finders: client.Finders{
+			Devices: func() ([]api.DeviceGroup, error) { return a.devices.Load().Find() },
+			Volumes: a.volumes,
+		},
+		Access: a.cfg.Client.Access, HostPaths: guard, Edge: supervisor, EdgeProcess: supervisor,
+		NewIdentity: a.cfg.Client.NewIdentity, Dev: a.cfg.Dev, NewDrivers: drivers, Logs: a.cfg.Client.Logs,
+		KeepImages: a.cfg.Client.KeepImages, Tuning: client.Tuning{ImageGC: a.cfg.Client.ImageGCInterval},
+		Connect: a.connect, Joined: func() bool { return a.connector.Credentials.Joined() },
+		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rpc.DecodeJob,
+		RestoredCluster: a.restoredCluster, MeasureHost: a.hostMeasurer(), Logger: a.logger.Named("client"),
+	}
+	cfg.BootID = bootID()
+	if customize := a.cfg.Client.Customize; customize != nil {
+		customize(&cfg)
+	}
+	a.client, err = client.New(cfg)
+	if err == nil {
+		a.connector.Credentials, err = a.openCredentials(api.RoleClient, a.client.NodeID())
+	}
+	if err == nil {
+		err = a.openEdge()
+	}
+	return err
+}
+
+// servers returns the RPC addresses that the client can connect to.
+func (a *Agent) servers() []string {
+	addrs := a.pool.Servers()
+	if discovered := a.discovered.Load(); len(addrs) == 0 && discovered != nil {
+		return slices.Clone(*discovered)
+	}
+	return addrs
+}
+
+// bootID returns a value for api.Node.BootID, or "" if there is none. A system container shares its host's kernel, so
+// the ID also has the start time of process 1.
+func bootID() string {
+	kernel, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return ""
+	}
+	id := strings.TrimSpace(string(kernel))
+	stat, _ := os.ReadFile("/proc/1/stat") // may be hidden from an agent that is not root
+	// The start time is the 20th field after the program's name, which can contain anything.
+	if fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:])); len(fields) >= 20 {
+		id += "/" + fields[19]
+	}
+	return id
+}
+
+// privatePaths returns patterns for the directories that no volume may expose. A container that could reach a server's
+// socket would be a cluster administrator, even through a read-only mount. The directories don't have to exist yet,
+// because another agent may create them after the container has started.
+func privatePaths(dataDir string) []string {
+	paths := []string{
+		"/run/cube", "/tmp/cube-[0-9]*", // sockets
+		"/run/cube-files-*", "/dev/shm/cube-files-*", // secret files
+		"/tmp/cube-dev-*",
+	}
+	dirs := []string{dataDir, config.SystemDataDir}
+	if dir, err := config.DefaultDataDir(); err == nil {
+		dirs = append(dirs, dir)
+	}
+	for _, dir := range dirs {
+		paths = append(paths, filepath.Join(dir, "server"), filepath.Join(dir, "client"))
+	}
+	return paths
+}

@@ -1,0 +1,108 @@
+package config
+
+import (
+	"cmp"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"net/url"
+	"os"
+	"strings"
+
+	"cube/agent/server/certificates"
+)
+
+// acmeFile is the HCL form of certificates.Authority.
+type acmeFile struct {
+	Enabled    *bool    `hcl:"enabled"`
+	Directory  *string  `hcl:"directory"`
+	CAFile     *string  `hcl:"ca_file"`
+	Email      *string  `hcl:"email"`
+	CheckHosts *bool    `hcl:"check_hosts"`
+	Resolvers  []string `hcl:"resolvers,optional"`
+	EABKeyID   string   `hcl:"eab_key_id,optional"`
+	EABKeyFile string   `hcl:"eab_key_file,optional"`
+}
+
+func (f *acmeFile) apply(a *certificates.Authority) error {
+	if f == nil {
+		return nil
+	}
+	if f.Enabled != nil {
+		a.Disabled = !*f.Enabled
+	}
+	if f.CheckHosts != nil {
+		a.SkipHostCheck = !*f.CheckHosts
+	}
+	set(&a.Directory, f.Directory)
+	if u, err := url.Parse(a.Directory); f.Directory != nil && (err != nil || u.Scheme != "https" || u.Host == "") {
+		return fmt.Errorf(`"directory" must be an https:// URL, got %.120q`, a.Directory)
+	}
+	set(&a.Email, f.Email)
+	if a.Email != "" && (strings.Count(a.Email, "@") != 1 || strings.ContainsAny(a.Email, " ,:<>")) {
+		return fmt.Errorf("email must be an address such as ops@example.com, got %.120q", a.Email)
+	}
+	return cmp.Or(f.applyResolvers(a), f.loadRoots(a), f.loadBinding(a))
+}
+
+func (f *acmeFile) applyResolvers(a *certificates.Authority) error {
+	for _, server := range f.Resolvers {
+		if _, err := netip.ParseAddr(server); err == nil {
+			server = net.JoinHostPort(server, "53")
+		}
+		if _, err := netip.ParseAddrPort(server); err != nil {
+			return fmt.Errorf("resolvers must be IP addresses with optional ports, got %.80q", server)
+		}
+		a.Resolvers = append(a.Resolvers, server)
+	}
+	return nil
+}
+
+func (f *acmeFile) loadRoots(a *certificates.Authority) (err error) {
+	if f.CAFile != nil {
+		a.Roots, err = readCAFile(*f.CAFile)
+	}
+	return err
+}
+
+func readCAFile(path string) (*x509.CertPool, error) {
+	const maxBundle = 4 << 20
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("ca_file: %w", err)
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, maxBundle))
+	if err != nil {
+		return nil, fmt.Errorf("ca_file: %w", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("ca_file: %s contains no PEM certificates", path)
+	}
+	return roots, nil
+}
+
+func (f *acmeFile) loadBinding(a *certificates.Authority) error {
+	if (f.EABKeyID == "") != (f.EABKeyFile == "") {
+		return errors.New("eab_key_id and eab_key_file must be set together")
+	}
+	if f.EABKeyID == "" {
+		return nil
+	}
+	text, err := readConfig(f.EABKeyFile)
+	if err != nil {
+		return fmt.Errorf("eab_key_file: %w", err)
+	}
+	// CAs issue EAB keys in both base64 alphabets, with and without padding.
+	key := strings.NewReplacer("+", "-", "/", "_", "=", "").Replace(strings.TrimSpace(string(text)))
+	if raw, err := base64.RawURLEncoding.DecodeString(key); err != nil || len(raw) == 0 {
+		return fmt.Errorf("eab_key_file: %s must contain only the base64-encoded key", f.EABKeyFile)
+	}
+	a.EABKeyID, a.EABKey = f.EABKeyID, key
+	return nil
+}

@@ -1,0 +1,28 @@
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestInvalidACMEBlock(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "agent.hcl")
+	for body, want := range map[string]string{
+		`directory = "http://ca.test"`: `"directory" must be an https:// URL`,
+		`email = "ops"`:                "email must be an address",
+		`resolvers = ["dns.test"]`:     "resolvers must be IP addresses",
+		`ca_file = "/dev/zero"`:        "ca_file: /dev/zero contains no PEM certificates",
+		`eab_key_id = "k"`:             "eab_key_id and eab_key_file must be set together",
+
+		"eab_key_id = \"k\"\neab_key_file = \"/dev/null\"": "eab_key_file: /dev/null must contain",
+	} {
+		if err := os.WriteFile(path, []byte("server {\nacme {\n"+body+"\n}\n}\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := new(Config).LoadConfig(path); err == nil || !strings.Contains(err.Error(), "server.acme: "+want) {
+			t.Errorf("%s: got %v, want %q", body, err, want)
+		}
+	}
+}

@@ -1,0 +1,106 @@
+package config
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+)
+
+// Default ports.
+const (
+	DefaultHTTPPort   = 5555 // The HTTP API listens on loopback by default.
+	DefaultRPCPort    = 5556 // sessions and Raft
+	DefaultGossipPort = 5557 // TCP and UDP
+)
+
+// defaultRoute returns the source address of the default route. Connecting a UDP socket does not send any packets.
+func defaultRoute() net.IP {
+	c, err := net.Dial("udp4", "192.0.2.1:9") // This address is reserved for documentation, so no real host uses it.
+	if err != nil {
+		return nil
+	}
+	defer c.Close()
+	if a, ok := c.LocalAddr().(*net.UDPAddr); ok {
+		return a.IP
+	}
+	return nil
+}
+
+// reservedPrefixes returns the ranges that net.IP considers global unicast even though they aren't routed on the
+// internet: carrier-grade NAT, benchmarking and documentation addresses.
+func reservedPrefixes() []netip.Prefix {
+	return []netip.Prefix{
+		netip.MustParsePrefix("100.64.0.0/10"),   // RFC 6598
+		netip.MustParsePrefix("192.0.2.0/24"),    // RFC 5737
+		netip.MustParsePrefix("198.51.100.0/24"), // RFC 5737
+		netip.MustParsePrefix("203.0.113.0/24"),  // RFC 5737
+		netip.MustParsePrefix("198.18.0.0/15"),   // RFC 2544
+		netip.MustParsePrefix("2001:db8::/32"),   // RFC 3849
+	}
+}
+
+func isPublic(ip net.IP) bool {
+	if !ip.IsGlobalUnicast() || ip.IsPrivate() {
+		return false
+	}
+	a, ok := netip.AddrFromSlice(ip)
+	if !ok {
+		return false
+	}
+	for _, p := range reservedPrefixes() {
+		if p.Contains(a.Unmap()) {
+			return false
+		}
+	}
+	return true
+}
+
+// completeAddresses fills in the bind and advertise addresses. If Bind is a loopback address, all listeners use it.
+// Otherwise, the HTTP API listens on 127.0.0.1 unless c.HTTP is set.
+func (c *Config) completeAddresses() error {
+	if c.Bind != "" && net.ParseIP(c.Bind) == nil {
+		return fmt.Errorf("invalid bind address %q: must be an IP address", c.Bind)
+	}
+	if c.Advertise != "" && net.ParseIP(c.Advertise) == nil {
+		return fmt.Errorf("invalid advertise address %q: must be an IP address", c.Advertise)
+	}
+	if c.Network == nil {
+		c.Network = hostNetwork{}
+	}
+	own, public := c.Network.DefaultAddress()
+	if c.Bind == "" {
+		c.Bind = "0.0.0.0"
+		if public {
+			// Only listen on a public address if the user explicitly requests it.
+			c.Bind = own
+		}
+	}
+	bind := net.ParseIP(c.Bind)
+	if c.Advertise == "" {
+		c.Advertise = c.Bind
+		if bind.IsUnspecified() {
+			c.Advertise = own
+		}
+	}
+	if c.HTTP == "" {
+		host := "127.0.0.1"
+		if bind.IsLoopback() {
+			host = c.Bind
+		}
+		c.HTTP = net.JoinHostPort(host, strconv.Itoa(DefaultHTTPPort))
+	}
+	_, _, err := c.HTTPAddress()
+	return err
+}
+
+func (c *Config) HTTPAddress() (host string, port int, err error) {
+	host, portText, err := net.SplitHostPort(c.HTTP)
+	if err != nil {
+		return "", 0, fmt.Errorf("invalid HTTP address %q (must be host:port): %w", c.HTTP, err)
+	}
+	if port, err = strconv.Atoi(portText); err != nil || port < 0 || port > 65535 {
+		return "", 0, fmt.Errorf("invalid HTTP address %q: the port must be between 0 and 65535", c.HTTP)
+	}
+	return host, port, nil
+}

@@ -1,0 +1,105 @@
+package config
+
+import (
+	"reflect"
+	"slices"
+
+	"cube/agent/server/backup"
+)
+
+// Every key of a configuration file belongs to one of the two tables in this file. A row for a block covers all of its
+// keys. Keep the list in website/docs/configuration.md up to date.
+
+// sameFunc reports whether two configurations have the same value for a key.
+type sameFunc func(a, b *Config) bool
+
+// reloadableKey is a key that a running agent can change.
+type reloadableKey struct {
+	name  string
+	same  sameFunc
+	apply func(Target, *Config)
+}
+
+func reloadableKeys() []reloadableKey {
+	return []reloadableKey{
+		{"log_level", same(func(c *Config) any { return c.LogLevel }), Target.ApplyLogLevel},
+		{"server.backup", sameBackups, Target.ApplyBackups},
+		{"server.quiet_hours", same(func(c *Config) any { return c.Server.QuietHours }), Target.ApplyQuietHours},
+		{"server.notify", same(func(c *Config) any { return c.Server.Notify.Webhooks }), Target.ApplyNotify},
+		{"server.traces", same(func(c *Config) any { return c.Server.Notify.Traces }), Target.ApplyNotify},
+		{"client.logs", sameLogs, Target.ApplyLogShipping},
+		{"client.meta", same(func(c *Config) any { return c.Client.Meta }), Target.ApplyNodeSettings},
+		{"client.reserved", same(func(c *Config) any { return c.Client.Reserved }), Target.ApplyNodeSettings},
+		{"client.device", same(func(c *Config) any { return c.Client.Devices }), Target.ApplyNodeSettings},
+		{"client.volume", same(func(c *Config) any { return c.Client.Volumes }), Target.ApplyNodeSettings},
+		{"client.raw_exec", same(func(c *Config) any { return c.Client.Access.RawExec }), Target.ApplyNodeSettings},
+		{"client.registry", same(func(c *Config) any { return c.Client.Access.Registries }),
+			Target.ApplyNodeSettings},
+	}
+}
+
+// restartKey is a key that the agent only reads when it starts.
+type restartKey struct {
+	name string
+	same sameFunc
+}
+
+func restartKeys() []restartKey {
+	return []restartKey{
+		{"name", same(func(c *Config) any { return c.Name })},
+		{"datacenter", same(func(c *Config) any { return c.Datacenter })},
+		{"data_dir", same(func(c *Config) any { return c.DataDir })},
+		{"bind", same(func(c *Config) any { return c.Bind })},
+		{"advertise", same(func(c *Config) any { return c.Advertise })},
+		{"http", same(func(c *Config) any { return c.HTTP })},
+		{"invite_file", same(func(c *Config) any { return c.InviteFile })},
+		{"join", same(func(c *Config) any { return c.Join })},
+		{"log_json", same(func(c *Config) any { return c.LogJSON })},
+		{"debug", same(func(c *Config) any { return c.Debug })},
+		{"ui", same(func(c *Config) any { return c.DisableUI })},
+
+		{"server.enabled", same(func(c *Config) any { return c.Server.Enabled })},
+		{"server.bootstrap_expect", same(func(c *Config) any { return c.Server.BootstrapExpect })},
+		{"server.bootstrap_key_file", same(func(c *Config) any { return c.Server.BootstrapKeyFile })},
+		{"server.scheduler", same(func(c *Config) any { return c.Server.Scheduler })},
+		{"server.preempt", same(func(c *Config) any { return c.Server.Preempt })},
+		{"server.raft_multiplier", same(func(c *Config) any { return c.Server.RaftMultiplier })},
+		{"server.node_grace", same(func(c *Config) any { return c.Server.GracePeriods.Node })},
+		{"server.disconnect_after", same(func(c *Config) any { return c.Server.GracePeriods.Disconnect })},
+		{"server.image_store_size", same(func(c *Config) any { return c.Server.ImageStoreSize })},
+		{"server.rebalance", same(func(c *Config) any { return c.Server.Rebalance })},
+		{"server.acme", sameACME},
+
+		{"client.enabled", same(func(c *Config) any { return c.Client.Enabled })},
+		// Only the list of namespaces is reloadable. Turning the driver on or off is not.
+		{"client.raw_exec", same(func(c *Config) any { return c.Client.RawExec })},
+		{"client.service_range", same(func(c *Config) any { return c.Client.ServiceRange })},
+		{"client.image_gc.enabled", same(func(c *Config) any { return c.Client.KeepImages })},
+		{"client.image_gc.interval", same(func(c *Config) any { return c.Client.ImageGCInterval })},
+
+		{"edge.enabled", same(func(c *Config) any { return c.Edge.Enabled })},
+		{"edge.bind", same(func(c *Config) any { return c.Edge.Bind })},
+		{"edge.http_port", same(func(c *Config) any { return c.Edge.HTTPPort })},
+		{"edge.https_port", same(func(c *Config) any { return c.Edge.HTTPSPort })},
+		{"edge.trusted_proxies", same(func(c *Config) any { return c.Edge.TrustedProxies })},
+		{"edge.proxy_protocol", same(func(c *Config) any { return c.Edge.ProxyProtocol })},
+	}
+}
+
+// same compares plain data. It doesn't work for values that contain functions, such as an x509.CertPool.
+func same(value func(*Config) any) sameFunc {
+	return func(a, b *Config) bool { return reflect.DeepEqual(value(a), value(b)) }
+}
+
+func sameBackups(a, b *Config) bool {
+	return slices.EqualFunc(a.Server.Backups, b.Server.Backups, backup.Target.Equal)
+}
+
+func sameLogs(a, b *Config) bool { return a.Client.Logs.Equal(b.Client.Logs) }
+
+func sameACME(a, b *Config) bool {
+	x, y := a.Server.ACME, b.Server.ACME
+	sameRoots := x.Roots.Equal(y.Roots)
+	x.Roots, y.Roots = nil, nil
+	return sameRoots && reflect.DeepEqual(x, y)
+}

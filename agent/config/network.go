@@ -1,0 +1,94 @@
+package config
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"cube/api"
+	"cube/internal/lib/local"
+)
+
+// Network abstracts the agent's network access so that tests can use an in-memory network.
+type Network interface {
+	Listen(addr string) (net.Listener, error)
+	Dial(ctx context.Context, addr string) (net.Conn, error)
+	// ListenLocal opens the Unix socket that is named after addr. Its connections work with local.PeerUID.
+	ListenLocal(addr string) (net.Listener, error)
+	// DialLocal connects to a socket opened by ListenLocal. It fails unless a trusted user on this machine owns it; see
+	// local.Dial.
+	DialLocal(ctx context.Context, addr string) (net.Conn, error)
+	// Gossip returns the gossip transport for addr, or nil to use memberlist's default transport.
+	Gossip(addr string) (memberlist.NodeAwareTransport, error)
+	// CheckGossipPort returns an error if addr is not free for both TCP and UDP.
+	CheckGossipPort(addr string) error
+	// DefaultAddress returns the IP address to advertise, and whether the machine has a public address. It prefers the
+	// source address of the default route. If that address is public, it returns the first private IPv4 address, or
+	// 127.0.0.1 if there is none.
+	DefaultAddress() (advertise string, public bool)
+}
+
+// hostNetwork implements Network using the operating system's network stack.
+type hostNetwork struct{}
+
+func (hostNetwork) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+
+func (hostNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	d := net.Dialer{Timeout: 5 * time.Second, KeepAlive: 15 * time.Second}
+	return d.DialContext(ctx, "tcp", addr)
+}
+
+func (hostNetwork) ListenLocal(addr string) (net.Listener, error) { return local.Listen(addr) }
+
+func (hostNetwork) DialLocal(ctx context.Context, addr string) (net.Conn, error) {
+	return local.Dial(ctx, addr)
+}
+
+func (hostNetwork) Gossip(string) (memberlist.NodeAwareTransport, error) { return nil, nil }
+
+func (hostNetwork) CheckGossipPort(addr string) error {
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	p, err := net.ListenPacket("udp", addr)
+	if err != nil {
+		return err
+	}
+	return p.Close()
+}
+
+func (hostNetwork) DefaultAddress() (advertise string, public bool) {
+	advertise = "127.0.0.1"
+	all, err := net.InterfaceAddrs()
+	if err != nil {
+		return advertise, false // The machine has no private IPv4 address.
+	}
+	route := defaultRoute()
+	var first net.IP
+	routed := false
+	for _, x := range all {
+		n, ok := x.(*net.IPNet)
+		if !ok || n.IP.IsLoopback() || n.IP.IsLinkLocalUnicast() || api.IsLoopbackAlias(n.IP.String()) {
+			continue
+		}
+		if isPublic(n.IP) {
+			public = true
+			continue
+		}
+		if first == nil && n.IP.To4() != nil {
+			first = n.IP
+		}
+		if route != nil && n.IP.Equal(route) {
+			routed = true
+			advertise = n.IP.String()
+		}
+	}
+	if first != nil && !routed {
+		advertise = first.String()
+	}
+	return advertise, public
+}

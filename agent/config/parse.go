@@ -1,0 +1,188 @@
+package config
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/gohcl"
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+)
+
+// maxConfigBytes is the maximum size of a configuration file.
+const maxConfigBytes = 64 << 10
+
+// configFile is the schema of a configuration file. Pointers distinguish missing keys from zero values, so that a later
+// file only overrides the keys that it sets.
+type configFile struct {
+	Name       *string     `hcl:"name"`
+	Datacenter *string     `hcl:"datacenter"`
+	DataDir    *string     `hcl:"data_dir"`
+	Bind       *string     `hcl:"bind"`
+	Advertise  *string     `hcl:"advertise"`
+	HTTP       *string     `hcl:"http"`
+	InviteFile *string     `hcl:"invite_file"`
+	Join       []string    `hcl:"join,optional"`
+	LogLevel   *string     `hcl:"log_level"`
+	LogJSON    *bool       `hcl:"log_json"`
+	Debug      *bool       `hcl:"debug"`
+	UI         *bool       `hcl:"ui"`
+	Server     *serverFile `hcl:"server,block"`
+	Client     *clientFile `hcl:"client,block"`
+	Edge       *edgeFile   `hcl:"edge,block"`
+}
+
+type serverFile struct {
+	Enabled          *bool    `hcl:"enabled"`
+	BootstrapExpect  *int     `hcl:"bootstrap_expect"`
+	BootstrapKeyFile *string  `hcl:"bootstrap_key_file"`
+	Scheduler        *string  `hcl:"scheduler"`
+	Preempt          []string `hcl:"preempt,optional"`
+	RaftMultiplier   *int     `hcl:"raft_multiplier"`
+	NodeGrace        *string  `hcl:"node_grace"`
+	DisconnectAfter  *string  `hcl:"disconnect_after"`
+	QuietHours       *string  `hcl:"quiet_hours"`
+	ImageStoreSize   *string  `hcl:"image_store_size"`
+
+	Rebalance *rebalanceFile `hcl:"rebalance,block"`
+	ACME      *acmeFile      `hcl:"acme,block"`
+	Backups   []backupFile   `hcl:"backup,block"`
+	Notify    []notifyFile   `hcl:"notify,block"`
+	Traces    *tracesFile    `hcl:"traces,block"`
+}
+
+// rebalanceFile is the HCL form of api.RebalanceBudget.
+type rebalanceFile struct {
+	MaxMoves *int     `hcl:"max_moves"`
+	Per      *string  `hcl:"per"`
+	MinGain  *float64 `hcl:"min_gain"`
+}
+
+type clientFile struct {
+	Enabled  *bool             `hcl:"enabled"`
+	Meta     map[string]string `hcl:"meta,optional"`
+	RawExec  *hcl.Attribute    `hcl:"raw_exec"` // a boolean or a list of namespaces
+	Reserved *reservedFile     `hcl:"reserved,block"`
+	Devices  []deviceFile      `hcl:"device,block"`
+	Volumes  []volumeFile      `hcl:"volume,block"`
+	ImageGC  *imageGCFile      `hcl:"image_gc,block"`
+	Logs     *logsFile         `hcl:"logs,block"`
+
+	Registries   []registryFile `hcl:"registry,block"`
+	ServiceRange *string        `hcl:"service_range"`
+}
+
+// registryFile is the HCL form of api.RegistryAccess.
+type registryFile struct {
+	Prefix     string   `hcl:"prefix,label"`
+	Namespaces []string `hcl:"namespaces"`
+}
+
+type imageGCFile struct {
+	Enabled  *bool   `hcl:"enabled"`
+	Interval *string `hcl:"interval"`
+}
+
+// deviceFile is the HCL form of device.Block.
+type deviceFile struct {
+	Type       string            `hcl:"type,label"`
+	Model      string            `hcl:"model,optional"`
+	IDs        []string          `hcl:"ids,optional"`
+	Count      int               `hcl:"count,optional"`
+	Attributes map[string]string `hcl:"attributes,optional"`
+}
+
+// volumeFile is the HCL form of volume.Block.
+type volumeFile struct {
+	Name       string   `hcl:"name,label"`
+	Path       string   `hcl:"path"`
+	ReadOnly   *bool    `hcl:"read_only,optional"`
+	Shared     bool     `hcl:"shared,optional"`
+	Namespaces []string `hcl:"namespaces,optional"`
+}
+
+type reservedFile struct {
+	CPU    *float64 `hcl:"cpu,optional"`    // cores
+	Memory *int64   `hcl:"memory,optional"` // MiB
+	Disk   *int64   `hcl:"disk,optional"`   // MiB
+}
+
+func (c *Config) loadFile(path string) error {
+	src, err := readConfig(path)
+	if err != nil {
+		return err
+	}
+	if err := checkSyntaxLimits(src, path); err != nil {
+		return err
+	}
+	file, diags := hclsyntax.ParseConfig(src, path, hcl.InitialPos)
+	if diags.HasErrors() {
+		return newSyntaxError(path, diags[0])
+	}
+	s := source{path, file.Body.(*hclsyntax.Body)}
+	c.sources = append(c.sources, s)
+	return c.mergeWithPosition(s)
+}
+
+func (c *Config) mergeSource(s source) error {
+	path := s.path
+	var f configFile
+	if diags := gohcl.DecodeBody(s.body, nil, &f); diags.HasErrors() {
+		return newSyntaxError(path, diags[0])
+	}
+	if err := cmp.Or(f.Edge.apply(&c.Edge), f.Client.applyServiceRange(&c.Client), f.Client.applyLogs(&c.Client),
+		f.Server.applyBackups(&c.Server), f.Server.applyNotify(&c.Server.Notify)); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return c.merge(path, &f)
+}
+
+// readConfig reads a configuration file. It never reads much more than maxConfigBytes, even if path is a device or a
+// huge file.
+func readConfig(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("failed to read configuration: %w", err)
+	}
+	defer f.Close()
+	src, err := io.ReadAll(io.LimitReader(f, maxConfigBytes+1))
+	if err != nil {
+		return nil, fmt.Errorf("failed to read configuration: %w", err)
+	}
+	if len(src) > maxConfigBytes {
+		return nil, fmt.Errorf("configuration file %s is larger than %d bytes", path, maxConfigBytes)
+	}
+	return src, nil
+}
+
+// checkSyntaxLimits rejects input that could crash or hang the recursive HCL parser: deep nesting and huge numbers such
+// as 1e10000000. It also rejects templates, since configuration files don't support expressions.
+func checkSyntaxLimits(src []byte, path string) error {
+	const maxNesting, maxDigits = 16, 15
+	tokens, _ := hclsyntax.LexConfig(src, path, hcl.InitialPos) // the parser will report any errors
+	depth := 0
+	for _, t := range tokens {
+		problem := ""
+		switch t.Type {
+		case hclsyntax.TokenTemplateInterp, hclsyntax.TokenTemplateControl:
+			problem = "expressions with ${ or %{ are not allowed in a configuration file"
+		case hclsyntax.TokenNumberLit:
+			if len(t.Bytes) > maxDigits || bytes.ContainsAny(t.Bytes, "eE") {
+				problem = fmt.Sprintf("numbers must have at most %d digits and no exponent", maxDigits)
+			}
+		case hclsyntax.TokenOBrace, hclsyntax.TokenOBrack, hclsyntax.TokenOParen:
+			if depth++; depth > maxNesting {
+				problem = fmt.Sprintf("brackets and blocks must not be nested more than %d levels deep", maxNesting)
+			}
+		case hclsyntax.TokenCBrace, hclsyntax.TokenCBrack, hclsyntax.TokenCParen:
+			depth = max(0, depth-1) // the parser reports unmatched brackets
+		}
+		if problem != "" {
+			return fmt.Errorf("%s:%d:%d: %s", path, t.Range.Start.Line, t.Range.Start.Column, problem)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,95 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"cube/agent/config"
+	"cube/api"
+	"cube/client"
+	"cube/client/edge"
+)
+
+func edgeDir(dataDir string) string { return filepath.Join(dataDir, "client", "edge") }
+
+// openEdge configures the edge process supervisor. It must be called after the client has locked its directory.
+func (a *Agent) openEdge() error {
+	if a.edge == nil {
+		return nil
+	}
+	key, err := a.connector.Credentials.DeriveKey("edge")
+	if err != nil {
+		return err
+	}
+	err = a.edge.Open(edge.Config{
+		Settings: edge.Settings{NodeID: a.client.NodeID(), Dev: a.cfg.Dev, ServiceRange: a.cfg.Client.ServiceRange,
+			Ingress: a.cfg.Edge, LogLevel: a.cfg.LogLevel, LogJSON: a.cfg.LogJSON},
+		Dir: edgeDir(a.cfg.DataDir), Executable: a.cfg.Executable, Key: key, Logger: a.logger.Named("edge"),
+	})
+	a.notes = append(a.notes, a.edge.Notes()...)
+	return err
+}
+
+// edgeStage returns the stage that supervises the edge process. This stage must be stopped after the client.
+func (a *Agent) edgeStage() stage {
+	if a.edge == nil {
+		return nil
+	}
+	return stage{func(ctx context.Context) error {
+		a.edge.Run(ctx, a.client.HasContainers)
+		return nil
+	}}
+}
+
+// connect implements client.Config.Connect. It stops the edge process if the node has been removed, so that the machine
+// doesn't keep serving old routes with the cluster's certificates.
+func (a *Agent) connect(ctx context.Context, addr string, h client.Hello) (client.Conn, error) {
+	if h.ClusterID == "" {
+		if err := a.joinRestoredCluster(ctx); err != nil {
+			return nil, err
+		}
+	}
+	conn, err := a.connector.Connect(ctx, addr, h)
+	if a.edge != nil && api.CodeOf(err) == api.CodeNodeRemoved {
+		a.edge.NodeRemoved()
+	}
+	return conn, err
+}
+
+// edgeAddresses returns the edge's line in the startup banner.
+func (a *Agent) edgeAddresses() string {
+	in := a.edge.Ingress()
+	address := func(port int) string { return net.JoinHostPort(cmp.Or(in.Bind, "*"), strconv.Itoa(port)) }
+	return fmt.Sprintf("%s (HTTP), %s (HTTPS)", address(in.HTTPPort), address(in.HTTPSPort))
+}
+
+// ServeEdge implements the hidden command that runs the edge process. See package edge.
+func ServeEdge() int { return edge.Serve() }
+
+// StopEdge stops the edge process that an agent has left running, and reports whether there was one. If dataDir is
+// empty, the default directory is used. StopEdge fails if the agent is still running.
+func StopEdge(dataDir string) (running bool, err error) {
+	c := config.Config{DataDir: dataDir}
+	if err := c.CompleteDataDir(); err != nil {
+		return false, err
+	}
+	lock, err := os.Open(filepath.Join(c.DataDir, "client", "lock"))
+	if errors.Is(err, os.ErrNotExist) {
+		return false, fmt.Errorf("%s is not the data directory of a client. Check -data-dir", c.DataDir)
+	}
+	if err != nil {
+		return false, err
+	}
+	defer lock.Close()
+	if syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil {
+		return false, errors.New("the agent is running and would restart the process. Stop the agent first")
+	}
+	return edge.Stop(edgeDir(c.DataDir))
+}

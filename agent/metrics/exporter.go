@@ -1,0 +1,67 @@
+package metrics
+
+import (
+	"context"
+	"net/http"
+
+	"cube/agent/server/ingress"
+	"cube/agent/server/status"
+	"cube/api"
+	"cube/client"
+)
+
+// Server provides the numbers of a server and, on the leader, of the cluster.
+type Server interface {
+	Metrics() status.Metrics
+	ClusterMetrics(context.Context) (*status.ClusterMetrics, error)
+	CertificateMetrics() ingress.CertificateMetrics
+	BackupStatus(context.Context) []api.BackupTarget
+}
+
+// Client provides the numbers of a node.
+type Client interface {
+	Current() (client.Conn, bool)
+	InstanceMetrics(context.Context) ([]client.InstanceMetrics, error)
+}
+
+// Exporter answers scrapes with the series that the caller can see. It is safe for concurrent use.
+type Exporter struct {
+	timings  Timings
+	server   Server
+	client   Client
+	requests *requestMetrics // nil without a server
+}
+
+// NewExporter returns the exporter of an agent. s or c is nil if the agent doesn't have that role.
+func NewExporter(t Timings, s Server, c Client) *Exporter {
+	e := &Exporter{timings: t, server: s, client: c}
+	if s != nil {
+		e.requests = newRequestMetrics()
+	}
+	return e
+}
+
+// CountRequests is middleware that counts and times API requests. It requires a server.
+func (e *Exporter) CountRequests(next http.Handler) http.Handler { return e.requests.count(next) }
+
+// ServeAgent serves the metrics of this agent's server and client.
+func (e *Exporter) ServeAgent(w http.ResponseWriter, r *http.Request) {
+	var sources []metricsSource
+	if e.server != nil {
+		sources = append(sources, e.serverMetrics)
+	}
+	if e.client != nil {
+		sources = append(sources, e.clientMetrics)
+	}
+	e.serveMetrics(w, r, sources...)
+}
+
+// ServeServer serves only the server's metrics.
+func (e *Exporter) ServeServer(w http.ResponseWriter, r *http.Request) {
+	e.serveMetrics(w, r, e.serverMetrics)
+}
+
+// ServeClient serves only the client's metrics.
+func (e *Exporter) ServeClient(w http.ResponseWriter, r *http.Request) {
+	e.serveMetrics(w, r, e.clientMetrics)
+}

@@ -1,0 +1,45 @@
+package agent
+
+import (
+	"net/netip"
+	"os"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/internal/lib/atomicfile"
+)
+
+// serversFile contains the gossip addresses of known servers, one per line.
+const serversFile = "gossip-servers"
+
+// peerCache persists the addresses of known servers so that a restarted agent can rejoin the cluster even if its -join
+// address is down or points to the agent itself. Read and write errors are not fatal.
+type peerCache struct {
+	path   string
+	logger hclog.Logger
+}
+
+func (a peerCache) save(servers []string) {
+	if err := atomicfile.Write(a.path, []byte(strings.Join(servers, "\n")+"\n")); err != nil {
+		a.logger.Warn(
+			"failed to save known server addresses; only the -join addresses will be used after a restart",
+			"error", err)
+	}
+}
+
+func (a peerCache) load() []string {
+	b, err := os.ReadFile(a.path)
+	if err != nil {
+		return nil
+	}
+	var servers []string
+	for line := range strings.Lines(string(b)) {
+		if addr := strings.TrimSpace(line); len(servers) < 64 {
+			if _, err := netip.ParseAddrPort(addr); err == nil {
+				servers = append(servers, addr)
+			}
+		}
+	}
+	return servers
+}
