@@ -22,10 +22,8 @@ type Reap struct {
 	Nodes       []string `json:",omitempty"`
 }
 
-func (*Reap) kind() Kind { return kindReap }
-
-// reap deletes allocations first, because a job or node cannot be deleted while it still has allocations.
-func (s *state) reap(b *Reap) Result {
+// apply deletes allocations first, because a job or node cannot be deleted while it still has allocations.
+func (b *Reap) apply(s *state, _ string) Result {
 	if n := len(b.Allocations) + len(b.Evaluations) + len(b.Jobs) + len(b.Nodes); n > maxReaped {
 		return refused(s.index, api.Errorf(api.CodeTooLarge, "a log entry can delete at most %d objects, got %d",
 			maxReaped, n))

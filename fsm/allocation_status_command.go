@@ -8,17 +8,15 @@ import (
 // UpdateStatuses records allocation statuses reported by clients. A single log entry batches reports from many nodes.
 type UpdateStatuses struct{ Reports []NodeReport }
 
-func (*UpdateStatuses) kind() Kind { return kindUpdateStatuses }
-
 // NodeReport contains the statuses of a node's allocations.
 type NodeReport struct {
 	Node     string
 	Statuses []api.AllocationStatus
 }
 
-// updateStatuses applies the reported statuses. It ignores stale ones, since a report may be a duplicate, arrive late
+// apply applies the reported statuses. It ignores stale ones, since a report may be a duplicate, arrive late
 // or come from a node that is already marked down.
-func (s *state) updateStatuses(b *UpdateStatuses) Result {
+func (b *UpdateStatuses) apply(s *state, _ string) Result {
 	r := s.done()
 	for _, report := range b.Reports {
 		node, known := s.nodes.get(report.Node)

@@ -28,7 +28,7 @@ func (s *Snapshot) AuditTail() AuditTail { return AuditTail{s.audit.Head, slices
 // otherwise write to the Raft log, such as exec.
 type RecordAccess struct{}
 
-func (*RecordAccess) kind() Kind { return kindRecordAccess }
+func (*RecordAccess) apply(s *state, _ string) Result { return s.done() }
 
 // appendAudit adds an audit entry for a user-issued command.
 func (s *state) appendAudit(c *Command, result Result) {

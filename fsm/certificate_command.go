@@ -30,12 +30,7 @@ type UpdateACME struct {
 // RenewCertificate asks the leader to replace a host's automatic certificate now.
 type RenewCertificate struct{ Host string }
 
-func (*SetCertificate) kind() Kind    { return kindSetCertificate }
-func (*DeleteCertificate) kind() Kind { return kindDeleteCertificate }
-func (*UpdateACME) kind() Kind        { return kindUpdateACME }
-func (*RenewCertificate) kind() Kind  { return kindRenewCertificate }
-
-func (s *state) setCertificate(b *SetCertificate, who string) Result {
+func (b *SetCertificate) apply(s *state, who string) Result {
 	c := b.Certificate
 	old := s.CustomCertificate(c.Name)
 	if b.IfIndex != 0 && (old == nil || old.ModifyIndex != b.IfIndex) {
@@ -68,7 +63,7 @@ func (s *state) setCertificate(b *SetCertificate, who string) Result {
 	return s.done()
 }
 
-func (s *state) deleteCertificate(b *DeleteCertificate) Result {
+func (b *DeleteCertificate) apply(s *state, _ string) Result {
 	c := s.CustomCertificate(b.Name)
 	if c == nil {
 		return refused(s.index, api.Errorf(api.CodeNotFound, "certificate %q not found", b.Name))
@@ -83,7 +78,7 @@ func (s *state) deleteCertificate(b *DeleteCertificate) Result {
 	return s.done()
 }
 
-func (s *state) updateACME(b *UpdateACME) Result {
+func (b *UpdateACME) apply(s *state, _ string) Result {
 	if b.Account != nil {
 		s.certificates.account = b.Account
 	}
@@ -99,7 +94,7 @@ func (s *state) updateACME(b *UpdateACME) Result {
 	return s.done()
 }
 
-func (s *state) renewCertificate(b *RenewCertificate) Result {
+func (b *RenewCertificate) apply(s *state, _ string) Result {
 	h := s.ACMEHost(b.Host)
 	h.Requested++
 	s.certificates.hosts.Set(&h)

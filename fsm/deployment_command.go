@@ -83,9 +83,7 @@ type ChangeDeployment struct {
 	api.DeploymentAction
 }
 
-func (*ChangeDeployment) kind() Kind { return kindChangeDeployment }
-
-func (s *state) changeDeployment(b *ChangeDeployment, who string) Result {
+func (b *ChangeDeployment) apply(s *state, who string) Result {
 	old := s.deployments.Get(b.ID)
 	if old == nil {
 		return refused(s.index, api.Errorf(api.CodeNotFound, "deployment %s not found", s.text.Format(b.ID)))
@@ -103,9 +101,7 @@ func (s *state) changeDeployment(b *ChangeDeployment, who string) Result {
 // deployment fails and the job has auto_revert, the job is reverted to its last stable version.
 type AdvanceDeployments struct{ Moves []deployment.Step }
 
-func (*AdvanceDeployments) kind() Kind { return kindAdvanceDeployments }
-
-func (s *state) advanceDeployments(b *AdvanceDeployments, who string) Result {
+func (b *AdvanceDeployments) apply(s *state, who string) Result {
 	for i := range b.Moves {
 		old := s.deployments.Get(b.Moves[i].ID)
 		if old == nil {

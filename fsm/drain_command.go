@@ -16,10 +16,8 @@ type DrainNode struct {
 	Cancel *api.CancelDrainRequest `json:",omitempty"`
 }
 
-func (*DrainNode) kind() Kind { return kindDrainNode }
-
-// drainNode updates a node's drain and evaluates all jobs with instances on the node.
-func (s *state) drainNode(b *DrainNode, who string) Result {
+// apply updates a node's drain and evaluates all jobs with instances on the node.
+func (b *DrainNode) apply(s *state, who string) Result {
 	n, ok := s.nodes.get(b.Node)
 	if !ok {
 		return refused(s.index, noNode(b.Node))

@@ -8,9 +8,7 @@ type SetEdgePermission struct {
 	Allowed bool
 }
 
-func (*SetEdgePermission) kind() Kind { return kindSetEdgePermission }
-
-func (s *state) setEdgePermission(b *SetEdgePermission) Result {
+func (b *SetEdgePermission) apply(s *state, _ string) Result {
 	old := s.trust.member(b.Node)
 	if old == nil || old.Revoked {
 		return refused(s.index, api.Errorf(api.CodeNotFound, "node %.8s is not a member of the cluster", b.Node))

@@ -9,11 +9,9 @@ type SetEligibility struct {
 	Reason     string `json:",omitempty"`
 }
 
-func (*SetEligibility) kind() Kind { return kindSetEligibility }
-
-// setEligibility is a no-op if the eligibility is unchanged and no new reason is given. A node cannot be marked
+// apply is a no-op if the eligibility is unchanged and no new reason is given. A node cannot be marked
 // eligible while it is draining. Marking a drained node eligible clears its drain record.
-func (s *state) setEligibility(b *SetEligibility) Result {
+func (b *SetEligibility) apply(s *state, _ string) Result {
 	n, ok := s.nodes.get(b.Node)
 	if !ok {
 		return refused(s.index, noNode(b.Node))

@@ -10,9 +10,7 @@ const LatestVersion uint16 = 1
 // RaiseFSMVersion raises the FSM version stored in the state. The initial version is 0.
 type RaiseFSMVersion struct{ Version uint16 }
 
-func (*RaiseFSMVersion) kind() Kind { return kindRaiseFSMVersion }
-
-func (s *state) raiseFSMVersion(b *RaiseFSMVersion) Result {
+func (b *RaiseFSMVersion) apply(s *state, _ string) Result {
 	if b.Version < s.fsmVersion {
 		return refused(s.index, api.Errorf(api.CodeInvalid, "cannot downgrade FSM version from %d to %d",
 			s.fsmVersion, b.Version))

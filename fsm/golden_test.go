@@ -272,7 +272,7 @@ func goldenLog(t *testing.T, file string) (log [][]byte) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if again := encoded(t, c); (c.Kind == kindCommitPlan || c.Kind == kindUpdateStatuses) &&
+		if again := encoded(t, c); (c.Kind == kindOf(&CommitPlan{}) || c.Kind == kindOf(&UpdateStatuses{})) &&
 			!bytes.Equal(again, entry) {
 			t.Fatalf("%s, entry %d: the encoding has changed", file, len(log))
 		}

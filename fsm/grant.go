@@ -23,7 +23,7 @@ type GrantRole struct {
 	api.GrantRequest
 }
 
-func (*GrantRole) kind() Kind { return kindGrantRole }
+func (b *GrantRole) apply(s *state, _ string) Result { return s.grantRole(b) }
 
 func (s *state) grantRole(b *GrantRole) Result {
 	g := api.Grant{Subject: b.Subject, Who: b.Who, Role: b.Role, Namespace: b.Namespace, By: s.by, At: s.time()}

@@ -27,11 +27,7 @@ type DeleteImage struct{ api.ImageRemoval }
 // ExpireImages deletes all images that are expired when the command is applied. See Snapshot.ExpiredImages.
 type ExpireImages struct{}
 
-func (*PutImage) kind() Kind     { return kindPutImage }
-func (*DeleteImage) kind() Kind  { return kindDeleteImage }
-func (*ExpireImages) kind() Kind { return kindExpireImages }
-
-func (s *state) putImage(b *PutImage, who string) Result {
+func (b *PutImage) apply(s *state, who string) Result {
 	if s.deleted[TableImages] > b.Since {
 		return refused(s.index, api.Errorf(api.CodeBusy,
 			"another image was deleted during the push, so the image was not saved: try again"))
@@ -62,7 +58,7 @@ func (s *state) putImage(b *PutImage, who string) Result {
 	return s.done()
 }
 
-func (s *state) deleteImage(b *DeleteImage) Result {
+func (b *DeleteImage) apply(s *state, _ string) Result {
 	image, tag, err := s.findImage(b.ImageRemoval)
 	if err != nil {
 		return refused(s.index, err)
@@ -81,7 +77,7 @@ func (s *state) deleteImage(b *DeleteImage) Result {
 	return s.done()
 }
 
-func (s *state) expireImages() Result {
+func (*ExpireImages) apply(s *state, _ string) Result {
 	for _, i := range s.ExpiredImages(s.time()) {
 		s.dropImage(i)
 	}

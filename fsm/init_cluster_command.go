@@ -8,9 +8,7 @@ type InitCluster struct {
 	Trust     *TrustState `json:",omitempty"`
 }
 
-func (*InitCluster) kind() Kind { return kindInitCluster }
-
-func (s *state) initCluster(b *InitCluster) Result {
+func (b *InitCluster) apply(s *state, _ string) Result {
 	if s.clusterID != "" {
 		return refused(s.index, api.Errorf(api.CodeConflict, "cluster ID is already set to %s", s.clusterID))
 	}

@@ -8,10 +8,8 @@ import (
 // LaunchJob launches a run of a periodic or parameterized job. The run is a separate job. See package launch.
 type LaunchJob struct{ launch.Request }
 
-func (*LaunchJob) kind() Kind { return kindLaunchJob }
-
-// launchJob launches a child job. The scheduled time is recorded even if the launch is skipped.
-func (s *state) launchJob(b *LaunchJob, who string) Result {
+// apply launches a child job. The scheduled time is recorded even if the launch is skipped.
+func (b *LaunchJob) apply(s *state, who string) Result {
 	row := s.jobs.get(b.Name)
 	parent := row.current()
 	if parent == nil {

@@ -41,7 +41,9 @@ func (c *Command) EncodeFor(fsmVersion uint16) ([]byte, error) {
 	if c.Body == nil {
 		return nil, api.Errorf(api.CodeInternal, "cannot encode a command with no body")
 	}
-	c.Kind = c.Body.kind()
+	if c.Kind = kindOf(c.Body); c.Kind == 0 {
+		return nil, api.Errorf(api.CodeInternal, "cannot encode %T: it is missing from commandTypes", c.Body)
+	}
 	body, err := encodeBody(c.Body)
 	if err != nil {
 		return nil, api.Errorf(api.CodeInternal, "failed to encode %s: %w", c.Kind, err)
@@ -86,10 +88,10 @@ func Decode(b []byte) (*Command, error) {
 			ErrNewer,
 			format, entryFormat)
 	}
-	body := newBody(kind)
-	if body == nil {
+	if !kind.known() {
 		return nil, fmt.Errorf("log entry %s is %w", kind, ErrUnknownKind)
 	}
+	body := commandTypes[kind].newBody()
 	c := &Command{Kind: kind, RequestID: r.String(), At: r.Varint(), Who: r.String(), Why: r.String(), Body: body}
 	raw := r.Bytes()
 	if len(r.B) > 0 {

@@ -192,7 +192,7 @@ func everyCommand() []*Command {
 			Meta: map[string]string{"size": "<&>"}, ID: "a"}}}} {
 		out = append(
 			out,
-			&Command{Kind: body.kind(), RequestID: "r-1", At: time.Date(2026, 11, 23, 0, 0, 0, 1, time.UTC).UnixNano(),
+			&Command{Kind: kindOf(body), RequestID: "r-1", At: time.Date(2026, 11, 23, 0, 0, 0, 1, time.UTC).UnixNano(),
 				Who: "ada", Why: "to see", Body: body},
 		)
 	}
@@ -224,7 +224,7 @@ func TestEncodeDecodeCommands(t *testing.T) {
 		}
 		kinds[c.Kind] = true
 	}
-	equal(t, "kinds", len(kinds), len(kindNames)-1)
+	equal(t, "kinds", len(kinds), len(commandTypes)-1)
 }
 
 func TestDecodeErrors(t *testing.T) {
@@ -247,7 +247,7 @@ func TestDecodeErrors(t *testing.T) {
 		{"a kind to come", reseal(func(b []byte) { b[0] = 200 }), ErrUnknownKind},
 		{"no kind", reseal(func(b []byte) { b[0] = 0 }), ErrUnknownKind},
 		{"a format to come", reseal(func(b []byte) { b[1] = entryFormat + 1 }), ErrNewer},
-		{"another kind's body", reseal(func(b []byte) { b[0] = byte(kindCommitPlan) }), ErrDamaged},
+		{"another kind's body", reseal(func(b []byte) { b[0] = byte(kindOf(&CommitPlan{})) }), ErrDamaged},
 		{"a field to come", reseal(func(b []byte) { copy(b[bytes.Index(b, []byte("Name")):], "Fame") }), ErrDamaged},
 		{"newer FSM version", encoded(t, &Command{Body: &RaiseFSMVersion{Version: LatestVersion + 1}}), ErrNewer},
 	} {

@@ -12,9 +12,7 @@ type AcceptMember struct {
 	Invitation string `json:",omitempty"` // ID of the invitation to use, if any
 }
 
-func (*AcceptMember) kind() Kind { return kindAcceptMember }
-
-func (s *state) acceptMember(b *AcceptMember, who string) Result {
+func (b *AcceptMember) apply(s *state, who string) Result {
 	m := b.Member
 	if old := s.trust.member(m.ID); old != nil {
 		if old.Revoked || old.Role != m.Role || !bytes.Equal(old.PublicKey, m.PublicKey) {
@@ -40,7 +38,7 @@ type RevokeMember struct {
 	Later bool `json:",omitempty"` // mark the member as leaving (api.MemberKey.Leaving) instead of revoking the key now
 }
 
-func (*RevokeMember) kind() Kind { return kindRevokeMember }
+func (b *RevokeMember) apply(s *state, _ string) Result { return s.revokeMember(b) }
 
 func (s *state) revokeMember(b *RevokeMember) Result {
 	if old := s.trust.member(b.ID); old != nil && !old.Revoked {

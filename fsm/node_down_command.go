@@ -8,7 +8,7 @@ type NodesDown struct {
 	Reason api.Reason
 }
 
-func (*NodesDown) kind() Kind { return kindNodesDown }
+func (b *NodesDown) apply(s *state, _ string) Result { return s.nodesDown(b) }
 
 // nodesDown marks the nodes as down, terminates their allocations and evaluates the affected jobs. Doing this in a
 // single log entry ensures that readers never see running allocations on a down node. Nodes that are unknown or already

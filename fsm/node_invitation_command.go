@@ -9,9 +9,7 @@ import (
 // InviteMachines stores an invitation and deletes any expired invitations.
 type InviteMachines struct{ Invitation api.NodeInvitation }
 
-func (*InviteMachines) kind() Kind { return kindInviteMachines }
-
-func (s *state) inviteMachines(b *InviteMachines) Result {
+func (b *InviteMachines) apply(s *state, _ string) Result {
 	for _, old := range s.trust.invitations.Items() {
 		if !s.time().Before(old.Expires) {
 			s.trust.invitations.Delete(old)
@@ -25,9 +23,7 @@ func (s *state) inviteMachines(b *InviteMachines) Result {
 // RevokeNodeInvitation deletes an invitation. Machines that have already used it remain members.
 type RevokeNodeInvitation struct{ ID string }
 
-func (*RevokeNodeInvitation) kind() Kind { return kindRevokeNodeInvitation }
-
-func (s *state) revokeNodeInvitation(b *RevokeNodeInvitation) Result {
+func (b *RevokeNodeInvitation) apply(s *state, _ string) Result {
 	s.trust.invitations.Delete(&api.NodeInvitation{ID: b.ID})
 	s.touch(WatchKey{Table: TableTrust})
 	return s.done()

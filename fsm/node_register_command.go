@@ -16,8 +16,6 @@ type RegisterNode struct {
 	SeenIndex uint64 `json:",omitempty"`
 }
 
-func (*RegisterNode) kind() Kind { return kindRegisterNode }
-
 func (s *state) checkNewNode(n *api.Node) error {
 	if n == nil || n.ID == "" {
 		return api.Errorf(api.CodeInvalid, "node ID must not be empty")
@@ -37,7 +35,7 @@ func (s *state) checkNewNode(n *api.Node) error {
 	return nil
 }
 
-func (s *state) registerNode(b *RegisterNode) Result {
+func (b *RegisterNode) apply(s *state, _ string) Result {
 	if err := s.checkNewNode(b.Node); err != nil {
 		return refused(s.index, err)
 	}
@@ -103,9 +101,7 @@ type NodeReady struct {
 	Incarnation uint64
 }
 
-func (*NodeReady) kind() Kind { return kindNodeReady }
-
-func (s *state) nodeReady(b *NodeReady) Result {
+func (b *NodeReady) apply(s *state, _ string) Result {
 	n, ok := s.nodes.get(b.Node)
 	switch {
 	case !ok:

@@ -12,9 +12,7 @@ type RemoveNode struct {
 	Force bool `json:",omitempty"`
 }
 
-func (*RemoveNode) kind() Kind { return kindRemoveNode }
-
-func (s *state) removeNode(b *RemoveNode) Result {
+func (b *RemoveNode) apply(s *state, _ string) Result {
 	n, ok := s.nodes.get(b.Node)
 	if !ok {
 		return refused(s.index, noNode(b.Node))

@@ -39,7 +39,7 @@ type NotifyCursor struct {
 // end of the queue, so they don't get earlier events.
 type SetNotifyReceivers struct{ Receivers []string }
 
-func (*SetNotifyReceivers) kind() Kind { return kindSetNotifyReceivers }
+func (b *SetNotifyReceivers) apply(s *state, _ string) Result { return s.setNotifyReceivers(b) }
 
 func (s *state) setNotifyReceivers(b *SetNotifyReceivers) Result {
 	q := &s.notifications
@@ -59,9 +59,7 @@ func (s *state) setNotifyReceivers(b *SetNotifyReceivers) Result {
 // cursor would move backward or past the end of the queue.
 type AdvanceNotifyCursor struct{ NotifyCursor }
 
-func (*AdvanceNotifyCursor) kind() Kind { return kindAdvanceNotifyCursor }
-
-func (s *state) advanceNotifyCursor(b *AdvanceNotifyCursor) Result {
+func (b *AdvanceNotifyCursor) apply(s *state, _ string) Result {
 	q := &s.notifications
 	i := q.find(b.Receiver)
 	if i < 0 || b.Position < q.Cursors[i].Position || b.Position > q.Last {
@@ -77,7 +75,7 @@ func (s *state) advanceNotifyCursor(b *AdvanceNotifyCursor) Result {
 // RecordBackupFailure queues a notification about a failed backup.
 type RecordBackupFailure struct{ api.BackupError }
 
-func (*RecordBackupFailure) kind() Kind { return kindRecordBackupFailure }
+func (b *RecordBackupFailure) apply(s *state, _ string) Result { return s.recordBackupFailure(b) }
 
 func (s *state) recordBackupFailure(b *RecordBackupFailure) Result {
 	s.queueNotification(api.Notification{Event: api.NotifyBackupFailed,

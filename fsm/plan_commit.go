@@ -10,11 +10,9 @@ import (
 // CommitPlan applies the valid parts of a scheduler's plan.
 type CommitPlan struct{ Plan *api.Plan }
 
-func (*CommitPlan) kind() Kind { return kindCommitPlan }
-
-// commitPlan checks the plan against the current state and applies the parts that are still valid. If two plans are
+// apply checks the plan against the current state and applies the parts that are still valid. If two plans are
 // based on the same snapshot and conflict, the first one in the log wins.
-func (s *state) commitPlan(b *CommitPlan) Result {
+func (b *CommitPlan) apply(s *state, _ string) Result {
 	if b.Plan == nil {
 		return refused(s.index, api.Errorf(api.CodeInvalid, "a plan is required"))
 	}

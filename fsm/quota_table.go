@@ -55,9 +55,7 @@ type SetQuota struct {
 	Change    api.Quota
 }
 
-func (*SetQuota) kind() Kind { return kindSetQuota }
-
-func (s *state) setQuota(b *SetQuota) Result {
+func (b *SetQuota) apply(s *state, _ string) Result {
 	if err := cmp.Or(api.CheckNamespace(b.Namespace), b.Change.CheckChange()); err != nil {
 		return refused(s.index, err)
 	}

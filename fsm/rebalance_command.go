@@ -14,10 +14,8 @@ type Rebalance struct {
 	Cancel bool             `json:",omitempty"`
 }
 
-func (*Rebalance) kind() Kind { return kindRebalance }
-
-// rebalance updates the current rebalance and evaluates the jobs whose instances are due to move.
-func (s *state) rebalance(b *Rebalance, who string) Result {
+// apply updates the current rebalance and evaluates the jobs whose instances are due to move.
+func (b *Rebalance) apply(s *state, who string) Result {
 	var next *api.Rebalance
 	var err error
 	var toEvaluate []int

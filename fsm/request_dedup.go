@@ -68,7 +68,7 @@ func (s *state) findRetry(c *Command) (*Result, [sha256.Size]byte, error) {
 	if err != nil {
 		return nil, hash, api.Errorf(api.CodeInvalid, "request %q: %w", c.RequestID, err)
 	}
-	hash = sha256.Sum256(append([]byte{byte(c.Body.kind())}, body...))
+	hash = sha256.Sum256(append([]byte{byte(kindOf(c.Body))}, body...))
 	first, ok := s.replies[c.RequestID]
 	switch {
 	case !ok:

@@ -13,10 +13,8 @@ type RestartJob struct {
 	KeepData []string `json:",omitempty"` // names of tasks; see api.Renewal.KeepData
 }
 
-func (*RestartJob) kind() Kind { return kindRestartJob }
-
-// restartJob resubmits the current version. If the whole of a completed batch job is restarted, the job runs again.
-func (s *state) restartJob(b *RestartJob, who string) Result {
+// apply resubmits the current version. If the whole of a completed batch job is restarted, the job runs again.
+func (b *RestartJob) apply(s *state, who string) Result {
 	row := s.jobs.get(b.Name)
 	old := row.current()
 	if old == nil {

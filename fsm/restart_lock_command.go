@@ -19,9 +19,7 @@ type GrantRestartLock struct {
 	After  uint64 `json:",omitempty"`
 }
 
-func (*GrantRestartLock) kind() Kind { return kindGrantRestartLock }
-
-func (s *state) grantRestartLock(b *GrantRestartLock) Result {
+func (b *GrantRestartLock) apply(s *state, _ string) Result {
 	if b.After != s.trust.restartLock.Index {
 		return refused(s.index, api.Errorf(api.CodeConflict, "another server has just acquired the restart lock"))
 	}

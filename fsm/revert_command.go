@@ -19,9 +19,7 @@ type RevertJob struct {
 	Forbidden []uint64 `json:",omitempty"`
 }
 
-func (*RevertJob) kind() Kind { return kindRevertJob }
-
-func (s *state) revertJob(b *RevertJob, who string) Result {
+func (b *RevertJob) apply(s *state, who string) Result {
 	row := s.jobs.get(b.Name)
 	if row.current() == nil {
 		return refused(s.index, noJob(b.Name))

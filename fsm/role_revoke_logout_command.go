@@ -13,9 +13,7 @@ type RevokeRoles struct {
 	api.RevokeRequest
 }
 
-func (*RevokeRoles) kind() Kind { return kindRevokeRoles }
-
-func (s *state) revokeRoles(b *RevokeRoles) Result {
+func (b *RevokeRoles) apply(s *state, _ string) Result {
 	selected := slices.DeleteFunc(s.grants.Items(), func(g api.Grant) bool {
 		return !slices.Contains(b.Subjects, g.Subject) || !b.Selects(g) || g.Expired(s.time())
 	})

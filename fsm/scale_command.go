@@ -18,9 +18,7 @@ type ScaleJob struct {
 	Why        api.Reason `json:",omitempty"` // set by the autoscaler
 }
 
-func (*ScaleJob) kind() Kind { return kindScaleJob }
-
-func (s *state) scaleJob(b *ScaleJob, who string) Result {
+func (b *ScaleJob) apply(s *state, who string) Result {
 	row := s.jobs.get(b.Name)
 	old := row.current()
 	if old == nil {

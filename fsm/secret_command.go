@@ -23,9 +23,9 @@ type RevertSecret struct {
 // DeleteSecret deletes a secret and all of its versions. It fails if a job still needs the secret.
 type DeleteSecret struct{ Name string }
 
-func (*SetSecret) kind() Kind    { return kindSetSecret }
-func (*RevertSecret) kind() Kind { return kindRevertSecret }
-func (*DeleteSecret) kind() Kind { return kindDeleteSecret }
+func (b *SetSecret) apply(s *state, who string) Result {
+	return s.setSecret(b.Name, SecretVersion{Sealed: b.Sealed, SetBy: who})
+}
 
 func (s *state) setSecret(name string, v SecretVersion) Result {
 	c, ok := s.secrets.Get(&Secret{Name: name})
@@ -75,7 +75,7 @@ func (c *Secret) RevertTarget(r api.SecretRevert) (*SecretVersion, error) {
 	return &c.Versions[1], nil
 }
 
-func (s *state) revertSecret(b *RevertSecret, who string) Result {
+func (b *RevertSecret) apply(s *state, who string) Result {
 	c, err := s.Secret(b.Name)
 	if err != nil {
 		return refused(s.index, err)
@@ -87,7 +87,7 @@ func (s *state) revertSecret(b *RevertSecret, who string) Result {
 	return s.setSecret(b.Name, SecretVersion{Sealed: to.Sealed, SetBy: who, CopyOf: to.Version})
 }
 
-func (s *state) deleteSecret(b *DeleteSecret) Result {
+func (b *DeleteSecret) apply(s *state, _ string) Result {
 	c, err := s.Secret(b.Name)
 	if err != nil {
 		return refused(s.index, err)

@@ -17,11 +17,9 @@ type RaiseEpoch struct {
 	Audit  *AuditTail     `json:",omitempty"`
 }
 
-func (*RaiseEpoch) kind() Kind { return kindRaiseEpoch }
-
-// raiseEpoch starts a new epoch. It does not reset the ID counter, because the 8-digit short IDs shown to users omit
+// apply starts a new epoch. It does not reset the ID counter, because the 8-digit short IDs shown to users omit
 // the epoch and would otherwise repeat.
-func (s *state) raiseEpoch(b *RaiseEpoch) Result {
+func (b *RaiseEpoch) apply(s *state, _ string) Result {
 	s.epoch = max(s.epoch, b.Above) + 1
 	s.replaceTrust(b.Trust)
 	if b.Grants != nil {

@@ -15,11 +15,9 @@ type StopAllocation struct {
 	NoShutdownDelay bool `json:",omitempty"`
 }
 
-func (*StopAllocation) kind() Kind { return kindStopAllocation }
-
-// stopAllocation creates an evaluation instead of stopping the allocation directly. This lets the scheduler plan a
+// apply creates an evaluation instead of stopping the allocation directly. This lets the scheduler plan a
 // replacement first.
-func (s *state) stopAllocation(b *StopAllocation) Result {
+func (b *StopAllocation) apply(s *state, _ string) Result {
 	a, ok := s.allocations.get(b.ID)
 	if !ok {
 		return refused(s.index, api.Errorf(api.CodeNotFound, "allocation %s not found", s.text.Format(b.ID)))
@@ -97,7 +95,7 @@ type StopJob struct {
 	NoShutdownDelay bool `json:",omitempty"`
 }
 
-func (*StopJob) kind() Kind { return kindStopJob }
+func (b *StopJob) apply(s *state, who string) Result { return s.stopJob(b, who) }
 
 func (s *state) stopJob(b *StopJob, who string) Result {
 	row := s.jobs.get(b.Name)

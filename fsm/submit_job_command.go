@@ -17,8 +17,6 @@ type RegisterJobs struct {
 	CheckIndex *uint64 `json:",omitempty"`
 }
 
-func (*RegisterJobs) kind() Kind { return kindRegisterJobs }
-
 // RegisteredJob is a command's result for a single job. RegisterJobs returns results in the order the jobs were
 // submitted.
 type RegisteredJob struct {
@@ -28,7 +26,7 @@ type RegisteredJob struct {
 	Evaluation api.ID // the job's open evaluation, or 0
 }
 
-func (s *state) registerJobs(b *RegisterJobs, who string) Result {
+func (b *RegisterJobs) apply(s *state, who string) Result {
 	if len(b.Jobs) == 0 {
 		return refused(s.index, api.Errorf(api.CodeInvalid, "no jobs to submit"))
 	}

@@ -14,11 +14,9 @@ type TagVersion struct {
 	Remove  bool `json:",omitempty"`
 }
 
-func (*TagVersion) kind() Kind { return kindTagVersion }
-
-// tagVersion adds, moves or removes a tag. It leaves the job's modify index unchanged, because tags do not affect
+// apply adds, moves or removes a tag. It leaves the job's modify index unchanged, because tags do not affect
 // plans.
-func (s *state) tagVersion(b *TagVersion) Result {
+func (b *TagVersion) apply(s *state, _ string) Result {
 	row := s.jobs.get(b.Name)
 	if row.current() == nil {
 		return refused(s.index, noJob(b.Name))

@@ -28,9 +28,7 @@ type RevokeTokens struct {
 	ID      string `json:",omitempty"` // if empty, all of the subject's tokens are revoked
 }
 
-func (*RevokeTokens) kind() Kind { return kindRevokeTokens }
-
-func (s *state) revokeTokens(b *RevokeTokens) Result {
+func (b *RevokeTokens) apply(s *state, _ string) Result {
 	for _, t := range s.tokens.Items() {
 		if t.Subject() == b.Subject && (b.ID == "" || b.ID == t.ID) {
 			s.deleteToken(t)
@@ -42,9 +40,7 @@ func (s *state) revokeTokens(b *RevokeTokens) Result {
 // RenewLogin resets the expiry time of a login token that is still valid.
 type RenewLogin struct{ ID string }
 
-func (*RenewLogin) kind() Kind { return kindRenewLogin }
-
-func (s *state) renewLogin(b *RenewLogin) Result {
+func (b *RenewLogin) apply(s *state, _ string) Result {
 	if t, ok := s.tokens.Get(tokenKey(b.ID)); ok && t.Kind == api.TokenLogin && !t.Expired(s.time()) {
 		t.Expires = s.time().Add(api.LoginLifetime)
 		s.putToken(t)

@@ -10,9 +10,7 @@ type IssueToken struct {
 	Invitation string     `json:",omitempty"` // ID of the invitation or code that the token replaces
 }
 
-func (*IssueToken) kind() Kind { return kindIssueToken }
-
-func (s *state) issueToken(b *IssueToken) Result {
+func (b *IssueToken) apply(s *state, _ string) Result {
 	t := b.Token
 	var obsolete []StoredToken
 	var invitation *StoredToken

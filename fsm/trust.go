@@ -158,9 +158,7 @@ func (s *state) replaceTrust(t *TrustState) {
 // concurrent rotations can't overwrite each other.
 type SetTrust struct{ Trust api.Trust }
 
-func (*SetTrust) kind() Kind { return kindSetTrust }
-
-func (s *state) setTrust(b *SetTrust) Result {
+func (b *SetTrust) apply(s *state, _ string) Result {
 	if s.trust.root == nil || b.Trust.Version != s.trust.root.Version+1 {
 		return refused(s.index, api.Errorf(api.CodeBusy, "the cluster's keys were modified concurrently: try again"))
 	}

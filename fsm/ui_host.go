@@ -9,9 +9,7 @@ import (
 // SetUIHost sets or removes the web UI's host name.
 type SetUIHost struct{ api.UIHost }
 
-func (*SetUIHost) kind() Kind { return kindSetUIHost }
-
-func (s *state) setUIHost(b *SetUIHost) Result {
+func (b *SetUIHost) apply(s *state, _ string) Result {
 	for _, row := range s.routes.Items() {
 		if slices.ContainsFunc(row.routes, func(r api.JobRoute) bool { return r.Host == b.Host }) {
 			return refused(s.index, api.Errorf(api.CodeConflict,

@@ -12,9 +12,7 @@ const keptVolumeMoves = 50
 // MoveVolume starts a volume move. It locks the volume on both nodes and stops any instances using the volume.
 type MoveVolume struct{ Volume, From, To string }
 
-func (*MoveVolume) kind() Kind { return kindMoveVolume }
-
-func (s *state) moveVolume(c *MoveVolume) Result {
+func (c *MoveVolume) apply(s *state, _ string) Result {
 	if err := s.checkMove(c); err != nil {
 		return refused(s.index, err)
 	}
@@ -47,9 +45,7 @@ type AdvanceVolumeMove struct {
 	Failure       api.Reason `json:",omitempty"`
 }
 
-func (*AdvanceVolumeMove) kind() Kind { return kindAdvanceVolumeMove }
-
-func (s *state) advanceVolumeMove(c *AdvanceVolumeMove) Result {
+func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 	old := s.volumes.move(c.ID)
 	if old == nil || !s.mayAdvance(old, c.Stage) {
 		return refused(s.index, api.Errorf(api.CodeConflict, "the volume move was modified concurrently"))

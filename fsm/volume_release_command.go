@@ -9,9 +9,7 @@ import (
 // ReleaseVolume deletes all bindings for the named volume on the given node.
 type ReleaseVolume struct{ Node, Volume string }
 
-func (*ReleaseVolume) kind() Kind { return kindReleaseVolume }
-
-func (s *state) releaseVolume(c *ReleaseVolume) Result {
+func (c *ReleaseVolume) apply(s *state, _ string) Result {
 	if n, ok := s.nodes.get(c.Node); ok {
 		if slices.Contains(n.node.MovingVolumes, c.Volume) {
 			return refused(s.index, volumeMoving(n.node, c.Volume))
