@@ -217,16 +217,7 @@ func rebalanceStory(t failer) *cluster {
 // -rewrite. After the first release, keep the files of each release and add new ones.
 func TestGoldenHistory(t *testing.T) {
 	events := &recorder{}
-	for name, story := range map[string]func(failer) *cluster{
-		"basics": story, "devices": deviceStory, "versions": historyStory, "health": healthStory,
-		"kill":       killStory,
-		"stop":       shutdownDelayStory,
-		"everynode":  everyNodeStory,
-		"deployment": deploymentStory, "timeline": timelineStory, "retry": retryStory, "drain": drainStory,
-		"restart": restartStory,
-		"launch":  launchStory, "rebalance": rebalanceStory, "dispatch": dispatchStory, "disconnect": disconnectStory,
-		"eligibility": eligibilityStory, "secret": secretStory, "certificate": certificateStory,
-	} {
+	for name, story := range goldenStories() {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join("testdata", name)
 			if *rewrite {
@@ -291,5 +282,19 @@ func writeGolden(t *testing.T, file string, c *cluster) {
 		if err := os.WriteFile(file+ending, content, 0o644); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// goldenStories returns the stories that have files in testdata, by name.
+func goldenStories() map[string]func(failer) *cluster {
+	return map[string]func(failer) *cluster{
+		"basics": story, "devices": deviceStory, "versions": historyStory, "health": healthStory,
+		"kill":       killStory,
+		"stop":       shutdownDelayStory,
+		"everynode":  everyNodeStory,
+		"deployment": deploymentStory, "timeline": timelineStory, "retry": retryStory, "drain": drainStory,
+		"restart": restartStory,
+		"launch":  launchStory, "rebalance": rebalanceStory, "dispatch": dispatchStory, "disconnect": disconnectStory,
+		"eligibility": eligibilityStory, "secret": secretStory, "certificate": certificateStory,
 	}
 }

@@ -43,7 +43,12 @@ func (c *cluster) apply(body Body) Result { return c.request("", body) }
 func (c *cluster) request(id string, body Body) Result {
 	c.t.Helper()
 	c.at += int64(time.Millisecond)
-	cmd := &Command{RequestID: id, At: c.at, Who: "test", Why: "because", Body: body}
+	return c.commit(&Command{RequestID: id, At: c.at, Who: "test", Why: "because", Body: body})
+}
+
+func (c *cluster) commit(cmd *Command) Result {
+	c.t.Helper()
+	body := cmd.Body
 	raw, err := cmd.Encode()
 	if err != nil {
 		c.t.Fatalf("encode %T: %v", body, err)

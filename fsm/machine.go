@@ -94,7 +94,7 @@ func (m *Machine) Snapshot() *Snapshot {
 
 func (m *Machine) snapshotLocked() *Snapshot {
 	if m.snapshot == nil {
-		m.snapshot = &Snapshot{tables: m.state.tables.copy()}
+		m.snapshot = m.state.snapshot()
 	}
 	return m.snapshot
 }

@@ -19,33 +19,8 @@ const (
 	maxBlock       = 1 << 30  // maxBlock guards against corrupt length prefixes. It is larger than any valid row.
 )
 
-// Section tags, in file order.
+// The tags of the first section and of the end of the file. The other tags are in schema.
 const (
-	sectionEnd uint8 = iota
-	sectionState
-	sectionNames
-	sectionRequests
-	sectionNodes
-	sectionJobs
-	sectionCompleted
-	sectionAllocations
-	sectionQuarantines
-	sectionEvaluations
-	sectionClaims
-	sectionDeployments
-	sectionTimeline
-	sectionTrackers
-	sectionRebalance
-	sectionVolumeBindings
-	sectionVolumeMoves
-	sectionTrust
-	sectionGrants
-	sectionAudit
-	sectionQuotas
-	sectionSecrets
-	sectionTokens
-	sectionCertificates
-	sectionImages
-	sectionNotifications
-	sectionCount
+	sectionEnd   uint8 = 0
+	sectionState uint8 = 1
 )

@@ -136,8 +136,10 @@ func Inspect(r io.Reader) (Header, error) {
 		h.Format = src.format
 		err = src.section(sectionState, s.restoreState)
 	}
-	for tag := sectionNames; err == nil && tag < sectionCount; tag++ {
-		err = src.section(tag, nil)
+	for _, table := range schema {
+		if err == nil && table.section > sectionState {
+			err = src.section(table.section, nil)
+		}
 	}
 	if err == nil {
 		err = src.end()
@@ -170,28 +172,11 @@ func restore(r io.Reader) (*state, error) {
 		return nil, snapshotError(err)
 	}
 	l := loader{state: s}
-	for _, section := range []struct {
-		tag uint8
-		row func(*reader)
-	}{
-		{sectionState, s.restoreState}, {sectionNames, s.restoreName}, {sectionRequests, s.restoreRequest},
-		{sectionNodes, s.restoreNode}, {sectionJobs, s.restoreJob}, {sectionCompleted, s.restoreCompleted},
-		{sectionAllocations, l.restoreAllocation}, {sectionQuarantines, s.restoreQuarantine},
-		{sectionEvaluations, s.restoreEvaluation}, {sectionClaims, s.restoreClaims},
-		{sectionDeployments, s.restoreDeployment},
-		{sectionTimeline, s.restoreTimeline}, {sectionTrackers, s.restoreTracker},
-		{sectionRebalance, s.restoreRebalance},
-		{sectionVolumeBindings, s.restoreBinding}, {sectionVolumeMoves, s.restoreVolumeMove},
-		{sectionTrust, s.trust.restore},
-		{sectionGrants, s.restoreGrant}, {sectionAudit, s.restoreAuditLine},
-		{sectionQuotas, s.restoreQuota},
-		{sectionSecrets, s.restoreSecret},
-		{sectionTokens, s.restoreToken},
-		{sectionCertificates, s.certificates.restore},
-		{sectionImages, s.restoreImage},
-		{sectionNotifications, s.notifications.restore},
-	} {
-		if err := src.section(section.tag, section.row); err != nil {
+	for _, table := range schema {
+		if table.section == 0 {
+			continue
+		}
+		if err := src.section(table.section, func(r *reader) { table.restore(&l, r) }); err != nil {
 			return nil, snapshotError(err)
 		}
 	}

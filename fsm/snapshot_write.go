@@ -81,31 +81,11 @@ func (s *Snapshot) Fingerprint() [32]byte {
 func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
 	k := &snapshotWriter{to: w, sum: sha256.New()}
 	k.raw(binary.LittleEndian.AppendUint16([]byte(snapshotMagic), formatsOf(t.fsmVersion).snapshot))
-	k.section(sectionState, func() { t.persistState(k) })
-	k.section(sectionNames, func() { t.persistNames(k) })
-	k.section(sectionRequests, func() { t.requests.persist(k) })
-	k.section(sectionNodes, func() { t.nodes.persist(k) })
-	k.section(sectionJobs, func() { t.persistJobs(k) })
-	k.section(sectionCompleted, func() { t.jobs.persistCompleted(k) })
-	k.section(sectionAllocations, func() { t.persistAllocations(k) })
-	k.section(sectionQuarantines, func() { t.ports.persistQuarantines(k) })
-	k.section(sectionEvaluations, func() { t.evaluations.persist(k) })
-	k.section(sectionClaims, func() { t.persistClaims(k) })
-	k.section(sectionDeployments, func() { t.persistDeployments(k) })
-	k.section(sectionTimeline, func() { t.persistTimeline(k) })
-	k.section(sectionTrackers, func() { t.allocations.persistTrackers(k) })
-	k.section(sectionRebalance, func() { t.nodes.persistRebalance(k) })
-	k.section(sectionVolumeBindings, func() { t.volumes.persistBindings(k) })
-	k.section(sectionVolumeMoves, func() { t.volumes.persistMoves(k) })
-	k.section(sectionTrust, func() { t.trust.persist(k) })
-	k.section(sectionGrants, func() { t.persistGrants(k) })
-	k.section(sectionAudit, func() { t.persistAudit(k) })
-	k.section(sectionQuotas, func() { t.quotas.persist(k) })
-	k.section(sectionSecrets, func() { t.persistSecrets(k) })
-	k.section(sectionTokens, func() { t.persistTokens(k) })
-	k.section(sectionCertificates, func() { t.certificates.persist(k) })
-	k.section(sectionImages, func() { t.persistImages(k) })
-	k.section(sectionNotifications, func() { t.notifications.persist(k) })
+	for _, table := range schema {
+		if table.section != 0 {
+			k.section(table.section, func() { table.persist(t, k) })
+		}
+	}
 	k.raw([]byte{sectionEnd})
 	k.sum.Sum(digest[:0])
 	if k.err == nil {

@@ -1,0 +1,258 @@
+package fsm
+
+import (
+	"github.com/tidwall/btree"
+
+	"cube/api"
+	"cube/fsm/deployment"
+	"cube/fsm/rowtree"
+	"cube/fsm/timeline"
+)
+
+// tables holds the replicated data and its indexes. Copying takes constant time because tree nodes are shared and
+// copied on write. Each table has an entry in schema.
+type tables struct {
+	index      uint64
+	now        int64 // highest timestamp of any command, in Unix nanoseconds
+	clusterID  string
+	text       api.IDText
+	fsmVersion uint16
+	epoch      uint32
+	counter    uint32             // counter value of the last ID issued in this epoch
+	changed    [tableCount]uint64 // index of the latest change, by table
+	deleted    [tableCount]uint64 // index of the latest deletion, by table
+	freed      uint64             // index at which resources were last freed (see resourcesFreed)
+	names      []string           // names is indexed by handle. Handle 0 is unused.
+
+	jobs        jobTables
+	nodes       nodeTables
+	allocations allocationTables
+	ports       portTables
+	claims      *btree.BTreeG[claim] // device claims
+	volumes     volumeTables
+	trust       trustTables
+	quotas      quotaTable
+	routes      rowtree.Tree[routeRow]
+	secrets     *btree.BTreeG[*Secret]
+	images      *btree.BTreeG[*api.Image]
+	evaluations evaluationTables
+	requests    requestTable
+	grants      rowtree.Tree[api.Grant]
+	tokens      rowtree.Tree[StoredToken]
+	audit       AuditTail
+	deployments deployment.Table
+	timeline    timeline.Table
+
+	certificates  certificateTables
+	notifications notificationQueue
+}
+
+// tableSchema says how a part of tables is created, isolated from snapshots, persisted and restored.
+type tableSchema struct {
+	create func(t *tables) // nil if the zero value is ready to use
+	// isolate gives c, a shallow copy of t, its own trees. It is nil if there are none, or if another entry does so.
+	isolate func(c, t *tables)
+
+	section uint8                              // tag in snapshot files, which must never change; 0 if the table is derived from others
+	persist func(t *tables, k *snapshotWriter) // writes all rows
+	restore func(l *loader, r *reader)         // reads one row, and can rely on the tables that are listed earlier
+}
+
+// schema lists all tables, in the order of their sections in a snapshot file. Add new ones at the end. The tests in
+// tables_test.go find every field of tables, and fail if it isn't isolated or doesn't survive a restore.
+var schema = []tableSchema{
+	{
+		section: sectionState,
+		persist: (*tables).persistState,
+		restore: (*loader).restoreState,
+	},
+	{
+		create:  func(t *tables) { t.names = make([]string, 1) },
+		section: 2,
+		persist: (*tables).persistNames,
+		restore: (*loader).restoreName,
+	},
+	{
+		create:  func(t *tables) { t.requests = newRequestTable() },
+		isolate: func(c, t *tables) { c.requests = t.requests.copy() },
+		section: 3,
+		persist: func(t *tables, k *snapshotWriter) { t.requests.persist(k) },
+		restore: (*loader).restoreRequest,
+	},
+	{
+		create:  func(t *tables) { t.nodes = newNodeTables() },
+		isolate: func(c, t *tables) { c.nodes = t.nodes.copy() },
+		section: 4,
+		persist: func(t *tables, k *snapshotWriter) { t.nodes.persist(k) },
+		restore: (*loader).restoreNode,
+	},
+	{
+		create:  func(t *tables) { t.jobs = newJobTables() },
+		isolate: func(c, t *tables) { c.jobs = t.jobs.copy() },
+		section: 5,
+		persist: (*tables).persistJobs,
+		restore: (*loader).restoreJob,
+	},
+	{ // The routes are derived from the jobs.
+		create:  func(t *tables) { t.routes = newRoutes() },
+		isolate: func(c, t *tables) { c.routes = t.routes.Copy() },
+	},
+	{
+		section: 6,
+		persist: func(t *tables, k *snapshotWriter) { t.jobs.persistCompleted(k) },
+		restore: (*loader).restoreCompleted,
+	},
+	{
+		create:  func(t *tables) { t.allocations = newAllocationTables() },
+		isolate: func(c, t *tables) { c.allocations = t.allocations.copy() },
+		section: 7,
+		persist: (*tables).persistAllocations,
+		restore: (*loader).restoreAllocation,
+	},
+	{
+		create:  func(t *tables) { t.ports = newPortTables() },
+		isolate: func(c, t *tables) { c.ports = t.ports.copy() },
+		section: 8,
+		persist: func(t *tables, k *snapshotWriter) { t.ports.persistQuarantines(k) },
+		restore: (*loader).restoreQuarantine,
+	},
+	{
+		create:  func(t *tables) { t.evaluations = newEvaluationTables() },
+		isolate: func(c, t *tables) { c.evaluations = t.evaluations.copy() },
+		section: 9,
+		persist: func(t *tables, k *snapshotWriter) { t.evaluations.persist(k) },
+		restore: (*loader).restoreEvaluation,
+	},
+	{
+		create:  func(t *tables) { t.claims = newClaims() },
+		isolate: func(c, t *tables) { c.claims = t.claims.Copy() },
+		section: 10,
+		persist: (*tables).persistClaims,
+		restore: (*loader).restoreClaims,
+	},
+	{
+		create:  func(t *tables) { t.deployments = deployment.New() },
+		isolate: func(c, t *tables) { c.deployments = t.deployments.Copy() },
+		section: 11,
+		persist: (*tables).persistDeployments,
+		restore: (*loader).restoreDeployment,
+	},
+	{
+		create:  func(t *tables) { t.timeline = timeline.New() },
+		isolate: func(c, t *tables) { c.timeline = t.timeline.Copy() },
+		section: 12,
+		persist: (*tables).persistTimeline,
+		restore: (*loader).restoreTimeline,
+	},
+	{
+		section: 13,
+		persist: func(t *tables, k *snapshotWriter) { t.allocations.persistTrackers(k) },
+		restore: (*loader).restoreTracker,
+	},
+	{
+		section: 14,
+		persist: func(t *tables, k *snapshotWriter) { t.nodes.persistRebalance(k) },
+		restore: (*loader).restoreRebalance,
+	},
+	{
+		create:  func(t *tables) { t.volumes = newVolumeTables() },
+		isolate: func(c, t *tables) { c.volumes = t.volumes.copy() },
+		section: 15,
+		persist: func(t *tables, k *snapshotWriter) { t.volumes.persistBindings(k) },
+		restore: (*loader).restoreBinding,
+	},
+	{
+		section: 16,
+		persist: func(t *tables, k *snapshotWriter) { t.volumes.persistMoves(k) },
+		restore: (*loader).restoreVolumeMove,
+	},
+	{
+		create:  func(t *tables) { t.trust = newTrustTables() },
+		isolate: func(c, t *tables) { c.trust = t.trust.copy() },
+		section: 17,
+		persist: func(t *tables, k *snapshotWriter) { t.trust.persist(k) },
+		restore: func(l *loader, r *reader) { l.trust.restore(r) },
+	},
+	{
+		create:  func(t *tables) { t.grants = newGrants() },
+		isolate: func(c, t *tables) { c.grants = t.grants.Copy() },
+		section: 18,
+		persist: (*tables).persistGrants,
+		restore: (*loader).restoreGrant,
+	},
+	{
+		section: 19,
+		persist: (*tables).persistAudit,
+		restore: (*loader).restoreAuditLine,
+	},
+	{
+		isolate: func(c, t *tables) { c.quotas = t.quotas.copy() },
+		section: 20,
+		persist: func(t *tables, k *snapshotWriter) { t.quotas.persist(k) },
+		restore: (*loader).restoreQuota,
+	},
+	{
+		create:  func(t *tables) { t.secrets = newSecrets() },
+		isolate: func(c, t *tables) { c.secrets = t.secrets.Copy() },
+		section: 21,
+		persist: (*tables).persistSecrets,
+		restore: (*loader).restoreSecret,
+	},
+	{
+		create:  func(t *tables) { t.tokens = newTokens() },
+		isolate: func(c, t *tables) { c.tokens = t.tokens.Copy() },
+		section: 22,
+		persist: (*tables).persistTokens,
+		restore: (*loader).restoreToken,
+	},
+	{
+		create:  func(t *tables) { t.certificates = newCertificateTables() },
+		isolate: func(c, t *tables) { c.certificates = t.certificates.copy() },
+		section: 23,
+		persist: func(t *tables, k *snapshotWriter) { t.certificates.persist(k) },
+		restore: func(l *loader, r *reader) { l.certificates.restore(r) },
+	},
+	{
+		create:  func(t *tables) { t.images = newImages() },
+		isolate: func(c, t *tables) { c.images = t.images.Copy() },
+		section: 24,
+		persist: (*tables).persistImages,
+		restore: (*loader).restoreImage,
+	},
+	{
+		section: 25,
+		persist: func(t *tables, k *snapshotWriter) { t.notifications.persist(k) },
+		restore: func(l *loader, r *reader) { l.notifications.restore(r) },
+	},
+}
+
+func newTables() (t tables) {
+	for _, table := range schema {
+		if table.create != nil {
+			table.create(&t)
+		}
+	}
+	return t
+}
+
+// snapshot returns a copy-on-write clone of the tables. Only the writer may call it, because it marks the nodes of the
+// trees as shared.
+func (s *state) snapshot() *Snapshot {
+	c := &Snapshot{s.tables}
+	for _, table := range schema {
+		if table.isolate != nil {
+			table.isolate(&c.tables, &s.tables)
+		}
+	}
+	return c
+}
+
+// treeDegree is the B-tree degree. This value performed best in benchmarks with rows of about 100 bytes: inserts cost
+// half as much as with degree 8, and copies cost no more than with degree 64.
+const treeDegree = 32
+
+// newTree returns an empty tree with internal locking disabled, since the machine's lock protects writes and readers
+// use copies.
+func newTree[T any](less func(a, b T) bool) *btree.BTreeG[T] {
+	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: treeDegree})
+}
