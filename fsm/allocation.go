@@ -9,7 +9,7 @@ import (
 
 // allocation is a row in the allocation table, the largest table in the state. It contains no pointers so that the
 // garbage collector doesn't have to scan millions of rows. The job, task and node fields are handles to interned names
-// (see name_intern.go). Messages and ports are stored in separate tables.
+// (see names.go). Messages and ports are stored in separate tables.
 type allocation struct {
 	id         api.ID
 	replaces   api.ID
@@ -91,7 +91,7 @@ type allocationTables struct {
 	bySlot   *btree.BTreeG[slotKey]
 	byNode   *btree.BTreeG[nodeKey]
 	messages *btree.BTreeG[messages]
-	trackers *btree.BTreeG[tracker] // see reschedule_history.go
+	trackers *btree.BTreeG[tracker] // see tracker.go
 	// surplus lists the slots that have too many terminal allocations. The id field in each key is 0.
 	surplus *btree.BTreeG[slotKey]
 }

@@ -29,7 +29,7 @@ func evaluationStatuses() []api.EvaluationStatus {
 		api.EvalFailed, api.EvalWaiting}
 }
 
-// evaluationTables holds all evaluations and the queues of open evaluations (see evaluation_priority_queue.go). The
+// evaluationTables holds all evaluations and the queues of open evaluations (see evaluation_queue.go). The
 // queues let the scheduler find work without scanning the table.
 type evaluationTables struct {
 	rows       *btree.BTreeG[evaluationRow]

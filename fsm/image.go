@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tidwall/btree"
 
@@ -119,4 +120,128 @@ func (s *state) restoreImage(r *reader) {
 	if _, twice := s.images.Set(i); twice || api.CheckNamespace(i.Namespace) != nil || i.Check() != nil {
 		r.Fail("image %.80q is invalid", i.Digest())
 	}
+}
+
+// These limits keep the image table small enough to scan.
+const (
+	maxNamespaceImages = 5000
+	maxImageTags       = 100
+)
+
+// PutImage inserts or updates a validated image. If the tag already points to another image, it is reassigned.
+type PutImage struct {
+	api.ImagePush
+	Architecture string
+	// Since is the log index at which the leader started verifying that the blobs exist. If an image was deleted after
+	// that, servers may have removed blobs that it shared with this image, so the command fails with CodeBusy.
+	Since uint64
+}
+
+// DeleteImage removes a tag or an image. See api.Images.
+type DeleteImage struct{ api.ImageRemoval }
+
+// ExpireImages deletes all images that are expired when the command is applied. See Snapshot.ExpiredImages.
+type ExpireImages struct{}
+
+func (b *PutImage) apply(s *state, who string) Result {
+	if s.deleted[TableImages] > b.Since {
+		return refused(s.index, api.Errorf(api.CodeBusy,
+			"another image was deleted during the push, so the image was not saved: try again"))
+	}
+	row := &api.Image{Namespace: b.Namespace, Name: b.Name, Architecture: b.Architecture,
+		ImageManifest: b.ImageManifest, PushedAt: s.time(), PushedBy: who}
+	if old := s.Image(KeyOf(row)); old != nil {
+		row.Tags = old.Tags
+	} else if len(s.imagesIn(b.Namespace)) >= maxNamespaceImages {
+		return refused(s.index, api.Errorf(api.CodeTooLarge,
+			"namespace %s has reached the limit of %d images. Run 'cube image delete' to remove unused images",
+			b.Namespace, maxNamespaceImages))
+	}
+	ref := api.ImageRef{Name: b.Name, Tag: b.Tag}
+	if tag := ref.NameAndTag(); b.Tag != "" && !slices.Contains(row.Tags, tag) {
+		if len(row.Tags) >= maxImageTags {
+			return refused(s.index, api.Errorf(api.CodeTooLarge,
+				"the image has reached the limit of %d tags. Run 'cube image delete' to remove a tag", maxImageTags))
+		}
+		if previous := s.ResolveImage(b.Namespace, ref); previous != nil {
+			s.untagImage(previous, tag)
+		}
+		row.Tags = slices.Concat(row.Tags, []string{tag})
+		slices.Sort(row.Tags)
+	}
+	s.images.Set(row)
+	s.touch(WatchKey{Table: TableImages})
+	return s.done()
+}
+
+func (b *DeleteImage) apply(s *state, _ string) Result {
+	image, tag, err := s.findImage(b.ImageRemoval)
+	if err != nil {
+		return refused(s.index, err)
+	}
+	if tag != "" && len(image.Tags) > 1 {
+		s.untagImage(image, tag)
+		return s.done()
+	}
+	if users := s.ImageUsers()[KeyOf(image)]; len(users) > 0 {
+		return refused(s.index, api.Errorf(api.CodeConflict,
+			"the image is in use by version %d of job %q. Purge the job, or wait until that version is no longer "+
+				"in its history",
+			users[0].Version, users[0].Name))
+	}
+	s.dropImage(image)
+	return s.done()
+}
+
+func (*ExpireImages) apply(s *state, _ string) Result {
+	for _, i := range s.ExpiredImages(s.time()) {
+		s.dropImage(i)
+	}
+	return s.done()
+}
+
+func (s *state) untagImage(i *api.Image, tag string) {
+	row := *i
+	row.Tags = slices.DeleteFunc(slices.Clone(i.Tags), func(t string) bool { return t == tag })
+	s.images.Set(&row)
+	s.touch(WatchKey{Table: TableImages})
+}
+
+func (s *state) dropImage(i *api.Image) {
+	s.images.Delete(i)
+	s.deleted[TableImages] = s.index
+	s.touch(WatchKey{Table: TableImages})
+}
+
+// untaggedImageGrace is how long an unused, untagged image is kept after it is pushed. It covers the time between
+// pushing a built image and submitting its job.
+const untaggedImageGrace = time.Hour
+
+// ExpiredImages returns the images that have no tag, are not used by any retained job version, and were not pushed
+// recently.
+func (t *tables) ExpiredImages(now time.Time) []*api.Image {
+	expired := slices.DeleteFunc(t.images.Items(), func(i *api.Image) bool {
+		return len(i.Tags) > 0 || now.Sub(i.PushedAt) < untaggedImageGrace
+	})
+	if len(expired) == 0 {
+		return nil
+	}
+	users := t.ImageUsers()
+	return slices.DeleteFunc(expired, func(i *api.Image) bool { return len(users[KeyOf(i)]) > 0 })
+}
+
+// ImageUsers returns the newest retained version of each job that uses an image, sorted by job name. Stopped jobs are
+// included because they can be reverted. ImageUsers scans all job versions.
+func (t *tables) ImageUsers() map[ImageKey][]*api.Job {
+	users := map[ImageKey][]*api.Job{}
+	for _, j := range t.jobs.all() {
+		for _, v := range j.versions {
+			for _, key := range imagesOf(v.job) {
+				if jobs := users[key]; len(jobs) == 0 || jobs[len(jobs)-1].Name != j.name {
+					users[key] = append(jobs, v.job)
+				}
+			}
+		}
+	}
+	return users
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"iter"
 	"maps"
 	"slices"
@@ -103,4 +104,210 @@ func (s *state) restoreSecret(r *reader) {
 	if _, twice := s.secrets.Set(c); twice || len(c.Versions) > 0 && c.Versions[0].Version != c.Last {
 		r.Fail("secret %q is invalid", c.Name)
 	}
+}
+
+// SetSecret stores a secret value and creates a new version of each job that must pick up the change. The first element
+// of Result.Registered describes the secret, and the others describe the jobs. Changed is false for skipped jobs.
+type SetSecret struct {
+	Name string
+	// Sealed must be encrypted deterministically, so that unchanged values and retried requests can be recognized.
+	Sealed []byte
+}
+
+// RevertSecret is like SetSecret, but copies the value of an earlier version.
+type RevertSecret struct {
+	Name string
+	api.SecretRevert
+}
+
+// DeleteSecret deletes a secret and all of its versions. It fails if a job still needs the secret.
+type DeleteSecret struct{ Name string }
+
+func (b *SetSecret) apply(s *state, who string) Result {
+	return s.setSecret(b.Name, SecretVersion{Sealed: b.Sealed, SetBy: who})
+}
+
+func (s *state) setSecret(name string, v SecretVersion) Result {
+	c, ok := s.secrets.Get(&Secret{Name: name})
+	if !ok {
+		c = &Secret{Name: name}
+	}
+	users, pinned := s.secretUsers(name)
+	changed := len(c.Versions) == 0 || !bytes.Equal(c.Versions[0].Sealed, v.Sealed)
+	if changed {
+		v.Version = c.Last + 1
+		v.SetAt = s.time()
+		kept := []SecretVersion{v}
+		for _, old := range c.Versions {
+			if len(kept) < keptVersions || pinned[old.Version] {
+				kept = append(kept, old)
+			}
+		}
+		c = &Secret{Name: name, Last: v.Version, Versions: kept}
+		s.putSecret(c)
+	} else if len(c.RolledBack) > 0 {
+		s.putSecret(&Secret{Name: name, Last: c.Last, Versions: c.Versions})
+	}
+	r := s.done()
+	r.Registered = []RegisteredJob{{Name: name, Version: c.Last, Changed: changed}}
+	// Do this even if the value is unchanged, so that setting the secret again retries a rollout that was reverted.
+	for _, row := range users {
+		switch spec := rotated(row.current(), c); {
+		case spec == nil:
+		case s.rolloutHalted(row):
+			r.Registered = append(r.Registered, RegisteredJob{Name: row.name, Version: row.current().Version})
+		default:
+			spec.SubmittedBy = v.SetBy
+			r.Registered = append(r.Registered, s.registerJob(spec, registration{cause: api.CauseSecret, who: v.SetBy}))
+		}
+	}
+	return r
+}
+
+// RevertTarget returns the version that a revert would restore.
+func (c *Secret) RevertTarget(r api.SecretRevert) (*SecretVersion, error) {
+	if r.To != 0 {
+		return c.Version(r.To)
+	}
+	if len(c.Versions) < 2 {
+		return nil, api.Errorf(api.CodeNotFound, "secret %q has no earlier version to revert to", c.Name)
+	}
+	return &c.Versions[1], nil
+}
+
+func (b *RevertSecret) apply(s *state, who string) Result {
+	c, err := s.Secret(b.Name)
+	if err != nil {
+		return refused(s.index, err)
+	}
+	to, err := c.RevertTarget(b.SecretRevert)
+	if err != nil {
+		return refused(s.index, err)
+	}
+	return s.setSecret(b.Name, SecretVersion{Sealed: to.Sealed, SetBy: who, CopyOf: to.Version})
+}
+
+func (b *DeleteSecret) apply(s *state, _ string) Result {
+	c, err := s.Secret(b.Name)
+	if err != nil {
+		return refused(s.index, err)
+	}
+	var names []string
+	users, _ := s.secretUsers(b.Name)
+	for _, j := range users {
+		if s.needsSecret(j, b.Name) {
+			names = append(names, j.name)
+		}
+	}
+	if len(names) > 0 {
+		return refused(s.index, api.Errorf(api.CodeConflict,
+			"secret %q is in use by %s. Stop or update the jobs that use it first", b.Name, api.FirstOf(names, 5)))
+	}
+	s.putSecret(&Secret{Name: c.Name, Last: c.Last})
+	return s.done()
+}
+
+// secretUsers returns the jobs that reference a secret in any retained version, and the secret versions they pin. It
+// scans all jobs, because secrets rarely change and an index would have to be updated on every submission.
+func (s *state) secretUsers(name string) (users []*job, pinned map[uint64]bool) {
+	pinned = map[uint64]bool{}
+	namespace := api.NamespaceOf(name)
+	s.jobs.rows.Scan(func(j *job) bool {
+		if api.NamespaceOf(j.name) != namespace {
+			return true
+		}
+		uses := false
+		for _, v := range j.versions {
+			if number, ok := v.job.SecretVersions()[name]; ok {
+				pinned[number] = true
+				uses = true
+			}
+		}
+		if uses {
+			users = append(users, j)
+		}
+		return true
+	})
+	return users, pinned
+}
+
+// needsSecret reports whether the job, as currently submitted, could still start an instance that uses the secret.
+func (s *state) needsSecret(j *job, name string) bool {
+	current := j.current()
+	done := current.Stopped || current.Type == api.JobBatch && !current.Launches() && s.finished(j.name)
+	active := map[uint64]bool{current.Version: !done}
+	if d, pos := s.deployments.Newest(j.name), j.lastStable(); d != nil && d.Status.Active() && pos >= 0 {
+		active[j.versions[pos].job.Version] = true // the deployment may revert to this version
+	}
+	s.eachOfJob(j.handle, func(a allocation) bool {
+		if a.live() {
+			active[uint64(a.version)] = true
+		}
+		return true
+	})
+	for _, v := range j.versions {
+		if _, uses := v.job.SecretVersions()[name]; uses && active[v.job.Version] {
+			return true
+		}
+	}
+	return false
+}
+
+// PinSecrets returns the job with each of its secrets pinned to the current version (see Secret.RolledBack for the
+// exception). It returns an error if a secret does not exist.
+func (t *tables) PinSecrets(j *api.Job) (*api.Job, error) {
+	versions := j.SecretVersions()
+	if len(versions) == 0 {
+		return j, nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(versions)) {
+		c, err := t.Secret(name)
+		if err != nil {
+			return nil, api.Errorf(api.CodeInvalid,
+				"job %q uses secret %q, which does not exist. To create it, run 'cube secret set %s'", j.Name, name,
+				name)
+		}
+		versions[name] = t.secretVersionFor(j.Name, c)
+	}
+	return j.WithSecretVersions(versions), nil
+}
+
+func (t *tables) secretVersionFor(job string, c *Secret) uint64 {
+	if current := t.jobs.get(job).current(); current != nil && slices.Contains(c.RolledBack, job) {
+		if v, err := c.Version(current.SecretVersions()[c.Name]); err == nil {
+			return v.Version
+		}
+	}
+	return c.Last
+}
+
+// rotated returns a copy of j that uses the secret's current version, or nil if j should not be updated. Stopped jobs
+// and batch jobs are skipped, because a new version would run them again.
+func rotated(j *api.Job, c *Secret) *api.Job {
+	versions := j.SecretVersions()
+	if v, uses := versions[c.Name]; !uses || v == c.Last || j.Stopped || j.Type.Completes() && !j.Launches() {
+		return nil
+	}
+	versions[c.Name] = c.Last
+	spec := *j.WithSecretVersions(versions)
+	spec.Origin = api.NewReason(api.ReasonSecretChanged, c.Name, c.Last)
+	return &spec
+}
+
+// rolloutHalted reports whether the current deployment is paused, or whether it failed while rolling out changes other
+// than secrets. In either case, a new version would resume the rollout. A job's first deployment may be retried, since
+// it has no working instances to lose.
+func (s *state) rolloutHalted(j *job) bool {
+	d := s.deployments.Newest(j.name)
+	if d == nil || d.Version != j.current().Version {
+		return false
+	}
+	if d.Status != api.DeploymentFailed {
+		return d.Status == api.DeploymentPaused
+	}
+	before := j.version(d.Before)
+	if pos := slices.IndexFunc(j.versions, func(v version) bool { return v.job.Stable }); pos >= 0 {
+		before = &j.versions[pos]
+	}
+	return before != nil && !api.SameExceptSecrets(j.current(), before.job)
 }

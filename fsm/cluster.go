@@ -1,0 +1,62 @@
+package fsm
+
+import "cube/api"
+
+// InitCluster sets the cluster ID and keys. It is the first log entry in a new cluster and can only be applied once.
+type InitCluster struct {
+	ClusterID string
+	Trust     *TrustState `json:",omitempty"`
+}
+
+func (b *InitCluster) apply(s *state, _ string) Result {
+	if s.clusterID != "" {
+		return refused(s.index, api.Errorf(api.CodeConflict, "cluster ID is already set to %s", s.clusterID))
+	}
+	if b.ClusterID == "" {
+		return refused(s.index, api.Errorf(api.CodeInvalid, "cluster ID must not be empty"))
+	}
+	s.clusterID, s.text = b.ClusterID, api.NewIDText(b.ClusterID)
+	s.replaceTrust(b.Trust)
+	return s.done()
+}
+
+// RaiseEpoch is committed after an operator restores a snapshot. It starts a new epoch, which lets nodes detect the
+// restore and prevents reuse of IDs issued after the snapshot was taken. It also evaluates all jobs.
+//
+// The Above field holds the epoch that was current before the restore. The new epoch is always higher, so restoring the
+// same snapshot twice yields two different epochs.
+type RaiseEpoch struct {
+	Above    uint32              `json:",omitempty"`
+	Bindings []api.VolumeBinding `json:",omitempty"` // volume bindings from before the restore
+	Trust    *TrustState         `json:",omitempty"` // root CA and members to use after the restore
+	// Grants, Tokens and Audit, if set, replace those in the snapshot.
+	Grants *[]api.Grant   `json:",omitempty"`
+	Tokens *[]StoredToken `json:",omitempty"`
+	Audit  *AuditTail     `json:",omitempty"`
+}
+
+// apply starts a new epoch. It does not reset the ID counter, because the 8-digit short IDs shown to users omit
+// the epoch and would otherwise repeat.
+func (b *RaiseEpoch) apply(s *state, _ string) Result {
+	s.epoch = max(s.epoch, b.Above) + 1
+	s.replaceTrust(b.Trust)
+	if b.Grants != nil {
+		s.replaceGrants(*b.Grants)
+	}
+	if b.Tokens != nil {
+		s.replaceTokens(*b.Tokens)
+	}
+	if b.Audit != nil {
+		s.audit = *b.Audit
+	}
+	s.abandonMoves()
+	s.keepBindings(b.Bindings)
+	for _, j := range s.jobs.all() {
+		current := j.current()
+		if current == nil || current.Stopped && s.counters(j.handle).live == 0 {
+			continue
+		}
+		s.evaluate(j, api.CauseRestore, "", nil)
+	}
+	return s.done()
+}

@@ -1,0 +1,182 @@
+// Package launch decides when periodic and parameterized jobs launch a run. Each run is a separate child job, and the
+// package provides an index of these jobs. All functions are pure. The state machine is responsible for storing the
+// jobs and tracking which have finished.
+package launch
+
+import (
+	"slices"
+
+	"github.com/tidwall/btree"
+
+	"cube/api"
+	"cube/fsm/rowtree"
+)
+
+// Table indexes parent jobs and their children. It stores only names and can be rebuilt from the jobs. It is not safe
+// for concurrent use.
+type Table struct {
+	periodic *btree.BTreeG[string] // periodic jobs that are not stopped
+	children rowtree.Tree[child]
+	requests rowtree.Tree[request]
+	oneOffs  rowtree.Tree[child] // not among the children, because they are no runs of their parent
+}
+
+// request maps a dispatch request ID to the resulting child job.
+type request struct{ parent, id, name string }
+
+// child is the sort key for a parent's child jobs, oldest first.
+type child struct {
+	parent string
+	create uint64 // create is the log index of the launch. It is unique because each entry launches at most one job.
+	name   string
+}
+
+// New returns an empty table.
+func New() Table {
+	o := btree.Options{NoLocks: true, Degree: 32}
+	byAge := func(a, b *child) bool { return a.parent < b.parent || a.parent == b.parent && a.create < b.create }
+	return Table{
+		periodic: btree.NewBTreeGOptions(func(a, b string) bool { return a < b }, o),
+		children: rowtree.New(byAge),
+		oneOffs:  rowtree.New(byAge),
+		requests: rowtree.New(func(a, b *request) bool {
+			return a.parent < b.parent || a.parent == b.parent && a.id < b.id
+		}),
+	}
+}
+
+// Copy returns a copy in constant time.
+func (t *Table) Copy() Table {
+	return Table{periodic: t.periodic.Copy(), children: t.children.Copy(), requests: t.requests.Copy(),
+		oneOffs: t.oneOffs.Copy()}
+}
+
+// Len returns the number of launched jobs.
+func (t *Table) Len() int { return t.children.Len() }
+
+// Update updates the table after a job has changed. current is the job's current version, or nil if the job was purged.
+// Update reports whether the launch schedule may have changed.
+func (t *Table) Update(name string, current *api.Job) (changed bool) {
+	_, was := t.periodic.Get(name)
+	if is := current != nil && current.Periodic != nil && !current.Stopped; is {
+		t.periodic.Set(name)
+	} else if was {
+		t.periodic.Delete(name)
+	}
+	if current != nil && current.Parent != "" {
+		t.treeOf(current).Set(child{current.Parent, current.CreateIndex, name})
+		if d := current.Dispatched; d != nil && d.ID != "" {
+			t.requests.Set(request{current.Parent, d.ID, name})
+		}
+	}
+	return was || current != nil && current.Periodic != nil
+}
+
+// Delete removes a purged job, given its last version.
+func (t *Table) Delete(current *api.Job) {
+	if current.Parent != "" {
+		t.treeOf(current).Delete(child{parent: current.Parent, create: current.CreateIndex})
+		if d := current.Dispatched; d != nil {
+			t.requests.Delete(request{parent: current.Parent, id: d.ID})
+		}
+	}
+}
+
+func (t *Table) treeOf(j *api.Job) *rowtree.Tree[child] {
+	if j.OneOff != nil {
+		return &t.oneOffs
+	}
+	return &t.children
+}
+
+// OneOffs returns the one-off jobs of parent, newest first.
+func (t *Table) OneOffs(parent string) (names []string) {
+	t.oneOffs.Descend(child{parent: parent, create: ^uint64(0)}, func(c child) bool {
+		if c.parent == parent {
+			names = append(names, c.name)
+		}
+		return c.parent == parent
+	})
+	return names
+}
+
+// OneOffParents returns the sorted names of all jobs that have one-off jobs.
+func (t *Table) OneOffParents() (out []string) {
+	t.oneOffs.Scan(func(c child) bool {
+		if len(out) == 0 || out[len(out)-1] != c.parent {
+			out = append(out, c.parent)
+		}
+		return true
+	})
+	return out
+}
+
+// Periodic returns the sorted names of the periodic jobs that are not stopped.
+func (t *Table) Periodic() (names []string) {
+	t.periodic.Scan(func(name string) bool { names = append(names, name); return true })
+	return names
+}
+
+// Each visits the jobs launched by parent, newest first, until visit returns false.
+func (t *Table) Each(parent string, visit func(name string) bool) {
+	t.children.Descend(child{parent: parent, create: ^uint64(0)}, func(c child) bool {
+		return c.parent == parent && visit(c.name)
+	})
+}
+
+// Children returns the jobs launched by parent, newest first.
+func (t *Table) Children(parent string) (names []string) {
+	t.Each(parent, func(name string) bool { names = append(names, name); return true })
+	return names
+}
+
+// Parents returns the sorted names of all parent jobs with more than the given number of children. It scans all
+// children.
+func (t *Table) Parents(keep int) (out []string) {
+	parent, n := "", 0
+	t.children.Scan(func(c child) bool {
+		if c.parent != parent {
+			parent, n = c.parent, 0
+		}
+		if n++; n == keep+1 {
+			out = append(out, parent)
+		}
+		return true
+	})
+	return out
+}
+
+// childOf builds a child job from parent.
+func childOf(parent *api.Job, name string, origin api.Reason) *api.Job {
+	spec := *parent
+	spec.Name = name
+	spec.Parent = parent.Name
+	spec.Origin = origin
+	spec.Periodic = nil
+	spec.Parameterized = nil
+	spec.Launched = nil
+	spec.Source = nil
+	return &spec
+}
+
+// KeptChildren is the number of finished child jobs retained per parent.
+const KeptChildren = 10
+
+// Expired returns the parent's finished children that exceed the KeptChildren limit, oldest first. If the "known" flag
+// is false, the parent no longer exists and all finished children are returned.
+func (t *Table) Expired(parent string, known bool, finished func(name string) bool) (out []string) {
+	left := KeptChildren
+	if !known {
+		left = 0
+	}
+	t.Each(parent, func(name string) bool {
+		if finished(name) {
+			if left--; left < 0 {
+				out = append(out, name)
+			}
+		}
+		return true
+	})
+	slices.Reverse(out)
+	return out
+}

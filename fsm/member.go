@@ -1,0 +1,79 @@
+package fsm
+
+import (
+	"bytes"
+
+	"cube/api"
+)
+
+// AcceptMember adds a machine's key. It does nothing if the machine is already a member.
+type AcceptMember struct {
+	Member     api.MemberKey
+	Invitation string `json:",omitempty"` // ID of the invitation to use, if any
+}
+
+func (b *AcceptMember) apply(s *state, who string) Result {
+	m := b.Member
+	if old := s.trust.member(m.ID); old != nil {
+		if old.Revoked || old.Role != m.Role || !bytes.Equal(old.PublicKey, m.PublicKey) {
+			return refused(s.index, api.Errorf(api.CodeConflict, "ID %.8s is already in use or has been revoked. "+
+				"Restart the agent with -new-identity (for a client) or an empty data directory (for a server)", m.ID))
+		}
+		return s.done()
+	}
+	if b.Invitation != "" {
+		if err := s.useNodeInvitation(b.Invitation, m.Role); err != nil {
+			return refused(s.index, err)
+		}
+	}
+	m.AcceptedBy, m.AcceptedAt = who, s.time()
+	s.trust.setMember(&m)
+	s.touch(WatchKey{Table: TableTrust})
+	return s.done()
+}
+
+// RevokeMember permanently revokes a machine's key. It does nothing if the ID is unknown.
+type RevokeMember struct {
+	ID    string
+	Later bool `json:",omitempty"` // mark the member as leaving (api.MemberKey.Leaving) instead of revoking the key now
+}
+
+func (b *RevokeMember) apply(s *state, _ string) Result { return s.revokeMember(b) }
+
+func (s *state) revokeMember(b *RevokeMember) Result {
+	if old := s.trust.member(b.ID); old != nil && !old.Revoked {
+		m := *old
+		if m.Leaving = b.Later; !m.Leaving {
+			m.Revoked = true
+			m.ClusterKey = nil
+		}
+		s.trust.setMember(&m)
+		s.touch(WatchKey{Table: TableTrust})
+	}
+	return s.done()
+}
+
+// SetEdgePermission sets api.MemberKey.Edge.
+type SetEdgePermission struct {
+	Node    string
+	Allowed bool
+}
+
+func (b *SetEdgePermission) apply(s *state, _ string) Result {
+	old := s.trust.member(b.Node)
+	if old == nil || old.Revoked {
+		return refused(s.index, api.Errorf(api.CodeNotFound, "node %.8s is not a member of the cluster", b.Node))
+	}
+	m := *old
+	m.Edge = b.Allowed
+	s.trust.setMember(&m)
+	s.touch(WatchKey{Table: TableTrust})
+	s.touch(WatchKey{Table: TableCertificates})
+	return s.done()
+}
+
+// EdgeAllowed reports whether a node may receive the private keys of certificates.
+func (s *Snapshot) EdgeAllowed(node string) bool {
+	m := s.trust.member(node)
+	return m != nil && m.Edge && !m.Revoked
+}

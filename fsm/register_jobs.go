@@ -1,0 +1,185 @@
+package fsm
+
+import (
+	"cmp"
+	"time"
+
+	"cube/api"
+	"cube/fsm/launch"
+)
+
+// RegisterJobs registers validated jobs atomically. Resubmitting an unchanged job is a no-op unless the job is stopped,
+// in which case it restarts with a new version.
+type RegisterJobs struct {
+	Jobs []*api.Job
+	// CheckIndex, if non-nil, must match the highest modify index among the submitted jobs, or be 0 if none of them
+	// exist yet.
+	CheckIndex *uint64 `json:",omitempty"`
+}
+
+// RegisteredJob is a command's result for a single job. RegisterJobs returns results in the order the jobs were
+// submitted.
+type RegisteredJob struct {
+	Name       string
+	Version    uint64
+	Changed    bool   // false if the job is the same as its current version
+	Evaluation api.ID // the job's open evaluation, or 0
+}
+
+func (b *RegisterJobs) apply(s *state, who string) Result {
+	if len(b.Jobs) == 0 {
+		return refused(s.index, api.Errorf(api.CodeInvalid, "no jobs to submit"))
+	}
+	seen := map[string]bool{}
+	for _, j := range b.Jobs {
+		if err := checkRegistered(j); err != nil {
+			return refused(s.index, err)
+		}
+		if seen[j.Name] {
+			return refused(s.index, api.Errorf(api.CodeInvalid, "job %q is defined twice", j.Name))
+		}
+		seen[j.Name] = true
+	}
+	if err := s.checkIndex(b.CheckIndex, b.Jobs...); err != nil {
+		return refused(s.index, err)
+	}
+	for _, j := range b.Jobs {
+		if err := cmp.Or(s.checkType(j), s.checkImages(j)); err != nil {
+			return refused(s.index, err)
+		}
+	}
+	if err := s.CheckRoutes(b.Jobs...); err != nil {
+		return refused(s.index, err)
+	}
+	pinned := make([]*api.Job, len(b.Jobs))
+	for i, j := range b.Jobs {
+		var err error
+		if pinned[i], err = s.PinSecrets(j); err != nil {
+			return refused(s.index, err)
+		}
+	}
+	r := s.done()
+	for _, j := range pinned {
+		r.Registered = append(r.Registered, s.registerJob(j, registration{cause: api.CauseRegister, who: who}))
+	}
+	return r
+}
+
+// checkRegistered only checks what the state machine relies on, because the server has already validated the job.
+func checkRegistered(j *api.Job) error {
+	if j == nil || j.Name == "" || len(j.Tasks) == 0 {
+		return api.Errorf(api.CodeInvalid, "a job must have a name and at least one task")
+	}
+	seen := map[string]bool{}
+	for _, t := range j.Tasks {
+		switch {
+		case t == nil || t.Name == "" || seen[t.Name]:
+			return api.Errorf(api.CodeInvalid, "tasks in job %q must have unique names", j.Name)
+		case t.Count < 0 || t.Count > api.MaxTaskInstances:
+			return api.Errorf(api.CodeInvalid, "count for task %q in job %q must be between 0 and %d, got %d",
+				t.Name, j.Name, api.MaxTaskInstances, t.Count)
+		}
+		seen[t.Name] = true
+	}
+	return nil
+}
+
+// registration describes why a new version is being created.
+type registration struct {
+	cause     string // cause of the new evaluation
+	who       string
+	automatic bool // true for an automatic revert after a failed deployment
+	restart   bool // A restart forces a new version even though the job is unchanged.
+	rerun     bool // completed instances run again
+}
+
+func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
+	row := s.jobs.get(spec.Name)
+	old := row.current()
+	if old != nil && !old.Stopped && !r.restart && api.SpecEqual(old, spec) && !s.retriesRelease(old) {
+		return RegisteredJob{Name: old.Name, Version: old.Version, Evaluation: s.counters(row.handle).open}
+	}
+	next := &job{name: spec.Name, handle: s.intern(spec.Name), next: 1}
+	if row != nil {
+		*next = *row
+	}
+	accepted := *spec.KeepCounts(old)
+	accepted.Version = next.next
+	accepted.Stopped = false
+	accepted.SkipShutdownDelay = false
+	accepted.SubmittedAt = time.Unix(0, s.now).UTC()
+	accepted.CreateIndex, accepted.ModifyIndex = s.index, s.index
+	accepted.Scaled = nil
+	accepted.Tags = nil
+	accepted.StoppedBy = ""
+	accepted.Stable = false
+	accepted.Unreleased = pendingReleases(next, spec, r)
+	accepted.Launched = launch.FirstLaunch(old, &accepted, accepted.SubmittedAt)
+	if old != nil {
+		accepted.CreateIndex = old.CreateIndex
+	}
+	if !r.restart {
+		accepted.Restarted = s.pendingRestarts(row)
+	}
+	next.next++
+	before := row
+	if r.rerun {
+		before = nil // Every task starts a new lineage.
+	}
+	next.versions = append([]version{s.newVersion(&accepted, before)}, next.versions...)
+	s.dropVersions(next)
+	s.putJob(next)
+	s.recount(next)
+	s.emit(api.Event{Type: api.EventSubmitted, Job: next.name, Version: accepted.Version, By: s.by,
+		Detail: accepted.Provenance()})
+	s.beginDeployment(&accepted, old, r)
+	s.stopBrokenRuns(&accepted, r.who)
+	return RegisteredJob{Name: next.name, Version: accepted.Version, Changed: true,
+		Evaluation: s.evaluate(next, r.cause, "", nil)}
+}
+
+// checkIndex returns an error if any of the jobs has been modified since the user ran the plan. Modify indexes are
+// strictly increasing, so only the highest needs to be compared.
+func (s *state) checkIndex(check *uint64, jobs ...*api.Job) error {
+	if check == nil {
+		return nil
+	}
+	var last *api.Job
+	for _, j := range jobs {
+		if c := s.jobs.get(j.Name).current(); c != nil && (last == nil || c.ModifyIndex > last.ModifyIndex) {
+			last = c
+		}
+	}
+	switch {
+	case last == nil && *check != 0:
+		return api.Errorf(api.CodeConflict,
+			"job %.80q does not exist (expected modify index %d). Run 'cube task plan' again", jobs[0].Name, *check)
+	case last != nil && last.ModifyIndex != *check:
+		return api.Errorf(api.CodeConflict,
+			"job %.80q has changed since the plan (modify index is %d, expected %d). Run 'cube task plan' again",
+			last.Name, last.ModifyIndex, *check)
+	}
+	return nil
+}
+
+// checkType rejects a new version if its type is not compatible with the existing job. For example, the slots of a
+// service and of a system job have different meanings.
+func (s *state) checkType(j *api.Job) error {
+	old := s.jobs.get(j.Name).current()
+	switch {
+	case old == nil:
+	case old.Parent != "" && j.Parent == "":
+		return api.Errorf(api.CodeConflict, "job %.80q was launched by job %.80q. Update the parent job instead",
+			j.Name,
+			old.Parent)
+	case old.Launches() != j.Launches():
+		return api.Errorf(api.CodeConflict,
+			"job %.80q cannot be converted to or from a periodic or parameterized job. Stop and purge it first, or "+
+				"choose another name", j.Name)
+	case old.Type.EveryNode() != j.Type.EveryNode():
+		return api.Errorf(api.CodeConflict,
+			"job %.80q is a %s job and cannot become a %s job. Stop and purge it first, or choose another name", j.Name,
+			old.Type, j.Type)
+	}
+	return nil
+}

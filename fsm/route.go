@@ -1,0 +1,196 @@
+package fsm
+
+import (
+	"cmp"
+	"encoding/json"
+	"iter"
+	"reflect"
+	"slices"
+
+	"cube/api"
+	"cube/fsm/rowtree"
+)
+
+// routeRow holds the routes and exposed ports of a job's current version. Stopped jobs and jobs without routes or
+// exposed ports have no row. The rows are derived from the job table, so they are not persisted in snapshots.
+type routeRow struct {
+	job    string
+	routes []api.JobRoute
+	ports  []api.IngressPort
+	claims []api.RouteClaim
+	bytes  int // see routeBytes
+}
+
+func newRoutes() rowtree.Tree[routeRow] {
+	return rowtree.New(func(a, b *routeRow) bool { return a.job < b.job })
+}
+
+func routeRowOf(j *job) routeRow {
+	row, spec := routeRow{job: j.name}, j.current()
+	if spec == nil || spec.Stopped {
+		return row
+	}
+	row.claims = spec.RouteClaims()
+	row.bytes = routeBytes(spec)
+	for _, t := range spec.Tasks {
+		for _, r := range t.Routes {
+			row.routes = append(row.routes, api.JobRoute{Job: j.name, Task: t.Name, Route: r})
+		}
+		for _, e := range t.Exposes {
+			row.ports = append(row.ports,
+				api.IngressPort{Expose: e, UDP: t.IsUDP(e.Port), Service: api.ServiceName(j.name, t.Name)})
+		}
+	}
+	return row
+}
+
+// indexRoutes updates a job's row, and reports whether it changed.
+func (s *state) indexRoutes(j *job) bool {
+	row := routeRowOf(j)
+	old, existed := s.routes.Get(row)
+	switch {
+	case len(row.claims) > 0:
+		s.routes.Set(row)
+		return !reflect.DeepEqual(old, row)
+	case existed:
+		s.routes.Delete(row)
+	}
+	return existed
+}
+
+// Routes yields the routes of all jobs that are not stopped, ordered by job, task and pattern.
+func (s *Snapshot) Routes() iter.Seq[api.JobRoute] {
+	return func(yield func(api.JobRoute) bool) {
+		s.routes.Scan(func(row routeRow) bool {
+			for _, r := range row.routes {
+				if !yield(r) {
+					return false
+				}
+			}
+			return true
+		})
+	}
+}
+
+// RoutedJobs yields the jobs that have a route or an exposed port, ordered by name.
+func (s *Snapshot) RoutedJobs() iter.Seq[*api.Job] {
+	return func(yield func(*api.Job) bool) {
+		s.routes.Scan(func(row routeRow) bool { return yield(s.Job(row.job)) })
+	}
+}
+
+// Ingress builds the list of all routes and exposed ports. The list's version is the index of TableRoutes, so callers
+// can check for changes without rebuilding the list.
+func (s *Snapshot) Ingress() *api.Ingress {
+	out := &api.Ingress{Version: s.TableIndex(WatchKey{Table: TableRoutes}), UIHost: s.UIHost().Host}
+	s.routes.Scan(func(row routeRow) bool {
+		for _, r := range row.routes {
+			route := api.IngressRoute{Route: r.Route}
+			if r.Redirect == "" {
+				route.Service = api.ServiceName(r.Job, r.Task)
+			}
+			out.Routes = append(out.Routes, route)
+		}
+		out.Ports = append(out.Ports, row.ports...)
+		return true
+	})
+	return out
+}
+
+// CheckRoutes verifies that the jobs can claim their routes and exposed ports if they are submitted together. A job may
+// claim a route or port that another job in the same submission releases. The error wraps an *api.RouteError, which may
+// reveal the name of a job in another namespace.
+func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
+	var wanted api.RouteClaimSet
+	submitted, changed := map[string]bool{}, false
+	for _, j := range jobs {
+		claims := j.RouteClaims()
+		held, _ := t.routes.Get(routeRow{job: j.Name})
+		if err := t.checkAllowedHosts(claims, held.claims); err != nil {
+			return api.Errorf(api.CodeForbidden, "%w", err)
+		}
+		if err := cmp.Or(t.checkUIHost(claims), wanted.Add(claims...)); err != nil {
+			return api.Errorf(api.CodeConflict, "%w", err)
+		}
+		submitted[j.Name] = true
+		changed = changed || len(claims) > 0 && !slices.Equal(claims, held.claims)
+	}
+	if err := t.checkRouteSize(jobs); err != nil {
+		return api.Errorf(api.CodeConflict, "%w", err)
+	}
+	if !changed {
+		return nil
+	}
+	t.routes.Scan(func(row routeRow) bool {
+		for _, held := range row.claims {
+			if c, found := wanted.Conflict(held); found && !submitted[row.job] {
+				err = api.Errorf(api.CodeConflict, "%w", c.ConflictWith(held))
+				return false
+			}
+		}
+		return true
+	})
+	return err
+}
+
+// checkAllowedHosts checks new routes against the namespace's allowed hosts. A job's existing routes are exempt, so
+// that tightening the restriction never blocks an update or a rollback.
+func (t *tables) checkAllowedHosts(claims, held []api.RouteClaim) error {
+	for _, c := range claims {
+		limits, _ := t.quotas.get(api.NamespaceOf(c.Job))
+		err := limits.Quota.CheckClaim(c)
+		if err != nil && !slices.ContainsFunc(held, func(h api.RouteClaim) bool { return h.Name == c.Name }) {
+			return err
+		}
+	}
+	return nil
+}
+
+// Edges receive all routes in one message. If the message became too large to send, they would stop receiving updates
+// altogether. The per-namespace limit keeps a single namespace from using up all the space.
+const (
+	maxRouteBytes          = 16 << 20
+	maxNamespaceRouteBytes = 4 << 20
+)
+
+// routeBytes estimates how many bytes a job adds to the encoded api.Ingress.
+func routeBytes(j *api.Job) (n int) {
+	const overhead = len(`,"UDP":true,"Service":""`)
+	for _, t := range j.Tasks {
+		if count := len(t.Routes) + len(t.Exposes); count > 0 {
+			encoded, _ := json.Marshal([]any{t.Routes, t.Exposes}) // cannot fail for a valid job
+			n += len(encoded) + count*(overhead+len(api.ServiceName(j.Name, t.Name)))
+		}
+	}
+	return n
+}
+
+func (t *tables) checkRouteSize(jobs []*api.Job) error {
+	var grown []*api.Job
+	total, byNamespace := 0, map[string]int{}
+	add := func(job string, bytes int) {
+		total += bytes
+		byNamespace[api.NamespaceOf(job)] += bytes
+	}
+	for _, j := range jobs {
+		held, _ := t.routes.Get(routeRow{job: j.Name})
+		more := routeBytes(j) - held.bytes
+		if add(j.Name, more); more > 0 {
+			grown = append(grown, j)
+		}
+	}
+	if len(grown) == 0 {
+		return nil
+	}
+	t.routes.Scan(func(row routeRow) bool {
+		add(row.job, row.bytes)
+		return true
+	})
+	for _, j := range grown {
+		if total > maxRouteBytes || byNamespace[api.NamespaceOf(j.Name)] > maxNamespaceRouteBytes {
+			return j.RouteClaims()[0].Errorf("exceeds the size limit for routes (%d MiB per namespace, %d MiB in "+
+				"total). Remove unused routes or long headers", maxNamespaceRouteBytes>>20, maxRouteBytes>>20)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,142 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"cube/api"
+)
+
+func TestIngressOnlyChangesWithRoutes(t *testing.T) {
+	c := newCluster(t)
+	c.ok(submitRouted("web", "a.test"))
+	before := c.m.Snapshot()
+	update := submitRouted("web", "a.test")
+	update.Jobs[0].Tasks[0].Image = "v2"
+	c.ok(update)
+	c.ok(&ScaleJob{Name: "web", Count: 7})
+	c.ok(submitRouted("db"))
+	equal(t, "version", c.m.Snapshot().Ingress().Version, before.Ingress().Version)
+	stopped := c.ok(&StopJob{Name: "web"})
+	equal(t, "version after a stop", c.m.Snapshot().Ingress().Version, stopped.Index)
+	equal(t, "routes after a stop", len(c.m.Snapshot().Ingress().Routes), 0)
+	equal(t, "routes in the old snapshot", len(before.Ingress().Routes), 1)
+}
+
+// routed adds routes to a task. Numbers become exposed ports.
+func routed(patterns ...string) func(*api.Task) {
+	return func(t *api.Task) {
+		for _, p := range patterns {
+			if n, err := strconv.Atoi(p); err == nil {
+				t.Exposes = append(t.Exposes, api.Expose{Listen: n})
+			} else {
+				t.Routes = append(t.Routes, api.NewRoute(p))
+			}
+		}
+	}
+}
+
+func submitRouted(name string, patterns ...string) *RegisterJobs {
+	j := testJob(name, api.JobService, 1)
+	routed(patterns...)(j.Tasks[0])
+	return &RegisterJobs{Jobs: []*api.Job{j}}
+}
+
+func together(a, b *RegisterJobs) *RegisterJobs {
+	return &RegisterJobs{Jobs: append(a.Jobs, b.Jobs...)}
+}
+
+func TestRouteHasOneOwner(t *testing.T) {
+	for _, claim := range []string{"a.test", "a.test/x", "5432"} {
+		c := newCluster(t)
+		c.refused(api.CodeConflict, together(submitRouted("web", claim), submitRouted("blog", claim)))
+		c.ok(submitRouted("web", claim))
+		if err := c.m.Restore(bytes.NewReader(persisted(t, c.m.Snapshot()))); err != nil {
+			t.Fatal(err)
+		}
+		c.refusedSaying(api.CodeConflict, `job "web"`, submitRouted("blog", claim))
+
+		c.ok(together(submitRouted("blog", claim), submitRouted("web")))
+		c.refusedSaying(api.CodeConflict, `job "blog"`, &RevertJob{Name: "web", To: "1"})
+
+		c.ok(&StopJob{Name: "blog"})
+		c.ok(&RevertJob{Name: "web", To: "1"})
+		c.refused(api.CodeConflict, submitRouted("blog", claim))
+		c.refused(api.CodeConflict, &RevertJob{Name: "blog", To: api.VersionCurrent})
+		c.refused(api.CodeConflict, &RestartJob{Name: "blog"})
+	}
+}
+
+func TestRouteHostBelongsToOneNamespace(t *testing.T) {
+	for _, pair := range [][2]string{{"a.test", "a.test/x"}, {"*.a.test", "b.a.test/x"}, {"b.a.test", "*.a.test"}} {
+		c := newCluster(t)
+		c.ok(submitRouted("shop:web", pair[0]))
+		c.refusedSaying(api.CodeConflict, "cannot share a host", submitRouted("blog:web", pair[1]))
+		c.ok(submitRouted("shop:api", pair[1]))
+		c.ok(submitRouted("blog:web", "c.b.a.test")) // A wildcard only matches one label.
+	}
+	c := newCluster(t)
+	c.ok(submitRouted("shop:web", "*.a.test"))
+	c.refused(api.CodeConflict,
+		together(submitRouted("shop:api", "b.a.test", "c.a.test"), submitRouted("blog:web", "d.a.test")))
+}
+
+func TestRouteTakenBeforeAutoRevert(t *testing.T) {
+	c := newCluster(t)
+	c.ok(submitRouted("web", "a.test"))
+	c.judge(api.StepSucceed, "")
+	c.deploy("v2", autoRevert)
+	c.ok(submitRouted("blog", "a.test"))
+	d := c.judge(api.StepFail, "web[0] failed")
+	equal(t, "status", d.Status, api.DeploymentFailed)
+	equal(t, "explained", api.HasReason(d.Reason, api.ReasonRevertRouteLost), true)
+}
+
+func TestRouteHostLimit(t *testing.T) {
+	c := newCluster(t)
+	limit := func(hosts ...string) Body {
+		return &SetQuota{"shop", api.Quota{Hosts: new(append([]string{}, hosts...))}}
+	}
+	c.ok(submitRouted("shop:old", "old.test"))
+	c.refused(api.CodeInvalid, limit("*a.test"))
+	c.ok(limit("b.test", "*.a.test"))
+	c.ok(submitRouted("shop:web", "b.test/x", "x.y.a.test", "*.a.test", "5432"))
+	c.ok(submitRouted("shop:old", "old.test", "b.test"))
+	for _, host := range []string{"a.test", "evila.test", "x.b.test", "*.b.test", "old.test/x"} {
+		c.refused(api.CodeForbidden, submitRouted("shop:new", host))
+	}
+	c.ok(limit())
+	if err := c.m.Restore(bytes.NewReader(persisted(t, c.m.Snapshot()))); err != nil {
+		t.Fatal(err)
+	}
+	c.refused(api.CodeForbidden, submitRouted("shop:new", "new.a.test"))
+	c.ok(limit(api.AnyHost))
+	c.ok(submitRouted("shop:new", "new.test"))
+}
+
+func TestRouteSizeIsLimited(t *testing.T) {
+	large := func(job string) *RegisterJobs { // 2.4 MB, since JSON needs six bytes for each "<"
+		b := submitRouted(api.ShortName(job))
+		b.Jobs[0].Name = job
+		for i := range 100 {
+			r := api.NewRoute(fmt.Sprintf("%s.test/%d", api.ShortName(job), i))
+			r.Headers = map[string]string{"Link": strings.Repeat("<", 4000)}
+			b.Jobs[0].Tasks[0].Routes = append(b.Jobs[0].Tasks[0].Routes, r)
+		}
+		return b
+	}
+	s := newState()
+	submit := func(name string) error {
+		return s.apply(s.index+1, &Command{Body: large(name)}).Err
+	}
+	s.apply(1, &Command{Body: &InitCluster{ClusterID: "c"}})
+	for _, name := range []string{"a", "a", "b:b", "c:c", "d:d", "e:e"} {
+		equal(t, name, submit(name), nil)
+	}
+	equal(t, "a full namespace", api.CodeOf(submit("x")), api.CodeConflict)
+	equal(t, "another namespace", submit("f:f"), nil)
+	equal(t, "a full cluster", api.CodeOf(submit("g:g")), api.CodeConflict)
+}

@@ -1,0 +1,221 @@
+package fsm
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// keptVolumeMoves is the number of volume moves to retain. Beyond this limit, the oldest finished move is deleted.
+const keptVolumeMoves = 50
+
+// MoveVolume starts a volume move. It locks the volume on both nodes and stops any instances using the volume.
+type MoveVolume struct{ Volume, From, To string }
+
+func (c *MoveVolume) apply(s *state, _ string) Result {
+	if err := s.checkMove(c); err != nil {
+		return refused(s.index, err)
+	}
+	from, _ := s.nodes.get(c.From)
+	to, _ := s.nodes.get(c.To)
+	s.putMove(&api.VolumeMove{ID: s.text.Format(s.newID()), Volume: *from.node.Volume(c.Volume), From: c.From, To: c.To,
+		FromName: from.node.Name, ToName: to.node.Name, Stage: api.MoveStopping, By: s.by, StartedAt: s.time()})
+	var jobs []string
+	for _, a := range s.liveAllocations(from.handle) {
+		uses := slices.ContainsFunc(s.volumesOf(&a), func(r api.VolumeRequest) bool { return r.Source == c.Volume })
+		stop := api.Stop{Allocation: a.id, Reason: api.NewReason(api.ReasonVolumeMovesTo, c.Volume, to.node.Name)}
+		if uses && s.stop(s.jobs.get(s.names[a.job]), stop) {
+			s.emitStopping(&api.Evaluation{Cause: api.CauseVolumeMove}, stop)
+			jobs = append(jobs, s.names[a.job])
+		}
+	}
+	slices.Sort(jobs)
+	for _, name := range slices.Compact(jobs) {
+		s.evaluate(s.jobs.get(name), api.CauseVolumeMove, "", nil)
+	}
+	return s.done()
+}
+
+// AdvanceVolumeMove records a volume move's progress. The command is rejected if the move cannot advance to the
+// requested stage, for example because it has since been canceled.
+type AdvanceVolumeMove struct {
+	ID            string
+	Stage         api.VolumeMoveStage
+	Copied, Total int64      `json:",omitempty"`
+	Failure       api.Reason `json:",omitempty"`
+}
+
+func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
+	old := s.volumes.move(c.ID)
+	if old == nil || !s.mayAdvance(old, c.Stage) {
+		return refused(s.index, api.Errorf(api.CodeConflict, "the volume move was modified concurrently"))
+	}
+	m := *old
+	m.Stage = c.Stage
+	if c.Total > 0 {
+		m.Copied, m.Total = c.Copied, c.Total
+	}
+	switch c.Stage {
+	case api.MoveReverting:
+		m.Failure = api.LimitReason(c.Failure, api.MaxStatusMessage)
+	case api.MoveSwitched:
+		to, _ := s.nodes.get(m.To)
+		for _, b := range s.volumes.on(m.From, m.Volume.Name) {
+			if b.Created.Equal(m.Volume.Created()) {
+				b.NodeID, b.NodeName = m.To, m.ToName
+				b.Created = to.node.Volume(b.Volume).Created()
+				s.volumes.put(b)
+			}
+		}
+	}
+	s.putMove(&m)
+	return s.done()
+}
+
+func (t *tables) mayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
+	switch to {
+	case api.MoveCopying:
+		// The source node must be ready. If the node is down, its instances may still be writing to the volume even
+		// though they are marked lost.
+		n, ok := t.nodes.get(m.From)
+		return m.Undecided() && ok && n.node.Status == api.NodeReady &&
+			t.volumeUsers(n.handle)[m.Volume.Name] == api.VolumeUsers{}
+	case api.MoveSwitched:
+		n, ok := t.nodes.get(m.To)
+		return m.Stage == api.MoveCopying && ok && n.node.Status == api.NodeReady && n.node.Volume(m.Volume.Name) != nil
+	case api.MoveComplete:
+		return m.Stage == api.MoveSwitched
+	case api.MoveReverting:
+		return m.Undecided()
+	}
+	return to == api.MoveFailed && m.Stage == api.MoveReverting
+}
+
+// abandonMoves terminates the moves in a restored snapshot without cleaning up. A move may have progressed after the
+// snapshot was taken, so cleaning up could delete the only copy of the data.
+func (s *state) abandonMoves() {
+	for _, old := range s.volumes.moves {
+		if !old.Ended() {
+			m := *old
+			m.Stage = api.MoveFailed
+			m.Failure = api.NewReason(api.ReasonVolumeRestored)
+			s.putMove(&m)
+		}
+	}
+}
+
+// putMove stores a move and updates the locks on its nodes.
+func (s *state) putMove(m *api.VolumeMove) {
+	moves := slices.Clone(s.volumes.moves)
+	if i := slices.Index(moves, s.volumes.move(m.ID)); i >= 0 {
+		moves[i] = m
+	} else {
+		if oldest := slices.IndexFunc(moves, (*api.VolumeMove).Ended); oldest >= 0 && len(moves) >= keptVolumeMoves {
+			moves = slices.Delete(moves, oldest, oldest+1)
+		}
+		moves = append(moves, m)
+	}
+	s.volumes.moves = moves
+	s.touch(WatchKey{Table: TableVolumes})
+	for _, id := range []string{m.From, m.To} {
+		locked := s.volumes.locked(id)
+		if n, ok := s.nodes.get(id); ok && !slices.Equal(locked, n.node.MovingVolumes) {
+			changed := *n.node
+			changed.MovingVolumes = locked
+			n.node = &changed
+			s.putNode(n)
+			// Wake blocked evaluations even if the node is not ready, because their explanations depend on which
+			// volumes are locked.
+			s.resourcesFreed()
+		}
+	}
+}
+
+func (t *volumeTables) move(id string) *api.VolumeMove {
+	if i := slices.IndexFunc(t.moves, func(m *api.VolumeMove) bool { return m.ID == id }); i >= 0 {
+		return t.moves[i]
+	}
+	return nil
+}
+
+// locked returns the names of the node's volumes that are locked by a move (see Node.MovingVolumes).
+func (t *volumeTables) locked(node string) (names []string) {
+	for _, m := range t.moves {
+		if m.Locks(node) {
+			names = append(names, m.Volume.Name)
+		}
+	}
+	return names
+}
+
+// VolumeMoves returns active and recently finished moves, oldest first.
+func (s *Snapshot) VolumeMoves() []*api.VolumeMove { return s.volumes.moves }
+
+// VolumeMove returns the move with the given ID, or nil if there is none.
+func (s *Snapshot) VolumeMove(id string) *api.VolumeMove { return s.volumes.move(id) }
+
+// VolumeMoveMayAdvance reports whether m can currently advance to the given stage.
+func (s *Snapshot) VolumeMoveMayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
+	return s.mayAdvance(m, to)
+}
+
+func (t *volumeTables) persistMoves(k *snapshotWriter) {
+	for _, m := range t.moves {
+		k.json(m)
+		k.row()
+	}
+}
+
+func (s *state) restoreVolumeMove(r *reader) {
+	m := &api.VolumeMove{}
+	if r.json(m); r.Err == nil {
+		s.volumes.moves = append(s.volumes.moves, m)
+	}
+}
+
+// CheckMove returns an error if the move cannot be started.
+func (s *Snapshot) CheckMove(c *MoveVolume) error { return s.checkMove(c) }
+
+func (t *tables) checkMove(c *MoveVolume) error {
+	for _, id := range []string{c.From, c.To} {
+		switch n, ok := t.nodes.get(id); {
+		case !ok:
+			return noNode(id)
+		case slices.Contains(n.node.MovingVolumes, c.Volume):
+			return volumeMoving(n.node, c.Volume)
+		case n.node.Status == api.NodeDown && id == c.From:
+			return api.Errorf(api.CodeConflict, "node %[1]s is down, so its data cannot be copied. If the node is "+
+				"permanently lost, run 'cube volume release -node %[1]s %[2]s'", n.node.Name, c.Volume)
+		case n.node.Status != api.NodeReady:
+			return api.Errorf(api.CodeConflict, "node %s is %s", n.node.Name, n.node.Status)
+		}
+	}
+	from, _ := t.nodes.get(c.From)
+	to, _ := t.nodes.get(c.To)
+	switch v, other := from.node.Volume(c.Volume), to.node.Volume(c.Volume); {
+	case v == nil:
+		return api.Errorf(api.CodeNotFound, "node %s has no volume %.80q", from.node.Name, c.Volume)
+	case c.From == c.To:
+		return api.Errorf(api.CodeConflict, "volume %s is already on node %s", c.Volume, to.node.Name)
+	case v.System:
+		return api.Errorf(api.CodeConflict, "volume %s is a system path and cannot be moved", c.Volume)
+	case other != nil && other.Namespaces.String() != v.Namespaces.String():
+		return api.Errorf(api.CodeConflict, "node %s already has a volume named %s for another namespace",
+			to.node.Name, c.Volume)
+	case v.Shared:
+		return api.Errorf(api.CodeConflict, "volume %s is shared: add it to the agent configuration on node %s instead",
+			c.Volume, to.node.Name)
+	case !to.node.Ready():
+		return api.Errorf(api.CodeConflict,
+			"node %[1]s is not eligible for scheduling: run 'cube node eligibility -enable %[1]s' first", to.node.Name)
+	case len(t.volumes.on(c.To, c.Volume)) > 0 || t.volumeUsers(to.handle)[c.Volume] != api.VolumeUsers{}:
+		return api.Errorf(api.CodeConflict, "node %[1]s already has a volume named %[2]s that is used by other "+
+			"instances. See 'cube volume status %[2]s'", to.node.Name, c.Volume)
+	}
+	return nil
+}
+
+func volumeMoving(n *api.Node, volume string) error {
+	return api.Errorf(api.CodeConflict, "volume %[1]s on node %[2]s is being moved. See 'cube volume status %[1]s'",
+		volume, n.Name)
+}

@@ -1,0 +1,316 @@
+package scheduler
+
+import (
+	"slices"
+	"time"
+
+	"cube/api"
+)
+
+// evicting returns the instance's node if a drain is evicting the instance, and nil otherwise.
+func (c *reconciler) evicting(row *api.AllocationRow) *api.Node {
+	if row == nil || row.NodeOrdinal < 0 || !c.view.nodes[row.NodeOrdinal].Evicts(c.job.Type) {
+		return nil
+	}
+	n := c.view.nodes[row.NodeOrdinal]
+	if n.AwaitsReboot() && n.KeepsForReboot(c.state.JobVersion(row.Job, row.Version), row.Task) {
+		return nil
+	}
+	return n
+}
+
+// leaving returns the instance in a slot that the drain must migrate, or nil. Outdated instances are normally left to
+// the rolling update. The drain only migrates them if the deployment is on hold and a previous version is available.
+func (c *reconciler) leaving(r *request, s *slot) *api.AllocationRow {
+	live := s.state == slotStarting || s.state == slotHealthy || s.state == slotOutdated
+	switch {
+	case !live || s.last == nil || !s.last.Live():
+		return nil
+	case c.evicting(s.last) != nil && (s.state != slotOutdated || r.before != nil):
+		return s.last
+	case (s.next == slotStarting || s.next == slotHealthy) && c.evicting(s.beside) != nil &&
+		(s.state != slotOutdated || c.state.Deployment(c.job.Name).OnHold(r.task.Name)):
+		return s.beside
+	}
+	return nil
+}
+
+// drain advances the migration of the task's instances off draining nodes, subject to the limits in the migrate block.
+// It also reports what the remaining instances are waiting for.
+func (c *reconciler) drain(r *request, slots []slot) {
+	draining := c.view.set("drain", func(n *api.Node) bool { return n.Drain.Active() })
+	if c.full || c.job.Type.EveryNode() || draining.empty() {
+		return
+	}
+	if !slices.ContainsFunc(slots, func(s slot) bool { return c.leaving(r, &s) != nil }) {
+		c.reportHeldUpdate(r, slots)
+		return
+	}
+	c.result.Status = api.EvalBlocked
+	c.abandonLate(r, slots)
+	p := c.drainProgress(r, slots)
+	c.wakeForLate(r.task, slots, &p)
+	nodes := &placer{c: c}
+	r.count(c.rows, c.result.Placements)
+	for _, i := range p.next(r.task.Migrate) {
+		if !c.moveOut(r, &slots[i], nodes) {
+			break
+		}
+		p.moving = append(p.moving, i)
+	}
+	if c.full {
+		return
+	}
+	if len(p.stuck) > 0 { // only report the first one
+		s := &slots[p.stuck[0]]
+		c.cannotLeave(r, s, s.last, api.NewReason(api.ReasonNewFailed), false)
+	}
+	if len(p.serving) > 0 {
+		s := &slots[p.serving[0]]
+		old := api.NewReason(api.ReasonOldInstance, api.InstanceName(c.job.Name, r.task.Name, s.number))
+		c.cannotLeave(r, s, s.beside, api.NewReason(api.ReasonAwaitHealth, old), false)
+	}
+	switch {
+	case len(p.moving) > 0:
+		s := &slots[slices.Min(p.moving)]
+		c.report(api.ReasonDraining, c.drainingNodeName(s), c.moveStatus(r, s))
+	case len(p.pending) > 0:
+		c.report(api.ReasonDrainWaits, c.waitsFor(r.task, &slots[p.pending[0]]))
+	case len(p.failed) > 0 && r.task.Migrate.Order == api.OrderStopFirst:
+		c.report(api.ReasonDrainWaits, c.waitsFor(r.task, &slots[p.failed[0]]))
+	}
+}
+
+// drainingNodeName returns the name of the node that the slot is being migrated from.
+func (c *reconciler) drainingNodeName(s *slot) string {
+	if n := c.evicting(s.last); n != nil {
+		return n.Name
+	}
+	return c.evicting(s.beside).Name
+}
+
+// moveOut starts migrating an instance off its node. On failure, it records the reason and returns false.
+func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
+	row, as := c.leaving(r, s), r
+	if s.state == slotOutdated && row == s.last {
+		as = r.before
+	}
+	if !c.quotaAllowsMove(as, s, r.task.Migrate.Order) {
+		c.cannotLeave(r, s, row, api.NewReason(api.ReasonOverQuota, c.job.Namespace()), false)
+		return false
+	}
+	var away []int32
+	if s.moveTimedOut() && s.beside.NodeOrdinal >= 0 {
+		away = []int32{int32(s.beside.NodeOrdinal)}
+	}
+	n := c.evicting(row)
+	reason := n.Drain.Reason(n.Name)
+	if s.isUpdating() && row == s.last {
+		reason = api.NewReason(api.ReasonMakesRoom, api.InstanceName(c.job.Name, r.task.Name, s.number), n.Name)
+	}
+	begun := c.replace(replacement{slot: s, order: r.task.Migrate.Order, as: as, reason: reason,
+		place: func() (int, grant, bool) { return nodes.next(as, s.number, away) }})
+	if !begun && !c.full {
+		c.cannotLeave(r, s, row, api.NewReason(api.ReasonNoOtherNode), true)
+	}
+	if begun && s.next == slotStarting {
+		_, deadline := r.task.MigrateTimes()
+		c.wake(time.Unix(0, c.options.Now).Add(deadline))
+	}
+	return begun
+}
+
+// movedAtOldVersion reports whether the replacement was placed by a drain and runs the same outdated version as the
+// original instance. Normally, the rolling update moves outdated instances off draining nodes. While the deployment is
+// on hold, the update makes no progress, so the drain moves them itself.
+func (c *reconciler) movedAtOldVersion(r *request, holder, successor *api.AllocationRow) bool {
+	return successor.Version == holder.Version && holder.Version != c.job.Version && c.evicting(holder) != nil &&
+		c.evicting(successor) == nil && !c.job.Type.EveryNode() &&
+		(c.state.Deployment(c.job.Name).OnHold(r.task.Name) || c.heldByRelease(r.task))
+}
+
+// reportHeldUpdate reports an instance that is stuck on a draining node because the deployment is on hold and there is
+// no working version to use for its replacement.
+func (c *reconciler) reportHeldUpdate(r *request, slots []slot) {
+	if r.before != nil || !c.state.Deployment(c.job.Name).OnHold(r.task.Name) {
+		return
+	}
+	for i := range slots {
+		if s := &slots[i]; s.state == slotOutdated && c.evicting(s.last) != nil {
+			c.result.Status = api.EvalBlocked
+			c.report(api.ReasonDrainUpdate, c.evicting(s.last).Name,
+				api.InstanceName(c.job.Name, r.task.Name, s.number))
+			return
+		}
+	}
+}
+
+// cannotLeave records why an instance cannot be migrated yet. If the filters flag is set, the explanation also says why
+// the other nodes were rejected.
+func (c *reconciler) cannotLeave(r *request, s *slot, row *api.AllocationRow, why api.Reason, filters bool) {
+	note := api.NewReason(api.ReasonCannotLeave, api.InstanceName(c.job.Name, r.task.Name, s.number),
+		c.view.nodes[row.NodeOrdinal].Name, why)
+	if e, fresh := c.addNote(r.task, note); fresh && filters {
+		r.explainSlot(e, s.number)
+	}
+}
+
+// moveStatus returns what a migration is currently waiting for.
+func (c *reconciler) moveStatus(r *request, s *slot) api.Reason {
+	name := api.InstanceName(c.job.Name, r.task.Name, s.number)
+	for i := range c.result.Placements {
+		if p := &c.result.Placements[i]; p.Task == r.task.Name && p.Slot == s.number {
+			return api.NewReason(api.ReasonAwaitStart, name, c.view.nodes[c.view.ordinal(p.Node)].Name)
+		}
+	}
+	if s.state == slotStopping || s.next == slotStopping || s.beside == nil || s.beside.NodeOrdinal < 0 {
+		return c.waitsFor(r.task, s)
+	}
+	if s.beside.Phase != api.PhaseRunning {
+		return api.NewReason(api.ReasonAwaitStart, name, c.view.nodes[s.beside.NodeOrdinal].Name)
+	}
+	return api.NewReason(api.ReasonAwaitHealth, name, c.view.nodes[s.beside.NodeOrdinal].Name)
+}
+
+// drainProgress groups a task's slots by migration status while the task has instances on draining nodes.
+type drainProgress struct {
+	moving  []int // the replacement is starting
+	pending []int // the instance is missing, or was placed on another node but is not healthy yet
+	failed  []int // there is no healthy instance, and none is expected soon
+	stuck   []int // the instance must migrate, but its replacement failed
+	serving []int // the canary must migrate, but it is the slot's only healthy instance
+
+	unhealthy []int // the instance must migrate and is unhealthy, so migrating it causes no downtime
+	healthy   []int // the instance must migrate and is healthy
+	// last holds the slots to migrate last, either because a replacement missed its health deadline or because a canary
+	// must be stopped first.
+	last []int
+}
+
+// next returns the slots to start migrating now. At most m.MaxParallel slots migrate concurrently. A slot counts as
+// migrating until its new instance becomes healthy or misses its deadline.
+//
+// With stop-first, each migration causes downtime, so every slot without a healthy instance counts toward the limit.
+// With start-first, a slot whose instance is still starting also counts, since it was probably just migrated. However,
+// start-first ignores failed slots. Otherwise, one broken instance could block the drain until its deadline.
+func (p *drainProgress) next(m api.Migrate) []int {
+	busy := len(p.moving) + len(p.pending)
+	if m.Order == api.OrderStopFirst {
+		busy += len(p.failed) + len(p.stuck)
+	}
+	return firstFree(max(1, m.MaxParallel), busy, p.unhealthy, p.healthy, p.last)
+}
+
+// drainProgress groups the slots by migration status.
+func (c *reconciler) drainProgress(r *request, slots []slot) (p drainProgress) {
+	for i := range slots {
+		s := &slots[i]
+		switch {
+		case s.broken(), s.state == slotWaiting && s.last != nil,
+			// The rolling update handles instances that are both outdated and unhealthy.
+			s.state == slotOutdated && r.before == nil && s.last.Health != api.HealthHealthy && c.leaving(r, s) == nil:
+			p.failed = append(p.failed, i)
+		case s.state == slotIgnored, s.missing():
+			p.pending = append(p.pending, i)
+		// The instance was placed by this plan.
+		case (s.state == slotStarting || s.state == slotHealthy) && (s.last == nil || !s.last.Live()):
+			p.pending = append(p.pending, i)
+		case s.state == slotStarting, s.state == slotHealthy, s.state == slotOutdated:
+			list := c.listOfStaying(r.task, s, &p)
+			if row := c.leaving(r, s); row != nil {
+				list = p.listOfLeaving(s, row, r.task.Migrate.Order)
+			}
+			if list != nil {
+				*list = append(*list, i)
+			}
+		}
+	}
+	return p
+}
+
+// listOfStaying classifies a slot that is not being drained. It returns the list in p that the slot belongs in, or nil
+// if the slot does not affect the drain.
+func (c *reconciler) listOfStaying(t *api.Task, s *slot, p *drainProgress) *[]int {
+	unhealthy := s.last.Health != api.HealthHealthy
+	switch {
+	case s.isUpdating() && (!unhealthy || s.next == slotHealthy):
+		return nil
+	case s.isUpdating():
+		return &p.failed
+	case !unhealthy && (!s.hasTwo() || s.next == slotStopping):
+		return nil
+	case !s.hasTwo() && c.healthyBy(t, s.last) <= c.options.Now:
+		return &p.failed
+	}
+	return &p.pending
+}
+
+// listOfLeaving classifies a slot that is being drained. It returns the list that the slot belongs in, or nil if the
+// slot's instance cannot move yet.
+func (p *drainProgress) listOfLeaving(s *slot, leaving *api.AllocationRow, order string) *[]int {
+	unhealthy := s.last.Health != api.HealthHealthy
+	switch {
+	case s.isUpdating() && unhealthy && leaving == s.beside && s.next == slotHealthy && order == api.OrderStartFirst:
+		return &p.serving
+	case s.isUpdating() && !(unhealthy && leaving == s.last):
+		return &p.last
+	case s.isUpdating():
+		return &p.unhealthy
+	case s.next == slotStopping && !unhealthy && s.beside.Replaces == s.last.ID:
+		return nil // the replacement was just stopped
+	case s.hasTwo():
+		return &p.moving
+	case s.next == slotFailed && s.beside.Version == s.last.Version:
+		return &p.stuck
+	case unhealthy:
+		return &p.unhealthy
+	case s.moveTimedOut():
+		return &p.last
+	}
+	return &p.healthy
+}
+
+// moveTimedOut reports whether the slot's last migration was abandoned because the replacement did not become healthy
+// in time.
+func (s *slot) moveTimedOut() bool {
+	return s.next == slotVacant && s.beside != nil && s.beside.Version == s.last.Version
+}
+
+// healthyBy returns the health deadline for a migrated instance, in Unix nanoseconds.
+func (c *reconciler) healthyBy(t *api.Task, row *api.AllocationRow) int64 {
+	_, deadline := t.MigrateTimes()
+	return row.CreatedAt + int64(deadline)
+}
+
+// abandonLate stops replacements that missed their health deadline so that they don't block other migrations.
+func (c *reconciler) abandonLate(r *request, slots []slot) {
+	for i := range slots {
+		s := &slots[i]
+		row := c.leaving(r, s)
+		if row == nil || s.next != slotStarting || s.isUpdating() || s.state == slotStarting || s.beside == nil {
+			continue
+		}
+		if due := c.healthyBy(r.task, s.beside); due > c.options.Now {
+			c.wake(time.Unix(0, due))
+			continue
+		}
+		_, deadline := r.task.MigrateTimes()
+		where := ""
+		if s.beside.NodeOrdinal >= 0 {
+			where = c.view.nodes[s.beside.NodeOrdinal].Name
+		}
+		c.abandon(s, api.NewReason(api.ReasonNotHealthyOn, where, deadline))
+		if row == s.last {
+			c.cannotLeave(r, s, s.last, api.NewReason(api.ReasonNewNotHealthy, where, deadline), false)
+		}
+	}
+}
+
+// wakeForLate schedules an evaluation at the health deadline of each instance that is blocking the drain.
+func (c *reconciler) wakeForLate(t *api.Task, slots []slot, p *drainProgress) {
+	for _, i := range p.pending {
+		if s := &slots[i]; (s.state == slotStarting || s.state == slotOutdated) && s.last != nil && s.last.Live() {
+			c.wake(time.Unix(0, c.healthyBy(t, s.last)))
+		}
+	}
+}

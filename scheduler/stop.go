@@ -1,0 +1,159 @@
+package scheduler
+
+import (
+	"slices"
+	"time"
+
+	"cube/api"
+)
+
+func (c *reconciler) stopAll() {
+	by := ""
+	if c.job != nil { // the job may have been purged
+		by = c.job.StoppedBy
+	}
+	c.stopInOrder(func(string) bool { return true }, api.NewReason(api.ReasonStoppedWithJob, by))
+}
+
+// stopUnwanted stops all instances that the job no longer needs. It is the first step in reconciliation.
+func (c *reconciler) stopUnwanted() {
+	removed := false
+	for i := range c.rows {
+		row := &c.rows[i]
+		if t := c.job.Task(row.Task); t == nil {
+			removed = true
+		} else if int64(row.Slot) >= int64(c.job.Slots(t)) {
+			c.stop(row, c.whyScaledDown(t))
+		} else if n := c.evicting(row); n != nil && n.Drain.Stage != api.DrainMoving {
+			c.stop(row, n.Drain.Reason(n.Name))
+		} else if slices.Contains(c.toReplace, row.ID) {
+			c.stop(row, api.NewReason(api.ReasonReplacementRequested, c.by))
+		}
+	}
+	if removed {
+		c.stopRemoved()
+	}
+}
+
+// stopSurplus stops redundant instances, such as duplicates after a reconnect and superseded replacements. It must run
+// before updates and drains.
+func (c *reconciler) stopSurplus(r *request) {
+	for number, rows := range c.heldSlots(r.task) {
+		in := c.occupants(rows)
+		h, successor := in.holder, in.successor
+		switch {
+		case h == nil:
+		case c.job.Type.Completes() && (h.Replaces != 0 || in.ended != nil && in.ended.Phase == api.PhaseComplete) &&
+			c.state.Completed(c.job.Name, r.task.Name, c.job.Version, number):
+			c.stop(h, api.NewReason(api.ReasonCompletedBefore)) // another instance in this slot has completed
+		case c.disconnected(h):
+			c.stopDisconnected(r, h, successor)
+		case successor == nil:
+		case successor.Disconnected:
+			c.stop(successor, api.NewReason(api.ReasonNeverTookOver))
+		case c.reconnected(r, h, successor):
+			c.reconnect(r, h, successor)
+		case successor.Version != c.job.Version && !c.movedAtOldVersion(r, h, successor):
+			c.stop(successor, api.NewReason(api.ReasonOvertaken, c.job.Version))
+		}
+	}
+}
+
+// renameRecheck is how long to wait before rechecking a renamed task that is still starting. The timer exists only to
+// keep the evaluation open. Any change in health triggers an earlier recheck.
+const renameRecheck = time.Hour
+
+// stopRemoved stops the instances of tasks that are no longer in the job. If a task with routes was only renamed, its
+// old instances keep serving the routes until all new instances are healthy.
+func (c *reconciler) stopRemoved() {
+	reason := api.NewReason(api.ReasonTaskRemoved)
+	kept := map[string]bool{}
+	for i := range c.rows {
+		row := &c.rows[i]
+		if !row.Wanted() || c.job.Task(row.Task) != nil {
+			continue
+		}
+		if _, known := kept[row.Task]; !known {
+			kept[row.Task] = c.awaitsRenamed(row) || c.outlastsRelease(row)
+		}
+		switch {
+		case !kept[row.Task]:
+		case row.NodeOrdinal < 0 || c.down(row) || c.stopsNow(row):
+			c.stop(row, reason)
+		default:
+			c.wake(time.Unix(0, c.options.Now).Add(renameRecheck))
+		}
+	}
+	c.stopInOrder(func(task string) bool { return c.job.Task(task) == nil && !kept[task] }, reason)
+}
+
+// outlastsRelease reports whether an instance of a removed task keeps serving because a release step has yet to
+// succeed. It doesn't if it holds something exclusive, such as a volume, which the new version may need first.
+func (c *reconciler) outlastsRelease(old *api.AllocationRow) bool {
+	if len(c.job.Unreleased) == 0 {
+		return false
+	}
+	j := c.state.JobVersion(old.Job, old.Version)
+	return j != nil && j.Task(old.Task).StopsFirst(j.Type) == ""
+}
+
+// awaitsRenamed reports whether the instance's task has been renamed and the new task is not healthy yet.
+func (c *reconciler) awaitsRenamed(old *api.AllocationRow) bool {
+	t := c.state.JobVersion(old.Job, old.Version).RenamedIn(c.job, old.Task)
+	if t == nil || t.StopsFirst(c.job.Type) != "" {
+		return false
+	}
+	var counts api.EndpointCounts
+	for i := range c.rows {
+		if c.rows[i].Task == t.Name {
+			counts.Add(&c.rows[i])
+			if c.rows[i].Standby() {
+				counts.Healthy++
+			}
+		}
+	}
+	return counts.Healthy < t.Count
+}
+
+// whyReplaced returns the reason for replacing an outdated instance. The reason identifies the current job version and
+// who or what created that version.
+func (c *reconciler) whyReplaced() api.Reason {
+	by, origin := c.job.SubmittedBy, c.job.Origin
+	if c.job.IsRestart() {
+		return api.NewReason(api.ReasonRestartRequested, by)
+	}
+	if args := reasonArgs(origin, api.ReasonRolledBack); len(args) > 1 {
+		// Omit the details of the rollback, since they are recorded in the deployment.
+		by, origin = "", api.NewReason(api.ReasonRolledBack, args[0], args[1])
+	}
+	return api.NewReason(api.ReasonReplaced, c.job.Version, by, origin)
+}
+
+// whyScaledDown returns the reason for stopping instances after a task's count was reduced.
+func (c *reconciler) whyScaledDown(t *api.Task) api.Reason {
+	by := c.job.SubmittedBy
+	if s := c.job.Scaled; s != nil {
+		if args := reasonArgs(s.What, api.ReasonScaled); len(args) > 0 && args[0] == t.Name {
+			by = s.By
+		}
+	}
+	return api.NewReason(api.ReasonCountReduced, by)
+}
+
+// listReason builds a reason that lists names. The reason contains the given arguments, the total number of names, and
+// then the names themselves, up to the given limit.
+func listReason(code api.ReasonCode, limit int, names []string, args ...any) api.Reason {
+	args = append(args, len(names))
+	for _, name := range names[:min(limit, len(names))] {
+		args = append(args, name)
+	}
+	return api.NewReason(code, args...)
+}
+
+// reasonArgs returns r's arguments if r starts with the given code, and nil otherwise.
+func reasonArgs(r api.Reason, code api.ReasonCode) []string {
+	if parts := api.ReasonParts(r); len(parts) > 0 && parts[0].Code == code {
+		return parts[0].Args
+	}
+	return nil
+}
