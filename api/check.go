@@ -281,7 +281,7 @@ func (t *Task) publishes(label string) bool {
 func ListensElsewhere(r Reason) bool {
 	parts := ReasonParts(r)
 	if len(parts) > 0 && parts[0].Code == ReasonCheck && len(parts[0].Args) > 1 {
-		r = parts[0].Args[1]
+		r, _ = AsReason(parts[0].Args[1])
 	}
-	return IsReason(r) && HasReason(r, ReasonOtherPort, ReasonLoopbackOnly)
+	return HasReason(r, ReasonOtherPort, ReasonLoopbackOnly)
 }

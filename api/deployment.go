@@ -138,11 +138,11 @@ type DeploymentView struct {
 	ModifyIndex uint64
 }
 
-// View returns the representation of the deployment used by the HTTP API and the CLI.
-func (d *Deployment) View(text IDText) *DeploymentView {
+// View returns the representation of the deployment used by the HTTP API and the CLI. Pass wording.Reason as render.
+func (d *Deployment) View(text IDText, render func(Reason) string) *DeploymentView {
 	return &DeploymentView{
 		ID: text.Format(d.ID), Job: d.Job, Version: d.Version, Before: d.Before, Automatic: d.Automatic,
-		Status: d.Status, Reason: d.Reason,
+		Status: d.Status, Reason: render(d.Reason),
 		By: d.By, RevertedTo: d.RevertedTo, Tasks: d.Tasks, CreatedAt: d.CreatedAt, ModifiedAt: d.ModifiedAt,
 		CreateIndex: d.CreateIndex, ModifyIndex: d.ModifyIndex,
 	}

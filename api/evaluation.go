@@ -118,13 +118,13 @@ type EvaluationView struct {
 	ModifyIndex  uint64
 }
 
-// View returns the representation of the evaluation used by the HTTP API and the CLI.
-func (e *Evaluation) View(text IDText) *EvaluationView {
+// View returns the representation of the evaluation used by the HTTP API and the CLI. Pass wording.Reason as render.
+func (e *Evaluation) View(text IDText, render func(Reason) string) *EvaluationView {
 	return &EvaluationView{
 		ID: text.Format(
 			e.ID,
 		), Job: e.Job, Type: e.Type, Priority: e.Priority, Cause: e.Cause, Node: e.Node, By: e.By, Status: e.Status,
-		Message: e.Message, JobVersion: e.JobVersion, Placed: e.Placed, Stopped: e.Stopped,
+		Message: render(e.Message), JobVersion: e.JobVersion, Placed: e.Placed, Stopped: e.Stopped,
 		Explanations: e.Explanations, WakeAt: e.WakeAt,
 		At: e.At, ModifiedAt: e.ModifiedAt, CreateIndex: e.CreateIndex, ModifyIndex: e.ModifyIndex,
 	}

@@ -28,7 +28,8 @@ type JobForecast struct {
 	Starts      bool   `json:",omitempty"` // the job is stopped and would be restarted
 	Diff        *Diff
 	Tasks       []TaskForecast `json:",omitempty"` // Tasks is sorted by name and includes tasks that would be removed.
-	Message     Reason         `json:",omitempty"` // other notes from the scheduler
+	Message     string         `json:",omitempty"` // other notes from the scheduler
+	RawMessage  Reason         `json:"-"`          // the codes that Message is rendered from
 
 	// Summary describes the job's version, such as "new" or "no changes to version 3".
 	Summary string
@@ -57,7 +58,8 @@ type TaskForecast struct {
 	Place       int          // new instances
 	Replace     int          // instances that are replaced
 	Stop        int          // instances that are stopped and not replaced
-	Release     Reason       `json:",omitempty"` // set if the release step would run
+	Release     string       `json:",omitempty"` // set if the release step would run
+	RawRelease  Reason       `json:"-"`          // the codes that Release is rendered from
 	RollOut     string       `json:",omitempty"` // human-readable description of the update strategy
 	Gap         *Gap         `json:",omitempty"` // nil if the update causes no instance downtime
 	Stuck       bool         `json:",omitempty"` // the update would not finish; Explanation says why
@@ -73,7 +75,8 @@ type TaskForecast struct {
 // Gap describes the downtime expected when an update stops instances before their replacements are running.
 type Gap struct {
 	Instances int // maximum number of instances down at once
-	Reason    Reason
+	Reason    string
+	RawReason Reason `json:"-"` // the codes that Reason is rendered from
 }
 
 // NodeCount is the number of instances that would be placed on a node.

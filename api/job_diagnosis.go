@@ -32,7 +32,8 @@ type TaskDiagnosis struct {
 	// node already meets them or there are no nodes.
 	Nearest   int
 	Limit     string           `json:",omitempty"` // description of which nodes have the task's volumes
-	Advice    Reason           `json:",omitempty"` // how to create, move or release these volumes
+	Advice    string           `json:",omitempty"` // how to create, move or release these volumes
+	RawAdvice Reason           `json:"-"`          // the codes that Advice is rendered from
 	Instances []InstanceReason `json:",omitempty"`
 	More      int              `json:",omitempty"` // number of instances that are not listed
 }

@@ -43,7 +43,7 @@ type Node struct {
 	BootID string `json:",omitempty"`
 
 	Status       NodeStatus
-	StatusReason string `json:",omitempty"`
+	StatusReason Reason `json:",omitempty"`
 	Ineligible   bool   // a user marked the node as ineligible
 	StatusAt     time.Time
 	// EligibilityAt is the time at which the node's eligibility last changed, or zero if it has never changed.

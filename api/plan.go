@@ -26,7 +26,7 @@ type JobPlan struct {
 	// are rejected if the job has changed since then.
 	JobModifyIndex uint64
 	Status         EvaluationStatus // status of the evaluation if nothing is rejected
-	Message        string
+	Message        Reason
 	Explanations   []Explanation
 	Placements     []Placement
 	Stops          []Stop
@@ -83,5 +83,5 @@ type Rejection struct {
 	Task   string
 	Slot   uint32
 	Node   string
-	Reason string
+	Reason Reason
 }

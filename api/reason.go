@@ -12,7 +12,10 @@ import (
 // for users. This allows messages to be reworded without changing the stored state.
 //
 // The zero Reason is empty. Reasons are comparable with ==.
-type Reason = string
+//
+// A Reason is not text. Use wording.Reason to display one, and TextReason to store text in one. Only codecs need to
+// convert between Reason and string.
+type Reason string
 
 // ReasonCode identifies a kind of reason. The codes and their arguments are listed in the reason_*.go files.
 type ReasonCode string
@@ -61,13 +64,13 @@ func NewReason(code ReasonCode, args ...any) Reason {
 		escaper.WriteString(&b, cleanArg(fmt.Sprint(arg)))
 	}
 	b.WriteByte(partEnd)
-	return b.String()
+	return Reason(b.String())
 }
 
 // cleanArg reduces s to a single line of at most MaxReasonArg bytes. Nested reasons are returned unchanged because
 // their arguments have already been sanitized.
 func cleanArg(s string) string {
-	if IsReason(s) && len(s) <= maxReasonPart {
+	if _, ok := AsReason(s); ok && len(s) <= maxReasonPart {
 		return s
 	}
 	s = strings.Map(func(r rune) rune {
@@ -80,12 +83,21 @@ func cleanArg(s string) string {
 }
 
 // JoinReasons concatenates reasons.
-func JoinReasons(reasons ...Reason) Reason { return strings.Join(reasons, "") }
+func JoinReasons(reasons ...Reason) Reason {
+	if len(reasons) == 1 {
+		return reasons[0]
+	}
+	var b strings.Builder
+	for _, r := range reasons {
+		b.WriteString(string(r))
+	}
+	return Reason(b.String())
+}
 
 // ReasonParts decodes r into its codes and their arguments.
 func ReasonParts(r Reason) []ReasonPart {
 	var parts []ReasonPart
-	for _, text := range strings.Split(strings.TrimSuffix(r, string(partEnd)), string(partEnd)) {
+	for _, text := range strings.Split(strings.TrimSuffix(string(r), string(partEnd)), string(partEnd)) {
 		if text == "" {
 			continue
 		}
@@ -116,7 +128,7 @@ func limitReason(r Reason, size, depth int) Reason {
 		return r
 	}
 	for len(r) > size {
-		shorter := r[:strings.LastIndexByte(strings.TrimSuffix(r, string(partEnd)), partEnd)+1]
+		shorter := r[:strings.LastIndexByte(strings.TrimSuffix(string(r), string(partEnd)), partEnd)+1]
 		if shorter == "" {
 			break
 		}
@@ -135,8 +147,9 @@ func limitReason(r Reason, size, depth int) Reason {
 		}
 		args := make([]any, len(part.Args))
 		for i, arg := range part.Args {
-			if part.Args[i] = Shorten(arg, room); IsReason(arg) {
-				part.Args[i] = limitReason(arg, room, depth-1)
+			part.Args[i] = Shorten(arg, room)
+			if nested, ok := AsReason(arg); ok {
+				part.Args[i] = string(limitReason(nested, room, depth-1))
 			}
 			args[i] = part.Args[i]
 		}
@@ -148,13 +161,13 @@ func limitReason(r Reason, size, depth int) Reason {
 // PickReason returns the parts of r whose codes are accepted by the keep function.
 func PickReason(r Reason, keep func(ReasonCode) bool) Reason {
 	var kept strings.Builder
-	for part := range strings.SplitAfterSeq(r, string(partEnd)) {
+	for part := range strings.SplitAfterSeq(string(r), string(partEnd)) {
 		code, _, _ := strings.Cut(strings.TrimSuffix(part, string(partEnd)), string(argStart))
 		if code != "" && keep(ReasonCode(code)) {
 			kept.WriteString(part)
 		}
 	}
-	return kept.String()
+	return Reason(kept.String())
 }
 
 // WithoutReason returns r with all parts matching the given codes removed.
@@ -167,5 +180,11 @@ func HasReason(r Reason, codes ...ReasonCode) bool {
 	return PickReason(r, func(c ReasonCode) bool { return slices.Contains(codes, c) }) != ""
 }
 
-// IsReason reports whether arg is a nested reason.
-func IsReason(arg string) bool { return strings.HasSuffix(arg, string(partEnd)) }
+// AsReason returns the reason that s encodes, or "" and false if s is plain text. It is meant for strings that can be
+// either, such as the arguments of another reason.
+func AsReason(s string) (Reason, bool) {
+	if !strings.HasSuffix(s, string(partEnd)) {
+		return "", false
+	}
+	return Reason(s), true
+}

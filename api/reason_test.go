@@ -14,7 +14,7 @@ func TestReasonParts(t *testing.T) {
 	if len(parts) != 3 {
 		t.Fatalf("%d parts in %q", len(parts), r)
 	}
-	if parts[0].Args[0] != "proxy" || parts[0].Args[1] != exit {
+	if parts[0].Args[0] != "proxy" || parts[0].Args[1] != string(exit) {
 		t.Errorf("the nested reason is %q", parts[0].Args)
 	}
 	if got := strings.Join(parts[1].Args, ","); got != "2,10s" {
@@ -50,7 +50,7 @@ func TestAttackNestedReason(t *testing.T) {
 		r := ""
 		for range 100 {
 			r = code + string(argStart) + escaper.Replace(r) + string(partEnd)
-			if got := LimitReason(r, MaxStatusMessage); len(got) > MaxStatusMessage {
+			if got := LimitReason(Reason(r), MaxStatusMessage); len(got) > MaxStatusMessage {
 				t.Fatalf("got %d bytes", len(got))
 			}
 		}

@@ -100,21 +100,23 @@ func (t *Totals) Empty() bool {
 
 // JobOutcome is the prediction for one job.
 type JobOutcome struct {
-	Name    string
-	Tasks   []TaskOutcome // affected tasks, sorted by name
-	Message Reason        `json:",omitempty"` // scheduler error for this job, if any
+	Name       string
+	Tasks      []TaskOutcome // affected tasks, sorted by name
+	Message    string        `json:",omitempty"` // scheduler error for this job, if any
+	RawMessage Reason        `json:"-"`          // the codes that Message is rendered from
 }
 
 // TaskOutcome is the prediction for one task.
 type TaskOutcome struct {
 	Task string
 	Totals
-	Summary     string       // human-readable totals, such as "1 not placed, 3 moved"
-	Reasons     []string     `json:",omitempty"` // human-readable form of Preempted and Explanation
-	From        []NodeCount  `json:",omitempty"` // source nodes, sorted by instance count
-	To          []NodeCount  `json:",omitempty"` // destination nodes
-	Preempted   []Reason     `json:",omitempty"` // a sample of the preempted instances and the jobs preempting them
-	Explanation *Explanation `json:",omitempty"` // why some instances are missing
+	Summary      string       // human-readable totals, such as "1 not placed, 3 moved"
+	Reasons      []string     `json:",omitempty"` // human-readable form of Preempted and Explanation
+	From         []NodeCount  `json:",omitempty"` // source nodes, sorted by instance count
+	To           []NodeCount  `json:",omitempty"` // destination nodes
+	Preempted    []string     `json:",omitempty"` // a sample of the preempted instances and the jobs preempting them
+	RawPreempted []Reason     `json:"-"`          // the codes that Preempted is rendered from
+	Explanation  *Explanation `json:",omitempty"` // why some instances are missing
 }
 
 // NodeOutcome describes a node's resource usage before and after the change.

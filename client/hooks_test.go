@@ -293,7 +293,7 @@ func TestAgentCrashWithHooks(t *testing.T) {
 						fall()
 					}
 					w.after(30 * time.Second)
-					if st := w.wantPhase(id, 0, api.PhaseComplete); !strings.HasPrefix(st.Message, "stopped") {
+					if st := w.wantPhase(id, 0, api.PhaseComplete); !strings.HasPrefix(string(st.Message), "stopped") {
 						t.Errorf("unexpected final status: %+v", st)
 					}
 					w.wantCount(0)

@@ -128,7 +128,7 @@ func runProbe(isDefault bool, diagnose portDiagnosis, connect func() string) (fa
 		return ""
 	}
 	problem, _ := diagnose()
-	return cmp.Or(problem, failure)
+	return cmp.Or(string(problem), failure)
 }
 
 // portDiagnosis returns the diagnosis for the port of check c. Unlike this method, it may be called on any goroutine.

@@ -45,7 +45,7 @@ func TestRealFullDisk(t *testing.T) {
 		w.after(10 * time.Second)
 		said := 0
 		for _, id := range more {
-			if st := w.s.status(id); strings.Contains(st.Message, "no space left on device") {
+			if st := w.s.status(id); strings.Contains(string(st.Message), "no space left on device") {
 				said++
 			} else if st.Phase != api.PhaseRunning {
 				t.Errorf("on a full disk an instance is reported as %+v", st)

@@ -47,7 +47,7 @@ func (c *Client) awaitSecrets(ctx context.Context, r *startRequest) (*rpc.Secret
 		}
 		if failures == 0 && ctx.Err() == nil {
 			c.logWaitingForSecrets(r.main, err)
-			r.progress(api.NewReason(api.ReasonAwaitSecrets))
+			r.progress(string(api.NewReason(api.ReasonAwaitSecrets)))
 		}
 		if !signal.Pause(ctx, retryDelay(failures)) {
 			return nil, ctx.Err()

@@ -77,13 +77,14 @@ func (r *runner) migrateData(a *instance.Allocation) {
 	a.Data = instance.DataFetching
 	ctx, cancel := context.WithCancel(r.calls)
 	r.cancels[ref] = cancel
+	progress := r.progress(ref)
 	migration := &migrate.Migration{
 		Dir: r.c.dir.allocation(id), Previous: previous, MountPath: t.EphemeralDisk.Destination,
 		Required: t.EphemeralDisk.Move == api.DiskMoveMust,
 		Fetch: func(ctx context.Context, previous api.ID, taken bool) (io.ReadCloser, error) {
 			return r.c.link.fetch(ctx, rpc.FetchRequest{Allocation: ref.ID, Previous: previous, Copied: taken})
 		},
-		Progress: r.progress(ref),
+		Progress: func(why api.Reason) { progress(string(why)) },
 	}
 	r.c.streams.transfers.Add(1)
 	r.ops.Go(func() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 // firstRun returns a message that tells the user when or how a periodic or parameterized job will first run.
@@ -125,7 +126,7 @@ func addSchedule(b *block, status *api.JobStatus) {
 	if at := j.Launched; at != nil && (at.Note != "" || l != nil && len(l.Children) > 0) {
 		note := ""
 		if at.Note != "" {
-			note = ", not started: " + at.Note
+			note = ", not started: " + wording.Reason(at.Note)
 		}
 		b.add("Last run", "%s%s", j.Periodic.Local(at.Time), note)
 	}

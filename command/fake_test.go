@@ -496,7 +496,7 @@ func (c *fakeCluster) StopJob(_ context.Context, name string, _ api.StopRequest,
 		}
 	}
 	c.touch()
-	return e.View(c.text), nil
+	return e.View(c.text, wording.Reason), nil
 }
 
 func (c *fakeCluster) PurgeJob(_ context.Context, name string, w api.WriteMeta) error {
@@ -957,7 +957,7 @@ func (c *fakeCluster) StopAllocation(_ context.Context, id string, _ api.StopReq
 	defer c.mu.Unlock()
 	c.requests[w.RequestID] = w
 	e := &api.Evaluation{ID: c.mint(), Cause: api.CauseAllocStop, Status: api.EvalPending}
-	return e.View(c.text), nil
+	return e.View(c.text, wording.Reason), nil
 }
 
 func (c *fakeCluster) Exec(ctx context.Context, id string, r api.ExecRequest) (io.ReadWriteCloser, error) {
@@ -1106,7 +1106,7 @@ func (c *fakeCluster) ListEvaluations(_ context.Context, q api.Query) ([]*api.Ev
 func (c *fakeCluster) evaluations() []*api.EvaluationView {
 	var out []*api.EvaluationView
 	for _, e := range slices.Backward(c.evals) {
-		out = append(out, e.View(c.text))
+		out = append(out, e.View(c.text, wording.Reason))
 	}
 	return out
 }

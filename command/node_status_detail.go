@@ -128,7 +128,7 @@ func printNode(s *session, f format, n *api.NodeView) {
 	}
 	b.add("Version", "%s", n.Version)
 	b.add("Status", "%s", n.Status)
-	b.addIf("Reason", n.StatusReason)
+	b.addIf("Reason", wording.Reason(n.StatusReason))
 	b.add("Since", "%s", f.ago(n.StatusAt))
 	b.add("Eligibility", "%s", eligibilityText(f, n))
 	if n.Drain != nil {

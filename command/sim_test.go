@@ -89,7 +89,7 @@ func TestSim(t *testing.T) {
 
 	c.sim = &api.Simulation{Totals: api.Totals{Stopped: 2}, Jobs: make([]api.JobOutcome, 25)}
 	for i := range c.sim.Jobs {
-		c.sim.Jobs[i] = api.JobOutcome{Name: "j", Message: "the scheduler panicked",
+		c.sim.Jobs[i] = api.JobOutcome{Name: "j", RawMessage: api.TextReason("the scheduler panicked"),
 			Tasks: []api.TaskOutcome{{Task: "j", Totals: api.Totals{Stopped: 1}}}}
 	}
 	p = newTerminal(t, c)

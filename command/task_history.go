@@ -101,7 +101,7 @@ func printHistory(s *session, f format, history []*api.Revision, diffs bool) {
 		case r.Job.Version == 1:
 			s.print("first version\n")
 		case r.Job.IsRestart():
-			s.print(fmt.Sprintf("%s%s, no other changes\n", r.Job.Origin, byUser(r.Job.SubmittedBy)))
+			s.print(fmt.Sprintf("%s%s, no other changes\n", wording.Reason(r.Job.Origin), byUser(r.Job.SubmittedBy)))
 		case r.Diff == nil:
 			s.print("cannot compare: the previous version was deleted\n")
 		case r.Diff.Kind == api.DiffNone:
@@ -124,7 +124,8 @@ func byUser(who string) string {
 func versionSource(f format, j *api.Job) string {
 	text := wording.Reason(j.Provenance())
 	if sc := j.Scaled; sc != nil {
-		text = strings.TrimPrefix(text+"; "+fmt.Sprintf("scaled %s%s, %s", sc.What, byUser(sc.By), f.ago(sc.At)), "; ")
+		scaled := fmt.Sprintf("scaled %s%s, %s", wording.Reason(sc.What), byUser(sc.By), f.ago(sc.At))
+		text = strings.TrimPrefix(text+"; "+scaled, "; ")
 	}
 	if j.Stable {
 		text = strings.TrimPrefix(text+"; stable", "; ")

@@ -28,7 +28,7 @@ func someForecast() *api.Forecast {
 			Tasks: []api.TaskForecast{{
 				Task: "web", Effect: api.EffectDestructive, Wanted: 4, Replace: 3,
 				RollOut: next.Tasks[0].RollOut(api.JobService, 3, api.OrderStopFirst),
-				Gap:     &api.Gap{Instances: 1, Reason: api.NewReason(api.ReasonOrderNoRoom)},
+				Gap:     &api.Gap{Instances: 1, RawReason: api.NewReason(api.ReasonOrderNoRoom)},
 				Nodes:   []api.NodeCount{{Node: "n1", Count: 2}, {Node: "n2", Count: 1}},
 				Explanation: &api.Explanation{
 					Task:   "web",

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 func newTaskStatus(m *Meta) *command {
@@ -134,7 +135,7 @@ func printJob(s *session, f format, status *api.JobStatus, used usage) {
 	if e := status.Evaluation; e != nil && !j.Stopped {
 		lines := explainAt(e.Explanations, f.now)
 		if e.Status == api.EvalFailed {
-			lines = append(lines, "The scheduler failed: "+printable(e.Message))
+			lines = append(lines, "The scheduler failed: "+printable(wording.Reason(e.Message)))
 		}
 		if len(lines) > 0 {
 			s.section("Not placed")

@@ -193,7 +193,7 @@ func volumeMoveText(m *api.VolumeMove) string {
 	case m.Stage == api.MoveSwitched:
 		return "copied, waiting for " + m.FromName + " to delete the original"
 	case m.Stage == api.MoveReverting:
-		return "failed (" + m.Failure + "), waiting for " + m.ToName + " to delete the copy"
+		return "failed (" + wording.Reason(m.Failure) + "), waiting for " + m.ToName + " to delete the copy"
 	case m.Total == 0:
 		return "copying"
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 // checkDeployment checks the deployment for the version being monitored. It sets hasDeadline if the caller should wait
@@ -16,7 +17,7 @@ func (c *runCondition) checkDeployment() outcome {
 	case d.Version > c.version && d.Automatic && d.Before == c.version:
 		return unmetOutcome(fmt.Sprintf("job %q version %d failed and was replaced by version %d", c.name, c.version,
 			d.Version),
-			printable(c.status.Job.Origin))
+			printable(wording.Reason(c.status.Job.Origin)))
 	case d.Version != c.version:
 		return outcome{}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/logmerge"
+	"cube/api/wording"
 )
 
 // runCondition is met when all instances of a given job version are healthy or, for batch jobs, complete. Instance
@@ -107,7 +108,8 @@ func (c *runCondition) check(now time.Time) outcome {
 	case c.status.Summary.Status == api.JobFailed:
 		return c.failed()
 	case e != nil && e.Status == api.EvalFailed:
-		return unmetOutcome(fmt.Sprintf("the scheduler failed to evaluate job %q", c.name), printable(e.Message))
+		return unmetOutcome(fmt.Sprintf("the scheduler failed to evaluate job %q", c.name),
+			printable(wording.Reason(e.Message)))
 	}
 	instances := c.checkInstances(now)
 	// If the update is already known to be stuck, there is no need to wait for the deployment's deadline.

@@ -82,8 +82,8 @@ func nodeLess(a, b nodeKey) bool {
 // messages contains an allocation's messages. Most allocations have none.
 type messages struct {
 	id      api.ID
-	message string // message from the latest status update
-	reason  string // why the allocation was stopped
+	message api.Reason // message from the latest status update
+	reason  api.Reason // why the allocation was stopped
 }
 
 type allocationTables struct {
@@ -279,8 +279,8 @@ func (t *tables) persistAllocations(k *snapshotWriter) {
 		k.Varint(a.reloadedAt)
 		k.Uint8(uint8(a.routing))
 		text := t.messages(a.id)
-		k.String(text.message)
-		k.String(text.reason)
+		k.String(string(text.message))
+		k.String(string(text.reason))
 		ports := t.ports.of(a.id)
 		k.Uvarint(uint64(len(ports)))
 		for _, b := range ports {
@@ -306,7 +306,7 @@ func (l *loader) restoreAllocation(r *reader) {
 			skipShutdownDelay: r.Bool()},
 		phase: api.Phase(r.Uint8()), health: api.HealthStatus(r.Uint8()), failure: api.Failure(r.Uint8()),
 		signal: r.Uint8(), reloading: r.Bool(), reloadedAt: r.Varint(), routing: api.RoutingState(r.Uint8())}
-	text := messages{id: a.id, message: r.String(), reason: r.String()}
+	text := messages{id: a.id, message: api.Reason(r.String()), reason: api.Reason(r.String())}
 	const boundSize = 5
 	ports := wire.Slice[binding](r.Count(boundSize))
 	for i := range ports {

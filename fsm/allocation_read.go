@@ -122,18 +122,25 @@ func (s *Snapshot) AllocationStatusOf(id api.ID) (api.AllocationStatus, bool) {
 		FinishedAt: a.finished}, true
 }
 
-// Allocation returns the API representation of an allocation.
+// AllocationReasons returns an allocation's latest status message, and why it was stopped. Either can be empty.
+func (s *Snapshot) AllocationReasons(id api.ID) (message, stop api.Reason) {
+	m := s.messages(id)
+	return m.message, m.reason
+}
+
+// Allocation returns the API representation of an allocation, without the fields that are in English. The caller
+// renders those from AllocationReasons.
 func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 	a, ok := s.allocations.get(id)
 	if !ok {
 		return nil, false
 	}
-	job, task, text := s.names[a.job], s.names[a.task], s.messages(id)
+	job, task := s.names[a.job], s.names[a.task]
 	out := &api.Allocation{
 		ID: s.text.Format(id), Name: api.InstanceName(job, task, a.slot), Job: job, Task: task, Slot: int(a.slot),
-		JobVersion: uint64(a.version), NodeID: s.names[a.node], Desired: a.desired, DesiredReason: text.reason,
+		JobVersion: uint64(a.version), NodeID: s.names[a.node], Desired: a.desired,
 		Phase: a.phase, Health: a.health,
-		Restarts: int(a.restarts), Signal: int(a.signal), OOM: a.failure == api.FailureOOM, Message: text.message,
+		Restarts: int(a.restarts), Signal: int(a.signal), OOM: a.failure == api.FailureOOM,
 		Disconnected: s.disconnectionOf(&a),
 		Ports:        s.Ports(id), Devices: s.Claims(id), Volumes: s.volumesOf(&a), Resources: a.held,
 		CreatedAt:  time.Unix(0, a.createdAt).UTC(),

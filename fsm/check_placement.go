@@ -2,31 +2,31 @@ package fsm
 
 import (
 	"cmp"
-	"fmt"
+	"strconv"
 
 	"cube/api"
 )
 
 // checkPlacement checks a placement against the current state, which includes the plan's earlier placements. It returns
 // the task's handle, or the reason for rejecting the placement.
-func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) (task uint32, reason string) {
+func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) (task uint32, reason api.Reason) {
 	current := &j.versions[0]
 	if current.job.Stopped {
-		return 0, "the job is stopped"
+		return 0, api.NewReason(api.ReasonRejectJobStopped)
 	}
 	planned := j.version(p.Version)
 	if planned == nil || planned.job.Task(p.Task) == nil {
-		return 0, fmt.Sprintf("the task does not exist in job version %d", p.Version)
+		return 0, api.NewReason(api.ReasonRejectNoTask, p.Version)
 	}
 	if planned.job.AwaitsRelease(p.Task) {
-		return 0, "the release step has not succeeded"
+		return 0, api.NewReason(api.ReasonRejectUnreleased)
 	}
 	task, known := s.handles[p.Task]
 	if !known || p.Slot >= current.count(task) {
-		return 0, "the task no longer needs this slot"
+		return 0, api.NewReason(api.ReasonRejectSlotUnneeded)
 	}
 	if current.job.Type.Completes() && s.completed(j, p.Version, task, p.Slot) {
-		return 0, "the slot has already completed"
+		return 0, api.NewReason(api.ReasonRejectSlotComplete)
 	}
 	if reason := s.checkSlot(j, task, p, stops); reason != "" {
 		return 0, reason
@@ -48,14 +48,14 @@ func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) 
 // checkSlot ensures that a slot has at most one live allocation, plus at most one live replacement. If p.Beside is
 // true, the new allocation runs alongside the one it replaces. Otherwise, it can only replace an allocation that is
 // stopping.
-func (s *state) checkSlot(j *job, task uint32, p *api.Placement, stops map[api.ID]bool) string {
+func (s *state) checkSlot(j *job, task uint32, p *api.Placement, stops map[api.ID]bool) api.Reason {
 	var holder allocation
 	for _, a := range s.allocations.ofSlot(j.handle, task, p.Slot) {
 		if !a.live() {
 			continue
 		}
 		if holder.id != 0 {
-			return "the slot already has an instance and a replacement"
+			return api.NewReason(api.ReasonRejectSlotFull)
 		}
 		holder = a
 	}
@@ -63,45 +63,45 @@ func (s *state) checkSlot(j *job, task uint32, p *api.Placement, stops map[api.I
 	case holder.id == 0:
 		if old, ok := s.allocations.get(p.Replaces); ok &&
 			(old.job != j.handle || old.task != task || old.slot != p.Slot) {
-			return "the allocation being replaced belongs to another slot"
+			return api.NewReason(api.ReasonRejectOtherSlot)
 		}
 	case holder.id != p.Replaces:
-		return fmt.Sprintf("the slot is already used by allocation %s", s.text.Format(holder.id))
+		return api.NewReason(api.ReasonRejectSlotTaken, s.text.Format(holder.id))
 	case !p.Beside && !stops[holder.id] && holder.desired != api.DesiredStop:
-		return fmt.Sprintf("the slot is still used by allocation %s, which is not stopping", s.text.Format(holder.id))
+		return api.NewReason(api.ReasonRejectNotStopping, s.text.Format(holder.id))
 	}
 	return ""
 }
 
 // checkNode returns a rejection reason if the node cannot run the instance.
-func (s *state) checkNode(p *api.Placement, j *api.Job, task *api.Task) string {
+func (s *state) checkNode(p *api.Placement, j *api.Job, task *api.Task) api.Reason {
 	n, ok := s.nodes.get(p.Node)
 	switch {
 	case !ok:
-		return "the node no longer exists"
+		return api.NewReason(api.ReasonRejectNoNode)
 	case !n.node.Ready():
-		return "the node is not ready or not eligible"
+		return api.NewReason(api.ReasonRejectNodeUnready)
 	case p.Held.CPU < 0 || p.Held.Memory < 0 || p.Held.Disk < 0:
-		return "the requested resources are negative"
+		return api.NewReason(api.ReasonRejectNegative)
 	case len(p.Ports) > 255:
-		return "the placement requests more than 255 ports"
+		return api.NewReason(api.ReasonRejectManyPorts)
 	}
 	if free := n.node.Resources.Sub(n.held); !p.Held.Fits(free) {
 		name, wanted, seen := p.Held.Shortfall(free)
-		return fmt.Sprintf("not enough %s on the node (%s requested, %s free)", name, wanted, seen)
+		return api.NewReason(api.ReasonRejectNoRoom, name, wanted, seen)
 	}
 	for i, port := range p.Ports {
 		switch {
 		case !isPort(port.Host) || port.To < 0 || port.To > 65535:
-			return fmt.Sprintf("port %q is invalid", port.Label)
+			return api.NewReason(api.ReasonRejectBadPort, strconv.Quote(port.Label))
 		case s.ports.isHeld(n.handle, uint16(port.Host)):
-			return fmt.Sprintf("port %d is in use on the node", port.Host)
+			return api.NewReason(api.ReasonRejectPortHeld, port.Host)
 		case s.ports.isQuarantined(n.handle, uint16(port.Host)):
-			return fmt.Sprintf("port %d is in use by another program", port.Host)
+			return api.NewReason(api.ReasonRejectPortForeign, port.Host)
 		}
 		for _, other := range p.Ports[:i] {
 			if other.Host == port.Host && task.IsUDP(other.Label) == task.IsUDP(port.Label) {
-				return fmt.Sprintf("the placement requests port %d twice", port.Host)
+				return api.NewReason(api.ReasonRejectPortTwice, port.Host)
 			}
 		}
 	}
@@ -125,6 +125,6 @@ func (s *state) place(j *job, task uint32, evaluation api.ID, p *api.Placement) 
 	}
 }
 
-func rejection(job string, p *api.Placement, reason string) api.Rejection {
+func rejection(job string, p *api.Placement, reason api.Reason) api.Rejection {
 	return api.Rejection{Job: job, Task: p.Task, Slot: p.Slot, Node: p.Node, Reason: reason}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 func TestPlacementIsChecked(t *testing.T) {
@@ -77,7 +78,7 @@ func TestPlacementIsChecked(t *testing.T) {
 				return
 			}
 			equal(t, "accepted", r.Accepted, 0)
-			if len(r.Rejections) != 1 || !strings.Contains(r.Rejections[0].Reason, tc.reason) {
+			if len(r.Rejections) != 1 || !strings.Contains(wording.Reason(r.Rejections[0].Reason), tc.reason) {
 				t.Fatalf("rejections: %+v, want %q", r.Rejections, tc.reason)
 			}
 		})

@@ -44,7 +44,7 @@ func (s *state) commitJob(base uint64, p *api.JobPlan, r *Result) {
 		for i := range p.Placements {
 			r.Rejections = append(
 				r.Rejections,
-				rejection(p.Job, &p.Placements[i], "the job has changed since the plan was made"),
+				rejection(p.Job, &p.Placements[i], api.NewReason(api.ReasonRejectJobChanged)),
 			)
 		}
 	} else {

@@ -84,7 +84,7 @@ func TestExplanationsAreBounded(t *testing.T) {
 	c := newCluster(t)
 	c.register(testJob("web", api.JobService, 1))
 	p := c.plan("web", api.EvalBlocked)
-	x := api.Explanation{Task: "web", Wanted: 1, Nodes: 9, Note: strings.Repeat("é", 5000)}
+	x := api.Explanation{Task: "web", Wanted: 1, Nodes: 9, Note: api.Reason(strings.Repeat("é", 5000))}
 	for range 100 {
 		x.Filters = append(
 			x.Filters,
@@ -140,8 +140,8 @@ func TestPreemption(t *testing.T) {
 		row, _ := c.m.Snapshot().Row(id)
 		equal(t, "desired of "+row.Job, row.Desired, want)
 	}
-	a, _ := c.m.Snapshot().Allocation(low)
-	equal(t, "the reason", a.DesiredReason, "gives way to web")
+	_, why := c.m.Snapshot().AllocationReasons(low)
+	equal(t, "the reason", why, "gives way to web")
 	told := c.m.Snapshot().Timeline("low")
 	last := told[len(told)-1]
 	equal(t, "what its timeline tells last", fmt.Sprint(last.Type, ": ", last.Detail), "stopping: gives way to web")

@@ -142,13 +142,13 @@ func (s *state) deleteClaims(owner api.ID) {
 }
 
 // checkDevices returns a rejection reason if the placement's devices are unavailable.
-func (s *state) checkDevices(n *api.Node, held []deviceUse, task *api.Task, p *api.Placement) string {
+func (s *state) checkDevices(n *api.Node, held []deviceUse, task *api.Task, p *api.Placement) api.Reason {
 	if len(task.Devices) == 0 && len(p.Devices) == 0 {
 		return ""
 	}
-	return n.CheckDeviceClaims(task.Devices, p.Devices, func(id string) int {
+	return api.TextReason(n.CheckDeviceClaims(task.Devices, p.Devices, func(id string) int {
 		return api.WholeDevice - int(heldOf(held, s.handles[id]))
-	})
+	}))
 }
 
 // Claims returns the devices assigned to the given allocation, in the order the placement listed them.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 // deviceNode returns a node with one device group per argument, in the format type:model:id,id.
@@ -98,7 +99,7 @@ func TestDeviceClaimsAreChecked(t *testing.T) {
 				equals(t, "claims", c.m.Snapshot().Claims(c.live("web")[0]), tc.claims)
 				return
 			}
-			if len(r.Rejections) != 1 || !strings.Contains(r.Rejections[0].Reason, tc.reason) {
+			if len(r.Rejections) != 1 || !strings.Contains(wording.Reason(r.Rejections[0].Reason), tc.reason) {
 				t.Fatalf("rejections: %+v, want %q", r.Rejections, tc.reason)
 			}
 		})

@@ -22,7 +22,8 @@ func (b *SetEligibility) apply(s *state, _ string) Result {
 			"node %s is being drained. To cancel the drain, run 'cube node drain -cancel %s'", old.Name, old.Name))
 	}
 	changed := s.withEligibility(old, !b.Ineligible, b.Reason)
-	event := api.Event{Type: api.EventEligible, Node: b.Node, By: s.by, Detail: b.Reason}
+	// The user's text is not wrapped in a TextReason. It reads as an unknown code, which is displayed as is.
+	event := api.Event{Type: api.EventEligible, Node: b.Node, By: s.by, Detail: api.Reason(b.Reason)}
 	if b.Ineligible {
 		event.Type = api.EventIneligible
 	}

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 func TestNoMissedWakeUps(t *testing.T) {
@@ -179,7 +180,7 @@ func TestEvaluationWakesAtItsTime(t *testing.T) {
 	wait()
 	e := c.m.Snapshot().Open("web")
 	equal(t, "it says until when", e.WakeAt.UnixNano(), due)
-	equal(t, "people see it", e.View(c.m.Snapshot().Text()).WakeAt.UnixNano(), due)
+	equal(t, "people see it", e.View(c.m.Snapshot().Text(), wording.Reason).WakeAt.UnixNano(), due)
 
 	c.report(other[0], api.PhaseFailed) // frees resources
 	equals(t, "runnable", c.runnable(), []string{"other"})

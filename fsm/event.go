@@ -122,7 +122,7 @@ func (s *state) emitKilled(a *allocation, before, message api.Reason) {
 	}
 	// The event omits the number of kills, so that the timeline can merge repeated kills into one entry.
 	if args := api.ReasonParts(kill)[0].Args; len(args) == 2 {
-		s.emit(s.eventOf(api.EventKilled, a, args[1]))
+		s.emit(s.eventOf(api.EventKilled, a, api.Reason(args[1])))
 	}
 }
 

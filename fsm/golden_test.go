@@ -122,7 +122,7 @@ func healthStory(t failer) *cluster {
 	for i, h := range []api.HealthStatus{api.HealthUnknown, api.HealthHealthy, api.HealthUnhealthy,
 		api.HealthUnhealthy} {
 		c.report(ids[i], api.PhaseRunning, health(h),
-			func(st *api.AllocationStatus) { st.Message = "check web: " + h.String() })
+			func(st *api.AllocationStatus) { st.Message = api.Reason("check web: " + h.String()) })
 	}
 	c.report(ids[4], api.PhaseFailed, health(api.HealthUnhealthy),
 		func(st *api.AllocationStatus) { st.Failure = api.FailureCheck })

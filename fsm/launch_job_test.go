@@ -85,7 +85,7 @@ func TestSkippedLaunches(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1")
 	c.register(periodicJob("backup", func(p *api.Periodic) { p.ProhibitOverlap = true }))
-	note := func(r Result) string {
+	note := func(r Result) api.Reason {
 		t.Helper()
 		if r.Err != nil || len(r.Registered) > 0 {
 			t.Fatalf("launched: %+v", r)

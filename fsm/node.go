@@ -107,7 +107,7 @@ func (s *state) putNode(n nodeRow) {
 }
 
 // withStatus returns a copy of n with the node's status updated.
-func (s *state) withStatus(n nodeRow, to api.NodeStatus, reason string) nodeRow {
+func (s *state) withStatus(n nodeRow, to api.NodeStatus, reason api.Reason) nodeRow {
 	changed := *n.node
 	if changed.Status != to {
 		changed.StatusAt = time.Unix(0, s.now).UTC()

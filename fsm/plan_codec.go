@@ -71,7 +71,7 @@ func (w *planWriter) jobPlan(p *api.JobPlan) error {
 		return fmt.Errorf("the plan for job %q has invalid status %q", p.Job, p.Status)
 	}
 	w.Uint8(uint8(status))
-	w.String(p.Message)
+	w.String(string(p.Message))
 	w.Bool(len(p.Explanations) > 0)
 	if len(p.Explanations) > 0 {
 		explanations, err := json.Marshal(p.Explanations)
@@ -86,7 +86,7 @@ func (w *planWriter) jobPlan(p *api.JobPlan) error {
 	last := api.ID(0)
 	for _, stop := range p.Stops {
 		w.Varint(int64(stop.Allocation - last))
-		w.name(stop.Reason)
+		w.name(string(stop.Reason))
 		last = stop.Allocation
 	}
 	w.Uvarint(uint64(len(p.InPlace)))
@@ -151,7 +151,7 @@ func (w *planWriter) preemptions(list []api.Preemption) {
 	for _, x := range list {
 		w.Uvarint(uint64(x.Allocation))
 		w.name(x.Job)
-		w.name(x.Reason)
+		w.name(string(x.Reason))
 	}
 }
 
@@ -223,7 +223,7 @@ func (r *planReader) jobPlan(p *api.JobPlan) {
 	} else {
 		r.Fail("invalid status %d", status)
 	}
-	p.Message = r.String()
+	p.Message = api.Reason(r.String())
 	if r.Bool() {
 		r.json(&p.Explanations)
 	}
@@ -233,7 +233,7 @@ func (r *planReader) jobPlan(p *api.JobPlan) {
 	last := api.ID(0)
 	for i := range p.Stops {
 		last += api.ID(r.Varint())
-		p.Stops[i] = api.Stop{Allocation: last, Reason: r.name()}
+		p.Stops[i] = api.Stop{Allocation: last, Reason: api.Reason(r.name())}
 	}
 	p.InPlace = wire.Slice[api.ID](r.Count(1))
 	last = 0
@@ -303,7 +303,7 @@ func (r *planReader) preemptions() []api.Preemption {
 	const size = 3
 	out := wire.Slice[api.Preemption](r.Count(size))
 	for i := range out {
-		out[i] = api.Preemption{Allocation: api.ID(r.Uvarint()), Job: r.name(), Reason: r.name()}
+		out[i] = api.Preemption{Allocation: api.ID(r.Uvarint()), Job: r.name(), Reason: api.Reason(r.name())}
 	}
 	return out
 }

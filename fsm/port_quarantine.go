@@ -120,14 +120,14 @@ func (t *portTables) persistQuarantines(k *snapshotWriter) {
 		k.Bool(q.expired)
 		k.Varint(int64(q.wait))
 		k.Varint(q.until)
-		k.String(q.holder)
+		k.String(string(q.holder))
 		k.row()
 	}
 }
 
 func (s *state) restoreQuarantine(r *reader) {
 	q := quarantine{node: s.handle(r), port: r.Uint16(), expired: r.Bool(), wait: time.Duration(r.Varint()),
-		until: r.Varint(), holder: r.String()}
+		until: r.Varint(), holder: api.Reason(r.String())}
 	if r.Err == nil {
 		s.ports.quarantine.Set(q)
 		s.ports.expiry.Set(q)

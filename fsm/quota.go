@@ -76,7 +76,7 @@ func (s *state) chargeQuota(j *job, held api.Resources, by int64) {
 }
 
 // checkQuota returns a rejection reason if the placement exceeds its namespace's quota.
-func (s *state) checkQuota(j *job, p *api.Placement) string {
+func (s *state) checkQuota(j *job, p *api.Placement) api.Reason {
 	row, ok := s.quotas.get(api.NamespaceOf(j.name))
 	if !ok || row.Fits(p.Held) {
 		return ""

@@ -136,7 +136,7 @@ func TestRestartErrors(t *testing.T) {
 	c.refusedSaying(api.CodeNotFound, "instance logger[0] not found", ask("logger", "", 0))
 	c.run("logger", 1, "n1")
 	c.ok(ask("logger", "", 0))
-	if words := c.m.Snapshot().Job("logger").Origin; !strings.Contains(words, "logger[0]") {
+	if words := c.m.Snapshot().Job("logger").Origin; !strings.Contains(string(words), "logger[0]") {
 		t.Fatal(words)
 	}
 }

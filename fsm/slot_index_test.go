@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 func TestReplacementTakesSlot(t *testing.T) {
@@ -38,7 +39,8 @@ func TestReplacementTakesSlot(t *testing.T) {
 	b, _ := s.Allocation(c.live("web")[1])
 	equal(t, "replaced by", a.ReplacedBy, b.ID)
 	equal(t, "replaces", b.Replaces, a.ID)
-	equal(t, "reason", a.DesiredReason, "a newer version")
+	_, why := s.AllocationReasons(old)
+	equal(t, "reason", why, "a newer version")
 	held, live, _ := s.NodeHeld("n1")
 	equal(t, "the room is held until the old one is gone", held, oneSize)
 	equal(t, "live", live, 1)
@@ -94,7 +96,7 @@ func TestReplacementStartsFirst(t *testing.T) {
 		live := c.live("web")
 		equal(t, "live", len(live), 2)
 		if r := c.ok(&CommitPlan{Plan: p}).Rejections; len(r) != 1 ||
-			!strings.Contains(r[0].Reason, "already has an instance and a replacement") {
+			!strings.Contains(wording.Reason(r[0].Reason), "already has an instance and a replacement") {
 			t.Fatalf("a third allocation was placed: %v", r)
 		}
 		return c, live[0], live[1]

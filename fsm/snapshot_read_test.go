@@ -46,6 +46,7 @@ func TestPersistAndRestore(t *testing.T) {
 	for row := range s.Rows() {
 		a, _ := s.Allocation(row.ID)
 		b, _ := got.Allocation(row.ID)
+		equal(t, "reasons", got.messages(row.ID), s.messages(row.ID))
 		if fmt.Sprintf("%+v", deref(a)) != fmt.Sprintf("%+v", deref(b)) {
 			t.Fatalf("got %+v, want %+v", b, a)
 		}

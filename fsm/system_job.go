@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"fmt"
-
 	"cube/api"
 )
 
@@ -38,17 +36,17 @@ func (s *state) nodeUnavailable() {
 
 // checkNodeSlot ensures that each slot in a system job is tied to a single node. All allocations in the slot must be on
 // the same node, and the task must have no other slot on that node.
-func (s *state) checkNodeSlot(j *job, task uint32, p *api.Placement) (reason string) {
+func (s *state) checkNodeSlot(j *job, task uint32, p *api.Placement) (reason api.Reason) {
 	node, _ := s.nodes.get(p.Node)
 	if id := s.allocations.newest(j.handle, task, p.Slot); id != 0 {
 		if a, _ := s.allocations.get(id); a.node != node.handle {
-			return "the slot belongs to another node"
+			return api.NewReason(api.ReasonRejectOtherNode)
 		}
 		return ""
 	}
 	s.eachOfNode(node.handle, 0, func(a allocation) bool {
 		if a.job == j.handle && a.task == task {
-			reason = fmt.Sprintf("the node is already assigned slot %d for this task", a.slot)
+			reason = api.NewReason(api.ReasonRejectNodeHasSlot, a.slot)
 		}
 		return reason == ""
 	})

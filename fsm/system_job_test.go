@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 // causes returns the causes of a job's evaluations, newest first.
@@ -99,7 +100,7 @@ func TestSystemJobSlotBelongsToNode(t *testing.T) {
 		p := c.plan("logger", api.EvalComplete)
 		c.put(p, slot, node)
 		r := c.ok(&CommitPlan{Plan: p})
-		if len(r.Rejections) != 1 || r.Rejections[0].Reason != says {
+		if len(r.Rejections) != 1 || wording.Reason(r.Rejections[0].Reason) != says {
 			t.Fatalf("slot %d on %s: %v, want %q", slot, node, r.Rejections, says)
 		}
 	}

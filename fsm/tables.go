@@ -53,7 +53,7 @@ type tableSchema struct {
 	// isolate gives c, a shallow copy of t, its own trees. It is nil if there are none, or if another entry does so.
 	isolate func(c, t *tables)
 
-	section uint8                              // tag in snapshot files, which must never change; 0 if the table is derived from others
+	section uint8                              // permanent tag in snapshot files; 0 if the table is derived
 	persist func(t *tables, k *snapshotWriter) // writes all rows
 	restore func(l *loader, r *reader)         // reads one row, and can rely on the tables that are listed earlier
 }

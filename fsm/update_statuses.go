@@ -114,7 +114,7 @@ func encodeReports(reports []NodeReport) []byte {
 			lastStart = st.StartedAt
 		}
 		for i := range r.Statuses {
-			w.String(r.Statuses[i].Message)
+			w.String(string(r.Statuses[i].Message))
 		}
 	}
 	return w.B
@@ -151,7 +151,7 @@ func decodeReports(raw []byte) ([]NodeReport, error) {
 			statuses[k].FinishedAt = lastStart + r.Varint()
 		}
 		for k := range statuses {
-			statuses[k].Message = r.String()
+			statuses[k].Message = api.Reason(r.String())
 		}
 		reports[i].Statuses = statuses
 	}

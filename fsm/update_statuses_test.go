@@ -12,7 +12,7 @@ func TestStatusOnlyMovesForward(t *testing.T) {
 		name    string
 		status  api.AllocationStatus // the stored status has Seq 5 and is running after one restart
 		phase   api.Phase
-		message string
+		message api.Reason
 	}{
 		{"a newer message", api.AllocationStatus{Seq: 6, Restarts: 1, Phase: api.PhaseRunning, Message: "new"},
 			api.PhaseRunning, "new"},

@@ -8,7 +8,7 @@ import (
 // always retained while it has live allocations.
 
 // checkVolumes returns a rejection reason if the task cannot use the node's volumes.
-func (t *tables) checkVolumes(n *api.Node, node uint32, j *api.Job, task *api.Task) string {
+func (t *tables) checkVolumes(n *api.Node, node uint32, j *api.Job, task *api.Task) api.Reason {
 	if len(task.Volumes) == 0 {
 		return ""
 	}

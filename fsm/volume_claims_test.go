@@ -25,7 +25,7 @@ func (c *cluster) volumeNodes(ids ...string) {
 }
 
 // try places an instance and returns why the placement was rejected, or "" if it was accepted.
-func (c *cluster) try(job string, slot uint32, node string) string {
+func (c *cluster) try(job string, slot uint32, node string) api.Reason {
 	p := c.plan(job, api.EvalComplete)
 	c.put(p, slot, node)
 	if r := c.ok(&CommitPlan{Plan: p}); len(r.Rejections) > 0 {
@@ -47,7 +47,7 @@ func TestVolumesAreChecked(t *testing.T) {
 	for _, step := range []struct {
 		job, node string
 		slot      uint32
-		want      string
+		want      api.Reason
 	}{
 		{"single", "n2", 0, api.NewReason(api.ReasonVolumeMissing, "data")},
 		{"writer", "n1", 0, api.NewReason(api.ReasonVolumeReadOnly, "const")},

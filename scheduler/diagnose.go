@@ -44,7 +44,7 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 		d.Nodes = append(d.Nodes, nd)
 	}
 	d.Nearest = r.nearest(d.Nodes)
-	d.Advice = r.volumeAdvice(slot)
+	d.RawAdvice = r.volumeAdvice(slot)
 	r.diagnoseQuota(&d, s.Quota(job.Namespace()))
 	return d
 }

@@ -81,7 +81,7 @@ func (r *request) diagnoseQuota(d *api.TaskDiagnosis, q api.QuotaStatus) {
 			n.Failures, n.Score = append(n.Failures, failure), nil
 		}
 	}
-	d.Advice = api.JoinReasons(d.Advice, api.NewReason(api.ReasonRaiseQuota, r.job.Namespace()))
+	d.RawAdvice = api.JoinReasons(d.RawAdvice, api.NewReason(api.ReasonRaiseQuota, r.job.Namespace()))
 }
 
 // reclaimQuota is like reclaimRoom, but frees quota instead of resources on a node.

@@ -118,7 +118,8 @@ func failed(d *api.Deployment) bool {
 
 // waitsFor returns what a replacement is waiting for.
 func (c *reconciler) waitsFor(t *api.Task, s *slot) api.Reason {
-	name, row, state := api.InstanceName(c.job.Name, t.Name, s.number), s.last, s.state
+	var name any = api.InstanceName(c.job.Name, t.Name, s.number) // text or a nested reason
+	row, state := s.last, s.state
 	if s.next == slotStopping {
 		return api.NewReason(api.ReasonAwaitStop, api.NewReason(api.ReasonOldInstance, name))
 	}

@@ -22,7 +22,7 @@ func PlainExplanation(e *api.Explanation) *api.Explanation {
 		return nil
 	}
 	out := *e
-	out.Note = Reason(e.Note)
+	out.Note = PlainReason(e.Note)
 	out.Filters = slices.Clone(e.Filters)
 	for i := range out.Filters {
 		plainResult(&out.Filters[i].FilterResult)
@@ -39,7 +39,7 @@ func PlainExplanation(e *api.Explanation) *api.Explanation {
 // for the task to run there.
 func PlainDiagnosis(d *api.TaskDiagnosis) {
 	d.Limit = volumeLimit(d)
-	d.Advice = Reason(d.Advice)
+	d.Advice = Reason(d.RawAdvice)
 	for i := range d.Nodes {
 		n := &d.Nodes[i]
 		n.Remedy = remedy(n)
@@ -49,4 +49,8 @@ func PlainDiagnosis(d *api.TaskDiagnosis) {
 	}
 }
 
-func plainResult(f *api.FilterResult) { f.Wanted, f.Seen = list(f.Wanted), list(f.Seen) }
+// plainResult is like PlainReason for the lists in f.
+func plainResult(f *api.FilterResult) {
+	f.Wanted = api.Reason(list(f.Wanted))
+	f.Seen = api.Reason(list(f.Seen))
+}

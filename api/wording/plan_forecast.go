@@ -12,7 +12,7 @@ import (
 func PlainForecast(f *api.Forecast) {
 	for i := range f.Jobs {
 		j := &f.Jobs[i]
-		j.Message = Reason(j.Message)
+		j.Message = Reason(j.RawMessage)
 		j.Summary = versionSummary(j)
 		for k := range j.Tasks {
 			plainTaskForecast(&j.Tasks[k])
@@ -22,10 +22,10 @@ func PlainForecast(f *api.Forecast) {
 
 func plainTaskForecast(t *api.TaskForecast) {
 	t.Summary = effects(t)
-	t.Release = Reason(t.Release)
+	t.Release = Reason(t.RawRelease)
 	if t.Gap != nil {
 		t.GapWarning = gapWarning(t)
-		t.Gap.Reason = Reason(t.Gap.Reason)
+		t.Gap.Reason = Reason(t.Gap.RawReason)
 	}
 	if t.Explanation != nil {
 		t.Obstacles = Explanation(t.Explanation, time.Time{})
@@ -47,7 +47,7 @@ func versionSummary(j *api.JobForecast) string {
 
 // gapWarning returns a warning that describes the downtime an update would cause and the reason for it.
 func gapWarning(t *api.TaskForecast) string {
-	why := Reason(t.Gap.Reason)
+	why := Reason(t.Gap.RawReason)
 	if t.Gap.Instances >= t.Wanted {
 		return "Expect downtime: " + t.Task + " will be down until a new instance is ready, because " + why
 	}

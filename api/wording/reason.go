@@ -13,6 +13,10 @@ import (
 // codes are printed as is, along with their arguments.
 func Reason(r api.Reason) string { return strings.Join(reasonTexts(r), "; ") }
 
+// PlainReason renders r for a struct that is both stored and sent to users, such as api.Job. Only use it on a copy that
+// goes into a response. The result has no codes left, and Reason returns its text unchanged.
+func PlainReason(r api.Reason) api.Reason { return api.Reason(Reason(r)) }
+
 // reasonTexts returns the text for each part of r.
 func reasonTexts(r api.Reason) []string { return nestedTexts(r, api.MaxReasonDepth) }
 
@@ -32,8 +36,8 @@ func part(p api.ReasonPart, depth int) string {
 	args := make(arguments, len(p.Args))
 	for i, arg := range p.Args {
 		args[i] = arg
-		if api.IsReason(arg) {
-			args[i] = strings.Join(nestedTexts(arg, depth-1), "; ")
+		if nested, ok := api.AsReason(arg); ok {
+			args[i] = strings.Join(nestedTexts(nested, depth-1), "; ")
 		}
 	}
 	if template, ok := template(p.Code); ok {
@@ -51,7 +55,7 @@ func part(p api.ReasonPart, depth int) string {
 // template returns the text for a code, with placeholders for the arguments.
 func template(code api.ReasonCode) (string, bool) {
 	for _, t := range []map[api.ReasonCode]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts,
-		oneOffTexts} {
+		oneOffTexts, rejectionTexts} {
 		if text, ok := t[code]; ok {
 			return text, true
 		}

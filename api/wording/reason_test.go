@@ -19,7 +19,7 @@ func TestEveryCodeHasOneText(t *testing.T) {
 		found++
 		texts := 0
 		for _, set := range []map[api.ReasonCode]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts,
-			oneOffTexts} {
+			oneOffTexts, rejectionTexts} {
 			if _, ok := set[api.ReasonCode(code)]; ok {
 				texts++
 			}

@@ -2,6 +2,7 @@ package wording
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +22,7 @@ func PlainSimulation(s *api.Simulation) {
 	}
 	for i := range s.Jobs {
 		job := &s.Jobs[i]
-		job.Message = Reason(job.Message)
+		job.Message = Reason(job.RawMessage)
 		for k := range job.Tasks {
 			plainTaskOutcome(&job.Tasks[k])
 		}
@@ -30,11 +31,11 @@ func PlainSimulation(s *api.Simulation) {
 
 func plainTaskOutcome(t *api.TaskOutcome) {
 	t.Summary = taskSummary(&t.Totals)
-	t.Reasons = nil
-	for i := range t.Preempted {
-		t.Preempted[i] = Reason(t.Preempted[i])
-		t.Reasons = append(t.Reasons, t.Preempted[i])
+	t.Preempted = nil
+	for _, why := range t.RawPreempted {
+		t.Preempted = append(t.Preempted, Reason(why))
 	}
+	t.Reasons = slices.Clone(t.Preempted)
 	if more := t.Evicted - len(t.Preempted); more > 0 {
 		t.Reasons = append(t.Reasons, fmt.Sprintf("and %d more", more))
 	}

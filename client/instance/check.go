@@ -121,8 +121,8 @@ func (a *Allocation) CheckStatuses(p *Policy) []api.CheckStatus {
 		check := &p.Checks[i]
 		all[i] = api.CheckStatus{Name: check.Name, Type: check.Type, Every: check.Interval, Health: c.health,
 			Message: c.output}
-		if api.IsReason(c.output) {
-			all[i].Message = wording.Reason(c.output)
+		if r, ok := api.AsReason(c.output); ok {
+			all[i].Message = wording.Reason(r)
 		}
 	}
 	return all

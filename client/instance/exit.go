@@ -74,8 +74,8 @@ func exitReason(x driver.Exit, memory int64) api.Reason {
 // TextReason returns a reason that contains text from a driver or another external source. If the text is already an
 // encoded reason, it is returned unchanged.
 func TextReason(code api.ReasonCode, text string) api.Reason {
-	if text == "" || api.IsReason(text) {
-		return text
+	if r, ok := api.AsReason(text); ok || text == "" {
+		return r
 	}
 	return api.NewReason(code, text)
 }

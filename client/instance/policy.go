@@ -66,7 +66,7 @@ func hasInputs(t *api.Task) bool {
 
 // startPeriod returns for how long after the instance's start the given failure of a check is ignored.
 func (p *Policy) startPeriod(c *api.Check, failure string) time.Duration {
-	if p.DefaultChecks && api.ListensElsewhere(failure) {
+	if r, _ := api.AsReason(failure); p.DefaultChecks && api.ListensElsewhere(r) {
 		return min(c.StartPeriod, elsewhereGrace)
 	}
 	return c.StartPeriod

@@ -114,7 +114,7 @@ func (a *Allocation) adoptInstance(in *driver.Instance, p *Policy, now time.Time
 		a.Exit = nil
 		return
 	}
-	x := driver.Exit{Code: -1, Message: api.NewReason(api.ReasonExitUnseen), FinishedAt: now}
+	x := driver.Exit{Code: -1, Message: string(api.NewReason(api.ReasonExitUnseen)), FinishedAt: now}
 	if in.Exit != nil {
 		x = *in.Exit
 		if x.FinishedAt.IsZero() {
@@ -130,7 +130,7 @@ func (a *Allocation) adoptMissing(p *Policy, now time.Time) {
 		a.Stage = StagePending
 		return
 	}
-	x := driver.Exit{Code: -1, Message: api.NewReason(api.ReasonInstanceGone), FinishedAt: now}
+	x := driver.Exit{Code: -1, Message: string(api.NewReason(api.ReasonInstanceGone)), FinishedAt: now}
 	if a.Exit != nil {
 		x = *a.Exit
 	}

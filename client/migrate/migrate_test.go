@@ -79,7 +79,7 @@ func newTaking(t *testing.T) *taking {
 		t.Fatal(err)
 	}
 	k.Migration = &Migration{
-		Dir: heir, Fetch: k.give, Progress: func(text string) { k.said = append(k.said, wording.Reason(text)) },
+		Dir: heir, Fetch: k.give, Progress: func(r api.Reason) { k.said = append(k.said, wording.Reason(r)) },
 		Previous: []Previous{{Remote: api.PreviousAllocation{Allocation: 7, Node: "n1", NodeName: "n1"}},
 			{Dir: write("6", "here, earlier")}},
 	}

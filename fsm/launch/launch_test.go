@@ -72,7 +72,7 @@ func (w *world) dispatch(parent string, r api.DispatchRequest) (Dispatch, error)
 }
 
 // due launches the given periodic job at the top of the next hour.
-func (w *world) due(parent string) (child *api.Job, note string, err error) {
+func (w *world) due(parent string) (child *api.Job, note api.Reason, err error) {
 	w.now = w.now.Truncate(time.Hour).Add(time.Hour)
 	noted, child, err := w.table.Launch(&Request{Name: parent, Time: w.now.Unix()}, w.jobs[parent], w.known(), w.now)
 	if err != nil {

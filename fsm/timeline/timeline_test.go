@@ -14,7 +14,7 @@ import (
 
 func restarted(slot uint32, at time.Duration, why string) api.Event {
 	return api.Event{Type: api.EventRestarted, Index: uint64(at/time.Second) + 1, At: int64(at), Job: "web",
-		Task: "web", Slot: slot, Node: fmt.Sprintf("n%02d", slot), Detail: why}
+		Task: "web", Slot: slot, Node: fmt.Sprintf("n%02d", slot), Detail: api.Reason(why)}
 }
 
 func (t *Table) lines(job string) []string {

@@ -25,17 +25,17 @@ func (w *world) checkStopReasons(before, after *fsm.Snapshot) {
 		if known && was.ModifyIndex == row.ModifyIndex {
 			continue
 		}
-		a, _ := after.Allocation(row.ID)
+		message, stop := after.AllocationReasons(row.ID)
 		name := api.InstanceName(row.Job, row.Task, row.Slot)
 		switch {
 		case row.Desired == api.DesiredStop && was.Desired == api.DesiredRun &&
-			(a.DesiredReason == "" || !told(row.ID, api.EventStopping)):
-			w.fatalf("%s #%d is being stopped without a recorded reason (%q)", name, row.ID, a.DesiredReason)
+			(stop == "" || !told(row.ID, api.EventStopping)):
+			w.fatalf("%s #%d is being stopped without a recorded reason (%q)", name, row.ID, stop)
 		case row.Phase == api.PhaseLost && was.Live() && row.Desired == api.DesiredRun &&
 			after.JobVersion(row.Job, row.Version).Task(row.Task).Disconnect.Tolerated():
 			w.fatalf("%s #%d is lost, but should be kept for a while", name, row.ID)
-		case row.Phase == api.PhaseLost && was.Live() && (a.Message == "" || !told(row.ID, api.EventLost)):
-			w.fatalf("%s #%d is lost without a recorded reason (%q)", name, row.ID, a.Message)
+		case row.Phase == api.PhaseLost && was.Live() && (message == "" || !told(row.ID, api.EventLost)):
+			w.fatalf("%s #%d is lost without a recorded reason (%q)", name, row.ID, message)
 		case !row.Live() && was.Live() &&
 			!told(row.ID, api.EventCompleted, api.EventTerminated, api.EventFailed, api.EventLost):
 			w.fatalf("%s #%d ended without an event", name, row.ID)
@@ -370,7 +370,7 @@ func (w *world) checkNotStuck() {
 		for _, t := range job.Tasks {
 			all := slots(s, job, t.Name, nil)
 			for slot, b := range all {
-				if a, _ := s.Allocation(b.newest.ID); api.HasReason(a.DesiredReason, api.ReasonPreempted) {
+				if _, stop := s.AllocationReasons(b.newest.ID); api.HasReason(stop, api.ReasonPreempted) {
 					continue // a crashing job with a higher priority keeps preempting it
 				}
 				if b.live > 1 || b.live != b.wanted ||

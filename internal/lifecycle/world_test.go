@@ -14,6 +14,7 @@ import (
 	"cube/agent/server/loop"
 	"cube/agent/server/nodes"
 	"cube/api"
+	"cube/api/wording"
 	"cube/fsm"
 	"cube/scheduler"
 )
@@ -202,7 +203,7 @@ func (w *world) logEntry(e entry, r fsm.Result) {
 		w.note("  %T: %v", e.body, r.Err)
 	}
 	for _, x := range r.Rejections {
-		w.note("  rejected %s/%s[%d] on %s: %s", x.Job, x.Task, x.Slot, x.Node, x.Reason)
+		w.note("  rejected %s/%s[%d] on %s: %s", x.Job, x.Task, x.Slot, x.Node, wording.Reason(x.Reason))
 	}
 }
 

@@ -43,15 +43,15 @@ func Plan(s State, jobs []*api.Job, o scheduler.Options) *api.Forecast {
 			continue
 		}
 		if j := p.submitted[job.Name]; j.Launches() {
-			job.Message = firstRun(j, now)
+			job.RawMessage = firstRun(j, now)
 			continue
 		}
 		job.Tasks = p.tasks(&second.Jobs[at])
 		if gone := p.victims[job.Name]; len(gone) > 0 {
-			job.Message = scheduler.Preempting(0, gone)
+			job.RawMessage = scheduler.Preempting(0, gone)
 		}
 		if second.Jobs[at].Status == api.EvalFailed {
-			job.Message = second.Jobs[at].Message
+			job.RawMessage = second.Jobs[at].Message
 		}
 	}
 	p.predictUpdates(f, names, o)

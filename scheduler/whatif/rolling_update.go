@@ -88,7 +88,7 @@ func (u *rollingUpdate) noteGaps(p *api.JobPlan) {
 		task := taskOf{p.Job, u.byID[stop.Allocation].Task}
 		down[task]++
 		if u.gaps[task] == nil || u.gaps[task].Instances < down[task] {
-			u.gaps[task] = &api.Gap{Instances: down[task], Reason: why}
+			u.gaps[task] = &api.Gap{Instances: down[task], RawReason: why}
 		}
 	}
 }
@@ -107,7 +107,7 @@ func (u *rollingUpdate) describe(job *api.Job, f *api.TaskForecast) {
 	gap := u.gaps[taskOf{job.Name, t.Name}]
 	// Canaries cause no downtime, because they run alongside the old instances even with stop-first.
 	if why, n := t.StopsFirst(job.Type), f.Replace-t.Update.Canary; why != "" && n > 0 {
-		gap = &api.Gap{Instances: min(t.Update.MaxParallel, n), Reason: why}
+		gap = &api.Gap{Instances: min(t.Update.MaxParallel, n), RawReason: why}
 	}
 	order := api.OrderStartFirst
 	if gap != nil {

@@ -121,7 +121,7 @@ func (m *simulation) summarize(t *taskTotals, p *api.JobPlan) {
 	if t.Missing == 0 {
 		t.Explanation = nil
 	}
-	t.Preempted = t.Preempted[:min(len(t.Preempted), maxListed)]
+	t.RawPreempted = t.RawPreempted[:min(len(t.RawPreempted), maxListed)]
 	t.From, t.To = m.counted(t.from), m.spread(p.Placements, t.Task)
 }
 

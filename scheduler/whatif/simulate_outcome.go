@@ -52,7 +52,7 @@ func (m *simulation) outcomes(p *api.Plan, out *api.Simulation) {
 			out.Add(&j.Tasks[k].Totals)
 		}
 		j.Tasks = slices.DeleteFunc(j.Tasks, func(t api.TaskOutcome) bool { return t.Empty() })
-		if len(j.Tasks) > 0 || j.Message != "" {
+		if len(j.Tasks) > 0 || j.RawMessage != "" {
 			out.Jobs = append(out.Jobs, j)
 		}
 	}
@@ -97,7 +97,7 @@ func (m *simulation) outcome(p *api.JobPlan) api.JobOutcome {
 			t.from[row.NodeOrdinal]++
 			if what == isPreempted {
 				t.Evicted++
-				t.Preempted = append(t.Preempted, m.preempted[row.ID])
+				t.RawPreempted = append(t.RawPreempted, m.preempted[row.ID])
 			}
 		case isUpdated:
 			t.InPlace++
@@ -116,7 +116,7 @@ func (m *simulation) outcome(p *api.JobPlan) api.JobOutcome {
 	}
 	out := api.JobOutcome{Name: p.Job}
 	if p.Status == api.EvalFailed {
-		out.Message = p.Message
+		out.RawMessage = p.Message
 	}
 	for _, name := range slices.Sorted(maps.Keys(tasks)) {
 		t := tasks[name]

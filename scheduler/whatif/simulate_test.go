@@ -91,7 +91,7 @@ func describe(s *api.Simulation) string {
 				"from %v to %v\n", j.Name, t.Moved, t.Placed, t.InPlace, t.Replaced, t.Stopped, t.Missing, t.Waiting,
 				t.From, t.To)
 			for _, preempted := range t.Preempted {
-				fmt.Fprintf(&b, "  %s\n", wording.Reason(preempted))
+				fmt.Fprintf(&b, "  %s\n", preempted)
 			}
 			if t.Explanation != nil {
 				fmt.Fprintf(&b, "  %s\n", strings.Join(wording.Explanation(t.Explanation, time.Time{}), "\n  "))

@@ -142,7 +142,7 @@ func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (de
 // instance, which is usually more informative.
 func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
 	if v.Step == api.StepFail && v.Culprit != 0 {
-		if a, ok := s.Allocation(v.Culprit); ok && a.Message != "" {
+		if a, ok := s.AllocationStatusOf(v.Culprit); ok && a.Message != "" {
 			return api.NewReason(api.ReasonAbout, v.Reason, api.LimitReason(a.Message, maxQuoted))
 		}
 	}

@@ -47,14 +47,13 @@ func View(s *fsm.Snapshot, d *api.Deployment) *api.DeploymentView {
 	if d == nil {
 		return nil
 	}
-	v := d.View(s.Text())
+	v := d.View(s.Text(), wording.Reason)
 	if job := s.Job(d.Job); d.Status.Active() && job != nil {
 		now := rollout.Assess(d, job, Rows(s, d.Job), time.Now(), s.OneOffs(d.Job)...)
 		v.Tasks = now.Tasks
-		v.Reason = now.Reason
+		v.Reason = wording.Reason(now.Reason)
 		v.Deadline = now.Deadline
 	}
-	v.Reason = wording.Reason(v.Reason)
 	return v
 }
 

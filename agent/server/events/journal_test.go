@@ -86,7 +86,7 @@ func TestJournalLimits(t *testing.T) {
 	}
 
 	long := startedEvent(5, "web", 0)
-	long.Detail = strings.Repeat("x", 1000)
+	long.Detail = api.Reason(strings.Repeat("x", 1000))
 	small := testJournal(journalLimits{events: 100, bytes: 5000})
 	for index := range uint64(20) {
 		long.Index = index + 1

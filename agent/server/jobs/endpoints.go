@@ -141,7 +141,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 				Allocations: view.AllocationsOfJob(snapshot, name)}
 			if all := snapshot.JobEvaluations(name); len(all) > 0 {
 				last := *newest(all)
-				last.Message = wording.Reason(last.Message)
+				last.Message = wording.PlainReason(last.Message)
 				last.Explanations = wording.PlainExplanations(last.Explanations)
 				status.Evaluation = &last
 			}

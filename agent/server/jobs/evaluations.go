@@ -86,8 +86,8 @@ func (s *Service) Evaluation(ctx context.Context, id string, q api.Query) (*api.
 }
 
 func evaluationView(s *fsm.Snapshot, e *api.Evaluation) *api.EvaluationView {
-	v := e.View(s.Text())
-	v.Message, v.Explanations = wording.Reason(v.Message), wording.PlainExplanations(v.Explanations)
+	v := e.View(s.Text(), wording.Reason)
+	v.Explanations = wording.PlainExplanations(v.Explanations)
 	return v
 }
 

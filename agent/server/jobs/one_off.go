@@ -66,9 +66,9 @@ func forecastReleases(f *api.Forecast, snapshot *fsm.Snapshot, jobs []*api.Job) 
 			if !slices.Contains(pending, task.Task) {
 				continue
 			}
-			task.Release = api.NewReason(api.ReasonReleaseWillRun)
+			task.RawRelease = api.NewReason(api.ReasonReleaseWillRun)
 			if task.Replace+task.InPlace+task.Keep > 0 {
-				task.Release = api.JoinReasons(task.Release, singleWriterNote(j.Task(task.Task)))
+				task.RawRelease = api.JoinReasons(task.RawRelease, singleWriterNote(j.Task(task.Task)))
 			}
 		}
 	}

@@ -35,7 +35,7 @@ func (s *Service) ListNodes(ctx context.Context, q api.Query) ([]*api.NodeView, 
 // node's load and last contact time.
 func (s *Service) nodeView(snapshot *fsm.Snapshot, n *api.Node) *api.NodeView {
 	v := &api.NodeView{Node: *n, State: n.State(), EdgeAllowed: snapshot.EdgeAllowed(n.ID)}
-	v.StatusReason = wording.Reason(n.StatusReason)
+	v.StatusReason = wording.PlainReason(n.StatusReason)
 	v.Held, v.Allocations, v.Running = snapshot.NodeHeld(n.ID)
 	v.DeviceUse = snapshot.NodeDevices(n.ID)
 	if len(n.Volumes) > 0 {

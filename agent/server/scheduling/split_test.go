@@ -62,7 +62,7 @@ func drawPlan(t *rapid.T) *api.Plan {
 		j := api.JobPlan{Evaluation: api.ID(1000 + i), Job: fmt.Sprint("job-", i), Status: api.EvalComplete,
 			Message: "done"}
 		if rapid.Bool().Draw(t, "explained") {
-			j.Explanations = []api.Explanation{{Task: "web", Note: strings.Repeat("x", 300)}}
+			j.Explanations = []api.Explanation{{Task: "web", Note: api.Reason(strings.Repeat("x", 300))}}
 		}
 		if rapid.Bool().Draw(t, "waits") {
 			j.Status, j.WakeAt = api.EvalBlocked, int64(i+1)

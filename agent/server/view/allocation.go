@@ -18,9 +18,10 @@ import (
 func Allocation(s *fsm.Snapshot, id api.ID) (*api.Allocation, bool) {
 	a, ok := s.Allocation(id)
 	if ok {
-		a.Part = partOf(a.Message)
-		a.ListensElsewhere = api.ListensElsewhere(a.Message)
-		a.Message, a.DesiredReason = wording.Reason(a.Message), wording.Reason(a.DesiredReason)
+		message, stop := s.AllocationReasons(id)
+		a.Part = partOf(message)
+		a.ListensElsewhere = api.ListensElsewhere(message)
+		a.Message, a.DesiredReason = wording.Reason(message), wording.Reason(stop)
 	}
 	return a, ok
 }

@@ -10,15 +10,15 @@ import (
 // Job returns the API representation of a job, with sensitive values redacted.
 func Job(j *api.Job) *api.Job {
 	v := *j.Redacted() // Copy the job, because Redacted may return the one in the state.
-	v.Origin = wording.Reason(v.Origin)
+	v.Origin = wording.PlainReason(v.Origin)
 	if v.Scaled != nil {
 		scaled := *v.Scaled
-		scaled.What = wording.Reason(scaled.What)
+		scaled.What = wording.PlainReason(scaled.What)
 		v.Scaled = &scaled
 	}
 	if v.Launched != nil {
 		launched := *v.Launched
-		launched.Note = wording.Reason(launched.Note)
+		launched.Note = wording.PlainReason(launched.Note)
 		v.Launched = &launched
 	}
 	return &v

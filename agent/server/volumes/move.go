@@ -158,6 +158,6 @@ func lockingMove(s *fsm.Snapshot, node, volume string) *api.VolumeMove {
 
 func viewMove(m *api.VolumeMove) *api.VolumeMove {
 	view := *m
-	view.Failure = wording.Reason(m.Failure)
+	view.Failure = wording.PlainReason(m.Failure)
 	return &view
 }

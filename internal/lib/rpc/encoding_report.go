@@ -27,7 +27,7 @@ func (w *layoutWriter) report(p *Report) {
 		w.Varint(int64(s.ExitCode))
 		w.Uint8(s.Signal)
 		w.Uvarint(uint64(s.Port))
-		w.String(s.Message)
+		w.String(string(s.Message))
 		w.Varint(s.FinishedAt)
 		w.Uvarint(s.ProvenVersion)
 		w.Uint8(uint8(s.Routing))
@@ -45,7 +45,7 @@ func (r *layoutReader) report(p *Report) {
 		s.ID, s.StartedAt, s.Seq, s.Restarts = last, started, r.Uvarint(), r.Uvarint32()
 		s.Phase, s.Health = api.Phase(r.Uint8()), api.HealthStatus(r.Uint8())
 		s.Failure, s.ExitCode = api.Failure(r.Uint8()), int32(r.Varint())
-		s.Signal, s.Port, s.Message, s.FinishedAt = r.Uint8(), r.Uvarint16(), r.String(), r.Varint()
+		s.Signal, s.Port, s.Message, s.FinishedAt = r.Uint8(), r.Uvarint16(), api.Reason(r.String()), r.Varint()
 		s.ProvenVersion = r.Uvarint()
 		s.Routing = api.RoutingState(r.Uint8())
 	}
