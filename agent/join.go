@@ -15,6 +15,7 @@ import (
 	"cube/agent/join"
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/backoff"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
@@ -96,7 +97,7 @@ func (a *Agent) joinAsClient(ctx context.Context) error {
 // retryJoin calls attempt until it succeeds or fails permanently. It returns nil if ctx is done.
 func (a *Agent) retryJoin(ctx context.Context, c *identity.Credentials, attempt func() error) error {
 	logged := ""
-	for delay := minJoinDelay; ; delay = min(2*delay, maxJoinDelay) {
+	for delay := minJoinDelay; ; delay = backoff.Next(minJoinDelay, maxJoinDelay, delay) {
 		changed := c.Changed.Wait()
 		err := attempt()
 		switch {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
 )
 
@@ -91,7 +92,7 @@ func (p *Pool) stayJoined(ctx context.Context, join []string) {
 		case alone && len(join) > 0:
 			wait = retry
 			if len(p.keys()) > 0 {
-				retry = min(2*retry, maxRetryDelay)
+				retry = backoff.Next(minRetryDelay, maxRetryDelay, retry)
 			}
 		case p.role == api.RoleServer && p.hasFailedServer():
 			wait, retry = lostServerInterval, minRetryDelay

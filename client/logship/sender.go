@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
 )
 
@@ -49,7 +50,7 @@ type throttled struct {
 
 // retryDelay returns a randomized delay, so that the nodes of a cluster don't all retry at the same moment.
 func retryDelay(failures int) time.Duration {
-	limit := min(time.Second<<min(failures, 10), maxRetryDelay)
+	limit := backoff.Delay(time.Second, maxRetryDelay, failures)
 	return limit/2 + rand.N(limit/2)
 }
 

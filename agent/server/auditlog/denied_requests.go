@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
 )
 
@@ -108,7 +109,7 @@ func (r *Refusals) Run(ctx context.Context, failed func(error)) {
 	for ctx.Err() == nil {
 		idleSince := time.Now()
 		signal.Wait(ctx, r.added, time.Time{})
-		if delay = min(2*delay, maxDelay); time.Since(idleSince) >= delay {
+		if delay = backoff.Next(minDelay, maxDelay, delay); time.Since(idleSince) >= delay {
 			delay = minDelay
 		}
 		signal.Pause(ctx, delay)

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/backoff"
 )
 
 const (
@@ -41,7 +42,7 @@ func (a *attempt) recordFailure(err error) error {
 	default:
 		p.Failures++
 		p.Problem = api.NewReason(api.ReasonOrderFailed, detailOf(err))
-		p.NextAttempt = now.Add(backoff(p.Failures, a.row.Current, now))
+		p.NextAttempt = now.Add(retryDelay(p.Failures, a.row.Current, now))
 		if a.orderIsDead(err) {
 			p.Order, p.Challenge = nil, nil
 		}
@@ -82,10 +83,10 @@ func detailOf(err error) string {
 	return cmp.Or(problem.Detail, err.Error())
 }
 
-// backoff returns the delay after a failed order: it starts at one minute and doubles up to a maximum of one day. The
+// retryDelay returns the delay after a failed order: it starts at one minute and doubles up to a maximum of one day. The
 // delay shrinks again as the current certificate nears its expiry, and stays short for a week afterward.
-func backoff(failures int, current *fsm.KeyPair, now time.Time) time.Duration {
-	delay := min(time.Minute<<min(failures-1, 11), day)
+func retryDelay(failures int, current *fsm.KeyPair, now time.Time) time.Duration {
+	delay := backoff.Delay(time.Minute, day, failures-1)
 	if current == nil || now.Sub(current.NotAfter) > 7*day {
 		return delay
 	}

@@ -63,7 +63,7 @@ func TestBackoff(t *testing.T) {
 		{1, 60, time.Minute}, {4, 60, 8 * time.Minute}, {1000, 70, day}, {1000, 85, 12 * time.Hour},
 		{1000, 90, 15 * time.Minute}, {1000, 91, day / 10}, {1000, 100, day},
 	} {
-		if got := backoff(c.failures, ninetyDays(), onDay(c.day)); got != c.want {
+		if got := retryDelay(c.failures, ninetyDays(), onDay(c.day)); got != c.want {
 			t.Errorf("%+v: got %s", c, got)
 		}
 	}

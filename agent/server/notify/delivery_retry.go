@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/fsm"
+	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
 )
 
@@ -61,7 +62,7 @@ func (r *receiver) run(ctx context.Context) error {
 	if _, err := r.endpoint.load(); err != nil {
 		r.record(fileError{err})
 	}
-	committed, backoff := cursor.Position, firstRetry
+	committed, delay := cursor.Position, firstRetry
 	for ctx.Err() == nil {
 		queued := r.leader.Machine.Watch(fsm.WatchKey{Table: fsm.TableNotifications})
 		recovered := r.recovered.Wait()
@@ -69,14 +70,14 @@ func (r *receiver) run(ctx context.Context) error {
 		if next.body != nil {
 			if err := r.deliver(ctx, next.body); err != nil && !errors.Is(err, errDiscarded) {
 				throttled, _ := errors.AsType[throttledError](err)
-				signal.Wait(ctx, recovered, time.Now().Add(max(backoff, throttled.wait)))
+				signal.Wait(ctx, recovered, time.Now().Add(max(delay, throttled.wait)))
 				if !errors.As(err, new(fileError)) { // Without a request, there is no receiver to protect.
-					backoff = min(2*backoff, maxRetry)
+					delay = backoff.Next(firstRetry, maxRetry, delay)
 				}
 				continue
 			}
 		}
-		cursor, backoff = next.cursor, firstRetry
+		cursor, delay = next.cursor, firstRetry
 		if next.body != nil || cursor.Position-committed >= commitLag {
 			if err := r.leader.Apply(&fsm.AdvanceNotifyCursor{NotifyCursor: cursor}); err != nil {
 				return err

@@ -92,6 +92,6 @@ func (s *Loop) warn(plan *api.Plan, snapshot *fsm.Snapshot) {
 		}
 		s.Logger.Warn("the job's plans were rejected repeatedly", "job", j.Job, "plans", e.Rejections)
 		j.Message = api.JoinReasons(j.Message,
-			api.NewReason(api.ReasonPlansRejected, e.Rejections, backoff(e.Rejections+1)))
+			api.NewReason(api.ReasonPlansRejected, e.Rejections, retryDelay(e.Rejections+1)))
 	}
 }

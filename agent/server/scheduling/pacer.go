@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/backoff"
 )
 
 const (
@@ -31,7 +32,7 @@ type attempt struct {
 func (p *pacer) admit(evaluations []*api.Evaluation, now time.Time) (admitted []*api.Evaluation, next time.Time) {
 	for _, e := range evaluations {
 		last, tried := p.jobs[e.Job]
-		due := last.at.Add(backoff(e.Rejections))
+		due := last.at.Add(retryDelay(e.Rejections))
 		if !tried || e.ModifyIndex > last.index || !now.Before(due) {
 			admitted = append(admitted, e)
 			continue
@@ -58,11 +59,7 @@ func (p *pacer) planned(plan *api.Plan, after *fsm.Snapshot, now time.Time) {
 	}
 }
 
-// backoff returns the minimum delay between scheduling attempts for a job whose last n plans were rejected.
-func backoff(n int) time.Duration {
-	d := retryInterval
-	for ; n > rejectionsBeforeBackoff && d < maxBackoff; n-- {
-		d *= 2
-	}
-	return min(d, maxBackoff)
+// retryDelay returns the minimum delay between scheduling attempts for a job whose last n plans were rejected.
+func retryDelay(n int) time.Duration {
+	return backoff.Delay(retryInterval, maxBackoff, n-rejectionsBeforeBackoff)
 }

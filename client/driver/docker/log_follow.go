@@ -10,6 +10,7 @@ import (
 
 	"cube/client/driver"
 	"cube/client/driver/transcript"
+	"cube/internal/lib/backoff"
 )
 
 // Docker's follow mode silently skips log files if the reader falls behind, so the driver polls the tail of the log
@@ -69,7 +70,7 @@ func (d *Driver) follow(
 			return waitErr
 		}
 		expected = cursor.records - before
-		pause = min(2*pause, maxPause)
+		pause = backoff.Next(minLogPoll, maxPause, pause)
 		if expected > 0 {
 			pause = minLogPoll
 		}

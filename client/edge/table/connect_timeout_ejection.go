@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"cube/internal/lib/backoff"
 )
 
 const (
@@ -41,6 +43,6 @@ func (b *Backend) Eject() {
 	if now.Before(b.ejectedUntil) {
 		return // Count concurrent failures only once.
 	}
-	b.ejection = min(max(2*b.ejection, minEjection), maxEjection)
+	b.ejection = backoff.Next(minEjection, maxEjection, b.ejection)
 	b.ejectedUntil = now.Add(b.ejection)
 }
