@@ -46,8 +46,8 @@ func (d *delegate) recordAlive(n *memberlist.Node) {
 
 // NotifyConflict is called when two addresses claim the same name.
 func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
-	if d.p.conflicts.allow() {
+	d.p.conflicts.Do(func() {
 		d.p.log.Warn("two addresses claim the same agent ID: the agent has moved, or its data directory was copied",
 			"agent", existing.Name, "address", existing.Address(), "other", other.Address())
-	}
+	})
 }

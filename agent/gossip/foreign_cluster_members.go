@@ -33,10 +33,10 @@ func (d *delegate) NotifyMerge(nodes []*memberlist.Node) error {
 }
 
 func (d *delegate) reject(n *memberlist.Node, remote, own string) error {
-	if d.p.conflicts.allow() {
+	d.p.conflicts.Do(func() {
 		d.p.log.Warn("rejected agent from another cluster", "agent", n.Name, "address", n.Address(),
 			"cluster", remote, "own_cluster", own)
-	}
+	})
 	return fmt.Errorf("the peer belongs to cluster %s, but this agent belongs to cluster %s", remote, own)
 }
 

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"cube/api"
 	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
@@ -63,7 +65,7 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 // stayJoined joins the cluster and then keeps trying to reconnect to failed servers until ctx is done.
 func (p *Pool) stayJoined(ctx context.Context, join []string) {
 	retry := minRetryDelay
-	warnings := limiter{interval: warnInterval}
+	warnings := rate.Sometimes{Interval: warnInterval}
 	wasAlone := true
 	for !p.isLeaving() {
 		keysChanged := p.keysChanged()
@@ -73,13 +75,11 @@ func (p *Pool) stayJoined(ctx context.Context, join []string) {
 			return
 		}
 		alone := p.isAlone()
-		if len(failed) > 0 && (!alone || warnings.allow()) {
+		if alone {
+			p.warnRetrying(&warnings, failed)
+		} else {
 			for _, f := range failed {
-				if alone {
-					p.log.Warn(f.String() + ", retrying")
-				} else {
-					p.log.Debug(f.String())
-				}
+				p.log.Debug(f.String())
 			}
 		}
 		if wasAlone && !alone && reached > 0 {
@@ -104,6 +104,18 @@ func (p *Pool) stayJoined(ctx context.Context, join []string) {
 			return
 		}
 	}
+}
+
+// warnRetrying logs the failures, unless the throttle has let others through recently.
+func (p *Pool) warnRetrying(throttle *rate.Sometimes, failed []joinError) {
+	if len(failed) == 0 {
+		return
+	}
+	throttle.Do(func() {
+		for _, f := range failed {
+			p.log.Warn(f.String() + ", retrying")
+		}
+	})
 }
 
 // rejoin tries to join all failed servers and the configured addresses, skipping members that are already alive.

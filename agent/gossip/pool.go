@@ -23,6 +23,8 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
 
+	"golang.org/x/time/rate"
+
 	"cube/api"
 	"cube/internal/lib/seal"
 )
@@ -74,9 +76,9 @@ type Pool struct {
 
 	leave     sync.Once
 	joins     sync.WaitGroup // tracks in-flight join attempts
-	conflicts limiter        // rate-limits warnings about conflicting members
+	conflicts rate.Sometimes // rate-limits warnings about conflicting members
 
-	discoveryWarnings limiter
+	discoveryWarnings rate.Sometimes
 }
 
 // New opens the gossip port and creates a pool with this agent as its only member. If the port is in use, the error
@@ -101,9 +103,9 @@ func New(c Config) (*Pool, error) {
 		keysChanged: c.KeysChanged,
 
 		changed:   make(chan struct{}, 1),
-		conflicts: limiter{interval: time.Minute},
+		conflicts: rate.Sometimes{Interval: time.Minute},
 
-		discoveryWarnings: limiter{interval: warnInterval},
+		discoveryWarnings: rate.Sometimes{Interval: warnInterval},
 	}
 	if _, err := encodeMeta(p.self, p.incarnation); err != nil {
 		return nil, err

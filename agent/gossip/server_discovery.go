@@ -46,10 +46,8 @@ func (p *Pool) DiscoverServers(ctx context.Context, addrs []string) []string {
 		}
 	}
 	// Once the agent has a key, stayJoined reports these errors.
-	if len(failed) > 0 && len(p.keys()) == 0 && p.discoveryWarnings.allow() {
-		for _, f := range failed {
-			p.log.Warn(f.String() + ", retrying")
-		}
+	if len(p.keys()) == 0 {
+		p.warnRetrying(&p.discoveryWarnings, failed)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/time/rate"
 )
 
 const logInterval = 10 * time.Second
@@ -15,32 +16,37 @@ type limitedLog struct {
 	logger hclog.Logger
 
 	mu       sync.Mutex
-	messages map[string]logHistory
+	messages map[string]*logHistory
 }
 
 type logHistory struct {
-	next       time.Time
+	throttle   rate.Sometimes
 	suppressed int
 }
 
 // log writes a rate-limited message. The message must be constant; pass variable data in args.
 func (l *limitedLog) log(level hclog.Level, message string, args ...any) {
-	now := time.Now()
 	l.mu.Lock()
 	if l.messages == nil {
-		l.messages = map[string]logHistory{}
+		l.messages = map[string]*logHistory{}
 	}
 	h := l.messages[message]
-	if now.Before(h.next) {
-		l.messages[message] = logHistory{h.next, h.suppressed + 1}
+	if h == nil {
+		h = &logHistory{throttle: rate.Sometimes{Interval: logInterval}}
+		l.messages[message] = h
+	}
+	due := false
+	h.throttle.Do(func() { due = true }) // Write outside the locks, so that a slow disk only delays this request.
+	if !due {
+		h.suppressed++
 		l.mu.Unlock()
 		return
 	}
-	l.messages[message] = logHistory{next: now.Add(logInterval)}
-	l.mu.Unlock()
 	if h.suppressed > 0 {
 		args = append(args, "suppressed", h.suppressed)
 	}
+	h.suppressed = 0
+	l.mu.Unlock()
 	l.logger.Log(level, message, args...)
 }
 
