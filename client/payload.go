@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/atomicfile"
 )
 
 // payloadVariable is the environment variable that contains the path of the payload file.
@@ -60,18 +61,9 @@ func replaceFile(tmp, dir, file string, content []byte) error {
 	if err := os.MkdirAll(dir, dirMode); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(tmp, "dispatch-")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	// The umask may have removed some permissions.
-	err = errors.Join(err, f.Chmod(fileMode), os.Chmod(dir, dirMode), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), file)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
+	return atomicfile.Replace(file, tmp, func(f *os.File) error {
+		_, err := f.Write(content)
+		// The umask may have removed some permissions.
+		return errors.Join(err, f.Chmod(fileMode), os.Chmod(dir, dirMode))
+	})
 }

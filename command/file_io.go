@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"cube/internal/lib/atomicfile"
 )
 
 var (
@@ -58,22 +60,12 @@ func replaceFile(path string, contents []byte) error {
 	if err != nil {
 		return plainPathError(err)
 	}
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".cube-fmt-*")
-	if err != nil {
-		return plainPathError(err)
-	}
-	defer os.Remove(tmp.Name()) // a no-op after the rename
-	_, err = tmp.Write(contents)
-	if err == nil {
-		err = tmp.Chmod(info.Mode().Perm())
-	}
-	if closeErr := tmp.Close(); err == nil {
-		err = closeErr
-	}
-	if err == nil {
-		err = os.Rename(tmp.Name(), path)
-	}
-	return err
+	return plainPathError(atomicfile.Replace(path, filepath.Dir(path), func(f *os.File) error {
+		if _, err := f.Write(contents); err != nil {
+			return err
+		}
+		return f.Chmod(info.Mode().Perm())
+	}))
 }
 
 // saveFile writes body to path via a temporary file, so that path never contains a partial snapshot. It only replaces
@@ -85,23 +77,15 @@ func saveFile(path string, body io.Reader) (int64, error) {
 	case err == nil && !info.Mode().IsRegular():
 		return 0, errors.New("not a regular file. Use - for standard output")
 	}
-	// Snapshots contain secrets, so rely on CreateTemp to set mode 0600.
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".cube-snapshot-*")
-	if err != nil {
-		return 0, plainPathError(err)
-	}
-	defer os.Remove(tmp.Name()) // a no-op after the rename
-	n, err := io.Copy(tmp, body)
-	if err == nil {
-		err = tmp.Sync()
-	}
-	if closeErr := tmp.Close(); err == nil {
-		err = closeErr
-	}
-	if err == nil {
-		err = os.Rename(tmp.Name(), path)
-	}
-	return n, err
+	// Snapshots contain secrets, so keep the new file's mode 0600.
+	var n int64
+	err := atomicfile.Replace(path, filepath.Dir(path), func(f *os.File) (err error) {
+		if n, err = io.Copy(f, body); err != nil {
+			return err
+		}
+		return f.Sync()
+	})
+	return n, plainPathError(err)
 }
 
 // readKeyFile reads a file that holds a short secret.

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/internal/lib/atomicfile"
 )
 
 // mountPoints lists the tmpfs mounts to try. /run comes first because only root can write to it.
@@ -190,23 +191,17 @@ func overwrite(file string, content []byte, mode os.FileMode) error {
 }
 
 func (d *Dir) replace(file string, content []byte, mode os.FileMode) error {
-	f, err := os.CreateTemp(d.path, "new-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	_, err = f.Write(content)
-	err = errors.Join(err, f.Chmod(mode))
-	var old unix.Stat_t
-	if d.reader != Mounted {
-		err = errors.Join(err, f.Chown(d.reader, -1))
-	} else if unix.Stat(file, &old) == nil {
-		err = errors.Join(err, f.Chown(int(old.Uid), int(old.Gid)))
-	}
-	if err := errors.Join(err, f.Close(), makeDirs(filepath.Dir(file), 0o755)); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), file)
+	return atomicfile.Replace(file, d.path, func(f *os.File) error {
+		_, err := f.Write(content)
+		err = errors.Join(err, f.Chmod(mode))
+		var old unix.Stat_t
+		if d.reader != Mounted {
+			err = errors.Join(err, f.Chown(d.reader, -1))
+		} else if unix.Stat(file, &old) == nil {
+			err = errors.Join(err, f.Chown(int(old.Uid), int(old.Gid)))
+		}
+		return errors.Join(err, makeDirs(filepath.Dir(file), 0o755))
+	})
 }
 
 // QueueSignal records that the instance has to be signaled. Call it before changing a file, so that the signal is not

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/atomicfile"
 )
 
 // withdrawTime is how long a volume stays unavailable while waiting for the servers to confirm its deletion. If the
@@ -296,24 +297,7 @@ func (s *Store) write(name string, r record) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(s.dir, ".new-")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(append(b, '\n'))
-	if err == nil {
-		err = f.Sync()
-	}
-	if e := f.Close(); err == nil {
-		err = e
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), s.path(name)+".json")
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return s.sync()
+	return atomicfile.Write(s.path(name)+".json", append(b, '\n'))
 }
 
 // remove removes the named volume. If the "data" argument is true, it also deletes the volume's directory and any

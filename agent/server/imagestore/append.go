@@ -118,6 +118,8 @@ func (s *Store) writeChunk(k Key, at api.BlobUpload, chunk io.Reader, limit int6
 	return n, s.publish(f, path)
 }
 
+// publish gives a complete blob its final name. Package atomicfile doesn't serve here, because an upload fills the file
+// over several requests.
 func (s *Store) publish(f *os.File, path string) error {
 	if err := f.Sync(); err != nil {
 		return diskError(err)

@@ -13,6 +13,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/atomicfile"
 )
 
 // Files in a run's directory. The supervisor replaces them atomically.
@@ -139,24 +140,5 @@ func writeJSON(dir *os.Root, name string, v any) error {
 	if err != nil {
 		return fmt.Errorf("failed to write %s: %w", name, err)
 	}
-	temporary := name + ".new"
-	f, err := dir.OpenFile(temporary, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-	if err != nil {
-		return fmt.Errorf("failed to write %s: %w", name, err)
-	}
-	_, err = f.Write(text)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("failed to write %s: %w", name, err)
-	}
-	if err := dir.Rename(temporary, name); err != nil {
-		return fmt.Errorf("failed to write %s: %w", name, err)
-	}
-	self, err := dir.Open(".")
-	if err != nil {
-		return fmt.Errorf("failed to write %s: %w", name, err)
-	}
-	if err := errors.Join(self.Sync(), self.Close()); err != nil {
-		return fmt.Errorf("failed to write %s: %w", name, err)
-	}
-	return nil
+	return atomicfile.WriteIn(dir, name, text)
 }

@@ -14,6 +14,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/atomicfile"
 )
 
 // Limits on how much output is retained for removed instances.
@@ -175,11 +176,11 @@ func (a *Archive) Keep(k driver.Key, t *Tail) error {
 	}
 	// The file isn't synced, because removing an instance must not wait for the disk. A power failure can cut off the
 	// file, like any other log, and readers accept that. The rename only hides the file while it is being written.
-	path := filepath.Join(dir, fileOf(k))
-	if err := os.WriteFile(path+".new", text, 0o600); err != nil {
-		return fmt.Errorf("failed to save instance logs: %w", err)
-	}
-	if err := os.Rename(path+".new", path); err != nil {
+	err := atomicfile.Replace(filepath.Join(dir, fileOf(k)), dir, func(f *os.File) error {
+		_, err := f.Write(text)
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("failed to save instance logs: %w", err)
 	}
 	all, err := savedFiles(dir, k.Part)
