@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"cube/internal/lib/httpheader"
+	"cube/internal/lib/outbound"
 )
 
 // The credentials file is read each time it is needed, so it can be replaced while the agent is running.
@@ -40,7 +40,7 @@ func readHeaders(path string) (http.Header, error) {
 	if err != nil {
 		return nil, err
 	}
-	header, err := httpheader.ParseFile(string(text))
+	header, err := outbound.ParseFile(string(text))
 	if err != nil {
 		return nil, fmt.Errorf("credentials_file: %s: %w", path, err)
 	}

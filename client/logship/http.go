@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/httpheader"
+	"cube/internal/lib/outbound"
 	"cube/internal/lib/version"
 )
 
@@ -128,7 +128,7 @@ func (h *httpReceiver) outcome(response *http.Response, body []byte, lines int, 
 	}
 	reason := hideCredentials(response.Status+": "+h.format.errorText(body), credentials)
 	reason = strings.TrimSuffix(oneLine(reason), ":")
-	wait := httpheader.RetryAfter(response.Header, time.Now(), maxRetryAfter)
+	wait := outbound.RetryAfter(response.Header, time.Now(), maxRetryAfter)
 	switch {
 	case code == http.StatusBadRequest, code == http.StatusUnprocessableEntity:
 		return &rejection{lines: lines, reason: reason, invalid: true}

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"cube/internal/lib/httpheader"
+	"cube/internal/lib/outbound"
 )
 
 const (
@@ -46,7 +46,7 @@ func (o *observer) RoundTrip(r *http.Request) (*http.Response, error) {
 		o.limited = true
 	}
 	if resp.StatusCode >= http.StatusTooManyRequests {
-		o.retryAfter = httpheader.RetryAfter(resp.Header, time.Now(), maxRetryAfter)
+		o.retryAfter = outbound.RetryAfter(resp.Header, time.Now(), maxRetryAfter)
 	}
 	return resp, nil
 }

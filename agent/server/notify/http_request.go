@@ -19,8 +19,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"cube/internal/lib/httpheader"
 	"cube/internal/lib/otlp"
+	"cube/internal/lib/outbound"
 )
 
 const (
@@ -121,7 +121,7 @@ func readHeaders(path string) (http.Header, error) {
 	if err != nil {
 		return nil, err
 	}
-	header, err := httpheader.ParseFile(text)
+	header, err := outbound.ParseFile(text)
 	if err != nil {
 		return nil, fmt.Errorf("headers_file: %s: %w", path, err)
 	}
@@ -171,7 +171,7 @@ func (e *endpoint) post(ctx context.Context, dial DialFunc, body any) error {
 		return networkError(err)
 	}
 	response.Body.Close()
-	return statusError(response.StatusCode, httpheader.RetryAfter(response.Header, time.Now(), maxRetry))
+	return statusError(response.StatusCode, outbound.RetryAfter(response.Header, time.Now(), maxRetry))
 }
 
 // networkError replaces an error with one that doesn't mention the URL or the host.

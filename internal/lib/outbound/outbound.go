@@ -1,5 +1,5 @@
-// Package httpheader parses the headers that agents send to other services, and those that the services answer with.
-package httpheader
+// Package outbound parses the headers that agents send to other services, and those that the services answer with.
+package outbound
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package httpheader
+package outbound
 
 import (
 	"fmt"
