@@ -29,7 +29,7 @@ func TestLogsConfig(t *testing.T) {
 		{"syslog+tcp://logs.example.com/app", "", "must not have a path"},
 		{"syslog+tcp://logs.example.com", credentials("hunter2"), "use syslog+tls://"},
 		{"syslog+tls://logs.example.com", credentials("hunter2"), "must contain a certificate and its key"},
-		{"loki+https://logs.example.com", credentials("me:hunter2"), "must be an HTTP header"},
+		{"loki+https://logs.example.com", credentials("Bearer hunter2"), "must be an HTTP header"},
 		{"loki+https://logs.example.com", credentials("\n"), "is empty"},
 		{"loki+https://logs.example.com", `credentials_file = "/dev/zero"`, "is larger than"},
 		{"loki+https://logs.example.com", `ca_file = "/missing"`, "ca_file: open /missing"},

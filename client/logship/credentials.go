@@ -3,9 +3,7 @@ package logship
 import (
 	"crypto/tls"
 	"fmt"
-	"io"
 	"net/http"
-	"os"
 	"strings"
 
 	"cube/internal/lib/outbound"
@@ -13,43 +11,19 @@ import (
 
 // The credentials file is read each time it is needed, so it can be replaced while the agent is running.
 
-const maxCredentialsBytes = 64 << 10
-
-func readCredentials(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("credentials_file: %w", err)
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxCredentialsBytes+1))
-	if err != nil {
-		return nil, fmt.Errorf("credentials_file: %w", err)
-	}
-	if len(text) > maxCredentialsBytes {
-		return nil, fmt.Errorf("credentials_file: %s is larger than %d bytes", path, maxCredentialsBytes)
-	}
-	return text, nil
-}
-
-// readHeaders reads a file with one HTTP header per line. It returns no headers if path is empty.
+// readHeaders returns no headers if path is empty. An empty file is an error: it may be in the middle of being
+// rewritten, and without their headers the lines could be stored for the wrong tenant.
 func readHeaders(path string) (http.Header, error) {
-	if path == "" {
-		return http.Header{}, nil
+	header, err := outbound.ReadHeaders("credentials_file", path)
+	if err == nil && path != "" && len(header) == 0 {
+		return nil, fmt.Errorf("credentials_file: %s: the file is empty", path)
 	}
-	text, err := readCredentials(path)
-	if err != nil {
-		return nil, err
-	}
-	header, err := outbound.ParseFile(string(text))
-	if err != nil {
-		return nil, fmt.Errorf("credentials_file: %s: %w", path, err)
-	}
-	return header, nil
+	return header, err
 }
 
 // readCertificate reads a file that contains a client certificate and its key.
 func readCertificate(path string) (*tls.Certificate, error) {
-	text, err := readCredentials(path)
+	text, err := outbound.ReadFile("credentials_file", path)
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,6 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/outbound"
-	"cube/internal/lib/version"
 )
 
 const (
@@ -42,22 +41,17 @@ type httpReceiver struct {
 	address         string
 	format          httpFormat
 	credentialsFile string
-	client          http.Client
+	transport       *http.Transport
 	gzip            *gzip.Writer // reused because it allocates about 1 MiB
 }
 
 func newHTTPReceiver(address string, f httpFormat, credentialsFile string, tlsConfig *tls.Config) *httpReceiver {
 	return &httpReceiver{address: address, format: f, credentialsFile: credentialsFile, gzip: gzip.NewWriter(nil),
-		client: http.Client{
-			Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig,
-				TLSHandshakeTimeout: sendTimeout, IdleConnTimeout: time.Minute,
-				MaxResponseHeaderBytes: maxResponseBytes},
-			// A redirect could send the credentials to another host, or turn the POST into a GET that succeeds.
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		}}
+		transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig,
+			TLSHandshakeTimeout: sendTimeout, IdleConnTimeout: time.Minute, MaxResponseHeaderBytes: maxResponseBytes}}
 }
 
-func (h *httpReceiver) close() { h.client.CloseIdleConnections() }
+func (h *httpReceiver) close() { h.transport.CloseIdleConnections() }
 
 // send posts lines. Status 400 can mean that the lines are invalid, but also that the address, the tenant or the
 // receiver's settings are wrong. To tell these cases apart, send then posts a line that is known to be valid. If that
@@ -97,15 +91,9 @@ func (h *httpReceiver) post(ctx context.Context, lines []line) error {
 	if err != nil {
 		return err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, h.address, body)
-	if err != nil {
-		return err
-	}
-	request.Header = credentials.Clone()
-	request.Header.Set("Content-Type", h.format.contentType)
-	request.Header.Set("Content-Encoding", "gzip")
-	request.Header.Set("User-Agent", "cube/"+version.Number)
-	response, err := h.client.Do(request)
+	header := credentials.Clone()
+	header.Set("Content-Encoding", "gzip")
+	response, err := outbound.Post(ctx, h.transport, h.address, header, h.format.contentType, body.Bytes())
 	if err != nil {
 		// The error may quote a malformed response, and it ends up in the agent's log and the doctor report.
 		return errors.New(oneLine(hideCredentials(err.Error(), credentials)))

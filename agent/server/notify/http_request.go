@@ -1,18 +1,15 @@
 package notify
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"syscall"
 	"time"
@@ -23,10 +20,7 @@ import (
 	"cube/internal/lib/outbound"
 )
 
-const (
-	requestTimeout = 5 * time.Second
-	maxFileSize    = 4 << 20 // large enough for a CA bundle
-)
+const requestTimeout = 5 * time.Second
 
 // rejectedError is a response that blames the content of the request. Some services also send such a response if the
 // URL is wrong.
@@ -72,60 +66,30 @@ func ParseURL(text string) (_ *url.URL, ok bool) {
 }
 
 func (e *endpoint) load() (c connection, err error) {
-	c = connection{url: e.url, header: http.Header{}}
+	c = connection{url: e.url}
 	if e.urlFile != "" {
-		if c.url, err = readFile("url_file", e.urlFile); err != nil {
+		text, err := outbound.ReadFile("url_file", e.urlFile)
+		if err != nil {
 			return c, err
 		}
-		c.url = strings.TrimSpace(c.url)
+		c.url = strings.TrimSpace(string(text))
 		if _, ok := ParseURL(c.url); !ok {
 			return c, fmt.Errorf("url_file: %s must contain one http:// or https:// URL", e.urlFile)
 		}
 	}
-	if e.headersFile != "" {
-		if c.header, err = readHeaders(e.headersFile); err != nil {
-			return c, err
-		}
+	if c.header, err = outbound.ReadHeaders("headers_file", e.headersFile); err != nil {
+		return c, err
 	}
 	if e.caFile != "" {
-		pem, err := readFile("ca_file", e.caFile)
+		pem, err := outbound.ReadFile("ca_file", e.caFile)
 		if err != nil {
 			return c, err
 		}
-		if c.roots = x509.NewCertPool(); !c.roots.AppendCertsFromPEM([]byte(pem)) {
+		if c.roots = x509.NewCertPool(); !c.roots.AppendCertsFromPEM(pem) {
 			return c, fmt.Errorf("ca_file: %s contains no PEM certificates", e.caFile)
 		}
 	}
 	return c, nil
-}
-
-func readFile(key, path string) (string, error) {
-	// Opening a named pipe would block and prevent the leader from stepping down.
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return "", fmt.Errorf("%s: %s is not a regular file", key, path)
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", key, err)
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxFileSize))
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", key, err)
-	}
-	return string(text), nil
-}
-
-func readHeaders(path string) (http.Header, error) {
-	text, err := readFile("headers_file", path)
-	if err != nil {
-		return nil, err
-	}
-	header, err := outbound.ParseFile(text)
-	if err != nil {
-		return nil, fmt.Errorf("headers_file: %s: %w", path, err)
-	}
-	return header, nil
 }
 
 // encode returns a trace as protobuf, and a webhook's message as JSON.
@@ -150,23 +114,12 @@ func (e *endpoint) post(ctx context.Context, dial DialFunc, body any) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(encoded))
-	if err != nil {
-		return errors.New("the URL is invalid")
-	}
-	request.Header = c.header
-	request.Header.Set("Content-Type", contentType)
-	request.Header.Set("User-Agent", "Cube")
-	client := http.Client{
-		// Messages are rare, so an idle connection would only use memory.
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
-			DialContext:         func(_ context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
-			TLSClientConfig:     &tls.Config{RootCAs: c.roots},
-			TLSHandshakeTimeout: 2 * requestTimeout}, // The handshake isn't canceled along with the request.
-		// A redirect could point at a service that only the server can reach, such as its own API.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
-	response, err := client.Do(request)
+	// Messages are rare, so an idle connection would only use memory.
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
+		DialContext:         func(_ context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
+		TLSClientConfig:     &tls.Config{RootCAs: c.roots},
+		TLSHandshakeTimeout: 2 * requestTimeout} // The handshake isn't canceled along with the request.
+	response, err := outbound.Post(ctx, transport, c.url, c.header, contentType, encoded)
 	if err != nil {
 		return networkError(err)
 	}
@@ -180,6 +133,8 @@ func networkError(err error) error {
 	var certificate *tls.CertificateVerificationError
 	var network net.Error
 	switch {
+	case errors.Is(err, outbound.ErrInvalidURL):
+		return err
 	case errors.As(err, &dns):
 		return errors.New("the host name could not be resolved")
 	case errors.As(err, &certificate):

@@ -1,4 +1,5 @@
-// Package outbound parses the headers that agents send to other services, and those that the services answer with.
+// Package outbound posts to services outside the cluster, such as webhooks and collectors of logs and traces, and reads
+// the files that hold their credentials. What a response means, and which errors may be shown, is up to the caller.
 package outbound
 
 import (
@@ -9,26 +10,93 @@ import (
 	"strings"
 	"time"
 
+	"bytes"
+	"context"
+	"io"
+	"maps"
+	"os"
+
 	"golang.org/x/net/http/httpguts"
+
+	"cube/internal/lib/version"
 )
 
-// ParseFile parses the text of a file that has one "Name: value" per line. It skips empty lines and lines that start
-// with #. A file without headers is an error. Errors never quote the text, because it holds credentials.
-func ParseFile(text string) (http.Header, error) {
+const maxFileSize = 4 << 20 // large enough for a CA bundle
+
+// Post sends body with the given headers, which it doesn't modify. The caller must close the response's body. Errors
+// may quote the URL or a malformed response.
+//
+// Post doesn't follow redirects. A redirect could send the credentials to another host, turn the POST into a GET that
+// succeeds, or point at a service that only the agent can reach, such as its own API.
+func Post(
+	ctx context.Context, transport http.RoundTripper, url string, header http.Header, contentType string, body []byte,
+) (*http.Response, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
+	if err != nil {
+		return nil, ErrInvalidURL
+	}
+	maps.Copy(request.Header, header)
+	request.Header.Set("Content-Type", contentType)
+	request.Header.Set("User-Agent", "cube/"+version.Number)
+	client := http.Client{
+		Transport:     transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	return client.Do(request)
+}
+
+// ErrInvalidURL means that Post couldn't parse the URL. It doesn't quote the URL, which may be a secret.
+var ErrInvalidURL = errors.New("the URL is invalid")
+
+// ReadFile reads a regular file of at most 4 MiB. Errors start with the name of the setting that holds the path.
+func ReadFile(setting, path string) ([]byte, error) {
+	// Opening a named pipe would block, so that a leader couldn't step down and an agent couldn't stop.
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s: %s is not a regular file", setting, path)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", setting, err)
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", setting, err)
+	}
+	if len(text) > maxFileSize {
+		return nil, fmt.Errorf("%s: %s is larger than %d bytes", setting, path, maxFileSize)
+	}
+	return text, nil
+}
+
+// ReadHeaders is like ReadFile, for a file that has one "Name: value" per line. It skips empty lines and lines that
+// start with #. It returns no headers if path is empty. Errors never quote the file, because it holds credentials.
+func ReadHeaders(setting, path string) (http.Header, error) {
+	if path == "" {
+		return http.Header{}, nil
+	}
+	text, err := ReadFile(setting, path)
+	if err != nil {
+		return nil, err
+	}
+	header, err := parseHeaders(string(text))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %s: %w", setting, path, err)
+	}
+	return header, nil
+}
+
+func parseHeaders(text string) (http.Header, error) {
 	header := http.Header{}
 	for i, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
-		// Require a space after the colon, so that USER:PASSWORD isn't mistaken for a header.
-		name, value, ok := strings.Cut(line, ": ")
+		name, value, ok := strings.Cut(line, ":")
 		if !ok || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
 			return nil, fmt.Errorf(`line %d must be an HTTP header, such as "Authorization: Bearer TOKEN"`, i+1)
 		}
 		header.Add(name, strings.TrimSpace(value))
-	}
-	if len(header) == 0 {
-		return nil, errors.New("the file is empty")
 	}
 	return header, nil
 }

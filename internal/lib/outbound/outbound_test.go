@@ -8,15 +8,18 @@ import (
 	"time"
 )
 
-func TestParseFile(t *testing.T) {
-	got, err := ParseFile("# a comment\r\n\nx-tenant: 7\r\n  Authorization:  Bearer a: b\nX-Tenant: 8")
+func TestParseHeaders(t *testing.T) {
+	got, err := parseHeaders("# a comment\r\n\nx-tenant: 7\r\n  Authorization:  Bearer a: b\nX-Tenant:8")
 	if err != nil || fmt.Sprint(got) != "map[Authorization:[Bearer a: b] X-Tenant:[7 8]]" {
 		t.Errorf("got %v, %v", got, err)
 	}
+	if got, err := parseHeaders("# none yet\n"); err != nil || len(got) > 0 {
+		t.Errorf("without headers: got %v, %v", got, err)
+	}
 	for text, want := range map[string]string{
-		"A: b\nme:hunter2": "line 2", "A B: hunter2": "line 1", "A: hunter2\x00": "line 1", "# hunter2\n": "empty",
+		"A: b\nhunter2": "line 2", "A B: hunter2": "line 1", "A: hunter2\x00": "line 1",
 	} {
-		_, err := ParseFile(text)
+		_, err := parseHeaders(text)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
