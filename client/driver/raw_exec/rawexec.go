@@ -46,6 +46,8 @@ type Driver struct {
 
 	mu       sync.Mutex
 	watchers map[*watcher]bool // guarded by mu
+
+	recordingExit sync.Mutex // held while exitOf writes, because several calls can find the same dead supervisor
 }
 
 var _ driver.Driver = (*Driver)(nil)

@@ -187,5 +187,7 @@ func (d *Driver) exitOf(dir string, s *runState) (*driver.Exit, error) {
 		return nil, fmt.Errorf("failed to open run directory: %w", err)
 	}
 	defer root.Close()
+	d.recordingExit.Lock()
+	defer d.recordingExit.Unlock()
 	return x, writeJSON(root, exitFile, x)
 }
