@@ -31,7 +31,8 @@ func TestLogsConfig(t *testing.T) {
 		{"syslog+tls://logs.example.com", credentials("hunter2"), "must contain a certificate and its key"},
 		{"loki+https://logs.example.com", credentials("Bearer hunter2"), "must be an HTTP header"},
 		{"loki+https://logs.example.com", credentials("\n"), "is empty"},
-		{"loki+https://logs.example.com", `credentials_file = "/dev/zero"`, "is larger than"},
+		{"loki+https://logs.example.com", `credentials_file = "/dev/zero"`, "is not a regular file"},
+		{"loki+https://logs.example.com", credentials(strings.Repeat("#", 5<<20)), "is larger than"},
 		{"loki+https://logs.example.com", `ca_file = "/missing"`, "ca_file: open /missing"},
 	} {
 		var cfg Config

@@ -83,7 +83,7 @@ func detailOf(err error) string {
 	return cmp.Or(problem.Detail, err.Error())
 }
 
-// retryDelay returns the delay after a failed order: it starts at one minute and doubles up to a maximum of one day. The
+// retryDelay returns the delay after a failed order: it starts at one minute and doubles up to one day. The
 // delay shrinks again as the current certificate nears its expiry, and stays short for a week afterward.
 func retryDelay(failures int, current *fsm.KeyPair, now time.Time) time.Duration {
 	delay := backoff.Delay(time.Minute, day, failures-1)
