@@ -35,8 +35,9 @@ test-all: tools test ## also test with Docker, machines in namespaces and a brow
 		echo "Left out: the slowest tests. To run them: make test-long"; exit $$status
 
 .PHONY: test-long
-test-long: TOOLS := valgrind:valgrind
+test-long: TOOLS := valgrind:valgrind gcc:gcc
 test-long: tools build ## run the slowest tests; needs root, an idle machine, 15 GB of disk space and two hours
+	$(MAKE) --no-print-directory test-race PKGS=./internal/cubetest
 	.ci/package-machine
 	.ci/engine-machines
 	$(GO) test -tags long -count=1 -timeout 60m ./internal/release ./internal/bench/micro
@@ -52,7 +53,7 @@ SEQUENTIAL := fsm|jobspec|scheduler|internal/(lifecycle|floors|bench/micro|bench
 .PHONY: test-race
 test-race: ## run the concurrent tests of 'make test' under the race detector; needs a C compiler
 	@# The reverse order starts internal/cubetest early. It takes as long as all the others together.
-	CGO_ENABLED=1 $(TEST) -race -timeout 60m $$($(GO) list $(PKGS) | grep -vE '^cube/($(SEQUENTIAL))(/|$$)' | sort -r)
+	CGO_ENABLED=1 $(TEST) -race -timeout 60m $$($(GO) list $(PKGS) | grep -vE '^cube/($(SEQUENTIAL)$(EXCEPT:%=|%))(/|$$)' | sort -r)
 
 # The parts of test-all. Only packages with tagged files run again.
 .PHONY: tools integration browser
