@@ -22,7 +22,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
-
 	"golang.org/x/time/rate"
 
 	"cube/api"

@@ -1,10 +1,9 @@
 package instance
 
 import (
+	"encoding/json"
 	"testing"
 	"time"
-
-	"encoding/json"
 
 	"cube/client/driver"
 )

@@ -18,10 +18,10 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/bbolt"
+
 	"cube/api"
 	"cube/internal/lib/identity"
-
-	"go.etcd.io/bbolt"
 )
 
 // TestBadDataDirectories starts agents with data directories that are damaged, or belong to another agent or a newer

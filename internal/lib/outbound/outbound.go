@@ -3,18 +3,17 @@
 package outbound
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
 	"time"
-
-	"bytes"
-	"context"
-	"io"
-	"maps"
-	"os"
 
 	"golang.org/x/net/http/httpguts"
 
