@@ -73,6 +73,10 @@ build: ## build bin/cube
 	@[ -e $(BIN) ] || echo "Building Cube. The first build takes a few minutes."
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) .
 
+.PHONY: generate
+generate: ## update the state machine's checksums and golden files, and the generated parts of the docs
+	$(GO) test ./fsm ./agent/httpapi ./command -run '^Test(GoldenHistory|VersionSum|RouteDocs|Docs)$$' -rewrite
+
 .PHONY: cross
 cross: PLATFORMS ?= darwin/arm64 windows/amd64
 cross: ## build the command line, without the agent, for macOS and Windows

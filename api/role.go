@@ -25,7 +25,7 @@ const (
 	CapNode     Capability = "node"     // accept, drain and remove client nodes; rebalance
 	CapAudit    Capability = "audit"    // read and verify the audit log
 	CapAccess   Capability = "access"   // manage grants and tokens
-	CapOperator Capability = "operator" // manage servers, keys, snapshots and quotas
+	CapOperator Capability = "operator" // manage servers, keys, snapshots and quotas; RoleOperator lacks it
 )
 
 // Capabilities lists all capabilities.

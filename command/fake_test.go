@@ -22,24 +22,7 @@ import (
 // in place of the scheduler and clients, which lets them set up states and timings that are hard to reproduce in a real
 // cluster. It takes JSON instead of task files.
 type fakeCluster struct {
-	api.Volumes    // nil, because internal/e2e tests moves and releases with real agents
-	api.Admissions // nil, for the same reason
-	api.Access
-	api.Tokens
-	api.Routing
-	api.JobBrowser
-	api.UIHosts
-	api.Backups
-	api.Notifier
-	api.RestartLocker
-	api.Certificates
-	api.AuditLog
-	api.Searcher
-	api.Doctor
-	api.Secrets
-	api.Images
-	api.TaskFiles
-	api.Namespaces // nil, because quotas are tested with real agents
+	api.Cluster // nil: the methods that are missing here are tested with real agents
 
 	mu       sync.Mutex
 	index    uint64

@@ -7,7 +7,7 @@ import (
 )
 
 // Table identifies a table that can be watched. The comments below describe how each table interprets WatchKey.Key and
-// WatchKey.ID.
+// WatchKey.ID. Snapshot files store these numbers, so add new ones just before tableCount.
 type Table uint8
 
 const (

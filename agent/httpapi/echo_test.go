@@ -68,19 +68,7 @@ func (e *echo) SetQuota(_ context.Context, name string, change api.Quota, w api.
 
 // echo is a cluster that returns its arguments, so that tests can check them. If err is set, all methods return it.
 type echo struct {
-	api.Admissions    // nil: tested with real agents in internal/cubetest
-	api.Tokens        // nil: tested in internal/cubetest
-	api.UIHosts       // nil: tested in internal/e2e
-	api.Access        // nil: tested with a real server
-	api.TaskFiles     // nil: tested in internal/cubetest
-	api.Backups       // nil: tested with a real server
-	api.Notifier      // nil: tested in internal/cubetest
-	api.RestartLocker // nil: tested in internal/e2e
-	api.Images        // nil: tested in internal/cubetest
-	api.AuditLog
-	api.Searcher
-	api.Doctor
-	api.JobBrowser
+	api.Cluster // nil: the methods that are missing here are tested with real servers
 
 	err   error
 	query api.Query

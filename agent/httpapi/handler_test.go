@@ -26,8 +26,8 @@ func start(t *testing.T, e *echo) *rest.Client {
 	return rest.NewTransportClient(redirect{s.URL})
 }
 
-// TestEveryMethod calls each method on echo directly and through the client. The results must be equal.
-func TestEveryMethod(t *testing.T) {
+// TestEchoThroughClient calls each method on echo directly and through the client. The results must be equal.
+func TestEchoThroughClient(t *testing.T) {
 	e := &echo{}
 	c := start(t, e)
 	ctx := t.Context()

@@ -58,7 +58,7 @@ const (
 	// ScopeName requires the capability in the namespace of the {name} parameter.
 	ScopeName
 	// ScopeFiltered requires the capability in any namespace. The endpoint must then use api.PermissionsFrom to check
-	// the objects that it changes and to filter those that it returns.
+	// the objects that it changes and to filter those that it returns, unless they belong to no namespace.
 	ScopeFiltered
 	// ScopeCaller only requires authentication.
 	ScopeCaller
