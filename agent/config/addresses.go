@@ -94,6 +94,7 @@ func (c *Config) completeAddresses() error {
 	return err
 }
 
+// HTTPAddress splits Config.HTTP into its host and port.
 func (c *Config) HTTPAddress() (host string, port int, err error) {
 	host, portText, err := net.SplitHostPort(c.HTTP)
 	if err != nil {

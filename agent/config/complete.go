@@ -117,6 +117,7 @@ func printable(s string) string {
 // SystemDataDir is the default data directory of an agent that runs as root.
 const SystemDataDir = "/var/lib/cube"
 
+// CompleteDataDir sets DataDir to an absolute path. With Dev, it creates a temporary directory.
 func (c *Config) CompleteDataDir() error {
 	if c.Dev {
 		dir, err := os.MkdirTemp("", "cube-dev-")

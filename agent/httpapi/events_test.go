@@ -3,6 +3,7 @@ package httpapi
 import (
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"reflect"
 	"testing"
 
@@ -50,8 +51,10 @@ func TestEvents(t *testing.T) {
 }
 
 func TestBadEventRequests(t *testing.T) {
+	s := httptest.NewServer(ownerHandler(&echo{}))
+	defer s.Close()
 	for _, q := range []string{"index=x", "index=-1", "tail=x", "tail=-2"} {
-		resp, err := http.Get(start(t, &echo{}).Address() + "/v1/events?" + q)
+		resp, err := http.Get(s.URL + "/v1/events?" + q)
 		if err != nil {
 			t.Fatal(err)
 		}
