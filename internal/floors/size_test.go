@@ -37,7 +37,6 @@ const maxDecisions = 20
 var complexFunctions = exceptions{
 	"api validateProgram":      notYet,
 	"client/driver/docker set": "one case for each option",
-	"fsm dispatch":             "one case for each kind of command",
 }
 
 // TestDecisions finds functions that are hard to follow. Tests are exempt because most of their branches are
