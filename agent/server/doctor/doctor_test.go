@@ -273,7 +273,7 @@ func TestFaults(t *testing.T) {
 			}
 		})
 	}
-	docs, err := os.ReadFile("../../website/docs/troubleshooting.md")
+	docs, err := os.ReadFile("../../../website/docs/troubleshooting.md")
 	if err != nil {
 		t.Fatal(err)
 	}
