@@ -56,9 +56,9 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 				}
 				denied := 0
 				for _, r := range httpapi.Routes() {
-					if r == httpapi.RouteMetrics || r == httpapi.RouteMetricsTargets ||
-						r == httpapi.RouteExecWebSocket ||
-						r == httpapi.RouteReload {
+					if r.Pattern == httpapi.RouteMetrics.Pattern || r.Pattern == httpapi.RouteMetricsTargets.Pattern ||
+						r.Pattern == httpapi.RouteExecWebSocket.Pattern ||
+						r.Pattern == httpapi.RouteReload.Pattern {
 						continue // served by the agent
 					}
 					for _, namespace := range []string{"hidden", "shop"} {
@@ -197,7 +197,7 @@ func TestAttackNamespacePrefix(t *testing.T) {
 		for _, r := range httpapi.Routes() {
 			request, body, namespaced := w.requestFor(r, "shop")
 			if namespaced && !api.RoleViewer.Has(r.Capability) && r.Action != "volume.move.cancel" &&
-				r != httpapi.RouteExecWebSocket {
+				r.Pattern != httpapi.RouteExecWebSocket.Pattern {
 				u.expect(403, "", request, body)
 			}
 		}

@@ -164,7 +164,7 @@ func TestOpenAPIPromises(t *testing.T) {
 func openAPIOrder(r httpapi.Route) int {
 	switch {
 	case slices.Contains([]string{"server.leave", "snapshot.save", "instance.logs"}, r.Action),
-		r == httpapi.RouteExecWebSocket:
+		r.Pattern == httpapi.RouteExecWebSocket.Pattern:
 		return -1
 	case strings.HasPrefix(r.Pattern, "GET"):
 		return 0

@@ -136,7 +136,7 @@ func TestEventFilters(t *testing.T) {
 func TestFollowEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := testJournal(journalLimits{readers: 1})
-		ctx, stop := context.WithCancel(t.Context())
+		ctx, stop := context.WithCancel(asOwner())
 		var mu sync.Mutex
 		var got []api.EventBatch
 		ended := make(chan error, 1)
