@@ -35,7 +35,7 @@ func Benchmarks() []Benchmark {
 		{"Schedule", "scheduler", "^BenchmarkSchedule$/^(binpack|constraints)$/^1x1000$", 2, 12},
 		{"encode a plan", "fsm", "^BenchmarkEncodePlan$", 10, 60},
 		{"Apply a plan", "fsm", "^BenchmarkCommitPlan$", 0, 0},
-		{"Diff", "client", "^BenchmarkDiff$", 100, 2100},
+		{"Diff", "client/instance", "^BenchmarkDiff$", 100, 2100},
 		{"Apply statuses", "fsm", "^BenchmarkUpdateStatuses$", 0, 0},
 		{"encode a response", "agent/httpapi", "^BenchmarkEncodeAllocations$", 2, 12},
 		{"persist", "fsm", "^BenchmarkPersist$", 1, 3},
