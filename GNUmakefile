@@ -44,7 +44,7 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 	$(GO) test -tags long -count=1 -timeout 40m -v ./internal/engines -cube $(abspath $(BIN))
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -v -full \
 		-run '^(TestRevertAfterAMonth|TestReplacingInstancesAddsNoSeries)$$'
-	$(GO) test -tags integration -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
+	$(GO) test -tags integration,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
 		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestShipCode|TestRollingUpgrade)$$'
 
 # The tests of these packages compute in one goroutine. Under the race detector, they take minutes and can't find a race.
