@@ -1,6 +1,7 @@
 package cubetest
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -45,8 +46,11 @@ func TestRevertAfterAMonth(t *testing.T) {
 		_, err := c.Up().RevertJob(t.Context(), "web", api.RevertRequest{To: "2"}, api.WriteMeta{})
 		c.expect(err, "")
 		c.expect(c.download(c.source("web", images[2]), images[2]), "")
-		if running := c.Runs("web", 1, time.Minute); running[0].JobVersion != 12 {
-			t.Errorf("version %d is running, want 12", running[0].JobVersion)
-		}
+		c.Eventually("version 12 has taken over", time.Minute, func(context.Context) error {
+			if running := c.Runs("web", 1, time.Minute); running[0].JobVersion != 12 {
+				return fmt.Errorf("version %d is running", running[0].JobVersion)
+			}
+			return nil
+		})
 	})
 }
