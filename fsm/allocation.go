@@ -4,6 +4,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"cube/api"
+	"cube/fsm/rowtree"
 	"cube/internal/lib/wire"
 )
 
@@ -90,8 +91,8 @@ type allocationTables struct {
 	rows     keyedTree[api.ID, allocation]
 	bySlot   *btree.BTreeG[slotKey]
 	byNode   *btree.BTreeG[nodeKey]
-	messages *btree.BTreeG[messages]
-	trackers *btree.BTreeG[tracker] // see tracker.go
+	messages rowtree.Dense[messages]
+	trackers rowtree.Dense[tracker] // see tracker.go
 	// surplus lists the slots that have too many terminal allocations. The id field in each key is 0.
 	surplus *btree.BTreeG[slotKey]
 }
@@ -99,9 +100,9 @@ type allocationTables struct {
 func newAllocationTables() allocationTables {
 	return allocationTables{
 		rows:   newKeyedTree[api.ID, allocation](),
-		bySlot: newTree(slotLess), byNode: newTree(nodeLess),
-		messages: newTree(func(a, b messages) bool { return a.id < b.id }),
-		trackers: newTrackers(), surplus: newTree(slotLess),
+		bySlot: rowtree.NewBTree(slotLess), byNode: rowtree.NewBTree(nodeLess),
+		messages: rowtree.NewDense(func(a, b messages) bool { return a.id < b.id }),
+		trackers: newTrackers(), surplus: rowtree.NewBTree(slotLess),
 	}
 }
 

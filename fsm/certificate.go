@@ -5,9 +5,8 @@ import (
 	"iter"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // KeyPair is a certificate chain with its private key. The state machine only ever sees the key as ciphertext.
@@ -91,14 +90,14 @@ type RecentOrder struct {
 type certificateTables struct {
 	ui      api.UIHost // the UI's host; unlike the other hosts, it isn't defined by a job
 	account *ACMEAccount
-	hosts   *btree.BTreeG[*ACMEHost]
-	custom  *btree.BTreeG[*CustomCertificate]
+	hosts   rowtree.Dense[*ACMEHost]
+	custom  rowtree.Dense[*CustomCertificate]
 }
 
 func newCertificateTables() certificateTables {
 	return certificateTables{
-		hosts:  newTree(func(a, b *ACMEHost) bool { return a.Host < b.Host }),
-		custom: newTree(func(a, b *CustomCertificate) bool { return a.Name < b.Name }),
+		hosts:  rowtree.NewDense(func(a, b *ACMEHost) bool { return a.Host < b.Host }),
+		custom: rowtree.NewDense(func(a, b *CustomCertificate) bool { return a.Name < b.Name }),
 	}
 }
 

@@ -3,6 +3,8 @@ package fsm
 import (
 	"cmp"
 
+	"cube/fsm/rowtree"
+
 	"github.com/tidwall/btree"
 )
 
@@ -16,7 +18,7 @@ type counterTree[K cmp.Ordered, T interface{ key() K }] struct {
 }
 
 func newCounterTree[K cmp.Ordered, T interface{ key() K }]() counterTree[K, T] {
-	return counterTree[K, T]{rows: btree.NewMap[K, *T](treeDegree), unshared: map[K]*T{}}
+	return counterTree[K, T]{rows: btree.NewMap[K, *T](rowtree.Degree), unshared: map[K]*T{}}
 }
 
 // Copy returns a read-only copy of t.

@@ -4,9 +4,8 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 	"cube/internal/lib/wire"
 )
 
@@ -20,8 +19,8 @@ type claim struct {
 	share  int16 // in thousandths of a device
 }
 
-func newClaims() *btree.BTreeG[claim] {
-	return newTree(func(a, b claim) bool { return a.owner < b.owner || a.owner == b.owner && a.index < b.index })
+func newClaims() rowtree.Dense[claim] {
+	return rowtree.NewDense(func(a, b claim) bool { return a.owner < b.owner || a.owner == b.owner && a.index < b.index })
 }
 
 func (t *tables) claimsOf(owner api.ID) []claim {

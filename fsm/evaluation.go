@@ -5,9 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // evaluationRow is a row of the evaluation table. Stored evaluations are immutable: to change one, store a new copy.
@@ -32,24 +31,24 @@ func evaluationStatuses() []api.EvaluationStatus {
 // evaluationTables holds all evaluations and the queues of open evaluations (see evaluation_queue.go). The
 // queues let the scheduler find work without scanning the table.
 type evaluationTables struct {
-	rows       *btree.BTreeG[evaluationRow]
-	byJob      *btree.BTreeG[evaluationKey]
-	pending    *btree.BTreeG[queued]
-	blocked    *btree.BTreeG[queued]
-	progressed *btree.BTreeG[queued]
-	reserving  *btree.BTreeG[queued] // blocked evaluations that have reservations
-	timers     *btree.BTreeG[timer]
-	overLimit  *btree.BTreeG[uint32] // jobs with too many evaluations
+	rows       rowtree.Dense[evaluationRow]
+	byJob      rowtree.Dense[evaluationKey]
+	pending    rowtree.Dense[queued]
+	blocked    rowtree.Dense[queued]
+	progressed rowtree.Dense[queued]
+	reserving  rowtree.Dense[queued] // blocked evaluations that have reservations
+	timers     rowtree.Dense[timer]
+	overLimit  rowtree.Dense[uint32] // jobs with too many evaluations
 }
 
 func newEvaluationTables() evaluationTables {
 	return evaluationTables{
-		rows:    newTree(func(a, b evaluationRow) bool { return a.id < b.id }),
-		byJob:   newTree(func(a, b evaluationKey) bool { return a.job < b.job || a.job == b.job && a.id < b.id }),
-		pending: newTree(queuedLess), blocked: newTree(queuedLess), progressed: newTree(queuedLess),
-		reserving: newTree(queuedLess),
-		timers:    newTree(func(a, b timer) bool { return a.at < b.at || a.at == b.at && a.id < b.id }),
-		overLimit: newTree(func(a, b uint32) bool { return a < b }),
+		rows:    rowtree.NewDense(func(a, b evaluationRow) bool { return a.id < b.id }),
+		byJob:   rowtree.NewDense(func(a, b evaluationKey) bool { return a.job < b.job || a.job == b.job && a.id < b.id }),
+		pending: rowtree.NewDense(queuedLess), blocked: rowtree.NewDense(queuedLess), progressed: rowtree.NewDense(queuedLess),
+		reserving: rowtree.NewDense(queuedLess),
+		timers:    rowtree.NewDense(func(a, b timer) bool { return a.at < b.at || a.at == b.at && a.id < b.id }),
+		overLimit: rowtree.NewDense(func(a, b uint32) bool { return a < b }),
 	}
 }
 

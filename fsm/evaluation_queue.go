@@ -5,9 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // queued is the sort key for an evaluation in a queue. Evaluations with the highest priority come first.
@@ -135,7 +134,7 @@ func (s *Snapshot) RunnableAt(now int64, limit int) []*api.Evaluation {
 		limit = s.evaluations.rows.Len()
 	}
 	var out []*api.Evaluation
-	take := func(from *btree.BTreeG[queued]) {
+	take := func(from rowtree.Dense[queued]) {
 		n := 0
 		from.Scan(func(l queued) bool {
 			if n < limit {

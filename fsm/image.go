@@ -7,9 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // ImageKey identifies a row in the image table. The table only holds metadata. The blobs are stored on the servers'
@@ -23,8 +22,8 @@ func (k ImageKey) row() *api.Image {
 	return &api.Image{Namespace: k.Namespace, ImageManifest: api.ImageManifest{Config: api.Blob{Digest: k.Digest}}}
 }
 
-func newImages() *btree.BTreeG[*api.Image] {
-	return newTree(func(a, b *api.Image) bool {
+func newImages() rowtree.Dense[*api.Image] {
+	return rowtree.NewDense(func(a, b *api.Image) bool {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Digest(), b.Digest())) < 0
 	})
 }

@@ -5,10 +5,9 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
 	"cube/fsm/deployment"
+	"cube/fsm/rowtree"
 	"cube/fsm/timeline"
 )
 
@@ -473,7 +472,7 @@ func (c *checker) deployments() {
 	})
 }
 
-func isQueued(t *btree.BTreeG[queued], l queued) bool {
+func isQueued(t rowtree.Dense[queued], l queued) bool {
 	_, ok := t.Get(l)
 	return ok
 }

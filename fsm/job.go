@@ -3,10 +3,9 @@ package fsm
 import (
 	"iter"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
 	"cube/fsm/launch"
+	"cube/fsm/rowtree"
 	"cube/internal/lib/wire"
 )
 
@@ -24,7 +23,7 @@ func (j *job) key() string { return j.name }
 type jobTables struct {
 	rows      keyedTree[string, *job] // by name
 	counters  counterTree[uint32, counters]
-	completed *btree.BTreeG[completedSlots]
+	completed rowtree.Dense[completedSlots]
 	launches  launch.Table
 }
 
@@ -33,7 +32,7 @@ func newJobTables() jobTables {
 		launches: launch.New(),
 		rows:     newKeyedTree[string, *job](),
 		counters: newCounterTree[uint32, counters](),
-		completed: newTree(func(a, b completedSlots) bool {
+		completed: rowtree.NewDense(func(a, b completedSlots) bool {
 			switch {
 			case a.job != b.job:
 				return a.job < b.job

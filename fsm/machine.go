@@ -16,6 +16,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // Machine is the replicated state. Its methods are safe for concurrent use, except that Apply and Restore must be
@@ -127,7 +128,7 @@ type state struct {
 	handles    map[string]uint32     // maps names to handles; the inverse of tables.names
 	replies    map[string]*request   // recent requests by ID, to detect retries
 	changes    []WatchKey            // rows that the current entry has changed
-	systemJobs *btree.BTreeG[string] // system jobs to evaluate when a node becomes available
+	systemJobs rowtree.Dense[string] // system jobs to evaluate when a node becomes available
 	events     []api.Event           // events emitted by the current entry
 	by         string                // user who issued the current command; "" if a server issued it
 
@@ -137,7 +138,7 @@ type state struct {
 
 func newState() *state {
 	return &state{tables: newTables(), handles: map[string]uint32{}, replies: map[string]*request{},
-		systemJobs: newTree(func(a, b string) bool { return a < b })}
+		systemJobs: rowtree.NewDense(func(a, b string) bool { return a < b })}
 }
 
 // apply advances the FSM clock and runs the command.

@@ -4,6 +4,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // heldPort is a host port in use by a live allocation, for TCP, UDP or both.
@@ -24,20 +25,20 @@ type binding struct {
 }
 
 type portTables struct {
-	held       *btree.BTreeG[heldPort]
+	held       rowtree.Dense[heldPort]
 	bindings   *btree.BTreeG[binding]
-	quarantine *btree.BTreeG[quarantine]
-	expiry     *btree.BTreeG[quarantine] // the quarantine rows, ordered by expiration time
+	quarantine rowtree.Dense[quarantine]
+	expiry     rowtree.Dense[quarantine] // the quarantine rows, ordered by expiration time
 }
 
 func newPortTables() portTables {
 	return portTables{
-		held: newTree(heldLess),
-		bindings: newTree(func(a, b binding) bool {
+		held: rowtree.NewDense(heldLess),
+		bindings: rowtree.NewBTree(func(a, b binding) bool {
 			return a.owner < b.owner || a.owner == b.owner && a.index < b.index
 		}),
-		quarantine: newTree(quarantineLess),
-		expiry: newTree(func(a, b quarantine) bool {
+		quarantine: rowtree.NewDense(quarantineLess),
+		expiry: rowtree.NewDense(func(a, b quarantine) bool {
 			return a.until < b.until || a.until == b.until && quarantineLess(a, b)
 		}),
 	}

@@ -3,9 +3,8 @@ package fsm
 import (
 	"cmp"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // quotaRow holds a namespace's limits and a running total of its usage. Namespaces without limits have no row.
@@ -15,7 +14,7 @@ type quotaRow struct {
 }
 
 // quotaTable allocates its tree lazily, so clusters without quotas pay no overhead.
-type quotaTable struct{ rows *btree.BTreeG[quotaRow] }
+type quotaTable struct{ rows rowtree.Dense[quotaRow] }
 
 func (t quotaTable) copy() quotaTable {
 	if t.rows == nil {
@@ -40,7 +39,7 @@ func (t quotaTable) all() []quotaRow {
 
 func (t *quotaTable) put(row quotaRow) {
 	if t.rows == nil {
-		t.rows = newTree(func(a, b quotaRow) bool { return a.Namespace < b.Namespace })
+		t.rows = rowtree.NewDense(func(a, b quotaRow) bool { return a.Namespace < b.Namespace })
 	}
 	if row.Quota != (api.Quota{}) {
 		t.rows.Set(row)

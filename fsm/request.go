@@ -4,9 +4,8 @@ import (
 	"crypto/sha256"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 	"cube/internal/lib/wire"
 )
 
@@ -26,10 +25,10 @@ const rememberedRequests = 1 << 16
 // maxRequestID is the maximum length of a request ID in bytes.
 const maxRequestID = 64
 
-type requestTable struct{ rows *btree.BTreeG[*request] }
+type requestTable struct{ rows rowtree.Dense[*request] }
 
 func newRequestTable() requestTable {
-	return requestTable{newTree(func(a, b *request) bool { return a.index < b.index })}
+	return requestTable{rowtree.NewDense(func(a, b *request) bool { return a.index < b.index })}
 }
 
 func (t *requestTable) copy() requestTable { return requestTable{t.rows.Copy()} }

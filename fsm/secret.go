@@ -7,9 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // Secret is a row in the secret table. Stored rows are immutable. The state machine only ever sees ciphertext.
@@ -41,8 +40,8 @@ func (c *Secret) Version(number uint64) (*SecretVersion, error) {
 	return &c.Versions[i], nil
 }
 
-func newSecrets() *btree.BTreeG[*Secret] {
-	return newTree(func(a, b *Secret) bool { return a.Name < b.Name })
+func newSecrets() rowtree.Dense[*Secret] {
+	return rowtree.NewDense(func(a, b *Secret) bool { return a.Name < b.Name })
 }
 
 // Secret returns the named secret or a CodeNotFound error. A returned secret always has at least one version.

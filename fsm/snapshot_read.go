@@ -11,8 +11,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
 )
 
@@ -240,7 +238,7 @@ func (l *loader) end() {
 	load(l.ports.held, l.held, heldLess)
 }
 
-func load[T any](into *btree.BTreeG[T], rows []T, less func(a, b T) bool) {
+func load[T any](into interface{ Load(T) (T, bool) }, rows []T, less func(a, b T) bool) {
 	slices.SortFunc(rows, func(a, b T) int {
 		switch {
 		case less(a, b):

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"github.com/tidwall/btree"
-
 	"cube/api"
 	"cube/fsm/deployment"
 	"cube/fsm/rowtree"
@@ -28,13 +26,13 @@ type tables struct {
 	nodes       nodeTables
 	allocations allocationTables
 	ports       portTables
-	claims      *btree.BTreeG[claim] // device claims
+	claims      rowtree.Dense[claim] // device claims
 	volumes     volumeTables
 	trust       trustTables
 	quotas      quotaTable
 	routes      rowtree.Tree[routeRow]
-	secrets     *btree.BTreeG[*Secret]
-	images      *btree.BTreeG[*api.Image]
+	secrets     rowtree.Dense[*Secret]
+	images      rowtree.Dense[*api.Image]
 	evaluations evaluationTables
 	requests    requestTable
 	grants      rowtree.Tree[api.Grant]
@@ -245,14 +243,4 @@ func (s *state) snapshot() *Snapshot {
 		}
 	}
 	return c
-}
-
-// treeDegree is the B-tree degree. This value performed best in benchmarks with rows of about 100 bytes: inserts cost
-// half as much as with degree 8, and copies cost no more than with degree 64.
-const treeDegree = 32
-
-// newTree returns an empty tree with internal locking disabled, since the machine's lock protects writes and readers
-// use copies.
-func newTree[T any](less func(a, b T) bool) *btree.BTreeG[T] {
-	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: treeDegree})
 }

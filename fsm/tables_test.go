@@ -138,7 +138,7 @@ func summary(v reflect.Value) string {
 	switch tree, isTree := v.Interface().(interface{ Len() int }); {
 	case v.Kind() == reflect.Slice || v.Kind() == reflect.Map:
 		rows = v.Len()
-	case v.Kind() != reflect.Pointer:
+	case v.Kind() != reflect.Pointer && v.Kind() != reflect.Interface:
 		return fmt.Sprint(v)
 	case v.IsNil():
 	case isTree:

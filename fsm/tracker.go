@@ -3,9 +3,8 @@ package fsm
 import (
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // tracker records how many times an instance was rescheduled before this allocation was placed. Most allocations have
@@ -15,8 +14,8 @@ type tracker struct {
 	api.RescheduleTracker
 }
 
-func newTrackers() *btree.BTreeG[tracker] {
-	return newTree(func(a, b tracker) bool { return a.id < b.id })
+func newTrackers() rowtree.Dense[tracker] {
+	return rowtree.NewDense(func(a, b tracker) bool { return a.id < b.id })
 }
 
 // RescheduleHistory returns the history that the scheduler needs to replace a terminal allocation. It is empty if the

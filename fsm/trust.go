@@ -3,25 +3,24 @@ package fsm
 import (
 	"iter"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // trustTables records which machines belong to the cluster. Stored rows are immutable.
 type trustTables struct {
 	root         *api.Trust // nil until the cluster is initialized
-	members      *btree.BTreeG[*api.MemberKey]
+	members      rowtree.Dense[*api.MemberKey]
 	revoked      int // number of members with Revoked set
 	revokedNodes int // number of revoked members that are clients
-	invitations  *btree.BTreeG[*api.NodeInvitation]
+	invitations  rowtree.Dense[*api.NodeInvitation]
 	restartLock  RestartLock
 }
 
 func newTrustTables() trustTables {
 	return trustTables{
-		members:     newTree(func(a, b *api.MemberKey) bool { return a.ID < b.ID }),
-		invitations: newTree(func(a, b *api.NodeInvitation) bool { return a.ID < b.ID }),
+		members:     rowtree.NewDense(func(a, b *api.MemberKey) bool { return a.ID < b.ID }),
+		invitations: rowtree.NewDense(func(a, b *api.NodeInvitation) bool { return a.ID < b.ID }),
 	}
 }
 

@@ -2,17 +2,16 @@
 package deployment
 
 import (
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // Table holds all deployments, indexed by ID and by job. It is not safe for concurrent use. Callers must not modify the
 // returned deployments.
 type Table struct {
-	rows   *btree.BTreeG[*api.Deployment]
-	byJob  *btree.BTreeG[key]
-	active *btree.BTreeG[api.ID]
+	rows   rowtree.Dense[*api.Deployment]
+	byJob  rowtree.Dense[key]
+	active rowtree.Dense[api.ID]
 }
 
 type key struct {
@@ -22,12 +21,10 @@ type key struct {
 
 // New returns an empty table.
 func New() Table {
-	o := btree.Options{NoLocks: true, Degree: 32}
 	return Table{
-		rows: btree.NewBTreeGOptions(func(a, b *api.Deployment) bool { return a.ID < b.ID }, o),
-		byJob: btree.NewBTreeGOptions(func(a, b key) bool { return a.job < b.job || a.job == b.job && a.id < b.id },
-			o),
-		active: btree.NewBTreeGOptions(func(a, b api.ID) bool { return a < b }, o),
+		rows:   rowtree.NewDense(func(a, b *api.Deployment) bool { return a.ID < b.ID }),
+		byJob:  rowtree.NewDense(func(a, b key) bool { return a.job < b.job || a.job == b.job && a.id < b.id }),
+		active: rowtree.NewDense(func(a, b api.ID) bool { return a < b }),
 	}
 }
 

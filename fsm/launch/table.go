@@ -6,8 +6,6 @@ package launch
 import (
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
 	"cube/fsm/rowtree"
 )
@@ -15,7 +13,7 @@ import (
 // Table indexes parent jobs and their children. It stores only names and can be rebuilt from the jobs. It is not safe
 // for concurrent use.
 type Table struct {
-	periodic *btree.BTreeG[string] // periodic jobs that are not stopped
+	periodic rowtree.Dense[string] // periodic jobs that are not stopped
 	children rowtree.Tree[child]
 	requests rowtree.Tree[request]
 	oneOffs  rowtree.Tree[child] // not among the children, because they are no runs of their parent
@@ -33,10 +31,9 @@ type child struct {
 
 // New returns an empty table.
 func New() Table {
-	o := btree.Options{NoLocks: true, Degree: 32}
 	byAge := func(a, b *child) bool { return a.parent < b.parent || a.parent == b.parent && a.create < b.create }
 	return Table{
-		periodic: btree.NewBTreeGOptions(func(a, b string) bool { return a < b }, o),
+		periodic: rowtree.NewDense(func(a, b string) bool { return a < b }),
 		children: rowtree.New(byAge),
 		oneOffs:  rowtree.New(byAge),
 		requests: rowtree.New(func(a, b *request) bool {

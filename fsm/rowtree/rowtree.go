@@ -1,8 +1,8 @@
-// Package rowtree provides a copy-on-write B-tree for tables that have large rows or are rarely used.
+// Package rowtree provides the copy-on-write B-trees of the state.
 //
 // The compiler generates a copy of btree.BTreeG for every struct type, and each copy adds about 100 kB to the binary.
-// The trees in this package store pointers to their rows, so they all share one copy. The trade-off is an allocation
-// for each row and each lookup. Tables with a row for every instance should use btree.BTreeG directly.
+// A Tree stores pointers to its rows, so all Trees share one copy. The trade-off is an allocation for each row and
+// each lookup. It suits tables that have large rows or are rarely used. The others should use Dense.
 package rowtree
 
 import "github.com/tidwall/btree"
@@ -15,8 +15,7 @@ type Tree[T any] struct {
 
 // New returns an empty tree. Two rows are equal if neither is less than the other. less must not modify its arguments.
 func New[T any](less func(a, b *T) bool) Tree[T] {
-	return Tree[T]{btree.NewBTreeGOptions(func(a, b any) bool { return less(a.(*T), b.(*T)) },
-		btree.Options{NoLocks: true, Degree: 32})}
+	return Tree[T]{NewBTree(func(a, b any) bool { return less(a.(*T), b.(*T)) })}
 }
 
 // Copy returns an independent copy in constant time.

@@ -3,9 +3,8 @@
 package timeline
 
 import (
-	"github.com/tidwall/btree"
-
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // MaxEntries is the maximum number of entries in a job's timeline.
@@ -14,8 +13,8 @@ const MaxEntries = 100
 // Table holds the timeline rows for all jobs. Stored rows are immutable: to change one, store a new copy. Use New to
 // create a Table.
 type Table struct {
-	rows    *btree.BTreeG[row]
-	counts  *btree.BTreeG[count]
+	rows    rowtree.Dense[row]
+	counts  rowtree.Dense[count]
 	scratch // Only the writer uses the scratch space.
 }
 
@@ -47,13 +46,12 @@ type count struct {
 
 // New returns an empty table.
 func New() Table {
-	options := btree.Options{NoLocks: true, Degree: 32}
 	return Table{
-		rows: btree.NewBTreeGOptions(func(a, b row) bool {
+		rows: rowtree.NewDense(func(a, b row) bool {
 			return a.job < b.job || a.job == b.job &&
 				a.number < b.number
-		}, options),
-		counts: btree.NewBTreeGOptions(func(a, b count) bool { return a.job < b.job }, options),
+		}),
+		counts: rowtree.NewDense(func(a, b count) bool { return a.job < b.job }),
 	}
 }
 
