@@ -50,7 +50,8 @@ func TestRoutingUnderAttack(t *testing.T) {
 			})
 			if attack.name == "slow headers" { // Idle connections must not slow anyone down.
 				before := those(answers, func(a *answer) bool { return a.ended.Before(began) })
-				measured(t, "p99 of other clients", p99WithoutStalls(t, answers), 2*p99WithoutStalls(t, before))
+				goal := 2 * max(p99WithoutStalls(t, before), shortStall) // Shorter stalls go unnoticed.
+				measured(t, "p99 of other clients", p99WithoutStalls(t, answers), goal)
 			}
 		})
 	}
@@ -135,13 +136,14 @@ func (r *routing) hugeHeaders(t *testing.T, to *target) {
 
 func (r *routing) slowHeaders(t *testing.T, to *target) {
 	edge := r.edgeOn(r.edges[0])
-	before, start := edge.memory(t), time.Now()
+	before := edge.memory(t)
 	conns := make([]net.Conn, edition(2000, 5000))
 	for i := range conns {
 		conns[i] = r.router.connect(t, "tcp", to.address)
 		fmt.Fprintf(conns[i], "GET /work HTTP/1.1\r\nHost: %s\r\nX-Slow: ", to.host)
 	}
 	to.must(t, http.MethodGet) // The edge accepts connections in order.
+	start := time.Now()
 	measured(t, "bytes per connection", (edge.memory(t)-before)<<10/len(conns), 15000)
 	for _, conn := range conns {
 		if _, err := io.Copy(io.Discard, conn); os.IsTimeout(err) {

@@ -20,8 +20,9 @@ import (
 )
 
 const (
-	loadRate = 500 // requests per second
-	// loadPath takes long enough that every instance usually has a request in flight.
+	// loadRate is in requests per second. Up to three of these tests run on each core, and must not saturate it.
+	loadRate = 100
+	// loadPath takes long enough that some requests are always in flight.
 	loadPath       = "/work?delay=20ms"
 	journalAddress = routerIP + ":7000"
 	// longStall is long enough to trigger one of the edge's timeouts. For example, a replaced edge closes connections
@@ -31,7 +32,7 @@ const (
 	shortStall = 100 * time.Millisecond
 	// maxInFlight limits the unanswered requests of each target. On a machine that can't keep up with loadRate, they
 	// would pile up until the test's own programs run into their timeouts and memory limits.
-	maxInFlight = 250
+	maxInFlight = 100
 )
 
 // load sends requests at a fixed rate, without waiting for answers, up to maxInFlight. Every other request is a POST.

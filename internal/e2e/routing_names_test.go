@@ -60,9 +60,6 @@ func (r *routing) callsDuringUpdate(t *testing.T) {
 	for _, to := range targets {
 		to.path += "&delay=" + slowAnswer
 	}
-	// Each call opens two new connections. At the full rate, that alone can saturate two busy cores.
-	r.rate = edition(loadRate/2, loadRate)
-	defer func() { r.rate = loadRate }()
 	answers := r.withoutLoss(targets, func(*load) { instances = append(instances, r.replace(&w)...) })
 	if stray := those(answers, func(a *answer) bool { return !includes(instances, a.Instance) }); len(stray) > 0 {
 		t.Errorf("not answered by api: %s", stray[0])

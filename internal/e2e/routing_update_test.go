@@ -139,6 +139,8 @@ func (r *routing) canaryShare(t *testing.T) {
 	w := workload{name: "canary", count: 3, route: `canary = "5%"`, update: "canary = 1\nauto_revert = true"}
 	stable := r.deploy(w)
 	toCanary := func(a *answer) bool { return !includes(stable, a.Instance) }
+	r.rate = 3 * loadRate // The sample is large.
+	defer func() { r.rate = loadRate }()
 	r.withoutLoss(r.outside(w, loadPath), func(l *load) {
 		w.revision++
 		r.does("task", "run", "-detach", r.file(w))
