@@ -31,7 +31,7 @@ job "shop" {
 
   task "redis" {
     image = var.redis_image
-    args  = ["--appendonly", "yes"] # keep the queue when Redis crashes
+    args  = ["--appendonly", "yes", "--appendfsync", "always"] # keep the queue when Redis crashes
 
     volume "queue" { destination = "/data" }
     port "redis" { to = 6379 }

@@ -10,4 +10,6 @@ app.config_from_object("django.conf:settings", namespace="CELERY")
 def ship(number):
     from .models import Order
 
-    Order.objects.filter(pk=number).update(shipped=True)
+    # If Redis stops just after it has handed out a message, Celery drops the message or keeps it for an hour. So each
+    # message also covers the earlier orders.
+    Order.objects.filter(pk__lte=number, shipped=False).update(shipped=True)
