@@ -147,6 +147,10 @@ func (c *reconciler) put(r *request, s *slot, node int, given grant) *api.Placem
 	p.Beside = s.absent != nil
 	c.result.Placements = append(c.result.Placements, p)
 	c.quota.Used = c.quota.Used.AddInstances(1, p.Held)
+	c.shares.charge(r.job.Name, p.Held)
+	if c.shares.turnIsOver(r.job.Name) {
+		c.budget = 0
+	}
 	if c.capacity != nil {
 		c.capacity.Take(node, p.Held)
 	}

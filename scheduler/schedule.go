@@ -99,6 +99,9 @@ type Options struct {
 	// in-place updates all count. Zero means no limit. Evaluations that do not fit are left out of the plan, and a
 	// partially processed evaluation stays pending.
 	MaxPlacements int
+	// Usage returns what a namespace's instances have reserved. If it is set, namespaces take turns, and a plan may end
+	// early, as if it had reached MaxPlacements.
+	Usage func(namespace string) api.QuotaUsage
 	// Preempt lists the job types that may preempt lower-priority jobs if there is no room.
 	Preempt []api.JobType
 	// ReloadAtOnce plans all reloads immediately, ignoring max_parallel. Forecasts use it to compute the final state.
@@ -107,10 +110,10 @@ type Options struct {
 	Cache *Cache
 }
 
-// Schedule returns a plan for a batch of evaluations, which are processed in order of priority, then age. The result is
-// deterministic. Earlier evaluations may consume resources that later ones need. Only the first evaluation for each job
-// is processed, because later evaluations would not see the changes made by the first. The later evaluations remain
-// open.
+// Schedule returns a plan for a batch of evaluations, which are processed in order of priority, then by the share of
+// their namespace (see Options.Usage), then age. The result is deterministic. Earlier evaluations may consume resources
+// that later ones need. Only the first evaluation for each job is processed, because later evaluations would not see
+// the changes made by the first. The later evaluations remain open.
 //
 // If the scheduler panics while processing an evaluation, that evaluation fails with the panic as its reason. Other
 // evaluations are not affected. Schedule does not modify any value returned by s.
@@ -125,6 +128,7 @@ func Schedule(s State, evaluations []*api.Evaluation, o Options) *api.Plan {
 		return cmp.Or(cmp.Compare(y.Priority, x.Priority), cmp.Compare(freed[y.Job], freed[x.Job]),
 			cmp.Compare(x.ID, y.ID))
 	})
+	b.shares = takeTurns(s, ordered, o.Usage)
 	b.reserved = reserved(s, ordered)
 	seen := make(map[string]bool, len(ordered))
 	for _, e := range ordered {
@@ -155,6 +159,7 @@ type batch struct {
 	budget  int // number of changes left before the plan is full
 
 	quotas map[string]api.QuotaStatus // by namespace; see quotaOf
+	shares fairShares
 }
 
 // attempt processes one evaluation. If it panics, only that evaluation fails. The inconsistent view is then discarded

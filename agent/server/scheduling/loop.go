@@ -3,6 +3,7 @@ package scheduling
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"cube/agent/server/loop"
@@ -39,7 +40,7 @@ func (s *Loop) Run(ctx context.Context) error { return loop.Run(ctx, s.Now, s.pa
 func (s *Loop) pass(now time.Time) (loop.Wakeup, error) {
 	wake := loop.Wakeup{Changes: [4]<-chan struct{}{s.Watch(fsm.TableRunnable)}}
 	snapshot := s.Machine.Snapshot()
-	runnable := snapshot.RunnableAt(now.UnixNano(), batchEvaluations+len(s.pacer.jobs))
+	runnable := nextBatch(snapshot, now, batchEvaluations+len(s.pacer.jobs))
 	var admitted []*api.Evaluation
 	admitted, wake.At = s.pacer.admit(runnable, now)
 	if len(admitted) > 0 {
@@ -51,11 +52,33 @@ func (s *Loop) pass(now time.Time) (loop.Wakeup, error) {
 	return wake, nil
 }
 
+// nextBatch returns the first size runnable evaluations. If more of the same priority are waiting, it adds some for
+// each namespace that has few in the batch, so that one namespace can't keep the others out with many jobs.
+func nextBatch(snapshot *fsm.Snapshot, now time.Time, size int) []*api.Evaluation {
+	first := snapshot.RunnableAt(now.UnixNano(), size)
+	if len(first) < size || len(snapshot.Namespaces()) == 1 {
+		return first
+	}
+	batch, counts := first, map[string]int{}
+	for _, e := range first {
+		counts[api.NamespaceOf(e.Job)]++
+	}
+	for _, e := range snapshot.RunnableAt(now.UnixNano(), 0) {
+		namespace := api.NamespaceOf(e.Job)
+		if e.Priority == first[size-1].Priority && counts[namespace] < size/10 && !slices.Contains(first, e) {
+			batch = append(batch, e)
+			counts[namespace]++
+		}
+	}
+	return batch
+}
+
 // plan runs the scheduler once and commits the resulting plan.
 func (s *Loop) plan(snapshot *fsm.Snapshot, evaluations []*api.Evaluation, now time.Time) error {
 	start := time.Now()
 	o := s.Options(now)
 	o.MaxPlacements = batchChanges
+	o.Usage = func(namespace string) api.QuotaUsage { return snapshot.Namespace(namespace).Used }
 	o.Cache = &s.memory
 	plan := scheduler.Schedule(snapshot, evaluations, o)
 	s.warn(plan, snapshot)

@@ -1,0 +1,122 @@
+package scheduling
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/agent/server/loop"
+	"cube/agent/server/loop/looptest"
+	"cube/api"
+	"cube/fsm"
+	"cube/scheduler"
+)
+
+// tenants is a cluster that has no nodes until its jobs are waiting.
+type tenants struct{ *looptest.Cluster }
+
+func newTenants(t *testing.T) tenants {
+	c := tenants{&looptest.Cluster{T: t, Machine: fsm.New()}}
+	c.Apply(&fsm.InitCluster{ClusterID: "c"})
+	return c
+}
+
+func service(name string, count int, cpu, memory int64) *api.Job {
+	task := api.DefaultTask("main")
+	task.Image = "cube/hello:1"
+	task.Count = count
+	task.Resources = api.Resources{CPU: cpu, Memory: memory}
+	job := &api.Job{Name: name, Type: api.JobService, Priority: 50, Tasks: []*api.Task{task}}
+	job.Canonicalize()
+	return job
+}
+
+func (c tenants) submit(jobs ...*api.Job) {
+	for _, job := range jobs {
+		c.Apply(&fsm.RegisterJobs{Jobs: []*api.Job{job}})
+	}
+	c.settle()
+}
+
+// addNode adds 9 cores and 18 GiB, as in the paper on dominant resource fairness.
+func (c tenants) addNode() {
+	c.Apply(&fsm.RegisterNode{Ready: true, Node: &api.Node{ID: "n1", Name: "n1",
+		Resources: api.Resources{CPU: 9000, Memory: 18 << 10, Disk: 1 << 20},
+		Drivers:   map[string]api.DriverInfo{"docker": {Detected: true, Healthy: true}}}})
+	c.settle()
+}
+
+func (c tenants) settle() {
+	l := &Loop{
+		State: loop.State{Machine: c.Machine, Now: time.Now, Logger: hclog.NewNullLogger()},
+		Begin: func(p *api.Plan) func() (fsm.Result, error) {
+			return func() (fsm.Result, error) { return fsm.Result{}, c.Write(&fsm.CommitPlan{Plan: p}, "") }
+		},
+		Options:       func(time.Time) scheduler.Options { return scheduler.Options{} },
+		RecordMetrics: func(time.Duration, int, int) {},
+	}
+	for plans := 0; len(c.Machine.Snapshot().Runnable(1)) > 0; plans++ {
+		if _, err := l.pass(time.Now()); err != nil || plans > 110 {
+			c.Fatalf("not done after %d plans: %v", plans, err)
+		}
+	}
+}
+
+func (c tenants) has(namespace string, least, most int64) {
+	c.Helper()
+	if n := c.Machine.Snapshot().Namespace(namespace).Used.Instances; n < least || n > most {
+		c.Errorf("%s has %d instances, want %d to %d", namespace, n, least, most)
+	}
+}
+
+func TestDominantResourceFairness(t *testing.T) {
+	c := newTenants(t)
+	c.submit(service("a:web", 10, 1000, 4<<10), service("b:web", 10, 3000, 1<<10))
+	c.addNode()
+	c.has("a", 3, 3)
+	c.has("b", 2, 2)
+}
+
+func TestManyJobsGainNoShare(t *testing.T) {
+	c := newTenants(t)
+	var jobs []*api.Job
+	for i := range batchEvaluations + 200 {
+		jobs = append(jobs, service(fmt.Sprint("a:job-", i), 1, 450, 64))
+	}
+	c.submit(append(jobs, service("b:web", 100, 450, 64))...)
+	c.addNode()
+	c.has("b", 9, 11)
+}
+
+func TestSmallInstancesTakeFewTurns(t *testing.T) {
+	c := newTenants(t)
+	c.submit(service("a:web", 900, 10, 16), service("b:web", 900, 10, 16), service("c:too-large", 1, 99000, 16))
+	c.addNode()
+	c.has("a", 440, 460)
+	c.has("b", 440, 460)
+}
+
+func TestPriorityComesBeforeFairness(t *testing.T) {
+	c := newTenants(t)
+	urgent := service("b:web", 8, 1000, 64)
+	urgent.Priority = 60
+	c.submit(service("a:web", 9, 1000, 64), urgent)
+	c.addNode()
+	c.has("b", 8, 8)
+}
+
+func TestUpdateKeepsItsRoom(t *testing.T) {
+	c := newTenants(t)
+	c.addNode()
+	c.submit(service("web", 3, 3000, 64))
+	c.Report(api.HealthHealthy)
+	next := service("web", 3, 3000, 64)
+	next.Tasks[0].Image = "cube/hello:2"
+	c.submit(service("b:waiting", 1, 3000, 64), next)
+	c.Report(api.HealthHealthy)
+	c.has(api.DefaultNamespace, 2, 2) // the first instance has stopped
+	c.settle()
+	c.has(api.DefaultNamespace, 3, 3)
+}
