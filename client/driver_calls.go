@@ -67,6 +67,13 @@ func (r *runner) call(a, m *instance.Allocation, p *instance.Policy, now time.Ti
 	if do == instance.OpStart && !r.dataReady(a) {
 		return false
 	}
+	if do == instance.OpStart {
+		if orphans := r.orphansBlocking(a); len(orphans) > 0 {
+			r.stopOrphans(orphans)
+			r.wakeAt(a, now.Add(predecessorPoll))
+			return false
+		}
+	}
 	d := r.drivers[a.Driver]
 	if d == nil {
 		r.failWithoutDriver(m, do)

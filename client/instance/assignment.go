@@ -183,3 +183,9 @@ func ApplyDirective(a Allocation, v api.Directive, p *Policy, restored bool, now
 	}
 	return a
 }
+
+// IsOrphan reports whether the allocation has not ended yet, although a restored state doesn't know it.
+func (a *Allocation) IsOrphan() bool {
+	return !a.Ended() &&
+		(!a.OrphanDeadline.IsZero() || a.StopReason != "" && a.StopReason == api.NewReason(api.ReasonOrphan))
+}

@@ -132,6 +132,39 @@ func TestRestoreOnServerWithClient(t *testing.T) {
 	}
 }
 
+// TestRestoredJobDisplacesUnknownInstance restores a state from before an update. The newer instance has what the
+// restored job needs, so it must stop first. An unrelated instance keeps its grace period.
+func TestRestoredJobDisplacesUnknownInstance(t *testing.T) {
+	for name, need := range map[string]string{
+		"port":   `port "sql" { static = 5432 }`,
+		"volume": `volume "data" { destination = "/data" }`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			memnet.Bubble(t, func(t *testing.T) {
+				c := New(t, 1, 1)
+				c.NodesReady(1, time.Minute)
+				c.Submit(fakeTask("db", need))
+				c.Runs("db", 1, time.Minute)
+				saved := saveSnapshot(t, c)
+				c.Submit(fakeTask("db", need, `env = { NEWER = "1" }`))
+				c.Submit(fakeTask("unrelated"))
+				time.Sleep(time.Minute)
+				saved.restore(t, c)
+				for range 600 {
+					if time.Sleep(50 * time.Millisecond); c.Clients[0].Instances() > 2 {
+						t.Fatal("both versions are running")
+					}
+				}
+				c.Runs("db", 1, 0)
+				running := c.Clients[0].running()
+				if len(running) != 2 || running[0].Version != 1 || running[1].Version != 1 {
+					t.Errorf("want the first version of both jobs, got %+v", running)
+				}
+			})
+		})
+	}
+}
+
 type savedSnapshot struct {
 	content []byte
 	options api.RestoreOptions
