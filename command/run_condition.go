@@ -24,6 +24,7 @@ type runCondition struct {
 
 	// awaitsBatch is like untilDone, but only for batch jobs, and it gives up on instances that can't be placed.
 	awaitsBatch bool
+	scale       *api.ScaleRequest // set if the goal is a number of instances, and not a version
 
 	status     *api.JobStatus
 	readErr    error     // permanent error from reading the job
@@ -90,6 +91,14 @@ func (c *runCondition) check(now time.Time) outcome {
 	case c.status == nil:
 		return outcome{}
 	}
+	if c.scale != nil {
+		return c.checkScale(c.checkVersion(now), now)
+	}
+	return c.checkVersion(now)
+}
+
+// checkVersion checks whether the whole job runs the version.
+func (c *runCondition) checkVersion(now time.Time) outcome {
 	job, e := c.status.Job, c.status.Evaluation
 	deployment := c.checkDeployment()
 	switch {

@@ -11,6 +11,8 @@ import (
 // runFlags holds the flags shared by commands that modify a job and wait for the result. The variable flags are only
 // used by 'cube task run'.
 type runFlags struct {
+	scale *api.ScaleRequest // see runCondition
+
 	variables variableFlags
 	detach    bool
 	json      bool // print the API's response instead of waiting

@@ -51,6 +51,7 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 		m.add(j, false)
 		m.jobs[j.Name].unchanged = !j.Changed
 		m.jobs[j.Name].awaitsBatch = o.awaitsBatch
+		m.jobs[j.Name].scale = o.scale
 		m.jobs[j.Name].reverts = o.secret != ""
 		id := format{verbose: o.verbose}.id(j.Evaluation)
 		text := fmt.Sprintf("Submitted job %q version %d (evaluation %s)", j.Name, j.Version, id)

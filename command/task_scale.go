@@ -32,10 +32,10 @@ $ cube task scale shop/cart 3`,
 				return fmt.Errorf("count must be between 0 and %d, got %.40q", api.MaxTaskInstances, args[1])
 			}
 			job, task := splitName(args[0])
+			o.scale = &api.ScaleRequest{Task: task, Count: count, CheckIndex: o.check.index}
 			return changeJob(ctx, s, &o, "scaling", args[0],
 				func(ctx context.Context, c api.Cluster, w api.WriteMeta) (*api.Registered, error) {
-					scale := api.ScaleRequest{Task: task, Count: count, CheckIndex: o.check.index}
-					return c.ScaleJob(ctx, job, scale, w)
+					return c.ScaleJob(ctx, job, *o.scale, w)
 				})
 		},
 	}

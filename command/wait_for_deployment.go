@@ -21,6 +21,11 @@ func (c *runCondition) checkDeployment() outcome {
 	case d.Version != c.version:
 		return outcome{}
 	}
+	// The instances may have got there after all, for example a slow program after the deadline.
+	halted := d.Status == api.DeploymentPaused || d.Status == api.DeploymentFailed && c.unchanged
+	if o := c.checkInstances(c.now); halted && o.state == met && len(c.status.Job.Unreleased) == 0 {
+		return metOutcome("%s. Deployment of version %d: %s", o.summary, d.Version, d.Status)
+	}
 	switch d.Status {
 	case api.DeploymentFailed, api.DeploymentReverted:
 		return unmetOutcome(fmt.Sprintf("deployment of job %q version %d failed", c.name, c.version),
