@@ -13,6 +13,7 @@ import (
 	"cube/agent"
 	"cube/agent/config"
 	"cube/agent/metrics"
+	"cube/internal/lib/background"
 )
 
 // addAgentCommands enables the commands that depend on package agent, which only builds on Linux.
@@ -65,7 +66,9 @@ $ cube agent -check -config /etc/cube`,
 			signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 			tuneGC(cfg)
 			cfg.Timings = metrics.RecordTimings()
-			a, err := agent.New(cfg, s.Stderr)
+			log := background.NewLog(s.Stderr)
+			defer log.Flush()
+			a, err := agent.New(cfg, log)
 			if err != nil {
 				return failed(err, "starting the agent")
 			}

@@ -21,6 +21,7 @@ import (
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
 	"cube/client/edge/web"
+	"cube/internal/lib/background"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/version"
@@ -67,9 +68,11 @@ func Serve() int {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 	}
+	log := background.NewLog(boundedLog{os.Stderr})
+	defer log.Flush()
 	p := &process{
 		log: hclog.New(&hclog.LoggerOptions{Name: "edge", Level: hclog.LevelFromString(in.Settings.LogLevel),
-			JSONFormat: in.Settings.LogJSON, Output: boundedLog{os.Stderr}}),
+			JSONFormat: in.Settings.LogJSON, Output: log}),
 		table: table.New(in.Settings.Ingress.Enabled), sockets: inheritSockets(in.Sockets),
 		fixed: status{Settings: in.Settings, Build: in.Build},
 	}
@@ -143,9 +146,13 @@ func (p *process) serveNames(ctx context.Context, prefix netip.Prefix) (err erro
 	if !prefix.IsValid() {
 		return nil
 	}
+	memory, err := p.sockets.addressMemory()
+	if err != nil {
+		return err
+	}
 	block := vip.NewBlock(prefix, ".")
 	p.names, err = listenNames(namesConfig{Block: block, Table: p.table, Streams: p.streams, Sockets: p.sockets,
-		Logger: p.log, Bridge: func() string { return *p.bridge.Load() }})
+		Memory: memory, Logger: p.log, Bridge: func() string { return *p.bridge.Load() }})
 	if err != nil {
 		return err
 	}

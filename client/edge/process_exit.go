@@ -92,6 +92,9 @@ func (p *process) runUntilExit(stopped context.Context, stopAccepting func()) {
 		draining.Go(func() { webErr = p.web.Shutdown(ctx) })
 	}
 	p.serving.Wait()
+	if p.names != nil {
+		p.names.destinations.Addresses.Flush()
+	}
 	// Once the data directory is gone, another client can claim the address block. Don't remove that client's rules.
 	if n := p.names; !replaced && n != nil && n.Block.Installed(n.installed) {
 		if err := n.Block.Uninstall(); err != nil {

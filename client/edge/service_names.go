@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,7 @@ const (
 
 type namesConfig struct {
 	Block   *vip.Block
+	Memory  *os.File // see vip.Block.OpenAddresses
 	Table   *table.Table
 	Streams *stream.Proxy
 	Sockets stream.Sockets
@@ -58,7 +60,7 @@ type socketPair struct {
 func listenNames(c namesConfig) (*serviceNames, error) {
 	n := &serviceNames{namesConfig: c}
 	var err error
-	if n.destinations.Addresses, err = c.Block.OpenAddresses(); err != nil {
+	if n.destinations.Addresses, err = c.Block.OpenAddresses(c.Memory); err != nil {
 		return nil, err
 	}
 	if n.destinations.Conntrack, err = vip.OpenConntrack(); err != nil {

@@ -45,7 +45,7 @@ type Server struct {
 // New returns a server with an empty cache.
 func New(c Config) *Server {
 	return &Server{config: c, limits: newLimits(),
-		upstreams: &upstreams{path: cmp.Or(c.ResolvConf, resolvConf), ours: c.Addresses.Contains}}
+		upstreams: newUpstreams(cmp.Or(c.ResolvConf, resolvConf), c.Addresses.Contains)}
 }
 
 // Serve answers queries until ctx is done or a socket fails. It then finishes the queries that it has already read, and

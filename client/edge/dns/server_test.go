@@ -35,7 +35,7 @@ func check(t *testing.T, err error) {
 
 // newServer returns a server for which only db and db.shop exist.
 func newServer(t *testing.T, resolvConf string) *Server {
-	addresses, err := vip.NewBlock(netip.MustParsePrefix("198.18.0.0/21"), t.TempDir()).OpenAddresses()
+	addresses, err := vip.NewBlock(netip.MustParsePrefix("198.18.0.0/21"), t.TempDir()).OpenAddresses(nil)
 	check(t, err)
 	t.Cleanup(func() { addresses.Close() })
 	c := Config{Table: table.New(false), Addresses: addresses, IPv6: func() bool { return false },

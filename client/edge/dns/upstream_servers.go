@@ -3,10 +3,12 @@ package dns
 import (
 	"net/netip"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/miekg/dns"
+
+	"cube/internal/lib/background"
 )
 
 const (
@@ -20,27 +22,37 @@ type upstreams struct {
 	path string
 	ours func(netip.Addr) bool
 
-	mu        sync.Mutex // guards the fields below
-	readAt    time.Time
-	forwarder *forwarder
+	reloader  *background.Task
+	readAt    atomic.Pointer[time.Time]
+	forwarder atomic.Pointer[forwarder]
 }
 
-// current returns the forwarder for the current name servers. The cache is discarded whenever the name servers change.
+func newUpstreams(path string, ours func(netip.Addr) bool) *upstreams {
+	u := &upstreams{path: path, ours: ours}
+	u.reloader = background.NewTask(u.reload)
+	u.reload()
+	u.readAt.Store(&time.Time{})
+	return u
+}
+
+// current returns the forwarder for the current name servers, or for the last known ones if the disk is stalled.
 func (u *upstreams) current() *forwarder {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if time.Since(u.readAt) < reloadInterval {
-		return u.forwarder
+	if time.Since(*u.readAt.Load()) >= reloadInterval {
+		u.readAt.Store(new(time.Now()))
+		u.reloader.Run()
 	}
-	u.readAt = time.Now()
-	switch servers := u.read(); {
-	case len(servers) == 0 && u.forwarder == nil:
-		u.forwarder = newForwarder([]string{"127.0.0.1:53"}) // the default in resolv.conf(5)
+	return u.forwarder.Load()
+}
+
+// reload replaces the forwarder, and with it the cache, if the name servers have changed.
+func (u *upstreams) reload() {
+	switch servers, old := u.read(), u.forwarder.Load(); {
+	case len(servers) == 0 && old == nil:
+		u.forwarder.Store(newForwarder([]string{"127.0.0.1:53"})) // the default in resolv.conf(5)
 	case len(servers) == 0: // The file is probably being rewritten.
-	case u.forwarder == nil || !slices.Equal(servers, u.forwarder.servers):
-		u.forwarder = newForwarder(servers)
+	case old == nil || !slices.Equal(servers, old.servers):
+		u.forwarder.Store(newForwarder(servers))
 	}
-	return u.forwarder
 }
 
 func (u *upstreams) read() (servers []string) {

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"cube/internal/lib/background"
 )
 
 const (
@@ -21,7 +23,7 @@ const (
 	// The sector size is a multiple of recordSize, so a power failure can't leave a partial record.
 	recordSize = 256
 	timeSize   = 8
-	// touchInterval limits how often an address's last-used time is written to disk.
+	// touchInterval limits how often an address's last-used time is updated.
 	touchInterval = time.Minute
 )
 
@@ -41,29 +43,111 @@ func (r *record) name() []byte {
 // recently used name is reassigned.
 //
 // Addresses is safe for concurrent use, even by several processes, as happens during an upgrade. To support this, each
-// lookup reads the file, which takes about a microsecond.
+// lookup reads a file in shared memory, which takes about a microsecond. A copy on disk lets the addresses survive a
+// crash. No lookup depends on that copy.
 type Addresses struct {
 	*Block
-	file     *os.File
-	hints    sync.Map   // maps each name to its last known index
-	assignMu sync.Mutex // needed because the file lock only excludes other processes
+	file  *os.File // in memory
+	saved *os.File // on disk
+	saver *background.Task
+	hints sync.Map   // maps each name to its last known index
+	mu    sync.Mutex // see lock
 }
 
-// OpenAddresses opens the block's address file, or creates it. The caller must close the result.
-func (b *Block) OpenAddresses() (*Addresses, error) {
-	f, err := os.OpenFile(filepath.Join(b.dir, "addresses"), os.O_CREATE|os.O_RDWR, 0o600)
+// NewMemory returns an empty file in memory, for processes that share their Addresses.
+func NewMemory() (*os.File, error) {
+	fd, err := unix.MemfdCreate("addresses", unix.MFD_CLOEXEC)
 	if err != nil {
+		return nil, fmt.Errorf("failed to allocate memory for service addresses: %w", err)
+	}
+	return os.NewFile(uintptr(fd), "addresses"), nil
+}
+
+// OpenAddresses opens the block's addresses. The memory comes from NewMemory, or is nil if no other process needs it.
+// If it is empty, it is filled from the disk. The caller must close the result.
+func (b *Block) OpenAddresses(memory *os.File) (_ *Addresses, err error) {
+	a := &Addresses{Block: b}
+	a.saver = background.NewTask(a.save)
+	if memory == nil {
+		a.file, err = NewMemory()
+	} else { // An inherited descriptor would share its lock with the other process.
+		a.file, err = os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", memory.Fd()), os.O_RDWR, 0)
+	}
+	if err == nil {
+		err = a.load()
+	}
+	if err != nil {
+		_ = a.Close()
 		return nil, err
 	}
-	// Preallocate the file if supported, so that new names still resolve when the disk is full.
-	_ = unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, capacity*recordSize)
-	return &Addresses{Block: b, file: f}, nil
+	return a, nil
 }
 
-// Close closes the file.
-func (a *Addresses) Close() error { return a.file.Close() }
+func (a *Addresses) load() (err error) {
+	if a.saved, err = os.OpenFile(filepath.Join(a.dir, "addresses"), os.O_CREATE|os.O_RDWR, 0o600); err != nil {
+		return err
+	}
+	// Preallocate the file if supported, so that new names are still saved when the disk is full.
+	_ = unix.Fallocate(int(a.saved.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, capacity*recordSize)
+	saved, err := readRecords(a.saved)
+	if err != nil {
+		return err
+	}
+	defer a.lock()()
+	current, err := readRecords(a.file)
+	if err == nil && len(current) == 0 {
+		_, err = a.file.WriteAt(saved, 0)
+	}
+	return err
+}
 
-// Address returns the IPv4 address of a name. A new address is synced to disk before it is returned.
+// save copies the addresses to the disk. If that fails, the next new name tries again.
+func (a *Addresses) save() {
+	defer lockFile(a.saved)() // keeps another process from writing an older copy afterward
+	unlock := a.lock()
+	content, err := readRecords(a.file)
+	unlock()
+	if err == nil {
+		// Syncing would only help after a power cut, when no container is left that remembers an address.
+		_, _ = a.saved.WriteAt(content, 0)
+	}
+}
+
+func readRecords(f *os.File) ([]byte, error) {
+	return io.ReadAll(io.NewSectionReader(f, 0, capacity*recordSize))
+}
+
+// lock keeps other goroutines and processes from assigning addresses.
+func (a *Addresses) lock() (unlock func()) {
+	a.mu.Lock()
+	unlockFile := lockFile(a.file)
+	return func() {
+		unlockFile()
+		a.mu.Unlock()
+	}
+}
+
+// lockFile only excludes other processes. It does nothing if the file is closed.
+func lockFile(f *os.File) (unlock func()) {
+	flock := func(how int) {
+		if raw, err := f.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { _ = unix.Flock(int(fd), how) })
+		}
+	}
+	flock(unix.LOCK_EX)
+	return func() { flock(unix.LOCK_UN) }
+}
+
+// Flush waits up to a second for the addresses to be saved.
+func (a *Addresses) Flush() { a.saver.Flush() }
+
+// Close closes the files.
+func (a *Addresses) Close() error {
+	a.Flush()
+	return errors.Join(a.file.Close(), a.saved.Close())
+}
+
+// Address returns the IPv4 address of a name. Unless the disk is stalled, a new address is saved before it is returned.
 func (a *Addresses) Address(name string) (netip.Addr, error) {
 	if i, ok := a.hints.Load(name); ok && a.use(i.(int)) == name {
 		return add(a.first, reserved+i.(int)), nil
@@ -72,6 +156,7 @@ func (a *Addresses) Address(name string) (netip.Addr, error) {
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("failed to assign an address to %s: %w", name, err)
 	}
+	a.saver.Run()
 	a.hints.Store(name, i)
 	return add(a.first, reserved+i), nil
 }
@@ -102,14 +187,8 @@ func (a *Addresses) assign(name string) (int, error) {
 	if copy(fresh[timeSize:], name) < len(name) {
 		return 0, errors.New("name is too long")
 	}
-	a.assignMu.Lock()
-	defer a.assignMu.Unlock()
-	fd := int(a.file.Fd())
-	if err := unix.Flock(fd, unix.LOCK_EX); err != nil {
-		return 0, err
-	}
-	defer func() { _ = unix.Flock(fd, unix.LOCK_UN) }()
-	content, err := io.ReadAll(io.NewSectionReader(a.file, 0, capacity*recordSize))
+	defer a.lock()()
+	content, err := readRecords(a.file)
 	if err != nil {
 		return 0, err
 	}
@@ -129,8 +208,6 @@ func (a *Addresses) assign(name string) (int, error) {
 		a.hints.Delete(string(at(oldest).name()))
 	}
 	fresh.touch()
-	if _, err := a.file.WriteAt(fresh[:], int64(next)*recordSize); err != nil {
-		return 0, err
-	}
-	return next, a.file.Sync()
+	_, err = a.file.WriteAt(fresh[:], int64(next)*recordSize)
+	return next, err
 }

@@ -3,14 +3,15 @@ package vip
 import (
 	"fmt"
 	"net/netip"
+	"os"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-func openAddresses(t *testing.T, dir string) *Addresses {
-	a, err := NewBlock(netip.MustParsePrefix("198.18.8.0/21"), dir).OpenAddresses()
+func openAddresses(t *testing.T, dir string, memory *os.File) *Addresses {
+	a, err := NewBlock(netip.MustParsePrefix("198.18.8.0/21"), dir).OpenAddresses(memory)
 	check(t, err)
 	t.Cleanup(func() { a.Close() })
 	return a
@@ -18,16 +19,24 @@ func openAddresses(t *testing.T, dir string) *Addresses {
 
 func TestProcessesAgreeOnAddresses(t *testing.T) {
 	dir := t.TempDir()
+	memory, err := NewMemory()
+	check(t, err)
+	defer memory.Close()
+	var processes []*Addresses
 	var wg sync.WaitGroup
 	var got [2][20]netip.Addr
 	for process := range got {
-		a := openAddresses(t, dir)
+		a := openAddresses(t, dir, memory)
+		processes = append(processes, a)
 		for i := range got[process] {
 			wg.Go(func() { got[process][i], _ = a.Address(fmt.Sprint("job", i)) })
 		}
 	}
 	wg.Wait()
-	restarted := openAddresses(t, dir)
+	for _, a := range processes {
+		a.Flush()
+	}
+	restarted := openAddresses(t, dir, nil)
 	for i, addr := range got[0] {
 		if want := fmt.Sprint("job", i); got[1][i] != addr || restarted.Name(addr) != want ||
 			restarted.Name(IPv6(addr)) != want {
@@ -44,8 +53,11 @@ func TestProcessesAgreeOnAddresses(t *testing.T) {
 func TestFullBlockReusesTheLeastRecentlyUsedAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		a, other := openAddresses(t, dir), openAddresses(t, dir)
-		for i := range capacity { // Address would sync the file each time.
+		memory, err := NewMemory()
+		check(t, err)
+		defer memory.Close()
+		a, other := openAddresses(t, dir, memory), openAddresses(t, dir, memory)
+		for i := range capacity { // Address would save the file each time.
 			var r record
 			r.touch()
 			copy(r[timeSize:], fmt.Sprint("job", i))
@@ -71,5 +83,21 @@ func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestLookupsDoNotWaitForTheDisk(t *testing.T) {
+	dir := t.TempDir()
+	a := openAddresses(t, dir, nil)
+	resume := lockFile(openAddresses(t, dir, nil).saved) // blocks every save
+	addr, err := a.Address("web")
+	check(t, err)
+	if _, err := a.Address("db"); err != nil || a.Name(addr) != "web" {
+		t.Errorf("%s leads to %q: %v", addr, a.Name(addr), err)
+	}
+	resume()
+	a.Flush()
+	if name := openAddresses(t, dir, nil).Name(addr.Next()); name != "db" {
+		t.Errorf("after a restart, the second address leads to %q", name)
 	}
 }
