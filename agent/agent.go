@@ -46,7 +46,7 @@ type Agent struct {
 	connector    *Connector       // nil on server-only agents
 	edge         *edge.Supervisor // nil on server-only agents and without Config.Executable
 	notes        []string         // messages to show to the user at startup
-	knownServers peerCache        // used to rejoin the cluster after a restart
+	knownServers *peerCache       // used to rejoin the cluster after a restart
 	metrics      *metrics.Exporter
 
 	reloadMu sync.Mutex // held during a reload
@@ -106,7 +106,7 @@ func (a *Agent) open() error {
 		self.ID, self.NodeID = a.client.NodeID(), a.client.NodeID()
 	}
 	serverDir := filepath.Join(a.cfg.DataDir, "server")
-	a.knownServers = peerCache{filepath.Join(a.cfg.DataDir, string(api.RoleClient), serversFile), a.logger}
+	a.knownServers = newPeerCache(filepath.Join(a.cfg.DataDir, string(api.RoleClient), serversFile), a.logger)
 	if a.cfg.Server.Enabled {
 		credentials, err := a.openCredentials(api.RoleServer, "")
 		if err != nil {
@@ -150,7 +150,7 @@ func (a *Agent) open() error {
 		Policy: server.Policy{Algorithm: a.cfg.Server.Scheduler, Preempt: a.cfg.Server.Preempt,
 			Rebalance: a.cfg.Server.Rebalance, QuietHours: a.cfg.Server.QuietHours},
 		RaftMultiplier: a.cfg.Server.RaftMultiplier,
-		GracePeriods:   a.cfg.Server.GracePeriods, AfterApply: a.cfg.Server.AfterApply,
+		GracePeriods:   a.cfg.Server.GracePeriods, AfterApply: a.cfg.Server.AfterApply, Faults: a.cfg.Server.Faults,
 		Logger: a.logger.Named("server"),
 	})
 	return err

@@ -35,6 +35,9 @@ func (a *Agent) hostMeasurer() func(context.Context, api.HostQuery) api.HostFact
 	}
 	return func(ctx context.Context, q api.HostQuery) api.HostFacts {
 		facts := measure(ctx, q)
+		if skew := a.cfg.Server.Faults.ClockSkew; skew != nil {
+			facts.Clock = facts.Clock.Add(skew())
+		}
 		facts.Uptime = time.Since(started)
 		return facts
 	}

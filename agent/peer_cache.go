@@ -4,10 +4,12 @@ import (
 	"net/netip"
 	"os"
 	"strings"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 
 	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/background"
 )
 
 // serversFile contains the gossip addresses of known servers, one per line.
@@ -18,9 +20,23 @@ const serversFile = "gossip-servers"
 type peerCache struct {
 	path   string
 	logger hclog.Logger
+	latest atomic.Pointer[[]string]
+	writer *background.Task
 }
 
-func (a peerCache) save(servers []string) {
+func newPeerCache(path string, logger hclog.Logger) *peerCache {
+	a := &peerCache{path: path, logger: logger}
+	a.writer = background.NewTask(func() { a.write(*a.latest.Load()) })
+	return a
+}
+
+// save doesn't wait for a stalled disk, because that would hold up all gossip events.
+func (a *peerCache) save(servers []string) {
+	a.latest.Store(&servers)
+	a.writer.Run()
+}
+
+func (a *peerCache) write(servers []string) {
 	if err := atomicfile.Write(a.path, []byte(strings.Join(servers, "\n")+"\n")); err != nil {
 		a.logger.Warn(
 			"failed to save known server addresses; only the -join addresses will be used after a restart",
@@ -28,7 +44,7 @@ func (a peerCache) save(servers []string) {
 	}
 }
 
-func (a peerCache) load() []string {
+func (a *peerCache) load() []string {
 	b, err := os.ReadFile(a.path)
 	if err != nil {
 		return nil

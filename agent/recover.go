@@ -23,6 +23,6 @@ func Recover(dataDir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("Server %s at %s is now the only voter. Start it first. "+
-		"Then start the other servers with empty data directories and -join.", p.ID, p.Address), nil
+	return fmt.Sprintf("Server %s is now the only voter. Start it first. "+
+		"Then start the other servers with empty data directories and -join.", p.ID), nil
 }

@@ -3,11 +3,25 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"sync"
+	"time"
+
+	"cmp"
 
 	"cube/api"
 	"cube/internal/lib/signal"
+)
+
+const (
+	// stageTimeout is how long a stage may take to stop. Only a stalled disk or engine takes that long.
+	stageTimeout = 15 * time.Second
+	// devStageTimeout also covers stopping all instances.
+	devStageTimeout = 10 * time.Minute
+	// hurriedTimeout applies once a stage has timed out, since the others probably wait for the same disk. It is long
+	// enough to transfer leadership.
+	hurriedTimeout = 3 * time.Second
 )
 
 // stage is a set of blocking functions that are stopped together.
@@ -15,8 +29,9 @@ type stage []func(ctx context.Context) error
 
 // runStages runs every function in every stage until ctx is done or any function returns. It then stops the stages in
 // order, waiting for each to finish before stopping the next. A stage must therefore be listed before its dependencies.
-// All errors are returned, including those that occur during shutdown.
-func runStages(ctx context.Context, stages ...stage) error {
+// All errors are returned, including those that occur during shutdown. A stage that doesn't stop within the timeout is
+// abandoned, and the process must then exit.
+func runStages(ctx context.Context, timeout time.Duration, stages ...stage) error {
 	type running struct {
 		cancel context.CancelFunc
 		wait   sync.WaitGroup
@@ -48,11 +63,24 @@ func runStages(ctx context.Context, stages ...stage) error {
 	case <-ctx.Done():
 	case <-ended:
 	}
+	var late error
 	for _, r := range runs {
 		r.cancel()
-		r.wait.Wait()
+		stopped := make(chan struct{})
+		go func() {
+			r.wait.Wait()
+			close(stopped)
+		}()
+		select {
+		case <-stopped:
+		case <-time.After(timeout):
+			late = cmp.Or(late, fmt.Errorf("the shutdown timed out after %s: check the disk and Docker", timeout))
+			timeout = hurriedTimeout
+		}
 	}
-	return errors.Join(errs...)
+	mu.Lock()
+	defer mu.Unlock()
+	return cmp.Or(errors.Join(errs...), late)
 }
 
 // Run runs the agent until ctx is done or one of its components fails. On shutdown, the HTTP API stops first so that
@@ -85,7 +113,12 @@ func (a *Agent) Run(ctx context.Context) error {
 			return followGossip(ctx, a.pool.Events(), &a.membersChanged)
 		})
 	}
-	err := runStages(ctx, httpAPI, clients, a.edgeStage(), servers, members)
+	timeout := stageTimeout
+	if a.cfg.Dev {
+		timeout = devStageTimeout
+	}
+	err := runStages(ctx, timeout, httpAPI, clients, a.edgeStage(), servers, members)
+	a.knownServers.writer.Flush()
 	if a.cfg.Dev {
 		err = errors.Join(err, os.RemoveAll(a.cfg.DataDir))
 	}

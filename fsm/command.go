@@ -84,6 +84,7 @@ var commandTypes = [...]commandType{
 	52: command[SetNotifyReceivers]("set-notify-receivers"),
 	53: command[AdvanceNotifyCursor]("advance-notify-cursor"),
 	54: command[RecordBackupFailure]("record-backup-failure"),
+	55: command[RewindClock]("rewind-clock"),
 }
 
 // commandType describes an implementation of Body.

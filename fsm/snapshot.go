@@ -23,7 +23,8 @@ func (s *Snapshot) FSMVersion() uint16 { return s.fsmVersion }
 // Text returns the codec used to format and parse IDs.
 func (s *Snapshot) Text() api.IDText { return s.text }
 
-// Now returns the state machine's logical time in Unix nanoseconds: the highest timestamp of any applied command.
+// Now returns the state machine's logical time in Unix nanoseconds: the highest timestamp of any applied command
+// since the last RewindClock.
 func (s *Snapshot) Now() int64 { return s.now }
 
 // Due returns the next time a port quarantine is due to expire or be deleted, in Unix nanoseconds, or 0 if there are no

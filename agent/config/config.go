@@ -81,6 +81,7 @@ type Server struct {
 	GracePeriods     server.GracePeriods  // how long a disconnected node has before it is marked as down
 	ImageStoreSize   int64                // bytes; 0 selects a default that depends on the disk
 	AfterApply       server.AfterApply    // test hook, called with the state after every log entry
+	Faults           server.Faults        // test hooks
 
 	ACME    certificates.Authority
 	Backups []backup.Target

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -52,7 +53,14 @@ type Config struct {
 	GracePeriods   GracePeriods // optional
 	// AfterApply is an optional test hook. It is called with the state after every applied log entry.
 	AfterApply AfterApply
+	Faults     Faults // optional
 	Logger     hclog.Logger
+}
+
+// Faults lets tests simulate a faulty machine. Both functions are optional.
+type Faults struct {
+	ClockSkew   func() time.Duration // is added to the wall clock
+	BeforeWrite func()               // is called before each write to Raft's store, and may block
 }
 
 // Policy holds the server's scheduler settings.

@@ -17,6 +17,9 @@ type leader struct{ *Server }
 
 // Initialize creates the cluster's ID and keys if it is new, and starts a new epoch after a recovery.
 func (s leader) Initialize(ctx context.Context) error {
+	if err := s.clockService.ConfirmTime(ctx); err != nil {
+		return err
+	}
 	origin := replica.LoopOrigin("lead")
 	if s.core.Snapshot().ClusterID() == "" {
 		trust, err := s.keyService.NewTrust(ctx)
@@ -50,6 +53,7 @@ func (s leader) Lead(l *replica.Leadership) error {
 	}
 	s.dispatchService.Lead(l) // before those that use its directory
 	s.peerService.Lead(l)
+	s.clockService.Lead(l)
 	s.keyService.Lead(l)
 	s.schedulingService.Lead(l)
 	s.ingressService.Lead(l)

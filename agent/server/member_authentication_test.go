@@ -167,7 +167,7 @@ func TestAttackStolenRoot(t *testing.T) {
 		leader, forged := leaderOf(servers...), c.credentials("forged")
 		k, _ := leader.Keys()
 		issued, err := k.Issue(&api.MemberKey{ID: forged.Self().ID, Role: api.RoleServer,
-			PublicKey: forged.Self().PublicKey})
+			PublicKey: forged.Self().PublicKey}, time.Now())
 		wantCode(t, errors.Join(err, forged.Install(issued)), "")
 		thief := c.start(9, "forged", t.TempDir(), nil)
 		c.net.Partition([]string{leader.ip, thief.ip})

@@ -20,6 +20,7 @@ import (
 	"cube/agent/server/audit"
 	"cube/agent/server/autoscale"
 	"cube/agent/server/backup"
+	"cube/agent/server/clock"
 	"cube/agent/server/deployments"
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/events"
@@ -50,7 +51,7 @@ import (
 
 // shutdownTimeout is how long to wait for goroutines to exit during shutdown. After a disk failure, some of them
 // may be blocked on I/O forever.
-const shutdownTimeout = 5 * time.Second
+const shutdownTimeout = 10 * time.Second
 
 // Server is a Cube server. It gets the methods of api.Cluster, rpc.Dispatcher and rpc.Peer from its subsystems. All
 // methods are safe for concurrent use.
@@ -62,6 +63,7 @@ type Server struct {
 	// A subsystem only uses those that are listed before it.
 	*core
 	*peerService
+	*clockService
 	*keyService
 	*auditService
 	*dispatchService
@@ -89,6 +91,7 @@ type Server struct {
 type (
 	core              = replica.Replica
 	peerService       = peers.Service
+	clockService      = clock.Service
 	keyService        = keyring.Service
 	auditService      = audit.Service
 	dispatchService   = dispatcher.Service
@@ -133,14 +136,14 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	err := s.core.Open(raftnode.Config{Dir: cfg.DataDir, Stream: s.stream, Timing: cfg.timing(), NoSync: cfg.Dev,
-		AfterApply: cfg.AfterApply})
+		AfterApply: cfg.AfterApply, BeforeWrite: cfg.Faults.BeforeWrite})
 	if err != nil {
 		return nil, err
 	}
 	// Open the store only now that the data directory is locked.
 	blobs, err := imagestore.Open(filepath.Join(cfg.DataDir, "images"), cfg.ImageStoreSize, cfg.Logger)
 	if err != nil {
-		return nil, errors.Join(err, s.close(false))
+		return nil, errors.Join(err, s.close())
 	}
 	s.buildAfterRaft(blobs)
 	return s, nil
@@ -155,6 +158,7 @@ func (s *Server) buildBeforeRaft() {
 	s.peerService = peers.New(s.core, s.roster, c.Credentials, peers.Config{Dial: c.Dial, Gossip: c.Membership,
 		Joining: c.Joining, BootstrapExpect: c.BootstrapExpect}, c.Logger)
 	s.stream = raftnode.NewStream(c.Advertise, s.peerService.DialRaft)
+	s.clockService = clock.New(s.core, s.peerService, c.Faults.ClockSkew, c.Logger)
 	s.keyService = keyring.New(s.core, s.peerService, c.Credentials)
 	s.dispatchService = dispatcher.New(s.core, s.peerService, registry, c.Logger)
 	s.eventService = events.New(s.core, s.dispatchService)
@@ -204,11 +208,13 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 	g, run := errgroup.WithContext(run)
 	for _, work := range []func(context.Context) error{
 		s.core.RunRaft,
+		s.core.Raft().AwaitFailure,
 		s.core.WatchLeader,
 		func(ctx context.Context) error { return s.core.ServeLeadership(ctx, leader{s}) },
 		func(ctx context.Context) error { return s.roster.Run(ctx, s.cfg.Membership.Events()) },
 		s.peerService.MaybeBootstrap,
 		s.peerService.AdvertiseClusterID,
+		func(ctx context.Context) error { return s.clockService.FollowTime(ctx, s.RenewOwnCertificate) },
 		s.auditService.WriteFiles,
 		s.auditService.WriteRefusals,
 		s.dispatchService.ReportSessions,
@@ -233,33 +239,23 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 		return nil
 	})
 	ended := make(chan error, 1)
-	go func() { ended <- g.Wait() }()
+	go func() {
+		err := g.Wait()
+		s.memberService.Wait()
+		s.peerService.Close()
+		ended <- errors.Join(err, s.close())
+	}()
 	<-run.Done()
-	var err error
 	select {
-	case err = <-ended:
+	case err := <-ended:
+		return err
 	case <-time.After(shutdownTimeout):
-		return api.Errorf(api.CodeInternal, "the server did not shut down within %s: %w", shutdownTimeout,
-			context.Cause(run))
 	}
-	s.memberService.Wait()
-	s.peerService.Close()
-	return errors.Join(err, s.close(err != nil))
+	if cause := context.Cause(run); !errors.Is(cause, context.Canceled) {
+		return cause
+	}
+	return api.Errorf(api.CodeInternal, "the server did not shut down within %s: check its disk", shutdownTimeout)
 }
 
-// close shuts down Raft. After a fatal error, Raft may be blocked on disk I/O indefinitely, so the wait is limited to
-// shutdownTimeout.
-func (s *Server) close(failed bool) error {
-	var timeout <-chan time.Time
-	if failed {
-		timeout = time.After(shutdownTimeout)
-	}
-	closed := make(chan error, 1)
-	go func() { closed <- errors.Join(s.core.Raft().Close(), s.stream.Close()) }()
-	select {
-	case err := <-closed:
-		return err
-	case <-timeout:
-		return nil // Return nil so that the caller reports the original error.
-	}
-}
+// close shuts down Raft. It blocks for as long as the disk does.
+func (s *Server) close() error { return errors.Join(s.core.Raft().Close(), s.stream.Close()) }

@@ -163,6 +163,17 @@ func (t *Table) Delete(job string) {
 	t.counts.Delete(count{job: job})
 }
 
+// Retime replaces every time in the table. The function must keep times in order.
+func (t *Table) Retime(correct func(int64) int64) {
+	for _, r := range t.rows.Items() {
+		if m := *r.entry; correct(m.At) != m.At {
+			m.Since = correct(m.Since)
+			m.At = correct(m.At)
+			t.rows.Set(row{r.job, r.number, &m})
+		}
+	}
+}
+
 // Scan visits all rows, ordered by job and age, until visit returns false.
 func (t *Table) Scan(visit func(number uint64, m *api.TimelineEntry) bool) {
 	t.rows.Scan(func(r row) bool { return visit(r.number, r.entry) })

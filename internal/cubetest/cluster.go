@@ -49,6 +49,8 @@ type Agent struct {
 	cancel context.CancelFunc // nil while the agent is stopped
 	ended  chan error
 	boots  int // how often the machine has crashed
+
+	machine machine
 }
 
 // New starts a cluster that is stopped automatically when the test ends. It must be called inside a synctest bubble and
@@ -120,6 +122,8 @@ func (c *Cluster) agent(dir, name, ip string) *Agent {
 func (c *Cluster) enableServer(a *Agent, expect int) {
 	a.cfg.Server = config.Server{Enabled: true, BootstrapExpect: expect,
 		AfterApply: c.stateChecker.forServer(a.Name)}
+	a.cfg.Server.Faults.ClockSkew = a.machine.clockSkew
+	a.cfg.Server.Faults.BeforeWrite = a.machine.awaitDisk
 	a.cfg.Server.BootstrapKeyFile = c.bootstrapKey
 	if expect == 1 {
 		a.cfg.Join = nil // A server with -join waits for an existing cluster.
@@ -154,6 +158,7 @@ func (c *Cluster) close() {
 	all := c.agents()
 	slices.Reverse(all) // clients first
 	for _, a := range all {
+		a.ResumeDisk()
 		if err := a.Stop(); err != nil {
 			c.t.Errorf("%s: %v", a.Name, err)
 		}

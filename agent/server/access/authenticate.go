@@ -38,7 +38,7 @@ func (s *Service) AuthenticateCode(ctx context.Context, code string) (api.Token,
 }
 
 func (s *Service) tokenWithHash(hash string) (api.Token, bool) {
-	t, valid := s.replica.Snapshot().Token(hash[:tokenIDLength], time.Now())
+	t, valid := s.replica.Snapshot().Token(hash[:tokenIDLength], s.replica.Time())
 	return t.Token, subtle.ConstantTimeCompare([]byte(t.Hash), []byte(hash)) == 1 && valid
 }
 
@@ -46,11 +46,11 @@ func (s *Service) tokenWithHash(hash string) (api.Token, bool) {
 // the server that authenticated the request may have missed a revocation. On the leader, UseToken also extends the
 // lifetime of a login token.
 func (s *Service) UseToken(id string) error {
-	t, valid := s.replica.Snapshot().Token(id, time.Now())
+	t, valid := s.replica.Snapshot().Token(id, s.replica.Time())
 	if !valid {
 		return api.AuthenticationRequired()
 	}
-	due := t.Kind == api.TokenLogin && time.Until(t.Expires) < api.LoginLifetime-loginRenewalInterval
+	due := t.Kind == api.TokenLogin && t.Expires.Sub(s.replica.Time()) < api.LoginLifetime-loginRenewalInterval
 	if due && s.replica.Leadership() != nil {
 		// If this fails, the next request tries again.
 		_, _ = s.replica.Apply(&fsm.RenewLogin{ID: id}, replica.LoopOrigin("logins"))
@@ -108,6 +108,6 @@ func (s *Service) catchUpWithLeader(ctx context.Context) bool {
 // TokenValid reports whether a token is still valid, as far as this server knows. It returns false if the server has
 // had no leader for so long that it may have missed a revocation.
 func (s *Service) TokenValid(id string) bool {
-	_, valid := s.replica.Snapshot().Token(id, time.Now())
+	_, valid := s.replica.Snapshot().Token(id, s.replica.Time())
 	return valid && s.replica.HadLeaderWithin(maxTokenStaleness)
 }

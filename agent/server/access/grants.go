@@ -22,7 +22,7 @@ func (s *Service) Permissions(c api.Caller) *api.Permissions {
 	if c.Owner {
 		return &api.Permissions{Who: c.Grantee(), Owner: true}
 	}
-	return &api.Permissions{Who: c.Grantee(), Grants: s.replica.Snapshot().GrantsOf(c.Subject, time.Now())}
+	return &api.Permissions{Who: c.Grantee(), Grants: s.replica.Snapshot().GrantsOf(c.Subject, s.replica.Time())}
 }
 
 // GrantsChanged returns a channel that is closed when any grant changes.
@@ -35,7 +35,7 @@ func (s *Service) ListGrants(ctx context.Context, q api.Query) ([]api.Grant, api
 	return replica.Read(ctx, s.replica, q, replica.Lookup[[]api.Grant]{
 		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableGrants}),
 		Get: func(snapshot *fsm.Snapshot) ([]api.Grant, error) {
-			all := snapshot.Grants(time.Now())
+			all := snapshot.Grants(s.replica.Time())
 			slices.SortStableFunc(all, func(a, b api.Grant) int { return cmp.Compare(a.Who, b.Who) })
 			return slices.DeleteFunc(all, func(g api.Grant) bool { return !strings.HasPrefix(g.Who, q.Prefix) }), nil
 		},
@@ -52,7 +52,7 @@ func (s *Service) newGrant(ctx context.Context, r api.GrantRequest, w api.WriteM
 		return api.Grant{}, err
 	}
 	g := api.Grant{Subject: to.Subject, Who: to.Grantee(), Role: r.Role, Namespace: r.Namespace, By: w.Who,
-		At: time.Now().UTC()}
+		At: s.replica.Time().UTC()}
 	if r.For > 0 {
 		g.Expires = g.At.Add(r.For)
 	}
@@ -66,7 +66,7 @@ func (s *Service) GrantRole(ctx context.Context, r api.GrantRequest, w api.Write
 		return nil, err
 	}
 	name, isToken := strings.CutPrefix(g.Subject, "token:")
-	if isToken && len(tokensOf(s.replica.Snapshot(), g.Subject)) == 0 {
+	if isToken && len(s.tokensOf(s.replica.Snapshot(), g.Subject)) == 0 {
 		return nil, api.Errorf(api.CodeNotFound, "token %q not found. See 'cube token list'", name)
 	}
 	r.Who = g.Who
@@ -93,7 +93,7 @@ func (s *Service) RevokeRoles(ctx context.Context, r api.RevokeRequest, w api.Wr
 	}
 	out := &api.Revocation{}
 	before := s.replica.Snapshot()
-	for _, g := range before.Grants(time.Now()) {
+	for _, g := range before.Grants(s.replica.Time()) {
 		switch {
 		case !slices.Contains(subjects, g.Subject):
 		case r.Selects(g):
@@ -106,7 +106,7 @@ func (s *Service) RevokeRoles(ctx context.Context, r api.RevokeRequest, w api.Wr
 	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
-	_, out.Tokens = s.splitByValidity(tokensOf(before, subjects...))
+	_, out.Tokens = s.splitByValidity(s.tokensOf(before, subjects...))
 	return out, nil
 }
 
@@ -121,7 +121,7 @@ func (s *Service) subjectsToRevoke(ctx context.Context, who string) (subjects []
 	if err == nil {
 		subjects = append(subjects, current.Subject)
 	}
-	for _, g := range s.replica.Snapshot().Grants(time.Now()) {
+	for _, g := range s.replica.Snapshot().Grants(s.replica.Time()) {
 		if slices.Contains(names, g.Who) && !slices.Contains(subjects, g.Subject) {
 			subjects = append(subjects, g.Subject)
 		}

@@ -3,7 +3,6 @@ package access
 import (
 	"cmp"
 	"context"
-	"time"
 
 	"cube/agent/server/replica"
 	"cube/api"
@@ -32,14 +31,14 @@ func (s *Service) InviteUser(ctx context.Context, r api.TokenRequest, w api.Writ
 			return nil, err
 		}
 		t.Offer = &offer
-	} else if len(before.GrantsOf(t.Subject(), time.Now())) == 0 {
+	} else if len(before.GrantsOf(t.Subject(), s.replica.Time())) == 0 {
 		return nil, api.Errorf(api.CodeInvalid, "%s has no role yet: specify a role, such as -role viewer", r.Name)
 	}
 	issued, err := s.issueToken(ctx, &fsm.IssueToken{Token: t}, secret, w)
 	if err != nil {
 		return nil, err
 	}
-	issued.Existing, issued.Revoked = s.splitByValidity(tokensOf(before, t.Subject()))
+	issued.Existing, issued.Revoked = s.splitByValidity(s.tokensOf(before, t.Subject()))
 	return issued, nil
 }
 
@@ -49,7 +48,7 @@ func (s *Service) Login(ctx context.Context, w api.WriteMeta) (*api.IssuedToken,
 		return nil, err
 	}
 	caller, _ := api.CallerFrom(ctx)
-	invitation, valid := s.replica.Snapshot().Token(caller.TokenID, time.Now())
+	invitation, valid := s.replica.Snapshot().Token(caller.TokenID, s.replica.Time())
 	if caller.TokenID != "" && !valid {
 		return nil, api.AuthenticationRequired() // A concurrent request has used the invitation.
 	}
@@ -96,7 +95,7 @@ func (s *Service) SignIn(ctx context.Context, w api.WriteMeta) (*api.IssuedToken
 	}
 	caller, _ := api.CallerFrom(ctx)
 	snapshot := s.replica.Snapshot()
-	code, valid := snapshot.Token(caller.TokenID, time.Now())
+	code, valid := snapshot.Token(caller.TokenID, s.replica.Time())
 	if !valid || code.Kind != api.TokenCode {
 		return nil, api.AuthenticationRequired() // A concurrent request has used the code.
 	}

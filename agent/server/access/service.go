@@ -31,6 +31,7 @@ type Replica interface {
 	ServerName(id string) string
 	Servers() []raft.Server
 	Snapshot() *fsm.Snapshot
+	Time() time.Time
 	Watch(k fsm.WatchKey) <-chan struct{}
 }
 

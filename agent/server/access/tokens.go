@@ -22,14 +22,14 @@ func (s *Service) ListTokens(ctx context.Context, q api.Query) ([]api.Token, api
 	return replica.Read(ctx, s.replica, q, replica.Lookup[[]api.Token]{
 		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableTokens}, fsm.WatchKey{Table: fsm.TableGrants}),
 		Get: func(snapshot *fsm.Snapshot) ([]api.Token, error) {
-			return SelectTokens(snapshot, func(t api.Token) bool { return strings.HasPrefix(t.Name, q.Prefix) }), nil
+			match := func(t api.Token) bool { return strings.HasPrefix(t.Name, q.Prefix) }
+			return SelectTokens(snapshot, s.replica.Time(), match), nil
 		},
 	})
 }
 
 // SelectTokens returns the matching tokens with their holders' grants, sorted by name and age.
-func SelectTokens(snapshot *fsm.Snapshot, match func(api.Token) bool) (tokens []api.Token) {
-	now := time.Now()
+func SelectTokens(snapshot *fsm.Snapshot, now time.Time, match func(api.Token) bool) (tokens []api.Token) {
 	for _, t := range snapshot.Tokens(now) {
 		if match(t.Token) {
 			t.Grants = snapshot.GrantsOf(t.Subject(), now)
@@ -57,8 +57,9 @@ func (s *Service) CreateToken(ctx context.Context, r api.TokenRequest, w api.Wri
 	return s.issueToken(ctx, command, secret, w)
 }
 
-func tokensOf(snapshot *fsm.Snapshot, subjects ...string) []api.Token {
-	return SelectTokens(snapshot, func(t api.Token) bool { return slices.Contains(subjects, t.Subject()) })
+func (s *Service) tokensOf(snapshot *fsm.Snapshot, subjects ...string) []api.Token {
+	match := func(t api.Token) bool { return slices.Contains(subjects, t.Subject()) }
+	return SelectTokens(snapshot, s.replica.Time(), match)
 }
 
 // splitByValidity checks tokens from an earlier snapshot against the current state.
@@ -79,7 +80,7 @@ func (s *Service) newToken(kind api.TokenKind, name, secret string, lifetime tim
 	if kind == api.TokenCode {
 		hash = identity.HashSignInCode(secret)
 	}
-	now := time.Now().UTC()
+	now := s.replica.Time().UTC()
 	return fsm.StoredToken{Hash: hash, RequestID: w.RequestID, Token: api.Token{
 		ID: hash[:tokenIDLength], Kind: kind, Name: name, CreatedBy: w.Who, CreatedAt: now, Expires: now.Add(lifetime),
 	}}
@@ -114,7 +115,7 @@ func (s *Service) RevokeTokens(_ context.Context, nameOrID string, w api.WriteMe
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
-	found := SelectTokens(s.replica.Snapshot(), func(t api.Token) bool {
+	found := SelectTokens(s.replica.Snapshot(), s.replica.Time(), func(t api.Token) bool {
 		return t.Name == nameOrID || t.Subject() == nameOrID ||
 			len(nameOrID) >= minTokenIDPrefix && strings.HasPrefix(t.ID, nameOrID)
 	})

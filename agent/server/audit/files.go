@@ -29,9 +29,10 @@ type files struct {
 	writer auditlog.Writer
 }
 
-func newFiles(dataDir string, noSync bool) *files {
+func newFiles(dataDir string, noSync bool, now func() time.Time) *files {
 	dir := filepath.Join(dataDir, "audit")
 	entries := auditlog.EntriesLayout(dir)
+	entries.Now = now
 	refusals := auditlog.RefusalsLayout(dir)
 	return &files{layout: entries, writer: auditlog.Writer{Layout: entries, NoSync: noSync},
 		refusals: auditlog.NewRefusals(auditlog.Writer{Layout: refusals, NoSync: noSync})}

@@ -4,6 +4,7 @@ package audit
 
 import (
 	"context"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -26,6 +27,7 @@ type Replica interface {
 	ServerName(id string) string
 	Servers() []raft.Server
 	Snapshot() *fsm.Snapshot
+	Time() time.Time
 	Watch(k fsm.WatchKey) <-chan struct{}
 }
 
@@ -40,7 +42,7 @@ type Service struct {
 
 // New returns the service. The caller must run WriteFiles and WriteRefusals.
 func New(r Replica, peers *peers.Service, dataDir string, noSync bool, logger hclog.Logger) *Service {
-	return &Service{replica: r, peers: peers, logger: logger, files: newFiles(dataDir, noSync)}
+	return &Service{replica: r, peers: peers, logger: logger, files: newFiles(dataDir, noSync, r.Time)}
 }
 
 // peer is the audit log of any server.

@@ -26,6 +26,7 @@ type Layout struct {
 	// MinAge protects additional files from deletion until they reach this age, so that a flood of entries cannot erase
 	// recent history.
 	MinAge time.Duration
+	Now    func() time.Time // the clock for MinAge; nil means time.Now
 }
 
 // fileOf returns the first Seq of the file that contains seq. Files are identified by this number.

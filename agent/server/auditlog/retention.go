@@ -29,7 +29,11 @@ func (l Layout) Oldest(last uint64) uint64 {
 // recent reports whether a file exists and is protected by MinAge.
 func (l Layout) recent(file uint64) bool {
 	info, err := os.Stat(l.path(file))
-	return err == nil && l.MinAge > 0 && time.Since(info.ModTime()) < l.MinAge
+	now := time.Now
+	if l.Now != nil {
+		now = l.Now
+	}
+	return err == nil && l.MinAge > 0 && now().Sub(info.ModTime()) < l.MinAge
 }
 
 // oldestAvailable is like Oldest, but includes the files that are protected by MinAge.

@@ -22,6 +22,7 @@ type Replica interface {
 	Leadership() *replica.Leadership
 	LoopState(name string) loop.State
 	Snapshot() *fsm.Snapshot
+	Time() time.Time
 }
 
 // Service runs an Autoscaler while this server leads. It is safe for concurrent use.
@@ -75,7 +76,7 @@ func (s *Service) AutoscaleStatus(j *api.Job) []api.AutoscaleStatus {
 	if l := s.replica.Leadership(); l != nil {
 		autoscaler = s.autoscaler.Get(l)
 	}
-	return autoscaler.Status(j, time.Now())
+	return autoscaler.Status(j, s.replica.Time())
 }
 
 // CheckAutoscaledCount rejects a count that the autoscaler would undo. It leaves all other checks to the state machine,
@@ -83,7 +84,7 @@ func (s *Service) AutoscaleStatus(j *api.Job) []api.AutoscaleStatus {
 func (s *Service) CheckAutoscaledCount(name string, r api.ScaleRequest) error {
 	if j := s.replica.Snapshot().Job(name); j != nil {
 		if i, err := j.CheckScale(r.Task, r.Count); err == nil {
-			return j.Tasks[i].CheckCount(r.Count, time.Now())
+			return j.Tasks[i].CheckCount(r.Count, s.replica.Time())
 		}
 	}
 	return nil

@@ -40,10 +40,11 @@ func checkClocks(f *Facts, found *findings) {
 		return
 	}
 	slices.SortStableFunc(servers, func(a, b *Machine) int { return cmp.Compare(offsetOf(a).most, offsetOf(b).most) })
+	checkClusterTime(f.ClusterOffset, servers, found)
 	median := servers[len(servers)/2]
 	reference := offsetOf(median)
 	skewed := warning("Clocks are out of sync",
-		"Clock skew affects log order and certificate validation. On a server, it also affects schedules and expiry.",
+		"Clock skew affects log order and certificate validation. Schedules and expiry follow most servers.",
 		"Run 'timedatectl set-ntp true' on both machines, and check the result with 'timedatectl status'.")
 	for _, m := range slices.DeleteFunc(f.agents(), unknown) {
 		o := offsetOf(m)
@@ -56,5 +57,27 @@ func checkClocks(f *Facts, found *findings) {
 			found.add(skewed.urgentIf(urgent), m.Name, "%s %s %s", api.Brief(skew.Round(time.Second)), direction,
 				median.Name)
 		}
+	}
+}
+
+// checkClusterTime reports if no server's clock shows the cluster's time.
+func checkClusterTime(cluster time.Duration, servers []*Machine, found *findings) {
+	agrees := func(m *Machine) bool {
+		o := offsetOf(m)
+		return o.least-maxSkew <= cluster && cluster <= o.most+maxSkew
+	}
+	if slices.ContainsFunc(servers, agrees) {
+		return
+	}
+	jumped := warning("The servers' clocks differ from the cluster's time",
+		"If most servers agree for 30 seconds, the cluster follows them. Tokens and images may then expire early.",
+		"Check the time with 'timedatectl status'. If it is wrong, run 'timedatectl set-ntp true'.")
+	for _, m := range servers {
+		skew, direction := offsetOf(m).most-cluster, "ahead of"
+		if skew < 0 {
+			skew, direction = -skew, "behind"
+		}
+		found.add(jumped.urgentIf(skew >= urgentServerSkew), m.Name, "%s %s the cluster",
+			api.Brief(skew.Round(time.Second)), direction)
 	}
 }

@@ -23,6 +23,8 @@ type Facts struct {
 	Nodes   []Machine
 	Tokens  []api.Token
 	Routed  bool // true if any job has a route or an exposed port
+
+	ClusterOffset time.Duration // how far the cluster's time is ahead of the clock that measured Machine.Asked
 }
 
 // Machine is a server or a node. An agent that has both roles appears once for each role.

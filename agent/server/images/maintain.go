@@ -47,7 +47,7 @@ func (s *Service) Maintain(ctx context.Context) error {
 
 // expireImages deletes images that are no longer needed. It is a no-op on followers.
 func (s *Service) expireImages() {
-	if s.replica.Leadership() == nil || len(s.replica.Snapshot().ExpiredImages(time.Now())) == 0 {
+	if s.replica.Leadership() == nil || len(s.replica.Snapshot().ExpiredImages(s.replica.Time())) == 0 {
 		return
 	}
 	_, err := s.replica.Apply(&fsm.ExpireImages{}, replica.LoopOrigin("images"))

@@ -4,6 +4,7 @@ package images
 
 import (
 	"context"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -32,6 +33,7 @@ type Replica interface {
 	ServerName(id string) string
 	Servers() []raft.Server
 	Snapshot() *fsm.Snapshot
+	Time() time.Time
 	VerifyLeadership(ctx context.Context, l *replica.Leadership) error
 	Watch(k fsm.WatchKey) <-chan struct{}
 }

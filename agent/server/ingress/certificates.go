@@ -31,7 +31,7 @@ func (s *Service) ListCertificates(ctx context.Context, q api.Query) ([]*api.Cer
 			for c := range snapshot.CustomCertificates() {
 				if strings.HasPrefix(c.Name, q.Prefix) &&
 					api.PermissionsFrom(ctx).Allows(api.CapSecretUse, api.NamespaceOf(c.Name)) {
-					out = append(out, certificateView(snapshot, key, c))
+					out = append(out, s.certificateView(snapshot, key, c))
 				}
 			}
 			return out, nil
@@ -39,8 +39,8 @@ func (s *Service) ListCertificates(ctx context.Context, q api.Query) ([]*api.Cer
 	})
 }
 
-func certificateView(snapshot *fsm.Snapshot, key *seal.Key, c *fsm.CustomCertificate) *api.Certificate {
-	problem := cmp.Or(certificates.Unusable(snapshot, key, c.Name, "", time.Now()), c.Problem)
+func (s *Service) certificateView(snapshot *fsm.Snapshot, key *seal.Key, c *fsm.CustomCertificate) *api.Certificate {
+	problem := cmp.Or(certificates.Unusable(snapshot, key, c.Name, "", s.replica.Time()), c.Problem)
 	return &api.Certificate{Name: c.Name, CertificateInfo: c.CertificateInfo, CertificateSecrets: c.CertificateSecrets,
 		SetAt: c.SetAt, SetBy: c.SetBy, UsedBy: snapshot.HostsUsing(c.Name), Problem: wording.Reason(problem)}
 }
@@ -56,7 +56,7 @@ func (s *Service) SetCertificate(_ context.Context, name string, r api.Certifica
 	if err != nil {
 		return nil, err
 	}
-	c, err := certificates.NewCustom(name, r, s.keyring.CurrentSecret, key, time.Now())
+	c, err := certificates.NewCustom(name, r, s.keyring.CurrentSecret, key, s.replica.Time())
 	if err != nil {
 		return nil, api.Errorf(api.CodeInvalid, "%s", err)
 	}
@@ -64,7 +64,7 @@ func (s *Service) SetCertificate(_ context.Context, name string, r api.Certifica
 		return nil, err
 	}
 	snapshot := s.replica.Snapshot()
-	return certificateView(snapshot, key, cmp.Or(snapshot.CustomCertificate(name), c)), nil
+	return s.certificateView(snapshot, key, cmp.Or(snapshot.CustomCertificate(name), c)), nil
 }
 
 // DeleteCertificate implements api.Certificates.
@@ -113,7 +113,7 @@ func (s *Service) CertificateStatus(snapshot *fsm.Snapshot, h fsm.TLSHost,
 		return &api.CertificateStatus{}
 	}
 	hasEdge := slices.ContainsFunc(edges, func(e api.EdgeView) bool { return !e.Denied && e.Status != api.EdgeDown })
-	return s.acme.Status(snapshot, key, h, hasEdge, time.Now())
+	return s.acme.Status(snapshot, key, h, hasEdge, s.replica.Time())
 }
 
 // CheckCertificates rejects jobs with a route that references an unusable certificate.
@@ -128,7 +128,7 @@ func (s *Service) CheckCertificates(jobs []*api.Job) error {
 				return err
 			}
 			name := api.QualifiedName(j.Namespace(), claim.TLS)
-			if why := certificates.Unusable(s.replica.Snapshot(), key, name, claim.Host, time.Now()); why != "" {
+			if why := certificates.Unusable(s.replica.Snapshot(), key, name, claim.Host, s.replica.Time()); why != "" {
 				path := []string{fmt.Sprintf("task %q", claim.Task), claim.Block, "tls"}
 				message := wording.Reason(why)
 				if api.HasReason(why, api.ReasonCertificateUnknown) {

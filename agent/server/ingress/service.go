@@ -4,6 +4,7 @@ package ingress
 
 import (
 	"context"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -31,6 +32,7 @@ type Replica interface {
 	Machine() *fsm.Machine
 	ServerAddresses() []string
 	Snapshot() *fsm.Snapshot
+	Time() time.Time
 	Watch(k fsm.WatchKey) <-chan struct{}
 }
 

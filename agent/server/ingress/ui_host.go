@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"slices"
-	"time"
 
 	"cube/agent/server/auditlog"
 	"cube/agent/server/certificates"
@@ -32,7 +31,7 @@ func (s *Service) SetUIHost(_ context.Context, u api.UIHost, w api.WriteMeta) (*
 		if err != nil {
 			return nil, err
 		}
-		if why := certificates.Unusable(s.replica.Snapshot(), key, u.Certificate, u.Host, time.Now()); why != "" {
+		if why := certificates.Unusable(s.replica.Snapshot(), key, u.Certificate, u.Host, s.replica.Time()); why != "" {
 			return nil, api.Errorf(api.CodeInvalid, "%s", wording.Reason(why))
 		}
 	}

@@ -3,7 +3,6 @@ package jobs
 import (
 	"context"
 	"strings"
-	"time"
 
 	"cube/agent/server/deployments"
 	"cube/agent/server/images"
@@ -154,7 +153,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 			status.Releases = releaseStatus(snapshot, job)
 			status.Autoscaling = s.autoscale.AutoscaleStatus(job)
 			status.LostSecrets = s.secrets.LostSecrets(snapshot, job)
-			status.Launches = periodic.Status(snapshot, job, time.Now())
+			status.Launches = periodic.Status(snapshot, job, s.replica.Time())
 			return status, nil
 		},
 	})

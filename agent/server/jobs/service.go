@@ -3,6 +3,8 @@
 package jobs
 
 import (
+	"time"
+
 	"cube/agent/server/access"
 	"cube/agent/server/audit"
 	"cube/agent/server/autoscale"
@@ -24,6 +26,7 @@ type Replica interface {
 	CheckWrite(w api.WriteMeta) error
 	CurrentLeadership() (*replica.Leadership, error)
 	Snapshot() *fsm.Snapshot
+	Time() time.Time
 	WriteJobs(body fsm.Body, w api.WriteMeta) (*api.Registered, error)
 }
 

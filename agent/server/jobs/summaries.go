@@ -82,7 +82,7 @@ func listJob(in *inspector, j *api.Job) listedJob {
 
 func (s *Service) newJobInspector(snapshot *fsm.Snapshot) *inspector {
 	return &inspector{Snapshot: snapshot, options: s.scheduling.Options(nil),
-		now: time.Now(), fine: map[string]uint64{}}
+		now: s.replica.Time(), fine: map[string]uint64{}}
 }
 
 // problemOf returns the job's problem, or nil if there is none. For a job that launches child jobs, it checks the most

@@ -68,9 +68,9 @@ func (s *Service) ClusterKey() (*seal.Key, error) {
 }
 
 // Issue signs a certificate for a member. The addresses are optional.
-func (k *Keys) Issue(m *api.MemberKey, addresses ...net.IP) (*api.MemberCredentials, error) {
+func (k *Keys) Issue(m *api.MemberKey, now time.Time, addresses ...net.IP) (*api.MemberCredentials, error) {
 	subject := identity.Subject{Cluster: k.clusterID, Role: m.Role, ID: m.ID, Name: m.Name, Version: k.Trust.Version}
-	chain, err := k.Root.Issue(subject, m.PublicKey, time.Now(), addresses...)
+	chain, err := k.Root.Issue(subject, m.PublicKey, now, addresses...)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func ShareClusterKey(clusterKey *seal.Key, m *api.MemberKey) error {
 // NewTrust creates the keys of a new cluster. All servers that bootstrap it must be reachable, because any of them
 // could become the next leader and would then need the cluster key.
 func (s *Service) NewTrust(ctx context.Context) (*fsm.TrustState, error) {
-	clusterKey, now := seal.NewKey(), time.Now().UTC()
+	clusterKey, now := seal.NewKey(), s.replica.Time().UTC()
 	gossip := api.GossipKeys{Current: newGossipKey(clusterKey), Changed: now}
 	trust, err := identity.WithNewRoot(api.Trust{Gossip: gossip}, clusterKey, now)
 	if err != nil {

@@ -4,6 +4,7 @@ package keyring
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -21,6 +22,7 @@ type Replica interface {
 	ServerName(id string) string
 	Servers() []raft.Server
 	Snapshot() *fsm.Snapshot
+	Time() time.Time
 }
 
 // Service opens the keys in the state, and caches them. It is safe for concurrent use.

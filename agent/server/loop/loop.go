@@ -16,7 +16,7 @@ import (
 // State gives a loop access to the replicated state.
 type State struct {
 	Machine *fsm.Machine // read-only; use Apply to make changes
-	// Now returns the time used for log entries. It never goes backward while this server is the leader.
+	// Now returns the cluster's time. If that jumps, all loops are restarted.
 	Now func() time.Time
 	// Apply commits a log entry. It returns an error if the write fails or the state machine rejects the entry.
 	Apply  func(fsm.Body) error

@@ -29,6 +29,7 @@ type Change struct {
 // server has been healthy. It is not safe for concurrent use.
 type Voters struct {
 	Self    string
+	Address string // the address that this server advertises
 	healthy map[string]time.Time
 }
 
@@ -37,6 +38,9 @@ type Voters struct {
 // responding to the leader's heartbeats.
 func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, servers []MemberState,
 	failing map[string]bool) (change *Change, recheckAt time.Time) {
+	if c := readdress(config, v.Self, v.Address); c != nil {
+		return c, time.Time{}
+	}
 	slices.SortStableFunc(servers, func(a, b MemberState) int { return cmp.Compare(a.ID, b.ID) })
 	seen := make(map[string]MemberState, len(servers))
 	for _, s := range servers {
@@ -58,11 +62,10 @@ func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, ser
 			}
 			continue
 		}
-		member := config[i]
-		if string(member.Address) != s.RPCAddr {
-			member.Address = raft.ServerAddress(s.RPCAddr)
-			return &Change{Server: member, Reason: "address changed"}, time.Time{}
+		if c := readdress(config, s.ID, s.RPCAddr); c != nil {
+			return c, time.Time{}
 		}
+		member := config[i]
 		if member.Suffrage == raft.Voter {
 			continue
 		}
@@ -86,4 +89,27 @@ func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, ser
 		return &Change{Server: member, Reason: reason}, time.Time{}
 	}
 	return nil, recheckAt
+}
+
+// readdress returns the next change that gives a server its verified address, or nil if none is needed. Raft refuses
+// duplicate addresses, so a server that had the address before must lose it first.
+func readdress(config []raft.Server, id, address string) *Change {
+	i := slices.IndexFunc(config, func(c raft.Server) bool { return string(c.ID) == id })
+	holder := slices.IndexFunc(config, func(c raft.Server) bool { return string(c.Address) == address })
+	if i < 0 || holder == i || address == "" {
+		return nil
+	}
+	if holder >= 0 {
+		previous := config[holder]
+		previous.Address = NoAddress(previous.ID)
+		return &Change{Server: previous, Reason: "address taken by server " + id}
+	}
+	moved := config[i]
+	moved.Address = raft.ServerAddress(address)
+	return &Change{Server: moved, Reason: "address changed"}
+}
+
+// NoAddress stands in the Raft configuration for the address of a server that has lost its own to another server.
+func NoAddress(id raft.ServerID) raft.ServerAddress {
+	return raft.ServerAddress(fmt.Sprintf("unknown-%.8s", id))
 }

@@ -78,7 +78,7 @@ func (s *Service) InviteMachines(ctx context.Context, r api.NodeInvitationReques
 	secret := identity.NewInvitation(s.keyring.RootPin())
 	secret.Reusable = r.Count > 1
 	i := api.NodeInvitation{ID: secret.Hash(), Role: r.Role, Remaining: r.Count, CreatedBy: w.Who, Edge: r.Edge,
-		Expires: time.Unix(0, s.replica.Now()).UTC().Add(r.For)}
+		Expires: s.replica.Time().UTC().Add(r.For)}
 	if _, err := s.replica.Apply(&fsm.InviteMachines{Invitation: i}, replica.WithoutRequestID(w)); err != nil {
 		return nil, err
 	}

@@ -64,7 +64,7 @@ func (s *Service) authenticateClient(ctx context.Context, p identity.Peer) error
 		}
 		k, err := s.keyring.Keys()
 		if err == nil {
-			if !k.Root.Signed(p) || time.Now().After(p.Expires) {
+			if !k.Root.Signed(p) || s.replica.Time().After(p.Expires) {
 				return errNotMember
 			}
 			if m != nil {

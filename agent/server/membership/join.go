@@ -130,7 +130,7 @@ func (s *Service) acceptInvited(a *api.Applicant) error {
 	// The state machine checks the invitation too. Checking it here keeps unauthenticated clients from writing to the
 	// Raft log.
 	i := s.replica.Snapshot().NodeInvitation(identity.Invitation{Secret: a.Invitation}.Hash())
-	if err := fsm.CheckNodeInvitation(i, a.Role, time.Now()); err != nil {
+	if err := fsm.CheckNodeInvitation(i, a.Role, s.replica.Time()); err != nil {
 		return err
 	}
 	return s.acceptMember(a, i.ID, i.Edge, replica.Origin{Who: i.CreatedBy})

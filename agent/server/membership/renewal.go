@@ -27,14 +27,14 @@ type renewal struct {
 // newRenewal picks a random time between a third and half of the certificate's lifetime, so that machines that joined
 // together don't all renew together.
 func newRenewal(version uint64, expires time.Time) renewal {
-	// Round(0) strips the monotonic reading. Certificates expire by the wall clock, even if it jumps.
-	return renewal{version, expires.Round(0).Add(-identity.Lifetime/2 - rand.N(identity.Lifetime/6))}
+	return renewal{version, expires.Add(-identity.Lifetime/2 - rand.N(identity.Lifetime/6))}
 }
 
 // due reports whether the certificate needs to be renewed. It returns false if this server's state is older than the
 // certificate, so that no member reverts to an old root CA.
-func (r renewal) due(k *keyring.Keys) bool {
-	return r.version < k.Trust.Version || r.version == k.Trust.Version && time.Now().After(r.at)
+func (r renewal) due(k *keyring.Keys, now time.Time) bool {
+	fromFuture := r.at.Sub(now) > identity.Lifetime // issued while the time was wrong
+	return r.version < k.Trust.Version || r.version == k.Trust.Version && (now.After(r.at) || fromFuture)
 }
 
 // certificateSigner serializes renewals. After a rotation, all nodes need new certificates at once, and signing them in
@@ -53,12 +53,14 @@ func (s *Service) RenewOwnCertificate() {
 	s.signer.ownMu.Lock()
 	defer s.signer.ownMu.Unlock()
 	self := s.credentials.Self()
+	now := s.replica.Time()
 	k, err := s.keyring.Keys()
-	if err != nil || self.Version > k.Trust.Version || !s.signer.own.due(k) && self.Expires.Equal(s.signer.ownExpires) {
+	if err != nil || self.Version > k.Trust.Version ||
+		!s.signer.own.due(k, now) && self.Expires.Equal(s.signer.ownExpires) {
 		return
 	}
 	credentials, err := k.Issue(&api.MemberKey{ID: self.ID, Role: self.Role, Name: s.replica.Name(),
-		PublicKey: self.PublicKey}, s.ownAddresses()...)
+		PublicKey: self.PublicKey}, now, s.ownAddresses()...)
 	if err == nil {
 		err = s.credentials.Install(credentials)
 	}
@@ -86,7 +88,7 @@ func (s *Service) renewClientCertificate(ctx context.Context, c *memberConn) {
 		return
 	}
 	k, err := s.keyring.Keys()
-	if err != nil || !c.renewal.due(k) {
+	if err != nil || !c.renewal.due(k, s.replica.Time()) {
 		c.renewing.Store(false)
 		return
 	}
@@ -109,7 +111,7 @@ func (s *Service) sendCredentials(ctx context.Context, c *memberConn, k *keyring
 		return errNotMember
 	}
 	s.signer.clients.Lock()
-	credentials, err := k.Issue(m)
+	credentials, err := k.Issue(m, s.replica.Time())
 	s.signer.clients.Unlock()
 	if err != nil {
 		return err
@@ -123,7 +125,7 @@ func (s *Service) sendCredentials(ctx context.Context, c *memberConn, k *keyring
 	if _, err := c.session.Call(ctx, api.MethodCredentials, body); err != nil {
 		return err
 	}
-	c.renewal = newRenewal(k.Trust.Version, time.Now().Add(identity.Lifetime))
+	c.renewal = newRenewal(k.Trust.Version, s.replica.Time().Add(identity.Lifetime))
 	return nil
 }
 
@@ -141,7 +143,7 @@ func (s *Service) renewMember(a *api.Applicant) (*api.JoinAnswer, error) {
 	if m == nil {
 		return nil, errNotMember
 	}
-	credentials, err := k.Issue(m)
+	credentials, err := k.Issue(m, s.replica.Time())
 	return &api.JoinAnswer{Credentials: credentials}, err
 }
 
@@ -154,7 +156,7 @@ func (s *Service) auditRenewal(ctx context.Context, m *api.MemberKey, conn *iden
 	}
 	e := &api.AuditEntry{Who: string(m.Role) + "/" + m.ID, Method: api.AuthCertificate, Action: "machine.renew",
 		From: dispatcher.HostOf(conn.RemoteAddr()), Object: m.Name}
-	if late := time.Since(conn.Peer.Expires); late > 0 {
+	if late := s.replica.Time().Sub(conn.Peer.Expires); late > 0 {
 		e.Detail = auditlog.Fields("late", late.Round(time.Minute).String())
 	}
 	if err := s.audit.RecordChange(ctx, e); err != nil {

@@ -29,6 +29,7 @@ type serverLoop struct {
 	Node      *raftnode.Node
 	Roster    *members.Roster
 	Self      string // Raft ID
+	Address   string // this server's
 	ClusterID string
 	// Compatible reports whether a server is compatible with this one. Incompatible servers are never added or
 	// promoted.
@@ -76,6 +77,7 @@ func (s *unresponsiveServers) get() map[string]bool {
 // and recoveries, and when a new server is due for promotion.
 func (m *serverLoop) Run(ctx context.Context) error {
 	m.voters.Self = m.Self
+	m.voters.Address = m.Address
 	m.unresponsive.ids = make(map[string]bool)
 	observer := raft.NewObserver(nil, false, m.unresponsive.observe)
 	m.Node.RegisterObserver(observer)

@@ -5,6 +5,7 @@ package membership
 import (
 	"net"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -43,6 +44,7 @@ type Replica interface {
 	ServerName(id string) string
 	Servers() []raft.Server
 	Snapshot() *fsm.Snapshot
+	Time() time.Time
 	TransferLeadership()
 	Watch(k fsm.WatchKey) <-chan struct{}
 }
@@ -99,7 +101,8 @@ func (s *Service) Lead(l *replica.Leadership) {
 		return
 	}
 	servers := &serverLoop{State: s.replica.LoopState("members"), Node: s.replica.Raft(), Roster: s.roster,
-		Self: s.replica.ID(), ClusterID: s.replica.Snapshot().ClusterID(), Compatible: s.peers.CompatibleMember,
+		Self: s.replica.ID(), Address: s.replica.Address(),
+		ClusterID: s.replica.Snapshot().ClusterID(), Compatible: s.peers.CompatibleMember,
 		Greet: func(m members.MemberState) error {
 			_, err := s.peers.Greet(l.Context(), m.ID, m.RPCAddr)
 			return err

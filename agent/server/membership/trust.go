@@ -52,7 +52,7 @@ func (s *Service) trustStatus(snapshot *fsm.Snapshot) (*api.TrustStatus, error) 
 		}
 	}
 	for i := range snapshot.NodeInvitations() {
-		if time.Now().Before(i.Expires) {
+		if s.replica.Time().Before(i.Expires) {
 			out.Invitations = append(out.Invitations, *i)
 		}
 	}
@@ -77,7 +77,7 @@ func (s *Service) RotateRoot(_ context.Context, w api.WriteMeta) (*api.TrustStat
 	if err != nil {
 		return nil, err
 	}
-	trust, err := identity.WithNewRoot(*k.Trust, k.ClusterKey, time.Now().UTC())
+	trust, err := identity.WithNewRoot(*k.Trust, k.ClusterKey, s.replica.Time().UTC())
 	if err != nil {
 		return nil, err
 	}

@@ -129,7 +129,7 @@ func (s *Service) dialServer(ctx context.Context, id string) (*session.Session, 
 	if address == "" {
 		return nil, api.Errorf(api.CodeNotFound, "server %s not found", id)
 	}
-	conn, err := s.connect(ctx, id, address)
+	conn, err := s.locate(ctx, id, address)
 	if err != nil {
 		return nil, fmt.Errorf("failed to connect to server %s: %w", s.replica.ServerName(id), err)
 	}
@@ -144,7 +144,7 @@ func (s *Service) dialServer(ctx context.Context, id string) (*session.Session, 
 // DialRaft opens a Raft connection. The handshake includes the expected server ID in case the address now belongs to a
 // different server.
 func (s *Service) DialRaft(ctx context.Context, address, id string) (net.Conn, error) {
-	conn, err := s.connect(ctx, id, address)
+	conn, err := s.locate(ctx, id, address)
 	if err != nil {
 		return nil, err
 	}

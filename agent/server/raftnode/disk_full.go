@@ -98,5 +98,5 @@ func (t *guardedTransport) RequestPreVote(id raft.ServerID, target raft.ServerAd
 	if full := t.full.Load(); full != nil && (*full)() {
 		return api.Errorf(api.CodeUnavailable, "the disk is full: this server cannot become leader")
 	}
-	return t.NetworkTransport.RequestPreVote(id, target, args, resp)
+	return t.NetworkTransport.RequestPreVote(id, targetOf(id, target), args, resp)
 }

@@ -12,12 +12,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/fsm"
+	"cube/internal/lib/signal"
 )
 
 // leadershipChanges is the buffer size of the leadership notification channel. Raft blocks if the buffer fills up.
 const leadershipChanges = 64
 
-// Config configures a Node. All fields except NoSync and AfterApply are required.
+// Config configures a Node. All fields except NoSync and the hooks are required.
 type Config struct {
 	Dir     string
 	ID      string
@@ -25,9 +26,10 @@ type Config struct {
 	Stream  *Stream
 	Timing  Timing
 	// NoSync disables fsync. It is only safe for throwaway data.
-	NoSync     bool
-	AfterApply func(*fsm.Snapshot) // optional; called with the state after each entry is applied
-	Logger     hclog.Logger
+	NoSync      bool
+	AfterApply  func(*fsm.Snapshot) // optional; called with the state after each entry is applied
+	BeforeWrite func()              // optional; lets tests stall the disk
+	Logger      hclog.Logger
 }
 
 // Node is a member of a Raft cluster, or a server that is waiting to become one.
@@ -46,15 +48,16 @@ type Node struct {
 	stable    raft.StableStore
 	config    *raft.Config
 	lead      chan bool
-	fatal     chan error
+	failed    context.Context // canceled with the first fatal error
+	setFailed context.CancelCauseFunc
 	logger    hclog.Logger
 	recovered atomic.Bool
 }
 
 // Open opens the data directory and starts Raft. The caller must call Run and then Close.
 func Open(c Config) (*Node, error) {
-	n := &Node{machine: c.Machine, stream: c.Stream, logger: c.Logger, lead: make(chan bool, leadershipChanges),
-		fatal: make(chan error, 1)}
+	n := &Node{machine: c.Machine, stream: c.Stream, logger: c.Logger, lead: make(chan bool, leadershipChanges)}
+	n.failed, n.setFailed = context.WithCancelCause(context.Background())
 	var err error
 	if n.store, err = openStore(c.Dir, c.ID, c.NoSync, quiet(c.Logger)); err != nil {
 		return nil, err
@@ -63,7 +66,7 @@ func Open(c Config) (*Node, error) {
 	n.recovered.Store(n.store.marker.Recovered)
 	n.disk = newDiskSpace(c.Dir, c.Logger)
 	watched := &watchedStore{BoltStore: n.store.bolt, limit: writeTimeout, fail: n.fail, disk: n.disk,
-		isOnlyVoter: n.isOnlyVoter}
+		isOnlyVoter: n.isOnlyVoter, beforeWrite: c.BeforeWrite}
 	n.stable = watched
 	if n.logs, err = raft.NewLogCache(logCacheSize, watched); err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to create log cache: %w", err), n.store.close())
@@ -95,7 +98,7 @@ func (n *Node) campaign() {
 
 // isOnlyVoter reports whether this server is the only voter.
 func (n *Node) isOnlyVoter() (yes bool) {
-	for _, s := range n.Servers() {
+	for _, s := range n.stream.configuration() {
 		if s.Suffrage != raft.Voter {
 			continue
 		}
@@ -144,12 +147,19 @@ func raftConfig(c Config, lead chan<- bool) *raft.Config {
 // the entire state, so rows read earlier may be stale even if their modify index is unchanged.
 func (n *Node) RestoredAt() uint64 { return n.adapter.restored.Load() }
 
-// fail reports a fatal error, causing the Run method to return it. Only the first call has an effect.
+// fail reports a fatal error and cuts Raft's connections. Raft sends heartbeats even while its main loop is stuck, and
+// they would keep the other servers from electing a leader.
 func (n *Node) fail(err error) {
-	select {
-	case n.fatal <- err:
-	default:
-	}
+	n.setFailed(err)
+	n.logger.Error("this server has failed", "error", err)
+	_ = n.transport.NetworkTransport.Close() // never fails
+}
+
+// AwaitFailure returns an error as soon as the disk stalls or a log entry can't be applied, or nil when ctx is done.
+// Unlike Run, it never waits for the disk.
+func (n *Node) AwaitFailure(ctx context.Context) error {
+	signal.Wait(ctx, n.failed.Done(), time.Time{})
+	return context.Cause(n.failed)
 }
 
 // Leadership returns a channel that receives true when this server gains leadership and false when it steps down.
@@ -172,14 +182,7 @@ func (n *Node) Servers() []raft.Server { return n.Raft.GetConfiguration().Config
 // forever, so the process should exit.
 func (n *Node) Run(ctx context.Context, snapshot func(time.Duration)) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error {
-		select {
-		case err := <-n.fatal:
-			return err
-		case <-ctx.Done():
-			return nil
-		}
-	})
+	g.Go(func() error { return n.AwaitFailure(ctx) })
 	g.Go(func() error { return n.markerLoop(ctx) })
 	g.Go(func() error { return n.takeSnapshots(ctx, snapshot) })
 	g.Go(func() error { return n.watchLeaderExit(ctx) })

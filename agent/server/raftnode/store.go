@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
+	"io/fs"
+
 	"cube/api"
 )
 
@@ -73,10 +75,22 @@ func (s *store) open(id string, noSync bool, logger hclog.Logger) error {
 	if s.snaps, err = raft.NewFileSnapshotStoreWithLogger(s.dir, retainSnapshots, logger); err != nil {
 		return fmt.Errorf("failed to open snapshot store in %s: %w", s.dir, err)
 	}
+	s.removeUnfinishedSnapshots(logger)
 	if s.hadState, err = raft.HasExistingState(s.bolt, s.bolt, s.snaps); err != nil {
 		return corruptionError(path, err)
 	}
 	return s.verifyOwner(id, m)
+}
+
+// removeUnfinishedSnapshots deletes what a crash has left behind. Raft ignores these directories, but never deletes
+// them.
+func (s *store) removeUnfinishedSnapshots(logger hclog.Logger) {
+	unfinished, _ := fs.Glob(os.DirFS(s.dir), "snapshots/*.tmp") // only fails for an invalid pattern
+	for _, name := range unfinished {
+		if err := os.RemoveAll(filepath.Join(s.dir, name)); err != nil {
+			logger.Warn("failed to delete an unfinished snapshot", "error", err)
+		}
+	}
 }
 
 // lastIndex returns the highest index found in either the log or a snapshot.

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
+
 	"cube/api"
 )
 
@@ -162,4 +164,20 @@ func TestInterruptedFirstStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	used(t, dir, "s1")
+}
+
+func TestUnfinishedSnapshotIsDeleted(t *testing.T) {
+	dir := t.TempDir()
+	unfinished := filepath.Join(dir, "snapshots", "2-9-1.tmp")
+	if err := os.MkdirAll(unfinished, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	s, err := openStore(dir, "s1", true, hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.close()
+	if _, err := os.Stat(unfinished); err == nil {
+		t.Error("the directory still exists")
+	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -122,19 +124,29 @@ func (s *Stream) Close() error {
 // Addr implements net.Listener. It returns the advertised address.
 func (s *Stream) Addr() net.Addr { return streamAddr(s.address) }
 
-// Dial implements raft.StreamLayer.
-func (s *Stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+// configuration returns the servers, or nil until Raft is running.
+func (s *Stream) configuration() []raft.Server {
+	if servers := s.servers.Load(); servers != nil {
+		return (*servers)()
+	}
+	return nil
+}
+
+// targetOf adds a server's ID to its address. Raft pools connections by this value. With the address alone, it would
+// send requests to the wrong server after two have swapped addresses.
+func targetOf(id raft.ServerID, address raft.ServerAddress) raft.ServerAddress {
+	return address + " " + raft.ServerAddress(id)
+}
+
+// Dial implements raft.StreamLayer. The target comes from targetOf.
+func (s *Stream) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	id := ""
-	if servers := s.servers.Load(); servers != nil {
-		for _, server := range (*servers)() {
-			if server.Address == address {
-				id = string(server.ID)
-			}
-		}
+	address, id, _ := strings.Cut(string(target), " ")
+	if !slices.ContainsFunc(s.configuration(), func(p raft.Server) bool { return string(p.ID) == id }) {
+		id = ""
 	}
-	conn, err := s.dial(ctx, string(address), id)
+	conn, err := s.dial(ctx, address, id)
 	if api.CodeOf(err) == api.CodeIncompatible {
 		return nil, errIncompatible
 	}

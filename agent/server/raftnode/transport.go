@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"io"
 	"sync"
 	"sync/atomic"
 
@@ -21,6 +22,7 @@ const (
 //   - A server with a full disk does not start elections (see diskSpace).
 //   - Followers learn immediately which entries are committed (see commitNotifier).
 //   - Entries are resent as soon as a follower is back (see reconnects).
+//   - A connection belongs to a server, not to an address (see targetOf).
 //   - Only heartbeats from the current term bypass raft's main loop.
 //
 // The last item works around hashicorp/raft #695. Raft handles heartbeats on the connection's goroutine so that disk
@@ -55,7 +57,7 @@ func newTransport(stream raft.StreamLayer, logger hclog.Logger) *guardedTranspor
 		rpcs:   make(chan raft.RPC),
 		closed: make(chan struct{}),
 	}
-	t.commits.send = t.NetworkTransport.AppendEntries
+	t.commits.send = t.appendEntries
 	t.done.Go(t.forward)
 	return t
 }
@@ -64,14 +66,14 @@ func newTransport(stream raft.StreamLayer, logger hclog.Logger) *guardedTranspor
 func (t *guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) error {
 	if isHeartbeat(args) {
-		err := t.NetworkTransport.AppendEntries(id, target, args, resp)
+		err := t.appendEntries(id, target, args, resp)
 		if err == nil {
 			t.reconnects.reached(id)
 		}
 		return err
 	}
 	reached := t.reconnects.next(id) // subscribe first so that a heartbeat during the request isn't missed
-	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
+	err := t.appendEntries(id, target, args, resp)
 	switch {
 	case err != nil:
 		t.reconnects.wait(reached)
@@ -79,6 +81,29 @@ func (t *guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 		t.commits.acknowledged(id, target, args)
 	}
 	return err
+}
+
+func (t *guardedTransport) appendEntries(id raft.ServerID, address raft.ServerAddress,
+	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	return t.NetworkTransport.AppendEntries(id, targetOf(id, address), args, resp)
+}
+
+// RequestVote implements raft.Transport.
+func (t *guardedTransport) RequestVote(id raft.ServerID, address raft.ServerAddress,
+	args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	return t.NetworkTransport.RequestVote(id, targetOf(id, address), args, resp)
+}
+
+// TimeoutNow implements raft.Transport.
+func (t *guardedTransport) TimeoutNow(id raft.ServerID, address raft.ServerAddress,
+	args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	return t.NetworkTransport.TimeoutNow(id, targetOf(id, address), args, resp)
+}
+
+// InstallSnapshot implements raft.Transport.
+func (t *guardedTransport) InstallSnapshot(id raft.ServerID, address raft.ServerAddress,
+	args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	return t.NetworkTransport.InstallSnapshot(id, targetOf(id, address), args, resp, data)
 }
 
 // isHeartbeat reports whether a request is a heartbeat, using the same criteria as hashicorp/raft.

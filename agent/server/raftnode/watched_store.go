@@ -11,7 +11,8 @@ import (
 )
 
 // writeTimeout is the time limit for a single write to raft.db. A leader with a stalled disk keeps its leadership
-// but can't commit anything (hashicorp/raft #503, #612, #614), so the server exits when the limit is exceeded.
+// but can't commit anything (hashicorp/raft #503, #612, #614), so the server exits when the limit is exceeded. The
+// only voter waits instead: nobody can take over, and nodes still get service names and routes from its memory.
 const writeTimeout = 5 * time.Second
 
 // watchedStore wraps raft.db with a watchdog that reports a fatal error if a write exceeds the time limit. The write
@@ -22,6 +23,7 @@ type watchedStore struct {
 	fail        func(error)
 	disk        *diskSpace
 	isOnlyVoter func() bool // isOnlyVoter reports whether this server is the only voter.
+	beforeWrite func()      // can be nil
 }
 
 // watchdogChecks is how many times the watchdog must fire before it reports a write as stalled. With a single timer, a
@@ -40,6 +42,9 @@ func (w *watchedStore) mustWrite(err error) error {
 }
 
 func (w *watchedStore) watch(what string) (stop func()) {
+	if w.beforeWrite != nil {
+		defer w.beforeWrite() // once the watchdog is running
+	}
 	var mu sync.Mutex // guards the variables below
 	left, over := watchdogChecks, false
 	var t *time.Timer
@@ -52,6 +57,8 @@ func (w *watchedStore) watch(what string) (stop func()) {
 		case over:
 		case left > 0:
 			t.Reset(w.limit / watchdogChecks)
+		case w.isOnlyVoter():
+			w.disk.logger.Error("the disk is unresponsive: nothing can change until it is back", "waiting_for", what)
 		default:
 			w.fail(api.Errorf(api.CodeUnavailable,
 				"the disk is unresponsive: %s took longer than %s. Shutting down so that another server can take over",
@@ -95,7 +102,9 @@ func (w *watchedStore) DeleteRange(first, last uint64) error {
 func (w *watchedStore) delete(first, last uint64) error {
 	// Use a longer timeout, since deleting up to 64 MiB from the tail of the log can take seconds. A timeout is still
 	// needed because the deletion blocks appends.
-	defer (&watchedStore{limit: 6 * w.limit, fail: w.fail}).watch("a deletion from the Raft log")()
+	patient := *w
+	patient.limit *= 6
+	defer patient.watch("a deletion from the Raft log")()
 	return w.BoltStore.DeleteRange(first, last)
 }
 

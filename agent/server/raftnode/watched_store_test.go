@@ -17,7 +17,8 @@ import (
 func TestHangingWriteIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hung := make(chan error, 1)
-		w := &watchedStore{limit: writeTimeout, fail: func(err error) { hung <- err }}
+		w := &watchedStore{limit: writeTimeout, fail: func(err error) { hung <- err },
+			isOnlyVoter: func() bool { return false }}
 		stop := w.watch("a write")
 		time.Sleep(writeTimeout - time.Millisecond)
 		stop()

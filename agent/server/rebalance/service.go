@@ -23,6 +23,7 @@ type Replica interface {
 	CheckWrite(w api.WriteMeta) error
 	LoopState(name string) loop.State
 	Snapshot() *fsm.Snapshot
+	Time() time.Time
 }
 
 // Service implements api.Rebalances. It is safe for concurrent use.
@@ -132,7 +133,7 @@ func (s *Service) SetQuietHours(text string) error { return s.quietHours.Set(tex
 func (s *Service) rebalanceStatus(snapshot *fsm.Snapshot) *api.RebalanceStatus {
 	status := Status(snapshot)
 	if s.auto != nil {
-		status.QuietUntil = s.quietHours.End(time.Now())
+		status.QuietUntil = s.quietHours.End(s.replica.Time())
 	}
 	return status
 }

@@ -1,37 +1,30 @@
 package replica
 
 import (
-	"sync"
+	"sync/atomic"
 	"time"
 )
 
-// clock provides timestamps for log entries. It follows the wall clock but never goes backward. If the previous
-// leader's clock was ahead of ours, this clock keeps advancing from that leader's last timestamp rather than freezing
-// until the wall clock catches up.
-type clock struct {
-	mu    sync.Mutex
-	floor int64     // most recent timestamp, in Unix nanoseconds
-	since time.Time // monotonic clock reading taken when the timestamp above was recorded
+// clock is this server's copy of the cluster's time. Once set, it runs on the monotonic clock, so a jump of the
+// machine's wall clock doesn't move it. Package clock decides when to set it.
+type clock struct{ setting atomic.Pointer[clockSetting] }
+
+type clockSetting struct {
+	to time.Time // has no monotonic reading
+	at time.Time
 }
 
-// begin initializes the clock with the timestamp of the previous leader's last entry.
-func (c *clock) begin(at int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.floor = at
-	c.since = time.Now()
-}
-
-// now returns the time in Unix nanoseconds.
-func (c *clock) now() int64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	t := time.Now()
-	at := t.UnixNano()
-	if !c.since.IsZero() {
-		at = max(at, c.floor+int64(t.Sub(c.since)))
+// Time returns the cluster's time. Use it for everything that is stored or that expires, and time.Now for timeouts.
+func (c *clock) Time() time.Time {
+	s := c.setting.Load()
+	if s == nil {
+		return time.Now().Round(0)
 	}
-	c.floor = at
-	c.since = t
-	return at
+	return s.to.Add(time.Since(s.at))
 }
+
+// Now returns Time in Unix nanoseconds.
+func (c *clock) Now() int64 { return c.Time().UnixNano() }
+
+// SetTime records that the cluster's time was to when time.Now returned at.
+func (c *clock) SetTime(to, at time.Time) { c.setting.Store(&clockSetting{to.Round(0), at}) }

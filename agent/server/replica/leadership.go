@@ -120,7 +120,6 @@ func (r *Replica) lead(ctx context.Context, leader Leader) error {
 	if err := r.node.Barrier(0).Error(); err != nil {
 		return fmt.Errorf("failed to apply all committed log entries: %w", err)
 	}
-	r.clock.begin(r.Snapshot().Now())
 	if err := leader.Initialize(ctx); err != nil {
 		return err
 	}
@@ -148,7 +147,7 @@ func (r *Replica) lead(ctx context.Context, leader Leader) error {
 func (r *Replica) LoopState(name string) loop.State {
 	return loop.State{
 		Machine: r.machine,
-		Now:     func() time.Time { return time.Unix(0, r.Now()) },
+		Now:     r.Time,
 		Apply: func(b fsm.Body) error {
 			_, err := r.Apply(b, Origin{Who: "leader/" + name})
 			return err

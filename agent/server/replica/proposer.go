@@ -23,7 +23,7 @@ const enqueueTimeout = 5 * time.Second
 // go through it.
 type proposer struct {
 	raft       *raft.Raft
-	clock      clock
+	now        func() int64
 	fsmVersion func() uint16 // returns the active FSM version
 	// requests is locked for reading while a user's command is enqueued, and for writing during a restore.
 	requests sync.RWMutex
@@ -58,7 +58,7 @@ func (p *proposer) Apply(body fsm.Body, o Origin) (fsm.Result, error) { return p
 
 // Begin enqueues an entry. Entries are committed in call order.
 func (p *proposer) Begin(body fsm.Body, o Origin) Proposal {
-	c := fsm.Command{At: p.clock.now(), RequestID: o.RequestID, Who: o.Who, Body: body}
+	c := fsm.Command{At: p.now(), RequestID: o.RequestID, Who: o.Who, Body: body}
 	if c.Audit = auditEntryFor(body, o); c.Audit != nil {
 		if !p.requests.TryRLock() {
 			return Proposal{err: restoreInProgress()}

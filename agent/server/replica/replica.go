@@ -28,6 +28,7 @@ type Self struct {
 // Replica is safe for concurrent use once Open has returned.
 type Replica struct {
 	*proposer
+	clock
 	self    Self
 	boot    uint64
 	logger  hclog.Logger
@@ -57,7 +58,7 @@ func (r *Replica) Open(c raftnode.Config) (err error) {
 	if r.node, err = raftnode.Open(c); err != nil {
 		return err
 	}
-	r.proposer = &proposer{raft: r.node.Raft, fsmVersion: r.machine.FSMVersion}
+	r.proposer = &proposer{raft: r.node.Raft, now: r.Now, fsmVersion: r.machine.FSMVersion}
 	r.reads = newVerifier(func() error { return r.node.VerifyLeader().Error() })
 	return nil
 }
@@ -99,9 +100,6 @@ func (r *Replica) Raft() *raftnode.Node { return r.node }
 
 // Servers returns the Raft configuration. The caller must not modify it.
 func (r *Replica) Servers() []raft.Server { return r.node.Servers() }
-
-// Now returns the time for log entries in Unix nanoseconds. It never goes backward while this server leads.
-func (r *Replica) Now() int64 { return r.clock.now() }
 
 // Stats counts the replica's work since the server started.
 type Stats struct {
@@ -146,7 +144,9 @@ func (r *Replica) ServerName(id string) string {
 func (r *Replica) ServerAddresses() []string {
 	var out []string
 	for _, peer := range r.node.Servers() {
-		out = append(out, string(peer.Address))
+		if peer.Address != members.NoAddress(peer.ID) {
+			out = append(out, string(peer.Address))
+		}
 	}
 	return out
 }

@@ -113,8 +113,8 @@ func (s *Service) raiseEpoch(f *os.File, from Origin, o api.RestoreOptions,
 	}
 	audit := now.AuditTail() // keep the current chain, which must match the servers' audit files
 	raise := &fsm.RaiseEpoch{Above: now.Epoch(), Trust: trust, Audit: &audit}
-	raise.Grants = grantsAfterRestore(now, m.Snapshot())
-	raise.Tokens = new(tokensAfterRestore(now, m.Snapshot()))
+	raise.Grants = s.grantsAfterRestore(now, m.Snapshot())
+	raise.Tokens = new(s.tokensAfterRestore(now, m.Snapshot()))
 	if now.ClusterID() == m.Snapshot().ClusterID() {
 		raise.Bindings = now.AllVolumeBindings()
 	} else {
@@ -177,21 +177,21 @@ func (in *snapshotReader) Read(p []byte) (int, error) {
 
 // grantsAfterRestore returns the grants that replace those in the snapshot. It keeps the current grants, so that a
 // restore can't undo a revocation. For a new cluster it returns nil, and the snapshot's grants apply.
-func grantsAfterRestore(current, saved *fsm.Snapshot) *[]api.Grant {
+func (s *Service) grantsAfterRestore(current, saved *fsm.Snapshot) *[]api.Grant {
 	if current.ClusterID() != saved.ClusterID() {
 		return nil
 	}
-	return new(current.Grants(time.Now()))
+	return new(current.Grants(s.replica.Time()))
 }
 
 // tokensAfterRestore returns the tokens that apply after a restore. It keeps the current tokens, so that a restore
 // can't undo a revocation. A new cluster inherits the snapshot's tokens, except for invitations and browser tokens.
 // Since the snapshot was taken, the invitations may have been used and the users may have signed out.
-func tokensAfterRestore(current, saved *fsm.Snapshot) []fsm.StoredToken {
+func (s *Service) tokensAfterRestore(current, saved *fsm.Snapshot) []fsm.StoredToken {
 	if current.ClusterID() == saved.ClusterID() {
-		return current.Tokens(time.Now())
+		return current.Tokens(s.replica.Time())
 	}
-	return slices.DeleteFunc(saved.Tokens(time.Now()), func(t fsm.StoredToken) bool {
+	return slices.DeleteFunc(saved.Tokens(s.replica.Time()), func(t fsm.StoredToken) bool {
 		return t.Kind == api.TokenInvitation || t.ForBrowser()
 	})
 }

@@ -4,6 +4,7 @@ package snapshots
 
 import (
 	"context"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -25,6 +26,7 @@ type Replica interface {
 	PauseRequests() (resume func(), err error)
 	Raft() *raftnode.Node
 	Snapshot() *fsm.Snapshot
+	Time() time.Time
 	VerifyLeadership(ctx context.Context, l *replica.Leadership) error
 }
 

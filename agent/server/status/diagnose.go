@@ -61,7 +61,8 @@ func (s *Service) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.Docto
 
 // knownFacts returns the facts that are available locally, without querying other agents.
 func (s *Service) knownFacts(ctx context.Context, snapshot *fsm.Snapshot, status *api.ClusterStatus) *doctor.Facts {
-	f := &doctor.Facts{Now: time.Now(), Dev: s.cfg.Dev, Status: status, Self: s.replica.ID()}
+	f := &doctor.Facts{Now: s.replica.Time(), Dev: s.cfg.Dev, Status: status, Self: s.replica.ID()}
+	f.ClusterOffset = time.Until(f.Now)
 	members, _ := s.membership.Members(ctx) // never fails
 	for _, server := range status.Servers {
 		m := doctor.Machine{ID: server.ID, Name: server.Name, Version: server.Version, Server: server}
@@ -84,7 +85,7 @@ func (s *Service) knownFacts(ctx context.Context, snapshot *fsm.Snapshot, status
 		break
 	}
 	if api.PermissionsFrom(ctx).Allows(api.CapAccess, api.AllNamespaces) {
-		f.Tokens = access.SelectTokens(snapshot, func(api.Token) bool { return true })
+		f.Tokens = access.SelectTokens(snapshot, f.Now, func(api.Token) bool { return true })
 	}
 	return f
 }

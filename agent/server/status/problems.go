@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"cube/agent/server/jobs"
 	"cube/agent/server/nodes"
@@ -30,7 +29,7 @@ func (s *Service) addFindings(ctx context.Context, out *api.ClusterStatus, snaps
 	out.NodeLossCheck = filterNodeLoss(p, loss)
 	out.NodeLossCheck.Summary = wording.NodeLossCheck(out.NodeLossCheck)
 	problems, err := s.cache.problems.get(ctx, snapshot.Index(), mayLag, func() []jobs.OwnedProblem {
-		found, fine := jobs.Problems(snapshot, o, time.Now(), s.cache.fineJobs)
+		found, fine := jobs.Problems(snapshot, o, s.replica.Time(), s.cache.fineJobs)
 		s.cache.fineJobs = fine
 		return slices.Concat(found, drainProblems(snapshot), s.routeProblems(snapshot))
 	})
@@ -80,7 +79,7 @@ func (s *Service) routeProblems(snapshot *fsm.Snapshot) (found []jobs.OwnedProbl
 					add(wording.NoEdgeProblem(r.Pattern(), j.Name, edges))
 				} else if r.TLS != api.RouteTLSOff {
 					certificate := s.ingress.CertificateStatus(snapshot, fsm.TLSHostOf(j.Name, &r), edges)
-					if p, ok := wording.CertificateProblem(r.Pattern(), certificate, time.Now()); ok {
+					if p, ok := wording.CertificateProblem(r.Pattern(), certificate, s.replica.Time()); ok {
 						add(p)
 					}
 				}

@@ -4,6 +4,7 @@ package status
 
 import (
 	"context"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -32,6 +33,7 @@ type Replica interface {
 	ServerName(id string) string
 	Servers() []raft.Server
 	Snapshot() *fsm.Snapshot
+	Time() time.Time
 	Stats() replica.Stats
 }
 

@@ -155,6 +155,8 @@ func (m machines) Deliver(_ context.Context, b *ReportBatch) (*ReportBatchAnswer
 	return out, m.failing
 }
 
+func (m machines) Clocks(context.Context, *struct{}) (*Clocks, error) { return &Clocks{}, m.failing }
+
 func (m machines) ServerFacts(context.Context, *struct{}) (*api.MachineFacts, error) {
 	return &api.MachineFacts{}, m.failing
 }

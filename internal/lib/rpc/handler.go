@@ -29,6 +29,7 @@ func NewHandler(d Dispatcher, p Peer, sender senderFunc) CallFunc {
 	serve(methods, secretsMethod(),
 		fromNode(sender, func(in *SecretQuery) string { return in.Node }, d.AllocationSecrets))
 	serve(methods, sessionsMethod(), fromServer(sender, p.Sessions))
+	serve(methods, methodClocks, fromServer(sender, p.Clocks))
 	serve(methods, methodServerFacts, fromServer(sender, p.ServerFacts))
 	serve(methods, enrollMethod(), fromServer(sender, p.Enroll))
 	serve(methods, admitMethod(), fromServer(sender, p.Admit))

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"time"
 
 	"cube/api"
 )
@@ -21,6 +22,8 @@ type Peer interface {
 	Deliver(ctx context.Context, r *ReportBatch) (*ReportBatchAnswer, error)
 	// ServerFacts collects the server's machine facts for Doctor.Diagnose. Any server can handle this call.
 	ServerFacts(ctx context.Context, _ *struct{}) (*api.MachineFacts, error)
+	// Clocks reads the server's clocks. Any server can handle this call.
+	Clocks(ctx context.Context, _ *struct{}) (*Clocks, error)
 	// Admit forwards a new machine's request to join.
 	Admit(ctx context.Context, a *api.Applicant) (*api.JoinAnswer, error)
 }
@@ -115,6 +118,19 @@ var (
 	methodGrantRestartLock = newJSONMethod[RestartLockRequest, api.RestartLock]("grant-restart-lock")
 	methodProgress         = newJSONMethod[uint64, api.ServerProgress]("progress")
 )
+
+// Clocks holds one reading of a server's clocks.
+type Clocks struct {
+	Machine time.Time // the wall clock
+	Cluster time.Time // the server's copy of the cluster's time
+	Leading bool      // the server leads, so others can copy Cluster
+}
+
+var methodClocks = newJSONMethod[struct{}, Clocks]("clocks")
+
+func (p peer) Clocks(ctx context.Context, in *struct{}) (*Clocks, error) {
+	return methodClocks.call(ctx, p.call, in)
+}
 
 var methodServerFacts = newJSONMethod[struct{}, api.MachineFacts]("server-facts")
 

@@ -1,0 +1,197 @@
+package fsm
+
+import (
+	"slices"
+	"time"
+
+	"cube/api"
+)
+
+// RewindClock sets the state's time back after the servers' clocks were ahead. No other command moves it backward.
+//
+// It also moves the times that deadlines and schedules are counted from, or those would wait until the wrong time
+// comes round. Records of the past, such as the audit log, keep their times.
+type RewindClock struct {
+	To int64 // Unix nanoseconds
+}
+
+// rewind maps the wrong times to the right ones.
+type rewind struct{ from, to int64 }
+
+// nanos corrects the time of a past event. Times that now lie in the future are squeezed into the next second. They
+// keep their order, because the scheduler asks which of two things happened first.
+func (r rewind) nanos(t int64) int64 {
+	const squeeze = 1_000_000 // tells apart the milliseconds of the last eleven days
+	return min(t, r.to+max(0, int64(time.Second)-(r.from-t)/squeeze))
+}
+
+// past is like nanos, but corrects times in place. It reports whether it changed any.
+func (r rewind) past(times ...*time.Time) (changed bool) {
+	for _, t := range times {
+		if t.After(time.Unix(0, r.to)) {
+			*t = time.Unix(0, r.nanos(t.UnixNano())).UTC()
+			changed = true
+		}
+	}
+	return changed
+}
+
+// period corrects the start of a period, and moves its end by as much.
+func (r rewind) period(start, end *time.Time) (changed bool) {
+	length := end.Sub(*start)
+	if changed = r.past(start); changed && !end.IsZero() {
+		*end = start.Add(length)
+	}
+	return changed
+}
+
+// deadline corrects a deadline so that it has as much time left as before. Zero stays zero.
+func (r rewind) deadline(t int64) int64 { return max(0, t-r.from+r.nanos(r.from)) }
+
+func (b *RewindClock) apply(s *state, _ string) Result {
+	if b.To >= s.now {
+		return s.done()
+	}
+	r := rewind{from: s.now, to: b.To}
+	s.now = r.nanos(s.now)
+	s.timeline.Retime(r.nanos)
+	s.rewindAllocations(r)
+	s.rewindJobs(r)
+	s.rewindNodes(r)
+	s.rewindAccess(r)
+	s.rewindACME(r)
+	s.rewindNotifications(r)
+	return s.done()
+}
+
+// cloned returns a copy of *p, or nil.
+func cloned[T any](p *T) *T {
+	if p == nil {
+		return nil
+	}
+	return new(*p)
+}
+
+func (s *state) rewindAllocations(r rewind) {
+	s.allocations.rows.Copy().Scan(func(a allocation) bool {
+		if a.modifiedAt > r.to {
+			a.createdAt = r.nanos(a.createdAt)
+			a.modifiedAt = r.nanos(a.modifiedAt)
+			a.reloadedAt = r.nanos(a.reloadedAt)
+			s.allocations.rows.Set(a)
+		}
+		return true
+	})
+	for _, t := range s.allocations.trackers.Items() {
+		t.Since = r.nanos(t.Since)
+		s.allocations.trackers.Set(t)
+	}
+	for _, q := range s.ports.quarantine.Items() {
+		s.ports.expiry.Delete(q)
+		q.until = r.deadline(q.until)
+		s.ports.quarantine.Set(q)
+		s.ports.expiry.Set(q)
+	}
+}
+
+func (s *state) rewindJobs(r rewind) {
+	for old := range s.snapshot().Jobs() {
+		row, j := s.jobs.get(old.Name), *old
+		times := []*time.Time{&j.SubmittedAt}
+		if j.Launched = cloned(j.Launched); j.Launched != nil {
+			times = append(times, &j.Launched.Time)
+		}
+		if j.Scaled = cloned(j.Scaled); j.Scaled != nil {
+			times = append(times, &j.Scaled.At)
+		}
+		if r.past(times...) {
+			row = s.replaceVersion(row, 0, &j)
+		}
+		d := cloned(s.deployments.Newest(j.Name))
+		if d != nil && r.past(&d.Since, &d.ProgressAt, &d.CreatedAt, &d.ModifiedAt) {
+			s.deployments.Set(d)
+		}
+		if e := s.evaluations.get(s.counters(row.handle).open); e != nil && !e.WakeAt.IsZero() {
+			s.evaluate(row, e.Cause, e.Node, nil)
+		}
+	}
+}
+
+func (s *state) rewindNodes(r rewind) {
+	for old := range s.snapshot().Nodes() {
+		n := *old
+		changed := r.past(&n.StatusAt, &n.EligibilityAt)
+		if n.Disconnection = cloned(n.Disconnection); n.Disconnection != nil {
+			changed = r.past(&n.Disconnection.Since, &n.Disconnection.Until) || changed
+		}
+		if n.Drain = cloned(n.Drain); n.Drain != nil {
+			changed = r.period(&n.Drain.StartedAt, &n.Drain.Deadline) || changed
+		}
+		if changed {
+			row, _ := s.nodes.get(n.ID)
+			row.node = &n
+			s.putNode(row)
+		}
+	}
+	if b := cloned(s.nodes.rebalance); b != nil {
+		r.past(&b.StartedAt, &b.EndedAt)
+		b.Moves = slices.Clone(b.Moves)
+		for i := range b.Moves {
+			r.past(&b.Moves[i].BegunAt, &b.Moves[i].EndedAt)
+		}
+		s.nodes.rebalance = b
+	}
+}
+
+// rewindAccess keeps the tokens, grants and keys from the wrong time from lasting longer than they were meant to.
+func (s *state) rewindAccess(r rewind) {
+	for _, t := range s.tokens.Items() {
+		r.period(&t.CreatedAt, &t.Expires)
+		if t.Kind == api.TokenLogin { // It may have been renewed.
+			t.Expires = api.Earliest(t.Expires, s.time().Add(api.LoginLifetime))
+		}
+		s.putToken(t)
+	}
+	for _, g := range s.grants.Items() {
+		if r.period(&g.At, &g.Expires) {
+			s.putGrant(g)
+		}
+	}
+	for _, old := range s.trust.invitations.Items() {
+		if i := *old; i.Expires.UnixNano() > r.from {
+			i.Expires = time.Unix(0, r.deadline(i.Expires.UnixNano())).UTC()
+			s.trust.invitations.Set(&i)
+		}
+	}
+	if t := cloned(s.trust.root); t != nil && r.past(&t.RootCreated, &t.Gossip.Changed) {
+		s.trust.root = t
+	}
+	s.trust.restartLock.Expires = r.deadline(s.trust.restartLock.Expires)
+}
+
+// rewindACME ends all pauses between attempts. If the certificate authority wants one, it will say so again.
+func (s *state) rewindACME(r rewind) {
+	for _, old := range s.certificates.hosts.Items() {
+		h := *old
+		p := &h.Progress
+		if r.past(&h.UnusedSince, &h.Renewal.CheckAt, &p.Since, &p.NextAttempt, &p.RetryAfter) {
+			s.certificates.hosts.Set(&h)
+		}
+	}
+	if a := cloned(s.certificates.account); a != nil {
+		r.past(&a.RetryAfter)
+		a.Orders = slices.Clone(a.Orders)
+		for i := range a.Orders {
+			r.past(&a.Orders[i].At)
+		}
+		s.certificates.account = a
+	}
+}
+
+func (s *state) rewindNotifications(r rewind) {
+	cursors := slices.Clone(s.notifications.Cursors)
+	for i := range cursors {
+		cursors[i].WindowEnd = r.deadline(cursors[i].WindowEnd)
+	}
+	s.notifications.Cursors = cursors
+}
