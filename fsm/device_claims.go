@@ -20,7 +20,9 @@ type claim struct {
 }
 
 func newClaims() rowtree.Dense[claim] {
-	return rowtree.NewDense(func(a, b claim) bool { return a.owner < b.owner || a.owner == b.owner && a.index < b.index })
+	return rowtree.NewDense(func(a, b claim) bool {
+		return a.owner < b.owner || a.owner == b.owner && a.index < b.index
+	})
 }
 
 func (t *tables) claimsOf(owner api.ID) []claim {

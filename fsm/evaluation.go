@@ -43,12 +43,16 @@ type evaluationTables struct {
 
 func newEvaluationTables() evaluationTables {
 	return evaluationTables{
-		rows:    rowtree.NewDense(func(a, b evaluationRow) bool { return a.id < b.id }),
-		byJob:   rowtree.NewDense(func(a, b evaluationKey) bool { return a.job < b.job || a.job == b.job && a.id < b.id }),
-		pending: rowtree.NewDense(queuedLess), blocked: rowtree.NewDense(queuedLess), progressed: rowtree.NewDense(queuedLess),
-		reserving: rowtree.NewDense(queuedLess),
-		timers:    rowtree.NewDense(func(a, b timer) bool { return a.at < b.at || a.at == b.at && a.id < b.id }),
-		overLimit: rowtree.NewDense(func(a, b uint32) bool { return a < b }),
+		rows: rowtree.NewDense(func(a, b evaluationRow) bool { return a.id < b.id }),
+		byJob: rowtree.NewDense(func(a, b evaluationKey) bool {
+			return a.job < b.job || a.job == b.job && a.id < b.id
+		}),
+		pending:    rowtree.NewDense(queuedLess),
+		blocked:    rowtree.NewDense(queuedLess),
+		progressed: rowtree.NewDense(queuedLess),
+		reserving:  rowtree.NewDense(queuedLess),
+		timers:     rowtree.NewDense(func(a, b timer) bool { return a.at < b.at || a.at == b.at && a.id < b.id }),
+		overLimit:  rowtree.NewDense(func(a, b uint32) bool { return a < b }),
 	}
 }
 
