@@ -1,14 +1,13 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"sync"
 	"time"
-
-	"cmp"
 
 	"cube/api"
 	"cube/internal/lib/signal"
