@@ -37,6 +37,9 @@ type Agent struct {
 	rpc    net.Listener // nil on client-only agents
 	gossip string       // host:port that other agents use to join
 
+	detectedAddress bool        // the user has not chosen the advertised address
+	restarting      atomic.Bool // see ErrAddressChanged
+
 	sockets  []net.Listener // Unix sockets for the HTTP API
 	serverID string         // "" on client-only agents
 
@@ -81,6 +84,7 @@ func New(cfg config.Config, w io.Writer) (_ *Agent, err error) {
 	level := hclog.LevelFromString(cfg.LogLevel)
 	a := &Agent{cfg: cfg, logger: hclog.New(&hclog.LoggerOptions{Name: "cube", Level: level, JSONFormat: cfg.LogJSON,
 		Output: w})}
+	a.detectedAddress = written.Advertise == "" && (written.Bind == "" || net.ParseIP(written.Bind).IsUnspecified())
 	a.reloader = config.NewReloader(written, cfg)
 	if cfg.Announce == nil {
 		a.cfg.Announce = func(message string) { a.logger.Warn(message) }

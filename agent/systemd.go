@@ -44,7 +44,9 @@ func (a *Agent) reportToSystemd(ctx context.Context) error {
 		case <-connection:
 		case <-code:
 		case <-ctx.Done():
-			a.notifySystemd("STOPPING=1\nSTATUS=Stopping")
+			if !a.restarting.Load() { // systemd would kill a process that says this and then stays
+				a.notifySystemd("STOPPING=1\nSTATUS=Stopping")
+			}
 			return nil
 		}
 	}

@@ -84,6 +84,8 @@ const (
 	FailureTimeout    // the instance ran longer than MaxRunDuration
 	FailureDisconnect // The client stopped the instance after being disconnected for StopOnClientAfter.
 	FailureImage      // The image was not found or the registry denied access. The client keeps retrying.
+	// The container engine doesn't respond. Unlike the others, this failure is only reported while it lasts.
+	FailureEngine
 )
 
 // External reports whether the failure was caused by the environment rather than the instance. In that case, the
@@ -216,6 +218,10 @@ type Allocation struct {
 
 	// ListensElsewhere is set if a check fails because the program listens on the wrong address or port.
 	ListensElsewhere bool `json:",omitempty"`
+	// Unknown is set if the node's engine is down, so that Phase is only the last known one.
+	Unknown bool `json:",omitempty"`
+	// Excused is set if the instance has restarted, but not because it failed. The node may have rebooted, for example.
+	Excused bool `json:",omitempty"`
 }
 
 // InstanceName returns an instance's display name, such as web[0]. If the job and task names differ, both are included,
@@ -294,6 +300,7 @@ const (
 	StateUnhealthy    InstanceState = "unhealthy"
 	StateUnplaced     InstanceState = "unplaced" // the slot needs an instance, but none has been placed
 	StateDisconnected InstanceState = "disconnected"
+	StateUnknown      InstanceState = "unknown"  // see AllocationRow.Unknown
 	StateStarting     InstanceState = "starting" // the instance is not healthy yet
 	StateStopping     InstanceState = "stopping"
 	StateRunning      InstanceState = "running" // the instance is running and healthy
@@ -304,7 +311,7 @@ const (
 // InstanceStates returns all states, worst first.
 func InstanceStates() []InstanceState {
 	return []InstanceState{StateFailed, StateLost, StateFailing, StateUnhealthy, StateUnplaced, StateDisconnected,
-		StateStarting, StateStopping, StateRunning, StateComplete, StateStopped}
+		StateUnknown, StateStarting, StateStopping, StateRunning, StateComplete, StateStopped}
 }
 
 // State returns the state of the instance.
@@ -320,13 +327,15 @@ func (r *AllocationRow) State() InstanceState {
 		return StateStopped
 	case r.Desired == DesiredStop:
 		return StateStopping
+	case r.Unknown():
+		return StateUnknown
 	case r.Disconnected:
 		return StateDisconnected
 	case r.Health == HealthHealthy:
 		return StateRunning
 	case r.Health == HealthUnhealthy:
 		return StateUnhealthy
-	case r.Failure != FailureNone || r.Restarts > 0:
+	case r.Failure != FailureNone:
 		return StateFailing
 	}
 	return StateStarting
@@ -339,7 +348,7 @@ func (a *Allocation) Note() string {
 		return ""
 	case a.Desired == DesiredStop && a.DesiredReason != "":
 		return a.DesiredReason
-	case a.Phase != PhaseRunning || a.Restarts > 0 || a.Health != HealthHealthy:
+	case a.Phase != PhaseRunning || a.Restarts > 0 || a.Health != HealthHealthy || a.Unknown:
 		return a.Message
 	}
 	return ""

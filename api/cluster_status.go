@@ -46,6 +46,7 @@ type NodeCounts struct {
 	Total        int
 	Ready        int // ready and eligible
 	Ineligible   int // ready, but not eligible
+	Unhealthy    int `json:",omitzero"` // see Node.Unhealthy
 	Initializing int
 	Down         int
 	Disconnected int // ready or ineligible nodes without a session; only set by the leader

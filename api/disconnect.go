@@ -101,15 +101,19 @@ func (d Disconnect) validateFor(kind JobType) error {
 }
 
 // Disconnection describes the last time a node was disconnected. It is only recorded if some of the node's instances
-// have a grace period (see Disconnect.LostAfter).
+// have a grace period (see Disconnect.LostAfter), or if its engine was lost.
 type Disconnection struct {
 	Since time.Time // when the node was declared down, according to the leader's clock
 	Until time.Time `json:",omitzero"` // when the node became ready again; zero if it is still disconnected
+	// Engine is set if only the container engine was lost; see Node.EngineLost.
+	Engine bool `json:",omitempty"`
 }
 
 // Disconnected reports whether the node is disconnected, or has reconnected but not yet reported its instances.
 // Instances keep their last known status until that report arrives.
-func (n *Node) Disconnected() bool { return n.Disconnection != nil && n.Disconnection.Until.IsZero() }
+func (n *Node) Disconnected() bool {
+	return n.Disconnection != nil && !n.Disconnection.Engine && n.Disconnection.Until.IsZero()
+}
 
 // DisconnectedInstance describes an instance on a disconnected node.
 type DisconnectedInstance struct {

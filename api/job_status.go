@@ -61,7 +61,7 @@ func (s *JobSummary) DeriveStatus(j *Job, live int, e *Evaluation) string {
 // place some of them and failed.
 func (s *JobSummary) activeStatus(unplaced bool) string {
 	c := &s.Counts
-	broken := c.Failed+c.Lost+s.Failing+s.Unhealthy > 0
+	broken := c.Failed+c.Lost+c.Unknown+s.Failing+s.Unhealthy > 0
 	notStarted := c.Queued+c.Pending+c.Preparing > 0
 	switch {
 	case broken && s.Healthy+c.Complete == 0:
@@ -108,6 +108,8 @@ type JobSummary struct {
 // PhaseCounts counts a job's instances by phase. Queued is the number of instances that have not been placed yet.
 type PhaseCounts struct {
 	Queued, Pending, Preparing, Running, Complete, Failed, Lost int
+
+	Unknown int `json:",omitzero"` // see AllocationRow.Unknown; these don't count as running
 }
 
 // JobStatus contains everything that `task status NAME` shows.

@@ -70,12 +70,15 @@ const (
 	NodeStateDraining   NodeState = "draining"
 	NodeStateDrained    NodeState = "drained"
 	NodeStateIneligible NodeState = "ineligible"
+	NodeStateUnhealthy  NodeState = "unhealthy" // see Node.Unhealthy
 )
 
-// State returns the node's state. The node's status takes precedence over a drain, and a drain takes precedence over
-// eligibility.
+// State returns the node's state. A fault takes precedence over the node's status, the status over a drain, and a
+// drain over eligibility.
 func (n *Node) State() NodeState {
 	switch {
+	case n.Unhealthy():
+		return NodeStateUnhealthy
 	case n.Status != NodeReady:
 		return NodeState(n.Status)
 	case n.Drain.Active():
@@ -191,6 +194,7 @@ type DriverInfo struct {
 	Detected   bool              // the driver is installed on the machine
 	Healthy    bool              // the driver can start instances
 	Reason     string            `json:",omitempty"` // why the driver is unhealthy and how to fix it
+	Fault      DriverFault       `json:",omitempty"`
 	Attributes map[string]string `json:",omitempty"`
 }
 

@@ -42,6 +42,21 @@ const (
 	ReasonRebooted    ReasonCode = "rebooted"     // The machine went down while the instance was running.
 	ReasonEngineDied  ReasonCode = "engine-died"  // The container engine went down, usually with its machine.
 
+	// What a failure of the engine or the machine means for an instance.
+	ReasonEngineStopped  ReasonCode = "engine-stopped"
+	ReasonAwaitEngine    ReasonCode = "await-engine"
+	ReasonStillAnswers   ReasonCode = "still-answers"
+	ReasonSilent         ReasonCode = "no-answer"
+	ReasonEngineLost     ReasonCode = "engine-lost"     // args: node
+	ReasonAddressChanged ReasonCode = "address-changed" // args: new address
+
+	// Why a node doesn't start an instance before it has reached a server.
+	ReasonOfflineNew        ReasonCode = "offline-new"
+	ReasonOfflineBatch      ReasonCode = "offline-batch"
+	ReasonOfflineVolume     ReasonCode = "offline-volume"
+	ReasonOfflineSecret     ReasonCode = "offline-secret"
+	ReasonOfflineDisconnect ReasonCode = "offline-disconnect"
+
 	// Why an instance is stopping or has stopped.
 	ReasonStopped        ReasonCode = "stopped"         // stopped on request
 	ReasonNeverStarted   ReasonCode = "never-started"   // The instance was stopped before it could start.

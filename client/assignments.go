@@ -144,7 +144,7 @@ func (r *runner) apply(c instance.Change) {
 	seq := a.Status.Seq
 	now := time.Now()
 	if resend := a.Apply(c, r.policy(a), now); resend {
-		r.out.put(a.Status, now)
+		r.out.put(a.Report(), now)
 	}
 	r.fillFromSpec(a) // the job version may have changed
 	if a.Stage == instance.StageUnknown && r.driverListed(a) {

@@ -46,13 +46,14 @@ type Client struct {
 	findingVolumes sync.Mutex // serializes volume fingerprinting
 	updatingNode   sync.Mutex // updatingNode is held while a new node description is being built.
 
-	settingsChanged chan struct{} // wakes up watchNode
+	fingerprintNow chan struct{} // wakes up watchNode
 
 	mu               sync.Mutex // guards the fields below
 	driverOwner      driver.Owner
 	drivers          []driver.Driver
 	driverGeneration int // incremented each time the drivers are recreated
 	driverInfos      map[string]api.DriverInfo
+	outages          map[string]api.DriverInfo // the drivers whose engine is down
 	devices          foundDevices
 	volumes          foundVolumes
 	orphans          foundOrphans
@@ -75,7 +76,8 @@ func New(cfg Config) (*Client, error) {
 		cfg.Logger = hclog.NewNullLogger()
 	}
 	c := &Client{cfg: cfg, log: cfg.Logger, incarnation: rand.Uint64(), saved: &savedState{}, probe: check.New().Probe}
-	c.settingsChanged = make(chan struct{}, 1)
+	c.fingerprintNow = make(chan struct{}, 1)
+	c.outages = map[string]api.DriverInfo{}
 	c.started = make(chan struct{})
 	c.shipping.target = cfg.Logs
 	c.streams.execSlots = make(chan struct{}, maxExecs)

@@ -220,10 +220,7 @@ func (c *Client) SetNodeSettings(s NodeSettings) {
 	c.cfg.Reserved = s.Reserved
 	c.cfg.Access = s.Access
 	c.mu.Unlock()
-	select {
-	case c.settingsChanged <- struct{}{}:
-	default: // watchNode has not handled the previous change yet
-	}
+	wake(c.fingerprintNow)
 }
 
 func (c *Client) nodeSettings() NodeSettings {

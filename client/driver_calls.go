@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"sync/atomic"
@@ -42,7 +43,13 @@ func (r *runner) advance(a *instance.Allocation) {
 	r.advanceInputs(a, p, now)
 	r.advanceDrain(a, now)
 	r.advanceConsole(a, now)
+	r.advanceOutage(a, now)
+	r.advanceOffline(a, p, now)
 	mayStart := r.mayStart(a) && (!r.isConsole(a) || r.sessionOf(a.ID) != nil)
+	if mayStart && a.OnOldAddress(p, r.c.cfg.Address) {
+		r.handle(a, instance.AddressChanged{To: r.c.cfg.Address})
+		return
+	}
 	if r.call(a, a, p, now, mayStart) {
 		return
 	}
@@ -147,7 +154,7 @@ func growStack() {
 // start starts the next instance of the given allocation or hook.
 func (r *runner) start(a *instance.Allocation, d *managedDriver) {
 	ref := a.Ref()
-	r.send(ref, instance.Starting{})
+	r.send(ref, instance.Starting{Address: r.c.cfg.Address})
 	ctx, cancel := context.WithCancel(r.calls)
 	r.cancels[ref] = cancel
 	// Pass copies to the background call, because the runner may modify the originals while the call is in progress.
@@ -173,6 +180,10 @@ func (r *runner) start(a *instance.Allocation, d *managedDriver) {
 		}
 		h, at, err := d.Start(ctx, c, request.progress)
 		if err != nil {
+			r.pingEngine(ctx, d)
+			if failed, ok := errors.AsType[*driver.StartError](err); ok && failed.Failure == api.FailureEngine {
+				wake(r.c.fingerprintNow)
+			}
 			return instance.StartFailed{Err: request.inputs.redactError(err)}
 		}
 		return instance.Started{Handle: h, At: at}

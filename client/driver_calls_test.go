@@ -13,19 +13,14 @@ import (
 func TestFailedStartIsRetried(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.up()
-		w.engine.Break("the engine is down")
-		id := w.s.place(w.c.NodeID(), job(nil), 0)
+		id := w.s.place(w.c.NodeID(), job(map[string]any{"start_error": "no such program"}), 0)
 		w.after(500 * time.Millisecond)
-		st := w.wantPhase(id, 1, api.PhasePending)
-		if wording.Reason(st.Message) != "start failed: the engine is down; restart 1 in 1s" ||
-			st.Failure != api.FailureStart {
+		st := w.wantMessage(id, 1, api.PhasePending, "start failed: no such program; restart 1 in 1s")
+		if st.Failure != api.FailureStart {
 			t.Errorf("a start that failed is reported as %+v", st)
 		}
-		w.engine.Break("")
-		w.after(2 * time.Second)
-		if st := w.wantPhase(id, 1, api.PhaseRunning); st.Failure != api.FailureNone {
-			t.Errorf("after its start it is reported as %+v", st)
-		}
+		w.after(time.Second)
+		w.wantPhase(id, 2, api.PhasePending)
 	})
 }
 

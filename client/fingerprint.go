@@ -29,7 +29,7 @@ func (c *Client) watchNode(ctx context.Context) {
 		all := n%unhealthyFactor == 0
 		select {
 		case <-tick.C:
-		case <-c.settingsChanged:
+		case <-c.fingerprintNow:
 			all = true
 		case <-ctx.Done():
 			return
@@ -88,7 +88,7 @@ func (c *Client) updateNode() {
 	c.updatingNode.Lock()
 	defer c.updatingNode.Unlock()
 	c.mu.Lock()
-	infos, devices, volumes, orphans := c.driverInfos, c.devices, c.volumes, c.orphans
+	infos, devices, volumes, orphans := c.driverStatuses(), c.devices, c.volumes, c.orphans
 	c.mu.Unlock()
 	attributes := maps.Clone(c.attributes)
 	if attributes == nil {

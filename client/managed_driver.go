@@ -25,6 +25,11 @@ type managedDriver struct {
 	starts gate
 	stops  gate // limits concurrent Stop and Remove calls
 
+	engine    driver.Engine // nil if the driver has none
+	down      atomic.Bool   // the engine doesn't respond; only the runner goroutine changes it
+	failed    chan struct{} // wakes watchEngine
+	listAgain chan struct{} // wakes watchDriver
+
 	stopWatching context.CancelFunc // ends the goroutine of watchDriver
 }
 
@@ -71,6 +76,7 @@ func (c *Client) joinCluster(clusterID string) (<-chan struct{}, error) {
 	}
 	c.mu.Lock()
 	c.driverOwner.ClusterID = clusterID
+	clear(c.outages)
 	c.orphans.searched = false // Containers from any other cluster are orphans now.
 	c.mu.Unlock()
 	if err := c.makeDrivers(); err != nil {
@@ -117,8 +123,10 @@ func (c *Client) waitForDrivers(ctx context.Context, listed <-chan struct{}) {
 func (r *runner) useDrivers(list []driver.Driver, clusterID string, listed func()) {
 	r.text = api.NewIDText(clusterID)
 	for _, d := range list {
+		engine, _ := d.(driver.Engine)
 		r.drivers[d.Name()] = &managedDriver{Driver: d, starts: gate{limit: r.c.cfg.Tuning.Starts},
-			stops: gate{limit: maxStops}}
+			stops: gate{limit: maxStops}, engine: engine,
+			failed: make(chan struct{}, 1), listAgain: make(chan struct{}, 1)}
 	}
 	all := slices.Collect(maps.Values(r.allocs))
 	slices.SortFunc(all, func(a, b *instance.Allocation) int {
@@ -157,6 +165,9 @@ func (r *runner) watchDriver(d *managedDriver, listed func()) {
 	ctx, d.stopWatching = context.WithCancel(r.calls)
 	name := d.Name()
 	listed = sync.OnceFunc(listed)
+	if d.engine != nil {
+		r.ops.Go(func() { r.watchEngine(ctx, d) })
+	}
 	r.ops.Go(func() {
 		defer listed()
 		for failures := 0; ctx.Err() == nil; failures++ {
@@ -174,7 +185,8 @@ func (r *runner) watchDriver(d *managedDriver, listed func()) {
 				r.log.Warn("failed to list instances, retrying; new instances will wait for the driver",
 					"driver", name, "error", err)
 			}
-			signal.Pause(ctx, backoff.Delay(driverRetryDelay, driverMaxRetryDelay, failures))
+			delay := backoff.Delay(driverRetryDelay, driverMaxRetryDelay, failures)
+			signal.Wait(ctx, d.listAgain, time.Now().Add(delay))
 		}
 		listed()
 		if watcher, ok := d.Driver.(driver.OOMWatcher); ok {

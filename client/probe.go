@@ -51,6 +51,7 @@ func (r *runner) startProbe(a *instance.Allocation, q probeRequest) {
 	if task.Confidential() {
 		target.Redact = r.inputs[a.ID].redactOutput
 	}
+	d := r.drivers[a.Driver]
 	r.probing++
 	r.ops.Go(func() {
 		start := time.Now()
@@ -59,6 +60,9 @@ func (r *runner) startProbe(a *instance.Allocation, q probeRequest) {
 			defer cancel()
 			return r.c.probe(ctx, c, target)
 		})
+		if failure != "" && (c.Type == api.CheckExec || c.RestartAfter > 0) {
+			r.pingEngine(r.calls, d)
+		}
 		r.post(func() {
 			r.probing--
 			if a := r.allocs[q.key.Allocation]; a != nil {
@@ -85,7 +89,7 @@ func (r *runner) startQueuedProbes() {
 
 // probeTarget returns the target to probe for check c.
 func (r *runner) probeTarget(a *instance.Allocation, c *api.Check) (t check.Target) {
-	if d := r.drivers[a.Driver]; d != nil && c.Type == api.CheckExec {
+	if d := r.drivers[a.Driver]; d != nil && !d.down.Load() && c.Type == api.CheckExec {
 		t.Exec = execIn(d.Driver, a.Instance)
 	}
 	for _, b := range a.Ports {
@@ -134,7 +138,7 @@ func runProbe(isDefault bool, diagnose portDiagnosis, connect func() string) (fa
 // portDiagnosis returns the diagnosis for the port of check c. Unlike this method, it may be called on any goroutine.
 func (r *runner) portDiagnosis(a *instance.Allocation, c *api.Check) portDiagnosis {
 	var lister driver.SocketLister
-	if d := r.drivers[a.Driver]; d != nil {
+	if d := r.drivers[a.Driver]; d != nil && !d.down.Load() {
 		lister, _ = d.Driver.(driver.SocketLister)
 	}
 	handle, ports := a.Instance, a.Ports

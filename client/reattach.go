@@ -24,7 +24,7 @@ func (r *runner) restore(s *savedState, decode func([]byte) (*api.Job, error)) {
 		a.MarkUnknown()
 		r.allocs[a.ID] = a
 		if a.Status.Seq > a.Acked {
-			r.out.put(a.Status, time.Now())
+			r.out.put(a.Report(), time.Now())
 		}
 	}
 }
@@ -32,21 +32,18 @@ func (r *runner) restore(s *savedState, decode func([]byte) (*api.Job, error)) {
 // adoptListed adopts the instances that a driver has listed.
 func (r *runner) adoptListed(d *managedDriver, found []driver.Instance) {
 	d.listed = true
-	byAllocation := map[api.ID][]driver.Instance{}
-	for _, in := range found {
-		id := in.Handle.Key.Allocation
-		byAllocation[id] = append(byAllocation[id], in)
-	}
-	for id, instances := range byAllocation {
+	listed := byAllocation(found)
+	for id, instances := range listed {
 		if a := r.allocs[id]; a == nil || a.Driver == "" || a.Driver == d.Name() {
 			r.adopt(id, d, instances)
 		}
 	}
 	for id, a := range r.allocs {
-		if a.Driver == d.Name() && byAllocation[id] == nil {
+		if a.Driver == d.Name() && listed[id] == nil {
 			r.adopt(id, d, nil)
 		}
 	}
+	r.endOutage(d, found, time.Now())
 	if len(found) > 0 {
 		r.log.Info("found instances", "driver", d.Name(), "instances", len(found))
 	}
@@ -57,6 +54,15 @@ func (r *runner) adoptListed(d *managedDriver, found []driver.Instance) {
 		// Register again, because the last registration didn't include these instances.
 		r.c.link.resync()
 	}
+}
+
+func byAllocation(found []driver.Instance) map[api.ID][]driver.Instance {
+	groups := map[api.ID][]driver.Instance{}
+	for _, in := range found {
+		id := in.Handle.Key.Allocation
+		groups[id] = append(groups[id], in)
+	}
+	return groups
 }
 
 // adopt reconciles a single allocation with the instances listed by its driver. If the allocation is unknown to the
@@ -124,13 +130,12 @@ func (r *runner) driverListed(a *instance.Allocation) bool {
 	return d == nil || d.listed
 }
 
-// mayStart reports whether the client may start an instance of the allocation. The node must have registered since the
-// agent started; otherwise, the allocation could be obsolete. The driver must also have listed its instances;
-// otherwise, the instance could already be running.
+// mayStart reports whether the client may start an instance of the allocation. Until the node has registered, the
+// allocation could be obsolete. Until the driver has listed its instances, the instance could already be running.
 func (r *runner) mayStart(a *instance.Allocation) bool {
-	if !r.registered || r.closing || r.spec(a) == nil {
+	if r.closing || r.spec(a) == nil || !r.registered && !r.mayStartOffline(a) {
 		return false
 	}
 	d := r.drivers[a.Driver]
-	return d == nil || d.listed
+	return d == nil || d.listed && !d.down.Load()
 }

@@ -71,7 +71,7 @@ func TestStartsWaitForServers(t *testing.T) {
 		w.s.shut("s1")
 		w.s.shut("s2")
 		w.up()
-		w.after(time.Hour)
+		w.after(serverWait - time.Second)
 		if all, running := w.engine.Count(); all != 1 || running != 1 {
 			t.Errorf("%d instances, %d running; want the adopted one alone", all, running)
 		}
@@ -119,7 +119,7 @@ func TestStoppedBeforeStartWithEngineDown(t *testing.T) {
 		w.up()
 		w.after(10 * time.Second)
 		w.wantPhase(id, 0, api.PhaseComplete)
-		w.engine.Break("")
+		w.engine.Recover()
 		w.after(time.Minute)
 		w.wantCount(0)
 	})
@@ -138,7 +138,7 @@ func TestEngineDownAtStart(t *testing.T) {
 		if i := w.s.node(w.c.NodeID()).Drivers["fake"]; i.Healthy || i.Reason != "the engine is down" {
 			t.Errorf("the driver is registered as %+v", i)
 		}
-		w.engine.Break("")
+		w.engine.Recover()
 		w.after(time.Minute)
 		if i := w.s.node(w.c.NodeID()).Drivers["fake"]; !i.Healthy {
 			t.Errorf("the driver is registered as %+v", i)
@@ -150,5 +150,24 @@ func TestEngineDownAtStart(t *testing.T) {
 		w.engine.Kill(id, driver.Exit{Code: 1})
 		w.after(5 * time.Second)
 		w.wantPhase(id, 1, api.PhaseRunning)
+	})
+}
+
+func TestInstancesFollowNewAddress(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		j := job(nil, withoutRestarts)
+		web := w.s.place(w.c.NodeID(), j, 0, api.PortBinding{Label: "http", Host: 20000})
+		worker := w.s.place(w.c.NodeID(), j, 1)
+		w.after(time.Second)
+		w.tune = func(c *Config) { c.Address = "10.0.0.2" }
+		for range 2 {
+			w.down()
+			w.up()
+			w.after(time.Second)
+			w.wantPhase(web, 1, api.PhaseRunning)
+			w.wantPhase(worker, 0, api.PhaseRunning)
+			w.wantCount(2)
+		}
 	})
 }

@@ -23,6 +23,9 @@ func (s *session) registerWithRetry(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
+		if api.CodeOf(err) == api.CodeConflict {
+			s.runner.post(func() { s.runner.refused = true })
+		}
 		if err := r.wait(ctx, s, err); err != nil {
 			return err
 		}

@@ -26,7 +26,7 @@ func TestUnchangedNodeDoesNotRegister(t *testing.T) {
 		if n := len(w.s.registrations()); n != 2 || w.s.registrations()[1].Node.Drivers["fake"].Healthy {
 			t.Errorf("registered %d times after the driver broke, want twice", n)
 		}
-		w.engine.Break("")
+		w.engine.Recover()
 		w.after(6 * time.Second)
 		if n := len(w.s.registrations()); n != 3 || !w.s.registrations()[2].Node.Drivers["fake"].Healthy {
 			t.Errorf("registered %d times after the driver recovered, want 3", n)

@@ -101,7 +101,7 @@ func (r *runner) reportAll() {
 	for _, a := range r.allocs {
 		if !a.Ended() && a.Status.Seq > 0 {
 			a.Acked = 0
-			r.out.put(a.Status, time.Now())
+			r.out.put(a.Report(), time.Now())
 		}
 	}
 }

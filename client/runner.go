@@ -43,9 +43,11 @@ type runner struct {
 
 	calls   context.Context                     // parent context for driver calls and watches
 	cancels map[instance.Ref]context.CancelFunc // cancels in-flight starts and data migrations
-	// registered is set once the node has registered since agent startup. No instances are started until then.
+	// registered is set once the node has registered since agent startup. See mayStart.
 	registered bool
-	closing    bool // set during shutdown to prevent new instances from starting
+	refused    bool      // a server has rejected the node, which may be a clone of another
+	offlineAt  time.Time // when the wait for a server is over
+	closing    bool      // set during shutdown to prevent new instances from starting
 	pending    pendingStops
 	ended      []api.ID                 // terminal allocations that are kept for their logs and data, oldest first
 	unsaved    stateChanges             // changes not yet handed to the saver
@@ -97,6 +99,7 @@ func (r *runner) run(ctx context.Context) {
 	defer close(r.done)
 	calls, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	r.calls = calls
+	r.offlineAt = time.Now().Add(serverWait)
 	defer r.ops.Wait()
 	defer cancel()
 	var giveUp <-chan time.Time
@@ -179,8 +182,11 @@ func (r *runner) changed(a *instance.Allocation, seq uint64) {
 // changedAt is like changed, for callers that already have the policy and the time.
 func (r *runner) changedAt(a *instance.Allocation, seq uint64, p *instance.Policy, now time.Time) {
 	a.SyncHooks(p, now, !r.closing)
+	if d := r.drivers[a.Driver]; d == nil || d.listed || d.down.Load() || a.Ended() { // otherwise not known yet
+		a.SetEngineDown(d != nil && d.down.Load())
+	}
 	if a.Status.Seq != seq {
-		r.out.put(a.Status, now)
+		r.out.put(a.Report(), now)
 	}
 	r.cancelObsolete(a)
 	for i := range a.Hooks {

@@ -48,7 +48,7 @@ func TestFailedStopIsRetried(t *testing.T) {
 		w.s.stop(id)
 		w.after(500 * time.Millisecond)
 		w.wantMessage(id, 0, api.PhaseRunning, "stop failed: the engine is down; retrying in 1s")
-		w.engine.Break("")
+		w.engine.Recover()
 		w.after(time.Second)
 		w.wantPhase(id, 0, api.PhaseComplete)
 		w.wantCount(0)

@@ -4,7 +4,9 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"sync"
@@ -80,13 +82,44 @@ $ cube agent -check -config /etc/cube`,
 				stop() // Restore default signal handling so that a second Ctrl-C kills the process.
 			})
 			defer silence()
-			defer reloadOnSignal(ctx, a, hangups)()
-			if err := a.Run(ctx); err != nil {
-				return failed(err, "running the agent")
-			}
-			return nil
+			return s.runAgent(ctx, a, cfg, log, hangups)
 		},
 	}
+}
+
+// runAgent runs the agent until ctx is done, and replaces it whenever the machine's address changes.
+func (s *session) runAgent(ctx context.Context, a *agent.Agent, cfg config.Config, log io.Writer,
+	hangups <-chan os.Signal) error {
+	for {
+		stopReloading := reloadOnSignal(ctx, a, hangups)
+		err := a.Run(ctx)
+		stopReloading()
+		switch {
+		case err == nil:
+			return nil
+		case !errors.Is(err, agent.ErrAddressChanged):
+			return failed(err, "running the agent")
+		}
+		if cfg, err = restartConfig(cfg); err != nil {
+			return failed(err, "reading the configuration")
+		}
+		if a, err = agent.New(cfg, log); err != nil {
+			return failed(err, "restarting the agent")
+		}
+		s.banner(a)
+	}
+}
+
+// restartConfig reads the configuration again, as any restart would, so that reloaded settings are not undone.
+func restartConfig(old config.Config) (config.Config, error) {
+	cfg, err := old.Reread()
+	cfg.NotifySocket = old.NotifySocket
+	cfg.Announce = old.Announce
+	cfg.Executable = old.Executable
+	cfg.Reread = old.Reread
+	cfg.Timings = old.Timings
+	cfg.Client.NewIdentity = false // The flag was meant for the first start.
+	return cfg, err
 }
 
 // reloadOnSignal reloads the agent after each signal, until ctx is done or stop is called.

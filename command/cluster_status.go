@@ -44,7 +44,7 @@ func printCluster(s *session, f format, c *api.ClusterStatus) {
 			{c.Jobs.Failed, "failed"}, {c.Jobs.Complete, "complete"}, {c.Jobs.Waiting, "waiting"},
 			{c.Jobs.Stopped, "stopped"}}))
 	b.add("Instances", "%s",
-		counts([]labeledCount{{c.Phases.Running, "running"},
+		counts([]labeledCount{{c.Phases.Running, "running"}, {c.Phases.Unknown, "unknown"},
 			{c.Phases.Preparing + c.Phases.Pending, "starting or restarting"},
 			{c.Phases.Queued, "not placed"}, {c.Phases.Failed, "failed"}}))
 	for _, t := range c.Backups {
@@ -159,7 +159,7 @@ func backupLine(f format, t api.BackupTarget) string {
 
 func nodesLine(n *api.NodeCounts) string {
 	line := counts([]labeledCount{{n.Ready, "ready"}, {n.Ineligible, "ineligible"}, {n.Initializing, "initializing"},
-		{n.Down, "down"}})
+		{n.Unhealthy, "unhealthy"}, {n.Down, "down"}})
 	if n.Disconnected > 0 {
 		line += fmt.Sprintf(" (%d disconnected)", n.Disconnected)
 	}

@@ -151,9 +151,11 @@ func isFailing(a *api.Allocation, now time.Time) bool {
 	switch {
 	case a.Phase == api.PhaseFailed:
 		return true
+	case a.Unknown:
+		return false
 	case a.Health == api.HealthUnhealthy && a.Desired == api.DesiredRun:
 		return true
-	case a.Desired == api.DesiredStop || a.Phase.Terminal() || a.Restarts == 0:
+	case a.Desired == api.DesiredStop || a.Phase.Terminal() || a.Restarts == 0 || a.Excused:
 		return false
 	}
 	return a.Phase != api.PhaseRunning || now.Sub(a.StartedAt) < failingAfterRestart

@@ -83,6 +83,9 @@ func printChecks(s *session, checks []api.CheckStatus) {
 // statusOf formats an instance's phase. An instance that waits between two runs is "restarting", because "pending"
 // would hide a crash loop.
 func statusOf(a *api.Allocation) string {
+	if a.Unknown {
+		return string(api.StateUnknown)
+	}
 	if a.Phase == api.PhasePending && a.Restarts > 0 {
 		return "restarting"
 	}

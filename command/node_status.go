@@ -93,7 +93,8 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 		}
 	}
 	for _, n := range nodes {
-		t.add(f.id(n.ID), n.Name, n.Datacenter, string(n.Status), eligibility(n), cpuShare(n.Held.CPU, n.Resources.CPU),
+		t.add(f.id(n.ID), n.Name, n.Datacenter, nodeStatusOf(n), eligibility(n),
+			cpuShare(n.Held.CPU, n.Resources.CPU),
 			mibShare(n.Held.Memory, n.Resources.Memory), mibShare(n.Held.Disk, n.Resources.Disk), runningOn(n),
 			n.Version, f.ago(n.LastContact))
 		name := n.Name
@@ -141,6 +142,8 @@ func nodesSummary(nodes []*api.NodeView) string {
 		case n.Status == api.NodeDown:
 			c.Down++
 			continue
+		case n.Unhealthy():
+			c.Unhealthy++
 		case n.Status == api.NodeInitializing:
 			c.Initializing++
 		case n.Ready():
@@ -196,4 +199,12 @@ func eligibilityText(f format, n *api.NodeView) string {
 		text += ": " + n.EligibilityReason
 	}
 	return text
+}
+
+// nodeStatusOf formats a node's status. Its eligibility is shown separately.
+func nodeStatusOf(n *api.NodeView) string {
+	if n.Unhealthy() {
+		return string(api.NodeStateUnhealthy)
+	}
+	return string(n.Status)
 }

@@ -127,7 +127,7 @@ func printNode(s *session, f format, n *api.NodeView) {
 		}
 	}
 	b.add("Version", "%s", n.Version)
-	b.add("Status", "%s", n.Status)
+	b.add("Status", "%s", nodeStatusOf(n))
 	b.addIf("Reason", wording.Reason(n.StatusReason))
 	b.add("Since", "%s", f.ago(n.StatusAt))
 	b.add("Eligibility", "%s", eligibilityText(f, n))

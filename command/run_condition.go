@@ -135,7 +135,8 @@ func (c *runCondition) checkVersion(now time.Time) outcome {
 func (c *runCondition) outlastsTimeout() bool {
 	counts := &c.status.Summary.Counts
 	return c.deploying() ||
-		c.awaitsBatch && c.status.Job.Type.Completes() && counts.Pending+counts.Preparing+counts.Running > 0
+		c.awaitsBatch && c.status.Job.Type.Completes() &&
+			counts.Pending+counts.Preparing+counts.Running+counts.Unknown > 0
 }
 
 // awaitsExit reports whether instances must complete, as opposed to being healthy.

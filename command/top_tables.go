@@ -120,7 +120,7 @@ func (d *topData) nodeTable(f format) *topTable {
 			row.cpu, row.memory = n.Load.CPU, n.Load.Memory
 			cpu, memory = api.FormatCPU(n.Load.CPU), api.FormatMiB(n.Load.Memory)
 		}
-		status := string(n.Status)
+		status := nodeStatusOf(n)
 		if n.Ineligible && n.Status == api.NodeReady {
 			status = "ineligible"
 		}
@@ -190,7 +190,7 @@ func (d *topData) summary() string {
 	var held, total, used api.Resources
 	for _, n := range d.Nodes {
 		running += n.Running
-		if n.Status != api.NodeReady {
+		if n.Status != api.NodeReady || n.Unhealthy() {
 			continue
 		}
 		ready++

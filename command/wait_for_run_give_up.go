@@ -73,6 +73,8 @@ func (c *runCondition) isFailing(a *api.Allocation, task *api.Task) bool {
 		}
 		e := c.status.Evaluation
 		return e == nil || e.Status != api.EvalPending // The scheduler has not seen the failure yet.
+	case a.Unknown, a.Excused && a.Phase != api.PhaseRunning: // not the task's fault
+		return false
 	case a.Phase == api.PhaseRunning:
 		restarts := slices.ContainsFunc(task.Checks, func(check api.Check) bool { return check.RestartAfter > 0 })
 		// The checks of a slow program fail until it is up. If there is a deployment, it decides how long to wait,

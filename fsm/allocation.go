@@ -54,7 +54,7 @@ func (a *allocation) wanted() bool { return a.live() && a.desired == api.Desired
 // keepsFailing reports whether restarting the instance has not helped. One that runs again after one restart doesn't
 // count, because a reboot has the same effect.
 func (a *allocation) keepsFailing() bool {
-	return a.restarts > 1 || a.restarts == 1 && a.phase != api.PhaseRunning
+	return a.failure != api.FailureEngine && (a.restarts > 1 || a.restarts == 1 && a.phase != api.PhaseRunning)
 }
 
 // proven reports whether the instance is healthy and not reloading, so that a rolling update can proceed (see

@@ -147,6 +147,8 @@ func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 		ModifiedAt: time.Unix(0, a.modifiedAt).UTC(), StartedAt: milliseconds(a.started),
 		FinishedAt:  milliseconds(a.finished),
 		CreateIndex: a.create, ModifyIndex: a.modify,
+		Unknown: a.unknown(),
+		Excused: a.restarts > 0 && (a.failure == api.FailureNone || a.failure == api.FailureEngine),
 	}
 	if node := s.Node(out.NodeID); node != nil {
 		out.NodeName, out.NodeAddress = node.Name, node.Address

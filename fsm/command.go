@@ -85,6 +85,7 @@ var commandTypes = [...]commandType{
 	53: command[AdvanceNotifyCursor]("advance-notify-cursor"),
 	54: command[RecordBackupFailure]("record-backup-failure"),
 	55: command[RewindClock]("rewind-clock"),
+	56: command[EnginesLost]("engines-lost"),
 }
 
 // commandType describes an implementation of Body.

@@ -76,7 +76,9 @@ func (s *state) causeOf(e *api.Evaluation, p *api.Placement) (cause string, deta
 func (s *state) causeDetail(e *api.Evaluation) api.Reason {
 	switch e.Cause {
 	case api.CauseNodeDown:
-		if n, ok := s.nodes.get(e.Node); ok {
+		if n, ok := s.nodes.get(e.Node); ok && n.node.EngineLost() {
+			return whyLost(n.node)
+		} else if ok {
 			return api.NewReason(api.ReasonNodeDown, n.node.Name, "")
 		}
 	case api.CauseDeployment:

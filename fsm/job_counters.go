@@ -6,13 +6,13 @@ import "cube/api"
 // the job because they change with every allocation update.
 type counters struct {
 	job       uint32
-	counts    [api.PhaseLost + 1]int32 // slot counts by instance phase (see counted)
-	healthy   int32                    // healthy is the number of counted instances that are healthy.
-	unhealthy int32                    // see api.JobSummary
-	failing   int32                    // see api.JobSummary
-	occupied  int32                    // slots that have an instance and are still needed by their task
-	live      int32                    // non-terminal allocations
-	wanted    int32                    // live allocations that are not stopping
+	counts    [countUnknown + 1]int32 // slot counts by instance phase (see counted)
+	healthy   int32                   // healthy is the number of counted instances that are healthy.
+	unhealthy int32                   // see api.JobSummary
+	failing   int32                   // see api.JobSummary
+	occupied  int32                   // slots that have an instance and are still needed by their task
+	live      int32                   // non-terminal allocations
+	wanted    int32                   // live allocations that are not stopping
 	// current counts the live allocations that run the current version and are not stopping.
 	current        int32
 	currentHealthy int32  // number of healthy allocations among those counted in current
@@ -26,6 +26,9 @@ type counters struct {
 	evaluations uint64 // index of the latest change to an evaluation
 	cpu, memory int64  // reserved by non-terminal allocations
 }
+
+// countUnknown is the index in counters.counts of the instances whose phase is unknown.
+const countUnknown = api.PhaseLost + 1
 
 func (t counters) key() uint32 { return t.job }
 
@@ -56,7 +59,9 @@ func (t *counters) countSlot(j *job, a allocation, by int32) {
 		return
 	}
 	counts, occupies := counted(j, a)
-	if counts {
+	if a.unknown() {
+		t.counts[countUnknown] += by
+	} else if counts {
 		t.counts[a.phase] += by
 	}
 	switch {

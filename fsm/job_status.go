@@ -26,6 +26,7 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 		Pending: int(t.counts[api.PhasePending]), Preparing: int(t.counts[api.PhasePreparing]),
 		Running: int(t.counts[api.PhaseRunning]), Complete: int(t.counts[api.PhaseComplete]),
 		Failed: int(t.counts[api.PhaseFailed]), Lost: int(t.counts[api.PhaseLost]),
+		Unknown: int(t.counts[countUnknown]),
 	}
 	sum.Status = s.jobStatus(j, &t, &sum)
 	if sum.OneOff && !j.Stopped && s.oneOffRun(row).Status == api.OneOffFailed {

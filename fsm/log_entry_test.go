@@ -139,6 +139,7 @@ func everyCommand() []*Command {
 		&StopAllocation{ID: 7}, &StopAllocation{ID: 7, NoShutdownDelay: true},
 		&StopJob{Name: "web", NoShutdownDelay: true}, &RegisterNode{Node: testNode("n1"), Ready: true},
 		&NodeReady{Node: "n1", Incarnation: 1<<64 - 1},
+		&EnginesLost{Nodes: []string{"n1"}},
 		&NodesDown{Nodes: []string{"n1", "n2"}, Reason: "silent"}, &SetEligibility{Node: "n1"},
 		&SetEligibility{Node: "n1", Ineligible: true, Reason: "new disks"},
 		&DrainNode{Node: "n1", Begin: &api.DrainRequest{Deadline: time.Minute, Message: "disk"}},

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"time"
 
 	"cube/api"
 )
@@ -27,10 +28,19 @@ func (s *state) updateDisconnection(id string, kept bool) {
 	changed := *n.node
 	changed.Disconnection = nil
 	if kept {
-		changed.Disconnection = &api.Disconnection{Since: s.time()}
+		changed.Disconnection = &api.Disconnection{Since: s.disconnectedSince(n.node)}
 	}
 	n.node = &changed
 	s.putNode(n)
+}
+
+// disconnectedSince returns when a disconnection that is recorded now has begun. Losing first the engine and then the
+// node, or the other way around, is one disconnection.
+func (s *state) disconnectedSince(n *api.Node) time.Time {
+	if n.Disconnected() || n.EngineLost() {
+		return n.Disconnection.Since
+	}
+	return s.time()
 }
 
 // reconnected records that a disconnected node has become ready again.
@@ -82,8 +92,11 @@ func (t *nodeTables) updateDisconnected(node uint32, away bool) {
 }
 
 // isDisconnected reports whether the allocation's node is disconnected. If so, the allocation's row holds the last
-// status reported by the node.
+// status reported by the node. A stranded allocation counts as disconnected too.
 func (t *tables) isDisconnected(a *allocation) bool {
+	if t.stranded(a) {
+		return true
+	}
 	if len(t.nodes.disconnected) == 0 || !a.live() {
 		return false
 	}

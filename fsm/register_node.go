@@ -72,6 +72,11 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 		row.id, row.handle = node.ID, s.intern(node.ID)
 		s.nodes.order = &nodeOrder{}
 	}
+	engineBack := node.EngineLost() && !node.EngineDown()
+	if engineBack { // Lost instances may have outlived the engine, and must stop before others get their volumes.
+		status = api.NodeInitializing
+		node.Disconnection = &api.Disconnection{Since: node.Disconnection.Since, Until: s.time(), Engine: true}
+	}
 	if b.Ready && (!known || b.SeenIndex == 0 || b.SeenIndex == row.node.ModifyIndex) {
 		status = api.NodeReady
 	}
@@ -85,6 +90,9 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	s.syncDevices(&row)
 	s.putNode(s.withStatus(row, status, ""))
 	s.refreshBindings(&node)
+	if engineBack {
+		s.evaluateKept(row)
+	}
 	if event.Type == api.EventRegistered || event.Detail != "" {
 		s.emit(event)
 	}

@@ -59,9 +59,9 @@ func (s *state) stop(j *job, stop api.Stop) bool {
 	a.desired = api.DesiredStop
 	a.skipShutdownDelay = a.skipShutdownDelay || j.current().SkipShutdownDelay
 	s.change(j, old, a)
-	if n, _ := s.nodes.get(s.names[a.node]); n.node.Status == api.NodeDown {
+	if n, _ := s.nodes.get(s.names[a.node]); n.node.Status == api.NodeDown || s.stranded(&a) {
 		a, _ = s.allocations.get(a.id)
-		s.markLost(j, a, api.NewReason(api.ReasonNodeDown, n.node.Name, n.node.StatusReason))
+		s.markLost(j, a, whyLost(n.node))
 	}
 	return true
 }

@@ -70,6 +70,7 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 	s.emitStatus(&old, &a, api.WithoutReason(text.message, api.ReasonKilled))
 	s.change(j, old, a)
 	if a.live() {
+		s.updateStranded(j, &old, &a)
 		return
 	}
 	if a.phase == api.PhaseComplete && a.desired == api.DesiredRun && j.current().Type.Completes() {

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"time"
 
 	"cube/api"
@@ -56,10 +57,14 @@ func lostAt(disconnection *api.Disconnection, d api.Disconnect) time.Time {
 	return disconnection.Since.Add(d.LostAfter)
 }
 
-// down reports whether the instance's node is down. Stopping an instance on a down node immediately marks the instance
-// as lost.
+// down reports whether the instance's node is down, or the instance was lost with the node's engine. Stopping such an
+// instance immediately marks it as lost.
 func (c *reconciler) down(row *api.AllocationRow) bool {
-	return row.NodeOrdinal >= 0 && c.view.nodes[row.NodeOrdinal].Status == api.NodeDown
+	if row.NodeOrdinal < 0 {
+		return false
+	}
+	n := c.view.nodes[row.NodeOrdinal]
+	return n.Status == api.NodeDown || row.Disconnected && n.EngineLost()
 }
 
 // describeDisconnected returns a reason listing the task's disconnected instances and how long they will be kept. It
@@ -101,7 +106,8 @@ func (c *reconciler) reconnected(r *request, h, successor *api.AllocationRow) bo
 // deferred until one of them is healthy or the deadline passes.
 func (c *reconciler) reconnect(r *request, h, successor *api.AllocationRow) {
 	node := c.view.nodes[h.NodeOrdinal]
-	due := node.Disconnection.Until.Add(r.task.Update.HealthyDeadline)
+	// An instance can answer again while its engine is still lost.
+	due := cmp.Or(node.Disconnection.Until, time.Unix(0, c.options.Now)).Add(r.task.Update.HealthyDeadline)
 	original, replacement := c.contender(h), c.contender(successor)
 	reconcile := r.task.Disconnect.Reconcile
 	if original.healthy != replacement.healthy {

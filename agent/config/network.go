@@ -2,7 +2,9 @@ package config
 
 import (
 	"context"
+	"errors"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -91,4 +93,40 @@ func (hostNetwork) DefaultAddress() (advertise string, public bool) {
 		advertise = first.String()
 	}
 	return advertise, public
+}
+
+// FollowAddress returns a function that tells which address has replaced the given one, or "" if none has. While the
+// network is down, the default address may be that of Docker's bridge. So the new address must be on the same interface
+// as the old one, or have the default route.
+func (h hostNetwork) FollowAddress(address string) (replacement func() string) {
+	device := interfaceOf(address)
+	return func() string {
+		// Binding is much cheaper than listing the interfaces, of which each container has one.
+		c, err := net.ListenPacket("udp", net.JoinHostPort(address, "0"))
+		if err == nil {
+			c.Close()
+		}
+		if !errors.Is(err, syscall.EADDRNOTAVAIL) {
+			return ""
+		}
+		now, _ := h.DefaultAddress()
+		if now != address && (interfaceOf(now) == device || defaultRoute().String() == now) {
+			return now
+		}
+		return ""
+	}
+}
+
+// interfaceOf returns the name of the interface that has the address, or "" if it finds none.
+func interfaceOf(address string) string {
+	devices, _ := net.Interfaces()
+	for _, device := range devices {
+		all, _ := device.Addrs()
+		for _, a := range all {
+			if n, ok := a.(*net.IPNet); ok && n.IP.String() == address {
+				return device.Name
+			}
+		}
+	}
+	return ""
 }

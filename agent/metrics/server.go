@@ -78,6 +78,7 @@ func backupMetrics(s *scrape, targets []api.BackupTarget) {
 func capacityMetrics(s *scrape, m *status.ClusterMetrics) {
 	nodes := s.gauges("cube_nodes", "Number of nodes.")
 	for _, state := range []api.NodeState{api.NodeState(api.NodeInitializing), api.NodeStateReady,
+		api.NodeStateUnhealthy,
 		api.NodeStateIneligible, api.NodeStateDraining, api.NodeStateDrained, api.NodeState(api.NodeDown)} {
 		nodes.add(float64(m.Nodes[state]), labels("status", string(state)))
 	}

@@ -3,6 +3,8 @@ package wording
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +19,23 @@ func NodeDownProblem(n *api.Node) api.Problem {
 			n.Name)}
 	if n.Drain != nil && !n.Drain.Active() {
 		p.Severity = api.SeverityWarning // The node was drained first, so this is probably maintenance.
+	}
+	return p
+}
+
+// NodeUnhealthyProblem describes a node on which a driver has a fault.
+func NodeUnhealthyProblem(n *api.Node) api.Problem {
+	p := api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Node is unhealthy",
+		Hint: "The node gets no new containers. Its instances stay where they are."}
+	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
+		if d := n.Drivers[name]; d.Fault != "" {
+			p.Reason = d.Reason + "."
+		}
+	}
+	if n.EngineLost() {
+		p.Hint = "The node gets no new containers. Instances that don't answer are replaced as if it were down."
+	} else if n.EngineDown() {
+		p.Hint = "Instances that don't answer will be replaced soon, unless most nodes have this problem."
 	}
 	return p
 }

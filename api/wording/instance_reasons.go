@@ -37,6 +37,19 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonRebooted:    "killed when the node rebooted or lost power",
 	api.ReasonEngineDied:  "killed when the node lost power or Docker crashed",
 
+	api.ReasonEngineStopped:  "stopped when Docker or the node shut down",
+	api.ReasonAwaitEngine:    "waiting for Docker, which is not responding",
+	api.ReasonStillAnswers:   "Docker is not responding, but the instance still answers",
+	api.ReasonSilent:         "Docker is not responding, and neither is the instance",
+	api.ReasonEngineLost:     "Docker is not responding on node {1}",
+	api.ReasonAddressChanged: "restarting because the node's address has changed to {1}",
+
+	api.ReasonOfflineNew:        "it has not run on this node before",
+	api.ReasonOfflineBatch:      "it is a batch run or release step, and may have run on another node",
+	api.ReasonOfflineVolume:     "it writes to a volume",
+	api.ReasonOfflineSecret:     "it needs a secret, and secrets are not stored on nodes",
+	api.ReasonOfflineDisconnect: "its task has a disconnect block",
+
 	api.ReasonStopped:         "stopped",
 	api.ReasonNeverStarted:    "stopped before it started",
 	api.ReasonShutdownDelay:   "stopping after a shutdown delay of {1}",

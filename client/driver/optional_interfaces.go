@@ -45,6 +45,14 @@ type OrphanLister interface {
 	Orphans(ctx context.Context) ([]Orphan, error)
 }
 
+// Engine is implemented by drivers that depend on a daemon, which can die or hang while its instances keep running.
+type Engine interface {
+	// Ping returns an error for users if the daemon doesn't respond before ctx is done. It must be cheap.
+	Ping(ctx context.Context) error
+	// Alive reports whether the driver can see one of the instance's processes without asking the daemon.
+	Alive(h Handle) bool
+}
+
 // EngineInspector is implemented by drivers that use a container engine.
 type EngineInspector interface {
 	// EngineFacts returns information about the engine and checks whether the given images can still be pulled, using

@@ -51,6 +51,9 @@ type Allocation struct {
 	Old            []driver.Handle // previous instances that have not been removed yet
 	Exit           *driver.Exit    // set if the instance exited before the driver's Start returned
 
+	Address string `json:",omitempty"` // the node's address at the latest start; "" if unknown
+	Outage  Outage `json:",omitempty"`
+
 	// ImageVolumesOf is the allocation after which this one's image volumes are named. It is set at the first start.
 	ImageVolumesOf api.ID `json:",omitempty"`
 
@@ -117,9 +120,11 @@ type outcome struct {
 // transient contains the fields that are not preserved when the agent restarts. The caller uses the exported ones to
 // record what it is doing for the allocation.
 type transient struct {
-	Busy     Op   // the driver call in flight
-	Queued   bool // Queued is true while a driver call is held back by the concurrency limit.
-	Counting bool // a connection count is in flight
+	Busy      Op        // the driver call in flight
+	Queued    bool      // Queued is true while a driver call is held back by the concurrency limit.
+	Counting  bool      // a connection count is in flight
+	Announced bool      // the log says whether the allocation starts without a server
+	SightAt   time.Time // when to look for the instance again during an outage
 	// health tracks the current instance's health checks. It is nil if there are none. A healthTracker is never
 	// modified in place.
 	health       *healthTracker
@@ -226,4 +231,15 @@ func (a *Allocation) EverStarted() bool {
 	return a.Status.StartedAt != 0 || slices.ContainsFunc(a.Hooks, func(h Allocation) bool {
 		return h.Status.StartedAt != 0
 	})
+}
+
+// NeedsServer returns why the allocation must not start before the node has reached a server, or "" if it may.
+func (a *Allocation) NeedsServer(p *Policy) api.ReasonCode {
+	switch {
+	case p == nil:
+		return api.ReasonAwaitingJob
+	case p.needsServer == "" && a.Status.StartedAt == 0:
+		return api.ReasonOfflineNew
+	}
+	return p.needsServer
 }

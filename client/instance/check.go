@@ -72,6 +72,12 @@ func (a *Allocation) probed(e Probed, p *Policy, now time.Time) {
 	a.health = &t
 	check := &p.Checks[e.Check]
 	c := &t.checks[e.Check]
+	if a.Outage != OutageNone && check.Type == api.CheckExec { // The command needs the engine.
+		c.inFlight = false
+		c.began = now
+		c.due = now.Add(check.Interval)
+		return
+	}
 	starting := now.Before(time.UnixMilli(a.Status.StartedAt).Add(p.startPeriod(check, e.Failure)))
 	c.record(check, e.Failure, starting)
 	c.began = e.Began
@@ -83,7 +89,7 @@ func (a *Allocation) probed(e Probed, p *Policy, now time.Time) {
 		t.passingSince = now
 	}
 	c.due = a.nextProbe(p, check, c, e.Began, starting, now)
-	if check.RestartAfter > 0 && c.failed >= check.RestartAfter {
+	if check.RestartAfter > 0 && c.failed >= check.RestartAfter && a.Outage == OutageNone {
 		a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureCheck })
 		a.replace(p, api.NewReason(api.ReasonCheckRestart, check.Name, c.failed, c.output), now)
 	}

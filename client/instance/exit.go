@@ -32,6 +32,11 @@ func (a *Allocation) afterExit(x driver.Exit, p *Policy, now time.Time) {
 		a.finish(api.PhaseComplete, reason)
 		return
 	}
+	byMachine := !x.OOM && (x.KilledBy != "" || a.Outage != OutageNone)
+	if oneOff := p.RunsOnce && a.Part == ""; byMachine && !oneOff { // A one-off job must not run twice.
+		a.restartExcused(reason, now.Add(excusedDelay))
+		return
+	}
 	if success {
 		if !x.Interrupted {
 			reason = api.JoinReasons(reason, api.NewReason(api.ReasonServiceExit))

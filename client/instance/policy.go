@@ -25,7 +25,8 @@ type Policy struct {
 	StopDisconnected time.Duration  // how long an instance may keep running on a disconnected node; 0 means forever
 	Hooks            []api.TaskPart // Hooks are listed in the order they appear in the task file.
 
-	WithDefaultChecks *Policy // the variant for instances with real sockets; nil if it would be the same
+	needsServer       api.ReasonCode // see Allocation.NeedsServer
+	WithDefaultChecks *Policy        // the variant for instances with real sockets; nil if it would be the same
 }
 
 // shutdownDelay returns how long an instance keeps running after a stop was requested.
@@ -43,6 +44,7 @@ func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 		Memory:        t.Resources.MemoryLimit(),
 		ShutdownDelay: t.ShutdownDelay, MaxRun: t.MaxRunDuration, StopDisconnected: t.Disconnect.StopOnClientAfter,
 		Hooks: t.Parts, HasInputs: hasInputs(t), Drain: t.DrainTimeout(), RunsOnce: j.OneOff != nil,
+		needsServer: needsServer(j, t),
 	}
 	// The extra status update is only worth its Raft write if there may be no other instance to take the traffic.
 	p.RoutesEarly = j.Type == api.JobService && len(t.Ports) > 0 && (t.Count == 1 || t.HasStandbys())
@@ -56,6 +58,22 @@ func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 		p.WithDefaultChecks = &checked
 	}
 	return p
+}
+
+// needsServer returns why a node can't start the task's instances on its own, or "" if it can. The servers may have
+// replaced an instance while its machine was off, so a second copy must be harmless.
+func needsServer(j *api.Job, t *api.Task) api.ReasonCode {
+	switch {
+	case j.Type.Completes() || j.OneOff != nil:
+		return api.ReasonOfflineBatch
+	case slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return !v.Reads() }):
+		return api.ReasonOfflineVolume
+	case t.Confidential():
+		return api.ReasonOfflineSecret
+	case !t.Disconnect.IsZero():
+		return api.ReasonOfflineDisconnect
+	}
+	return ""
 }
 
 // hasInputs reports whether any of the task's containers has secrets, sensitive values or templates.

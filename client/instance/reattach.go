@@ -130,11 +130,16 @@ func (a *Allocation) adoptMissing(p *Policy, now time.Time) {
 		a.Stage = StagePending
 		return
 	}
-	x := driver.Exit{Code: -1, Message: string(api.NewReason(api.ReasonInstanceGone)), FinishedAt: now}
+	x := goneExit(now)
 	if a.Exit != nil {
 		x = *a.Exit
 	}
 	a.afterExit(x, p, now)
+}
+
+// goneExit stands in for the exit of an instance that no longer exists.
+func goneExit(now time.Time) driver.Exit {
+	return driver.Exit{Code: -1, Message: string(api.NewReason(api.ReasonInstanceGone)), FinishedAt: now}
 }
 
 // splitHooks separates main instances from hooks.

@@ -65,18 +65,10 @@ func (a *Allocation) Settled() bool {
 		!slices.ContainsFunc(a.Hooks, func(h Allocation) bool { return h.Stage == StageStarting })
 }
 
-// restartForFile restarts a running instance. This is not a failure, so the restart policy doesn't apply.
-func (a *Allocation) restartForFile(file string) {
-	if a.Stage != StageRunning {
-		return
+// restartRunning restarts a running instance. This is not a failure, so the restart policy doesn't apply.
+func (a *Allocation) restartRunning(reason api.Reason) {
+	if a.Stage == StageRunning {
+		a.restartExcused(reason, time.Time{})
+		a.Replacing = true
 	}
-	a.retire()
-	a.Stage = StagePending
-	a.Due = time.Time{}
-	a.Replacing = true
-	a.setStatus(func(s *api.AllocationStatus) {
-		s.Restarts++
-		s.Phase = api.PhasePending
-		s.Message = api.NewReason(api.ReasonFileChanged, file)
-	})
 }

@@ -8,14 +8,14 @@ import (
 	"cube/client/driver"
 )
 
-// Event is something that has happened to an allocation: one of the types below, or Probed, Counted, Killed or
-// HookEvent.
+// Event is something that has happened to an allocation: one of the types below, or Probed, Counted, Killed,
+// HookEvent or a machineEvent.
 type Event any
 
 // Events that drive an allocation's state machine.
 type (
 	Stop     struct{ Reason api.Reason }  // stop without a shutdown delay
-	Starting struct{}                     // the client is about to call the driver's Start
+	Starting struct{ Address string }     // the client is about to call the driver's Start
 	Progress struct{ Message api.Reason } // progress update from a driver or data migration
 	Migrated struct {                     // sticky data migration has finished
 		Note api.Reason
@@ -49,6 +49,7 @@ func Step(a Allocation, event Event, p *Policy, now time.Time) Allocation {
 		a.stopNow(e.Reason)
 	case Starting:
 		a.Stage, a.Exit = StageStarting, nil
+		a.Address = e.Address
 		a.StartedVersion, a.HasHooks = a.Version, p.hasHooks()
 		a.setStatus(func(s *api.AllocationStatus) { s.Phase, s.Message = api.PhasePreparing, "" })
 	case Progress:
@@ -68,7 +69,9 @@ func Step(a Allocation, event Event, p *Policy, now time.Time) Allocation {
 	case Removed:
 		a.removed(e, now)
 	case FileChanged:
-		a.restartForFile(e.File)
+		a.restartRunning(api.NewReason(api.ReasonFileChanged, e.File))
+	case machineEvent:
+		e.apply(&a, p, now)
 	case Reloaded:
 		a.reload = reloadState{version: e.Version}
 	case Probed:
@@ -168,6 +171,10 @@ func (a *Allocation) startFailed(err error, p *Policy, now time.Time) {
 		if start.Failure != api.FailureNone {
 			failure = start.Failure
 		}
+	}
+	if a.Outage != OutageNone || failure == api.FailureEngine {
+		a.retryStart(err, now)
+		return
 	}
 	a.setStatus(func(s *api.AllocationStatus) { s.Failure, s.FinishedAt = failure, now.UnixMilli() })
 	if failure == api.FailurePortTaken {

@@ -137,7 +137,7 @@ func sameVolume(a, b api.NodeVolume) bool { return a.Same(b) && a.Empty == b.Emp
 
 func sameDrivers(a, b map[string]api.DriverInfo) bool {
 	return maps.EqualFunc(a, b, func(v, w api.DriverInfo) bool {
-		return v.Detected == w.Detected && v.Healthy == w.Healthy && v.Reason == w.Reason &&
+		return v.Detected == w.Detected && v.Healthy == w.Healthy && v.Reason == w.Reason && v.Fault == w.Fault &&
 			maps.Equal(v.Attributes, w.Attributes)
 	})
 }

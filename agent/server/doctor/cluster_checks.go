@@ -50,7 +50,7 @@ func checkNodeHealth(f *Facts, found *findings) {
 	unhealthy := warning("Node reports a problem", "Some instances may fail to start or run on the node.",
 		"Fix the reported problem, then verify with 'cube node status'.")
 	for _, m := range f.Nodes {
-		if m.Node.Status != api.NodeReady {
+		if m.Node.Status != api.NodeReady && !m.Node.Unhealthy() {
 			continue
 		}
 		n := *m.Node

@@ -152,10 +152,10 @@ func (in *inspector) scanInstances(j *api.Job,
 }
 
 // matters reports whether the instance should be running. Lost and disconnected instances are reported as a problem
-// with their node instead.
+// with their node instead, and so are those whose engine is down.
 func matters(j *api.Job, summary *api.JobSummary, row *api.AllocationRow) bool {
 	t := j.Task(row.Task)
-	if t == nil || row.Desired != api.DesiredRun || row.Disconnected ||
+	if t == nil || row.Desired != api.DesiredRun || row.Disconnected || row.Failure == api.FailureEngine ||
 		!j.Type.EveryNode() && int(row.Slot) >= t.Count {
 		return false
 	}

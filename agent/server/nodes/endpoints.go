@@ -37,6 +37,13 @@ func (s *Service) nodeView(snapshot *fsm.Snapshot, n *api.Node) *api.NodeView {
 	v := &api.NodeView{Node: *n, State: n.State(), EdgeAllowed: snapshot.EdgeAllowed(n.ID)}
 	v.StatusReason = wording.PlainReason(n.StatusReason)
 	v.Held, v.Allocations, v.Running = snapshot.NodeHeld(n.ID)
+	if n.EngineDown() {
+		for row := range snapshot.NodeRows(n.ID, 0) {
+			if row.Unknown() {
+				v.Running--
+			}
+		}
+	}
 	v.DeviceUse = snapshot.NodeDevices(n.ID)
 	if len(n.Volumes) > 0 {
 		v.VolumeUse = snapshot.NodeVolumes(n.ID)

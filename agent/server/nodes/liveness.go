@@ -15,7 +15,7 @@ import (
 // livenessInterval limits how often all nodes are scanned while nodes are connecting or disconnecting.
 const livenessInterval = 250 * time.Millisecond
 
-// Liveness marks unreachable nodes as down.
+// Liveness marks unreachable nodes as down, and engines that stay down as lost.
 type Liveness struct {
 	loop.State
 	Directory    *sessions.Directory
@@ -23,6 +23,7 @@ type Liveness struct {
 	GracePeriods GracePeriods
 
 	massFailure massFailureDetector
+	engines     engineOutages
 }
 
 // Run runs the loop until ctx is canceled or a Raft write fails. It wakes up on session changes, gossip events, node
@@ -33,6 +34,14 @@ func (l *Liveness) pass(now time.Time) (loop.Wakeup, error) {
 	wake := loop.Wakeup{
 		Changes: [4]<-chan struct{}{l.Directory.Changed.Wait(), l.Roster.Changed.Wait(), l.Watch(fsm.TableNodes)},
 		Pause:   livenessInterval,
+	}
+	var lost []string
+	if lost, wake.At = l.engines.advance(l.Machine.Snapshot().Nodes(), now); len(lost) > 0 {
+		l.Logger.Warn("container engines are still down: replacing the instances that don't answer", "count", len(lost),
+			"nodes", lost[:min(5, len(lost))])
+		if err := l.Apply(&fsm.EnginesLost{Nodes: lost}); err != nil {
+			return wake, err
+		}
 	}
 	due := make(map[api.Reason][]string) // node IDs
 	up, overdue, soon := 0, 0, 0

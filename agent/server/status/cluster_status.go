@@ -124,7 +124,7 @@ func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node stri
 	devices := map[string]*api.DeviceFill{}
 	for n, held := range s.Nodes() {
 		countNode(out, n, connected)
-		if n.Ready() {
+		if n.Ready() && !n.Unhealthy() {
 			out.Capacity.Held, out.Capacity.Total = out.Capacity.Held.Add(held), out.Capacity.Total.Add(n.Resources)
 			addLoad(out, loads[n.ID])
 			if len(n.Devices) > 0 {
@@ -168,6 +168,10 @@ func countNode(out *api.ClusterStatus, n *api.Node, connected func(string) bool)
 	case n.Status == api.NodeDown:
 		c.Down++
 		out.Problems = append(out.Problems, wording.NodeDownProblem(n))
+		return
+	case n.Unhealthy():
+		c.Unhealthy++
+		out.Problems = append(out.Problems, wording.NodeUnhealthyProblem(n))
 		return
 	case n.Status == api.NodeInitializing:
 		c.Initializing++
@@ -234,4 +238,5 @@ func addPhases(to, from *api.PhaseCounts) {
 	to.Complete += from.Complete
 	to.Failed += from.Failed
 	to.Lost += from.Lost
+	to.Unknown += from.Unknown
 }

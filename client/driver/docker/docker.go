@@ -7,6 +7,7 @@ package docker
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,10 +58,13 @@ type Driver struct {
 	pulled  *pulledImages
 	alias   loopbackAlias
 	names   serviceNames
+	rules   firewallRules
+	groups  processGroups
 
 	negotiating chan struct{} // acts as a lock during API version negotiation
 	negotiated  atomic.Bool
 	noInit      atomic.Bool // the engine has no init binary
+	infoFailed  atomic.Bool // the latest fingerprint got no answer
 
 	// These default to callTimeout, pullTimeout and syncInterval. Tests override them.
 	call time.Duration
@@ -93,6 +97,7 @@ func newDriver(c Config, e engine) (*Driver, error) {
 	}
 	return &Driver{
 		owner: c.Owner, agent: c.Agent, text: api.NewIDText(c.Owner.ClusterID), engine: e, archive: archive, log: log,
+		rules:       firewallRules{path: filepath.Join(c.DataDir, "firewall-seen")},
 		pulled:      loadPulledImages(c.DataDir, log),
 		names:       serviceNames{server: c.Names, started: make(chan struct{}, 1)},
 		negotiating: make(chan struct{}, 1), call: callTimeout, pull: pullTimeout, sync: syncInterval,
@@ -127,6 +132,7 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 		return api.DriverInfo{Reason: err.Error()}
 	}
 	info, err := d.engine.Info(ctx)
+	d.infoFailed.Store(err != nil)
 	if err != nil {
 		return api.DriverInfo{Detected: true, Reason: unreachable(d.engine.DaemonHost(), err)}
 	}
@@ -137,6 +143,9 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 		"cgroup_version": info.CgroupVersion,
 		"storage":        info.Driver,
 	}}
+	if err := d.checkRules(ctx); err != nil {
+		d.log.Debug("failed to look for Docker's firewall rules", "error", err)
+	}
 	switch {
 	case versions.LessThan(d.engine.ClientVersion(), minAPIVersion):
 		found.Reason = fmt.Sprintf(
@@ -145,6 +154,9 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 	case info.OSType != "linux":
 		found.Reason = fmt.Sprintf("Docker is configured for %s containers, but Cube requires Linux containers",
 			info.OSType)
+	case d.rules.areLost():
+		found.Fault = api.FaultFirewall
+		found.Reason = rulesLostText
 	default:
 		found.Healthy = true
 	}

@@ -36,7 +36,7 @@ func (d *Driver) explainExit(ctx context.Context, c container.InspectResponse) (
 	s := c.State
 	d.checkOOM(ctx, c.ID, s)
 	x := exitOf(s)
-	if x.Code != exitUnknown && (x.Code != 0 || x.OOM) {
+	if x.Code != exitUnknown && x.OOM {
 		return x, nil
 	}
 	known, stopped := false, false
@@ -49,19 +49,31 @@ func (d *Driver) explainExit(ctx context.Context, c container.InspectResponse) (
 		})
 	if err != nil || known {
 		x.Interrupted = stopped && x.Code == 0
+		if (stopped || err != nil) && d.isShuttingDown(ctx) {
+			x.Interrupted = x.Code == 0
+			x.KilledBy = api.ReasonEngineStopped
+		}
 		return x, err
 	}
 	all := 0
 	err = d.eventsBetween(ctx, since, time.Now(), filters.NewArgs(), func(events.Message) { all++ })
 	switch {
 	case err != nil || all >= eventHistorySize: // the container's events may simply have been evicted
-	case x.Code == 0:
-		x.Interrupted = true
+	case x.Code != exitUnknown:
+		x.Interrupted = x.Code == 0
+		x.KilledBy = api.ReasonEngineStopped
 	default:
 		x.OOM = false
 		x.KilledBy = api.ReasonEngineDied
 	}
 	return x, err
+}
+
+// isShuttingDown reports whether the engine, which has just reported an exit, no longer takes requests.
+func (d *Driver) isShuttingDown(ctx context.Context) bool {
+	call, cancel := context.WithTimeout(ctx, fingerprintTimeout)
+	defer cancel()
+	return d.Ping(call) != nil && ctx.Err() == nil
 }
 
 // eventsBetween calls visit for each matching event in Docker's event history. It waits if until is in the future.

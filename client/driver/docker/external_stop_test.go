@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/docker/api/types"
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/events"
 
@@ -70,6 +71,7 @@ func TestExplainExit(t *testing.T) {
 		"docker kill right after a worker": {137, true, past{ago(2, events.ActionOOM), ago(1, events.ActionKill), die},
 			false, ""},
 		"the program exits with 255": {255, false, past{die}, false, ""},
+		"a reboot":                   {143, false, nil, false, api.ReasonEngineStopped},
 		"power loss":                 {255, true, nil, false, api.ReasonEngineDied},
 	} {
 		d, err := newDriver(Config{Owner: driver.Owner{ClusterID: "c", NodeID: "n"}, DataDir: t.TempDir()},
@@ -86,3 +88,8 @@ func TestExplainExit(t *testing.T) {
 		}
 	}
 }
+
+func (eventHistory) Close() error                             { return nil }
+func (eventHistory) DaemonHost() string                       { return "unix:///docker.sock" }
+func (eventHistory) NegotiateAPIVersionPing(types.Ping)       {}
+func (eventHistory) Ping(context.Context) (types.Ping, error) { return types.Ping{}, nil }

@@ -19,6 +19,10 @@ func startError(c *driver.Config, text string) error {
 		return &driver.StartError{Failure: api.FailurePortTaken, Port: port,
 			Err: fmt.Errorf("port %d on %s is in use by another program", port, c.Address)}
 	}
+	if strings.Contains(text, "iptables failed") && strings.Contains(text, "No chain/target/match") &&
+		!strings.Contains(text, "OCI runtime") { // The runtime's errors quote the task's command.
+		return &driver.StartError{Failure: api.FailureEngine, Err: api.Errorf(api.CodeUnavailable, rulesLostText)}
+	}
 	if problem := deviceError(c, text); problem != "" {
 		return startFailed(true, errors.New(problem)).err // retrying won't help until the machine is fixed
 	}

@@ -83,9 +83,10 @@ func (d *Driver) describe(ctx context.Context, s container.Summary) *driver.Inst
 	x, err := d.explainExit(ctx, full)
 	if err != nil {
 		d.log.Warn("failed to determine why container exited", "container", s.ID, "error", err)
-		return i
 	}
-	i.Exit = &x
+	if err == nil || x.Code != 0 { // Code 0 alone doesn't prove that the work is done.
+		i.Exit = &x
+	}
 	return i
 }
 

@@ -28,11 +28,12 @@ var _ driver.Driver = (*Driver)(nil)
 
 func (d *Driver) Name() string { return Name }
 
-// Fingerprint reports the engine as healthy unless a test has called Engine.Break.
-func (d *Driver) Fingerprint(context.Context) api.DriverInfo {
-	d.engine.mu.Lock()
-	defer d.engine.mu.Unlock()
-	return api.DriverInfo{Detected: true, Healthy: d.engine.broken == "", Reason: d.engine.broken}
+// Fingerprint reports the engine as healthy if it responds.
+func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
+	if err := d.Ping(ctx); err != nil {
+		return api.DriverInfo{Detected: true, Reason: err.Error()}
+	}
+	return api.DriverInfo{Detected: true, Healthy: true}
 }
 
 // CheckOptions validates a script.
@@ -57,12 +58,7 @@ func (d *Driver) injectFaults(ctx context.Context, op string, key driver.Key) er
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.broken != "" {
-		return errors.New(e.broken)
-	}
-	return nil
+	return d.Ping(ctx)
 }
 
 // Start starts an instance after the script's start_delay.

@@ -30,6 +30,8 @@ type Engine struct {
 	broken  string
 	waiting func(op string, key driver.Key) <-chan struct{}
 
+	frozen      chan struct{} // closed by Recover; nil unless the engine is frozen
+	unreported  []func()      // exits during an outage
 	connections map[api.ID]int
 }
 
@@ -174,7 +176,7 @@ func (e *Engine) TakePort(port int, taken bool) {
 }
 
 // Break makes all calls fail with the given reason, as if the engine were down. Running instances are unaffected. Call
-// Break("") to restore normal operation.
+// Recover to restore normal operation.
 func (e *Engine) Break(reason string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -244,11 +246,16 @@ func (e *Engine) end(i *instance, x driver.Exit) (notify func()) {
 		i.gone = nil
 	}
 	watches, h := slices.Clone(i.owner.watches), i.handle()
-	return func() {
+	notify = func() {
 		for _, w := range watches {
 			w.ended(h, x)
 		}
 	}
+	if e.broken != "" || e.frozen != nil {
+		e.unreported = append(e.unreported, notify)
+		return func() {}
+	}
+	return notify
 }
 
 // forget deletes an instance. The caller must hold mu.

@@ -3,7 +3,7 @@ import type { Counts, JobSummary } from './types';
 
 /** The states of instances, worst first. See api.InstanceStates. */
 export const instanceStates = [
-  ...['failed', 'lost', 'failing', 'unhealthy', 'unplaced', 'disconnected'],
+  ...['failed', 'lost', 'failing', 'unhealthy', 'unplaced', 'disconnected', 'unknown'],
   ...['starting', 'stopping', 'running', 'complete', 'stopped'],
 ];
 
@@ -25,7 +25,7 @@ export const statesOf = ({ Counts: c, Healthy, Failing = 0, Unhealthy = 0 }: Job
   failing: Failing,
   unhealthy: Unhealthy,
   unplaced: c.Queued,
-  starting: c.Pending + c.Preparing + c.Running - Healthy - Failing - Unhealthy,
+  starting: c.Pending + c.Preparing + c.Running + (c.Unknown ?? 0) - Healthy - Failing - Unhealthy,
   running: Healthy,
   complete: c.Complete,
 });

@@ -12,7 +12,9 @@ export interface JobSummary {
   Status: string;
   Stopped: boolean;
   Desired: number;
-  Counts: Record<'Queued' | 'Pending' | 'Preparing' | 'Running' | 'Complete' | 'Failed' | 'Lost', number>;
+  Counts: Record<'Queued' | 'Pending' | 'Preparing' | 'Running' | 'Complete' | 'Failed' | 'Lost', number> & {
+    Unknown?: number;
+  };
   Healthy: number;
   Unhealthy?: number;
   Failing?: number;

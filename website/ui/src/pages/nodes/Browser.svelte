@@ -22,6 +22,7 @@
     ['problem', 'With a problem'],
     ['ready', 'Ready'],
     ['down', 'Down'],
+    ['unhealthy', 'Unhealthy'],
     ['draining', 'Draining'],
     ['drained', 'Drained'],
     ['ineligible', 'Ineligible'],

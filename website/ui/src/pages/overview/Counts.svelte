@@ -42,6 +42,7 @@
         detail: list({
           failed: phases.Failed,
           lost: phases.Lost,
+          unknown: phases.Unknown ?? 0,
           'not placed': phases.Queued,
           'starting or restarting': phases.Pending + phases.Preparing,
         }),
@@ -51,7 +52,12 @@
         href: '/ui/nodes',
         value: nodes.Ready,
         unit: `of ${number(nodes.Total)} ready`,
-        detail: list({ down: nodes.Down, ineligible: nodes.Ineligible, starting: nodes.Initializing }),
+        detail: list({
+          down: nodes.Down,
+          unhealthy: nodes.Unhealthy ?? 0,
+          ineligible: nodes.Ineligible,
+          starting: nodes.Initializing,
+        }),
       },
       {
         title: 'Servers',

@@ -23,10 +23,10 @@ export interface ClusterStatus {
   Voters: number;
   Healthy: number;
   Spare: number;
-  Nodes: Record<'Total' | 'Ready' | 'Ineligible' | 'Initializing' | 'Down', number>;
+  Nodes: Record<'Total' | 'Ready' | 'Ineligible' | 'Initializing' | 'Down', number> & { Unhealthy?: number };
   Jobs: Record<'Total' | 'Running' | 'Pending' | 'Degraded' | 'Failed' | 'Complete' | 'Stopped', number> &
     Partial<Record<'Waiting' | 'Starting' | 'Unhealthy' | 'Updating' | 'UpdateStuck' | 'UpdateFailed', number>>;
-  Phases: Record<'Queued' | 'Pending' | 'Preparing' | 'Running' | 'Failed' | 'Lost', number>;
+  Phases: Record<'Queued' | 'Pending' | 'Preparing' | 'Running' | 'Failed' | 'Lost', number> & { Unknown?: number };
   Capacity: Fill;
   Used?: { CPU: number; Memory: number };
   UsedOf?: { CPU: number; Memory: number };

@@ -1,0 +1,41 @@
+package api
+
+// DriverFault is a failure of the machine that keeps an installed driver from working.
+type DriverFault string
+
+const (
+	// FaultEngine means that the container engine is dead or hung. Its containers may still be running.
+	FaultEngine DriverFault = "engine"
+	// FaultFirewall means that the engine has lost its firewall rules. No instance is moved because of it.
+	FaultFirewall DriverFault = "firewall"
+)
+
+// Unhealthy reports whether the node is up, but one of its drivers has a fault.
+func (n *Node) Unhealthy() bool {
+	for _, d := range n.Drivers {
+		if d.Fault != "" {
+			return n.Status != NodeDown
+		}
+	}
+	return false
+}
+
+// EngineDown reports whether the node has said that a container engine doesn't respond.
+func (n *Node) EngineDown() bool {
+	for _, d := range n.Drivers {
+		if d.Fault == FaultEngine {
+			return true
+		}
+	}
+	return false
+}
+
+// EngineLost reports whether the node's engine has been down for longer than the grace period. The rules for a
+// disconnected node then apply to those of its instances that don't answer.
+func (n *Node) EngineLost() bool {
+	return n.Disconnection != nil && n.Disconnection.Engine && n.Disconnection.Until.IsZero()
+}
+
+// Unknown reports whether the instance was running when its engine stopped responding. It is unhealthy unless it still
+// answers.
+func (r *AllocationRow) Unknown() bool { return r.Phase == PhaseRunning && r.Failure == FailureEngine }

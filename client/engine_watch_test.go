@@ -1,0 +1,52 @@
+package client
+
+import (
+	"testing"
+	"time"
+
+	"cube/api"
+)
+
+func withoutRestarts(j *api.Job) {
+	j.Tasks[0].Restart = api.Restart{Mode: api.RestartFail, Interval: time.Hour, Delay: time.Minute}
+}
+
+func TestEngineFailureIsNotChargedToTheTask(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		j := job(nil, withoutRestarts)
+		killed, erased := w.s.place(w.c.NodeID(), j, 0), w.s.place(w.c.NodeID(), j, 1)
+		w.after(time.Second)
+		w.engine.Erase(erased)
+		w.engine.Crash()
+		late := w.s.place(w.c.NodeID(), j, 2)
+		w.after(10 * time.Minute)
+		w.wantMessage(killed, 0, api.PhaseRunning, "Docker is not responding, and neither is the instance")
+		w.wantMessage(late, 0, api.PhasePreparing, "waiting for Docker, which is not responding")
+		w.engine.Recover()
+		w.after(3 * time.Second)
+		for id, restarts := range map[api.ID]uint32{killed: 1, erased: 1, late: 0} {
+			if st := w.wantPhase(id, restarts, api.PhaseRunning); st.Failure != api.FailureNone {
+				t.Errorf("after the outage: %+v", st)
+			}
+		}
+		w.wantCount(3)
+	})
+}
+
+func TestHungEngineFailsNoCommandCheck(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		id := w.s.place(w.c.NodeID(), job(nil, func(j *api.Job) {
+			j.Tasks[0].Checks = []api.Check{{Name: "ok", Type: api.CheckExec, Command: []string{"echo"},
+				Interval: time.Second, Timeout: time.Second, FailuresBeforeCritical: 1, RestartAfter: 1}}
+		}), 0)
+		w.after(time.Minute)
+		w.engine.Freeze()
+		w.after(time.Minute)
+		w.wantMessage(id, 0, api.PhaseRunning, "Docker is not responding, but the instance still answers")
+		w.engine.Recover()
+		w.after(time.Minute)
+		w.wantMessage(id, 0, api.PhaseRunning, "")
+	})
+}

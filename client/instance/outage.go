@@ -1,0 +1,158 @@
+package instance
+
+import (
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// Outage is what the client knows about an instance while its engine doesn't respond.
+type Outage uint8
+
+const (
+	OutageNone      Outage = iota // the engine works
+	OutageAnswering               // the instance has outlived the engine
+	OutageSilent                  // the instance doesn't answer, is not running, or should stop
+)
+
+// machineEvent is an event about the machine. None of them counts against the restart policy.
+type machineEvent interface {
+	apply(a *Allocation, p *Policy, now time.Time)
+}
+
+// Events about the machine.
+type (
+	// Sighted tells whether an instance was found without the help of its engine.
+	Sighted struct {
+		Handle driver.Handle
+		Alive  bool
+	}
+	// EngineBack has the allocation's containers, as listed no earlier than At by an engine that responds again.
+	EngineBack struct {
+		Found []driver.Instance
+		At    time.Time
+	}
+	// AddressChanged means that the instance's ports are published on an address that the node no longer has.
+	AddressChanged struct{ To string }
+)
+
+const (
+	// excusedDelay is the delay after an exit that the machine has caused. It only prevents a busy loop.
+	excusedDelay = time.Second
+	// machineRetry is how often a start is retried while the machine makes it fail.
+	machineRetry = 5 * time.Second
+)
+
+// SetEngineDown records whether the allocation's engine is down. Call it after every change.
+func (a *Allocation) SetEngineDown(down bool) {
+	switch {
+	case !down || a.Ended():
+		a.setOutage(OutageNone)
+	case !a.mayAnswer():
+		a.setOutage(OutageSilent)
+	case a.Outage == OutageNone:
+		a.setOutage(OutageAnswering) // It stays in rotation until the client has looked.
+	}
+	for i := range a.Hooks {
+		a.Hooks[i].Outage = a.Outage
+	}
+}
+
+func (a *Allocation) mayAnswer() bool {
+	return a.HasInstance() && a.StopReason == "" && (a.Stage == StageRunning || a.Stage == StageUnknown)
+}
+
+func (a *Allocation) setOutage(o Outage) {
+	if a.Outage != o {
+		a.Outage = o
+		a.Status.Seq++
+	}
+}
+
+// Report returns the status to send to the servers. During an outage, Status itself keeps what was last known.
+func (a *Allocation) Report() api.AllocationStatus {
+	s := a.Status
+	if a.Outage == OutageNone {
+		return s
+	}
+	s.Failure = api.FailureEngine
+	switch {
+	case s.Phase == api.PhasePending: // Keep the cause of the restart.
+		s.Message = api.JoinReasons(api.WithoutReason(s.Message, api.ReasonRestart),
+			api.NewReason(api.ReasonAwaitEngine))
+	case s.Phase != api.PhaseRunning || a.StopReason != "":
+		s.Health = api.HealthOf(s.Phase, api.HealthUnhealthy)
+		s.Message = api.NewReason(api.ReasonAwaitEngine)
+	case a.Outage == OutageSilent || s.Health == api.HealthUnhealthy:
+		s.Health = api.HealthUnhealthy
+		s.Message = api.NewReason(api.ReasonSilent)
+	default:
+		s.Message = api.NewReason(api.ReasonStillAnswers)
+	}
+	s.Message = a.Kills.appendTo(s.Message)
+	return s
+}
+
+func (e Sighted) apply(a *Allocation, _ *Policy, _ time.Time) {
+	switch {
+	case a.Outage == OutageNone || e.Handle != a.Instance || !a.mayAnswer():
+	case e.Alive:
+		a.setOutage(OutageAnswering)
+	default:
+		a.setOutage(OutageSilent)
+	}
+}
+
+// apply catches up with what has happened during an outage, and makes every call that waits for a retry due.
+func (e EngineBack) apply(a *Allocation, p *Policy, now time.Time) {
+	a.stepHooks(e, p, now)
+	i := slices.IndexFunc(e.Found, func(in driver.Instance) bool { return in.Handle.Key == a.Key() })
+	switch {
+	case i >= 0 && a.Ended() && !slices.Contains(a.Old, e.Found[i].Handle):
+		a.Old = append(slices.Clip(a.Old), e.Found[i].Handle) // The engine has finished a start that had timed out.
+	case a.Stage != StageRunning:
+	case i >= 0 && e.Found[i].Exit != nil:
+		a.exited(Exited{Key: a.Key(), Exit: *e.Found[i].Exit}, p, now)
+	case i < 0 && a.Status.StartedAt < e.At.UnixMilli():
+		a.afterExit(goneExit(now), p, now)
+	}
+	a.RemoveAt = time.Time{}
+	a.Failures = 0
+	a.Due = a.StopAt
+}
+
+// restartExcused schedules the next instance without consulting the restart policy.
+func (a *Allocation) restartExcused(reason api.Reason, due time.Time) {
+	a.retire()
+	a.Stage = StagePending
+	a.Due = due
+	a.setStatus(func(s *api.AllocationStatus) {
+		s.Restarts++
+		s.Phase = api.PhasePending
+		s.Failure = api.FailureNone
+		s.Message = reason
+	})
+}
+
+// retryStart repeats a start that the machine has made fail. The key stays the same, so the driver adopts a container
+// that the engine has started after all.
+func (a *Allocation) retryStart(err error, now time.Time) {
+	a.Stage = StagePending
+	a.Due = now.Add(machineRetry)
+	a.setStatus(func(s *api.AllocationStatus) { s.Message = api.NewReason(api.ReasonStartFailed, err) })
+}
+
+// OnOldAddress reports whether the instance must restart to be reachable at the node's address. A one-off job is left
+// alone, because it must not run twice.
+func (a *Allocation) OnOldAddress(p *Policy, address string) bool {
+	return len(a.Ports) > 0 && a.Address != "" && a.Address != address && p != nil && !p.RunsOnce &&
+		(a.Stage == StageRunning || a.Stage == StagePending)
+}
+
+func (e AddressChanged) apply(a *Allocation, _ *Policy, _ time.Time) {
+	a.restartRunning(api.NewReason(api.ReasonAddressChanged, e.To))
+	a.Address = ""
+	a.Due = time.Time{} // Earlier starts may have failed because the old address was gone.
+}

@@ -1,0 +1,79 @@
+package fsm
+
+import "cube/api"
+
+// EnginesLost ends the grace period of nodes whose container engine is down. Until the engine is back, the instances
+// that don't answer are treated like those of a node that is down. Nodes that have recovered meanwhile are skipped.
+type EnginesLost struct{ Nodes []string }
+
+func (b *EnginesLost) apply(s *state, _ string) Result {
+	for _, id := range b.Nodes {
+		n, ok := s.nodes.get(id)
+		if !ok || n.node.Status == api.NodeDown || !n.node.EngineDown() || n.node.EngineLost() {
+			continue
+		}
+		changed := *n.node
+		changed.Disconnection = &api.Disconnection{Since: s.disconnectedSince(n.node), Engine: true}
+		n.node = &changed
+		s.putNode(n)
+		for _, a := range s.liveAllocations(n.handle) {
+			if a.silent() {
+				s.replaceStranded(s.jobs.get(s.names[a.job]), a)
+			}
+		}
+	}
+	return s.done()
+}
+
+// unknown is api.AllocationRow.Unknown.
+func (a *allocation) unknown() bool {
+	return a.failure == api.FailureEngine && a.phase == api.PhaseRunning
+}
+
+// silent reports whether the allocation's engine is down, and its instance doesn't answer or is not running.
+func (a *allocation) silent() bool {
+	return a.failure == api.FailureEngine && a.live() &&
+		(a.phase != api.PhaseRunning || a.health == api.HealthUnhealthy)
+}
+
+// stranded reports whether the allocation is silent, and its node's grace period is over.
+func (t *tables) stranded(a *allocation) bool {
+	if !a.silent() {
+		return false
+	}
+	n, _ := t.nodes.get(t.names[a.node])
+	return n.node.EngineLost()
+}
+
+// replaceStranded marks an allocation as lost unless its task tolerates a disconnect, and evaluates its job.
+func (s *state) replaceStranded(j *job, a allocation) {
+	n, _ := s.nodes.get(s.names[a.node])
+	if !s.keptWhileDisconnected(j, &a) {
+		s.markLost(j, a, whyLost(n.node))
+	}
+	if !s.fullyStopped(j) {
+		s.evaluate(j, api.CauseNodeDown, n.id, nil)
+	}
+}
+
+// updateStranded handles an instance that stops answering, or answers again, after its node's grace period.
+func (s *state) updateStranded(j *job, old, a *allocation) {
+	switch was, is := s.stranded(old), s.stranded(a); {
+	case is && !was:
+		stored, _ := s.allocations.get(a.id)
+		// Mark the node as changed, so that a registration that hasn't seen this loss doesn't make it ready.
+		n, _ := s.nodes.get(s.names[a.node])
+		s.putNode(s.withStatus(n, n.node.Status, n.node.StatusReason))
+		s.replaceStranded(j, stored)
+	case was && !is:
+		s.evaluate(j, api.CauseReconnect, s.names[a.node], nil)
+	}
+}
+
+// whyLost returns why the servers give up on the node's instances.
+func whyLost(n *api.Node) api.Reason {
+	if n.EngineLost() {
+		return api.NewReason(api.ReasonEngineLost, n.Name)
+	}
+	return api.NewReason(api.ReasonNodeDown, n.Name, n.StatusReason)
+}

@@ -1,0 +1,158 @@
+package cubetest
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/internal/memnet"
+)
+
+// runOnFirst starts a cluster whose first node runs one instance of each task. The map holds their extra settings.
+func runOnFirst(t *testing.T, nodes int, tasks map[string]string) *Cluster {
+	c := New(t, 1, nodes)
+	for _, n := range c.Clients[1:] {
+		_ = n.Stop() // It has hardly started.
+	}
+	c.NodesReady(1, 30*time.Second)
+	_, err := c.Up().SetSecret(t.Context(), "password", []byte("hunter22"), api.WriteMeta{})
+	c.Servers[0].check(err)
+	for name, settings := range tasks {
+		c.Submit(fmt.Sprintf("task %q {\ndriver = \"fake\"\n%s\n}", name, settings))
+		c.Runs(name, 1, 10*time.Second)
+	}
+	for _, n := range c.Clients[1:] {
+		n.Start()
+	}
+	c.NodesReady(nodes, 30*time.Second)
+	time.Sleep(15 * time.Second) // until the instances are healthy
+	return c
+}
+
+// awaitJobsOn waits until the node's engine runs exactly one instance of each of the jobs.
+func (c *Cluster) awaitJobsOn(n *Agent, within time.Duration, jobs ...string) {
+	c.t.Helper()
+	c.Eventually(fmt.Sprint(jobs, " on ", n.Name), within, func(context.Context) error {
+		got, want := map[string]int{}, map[string]int{}
+		for _, job := range jobs {
+			want[job] = 1
+		}
+		for _, o := range n.Engine.Owners() {
+			for _, in := range n.Engine.Instances(o) {
+				if in.Running {
+					got[in.Job]++
+				}
+			}
+		}
+		if !maps.Equal(got, want) {
+			return fmt.Errorf("it runs %v", got)
+		}
+		return nil
+	})
+}
+
+func (c *Cluster) wantOutage(nodes, instances int) {
+	c.t.Helper()
+	s, _, err := c.Up().ClusterStatus(c.t.Context(), api.Query{})
+	if err != nil || s.Nodes.Unhealthy != nodes || s.Phases.Unknown != instances {
+		c.t.Fatalf("status = %+v, %v; want %d unhealthy nodes and %d unknown instances", s, err, nodes, instances)
+	}
+}
+
+const writesToVolume = "volume \"data\" {\ndestination = \"/data\"\n}"
+
+func TestDeadEngineFollowsDisconnectRules(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := runOnFirst(t, 2, map[string]string{
+			"web": "", "db": writesToVolume,
+			"spare":   "disconnect {\nlost_after = \"1h\"\n}",
+			"patient": "disconnect {\nlost_after = \"1h\"\nreplace = false\n}",
+			"brief":   "disconnect {\nlost_after = \"1m\"\nreplace = false\n}",
+		})
+		sick, other := c.Clients[0], c.Clients[1]
+		sick.Engine.Crash()
+		time.Sleep(40 * time.Second)
+		c.wantOutage(1, 5)
+		c.awaitJobsOn(other, 0)
+		c.awaitJobsOn(other, 15*time.Second, "web", "spare")
+		c.awaitJobsOn(other, 65*time.Second, "web", "spare", "brief")
+		sick.Engine.Recover()
+		c.awaitJobsOn(sick, 5*time.Second, "db", "patient")
+		time.Sleep(time.Minute)
+		c.awaitJobsOn(sick, 0, "db", "patient")
+		c.awaitJobsOn(other, 0, "web", "spare", "brief")
+		c.wantOutage(0, 0)
+	})
+}
+
+func TestInstanceOutlivesHungEngine(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := runOnFirst(t, 2, map[string]string{"web": ""})
+		sick, other := c.Clients[0], c.Clients[1]
+		sick.Engine.Freeze()
+		time.Sleep(2 * time.Minute)
+		c.wantOutage(1, 1)
+		sick.Crash()
+		sick.Return()
+		time.Sleep(2 * time.Minute)
+		c.wantOutage(1, 1)
+		c.awaitJobsOn(other, 0)
+		for _, o := range sick.Engine.Owners() {
+			for _, in := range sick.Engine.Instances(o) {
+				sick.Engine.Kill(in.Handle.Key.Allocation, driver.Exit{Code: 1})
+			}
+		}
+		c.awaitJobsOn(other, 5*time.Second, "web")
+		sick.Engine.Recover()
+		time.Sleep(10 * time.Second)
+		c.wantOutage(0, 0)
+		c.NodesReady(2, 0)
+		c.awaitJobsOn(sick, 0)
+	})
+}
+
+func TestBriefOrCommonEngineFaultMovesNothing(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := runOnFirst(t, 3, map[string]string{"web": ""})
+		for i, outage := range []time.Duration{10 * time.Second, 5 * time.Minute} {
+			for _, n := range c.Clients[:i+1] {
+				n.Engine.Crash()
+			}
+			time.Sleep(outage)
+			c.Clients[1].Engine.Recover()
+			time.Sleep(20 * time.Second)
+			c.Clients[0].Engine.Recover()
+			c.awaitJobsOn(c.Clients[0], 3*time.Second, "web")
+			c.awaitJobsOn(c.Clients[2], 0)
+			time.Sleep(time.Second)
+		}
+	})
+}
+
+func TestPowerCutWithoutServers(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := runOnFirst(t, 1, map[string]string{
+			"web": "", "db": writesToVolume, "report": `type = "batch"`,
+			"single": "disconnect {\nlost_after = \"1h\"\n}", "api": `env = { PASSWORD = secret("password") }`,
+		})
+		n := c.Clients[0]
+		c.Servers[0].Crash()
+		n.Crash()
+		n.Engine.Crash()
+		n.Engine.Recover()
+		n.Return()
+		c.awaitJobsOn(n, 25*time.Second, "web")
+		time.Sleep(time.Minute)
+		c.awaitJobsOn(n, 0, "web")
+		if got := strings.Count(n.Output(), "instance is waiting for a server"); got != 4 {
+			t.Errorf("the log names %d waiting instances, want 4", got)
+		}
+		c.Servers[0].Return()
+		c.awaitJobsOn(n, time.Minute, "web", "db", "report", "single", "api")
+	})
+}
