@@ -11,6 +11,9 @@ type Quota struct {
 	CPU       *int64 `json:",omitempty"` // thousandths of a core
 	Memory    *int64 `json:",omitempty"` // MiB
 	Instances *int64 `json:",omitempty"`
+	// Stored limits the MiB that the namespace's jobs, secrets and image names take in the state. Unlike the other
+	// limits, it has a default; see StoredLimit.
+	Stored *int64 `json:",omitempty"`
 	// Hosts lists the hosts that new routes may use. "*.example.com" allows all subdomains of example.com, at any
 	// depth.
 	Hosts *[]string `json:",omitempty"`
@@ -22,9 +25,9 @@ const Unlimited = -1
 // CheckChange validates the argument to SetQuota.
 func (q Quota) CheckChange() error {
 	if q == (Quota{}) {
-		return Errorf(CodeInvalid, "a quota must set at least one of CPU, Memory, Instances or Hosts")
+		return Errorf(CodeInvalid, "a quota must set at least one of CPU, Memory, Instances, Stored or Hosts")
 	}
-	for _, limit := range []*int64{q.CPU, q.Memory, q.Instances} {
+	for _, limit := range []*int64{q.CPU, q.Memory, q.Instances, q.Stored} {
 		if limit != nil && *limit < Unlimited {
 			return Errorf(CodeInvalid, "quota limits must be non-negative, or -1 for no limit, got %d", *limit)
 		}
@@ -44,7 +47,19 @@ func (q Quota) With(change Quota) Quota {
 	if removesHostLimit(hosts) {
 		hosts = nil
 	}
-	return Quota{pick(q.CPU, change.CPU), pick(q.Memory, change.Memory), pick(q.Instances, change.Instances), hosts}
+	return Quota{pick(q.CPU, change.CPU), pick(q.Memory, change.Memory), pick(q.Instances, change.Instances),
+		pick(q.Stored, change.Stored), hosts}
+}
+
+// StoredLimit returns how many bytes the namespace with this quota may store.
+func (q Quota) StoredLimit(namespace string) int64 {
+	switch {
+	case q.Stored != nil:
+		return min(*q.Stored, maxResource) << 20
+	case namespace == DefaultNamespace: // A cluster with a single team keeps everything here.
+		return 1 << 30
+	}
+	return 64 << 20 // about a thousand ordinary jobs with ten versions each
 }
 
 // QuotaUsage is the total amount of resources reserved by a set of non-terminal instances. It uses the same units as

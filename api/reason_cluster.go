@@ -17,6 +17,7 @@ const (
 	ReasonLaunchSkipped   ReasonCode = "launch-skipped"    // args: scheduled time (RFC 3339), why it was skipped
 	ReasonNoLeader        ReasonCode = "no-leader"         // The cluster had no leader when the launch was due.
 	ReasonTooManyLaunches ReasonCode = "too-many-launches" // args: number of launched jobs that are not finished
+	ReasonNamespaceFull   ReasonCode = "namespace-full"    // args: namespace
 	ReasonJobExists       ReasonCode = "job-exists"        // args: job that already uses the name
 	ReasonJobStillRuns    ReasonCode = "job-still-runs"    // args: launched job that is still running
 

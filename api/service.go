@@ -1,6 +1,9 @@
 package api
 
-import "net/netip"
+import (
+	"net/netip"
+	"strings"
+)
 
 // Zone is the DNS zone that contains the names of all services.
 const Zone = "cube.internal"
@@ -16,6 +19,14 @@ func JobDomain(job string) string {
 		return name
 	}
 	return name + "." + namespace + ".ns"
+}
+
+// ServiceNamespace returns the namespace of a name that ServiceName has returned.
+func ServiceNamespace(name string) string {
+	if rest, ok := strings.CutSuffix(name, ".ns"); ok {
+		return rest[strings.LastIndexByte(rest, '.')+1:]
+	}
+	return DefaultNamespace
 }
 
 // Service holds the ports and endpoints that a service name resolves to, as seen from one node. Servers derive services

@@ -22,6 +22,9 @@ func (j *Job) Validate() error {
 			return Errorf(CodeInvalid, "job %q: %w", j.Name, in(fmt.Sprintf("task %q", t.Name), err))
 		}
 	}
+	if err := j.validateSize(); err != nil {
+		return Errorf(CodeInvalid, "job %q: %w", j.Name, err)
+	}
 	return nil
 }
 

@@ -24,6 +24,9 @@ there is enough quota. Lowering a limit does not stop running instances.
 
 Limits that you don't specify stay the same. To remove a limit, set it to 'none'.
 
+-stored limits the size of the job versions and secrets that the servers store for the namespace. It is 64MiB by
+default, and 1GiB for the default namespace.
+
 -hosts limits which host names the namespace's routes can use. *.example.com allows all names below example.com. Use
 'any' to remove this limit, or 'none' to allow no routes. Running jobs keep the routes that they already have.`,
 		example: `
@@ -37,6 +40,7 @@ $ cube namespace set shop -hosts 'shop.example.com,*.shop.example.com'`,
 				limitFlag(&change.Memory, parseMemoryLimit, "a size in MiB, GiB or TiB such as 64GiB"))
 			f.Func("instances", "Maximum `number` of instances, or 'none'.",
 				limitFlag(&change.Instances, parseInstanceLimit, "a whole number such as 200"))
+			f.Func("stored", "Maximum `size` of the stored jobs and secrets, or 'default'.", storedFlag(&change.Stored))
 			f.Func("hosts", "Comma-separated host `names` that routes can use, 'any' or 'none'.",
 				hostsFlag(&change.Hosts))
 			read.declareData(f)
@@ -44,7 +48,7 @@ $ cube namespace set shop -hosts 'shop.example.com,*.shop.example.com'`,
 		run: readAndShow(&read, "setting the quota for %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Namespace, error) {
 				if change == (api.Quota{}) {
-					return nil, errors.New("at least one of -cpu, -memory, -instances or -hosts is required")
+					return nil, errors.New("at least one of -cpu, -memory, -instances, -stored or -hosts is required")
 				}
 				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Namespace, error) {
 					return c.SetQuota(ctx, args[0], change, w)
@@ -72,6 +76,19 @@ func hostsFlag(to **[]string) func(string) error {
 			}
 		}
 		*to = &hosts
+		return nil
+	}
+}
+
+func storedFlag(to **int64) func(string) error {
+	return func(text string) error {
+		n, ok := parseMemoryLimit(text)
+		if text == "default" {
+			n = api.Unlimited
+		} else if !ok {
+			return errors.New("must be a size in MiB or GiB such as 256MiB, or default")
+		}
+		*to = &n
 		return nil
 	}
 }

@@ -35,6 +35,8 @@ func printNamespace(s *session, _ format, n *api.Namespace) {
 	b.add("Instances", "%s", instances)
 	b.add("CPU", "%s", cpu)
 	b.add("Memory", "%s", memory)
+	b.add("Stored", "%s of %s", api.FormatMiB((n.StoredBytes+1<<20-1)>>20),
+		api.FormatMiB(n.Quota.StoredLimit(n.Name)>>20))
 	if hosts := n.Quota.Hosts; hosts != nil {
 		b.add("Hosts", "%s", cmp.Or(strings.Join(*hosts, ", "), "none"))
 	}

@@ -156,6 +156,10 @@ func (b *PutImage) apply(s *state, who string) Result {
 			"namespace %s has reached the limit of %d images. Run 'cube image delete' to remove unused images",
 			b.Namespace, maxNamespaceImages))
 	}
+	more := imageBytes(row) + int64(len(b.Name)+len(b.Tag)) - imageBytes(s.Image(KeyOf(row)))
+	if err := s.checkStored(b.Namespace, more); err != nil {
+		return refused(s.index, err)
+	}
 	ref := api.ImageRef{Name: b.Name, Tag: b.Tag}
 	if tag := ref.NameAndTag(); b.Tag != "" && !slices.Contains(row.Tags, tag) {
 		if len(row.Tags) >= maxImageTags {
@@ -168,8 +172,7 @@ func (b *PutImage) apply(s *state, who string) Result {
 		row.Tags = slices.Concat(row.Tags, []string{tag})
 		slices.Sort(row.Tags)
 	}
-	s.images.Set(row)
-	s.touch(WatchKey{Table: TableImages})
+	s.putImage(row)
 	return s.done()
 }
 
@@ -202,12 +205,18 @@ func (*ExpireImages) apply(s *state, _ string) Result {
 func (s *state) untagImage(i *api.Image, tag string) {
 	row := *i
 	row.Tags = slices.DeleteFunc(slices.Clone(i.Tags), func(t string) bool { return t == tag })
-	s.images.Set(&row)
+	s.putImage(&row)
+}
+
+func (s *state) putImage(i *api.Image) {
+	old, _ := s.images.Set(i)
+	s.stored.add(i.Namespace, imageBytes(i)-imageBytes(old))
 	s.touch(WatchKey{Table: TableImages})
 }
 
 func (s *state) dropImage(i *api.Image) {
 	s.images.Delete(i)
+	s.stored.add(i.Namespace, -imageBytes(i))
 	s.deleted[TableImages] = s.index
 	s.touch(WatchKey{Table: TableImages})
 }

@@ -92,6 +92,12 @@ func (c *checker) quotas() {
 	}
 }
 
+// storedBytes checks each namespace's running total against its rows.
+func (c *checker) storedBytes() {
+	got, want := c.s.stored.Items(), c.s.countStored().Items()
+	c.that(slices.Equal(got, want), "the namespaces store %v bytes, want %v", got, want)
+}
+
 // routes checks that the route index matches the jobs, and that no claims conflict.
 func (c *checker) routes() {
 	var want []routeRow
@@ -120,6 +126,7 @@ func Check(s *Snapshot) []error {
 	c.volumes()
 	c.jobRows()
 	c.quotas()
+	c.storedBytes()
 	c.routes()
 	c.evaluations()
 	c.requests()

@@ -90,6 +90,7 @@ func (t *tables) isJob(name string) bool { return t.currentJob(name) != nil }
 func (t *tables) currentJob(name string) *api.Job { return t.jobs.get(name).current() }
 
 func (s *state) putJob(j *job) {
+	s.stored.add(api.NamespaceOf(j.name), j.bytes()-s.jobs.get(j.name).bytes())
 	s.jobs.rows.Set(j)
 	s.touch(WatchKey{Table: TableJobs, Key: j.name})
 	s.updateSystemJobs(j)

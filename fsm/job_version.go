@@ -11,6 +11,7 @@ import (
 // version holds a job version along with per-task metadata.
 type version struct {
 	job      *api.Job
+	bytes    int64    // see rowBytes
 	handles  []uint32 // task name handles, in the same order as job.Tasks
 	lineages []uint64 // for each task, the version in which it last changed; see newVersion
 }
@@ -50,6 +51,7 @@ func (v *version) task(handle uint32) int {
 // stopped batch job expects it to run from scratch.
 func (s *state) newVersion(j *api.Job, before *job) version {
 	v := version{job: j, handles: make([]uint32, len(j.Tasks)), lineages: make([]uint64, len(j.Tasks))}
+	v.bytes = rowBytes(j)
 	old := before.current()
 	for i, t := range j.Tasks {
 		v.handles[i], v.lineages[i] = s.intern(t.Name), j.Version
@@ -68,6 +70,7 @@ func (s *state) replaceVersion(row *job, pos int, v *api.Job) *job {
 	next := *row
 	next.versions = slices.Clone(row.versions)
 	next.versions[pos].job = v
+	next.versions[pos].bytes = rowBytes(v)
 	s.putJob(&next)
 	return &next
 }
@@ -174,6 +177,7 @@ func (s *state) restoreVersion(r *reader, name string) version {
 	if r.Err != nil {
 		return v
 	}
+	v.bytes = rowBytes(v.job)
 	for _, t := range v.job.Tasks {
 		h, ok := s.handles[t.Name]
 		if !ok {

@@ -18,7 +18,7 @@ func (b *LaunchJob) apply(s *state, who string) Result {
 	if b.Console != nil {
 		return s.openConsole(parent, b.Console, who)
 	}
-	jobs := launch.Jobs{Exists: s.isJob, Finished: s.finished, Job: s.currentJob}
+	jobs := launch.Jobs{Exists: s.isJob, Finished: s.finished, Job: s.currentJob, NoRoom: s.checkStoredRun(parent)}
 	if b.Dispatch != nil {
 		return s.dispatchJob(b, parent, jobs, who)
 	}

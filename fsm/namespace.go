@@ -27,6 +27,7 @@ func (s *Snapshot) Namespace(name string) *api.Namespace { return s.namespace(na
 
 func (t *tables) namespace(name string) *api.Namespace {
 	n := &api.Namespace{Name: name}
+	n.StoredBytes = t.stored.of(name)
 	if row, ok := t.quotas.get(name); ok {
 		n.Quota = row.Quota
 	}

@@ -48,6 +48,9 @@ func (s *state) openConsole(parent *api.Job, r *api.ConsoleRequest, who string) 
 	if err != nil {
 		return refused(s.index, err)
 	}
+	if err := s.checkStoredRun(parent); err != nil {
+		return refused(s.index, err)
+	}
 	child := parent.ConsoleJob(t, r)
 	child.SubmittedBy = who
 	// Only a crashing instance has to make way. A run of a periodic or parameterized job never does, because it gives

@@ -58,6 +58,9 @@ func (b *RegisterJobs) apply(s *state, who string) Result {
 			return refused(s.index, err)
 		}
 	}
+	if err := s.CheckStoredJobs(pinned...); err != nil {
+		return refused(s.index, err)
+	}
 	r := s.done()
 	for _, j := range pinned {
 		r.Registered = append(r.Registered, s.registerJob(j, registration{cause: api.CauseRegister, who: who}))

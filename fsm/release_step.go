@@ -63,8 +63,8 @@ func (s *state) stopReleases(job string, failed bool) {
 }
 
 // retriesRelease reports whether an unchanged job gets a new version, so that its release step runs again.
-func (s *state) retriesRelease(j *api.Job) bool {
-	return j.RetriesRelease(s.deployments.Newest(j.Name))
+func (t *tables) retriesRelease(j *api.Job) bool {
+	return j.RetriesRelease(t.deployments.Newest(j.Name))
 }
 
 // pendingReleases returns the tasks of a new version that have to wait for their release step. A revert restores a

@@ -35,6 +35,9 @@ func (b *RestartJob) apply(s *state, who string) Result {
 		return refused(s.index, api.Errorf(api.CodeConflict, "the selected instances of job %.80q have completed. "+
 			"Once the whole job is complete, 'cube task restart %s' runs it again", row.name, row.name))
 	}
+	if err := s.checkStoredCopy(row.name, row.versions[0].bytes); err != nil {
+		return refused(s.index, err)
+	}
 	spec := *old
 	spec.Restarted, spec.Origin = old.Restart(b.Task, slots, row.next, b.KeepData...)
 	spec.SubmittedBy = who

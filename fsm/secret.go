@@ -84,7 +84,8 @@ func (s *Snapshot) VersionsHoldingOtherSecrets(name string) (out []*api.Job) {
 }
 
 func (s *state) putSecret(c *Secret) {
-	s.secrets.Set(c)
+	old, _ := s.secrets.Set(c)
+	s.stored.add(api.NamespaceOf(c.Name), c.bytes()-old.bytes())
 	s.touch(WatchKey{Table: TableSecrets})
 }
 
@@ -132,6 +133,7 @@ func (s *state) setSecret(name string, v SecretVersion) Result {
 		c = &Secret{Name: name}
 	}
 	users, pinned := s.secretUsers(name)
+	before := c
 	changed := len(c.Versions) == 0 || !bytes.Equal(c.Versions[0].Sealed, v.Sealed)
 	if changed {
 		v.Version = c.Last + 1
@@ -143,8 +145,11 @@ func (s *state) setSecret(name string, v SecretVersion) Result {
 			}
 		}
 		c = &Secret{Name: name, Last: v.Version, Versions: kept}
-		s.putSecret(c)
-	} else if len(c.RolledBack) > 0 {
+	}
+	if err := s.checkStoredSecret(before, c, users); err != nil {
+		return refused(s.index, err)
+	}
+	if changed || len(c.RolledBack) > 0 {
 		s.putSecret(&Secret{Name: name, Last: c.Last, Versions: c.Versions})
 	}
 	r := s.done()

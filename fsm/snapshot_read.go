@@ -298,6 +298,7 @@ func (s *state) recountAll() {
 	}
 	s.recountSurplus()
 	s.recountQuotas()
+	s.stored = s.countStored()
 }
 
 func (s *state) recountSurplus() {

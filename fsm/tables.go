@@ -30,6 +30,7 @@ type tables struct {
 	volumes     volumeTables
 	trust       trustTables
 	quotas      quotaTable
+	stored      storedTable
 	routes      rowtree.Tree[routeRow]
 	secrets     rowtree.Dense[*Secret]
 	images      rowtree.Dense[*api.Image]
@@ -90,6 +91,10 @@ var schema = []tableSchema{
 		section: 5,
 		persist: (*tables).persistJobs,
 		restore: (*loader).restoreJob,
+	},
+	{ // The stored bytes are derived from the jobs, secrets and images.
+		create:  func(t *tables) { t.stored = newStoredTable() },
+		isolate: func(c, t *tables) { c.stored.Tree = t.stored.Copy() },
 	},
 	{ // The routes are derived from the jobs.
 		create:  func(t *tables) { t.routes = newRoutes() },

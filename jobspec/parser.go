@@ -17,6 +17,8 @@ const (
 	// maxStoredSource limits the combined size of the source stored with a file's jobs, because they must all fit in
 	// one Raft log entry.
 	maxStoredSource = 4 << 20
+	// maxFileJobBytes limits the combined size of the jobs themselves, for the same reason.
+	maxFileJobBytes = 4 * api.MaxJobBytes
 )
 
 // parser holds the state for parsing a single file. It cannot be reused.
@@ -131,9 +133,21 @@ func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
 			"the file is too large for %d jobs, because each job stores a full copy; split it into "+
 				"smaller files", len(jobs))
 	}
+	p.checkTotalSize(jobs)
 	for _, j := range jobs {
 		j.Source = new(*source)
 		j.Source.Builds = p.builds[j]
 	}
 	return jobs
+}
+
+func (p *parser) checkTotalSize(jobs []*api.Job) {
+	var size int64
+	for _, j := range jobs {
+		size += j.SpecSize()
+	}
+	if size > maxFileJobBytes {
+		p.addf(hcl.Range{Start: hcl.InitialPos}, "the file's jobs take %s, but the limit is %s; split it into "+
+			"smaller files", api.FormatBytes(size), api.FormatBytes(maxFileJobBytes))
+	}
 }

@@ -16,6 +16,7 @@ var clusterTexts = map[api.ReasonCode]string{
 	api.ReasonMetadata:        "metadata: {1}",
 	api.ReasonNoLeader:        "the cluster had no leader",
 	api.ReasonTooManyLaunches: "{1} earlier runs have not finished",
+	api.ReasonNamespaceFull:   "namespace {1} has reached its limit of stored data",
 	api.ReasonJobExists:       "job {1} already exists",
 	api.ReasonJobStillRuns:    "{1} is still running",
 

@@ -1,6 +1,8 @@
 package launch
 
 import (
+	"cmp"
+
 	"cube/api"
 )
 
@@ -21,7 +23,7 @@ func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who
 	if d.Existing, err = t.findByRequest(parent.Name, r, jobs); err != nil || d.Existing != nil {
 		return d, err
 	}
-	if err := parent.CheckDispatch(r); err != nil {
+	if err := cmp.Or(parent.CheckDispatch(r), jobs.NoRoom); err != nil {
 		return d, err
 	}
 	if p := parent.Periodic; p != nil && p.ProhibitOverlap {

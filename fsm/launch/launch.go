@@ -25,6 +25,7 @@ type Jobs struct {
 	// Finished reports whether the job has no live allocations and nothing left to schedule.
 	Finished func(name string) bool
 	Job      func(name string) *api.Job // Job returns the current version of the job.
+	NoRoom   error                      // NoRoom is set if the namespace can't store another run.
 }
 
 // CheckDue returns an error unless the scheduled launch is due. Launch times must be strictly increasing, which guards
@@ -57,6 +58,8 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 		note = api.NewReason(api.ReasonNoLeader)
 	case o.Full:
 		note = api.NewReason(api.ReasonTooManyLaunches, api.MaxUnfinished)
+	case jobs.NoRoom != nil:
+		note = api.NewReason(api.ReasonNamespaceFull, parent.Namespace())
 	}
 	after := *parent
 	after.Launched = &api.Launched{Time: due, Note: note}

@@ -103,12 +103,16 @@ func describeQuota(change api.Quota) string {
 		}
 		return *n
 	}
+	stored := limit(change.Stored)
+	if stored == "none" {
+		stored = "default"
+	}
 	hosts := ""
 	if change.Hosts != nil {
 		hosts = "[" + api.Shorten(strings.Join(*change.Hosts, ","), api.MaxReason) + "]"
 	}
 	return Fields("millicores", limit(change.CPU), "memory_mib", limit(change.Memory),
-		"instances", limit(change.Instances), "hosts", hosts)
+		"instances", limit(change.Instances), "stored_mib", stored, "hosts", hosts)
 }
 
 // Fields formats pairs of keys and values as key=value. It omits empty values.

@@ -31,6 +31,9 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 			if err := s.asStored(snapshot, jobs); err != nil {
 				return nil, err
 			}
+			if err := snapshot.CheckStoredJobs(jobs...); err != nil {
+				return nil, err
+			}
 			f := whatif.Plan(snapshot, jobs, o)
 			forecastReleases(f, snapshot, jobs)
 			wording.PlainForecast(f)

@@ -1,0 +1,138 @@
+package fsm
+
+import (
+	"cube/api"
+	"cube/fsm/rowtree"
+)
+
+// rowOverhead is charged for each job version, secret and image. It stands for the rows that come with them, such as
+// evaluations and deployments, and bounds their number.
+const rowOverhead = 2 << 10
+
+// storedTable has the bytes that each namespace stores. It is derived from the jobs, secrets and images. A namespace
+// that stores nothing has no row.
+type storedTable struct{ rowtree.Tree[storedRow] }
+
+type storedRow struct {
+	namespace string
+	bytes     int64
+}
+
+func newStoredTable() storedTable {
+	return storedTable{rowtree.New(func(a, b *storedRow) bool { return a.namespace < b.namespace })}
+}
+
+func (t storedTable) of(namespace string) int64 {
+	row, _ := t.Get(storedRow{namespace: namespace})
+	return row.bytes
+}
+
+// add adds n, which may be negative, to a namespace's bytes.
+func (t storedTable) add(namespace string, n int64) {
+	if row := (storedRow{namespace, t.of(namespace) + n}); row.bytes == 0 {
+		t.Delete(row)
+	} else {
+		t.Set(row)
+	}
+}
+
+func rowBytes(row any) int64 { return rowOverhead + api.StoredSize(row) }
+
+func (j *job) bytes() (n int64) {
+	if j != nil {
+		for i := range j.versions {
+			n += j.versions[i].bytes
+		}
+	}
+	return n
+}
+
+func (c *Secret) bytes() int64 {
+	if c == nil || len(c.Versions) == 0 {
+		return 0
+	}
+	return rowBytes(c)
+}
+
+func imageBytes(i *api.Image) int64 {
+	if i == nil {
+		return 0
+	}
+	return rowBytes(i)
+}
+
+// checkStored returns an error unless the namespace may store n more bytes.
+func (t *tables) checkStored(namespace string, n int64) error {
+	return t.checkStoredWithin(namespace, n, t.storedLimit(namespace))
+}
+
+// checkStoredCopy is like checkStored, for a command that copies a version of the named job. Copies may exceed the
+// limit by a quarter, so that a full namespace can still roll back, restart and launch its jobs.
+func (t *tables) checkStoredCopy(job string, n int64) error {
+	namespace := api.NamespaceOf(job)
+	return t.checkStoredWithin(namespace, n, t.storedLimit(namespace)/4*5)
+}
+
+func (t *tables) checkStoredRun(parent *api.Job) error {
+	return t.checkStoredCopy(parent.Name, rowOverhead+parent.SpecSize())
+}
+
+func (t *tables) storedLimit(namespace string) int64 {
+	row, _ := t.quotas.get(namespace)
+	return row.Quota.StoredLimit(namespace)
+}
+
+func (t *tables) checkStoredWithin(namespace string, n, limit int64) error {
+	used := t.stored.of(namespace)
+	if n <= 0 || used+n <= limit {
+		return nil
+	}
+	return api.Errorf(api.CodeTooLarge, "namespace %[1]s stores %[2]s of %[3]s on the servers, and needs %[4]s more. "+
+		"Purge old jobs, delete unused secrets, or raise the limit with 'cube namespace set %[1]s -stored'",
+		namespace, api.FormatBytes(used), api.FormatBytes(t.storedLimit(namespace)), api.FormatBytes(n))
+}
+
+// CheckStoredJobs returns a CodeTooLarge error if the jobs' namespaces have no room for the versions that a submission
+// would add. The jobs' secrets must be pinned.
+func (t *tables) CheckStoredJobs(jobs ...*api.Job) error {
+	added := map[string]int64{}
+	for _, j := range jobs {
+		if old := t.currentJob(j.Name); old != nil && !old.Stopped && api.SpecEqual(old, j) && !t.retriesRelease(old) {
+			continue
+		}
+		added[j.Namespace()] += rowBytes(j)
+		if err := t.checkStored(j.Namespace(), added[j.Namespace()]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkStoredSecret returns an error unless there is room for next, and for the job versions that roll it out.
+func (t *tables) checkStoredSecret(old, next *Secret, users []*job) error {
+	n := next.bytes() - old.bytes()
+	if len(old.Versions) == 0 {
+		if err := t.checkStored(api.NamespaceOf(next.Name), n); err != nil {
+			return err
+		}
+	}
+	for _, row := range users {
+		if rotated(row.current(), next) != nil {
+			n += row.versions[0].bytes
+		}
+	}
+	return t.checkStoredCopy(next.Name, n) // A full namespace must be able to replace a leaked password.
+}
+
+// countStored computes the table from scratch.
+func (t *tables) countStored() storedTable {
+	stored := newStoredTable()
+	add := func(namespace string, n int64) bool {
+		stored.add(namespace, n)
+		return true
+	}
+	t.jobs.rows.Scan(func(j *job) bool { return add(api.NamespaceOf(j.name), j.bytes()) })
+	t.secrets.Scan(func(c *Secret) bool { return add(api.NamespaceOf(c.Name), c.bytes()) })
+	t.images.Scan(func(i *api.Image) bool { return add(i.Namespace, imageBytes(i)) })
+	return stored
+}
