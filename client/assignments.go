@@ -41,11 +41,13 @@ func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 	defer cancel()
 	s.mu.Lock()
 	from, epoch, seen := s.pollIndex, s.cluster.Epoch, s.cluster.Index
+	next := s.pollNext
 	resynced := false
 	s.cancelPoll = func() { resynced = true; cancel() }
 	s.mu.Unlock()
 	resp, err := s.conn.Poll(call, &rpc.PollRequest{
-		Node: s.c.id, Incarnation: s.c.incarnation, Epoch: epoch, Index: from, Seen: seen, Load: s.c.load()})
+		Node: s.c.id, Incarnation: s.c.incarnation, Epoch: epoch, Index: from, Next: next, Seen: seen,
+		Load: s.c.load()})
 	s.mu.Lock()
 	s.cancelPoll = nil
 	s.mu.Unlock()
@@ -84,7 +86,7 @@ func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 func (s *session) applyPoll(resp *rpc.PollAnswer, from uint64) {
 	s.mu.Lock()
 	if s.pollIndex == from { // Don't overwrite the index if it was reset while the request was in flight.
-		s.pollIndex = resp.Index
+		s.pollIndex, s.pollNext = resp.Index, resp.Next
 	}
 	servers := s.cluster.Servers
 	s.avoid = resp.Avoid

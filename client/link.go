@@ -40,6 +40,7 @@ type link struct {
 	mu             sync.Mutex // guards the fields below
 	cluster        clusterState
 	pollIndex      uint64    // index for the next poll
+	pollNext       api.ID    // see rpc.PollAnswer.Next
 	registered     bool      // true if the node has registered since the agent started
 	tableCurrent   bool      // true if the routing table's index is valid for the servers' current state
 	lastMove       time.Time // when the node last followed a redirect to another server

@@ -27,6 +27,9 @@ const (
 	// then spread.
 	redirectAfter = sessions.OffloadDelay + 3*time.Second
 	redirectOver  = 10 * time.Second
+	// maxAnswerBytes is the size at which an answer ends, and leaves the other changes to the next poll. It is far
+	// below the size of a frame, and holds up the node's other calls only briefly.
+	maxAnswerBytes = 4 << 20
 )
 
 // poll holds the deadlines for a single poll request.
@@ -158,7 +161,12 @@ func (s *Service) buildPollResponse(snapshot *fsm.Snapshot, r *rpc.PollRequest, 
 		version uint64
 	}
 	specs := make(map[version]bool)
+	size := 0
 	for row := range cursor.Advance(snapshot, r) {
+		if size >= maxAnswerBytes {
+			resp.Index, resp.Next = row.ModifyIndex, row.ID
+			break
+		}
 		assignment := api.Assignment{
 			ID: row.ID, Job: row.Job, Version: row.Version, Task: row.Task, Slot: row.Slot, Desired: row.Desired,
 			SkipShutdownDelay: row.SkipShutdownDelay,
@@ -169,6 +177,7 @@ func (s *Service) buildPollResponse(snapshot *fsm.Snapshot, r *rpc.PollRequest, 
 		assignPrevious(snapshot, row, &assignment)
 		assignment.HadVolumes = hadVolumes(snapshot, row)
 		resp.Assignments = append(resp.Assignments, assignment)
+		size += assignmentBytes(&assignment)
 		if v := (version{row.Job, row.Version}); row.Desired == api.DesiredRun && !specs[v] {
 			specs[v] = true
 			spec, err := s.specs.get(snapshot, row.Job, row.Version)
@@ -176,9 +185,15 @@ func (s *Service) buildPollResponse(snapshot *fsm.Snapshot, r *rpc.PollRequest, 
 				return nil, err
 			}
 			resp.Specs = append(resp.Specs, spec)
+			size += len(spec.Body)
 		}
 	}
 	return resp, nil
+}
+
+// assignmentBytes estimates the encoded size of an assignment whose names are long.
+func assignmentBytes(a *api.Assignment) int {
+	return 128 * (2 + len(a.Ports) + len(a.Devices) + len(a.Previous) + len(a.HadVolumes))
 }
 
 // hadVolumes returns the allocation's volumes that its node must not create, because it has reported them before.

@@ -25,6 +25,7 @@ type Cursor struct {
 	incarnation uint64
 	epoch       uint32
 	index       uint64              // index expected in the node's next poll
+	resume      api.ID              // rpc.PollRequest.Next expected in that poll
 	scanned     uint64              // All changes up to this index have either been sent or don't need to be.
 	received    map[api.ID]received // nil until loaded
 }
@@ -49,13 +50,21 @@ func (c *Cursors) Take(r *rpc.PollRequest) *Cursor {
 	if n == nil || n.incarnation != r.Incarnation {
 		n = &Cursor{incarnation: r.Incarnation}
 	}
-	if n.received == nil || n.epoch != r.Epoch || n.index != r.Index || r.Index == 0 {
+	if n.received == nil || n.epoch != r.Epoch || n.index != r.Index || n.resume != r.Next || r.Index == 0 {
 		n.epoch = r.Epoch
-		n.index = r.Index
-		n.scanned = r.Index
+		n.moveTo(r.Index, r.Next)
 		n.received = nil
 	}
 	return n
+}
+
+// moveTo sets the position; see rpc.PollAnswer.Next.
+func (n *Cursor) moveTo(index uint64, next api.ID) {
+	n.index, n.resume = index, next
+	n.scanned = index
+	if next != 0 && index > 0 {
+		n.scanned--
+	}
 }
 
 // Put stores a cursor for the node's next poll.
@@ -85,7 +94,7 @@ func (n *Cursor) load(snapshot *fsm.Snapshot, r *rpc.PollRequest) {
 		return
 	}
 	for row := range snapshot.NodeRows(r.Node, 0) {
-		if row.ModifyIndex <= r.Index {
+		if row.ModifyIndex < r.Index || row.ModifyIndex == r.Index && (r.Next == 0 || row.ID < r.Next) {
 			n.received[row.ID] = received{row.Version, row.Desired, row.SkipShutdownDelay}
 		}
 	}
@@ -114,7 +123,8 @@ func (n *Cursor) changed(row *api.AllocationRow) bool {
 	return !ok || known != received{row.Version, row.Desired, row.SkipShutdownDelay}
 }
 
-// Advance returns the changed allocations and records that the node has received them.
+// Advance returns the changed allocations and records that the node has received them. If the caller stops at a
+// row, that row is the first of the next poll.
 func (n *Cursor) Advance(snapshot *fsm.Snapshot, r *rpc.PollRequest) iter.Seq[*api.AllocationRow] {
 	return func(yield func(*api.AllocationRow) bool) {
 		n.load(snapshot, r)
@@ -122,15 +132,12 @@ func (n *Cursor) Advance(snapshot *fsm.Snapshot, r *rpc.PollRequest) iter.Seq[*a
 			if !n.changed(&row) {
 				continue
 			}
-			n.received[row.ID] = received{row.Version, row.Desired, row.SkipShutdownDelay}
 			if !yield(&row) {
-				// The caller stopped early, so the node won't receive all changes. Force the cursor to be reloaded on
-				// the next poll.
-				n.received = nil
+				n.moveTo(row.ModifyIndex, row.ID)
 				return
 			}
+			n.received[row.ID] = received{row.Version, row.Desired, row.SkipShutdownDelay}
 		}
-		n.scanned = snapshot.Index()
-		n.index = snapshot.Index()
+		n.moveTo(snapshot.Index(), 0)
 	}
 }

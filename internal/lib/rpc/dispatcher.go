@@ -75,6 +75,7 @@ type PollRequest struct {
 	Incarnation uint64
 	Epoch       uint32
 	Index       uint64 // If Index is 0, all of the node's non-terminal allocations are returned.
+	Next        api.ID // Next of the answer that Index came from; ignored if Index is 0
 	Seen        uint64 // latest index seen by the node, if greater than Index
 	Load        *api.NodeLoad
 }
@@ -83,8 +84,11 @@ type PollRequest struct {
 // the node's epoch, the node must re-register before continuing. A node must never stop an allocation just because it
 // is missing from a response.
 type PollAnswer struct {
-	Epoch       uint32
-	Index       uint64
+	Epoch uint32
+	Index uint64
+	// Next is set if the changes didn't fit in one answer. Of the allocations that changed at Index, those from this ID
+	// on are still to come.
+	Next        api.ID
 	Register    bool // the node must register before it can receive assignments
 	Assignments []api.Assignment
 	Specs       []JobSpec // job specs for the instances that should be running

@@ -11,6 +11,7 @@ func encodePollRequest(p *PollRequest) []byte {
 	w.Uvarint(p.Incarnation)
 	w.Uvarint(uint64(p.Epoch))
 	w.Uvarint(p.Index)
+	w.Uvarint(uint64(p.Next))
 	w.Uvarint(p.Seen)
 	w.load(p.Load)
 	return w.B
@@ -19,7 +20,8 @@ func encodePollRequest(p *PollRequest) []byte {
 func decodePollRequest(b []byte) (*PollRequest, error) {
 	r, p := newLayoutReader(b), new(PollRequest)
 	p.Node, p.Incarnation, p.Epoch = r.String(), r.Uvarint(), r.Uvarint32()
-	p.Index, p.Seen, p.Load = r.Uvarint(), r.Uvarint(), r.load()
+	p.Index, p.Next = r.Uvarint(), api.ID(r.Uvarint())
+	p.Seen, p.Load = r.Uvarint(), r.load()
 	return p, r.done()
 }
 
@@ -31,6 +33,7 @@ func encodePollAnswer(p *PollAnswer) []byte {
 	w := newLayoutWriter(size)
 	w.Uvarint(uint64(p.Epoch))
 	w.Uvarint(p.Index)
+	w.Uvarint(uint64(p.Next))
 	w.Bool(p.Register)
 	w.Bool(p.NoLeader)
 	w.Float(p.Excess)
@@ -49,7 +52,7 @@ func encodePollAnswer(p *PollAnswer) []byte {
 
 func decodePollAnswer(b []byte) (*PollAnswer, error) {
 	r, p := newLayoutReader(b), new(PollAnswer)
-	p.Epoch, p.Index = r.Uvarint32(), r.Uvarint()
+	p.Epoch, p.Index, p.Next = r.Uvarint32(), r.Uvarint(), api.ID(r.Uvarint())
 	p.Register, p.NoLeader, p.Excess, p.Redirect, p.Servers = r.Bool(), r.Bool(), r.Float(), r.Bool(), r.strings()
 	p.Avoid = r.String()
 	p.Specs = wire.Slice[JobSpec](r.Count(3))
