@@ -80,8 +80,6 @@ func New(cfg Config) (*Client, error) {
 	c.outages = map[string]api.DriverInfo{}
 	c.started = make(chan struct{})
 	c.shipping.target = cfg.Logs
-	c.streams.execSlots = make(chan struct{}, maxExecs)
-	c.streams.sendSlots = make(chan struct{}, maxTransfers)
 	if err := c.open(); err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/client/dirtree"
 	"cube/client/driver"
 	"cube/client/migrate"
 	"cube/internal/lib/atomicfile"
@@ -100,7 +101,7 @@ func (d *dataDir) sweep(keep map[string]bool, now time.Time) (removed int, err e
 		if keep[e.Name()] || statErr != nil || now.Sub(info.ModTime()) < time.Minute {
 			continue
 		}
-		if e := os.RemoveAll(d.allocation(e.Name())); e != nil {
+		if e := dirtree.Remove(d.allocation(e.Name())); e != nil {
 			err = errors.Join(err, e)
 			continue
 		}

@@ -92,7 +92,7 @@ func (r *runner) call(a, m *instance.Allocation, p *instance.Policy, now time.Ti
 			return false
 		}
 	}
-	if !d.gate(do).enter(m) {
+	if !enter(d.gate(do), m) {
 		return false // the gate is full, so m has been queued
 	}
 	switch do {

@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/api/attach"
 	"cube/client/driver"
+	"cube/internal/lib/share"
 )
 
 // maxExecs limits the number of concurrent exec sessions on a node. Each one uses a few hundred KiB of memory and
@@ -19,14 +20,15 @@ const maxExecs = 64
 // streams tracks the exec commands and data transfers running over the current session. Closing the session would
 // interrupt them.
 type streams struct {
-	execSlots chan struct{}  // semaphore for exec sessions
-	sendSlots chan struct{}  // semaphore for outgoing transfers
+	execs     share.Pool     // exec sessions, by namespace
+	sends     share.Pool     // outgoing transfers, by namespace
+	logBytes  share.Pool     // see transcript.WithBudget
 	transfers atomic.Int32   // data transfers in either direction
 	running   sync.WaitGroup // tracks the goroutines for exec sessions and outgoing transfers
 }
 
 // active reports whether any stream is open. The node won't switch servers voluntarily while this is the case.
-func (s *streams) active() bool { return len(s.execSlots) > 0 || s.transfers.Load() > 0 }
+func (s *streams) active() bool { return s.execs.Total() > 0 || s.transfers.Load() > 0 }
 
 // Exec runs a command in an instance on this node; see api.Allocations.
 func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest) (io.ReadWriteCloser, error) {
@@ -34,9 +36,10 @@ func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest)
 		return nil, err
 	}
 	if r.Fresh {
-		return c.serveExec(ctx, &r, func(ctx context.Context, request *driver.ExecRequest) (int, error) {
-			return c.runConsole(ctx, allocation, request)
-		})
+		return c.serveExec(ctx, c.holderOf(ctx, allocation), &r,
+			func(ctx context.Context, request *driver.ExecRequest) (int, error) {
+				return c.runConsole(ctx, allocation, request)
+			})
 	}
 	v, err := c.runner.view(ctx, allocation, r.Part)
 	switch {
@@ -51,24 +54,22 @@ func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest)
 	case v.instance == driver.Handle{}:
 		return nil, api.Errorf(api.CodeConflict, "allocation %.8s is not running on node %s", v.id, c.cfg.Name)
 	}
-	return c.serveExec(ctx, &r, func(ctx context.Context, request *driver.ExecRequest) (int, error) {
+	return c.serveExec(ctx, v.namespace, &r, func(ctx context.Context, request *driver.ExecRequest) (int, error) {
 		return v.driver.Exec(ctx, v.instance, request)
 	})
 }
 
 // serveExec starts a session in which run executes the command, and returns the user's end of it.
-func (c *Client) serveExec(ctx context.Context, r *api.ExecRequest,
+func (c *Client) serveExec(ctx context.Context, namespace string, r *api.ExecRequest,
 	run func(context.Context, *driver.ExecRequest) (int, error)) (io.ReadWriteCloser, error) {
-	select {
-	case c.streams.execSlots <- struct{}{}:
-	default:
+	if !c.streams.execs.Take(namespace, 1, share.Soft(maxExecs)) {
 		return nil, api.Errorf(api.CodeBusy,
 			"node %s has reached its limit of %d 'cube task exec' sessions: close one and try again",
 			c.cfg.Name, maxExecs)
 	}
 	remote, local := net.Pipe()
 	c.streams.running.Go(func() {
-		defer func() { <-c.streams.execSlots }()
+		defer c.streams.execs.Release(namespace, 1)
 		attach.Serve(ctx, local, func(ctx context.Context, command *attach.Command) (int, error) {
 			return run(ctx, execRequest(r, command))
 		})

@@ -5,83 +5,101 @@ import (
 
 	"cube/api"
 	"cube/client/instance"
+	"cube/internal/lib/share"
 )
 
 // maxStops limits the number of concurrent stops and removals per driver. It is set high so that a few slow calls don't
 // block the rest.
 const maxStops = 64
 
-// gate limits concurrency for one kind of operation. Once the limit is reached, further allocations are queued.
-// However, each namespace can always use an eighth of the limit, so that slow operations in one namespace don't block
-// the others.
-type gate struct {
+// gate limits concurrency for one kind of operation, and queues the requests that exceed their namespace's share; see
+// share.Soft. It doesn't use a share.Pool, because the runner must not block.
+type gate[T any] struct {
 	limit    int
 	inFlight int
-	shares   []*gateShare // stays short because idle shares are dropped whenever a share is added
+	shares   []*gateShare[T] // stays short because idle shares are dropped whenever a share is added
 }
 
 // gateShare tracks one namespace's use of a gate.
-type gateShare struct {
+type gateShare[T any] struct {
 	namespace string
 	inFlight  int
-	queue     []api.ID
+	queue     []T
 }
 
-func (g *gate) shareOf(job string) *gateShare {
+func (g *gate[T]) shareOf(job string) *gateShare[T] {
 	namespace := api.NamespaceOf(job)
 	for _, s := range g.shares {
 		if s.namespace == namespace {
 			return s
 		}
 	}
-	s := &gateShare{namespace: namespace}
-	g.shares = append(slices.DeleteFunc(g.shares, (*gateShare).idle), s)
+	s := &gateShare[T]{namespace: namespace}
+	g.shares = append(slices.DeleteFunc(g.shares, (*gateShare[T]).idle), s)
 	return s
 }
 
-func (s *gateShare) idle() bool { return s.inFlight == 0 && len(s.queue) == 0 }
+func (s *gateShare[T]) idle() bool { return s.inFlight == 0 && len(s.queue) == 0 }
 
-func (g *gate) hasRoom(s *gateShare) bool {
-	return g.inFlight < g.limit || s.inFlight < max(1, g.limit/8)
+func (g *gate[T]) hasRoom(s *gateShare[T]) bool {
+	return share.Soft(int64(g.limit))(int64(s.inFlight), int64(g.inFlight), 1)
 }
 
-// next returns the waiting namespace with the fewest operations in flight, or nil if none can proceed.
-func (g *gate) next() (best *gateShare) {
+// take begins an operation if the job's namespace has room, in which case the caller must call leave when it is done.
+func (g *gate[T]) take(job string) bool {
+	s := g.shareOf(job)
+	if !g.hasRoom(s) {
+		return false
+	}
+	s.inFlight++
+	g.inFlight++
+	return true
+}
+
+func (g *gate[T]) leave(job string) {
+	g.shareOf(job).inFlight--
+	g.inFlight--
+}
+
+func (g *gate[T]) enqueue(job string, request T) {
+	s := g.shareOf(job)
+	s.queue = append(s.queue, request)
+}
+
+// dequeue removes a request of the namespace with the fewest operations in flight. ok is false if none can proceed.
+func (g *gate[T]) dequeue() (request T, ok bool) {
+	var best *gateShare[T]
 	for _, s := range g.shares {
 		if len(s.queue) > 0 && g.hasRoom(s) && (best == nil || s.inFlight < best.inFlight) {
 			best = s
 		}
 	}
-	return best
+	if best == nil {
+		return request, false
+	}
+	request = best.queue[0]
+	best.queue = best.queue[1:]
+	return request, true
 }
 
 // gate returns the gate for the given operation. Starts use a separate gate so that they aren't blocked by slow stops.
-func (d *managedDriver) gate(do instance.Op) *gate {
+func (d *managedDriver) gate(do instance.Op) *gate[api.ID] {
 	if do == instance.OpStart {
 		return &d.starts
 	}
 	return &d.stops
 }
 
-// enter reports whether the allocation may begin its operation. If so, the caller must call g.leave when the operation
-// is done. Otherwise, the allocation is queued.
-func (g *gate) enter(a *instance.Allocation) bool {
-	s := g.shareOf(a.Job)
-	if g.hasRoom(s) {
-		s.inFlight++
-		g.inFlight++
+// enter is like g.take, but queues the allocation if there is no room.
+func enter(g *gate[api.ID], a *instance.Allocation) bool {
+	if g.take(a.Job) {
 		return true
 	}
 	if !a.Queued {
 		a.Queued = true
-		s.queue = append(s.queue, a.ID)
+		g.enqueue(a.Job, a.ID)
 	}
 	return false
-}
-
-func (g *gate) leave(job string) {
-	g.shareOf(job).inFlight--
-	g.inFlight--
 }
 
 // wakeQueued dequeues one allocation from each gate that has spare capacity and marks it dirty. It reports whether any
@@ -96,13 +114,11 @@ func (r *runner) wakeQueued() bool {
 	return woken
 }
 
-func (r *runner) wakeNext(g *gate) (woken bool) {
-	s := g.next()
-	if s == nil {
+func (r *runner) wakeNext(g *gate[api.ID]) (woken bool) {
+	id, ok := g.dequeue()
+	if !ok {
 		return false
 	}
-	id := s.queue[0]
-	s.queue = s.queue[1:]
 	if a := r.allocs[id]; a != nil {
 		a.Queued = false
 		for i := range a.Hooks {

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"cube/api"
+	"cube/client/driver/transcript"
 )
 
 // Logs streams the output of an allocation on this node, whether it is running or has finished. If r.Follow is set, the
@@ -20,6 +21,7 @@ func (c *Client) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 		return nil, api.Errorf(api.CodeUnavailable, "the driver for allocation %s is not enabled on node %s", v.id,
 			c.cfg.Name)
 	}
+	ctx = transcript.WithBudget(ctx, &c.streams.logBytes, v.namespace)
 	if !r.Follow {
 		return v.driver.Logs(ctx, allocation, r)
 	}

@@ -22,8 +22,8 @@ import (
 type managedDriver struct {
 	driver.Driver
 	listed bool // the driver has listed its instances, and the client has adopted them
-	starts gate
-	stops  gate // limits concurrent Stop and Remove calls
+	starts gate[api.ID]
+	stops  gate[api.ID] // limits concurrent Stop and Remove calls
 
 	engine    driver.Engine // nil if the driver has none
 	down      atomic.Bool   // the engine doesn't respond; only the runner goroutine changes it
@@ -124,8 +124,8 @@ func (r *runner) useDrivers(list []driver.Driver, clusterID string, listed func(
 	r.text = api.NewIDText(clusterID)
 	for _, d := range list {
 		engine, _ := d.(driver.Engine)
-		r.drivers[d.Name()] = &managedDriver{Driver: d, starts: gate{limit: r.c.cfg.Tuning.Starts},
-			stops: gate{limit: maxStops}, engine: engine,
+		r.drivers[d.Name()] = &managedDriver{Driver: d, starts: gate[api.ID]{limit: r.c.cfg.Tuning.Starts},
+			stops: gate[api.ID]{limit: maxStops}, engine: engine,
 			failed: make(chan struct{}, 1), listAgain: make(chan struct{}, 1)}
 	}
 	all := slices.Collect(maps.Values(r.allocs))

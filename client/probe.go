@@ -31,18 +31,14 @@ type probeRequest struct {
 // probe starts a probe for one of the allocation's checks. If too many probes are in flight, the probe is queued.
 func (r *runner) probe(a *instance.Allocation, check int) {
 	q := probeRequest{key: a.Key(), version: a.Version, check: check}
-	if r.probing == maxProbes {
-		r.probeQueue = append(r.probeQueue, q)
-		return
-	}
-	r.startProbe(a, q)
-}
-
-// startProbe runs a probe in its own goroutine and posts the result.
-func (r *runner) startProbe(a *instance.Allocation, q probeRequest) {
 	task := r.spec(a).task(a.Task)
 	p := r.policy(a)
 	if task == nil || p == nil || q.check >= len(p.Checks) {
+		return
+	}
+	job := a.Job
+	if !r.probes.take(job) {
+		r.probes.enqueue(job, q)
 		return
 	}
 	c := &p.Checks[q.check]
@@ -52,7 +48,6 @@ func (r *runner) startProbe(a *instance.Allocation, q probeRequest) {
 		target.Redact = r.inputs[a.ID].redactOutput
 	}
 	d := r.drivers[a.Driver]
-	r.probing++
 	r.ops.Go(func() {
 		start := time.Now()
 		failure := runProbe(p.DefaultChecks, diagnose, func() string {
@@ -64,7 +59,7 @@ func (r *runner) startProbe(a *instance.Allocation, q probeRequest) {
 			r.pingEngine(r.calls, d)
 		}
 		r.post(func() {
-			r.probing--
+			r.probes.leave(job)
 			if a := r.allocs[q.key.Allocation]; a != nil {
 				r.handleIfChanged(a, instance.Probed{Key: q.key, Version: q.version, Check: q.check, Began: start,
 					Failure: failure})
@@ -77,12 +72,10 @@ func (r *runner) startProbe(a *instance.Allocation, q probeRequest) {
 // startQueuedProbes starts queued probes up to the concurrency limit. It drops probes for instances that are no longer
 // running.
 func (r *runner) startQueuedProbes() {
-	for len(r.probeQueue) > 0 && r.probing < maxProbes {
-		q := r.probeQueue[0]
-		r.probeQueue = r.probeQueue[1:]
+	for q, ok := r.probes.dequeue(); ok; q, ok = r.probes.dequeue() {
 		if a := r.allocs[q.key.Allocation]; a != nil && a.Stage == instance.StageRunning && a.Key() == q.key &&
 			a.Version == q.version {
-			r.startProbe(a, q)
+			r.probe(a, q.check)
 		}
 	}
 }

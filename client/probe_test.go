@@ -336,3 +336,25 @@ func TestNewChecksRestartNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestHungProbesDoNotBlockOtherNamespaces(t *testing.T) {
+	withProbes(t, func(t *testing.T, w *world, p *probeResults) {
+		p.takes = time.Hour
+		patient := checked(func(c *api.Check) { c.Interval, c.Timeout = time.Hour, time.Hour })
+		for n := range uint32(maxProbes + 10) {
+			w.s.place(w.c.NodeID(), job(nil, named("blog:slow"), patient), n,
+				api.PortBinding{Label: "http", Host: 20000 + int(n), To: 80})
+		}
+		w.after(15 * time.Second)
+		if n := p.count(); n != maxProbes {
+			t.Fatalf("%d probes hang, want %d", n, maxProbes)
+		}
+		p.mu.Lock()
+		p.takes = 0
+		p.mu.Unlock()
+		id := w.s.place(w.c.NodeID(), job(nil, named("shop:web"), checked()), 0,
+			api.PortBinding{Label: "http", Host: 21000, To: 80})
+		w.after(15 * time.Second)
+		w.wantHealth(id, api.HealthHealthy)
+	})
+}

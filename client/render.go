@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -111,7 +112,9 @@ func (c *Client) openFiles(r *startRequest, t *api.Task, p placement) (*memfile.
 			return nil, permanentFailure(err)
 		}
 	}
-	return c.files.Open(r.main.ID, r.instance.Part, reader)
+	owner := memfile.Owner{Allocation: r.main.ID, Namespace: r.spec.job.Namespace(),
+		Memory: r.spec.task(r.main.Task).Reserved().Memory}
+	return c.files.Open(owner, r.instance.Part, reader)
 }
 
 // mountFiles returns the mounts for a container's files and the path of its secrets directory (if any) as seen from
@@ -140,7 +143,10 @@ func (out *rendered) writeForStart() error {
 		return nil
 	}
 	for _, f := range out.files {
-		if err := out.dir.Write(f.Destination, []byte(f.Data), os.FileMode(f.FileMode())); err != nil {
+		err := out.dir.Write(f.Destination, []byte(f.Data), os.FileMode(f.FileMode()))
+		if errors.Is(err, memfile.ErrTooLarge) {
+			return permanentFailure(err)
+		} else if err != nil {
 			return err
 		}
 	}

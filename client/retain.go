@@ -1,11 +1,11 @@
 package client
 
 import (
-	"os"
 	"slices"
 	"time"
 
 	"cube/api"
+	"cube/client/dirtree"
 	"cube/client/instance"
 )
 
@@ -35,10 +35,27 @@ func (r *runner) retain(a *instance.Allocation) {
 		}
 	}
 	if len(r.ended) > keepTotal {
-		if i := slices.IndexFunc(r.ended, func(id api.ID) bool { return !r.mustKeepData(r.allocs[id]) }); i >= 0 {
+		if i := r.leastNeeded(); i >= 0 {
 			r.forget(i)
 		}
 	}
+}
+
+// leastNeeded returns the position of the oldest terminal allocation of the namespace that has the most, or -1. This
+// way, a busy namespace doesn't push out the logs of the others.
+func (r *runner) leastNeeded() int {
+	counts := map[string]int{}
+	for _, id := range r.ended {
+		counts[api.NamespaceOf(r.allocs[id].Job)]++
+	}
+	best, most := -1, 0
+	for i, id := range r.ended {
+		a := r.allocs[id]
+		if n := counts[api.NamespaceOf(a.Job)]; n > most && !r.mustKeepData(a) {
+			best, most = i, n
+		}
+	}
+	return best
 }
 
 // mustKeepData reports whether another node may still fetch the terminal allocation's data.
@@ -62,7 +79,7 @@ func (r *runner) forget(i int) {
 	if dir := r.c.dir; dir != nil {
 		path := dir.allocation(r.text.Format(id))
 		r.ops.Go(func() {
-			if err := os.RemoveAll(path); err != nil {
+			if err := dirtree.Remove(path); err != nil {
 				r.log.Warn("failed to remove old allocation directory", "directory", path, "error", err)
 			}
 		})

@@ -35,11 +35,10 @@ type runner struct {
 	consoles   map[api.ID]*console
 	drivers    map[string]*managedDriver
 	text       api.IDText
-	dirty      []api.ID  // allocations that may need a driver call; see advanceAll
-	timers     timerHeap // when to check allocations again
-	migrations gate      // limits concurrent data migrations from other nodes
-	probing    int       // number of probes in flight
-	probeQueue []probeRequest
+	dirty      []api.ID     // allocations that may need a driver call; see advanceAll
+	timers     timerHeap    // when to check allocations again
+	migrations gate[api.ID] // limits concurrent data migrations from other nodes
+	probes     gate[probeRequest]
 
 	calls   context.Context                     // parent context for driver calls and watches
 	cancels map[instance.Ref]context.CancelFunc // cancels in-flight starts and data migrations
@@ -58,7 +57,8 @@ func newRunner(c *Client, out *outbox, save *saver) *runner {
 	return &runner{
 		c: c, log: c.log, out: out, save: save, mail: mailbox{wake: make(chan struct{}, 1)}, done: make(chan struct{}),
 		allocs: map[api.ID]*instance.Allocation{}, specs: map[specKey]*spec{}, drivers: map[string]*managedDriver{},
-		migrations: gate{limit: maxTransfers}, cancels: map[instance.Ref]context.CancelFunc{},
+		migrations: gate[api.ID]{limit: maxTransfers}, probes: gate[probeRequest]{limit: maxProbes},
+		cancels: map[instance.Ref]context.CancelFunc{},
 		pending: pendingStops{allocs: map[api.ID]struct{}{}}, watchers: map[api.ID]chan struct{}{},
 		inputs: map[api.ID]*inputState{}, consoles: map[api.ID]*console{},
 	}

@@ -148,7 +148,7 @@ func TestTemplatesFollowTheNode(t *testing.T) {
 			if got := signals.Load(); got != c.signals {
 				t.Errorf("%s: %d attempts to signal, want %d", c.mode, got, c.signals)
 			}
-			dir, err := w.c.files.Open(id, "", memfile.Mounted)
+			dir, err := w.c.files.Open(memfile.Owner{Allocation: id}, "", memfile.Mounted)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -157,7 +157,8 @@ func TestTemplatesFollowTheNode(t *testing.T) {
 					t.Errorf("%s: %s contains %q, %v", c.mode, file, got, err)
 				}
 			}
-			if _, err := w.c.files.Open(id+1, "", memfile.Mounted); err != nil { // as if left behind by a crash
+			crashed := memfile.Owner{Allocation: id + 1} // as if left behind by a crash
+			if _, err := w.c.files.Open(crashed, "", memfile.Mounted); err != nil {
 				t.Fatal(err)
 			}
 			restartIn("new")
@@ -204,7 +205,7 @@ func TestFilesAreRefreshedAfterVolumeIsRemoved(t *testing.T) {
 		j := job(nil)
 		j.Tasks[0].Templates = []api.Template{{Destination: "/rack", Data: "${meta.rack}", ChangeMode: api.ChangeNoop}}
 		id := w.removeMountedVolume(j)
-		dir, err := w.c.files.Open(id, "", memfile.Mounted)
+		dir, err := w.c.files.Open(memfile.Owner{Allocation: id}, "", memfile.Mounted)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,9 +9,11 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/client/dirtree"
 	"cube/client/instance"
 	"cube/client/migrate"
 	"cube/internal/lib/rpc"
+	"cube/internal/lib/share"
 )
 
 // Sticky ephemeral disk data is carried over between allocations in the same slot. On the same node, the new allocation
@@ -58,7 +60,7 @@ func (r *runner) dataReady(a *instance.Allocation) bool {
 	if len(a.Previous) == 0 || a.Data == instance.DataReady {
 		return true
 	}
-	if a.Data == instance.DataUnknown && r.migrations.enter(a) {
+	if a.Data == instance.DataUnknown && enter(&r.migrations, a) {
 		r.migrateData(a)
 	}
 	return a.Data == instance.DataReady
@@ -128,7 +130,7 @@ func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken boo
 		return nil, err
 	}
 	if taken {
-		if err := os.RemoveAll(data); err != nil {
+		if err := dirtree.Remove(data); err != nil {
 			return nil, api.Errorf(api.CodeInternal, "failed to remove migrated data: %w", err)
 		}
 		return nil, nil
@@ -136,16 +138,15 @@ func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken boo
 	if _, err := os.Stat(data); err != nil {
 		return nil, api.Errorf(api.CodeNotFound, "node %s no longer has data for allocation %s", c.cfg.Name, id)
 	}
-	select {
-	case c.streams.sendSlots <- struct{}{}:
-	default:
+	namespace := c.holderOf(ctx, allocation)
+	if !c.streams.sends.Take(namespace, 1, share.Soft(maxTransfers)) {
 		return nil, api.Errorf(api.CodeBusy, "node %s is already sending data for %d allocations", c.cfg.Name,
 			maxTransfers)
 	}
 	c.streams.transfers.Add(1)
 	in, out := io.Pipe()
 	c.streams.running.Go(func() {
-		defer func() { <-c.streams.sendSlots }()
+		defer c.streams.sends.Release(namespace, 1)
 		defer c.streams.transfers.Add(-1)
 		out.CloseWithError(migrate.Pack(ctx, out, data)) // never fails
 	})

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"math"
 
@@ -11,12 +12,13 @@ import (
 
 // view is a copy of an allocation's or hook's state for use outside the runner's goroutine.
 type view struct {
-	id       string        // user-facing allocation ID
-	driver   driver.Driver // nil if the driver is not enabled
-	instance driver.Handle // zero if no instance is running
-	nextRun  uint64        // nextRun identifies the next run to start; see driver.Key.Run.
-	terminal bool
-	changed  chan struct{} // closed when the allocation changes
+	id        string // user-facing allocation ID
+	namespace string
+	driver    driver.Driver // nil if the driver is not enabled
+	instance  driver.Handle // zero if no instance is running
+	nextRun   uint64        // nextRun identifies the next run to start; see driver.Key.Run.
+	terminal  bool
+	changed   chan struct{} // closed when the allocation changes
 }
 
 // view returns the current state of an allocation or of one of its hooks.
@@ -29,6 +31,7 @@ func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err 
 			return
 		}
 		found = true
+		v.namespace = api.NamespaceOf(a.Job)
 		v.terminal = a.Ended()
 		subject := a
 		if hook != "" {
@@ -60,6 +63,13 @@ func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err 
 		err = api.Errorf(api.CodeNotFound, "allocation %s not found on node %s", v.id, r.c.cfg.Name)
 	}
 	return v, err
+}
+
+// holderOf returns whose share an allocation's streams count toward. That is its namespace, except for a console whose
+// session arrives before its assignment. Such a console gets a share of its own.
+func (c *Client) holderOf(ctx context.Context, id api.ID) string {
+	v, _ := c.runner.view(ctx, id, "")
+	return cmp.Or(v.namespace, v.id)
 }
 
 // latestHook returns the latest run of the named hook, or an empty allocation if the hook has not run yet. The second

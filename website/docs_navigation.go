@@ -46,6 +46,7 @@ func navigation() []group {
 			{"autoscaling", "Autoscaling", "Scale tasks by load or on a schedule, and set quiet hours."},
 			{"capacity", "Capacity", "Check available capacity and simulate failures."},
 			{"namespaces", "Namespaces", "Share a cluster between teams."},
+			{"limits", "Shared limits", "How much of a server or a node one team can use."},
 		}},
 		{Title: "Security", entries: []entry{
 			{"security", "Security model", "What Cube does and doesn't protect against."},

@@ -29,7 +29,8 @@ func (h *handler) allocationRoutes() []Route {
 		signature: api.Cluster.Logs, media: mediaText, query: logParameters,
 		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			httpio.ServeLogs(w, r, func(ctx context.Context, req api.LogRequest) (io.ReadCloser, error) {
-				return h.cluster.Logs(ctx, httpio.Param(r, "id"), req)
+				source := limitedLogSource{Source: h.cluster, open: &h.logStreams}
+				return source.Logs(ctx, httpio.Param(r, "id"), req)
 			})
 		}),
 	}, {

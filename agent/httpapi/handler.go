@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/httpio"
+	"cube/internal/lib/share"
 )
 
 // handler serves an api.Cluster.
@@ -19,6 +20,7 @@ type handler struct {
 	logger  hclog.Logger
 	reads   sharedReads
 
+	encoders   share.Pool // see encode
 	logStreams logStreamCounter
 }
 

@@ -8,12 +8,13 @@ import (
 
 	"cube/api"
 	"cube/api/logmerge"
+	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 )
 
 const (
 	// A single request for a job's logs opens a stream to each instance. If the reader is slow, each stream can buffer
-	// about 400 KiB. The per-caller limit keeps one caller from using up all of the server's streams.
+	// about 400 KiB.
 	maxLogStreams          = 8 * logmerge.MaxInstances
 	maxLogStreamsPerCaller = 4 * logmerge.MaxInstances
 
@@ -68,30 +69,15 @@ func (s countedLogStream) Close() error {
 	return s.ReadCloser.Close()
 }
 
-// logStreamCounter counts the streams that a server has opened to merge logs.
-type logStreamCounter struct {
-	mu       sync.Mutex
-	total    int
-	byCaller map[string]int
-}
+// logStreamCounter counts the log streams that a server has opened to nodes.
+type logStreamCounter struct{ byCaller share.Pool }
 
 func (c *logStreamCounter) acquire(caller string) (release func(), err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.total >= maxLogStreams || c.byCaller[caller] >= maxLogStreamsPerCaller {
+	rule := func(own, total, n int64) bool {
+		return own < maxLogStreamsPerCaller && share.Soft(maxLogStreams)(own, total, n)
+	}
+	if !c.byCaller.Take(caller, 1, rule) {
 		return nil, api.Errorf(api.CodeBusy, "too many open log streams: close some, or select fewer instances")
 	}
-	if c.byCaller == nil {
-		c.byCaller = map[string]int{}
-	}
-	c.total++
-	c.byCaller[caller]++
-	return sync.OnceFunc(func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.total--
-		if c.byCaller[caller]--; c.byCaller[caller] == 0 {
-			delete(c.byCaller, caller)
-		}
-	}), nil
+	return sync.OnceFunc(func() { c.byCaller.Release(caller, 1) }), nil
 }

@@ -22,8 +22,13 @@ func TestLogStreamLimits(t *testing.T) {
 	}
 	release()
 	release()
-	if _, err := c.acquire("carol"); err != nil {
-		t.Errorf("after a stream was closed: %v", err)
+	if got := c.byCaller.Total(); got != maxLogStreams-1 {
+		t.Errorf("%d streams after one was closed twice", got)
+	}
+	for range maxLogStreams / 8 {
+		if _, err := c.acquire("carol"); err != nil {
+			t.Fatalf("within carol's share: %v", err)
+		}
 	}
 	if _, err := c.acquire("carol"); api.CodeOf(err) != api.CodeBusy {
 		t.Errorf("carol exceeds the limit for the server: %v", err)

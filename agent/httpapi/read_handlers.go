@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/httpio"
+	"cube/internal/lib/share"
 )
 
 // readFunc reads from the cluster. id is the path parameter.
@@ -30,7 +31,7 @@ func read[T any](h *handler, key string, f readFunc[T]) typedHandler {
 			if err != nil {
 				return response{}, err
 			}
-			body, err := httpio.EncodeJSON(v)
+			body, err := h.encode(ctx, v)
 			return response{body, meta}, err
 		}
 		a, err := h.reads.do(r.Context(), selection(r.URL), q, encoded)
@@ -45,6 +46,19 @@ func read[T any](h *handler, key string, f readFunc[T]) typedHandler {
 		}
 	}
 	return typedHandler{serve, f, noBody}
+}
+
+// maxEncodersPerCaller bounds the memory of responses that are still being encoded, whose size isn't known yet.
+const maxEncodersPerCaller = 2
+
+func (h *handler) encode(ctx context.Context, v any) ([]byte, error) {
+	if p := api.PermissionsFrom(ctx); !p.Allows(api.CapOperator, api.AllNamespaces) {
+		if err := h.encoders.Wait(ctx, p.Who, share.Each(maxEncodersPerCaller)); err != nil {
+			return nil, err
+		}
+		defer h.encoders.Release(p.Who, 1)
+	}
+	return httpio.EncodeJSON(v)
 }
 
 // selection returns the parts of a URL that determine the result of a read: the path and all query parameters except

@@ -14,6 +14,7 @@ import (
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/local"
+	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 )
 
@@ -30,7 +31,7 @@ type authenticator struct {
 	next     http.Handler
 	failures identity.Attempts
 
-	anonymousSockets, anonymousEdgeSockets signal.Slots // counted per source
+	anonymousSockets, anonymousEdgeSockets share.Pool // counted per source
 }
 
 func (a *authenticator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -209,13 +210,13 @@ func (a *authenticator) serveWebSocket(w http.ResponseWriter, r *http.Request) {
 	if cameThroughEdge(r) { // Traffic from the internet must not lock out users who connect directly.
 		slots = &a.anonymousEdgeSockets
 	}
-	if !slots.TryAcquire(source, maxAnonymousSocketsPerSource, maxAnonymousSockets) {
+	if !slots.Take(source, 1, share.Fixed(maxAnonymousSocketsPerSource, maxAnonymousSockets)) {
 		httpio.WriteError(w, api.Errorf(api.CodeBusy,
 			"too many WebSockets are waiting to authenticate: try again later"))
 		return
 	}
 	socket, token, err := httpio.AcceptWebSocket(w, r, socketTokenTimeout)
-	slots.Release(source)
+	slots.Release(source, 1)
 	if err != nil {
 		a.recordFailure(r, "no credentials")
 		return

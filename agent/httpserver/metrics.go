@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"time"
 
 	"cube/agent/httpapi"
@@ -121,6 +122,8 @@ func relayNodeMetrics(w http.ResponseWriter, resp *http.Response) error {
 	if encoding != "" {
 		w.Header().Set("Content-Encoding", encoding)
 	}
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	w.WriteHeader(http.StatusOK)
 	w.Write(body) // An error means that the scraper has disconnected.
 	return nil
 }

@@ -86,7 +86,7 @@ func (s *Server) routes() http.Handler {
 	profiles := httpapi.Guard(s.backend, httpapi.RouteProfiles, withProfiles(s.cfg.Debug, routes))
 	targets := httpapi.Guard(s.backend, httpapi.RouteMetricsTargets, http.HandlerFunc(s.metricsTargets))
 	reload := httpapi.Guard(s.backend, httpapi.RouteReload, http.HandlerFunc(s.cfg.serveReload))
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	all := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasPrefix(r.URL.Path, "/debug/"):
 			profiles.ServeHTTP(w, r)
@@ -98,4 +98,5 @@ func (s *Server) routes() http.Handler {
 			routes.ServeHTTP(w, r)
 		}
 	})
+	return &callerLimits{permissions: s.backend.Permissions, next: all}
 }

@@ -21,6 +21,8 @@ type body struct {
 	feeds   int // guarded by bodyStore.mu
 }
 
+func (b *body) size() int64 { return int64(len(b.plain) + len(b.gzipped)) }
+
 // bodyStore is a content-addressed store for the latest body of each feed. Identical responses are compressed and
 // stored once, no matter who requested them, and can be compared by pointer. The zero value is ready to use.
 type bodyStore struct {

@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 )
 
@@ -137,7 +138,12 @@ func (f *feed) read(ctx context.Context, index uint64, stale bool) (result, uint
 		return result{code: api.CodeOf(err), failure: err.Error()}, 0
 	}
 	index, _ = strconv.ParseUint(header.Get(rest.HeaderIndex), 10, 64) // Routes that don't block may omit the index.
-	return result{body: f.hub.bodies.acquire(buffer.Bytes()), stale: stale}, index
+	b := f.hub.bodies.acquire(buffer.Bytes())
+	if !f.hub.bodyBytes.Take(f.caller.Subject, b.size(), share.Each(maxBodyBytesPerCaller)) {
+		f.hub.bodies.release(b)
+		return result{code: api.CodeTooLarge, failure: "you are watching too much data: close some tabs"}, 0
+	}
+	return result{body: b, stale: stale}, index
 }
 
 // publish replaces the latest result and wakes the subscribers, unless nothing has changed.
@@ -145,6 +151,7 @@ func (f *feed) publish(r result) {
 	previous := f.latest.Load()
 	if previous != nil && previous.body != nil {
 		f.hub.bodies.release(previous.body)
+		f.hub.bodyBytes.Release(f.caller.Subject, previous.body.size())
 	}
 	if previous == nil || *previous != r {
 		f.latest.Store(&r)

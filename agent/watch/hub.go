@@ -18,12 +18,13 @@ import (
 	"cube/agent/httpapi"
 	"cube/api"
 	"cube/internal/lib/httpio"
-	"cube/internal/lib/signal"
+	"cube/internal/lib/share"
 )
 
 const (
-	maxSockets          = 1024 // A socket with a few subscriptions takes about 100 kB.
-	maxSocketsPerCaller = 256
+	maxSockets            = 1024 // A socket with a few subscriptions takes about 100 kB.
+	maxSocketsPerCaller   = 256
+	maxBodyBytesPerCaller = 32 << 20 // after compression; a page needs less than 200 kB
 )
 
 // Leadership tells the hub whether a leader is available for consistent reads.
@@ -37,7 +38,8 @@ type Hub struct {
 	routes     http.Handler
 	leadership Leadership
 	watchable  func() httpapi.WatchableRoutes
-	sockets    signal.Slots
+	sockets    share.Pool // by subject
+	bodyBytes  share.Pool // by subject
 	bodies     bodyStore
 
 	mu    sync.Mutex // guards feeds and their subscriber counts
@@ -66,12 +68,12 @@ func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	caller, _ := api.CallerFrom(r.Context())
-	if !h.sockets.TryAcquire(caller.Subject, maxSocketsPerCaller, maxSockets) {
+	if !h.sockets.Take(caller.Subject, 1, share.Fixed(maxSocketsPerCaller, maxSockets)) {
 		httpio.WriteError(w, api.Errorf(api.CodeBusy,
 			"too many browser tabs are connected to this server: close some tabs, or use another server"))
 		return
 	}
-	defer h.sockets.Release(caller.Subject)
+	defer h.sockets.Release(caller.Subject, 1)
 	newSocket(h, conn, caller, api.PermissionsFrom(r.Context())).serve(r.Context())
 }
 

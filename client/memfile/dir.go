@@ -28,11 +28,16 @@ var mountPoints = [...]string{"/run", "/dev/shm"}
 // Store manages one node's files. It is safe for concurrent use. Directories are created lazily.
 type Store struct {
 	prefix string
-	mu     sync.Mutex // serializes changes to the directory tree
+	free   func(dir string) (int64, error)
+
+	mu    sync.Mutex // serializes changes to the directory tree, and guards usage
+	usage map[api.ID]*usage
 }
 
 // New returns the store for the node with the given ID.
-func New(node string) *Store { return &Store{prefix: "cube-files-" + node + "-"} }
+func New(node string) *Store {
+	return &Store{prefix: "cube-files-" + node + "-", free: freeSpace, usage: map[api.ID]*usage{}}
+}
 
 // find returns the node's directory, or "" if there is none. Any user can create a directory with a matching name in
 // /dev/shm, so the name alone can't be trusted.
@@ -85,6 +90,7 @@ func allocationDir(root string, id api.ID) string {
 func (s *Store) Remove(id api.ID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	delete(s.usage, id)
 	root := s.find()
 	if root == "" {
 		return nil
@@ -103,11 +109,13 @@ type Dir struct {
 	store  *Store
 	path   string
 	reader int
+	owner  Owner
+	usage  *usage // shared by the allocation's directories
 }
 
 // Open returns the directory for an allocation's main instance (if part is empty), sidecar or hook. reader is either
 // Mounted or the ID of the only host user who may read the files.
-func (s *Store) Open(id api.ID, part string, reader int) (*Dir, error) {
+func (s *Store) Open(owner Owner, part string, reader int) (*Dir, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	root, err := s.findOrCreate()
@@ -121,7 +129,12 @@ func (s *Store) Open(id api.ID, part string, reader int) (*Dir, error) {
 	if reader == Mounted {
 		mode = 0o700
 	}
-	d := &Dir{store: s, path: filepath.Join(allocationDir(root, id), name), reader: reader}
+	id := owner.Allocation
+	if s.usage[id] == nil {
+		s.usage[id] = &usage{namespace: owner.Namespace, bytes: measure(allocationDir(root, id))}
+	}
+	d := &Dir{store: s, path: filepath.Join(allocationDir(root, id), name), reader: reader, owner: owner,
+		usage: s.usage[id]}
 	if err := makeDirs(d.path, mode); err != nil {
 		return nil, fmt.Errorf("failed to create a directory for secret files: %w", err)
 	}
@@ -163,6 +176,10 @@ func (d *Dir) Write(destination string, content []byte, mode os.FileMode) error 
 		mode &= 0o700
 	}
 	file := d.Path(destination)
+	more := growth(file, int64(len(content)))
+	if err := d.checkRoom(more); err != nil {
+		return err
+	}
 	old, err := os.ReadFile(file)
 	switch {
 	case err == nil && bytes.Equal(old, content):
@@ -174,6 +191,7 @@ func (d *Dir) Write(destination string, content []byte, mode os.FileMode) error 
 	if err != nil {
 		return fmt.Errorf("failed to write %s: %w", destination, err)
 	}
+	d.usage.bytes += more
 	return nil
 }
 

@@ -25,7 +25,7 @@ func TestAttackPlantedDirectory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := s.Open(1, "", Mounted)
+	d, err := s.Open(Owner{Allocation: 1}, "", Mounted)
 	if err != nil || strings.HasPrefix(d.path, planted) {
 		t.Fatalf("Open = %+v, %v", d, err)
 	}

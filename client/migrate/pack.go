@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,7 @@ func (p *packer) pack(dir string) error {
 		return err
 	}
 	clear(p.links)
+	p.linkBytes = 0
 	if err := p.walk(p.writeEntry); err != nil {
 		return err
 	}
@@ -57,12 +59,13 @@ func (p *packer) pack(dir string) error {
 type inode struct{ device, number uint64 }
 
 type packer struct {
-	ctx   context.Context
-	root  *os.Root
-	tar   *tar.Writer
-	bytes int64
-	links map[inode]string // first path seen for each hard-linked file
-	exact bool             // see PackExact
+	ctx       context.Context
+	root      *os.Root
+	tar       *tar.Writer
+	bytes     int64
+	links     map[inode]string // first path seen for each hard-linked file
+	linkBytes int              // the memory that links takes
+	exact     bool             // see PackExact
 }
 
 func (p *packer) writeRecord(key, value string) error {
@@ -73,7 +76,7 @@ func (p *packer) writeRecord(key, value string) error {
 func (p *packer) walk(visit func(name string, info fs.FileInfo, stat *syscall.Stat_t) error) error {
 	return fs.WalkDir(p.root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil {
-			err = p.ctx.Err()
+			err = cmp.Or(p.ctx.Err(), checkPath(name), checkRemembered(p.linkBytes))
 		}
 		if err != nil || name == "." && !p.exact {
 			return err
@@ -100,6 +103,7 @@ func (p *packer) firstName(name string, stat *syscall.Stat_t) string {
 		return first
 	}
 	p.links[key] = name
+	p.linkBytes += 48 + len(name)
 	return ""
 }
 

@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"archive/tar"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -74,6 +75,7 @@ type unpacker struct {
 	total      int64                  // total size in bytes, as announced in the stream's header
 	dirs       map[string]*tar.Header // directories created so far; their modes and times are set at the end
 	order      []string               // keys of dirs, in creation order
+	dirBytes   int                    // the memory that dirs takes
 	keepOwners bool
 	exact      bool // see UnpackExact
 }
@@ -99,6 +101,9 @@ func (u *unpacker) readAll() error {
 			return nil
 		case n == u.limits.Entries:
 			return fmt.Errorf("the archive contains more than %d files", u.limits.Entries)
+		}
+		if err := cmp.Or(checkPath(path.Clean(h.Name)), checkRemembered(u.dirBytes)); err != nil {
+			return err
 		}
 		create := u.createEntry
 		if u.exact {
@@ -136,8 +141,7 @@ func (u *unpacker) createEntry(h *tar.Header) error {
 	}
 	switch h.Typeflag {
 	case tar.TypeDir:
-		u.dirs[name] = h
-		u.order = append(u.order, name)
+		u.rememberDir(name, h)
 		return u.root.Mkdir(name, 0o700)
 	case tar.TypeReg:
 		return u.createFile(name, h)
@@ -162,6 +166,15 @@ func (u *unpacker) createEntry(h *tar.Header) error {
 		return u.root.Link(first, name)
 	}
 	return fmt.Errorf("%w: %.80q has unsupported type %q", errInvalid, h.Name, h.Typeflag)
+}
+
+func (u *unpacker) rememberDir(name string, h *tar.Header) {
+	u.dirs[name] = h
+	u.order = append(u.order, name)
+	u.dirBytes += 256 + len(h.Name)
+	for key, value := range h.PAXRecords {
+		u.dirBytes += 32 + len(key) + len(value)
+	}
 }
 
 func (u *unpacker) createFile(name string, h *tar.Header) error {

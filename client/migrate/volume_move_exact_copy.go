@@ -109,8 +109,7 @@ func (u *unpacker) createExact(h *tar.Header) error {
 	_, inside := u.dirs[path.Dir(name)]
 	switch {
 	case name == "." && h.Typeflag == tar.TypeDir:
-		u.dirs[name] = h
-		u.order = append(u.order, name)
+		u.rememberDir(name, h)
 		return nil
 	case h.Typeflag != tar.TypeFifo || !inside || !fs.ValidPath(name):
 		return u.createEntry(h)

@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -99,7 +100,7 @@ func (s *Store) beginTransfer(c api.VolumeChange) (*transfer, error) {
 	if t := s.incoming[c.Name]; t != nil && t.running || s.received(c) {
 		return nil, api.Errorf(api.CodeBusy, "volume %s is already being received", c.Name)
 	}
-	t := &transfer{move: c.Request, failure: s.accept(c.Name)}
+	t := &transfer{move: c.Request, failure: cmp.Or(s.accept(c.Name), s.checkShare(c))}
 	t.running = t.failure == nil
 	s.incoming[c.Name] = t
 	return t, t.failure

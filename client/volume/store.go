@@ -16,7 +16,9 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/dirtree"
 	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/share"
 )
 
 // withdrawTime is how long a volume stays unavailable while waiting for the servers to confirm its deletion. If the
@@ -125,7 +127,7 @@ func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 	case api.VolumeMake:
 		return s.create(c)
 	case api.VolumeAccept:
-		return &api.VolumeDone{}, s.accept(c.Name)
+		return &api.VolumeDone{}, cmp.Or(s.accept(c.Name), s.checkShare(c))
 	case api.VolumeProgress:
 		return s.progress(c)
 	case api.VolumeDiscard:
@@ -267,7 +269,7 @@ func (s *Store) create(c api.VolumeChange) (*api.VolumeDone, error) {
 	if err := api.CheckVolumes([]api.NodeVolume{{Name: c.Name, Path: path}}); err != nil {
 		return nil, err
 	}
-	if err := s.checkLeftoverOwner(c); err != nil {
+	if err := cmp.Or(s.checkShare(c), s.checkLeftoverOwner(c)); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(s.dir, 0o711); err != nil {
@@ -289,6 +291,23 @@ func (s *Store) create(c api.VolumeChange) (*api.VolumeDone, error) {
 	delete(s.withdrawn, c.Name)
 	done.Volume = s.volume(c.Name)
 	return done, nil
+}
+
+// checkShare returns an error if another volume for c's namespace would leave too few for the other namespaces.
+func (s *Store) checkShare(c api.VolumeChange) error {
+	_, replaces := s.made[c.Name]
+	own := 0
+	for _, r := range s.made {
+		if slices.Equal(r.Namespaces, c.Namespaces) {
+			own++
+		}
+	}
+	singleTeam := own == len(s.made) && c.Namespaces.Allows(api.DefaultNamespace)
+	if replaces || singleTeam || share.Hard(api.MaxNodeVolumes)(int64(own), int64(len(s.made)+len(s.static)), 1) {
+		return nil
+	}
+	return api.Errorf(api.CodeInvalid, "the namespace has %d volumes on this node, and the rest are kept for other "+
+		"namespaces: delete a volume, or use another node", own)
 }
 
 // write writes the volume's JSON file atomically: after a crash, the file is either complete or missing.
@@ -314,11 +333,11 @@ func (s *Store) remove(name string, data bool) error {
 	err := s.sync()
 	if err == nil && data {
 		removed := filepath.Join(s.dir, ".removed-"+name)
-		if err = os.RemoveAll(removed); err == nil {
+		if err = dirtree.Remove(removed); err == nil {
 			err = os.Rename(s.path(name), removed) // rename first, because deleting the data can take a long time
 		}
 		if err == nil {
-			err = os.RemoveAll(removed)
+			err = dirtree.Remove(removed)
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			err = nil

@@ -59,6 +59,10 @@ func (s *Service) BeginImagePush(ctx context.Context, p api.ImagePush) ([]api.Bl
 		return nil, err
 	}
 	missing, err := s.leaseBlobs(ctx, rpc.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()})
+	if err == nil && s.blobs.CheckShare(p.Namespace, missing) != nil {
+		_ = s.sweepBlobs(ctx) // If this frees nothing, the next check says so.
+		err = s.blobs.CheckShare(p.Namespace, missing)
+	}
 	if api.CodeOf(err) == api.CodeTooLarge {
 		err = fmt.Errorf("%w. %s", err, howToFreeSpace(s.replica.Snapshot(), p.Namespace))
 	}
@@ -97,7 +101,7 @@ func (s *Service) UploadBlob(ctx context.Context, namespace string, at api.BlobU
 		return nil, err
 	}
 	defer end()
-	if at.Offset, err = s.blobs.Append(namespace, at, chunk, api.MaxBlobChunk); err != nil {
+	if at.Offset, err = s.blobs.Upload(namespace, at, chunk); err != nil {
 		return nil, err
 	}
 	return &at, nil

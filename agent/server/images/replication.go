@@ -16,6 +16,7 @@ import (
 	"cube/agent/server/peers"
 	"cube/api"
 	"cube/internal/lib/rpc"
+	"cube/internal/lib/share"
 )
 
 // maxBlobCopies limits how many blobs a server copies from its peers at a time. Copies don't count as transfers,
@@ -101,7 +102,7 @@ func (s *Service) ensureBlob(ctx context.Context, namespace string, b api.Blob) 
 		if has() {
 			return nil
 		}
-		if s.copies.TryAcquire(key, 1, maxBlobCopies) {
+		if s.copies.Take(key, 1, share.Each(1)) {
 			break
 		}
 		select {
@@ -111,7 +112,11 @@ func (s *Service) ensureBlob(ctx context.Context, namespace string, b api.Blob) 
 		}
 	}
 	defer s.copied.Notify()
-	defer s.copies.Release(key)
+	defer s.copies.Release(key, 1)
+	if err := s.copiers.Wait(ctx, namespace, share.Soft(maxBlobCopies)); err != nil {
+		return err
+	}
+	defer s.copiers.Release(namespace, 1)
 	s.blobs.DiscardWrongSize(namespace, b)
 	var failure error
 	for _, p := range s.blobSources() {

@@ -15,6 +15,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 )
 
@@ -47,7 +48,8 @@ type Service struct {
 	logger  hclog.Logger
 
 	transfers imagestore.Transfers // transfers to and from nodes and users
-	copies    signal.Slots         // the blobs that are being copied from other servers
+	copiers   share.Pool           // the number of copies, by namespace
+	copies    share.Pool           // the blobs that are being copied from other servers
 	copied    signal.Broadcast
 	index     *imageIndex
 }

@@ -18,8 +18,22 @@ import (
 // is left unchanged. The chunk that completes a blob also verifies its digest and syncs it to disk. See api.Images for
 // the error codes.
 func (s *Store) Append(namespace string, at api.BlobUpload, chunk io.Reader, maxChunk int64) (int64, error) {
-	k := Key{namespace, at.Digest}
-	b, err := s.beginWrite(k, at)
+	return s.append(Key{namespace, at.Digest}, at, chunk, maxChunk, s.checkSpace)
+}
+
+// Upload is like Append, but keeps the namespace within its share of the store. Copies between servers are exempt,
+// because they arrive in another order than the uploads did.
+func (s *Store) Upload(namespace string, at api.BlobUpload, chunk io.Reader) (int64, error) {
+	return s.append(Key{namespace, at.Digest}, at, chunk, api.MaxBlobChunk, func(needed int64) error {
+		return cmp.Or(s.checkSpace(needed), s.checkShare(namespace, needed))
+	})
+}
+
+// spaceCheck returns an error unless a new blob may take the given number of bytes. It is called with Store.mu held.
+type spaceCheck func(needed int64) error
+
+func (s *Store) append(k Key, at api.BlobUpload, chunk io.Reader, maxChunk int64, check spaceCheck) (int64, error) {
+	b, err := s.beginWrite(k, at, check)
 	if err != nil {
 		return 0, err
 	} else if b == nil {
@@ -52,7 +66,7 @@ func (s *Store) Append(namespace string, at api.BlobUpload, chunk io.Reader, max
 }
 
 // beginWrite marks a blob as being written. It returns nil if the blob is already complete.
-func (s *Store) beginWrite(k Key, at api.BlobUpload) (b *blob, err error) {
+func (s *Store) beginWrite(k Key, at api.BlobUpload, check spaceCheck) (b *blob, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b = s.blobs[k]
@@ -70,7 +84,7 @@ func (s *Store) beginWrite(k Key, at api.BlobUpload) (b *blob, err error) {
 		b = nil
 	}
 	if b == nil && at.Offset == 0 {
-		if b, err = s.create(k, at.Size); err != nil {
+		if b, err = s.create(k, at.Size, check); err != nil {
 			return nil, err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/internal/lib/share"
 )
 
 const (
@@ -38,6 +39,36 @@ func (s *Store) checkSpace(needed int64) error {
 			api.FormatBytes(free), api.FormatBytes(needed+diskReserve))
 	}
 	return err
+}
+
+// CheckShare returns a CodeTooLarge error if Upload would refuse one of the blobs that Lease has found to be missing.
+func (s *Store) CheckShare(namespace string, missing []api.BlobUpload) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var needed int64
+	for _, b := range missing {
+		if s.blobs[Key{namespace, b.Digest}] == nil {
+			needed += charge(b.Size)
+		}
+	}
+	return s.checkShare(namespace, needed)
+}
+
+// checkShare returns an error if a namespace would leave too little for the others. The caller must hold s.mu.
+func (s *Store) checkShare(namespace string, needed int64) error {
+	var own int64
+	for k, b := range s.blobs {
+		if k.Namespace == namespace {
+			own += charge(b.size)
+		}
+	}
+	_, free, err := s.disk()
+	capacity := min(s.limit, s.used+free-s.unwritten-diskReserve)
+	if err != nil || needed == 0 || share.Hard(capacity).UnlessSingleTeam(namespace)(own, s.used, needed) {
+		return err
+	}
+	return api.Errorf(api.CodeTooLarge, "the image store is full for namespace %s: it uses %s and needs %s more, "+
+		"which leaves too little for other namespaces", namespace, api.FormatBytes(own), api.FormatBytes(needed))
 }
 
 // disk returns the size of the store's file system and its free space, in bytes.

@@ -146,8 +146,8 @@ func (s *Store) Lease(set rpc.BlobSet) ([]api.BlobUpload, error) {
 }
 
 // create reserves space for a new blob. The caller must hold s.mu.
-func (s *Store) create(k Key, size int64) (*blob, error) {
-	if err := s.checkSpace(charge(size)); err != nil {
+func (s *Store) create(k Key, size int64, check spaceCheck) (*blob, error) {
+	if err := check(charge(size)); err != nil {
 		return nil, err
 	}
 	b := &blob{size: size, sum: sha256.New()}

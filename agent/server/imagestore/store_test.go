@@ -277,3 +277,19 @@ func TestTransferLimits(t *testing.T) {
 		time.Sleep(2 * stallTimeout)
 	})
 }
+
+func TestNamespaceCannotReserveTheWholeStore(t *testing.T) {
+	r := newRig(t, t.TempDir())
+	announce := func(namespace string, n int) error {
+		b := api.Blob{Digest: fmt.Sprintf("sha256:%064x", n), Size: minCharge}
+		_, err := r.Upload(namespace, api.BlobUpload{Blob: b}, strings.NewReader("x"))
+		return err
+	}
+	n := 0
+	for announce("blog", n) == nil {
+		n++
+	}
+	if err := announce("shop", 0); n != 12 || err != nil {
+		t.Errorf("blog has reserved %d sixteenths, and shop got %v", n, err)
+	}
+}

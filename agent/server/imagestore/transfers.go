@@ -1,13 +1,14 @@
 package imagestore
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"sync"
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/signal"
+	"cube/internal/lib/share"
 )
 
 const (
@@ -24,28 +25,17 @@ const (
 
 // Transfers limits the number of concurrent transfers. The zero value is ready to use, and is safe for concurrent use.
 type Transfers struct {
-	slots signal.Slots
-	freed signal.Broadcast
+	slots share.Pool
 }
 
 // Begin acquires a transfer slot for the holder, or returns api.CodeBusy. The caller must call end at least once.
 func (t *Transfers) Begin(ctx context.Context, holder string) (end func(), err error) {
-	deadline := time.Now().Add(transferWait)
-	for {
-		freed := t.freed.Wait()
-		if t.slots.TryAcquire(holder, maxTransfersEach, MaxTransfers) {
-			return sync.OnceFunc(func() {
-				t.slots.Release(holder)
-				t.freed.Notify()
-			}), nil
-		}
-		if !time.Now().Before(deadline) {
-			return nil, api.Errorf(api.CodeBusy, "the server is busy with other image transfers")
-		}
-		if !signal.Wait(ctx, freed, deadline) {
-			return nil, ctx.Err()
-		}
+	waiting, cancel := context.WithTimeout(ctx, transferWait)
+	defer cancel()
+	if t.slots.Wait(waiting, holder, share.Fixed(maxTransfersEach, MaxTransfers)) != nil {
+		return nil, cmp.Or(ctx.Err(), error(api.Errorf(api.CodeBusy, "the server is busy with other image transfers")))
 	}
+	return sync.OnceFunc(func() { t.slots.Release(holder, 1) }), nil
 }
 
 // EndOnStall returns a wrapper around stream. When the wrapper is closed, or if no read completes for a minute, it

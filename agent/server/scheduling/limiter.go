@@ -5,38 +5,38 @@ import (
 	"runtime"
 
 	"cube/api"
+	"cube/internal/lib/share"
 )
 
 const (
-	// maxParses is the maximum number of submissions being parsed or queued. Additional submissions are rejected.
+	// maxParses is the maximum number of submissions being parsed or queued. See share.Soft.
 	maxParses = 64
 )
 
 // limiter limits the requests that parse task files or run the scheduler, which need the most CPU time.
 type limiter struct {
-	admitted chan struct{} // semaphore for queued and running parsers
-	running  chan struct{}
+	cpus     int64
+	admitted share.Pool // queued and running requests, by caller
+	running  share.Pool
 }
 
 // acquire waits for a free slot, which the caller must release when done. It returns a CodeBusy error if the queue is
 // full.
 func (g *limiter) acquire(ctx context.Context) (release func(), err error) {
-	select {
-	case g.admitted <- struct{}{}:
-	default:
+	who := api.PermissionsFrom(ctx).Who
+	if !g.admitted.Take(who, 1, share.Soft(maxParses)) {
 		return nil, api.Errorf(api.CodeBusy,
 			"too many task files are waiting to be parsed (%d). Nothing was changed; try again",
 			maxParses)
 	}
-	select {
-	case g.running <- struct{}{}:
-	case <-ctx.Done():
-		<-g.admitted
-		return nil, ctx.Err()
+	if err := g.running.Wait(ctx, who, share.Fixed(g.cpus, g.cpus)); err != nil {
+		g.admitted.Release(who, 1)
+		return nil, err
 	}
-	return func() { <-g.running; <-g.admitted }, nil
+	return func() {
+		g.running.Release(who, 1)
+		g.admitted.Release(who, 1)
+	}, nil
 }
 
-func newLimiter() *limiter {
-	return &limiter{admitted: make(chan struct{}, maxParses), running: make(chan struct{}, runtime.GOMAXPROCS(0))}
-}
+func newLimiter() *limiter { return &limiter{cpus: int64(runtime.GOMAXPROCS(0))} }

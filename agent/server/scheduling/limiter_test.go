@@ -4,34 +4,40 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"cube/api"
 )
 
 func TestParseLimit(t *testing.T) {
-	g := newLimiter()
-	var out []func()
-	ctx, cancel := context.WithCancel(context.Background())
-	for range cap(g.running) {
-		release, err := g.acquire(ctx)
-		if err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		g := &limiter{cpus: 1}
+		greedy, cancel := context.WithCancel(api.WithCaller(t.Context(), api.Caller{Name: "greedy"}))
+		for range maxParses {
+			go func() {
+				if release, err := g.acquire(greedy); err == nil {
+					time.Sleep(time.Second)
+					release()
+				} else if !errors.Is(err, context.Canceled) {
+					t.Error(err)
+				}
+			}()
 		}
-		out = append(out, release)
-	}
-	for range maxParses - cap(g.running) {
-		g.admitted <- struct{}{} // as if taken by waiting requests
-	}
-	_, err := g.acquire(ctx)
-	if api.CodeOf(err) != api.CodeBusy {
-		t.Errorf("got %v, want %s", err, api.CodeBusy)
-	}
-	<-g.admitted
-	cancel()
-	if _, err := g.acquire(ctx); !errors.Is(err, context.Canceled) {
-		t.Errorf("after a canceled context: %v", err)
-	}
-	for _, release := range out {
+		synctest.Wait()
+		if _, err := g.acquire(greedy); api.CodeOf(err) != api.CodeBusy {
+			t.Errorf("got %v, want %s", err, api.CodeBusy)
+		}
+		began := time.Now()
+		release, err := g.acquire(api.WithCaller(t.Context(), api.Caller{Name: "ada"}))
+		if err != nil || time.Since(began) > 2*time.Second {
+			t.Fatalf("another caller got %v after %s", err, time.Since(began))
+		}
+		cancel()
+		synctest.Wait()
 		release()
-	}
+		if n := g.admitted.Total() + g.running.Total(); n != 0 {
+			t.Errorf("%d slots are still taken", n)
+		}
+	})
 }

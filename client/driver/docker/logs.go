@@ -77,6 +77,7 @@ func (d *Driver) writeLogs(
 	ctx context.Context, w io.Writer, allocation api.ID, containers []container.Summary, r api.LogRequest,
 ) error {
 	resp := transcript.NewResponse(w, r)
+	defer resp.UseBudget(ctx)()
 	maxPause := maxLogPoll
 	if r.Records {
 		maxPause = maxShippingPoll

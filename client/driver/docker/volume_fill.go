@@ -15,6 +15,7 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"golang.org/x/sys/unix"
 
+	"cube/client/dirtree"
 	"cube/client/driver"
 )
 
@@ -144,7 +145,7 @@ func replaceEmptyDir(dir string, fill func(dir string) error) error {
 	parent, prefix := filepath.Dir(dir), ".filling-"+filepath.Base(dir)+"."
 	leftovers, _ := filepath.Glob(filepath.Join(parent, prefix+"*"))
 	for _, l := range leftovers {
-		_ = os.RemoveAll(l) // An agent that is not root may be unable to, which only costs space.
+		_ = dirtree.Remove(l) // An agent that is not root may be unable to, which only costs space.
 	}
 	disk, err := os.Open(parent)
 	if err != nil {
@@ -155,7 +156,7 @@ func replaceEmptyDir(dir string, fill func(dir string) error) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(staged)
+	defer dirtree.Remove(staged)
 	if err := fill(staged); err != nil {
 		return err
 	}

@@ -46,6 +46,7 @@ func (d *Driver) writeLogs(
 			d.text.Format(allocation), r.Part)
 	}
 	resp := transcript.NewResponse(w, r)
+	defer resp.UseBudget(ctx)()
 	var existing []driver.Key
 	for _, n := range runs {
 		if k := (driver.Key{Allocation: allocation, Restarts: n}); r.Runs.Contains(k.Run()) {

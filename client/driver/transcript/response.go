@@ -12,7 +12,8 @@ import (
 type Response struct {
 	to      io.Writer
 	request api.LogRequest
-	history *Tail // nil if records are written immediately
+	history *Tail  // nil if records are written immediately
+	budget  budget // pays for history
 	lines   map[Stream]*line
 	encoder encoder // only used if request.Records is set
 
@@ -59,7 +60,7 @@ func (a *Response) Add(r Record) error {
 		return nil
 	case a.history != nil:
 		a.history.Add(r)
-		return nil
+		return a.budget.growTo(a.history.memory())
 	}
 	return a.write(r)
 }
@@ -110,6 +111,7 @@ func (a *Response) EndHistory() error {
 		return nil
 	}
 	a.history = nil
+	defer a.budget.release()
 	for _, r := range past.Records() {
 		if err := a.write(r); err != nil {
 			return err

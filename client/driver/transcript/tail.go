@@ -63,6 +63,13 @@ func (t *Tail) Add(r Record) {
 	}
 }
 
+// memory estimates the bytes that the lines take.
+func (t *Tail) memory() int64 {
+	const perLine = 80
+	out, errs := t.streams[Stdout], t.streams[Stderr]
+	return int64(out.bytes + errs.bytes + perLine*(len(out.lines)+len(errs.lines)))
+}
+
 // Records returns one record for each line that was kept, oldest first.
 func (t *Tail) Records() []Record {
 	lines := slices.Concat(t.streams[Stdout].lines, t.streams[Stderr].lines)

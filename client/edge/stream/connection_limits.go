@@ -9,6 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"cube/api"
+	"cube/internal/lib/share"
+
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
@@ -40,8 +43,11 @@ func flowLimit() int {
 // limit caps the number of open connections. A single client may use at most a quarter of the limit.
 type limit struct {
 	max     int
+	sure    int // how many a client gets even if others have used up max
 	logger  hclog.Logger
 	logging rate.Sometimes
+
+	byNamespace share.Pool // only for exposed ports
 
 	mu       sync.Mutex // guards the fields below
 	total    int
@@ -53,11 +59,41 @@ func newLimit(n int, logger hclog.Logger) *limit {
 		byClient: map[netip.Addr]int{}}
 }
 
+// maxContainers is the number of ports of a Linux bridge.
+const maxContainers = 1024
+
+// newInternalLimit returns a limit for this node's containers. The edge doesn't know their namespaces, so each
+// container gets a small share. These add up to at most half of the limit.
+func newInternalLimit(n int, logger hclog.Logger) *limit {
+	l := newLimit(n, logger)
+	l.sure = n / 2 / maxContainers
+	return l
+}
+
+// acquireExposed is like acquire, but also counts the connection toward the share of the service's namespace.
+func (l *limit) acquireExposed(client netip.Addr, service string) (release func(), err error) {
+	namespace := api.ServiceNamespace(service)
+	releaseClient, err := l.acquire(subscriber(client))
+	if err != nil {
+		return nil, err
+	}
+	if !l.byNamespace.Take(namespace, 1, share.Hard(int64(l.max)).UnlessSingleTeam(namespace)) {
+		releaseClient()
+		l.logging.Do(func() { l.logger.Warn("too many connections, refusing new ones", "namespace", namespace) })
+		return nil, errTooManyConnections
+	}
+	return func() {
+		l.byNamespace.Release(namespace, 1)
+		releaseClient()
+	}, nil
+}
+
 // acquire counts a connection toward the limit until release is called.
 func (l *limit) acquire(client netip.Addr) (release func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.total >= l.max || l.byClient[client] >= l.max/4 {
+	guaranteed := l.byClient[client] < l.sure && l.total < l.max+l.sure*maxContainers
+	if l.total >= l.max && !guaranteed || l.byClient[client] >= l.max/4 {
 		l.logging.Do(func() {
 			l.logger.Warn("too many connections, refusing new ones", "client", client, "from_client",
 				l.byClient[client],

@@ -137,7 +137,9 @@ func (e *exposer) listen(name string, spec api.IngressPort) (*exposedPort, error
 	}
 	port.socket = conn
 	u := &udpProxy{Proxy: e.Proxy, conn: conn.(*net.UDPConn)}
-	u.admit = func(client netip.Addr) (func(), error) { return e.exposedUDP.acquire(subscriber(client)) }
+	u.admit = func(client netip.Addr) (func(), error) {
+		return e.exposedUDP.acquireExposed(client, port.rule.Load().service)
+	}
 	u.route = func(client netip.AddrPort) (target, error) {
 		rule := port.rule.Load()
 		return rule.target, rule.check(plain(client.Addr()))
@@ -156,7 +158,7 @@ func (e *exposer) open(c *connection, rule *portRule) error {
 	if err := rule.check(ipOf(o.source)); err != nil {
 		return err
 	}
-	if err := c.count(e.exposedTCP, subscriber(ipOf(o.source))); err != nil {
+	if err := c.hold(e.exposedTCP.acquireExposed(ipOf(o.source), rule.service)); err != nil {
 		return err
 	}
 	err := c.dial(rule.target)

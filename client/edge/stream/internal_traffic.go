@@ -21,7 +21,7 @@ func (p *Proxy) ServeNames(ctx context.Context, d Destinations, udp net.PacketCo
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		p.accept(tcp, func(c *connection) error {
-			if err := c.count(p.internalTCP, ipOf(c.client.RemoteAddr())); err != nil {
+			if err := c.hold(p.internalTCP.acquire(ipOf(c.client.RemoteAddr()))); err != nil {
 				return err
 			}
 			to, err := d.TCPDestination(c.client)

@@ -60,8 +60,8 @@ func New(c Config) *Proxy {
 	p := &Proxy{
 		config:      c,
 		buffers:     sync.Pool{New: func() any { return new(buffer) }},
-		internalTCP: newLimit(n, c.Logger),
-		internalUDP: newLimit(flows, c.Logger),
+		internalTCP: newInternalLimit(n, c.Logger),
+		internalUDP: newInternalLimit(flows, c.Logger),
 		exposedTCP:  newLimit(n, c.Logger),
 		exposedUDP:  newLimit(flows, c.Logger),
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"net/netip"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -42,9 +41,8 @@ func (c *connection) start(open func(*connection) error) {
 	c.proxy.running.Go(func() { c.relay(c.client, c.instance) })
 }
 
-// count acquires a slot from the given limit and holds it until the connection is closed.
-func (c *connection) count(l *limit, client netip.Addr) error {
-	release, err := l.acquire(client)
+// hold takes the result of limit.acquire, and keeps the slot until the connection is closed.
+func (c *connection) hold(release func(), err error) error {
 	if err == nil {
 		c.cleanups = append(c.cleanups, release)
 	}

@@ -20,6 +20,7 @@ type clientConns struct {
 	// perClient limits the requests in flight from one address, so that a single client can't keep all connections
 	// busy.
 	perClient atomic.Int64
+	capacity  atomic.Int64 // the latest result of limit
 
 	mu      sync.Mutex
 	all     map[net.Conn]*clientConn
@@ -54,6 +55,7 @@ func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
 	cs.all[conn] = c
 	c.waiting = cs.waiting.PushBack(c)
 	limit := cs.limit()
+	cs.capacity.Store(int64(limit))
 	cs.perClient.Store(requestLimit(limit))
 	if len(cs.all) > limit {
 		cs.close(cs.waiting.Front().Value.(*clientConn))

@@ -17,6 +17,7 @@ import (
 	"github.com/mholt/acmez/v3"
 
 	"cube/client/edge/table"
+	"cube/internal/lib/share"
 )
 
 // Config configures a Proxy. Only Table is required.
@@ -36,7 +37,8 @@ type Proxy struct {
 	tls          *tls.Config
 	clients      *clientConns
 	inFlight     requestCounts
-	pools        sync.Map // maps *table.Backend to *pool
+	byNamespace  share.Pool // requests in flight
+	pools        sync.Map   // maps *table.Backend to *pool
 	buffers      bufferPool
 	routes       atomic.Pointer[routeIndex]
 	certificates atomic.Pointer[certificateIndex]

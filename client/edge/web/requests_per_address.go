@@ -5,6 +5,9 @@ import (
 	"net/netip"
 	"sync"
 
+	"cube/api"
+	"cube/internal/lib/share"
+
 	"github.com/hashicorp/go-hclog"
 )
 
@@ -12,7 +15,7 @@ import (
 func requestLimit(connections int) int64 { return int64(connections * 4 / 5) }
 
 // forwardWithinLimit forwards the request unless the client's address has too many requests in flight. Trusted proxies
-// are exempt.
+// are exempt from that, but not from the share of the route's namespace, whose instances decide how long requests take.
 func (x *exchange) forwardWithinLimit() {
 	if !x.origin.trusted {
 		defer x.proxy.inFlight.add(x.origin.peer, -1)
@@ -23,6 +26,15 @@ func (x *exchange) forwardWithinLimit() {
 			return
 		}
 	}
+	namespace := api.ServiceNamespace(x.route.Service)
+	rule := share.Hard(x.proxy.clients.capacity.Load()).UnlessSingleTeam(namespace)
+	if !x.proxy.byNamespace.Take(namespace, 1, rule) {
+		x.proxy.log.log(hclog.Warn, "too many requests for one namespace; raise the open file limit",
+			"namespace", namespace)
+		x.respond(http.StatusServiceUnavailable)
+		return
+	}
+	defer x.proxy.byNamespace.Release(namespace, 1)
 	x.forward()
 }
 

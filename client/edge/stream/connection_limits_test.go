@@ -1,0 +1,29 @@
+package stream
+
+import (
+	"net/netip"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/api"
+)
+
+func TestConnectionsAreShared(t *testing.T) {
+	const n = 4096
+	client := func(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}) }
+	exposed, internal := newLimit(n, hclog.NewNullLogger()), newInternalLimit(n, hclog.NewNullLogger())
+	for i := range 2 * n {
+		exposed.acquireExposed(client(i%8), api.ServiceName("blog:db", "db"))
+		internal.acquire(client(i % 8))
+	}
+	if exposed.total != n*4/5 || internal.total != n {
+		t.Errorf("%d exposed and %d internal connections", exposed.total, internal.total)
+	}
+	if _, err := exposed.acquireExposed(client(9), api.ServiceName("shop:db", "db")); err != nil {
+		t.Errorf("another namespace: %v", err)
+	}
+	if _, err := internal.acquire(client(9)); err != nil {
+		t.Errorf("another container: %v", err)
+	}
+}

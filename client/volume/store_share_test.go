@@ -1,0 +1,21 @@
+package volume
+
+import (
+	"fmt"
+	"testing"
+
+	"cube/api"
+)
+
+func TestNamespaceCannotTakeAllVolumes(t *testing.T) {
+	s := New(t.TempDir(), nil, NewGuard(nil, nil, ""))
+	for n := range api.MaxNodeVolumes * 4 / 5 {
+		s.made[fmt.Sprint("v", n)] = record{Namespaces: api.NamespaceList{"blog"}}
+	}
+	if _, err := s.create(api.VolumeChange{Name: "more", Namespaces: api.NamespaceList{"blog"}}); err == nil {
+		t.Error("blog has exceeded its share")
+	}
+	if _, err := s.create(api.VolumeChange{Name: "db", Namespaces: api.NamespaceList{"shop"}}); err != nil {
+		t.Error(err)
+	}
+}

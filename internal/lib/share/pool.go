@@ -1,0 +1,125 @@
+package share
+
+import (
+	"context"
+	"slices"
+	"sync"
+)
+
+// Pool counts the units that each holder has taken. The zero value is ready to use, and is safe for concurrent use.
+type Pool struct {
+	mu      sync.Mutex // guards the fields below
+	total   int64
+	held    map[string]int64
+	waiting map[string][]*waiter // oldest first; no list is empty
+	turns   uint64               // the number of turns given out
+}
+
+type waiter struct {
+	rule    Rule
+	turn    uint64 // its place in the line of holders
+	granted chan struct{}
+}
+
+// Take takes n units if the rule allows it, in which case the caller must release them. It never blocks.
+func (p *Pool) Take(holder string, n int64, rule Rule) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !rule(p.held[holder], p.total, n) {
+		return false
+	}
+	p.add(holder, n)
+	return true
+}
+
+// Wait blocks until it has taken one unit, or returns ctx.Err(). A free unit goes to the waiting holder that has the
+// fewest. Holders that have the same number take turns.
+func (p *Pool) Wait(ctx context.Context, holder string, rule Rule) error {
+	if p.Take(holder, 1, rule) {
+		return nil
+	}
+	w := p.enqueue(holder, rule)
+	select {
+	case <-w.granted:
+		return nil
+	case <-ctx.Done():
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i := slices.Index(p.waiting[holder], w)
+	if i < 0 { // The unit was granted at the same moment.
+		return nil
+	}
+	p.dequeue(holder, i)
+	return ctx.Err()
+}
+
+// Release returns n units.
+func (p *Pool) Release(holder string, n int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.add(holder, -n)
+	p.grant()
+}
+
+// Total returns the units that all holders have together.
+func (p *Pool) Total() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.total
+}
+
+func (p *Pool) add(holder string, n int64) {
+	if p.held == nil {
+		p.held = map[string]int64{}
+	}
+	p.total += n
+	if p.held[holder] += n; p.held[holder] == 0 {
+		delete(p.held, holder)
+	}
+}
+
+func (p *Pool) enqueue(holder string, rule Rule) *waiter {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.waiting == nil {
+		p.waiting = map[string][]*waiter{}
+	}
+	p.turns++
+	w := &waiter{rule: rule, turn: p.turns, granted: make(chan struct{})}
+	p.waiting[holder] = append(p.waiting[holder], w)
+	p.grant() // A unit may have been released since Take failed.
+	return w
+}
+
+func (p *Pool) dequeue(holder string, i int) {
+	if p.waiting[holder] = slices.Delete(p.waiting[holder], i, i+1); len(p.waiting[holder]) == 0 {
+		delete(p.waiting, holder)
+	}
+}
+
+// grant gives a unit to every waiter that may have one.
+func (p *Pool) grant() {
+	for holder, w := p.next(); w != nil; holder, w = p.next() {
+		p.add(holder, 1)
+		p.dequeue(holder, 0)
+		close(w.granted)
+		if rest := p.waiting[holder]; len(rest) > 0 {
+			p.turns++
+			rest[0].turn = p.turns
+		}
+	}
+}
+
+// next returns the waiter to serve, or nil if none may have a unit.
+func (p *Pool) next() (holder string, best *waiter) {
+	var fewest int64
+	for name, queue := range p.waiting {
+		own, w := p.held[name], queue[0]
+		if w.rule(own, p.total, 1) && (best == nil || own < fewest || own == fewest && w.turn < best.turn) {
+			holder, best = name, w
+			fewest = own
+		}
+	}
+	return holder, best
+}
