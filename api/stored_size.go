@@ -37,8 +37,8 @@ func storedSize(v reflect.Value) (n int64) {
 			n += overhead + storedSize(v.Index(i))
 		}
 	case reflect.Map:
-		for entry := v.MapRange(); entry.Next(); {
-			n += 2*overhead + storedSize(entry.Key()) + storedSize(entry.Value())
+		for key, value := range v.Seq2() {
+			n += 2*overhead + storedSize(key) + storedSize(value)
 		}
 	default:
 		if !v.IsZero() {

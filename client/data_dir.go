@@ -12,10 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
-	"cube/client/dirtree"
 	"cube/client/driver"
 	"cube/client/migrate"
 	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/dirtree"
 )
 
 // dataDir is the client's data directory. A lock prevents other agents from using it while it is open.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/dirtree"
 	"cube/client/instance"
+	"cube/internal/lib/dirtree"
 )
 
 // Terminal allocations are kept for their logs and sticky data.

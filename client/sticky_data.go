@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/client/dirtree"
 	"cube/client/instance"
 	"cube/client/migrate"
+	"cube/internal/lib/dirtree"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
 )

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/dirtree"
 	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/dirtree"
 	"cube/internal/lib/share"
 )
 

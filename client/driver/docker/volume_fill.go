@@ -15,8 +15,8 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"golang.org/x/sys/unix"
 
-	"cube/client/dirtree"
 	"cube/client/driver"
+	"cube/internal/lib/dirtree"
 )
 
 // fillVolumes gives each of the container's new volumes the files, owner and mode that the image has at its

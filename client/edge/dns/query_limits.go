@@ -36,7 +36,7 @@ type limits struct {
 }
 
 func newLimits() *limits {
-	clients, _ := simplelru.NewLRU[netip.Addr, *rate.Limiter](maxClients, nil) // It only fails if the size isn't positive.
+	clients, _ := simplelru.NewLRU[netip.Addr, *rate.Limiter](maxClients, nil) // The size is valid.
 	return &limits{clients: clients, logging: rate.Sometimes{Interval: time.Minute},
 		names: rate.NewLimiter(nodeNameRate, nodeNameBurst)}
 }
