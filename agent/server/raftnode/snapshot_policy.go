@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -19,6 +20,9 @@ const (
 	// not need the whole snapshot. This is Raft's default. With a much lower number, a slow follower can get stuck in a
 	// loop of installing snapshots (hashicorp/raft #697).
 	trailingLogs = 10240
+	// trailingSnapshots limits the size of those entries, which could otherwise fill the disk and the log cache. The
+	// log reaches back this many snapshots at most, which is 64 to 384 MiB.
+	trailingSnapshots = 4
 	// noSnapshotThreshold disables Raft's automatic snapshots, which are triggered by entry count. See takeSnapshots.
 	noSnapshotThreshold = 1 << 62
 )
@@ -63,7 +67,24 @@ func (a *adapter) signal() {
 // or an uncommitted configuration change.
 const snapshotRetry = time.Minute
 
+// snapshotHistory holds the applied index at each of the latest snapshots, oldest first.
+type snapshotHistory [trailingSnapshots]uint64
+
+func (h *snapshotHistory) add(index uint64) {
+	copy(h[:], h[1:])
+	h[len(h)-1] = index
+}
+
+// trailing returns how many entries to keep after a snapshot at the given index.
+func (h *snapshotHistory) trailing(index uint64) uint64 {
+	if h[0] == 0 {
+		return trailingLogs
+	}
+	return min(trailingLogs, index-h[0])
+}
+
 func (n *Node) takeSnapshots(ctx context.Context, took func(time.Duration)) error {
+	var history snapshotHistory
 	for {
 		select {
 		case <-n.adapter.due:
@@ -71,9 +92,13 @@ func (n *Node) takeSnapshots(ctx context.Context, took func(time.Duration)) erro
 			return nil
 		}
 		start := time.Now()
-		err := n.Raft.Snapshot().Error()
+		index := n.AppliedIndex()
+		config := n.ReloadableConfig()
+		config.TrailingLogs = history.trailing(index)
+		err := cmp.Or(n.ReloadConfig(config), n.Raft.Snapshot().Error())
 		switch {
 		case err == nil:
+			history.add(index)
 			took(time.Since(start))
 		case errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
 		default:
