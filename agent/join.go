@@ -213,7 +213,7 @@ func (a *Agent) joinOwnServer(ctx context.Context) error {
 	for {
 		changed := a.server.LeaderChanged()
 		if _, _, known := a.server.LeaderInfo(); known {
-			return a.server.JoinOwnClient(ctx, a.connector.Credentials)
+			return a.server.JoinOwnClient(ctx, a.cfg.Name, a.connector.Credentials)
 		}
 		if !signal.Wait(ctx, changed, time.Time{}) {
 			return ctx.Err()
@@ -235,7 +235,7 @@ func (a *Agent) joinRestoredCluster(ctx context.Context) error {
 	if restored := a.restoredCluster(); restored == "" || restored == a.connector.Credentials.Self().Cluster {
 		return nil
 	}
-	return a.server.JoinOwnClient(ctx, a.connector.Credentials)
+	return a.server.JoinOwnClient(ctx, a.cfg.Name, a.connector.Credentials)
 }
 
 // gossipKeys returns the cluster's gossip keys, or the bootstrap key while this server is bootstrapping a cluster.

@@ -141,6 +141,8 @@ type Nodes interface {
 	// NodeAllocations is paged like Allocations.ListAllocations.
 	NodeAllocations(ctx context.Context, id string, q Query) ([]*Allocation, ReadMeta, error)
 	SetNodeEligibility(ctx context.Context, id string, r EligibilityRequest, w WriteMeta) (*NodeView, error)
+	// RenameNode changes a node's name. It returns CodeConflict if another node has the name.
+	RenameNode(ctx context.Context, id string, r NodeRename, w WriteMeta) (*NodeView, error)
 	// RemoveNode deletes a node, revokes its key and returns its last known state. If an old node and its replacement
 	// have the same name, RemoveNode resolves the name to the old node. All other methods resolve the name to the
 	// replacement.

@@ -69,12 +69,13 @@ type Job struct {
 	// deployment is never reverted to them.
 	NoRevertTo []uint64 `json:",omitempty"`
 	// NoHostVolumes is set if this version's submitter lacked CapHost. In that case, the job can only use volumes
-	// created through the API, even if a node later configures a host volume with the same name.
+	// created through the API, even if a node later configures a host volume with the same name. It also limits
+	// the job's registries; see NodeAccess.AllowsImage.
 	NoHostVolumes bool `json:",omitempty"`
 	// Stable is true if this version was deployed successfully, which allows auto_revert to roll back to it.
 	Stable      bool     `json:",omitempty"`
 	Tags        []string `json:",omitempty"` // Tags is sorted. Tagged versions are never garbage collected.
-	Source      *Source  `json:",omitempty"` // nil if the job was submitted as JSON
+	Source      *Source  `json:",omitempty"` // nil if the job was submitted as JSON, or with other namespaces
 	CreateIndex uint64
 	ModifyIndex uint64 // ModifyIndex only advances when the job is changed, scaled or stopped.
 }

@@ -98,6 +98,7 @@ type EngineFacts struct {
 	Dir              string // where the engine stores images and containers; "" for a remote engine
 	StopsContainers  bool   // containers stop when the engine restarts
 	DefaultLogDriver string
+	RuncVersion      string // "" if the engine uses another runtime
 	NoMemoryLimit    bool
 	NoCPUShares      bool
 	PullFailures     []PullFailure `json:",omitempty"`
@@ -119,6 +120,9 @@ func (f *MachineFacts) LimitForNode(r FactsRequest) {
 	for i := range f.Disks {
 		texts = append(texts, &f.Disks[i].Mount)
 	}
+	if l := f.LogShipping; l != nil {
+		texts = append(texts, &l.To, &l.Error)
+	}
 	if e := f.Engine; e != nil {
 		var requested []PullFailure
 		for _, image := range r.Images {
@@ -128,7 +132,7 @@ func (f *MachineFacts) LimitForNode(r FactsRequest) {
 			}
 		}
 		e.PullFailures = requested
-		texts = append(texts, &e.Dir, &e.DefaultLogDriver)
+		texts = append(texts, &e.Dir, &e.DefaultLogDriver, &e.RuncVersion)
 		for i := range requested {
 			texts = append(texts, &requested[i].Error)
 		}

@@ -42,6 +42,11 @@ type Node struct {
 	// BootID changes each time the machine boots. It is empty if the agent can't tell.
 	BootID string `json:",omitempty"`
 
+	// AgentName is the name in the agent's configuration, if that is not the name under which the node was accepted.
+	AgentName string `json:",omitempty"`
+	// SourceAddress is the IP address that the node registered from. It is empty if that was the server's own machine.
+	SourceAddress string `json:",omitempty"`
+
 	Status       NodeStatus
 	StatusReason Reason `json:",omitempty"`
 	Ineligible   bool   // a user marked the node as ineligible
@@ -232,6 +237,17 @@ type NodeView struct {
 	LastContact time.Time              // zero if the node has not contacted the current leader
 	Connected   bool                   // whether the node has a session with a server
 	EdgeAllowed bool                   `json:",omitempty"` // see MemberKey.Edge
+}
+
+// NodeRename is a request to change a node's name.
+type NodeRename struct{ Name string }
+
+// Check returns an error if the request is invalid.
+func (r NodeRename) Check() error {
+	if r.Name == "" {
+		return Errorf(CodeInvalid, "the name must not be empty")
+	}
+	return CheckAgentName(r.Name)
 }
 
 // NodeRemoval contains the options for removing a node.

@@ -105,11 +105,36 @@ type RegistryAccess struct {
 	Namespaces NamespaceList `json:",omitempty"`
 }
 
-// AllowsImage reports whether the namespace is allowed to run the image. It returns true for image names that still
-// contain runtime variables.
-func (a *NodeAccess) AllowsImage(namespace, image string) bool {
+// AllowsImage reports whether a job of the namespace may run the image. noHost is the job's NoHostVolumes. It returns
+// true for image names that still contain runtime variables.
+//
+// A registry can make the container engine send requests to any address that the node reaches, and gets parts of the
+// answers. Tenants therefore only pull from the well-known registries, and from those that the node lists for them.
+func (a *NodeAccess) AllowsImage(namespace string, noHost bool, image string) bool {
 	r := a.registryOf(image)
-	return r.Prefix == "" || r.Namespaces.Allows(namespace)
+	if r.Prefix != "" && !r.Namespaces.Allows(namespace) {
+		return false
+	}
+	if !noHost || namespace == DefaultNamespace || IsClusterImage(image) {
+		return true
+	}
+	host, path, _ := strings.Cut(ImageRepository(image), "/")
+	// Docker shortens docker.io/example.com/app to example.com/app, and then pulls from that host.
+	user, _, _ := strings.Cut(path, "/")
+	if host == "docker.io" && (strings.Contains(user, ".") || user == "localhost") {
+		return false
+	}
+	return host == "" || r.Prefix != "" || isPublicRegistry(host)
+}
+
+func isPublicRegistry(host string) bool {
+	switch host {
+	case "docker.io", "registry-1.docker.io", "ghcr.io", "quay.io", "gcr.io", "registry.k8s.io", "public.ecr.aws",
+		"mcr.microsoft.com", "registry.gitlab.com", "codeberg.org", "lscr.io", "nvcr.io", "cgr.dev",
+		"docker.elastic.co", "registry.access.redhat.com":
+		return true
+	}
+	return strings.HasSuffix(host, ".gcr.io") || strings.HasSuffix(host, "-docker.pkg.dev")
 }
 
 // AllowsLogin reports whether the namespace may use the node's registry credentials for the image.
@@ -135,14 +160,15 @@ func (a *NodeAccess) registryOf(image string) (best RegistryAccess) {
 // available to the job's namespace on any node. A missing resource is not an error, because it may be added later.
 func (j *Job) CheckNodeAccess(nodes iter.Seq2[*Node, Resources]) error {
 	for _, t := range j.Tasks {
-		if err := t.checkNodeAccess(j.Namespace(), nodes); err != nil {
+		if err := t.checkNodeAccess(j, nodes); err != nil {
 			return in(fmt.Sprintf("task %q", t.Name), err)
 		}
 	}
 	return nil
 }
 
-func (t *Task) checkNodeAccess(namespace string, nodes iter.Seq2[*Node, Resources]) error {
+func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error {
+	namespace := j.Namespace()
 	denied := func(has, allows func(*Node) bool) (found bool) {
 		for n := range nodes {
 			if has(n) && allows(n) {
@@ -165,8 +191,8 @@ func (t *Task) checkNodeAccess(namespace string, nodes iter.Seq2[*Node, Resource
 		}
 	}
 	checkImage := func(image string) error {
-		if denied(hasDriver, func(n *Node) bool { return n.Access.AllowsImage(namespace, image) }) {
-			return errorAt("image", "namespace %s may not use image %s: add the namespace to the registry block in a "+
+		if denied(hasDriver, func(n *Node) bool { return n.Access.AllowsImage(namespace, j.NoHostVolumes, image) }) {
+			return errorAt("image", "namespace %s may not use image %s: add the namespace to a registry block in a "+
 				"node's configuration", namespace, image)
 		}
 		return nil

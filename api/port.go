@@ -32,6 +32,11 @@ const (
 // UDP reports whether the port uses UDP instead of TCP.
 func (p Port) UDP() bool { return p.Protocol == PortUDP }
 
+// Privileged reports whether the port is static, and one on which clients expect the machine's own services or Cube.
+func (p Port) Privileged() bool {
+	return p.Static > 0 && p.Static < 1024 || p.Static >= firstAgentPort && p.Static <= lastAgentPort
+}
+
 // ServicePort returns the number that other tasks connect to, or 0 if the port has no fixed number.
 func (p Port) ServicePort() int { return cmp.Or(p.At, p.To, p.Static) }
 

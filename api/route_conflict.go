@@ -27,6 +27,32 @@ func (j *Job) RouteClaims() (claims []RouteClaim) {
 	return claims
 }
 
+// StaticPortClaims returns the job's static ports. They only conflict with the exposed ports of other namespaces.
+func (j *Job) StaticPortClaims() (claims []RouteClaim) {
+	for _, t := range j.Tasks {
+		for _, p := range t.Ports {
+			if p.Static != 0 {
+				claims = append(claims, p.Claim(j.Name, t.Name))
+			}
+		}
+	}
+	return claims
+}
+
+// Claim returns the claim of a static port.
+func (p Port) Claim(job, task string) RouteClaim {
+	return RouteClaim{Job: job, Task: task, Name: fmt.Sprintf("%d/%s", p.Static, cmp.Or(p.Protocol, portTCP)),
+		Block: fmt.Sprintf("port %q", p.Label)}
+}
+
+// ConflictWithStatic returns the error for exposing a port that another namespace has as a static port.
+func (c RouteClaim) ConflictWithStatic(held RouteClaim) *RouteError {
+	err := c.Errorf("port %s is a static port of job %q, which would get its traffic: stop that job, or choose "+
+		"another port", c.Name, held.Job)
+	err.Owner = held.Job
+	return err
+}
+
 // Errorf returns a *RouteError that rejects the claim.
 func (c RouteClaim) Errorf(format string, args ...any) *RouteError {
 	path := []string{fmt.Sprintf("task %q", c.Task), c.Block, ""}
@@ -46,7 +72,7 @@ func (e *RouteError) Unwrap() error { return e.Field }
 // WithoutOwner returns a version of the error for callers that are not allowed to see the owner's namespace.
 func (e *RouteError) WithoutOwner() *RouteError {
 	if e.Claim.Host == "" {
-		return e.Claim.Errorf("port %s is already exposed by another namespace: choose another port", e.Claim.Name)
+		return e.Claim.Errorf("port %s is already used by another namespace: choose another port", e.Claim.Name)
 	}
 	return e.Claim.Errorf("host %s is already used by another namespace: choose another host", e.Claim.Host)
 }

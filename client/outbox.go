@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 )
 
 // startingDelay is how long a "preparing" status is held back. Most instances start within this time, so the servers
@@ -14,7 +15,7 @@ import (
 const startingDelay = 250 * time.Millisecond
 
 // maxReport is the maximum number of statuses in a report.
-const maxReport = 500
+const maxReport = rpc.MaxReportStatuses
 
 // outbox holds the latest status of each allocation until the servers have acknowledged it. The runner adds statuses,
 // and the current session sends them. Its methods are safe for concurrent use.

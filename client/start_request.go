@@ -136,7 +136,7 @@ func configure(j *api.Job, a *instance.Allocation, t *api.Task, p placement) (*d
 	c := &driver.Config{
 		Owner: p.owner, Key: a.Key(), ID: p.id, Job: a.Job, Task: a.Task, Slot: a.Slot, Version: a.Version,
 		Image: images[0].Name, Command: i.text(t.Command), Args: i.list(t.Args), User: i.text(t.User),
-		WorkDir: i.text(t.WorkDir), Images: images,
+		WorkDir: i.text(t.WorkDir), Images: images, NoHost: j.NoHostVolumes,
 		Network: driver.Network{Address: n.Address, Alias: n.LoopbackAlias(), Ports: a.Ports},
 		Devices: devices, Volumes: volumes, Resources: t.Resources, Dir: p.dir, Env: env,
 	}
@@ -237,7 +237,7 @@ func (c *Client) enforceAccess(driverName string, cfg *driver.Config) error {
 		return fmt.Errorf("namespace %s may not use driver %s on node %s", namespace, driverName, c.cfg.Name)
 	}
 	for _, image := range cfg.Images {
-		if !cfg.Access.AllowsImage(namespace, image.Name) {
+		if !cfg.Access.AllowsImage(namespace, cfg.NoHost, image.Name) {
 			return fmt.Errorf("namespace %s may not use image %s on node %s", namespace, image.Name, c.cfg.Name)
 		}
 	}

@@ -16,6 +16,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	m := newMeta(stdin, stdout, stderr)
 	out := &checkedWriter{Writer: stdout}
 	m.Stdout = out
+	m.guardTerminals()
 	m.Version = version.Number
 	m.Connect = m.connect
 	m.addAgentCommands()

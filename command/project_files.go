@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -35,19 +36,41 @@ func (p *projectFiles) reader(fileName string) jobspec.ReadFunc {
 		if err != nil {
 			return "", plainPathError(err)
 		}
-		path, err := realPath(resolvePath(project, name))
+		path, err := p.resolve(project, resolvePath(project, name))
 		if err != nil {
-			return "", plainPathError(err)
-		}
-		contains := func(dir string) bool { return isInside(dir, path) }
-		if !contains(project) && !slices.ContainsFunc(p.allowed, contains) {
-			return "", fmt.Errorf("it is outside the project's directory; to read it, add -allow-read %s",
-				shellQuote(path))
+			return "", err
 		}
 		text, err := readRegularFile(path, left)
 		left -= len(text)
 		return text, err
 	}
+}
+
+// resolve follows the links in path. It fails if the result is neither in the project's directory nor allowed.
+func (p *projectFiles) resolve(project, path string) (string, error) {
+	path, err := realPath(path)
+	if err != nil {
+		return "", plainPathError(err)
+	}
+	contains := func(dir string) bool { return isInside(dir, path) }
+	if !contains(project) && !slices.ContainsFunc(p.allowed, contains) {
+		return "", fmt.Errorf("it is outside the project's directory; to read it, add -allow-read %s", shellQuote(path))
+	}
+	return path, nil
+}
+
+// repositoryOf returns the root of the Git repository that contains dir, or dir if there is none. Builds may read all
+// of it, because task files are often kept beside the code's directory. A home directory is never a project.
+func repositoryOf(dir string) string {
+	home, _ := os.UserHomeDir()
+	home, _ = realPath(cmp.Or(home, "/"))
+	at, err := realPath(dir)
+	for ; err == nil && at != home && at != filepath.Dir(at); at = filepath.Dir(at) {
+		if _, err := os.Lstat(filepath.Join(at, ".git")); err == nil {
+			return at
+		}
+	}
+	return dir
 }
 
 // repeatFlags reconstructs the flags for a suggested command, with a leading space.

@@ -61,7 +61,7 @@ func writeJSON(v any, indent string) (string, error) {
 	e.SetEscapeHTML(false)
 	e.SetIndent("", indent)
 	err := e.Encode(v)
-	return strings.TrimSuffix(b.String(), "\n"), err
+	return printableJSON(strings.TrimSuffix(b.String(), "\n")), err
 }
 
 // emit prints v if -json or -t is set. Otherwise it returns false, and the caller prints human-readable output.
@@ -79,7 +79,11 @@ func (r *readFlags) emit(s *session, v any) (done bool, err error) {
 		if err := r.parsed.Execute(&b, v); err != nil {
 			return true, failed(err, "executing the -t template")
 		}
-		fmt.Fprintln(s.Stdout, strings.TrimSuffix(b.String(), "\n"))
+		text := strings.TrimSuffix(b.String(), "\n")
+		if s.isTerminal() { // Colors and carriage returns pass guardTerminals, but can hide text.
+			text = strings.NewReplacer("\x1b", `\x1b`, "\r", `\r`).Replace(text)
+		}
+		fmt.Fprintln(s.Stdout, text)
 		return true, nil
 	}
 	return false, nil

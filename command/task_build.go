@@ -26,7 +26,7 @@ type builtImages []builtImage
 // buildImages runs the file's build blocks with the local Docker engine and records the results in sub. The result has
 // the layers that are missing from the cluster pushTo, which is nil if nothing will be pushed. The caller must close
 // the result, even if there is an error.
-func buildImages(ctx context.Context, s *session, sub *api.Submission,
+func buildImages(ctx context.Context, s *session, sub *api.Submission, project *projectFiles,
 	pushTo api.Cluster) (images builtImages, err error) {
 	if !strings.Contains(sub.Source, "build") {
 		return nil, nil // Skip parsing, which is slow for large files.
@@ -38,7 +38,7 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission,
 	for _, j := range file.Jobs {
 		for _, b := range j.Builds() {
 			i := builtImage{namespace: j.Namespace(), task: b.Task}
-			tag, err := buildImage(ctx, s, j, b)
+			tag, err := buildImage(ctx, s, project, j, b)
 			if err == nil {
 				err = i.export(ctx, s, tag, pushTo)
 			}
@@ -57,18 +57,25 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission,
 }
 
 // buildImage runs 'docker build' and returns the image's name in the engine.
-func buildImage(ctx context.Context, s *session, j *api.Job, b api.Build) (string, error) {
+func buildImage(ctx context.Context, s *session, project *projectFiles, j *api.Job, b api.Build) (string, error) {
 	// If the file was read from standard input, its paths are relative to the working directory.
 	dir, err := filepath.Abs(resolvePath(filepath.Dir(j.Source.FileName), b.Context))
 	if err != nil {
 		return "", err
 	}
-	dockerfile := resolvePath(dir, b.Dockerfile)
+	dockerfile := filepath.Clean(resolvePath(dir, b.Dockerfile))
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return "", buildError(j, b, "context", "directory not found: %s", dir)
 	}
 	if info, err := os.Stat(dockerfile); err != nil || info.IsDir() {
 		return "", buildError(j, b, "dockerfile", "file not found: %s. Create it, or set dockerfile", dockerfile)
+	}
+	root := repositoryOf(filepath.Dir(j.Source.FileName))
+	if _, err := project.resolve(root, dir); err != nil {
+		return "", buildError(j, b, "context", "cannot build %s: %w", dir, err)
+	}
+	if _, err := project.resolve(root, dockerfile); err != nil {
+		return "", buildError(j, b, "dockerfile", "cannot read %s: %w", dockerfile, err)
 	}
 	options := buildOptions(b, dir, dockerfile)
 	// The tag keeps the image in Docker's build cache. It is derived from the build options, so that concurrent builds
@@ -174,8 +181,9 @@ func (images builtImages) close() {
 }
 
 // buildAndPush runs the file's build blocks, uploads the images and records them in sub.
-func buildAndPush(ctx context.Context, s *session, cluster api.Cluster, sub *api.Submission, path string) error {
-	images, err := buildImages(ctx, s, sub, cluster)
+func buildAndPush(ctx context.Context, s *session, cluster api.Cluster, sub *api.Submission, project *projectFiles,
+	path string) error {
+	images, err := buildImages(ctx, s, sub, project, cluster)
 	defer images.close()
 	if err != nil {
 		return err

@@ -117,10 +117,10 @@ func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocati
 	args []string) (code int, err error) {
 	r := api.ExecRequest{Command: args, Env: o.env, WorkDir: o.dir, Part: o.part, Stdin: o.stdin, TTY: o.tty,
 		Fresh: o.fresh}
-	p := &attach.Client{Stdout: s.Stdout, Stderr: s.Stderr}
+	p := &attach.Client{Stdout: unguarded(s.Stdout), Stderr: unguarded(s.Stderr)}
 	if !o.tty { // With -t, the remote command is allowed to control the terminal.
-		_, stderrIsTerminal := terminalOf(s.Stderr)
-		stdout, stderr := escapeIf(s.isTerminal(), s.Stdout), escapeIf(stderrIsTerminal, s.Stderr)
+		_, stderrIsTerminal := terminalOf(p.Stderr)
+		stdout, stderr := escapeIf(s.isTerminal(), p.Stdout), escapeIf(stderrIsTerminal, p.Stderr)
 		defer stdout.Close()
 		defer stderr.Close()
 		p.Stdout, p.Stderr = stdout, stderr

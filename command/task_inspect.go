@@ -45,7 +45,8 @@ $ cube task inspect -version 2 web`,
 						s.hintName(job.Parent))
 				}
 				return nil, api.Errorf(api.CodeNotFound,
-					"job %q was submitted as JSON and has no task file. Use -json", job.Name)
+					"job %q was submitted as JSON or with jobs of other namespaces, and has no task file. Use -json",
+					job.Name)
 			}, printTaskFile),
 	}
 }

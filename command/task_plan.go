@@ -48,7 +48,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			if err != nil {
 				return err
 			}
-			images, err := buildImages(ctx, s, &submission, nil)
+			images, err := buildImages(ctx, s, &submission, &variables.project, nil)
 			images.close()
 			if err != nil {
 				return err

@@ -42,7 +42,7 @@ $ cube task run -var version=1.28 web.hcl`,
 			if err != nil {
 				return err
 			}
-			if err := buildAndPush(ctx, s, cluster, &submission, args[0]); err != nil {
+			if err := buildAndPush(ctx, s, cluster, &submission, &o.variables.project, args[0]); err != nil {
 				return err
 			}
 			submission.CheckIndex = o.check.index

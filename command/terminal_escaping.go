@@ -5,7 +5,9 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
+	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -93,17 +95,60 @@ func escapeIf(terminal bool, w io.Writer) io.WriteCloser {
 	return &escapingWriter{to: w}
 }
 
+// guardTerminals makes the standard streams escape all control codes except colors, if they are terminals. A command
+// that forgets to escape a text then can't hand over the terminal.
+func (m *Meta) guardTerminals() {
+	if m.isTerminal() {
+		m.Stdout = &escapingWriter{to: m.Stdout, colors: true}
+	}
+	if _, ok := terminalOf(m.Stderr); ok {
+		m.Stderr = &escapingWriter{to: m.Stderr, colors: true}
+	}
+}
+
+// unguarded undoes guardTerminals, for the commands that need to move the cursor.
+func unguarded(w io.Writer) io.Writer {
+	if guard, ok := w.(*escapingWriter); ok {
+		return guard.to
+	}
+	return w
+}
+
+// printableJSON escapes the unsafe characters that encoding/json leaves in strings. The values stay the same.
+func printableJSON(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		if r < unicode.MaxASCII || !unsafeRune(r) {
+			b.WriteRune(r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			fmt.Fprintf(&b, `\u%04x`, unit)
+		}
+	}
+	return b.String()
+}
+
+// escapingWriter is safe for concurrent writes.
 type escapingWriter struct {
-	to      io.Writer
+	to     io.Writer
+	colors bool // color codes pass, unless they are split between writes
+
+	mu      sync.Mutex
 	partial string // partial UTF-8 sequence left over from the last write
 }
 
 func (w *escapingWriter) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	var out strings.Builder
 	text := w.partial + string(p)
 	for utf8.FullRuneInString(text) {
 		r, size := utf8.DecodeRuneInString(text)
-		if r == '\n' || r == '\r' || r == '\t' {
+		if n := colorLength(text); n > 0 && w.colors {
+			size = n
+			out.WriteString(text[:n])
+		} else if r == '\n' || r == '\r' || r == '\t' {
 			out.WriteRune(r)
 		} else {
 			out.WriteString(printable(text[:size]))

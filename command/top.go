@@ -184,6 +184,7 @@ func watchTop(ctx context.Context, s *session, model *topModel) error {
 
 // fileOf unwraps w to the underlying file, which bubbletea needs to track the terminal size.
 func fileOf(w io.Writer) io.Writer {
+	w = unguarded(w)
 	if c, ok := w.(*checkedWriter); ok {
 		w = c.Writer
 	}

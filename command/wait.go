@@ -36,8 +36,8 @@ type monitor struct {
 func newMonitor(s *session, cluster api.Cluster, timeout timeoutFlag, verbose bool) *monitor {
 	m := &monitor{session: s, cluster: cluster, timeout: timeout, verbose: verbose, printed: map[string]bool{}}
 	if s.isTerminal() {
-		m.screen = &terminalScreen{out: s.Stdout, now: s.Now, size: s.Size, style: s.style, verbose: verbose,
-			started: s.Now()}
+		m.screen = &terminalScreen{out: unguarded(s.Stdout), now: s.Now, size: s.Size, style: s.style,
+			verbose: verbose, started: s.Now()}
 	} else {
 		m.screen = &plainScreen{out: s.Stdout, now: s.Now, verbose: verbose, last: map[string]printedLine{}}
 	}

@@ -86,6 +86,7 @@ var commandTypes = [...]commandType{
 	54: command[RecordBackupFailure]("record-backup-failure"),
 	55: command[RewindClock]("rewind-clock"),
 	56: command[EnginesLost]("engines-lost"),
+	57: command[RenameNode]("rename-node"),
 }
 
 // commandType describes an implementation of Body.

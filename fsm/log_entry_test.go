@@ -158,7 +158,7 @@ func everyCommand() []*Command {
 		&DeleteCertificate{Name: "shop"},
 		&UpdateACME{Hosts: []ACMEHost{{Host: "a.test"}}, Delete: []string{"b.test"}},
 		&RenewCertificate{Host: "a.test"},
-		&SetEdgePermission{Node: "n1", Allowed: true},
+		&SetEdgePermission{Node: "n1", Allowed: true}, &RenameNode{Node: "n1", Name: "db"},
 		&SetUIHost{api.UIHost{Host: "cube.test"}},
 		&GrantRestartLock{Server: "s1", Boot: 1 << 63, After: 9},
 		&PutImage{ImagePush: api.ImagePush{Namespace: "shop", Name: "web", Tag: "7"}, Architecture: "amd64", Since: 3},

@@ -40,6 +40,10 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 		return refused(s.index, err)
 	}
 	node := *b.Node
+	node.AgentName = ""
+	if m := s.trust.member(node.ID); m != nil {
+		setNodeName(&node, m.Name)
+	}
 	node.CreateIndex = s.index
 	node.Status = ""
 	node.StatusReason = ""

@@ -115,7 +115,7 @@ func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
 		submitted[j.Name] = true
 		changed = changed || len(claims) > 0 && !slices.Equal(claims, held.claims)
 	}
-	if err := t.checkRouteSize(jobs); err != nil {
+	if err := cmp.Or(t.checkRouteSize(jobs), t.checkStaticPorts(jobs)); err != nil {
 		return api.Errorf(api.CodeConflict, "%w", err)
 	}
 	if !changed {

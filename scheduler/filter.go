@@ -92,11 +92,12 @@ func (r *request) requireImages() {
 	for i := range r.task.Parts {
 		images = append(images, r.task.Parts[i].ImageIn(r.task))
 	}
+	noHost := r.job.NoHostVolumes
 	for _, image := range images {
 		if repository := api.ImageRepository(image); repository != "" {
-			r.addFixed("image "+namespace+" "+repository,
+			r.addFixed(fmt.Sprintf("image %s %t %s", namespace, noHost, repository),
 				filter{Filter: api.Filter{Kind: api.FilterImage, Name: api.Shorten(image, maxFilterName)}},
-				func(n *api.Node) bool { return n.Access.AllowsImage(namespace, image) },
+				func(n *api.Node) bool { return n.Access.AllowsImage(namespace, noHost, image) },
 				func(*api.Node) api.Reason { return api.NewReason(api.ReasonNamespaceDenied, namespace) })
 		}
 	}

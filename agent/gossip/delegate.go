@@ -2,6 +2,8 @@ package gossip
 
 import (
 	"github.com/hashicorp/memberlist"
+
+	"cube/api"
 )
 
 // delegate receives callbacks from memberlist. Most are invoked with a memberlist lock held, so they must not block or
@@ -40,6 +42,10 @@ func (d *delegate) NotifyLeave(n *memberlist.Node)  { d.p.table.markGone(n.Name)
 
 func (d *delegate) recordAlive(n *memberlist.Node) {
 	if m, incarnation, err := decodeNode(n); err == nil { // NotifyAlive has already rejected invalid members
+		api.Sanitize(&m)
+		if m.Role == api.RoleClient {
+			m.NodeID = m.ID // a client can't speak for another node
+		}
 		d.p.table.markAlive(m, incarnation)
 	}
 }

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/hashicorp/memberlist"
@@ -18,7 +19,7 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	if own := d.p.cluster(); otherCluster(own, m.ClusterID) {
 		return d.reject(n, m.ClusterID, own)
 	}
-	return api.CheckAgentName(m.Name)
+	return cmp.Or(api.CheckAgentName(m.ID), api.CheckAgentName(m.Name))
 }
 
 // NotifyMerge rejects the entire state exchange if it includes a member of another cluster.

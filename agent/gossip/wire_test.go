@@ -202,3 +202,16 @@ func TestAttackCommandInMemberName(t *testing.T) {
 		}
 	}
 }
+
+func TestForgedMetadata(t *testing.T) {
+	forged := api.Member{ID: "liar", Role: api.RoleClient, NodeID: "victim", Version: "1\x1b[2J"}
+	meta, err := encodeMeta(forged, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := &delegate{&Pool{table: newMemberTable()}}
+	d.NotifyJoin(&memberlist.Node{Name: memberName(forged), Meta: meta})
+	if m, _ := d.p.table.next(); m.NodeID != "liar" || m.Version != "1 [2J" {
+		t.Errorf("got %#v", m)
+	}
+}

@@ -39,6 +39,11 @@ func (e *echo) SetEdgePermission(_ context.Context, id string, r api.EdgePermiss
 	return &api.NodeView{Node: api.Node{ID: id}}, e.err
 }
 
+func (e *echo) RenameNode(_ context.Context, id string, r api.NodeRename, w api.WriteMeta) (*api.NodeView, error) {
+	e.sent, e.write = r, w
+	return &api.NodeView{Node: api.Node{ID: id}}, e.err
+}
+
 // Exec runs a command that prints the request, copies its input and exits with code 7.
 func (e *echo) Exec(ctx context.Context, id string, r api.ExecRequest) (io.ReadWriteCloser, error) {
 	if e.err != nil {

@@ -211,6 +211,9 @@ func TestEchoThroughClient(t *testing.T) {
 		},
 		"DeleteCertificate": func(c api.Cluster) (any, error) { return nil, c.DeleteCertificate(ctx, "shop", w) },
 		"RenewCertificate":  func(c api.Cluster) (any, error) { return nil, c.RenewCertificate(ctx, "a.test", w) },
+		"RenameNode": func(c api.Cluster) (any, error) {
+			return c.RenameNode(ctx, "n1", api.NodeRename{Name: "db"}, w)
+		},
 		"SetEdgePermission": func(c api.Cluster) (any, error) {
 			return c.SetEdgePermission(ctx, "n1", api.EdgePermission{Allowed: true}, w)
 		},

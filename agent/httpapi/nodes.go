@@ -37,6 +37,10 @@ func (h *handler) nodeRoutes() []Route {
 		Capability: api.CapNode, Scope: ScopeCluster, Action: "node.eligibility",
 		handler: writeBody("id", h.setEligibility),
 	}, {
+		Pattern: "POST /v1/nodes/{id}/rename", summary: "Rename a node",
+		Capability: api.CapNode, Scope: ScopeCluster, Action: "node.rename",
+		handler: writeBody("id", h.cluster.RenameNode),
+	}, {
 		Pattern: "POST /v1/nodes/{id}/remove", summary: "Remove a node",
 		Capability: api.CapNode, Scope: ScopeCluster, Action: "node.remove",
 		handler: writeOptions("id", h.cluster.RemoveNode),

@@ -49,7 +49,7 @@ func (n *node) join(m *member) *identity.Credentials {
 	if n.cluster.keys[n.row.ID] == nil {
 		created, err := identity.New(api.RoleClient, n.row.ID)
 		if err == nil {
-			err = m.JoinOwnClient(asOwner(), created)
+			err = m.JoinOwnClient(asOwner(), n.row.Name, created)
 		}
 		if err != nil {
 			n.t.Fatal(err)

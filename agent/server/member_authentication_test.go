@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"cube/agent/join"
-	"cube/agent/server/dispatcher"
 	"cube/agent/server/members"
 	"cube/agent/server/membership"
 	"cube/agent/server/replica"
@@ -211,7 +210,7 @@ func TestAttackGreedyNode(t *testing.T) {
 		c := newCluster(t)
 		m, n := leaderOf(c.start(1, "s1", t.TempDir(), nil)), c.node(1)
 		n.connect(m)
-		n.row.Meta = map[string]string{"filler": strings.Repeat("x", dispatcher.MaxNodeBytes)}
+		n.row.Meta = map[string]string{"filler": strings.Repeat("x", rpc.MaxNodeBytes)}
 		_, err := n.dispatcher().Register(t.Context(), &rpc.Registration{Node: &n.row})
 		wantCode(t, err, api.CodeTooLarge)
 		_, err = n.session.Call(t.Context(), "report", make([]byte, membership.MaxNodeCallBytes))

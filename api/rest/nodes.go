@@ -59,3 +59,8 @@ func (c *Client) CancelDrain(ctx context.Context, id string, r api.CancelDrainRe
 func (c *Client) NodeDrain(ctx context.Context, id string, q api.Query) (*api.DrainStatus, api.ReadMeta, error) {
 	return get[*api.DrainStatus](ctx, c, expand("/v1/nodes/{id}/drain", id), q)
 }
+
+// RenameNode implements api.Nodes.
+func (c *Client) RenameNode(ctx context.Context, id string, r api.NodeRename, w api.WriteMeta) (*api.NodeView, error) {
+	return post[*api.NodeView](ctx, c, expand("/v1/nodes/{id}/rename", id), r, w)
+}

@@ -1,6 +1,7 @@
 package wording
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -25,6 +26,10 @@ func NodeProblems(n *api.Node, disconnected bool) []string {
 			continue
 		}
 		out = append(out, "driver "+name+": "+d.Reason)
+	}
+	if n.AgentName != "" {
+		out = append(out, fmt.Sprintf("its agent uses the name %s. Restart the agent with -name %s, or use "+
+			"'cube node rename' if you made this change", n.AgentName, n.Name))
 	}
 	for _, name := range []string{"client.trouble", "container.trouble", "edge.trouble", "names.trouble"} {
 		if reason := n.Attributes[name]; reason != "" {

@@ -60,6 +60,8 @@ type Config struct {
 	ImageSource ImageSource
 	// Access determines whether the job may use the node's registry logins and private images.
 	Access api.NodeAccess
+	// NoHost is set if the job was submitted without api.CapHost, which limits the registries that it can use.
+	NoHost bool
 	// ImageVolumesOf is the allocation whose image volumes the container mounts; see ImageVolumes. If it is zero, the
 	// data in the image's VOLUMEs is removed with the container.
 	ImageVolumesOf api.ID

@@ -57,7 +57,20 @@ func (c *HostCheck) NewVersion(j *api.Job) error {
 			}
 		}
 	}
-	return cmp.Or(c.Tasks(j.Name, j.Tasks...), c.routes(j))
+	return cmp.Or(c.Tasks(j.Name, j.Tasks...), c.routes(j), c.staticPorts(j))
+}
+
+// staticPorts keeps a task from posing as one of the node's own services, such as SSH.
+func (c *HostCheck) staticPorts(j *api.Job) error {
+	for _, t := range j.Tasks {
+		for _, p := range t.Ports {
+			if p.Privileged() {
+				what := fmt.Sprintf("the privileged port %d", p.Static)
+				return p.Claim(j.Name, t.Name).Errorf("%w", c.refusal(j.Name, what))
+			}
+		}
+	}
+	return nil
 }
 
 // routes checks that the caller has the host capability if the job uses exposed ports or wildcard hosts. Exposed ports

@@ -54,6 +54,8 @@ func DescribeCommand(body fsm.Body) (object, detail string) {
 	case *fsm.InviteMachines:
 		i := b.Invitation
 		return fmt.Sprintf("%.8s", i.ID), Fields("role", i.Role, "count", i.Remaining, "edge", trueOrEmpty(i.Edge))
+	case *fsm.RenameNode:
+		return "", Fields("name", b.Name)
 	case *fsm.SetEdgePermission:
 		return "", Fields("allowed", b.Allowed)
 	case *fsm.SetCertificate:

@@ -1,8 +1,8 @@
 package dispatcher
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"time"
@@ -12,17 +12,18 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/rpc"
+	"cube/internal/lib/session"
 	"cube/internal/lib/signal"
 )
 
-const (
-	maxInventory = 100_000 // maximum number of instances per node
-	MaxNodeBytes = 1 << 20
-	NodeIDLength = 32 // hexadecimal digits
-)
+// NodeIDLength is the number of hexadecimal digits in a node ID.
+const NodeIDLength = 32
 
 // Register implements rpc.Dispatcher. Followers forward the registration to the leader.
 func (s *Service) Register(ctx context.Context, r *rpc.Registration) (*rpc.RegistrationAnswer, error) {
+	if r.Node != nil {
+		r.Node.SourceAddress = session.RemoteIP(ctx)
+	}
 	resp, err := replica.CallLeader(ctx, s.replica, replica.NotWritten,
 		func() (*rpc.RegistrationAnswer, error) { return s.Enroll(ctx, r) },
 		func(leader string) (*rpc.RegistrationAnswer, error) { return s.peers.Peer(leader).Enroll(ctx, r) })
@@ -86,10 +87,8 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 	if known != nil && known.Status != api.NodeDown && sameNode(known, r.Node) {
 		return snapshot, directives, s.replica.VerifyLeadership(ctx, l)
 	}
-	if encoded, _ := json.Marshal(r.Node); len(encoded) > MaxNodeBytes {
-		return nil, nil, api.Errorf(api.CodeTooLarge,
-			"the node's attributes, metadata, devices and volumes total %d bytes; the limit is %d", len(encoded),
-			MaxNodeBytes)
+	if err := checkAddress(snapshot, s.replica.ServerAddresses(), r.Node); err != nil {
+		return nil, nil, err
 	}
 	c := &fsm.RegisterNode{Node: r.Node, Ready: clean}
 	if known != nil {
@@ -109,22 +108,15 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 }
 
 func checkRegistration(r *rpc.Registration) error {
-	switch {
-	case r.Node == nil || len(r.Node.ID) != NodeIDLength:
+	if r.Node == nil || len(r.Node.ID) != NodeIDLength {
 		return api.Errorf(api.CodeInvalid, "node ID must be %d hexadecimal digits", NodeIDLength)
-	case r.Node.Resources.CPU < 0 || r.Node.Resources.Memory < 0 || r.Node.Resources.Disk < 0:
-		return api.Errorf(api.CodeInvalid, "node %s reported negative resources: %+v", r.Node.ID,
-			r.Node.Resources)
-	case len(r.Inventory) > maxInventory:
-		return api.Errorf(api.CodeTooLarge, "node %s reports %d instances; the limit is %d", r.Node.ID,
-			len(r.Inventory), maxInventory)
 	}
 	return api.CheckAgentName(r.Node.Name)
 }
 
 // sameNode reports whether a registration matches the stored node, in which case the Raft write can be skipped.
 func sameNode(known, claimed *api.Node) bool {
-	return known.Incarnation == claimed.Incarnation && known.Name == claimed.Name &&
+	return known.Incarnation == claimed.Incarnation && cmp.Or(known.AgentName, known.Name) == claimed.Name &&
 		known.Datacenter == claimed.Datacenter && known.Address == claimed.Address &&
 		known.HTTPAddr == claimed.HTTPAddr && known.Version == claimed.Version &&
 		known.Resources == claimed.Resources && maps.Equal(known.Attributes, claimed.Attributes) &&

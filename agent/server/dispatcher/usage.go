@@ -134,6 +134,7 @@ func (q *usageRequest) send(ctx context.Context,
 			}
 			for _, u := range measured {
 				if i := n.instances[u.ID]; i != nil {
+					delete(n.instances, u.ID) // a node can't make an instance count twice
 					i.Usage = u.Usage
 					i.Checks = u.Checks
 					i.Parts = u.Parts

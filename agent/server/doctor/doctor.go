@@ -87,6 +87,7 @@ func checks() []check {
 		{"autostart", checkAutostart, production},
 
 		{"docker-version", checkDockerVersion, always},
+		{"runc-version", checkRuncVersion, production},
 		{"live-restore", checkLiveRestore, production},
 		{"log-driver", checkLogDriver, production},
 		{"log-shipping", checkLogShipping, always},

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"slices"
 
 	"cube/api"
@@ -24,6 +25,21 @@ func checkDockerVersion(f *Facts, found *findings) {
 	for _, m := range f.engines() {
 		if dockerAttribute(m, "api_version") == "1.40" {
 			found.add(old, m.Name, "version %s", dockerAttribute(m, "version"))
+		}
+	}
+}
+
+func checkRuncVersion(f *Facts, found *findings) {
+	old := warning("runc has known container escapes",
+		"A hostile image or task may be able to take over the node (CVE-2025-31133).",
+		"Install runc 1.2.8, 1.3.3 or later. If your distribution has patched its version, skip this check with "+
+			"'-ignore runc-version'.")
+	for _, m := range f.engines() {
+		var minor, patch int
+		version := m.Facts.Engine.RuncVersion
+		_, err := fmt.Sscanf(version, "1.%d.%d", &minor, &patch)
+		if err == nil && (minor < 2 || minor == 2 && patch < 8 || minor == 3 && patch < 3) {
+			found.add(old, m.Name, "version %s", version)
 		}
 	}
 }

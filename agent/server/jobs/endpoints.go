@@ -42,7 +42,7 @@ func (s *Service) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wr
 		return nil, err
 	}
 	volumes := volumes.ToCreate(before, jobs...)
-	out, err := s.replica.WriteJobs(&fsm.RegisterJobs{Jobs: jobs, CheckIndex: sub.CheckIndex}, w)
+	out, err := s.replica.WriteJobs(&fsm.RegisterJobs{Jobs: withoutSharedSource(jobs), CheckIndex: sub.CheckIndex}, w)
 	if err == nil {
 		out.NewVolumes = volumes
 		out.OutdatedSecrets = outdatedSecrets(s.replica.Snapshot(), out.Jobs)

@@ -200,3 +200,17 @@ func outdatedSecrets(snapshot *fsm.Snapshot, jobs []api.RegisteredJob) (names []
 	slices.Sort(names)
 	return slices.Compact(names)
 }
+
+// withoutSharedSource drops the task file from jobs that are in different namespaces. Whoever can read one of the jobs
+// could otherwise read them all. Cutting the file apart would still reveal its variables and locals.
+func withoutSharedSource(jobs []*api.Job) []*api.Job {
+	if !slices.ContainsFunc(jobs, func(j *api.Job) bool { return j.Namespace() != jobs[0].Namespace() }) {
+		return jobs
+	}
+	out := make([]*api.Job, len(jobs))
+	for i, j := range jobs {
+		out[i] = new(*j)
+		out[i].Source = nil
+	}
+	return out
+}

@@ -52,10 +52,10 @@ func errorForStranger(err error) *api.Error {
 }
 
 // JoinOwnClient gets a certificate for the client that runs in the same process as this server.
-func (s *Service) JoinOwnClient(ctx context.Context, client *identity.Credentials) error {
+func (s *Service) JoinOwnClient(ctx context.Context, name string, client *identity.Credentials) error {
 	self := client.Self()
 	answer, err := s.join(ctx, &api.Applicant{PublicKey: self.PublicKey, Sponsor: s.replica.Name(),
-		JoinRequest: api.JoinRequest{ID: self.ID, Role: api.RoleClient, Name: s.replica.Name()}})
+		JoinRequest: api.JoinRequest{ID: self.ID, Role: api.RoleClient, Name: name}})
 	if err != nil {
 		return err
 	}

@@ -52,6 +52,9 @@ func (s *Service) Members(context.Context) ([]api.Member, error) {
 		return leader.ID != "" && m.Status == api.MemberFailed && !isPeer && snapshot.Node(m.NodeID) == nil
 	})
 	for i := range out {
+		if n := snapshot.Node(out[i].ID); n != nil { // in gossip, a node can use any name
+			out[i].Name = n.Name
+		}
 		if m := &out[i]; m.Role == api.RoleServer {
 			// The recorded error may be stale, because followers don't connect to each other and so never clear it.
 			// Report it only if there is no leader or gossip confirms the incompatibility.

@@ -159,6 +159,14 @@ func (s *Service) writeNode(id string, w api.WriteMeta, body func(node string) f
 	return s.nodeView(snapshot, n), nil
 }
 
+// RenameNode implements api.Nodes.
+func (s *Service) RenameNode(_ context.Context, id string, r api.NodeRename, w api.WriteMeta) (*api.NodeView, error) {
+	if err := r.Check(); err != nil {
+		return nil, err
+	}
+	return s.writeNode(id, w, func(node string) fsm.Body { return &fsm.RenameNode{Node: node, Name: r.Name} })
+}
+
 // SetEdgePermission implements api.Certificates.
 func (s *Service) SetEdgePermission(_ context.Context, id string, r api.EdgePermission,
 	w api.WriteMeta) (*api.NodeView, error) {

@@ -55,6 +55,7 @@ type Driver struct {
 	locks   driver.Locks
 	loads   driver.Locks // by image name
 	fills   driver.Locks // by volume path
+	links   imageLinks
 	pulled  *pulledImages
 	alias   loopbackAlias
 	names   serviceNames

@@ -27,7 +27,7 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 	if err != nil {
 		return nil, fmt.Errorf("failed to get Docker system info: %s", d.reason(err))
 	}
-	facts := &api.EngineFacts{DefaultLogDriver: info.LoggingDriver}
+	facts := &api.EngineFacts{DefaultLogDriver: info.LoggingDriver, RuncVersion: d.runcVersion(ctx)}
 	// Other engines, such as Podman, have much lower version numbers and don't fill in these fields like Docker does.
 	if versions.GreaterThanOrEqualTo(info.ServerVersion, "19") {
 		facts.StopsContainers = !info.LiveRestoreEnabled
@@ -52,6 +52,16 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 	all.Wait()
 	facts.PullFailures = slices.DeleteFunc(failures, func(f api.PullFailure) bool { return f.Error == "" })
 	return facts, nil
+}
+
+func (d *Driver) runcVersion(ctx context.Context) string {
+	version, _ := d.engine.ServerVersion(ctx) // the fact stays unknown
+	for _, c := range version.Components {
+		if c.Name == "runc" {
+			return c.Version
+		}
+	}
+	return ""
 }
 
 // maxPullError is the maximum length of a registry error message, in bytes.

@@ -108,6 +108,10 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, o *options, progre
 	if r.err != nil || !r.fresh {
 		return r
 	}
+	if err := d.checkDestinations(ctx, r.id); err != nil {
+		d.discard(r.id)
+		return startResult{err: err}
+	}
 	if err := d.setFileOwners(ctx, c, r.id); err != nil {
 		d.discard(r.id)
 		return startResult{err: err}

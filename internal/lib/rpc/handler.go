@@ -15,25 +15,18 @@ func NewHandler(d Dispatcher, p Peer, sender senderFunc) CallFunc {
 	methods := make(map[string]CallFunc)
 	serveAccessPeer(methods, p, sender)
 	serveRestartPeer(methods, p, sender)
-	registering := func(in *Registration) string {
-		if in.Node == nil {
-			return ""
-		}
-		return in.Node.ID
-	}
-	serve(methods, registerMethod(), fromNode(sender, registering, d.Register))
-	serve(methods, pollMethod(), fromNode(sender, func(in *PollRequest) string { return in.Node }, d.Poll))
-	serve(methods, followMethod(), fromNode(sender, func(in *FollowRequest) string { return in.Node }, d.Follow))
-	serve(methods, reportMethod(), fromNode(sender, func(in *Report) string { return in.Node }, d.Report))
-	serve(methods, imagesMethod(), fromNode(sender, func(in *ImageQuery) string { return in.Node }, d.NeededImages))
-	serve(methods, secretsMethod(),
-		fromNode(sender, func(in *SecretQuery) string { return in.Node }, d.AllocationSecrets))
-	serve(methods, sessionsMethod(), fromServer(sender, p.Sessions))
-	serve(methods, methodClocks, fromServer(sender, p.Clocks))
-	serve(methods, methodServerFacts, fromServer(sender, p.ServerFacts))
-	serve(methods, enrollMethod(), fromServer(sender, p.Enroll))
-	serve(methods, admitMethod(), fromServer(sender, p.Admit))
-	serve(methods, deliverMethod(), fromServer(sender, p.Deliver))
+	serve(methods, registerMethod(), fromNode(sender, d.Register))
+	serve(methods, pollMethod(), fromNode(sender, d.Poll))
+	serve(methods, followMethod(), fromNode(sender, d.Follow))
+	serve(methods, reportMethod(), fromNode(sender, d.Report))
+	serve(methods, imagesMethod(), fromNode(sender, d.NeededImages))
+	serve(methods, secretsMethod(), fromNode(sender, d.AllocationSecrets))
+	serveToServers(methods, sessionsMethod(), sender, p.Sessions)
+	serveToServers(methods, methodServerFacts, sender, p.ServerFacts)
+	serveToServers(methods, enrollMethod(), sender, p.Enroll)
+	serveToServers(methods, admitMethod(), sender, p.Admit)
+	serveToServers(methods, deliverMethod(), sender, p.Deliver)
+	serveToServers(methods, methodClocks, sender, p.Clocks)
 	return func(ctx context.Context, method string, body []byte) ([]byte, error) {
 		f, ok := methods[method]
 		if !ok {
@@ -44,11 +37,15 @@ func NewHandler(d Dispatcher, p Peer, sender senderFunc) CallFunc {
 	}
 }
 
-// fromNode rejects calls that do not come from the node named in the request.
-func fromNode[In, Out any](sender senderFunc, node func(*In) string, f handlerFunc[In, Out]) handlerFunc[In, Out] {
-	return func(ctx context.Context, in *In) (*Out, error) {
-		if role, id := sender(ctx); role != api.RoleClient || node(in) != id {
-			return nil, wrongNodeError(role, id, node(in))
+// fromNode rejects calls that do not come from the node named in the request, and sanitizes the others.
+func fromNode[In nodeRequest, Out any](sender senderFunc,
+	f func(context.Context, In) (*Out, error)) func(context.Context, In) (*Out, error) {
+	return func(ctx context.Context, in In) (*Out, error) {
+		if role, id := sender(ctx); role != api.RoleClient || id == "" || in.sender() != id {
+			return nil, wrongNodeError(role, id, in.sender())
+		}
+		if err := in.sanitize(); err != nil {
+			return nil, err
 		}
 		return f(ctx, in)
 	}
@@ -59,26 +56,29 @@ func wrongNodeError(role api.Role, id, node string) *api.Error {
 		"%s %.32s made a request for node %.32s, but nodes can only make requests for themselves", role, id, node)
 }
 
-// fromServer rejects calls that do not come from a server.
-func fromServer[In, Out any](sender senderFunc, f handlerFunc[In, Out]) handlerFunc[In, Out] {
-	return func(ctx context.Context, in *In) (*Out, error) {
+// serveToServers is like serve, but rejects calls that do not come from a server, without decoding them.
+func serveToServers[In, Out any](methods map[string]CallFunc, m method[In, Out], sender senderFunc,
+	f handlerFunc[In, Out]) {
+	serve(methods, m, f)
+	next := methods[m.name]
+	methods[m.name] = func(ctx context.Context, name string, body []byte) ([]byte, error) {
 		if role, id := sender(ctx); role != api.RoleServer {
 			return nil, api.Errorf(api.CodeForbidden, "%s %.32s made an internal call that only servers can make",
 				role, id)
 		}
-		return f(ctx, in)
+		return next(ctx, name, body)
 	}
 }
 
 func serveAccessPeer(methods map[string]CallFunc, p Peer, sender senderFunc) {
-	serve(methods, methodLookupUser, fromServer(sender, p.LookupUser))
-	serve(methods, methodCommitAudit, fromServer(sender, p.CommitAudit))
-	serve(methods, methodAuditLines, fromServer(sender, p.AuditLines))
-	serve(methods, methodRefusals, fromServer(sender, p.Refusals))
-	serve(methods, methodVerifyAuditCopy, fromServer(sender, p.VerifyAuditCopy))
+	serveToServers(methods, methodLookupUser, sender, p.LookupUser)
+	serveToServers(methods, methodCommitAudit, sender, p.CommitAudit)
+	serveToServers(methods, methodAuditLines, sender, p.AuditLines)
+	serveToServers(methods, methodRefusals, sender, p.Refusals)
+	serveToServers(methods, methodVerifyAuditCopy, sender, p.VerifyAuditCopy)
 }
 
 func serveRestartPeer(methods map[string]CallFunc, p Peer, sender senderFunc) {
-	serve(methods, methodGrantRestartLock, fromServer(sender, p.GrantRestartLock))
-	serve(methods, methodProgress, fromServer(sender, p.Progress))
+	serveToServers(methods, methodGrantRestartLock, sender, p.GrantRestartLock)
+	serveToServers(methods, methodProgress, sender, p.Progress)
 }

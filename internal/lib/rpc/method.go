@@ -43,7 +43,7 @@ func newJSONMethod[In, Out any](name string) method[In, Out] {
 
 func registerMethod() method[Registration, RegistrationAnswer] {
 	return method[Registration, RegistrationAnswer]{
-		"register", jsonCoder[Registration](), jsonCoder[RegistrationAnswer]()}
+		"register", nodeJSONCoder[Registration](), jsonCoder[RegistrationAnswer]()}
 }
 
 func enrollMethod() method[Registration, RegistrationAnswer] {
@@ -62,7 +62,7 @@ func sessionsMethod() method[SessionReport, SessionAnswer] {
 
 func imagesMethod() method[ImageQuery, ImageAnswer] {
 	return method[ImageQuery, ImageAnswer]{
-		"images", jsonCoder[ImageQuery](), jsonCoder[ImageAnswer]()}
+		"images", nodeJSONCoder[ImageQuery](), jsonCoder[ImageAnswer]()}
 }
 
 func secretsMethod() method[SecretQuery, SecretAnswer] {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"github.com/go-chi/chi/v5"
@@ -94,22 +95,22 @@ func withAllocID(h func(http.ResponseWriter, *http.Request, api.ID)) http.Handle
 // worker implements Worker over a session.
 type worker struct{ internalClient }
 
-// NewWorker returns a client for the node at the other end of a session.
+// NewWorker returns a client for the node at the other end of a session. It sanitizes all answers except streams.
 func NewWorker(rt http.RoundTripper) Worker {
-	return worker{newInternalClient(rt)}
+	return worker{newInternalClient(nodeErrors{rt})}
 }
 
 func (w worker) Ping(ctx context.Context) error {
-	_, err := call[struct{}, struct{}](ctx, w.internalClient, pathPing, &struct{}{})
+	_, err := askNode[struct{}](ctx, w, pathPing, &struct{}{}, maxInternalBody)
 	return err
 }
 
 func (w worker) Stats(ctx context.Context) (*api.NodeLoad, error) {
-	return call[struct{}, api.NodeLoad](ctx, w.internalClient, pathStats, &struct{}{})
+	return askNode[api.NodeLoad](ctx, w, pathStats, &struct{}{}, maxInternalBody)
 }
 
 func (w worker) Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error) {
-	measured, err := call[[]api.ID, []api.AllocationUsage](ctx, w.internalClient, pathUsage, &allocations)
+	measured, err := askNode[[]api.AllocationUsage](ctx, w, pathUsage, &allocations, maxInternalBody)
 	if api.CodeOf(err) == api.CodeNotFound {
 		err = api.Errorf(api.CodeNotSupported, "the agent does not report resource usage: upgrade the agent")
 	}
@@ -120,15 +121,16 @@ func (w worker) Usage(ctx context.Context, allocations []api.ID) ([]api.Allocati
 }
 
 func (w worker) ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error) {
-	found, err := call[[]api.ID, []api.ImageData](ctx, w.internalClient, pathImageData, &allocations)
+	found, err := askNode[[]api.ImageData](ctx, w, pathImageData, &allocations, maxInternalBody)
 	if err != nil {
 		return nil, err
 	}
-	return *found, nil
+	foreign := func(d api.ImageData) bool { return !slices.Contains(allocations, d.Allocation) }
+	return slices.DeleteFunc(*found, foreign), nil
 }
 
 func (w worker) RequestTotals(ctx context.Context, services []string) (requestTotals, error) {
-	totals, err := call[[]string, requestTotals](ctx, w.internalClient, pathRequests, &services)
+	totals, err := askNode[requestTotals](ctx, w, pathRequests, &services, maxInternalBody)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +163,7 @@ func (w worker) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest) 
 }
 
 func (w worker) Volume(ctx context.Context, c api.VolumeChange) (*api.VolumeDone, error) {
-	return call[api.VolumeChange, api.VolumeDone](ctx, w.internalClient, pathVolume, &c)
+	return askNode[api.VolumeDone](ctx, w, pathVolume, &c, maxInternalBody)
 }
 
 func (w worker) EphemeralDisk(ctx context.Context, allocation api.ID, copied bool) (io.ReadCloser, error) {
@@ -175,7 +177,7 @@ const pathFacts = "/v1/worker/facts"
 const maxFactsBody = 64 << 10
 
 func (w worker) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFacts, error) {
-	return callWithLimit[api.FactsRequest, api.MachineFacts](ctx, w.internalClient, pathFacts, r, maxFactsBody)
+	return askNode[api.MachineFacts](ctx, w, pathFacts, r, maxFactsBody)
 }
 
 // pathVolumeData is a path prefix. It is followed by the volume name.

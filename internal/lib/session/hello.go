@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"net"
 
 	"cube/api"
 )
@@ -54,4 +55,20 @@ type peerKey struct{}
 func From(ctx context.Context) (Hello, bool) {
 	h, ok := ctx.Value(peerKey{}).(Hello)
 	return h, ok
+}
+
+type connKey struct{}
+
+// RemoteIP returns the IP address that a request's session comes from, or "" if it comes from this machine.
+func RemoteIP(ctx context.Context) string {
+	conn, ok := ctx.Value(connKey{}).(net.Conn)
+	if !ok {
+		return ""
+	}
+	local, _, _ := net.SplitHostPort(conn.LocalAddr().String())
+	remote, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	if remote == local || net.ParseIP(remote).IsLoopback() {
+		return ""
+	}
+	return remote
 }

@@ -58,6 +58,7 @@ func (s *Session) now() time.Duration { return time.Since(s.started) }
 // for all handlers and returns the reason why the session ended. Request contexts carry the peer's identity (see From)
 // and are canceled with the session. Call Serve exactly once, right after opening the session.
 func (s *Session) Serve(ctx context.Context, h Handler) error {
+	ctx = context.WithValue(ctx, connKey{}, s.conn)
 	base, cancel := context.WithCancel(context.WithValue(ctx, peerKey{}, s.peer))
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { s.Close() })

@@ -25,7 +25,7 @@
       {#if job.Parent}
         <p>This job was launched by <a href={jobURL(job.Parent, 'file')}>{job.Parent}</a>. Edit that job instead.</p>
       {:else}
-        <p>This job was submitted as JSON, so there is no task file to edit.</p>
+        <p>This job was submitted as JSON or with other namespaces, so there is no task file to edit.</p>
       {/if}
     </Notice>
     <Card title="Version {job.Version}"><pre>{job.Source?.HCL ?? JSON.stringify(job, null, 2)}</pre></Card>

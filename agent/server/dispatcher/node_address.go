@@ -1,0 +1,50 @@
+package dispatcher
+
+import (
+	"net"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// checkAddress decides whether a node may have the address that it advertises. Edges and other nodes send traffic
+// there, so it must not lead to themselves or to another member.
+//
+// A node proves an address by connecting from it. Behind NAT it can't, and then gets any address that isn't taken. Only
+// that case looks at other nodes, and only when the address changes.
+func checkAddress(snapshot *fsm.Snapshot, servers []string, n *api.Node) error {
+	if known := snapshot.Node(n.ID); known != nil && known.Address == n.Address {
+		return nil
+	}
+	refuse := func(why string) error {
+		return api.Errorf(api.CodeInvalid, "this node cannot advertise the address %.60q: %s. "+
+			"Set -advertise to an address at which other machines reach this one", n.Address, why)
+	}
+	ip := net.ParseIP(n.Address)
+	same := func(address string) bool { return ip.Equal(net.ParseIP(address)) }
+	switch {
+	case ip == nil:
+		return refuse("it is not an IP address")
+	case n.SourceAddress == "" || same(n.SourceAddress):
+		return nil
+	case !ip.IsGlobalUnicast():
+		return refuse("it connects from another machine (" + n.SourceAddress + ")")
+	}
+	for _, server := range servers {
+		if host, _, _ := net.SplitHostPort(server); same(host) {
+			if snapshot.EdgeAllowed(n.ID) { // as are all nodes that have joined on a server's machine
+				return nil
+			}
+			return refuse("it belongs to a server")
+		}
+	}
+	member := snapshot.MemberKey(n.ID)
+	for other := range snapshot.Nodes() {
+		reinstalled := member != nil && member.Name == other.Name
+		// Agents on one machine share both addresses.
+		if same(other.Address) && other.SourceAddress != n.SourceAddress && !reinstalled {
+			return refuse("it belongs to node " + other.Name + " until that node is removed")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,152 @@
+package api
+
+import (
+	"math"
+	"reflect"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+// What a node sends may be damaged or forged. The functions in this file turn it into values that can be stored,
+// encoded and displayed. They repair instead of refusing, so that one bad value costs a node nothing else.
+
+const (
+	// maxNodeAmount is the most of any resource that a node can have. Sums over all nodes must not overflow.
+	maxNodeAmount = 1 << 40
+	maxNodeNumber = 1 << 50 // any other quantity, such as the bytes of a volume
+	maxNodeLabel  = 255     // in bytes; for the texts that appear in every list of nodes
+	// maxNodeMillis is in the year 2198. Later times overflow when they are converted to nanoseconds.
+	maxNodeMillis = 7_200_000_000_000
+)
+
+// SanitizeText returns s as valid UTF-8, with spaces in place of control characters.
+func SanitizeText(s string) string { return strings.Map(sanitizeRune, s) }
+
+func sanitizeRune(r rune) rune {
+	if unicode.IsControl(r) || r > unicode.MaxASCII && unicode.Is(unicode.Bidi_Control, r) {
+		return ' '
+	}
+	return r
+}
+
+// sanitizeReason sanitizes all codes and arguments, and drops the reasons that are nested too deeply.
+func sanitizeReason(r Reason, depth int) Reason {
+	unsafe := func(c rune) bool { return c != argStart && c != partEnd && sanitizeRune(c) != c }
+	if utf8.ValidString(string(r)) && !strings.ContainsFunc(string(r), unsafe) {
+		return r
+	}
+	if depth == 0 {
+		return ""
+	}
+	var parts []Reason
+	for _, part := range ReasonParts(r) {
+		args := make([]any, len(part.Args))
+		for i, arg := range part.Args {
+			args[i] = SanitizeText(arg)
+			if nested, ok := AsReason(arg); ok {
+				args[i] = sanitizeReason(nested, depth-1)
+			}
+		}
+		parts = append(parts, NewReason(ReasonCode(SanitizeText(string(part.Code))), args...))
+	}
+	return JoinReasons(parts...)
+}
+
+func limitAmounts(limit int64, amounts ...*int64) {
+	for _, n := range amounts {
+		*n = min(max(*n, 0), limit)
+	}
+}
+
+func sanitizeFloat(f float64) float64 {
+	if math.IsNaN(f) {
+		return 0
+	}
+	return min(max(f, 0), maxNodeAmount)
+}
+
+// Sanitize repairs a load that a node has reported. l may be nil.
+func (l *NodeLoad) Sanitize() {
+	if l == nil {
+		return
+	}
+	limitAmounts(maxNodeAmount, &l.CPU, &l.CPUTotal, &l.Memory, &l.MemoryTotal, &l.Disk, &l.DiskTotal)
+	l.Load1, l.Load5 = sanitizeFloat(l.Load1), sanitizeFloat(l.Load5)
+	l.Uptime = max(l.Uptime, 0)
+}
+
+// Sanitize repairs a status that a node has reported. The state machine ignores a status with an unknown phase.
+func (s *AllocationStatus) Sanitize() {
+	s.Health = HealthOf(s.Phase, s.Health)
+	s.Routing = RoutingOf(s.Phase, s.Routing)
+	limitAmounts(maxNodeMillis, &s.StartedAt, &s.FinishedAt)
+	s.Message = LimitReason(sanitizeReason(LimitReason(s.Message, MaxStatusMessage), MaxReasonDepth), MaxStatusMessage)
+}
+
+// Sanitize repairs the description that a node has sent of itself.
+func (n *Node) Sanitize() {
+	Sanitize(n)
+	limitAmounts(maxNodeAmount, &n.Resources.CPU, &n.Resources.Memory, &n.Resources.Disk)
+	for _, label := range []*string{&n.Datacenter, &n.HTTPAddr, &n.Version, &n.BootID} {
+		*label = Shorten(*label, maxNodeLabel)
+	}
+}
+
+// Sanitize repairs the texts, times and quantities in a message that was decoded from a node's JSON. It finds them by
+// reflection, so that a new field can't be forgotten. Loads and statuses are too frequent for that.
+func Sanitize[T any](message *T) { sanitizeValue(reflect.ValueOf(message)) }
+
+func sanitizeValue(v reflect.Value) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		sanitizeValue(v.Elem())
+	case reflect.Slice:
+		for i := range v.Len() {
+			sanitizeValue(v.Index(i))
+		}
+	case reflect.Map:
+		for _, key := range v.MapKeys() {
+			value := sanitizedCopy(v.MapIndex(key))
+			v.SetMapIndex(key, reflect.Value{})
+			v.SetMapIndex(sanitizedCopy(key), value)
+		}
+	case reflect.Struct:
+		sanitizeStruct(v)
+	case reflect.String:
+		if v.Type() == reflect.TypeFor[Reason]() {
+			v.SetString(string(sanitizeReason(LimitReason(Reason(v.String()), maxReasonPart), MaxReasonDepth)))
+		} else {
+			v.SetString(SanitizeText(v.String()))
+		}
+	case reflect.Float64:
+		v.SetFloat(sanitizeFloat(v.Float()))
+	case reflect.Int64:
+		if v.Type() != reflect.TypeFor[time.Duration]() { // some durations are counters that wrap around
+			v.SetInt(min(max(v.Int(), 0), maxNodeNumber))
+		}
+	}
+}
+
+func sanitizedCopy(v reflect.Value) reflect.Value {
+	c := reflect.New(v.Type()).Elem()
+	c.Set(v)
+	sanitizeValue(c)
+	return c
+}
+
+func sanitizeStruct(v reflect.Value) {
+	// Go decodes some years and zones that it refuses to encode.
+	if t, ok := v.Addr().Interface().(*time.Time); ok {
+		if *t = t.UTC(); t.Year() < 1 || t.Year() > 9998 {
+			*t = time.Time{}
+		}
+		return
+	}
+	for i := range v.NumField() {
+		if field := v.Field(i); field.CanSet() {
+			sanitizeValue(field)
+		}
+	}
+}

@@ -1,0 +1,53 @@
+package command
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"cube/api"
+)
+
+func TestTerminalIsGuarded(t *testing.T) {
+	const hostile = "\x1b]0;x\a\u009b\u202e\U000e0001\x1b[2J"
+	var out strings.Builder
+	m := &Meta{Stdout: &out, Size: func() (int, int, bool) { return 80, 24, true }}
+	m.guardTerminals()
+	fmt.Fprint(m.Stdout, red+hostile+"\n")
+	if want := red + printable(hostile) + "\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
+
+	out.Reset()
+	_, err := (&readFlags{json: true}).emit(&session{Meta: m}, hostile)
+	var decoded string
+	if err = errors.Join(err, json.Unmarshal([]byte(out.String()), &decoded)); err != nil || decoded != hostile {
+		t.Errorf("-json printed %q: %v", out.String(), err)
+	}
+}
+
+func TestBuildStaysInRepository(t *testing.T) {
+	repository, outside := t.TempDir(), t.TempDir()
+	deploy := filepath.Join(repository, "deploy")
+	if err := errors.Join(os.Mkdir(deploy, 0o700), os.Mkdir(filepath.Join(repository, ".git"), 0o700),
+		os.Symlink(outside, filepath.Join(deploy, "link")),
+		os.WriteFile(filepath.Join(outside, "Dockerfile"), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	job := &api.Job{Source: &api.Source{FileName: filepath.Join(deploy, "web.hcl")}}
+	for _, c := range []struct{ context, dockerfile, want string }{
+		{outside, "Dockerfile", "cannot build"},
+		{"link", "Dockerfile", "cannot build"},
+		{"..", "deploy/link/Dockerfile", "cannot read"}, // the context itself is allowed
+	} {
+		_, err := buildImage(t.Context(), nil, &projectFiles{}, job,
+			api.Build{Context: c.context, Dockerfile: c.dockerfile})
+		if text := fmt.Sprint(err); !strings.Contains(text, c.want) || !strings.Contains(text, "-allow-read") {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
