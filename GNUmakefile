@@ -38,6 +38,7 @@ test-all: tools test ## also test with Docker, machines in namespaces and a brow
 test-long: TOOLS := valgrind:valgrind gcc:gcc
 test-long: tools build ## run the slowest tests; needs root, an idle machine, 15 GB of disk space and two hours
 	$(MAKE) --no-print-directory test-race PKGS=./internal/cubetest
+	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestNemesis$$' -seeds 500
 	.ci/package-machine
 	.ci/engine-machines
 	$(GO) test -tags long -count=1 -timeout 60m ./internal/release ./internal/bench/micro

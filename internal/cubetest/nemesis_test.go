@@ -1,6 +1,7 @@
 package cubetest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,8 +24,8 @@ import (
 )
 
 var (
-	seeds    = flag.Int("seeds", 3, "number of random histories in TestNemesis")
-	seedOnly = flag.Uint64("seed", 0, "run only the history with this seed, which a failed test prints")
+	seeds     = flag.Uint64("seeds", 3, "number of random histories in TestNemesis")
+	firstSeed = flag.Uint64("seed", 0, "seed of the first history; by default, every run tries new ones")
 )
 
 const (
@@ -34,15 +35,13 @@ const (
 	calm  = 5 * time.Minute // limit for recovery, including the two minutes that servers wait after losing many nodes
 )
 
-// TestNemesis crashes, disconnects and restarts servers and clients at random. Meanwhile, a writer submits, changes and
-// stops jobs, and instances fail. Afterwards, there must be one leader, no acknowledged write may be lost, all servers
-// must have the same state, and exactly the expected instances must be running.
+// TestNemesis crashes, disconnects and restarts servers and clients at random. It also stalls disks, kills and hangs
+// engines, jumps clocks, changes addresses and lets a node lie. Meanwhile, a writer submits, changes and stops jobs,
+// and instances fail. Afterwards, there must be one leader, no acknowledged write may be lost, all servers must have
+// the same state and the right time, and exactly the expected instances must be running.
 func TestNemesis(t *testing.T) {
-	first, n := uint64(1), *seeds
-	if *seedOnly != 0 {
-		first, n = *seedOnly, 1
-	}
-	for seed := first; seed < first+uint64(n); seed++ {
+	first := cmp.Or(*firstSeed, 1+rand.Uint64N(1e9))
+	for seed := first; seed < first+*seeds; seed++ {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			memnet.Bubble(t, func(t *testing.T) { history(t, seed) })
 		})
@@ -50,7 +49,7 @@ func TestNemesis(t *testing.T) {
 }
 
 func history(t *testing.T, seed uint64) {
-	t.Logf("to repeat: go test ./internal/cubetest -run Nemesis -seed %d", seed)
+	t.Logf("to repeat: go test ./internal/cubetest -run Nemesis -seeds 1 -seed %d", seed)
 	var c *Cluster
 	if seed%3 == 0 {
 		c = NewBoth(t, 3, 1)
@@ -59,24 +58,30 @@ func history(t *testing.T, seed uint64) {
 	}
 	c.NodesReady(4, time.Minute)
 	w := newWriter(c, seed)
-	ctx, stop := context.WithCancel(context.Background())
-	var writing sync.WaitGroup
-	writing.Go(func() { w.run(ctx) })
-	n := &nemesis{Cluster: c, r: rand.New(rand.NewPCG(seed, 1)), kept: map[*Agent][]byte{}}
+	token, err := c.Up().CreateToken(t.Context(), api.TokenRequest{Name: "witness", Role: api.RoleViewer},
+		api.WriteMeta{})
+	c.Servers[0].check(err)
+	n := &nemesis{Cluster: c, r: rand.New(rand.NewPCG(seed, 1)), kept: map[*Agent][]byte{}, writer: w,
+		liar: c.AddLiar()}
+	if seed%2 == 0 {
+		n.liar.Driver = "fake"
+	}
+	w.start()
 	for end := time.Now().Add(storm); time.Now().Before(end); {
 		n.strike()
 		time.Sleep(time.Duration(n.r.IntN(6000)) * time.Millisecond)
 	}
 	n.heal()
-	stop()
-	writing.Wait()
+	w.stop()
 	t.Logf("%d writes acknowledged, %d unknown. Faults:\n%s", w.acknowledged, w.doubtful,
 		strings.Join(n.did, "\n"))
 
 	time.Sleep(doubt)
+	n.liar.Remove()
 	c.Eventually("the cluster has recovered", calm, func(ctx context.Context) error { return c.converged(ctx, w.jobs) })
 	c.agree()
 	c.checkStable(w.jobs)
+	c.checkTime(token.ID)
 }
 
 // nemesis injects random faults.
@@ -85,12 +90,87 @@ type nemesis struct {
 	r    *rand.Rand
 	did  []string
 	kept map[*Agent][]byte // copies of client state files
+
+	writer  *writer
+	liar    *Liar
+	stalled *Agent // the server whose disk has stalled, if any; it can't be restarted
+	moves   int
 }
 
 func (n *nemesis) strike() {
-	all := n.agents()
+	fault := n.crashOrCut
+	if n.r.IntN(5) < 2 {
+		fault = n.sicken
+	}
+	at := time.Now().Format("04:05.000")
+	if what := fault(); what != "" {
+		n.did = append(n.did, at+" "+what)
+	}
+}
+
+// restartable returns the agents whose disks work.
+func (n *nemesis) restartable() []*Agent {
+	return slices.DeleteFunc(n.agents(), func(a *Agent) bool { return a == n.stalled })
+}
+
+// sicken injects or ends a fault that leaves its machine running.
+func (n *nemesis) sicken() (what string) {
+	server, node := n.Servers[n.r.IntN(len(n.Servers))], n.Clients[n.r.IntN(len(n.Clients))]
+	switch k := n.r.IntN(10); {
+	case k == 0 && n.stalled != nil:
+		n.resumeDisk()
+		return "resume the disk"
+	case k == 0:
+		n.stalled = server
+		server.StallDisk()
+		return "stall the disk of " + server.Name
+	case k == 1:
+		node.Engine.Crash()
+		return "kill the engine and the instances of " + node.Name
+	case k == 2:
+		node.Engine.Break("killed")
+		return "kill the engine of " + node.Name
+	case k == 3:
+		node.Engine.Freeze()
+		return "hang the engine of " + node.Name
+	case k < 6:
+		node.Engine.Recover()
+		return "recover the engine of " + node.Name
+	case k == 6:
+		skew := []time.Duration{0, time.Minute, 5 * time.Hour, -24 * time.Hour, 4000 * 24 * time.Hour}[n.r.IntN(5)]
+		n.correctClocks()
+		server.JumpClock(skew)
+		return fmt.Sprintf("set the clock of %s off by %s", server.Name, skew)
+	case k == 7:
+		all := n.restartable()
+		a := all[n.r.IntN(len(all))]
+		n.moves++
+		n.writer.stop() // It reads the agents' addresses.
+		n.Move(a, fmt.Sprint("10.0.2.", n.moves))
+		n.writer.start()
+		return fmt.Sprintf("move %s to %s", a.Name, a.IP)
+	}
+	n.liar.Lie(n.r)
+	return "lie"
+}
+
+func (n *nemesis) resumeDisk() {
+	if n.stalled != nil {
+		n.stalled.ResumeDisk()
+		n.stalled = nil
+	}
+}
+
+func (n *nemesis) correctClocks() {
+	for _, s := range n.Servers {
+		s.JumpClock(0)
+	}
+}
+
+// crashOrCut injects or ends a fault of a process or of the network.
+func (n *nemesis) crashOrCut() (what string) {
+	all := n.restartable()
 	a, b := all[n.r.IntN(len(all))], all[n.r.IntN(len(all))]
-	what := ""
 	switch k := n.r.IntN(13); {
 	case k < 3 && a.Running():
 		how := []memnet.Death{memnet.Reset, memnet.Blackhole}[n.r.IntN(2)]
@@ -139,15 +219,13 @@ func (n *nemesis) strike() {
 		c := n.Clients[n.r.IntN(len(n.Clients))]
 		running := c.running()
 		if len(running) == 0 {
-			return
+			return ""
 		}
 		id := running[n.r.IntN(len(running))].Handle.Key.Allocation
 		what = fmt.Sprintf("kill an instance of %d on %s", id, c.Name)
 		c.Engine.Kill(id, driver.Exit{Code: 1})
 	}
-	if what != "" {
-		n.did = append(n.did, fmt.Sprintf("%s %s", time.Now().Format("04:05.000"), what))
-	}
+	return what
 }
 
 // backUpState copies the state file of a client for corruptState. The copy may be inconsistent, like a file after a
@@ -183,7 +261,16 @@ func (n *nemesis) heal() {
 	n.Net.Heal()
 	n.Net.SetLatency(0, 0)
 	n.Net.SetLoss(0)
+	n.correctClocks()
+	n.resumeDisk()
+	allMoved := !slices.ContainsFunc(n.Servers, func(s *Agent) bool { return strings.HasPrefix(s.IP, "10.0.0.") })
 	for _, a := range n.agents() {
+		if a.Engine != nil {
+			a.Engine.Recover()
+		}
+		if allMoved && a.Running() && !slices.Contains(n.Servers, a) {
+			a.Crash() // It needs the new -join.
+		}
 		if !a.Running() {
 			a.Return()
 		}
@@ -195,6 +282,8 @@ type writer struct {
 	c    *Cluster
 	r    *rand.Rand
 	jobs map[string]*expectedJob
+
+	stop func() // set by start
 
 	requests, acknowledged, doubtful int
 }
@@ -209,6 +298,16 @@ type expectedJob struct {
 
 func newWriter(c *Cluster, seed uint64) *writer {
 	return &writer{c: c, r: rand.New(rand.NewPCG(seed, 2)), jobs: map[string]*expectedJob{}}
+}
+
+func (w *writer) start() {
+	ctx, cancel := context.WithCancel(w.c.t.Context())
+	var writing sync.WaitGroup
+	writing.Go(func() { w.run(ctx) })
+	w.stop = func() {
+		cancel()
+		writing.Wait()
+	}
 }
 
 func (w *writer) run(ctx context.Context) {
@@ -492,6 +591,21 @@ func (c *Cluster) checkStable(jobs map[string]*expectedJob) {
 	}
 	if after := c.started(); !slices.Equal(before, after) {
 		c.t.Errorf("running instances changed within a minute: %v, then %v", before, after)
+	}
+}
+
+// checkTime fails the test if the cluster's time is wrong, or if the token has expired.
+func (c *Cluster) checkTime(token string) {
+	c.t.Helper()
+	c.Submit(fakeTask("now", "count = 0"))
+	status, _, err := c.Up().Job(c.t.Context(), "now", api.Query{})
+	c.Servers[0].check(err)
+	if off := time.Until(status.Job.SubmittedAt); off.Abs() > 5*time.Second {
+		c.t.Errorf("the cluster's time is off by %s", off)
+	}
+	tokens, _, err := c.Up().ListTokens(c.t.Context(), api.Query{})
+	if !slices.ContainsFunc(tokens, func(t api.Token) bool { return t.ID == token }) {
+		c.t.Errorf("the token is gone: %v, %v", tokens, err)
 	}
 }
 
