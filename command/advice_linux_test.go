@@ -31,6 +31,9 @@ func withCluster(t *testing.T, clients int, f func(u user)) {
 	})
 }
 
+// idles lets virtual time pass.
+func (user) idles(d time.Duration) { time.Sleep(d) }
+
 // types runs a command on a fresh screen.
 func (u user) types(wantCode int, args ...string) {
 	u.t.Helper()

@@ -36,7 +36,7 @@ func TestWaitsEndInEveryDeploymentState(t *testing.T) {
 			withCluster(t, 2, func(u user) {
 				u.runs(0, web(1))
 				enter(u)
-				time.Sleep(10 * time.Second)
+				u.idles(10 * time.Second)
 				for _, step := range []struct {
 					command string
 					serving int
@@ -73,9 +73,9 @@ func (u user) servingSlots(job string) int {
 func TestRunEndsIfPausedDeploymentHasArrived(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		u.runs(0, fakeTask("web"), "-detach")
-		time.Sleep(time.Second)
+		u.idles(time.Second)
 		u.types(0, "deployment", "pause", "web")
-		time.Sleep(time.Minute)
+		u.idles(time.Minute)
 		u.runs(0, fakeTask("web"))
 		u.shows("1 of 1 instances", "paused")
 	})
