@@ -60,6 +60,7 @@ const (
 	EventLaunched
 	EventSkipped
 	EventCertificate
+	EventFault
 	eventTypeCount
 )
 
@@ -108,6 +109,7 @@ var eventTypes = [eventTypeCount]eventType{
 	EventSkipped:  {"skipped", TopicJob, false}, // a scheduled launch was skipped
 
 	EventCertificate: {"certificate", TopicJob, true}, // a route's certificate was issued or needs attention
+	EventFault:       {"fault", TopicNode, false},     // see Node.Unhealthy
 }
 
 // EventTypes returns all event types.

@@ -1,6 +1,11 @@
 package fsm
 
-import "cube/api"
+import (
+	"maps"
+	"slices"
+
+	"cube/api"
+)
 
 // EnginesLost ends the grace period of nodes whose container engine is down. Until the engine is back, the instances
 // that don't answer are treated like those of a node that is down. Nodes that have recovered meanwhile are skipped.
@@ -76,4 +81,15 @@ func whyLost(n *api.Node) api.Reason {
 		return api.NewReason(api.ReasonEngineLost, n.Name)
 	}
 	return api.NewReason(api.ReasonNodeDown, n.Name, n.StatusReason)
+}
+
+// emitFaults emits an event if the node has become unhealthy.
+func (s *state) emitFaults(n, old *api.Node) {
+	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
+		if d := n.Drivers[name]; d.Fault != "" && !old.Unhealthy() {
+			s.emit(api.Event{Type: api.EventFault, Node: n.ID,
+				Detail: api.NewReason(api.ReasonDriverUnhealthy, name, d.Reason)})
+			return
+		}
+	}
 }

@@ -65,6 +65,10 @@ func story(t failer) *cluster {
 	c.ok(&RevokeNodeInvitation{ID: "revoked"})
 	c.ok(&AcceptMember{Member: api.MemberKey{ID: "n4", Role: api.RoleClient}, Invitation: "used"})
 	c.ok(&RevokeMember{ID: "n4"})
+	sick := testNode("n1")
+	sick.Drivers["docker"] = api.DriverInfo{Detected: true, Fault: api.FaultEngine, Reason: "hung"}
+	c.ok(&RegisterNode{Node: sick})
+	c.ok(&EnginesLost{Nodes: []string{"n1"}})
 	return c
 }
 

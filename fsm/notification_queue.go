@@ -139,7 +139,8 @@ func (s *state) queueFailures() {
 		if s.currentJob(s.events[i].Job).IsConsole() { // Its user has already seen the exit code.
 			continue
 		}
-		if t := s.events[i].Type; t == api.EventRestarted || t == api.EventFailed || t == api.EventDown {
+		switch s.events[i].Type {
+		case api.EventRestarted, api.EventFailed, api.EventDown, api.EventFault:
 			failures = append(failures, s.events[i])
 		}
 	}
@@ -148,7 +149,7 @@ func (s *state) queueFailures() {
 		switch entry.Type {
 		case api.EventRestarted:
 			n.Event = api.NotifyInstanceRestarted
-		case api.EventDown:
+		case api.EventDown, api.EventFault:
 			n.Event = api.NotifyNodeDown
 		}
 		s.queueNotification(n)

@@ -89,6 +89,9 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 		s.resetReports(row.handle)
 		row, _ = s.nodes.get(node.ID)
 	}
+	if known {
+		s.emitFaults(&node, row.node)
+	}
 	row.node = &node
 	row.excess = excessOf(&row)
 	s.syncDevices(&row)

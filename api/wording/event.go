@@ -83,6 +83,7 @@ var nodeVerbs = map[api.EventType]string{
 	api.EventRegistered:   "registered",
 	api.EventReady:        "is ready",
 	api.EventDown:         "is down",
+	api.EventFault:        "is unhealthy",
 	api.EventEligible:     "is eligible again",
 	api.EventIneligible:   "is no longer eligible",
 	api.EventDeregistered: "was removed",

@@ -20,7 +20,7 @@ func Notification(n *api.Notification, name func(id string) string) string {
 		}
 		return "Job " + v.Job + ": " + v.Text
 	}
-	text := "Node " + strings.Join(v.Nodes, ", ") + " is down"
+	text := "Node " + strings.Join(v.Nodes, ", ") + " " + nodeVerbs[n.Entry.Type]
 	if v.Count > 1 {
 		names := strings.Join(v.Nodes, ", ")
 		if more := v.Count - len(v.Nodes); more > 0 {

@@ -148,9 +148,11 @@ func TestNotifyEvents(t *testing.T) {
 		c.Submit(fakeTask("once", `type = "batch"`, "config {\n run_for = \"1s\"\n exit_code = 3\n}",
 			"restart {\n attempts = 1\n mode = \"fail\"\n}", "reschedule { attempts = 0 }"))
 		time.Sleep(3 * time.Minute) // The backup is retried every minute, but must be reported only once.
+		c.Clients[0].Engine.Crash()
+		time.Sleep(time.Minute)
 		c.Clients[0].Crash()
 		chat.accepts("ops", 2*time.Minute, "Backup to "+store+" failed: ", "Job once: once[0] restarted: exit code 3",
-			"Job once: once[0] failed: exit code 3", "Node n1 is down")
+			"Job once: once[0] failed: exit code 3", "Node n1 is unhealthy: ", "Node n1 is down")
 		if got := chat.received("shop"); len(got) != 1 {
 			t.Errorf("a webhook got events from outside its namespace: %+v", got)
 		}

@@ -49,6 +49,13 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} is unreachable. Run 'cube node status {{ $labels.instance }}'.
 
+      - alert: CubeNodeUnhealthy
+        expr: max by (job) (cube_nodes{cube_role="server", status="unhealthy"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Docker doesn't work on a node. Run 'cube cluster status'.
+
       # A cluster with a single node can never tolerate its loss.
       - alert: CubeNodeLossNotTolerated
         expr: |

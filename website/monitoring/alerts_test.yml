@@ -79,6 +79,20 @@ tests:
               summary: Node n1 is unreachable. Run 'cube node status n1'.
       - {eval_time: 11m, alertname: CubeUnreachable, exp_alerts: []}
 
+  - name: Docker dies on a node.
+    interval: 1m
+    input_series:
+      - series: cube_nodes{job="cube", cube_role="server", instance="s1", status="unhealthy"}
+        values: 0x4 1x15
+    alert_rule_test:
+      - {eval_time: 8m, alertname: CubeNodeUnhealthy, exp_alerts: []}
+      - eval_time: 11m
+        alertname: CubeNodeUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cube}
+            exp_annotations:
+              summary: Docker doesn't work on a node. Run 'cube cluster status'.
+
   - name: A server stops applying the log.
     interval: 1m
     input_series:
