@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -34,7 +35,7 @@ func join(m *api.TimelineEntry, e *api.Event) {
 	m.Node = e.Node
 	m.Allocation = e.Allocation
 	m.Evaluation = e.Evaluation
-	m.Count += max(1, e.Times)
+	m.Count = addCounts(m.Count, max(1, e.Times))
 	if e.Task != "" {
 		addSlots(m, api.Span{From: e.Slot, To: e.Slot})
 	}
@@ -47,7 +48,7 @@ func join(m *api.TimelineEntry, e *api.Event) {
 func merge(first, next *api.TimelineEntry) api.TimelineEntry {
 	sum := *next
 	sum.Since = first.Since
-	sum.Count = first.Count + next.Count
+	sum.Count = addCounts(first.Count, next.Count)
 	sum.Incomplete = first.Incomplete | next.Incomplete
 	sum.Slots, sum.Nodes = slices.Clone(first.Slots), slices.Clone(first.Nodes)
 	for _, s := range next.Slots {
@@ -98,3 +99,6 @@ func Merge(events []api.Event) []api.TimelineEntry {
 	}
 	return s.entries
 }
+
+// addCounts doesn't wrap around, because a node can claim any number of restarts.
+func addCounts(a, b uint32) uint32 { return uint32(min(uint64(a)+uint64(b), math.MaxInt32)) }

@@ -2,6 +2,7 @@ package timeline
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -143,4 +144,11 @@ func TestBounds(t *testing.T) {
 			t.Fatalf("the restored table diverges from the original")
 		}
 	})
+}
+
+func TestCountDoesNotWrapAround(t *testing.T) {
+	e := api.Event{Type: api.EventRestarted, Job: "web", Task: "web", Times: 1 << 31}
+	if got := Merge([]api.Event{e, e}); len(got) != 1 || got[0].Count != math.MaxInt32 {
+		t.Errorf("got %+v", got)
+	}
 }
