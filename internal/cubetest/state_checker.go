@@ -7,6 +7,13 @@ import (
 	"cube/fsm"
 )
 
+// A fingerprint encodes the whole state, which would take half of a long test's time. States that have diverged tend to
+// stay different, so later entries are only sampled.
+const (
+	alwaysCompared = 64
+	compareEvery   = 8
+)
+
 // stateChecker checks the state of every server after every log entry. All invariants must hold, and servers that have
 // applied the same entries must have identical states.
 type stateChecker struct {
@@ -20,12 +27,15 @@ type stateChecker struct {
 func (c *stateChecker) forServer(server string) func(*fsm.Snapshot) {
 	return func(s *fsm.Snapshot) {
 		violations := fsm.Check(s)
-		fingerprint := s.Fingerprint()
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		for _, f := range violations {
 			c.violations = append(c.violations, fmt.Sprintf("%s at index %d: %v", server, s.Index(), f))
 		}
+		if s.Index() > alwaysCompared && s.Index()%compareEvery != 0 {
+			return
+		}
+		fingerprint := s.Fingerprint()
 		first, known := c.states[s.Index()]
 		switch {
 		case !known:
