@@ -95,6 +95,18 @@ func (s *Snapshot) PortHeld(node int, port int) bool {
 	return isPort(port) && s.ports.isHeld(s.nodes.order.handle(&s.nodes, node), uint16(port))
 }
 
+// NumPortsHeld returns the number of host ports that allocations use on the node with the given ordinal.
+func (s *Snapshot) NumPortsHeld(node int) (n int) {
+	handle := s.nodes.order.handle(&s.nodes, node)
+	s.ports.held.Ascend(heldPort{node: handle}, func(p heldPort) bool {
+		if p.node == handle {
+			n++
+		}
+		return p.node == handle
+	})
+	return n
+}
+
 func isPort(port int) bool { return port > 0 && port <= 65535 }
 
 // Ports returns the ports assigned to the given allocation, in the order the placement listed them.

@@ -20,6 +20,7 @@ func TestStaticPortForBothProtocols(t *testing.T) {
 		t.Fatal(err)
 	}
 	equal(t, "held after a restore", c.m.Snapshot().PortHeld(0, 53), true)
+	equal(t, "number held", c.m.Snapshot().NumPortsHeld(0), 1)
 	c.report(c.live("dns")[0], api.PhaseFailed)
 	equal(t, "held after the exit", c.m.Snapshot().PortHeld(0, 53), false)
 }

@@ -165,7 +165,7 @@ func (r *Headroom) portsLeft(t *taskRoom, node, ports int) bool {
 	if r.ports[node] == 0 {
 		r.ports[node] = int16(1 + r.view.freeDynamicPorts(node, nil, maxCountedPorts))
 	}
-	return int(r.ports[node])-1 >= ports
+	return int(r.ports[node])-1 >= ports && t.request.portShare(node) >= ports
 }
 
 func (r *Headroom) task(w *Demand) *taskRoom {

@@ -167,7 +167,7 @@ func (r *request) grantOn(node int) (given grant, ok bool) {
 	if !r.fits(node) {
 		return grant{}, false
 	}
-	if given.ports, ok = r.view.bind(node, r.task.Ports); !ok {
+	if given.ports, ok = r.bindPorts(node); !ok {
 		return grant{}, false
 	}
 	given.devices = r.claim(node)

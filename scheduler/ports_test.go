@@ -98,3 +98,20 @@ func TestSidecarsNeedRoom(t *testing.T) {
 		t.Errorf("explanation is %q, want %q", got, want)
 	}
 }
+
+func TestDynamicPortsAreShared(t *testing.T) {
+	place := func(w *schedtest.World, name string) int {
+		job := *w.Job("web")
+		job.Name = name
+		w.PutJob(&job)
+		p := scheduler.Schedule(w, []*api.Evaluation{{ID: 1, Job: name}}, scheduler.Options{})
+		w.Apply(p)
+		return 60 * len(p.Jobs[0].Placements)
+	}
+	const all = api.MaxDynamicPort - api.MinDynamicPort + 1
+	w := portWorld(250, 60, all)
+	got := [...]int{place(w, "blog:a"), place(w, "blog:b"), place(w, "shop:a"), place(portWorld(250, 60, all), "alone")}
+	if want := [...]int{9600, 0, 1920, 12000}; got != want {
+		t.Errorf("the jobs got %v ports, want %v", got, want)
+	}
+}

@@ -154,7 +154,7 @@ func (k *ranking) next() (node int, given grant, ok bool) {
 		if node = k.best(); node < 0 {
 			return 0, grant{}, false
 		}
-		if given.ports, ok = r.view.bind(node, r.task.Ports); ok {
+		if given.ports, ok = r.bindPorts(node); ok {
 			given.devices = r.claim(node)
 			r.assign(node, given)
 			return node, given, true
@@ -202,7 +202,7 @@ func (k *ranking) take(exclude []int32) (node int, given grant, ok bool) {
 			continue
 		}
 		node = int(g.nodes[0].node)
-		if given.ports, ok = r.view.bind(node, r.task.Ports); !ok {
+		if given.ports, ok = r.bindPorts(node); !ok {
 			g.drop()
 			k.fix()
 			continue

@@ -114,6 +114,7 @@ func (r *request) assign(node int, g grant) {
 	v.assign(node, r.task.Reserved(), g)
 	v.useVolumes(node, r.task.Volumes)
 	r.claimVolumes(node)
+	r.chargePorts(node)
 	v.counts.touch(node)
 	v.counts.task[node]++
 	v.counts.job[node]++

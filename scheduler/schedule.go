@@ -67,8 +67,10 @@ type State interface {
 	OneOffs(job string) []api.OneOffRun
 	// PortHeld reports whether a host port is in use on the node with the given ordinal.
 	PortHeld(node int, port int) bool
+	// NumPortsHeld returns the number of host ports in use on that node.
+	NumPortsHeld(node int) int
 	// NodeRows yields the allocations on a node that have changed since the given index, or all of its live allocations
-	// if the index is 0. It is only called for a few nodes, and only if preemption is enabled.
+	// if the index is 0. It is only called for a few nodes: to preempt, or if a node is short of ports.
 	NodeRows(node string, since uint64) iter.Seq[api.AllocationRow]
 	// Quota returns a namespace's limits and usage. The usage only matters if a limit is set.
 	Quota(namespace string) api.QuotaStatus

@@ -28,6 +28,7 @@ type view struct {
 	// portCursor holds the position at which to resume the dynamic port search on each node, or 0 if no search has
 	// started.
 	portCursor  []int32
+	ports       portShares
 	counts      counts                             // counts for the task that is being placed
 	devices     *devices                           // nil if no node has devices
 	volumeHomes map[string]int                     // the node on which this batch has put each volume that Cube creates
@@ -76,6 +77,8 @@ func (v *view) begin(s State, o Options) {
 	v.lastRotated = -1
 	v.measured, v.opportunity = nil, nil
 	clear(v.taken)
+	clear(v.ports.nodes)
+	clear(v.ports.own)
 	v.held = nil
 	v.volumeHomes = nil
 	clear(v.planned)

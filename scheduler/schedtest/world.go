@@ -29,6 +29,7 @@ type World struct {
 	// shares changes.
 	shares      map[string][]int16
 	ports       map[worldPort]bool
+	numPorts    map[string]int // by node
 	blocked     map[worldPort]bool
 	done        map[worldSlot]bool
 	reserving   map[string]*api.Evaluation       // by job name
@@ -182,6 +183,11 @@ func (w *World) hold(row *api.AllocationRow, sign int64, ports bool) {
 		Disk: sign * h.Disk}))
 	g := w.grants[row.ID]
 	for _, p := range g.ports {
+		if held := w.ports[worldPort{row.Node, p.Host}]; ports && !held {
+			set(&w.numPorts, row.Node, w.numPorts[row.Node]+1)
+		} else if held && !ports {
+			w.numPorts[row.Node]--
+		}
 		set(&w.ports, worldPort{row.Node, p.Host}, ports)
 	}
 	if len(g.devices) > 0 {
@@ -449,6 +455,9 @@ func (w *World) Deployment(job string) *api.Deployment {
 
 // PortHeld implements State.
 func (w *World) PortHeld(node int, port int) bool { return w.ports[worldPort{w.nodes[node].ID, port}] }
+
+// NumPortsHeld implements State.
+func (w *World) NumPortsHeld(node int) int { return w.numPorts[w.nodes[node].ID] }
 
 // Quarantine implements State.
 func (w *World) Quarantine(node int, port int) time.Duration {

@@ -1,0 +1,95 @@
+package scheduler
+
+import "cube/api"
+
+// plentyOfPorts is the number of ports in use up to which every namespace can have maxCountedPorts more. Below it,
+// there is no need to find out who holds them.
+const plentyOfPorts = dynamicPorts*4/5 - maxCountedPorts
+
+// portShares counts the dynamic ports in use on the nodes that a batch has tried. The zero value is ready to use.
+type portShares struct {
+	nodes map[int]nodePorts
+	own   map[portHolder]int // the planned ports, and also the held ones if the node is attributed
+}
+
+type nodePorts struct {
+	held, planned int
+	attributed    bool
+}
+
+type portHolder struct {
+	node      int
+	namespace string
+}
+
+func (p *portShares) on(s State, node int) nodePorts {
+	n, ok := p.nodes[node]
+	if !ok {
+		n.held = s.NumPortsHeld(node)
+		set(&p.nodes, node, n)
+	}
+	return n
+}
+
+// attributePorts counts the dynamic ports that each namespace holds on a node.
+func (v *view) attributePorts(node int) nodePorts {
+	n := nodePorts{planned: v.ports.nodes[node].planned, attributed: true}
+	for row := range v.state.NodeRows(v.nodes[node].ID, 0) {
+		job := v.state.JobVersion(row.Job, uint64(row.Version))
+		if row.Phase.Terminal() || job == nil || job.Task(row.Task) == nil {
+			continue
+		}
+		holder := portHolder{node, job.Namespace()}
+		for _, p := range job.Task(row.Task).Ports {
+			if p.Static == 0 {
+				n.held++
+				set(&v.ports.own, holder, v.ports.own[holder]+1)
+			}
+		}
+	}
+	v.ports.nodes[node] = n
+	return n
+}
+
+// portShare returns how many more dynamic ports the job's namespace may take on a node. It may have four times as many
+// as it leaves free. This is share.Hard with UnlessSingleTeam, which the scheduler can't import.
+func (r *request) portShare(node int) int {
+	if r.dynamic == 0 {
+		return 0
+	}
+	v := r.view
+	n := v.ports.on(v.state, node)
+	if n.held+n.planned <= plentyOfPorts {
+		return dynamicPorts
+	}
+	if !n.attributed {
+		n = v.attributePorts(node)
+	}
+	namespace := r.job.Namespace()
+	own, total := v.ports.own[portHolder{node, namespace}], n.held+n.planned
+	if namespace == api.DefaultNamespace && own == total {
+		return dynamicPorts
+	}
+	return max(0, (4*(dynamicPorts-total)-own)/5)
+}
+
+// bindPorts is like view.bind, but also fails if the ports exceed the namespace's share.
+func (r *request) bindPorts(node int) (bindings []api.PortBinding, ok bool) {
+	if r.portShare(node) < r.dynamic {
+		return nil, false
+	}
+	return r.view.bind(node, r.task.Ports)
+}
+
+// chargePorts counts an instance's dynamic ports toward the share of its namespace.
+func (r *request) chargePorts(node int) {
+	if r.dynamic == 0 {
+		return
+	}
+	p := &r.view.ports
+	n := p.on(r.view.state, node)
+	n.planned += r.dynamic
+	p.nodes[node] = n
+	holder := portHolder{node, r.job.Namespace()}
+	set(&p.own, holder, p.own[holder]+r.dynamic)
+}
