@@ -2,12 +2,14 @@ package fsm
 
 import (
 	"slices"
+	"sort"
 
 	"cube/api"
 	"cube/fsm/timeline"
 )
 
-// MaxNotifications bounds the queue. If a receiver falls further behind, it loses the oldest notifications.
+// MaxNotifications bounds the queue. If a receiver falls further behind, it loses the oldest notifications of the
+// namespace that has the most.
 const MaxNotifications = 1000
 
 // maxBackupError is the maximum size of a backup error in the queue, in bytes.
@@ -16,8 +18,8 @@ const maxBackupError = 512
 // notificationQueue holds the notifications that at least one receiver (a webhook or the trace collector) has not
 // processed yet. It is always empty if there are no receivers.
 //
-// Snapshots share both slices with the state. Cursors is replaced on every change, and Pending is only appended to or
-// trimmed from the front.
+// Snapshots share both slices with the state. Cursors is replaced on every change, and Pending is only appended to,
+// trimmed from the front or replaced.
 type notificationQueue struct {
 	Last    uint64              // Seq of the latest notification
 	Cursors []NotifyCursor      `json:",omitempty"`
@@ -103,7 +105,9 @@ func (s *state) queueNotification(n api.Notification) {
 	q.Last++
 	n.Seq = q.Last
 	n.Index, n.At = s.index, s.now
-	q.Pending = append(q.Pending[max(0, len(q.Pending)+1-MaxNotifications):], &n)
+	if q.Pending = append(q.Pending, &n); len(q.Pending) > MaxNotifications {
+		q.evict()
+	}
 	s.touch(WatchKey{Table: TableNotifications})
 }
 
@@ -156,6 +160,26 @@ func (s *state) queueFailures() {
 	}
 }
 
+// evict drops the oldest notification of the namespace that has the most. Those about the cluster itself count as one
+// more namespace.
+func (q *notificationQueue) evict() {
+	holder := func(n *api.Notification) string {
+		if n.Entry == nil || !n.Event.Namespaced() {
+			return ""
+		}
+		return api.NamespaceOf(n.Entry.Job)
+	}
+	counts := map[string]int{}
+	most := 0
+	for _, n := range q.Pending {
+		h := holder(n)
+		counts[h]++
+		most = max(most, counts[h])
+	}
+	i := slices.IndexFunc(q.Pending, func(n *api.Notification) bool { return counts[holder(n)] == most })
+	q.Pending = slices.Concat(q.Pending[:i], q.Pending[i+1:])
+}
+
 func (q *notificationQueue) find(receiver string) int {
 	return slices.IndexFunc(q.Cursors, func(c NotifyCursor) bool { return c.Receiver == receiver })
 }
@@ -164,14 +188,14 @@ func (q *notificationQueue) after(position uint64) []*api.Notification {
 	if position >= q.Last {
 		return nil
 	}
-	return q.Pending[len(q.Pending)-int(min(q.Last-position, uint64(len(q.Pending)))):]
+	return q.Pending[sort.Search(len(q.Pending), func(i int) bool { return q.Pending[i].Seq > position }):]
 }
 
 // NotifyCursors returns the cursors of all receivers. The caller must not modify them.
 func (s *Snapshot) NotifyCursors() []NotifyCursor { return slices.Clip(s.notifications.Cursors) }
 
 // NotificationsAfter returns the queued notifications whose Seq is greater than position, oldest first. If the queue
-// has overflowed, the first Seq can be greater than position+1. The caller must not modify the result.
+// has overflowed, there are gaps in the sequence. The caller must not modify the result.
 func (s *Snapshot) NotificationsAfter(position uint64) []*api.Notification {
 	return slices.Clip(s.notifications.after(position))
 }
@@ -186,7 +210,7 @@ func (q *notificationQueue) persist(k *snapshotWriter) {
 func (q *notificationQueue) restore(r *reader) {
 	r.json(q)
 	for i, n := range q.Pending {
-		if n == nil || n.Seq != q.Last-uint64(len(q.Pending)-1-i) || (n.Entry == nil) == (n.Backup == nil) {
+		if n == nil || n.Seq > q.Last || i > 0 && n.Seq <= q.Pending[i-1].Seq || (n.Entry == nil) == (n.Backup == nil) {
 			r.Fail("notification %d of %d is incomplete or out of order", i+1, len(q.Pending))
 			return
 		}

@@ -62,3 +62,19 @@ func TestNotificationQueueIsBounded(t *testing.T) {
 	equal(t, "length", len(pending), MaxNotifications)
 	equal(t, "oldest", pending[0].Seq, 6)
 }
+
+func TestFullNotificationQueueEvictsFromLargestNamespace(t *testing.T) {
+	s := newState()
+	s.setNotifyReceivers(&SetNotifyReceivers{Receivers: []string{"a"}})
+	fail := func(job string) {
+		entry := &api.TimelineEntry{}
+		entry.Job = job
+		s.queueNotification(api.Notification{Event: api.NotifyInstanceFailed, Entry: entry})
+	}
+	fail("shop:db")
+	for range MaxNotifications + 5 {
+		fail("blog:web")
+	}
+	equal(t, "oldest", s.notifications.after(0)[0].Entry.Job, "shop:db")
+	equal(t, "after the gap", s.notifications.after(1)[0].Seq, 8)
+}

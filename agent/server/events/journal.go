@@ -38,19 +38,21 @@ type journal struct {
 	bytes        int    // total size of the buffered events
 	evictedIndex uint64 // events up to this index may have been evicted
 	latest       uint64 // last applied index
+	tails        namespaceTails
 	readers      int
 	readersOf    map[string]int // by api.Permissions.Who
 }
 
 // newJournal returns an empty journal. The snapshot callback provides the state used to look up names.
 func newJournal(limits journalLimits, snapshot func() *fsm.Snapshot) *journal {
-	return &journal{limits: limits, snapshot: snapshot, readersOf: map[string]int{}}
+	return &journal{limits: limits, snapshot: snapshot, tails: namespaceTails{}, readersOf: map[string]int{}}
 }
 
 // Applied implements fsm.Observer.
 func (j *journal) Applied(index uint64, events []api.Event) {
 	j.mu.Lock()
 	j.latest = index
+	j.tails.add(events)
 	for i := range events {
 		j.push(&events[i])
 	}
@@ -62,6 +64,7 @@ func (j *journal) Applied(index uint64, events []api.Event) {
 func (j *journal) Restored(index uint64) {
 	j.mu.Lock()
 	clear(j.ring)
+	clear(j.tails)
 	j.first = 0
 	j.n = 0
 	j.bytes = 0
@@ -182,12 +185,7 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.
 		return err
 	}
 	defer release()
-	after := uint64(0)
-	if r.After != nil {
-		after = *r.After
-	} else {
-		after = j.tailIndex(r.Tail, match)
-	}
+	after, evicted := j.start(p, &r, match)
 	heartbeatTimer := time.NewTimer(api.EventHeartbeat)
 	defer heartbeatTimer.Stop()
 	for begun, beat := false, true; ; begun = true {
@@ -199,6 +197,9 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.
 				"the subscriber fell behind: some events after index %d are no longer available", after)
 		case err != nil:
 			return err
+		}
+		if !begun {
+			events = append(evicted, events...)
 		}
 		more := upTo > after && !j.isCaughtUp(upTo)
 		after = upTo
@@ -226,6 +227,19 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.
 			return ctx.Err()
 		}
 	}
+}
+
+// start returns the index after which a reader begins, and the evicted events to send first. A reader of the whole
+// cluster gets none of those, because it would take them for everything that happened at the time.
+func (j *journal) start(p *api.Permissions, r *api.EventRequest, match func(*api.Event) bool) (uint64, []api.Event) {
+	if r.After != nil {
+		return *r.After, nil
+	}
+	after := j.tailIndex(r.Tail, match)
+	if r.Job == "" && r.Namespace == "" && p.SeesAll() {
+		return after, nil
+	}
+	return after, j.evictedTail(r.Tail, after, match)
 }
 
 // isCaughtUp reports whether a reader at the given index has seen all events.

@@ -255,3 +255,18 @@ func TestEventsArriveOnce(t *testing.T) {
 
 // asOwner returns the context of a request by root on a server.
 func asOwner() context.Context { return api.WithCaller(context.Background(), api.Caller{Owner: true}) }
+
+func TestNamespaceKeepsItsLatestEvents(t *testing.T) {
+	j := testJournal(journalLimits{events: 10})
+	for i := range uint64(300) {
+		j.Applied(i+1, []api.Event{startedEvent(i+1, "shop:db", 0)})
+	}
+	fillJournal(j, 301, 400, 5)
+	j.Applied(401, []api.Event{startedEvent(401, "shop:db", 0)})
+	for tail, want := range map[int]int{-1: keptPerNamespace, 0: 0, 1: 1, 3: 3} {
+		lines, _, err := readJournal(t, j, api.EventRequest{Namespace: "shop", Tail: tail})
+		if err != nil || len(lines) != want || want > 1 && !strings.HasPrefix(lines[want-2], "300 ") {
+			t.Errorf("tail %d: got %q, %v", tail, lines, err)
+		}
+	}
+}

@@ -12,11 +12,12 @@ func (t *Traces) receiver(l *Leader) *receiver {
 	// The probe has a resource but no spans. A receiver might refuse a request that has no body at all.
 	r.probe = func(any) any { return traceRequest(l.Machine.Snapshot().ClusterID(), l.Version, nil) }
 	r.next = func(c fsm.NotifyCursor, s *fsm.Snapshot, _ time.Time) step {
-		pending := s.NotificationsAfter(c.Position)
-		if len(pending) > 0 && pending[0].Seq > c.Position+1 {
-			r.logger.Warn("the queue is full, so traces may have been dropped", "max", pending[0].Seq-1-c.Position)
-		}
-		for _, n := range pending {
+		warned := false
+		for _, n := range s.NotificationsAfter(c.Position) {
+			if n.Seq > c.Position+1 && !warned {
+				r.logger.Warn("the queue is full, so traces may have been dropped")
+				warned = true
+			}
 			c.Position = n.Seq
 			if d := n.Deployment; d != nil && !d.Status.Active() {
 				in := deploymentHistory{deployment: d, job: s.JobVersion(d.Job, d.Version), cluster: s.ClusterID(),

@@ -53,6 +53,7 @@ func (w Webhook) next(c fsm.NotifyCursor, s *fsm.Snapshot, now time.Time) step {
 	suppressed := map[api.NotifyEvent]int{}
 	maps.Copy(suppressed, c.Suppressed)
 	for _, n := range pending {
+		c.Dropped += n.Seq - 1 - c.Position
 		c.Position = n.Seq
 		if !w.wants(n) {
 			continue
@@ -75,7 +76,8 @@ func (w Webhook) next(c fsm.NotifyCursor, s *fsm.Snapshot, now time.Time) step {
 		c.Suppressed = suppressed
 	}
 	if needsSummary(c) {
-		return step{cursor: c, wait: time.Unix(0, c.WindowEnd).Sub(now)}
+		// The window may be over already if the loop has found a gap.
+		return step{cursor: c, wait: max(time.Unix(0, c.WindowEnd).Sub(now), time.Nanosecond)}
 	}
 	return step{cursor: c}
 }

@@ -1,0 +1,59 @@
+package events
+
+import (
+	"cmp"
+	"slices"
+
+	"cube/api"
+)
+
+// keptPerNamespace is the number of events that a namespace keeps, however many the others cause. They take 42 KiB.
+const keptPerNamespace = 256
+
+// namespaceTails has the latest events of each namespace's jobs, oldest first. The journal itself can't evict by
+// namespace, because a stream that resumes must have no gaps.
+type namespaceTails map[string][]api.Event
+
+func (t namespaceTails) add(events []api.Event) {
+	for len(events) > 0 {
+		job, n := events[0].Job, 1
+		for n < len(events) && events[n].Job == job {
+			n++
+		}
+		if job != "" {
+			namespace := api.NamespaceOf(job)
+			t[namespace] = lastEvents(append(t[namespace], lastEvents(events[:n], keptPerNamespace)...),
+				keptPerNamespace)
+		}
+		events = events[n:]
+	}
+}
+
+func lastEvents(events []api.Event, n int) []api.Event { return events[max(0, len(events)-n):] }
+
+// evictedTail returns the evicted events that belong to the last n matching ones, or all if n is negative. after is the
+// result of tailIndex.
+func (j *journal) evictedTail(n int, after uint64, match func(*api.Event) bool) (out []api.Event) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if n == 0 || after != j.evictedIndex {
+		return nil
+	}
+	for _, tail := range j.tails {
+		for i := range tail {
+			if e := &tail[i]; e.Index <= after && match(e) {
+				out = append(out, *e)
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b api.Event) int { return cmp.Compare(a.Index, b.Index) })
+	if n < 0 || len(out) == 0 {
+		return out
+	}
+	for i := 0; i < j.n && n > 0; i++ {
+		if e := j.at(i); e.Index > after && match(e) {
+			n--
+		}
+	}
+	return lastEvents(out, n)
+}
