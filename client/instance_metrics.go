@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/share"
 )
 
 const (
@@ -106,8 +107,11 @@ func (t *slotTotals) update(instances []meteredInstance, usage map[driver.Key]dr
 	}
 	slots := map[SlotName]InstanceMetrics{}
 	cpu, restarts := map[driver.Key]time.Duration{}, map[api.ID]uint32{}
-	// Sort oldest first, so that new instances don't displace existing ones when the limit is reached.
+	// Sort oldest first, so that new instances don't displace existing ones of their namespace at the limit.
 	slices.SortStableFunc(instances, func(a, b meteredInstance) int { return cmp.Compare(a.id, b.id) })
+	instances = share.Interleave(instances, func(in meteredInstance) (string, int) {
+		return api.NamespaceOf(in.name.Job), 1
+	})
 	for _, in := range instances {
 		name := in.name
 		if _, ok := slots[name]; !ok && len(slots) >= maxInstanceMetrics {

@@ -54,7 +54,11 @@ func TestSlotsBeyondTheLimitAreSummed(t *testing.T) {
 	for slot := range uint32(maxInstanceMetrics + 7) {
 		instances = append(instances, meteredIn(slot, api.ID(slot+1), 1))
 	}
+	instances[len(instances)-1].name.Job = "zoo:web"
 	totals.update(instances, nil)
+	if last := totals.slots[len(totals.slots)-1]; last.Job != "zoo:web" {
+		t.Errorf("the only slot of a namespace was summed; the last one is %+v", last)
+	}
 	if other := totals.slots[0]; len(totals.slots) != maxInstanceMetrics+1 || other.Job != "" || other.Restarts != 7 {
 		t.Errorf("got %d slots, beginning with %+v", len(totals.slots), other)
 	}

@@ -3,7 +3,10 @@ package logship
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
+
+	"cube/internal/lib/share"
 )
 
 // A receiver may rate-limit one job and accept the others. For example, Loki limits each stream. The response doesn't
@@ -45,6 +48,16 @@ func (s *Shipper) waitForJob(ctx context.Context, job jobKey) error {
 	return ctx.Err()
 }
 
+// waitForBacklogs blocks while a namespace has half of maxBacklogBytes. The entries that are already on their way don't
+// fill the other half.
+func (s *Shipper) waitForBacklogs(ctx context.Context, namespace string) error {
+	err := s.backlogBytes.Wait(ctx, namespace, share.Each(maxBacklogBytes/2))
+	if err == nil {
+		s.backlogBytes.Release(namespace, 1)
+	}
+	return err
+}
+
 // addToBacklog appends an entry to its job's backlog. A new backlog is due immediately.
 func (s *sender) addToBacklog(e entry) {
 	job := e.source.job
@@ -55,7 +68,7 @@ func (s *sender) addToBacklog(e entry) {
 		s.mu.Unlock()
 	}
 	s.backlogs[job].entries = append(s.backlogs[job].entries, e)
-	s.backlogBytes += e.size()
+	s.backlogBytes.Take(job.namespace, int64(e.size()), share.Each(math.MaxInt64)) // waitForBacklogs is the limit.
 }
 
 // retryBacklogs sends the backlogs that are due, and sets the timer for the next attempt.
@@ -82,7 +95,7 @@ func (s *sender) retryBacklog(ctx context.Context, job jobKey, b *backlog) {
 		batch := firstEntries(b.entries, batchBytes>>min(b.failures, maxBatchHalvings))
 		done, limited := s.deliver(ctx, batch)
 		for _, e := range batch[:done] {
-			s.backlogBytes -= e.size()
+			s.backlogBytes.Release(job.namespace, int64(e.size()))
 		}
 		clear(batch[:done]) // frees the lines
 		b.entries = b.entries[done:]

@@ -134,3 +134,21 @@ func TestRateLimitEndsWhenTargetChanges(t *testing.T) {
 		next.want(t, 0, "one")
 	})
 }
+
+func TestRateLimitedNamespaceDoesNotStopOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		noisy, quiet := newProgram(t), newProgram(t)
+		noisy.flood(90)
+		b := &inbox{refuse: limit(func(lines []line) bool {
+			return slices.ContainsFunc(lines, func(l line) bool { return l.labels.Namespace == "blog" })
+		})}
+		s := b.shipJobs(t, "", quiet)
+		for i := range 25 {
+			s.Track(api.ID(i+2), 1, noisy, Labels{Namespace: "blog", Job: fmt.Sprint("job", i), Slot: 1})
+			time.Sleep(2 * batchDelay)
+		}
+		quiet.print(transcript.Stdout, "hello\n")
+		time.Sleep(2 * batchDelay)
+		b.want(t, 0, "hello")
+	})
+}

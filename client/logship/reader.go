@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver/transcript"
+	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 )
 
@@ -286,6 +287,15 @@ func (r *reader) reportGap(ctx context.Context, at time.Time) error {
 
 func (r *reader) enqueue(ctx context.Context, l line) error {
 	if err := r.waitForJob(ctx, r.source.job); err != nil {
+		return err
+	}
+	// Only one reader of each namespace waits for the queue, so namespaces take turns however many readers they have.
+	namespace := r.source.job.namespace
+	if err := r.turns.Wait(ctx, namespace, share.Each(1)); err != nil {
+		return err
+	}
+	defer r.turns.Release(namespace, 1)
+	if err := r.waitForBacklogs(ctx, namespace); err != nil {
 		return err
 	}
 	select {

@@ -65,9 +65,8 @@ type sender struct {
 	bytes    int
 	batchDue <-chan time.Time // nil if the batch is empty
 
-	backlogs     map[jobKey]*backlog
-	backlogBytes int
-	retryDue     <-chan time.Time // nil if there are no backlogs
+	backlogs map[jobKey]*backlog
+	retryDue <-chan time.Time // nil if there are no backlogs
 }
 
 // run sends batches until the shipper is stopped.
@@ -82,7 +81,7 @@ func (s *sender) run() {
 	targetChanged := s.targetChanged.Wait()
 	for s.ctx.Err() == nil {
 		queue := s.queue
-		if s.backlogBytes >= maxBacklogBytes {
+		if s.backlogBytes.Total() >= maxBacklogBytes {
 			queue = nil
 		}
 		select {

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
+	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 )
 
@@ -56,6 +57,8 @@ type Shipper struct {
 	target        atomic.Pointer[Target]
 	targetChanged signal.Broadcast
 	queue         chan entry
+	turns         share.Pool      // the reader that is next in line for the queue, by namespace
+	backlogBytes  share.Pool      // by namespace
 	ctx           context.Context // canceled by Stop
 	cancel        context.CancelFunc
 	running       sync.WaitGroup

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/share"
 )
 
 // These limits keep the number of series in the low thousands, however many jobs there are.
@@ -133,10 +134,14 @@ func countSlots(s *fsm.Snapshot, j *api.Job, out []TaskMetrics) {
 	}
 }
 
-// limitJobs returns the jobs that p can see. Jobs over the limits are aggregated into a final, unnamed entry.
+// limitJobs returns the jobs that p can see. Jobs over the limits are aggregated into a final, unnamed entry. They
+// are the newest jobs of the namespaces that have the most.
 func limitJobs(p *api.Permissions, jobs []*JobMetrics) (out []*JobMetrics, summed int) {
 	var other JobMetrics
 	tasks := 0
+	jobs = share.Interleave(jobs, func(j *JobMetrics) (string, int) {
+		return api.NamespaceOf(j.Name), max(len(j.Tasks), maxMetricTasks/maxMetricJobs)
+	})
 	for _, j := range jobs {
 		if !p.Sees(j.Name) {
 			continue

@@ -77,14 +77,20 @@ func (t *Table) follow(name string, now time.Time) *Service {
 	return t.ensure(name, now)
 }
 
-// evict drops the least recently used name. Names that don't resolve are evicted first, so that a container that looks
-// up random names can't evict valid ones.
+// evict drops the least recently used name of the namespace that has the most. Names that don't resolve are evicted
+// first, so that a container that looks up random names can't evict valid ones.
 func (t *Table) evict() bool {
+	counts := map[string]int{}
+	for name, s := range t.services {
+		if spec := s.Spec(); !t.routed[name] && spec.Version != 0 && !spec.Missing {
+			counts[api.ServiceNamespace(name)]++
+		}
+	}
 	rank := func(s *Service) int {
 		if spec := s.Spec(); spec.Version == 0 || spec.Missing {
 			return 0
 		}
-		return 1
+		return 1 + len(t.services) - counts[api.ServiceNamespace(s.Spec().Name)]
 	}
 	var victim *Service
 	for name, s := range t.services {

@@ -158,3 +158,18 @@ func TestRandomNamesDoNotEvictServices(t *testing.T) {
 		t.Errorf("following %d names; web is known: %v", len(sub.Names), table.Known("web"))
 	}
 }
+
+func TestNamespaceEvictsItsOwnNames(t *testing.T) {
+	table := New(false)
+	setWeb(t, table)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for i := range rpc.MaxFollowedNames + 5 {
+		name := fmt.Sprint(i, ".web.web.blog.ns")
+		table.Lookup(ctx, name)
+		table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: name, Version: 1}}})
+	}
+	if !table.Known("web") {
+		t.Error("a namespace lost its only name")
+	}
+}

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"cube/api"
 	"cube/internal/lib/background"
 )
 
@@ -39,8 +40,8 @@ func (r *record) name() []byte {
 	return name
 }
 
-// Addresses allocates IP addresses from a block to service names. When the block is full, the address of the least
-// recently used name is reassigned.
+// Addresses allocates IP addresses from a block to service names. When the block is full, the namespace with the most
+// names loses the address of its least recently used one.
 //
 // Addresses is safe for concurrent use, even by several processes, as happens during an upgrade. To support this, each
 // lookup reads a file in shared memory, which takes about a microsecond. A copy on disk lets the addresses survive a
@@ -193,21 +194,35 @@ func (a *Addresses) assign(name string) (int, error) {
 		return 0, err
 	}
 	at := func(i int) *record { return (*record)(content[i*recordSize:]) }
-	next, oldest := len(content)/recordSize, 0
+	next := len(content) / recordSize
 	for i := range next {
 		if string(at(i).name()) == name {
 			a.use(i)
 			return i, nil
 		}
-		if at(i).usedAt().Before(at(oldest).usedAt()) {
-			oldest = i
-		}
 	}
 	if next == capacity {
-		next = oldest
-		a.hints.Delete(string(at(oldest).name()))
+		next = reusable(at)
+		a.hints.Delete(string(at(next).name()))
 	}
 	fresh.touch()
 	_, err = a.file.WriteAt(fresh[:], int64(next)*recordSize)
 	return next, err
+}
+
+// reusable returns the index of the record to replace in a full block.
+func reusable(at func(int) *record) (victim int) {
+	namespaces := make([]string, capacity)
+	counts := map[string]int{}
+	for i := range namespaces {
+		namespaces[i] = api.ServiceNamespace(string(at(i).name()))
+		counts[namespaces[i]]++
+	}
+	for i, namespace := range namespaces {
+		more := counts[namespace] - counts[namespaces[victim]]
+		if more > 0 || more == 0 && at(i).usedAt().Before(at(victim).usedAt()) {
+			victim = i
+		}
+	}
+	return victim
 }

@@ -101,3 +101,15 @@ func TestLookupsDoNotWaitForTheDisk(t *testing.T) {
 		t.Errorf("after a restart, the second address leads to %q", name)
 	}
 }
+
+func TestFullBlockTakesFromTheLargestNamespace(t *testing.T) {
+	records := make([]record, capacity)
+	copy(records[0][timeSize:], "db.shop.ns")
+	for i := 1; i < capacity; i++ {
+		records[i].touch()
+		copy(records[i][timeSize:], fmt.Sprint(i, ".web.web.blog.ns"))
+	}
+	if reusable(func(i int) *record { return &records[i] }) == 0 {
+		t.Error("a namespace lost its only address")
+	}
+}

@@ -1,0 +1,35 @@
+package client
+
+import (
+	"context"
+	"testing"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+func TestExecSessionsAreShared(t *testing.T) {
+	var c Client
+	t.Cleanup(func() {
+		if c.streams.running.Wait(); c.streams.active() {
+			t.Error("closed sessions still count")
+		}
+	})
+	open := func(namespace string) (opened int) {
+		for range maxExecs + 1 {
+			session, err := c.serveExec(t.Context(), namespace, &api.ExecRequest{},
+				func(ctx context.Context, _ *driver.ExecRequest) (int, error) {
+					<-ctx.Done()
+					return 0, nil
+				})
+			if err == nil {
+				opened++
+				t.Cleanup(func() { session.Close() })
+			}
+		}
+		return opened
+	}
+	if blog, shop := open("blog"), open("shop"); blog != maxExecs || shop != maxExecs/8 {
+		t.Errorf("the first namespace opened %d sessions, and the second %d", blog, shop)
+	}
+}
