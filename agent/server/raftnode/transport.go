@@ -38,7 +38,8 @@ type guardedTransport struct {
 	reconnects reconnects
 	closed     chan struct{}
 	once       sync.Once
-	done       sync.WaitGroup // tracks the forwarding goroutine
+	closing    sync.Mutex     // orders the closing of closed and additions to done
+	done       sync.WaitGroup // tracks the forwarding goroutine, and heartbeats that bypass the main loop
 }
 
 // newTransport returns a transport. The caller must close it.
@@ -142,12 +143,27 @@ func (t *guardedTransport) SetHeartbeatHandler(fast func(raft.RPC)) {
 		return
 	}
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		if t.sameTerm(rpc) {
+		if t.sameTerm(rpc) && t.beginHeartbeat() {
+			defer t.done.Done()
 			fast(rpc)
 			return
 		}
 		t.enqueue(rpc)
 	})
+}
+
+// beginHeartbeat makes Close wait for a heartbeat, or returns false if it is too late. A candidate stores its term when
+// it gets a heartbeat, and Raft panics if the store has been closed.
+func (t *guardedTransport) beginHeartbeat() bool {
+	t.closing.Lock()
+	defer t.closing.Unlock()
+	select {
+	case <-t.closed:
+		return false
+	default:
+		t.done.Add(1)
+		return true
+	}
 }
 
 func (t *guardedTransport) sameTerm(rpc raft.RPC) bool {
@@ -166,7 +182,9 @@ func (t *guardedTransport) setTerm(current func() uint64) { t.term.Store(&curren
 
 // Close implements raft.WithClose. It waits for the transport's goroutines to exit.
 func (t *guardedTransport) Close() error {
+	t.closing.Lock()
 	t.once.Do(func() { close(t.closed) })
+	t.closing.Unlock()
 	t.reconnects.close()
 	t.commits.close()
 	err := t.NetworkTransport.Close() // This also closes all open connections, so the wait below won't block for long.
