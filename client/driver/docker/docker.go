@@ -64,7 +64,6 @@ type Driver struct {
 
 	negotiating chan struct{} // acts as a lock during API version negotiation
 	negotiated  atomic.Bool
-	noInit      atomic.Bool // the engine has no init binary
 	infoFailed  atomic.Bool // the latest fingerprint got no answer
 
 	// These default to callTimeout, pullTimeout and syncInterval. Tests override them.

@@ -18,9 +18,6 @@ func (d *Driver) needsInit(ctx context.Context, c *driver.Config, o *options) (b
 	if o.init != nil {
 		return *o.init, nil
 	}
-	if d.noInit.Load() {
-		return false, nil
-	}
 	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 	defer cancel()
 	i, err := d.engine.ImageInspect(ctx, c.Image)

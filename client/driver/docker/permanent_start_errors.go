@@ -13,14 +13,14 @@ import (
 )
 
 // startError classifies a failed container start based on Docker's error message.
-func startError(c *driver.Config, text string) error {
-	if strings.Contains(text, "address already in use") || strings.Contains(text, "port is already allocated") {
+func (d *Driver) startError(c *driver.Config, err error) error {
+	text, network := d.reason(err), isNetworkError(err)
+	if network && (hasText(err, "address already in use") || hasText(err, "port is already allocated")) {
 		port := takenPort(c, text)
 		return &driver.StartError{Failure: api.FailurePortTaken, Port: port,
 			Err: fmt.Errorf("port %d on %s is in use by another program", port, c.Address)}
 	}
-	if strings.Contains(text, "iptables failed") && strings.Contains(text, "No chain/target/match") &&
-		!strings.Contains(text, "OCI runtime") { // The runtime's errors quote the task's command.
+	if network && hasText(err, "iptables failed") && hasText(err, "No chain/target/match") {
 		return &driver.StartError{Failure: api.FailureEngine, Err: api.Errorf(api.CodeUnavailable, rulesLostText)}
 	}
 	if problem := deviceError(c, text); problem != "" {
@@ -33,6 +33,15 @@ func startError(c *driver.Config, text string) error {
 		permanent = permanent || strings.Contains(text, s)
 	}
 	return startFailed(permanent, fmt.Errorf("failed to start container from %s: %s", c.Image, text)).err
+}
+
+// isNetworkError reports whether the engine failed to connect a container. Other errors quote the task's user, command
+// or paths, so a task could use them to blame the machine. Only the beginning of a message is out of its reach.
+func isNetworkError(err error) bool {
+	text := strings.ToLower(strings.TrimPrefix(err.Error(), "Error response from daemon: "))
+	return slices.ContainsFunc([]string{"driver failed programming", "failed to set up container networking",
+		"failed to create endpoint", "failed to bind", "ports are not available", "rootlessport", "cannot listen"},
+		func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 }
 
 func startFailed(permanent bool, err error) startResult {

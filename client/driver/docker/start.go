@@ -121,10 +121,13 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, o *options, progre
 		if c.Alias != "" && hasText(err, c.Alias+":") {
 			return d.start(ctx, d.withoutAlias(c, err), o, progress)
 		}
-		if o.init == nil && strings.Contains(err.Error(), "docker-init") && !d.noInit.Swap(true) {
-			d.log.Warn("docker-init is not available; containers will run without an init process",
-				"error", err)
-			return d.start(ctx, c, o, progress)
+		// A task can provoke this error, so it says nothing about other containers.
+		if o.init == nil && hasText(err, "docker-init") {
+			d.log.Warn("docker-init is not available; the container will run without an init process",
+				"container", d.name(c.Key), "error", err)
+			plain := *o
+			plain.init = new(false)
+			return d.start(ctx, c, &plain, progress)
 		}
 		return startResult{err: err}
 	}
@@ -139,7 +142,7 @@ func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) erro
 	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 	defer cancel()
 	if err := d.engine.ContainerStart(ctx, r.id, container.StartOptions{}); err != nil {
-		return d.withPortHolder(ctx, c, startError(c, d.reason(err)))
+		return d.withPortHolder(ctx, c, d.startError(c, err))
 	}
 	i, err := d.engine.ContainerInspect(ctx, r.id)
 	if err != nil {
