@@ -1,9 +1,12 @@
 package server
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"cube/agent/server/replica"
 	"cube/api"
@@ -103,6 +106,37 @@ func TestFileOfSeveralNamespacesIsNotStored(t *testing.T) {
 			if got := w.Snapshot().Job("blog:a").Source; (got != nil) != stored {
 				t.Errorf("with %s, the source is %v", other, got)
 			}
+		}
+	})
+}
+
+// TestNodeCannotFloodTheLog checks that each kind of write from a node is slowed down, and only for that node.
+func TestNodeCannotFloodTheLog(t *testing.T) {
+	text := strings.Repeat("x", 500)
+	statuses := slices.Repeat([]api.AllocationStatus{{ID: 1, Message: api.TextReason(text)}}, rpc.MaxReportStatuses)
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newCluster(t)
+		m := leaderOf(c.start(1, "s1", t.TempDir(), nil))
+		for i, kind := range []string{"reports", "registrations"} {
+			n := c.node(i + 1)
+			n.connect(m)
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			_, err := n.dispatcher().Register(ctx, &rpc.Registration{Node: &n.row})
+			sent := 0 // each has about 250 KB
+			for ; err == nil && sent < 100; sent++ {
+				if kind == "reports" {
+					_, err = n.dispatcher().Report(ctx,
+						&rpc.Report{Node: n.row.ID, Incarnation: n.row.Incarnation, Statuses: statuses})
+					continue
+				}
+				n.row.Meta = map[string]string{fmt.Sprint(sent): strings.Repeat(text, 500)}
+				_, err = n.dispatcher().Register(ctx, &rpc.Registration{Node: &n.row})
+			}
+			cancel()
+			if sent < 20 || sent > 50 {
+				t.Errorf("the node sent %d large %s in five seconds, want 20 to 50: %v", sent, kind, err)
+			}
+			n.disconnect()
 		}
 	})
 }

@@ -23,6 +23,9 @@ const NodeIDLength = 32
 func (s *Service) Register(ctx context.Context, r *rpc.Registration) (*rpc.RegistrationAnswer, error) {
 	if r.Node != nil {
 		r.Node.SourceAddress = session.RemoteIP(ctx)
+		if err := s.writes.spend(ctx, r.Node.ID, registrationCost+int(api.StoredSize(r.Node))); err != nil {
+			return nil, err
+		}
 	}
 	resp, err := replica.CallLeader(ctx, s.replica, replica.NotWritten,
 		func() (*rpc.RegistrationAnswer, error) { return s.Enroll(ctx, r) },

@@ -26,6 +26,10 @@ func (s *Service) Report(ctx context.Context, r *rpc.Report) (*rpc.ReportAnswer,
 	if len(r.Statuses) == 0 && !r.Ready {
 		return &rpc.ReportAnswer{Index: s.replica.Snapshot().Index(), Spacing: spacing, LoadEvery: loads}, nil
 	}
+	_, size := sizeOf(r.Statuses)
+	if err := s.writes.spend(ctx, r.Node, reportCost+size); err != nil {
+		return nil, err
+	}
 	outcome, err := replica.CallLeader(ctx, s.replica, canRetryReport,
 		func() (rpc.ReportOutcome, error) { return s.deliverOne(ctx, r) },
 		func(string) (rpc.ReportOutcome, error) {

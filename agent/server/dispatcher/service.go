@@ -50,6 +50,7 @@ type Service struct {
 	pollRate   sessions.Rate // rate of polls that returned changes
 	specs      *specCache
 	refused    refusedClients
+	writes     writeBudgets
 
 	directory replica.LeaderLocal[*sessions.Directory]
 	reports   replica.LeaderLocal[*batcher[[]fsm.NodeReport, commitResult]]
@@ -84,6 +85,7 @@ func (s *Service) AddSession(h session.Hello, link *session.Session) (remove fun
 	unregister := s.registry.Add(h.Sender, h.Incarnation, link)
 	return func() {
 		s.cursors.Remove(h.Sender, h.Incarnation)
+		s.writes.forget(h.Sender)
 		unregister()
 	}
 }
