@@ -19,6 +19,7 @@ type fairShares struct {
 	capacity api.Resources
 	used     map[string]api.QuotaUsage // by namespace, including this plan's placements
 	ceilings map[string]float64        // by job: the share of its namespace at which its turn ends
+	ahead    map[string]int            // by job: the instances that it may still place out of turn
 }
 
 // takeTurns reorders the evaluations within each priority by their namespaces' shares.
@@ -41,7 +42,8 @@ func takeTurns(s State, ordered []*api.Evaluation, usage func(string) api.QuotaU
 			set(&f.used, namespace, usage(namespace))
 		}
 		shares[e.ID] = f.share(namespace)
-		if hasMadeRoom(s, e) {
+		if n := roomMade(s, e); n > 0 {
+			set(&f.ahead, e.Job, n)
 			shares[e.ID] = outOfTurn
 		}
 	}
@@ -61,22 +63,28 @@ func takeTurns(s State, ordered []*api.Evaluation, usage func(string) api.QuotaU
 	return f
 }
 
-// hasMadeRoom reports whether a job has preempted others, or has just stopped an instance in order to replace it. That
-// room is not up for sharing: otherwise, updating a database in a full cluster would give its place away.
-func hasMadeRoom(s State, e *api.Evaluation) bool {
+// roomMade returns for how many instances a job has made room, by preempting others or by stopping its own in order to
+// replace them. That room is not up for sharing: otherwise, updating a database in a full cluster would give its place
+// away.
+func roomMade(s State, e *api.Evaluation) int {
 	if e.NumReserved() > 0 {
-		return true
+		return math.MaxInt // Only trusted callers can set a priority that preempts ordinary jobs.
 	}
+	type place struct {
+		task string
+		slot int
+	}
+	var vacated map[place]bool
 	job := s.Job(e.Job)
 	for row := range s.JobRows(e.Job) {
 		if job != nil && row.Desired == api.DesiredStop && row.Phase == api.PhaseComplete &&
 			row.ModifyIndex > e.SeenIndex {
 			if t := job.Task(row.Task); t != nil && int(row.Slot) < job.Slots(t) {
-				return true
+				set(&vacated, place{row.Task, int(row.Slot)}, true)
 			}
 		}
 	}
-	return false
+	return len(vacated)
 }
 
 // share returns the namespace's dominant share: the larger of its fractions of the cluster's CPU and memory.
@@ -91,10 +99,16 @@ func (f *fairShares) charge(job string, held api.Resources) {
 		namespace := api.NamespaceOf(job)
 		f.used[namespace] = f.used[namespace].AddInstances(1, held)
 	}
+	if _, ok := f.ahead[job]; ok {
+		f.ahead[job]--
+	}
 }
 
 // turnIsOver reports whether the job has to let another namespace go first.
 func (f *fairShares) turnIsOver(job string) bool {
+	if f.ahead[job] < 0 { // Ending at zero would cost a plan for each job that only replaces its instances.
+		return true
+	}
 	ceiling, ok := f.ceilings[job]
 	return ok && f.share(api.NamespaceOf(job)) >= ceiling
 }

@@ -2,6 +2,7 @@ package scheduling
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -119,4 +120,21 @@ func TestUpdateKeepsItsRoom(t *testing.T) {
 	c.has(api.DefaultNamespace, 2, 2) // the first instance has stopped
 	c.settle()
 	c.has(api.DefaultNamespace, 3, 3)
+}
+
+func TestReplacementGainsNoShare(t *testing.T) {
+	c := newTenants(t)
+	c.addNode()
+	c.submit(service("web", 40, 450, 64))
+	c.Report(api.HealthHealthy)
+	first := slices.Collect(c.Machine.Snapshot().JobRows("web"))[0]
+	c.Apply(&fsm.StopAllocation{ID: first.ID})
+	c.submit(service("b:web", 40, 450, 64))
+	c.Report(api.HealthHealthy)
+	c.has(api.DefaultNamespace, 19, 19)
+	larger := *c.Machine.Snapshot().Node("n1")
+	larger.Resources.CPU *= 2
+	c.Apply(&fsm.RegisterNode{Ready: true, Node: &larger})
+	c.settle()
+	c.has("b", 19, 20)
 }
