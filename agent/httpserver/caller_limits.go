@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"cube/api"
@@ -56,6 +57,8 @@ func (l *callerLimits) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // requestBytes returns how much memory a request holds before it has a response.
 func requestBytes(r *http.Request) int64 {
 	switch {
+	case r.Method == http.MethodPut && strings.HasPrefix(r.URL.Path, "/v1/secrets/"):
+		return api.MaxSecretSize
 	case r.Method == http.MethodPut: // Uploads are streamed.
 		return 0
 	case r.ContentLength < 0:

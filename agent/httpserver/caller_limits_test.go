@@ -62,3 +62,11 @@ func TestUnreadResponsesAreLimited(t *testing.T) {
 		expect("eve", http.StatusOK)
 	})
 }
+
+func TestOnlyStreamedUploadsAreFree(t *testing.T) {
+	for path, want := range map[string]int64{"/v1/secrets/a": api.MaxSecretSize, "/v1/images/uploads/a": 0} {
+		if got := requestBytes(httptest.NewRequest(http.MethodPut, path, nil)); got != want {
+			t.Errorf("%s is charged %d bytes, want %d", path, got, want)
+		}
+	}
+}
