@@ -131,7 +131,7 @@ func isPublicRegistry(host string) bool {
 	switch host {
 	case "docker.io", "registry-1.docker.io", "ghcr.io", "quay.io", "gcr.io", "registry.k8s.io", "public.ecr.aws",
 		"mcr.microsoft.com", "registry.gitlab.com", "codeberg.org", "lscr.io", "nvcr.io", "cgr.dev",
-		"docker.elastic.co", "registry.access.redhat.com":
+		"docker.elastic.co", "registry.access.redhat.com", "registry.hub.docker.com":
 		return true
 	}
 	return strings.HasSuffix(host, ".gcr.io") || strings.HasSuffix(host, "-docker.pkg.dev")

@@ -2,6 +2,7 @@ package dispatcher
 
 import (
 	"net"
+	"strings"
 
 	"cube/api"
 	"cube/fsm"
@@ -29,6 +30,8 @@ func checkAddress(snapshot *fsm.Snapshot, servers []string, n *api.Node) error {
 		return nil
 	case !ip.IsGlobalUnicast():
 		return refuse("it connects from another machine (" + n.SourceAddress + ")")
+	case strings.HasPrefix(ip.String(), "172.17."):
+		return refuse("on other machines, it leads to their own Docker bridge")
 	}
 	for _, server := range servers {
 		if host, _, _ := net.SplitHostPort(server); same(host) {
