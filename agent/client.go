@@ -2,10 +2,8 @@ package agent
 
 import (
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"cube/agent/config"
 	"cube/agent/httpserver"
@@ -13,6 +11,7 @@ import (
 	"cube/client"
 	"cube/client/device"
 	"cube/client/driver"
+	rawexec "cube/client/driver/raw_exec"
 	"cube/client/edge"
 	"cube/client/volume"
 	"cube/internal/lib/rpc"
@@ -62,7 +61,7 @@ func (a *Agent) newClient() error {
 		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rpc.DecodeJob,
 		RestoredCluster: a.restoredCluster, MeasureHost: a.hostMeasurer(), Logger: a.logger.Named("client"),
 	}
-	cfg.BootID = bootID()
+	cfg.BootID, _ = rawexec.BootID() // empty if the agent can't tell
 	if customize := a.cfg.Client.Customize; customize != nil {
 		customize(&cfg)
 	}
@@ -83,22 +82,6 @@ func (a *Agent) servers() []string {
 		return slices.Clone(*discovered)
 	}
 	return addrs
-}
-
-// bootID returns a value for api.Node.BootID, or "" if there is none. A system container shares its host's kernel, so
-// the ID also has the start time of process 1.
-func bootID() string {
-	kernel, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return ""
-	}
-	id := strings.TrimSpace(string(kernel))
-	stat, _ := os.ReadFile("/proc/1/stat") // may be hidden from an agent that is not root
-	// The start time is the 20th field after the program's name, which can contain anything.
-	if fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:])); len(fields) >= 20 {
-		id += "/" + fields[19]
-	}
-	return id
 }
 
 // privatePaths returns patterns for the directories that no volume may expose. A container that could reach a server's

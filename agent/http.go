@@ -48,6 +48,8 @@ func (u upstream) Changed() <-chan struct{} { return u.agent.client.CurrentChang
 func (u upstream) Servers() []string        { return u.agent.servers() }
 func (u upstream) Unaccepted() bool         { return u.agent.showedCode.Load() }
 
+func (u upstream) Waiting(ctx context.Context) []string { return u.agent.client.Waiting(ctx) }
+
 func (u upstream) Current() (string, bool) {
 	conn, _ := u.agent.client.Current()
 	if c, ok := conn.(*clientConn); ok {

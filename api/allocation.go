@@ -84,13 +84,16 @@ const (
 	FailureTimeout    // the instance ran longer than MaxRunDuration
 	FailureDisconnect // The client stopped the instance after being disconnected for StopOnClientAfter.
 	FailureImage      // The image was not found or the registry denied access. The client keeps retrying.
-	// The container engine doesn't respond. Unlike the others, this failure is only reported while it lasts.
+	// The container engine doesn't respond. Unlike the others, this failure is only reported while it lasts. An
+	// instance only fails with it if it has never started, and should be placed on another node.
 	FailureEngine
 )
 
 // External reports whether the failure was caused by the environment rather than the instance. In that case, the
 // instance is replaced immediately without using up a reschedule attempt.
-func (f Failure) External() bool { return f == FailurePortTaken || f == FailureDisconnect }
+func (f Failure) External() bool {
+	return f == FailurePortTaken || f == FailureDisconnect || f == FailureEngine
+}
 
 // Reason returns the reason to record when an instance on the named node is replaced because of this failure.
 func (f Failure) Reason(node string) Reason {

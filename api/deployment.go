@@ -160,6 +160,7 @@ const (
 // Steps the leader takes to advance an active deployment.
 const (
 	StepProgress = "progress" // record progress
+	StepExtend   = "extend"   // start the deadlines again, because a node's outage holds the deployment up
 	StepPromote  = "promote"  // promote healthy canaries, for jobs with auto_promote
 	StepRelease  = "release"  // start a task's release step
 	StepSucceed  = "succeed"

@@ -8,7 +8,12 @@ const (
 	FaultEngine DriverFault = "engine"
 	// FaultFirewall means that the engine has lost its firewall rules. No instance is moved because of it.
 	FaultFirewall DriverFault = "firewall"
+	// FaultDisk means that writes to the node's data directory hang, so nothing can start. It counts as a hung engine.
+	FaultDisk DriverFault = "disk"
 )
+
+// Outage reports whether the fault leaves the node unable to start and watch the driver's instances.
+func (f DriverFault) Outage() bool { return f == FaultEngine || f == FaultDisk }
 
 // Unhealthy reports whether the node is up, but one of its drivers has a fault.
 func (n *Node) Unhealthy() bool {
@@ -20,10 +25,10 @@ func (n *Node) Unhealthy() bool {
 	return false
 }
 
-// EngineDown reports whether the node has said that a container engine doesn't respond.
+// EngineDown reports whether the node has said that a container engine, or its disk, doesn't respond.
 func (n *Node) EngineDown() bool {
 	for _, d := range n.Drivers {
-		if d.Fault == FaultEngine {
+		if d.Fault.Outage() {
 			return true
 		}
 	}

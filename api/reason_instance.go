@@ -47,6 +47,7 @@ const (
 	ReasonAwaitEngine    ReasonCode = "await-engine"
 	ReasonStillAnswers   ReasonCode = "still-answers"
 	ReasonSilent         ReasonCode = "no-answer"
+	ReasonDiskStalled    ReasonCode = "disk-stalled"
 	ReasonEngineLost     ReasonCode = "engine-lost"     // args: node
 	ReasonAddressChanged ReasonCode = "address-changed" // args: new address
 

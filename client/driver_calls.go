@@ -182,6 +182,9 @@ func (r *runner) start(a *instance.Allocation, d *managedDriver) {
 		if err != nil {
 			r.pingEngine(ctx, d)
 			if failed, ok := errors.AsType[*driver.StartError](err); ok && failed.Failure == api.FailureEngine {
+				// Until the node is unhealthy, a replacement could be placed here again.
+				reported := r.c.describe().Drivers[d.Name()].Fault != ""
+				err = &driver.StartError{Failure: failed.Failure, Permanent: reported, Err: failed.Err}
 				wake(r.c.fingerprintNow)
 			}
 			return instance.StartFailed{Err: request.inputs.redactError(err)}

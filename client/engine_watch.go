@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net"
 	"slices"
@@ -37,18 +38,25 @@ func (r *runner) watchEngine(ctx context.Context, d *managedDriver) {
 	}
 }
 
-// pingEngine begins an outage if the driver has an engine that doesn't respond. Call it before posting a failure that
-// the engine may have caused, so that the task is not blamed. It must not be called on the runner goroutine.
+// pingEngine begins an outage if the driver's engine or the disk doesn't respond. Call it before posting a failure
+// that the engine may have caused, so that the task is not blamed. It must not be called on the runner goroutine.
 func (r *runner) pingEngine(ctx context.Context, d *managedDriver) {
-	if d == nil || d.engine == nil || d.down.Load() {
+	if d == nil || d.down.Load() {
 		return
 	}
-	if err := d.ping(ctx); err != nil && ctx.Err() == nil {
+	if err := r.ping(ctx, d); err != nil && ctx.Err() == nil {
 		_ = r.postAndWait(ctx, func() { r.beginOutage(d, err) }) // only fails at shutdown
 	}
 }
 
-func (d *managedDriver) ping(ctx context.Context) error {
+// ping returns why the driver can't work. No driver can start an instance without the disk.
+func (r *runner) ping(ctx context.Context, d *managedDriver) error {
+	if r.save != nil && r.save.stalled() {
+		return errDiskStalled
+	}
+	if d.engine == nil {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	return d.engine.Ping(ctx)
@@ -56,7 +64,7 @@ func (d *managedDriver) ping(ctx context.Context) error {
 
 // tryRecovery ends the outage if the engine can list its containers again.
 func (r *runner) tryRecovery(ctx context.Context, d *managedDriver) {
-	if d.ping(ctx) != nil {
+	if r.ping(ctx, d) != nil {
 		return
 	}
 	at := time.Now()
@@ -69,6 +77,7 @@ func (r *runner) beginOutage(d *managedDriver, cause error) {
 	if d.down.Swap(true) {
 		return
 	}
+	d.diskStalled = errors.Is(cause, errDiskStalled)
 	wake(d.failed)
 	used := d.listed
 	for _, a := range r.allocs {
@@ -78,7 +87,7 @@ func (r *runner) beginOutage(d *managedDriver, cause error) {
 		}
 	}
 	if used { // Otherwise, the machine may be meant to run without this engine.
-		r.log.Error("the container engine is down; its instances wait for it", "driver", d.Name(), "error", cause)
+		r.log.Error("the driver is down; its instances wait for it", "driver", d.Name(), "error", cause)
 		r.c.setOutage(d.Name(), cause)
 	}
 }
@@ -91,7 +100,7 @@ func (r *runner) endOutage(d *managedDriver, found []driver.Instance, at time.Ti
 	if !d.down.Swap(false) {
 		return
 	}
-	r.log.Info("the container engine is back", "driver", d.Name())
+	r.log.Info("the driver is back", "driver", d.Name())
 	instances := byAllocation(found)
 	for id, a := range r.allocs {
 		if a.Driver == d.Name() {
@@ -142,7 +151,11 @@ func (c *Client) setOutage(name string, cause error) {
 	defer c.mu.Unlock()
 	delete(c.outages, name)
 	if cause != nil {
-		c.outages[name] = api.DriverInfo{Detected: true, Fault: api.FaultEngine, Reason: cause.Error()}
+		fault := api.FaultEngine
+		if errors.Is(cause, errDiskStalled) {
+			fault = api.FaultDisk
+		}
+		c.outages[name] = api.DriverInfo{Detected: true, Fault: fault, Reason: cause.Error()}
 	}
 	wake(c.fingerprintNow)
 }

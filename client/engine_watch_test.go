@@ -1,10 +1,12 @@
 package client
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"cube/api"
+	"cube/client/instance"
 )
 
 func withoutRestarts(j *api.Job) {
@@ -48,5 +50,76 @@ func TestHungEngineFailsNoCommandCheck(t *testing.T) {
 		w.engine.Recover()
 		w.after(time.Minute)
 		w.wantMessage(id, 0, api.PhaseRunning, "")
+	})
+}
+
+// stalledDisk is a store whose writes wait until resume is closed.
+type stalledDisk struct {
+	store
+	resume chan struct{}
+}
+
+func (d stalledDisk) Save(b *stateChanges) error {
+	<-d.resume
+	return d.store.Save(b)
+}
+
+func TestStalledDiskIsAnOutage(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		id := w.s.place(w.c.NodeID(), job(nil), 0)
+		w.after(time.Minute)
+		w.down()
+		resume := make(chan struct{})
+		w.alter = func(c *Client) { c.save.st = stalledDisk{c.save.st, resume} }
+		w.up()
+		w.after(30 * time.Second)
+		if !w.c.describe().EngineDown() {
+			t.Error("the node doesn't report its stalled disk")
+		}
+		w.wantMessage(id, 0, api.PhaseRunning, "the node's disk is not responding")
+		close(resume)
+		w.after(3 * time.Second)
+		if w.c.describe().Unhealthy() {
+			t.Error("the node is still unhealthy")
+		}
+		w.wantMessage(id, 0, api.PhaseRunning, "")
+	})
+}
+
+func TestTimersIgnoreTheWallClock(t *testing.T) {
+	var r runner
+	r.wakeAt(&instance.Allocation{}, time.Now().Add(time.Minute).Round(0))
+	if at := r.timers[0].at.String(); !strings.Contains(at, " m=") {
+		t.Errorf("the timer for %s has no monotonic reading", at)
+	}
+}
+
+func TestStartTimeFollowsClockBack(t *testing.T) {
+	now := time.Now()
+	a := instance.Allocation{Stage: instance.StageRunning,
+		Status: api.AllocationStatus{Phase: api.PhaseRunning, StartedAt: now.Add(5 * time.Hour).UnixMilli()}}
+	j := job(nil)
+	p := instance.NewPolicy(j, j.Tasks[0], false)
+	a = instance.Step(a, instance.Tick{}, p, now)
+	if a = instance.Step(a, instance.Tick{}, p, now.Add(time.Minute)); a.Status.Health != api.HealthHealthy {
+		t.Errorf("a minute after the clock was set back: %+v", a.Status)
+	}
+}
+
+func TestClientSaysWhatWaitsForAServer(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		w.s.place(w.c.NodeID(), job(nil, func(j *api.Job) { j.Type = api.JobBatch }), 0)
+		w.after(time.Minute)
+		w.down()
+		w.engine.Crash()
+		w.engine.Recover()
+		w.tune = func(c *Config) { c.Joined = func() bool { return false } }
+		w.up()
+		w.after(time.Minute)
+		if got := w.c.Waiting(t.Context()); len(got) != 1 || !strings.Contains(got[0], "[0] (it is a batch run") {
+			t.Errorf("waiting = %q, want the batch run", got)
+		}
 	})
 }

@@ -30,6 +30,8 @@ type managedDriver struct {
 	failed    chan struct{} // wakes watchEngine
 	listAgain chan struct{} // wakes watchDriver
 
+	diskStalled bool // the latest outage began with a stalled disk
+
 	stopWatching context.CancelFunc // ends the goroutine of watchDriver
 }
 
@@ -165,9 +167,7 @@ func (r *runner) watchDriver(d *managedDriver, listed func()) {
 	ctx, d.stopWatching = context.WithCancel(r.calls)
 	name := d.Name()
 	listed = sync.OnceFunc(listed)
-	if d.engine != nil {
-		r.ops.Go(func() { r.watchEngine(ctx, d) })
-	}
+	r.ops.Go(func() { r.watchEngine(ctx, d) })
 	r.ops.Go(func() {
 		defer listed()
 		for failures := 0; ctx.Err() == nil; failures++ {

@@ -1,6 +1,8 @@
 package client
 
 import (
+	"context"
+	"slices"
 	"time"
 
 	"cube/api"
@@ -19,7 +21,7 @@ func (r *runner) mayStartOffline(a *instance.Allocation) bool {
 
 // advanceOffline revisits a waiting allocation when the wait for a server is over, and logs what becomes of it.
 func (r *runner) advanceOffline(a *instance.Allocation, p *instance.Policy, now time.Time) {
-	if r.registered || r.refused || a.Announced || a.Stage != instance.StagePending && a.Stage != instance.StageExited {
+	if a.Announced || !r.awaitsRegistration(a) {
 		return
 	}
 	if now.Before(r.offlineAt) {
@@ -33,4 +35,27 @@ func (r *runner) advanceOffline(a *instance.Allocation, p *instance.Policy, now 
 	} else {
 		r.log.Warn("starting instance without a server, because it ran here before", "instance", name)
 	}
+}
+
+// Waiting returns the instances that can't start until the node has reached a server, each with its reason.
+func (c *Client) Waiting(ctx context.Context) []string {
+	r := c.runner
+	var waiting []string
+	err := r.postAndWait(ctx, func() {
+		for _, a := range r.allocs {
+			if why := a.NeedsServer(r.policy(a)); why != "" && r.awaitsRegistration(a) {
+				name := api.InstanceName(a.Job, a.Task, a.Slot)
+				waiting = append(waiting, name+" ("+wording.Reason(api.NewReason(why))+")")
+			}
+		}
+	})
+	if err != nil {
+		return nil
+	}
+	slices.Sort(waiting)
+	return waiting
+}
+
+func (r *runner) awaitsRegistration(a *instance.Allocation) bool {
+	return !r.registered && !r.refused && (a.Stage == instance.StagePending || a.Stage == instance.StageExited)
 }

@@ -184,6 +184,7 @@ func (r *runner) changedAt(a *instance.Allocation, seq uint64, p *instance.Polic
 	a.SyncHooks(p, now, !r.closing)
 	if d := r.drivers[a.Driver]; d == nil || d.listed || d.down.Load() || a.Ended() { // otherwise not known yet
 		a.SetEngineDown(d != nil && d.down.Load())
+		a.DiskStalled = a.Outage != instance.OutageNone && d.diskStalled
 	}
 	if a.Status.Seq != seq {
 		r.out.put(a.Report(), now)
@@ -308,7 +309,13 @@ func (r *runner) fireTimers() {
 
 // wakeAt sets the allocation's timer unless it is already set to fire earlier. A zero time is ignored.
 func (r *runner) wakeAt(a *instance.Allocation, at time.Time) {
-	if at.IsZero() || !a.Wake.IsZero() && !at.Before(a.Wake) {
+	if at.IsZero() {
+		return
+	}
+	// Give every timer a monotonic reading. A jump of the wall clock would otherwise break the order of the heap.
+	now := time.Now()
+	at = now.Add(at.Sub(now))
+	if !a.Wake.IsZero() && !at.Before(a.Wake) {
 		return
 	}
 	a.Wake = at

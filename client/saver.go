@@ -25,9 +25,10 @@ type saver struct {
 	// rewrite requests a full rewrite of the state after a corrupt store has been replaced.
 	rewrite func()
 
-	mu      sync.Mutex // guards the fields below
-	pending stateChanges
-	lastErr error // result of the most recent write
+	mu           sync.Mutex // guards the fields below
+	pending      stateChanges
+	writingSince time.Time // zero unless a write is in progress
+	lastErr      error     // result of the most recent write
 
 	wake chan struct{} // signals that changes are pending
 }
@@ -90,8 +91,12 @@ func (s *saver) write() error {
 	if changes.empty() {
 		return nil
 	}
+	s.mu.Lock()
+	s.writingSince = time.Now()
+	s.mu.Unlock()
 	err := s.save(&changes)
 	s.mu.Lock()
+	s.writingSince = time.Time{}
 	if err != nil {
 		newer := s.pending
 		s.pending = changes
@@ -136,6 +141,18 @@ func (s *saver) lastError() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lastErr
+}
+
+// stallTimeout tells a stalled disk from one that is busy unpacking images.
+const stallTimeout = 20 * time.Second
+
+var errDiskStalled = errors.New("the disk with the agent's data directory is not responding")
+
+// stalled reports whether the current write has taken longer than stallTimeout.
+func (s *saver) stalled() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.writingSince.IsZero() && time.Since(s.writingSince) > stallTimeout
 }
 
 // clusterState holds what the client knows about its cluster.

@@ -180,8 +180,8 @@ func (s *state) change(j *job, old, a allocation) {
 	if ended {
 		t.ended = s.index
 	}
-	noImage := a.failure == api.FailureImage && old.failure != api.FailureImage
-	if ended || noImage || old.countsHealthy() && !a.countsHealthy() {
+	stuck := a.failure != old.failure && (a.failure == api.FailureImage || a.failure == api.FailureEngine)
+	if ended || stuck || old.countsHealthy() && !a.countsHealthy() {
 		t.degraded = s.index
 	}
 	if ended || a.phase == api.PhaseRunning && old.phase != api.PhaseRunning || a.health == api.HealthHealthy &&

@@ -78,6 +78,11 @@ func (s *state) updateStranded(j *job, old, a *allocation) {
 // whyLost returns why the servers give up on the node's instances.
 func whyLost(n *api.Node) api.Reason {
 	if n.EngineLost() {
+		for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
+			if n.Drivers[name].Fault == api.FaultDisk {
+				return api.NewReason(api.ReasonDiskStalled)
+			}
+		}
 		return api.NewReason(api.ReasonEngineLost, n.Name)
 	}
 	return api.NewReason(api.ReasonNodeDown, n.Name, n.StatusReason)

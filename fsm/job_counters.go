@@ -139,8 +139,8 @@ func (t *tables) countOf(j *job) counters {
 }
 
 // CurrentHealth returns the number of placed and healthy instances for the job's current version. It also returns the
-// last log index at which an instance exited, became unhealthy, was stopped or failed to pull its image. The call is
-// cheap because it only reads counters.
+// last log index at which an instance exited, became unhealthy, was stopped, lost its engine or failed to pull its
+// image. The call is cheap because it only reads counters.
 func (s *Snapshot) CurrentHealth(job string) (placed, healthy int, degraded uint64) {
 	if j := s.jobs.get(job); j != nil {
 		t := s.counters(j.handle)

@@ -187,8 +187,8 @@ func (t *tables) checkMove(c *MoveVolume) error {
 			return api.Errorf(api.CodeConflict, "node %[1]s is down, so its data cannot be copied. If the node is "+
 				"permanently lost, run 'cube volume release -node %[1]s %[2]s'", n.node.Name, c.Volume)
 		case n.node.EngineDown() && id == c.From:
-			return api.Errorf(api.CodeConflict, "Docker is not responding on node %s, so a container may still write "+
-				"to the volume. Restart Docker there first", n.node.Name)
+			return api.Errorf(api.CodeConflict, "node %[1]s is unhealthy, so an instance may still write to the "+
+				"volume. Repair it first: see 'cube node status %[1]s'", n.node.Name)
 		case n.node.Status != api.NodeReady:
 			return api.Errorf(api.CodeConflict, "node %s is %s", n.node.Name, n.node.Status)
 		}

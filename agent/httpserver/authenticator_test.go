@@ -230,7 +230,8 @@ type twoServers struct {
 	unaccepted bool
 }
 
-func (u twoServers) Current() (string, bool) { return "b:5556", *u.connected }
-func (twoServers) Changed() <-chan struct{}  { return nil }
-func (twoServers) Servers() []string         { return []string{"a:5556", "b:5556"} }
-func (u twoServers) Unaccepted() bool        { return u.unaccepted }
+func (u twoServers) Current() (string, bool)        { return "b:5556", *u.connected }
+func (twoServers) Changed() <-chan struct{}         { return nil }
+func (twoServers) Servers() []string                { return []string{"a:5556", "b:5556"} }
+func (u twoServers) Unaccepted() bool               { return u.unaccepted }
+func (twoServers) Waiting(context.Context) []string { return nil }

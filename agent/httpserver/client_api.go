@@ -2,6 +2,7 @@ package httpserver
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"slices"
@@ -32,7 +33,8 @@ type Upstream interface {
 	Changed() <-chan struct{}               // closed when the connection changes
 	Servers() []string                      // RPC addresses of all known servers
 	Dial(ctx context.Context, addr string) (net.Conn, error)
-	Unaccepted() bool // whether the client is showing a join code
+	Unaccepted() bool                     // whether the client is showing a join code
+	Waiting(ctx context.Context) []string // the instances that wait for a server, each with its reason
 }
 
 // RunClientOnly serves the HTTP address and the Unix sockets of an agent without a server until ctx is done.
@@ -81,12 +83,31 @@ func (c *clientAPI) refuse(w http.ResponseWriter, _ *http.Request) {
 func (c *clientAPI) describe(w http.ResponseWriter, r *http.Request) {
 	addr, err := c.waitForServer(r.Context())
 	if err != nil {
-		httpio.WriteError(w, err)
+		httpio.WriteError(w, c.withWaiting(r.Context(), err))
 		return
 	}
 	others := slices.DeleteFunc(c.upstream.Servers(), func(s string) bool { return s == addr })
 	httpio.WriteJSON(w, http.StatusOK, rest.LocalAgent{Name: c.name, Node: c.node,
 		Servers: append([]string{addr}, others...)})
+}
+
+// maxNamedWaiting keeps the error readable.
+const maxNamedWaiting = 5
+
+// withWaiting adds the instances that wait for a server to err. Only the agent's owner may see their names.
+func (c *clientAPI) withWaiting(ctx context.Context, err error) error {
+	if peer, isLocal := localPeerFrom(ctx); !isLocal || !local.IsOwner(peer.uid) || c.upstream.Unaccepted() {
+		return err
+	}
+	waiting := c.upstream.Waiting(ctx)
+	if len(waiting) == 0 {
+		return err
+	}
+	if more := len(waiting) - maxNamedWaiting; more > 0 {
+		waiting = append(waiting[:maxNamedWaiting], fmt.Sprintf("and %d more in the agent's log", more))
+	}
+	return api.Errorf(api.CodeUnavailable, "this client has not reached a server since it started. Check that one is "+
+		"running and that -join points to it. Waiting for a server: %s", strings.Join(waiting, ", "))
 }
 
 // tunnel proxies conn to the client's current server until either side closes the connection. It always returns nil

@@ -41,6 +41,7 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonAwaitEngine:    "waiting for Docker, which is not responding",
 	api.ReasonStillAnswers:   "Docker is not responding, but the instance still answers",
 	api.ReasonSilent:         "Docker is not responding, and neither is the instance",
+	api.ReasonDiskStalled:    "the node's disk is not responding",
 	api.ReasonEngineLost:     "Docker is not responding on node {1}",
 	api.ReasonAddressChanged: "restarting because the node's address has changed to {1}",
 

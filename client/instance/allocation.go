@@ -51,8 +51,9 @@ type Allocation struct {
 	Old            []driver.Handle // previous instances that have not been removed yet
 	Exit           *driver.Exit    // set if the instance exited before the driver's Start returned
 
-	Address string `json:",omitempty"` // the node's address at the latest start; "" if unknown
-	Outage  Outage `json:",omitempty"`
+	Address     string `json:",omitempty"` // the node's address at the latest start; "" if unknown
+	Outage      Outage `json:",omitempty"`
+	DiskStalled bool   `json:"-"` // the disk has caused the outage
 
 	// ImageVolumesOf is the allocation after which this one's image volumes are named. It is set at the first start.
 	ImageVolumesOf api.ID `json:",omitempty"`

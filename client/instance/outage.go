@@ -43,6 +43,8 @@ const (
 	excusedDelay = time.Second
 	// machineRetry is how often a start is retried while the machine makes it fail.
 	machineRetry = 5 * time.Second
+	// clockSlack allows for an engine that has a clock of its own.
+	clockSlack = 10 * time.Second
 )
 
 // SetEngineDown records whether the allocation's engine is down. Call it after every change.
@@ -90,6 +92,9 @@ func (a *Allocation) Report() api.AllocationStatus {
 		s.Message = api.NewReason(api.ReasonSilent)
 	default:
 		s.Message = api.NewReason(api.ReasonStillAnswers)
+	}
+	if a.DiskStalled {
+		s.Message = api.NewReason(api.ReasonDiskStalled)
 	}
 	s.Message = a.Kills.appendTo(s.Message)
 	return s
@@ -144,6 +149,11 @@ func (a *Allocation) retryStart(err error, now time.Time) {
 	a.setStatus(func(s *api.AllocationStatus) { s.Message = api.NewReason(api.ReasonStartFailed, err) })
 }
 
+// mayStartElsewhere reports whether the allocation has never run, so that nothing is lost if another node takes it.
+func (a *Allocation) mayStartElsewhere(p *Policy) bool {
+	return a.Outage == OutageNone && a.Part == "" && a.Status.StartedAt == 0 && p != nil && !p.RunsOnce
+}
+
 // OnOldAddress reports whether the instance must restart to be reachable at the node's address. A one-off job is left
 // alone, because it must not run twice.
 func (a *Allocation) OnOldAddress(p *Policy, address string) bool {
@@ -155,4 +165,12 @@ func (e AddressChanged) apply(a *Allocation, _ *Policy, _ time.Time) {
 	a.restartRunning(api.NewReason(api.ReasonAddressChanged, e.To))
 	a.Address = ""
 	a.Due = time.Time{} // Earlier starts may have failed because the old address was gone.
+}
+
+// followClock corrects a start time that is in the future because the machine's clock has been set back. The instance
+// could not become healthy before that time.
+func (a *Allocation) followClock(now time.Time) {
+	if a.Stage == StageRunning && a.Status.StartedAt > now.Add(clockSlack).UnixMilli() {
+		a.setStatus(func(s *api.AllocationStatus) { s.StartedAt = now.UnixMilli() })
+	}
 }

@@ -89,6 +89,7 @@ func Step(a Allocation, event Event, p *Policy, now time.Time) Allocation {
 		a.stepHooks(e, p, now)
 		a.checkDeadlines(p, now)
 	}
+	a.followClock(now)
 	a.updateHealth(event, p, now)
 	a.updateReload(p, now)
 	return a
@@ -171,6 +172,11 @@ func (a *Allocation) startFailed(err error, p *Policy, now time.Time) {
 		if start.Failure != api.FailureNone {
 			failure = start.Failure
 		}
+	}
+	if failure == api.FailureEngine && permanent && a.mayStartElsewhere(p) {
+		a.setStatus(func(s *api.AllocationStatus) { s.Failure, s.FinishedAt = failure, now.UnixMilli() })
+		a.finish(api.PhaseFailed, api.NewReason(api.ReasonStartFailed, err))
+		return
 	}
 	if a.Outage != OutageNone || failure == api.FailureEngine {
 		a.retryStart(err, now)

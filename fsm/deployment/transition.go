@@ -151,6 +151,9 @@ func Apply(old *api.Deployment, m *Step, f Inputs) *api.Deployment {
 	switch m.To {
 	case api.StepProgress, api.StepRelease:
 		d.ProgressAt = f.Now
+	case api.StepExtend:
+		d.Since = f.Now
+		d.ProgressAt = f.Now
 	case api.StepPromote:
 		refused := func(string, ...any) error { return api.Errorf(api.CodeConflict, "not yet") }
 		if promote(&d, f, refused) != nil {

@@ -156,3 +156,34 @@ func TestPowerCutWithoutServers(t *testing.T) {
 		c.awaitJobsOn(n, time.Minute, "web", "db", "report", "single", "api")
 	})
 }
+
+func TestNewInstanceLeavesNodeWithoutFirewallRules(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := runOnFirst(t, 2, map[string]string{"old": ""})
+		c.Clients[0].Engine.LoseRules()
+		c.Submit("task \"web\" {\ndriver = \"fake\"\ncount = 4\n}")
+		c.Runs("web", 4, 10*time.Second)
+		c.awaitJobsOn(c.Clients[0], 0, "old")
+	})
+}
+
+func TestDeploymentOutlastsEngineOutage(t *testing.T) {
+	// With a second node, the instance is lost, and its replacement waits for the volume.
+	for nodes := 1; nodes <= 2; nodes++ {
+		memnet.Bubble(t, func(t *testing.T) {
+			c := runOnFirst(t, nodes, map[string]string{"db": writesToVolume})
+			c.Submit("task \"db\" {\ndriver = \"fake\"\nenv = { V = \"2\" }\n" + writesToVolume + "\n}")
+			time.Sleep(time.Second)
+			c.Clients[0].Engine.Crash()
+			for _, want := range []api.DeploymentStatus{api.DeploymentRunning, api.DeploymentSuccessful} {
+				time.Sleep(api.DefaultProgressDeadline + time.Minute)
+				all, _, err := c.Up().ListDeployments(t.Context(), api.Query{})
+				c.Servers[0].check(err)
+				if d := all[0]; d.Version != 2 || d.Status != want {
+					t.Fatalf("with %d nodes, the deployment is %+v; want version 2 %s", nodes, d, want)
+				}
+				c.Clients[0].Engine.Recover()
+			}
+		})
+	}
+}

@@ -40,6 +40,8 @@ type Outcome struct {
 // succeeds once every slot has one healthy instance of the target version and no other instance that should keep
 // running.
 //
+// The deadlines don't run while only a node's outage holds the deployment up, for at most api.MaxHold.
+//
 // Before that, the release steps must succeed. The last argument holds the job's one-off jobs.
 func Assess(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], now time.Time,
 	runs ...api.OneOffRun) Outcome {
@@ -82,6 +84,10 @@ type assessment struct {
 	culprit api.ID            // instance that caused the failure, if any
 	next    time.Time         // earliest upcoming healthy_deadline across all instances
 
+	outage   bool      // an instance that the deployment waits for is caught in its node's outage
+	starting bool      // an instance of the target version is not healthy yet, on a node that works
+	extendAt time.Time // when to extend the deadlines next; zero unless an outage holds the deployment up
+
 	awaitsDependent bool       // see Outcome
 	advice          api.Reason // see Outcome
 	release         release
@@ -109,6 +115,8 @@ func (j *assessment) count(c *count, row *api.AllocationRow) {
 	if placed := time.Unix(0, row.CreatedAt); ours && placed.After(c.newest) {
 		c.newest = placed
 	}
+	excused := j.excuses(row)
+	j.outage = j.outage || excused
 	switch {
 	case wanted && row.Disconnected:
 		// A disconnected instance only counts if it has not been replaced. See addDisconnected.
@@ -125,20 +133,51 @@ func (j *assessment) count(c *count, row *api.AllocationRow) {
 			return
 		}
 		c.extra[row.Slot] = true
-		due := j.since(row).Add(c.task.Update.HealthyDeadline)
-		switch {
-		case row.Failure == api.FailureImage && j.isNew(row):
-			c.Unhealthy++
-			j.blame(row, api.ReasonNoImage)
-		case !due.After(j.now):
-			c.Unhealthy++
-			j.blame(row, api.ReasonNotHealthyAfter, c.task.Update.HealthyDeadline)
-		default:
-			j.next = api.Earliest(j.next, due)
+		if !excused {
+			j.checkStarting(c, row)
 		}
 	case row.FailedPermanently() && row.Desired == api.DesiredRun && j.isNew(row):
 		c.Unhealthy++
 		j.blame(row, api.ReasonInstanceFailed)
+	}
+}
+
+// checkStarting fails the deployment if an instance of the target version can't become healthy in time.
+func (j *assessment) checkStarting(c *count, row *api.AllocationRow) {
+	j.starting = true
+	due := j.since(row).Add(c.task.Update.HealthyDeadline)
+	switch {
+	case row.Failure == api.FailureImage && j.isNew(row):
+		c.Unhealthy++
+		j.blame(row, api.ReasonNoImage)
+	case !due.After(j.now):
+		c.Unhealthy++
+		j.blame(row, api.ReasonNotHealthyAfter, c.task.Update.HealthyDeadline)
+	default:
+		j.next = api.Earliest(j.next, due)
+	}
+}
+
+// excuses reports whether an outage of the instance's node keeps it from becoming healthy or from being replaced.
+func (j *assessment) excuses(row *api.AllocationRow) bool {
+	done := row.Version == j.d.Version && row.Live() && row.Proven()
+	return row.Failure == api.FailureEngine && !done && j.now.Before(j.d.CreatedAt.Add(api.MaxHold))
+}
+
+// heldUp reports whether the deployment only waits for an outage to end. Instances on working nodes keep their
+// deadlines, so that an outage can't hide a bad version.
+func (j *assessment) heldUp(s sum) bool { return j.outage && !j.starting && !(s.unpromoted && s.ready) }
+
+// awaitRecovery keeps the deadlines fresh, so that the instances have most of their time when the outage ends.
+func (j *assessment) awaitRecovery(v *Outcome, progress api.Reason) {
+	v.Reason = progress
+	v.Deadline = j.d.CreatedAt.Add(api.MaxHold)
+	for _, t := range j.job.Tasks {
+		spare := t.Update.HealthyDeadline - t.Update.MinHealthyTime
+		j.extendAt = api.Earliest(j.extendAt, j.d.Since.Add(max(spare/maxExtensions, time.Second)))
+	}
+	if !j.now.Before(j.extendAt) {
+		v.Step = api.StepExtend
 	}
 }
 
@@ -223,6 +262,9 @@ func (j *assessment) resized() bool {
 // would write a log entry for every instance.
 const maxProgressWrites = 20
 
+// maxExtensions limits the number of log entries per healthy_deadline during an outage.
+const maxExtensions = 10
+
 // sum aggregates the results of all tasks.
 type sum struct {
 	complete bool // all tasks are complete; see count.complete
@@ -297,6 +339,8 @@ func (j *assessment) outcome() Outcome {
 		v.Step, v.Reason = api.StepPromote, api.NewReason(api.ReasonCanariesHealthy)
 	case j.resized(), progressed && !j.now.Before(storeAt):
 		v.Step = api.StepProgress
+	case j.heldUp(s):
+		j.awaitRecovery(&v, progress)
 	case s.unpromoted && (s.ready || s.wereReady):
 		meanwhile := api.NewReason(api.ReasonAwaitPromotion, j.d.Version)
 		if !s.ready {
@@ -323,7 +367,7 @@ func (j *assessment) setNext(v *Outcome, progressed bool, storeAt time.Time) {
 		v.Next = api.Earliest(v.Next, storeAt)
 	}
 	if v.Step == "" && j.d.Status == api.DeploymentRunning {
-		v.Next = api.Earliest(v.Next, j.next)
+		v.Next = api.Earliest(v.Next, api.Earliest(j.next, j.extendAt))
 		v.Deadline = api.Earliest(v.Deadline, j.next)
 	}
 }

@@ -162,6 +162,9 @@ func Rows(s *fsm.Snapshot, job string) iter.Seq[api.AllocationRow] {
 			if node != nil && node.Disconnection != nil && !node.Disconnection.Until.IsZero() && row.Live() {
 				row.CreatedAt = max(row.CreatedAt, node.Disconnection.Until.UnixNano())
 			}
+			if row.Phase.Terminal() && row.Failure == api.FailureEngine && (node == nil || !node.Unhealthy()) {
+				row.Failure = api.FailureDisconnect // It is still not the task's fault, but the outage is over.
+			}
 			if !yield(row) {
 				return
 			}

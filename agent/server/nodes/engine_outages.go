@@ -28,7 +28,7 @@ func (o *engineOutages) advance(nodes iter.Seq2[*api.Node, api.Resources], now t
 		for name, d := range n.Drivers {
 			switch {
 			case n.Status == api.NodeDown || n.EngineLost():
-			case d.Fault == api.FaultEngine:
+			case d.Fault.Outage():
 				down[name] = append(down[name], n.ID)
 			case d.Healthy:
 				up[name]++

@@ -33,6 +33,9 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 	if err := d.Ping(ctx); err != nil {
 		return api.DriverInfo{Detected: true, Reason: err.Error()}
 	}
+	if d.engine.noRules.Load() {
+		return api.DriverInfo{Detected: true, Fault: api.FaultFirewall, Reason: "no firewall rules"}
+	}
 	return api.DriverInfo{Detected: true, Healthy: true}
 }
 
@@ -72,6 +75,9 @@ func (d *Driver) Start(
 	s, err := parse(c.Options)
 	if err != nil {
 		return none(&driver.StartError{Failure: api.FailureStart, Permanent: true, Err: err})
+	}
+	if d.engine.noRules.Load() {
+		return none(&driver.StartError{Failure: api.FailureEngine, Err: errors.New("no firewall rules")})
 	}
 	if s.startDelay > 0 {
 		progress("waiting for " + s.startDelay.String())

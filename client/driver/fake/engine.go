@@ -11,6 +11,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -28,6 +29,7 @@ type Engine struct {
 	scripts scripts
 	ports   map[int]bool
 	broken  string
+	noRules atomic.Bool // see LoseRules
 	waiting func(op string, key driver.Key) <-chan struct{}
 
 	frozen      chan struct{} // closed by Recover; nil unless the engine is frozen

@@ -33,10 +33,14 @@ func (e *Engine) Freeze() {
 	}
 }
 
-// Recover undoes Break, Crash and Freeze, and reports the exits that have happened meanwhile.
+// LoseRules makes starts fail as they do after a firewall reload.
+func (e *Engine) LoseRules() { e.noRules.Store(true) }
+
+// Recover undoes Break, Crash, Freeze and LoseRules, and reports the exits that have happened meanwhile.
 func (e *Engine) Recover() {
 	e.mu.Lock()
 	e.broken = ""
+	e.noRules.Store(false)
 	if e.frozen != nil {
 		close(e.frozen)
 		e.frozen = nil

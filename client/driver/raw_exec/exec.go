@@ -82,7 +82,7 @@ func (d *Driver) running(h driver.Handle) (*runState, *process, error) {
 	if run == nil || run.data() != h.Data {
 		return nil, nil, d.notRunning(h)
 	}
-	boot, err := bootID()
+	boot, err := BootID()
 	if err != nil {
 		return nil, nil, err
 	}

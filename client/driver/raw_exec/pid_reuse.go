@@ -20,13 +20,15 @@ type identity struct {
 	Start uint64 // clock ticks since boot, field 22 of /proc/PID/stat
 }
 
-// bootID returns an ID that changes each time the machine boots.
-func bootID() (string, error) {
+// BootID returns an ID that changes each time the machine boots. A system container shares its host's kernel, so the ID
+// also has the start time of process 1.
+func BootID() (string, error) {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return "", fmt.Errorf("failed to read boot ID: %w", err)
 	}
-	return strings.TrimSpace(string(b)), nil
+	first, _, _ := readStat(1) // may be hidden from an agent that is not root
+	return fmt.Sprintf("%s+%d", strings.TrimSpace(string(b)), first.Start), nil
 }
 
 // readStat returns a process's identity and whether it is a zombie (exited but not yet reaped). ok is false if there is

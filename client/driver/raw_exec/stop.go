@@ -61,7 +61,7 @@ func (d *Driver) Signal(_ context.Context, h driver.Handle, signal string) error
 	if err != nil {
 		return err
 	}
-	if boot, err := bootID(); err != nil || boot != s.Boot {
+	if boot, err := BootID(); err != nil || boot != s.Boot {
 		return err
 	}
 	program, err := s.Program.open()
@@ -93,7 +93,7 @@ func (d *Driver) awaitEnd(ctx context.Context, supervisor *process, timeout time
 
 // supervisorOf returns a handle to the run's supervisor, or nil if it has exited.
 func (d *Driver) supervisorOf(s *runState) (*process, error) {
-	boot, err := bootID()
+	boot, err := BootID()
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func (d *Driver) exitOf(dir string, s *runState) (*driver.Exit, error) {
 		// Check again, since the supervisor may have written the exit status just before it exited.
 		return x, err
 	}
-	boot, err := bootID()
+	boot, err := BootID()
 	if err != nil {
 		return nil, err
 	}

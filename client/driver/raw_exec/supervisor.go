@@ -127,7 +127,7 @@ func (s *supervisor) start(signals <-chan os.Signal) error {
 		s.group.remove()
 		return err
 	}
-	boot, err := bootID()
+	boot, err := BootID()
 	program, ok := identify(pid)
 	self, _ := identify(os.Getpid())
 	var running *process

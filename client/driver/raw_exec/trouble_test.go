@@ -235,7 +235,7 @@ func TestDescendantsEndToo(t *testing.T) {
 func TestAnotherProcessIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	s := newHarness(t)
-	boot, err := bootID()
+	boot, err := BootID()
 	if err != nil {
 		t.Fatal(err)
 	}
