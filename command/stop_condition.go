@@ -86,6 +86,12 @@ func (c *stopCondition) check(time.Time) outcome {
 			return outcome{}
 		}
 	}
+	for _, a := range c.instances() {
+		if a.Phase == api.PhaseLost && c.shown[a.ID] {
+			return metOutcome("%s is stopped, but %s may keep running until node %s recovers", c.name, a.Name,
+				printable(a.NodeName))
+		}
+	}
 	if len(c.shown) == 0 {
 		return metOutcome("%s is stopped", c.name)
 	}

@@ -80,3 +80,13 @@ func TestRunEndsIfPausedDeploymentHasArrived(t *testing.T) {
 		u.shows("1 of 1 instances", "paused")
 	})
 }
+
+func TestStopAdmitsToLostInstance(t *testing.T) {
+	withCluster(t, 2, func(u user) {
+		u.runs(0, fakeTask("web", `type = "system"`))
+		u.c.Clients[0].Engine.Freeze()
+		defer u.c.Clients[0].Engine.Recover()
+		u.types(0, "task", "stop", "web")
+		u.shows("may keep running until node n1 recovers")
+	})
+}

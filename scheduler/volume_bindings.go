@@ -217,7 +217,7 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	if _, ok := r.bound.foreign[home.ID]; ok {
 		return r.ownerAdvice()
 	}
-	if len(r.view.nodes) == 1 {
+	if len(r.view.nodes) == 1 || home.EngineDown() { // The data can't be moved.
 		return ""
 	}
 	return api.NewReason(api.ReasonBound, name, strings.Join(volumes, " "), home.Name)
