@@ -21,6 +21,7 @@ func TestUnchangedNodeDoesNotRegister(t *testing.T) {
 			n.Incarnation != w.c.Incarnation() {
 			t.Errorf("registered as %+v", n)
 		}
+		w.after(time.Second) // Otherwise a fingerprint is due at the same instant as the ping, and may report first.
 		w.engine.Break("the engine is down")
 		w.after(31 * time.Second)
 		if n := len(w.s.registrations()); n != 2 || w.s.registrations()[1].Node.Drivers["fake"].Healthy {
