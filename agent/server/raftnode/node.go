@@ -193,6 +193,7 @@ func (n *Node) Run(ctx context.Context, snapshot func(time.Duration)) error {
 func (n *Node) Close() error {
 	n.transport.reconnects.close() // unblock pending requests so that Raft can shut down
 	close(n.disk.closing)
-	err := n.Raft.Shutdown().Error()
-	return errors.Join(err, n.transport.Close(), n.writeMarker(), n.store.close())
+	shutdown := n.Raft.Shutdown()
+	_ = n.transport.NetworkTransport.Close() // Never fails. Raft would wait for each call to a dead server to time out.
+	return errors.Join(shutdown.Error(), n.transport.Close(), n.writeMarker(), n.store.close())
 }

@@ -22,12 +22,13 @@ var errIncompatible = errors.New("the server is incompatible")
 // Stream is Raft's network layer. Raft shares a port with other protocols, so the code that owns the listener hands off
 // Raft connections by calling Deliver.
 type Stream struct {
-	address string
-	dial    Dial
-	servers atomic.Pointer[func() []raft.Server] // current configuration; nil until Raft is running
-	conns   chan net.Conn
-	lost    chan struct{} // signaled when an inbound connection closes
-	closed  chan struct{}
+	address   string
+	dial      Dial
+	servers   atomic.Pointer[func() []raft.Server] // current configuration; nil until Raft is running
+	conns     chan net.Conn
+	lost      chan struct{}   // signaled when an inbound connection closes
+	closed    context.Context // canceled by Close
+	setClosed context.CancelFunc
 
 	mu sync.Mutex
 	// Open connections are tracked here because Raft doesn't close them itself. The map is nil once the stream is
@@ -82,15 +83,16 @@ type Dial func(ctx context.Context, address, id string) (net.Conn, error)
 
 // NewStream returns a Stream that advertises the given address to other servers.
 func NewStream(address string, dial Dial) *Stream {
+	closed, setClosed := context.WithCancel(context.Background())
 	return &Stream{address: address, dial: dial, conns: make(chan net.Conn), lost: make(chan struct{}, 1),
-		closed: make(chan struct{}), open: make(map[*streamConn]struct{})}
+		closed: closed, setClosed: setClosed, open: make(map[*streamConn]struct{})}
 }
 
 // Deliver passes an incoming connection to Raft, or closes it if Raft has shut down.
 func (s *Stream) Deliver(c net.Conn) {
 	select {
 	case s.conns <- c:
-	case <-s.closed:
+	case <-s.closed.Done():
 		c.Close()
 	}
 }
@@ -100,7 +102,7 @@ func (s *Stream) Accept() (net.Conn, error) {
 	select {
 	case c := <-s.conns:
 		return s.track(c, true)
-	case <-s.closed:
+	case <-s.closed.Done():
 		return nil, net.ErrClosed
 	}
 }
@@ -114,7 +116,7 @@ func (s *Stream) Close() error {
 	if open == nil {
 		return nil // already closed
 	}
-	close(s.closed)
+	s.setClosed()
 	for c := range open {
 		c.Conn.Close() // The goroutine using the connection will get an error on its next read or write.
 	}
@@ -140,7 +142,7 @@ func targetOf(id raft.ServerID, address raft.ServerAddress) raft.ServerAddress {
 
 // Dial implements raft.StreamLayer. The target comes from targetOf.
 func (s *Stream) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(s.closed, timeout)
 	defer cancel()
 	address, id, _ := strings.Cut(string(target), " ")
 	if !slices.ContainsFunc(s.configuration(), func(p raft.Server) bool { return string(p.ID) == id }) {
