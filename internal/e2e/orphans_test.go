@@ -85,7 +85,8 @@ func TestOrphansOfAnotherCluster(t *testing.T) {
 	f.agentLogs(agent, "docker rm -f "+orphan+"\n")
 }
 
-// TestPortHolderAfterRestore restores a snapshot that predates the container holding a static port.
+// TestPortHolderAfterRestore restores a snapshot that predates the container holding a static port. That
+// container has to make way.
 func TestPortHolderAfterRestore(t *testing.T) {
 	if onOwnMachine(t) {
 		return
@@ -96,5 +97,8 @@ func TestPortHolderAfterRestore(t *testing.T) {
 	holder := f.runPinned(node)
 	f.does("operator", "snapshot", "restore", "-yes", snapshot)
 	f.comesToSay(time.Minute, "", "task", "run", "-detach", pinnedPortTask(t, "other", node))
-	f.comesToSay(2*time.Minute, "held by container "+holder+" of job web, retrying", "task", "status", "other")
+	f.comesToSay(time.Minute, "1 of 1 instances healthy", "task", "status", "other")
+	if running := docker(t, "ps", "--format={{.Names}}"); strings.Contains(running, holder) {
+		t.Errorf("%s is still running:\n%s", holder, running)
+	}
 }

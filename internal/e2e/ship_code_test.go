@@ -70,7 +70,8 @@ func TestBuildChecksPlatform(t *testing.T) {
 	t.Cleanup(func() { removeTags(t, "cube-build/mismatch") })
 	file := write(t, "web.hcl", fmt.Sprintf("task \"mismatch\" {\nbuild {\nplatform = \"linux/s390x\"\n"+
 		"dockerfile = %q\n}\n}", dockerfile))
-	if out := f.says(1, "s390x", "run", file); !strings.Contains(out, "Error building") {
+	out := f.says(1, "s390x", "run", "-allow-read", dockerfile, file)
+	if !strings.Contains(out, "Error building") {
 		t.Errorf("the build must fail:\n%s", out)
 	}
 	f.says(1, "not found", "task", "status", "mismatch")
