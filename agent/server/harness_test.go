@@ -182,7 +182,7 @@ func leaderOf(members ...*member) *member {
 			changed[i] = m.LeaderChanged()
 		}
 		for _, m := range members {
-			if _, self, _ := m.LeaderInfo(); self {
+			if l := m.Leadership(); l != nil && l.Context().Err() == nil { // One that restarts is about to end.
 				return m
 			}
 		}
