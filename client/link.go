@@ -46,6 +46,7 @@ type link struct {
 	lastMove       time.Time // when the node last followed a redirect to another server
 	avoid          string    // see rpc.PollAnswer.Avoid
 	registeredNode *api.Node // the node as last registered
+	pendingNode    *api.Node // a changed node whose registration is queued or in flight
 	// cancelPoll cancels the in-flight poll when pollIndex changes. It is nil if no poll is in flight.
 	cancelPoll        func()
 	conn              Conn      // nil if there is no session

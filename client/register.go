@@ -36,6 +36,11 @@ func (s *session) registerWithRetry(ctx context.Context) error {
 func (s *session) register(ctx context.Context) error {
 	s.registering.Lock()
 	defer s.registering.Unlock()
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.pendingNode = nil
+	}()
 	items, err := s.inventory(ctx)
 	if err != nil {
 		return err
@@ -141,7 +146,10 @@ func (s *session) inventory(ctx context.Context) (items []rpc.InventoryItem, err
 // registerIfChanged triggers re-registration if the node's description has changed.
 func (l *link) registerIfChanged(node *api.Node) {
 	l.mu.Lock()
-	changed := l.registered && !reflect.DeepEqual(l.registeredNode, node)
+	changed := l.registered && node != l.pendingNode && !reflect.DeepEqual(l.registeredNode, node)
+	if changed {
+		l.pendingNode = node
+	}
 	l.mu.Unlock()
 	if changed {
 		l.registerAgain()
