@@ -56,6 +56,9 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 	if err != nil || code >= 0 {
 		return code, err
 	}
+	if p.err != nil && ctx.Err() != nil { // Callers close the output when they cancel, which may end the command first.
+		return -1, ctx.Err()
+	}
 	return p.code, p.err
 }
 
