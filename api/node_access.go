@@ -184,7 +184,8 @@ func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error 
 			"configuration", namespace, t.Driver)
 	}
 	for _, v := range t.Volumes {
-		if denied(func(n *Node) bool { return n.Volume(v.Source) != nil },
+		// Any node can create the job's own volume, whatever another node has under that name.
+		if !v.Creates() && denied(func(n *Node) bool { return n.Volume(v.Source) != nil },
 			func(n *Node) bool { return n.Volume(v.Source).Namespaces.Allows(namespace) }) {
 			return errorAt(fmt.Sprintf("volume %q", v.Name), "namespace %s may not use volume %q: allow it in the "+
 				"node's configuration, or run 'cube volume create -namespace %[1]s <name>'", namespace, v.Source)

@@ -16,8 +16,11 @@ import (
 type HostCheck struct {
 	Permissions *api.Permissions
 	snapshot    func() *fsm.Snapshot
-	volumes     map[string]map[string]bool // cache for volumesOf
+	volumes     map[string]map[string]volumeKinds // cache for volumesOf
 }
+
+// volumeKinds says what the nodes have under one volume name. Different nodes can have different kinds.
+type volumeKinds struct{ created, host bool }
 
 // NewHostCheck returns the check for the caller in ctx. It serves one request, and is not safe for concurrent use.
 func (s *Service) NewHostCheck(ctx context.Context) *HostCheck {
@@ -36,9 +39,46 @@ func (c *HostCheck) CurrentVersion(name string) error {
 		return nil
 	}
 	if j := c.snapshot().Job(name); j != nil {
-		return c.Tasks(name, j.Tasks...)
+		return c.Tasks(j, j.Tasks...)
 	}
 	return nil
+}
+
+// ReplacedVersion is like CurrentVersion for a caller who only replaces that version. If the job uses a created volume,
+// a host volume of the same name only counts on the job's own nodes. Otherwise, any node could block its deployments.
+func (c *HostCheck) ReplacedVersion(name string) error {
+	j := c.snapshot().Job(name)
+	if j == nil || c.Exempt(name) {
+		return nil
+	}
+	return c.tasks(j, j.Tasks, func(volume string) bool {
+		return c.volumesOf(j.Namespace())[volume].host && (!c.isCreated(j, volume) || c.placedOnHostVolume(j, volume))
+	})
+}
+
+// placedOnHostVolume reports whether the job has an instance or data on a node where the volume is a host volume.
+func (c *HostCheck) placedOnHostVolume(j *api.Job, volume string) bool {
+	snapshot := c.snapshot()
+	onHost := func(node string) bool {
+		n := snapshot.Node(node)
+		return n != nil && n.Volume(volume) != nil && n.Volume(volume).Made == nil
+	}
+	for row := range snapshot.JobRows(j.Name) {
+		if onHost(row.Node) {
+			return true
+		}
+	}
+	for b := range snapshot.VolumeBindings(j.VolumeOwner(), volume) {
+		if onHost(b.NodeID) {
+			return true
+		}
+	}
+	return false
+}
+
+// isCreated reports whether Cube has created a volume of this name for the job's namespace, or would do so.
+func (c *HostCheck) isCreated(j *api.Job, volume string) bool {
+	return api.HasOwnerInName(volume) || c.volumesOf(j.Namespace())[volume].created
 }
 
 // NewVersion checks a version that is about to be submitted. Volumes that Cube does not create must already
@@ -50,14 +90,18 @@ func (c *HostCheck) NewVersion(j *api.Job) error {
 	namespace := api.NamespaceOf(j.Name)
 	for _, t := range j.Tasks {
 		for _, v := range t.Volumes {
-			if _, exists := c.volumesOf(namespace)[v.Source]; !exists && !api.HasOwnerInName(v.Source) {
+			switch {
+			case c.isCreated(j, v.Source):
+			case c.volumesOf(namespace)[v.Source].host:
+				return c.refusal(j.Name, "the host volume "+v.Source)
+			default:
 				return api.Errorf(api.CodeForbidden, "job %[1]q uses volume %[2]s, which was not created for "+
 					"namespace %[3]s. Run 'cube volume create -namespace %[3]s %[2]s' first",
 					j.Name, v.Source, namespace)
 			}
 		}
 	}
-	return cmp.Or(c.Tasks(j.Name, j.Tasks...), c.routes(j), c.staticPorts(j))
+	return cmp.Or(c.Tasks(j, j.Tasks...), c.routes(j), c.staticPorts(j))
 }
 
 // staticPorts keeps a task from posing as one of the node's own services, such as SSH.
@@ -105,7 +149,7 @@ func (c *HostCheck) SecretUsers(secret string) error {
 		stable := slices.IndexFunc(versions, func(v *api.Job) bool { return v.Stable })
 		for i, v := range versions {
 			if _, uses := v.SecretVersions()[secret]; uses || rollsOut && i == stable {
-				if err := c.Tasks(j.Name, v.Tasks...); err != nil {
+				if err := c.Tasks(v, v.Tasks...); err != nil {
 					return fmt.Errorf("version %d of %w", v.Version, err)
 				}
 			}
@@ -146,16 +190,21 @@ func (c *HostCheck) ForbiddenVersions(name string) (versions []uint64) {
 	return versions
 }
 
-// Tasks returns CodeForbidden if one of the tasks reaches a node's own files. The caller must not be Exempt.
-func (c *HostCheck) Tasks(job string, tasks ...*api.Task) error {
-	namespace := api.NamespaceOf(job)
+// Tasks returns CodeForbidden if one of the given tasks of j can reach a node's own files. The caller must not be
+// Exempt.
+func (c *HostCheck) Tasks(j *api.Job, tasks ...*api.Task) error {
+	return c.tasks(j, tasks, func(volume string) bool { return c.volumesOf(j.Namespace())[volume].host })
+}
+
+func (c *HostCheck) tasks(j *api.Job, tasks []*api.Task, onHost func(volume string) bool) error {
 	for _, t := range tasks {
 		if api.TraitsOf(t.Driver).HostFiles {
-			return c.refusal(job, "the "+t.Driver+" driver")
+			return c.refusal(j.Name, "the "+t.Driver+" driver")
 		}
 		for _, v := range t.Volumes {
-			if c.volumesOf(namespace)[v.Source] {
-				return c.refusal(job, "the host volume "+v.Source)
+			// The scheduler and the nodes enforce NoHostVolumes, so it doesn't matter what a node claims to have.
+			if !j.NoHostVolumes && onHost(v.Source) {
+				return c.refusal(j.Name, "the host volume "+v.Source)
 			}
 		}
 	}
@@ -166,22 +215,22 @@ func (c *HostCheck) refusal(job, what string) error {
 	return fmt.Errorf("job %q uses %s: %w", job, what, c.Permissions.RequireFor(api.CapHost, job))
 }
 
-// volumesOf returns the volumes that a namespace can use, keyed by name. A map value is true if any node defines a
-// volume with that name in its configuration.
-func (c *HostCheck) volumesOf(namespace string) map[string]bool {
+// volumesOf returns the volumes that a namespace can use, keyed by name.
+func (c *HostCheck) volumesOf(namespace string) map[string]volumeKinds {
 	if names, ok := c.volumes[namespace]; ok {
 		return names
 	}
-	names := map[string]bool{}
+	names := map[string]volumeKinds{}
 	for n := range c.snapshot().Nodes() {
 		for i := range n.Volumes {
 			if v := &n.Volumes[i]; v.Namespaces.Allows(namespace) {
-				names[v.Name] = names[v.Name] || v.Made == nil
+				k := names[v.Name]
+				names[v.Name] = volumeKinds{created: k.created || v.Made != nil, host: k.host || v.Made == nil}
 			}
 		}
 	}
 	if c.volumes == nil {
-		c.volumes = map[string]map[string]bool{}
+		c.volumes = map[string]map[string]volumeKinds{}
 	}
 	c.volumes[namespace] = names
 	return names

@@ -21,7 +21,7 @@ func (s *Service) OpenConsole(ctx context.Context, name string, r api.ConsoleReq
 		}
 		// Exec checks this again. By then, the console may already have stopped an instance.
 		if check := s.access.NewHostCheck(ctx); !check.Exempt(name) {
-			if err := check.Tasks(name, t); err != nil {
+			if err := check.Tasks(j, t); err != nil {
 				return nil, err
 			}
 		}

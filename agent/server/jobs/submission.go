@@ -105,12 +105,13 @@ func (s *Service) parseAuthorized(ctx context.Context, sub api.Submission, p ima
 		return nil, err
 	}
 	for _, j := range jobs {
+		j.NoHostVolumes = !check.Exempt(j.Name)
 		if err := check.NewVersion(j); err != nil {
 			return nil, explainRouteError(ctx, err, j)
 		}
 		// Also authorize the current version. The new version inherits its sticky disks, and the job can later be
 		// reverted to the current version.
-		if err := check.CurrentVersion(j.Name); err != nil {
+		if err := check.ReplacedVersion(j.Name); err != nil {
 			return nil, err
 		}
 		if err := s.authorizePriority(check.Permissions, j); err != nil {
@@ -119,7 +120,6 @@ func (s *Service) parseAuthorized(ctx context.Context, sub api.Submission, p ima
 		if err := images.Pin(s.replica.Snapshot(), j, sub.Built, p); err != nil {
 			return nil, err
 		}
-		j.NoHostVolumes = !check.Exempt(j.Name)
 	}
 	return jobs, s.ingress.CheckCertificates(jobs)
 }
@@ -201,7 +201,7 @@ func outdatedSecrets(snapshot *fsm.Snapshot, jobs []api.RegisteredJob) (names []
 	return slices.Compact(names)
 }
 
-// withoutSharedSource drops the task file from jobs that are in different namespaces. Whoever can read one of the jobs
+// withoutSharedSource drops the task file from jobs that are in different namespaces. A reader of one of the jobs
 // could otherwise read them all. Cutting the file apart would still reveal its variables and locals.
 func withoutSharedSource(jobs []*api.Job) []*api.Job {
 	if !slices.ContainsFunc(jobs, func(j *api.Job) bool { return j.Namespace() != jobs[0].Namespace() }) {

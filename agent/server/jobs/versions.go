@@ -105,7 +105,7 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 		return nil, err
 	}
 	check := s.access.NewHostCheck(ctx)
-	if err := check.CurrentVersion(name); err != nil {
+	if err := check.ReplacedVersion(name); err != nil {
 		return nil, err
 	}
 	snapshot := s.replica.Snapshot()
