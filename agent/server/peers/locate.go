@@ -13,7 +13,7 @@ const headStart = 200 * time.Millisecond
 
 // locate connects to a server at the given address, or else at the one that gossip reports. Only a leader can correct
 // the addresses in the Raft configuration, so servers that have moved must find each other without it. Any node can
-// forge gossip, which is why the given address comes first. If both fail, its error is returned.
+// forge gossip, so the server must confirm that address. If both fail, the given address's error is returned.
 func (s *Service) locate(ctx context.Context, id, address string) (*identity.Conn, error) {
 	m, _ := s.roster.Server(id)
 	if m.RPCAddr == "" || m.RPCAddr == address {
@@ -25,6 +25,10 @@ func (s *Service) locate(ctx context.Context, id, address string) (*identity.Con
 	go func() {
 		defer close(moved)
 		if !signal.Wait(ctx, failed, time.Now().Add(headStart)) {
+			return
+		}
+		// TLS succeeds through a relay too, which could then stall the traffic.
+		if _, err := s.Greet(ctx, id, m.RPCAddr); err != nil {
 			return
 		}
 		if conn, err := s.connect(ctx, id, m.RPCAddr); err == nil {

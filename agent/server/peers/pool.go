@@ -125,7 +125,12 @@ func (s *Service) Peer(id string) rpc.Peer {
 
 // dialServer opens a session with another server.
 func (s *Service) dialServer(ctx context.Context, id string) (*session.Session, error) {
-	address := s.address(id)
+	address, hello := s.address(id), s.Hello(id)
+	if address == "" {
+		m, _ := s.roster.Server(id)
+		address = m.RPCAddr
+		hello.TargetAddress = address // Gossip can be forged.
+	}
 	if address == "" {
 		return nil, api.Errorf(api.CodeNotFound, "server %s not found", id)
 	}
@@ -133,7 +138,7 @@ func (s *Service) dialServer(ctx context.Context, id string) (*session.Session, 
 	if err != nil {
 		return nil, fmt.Errorf("failed to connect to server %s: %w", s.replica.ServerName(id), err)
 	}
-	link, err := session.Dial(ctx, conn, s.Hello(id))
+	link, err := session.Dial(ctx, conn, hello)
 	s.noteCompatibility(id, err)
 	if err != nil {
 		return nil, fmt.Errorf("failed to connect to server %s at %s: %w", s.replica.ServerName(id), address, err)
@@ -197,15 +202,14 @@ func (s *Service) Hello(target string) session.Hello {
 		Target: target, Name: s.replica.Name(), StateVersions: fsm.StateVersions(), FSMVersion: s.RequiredFSMVersion()}
 }
 
-// address looks up the given server's RPC address in the Raft configuration, falling back to gossip.
+// address looks up the given server's RPC address in the Raft configuration. It returns "" if there is none.
 func (s *Service) address(id string) string {
 	for _, peer := range s.replica.Servers() {
 		if string(peer.ID) == id {
 			return string(peer.Address)
 		}
 	}
-	m, _ := s.roster.Server(id)
-	return m.RPCAddr
+	return ""
 }
 
 // transport sends HTTP requests to another server.
