@@ -3,15 +3,20 @@ package server
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"cube/agent/server/members"
+	"cube/agent/server/peers"
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/identity"
 	"cube/internal/lib/rpc"
+	"cube/internal/lib/signal"
 	"cube/internal/memnet"
 )
 
@@ -138,6 +143,105 @@ func TestNodeCannotFloodTheLog(t *testing.T) {
 				t.Errorf("the node sent %d large %s in five seconds, want 20 to 50: %v", sent, kind, err)
 			}
 			n.disconnect()
+		}
+	})
+}
+
+func TestNodesBehindNATSwapAddresses(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newCluster(t)
+		m := leaderOf(c.start(1, "s1", t.TempDir(), nil))
+		a, b, thief := c.node(1), c.node(2), c.node(3)
+		for _, n := range []*node{a, b, thief} {
+			n.connect(m)
+		}
+		const x, y = "192.168.0.1", "192.168.0.2"
+		for i, step := range []struct {
+			node     *node
+			address  string
+			accepted bool
+		}{
+			{a, x, true}, {b, y, true},
+			{a, y, false}, {a, y, false}, // b may still be there
+			{b, x, true}, {a, y, true},
+			{thief, x, false}, {thief, y, false},
+		} {
+			step.node.row.Address = step.address
+			_, err := step.node.dispatcher().Register(t.Context(), &rpc.Registration{Node: &step.node.row})
+			if (err == nil) != step.accepted {
+				t.Fatalf("step %d: got %v, want accepted = %t", i, err, step.accepted)
+			}
+		}
+	})
+}
+
+func TestNodeCannotBlockDeploysWithAHostVolume(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		eve := w.granted("eve", api.RoleDeveloper, "shop")
+		deploy := func(status int, name, volume, image string) {
+			t.Helper()
+			j := tenantJob(name, 1, volume)
+			j.Tasks[0].Image = image
+			j.Tasks[0].Env = map[string]string{"A": api.SecretPlaceholder("key")}
+			eve.expect(status, "", "POST /v1/jobs", api.Submission{Job: j})
+		}
+		eve.expect(200, "", "PUT /v1/secrets/shop:key", "1")
+		deploy(200, "shop:db", "data", "v1")
+
+		liar := w.cluster.node(2)
+		liar.row.Datacenter = "other"
+		for _, name := range []string{"data", "data_db_shop", "shop-data"} {
+			liar.row.Volumes = append(liar.row.Volumes,
+				api.NodeVolume{Name: name, Path: "/" + name, Namespaces: api.NamespaceList{"*"}})
+		}
+		liar.row.Volumes = append(liar.row.Volumes, api.NodeVolume{Name: "uploads_new_shop", Path: "/uploads"})
+		liar.connect(w.member)
+		liar.register(w.member)
+		deploy(200, "shop:db", "data", "v2")
+		deploy(200, "shop:new", "uploads", "v1")
+		deploy(200, "shop:web", "shop-data", "v2") // replaces a version that root submitted
+		eve.expect(200, "", "PUT /v1/secrets/shop:key", "2")
+		eve.expect(200, "", "POST /v1/jobs/shop:db/revert", api.RevertRequest{To: "1"})
+
+		// Versions that could mount the host volume, or have done so, stay out of reach.
+		eve.expect(403, "", "POST /v1/jobs/shop:web/revert", api.RevertRequest{To: "1"})
+		onHost := tenantJob("shop:host", 1, "shop-data")
+		onHost.Datacenters = []string{"other"}
+		w.register(onHost)
+		w.until("placed", func(s *fsm.Snapshot) bool { return s.Summary(onHost.Name).Counts.Queued == 0 })
+		deploy(403, onHost.Name, "shop-data", "v2")
+	})
+}
+
+// TestNodeCannotRelayBetweenServers gossips the address of a relay that is faster than the direct path.
+func TestNodeCannotRelayBetweenServers(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newCluster(t)
+		servers := c.three()
+		from := leaderOf(servers...)
+		to := servers[(slices.Index(servers, from)+1)%3]
+		const relay = "10.6.6.6:5556"
+		type relayed struct{ net.Conn }
+		dial := func(ctx context.Context, address string) (net.Conn, error) {
+			if address == relay {
+				conn, err := from.cfg.Dial(ctx, to.cfg.Advertise)
+				return relayed{conn}, err
+			}
+			if !signal.Pause(ctx, time.Second) {
+				return nil, ctx.Err()
+			}
+			return from.cfg.Dial(ctx, address)
+		}
+		forged := members.NewRoster([]api.Member{{ID: to.cfg.ID, Role: api.RoleServer, RPCAddr: relay}}, nil)
+		p := peers.New(from.Server, forged, from.cfg.Credentials, peers.Config{Dial: dial}, c.log)
+		defer p.Close()
+		conn, err := p.DialRaft(t.Context(), to.cfg.Advertise, to.cfg.ID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if _, ok := conn.(*identity.Conn).NetConn().(relayed); ok {
+			t.Error("Raft's connection goes through the relay")
 		}
 	})
 }

@@ -3,17 +3,32 @@ package dispatcher
 import (
 	"net"
 	"strings"
+	"sync"
 
 	"cube/api"
 	"cube/fsm"
 )
+
+// movedNodes holds the nodes that were refused a new address. They have left the stored one, so another node may take
+// it. Otherwise, two nodes that swap addresses would wait for each other forever. It is safe for concurrent use.
+type movedNodes struct {
+	indexes sync.Map // the ModifyIndex of the outdated row, by node ID
+}
+
+func (m *movedNodes) add(n *api.Node) { m.indexes.Store(n.ID, n.ModifyIndex) }
+
+// has returns false again once the node's row has changed. A node that is still refused keeps retrying.
+func (m *movedNodes) has(n *api.Node) bool {
+	index, _ := m.indexes.Load(n.ID)
+	return index == n.ModifyIndex
+}
 
 // checkAddress decides whether a node may have the address that it advertises. Edges and other nodes send traffic
 // there, so it must not lead to themselves or to another member.
 //
 // A node proves an address by connecting from it. Behind NAT it can't, and then gets any address that isn't taken. Only
 // that case looks at other nodes, and only when the address changes.
-func checkAddress(snapshot *fsm.Snapshot, servers []string, n *api.Node) error {
+func checkAddress(snapshot *fsm.Snapshot, servers []string, moved *movedNodes, n *api.Node) error {
 	if known := snapshot.Node(n.ID); known != nil && known.Address == n.Address {
 		return nil
 	}
@@ -45,8 +60,8 @@ func checkAddress(snapshot *fsm.Snapshot, servers []string, n *api.Node) error {
 	for other := range snapshot.Nodes() {
 		reinstalled := member != nil && member.Name == other.Name
 		// Agents on one machine share both addresses.
-		if same(other.Address) && other.SourceAddress != n.SourceAddress && !reinstalled {
-			return refuse("it belongs to node " + other.Name + " until that node is removed")
+		if same(other.Address) && other.SourceAddress != n.SourceAddress && !reinstalled && !moved.has(other) {
+			return refuse("it belongs to node " + other.Name + " until that node moves or is removed")
 		}
 	}
 	return nil

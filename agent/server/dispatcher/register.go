@@ -90,7 +90,10 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 	if known != nil && known.Status != api.NodeDown && sameNode(known, r.Node) {
 		return snapshot, directives, s.replica.VerifyLeadership(ctx, l)
 	}
-	if err := checkAddress(snapshot, s.replica.ServerAddresses(), r.Node); err != nil {
+	if err := checkAddress(snapshot, s.replica.ServerAddresses(), s.moved.Get(l), r.Node); err != nil {
+		if known != nil {
+			s.moved.Get(l).add(known)
+		}
 		return nil, nil, err
 	}
 	c := &fsm.RegisterNode{Node: r.Node, Ready: clean}

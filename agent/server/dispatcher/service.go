@@ -52,6 +52,7 @@ type Service struct {
 	refused    refusedClients
 	writes     writeBudgets
 
+	moved     replica.LeaderLocal[*movedNodes]
 	directory replica.LeaderLocal[*sessions.Directory]
 	reports   replica.LeaderLocal[*batcher[[]fsm.NodeReport, commitResult]]
 
@@ -67,6 +68,7 @@ func New(r Replica, peers *peers.Service, registry *sessions.Registry, logger hc
 // Lead tracks the sessions of all servers, and commits the nodes' reports.
 func (s *Service) Lead(l *replica.Leadership) {
 	s.directory.Set(l, sessions.NewDirectory(s.replica.ID(), time.Now()))
+	s.moved.Set(l, new(movedNodes))
 	reports := newCommitter()
 	s.reports.Set(l, reports)
 	l.Go(func(ctx context.Context) error { return reports.run(ctx, s.commitReports) })
