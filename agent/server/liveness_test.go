@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -109,4 +110,42 @@ func TestDisconnectedNode(t *testing.T) {
 			t.Errorf("the node went down after %s", took)
 		}
 	})
+}
+
+// TestNodeFailsWithItsServer loses a node together with the only server that could have seen it disconnect.
+func TestNodeFailsWithItsServer(t *testing.T) {
+	for name, test := range map[string]struct {
+		afterLeader int
+		sameAgent   bool
+		want        time.Duration
+	}{
+		"on the leader":      {0, true, 10 * time.Second},
+		"on a follower":      {1, true, 10 * time.Second},
+		"on another machine": {1, false, nodes.DefaultDisconnectAfter}, // It may be looking for a server.
+	} {
+		t.Run(name, func(t *testing.T) {
+			memnet.Bubble(t, func(t *testing.T) {
+				c := newCluster(t)
+				servers := c.three()
+				leader := leaderOf(servers...)
+				i := slices.Index(servers, leader) + test.afterLeader
+				lost, survivor := servers[i%3], servers[(i+1)%3]
+				n := c.node(1)
+				n.connect(lost)
+				n.register(leader)
+				time.Sleep(time.Minute)
+				if test.sameAgent {
+					lost.cfg.Membership.Update(func(m *api.Member) { m.NodeID = n.row.ID })
+				} else {
+					c.board.setStatus(n.row.ID, api.MemberFailed)
+				}
+				start := time.Now()
+				lost.kill()
+				survivor.until("down", func(s *fsm.Snapshot) bool { return s.Node(n.row.ID).Status == api.NodeDown })
+				if took := time.Since(start); took < test.want-3*time.Second || took > test.want+8*time.Second {
+					t.Errorf("the node went down after %s, want about %s", took, test.want)
+				}
+			})
+		})
+	}
 }

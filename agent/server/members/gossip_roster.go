@@ -110,3 +110,13 @@ func (r *Roster) Node(id string) api.MemberStatus {
 	}
 	return r.members[key].Status
 }
+
+// ServerOn returns the ID of the server that runs in the same agent as the given node, or "" if there is none.
+func (r *Roster) ServerOn(node string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if key := r.nodes[node]; key.role == api.RoleServer {
+		return key.id
+	}
+	return ""
+}

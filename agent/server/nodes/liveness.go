@@ -50,7 +50,9 @@ func (l *Liveness) pass(now time.Time) (loop.Wakeup, error) {
 			continue
 		}
 		up++
-		at, reason, ok := l.GracePeriods.deadline(l.Directory.Contact(n.ID, now), l.Roster.Node(n.ID))
+		contact := l.Directory.Contact(n.ID, now)
+		silentServer := !contact.Connected && l.isSilentServer(n.ID, now)
+		at, reason, ok := l.GracePeriods.deadline(contact, l.Roster.Node(n.ID), silentServer)
 		if !ok {
 			continue
 		}
@@ -88,6 +90,12 @@ func (l *Liveness) pass(now time.Time) (loop.Wakeup, error) {
 	return wake, nil
 }
 
+// isSilentServer reports whether the node's agent is also a server, and that server doesn't report to the leader.
+func (l *Liveness) isSilentServer(node string, now time.Time) bool {
+	m := l.Machine.Snapshot().MemberKey(l.Roster.ServerOn(node)) // Any node can invent a server in gossip.
+	return m != nil && m.Role == api.RoleServer && !m.Revoked && !l.Directory.Reporting(m.ID, now)
+}
+
 const (
 	// DefaultNodeGrace is how long a node has to reconnect once its session has closed and gossip has reported it as
 	// failed. It is long enough to cover an agent restart.
@@ -105,13 +113,19 @@ type GracePeriods struct {
 
 // deadline returns the time at which a node will be marked as down, and the reason. ok is false while the node is
 // connected: gossip alone never causes a node to be marked as down.
-func (g GracePeriods) deadline(c sessions.Contact, gossip api.MemberStatus) (at time.Time, reason api.Reason, ok bool) {
+func (g GracePeriods) deadline(c sessions.Contact, gossip api.MemberStatus,
+	silentServer bool) (at time.Time, reason api.Reason, ok bool) {
 	switch {
 	case c.Connected:
 		return time.Time{}, "", false
 	// An agent that left gracefully may be restarting, so it gets more time.
 	case c.Observed && gossip == api.MemberFailed:
 		return c.Since.Add(g.Node), api.NewReason(api.ReasonAgentFailed), true
+	// Nobody sees a session end if its server fails too. That server's other nodes need time to find a new one, but
+	// the node in the same agent has failed with it.
+	case silentServer && gossip == api.MemberFailed:
+		grace := min(max(g.Node, sessions.ServerTimeout), g.Disconnect)
+		return c.Since.Add(grace), api.NewReason(api.ReasonAgentFailed), true
 	case c.Observed:
 		return c.Since.Add(g.Disconnect), api.NewReason(api.ReasonConnectionLost, g.Disconnect), true
 	default:

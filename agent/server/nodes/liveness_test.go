@@ -28,7 +28,7 @@ func TestDeadlines(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			got, reason, ok := g.deadline(test.contact, test.gossip)
+			got, reason, ok := g.deadline(test.contact, test.gossip, false)
 			switch {
 			case ok != (test.want >= 0):
 				t.Errorf("has deadline = %v, want %v", ok, test.want >= 0)
@@ -36,6 +36,17 @@ func TestDeadlines(t *testing.T) {
 				t.Errorf("deadline = %s (reason %q), want %ds", got.Sub(at(0)), reason, test.want)
 			}
 		})
+	}
+}
+
+func TestDeadlinesOnASilentServer(t *testing.T) {
+	g := GracePeriods{Node: 5 * time.Second, Disconnect: 30 * time.Second}
+	for gossip, want := range map[api.MemberStatus]float64{
+		api.MemberFailed: 10, api.MemberAlive: 30, api.MemberLeft: 30,
+	} {
+		if got, _, _ := g.deadline(sessions.Contact{Since: at(0)}, gossip, true); !got.Equal(at(want)) {
+			t.Errorf("%s in gossip: deadline = %s, want %vs", gossip, got.Sub(at(0)), want)
+		}
 	}
 }
 

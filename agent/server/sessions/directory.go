@@ -9,9 +9,9 @@ import (
 	"cube/internal/lib/signal"
 )
 
-// serverTimeout is how long a server can go without reporting before the status of its sessions is considered unknown.
+// ServerTimeout is how long a server can go without reporting before the status of its sessions is considered unknown.
 // It leaves enough time to reconnect to the leader and make two attempts to report.
-const serverTimeout = 10 * time.Second
+const ServerTimeout = 10 * time.Second
 
 // InitialReportTimeout is how long a new leader waits for the other servers to report their sessions. This normally
 // takes one round trip.
@@ -190,7 +190,7 @@ func (d *Directory) Contact(node string, now time.Time) Contact {
 			out.LastSeen = lastReport
 		}
 		switch {
-		case now.Sub(lastReport) < serverTimeout:
+		case now.Sub(lastReport) < ServerTimeout:
 			out.Connected, out.Server = true, h.server
 		case lastReport.After(out.Since):
 			// The server has stopped reporting, so the node's status has been unknown since the last report.
@@ -203,6 +203,14 @@ func (d *Directory) Contact(node string, now time.Time) Contact {
 	return out
 }
 
+// Reporting reports whether the server has sent a report within the last ServerTimeout.
+func (d *Directory) Reporting(server string, now time.Time) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s := d.servers[server]
+	return s != nil && now.Sub(s.lastReport) < ServerTimeout
+}
+
 // ServerOf returns the server that the given node incarnation is connected to, or "" if there is none.
 func (d *Directory) ServerOf(node string, incarnation uint64, now time.Time) string {
 	d.mu.Lock()
@@ -212,7 +220,7 @@ func (d *Directory) ServerOf(node string, incarnation uint64, now time.Time) str
 		return ""
 	}
 	for _, h := range c.sessions {
-		if h.incarnation == incarnation && now.Sub(d.servers[h.server].lastReport) < serverTimeout {
+		if h.incarnation == incarnation && now.Sub(d.servers[h.server].lastReport) < ServerTimeout {
 			return h.server
 		}
 	}
@@ -275,7 +283,7 @@ func (d *Directory) NextTimeout(now time.Time) time.Time {
 	defer d.mu.Unlock()
 	var next time.Time
 	for _, s := range d.servers {
-		if at := s.lastReport.Add(serverTimeout); at.After(now) && (next.IsZero() || at.Before(next)) {
+		if at := s.lastReport.Add(ServerTimeout); at.After(now) && (next.IsZero() || at.Before(next)) {
 			next = at
 		}
 	}

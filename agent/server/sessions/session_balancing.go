@@ -19,7 +19,7 @@ const (
 func (d *Directory) fairShare(now time.Time) (share float64, offloadLeader bool) {
 	live, others := 0, 0
 	for id, s := range d.servers {
-		if now.Sub(s.lastReport) >= serverTimeout {
+		if now.Sub(s.lastReport) >= ServerTimeout {
 			continue
 		}
 		if live++; id != d.leader {
