@@ -58,6 +58,7 @@ func (b *RewindClock) apply(s *state, _ string) Result {
 	s.rewindAllocations(r)
 	s.rewindJobs(r)
 	s.rewindNodes(r)
+	s.rewindImages(r)
 	s.rewindAccess(r)
 	s.rewindACME(r)
 	s.rewindNotifications(r)
@@ -143,12 +144,24 @@ func (s *state) rewindNodes(r rewind) {
 	}
 }
 
+// rewindImages lets the grace period of untagged images end.
+func (s *state) rewindImages(r rewind) {
+	for _, old := range s.images.Items() {
+		if i := *old; r.past(&i.PushedAt) {
+			s.images.Set(&i)
+		}
+	}
+}
+
 // rewindAccess keeps the tokens, grants and keys from the wrong time from lasting longer than they were meant to.
 func (s *state) rewindAccess(r rewind) {
 	for _, t := range s.tokens.Items() {
 		r.period(&t.CreatedAt, &t.Expires)
 		if t.Kind == api.TokenLogin { // It may have been renewed.
 			t.Expires = api.Earliest(t.Expires, s.time().Add(api.LoginLifetime))
+		}
+		if t.Offer = cloned(t.Offer); t.Offer != nil {
+			r.period(&t.Offer.At, &t.Offer.Expires)
 		}
 		s.putToken(t)
 	}
@@ -174,7 +187,11 @@ func (s *state) rewindACME(r rewind) {
 	for _, old := range s.certificates.hosts.Items() {
 		h := *old
 		p := &h.Progress
-		if r.past(&h.UnusedSince, &h.Renewal.CheckAt, &p.Since, &p.NextAttempt, &p.RetryAfter) {
+		times := []*time.Time{&h.UnusedSince, &h.Renewal.CheckAt, &p.Since, &p.NextAttempt, &p.RetryAfter}
+		if p.Order = cloned(p.Order); p.Order != nil {
+			times = append(times, &p.Order.Created)
+		}
+		if r.past(times...) {
 			s.certificates.hosts.Set(&h)
 		}
 	}
