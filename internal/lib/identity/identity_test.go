@@ -73,7 +73,7 @@ func TestAttackServerCertificates(t *testing.T) {
 		{"a client's", client.Self(), root, now, "is not a server certificate"},
 		{"clock ahead", server, root, now.Add(time.Hour), "<nil>"},
 		{"clock in 1970", server, root, time.Unix(0, 0), "<nil>"},
-		{"clock years ahead", server, root, now.AddDate(10, 0, 0), "Check both clocks"},
+		{"clock years ahead", server, root, now.AddDate(10, 0, 0), "this machine's clock is probably ahead"},
 	} {
 		if err := c.peer.VerifyServer(c.root.Pin(), c.now); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %s", c.name, err, c.want)

@@ -58,8 +58,10 @@ func (p Peer) VerifyServer(pin string, now time.Time) error {
 		return errors.New("the certificate is not a server certificate")
 	}
 	if now.After(p.Expires) {
-		return fmt.Errorf("the certificate expired at %s (local time is %s). Check both clocks",
-			p.Expires.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+		// Without the time of day, retries fail with the same text and are logged once.
+		return fmt.Errorf("this machine's clock is probably ahead: it says %s, and the server's certificate expired "+
+			"at %s. Set this clock, or the server's if this one is right",
+			now.UTC().Format(time.DateOnly), p.Expires.UTC().Format(time.RFC3339))
 	}
 	return nil
 }
