@@ -27,6 +27,7 @@ import (
 type fault struct {
 	engine
 	create  func(ctx context.Context)
+	start   func(ctx context.Context, id string) error
 	inspect func(ctx context.Context, id string) error
 	events  func(ctx context.Context, o events.ListOptions) (<-chan events.Message, <-chan error)
 }
@@ -39,6 +40,15 @@ func (f *fault) ContainerCreate(
 		f.create(ctx)
 	}
 	return f.engine.ContainerCreate(ctx, c, h, n, p, name)
+}
+
+func (f *fault) ContainerStart(ctx context.Context, id string, o container.StartOptions) error {
+	if f.start != nil {
+		if err := f.start(ctx, id); err != nil {
+			return err
+		}
+	}
+	return f.engine.ContainerStart(ctx, id, o)
 }
 
 func (f *fault) ContainerInspect(ctx context.Context, id string) (container.InspectResponse, error) {
@@ -323,5 +333,38 @@ func TestLateOOM(t *testing.T) {
 			t.Errorf("after %s (%d) checkOOM sets OOMKilled to %v, want %v", c.signal, full.State.ExitCode,
 				full.State.OOMKilled, c.want)
 		}
+	}
+}
+
+func TestMissingInitAffectsOneContainer(t *testing.T) {
+	s := newHarness(t)
+	hasInit := func(id string) bool {
+		i, err := s.fault.engine.ContainerInspect(s.ctx, id)
+		if err != nil {
+			t.Error(err)
+			return false
+		}
+		return i.HostConfig.Init != nil && *i.HostConfig.Init
+	}
+	s.fault.start = func(_ context.Context, id string) error {
+		if hasInit(id) {
+			return errors.New(`exec: "docker-init": executable file not found in $PATH`)
+		}
+		return nil
+	}
+	if hasInit(s.start(drivertest.Program{}).Data) {
+		t.Error("the container still asks for the missing init process")
+	}
+	insists := s.config(drivertest.Program{})
+	insists.Options = map[string]any{"init": true}
+	if _, _, err := s.Start(s.ctx, insists, nil); err == nil || !hasText(err, "docker-init") {
+		t.Errorf("with init = true, got %v, want the engine's error", err)
+	}
+	s.fault.start = nil
+	if !hasInit(s.start(drivertest.Program{}).Data) {
+		t.Error("the next container has no init process either")
+	}
+	if got := len(s.containers()); got != 2 {
+		t.Errorf("%d containers exist, want 2", got)
 	}
 }
