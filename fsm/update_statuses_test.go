@@ -65,7 +65,7 @@ func TestHealthOnlyWhileRunning(t *testing.T) {
 	p := c.plan("web", api.EvalBlocked)
 	waits := func(what string, runnable bool) {
 		t.Helper()
-		equal(t, what+" wakes whoever waits", len(c.runnable()) > 0, runnable)
+		equal(t, what+" wakes waiting jobs", len(c.runnable()) > 0, runnable)
 		p = c.plan("web", api.EvalBlocked)
 		c.ok(&CommitPlan{Plan: p})
 	}

@@ -89,7 +89,7 @@ func LaunchedEvent(child *api.Job) api.Event {
 		Job: child.Parent}
 	e.Detail = api.JoinReasons(api.NewReason(api.ReasonLaunched, child.Name), child.Origin)
 	if d := child.Dispatched; d != nil {
-		// Only dispatches are attributed to a user. For a periodic run, SubmittedBy is just whoever submitted the
+		// Only dispatches are attributed to a user. For a periodic run, SubmittedBy is the user who submitted the
 		// parent job.
 		e.By = child.SubmittedBy
 		if len(d.Meta) > 0 {
