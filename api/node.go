@@ -172,6 +172,7 @@ func (n *Node) Changes(old *Node) Reason {
 		switch was, is := old.Drivers[name].Healthy, n.Drivers[name].Healthy; {
 		case is && !was:
 			add(ReasonDriverHealthy, name)
+		case n.Drivers[name].Fault != "" && !old.Unhealthy(): // EventFault reports this.
 		case was && !is:
 			add(ReasonDriverUnhealthy, name, n.Drivers[name].Reason)
 		}
