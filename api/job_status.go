@@ -61,7 +61,7 @@ func (s *JobSummary) DeriveStatus(j *Job, live int, e *Evaluation) string {
 // place some of them and failed.
 func (s *JobSummary) activeStatus(unplaced bool) string {
 	c := &s.Counts
-	broken := c.Failed+c.Lost+c.Unknown+s.Failing+s.Unhealthy > 0
+	broken := c.Failed+c.Lost+c.Unknown-s.Answering+s.Failing+s.Unhealthy > 0
 	notStarted := c.Queued+c.Pending+c.Preparing > 0
 	switch {
 	case broken && s.Healthy+c.Complete == 0:
@@ -100,6 +100,7 @@ type JobSummary struct {
 	Healthy     int // healthy running instances
 	Unhealthy   int `json:",omitempty"` // running instances that fail a check
 	Failing     int `json:",omitempty"` // instances that crashed or failed to start, and have not been healthy since
+	Answering   int `json:",omitempty"` // those of Counts.Unknown that still answer, and so count as healthy
 	SubmittedAt time.Time
 	CreateIndex uint64
 	ModifyIndex uint64

@@ -24,7 +24,7 @@ func printJobs(s *session, f format, jobs []*api.JobSummary) {
 // runningOf formats the running and desired instance counts, such as "2/3". For batch jobs, completed instances count
 // as running.
 func runningOf(j *api.JobSummary) string {
-	running := j.Counts.Running
+	running := j.Counts.Running + j.Answering
 	if j.Type.Completes() {
 		running += j.Counts.Complete
 	}

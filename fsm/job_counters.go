@@ -9,6 +9,7 @@ type counters struct {
 	counts    [countUnknown + 1]int32 // slot counts by instance phase (see counted)
 	healthy   int32                   // healthy is the number of counted instances that are healthy.
 	unhealthy int32                   // see api.JobSummary
+	answering int32                   // see api.JobSummary
 	failing   int32                   // see api.JobSummary
 	occupied  int32                   // slots that have an instance and are still needed by their task
 	live      int32                   // non-terminal allocations
@@ -68,6 +69,9 @@ func (t *counters) countSlot(j *job, a allocation, by int32) {
 	case !counts:
 	case a.health == api.HealthHealthy:
 		t.healthy += by
+		if a.unknown() {
+			t.answering += by
+		}
 	case !a.wanted():
 	case a.health == api.HealthUnhealthy:
 		t.unhealthy += by
@@ -112,6 +116,7 @@ func (s *state) recount(j *job) {
 	row.counts = fresh.counts
 	row.healthy = fresh.healthy
 	row.unhealthy = fresh.unhealthy
+	row.answering = fresh.answering
 	row.occupied = fresh.occupied
 	row.current, row.currentHealthy = fresh.current, fresh.currentHealthy
 	s.jobs.counters.Set(row)

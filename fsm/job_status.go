@@ -18,6 +18,7 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 		Healthy: int(t.healthy), SubmittedAt: j.SubmittedAt, CreateIndex: j.CreateIndex, ModifyIndex: j.ModifyIndex}
 	sum.Parent = j.Parent
 	sum.Unhealthy = int(t.unhealthy)
+	sum.Answering = int(t.answering)
 	sum.Failing = int(t.failing)
 	sum.OneOff = j.OneOff != nil
 	sum.Desired = s.desired(j, &t)
