@@ -19,6 +19,8 @@ type Explanation struct {
 	GaveUp bool   `json:",omitempty"`
 	Retry  *Retry `json:",omitempty"` // failed instances that will be rescheduled later
 	Note   Reason `json:",omitempty"` // reasons that are not specific to any node
+	// Outage is true if a node could run an instance but for a DriverFault.
+	Outage bool `json:",omitempty"`
 }
 
 // NoNodeFits reports whether instances are missing because no node can run them.

@@ -106,6 +106,7 @@ func (r *request) explainAmong(e *api.Explanation, nodes iter.Seq[int]) {
 			// consistent.
 			continue
 		}
+		e.Outage = e.Outage || f.Kind == api.FilterDriver && r.fitsButForFault(node)
 		if nearest < 0 || f.rank > miss.rank || f.rank == miss.rank && f.shortfall() < miss.shortfall() {
 			nearest, miss = node, f
 		}
@@ -127,6 +128,19 @@ func (r *request) explainAmong(e *api.Explanation, nodes iter.Seq[int]) {
 		name := api.Shorten(r.view.nodes[nearest].Name, maxFilterName)
 		e.Nearest = &api.NearestMiss{Node: name, FilterResult: near.result()}
 	}
+}
+
+// fitsButForFault reports whether only a fault of the task's driver keeps the node from running an instance.
+func (r *request) fitsButForFault(node int) bool {
+	if r.view.nodes[node].Drivers[r.task.Driver].Fault == "" {
+		return false
+	}
+	for f := range r.failedFilters(node) {
+		if f.Kind != api.FilterDriver {
+			return false
+		}
+	}
+	return true
 }
 
 // refusals counts the nodes rejected by a single filter.

@@ -15,10 +15,7 @@ import (
 
 // runOnFirst starts a cluster whose first node runs one instance of each task. The map holds their extra settings.
 func runOnFirst(t *testing.T, nodes int, tasks map[string]string) *Cluster {
-	c := New(t, 1, nodes)
-	for _, n := range c.Clients[1:] {
-		_ = n.Stop() // It has hardly started.
-	}
+	c := New(t, 1, 1)
 	c.NodesReady(1, 30*time.Second)
 	_, err := c.Up().SetSecret(t.Context(), "password", []byte("hunter22"), api.WriteMeta{})
 	c.Servers[0].check(err)
@@ -26,7 +23,10 @@ func runOnFirst(t *testing.T, nodes int, tasks map[string]string) *Cluster {
 		c.Submit(fmt.Sprintf("task %q {\ndriver = \"fake\"\n%s\n}", name, settings))
 		c.Runs(name, 1, 10*time.Second)
 	}
-	for _, n := range c.Clients[1:] {
+	for i := 2; i <= nodes; i++ {
+		n := c.agent(t.TempDir(), fmt.Sprintf("n%d", i), fmt.Sprintf("10.0.1.%d", i))
+		n.enableClient()
+		c.Clients = append(c.Clients, n)
 		n.Start()
 	}
 	c.NodesReady(nodes, 30*time.Second)
@@ -97,6 +97,11 @@ func TestInstanceOutlivesHungEngine(t *testing.T) {
 		sick.Engine.Freeze()
 		time.Sleep(2 * time.Minute)
 		c.wantOutage(1, 1)
+		jobs, _, err := c.Up().ListJobs(t.Context(), api.Query{})
+		c.Servers[0].check(err)
+		if j := jobs[0]; j.Status != api.JobRunning || j.Answering != 1 {
+			t.Errorf("a job that still answers is shown as %+v", j)
+		}
 		sick.Crash()
 		sick.Return()
 		time.Sleep(2 * time.Minute)
@@ -186,4 +191,30 @@ func TestDeploymentOutlastsEngineOutage(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestUnplacedJobOutlastsEngineOutage(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := runOnFirst(t, 1, nil)
+		c.Clients[0].Engine.Crash()
+		time.Sleep(20 * time.Second)
+		c.Submit(fakeTask("web"))
+		c.Submit(fakeTask("shop", `release { args = ["migrate"] }`))
+		c.Submit(fakeTask("huge", `resources { memory = 10000000 }`))
+		expect := func(web api.DeploymentStatus) {
+			t.Helper()
+			for job, want := range map[string]api.DeploymentStatus{
+				"web": web, "shop": api.DeploymentRunning, "huge": api.DeploymentFailed,
+			} {
+				if d, _, err := c.Up().Deployment(t.Context(), job, api.Query{}); err != nil || d.Status != want {
+					t.Fatalf("the deployment of %s is %+v, %v; want %s", job, d, err, want)
+				}
+			}
+		}
+		time.Sleep(api.DefaultProgressDeadline + time.Minute)
+		expect(api.DeploymentRunning)
+		c.Clients[0].Engine.Recover()
+		time.Sleep(time.Minute)
+		expect(api.DeploymentSuccessful)
+	})
 }

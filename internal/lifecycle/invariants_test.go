@@ -296,7 +296,7 @@ func (w *world) checkIdle() {
 		}
 	}
 	s.Deployments().Active(func(d *api.Deployment) bool {
-		v := rollout.Assess(d, s.Job(d.Job), deployments.Rows(s, d.Job), w.at)
+		v := rollout.Assess(d, s.Job(d.Job), deployments.Rows(s, d.Job), w.at, rollout.Waits{})
 		if v.Step == "" && v.Next.IsZero() {
 			w.fatalf("an active deployment has no deadline: %+v", d)
 		}

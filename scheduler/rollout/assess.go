@@ -29,6 +29,12 @@ type Outcome struct {
 	AwaitsDependent bool
 }
 
+// Waits is what a deployment may wait for, apart from the job's allocations.
+type Waits struct {
+	Runs   []api.OneOffRun // the job's one-off jobs
+	Outage bool            // an instance or a release step is not placed; see api.Explanation.Outage
+}
+
 // Assess decides whether a deployment continues, succeeds or fails as of the given time. The caller must pass the job's
 // current version. The iterator must yield the job's live allocations plus the most recent allocation in each slot,
 // sorted by task and slot.
@@ -42,10 +48,10 @@ type Outcome struct {
 //
 // The deadlines don't run while only a node's outage holds the deployment up, for at most api.MaxHold.
 //
-// Before that, the release steps must succeed. The last argument holds the job's one-off jobs.
-func Assess(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], now time.Time,
-	runs ...api.OneOffRun) Outcome {
+// Before that, the release steps must succeed.
+func Assess(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], now time.Time, w Waits) Outcome {
 	j := assessment{d: d, job: job, now: now, tasks: map[string]*count{}}
+	j.outage = w.Outage && now.Before(d.CreatedAt.Add(api.MaxHold))
 	for _, t := range job.Tasks {
 		c := &count{task: t, healthy: make([]bool, t.Count), running: make([]bool, t.Count),
 			extra: make([]bool, t.Count), kept: make([]bool, t.Count)}
@@ -70,7 +76,7 @@ func Assess(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], n
 		j.tasks[t.Name].addDisconnected()
 	}
 	j.checkDependencies()
-	j.checkReleases(runs)
+	j.checkReleases(w.Runs)
 	return j.outcome()
 }
 
@@ -84,7 +90,7 @@ type assessment struct {
 	culprit api.ID            // instance that caused the failure, if any
 	next    time.Time         // earliest upcoming healthy_deadline across all instances
 
-	outage   bool      // an instance that the deployment waits for is caught in its node's outage
+	outage   bool      // an instance that the deployment waits for is caught in a node's outage
 	starting bool      // an instance of the target version is not healthy yet, on a node that works
 	extendAt time.Time // when to extend the deadlines next; zero unless an outage holds the deployment up
 

@@ -42,7 +42,7 @@ func TestCanaryMovesWhileItWaits(t *testing.T) {
 			Healthy: c.was,
 			Tasks:   []api.DeploymentTask{{Task: "web", Canaries: 1, Desired: 2, Healthy: c.was}}}
 		if v := rollout.Assess(d, job, slices.Values(append([]api.AllocationRow{old}, c.canary...)),
-			start.Add(c.after)); v.Step != c.want {
+			start.Add(c.after), rollout.Waits{}); v.Step != c.want {
 			t.Errorf("%s: %+v, want %q", c.name, v, c.want)
 		}
 	}

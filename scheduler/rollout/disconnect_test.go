@@ -49,7 +49,7 @@ func TestDisconnectedInstance(t *testing.T) {
 			r.Disconnected, r.Version = true, 1
 		})}, time.Second, ""},
 	} {
-		v := rollout.Assess(d, job, slices.Values(c.rows), start.Add(c.after))
+		v := rollout.Assess(d, job, slices.Values(c.rows), start.Add(c.after), rollout.Waits{})
 		if v.Step != c.want && !(c.want == "" && v.Step == api.StepProgress) ||
 			api.HasReason(v.Reason, api.ReasonNotHealthyAfter) != (c.name == "its replacement never is") {
 			t.Errorf("%s: %+v, want %q", c.name, v, c.want)

@@ -117,7 +117,7 @@ func (c *cell) judge() bool {
 	if d == nil || !d.Status.Active() {
 		return false
 	}
-	v := rollout.Assess(d, s.Job("web"), s.JobRows("web"), c.at)
+	v := rollout.Assess(d, s.Job("web"), s.JobRows("web"), c.at, rollout.Waits{})
 	if v.Next.IsZero() && v.Step == "" {
 		c.fatalf("an active deployment has no deadline: %+v", d)
 	}
@@ -287,7 +287,8 @@ func TestDeployments(t *testing.T) {
 		c.calm(30, time.Minute)
 		s := c.m.Snapshot()
 		if d := s.Deployment("web"); d.Status != api.DeploymentSuccessful {
-			c.fatalf("a working version was not deployed: %+v", rollout.Assess(d, s.Job("web"), s.JobRows("web"), c.at))
+			c.fatalf("a working version was not deployed: %+v", rollout.Assess(d, s.Job("web"), s.JobRows("web"), c.at,
+				rollout.Waits{}))
 		}
 		for slot, b := range c.slots(s) {
 			if want := min(1, max(0, 4-int(slot))); b.wanted != want || b.healthy != want || b.outdated {
@@ -329,7 +330,8 @@ func (c *cell) step(n int) {
 		if d := s.Deployment("web"); d != nil {
 			r := c.apply(&fsm.ChangeDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: order}})
 			c.note("%s: %v", order, r.Err)
-			if v := rollout.Assess(d, job, s.JobRows("web"), c.at); order == api.DeploymentPromote && r.Err != nil &&
+			if v := rollout.Assess(d, job, s.JobRows("web"), c.at,
+				rollout.Waits{}); order == api.DeploymentPromote && r.Err != nil &&
 				d.Status.Active() && api.HasReason(v.Reason, api.ReasonAwaitPromotion) {
 				c.fatalf("healthy canaries cannot be promoted: %v", r.Err)
 			}

@@ -88,6 +88,12 @@ func (j *assessment) awaitRelease(v *Outcome, progressDeadline time.Duration) {
 		if soon := j.now.Add(releaseRecheck); v.Deadline.Before(soon) {
 			v.Deadline = soon
 		}
+	case j.outage:
+		// StepExtend won't do: it would excuse a later failure of this step, which would then run twice.
+		v.Deadline = j.d.CreatedAt.Add(api.MaxHold)
+		if j.now.Sub(j.d.ProgressAt) >= max(progressDeadline/maxExtensions, time.Second) {
+			v.Step = api.StepProgress
+		}
 	case !v.Deadline.After(j.now):
 		v.Step = api.StepFail
 	}

@@ -19,7 +19,7 @@ func TestDependencyTimeout(t *testing.T) {
 		ModifiedAt: start}
 	row := api.AllocationRow{Job: "shop", Task: "db", Version: 3, Phase: api.PhaseRunning, CreatedAt: start.UnixNano()}
 	judge := func(after time.Duration, rows ...api.AllocationRow) rollout.Outcome {
-		return rollout.Assess(d, job, slices.Values(rows), start.Add(after))
+		return rollout.Assess(d, job, slices.Values(rows), start.Add(after), rollout.Waits{})
 	}
 	if v := judge(time.Minute, row); v.Step != "" || !v.Next.Equal(start.Add(2*time.Minute)) ||
 		!v.Deadline.Equal(v.Next) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"cube/agent/server/loop"
@@ -49,6 +50,7 @@ type deploymentCheck struct {
 	next     time.Time
 	// awaitsDependent disables caching, because the counters above don't reflect disconnected instances.
 	awaitsDependent bool
+	outage          bool // see unplacedByOutage
 }
 
 // Run runs the loop until ctx is canceled or a Raft write fails.
@@ -57,10 +59,11 @@ func (d *Loop) Run(ctx context.Context) error { return loop.Run(ctx, d.Now, d.pa
 func (d *Loop) pass(now time.Time) (loop.Wakeup, error) {
 	deployments, allocations, jobs := d.Watch(fsm.TableDeployments), d.Watch(fsm.TableAllocations),
 		d.Watch(fsm.TableJobs)
+	evaluations := d.Watch(fsm.TableEvaluations)
 	active, at, err := d.Evaluate(now)
 	wake := loop.Wakeup{Changes: [4]<-chan struct{}{deployments}, At: at}
 	if active > 0 {
-		wake.Changes = [4]<-chan struct{}{deployments, allocations, jobs}
+		wake.Changes = [4]<-chan struct{}{deployments, allocations, jobs, evaluations}
 	}
 	wake.Pause = min(maxDeploymentPause, max(minDeploymentPause, time.Duration(active)*pausePerDeployment))
 	return wake, err
@@ -111,7 +114,7 @@ func (d *Loop) due(s *fsm.Snapshot, row *api.Deployment, last deploymentCheck, n
 	switch {
 	case last.row != row.ModifyIndex, last.job != job.ModifyIndex, last.worsened != worsened, !now.Before(last.next):
 		return true
-	case last.awaitsDependent, len(job.Unreleased) > 0:
+	case last.awaitsDependent, len(job.Unreleased) > 0, last.outage != unplacedByOutage(s, row.Job):
 		return true
 	case healthy >= desired && placed >= desired: // the deployment may be complete
 		return true
@@ -123,9 +126,9 @@ func (d *Loop) due(s *fsm.Snapshot, row *api.Deployment, last deploymentCheck, n
 func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (deploymentCheck, *deployment.Step) {
 	job := s.Job(row.Job)
 	_, healthy, worsened := s.CurrentHealth(row.Job)
-	v := rollout.Assess(row, job, Rows(s, row.Job), now, s.OneOffs(row.Job)...)
+	v := Assess(s, row, now)
 	j := deploymentCheck{row: row.ModifyIndex, job: job.ModifyIndex, worsened: worsened, healthy: healthy, at: now,
-		next: v.Next, awaitsDependent: v.AwaitsDependent}
+		next: v.Next, awaitsDependent: v.AwaitsDependent, outage: unplacedByOutage(s, row.Job)}
 	if v.Step == "" {
 		// Instances that are placed after this check will have their own health deadlines. Schedule the next check
 		// early enough that none of those deadlines is missed.
@@ -136,6 +139,21 @@ func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (de
 	}
 	return j, &deployment.Step{ID: row.ID, Seen: row.ModifyIndex, To: v.Step, Task: v.Task,
 		Reason: api.JoinReasons(transitionReason(s, &v), v.Advice), Healthy: v.Healthy, Tasks: v.Tasks}
+}
+
+// Assess calls rollout.Assess for an active deployment.
+func Assess(s *fsm.Snapshot, d *api.Deployment, now time.Time) rollout.Outcome {
+	w := rollout.Waits{Runs: s.OneOffs(d.Job), Outage: unplacedByOutage(s, d.Job)}
+	for _, run := range w.Runs {
+		w.Outage = w.Outage || !run.Job.IsConsole() && unplacedByOutage(s, run.Job.Name)
+	}
+	return rollout.Assess(d, s.Job(d.Job), Rows(s, d.Job), now, w)
+}
+
+// unplacedByOutage reports whether only a node's fault keeps one of the job's instances from being placed.
+func unplacedByOutage(s *fsm.Snapshot, job string) bool {
+	e := s.Open(job)
+	return e != nil && slices.ContainsFunc(e.Explanations, func(x api.Explanation) bool { return x.Outage })
 }
 
 // transitionReason returns the reason for a status change. For failures, it includes the message of the offending

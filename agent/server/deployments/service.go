@@ -13,7 +13,6 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/scheduler/rollout"
 )
 
 // Replica is what this package needs from a replica.Replica.
@@ -49,7 +48,7 @@ func View(s *fsm.Snapshot, d *api.Deployment) *api.DeploymentView {
 	}
 	v := d.View(s.Text(), wording.Reason)
 	if job := s.Job(d.Job); d.Status.Active() && job != nil {
-		now := rollout.Assess(d, job, Rows(s, d.Job), time.Now(), s.OneOffs(d.Job)...)
+		now := Assess(s, d, time.Now())
 		v.Tasks = now.Tasks
 		v.Reason = wording.Reason(now.Reason)
 		v.Deadline = now.Deadline

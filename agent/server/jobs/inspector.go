@@ -9,7 +9,6 @@ import (
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/scheduler"
-	"cube/scheduler/rollout"
 )
 
 const (
@@ -215,7 +214,7 @@ func (in *inspector) deploymentNeedsUser(j *api.Job, summary *api.JobSummary) bo
 	}
 	hasCanaries := slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return d.Unpromoted(t.Name) })
 	return hasCanaries && d.Status.Active() && api.HasReason(
-		rollout.Assess(d, j, deployments.Rows(in.Snapshot, j.Name), in.now).Reason, api.ReasonAwaitPromotion)
+		deployments.Assess(in.Snapshot, d, in.now).Reason, api.ReasonAwaitPromotion)
 }
 
 // OwnedProblem is a problem that is only shown to callers who can see the affected job or instance.
