@@ -124,7 +124,8 @@ type AllocationStatus struct {
 	FinishedAt int64  // last exit time in Unix milliseconds (node's clock)
 	// ProvenVersion is the job version of the most recent files with which the instance stayed healthy for
 	// min_healthy_time. The field is 0 unless the task is Reloadable.
-	ProvenVersion uint64 `json:",omitempty"`
+	ProvenVersion uint64         `json:",omitempty"`
+	ImageVolumes  ImageVolumeUse `json:",omitempty"`
 }
 
 // MaxStatusMessage is the maximum length of AllocationStatus.Message in bytes.
@@ -161,6 +162,7 @@ type AllocationRow struct {
 	Phase             Phase
 	Health            HealthStatus
 	Routing           RoutingState
+	ImageVolumes      ImageVolumeUse
 	Failure           Failure
 	Restarts          uint32
 	Seq               uint64

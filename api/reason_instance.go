@@ -51,6 +51,11 @@ const (
 	ReasonEngineLost     ReasonCode = "engine-lost"     // args: node
 	ReasonAddressChanged ReasonCode = "address-changed" // args: new address
 
+	// What data in an image's VOLUME means for an instance; see ImageVolumeUse.
+	ReasonImageData      ReasonCode = "image-data"
+	ReasonImageDataWaits ReasonCode = "image-data-waits" // args: instance, node
+	ReasonImageDataLost  ReasonCode = "image-data-lost"
+
 	// Why a node doesn't start an instance before it has reached a server.
 	ReasonOfflineNew        ReasonCode = "offline-new"
 	ReasonOfflineBatch      ReasonCode = "offline-batch"

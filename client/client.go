@@ -171,6 +171,8 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	}
 	if !c.cfg.Ephemeral {
 		watching.Go(func() { c.collectImageVolumes(ctx) })
+		watching.Go(func() { c.findImageVolumes(ctx) })
+		watching.Go(func() { c.checkImageVolumes(ctx) })
 	}
 	c.link.run(ctx)
 	watching.Wait()

@@ -70,6 +70,28 @@ func TestRestoredServers(t *testing.T) {
 	})
 }
 
+func TestOrphanKeepsDynamicPort(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		port := api.PortBinding{Label: "http", Host: 20001, To: 80}
+		forgotten := w.s.place(w.c.NodeID(), job(nil), 0, port)
+		w.after(time.Second)
+		w.s.change(func(uint64) {
+			w.s.epoch = 2
+			delete(w.s.rows, forgotten)
+		})
+		w.after(time.Minute)
+		rival := w.s.place(w.c.NodeID(), job(nil), 1, port)
+		w.after(time.Minute)
+		if st := w.wantPhase(rival, 0, api.PhaseFailed); st.Failure != api.FailurePortTaken || st.Port != 20001 {
+			t.Errorf("unexpected status: %+v", st)
+		}
+		if i := w.only(); i.Handle.Key.Allocation != forgotten || !i.Running {
+			t.Errorf("unexpected remaining instance: %+v", i)
+		}
+	})
+}
+
 func TestLostAllocationStaysLost(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.up()

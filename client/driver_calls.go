@@ -80,6 +80,10 @@ func (r *runner) call(a, m *instance.Allocation, p *instance.Policy, now time.Ti
 			r.wakeAt(a, now.Add(predecessorPoll))
 			return false
 		}
+		if port := r.portOfOrphan(a); port != 0 {
+			r.yieldPort(a, port)
+			return true
+		}
 	}
 	d := r.drivers[a.Driver]
 	if d == nil {
@@ -90,6 +94,10 @@ func (r *runner) call(a, m *instance.Allocation, p *instance.Policy, now time.Ti
 		if a.ImageVolumesOf = r.imageVolumesFor(a); a.ImageVolumesOf == 0 {
 			r.wakeAt(a, now.Add(predecessorPoll))
 			return false
+		}
+		if use := r.inheritedUse(a); use > a.Status.ImageVolumes {
+			r.setImageVolumes(a.ID, use)
+			return true
 		}
 	}
 	if !enter(d.gate(do), m) {
@@ -189,6 +197,7 @@ func (r *runner) start(a *instance.Allocation, d *managedDriver) {
 			}
 			return instance.StartFailed{Err: request.inputs.redactError(err)}
 		}
+		wake(r.instanceStarted)
 		return instance.Started{Handle: h, At: at}
 	})
 }

@@ -17,7 +17,9 @@ const (
 	// imageVolumeRetention is how long image volumes outlive their allocation, so that a volume can take over their
 	// data even if its instance is slow to be placed.
 	imageVolumeRetention = time.Hour
-	// imageVolumeScan is how often the client looks for image volumes to remove.
+	// failedDataRetention applies to the data of a failed instance, whose retry may be delayed for hours.
+	failedDataRetention = 24 * time.Hour
+	// imageVolumeScan is how often the client looks for image volumes to check or remove.
 	imageVolumeScan = 30 * time.Second
 	// imageDataTimeout is shorter than the servers' timeout, so that they learn about volumes that are slow to read.
 	imageDataTimeout = 8 * time.Second
@@ -28,8 +30,14 @@ const (
 // imageVolumes returns the driver that keeps image volumes, or nil if there is none or the node has not joined a
 // cluster yet.
 func (c *Client) imageVolumes() driver.ImageVolumes {
-	v, _ := c.imageStore().(driver.ImageVolumes)
-	return v
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, d := range c.drivers {
+		if v, ok := d.(driver.ImageVolumes); ok && c.driverOwner.ClusterID != "" {
+			return v
+		}
+	}
+	return nil
 }
 
 // ImageData implements rpc.Worker.
@@ -138,7 +146,9 @@ func (r *runner) expiredVolumes(owners []api.ID, before map[api.ID]time.Time,
 	unused = map[api.ID]time.Time{}
 	used := map[api.ID]bool{}
 	for _, a := range r.allocs {
-		if !a.Ended() {
+		awaitsRetry := a.Status.Phase == api.PhaseFailed && a.Status.ImageVolumes == api.ImageVolumesWritten &&
+			now.Sub(time.UnixMilli(a.Status.FinishedAt)) < failedDataRetention
+		if !a.Ended() || awaitsRetry {
 			used[a.ImageVolumeOwner()] = true
 		}
 	}

@@ -1,26 +1,61 @@
 package client
 
 import (
+	"fmt"
 	"slices"
 
 	"cube/api"
+	"cube/client/driver"
 	"cube/client/instance"
 )
 
 // orphansBlocking returns the instances that a restored state doesn't know, and that use something which the servers
-// have therefore given to a: a port, a device, or a volume that only one of the two may write to.
+// have therefore given to a: a port that it can't do without, a device, or a volume that only one of the two may write
+// to.
 func (r *runner) orphansBlocking(a *instance.Allocation) (orphans []*instance.Allocation) {
 	volumes := r.volumesOf(a)
 	if a.IsOrphan() || len(a.Ports)+len(a.Devices)+len(volumes) == 0 {
 		return nil
 	}
 	for _, other := range r.allocs {
-		if other.IsOrphan() && (anyPair(a.Ports, other.Ports, samePort) ||
+		if other.IsOrphan() && (anyPair(r.fixedPorts(a), other.Ports, samePort) ||
 			anyPair(a.Devices, other.Devices, sameDevice) || anyPair(volumes, r.volumesOf(other), rivalWriters)) {
 			orphans = append(orphans, other)
 		}
 	}
 	return orphans
+}
+
+// fixedPorts returns the ports that a replacement of a would need too, or all of them if a should not be replaced.
+func (r *runner) fixedPorts(a *instance.Allocation) []api.PortBinding {
+	t, p := r.spec(a).task(a.Task), r.policy(a)
+	if t == nil || p == nil || p.RunsOnce || a.EverStarted() || a.Stage != instance.StagePending {
+		return a.Ports
+	}
+	return slices.DeleteFunc(slices.Clone(a.Ports), func(b api.PortBinding) bool {
+		return !slices.ContainsFunc(t.Ports, func(p api.Port) bool { return p.Static == b.Host })
+	})
+}
+
+// portOfOrphan returns one of a's host ports that an orphan uses, or 0.
+func (r *runner) portOfOrphan(a *instance.Allocation) int {
+	if a.IsOrphan() || len(a.Ports) == 0 {
+		return 0
+	}
+	for _, other := range r.allocs {
+		for _, b := range other.Ports {
+			if other.IsOrphan() && anyPair(a.Ports, []api.PortBinding{b}, samePort) {
+				return b.Host
+			}
+		}
+	}
+	return 0
+}
+
+// yieldPort fails a, so that the servers replace it at once with an instance that has another port.
+func (r *runner) yieldPort(a *instance.Allocation, port int) {
+	r.handle(a, instance.StartFailed{Err: &driver.StartError{Failure: api.FailurePortTaken, Port: port,
+		Err: fmt.Errorf("port %d is in use by an instance that is not in the restored snapshot", port)}})
 }
 
 // stopOrphans ends the grace period of the orphans.

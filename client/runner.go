@@ -27,6 +27,8 @@ type runner struct {
 	done chan struct{}  // done is closed when the runner goroutine exits.
 	ops  sync.WaitGroup // tracks in-flight driver calls and file operations
 
+	instanceStarted chan struct{} // wakes findImageVolumes
+
 	// The fields below are only accessed from the runner goroutine.
 
 	allocs     map[api.ID]*instance.Allocation
@@ -61,6 +63,7 @@ func newRunner(c *Client, out *outbox, save *saver) *runner {
 		cancels: map[instance.Ref]context.CancelFunc{},
 		pending: pendingStops{allocs: map[api.ID]struct{}{}}, watchers: map[api.ID]chan struct{}{},
 		inputs: map[api.ID]*inputState{}, consoles: map[api.ID]*console{},
+		instanceStarted: make(chan struct{}, 1),
 	}
 }
 

@@ -35,7 +35,8 @@ type allocation struct {
 	health  api.HealthStatus // health is HealthUnknown unless the allocation is running.
 	routing api.RoutingState
 
-	reloading bool // see api.AllocationRow.Reloading
+	imageVolumes api.ImageVolumeUse
+	reloading    bool // see api.AllocationRow.Reloading
 	// followed is false only if the allocation is the newest in its slot. It saves an index lookup for most status
 	// updates. It stays set when the newer allocations are deleted, so it can differ between servers.
 	followed bool
@@ -279,6 +280,7 @@ func (t *tables) persistAllocations(k *snapshotWriter) {
 		k.Bool(a.reloading)
 		k.Varint(a.reloadedAt)
 		k.Uint8(uint8(a.routing))
+		k.Uint8(uint8(a.imageVolumes))
 		text := t.messages(a.id)
 		k.String(string(text.message))
 		k.String(string(text.reason))
@@ -306,7 +308,8 @@ func (l *loader) restoreAllocation(r *reader) {
 		exit: int32(r.Varint()), desiredState: desiredState{desired: api.Desired(r.Uint8()),
 			skipShutdownDelay: r.Bool()},
 		phase: api.Phase(r.Uint8()), health: api.HealthStatus(r.Uint8()), failure: api.Failure(r.Uint8()),
-		signal: r.Uint8(), reloading: r.Bool(), reloadedAt: r.Varint(), routing: api.RoutingState(r.Uint8())}
+		signal: r.Uint8(), reloading: r.Bool(), reloadedAt: r.Varint(), routing: api.RoutingState(r.Uint8()),
+		imageVolumes: api.ImageVolumeUse(r.Uint8())}
 	text := messages{id: a.id, message: api.Reason(r.String()), reason: api.Reason(r.String())}
 	const boundSize = 5
 	ports := wire.Slice[binding](r.Count(boundSize))

@@ -19,6 +19,7 @@ func (t *tables) row(a *allocation) api.AllocationRow {
 		Health:       a.health, Failure: a.failure,
 		Restarts: a.restarts, Seq: a.seq, Held: a.held, CreatedAt: a.createdAt, CreateIndex: a.create,
 		ModifyIndex: a.modify, Reloading: a.reloading, ReloadedAt: a.reloadedAt, Routing: a.routing,
+		ImageVolumes: a.imageVolumes,
 	}
 }
 
@@ -117,7 +118,7 @@ func (s *Snapshot) AllocationStatusOf(id api.ID) (api.AllocationStatus, bool) {
 		return api.AllocationStatus{}, false
 	}
 	return api.AllocationStatus{ID: a.id, Seq: a.seq, Restarts: a.restarts, Phase: a.phase, Health: a.health,
-		Routing: a.routing, Failure: a.failure,
+		Routing: a.routing, Failure: a.failure, ImageVolumes: a.imageVolumes,
 		ExitCode: a.exit, Signal: a.signal, Message: s.messages(id).message, StartedAt: a.started,
 		FinishedAt: a.finished}, true
 }

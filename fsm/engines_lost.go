@@ -22,7 +22,7 @@ func (b *EnginesLost) apply(s *state, _ string) Result {
 		n.node = &changed
 		s.putNode(n)
 		for _, a := range s.liveAllocations(n.handle) {
-			if a.silent() {
+			if s.stranded(&a) {
 				s.replaceStranded(s.jobs.get(s.names[a.job]), a)
 			}
 		}
@@ -41,9 +41,10 @@ func (a *allocation) silent() bool {
 		(a.phase != api.PhaseRunning || a.health == api.HealthUnhealthy)
 }
 
-// stranded reports whether the allocation is silent, and its node's grace period is over.
+// stranded reports whether the allocation is silent, and its node's grace period is over. One with an image
+// volume waits for the engine until it is told to stop, because the node can't look for recent writes.
 func (t *tables) stranded(a *allocation) bool {
-	if !a.silent() {
+	if !a.silent() || a.wanted() && a.imageVolumes != api.ImageVolumesNone {
 		return false
 	}
 	n, _ := t.nodes.get(t.names[a.node])

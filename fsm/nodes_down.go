@@ -49,6 +49,9 @@ func (s *state) nodesDown(b *NodesDown) Result {
 
 // markLost marks an allocation on a down node as lost.
 func (s *state) markLost(j *job, old allocation, reason api.Reason) {
+	if old.imageVolumes.Pins() {
+		reason = api.JoinReasons(reason, api.NewReason(api.ReasonImageDataLost))
+	}
 	lost := old
 	lost.phase = api.PhaseLost
 	text := s.messages(old.id)

@@ -88,6 +88,8 @@ func (t *tables) cannotMove(a *allocation, current *api.Job) api.Reason {
 	switch {
 	case d != nil && d.Status.Active():
 		return api.NewReason(api.ReasonJobUpdating)
+	case a.imageVolumes.Pins():
+		return api.NewReason(api.ReasonImageData)
 	case uint64(a.version) != current.Version:
 		return api.NewReason(api.ReasonOldVersion)
 	case t.isDisconnected(a):

@@ -51,6 +51,7 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 	a.failure = st.Failure
 	a.health = api.HealthOf(st.Phase, st.Health)
 	a.routing = st.Routing
+	a.imageVolumes = st.ImageVolumes
 	a.exit = st.ExitCode
 	a.signal = st.Signal
 	a.started = st.StartedAt
@@ -106,6 +107,7 @@ func encodeReports(reports []NodeReport) []byte {
 			w.Uvarint(uint64(st.Port))
 			w.Uvarint(st.ProvenVersion)
 			w.Uint8(uint8(st.Routing))
+			w.Uint8(uint8(st.ImageVolumes))
 		}
 		lastStart := int64(0)
 		for i := range r.Statuses {
@@ -121,9 +123,9 @@ func encodeReports(reports []NodeReport) []byte {
 	return w.B
 }
 
-// statusSize is the minimum size of an encoded status in bytes: the ID, ten small fields, two timestamps and the
+// statusSize is the minimum size of an encoded status in bytes: the ID, eleven small fields, two timestamps and the
 // message length.
-const statusSize = 1 + 10 + 2 + 1
+const statusSize = 1 + 11 + 2 + 1
 
 func decodeReports(raw []byte) ([]NodeReport, error) {
 	r := newReader(raw)
@@ -144,6 +146,7 @@ func decodeReports(raw []byte) ([]NodeReport, error) {
 			st.ExitCode, st.Port = int32(r.Varint()), r.Uvarint16()
 			st.ProvenVersion = r.Uvarint()
 			st.Routing = api.RoutingState(r.Uint8())
+			st.ImageVolumes = api.ImageVolumeUse(r.Uint8())
 		}
 		lastStart := int64(0)
 		for k := range statuses {

@@ -10,6 +10,7 @@ import (
 // place fills vacant slots in ascending order and marks them slotStarting. It returns an explanation if any instances
 // are still missing, and nil otherwise.
 func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
+	c.retryWithImageData(r, slots)
 	wanted, vacant, waiting, later, failed := len(slots), 0, 0, 0, []uint32(nil)
 	for _, s := range slots {
 		switch s.state {

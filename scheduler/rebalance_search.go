@@ -273,6 +273,8 @@ func (h *search) pinned(t *api.Task, row *api.AllocationRow) api.Reason {
 		return api.NewReason(api.ReasonStopFirst)
 	case len(t.Volumes) > 0:
 		return api.NewReason(api.ReasonUsesVolumes)
+	case row.ImageVolumes.Pins():
+		return api.NewReason(api.ReasonImageData)
 	case len(t.Devices) > 0:
 		return api.NewReason(api.ReasonUsesDevices)
 	case !h.view.nodes[row.NodeOrdinal].Ready():

@@ -53,3 +53,33 @@ func (c *reconciler) fillSticky(r *request, slots []slot, vacant slotState) (pla
 	}
 	return placed
 }
+
+// leftImageData reports whether an instance has failed, and left data in its image's VOLUME on a node that still lives.
+func (c *reconciler) leftImageData(row *api.AllocationRow) bool {
+	return row != nil && row.LeftImageData() && !c.down(row) && !slices.Contains(c.toReplace, row.ID)
+}
+
+// retryWithImageData fills the slots of such instances on the same node. If that is not possible, they wait.
+func (c *reconciler) retryWithImageData(r *request, slots []slot) {
+	if c.job.Type.EveryNode() {
+		return
+	}
+	for i := range slots {
+		s, as := &slots[i], r
+		if s.state == slotPrevious {
+			as = r.before
+		} else if s.state != slotVacant {
+			continue
+		}
+		if !c.leftImageData(s.last) || s.last.Version != as.job.Version || c.budget == 0 || !c.withinQuota(as, s) {
+			continue
+		}
+		if node, given, ok := c.placeOn(as.forSlot(s.number), s.last.Node)(); ok {
+			c.put(as, s, node, given)
+			continue
+		}
+		s.state = slotIgnored
+		c.result.Status = api.EvalBlocked
+		c.report(api.ReasonImageDataWaits, api.InstanceName(c.job.Name, r.task.Name, s.number), c.nodeName(s.last.Node))
+	}
+}

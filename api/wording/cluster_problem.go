@@ -37,6 +37,9 @@ func NodeUnhealthyProblem(n *api.Node) api.Problem {
 	} else if n.EngineDown() {
 		p.Hint = "Instances that don't answer will be replaced soon, unless most nodes have this problem."
 	}
+	if n.EngineDown() {
+		p.Hint += " Those with a volume or an image's VOLUME wait for the node."
+	}
 	return p
 }
 

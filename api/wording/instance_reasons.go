@@ -42,6 +42,9 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonStillAnswers:   "Docker is not responding, but the instance still answers",
 	api.ReasonSilent:         "Docker is not responding, and neither is the instance",
 	api.ReasonDiskStalled:    "the node's disk is not responding",
+	api.ReasonImageData:      "stays on its node, because its image's VOLUME may hold data",
+	api.ReasonImageDataWaits: "{1} waits for node {2}, where it wrote to its image's VOLUME",
+	api.ReasonImageDataLost:  "a replacement on another node starts without the files written to the image's VOLUME",
 	api.ReasonEngineLost:     "Docker is not responding on node {1}",
 	api.ReasonAddressChanged: "restarting because the node's address has changed to {1}",
 

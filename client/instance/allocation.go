@@ -210,6 +210,13 @@ func (a *Allocation) setStatus(change func(*api.AllocationStatus)) {
 // ImageVolumeOwner returns the ID under which the driver knows the allocation's image volumes.
 func (a *Allocation) ImageVolumeOwner() api.ID { return cmp.Or(a.ImageVolumesOf, a.ID) }
 
+// SetImageVolumes records what the node knows about the allocation's image volumes.
+func (a *Allocation) SetImageVolumes(use api.ImageVolumeUse) {
+	if !a.Ended() && a.Status.ImageVolumes != use {
+		a.setStatus(func(s *api.AllocationStatus) { s.ImageVolumes = use })
+	}
+}
+
 // SameSlot reports whether both allocations belong to the same slot of the same task.
 func (a *Allocation) SameSlot(o *Allocation) bool {
 	return o.Job == a.Job && o.Task == a.Task && o.Slot == a.Slot

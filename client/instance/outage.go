@@ -96,6 +96,9 @@ func (a *Allocation) Report() api.AllocationStatus {
 	if a.DiskStalled {
 		s.Message = api.NewReason(api.ReasonDiskStalled)
 	}
+	if s.ImageVolumes != api.ImageVolumesNone && s.Health != api.HealthHealthy && a.StopReason == "" {
+		s.Message = api.JoinReasons(s.Message, api.NewReason(api.ReasonImageData))
+	}
 	s.Message = a.Kills.appendTo(s.Message)
 	return s
 }

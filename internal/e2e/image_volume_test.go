@@ -118,7 +118,10 @@ func TestImageVolume(t *testing.T) {
 	for _, c := range f.agree("site", 2, time.Minute) {
 		docker(t, "cp", c.ID+":/data/defaults", dir)
 	}
-	if all := docker(t, "ps", "-aq", "--filter", "label=cube.helper"); strings.TrimSpace(all) != "" {
-		t.Errorf("temporary containers were left behind:\n%s", all)
-	}
+	f.eventually("no temporary containers", time.Minute, func() error { // A periodic check may be using one.
+		if all := docker(t, "ps", "-aq", "--filter", "label=cube.helper"); strings.TrimSpace(all) != "" {
+			return fmt.Errorf("left behind:\n%s", all)
+		}
+		return nil
+	})
 }

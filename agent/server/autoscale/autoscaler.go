@@ -172,6 +172,13 @@ func (t *autoscaledTask) takeSample(s *fsm.Snapshot, usage map[string]api.Usage)
 // decide records the decision for a task and commits the new count, if there is one.
 func (a *Autoscaler) decide(name taskName, t *autoscaledTask) error {
 	count, why := decideCount(t.scaleInput)
+	if count < t.count {
+		if slot, ok := lastPinned(a.Machine.Snapshot(), name, count, t.count); ok {
+			count = int(slot) + 1
+			why = api.JoinReasons(why, api.NewReason(api.ReasonAbout, api.InstanceName(name.job, name.task, slot),
+				api.NewReason(api.ReasonImageData)))
+		}
+	}
 	t.decision = api.NewReason(api.ReasonCountKept, t.count, why)
 	// Measuring takes time. If a user has changed the job since then, the user's change takes precedence.
 	current := a.Machine.Snapshot().Job(name.job)
@@ -190,6 +197,17 @@ func (a *Autoscaler) decide(name taskName, t *autoscaledTask) error {
 			"reason", wording.Reason(why))
 	}
 	return err
+}
+
+// lastPinned returns the highest slot in [from, to) whose instance may have data in its image's VOLUME.
+func lastPinned(s *fsm.Snapshot, name taskName, from, to int) (slot uint32, ok bool) {
+	for row := range s.JobRows(name.job) {
+		kept := row.Desired == api.DesiredRun && row.Phase != api.PhaseLost
+		if row.Task == name.task && int(row.Slot) >= from && int(row.Slot) < to && kept && row.ImageVolumes.Pins() {
+			slot, ok = row.Slot, true
+		}
+	}
+	return slot, ok
 }
 
 // sameIn reports whether the task is unchanged in j since it was measured. Comparing versions isn't enough, because a

@@ -18,11 +18,11 @@ import (
 	"cube/scheduler/whatif"
 )
 
-// imageDataTimeout limits how long a change waits for the nodes to look at their image volumes. A node that doesn't
-// answer can't block the change, which may be the way to get away from that node.
+// imageDataTimeout limits how long a change waits for the nodes to look at their image volumes. If a node doesn't
+// answer, every image volume that it has reported counts as data.
 const imageDataTimeout = 10 * time.Second
 
-// discardedData is data in an image's VOLUME that a change would lose.
+// discardedData is data in an image's VOLUME that a change would lose. Its Path is empty if the node didn't answer.
 type discardedData struct {
 	api.ImageData
 	row api.AllocationRow
@@ -58,7 +58,12 @@ func discardError(snapshot *fsm.Snapshot, lost []discardedData) error {
 	if len(lost) == 0 {
 		return nil
 	}
-	return api.Errorf(api.CodeConflict, "%s", lost[0].describe(snapshot))
+	var names []string
+	for _, d := range lost {
+		names = append(names, api.InstanceName(d.row.Job, d.row.Task, d.row.Slot))
+	}
+	others := slices.Compact(names)[1:]
+	return api.Errorf(api.CodeConflict, "%s%s", lost[0].describe(snapshot), wording.AlsoDiscarded(others))
 }
 
 // KeptByRestart returns the tasks that need api.Renewal.KeepData. It refuses the restart if an instance with data can't
@@ -77,7 +82,8 @@ func (s *Service) KeptByRestart(ctx context.Context, name string, r api.RestartR
 	var lost []discardedData
 	for _, d := range s.askForImageData(ctx, snapshot, rows) {
 		t := j.Task(d.row.Task)
-		if t.Update.Order == api.OrderStartFirst || t.Update.Canary > 0 || !snapshot.Node(d.row.Node).Ready() {
+		if t.Update.Order == api.OrderStartFirst || t.Update.Canary > 0 || !snapshot.Node(d.row.Node).Ready() ||
+			d.Path == "" {
 			lost = append(lost, d)
 		} else if !slices.Contains(tasks, t.Name) {
 			tasks = append(tasks, t.Name)
@@ -93,7 +99,9 @@ func withImageVolumes(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow],
 	for row := range rows {
 		j, t := snapshot.Job(row.Job), view.TaskOf(snapshot, &row)
 		service := j != nil && t != nil && t.Driver == "docker" && !j.Type.Completes()
-		if service && row.Wanted() && !row.Disconnected && selected(&row) {
+		reported := j != nil && t != nil && row.ImageVolumes != api.ImageVolumesNone
+		awaitsRetry := reported && row.LeftImageData() && row.Version == j.Version
+		if (awaitsRetry || (service && !row.Disconnected || reported) && row.Wanted()) && selected(&row) {
 			out = append(out, row)
 		}
 	}
@@ -188,24 +196,35 @@ func (s *Service) askForImageData(ctx context.Context, snapshot *fsm.Snapshot,
 	group.SetLimit(dispatcher.MaxConcurrentCalls)
 	for node, ids := range byNode {
 		group.Go(func() error {
-			w, err := s.dispatcher.WorkerOf(node)
-			if err != nil {
-				return err
-			}
-			found, err := w.ImageData(ctx, ids)
-			found = slices.DeleteFunc(found, func(d api.ImageData) bool { return !slices.Contains(ids, d.Allocation) })
+			found := s.imageDataOn(ctx, snapshot, node, ids)
 			mu.Lock()
 			defer mu.Unlock()
 			for _, d := range found {
 				row, _ := snapshot.Row(d.Allocation)
 				all = append(all, discardedData{d, row})
 			}
-			return err
+			return nil
 		})
 	}
-	_ = group.Wait() // see imageDataTimeout
+	_ = group.Wait() // nothing fails
 	slices.SortFunc(all, func(a, b discardedData) int {
 		return cmp.Or(cmp.Compare(a.Allocation, b.Allocation), cmp.Compare(a.Part, b.Part), cmp.Compare(a.Path, b.Path))
 	})
 	return all
+}
+
+// imageDataOn asks one node about its allocations. If it doesn't answer, the result has no paths.
+func (s *Service) imageDataOn(ctx context.Context, snapshot *fsm.Snapshot, node string,
+	ids []api.ID) (reported []api.ImageData) {
+	if w, err := s.dispatcher.WorkerOf(node); err == nil {
+		if found, err := w.ImageData(ctx, ids); err == nil {
+			return slices.DeleteFunc(found, func(d api.ImageData) bool { return !slices.Contains(ids, d.Allocation) })
+		}
+	}
+	for _, id := range ids {
+		if row, _ := snapshot.Row(id); row.ImageVolumes != api.ImageVolumesNone {
+			reported = append(reported, api.ImageData{Allocation: id})
+		}
+	}
+	return reported
 }

@@ -1,0 +1,20 @@
+package fsm
+
+import (
+	"testing"
+
+	"cube/api"
+)
+
+func TestLostInstanceSaysThatItHadImageData(t *testing.T) {
+	c := newCluster(t)
+	c.nodes("n1")
+	c.register(testJob("web", api.JobService, 2))
+	ids := c.run("web", 2, "n1")
+	c.report(ids[0], api.PhaseRunning, func(s *api.AllocationStatus) { s.ImageVolumes = api.ImageVolumesWritten })
+	c.ok(&NodesDown{Nodes: []string{"n1"}})
+	for i, id := range ids {
+		message, _ := c.m.Snapshot().AllocationReasons(id)
+		equal(t, "mentions the data", api.HasReason(message, api.ReasonImageDataLost), i == 0)
+	}
+}

@@ -1,0 +1,68 @@
+package cubetest
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/driver/fake"
+	"cube/internal/memnet"
+)
+
+// uploadsDriver is a driver whose instances have all written to their image's VOLUME.
+type uploadsDriver struct{ *fake.Driver }
+
+func (d uploadsDriver) ImageVolumeOwners(ctx context.Context) (ids []api.ID, err error) {
+	all, err := d.List(ctx)
+	for _, in := range all {
+		ids = append(ids, in.Handle.Key.Allocation)
+	}
+	return ids, err
+}
+
+func (d uploadsDriver) ImageData(ctx context.Context, ids []api.ID) (all []api.ImageData, err error) {
+	for _, id := range ids {
+		all = append(all, api.ImageData{Allocation: id, Path: "/uploads"})
+	}
+	return all, d.Ping(ctx)
+}
+
+func (uploadsDriver) RemoveImageVolumes(context.Context, []api.ID) error { return nil }
+
+func TestImageDataKeepsInstanceOnLivingNode(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := runOnFirst(t, 2, map[string]string{"blog": "restart {\nattempts = 0\nmode = \"fail\"\n}"})
+		home, other := c.Clients[0], c.Clients[1]
+		home.check(home.Stop())
+		home.cfg.Client.Drivers = func(o driver.Owner) ([]driver.Driver, error) {
+			return []driver.Driver{uploadsDriver{home.Engine.Driver(o)}}, nil
+		}
+		home.Start()
+		time.Sleep(2 * time.Minute)
+
+		home.Engine.Crash()
+		time.Sleep(2 * time.Minute)
+		c.awaitJobsOn(other, 0)
+		_, err := c.Up().DrainNode(t.Context(), home.Name, api.DrainRequest{}, api.WriteMeta{})
+		if err == nil || !strings.Contains(err.Error(), "files that blog[0] wrote") {
+			t.Fatalf("a drain during the outage returned %v", err)
+		}
+		home.Engine.Recover()
+		c.awaitJobsOn(home, 10*time.Second, "blog")
+
+		for range 2 { // The second instance fails before its volume is checked.
+			home.Engine.Kill(home.running()[0].Handle.Key.Allocation, driver.Exit{Code: 1})
+			c.awaitJobsOn(home, 5*time.Minute, "blog")
+		}
+
+		home.Engine.Crash()
+		time.Sleep(time.Minute)
+		_, err = c.Up().DrainNode(t.Context(), home.Name, api.DrainRequest{Force: true},
+			api.WriteMeta{DiscardData: true})
+		home.check(err)
+		c.awaitJobsOn(other, 10*time.Second, "blog")
+	})
+}
