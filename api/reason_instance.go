@@ -48,6 +48,7 @@ const (
 	ReasonStillAnswers   ReasonCode = "still-answers"
 	ReasonSilent         ReasonCode = "no-answer"
 	ReasonDiskStalled    ReasonCode = "disk-stalled"
+	ReasonDiskShare      ReasonCode = "disk-share"      // args: namespace, MiB
 	ReasonEngineLost     ReasonCode = "engine-lost"     // args: node
 	ReasonAddressChanged ReasonCode = "address-changed" // args: new address
 

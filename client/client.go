@@ -46,6 +46,8 @@ type Client struct {
 	findingVolumes sync.Mutex // serializes volume fingerprinting
 	updatingNode   sync.Mutex // updatingNode is held while a new node description is being built.
 
+	diskBlocked atomic.Pointer[map[string]api.Reason] // by namespace; written by watchDisks
+
 	fingerprintNow chan struct{} // wakes up watchNode
 
 	mu               sync.Mutex // guards the fields below
@@ -173,6 +175,7 @@ func (c *Client) Run(ctx context.Context) (err error) {
 		watching.Go(func() { c.collectImageVolumes(ctx) })
 		watching.Go(func() { c.findImageVolumes(ctx) })
 		watching.Go(func() { c.checkImageVolumes(ctx) })
+		watching.Go(func() { c.watchDisks(ctx) })
 	}
 	c.link.run(ctx)
 	watching.Wait()

@@ -40,6 +40,9 @@ func (c *Client) prepareStart(ctx context.Context, r *startRequest) (*driver.Con
 	if err := c.checkEdgePorts(t, r.instance.Ports); err != nil {
 		return nil, err
 	}
+	if err := c.checkDiskShare(r.spec.job.Namespace()); err != nil {
+		return nil, err
+	}
 	if err := c.createVolumes(r.spec.job, t, r.main); err != nil {
 		return nil, err
 	}

@@ -75,6 +75,10 @@ var instanceTexts = map[api.ReasonCode]string{
 var instancePhrases = map[api.ReasonCode]func(a arguments) string{
 	api.ReasonExit:        func(a arguments) string { return api.ExitText(a.number(1), a.number(2)) },
 	api.ReasonOutOfMemory: func(a arguments) string { return "out of memory" + limit(a.number(1)) },
+	api.ReasonDiskShare: func(a arguments) string {
+		return "the node's disk is almost full, and namespace " + a.text(1) + " uses " +
+			api.FormatMiB(int64(a.number(2))) + " of it, which is more than its share"
+	},
 	api.ReasonConnectionsLeft: func(a arguments) string {
 		return "stopping: " + a.count(1, "connection") + " left"
 	},

@@ -31,6 +31,20 @@ type ImageStore interface {
 	ImageDiskUsage(ctx context.Context) (float64, error)
 }
 
+// DiskUser is implemented by drivers whose instances write files outside the client's data directory.
+type DiskUser interface {
+	// DataDir returns the directory on this machine that holds those files.
+	DataDir(ctx context.Context) (string, error)
+	// DiskUse finds the files, which can take long. On error, it returns what it has found so far.
+	DiskUse(ctx context.Context) (DiskUse, error)
+}
+
+// DiskUse describes what allocations keep in a driver's data directory.
+type DiskUse struct {
+	Layers       map[api.ID]int64    // bytes in the containers' writable layers
+	ImageVolumes map[api.ID][]string // paths, by owner
+}
+
 // Orphan is a container that this agent started under another node ID or in another cluster, usually before it lost its
 // data directory.
 type Orphan struct {

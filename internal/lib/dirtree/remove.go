@@ -1,4 +1,4 @@
-// Package dirtree deletes directory trees that a task has created.
+// Package dirtree measures and deletes directory trees that a task has created.
 package dirtree
 
 import (
