@@ -76,6 +76,12 @@ func (u QuotaUsage) AddInstances(n int64, each Resources) QuotaUsage {
 	return u.Add(QuotaUsage{n * each.CPU, n * each.Memory, n})
 }
 
+// Reserved is everything that a namespace's non-terminal instances hold on the nodes.
+type Reserved struct {
+	Resources Resources
+	Devices   map[string]int64 // thousandths of a device, by type
+}
+
 // QuotaStatus is a namespace's quota and current usage. The zero value has no limits.
 type QuotaStatus struct {
 	Quota Quota

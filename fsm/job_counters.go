@@ -26,6 +26,7 @@ type counters struct {
 	allocations uint64 // index of the latest change to an allocation
 	evaluations uint64 // index of the latest change to an evaluation
 	cpu, memory int64  // reserved by non-terminal allocations
+	disk        int64  // likewise
 }
 
 // countUnknown is the index in counters.counts of the instances whose phase is unknown.
@@ -89,6 +90,7 @@ func (t *counters) countLive(j *job, a allocation, by int32) {
 	t.live += by
 	t.cpu += int64(by) * a.held.CPU
 	t.memory += int64(by) * a.held.Memory
+	t.disk += int64(by) * a.held.Disk
 	if a.desired != api.DesiredRun {
 		return
 	}

@@ -47,3 +47,38 @@ func (t *tables) namespace(name string) *api.Namespace {
 	})
 	return n
 }
+
+// Reserved returns what a namespace's instances hold. It only scans the allocations of jobs that use devices.
+func (s *Snapshot) Reserved(namespace string) api.Reserved {
+	r := api.Reserved{Devices: map[string]int64{}}
+	prefix := api.QualifiedName(namespace, "")
+	s.jobs.rows.Ascend(prefix, func(j *job) bool {
+		if api.NamespaceOf(j.name) != namespace {
+			return strings.HasPrefix(j.name, prefix)
+		}
+		sum := s.counters(j.handle)
+		r.Resources = r.Resources.Add(api.Resources{CPU: sum.cpu, Memory: sum.memory, Disk: sum.disk})
+		if sum.live == 0 || !j.usesDevices() {
+			return true
+		}
+		s.eachOfJob(j.handle, func(a allocation) bool {
+			if a.live() {
+				for _, c := range s.claimsOf(a.id) {
+					r.Devices[s.names[c.kind]] += int64(c.share)
+				}
+			}
+			return true
+		})
+		return true
+	})
+	return r
+}
+
+func (j *job) usesDevices() bool {
+	for _, v := range j.versions {
+		if slices.ContainsFunc(v.job.Tasks, func(t *api.Task) bool { return len(t.Devices) > 0 }) {
+			return true
+		}
+	}
+	return false
+}

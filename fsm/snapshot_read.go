@@ -291,7 +291,7 @@ func (s *state) recountAll() {
 		t.healthy = fresh.healthy
 		t.occupied = fresh.occupied
 		t.live = fresh.live
-		t.cpu, t.memory = fresh.cpu, fresh.memory
+		t.cpu, t.memory, t.disk = fresh.cpu, fresh.memory, fresh.disk
 		t.wanted = fresh.wanted
 		t.current, t.currentHealthy = fresh.current, fresh.currentHealthy
 		s.jobs.counters.Set(t)

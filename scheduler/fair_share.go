@@ -12,34 +12,91 @@ import (
 // turn costs a plan, so filling a whole cluster takes at most about a hundred.
 const turnSize = 0.01
 
+// maxNodeWeight is how many median nodes one node counts for at most. Nodes report their own size, and one that claimed
+// to be huge would make every share look like nothing.
+const maxNodeWeight = 10
+
+// resource is something that namespaces have a share of: CPU, memory, disk space, or one type of device.
+type resource struct {
+	name   string
+	device bool
+}
+
+// amounts has a quantity of each resource.
+type amounts map[resource]int64
+
+func (a amounts) add(r api.Resources) {
+	a[resource{name: "cpu"}] += r.CPU
+	a[resource{name: "memory"}] += r.Memory
+	a[resource{name: "disk"}] += r.Disk
+}
+
+func amountsOf(r api.Reserved) amounts {
+	a := amounts{}
+	a.add(r.Resources)
+	for kind, n := range r.Devices {
+		a[resource{kind, true}] = n
+	}
+	return a
+}
+
+// sharedCapacity returns what the ready nodes have.
+func sharedCapacity(s State) amounts {
+	var cpu, memory, disk []int64
+	devices := map[string][]int64{}
+	for n := range s.Nodes() {
+		if !n.Ready() {
+			continue
+		}
+		cpu = append(cpu, n.Resources.CPU)
+		memory = append(memory, n.Resources.Memory)
+		disk = append(disk, n.Resources.Disk)
+		for _, g := range n.Devices {
+			devices[g.Type] = append(devices[g.Type], int64(len(g.IDs))*api.WholeDevice)
+		}
+	}
+	total := amounts{}
+	total.add(api.Resources{CPU: cappedSum(cpu), Memory: cappedSum(memory), Disk: cappedSum(disk)})
+	for kind, sizes := range devices {
+		total[resource{kind, true}] = cappedSum(sizes)
+	}
+	return total
+}
+
+// cappedSum adds up the sizes of nodes; see maxNodeWeight. It overwrites its argument.
+func cappedSum(sizes []int64) (sum int64) {
+	sizes = slices.DeleteFunc(sizes, func(n int64) bool { return n <= 0 })
+	slices.Sort(sizes)
+	for _, n := range sizes {
+		sum += min(n, maxNodeWeight*sizes[(len(sizes)-1)/2])
+	}
+	return sum
+}
+
 // fairShares lets namespaces take turns by dominant resource fairness (Ghodsi et al., NSDI 2011). The one with the
 // smallest share goes first. When it has overtaken the next one, the plan ends, and the next plan sorts them again.
 // The zero value never ends a turn.
 type fairShares struct {
-	capacity api.Resources
-	used     map[string]api.QuotaUsage // by namespace, including this plan's placements
-	ceilings map[string]float64        // by job: the share of its namespace at which its turn ends
-	ahead    map[string]int            // by job: the instances that it may still place out of turn
+	capacity amounts
+	used     map[string]amounts // by namespace, including this plan's placements
+	ceilings map[string]float64 // by job: the share of its namespace at which its turn ends
+	ahead    map[string]int     // by job: the instances that it may still place out of turn
 }
 
 // takeTurns reorders the evaluations within each priority by their namespaces' shares.
-func takeTurns(s State, ordered []*api.Evaluation, usage func(string) api.QuotaUsage) (f fairShares) {
+func takeTurns(s State, ordered []*api.Evaluation, usage func(string) api.Reserved) (f fairShares) {
 	if usage == nil || !slices.ContainsFunc(ordered, func(e *api.Evaluation) bool {
 		return api.NamespaceOf(e.Job) != api.NamespaceOf(ordered[0].Job)
 	}) {
 		return f
 	}
-	for n := range s.Nodes() {
-		if n.Ready() {
-			f.capacity = f.capacity.Add(n.Resources)
-		}
-	}
+	f.capacity = sharedCapacity(s)
 	const outOfTurn = -1
 	shares := make(map[api.ID]float64, len(ordered))
 	for _, e := range ordered {
 		namespace := api.NamespaceOf(e.Job)
 		if _, ok := f.used[namespace]; !ok {
-			set(&f.used, namespace, usage(namespace))
+			set(&f.used, namespace, amountsOf(usage(namespace)))
 		}
 		shares[e.ID] = f.share(namespace)
 		if n := roomMade(s, e); n > 0 {
@@ -87,17 +144,21 @@ func roomMade(s State, e *api.Evaluation) int {
 	return len(vacated)
 }
 
-// share returns the namespace's dominant share: the larger of its fractions of the cluster's CPU and memory.
-func (f *fairShares) share(namespace string) float64 {
-	used := f.used[namespace]
-	return max(float64(used.CPU)*inverse(f.capacity.CPU), float64(used.Memory)*inverse(f.capacity.Memory))
+// share returns the namespace's dominant share: the largest fraction that it has of any resource.
+func (f *fairShares) share(namespace string) (dominant float64) {
+	for r, n := range f.used[namespace] {
+		dominant = max(dominant, float64(n)*inverse(f.capacity[r]))
+	}
+	return dominant
 }
 
 // charge adds a placement to the usage of the job's namespace.
-func (f *fairShares) charge(job string, held api.Resources) {
-	if f.used != nil {
-		namespace := api.NamespaceOf(job)
-		f.used[namespace] = f.used[namespace].AddInstances(1, held)
+func (f *fairShares) charge(job string, held api.Resources, devices []api.DeviceClaim) {
+	if used := f.used[api.NamespaceOf(job)]; used != nil {
+		used.add(held)
+		for _, c := range devices {
+			used[resource{c.Type, true}] += int64(c.Share)
+		}
 	}
 	if _, ok := f.ahead[job]; ok {
 		f.ahead[job]--

@@ -148,7 +148,7 @@ func (c *reconciler) put(r *request, s *slot, node int, given grant) *api.Placem
 	p.Beside = s.absent != nil
 	c.result.Placements = append(c.result.Placements, p)
 	c.quota.Used = c.quota.Used.AddInstances(1, p.Held)
-	c.shares.charge(r.job.Name, p.Held)
+	c.shares.charge(r.job.Name, p.Held, p.Devices)
 	if c.shares.turnIsOver(r.job.Name) {
 		c.budget = 0
 	}

@@ -103,7 +103,7 @@ type Options struct {
 	MaxPlacements int
 	// Usage returns what a namespace's instances have reserved. If it is set, namespaces take turns, and a plan may end
 	// early, as if it had reached MaxPlacements.
-	Usage func(namespace string) api.QuotaUsage
+	Usage func(namespace string) api.Reserved
 	// Preempt lists the job types that may preempt lower-priority jobs if there is no room.
 	Preempt []api.JobType
 	// ReloadAtOnce plans all reloads immediately, ignoring max_parallel. Forecasts use it to compute the final state.

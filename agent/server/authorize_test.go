@@ -360,6 +360,10 @@ func TestAttackPreemptingOtherNamespaces(t *testing.T) {
 			j.Priority = priority
 			u.expect(status, "", "POST /v1/jobs", api.Submission{Job: j})
 		}
+		batch := tenantJob("shop:report", 1) // It can't preempt, but it would skip its turn.
+		batch.Type = api.JobBatch
+		batch.Priority = 100
+		developer.expect(403, "priority above 50", "POST /v1/jobs", api.Submission{Job: batch})
 		submit(developer, 60, 403)
 		submit(operator, 70, 200)
 		submit(developer, 70, 200)

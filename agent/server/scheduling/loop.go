@@ -52,8 +52,9 @@ func (s *Loop) pass(now time.Time) (loop.Wakeup, error) {
 	return wake, nil
 }
 
-// nextBatch returns the first size runnable evaluations. If more of the same priority are waiting, it adds some for
-// each namespace that has few in the batch, so that one namespace can't keep the others out with many jobs.
+// nextBatch returns the evaluations for the next plan. It takes up to size from the front of the queue. One namespace
+// with many jobs could fill all of those places, so each namespace may top up its part to a tenth of size. Only
+// evaluations with the lowest priority in the batch are added.
 func nextBatch(snapshot *fsm.Snapshot, now time.Time, size int) []*api.Evaluation {
 	first := snapshot.RunnableAt(now.UnixNano(), size)
 	if len(first) < size || len(snapshot.Namespaces()) == 1 {
@@ -78,7 +79,7 @@ func (s *Loop) plan(snapshot *fsm.Snapshot, evaluations []*api.Evaluation, now t
 	start := time.Now()
 	o := s.Options(now)
 	o.MaxPlacements = batchChanges
-	o.Usage = func(namespace string) api.QuotaUsage { return snapshot.Namespace(namespace).Used }
+	o.Usage = snapshot.Reserved
 	o.Cache = &s.memory
 	plan := scheduler.Schedule(snapshot, evaluations, o)
 	s.warn(plan, snapshot)

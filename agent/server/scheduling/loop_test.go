@@ -45,6 +45,7 @@ func (c tenants) submit(jobs ...*api.Job) {
 func (c tenants) addNode() {
 	c.Apply(&fsm.RegisterNode{Ready: true, Node: &api.Node{ID: "n1", Name: "n1",
 		Resources: api.Resources{CPU: 9000, Memory: 18 << 10, Disk: 1 << 20},
+		Devices:   []api.DeviceGroup{{Type: "gpu", IDs: []string{"0", "1", "2", "3"}}},
 		Drivers:   map[string]api.DriverInfo{"docker": {Detected: true, Healthy: true}}}})
 	c.settle()
 }
@@ -137,4 +138,31 @@ func TestReplacementGainsNoShare(t *testing.T) {
 	c.Apply(&fsm.RegisterNode{Ready: true, Node: &larger})
 	c.settle()
 	c.has("b", 19, 20)
+}
+
+func TestDevicesAndDiskAreShared(t *testing.T) {
+	for name, ask := range map[string]func(*api.Task){
+		"disk": func(t *api.Task) { t.Resources.Disk = 1 << 18 },
+		"gpu":  func(t *api.Task) { t.Devices = []api.DeviceRequest{{Type: "gpu", Count: 1, Share: api.WholeDevice}} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newTenants(t)
+			a, b := service("a:web", 4, 10, 16), service("b:web", 4, 10, 16)
+			ask(a.Tasks[0])
+			ask(b.Tasks[0])
+			c.submit(a, b)
+			c.addNode()
+			c.has("a", 2, 2)
+			c.has("b", 2, 2)
+		})
+	}
+}
+
+func TestHugeNodeDoesNotProlongTurns(t *testing.T) {
+	c := newTenants(t)
+	c.Apply(&fsm.RegisterNode{Ready: true, Node: &api.Node{ID: "liar", Name: "liar",
+		Resources: api.Resources{CPU: 1 << 40, Memory: 1 << 40, Disk: 1 << 40}}})
+	c.submit(service("a:web", 20, 450, 64), service("b:web", 20, 450, 64))
+	c.addNode()
+	c.has("b", 8, 12)
 }
