@@ -16,7 +16,8 @@ const (
 	// A single request for a job's logs opens a stream to each instance. If the reader is slow, each stream can buffer
 	// about 400 KiB.
 	maxLogStreams          = 8 * logmerge.MaxInstances
-	maxLogStreamsPerCaller = 4 * logmerge.MaxInstances
+	maxLogStreamsPerAdmin  = 4 * logmerge.MaxInstances
+	maxLogStreamsPerCaller = logmerge.MaxInstances + 32 // enough for the largest request and a few small ones
 
 	// Fetching a job lists all of its instances, so larger jobs are fetched less often.
 	jobReadPause            = 100 * time.Millisecond
@@ -47,7 +48,8 @@ func (s *limitedLogSource) Job(ctx context.Context, name string, q api.Query) (*
 
 func (s *limitedLogSource) Logs(ctx context.Context, id string, r api.LogRequest) (io.ReadCloser, error) {
 	caller, _ := api.CallerFrom(ctx)
-	release, err := s.open.acquire(caller.Subject)
+	admin := api.PermissionsFrom(ctx).Allows(api.CapOperator, api.AllNamespaces)
+	release, err := s.open.acquire(caller.Subject, admin)
 	if err != nil {
 		return nil, err
 	}
@@ -72,9 +74,13 @@ func (s countedLogStream) Close() error {
 // logStreamCounter counts the log streams that a server has opened to nodes.
 type logStreamCounter struct{ byCaller share.Pool }
 
-func (c *logStreamCounter) acquire(caller string) (release func(), err error) {
+func (c *logStreamCounter) acquire(caller string, admin bool) (release func(), err error) {
+	limit := int64(maxLogStreamsPerCaller)
+	if admin {
+		limit = maxLogStreamsPerAdmin
+	}
 	rule := func(own, total, n int64) bool {
-		return own < maxLogStreamsPerCaller && share.Soft(maxLogStreams)(own, total, n)
+		return own < limit && share.Soft(maxLogStreams)(own, total, n)
 	}
 	if !c.byCaller.Take(caller, 1, rule) {
 		return nil, api.Errorf(api.CodeBusy, "too many open log streams: close some, or select fewer instances")

@@ -10,13 +10,13 @@ func TestLogStreamLimits(t *testing.T) {
 	var c logStreamCounter
 	var release func()
 	for _, caller := range []string{"alice", "bob"} {
-		for range maxLogStreamsPerCaller {
+		for range maxLogStreamsPerAdmin {
 			var err error
-			if release, err = c.acquire(caller); err != nil {
+			if release, err = c.acquire(caller, true); err != nil {
 				t.Fatalf("%s: %v", caller, err)
 			}
 		}
-		if _, err := c.acquire(caller); api.CodeOf(err) != api.CodeBusy {
+		if _, err := c.acquire(caller, true); api.CodeOf(err) != api.CodeBusy {
 			t.Errorf("%s exceeds the limit for a caller: %v", caller, err)
 		}
 	}
@@ -26,11 +26,21 @@ func TestLogStreamLimits(t *testing.T) {
 		t.Errorf("%d streams after one was closed twice", got)
 	}
 	for range maxLogStreams / 8 {
-		if _, err := c.acquire("carol"); err != nil {
+		if _, err := c.acquire("carol", false); err != nil {
 			t.Fatalf("within carol's share: %v", err)
 		}
 	}
-	if _, err := c.acquire("carol"); api.CodeOf(err) != api.CodeBusy {
+	if _, err := c.acquire("carol", false); api.CodeOf(err) != api.CodeBusy {
 		t.Errorf("carol exceeds the limit for the server: %v", err)
+	}
+}
+
+func TestTenantsGetFewerLogStreams(t *testing.T) {
+	var c logStreamCounter
+	for range maxLogStreamsPerAdmin {
+		_, _ = c.acquire("eve", false)
+	}
+	if got := c.byCaller.Total(); got != maxLogStreamsPerCaller {
+		t.Errorf("eve has %d streams, want %d", got, maxLogStreamsPerCaller)
 	}
 }
