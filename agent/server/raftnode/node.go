@@ -68,7 +68,7 @@ func Open(c Config) (*Node, error) {
 	watched := &watchedStore{BoltStore: n.store.bolt, limit: writeTimeout, fail: n.fail, disk: n.disk,
 		isOnlyVoter: n.isOnlyVoter, beforeWrite: c.BeforeWrite}
 	n.stable = watched
-	if n.logs, err = raft.NewLogCache(logCacheSize, watched); err != nil {
+	if n.logs, err = newLogCache(watched); err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to create log cache: %w", err), n.store.close())
 	}
 	n.adapter = newAdapter(c.Machine, n.fail, c.AfterApply)
