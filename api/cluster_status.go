@@ -147,7 +147,7 @@ const MaxProblems = 20
 // object has at most one.
 type Problem struct {
 	Kind ProblemKind
-	// Name is the name of the job, node, server or route. It is empty if the problem concerns all servers.
+	// Name is the name of the job, node, server, route or namespace. It is empty if the problem concerns all servers.
 	Name     string
 	Severity Severity
 	Summary  string // what is wrong, such as "1 of 3 instances not placed"
@@ -159,10 +159,11 @@ type Problem struct {
 type ProblemKind string
 
 const (
-	ProblemServer ProblemKind = "server"
-	ProblemJob    ProblemKind = "job"
-	ProblemNode   ProblemKind = "node"
-	ProblemRoute  ProblemKind = "route"
+	ProblemServer    ProblemKind = "server"
+	ProblemJob       ProblemKind = "job"
+	ProblemNode      ProblemKind = "node"
+	ProblemRoute     ProblemKind = "route"
+	ProblemNamespace ProblemKind = "namespace"
 )
 
 // Severity indicates how urgent a problem is.

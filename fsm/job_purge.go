@@ -55,6 +55,7 @@ func (s *state) removeChild(name string) {
 		s.deleteJob(j)
 		s.timeline.Delete(name) // Deleting a child job also deletes its timeline.
 		s.jobs.rows.Delete(j)
+		s.stored.add(api.NamespaceOf(name), -nameBytes)
 	}
 }
 

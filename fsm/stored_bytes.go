@@ -9,8 +9,15 @@ import (
 // evaluations and deployments, and bounds their number.
 const rowOverhead = 2 << 10
 
-// storedTable has the bytes that each namespace stores. It is derived from the jobs, secrets and images. A namespace
-// that stores nothing has no row.
+const (
+	// nameBytes is charged for a purged job or a deleted secret, whose row stays so that no version number is reused.
+	nameBytes = 256
+	// allocationBytes is charged for each allocation until it is reaped. A placement is never refused for it.
+	allocationBytes = 128
+)
+
+// storedTable has the bytes that each namespace stores. It is derived from the jobs, allocations, secrets and images. A
+// namespace that stores nothing has no row.
 type storedTable struct{ rowtree.Tree[storedRow] }
 
 type storedRow struct {
@@ -39,17 +46,21 @@ func (t storedTable) add(namespace string, n int64) {
 func rowBytes(row any) int64 { return rowOverhead + api.StoredSize(row) }
 
 func (j *job) bytes() (n int64) {
-	if j != nil {
-		for i := range j.versions {
-			n += j.versions[i].bytes
-		}
+	if j == nil {
+		return 0
 	}
-	return n
+	for i := range j.versions {
+		n += j.versions[i].bytes
+	}
+	return max(n, nameBytes)
 }
 
 func (c *Secret) bytes() int64 {
-	if c == nil || len(c.Versions) == 0 {
+	switch {
+	case c == nil || c.Last == 0:
 		return 0
+	case len(c.Versions) == 0:
+		return nameBytes
 	}
 	return rowBytes(c)
 }
@@ -124,6 +135,16 @@ func (t *tables) checkStoredSecret(old, next *Secret, users []*job) error {
 	return t.checkStoredCopy(next.Name, n) // A full namespace must be able to replace a leaked password.
 }
 
+// AlmostFullNamespaces returns the namespaces that store more than four fifths of their limit, sorted by name.
+func (s *Snapshot) AlmostFullNamespaces() (found []*api.Namespace) {
+	for _, row := range s.stored.Items() {
+		if row.bytes > s.storedLimit(row.namespace)/5*4 {
+			found = append(found, s.namespace(row.namespace))
+		}
+	}
+	return found
+}
+
 // countStored computes the table from scratch.
 func (t *tables) countStored() storedTable {
 	stored := newStoredTable()
@@ -131,7 +152,9 @@ func (t *tables) countStored() storedTable {
 		stored.add(namespace, n)
 		return true
 	}
-	t.jobs.rows.Scan(func(j *job) bool { return add(api.NamespaceOf(j.name), j.bytes()) })
+	records := make([]int64, len(t.names)) // by job
+	t.allocations.rows.Scan(func(a allocation) bool { records[a.job] += allocationBytes; return true })
+	t.jobs.rows.Scan(func(j *job) bool { return add(api.NamespaceOf(j.name), j.bytes()+records[j.handle]) })
 	t.secrets.Scan(func(c *Secret) bool { return add(api.NamespaceOf(c.Name), c.bytes()) })
 	t.images.Scan(func(i *api.Image) bool { return add(i.Namespace, imageBytes(i)) })
 	return stored

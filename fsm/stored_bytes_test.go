@@ -52,3 +52,15 @@ func TestRestoreKeepsStoredBytes(t *testing.T) {
 		}
 	}
 }
+
+func TestNamesStayCharged(t *testing.T) {
+	c := newCluster(t)
+	for range 2 {
+		c.ok(&RegisterJobs{Jobs: []*api.Job{testJob("blog:a", api.JobService, 0)}})
+		c.ok(&StopJob{Name: "blog:a"})
+		c.ok(&Reap{Jobs: []string{"blog:a"}})
+		c.ok(&SetSecret{Name: "blog:key", Sealed: make([]byte, 64)})
+		c.ok(&DeleteSecret{Name: "blog:key"})
+		equal(t, "stored", c.m.Snapshot().Namespace("blog").StoredBytes, int64(2*nameBytes))
+	}
+}

@@ -59,6 +59,22 @@ func StuckDrainProblem(n *api.Node, stuck *api.DrainingInstance) api.Problem {
 			"'cube node drain -cancel %s'.", n.Drain.Deadline.UTC().Format("2006-01-02 15:04 MST"), n.Name)}
 }
 
+// StoredDataProblem returns the problem of a namespace that is near or above its limit of stored data.
+func StoredDataProblem(n *api.Namespace) api.Problem {
+	limit := n.Quota.StoredLimit(n.Name)
+	p := api.Problem{Kind: api.ProblemNamespace, Name: n.Name, Severity: api.SeverityWarning,
+		Summary: "Stored data is near its limit",
+		Reason: fmt.Sprintf("It stores %s of %s on the servers. At the limit, new job versions are refused. At 125%%, "+
+			"periodic runs are skipped.", api.FormatBytes(n.StoredBytes), api.FormatBytes(limit)),
+		Hint: fmt.Sprintf("Purge old jobs, delete unused secrets, or run 'cube namespace set %s -stored %dMiB'.",
+			n.Name, 2*(n.StoredBytes>>20+1))}
+	if n.StoredBytes >= limit {
+		p.Severity = api.SeverityError
+		p.Summary = "Stored data has reached its limit"
+	}
+	return p
+}
+
 // ServerProblems returns a problem for each unreachable server, and another if the cluster has no leader.
 func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
 	var missing []string

@@ -63,6 +63,7 @@ func checks() []check {
 		{"node", statusProblems(api.ProblemNode), always},
 		{"job", statusProblems(api.ProblemJob), always},
 		{"route", statusProblems(api.ProblemRoute), always},
+		{"namespace", statusProblems(api.ProblemNamespace), always},
 		{"no-response", checkResponses, always},
 		{"node-health", checkNodeHealth, always},
 

@@ -108,6 +108,9 @@ func faults() []fault {
 		{"error job web", "crashed", "'cube cluster status'", func(c cluster) {
 			c.problem(api.Problem{Kind: api.ProblemJob, Name: "web", Severity: api.SeverityError, Reason: "crashed"})
 		}},
+		{"warning namespace blog", "of 64", "'cube namespace set blog -stored 122MiB'", func(c cluster) {
+			c.problem(wording.StoredDataProblem(&api.Namespace{Name: "blog", StoredBytes: 60 << 20}))
+		}},
 		{"warning route shop.test", "HTTPS works until 2030-01-04", "'cube route'", func(c cluster) {
 			p, _ := wording.CertificateProblem("shop.test",
 				&api.CertificateStatus{Code: api.ReasonCertificateExpiring, NotAfter: now().Add(3 * day)}, now())

@@ -18,7 +18,7 @@ import (
 // node. Each takes 3 to 8 ms in a large, full cluster. None are needed if there is enough spare capacity.
 const maxSimulations = 250
 
-// addFindings adds the node-loss check and the problems of jobs, drains and routes to a status.
+// addFindings adds the node-loss check and the problems of jobs, drains, routes and namespaces to a status.
 func (s *Service) addFindings(ctx context.Context, out *api.ClusterStatus, snapshot *fsm.Snapshot,
 	o scheduler.Options) error {
 	p, mayLag := api.PermissionsFrom(ctx), isLarge(snapshot)
@@ -31,7 +31,7 @@ func (s *Service) addFindings(ctx context.Context, out *api.ClusterStatus, snaps
 	problems, err := s.cache.problems.get(ctx, snapshot.Index(), mayLag, func() []jobs.OwnedProblem {
 		found, fine := jobs.Problems(snapshot, o, s.replica.Time(), s.cache.fineJobs)
 		s.cache.fineJobs = fine
-		return slices.Concat(found, drainProblems(snapshot), s.routeProblems(snapshot))
+		return slices.Concat(found, drainProblems(snapshot), s.routeProblems(snapshot), namespaceProblems(snapshot))
 	})
 	for _, problem := range problems {
 		if p.Sees(problem.Owner) {
@@ -60,6 +60,14 @@ func drainProblems(s *fsm.Snapshot) (found []jobs.OwnedProblem) {
 			found = append(found, jobs.OwnedProblem{Problem: wording.StuckDrainProblem(n, &left[at]),
 				Owner: left[at].Name})
 		}
+	}
+	return found
+}
+
+func namespaceProblems(s *fsm.Snapshot) (found []jobs.OwnedProblem) {
+	for _, n := range s.AlmostFullNamespaces() {
+		owner := api.QualifiedName(n.Name, "")
+		found = append(found, jobs.OwnedProblem{Problem: wording.StoredDataProblem(n), Owner: owner})
 	}
 	return found
 }
@@ -97,7 +105,8 @@ func (s *Service) routeProblems(snapshot *fsm.Snapshot) (found []jobs.OwnedProbl
 // keepWorstProblems sorts c.Problems by severity and truncates the list to api.MaxProblems.
 func keepWorstProblems(c *api.ClusterStatus) {
 	severities := []api.Severity{api.SeverityError, api.SeverityWarning}
-	kinds := []api.ProblemKind{api.ProblemServer, api.ProblemJob, api.ProblemNode, api.ProblemRoute}
+	kinds := []api.ProblemKind{api.ProblemServer, api.ProblemJob, api.ProblemNode, api.ProblemRoute,
+		api.ProblemNamespace}
 	slices.SortStableFunc(c.Problems, func(a, b api.Problem) int {
 		return cmp.Or(slices.Index(severities, a.Severity)-slices.Index(severities, b.Severity),
 			slices.Index(kinds, a.Kind)-slices.Index(kinds, b.Kind))

@@ -102,3 +102,36 @@ func BenchmarkClusterStatus(b *testing.B) {
 		})
 	}
 }
+
+func TestAlmostFullNamespaceIsAProblem(t *testing.T) {
+	h := newHealthyState(t, 0, 0)
+	h.do(&fsm.SetQuota{Namespace: "blog", Change: api.Quota{Stored: new(int64(1))}})
+	want := func(severity api.Severity) {
+		t.Helper()
+		var got api.Severity
+		for _, p := range namespaceProblems(h.Snapshot()) {
+			if api.NamespaceOf(p.Owner) == "blog" {
+				got = p.Severity
+			}
+		}
+		if got != severity {
+			t.Errorf("got severity %q, want %q", got, severity)
+		}
+	}
+	for i := range 10 {
+		want("")
+		h.do(&fsm.SetSecret{Name: fmt.Sprint("blog:key", i), Sealed: make([]byte, 63<<10)})
+	}
+	want(api.SeverityWarning)
+	h.do(&fsm.SetQuota{Namespace: "blog", Change: api.Quota{Stored: new(int64(0))}})
+	want(api.SeverityError)
+}
+
+func TestInstancesCountAsStoredData(t *testing.T) {
+	stored := func(nodes int) int64 {
+		return newHealthyState(t, nodes, 1).Snapshot().Namespace(api.DefaultNamespace).StoredBytes
+	}
+	if n := stored(1) - stored(0); n != 100*128 {
+		t.Errorf("100 instances count as %d bytes", n)
+	}
+}
