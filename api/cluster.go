@@ -20,6 +20,7 @@ type Cluster interface {
 	Namespaces
 	Routing
 	UIHosts
+	Networks
 	Backups
 	Notifier
 	Nodes

@@ -150,6 +150,7 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	if err := c.fingerprintMachine(); err != nil {
 		return err
 	}
+	c.applyNetwork()
 	if err := c.makeDrivers(); err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 type Config struct {
 	Name       string
 	Datacenter string
-	Address    string // IP address on which ports are published
+	Address    string // see api.Node
 	HTTPAddr   string // address of the agent's HTTP API, shown to users
 	Version    string // Cube version
 	BootID     string // see api.Node
@@ -71,6 +71,9 @@ type Config struct {
 	DecodeJob func([]byte) (*api.Job, error)
 	// Edge receives routes and service endpoints. It is optional.
 	Edge Edge
+	// SetNetwork, if set, receives the settings of the private network before any instance starts, and again after
+	// each registration.
+	SetNetwork func(api.NodeNetwork)
 
 	// MeasureHost is optional. It collects the host information returned by Client.Facts.
 	MeasureHost func(context.Context, api.HostQuery) api.HostFacts

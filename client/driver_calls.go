@@ -46,8 +46,8 @@ func (r *runner) advance(a *instance.Allocation) {
 	r.advanceOutage(a, now)
 	r.advanceOffline(a, p, now)
 	mayStart := r.mayStart(a) && (!r.isConsole(a) || r.sessionOf(a.ID) != nil)
-	if mayStart && a.OnOldAddress(p, r.c.cfg.Address) {
-		r.handle(a, instance.AddressChanged{To: r.c.cfg.Address})
+	if mayStart && a.OnOldAddress(p, r.c.describe().PortAddress()) {
+		r.handle(a, instance.AddressChanged{To: r.c.describe().PortAddress()})
 		return
 	}
 	if r.call(a, a, p, now, mayStart) {
@@ -162,7 +162,7 @@ func growStack() {
 // start starts the next instance of the given allocation or hook.
 func (r *runner) start(a *instance.Allocation, d *managedDriver) {
 	ref := a.Ref()
-	r.send(ref, instance.Starting{Address: r.c.cfg.Address})
+	r.send(ref, instance.Starting{Address: r.c.describe().PortAddress()})
 	ctx, cancel := context.WithCancel(r.calls)
 	r.cancels[ref] = cancel
 	// Pass copies to the background call, because the runner may modify the originals while the call is in progress.

@@ -140,7 +140,7 @@ func (r *runner) acceptsConnections(ports []api.PortBinding) bool {
 	ctx, cancel := context.WithTimeout(r.calls, outageInterval/2)
 	defer cancel()
 	return slices.ContainsFunc(ports, func(p api.PortBinding) bool {
-		target := check.Target{Address: net.JoinHostPort(r.c.cfg.Address, strconv.Itoa(p.Host))}
+		target := check.Target{Address: net.JoinHostPort(r.c.describe().PortAddress(), strconv.Itoa(p.Host))}
 		return r.c.probe(ctx, &api.Check{Type: api.CheckTCP}, target) == "" && ctx.Err() == nil
 	})
 }

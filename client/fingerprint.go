@@ -128,7 +128,7 @@ func (c *Client) updateNode() {
 		ID: c.id, Name: c.cfg.Name, Datacenter: c.cfg.Datacenter, Address: c.cfg.Address, HTTPAddr: c.cfg.HTTPAddr,
 		Version: c.cfg.Version, Attributes: attributes, Meta: settings.Meta, Resources: settings.available(c.total),
 		Drivers: infos, Devices: devices.groups, Volumes: volumes.list, Access: settings.Access,
-		Incarnation: c.incarnation, BootID: c.cfg.BootID,
+		Incarnation: c.incarnation, BootID: c.cfg.BootID, Network: c.link.clusterState().Network,
 	}
 	if c.cfg.EdgeProcess != nil {
 		c.cfg.EdgeProcess.Fingerprint(node)

@@ -87,7 +87,7 @@ func (r *runner) probeTarget(a *instance.Allocation, c *api.Check) (t check.Targ
 	}
 	for _, b := range a.Ports {
 		if b.Label == c.Port {
-			t.Address = net.JoinHostPort(r.c.cfg.Address, strconv.Itoa(b.Host))
+			t.Address = net.JoinHostPort(r.c.describe().PortAddress(), strconv.Itoa(b.Host))
 		}
 	}
 	return t
@@ -146,7 +146,7 @@ func (r *runner) portDiagnosis(a *instance.Allocation, c *api.Check) portDiagnos
 		if err != nil {
 			return "", false
 		}
-		return portProblem(sockets, ports[i], ports, r.c.cfg.Address), true
+		return portProblem(sockets, ports[i], ports, r.c.describe().PortAddress()), true
 	}
 }
 

@@ -57,10 +57,12 @@ func (s *session) register(ctx context.Context) error {
 		c.DataDir = s.c.dir.realPath()
 		c.Epoch = resp.Epoch
 		c.Index = resp.Index
+		c.Network = resp.Network
 		if len(resp.Servers) > 0 {
 			c.Servers = resp.Servers
 		}
 	})
+	s.c.applyNetwork()
 	s.mu.Lock()
 	if restored {
 		s.log.Warn("cluster state was restored from a snapshot; leaving unknown instances running for now", "epoch",

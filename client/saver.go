@@ -161,6 +161,7 @@ type clusterState struct {
 	Epoch   uint32
 	Index   uint64 // the latest index that the node has seen
 	Servers []string
+	Network api.NodeNetwork `json:",omitzero"`
 	// DataDir is the data directory's path as of the last registration. It is used to detect that the directory has
 	// been copied.
 	DataDir string

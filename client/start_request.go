@@ -140,7 +140,7 @@ func configure(j *api.Job, a *instance.Allocation, t *api.Task, p placement) (*d
 		Owner: p.owner, Key: a.Key(), ID: p.id, Job: a.Job, Task: a.Task, Slot: a.Slot, Version: a.Version,
 		Image: images[0].Name, Command: i.text(t.Command), Args: i.list(t.Args), User: i.text(t.User),
 		WorkDir: i.text(t.WorkDir), Images: images, NoHost: j.NoHostVolumes,
-		Network: driver.Network{Address: n.Address, Alias: n.LoopbackAlias(), Ports: a.Ports},
+		Network: driver.Network{Address: n.PortAddress(), Alias: n.LoopbackAlias(), Ports: a.Ports},
 		Devices: devices, Volumes: volumes, Resources: t.Resources, Dir: p.dir, Env: env,
 	}
 	for _, port := range t.Ports {

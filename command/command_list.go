@@ -71,7 +71,7 @@ func (m *Meta) leafCommands() []*command {
 		newSnapshotSave(m), newSnapshotRestore(m), newBackupList(m), newBackupNow(m), newBackupRestore(m),
 		newNotifyTest(m),
 		newTokenCreate(m), newTokenList(m), newTokenRevoke(m), newAccessInvite(m), newLogin(m), newLogout(m),
-		newUI(m), newUIHost(m),
+		newUI(m), newUIHost(m), newOperatorNetwork(m), newOperatorNetworkSet(m),
 		newOperatorDoctor(m), newOperatorAlerts(m), newOperatorDashboard(m),
 		newAgentReload(m),
 		newVersion(m),
@@ -95,6 +95,9 @@ func subcommands(commands map[string]runner, parent string) []string {
 // commandGroups returns the parent commands, such as `cube task`. Nested groups come before their parents.
 func commandGroups(m *Meta) []*commandGroup {
 	return []*commandGroup{
+		{meta: m, name: "operator network", synopsis: "Show and change the private network",
+			description: "Tasks reach each other over a private network, which works without any settings.",
+			example:     "$ cube operator network status"},
 		{meta: m, name: "operator raft", synopsis: "List and remove Raft peers",
 			description: "Raft peers are the servers that store the cluster's state and vote on changes.",
 			example:     "$ cube operator raft list-peers"},

@@ -152,7 +152,7 @@ func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 		Excused: a.restarts > 0 && (a.failure == api.FailureNone || a.failure == api.FailureEngine),
 	}
 	if node := s.Node(out.NodeID); node != nil {
-		out.NodeName, out.NodeAddress = node.Name, node.Address
+		out.NodeName, out.NodeAddress = node.Name, node.PortAddress()
 	}
 	if a.finished != 0 {
 		exit := int(a.exit)

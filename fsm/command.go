@@ -87,6 +87,7 @@ var commandTypes = [...]commandType{
 	55: command[RewindClock]("rewind-clock"),
 	56: command[EnginesLost]("engines-lost"),
 	57: command[RenameNode]("rename-node"),
+	58: command[SetNetwork]("set-network"),
 }
 
 // commandType describes an implementation of Body.

@@ -164,6 +164,7 @@ func everyCommand() []*Command {
 		&PutImage{ImagePush: api.ImagePush{Namespace: "shop", Name: "web", Tag: "7"}, Architecture: "amd64", Since: 3},
 		&DeleteImage{api.ImageRemoval{Namespace: "shop", Image: "web:7"}},
 		&ExpireImages{},
+		&SetNetwork{api.Network{NoTunnel: true}},
 		&RewindClock{To: 1},
 		&SetNotifyReceivers{Receivers: []string{"traces"}},
 		&RecordBackupFailure{api.BackupError{To: "/b", Message: "full"}},

@@ -40,6 +40,9 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 		return refused(s.index, err)
 	}
 	node := *b.Node
+	if err := s.joinNetwork(&node); err != nil {
+		return refused(s.index, err)
+	}
 	node.AgentName = ""
 	if m := s.trust.member(node.ID); m != nil {
 		setNodeName(&node, m.Name)

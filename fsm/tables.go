@@ -22,6 +22,7 @@ type tables struct {
 	freed      uint64             // index at which resources were last freed (see resourcesFreed)
 	names      []string           // names is indexed by handle. Handle 0 is unused.
 
+	network     api.Network
 	jobs        jobTables
 	nodes       nodeTables
 	allocations allocationTables
@@ -226,6 +227,11 @@ var schema = []tableSchema{
 		section: 25,
 		persist: func(t *tables, k *snapshotWriter) { t.notifications.persist(k) },
 		restore: func(l *loader, r *reader) { l.notifications.restore(r) },
+	},
+	{
+		section: 26,
+		persist: (*tables).persistNetwork,
+		restore: (*loader).restoreNetwork,
 	},
 }
 

@@ -153,6 +153,7 @@ func summary(v reflect.Value) string {
 func otherTablesStory(t failer) *cluster {
 	c := newCluster(t)
 	c.ok(&RaiseFSMVersion{Version: 1})
+	c.ok(&SetNetwork{api.Network{NoTunnel: true}})
 	c.ok(&SetNotifyReceivers{Receivers: []string{"traces"}})
 	c.ok(&SetUIHost{api.UIHost{Host: "cube.test"}})
 	c.ok(&GrantRestartLock{Server: "s1", Boot: 7})

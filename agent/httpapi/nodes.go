@@ -19,6 +19,16 @@ func (h *handler) nodeRoutes() []Route {
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "node.list",
 		handler: listAll(h, h.cluster.ListNodes),
 	}, {
+		Pattern: "GET /v1/operator/network", summary: "Get the settings of the private network",
+		Capability: api.CapRead, Scope: ScopeFiltered, Action: "network.read",
+		handler: read(h, "", func(ctx context.Context, _ string, q api.Query) (*api.Network, api.ReadMeta, error) {
+			return h.cluster.Network(ctx, q)
+		}),
+	}, {
+		Pattern: "POST /v1/operator/network", summary: "Change the settings of the private network",
+		Capability: api.CapOperator, Scope: ScopeCluster, Action: "network.set",
+		handler: writeBody("", withoutID(h.cluster.SetNetwork)),
+	}, {
 		Pattern: "GET /v1/map", summary: "Get a compact summary of all nodes",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "node.list",
 		signature: api.Cluster.NodeMap, query: "job",

@@ -142,7 +142,7 @@ func awaitPoll(ctx context.Context, deadline time.Time, allocations, node, elect
 func mustRegister(snapshot *fsm.Snapshot, r *rpc.PollRequest) bool {
 	node := snapshot.Node(r.Node)
 	return node == nil || node.Incarnation != r.Incarnation || node.Status == api.NodeDown ||
-		r.Epoch != snapshot.Epoch()
+		r.Epoch != snapshot.Epoch() || node.Network.Network != snapshot.Network()
 }
 
 // buildPollResponse fills in the server list, load balancing hints, and any assignments that changed since the node's

@@ -75,6 +75,7 @@ func (s *Service) Enroll(ctx context.Context, r *rpc.Registration) (*rpc.Registr
 	if n := snapshot.Node(r.Node.ID); n != nil {
 		resp.Ready = n.Status == api.NodeReady
 		resp.Resend = n.Disconnected()
+		resp.Network = n.Network
 	}
 	return resp, nil
 }
@@ -87,7 +88,8 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 	snapshot := s.replica.Snapshot()
 	known := snapshot.Node(r.Node.ID)
 	directives, clean := reconcileInventory(snapshot, r)
-	if known != nil && known.Status != api.NodeDown && sameNode(known, r.Node) {
+	if known != nil && known.Status != api.NodeDown && sameNode(known, r.Node) &&
+		known.Network.Network == snapshot.Network() {
 		return snapshot, directives, s.replica.VerifyLeadership(ctx, l)
 	}
 	if err := checkAddress(snapshot, s.replica.ServerAddresses(), s.moved.Get(l), r.Node); err != nil {
@@ -123,7 +125,7 @@ func checkRegistration(r *rpc.Registration) error {
 // sameNode reports whether a registration matches the stored node, in which case the Raft write can be skipped.
 func sameNode(known, claimed *api.Node) bool {
 	return known.Incarnation == claimed.Incarnation && cmp.Or(known.AgentName, known.Name) == claimed.Name &&
-		known.Datacenter == claimed.Datacenter && known.Address == claimed.Address &&
+		known.Datacenter == claimed.Datacenter && known.Address == claimed.Address && known.Tunnel == claimed.Tunnel &&
 		known.HTTPAddr == claimed.HTTPAddr && known.Version == claimed.Version &&
 		known.Resources == claimed.Resources && maps.Equal(known.Attributes, claimed.Attributes) &&
 		maps.Equal(known.Meta, claimed.Meta) && sameDrivers(known.Drivers, claimed.Drivers) &&

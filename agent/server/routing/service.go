@@ -88,7 +88,7 @@ func (c *Cache) instanceOf(row *api.AllocationRow) (_ instance, listed bool) {
 		return instance{}, false
 	}
 	node := c.snapshot.Node(row.Node)
-	address, err := netip.ParseAddr(node.Address)
+	address, err := netip.ParseAddr(node.PortAddress())
 	if err != nil {
 		return instance{}, false
 	}

@@ -64,9 +64,10 @@ type RegistrationAnswer struct {
 	// Resend tells a reconnecting node to resend the status of all running instances before reporting that it is
 	// ready.
 	Resend   bool
-	Servers  []string // server RPC addresses for the node to persist
-	Redirect bool     // see PollAnswer.Redirect
-	Avoid    string   // see PollAnswer.Avoid
+	Servers  []string        // server RPC addresses for the node to persist
+	Redirect bool            // see PollAnswer.Redirect
+	Avoid    string          // see PollAnswer.Avoid
+	Network  api.NodeNetwork `json:",omitzero"`
 }
 
 // PollRequest requests all changes since a given index.

@@ -1,0 +1,37 @@
+package nodes
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+)
+
+// Network implements api.Networks.
+func (s *Service) Network(ctx context.Context, q api.Query) (*api.Network, api.ReadMeta, error) {
+	return replica.Read(ctx, s.replica, q, replica.Lookup[*api.Network]{
+		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableNodes}),
+		Get:  func(snapshot *fsm.Snapshot) (*api.Network, error) { return withRange(snapshot.Network()), nil },
+	})
+}
+
+// SetNetwork implements api.Networks.
+func (s *Service) SetNetwork(_ context.Context, n api.Network, w api.WriteMeta) (*api.Network, error) {
+	if err := cmp.Or(n.Complete(), s.replica.CheckWrite(w)); err != nil {
+		return nil, err
+	}
+	w = auditlog.About(w, n.Prefix().String(), auditlog.Fields("tunnel", strconv.FormatBool(!n.NoTunnel)))
+	if _, err := s.replica.Apply(&fsm.SetNetwork{Network: n}, replica.UserOrigin(w)); err != nil {
+		return nil, err
+	}
+	return withRange(n), nil
+}
+
+func withRange(n api.Network) *api.Network {
+	n.Range = n.Prefix()
+	return &n
+}

@@ -1,0 +1,98 @@
+package api
+
+import (
+	"context"
+	"encoding/binary"
+	"net/netip"
+)
+
+// Networks is the API for the settings of the private network.
+type Networks interface {
+	// Network returns the settings, with the range filled in.
+	Network(ctx context.Context, q Query) (*Network, ReadMeta, error)
+	// SetNetwork replaces the settings. A change fails with CodeConflict while any instance is placed on a node.
+	SetNetwork(ctx context.Context, n Network, w WriteMeta) (*Network, error)
+}
+
+// DefaultNetworkRange is reserved for benchmarks (RFC 2544), so neither the Internet nor a typical LAN uses it.
+const DefaultNetworkRange = "198.18.0.0/15"
+
+// Network holds a cluster's settings for its private network. The zero value has the defaults.
+//
+// The first quarter of the range is for the containers' own addresses, which are only valid on their machine. The
+// second quarter is for nodes, and the upper half for services and slots. Those mean the same on every node.
+type Network struct {
+	Range    netip.Prefix `json:",omitzero"`  // read it with Prefix
+	NoTunnel bool         `json:",omitempty"` // nodes reach each other at their own addresses, without encryption
+}
+
+// Complete validates the settings and removes a default range, so that equal settings compare as equal.
+func (n *Network) Complete() error {
+	r := n.Prefix()
+	usable := r.Addr().Is4() && r.Addr().IsPrivate() && AddressAt(r, PrefixSize(r)-1).IsPrivate()
+	for _, text := range []string{DefaultNetworkRange, "100.64.0.0/10"} {
+		p := netip.MustParsePrefix(text)
+		usable = usable || p.Contains(r.Addr()) && p.Bits() <= r.Bits()
+	}
+	if !usable || r != r.Masked() || r.Bits() > 16 {
+		return Errorf(CodeInvalid, "range %s must be a private IPv4 network between /8 and /16, such as 10.200.0.0/15", r)
+	}
+	if r.String() == DefaultNetworkRange {
+		n.Range = netip.Prefix{}
+	}
+	return nil
+}
+
+// Prefix returns the whole range.
+func (n Network) Prefix() netip.Prefix {
+	if n.Range.IsValid() {
+		return n.Range
+	}
+	return netip.MustParsePrefix(DefaultNetworkRange)
+}
+
+// Containers returns the part of the range from which each client on a machine takes the subnet of its bridge.
+func (n Network) Containers() netip.Prefix { return n.part(2, 0) }
+
+// Nodes returns the part of the range that has the nodes' private addresses.
+func (n Network) Nodes() netip.Prefix { return n.part(2, 1) }
+
+// Services returns the part of the range that has the addresses of services and slots.
+func (n Network) Services() netip.Prefix { return n.part(1, 1) }
+
+// part divides the range into 2^bits parts and returns one of them.
+func (n Network) part(bits int, index uint32) netip.Prefix {
+	r := n.Prefix()
+	return netip.PrefixFrom(AddressAt(r, index*(PrefixSize(r)>>bits)), r.Bits()+bits)
+}
+
+// PrefixSize returns the number of addresses in an IPv4 network.
+func PrefixSize(p netip.Prefix) uint32 { return 1 << max(32-p.Bits(), 0) }
+
+// AddressAt returns the address at an offset from the start of an IPv4 network.
+func AddressAt(p netip.Prefix, offset uint32) netip.Addr {
+	var sum [4]byte
+	binary.BigEndian.PutUint32(sum[:], binary.BigEndian.Uint32(p.Addr().AsSlice())+offset)
+	return netip.AddrFrom4(sum)
+}
+
+// NodeNetwork is what the servers tell a node about the private network when it registers.
+type NodeNetwork struct {
+	Network
+	// Address is the node's private address. It is only set if the node has a tunnel and the cluster uses tunnels.
+	Address netip.Addr `json:",omitzero"`
+}
+
+// NodeTunnel is a node's end of the WireGuard tunnel. It is zero if the node can't have one.
+type NodeTunnel struct {
+	PublicKey string // in base64
+	Port      uint16 // UDP port at Node.Address
+}
+
+// PortAddress returns the address at which other nodes reach the ports of the node's instances.
+func (n *Node) PortAddress() string {
+	if n.Network.Address.IsValid() {
+		return n.Network.Address.String()
+	}
+	return n.Address
+}

@@ -1,0 +1,88 @@
+package fsm
+
+import (
+	"hash/fnv"
+	"net/netip"
+
+	"cube/api"
+)
+
+// SetNetwork changes the settings of the private network. Running containers can't follow such a change, so there must
+// be none. Each node gets the new settings when it registers again, which it must do before it gets more work.
+type SetNetwork struct{ api.Network }
+
+func (b *SetNetwork) apply(s *state, _ string) Result {
+	network := b.Network
+	if err := network.Complete(); err != nil {
+		return refused(s.index, err)
+	}
+	if network == s.network {
+		return s.done()
+	}
+	for row := range s.nodes.rows.Scan {
+		if row.live > 0 {
+			return refused(s.index, api.Errorf(api.CodeConflict, "node %s has instances, which would lose their "+
+				"addresses. Stop all jobs, change the setting, and run them again", row.node.Name))
+		}
+		if own, _ := netip.ParseAddr(row.node.Address); network.Prefix().Contains(own) {
+			return refused(s.index, api.Errorf(api.CodeConflict,
+				"node %s has the address %s. Choose a range that your machines don't use", row.node.Name, own))
+		}
+	}
+	s.network = network
+	for row := range s.nodes.rows.Scan {
+		s.touch(WatchKey{Table: TableNodes, Key: row.id})
+	}
+	return s.done()
+}
+
+// Network returns the settings of the private network.
+func (t *tables) Network() api.Network { return t.network }
+
+func (t *tables) persistNetwork(k *snapshotWriter) {
+	if t.network != (api.Network{}) {
+		k.json(t.network)
+		k.row()
+	}
+}
+
+func (s *state) restoreNetwork(r *reader) {
+	if r.json(&s.network); s.network.Complete() != nil {
+		r.Fail("the snapshot has an invalid network range")
+	}
+}
+
+// joinNetwork sets n.Network for a node that registers. A new private address is derived from the node's ID, so a node
+// that a restored backup doesn't know gets its address again, and a new node hardly ever gets that of a removed one.
+func (s *state) joinNetwork(n *api.Node) error {
+	n.Network = api.NodeNetwork{Network: s.network}
+	if s.network.NoTunnel || n.Tunnel == (api.NodeTunnel{}) {
+		return nil
+	}
+	pool := s.network.Nodes()
+	if row, known := s.nodes.get(n.ID); known && pool.Contains(row.node.Network.Address) {
+		n.Network.Address = row.node.Network.Address
+		return nil
+	}
+	hash := fnv.New32a()
+	hash.Write([]byte(n.ID))
+	size := api.PrefixSize(pool)
+	for i := range size {
+		address := api.AddressAt(pool, (hash.Sum32()+i)%size)
+		// Some programs take addresses that end in 0 or 255 for those of a network.
+		if last := address.As4()[3]; last != 0 && last != 255 && !s.hasNodeAt(address) {
+			n.Network.Address = address
+			return nil
+		}
+	}
+	return api.Errorf(api.CodeConflict, "all node addresses in %s are in use. Remove the nodes that are down", pool)
+}
+
+func (t *tables) hasNodeAt(private netip.Addr) bool {
+	for row := range t.nodes.rows.Scan {
+		if row.node.Network.Address == private {
+			return true
+		}
+	}
+	return false
+}
