@@ -14,19 +14,6 @@ const (
 	DefaultGossipPort = 5557 // TCP and UDP
 )
 
-// defaultRoute returns the source address of the default route. Connecting a UDP socket does not send any packets.
-func defaultRoute() net.IP {
-	c, err := net.Dial("udp4", "192.0.2.1:9") // This address is reserved for documentation, so no real host uses it.
-	if err != nil {
-		return nil
-	}
-	defer c.Close()
-	if a, ok := c.LocalAddr().(*net.UDPAddr); ok {
-		return a.IP
-	}
-	return nil
-}
-
 // reservedPrefixes returns the ranges that net.IP considers global unicast even though they aren't routed on the
 // internet: carrier-grade NAT, benchmarking and documentation addresses.
 func reservedPrefixes() []netip.Prefix {
@@ -66,13 +53,13 @@ func (c *Config) completeAddresses() error {
 		return fmt.Errorf("invalid advertise address %q: must be an IP address", c.Advertise)
 	}
 	if c.Network == nil {
-		c.Network = hostNetwork{}
+		c.Network = hostNetwork{join: c.Join}
 	}
 	own, public := c.Network.DefaultAddress()
 	if c.Bind == "" {
 		c.Bind = "0.0.0.0"
-		if public {
-			// Only listen on a public address if the user explicitly requests it.
+		if ip := net.ParseIP(own); public && !isPublic(ip) || ip.To4() == nil {
+			// A cluster on a private network has no reason to listen on a public address.
 			c.Bind = own
 		}
 	}

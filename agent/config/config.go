@@ -31,7 +31,7 @@ type Config struct {
 	Dev        bool // run a server and a client on loopback, with a temporary data directory
 
 	// Bind is the IP address to listen on. It defaults to all interfaces, or to Network.DefaultAddress if the machine
-	// has a public address.
+	// has both a private and a public address.
 	Bind string
 	// Advertise is the IP address that other agents connect to. It defaults to Bind, or to Network.DefaultAddress if
 	// Bind is 0.0.0.0.

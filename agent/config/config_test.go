@@ -24,7 +24,7 @@ func (c card) DefaultAddress() (string, bool) { return c.own, c.public }
 
 func TestAddresses(t *testing.T) {
 	private, public := card{own: "10.0.0.5"}, card{own: "10.0.0.5", public: true}
-	onlyPublic := card{own: "127.0.0.1", public: true}
+	onlyPublic := card{own: "8.8.4.4", public: true}
 	cases := []struct {
 		name                  string
 		cfg                   Config
@@ -39,7 +39,7 @@ func TestAddresses(t *testing.T) {
 			http: "127.0.0.1:5555"},
 		{name: "private and public addresses", cfg: Config{Network: public}, bind: "10.0.0.5", advertise: "10.0.0.5",
 			http: "127.0.0.1:5555"},
-		{name: "only a public address", cfg: Config{Network: onlyPublic}, bind: "127.0.0.1", advertise: "127.0.0.1",
+		{name: "only a public address", cfg: Config{Network: onlyPublic}, bind: "0.0.0.0", advertise: "8.8.4.4",
 			http: "127.0.0.1:5555"},
 		{name: "public, all", cfg: Config{Network: public, Bind: "0.0.0.0"}, bind: "0.0.0.0",
 			advertise: "10.0.0.5", http: "127.0.0.1:5555"},

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"cube/api"
 	"cube/internal/lib/local"
 )
 
@@ -26,14 +25,15 @@ type Network interface {
 	Gossip(addr string) (memberlist.NodeAwareTransport, error)
 	// CheckGossipPort returns an error if addr is not free for both TCP and UDP.
 	CheckGossipPort(addr string) error
-	// DefaultAddress returns the IP address to advertise, and whether the machine has a public address. It prefers the
-	// source address of the default route. If that address is public, it returns the first private IPv4 address, or
-	// 127.0.0.1 if there is none.
+	// DefaultAddress returns the IP address to advertise, and whether the machine has a public address. It prefers an
+	// address on a private network to a public one, and returns 127.0.0.1 if the machine has neither.
 	DefaultAddress() (advertise string, public bool)
 }
 
 // hostNetwork implements Network using the operating system's network stack.
-type hostNetwork struct{}
+type hostNetwork struct {
+	join []string // see Config.Join
+}
 
 func (hostNetwork) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
 
@@ -63,40 +63,8 @@ func (hostNetwork) CheckGossipPort(addr string) error {
 	return p.Close()
 }
 
-func (hostNetwork) DefaultAddress() (advertise string, public bool) {
-	advertise = "127.0.0.1"
-	all, err := net.InterfaceAddrs()
-	if err != nil {
-		return advertise, false // The machine has no private IPv4 address.
-	}
-	route := defaultRoute()
-	var first net.IP
-	routed := false
-	for _, x := range all {
-		n, ok := x.(*net.IPNet)
-		if !ok || n.IP.IsLoopback() || n.IP.IsLinkLocalUnicast() || api.IsLoopbackAlias(n.IP.String()) {
-			continue
-		}
-		if isPublic(n.IP) {
-			public = true
-			continue
-		}
-		if first == nil && n.IP.To4() != nil {
-			first = n.IP
-		}
-		if route != nil && n.IP.Equal(route) {
-			routed = true
-			advertise = n.IP.String()
-		}
-	}
-	if first != nil && !routed {
-		advertise = first.String()
-	}
-	return advertise, public
-}
-
 // FollowAddress returns a function that tells which address has replaced the given one, or "" if none has. While the
-// network is down, the default address may be that of Docker's bridge. So the new address must be on the same interface
+// network is down, the default address may be that of another network. So the new address must be on the same interface
 // as the old one, or have the default route.
 func (h hostNetwork) FollowAddress(address string) (replacement func() string) {
 	device := interfaceOf(address)
