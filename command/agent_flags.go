@@ -43,8 +43,8 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 	s.StringVar(&f.cfg.Bind, "bind", "",
 		"IP `address` to listen on. Default: all addresses, except for the HTTP API, which listens on loopback.")
 	s.StringVar(&f.cfg.Advertise, "advertise", "",
-		"IP `address` that other agents use to reach this agent. Default: the bind address, or the address of the "+
-			"default route.")
+		"IP `address` that other agents use to reach this agent. Default: the bind address, or else the machine's "+
+			"private address, or else its public one.")
 	s.StringVar(&f.cfg.HTTP, "http", "", "`Host:port` of the HTTP API. Default: 127.0.0.1:5555. "+
 		"Addresses other than loopback require TLS.")
 	s.StringVar(&f.cfg.Name, "name", "", "`Name` of this agent. Default: the hostname.")

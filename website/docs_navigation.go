@@ -15,7 +15,7 @@ func navigation() []group {
 		}},
 		{Title: "Guides", entries: []entry{
 			{"web-app", "Deploy a web app", "Run an app with a database, a password and a host name."},
-			{"examples", "Run real applications", "Copy task files for Django, WordPress, etcd and Patroni."},
+			{"examples", "Run real applications", "Copy task files for Django, WordPress, etcd, Patroni and Redis."},
 			{"ship-code", "Ship your code", "Build and upload images without a registry."},
 			{"scheduled-jobs", "Run a cron job", "Run batch jobs on a schedule or on demand."},
 			{"updates", "Update safely", "Roll out a new version without downtime, and roll it back."},
@@ -51,6 +51,7 @@ func navigation() []group {
 		}},
 		{Title: "Security", entries: []entry{
 			{"security", "Security model", "What Cube does and doesn't protect against."},
+			{"private-network", "The private network", "Which ports to open, and what is public or encrypted."},
 			{"authentication", "Authentication", "Authenticate users and programs."},
 			{"access", "Access control", "Grant and revoke roles."},
 			{"audit", "Audit log", "See who changed what."},

@@ -73,6 +73,15 @@ func examples() []*example {
 		images: map[string]string{"image": "patroni"},
 		write:  psql + `"CREATE TABLE IF NOT EXISTS records (id text); INSERT INTO records VALUES ('$ID')"`,
 		read:   psql + "'TABLE records'",
+	}, {
+		job: "redis", file: "redis/redis.hcl", inside: true,
+		images: map[string]string{"redis_image": "redis"},
+		prepare: func(c *trio) {
+			c.does("task", "exec", "redis[0]", "--", "bash", "-c",
+				"timeout 100 redis-cli --cluster-yes --cluster create {0,1,2}.redis.cube.internal:6379")
+		},
+		write: "timeout 20 redis-cli -c -h redis set $ID 1 | grep -x OK",
+		read:  "timeout 20 redis-cli --cluster call redis:6379 keys '*'",
 	}}
 }
 
@@ -117,6 +126,35 @@ func TestExamples(t *testing.T) {
 	c.cutPower()
 	stage("power cut", func(*trio, *example) {})
 	t.Run("shop/release, console and dump", func(t *testing.T) { c.in(t).checkShop(all[0]) })
+	t.Run("drain", func(t *testing.T) { c.in(t).drain(all[2], all[4]) })
+}
+
+// drain moves a member of the Redis Cluster to another node. The member of etcd stops, because it has a volume there.
+func (c *trio) drain(etcd, redis *example) {
+	defer c.explainFailure(redis)
+	for _, job := range []string{"shop", "blog", "patroni"} {
+		c.does("task", "stop", "-detach", job)
+	}
+	node := c.of(redis.job)[0].NodeName
+	failures := c.whileWriting(redis, func() {
+		c.does("node", "drain", "-detach", node)
+		c.eventually("the member has moved", time.Minute, func() error {
+			if now := c.of(redis.job); len(now) != 3 || len(placedOn(now, node)) > 0 {
+				return errors.New(names(now))
+			}
+			return nil
+		})
+	})
+	c.t.Log("writes that failed during the move:", failures)
+	c.verify(redis)
+	c.cube("node", "drain", "-force", node)
+	c.eventually("etcd has two members left", time.Minute, func() error {
+		if now := c.of(etcd.job); len(now) != 2 {
+			return errors.New(names(now))
+		}
+		return nil
+	})
+	c.verify(etcd)
 }
 
 // deploy runs an example. The variables for which updated returns true name version 2 of their images.

@@ -200,8 +200,7 @@ func (r *routing) outside(w workload, path string) (targets []*target) {
 
 // direct returns a target that bypasses the edges.
 func (r *routing) direct(a *api.Allocation, path string) *target {
-	return &target{from: r.router.network, address: fmt.Sprint(a.NodeAddress, ":", a.Ports[0].Host), host: "direct",
-		path: path}
+	return &target{from: r.nodeOf(a).network, address: hostPortOf(a), host: "direct", path: path}
 }
 
 // calling returns a target that makes the instance call another host, using its own resolver.
@@ -253,9 +252,13 @@ type guest struct {
 	pid  string // as the machine sees it
 }
 
+func (r *routing) nodeOf(a *api.Allocation) *machine {
+	return r.clients[slices.IndexFunc(r.clients, func(p *process) bool { return p.name == a.NodeName })].host
+}
+
 func (r *routing) processOf(a *api.Allocation) guest {
 	r.t.Helper()
-	host := r.clients[slices.IndexFunc(r.clients, func(p *process) bool { return p.name == a.NodeName })].host
+	host := r.nodeOf(a)
 	return guest{host, host.sh(r.t, "docker inspect -f {{.State.Pid}} $(docker ps -qf label=cube.alloc=%s)", a.ID)}
 }
 

@@ -1,0 +1,33 @@
+# A Redis Cluster with three primaries. Clients start at redis:6379, and learn the members' addresses there.
+#
+#   cube run redis.hcl
+#   cube task exec 'redis[0]' -- redis-cli --cluster-yes --cluster create {0,1,2}.redis.cube.internal:6379    # once
+
+variable "redis_image" { default = "redis:8" }
+
+task "redis" {
+  image          = var.redis_image
+  count          = 3
+  stable_address = true
+
+  args = [
+    "--cluster-enabled", "yes",
+    "--cluster-announce-ip", "${CUBE_IP}", # stays the same when the member moves
+    "--appendonly", "yes", "--appendfsync", "always",
+  ]
+
+  ephemeral_disk {
+    destination = "/data"
+    sticky      = true
+    move        = "must" # a drain takes the data along, and a member never starts without it
+  }
+
+  spread { attribute = "node.name" }
+
+  port "db" { to = 6379 }
+
+  port "bus" {
+    to    = 16379
+    allow = [] # only the members
+  }
+}
