@@ -115,11 +115,6 @@ func (p Port) validate() error {
 		return notOneOf("protocol", p.Protocol, portTCP, PortUDP)
 	case p.OnUnhealthy != "" && p.OnUnhealthy != PortClose:
 		return notOneOf("on_unhealthy", p.OnUnhealthy, portKeep, PortClose)
-	case p.Static >= MinDynamicPort && p.Static <= MaxDynamicPort:
-		return errorAt("static",
-			"static port %d is in the dynamic port range (%d to %d): choose another port, "+
-				"or remove the \"static\" attribute",
-			p.Static, MinDynamicPort, MaxDynamicPort)
 	}
 	return nil
 }

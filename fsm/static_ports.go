@@ -3,6 +3,8 @@ package fsm
 import (
 	"cmp"
 	"slices"
+	"strconv"
+	"strings"
 
 	"cube/api"
 )
@@ -56,9 +58,14 @@ func (t *tables) checkNotStatic(exposed []api.RouteClaim, submitted []*api.Job) 
 		}
 		return err == nil
 	})
+	numbers := map[string]bool{}
+	for _, c := range exposed {
+		number, _, _ := strings.Cut(c.Name, "/")
+		numbers[number] = true
+	}
 	// The instances of a stopped job or an older version may still have the port.
 	t.ports.held.Scan(func(p heldPort) bool {
-		if p.port < api.MinDynamicPort || p.port > api.MaxDynamicPort {
+		if numbers[strconv.Itoa(int(p.port))] {
 			a, _ := t.allocations.get(p.owner)
 			if v := t.jobs.get(t.names[a.job]).version(uint64(a.version)); v != nil {
 				check(v.job)

@@ -88,8 +88,6 @@ func TestSingleErrors(t *testing.T) {
 		// Ports
 		{inTask(`port "http" { static = 65536 }`), `3:26: static must be between 1 and 65535, got 65536`},
 		{inTask(`port "http" { to = 0 }`), `3:22: "to" must be between 1 and 65535, got 0`},
-		{inTask(`port "http" { static = 25000 }`),
-			`3:26: static port 25000 is in the dynamic port range (20000 to 32000): choose another port, or`},
 		{inTask("port \"a\" { static = 80 }\n  port \"b\" { static = 80 }"),
 			`4:23: static port 80 is already used by port "a"`},
 		{inTask("port \"a\" {}\n  port \"a\" {}"), `4:8: port "a" is already defined at f.hcl:3:8`},

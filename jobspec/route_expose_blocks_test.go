@@ -83,7 +83,6 @@ func TestBadRoutesAreRefusedWithTheirLine(t *testing.T) {
 		{`expose "0" {}` + httpPort, "between"},
 		{`expose "443" {}` + httpPort, "use a route block"},
 		{`expose "5557" {}` + udpPort, "are reserved for Cube"},
-		{`expose "25000" {}` + httpPort, "dynamic port range"},
 		{`expose "25" {}` + "\nport \"a\" { static = 25 }", `remove the "static" attribute`},
 		{`expose "25" {}` + "\nexpose \"25\" {}" + httpPort, "already exposed"},
 		{`expose "25" { from = ["10/8"] }` + httpPort, "invalid network"},

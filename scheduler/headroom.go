@@ -163,7 +163,7 @@ func (r *Headroom) portsLeft(t *taskRoom, node, ports int) bool {
 		r.ports = make([]int16, len(r.view.nodes))
 	}
 	if r.ports[node] == 0 {
-		r.ports[node] = int16(1 + r.view.freeDynamicPorts(node, nil, maxCountedPorts))
+		r.ports[node] = int16(1 + r.view.freeDynamicPorts(node, maxCountedPorts))
 	}
 	return int(r.ports[node])-1 >= ports && t.request.portShare(node) >= ports
 }

@@ -31,6 +31,11 @@ func (p *portShares) on(s State, node int) nodePorts {
 	return n
 }
 
+// inDynamicRange reports whether a port counts toward its namespace's share of the dynamic range.
+func inDynamicRange(p api.Port) bool {
+	return p.Static == 0 || p.Static >= api.MinDynamicPort && p.Static <= api.MaxDynamicPort
+}
+
 // attributePorts counts the dynamic ports that each namespace holds on a node.
 func (v *view) attributePorts(node int) nodePorts {
 	n := nodePorts{planned: v.ports.nodes[node].planned, attributed: true}
@@ -41,7 +46,7 @@ func (v *view) attributePorts(node int) nodePorts {
 		}
 		holder := portHolder{node, job.Namespace()}
 		for _, p := range job.Task(row.Task).Ports {
-			if p.Static == 0 {
+			if inDynamicRange(p) {
 				n.held++
 				set(&v.ports.own, holder, v.ports.own[holder]+1)
 			}

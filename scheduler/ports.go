@@ -71,14 +71,39 @@ func (v *view) bind(node int, ports []api.Port) (bindings []api.PortBinding, ok 
 // search scans for a free dynamic port, starting at cursor, wrapping around and skipping the instance's own ports. It
 // returns the port, or 0 if none is free, and the updated cursor.
 func (v *view) search(node int, cursor int32, own []api.Port, bound []api.PortBinding) (port int, next int32) {
-	for range dynamicPorts {
+	for tried := range 2 * dynamicPorts {
 		port = api.MinDynamicPort - 1 + int(cursor)
 		cursor = cursor%dynamicPorts + 1
-		if v.portFree(node, port) && !ownsPort(port, own, bound) {
+		lastResort := tried >= dynamicPorts
+		if wellKnown(port) == lastResort && v.portFree(node, port) && !ownsPort(port, own, bound) {
 			return port, cursor
 		}
 	}
 	return 0, cursor
+}
+
+// wellKnown reports whether a port in the dynamic range is the default of a popular program. Such ports are assigned
+// last, so that they are still free when a job asks for one.
+func wellKnown(port int) bool {
+	switch port {
+	case 21027, 22000, // Syncthing
+		24224,        // Fluentd
+		25565, 25575, // Minecraft
+		25672,        // RabbitMQ
+		25826,        // collectd
+		26257,        // CockroachDB
+		26379,        // Redis Sentinel
+		26656, 26657, // CometBFT
+		27015, 27016, // Steam
+		27017, 27018, 27019, // MongoDB
+		28015, 29015, // RethinkDB
+		29092, // Kafka
+		29418, // Gerrit
+		30033, // TeamSpeak
+		30303: // Ethereum
+		return true
+	}
+	return false
 }
 
 func ownsPort(port int, own []api.Port, bound []api.PortBinding) bool {
@@ -96,10 +121,10 @@ func ownsPort(port int, own []api.Port, bound []api.PortBinding) bool {
 }
 
 // freeDynamicPorts counts the node's free dynamic ports, up to limit.
-func (v *view) freeDynamicPorts(node int, own []api.Port, limit int) int {
+func (v *view) freeDynamicPorts(node, limit int) int {
 	n := 0
 	for port := api.MinDynamicPort; port <= api.MaxDynamicPort && n < limit; port++ {
-		if v.portFree(node, port) && !ownsPort(port, own, nil) {
+		if v.portFree(node, port) {
 			n++
 		}
 	}

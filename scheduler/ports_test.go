@@ -1,6 +1,8 @@
 package scheduler_test
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -113,5 +115,36 @@ func TestDynamicPortsAreShared(t *testing.T) {
 	got := [...]int{place(w, "blog:a"), place(w, "blog:b"), place(w, "shop:a"), place(portWorld(250, 60, all), "alone")}
 	if want := [...]int{9600, 0, 1920, 12000}; got != want {
 		t.Errorf("the jobs got %v ports, want %v", got, want)
+	}
+}
+
+func TestWellKnownPortsAreAssignedLast(t *testing.T) {
+	const mongoDB = 27017
+	j := scheduleWeb(portWorld(83, 60, api.MaxDynamicPort-27000))
+	if len(j.Placements) != 83 {
+		t.Fatalf("placed %d instances", len(j.Placements))
+	}
+	for _, p := range j.Placements {
+		if slices.ContainsFunc(p.Ports, func(b api.PortBinding) bool { return b.Host == mongoDB }) {
+			t.Errorf("web[%d] has port %d", p.Slot, mongoDB)
+		}
+	}
+}
+
+func TestStaticPortsCannotUseUpTheDynamicRange(t *testing.T) {
+	w, placed := portWorld(1, 0, api.MaxDynamicPort-api.MinDynamicPort+1), 0
+	for first := api.MinDynamicPort; first < api.MaxDynamicPort; first += 60 {
+		task := api.DefaultTask("web")
+		for port := first; port < first+60; port++ {
+			task.Ports = append(task.Ports, api.Port{Label: fmt.Sprint("p", port), Static: port})
+		}
+		name := fmt.Sprint("blog:web", first)
+		w.PutJob(&api.Job{Name: name, Type: api.JobService, Version: 1, Tasks: []*api.Task{task}})
+		p := scheduler.Schedule(w, []*api.Evaluation{{ID: 1, Job: name}}, scheduler.Options{})
+		w.Apply(p)
+		placed += 60 * len(p.Jobs[0].Placements)
+	}
+	if placed != 9600 {
+		t.Errorf("the namespace got %d ports, want 9600", placed)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+	"slices"
 
 	"cube/api"
 )
@@ -35,7 +36,8 @@ type ratings struct {
 func (c *reconciler) rank(r *request) *ranking {
 	k := newRanking(r, c.algorithm(r), c.rows)
 	algorithm := cmp.Or(c.job.Scheduler, c.options.Algorithm, api.AlgorithmBinpack)
-	if len(r.task.Spreads) > 0 || len(r.task.Ports) > r.dynamic || algorithm == api.AlgorithmRoundRobin || r.narrowed {
+	static := slices.ContainsFunc(r.task.Ports, func(p api.Port) bool { return p.Static != 0 })
+	if len(r.task.Spreads) > 0 || static || algorithm == api.AlgorithmRoundRobin || r.narrowed {
 		// Cached ratings don't apply here, because node scores depend on other nodes, static ports or the job.
 		return k
 	}

@@ -74,7 +74,7 @@ func (r *request) failedFilters(node int) iter.Seq[refusal] {
 			ask.Disk > free.Disk && !yield(amountRefusal(rank+2, api.FilterDisk, ask.Disk, free.Disk)) {
 			return
 		}
-		ports := r.view.freeDynamicPorts(node, r.task.Ports, min(r.dynamic, r.portShare(node)))
+		ports := r.view.freeDynamicPorts(node, min(r.dynamic, r.portShare(node)))
 		if ports < r.dynamic {
 			yield(amountRefusal(rank+3, api.FilterDynamicPorts, int64(r.dynamic), int64(ports)))
 		}

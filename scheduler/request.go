@@ -70,9 +70,10 @@ func newRequest(v *view, job *api.Job, t *api.Task) *request {
 		r.requireDistinctHosts()
 	}
 	for _, p := range t.Ports {
-		if p.Static == 0 {
+		if inDynamicRange(p) {
 			r.dynamic++
-		} else {
+		}
+		if p.Static != 0 {
 			r.requirePort(p.Static)
 		}
 	}

@@ -130,9 +130,7 @@ func (s *service) addPorts(p port, target *tree, published, host string) {
 	for i := range last - first + 1 {
 		p.to = first + i
 		p.static, p.published = "", 0
-		if isDynamic(from + i) {
-			s.compose.warn(target.line, what, dynamicPort(from+i), fixedPort)
-		} else if from > 0 {
+		if from > 0 {
 			p.published = from + i
 			p.static = strconv.Itoa(p.published)
 		}

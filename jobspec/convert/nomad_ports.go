@@ -2,7 +2,6 @@ package convert
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,10 +31,6 @@ func (r *reader) readNetwork() []nomadPort {
 		p := r.open(b, r.path+".port."+short(b.Labels[0]))
 		out := &node{key: "port", label: portName(b.Labels[0]), origin: p.line, isBlock: true, what: p.path}
 		p.copy(out, "static to -ignore_collision")
-		if static, err := strconv.Atoi(out.text("static")); err == nil && isDynamic(static) {
-			out.remove(map[*node]bool{out.find("static"): true})
-			p.warn(p.line, p.path+".static", dynamicPort(static), fixedPort)
-		}
 		if strings.HasPrefix(out.text("to"), "-") {
 			// In Nomad, "to = -1" makes the container port match the host port. Cube does that by default.
 			out.remove(map[*node]bool{out.find("to"): true})
@@ -46,18 +41,7 @@ func (r *reader) readNetwork() []nomadPort {
 	return ports
 }
 
-const (
-	bridgeOnly = "containers always use Docker's bridge network with published ports"
-	fixedPort  = "choose another port if you need a static one"
-)
-
-// isDynamic reports whether a port is in Cube's dynamic port range.
-func isDynamic(port int) bool { return port >= api.MinDynamicPort && port <= api.MaxDynamicPort }
-
-func dynamicPort(port int) string {
-	return fmt.Sprintf("port %d is in the dynamic range (%d to %d), so a dynamic port is used instead",
-		port, api.MinDynamicPort, api.MaxDynamicPort)
-}
+const bridgeOnly = "containers always use Docker's bridge network with published ports"
 
 // listeners guesses which task owns each port that is not listed in a driver config (only the Docker driver lists
 // ports). It prefers a task with a service on the port and falls back to the group's main task.

@@ -28,7 +28,8 @@ job "shop" {
     }
 
     port "port-25000" {
-      to = 25000
+      static = 25000
+      to     = 25000
     }
 
     port "port-53-udp" {

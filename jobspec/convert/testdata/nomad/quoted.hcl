@@ -16,7 +16,9 @@ job "ferry" {
       static = 9901
     }
 
-    port "high" {}
+    port "high" {
+      static = 25000
+    }
 
     port "1" {
       to = 1883

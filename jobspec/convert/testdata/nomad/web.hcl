@@ -46,7 +46,9 @@ job "shop-web" {
 
     port "admin_ui" {}
 
-    port "high" {}
+    port "high" {
+      static = 25000
+    }
 
     route "web.example.com" {
       port = "http"
