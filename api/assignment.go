@@ -24,6 +24,7 @@ type Assignment struct {
 	Seq      uint64
 	// HadVolumes lists the task's volumes that the node has reported before. It must not create them again.
 	HadVolumes []string
+	Address    string // the address of the slot; empty if it has none
 }
 
 // PreviousAllocation describes an earlier allocation in the same slot.

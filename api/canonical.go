@@ -30,6 +30,7 @@ func (j *Job) Canonicalize() {
 	for _, t := range j.Tasks {
 		if t != nil {
 			t.canonicalize()
+			j.canonicalizeStableAddress(t)
 			if t.Reschedule == DefaultReschedule(j.Type) {
 				t.Reschedule = Reschedule{}
 			}

@@ -68,6 +68,9 @@ func (j *Job) Variables(t *Task) []string {
 		label := VariableName(p.Label)
 		names = append(names, "CUBE_IP_"+label, "CUBE_ADDR_"+label, "CUBE_HOST_PORT_"+label, "CUBE_PORT_"+label)
 	}
+	if t.StableAddress {
+		names = append(names, AddressVariable)
+	}
 	for _, d := range t.Devices {
 		device := "CUBE_DEVICE_" + strings.ToUpper(VariableName(d.Type))
 		names = append(names, device, device+"_SHARE")
@@ -133,6 +136,9 @@ func (j *Job) checkVariables(t *Task) error {
 		}
 		if sensitive {
 			return errorAt(key, "%s: the sensitive value refers to an unknown ${CUBE_...} variable", key)
+		}
+		if obstacle := j.addressObstacle(t); unknown[0] == AddressVariable && obstacle != "" {
+			return errorAt(key, "%s: ${%s} %s", key, AddressVariable, obstacle)
 		}
 		return errorAt(key, "%s: unknown variable ${%s}: %s", key, unknown[0], suggestVariables(unknown[0], known))
 	}

@@ -126,6 +126,7 @@ func (t *Task) oneOffTask() *Task {
 	c.Restart.Attempts = 0
 	c.Restart.Mode = RestartFail
 	c.Drain = new(time.Duration)
+	c.StableAddress = t.StableAddress
 	// The environment may refer to the ports. Their static numbers are taken by the task's instances.
 	for _, p := range t.Ports {
 		c.Ports = append(c.Ports, Port{Label: p.Label, To: cmp.Or(p.To, p.Static), Protocol: p.Protocol})

@@ -2,6 +2,7 @@ package api
 
 import (
 	"net/netip"
+	"strconv"
 	"strings"
 )
 
@@ -33,6 +34,7 @@ func ServiceNamespace(name string) string {
 // from the allocations and never store them.
 type Service struct {
 	// Name is relative to Zone and in lower case. It names a job ("web"), a task ("db.web") or a slot ("0.db.web").
+	// If the node has asked for an address, it is that address.
 	Name string
 	// Version changes whenever any other field changes. It is never 0, and versions are not ordered.
 	Version uint64
@@ -40,8 +42,21 @@ type Service struct {
 
 	Job       string        `json:",omitempty"`
 	Task      string        `json:",omitempty"`
+	Slot      *int          `json:",omitempty"` // nil unless the name refers to one slot
+	Address   netip.Addr    `json:",omitzero"`  // the same on every node; a slot may have none
 	Ports     []ServicePort `json:",omitempty"`
 	Endpoints []Endpoint    `json:",omitempty"` // only a subset if the service is large
+}
+
+// FullName returns the name of the task or slot that s.Name refers to, or s.Name if it refers to nothing.
+func (s *Service) FullName() string {
+	switch {
+	case s.Job == "":
+		return s.Name
+	case s.Slot != nil:
+		return strconv.Itoa(*s.Slot) + "." + ServiceName(s.Job, s.Task)
+	}
+	return ServiceName(s.Job, s.Task)
 }
 
 // ServicePort is a port on which other tasks reach a service.
@@ -62,6 +77,7 @@ type Endpoint struct {
 	State    EndpointState
 	Distance Distance
 	Canary   bool `json:",omitempty"` // not yet promoted
+	Unnamed  bool `json:",omitempty"` // the slot has no address, so its name doesn't resolve
 }
 
 // EndpointState determines when an endpoint receives traffic. The states are listed in order of preference. An endpoint

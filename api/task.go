@@ -46,6 +46,9 @@ type Task struct {
 	// Drain limits how long a stopping instance waits for its connections to close. If it is nil, DefaultDrain applies.
 	Drain *time.Duration `json:",omitempty"`
 
+	// StableAddress guarantees every slot an address. Without it, only the first slots get one.
+	StableAddress bool `json:",omitempty"`
+
 	Scale *Scale `json:",omitempty"` // optional autoscaling policy, which then controls Count
 
 	Migrate    Migrate    `json:",omitzero"` // omitted if it is the default

@@ -18,7 +18,7 @@ func (j *Job) Validate() error {
 		return err
 	}
 	for _, t := range j.Tasks {
-		if err := j.validateVariables(t); err != nil {
+		if err := cmp.Or(j.validateStableAddress(t), j.validateVariables(t)); err != nil {
 			return Errorf(CodeInvalid, "job %q: %w", j.Name, in(fmt.Sprintf("task %q", t.Name), err))
 		}
 	}

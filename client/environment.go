@@ -51,6 +51,9 @@ func environment(a *instance.Allocation, t *api.Task, n *api.Node, id string) ma
 		env["CUBE_HOST_PORT_"+label] = strconv.Itoa(b.Host)
 		env["CUBE_PORT_"+label] = strconv.Itoa(containerPort(b, t.Driver))
 	}
+	if a.Address != "" {
+		env[api.AddressVariable] = a.Address
+	}
 	devices := map[string]string{} // comma-separated IDs
 	for _, d := range a.Devices {
 		name := "CUBE_DEVICE_" + strings.ToUpper(api.VariableName(d.Type))

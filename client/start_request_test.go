@@ -28,7 +28,10 @@ func specWorld(change func(*api.Task)) (*instance.Allocation, *api.Task, *api.No
 
 func TestEnvironment(t *testing.T) {
 	a, task, n := specWorld(func(*api.Task) {})
+	a.Address = "198.19.0.7"
+	task.StableAddress = true
 	want := map[string]string{
+		"CUBE_IP":       "198.19.0.7",
 		"CUBE_ALLOC_ID": "id7", "CUBE_ALLOC_NAME": "shop/web[3]", "CUBE_ALLOC_INDEX": "3", "CUBE_JOB_NAME": "shop",
 		"CUBE_NAMESPACE": "default",
 		"CUBE_TASK_NAME": "web",

@@ -91,6 +91,7 @@ func (t *tables) currentJob(name string) *api.Job { return t.jobs.get(name).curr
 
 func (s *state) putJob(j *job) {
 	s.stored.add(api.NamespaceOf(j.name), j.bytes()-s.jobs.get(j.name).bytes())
+	s.updateAddresses(j.name, s.currentJob(j.name), j.current())
 	s.jobs.rows.Set(j)
 	s.touch(WatchKey{Table: TableJobs, Key: j.name})
 	s.updateSystemJobs(j)

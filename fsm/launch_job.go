@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"cube/api"
 	"cube/fsm/launch"
 )
@@ -20,6 +22,7 @@ func (b *LaunchJob) apply(s *state, who string) Result {
 	}
 	jobs := launch.Jobs{Exists: s.isJob, Finished: s.finished, Job: s.currentJob, NoRoom: s.checkStoredRun(parent)}
 	if b.Dispatch != nil {
+		jobs.NoRoom = cmp.Or(jobs.NoRoom, s.checkAddresses(parent))
 		return s.dispatchJob(b, parent, jobs, who)
 	}
 	if err := b.CheckDue(parent, s.time()); err != nil {

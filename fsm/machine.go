@@ -130,6 +130,7 @@ type state struct {
 	changes    []WatchKey            // rows that the current entry has changed
 	systemJobs rowtree.Dense[string] // system jobs to evaluate when a node becomes available
 	events     []api.Event           // events emitted by the current entry
+	addressed  []string              // jobs that the current entry has changed; see assignOptionalAddresses
 	by         string                // user who issued the current command; "" if a server issued it
 
 	// These hints speed up nearby writes to the allocation indexes. They don't affect the results.
@@ -161,6 +162,7 @@ func (s *state) apply(index uint64, c *Command) Result {
 		return *replay
 	}
 	result := s.dispatch(c)
+	s.assignOptionalAddresses()
 	if result.Err == nil {
 		s.remember(c, hash, result)
 	}

@@ -29,7 +29,12 @@ func (b *SetNetwork) apply(s *state, _ string) Result {
 				"node %s has the address %s. Choose a range that your machines don't use", row.node.Name, own))
 		}
 	}
+	if err := s.checkAddressesFit(network); err != nil {
+		return refused(s.index, err)
+	}
+	old := s.network
 	s.network = network
+	s.moveAddresses(old)
 	for row := range s.nodes.rows.Scan {
 		s.touch(WatchKey{Table: TableNodes, Key: row.id})
 	}

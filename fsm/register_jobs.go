@@ -58,7 +58,7 @@ func (b *RegisterJobs) apply(s *state, who string) Result {
 			return refused(s.index, err)
 		}
 	}
-	if err := s.CheckStoredJobs(pinned...); err != nil {
+	if err := cmp.Or(s.CheckStoredJobs(pinned...), s.CheckAddresses(pinned...)); err != nil {
 		return refused(s.index, err)
 	}
 	r := s.done()

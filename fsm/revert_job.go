@@ -43,7 +43,8 @@ func (b *RevertJob) apply(s *state, who string) Result {
 	if _, err := s.PinSecrets(&spec); err != nil {
 		return refused(s.index, err)
 	}
-	if err := cmp.Or(s.CheckRoutes(&spec), s.checkStoredCopy(row.name, row.versions[pos].bytes)); err != nil {
+	err = cmp.Or(s.CheckRoutes(&spec), s.checkStoredCopy(row.name, row.versions[pos].bytes), s.CheckAddresses(&spec))
+	if err != nil {
 		return refused(s.index, err)
 	}
 	tag := ""

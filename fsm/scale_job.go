@@ -45,6 +45,9 @@ func (b *ScaleJob) apply(s *state, who string) Result {
 		what = api.NewReason(api.ReasonScaled, task.Name, before.Count, b.Count, b.Why)
 	}
 	scaled.Tasks[pos], scaled.ModifyIndex = &task, s.index
+	if err := s.checkAddresses(&scaled); err != nil {
+		return refused(s.index, err)
+	}
 	scaled.Scaled = &api.Scaling{At: time.Unix(0, s.now).UTC(), By: userOf(who), What: what}
 	next := s.replaceVersion(row, 0, &scaled)
 	s.recount(next)

@@ -23,6 +23,7 @@ type tables struct {
 	names      []string           // names is indexed by handle. Handle 0 is unused.
 
 	network     api.Network
+	addresses   addressTables
 	jobs        jobTables
 	nodes       nodeTables
 	allocations allocationTables
@@ -232,6 +233,13 @@ var schema = []tableSchema{
 		section: 26,
 		persist: (*tables).persistNetwork,
 		restore: (*loader).restoreNetwork,
+	},
+	{
+		create:  func(t *tables) { t.addresses = newAddressTables() },
+		isolate: func(c, t *tables) { c.addresses = t.addresses.copy() },
+		section: 27,
+		persist: (*tables).persistAddresses,
+		restore: (*loader).restoreAddress,
 	},
 }
 

@@ -164,6 +164,9 @@ func otherTablesStory(t failer) *cluster {
 		ImageManifest: api.ImageManifest{Config: api.Blob{Digest: "sha256:" + strings.Repeat("a", 64), Size: 1}}}})
 	c.commit(&Command{Body: &RecordAccess{}, Audit: &api.AuditEntry{Who: "ada"}})
 
+	c.register(withPort("cache", 2))
+	c.ok(&ScaleJob{Name: "cache", Count: 1})
+
 	c.volumeNodes("n1", "n2")
 	c.register(withVolume("db", 1, "data", api.AccessSingleWriter))
 	c.run("db", 1, "n1")

@@ -31,6 +31,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	b.text("kill_signal", &t.KillSignal)
 	b.stringMap("meta", &t.Meta, 0)
 	p.readPorts(b, t)
+	b.boolean("stable_address", &t.StableAddress)
 	readRoutes(b, t)
 	readExposes(b, t)
 	t.Resources = api.DefaultResources()

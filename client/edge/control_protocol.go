@@ -70,6 +70,7 @@ type status struct {
 	Sequence     uint64 // used to order statuses that arrive on different connections
 	Settings     Settings
 	Build        string
+	Stopping     bool `json:",omitempty"` // the process asks to be replaced
 	Subscription rpc.Subscription
 	DNS          netip.Addr        // invalid if service names are not available
 	NamesError   string            `json:",omitempty"`

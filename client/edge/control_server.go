@@ -56,6 +56,9 @@ func (p *process) answer(conn *net.UnixConn) error {
 func (p *process) streamStatus(out *json.Encoder) error {
 	heartbeat := time.NewTicker(heartbeatInterval)
 	defer heartbeat.Stop()
+	p.watchers.Add(1)
+	defer p.watchers.Add(-1)
+	stopped := p.stopped.Done()
 	message, requested, portsChanged := p.status()
 	for {
 		if err := out.Encode(message); err != nil {
@@ -66,6 +69,8 @@ func (p *process) streamStatus(out *json.Encoder) error {
 			p.table.Ingress() // If the table is deadlocked, this blocks and the heartbeats stop.
 			message = nil
 			continue
+		case <-stopped:
+			stopped = nil
 		case <-requested:
 		case <-portsChanged:
 		}
@@ -79,6 +84,7 @@ func (p *process) status() (_ *status, requested, portsChanged <-chan struct{}) 
 	defer p.mu.Unlock()
 	p.fixed.Sequence++
 	s := p.fixed
+	s.Stopping = p.wantsSuccessor()
 	subscription, requested := p.table.Subscription()
 	s.Subscription = *subscription
 	s.PortErrors, portsChanged = p.streams.PortErrors()

@@ -49,6 +49,8 @@ type process struct {
 
 	ownSocket         os.FileInfo
 	socketFileChanged signal.Broadcast
+	watchers          atomic.Int32    // agents that receive the status
+	stopped           context.Context // see stopContext
 
 	mu    sync.Mutex // guards fixed.Sequence
 	fixed status     // the parts of the status that are determined at startup
@@ -78,6 +80,7 @@ func Serve() int {
 	}
 	stopped, stop := stopContext(in.Settings.Dev)
 	defer stop()
+	p.stopped = stopped
 	accepting, stopAccepting := context.WithCancel(context.Background())
 	defer stopAccepting()
 	if err := p.start(accepting, &in); err != nil {
@@ -146,13 +149,9 @@ func (p *process) serveNames(ctx context.Context, prefix netip.Prefix) (err erro
 	if !prefix.IsValid() {
 		return nil
 	}
-	memory, err := p.sockets.addressMemory()
-	if err != nil {
-		return err
-	}
 	block := vip.NewBlock(prefix, ".")
 	p.names, err = listenNames(namesConfig{Block: block, Table: p.table, Streams: p.streams, Sockets: p.sockets,
-		Memory: memory, Logger: p.log, Bridge: func() string { return *p.bridge.Load() }})
+		Logger: p.log, Bridge: func() string { return *p.bridge.Load() }})
 	if err != nil {
 		return err
 	}

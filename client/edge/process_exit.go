@@ -71,9 +71,21 @@ func (p *process) waitWhile(ctx context.Context, owner socketOwner) socketOwner 
 	}
 }
 
+// wantsSuccessor reports whether the process was told to stop while an agent is running. The agent would restart it
+// anyway, and a handover loses no queries.
+func (p *process) wantsSuccessor() bool {
+	return p.stopped.Err() != nil && !p.fixed.Settings.Dev && p.watchers.Load() > 0
+}
+
 // runUntilExit waits until the process is replaced or stopped, and then lets its connections finish.
 func (p *process) runUntilExit(stopped context.Context, stopAccepting func()) {
-	replaced := p.waitWhile(stopped, thisProcess) == otherProcess
+	owner := p.waitWhile(stopped, thisProcess)
+	if owner == thisProcess && p.wantsSuccessor() {
+		patience, cancel := context.WithTimeout(context.Background(), stopTimeout)
+		owner = p.waitWhile(patience, thisProcess)
+		cancel()
+	}
+	replaced := owner == otherProcess
 	p.log.Info("no longer accepting connections", "pid", os.Getpid(), "replaced", replaced)
 	stopAccepting()
 	p.sockets.closeUnused()
@@ -92,9 +104,6 @@ func (p *process) runUntilExit(stopped context.Context, stopAccepting func()) {
 		draining.Go(func() { webErr = p.web.Shutdown(ctx) })
 	}
 	p.serving.Wait()
-	if p.names != nil {
-		p.names.destinations.Addresses.Flush()
-	}
 	// Once the data directory is gone, another client can claim the address block. Don't remove that client's rules.
 	if n := p.names; !replaced && n != nil && n.Block.Installed(n.installed) {
 		if err := n.Block.Uninstall(); err != nil {

@@ -25,7 +25,11 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 	switch {
 	case s.current == nil && !in.Block.IsValid() && !s.cfg.Ingress.Enabled: // there is nothing to serve
 	case s.current == nil:
-		err = s.start(ctx, in, s.listeners)
+		all := maps.Clone(s.listeners)
+		maps.Copy(all, s.held)
+		err = s.start(ctx, in, all)
+	case old.Stopping:
+		err = s.replace(ctx, in)
 	case old.Build != s.build || !reflect.DeepEqual(old.Settings, s.cfg.Settings) ||
 		in.Block.IsValid() && !in.Block.Contains(old.DNS):
 		problem = "the edge process will keep its old version and settings until the agent restarts, because its " +
@@ -33,6 +37,7 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 		in.RequireNames = old.DNS.IsValid()
 		err = s.replace(ctx, in)
 	}
+	s.holdNameSockets()
 	if err == nil {
 		problem = ""
 	} else if problem = fmt.Sprintf("%s: %v. See %s", problem, err, s.LogPath()); problem != oldProblem {
@@ -43,6 +48,23 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 		s.running = s.current != nil
 	})
 	s.resubscribed.Notify()
+}
+
+// holdNameSockets keeps the sockets for DNS and service addresses open in the agent. If the process crashes, queries
+// wait in the kernel for its successor. A lost query would stall its resolver for five seconds.
+func (s *Supervisor) holdNameSockets() {
+	s.held.close()
+	if s.current == nil {
+		return
+	}
+	s.held = socketFiles{}
+	_ = fetchSockets(s.cfg.Dir, s.held) // The next process opens those that are missing.
+	for key, f := range s.held {
+		if !strings.HasPrefix(key, "dns/") && !strings.HasPrefix(key, "names/") {
+			f.Close()
+			delete(s.held, key)
+		}
+	}
 }
 
 // replace starts a process that shares the listening sockets of the current one.

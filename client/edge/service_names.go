@@ -5,7 +5,6 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,7 +27,6 @@ const (
 
 type namesConfig struct {
 	Block   *vip.Block
-	Memory  *os.File // see vip.Block.OpenAddresses
 	Table   *table.Table
 	Streams *stream.Proxy
 	Sockets stream.Sockets
@@ -39,16 +37,20 @@ type namesConfig struct {
 // serviceNames makes services reachable by name. It ties together the DNS server, the proxy and the nftables rules.
 type serviceNames struct {
 	namesConfig
-	// These stay open until the process exits, because accepted connections still need them after the run method
-	// returns.
-	destinations struct {
-		*vip.Addresses
-		*vip.Conntrack
-	}
+	// This stays open until the process exits, because accepted connections still need it after run returns.
+	destinations       destinations
 	dns, proxy, proxy6 socketPair
 	installed          vip.Redirect
 	ipv6               atomic.Bool // the rules for IPv6 are installed
 }
+
+// destinations implements stream.Destinations.
+type destinations struct {
+	*vip.Conntrack
+	table *table.Table
+}
+
+func (d destinations) Name(addr netip.Addr) string { return d.table.Name(vip.IPv4(addr)) }
 
 type socketPair struct {
 	udp   net.PacketConn
@@ -60,11 +62,8 @@ type socketPair struct {
 func listenNames(c namesConfig) (*serviceNames, error) {
 	n := &serviceNames{namesConfig: c}
 	var err error
-	if n.destinations.Addresses, err = c.Block.OpenAddresses(c.Memory); err != nil {
-		return nil, err
-	}
+	n.destinations.table = c.Table
 	if n.destinations.Conntrack, err = vip.OpenConntrack(); err != nil {
-		_ = n.destinations.Addresses.Close()
 		return nil, err
 	}
 	if err := n.reconcile(); err != nil {
@@ -74,7 +73,6 @@ func listenNames(c namesConfig) (*serviceNames, error) {
 				_ = pair.udp.Close()
 			}
 		}
-		_ = n.destinations.Addresses.Close()
 		_ = n.destinations.Conntrack.Close()
 		return nil, err
 	}
@@ -85,7 +83,7 @@ func listenNames(c namesConfig) (*serviceNames, error) {
 func (n *serviceNames) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	server := dns.New(dns.Config{Table: n.Table, Addresses: n.destinations, IPv6: n.ipv6.Load, Logger: n.Logger})
+	server := dns.New(dns.Config{Table: n.Table, IPv6: n.ipv6.Load})
 	wg.Go(func() {
 		if err := server.Serve(ctx, n.dns.udp, n.Streams.Limit(n.dns.tcp)); err != nil {
 			n.Logger.Error("DNS server failed", "error", err)

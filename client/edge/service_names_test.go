@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"net"
 	"net/netip"
@@ -163,6 +164,7 @@ func (c *namesClient) start() {
 func (c *namesClient) run(name string, texts ...string) {
 	s := &api.Service{Name: name, Version: 1, Ports: []api.ServicePort{{Label: "a", At: 80}, {Label: "b", At: 80,
 		UDP: true}}}
+	s.Address = api.AddressAt(api.Network{}.Services(), crc32.ChecksumIEEE([]byte(name))>>16)
 	for _, text := range texts {
 		c.lastPort++
 		c.reply(nil, c.lastPort, text)

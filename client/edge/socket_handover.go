@@ -11,8 +11,6 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
-
-	"cube/client/edge/vip"
 )
 
 // socketKey identifies a listening socket. A new process that requests the same key shares the socket with its
@@ -69,12 +67,6 @@ func (s *sockets) Listen(name, network, address string) (net.Listener, error) {
 func (s *sockets) ListenPacket(name, network, address string) (net.PacketConn, error) {
 	return takeSocket(s, socketKey(name, network, address), net.FilePacketConn,
 		func() (net.PacketConn, error) { return net.ListenPacket(network, address) })
-}
-
-// addressMemory returns the memory for vip.Addresses. It is handed to the next process in the same way as a socket.
-func (s *sockets) addressMemory() (*os.File, error) {
-	inherit := func(f *os.File) (*os.File, error) { return duplicate(f) }
-	return takeSocket(s, "addresses", inherit, vip.NewMemory)
 }
 
 func takeSocket[T any](s *sockets, key string, inherit func(*os.File) (T, error), bind func() (T, error)) (T, error) {

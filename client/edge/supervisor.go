@@ -30,6 +30,7 @@ type Supervisor struct {
 	build     string
 	notes     []string
 	listeners socketFiles // HTTP and HTTPS listening sockets
+	held      socketFiles // see holdNameSockets
 	current   *handle     // nil if no process is running; only used by Open, Run and Close
 
 	removed    context.Context // canceled by NodeRemoved
@@ -135,6 +136,7 @@ func (s *Supervisor) NodeRemoved() { s.change(s.setRemoved) }
 // Close releases the agent's sockets without affecting the process. It can be called more than once.
 func (s *Supervisor) Close() {
 	s.listeners.close()
+	s.held.close()
 	if s.current != nil {
 		s.current.conn.Close()
 	}
@@ -173,6 +175,9 @@ func (s *Supervisor) watch(ctx context.Context) {
 	for ; err == nil; latest, err = h.next() {
 		s.change(func() { s.setStatus(latest) })
 		s.resubscribed.Notify()
+		if latest.Stopping {
+			return
+		}
 	}
 	s.change(func() { s.running = false })
 	if ctx.Err() == nil {

@@ -174,6 +174,10 @@ func (s *Service) buildPollResponse(snapshot *fsm.Snapshot, r *rpc.PollRequest, 
 			Phase: row.Phase,
 			Seq:   row.Seq, SkipDrain: snapshot.SkipsDrain(row),
 		}
+		slot := fsm.ServiceTarget{Job: row.Job, Task: row.Task, Slot: int(row.Slot)}
+		if address := snapshot.ServiceAddress(slot); address.IsValid() {
+			assignment.Address = address.String()
+		}
 		assignPrevious(snapshot, row, &assignment)
 		assignment.HadVolumes = hadVolumes(snapshot, row)
 		resp.Assignments = append(resp.Assignments, assignment)

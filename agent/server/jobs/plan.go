@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -31,7 +32,7 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 			if err := s.asStored(snapshot, jobs); err != nil {
 				return nil, err
 			}
-			if err := snapshot.CheckStoredJobs(jobs...); err != nil {
+			if err := cmp.Or(snapshot.CheckStoredJobs(jobs...), snapshot.CheckAddresses(jobs...)); err != nil {
 				return nil, err
 			}
 			f := whatif.Plan(snapshot, jobs, o)

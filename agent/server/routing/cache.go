@@ -103,6 +103,9 @@ func (c *Cache) sync() {
 			if j := c.jobs[k.Key]; j != nil {
 				c.refresh(j, k.Table)
 			}
+			if k.Table == fsm.TableJobs {
+				c.wakeAddresses(k.Key)
+			}
 		}
 	}
 }

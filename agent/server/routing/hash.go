@@ -31,14 +31,14 @@ func bit(b bool) uint64 {
 
 // versionOf returns the value of api.Service.Version.
 func versionOf(s *api.Service) uint64 {
-	h := mixString(0, s.Task)
+	h := mixString(mixString(mixString(0, s.Task), s.FullName()), string(s.Address.AsSlice()))
 	for _, p := range s.Ports {
 		h = mix(mixString(h, p.Label), uint64(p.At)<<2|bit(p.UDP)<<1|bit(p.CloseUnhealthy))
 	}
 	for i := range s.Endpoints {
 		e := &s.Endpoints[i]
 		address := e.Address.As16()
-		h = mix(h, uint64(e.ID))
+		h = mix(mix(h, uint64(e.ID)), bit(e.Unnamed))
 		h = mix(mix(h, binary.BigEndian.Uint64(address[:])), binary.BigEndian.Uint64(address[8:]))
 		h = mix(h, uint64(e.Slot)<<32|uint64(e.State)<<16|uint64(e.Distance)<<8|bit(e.Canary)<<1|bit(e.Alias.IsValid()))
 		for _, port := range e.Ports {

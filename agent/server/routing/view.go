@@ -2,6 +2,7 @@ package routing
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 // when they change.
 type view struct {
 	name     string
+	address  netip.Addr // valid if the name is an address
 	follower *follower
 	job      *job
 	version  uint64 // version that the node has or is about to receive
@@ -25,13 +27,9 @@ type view struct {
 
 func (c *Cache) addView(f *follower, name string) *view {
 	target, _ := fsm.ParseServiceName(name) // Malformed names share the job "", which never exists.
-	j := c.jobs[target.Job]
-	if j == nil {
-		j = &job{name: target.Job, views: map[*view]struct{}{}}
-		c.jobs[j.name] = j
-	}
-	v := &view{name: name, follower: f, job: j}
-	j.views[v] = struct{}{}
+	v := &view{name: name, follower: f}
+	v.address, _ = netip.ParseAddr(name)
+	c.joinJob(v, target.Job)
 	f.views[name] = v
 	v.invalidate()
 	return v
@@ -42,6 +40,18 @@ func (c *Cache) addView(f *follower, name string) *view {
 func (c *Cache) dropView(v *view) {
 	v.detach()
 	delete(v.follower.views, v.name)
+	c.leaveJob(v)
+}
+
+func (c *Cache) joinJob(v *view, name string) {
+	if c.jobs[name] == nil {
+		c.jobs[name] = &job{name: name, views: map[*view]struct{}{}}
+	}
+	v.job = c.jobs[name]
+	v.job.views[v] = struct{}{}
+}
+
+func (c *Cache) leaveJob(v *view) {
 	delete(v.job.views, v)
 	if len(v.job.views) == 0 && v.job.services == nil {
 		delete(c.jobs, v.job.name)
@@ -65,11 +75,34 @@ func (v *view) invalidate() {
 	}
 }
 
+// resolve returns a view's target. It moves the view of an address to the job that has the address. Until there is one,
+// the view belongs to an entry that is named after the address, where wakeAddresses finds it.
+func (c *Cache) resolve(v *view) (fsm.ServiceTarget, bool) {
+	if !v.address.IsValid() {
+		return c.snapshot.ResolveService(v.name)
+	}
+	target, ok := c.snapshot.ResolveAddress(v.address)
+	if owner := cmp.Or(target.Job, v.name); owner != v.job.name {
+		c.leaveJob(v)
+		c.joinJob(v, owner)
+	}
+	return target, ok
+}
+
+// wakeAddresses invalidates the views of the addresses that a job has just been given.
+func (c *Cache) wakeAddresses(job string) {
+	for _, address := range c.snapshot.JobAddresses(job) {
+		if waiting := c.jobs[address.String()]; waiting != nil {
+			waiting.invalidate()
+		}
+	}
+}
+
 // render recomputes an invalidated view. It returns the content, without a version, and the estimated cost.
 func (c *Cache) render(v *view) (*api.Service, time.Duration) {
 	v.invalid = false
 	cost := costPerView
-	target, ok := c.snapshot.ResolveService(v.name)
+	target, ok := c.resolve(v)
 	if !ok {
 		return &api.Service{Name: v.name, Missing: true}, cost
 	}
@@ -87,6 +120,14 @@ func (c *Cache) render(v *view) (*api.Service, time.Duration) {
 		s.layout = newPortLayout(c.snapshot, s)
 	}
 	out := &api.Service{Name: v.name, Job: target.Job, Task: target.Task, Ports: s.layout.ports}
+	out.Address = c.snapshot.ServiceAddress(target)
+	named := c.snapshot.AddressedSlots(target.Job, target.Task)
+	if target.Slot != fsm.AllSlots {
+		out.Slot = new(target.Slot)
+	}
+	if target.Slot >= named {
+		out.Address = netip.Addr{}
+	}
 	out.Endpoints = make([]api.Endpoint, 0, min(len(s.endpoints), subsetSize))
 	for i := range s.endpoints {
 		if e := &s.endpoints[i]; v.subset.contains(&e.instance) {
@@ -96,7 +137,8 @@ func (c *Cache) render(v *view) (*api.Service, time.Duration) {
 			}
 			out.Endpoints = append(out.Endpoints, api.Endpoint{ID: e.id, Slot: e.slot, Address: e.address,
 				Alias: e.alias, Ports: s.layout.hostPorts(e), State: state,
-				Distance: v.follower.distance(e.location), Canary: e.version == s.canary})
+				Distance: v.follower.distance(e.location), Canary: e.version == s.canary,
+				Unnamed: int(e.slot) >= named})
 		}
 	}
 	slices.SortFunc(out.Endpoints, func(a, b api.Endpoint) int { return cmp.Compare(a.ID, b.ID) })

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/fsm"
 )
 
 func TestNames(t *testing.T) {
@@ -92,6 +93,30 @@ func TestPortsDuringDeployment(t *testing.T) {
 		}
 		if s.reportPhase(api.PhaseFailed, api.HealthUnknown, old...); len(node.service().Ports) != len(c.next) {
 			t.Errorf("%s: the ports after the deployment are %v", name, node.latest.Ports)
+		}
+	}
+}
+
+func TestFollowAnAddress(t *testing.T) {
+	// Addresses are derived from names, so another server can tell which one the slot will get.
+	other := newServer(t, 1)
+	other.submit("web", task("web", 2, port("http", 80)))
+	address := other.follow(0, "1.web").service().Address
+
+	s := newServer(t, 2)
+	c := s.follow(1, address.String())
+	if !c.service().Missing {
+		t.Fatalf("%s leads to %+v before the job exists", address, c.latest)
+	}
+	s.submit("web", task("web", 2, port("http", 80)))
+	s.start(0, 2, 2)
+	if got := c.service(); got.FullName() != "1.web.web" || got.Address != address || len(got.Endpoints) != 1 {
+		t.Fatalf("%s leads to %+v", address, got)
+	}
+	for _, count := range []int{1, 2} {
+		s.apply(&fsm.ScaleJob{Name: "web", Count: count})
+		if got := c.service(); got.Missing != (count == 1) {
+			t.Errorf("with %d instances, %s leads to %+v", count, address, got)
 		}
 	}
 }

@@ -15,6 +15,10 @@ import (
 // retryInterval is how long to wait for a name server before also querying the next one.
 const retryInterval = time.Second
 
+// singleWordTimeout leaves time for one retry. A single word is either on the LAN or a service that doesn't exist yet,
+// and the latter should fail quickly even on a node without working name servers.
+const singleWordTimeout = retryInterval * 5 / 4
+
 // question holds the parts of a query that are sent upstream. The client's EDNS options are left out, so that one
 // container can't influence the answers that other containers get from the cache.
 type question struct {
@@ -36,7 +40,7 @@ func (s *Server) forward(client netip.Addr, query, reply *dns.Msg) int {
 			return dns.RcodeServerFailure
 		}
 		defer done()
-		if answer = f.resolve(q); answer == nil {
+		if answer = f.responsibleFor(q.name).resolve(q); answer == nil {
 			return dns.RcodeServerFailure
 		}
 		f.cache.put(q, answer)
@@ -48,9 +52,10 @@ func (s *Server) forward(client netip.Addr, query, reply *dns.Msg) int {
 
 // forwarder resolves external names.
 type forwarder struct {
-	servers  []string
-	cache    *cache
-	fallback atomic.Pointer[fallback]
+	servers    []string
+	lanServers []string // see resolverSettings
+	cache      *cache
+	fallback   atomic.Pointer[fallback]
 }
 
 // fallback is the server to query first while the servers listed before it are down. The fallback expires because the
@@ -66,7 +71,15 @@ func newForwarder(servers []string) *forwarder {
 	return &forwarder{servers: servers, cache: newCache()}
 }
 
-// resolve returns the first usable answer, or nil if none arrives within queryTimeout.
+// responsibleFor returns the forwarder that can resolve a name.
+func (f *forwarder) responsibleFor(name string) *forwarder {
+	if len(f.lanServers) > 0 && (dns.CountLabel(name) == 1 || strings.HasSuffix(name, ".local.")) {
+		return &forwarder{servers: f.lanServers}
+	}
+	return f
+}
+
+// resolve returns the first usable answer, or nil if none arrives in time.
 func (f *forwarder) resolve(q question) *dns.Msg {
 	type result struct {
 		server int
@@ -74,7 +87,11 @@ func (f *forwarder) resolve(q question) *dns.Msg {
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
+	timeout := queryTimeout
+	if dns.CountLabel(q.name) == 1 {
+		timeout = singleWordTimeout
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	first := 0
 	if fallback := f.fallback.Load(); fallback != nil && time.Now().Before(fallback.until) {

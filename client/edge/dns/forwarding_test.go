@@ -1,6 +1,10 @@
 package dns
 
 import (
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,5 +42,29 @@ func TestCacheExpiry(t *testing.T) {
 				t.Errorf("%s is still cached after %d s", r, c.seconds)
 			}
 		})
+	}
+}
+
+func TestNameServersOfAPlainContainerAreUsed(t *testing.T) {
+	write := func(content string) string {
+		path := filepath.Join(t.TempDir(), "file")
+		check(t, os.WriteFile(path, []byte(content), 0o600))
+		return path
+	}
+	files := resolverFiles{node: write("nameserver 127.0.0.53"), resolved: write("nameserver 10.0.0.1")}
+	asks := func(name, want string) {
+		t.Helper()
+		f := newUpstreams(files, netip.Prefix{}.Contains).forwarder.Load()
+		if got := f.responsibleFor(name).servers[0]; got != want {
+			t.Errorf("%s is sent to %s, want %s", name, got, want)
+		}
+	}
+	asks("example.com.", "127.0.0.53:53")
+	asks("nas.", "10.0.0.1:53")
+	asks("db.corp.local.", "10.0.0.1:53")
+	files.docker = write(`{"dns": ["10.0.0.2"], "dns-search": ["corp"]}`)
+	asks("example.com.", "10.0.0.2:53")
+	if got := files.read().Search; !slices.Equal(got, []string{"corp"}) {
+		t.Errorf("the search domains are %q", got)
 	}
 }

@@ -3,49 +3,40 @@
 package dns
 
 import (
-	"cmp"
 	"context"
 	"net"
 	"net/netip"
 	"strings"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/miekg/dns"
 	"golang.org/x/sync/errgroup"
 
+	"cube/api"
 	"cube/client/edge/table"
+	"cube/client/edge/vip"
 )
 
 // maxUDPSize is small enough to avoid fragmentation on almost all networks (DNS Flag Day 2020).
 const maxUDPSize = 1232
 
-// Addresses maps names to service addresses and back. See vip.Addresses.
-type Addresses interface {
-	Address(name string) (netip.Addr, error)
-	Name(netip.Addr) string
-	Contains(netip.Addr) bool
-}
-
 // Config configures a Server.
 type Config struct {
 	Table      *table.Table
-	Addresses  Addresses
+	Network    api.Network
 	IPv6       func() bool // reports whether services are reachable over IPv6
-	ResolvConf string      // defaults to /etc/resolv.conf
-	Logger     hclog.Logger
+	ResolvConf string      // replaces the node's own resolver settings
 }
 
 // Server answers DNS queries. It performs no access control.
 type Server struct {
 	config    Config
-	limits    *limits
+	limits    limits
 	upstreams *upstreams
 }
 
 // New returns a server with an empty cache.
 func New(c Config) *Server {
-	return &Server{config: c, limits: newLimits(),
-		upstreams: newUpstreams(cmp.Or(c.ResolvConf, resolvConf), c.Addresses.Contains)}
+	return &Server{config: c, upstreams: newUpstreams(resolverFilesAt(c.ResolvConf), c.Network.Prefix().Contains)}
 }
 
 // Serve answers queries until ctx is done or a socket fails. It then finishes the queries that it has already read, and
@@ -99,12 +90,15 @@ func (s *Server) answer(client netip.Addr, query, reply *dns.Msg) int {
 	case name == zone || strings.HasSuffix(name, "."+zone):
 		return authoritative(reply, zone, s.answerInZone(client, name, reply))
 	case dns.CountLabel(name) == 1 && (q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA):
-		// Resolvers try the bare name after exhausting the search list. Answering it would direct clients from every
-		// namespace to services in the default namespace.
+		// Resolvers try the bare name after the search list, so it is no service. It may be a machine on the LAN. Many
+		// name servers refuse single words, which must not make a misspelled service look like a temporary failure.
+		if s.forward(client, query, reply) == dns.RcodeSuccess {
+			return dns.RcodeSuccess
+		}
 		return dns.RcodeNameError
 	}
-	if addr := parseReverseName(name); s.config.Addresses.Contains(addr) {
-		return authoritative(reply, name, s.answerReverse(addr, reply))
+	if addr := vip.IPv4(parseReverseName(name)); s.config.Network.Prefix().Contains(addr) {
+		return authoritative(reply, name, s.answerReverse(client, addr, reply))
 	}
 	return s.forward(client, query, reply)
 }

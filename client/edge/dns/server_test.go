@@ -14,12 +14,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/miekg/dns"
 
 	"cube/api"
 	"cube/client/edge/table"
-	"cube/client/edge/vip"
 	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
 )
@@ -35,17 +33,18 @@ func check(t *testing.T, err error) {
 
 // newServer returns a server for which only db and db.shop exist.
 func newServer(t *testing.T, resolvConf string) *Server {
-	addresses, err := vip.NewBlock(netip.MustParsePrefix("198.18.0.0/21"), t.TempDir()).OpenAddresses(nil)
-	check(t, err)
-	t.Cleanup(func() { addresses.Close() })
-	c := Config{Table: table.New(false), Addresses: addresses, IPv6: func() bool { return false },
-		ResolvConf: filepath.Join(t.TempDir(), "resolv.conf"), Logger: hclog.NewNullLogger()}
+	c := Config{Table: table.New(false), IPv6: func() bool { return false },
+		ResolvConf: filepath.Join(t.TempDir(), "resolv.conf")}
 	check(t, os.WriteFile(c.ResolvConf, []byte(resolvConf), 0o600))
 	c.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{
-		{Name: "db", Version: 1},
+		{Name: "db", Version: 1, Address: netip.MustParseAddr("198.19.0.3")},
+		{Name: "198.19.0.9", Version: 1, Missing: true},
+		{Name: "500.db.shop", Version: 1},
 		{Name: "gone", Version: 1, Missing: true},
 		{Name: "db.shop", Version: 1, Job: "shop", Task: "db", Ports: []api.ServicePort{{Label: "sql", At: 5432}},
-			Endpoints: []api.Endpoint{{Slot: 2}, {Slot: 1, State: api.EndpointUnhealthy}, {Slot: 0}, {Slot: 2}}},
+			Address: netip.MustParseAddr("198.19.0.2"),
+			Endpoints: []api.Endpoint{{Slot: 2}, {Slot: 1, State: api.EndpointUnhealthy}, {Slot: 0}, {Slot: 2},
+				{Slot: 500, Unnamed: true}}},
 	}})
 	return New(c)
 }

@@ -70,25 +70,21 @@ func (s *Server) answerInZone(client netip.Addr, name string, reply *dns.Msg) in
 		return dns.RcodeServerFailure
 	case port != "":
 		return answerSRV(service.Spec(), port[1:], protocol, reply)
+	case !service.Spec().Address.IsValid():
+		return dns.RcodeNameError
 	case q.Qtype == dns.TypeA, q.Qtype == dns.TypeAAAA && s.config.IPv6():
-		return s.answerAddress(name, reply)
+		return answerAddress(service.Spec().Address, reply)
 	}
 	return dns.RcodeSuccess
 }
 
 func (s *Server) lookup(client netip.Addr, name string) (*table.Service, error) {
-	known := s.config.Table.Known(name)
-	if !known && !wellFormed(name) {
+	if !wellFormed(name) {
 		return nil, table.ErrNotFound
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
 	defer cancel()
-	if !known {
-		if err := s.limits.waitForNewName(ctx, client); err != nil {
-			return nil, err
-		}
-	}
-	return s.config.Table.Lookup(ctx, name)
+	return s.config.Table.LookupFor(ctx, client, name)
 }
 
 // wellFormed reports whether name has the form [[SLOT.]TASK.]JOB[.NAMESPACE.ns]. The check avoids a server lookup for
@@ -105,12 +101,7 @@ func wellFormed(name string) bool {
 	return n == 1 || n == 2 || n == 3 && strings.Trim(labels[0], "0123456789") == ""
 }
 
-func (s *Server) answerAddress(name string, reply *dns.Msg) int {
-	addr, err := s.config.Addresses.Address(name)
-	if err != nil {
-		s.limits.logging.Do(func() { s.config.Logger.Error("failed to answer a DNS query", "error", err) })
-		return dns.RcodeServerFailure
-	}
+func answerAddress(addr netip.Addr, reply *dns.Msg) int {
 	if q := reply.Question[0]; q.Qtype == dns.TypeA {
 		reply.Answer = []dns.RR{&dns.A{Hdr: header(q, addressTTL), A: addr.AsSlice()}}
 	} else {
@@ -134,7 +125,7 @@ func answerSRV(service *api.Service, label, protocol string, reply *dns.Msg) int
 	}
 	var slots []uint32
 	for _, e := range service.Endpoints {
-		if e.State < api.EndpointUnhealthy {
+		if e.State < api.EndpointUnhealthy && !e.Unnamed {
 			slots = append(slots, e.Slot)
 		}
 	}
@@ -146,13 +137,21 @@ func answerSRV(service *api.Service, label, protocol string, reply *dns.Msg) int
 	return dns.RcodeSuccess
 }
 
-func (s *Server) answerReverse(addr netip.Addr, reply *dns.Msg) int {
-	name := s.config.Addresses.Name(addr)
-	if name == "" {
+func (s *Server) answerReverse(client, addr netip.Addr, reply *dns.Msg) int {
+	if !s.config.Network.Services().Contains(addr) {
 		return dns.RcodeNameError
 	}
+	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
+	defer cancel()
+	service, err := s.config.Table.LookupFor(ctx, client, s.config.Table.Name(addr))
+	if errors.Is(err, table.ErrNotFound) {
+		return dns.RcodeNameError
+	}
+	if err != nil {
+		return dns.RcodeServerFailure
+	}
 	if q := reply.Question[0]; q.Qtype == dns.TypePTR {
-		reply.Answer = []dns.RR{&dns.PTR{Hdr: header(q, addressTTL), Ptr: name + "." + zone}}
+		reply.Answer = []dns.RR{&dns.PTR{Hdr: header(q, addressTTL), Ptr: service.Spec().FullName() + "." + zone}}
 	}
 	return dns.RcodeSuccess
 }

@@ -13,17 +13,13 @@ const maxSearchLength = 255 - len("search \n")
 
 // SearchList returns the search domains for a job's containers: the job, its namespace, and as many of the node's own
 // domains as fit. The list never includes the domain of another namespace.
-func SearchList(job string) []string { return searchList(job, resolvConf) }
+func SearchList(job string) []string { return searchList(job, "") }
 
 func searchList(job, path string) []string {
 	own := api.JobDomain(job) + "." + api.Zone
 	_, namespace, _ := strings.Cut(own, ".")
 	list := []string{own, namespace}
-	node, err := dns.ClientConfigFromFile(path)
-	if err != nil {
-		return list
-	}
-	for _, domain := range node.Search {
+	for _, domain := range resolverFilesAt(path).read().Search {
 		domain = strings.TrimSuffix(domain, ".")
 		fits := len(strings.Join(list, " ")+" "+domain) <= maxSearchLength
 		if domain != "" && fits && !dns.IsSubDomain(zone, domain+".") {

@@ -6,29 +6,26 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/miekg/dns"
-
 	"cube/internal/lib/background"
 )
 
 const (
-	resolvConf = "/etc/resolv.conf"
 	// reloadInterval is how often to reload the list of name servers, which DHCP or a VPN can change at any time.
 	reloadInterval = time.Second
 )
 
-// upstreams tracks the name servers in the node's resolv.conf.
+// upstreams tracks the node's name servers.
 type upstreams struct {
-	path string
-	ours func(netip.Addr) bool
+	files resolverFiles
+	ours  func(netip.Addr) bool
 
 	reloader  *background.Task
 	readAt    atomic.Pointer[time.Time]
 	forwarder atomic.Pointer[forwarder]
 }
 
-func newUpstreams(path string, ours func(netip.Addr) bool) *upstreams {
-	u := &upstreams{path: path, ours: ours}
+func newUpstreams(files resolverFiles, ours func(netip.Addr) bool) *upstreams {
+	u := &upstreams{files: files, ours: ours}
 	u.reloader = background.NewTask(u.reload)
 	u.reload()
 	u.readAt.Store(&time.Time{})
@@ -46,21 +43,21 @@ func (u *upstreams) current() *forwarder {
 
 // reload replaces the forwarder, and with it the cache, if the name servers have changed.
 func (u *upstreams) reload() {
-	switch servers, old := u.read(), u.forwarder.Load(); {
+	settings := u.files.read()
+	servers, lan := u.usable(settings.Servers), u.usable(settings.lanServers)
+	switch old := u.forwarder.Load(); {
 	case len(servers) == 0 && old == nil:
 		u.forwarder.Store(newForwarder([]string{"127.0.0.1:53"})) // the default in resolv.conf(5)
 	case len(servers) == 0: // The file is probably being rewritten.
-	case old == nil || !slices.Equal(servers, old.servers):
-		u.forwarder.Store(newForwarder(servers))
+	case old == nil || !slices.Equal(servers, old.servers) || !slices.Equal(lan, old.lanServers):
+		f := newForwarder(servers)
+		f.lanServers = lan
+		u.forwarder.Store(f)
 	}
 }
 
-func (u *upstreams) read() (servers []string) {
-	config, err := dns.ClientConfigFromFile(u.path)
-	if err != nil {
-		return nil
-	}
-	for _, server := range config.Servers {
+func (u *upstreams) usable(listed []string) (servers []string) {
+	for _, server := range listed {
 		// The node's resolv.conf may also list this DNS server, so that programs on the host can resolve service names.
 		if addr, err := netip.ParseAddr(server); err == nil && !u.ours(addr) {
 			servers = append(servers, netip.AddrPortFrom(addr, 53).String())

@@ -36,7 +36,7 @@ func (p *Proxy) connect(ctx context.Context, t target, dial func(*table.Backend,
 	deadline := time.Now().Add(holdTime)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	service, err := p.config.Table.Lookup(ctx, t.service)
+	service, err := p.config.Table.LookupFor(ctx, t.caller, t.service)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // Destinations looks up the service that redirected traffic was originally sent to. See vip.Conntrack and
-// vip.Addresses.
+// table.Table.Name.
 type Destinations interface {
 	TCPDestination(*net.TCPConn) (netip.AddrPort, error)
 	UDPDestination(client, local netip.AddrPort) (netip.AddrPort, error)

@@ -44,7 +44,7 @@ func (p *Proxy) pick(ctx context.Context, service *table.Service, caller netip.A
 func (p *Proxy) slotOf(caller netip.Addr, service *api.Service) string {
 	callers := p.callers.Load()
 	name := api.ServiceName(service.Job, service.Task)
-	if callers == nil || strings.HasSuffix(service.Name, "."+name) { // A slot's name never leads to another slot.
+	if callers == nil || service.Slot != nil { // A slot's name never leads to another slot.
 		return ""
 	}
 	slot := (*callers)[caller]

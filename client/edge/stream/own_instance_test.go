@@ -17,8 +17,9 @@ func TestInstanceReachesItselfBeforeItIsHealthy(t *testing.T) {
 		own, sibling := endpoint("127.0.0.1:1"), endpoint("127.0.0.1:2")
 		own.State = api.EndpointUnready
 		set := func(name string, endpoints ...api.Endpoint) {
+			slot := map[string]*int{"0.db.shop": new(0), "1.db.shop": new(1)}[name]
 			f.config.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: name, Job: "shop", Task: "db",
-				Version: 1, Endpoints: endpoints, Ports: []api.ServicePort{{Label: "sql"}}}}})
+				Slot: slot, Version: 1, Endpoints: endpoints, Ports: []api.ServicePort{{Label: "sql"}}}}})
 		}
 		set("db.shop")
 		set("0.db.shop", own)

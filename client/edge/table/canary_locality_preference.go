@@ -10,16 +10,15 @@ import (
 
 // bestRanked appends the backends with the lowest penalty to the given slice. In a large service, the scan stops as
 // soon as it has filled the slice with penalty-free backends. The scan starts at a random position to avoid favoring
-// the first backends.
-func bestRanked(best, all []*Backend, r *Request, now time.Time) []*Backend {
-	wantCanary := r.Canary != nil && rand.Float64()*100 < *r.Canary
+// the first backends. Distances up to reach carry no penalty.
+func bestRanked(best, all []*Backend, r *Request, wantCanary bool, reach api.Distance, now time.Time) []*Backend {
 	lowest, start := 0, rand.IntN(max(1, len(all)))
 	for i := range all {
 		b := all[(start+i)%len(all)]
 		if !b.usable || slices.Contains(r.Tried, b) {
 			continue
 		}
-		switch p := b.penalty(r, wantCanary, now); {
+		switch p := b.penalty(r, wantCanary, reach, now); {
 		case b.ID == r.Sticky && p < penaltyDisconnected:
 			return append(best[:0], b)
 		case len(best) == 0 || p < lowest:
@@ -46,11 +45,12 @@ const (
 	penaltyUnhealthy
 )
 
-func (b *Backend) penalty(r *Request, wantCanary bool, now time.Time) (p int) {
+func (b *Backend) penalty(r *Request, wantCanary bool, reach api.Distance, now time.Time) (p int) {
 	switch {
+	case b.distance <= reach:
 	case b.distance == api.OtherDatacenter:
 		p += penaltyOtherDatacenter
-	case b.distance != api.SameNode && r.Local:
+	default:
 		p += penaltyOtherNode
 	}
 	if r.Canary != nil && b.canary != wantCanary {

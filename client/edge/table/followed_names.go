@@ -83,14 +83,14 @@ func (t *Table) evict() bool {
 	counts := map[string]int{}
 	for name, s := range t.services {
 		if spec := s.Spec(); !t.routed[name] && spec.Version != 0 && !spec.Missing {
-			counts[api.ServiceNamespace(name)]++
+			counts[s.namespace()]++
 		}
 	}
 	rank := func(s *Service) int {
 		if spec := s.Spec(); spec.Version == 0 || spec.Missing {
 			return 0
 		}
-		return 1 + len(t.services) - counts[api.ServiceNamespace(s.Spec().Name)]
+		return 1 + len(t.services) - counts[s.namespace()]
 	}
 	var victim *Service
 	for name, s := range t.services {
@@ -107,11 +107,21 @@ func (t *Table) evict() bool {
 	return victim != nil
 }
 
+func (s *Service) namespace() string {
+	spec := s.Spec()
+	if spec.Job != "" {
+		return api.NamespaceOf(spec.Job) // The name may be an address.
+	}
+	return api.ServiceNamespace(spec.Name)
+}
+
 func (t *Table) dropUnused(now time.Time) {
 	for name, s := range t.services {
-		if t.routed[name] || s.active.Load() > 0 {
+		// Connections go to an address, and count as a use of all the names that have it.
+		carrier := cmp.Or(t.byAddress[s.Spec().Address], s)
+		if t.routed[name] || s.active.Load() > 0 || carrier.active.Load() > 0 {
 			s.usedAt.Store(now.UnixNano())
-		} else if now.UnixNano()-s.usedAt.Load() > int64(followFor) {
+		} else if now.UnixNano()-max(s.usedAt.Load(), carrier.usedAt.Load()) > int64(followFor) {
 			t.drop(s)
 		}
 	}

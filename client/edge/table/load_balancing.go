@@ -17,6 +17,9 @@ const (
 	maxWaiting = 5000
 	// retryPause is how long Pick waits for a new instance before it falls back to an instance that was already tried.
 	retryPause = 250 * time.Millisecond
+	// datacenterMargin is how many more requests an instance must have in flight before one in another datacenter takes
+	// over. That way is slow and may cost money, so light traffic stays nearby.
+	datacenterMargin = 8
 )
 
 // ErrNoInstance means that no instance became available in time.
@@ -27,7 +30,7 @@ type Request struct {
 	Port     string     // port label
 	Sticky   api.ID     // preferred instance, used as long as it is healthy and reachable
 	Canary   *float64   // see api.Route.Canary
-	Local    bool       // prefer instances on this node
+	Local    bool       // prefer instances on this node, unless they are busier than others
 	Tried    []*Backend // backends on which this request has already failed
 	Deadline time.Time  // how long to wait for an instance; if zero, Pick never waits
 }
@@ -64,22 +67,51 @@ func (s *Service) Pick(ctx context.Context, r Request) (*Backend, error) {
 	}
 }
 
-// choose picks two of the best-ranked backends at random and returns the less busy one (Mitzenmacher, "The Power of Two
-// Choices in Randomized Load Balancing"). It returns nil if there is no candidate.
+// choose returns a nearby backend, unless one that is further away is less busy. It returns nil if there is no
+// candidate.
 func (s *Service) choose(r *Request) *Backend {
 	now := time.Now()
+	wantCanary := r.Canary != nil && rand.Float64()*100 < *r.Canary
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	best := bestRanked(make([]*Backend, 0, 32), s.backends[r.Port], r, now)
-	if len(best) == 0 {
+	within := func(reach api.Distance) *Backend {
+		return lessBusy(bestRanked(make([]*Backend, 0, 32), s.backends[r.Port], r, wantCanary, reach, now), now)
+	}
+	reach := api.SameDatacenter
+	if r.Local {
+		reach = api.SameNode
+	}
+	b := within(reach)
+	if b == nil {
 		return nil
 	}
-	b := draw(best, now)
-	if other := draw(best, now); other.active.Load() < b.active.Load() {
-		b = other
+	for reach++; reach <= api.OtherDatacenter; reach++ {
+		load := b.active.Load()
+		if reach == api.OtherDatacenter {
+			load -= datacenterMargin
+		}
+		if load <= 0 {
+			break
+		}
+		if other := within(reach); other.distance == reach && other.active.Load() < load {
+			b = other
+		}
 	}
 	b.active.Add(1)
 	s.active.Add(1)
+	return b
+}
+
+// lessBusy picks two backends at random and returns the less busy one (Mitzenmacher, "The Power of Two Choices in
+// Randomized Load Balancing"). It returns nil if there are none.
+func lessBusy(backends []*Backend, now time.Time) *Backend {
+	if len(backends) == 0 {
+		return nil
+	}
+	b := draw(backends, now)
+	if other := draw(backends, now); other.active.Load() < b.active.Load() {
+		return other
+	}
 	return b
 }
 

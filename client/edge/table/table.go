@@ -4,6 +4,7 @@ package table
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -18,12 +19,14 @@ type Table struct {
 	edge      bool
 	updated   signal.Broadcast
 	requested signal.Broadcast
+	limits    *lookupLimits
 
 	mu           sync.RWMutex // guards the fields below
 	epoch        uint32
 	index        uint64
 	services     map[string]*Service
-	routed       map[string]bool // the services that the ingress refers to
+	byAddress    map[netip.Addr]*Service // one of the services that have each address
+	routed       map[string]bool         // the services that the ingress refers to
 	ingress      *api.Ingress
 	certificates *rpc.CertificateSet
 }
@@ -31,7 +34,7 @@ type Table struct {
 // New returns an empty table. On edge nodes, the table also subscribes to the ingress and the certificates.
 func New(edge bool) *Table {
 	return &Table{edge: edge, services: map[string]*Service{}, ingress: &api.Ingress{},
-		certificates: &rpc.CertificateSet{}}
+		certificates: &rpc.CertificateSet{}, byAddress: map[netip.Addr]*Service{}, limits: newLookupLimits()}
 }
 
 // Apply merges an update into the table, and unsubscribes from unused names.
@@ -51,6 +54,7 @@ func (t *Table) Apply(u *rpc.RoutingUpdate) {
 		t.certificates = u.Certificates
 	}
 	t.dropUnused(now)
+	t.indexAddresses()
 	t.updated.Notify()
 }
 

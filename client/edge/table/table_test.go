@@ -173,3 +173,37 @@ func TestNamespaceEvictsItsOwnNames(t *testing.T) {
 		t.Error("a namespace lost its only name")
 	}
 }
+
+func TestLoadWinsOverLocality(t *testing.T) {
+	for distance, want := range map[api.Distance]int64{api.SameDatacenter: 190, api.OtherDatacenter: 185} {
+		s := setWeb(t, New(false), api.Endpoint{ID: 1}, api.Endpoint{ID: 2, Distance: distance},
+			api.Endpoint{ID: 3, Distance: distance, State: api.EndpointDisconnected})
+		for range 400 {
+			s.choose(&Request{Port: "http", Local: true})
+		}
+		if got := s.backends["http"][1].active.Load(); got < want || got > 200 {
+			t.Errorf("the instance at distance %d has %d of 400 connections", distance, got)
+		}
+	}
+}
+
+func TestAddressOnlyLeadsToANameThatHasIt(t *testing.T) {
+	table := New(false)
+	first, second := netip.MustParseAddr("198.19.0.1"), netip.MustParseAddr("198.19.0.2")
+	set := func(name string, address netip.Addr, want string) {
+		t.Helper()
+		table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: name, Version: 1, Address: address}}})
+		if got := table.Name(first); got != want {
+			t.Errorf("%s leads to %s, want %s", first, got, want)
+		}
+	}
+	set("shop", first, "shop")
+	set("db.shop", first, "shop")
+	set("shop", second, "db.shop")
+	set("db.shop", netip.Addr{}, "198.19.0.1")
+	restarted := New(false)
+	restarted.Apply(table.Contents())
+	if got := restarted.Name(second); got != "shop" {
+		t.Errorf("after a restart, %s leads to %s", second, got)
+	}
+}

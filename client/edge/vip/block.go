@@ -34,7 +34,7 @@ func (b *Block) Prefix() netip.Prefix { return netip.PrefixFrom(b.first, blockBi
 func (b *Block) DNS() netip.Addr { return b.first.Next() }
 
 // Contains reports whether addr is one of the block's IPv4 or IPv6 addresses.
-func (b *Block) Contains(addr netip.Addr) bool { return b.Prefix().Contains(toIPv4(addr)) }
+func (b *Block) Contains(addr netip.Addr) bool { return b.Prefix().Contains(IPv4(addr)) }
 
 // Uninstall removes the block's rules and routes from the kernel. The block stays reserved.
 func (b *Block) Uninstall() error { return errors.Join(b.deleteRoutes(), b.deleteTable()) }

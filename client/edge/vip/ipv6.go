@@ -16,8 +16,8 @@ func IPv6(addr netip.Addr) netip.Addr {
 	return netip.AddrFrom16([16]byte{0xfd, 'c', 'u', 'b', 'e', 12: a[0], a[1], a[2], a[3]})
 }
 
-// toIPv4 is the inverse of IPv6. It returns all other addresses unchanged.
-func toIPv4(addr netip.Addr) netip.Addr {
+// IPv4 is the inverse of IPv6. It returns all other addresses unchanged.
+func IPv4(addr netip.Addr) netip.Addr {
 	a := addr.As16()
 	if embedded := netip.AddrFrom4([4]byte(a[12:])); IPv6(embedded) == addr {
 		return embedded

@@ -115,3 +115,10 @@ func TestInstalledNoticesOutdatedPorts(t *testing.T) {
 		t.Error("rules with another port are accepted")
 	}
 }
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

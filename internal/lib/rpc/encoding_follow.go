@@ -75,6 +75,11 @@ func (w *layoutWriter) service(s *api.Service) {
 	w.Bool(s.Missing)
 	w.String(s.Job)
 	w.String(s.Task)
+	w.Bytes(s.Address.AsSlice())
+	w.Bool(s.Slot != nil)
+	if s.Slot != nil {
+		w.Varint(int64(*s.Slot))
+	}
 	w.Uvarint(uint64(len(s.Ports)))
 	for _, p := range s.Ports {
 		w.String(p.Label)
@@ -94,6 +99,7 @@ func (w *layoutWriter) service(s *api.Service) {
 		w.Uint8(uint8(e.State))
 		w.Uint8(uint8(e.Distance))
 		w.Bool(e.Canary)
+		w.Bool(e.Unnamed)
 		w.Uvarint(uint64(len(e.Ports)))
 		for _, port := range e.Ports {
 			w.Uint16(port)
@@ -103,6 +109,10 @@ func (w *layoutWriter) service(s *api.Service) {
 
 func (r *layoutReader) service() *api.Service {
 	s := &api.Service{Name: r.String(), Version: r.hash(), Missing: r.Bool(), Job: r.String(), Task: r.String()}
+	s.Address = r.address()
+	if r.Bool() {
+		s.Slot = new(int(r.Varint()))
+	}
 	s.Ports = wire.Slice[api.ServicePort](r.Count(5))
 	for i := range s.Ports {
 		s.Ports[i] = api.ServicePort{Label: r.String(), At: r.Uint16(), UDP: r.Bool(), CloseUnhealthy: r.Bool()}
@@ -112,7 +122,7 @@ func (r *layoutReader) service() *api.Service {
 	for i := range s.Endpoints {
 		last += api.ID(r.Varint())
 		e := api.Endpoint{ID: last, Slot: r.Uvarint32(), Address: r.address(), Alias: r.address(),
-			State: api.EndpointState(r.Uint8()), Distance: api.Distance(r.Uint8()), Canary: r.Bool()}
+			State: api.EndpointState(r.Uint8()), Distance: api.Distance(r.Uint8()), Canary: r.Bool(), Unnamed: r.Bool()}
 		e.Ports = wire.Slice[uint16](r.Count(2))
 		for k := range e.Ports {
 			e.Ports[k] = r.Uint16()

@@ -81,6 +81,7 @@ func (w *layoutWriter) assignments(list []api.Assignment) {
 		w.Bool(a.SkipShutdownDelay)
 		w.Bool(a.Moved)
 		w.Bool(a.SkipDrain)
+		w.String(a.Address)
 		w.Uvarint(uint64(a.Restarts))
 		w.Uint8(uint8(a.Phase))
 		w.Uvarint(a.Seq)
@@ -125,6 +126,7 @@ func (r *layoutReader) assignments() []api.Assignment {
 		a.Slot, a.Desired = r.Uvarint32(), api.Desired(r.Uint8())
 		a.SkipShutdownDelay, a.Moved = r.Bool(), r.Bool()
 		a.SkipDrain = r.Bool()
+		a.Address = r.String()
 		a.Restarts, a.Phase, a.Seq = r.Uvarint32(), api.Phase(r.Uint8()), r.Uvarint()
 		a.Ports = wire.Slice[api.PortBinding](r.Count(3))
 		for k := range a.Ports {
