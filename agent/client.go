@@ -23,7 +23,7 @@ func (a *Agent) newClient() error {
 	var supervisor interface { // stays nil if a.edge is nil
 		client.Edge
 		client.EdgeProcess
-		driver.ServiceNames
+		driver.PrivateNetwork
 	}
 	if a.cfg.Executable != "" {
 		a.edge = &edge.Supervisor{}
@@ -60,6 +60,10 @@ func (a *Agent) newClient() error {
 		Connect: a.connect, Joined: func() bool { return a.connector.Credentials.Joined() },
 		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rpc.DecodeJob,
 		RestoredCluster: a.restoredCluster, MeasureHost: a.hostMeasurer(), Logger: a.logger.Named("client"),
+	}
+	if a.edge != nil {
+		cfg.PrivateNetwork = a.edge
+		cfg.SetNetwork = a.edge.SetNetwork
 	}
 	cfg.BootID, _ = rawexec.BootID() // empty if the agent can't tell
 	if customize := a.cfg.Client.Customize; customize != nil {

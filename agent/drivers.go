@@ -17,7 +17,7 @@ import (
 
 // hostDrivers returns a factory for the production drivers: docker, plus raw_exec if it is enabled. The docker driver
 // is always included so that a node can report that Docker isn't running.
-func hostDrivers(dataDir, label string, rawExec bool, names driver.ServiceNames,
+func hostDrivers(dataDir, label string, rawExec bool, names driver.PrivateNetwork,
 	logger hclog.Logger) config.DriverFactory {
 	return func(owner driver.Owner) ([]driver.Driver, error) {
 		d, err := docker.New(docker.Config{Owner: owner, Agent: label, DataDir: filepath.Join(dataDir, "docker"),

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -28,8 +29,10 @@ func (a *Agent) openEdge() error {
 	if err != nil {
 		return err
 	}
+	address, _ := netip.ParseAddr(a.cfg.Advertise) // The configuration has been validated.
 	err = a.edge.Open(edge.Config{
-		Settings: edge.Settings{NodeID: a.client.NodeID(), Dev: a.cfg.Dev, ServiceRange: a.cfg.Client.ServiceRange,
+		Address: address.Unmap(),
+		Settings: edge.Settings{NodeID: a.client.NodeID(), Dev: a.cfg.Dev,
 			Ingress: a.cfg.Edge, LogLevel: a.cfg.LogLevel, LogJSON: a.cfg.LogJSON},
 		Dir: edgeDir(a.cfg.DataDir), Executable: a.cfg.Executable, Key: key, Logger: a.logger.Named("edge"),
 	})

@@ -195,7 +195,9 @@ type Allocation struct {
 	JobVersion    uint64
 	NodeID        string
 	NodeName      string
-	NodeAddress   string
+	NodeAddress   string   // has the private ports; see AddressOf
+	PublicAddress string   `json:",omitempty"` // has the public ports
+	PublicPorts   []string `json:",omitempty"` // labels
 	Desired       Desired
 	DesiredReason string `json:",omitempty"`
 	Phase         Phase
@@ -397,4 +399,12 @@ func ExitText(code, signal int) string {
 		return "exit code 127 (command not found)"
 	}
 	return fmt.Sprintf("exit code %d", code)
+}
+
+// AddressOf returns the IP address at which one of the allocation's ports is reached.
+func (a *Allocation) AddressOf(p PortBinding) string {
+	if slices.Contains(a.PublicPorts, p.Label) {
+		return a.PublicAddress
+	}
+	return a.NodeAddress
 }

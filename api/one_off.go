@@ -113,6 +113,7 @@ func (t *Task) oneOffTask() *Task {
 	c.User = t.User
 	c.WorkDir = t.WorkDir
 	c.Meta = t.Meta
+	c.Metadata = t.Metadata
 	c.Env = t.Env
 	c.Sensitive = t.Sensitive
 	c.Secrets = t.Secrets

@@ -14,6 +14,9 @@ type Port struct {
 	Static int `json:",omitempty"` // host port; 0 requests a dynamic port
 	At     int `json:",omitempty"` // port that other tasks connect to; defaults to To, then Static
 
+	// Public opens the host port to everyone. It is nil if the task file doesn't say; read it with IsPublic.
+	Public *bool `json:",omitempty"`
+
 	Protocol    string `json:",omitempty"` // PortUDP, or "" for TCP
 	OnUnhealthy string `json:",omitempty"` // PortClose, or "" to keep connections open
 	NoCheck     bool   `json:",omitempty"` // the port gets no default check; see Task.DefaultChecks
@@ -31,6 +34,19 @@ const (
 
 // UDP reports whether the port uses UDP instead of TCP.
 func (p Port) UDP() bool { return p.Protocol == PortUDP }
+
+// IsPublic reports whether the port is published on all addresses of its node.
+func (p Port) IsPublic() bool { return p.Public != nil && *p.Public }
+
+// PublicPorts returns the labels of the task's public ports.
+func (t *Task) PublicPorts() (labels []string) {
+	for _, p := range t.Ports {
+		if p.IsPublic() {
+			labels = append(labels, p.Label)
+		}
+	}
+	return labels
+}
 
 // Privileged reports whether the port is static, and one on which clients expect the machine's own services or Cube.
 func (p Port) Privileged() bool {

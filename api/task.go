@@ -48,6 +48,7 @@ type Task struct {
 
 	// StableAddress guarantees every slot an address. Without it, only the first slots get one.
 	StableAddress bool `json:",omitempty"`
+	Metadata      bool `json:",omitempty"` // the containers may use the cloud's metadata service
 
 	Scale *Scale `json:",omitempty"` // optional autoscaling policy, which then controls Count
 

@@ -230,6 +230,9 @@ func (t *Task) instance() *Task {
 	c.Drain = nil
 	c.Ports = slices.Clone(c.Ports)
 	for i := range c.Ports {
+		if !c.Ports[i].IsPublic() {
+			c.Ports[i].Public = nil
+		}
 		c.Ports[i].At = 0
 		c.Ports[i].OnUnhealthy = ""
 		c.Ports[i].NoCheck = false

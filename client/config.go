@@ -31,6 +31,8 @@ type Config struct {
 	Reserved api.Resources // Reserved is subtracted from the machine's total resources.
 	Finders
 	EdgeProcess EdgeProcess // optional
+	// PrivateNetwork closes the ports of programs that use the machine's own network. It is optional.
+	PrivateNetwork driver.PrivateNetwork
 	// Access specifies which namespaces may use raw_exec and the registry logins.
 	Access api.NodeAccess
 	// HostPaths checks the paths of configured volumes. If it is nil, paths are mounted unchanged.

@@ -186,7 +186,7 @@ func (r *runner) start(a *instance.Allocation, d *managedDriver) {
 		if err != nil {
 			return instance.StartFailed{Err: err}
 		}
-		h, at, err := d.Start(ctx, c, request.progress)
+		h, at, err := r.c.startInstance(ctx, d.Driver, c, request.progress)
 		if err != nil {
 			r.pingEngine(ctx, d)
 			if failed, ok := errors.AsType[*driver.StartError](err); ok && failed.Failure == api.FailureEngine {

@@ -43,8 +43,11 @@ func environment(a *instance.Allocation, t *api.Task, n *api.Node, id string) ma
 		"CUBE_CPU":         api.FormatCPU(t.Resources.CPU),            // cores
 		"CUBE_MEMORY":      strconv.FormatInt(t.Resources.Memory, 10), // MiB
 	}
-	address := nodeAddress(n, t.Driver)
 	for _, b := range a.Ports {
+		address := nodeAddress(n, t.Driver)
+		if port, _ := t.Port(b.Label); n.Network.Address.IsValid() && !port.IsPublic() {
+			address = n.PortAddress()
+		}
 		label := api.VariableName(b.Label)
 		env["CUBE_IP_"+label] = address
 		env["CUBE_ADDR_"+label] = net.JoinHostPort(address, strconv.Itoa(b.Host))

@@ -36,6 +36,7 @@ func (c *Client) watchNode(ctx context.Context) {
 		}
 		c.fingerprintDevices(all)
 		c.releaseHostPaths(ctx)
+		c.syncPrograms(ctx)
 		c.fingerprintVolumes()
 		c.fingerprintOrphans(ctx)
 		c.fingerprintDrivers(ctx, func(i api.DriverInfo) bool { return all || !i.Healthy })

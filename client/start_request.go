@@ -140,13 +140,8 @@ func configure(j *api.Job, a *instance.Allocation, t *api.Task, p placement) (*d
 		Owner: p.owner, Key: a.Key(), ID: p.id, Job: a.Job, Task: a.Task, Slot: a.Slot, Version: a.Version,
 		Image: images[0].Name, Command: i.text(t.Command), Args: i.list(t.Args), User: i.text(t.User),
 		WorkDir: i.text(t.WorkDir), Images: images, NoHost: j.NoHostVolumes,
-		Network: driver.Network{Address: n.PortAddress(), Alias: n.LoopbackAlias(), Ports: a.Ports},
+		Network: instanceNetwork(j, a, t, n),
 		Devices: devices, Volumes: volumes, Resources: t.Resources, Dir: p.dir, Env: env,
-	}
-	for _, port := range t.Ports {
-		if port.UDP() {
-			c.UDP = append(c.UDP, port.Label)
-		}
 	}
 	if len(t.Config) > 0 {
 		c.Options = i.value(t.Config).(map[string]any)
@@ -265,7 +260,7 @@ func (c *Client) enforceAccess(driverName string, cfg *driver.Config) error {
 type EdgeProcess interface {
 	// Fingerprint records the edge's ports and any errors in the node's description.
 	Fingerprint(*api.Node)
-	// UsesPort reports whether the edge accepts traffic on the given IP address and port.
+	// UsesPort reports whether the edge accepts traffic on the given IP address and port. An empty address means any.
 	UsesPort(address string, port int, udp bool) bool
 	// RequestTotals implements rpc.Worker.RequestTotals.
 	RequestTotals(ctx context.Context, services []string) (map[string]rpc.RequestTotal, error)
@@ -275,7 +270,11 @@ type EdgeProcess interface {
 // this, for example while the edge restarts, and its NAT rules would then divert the edge's traffic to the container.
 func (c *Client) checkEdgePorts(t *api.Task, ports []api.PortBinding) error {
 	for _, p := range ports {
-		if c.cfg.EdgeProcess != nil && c.cfg.EdgeProcess.UsesPort(c.cfg.Address, p.Host, isUDP(t, p.Label)) {
+		address := c.describe().PortAddress()
+		if slices.Contains(t.PublicPorts(), p.Label) || api.TraitsOf(t.Driver).HostNetwork && address != c.cfg.Address {
+			address = ""
+		}
+		if c.cfg.EdgeProcess != nil && c.cfg.EdgeProcess.UsesPort(address, p.Host, isUDP(t, p.Label)) {
 			return &driver.StartError{Failure: api.FailurePortTaken, Port: p.Host,
 				Holder: api.NewReason(api.ReasonPortEdge),
 				Err:    fmt.Errorf("port %d on %s is in use", p.Host, c.cfg.Address)}

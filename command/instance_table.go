@@ -120,7 +120,7 @@ func addresses(a *api.Allocation) string {
 }
 
 func hostPort(a *api.Allocation, p api.PortBinding) string {
-	return net.JoinHostPort(a.NodeAddress, strconv.Itoa(p.Host))
+	return net.JoinHostPort(a.AddressOf(p), strconv.Itoa(p.Host))
 }
 
 // devices formats an instance's devices, such as "gpu=GPU-1f0e0c9a...(0.25)". It returns "" for terminal instances.

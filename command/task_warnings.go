@@ -12,7 +12,7 @@ import (
 // warnAboutTasks warns about settings that are valid, but probably don't do what the user expects.
 func (s *session) warnAboutTasks(sub api.Submission) {
 	mentions := func(word string) bool { return strings.Contains(sub.Source, word) }
-	if !mentions("canary") && !mentions("traefik.") && !mentions("prestart") {
+	if !mentions("canary") && !mentions("traefik.") && !mentions("prestart") && !mentions("static") {
 		return // Skip parsing, which is slow for large files.
 	}
 	file, err := jobspec.ParseSubmission(sub)
@@ -32,6 +32,12 @@ func taskWarnings(t *api.Task) (warnings []string) {
 	if t.Update.Canary == 0 && slices.ContainsFunc(t.Routes, func(r api.Route) bool { return r.Canary != nil }) {
 		warnings = append(warnings,
 			`a route's "canary" attribute has no effect without canaries. Add update { canary = 1 }`)
+	}
+	for _, p := range t.Ports {
+		if p.Static != 0 && p.Public == nil {
+			warnings = append(warnings, fmt.Sprintf("static port %d is private to the cluster. To open it, add "+
+				"public = true to port %q. To hide this warning, add public = false", p.Static, p.Label))
+		}
 	}
 	for _, p := range t.Parts {
 		migrates := strings.Contains(p.Name+" "+strings.Join(p.Args, " "), "migrat")

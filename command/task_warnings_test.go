@@ -16,6 +16,8 @@ func TestTaskWarnings(t *testing.T) {
 		{`config { labels = { team = "shop" } }`, ""},
 		{"count = 3\nprestart \"db\" { args = [\"rails\", \"db:migrate\"] }", "use a release block"},
 		{"count = 3\nprestart \"warm-cache\" {}", ""},
+		{`port "sql" { static = 5432 }`, "add public = true"},
+		{"port \"sql\" {\nstatic = 5432\npublic = false\n}", ""},
 		{`prestart "migrate" {}`, ""},
 	} {
 		source := "task \"web\" {\nimage = \"x\"\nport \"http\" {}\n" + c[0] + "\n}"

@@ -153,6 +153,12 @@ func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 	}
 	if node := s.Node(out.NodeID); node != nil {
 		out.NodeName, out.NodeAddress = node.Name, node.PortAddress()
+		if j := s.JobVersion(job, out.JobVersion); j != nil && j.Task(task) != nil {
+			out.PublicPorts = j.Task(task).PublicPorts()
+		}
+		if len(out.PublicPorts) > 0 {
+			out.PublicAddress = node.Address
+		}
 	}
 	if a.finished != 0 {
 		exit := int(a.exit)

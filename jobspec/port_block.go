@@ -14,6 +14,10 @@ func (p *parser) readPorts(b *body, t *api.Task) {
 		port := api.Port{Label: r.block.Labels[0]}
 		r.integer("to", &port.To, 1, maxPort)
 		r.integer("static", &port.Static, 1, maxPort)
+		if r.attr("public") != nil {
+			port.Public = new(bool)
+			r.boolean("public", port.Public)
+		}
 		r.integer("at", &port.At, 1, maxPort)
 		r.text("protocol", &port.Protocol)
 		r.text("on_unhealthy", &port.OnUnhealthy)

@@ -22,6 +22,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	t.Sensitive = b.readEnv(&t.Env)
 	b.textWith("user", &t.User, runtimeNames)
 	b.textWith("work_dir", &t.WorkDir, runtimeNames)
+	b.boolean("metadata", &t.Metadata)
 	drain := api.DefaultDrain
 	b.duration("drain", &drain)
 	t.Drain = &drain

@@ -2,7 +2,6 @@ package config
 
 import (
 	"context"
-	"net/netip"
 	"time"
 
 	"cube/agent/metrics"
@@ -99,8 +98,6 @@ type Client struct {
 	RawExec     bool           // enable the raw_exec driver, which runs instances without isolation
 	Access      api.NodeAccess // namespaces that may use raw_exec and registry logins
 	Drivers     DriverFactory  // defaults to docker, plus raw_exec if enabled
-
-	ServiceRange netip.Prefix // the addresses that service names resolve to
 
 	Logs *logship.Target // receives the output of all instances; nil disables log shipping
 

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 
 	"cube/client/edge"
-	"cube/client/edge/vip"
 )
 
 // edgeFile is the HCL form of edge.IngressSettings.
@@ -53,26 +52,9 @@ func checkPort(key string, port *int) error {
 	return nil
 }
 
-func (f *clientFile) applyServiceRange(c *Client) (err error) {
-	if f == nil || f.ServiceRange == nil {
-		return nil
-	}
-	if c.ServiceRange, err = netip.ParsePrefix(*f.ServiceRange); err != nil {
-		return fmt.Errorf("client.service_range must be a network such as %s, got %.80q", vip.DefaultRange,
-			*f.ServiceRange)
-	}
-	if err := vip.CheckRange(c.ServiceRange); err != nil {
-		return fmt.Errorf("client.service_range %w", err)
-	}
-	return nil
-}
-
 // completeEdge fills in the edge's defaults. It must be called before Bind is set to its default, which excludes the
 // public addresses that an edge needs to listen on.
 func (c *Config) completeEdge() error {
-	if !c.Client.ServiceRange.IsValid() {
-		c.Client.ServiceRange = netip.MustParsePrefix(vip.DefaultRange)
-	}
 	e := &c.Edge
 	switch {
 	case !e.Enabled:

@@ -10,7 +10,7 @@ import (
 
 func TestEdgeBlock(t *testing.T) {
 	for text, want := range map[string]string{
-		``:                         "{false  0 0 [] false} 198.18.0.0/15",
+		``:                         "{false  0 0 [] false}",
 		`edge {}`:                  "{true  0 0 [] false}",
 		`edge { enabled = false }`: "{false ",
 
@@ -25,9 +25,6 @@ func TestEdgeBlock(t *testing.T) {
 
 		`edge { trusted_proxies = ["10.1.2.3/8", "::1"] }`: "[10.0.0.0/8 ::1/128]",
 		`edge { trusted_proxies = ["lb"] }`:                `got "lb"`,
-		`client { service_range = "10.9.0.0/16" }`:         "} 10.9.0.0/16",
-		`client { service_range = "10.9.0.0/24" }`:         "client.service_range must be an IPv4 network between",
-		`client { service_range = "big" }`:                 "client.service_range must be a network",
 	} {
 		path := filepath.Join(t.TempDir(), "agent.hcl")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -38,7 +35,7 @@ func TestEdgeBlock(t *testing.T) {
 		if err == nil {
 			err = c.completeEdge()
 		}
-		got := fmt.Sprint(c.Edge, c.Client.ServiceRange)
+		got := fmt.Sprint(c.Edge)
 		if err != nil {
 			got = err.Error()
 		}

@@ -73,7 +73,6 @@ func restartKeys() []restartKey {
 		{"client.enabled", same(func(c *Config) any { return c.Client.Enabled })},
 		// Only the list of namespaces is reloadable. Turning the driver on or off is not.
 		{"client.raw_exec", same(func(c *Config) any { return c.Client.RawExec })},
-		{"client.service_range", same(func(c *Config) any { return c.Client.ServiceRange })},
 		{"client.image_gc.enabled", same(func(c *Config) any { return c.Client.KeepImages })},
 		{"client.image_gc.interval", same(func(c *Config) any { return c.Client.ImageGCInterval })},
 

@@ -71,8 +71,7 @@ type clientFile struct {
 	ImageGC  *imageGCFile      `hcl:"image_gc,block"`
 	Logs     *logsFile         `hcl:"logs,block"`
 
-	Registries   []registryFile `hcl:"registry,block"`
-	ServiceRange *string        `hcl:"service_range"`
+	Registries []registryFile `hcl:"registry,block"`
 }
 
 // registryFile is the HCL form of api.RegistryAccess.
@@ -133,7 +132,7 @@ func (c *Config) mergeSource(s source) error {
 	if diags := gohcl.DecodeBody(s.body, nil, &f); diags.HasErrors() {
 		return newSyntaxError(path, diags[0])
 	}
-	if err := cmp.Or(f.Edge.apply(&c.Edge), f.Client.applyServiceRange(&c.Client), f.Client.applyLogs(&c.Client),
+	if err := cmp.Or(f.Edge.apply(&c.Edge), f.Client.applyLogs(&c.Client),
 		f.Server.applyBackups(&c.Server), f.Server.applyNotify(&c.Server.Notify)); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}

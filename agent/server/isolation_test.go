@@ -87,6 +87,17 @@ func TestStaticPortsOfTenants(t *testing.T) {
 	})
 }
 
+func TestPublicPortsAndMetadataNeedHost(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		const public, metadata = `port "p" { public = true }`, "metadata = true"
+		eve, bob := w.granted("eve", api.RoleCI, "blog"), w.granted("bob", api.RoleCI, "default")
+		eve.expect(403, "a public port", "POST /v1/jobs", taskWith("blog:a", "x", public))
+		bob.expect(200, "", "POST /v1/jobs", taskWith("a", "x", public))
+		bob.expect(403, "the metadata service", "POST /v1/jobs", taskWith("a", "x", metadata))
+		w.as("root").expect(200, "", "POST /v1/jobs", taskWith("blog:a", "x", public+"\n"+metadata))
+	})
+}
+
 func TestRegistriesOfTenants(t *testing.T) {
 	withTenants(t, func(t *testing.T, w tenants) {
 		w.worker.row.Access.Registries = []api.RegistryAccess{{Prefix: "ours.test", Namespaces: []string{"blog"}}}

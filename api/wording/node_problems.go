@@ -31,7 +31,8 @@ func NodeProblems(n *api.Node, disconnected bool) []string {
 		out = append(out, fmt.Sprintf("its agent uses the name %s. Restart the agent with -name %s, or use "+
 			"'cube node rename' if you made this change", n.AgentName, n.Name))
 	}
-	for _, name := range []string{"client.trouble", "container.trouble", "edge.trouble", "names.trouble"} {
+	for _, name := range []string{"client.trouble", "container.trouble", "edge.trouble", "names.trouble",
+		"driver.docker.trouble"} {
 		if reason := n.Attributes[name]; reason != "" {
 			out = append(out, reason)
 		}

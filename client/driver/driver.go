@@ -5,7 +5,6 @@ package driver
 import (
 	"context"
 	"io"
-	"net/netip"
 	"time"
 
 	"cube/api"
@@ -86,6 +85,11 @@ type Network struct {
 	Alias   string // secondary address to publish ports on, or ""; see api.Node.LoopbackAlias
 	Ports   []api.PortBinding
 	UDP     []string // labels of the ports that use UDP
+	Public  []string // labels of the ports that are open to everyone, on all of the machine's addresses
+	// Caller is the name of the slot that the instance calls services as, such as "0.db.web". A job that another has
+	// launched uses its parent's name.
+	Caller   string
+	Metadata bool // the instance may use the cloud's metadata service
 	// NetworkOf is the Handle.Data of the running instance whose network this sidecar or hook should join. If empty,
 	// the instance gets its own network.
 	NetworkOf string
@@ -222,26 +226,4 @@ type Driver interface {
 	Exec(ctx context.Context, h Handle, r *ExecRequest) (code int, err error)
 	// Close releases the driver's resources. Instances keep running.
 	Close() error
-}
-
-// DNS holds the resolver settings that let a container reach services by name.
-type DNS struct {
-	Server  netip.Addr
-	Range   netip.Prefix // contains Server and the addresses of all services
-	Search  []string
-	Options []string
-}
-
-// ServiceNames is the interface through which drivers use the node's DNS server. Its methods must be safe for
-// concurrent use.
-type ServiceNames interface {
-	// ContainerDNS returns the DNS settings for a container, given its job and bridge interface. It returns nil if the
-	// server is not available or ctx is done.
-	ContainerDNS(ctx context.Context, job, bridge string) *DNS
-	// SetNamesProblem reports why containers can't reach the server, and how to fix it. An empty string clears the
-	// problem.
-	SetNamesProblem(string)
-	// SetCallers maps the address of each running container to the name of its slot, such as "0.db.web". The caller
-	// must repeat it now and then, because a new server process starts without this knowledge.
-	SetCallers(context.Context, map[netip.Addr]string)
 }

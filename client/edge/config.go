@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/api"
 	"cube/internal/lib/seal"
 )
 
@@ -23,20 +24,21 @@ const (
 // Config configures a Supervisor.
 type Config struct {
 	Settings
-	Dir        string    // created on demand; its parent must exist and be private to the agent's user
-	Executable string    // binary that calls Serve when invoked with "edge run"
-	Key        *seal.Key // encrypts the routing table on disk
+	Address    netip.Addr // the address that the node advertises
+	Dir        string     // created on demand; its parent must exist and be private to the agent's user
+	Executable string     // binary that calls Serve when invoked with "edge run"
+	Key        *seal.Key  // encrypts the routing table on disk
 	Logger     hclog.Logger
 }
 
 // Settings are fixed for the lifetime of an edge process. If they change, the process is replaced.
 type Settings struct {
-	NodeID       string
-	Dev          bool // the process exits with the agent
-	ServiceRange netip.Prefix
-	Ingress      IngressSettings
-	LogLevel     string
-	LogJSON      bool
+	NodeID   string
+	Dev      bool        // the process exits with the agent
+	Network  api.Network // only has the range; the Supervisor fills it in
+	Ingress  IngressSettings
+	LogLevel string
+	LogJSON  bool
 }
 
 // IngressSettings describe how an edge node accepts traffic from outside the cluster.

@@ -1,14 +1,10 @@
 package edge
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 
-	"cube/client/driver"
-	"cube/client/edge/dns"
 	"cube/internal/lib/rpc"
 )
 
@@ -28,10 +24,7 @@ func (s *Supervisor) Subscription() (*rpc.Subscription, <-chan struct{}) {
 // Apply passes an update to the process. If Apply returns nil, the update has taken effect and is reflected in
 // Subscription.
 func (s *Supervisor) Apply(ctx context.Context, u *rpc.RoutingUpdate) error {
-	return s.apply(ctx, request{Method: methodApply, Update: u})
-}
-
-func (s *Supervisor) apply(ctx context.Context, r request) error {
+	r := request{Method: methodApply, Update: u}
 	s.updating.Lock()
 	defer s.updating.Unlock()
 	s.mu.Lock()
@@ -61,35 +54,4 @@ func (s *Supervisor) RequestTotals(ctx context.Context, services []string) (map[
 		return nil, fmt.Errorf("failed to read the edge process's request counters: %w", err)
 	}
 	return totals.ByService, nil
-}
-
-// ContainerDNS returns the DNS settings for a container, given its job and bridge interface. It returns nil if service
-// names are not available. If the process has not been started yet, ContainerDNS waits for it to start.
-func (s *Supervisor) ContainerDNS(ctx context.Context, job, bridge string) *driver.DNS {
-	var previous string
-	s.change(func() {
-		s.needed = true
-		previous = s.table.Bridge
-		s.table.Bridge = bridge
-	})
-	var latest *status
-	s.waitFor(ctx, func() bool {
-		if s.running {
-			latest = s.status
-		}
-		return s.running || s.startProblem != "" || s.blockProblem != "" || s.removed.Err() != nil
-	})
-	if !cmp.Or(latest, &status{}).DNS.IsValid() {
-		return nil
-	}
-	if bridge != previous {
-		_ = s.apply(ctx, request{Method: methodApply, Bridge: bridge}) // the bridge is also in the saved table
-	}
-	return &driver.DNS{Server: latest.DNS, Range: latest.Settings.ServiceRange, Search: dns.SearchList(job),
-		Options: dns.Options()}
-}
-
-// SetCallers implements driver.ServiceNames.
-func (s *Supervisor) SetCallers(ctx context.Context, callers map[netip.Addr]string) {
-	_ = call(ctx, s.cfg.Dir, request{Method: methodCallers, Callers: callers}, &status{}) // The driver repeats it.
 }

@@ -22,7 +22,7 @@ const (
 	methodCheck   = "check"   // tells the process that socketFile has changed; returns a status
 
 	methodRequests = "requests" // returns a requestTotals
-	methodCallers  = "callers"  // returns a status
+	methodNetwork  = "network"  // returns an error message, or ""
 )
 
 // callTimeout is generous because heartbeats already detect a hung process.
@@ -52,11 +52,10 @@ type startup struct {
 type request struct {
 	Method string
 	Update *rpc.RoutingUpdate `json:",omitempty"`
-	Bridge string             `json:",omitempty"` // see savedTable.Bridge
 
 	Services []string `json:",omitempty"` // for methodRequests
 
-	Callers map[netip.Addr]string `json:",omitempty"` // for methodCallers
+	Network *networkState `json:",omitempty"` // for methodNetwork
 }
 
 // requestTotals wraps the map in a struct. A process that doesn't support the method responds with its status, which

@@ -37,17 +37,20 @@ func (p *process) answer(conn *net.UnixConn) error {
 	case methodWatch:
 		return p.streamStatus(out)
 	case methodTable:
-		return out.Encode(savedTable{Update: p.table.Contents(), Bridge: *p.bridge.Load()})
+		return out.Encode(savedTable{Update: p.table.Contents(), Network: p.network.Load()})
 	case methodRequests:
 		return out.Encode(requestTotals{ByService: p.table.RequestTotals(r.Services)})
 	case methodSockets:
 		return sendSockets(conn, p.sockets.open())
 	case methodCheck:
 		p.socketFileChanged.Notify()
-	case methodCallers:
-		p.streams.SetCallers(r.Callers)
+	case methodNetwork:
+		if err := p.setNetwork(r.Network); err != nil {
+			return out.Encode(err.Error())
+		}
+		return out.Encode("")
 	case methodApply:
-		p.apply(r.Update, r.Bridge)
+		p.apply(r.Update)
 	}
 	current, _, _ := p.status()
 	return out.Encode(current)

@@ -22,7 +22,7 @@ func (s *Supervisor) LogPath() string { return filepath.Join(s.cfg.Dir, logFile)
 // Ingress returns the ingress settings, updated with the ports that were actually opened.
 func (s *Supervisor) Ingress() IngressSettings { return s.cfg.Ingress }
 
-// SetNamesProblem records why a driver can't use ContainerDNS, and how to fix it. An empty string clears the problem.
+// SetNamesProblem implements driver.PrivateNetwork.
 func (s *Supervisor) SetNamesProblem(problem string) { s.setNamesProblem(&s.driverProblem, problem) }
 
 func (s *Supervisor) setNamesProblem(field *string, problem string) {
@@ -54,6 +54,10 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 		problems = append(problems, fmt.Sprintf("the edge can't expose port %s: %s", port, latest.PortErrors[port]))
 		n.Attributes["edge.expose."+port] = fmt.Sprintf("%.100s", latest.PortErrors[port]) // shown by 'cube route'
 	}
+	if network := s.table.network(); network.NoTunnel && !network.LAN.IsValid() && s.cfg.Address.IsGlobalUnicast() {
+		problems = append(problems, "other nodes can't reach this node's instances, because its address is public and "+
+			"the tunnel is off. Give the node a private address, or run 'cube operator network set -tunnel on'")
+	}
 	if len(problems) > 0 {
 		n.Attributes["edge.trouble"] = fmt.Sprintf("%.500s", strings.Join(problems, "; "))
 	}
@@ -62,10 +66,10 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 	}
 }
 
-// UsesPort reports whether the edge accepts traffic on the given IP address and port.
+// UsesPort reports whether the edge accepts traffic on the given IP address and port. An empty address means any.
 func (s *Supervisor) UsesPort(address string, port int, udp bool) bool {
 	in := s.cfg.Ingress
-	if !in.Enabled || in.Bind != "" && in.Bind != address {
+	if !in.Enabled || in.Bind != "" && address != "" && in.Bind != address {
 		return false
 	}
 	if !udp && (port == in.HTTPPort || port == in.HTTPSPort) {

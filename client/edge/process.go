@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
 
+	"cube/client/driver"
 	"cube/client/edge/stream"
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
@@ -44,7 +45,7 @@ type process struct {
 	streams *stream.Proxy
 	web     *web.Proxy    // nil unless this is an edge node
 	names   *serviceNames // nil if service names are not available
-	bridge  atomic.Pointer[string]
+	network atomic.Pointer[networkState]
 	serving sync.WaitGroup
 
 	ownSocket         os.FileInfo
@@ -108,14 +109,14 @@ func (p *process) start(ctx context.Context, in *startup) error {
 		p.web = web.New(web.Config{Table: p.table, Logger: p.log, HTTPSPort: ingress.HTTPSPort,
 			TrustedProxies: ingress.TrustedProxies})
 	}
-	p.bridge.Store(new(string))
-	p.apply(in.Table.Update, in.Table.Bridge)
+	_ = p.setNetwork(in.Table.network()) // There are no rules to update yet.
+	p.apply(in.Table.Update)
 	if err := p.serveNames(ctx, in.Block); err != nil {
 		if in.RequireNames {
 			return err
 		}
 		p.log.Warn("service discovery is unavailable", "error", err)
-		p.fixed.NamesError = describeNamesError(err)
+		p.fixed.NamesError = describeNamesError(err) + driver.Unprotected
 	}
 	if ingress.Enabled {
 		if err := p.serveIngress(ctx, ingress, in.Sockets); err != nil {
@@ -149,9 +150,9 @@ func (p *process) serveNames(ctx context.Context, prefix netip.Prefix) (err erro
 	if !prefix.IsValid() {
 		return nil
 	}
-	block := vip.NewBlock(prefix, ".")
+	block := vip.NewBlock(prefix, p.fixed.Settings.Network)
 	p.names, err = listenNames(namesConfig{Block: block, Table: p.table, Streams: p.streams, Sockets: p.sockets,
-		Logger: p.log, Bridge: func() string { return *p.bridge.Load() }})
+		Logger: p.log, Network: p.network.Load})
 	if err != nil {
 		return err
 	}
@@ -191,11 +192,18 @@ func (p *process) serveIngress(ctx context.Context, in IngressSettings, keys []s
 	return nil
 }
 
-// apply applies a routing update and sets the bridge interface. A nil update or an empty bridge is ignored.
-func (p *process) apply(u *rpc.RoutingUpdate, bridge string) {
-	if bridge != "" {
-		p.bridge.Store(&bridge)
+// setNetwork returns once the proxy and the rules know the members.
+func (p *process) setNetwork(n *networkState) error {
+	p.network.Store(n)
+	p.streams.SetCallers(n.callers())
+	if p.names == nil {
+		return nil
 	}
+	return p.names.reconcile()
+}
+
+// apply applies a routing update. A nil update is ignored.
+func (p *process) apply(u *rpc.RoutingUpdate) {
 	if u != nil {
 		p.table.Apply(u)
 	}

@@ -104,9 +104,10 @@ func (p *process) runUntilExit(stopped context.Context, stopAccepting func()) {
 		draining.Go(func() { webErr = p.web.Shutdown(ctx) })
 	}
 	p.serving.Wait()
-	// Once the data directory is gone, another client can claim the address block. Don't remove that client's rules.
-	if n := p.names; !replaced && n != nil && n.Block.Installed(n.installed) {
-		if err := n.Block.Uninstall(); err != nil {
+	// A signal must not open the ports of running instances.
+	guarding := stopped.Err() != nil && !p.fixed.Settings.Dev && len(p.network.Load().Members) > 0
+	if p.names != nil && !replaced && !guarding {
+		if err := p.names.uninstall(); err != nil {
 			p.log.Error("failed to remove the nftables table", "error", err)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"reflect"
 	"strings"
 	"syscall"
+
+	"cube/api"
 )
 
 // ensureProcess starts a process unless an up-to-date one is running. If the start fails, any outdated process keeps
@@ -16,10 +18,19 @@ import (
 func (s *Supervisor) ensureProcess(ctx context.Context) {
 	s.updating.Lock()
 	defer s.updating.Unlock()
+	s.sending.Lock()
+	defer s.sending.Unlock()
 	s.mu.Lock()
 	old, table, oldProblem := s.status, s.table, s.startProblem
 	s.mu.Unlock()
-	in := startup{Settings: s.cfg.Settings, Build: s.build, Block: s.claimBlock(), Table: table}
+	in := startup{Settings: s.cfg.Settings, Build: s.build, Table: table}
+	in.Settings.Network = api.Network{Range: table.network().Range}
+	if s.current != nil && old.Settings.Network != in.Settings.Network {
+		s.stopOutdated()
+		s.current.conn.Close()
+		s.current = nil
+	}
+	in.Block = s.claimBlock(in.Settings.Network)
 	var err error
 	problem := "the edge process failed to start"
 	switch {
@@ -30,7 +41,7 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 		err = s.start(ctx, in, all)
 	case old.Stopping:
 		err = s.replace(ctx, in)
-	case old.Build != s.build || !reflect.DeepEqual(old.Settings, s.cfg.Settings) ||
+	case old.Build != s.build || !reflect.DeepEqual(old.Settings, in.Settings) ||
 		in.Block.IsValid() && !in.Block.Contains(old.DNS):
 		problem = "the edge process will keep its old version and settings until the agent restarts, because its " +
 			"replacement failed to start"
@@ -64,6 +75,14 @@ func (s *Supervisor) holdNameSockets() {
 			f.Close()
 			delete(s.held, key)
 		}
+	}
+}
+
+// stopOutdated stops a process that has the wrong block. If it were replaced, it would leave its rules behind.
+func (s *Supervisor) stopOutdated() {
+	s.log.Info("stopping the edge process to change its addresses")
+	if _, err := Stop(s.cfg.Dir); err != nil {
+		s.log.Error("failed to stop the edge process", "error", err)
 	}
 }
 

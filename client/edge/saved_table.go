@@ -25,8 +25,8 @@ const (
 // savedTable holds the state that a new process needs to serve traffic before the first update from a server arrives.
 // The agent keeps it in memory and on disk. The file is encrypted because it contains private keys.
 type savedTable struct {
-	Update *rpc.RoutingUpdate // never modified in place; may be nil
-	Bridge string             // the network interface that containers are attached to; "" if not yet known
+	Update  *rpc.RoutingUpdate // never modified in place; may be nil
+	Network *networkState      // may be nil
 }
 
 // merge applies an update and drops any services that the node no longer subscribes to.

@@ -19,7 +19,6 @@ import (
 )
 
 const (
-	defaultBridge = "docker0"
 	// repairInterval is short so that if a firewall flushes the rules, they are restored before a resolver retries its
 	// query.
 	repairInterval = time.Second
@@ -31,17 +30,21 @@ type namesConfig struct {
 	Streams *stream.Proxy
 	Sockets stream.Sockets
 	Logger  hclog.Logger
-	Bridge  func() string // the containers' network interface; nil or "" means defaultBridge
+	Network func() *networkState
 }
 
 // serviceNames makes services reachable by name. It ties together the DNS server, the proxy and the nftables rules.
 type serviceNames struct {
 	namesConfig
 	// This stays open until the process exits, because accepted connections still need it after run returns.
-	destinations       destinations
-	dns, proxy, proxy6 socketPair
-	installed          vip.Redirect
-	ipv6               atomic.Bool // the rules for IPv6 are installed
+	destinations destinations
+	dns, proxy   socketPair
+	ipv6         atomic.Bool // proxy6 is open, and the rules for IPv6 are installed
+
+	mu        sync.Mutex // guards the fields below and the kernel's table
+	proxy6    socketPair
+	installed vip.Redirect
+	applied   *networkState
 }
 
 // destinations implements stream.Destinations.
@@ -93,7 +96,7 @@ func (n *serviceNames) run(ctx context.Context) {
 	serve(n.proxy)
 	serve6 := sync.OnceFunc(func() { serve(n.proxy6) })
 	for failing := false; ; {
-		if n.proxy6.tcp != nil {
+		if n.ipv6.Load() {
 			serve6()
 		}
 		if signal.Pause(ctx, repairInterval); ctx.Err() != nil {
@@ -109,10 +112,9 @@ func (n *serviceNames) run(ctx context.Context) {
 
 // reconcile creates any missing routes, sockets and rules.
 func (n *serviceNames) reconcile() error {
-	bridge := defaultBridge
-	if n.Bridge != nil {
-		bridge = cmp.Or(n.Bridge(), bridge)
-	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	bridge, state := n.Block.Bridge(), n.Network()
 	if err := n.Block.AddRoutes(); err != nil {
 		return err
 	}
@@ -120,24 +122,37 @@ func (n *serviceNames) reconcile() error {
 	if err := cmp.Or(n.listen(&n.dns, "dns", local), n.listen(&n.proxy, "names", local)); err != nil {
 		return err
 	}
-	want := vip.Redirect{Bridge: bridge, DNS: n.dns.ports, Proxy: n.proxy.ports}
+	want := vip.Redirect{LAN: state.LAN, DNS: n.dns.ports, Proxy: n.proxy.ports}
 	// If IPv6 can't be set up, there are no AAAA records and containers use IPv4.
 	if vip.HasIPv6(bridge) && n.Block.AddIPv6Address() == nil && n.listen(&n.proxy6, "names", vip.IPv6(local)) == nil {
 		want.Proxy6 = n.proxy6.ports
 	}
 	if want == n.installed {
-		if n.Block.Installed(want) {
+		if n.Block.Installed(want, n.applied.Members) &&
+			(state == n.applied || n.Block.SetMembers(want, state.Members) == nil) {
+			n.applied = state
 			return nil
 		}
 		n.Logger.Warn("nftables rules for service discovery were modified externally; restoring them")
 	}
 	n.installed = vip.Redirect{}
-	if err := n.Block.Install(want); err != nil {
+	if err := n.Block.Install(want, state.Members); err != nil {
 		return err
 	}
 	n.installed = want
+	n.applied = state
 	n.ipv6.Store(want.Proxy6 != vip.Ports{})
 	return nil
+}
+
+// uninstall removes the rules, unless another client has claimed the block since the data directory was deleted.
+func (n *serviceNames) uninstall() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !n.Block.Installed(n.installed, n.applied.Members) {
+		return nil
+	}
+	return n.Block.Uninstall()
 }
 
 // listen opens a pair of sockets unless it is already open. The kernel chooses the ports, so they never conflict with

@@ -32,7 +32,7 @@ import (
 	"cube/internal/netnstest"
 )
 
-// namesMachine is the test's network namespace, with a container on docker0.
+// namesMachine is the test's network namespace, with a container on the first bridge.
 type namesMachine struct {
 	*testing.T
 	container *netnstest.Peer
@@ -42,19 +42,25 @@ type namesMachine struct {
 
 func newNamesMachine(t *testing.T) *namesMachine {
 	m := &namesMachine{T: t, registry: t.TempDir(), lastPort: 20000}
-	m.container = netnstest.NewPeer(t, "veth0",
-		"ip address add 172.17.0.2/16 dev eth0; ip route add default via 172.17.0.1")
-	netnstest.Sh(t, `ip link add docker0 up type bridge mcast_snooping 0
-		ip link set veth0 master docker0
-		ip address add 172.17.0.1/16 dev docker0`)
+	m.addBridge(0)
+	return m
+}
+
+// addBridge creates the bridge of a block, and replaces m.container by one on that bridge.
+func (m *namesMachine) addBridge(index int) {
+	t, subnet := m.T, fmt.Sprint("198.18.", 4*index)
+	m.container = netnstest.NewPeer(t, fmt.Sprint("veth", index),
+		fmt.Sprintf("ip address add %s.2/22 dev eth0; ip route add default via %[1]s.1", subnet))
+	netnstest.Sh(t, `ip link add cube%d up type bridge mcast_snooping 0
+		ip link set veth%[1]d master cube%[1]d
+		ip address add %[2]s.1/22 dev cube%[1]d`, index, subnet)
 	// The kernel activates a bridge in the background, and drops datagrams that wait too long for that.
 	netnstest.Eventually(t, "the container reaches the host", func() error {
-		if _, err := m.dial(m.container, "tcp", "172.17.0.1", "1"); !errors.Is(err, syscall.ECONNREFUSED) {
+		if _, err := m.dial(m.container, "tcp", subnet+".1", "1"); !errors.Is(err, syscall.ECONNREFUSED) {
 			return fmt.Errorf("got %v, want a refusal", err)
 		}
 		return nil
 	})
-	return m
 }
 
 func (m *namesMachine) check(err error) {
@@ -136,7 +142,7 @@ type namesClient struct {
 
 func (m *namesMachine) newClient() *namesClient {
 	c := &namesClient{namesMachine: m, table: table.New(false),
-		claim: vip.Config{Dir: m.TempDir(), Range: netip.MustParsePrefix(vip.DefaultRange), Registry: m.registry}}
+		claim: vip.Config{Dir: m.TempDir(), Registry: m.registry}}
 	c.start()
 	return c
 }
@@ -146,8 +152,9 @@ func (c *namesClient) start() {
 	c.check(err)
 	logger := hclog.New(&hclog.LoggerOptions{Level: hclog.Debug})
 	streams := stream.New(stream.Config{Table: c.table, Logger: logger})
+	state := &networkState{}
 	c.names, err = listenNames(namesConfig{Block: block, Table: c.table, Streams: streams, Sockets: inheritSockets(nil),
-		Logger: logger})
+		Logger: logger, Network: func() *networkState { return state }})
 	c.check(err)
 	ctx, cancel := context.WithCancel(c.Context())
 	var wg sync.WaitGroup
@@ -217,7 +224,7 @@ func TestNamesWorkBesideOtherListeners(t *testing.T) {
 	c.run("api", "api")
 	m.reaches(c.lookup("udp", "api", mdns.TypeA), "api")
 	m.reaches(c.lookup("tcp", "api", mdns.TypeA), "api")
-	m.reaches("172.17.0.1", "the host")
+	m.reaches("198.18.0.1", "the host")
 }
 
 func TestNameKeepsItsAddress(t *testing.T) {
@@ -254,14 +261,19 @@ func TestNamesOfTwoClustersOnOneMachine(t *testing.T) {
 		return
 	}
 	m := newNamesMachine(t)
-	a, b := m.newClient(), m.newClient()
+	second := *m
+	second.lastPort += 100
+	second.addBridge(1)
+	a, b := m.newClient(), second.newClient()
 	a.run("db", "a")
 	b.run("db", "b")
 	m.reaches(a.address("db"), "a")
-	m.reaches(b.address("db"), "b")
+	conn, err := b.dial(b.container, "tcp", b.address("db"), "80") // The host itself reaches the first cluster.
+	m.check(err)
+	m.check(m.receive(conn, "b", netnstest.Patience))
 	a.stop()
 	m.check(vip.Release(a.claim))
-	m.reaches(b.address("db"), "b")
+	b.reaches(b.address("db"), "b")
 }
 
 func TestNamesRecoverForClientsThatKeepTheirSocket(t *testing.T) {
@@ -283,7 +295,7 @@ func TestNamesRecoverForClientsThatKeepTheirSocket(t *testing.T) {
 	c.start()
 	netnstest.Eventually(t, "they reach the new ports", work)
 
-	netnstest.Sh(t, "ip route delete local 198.18.0.1; ip route flush 198.18.0.0/21")
+	netnstest.Sh(t, "ip route delete local 198.18.0.1 dev lo; ip route flush 198.19.0.0/16")
 	var firewall nftables.Conn
 	firewall.FlushRuleset()
 	c.check(firewall.Flush())
@@ -347,9 +359,10 @@ func TestNamesGetIPv6AddressesWhenContainersDo(t *testing.T) {
 	if got := c.lookup("udp", "db", mdns.TypeAAAA); got != "NOERROR" {
 		t.Errorf("AAAA without IPv6: %s", got)
 	}
-	netnstest.Sh(t, "ip address add fd00::1/64 dev docker0 nodad")
+	netnstest.Sh(t, "ip address add fd63:7562:6500::c612:1/118 dev cube0 nodad")
 	c.check(c.container.Do(exec.Command("sh", "-ec",
-		"ip address add fd00::2/64 dev eth0 nodad; ip route add default via fd00::1").Run))
+		"ip address add fd63:7562:6500::c612:2/118 dev eth0 nodad; "+
+			"ip route add default via fd63:7562:6500::c612:1").Run))
 	netnstest.Eventually(t, "there is an AAAA record", func() error {
 		_, err := netip.ParseAddr(c.lookup("udp", "db", mdns.TypeAAAA))
 		return err

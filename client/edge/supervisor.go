@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/client/driver"
 	"cube/internal/lib/signal"
 )
 
@@ -41,6 +42,10 @@ type Supervisor struct {
 	changed      signal.Broadcast // notified when any field below changes
 	resubscribed signal.Broadcast // see Subscription
 
+	// sending is like updating, for the networkState. If both are needed, it is locked second.
+	sending sync.Mutex
+	sent    *networkState // guarded by sending
+
 	mu            sync.Mutex // guards the fields below
 	needed        bool
 	running       bool
@@ -49,6 +54,10 @@ type Supervisor struct {
 	startProblem  string
 	blockProblem  string // see claimBlock
 	driverProblem string // see SetNamesProblem
+	blockErr      error  // the cause of blockProblem
+	cursor        uint32 // see nextAddress
+	// settled says when each attached member has started or failed to. The time is zero until then.
+	settled map[driver.Key]time.Time
 }
 
 // Open reattaches to the edge process if one is running and, on an edge node, opens the listening ports. The caller
@@ -60,6 +69,7 @@ func (s *Supervisor) Open(cfg Config) (err error) {
 	s.cfg = cfg
 	s.log = cfg.Logger
 	s.listeners = socketFiles{}
+	s.settled = map[driver.Key]time.Time{}
 	s.needed = cfg.Ingress.Enabled
 	s.removed, s.setRemoved = context.WithCancel(context.Background())
 	_ = os.Remove(filepath.Join(cfg.Dir, nextSocketFile)) // only exists if an agent died while starting a process
@@ -105,9 +115,12 @@ func (s *Supervisor) Run(ctx context.Context, hasContainers func() bool) {
 	active, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.removed, cancel)()
-	var saving sync.WaitGroup
+	var background sync.WaitGroup
 	if !s.cfg.Dev {
-		saving.Go(func() { s.saveTable(active) })
+		background.Go(func() { s.saveTable(active) })
+	}
+	if os.Geteuid() == 0 {
+		background.Go(func() { s.keepHostFirewallOpen(active) })
 	}
 	s.waitFor(active, func() bool { return s.needed })
 	for active.Err() == nil {
@@ -120,7 +133,7 @@ func (s *Supervisor) Run(ctx context.Context, hasContainers func() bool) {
 		}
 		signal.Wait(active, nil, next)
 	}
-	saving.Wait()
+	background.Wait()
 	s.Close()
 	if s.removed.Err() != nil || s.cfg.Dev || !s.cfg.Ingress.Enabled && !hasContainers() {
 		if err := s.remove(); err != nil {
@@ -171,6 +184,15 @@ func (s *Supervisor) start(ctx context.Context, in startup, listeners socketFile
 func (s *Supervisor) watch(ctx context.Context) {
 	h := s.current
 	defer context.AfterFunc(ctx, func() { h.conn.Close() })()
+	var stopping sync.WaitGroup
+	defer stopping.Wait()
+	watching, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stopping.Go(func() {
+		if s.waitFor(watching, s.outdated); watching.Err() == nil {
+			s.stopOutdated()
+		}
+	})
 	latest, err := h.next()
 	for ; err == nil; latest, err = h.next() {
 		s.change(func() { s.setStatus(latest) })

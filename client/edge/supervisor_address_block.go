@@ -5,34 +5,43 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 	"syscall"
 
+	"cube/api"
+	"cube/client/driver"
 	"cube/client/edge/vip"
 )
 
-func (s *Supervisor) blockConfig() vip.Config {
-	return vip.Config{Dir: s.cfg.Dir, Range: s.cfg.ServiceRange}
-}
-
-// claimBlock reserves an address block for this node in the service range. If that fails, it records the reason and
-// returns the zero value.
-func (s *Supervisor) claimBlock() (prefix netip.Prefix) {
+// claimBlock reserves an address block for this node. If that fails, it records the reason and returns the zero value.
+func (s *Supervisor) claimBlock(network api.Network) (prefix netip.Prefix) {
 	var block *vip.Block
 	err := s.makeDir()
 	if err == nil {
-		block, err = vip.Claim(s.blockConfig())
+		block, err = vip.Claim(vip.Config{Dir: s.cfg.Dir, Network: network})
 	}
 	problem := ""
 	switch {
 	case err == nil:
 		prefix = block.Prefix()
 	case errors.Is(err, os.ErrPermission) && os.Geteuid() != 0:
-		problem = "the agent is not running as root. Start it with sudo"
+		problem = "the agent is not running as root. Start it with sudo" + driver.Unprotected
+	case unsupported(err) || s.cfg.Dev:
+		problem = describeNamesError(err) + driver.Unprotected
 	default:
-		problem = describeNamesError(err)
+		problem = err.Error()
 	}
 	s.setNamesProblem(&s.blockProblem, problem)
+	s.change(func() { s.blockErr = err })
 	return prefix
+}
+
+// unsupported reports whether an error means that this agent can never have a block. Instances then run unprotected.
+// After any other error, they don't start.
+func unsupported(err error) bool {
+	errno, _ := errors.AsType[syscall.Errno](err)
+	return slices.Contains([]syscall.Errno{syscall.EPERM, syscall.EACCES, syscall.EPROTONOSUPPORT, syscall.EOPNOTSUPP,
+		syscall.EAFNOSUPPORT, syscall.EINVAL}, errno) || err != nil && os.Geteuid() != 0
 }
 
 // describeNamesError adds a suggested fix to kernel errors.
@@ -56,5 +65,5 @@ func (s *Supervisor) releaseBlock() error {
 	if !claimed {
 		return nil
 	}
-	return vip.Release(s.blockConfig())
+	return vip.Release(vip.Config{Dir: s.cfg.Dir})
 }

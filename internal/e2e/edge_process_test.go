@@ -225,15 +225,16 @@ func TestEdgeProcessesOfTwoClusters(t *testing.T) {
 func TestEdgeProcessBehindFirewall(t *testing.T) {
 	t.Parallel()
 	m := bootMachine(t, "m").withDocker(t)
-	m.sh(t, "iptables -A INPUT -i docker0 -m conntrack --ctstate NEW -j DROP")
+	m.sh(t, "iptables -A INPUT ! -i lo -m conntrack --ctstate NEW -j DROP")
 	a := newSoloAgent(t, m, "127.0.0.1", "-edge").boot()
 	a.submit(routedHello)
-	a.serves("127.0.0.1:80", "/", helloFromWeb)
-	a.says("task explain web", "a firewall blocks traffic from docker0 to 198.18.0.0/15")
-	awaitText(t, "the first container's resolv.conf", "nameserver "+routerIP, func() string {
-		return m.sh(t, "cat $(docker inspect -f {{.ResolvConfPath}} $(docker ps -q))")
-	})
-	m.sh(t, "iptables -I INPUT -i docker0 -d 198.18.0.0/15 -j ACCEPT")
+	a.serves("127.0.0.1:80", byName, helloFromWeb)
+
+	m.sh(t, "iptables -I INPUT -i cube0 -m conntrack --ctstate NEW -j DROP") // comes before Cube's rule
+	a.end(t, syscall.SIGTERM)                                                // A new agent checks at once.
+	const allow = "iptables -I INPUT -i cube0 -d 198.18.0.1 -j ACCEPT"
+	a.boot().says("task explain web", allow)
+	m.sh(t, allow)
 	a.serves("127.0.0.1:80", byName, helloFromWeb)
 }
 

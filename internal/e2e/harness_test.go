@@ -197,7 +197,7 @@ func (f *fleet) close() {
 	removeNetworks(f.t, "cube.cluster="+f.id)
 }
 
-// removeNetworks removes the networks of loopback aliases, which agents leave behind together with their containers.
+// removeNetworks removes the bridges and loopback aliases, which agents leave behind together with their containers.
 func removeNetworks(t *testing.T, label string) {
 	t.Helper()
 	for id := range strings.FieldsSeq(docker(t, "network", "ls", "-q", "--filter", "label="+label)) {

@@ -40,6 +40,7 @@ mount --make-rslave /
 mount -t proc proc /proc
 resolv=$(readlink -m /etc/resolv.conf)
 mount -t tmpfs -o mode=755 none /run
+mount -t tmpfs -o mode=700,X-mount.mkdir=700 none /var/lib/cube-addresses
 echo nameserver ` + routerIP + ` >/run/resolv.test
 [ -e $resolv ] || install -D /dev/null $resolv
 mount --bind /run/resolv.test $resolv
@@ -50,7 +51,8 @@ cat
 exit # Otherwise the shell would exec cat, which doesn't reap orphans.
 `
 
-// machine has its own network, processes, host name, /run and resolv.conf. It shares all other files with the test.
+// machine has its own network, processes, host name, /run, resolv.conf and address blocks.
+// It shares all other files with the test.
 type machine struct {
 	network
 	name    string

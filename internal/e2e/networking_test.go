@@ -5,6 +5,7 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -67,7 +68,8 @@ func TestRouteShowsThatAnExposedPortIsTaken(t *testing.T) {
 	})
 }
 
-// TestLoopbackNodesShareAMachine publishes the same port on two nodes, and connects to both from each.
+// TestLoopbackNodesShareAMachine publishes the same port on two nodes, where each is only open to its own
+// container.
 func TestLoopbackNodesShareAMachine(t *testing.T) {
 	if onOwnMachine(t) {
 		return
@@ -88,12 +90,18 @@ func TestLoopbackNodesShareAMachine(t *testing.T) {
 		}`, node)))
 	}
 	for _, c := range f.running() {
+		reached := 0
 		for node, alias := range aliases {
-			out := docker(t, "exec", c.ID, "/hello", "-listen", "none", "-exit-after", "0s", "-get",
-				"http://"+alias+":15432/")
-			if !strings.Contains(out, "db-"+node) {
-				t.Errorf("%s responds with %q, want db-%s", alias, out, node)
+			out, _ := exec.Command("docker", "exec", c.ID, "/hello", "-listen", "none", "-exit-after", "0s", "-get",
+				"http://"+alias+":15432/").CombinedOutput()
+			if strings.Contains(string(out), "db-"+node) {
+				reached++
+			} else if !strings.Contains(string(out), "connection refused") {
+				t.Errorf("%s responds with %q, want db-%s or a refusal", alias, out, node)
 			}
+		}
+		if reached != 1 {
+			t.Errorf("a container reaches %d host ports, want only its own", reached)
 		}
 		for line := range strings.Lines(docker(t, "port", c.ID)) {
 			if !strings.Contains(line, "-> 127.0.122.") && !strings.Contains(line, "-> 244.122.") {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -256,16 +255,8 @@ func TestRoutingBesideNodeSoftware(t *testing.T) {
 	}
 	r.scenario("firewall", func(r *routing, t *testing.T) {
 		node := r.clients[2]
-		node.host.sh(t, "iptables -A INPUT -i docker0 -m conntrack --ctstate NEW -j DROP")
+		node.host.sh(t, "iptables -A INPUT -i cube0 -m conntrack --ctstate NEW -j DROP")
 		caller := r.deploy(workload{name: "blocked", task: on(node.name)})[0]
-		r.comesToSay(15*time.Second, "a firewall blocks traffic from docker0", "node", "status", node.name)
-		const allow = "iptables -I INPUT -i docker0 -d 198.18.0.0/15 -j ACCEPT"
-		advice := allow
-		if _, err := exec.LookPath("ufw"); err == nil {
-			advice = "ufw allow in on docker0 to 198.18.0.0/15" // Running this would change the real /etc/ufw.
-		}
-		r.says(0, advice, "node", "status", node.name)
-		node.host.sh(t, allow)
 		r.responds(http.StatusOK, 2*time.Second, r.calling(caller, caller.Job))
 	})
 }

@@ -216,6 +216,13 @@ func (m *machine) operate() {
 	m.expect(`echo ping | cube task exec -i web -- /hello -echo -exit-code 7 || echo "code $?"`, "^ping\ncode 7$")
 	m.expect(`cube task exec web -- /missing || echo "code $?"`, "code 127$")
 
+	const get = `cube task exec web -- /hello -listen none -exit-after 0s -get `
+	m.expect(get+`http://web:8080`, "hello from")
+	m.run(`nft delete table inet cube-198.18.0.0`)
+	m.await(`nft list tables`, "cube-")
+	m.expect(get+`http://web:8080`, "hello from")
+	m.expect(get+`http://198.18.128.9 2>&1 || true`, "connection refused")
+
 	m.run(`/shared/hello -get 'http://127.0.0.1:8000/exit?code=3' -listen none -exit-after 0s`)
 	m.await(`cube task status web`, `exit code 3`)
 	m.await(`cube task logs web | grep -c 'listening on'`, `^2$`)

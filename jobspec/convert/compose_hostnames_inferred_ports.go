@@ -121,8 +121,8 @@ func (s *service) declarePort(to, line int) {
 	}
 	s.portIndex(to, line)
 	s.compose.warn(s.task.origin, s.path,
-		"port "+strconv.Itoa(to)+" is published on a dynamic port of the node so that other tasks can connect to it",
-		"use a firewall to restrict access")
+		"port "+strconv.Itoa(to)+" is declared so that other tasks can connect to it",
+		"check that the program listens on it")
 }
 
 // portAfter returns the port that follows the given hostname in text, or the port implied by the URL. It returns 0 if

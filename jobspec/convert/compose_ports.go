@@ -18,6 +18,7 @@ type port struct {
 	published int    // the host port, unless it is dynamic or unknown
 	to        int
 	udp       bool
+	public    bool
 	line      int
 	what      string // path in the source
 	note      string
@@ -90,9 +91,10 @@ func (s *service) newPort(line int, what, protocol string) (port, bool) {
 // addPorts adds a copy of p for a single port or for every port in a range.
 func (s *service) addPorts(p port, target *tree, published, host string) {
 	what := p.what
-	if host, _ := s.resolved(host); host != "" && host != "0.0.0.0" && host != "::" {
-		p.note = "Compose publishes this port on " + short(host) + " only, but Cube publishes it on the node's address"
-		s.compose.warn(target.line, what, p.note, "use a firewall to restrict access")
+	host, _ = s.resolved(host)
+	if p.public = host == "" || host == "0.0.0.0" || host == "::"; !p.public {
+		p.note = "Compose publishes this port on " + short(host) + " only, so it stays private to the cluster"
+		s.compose.warn(target.line, what, p.note, "to open it on all addresses, set public = true")
 	}
 	text, ok := s.constant(target, what)
 	if !ok {
@@ -196,6 +198,9 @@ func (s *service) writePorts() {
 			b.attr("static", p.static, p.line)
 		}
 		b.attr("to", strconv.Itoa(p.to), p.line)
+		if p.public || p.static != "" {
+			b.attr("public", strconv.FormatBool(p.public), p.line)
+		}
 		if p.udp {
 			b.attr("protocol", quote(api.PortUDP), p.line)
 		} else {

@@ -235,7 +235,8 @@ func keyOrder() []string {
 		crons time_zone prohibit_overlap payload meta_required meta_optional file
 		driver image count command context dockerfile target platform args user work_dir env_file sensitive
 		max_run_duration shutdown_delay kill_signal kill_timeout
-		host static to port route path method headers body attempts interval timeout start_period success_before_passing
+		host static to public port
+		route path method headers body attempts interval timeout start_period success_before_passing
 		failures_before_critical restart_after unlimited delay delay_function max_delay mode
 		max_parallel order min_healthy_time healthy_deadline progress_deadline canary auto_promote auto_revert
 		source destination access read_only sticky move

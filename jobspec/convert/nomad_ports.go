@@ -35,6 +35,9 @@ func (r *reader) readNetwork() []nomadPort {
 			// In Nomad, "to = -1" makes the container port match the host port. Cube does that by default.
 			out.remove(map[*node]bool{out.find("to"): true})
 		}
+		if out.find("static") != nil { // Callers find a dynamic port through a service, which still works.
+			out.attr("public", strconv.FormatBool(b.Body.Attributes["host_network"] == nil), p.line)
+		}
 		p.reportUnused()
 		ports = append(ports, nomadPort{label: b.Labels[0], node: out})
 	}

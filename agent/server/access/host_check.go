@@ -104,10 +104,14 @@ func (c *HostCheck) NewVersion(j *api.Job) error {
 	return cmp.Or(c.Tasks(j, j.Tasks...), c.routes(j), c.staticPorts(j))
 }
 
-// staticPorts keeps a task from posing as one of the node's own services, such as SSH.
+// staticPorts keeps a task from posing as one of the node's own services, such as SSH, and a tenant from opening
+// a port to the outside.
 func (c *HostCheck) staticPorts(j *api.Job) error {
 	for _, t := range j.Tasks {
 		for _, p := range t.Ports {
+			if p.IsPublic() && api.NamespaceOf(j.Name) != api.DefaultNamespace {
+				return p.Claim(j.Name, t.Name).Errorf("%w", c.refusal(j.Name, "a public port"))
+			}
 			if p.Privileged() {
 				what := fmt.Sprintf("the privileged port %d", p.Static)
 				return p.Claim(j.Name, t.Name).Errorf("%w", c.refusal(j.Name, what))
@@ -171,6 +175,9 @@ func (c *HostCheck) Instance(row api.AllocationRow) error {
 	if api.TraitsOf(t.Driver).HostFiles {
 		return c.refusal(j.Name, "the "+t.Driver+" driver")
 	}
+	if t.Metadata {
+		return c.refusal(j.Name, "the metadata service")
+	}
 	for _, v := range t.Volumes {
 		// A directory stays mounted after it has been removed from the node's configuration.
 		if n == nil || n.Volume(v.Source) == nil || n.Volume(v.Source).Made == nil {
@@ -190,8 +197,8 @@ func (c *HostCheck) ForbiddenVersions(name string) (versions []uint64) {
 	return versions
 }
 
-// Tasks returns CodeForbidden if one of the given tasks of j can reach a node's own files. The caller must not be
-// Exempt.
+// Tasks returns CodeForbidden if one of the given tasks of j can reach a node's own files or credentials. The
+// caller must not be Exempt.
 func (c *HostCheck) Tasks(j *api.Job, tasks ...*api.Task) error {
 	return c.tasks(j, tasks, func(volume string) bool { return c.volumesOf(j.Namespace())[volume].host })
 }
@@ -200,6 +207,9 @@ func (c *HostCheck) tasks(j *api.Job, tasks []*api.Task, onHost func(volume stri
 	for _, t := range tasks {
 		if api.TraitsOf(t.Driver).HostFiles {
 			return c.refusal(j.Name, "the "+t.Driver+" driver")
+		}
+		if t.Metadata {
+			return c.refusal(j.Name, "the metadata service")
 		}
 		for _, v := range t.Volumes {
 			// The scheduler and the nodes enforce NoHostVolumes, so it doesn't matter what a node claims to have.

@@ -142,7 +142,7 @@ func instanceView(snapshot *fsm.Snapshot, job string, e instance) api.Instance {
 	v.CreatedAt = a.CreatedAt
 	if !a.Phase.Terminal() {
 		for _, p := range a.Ports {
-			v.Addresses = append(v.Addresses, net.JoinHostPort(a.NodeAddress, strconv.Itoa(p.Host)))
+			v.Addresses = append(v.Addresses, net.JoinHostPort(a.AddressOf(p), strconv.Itoa(p.Host)))
 		}
 	}
 	return v

@@ -40,7 +40,7 @@ type Config struct {
 	Agent string // Agent identifies the agent even if its node ID changes. If it is empty, no orphans are reported.
 	// DataDir holds the list of pulled images and links to saved output. It must not be shared with another driver.
 	DataDir string
-	Names   driver.ServiceNames // If Names is nil, containers keep Docker's DNS settings.
+	Names   driver.PrivateNetwork // If Names is nil, containers join Docker's default network.
 	Logger  hclog.Logger
 }
 
@@ -58,7 +58,7 @@ type Driver struct {
 	links   imageLinks
 	pulled  *pulledImages
 	alias   loopbackAlias
-	names   serviceNames
+	names   privateNetwork
 	rules   firewallRules
 	groups  processGroups
 
@@ -99,7 +99,7 @@ func newDriver(c Config, e engine) (*Driver, error) {
 		owner: c.Owner, agent: c.Agent, text: api.NewIDText(c.Owner.ClusterID), engine: e, archive: archive, log: log,
 		rules:       firewallRules{path: filepath.Join(c.DataDir, "firewall-seen")},
 		pulled:      loadPulledImages(c.DataDir, log),
-		names:       serviceNames{server: c.Names, started: make(chan struct{}, 1)},
+		names:       privateNetwork{server: c.Names, started: make(chan struct{}, 1)},
 		negotiating: make(chan struct{}, 1), call: callTimeout, pull: pullTimeout, sync: syncInterval,
 	}, nil
 }
@@ -116,7 +116,7 @@ func (d *Driver) CheckOptions(options map[string]any) error {
 // keep running.
 func (d *Driver) Close() error {
 	d.work.Wait()
-	d.releaseAlias()
+	d.releaseNetworks()
 	if err := d.engine.Close(); err != nil {
 		return fmt.Errorf("failed to close Docker client: %w", err)
 	}
@@ -143,6 +143,9 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 		"cgroup_version": info.CgroupVersion,
 		"storage":        info.Driver,
 	}}
+	if problem := d.isolationProblem(); problem != "" {
+		found.Attributes["trouble"] = problem
+	}
 	if err := d.checkRules(ctx); err != nil {
 		d.log.Debug("failed to look for Docker's firewall rules", "error", err)
 	}

@@ -8,35 +8,29 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/api/types/filters"
 	"github.com/miekg/dns"
 	"golang.org/x/sys/unix"
 
 	"cube/api"
-	"cube/client/driver"
 )
 
 // firewallCheckInterval is how often to check for firewall changes.
 const firewallCheckInterval = 10 * time.Second
 
-// firewallCheck tests whether containers can reach the node's DNS server. Host firewalls such as ufw block this by
-// default. The test can only run after a container has started, so firewallCheck also updates the resolver settings of
-// running containers.
+// firewallCheck tests whether containers can reach the node's DNS server, in case the machine has a firewall that Cube
+// couldn't open. The test can only run after a container has started.
 type firewallCheck struct {
-	d       *Driver
-	passed  bool            // whether the server was reachable in the last test
-	usable  bool            // whether containers should use the server
-	updated map[string]bool // containers whose resolver settings are up to date
+	d      *Driver
+	passed bool // whether the server was reachable in the last test
 }
 
-// watchFirewall runs the check until ctx is done.
+// watchFirewall runs the check, and keeps the members of the private network up to date, until ctx is done.
 func (d *Driver) watchFirewall(ctx context.Context) {
 	f := &firewallCheck{d: d}
 	for ctx.Err() == nil {
@@ -47,7 +41,7 @@ func (d *Driver) watchFirewall(ctx context.Context) {
 	}
 }
 
-// wait returns when the next test is due. Until then, it keeps the edge informed about new containers.
+// wait returns when the next test is due.
 func (f *firewallCheck) wait(ctx context.Context) {
 	due := time.After(firewallCheckInterval)
 	for {
@@ -56,7 +50,6 @@ func (f *firewallCheck) wait(ctx context.Context) {
 			if !f.passed {
 				return
 			}
-			f.d.refreshCallers(ctx)
 		case <-due:
 			return
 		case <-ctx.Done():
@@ -70,41 +63,36 @@ func (f *firewallCheck) run(ctx context.Context) error {
 	if err := d.negotiate(ctx); err != nil {
 		return err
 	}
-	running, err := d.list(ctx, filters.Arg("status", "running"))
-	running = slices.DeleteFunc(running, func(c container.Summary) bool {
-		return strings.HasPrefix(c.HostConfig.NetworkMode, "container:")
-	})
+	if local, err := d.isLocal(ctx); !local {
+		return err
+	}
+	running, err := d.syncMembers(ctx)
 	if len(running) == 0 {
 		return err
 	}
-	bridge, err := d.localBridge(ctx)
-	if bridge == "" {
+	bridge, err := d.names.server.Bridge(ctx)
+	if bridge == nil {
 		return err
 	}
-	dns := d.names.server.ContainerDNS(ctx, running[0].Labels[labelJob], bridge)
-	if dns != nil {
-		d.names.server.SetCallers(ctx, callersOf(running))
-		if f.passed, err = d.anyReaches(ctx, running, dns); err != nil {
-			return err
-		}
-		problem := ""
-		if !f.passed {
-			problem = fmt.Sprintf("a firewall blocks traffic from %s to %s. To allow it, run this on the node: %s",
-				bridge, dns.Range, openCommand(bridge, dns))
-		}
-		d.names.blocked.Store(!f.passed)
-		d.names.server.SetNamesProblem(problem)
+	d.names.bridge.Store(bridge)
+	if f.passed, err = d.anyReaches(ctx, running, bridge.Gateway()); err != nil {
+		return err
 	}
-	f.updateResolvers(ctx, running, bridge, dns != nil && f.passed)
+	problem := ""
+	if !f.passed {
+		problem = fmt.Sprintf("a firewall blocks traffic from %s to %s. To allow it, run this on the node: "+
+			"iptables -I INPUT -i %[1]s -d %[2]s -j ACCEPT", bridge.Name, bridge.Gateway())
+	}
+	d.names.server.SetNamesProblem(problem)
 	return nil
 }
 
 // anyReaches reports whether the oldest or the newest container can reach the DNS server. It tests both so that one
-// broken container can't disable service names for the others.
-func (d *Driver) anyReaches(ctx context.Context, running []container.Summary, dns *driver.DNS) (bool, error) {
+// broken container isn't mistaken for a firewall.
+func (d *Driver) anyReaches(ctx context.Context, running []container.Summary, server netip.Addr) (bool, error) {
 	var unknown error
 	for _, id := range slices.Compact([]string{running[len(running)-1].ID, running[0].ID}) {
-		reached, err := d.reaches(ctx, id, dns.Server)
+		reached, err := d.reaches(ctx, id, server)
 		if reached {
 			return true, nil
 		}
@@ -113,37 +101,6 @@ func (d *Driver) anyReaches(ctx context.Context, running []container.Summary, dn
 	return false, unknown
 }
 
-func (f *firewallCheck) updateResolvers(ctx context.Context, running []container.Summary, bridge string, usable bool) {
-	updated := map[string]bool{}
-	for _, c := range running {
-		if updated[c.ID] = f.updated[c.ID] && f.usable == usable; updated[c.ID] {
-			continue
-		}
-		var dns *driver.DNS
-		if usable {
-			dns = f.d.names.server.ContainerDNS(ctx, c.Labels[labelJob], bridge)
-		}
-		i, err := f.d.inspect(ctx, c.ID)
-		if updated[c.ID] = err == nil; err == nil {
-			err = updateResolvConf(c.ID, i.ResolvConfPath, i.HostConfig.DNS, dns)
-		}
-		if err != nil {
-			f.d.log.Debug("failed to update resolv.conf", "container", containerName(c), "error", err)
-		}
-	}
-	f.updated = updated
-	f.usable = usable
-}
-
-// openCommand returns the ufw or iptables command that allows traffic from containers to services.
-func openCommand(bridge string, dns *driver.DNS) string {
-	if _, err := exec.LookPath("ufw"); err == nil {
-		return fmt.Sprintf("ufw allow in on %s to %s", bridge, dns.Range)
-	}
-	return fmt.Sprintf("iptables -I INPUT -i %s -d %s -j ACCEPT", bridge, dns.Range)
-}
-
-// Probing must finish within five seconds, before a new container's first DNS query times out.
 const (
 	probeAttempts = 3
 	probeTimeout  = 700 * time.Millisecond
@@ -172,7 +129,7 @@ func (d *Driver) reaches(ctx context.Context, id string, server netip.Addr) (boo
 }
 
 // probeFrom sends one query from a network namespace. Failure to open the socket is returned as an error rather than
-// blamed on the firewall. Otherwise, a container could disable service names for the whole node by exhausting its own
+// blamed on the firewall. Otherwise, a container could raise a false alarm for the whole node by exhausting its own
 // ports.
 func probeFrom(ctx context.Context, namespace *os.File, server netip.Addr) (reached bool, err error) {
 	var failure error

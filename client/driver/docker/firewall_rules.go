@@ -52,7 +52,7 @@ func (d *Driver) checkRules(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	name := bridge.Options["com.docker.network.bridge.name"]
+	name := bridge.Options[optionName]
 	if bridge.Options["com.docker.network.bridge.enable_ip_masquerade"] != "true" ||
 		!hasInterface(name, bridge.IPAM.Config) {
 		return d.rules.record("", true) // No rules are expected here.

@@ -15,7 +15,7 @@ import (
 
 // loopbackAlias tracks the node's secondary address; see api.Node.LoopbackAlias. To add the address to the host without
 // root, the driver creates a network with that address as the gateway. Containers never join this network. They stay on
-// the default bridge and connect to the alias as they would to any other node's address.
+// their own bridge and connect to the alias as they would to any other node's address.
 type loopbackAlias struct {
 	creating singleflight.Group
 	address  atomic.Pointer[string] // nil until a container needs the alias
@@ -74,22 +74,5 @@ func (d *Driver) restoreAlias(ctx context.Context, containers []container.Summar
 			}
 			return
 		}
-	}
-}
-
-// releaseAlias removes the alias from the machine unless the node still has containers.
-func (d *Driver) releaseAlias() {
-	alias := d.alias.address.Load()
-	if alias == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), fingerprintTimeout)
-	defer cancel()
-	left, err := d.list(ctx)
-	if err == nil && len(left) == 0 {
-		err = d.engine.NetworkRemove(ctx, aliasNetwork(*alias))
-	}
-	if err != nil && !isNotFound(err) {
-		d.log.Warn("failed to remove Docker network", "network", aliasNetwork(*alias), "error", d.reason(err))
 	}
 }

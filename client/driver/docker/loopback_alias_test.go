@@ -43,7 +43,7 @@ func TestLoopbackAliasLifecycle(t *testing.T) {
 		}
 	}
 	start(15001)
-	s.releaseAlias()
+	s.releaseNetworks()
 	wantAlias("while a container runs", true)
 	if err := s.engine.NetworkRemove(s.ctx, aliasNetwork(alias)); err != nil {
 		t.Fatal(err)
@@ -51,7 +51,7 @@ func TestLoopbackAliasLifecycle(t *testing.T) {
 	s.restoreAlias(s.ctx, s.containers())
 	wantAlias("after a prune", true)
 	s.discard(s.containers()[0].ID)
-	s.releaseAlias()
+	s.releaseNetworks()
 	wantAlias("without containers", false)
 
 	s.fault.engine = hiddenNetworks{s.fault.engine}

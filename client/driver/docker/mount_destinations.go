@@ -28,14 +28,16 @@ var errBadDestination = errors.New("choose another destination")
 // checkDestinations refuses a created container if links would put one of its mounts on the kernel's file systems. The
 // runtime writes there as root while it sets up the container, so a task that can prepare these directories may be able
 // to escape (CVE-2025-31133). The error is a driver.StartError.
-func (d *Driver) checkDestinations(ctx context.Context, id string) error {
+func (d *Driver) checkDestinations(ctx context.Context, c *driver.Config, id string) error {
 	created, err := d.inspect(ctx, id)
 	if err != nil {
 		return startFailed(false, fmt.Errorf("failed to inspect container: %s", d.reason(err))).err
 	}
 	sources := map[string]string{}
 	for _, m := range created.Mounts {
-		sources[m.Destination] = m.Source
+		if m.Source != resolvConfOf(c) { // The engine would mount its own file in the same place.
+			sources[m.Destination] = m.Source
+		}
 	}
 	for destination := range created.HostConfig.Tmpfs {
 		sources[destination] = ""

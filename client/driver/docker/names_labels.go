@@ -21,8 +21,9 @@ const (
 	labelSlot     = "cube.slot"
 	labelVersion  = "cube.version"
 	labelRestarts = "cube.restarts"
-	labelPart     = "cube.part" // empty except for sidecars and hooks
-	labelRun      = "cube.run"  // the main container's run number; only set on sidecars and hooks
+	labelMember   = "cube.network" // a driver.Member in JSON; empty unless the container is on Cube's bridge
+	labelPart     = "cube.part"    // empty except for sidecars and hooks
+	labelRun      = "cube.run"     // the main container's run number; only set on sidecars and hooks
 )
 
 // identityLabels are the labels that must match for a container to be adopted.
@@ -51,6 +52,7 @@ func (d *Driver) labels(c *driver.Config, o *options) map[string]string {
 	l[labelVersion] = strconv.FormatUint(c.Version, 10)
 	l[labelRestarts] = strconv.FormatUint(uint64(c.Key.Restarts), 10)
 	l[labelPart], l[labelRun] = "", "" // otherwise, Docker would inherit them from the image
+	l[labelMember] = ""
 	if c.Key.Part != "" {
 		l[labelPart], l[labelRun] = c.Key.Part, strconv.FormatUint(uint64(c.Key.Of), 10)
 	}

@@ -26,6 +26,10 @@ func portBindings(c *driver.Config) nat.PortMap {
 	m := nat.PortMap{}
 	for _, p := range c.Ports {
 		in := containerPort(c, p)
+		if slices.Contains(c.Public, p.Label) {
+			m[in] = append(m[in], nat.PortBinding{HostPort: strconv.Itoa(p.Host)})
+			continue
+		}
 		m[in] = append(m[in], nat.PortBinding{HostIP: host, HostPort: strconv.Itoa(p.Host)})
 		if c.Alias != "" {
 			m[in] = append(m[in], nat.PortBinding{HostIP: c.Alias, HostPort: strconv.Itoa(p.Host)})
@@ -78,7 +82,7 @@ func (d *Driver) withPortHolder(ctx context.Context, c *driver.Config, err error
 			continue
 		}
 		for _, p := range s.Ports {
-			if int(p.PublicPort) == conflict.Port && p.IP == c.Address {
+			if int(p.PublicPort) == conflict.Port && (p.IP == c.Address || p.IP == "0.0.0.0") {
 				conflict.Holder = api.NewReason(api.ReasonPortHolder, containerName(s), s.Labels[labelJob])
 				conflict.Err = fmt.Errorf("port %d on %s is in use", conflict.Port, c.Address)
 				return conflict

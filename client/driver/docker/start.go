@@ -9,6 +9,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/network"
 
 	"cube/api"
 	"cube/client/driver"
@@ -99,16 +100,32 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, o *options, progre
 	if err := d.ensureAlias(ctx, c.Alias); err != nil {
 		c = d.withoutAlias(c, err)
 	}
+	e, err := d.joinBridge(ctx, c)
+	if err != nil {
+		return startResult{err: err}
+	}
+	if e != nil {
+		defer e.settled()
+	}
+	r := d.createAndRun(ctx, c, o, e, progress)
+	if r.err != nil && d.wasPruned(ctx, e) {
+		return d.start(ctx, c, o, progress)
+	}
+	return r
+}
+
+func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options, e *endpoint, progress driver.Progress,
+) startResult {
 	unlockVolumes, err := d.fillVolumes(ctx, c, progress)
 	if err != nil {
 		return startResult{err: err}
 	}
-	r := d.create(ctx, c, o, progress)
+	r := d.create(ctx, c, o, e, progress)
 	unlockVolumes()
 	if r.err != nil || !r.fresh {
 		return r
 	}
-	if err := d.checkDestinations(ctx, r.id); err != nil {
+	if err := d.checkDestinations(ctx, c, r.id); err != nil {
 		d.discard(r.id)
 		return startResult{err: err}
 	}
@@ -160,17 +177,20 @@ func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) erro
 const maxCreateAttempts = 3
 
 // create creates the container or adopts an existing one.
-func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, progress driver.Progress) startResult {
+func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, e *endpoint, progress driver.Progress,
+) startResult {
 	name := d.name(c.Key)
 	pulled := o.forcePull
 	for range maxCreateAttempts {
 		if err := ctx.Err(); err != nil {
 			return startResult{err: fmt.Errorf("failed to create container: %w", err)}
 		}
-		created, err := d.tryCreate(ctx, c, o, name)
+		created, err := d.tryCreate(ctx, c, o, e, name)
 		switch {
 		case err == nil:
 			return startResult{id: created, fresh: true}
+		case hasText(err, "does not exist: "+resolvConfOf(c)): // The agent or the engine has its own file system.
+			d.names.noMount.Store(true)
 		case isNotFound(err) && !pulled: // a 404 here can only mean that the image is missing
 			pulled = true
 			if err := d.pullImage(ctx, c, c.Image, progress); err != nil {
@@ -190,11 +210,8 @@ func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, progr
 		"failed to create container %s: another process keeps creating containers with this name", name))
 }
 
-func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, name string) (id string, err error) {
-	dns, err := d.containerDNS(ctx, c)
-	if err != nil {
-		return "", err
-	}
+func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, e *endpoint, name string,
+) (id string, err error) {
 	init, err := d.needsInit(ctx, c, o)
 	if err != nil {
 		return "", err
@@ -205,15 +222,19 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, na
 	if err := checkHostConfig(host, c); err != nil {
 		return "", fmt.Errorf("%w: %w", errdefs.ErrInvalidArgument, err)
 	}
-	setDNS(host, dns) // set after the check, which rejects any DNS settings
 	kept, err := d.imageVolumeMounts(ctx, c, o)
 	if err != nil {
 		return "", err
 	}
-	host.Mounts = append(host.Mounts, kept...) // likewise: the check only allows the instance's directories
+	host.Mounts = append(host.Mounts, kept...) // after the check, which only allows the instance's directories
 	config := d.containerConfig(c, o)
 	configureConsole(config, host, c.Console)
-	created, err := d.engine.ContainerCreate(ctx, config, host, nil, nil, name)
+	var endpoints *network.NetworkingConfig
+	if e != nil {
+		endpoints = d.configureEndpoint(e, config, host)
+		d.mountResolvConf(host, c)
+	}
+	created, err := d.engine.ContainerCreate(ctx, config, host, endpoints, nil, name)
 	return created.ID, err
 }
 

@@ -104,7 +104,8 @@ func (b *Block) deleteStaleFlows(r Redirect) error {
 	}
 	for _, entry := range entries {
 		original := parseTuple(entry, ctaOriginal)
-		if !b.Contains(original.destination.Addr()) || !b.stale(r, original, parseTuple(entry, ctaReply).source) {
+		socket := parseTuple(entry, ctaReply).source
+		if !b.redirects(original, socket) || !b.stale(r, original, socket) {
 			continue
 		}
 		_, err := c.execute(ctDelete, netlink.Acknowledge, original.request(ctaOriginal))
@@ -113,6 +114,15 @@ func (b *Block) deleteStaleFlows(r Redirect) error {
 		}
 	}
 	return nil
+}
+
+// redirects reports whether a flow is for this block's edge. Other clients may have the same service addresses.
+func (b *Block) redirects(original tuple, socket netip.AddrPort) bool {
+	if original.destination == netip.AddrPortFrom(b.DNS(), 53) {
+		return true
+	}
+	return b.network.Services().Contains(IPv4(original.destination.Addr())) &&
+		(b.Contains(socket.Addr()) || socket == original.destination)
 }
 
 func (b *Block) stale(r Redirect, original tuple, socket netip.AddrPort) bool {
@@ -152,7 +162,7 @@ func (t tuple) request(direction uint16) []byte {
 			e.Bytes(ctaDestinationPort, portBytes(t.destination.Port()))
 		}))
 	})
-	return encode(nfgenmsg(family(t.source.Addr())), func(e *netlink.AttributeEncoder) {
+	return encode(nfgenmsg(byte(versionOf(t.source.Addr()))), func(e *netlink.AttributeEncoder) {
 		e.Bytes(netlink.Nested|direction, fields)
 	})
 }

@@ -25,7 +25,8 @@ func IPv4(addr netip.Addr) netip.Addr {
 	return addr
 }
 
-func (b *Block) prefix6() netip.Prefix { return netip.PrefixFrom(IPv6(b.first), 96+blockBits) }
+// IPv6Prefix is like IPv6, for a network.
+func IPv6Prefix(p netip.Prefix) netip.Prefix { return netip.PrefixFrom(IPv6(p.Addr()), 96+p.Bits()) }
 
 // HasIPv6 reports whether the containers on a bridge have IPv6 addresses. Link-local addresses don't count.
 //

@@ -4,8 +4,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 	"net/netip"
+	"os"
 	"slices"
+	"strings"
+
+	"cube/api"
 
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
@@ -16,7 +21,7 @@ const loopbackIndex = 1
 
 // AddRoutes makes the DNS address local, so that sockets can be bound to it. It does nothing if the routes exist.
 //
-// The rest of the block is routed to lo. That way, a host without a default route can reach the services, and no
+// The services are routed to lo. That way, a host without a default route can reach them, and no
 // packets leave the machine while the nftables table is missing.
 func (b *Block) AddRoutes() error {
 	if err := rtnetlink(unix.RTM_NEWROUTE, netlink.Create|netlink.Excl, b.routes(), unix.EEXIST); err != nil {
@@ -31,16 +36,22 @@ func (b *Block) AddIPv6Address() error {
 }
 
 func (b *Block) deleteRoutes() error {
-	err := errors.Join(rtnetlink(unix.RTM_DELROUTE, 0, b.routes(), unix.ESRCH),
-		rtnetlink(unix.RTM_DELADDR, 0, [][]byte{b.address6()}, unix.EADDRNOTAVAIL, unix.EOPNOTSUPP, unix.ENXIO))
+	// The range of an abandoned block is unknown, so try each one that the block could be in.
+	var routes, addresses [][]byte
+	for bits := 8; bits <= 16; bits++ {
+		guess := NewBlock(b.Prefix(), api.Network{Range: netip.PrefixFrom(b.first, bits).Masked()})
+		routes = append(routes, guess.routes()...)
+		addresses = append(addresses, guess.address6())
+	}
+	err := errors.Join(rtnetlink(unix.RTM_DELROUTE, 0, routes, unix.ESRCH),
+		rtnetlink(unix.RTM_DELADDR, 0, addresses, unix.EADDRNOTAVAIL, unix.EOPNOTSUPP, unix.ENXIO))
 	if err != nil {
 		return fmt.Errorf("failed to delete the routes for %s: %w", b.Prefix(), err)
 	}
 	return nil
 }
 
-// routes returns the block's routes. It uses a local route instead of an interface address, which other programs might
-// mistake for the machine's own.
+// routes returns the block's routes. The local route serves while the bridge doesn't exist.
 func (b *Block) routes() [][]byte {
 	route := func(to netip.Prefix, table, scope, kind byte) []byte {
 		rtmsg := [unix.SizeofRtMsg]byte{unix.AF_INET, byte(to.Bits()), 4: table, unix.RTPROT_STATIC, scope, kind}
@@ -48,18 +59,19 @@ func (b *Block) routes() [][]byte {
 			e.Bytes(unix.RTA_DST, to.Addr().AsSlice())
 			e.Bytes(unix.RTA_PREFSRC, b.DNS().AsSlice())
 			e.Uint32(unix.RTA_OIF, loopbackIndex)
+			e.Uint32(unix.RTA_PRIORITY, uint32(1+b.index())) // other blocks may have the same route
 		})
 	}
 	return [][]byte{
 		route(netip.PrefixFrom(b.DNS(), 32), unix.RT_TABLE_LOCAL, unix.RT_SCOPE_HOST, unix.RTN_LOCAL),
-		route(b.Prefix(), unix.RT_TABLE_MAIN, unix.RT_SCOPE_LINK, unix.RTN_UNICAST),
+		route(b.network.Services(), unix.RT_TABLE_MAIN, unix.RT_SCOPE_LINK, unix.RTN_UNICAST),
 	}
 }
 
 // address6 returns the netlink message for the IPv6 address on lo. The address is needed because a local route isn't
 // enough to bind an IPv6 socket.
 func (b *Block) address6() []byte {
-	ifaddrmsg := []byte{unix.AF_INET6, byte(b.prefix6().Bits()), unix.IFA_F_NODAD, unix.RT_SCOPE_HOST}
+	ifaddrmsg := []byte{unix.AF_INET6, byte(IPv6Prefix(b.network.Prefix()).Bits()), unix.IFA_F_NODAD, unix.RT_SCOPE_HOST}
 	return encode(binary.NativeEndian.AppendUint32(ifaddrmsg, loopbackIndex), func(e *netlink.AttributeEncoder) {
 		e.Bytes(unix.IFA_LOCAL, IPv6(b.DNS()).AsSlice())
 	})
@@ -88,4 +100,25 @@ func encode(header []byte, attributes func(*netlink.AttributeEncoder)) []byte {
 	attributes(e)
 	encoded, _ := e.Encode() // This only fails for attributes over 64 KiB.
 	return append(header, encoded...)
+}
+
+// checkUnused returns an error if the machine reaches another network within the range. A wider route through a gateway
+// doesn't count, since it says nothing about the addresses in use.
+func checkUnused(within netip.Prefix) error {
+	table, err := os.ReadFile("/proc/thread-self/net/route")
+	for line := range strings.Lines(string(table)) {
+		var device, skipped string
+		var destination, gateway, mask uint32
+		_, err := fmt.Sscanf(line, "%s %x %x %s %s %s %s %x", &device, &destination, &gateway, &skipped, &skipped,
+			&skipped, &skipped, &mask)
+		if err != nil || device == "lo" || device == "*" || strings.HasPrefix(device, interfacePrefix) {
+			continue
+		}
+		to := netip.PrefixFrom(netip.AddrFrom4([4]byte(native(destination))), bits.OnesCount32(mask))
+		if to.Overlaps(within) && (to.Bits() >= within.Bits() || gateway == 0 && to.Bits() >= 8) {
+			return fmt.Errorf("the cluster's range %s overlaps the route to %s on %s. Choose another with "+
+				"'cube operator network set -range'", within, to, device)
+		}
+	}
+	return err
 }

@@ -1,29 +1,39 @@
 package vip
 
 import (
-	"encoding/binary"
+	"bytes"
+	"crypto/sha256"
+	"errors"
 	"fmt"
-	"net"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
+	"github.com/google/nftables/userdata"
+	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
+
+	"cube/client/driver"
 )
 
 const (
 	tablePrefix = "cube-"
-	// natPriority places the NAT rules before Docker's, which would claim port 53 if a container published it.
-	natPriority = -110
+	// stampChain has one rule, whose comment identifies the table's contents.
+	stampChain = "stamp"
+	// bufferSize is for the netlink socket, which must hold a whole transaction.
+	bufferSize = 16 << 20
+	// elementsPerMessage keeps a list of set elements below netlink's limit of 64 KiB.
+	elementsPerMessage = 500
 )
 
-// Redirect specifies which interface may access a block and which sockets receive its traffic.
+// Redirect specifies which sockets receive a block's traffic, and how other nodes reach the instances.
 type Redirect struct {
-	Bridge string // the containers' interface; the host itself is always allowed
-	DNS    Ports  // bound to Block.DNS
-	Proxy  Ports  // bound to Block.DNS
-	Proxy6 Ports  // bound to the IPv6 equivalent of Block.DNS; zero if IPv6 is unavailable
+	// LAN is the address at which private networks may reach private ports. It is only set on a node without a tunnel.
+	LAN    netip.Addr
+	DNS    Ports // bound to Block.DNS
+	Proxy  Ports // bound to Block.DNS
+	Proxy6 Ports // bound to the IPv6 equivalent of Block.DNS; zero if IPv6 is unavailable
 }
 
 // Ports holds the port numbers for a TCP and a UDP socket.
@@ -31,17 +41,16 @@ type Ports struct{ TCP, UDP uint16 }
 
 // Install replaces the block's nftables table atomically. Existing connections are unaffected as long as r still
 // includes their sockets. The table outlives the process.
-func (b *Block) Install(r Redirect) error {
-	var conn nftables.Conn
-	conn.DelTable(conn.AddTable(b.table())) // Deleting a missing table would fail the transaction.
-	conn.AddTable(b.table())
-	for _, c := range b.chains(r) {
-		conn.AddChain(c.Chain)
-		for _, rule := range c.rules {
-			conn.AddRule(&nftables.Rule{Table: c.Table, Chain: c.Chain, Exprs: rule})
+func (b *Block) Install(r Redirect, members []driver.Member) error {
+	chains := b.chains(r)
+	err := b.createTable(chains, r, members)
+	if errors.Is(err, unix.EOPNOTSUPP) { // Before Linux 5.11, a packet that hasn't been routed can only be dropped.
+		for i := range chains[0].rules {
+			chains[0].rules[i] = rule{}.drop()
 		}
+		err = b.createTable(chains, r, members)
 	}
-	if err := conn.Flush(); err != nil {
+	if err != nil {
 		return fmt.Errorf("failed to create nftables table %s: %w", b.table().Name, err)
 	}
 	if err := b.deleteStaleFlows(r); err != nil {
@@ -50,26 +59,81 @@ func (b *Block) Install(r Redirect) error {
 	return nil
 }
 
-// Installed reports whether the table still has the rules for r. Firewalls flush all tables when they reload, and some
-// then restore a saved copy, which has outdated ports.
-func (b *Block) Installed(r Redirect) bool {
-	conn, err := nftables.New(nftables.AsLasting())
-	if err != nil {
-		return false
-	}
-	defer func() { _ = conn.CloseLasting() }()
-	for _, c := range b.chains(r) {
-		found, err := conn.GetRules(c.Table, c.Chain)
-		if err != nil || len(found) != len(c.rules) {
-			return false
-		}
-		for i, want := range c.rules {
-			if rule(found[i].Exprs).target() != want.target() {
-				return false
+func (b *Block) createTable(chains []chain, r Redirect, members []driver.Member) error {
+	conn := newTransaction()
+	conn.DelTable(conn.AddTable(b.table())) // Deleting a missing table would fail the transaction.
+	conn.AddTable(b.table())
+	for _, v := range []ipVersion{ip4, ip6} {
+		for _, s := range append(v.memberSets(nil).all(), v.refusals()) {
+			if err := conn.AddSet(s.in(b.table()), nil); err != nil {
+				return err
 			}
 		}
 	}
-	return true
+	for _, c := range chains {
+		conn.AddChain(c.Chain)
+		for _, rule := range c.rules {
+			conn.AddRule(&nftables.Rule{Table: c.Table, Chain: c.Chain, Exprs: rule})
+		}
+	}
+	return b.commit(conn, r, members)
+}
+
+// SetMembers atomically replaces the members of a table that was installed with r.
+func (b *Block) SetMembers(r Redirect, members []driver.Member) error {
+	return b.commit(newTransaction(), r, members)
+}
+
+// commit fills the sets, stamps the table and ends the transaction.
+func (b *Block) commit(conn *nftables.Conn, r Redirect, members []driver.Member) error {
+	for _, s := range append(ip4.memberSets(members).all(), ip6.memberSets(members).all()...) {
+		conn.FlushSet(s.in(b.table()))
+		for elements := range slices.Chunk(s.elements, elementsPerMessage) {
+			if err := conn.SetAddElements(s.in(b.table()), elements); err != nil {
+				return err
+			}
+		}
+	}
+	c := conn.AddChain(&nftables.Chain{Table: b.table(), Name: stampChain})
+	conn.FlushChain(c)
+	conn.AddRule(&nftables.Rule{Table: c.Table, Chain: c, Exprs: rule{}.accept(), UserData: stamp(r, members)})
+	return conn.Flush()
+}
+
+func newTransaction() *nftables.Conn {
+	conn, _ := nftables.New(nftables.WithSockOptions(func(c *netlink.Conn) error { // Only AsLasting can fail here.
+		return errors.Join(c.SetReadBuffer(bufferSize), c.SetWriteBuffer(bufferSize))
+	}))
+	return conn
+}
+
+func stamp(r Redirect, members []driver.Member) []byte {
+	return comment(fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, r, members))))
+}
+
+func comment(text string) []byte { return userdata.AppendString(nil, userdata.TypeComment, text) }
+
+// Installed reports whether the table is still complete and up to date. Firewalls flush all tables when they reload,
+// and some then restore a saved copy.
+func (b *Block) Installed(r Redirect, members []driver.Member) bool {
+	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	// This runs every second. Package nftables would make a request for each chain, and decode every rule.
+	found, _ := conn.Execute(netlink.Message{
+		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETRULE,
+			Flags: netlink.Request | netlink.Dump},
+		Data: encode(nfgenmsg(unix.NFPROTO_INET), func(e *netlink.AttributeEncoder) {
+			e.String(unix.NFTA_RULE_TABLE, b.table().Name)
+		})})
+	count, want := 1, stamp(r, members)
+	for _, c := range b.chains(r) {
+		count += len(c.rules)
+	}
+	return len(found) == count &&
+		slices.ContainsFunc(found, func(m netlink.Message) bool { return bytes.Contains(m.Data, want) })
 }
 
 func (b *Block) table() *nftables.Table {
@@ -100,101 +164,3 @@ func installedBlocks() (list []netip.Addr, err error) {
 	}
 	return list, nil
 }
-
-type chain struct {
-	*nftables.Chain
-	rules []rule
-}
-
-func (b *Block) chains(r Redirect) []chain {
-	v4, v6, local := b.Prefix(), b.prefix6(), b.DNS()
-	nat := []rule{
-		to(netip.PrefixFrom(local, 32)).protocol(unix.IPPROTO_UDP).port(53).dnat(local, r.DNS.UDP),
-		to(netip.PrefixFrom(local, 32)).protocol(unix.IPPROTO_TCP).port(53).dnat(local, r.DNS.TCP),
-		to(v4).protocol(unix.IPPROTO_TCP).dnat(local, r.Proxy.TCP),
-		to(v4).protocol(unix.IPPROTO_UDP).dnat(local, r.Proxy.UDP),
-		to(v4).protocol(unix.IPPROTO_ICMP).dnat(local, 0), // Answer pings, which users often try.
-	}
-	if r.Proxy6 != (Ports{}) {
-		nat = append(nat,
-			to(v6).protocol(unix.IPPROTO_TCP).dnat(IPv6(local), r.Proxy6.TCP),
-			to(v6).protocol(unix.IPPROTO_UDP).dnat(IPv6(local), r.Proxy6.UDP),
-			to(v6).protocol(unix.IPPROTO_ICMPV6).dnat(IPv6(local), 0))
-	}
-	// Without these rules, any host on the LAN could reach the block by routing through this machine.
-	guard := []rule{to(v4).notFrom("lo").notFrom(r.Bridge).drop(), to(v6).notFrom("lo").notFrom(r.Bridge).drop()}
-	return []chain{
-		{&nftables.Chain{Table: b.table(), Name: "guard", Type: nftables.ChainTypeFilter,
-			Hooknum: nftables.ChainHookPrerouting, Priority: nftables.ChainPriorityRaw}, guard},
-		{&nftables.Chain{Table: b.table(), Name: "containers", Type: nftables.ChainTypeNAT,
-			Hooknum: nftables.ChainHookPrerouting, Priority: nftables.ChainPriorityRef(natPriority)}, nat},
-		{&nftables.Chain{Table: b.table(), Name: "node", Type: nftables.ChainTypeNAT,
-			Hooknum: nftables.ChainHookOutput, Priority: nftables.ChainPriorityRef(natPriority)}, nat},
-	}
-}
-
-type rule []expr.Any
-
-// The "to" function begins a rule that matches packets by their destination address.
-func to(p netip.Prefix) rule {
-	offset, size := uint32(16), uint32(4)
-	if p.Addr().Is6() {
-		offset, size = 24, 16
-	}
-	return rule{
-		&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: 1},
-		&expr.Cmp{Register: 1, Data: []byte{family(p.Addr())}},
-		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: size, DestRegister: 1},
-		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: size, Xor: make([]byte, size),
-			Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())},
-		&expr.Cmp{Register: 1, Data: p.Addr().AsSlice()},
-	}
-}
-
-func (r rule) protocol(number byte) rule {
-	return append(r, &expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, &expr.Cmp{Register: 1, Data: []byte{number}})
-}
-
-func (r rule) port(port uint16) rule {
-	return append(r, &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2, DestRegister: 1},
-		&expr.Cmp{Register: 1, Data: portBytes(port)})
-}
-
-func (r rule) notFrom(device string) rule {
-	name := make([]byte, unix.IFNAMSIZ)
-	copy(name, device)
-	return append(r, &expr.Meta{Key: expr.MetaKeyIIFNAME, Register: 1},
-		&expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: name})
-}
-
-func (r rule) drop() rule { return append(r, &expr.Verdict{Kind: expr.VerdictDrop}) }
-
-// dnat rewrites the destination address. It also rewrites the port unless the given port is 0.
-func (r rule) dnat(addr netip.Addr, port uint16) rule {
-	nat := &expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(family(addr)), RegAddrMin: 1}
-	r = append(r, &expr.Immediate{Register: 1, Data: addr.AsSlice()})
-	if port != 0 {
-		nat.RegProtoMin = 2
-		r = append(r, &expr.Immediate{Register: 2, Data: portBytes(port)})
-	}
-	return append(r, nat)
-}
-
-// target returns the arguments of dnat in a comparable form.
-func (r rule) target() (values string) {
-	for _, e := range r {
-		if immediate, ok := e.(*expr.Immediate); ok {
-			values += string(immediate.Data)
-		}
-	}
-	return values
-}
-
-func family(addr netip.Addr) byte {
-	if addr.Is4() {
-		return unix.NFPROTO_IPV4
-	}
-	return unix.NFPROTO_IPV6
-}
-
-func portBytes(port uint16) []byte { return binary.BigEndian.AppendUint16(nil, port) }

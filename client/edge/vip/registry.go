@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"cube/api"
 	"cube/internal/lib/atomicfile"
 )
 
@@ -24,8 +24,8 @@ const defaultRegistry = "/var/lib/cube-addresses"
 type Config struct {
 	// Dir is an existing directory in the client's data directory. Once Dir is deleted, other clients may claim the
 	// block.
-	Dir   string
-	Range netip.Prefix
+	Dir     string
+	Network api.Network
 	// Registry is the directory that records which client owns which block. Only tests need to set it.
 	Registry string
 }
@@ -33,9 +33,6 @@ type Config struct {
 // Claim returns the client's block. If the client has no block in the range, Claim reserves a new block. It also cleans
 // up after clients whose directory no longer exists. Any number of processes may call it concurrently.
 func Claim(c Config) (*Block, error) {
-	if err := CheckRange(c.Range); err != nil {
-		return nil, fmt.Errorf("service range %w", err)
-	}
 	r, err := openRegistry(c)
 	if err != nil {
 		return nil, err
@@ -43,17 +40,17 @@ func Claim(c Config) (*Block, error) {
 	defer r.close()
 	err = r.free(func(first netip.Addr, owner string) bool {
 		_, err := os.Stat(owner)
-		return errors.Is(err, fs.ErrNotExist) || owner == r.caller && !c.Range.Contains(first)
+		return errors.Is(err, fs.ErrNotExist) || owner == r.caller && !c.Network.Containers().Contains(first)
 	})
 	if err != nil {
 		return nil, err
 	}
 	for first, owner := range r.owners {
 		if owner == r.caller {
-			return &Block{first: first, dir: r.caller}, nil
+			return &Block{first: first, network: c.Network}, nil
 		}
 	}
-	return r.reserve(c.Range)
+	return r.reserve(c.Network)
 }
 
 // Release removes the client's rules and routes, and releases its block. The client's edge process must have stopped.
@@ -100,7 +97,7 @@ func (r *registry) lockAndRead() error {
 	}
 	names, err := r.dir.Readdirnames(0)
 	for _, name := range names {
-		if first, err := netip.ParseAddr(name); err == nil {
+		if first, err := netip.ParseAddr(name); err == nil && first.Is4() {
 			if r.owners[first], err = os.Readlink(r.link(first)); err != nil {
 				return err
 			}
@@ -136,26 +133,27 @@ func (r *registry) free(match func(first netip.Addr, owner string) bool) error {
 // reserve reserves a block for the client. It prefers the client's previous block, because existing containers still
 // use that block's DNS address. This matters if the data directory was moved, or wasn't mounted while another client
 // started.
-func (r *registry) reserve(within netip.Prefix) (*Block, error) {
+func (r *registry) reserve(network api.Network) (*Block, error) {
 	memo := filepath.Join(r.caller, "address-block")
 	text, _ := os.ReadFile(memo)
 	previous, _ := netip.ParseAddr(string(text))
-	addrs, err := net.InterfaceAddrs()
-	if err != nil {
+	if err := checkUnused(network.Prefix()); err != nil {
 		return nil, err
 	}
-	networks := prefixes(addrs)
+	var taken [maxBlocks]bool
+	for first := range r.owners {
+		taken[(&Block{first: first}).index()] = true
+	}
 	var chosen *Block
-	for first := within.Masked().Addr(); within.Contains(first); first = add(first, blockSize) {
-		b := &Block{first: first, dir: r.caller}
-		free := r.owners[first] == "" && !slices.ContainsFunc(networks, b.Prefix().Overlaps)
-		if free && (chosen == nil || first == previous) {
-			chosen = b
+	for i := range uint32(maxBlocks) {
+		first := api.AddressAt(network.Containers(), i<<(32-bridgeBits))
+		if !taken[i] && network.Containers().Contains(first) && (chosen == nil || first == previous) {
+			chosen = &Block{first: first, network: network}
 		}
 	}
 	if chosen == nil {
-		return nil, fmt.Errorf("service range %s is already in use by local networks or other clients (see %s): "+
-			"set service_range to another network", within, r.dir.Name())
+		return nil, fmt.Errorf("range %s has no room for another client on this machine. Delete the data directory "+
+			"of one that you no longer need (see %s)", network.Prefix(), r.dir.Name())
 	}
 	if err := atomicfile.Write(memo, []byte(chosen.first.String())); err != nil {
 		return nil, err
@@ -164,13 +162,4 @@ func (r *registry) reserve(within netip.Prefix) (*Block, error) {
 		return nil, err
 	}
 	return chosen, nil
-}
-
-func prefixes(addrs []net.Addr) (list []netip.Prefix) {
-	for _, a := range addrs {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			list = append(list, p)
-		}
-	}
-	return list
 }

@@ -9,15 +9,17 @@ import (
 	"sync"
 	"testing"
 
+	"cube/api"
+	"cube/client/driver"
 	"cube/internal/netnstest"
 )
 
-func newClient(t *testing.T, registry, serviceRange string) Config {
-	return Config{Dir: t.TempDir(), Range: netip.MustParsePrefix(serviceRange), Registry: registry}
+func newClient(t *testing.T, registry, within string) Config {
+	return Config{Dir: t.TempDir(), Network: api.Network{Range: netip.MustParsePrefix(within)}, Registry: registry}
 }
 
 func someRedirect() Redirect {
-	return Redirect{Bridge: "docker0", DNS: Ports{1, 2}, Proxy: Ports{3, 4}, Proxy6: Ports{5, 6}}
+	return Redirect{DNS: Ports{1, 2}, Proxy: Ports{3, 4}, Proxy6: Ports{5, 6}}
 }
 
 func install(t *testing.T, c Config, wantDNS string) *Block {
@@ -29,7 +31,7 @@ func install(t *testing.T, c Config, wantDNS string) *Block {
 	}
 	check(t, b.AddRoutes())
 	check(t, b.AddIPv6Address())
-	check(t, b.Install(someRedirect()))
+	check(t, b.Install(someRedirect(), nil))
 	return b
 }
 
@@ -40,8 +42,8 @@ func TestConcurrentClaimsGetDifferentBlocks(t *testing.T) {
 	registry := t.TempDir()
 	var wg sync.WaitGroup
 	var taken sync.Map
-	for range 8 {
-		c := newClient(t, registry, "198.18.0.0/18")
+	for range 16 {
+		c := newClient(t, registry, "198.18.0.0/16")
 		wg.Go(func() {
 			if b, err := Claim(c); err != nil {
 				t.Error(err)
@@ -51,8 +53,8 @@ func TestConcurrentClaimsGetDifferentBlocks(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	_, err := Claim(newClient(t, registry, "198.18.0.0/18"))
-	if err == nil || !strings.Contains(err.Error(), "set service_range") {
+	_, err := Claim(newClient(t, registry, "198.18.0.0/16"))
+	if err == nil || !strings.Contains(err.Error(), "no room") {
 		t.Errorf("claim in a full range: %v", err)
 	}
 }
@@ -62,25 +64,25 @@ func TestBlockIsKeptUntilItsOwnerIsGone(t *testing.T) {
 		return
 	}
 	registry := t.TempDir()
-	a, b := newClient(t, registry, DefaultRange), newClient(t, registry, DefaultRange)
+	a, b := newClient(t, registry, api.DefaultNetworkRange), newClient(t, registry, api.DefaultNetworkRange)
 	_, err := Claim(a) // This installs nothing in the kernel, which simulates a reboot.
 	check(t, err)
-	install(t, b, "198.18.8.1")
+	install(t, b, "198.18.4.1")
 	first := install(t, a, "198.18.0.1")
 
 	check(t, os.RemoveAll(a.Dir))
-	install(t, b, "198.18.8.1")
-	if first.Installed(someRedirect()) {
+	install(t, b, "198.18.4.1")
+	if first.Installed(someRedirect(), nil) {
 		t.Error("the table of a deleted client is still there")
 	}
 
 	check(t, os.Rename(b.Dir, b.Dir+"-moved"))
 	b.Dir += "-moved"
-	install(t, b, "198.18.8.1")
-	c := newClient(t, registry, DefaultRange)
+	install(t, b, "198.18.4.1")
+	c := newClient(t, registry, api.DefaultNetworkRange)
 	install(t, c, "198.18.0.1")
 
-	c.Range = netip.MustParsePrefix("100.100.0.0/16")
+	c.Network.Range = netip.MustParsePrefix("100.100.0.0/16")
 	install(t, c, "100.100.0.1")
 
 	check(t, Release(b))
@@ -94,24 +96,37 @@ func TestBlockIsKeptUntilItsOwnerIsGone(t *testing.T) {
 	}
 }
 
-func TestClaimAvoidsTheMachinesNetworks(t *testing.T) {
+func TestClaimRefusesTheMachinesNetworks(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	netnstest.Sh(t, "ip link add vpn type bridge; ip address add 198.18.0.1/16 dev vpn")
-	install(t, newClient(t, t.TempDir(), DefaultRange), "198.19.0.1")
+	netnstest.Sh(t, "ip link add vpn up type bridge; ip address add 198.18.0.1/16 dev vpn")
+	_, err := Claim(newClient(t, t.TempDir(), api.DefaultNetworkRange))
+	if err == nil || !strings.Contains(err.Error(), "cube operator network set -range") {
+		t.Errorf("claim in a range that is in use: %v", err)
+	}
+	netnstest.Sh(t, "ip route add 10.0.0.0/8 via 198.18.0.2")
+	install(t, newClient(t, t.TempDir(), "10.200.0.0/15"), "10.200.0.1")
 }
 
 func TestInstalledNoticesOutdatedPorts(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	b := install(t, newClient(t, t.TempDir(), DefaultRange), "198.18.0.1")
+	b := install(t, newClient(t, t.TempDir(), api.DefaultNetworkRange), "198.18.0.1")
 	r := someRedirect()
-	if !b.Installed(r) {
+	if !b.Installed(r, nil) {
 		t.Error("the rules are not recognized")
 	}
-	if r.Proxy.UDP++; b.Installed(r) {
+	full := make([]driver.Member, 1021)
+	for i := range full {
+		full[i] = driver.Member{Container: true, Address: api.AddressAt(b.Prefix(), uint32(i+2))}
+	}
+	check(t, b.SetMembers(r, full))
+	if b.Installed(r, nil) {
+		t.Error("rules with other members are accepted")
+	}
+	if r.Proxy.UDP++; b.Installed(r, full) {
 		t.Error("rules with another port are accepted")
 	}
 }

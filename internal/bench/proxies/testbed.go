@@ -25,7 +25,6 @@ import (
 
 	"cube/api"
 	"cube/client/edge"
-	"cube/client/edge/vip"
 	"cube/internal/bench/process"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
@@ -141,7 +140,7 @@ func (b *testbed) startEdge(ctx context.Context, keyPair []byte) error {
 	var supervisor edge.Supervisor
 	err = supervisor.Open(edge.Config{Dir: b.path("edge"), Executable: binary,
 		Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Warn}),
-		Settings: edge.Settings{NodeID: "bench", Dev: true, ServiceRange: netip.MustParsePrefix(vip.DefaultRange),
+		Settings: edge.Settings{NodeID: "bench", Dev: true,
 			Ingress: edge.IngressSettings{Enabled: true, Bind: cubeIP, HTTPPort: httpPort, HTTPSPort: httpsPort}}})
 	if err != nil {
 		return err
@@ -151,8 +150,12 @@ func (b *testbed) startEdge(ctx context.Context, keyPair []byte) error {
 	running.Go(func() { supervisor.Run(ctx, func() bool { return false }) })
 	b.cleanups = append(b.cleanups, supervisor.Close, running.Wait, stop)
 	b.cube = &program{name: "Cube", ip: cubeIP}
-	if dns := supervisor.ContainerDNS(ctx, "bench", ""); dns != nil { // waits for the process
-		b.cube.dns = netip.AddrPortFrom(dns.Server, 53)
+	bridge, err := supervisor.Bridge(ctx) // waits for the process
+	if err != nil {
+		return err
+	}
+	if bridge != nil {
+		b.cube.dns = netip.AddrPortFrom(bridge.Gateway(), 53)
 	}
 	if err := supervisor.Apply(ctx, routingTable(keyPair)); err != nil {
 		return err

@@ -19,10 +19,11 @@ job "django-shop" {
     args     = shellwords("gunicorn shop.wsgi --bind 0.0.0.0:8000 --workers \"${var.WORKERS}\"")
     env_file = ".env"
 
-    # Compose publishes this port on 127.0.0.1 only, but Cube publishes it on the node's address
+    # Compose publishes this port on 127.0.0.1 only, so it stays private to the cluster
     port "http" {
       static = 8000
       to     = 8000
+      public = false
     }
 
     build {

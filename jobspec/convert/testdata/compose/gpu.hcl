@@ -12,6 +12,7 @@ job "shop" {
     port "port-11434" {
       static = 11434
       to     = 11434
+      public = true
     }
 
     resources {
@@ -40,6 +41,7 @@ job "shop" {
     port "http" {
       static = var.UI_PORT
       to     = 8080
+      public = true
     }
 
     env {

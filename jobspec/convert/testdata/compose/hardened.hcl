@@ -14,6 +14,7 @@ job "shop" {
     port "http" {
       static = 80
       to     = 80
+      public = true
     }
 
     # edge nodes use port 443 themselves, so the task can't run on them; to serve HTTP through the edge, remove
@@ -21,6 +22,7 @@ job "shop" {
     port "https" {
       static = 443
       to     = 443
+      public = true
     }
 
     resources {

@@ -8,6 +8,7 @@ job "shop" {
     port "http" {
       static = 8080
       to     = 80
+      public = true
     }
 
     # memory: the default limit is 512 MiB

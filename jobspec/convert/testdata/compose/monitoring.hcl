@@ -18,6 +18,7 @@ job "shop" {
     port "port-9090" {
       static = 9090
       to     = 9090
+      public = true
     }
 
     # memory: the default limit is 512 MiB
@@ -48,6 +49,7 @@ job "shop" {
     port "web" {
       static = 3000
       to     = 3000
+      public = true
     }
 
     env {

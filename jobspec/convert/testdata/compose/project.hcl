@@ -68,6 +68,7 @@ job "shop" {
     port "http" {
       static = var.HTTP_PORT
       to     = 80
+      public = true
     }
 
     # edge nodes use port 443 themselves, so the task can't run on them; to serve HTTP through the edge, remove
@@ -75,6 +76,7 @@ job "shop" {
     port "https" {
       static = 443
       to     = 443
+      public = true
     }
 
     # memory: the default limit is 512 MiB

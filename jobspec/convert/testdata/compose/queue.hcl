@@ -7,11 +7,13 @@ job "shop" {
     port "amqp" {
       static = 5672
       to     = 5672
+      public = true
     }
 
     port "port-15672" {
       static = 15672
       to     = 15672
+      public = true
     }
 
     # memory: the default limit is 512 MiB

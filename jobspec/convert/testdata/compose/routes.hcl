@@ -61,12 +61,14 @@ job "shop" {
     port "port-53-udp" {
       static   = 53
       to       = 53
+      public   = true
       protocol = "udp"
     }
 
     port "port-53" {
       static = 53
       to     = 53
+      public = true
     }
 
     port "port-853-udp" {

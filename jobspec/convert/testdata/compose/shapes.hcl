@@ -26,26 +26,31 @@ job "shop" {
     image = "shop/web:1"
 
     port "http" {
-      to = 80
+      to     = 80
+      public = true
     }
 
     port "https" {
       static = var.HTTPS_PORT
       to     = 443
+      public = true
     }
 
     port "port-9000" {
-      to = 9000
+      to     = 9000
+      public = true
     }
 
     port "http-2" {
       static = var.API_PORT
       to     = 8080
+      public = true
     }
 
     port "port-8081" {
       static = var.ADMIN_PORT
       to     = 8081
+      public = true
     }
 
     port "port-53-udp" {

@@ -10,31 +10,37 @@ job "shop" {
     port "http" {
       static = 80
       to     = 8080
+      public = true
     }
 
     port "port-9000" {
       static = 8000
       to     = 9000
+      public = true
     }
 
     port "port-9001" {
       static = 8001
       to     = 9001
+      public = true
     }
 
     port "port-9002" {
       static = 8002
       to     = 9002
+      public = true
     }
 
     port "port-25000" {
       static = 25000
       to     = 25000
+      public = true
     }
 
     port "port-53-udp" {
       static   = 53
       to       = 53
+      public   = true
       protocol = "udp"
     }
 

@@ -15,18 +15,21 @@ job "shop" {
     port "http" {
       static = 80
       to     = 80
+      public = true
     }
 
-    # Compose publishes this port on 127.0.0.1 only, but Cube publishes it on the node's address
+    # Compose publishes this port on 127.0.0.1 only, so it stays private to the cluster
     port "http-2" {
       static = 8080
       to     = 8080
+      public = false
     }
 
-    # Compose publishes this port on ::1 only, but Cube publishes it on the node's address
+    # Compose publishes this port on ::1 only, so it stays private to the cluster
     port "https" {
       static = 8443
       to     = 443
+      public = false
     }
 
     # memory: the default limit is 512 MiB

@@ -37,6 +37,7 @@ job "shop" {
     port "http" {
       static = 8080
       to     = 80
+      public = true
     }
 
     env {

@@ -14,10 +14,12 @@ job "ferry" {
 
     port "admin" {
       static = 9901
+      public = true
     }
 
     port "high" {
       static = 25000
+      public = true
     }
 
     port "1" {

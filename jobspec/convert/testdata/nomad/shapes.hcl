@@ -33,10 +33,12 @@ job "shapes" {
     port "http" {
       static = var.port
       to     = 8080
+      public = true
     }
 
     port "admin" {
       static = var.admin
+      public = true
     }
 
     env {

@@ -10,6 +10,7 @@ job "agent" {
 
     port "metrics" {
       static = 9100
+      public = true
     }
 
     resources {

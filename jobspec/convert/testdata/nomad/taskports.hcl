@@ -7,6 +7,7 @@ job "shop" {
     port "http" {
       static = 7001
       to     = 8000
+      public = true
     }
 
     resources {

@@ -6,10 +6,12 @@ job "dns" {
 
     port "dns" {
       static = 53
+      public = true
     }
 
     port "game" {
       static = 7777
+      public = true
     }
 
     port "statsd" {
@@ -20,10 +22,12 @@ job "dns" {
     # "static" and add a route
     port "http" {
       static = 80
+      public = true
     }
 
     port "dns-udp" {
       static   = 53
+      public   = true
       protocol = "udp"
     }
 

@@ -42,12 +42,14 @@ job "shop-web" {
     port "http" {
       static = 8080
       to     = 80
+      public = true
     }
 
     port "admin_ui" {}
 
     port "high" {
       static = 25000
+      public = true
     }
 
     route "web.example.com" {

@@ -1,0 +1,292 @@
+package docker
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/network"
+	"github.com/docker/docker/api/types/versions"
+	"golang.org/x/sync/singleflight"
+
+	"cube/client/driver"
+)
+
+const (
+	optionName = "com.docker.network.bridge.name"
+	optionICC  = "com.docker.network.bridge.enable_icc"
+	optionMTU  = "com.docker.network.driver.mtu"
+)
+
+// privateNetwork tracks the Docker network that the client's containers join. It has the name of its bridge.
+type privateNetwork struct {
+	server   driver.PrivateNetwork // nil if the agent doesn't manage the machine's network
+	local    atomic.Pointer[bool]  // see isLocal; nil until it is known
+	bridge   atomic.Pointer[driver.Bridge]
+	creating singleflight.Group
+	synced   atomic.Bool   // the server has been told about the running containers
+	noMount  atomic.Bool   // the engine can't reach the agent's files
+	started  chan struct{} // signals that a container has started
+}
+
+// endpoint is a container's place on the bridge.
+type endpoint struct {
+	driver.Attachment
+	bridge  *driver.Bridge
+	ipv6    bool
+	settled func() // see driver.PrivateNetwork.Attach
+}
+
+// joinBridge prepares the network for a container. It returns nil if the container gets Docker's default network, or
+// that of another container. The error is a driver.StartError.
+func (d *Driver) joinBridge(ctx context.Context, c *driver.Config) (*endpoint, error) {
+	if d.names.server == nil || c.NetworkOf != "" {
+		return nil, nil
+	}
+	e, err := d.newEndpoint(ctx, c)
+	if _, ok := errors.AsType[*driver.StartError](err); ok || err == nil {
+		return e, d.withPortHolder(ctx, c, err)
+	}
+	return nil, startFailed(false, fmt.Errorf("failed to set up the container's network: %s", d.reason(err))).err
+}
+
+func (d *Driver) newEndpoint(ctx context.Context, c *driver.Config) (*endpoint, error) {
+	if local, err := d.isLocal(ctx); !local {
+		return nil, err
+	}
+	bridge, err := d.names.server.Bridge(ctx)
+	if bridge == nil || err != nil {
+		return nil, err
+	}
+	result, err, _ := d.names.creating.Do(bridge.Subnet.String(), func() (any, error) {
+		// Ignore the caller's cancellation because other Start calls may be waiting for the result.
+		ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
+		defer cancel()
+		if !d.names.synced.Load() {
+			if _, err := d.syncMembers(ctx); err != nil {
+				return nil, err
+			}
+		}
+		return d.ensureNetwork(ctx, bridge)
+	})
+	if err != nil {
+		return nil, err
+	}
+	d.names.bridge.Store(bridge)
+	found := result.(network.Inspect)
+	var taken []netip.Addr // includes the containers that an earlier client has left behind
+	for _, other := range found.Containers {
+		address, _ := netip.ParsePrefix(other.IPv4Address)
+		taken = append(taken, address.Addr())
+	}
+	m := c.Member(c.Key)
+	m.Container = true
+	m.NamesOf = cmp.Or(c.NamesOf, c.Job)
+	e := &endpoint{bridge: bridge, ipv6: hasSubnet(found, bridge.Subnet6)}
+	if e.Attachment, e.settled, err = d.names.server.Attach(ctx, m, taken); err != nil {
+		return nil, err
+	}
+	return e, nil
+}
+
+func hasSubnet(n network.Inspect, subnet netip.Prefix) bool {
+	return slices.ContainsFunc(n.IPAM.Config, func(c network.IPAMConfig) bool { return c.Subnet == subnet.String() })
+}
+
+// ensureNetwork runs before every start, because "docker network prune" removes a network while it is empty.
+func (d *Driver) ensureNetwork(ctx context.Context, b *driver.Bridge) (network.Inspect, error) {
+	found, err := d.engine.NetworkInspect(ctx, b.Name, network.InspectOptions{})
+	switch {
+	case err != nil:
+	case hasSubnet(found, b.Subnet):
+		return found, nil
+	case found.Labels[labelCluster] == "":
+		err = fmt.Errorf("network %s does not belong to Cube; remove it (docker network rm %[1]s)", b.Name)
+	default: // The range has changed.
+		err = d.engine.NetworkRemove(ctx, found.ID)
+	}
+	if err == nil || isNotFound(err) {
+		err = d.createNetwork(ctx, b)
+	}
+	if err != nil {
+		return found, err
+	}
+	return d.engine.NetworkInspect(ctx, b.Name, network.InspectOptions{})
+}
+
+func (d *Driver) createNetwork(ctx context.Context, b *driver.Bridge) error {
+	// The engine's own settings only apply to its default network.
+	model, err := d.engine.NetworkInspect(ctx, network.NetworkBridge, network.InspectOptions{})
+	if err != nil && !isNotFound(err) {
+		return err
+	}
+	o := network.CreateOptions{
+		Driver: "bridge", EnableIPv6: &model.EnableIPv6,
+		IPAM: &network.IPAM{Config: []network.IPAMConfig{{Subnet: b.Subnet.String(), Gateway: b.Gateway().String()}}},
+		// Without ICC, Docker makes the traffic within the bridge pass through the firewall.
+		Options: map[string]string{optionName: b.Name, optionICC: "false"},
+		Labels:  map[string]string{labelCluster: d.owner.ClusterID, labelNode: d.owner.NodeID},
+	}
+	if mtu := model.Options[optionMTU]; mtu != "" {
+		o.Options[optionMTU] = mtu
+	}
+	if model.EnableIPv6 {
+		o.IPAM.Config = append(o.IPAM.Config,
+			network.IPAMConfig{Subnet: b.Subnet6.String(), Gateway: b.Subnet6.Addr().Next().String()})
+	}
+	if _, err = d.engine.NetworkCreate(ctx, b.Name, o); err != nil {
+		delete(o.Options, optionICC) // Podman lacks the option, and Docker needs a kernel module; see isolationProblem.
+		_, err = d.engine.NetworkCreate(ctx, b.Name, o)
+	}
+	return err
+}
+
+// isolationProblem returns a message if the traffic between the containers on the bridge bypasses the rules.
+func (d *Driver) isolationProblem() string {
+	setting, _ := os.ReadFile("/proc/sys/net/bridge/bridge-nf-call-iptables") // missing without the module
+	if d.names.bridge.Load() == nil || string(setting) == "1\n" {
+		return ""
+	}
+	return "containers on this node can reach each other directly. To prevent that, run this on the node: " +
+		"modprobe br_netfilter && sysctl net.bridge.bridge-nf-call-iptables=1"
+}
+
+// wasPruned reports whether the network has disappeared since joinBridge returned e.
+func (d *Driver) wasPruned(ctx context.Context, e *endpoint) bool {
+	if e == nil {
+		return false
+	}
+	ctx, cancel := d.withTimeout(ctx)
+	defer cancel()
+	_, err := d.engine.NetworkInspect(ctx, e.bridge.Name, network.InspectOptions{})
+	return isNotFound(err)
+}
+
+// configureEndpoint puts a new container on the bridge.
+func (d *Driver) configureEndpoint(e *endpoint, c *container.Config, h *container.HostConfig,
+) *network.NetworkingConfig {
+	label, _ := json.Marshal(e.Member) // The type has nothing that could fail.
+	c.Labels[labelMember] = string(label)
+	h.NetworkMode = container.NetworkMode(e.bridge.Name)
+	h.DNS = []string{e.bridge.Gateway().String()}
+	h.DNSSearch = e.Search
+	h.DNSOptions = e.Options
+	settings := &network.EndpointSettings{IPAMConfig: &network.EndpointIPAMConfig{IPv4Address: e.Address.String()}}
+	if e.ipv6 {
+		settings.IPAMConfig.IPv6Address = e.Address6.String()
+	}
+	if versions.LessThan(d.engine.ClientVersion(), "1.44") {
+		//lint:ignore SA1019 Older engines have no other field for it.
+		c.MacAddress = e.MAC().String()
+	} else {
+		settings.MacAddress = e.MAC().String()
+	}
+	return &network.NetworkingConfig{EndpointsConfig: map[string]*network.EndpointSettings{e.bridge.Name: settings}}
+}
+
+// syncMembers tells the private network which containers are on the bridge, and returns them.
+func (d *Driver) syncMembers(ctx context.Context) (running []container.Summary, err error) {
+	err = d.names.server.Sync(ctx, true, func() (members []driver.Member, err error) {
+		all, err := d.list(ctx)
+		for _, c := range all {
+			var m driver.Member
+			alive := c.State == container.StateRunning || c.State == container.StatePaused
+			if alive && json.Unmarshal([]byte(c.Labels[labelMember]), &m) == nil && m.Address.Is4() {
+				members = append(members, m)
+				running = append(running, c)
+			}
+		}
+		return members, err
+	})
+	if err == nil {
+		d.names.synced.Store(true)
+	}
+	return running, err
+}
+
+// releaseNetworks removes the driver's networks unless the node still has containers.
+func (d *Driver) releaseNetworks() {
+	var names []string
+	if alias := d.alias.address.Load(); alias != nil {
+		names = append(names, aliasNetwork(*alias))
+	}
+	if bridge := d.names.bridge.Load(); bridge != nil {
+		names = append(names, bridge.Name)
+	}
+	for _, name := range names {
+		ctx, cancel := context.WithTimeout(context.Background(), fingerprintTimeout)
+		left, err := d.list(ctx)
+		if err == nil && len(left) == 0 {
+			err = d.engine.NetworkRemove(ctx, name)
+		}
+		cancel()
+		if err != nil && !isNotFound(err) {
+			d.log.Warn("failed to remove Docker network", "network", name, "error", d.reason(err))
+		}
+	}
+}
+
+// isLocal reports whether the engine creates its bridges in the agent's network namespace. If not, the node says so.
+func (d *Driver) isLocal(ctx context.Context) (bool, error) {
+	if known := d.names.local.Load(); known != nil {
+		return *known, nil
+	}
+	ctx, cancel := d.withTimeout(ctx)
+	defer cancel()
+	info, err := d.engine.Info(ctx)
+	if err != nil {
+		return false, err
+	}
+	bridge, err := d.engine.NetworkInspect(ctx, network.NetworkBridge, network.InspectOptions{})
+	if err != nil && !isNotFound(err) {
+		return false, err
+	}
+	name, problem := bridge.Options[optionName], ""
+	switch {
+	case slices.Contains(info.SecurityOptions, "name=rootless"):
+		problem = "Docker is running in rootless mode. Use a Docker engine that runs as root"
+	case isRemote(d.engine.DaemonHost()) || strings.Contains(info.OperatingSystem, "Docker Desktop"):
+		problem = "Docker is running on another machine or in a VM. Run the agent on the same host as Docker Engine"
+	case name != "" && !hasInterface(name, bridge.IPAM.Config):
+		problem = "Docker's bridge is not in the agent's network namespace. Run the agent in Docker's network namespace"
+	}
+	if problem != "" {
+		d.names.server.SetNamesProblem(problem + driver.Unprotected)
+	}
+	d.names.noMount.Store(slices.Contains(info.SecurityOptions, "name=userns"))
+	d.names.local.Store(new(problem == ""))
+	return problem == "", nil
+}
+
+func isRemote(host string) bool {
+	u, err := url.Parse(host)
+	return err == nil && u.Scheme != "unix" && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
+}
+
+// hasInterface reports whether the named interface exists and has an address in one of the subnets.
+func hasInterface(name string, subnets []network.IPAMConfig) bool {
+	device, err := net.InterfaceByName(name)
+	if err != nil {
+		return false
+	}
+	addresses, _ := device.Addrs() // a deleted interface has no addresses
+	for _, address := range addresses {
+		own, _ := netip.ParsePrefix(address.String())
+		for _, s := range subnets {
+			if subnet, _ := netip.ParsePrefix(s.Subnet); subnet.Contains(own.Addr()) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,141 @@
+package edge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/edge/vip"
+	"cube/internal/lib/signal"
+)
+
+// hostFirewallInterval is how often the agent checks that the machine's firewall still has Cube's rule.
+const hostFirewallInterval = 5 * time.Second
+
+// networkState is what a process needs to protect the node's instances. It is never modified in place.
+type networkState struct {
+	api.NodeNetwork
+	LAN     netip.Addr // see vip.Redirect
+	Members []driver.Member
+}
+
+// callers returns the argument for stream.Proxy.SetCallers.
+func (n *networkState) callers() map[netip.Addr]string {
+	callers := map[netip.Addr]string{}
+	for _, m := range n.Members {
+		if m.Container {
+			callers[m.Address] = m.Caller
+			callers[vip.IPv6(m.Address)] = m.Caller
+		}
+	}
+	return callers
+}
+
+func (t *savedTable) network() *networkState { return cmp.Or(t.Network, &networkState{}) }
+
+// SetNetwork applies the cluster's settings. A new range restarts the process. SetNetwork does not block.
+func (s *Supervisor) SetNetwork(n api.NodeNetwork) {
+	s.change(func() {
+		old := s.table.network()
+		next := &networkState{NodeNetwork: n, Members: old.Members}
+		if !n.Address.IsValid() && vip.IsPrivate(s.cfg.Address) {
+			next.LAN = s.cfg.Address
+		}
+		if n.Prefix() != old.Prefix() {
+			s.blockErr = nil
+		}
+		if next.NodeNetwork != old.NodeNetwork || next.LAN != old.LAN {
+			s.table.Network = next
+		}
+	})
+}
+
+// outdated reports whether the running process lacks the block that it should have. s.mu must be held.
+func (s *Supervisor) outdated() bool {
+	return s.status.Settings.Network.Prefix() != s.table.network().Prefix() ||
+		s.blockErr == nil && s.startProblem == "" && !s.status.DNS.IsValid() && s.status.NamesError == ""
+}
+
+// Bridge implements driver.PrivateNetwork. It starts the process if necessary, and waits for it.
+func (s *Supervisor) Bridge(ctx context.Context) (bridge *driver.Bridge, err error) {
+	var retry bool
+	s.change(func() {
+		s.needed = true
+		retry = s.blockErr != nil && !unsupported(s.blockErr)
+	})
+	if retry {
+		s.updating.Lock()
+		s.claimBlock(s.network().Network)
+		s.updating.Unlock()
+	}
+	s.waitFor(ctx, func() bool {
+		current := s.running && !s.outdated()
+		switch {
+		case current && s.status.DNS.IsValid():
+			block := vip.NewBlock(netip.PrefixFrom(s.status.DNS.Prev(), 32), s.status.Settings.Network)
+			bridge = &driver.Bridge{Name: block.Bridge(), Subnet: block.Prefix(),
+				Subnet6: vip.IPv6Prefix(block.Prefix())}
+		case s.blockErr != nil:
+			if !unsupported(s.blockErr) && !s.cfg.Dev {
+				err = s.blockErr
+			}
+		case current: // The kernel has rejected the rules, which the node reports.
+		case s.startProblem != "":
+			err = errors.New(s.startProblem)
+		case s.removed.Err() != nil:
+			err = errors.New("the node has been removed from the cluster")
+		default:
+			return false
+		}
+		return true
+	})
+	return bridge, cmp.Or(ctx.Err(), err)
+}
+
+func (s *Supervisor) network() *networkState {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.table.network()
+}
+
+// sendNetwork returns once the process has applied the current state. Concurrent callers share a request.
+func (s *Supervisor) sendNetwork(ctx context.Context) error {
+	s.sending.Lock()
+	defer s.sending.Unlock()
+	s.mu.Lock()
+	state := s.table.Network
+	s.mu.Unlock()
+	if state == s.sent {
+		return nil
+	}
+	var problem string
+	// Ignore cancellation, so that this request can't arrive after the next one.
+	err := call(context.WithoutCancel(ctx), s.cfg.Dir, request{Method: methodNetwork, Network: state}, &problem)
+	if err == nil && problem != "" {
+		err = errors.New(problem)
+	}
+	if err != nil {
+		return fmt.Errorf("failed to update the edge process: %w", err)
+	}
+	s.sent = state
+	return nil
+}
+
+// keepHostFirewallOpen restores Cube's rule in the machine's firewall until ctx is done.
+func (s *Supervisor) keepHostFirewallOpen(ctx context.Context) {
+	for {
+		s.waitFor(ctx, func() bool { return len(s.table.network().Members) > 0 })
+		if ctx.Err() != nil {
+			return
+		}
+		if err := vip.OpenHostFirewall(ctx); err != nil { // The driver reports it if containers are affected.
+			s.log.Trace("failed to add a rule to the machine's firewall", "error", err)
+		}
+		signal.Pause(ctx, hostFirewallInterval)
+	}
+}

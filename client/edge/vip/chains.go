@@ -1,0 +1,230 @@
+package vip
+
+import (
+	"encoding/binary"
+	"net/netip"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// filterPriority is after connection tracking and before NAT, so the rules see the address that the caller dialed.
+	filterPriority = -140
+	// natPriority places the NAT rules of all blocks before Docker's, which would claim port 53 if a container
+	// published it.
+	natPriority = -110 - maxBlocks
+
+	refuseChain  = "refuse"       // records an attempt, and continues with answerChain
+	answerChain  = "answer"       // tells the caller that the port is closed
+	privateChain = "private_port" // decides on a packet for a private port that didn't come through the tunnel
+)
+
+// metadataServices returns the addresses at which cloud providers hand out a machine's credentials.
+func metadataServices() []netip.Prefix {
+	return parsePrefixes(
+		"169.254.169.254/32",                   // nearly all providers
+		"169.254.170.0/27", "fd00:ec2::23/128", // AWS, for containers
+		"fd00:ec2::254/128",                   // AWS
+		"fd20:ce::254/128",                    // Google
+		"168.63.129.16/32",                    // Azure
+		"100.100.100.200/32",                  // Alibaba
+		"169.254.0.23/32",                     // Tencent
+		"169.254.42.42/32", "fd00:42::42/128", // Scaleway
+		"192.0.0.192/32", "fd00:c1::a9fe:a9fe/128", // Oracle
+		"fd00:a9fe:a9fe::1/128", // Akamai
+	)
+}
+
+// IsMetadata reports whether addr belongs to a cloud's metadata service.
+func IsMetadata(addr netip.Addr) bool {
+	return slices.ContainsFunc(metadataServices(), only(addr).Overlaps)
+}
+
+// privateNetworks returns the networks that the Internet doesn't route.
+func privateNetworks() []netip.Prefix {
+	return parsePrefixes("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "198.18.0.0/15",
+		"192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "fc00::/7")
+}
+
+// IsPrivate reports whether addr can be used as Redirect.LAN.
+func IsPrivate(addr netip.Addr) bool {
+	return slices.ContainsFunc(privateNetworks(), only(addr).Overlaps)
+}
+
+func parsePrefixes(texts ...string) (list []netip.Prefix) {
+	for _, text := range texts {
+		list = append(list, netip.MustParsePrefix(text))
+	}
+	return list
+}
+
+type chain struct {
+	*nftables.Chain
+	rules []rule
+}
+
+// chains returns the table's chains, each before those that refer to it.
+func (b *Block) chains(r Redirect) []chain {
+	plain := func(name string, rules []rule) chain {
+		return chain{&nftables.Chain{Table: b.table(), Name: name}, rules}
+	}
+	hooked := func(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority int, rules []rule) chain {
+		return chain{&nftables.Chain{Table: b.table(), Name: name, Type: kind, Hooknum: hook,
+			Priority: new(nftables.ChainPriority(priority))}, rules}
+	}
+	const filter, nat = nftables.ChainTypeFilter, nftables.ChainTypeNAT
+	var all rule
+	return []chain{
+		plain(answerChain, []rule{
+			all.protocol(unix.IPPROTO_TCP).and(&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}),
+			all.and(&expr.Reject{Type: unix.NFT_REJECT_ICMPX_UNREACH, Code: unix.NFT_REJECT_ICMPX_PORT_UNREACH}),
+		}),
+		plain(refuseChain, refuseRules()),
+		plain(privateChain, privatePortRules(r.LAN)),
+		// A container must get its refusal before the guard of another client drops the packet.
+		hooked("isolate", filter, nftables.ChainHookPrerouting, filterPriority-1, b.isolateRules(r.LAN)),
+		hooked("guard", filter, nftables.ChainHookPrerouting, filterPriority, b.guardRules()),
+		hooked("transit", filter, nftables.ChainHookForward, filterPriority, b.transitRules()),
+		hooked("containers", nat, nftables.ChainHookPrerouting, natPriority, b.redirectRules(all.in(b.Bridge()), r)),
+		// If several clients have the same range, the first one serves the machine's own programs.
+		hooked("node", nat, nftables.ChainHookOutput, natPriority+b.index(), b.redirectRules(all, r)),
+		// Before version 27, Docker only masquerades IPv4.
+		hooked("outbound", nat, nftables.ChainHookPostrouting, int(*nftables.ChainPriorityNATSource), []rule{
+			all.from(IPv6Prefix(b.Prefix())).out(b.Bridge()).negated().to(IPv6Prefix(b.network.Prefix())).negated().
+				and(&expr.Masq{}),
+		}),
+	}
+}
+
+func refuseRules() []rule {
+	var all rule
+	rules := []rule{all.state(expr.CtStateBitINVALID).drop()} // A reset could end a connection that is allowed.
+	for _, v := range []ipVersion{ip4, ip6} {
+		rules = append(rules, all.protocol(unix.IPPROTO_TCP).record(v.refusals()),
+			all.protocol(unix.IPPROTO_UDP).record(v.refusals()))
+	}
+	return append(rules, all.goTo(answerChain))
+}
+
+// redirectRules lead DNS queries and the traffic for services to the edge.
+func (b *Block) redirectRules(callers rule, r Redirect) []rule {
+	local := b.DNS()
+	dns, services := callers.to(only(local)), callers.to(b.network.Services())
+	rules := []rule{
+		dns.protocol(unix.IPPROTO_UDP).port(53).dnat(local, r.DNS.UDP),
+		dns.protocol(unix.IPPROTO_TCP).port(53).dnat(local, r.DNS.TCP),
+		services.protocol(unix.IPPROTO_TCP).dnat(local, r.Proxy.TCP),
+		services.protocol(unix.IPPROTO_UDP).dnat(local, r.Proxy.UDP),
+		services.protocol(unix.IPPROTO_ICMP).dnat(local, 0), // Answer pings, which users often try.
+	}
+	if r.Proxy6 == (Ports{}) {
+		return rules
+	}
+	services = callers.to(IPv6Prefix(b.network.Services()))
+	return append(rules,
+		services.protocol(unix.IPPROTO_TCP).dnat(IPv6(local), r.Proxy6.TCP),
+		services.protocol(unix.IPPROTO_UDP).dnat(IPv6(local), r.Proxy6.UDP),
+		services.protocol(unix.IPPROTO_ICMPV6).dnat(IPv6(local), 0))
+}
+
+// isolateRules decide what the block's containers may send.
+func (b *Block) isolateRules(lan netip.Addr) []rule {
+	var all rule
+	ethernet := all.equals(meta(expr.MetaKeyIIFTYPE), binary.NativeEndian.AppendUint16(nil, unix.ARPHRD_ETHER)...)
+	rules := []rule{all.in(b.Bridge()).negated().accept(), neighborDiscovery().accept()}
+	for _, v := range []ipVersion{ip4, ip6} {
+		sets, gateway := v.memberSets(nil), v.prefix(only(b.DNS()))
+		rules = append(rules,
+			// The edge knows a caller by its address. Forging an IPv6 address takes no capability, unlike a MAC.
+			all.from(v.prefix(b.Prefix())).negated().drop(),
+			all.from(gateway).drop(),
+			ethernet.listed(sets.containers).listed(sets.macs).negated().drop(),
+
+			all.version(v).reply().accept(),
+			all.to(v.prefix(b.network.Services())).admit(),
+			all.to(gateway).port(53).admit(),
+			all.listed(sets.ownPorts).admit(),
+			all.listed(sets.published).goTo(refuseChain),
+			all.listed(sets.closedPorts).toMachine().goTo(refuseChain),
+			all.to(v.prefix(b.network.Prefix())).to(gateway).negated().goTo(refuseChain))
+	}
+	for _, service := range metadataServices() {
+		users := versionOf(service.Addr()).memberSets(nil).metadata
+		rules = append(rules, all.to(service).listed(users).negated().goTo(refuseChain))
+	}
+	for _, network := range privateNetworks() {
+		if lan.Is4() && network.Contains(lan) { // Other nodes will see this node's address as the source.
+			rules = append(rules, all.to(network).state(expr.CtStateBitNEW).tag())
+		}
+	}
+	return rules
+}
+
+// neighborDiscovery matches the messages that IPv6 needs on a link. The kernel doesn't track them.
+func neighborDiscovery() rule {
+	return rule{}.protocol(unix.IPPROTO_ICMPV6).state(expr.CtStateBitUNTRACKED)
+}
+
+// guardRules keep everyone else away from the instances. They go by interface, because a neighbor can send packets
+// with any addresses to this machine.
+func (b *Block) guardRules() []rule {
+	var all rule
+	nodes, foreign := b.network.Nodes(), all.in(b.Bridge()).negated()
+	rules := []rule{
+		all.in("lo").accept(),
+		all.admitted().accept(),
+		all.from(nodes).in(tunnels).negated().drop(),
+		foreign.from(b.Prefix()).drop(),
+		foreign.from(IPv6Prefix(b.Prefix())).drop(),
+		all.reply().accept(),
+		all.from(nodes).to(nodes).negated().drop(), // Other nodes must not use this one as a router.
+		all.to(nodes).in(tunnels).negated().drop(),
+		foreign.to(b.Prefix()).drop(),
+		foreign.to(IPv6Prefix(b.Prefix())).drop(),
+		all.to(nodes).listed(ip4.memberSets(nil).programPorts).admit(),
+		all.in(tunnels).accept(),
+	}
+	for _, v := range []ipVersion{ip4, ip6} {
+		sets := v.memberSets(nil)
+		rules = append(rules, all.listed(sets.published).goTo(privateChain),
+			all.listed(sets.closedPorts).toMachine().goTo(privateChain))
+	}
+	return rules
+}
+
+func privatePortRules(lan netip.Addr) []rule {
+	var all rule
+	rules := []rule{all.in(ownInterfaces).goTo(answerChain)}
+	if !lan.IsValid() {
+		return append(rules, all.drop())
+	}
+	rules = append(rules, all.tagged().goTo(answerChain))
+	for _, bridge := range []string{"docker*", "podman*", "br-*"} {
+		rules = append(rules, all.in(bridge).toInterface().negated().drop())
+	}
+	// The source matters too, because clouds translate a machine's public address to its private one.
+	for _, network := range privateNetworks() {
+		if versionOf(network.Addr()) == versionOf(lan) {
+			rules = append(rules, all.from(network).to(only(lan)).accept())
+		}
+	}
+	return append(rules, all.drop())
+}
+
+// transitRules cover the packets that can only be judged by where they would leave the machine.
+func (b *Block) transitRules() []rule {
+	var all rule
+	own := all.in(b.Bridge())
+	return []rule{
+		all.translated().accept(),
+		all.to(b.network.Services()).drop(),
+		all.to(IPv6Prefix(b.network.Services())).drop(),
+		neighborDiscovery().accept(),
+		own.out(b.Bridge()).drop(), // broadcast and multicast
+		own.out("docker*").goTo(refuseChain),
+		own.out("podman*").goTo(refuseChain),
+	}
+}

@@ -1,0 +1,207 @@
+//go:build integration
+
+package vip
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os/exec"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/google/nftables"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/internal/netnstest"
+)
+
+// node is a machine with two containers, a program, and one peer on each other kind of interface. All ports that the
+// tests dial have a listener, so that only the rules can make a connection fail.
+type node struct {
+	*testing.T
+	block                          *Block
+	members                        []driver.Member
+	web, db, lan, tunnel, stranger *netnstest.Peer
+}
+
+// newNode publishes the ports on the given address.
+func newNode(t *testing.T, address string, r Redirect) *node {
+	n := &node{T: t, block: NewBlock(netip.MustParsePrefix("198.18.0.0/22"), api.Network{})}
+	hosts := []netip.Addr{netip.MustParseAddr(address)}
+	n.members = []driver.Member{
+		{Container: true, Address: netip.MustParseAddr("198.18.0.2")},
+		{Container: true, Address: netip.MustParseAddr("198.18.0.3"), Metadata: true, Hosts: hosts,
+			Ports: []driver.HostPort{{Number: 20001}}},
+		{Hosts: hosts, Ports: []driver.HostPort{{Number: 20002}, {Number: 20003, Public: true}}},
+	}
+	netnstest.Sh(t, `ip link add cube0 up address 02:00:00:00:00:01 type bridge mcast_snooping 0 nf_call_iptables 1
+		ip address add 198.18.0.1/22 dev cube0; ip address add fd63:7562:6500::198.18.0.1/118 dev cube0 nodad
+		echo 1 >/proc/sys/net/ipv4/ip_forward; ip address add fd00:ec2::254 dev lo`)
+	container := func(link string, m driver.Member) *netnstest.Peer {
+		defer netnstest.Sh(t, "ip link set %s master cube0", link)
+		return netnstest.NewPeer(t, link, fmt.Sprintf(`ip link set eth0 address %s; ip address add %s/22 dev eth0
+			ip address add %s/118 dev eth0 nodad; ip route add default via 198.18.0.1
+			ip route add default via fd63:7562:6500::198.18.0.1`, m.MAC(), m.Address, IPv6(m.Address)))
+	}
+	peer := func(link, network string) *netnstest.Peer {
+		defer netnstest.Sh(t, "ip address add %s.1/24 dev %s", network, link)
+		return netnstest.NewPeer(t, link,
+			fmt.Sprintf("ip address add %s.2/24 dev eth0; ip route add default via %[1]s.1", network))
+	}
+	n.web = container("veth0", n.members[0])
+	n.db = container("veth1", n.members[1])
+	n.lan = peer("lan", "10.0.0")
+	n.tunnel = peer("cube-wg0", "198.18.128")
+	n.stranger = peer("docker0", "172.17.0")
+	n.sh(n.lan, "ip address add 169.254.169.254 dev lo; ip address add 45.0.0.1 dev lo")
+	n.sh(nil, "ip route add default via 10.0.0.2")
+	for _, p := range []*netnstest.Peer{nil, n.db, n.lan, n.tunnel, n.stranger} {
+		for _, port := range []string{":80", ":20001", ":20002", ":20003"} {
+			check(t, p.Do(func() error {
+				l, err := net.Listen("tcp", port)
+				if err == nil {
+					t.Cleanup(func() { l.Close() })
+				}
+				return err
+			}))
+		}
+	}
+	netnstest.Eventually(t, "the bridge is active", func() error { return dial(n.web, "198.18.0.3:80", time.Second) })
+	check(t, n.block.AddRoutes())
+	check(t, n.block.Install(r, nil))
+	check(t, n.block.SetMembers(r, n.members))
+	return n
+}
+
+func (n *node) sh(in *netnstest.Peer, script string) {
+	n.Helper()
+	check(n.T, in.Do(exec.Command("sh", "-ec", script).Run))
+}
+
+func dial(from *netnstest.Peer, address string, timeout time.Duration) error {
+	return from.Do(func() error {
+		conn, err := net.DialTimeout("tcp", address, timeout)
+		if err == nil {
+			conn.Close()
+		}
+		return err
+	})
+}
+
+func (n *node) expect(want error, from *netnstest.Peer, addresses ...string) {
+	n.Helper()
+	for _, address := range addresses {
+		if err := dial(from, address, 10*time.Second); !errors.Is(err, want) {
+			n.Errorf("%s: got %v, want %v", address, err, want)
+		}
+	}
+}
+
+func (n *node) expectSilence(from *netnstest.Peer, addresses ...string) {
+	n.Helper()
+	for _, address := range addresses {
+		err := dial(from, address, 200*time.Millisecond)
+		if failure, ok := errors.AsType[net.Error](err); !ok || !failure.Timeout() {
+			n.Errorf("%s: got %v, want no answer", address, err)
+		}
+	}
+}
+
+func TestContainersAreRefusedWithARecord(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	n := newNode(t, "198.18.128.1", someRedirect())
+	n.expect(nil, n.web, "45.0.0.1:80", "10.0.0.2:20002", "10.0.0.1:80", "198.18.0.1:80", "10.0.0.1:20003")
+	n.expect(nil, n.db, "169.254.169.254:80", "[fd00:ec2::254]:80", "198.18.128.1:20001")
+	forbidden := []string{"198.18.0.3:80", "[fd63:7562:6500::c612:3]:80", "198.18.4.2:80", "172.17.0.2:80",
+		"198.18.128.1:20001", "198.18.128.2:80", "10.0.0.1:20002", "169.254.169.254:80", "[fd00:ec2::254]:80"}
+	n.expect(syscall.ECONNREFUSED, n.web, forbidden...)
+	refusals, err := n.block.TakeRefusals()
+	check(t, err)
+	for _, address := range forbidden {
+		if !slices.ContainsFunc(refusals, func(r Refusal) bool {
+			return r.To.String() == address && IPv4(r.From) == n.members[0].Address && r.Count > 0 && !r.UDP
+		}) {
+			t.Errorf("%s is missing from %v", address, refusals)
+		}
+	}
+	if again, err := n.block.TakeRefusals(); len(again) > 0 || err != nil {
+		t.Errorf("the second call returned %v, %v", again, err)
+	}
+
+	n.sh(n.db, "ip link set eth0 down")
+	n.sh(n.web, "ip address flush eth0; ip address add 198.18.0.3/22 dev eth0; ip route add default via 198.18.0.1")
+	n.expectSilence(n.web, "169.254.169.254:80")
+}
+
+func TestOnlyTheTunnelReachesPrivatePorts(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	n := newNode(t, "198.18.128.1", someRedirect())
+	for _, insider := range []*netnstest.Peer{nil, n.tunnel} {
+		n.expect(nil, insider, "198.18.128.1:20001", "198.18.128.1:20002", "198.18.128.1:20003")
+	}
+	n.expectSilence(n.tunnel, "198.18.0.3:80", "169.254.169.254:80")
+	for _, outsider := range []*netnstest.Peer{n.lan, n.stranger} {
+		n.expect(nil, outsider, "10.0.0.1:80", "10.0.0.1:20001", "10.0.0.1:20003")
+		n.expectSilence(outsider, "198.18.128.1:20001", "198.18.128.2:80", "198.18.0.3:80", "10.0.0.1:20002")
+	}
+	check(t, n.block.SetMembers(someRedirect(), nil))
+	n.expect(nil, n.lan, "10.0.0.1:20002")
+}
+
+func TestWithoutATunnelOnlyTheLANReachesPrivatePorts(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	r := someRedirect()
+	r.LAN = netip.MustParseAddr("10.0.0.1")
+	n := newNode(t, "10.0.0.1", r)
+	private := []string{"10.0.0.1:20001", "10.0.0.1:20002"}
+	n.expect(nil, n.lan, private...)
+	n.expect(syscall.ECONNREFUSED, n.web, private...)
+	n.expectSilence(n.stranger, private...)
+
+	r.LAN = netip.MustParseAddr("10.0.0.2")
+	other := NewBlock(netip.MustParsePrefix("198.18.4.0/22"), api.Network{})
+	check(t, n.lan.Do(func() error { return other.Install(r, n.members) }))
+	n.expect(nil, nil, "10.0.0.2:20002")
+	n.expect(nil, n.web, "10.0.0.2:80")
+	n.expect(syscall.ECONNREFUSED, n.web, "10.0.0.2:20002")
+
+	n.sh(n.lan, "ip route add 10.0.0.1 dev eth0 src 45.0.0.1")
+	n.expect(nil, n.lan, "10.0.0.1:80")
+	n.expectSilence(n.lan, private...)
+}
+
+func TestHostFirewallOnlyOpensForAdmittedPackets(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	n := newNode(t, "198.18.128.1", Redirect{DNS: Ports{80, 80}, Proxy: Ports{80, 80}})
+	n.sh(nil, "iptables -P INPUT DROP")
+	var conn nftables.Conn
+	input := conn.AddChain(&nftables.Chain{Name: "input", Type: nftables.ChainTypeFilter,
+		Table:   conn.AddTable(&nftables.Table{Family: nftables.TableFamilyINet, Name: "filter"}),
+		Hooknum: nftables.ChainHookInput, Priority: nftables.ChainPriorityFilter,
+		Policy: new(nftables.ChainPolicyDrop)})
+	check(t, conn.Flush())
+	for range 2 {
+		check(t, OpenHostFirewall(t.Context()))
+	}
+	rules, err := conn.GetRules(input.Table, input)
+	if count := netnstest.Sh(t, "iptables -S INPUT | grep -c cube"); count != "1\n" || len(rules) != 1 {
+		t.Errorf("got %q and %d rules (%v), want one each", count, len(rules), err)
+	}
+	n.expect(nil, n.web, "198.18.0.1:53", "198.19.0.7:5432")
+	n.expect(nil, n.tunnel, "198.18.128.1:20002")
+	n.expectSilence(n.web, "198.18.0.1:80")
+	n.expectSilence(n.tunnel, "198.18.128.1:80")
+}

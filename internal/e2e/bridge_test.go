@@ -1,0 +1,41 @@
+//go:build integration
+
+package e2e
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestBridgeFollowsTheEngineAndTheRange takes the Docker network away from an agent in several ways.
+func TestBridgeFollowsTheEngineAndTheRange(t *testing.T) {
+	t.Parallel()
+	m := bootMachine(t, "m").withDocker(t, "--mtu=1400", "--ipv6", "--fixed-cidr-v6=fd00:d::/64")
+	a := newSoloAgent(t, m, "127.0.0.1").boot()
+	runsBehind := func(gateway string) {
+		t.Helper()
+		a.submit(`task "web" {
+		  image = "cube/hello:1"
+		  drain = "0s"
+		  port "http" {
+		    static = 8080
+		    public = true
+		  }
+		}`)
+		a.serves("127.0.0.9:8080", byName, helloFromWeb)
+		inside := m.sh(t, `cd /proc/$(docker inspect -f {{.State.Pid}} $(docker ps -q))
+			cat root/etc/resolv.conf; nsenter --net=ns/net ip address`)
+		for _, want := range []string{"nameserver " + gateway, "mtu 1400", "inet6 fd63:7562:6500:"} {
+			if !strings.Contains(inside, want) {
+				t.Errorf("the container lacks %q:\n%s", want, inside)
+			}
+		}
+		a.says("task stop web", " stopped")
+	}
+	runsBehind("198.18.0.1")
+	awaitText(t, "the pruned networks", "cube0", func() string { return m.sh(t, "docker network prune -f") })
+	runsBehind("198.18.0.1")
+	a.says("operator network set -range 10.200.0.0/15", "10.200.0.0/15")
+	runsBehind("10.200.0.1")
+	m.awaitEdges(t, 1, 1)
+}
