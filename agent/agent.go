@@ -20,6 +20,7 @@ import (
 	"cube/client"
 	"cube/client/device"
 	"cube/client/edge"
+	"cube/client/tunnel"
 	"cube/client/volume"
 	"cube/fsm"
 	"cube/internal/lib/identity"
@@ -48,6 +49,7 @@ type Agent struct {
 	client       *client.Client   // nil on server-only agents
 	connector    *Connector       // nil on server-only agents
 	edge         *edge.Supervisor // nil on server-only agents and without Config.Executable
+	tunnel       *tunnel.Tunnel   // nil if edge is nil
 	notes        []string         // messages to show to the user at startup
 	knownServers *peerCache       // used to rejoin the cluster after a restart
 	metrics      *metrics.Exporter
@@ -89,7 +91,10 @@ func New(cfg config.Config, w io.Writer) (_ *Agent, err error) {
 	if cfg.Announce == nil {
 		a.cfg.Announce = func(message string) { a.logger.Warn(message) }
 	}
-	if err := a.open(); err != nil {
+	if err = a.open(); err == nil {
+		err = a.openTunnel() // comes last, so that a failed start leaves no interface behind
+	}
+	if err != nil {
 		a.closeListeners()
 		return nil, err
 	}

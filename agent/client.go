@@ -13,6 +13,7 @@ import (
 	"cube/client/driver"
 	rawexec "cube/client/driver/raw_exec"
 	"cube/client/edge"
+	"cube/client/tunnel"
 	"cube/client/volume"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/version"
@@ -63,7 +64,12 @@ func (a *Agent) newClient() error {
 	}
 	if a.edge != nil {
 		cfg.PrivateNetwork = a.edge
-		cfg.SetNetwork = a.edge.SetNetwork
+		a.tunnel = &tunnel.Tunnel{}
+		cfg.Tunnel = a.tunnel
+		cfg.SetNetwork = func(n api.NodeNetwork) {
+			a.tunnel.SetNetwork(n)
+			a.edge.SetNetwork(n)
+		}
 	}
 	cfg.BootID, _ = rawexec.BootID() // empty if the agent can't tell
 	if customize := a.cfg.Client.Customize; customize != nil {

@@ -16,6 +16,7 @@ import (
 	"cube/api"
 	"cube/client"
 	"cube/client/edge"
+	"cube/client/tunnel"
 )
 
 func edgeDir(dataDir string) string { return filepath.Join(dataDir, "client", "edge") }
@@ -62,6 +63,7 @@ func (a *Agent) connect(ctx context.Context, addr string, h client.Hello) (clien
 	conn, err := a.connector.Connect(ctx, addr, h)
 	if a.edge != nil && api.CodeOf(err) == api.CodeNodeRemoved {
 		a.edge.NodeRemoved()
+		a.tunnel.NodeRemoved()
 	}
 	return conn, err
 }
@@ -77,7 +79,7 @@ func (a *Agent) edgeAddresses() string {
 func ServeEdge() int { return edge.Serve() }
 
 // StopEdge stops the edge process that an agent has left running, and reports whether there was one. If dataDir is
-// empty, the default directory is used. StopEdge fails if the agent is still running.
+// empty, the default directory is used. StopEdge fails if the agent is still running. It also removes the tunnel.
 func StopEdge(dataDir string) (running bool, err error) {
 	c := config.Config{DataDir: dataDir}
 	if err := c.CompleteDataDir(); err != nil {
@@ -94,5 +96,6 @@ func StopEdge(dataDir string) (running bool, err error) {
 	if syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil {
 		return false, errors.New("the agent is running and would restart the process. Stop the agent first")
 	}
-	return edge.Stop(edgeDir(c.DataDir))
+	running, err = edge.Stop(edgeDir(c.DataDir))
+	return running, errors.Join(err, tunnel.Stop(tunnelDir(c.DataDir)))
 }

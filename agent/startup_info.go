@@ -33,6 +33,9 @@ func (a *Agent) StartupInfo() []StartupInfo {
 		info = append(info, StartupInfo{"RPC", a.advertised(a.rpc)})
 	}
 	info = append(info, StartupInfo{"Gossip", a.gossip})
+	if a.tunnel != nil {
+		info = append(info, StartupInfo{"Tunnel", a.tunnelSummary()})
+	}
 	if a.edge != nil && a.cfg.Edge.Enabled {
 		info = append(info, StartupInfo{"Edge", a.edgeAddresses()})
 	}

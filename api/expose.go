@@ -7,10 +7,10 @@ import (
 	"slices"
 )
 
-// The default ports of an agent's HTTP API, RPC and gossip listeners.
+// The default ports of an agent's HTTP API, RPC and gossip listeners, and the tunnels of up to eight agents.
 const (
 	firstAgentPort = 5555
-	lastAgentPort  = 5557
+	lastAgentPort  = DefaultTunnelPort + 7
 )
 
 // Expose opens a TCP or UDP port on every edge node and forwards it to a task.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 )
@@ -16,7 +17,8 @@ const (
 
 // FactsRequest asks a node for its MachineFacts.
 type FactsRequest struct {
-	Images []JobImage `json:",omitempty"` // images to look up in their registries; at most MaxImageChecks
+	Images []JobImage   `json:",omitempty"` // images to look up in their registries; at most MaxImageChecks
+	Peers  []netip.Addr `json:",omitempty"` // private addresses to contact; at most MaxProbedPeers
 }
 
 // JobImage pairs an image with a job that uses it. The job's namespace determines which registry logins apply.
@@ -29,6 +31,7 @@ type MachineFacts struct {
 	Engine *EngineFacts `json:",omitempty"` // nil on servers, and if the container engine doesn't respond
 
 	LogShipping *LogShippingFacts `json:",omitempty"` // nil unless the node has a logs block
+	SilentPeers []netip.Addr      `json:",omitempty"` // those of FactsRequest.Peers that did not respond
 
 	// Only servers set the following fields.
 	Settings    map[string]string `json:",omitempty"` // settings that should match on all servers, keyed by name
@@ -115,6 +118,8 @@ type PullFailure struct {
 // that were not requested, and truncates oversized values.
 func (f *MachineFacts) LimitForNode(r FactsRequest) {
 	f.Settings, f.Unreachable = nil, nil
+	f.SilentPeers = slices.DeleteFunc(slices.Clone(r.Peers),
+		func(p netip.Addr) bool { return !slices.Contains(f.SilentPeers, p) })
 	f.Disks = slices.Clone(f.Disks[:min(len(f.Disks), MaxDisks)])
 	texts := []*string{&f.BootID, &f.WriteError, &f.Unit.Name, &f.Unit.KillMode, &f.Unit.Restart, &f.Unit.UnitFileState}
 	for i := range f.Disks {

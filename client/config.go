@@ -73,6 +73,8 @@ type Config struct {
 	DecodeJob func([]byte) (*api.Job, error)
 	// Edge receives routes and service endpoints. It is optional.
 	Edge Edge
+	// Tunnel receives the other nodes' keys and addresses. It is optional.
+	Tunnel Tunnel
 	// SetNetwork, if set, receives the settings of the private network before any instance starts, and again after
 	// each registration.
 	SetNetwork func(api.NodeNetwork)

@@ -15,7 +15,9 @@ const engineFactsTimeout = 5 * time.Second
 // Facts implements rpc.Worker.
 func (c *Client) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFacts, error) {
 	start := time.Now()
+	silent := c.probePeers(ctx, r.Peers)
 	facts := &api.MachineFacts{Engine: c.engineFacts(ctx, r.Images[:min(len(r.Images), api.MaxImageChecks)])}
+	facts.SilentPeers = <-silent
 	if shipper := c.shipping.shipper.Load(); shipper != nil {
 		facts.LogShipping = shipper.Facts()
 	}

@@ -134,6 +134,9 @@ func (c *Client) updateNode() {
 	if c.cfg.EdgeProcess != nil {
 		c.cfg.EdgeProcess.Fingerprint(node)
 	}
+	if c.cfg.Tunnel != nil {
+		c.cfg.Tunnel.Fingerprint(node)
+	}
 	if old := c.node.Load(); old == nil || !reflect.DeepEqual(old, node) {
 		c.node.Store(node)
 		if old != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"slices"
 	"sync"
@@ -392,6 +393,10 @@ func (c *memConn) OpenImageBlob(context.Context, rpc.ImageRequest, string) (io.R
 
 func (c *memConn) NeededImages(context.Context, *rpc.ImageQuery) (*rpc.ImageAnswer, error) {
 	return &rpc.ImageAnswer{}, nil
+}
+
+func (c *memConn) TunnelPeers(context.Context, *rpc.PeersRequest) (*rpc.PeersUpdate, error) {
+	return nil, errors.ErrUnsupported
 }
 
 func (c *memConn) Follow(context.Context, *rpc.FollowRequest) (*rpc.RoutingUpdate, error) {

@@ -58,6 +58,9 @@ func (s *session) work(ctx context.Context) error {
 	g.Go(func() error { return s.poll(ctx) })
 	g.Go(func() error { return s.report(ctx) })
 	g.Go(func() error { return s.monitor(ctx) })
+	if s.c.describe().Tunnel != (api.NodeTunnel{}) {
+		g.Go(func() error { return s.followPeers(ctx) })
+	}
 	return g.Wait()
 }
 

@@ -11,7 +11,8 @@ import (
 	"cube/agent"
 )
 
-// edgeCommand is a hidden command. Agents start 'cube edge run', and operators use 'cube edge stop'.
+// edgeCommand is a hidden command. Agents start 'cube edge run' and 'cube edge tunnel', and operators use
+// 'cube edge stop'.
 type edgeCommand struct{ *command }
 
 func newEdgeCommand(m *Meta) runner {
@@ -21,7 +22,8 @@ func newEdgeCommand(m *Meta) runner {
 		synopsis: "Stop the edge process on this machine",
 		description: `
 Stops the process that serves routes and service names on this machine, and removes its nftables rules. This process
-keeps running when its agent stops, so that restarting the agent doesn't interrupt traffic.
+keeps running when its agent stops, so that restarting the agent doesn't interrupt traffic. So does the tunnel to the
+other nodes, which this command also removes.
 
 Stop the agent first. Until the agent starts again, any remaining containers can't resolve names.`,
 		example: `
@@ -50,6 +52,9 @@ $ cube edge stop -data-dir /var/lib/cube`,
 func (c edgeCommand) Run(args []string) int {
 	if slices.Index(args, "run") == 0 {
 		return agent.ServeEdge()
+	}
+	if slices.Index(args, "tunnel") == 0 {
+		return agent.ServeTunnel(args[1:])
 	}
 	return c.command.Run(args)
 }

@@ -120,6 +120,12 @@ func printNode(s *session, f format, n *api.NodeView) {
 		address += " (from containers: " + alias + ")"
 	}
 	b.add("Address", "%s", address)
+	if private := n.Network.Address; private.IsValid() {
+		b.add("Private IP", "%s", private)
+	}
+	if tunnel := wording.Tunnel(&n.Node); tunnel != "" {
+		b.add("Tunnel", "%s", tunnel)
+	}
 	if e := n.Edge; e != nil {
 		b.add("Edge", "HTTP port %d, HTTPS port %d", e.HTTPPort, e.HTTPSPort)
 		if !n.EdgeAllowed {

@@ -61,6 +61,9 @@ func (s *state) restoreNetwork(r *reader) {
 // that a restored backup doesn't know gets its address again, and a new node hardly ever gets that of a removed one.
 func (s *state) joinNetwork(n *api.Node) error {
 	n.Network = api.NodeNetwork{Network: s.network}
+	if err := s.checkTunnel(n); err != nil {
+		return err
+	}
 	if s.network.NoTunnel || n.Tunnel == (api.NodeTunnel{}) {
 		return nil
 	}
@@ -90,4 +93,23 @@ func (t *tables) hasNodeAt(private netip.Addr) bool {
 		}
 	}
 	return false
+}
+
+// checkTunnel keeps a node from disturbing the tunnels of others. WireGuard identifies a peer by its key, and would send
+// packets in a circle if the peer's endpoint was inside the tunnel.
+func (t *tables) checkTunnel(n *api.Node) error {
+	if own, _ := netip.ParseAddr(n.Address); t.network.Nodes().Contains(own.Unmap()) {
+		return api.Errorf(api.CodeInvalid, "the address %s is in the range of the private network. Set -advertise to "+
+			"another address, or change the range with 'cube operator network set'", own)
+	}
+	key := n.Tunnel.PublicKey
+	if row, known := t.nodes.get(n.ID); key == "" || known && row.node.Tunnel.PublicKey == key {
+		return nil
+	}
+	for row := range t.nodes.rows.Scan {
+		if row.node.Tunnel.PublicKey == key {
+			return api.Errorf(api.CodeInvalid, "the tunnel's key belongs to node %s", row.node.Name)
+		}
+	}
+	return nil
 }

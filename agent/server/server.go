@@ -219,6 +219,7 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 		s.auditService.WriteRefusals,
 		s.dispatchService.ReportSessions,
 		s.dispatchService.ForwardReports,
+		s.dispatchService.TrackTunnelPeers,
 		s.ingressService.TrackEndpoints,
 		s.imageService.Maintain,
 		s.statusService.RefreshNodeLoss,

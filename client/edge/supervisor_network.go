@@ -97,6 +97,16 @@ func (s *Supervisor) Bridge(ctx context.Context) (bridge *driver.Bridge, err err
 	return bridge, cmp.Or(ctx.Err(), err)
 }
 
+// Subnet returns the subnet of the node's bridge, or the zero value if it has none yet. It doesn't start the process.
+func (s *Supervisor) Subnet() netip.Prefix {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.status == nil || !s.status.DNS.IsValid() {
+		return netip.Prefix{}
+	}
+	return vip.NewBlock(netip.PrefixFrom(s.status.DNS.Prev(), 32), s.status.Settings.Network).Prefix()
+}
+
 func (s *Supervisor) network() *networkState {
 	s.mu.Lock()
 	defer s.mu.Unlock()

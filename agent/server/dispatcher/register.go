@@ -119,6 +119,9 @@ func checkRegistration(r *rpc.Registration) error {
 	if r.Node == nil || len(r.Node.ID) != NodeIDLength {
 		return api.Errorf(api.CodeInvalid, "node ID must be %d hexadecimal digits", NodeIDLength)
 	}
+	if _, ok := r.Node.Tunnel.Key(); !ok && r.Node.Tunnel != (api.NodeTunnel{}) {
+		return api.Errorf(api.CodeInvalid, "the node's tunnel needs a port and a key of 32 bytes in base64")
+	}
 	return api.CheckAgentName(r.Node.Name)
 }
 

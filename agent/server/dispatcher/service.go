@@ -51,6 +51,7 @@ type Service struct {
 	specs      *specCache
 	refused    refusedClients
 	writes     writeBudgets
+	tunnels    peerFeed
 
 	moved     replica.LeaderLocal[*movedNodes]
 	directory replica.LeaderLocal[*sessions.Directory]
@@ -59,7 +60,7 @@ type Service struct {
 	reportCount, entryCount atomic.Uint64
 }
 
-// New returns the service. The caller must run ReportSessions and ForwardReports.
+// New returns the service. The caller must run ReportSessions, ForwardReports and TrackTunnelPeers.
 func New(r Replica, peers *peers.Service, registry *sessions.Registry, logger hclog.Logger) *Service {
 	return &Service{replica: r, peers: peers, registry: registry, logger: logger, forwarder: newForwarder(),
 		cursors: sessions.NewCursors(), specs: newSpecCache(rpc.EncodeJob)}

@@ -6,6 +6,7 @@
 package doctor
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -32,7 +33,8 @@ type Machine struct {
 	ID, Name, Version string
 	Gossip            api.MemberStatus // according to the server that collected the facts
 
-	Node *api.Node // nil for a server
+	Node   *api.Node    // nil for a server
+	Probes []netip.Addr // the peers that the node is asked to contact
 	// The following fields are only set for servers.
 	Server       api.ServerStatus
 	NodeID       string // the node that runs in the same agent, if any
@@ -74,6 +76,8 @@ func checks() []check {
 		{"server-settings", checkServerSettings, always},
 		{"version", checkVersions, always},
 		{"gossip", checkGossip, always},
+		{TunnelCheck, checkTunnels, always},
+		{"encryption", checkEncryption, production},
 		{"clock", checkClocks, always},
 
 		{"data-dir", checkDataDir, always},

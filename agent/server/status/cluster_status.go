@@ -132,6 +132,7 @@ func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node stri
 			}
 		}
 	}
+	out.Problems = append(out.Problems, tunnelProblems(liveNodes(s, connected))...)
 	for _, d := range devices {
 		out.Devices = append(out.Devices, *d)
 	}

@@ -45,6 +45,9 @@ func (s *Service) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.Docto
 	if !slices.Contains(r.Ignore, doctor.ImageCheck) {
 		images = assignImageChecks(snapshot, func(node string) bool { return s.reachableWorker(node) != nil })
 	}
+	if !slices.Contains(r.Ignore, doctor.TunnelCheck) {
+		assignProbes(facts.Nodes, func(node string) bool { return s.reachableWorker(node) != nil })
+	}
 	var all sync.WaitGroup
 	for i := range facts.Servers {
 		all.Go(func() { s.askServer(ctx, &facts.Servers[i]) })
@@ -103,6 +106,8 @@ func (s *Service) reachableWorker(node string) rpc.Worker {
 const (
 	// factsTimeout is how long one agent has to respond. Agents give up on Docker and on registries sooner than this.
 	factsTimeout = 10 * time.Second
+	// probeTimeout applies instead to a node that probes its peers, for which it waits up to 12 seconds.
+	probeTimeout = 15 * time.Second
 	// doctorTimeout is the overall time limit for querying nodes.
 	doctorTimeout = 45 * time.Second
 	// maxConcurrentFacts is the maximum number of nodes queried concurrently. At one second per node, 5,000 nodes can
@@ -137,7 +142,7 @@ func askNodes(ctx context.Context, nodes []doctor.Machine, images map[string][]a
 		}
 		all.Go(func() {
 			defer func() { <-slots }()
-			r := api.FactsRequest{Images: images[m.ID]}
+			r := api.FactsRequest{Images: images[m.ID], Peers: m.Probes}
 			askMachine(ctx, m, func(ctx context.Context) (*api.MachineFacts, error) { return w.Facts(ctx, &r) })
 			if m.Facts != nil {
 				m.Facts.LimitForNode(r)
@@ -150,7 +155,11 @@ func askNodes(ctx context.Context, nodes []doctor.Machine, images map[string][]a
 // askMachine queries a machine and records its response, along with the request and response times.
 func askMachine(ctx context.Context, m *doctor.Machine, get func(context.Context) (*api.MachineFacts, error)) {
 	const maxError = 300 // bytes
-	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
+	timeout := factsTimeout
+	if len(m.Probes) > 0 {
+		timeout = probeTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	m.Asked = time.Now()
 	facts, err := get(ctx)
@@ -159,7 +168,7 @@ func askMachine(ctx context.Context, m *doctor.Machine, get func(context.Context
 	case err == nil:
 		m.Facts = facts
 	case ctx.Err() != nil:
-		m.Error = "no response within " + factsTimeout.String()
+		m.Error = "no response within " + timeout.String()
 	default:
 		m.Error = api.Shorten("request failed: "+err.Error(), maxError)
 	}

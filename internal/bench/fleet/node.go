@@ -126,7 +126,7 @@ func (n *nodes) node(ctx context.Context, i int, connector *agent.Connector) (*c
 			return n.connect(ctx, connector, addr, h)
 		},
 		Servers:   func() []string { return n.cfg.Servers },
-		DecodeJob: n.jobs.decode, Logger: logger,
+		DecodeJob: n.jobs.decode, Tunnel: &tunnel{}, Logger: logger,
 		// Simulated hardware never changes, and checking it causes no traffic. The checks would only take CPU time away
 		// from the servers.
 		Tuning: client.Tuning{Fingerprint: 24 * time.Hour},

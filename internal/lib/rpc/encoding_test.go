@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -231,6 +232,10 @@ func TestCalls(t *testing.T) {
 	if _, err := failing.Poll(ctx, &PollRequest{Node: "n1"}); api.CodeOf(err) != api.CodeBusy {
 		t.Errorf("a failure: %v", err)
 	}
+}
+
+func (m machines) TunnelPeers(context.Context, *PeersRequest) (*PeersUpdate, error) {
+	return nil, errors.ErrUnsupported
 }
 
 func (m machines) Follow(context.Context, *FollowRequest) (*RoutingUpdate, error) {

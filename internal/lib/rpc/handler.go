@@ -18,6 +18,7 @@ func NewHandler(d Dispatcher, p Peer, sender senderFunc) CallFunc {
 	serve(methods, registerMethod(), fromNode(sender, d.Register))
 	serve(methods, pollMethod(), fromNode(sender, d.Poll))
 	serve(methods, followMethod(), fromNode(sender, d.Follow))
+	serve(methods, peersMethod(), fromNode(sender, d.TunnelPeers))
 	serve(methods, reportMethod(), fromNode(sender, d.Report))
 	serve(methods, imagesMethod(), fromNode(sender, d.NeededImages))
 	serve(methods, secretsMethod(), fromNode(sender, d.AllocationSecrets))

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"sync"
@@ -168,6 +169,10 @@ func BenchmarkQuiet(b *testing.B) {
 		s.Close()
 	}
 	over.Wait()
+}
+
+func (s *stub) TunnelPeers(context.Context, *rpc.PeersRequest) (*rpc.PeersUpdate, error) {
+	return nil, errors.ErrUnsupported
 }
 
 func (s *stub) Follow(context.Context, *rpc.FollowRequest) (*rpc.RoutingUpdate, error) {

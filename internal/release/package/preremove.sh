@@ -31,4 +31,9 @@ edges=$(left_behind edge)
 if [ -n "$edges" ]; then
 	echo "cube: The edge process is still serving routes and service names. To stop it, run: kill$edges"
 fi
+for tunnel in /sys/class/net/cube-wg*; do
+	if [ -e "$tunnel" ]; then
+		echo "cube: The tunnel to the other nodes is still open. To close it, run: ip link delete ${tunnel##*/}"
+	fi
+done
 exit 0

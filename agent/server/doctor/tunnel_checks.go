@@ -1,0 +1,51 @@
+package doctor
+
+import (
+	"net/netip"
+	"slices"
+
+	"cube/api"
+	"cube/api/wording"
+)
+
+// TunnelCheck is the name of the check that makes nodes contact each other.
+const TunnelCheck = "tunnel"
+
+func checkTunnels(f *Facts, found *findings) {
+	callers := map[netip.Addr][]*api.Node{}
+	for _, m := range responding(f.Nodes) {
+		known := m.Node.SilentPeers() // The cluster status reports these.
+		for _, peer := range m.Probes {
+			if slices.Contains(m.Facts.SilentPeers, peer) && !slices.Contains(known, peer) {
+				callers[peer] = append(callers[peer], m.Node)
+			}
+		}
+	}
+	for _, m := range responding(f.Nodes) {
+		if from := callers[m.Node.Network.Address]; len(from) > 0 && m.Node.Attributes[api.AttributeTunnelTrouble] == "" {
+			p := wording.BlockedTunnelProblem(m.Node, from)
+			found.add(failure(p.Summary, "Tasks on these nodes can't reach each other.", p.Hint), m.Name, "%s", p.Reason)
+		}
+	}
+}
+
+func checkEncryption(f *Facts, found *findings) {
+	const summary = "Traffic between nodes is not encrypted"
+	const reason = "Anyone on the network between the machines can read and change your tasks' traffic."
+	if !slices.ContainsFunc(f.Nodes, func(m Machine) bool { return m.Node.Address != f.Nodes[0].Node.Address }) {
+		return
+	}
+	shared := netip.MustParsePrefix("100.64.0.0/10") // used by VPNs such as Tailscale
+	for _, m := range f.Nodes {
+		n := m.Node
+		switch address, _ := netip.ParseAddr(n.Address); {
+		case !address.IsGlobalUnicast() || n.Status == api.NodeDown:
+		case n.Network.NoTunnel && !address.IsPrivate() && !shared.Contains(address):
+			found.add(warning(summary, reason, "Stop all jobs, and run 'cube operator network set -tunnel on'."), m.Name,
+				"the tunnel is off, but %s is a public address", address)
+		case !n.Network.NoTunnel && n.Tunnel == api.NodeTunnel{} && wording.Tunnel(n) != "":
+			found.add(warning(summary, reason, "Run the agent and Docker as root. If your network is already private, "+
+				"run 'cube operator network set -tunnel off'."), m.Name, "tunnel: %s", wording.Tunnel(n))
+		}
+	}
+}

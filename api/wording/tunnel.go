@@ -1,0 +1,58 @@
+package wording
+
+import (
+	"fmt"
+
+	"cube/api"
+)
+
+// Tunnel says what encrypts a node's traffic, or why nothing does. It returns "" if the node doesn't say.
+func Tunnel(n *api.Node) string {
+	const exposed = ", so tasks' traffic between machines is not encrypted"
+	kind := api.TunnelKind(n.Attributes[api.AttributeTunnel])
+	switch {
+	case n.Network.NoTunnel:
+		return "none: it is turned off for the cluster" + exposed
+	case n.Attributes[api.AttributeTunnelTrouble] != "":
+		return "down: " + n.Attributes[api.AttributeTunnelTrouble]
+	}
+	return map[api.TunnelKind]string{
+		api.TunnelKernel:       fmt.Sprintf("WireGuard (kernel), UDP port %d", n.Tunnel.Port),
+		api.TunnelUserspace:    fmt.Sprintf("WireGuard (userspace), UDP port %d", n.Tunnel.Port),
+		api.TunnelDev:          "none with -dev" + exposed,
+		api.TunnelLoopback:     "none: the node has a loopback address",
+		api.TunnelUnprivileged: "none without root and CAP_NET_ADMIN" + exposed,
+		api.TunnelRemoteEngine: "none with a remote or rootless Docker" + exposed,
+	}[kind]
+}
+
+// TunnelDownProblem describes a node that can't run its tunnel.
+func TunnelDownProblem(n *api.Node) api.Problem {
+	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Tunnel is down",
+		Reason: "Its tasks are cut off from other nodes: " + api.Shorten(n.Attributes[api.AttributeTunnelTrouble], 300) + ".",
+		Hint:   "Fix this on the machine. If your network is already private, see 'cube operator network set -h'."}
+}
+
+// NoTunnelProblem describes a node without a tunnel in a cluster whose other nodes have one.
+func NoTunnelProblem(n *api.Node) api.Problem {
+	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning, Summary: "Node has no tunnel",
+		Reason: "Traffic to its tasks is not encrypted, and it can't reach tasks on machines that have a tunnel.",
+		Hint:   "To see why, run 'cube node status " + n.Name + "'."}
+}
+
+// BlockedTunnelProblem describes a node that doesn't respond through the tunnel. from lists the nodes that have tried.
+func BlockedTunnelProblem(to *api.Node, from []*api.Node) api.Problem {
+	callers := from[0].Name
+	if len(from) == 2 {
+		callers += " and " + from[1].Name
+	} else if len(from) > 2 {
+		callers += ", " + from[1].Name + " and " + count(len(from)-2, "other node")
+	}
+	p := api.Problem{Kind: api.ProblemNode, Name: to.Name, Severity: api.SeverityError, Summary: "Tunnel is blocked",
+		Reason: fmt.Sprintf("%s can't reach %s at %s, UDP port %d.", callers, to.Name, to.Address, to.Tunnel.Port),
+		Hint:   fmt.Sprintf("Allow UDP port %d between the nodes, in both directions.", to.Tunnel.Port)}
+	if to.BehindNAT() && from[0].BehindNAT() {
+		p.Hint += " Both are behind NAT: forward the port to one of them, and set its -advertise to the public address."
+	}
+	return p
+}

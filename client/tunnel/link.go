@@ -1,0 +1,193 @@
+package tunnel
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+)
+
+const (
+	// mtu leaves room for WireGuard's headers on links that are tunnels themselves.
+	mtu      = 1280
+	maxSlots = 64
+)
+
+// slot numbers the tunnels on a machine. An agent holds a slot by having created its interface.
+type slot uint8
+
+// String returns the name of the interface.
+func (s slot) String() string { return "cube-wg" + strconv.Itoa(int(s)) }
+
+func (s slot) port() uint16 { return api.DefaultTunnelPort + uint16(s) }
+
+// link is a tunnel's network interface.
+type link struct {
+	slot   slot
+	index  uint32 // 0 if the interface doesn't exist
+	owner  string // the interface's alias; see ownerName
+	kernel bool   // a WireGuard interface rather than a TUN interface
+	ready  bool   // up, and with the right MTU
+}
+
+// ownerName returns the alias that marks the interface of the agent with the given directory.
+func ownerName(dir string) string {
+	if len(dir) > 250 {
+		return fmt.Sprintf("%x", sha256.Sum256([]byte(dir)))
+	}
+	return dir
+}
+
+// mayChangeNetwork reports whether the process has CAP_NET_ADMIN over its network. The request changes nothing.
+func mayChangeNetwork() bool {
+	_, err := rtnetlink(unix.RTM_SETLINK, netlink.Acknowledge, linkHeader(loopbackIndex, 0))
+	return !errors.Is(err, os.ErrPermission)
+}
+
+// claimLink returns the interface that belongs to dir, after creating or repairing it if necessary.
+func claimLink(dir string, last slot) (link, error) {
+	l, err := last.link()
+	found := l.owner == ownerName(dir)
+	if err == nil && !found {
+		l, found, err = findLink(dir)
+	}
+	if err == nil && !found {
+		l, err = createLink(last)
+	}
+	if err != nil || found && l.ready {
+		return l, err
+	}
+	_, err = rtnetlink(unix.RTM_SETLINK, netlink.Acknowledge,
+		encode(linkHeader(l.index, unix.IFF_UP), func(e *netlink.AttributeEncoder) {
+			e.Uint32(unix.IFLA_MTU, mtu)
+			e.String(unix.IFLA_IFALIAS, ownerName(dir))
+		}))
+	if err != nil {
+		return l, fmt.Errorf("failed to bring up %s: %w", l.slot, err)
+	}
+	return l, nil
+}
+
+func findLink(dir string) (_ link, found bool, err error) {
+	for s := range slot(maxSlots) {
+		if l, err := s.link(); err != nil || l.owner == ownerName(dir) {
+			return l, err == nil, err
+		}
+	}
+	return link{}, false, nil
+}
+
+// createLink takes the first free slot from the given one on, so that a node keeps its port after a reboot.
+func createLink(first slot) (link, error) {
+	for i := range slot(maxSlots) {
+		s := (first + i) % maxSlots
+		if l, _ := s.link(); l.abandoned() {
+			_ = l.delete() // If this fails, the slot is skipped.
+		} else if i > 0 && !s.hasFreePort() {
+			continue
+		}
+		switch err := s.create(); {
+		case err == nil:
+			return s.link()
+		case !errors.Is(err, unix.EEXIST) && !errors.Is(err, unix.EBUSY):
+			return link{}, err
+		}
+	}
+	return link{}, fmt.Errorf("this machine already has %d tunnels", maxSlots)
+}
+
+func (s slot) hasFreePort() bool {
+	conn, err := net.ListenUDP("udp", &net.UDPAddr{Port: int(s.port())})
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil && s.port()%10 != 7 // Further agents gossip on 5567, 5577 and so on.
+}
+
+func (s slot) create() error {
+	_, err := rtnetlink(unix.RTM_NEWLINK, netlink.Acknowledge|netlink.Create|netlink.Excl,
+		encode(linkHeader(0, 0), func(e *netlink.AttributeEncoder) {
+			e.String(unix.IFLA_IFNAME, s.String())
+			e.Bytes(unix.IFLA_LINKINFO,
+				encode(nil, func(e *netlink.AttributeEncoder) { e.String(unix.IFLA_INFO_KIND, "wireguard") }))
+		}))
+	if err == nil || errors.Is(err, unix.EEXIST) {
+		return err
+	}
+	fd, err := openTUN(s, unix.IFF_TUN_EXCL)
+	if err != nil {
+		return fmt.Errorf("the kernel has no WireGuard, and %w", err)
+	}
+	defer unix.Close(fd)
+	return unix.IoctlSetInt(fd, unix.TUNSETPERSIST, 1)
+}
+
+func openTUN(s slot, flags uint16) (fd int, err error) {
+	if fd, err = unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC, 0); err != nil {
+		return 0, fmt.Errorf("/dev/net/tun can't be opened: %w", err)
+	}
+	request, _ := unix.NewIfreq(s.String()) // only fails for long names
+	request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI | unix.IFF_VNET_HDR | flags)
+	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, request); err != nil {
+		unix.Close(fd)
+		return 0, fmt.Errorf("%s can't be opened: %w", s, err)
+	}
+	return fd, nil
+}
+
+func (s slot) link() (link, error) {
+	l := link{slot: s}
+	answer, err := rtnetlink(unix.RTM_GETLINK, 0,
+		encode(linkHeader(0, 0), func(e *netlink.AttributeEncoder) { e.String(unix.IFLA_IFNAME, s.String()) }))
+	if errors.Is(err, unix.ENODEV) {
+		return l, nil
+	}
+	if err != nil {
+		return l, fmt.Errorf("failed to look up %s: %w", s, err)
+	}
+	header, values := answer[0].Data, decode(answer[0].Data[unix.SizeofIfInfomsg:])
+	l.index = binary.NativeEndian.Uint32(header[4:])
+	l.owner = unix.ByteSliceToString(values[unix.IFLA_IFALIAS])
+	l.kernel = unix.ByteSliceToString(decode(values[unix.IFLA_LINKINFO])[unix.IFLA_INFO_KIND]) == "wireguard"
+	l.ready = binary.NativeEndian.Uint32(header[8:])&unix.IFF_UP != 0 && values.number(unix.IFLA_MTU) == mtu
+	return l, nil
+}
+
+// abandoned reports whether the data directory of the interface's owner has been deleted.
+func (l link) abandoned() bool {
+	_, err := os.Stat(l.owner)
+	return filepath.IsAbs(l.owner) && errors.Is(err, os.ErrNotExist)
+}
+
+// precedesOthers reports whether an agent with a later slot may have opened connections through this interface.
+func (l link) precedesOthers() bool {
+	for s := l.slot + 1; s < maxSlots; s++ {
+		if other, _ := s.link(); other.index != 0 && !other.abandoned() {
+			return true
+		}
+	}
+	return false
+}
+
+func (l link) delete() error {
+	_, err := rtnetlink(unix.RTM_DELLINK, netlink.Acknowledge, linkHeader(l.index, 0))
+	if err != nil && !errors.Is(err, unix.ENODEV) {
+		return fmt.Errorf("failed to delete %s: %w", l.slot, err)
+	}
+	return nil
+}
+
+// linkHeader returns an ifinfomsg that sets the given flags.
+func linkHeader(index, flags uint32) []byte {
+	header, _ := binary.Append(nil, binary.NativeEndian, [4]uint32{0, index, flags, flags})
+	return header
+}
