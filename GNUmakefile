@@ -39,6 +39,7 @@ test-long: TOOLS := valgrind:valgrind gcc:gcc
 test-long: tools build ## run the slowest tests; needs root, an idle machine, 15 GB of disk space and two hours
 	$(MAKE) --no-print-directory test-race PKGS=./internal/cubetest
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestNemesis$$' -seeds 500
+	$(MAKE) --no-print-directory test-kernel
 	.ci/package-machine
 	.ci/engine-machines
 	$(GO) test -tags long -count=1 -timeout 60m ./internal/release ./internal/bench/micro
@@ -47,6 +48,11 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 		-run '^(TestRevertAfterAMonth|TestReplacingInstancesAddsNoSeries)$$'
 	$(GO) test -tags integration,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
 		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestShipCode|TestRollingUpgrade)$$'
+
+.PHONY: test-kernel
+test-kernel: ## test the tunnel with the kernel's WireGuard, in an emulated machine; needs root, installs packages
+	@.ci/install qemu-system-x86_64:qemu-system-x86 cpio:cpio depmod:kmod
+	.ci/kernel-machine
 
 # The tests of these packages compute in one goroutine. Under the race detector, they take minutes and can't find a race.
 SEQUENTIAL := fsm|jobspec|scheduler|internal/(lifecycle|floors|bench/micro|bench/packing)

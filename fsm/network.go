@@ -95,8 +95,8 @@ func (t *tables) hasNodeAt(private netip.Addr) bool {
 	return false
 }
 
-// checkTunnel keeps a node from disturbing the tunnels of others. WireGuard identifies a peer by its key, and would send
-// packets in a circle if the peer's endpoint was inside the tunnel.
+// checkTunnel keeps a node from disturbing the tunnels of others. WireGuard identifies a peer by its key, and would
+// send packets in a circle if the peer's endpoint was inside the tunnel.
 func (t *tables) checkTunnel(n *api.Node) error {
 	if own, _ := netip.ParseAddr(n.Address); t.network.Nodes().Contains(own.Unmap()) {
 		return api.Errorf(api.CodeInvalid, "the address %s is in the range of the private network. Set -advertise to "+

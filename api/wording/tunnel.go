@@ -29,15 +29,17 @@ func Tunnel(n *api.Node) string {
 // TunnelDownProblem describes a node that can't run its tunnel.
 func TunnelDownProblem(n *api.Node) api.Problem {
 	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Tunnel is down",
-		Reason: "Its tasks are cut off from other nodes: " + api.Shorten(n.Attributes[api.AttributeTunnelTrouble], 300) + ".",
-		Hint:   "Fix this on the machine. If your network is already private, see 'cube operator network set -h'."}
+		Reason: "Its tasks are cut off from other nodes: " +
+			api.Shorten(n.Attributes[api.AttributeTunnelTrouble], 300) + ".",
+		Hint: "Fix this on the machine. If your network is already private, see 'cube operator network set -h'."}
 }
 
 // NoTunnelProblem describes a node without a tunnel in a cluster whose other nodes have one.
 func NoTunnelProblem(n *api.Node) api.Problem {
-	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning, Summary: "Node has no tunnel",
-		Reason: "Traffic to its tasks is not encrypted, and it can't reach tasks on machines that have a tunnel.",
-		Hint:   "To see why, run 'cube node status " + n.Name + "'."}
+	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning,
+		Summary: "Node has no tunnel",
+		Reason:  "Traffic to its tasks is not encrypted, and it can't reach tasks on machines that have a tunnel.",
+		Hint:    "To see why, run 'cube node status " + n.Name + "'."}
 }
 
 // BlockedTunnelProblem describes a node that doesn't respond through the tunnel. from lists the nodes that have tried.

@@ -67,7 +67,8 @@ func (c contacts) silent(now time.Time) string {
 
 // poke sends a packet through the tunnel. The device's counters show whether it arrives.
 func poke(from, to netip.Addr) {
-	conn, err := net.DialUDP("udp4", &net.UDPAddr{IP: from.AsSlice()}, &net.UDPAddr{IP: to.AsSlice(), Port: discardPort})
+	conn, err := net.DialUDP("udp4", &net.UDPAddr{IP: from.AsSlice()},
+		&net.UDPAddr{IP: to.AsSlice(), Port: discardPort})
 	if err == nil {
 		_ = conn.SetDeadline(time.Now().Add(time.Second))
 		_, _ = conn.Write([]byte{0})

@@ -17,8 +17,8 @@ const (
 	keepalive = 25 * time.Second
 	// sessionLifetime is how long WireGuard uses the keys of a handshake.
 	sessionLifetime = 3 * time.Minute
-	// fewPeers is the number of peers up to which a new device greets all of them. The list of recent peers misses those
-	// that made contact while no agent was running.
+	// fewPeers is the number of peers up to which a new device greets all of them. The list of recent peers misses
+	// those that made contact while no agent was running.
 	fewPeers = 32
 )
 

@@ -25,9 +25,10 @@ const (
 	readyMessage = "ready"
 	// readTimeout is when a process counts as hung. A needless restart loses a few packets, but no connection.
 	readTimeout = 4 * time.Second
-	// writeTimeout also covers starting the process, or adding thousands of peers, on a busy machine.
-	writeTimeout = 20 * time.Second
-	maxLogSize   = 1 << 20
+	// writeTimeout also covers starting the process on a busy machine. Each new peer takes a key exchange.
+	writeTimeout        = 20 * time.Second
+	writeTimeoutPerPeer = 10 * time.Millisecond
+	maxLogSize          = 1 << 20
 )
 
 // process is the agent's side of the process that runs wireguard-go. They speak WireGuard's own protocol
@@ -72,7 +73,8 @@ func (p process) dial(timeout time.Duration) (*net.UnixConn, error) {
 	}
 	defer dir.Close()
 	// The full path may be too long for a socket address.
-	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), socketFile)})
+	path := fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), socketFile)
+	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: path})
 	if err == nil {
 		_ = conn.SetDeadline(time.Now().Add(timeout))
 	}
@@ -90,7 +92,8 @@ func (p process) kill() {
 	if raw, err := conn.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {
 			// A process in another PID namespace has no PID here. It exits when its socket is gone.
-			if peer, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); err == nil && peer.Pid > 0 {
+			peer, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+			if err == nil && peer.Pid > 0 {
 				killAndWait(int(peer.Pid))
 			}
 		})
@@ -190,5 +193,6 @@ func (p process) write(key wgtypes.Key, changes peerSet) error {
 		request = fmt.Appendf(request, "replace_allowed_ips=true\nallowed_ip=%s/32\npersistent_keepalive_interval=%d\n",
 			change.address, change.keepalive/time.Second)
 	}
-	return p.call(string(request), writeTimeout, func(string, string) {})
+	timeout := writeTimeout + time.Duration(len(changes))*writeTimeoutPerPeer
+	return p.call(string(request), timeout, func(string, string) {})
 }

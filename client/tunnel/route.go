@@ -58,7 +58,8 @@ func wantedRoutes(n api.NodeNetwork, l link, subnet netip.Prefix, peers peerSet)
 			to: netip.PrefixFrom(p.address, 32), link: l.index, source: n.Address})
 	}
 	table := uint32(l.slot.port())
-	routes = append(routes, route{kind: unix.RTN_UNICAST, table: table, to: n.Nodes(), link: l.index, source: n.Address})
+	routes = append(routes,
+		route{kind: unix.RTN_UNICAST, table: table, to: n.Nodes(), link: l.index, source: n.Address})
 	for _, from := range []netip.Prefix{netip.PrefixFrom(n.Address, 32), subnet} {
 		if from.IsValid() {
 			routes = append(routes, route{kind: unix.FR_ACT_TO_TBL, table: table, from: from, to: n.Nodes()})

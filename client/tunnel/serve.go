@@ -82,7 +82,8 @@ func startDevice(fd int, port uint16) (*wireguard.Device, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := wireguard.NewDevice(packets, lossyBind{conn.NewDefaultBind()}, wireguard.NewLogger(wireguard.LogLevelSilent, ""))
+	d := wireguard.NewDevice(packets, lossyBind{conn.NewDefaultBind()},
+		wireguard.NewLogger(wireguard.LogLevelSilent, ""))
 	return d, cmp.Or(d.IpcSet(fmt.Sprintf("listen_port=%d\n", port)), d.Up())
 }
 

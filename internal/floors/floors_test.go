@@ -60,6 +60,7 @@ func TestDependencies(t *testing.T) {
 			"package gossip hides how members find each other"},
 		{"github.com/docker/docker/", "client/driver/docker", "only the docker driver knows Docker"},
 		{"github.com/compose-spec/", "", "it slows down every start, so only tests use it"},
+		{"golang.zx2c4.com/", "client/tunnel", "only package tunnel knows WireGuard"},
 		{"github.com/minio/", "agent/server/backup", "backup.Store hides where backups are kept"},
 		{"github.com/prometheus/", "agent/metrics", "other packages return plain numbers, and this one names them"},
 	} {

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// peerSpacing is the pause between two versions of the peer list, per node. Each version goes to every node, so this
+	// peerSpacing is the pause between versions of the peer list, per node. Each version goes to every node, so this
 	// limits a cluster to 2,500 responses a second. With 5,000 nodes, a removal waits for two seconds at most.
 	peerSpacing = 400 * time.Microsecond
 	// maxPeerVersions is how many versions a node can be behind before it gets the full list.

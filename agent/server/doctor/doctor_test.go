@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"math"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -141,6 +142,20 @@ func faults() []fault {
 			c.s3.Version, c.n2.Version = "0.9.0", "0.9.0"
 		}},
 		{"error version s3", "old FSM", "same Cube build", func(c cluster) { c.s3.Incompatible = "old FSM" }},
+		{"error tunnel n2", "n1 can't reach n2 at 10.0.0.1, UDP port 5559", "Allow UDP port 5559", func(c cluster) {
+			c.n2.Node.Tunnel.Port = 5559
+			c.n2.Node.Network.Address = netip.MustParseAddr("198.18.128.2")
+			c.n1.Probes = []netip.Addr{c.n2.Node.Network.Address}
+			c.n1.Facts.SilentPeers = c.n1.Probes
+		}},
+		{"warning encryption n1", "public address", "-tunnel on", func(c cluster) {
+			c.n1.Node.Address = "203.0.113.1"
+			c.n1.Node.Network.NoTunnel, c.n2.Node.Network.NoTunnel = true, true
+		}},
+		{"warning encryption n2", "without root", "as root", func(c cluster) {
+			c.n2.Node.Address = "10.0.0.2"
+			c.n2.Node.Attributes[api.AttributeTunnel] = string(api.TunnelUnprivileged)
+		}},
 		{"warning gossip n1", "failed", "port 5557", func(c cluster) { c.n1.Gossip = api.MemberFailed }},
 		{"warning gossip s2", "unknown", "port 5557", func(c cluster) { c.s2.Gossip = "" }},
 		{"warning clock n1", "5m ahead of s", "'timedatectl", func(c cluster) { shift(c.n1, 5*time.Minute) }},

@@ -22,9 +22,11 @@ func checkTunnels(f *Facts, found *findings) {
 		}
 	}
 	for _, m := range responding(f.Nodes) {
-		if from := callers[m.Node.Network.Address]; len(from) > 0 && m.Node.Attributes[api.AttributeTunnelTrouble] == "" {
+		from := callers[m.Node.Network.Address]
+		if len(from) > 0 && m.Node.Attributes[api.AttributeTunnelTrouble] == "" {
 			p := wording.BlockedTunnelProblem(m.Node, from)
-			found.add(failure(p.Summary, "Tasks on these nodes can't reach each other.", p.Hint), m.Name, "%s", p.Reason)
+			found.add(failure(p.Summary, "Tasks on these nodes can't reach each other.", p.Hint), m.Name,
+				"%s", p.Reason)
 		}
 	}
 }
@@ -41,8 +43,8 @@ func checkEncryption(f *Facts, found *findings) {
 		switch address, _ := netip.ParseAddr(n.Address); {
 		case !address.IsGlobalUnicast() || n.Status == api.NodeDown:
 		case n.Network.NoTunnel && !address.IsPrivate() && !shared.Contains(address):
-			found.add(warning(summary, reason, "Stop all jobs, and run 'cube operator network set -tunnel on'."), m.Name,
-				"the tunnel is off, but %s is a public address", address)
+			found.add(warning(summary, reason, "Stop all jobs, and run 'cube operator network set -tunnel on'."),
+				m.Name, "the tunnel is off, but %s is a public address", address)
 		case !n.Network.NoTunnel && n.Tunnel == api.NodeTunnel{} && wording.Tunnel(n) != "":
 			found.add(warning(summary, reason, "Run the agent and Docker as root. If your network is already private, "+
 				"run 'cube operator network set -tunnel off'."), m.Name, "tunnel: %s", wording.Tunnel(n))

@@ -64,7 +64,7 @@ func assignProbes(nodes []doctor.Machine, reachable func(node string) bool) {
 	rand.Shuffle(len(ends), func(i, j int) { ends[i], ends[j] = ends[j], ends[i] })
 	for i, m := range ends[:min(len(ends), maxProbers)] {
 		for j := range min(len(ends), api.MaxProbedPeers) {
-			if peer := ends[(i*api.MaxProbedPeers+j)%len(ends)]; peer != m {
+			if peer := ends[(1+i*api.MaxProbedPeers+j)%len(ends)]; peer != m {
 				m.Probes = append(m.Probes, peer.Node.Network.Address)
 			}
 		}

@@ -23,8 +23,8 @@ type Dispatcher interface {
 	// Poll, it never responds with state older than r.Index. A new call from the same node cancels the previous call.
 	// Edge nodes get CodeNoLeader if the server may be partitioned from the other servers.
 	Follow(ctx context.Context, r *FollowRequest) (*RoutingUpdate, error)
-	// TunnelPeers blocks until the list of nodes with a tunnel differs from r.Version. It has no timeout, so it costs an
-	// idle cluster nothing. Like Poll, it never responds with state older than r.Index.
+	// TunnelPeers blocks until the list of nodes with a tunnel differs from r.Version. It has no timeout, so it costs
+	// an idle cluster nothing. Like Poll, it never responds with state older than r.Index.
 	TunnelPeers(ctx context.Context, r *PeersRequest) (*PeersUpdate, error)
 	// Report submits allocation statuses and blocks until they are committed. Allocations that belong to other nodes
 	// are ignored and listed in the response. If the report contains only load data, nothing is committed and Report
