@@ -61,7 +61,7 @@ func (r *runner) programs() (members []driver.Member) {
 		case !api.TraitsOf(a.Driver).HostNetwork || len(a.Ports) == 0 || a.Ended():
 		case a.Busy == instance.OpStart: // This keeps an attached member, but closes no port that Attach has refused.
 			members = append(members, driver.Member{Key: a.Key()})
-		case a.Instance.Data != "":
+		case a.HasInstance():
 			t := cmp.Or(r.spec(a).task(a.Task), &api.Task{})
 			network := instanceNetwork(nil, a, t, r.c.describe())
 			members = append(members, network.Member(a.Instance.Key))

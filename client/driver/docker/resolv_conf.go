@@ -38,5 +38,6 @@ func (d *Driver) mountResolvConf(h *container.HostConfig, c *driver.Config) {
 		d.log.Warn("failed to write resolv.conf", "container", d.name(c.Key), "error", err)
 		return
 	}
-	h.Mounts = append(h.Mounts, mount.Mount{Type: mount.TypeBind, Source: file, Target: resolvConf})
+	h.Mounts = append(h.Mounts, mount.Mount{Type: mount.TypeBind, Source: file, Target: resolvConf,
+		ReadOnly: h.ReadonlyRootfs})
 }

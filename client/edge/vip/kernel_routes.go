@@ -59,7 +59,7 @@ func (b *Block) routes() [][]byte {
 			e.Bytes(unix.RTA_DST, to.Addr().AsSlice())
 			e.Bytes(unix.RTA_PREFSRC, b.DNS().AsSlice())
 			e.Uint32(unix.RTA_OIF, loopbackIndex)
-			e.Uint32(unix.RTA_PRIORITY, uint32(1+b.index())) // other blocks may have the same route
+			e.Uint32(unix.RTA_PRIORITY, uint32(1+b.index())) // blocks can share a route
 		})
 	}
 	return [][]byte{
@@ -71,7 +71,8 @@ func (b *Block) routes() [][]byte {
 // address6 returns the netlink message for the IPv6 address on lo. The address is needed because a local route isn't
 // enough to bind an IPv6 socket.
 func (b *Block) address6() []byte {
-	ifaddrmsg := []byte{unix.AF_INET6, byte(IPv6Prefix(b.network.Prefix()).Bits()), unix.IFA_F_NODAD, unix.RT_SCOPE_HOST}
+	length := IPv6Prefix(b.network.Prefix()).Bits()
+	ifaddrmsg := []byte{unix.AF_INET6, byte(length), unix.IFA_F_NODAD, unix.RT_SCOPE_HOST}
 	return encode(binary.NativeEndian.AppendUint32(ifaddrmsg, loopbackIndex), func(e *netlink.AttributeEncoder) {
 		e.Bytes(unix.IFA_LOCAL, IPv6(b.DNS()).AsSlice())
 	})
