@@ -27,6 +27,7 @@ func TestRoutingByName(t *testing.T) {
 	r.scenario("same task in two jobs", (*routing).sameTaskName)
 	r.scenario("external names", (*routing).externalNames)
 	r.scenario("random names", (*routing).randomNames)
+	r.scenario("edge restarts", (*routing).addressAcrossEdgeRestarts)
 }
 
 // resolve looks up a name with the instance's own resolver.
@@ -87,6 +88,31 @@ func (r *routing) nameWithoutInstances(t *testing.T) {
 	measured(t, "time until the reset", a.took(), 5*time.Second)
 	r.does("task", "stop", "empty")
 	r.awaitUnknown(caller, "empty")
+}
+
+// addressAcrossEdgeRestarts uses an address on a node that has never looked it up, and then restarts that node's edge.
+func (r *routing) addressAcrossEdgeRestarts(t *testing.T) {
+	member := r.deploy(workload{name: "member", task: on("n1")})[0]
+	peer := r.deploy(workload{name: "peer", task: on("n3")})[0]
+	call := r.calling(peer, r.resolve(member, "0.member.cube.internal"))
+	r.responds(http.StatusOK, 2*time.Second, call)
+	r.resolve(peer, "peer.cube.internal")
+	query := r.rawResolver(peer)
+
+	// The agent is paused, so that the query arrives while there is no edge. It is only sent once.
+	edge := r.edgeOn(r.clients[2])
+	agent := edge.host.sh(t, "awk '/^PPid/ {print $2}' /proc/%s/status", edge.pid)
+	edge.host.sh(t, "kill -STOP %s; kill -9 %s", agent, edge.pid)
+	code := make(chan int, 1)
+	go func() { code <- query("peer.cube.internal.", patience) }()
+	edge.host.sh(t, "kill -CONT %s", agent)
+	if got := <-code; got != dns.RcodeSuccess {
+		t.Errorf("after a crash, the response code is %d", got)
+	}
+	r.responds(http.StatusOK, 2*time.Second, call)
+	if a := call.must(t, http.MethodGet); a.Instance != member.ID {
+		t.Errorf("the address does not lead to member[0]: %s", a)
+	}
 }
 
 const appAndDatabase = `
