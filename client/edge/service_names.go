@@ -86,7 +86,7 @@ func listenNames(c namesConfig) (*serviceNames, error) {
 func (n *serviceNames) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	server := dns.New(dns.Config{Table: n.Table, IPv6: n.ipv6.Load})
+	server := dns.New(dns.Config{Table: n.Table, Network: n.Block.Network(), IPv6: n.ipv6.Load})
 	wg.Go(func() {
 		if err := server.Serve(ctx, n.dns.udp, n.Streams.Limit(n.dns.tcp)); err != nil {
 			n.Logger.Error("DNS server failed", "error", err)
