@@ -54,8 +54,8 @@ func environment(a *instance.Allocation, t *api.Task, n *api.Node, id string) ma
 		env["CUBE_HOST_PORT_"+label] = strconv.Itoa(b.Host)
 		env["CUBE_PORT_"+label] = strconv.Itoa(containerPort(b, t.Driver))
 	}
-	if a.Address != "" {
-		env[api.AddressVariable] = a.Address
+	if a.SlotAddress != "" {
+		env[api.AddressVariable] = a.SlotAddress
 	}
 	devices := map[string]string{} // comma-separated IDs
 	for _, d := range a.Devices {

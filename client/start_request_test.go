@@ -28,7 +28,7 @@ func specWorld(change func(*api.Task)) (*instance.Allocation, *api.Task, *api.No
 
 func TestEnvironment(t *testing.T) {
 	a, task, n := specWorld(func(*api.Task) {})
-	a.Address = "198.19.0.7"
+	a.SlotAddress = instance.NewAllocation(&api.Assignment{Address: "198.19.0.7"}).SlotAddress
 	task.StableAddress = true
 	want := map[string]string{
 		"CUBE_IP":       "198.19.0.7",

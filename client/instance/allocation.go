@@ -96,8 +96,8 @@ type Assigned struct {
 	// Moved is set if the allocation replaces an instance that is migrating off another node.
 	Moved bool `json:",omitempty"`
 	// HadVolumes lists the volumes that existed when the allocation was assigned; see api.Assignment.
-	HadVolumes []string `json:",omitempty"`
-	Address    string   `json:",omitempty"` // the address of the slot, if it has one
+	HadVolumes  []string `json:",omitempty"`
+	SlotAddress string   `json:",omitempty"` // the address of the slot, if it has one
 
 	// Previous lists the slot's previous allocations on other nodes, from which sticky data is fetched.
 	Previous  []api.PreviousAllocation `json:",omitempty"`

@@ -84,7 +84,7 @@ func NewAllocation(w *api.Assignment) Allocation {
 		ID: w.ID, Stage: StageUnknown,
 		Assigned: Assigned{
 			Job: w.Job, Task: w.Task, Slot: w.Slot, Version: w.Version, Ports: w.Ports, Devices: w.Devices,
-			Moved: w.Moved, Previous: w.Previous, HadVolumes: w.HadVolumes, Address: w.Address,
+			Moved: w.Moved, Previous: w.Previous, HadVolumes: w.HadVolumes, SlotAddress: w.Address,
 		},
 		Status: api.AllocationStatus{ID: w.ID, Seq: w.Seq, Restarts: w.Restarts, Phase: w.Phase},
 	}
