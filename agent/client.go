@@ -72,6 +72,9 @@ func (a *Agent) newClient() error {
 		}
 	}
 	cfg.BootID, _ = rawexec.BootID() // empty if the agent can't tell
+	if a.edge != nil {
+		cfg.AwaitRefusals = a.edge.AwaitRefusals
+	}
 	if customize := a.cfg.Client.Customize; customize != nil {
 		customize(&cfg)
 	}

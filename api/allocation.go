@@ -287,6 +287,7 @@ func (s *JobStatus) OnlyTask(task string) (*JobStatus, error) {
 		return a.Task != task
 	})
 	one.Releases = slices.DeleteFunc(slices.Clone(one.Releases), func(r ReleaseStatus) bool { return r.Task != task })
+	one.Refusals = slices.DeleteFunc(slices.Clone(one.Refusals), func(v RefusalView) bool { return v.Task != task })
 	one.Routes = slices.DeleteFunc(slices.Clone(one.Routes), func(v *RouteView) bool { return v.Task != task })
 	one.Services = slices.DeleteFunc(slices.Clone(one.Services), func(v *ServiceView) bool {
 		return v.Task != task

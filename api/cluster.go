@@ -93,6 +93,8 @@ type Registered struct {
 	Index uint64
 	// OutdatedSecrets lists the secrets that are pinned to an older value because a submitted job was rolled back.
 	OutdatedSecrets []string `json:",omitempty"`
+	// Warnings describes settings that are valid, but probably mistakes.
+	Warnings []string `json:",omitempty"`
 	// NewVolumes lists the volumes that Cube will create.
 	NewVolumes []NewVolume `json:",omitempty"`
 }

@@ -384,15 +384,10 @@ func formatValue(block, field string, v reflect.Value) string {
 			}
 		}
 		return strconv.Quote(text)
+	case AllowList:
+		return formatList(w, w != nil)
 	case []string:
-		if len(w) == 0 {
-			return ""
-		}
-		quoted := make([]string, len(w))
-		for i, s := range w {
-			quoted[i] = strconv.Quote(s)
-		}
-		return "[" + strings.Join(quoted, ", ") + "]"
+		return formatList(w, len(w) > 0)
 	}
 	switch {
 	case v.Kind() == reflect.String && v.Len() == 0, field == "MemoryMax" && v.IsZero():
@@ -409,6 +404,18 @@ func formatValue(block, field string, v reflect.Value) string {
 		return formatExactMiB(v.Int())
 	}
 	return plainJSON(v.Interface())
+}
+
+// formatList formats a list of strings. It returns "" unless the list is set.
+func formatList(list []string, set bool) string {
+	if !set {
+		return ""
+	}
+	quoted := make([]string, len(list))
+	for i, s := range list {
+		quoted[i] = strconv.Quote(s)
+	}
+	return "[" + strings.Join(quoted, ", ") + "]"
 }
 
 // formatTarget formats an autoscaling target. It returns "" if the target is unset.

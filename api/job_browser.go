@@ -73,6 +73,7 @@ type JobOverview struct {
 	Periodic      *Periodic       `json:",omitempty"`
 	Parameterized *Parameterized  `json:",omitempty"`
 	Warnings      []string        `json:",omitempty"` // warnings about lost secrets, skipped launches, etc.
+	Refusals      []RefusalView   `json:",omitempty"` // see JobStatus.Refusals
 }
 
 // MaxShownSlots is the maximum number of slots that a JobOverview lists individually. Larger jobs only report counts.

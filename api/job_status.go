@@ -104,6 +104,8 @@ type JobSummary struct {
 	SubmittedAt time.Time
 	CreateIndex uint64
 	ModifyIndex uint64
+	// Refusal is the job's call that failed most often of late. Only Jobs.ListJobs sets it.
+	Refusal *RefusalView `json:",omitempty"`
 }
 
 // PhaseCounts counts a job's instances by phase. Queued is the number of instances that have not been placed yet.
@@ -129,4 +131,6 @@ type JobStatus struct {
 	Autoscaling []AutoscaleStatus `json:",omitempty"`
 	// LostSecrets explains which of the job's secrets and sensitive values can't be decrypted, and how to replace them.
 	LostSecrets []string `json:",omitempty"`
+	// Refusals lists recent calls from and to the job that failed. A change doesn't end a blocking query.
+	Refusals []RefusalView `json:",omitempty"`
 }

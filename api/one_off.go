@@ -130,7 +130,8 @@ func (t *Task) oneOffTask() *Task {
 	c.StableAddress = t.StableAddress
 	// The environment may refer to the ports. Their static numbers are taken by the task's instances.
 	for _, p := range t.Ports {
-		c.Ports = append(c.Ports, Port{Label: p.Label, To: cmp.Or(p.To, p.Static), Protocol: p.Protocol})
+		c.Ports = append(c.Ports, Port{Label: p.Label, To: cmp.Or(p.To, p.Static), Protocol: p.Protocol,
+			Allow: p.Allow})
 	}
 	if d := t.EphemeralDisk; d != nil {
 		c.EphemeralDisk = &EphemeralDisk{Destination: d.Destination}

@@ -61,6 +61,7 @@ const (
 	FilterVolumeData    FilterKind = "volume data"   // the node must have the slot's data; see VolumeBinding
 	FilterFreeVolume    FilterKind = "free volume"   // volume that must not be in use by other instances
 	FilterImage         FilterKind = "image"         // image that the node must allow the namespace to run
+	FilterAllow         FilterKind = "allow"         // the node must be able to enforce the allow lists of ports
 	FilterQuota         FilterKind = "quota"         // namespace; rules out all nodes at once
 	FilterOther         FilterKind = "other"         // catch-all for unlisted filters
 )

@@ -17,6 +17,8 @@ type Port struct {
 	// Public opens the host port to everyone. It is nil if the task file doesn't say; read it with IsPublic.
 	Public *bool `json:",omitempty"`
 
+	Allow AllowList `json:",omitzero"` // who may connect; routes and exposed ports ignore it
+
 	Protocol    string `json:",omitempty"` // PortUDP, or "" for TCP
 	OnUnhealthy string `json:",omitempty"` // PortClose, or "" to keep connections open
 	NoCheck     bool   `json:",omitempty"` // the port gets no default check; see Task.DefaultChecks
@@ -69,6 +71,7 @@ func (t *Task) canonicalizePorts() {
 		p := &t.Ports[i]
 		p.Protocol = omitDefault(p.Protocol, portTCP)
 		p.OnUnhealthy = omitDefault(p.OnUnhealthy, portKeep)
+		p.Allow = p.Allow.canonical()
 	}
 }
 
@@ -98,7 +101,11 @@ func (t *Task) validatePorts() error {
 	if len(t.Ports) > MaxNameLength {
 		return tooMany("", "ports", MaxNameLength, len(t.Ports))
 	}
-	taken := map[Port]string{}
+	type staticPort struct {
+		number int
+		udp    bool
+	}
+	taken := map[staticPort]string{}
 	for i, p := range t.Ports {
 		if err := CheckName(strings.ReplaceAll(strings.ToLower(p.Label), "_", "-")); err != nil {
 			return errorAt(fmt.Sprintf("port %q", p.Label), "port label %.80q %w", p.Label, err)
@@ -106,10 +113,10 @@ func (t *Task) validatePorts() error {
 		if i > 0 && t.Ports[i-1].Label == p.Label {
 			return errorAt(fmt.Sprintf("port %q", p.Label), "port %q is defined twice", p.Label)
 		}
-		if err := cmp.Or(p.validate(), p.validateAt(t.Ports)); err != nil {
+		if err := cmp.Or(p.validate(), p.validateAt(t.Ports), p.Allow.validate()); err != nil {
 			return in(fmt.Sprintf("port %q", p.Label), err)
 		}
-		hostPort := Port{Static: p.Static, Protocol: p.Protocol}
+		hostPort := staticPort{p.Static, p.UDP()}
 		if other, ok := taken[hostPort]; ok && p.Static != 0 {
 			return in(fmt.Sprintf("port %q", p.Label),
 				errorAt("static", "static port %d is already used by port %q", p.Static, other))
@@ -129,6 +136,8 @@ func (p Port) validate() error {
 		return outOfRange("at", 1, 65535, p.At)
 	case p.Protocol != "" && p.Protocol != PortUDP:
 		return notOneOf("protocol", p.Protocol, portTCP, PortUDP)
+	case p.IsPublic() && p.Allow != nil && !slices.Contains(p.Allow, "*"):
+		return errorAt("allow", `a public port is open to everyone: remove "allow" or "public"`)
 	case p.OnUnhealthy != "" && p.OnUnhealthy != PortClose:
 		return notOneOf("on_unhealthy", p.OnUnhealthy, portKeep, PortClose)
 	}

@@ -65,6 +65,8 @@ type ServicePort struct {
 	At             uint16 // 0 if the port has no fixed number and is only reachable through routes
 	UDP            bool   `json:",omitempty"`
 	CloseUnhealthy bool   `json:",omitempty"` // close the connections to an instance when it becomes unhealthy
+
+	Allow AllowList `json:",omitzero"`
 }
 
 // Endpoint is a running instance that has not been told to stop.

@@ -234,6 +234,7 @@ func (t *Task) instance() *Task {
 			c.Ports[i].Public = nil
 		}
 		c.Ports[i].At = 0
+		c.Ports[i].Allow = nil
 		c.Ports[i].OnUnhealthy = ""
 		c.Ports[i].NoCheck = false
 	}

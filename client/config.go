@@ -33,6 +33,10 @@ type Config struct {
 	EdgeProcess EdgeProcess // optional
 	// PrivateNetwork closes the ports of programs that use the machine's own network. It is optional.
 	PrivateNetwork driver.PrivateNetwork
+
+	// AwaitRefusals blocks until instances have failed to reach something, and returns at most rpc.MaxReportRefusals
+	// entries. It is optional.
+	AwaitRefusals func(context.Context) ([]api.Refusal, error)
 	// Access specifies which namespaces may use raw_exec and the registry logins.
 	Access api.NodeAccess
 	// HostPaths checks the paths of configured volumes. If it is nil, paths are mounted unchanged.

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -19,6 +20,7 @@ func instanceNetwork(j *api.Job, a *instance.Allocation, t *api.Task, n *api.Nod
 	}
 	network := driver.Network{Address: n.PortAddress(), Alias: n.LoopbackAlias(), Ports: a.Ports,
 		Public: t.PublicPorts(), Metadata: t.Metadata, Caller: fmt.Sprint(a.Slot, ".", api.ServiceName(job, a.Task))}
+	network.Restricted = t.RestrictsCallers()
 	for _, port := range t.Ports {
 		if port.UDP() {
 			network.UDP = append(network.UDP, port.Label)
@@ -31,6 +33,13 @@ func instanceNetwork(j *api.Job, a *instance.Allocation, t *api.Task, n *api.Nod
 // Drivers for containers do that themselves.
 func (c *Client) startInstance(ctx context.Context, d driver.Driver, cfg *driver.Config, progress driver.Progress,
 ) (driver.Handle, time.Time, error) {
+	// A node may only find out that its kernel rejects the rules when it starts its first instance.
+	if c.cfg.PrivateNetwork != nil && cfg.Restricted {
+		if bridge, err := c.cfg.PrivateNetwork.Bridge(ctx); bridge == nil {
+			return driver.Handle{}, time.Time{}, cmp.Or(err,
+				errors.New(`the node can't enforce a port's "allow". See 'cube node status'`))
+		}
+	}
 	if c.cfg.PrivateNetwork != nil && api.TraitsOf(d.Name()).HostNetwork && len(cfg.Ports) > 0 {
 		_, settled, err := c.cfg.PrivateNetwork.Attach(ctx, cfg.Member(cfg.Key), nil)
 		if err != nil {

@@ -391,6 +391,10 @@ func (c *memConn) OpenImageBlob(context.Context, rpc.ImageRequest, string) (io.R
 	return nil, api.Errorf(api.CodeNotFound, "no images")
 }
 
+func (c *memConn) ReportRefusals(context.Context, *rpc.RefusalReport) (*rpc.RefusalAnswer, error) {
+	return &rpc.RefusalAnswer{}, nil
+}
+
 func (c *memConn) NeededImages(context.Context, *rpc.ImageQuery) (*rpc.ImageAnswer, error) {
 	return &rpc.ImageAnswer{}, nil
 }

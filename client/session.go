@@ -57,6 +57,9 @@ func (s *session) work(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.poll(ctx) })
 	g.Go(func() error { return s.report(ctx) })
+	if s.c.cfg.AwaitRefusals != nil {
+		g.Go(func() error { return s.reportRefusals(ctx) })
+	}
 	g.Go(func() error { return s.monitor(ctx) })
 	if s.c.describe().Tunnel != (api.NodeTunnel{}) {
 		g.Go(func() error { return s.followPeers(ctx) })

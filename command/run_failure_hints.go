@@ -25,6 +25,7 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 			failing = append(failing, failingInstances(api.OnePerSlot(c.status.Allocations, c.version), m.Now())...)
 			failing = append(failing, c.abandoned()...)
 			failing = append(failing, failedReleases(c.status, c.version)...)
+			m.print(indented(m.refusalLines(ctx, job)))
 		}
 	}
 	if noNodes {

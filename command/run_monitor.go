@@ -87,6 +87,7 @@ func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	m.adviseOnSecret(c)
 	m.noteSlowStart(c)
 	m.noteReleases(c)
+	m.noteRefusals(c)
 	if c.status == nil || c.status.Job.Version != c.version || c.status.Evaluation == nil {
 		return
 	}

@@ -57,6 +57,7 @@ $ cube task status web`,
 			if n := len(jobs) - len(shown); n > 0 {
 				s.print("\n" + s.style.paint(faint, countOf(n, "earlier run")+" not shown. Use -all") + "\n")
 			}
+			printRefusals(s, worstRefusals(shown))
 			return nil
 		},
 	}
@@ -98,6 +99,7 @@ func jobDetail(ctx context.Context, s *session, cluster api.Cluster, read *readF
 		s.section("Lost secrets")
 		s.print(printableLines(strings.Join(status.LostSecrets, "\n")) + "\n")
 	}
+	printRefusals(s, status.Refusals)
 	printRecent(s, f, events)
 	printLastOutputs(s, outputs, more)
 	seeAlso(s, name, len(outputs) > 0)

@@ -107,7 +107,10 @@ func ServicePortsOf(job *api.Job, task string) (ports []api.ServicePort) {
 		return nil
 	}
 	for _, p := range job.Task(task).Ports {
-		ports = append(ports, api.ServicePort{Label: p.Label, At: uint16(p.ServicePort()),
+		if p.Allow != nil && job.Parent != "" { // A run calls under its parent's name.
+			p.Allow = append(slices.Clone(p.Allow), api.ShortName(job.Parent))
+		}
+		ports = append(ports, api.ServicePort{Label: p.Label, At: uint16(p.ServicePort()), Allow: p.Allow,
 			UDP: p.UDP(), CloseUnhealthy: p.OnUnhealthy == api.PortClose || job.Task(task).HasStandbys()})
 	}
 	return ports

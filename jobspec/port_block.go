@@ -21,6 +21,11 @@ func (p *parser) readPorts(b *body, t *api.Task) {
 		r.integer("at", &port.At, 1, maxPort)
 		r.text("protocol", &port.Protocol)
 		r.text("on_unhealthy", &port.OnUnhealthy)
+		if r.attr("allow") != nil {
+			var entries []string
+			r.stringList("allow", &entries, 0)
+			port.Allow = append(api.AllowList{}, entries...)
+		}
 		check := true
 		r.boolean("check", &check)
 		port.NoCheck = !check

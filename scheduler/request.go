@@ -58,6 +58,7 @@ func newRequest(v *view, job *api.Job, t *api.Task) *request {
 	r.requireDatacenter()
 	r.requireDriver()
 	r.requireImages()
+	r.requireAllow()
 	for _, c := range t.Constraints {
 		if c.Operator == api.OpDistinctHosts {
 			r.distinct = true

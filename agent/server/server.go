@@ -37,6 +37,7 @@ import (
 	"cube/agent/server/peers"
 	"cube/agent/server/raftnode"
 	"cube/agent/server/rebalance"
+	"cube/agent/server/refusals"
 	"cube/agent/server/replica"
 	"cube/agent/server/scheduling"
 	"cube/agent/server/secrets"
@@ -83,6 +84,7 @@ type Server struct {
 	*autoscaleService
 	*deploymentService
 	*namespaceService
+	*refusalService
 	*jobService
 	*statusService
 }
@@ -111,6 +113,7 @@ type (
 	autoscaleService  = autoscale.Service
 	deploymentService = deployments.Service
 	namespaceService  = namespaces.Service
+	refusalService    = refusals.Service
 	jobService        = jobs.Service
 	statusService     = status.Service
 )
@@ -187,11 +190,12 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.autoscaleService = autoscale.New(s.core, s.dispatchService, c.Logger)
 	s.deploymentService = deployments.New(s.core)
 	s.namespaceService = namespaces.New(s.core)
+	s.refusalService = refusals.New(s.core, s.peerService, s.dispatchService)
 	s.jobService = jobs.New(s.core, s.keyService, s.auditService, s.dispatchService, s.schedulingService,
-		s.ingressService, s.accessService, s.volumeService, s.secretService, s.autoscaleService)
+		s.ingressService, s.accessService, s.volumeService, s.secretService, s.autoscaleService, s.refusalService)
 	s.statusService = status.New(s.core, s.roster, s.peerService, s.keyService, s.dispatchService, s.schedulingService,
 		s.imageService, s.ingressService, s.memberService, status.Config{
-			Reporters:   []status.Reporter{s.backupService, s.notifyService},
+			Reporters:   []status.Reporter{s.backupService, s.notifyService, s.refusalService},
 			Configured:  []status.Configured{s.backupService, s.notifyService, s.nodeService, s.rebalanceService},
 			MeasureHost: c.MeasureHost, DataDir: c.DataDir, RaftMultiplier: c.RaftMultiplier, Dev: c.Dev})
 }

@@ -24,6 +24,8 @@ func remedy(d *api.NodeDiagnosis) string {
 			conditions = append(conditions, "the node were ready")
 		case api.FilterDriver:
 			conditions = append(conditions, "its "+f.Name+" driver were healthy")
+		case api.FilterAllow:
+			conditions = append(conditions, `the node could enforce "allow"`)
 		case api.FilterDatacenter:
 			conditions = append(conditions, "the job allowed datacenter "+Seen(&f.FilterResult))
 		case api.FilterDynamicPorts:

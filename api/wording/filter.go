@@ -61,6 +61,8 @@ func seen(kind api.FilterKind, values string, least, most int64) string {
 	switch {
 	case kind == api.FilterDistinctHosts:
 		return "has an instance"
+	case kind == api.FilterAllow:
+		return "not available"
 	case !kind.Numeric():
 		return values
 	case least == most:

@@ -94,6 +94,8 @@ func filterCount(e *api.Explanation, i int) string {
 		return fmt.Sprintf("%s is not available on %s (%s)", Filter(f.Filter), nodes, seen)
 	case api.FilterConstraint:
 		return fmt.Sprintf("%s%smeet constraint %s (found: %s)", nodes, do, f.Name, seen)
+	case api.FilterAllow:
+		return nodes + " " + cannotEnforceAllow
 	case api.FilterDistinctHosts:
 		return nodes + " already" + have + "an instance (distinct_hosts)"
 	case api.FilterPort:
@@ -120,6 +122,9 @@ func filterCount(e *api.Explanation, i int) string {
 	return fmt.Sprintf("not enough %s on %s (%s)", resource(f.Filter), nodes, amounts)
 }
 
+const cannotEnforceAllow = `can't enforce a port's "allow" (it needs root, a local Docker that runs as root, ` +
+	`nftables and br_netfilter)`
+
 func nodesOutOf(n, total int) string {
 	switch {
 	case total == 1:
@@ -143,6 +148,8 @@ func failure(f api.Filter, wanted, seen string) string {
 		return fmt.Sprintf("%s is not available (%s)", Filter(f), seen)
 	case api.FilterConstraint:
 		return fmt.Sprintf("does not meet constraint %s (found: %s)", f.Name, seen)
+	case api.FilterAllow:
+		return cannotEnforceAllow
 	case api.FilterDistinctHosts:
 		return "already has an instance (distinct_hosts)"
 	case api.FilterPort:

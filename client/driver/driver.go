@@ -88,8 +88,9 @@ type Network struct {
 	Public  []string // labels of the ports that are open to everyone, on all of the machine's addresses
 	// Caller is the name of the slot that the instance calls services as, such as "0.db.web". A job that another has
 	// launched uses its parent's name.
-	Caller   string
-	Metadata bool // the instance may use the cloud's metadata service
+	Caller     string
+	Metadata   bool // the instance may use the cloud's metadata service
+	Restricted bool // see api.Task.RestrictsCallers
 	// NetworkOf is the Handle.Data of the running instance whose network this sidecar or hook should join. If empty,
 	// the instance gets its own network.
 	NetworkOf string

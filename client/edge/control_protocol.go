@@ -21,6 +21,8 @@ const (
 	methodSockets = "sockets" // see sendSockets
 	methodCheck   = "check"   // tells the process that socketFile has changed; returns a status
 
+	methodRefusals = "refusals" // blocks until it can return a refusalList
+	methodChanges  = "changes"  // called by a replaced process; returns an rpc.RoutingUpdate
 	methodRequests = "requests" // returns a requestTotals
 	methodNetwork  = "network"  // returns an error message, or ""
 )
@@ -56,6 +58,9 @@ type request struct {
 	Services []string `json:",omitempty"` // for methodRequests
 
 	Network *networkState `json:",omitempty"` // for methodNetwork
+
+	Followed []rpc.FollowedName `json:",omitempty"` // for methodChanges
+
 }
 
 // requestTotals wraps the map in a struct. A process that doesn't support the method responds with its status, which

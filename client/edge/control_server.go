@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
@@ -40,6 +41,10 @@ func (p *process) answer(conn *net.UnixConn) error {
 		return out.Encode(savedTable{Update: p.table.Contents(), Network: p.network.Load()})
 	case methodRequests:
 		return out.Encode(requestTotals{ByService: p.table.RequestTotals(r.Services)})
+	case methodRefusals:
+		return out.Encode(p.awaitRefusals(conn))
+	case methodChanges:
+		return out.Encode(rpc.RoutingUpdate{Services: p.table.ChangesFor(r.Followed)})
 	case methodSockets:
 		return sendSockets(conn, p.sockets.open())
 	case methodCheck:

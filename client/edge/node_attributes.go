@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -60,6 +61,10 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 	}
 	if len(problems) > 0 {
 		n.Attributes["edge.trouble"] = fmt.Sprintf("%.500s", strings.Join(problems, "; "))
+	}
+	// The process only starts with the first instance, but the scheduler must know before it places that one.
+	if os.Geteuid() != 0 && !latest.DNS.IsValid() || unsupported(s.blockErr) || latest.NamesError != "" {
+		n.Attributes[api.AttributeUnprotected] = "true"
 	}
 	if problem := cmp.Or(s.driverProblem, s.blockProblem, latest.NamesError); problem != "" {
 		n.Attributes["names.trouble"] = fmt.Sprintf("%s%.500s", namesProblem, problem)

@@ -28,6 +28,9 @@ func (s *Supervisor) startUnprivileged(cmd *exec.Cmd) error {
 	attributes.AmbientCaps = permitted(unix.CAP_NET_ADMIN, unix.CAP_NET_BIND_SERVICE)
 	cmd.SysProcAttr = &attributes
 	err := chownFiles(filepath.Join(s.cfg.Dir, workDir))
+	if err == nil { // see process.followSuccessor
+		err = os.Lchown(filepath.Join(s.cfg.Dir, nextSocketFile), unprivilegedID, unprivilegedID)
+	}
 	if err == nil {
 		err = startWithoutNewPrivileges(cmd)
 	}

@@ -48,6 +48,7 @@ type process struct {
 	network atomic.Pointer[networkState]
 	serving sync.WaitGroup
 
+	accepting         context.Context // canceled when the process is replaced or stopped
 	ownSocket         os.FileInfo
 	socketFileChanged signal.Broadcast
 	watchers          atomic.Int32    // agents that receive the status
@@ -84,6 +85,7 @@ func Serve() int {
 	p.stopped = stopped
 	accepting, stopAccepting := context.WithCancel(context.Background())
 	defer stopAccepting()
+	p.accepting = accepting
 	if err := p.start(accepting, &in); err != nil {
 		p.log.Error("failed to start", "error", err)
 		fmt.Print(err)
@@ -206,6 +208,7 @@ func (p *process) setNetwork(n *networkState) error {
 func (p *process) apply(u *rpc.RoutingUpdate) {
 	if u != nil {
 		p.table.Apply(u)
+		p.streams.Enforce()
 	}
 	if p.web != nil {
 		p.web.SetReady(p.table.Ingress().Version != 0) // without an ingress, every route would return 404

@@ -93,6 +93,7 @@ func (p *process) runUntilExit(stopped context.Context, stopAccepting func()) {
 	defer cancel()
 	go func() {
 		if replaced {
+			go p.followSuccessor(ctx)
 			p.waitWhile(stopped, otherProcess)
 		}
 		signal.Pause(ctx, stopTimeout)

@@ -86,7 +86,7 @@ func listenNames(c namesConfig) (*serviceNames, error) {
 func (n *serviceNames) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	server := dns.New(dns.Config{Table: n.Table, Network: n.Block.Network(), IPv6: n.ipv6.Load})
+	server := dns.New(dns.Config{Table: n.Table, Network: n.Block.Network(), IPv6: n.ipv6.Load, Lookups: n.lookups()})
 	wg.Go(func() {
 		if err := server.Serve(ctx, n.dns.udp, n.Streams.Limit(n.dns.tcp)); err != nil {
 			n.Logger.Error("DNS server failed", "error", err)
@@ -102,6 +102,7 @@ func (n *serviceNames) run(ctx context.Context) {
 		if signal.Pause(ctx, repairInterval); ctx.Err() != nil {
 			return
 		}
+		n.countKernelRefusals()
 		err := n.reconcile()
 		if err != nil && !failing {
 			n.Logger.Error("failed to set up service discovery, retrying", "error", err)

@@ -152,6 +152,8 @@ func (c *namesClient) start() {
 	c.check(err)
 	logger := hclog.New(&hclog.LoggerOptions{Level: hclog.Debug})
 	streams := stream.New(stream.Config{Table: c.table, Logger: logger})
+	container := block.DNS().Next()
+	streams.SetCallers(map[netip.Addr]string{container: "0.app.app", vip.IPv6(container): "0.app.app"})
 	state := &networkState{}
 	c.names, err = listenNames(namesConfig{Block: block, Table: c.table, Streams: streams, Sockets: inheritSockets(nil),
 		Logger: logger, Network: func() *networkState { return state }})

@@ -223,6 +223,15 @@ func (a *Agent) Return() {
 	a.Start()
 }
 
+// RestartWith restarts a client with a changed configuration.
+func (a *Agent) RestartWith(customize func(*client.Config)) {
+	if err := a.Stop(); err != nil {
+		a.t.Fatal(err)
+	}
+	a.cfg.Client.Customize = customize
+	a.Start()
+}
+
 // Output returns everything that the agent has printed.
 func (a *Agent) Output() string { return a.log.String() }
 

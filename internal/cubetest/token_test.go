@@ -3,9 +3,7 @@ package cubetest
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -20,28 +18,6 @@ import (
 	"cube/internal/lib/identity"
 	"cube/internal/memnet"
 )
-
-// bearer sends requests over TLS from another machine.
-type bearer struct {
-	c               *Cluster
-	address, secret string
-}
-
-func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
-	if b.secret != "" {
-		r.Header.Set("Authorization", "Bearer "+b.secret)
-	}
-	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		conn, err := b.c.Net.Host("10.0.9.9").Dial(ctx, b.address)
-		if err != nil {
-			return nil, err
-		}
-		// With a lazy handshake, one goroutine would wait for a mutex, which stops virtual time.
-		secure := tls.Client(conn, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"http/1.1"}})
-		return secure, secure.HandshakeContext(ctx)
-	}
-	return (&http.Transport{DisableKeepAlives: true, DialContext: dial}).RoundTrip(r)
-}
 
 func (c *Cluster) withToken(a *Agent, secret string) *rest.Client {
 	return rest.NewTransportClient(bearer{c, a.IP + ":5555", secret})

@@ -359,6 +359,13 @@ func (r *rented) upgradeAndOutage(t *testing.T) {
 	}
 	r.awaitNodes()
 	works()
+
+	r.deploy(database("allow = []"))
+	if _, err := conn.Read(make([]byte, 1)); err == nil || os.IsTimeout(err) {
+		t.Errorf("the replaced edge process kept a forbidden connection: %v", err)
+	}
+	r.deploy(database(""))
+	r.reaches(r.processOf(r.app).network(), r.dbAddress+":7")
 }
 
 func (r *rented) blockedTunnel(t *testing.T) {

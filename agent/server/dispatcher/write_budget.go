@@ -16,6 +16,7 @@ const (
 	// look at all nodes again.
 	reportCost       = 256
 	registrationCost = 32 << 10
+	leaderCallCost   = 16 << 10 // see AwaitTurn
 )
 
 // writeBudgets limits how fast each node adds to the Raft log, so that one node can't delay the writes of all others.
@@ -41,4 +42,9 @@ func (b *writeBudgets) forget(node string) {
 	if budget, ok := b.byNode.Load(node); ok && budget.(*rate.Limiter).Tokens() >= nodeWriteBurst {
 		b.byNode.Delete(node)
 	}
+}
+
+// AwaitTurn charges a node for a call that makes the leader work without writing, and waits until the node can pay.
+func (s *Service) AwaitTurn(ctx context.Context, node string) error {
+	return s.writes.spend(ctx, node, leaderCallCost)
 }

@@ -45,6 +45,7 @@ func (s *Service) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wr
 	out, err := s.replica.WriteJobs(&fsm.RegisterJobs{Jobs: withoutSharedSource(jobs), CheckIndex: sub.CheckIndex}, w)
 	if err == nil {
 		out.NewVolumes = volumes
+		out.Warnings = allowWarnings(s.replica.Snapshot(), jobs)
 		out.OutdatedSecrets = outdatedSecrets(s.replica.Snapshot(), out.Jobs)
 	}
 	return out, explainRouteError(ctx, err, jobs...)
@@ -111,9 +112,11 @@ func (s *Service) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary,
 		Keys: replica.StaticKeys(view.AnyJobKeys()...),
 		Get: func(snapshot *fsm.Snapshot) ([]*api.JobSummary, error) {
 			out := []*api.JobSummary{}
+			refusals := s.refusals.Explainer(ctx, snapshot)
 			for j := range snapshot.Jobs() {
 				if strings.HasPrefix(j.Name, q.Prefix) && p.Sees(j.Name) {
 					summary := snapshot.Summary(j.Name)
+					summary.Refusal = refusals.Worst(j.Name)
 					out = append(out, &summary)
 				}
 			}
@@ -153,6 +156,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 			status.Releases = releaseStatus(snapshot, job)
 			status.Autoscaling = s.autoscale.AutoscaleStatus(job)
 			status.LostSecrets = s.secrets.LostSecrets(snapshot, job)
+			status.Refusals = s.refusals.Explainer(ctx, snapshot).All(job)
 			status.Launches = periodic.Status(snapshot, job, s.replica.Time())
 			return status, nil
 		},

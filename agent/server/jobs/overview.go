@@ -21,6 +21,7 @@ func (s *Service) JobOverview(ctx context.Context, name string, q api.Query) (*a
 			Origin: wording.Reason(job.Provenance()), Tasks: taskOverviews(snapshot, job),
 			Deployment: deployments.View(snapshot, snapshot.Deployment(name)), Periodic: job.Periodic,
 			Parameterized: job.Parameterized, Warnings: s.secrets.LostSecrets(snapshot, job)}
+		o.Refusals = s.refusals.Explainer(ctx, snapshot).All(job)
 		if target := snapshot.RevertTarget(name, ""); target != nil {
 			o.RevertTo = target.Version
 		}

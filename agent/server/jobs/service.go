@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/ingress"
 	"cube/agent/server/keyring"
+	"cube/agent/server/refusals"
 	"cube/agent/server/replica"
 	"cube/agent/server/scheduling"
 	"cube/agent/server/secrets"
@@ -43,12 +44,13 @@ type Service struct {
 	volumes    *volumes.Service
 	secrets    *secrets.Service
 	autoscale  *autoscale.Service
+	refusals   *refusals.Service
 }
 
 // New returns the service.
 func New(r Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,
 	scheduling *scheduling.Service, ingress *ingress.Service, access *access.Service, volumes *volumes.Service,
-	secrets *secrets.Service, autoscale *autoscale.Service) *Service {
+	secrets *secrets.Service, autoscale *autoscale.Service, refusals *refusals.Service) *Service {
 	return &Service{replica: r, keyring: keyring, audit: audit, dispatcher: dispatcher, scheduling: scheduling,
-		ingress: ingress, access: access, volumes: volumes, secrets: secrets, autoscale: autoscale}
+		ingress: ingress, access: access, volumes: volumes, secrets: secrets, autoscale: autoscale, refusals: refusals}
 }

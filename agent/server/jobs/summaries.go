@@ -35,12 +35,14 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 			search := strings.ToLower(f.Search) // Job names are lowercase.
 			inspector := s.newJobInspector(snapshot)
 			inspector.diagnoses = maxDiagnoses // Diagnoses are only needed for hints.
+			refusals := s.refusals.Explainer(ctx, snapshot)
 			var matches []listedJob
 			for j := range snapshot.Jobs() {
 				if !p.Sees(j.Name) || !strings.Contains(j.Name, search) || listedUnder(snapshot, j) != f.Parent {
 					continue
 				}
 				l := listJob(inspector, j)
+				l.problem = refusals.Problem(j.Name, l.problem)
 				page.Statuses[l.status]++
 				if l.problem != nil {
 					page.Problems++

@@ -34,6 +34,10 @@ func versionOf(s *api.Service) uint64 {
 	h := mixString(mixString(mixString(0, s.Task), s.FullName()), string(s.Address.AsSlice()))
 	for _, p := range s.Ports {
 		h = mix(mixString(h, p.Label), uint64(p.At)<<2|bit(p.UDP)<<1|bit(p.CloseUnhealthy))
+		h = mix(h, uint64(len(p.Allow))<<1|bit(p.Allow != nil))
+		for _, entry := range p.Allow {
+			h = mixString(h, entry)
+		}
 	}
 	for i := range s.Endpoints {
 		e := &s.Endpoints[i]

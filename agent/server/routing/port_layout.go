@@ -30,6 +30,7 @@ func newPortLayout(snapshot *fsm.Snapshot, s *service) *portLayout {
 		byVersion[version] = fsm.ServicePortsOf(job, task)
 		for _, p := range byVersion[version] {
 			if p.At != 0 && !slices.ContainsFunc(l.ports, sameNumber(p)) {
+				p.Allow = currentAllow(p, current, len(byVersion[version]) == 1)
 				l.ports = append(l.ports, p)
 			}
 		}
@@ -44,6 +45,16 @@ func newPortLayout(snapshot *fsm.Snapshot, s *service) *portLayout {
 		l.ports[i].Label = fmt.Sprintf("%s/%d", l.ports[i].Label, i)
 	}
 	return l
+}
+
+// currentAllow returns who may call a port of an older version. If the port still exists under another number, the old
+// number must not be a way around its current list.
+func currentAllow(old api.ServicePort, current []api.ServicePort, onlyPort bool) api.AllowList {
+	label := servingLabel(old, current, onlyPort)
+	if i := slices.IndexFunc(current, func(p api.ServicePort) bool { return p.Label == label }); i >= 0 {
+		return current[i].Allow
+	}
+	return old.Allow
 }
 
 func sameNumber(p api.ServicePort) func(api.ServicePort) bool {

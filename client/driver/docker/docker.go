@@ -143,6 +143,11 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 		"cgroup_version": info.CgroupVersion,
 		"storage":        info.Driver,
 	}}
+	if d.names.server != nil {
+		if local, err := d.isLocal(ctx); err == nil && !local || d.isolationProblem() != "" {
+			found.Attributes[api.AttributeUnprotected] = "true"
+		}
+	}
 	if problem := d.isolationProblem(); problem != "" {
 		found.Attributes["trouble"] = problem
 	}

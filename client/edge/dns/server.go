@@ -23,8 +23,9 @@ const maxUDPSize = 1232
 type Config struct {
 	Table      *table.Table
 	Network    api.Network
-	IPv6       func() bool // reports whether services are reachable over IPv6
-	ResolvConf string      // replaces the node's own resolver settings
+	IPv6       func() bool    // reports whether services are reachable over IPv6
+	ResolvConf string         // replaces the node's own resolver settings
+	Lookups    LookupObserver // optional
 }
 
 // Server answers DNS queries. It performs no access control.
@@ -60,7 +61,7 @@ func (s *Server) handle(w dns.ResponseWriter, query *dns.Msg) {
 	client := w.RemoteAddr().(interface{ AddrPort() netip.AddrPort }).AddrPort().Addr().Unmap()
 	reply := new(dns.Msg).SetReply(query)
 	reply.RecursionAvailable = true
-	reply.Rcode = s.answer(client, query, reply)
+	reply.Rcode = s.observedAnswer(client, query, reply)
 	size := dns.MinMsgSize
 	if edns := query.IsEdns0(); edns != nil {
 		size = min(int(edns.UDPSize()), maxUDPSize)

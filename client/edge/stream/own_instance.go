@@ -11,12 +11,14 @@ import (
 	"cube/client/edge/table"
 )
 
-// callerRecheck is how often a waiting connection asks again who its caller is. A program may connect before the agent
-// has reported its container.
+// callerRecheck is how often a waiting connection chooses again between its caller's slot and the whole service.
 const callerRecheck = 500 * time.Millisecond
 
 // SetCallers maps the addresses of the node's containers to the names of their slots. The proxy keeps the map.
-func (p *Proxy) SetCallers(callers map[netip.Addr]string) { p.callers.Store(&callers) }
+func (p *Proxy) SetCallers(callers map[netip.Addr]string) {
+	p.callers.Store(&callers)
+	p.Enforce()
+}
 
 // pick is like service.Pick, except that an instance reaches itself while its own service has no usable instance.
 // Otherwise, a program that connects to its own name during startup could never become healthy.

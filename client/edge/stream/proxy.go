@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/client/edge/refusal"
 	"cube/client/edge/table"
 	"cube/internal/lib/signal"
 )
@@ -43,6 +44,10 @@ type Proxy struct {
 	// The limits are separate so that a flood of external traffic or spoofed datagrams can't block other traffic.
 	internalTCP, internalUDP, exposedTCP, exposedUDP *limit
 
+	refusals  refusal.Counter
+	permitsMu sync.Mutex // guards permits and their users
+	permits   map[permitKey]*permit
+
 	aborted context.Context // canceled when Shutdown stops waiting
 	abort   context.CancelFunc
 	running sync.WaitGroup // accept loops and their connections
@@ -59,6 +64,7 @@ func New(c Config) *Proxy {
 	flows := min(n/2, flowLimit())
 	p := &Proxy{
 		config:      c,
+		permits:     map[permitKey]*permit{},
 		buffers:     sync.Pool{New: func() any { return new(buffer) }},
 		internalTCP: newInternalLimit(n, c.Logger),
 		internalUDP: newInternalLimit(flows, c.Logger),

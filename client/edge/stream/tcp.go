@@ -41,7 +41,7 @@ func (c *connection) start(open func(*connection) error) {
 	c.proxy.running.Go(func() { c.relay(c.client, c.instance) })
 }
 
-// hold takes the result of limit.acquire, and keeps the slot until the connection is closed.
+// hold takes the result of limit.acquire or authorize, and keeps it until the connection is closed.
 func (c *connection) hold(release func(), err error) error {
 	if err == nil {
 		c.cleanups = append(c.cleanups, release)
@@ -50,6 +50,10 @@ func (c *connection) hold(release func(), err error) error {
 }
 
 func (c *connection) dial(t target) error {
+	revoked, release, err := c.proxy.authorize(c.proxy.aborted, t)
+	if err := c.hold(release, err); err != nil {
+		return err
+	}
 	backend, err := c.proxy.connect(c.proxy.aborted, t, func(b *table.Backend, port api.ServicePort) (err error) {
 		if c.instance, err = b.Dial(c.proxy.aborted); err == nil && port.CloseUnhealthy {
 			c.when(b.Unhealthy(), c.reset)
@@ -61,7 +65,8 @@ func (c *connection) dial(t target) error {
 	}
 	c.cleanups = append(c.cleanups, backend.Release)
 	c.when(backend.Removed(), c.probeInstance)
-	return nil
+	c.when(revoked, c.reset)
+	return revoked.Err()
 }
 
 // when arranges for f to be called if the given event occurs while the connection is open.

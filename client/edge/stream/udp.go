@@ -152,11 +152,20 @@ func (u *udpProxy) run(ctx context.Context, f *flow) {
 	// outstanding replies.
 	detach := func() { u.flows.CompareAndDelete(f.flowKey, f) }
 	defer detach()
+	revoked, release, err := u.authorize(ctx, f.target)
+	if err != nil {
+		u.flush(f, nil)
+		return
+	}
+	defer release()
 	var instance *net.UDPConn
 	backend, err := u.connect(ctx, f.target, func(b *table.Backend, _ api.ServicePort) (err error) {
 		instance, err = net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(b.Addr))
 		return err
 	})
+	if err == nil && revoked.Err() != nil {
+		_ = instance.Close() // The queued datagrams must not arrive.
+	}
 	u.flush(f, instance)
 	if err != nil {
 		return
@@ -164,13 +173,15 @@ func (u *udpProxy) run(ctx context.Context, f *flow) {
 	defer backend.Release()
 	defer instance.Close()
 	defer context.AfterFunc(ctx, func() { _ = instance.Close() })()
+	defer context.AfterFunc(revoked, func() { _ = instance.Close() })()
 	defer context.AfterFunc(backend.Removed(), detach)()
 	if unhealthy := backend.Unhealthy(); unhealthy.Err() == nil {
 		defer context.AfterFunc(unhealthy, detach)()
 	} else {
 		defer time.AfterFunc(holdTime, detach).Stop() // This backend was a last resort, so choose again soon.
 	}
-	if err := u.relayReplies(f, instance); ctx.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+	err = u.relayReplies(f, instance)
+	if ctx.Err() == nil && revoked.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 		backend.Eject()
 	}
 }

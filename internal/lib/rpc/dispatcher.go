@@ -30,6 +30,8 @@ type Dispatcher interface {
 	// are ignored and listed in the response. If the report contains only load data, nothing is committed and Report
 	// returns immediately.
 	Report(ctx context.Context, r *Report) (*ReportAnswer, error)
+	// ReportRefusals passes refusals to the leader, which ignores those of other nodes' instances. It stores nothing.
+	ReportRefusals(ctx context.Context, r *RefusalReport) (*RefusalAnswer, error)
 	// NeededImages returns the subset of the given images that are referenced by any retained job version. It returns
 	// CodeUnavailable if the server's state may be stale.
 	NeededImages(ctx context.Context, q *ImageQuery) (*ImageAnswer, error)

@@ -86,6 +86,7 @@ func (w *layoutWriter) service(s *api.Service) {
 		w.Uint16(p.At)
 		w.Bool(p.UDP)
 		w.Bool(p.CloseUnhealthy)
+		w.allowList(p.Allow)
 	}
 	w.Uvarint(uint64(len(s.Endpoints)))
 	last := api.ID(0)
@@ -115,7 +116,8 @@ func (r *layoutReader) service() *api.Service {
 	}
 	s.Ports = wire.Slice[api.ServicePort](r.Count(5))
 	for i := range s.Ports {
-		s.Ports[i] = api.ServicePort{Label: r.String(), At: r.Uint16(), UDP: r.Bool(), CloseUnhealthy: r.Bool()}
+		s.Ports[i] = api.ServicePort{Label: r.String(), At: r.Uint16(), UDP: r.Bool(), CloseUnhealthy: r.Bool(),
+			Allow: r.allowList()}
 	}
 	s.Endpoints = wire.Slice[api.Endpoint](r.Count(8))
 	last := api.ID(0)
@@ -130,6 +132,27 @@ func (r *layoutReader) service() *api.Service {
 		s.Endpoints[i] = e
 	}
 	return s
+}
+
+func (w *layoutWriter) allowList(l api.AllowList) {
+	w.Bool(l != nil)
+	if l != nil {
+		w.Uvarint(uint64(len(l)))
+	}
+	for _, entry := range l {
+		w.String(entry)
+	}
+}
+
+func (r *layoutReader) allowList() api.AllowList {
+	if !r.Bool() {
+		return nil
+	}
+	l := make(api.AllowList, r.Count(1))
+	for i := range l {
+		l[i] = r.String()
+	}
+	return l
 }
 
 func (r *layoutReader) address() netip.Addr {

@@ -133,6 +133,10 @@ func (m machines) AllocationSecrets(context.Context, *SecretQuery) (*SecretAnswe
 	return &SecretAnswer{}, nil
 }
 
+func (m machines) ReportRefusals(context.Context, *RefusalReport) (*RefusalAnswer, error) {
+	return &RefusalAnswer{}, nil
+}
+
 func (m machines) NeededImages(context.Context, *ImageQuery) (*ImageAnswer, error) {
 	return &ImageAnswer{}, nil
 }
@@ -144,6 +148,10 @@ func (m machines) Enroll(ctx context.Context, r *Registration) (*RegistrationAns
 }
 func (m machines) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
 	return &api.JoinAnswer{Receipt: a.Ticket}, nil
+}
+
+func (m machines) DeliverRefusals(context.Context, *RefusalReport) (*struct{}, error) {
+	return &struct{}{}, nil
 }
 
 func (m machines) Deliver(_ context.Context, b *ReportBatch) (*ReportBatchAnswer, error) {
@@ -310,7 +318,7 @@ func TestRegistrationKeepsDriversApart(t *testing.T) {
 	if _, err := registerMethod().call(t.Context(), calls["register"], want); err != nil {
 		t.Fatal(err)
 	}
-	if d := cmp.Diff(want, got); d != "" {
+	if d := cmp.Diff(want, got, cmp.Exporter(func(reflect.Type) bool { return true })); d != "" {
 		t.Error(d)
 	}
 }

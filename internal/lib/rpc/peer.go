@@ -20,6 +20,8 @@ type Peer interface {
 	// Deliver forwards a batch of node reports. It commits the valid reports in order and returns once all have been
 	// committed. It is safe to deliver the same batch twice.
 	Deliver(ctx context.Context, r *ReportBatch) (*ReportBatchAnswer, error)
+	// DeliverRefusals forwards a node's refusals.
+	DeliverRefusals(ctx context.Context, r *RefusalReport) (*struct{}, error)
 	// ServerFacts collects the server's machine facts for Doctor.Diagnose. Any server can handle this call.
 	ServerFacts(ctx context.Context, _ *struct{}) (*api.MachineFacts, error)
 	// Clocks reads the server's clocks. Any server can handle this call.

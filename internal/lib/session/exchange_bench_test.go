@@ -39,6 +39,10 @@ func (s *stub) AllocationSecrets(context.Context, *rpc.SecretQuery) (*rpc.Secret
 	return &rpc.SecretAnswer{}, nil
 }
 
+func (s *stub) ReportRefusals(context.Context, *rpc.RefusalReport) (*rpc.RefusalAnswer, error) {
+	return &rpc.RefusalAnswer{}, nil
+}
+
 func (s *stub) NeededImages(context.Context, *rpc.ImageQuery) (*rpc.ImageAnswer, error) {
 	return &rpc.ImageAnswer{}, nil
 }

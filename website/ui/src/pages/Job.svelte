@@ -79,6 +79,9 @@
           </Notice>
         {/if}
         {#each job.Warnings ?? [] as warning}<Notice tone="warning"><Prose text={warning} /></Notice>{/each}
+        {#each job.Refusals ?? [] as { Summary, Fix, Incoming }}
+          <Notice tone={Incoming ? 'info' : 'warning'}><Prose text="{Summary}: {Fix}" /></Notice>
+        {/each}
         <Card flush>
           <JobFacts {job} />
           {#if job.Deployment && !job.Stopped && job.Deployment.Status !== 'successful'}

@@ -63,6 +63,7 @@ export interface JobOverview extends JobRow {
   Periodic?: { Crons: string[]; TimeZone?: string };
   Parameterized?: { Payload: 'optional' | 'required' | 'forbidden'; MetaRequired?: string[]; MetaOptional?: string[] };
   Warnings?: string[];
+  Refusals?: { Summary: string; Fix: string; Incoming?: boolean }[];
 }
 
 export interface Instance {

@@ -1,0 +1,212 @@
+package refusals
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// maxSearches is how often one request may look through all jobs or nodes for a suggestion. Further refusals get
+// general advice.
+const maxSearches = maxPerJob
+
+// Explainer explains refusals for one request. It never names a job that the request's caller may not see.
+type Explainer struct {
+	store    *store
+	snapshot *fsm.Snapshot
+	reader   *api.Permissions
+	now      time.Time
+	searches int
+}
+
+// Explainer returns an Explainer for the caller in ctx. It finds nothing unless this server is the leader.
+func (s *Service) Explainer(ctx context.Context, snapshot *fsm.Snapshot) *Explainer {
+	x := &Explainer{store: &store{}, snapshot: snapshot, reader: api.PermissionsFrom(ctx), now: s.replica.Time()}
+	if l, err := s.replica.CurrentLeadership(); err == nil {
+		x.store = s.store.Get(l)
+	}
+	return x
+}
+
+// AddStatus implements status.Reporter. A refusal is only a problem of the job that called.
+func (s *Service) AddStatus(ctx context.Context, out *api.ClusterStatus) {
+	x := s.Explainer(ctx, s.replica.Snapshot())
+	known := map[string]int{}
+	for i, p := range out.Problems {
+		if p.Kind == api.ProblemJob {
+			known[p.Name] = i
+		}
+	}
+	for _, job := range slices.Sorted(slices.Values(x.store.callers())) {
+		if i, ok := known[job]; ok {
+			out.Problems[i] = *x.Problem(job, &out.Problems[i])
+		} else if p := x.Problem(job, nil); p != nil {
+			out.Problems = append(out.Problems, *p)
+		}
+	}
+}
+
+// All returns the job's calls that were refused, and then those that it refused. A run shares its parent's calls.
+func (x *Explainer) All(job *api.Job) (views []api.RefusalView) {
+	for _, key := range []listKey{{job: cmp.Or(job.Parent, job.Name)}, {job: job.Name, incoming: true}} {
+		for _, e := range x.store.list(key, x.now) {
+			if v := x.explain(e, key.incoming); v != nil {
+				views = append(views, *v)
+			}
+		}
+	}
+	return views
+}
+
+// Worst returns the job's call that was refused most often, or nil if there is none.
+func (x *Explainer) Worst(job string) *api.RefusalView {
+	if !x.reader.Sees(job) {
+		return nil
+	}
+	for _, e := range x.store.list(listKey{job: job}, x.now) {
+		if v := x.explain(e, false); v != nil {
+			return v
+		}
+	}
+	return nil
+}
+
+// Problem adds the result of Worst to the job's problem. The argument and the result may be nil.
+func (x *Explainer) Problem(job string, other *api.Problem) *api.Problem {
+	if v := x.Worst(job); v != nil {
+		return wording.RefusalProblem(job, *v, other)
+	}
+	return other
+}
+
+// explain returns nil if the refusal no longer applies.
+func (x *Explainer) explain(e entry, incoming bool) *api.RefusalView {
+	if x.callerIsGone(e) || x.worksNow(e) {
+		return nil
+	}
+	r := &wording.Refusal{RefusedTarget: e.target, Caller: e.caller, Count: e.count}
+	r.Job, r.Task, r.Declared = x.intended(e)
+	v := &api.RefusalView{Kind: r.Kind, Task: e.caller.Task, Incoming: incoming, Count: e.count, At: e.at}
+	switch {
+	case r.Task == nil && (r.Kind == api.RefusedPort || r.Kind == api.RefusedNeighbor):
+		return nil // The target is gone.
+	case r.Task == nil:
+	case !x.reader.Sees(r.Job.Name):
+		r = &wording.Refusal{RefusedTarget: e.target, Caller: e.caller, Count: e.count, Hidden: true}
+	default:
+		r.Host = x.hostName(e.caller.Job, r.Job, r.Task)
+		if incoming {
+			v.Task = r.Task.Name
+		}
+	}
+	if !x.reader.Sees(e.caller.Job) {
+		r.Caller = api.SlotName{}
+	}
+	v.Summary = r.Summary()
+	v.Fix = r.Fix()
+	return v
+}
+
+// callerIsGone reports whether the caller was stopped, or replaced by a version that a user has submitted. A rollback
+// doesn't count, because the refusal may explain it.
+func (x *Explainer) callerIsGone(e entry) bool {
+	job := x.snapshot.Job(e.caller.Job)
+	if job == nil || job.Stopped {
+		return true
+	}
+	row, ok := x.snapshot.Row(e.allocation)
+	return !(ok && row.Wanted()) && job.Version > e.version && job.Origin == ""
+}
+
+// worksNow reports whether another attempt would succeed.
+func (x *Explainer) worksNow(e entry) bool {
+	switch e.target.Kind {
+	case api.RefusedPort:
+		job, task := taskOf(x.snapshot, e.target.Name)
+		port := servicePort(task, e.target)
+		return port != nil && port.Allow.Allows(cmp.Or(job.Parent, job.Name), e.caller)
+	case api.UnresolvedWord, api.UnresolvedName:
+		_, ok := x.resolve(namesTried(e)...)
+		return ok
+	}
+	return false
+}
+
+// intended returns what the caller probably wanted to reach, as far as that is known.
+func (x *Explainer) intended(e entry) (job *api.Job, task *api.Task, port *api.Port) {
+	t := e.target
+	switch t.Kind {
+	case api.RefusedPort:
+		job, task = taskOf(x.snapshot, t.Name)
+		port = servicePort(task, t)
+	case api.RefusedNeighbor:
+		job, task = taskOf(x.snapshot, t.Name)
+		port = findPort(task, func(p api.Port) bool {
+			return p.UDP() == t.UDP && cmp.Or(p.To, p.Static) == int(t.Port)
+		})
+	case api.RefusedAddress:
+		if x.searches++; x.searches <= maxSearches {
+			return x.hostPortOwner(t)
+		}
+	case api.UnresolvedWord, api.UnresolvedName:
+		if x.searches++; x.searches <= maxSearches {
+			job, task = x.nearest(e)
+		}
+	}
+	return job, task, port
+}
+
+func (x *Explainer) hostPortOwner(t api.RefusedTarget) (*api.Job, *api.Task, *api.Port) {
+	address, _ := netip.ParseAddr(t.Name)
+	alias := api.IsLoopbackAlias(t.Name)
+	for n := range x.snapshot.Nodes() {
+		if n.Address != t.Name && n.Network.Address != address && (!alias || n.LoopbackAlias() != t.Name) {
+			continue
+		}
+		for row := range x.snapshot.NodeRows(n.ID, 0) {
+			for _, b := range x.snapshot.Ports(row.ID) {
+				if b.Host != int(t.Port) {
+					continue
+				}
+				job, task := taskOf(x.snapshot, api.ServiceName(row.Job, row.Task))
+				port := findPort(task, func(p api.Port) bool { return p.Label == b.Label && p.UDP() == t.UDP })
+				if port != nil {
+					return job, task, port
+				}
+			}
+		}
+	}
+	return nil, nil, nil
+}
+
+// taskOf returns the task that a service name spells out, even if the name doesn't resolve. The task may be nil.
+func taskOf(snapshot *fsm.Snapshot, name string) (*api.Job, *api.Task) {
+	target, ok := snapshot.ResolveService(name)
+	if !ok {
+		target, _ = fsm.ParseServiceName(name)
+	}
+	job := snapshot.Job(target.Job)
+	if job == nil {
+		return nil, nil
+	}
+	return job, job.Task(cmp.Or(target.Task, api.ShortName(job.Name)))
+}
+
+func servicePort(task *api.Task, t api.RefusedTarget) *api.Port {
+	return findPort(task, func(p api.Port) bool { return p.UDP() == t.UDP && p.ServicePort() == int(t.Port) })
+}
+
+func findPort(task *api.Task, matches func(api.Port) bool) *api.Port {
+	if task != nil {
+		if i := slices.IndexFunc(task.Ports, matches); i >= 0 {
+			return &task.Ports[i]
+		}
+	}
+	return nil
+}

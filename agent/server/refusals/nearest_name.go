@@ -1,0 +1,120 @@
+package refusals
+
+import (
+	"strings"
+
+	"github.com/agext/levenshtein"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// maxComparisons keeps the search for a similar name at about a millisecond.
+const maxComparisons = 500
+
+// searchList returns the names that a job's resolver tries for a single word.
+func searchList(job, word string) []string {
+	return []string{api.ServiceName(job, word), api.JobDomain(api.QualifiedName(api.NamespaceOf(job), word))}
+}
+
+// namesTried returns the service names that would have answered a failed lookup.
+func namesTried(e entry) []string {
+	if e.target.Kind == api.UnresolvedWord {
+		return searchList(e.caller.Job, e.target.Name)
+	}
+	// A resolver that has cached the answer from its second search domain only repeats the query for the first.
+	if word, ok := strings.CutSuffix(e.target.Name, "."+api.JobDomain(e.caller.Job)); ok {
+		return searchList(e.caller.Job, word)
+	}
+	return []string{e.target.Name}
+}
+
+// resolve returns the target of the first name that resolves.
+func (x *Explainer) resolve(names ...string) (fsm.ServiceTarget, bool) {
+	for _, name := range names {
+		if target, ok := x.snapshot.ResolveService(name); ok && !x.snapshot.Job(target.Job).Stopped {
+			return target, true
+		}
+	}
+	return fsm.ServiceTarget{}, false
+}
+
+// hostName returns the shortest name under which the job caller reaches a task.
+func (x *Explainer) hostName(caller string, job *api.Job, task *api.Task) string {
+	want := fsm.ServiceTarget{Job: job.Name, Task: task.Name, Slot: fsm.AllSlots}
+	for _, word := range []string{task.Name, api.ShortName(job.Name)} {
+		if got, _ := x.resolve(searchList(caller, word)...); got == want {
+			return word
+		}
+	}
+	if got, _ := x.resolve(api.JobDomain(job.Name)); got == want {
+		return api.JobDomain(job.Name) + "." + api.Zone
+	}
+	return api.ServiceName(job.Name, task.Name) + "." + api.Zone
+}
+
+// nearest returns the task that a failed lookup was probably meant for, among those that the reader may see.
+func (x *Explainer) nearest(e entry) (job *api.Job, task *api.Task) {
+	for _, name := range namesTried(e) {
+		if j, t := taskOf(x.snapshot, name); t != nil && !j.Launches() && x.reader.Sees(j.Name) {
+			return j, t
+		}
+	}
+	m := matcher{name: e.target.Name, caller: e.caller.Job}
+	m.consider(x.snapshot.Job(e.caller.Job))
+	for j := range x.snapshot.Jobs() {
+		if j.Name != e.caller.Job && x.reader.Sees(j.Name) {
+			m.consider(j)
+		}
+	}
+	return m.job, m.task
+}
+
+// matcher finds the service whose name is most like a given one. Of two equal ones, it keeps the first.
+type matcher struct {
+	name, caller string
+	comparisons  int
+
+	job      *api.Job
+	task     *api.Task
+	distance int
+}
+
+func (m *matcher) consider(j *api.Job) {
+	namespace, short := api.SplitName(j.Name)
+	// Another namespace is only a likely target if the name mentions it, or has the job or the task exactly right.
+	near := namespace == api.NamespaceOf(m.caller) || strings.Contains(m.name, namespace)
+	for _, t := range j.Tasks {
+		if j.Stopped || j.Launches() || j.Parent != "" || len(t.Ports) == 0 {
+			continue
+		}
+		first, rest, _ := strings.Cut(m.name, ".")
+		d, ok := len(rest), first == t.Name || first == short
+		if ok || near {
+			if similar, found := m.compare(j, t); found {
+				d, ok = similar, true
+			}
+		}
+		if !near {
+			d += 2
+		}
+		if ok && (m.task == nil || d < m.distance) {
+			m.job = j
+			m.task = t
+			m.distance = d
+		}
+	}
+}
+
+// compare returns the edit distance to the nearest of a task's names, if that is small enough for a typo.
+func (m *matcher) compare(j *api.Job, t *api.Task) (distance int, similar bool) {
+	if m.comparisons++; m.comparisons > maxComparisons {
+		return 0, false
+	}
+	distance = len(m.name)
+	names := []string{t.Name, api.ShortName(j.Name), api.JobDomain(j.Name), api.ServiceName(j.Name, t.Name)}
+	for _, name := range names {
+		distance = min(distance, levenshtein.Distance(m.name, name, nil))
+	}
+	return distance, distance <= min(3, (len(m.name)+2)/3)
+}

@@ -1,0 +1,171 @@
+package wording
+
+import (
+	"fmt"
+	"strconv"
+
+	"cube/api"
+)
+
+// Refusal holds the facts about a refusal that its reader may see.
+type Refusal struct {
+	api.RefusedTarget
+	Caller api.SlotName // zero if the reader may not see the caller
+	Count  uint64
+	// Hidden is set if the reader may not see the target.
+	Hidden bool
+	// Job and Task are the target or, for a name that doesn't resolve, the nearest match. They may be nil.
+	Job  *api.Job
+	Task *api.Task
+	// Declared is the port of Task that the caller wanted, if there is one.
+	Declared *api.Port
+	// Host is the name under which the caller reaches Task.
+	Host string
+}
+
+// Summary says what happened.
+func (r *Refusal) Summary() string {
+	who, what := r.Caller.String(), ""
+	if r.Caller.Job == "" {
+		who = "a task in another namespace"
+	}
+	switch {
+	case r.Kind == api.UnresolvedWord:
+		what = fmt.Sprintf("can't resolve %q", r.Name)
+	case r.Kind == api.UnresolvedName:
+		what = fmt.Sprintf("can't resolve %q", r.Name+"."+api.Zone)
+	case r.Kind == api.RefusedMetadata:
+		what = "was refused access to the metadata service at " + r.Name
+	case r.Kind == api.RefusedAddress:
+		what = "was refused access to " + r.Name + " on port " + r.port()
+	case r.Hidden:
+		what = "was refused by port " + r.port() + " of a task in another namespace"
+	case r.Kind == api.RefusedNeighbor:
+		what = "was refused access to port " + r.port() + " at the container address of " + r.Host
+	default:
+		what = "was refused by " + r.Host + ":" + r.port()
+	}
+	if r.Count == 1 {
+		return who + " " + what
+	}
+	return fmt.Sprintf("%s %s (%d times)", who, what, r.Count)
+}
+
+func (r *Refusal) port() string {
+	if r.UDP {
+		return fmt.Sprintf("%d/udp", r.Port)
+	}
+	return strconv.Itoa(int(r.Port))
+}
+
+// Fix says what to change.
+func (r *Refusal) Fix() string {
+	switch {
+	case r.Kind == api.UnresolvedWord || r.Kind == api.UnresolvedName:
+		return r.nameFix()
+	case r.Kind == api.RefusedMetadata:
+		return fmt.Sprintf("if it needs the node's cloud credentials, add metadata = true to task %q", r.Caller.Task)
+	case r.Kind == api.RefusedPort && r.Hidden:
+		return fmt.Sprintf("ask its owners to add %q to the port's allow list",
+			api.NamespaceOf(r.Caller.Job)+":"+api.ShortName(r.Caller.Job))
+	case r.Kind == api.RefusedPort && r.Declared == nil:
+		return r.undeclaredFix()
+	case r.Kind == api.RefusedPort:
+		return r.allowFix()
+	case r.Task == nil:
+		return "connect to a service name instead. 'cube service' lists them"
+	case r.Declared == nil:
+		return fmt.Sprintf("%s, and connect to %s:%d", r.addPort(), r.Host, r.Port)
+	case r.Declared.ServicePort() == 0:
+		return fmt.Sprintf("add at = 80 to port %q of %s, and connect to %s:80", r.Declared.Label, r.task(), r.Host)
+	}
+	return fmt.Sprintf("connect to %s:%d instead", r.Host, r.Declared.ServicePort())
+}
+
+func (r *Refusal) task() string {
+	if api.ShortName(r.Job.Name) == r.Task.Name {
+		return fmt.Sprintf("task %q", r.Job.Name)
+	}
+	return fmt.Sprintf("task %q", r.Job.Name+"/"+r.Task.Name)
+}
+
+func (r *Refusal) nameFix() string {
+	switch {
+	case r.Task == nil:
+		return "no service has this name. 'cube service' lists them"
+	case len(r.Task.Ports) == 0:
+		return "add a port block to " + r.task() + ", because only tasks with ports have names"
+	case r.Job.Stopped:
+		return fmt.Sprintf("job %q is stopped", r.Job.Name)
+	}
+	return fmt.Sprintf("did you mean %q?", r.Host)
+}
+
+func (r *Refusal) allowFix() string {
+	port := fmt.Sprintf("port %q of %s", r.Declared.Label, r.task())
+	entry := api.AllowEntry(r.Job.Name, r.Caller.Job)
+	switch {
+	case r.Caller.Job == "":
+		return `if you expect this caller, add its "namespace:job" to allow in ` + port
+	case r.Declared.Allow == nil: // A list with only the caller would lock out the port's own namespace.
+		return fmt.Sprintf("add allow = [%q, %q] to %s", r.Job.Namespace()+":*", entry, port)
+	}
+	return fmt.Sprintf("add %q to allow in %s", entry, port)
+}
+
+func (r *Refusal) undeclaredFix() string {
+	var numbers []int
+	for _, p := range r.Task.Ports {
+		switch {
+		case p.UDP() != r.UDP || p.ServicePort() == 0:
+		case p.To == int(r.Port) || p.Static == int(r.Port):
+			return fmt.Sprintf("connect to %s:%d instead", r.Host, p.ServicePort())
+		default:
+			numbers = append(numbers, p.ServicePort())
+		}
+	}
+	if len(numbers) == 1 {
+		return fmt.Sprintf("connect to port %d, or %s", numbers[0], r.addPort())
+	}
+	return r.addPort()
+}
+
+func (r *Refusal) addPort() string {
+	key := "to"
+	if api.TraitsOf(r.Task.Driver).HostNetwork {
+		key = "static"
+	}
+	if r.UDP {
+		return fmt.Sprintf(`add a port with %s = %d and protocol = "udp" to %s`, key, r.Port, r.task())
+	}
+	return fmt.Sprintf(`add port "p%d" { %s = %[1]d } to %[3]s`, r.Port, key, r.task())
+}
+
+// RefusalProblem returns the problem of a job whose call was refused. other is the problem that the job has anyway, or
+// nil. It isn't modified.
+func RefusalProblem(job string, v api.RefusalView, other *api.Problem) *api.Problem {
+	if other != nil {
+		p := *other
+		p.Reason += " Also, " + endSentence(v.String())
+		return &p
+	}
+	summary := "a connection was refused"
+	if v.Kind == api.UnresolvedWord || v.Kind == api.UnresolvedName {
+		summary = "a name doesn't resolve"
+	}
+	return &api.Problem{Kind: api.ProblemJob, Name: job, Severity: api.SeverityWarning, Summary: summary,
+		Reason: "Instance " + endSentence(v.String())}
+}
+
+func endSentence(text string) string {
+	if text[len(text)-1] == '?' {
+		return text
+	}
+	return text + "."
+}
+
+// UnknownAllowEntry warns about an entry in a port's allow list that names no job, or no task of its job.
+func UnknownAllowEntry(job, port, entry string) string {
+	return fmt.Sprintf(`job %q: port %q allows %q, but namespace %q has no such job or task. Entries have the form `+
+		`"job", "job/task" or "namespace:job"`, job, port, entry, api.NamespaceOf(job))
+}

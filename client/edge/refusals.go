@@ -1,0 +1,80 @@
+package edge
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net"
+	"net/netip"
+	"time"
+
+	"cube/api"
+	"cube/client/edge/refusal"
+	"cube/client/edge/vip"
+)
+
+// refusalList wraps the list in a struct, for the same reason as requestTotals.
+type refusalList struct{ Refusals []api.Refusal }
+
+// AwaitRefusals implements client.Config.AwaitRefusals. It fails or returns nothing when the process ends.
+func (s *Supervisor) AwaitRefusals(ctx context.Context) ([]api.Refusal, error) {
+	s.waitFor(ctx, func() bool { return s.running })
+	conn, err := dialControl(s.cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if err := send(conn, request{Method: methodRefusals}); err != nil {
+		return nil, err
+	}
+	_ = conn.SetDeadline(time.Time{}) // Heartbeats detect a hung process.
+	var list refusalList
+	err = json.NewDecoder(conn).Decode(&list)
+	return list.Refusals, err
+}
+
+// awaitRefusals waits until there are refusals, the agent hangs up, or the process stops accepting connections.
+func (p *process) awaitRefusals(conn net.Conn) refusalList {
+	ctx, cancel := context.WithCancel(p.accepting)
+	go func() { // ends when the caller closes conn
+		defer cancel()
+		_, _ = io.Copy(io.Discard, conn)
+	}()
+	return refusalList{p.streams.Refusals().Await(ctx)}
+}
+
+// countKernelRefusals adds what the nftables rules have refused to the proxy's own refusals.
+func (n *serviceNames) countKernelRefusals() {
+	list, err := n.Block.TakeRefusals()
+	if err != nil { // If the table is missing, reconcile reports it.
+		n.Logger.Debug("failed to read the kernel's refusals", "error", err)
+	}
+	for _, r := range list {
+		target := api.RefusedTarget{Kind: api.RefusedAddress, Name: r.To.Addr().String(), Port: r.To.Port(), UDP: r.UDP}
+		if neighbor, ok := n.Streams.Caller(r.To.Addr()); ok {
+			target.Kind = api.RefusedNeighbor
+			target.Name = api.ServiceName(neighbor.Job, neighbor.Task)
+		} else if vip.IsMetadata(r.To.Addr()) {
+			target = api.RefusedTarget{Kind: api.RefusedMetadata, Name: target.Name}
+		}
+		// Programs that look for their peers by broadcast have no name to use instead.
+		broadcast := r.To.Addr() == api.AddressAt(n.Block.Prefix(), api.PrefixSize(n.Block.Prefix())-1)
+		if caller, ok := n.Streams.Caller(r.From); ok && !broadcast {
+			n.Streams.Refusals().Add(caller, target, r.Count)
+		}
+	}
+}
+
+// lookups returns an observer that adds unresolved names to the proxy's refusals.
+func (n *serviceNames) lookups() *refusal.Lookups {
+	namesOf := func(address netip.Addr) string {
+		for _, m := range n.Network().Members {
+			if m.Address == address {
+				return m.NamesOf
+			}
+		}
+		return ""
+	}
+	return &refusal.Lookups{Counter: n.Streams.Refusals(), Caller: n.Streams.Caller, NamesOf: namesOf}
+}

@@ -1,0 +1,28 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"cube/internal/lib/rpc"
+	"cube/internal/lib/signal"
+)
+
+// reportRefusals relays the results of Config.AwaitRefusals to the server until ctx is done. It doesn't repeat a report
+// that fails, because an instance that still has the problem causes another one.
+func (s *session) reportRefusals(ctx context.Context) error {
+	for {
+		pause := time.Second
+		if list, err := s.c.cfg.AwaitRefusals(ctx); err == nil && len(list) > 0 {
+			call, cancel := context.WithTimeout(ctx, pollTimeout)
+			answer, err := s.conn.ReportRefusals(call, &rpc.RefusalReport{Node: s.c.id, Refusals: list})
+			cancel()
+			if err == nil {
+				pause = answer.Spacing
+			}
+		}
+		if !signal.Pause(ctx, pause) {
+			return ctx.Err()
+		}
+	}
+}
