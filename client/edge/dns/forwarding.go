@@ -40,7 +40,12 @@ func (s *Server) forward(client netip.Addr, query, reply *dns.Msg) int {
 			return dns.RcodeServerFailure
 		}
 		defer done()
-		if answer = f.responsibleFor(q.name).resolve(q); answer == nil {
+		answer = f.responsibleFor(q.name).resolve(q)
+		if latest := s.upstreams.current(); answer == nil && latest != f { // The name servers have just changed.
+			f = latest
+			answer = f.responsibleFor(q.name).resolve(q)
+		}
+		if answer == nil {
 			return dns.RcodeServerFailure
 		}
 		f.cache.put(q, answer)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -67,4 +68,20 @@ func TestNameServersOfAPlainContainerAreUsed(t *testing.T) {
 	if got := files.read().Search; !slices.Equal(got, []string{"corp"}) {
 		t.Errorf("the search domains are %q", got)
 	}
+}
+
+func TestConcurrentQueriesAllSeeNewNameServers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, "nameserver 10.0.0.1")
+		check(t, os.WriteFile(s.config.ResolvConf, []byte("nameserver 10.0.0.2"), 0o600))
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		for range 20 {
+			wg.Go(func() {
+				if got := s.upstreams.current().servers[0]; got != "10.0.0.2:53" {
+					t.Errorf("a query goes to %s", got)
+				}
+			})
+		}
+	})
 }

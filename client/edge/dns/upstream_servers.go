@@ -35,8 +35,8 @@ func newUpstreams(files resolverFiles, ours func(netip.Addr) bool) *upstreams {
 // current returns the forwarder for the current name servers, or for the last known ones if the disk is stalled.
 func (u *upstreams) current() *forwarder {
 	if time.Since(*u.readAt.Load()) >= reloadInterval {
-		u.readAt.Store(new(time.Now()))
 		u.reloader.Run()
+		u.readAt.Store(new(time.Now())) // Until now, concurrent queries wait too. Resolvers send two at once.
 	}
 	return u.forwarder.Load()
 }
