@@ -172,8 +172,8 @@ func TestInterpolation(t *testing.T) {
 		Images: []driver.ImageUse{{Name: "app:r7", Written: "app:${meta.rack}"}},
 		Image:  "app:r7", Command: "/bin/web", Args: []string{"-listen=:80", "20002", "${HOME} stays",
 			"plain"}, Env: env,
-		User: "node-a", WorkDir: "/srv/3", Network: driver.Network{Address: "10.0.0.1",
-			Ports: a.Ports}, Resources: task.Resources, Dir: "/d",
+		User: "node-a", WorkDir: "/srv/3", Network: driver.Network{Caller: "3.web.shop",
+			Address: "10.0.0.1", Ports: a.Ports}, Resources: task.Resources, Dir: "/d",
 		Options: map[string]any{"labels": map[string]any{"rack": "r7"}, "list": []any{"n1", 1, true},
 			"words": []string{"n1"}, "n": 5},
 	}

@@ -55,18 +55,17 @@ func TestEdgeProcessLifecycle(t *testing.T) {
 		t.Errorf("process %s was replaced by %s instead of being adopted", first, pid)
 	}
 
-	// The new version can't open its address file.
+	// The new version can't enter its directory.
 	a.end(t, syscall.SIGTERM)
 	a.exe = filepath.Join(t.TempDir(), "cube")
-	addresses := m.sh(t, "ls %s/*", a.edgeFile("work"))
-	m.sh(t, "cp -p %s %s; mv %[3]s %[3]s.good; mkdir %[3]s", binary, a.exe, addresses)
+	m.sh(t, "cp -p %s %s; chmod 0 %s", binary, a.exe, a.edgeFile("work"))
 	a.boot().says("node status", "its replacement failed to start")
 	if pid := stillServes("after a failed upgrade"); pid != first {
 		t.Errorf("process %s was replaced by %s", first, pid)
 	}
 
 	a.end(t, syscall.SIGTERM)
-	m.sh(t, "rmdir %[1]s; mv %[1]s.good %[1]s", addresses)
+	m.sh(t, "chmod 700 %s", a.edgeFile("work"))
 	old := m.connect(t, "tcp", "127.0.0.1:7000")
 	answers := bufio.NewReader(old)
 	useOldConnection := func() {
