@@ -182,12 +182,33 @@ func (r *rented) portScan(t *testing.T) {
 	r.reaches(r.router.network, publicNet+"1:7001")
 
 	for i, want := range []string{"80 443 5556 5557 7001", "2222 5557", "5557 31999"} {
-		out := r.router.sh(t, `nmap -n -Pn -sS -p- --min-rate 20000 --open %s | grep -oE '^[0-9]+' | xargs`,
-			r.clients[i].bind)
-		if out != want {
+		if out := r.openPorts(r.clients[i].bind); out != want {
 			t.Errorf("the open ports of %s are %q, want %q", r.clients[i].name, out, want)
 		}
 	}
+}
+
+// openPorts tries every TCP port of a machine from outside.
+func (r *rented) openPorts(ip string) string {
+	var open []string
+	dropped := 0
+	if err := inNamespace(string(r.router.network), func() error {
+		for port := 1; port < 1<<16; port++ {
+			conn, err := net.DialTimeout("tcp", net.JoinHostPort(ip, strconv.Itoa(port)), 5*dropWait)
+			if err == nil {
+				open = append(open, strconv.Itoa(port))
+				conn.Close()
+			} else if os.IsTimeout(err) {
+				if dropped++; dropped > 10 {
+					return fmt.Errorf("more ports are filtered than the instances have: %w", err)
+				}
+			}
+		}
+		return nil
+	}); err != nil {
+		r.t.Fatal(err)
+	}
+	return strings.Join(open, " ")
 }
 
 func (r *rented) forgedRoutes(t *testing.T) {
