@@ -173,6 +173,7 @@ func (b *testbed) startEdge(ctx context.Context, keyPair []byte) error {
 func routingTable(keyPair []byte) *rpc.RoutingUpdate {
 	return &rpc.RoutingUpdate{
 		Services: []*api.Service{{Name: service, Version: 1, Job: "bench", Task: "web",
+			Address:   api.AddressAt(api.Network{}.Services(), 2),
 			Ports:     []api.ServicePort{{Label: "http", At: 80}},
 			Endpoints: []api.Endpoint{{ID: 1, Address: netip.MustParseAddr(backendIP), Ports: []uint16{httpPort}}}}},
 		Ingress: &api.Ingress{Version: 1,
