@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/google/nftables"
+
 	"cube/api"
 )
 
@@ -25,6 +27,8 @@ const (
 type Block struct {
 	first   netip.Addr
 	network api.Network
+	// updates stays open for SetMembers. Closing it would wait for the kernel to clean up, and delay every start.
+	updates *nftables.Conn
 }
 
 // NewBlock returns a Block for a prefix that another process has already claimed.

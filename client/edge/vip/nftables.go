@@ -60,7 +60,11 @@ func (b *Block) Install(r Redirect, members []driver.Member) error {
 }
 
 func (b *Block) createTable(chains []chain, r Redirect, members []driver.Member) error {
-	conn := newTransaction()
+	conn, err := openTransactions()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.CloseLasting() }()
 	conn.DelTable(conn.AddTable(b.table())) // Deleting a missing table would fail the transaction.
 	conn.AddTable(b.table())
 	for _, v := range []ipVersion{ip4, ip6} {
@@ -79,9 +83,18 @@ func (b *Block) createTable(chains []chain, r Redirect, members []driver.Member)
 	return b.commit(conn, r, members)
 }
 
-// SetMembers atomically replaces the members of a table that was installed with r.
-func (b *Block) SetMembers(r Redirect, members []driver.Member) error {
-	return b.commit(newTransaction(), r, members)
+// SetMembers atomically replaces the members of a table that was installed with r. Calls must not overlap.
+func (b *Block) SetMembers(r Redirect, members []driver.Member) (err error) {
+	if b.updates == nil {
+		if b.updates, err = openTransactions(); err != nil {
+			return err
+		}
+	}
+	if err = b.commit(b.updates, r, members); err != nil { // The socket may have unread replies.
+		_ = b.updates.CloseLasting()
+		b.updates = nil
+	}
+	return err
 }
 
 // commit fills the sets, stamps the table and ends the transaction.
@@ -100,11 +113,10 @@ func (b *Block) commit(conn *nftables.Conn, r Redirect, members []driver.Member)
 	return conn.Flush()
 }
 
-func newTransaction() *nftables.Conn {
-	conn, _ := nftables.New(nftables.WithSockOptions(func(c *netlink.Conn) error { // Only AsLasting can fail here.
+func openTransactions() (*nftables.Conn, error) {
+	return nftables.New(nftables.AsLasting(), nftables.WithSockOptions(func(c *netlink.Conn) error {
 		return errors.Join(c.SetReadBuffer(bufferSize), c.SetWriteBuffer(bufferSize))
 	}))
-	return conn
 }
 
 func stamp(r Redirect, members []driver.Member) []byte {
