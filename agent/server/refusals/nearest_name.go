@@ -116,5 +116,5 @@ func (m *matcher) compare(j *api.Job, t *api.Task) (distance int, similar bool) 
 	for _, name := range names {
 		distance = min(distance, levenshtein.Distance(m.name, name, nil))
 	}
-	return distance, distance <= min(3, (len(m.name)+2)/3)
+	return distance, distance <= min(3, len(m.name)/3+1)
 }
