@@ -35,7 +35,8 @@ func (n *Network) Complete() error {
 		usable = usable || p.Contains(r.Addr()) && p.Bits() <= r.Bits()
 	}
 	if !usable || r != r.Masked() || r.Bits() > 16 {
-		return Errorf(CodeInvalid, "range %s must be a private IPv4 network between /8 and /16, such as 10.200.0.0/15", r)
+		return Errorf(CodeInvalid,
+			"range %s must be a private IPv4 network between /8 and /16, such as 10.200.0.0/15", r)
 	}
 	if r.String() == DefaultNetworkRange {
 		n.Range = netip.Prefix{}

@@ -43,7 +43,8 @@ Without the tunnel, traffic between nodes isn't encrypted. Only turn it off on a
 $ cube operator network set -range 10.200.0.0/15
 $ cube operator network set -tunnel off`,
 		flags: func(f *flag.FlagSet) {
-			f.StringVar(&addresses, "range", "", "Take addresses from this private IPv4 `network`, of size /16 or larger.")
+			f.StringVar(&addresses, "range", "",
+				"Take addresses from this private IPv4 `network`, of size /16 or larger.")
 			f.StringVar(&tunnel, "tunnel", "", "The `state` of the tunnel: on or off.")
 		},
 		run: func(ctx context.Context, s *session, _ []string) error {
