@@ -128,7 +128,7 @@ func (t *Tunnel) syncDevice(wanted peerSet) error {
 		}
 	}
 	clear(t.moved)
-	if fresh {
+	if fresh || !t.link.ready { // The kernel forgets its sessions when the interface goes down.
 		t.contacts = nil
 		t.greet(wanted)
 	} else {

@@ -36,7 +36,7 @@ type link struct {
 	index  uint32 // 0 if the interface doesn't exist
 	owner  string // the interface's alias; see ownerName
 	kernel bool   // a WireGuard interface rather than a TUN interface
-	ready  bool   // up, and with the right MTU
+	ready  bool   // it was found up, and with the right MTU
 }
 
 // ownerName returns the alias that marks the interface of the agent with the given directory.
