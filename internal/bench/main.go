@@ -17,6 +17,7 @@ import (
 	"syscall"
 
 	"cube/internal/bench/fleet"
+	"cube/internal/bench/network"
 	"cube/internal/bench/packing"
 )
 
@@ -48,6 +49,8 @@ func scenarios() []scenario {
 		{"failover", "kill the leader under load 100 times, measure recovery time and check for lost writes",
 			measureFailover},
 		{"edge", "compare the CPU time of the edge process with nginx, HAProxy and CoreDNS", measureEdge},
+		{"network", "compare a call between nodes with a direct connection and a hand-made tunnel", measureNetwork},
+		{network.Command, "", network.Traffic},
 		{"micro", "run the hot-path microbenchmarks and print results for benchstat", measureMicro},
 		{"ci", "run scaled-down benchmarks and fail if any metric exceeds its limit", measureCI},
 		{watchersName, "", watchers},
