@@ -31,6 +31,13 @@ type contacts map[wgtypes.Key]contact
 type contact struct {
 	peer
 	waitingSince time.Time // zero if the peer has responded
+	lastSent     time.Time
+}
+
+// abandoned reports whether WireGuard has stopped trying to reach a silent peer. It retries every five seconds, and
+// gives up after about 100. Earlier packets would only pile up in its queue.
+func (c contact) abandoned(now time.Time) bool {
+	return !c.waitingSince.IsZero() && now.Sub(c.lastSent) > 7*time.Second
 }
 
 // next returns the contacts after a new reading of the device's counters.
@@ -42,9 +49,9 @@ func (c contacts) next(peers peerSet, now time.Time) contacts {
 		case p.received != old.received:
 			next[key] = contact{peer: p}
 		case p.sent > old.sent+keepaliveSize:
-			next[key] = contact{p, cmp.Or(old.waitingSince, now)}
+			next[key] = contact{p, cmp.Or(old.waitingSince, now), now}
 		default:
-			next[key] = contact{p, old.waitingSince}
+			next[key] = contact{p, old.waitingSince, old.lastSent}
 		}
 	}
 	return next

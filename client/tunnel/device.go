@@ -155,7 +155,7 @@ func (t *Tunnel) observe(peers peerSet) {
 		if now.Sub(p.handshake) < sessionLifetime {
 			recent[p.address] = p.endpoint
 		}
-		if !t.contacts[key].waitingSince.IsZero() {
+		if t.contacts[key].abandoned(now) {
 			poke(t.saved.Network.Address, p.address) // to notice when the peer is back
 		}
 	}

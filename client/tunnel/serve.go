@@ -82,18 +82,11 @@ func startDevice(fd int, port uint16) (*wireguard.Device, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := wireguard.NewDevice(packets, lossyBind{conn.NewDefaultBind()},
+	in := newWindow()
+	out := newWindow()
+	d := wireguard.NewDevice(windowedTUN{packets, in, out}, windowedBind{conn.NewDefaultBind(), in, out},
 		wireguard.NewLogger(wireguard.LogLevelSilent, ""))
 	return d, cmp.Or(d.IpcSet(fmt.Sprintf("listen_port=%d\n", port)), d.Up())
-}
-
-// lossyBind treats a packet that can't be sent as lost on the way. It then counts as sent, so the agent also notices
-// when this machine's own firewall blocks the tunnel.
-type lossyBind struct{ conn.Bind }
-
-func (b lossyBind) Send(packets [][]byte, to conn.Endpoint) error {
-	_ = b.Bind.Send(packets, to)
-	return nil
 }
 
 // dropPrivileges gives up root and all capabilities. The open interface and sockets are all that the process needs.
