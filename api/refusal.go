@@ -18,6 +18,7 @@ const (
 	RefusedMetadata RefusalKind = "metadata"  // the IP address of the cloud's metadata service
 	UnresolvedWord  RefusalKind = "word"      // a single word that no search domain resolves
 	UnresolvedName  RefusalKind = "full name" // a name that doesn't resolve, relative to Zone
+	BrokenTunnel    RefusalKind = "tunnel"    // only in a RefusalView; nodes report this in their attributes
 )
 
 // RefusedTarget is what an instance has failed to reach.

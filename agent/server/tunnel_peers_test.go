@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cube/agent/server/replica"
@@ -66,5 +67,39 @@ func TestTunnelPeers(t *testing.T) {
 		}
 		_, err := m.Apply(&fsm.RevokeMember{ID: c.node(3).row.ID}, replica.Origin{})
 		expect(err, "0 of 2, full: false")
+	})
+}
+
+func TestBlockedTunnelShowsInTheJobList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		m := leaderOf(c.start(1, "s1", t.TempDir(), nil))
+		join := func(i int, silent string) (*node, netip.Addr) {
+			n := c.node(i)
+			n.row.Tunnel = api.NodeTunnel{PublicKey: base64.StdEncoding.EncodeToString([]byte{byte(i), 31: 0}), Port: 1}
+			n.row.Attributes[api.AttributeSilentPeers] = silent
+			n.connect(m)
+			return n, n.register(m).Network.Address
+		}
+		expect := func(want string) {
+			t.Helper()
+			time.Sleep(2 * time.Second)
+			jobs, _, err := m.ListJobs(asOwner(), api.Query{})
+			if err != nil || !strings.Contains(fmt.Sprint(jobs[0].Refusal), want) {
+				t.Fatalf("got %v, %v, want %q", jobs, err, want)
+			}
+		}
+		callee, address := join(1, "")
+		_, err := m.RegisterJobs(asOwner(), taskWith("web", "x", `port "p" { to = 80 }`), api.WriteMeta{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		expect("<nil>")
+		callee.run(m, callee.poll().Assignments)
+		caller, _ := join(2, address.String())
+		defer caller.disconnect()
+		expect("web runs on node-1, but node-2 can't reach node-1")
+		callee.disconnect()
+		expect("<nil>")
 	})
 }

@@ -149,6 +149,10 @@ func RefusalProblem(job string, v api.RefusalView, other *api.Problem) *api.Prob
 		p.Reason += " Also, " + endSentence(v.String())
 		return &p
 	}
+	if v.Kind == api.BrokenTunnel {
+		return &api.Problem{Kind: api.ProblemJob, Name: job, Severity: api.SeverityWarning,
+			Summary: "cut off from another node", Reason: "Job " + endSentence(v.String())}
+	}
 	summary := "a connection was refused"
 	if v.Kind == api.UnresolvedWord || v.Kind == api.UnresolvedName {
 		summary = "a name doesn't resolve"

@@ -2,6 +2,7 @@ package wording
 
 import (
 	"fmt"
+	"strings"
 
 	"cube/api"
 )
@@ -29,7 +30,7 @@ func Tunnel(n *api.Node) string {
 // TunnelDownProblem describes a node that can't run its tunnel.
 func TunnelDownProblem(n *api.Node) api.Problem {
 	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Tunnel is down",
-		Reason: "Its tasks are cut off from other nodes: " +
+		Reason: n.Name + " can't run its tunnel: " +
 			api.Shorten(n.Attributes[api.AttributeTunnelTrouble], 300) + ".",
 		Hint: "Fix this on the machine. If your network is already private, see 'cube operator network set -h'."}
 }
@@ -53,8 +54,17 @@ func BlockedTunnelProblem(to *api.Node, from []*api.Node) api.Problem {
 	p := api.Problem{Kind: api.ProblemNode, Name: to.Name, Severity: api.SeverityError, Summary: "Tunnel is blocked",
 		Reason: fmt.Sprintf("%s can't reach %s at %s, UDP port %d.", callers, to.Name, to.Address, to.Tunnel.Port),
 		Hint:   fmt.Sprintf("Allow UDP port %d between the nodes, in both directions.", to.Tunnel.Port)}
+	if own := from[0].Tunnel.Port; own != 0 && own != to.Tunnel.Port { // The responses may be what is blocked.
+		p.Hint = fmt.Sprintf("Allow UDP ports %d and %d between the nodes, in both directions.", to.Tunnel.Port, own)
+	}
 	if to.BehindNAT() && from[0].BehindNAT() {
 		p.Hint += " Both are behind NAT: forward the port to one of them, and set its -advertise to the public address."
 	}
 	return p
+}
+
+// CutOff words a problem with the tunnel for a job that runs on an affected node.
+func CutOff(job string, on *api.Node, p api.Problem) (summary, fix string) {
+	return fmt.Sprintf("%s runs on %s, but %s", job, on.Name, strings.TrimSuffix(p.Reason, ".")),
+		strings.ToLower(p.Hint[:1]) + strings.TrimSuffix(p.Hint[1:], ".")
 }

@@ -222,7 +222,7 @@ func (t *Tunnel) check() {
 		t.cfg.Logger.Error("the tunnel is down, retrying", "error", err)
 	}
 	if r.silent != old.silent && r.silent != "" {
-		t.cfg.Logger.Warn("no response through the tunnel. For details, run 'cube status'", "peers", r.silent)
+		t.cfg.Logger.Warn("no response through the tunnel. See 'cube cluster status'", "peers", r.silent)
 	}
 	if old.kind != "" && (r.port != old.port || r.trouble != old.trouble || r.silent != old.silent) {
 		t.cfg.Changed()

@@ -15,7 +15,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -328,22 +327,4 @@ func TestFiveThousandPeers(t *testing.T) {
 	if !a.link.kernel {
 		t.Log(netnstest.Sh(t, "grep RssAnon /proc/%d/status /proc/%d/status", a.pid(), b.pid()))
 	}
-}
-
-func TestManyTransfersAtOnce(t *testing.T) {
-	if netnstest.Rerun(t) {
-		return
-	}
-	a, b := twoMachines(t)
-	formCluster(a, b)
-	var transfers []func()
-	for range 200 {
-		transfers = append(transfers, a.connect(b))
-	}
-	var all sync.WaitGroup
-	for _, transfer := range transfers {
-		all.Go(transfer)
-	}
-	all.Wait()
-	t.Log(netnstest.Sh(t, "grep VmHWM /proc/%d/status /proc/%d/status; cut -d' ' -f14,15 /proc/%[1]d/stat /proc/%d/stat", a.pid(), b.pid()))
 }

@@ -23,6 +23,7 @@ type Explainer struct {
 	reader   *api.Permissions
 	now      time.Time
 	searches int
+	cutOff   map[string]*api.RefusalView // see cutOffJobs
 }
 
 // Explainer returns an Explainer for the caller in ctx. It finds nothing unless this server is the leader.
@@ -30,6 +31,9 @@ func (s *Service) Explainer(ctx context.Context, snapshot *fsm.Snapshot) *Explai
 	x := &Explainer{store: &store{}, snapshot: snapshot, reader: api.PermissionsFrom(ctx), now: s.replica.Time()}
 	if l, err := s.replica.CurrentLeadership(); err == nil {
 		x.store = s.store.Get(l)
+		x.cutOff = s.cutOffJobs(snapshot, func(n *api.Node) bool {
+			return s.dispatcher.Directory(l).Contact(n.ID, time.Now()).Connected
+		})
 	}
 	return x
 }
@@ -54,6 +58,9 @@ func (s *Service) AddStatus(ctx context.Context, out *api.ClusterStatus) {
 
 // All returns the job's calls that were refused, and then those that it refused. A run shares its parent's calls.
 func (x *Explainer) All(job *api.Job) (views []api.RefusalView) {
+	if v := x.cutOff[job.Name]; v != nil {
+		views = append(views, *v)
+	}
 	for _, key := range []listKey{{job: cmp.Or(job.Parent, job.Name)}, {job: job.Name, incoming: true}} {
 		for _, e := range x.store.list(key, x.now) {
 			if v := x.explain(e, key.incoming); v != nil {
@@ -68,6 +75,9 @@ func (x *Explainer) All(job *api.Job) (views []api.RefusalView) {
 func (x *Explainer) Worst(job string) *api.RefusalView {
 	if !x.reader.Sees(job) {
 		return nil
+	}
+	if v := x.cutOff[job]; v != nil {
+		return v
 	}
 	for _, e := range x.store.list(listKey{job: job}, x.now) {
 		if v := x.explain(e, false); v != nil {

@@ -6,6 +6,7 @@ package refusals
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"cube/agent/server/dispatcher"
@@ -37,6 +38,7 @@ type Service struct {
 	peers      *peers.Service
 	dispatcher *dispatcher.Service
 	store      replica.LeaderLocal[*store]
+	tunnels    atomic.Pointer[brokenTunnels]
 }
 
 // New returns the service.
