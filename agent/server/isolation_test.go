@@ -40,6 +40,8 @@ func TestNodeAddresses(t *testing.T) {
 			{"unspecified", 6, "e", "10.3.0.1", "0.0.0.0", "another machine"},
 			{"link-local", 6, "e", "10.3.0.1", "169.254.169.254", "another machine"},
 			{"a container of the edge", 6, "e", "10.3.0.1", "172.17.0.2", "Docker bridge"},
+			{"a container on Cube's bridge", 6, "e", "10.3.0.1", "198.18.0.2", "private network"},
+			{"a service", 6, "e", "10.3.0.1", "fd63:7562:6500::198.19.0.2", "private network"},
 			{"a host name", 6, "e", "10.3.0.1", "localhost", "not an IP address"},
 			{"another node's", 6, "e", "10.3.0.1", "::ffff:10.1.0.9", "belongs to node a"},
 			{"a server's", 6, "e", "10.3.0.1", ip(1), "belongs to a server"},

@@ -2,6 +2,7 @@ package dispatcher
 
 import (
 	"net"
+	"net/netip"
 	"strings"
 	"sync"
 
@@ -37,7 +38,8 @@ func checkAddress(snapshot *fsm.Snapshot, servers []string, moved *movedNodes, n
 			"Set -advertise to an address at which other machines reach this one", n.Address, why)
 	}
 	ip := net.ParseIP(n.Address)
-	same := func(address string) bool { return ip.Equal(net.ParseIP(address)) }
+	address, _ := netip.AddrFromSlice(ip)
+	same := func(other string) bool { return ip.Equal(net.ParseIP(other)) }
 	switch {
 	case ip == nil:
 		return refuse("it is not an IP address")
@@ -47,6 +49,8 @@ func checkAddress(snapshot *fsm.Snapshot, servers []string, moved *movedNodes, n
 		return refuse("it connects from another machine (" + n.SourceAddress + ")")
 	case strings.HasPrefix(ip.String(), "172.17."):
 		return refuse("on other machines, it leads to their own Docker bridge")
+	case snapshot.Network().Prefix().Contains(address.Unmap()) || strings.HasPrefix(ip.String(), "fd63:7562:6500:"):
+		return refuse("it is in the range of the private network")
 	}
 	for _, server := range servers {
 		if host, _, _ := net.SplitHostPort(server); same(host) {
