@@ -80,22 +80,23 @@ func ServeEdge() int { return edge.Serve() }
 
 // StopEdge stops the edge process that an agent has left running, and reports whether there was one. If dataDir is
 // empty, the default directory is used. StopEdge fails if the agent is still running. It also removes the tunnel.
-func StopEdge(dataDir string) (running bool, err error) {
+// For guarded, see edge.StopGuarded.
+func StopEdge(dataDir string) (running, guarded bool, err error) {
 	c := config.Config{DataDir: dataDir}
 	if err := c.CompleteDataDir(); err != nil {
-		return false, err
+		return false, false, err
 	}
 	lock, err := os.Open(filepath.Join(c.DataDir, "client", "lock"))
 	if errors.Is(err, os.ErrNotExist) {
-		return false, fmt.Errorf("%s is not the data directory of a client. Check -data-dir", c.DataDir)
+		return false, false, fmt.Errorf("%s is not the data directory of a client. Check -data-dir", c.DataDir)
 	}
 	if err != nil {
-		return false, err
+		return false, false, err
 	}
 	defer lock.Close()
 	if syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil {
-		return false, errors.New("the agent is running and would restart the process. Stop the agent first")
+		return false, false, errors.New("the agent is running and would restart the process. Stop the agent first")
 	}
-	running, err = edge.Stop(edgeDir(c.DataDir))
-	return running, errors.Join(err, tunnel.Stop(tunnelDir(c.DataDir)))
+	running, guarded, err = edge.StopGuarded(edgeDir(c.DataDir))
+	return running, guarded, errors.Join(err, tunnel.Stop(tunnelDir(c.DataDir)))
 }

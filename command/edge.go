@@ -23,7 +23,7 @@ func newEdgeCommand(m *Meta) runner {
 		description: `
 Stops the process that serves routes and service names on this machine, and removes its nftables rules. This process
 keeps running when its agent stops, so that restarting the agent doesn't interrupt traffic. So does the tunnel to the
-other nodes, which this command also removes.
+other nodes, which this command also removes. The rules stay if other machines could otherwise reach an instance.
 
 Stop the agent first. Until the agent starts again, any remaining containers can't resolve names.`,
 		example: `
@@ -36,9 +36,11 @@ $ cube edge stop -data-dir /var/lib/cube`,
 			if args[0] != "stop" {
 				return fmt.Errorf("unknown command %q. For help, run 'cube edge -h'", args[0])
 			}
-			switch running, err := agent.StopEdge(dataDir); {
+			switch running, guarded, err := agent.StopEdge(dataDir); {
 			case err != nil:
 				return failed(err, "stopping the edge process")
+			case guarded:
+				s.print("Stopped the edge process. Its nftables rules stay, to keep the instances' ports private\n")
 			case running:
 				s.print("Stopped the edge process\n")
 			default:

@@ -133,3 +133,29 @@ func Stop(dir string) (running bool, err error) {
 	h.kill()
 	return true, err
 }
+
+// StopGuarded is like Stop, but leaves the rules in place if they protect instances that other machines could reach.
+// It reports whether it did.
+func StopGuarded(dir string) (running, guarded bool, err error) {
+	var table savedTable
+	if call(context.Background(), dir, request{Method: methodTable}, &table) == nil {
+		n := table.network()
+		guarded = len(n.Members) > 0 && (n.Address.IsValid() || n.NoTunnel) && terminate(dir)
+	}
+	running, err = Stop(dir)
+	return running || guarded, guarded, err
+}
+
+// terminate ends the process with a signal, and reports whether it could.
+func terminate(dir string) bool {
+	h, _, err := attach(dir)
+	if err != nil {
+		return false
+	}
+	defer h.kill()
+	if h.process == nil || h.process.Signal(syscall.SIGTERM) != nil {
+		return false
+	}
+	h.waitForExit(2 * stopTimeout) // It first waits for a successor.
+	return true
+}

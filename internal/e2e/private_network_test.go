@@ -75,6 +75,7 @@ func TestPrivateNetwork(t *testing.T) {
 		{"upgrade and outage", r.upgradeAndOutage},
 		{"blocked tunnel", r.blockedTunnel},
 		{"removed node", r.removedNode},
+		{"stopped edge", r.stoppedEdge},
 	} {
 		t.Run(s.name, func(inner *testing.T) {
 			r.t = inner
@@ -422,4 +423,15 @@ func (r *rented) removedNode(t *testing.T) {
 		return nil
 	})
 	r.reaches(r.clients[0].host.network, hostPortOf(r.db))
+}
+
+func (r *rented) stoppedEdge(t *testing.T) {
+	node, db := r.clients[1], r.processOf(r.db).network()
+	node.end(t, syscall.SIGTERM)
+	if out := node.host.sh(t, "%s edge stop -data-dir %s", binary, node.dir); !strings.Contains(out, "rules stay") {
+		t.Errorf("cube edge stop printed %q", out)
+	}
+	if knock(db, metadataIP+":80", dropWait) == nil {
+		t.Error("the database reaches the metadata service")
+	}
 }
