@@ -116,7 +116,7 @@ func (n *serviceNames) reconcile() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	bridge, state := n.Block.Bridge(), n.Network()
-	if err := n.Block.AddRoutes(); err != nil {
+	if err := cmp.Or(n.Block.AddRoutes(), n.Block.FilterBridge()); err != nil {
 		return err
 	}
 	local := n.Block.DNS()

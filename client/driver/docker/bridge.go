@@ -153,12 +153,12 @@ func (d *Driver) createNetwork(ctx context.Context, b *driver.Bridge) error {
 
 // isolationProblem returns a message if the traffic between the containers on the bridge bypasses the rules.
 func (d *Driver) isolationProblem() string {
-	setting, _ := os.ReadFile("/proc/sys/net/bridge/bridge-nf-call-iptables") // missing without the module
-	if d.names.bridge.Load() == nil || string(setting) == "1\n" {
+	_, err := os.Stat("/proc/sys/net/bridge/bridge-nf-call-iptables") // missing without the module
+	if d.names.bridge.Load() == nil || err == nil {
 		return ""
 	}
 	return "containers on this node can reach each other directly. To prevent that, run this on the node: " +
-		"modprobe br_netfilter && sysctl net.bridge.bridge-nf-call-iptables=1"
+		"modprobe br_netfilter"
 }
 
 // wasPruned reports whether the network has disappeared since joinBridge returned e.

@@ -8,6 +8,8 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
+
+	"cube/api"
 )
 
 const (
@@ -16,6 +18,8 @@ const (
 	// natPriority places the NAT rules of all blocks before Docker's, which would claim port 53 if a container
 	// published it.
 	natPriority = -110 - maxBlocks
+	// masqueradePriority is where Docker gives a container's packets the address of the machine.
+	masqueradePriority = 100
 
 	refuseChain  = "refuse"       // records an attempt, and continues with answerChain
 	answerChain  = "answer"       // tells the caller that the port is closed
@@ -92,10 +96,28 @@ func (b *Block) chains(r Redirect) []chain {
 		// If several clients have the same range, the first one serves the machine's own programs.
 		hooked("node", nat, nftables.ChainHookOutput, natPriority+b.index(), b.redirectRules(all, r)),
 		// Before version 27, Docker only masquerades IPv4.
-		hooked("outbound", nat, nftables.ChainHookPostrouting, int(*nftables.ChainPriorityNATSource), []rule{
+		hooked("outbound", nat, nftables.ChainHookPostrouting, masqueradePriority-1, append(
+			b.reservedSourceRules(&expr.Masq{FullyRandom: true}),
 			all.from(IPv6Prefix(b.Prefix())).out(b.Bridge()).negated().to(IPv6Prefix(b.network.Prefix())).negated().
-				and(&expr.Masq{}),
-		}),
+				and(&expr.Masq{}))),
+		// The kernel can pick a reserved port by chance, and a container can try as often as it likes.
+		hooked("masqueraded", filter, nftables.ChainHookPostrouting, masqueradePriority+1,
+			b.reservedSourceRules(&expr.Verdict{Kind: expr.VerdictDrop})),
+	}
+}
+
+// reservedSourceRules apply an action to a container's new connections from the ports of SSH, the edge and the agents.
+// Masquerading keeps the source port, so the container would get what its peer sends to that port of the machine.
+func (b *Block) reservedSourceRules(action expr.Any) []rule {
+	const firstAgentPort, lastAgentPort = 5555, api.DefaultTunnelPort + 7
+	leaving := rule{}.state(expr.CtStateBitNEW).in(b.Bridge()).out(b.Bridge()).negated()
+	tcp, udp := leaving.protocol(unix.IPPROTO_TCP), leaving.protocol(unix.IPPROTO_UDP)
+	return []rule{
+		tcp.fromPorts(22, 22).and(action),
+		tcp.fromPorts(80, 80).and(action),
+		tcp.fromPorts(443, 443).and(action),
+		tcp.fromPorts(firstAgentPort, lastAgentPort).and(action),
+		udp.fromPorts(firstAgentPort, lastAgentPort).and(action),
 	}
 }
 

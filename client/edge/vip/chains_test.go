@@ -39,7 +39,8 @@ func newNode(t *testing.T, address string, r Redirect) *node {
 			Ports: []driver.HostPort{{Number: 20001}}},
 		{Hosts: hosts, Ports: []driver.HostPort{{Number: 20002}, {Number: 20003, Public: true}}},
 	}
-	netnstest.Sh(t, `ip link add cube0 up address 02:00:00:00:00:01 type bridge mcast_snooping 0 nf_call_iptables 1
+	netnstest.Sh(t, `ip link add cube0 up address 02:00:00:00:00:01 type bridge mcast_snooping 0
+		echo 0 | tee /proc/sys/net/bridge/bridge-nf-call-ip*tables
 		ip address add 198.18.0.1/22 dev cube0; ip address add fd63:7562:6500::198.18.0.1/118 dev cube0 nodad
 		echo 1 >/proc/sys/net/ipv4/ip_forward; ip address add fd00:ec2::254 dev lo`)
 	container := func(link string, m driver.Member) *netnstest.Peer {
@@ -73,6 +74,7 @@ func newNode(t *testing.T, address string, r Redirect) *node {
 	}
 	netnstest.Eventually(t, "the bridge is active", func() error { return dial(n.web, "198.18.0.3:80", time.Second) })
 	check(t, n.block.AddRoutes())
+	check(t, n.block.FilterBridge())
 	check(t, n.block.Install(r, nil))
 	check(t, n.block.SetMembers(r, n.members))
 	return n
@@ -204,4 +206,66 @@ func TestHostFirewallOnlyOpensForAdmittedPackets(t *testing.T) {
 	n.expect(nil, n.tunnel, "198.18.128.1:20002")
 	n.expectSilence(n.web, "198.18.0.1:80")
 	n.expectSilence(n.tunnel, "198.18.128.1:80")
+}
+
+func (n *node) listenUDP(in *netnstest.Peer, port int) (conn *net.UDPConn) {
+	n.Helper()
+	check(n.T, in.Do(func() (err error) {
+		conn, err = net.ListenUDP("udp4", &net.UDPAddr{Port: port})
+		return err
+	}))
+	n.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+// send returns the source with which a datagram arrives, or the zero value if it doesn't.
+func (n *node) send(from, to *net.UDPConn, address string, timeout time.Duration) netip.AddrPort {
+	n.Helper()
+	_, err := from.WriteToUDPAddrPort([]byte{0}, netip.MustParseAddrPort(address))
+	check(n.T, errors.Join(err, to.SetReadDeadline(time.Now().Add(timeout))))
+	_, source, _ := to.ReadFromUDPAddrPort(make([]byte, 1))
+	return source
+}
+
+func TestBroadcastsOnlyReachPublicPorts(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	n := newNode(t, "198.18.128.1", someRedirect())
+	n.members[2].Ports = []driver.HostPort{{Number: 7, UDP: true}, {Number: 9, UDP: true, Public: true}}
+	check(t, n.block.SetMembers(someRedirect(), n.members))
+	private, public := n.listenUDP(nil, 7), n.listenUDP(nil, 9)
+	for _, from := range []*net.UDPConn{n.listenUDP(n.lan, 0), n.listenUDP(n.web, 0)} {
+		for _, address := range []string{"255.255.255.255", "10.0.0.255", "224.0.0.1"} {
+			if source := n.send(from, private, address+":7", 100*time.Millisecond); source.IsValid() {
+				t.Errorf("%s reached the private port through %s", source, address)
+			}
+		}
+		if !n.send(from, public, "255.255.255.255:9", 10*time.Second).IsValid() {
+			t.Error("the public port is closed")
+		}
+	}
+}
+
+func TestContainersCannotSendFromPortsOfTheMachine(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	n := newNode(t, "198.18.128.1", someRedirect())
+	n.sh(nil, "iptables -t nat -A POSTROUTING -s 198.18.0.0/22 -j MASQUERADE")                    // as Docker does
+	n.sh(nil, "iptables -t nat -I POSTROUTING -p udp --sport 4000 -j MASQUERADE --to-ports 5558") // as by chance
+	peer := n.listenUDP(n.lan, 5558)
+	if source := n.send(n.listenUDP(n.web, 4000), peer, "10.0.0.2:5558", 200*time.Millisecond); source.IsValid() {
+		t.Errorf("a packet arrived from %s", source)
+	}
+	for port, kept := range map[int]bool{3478: true, 5558: false} {
+		from := n.listenUDP(n.web, port)
+		netnstest.Eventually(t, "only a reserved port is replaced", func() error {
+			source := n.send(from, peer, "10.0.0.2:5558", time.Second)
+			if source.Addr().String() != "10.0.0.1" || (int(source.Port()) == port) != kept {
+				return fmt.Errorf("a packet from port %d arrived from %s", port, source)
+			}
+			return nil
+		})
+	}
 }

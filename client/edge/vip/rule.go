@@ -20,6 +20,11 @@ func (r rule) equals(load expr.Any, value ...byte) rule {
 	return r.and(load, &expr.Cmp{Register: 1, Data: value})
 }
 
+func (r rule) between(load expr.Any, first, last []byte) rule {
+	return r.and(load, &expr.Cmp{Op: expr.CmpOpGte, Register: 1, Data: first},
+		&expr.Cmp{Op: expr.CmpOpLte, Register: 1, Data: last})
+}
+
 func (r rule) masked(load expr.Any, mask, value []byte) rule {
 	return r.and(load).equals(bitwise(mask, make([]byte, len(mask))), value...)
 }
@@ -54,6 +59,10 @@ func only(addr netip.Addr) netip.Prefix { return netip.PrefixFrom(addr, addr.Bit
 func (r rule) protocol(number byte) rule { return r.equals(protocolField().load(1), number) }
 func (r rule) port(port uint16) rule     { return r.equals(portField().load(1), portBytes(port)...) }
 
+func (r rule) fromPorts(first, last uint16) rule {
+	return r.between(sourcePortField().load(1), portBytes(first), portBytes(last))
+}
+
 // in matches the incoming interface, and out the outgoing one. The name may end in a wildcard.
 func (r rule) in(name string) rule {
 	return r.equals(meta(expr.MetaKeyIIFNAME), interfaceName(name)...)
@@ -69,9 +78,11 @@ func interfaceName(name string) []byte {
 	return append([]byte(name), make([]byte, unix.IFNAMSIZ-len(name))...)
 }
 
-// toMachine matches packets for any address of this machine.
+// toMachine matches packets for any address of this machine. That includes broadcast, anycast and multicast addresses,
+// because a UDP socket receives those packets too.
 func (r rule) toMachine() rule {
-	return r.equals(&expr.Fib{Register: 1, FlagDADDR: true, ResultADDRTYPE: true}, native(unix.RTN_LOCAL)...)
+	return r.between(&expr.Fib{Register: 1, FlagDADDR: true, ResultADDRTYPE: true},
+		native(unix.RTN_LOCAL), native(unix.RTN_MULTICAST))
 }
 
 // toInterface matches packets for an address of the interface on which they arrive.

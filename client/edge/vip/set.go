@@ -69,6 +69,10 @@ func header(kind nftables.SetDatatype, base expr.PayloadBase, offset uint32) fie
 func sourceMACField() field { return header(nftables.TypeEtherAddr, expr.PayloadBaseLLHeader, 6) }
 func portField() field      { return header(nftables.TypeInetService, expr.PayloadBaseTransportHeader, 2) }
 
+func sourcePortField() field {
+	return header(nftables.TypeInetService, expr.PayloadBaseTransportHeader, 0)
+}
+
 func protocolField() field {
 	return field{nftables.TypeInetProto, func(register uint32) expr.Any {
 		return &expr.Meta{Key: expr.MetaKeyL4PROTO, Register: register}
