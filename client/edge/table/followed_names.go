@@ -6,15 +6,19 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"cube/api"
 	"cube/internal/lib/rpc"
 )
 
-// followFor is how long the table stays subscribed to a name after the name's last use. After that, the next lookup has
-// to query a server.
-const followFor = 10 * time.Minute
+// How long the table stays subscribed to a name after the name's last use. After that, the next lookup has to query a
+// server.
+const (
+	followFor        = 48 * time.Hour // even a nightly call survives an outage of the servers
+	followMissingFor = 10 * time.Minute
+)
 
 var (
 	// ErrNotFound is returned if there is no service with the given name.
@@ -115,13 +119,29 @@ func (s *Service) namespace() string {
 	return api.ServiceNamespace(spec.Name)
 }
 
+func firstLabel(name string) string {
+	label, _, _ := strings.Cut(name, ".")
+	return label
+}
+
 func (t *Table) dropUnused(now time.Time) {
+	// A resolver in job web only tries "db" once it hears that "db.web" doesn't exist, so that answer is needed too.
+	resolving := map[string]bool{}
 	for name, s := range t.services {
+		if spec := s.Spec(); spec.Version != 0 && !spec.Missing {
+			resolving[firstLabel(name)] = true
+		}
+	}
+	for name, s := range t.services {
+		keep := followMissingFor
+		if resolving[firstLabel(name)] {
+			keep = followFor
+		}
 		// Connections go to an address, and count as a use of all the names that have it.
 		carrier := cmp.Or(t.byAddress[s.Spec().Address], s)
 		if t.routed[name] || s.active.Load() > 0 || carrier.active.Load() > 0 {
 			s.usedAt.Store(now.UnixNano())
-		} else if now.UnixNano()-max(s.usedAt.Load(), carrier.usedAt.Load()) > int64(followFor) {
+		} else if now.UnixNano()-max(s.usedAt.Load(), carrier.usedAt.Load()) > int64(keep) {
 			t.drop(s)
 		}
 	}

@@ -207,3 +207,18 @@ func TestAddressOnlyLeadsToANameThatHasIt(t *testing.T) {
 		t.Errorf("after a restart, %s leads to %s", second, got)
 	}
 }
+
+func TestRarelyUsedNamesStayKnown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := New(false)
+		table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: "db", Version: 1},
+			{Name: "db.web", Version: 1, Missing: true}, {Name: "typo", Version: 1, Missing: true}}})
+		for day, want := range [][]string{{"db", "db.web"}, nil} {
+			<-time.After(25 * time.Hour)
+			table.Apply(&rpc.RoutingUpdate{})
+			if got := slices.Sorted(maps.Keys(table.services)); !slices.Equal(got, want) {
+				t.Errorf("after day %d, the table has %q, want %q", day+1, got, want)
+			}
+		}
+	})
+}
