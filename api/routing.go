@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 )
 
@@ -55,6 +56,7 @@ const (
 type ServiceView struct {
 	Name      string // shortest fully qualified DNS name, such as web.cube.internal
 	Job, Task string
+	Address   netip.Addr `json:",omitzero"` // the same on every node
 	Ports     []ServicePort
 	Counts    EndpointCounts
 	Problem   string            `json:",omitempty"`

@@ -157,3 +157,14 @@ func TestAllowNeedsANodeThatEnforcesIt(t *testing.T) {
 		u.runs(0, databaseWith(`allow = ["*"]`))
 	})
 }
+
+func TestServiceShowsItsAddressAndCallers(t *testing.T) {
+	withRefusals(t, func(u user, _ *cubetest.Cluster, _ refuseFunc) {
+		u.types(0, "service", "db")
+		u.shows("Address = 198.19.")
+		u.shows("this namespace (sql)")
+		u.runs(0, databaseWith(`allow = ["web"]`))
+		u.types(0, "service", "db")
+		u.shows("this job, web (sql)")
+	})
+}

@@ -136,7 +136,11 @@ func printServiceDetails(s *session, f format, services []*api.ServiceView, unch
 		var b block
 		b.add("Name", "%s", v.Name)
 		b.add("Task", "%s", taskPath(v.Job, v.Task))
+		if v.Address.IsValid() {
+			b.add("Address", "%s", v.Address)
+		}
 		b.add("Ports", "%s", servicePorts(v))
+		b.add("Allow", "%s", allowedCallers(v))
 		b.add("Healthy", "%s", healthyEndpoints(v.Counts))
 		b.add("Status", "%s", cmp.Or(v.Problem, "ready"))
 		var labels []string
@@ -181,6 +185,21 @@ func servicePorts(v *api.ServiceView) string {
 		ports = append(ports, number+" ("+p.Label+")")
 	}
 	return strings.Join(ports, ", ")
+}
+
+// allowedCallers says who may connect to each port.
+func allowedCallers(v *api.ServiceView) string {
+	var ports []string
+	for _, p := range v.Ports {
+		callers := strings.Join(append([]string{"this job"}, p.Allow...), ", ")
+		if p.Allow == nil {
+			callers = "this namespace"
+		} else if slices.Contains(p.Allow, "*") {
+			callers = "all jobs"
+		}
+		ports = append(ports, callers+" ("+p.Label+")")
+	}
+	return strings.Join(ports, "; ")
 }
 
 func servicePortNumber(p api.ServicePort) string {

@@ -60,7 +60,8 @@ func ServiceViews(snapshot *fsm.Snapshot, j *api.Job) (out []*api.ServiceView) {
 	main, _ := snapshot.ResolveService(api.JobDomain(j.Name))
 	for _, t := range j.Tasks {
 		name := api.ServiceName(j.Name, t.Name)
-		if _, ok := snapshot.ResolveService(name); !ok {
+		target, ok := snapshot.ResolveService(name)
+		if !ok {
 			continue
 		}
 		if t.Name == main.Task {
@@ -71,6 +72,7 @@ func ServiceViews(snapshot *fsm.Snapshot, j *api.Job) (out []*api.ServiceView) {
 		}
 		v := &api.ServiceView{Name: name + "." + api.Zone, Job: j.Name, Task: t.Name,
 			Ports: snapshot.ServicePorts(j.Name, t.Name), Counts: counts[t.Name]}
+		v.Address = snapshot.ServiceAddress(target)
 		v.Problem = wording.ServiceProblem(v.Counts, failsOpen(v))
 		out = append(out, v)
 	}
