@@ -77,7 +77,7 @@ func examples() []*example {
 		job: "redis", file: "redis/redis.hcl", inside: true,
 		images: map[string]string{"redis_image": "redis"},
 		prepare: func(c *trio) {
-			c.does("task", "exec", "redis[0]", "--", "bash", "-c",
+			c.does("task", "exec", "redis", "--", "bash", "-c",
 				"timeout 100 redis-cli --cluster-yes --cluster create {0,1,2}.redis.cube.internal:6379")
 		},
 		write: "timeout 20 redis-cli -c -h redis set $ID 1 | grep -x OK",

@@ -1,7 +1,7 @@
 # A Redis Cluster with three primaries. Clients start at redis:6379, and learn the members' addresses there.
 #
 #   cube run redis.hcl
-#   cube task exec 'redis[0]' -- redis-cli --cluster-yes --cluster create {0,1,2}.redis.cube.internal:6379    # once
+#   cube task exec redis -- redis-cli --cluster-yes --cluster create {0,1,2}.redis.cube.internal:6379    # once
 
 variable "redis_image" { default = "redis:8" }
 
