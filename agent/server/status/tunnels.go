@@ -54,6 +54,9 @@ const maxProbers = 64
 
 // assignProbes chooses the peers that each node probes. Up to maxProbers nodes, that covers all pairs. In a larger
 // cluster, random nodes share the work, and every node is still probed.
+//
+// A probe opens its sender's stateful firewall for a few minutes, so a probe in the other direction would miss a closed
+// port. A small cluster therefore probes each pair in one direction, and always in the same.
 func assignProbes(nodes []doctor.Machine, reachable func(node string) bool) {
 	var ends []*doctor.Machine
 	for i := range nodes {
@@ -61,8 +64,20 @@ func assignProbes(nodes []doctor.Machine, reachable func(node string) bool) {
 			ends = append(ends, m)
 		}
 	}
+	if len(ends) <= maxProbers {
+		for i, a := range ends {
+			for j, b := range ends[i+1:] {
+				from, to := a, b
+				if j >= len(ends)/2 { // With three or more nodes, each is then the target of a probe.
+					from, to = b, a
+				}
+				from.Probes = append(from.Probes, to.Node.Network.Address)
+			}
+		}
+		return
+	}
 	rand.Shuffle(len(ends), func(i, j int) { ends[i], ends[j] = ends[j], ends[i] })
-	for i, m := range ends[:min(len(ends), maxProbers)] {
+	for i, m := range ends[:maxProbers] {
 		for j := range min(len(ends), api.MaxProbedPeers) {
 			if peer := ends[(1+i*api.MaxProbedPeers+j)%len(ends)]; peer != m {
 				m.Probes = append(m.Probes, peer.Node.Network.Address)

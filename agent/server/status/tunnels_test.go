@@ -33,7 +33,7 @@ func TestTunnelProblems(t *testing.T) {
 }
 
 func TestProbesAreBoundedAndReachEveryNode(t *testing.T) {
-	for count, limit := range map[uint32]int{3: 6, 5000: maxProbers * api.MaxProbedPeers} {
+	for count, limit := range map[uint32]int{3: 3, 4: 6, 5000: maxProbers * api.MaxProbedPeers} {
 		var machines []doctor.Machine
 		for _, n := range tunneledNodes(count) {
 			machines = append(machines, doctor.Machine{Node: n})
