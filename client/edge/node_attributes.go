@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/client/edge/vip"
 )
 
 const namesProblem = "containers on this node can't reach services by name: "
@@ -58,6 +59,12 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 	if network := s.table.network(); network.NoTunnel && !network.LAN.IsValid() && s.cfg.Address.IsGlobalUnicast() {
 		problems = append(problems, "other nodes can't reach this node's instances, because its address is public and "+
 			"the tunnel is off. Give the node a private address, or run 'cube operator network set -tunnel on'")
+	}
+	// The tunnel's routes can hide a part of another network before the node has a block, and a VPN can come up later.
+	if network := s.table.network(); s.blockErr == nil && (network.Address.IsValid() || latest.DNS.IsValid()) {
+		if err := vip.CheckUnused(network.Prefix()); err != nil {
+			problems = append(problems, err.Error())
+		}
 	}
 	if len(problems) > 0 {
 		n.Attributes["edge.trouble"] = fmt.Sprintf("%.500s", strings.Join(problems, "; "))

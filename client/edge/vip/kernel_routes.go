@@ -103,9 +103,9 @@ func encode(header []byte, attributes func(*netlink.AttributeEncoder)) []byte {
 	return append(header, encoded...)
 }
 
-// checkUnused returns an error if the machine reaches another network within the range. A wider route through a gateway
+// CheckUnused returns an error if the machine reaches another network within the range. A wider route through a gateway
 // doesn't count, since it says nothing about the addresses in use.
-func checkUnused(within netip.Prefix) error {
+func CheckUnused(within netip.Prefix) error {
 	table, err := os.ReadFile("/proc/thread-self/net/route")
 	for line := range strings.Lines(string(table)) {
 		var device, skipped string

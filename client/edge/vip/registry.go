@@ -137,7 +137,7 @@ func (r *registry) reserve(network api.Network) (*Block, error) {
 	memo := filepath.Join(r.caller, "address-block")
 	text, _ := os.ReadFile(memo)
 	previous, _ := netip.ParseAddr(string(text))
-	if err := checkUnused(network.Prefix()); err != nil {
+	if err := CheckUnused(network.Prefix()); err != nil {
 		return nil, err
 	}
 	var taken [maxBlocks]bool
