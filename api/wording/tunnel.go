@@ -10,6 +10,7 @@ import (
 // Tunnel says what encrypts a node's traffic, or why nothing does. It returns "" if the node doesn't say.
 func Tunnel(n *api.Node) string {
 	const exposed = ", so tasks' traffic between machines is not encrypted"
+	const open = ", and their ports are open to anyone who can reach the machine"
 	kind := api.TunnelKind(n.Attributes[api.AttributeTunnel])
 	switch {
 	case n.Network.NoTunnel:
@@ -22,8 +23,8 @@ func Tunnel(n *api.Node) string {
 		api.TunnelUserspace:    fmt.Sprintf("WireGuard (userspace), UDP port %d", n.Tunnel.Port),
 		api.TunnelDev:          "none with -dev" + exposed,
 		api.TunnelLoopback:     "none: the node has a loopback address",
-		api.TunnelUnprivileged: "none without root and CAP_NET_ADMIN" + exposed,
-		api.TunnelRemoteEngine: "none with a remote or rootless Docker" + exposed,
+		api.TunnelUnprivileged: "none without root and CAP_NET_ADMIN" + exposed + open,
+		api.TunnelRemoteEngine: "none with a remote or rootless Docker" + exposed + open,
 	}[kind]
 }
 
