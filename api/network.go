@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"net/netip"
+	"slices"
 )
 
 // Networks is the API for the settings of the private network.
@@ -65,6 +66,20 @@ func (n Network) Services() netip.Prefix { return n.part(1, 1) }
 func (n Network) part(bits int, index uint32) netip.Prefix {
 	r := n.Prefix()
 	return netip.PrefixFrom(AddressAt(r, index*(PrefixSize(r)>>bits)), r.Bits()+bits)
+}
+
+// PrivateNetworks returns the networks that the Internet doesn't route.
+func PrivateNetworks() (list []netip.Prefix) {
+	for _, text := range []string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "198.18.0.0/15",
+		"192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "fc00::/7"} {
+		list = append(list, netip.MustParsePrefix(text))
+	}
+	return list
+}
+
+// IsPrivate reports whether addr is in PrivateNetworks. Without a tunnel, only such addresses reach private ports.
+func IsPrivate(addr netip.Addr) bool {
+	return slices.ContainsFunc(PrivateNetworks(), func(p netip.Prefix) bool { return p.Contains(addr) })
 }
 
 // PrefixSize returns the number of addresses in an IPv4 network.

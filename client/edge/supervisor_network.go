@@ -43,7 +43,7 @@ func (s *Supervisor) SetNetwork(n api.NodeNetwork) {
 	s.change(func() {
 		old := s.table.network()
 		next := &networkState{NodeNetwork: n, Members: old.Members}
-		if !n.Address.IsValid() && vip.IsPrivate(s.cfg.Address) {
+		if !n.Address.IsValid() && api.IsPrivate(s.cfg.Address) {
 			next.LAN = s.cfg.Address
 		}
 		if n.Prefix() != old.Prefix() {

@@ -47,17 +47,6 @@ func IsMetadata(addr netip.Addr) bool {
 	return slices.ContainsFunc(metadataServices(), only(addr).Overlaps)
 }
 
-// privateNetworks returns the networks that the Internet doesn't route.
-func privateNetworks() []netip.Prefix {
-	return parsePrefixes("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "198.18.0.0/15",
-		"192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "fc00::/7")
-}
-
-// IsPrivate reports whether addr can be used as Redirect.LAN.
-func IsPrivate(addr netip.Addr) bool {
-	return slices.ContainsFunc(privateNetworks(), only(addr).Overlaps)
-}
-
 func parsePrefixes(texts ...string) (list []netip.Prefix) {
 	for _, text := range texts {
 		list = append(list, netip.MustParsePrefix(text))
@@ -177,7 +166,7 @@ func (b *Block) isolateRules(lan netip.Addr) []rule {
 		users := versionOf(service.Addr()).memberSets(nil).metadata
 		rules = append(rules, all.to(service).listed(users).negated().goTo(refuseChain))
 	}
-	for _, network := range privateNetworks() {
+	for _, network := range api.PrivateNetworks() {
 		if lan.Is4() && network.Contains(lan) { // Other nodes will see this node's address as the source.
 			rules = append(rules, all.to(network).state(expr.CtStateBitNEW).tag())
 		}
@@ -228,7 +217,7 @@ func privatePortRules(lan netip.Addr) []rule {
 		rules = append(rules, all.in(bridge).toInterface().negated().drop())
 	}
 	// The source matters too, because clouds translate a machine's public address to its private one.
-	for _, network := range privateNetworks() {
+	for _, network := range api.PrivateNetworks() {
 		if versionOf(network.Addr()) == versionOf(lan) {
 			rules = append(rules, all.from(network).to(only(lan)).accept())
 		}
