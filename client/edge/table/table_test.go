@@ -134,11 +134,11 @@ func TestNamesOnlyExpireWhileServersAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := New(false)
 		setWeb(t, table)
-		time.Sleep(24 * time.Hour)
+		time.Sleep(2 * followFor)
 		if !table.Known("web") {
 			t.Error("the name expired while the servers were away")
 		}
-		time.Sleep(24 * time.Hour)
+		time.Sleep(2 * followFor)
 		table.Apply(&rpc.RoutingUpdate{})
 		if table.Known("web") {
 			t.Error("an unused name is still followed")
