@@ -59,6 +59,7 @@ func (b *RewindClock) apply(s *state, _ string) Result {
 	s.rewindJobs(r)
 	s.rewindNodes(r)
 	s.rewindImages(r)
+	s.rewindAddresses(r)
 	s.rewindAccess(r)
 	s.rewindACME(r)
 	s.rewindNotifications(r)
@@ -141,6 +142,16 @@ func (s *state) rewindNodes(r rewind) {
 			r.past(&b.Moves[i].BegunAt, &b.Moves[i].EndedAt)
 		}
 		s.nodes.rebalance = b
+	}
+}
+
+// rewindAddresses lets freed addresses expire.
+func (s *state) rewindAddresses(r rewind) {
+	for _, row := range s.addresses.freed.Items() {
+		if row.FreedAt > r.to {
+			row.FreedAt = max(r.nanos(row.FreedAt), 1)
+			s.addresses.put(row)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"net/url"
 	"reflect"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/go-chi/chi/v5"
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"cube/api"
 	"cube/api/rest"
@@ -130,7 +132,7 @@ func TestEchoThroughClient(t *testing.T) {
 			if v := reflect.ValueOf(want); v.Kind() == reflect.Slice && v.Len() == 0 {
 				want = reflect.MakeSlice(v.Type(), 0, 0).Interface() // an empty list is [], not null
 			}
-			if d := cmp.Diff(want, got); d != "" {
+			if d := cmp.Diff(want, got, cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})); d != "" {
 				t.Error(d)
 			}
 		})
