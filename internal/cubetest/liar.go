@@ -3,6 +3,8 @@ package cubetest
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
 	"math"
 	"math/rand/v2"
@@ -126,6 +128,9 @@ func (l *Liar) describe(f forger, name, address string) *api.Node {
 	if f.IntN(4) > 0 { // Random values in these fields nearly always get the registration refused.
 		n.Devices, n.Volumes = nil, nil
 		n.Access = api.NodeAccess{}
+		key := sha256.Sum256([]byte(f.text()))
+		n.Tunnel = oneOf(f, api.NodeTunnel{},
+			api.NodeTunnel{PublicKey: base64.StdEncoding.EncodeToString(key[:]), Port: api.DefaultTunnelPort})
 	}
 	if l.Driver != "" {
 		n.Datacenter = api.DefaultDatacenter
