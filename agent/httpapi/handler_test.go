@@ -132,7 +132,7 @@ func TestEchoThroughClient(t *testing.T) {
 			if v := reflect.ValueOf(want); v.Kind() == reflect.Slice && v.Len() == 0 {
 				want = reflect.MakeSlice(v.Type(), 0, 0).Interface() // an empty list is [], not null
 			}
-			if d := cmp.Diff(want, got, cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})); d != "" {
+			if d := cmp.Diff(want, got, equateAddresses); d != "" {
 				t.Error(d)
 			}
 		})
@@ -237,7 +237,7 @@ func TestEchoThroughClient(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if d := cmp.Diff(want, got); d != "" {
+			if d := cmp.Diff(want, got, equateAddresses); d != "" {
 				t.Error(d)
 			}
 			if e.write.Audit == nil || e.write.Audit.Who != w.Who {
@@ -535,3 +535,5 @@ func TestRouteTwice(t *testing.T) {
 		}
 	}
 }
+
+var equateAddresses = cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})
