@@ -163,6 +163,7 @@ func portProblem(s driver.Sockets, wanted api.PortBinding, all []api.PortBinding
 	for _, local := range slices.SortedFunc(slices.Values(s.Addresses), netip.AddrPort.Compare) {
 		port := int(local.Port())
 		switch {
+		case !s.OnHost && local.Addr().String() == "127.0.0.11": // Docker's resolver, not the program
 		case port != number(wanted):
 			// Another of the task's ports is no sign of a mistake.
 			if !slices.ContainsFunc(all, func(b api.PortBinding) bool { return number(b) == port }) {
