@@ -155,7 +155,8 @@ func (r *registry) reserve(network api.Network) (*Block, error) {
 		return nil, fmt.Errorf("range %s has no room for another client on this machine. Delete the data directory "+
 			"of one that you no longer need (see %s)", network.Prefix(), r.dir.Name())
 	}
-	if err := atomicfile.Write(memo, []byte(chosen.first.String())); err != nil {
+	// The memo is only a preference, so a full disk must not keep containers from starting.
+	if err := atomicfile.Write(memo, []byte(chosen.first.String())); err != nil && !errors.Is(err, unix.ENOSPC) {
 		return nil, err
 	}
 	if err := errors.Join(os.Symlink(r.caller, r.link(chosen.first)), r.dir.Sync()); err != nil {
