@@ -249,9 +249,9 @@ func (s *state) assignOptionalAddresses() {
 // vacated returns what becomes of a row whose target is not in j. A renamed task keeps its address.
 func (s *state) vacated(row addressRow, old, j *api.Job) addressRow {
 	if row.Slot == AllSlots {
-		heir := ServiceTarget{row.Job, newTaskName(old, j, row.Task), AllSlots}
-		if _, has := s.addresses.find(heir); !has && len(ServicePortsOf(j, heir.Task)) > 0 {
-			return addressRow{ServiceTarget: heir, Offset: row.Offset}
+		renamed := ServiceTarget{row.Job, newTaskName(old, j, row.Task), AllSlots}
+		if _, has := s.addresses.find(renamed); !has && len(ServicePortsOf(j, renamed.Task)) > 0 {
+			return addressRow{ServiceTarget: renamed, Offset: row.Offset}
 		}
 	}
 	row.FreedAt = max(s.now, 1)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/client/driver"
 	"cube/client/edge/vip"
 )
 
@@ -74,6 +75,9 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 		n.Attributes[api.AttributeUnprotected] = "true"
 	}
 	if problem := cmp.Or(s.driverProblem, s.blockProblem, latest.NamesError); problem != "" {
+		if err := s.withoutRules(problem); err != nil && strings.HasSuffix(problem, driver.Unprotected) {
+			problem = err.Error()
+		}
 		n.Attributes["names.trouble"] = fmt.Sprintf("%s%.500s", namesProblem, problem)
 	}
 }

@@ -36,8 +36,8 @@ func (s *Supervisor) claimBlock(network api.Network) (prefix netip.Prefix) {
 	return prefix
 }
 
-// unsupported reports whether an error means that this agent can never have a block. Instances then run unprotected.
-// After any other error, they don't start.
+// unsupported reports whether an error means that this agent can never have a block. See withoutRules for that
+// case. After any other error, instances don't start.
 func unsupported(err error) bool {
 	errno, _ := errors.AsType[syscall.Errno](err)
 	return slices.Contains([]syscall.Errno{syscall.EPERM, syscall.EACCES, syscall.EPROTONOSUPPORT, syscall.EOPNOTSUPP,

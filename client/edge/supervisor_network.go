@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 	"time"
 
 	"cube/api"
@@ -81,10 +82,11 @@ func (s *Supervisor) Bridge(ctx context.Context) (bridge *driver.Bridge, err err
 			bridge = &driver.Bridge{Name: block.Bridge(), Subnet: block.Prefix(),
 				Subnet6: vip.IPv6Prefix(block.Prefix())}
 		case s.blockErr != nil:
-			if !unsupported(s.blockErr) && !s.cfg.Dev {
-				err = s.blockErr
+			if err = s.blockErr; unsupported(err) || s.cfg.Dev {
+				err = s.withoutRules(s.blockProblem)
 			}
-		case current: // The kernel has rejected the rules, which the node reports.
+		case current:
+			err = s.withoutRules(s.status.NamesError)
 		case s.startProblem != "":
 			err = errors.New(s.startProblem)
 		case s.removed.Err() != nil:
@@ -95,6 +97,16 @@ func (s *Supervisor) Bridge(ctx context.Context) (bridge *driver.Bridge, err err
 		return true
 	})
 	return bridge, cmp.Or(ctx.Err(), err)
+}
+
+// withoutRules returns an error if instances must not start on a node that can't have firewall rules, for the given
+// reason. Other nodes trust what comes out of the tunnel, so a container there could reach every namespace.
+// s.mu must be held.
+func (s *Supervisor) withoutRules(problem string) error {
+	if !s.table.network().Address.IsValid() {
+		return nil
+	}
+	return errors.New(strings.TrimSuffix(problem, driver.Unprotected) + ". Until then, no instances start on this node")
 }
 
 // Subnet returns the subnet of the node's bridge, or the zero value if it has none yet. It doesn't start the process.
