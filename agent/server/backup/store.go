@@ -68,6 +68,9 @@ func readAtMost(r io.Reader, limit int64) ([]byte, error) {
 // forever, and a server can't resume leadership until all of its previous loops have returned. Each call holds the
 // semaphore busy until it returns, so at most one goroutine is leaked.
 func interruptible[T any](ctx context.Context, busy chan struct{}, call func() (T, error)) (none T, _ error) {
+	if ctx.Err() != nil { // The select would start the call half of the time.
+		return none, context.Cause(ctx)
+	}
 	select {
 	case busy <- struct{}{}:
 	case <-ctx.Done():

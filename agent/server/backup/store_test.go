@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 )
 
 func check(t *testing.T, err error) {
@@ -97,4 +98,18 @@ func TestBlockedDirectory(t *testing.T) {
 	defer writer.Close()
 	cancel()
 	wantError(t, <-result, "canceled")
+}
+
+func TestCanceledCallDoesNotStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		for range 50 {
+			_, _ = interruptible(ctx, make(chan struct{}, 1), func() (any, error) {
+				t.Error("the call started")
+				return nil, nil
+			})
+		}
+		synctest.Wait()
+	})
 }
