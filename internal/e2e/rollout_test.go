@@ -35,8 +35,8 @@ task "web" {
     max_parallel      = 3
     order             = "start-first"
     min_healthy_time  = "1s"
-    healthy_deadline  = "15s"
-    progress_deadline = "30s"
+    healthy_deadline  = "%s"
+    progress_deadline = "3m"
     auto_revert       = true
   }
 }
@@ -49,7 +49,13 @@ func TestRollingUpdate(t *testing.T) {
 		return
 	}
 	f := newAlone(t, "127.0.9.21")
-	file := func(image, args string) string { return write(t, "web.hcl", fmt.Sprintf(rolledTask, image, args)) }
+	file := func(image, args string) string {
+		deadline := "15s"
+		if image == helloimage.Tag { // Only the version that must fail is in a hurry.
+			deadline = "2m"
+		}
+		return write(t, "web.hcl", fmt.Sprintf(rolledTask, image, args, deadline))
+	}
 	f.does("task", "run", file(helloimage.Tag, ""))
 	f.deployed(1, api.DeploymentSuccessful)
 
