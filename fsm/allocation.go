@@ -135,10 +135,10 @@ func (t *tables) eachOfNode(node uint32, since uint64, visit func(allocation) bo
 func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []api.DeviceClaim) {
 	t := s.counters(a.job)
 	if previous, ok := s.allocations.get(s.allocations.newest(a.job, a.task, a.slot)); ok {
-		t.countSlot(j, s.allocations.representative(previous), -1)
+		s.countSlot(&t, j, s.allocations.representative(previous), -1)
 		s.allocations.markFollowed(previous)
 	}
-	t.countSlot(j, s.allocations.representative(a), 1)
+	s.countSlot(&t, j, s.allocations.representative(a), 1)
 	t.countLive(j, a, 1)
 	t.allocations = s.index
 	s.jobs.counters.Set(t)
@@ -176,8 +176,8 @@ func (s *state) change(j *job, old, a allocation) {
 	t := s.counters(a.job)
 	t.countLive(j, old, -1)
 	t.countLive(j, a, 1)
-	t.countSlot(j, before, -1)
-	t.countSlot(j, after, 1)
+	s.countSlot(&t, j, before, -1)
+	s.countSlot(&t, j, after, 1)
 	ended := old.live() && !a.live()
 	if ended {
 		t.ended = s.index
@@ -208,7 +208,7 @@ func (s *state) change(j *job, old, a allocation) {
 func (s *state) deleteAllocation(a allocation) {
 	j := s.jobs.get(s.names[a.job])
 	t := s.counters(a.job)
-	t.countSlot(j, s.allocations.representativeOf(a.position), -1)
+	s.countSlot(&t, j, s.allocations.representativeOf(a.position), -1)
 	s.allocations.rows.Delete(a)
 	s.allocations.bySlot.Delete(a.slotKey())
 	s.allocations.byNode.Delete(a.nodeKey())
@@ -217,7 +217,7 @@ func (s *state) deleteAllocation(a allocation) {
 	s.unbindPorts(a.id)
 	s.deleteClaims(a.id)
 	s.stored.add(api.NamespaceOf(j.name), -allocationBytes)
-	t.countSlot(j, s.allocations.representativeOf(a.position), 1)
+	s.countSlot(&t, j, s.allocations.representativeOf(a.position), 1)
 	t.allocations = s.index
 	s.jobs.counters.Set(t)
 	s.updateSurplus(a)

@@ -27,7 +27,14 @@ func (s *state) complete(j *job, a allocation) {
 			key = row
 		}
 		key.bits |= 1 << (a.slot % 64)
+		was := s.slotDone(j, a.task, a.slot)
 		s.jobs.completed.Set(key)
+		if !was && s.slotDone(j, a.task, a.slot) {
+			t := s.counters(a.job)
+			t.countInstance(j, s.allocations.representativeOf(a.position), -1)
+			t.countDone()
+			s.jobs.counters.Set(t)
+		}
 	}
 }
 

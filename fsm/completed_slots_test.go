@@ -43,3 +43,14 @@ func TestStoppedBatchJobStartsOver(t *testing.T) {
 	equal(t, "completed", c.m.Snapshot().Completed("sum", "sum", 2, 0), false)
 	equal(t, "placed again", len(c.run("sum", 1, "n1")), 1)
 }
+
+func TestBatchJobStaysCompleteWithoutItsNode(t *testing.T) {
+	c := newCluster(t)
+	c.nodes("n1", "n2")
+	c.register(testJob("sum", api.JobBatch, 2))
+	for _, id := range c.run("sum", 2, "n1", "n2") {
+		c.report(id, api.PhaseComplete)
+	}
+	c.ok(&RemoveNode{Node: "n1", Force: true})
+	equal(t, "counts", c.m.Snapshot().Summary("sum").Counts, api.PhaseCounts{Complete: 2})
+}

@@ -363,6 +363,8 @@ func (c *checker) jobRows() {
 			t.live == fresh.live && t.wanted == fresh.wanted,
 			"counters for job %q are %v, %d, %d, %d, %d, want %v, %d, %d, %d, %d", j.name, t.counts, t.healthy,
 			t.occupied, t.live, t.wanted, fresh.counts, fresh.healthy, fresh.occupied, fresh.live, fresh.wanted)
+		c.that(t.unhealthy == fresh.unhealthy && t.answering == fresh.answering && t.failing == fresh.failing,
+			"health counters for job %q are %+v, want %+v", j.name, t, fresh)
 		c.that(t.current == fresh.current && t.currentHealthy == fresh.currentHealthy,
 			"counters for job %q show %d up-to-date instances (%d healthy), want %d (%d healthy)",
 			j.name, t.current, t.currentHealthy,

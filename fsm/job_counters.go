@@ -55,11 +55,27 @@ func counted(j *job, a allocation) (counts, occupies bool) {
 }
 
 // countSlot increments (by = 1) or decrements (by = -1) the counters for a slot's representative allocation. It is a
-// no-op if the allocation is the zero value.
-func (t *counters) countSlot(j *job, a allocation, by int32) {
-	if a.id == 0 {
-		return
+// no-op if the allocation is the zero value, or if the slot is done.
+func (t *tables) countSlot(sum *counters, j *job, a allocation, by int32) {
+	if a.id != 0 && !t.slotDone(j, a.task, a.slot) {
+		sum.countInstance(j, a, by)
 	}
+}
+
+// slotDone reports whether a slot of a batch job's current version has completed. Such a slot is counted from that
+// record, because its allocations are deleted with their node.
+func (t *tables) slotDone(j *job, task, slot uint32) bool {
+	current := j.current()
+	return current != nil && current.Type == api.JobBatch && slot < j.count(task) &&
+		t.completed(j, current.Version, task, slot)
+}
+
+func (t *counters) countDone() {
+	t.counts[api.PhaseComplete]++
+	t.occupied++
+}
+
+func (t *counters) countInstance(j *job, a allocation, by int32) {
 	counts, occupies := counted(j, a)
 	if a.unknown() {
 		t.counts[countUnknown] += by
@@ -124,13 +140,13 @@ func (s *state) recount(j *job) {
 	s.jobs.counters.Set(row)
 }
 
-// countOf computes the counters from a job's allocations.
+// countOf computes the counters from a job's allocations and completed slots.
 func (t *tables) countOf(j *job) counters {
 	var sum counters
 	var newest allocation
 	flush := func() {
 		if newest.id != 0 {
-			sum.countSlot(j, t.allocations.representative(newest), 1)
+			t.countSlot(&sum, j, t.allocations.representative(newest), 1)
 		}
 	}
 	t.eachOfJob(j.handle, func(a allocation) bool {
@@ -142,6 +158,15 @@ func (t *tables) countOf(j *job) counters {
 		return true
 	})
 	flush()
+	if current := j.current(); current != nil && current.Type == api.JobBatch {
+		for _, task := range j.versions[0].handles {
+			for slot := range j.count(task) {
+				if t.slotDone(j, task, slot) {
+					sum.countDone()
+				}
+			}
+		}
+	}
 	return sum
 }
 

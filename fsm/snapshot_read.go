@@ -289,6 +289,9 @@ func (s *state) recountAll() {
 		t, fresh := s.counters(j.handle), s.countOf(j)
 		t.counts = fresh.counts
 		t.healthy = fresh.healthy
+		t.unhealthy = fresh.unhealthy
+		t.answering = fresh.answering
+		t.failing = fresh.failing
 		t.occupied = fresh.occupied
 		t.live = fresh.live
 		t.cpu, t.memory, t.disk = fresh.cpu, fresh.memory, fresh.disk

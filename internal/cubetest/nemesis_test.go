@@ -490,8 +490,8 @@ func (c *Cluster) settled(ctx context.Context, name string, job *expectedJob) er
 	case job.kind == api.JobService && running != want:
 		return fmt.Errorf("%d of %d instances are running", running, want)
 	case job.kind == api.JobBatch && want > 0 && status.Summary.Counts.Complete != want:
-		return fmt.Errorf("%d of %d instances are complete: %+v", status.Summary.Counts.Complete,
-			want, status.Summary.Counts)
+		details, _ := json.Marshal(status) // The status was decoded from JSON.
+		return fmt.Errorf("%d of %d instances are complete: %s", status.Summary.Counts.Complete, want, details)
 	}
 	return nil
 }
