@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cube/agent/join"
@@ -88,6 +89,7 @@ func TestAttackCertificates(t *testing.T) {
 		}
 		wantCode(t, renew(revoked), api.CodeForbidden)
 		wantCode(t, renew(expired), "")
+		synctest.Wait() // The server writes the audit entry after its answer.
 		wantCode(t, m.sayHello(expired, session.Hello{}), "")
 		wantCode(t, renew(expired), "")
 		time.Sleep(time.Second)
