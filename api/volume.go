@@ -69,7 +69,8 @@ type VolumeRequest struct {
 	Destination string `json:",omitempty"` // path in the container; not used by raw_exec
 	Access      string // default: AccessSingleWriter
 	// Borrowed is set by the servers if the task writes to a volume that belongs to another job.
-	Borrowed bool `json:",omitempty"`
+	Borrowed bool                `json:",omitempty"`
+	Backup   *VolumeBackupPolicy `json:",omitempty"`
 }
 
 // Volume returns the volume with the given name, or nil if there is none.

@@ -86,6 +86,8 @@ type VolumeView struct {
 	Bindings []VolumeBinding `json:",omitempty"` // slots whose data is in the volume
 	// Move is set while the volume is unavailable to tasks because it is being moved.
 	Move *VolumeMove `json:",omitempty"`
+	// Backups has one entry for each store, if the volume is or was backed up.
+	Backups []VolumeBackupStatus `json:",omitempty"`
 	// Kept indicates that existing files were preserved. For CreateVolume, the new volume contains files left by an
 	// earlier volume. For DeleteVolume, the files remain on the node.
 	Kept bool `json:",omitempty"`

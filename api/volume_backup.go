@@ -1,0 +1,117 @@
+package api
+
+import (
+	"context"
+	"io"
+	"time"
+)
+
+// VolumeBackups is the API for the backups of volumes. Backups are found in the stores, so the methods that read them
+// work even if the volume, its node or its job is gone. All methods return CodeInvalid if the leader has no store.
+type VolumeBackups interface {
+	// BackUpVolume backs up the selected copies of a volume to every store, and blocks until that has ended. It returns
+	// an error unless all of them succeeded. Calls to progress don't overlap.
+	BackUpVolume(ctx context.Context, name string, of VolumeBackupSelector, progress func(VolumeBackupProgress),
+		w WriteMeta) ([]VolumeBackup, error)
+	// ListVolumeBackups reads the signed records of a volume's backups from all stores. An empty name selects all
+	// volumes that the caller can see.
+	ListVolumeBackups(ctx context.Context, name string, of VolumeBackupSelector) (*VolumeBackupList, error)
+	// VerifyVolumeBackups reads back all stored data of a volume, and returns an error if any of it is damaged.
+	VerifyVolumeBackups(ctx context.Context, name string, of VolumeBackupSelector, w WriteMeta) error
+	// RestoreVolume starts a move whose source is a backup. See Volumes.ListVolumeMoves for its progress. It returns
+	// CodeConflict if the restore would overwrite data that the request doesn't allow it to replace.
+	RestoreVolume(ctx context.Context, name string, r VolumeRestoreRequest, w WriteMeta) (*VolumeMove, error)
+	// ReadVolumeBackup streams a file from a backup, or a directory as a tar archive. An empty path selects the dump,
+	// or the whole volume. If the data is damaged or incomplete, Read returns an error other than io.EOF.
+	ReadVolumeBackup(ctx context.Context, name string, of VolumeBackupSelector, path string) (io.ReadCloser, error)
+	// VolumeRepositories returns what the restic program needs to read a volume's backups without Cube.
+	VolumeRepositories(ctx context.Context, name string, of VolumeBackupSelector) ([]VolumeRepository, error)
+}
+
+// VolumeBackupPolicy is the backup block of a task's volume.
+type VolumeBackupPolicy struct {
+	Every time.Duration
+	Keep  int // number of backups to keep in each store
+	// Command runs in the instance, and its output is the backup. Without it, the backup has the volume's files.
+	Command []string `json:",omitempty"`
+	// NoPause copies the files while the writers keep running.
+	NoPause bool `json:",omitempty"`
+	// MaxPause is how long writers may be paused before the backup fails.
+	MaxPause time.Duration `json:",omitempty"`
+}
+
+// VolumeBackupSelector narrows down the backups of a volume name. Empty fields select everything.
+type VolumeBackupSelector struct {
+	Instance string `json:",omitempty"` // such as db[1], if several instances have a volume with the name
+	Backup   string `json:",omitempty"` // an ID, a unique prefix of one, or "latest"
+}
+
+// VolumeBackup describes a complete backup in one store.
+type VolumeBackup struct {
+	ID       string // restic's snapshot ID
+	To       string // the store
+	Volume   string
+	Instance string // such as db[0]
+	NodeName string
+	Time     time.Time // when the backup started, by the leader's clock
+	Dump     bool      `json:",omitempty"` // the backup is the output of VolumeBackupPolicy.Command
+	Files    int64
+	Size     int64         // bytes before deduplication and compression
+	Added    int64         // bytes that the backup added to the store
+	Paused   time.Duration `json:",omitempty"`
+}
+
+// VolumeBackupList holds the backups from all stores, along with an error for each store that failed.
+type VolumeBackupList struct {
+	Backups []VolumeBackup // newest first
+	Errors  []BackupError
+}
+
+// VolumeBackupStage is what a running backup is doing.
+type VolumeBackupStage string
+
+// The stages of a backup, in order.
+const (
+	BackupWaiting  VolumeBackupStage = "waiting" // for other backups to end
+	BackupCopying  VolumeBackupStage = "copying"
+	BackupPaused   VolumeBackupStage = "paused" // copying what has changed, while the writers are paused
+	BackupChecking VolumeBackupStage = "checking"
+)
+
+// VolumeBackupProgress describes a running backup.
+type VolumeBackupProgress struct {
+	Instance, To  string
+	Stage         VolumeBackupStage
+	Copied, Total int64 // bytes; Total is 0 if it is unknown
+}
+
+// VolumeBackupStatus is what the cluster knows about the backups of one node's volume in one store.
+type VolumeBackupStatus struct {
+	To    string
+	Every time.Duration // 0 if no job asks for backups anymore
+	Since time.Time     // when backups were first asked for
+	// LastGood is the VolumeBackup.Time of the latest backup of this data, or zero if there is none.
+	LastGood time.Time `json:",omitzero"`
+	Size     int64     `json:",omitempty"` // of that backup
+	Dump     bool      `json:",omitempty"`
+	ReadBack time.Time `json:",omitzero"`  // when a part of the stored data was last read back
+	Error    string    `json:",omitempty"` // why the latest attempt failed
+	Damage   string    `json:",omitempty"` // what reading back has found; LastGood can't be trusted then
+}
+
+// VolumeRestoreRequest is a request to restore a volume's files from a backup.
+type VolumeRestoreRequest struct {
+	VolumeBackupSelector
+	// To is the node (see VolumeOrder.Node). It defaults to the volume's node if that is ready, or else to the only
+	// ready node.
+	To string `json:",omitempty"`
+	// Replace allows the restore to take the place of data that still exists.
+	Replace bool `json:",omitempty"`
+}
+
+// VolumeRepository is a restic repository.
+type VolumeRepository struct {
+	Instance string
+	Location string // for restic's --repo option
+	Password string
+}
