@@ -91,7 +91,7 @@ func TestBackupsSurviveStoreOutage(t *testing.T) {
 		m.register(job("web", 0))
 		wantFiles := func(dir string, backups int) {
 			t.Helper()
-			if files, err := os.ReadDir(dir); err != nil || len(files) != 2*backups {
+			if files, err := filepath.Glob(filepath.Join(dir, "cube-*")); err != nil || len(files) != 2*backups {
 				t.Errorf("got %v, %v, want %d backups", files, err, backups)
 			}
 		}
@@ -187,7 +187,7 @@ func TestBadBackupsAreNeitherVerifiedNorRestored(t *testing.T) {
 			store.fault.Store(&fault)
 			time.Sleep(2*time.Minute + time.Second)
 			m.wantBackupProblem(api.SeverityError, want)
-			files, _ := filepath.Glob(filepath.Join(dir, "*"))
+			files, _ := filepath.Glob(filepath.Join(dir, "cube-*"))
 			if list := m.backups().Backups; len(files) != 2 || !slices.Equal(list, []api.Backup{good}) {
 				t.Errorf("%s: the store has %q and lists %+v, want only %+v", want, files, list, good)
 			}

@@ -185,7 +185,8 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.snapshotService = snapshots.New(s.core, s.peerService, s.keyService, s.auditService, c.DataDir, c.Logger)
 	s.notifyService = notify.NewService(s.core, s.auditService, s.eventService, c.Dial, c.Version)
 	s.notifyService.SetNotify(c.Notify)
-	s.backupService = backup.New(s.core, s.keyService, s.auditService, s.snapshotService, c.Backups, c.Logger)
+	s.backupService = backup.New(s.core, s.keyService, s.auditService, s.snapshotService, c.Backups,
+		c.DataDir, c.Logger)
 	s.nodeService = nodes.New(s.core, s.roster, s.dispatchService, s.volumeService, s.memberService, c.GracePeriods)
 	s.autoscaleService = autoscale.New(s.core, s.dispatchService, c.Logger)
 	s.deploymentService = deployments.New(s.core)
@@ -226,6 +227,7 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 		s.dispatchService.TrackTunnelPeers,
 		s.ingressService.TrackEndpoints,
 		s.imageService.Maintain,
+		s.backupService.MarkDisks,
 		s.statusService.RefreshNodeLoss,
 		s.memberService.WatchMembers,
 		func(ctx context.Context) error { return s.memberService.AcceptConnections(ctx, handler) },

@@ -88,7 +88,7 @@ client {
 	}
 	logs(server, "[DEBUG]")
 	logs(server, "verified a backup")
-	if files, _ := filepath.Glob(filepath.Join(backups, "*")); len(files) == 0 {
+	if files, _ := filepath.Glob(filepath.Join(backups, "cube-*")); len(files) == 0 {
 		t.Error("the new store is empty")
 	}
 	f.says(0, "client.volume", "audit", "-action", "agent.reload")

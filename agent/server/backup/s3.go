@@ -1,13 +1,10 @@
 package backup
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/md5"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -50,6 +48,7 @@ type s3 struct {
 	lookup       minio.BucketLookupType
 	keys         *keyFinder
 	transport    *http.Transport
+	tempDir      string // empty for the system's
 }
 
 // NewS3 checks the address and returns a Store. It neither reads the credentials nor connects to the store.
@@ -84,7 +83,8 @@ func NewS3(c S3Config) (Store, error) {
 		TLSClientConfig:       &tls.Config{RootCAs: c.Roots},
 		TLSHandshakeTimeout:   30 * time.Second,
 		ResponseHeaderTimeout: time.Minute,
-		DisableKeepAlives:     true, // Backups are infrequent and make only a few requests.
+		MaxIdleConnsPerHost:   2 * maxRequests,
+		IdleConnTimeout:       15 * time.Second, // AWS closes idle connections after about 20 seconds.
 		DisableCompression:    true,
 	}
 	return s, nil
@@ -105,15 +105,34 @@ func bucketLookup(endpoint url.URL, bucket string) minio.BucketLookupType {
 }
 
 func (s *s3) List(ctx context.Context) (names []string, _ error) {
-	transport := &listTransport{next: limitedTransport{s.transport, maxResponse}}
+	files, err := s.list(ctx, minio.ListObjectsOptions{Prefix: s.folder + filePrefix}, maxListPages)
+	for _, f := range files {
+		names = append(names, f.Name)
+	}
+	return names, err
+}
+
+func (s *s3) Files(ctx context.Context, folder string) ([]File, error) {
+	folder = path.Clean(folder)
+	if err := checkName(folder); err != nil {
+		return nil, err
+	}
+	// Some stores return far fewer than 1,000 entries on a page.
+	return s.list(ctx, minio.ListObjectsOptions{Prefix: s.folder + folder + "/", Recursive: true}, maxFiles/100)
+}
+
+func (s *s3) list(ctx context.Context, options minio.ListObjectsOptions, maxPages int) (files []File, _ error) {
+	options.FetchOwner = new(false)
+	transport := &listTransport{next: limitedTransport{s.transport, maxResponse}, maxPages: maxPages}
 	err := s.do(ctx, transport, func(client *minio.Core) error {
-		options := minio.ListObjectsOptions{Prefix: s.folder + filePrefix, FetchOwner: new(false)}
 		for file := range client.ListObjectsIter(ctx, s.bucket, options) {
-			if file.Err != nil {
+			switch {
+			case file.Err != nil:
 				return file.Err
-			}
-			if !strings.HasSuffix(file.Key, "/") { // Skip folders.
-				names = append(names, strings.TrimPrefix(file.Key, s.folder))
+			case len(files) == maxFiles:
+				return errTooManyFiles
+			case !strings.HasSuffix(file.Key, "/"): // Skip folders.
+				files = append(files, File{Name: strings.TrimPrefix(file.Key, s.folder), Size: file.Size})
 			}
 		}
 		return ctx.Err() // If ctx is done between two pages, the listing ends early without an error.
@@ -121,22 +140,13 @@ func (s *s3) List(ctx context.Context) (names []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	return names, nil
-}
-
-// Put uses a single request, which can hold a backup of snapshots.MaxSize and leaves no parts behind if it fails.
-func (s *s3) Put(ctx context.Context, name string, content []byte) error {
-	// Object Lock requires a checksum. Content-MD5 is the only one that all stores understand.
-	sum := md5.Sum(content)
-	transport := uploadTransport{limitedTransport{s.transport, maxResponse}, content}
-	return s.do(ctx, transport, func(client *minio.Core) error {
-		_, err := client.PutObject(ctx, s.bucket, s.folder+name, bytes.NewReader(content), int64(len(content)),
-			base64.StdEncoding.EncodeToString(sum[:]), digest(content), minio.PutObjectOptions{})
-		return err
-	})
+	return files, nil
 }
 
 func (s *s3) Get(ctx context.Context, name string, limit int64) (content []byte, _ error) {
+	if err := checkName(name); err != nil {
+		return nil, err
+	}
 	err := s.do(ctx, limitedTransport{s.transport, limit + maxResponse}, func(client *minio.Core) error {
 		body, _, _, err := client.GetObject(ctx, s.bucket, s.folder+name, minio.GetObjectOptions{})
 		if err != nil {
@@ -149,7 +159,62 @@ func (s *s3) Get(ctx context.Context, name string, limit int64) (content []byte,
 	return content, err
 }
 
+func (s *s3) Open(ctx context.Context, name string, offset, length int64) (body io.ReadCloser, size int64, _ error) {
+	if err := checkName(name); err != nil {
+		return nil, 0, err
+	}
+	var options minio.GetObjectOptions
+	if length > 0 {
+		options.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+length-1))
+	} else if offset > 0 {
+		options.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+	}
+	var info minio.ObjectInfo
+	var header http.Header
+	beyondEnd := false
+	err := s.do(ctx, downloadTransport{s.transport}, func(client *minio.Core) (err error) {
+		body, info, header, err = client.GetObject(ctx, s.bucket, s.folder+name, options)
+		beyondEnd = minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable
+		return err
+	})
+	switch {
+	case beyondEnd && offset == 0:
+		return http.NoBody, 0, nil
+	case beyondEnd:
+		return nil, 0, errTooShort
+	case err != nil:
+		return nil, 0, err
+	}
+	var first, last int64
+	if _, err := fmt.Sscanf(header.Get("Content-Range"), "bytes %d-%d/%d", &first, &last, &size); err != nil {
+		size = info.Size
+	}
+	if first != offset || size < 0 || length > 0 && info.Size > length {
+		body.Close()
+		return nil, 0, errors.New("the store doesn't support reading a part of a file")
+	}
+	return body, size, nil
+}
+
+// Size doesn't use HEAD, whose errors have no body: a missing bucket would look like a missing file.
+func (s *s3) Size(ctx context.Context, name string) (int64, error) { return sizeOf(ctx, s, name) }
+
+func (s *s3) ResticLocation(folder string) string {
+	return "s3:https://" + path.Join(s.host, s.bucket, s.folder, folder)
+}
+
+// checkName rejects names with "..", which some stores and proxies resolve.
+func checkName(name string) error {
+	if !fs.ValidPath(name) {
+		return fmt.Errorf("invalid file name %.80q", name)
+	}
+	return nil
+}
+
 func (s *s3) Delete(ctx context.Context, name string) error {
+	if err := checkName(name); err != nil {
+		return err
+	}
 	err := s.do(ctx, limitedTransport{s.transport, maxResponse}, func(client *minio.Core) error {
 		err := client.RemoveObject(ctx, s.bucket, s.folder+name, minio.RemoveObjectOptions{})
 		if minio.ToErrorResponse(err).StatusCode == http.StatusOK { // minio-go only expects 204.
@@ -201,32 +266,27 @@ func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// uploadTransport gives each attempt its own reader. minio-go rewinds one shared reader for a retry, while net/http may
-// still be reading it for the previous attempt.
-type uploadTransport struct {
-	next    http.RoundTripper
-	content []byte
-}
+// downloadTransport only limits the size of errors. The caller decides how much of a file to read.
+type downloadTransport struct{ next http.RoundTripper }
 
-func (t uploadTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Body != nil {
-		r.Body.Close()
-		r = r.Clone(r.Context())
-		r.Body = io.NopCloser(bytes.NewReader(t.content))
+func (t downloadTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := t.next.RoundTrip(r)
+	if err == nil && resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusPartialContent {
+		resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponse)
 	}
-	return t.next.RoundTrip(r)
+	return resp, err
 }
 
 // listTransport checks the pages of one listing. minio-go would ask for pages forever, and can mistake a web page for
 // an empty bucket.
 type listTransport struct {
-	next  http.RoundTripper
-	pages int
+	next            http.RoundTripper
+	pages, maxPages int
 }
 
 func (t *listTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if t.pages == maxListPages {
-		return nil, fmt.Errorf("the bucket listing exceeds %d pages", maxListPages)
+	if t.pages == t.maxPages {
+		return nil, fmt.Errorf("the bucket listing exceeds %d pages", t.maxPages)
 	}
 	resp, err := t.next.RoundTrip(r)
 	if err != nil || resp.StatusCode != http.StatusOK {

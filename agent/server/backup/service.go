@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -41,6 +42,7 @@ type Service struct {
 	keyring   *keyring.Service
 	audit     *audit.Service
 	snapshots *snapshots.Service
+	dataDir   string
 	logger    hclog.Logger
 
 	targets atomic.Pointer[[]Target]
@@ -49,10 +51,11 @@ type Service struct {
 }
 
 // New returns the service.
-func New(r Replica, keyring *keyring.Service, audit *audit.Service, snapshots *snapshots.Service, targets []Target,
-	logger hclog.Logger) *Service {
-	s := &Service{replica: r, keyring: keyring, audit: audit, snapshots: snapshots, logger: logger}
-	s.targets.Store(&targets)
+func New(r Replica, keyring *keyring.Service, audit *audit.Service, snapshots *snapshots.Service,
+	targets []Target, dataDir string, logger hclog.Logger) *Service {
+	s := &Service{replica: r, keyring: keyring, audit: audit, snapshots: snapshots, dataDir: dataDir,
+		logger: logger}
+	s.SetBackups(targets)
 	return s
 }
 
@@ -82,9 +85,17 @@ type backupSet struct {
 // SetBackups replaces the backup blocks. On the leader, it cancels backups that are in progress. The new loops read the
 // time of the last backup from their stores, as they do after a leader election. SetBackups is safe for concurrent use.
 func (s *Service) SetBackups(targets []Target) {
+	targets = slices.Clone(targets)
+	for i, t := range targets {
+		targets[i].Store = withDataDir(t.Store, s.dataDir)
+	}
 	s.targets.Store(&targets)
 	s.changed.Notify()
 }
+
+// Targets returns the current backup blocks. Use their stores rather than those of the configuration, which don't
+// notice a missing disk.
+func (s *Service) Targets() []Target { return *s.targets.Load() }
 
 func (s *Service) newBackupSet(l *replica.Leadership) *backupSet {
 	set := &backupSet{changed: s.changed.Wait(), since: time.Now()}

@@ -3,8 +3,10 @@ package atomicfile
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 )
@@ -15,6 +17,42 @@ func Write(path string, content []byte) error { return write(host{}, path, conte
 
 // WriteIn is like Write, for a file in a directory that is already open.
 func WriteIn(dir *os.Root, name string, content []byte) error { return write(dir, name, content) }
+
+// TempPrefix starts the names of the temporary files that a crash during CopyIn can leave behind.
+const TempPrefix = ".cube-new-"
+
+// CopyIn is like WriteIn, but streams the content and creates missing parent directories. Concurrent calls are safe.
+func CopyIn(dir *os.Root, name string, content io.Reader) error {
+	parent := filepath.Dir(name)
+	if err := dir.MkdirAll(parent, 0o700); err != nil {
+		return err
+	}
+	temp := filepath.Join(parent, TempPrefix+rand.Text())
+	f, err := dir.OpenFile(temp, os.O_CREATE|os.O_WRONLY|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	err = publish(dir, f, temp, name, func(f *os.File) error {
+		if _, err := io.Copy(f, content); err != nil {
+			return err
+		}
+		return f.Sync()
+	})
+	// Sync all parents, because a concurrent call may have just created them.
+	for err == nil && name != "." {
+		name = filepath.Dir(name)
+		err = syncDir(dir, name)
+	}
+	return err
+}
+
+// RemoveIn removes a file, so that it doesn't return after a power failure.
+func RemoveIn(dir *os.Root, name string) error {
+	if err := dir.Remove(name); err != nil {
+		return err
+	}
+	return syncDir(dir, filepath.Dir(name))
+}
 
 // Replace is for files that Write doesn't serve: those that are streamed, have another mode or owner, or must not wait
 // for the disk. It calls fill with a new file of mode 0600 in tempDir, which must be on the same file system as path.

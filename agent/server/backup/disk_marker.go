@@ -1,0 +1,110 @@
+package backup
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/signal"
+)
+
+const (
+	markerName = ".cube-store"
+	maxMarker  = 1 << 10 // bytes
+)
+
+// diskMarker tells a backup directory from the mount point that remains when its disk is gone. The directory has a
+// file with a random ID, and the server records the IDs that it has seen in its own data directory.
+//
+// From then on, the file must exist. An unknown ID is accepted, because another server may have started a new disk. An
+// earlier ID is not: it reappears when a disk is unmounted from a directory that was used without it before. An empty
+// file is the operator's request to use the directory as it is. A nil diskMarker accepts everything.
+type diskMarker struct {
+	mu     sync.Mutex // held while the files are in use
+	record string     // the file with the digests of the IDs, oldest first
+}
+
+func newDiskMarker(dataDir, directory string) *diskMarker {
+	return &diskMarker{record: filepath.Join(dataDir, "backup-disk-"+digest([]byte(filepath.Clean(directory)))[:16])}
+}
+
+// check fails if root isn't on the expected disk, and records a new ID. Its errors never wrap fs.ErrNotExist.
+func (m *diskMarker) check(root *os.Root) error {
+	if m == nil {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	text, err := os.ReadFile(m.record)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	seen := strings.Fields(string(text))
+	id, err := readMarker(root)
+	missing := errors.Is(err, fs.ErrNotExist)
+	position := slices.Index(seen, digest(id))
+	switch {
+	case err != nil && !missing:
+		return fmt.Errorf("cannot read %s: %w", markerName, withoutPath(err))
+	case missing && len(seen) > 0, position >= 0 && position < len(seen)-1:
+		return fmt.Errorf("the directory's disk is not mounted or was replaced: mount it, or run "+
+			"'truncate -s 0 %s' in the directory to start over on a new disk", markerName)
+	case len(id) == 0, position >= 0:
+		return nil
+	}
+	if err := atomicfile.Write(m.record, fmt.Appendln(text, digest(id))); err != nil {
+		return fmt.Errorf("failed to write to the server's data directory: %v", withoutPath(err))
+	}
+	return nil
+}
+
+// create gives the directory an ID, unless it has one. The directory must have passed check.
+func (m *diskMarker) create(root *os.Root) error {
+	if m == nil {
+		return nil
+	}
+	id, err := readMarker(root)
+	if len(id) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := atomicfile.CopyIn(root, markerName, strings.NewReader(rand.Text()+"\n")); err != nil {
+		return err
+	}
+	return m.check(root)
+}
+
+func readMarker(root *os.Root) ([]byte, error) {
+	f, err := root.Open(markerName)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return readAtMost(f, maxMarker)
+}
+
+// MarkDisks marks the backup directories until ctx is done. Every server must run it: a follower has to know its disk
+// before it becomes the leader without it.
+func (s *Service) MarkDisks(ctx context.Context) error {
+	for ctx.Err() == nil {
+		changed := s.changed.Wait()
+		for _, t := range s.Targets() {
+			// A call that is still running either marks the disk too, or is blocked like this one would be.
+			if d, ok := t.Store.(*directory); ok && len(d.busy) == 0 {
+				limited, cancel := withTimeout(ctx, listTimeout)
+				_ = d.change(limited, func(*os.Root) error { return nil }) // The next backup reports the error.
+				cancel()
+			}
+		}
+		signal.Wait(ctx, changed, time.Now().Add(retryDelay))
+	}
+	return nil
+}
