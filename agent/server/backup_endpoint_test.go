@@ -351,3 +351,23 @@ func TestBackupStoresAreHiddenFromNamespaceReaders(t *testing.T) {
 		}
 	})
 }
+
+func TestFollowersKnowTheirBackupDisk(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c, dir := newCluster(t), t.TempDir()
+		var servers []*member
+		for n := 1; n <= 3; n++ {
+			servers = append(servers, c.start(n, fmt.Sprint("s", n), t.TempDir(), func(cfg *Config) {
+				cfg.BootstrapExpect, cfg.Joining = 3, n > 1
+				cfg.Backups = []backup.Target{directoryTarget(dir, time.Hour, 1)}
+			}))
+		}
+		first := leaderOf(servers...)
+		time.Sleep(time.Second)
+		wantCode(t, errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)), "")
+		first.kill()
+		second := leaderOf(slices.DeleteFunc(servers, func(m *member) bool { return m == first })...)
+		time.Sleep(time.Minute)
+		second.wantBackupProblem(api.SeverityError, "disk is not mounted")
+	})
+}

@@ -185,8 +185,9 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.snapshotService = snapshots.New(s.core, s.peerService, s.keyService, s.auditService, c.DataDir, c.Logger)
 	s.notifyService = notify.NewService(s.core, s.auditService, s.eventService, c.Dial, c.Version)
 	s.notifyService.SetNotify(c.Notify)
-	s.backupService = backup.New(s.core, s.keyService, s.auditService, s.snapshotService, c.Backups,
+	s.backupService = backup.New(s.core, s.keyService, s.auditService, s.snapshotService, s.imageService, c.Backups,
 		c.DataDir, c.Logger)
+	s.imageService.FallBackTo(s.backupService.FindLayer)
 	s.nodeService = nodes.New(s.core, s.roster, s.dispatchService, s.volumeService, s.memberService, c.GracePeriods)
 	s.autoscaleService = autoscale.New(s.core, s.dispatchService, c.Logger)
 	s.deploymentService = deployments.New(s.core)

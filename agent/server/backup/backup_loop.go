@@ -2,12 +2,14 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/server/images"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/seal"
@@ -26,19 +28,25 @@ type Source func(context.Context) (*fsm.Snapshot, *seal.Key, error)
 type Loop struct {
 	target    Target
 	source    Source
+	images    *images.Service
 	onFailure func(api.BackupError)
 	logger    hclog.Logger
-	busy      chan struct{} // semaphore held while a backup is running
+	busy      chan struct{}        // semaphore held while a backup is running
+	checked   map[string]time.Time // when each layer was last read back, by ID; guarded by busy
 
 	mu     sync.Mutex
 	status api.BackupTarget // guarded by mu
 	due    time.Time        // guarded by mu
+	// onlyLayers is set if the last attempt backed up the state, but not all layers. It is guarded by mu.
+	onlyLayers bool
 }
 
 // NewLoop returns a loop for a new leader. If several backups fail in a row, onFailure is only called for the first.
-func NewLoop(t Target, source Source, onFailure func(api.BackupError), logger hclog.Logger) *Loop {
-	return &Loop{target: t, source: source, onFailure: onFailure, logger: logger.With("to", t.To),
-		busy: make(chan struct{}, 1), status: api.BackupTarget{To: t.To, Every: t.Every, Unknown: true}}
+func NewLoop(t Target, source Source, images *images.Service, onFailure func(api.BackupError),
+	logger hclog.Logger) *Loop {
+	return &Loop{target: t, source: source, images: images, onFailure: onFailure, logger: logger.With("to", t.To),
+		busy: make(chan struct{}, 1), checked: map[string]time.Time{},
+		status: api.BackupTarget{To: t.To, Every: t.Every, Unknown: true}}
 }
 
 // Run writes a backup whenever one is due, until ctx is done. It always returns nil, because a failing store must not
@@ -46,7 +54,7 @@ func NewLoop(t Target, source Source, onFailure func(api.BackupError), logger hc
 func (l *Loop) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if !time.Now().Before(l.nextAttempt()) {
-			_, _ = l.attempt(ctx, l.Status().LastVerified.IsZero()) // Errors are logged and recorded in the status.
+			_, _ = l.attempt(ctx, l.nextReason()) // Errors are logged and recorded in the status.
 		}
 		// Wake up periodically, because a failed call to BackUp can move the next attempt earlier.
 		signal.Pause(ctx, min(time.Until(l.nextAttempt()), retryDelay))
@@ -54,9 +62,9 @@ func (l *Loop) Run(ctx context.Context) error {
 	return nil
 }
 
-// BackUp writes a backup immediately and resets the interval. If the backup succeeds but old backups can't be deleted,
-// it returns both the backup and an error.
-func (l *Loop) BackUp(ctx context.Context) (*api.Backup, error) { return l.attempt(ctx, false) }
+// BackUp writes a backup immediately and resets the interval. If the state is backed up, but a layer isn't or old
+// backups can't be deleted, it returns both the backup and an error.
+func (l *Loop) BackUp(ctx context.Context) (*api.Backup, error) { return l.attempt(ctx, requested) }
 
 // Status returns the target's current backup status.
 func (l *Loop) Status() api.BackupTarget {
@@ -71,18 +79,36 @@ func (l *Loop) nextAttempt() time.Time {
 	return l.due
 }
 
-// attempt writes a backup and records the outcome. If resume is set, it first looks up the previous leader's last
-// backup, and returns early if no new backup is due yet.
-func (l *Loop) attempt(ctx context.Context, resume bool) (*api.Backup, error) {
+// reason is why a Loop makes an attempt.
+type reason int
+
+const (
+	scheduled reason = iota
+	requested        // by a user, who expects everything to be read back
+	resumed          // by a new leader or after a layer has failed; the state is only backed up if that is due
+)
+
+func (l *Loop) nextReason() reason {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.status.LastVerified.IsZero() || l.onlyLayers {
+		return resumed
+	}
+	return scheduled
+}
+
+// attempt writes a backup and records the outcome.
+func (l *Loop) attempt(ctx context.Context, why reason) (*api.Backup, error) {
 	select {
 	case l.busy <- struct{}{}:
 		defer func() { <-l.busy }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	limited, cancel := withTimeout(ctx, transferTimeout)
-	defer cancel()
-	b, err := l.backUp(limited, resume)
+	if why == requested {
+		clear(l.checked)
+	}
+	b, err := l.backUp(ctx, why == resumed)
 	if ctx.Err() == nil { // Don't count a canceled attempt as a store failure.
 		if err != nil && l.Status().Error == "" {
 			l.onFailure(api.BackupError{To: l.target.To, Message: err.Error()})
@@ -92,35 +118,47 @@ func (l *Loop) attempt(ctx context.Context, resume bool) (*api.Backup, error) {
 	return b, err
 }
 
+// backUp stores the state before the layers, so that no layer can delay it or make it fail.
 func (l *Loop) backUp(ctx context.Context, resume bool) (*api.Backup, error) {
+	limited, cancel := withTimeout(ctx, transferTimeout) // Layers have a timeout for each part.
+	defer cancel()
 	store := l.target.Store
-	existing, err := listEntries(ctx, store)
+	existing, err := listEntries(limited, store)
 	if err != nil {
 		return nil, err
 	}
 	started := time.Now()
-	state, key, err := l.source(ctx)
+	state, key, err := l.source(limited)
 	if err != nil {
 		return nil, err
 	}
 	s := seriesOf(state)
-	existing = authenticate(ctx, store, existing, s.cluster, key)
+	existing = authenticate(limited, store, existing, s.cluster, key)
+	folder := newLayerFolder(store, s.cluster, key)
+	layers := layersToBackUp(state)
 	if resume {
-		if last := lastVerified(ctx, store, existing, s); !last.IsZero() {
+		if last := lastVerified(limited, store, existing, s); !last.IsZero() {
 			l.recordVerified(last, last)
 			if started.Sub(last) < l.target.Every {
-				return nil, nil
+				return nil, l.backUpLayers(ctx, folder, layers)
 			}
 		}
 	}
-	b, err := write(ctx, store, nextName(existing, s, started), state, key)
+	ids := layerIDs(key, layers)
+	b, err := write(limited, store, nextName(existing, s, started), state, ids, key)
 	if err != nil {
 		return nil, err
 	}
 	b.To = l.target.To
 	l.recordVerified(started, b.Verified)
 	l.logger.Info("verified a backup", "name", b.Name, "bytes", b.Size, "jobs", b.Jobs)
-	return &b, deleteFiles(ctx, store, expired(existing, s, l.target.Keep))
+	if err := l.backUpLayers(ctx, folder, layers); err != nil {
+		return &b, err
+	}
+	if err := deleteFiles(ctx, store, expired(existing, s, l.target.Keep)); err != nil {
+		return &b, err
+	}
+	return &b, deleteUnusedLayers(ctx, folder, s.cluster, ids)
 }
 
 // lastVerified returns when the newest backup of the series was verified. It returns the zero time if this can't be
@@ -161,7 +199,11 @@ func (l *Loop) recordOutcome(err error, written bool) {
 	if err != nil {
 		l.status.Error = err.Error()
 	}
-	if err != nil && !written { // If only a deletion failed, retries would just add more files.
+	_, l.onlyLayers = errors.AsType[layersError](err)
+	switch {
+	case l.onlyLayers:
+		l.due = time.Now().Add(min(layerRetryDelay, time.Until(l.due)))
+	case err != nil && !written: // If only a deletion failed, retries would just add more files.
 		l.due = time.Now().Add(retryDelay)
 	}
 }

@@ -61,18 +61,30 @@ func (s *Service) RestoreBackup(ctx context.Context, name string, o api.RestoreO
 		return err
 	}
 	own, err := s.keyring.ClusterKey()
-	if err != nil {
+	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
 		return err
 	}
 	keys := []*seal.Key{own}
 	if key, err := seal.ParseRecoveryKey(o.RecoveryKey); err == nil { // malformed keys are reported by restore
 		keys = append(keys, key)
 	}
-	snapshot, signed, err := Fetch(ctx, *s.targets.Load(), name, keys)
+	snapshot, key, err := Fetch(ctx, *s.targets.Load(), name, keys)
 	if err != nil {
 		return err
 	}
-	return s.snapshots.Restore(ctx, snapshots.Origin{Backup: name, Unsigned: !signed}, bytes.NewReader(snapshot), o, w)
+	// The layers come first, so that the restored jobs can start right away.
+	var missing error
+	if key != nil {
+		missing = s.restoreLayers(ctx, snapshot, key)
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	from := snapshots.Origin{Backup: name, Unsigned: key == nil}
+	if err := s.snapshots.Restore(ctx, from, bytes.NewReader(snapshot), o, w); err != nil || missing == nil {
+		return err
+	}
+	return api.Errorf(api.CodeInvalid, "the state is restored, but not %v", missing)
 }
 
 // leaderBackups returns the leader's backup loops. It fails if this server isn't the leader or has no backup block.

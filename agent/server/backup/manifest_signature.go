@@ -14,7 +14,9 @@ import (
 // cluster key, which is also the recovery key and is never rotated.
 type manifest struct {
 	api.Backup
-	Signature []byte // an empty message, sealed using the other fields as the label
+	Signature []byte // an empty message, sealed using the fields above as the label
+	// Layers are the IDs of the image layers to keep for this backup. A restore relies on the snapshot instead.
+	Layers []string `json:",omitempty"`
 }
 
 func sign(b api.Backup, key *seal.Key) manifest {

@@ -12,13 +12,13 @@ import (
 )
 
 // Fetch returns the snapshot of the named backup from the first store that has an intact copy signed with one of the
-// keys. If there is none, it returns the first intact copy with signed set to false. Anyone with access to the store
+// keys, and that key. If there is none, it returns the first intact copy and no key. Anyone with access to the store
 // may have written such a copy. The error is an *api.Error.
-func Fetch(ctx context.Context, targets []Target, name string, keys []*seal.Key) (_ []byte, signed bool, _ error) {
+func Fetch(ctx context.Context, targets []Target, name string, keys []*seal.Key) ([]byte, *seal.Key, error) {
 	name = strings.TrimSuffix(name, snapshotSuffix)
 	notFound := api.Errorf(api.CodeNotFound, "backup %.80q not found: see 'cube operator backup list'", name)
 	if len(parseFileList([]string{name + snapshotSuffix})) == 0 {
-		return nil, false, notFound // This check also prevents path traversal.
+		return nil, nil, notFound // This check also prevents path traversal.
 	}
 	var failures []string
 	var unsigned []byte
@@ -29,18 +29,18 @@ func Fetch(ctx context.Context, targets []Target, name string, keys []*seal.Key)
 		case err != nil:
 			failures = append(failures, t.To+": "+err.Error())
 		case slices.ContainsFunc(keys, m.signedWith):
-			return content, true, nil
+			return content, keys[slices.IndexFunc(keys, m.signedWith)], nil
 		case unsigned == nil:
 			unsigned = content
 		}
 	}
 	if unsigned != nil {
-		return unsigned, false, nil
+		return unsigned, nil, nil
 	}
 	if len(failures) == 0 {
-		return nil, false, notFound
+		return nil, nil, notFound
 	}
-	return nil, false, api.Errorf(api.CodeInvalid, "%s. Nothing was changed. To find another backup, run "+
+	return nil, nil, api.Errorf(api.CodeInvalid, "%s. Nothing was changed. To find another backup, run "+
 		"'cube operator backup list'", strings.Join(failures, "; "))
 }
 

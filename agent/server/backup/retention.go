@@ -23,6 +23,8 @@ func expired(before []entry, s series, keep int) (files []string) {
 }
 
 func deleteFiles(ctx context.Context, store Store, files []string) error {
+	ctx, cancel := withTimeout(ctx, transferTimeout)
+	defer cancel()
 	for _, file := range files {
 		if err := store.Delete(ctx, file); err != nil {
 			return fmt.Errorf("created a new backup, but failed to delete %s: %w", file, err)

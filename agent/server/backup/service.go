@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/server/audit"
+	"cube/agent/server/images"
 	"cube/agent/server/keyring"
 	"cube/agent/server/loop"
 	"cube/agent/server/replica"
@@ -42,18 +43,21 @@ type Service struct {
 	keyring   *keyring.Service
 	audit     *audit.Service
 	snapshots *snapshots.Service
+	images    *images.Service
 	dataDir   string
 	logger    hclog.Logger
 
 	targets atomic.Pointer[[]Target]
 	changed signal.Broadcast
 	backups replica.LeaderLocal[*atomic.Pointer[backupSet]]
+
+	lostLayers lostLayers
 }
 
-// New returns the service.
+// New returns the service. The caller must run MarkDisks.
 func New(r Replica, keyring *keyring.Service, audit *audit.Service, snapshots *snapshots.Service,
-	targets []Target, dataDir string, logger hclog.Logger) *Service {
-	s := &Service{replica: r, keyring: keyring, audit: audit, snapshots: snapshots, dataDir: dataDir,
+	images *images.Service, targets []Target, dataDir string, logger hclog.Logger) *Service {
+	s := &Service{replica: r, keyring: keyring, audit: audit, snapshots: snapshots, images: images, dataDir: dataDir,
 		logger: logger}
 	s.SetBackups(targets)
 	return s
@@ -176,7 +180,7 @@ func (s *Service) backupLoops(l *replica.Leadership, targets []Target) (loops []
 		return snapshot, key, err
 	}
 	for _, target := range targets {
-		loops = append(loops, NewLoop(target, source, s.notifyBackupFailure, s.logger.Named("backup")))
+		loops = append(loops, NewLoop(target, source, s.images, s.notifyBackupFailure, s.logger.Named("backup")))
 	}
 	return loops
 }

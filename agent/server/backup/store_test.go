@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,7 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
+	"testing/iotest"
 )
 
 func check(t *testing.T, err error) {
@@ -49,6 +50,8 @@ func testStore(t *testing.T, store Store, dir string) {
 		t.Errorf("a deleted file: %v", err)
 	}
 
+	testFolders(t, store)
+
 	var want []string
 	for i := range 1010 { // more than one page of an S3 list
 		want = append(want, fmt.Sprintf("cube-%04d", i))
@@ -59,6 +62,36 @@ func testStore(t *testing.T, store Store, dir string) {
 	got, err := store.List(ctx)
 	if slices.Sort(got); err != nil || !slices.Equal(got, want) {
 		t.Errorf("listed %d of %d files: %v", len(got), len(want), err)
+	}
+}
+
+func testFolders(t *testing.T, store Store) {
+	ctx := t.Context()
+	if files, err := store.Files(ctx, "v/a"); err != nil || len(files) > 0 {
+		t.Errorf("a missing folder has %v, %v", files, err)
+	}
+	check(t, store.PutFrom(ctx, "v/a/b/c", strings.NewReader("hello")))
+	check(t, store.Put(ctx, "v/ab", []byte("x")))
+	broken := io.MultiReader(strings.NewReader("half"), iotest.ErrReader(errors.New("broken")))
+	wantError(t, store.PutFrom(ctx, "v/a/b/c", broken), "broken")
+	if files, err := store.Files(ctx, "v/a"); err != nil || !slices.Equal(files, []File{{"v/a/b/c", 5}}) {
+		t.Errorf("listed %v, %v", files, err)
+	}
+	for want, at := range map[string][2]int64{"hello": {0, 0}, "h": {0, 1}, "el": {1, 2}, "lo": {3, 0}, "o": {4, 9}} {
+		r, size, err := store.Open(ctx, "v/a/b/c", at[0], at[1])
+		check(t, err)
+		if got, err := io.ReadAll(r); err != nil || string(got) != want || size != 5 {
+			t.Errorf("at %v: got %q of %d bytes, %v", at, got, size, err)
+		}
+		r.Close()
+	}
+	_, _, err := store.Open(ctx, "v/a/b/c", 5, 1)
+	wantError(t, err, "incomplete")
+	if _, err := store.Size(ctx, "v/x/y"); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("a missing file: %v", err)
+	}
+	if store.Put(ctx, "v/../../outside", []byte("x")) == nil {
+		t.Error("wrote a file outside of the store")
 	}
 }
 

@@ -19,11 +19,12 @@ const (
 	// sizeSlack is the number of bytes to read beyond a file's expected size, so that an oversized file gets a more
 	// specific error.
 	sizeSlack   = 16 << 20
-	maxManifest = 16 << 10
+	maxManifest = 4 << 20 // enough for maxLayers
 )
 
 // write stores a snapshot, reads it back, restores it into an empty state machine, and then stores its manifest.
-func write(ctx context.Context, store Store, name string, s *fsm.Snapshot, key *seal.Key) (api.Backup, error) {
+func write(ctx context.Context, store Store, name string, s *fsm.Snapshot, layers []string,
+	key *seal.Key) (api.Backup, error) {
 	var content bytes.Buffer
 	if err := s.Persist(&content); err != nil {
 		return api.Backup{}, err
@@ -38,7 +39,9 @@ func write(ctx context.Context, store Store, name string, s *fsm.Snapshot, key *
 	err := verify(ctx, store, b, summarize(s))
 	if err == nil {
 		b.Verified = time.Now().UTC()
-		err = writeManifest(ctx, store, sign(b, key))
+		m := sign(b, key)
+		m.Layers = layers
+		err = writeManifest(ctx, store, m)
 	}
 	if err != nil {
 		// Clean up so that retries don't accumulate files. If this fails, the next successful backup deletes them.

@@ -92,9 +92,13 @@ func (s *Service) OpenLocalBlob(_ context.Context, namespace, digest string) (io
 	return s.blobs.OpenBlob(imagestore.Key{Namespace: namespace, Digest: digest})
 }
 
-// ensureBlob copies a blob from another server, unless it is already stored locally. The error has CodeNotFound only if
-// every server has confirmed that it lacks the blob.
+// ensureBlob copies a blob from another server or a backup, unless it is already stored locally. The error has
+// CodeNotFound only if every server and store has confirmed that it lacks the blob.
 func (s *Service) ensureBlob(ctx context.Context, namespace string, b api.Blob) error {
+	return s.fetchBlob(ctx, namespace, b, s.fallback)
+}
+
+func (s *Service) fetchBlob(ctx context.Context, namespace string, b api.Blob, fallback LayerSource) error {
 	has := func() bool { return s.blobs.Has(rpc.BlobSet{Namespace: namespace, Blobs: []api.Blob{b}}) }
 	key := namespace + "/" + b.Digest
 	for {
@@ -130,9 +134,12 @@ func (s *Service) ensureBlob(ctx context.Context, namespace string, b api.Blob) 
 				api.ShortDigest(b.Digest), s.replica.ServerName(string(p.ID)), err)
 		}
 	}
+	err := fallback(ctx, Layer{namespace, b}, func(r io.Reader) error { return s.saveBlob(namespace, b, r) })
+	if api.CodeOf(err) != api.CodeNotFound {
+		return err
+	}
 	return cmp.Or(failure, error(api.Errorf(api.CodeNotFound,
-		"no server has layer %s, probably because the cluster was restored from a snapshot: push the image again",
-		api.ShortDigest(b.Digest))))
+		"no server or backup has layer %s: push the image again", api.ShortDigest(b.Digest))))
 }
 
 // blobSources returns the other servers. The leader comes first because it has every new blob and is reachable.
@@ -157,6 +164,10 @@ func (s *Service) copyBlob(ctx context.Context, from raft.ServerID, namespace st
 	}
 	stream = imagestore.EndOnStall(stream, cancel)
 	defer stream.Close()
+	return s.saveBlob(namespace, b, stream)
+}
+
+func (s *Service) saveBlob(namespace string, b api.Blob, stream io.Reader) error {
 	offset, err := s.blobs.Append(namespace, api.BlobUpload{Blob: b}, stream, b.Size)
 	if err == nil && offset < b.Size {
 		return errors.New("the layer transfer is incomplete")

@@ -52,9 +52,10 @@ type Service struct {
 	copies    share.Pool           // the blobs that are being copied from other servers
 	copied    signal.Broadcast
 	index     *imageIndex
+	fallback  LayerSource
 }
 
-// New returns the service. The caller must run Maintain.
+// New returns the service. The caller must call FallBackTo and run Maintain.
 func New(r Replica, peers *peers.Service, roster *members.Roster, blobs *imagestore.Store,
 	logger hclog.Logger) *Service {
 	return &Service{replica: r, peers: peers, roster: roster, blobs: blobs, logger: logger,

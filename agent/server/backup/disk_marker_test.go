@@ -1,0 +1,46 @@
+package backup
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestMissingDisk(t *testing.T) {
+	ctx := t.Context()
+	dir := filepath.Join(t.TempDir(), "backups")
+	mount := func(disk string) { check(t, errors.Join(os.RemoveAll(dir), os.Symlink(disk, dir))) }
+	servers := []string{t.TempDir(), t.TempDir()}
+	restart := func(server string) Store { return withDataDir(NewDirectory(dir), server) }
+	works := func() {
+		t.Helper()
+		for _, server := range servers {
+			check(t, restart(server).Put(ctx, "v/a", nil))
+		}
+	}
+	fails := func() {
+		t.Helper()
+		for _, server := range servers {
+			s := restart(server)
+			_, listing := s.Files(ctx, "v")
+			_, reading := s.Size(ctx, "v/a")
+			for _, err := range []error{listing, reading, s.Put(ctx, "v/a", nil), s.Delete(ctx, "v/a")} {
+				wantError(t, err, "not mounted")
+			}
+		}
+	}
+	first, second := t.TempDir(), t.TempDir()
+	mount(first)
+	works()
+	mount(second)
+	fails()
+	mount(first)
+	works()
+
+	mount(second)
+	check(t, os.WriteFile(filepath.Join(dir, markerName), nil, 0o600))
+	works()
+	mount(first) // This is what unmounting reveals if the backups began without a disk.
+	fails()
+}
