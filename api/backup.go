@@ -40,7 +40,10 @@ type BackupList struct {
 }
 
 // BackupError describes why a store, or a file in it, could not be used.
-type BackupError struct{ To, Message string }
+type BackupError struct {
+	To, Message string
+	Volume      string `json:",omitempty"` // set in notifications about the backups of a volume
+}
 
 // BackupTarget is the status of a backup block.
 type BackupTarget struct {

@@ -61,6 +61,9 @@ type Node struct {
 	// MovingVolumes lists the volumes that tasks cannot use on this node because they are being moved. See
 	// VolumeMove.Locks.
 	MovingVolumes []string `json:",omitempty"`
+	// ReplacedVolumes lists the volumes whose place a restored backup has taken on another node. Their data may be
+	// newer than the backup, so it is kept, but tasks cannot use it until the volume is released.
+	ReplacedVolumes []string `json:",omitempty"`
 	// Disconnection describes the most recent disconnect in which the node's instances were not immediately marked
 	// lost.
 	Disconnection *Disconnection `json:",omitempty"`

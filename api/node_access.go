@@ -84,6 +84,8 @@ func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 	switch v := n.Volume(r.Source); {
 	case slices.Contains(n.MovingVolumes, r.Source):
 		return NewReason(ReasonVolumeMoving, r.Source)
+	case slices.Contains(n.ReplacedVolumes, r.Source):
+		return NewReason(ReasonVolumeReplaced, r.Source)
 	case v == nil && r.Creates():
 	case v == nil:
 		return NewReason(ReasonVolumeMissing, r.Source)

@@ -33,6 +33,8 @@ const (
 	ReasonVolumeInUse     ReasonCode = "volume-in-use"     // args: volume, writers, readers
 	ReasonVolumeHeld      ReasonCode = "volume-held"       // args: writers, readers
 	ReasonVolumeAccess    ReasonCode = "volume-access"     // args: requested access
+	ReasonVolumeReplaced  ReasonCode = "volume-replaced"   // args: volume
+	ReasonVolumeRestoring ReasonCode = "volume-restoring"  // args: volume
 	ReasonVolumeMoving    ReasonCode = "volume-moving"     // args: volume
 	ReasonVolumeElsewhere ReasonCode = "volume-elsewhere"  // args: volume, node
 	ReasonVolumeNotShared ReasonCode = "volume-not-shared" // args: volume

@@ -8,6 +8,7 @@ import (
 
 // VolumeBackups is the API for the backups of volumes. Backups are found in the stores, so the methods that read them
 // work even if the volume, its node or its job is gone. All methods return CodeInvalid if the leader has no store.
+// A name may start with a namespace, as in shop:db-data, and may omit the volume's owner if that is unambiguous.
 type VolumeBackups interface {
 	// BackUpVolume backs up the selected copies of a volume to every store, and blocks until that has ended. It returns
 	// an error unless all of them succeeded. Calls to progress don't overlap.
@@ -59,6 +60,10 @@ type VolumeBackup struct {
 	Size     int64         // bytes before deduplication and compression
 	Added    int64         // bytes that the backup added to the store
 	Paused   time.Duration `json:",omitempty"`
+	// Earlier means that the instance's newest backup has other data: its volume was released or recreated in between.
+	Earlier bool `json:",omitempty"`
+	// Damaged means that the backup's repository has failed a check. The backup itself may still be readable.
+	Damaged bool `json:",omitempty"`
 }
 
 // VolumeBackupList holds the backups from all stores, along with an error for each store that failed.
@@ -107,6 +112,18 @@ type VolumeRestoreRequest struct {
 	To string `json:",omitempty"`
 	// Replace allows the restore to take the place of data that still exists.
 	Replace bool `json:",omitempty"`
+}
+
+// VolumeRestore is the source of a VolumeMove that restores a backup.
+type VolumeRestore struct {
+	ID      string
+	Time    time.Time
+	Lineage string // names the data in the backup
+	// The slot that was backed up. It gets the volume, unless other slots are bound to the one that is replaced.
+	Job, Task string
+	Slot      uint32
+	Bind      bool `json:",omitempty"` // false for a job that runs on every node
+	Replace   bool `json:",omitempty"`
 }
 
 // VolumeRepository is a restic repository.

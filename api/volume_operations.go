@@ -86,6 +86,8 @@ type VolumeView struct {
 	Bindings []VolumeBinding `json:",omitempty"` // slots whose data is in the volume
 	// Move is set while the volume is unavailable to tasks because it is being moved.
 	Move *VolumeMove `json:",omitempty"`
+	// Replaced is set if a restore has taken the volume's place. See Node.ReplacedVolumes.
+	Replaced bool `json:",omitempty"`
 	// Backups has one entry for each store, if the volume is or was backed up.
 	Backups []VolumeBackupStatus `json:",omitempty"`
 	// Kept indicates that existing files were preserved. For CreateVolume, the new volume contains files left by an
@@ -185,6 +187,10 @@ type VolumeMove struct {
 	Failure          Reason `json:",omitempty"` // why the move failed; rendered as text by the HTTP API
 	By               string `json:",omitempty"`
 	StartedAt        time.Time
+	// Backup is set if the data comes from a backup. From is then the node whose volume is replaced. It may be empty,
+	// or the same as To. A restore never deletes the volume on another node. It goes through MoveCopying before
+	// MoveStopping, so a bad backup stops no instance. During MoveSwitched, the node puts the files in place.
+	Backup *VolumeRestore `json:",omitempty"`
 }
 
 // Undecided reports whether the move can still fail or be canceled.
@@ -196,6 +202,9 @@ func (m *VolumeMove) Ended() bool { return m.Stage == MoveComplete || m.Stage ==
 // Locks reports whether the move prevents tasks from using the volume on the given node. A move always locks at least
 // one of its two nodes until it ends, so the original and the copy are never in use at the same time.
 func (m *VolumeMove) Locks(node string) bool {
+	if m.Backup != nil && m.Stage == MoveSwitched {
+		return node == m.To // The other copy is among its node's ReplacedVolumes.
+	}
 	return node == m.From && (m.Undecided() || m.Stage == MoveSwitched) ||
 		node == m.To && (m.Undecided() || m.Stage == MoveReverting)
 }

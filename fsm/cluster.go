@@ -28,6 +28,7 @@ func (b *InitCluster) apply(s *state, _ string) Result {
 type RaiseEpoch struct {
 	Above    uint32              `json:",omitempty"`
 	Bindings []api.VolumeBinding `json:",omitempty"` // volume bindings from before the restore
+	BackedUp []BackedUpVolume    `json:",omitempty"` // like Bindings
 	Trust    *TrustState         `json:",omitempty"` // root CA and members to use after the restore
 	// Grants, Tokens and Audit, if set, replace those in the snapshot.
 	Grants *[]api.Grant   `json:",omitempty"`
@@ -51,6 +52,7 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 	}
 	s.abandonMoves()
 	s.keepBindings(b.Bindings)
+	s.doubtBackups(b.BackedUp)
 	for _, j := range s.jobs.all() {
 		current := j.current()
 		if current == nil || current.Stopped && s.counters(j.handle).live == 0 {

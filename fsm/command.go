@@ -88,6 +88,10 @@ var commandTypes = [...]commandType{
 	56: command[EnginesLost]("engines-lost"),
 	57: command[RenameNode]("rename-node"),
 	58: command[SetNetwork]("set-network"),
+	64: command[ScheduleVolumeBackups]("schedule-volume-backups"),
+	65: command[RecordVolumeBackup]("record-volume-backup"),
+	66: command[RecordOverdueBackup]("record-overdue-backup"),
+	67: command[RestoreVolume]("restore-volume"),
 }
 
 // commandType describes an implementation of Body.

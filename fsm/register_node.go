@@ -57,6 +57,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	node.EligibilityReason = ""
 	node.Drain, node.Disconnection = nil, nil
 	node.MovingVolumes = s.volumes.locked(node.ID)
+	node.ReplacedVolumes = s.replacedVolumes(&node)
 	status, event := api.NodeInitializing, api.Event{Type: api.EventRegistered, Node: node.ID}
 	row, known := s.nodes.get(node.ID)
 	if known {

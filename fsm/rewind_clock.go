@@ -62,6 +62,7 @@ func (b *RewindClock) apply(s *state, _ string) Result {
 	s.rewindAddresses(r)
 	s.rewindAccess(r)
 	s.rewindACME(r)
+	s.rewindVolumeBackups(r)
 	s.rewindNotifications(r)
 	return s.done()
 }

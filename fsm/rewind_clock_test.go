@@ -37,7 +37,7 @@ func TestRewindClockKeepsDeadlinesAndOrder(t *testing.T) {
 var keptTimes = []string{
 	// Records of the past, from which nothing is counted.
 	"api.Drain.EndedAt", "api.Evaluation.At", "api.Evaluation.ModifiedAt", "api.MemberKey.AcceptedAt",
-	"api.VolumeMove.StartedAt", "fsm.CustomCertificate.SetAt", "fsm.SecretVersion.SetAt",
+	"api.VolumeMove.StartedAt", "api.VolumeRestore.Time", "fsm.CustomCertificate.SetAt", "fsm.SecretVersion.SetAt",
 	// Queued notifications.
 	"api.Notification.At", "api.Event.At", "api.TimelineEntry.Since",
 	// These are only corrected in a job's current version and its latest deployment.
@@ -46,7 +46,7 @@ var keptTimes = []string{
 	// The scheduler computes these again.
 	"api.Evaluation.WakeAt", "api.Retry.At",
 	// These come from the clock of a node or a certificate authority.
-	"api.VolumeOrigin.At", "api.VolumeBinding.Created",
+	"api.VolumeOrigin.At", "api.VolumeBinding.Created", "fsm.VolumeCopy.Created",
 	"api.CertificateInfo.NotBefore", "api.CertificateInfo.NotAfter", "fsm.Renewal.At",
 }
 

@@ -241,6 +241,11 @@ var schema = []tableSchema{
 		persist: (*tables).persistAddresses,
 		restore: (*loader).restoreAddress,
 	},
+	{
+		section: 28,
+		persist: func(t *tables, k *snapshotWriter) { t.volumes.persistBackups(k) },
+		restore: (*loader).restoreBackedUpVolume,
+	},
 }
 
 func newTables() (t tables) {

@@ -170,6 +170,7 @@ func otherTablesStory(t failer) *cluster {
 	c.volumeNodes("n1", "n2")
 	c.register(withVolume("db", 1, "data", api.AccessSingleWriter))
 	c.run("db", 1, "n1")
+	c.ok(&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
 	c.ok(&MoveVolume{Volume: "data", From: "n1", To: "n2"})
 
 	c.register(testJob("web", api.JobService, 1))

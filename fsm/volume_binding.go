@@ -15,6 +15,8 @@ type volumeTables struct {
 	bySlot rowtree.Tree[api.VolumeBinding]
 	byNode rowtree.Tree[api.VolumeBinding]
 	moves  []*api.VolumeMove // moves is ordered oldest first and is copy-on-write.
+
+	backups rowtree.Tree[BackedUpVolume]
 }
 
 func newVolumeTables() volumeTables {
@@ -27,6 +29,7 @@ func newVolumeTables() volumeTables {
 		byNode: rowtree.New(func(a, b *api.VolumeBinding) bool {
 			return cmp.Or(cmp.Compare(a.NodeID, b.NodeID), slots(a, b)) < 0
 		}),
+		backups: newBackedUpVolumes(),
 	}
 }
 
@@ -43,7 +46,7 @@ func (t *volumeTables) remove(b api.VolumeBinding) {
 }
 
 func (t *volumeTables) copy() volumeTables {
-	return volumeTables{bySlot: t.bySlot.Copy(), byNode: t.byNode.Copy(), moves: t.moves}
+	return volumeTables{bySlot: t.bySlot.Copy(), byNode: t.byNode.Copy(), moves: t.moves, backups: t.backups.Copy()}
 }
 
 // of returns the binding for the given slot and volume.
@@ -229,6 +232,7 @@ func (c *ReleaseVolume) apply(s *state, _ string) Result {
 				"volume %s on node %s is in use by %s: stop the job first", c.Volume, n.node.Name, hold))
 		}
 	}
+	s.releaseBackups(c.Node, c.Volume)
 	var jobs []string
 	for _, b := range s.volumes.on(c.Node, c.Volume) {
 		s.volumes.remove(b)

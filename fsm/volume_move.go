@@ -20,10 +20,20 @@ func (c *MoveVolume) apply(s *state, _ string) Result {
 	to, _ := s.nodes.get(c.To)
 	s.putMove(&api.VolumeMove{ID: s.text.Format(s.newID()), Volume: *from.node.Volume(c.Volume), From: c.From, To: c.To,
 		FromName: from.node.Name, ToName: to.node.Name, Stage: api.MoveStopping, By: s.by, StartedAt: s.time()})
+	s.stopUsers(c.From, c.Volume, api.NewReason(api.ReasonVolumeMovesTo, c.Volume, to.node.Name))
+	return s.done()
+}
+
+// stopUsers stops the instances that use a node's volume.
+func (s *state) stopUsers(node, volume string, why api.Reason) {
+	n, ok := s.nodes.get(node)
+	if !ok {
+		return
+	}
 	var jobs []string
-	for _, a := range s.liveAllocations(from.handle) {
-		uses := slices.ContainsFunc(s.volumesOf(&a), func(r api.VolumeRequest) bool { return r.Source == c.Volume })
-		stop := api.Stop{Allocation: a.id, Reason: api.NewReason(api.ReasonVolumeMovesTo, c.Volume, to.node.Name)}
+	for _, a := range s.liveAllocations(n.handle) {
+		uses := slices.ContainsFunc(s.volumesOf(&a), func(r api.VolumeRequest) bool { return r.Source == volume })
+		stop := api.Stop{Allocation: a.id, Reason: why}
 		if uses && s.stop(s.jobs.get(s.names[a.job]), stop) {
 			s.emitStopping(&api.Evaluation{Cause: api.CauseVolumeMove}, stop)
 			jobs = append(jobs, s.names[a.job])
@@ -33,7 +43,6 @@ func (c *MoveVolume) apply(s *state, _ string) Result {
 	for _, name := range slices.Compact(jobs) {
 		s.evaluate(s.jobs.get(name), api.CauseVolumeMove, "", nil)
 	}
-	return s.done()
 }
 
 // AdvanceVolumeMove records a volume move's progress. The command is rejected if the move cannot advance to the
@@ -58,8 +67,17 @@ func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 	switch c.Stage {
 	case api.MoveReverting:
 		m.Failure = api.LimitReason(c.Failure, api.MaxStatusMessage)
+	case api.MoveStopping:
+		for _, node := range []string{m.From, m.To} {
+			s.stopUsers(node, m.Volume.Name, api.NewReason(api.ReasonVolumeRestoring, m.Volume.Name))
+		}
 	case api.MoveSwitched:
+		if m.Backup != nil {
+			s.switchToRestored(&m)
+			break
+		}
 		to, _ := s.nodes.get(m.To)
+		s.moveBackups(CopyOf(m.From, &m.Volume), CopyOf(m.To, to.node.Volume(m.Volume.Name)))
 		for _, b := range s.volumes.on(m.From, m.Volume.Name) {
 			if b.Created.Equal(m.Volume.Created()) {
 				b.NodeID, b.NodeName = m.To, m.ToName
@@ -73,6 +91,14 @@ func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 }
 
 func (t *tables) mayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
+	if m.Backup != nil {
+		switch to {
+		case api.MoveCopying:
+			return m.Stage == to
+		case api.MoveStopping, api.MoveSwitched:
+			return t.mayTakeOver(m, to)
+		}
+	}
 	switch to {
 	case api.MoveCopying:
 		// The source node must be ready. If the node is down, its instances may still be writing to the volume even

@@ -10,6 +10,9 @@ import (
 
 // Notification describes a notification in one line. The name callback resolves node IDs to names.
 func Notification(n *api.Notification, name func(id string) string) string {
+	if b := n.Backup; b != nil && b.Volume != "" {
+		return "Backup of volume " + b.Volume + " to " + b.To + " failed: " + b.Message
+	}
 	if n.Backup != nil {
 		return "Backup to " + n.Backup.To + " failed: " + n.Backup.Message
 	}

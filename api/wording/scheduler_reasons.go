@@ -29,6 +29,8 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonVolumeReadOnly:  "volume {1} is read-only",
 	api.ReasonVolumeOneWriter: "volume {1} allows only one writer",
 	api.ReasonVolumeAccess:    "{1}",
+	api.ReasonVolumeReplaced:  "volume {1} has the data from before a restore",
+	api.ReasonVolumeRestoring: "volume {1} is being restored from a backup",
 	api.ReasonVolumeMoving:    "volume {1} is being moved",
 	api.ReasonVolumeElsewhere: "the data for volume {1} is on {2}",
 	api.ReasonVolumeNotShared: "the shared volume {1} is missing",

@@ -181,6 +181,8 @@ func filterNode(p *api.Permissions, v *api.NodeView) *api.NodeView {
 	}
 	v.Volumes = slices.DeleteFunc(slices.Clone(v.Volumes),
 		func(v api.NodeVolume) bool { return !view.SeesVolume(p, &v) })
+	v.ReplacedVolumes = slices.DeleteFunc(slices.Clone(v.ReplacedVolumes),
+		func(name string) bool { return v.Volume(name) == nil })
 	v.MovingVolumes = slices.DeleteFunc(slices.Clone(v.MovingVolumes),
 		func(name string) bool { return v.Volume(name) == nil })
 	use := map[string]api.VolumeUsers{}

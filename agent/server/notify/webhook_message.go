@@ -28,6 +28,7 @@ type message struct {
 	Instances  string   `json:"instances,omitempty"`
 	Nodes      []string `json:"nodes,omitempty"`
 	Store      string   `json:"store,omitempty"`
+	Volume     string   `json:"volume,omitempty"`
 	Count      int      `json:"count,omitempty"`
 	Reason     string   `json:"reason,omitempty"`
 
@@ -41,6 +42,7 @@ func eventMessage(s *fsm.Snapshot, n *api.Notification) *message {
 		Event: string(n.Event), Time: time.Unix(0, n.At).UTC(), Cluster: s.ClusterID(), Count: eventCount(n)}
 	if n.Backup != nil {
 		m.Store, m.Reason = n.Backup.To, n.Backup.Message
+		m.Volume = n.Backup.Volume
 		return m
 	}
 	v := wording.Event(n.Entry, s.Text(), s.NodeName)

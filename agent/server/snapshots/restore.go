@@ -117,6 +117,7 @@ func (s *Service) raiseEpoch(f *os.File, from Origin, o api.RestoreOptions,
 	raise.Tokens = new(s.tokensAfterRestore(now, m.Snapshot()))
 	if now.ClusterID() == m.Snapshot().ClusterID() {
 		raise.Bindings = now.AllVolumeBindings()
+		raise.BackedUp = now.BackedUpVolumes()
 	} else {
 		// Other servers may have restored this snapshot before, and the nodes would remember the epoch from that
 		// restore. Skip an arbitrary number of epochs to make reuse very unlikely.

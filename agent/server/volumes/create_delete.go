@@ -256,7 +256,7 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	// Match the node against the volume's bindings rather than looking it up by name. The node may have been removed,
 	// and another node may now have its name.
 	found := slices.DeleteFunc(s.catalog().list(p, s.replica.Snapshot(), name), func(v *api.VolumeView) bool {
-		return v.Name != name || len(v.Bindings) == 0 || !on.Matches(v.NodeID, v.NodeName)
+		return v.Name != name || len(v.Bindings) == 0 && !v.Replaced || !on.Matches(v.NodeID, v.NodeName)
 	})
 	switch {
 	case len(found) == 0 && on.Node != "":

@@ -78,6 +78,7 @@ func withBindings(s *fsm.Snapshot, views []*api.VolumeView, prefix string) []*ap
 	type key struct{ node, volume string }
 	byKey := map[key]*api.VolumeView{}
 	for _, v := range views {
+		v.Replaced = slices.Contains(s.Node(v.NodeID).ReplacedVolumes, v.Name)
 		byKey[key{v.NodeID, v.Name}] = v
 		v.Move = lockingMove(s, v.NodeID, v.Name)
 	}

@@ -29,7 +29,7 @@ func (s *Service) MoveVolume(ctx context.Context, name string, r api.VolumeMoveR
 	if err != nil {
 		return nil, err
 	}
-	if m := lockingMove(snapshot, to.ID, name); m != nil && m.To == to.ID && m.Undecided() &&
+	if m := lockingMove(snapshot, to.ID, name); m != nil && m.To == to.ID && m.Undecided() && m.Backup == nil &&
 		(api.VolumeLocation{Node: r.From}).Matches(m.From, m.FromName) && view.SeesVolume(p, &m.Volume) {
 		return view.FilterMove(p, m), nil
 	}
@@ -86,7 +86,7 @@ func (s *Service) moveSource(p *api.Permissions, snapshot *fsm.Snapshot, name, f
 		return n.ID, nil
 	}
 	found := slices.DeleteFunc(s.catalog().list(p, snapshot, name), func(v *api.VolumeView) bool {
-		return v.Name != name || v.Gone || v.NodeID == to.ID
+		return v.Name != name || v.Gone || v.Replaced || v.NodeID == to.ID
 	})
 	switch {
 	case len(found) == 1:

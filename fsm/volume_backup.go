@@ -1,0 +1,325 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/fsm/rowtree"
+)
+
+// VolumeKey names a node's volume. NodeID is empty for a shared volume, which has the same data on all nodes.
+type VolumeKey struct{ NodeID, Volume string }
+
+// VolumeCopy tells a volume from those that had its name on the same node earlier or later.
+type VolumeCopy struct {
+	VolumeKey
+	Created time.Time `json:",omitzero"` // see NodeVolume.Created
+}
+
+// CopyOf returns the identity of a node's volume.
+func CopyOf(node string, v *api.NodeVolume) VolumeCopy {
+	if v.Shared {
+		node = ""
+	}
+	return VolumeCopy{VolumeKey{node, v.Name}, v.Created()}
+}
+
+// Is reports whether both are the same volume.
+func (c VolumeCopy) Is(o VolumeCopy) bool {
+	return c.VolumeKey == o.VolumeKey && c.Created.Equal(o.Created)
+}
+
+// BackedUpVolume sums up the backups of one volume. The stores know which backups exist; this row only saves asking
+// them. It follows the data through a move, and ends when the volume is gone.
+type BackedUpVolume struct {
+	VolumeCopy
+	// Lineage names the data. A move or a restore keeps it, and a volume that starts empty gets a new one.
+	Lineage string
+	// Restore and RestoredFrom are the IDs of the latest restore into the volume, and of its backup.
+	Restore, RestoredFrom string `json:",omitempty"`
+	// Replaced means that a restore has taken the volume's place on another node. See Node.ReplacedVolumes.
+	Replaced bool          `json:",omitempty"`
+	Stores   []VolumeStore `json:",omitempty"` // immutable once stored
+}
+
+// VolumeStore is the schedule and the results of a volume's backups in one store.
+type VolumeStore struct {
+	To      string
+	Every   time.Duration // 0 while no running job asks for backups
+	Since   time.Time     // when Every began to apply
+	Overdue bool          `json:",omitempty"` // the receivers of notifications know that a backup is overdue
+	VolumeBackupResults
+}
+
+// VolumeBackupResults is what the leader has learned from its work on a store.
+type VolumeBackupResults struct {
+	// Synced is set once the results have been compared with the store. A cluster restore clears it.
+	Synced     bool   `json:",omitempty"`
+	Repository string `json:",omitempty"` // where the next backup goes; empty if it starts a new repository
+
+	LastID   string    `json:",omitempty"`
+	LastGood time.Time `json:",omitzero"`
+	Size     int64     `json:",omitempty"`
+	Dump     bool      `json:",omitempty"`
+
+	Failures int       `json:",omitempty"` // consecutive failed attempts
+	FailedAt time.Time `json:",omitzero"`
+	Error    string    `json:",omitempty"` // of the latest attempt
+
+	ReadBack   time.Time `json:",omitzero"`
+	PartsRead  int       `json:",omitempty"`
+	CheckError string    `json:",omitempty"` // why the stored data couldn't be checked
+	Damage     string    `json:",omitempty"`
+}
+
+// Store returns the entry for a store.
+func (v BackedUpVolume) Store(to string) (VolumeStore, bool) {
+	if i := slices.IndexFunc(v.Stores, func(s VolumeStore) bool { return s.To == to }); i >= 0 {
+		return v.Stores[i], true
+	}
+	return VolumeStore{To: to}, false
+}
+
+// Status returns the entry as the API shows it.
+func (s VolumeStore) Status() api.VolumeBackupStatus {
+	return api.VolumeBackupStatus{To: s.To, Every: s.Every, Since: s.Since, LastGood: s.LastGood, Size: s.Size,
+		Dump: s.Dump, ReadBack: s.ReadBack, Error: cmp.Or(s.Error, s.CheckError), Damage: s.Damage}
+}
+
+func newBackedUpVolumes() rowtree.Tree[BackedUpVolume] {
+	return rowtree.New(func(a, b *BackedUpVolume) bool {
+		return cmp.Or(cmp.Compare(a.NodeID, b.NodeID), cmp.Compare(a.Volume, b.Volume)) < 0
+	})
+}
+
+func (t *tables) backedUp(c VolumeCopy) (BackedUpVolume, bool) {
+	if v, ok := t.volumes.backups.Get(BackedUpVolume{VolumeCopy: c}); ok && v.Is(c) {
+		return v, true
+	}
+	return BackedUpVolume{VolumeCopy: c, Lineage: fmt.Sprintf("%s@%d", c.NodeID, c.Created.UnixMicro())}, false
+}
+
+func (s *state) putBackedUp(v BackedUpVolume) {
+	s.volumes.backups.Set(v)
+	s.touch(WatchKey{Table: TableVolumes})
+	s.refreshReplaced(v.NodeID)
+}
+
+func (s *state) deleteBackedUp(k VolumeKey) {
+	if _, ok := s.volumes.backups.Delete(BackedUpVolume{VolumeCopy: VolumeCopy{VolumeKey: k}}); ok {
+		s.touch(WatchKey{Table: TableVolumes})
+		s.refreshReplaced(k.NodeID)
+	}
+}
+
+// changeStores stores v with change applied to each of its entries.
+func (s *state) changeStores(v BackedUpVolume, change func(*VolumeStore)) {
+	v.Stores = slices.Clone(v.Stores)
+	for i := range v.Stores {
+		change(&v.Stores[i])
+	}
+	s.putBackedUp(v)
+}
+
+// ScheduleVolumeBackups sets how often a volume is backed up, and to which stores.
+type ScheduleVolumeBackups struct {
+	VolumeCopy
+	Every  time.Duration
+	Stores []string
+	Forget bool `json:",omitempty"` // delete the row instead, because the volume is gone
+}
+
+func (c *ScheduleVolumeBackups) apply(s *state, _ string) Result {
+	old, known := s.backedUp(c.VolumeCopy)
+	if c.Forget && known {
+		s.deleteBackedUp(c.VolumeKey)
+	}
+	if c.Forget || !s.hasCopy(c.VolumeCopy) {
+		return s.done()
+	}
+	v := old
+	v.Stores = nil
+	for _, to := range c.Stores {
+		store, _ := old.Store(to)
+		if store.Every == 0 || c.Every < store.Every { // A shorter interval must not make a backup overdue at once.
+			store.Since = s.time()
+		}
+		if store.Every = c.Every; c.Every == 0 {
+			store.Overdue = false
+			store.Failures, store.Error = 0, ""
+		}
+		v.Stores = append(v.Stores, store)
+	}
+	s.putBackedUp(v)
+	return s.done()
+}
+
+// RecordVolumeBackup stores the results of the work on one store, and queues a notification if they have turned bad.
+// It fails if the volume has been moved, released or replaced in the meantime.
+type RecordVolumeBackup struct {
+	VolumeCopy
+	Lineage, Restore string // as in the row when the work began
+	To               string
+	Results          VolumeBackupResults
+}
+
+func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
+	v, _ := s.backedUp(c.VolumeCopy)
+	old, ok := v.Store(c.To)
+	if !ok || v.Lineage != c.Lineage || v.Restore != c.Restore {
+		return refused(s.index, api.Errorf(api.CodeConflict, "volume %s was moved, released or replaced", c.Volume))
+	}
+	r := c.Results
+	for _, text := range []*string{&r.Error, &r.CheckError, &r.Damage} {
+		*text = api.Shorten(*text, maxBackupError)
+	}
+	if old.Every == 0 { // No later attempt would clear the failure.
+		r.Failures, r.Error = 0, ""
+	}
+	switch failure := cmp.Or(r.Error, r.CheckError); {
+	case r.Damage != "" && old.Damage == "":
+		s.notifyVolumeBackup(c.Volume, c.To, r.Damage)
+	case failure != "" && old.Status().Error == "":
+		s.notifyVolumeBackup(c.Volume, c.To, failure)
+	}
+	s.changeStores(v, func(store *VolumeStore) {
+		if store.To == c.To {
+			store.Overdue = store.Overdue && !r.LastGood.After(store.LastGood)
+			store.VolumeBackupResults = r
+		}
+	})
+	return s.done()
+}
+
+// RecordOverdueBackup queues a notification about an overdue backup of a volume, once until the next good one.
+type RecordOverdueBackup struct {
+	VolumeCopy
+	To, Message string
+}
+
+func (c *RecordOverdueBackup) apply(s *state, _ string) Result {
+	if v, ok := s.backedUp(c.VolumeCopy); ok {
+		s.changeStores(v, func(store *VolumeStore) {
+			if store.To == c.To && !store.Overdue {
+				store.Overdue = true
+				s.notifyVolumeBackup(c.Volume, c.To, c.Message)
+			}
+		})
+	}
+	return s.done()
+}
+
+func (s *state) notifyVolumeBackup(volume, to, message string) {
+	s.queueNotification(api.Notification{Event: api.NotifyBackupFailed,
+		Backup: &api.BackupError{To: to, Message: message, Volume: volume}})
+}
+
+// moveBackups lets a volume's backups follow it to another node.
+func (s *state) moveBackups(from, to VolumeCopy) {
+	if v, ok := s.backedUp(from); ok {
+		s.deleteBackedUp(from.VolumeKey)
+		v.VolumeCopy = to
+		s.putBackedUp(v)
+	}
+}
+
+// releaseBackups ends a volume's repositories, so that its next owner deletes none of the backups.
+func (s *state) releaseBackups(node, volume string) {
+	c, _ := s.currentCopy(node, volume)
+	v, ok := s.backedUp(c)
+	if !ok {
+		return
+	}
+	if c.Created.IsZero() && !v.Replaced { // Nothing tells whether a configured directory still has the same data.
+		v = BackedUpVolume{VolumeCopy: c, Lineage: s.text.Format(s.newID())}
+	}
+	v.Replaced = false
+	s.changeStores(v, func(store *VolumeStore) { store.Repository = "" })
+}
+
+// doubtBackups marks the results in a restored snapshot as outdated, and ends all repositories. The backups from before
+// the restore are then never deleted, and a test restore never writes to the repositories of the original cluster.
+func (s *state) doubtBackups(recent []BackedUpVolume) {
+	for _, v := range recent {
+		s.volumes.backups.Set(v)
+	}
+	for _, v := range s.volumes.backups.Items() {
+		s.changeStores(v, func(store *VolumeStore) {
+			store.Since = s.time()
+			store.Synced = false
+			store.Repository = ""
+			store.Failures, store.Error = 0, ""
+		})
+	}
+}
+
+func (s *state) rewindVolumeBackups(r rewind) {
+	for _, v := range s.volumes.backups.Items() {
+		s.changeStores(v, func(store *VolumeStore) {
+			r.past(&store.Since, &store.LastGood, &store.FailedAt, &store.ReadBack)
+		})
+	}
+}
+
+// currentCopy returns the volume that a node has under a name, or else the one that a slot is waiting for.
+func (t *tables) currentCopy(node, volume string) (VolumeCopy, bool) {
+	if n, ok := t.nodes.get(node); ok && n.node.Volume(volume) != nil {
+		return CopyOf(node, n.node.Volume(volume)), true
+	}
+	for _, b := range t.volumes.on(node, volume) {
+		if b.Shared {
+			node = ""
+		}
+		if !b.Pending {
+			return VolumeCopy{VolumeKey{node, volume}, b.Created}, true
+		}
+	}
+	return VolumeCopy{}, false
+}
+
+func (t *tables) hasCopy(c VolumeCopy) bool {
+	current, ok := t.currentCopy(c.NodeID, c.Volume)
+	return c.NodeID == "" || ok && current.Is(c)
+}
+
+// VolumeCopy returns the volume that a node has under a name, or else the lost one that a slot is still bound to.
+func (s *Snapshot) VolumeCopy(nodeID, volume string) (VolumeCopy, bool) {
+	return s.currentCopy(nodeID, volume)
+}
+
+// HasVolumeCopy reports whether VolumeCopy would return c. It is always true for a shared volume.
+func (s *Snapshot) HasVolumeCopy(c VolumeCopy) bool { return s.hasCopy(c) }
+
+// BackedUpVolume returns the row of a volume.
+func (s *Snapshot) BackedUpVolume(c VolumeCopy) (BackedUpVolume, bool) { return s.backedUp(c) }
+
+// BackedUpVolumes returns the volumes that are or were backed up, ordered by node and name.
+func (s *Snapshot) BackedUpVolumes() []BackedUpVolume { return s.volumes.backups.Items() }
+
+// VolumeBackups returns the status of a volume's backups in each store, or nil if it has never been backed up. The node
+// may be gone. The caller owns the result, which has the stores' addresses in To and possibly in its errors.
+func (s *Snapshot) VolumeBackups(nodeID, volume string) (out []api.VolumeBackupStatus) {
+	c, _ := s.currentCopy(nodeID, volume)
+	v, _ := s.backedUp(c)
+	for _, store := range v.Stores {
+		out = append(out, store.Status())
+	}
+	return out
+}
+
+func (t *volumeTables) persistBackups(k *snapshotWriter) {
+	t.backups.Scan(func(v BackedUpVolume) bool {
+		k.json(v)
+		return k.row()
+	})
+}
+
+func (s *state) restoreBackedUpVolume(r *reader) {
+	var v BackedUpVolume
+	if r.json(&v); r.Err == nil {
+		s.volumes.backups.Set(v)
+	}
+}

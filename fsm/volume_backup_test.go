@@ -1,0 +1,127 @@
+package fsm
+
+import (
+	"testing"
+	"time"
+
+	"cube/api"
+)
+
+func dataOn(node string) VolumeCopy { return VolumeCopy{VolumeKey: VolumeKey{node, "data"}} }
+
+// backedUpCluster is a boundCluster whose volume has a backup.
+func backedUpCluster(t *testing.T) *cluster {
+	c := boundCluster(t)
+	c.ok(&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
+	c.ok(c.backupResults(VolumeBackupResults{Synced: true, Repository: "first", Size: 7}))
+	return c
+}
+
+func (c *cluster) backupResults(r VolumeBackupResults) *RecordVolumeBackup {
+	v, _ := c.m.Snapshot().BackedUpVolume(dataOn("n1"))
+	return &RecordVolumeBackup{VolumeCopy: v.VolumeCopy, Lineage: v.Lineage, To: "/backups", Results: r}
+}
+
+func (c *cluster) backupStore(node string) VolumeStore {
+	v, _ := c.m.Snapshot().BackedUpVolume(dataOn(node))
+	store, _ := v.Store("/backups")
+	return store
+}
+
+// startRestore restores db[0] and returns a function that builds the command for a later stage.
+func (c *cluster) startRestore(from, to string, replace bool) func(api.VolumeMoveStage) Body {
+	c.ok(&RestoreVolume{Volume: api.NodeVolume{Name: "data"}, From: from, To: to,
+		Backup: api.VolumeRestore{ID: "1", Lineage: "old", Job: "db", Task: "db", Bind: true, Replace: replace}})
+	id := c.m.Snapshot().VolumeMoves()[0].ID
+	return func(stage api.VolumeMoveStage) Body { return &AdvanceVolumeMove{ID: id, Stage: stage} }
+}
+
+func TestBackupsFollowAMove(t *testing.T) {
+	c := backedUpCluster(t)
+	late := c.backupResults(VolumeBackupResults{})
+	c.ok(&MoveVolume{Volume: "data", From: "n1", To: "n2"})
+	c.report(c.live("db")[0], api.PhaseComplete)
+	for _, stage := range []api.VolumeMoveStage{api.MoveCopying, api.MoveSwitched} {
+		c.ok(&AdvanceVolumeMove{ID: c.m.Snapshot().VolumeMoves()[0].ID, Stage: stage})
+	}
+	equal(t, "the repository", c.backupStore("n2").Repository, "first")
+	c.refused(api.CodeConflict, late)
+}
+
+func TestRecreatedVolumeHasNoBackups(t *testing.T) {
+	c, n := backedUpCluster(t), testNode("n1")
+	equal(t, "before", c.m.Snapshot().VolumeBackups("n1", "data")[0].Size, 7)
+	n.Volumes = []api.NodeVolume{{Name: "data", Path: "/data", Made: &api.VolumeOrigin{At: time.Unix(1, 0).UTC()}}}
+	c.ok(&RegisterNode{Node: n, Ready: true})
+	equal(t, "after", len(c.m.Snapshot().VolumeBackups("n1", "data")), 0)
+}
+
+func TestClusterRestoreEndsRepositories(t *testing.T) {
+	c := backedUpCluster(t)
+	c.ok(&RaiseEpoch{})
+	equal(t, "results", c.backupStore("n1").VolumeBackupResults, VolumeBackupResults{Size: 7})
+}
+
+func TestBadBackupsNotifyOnce(t *testing.T) {
+	c := backedUpCluster(t)
+	c.ok(&SetNotifyReceivers{Receivers: []string{"chat"}})
+	for i, command := range []Body{
+		c.backupResults(VolumeBackupResults{Error: "full"}),
+		c.backupResults(VolumeBackupResults{Error: "full", Damage: "bad pack"}),
+		&RecordOverdueBackup{VolumeCopy: dataOn("n1"), To: "/backups"},
+	} {
+		c.ok(command)
+		c.ok(command)
+		equal(t, "notifications", len(c.m.Snapshot().NotificationsAfter(0)), i+1)
+	}
+}
+
+func TestRestoreOnlyDisplacesALostNode(t *testing.T) {
+	c := backedUpCluster(t)
+	c.refused(api.CodeConflict, &RestoreVolume{Volume: api.NodeVolume{Name: "data"}, From: "n1", To: "n1"})
+	c.nodes("n3")
+	stage := c.startRestore("n1", "n3", false)
+	c.volumeNodes("n3")
+	c.refused(api.CodeConflict, stage(api.MoveStopping))
+	c.ok(&NodesDown{Nodes: []string{"n1"}})
+	c.ok(stage(api.MoveStopping))
+	c.ok(stage(api.MoveSwitched))
+	equal(t, "before the files are in place", c.try("db", 0, "n3"), api.NewReason(api.ReasonVolumeMoving, "data"))
+	c.ok(stage(api.MoveComplete))
+	equal(t, "afterwards", c.try("db", 0, "n3"), "")
+
+	c.volumeNodes("n1")
+	c.register(withVolume("report", 1, "data", api.AccessMultiReader))
+	equal(t, "on the returned node", c.try("report", 0, "n1"), api.NewReason(api.ReasonVolumeReplaced, "data"))
+	c.ok(&ReleaseVolume{Node: "n1", Volume: "data"})
+	equal(t, "after a release", c.try("report", 0, "n1"), "")
+}
+
+func TestRestoreStopsInstancesAfterTheCopy(t *testing.T) {
+	c := backedUpCluster(t)
+	id, late := c.live("db")[0], c.backupResults(VolumeBackupResults{Repository: "first"})
+	stage := c.startRestore("n1", "n1", true)
+	row, _ := c.m.Snapshot().Row(id)
+	equal(t, "during the copy", row.Desired, api.DesiredRun)
+	c.ok(stage(api.MoveStopping))
+	c.refused(api.CodeConflict, stage(api.MoveSwitched))
+	c.report(id, api.PhaseComplete)
+	c.ok(stage(api.MoveSwitched))
+	c.ok(&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
+	c.refused(api.CodeConflict, late)
+	equal(t, "the repository", c.backupStore("n1").Repository, "")
+}
+
+func TestRestoreBindsAJobThatIsNotThereYet(t *testing.T) {
+	c := newCluster(t)
+	c.nodes("n1")
+	stage := c.startRestore("", "n1", false)
+	c.volumeNodes("n1", "n2")
+	for _, s := range []api.VolumeMoveStage{api.MoveStopping, api.MoveSwitched, api.MoveComplete} {
+		c.ok(stage(s))
+	}
+	c.register(withVolume("db", 1, "data", api.AccessSingleWriter))
+	equal(t, "elsewhere", c.try("db", 0, "n2"),
+		api.NewReason(api.ReasonVolumeElsewhere, "data", c.m.Snapshot().NodeName("n1")))
+	equal(t, "with the data", c.try("db", 0, "n1"), "")
+}

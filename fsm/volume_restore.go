@@ -1,0 +1,173 @@
+package fsm
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// RestoreVolume starts a move whose source is a backup. It locks the volume on both nodes, but stops no instance until
+// the data has been copied. See api.VolumeMove.Backup.
+type RestoreVolume struct {
+	Volume   api.NodeVolume
+	From, To string
+	Backup   api.VolumeRestore
+}
+
+func (c *RestoreVolume) apply(s *state, _ string) Result {
+	if err := s.checkRestore(c); err != nil {
+		return refused(s.index, err)
+	}
+	to, _ := s.nodes.get(c.To)
+	m := &api.VolumeMove{ID: s.text.Format(s.newID()), Volume: c.Volume, From: c.From, To: c.To, ToName: to.node.Name,
+		Stage: api.MoveCopying, By: s.by, StartedAt: s.time(), Backup: new(c.Backup)}
+	if from, ok := s.nodes.get(c.From); ok {
+		m.FromName = from.node.Name
+	} else if bound := s.volumes.on(c.From, c.Volume.Name); len(bound) > 0 {
+		m.FromName = bound[0].NodeName
+	}
+	s.putMove(m)
+	return s.done()
+}
+
+func (t *tables) checkRestore(c *RestoreVolume) error {
+	name := c.Volume.Name
+	to, ok := t.nodes.get(c.To)
+	if !ok {
+		return noNode(c.To)
+	}
+	for _, m := range t.volumes.moves {
+		sameData := m.Backup != nil && m.Backup.Lineage == c.Backup.Lineage && m.Undecided()
+		if m.Volume.Name == name && (sameData || m.Locks(c.To) || c.From != "" && m.Locks(c.From)) {
+			return api.Errorf(api.CodeConflict,
+				"volume %[1]s is already being moved or restored. See 'cube volume status %[1]s'", name)
+		}
+	}
+	switch {
+	case to.node.Status != api.NodeReady:
+		return api.Errorf(api.CodeConflict, "node %s is %s: use -to to select another node", to.node.Name,
+			to.node.Status)
+	case to.node.EngineDown():
+		return api.Errorf(api.CodeConflict, "node %[1]s is unhealthy: see 'cube node status %[1]s'", to.node.Name)
+	case c.From != c.To && !to.node.Ready():
+		return api.Errorf(api.CodeConflict,
+			"node %[1]s is not eligible for scheduling: run 'cube node eligibility -enable %[1]s' first", to.node.Name)
+	}
+	return t.checkOverwrite(c, to.node)
+}
+
+// checkOverwrite returns an error if the destination has a volume that the restore must leave alone.
+func (t *tables) checkOverwrite(c *RestoreVolume, to *api.Node) error {
+	name := c.Volume.Name
+	switch v := to.Volume(name); {
+	case c.From != c.To && !t.volumes.unbound(c.To, name):
+		return api.Errorf(api.CodeConflict, "node %[1]s already has a volume named %[2]s that is used by other "+
+			"instances. See 'cube volume status %[2]s'", to.Name, name)
+	case v == nil:
+	case !v.Namespaces.Allows(api.NamespaceOf(c.Backup.Job)):
+		return api.Errorf(api.CodeConflict, "node %s already has a volume named %s for another namespace", to.Name,
+			name)
+	case v.Shared || v.System || v.ReadOnly:
+		return api.Errorf(api.CodeConflict, "volume %s on node %s is shared, read-only or a system path: fetch its "+
+			"files with 'cube volume backup get'", name, to.Name)
+	case !c.Backup.Replace:
+		return t.checkNoLiveData(c.To, name)
+	}
+	return nil
+}
+
+// CheckNoLiveData returns an error if a restore needs the user's permission to take the place of a node's volume.
+func (s *Snapshot) CheckNoLiveData(node, volume string) error { return s.checkNoLiveData(node, volume) }
+
+func (t *tables) checkNoLiveData(node, volume string) error {
+	n, ok := t.nodes.get(node)
+	if !ok || n.node.Status == api.NodeDown {
+		return nil
+	}
+	if v := n.node.Volume(volume); v == nil || v.Empty && t.volumeUsers(n.handle)[volume].Writers == 0 {
+		return nil
+	}
+	return api.Errorf(api.CodeConflict, "volume %s on node %s has data or is in use: add -replace to put the backup in "+
+		"its place", volume, n.node.Name)
+}
+
+// CheckSlotUnmoved returns an error if the slot of a restore has got another volume since the restore began.
+func (s *Snapshot) CheckSlotUnmoved(m *api.VolumeMove) error { return s.checkSlotUnmoved(m) }
+
+func (t *tables) checkSlotUnmoved(m *api.VolumeMove) error {
+	if b, ok := t.volumes.bySlot.Get(restoredSlot(m)); ok && t.volumes.unbound(m.From, b.Volume) {
+		return api.Errorf(api.CodeConflict, "%s has started with another volume on node %s: restore again with "+
+			"-replace", b.Instance(), b.NodeName)
+	}
+	return nil
+}
+
+func restoredSlot(m *api.VolumeMove) api.VolumeBinding {
+	return api.VolumeBinding{Job: m.Backup.Job, Task: m.Backup.Task, Slot: m.Backup.Slot, Volume: m.Volume.Name}
+}
+
+// mayTakeOver reports whether a restore whose data has arrived may stop the instances, and then switch them over.
+func (t *tables) mayTakeOver(m *api.VolumeMove, stage api.VolumeMoveStage) bool {
+	name := m.Volume.Name
+	to, ok := t.nodes.get(m.To)
+	if !ok || to.node.Status != api.NodeReady || to.node.EngineDown() || to.node.Volume(name) == nil ||
+		t.checkSlotUnmoved(m) != nil || !m.Backup.Replace && m.From != m.To && t.checkNoLiveData(m.From, name) != nil {
+		return false
+	}
+	if stage == api.MoveStopping {
+		return m.Stage == api.MoveCopying
+	}
+	for _, id := range []string{m.From, m.To} {
+		if n, ok := t.nodes.get(id); ok && t.volumeUsers(n.handle)[name] != (api.VolumeUsers{}) {
+			return false
+		}
+	}
+	return m.Stage == api.MoveStopping
+}
+
+// switchToRestored binds the slots to the restored volume, and keeps all tasks away from the one that it replaces.
+func (s *state) switchToRestored(m *api.VolumeMove) {
+	name := m.Volume.Name
+	restored, _ := s.currentCopy(m.To, name)
+	if replaced, ok := s.currentCopy(m.From, name); ok && m.From != m.To {
+		v, _ := s.backedUp(replaced)
+		v.Replaced = true
+		s.putBackedUp(v)
+	}
+	s.putBackedUp(BackedUpVolume{VolumeCopy: restored, Lineage: m.Backup.Lineage, Restore: m.ID,
+		RestoredFrom: m.Backup.ID})
+	bindings := s.volumes.on(m.From, name)
+	if len(bindings) == 0 && m.Backup.Bind {
+		bindings = append(bindings, restoredSlot(m))
+	}
+	for _, b := range bindings {
+		b.NodeID, b.NodeName = m.To, m.ToName
+		b.Created = restored.Created
+		b.Pending = false
+		s.volumes.put(b)
+	}
+}
+
+// replacedVolumes returns the value of n.ReplacedVolumes.
+func (t *tables) replacedVolumes(n *api.Node) (names []string) {
+	for i := range n.Volumes {
+		c := CopyOf(n.ID, &n.Volumes[i])
+		if v, _ := t.volumes.backups.Get(BackedUpVolume{VolumeCopy: c}); v.Replaced && v.Is(c) {
+			names = append(names, c.Volume)
+		}
+	}
+	return names
+}
+
+func (s *state) refreshReplaced(node string) {
+	n, ok := s.nodes.get(node)
+	if !ok {
+		return
+	}
+	if names := s.replacedVolumes(n.node); !slices.Equal(names, n.node.ReplacedVolumes) {
+		n.node = new(*n.node)
+		n.node.ReplacedVolumes = names
+		s.putNode(n)
+		s.resourcesFreed()
+	}
+}
