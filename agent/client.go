@@ -71,6 +71,9 @@ func (a *Agent) newClient() error {
 			a.edge.SetNetwork(n)
 		}
 	}
+	if a.cfg.Executable != "" && a.cfg.Client.Drivers == nil {
+		cfg.GuardPause = pauseGuard{DataDir: dir}.start
+	}
 	cfg.BootID, _ = rawexec.BootID() // empty if the agent can't tell
 	if a.edge != nil {
 		cfg.AwaitRefusals = a.edge.AwaitRefusals

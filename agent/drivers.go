@@ -43,7 +43,13 @@ func hostDrivers(dataDir, label string, rawExec bool, names driver.PrivateNetwor
 }
 
 // Supervise implements the hidden command that supervises a single raw_exec instance. See package rawexec.
-func Supervise(args []string) int { return rawexec.Supervise(args) }
+// The command also runs a pauseGuard.
+func Supervise(args []string) int {
+	if len(args) == 1 && args[0] == guardFlag {
+		return guardPause(os.Stdin)
+	}
+	return rawexec.Supervise(args)
+}
 
 // agentLabel returns an identifier for the agent that stays the same even if its data directory is wiped. Each agent
 // locks its data directory, so the path is enough to tell apart agents on the same host. The other inputs distinguish

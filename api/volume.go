@@ -163,6 +163,9 @@ const everyNodeSuffix = "node"
 // separated by spaces.
 const AttributeMissingVolumes = "volume.missing"
 
+// AttrRestic is the node attribute with the path of the restic program, if that is installed.
+const AttrRestic = "volume.restic"
+
 // OwnVolume returns the name of the volume that Cube creates for the job when a task file says source.
 func (j *Job) OwnVolume(source string) string {
 	name := source + "_" + ShortName(j.VolumeOwner())

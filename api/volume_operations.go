@@ -126,6 +126,9 @@ const (
 	VolumeDiscard VolumeStep = "discard"
 	// VolumeRetire deletes the original volume, if it still exists, after a move to another node.
 	VolumeRetire VolumeStep = "retire"
+	// VolumeInstall replaces a volume's files with the restored ones that wait beside them, if there are any. It can't
+	// be undone, so it follows MoveSwitched. The volume must stay locked on the node until this step has succeeded.
+	VolumeInstall VolumeStep = "install"
 )
 
 // VolumeChange asks a node to perform a step.
@@ -152,6 +155,8 @@ type VolumeDone struct {
 
 	Copied, Total int64 // in bytes; only set for VolumeProgress
 	Received      bool  // Received indicates that the copy is complete and on disk. It is set only for VolumeProgress.
+	// NeedsStop, from VolumeProgress, means that a restore can't copy its files until the volume's users have stopped.
+	NeedsStop bool
 }
 
 // VolumeMoveRequest is a request to move a volume and its data to another node.

@@ -59,6 +59,9 @@ type Config struct {
 	// been given a new identity (see NewIdentity), NewDrivers is also called with the previous identity. It is called
 	// again whenever the node switches clusters; see RestoredCluster.
 	NewDrivers func(driver.Owner) ([]driver.Driver, error)
+	// GuardPause, if set, starts something that outlives the agent, and resumes the instances if the agent dies or the
+	// limit passes before dismiss is called.
+	GuardPause func(Pause) (dismiss func(), err error)
 	// Connect opens a session with the server at addr. It must return when ctx is done.
 	Connect func(ctx context.Context, addr string, h Hello) (Conn, error)
 	// Servers returns the RPC addresses of servers discovered through gossip. If there are none, the client falls back
@@ -110,6 +113,10 @@ type Volumes interface {
 	Change(api.VolumeChange) (*api.VolumeDone, error)
 	// Receive creates a volume with data from another node; see rpc.Worker.ReceiveVolume.
 	Receive(api.VolumeChange, io.Reader) error
+	// Restore takes a volume's files from a backup; see rpc.Worker.RestoreVolume.
+	Restore(o rpc.RestoreOrder, fill func(dir string, progress func(int64)) error) error
+	// ExpectMounted returns an error if the volume's disk has been unmounted since the previous call.
+	ExpectMounted(api.NodeVolume) error
 }
 
 // HostPaths keeps configured volumes from exposing the rest of the host; see volume.Guard. Its methods must be safe for

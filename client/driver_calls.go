@@ -71,6 +71,12 @@ func (r *runner) call(a, m *instance.Allocation, p *instance.Policy, now time.Ti
 		r.wakeAt(a, wake)
 		return false
 	}
+	if pause := r.pauseOf(a); pause != nil {
+		if do == instance.OpStop {
+			pause.abort(errors.New("an instance that writes to the volume was stopped during the backup"))
+		}
+		return false
+	}
 	if do == instance.OpStart && !r.dataReady(a) {
 		return false
 	}

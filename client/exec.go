@@ -22,6 +22,7 @@ const maxExecs = 64
 type streams struct {
 	execs     share.Pool     // exec sessions, by namespace
 	sends     share.Pool     // outgoing transfers, by namespace
+	backups   share.Pool     // by volume
 	logBytes  share.Pool     // see transcript.WithBudget
 	transfers atomic.Int32   // data transfers in either direction
 	running   sync.WaitGroup // tracks the goroutines for exec sessions and outgoing transfers
@@ -55,6 +56,7 @@ func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest)
 		return nil, api.Errorf(api.CodeConflict, "allocation %.8s is not running on node %s", v.id, c.cfg.Name)
 	}
 	return c.serveExec(ctx, v.namespace, &r, func(ctx context.Context, request *driver.ExecRequest) (int, error) {
+		v.awaitResume(ctx)
 		return v.driver.Exec(ctx, v.instance, request)
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/restic"
 )
 
 // fingerprintTimeout is the timeout for fingerprinting a driver. It is shorter than adoptTimeout so that an
@@ -118,6 +119,9 @@ func (c *Client) updateNode() {
 	if volumes.problem != "" {
 		attributes["volume.trouble"] = volumes.problem
 	}
+	if volumes.restic != "" {
+		attributes[api.AttrRestic] = volumes.restic
+	}
 	if len(volumes.missing) > 0 {
 		attributes[api.AttributeMissingVolumes] = strings.Join(volumes.missing, " ")
 	}
@@ -189,6 +193,7 @@ func (c *Client) fingerprintDevices(all bool) {
 // foundVolumes is the result of the latest volume fingerprint.
 type foundVolumes struct {
 	list    []api.NodeVolume
+	restic  string   // the path of the program, if it is installed
 	missing []string // configured volumes that are unavailable
 	problem string   // which volumes are unavailable, and why
 }
@@ -206,6 +211,7 @@ func (c *Client) fingerprintVolumes() {
 	if found.list, err = c.cfg.Volumes.Find(); err != nil {
 		found.problem = err.Error()
 	}
+	found.restic, _ = restic.Find()
 	found.missing = c.cfg.Volumes.Missing(found.list)
 	c.mu.Lock()
 	before := c.volumes.problem

@@ -59,6 +59,8 @@ func TestDevicesChange(t *testing.T) {
 }
 
 type memVolumes struct {
+	Volumes
+
 	mu   sync.Mutex
 	list []api.NodeVolume
 }

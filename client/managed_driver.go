@@ -177,6 +177,7 @@ func (r *runner) watchDriver(d *managedDriver, listed func()) {
 				found, err = d.List(ctx)
 			}
 			if err == nil {
+				r.resumeListed(ctx, d.Driver, found)
 				_ = r.postAndWait(ctx, func() { r.adoptListed(d, found) })
 				break
 			}

@@ -36,6 +36,10 @@ func (r *runner) probe(a *instance.Allocation, check int) {
 	if task == nil || p == nil || q.check >= len(p.Checks) {
 		return
 	}
+	if pause := r.pauseOf(a); pause != nil {
+		pause.probes = append(pause.probes, q)
+		return
+	}
 	job := a.Job
 	if !r.probes.take(job) {
 		r.probes.enqueue(job, q)
@@ -60,7 +64,11 @@ func (r *runner) probe(a *instance.Allocation, check int) {
 		}
 		r.post(func() {
 			r.probes.leave(job)
-			if a := r.allocs[q.key.Allocation]; a != nil {
+			switch a := r.allocs[q.key.Allocation]; {
+			case a == nil:
+			case failure != "" && (r.pauseOf(a) != nil || r.resumedAt[a.ID].After(start)):
+				r.retryProbe(q)
+			default:
 				r.handleIfChanged(a, instance.Probed{Key: q.key, Version: q.version, Check: q.check, Began: start,
 					Failure: failure})
 			}
@@ -73,10 +81,14 @@ func (r *runner) probe(a *instance.Allocation, check int) {
 // running.
 func (r *runner) startQueuedProbes() {
 	for q, ok := r.probes.dequeue(); ok; q, ok = r.probes.dequeue() {
-		if a := r.allocs[q.key.Allocation]; a != nil && a.Stage == instance.StageRunning && a.Key() == q.key &&
-			a.Version == q.version {
-			r.probe(a, q.check)
-		}
+		r.retryProbe(q)
+	}
+}
+
+func (r *runner) retryProbe(q probeRequest) {
+	if a := r.allocs[q.key.Allocation]; a != nil && a.Stage == instance.StageRunning && a.Key() == q.key &&
+		a.Version == q.version {
+		r.probe(a, q.check)
 	}
 }
 

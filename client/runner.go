@@ -41,6 +41,8 @@ type runner struct {
 	timers     timerHeap    // when to check allocations again
 	migrations gate[api.ID] // limits concurrent data migrations from other nodes
 	probes     gate[probeRequest]
+	pauses     []*volumePause
+	resumedAt  map[api.ID]time.Time // when each allocation's latest pause ended
 
 	calls   context.Context                     // parent context for driver calls and watches
 	cancels map[instance.Ref]context.CancelFunc // cancels in-flight starts and data migrations
@@ -63,7 +65,7 @@ func newRunner(c *Client, out *outbox, save *saver) *runner {
 		cancels: map[instance.Ref]context.CancelFunc{},
 		pending: pendingStops{allocs: map[api.ID]struct{}{}}, watchers: map[api.ID]chan struct{}{},
 		inputs: map[api.ID]*inputState{}, consoles: map[api.ID]*console{},
-		instanceStarted: make(chan struct{}, 1),
+		instanceStarted: make(chan struct{}, 1), resumedAt: map[api.ID]time.Time{},
 	}
 }
 

@@ -18,6 +18,7 @@ type view struct {
 	instance  driver.Handle // zero if no instance is running
 	nextRun   uint64        // nextRun identifies the next run to start; see driver.Key.Run.
 	terminal  bool
+	pause     *volumePause  // nil unless a backup has paused the allocation
 	changed   chan struct{} // closed when the allocation changes
 }
 
@@ -33,6 +34,7 @@ func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err 
 		found = true
 		v.namespace = api.NamespaceOf(a.Job)
 		v.terminal = a.Ended()
+		v.pause = r.pauseOf(a)
 		subject := a
 		if hook != "" {
 			subject, known = r.latestHook(a, hook)

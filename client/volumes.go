@@ -22,13 +22,17 @@ func (c *Client) Volume(ctx context.Context, change api.VolumeChange) (*api.Volu
 		if err := c.checkNameUnmounted(ctx, change.Name); err != nil {
 			return nil, err
 		}
-	case api.VolumeWithdraw, api.VolumeRemove, api.VolumeRetire:
+	case api.VolumeWithdraw, api.VolumeRemove, api.VolumeRetire, api.VolumeInstall:
 		if err := c.checkVolumeUnused(ctx, change.Name); err != nil {
 			return nil, err
 		}
 	}
 	defer c.registerVolumes() // Re-register even on error, because the change may have been partly applied.
-	return c.cfg.Volumes.Change(change)
+	done, err := c.cfg.Volumes.Change(change)
+	if done != nil && done.NeedsStop {
+		done.NeedsStop = c.checkVolumeUnused(ctx, change.Name) != nil
+	}
+	return done, err
 }
 
 // SendVolume implements rpc.Worker.
@@ -169,12 +173,17 @@ func (r *runner) mayWriteTo(volume string) bool {
 	if len(r.drivers) == 0 || !r.allDriversListed() {
 		return true
 	}
-	writes := func(v api.VolumeRequest) bool { return v.Source == volume && !v.Reads() }
 	for _, a := range r.allocs {
-		t := r.spec(a).task(a.Task)
-		if !a.Ended() && (t == nil || slices.ContainsFunc(t.Volumes, writes)) {
+		if r.writesTo(a, volume) {
 			return true
 		}
 	}
 	return false
+}
+
+// writesTo reports whether the allocation, with its sidecars and hooks, may have write access to the volume.
+func (r *runner) writesTo(a *instance.Allocation, volume string) bool {
+	writes := func(v api.VolumeRequest) bool { return v.Source == volume && !v.Reads() }
+	t := r.spec(a).task(a.Task)
+	return !a.Ended() && (t == nil || slices.ContainsFunc(t.Volumes, writes))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -163,6 +164,15 @@ func (worker) ImageData(context.Context, []api.ID) ([]api.ImageData, error) { re
 
 func (worker) SendVolume(context.Context, string) (io.ReadCloser, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
+}
+
+func (worker) BackUpVolume(context.Context, rpc.BackupOrder, http.Handler,
+	func(api.VolumeBackupProgress)) (*rpc.BackupResult, error) {
+	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
+}
+
+func (worker) RestoreVolume(context.Context, rpc.RestoreOrder, http.Handler) error {
+	return api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }
 
 func (worker) ReceiveVolume(context.Context, api.VolumeChange, io.Reader) error {

@@ -136,6 +136,7 @@ type Instance struct {
 	Job, Task string
 	Version   uint64
 	Running   bool
+	Paused    bool // see Pauser; a paused instance counts as running
 	StartedAt time.Time
 	Exit      *Exit // nil if the instance is running or if its result is unknown
 }

@@ -112,3 +112,12 @@ type ImageVolumes interface {
 	// RemoveImageVolumes removes the allocations' image volumes. It fails for those that a container still uses.
 	RemoveImageVolumes(ctx context.Context, allocations []api.ID) error
 }
+
+// Pauser is implemented by drivers that can suspend an instance. Both methods return nil if there is nothing to do, for
+// example because the instance has exited.
+type Pauser interface {
+	// Pause returns once none of the instance's processes runs. Even if it fails, the caller must call Resume.
+	Pause(ctx context.Context, h Handle) error
+	// Resume undoes Pause, even that of an earlier agent.
+	Resume(ctx context.Context, h Handle) error
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"cube/api"
@@ -35,13 +36,13 @@ func (s *Store) markEmpty(volumes []api.NodeVolume) {
 	s.hadData = hadData
 }
 
-// isEmpty reports whether dir is empty, ignoring lost+found. It returns false if the directory cannot be read.
+// isEmpty reports whether dir has no data; see isData. It returns false if the directory cannot be read.
 func isEmpty(dir string) bool {
 	f, err := os.Open(dir)
 	if err != nil {
 		return false
 	}
 	defer f.Close()
-	names, err := f.Readdirnames(2)
-	return errors.Is(err, io.EOF) || err == nil && len(names) == 1 && names[0] == "lost+found"
+	names, err := f.Readdirnames(3)
+	return errors.Is(err, io.EOF) || err == nil && !slices.ContainsFunc(names, isData)
 }

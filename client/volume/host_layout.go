@@ -35,15 +35,21 @@ func inspectHost(private []string) (*host, error) {
 	return h, nil
 }
 
-// aliases returns the given path plus any other paths that expose all or part of the same directory through bind
-// mounts.
-func (h *host) aliases(path string) []string {
+// mountOf returns the mount that holds path.
+func (h *host) mountOf(path string) hostMount {
 	var home hostMount
 	for _, m := range h.mounts {
 		if within(path, m.point) && len(m.point) >= len(home.point) {
 			home = m
 		}
 	}
+	return home
+}
+
+// aliases returns the given path plus any other paths that expose all or part of the same directory through bind
+// mounts.
+func (h *host) aliases(path string) []string {
+	home := h.mountOf(path)
 	inner := filepath.Join(home.root, strings.TrimPrefix(path, home.point))
 	paths := []string{path}
 	for _, m := range h.mounts {

@@ -52,7 +52,7 @@ func (s *Store) accept(name string) error {
 // Receive creates a volume from a stream written by migrate.PackExact. c.Request is the move ID. Receive returns
 // CodeUnavailable if the stream is interrupted and CodeConflict if the failure is not retryable.
 func (s *Store) Receive(c api.VolumeChange, data io.Reader) error {
-	t, err := s.beginTransfer(c)
+	t, err := s.beginTransfer(c, func() error { return cmp.Or(s.accept(c.Name), s.checkShare(c)) })
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,10 @@ func (s *Store) Receive(c api.VolumeChange, data io.Reader) error {
 		err = s.adopt(c, partial)
 	}
 	_ = os.RemoveAll(partial) // If this cleanup fails, the next attempt or VolumeDiscard will report the error.
+	return s.endTransfer(t, err)
+}
 
+func (s *Store) endTransfer(t *transfer, err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t.running = false
@@ -91,7 +94,8 @@ func (c connection) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (s *Store) beginTransfer(c api.VolumeChange) (*transfer, error) {
+// beginTransfer calls accept with s.mu held. An error from it fails the move.
+func (s *Store) beginTransfer(c api.VolumeChange, accept func() error) (*transfer, error) {
 	if api.CheckVolumeName(c.Name) != nil || c.Request == "" {
 		return nil, api.Errorf(api.CodeInvalid, "invalid move request for volume %.80q", c.Name)
 	}
@@ -100,7 +104,10 @@ func (s *Store) beginTransfer(c api.VolumeChange) (*transfer, error) {
 	if t := s.incoming[c.Name]; t != nil && t.running || s.received(c) {
 		return nil, api.Errorf(api.CodeBusy, "volume %s is already being received", c.Name)
 	}
-	t := &transfer{move: c.Request, failure: cmp.Or(s.accept(c.Name), s.checkShare(c))}
+	t := &transfer{move: c.Request}
+	if err := accept(); err != nil {
+		t.failure = api.Errorf(api.CodeConflict, "%w", err)
+	}
 	t.running = t.failure == nil
 	s.incoming[c.Name] = t
 	return t, t.failure
@@ -132,11 +139,16 @@ func (s *Store) createdBy(c api.VolumeChange) bool {
 	return c.Request != "" && s.made[c.Name].Request == c.Request
 }
 
-func (s *Store) received(c api.VolumeChange) bool { return s.createdBy(c) && s.exists(c.Name) }
+func (s *Store) received(c api.VolumeChange) bool {
+	return s.createdBy(c) && s.exists(c.Name) || s.staged(c)
+}
 
 func (s *Store) progress(c api.VolumeChange) (*api.VolumeDone, error) {
 	t := s.incoming[c.Name]
-	done := &api.VolumeDone{Volume: s.volume(c.Name), Received: s.received(c)}
+	done := &api.VolumeDone{Volume: s.volume(c.Name), Received: s.received(c), NeedsStop: s.restoresInside(c.Name)}
+	if err := s.checkStillEmpty(c); err != nil {
+		return nil, err
+	}
 	if t == nil || t.move != c.Request {
 		return done, nil
 	}
@@ -151,7 +163,7 @@ func (s *Store) discard(c api.VolumeChange) (*api.VolumeDone, error) {
 		return nil, api.Errorf(api.CodeBusy, "volume %s is still being received", c.Name)
 	}
 	delete(s.incoming, c.Name)
-	if err := os.RemoveAll(s.path(incomingPrefix + c.Name)); err != nil {
+	if err := cmp.Or(os.RemoveAll(s.path(incomingPrefix+c.Name)), s.discardStaged(c)); err != nil {
 		return nil, err
 	}
 	if s.createdBy(c) {

@@ -32,6 +32,8 @@ const withdrawTime = 30 * time.Second
 //	.owner-NAME      the namespaces that may reuse the data of a removed volume
 //	.incoming-NAME/  data that is being received from another node
 //	.moved-NAME      marks a configured volume whose data has moved to another node
+//	.mount-NAME      the mount point that held the volume when it was last backed up
+//	.staged-NAME     a restore that replaces the volume's files; see phaseStaged for its later names
 //
 // A volume exists if its JSON file exists. A directory with no JSON file holds leftover data from a removed volume. A
 // Store must be created with New and is safe for concurrent use.
@@ -101,9 +103,10 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b api.NodeVolume) int { return cmp.Compare(a.Name, b.Name) })
+	all, unfinished := s.finishReplacements(all)
 	found, problem := Find(all)
 	s.markEmpty(found)
-	if err = errors.Join(err, problem); err != nil {
+	if err = errors.Join(err, unfinished, problem); err != nil {
 		err = errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 	return found, err
@@ -132,6 +135,8 @@ func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 		return s.progress(c)
 	case api.VolumeDiscard:
 		return s.discard(c)
+	case api.VolumeInstall:
+		return &api.VolumeDone{Volume: s.volume(c.Name), Kept: true}, s.install(c)
 	case api.VolumeRetire:
 		return s.retire(c)
 	}
@@ -212,6 +217,11 @@ func (s *Store) exists(name string) bool {
 func (s *Store) path(name string) string { return filepath.Join(s.dir, name) }
 
 func (s *Store) volume(name string) api.NodeVolume {
+	if i := slices.IndexFunc(s.static, func(v api.NodeVolume) bool { return v.Name == name }); i >= 0 {
+		if _, made := s.made[name]; !made {
+			return s.static[i]
+		}
+	}
 	r := s.made[name]
 	return api.NodeVolume{
 		Name: name, Path: s.path(name), ReadOnly: r.ReadOnly, SingleWriter: r.SingleWriter,
@@ -343,7 +353,7 @@ func (s *Store) remove(name string, data bool) error {
 			err = nil
 		}
 		if err == nil {
-			err = os.RemoveAll(s.path(ownerPrefix + name))
+			err = errors.Join(os.RemoveAll(s.path(ownerPrefix+name)), os.RemoveAll(s.path(mountPrefix+name)))
 		}
 	}
 	if err != nil {

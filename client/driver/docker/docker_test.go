@@ -67,6 +67,7 @@ func TestContract(t *testing.T) {
 		},
 		Ports:       true,
 		Surrounding: true,
+		Pauses:      true,
 		OOM:         true,
 		Counts:      true,
 		Parts:       true,

@@ -38,6 +38,8 @@ type engine interface {
 	ContainerInspect(ctx context.Context, id string) (container.InspectResponse, error)
 	ContainerAttach(ctx context.Context, id string, options container.AttachOptions) (types.HijackedResponse, error)
 	ContainerResize(ctx context.Context, id string, options container.ResizeOptions) error
+	ContainerPause(ctx context.Context, id string) error
+	ContainerUnpause(ctx context.Context, id string) error
 	ContainerKill(ctx context.Context, id, signal string) error
 	ContainerWait(ctx context.Context, id string,
 		condition container.WaitCondition) (<-chan container.WaitResponse, <-chan error)

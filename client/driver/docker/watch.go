@@ -65,6 +65,7 @@ func (d *Driver) describe(ctx context.Context, s container.Summary) *driver.Inst
 	i := &driver.Instance{
 		Handle: h, Job: s.Labels[labelJob], Task: s.Labels[labelTask], Version: version,
 		Running:   s.State == container.StateRunning || s.State == container.StatePaused,
+		Paused:    s.State == container.StatePaused,
 		StartedAt: time.Unix(s.Created, 0),
 	}
 	full, err := d.inspect(ctx, s.ID)

@@ -76,6 +76,7 @@ type Harness struct {
 	Surrounding bool // instances can print their arguments, environment and directory; see Program.Show
 	OOM         bool // the driver enforces memory limits and reports OOM kills
 	Counts      bool // resource usage can be measured
+	Pauses      bool // the driver is a driver.Pauser
 	Parts       bool // sidecars and hooks are supported
 	Networks    bool // sidecars share the main instance's network; see Program.Serve and Program.Get
 }
@@ -125,6 +126,7 @@ func Run(t *testing.T, h Harness) {
 		{"concurrent execs", true, execsAtTheSameTime},
 		{"exec sees the instance's environment", h.Surrounding, execSurroundings},
 		{"surroundings", h.Surrounding, surrounding},
+		{"a pause outlives the agent", h.Pauses, pauseOutlivesTheAgent},
 		{"ports", h.Ports, ports},
 		{"connections", h.Ports, connectionsAreCounted},
 		{"out of memory", h.OOM, outOfMemory},

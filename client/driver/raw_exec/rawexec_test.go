@@ -91,6 +91,7 @@ func TestContract(t *testing.T) {
 		Break:       func(c *driver.Config) { c.Command = "/no/such/program" },
 		Ports:       true,
 		Surrounding: true,
+		Pauses:      true,
 		OOM:         cgroupVersion(cgroup.Root) != "",
 		Counts:      cgroupVersion(cgroup.Root) != "",
 	})

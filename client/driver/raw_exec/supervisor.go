@@ -9,10 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"runtime"
-	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -275,7 +272,7 @@ func (s *supervisor) reap(program int) (status unix.WaitStatus) {
 	for ended := false; ; {
 		if ended {
 			s.group.kill()
-			for _, pid := range children() {
+			for _, pid := range children(os.Getpid()) {
 				_ = unix.Kill(pid, unix.SIGKILL) // the PID cannot be reused until we have reaped this child process
 			}
 		}
@@ -288,24 +285,4 @@ func (s *supervisor) reap(program int) (status unix.WaitStatus) {
 			status, ended = one, true
 		}
 	}
-}
-
-func children() []int {
-	threads, err := os.ReadDir("/proc/self/task")
-	if err != nil {
-		return nil
-	}
-	var all []int
-	for _, t := range threads {
-		text, err := os.ReadFile(filepath.Join("/proc/self/task", t.Name(), "children"))
-		if err != nil {
-			continue // the thread has already exited
-		}
-		for field := range strings.FieldsSeq(string(text)) {
-			if pid, err := strconv.Atoi(field); err == nil {
-				all = append(all, pid)
-			}
-		}
-	}
-	return all
 }

@@ -30,7 +30,7 @@ func (d *Driver) List(ctx context.Context) ([]driver.Instance, error) {
 		list = append(list, driver.Instance{
 			Handle: driver.Handle{Key: s.Labels.Key, Data: s.data()}, Job: s.Labels.Job, Task: s.Labels.Task,
 			Version: s.Labels.Version,
-			Running: x == nil, StartedAt: s.StartedAt, Exit: x,
+			Running: x == nil, Paused: x == nil && s.Program.stopped(), StartedAt: s.StartedAt, Exit: x,
 		})
 		return ctx.Err()
 	})

@@ -43,7 +43,7 @@ func ServeExec(w http.ResponseWriter, r *http.Request,
 		WriteError(w, err)
 		return
 	}
-	upgrade(w, r, ProtocolExec, stream)
+	Upgrade(w, r, ProtocolExec, stream)
 }
 
 // RequestExec sends the request that starts a command.

@@ -11,6 +11,9 @@ import (
 	"cube/api"
 )
 
+// ProtocolRepository is the upgrade protocol with which the leader lends a backup repository to a node.
+const ProtocolRepository = "cube-repository/1"
+
 // ForwardUpgrade forwards an upgrade response and then proxies data in both directions. It returns when either side
 // closes the connection or the request context is done.
 func ForwardUpgrade(w http.ResponseWriter, r *http.Request, resp *http.Response) {
@@ -21,17 +24,17 @@ func ForwardUpgrade(w http.ResponseWriter, r *http.Request, resp *http.Response)
 			resp.Header.Get("Upgrade")))
 		return
 	}
-	upgrade(w, r, resp.Header.Get("Upgrade"), stream)
+	Upgrade(w, r, resp.Header.Get("Upgrade"), stream)
 }
 
 // WantsUpgrade reports whether r is an upgrade request and, if so, returns the requested protocol.
 func WantsUpgrade(r *http.Request) (protocol string, ok bool) {
 	protocol = r.Header.Get("Upgrade")
-	return protocol, protocol == ProtocolExec
+	return protocol, protocol == ProtocolExec || protocol == ProtocolRepository
 }
 
-// upgrade switches r's connection to the given protocol and splices it to stream.
-func upgrade(w http.ResponseWriter, r *http.Request, protocol string, stream io.ReadWriteCloser) {
+// Upgrade switches r's connection to the given protocol and splices it to stream.
+func Upgrade(w http.ResponseWriter, r *http.Request, protocol string, stream io.ReadWriteCloser) {
 	if s, err := WebSocketFrom(r); err == nil { // see WithExecWebSocket
 		s.relayExec(r.Context(), stream)
 		return

@@ -116,6 +116,12 @@ func (t nodeErrors) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	sent := httpio.ResponseError(resp, "the node")
 	resp.Body.Close()
+	body, _ := json.Marshal(sanitizeNodeError(sent)) // two strings can always be encoded
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	return resp, nil
+}
+
+func sanitizeNodeError(sent error) *api.Error {
 	e := api.Error{Code: api.CodeUnavailable, Message: api.Shorten(api.SanitizeText(sent.Error()), maxNodeError)}
 	// With other codes, a node could sign the user out, or make a server look for another leader.
 	switch code := api.CodeOf(sent); code {
@@ -123,7 +129,5 @@ func (t nodeErrors) RoundTrip(r *http.Request) (*http.Response, error) {
 		api.CodeForbidden, api.CodeNotSupported, api.CodeInternal, api.CodeTooOld, api.CodeIncompatible:
 		e.Code = code
 	}
-	body, _ := json.Marshal(e) // two strings can always be encoded
-	resp.Body = io.NopCloser(bytes.NewReader(body))
-	return resp, nil
+	return &e
 }

@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"io"
+	"net/http"
 	"time"
 
 	"cube/api"
@@ -38,6 +39,14 @@ type Worker interface {
 	// ReceiveVolume creates a volume from a stream produced by SendVolume. The volume does not become visible until all
 	// its data is on disk.
 	ReceiveVolume(ctx context.Context, c api.VolumeChange, data io.Reader) error
+	// BackUpVolume backs up a volume. The node can use the repository, which serves restic's REST protocol at "/",
+	// until the call returns. Calls to progress don't overlap, and only have a stage and sizes.
+	BackUpVolume(ctx context.Context, o BackupOrder, repository http.Handler,
+		progress func(api.VolumeBackupProgress)) (*BackupResult, error)
+	// RestoreVolume is like ReceiveVolume, with a backup as the source. VolumeProgress and VolumeDiscard work in the
+	// same way. If the node already has the volume, even an empty or configured one, the volume keeps its identity, and
+	// the restored files wait beside its own until api.VolumeInstall. Errors with CodeConflict are final.
+	RestoreVolume(ctx context.Context, o RestoreOrder, repository http.Handler) error
 }
 
 // RequestTotal is a reading of an edge's request counter for one service. The average number of requests in flight is

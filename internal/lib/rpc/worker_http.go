@@ -77,6 +77,7 @@ func NewWorkerHandler(worker Worker) http.Handler {
 	r.Get(pathEphemeralDisk+"{id}", serveData)
 	r.Delete(pathEphemeralDisk+"{id}", serveData)
 	volumeDataRoutes(r, worker)
+	volumeBackupRoutes(r, worker)
 	return r
 }
 

@@ -1,0 +1,94 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/volume"
+	"cube/internal/lib/restic"
+	"cube/internal/lib/rpc"
+	"cube/internal/lib/share"
+)
+
+// BackUpVolume implements rpc.Worker.
+func (c *Client) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repository http.Handler,
+	progress func(api.VolumeBackupProgress)) (*rpc.BackupResult, error) {
+	c.streams.transfers.Add(1)
+	defer c.streams.transfers.Add(-1)
+	// Two backups of a volume would take each other for writers. The leader limits the total.
+	if err := c.streams.backups.Wait(ctx, o.Volume, share.Each(1)); err != nil {
+		return nil, err
+	}
+	defer c.streams.backups.Release(o.Volume, 1)
+	c.registerVolumes() // Check the path again before reading from it.
+	v := c.describe().Volume(o.Volume)
+	if v == nil || v.System || !v.Created().Equal(o.Created) {
+		return nil, api.Errorf(api.CodeNotFound,
+			"volume %.80s is not available on node %s: see 'cube node status %[2]s'", o.Volume, c.cfg.Name)
+	}
+	if err := c.cfg.Volumes.ExpectMounted(*v); err != nil {
+		return nil, err
+	}
+	b := volume.Backup{Order: o, Repository: restic.Repository{Handler: repository, Password: o.Password},
+		Progress: progress}
+	if len(o.Policy.Command) > 0 {
+		return c.backUpDump(ctx, b)
+	}
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	return b.Files(ctx, v.Path, func() (func() error, error) {
+		return c.pauseWriters(ctx, abort, o.Volume, o.Policy.MaxPause)
+	})
+}
+
+func (c *Client) backUpDump(ctx context.Context, b volume.Backup) (*rpc.BackupResult, error) {
+	id := b.Order.Allocation
+	redact := func(text string) string { return text }
+	err := c.runner.postAndWait(ctx, func() {
+		if a := c.runner.allocs[id]; a != nil {
+			if t := c.runner.spec(a).task(a.Task); t == nil || t.Confidential() {
+				redact = c.runner.inputs[id].redactOutput
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return b.Dump(ctx, redact, func(ctx context.Context, stdout, stderr io.Writer) (int, error) {
+		v, err := c.runner.view(ctx, id, "")
+		if err != nil || v.driver == nil || v.instance == (driver.Handle{}) {
+			return -1, cmp.Or(err, errors.New("the instance is not running"))
+		}
+		v.awaitResume(ctx)
+		return v.driver.Exec(ctx, v.instance,
+			&driver.ExecRequest{Command: b.Order.Policy.Command, Stdout: stdout, Stderr: stderr})
+	})
+}
+
+// RestoreVolume implements rpc.Worker.
+func (c *Client) RestoreVolume(ctx context.Context, o rpc.RestoreOrder, repository http.Handler) error {
+	query := o.Change
+	query.Step = api.VolumeProgress
+	done, err := c.Volume(ctx, query)
+	if err = cmp.Or(err, c.checkNameUnmounted(ctx, query.Name)); err != nil {
+		return err
+	}
+	if done.NeedsStop {
+		return api.Errorf(api.CodeBusy, "volume %s is still in use on node %s", query.Name, c.cfg.Name)
+	}
+	c.streams.transfers.Add(1)
+	defer c.streams.transfers.Add(-1)
+	defer c.registerVolumes()
+	return c.cfg.Volumes.Restore(o, func(dir string, progress func(int64)) error {
+		err := restic.Repository{Handler: repository, Password: o.Password}.Restore(ctx, o.Snapshot, dir, progress)
+		if ctx.Err() != nil {
+			return io.ErrUnexpectedEOF
+		}
+		return err
+	})
+}

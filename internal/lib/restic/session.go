@@ -1,0 +1,182 @@
+package restic
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"cube/api"
+)
+
+const (
+	maxLine    = 64 << 10 // bytes; the rest of a line of output is dropped
+	maxMessage = 300      // bytes of restic's words in an error
+	// exitIncomplete is restic's exit code for a snapshot that lacks some files.
+	exitIncomplete = 3
+)
+
+var errIncomplete = errors.New("some files could not be read")
+
+// session is what the runs of one operation share. Its paths are those that the program sees.
+type session struct {
+	relay              *relay
+	password           string
+	root               string // "" unless the program is confined
+	program, dir, temp string
+}
+
+// directory is what an operation backs up or restores.
+type directory struct {
+	path     string
+	writable bool
+}
+
+// open calls operation with a new session, which only that goroutine may run commands in.
+func (r Repository) open(ctx context.Context, dir *directory, operation func(context.Context, *session) error) error {
+	program, err := Find()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	s := &session{password: r.Password, program: program}
+	if s.relay, err = startRelay(ctx, r.Handler, cancel); err != nil {
+		return err
+	}
+	defer s.relay.close()
+	return onOwnThread(func() (err error) {
+		if dir != nil && os.Geteuid() == 0 {
+			if err := s.confine(dir); err != nil {
+				return fmt.Errorf("failed to confine restic to the volume: %w", err)
+			}
+			return operation(ctx, s)
+		}
+		if dir != nil {
+			if s.dir, err = filepath.EvalSymlinks(dir.path); err != nil {
+				return err
+			}
+		}
+		if s.temp, err = os.MkdirTemp(r.TempDir, "cube-restic-"); err != nil {
+			return fmt.Errorf("failed to create a temporary directory for restic: %w", err)
+		}
+		defer os.RemoveAll(s.temp)
+		return operation(ctx, s)
+	})
+}
+
+// command is one run of the program. Only args is required.
+type command struct {
+	args    []string
+	stdin   io.Reader
+	stdout  io.Writer
+	line    func(string) // gets each line of output, except what goes to stdout
+	started func(pid int)
+}
+
+func (s *session) run(ctx context.Context, c command) error {
+	out := &output{each: c.line}
+	cmd := exec.CommandContext(ctx, s.program, c.args...)
+	cmd.Dir = s.dir
+	cmd.Env = []string{"RESTIC_REPOSITORY=rest:" + s.relay.url(), "RESTIC_PASSWORD=" + s.password,
+		"RESTIC_CACHE_DIR=" + s.temp, "TMPDIR=" + s.temp, "PATH=" + os.Getenv("PATH"), "GOMEMLIMIT=512MiB",
+		fmt.Sprint("RESTIC_PROGRESS_FPS=", 1/progressInterval.Seconds())}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: s.root, Pdeathsig: syscall.SIGKILL, Setsid: true}
+	cmd.Stdin = c.stdin
+	cmd.Stdout, cmd.Stderr = out, out
+	if c.stdout != nil {
+		cmd.Stdout = c.stdout
+	}
+	if err := cmd.Start(); err != nil {
+		return cmp.Or(context.Cause(ctx), fmt.Errorf("failed to start restic, which must be a plain binary: %w", err))
+	}
+	// If memory runs out, the kernel should take restic rather than the agent or a task.
+	_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", cmd.Process.Pid), []byte("1000"), 0)
+	if c.started != nil {
+		c.started(cmd.Process.Pid)
+	}
+	err := cmd.Wait()
+	out.endLine()
+	// restic exits with 0 after some refused requests.
+	if cause := cmp.Or(context.Cause(ctx), s.relay.failure()); cause != nil || err == nil {
+		return cause
+	}
+	switch code := cmd.ProcessState.ExitCode(); {
+	case code == exitIncomplete && c.args[0] == "backup":
+		return errIncomplete
+	case code <= 0:
+		return fmt.Errorf("restic was interrupted: %w", err)
+	}
+	return s.explain(cmp.Or(out.cause, out.fatal, out.last, err.Error()))
+}
+
+// explain turns a line of restic's output into an error.
+func (s *session) explain(line string) error {
+	text := strings.ReplaceAll(strings.TrimPrefix(line, "Fatal: "), s.relay.token, "***")
+	text = api.Shorten(api.SanitizeText(text), maxMessage)
+	switch {
+	case showsFullDisk(line):
+		return errors.New("the disk is full: no space left on device")
+	case showsDamage(line):
+		return fmt.Errorf("%w: %s", ErrDamaged, text)
+	case strings.Contains(line, "unsupported repository version"):
+		return errors.New("restic is too old: install version 0.14 or later")
+	}
+	return errors.New("restic failed: " + text)
+}
+
+func showsFullDisk(line string) bool { return strings.Contains(line, syscall.ENOSPC.Error()) }
+
+// showsDamage goes by restic's words, because its exit code is the same for all failures.
+func showsDamage(line string) bool {
+	return slices.ContainsFunc([]string{"repository contains errors", "ciphertext verification failed",
+		"invalid data returned", "does not match", "LoadIndex returned errors", "not found in repo",
+		"not found in index", "wrong password or no key found"},
+		func(words string) bool { return strings.Contains(line, words) })
+}
+
+// output splits the program's output into lines, and keeps those that can explain a failure.
+type output struct {
+	each               func(string)
+	partial            []byte
+	cause, fatal, last string
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	for part := range bytes.Lines(p) {
+		o.partial = append(o.partial, part[:min(len(part), maxLine-len(o.partial))]...)
+		if part[len(part)-1] == '\n' {
+			o.endLine()
+		}
+	}
+	return len(p), nil
+}
+
+func (o *output) endLine() {
+	line := strings.TrimSpace(string(o.partial))
+	o.partial = o.partial[:0]
+	if o.each != nil {
+		o.each(line)
+	}
+	var structured struct{ Message string }
+	if json.Unmarshal([]byte(line), &structured) == nil {
+		line, _, _ = strings.Cut(structured.Message, "\n")
+	}
+	switch {
+	case showsFullDisk(line), showsDamage(line):
+		o.cause = cmp.Or(o.cause, line)
+	case strings.HasPrefix(line, "Fatal: "), strings.HasPrefix(line, "unable to create lock"):
+		o.fatal = cmp.Or(o.fatal, line)
+	case strings.Contains(line, " "): // not a line of a stack trace
+		o.last = line
+	}
+}

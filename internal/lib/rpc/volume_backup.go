@@ -1,0 +1,48 @@
+package rpc
+
+import (
+	"time"
+
+	"cube/api"
+)
+
+// BackupOrder asks a node to back up a volume to a repository that exists.
+type BackupOrder struct {
+	Volume   string
+	Created  time.Time // see api.NodeVolume.Created; the node refuses to back up another volume of the same name
+	Password string
+	Policy   api.VolumeBackupPolicy
+	// Allocation is the instance that runs Policy.Command.
+	Allocation api.ID
+	// These are the Snapshot, Flushed and Finished of the repository's latest good backup. Without them, the node
+	// reads every file.
+	Parent                        string
+	ParentFlushed, ParentFinished time.Time
+}
+
+// BackupResult describes the one snapshot that a successful backup adds. A failed backup normally adds none.
+type BackupResult struct {
+	Snapshot           string // 64 hexadecimal digits
+	Files, Size, Added int64
+	Paused             time.Duration
+	Flushed, Finished  time.Time  // by the node's clock; see BackupOrder.ParentFlushed
+	Root               VolumeRoot // zero for a dump
+}
+
+// VolumeRoot is the metadata of a volume's directory, which restic doesn't store.
+type VolumeRoot struct {
+	UID, GID uint32
+	Mode     uint32 // as in chmod(2)
+	Modified time.Time
+	Xattrs   map[string][]byte `json:",omitempty"`
+}
+
+// RestoreOrder asks a node to restore a volume's files.
+type RestoreOrder struct {
+	Change   api.VolumeChange // as for Worker.ReceiveVolume
+	Replace  bool             // the node's volume may have files
+	Password string
+	Snapshot string
+	Size     int64 // see BackupResult
+	Root     VolumeRoot
+}
