@@ -132,6 +132,7 @@ func (s *state) switchToRestored(m *api.VolumeMove) {
 	if replaced, ok := s.currentCopy(m.From, name); ok && m.From != m.To {
 		v, _ := s.backedUp(replaced)
 		v.Replaced = true
+		v.Stores = nil
 		s.putBackedUp(v)
 	}
 	s.putBackedUp(BackedUpVolume{VolumeCopy: restored, Lineage: m.Backup.Lineage, Restore: m.ID,

@@ -44,6 +44,7 @@ import (
 	"cube/agent/server/sessions"
 	"cube/agent/server/snapshots"
 	"cube/agent/server/status"
+	"cube/agent/server/volumebackup"
 	"cube/agent/server/volumes"
 	"cube/api"
 	"cube/internal/lib/rpc"
@@ -79,6 +80,7 @@ type Server struct {
 	*snapshotService
 	*notifyService
 	*backupService
+	*volumeBackupService
 	*nodeService
 	*rebalanceService
 	*autoscaleService
@@ -91,31 +93,32 @@ type Server struct {
 
 // Embedded fields are named after their types, so each needs an alias.
 type (
-	core              = replica.Replica
-	peerService       = peers.Service
-	clockService      = clock.Service
-	keyService        = keyring.Service
-	auditService      = audit.Service
-	dispatchService   = dispatcher.Service
-	eventService      = events.Service
-	schedulingService = scheduling.Service
-	imageService      = images.Service
-	ingressService    = ingress.Service
-	accessService     = access.Service
-	volumeService     = volumes.Service
-	secretService     = secrets.Service
-	memberService     = membership.Service
-	snapshotService   = snapshots.Service
-	notifyService     = notify.Service
-	backupService     = backup.Service
-	nodeService       = nodes.Service
-	rebalanceService  = rebalance.Service
-	autoscaleService  = autoscale.Service
-	deploymentService = deployments.Service
-	namespaceService  = namespaces.Service
-	refusalService    = refusals.Service
-	jobService        = jobs.Service
-	statusService     = status.Service
+	core                = replica.Replica
+	peerService         = peers.Service
+	clockService        = clock.Service
+	keyService          = keyring.Service
+	auditService        = audit.Service
+	dispatchService     = dispatcher.Service
+	eventService        = events.Service
+	schedulingService   = scheduling.Service
+	imageService        = images.Service
+	ingressService      = ingress.Service
+	accessService       = access.Service
+	volumeService       = volumes.Service
+	secretService       = secrets.Service
+	memberService       = membership.Service
+	snapshotService     = snapshots.Service
+	notifyService       = notify.Service
+	backupService       = backup.Service
+	volumeBackupService = volumebackup.Service
+	nodeService         = nodes.Service
+	rebalanceService    = rebalance.Service
+	autoscaleService    = autoscale.Service
+	deploymentService   = deployments.Service
+	namespaceService    = namespaces.Service
+	refusalService      = refusals.Service
+	jobService          = jobs.Service
+	statusService       = status.Service
 )
 
 var (
@@ -188,13 +191,16 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.backupService = backup.New(s.core, s.keyService, s.auditService, s.snapshotService, s.imageService, c.Backups,
 		c.DataDir, c.Logger)
 	s.imageService.FallBackTo(s.backupService.FindLayer)
+	s.volumeBackupService = volumebackup.New(s.core, s.keyService, s.auditService, s.dispatchService, s.backupService,
+		c.Logger)
 	s.nodeService = nodes.New(s.core, s.roster, s.dispatchService, s.volumeService, s.memberService, c.GracePeriods)
 	s.autoscaleService = autoscale.New(s.core, s.dispatchService, c.Logger)
 	s.deploymentService = deployments.New(s.core)
 	s.namespaceService = namespaces.New(s.core)
 	s.refusalService = refusals.New(s.core, s.peerService, s.dispatchService)
 	s.jobService = jobs.New(s.core, s.keyService, s.auditService, s.dispatchService, s.schedulingService,
-		s.ingressService, s.accessService, s.volumeService, s.secretService, s.autoscaleService, s.refusalService)
+		s.ingressService, s.accessService, s.volumeService, s.secretService, s.autoscaleService, s.refusalService,
+		s.volumeBackupService)
 	s.statusService = status.New(s.core, s.roster, s.peerService, s.keyService, s.dispatchService, s.schedulingService,
 		s.imageService, s.ingressService, s.memberService, status.Config{
 			Reporters:   []status.Reporter{s.backupService, s.notifyService, s.refusalService},

@@ -15,6 +15,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/agent/server/scheduling"
 	"cube/agent/server/secrets"
+	"cube/agent/server/volumebackup"
 	"cube/agent/server/volumes"
 	"cube/api"
 	"cube/fsm"
@@ -45,12 +46,15 @@ type Service struct {
 	secrets    *secrets.Service
 	autoscale  *autoscale.Service
 	refusals   *refusals.Service
+	backups    *volumebackup.Service
 }
 
 // New returns the service.
 func New(r Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,
 	scheduling *scheduling.Service, ingress *ingress.Service, access *access.Service, volumes *volumes.Service,
-	secrets *secrets.Service, autoscale *autoscale.Service, refusals *refusals.Service) *Service {
+	secrets *secrets.Service, autoscale *autoscale.Service, refusals *refusals.Service,
+	backups *volumebackup.Service) *Service {
 	return &Service{replica: r, keyring: keyring, audit: audit, dispatcher: dispatcher, scheduling: scheduling,
-		ingress: ingress, access: access, volumes: volumes, secrets: secrets, autoscale: autoscale, refusals: refusals}
+		ingress: ingress, access: access, volumes: volumes, secrets: secrets, autoscale: autoscale, refusals: refusals,
+		backups: backups}
 }

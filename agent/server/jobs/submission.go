@@ -121,6 +121,9 @@ func (s *Service) parseAuthorized(ctx context.Context, sub api.Submission, p ima
 			return nil, err
 		}
 	}
+	if err := s.backups.CheckVolumeBackups(s.replica.Snapshot(), jobs); err != nil {
+		return nil, err
+	}
 	return jobs, s.ingress.CheckCertificates(jobs)
 }
 

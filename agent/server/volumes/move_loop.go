@@ -26,7 +26,8 @@ const (
 // is idempotent, so a new leader resumes a move by restarting the current stage.
 type moveLoop struct {
 	loop.State
-	Worker func(node string) (rpc.Worker, error)
+	Worker  func(node string) (rpc.Worker, error)
+	Backups BackupSender
 }
 
 // Run starts a goroutine for each move. It blocks until ctx is done and all of the goroutines have exited.
@@ -72,6 +73,8 @@ func (v *moveLoop) drive(ctx context.Context, id string) {
 
 func (v *moveLoop) step(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove) error {
 	switch lost := lostNode(s, m); {
+	case m.Stage == api.MoveSwitched && m.Backup != nil:
+		return v.install(ctx, m, s.Node(m.To))
 	case m.Stage == api.MoveSwitched:
 		return v.cleanUp(ctx, m, s.Node(m.From), api.VolumeRetire, api.MoveComplete)
 	case m.Stage == api.MoveReverting:
@@ -79,6 +82,10 @@ func (v *moveLoop) step(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove)
 	case lost != "":
 		v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveReverting, Failure: lost})
 		return nil
+	case m.Backup != nil:
+		if err := v.checkDisplaced(s, m); err != nil {
+			return err
+		}
 	case m.Stage == api.MoveStopping:
 		v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveCopying})
 		return nil
@@ -93,7 +100,11 @@ func (v *moveLoop) step(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove)
 	if known := s.Node(m.To).Volume(m.Volume.Name); known == nil || !known.Same(done.Volume) {
 		return nil // Wait for the destination node to register the copied volume.
 	}
-	v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveSwitched, Copied: done.Total, Total: done.Total})
+	next := api.MoveSwitched
+	if m.Backup != nil && m.Stage == api.MoveCopying {
+		next = api.MoveStopping
+	}
+	v.advance(m, fsm.AdvanceVolumeMove{Stage: next, Copied: done.Total, Total: done.Total})
 	return nil
 }
 
@@ -111,7 +122,7 @@ func (v *moveLoop) advance(m *api.VolumeMove, c fsm.AdvanceVolumeMove) {
 
 // lostNode returns a failure reason if the source or destination node is down or has been removed.
 func lostNode(s *fsm.Snapshot, m *api.VolumeMove) api.Reason {
-	if n := s.Node(m.From); n == nil || n.Status == api.NodeDown {
+	if n := s.Node(m.From); m.Backup == nil && (n == nil || n.Status == api.NodeDown) {
 		return api.NewReason(api.ReasonVolumeNodeLost, m.FromName)
 	}
 	if n := s.Node(m.To); n == nil || n.Status == api.NodeDown {
@@ -123,7 +134,7 @@ func lostNode(s *fsm.Snapshot, m *api.VolumeMove) api.Reason {
 func changeFor(m *api.VolumeMove, step api.VolumeStep) api.VolumeChange {
 	c := api.VolumeChange{Step: step, Name: m.Volume.Name, Access: m.Volume.Access(), By: m.By, Request: m.ID,
 		Namespaces: m.Volume.Namespaces}
-	if made := m.Volume.Made; made != nil {
+	if made := m.Volume.Made; made != nil && m.Backup == nil {
 		c.By, c.Created = made.By, made.At
 	}
 	return c
@@ -159,11 +170,14 @@ func (v *moveLoop) copy(ctx context.Context, m *api.VolumeMove) error {
 			}
 		}
 	})
-	from, err := v.Worker(m.From)
+	to, err := v.Worker(m.To)
 	if err != nil {
 		return err
 	}
-	to, err := v.Worker(m.To)
+	if m.Backup != nil {
+		return v.Backups.SendBackup(ctx, m, to, changeFor(m, api.VolumeMake))
+	}
+	from, err := v.Worker(m.From)
 	if err != nil {
 		return err
 	}
@@ -196,5 +210,32 @@ func (v *moveLoop) cleanUp(ctx context.Context, m *api.VolumeMove, n *api.Node, 
 		}
 	}
 	v.advance(m, fsm.AdvanceVolumeMove{Stage: end})
+	return nil
+}
+
+// checkDisplaced fails a restore that would take the place of data that the user didn't know about.
+func (v *moveLoop) checkDisplaced(s *fsm.Snapshot, m *api.VolumeMove) error {
+	if err := s.CheckSlotUnmoved(m); err != nil || m.Backup.Replace || m.From == m.To {
+		return err
+	}
+	if _, err := v.Worker(m.From); err != nil {
+		return nil // The move can't advance until the node is marked as down.
+	}
+	return s.CheckNoLiveData(m.From, m.Volume.Name)
+}
+
+// install puts the restored files in place and finishes the move. If n is down, the volume stays locked until the node
+// reconnects or is removed.
+func (v *moveLoop) install(ctx context.Context, m *api.VolumeMove, n *api.Node) error {
+	if n != nil {
+		worker, err := v.Worker(n.ID)
+		if err != nil {
+			return err
+		}
+		if _, err := worker.Volume(ctx, changeFor(m, api.VolumeInstall)); err != nil {
+			return err
+		}
+	}
+	v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveComplete})
 	return nil
 }

@@ -3,6 +3,8 @@
 package volumes
 
 import (
+	"context"
+
 	"cube/agent/server/audit"
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/loop"
@@ -10,6 +12,7 @@ import (
 	"cube/agent/server/scheduling"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // Replica is what this package needs from a replica.Replica.
@@ -35,8 +38,14 @@ func New(r Replica, audit *audit.Service, dispatcher *dispatcher.Service, schedu
 	return &Service{replica: r, audit: audit, dispatcher: dispatcher, scheduling: scheduling}
 }
 
+// BackupSender is the source of the moves that restore a backup.
+type BackupSender interface {
+	// SendBackup makes one attempt to copy the backup to a node. Errors with CodeConflict are final.
+	SendBackup(ctx context.Context, m *api.VolumeMove, to rpc.Worker, c api.VolumeChange) error
+}
+
 // Lead carries out the moves of volumes.
-func (s *Service) Lead(l *replica.Leadership) {
-	moves := &moveLoop{State: s.replica.LoopState("volumes"), Worker: s.dispatcher.WorkerOf}
+func (s *Service) Lead(l *replica.Leadership, backups BackupSender) {
+	moves := &moveLoop{State: s.replica.LoopState("volumes"), Worker: s.dispatcher.WorkerOf, Backups: backups}
 	l.Go(moves.Run)
 }

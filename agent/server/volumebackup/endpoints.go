@@ -1,0 +1,299 @@
+package volumebackup
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"strings"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/backup"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/restic"
+)
+
+// BackUpVolume implements api.VolumeBackups.
+func (s *Service) BackUpVolume(ctx context.Context, name string, of api.VolumeBackupSelector,
+	progress func(api.VolumeBackupProgress), w api.WriteMeta) (written []api.VolumeBackup, err error) {
+	ctx, stores, end, err := s.begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	selected, err := s.selectSources(api.PermissionsFrom(ctx), name, of.Instance)
+	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+		return nil, err
+	}
+	w = auditlog.About(w, selected[0].fullName(), auditlog.Fields("instance", of.Instance))
+	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
+		return nil, err
+	}
+	for _, from := range selected {
+		for _, to := range stores {
+			m, failed := s.backUpNow(ctx, from, to, progress)
+			if err = cmp.Or(err, failed); m != nil {
+				written = append(written, m.VolumeBackup)
+			}
+		}
+	}
+	s.audit.RecordFailure(ctx, w.Audit, err)
+	return written, err
+}
+
+func (v *source) fullName() string { return api.QualifiedName(v.job.Namespace(), v.Volume) }
+
+// selectSources returns at least one volume that the caller may back up.
+func (s *Service) selectSources(p *api.Permissions, name, instance string) (selected []*source, _ error) {
+	all, _ := findSources(s.replica.Snapshot())
+	var names []string
+	for _, v := range all {
+		if p.Sees(v.job.Name) && matches(name, v.job.Namespace(), v.Volume) && matchesInstance(instance, v.instance()) {
+			selected = append(selected, v)
+			names = append(names, v.fullName())
+		}
+	}
+	if len(selected) == 0 {
+		return nil, api.Errorf(api.CodeNotFound, "no instance%.80s has a volume %.80q with a backup block: add "+
+			"'backup {}' to the task's volume block, and run the job", strings.TrimRight(" "+instance, " "), name)
+	}
+	name, err := resolve(name, names)
+	selected = slices.DeleteFunc(selected, func(v *source) bool { return v.fullName() != name })
+	if slices.ContainsFunc(selected, func(v *source) bool { return v.active }) { // Skip the slots above the count.
+		selected = slices.DeleteFunc(selected, func(v *source) bool { return !v.active })
+	}
+	slices.SortFunc(selected, func(a, b *source) int { return cmp.Compare(a.instance(), b.instance()) })
+	for _, v := range selected {
+		err = cmp.Or(err, authorizeJob(p, api.CapRun, v.job.Name, v.onHost()))
+	}
+	return selected, err
+}
+
+func (s *Service) backUpNow(ctx context.Context, from *source, to store,
+	progress func(api.VolumeBackupProgress)) (m *manifest, _ error) {
+	p := api.PermissionsFrom(ctx)
+	report := func(step api.VolumeBackupProgress) {
+		if step.Instance, step.To = from.instance(), to.nameFor(p); progress != nil {
+			progress(step)
+		}
+	}
+	report(api.VolumeBackupProgress{Stage: api.BackupWaiting})
+	// The loop may not have seen the volume yet.
+	for _, c := range scheduleChanges(s.replica.Snapshot(), sources{from.VolumeKey: from}, s.addresses()) {
+		if !c.Is(from.VolumeCopy) {
+			continue
+		}
+		if _, err := s.replica.Apply(c, replica.LoopOrigin("volume-backup")); err != nil {
+			return nil, err
+		}
+	}
+	v, _ := s.replica.Snapshot().BackedUpVolume(from.VolumeCopy)
+	err := s.withRun(ctx, v, from.job.Namespace(), to, func(r *run) (err error) {
+		if err = r.sync(ctx, from.job.Namespace()); err == nil {
+			m, err = s.backUp(ctx, r, from, report)
+		}
+		return err
+	})
+	if m != nil {
+		m.To = to.nameFor(p)
+	}
+	if err != nil {
+		return m, api.Errorf(api.CodeConflict, "failed to back up volume %s of %s to %s: %v", from.Volume,
+			from.instance(), to.nameFor(p), errorFor(p, err))
+	}
+	return m, nil
+}
+
+// ListVolumeBackups implements api.VolumeBackups.
+func (s *Service) ListVolumeBackups(ctx context.Context, name string,
+	of api.VolumeBackupSelector) (*api.VolumeBackupList, error) {
+	ctx, stores, end, err := s.begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	f, err := s.find(ctx, stores, name, of.Instance)
+	if err == nil && of.Backup != "" {
+		f.backups, err = f.selected(of.Backup)
+	}
+	if err != nil {
+		return nil, err
+	}
+	list := &api.VolumeBackupList{Backups: []api.VolumeBackup{}, Errors: f.errors}
+	for _, m := range f.backups {
+		list.Backups = append(list.Backups, m.VolumeBackup)
+	}
+	return list, nil
+}
+
+// VerifyVolumeBackups implements api.VolumeBackups.
+func (s *Service) VerifyVolumeBackups(ctx context.Context, name string, of api.VolumeBackupSelector,
+	w api.WriteMeta) error {
+	ctx, stores, end, err := s.begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+	f, err := s.findFor(ctx, stores, api.CapRun, name, of)
+	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+		return err
+	}
+	w = auditlog.About(w, f.backups[0].fullName(), auditlog.Fields("instance", of.Instance))
+	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
+		return err
+	}
+	for _, m := range newestOfEachRepository(f.backups) {
+		if failed := s.verify(ctx, m); failed != nil {
+			err = cmp.Or(err, verifyError(api.PermissionsFrom(ctx), f.backups, m, failed))
+		}
+	}
+	err = cmp.Or(err, f.storeError())
+	s.audit.RecordFailure(ctx, w.Audit, err)
+	return err
+}
+
+// verify reads back the repository of m, and tells the row of the volume that has its data, if there is one.
+func (s *Service) verify(ctx context.Context, m *manifest) error {
+	to := m.repository.store
+	work := func(r *run) error {
+		if err := r.sync(ctx, m.namespace()); err != nil {
+			return err
+		}
+		return r.verify(ctx, m.repository)
+	}
+	for _, v := range s.replica.Snapshot().BackedUpVolumes() {
+		status, ok := v.Store(to.to)
+		if ok && v.Volume == m.Volume && v.Lineage == m.Lineage &&
+			(status.Repository == "" || strings.HasPrefix(status.Repository, m.namespace()+"/")) {
+			return s.withRun(ctx, v, m.namespace(), to, work)
+		}
+	}
+	var lost fsm.BackedUpVolume
+	lost.Volume = m.Volume
+	return s.exclusively(ctx, m.namespace(), m.Volume, m.Lineage, func() error { return work(s.newRun(lost, to)) })
+}
+
+// verifyError describes the failed check of the repository whose newest backup is m.
+func verifyError(p *api.Permissions, all []*manifest, m *manifest, err error) error {
+	advice := ""
+	newest := where(all, func(o *manifest) bool { return o.Instance == m.Instance && o.To == m.To })[0]
+	switch {
+	case !isDamage(err):
+	case newest == m:
+		advice = ". To store a fresh copy, run 'cube volume backup now " + m.fullName() + "'"
+	case p.SeesAll():
+		advice = ". Newer backups are intact. To give up the old ones, delete " + m.repository.folder() + " there"
+	default:
+		advice = ". Newer backups are intact"
+	}
+	return api.Errorf(api.CodeConflict, "failed to verify the backups of %s up to %.8s in %s: %v%s", m.Instance, m.ID,
+		m.To, errorFor(p, err), advice)
+}
+
+// ReadVolumeBackup implements api.VolumeBackups.
+func (s *Service) ReadVolumeBackup(ctx context.Context, name string, of api.VolumeBackupSelector,
+	path string) (io.ReadCloser, error) {
+	ctx, stores, end, err := s.begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	of.Backup = cmp.Or(of.Backup, "latest")
+	f, err := s.findFor(ctx, stores, api.CapExec, name, of)
+	if err == nil {
+		err = s.recordAccess(ctx, f.backups[0], auditlog.Fields("backup", f.backups[0].ID[:8], "path", path))
+	}
+	if err != nil {
+		end()
+		return nil, err
+	}
+	from, to := io.Pipe()
+	d := &download{Reader: bufio.NewReader(from), cancel: end, done: make(chan struct{})}
+	go func() {
+		defer close(d.done)
+		to.CloseWithError(s.dump(ctx, f.backups[0], path, to))
+	}()
+	if _, err := d.Peek(1); err != nil && err != io.EOF { // Report a wrong path before the response begins.
+		d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+func (s *Service) dump(ctx context.Context, m *manifest, path string, to *io.PipeWriter) error {
+	err := inPool(ctx, &s.downloads, m.namespace(), func() error {
+		return s.readers.read(ctx, m.repository.name, func() error {
+			return m.repository.run(ctx, backup.ReadOnly, func(p restic.Repository, ctx context.Context) error {
+				return p.Dump(ctx, m.ID, m.pathOf(path), interruptibleWriter{ctx, to})
+			})
+		})
+	})
+	if err != nil {
+		return api.Errorf(api.CodeConflict, "failed to read backup %.8s: %v", m.ID,
+			errorFor(api.PermissionsFrom(ctx), err))
+	}
+	return nil
+}
+
+// interruptibleWriter keeps a caller who has stopped reading from holding a place in the pool.
+type interruptibleWriter struct {
+	ctx context.Context
+	to  *io.PipeWriter
+}
+
+func (w interruptibleWriter) Write(p []byte) (int, error) {
+	defer context.AfterFunc(w.ctx, func() {
+		w.to.CloseWithError(failure("the download broke off: run 'cube volume backup verify'"))
+	})()
+	return w.to.Write(p)
+}
+
+// download is the output of a running restic.
+type download struct {
+	*bufio.Reader
+	cancel func()
+	done   chan struct{}
+}
+
+func (d *download) Close() error {
+	d.cancel()
+	<-d.done
+	return nil
+}
+
+// VolumeRepositories implements api.VolumeBackups.
+func (s *Service) VolumeRepositories(ctx context.Context, name string,
+	of api.VolumeBackupSelector) (out []api.VolumeRepository, _ error) {
+	// The result has the store's address, and a password that can't be revoked.
+	if err := api.PermissionsFrom(ctx).Require(api.CapExec, api.AllNamespaces); err != nil {
+		return nil, err
+	}
+	ctx, stores, end, err := s.begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	f, err := s.findFor(ctx, stores, api.CapExec, name, of)
+	if err == nil {
+		err = s.recordAccess(ctx, f.backups[0], auditlog.Fields("instance", of.Instance))
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range newestOfEachRepository(f.backups) {
+		r := m.repository
+		out = append(out, api.VolumeRepository{Instance: m.Instance, Location: r.ResticLocation(r.folder()),
+			Password: r.password()})
+	}
+	return out, nil
+}
+
+// recordAccess writes to the audit log before a volume's data is disclosed.
+func (s *Service) recordAccess(ctx context.Context, m *manifest, detail string) error {
+	if e := api.AuditFrom(ctx); e != nil {
+		return s.audit.RecordAccess(ctx, *auditlog.About(api.WriteMeta{Audit: e}, m.fullName(), detail).Audit)
+	}
+	return nil
+}

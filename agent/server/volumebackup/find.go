@@ -1,0 +1,220 @@
+package volumebackup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"cube/api"
+)
+
+// shadowPeriod is how long a volume that started empty must have had backups before "latest" prefers them to those of
+// the data that it has replaced.
+const shadowPeriod = 30 * 24 * time.Hour
+
+// matches reports whether a name that the user gave may mean the volume.
+func matches(name, namespace, volume string) bool {
+	if in, short, qualified := strings.Cut(name, ":"); qualified {
+		return in == namespace && matches(short, namespace, volume)
+	}
+	return name == "" || name == volume || name == api.PlainVolumeName(volume)
+}
+
+// resolve picks the volume that a name means from the qualified names of those that match.
+func resolve(name string, candidates []string) (string, error) {
+	slices.Sort(candidates)
+	switch candidates = slices.Compact(candidates); {
+	case slices.Contains(candidates, api.CanonicalName(name)):
+		return api.CanonicalName(name), nil
+	case len(candidates) == 1:
+		return candidates[0], nil
+	}
+	return "", api.Errorf(api.CodeAmbiguous, "%.80q matches several volumes: choose from %s", name,
+		api.FirstOf(candidates, 5))
+}
+
+func matchesInstance(selector, instance string) bool {
+	return selector == "" || selector == instance || selector == api.ShortName(instance)
+}
+
+func (m *manifest) namespace() string { return api.NamespaceOf(m.Job) }
+
+// fullName returns the volume's name with its namespace.
+func (m *manifest) fullName() string { return api.QualifiedName(m.namespace(), m.Volume) }
+
+// found is what all stores have for a name.
+type found struct {
+	name    string
+	backups []*manifest // newest first
+	errors  []api.BackupError
+}
+
+// find returns the backups that the caller sees.
+func (s *Service) find(ctx context.Context, stores []store, name, instance string) (found, error) {
+	p := api.PermissionsFrom(ctx)
+	listings, errs := make([]listing, len(stores)), make([]error, len(stores))
+	err := inPool(ctx, &s.listings, p.Who, func() error {
+		var all sync.WaitGroup
+		for i, store := range stores {
+			all.Go(func() {
+				listings[i], errs[i] = store.list(ctx, "", func(namespace, volume string) bool {
+					return matches(name, namespace, volume) && p.Allows(api.CapRead, namespace)
+				})
+			})
+		}
+		all.Wait()
+		return context.Cause(ctx)
+	})
+	f := found{name: name, errors: []api.BackupError{}}
+	for i, l := range listings {
+		if len(l.invalid) > 0 {
+			errs[i] = fmt.Errorf("%s has an invalid signature: check who can write to the store, and delete the file",
+				l.invalid[0])
+		}
+		if errs[i] != nil {
+			f.errors = append(f.errors, api.BackupError{To: stores[i].nameFor(p), Message: errorFor(p, errs[i]).Error()})
+		}
+		for _, m := range l.backups {
+			m.To = stores[i].nameFor(p)
+		}
+		f.backups = append(f.backups, l.backups...)
+	}
+	arrange(f.backups)
+	f.backups = where(f.backups, func(m *manifest) bool { return matchesInstance(instance, m.Instance) })
+	return f, err
+}
+
+// arrange sorts the listings of several stores by time. It names the backups of each lineage after the instance that
+// had the data last, which covers renamed tasks and jobs, and marks those of an instance's earlier data.
+func arrange(backups []*manifest) {
+	type key struct{ volume, part string }
+	// A backup from a clock that was ahead must not stay the latest, so none counts as newer than its successor.
+	order, successor := map[*manifest]time.Time{}, map[key]time.Time{}
+	for _, m := range backups {
+		k := key{m.fullName(), m.To}
+		successor[k] = api.Earliest(successor[k], m.Time)
+		order[m] = successor[k]
+	}
+	slices.SortStableFunc(backups, func(a, b *manifest) int { return order[b].Compare(order[a]) })
+
+	owners, lineages := map[key]*manifest{}, map[key]string{}
+	for _, m := range backups {
+		k := key{m.fullName(), m.Lineage}
+		owners[k] = cmp.Or(owners[k], m)
+		owner := owners[k]
+		m.Job, m.Task, m.Slot = owner.Job, owner.Task, owner.Slot
+		m.Instance = owner.Instance
+		k = key{m.fullName(), m.Instance}
+		lineages[k] = cmp.Or(lineages[k], m.Lineage)
+		m.Earlier = m.Lineage != lineages[k]
+	}
+}
+
+// storeError returns the error of the first store that failed.
+func (f found) storeError() error {
+	if len(f.errors) == 0 {
+		return nil
+	}
+	return api.Errorf(api.CodeConflict, "failed to read %s: %s", f.errors[0].To, f.errors[0].Message)
+}
+
+// selected returns the backups of the one volume that the name means, or only the one with the given ID.
+func (f found) selected(id string) ([]*manifest, error) {
+	backups := where(f.backups, func(m *manifest) bool { return id == "latest" || strings.HasPrefix(m.ID, id) })
+	switch {
+	case len(f.backups) == 0:
+		return nil, cmp.Or(f.storeError(), api.Errorf(api.CodeNotFound, "no backups of volume %.80q found: see 'cube "+
+			"volume backup list'. On new servers, first restore the cluster with its recovery key", f.name))
+	case len(backups) == 0:
+		return nil, cmp.Or(f.storeError(), api.Errorf(api.CodeNotFound,
+			"volume %[1]s has no backup %.80[2]q: see 'cube volume backup list %[1]s'", f.name, id))
+	}
+	var names []string
+	for _, m := range backups {
+		names = append(names, m.fullName())
+	}
+	name, err := resolve(f.name, names)
+	if err != nil {
+		return nil, err
+	}
+	backups = where(backups, func(m *manifest) bool { return m.fullName() == name })
+	switch {
+	case id == "":
+		return backups, nil
+	case id == "latest":
+		return backups[:1], f.checkLatest(backups)
+	case slices.ContainsFunc(backups, func(m *manifest) bool { return m.ID != backups[0].ID }):
+		return nil, api.Errorf(api.CodeAmbiguous, "%d backups start with %q: give more of the ID", len(backups), id)
+	}
+	return backups[:1], nil
+}
+
+// checkLatest returns an error unless the newest of a volume's backups is surely the one that the user means.
+func (f found) checkLatest(backups []*manifest) error {
+	newest := backups[0]
+	if err := f.storeError(); err != nil {
+		return fmt.Errorf("cannot tell which backup is the latest, so give an ID such as %.8s: %w", newest.ID, err)
+	}
+	for _, m := range backups {
+		if m.Instance != newest.Instance {
+			return api.Errorf(api.CodeAmbiguous, "volume %s has backups of %s and %s: use -instance to select one",
+				f.name, newest.Instance, m.Instance)
+		}
+	}
+	if newest.Restore != "" || newest.Time.Sub(newest.Since) > shadowPeriod { // The user has settled on this data.
+		return nil
+	}
+	if i := slices.IndexFunc(backups, func(m *manifest) bool { return m.Earlier }); i >= 0 {
+		return api.Errorf(api.CodeAmbiguous, "volume %s was released or recreated, so give an ID instead of latest: "+
+			"%s has the earlier data, and %s has the new data", f.name, backups[i], newest)
+	}
+	return nil
+}
+
+func (m *manifest) String() string {
+	return fmt.Sprintf("%.8s (%s, %s)", m.ID, m.Time.UTC().Format("2006-01-02 15:04 UTC"), api.FormatBytes(m.Size))
+}
+
+// authorize checks that the caller has the capability for all backups.
+func authorize(p *api.Permissions, c api.Capability, backups []*manifest) error {
+	for _, m := range backups {
+		if err := authorizeJob(p, c, m.Job, m.Host); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func authorizeJob(p *api.Permissions, c api.Capability, job string, onHost bool) error {
+	if err := p.RequireFor(c, job); err != nil || !onHost {
+		return err
+	}
+	if err := p.RequireFor(api.CapHost, job); err != nil {
+		return fmt.Errorf("job %q uses a node's own files: %w", job, err)
+	}
+	return nil
+}
+
+// findFor returns at least one backup, and checks that the caller has the capability for them.
+func (s *Service) findFor(ctx context.Context, stores []store, c api.Capability, name string,
+	of api.VolumeBackupSelector) (found, error) {
+	f, err := s.find(ctx, stores, name, of.Instance)
+	if err == nil {
+		f.backups, err = f.selected(of.Backup)
+	}
+	return f, cmp.Or(err, authorize(api.PermissionsFrom(ctx), c, f.backups))
+}
+
+// newestOfEachRepository returns one backup for each repository.
+func newestOfEachRepository(backups []*manifest) (out []*manifest) {
+	for _, m := range backups {
+		if !slices.ContainsFunc(out, m.repository.holds) {
+			out = append(out, m)
+		}
+	}
+	return out
+}

@@ -1,0 +1,261 @@
+package volumebackup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/backup"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/rpc"
+)
+
+// RestoreVolume implements api.VolumeBackups. It only starts the move, which package volumes carries out.
+func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRestoreRequest,
+	w api.WriteMeta) (*api.VolumeMove, error) {
+	ctx, stores, end, err := s.begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	r.Backup = cmp.Or(r.Backup, "latest")
+	// Whoever can restore a backup can run a job that reads it.
+	f, err := s.findFor(ctx, stores, api.CapExec, name, r.VolumeBackupSelector)
+	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+		return nil, err
+	}
+	m, state := f.backups[0], s.replica.Snapshot()
+	if move := latestRestore(state, m); move != nil && move.Undecided() && move.Backup.Replace == r.Replace &&
+		(api.VolumeLocation{Node: r.To}).Matches(move.To, move.ToName) {
+		return move, nil
+	}
+	c, err := s.planRestore(state, m, r)
+	if err == nil {
+		err = authorizeRestore(api.PermissionsFrom(ctx), state, c)
+	}
+	if err != nil {
+		return nil, err
+	}
+	w = auditlog.About(w, m.fullName(),
+		auditlog.Fields("backup", m.ID[:8], "to", state.NodeName(c.To), "replace", r.Replace))
+	if _, err := s.replica.Apply(c, replica.UserOrigin(w)); err != nil {
+		return nil, err
+	}
+	if move := latestRestore(s.replica.Snapshot(), m); move != nil {
+		return move, nil
+	}
+	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
+}
+
+func latestRestore(state *fsm.Snapshot, m *manifest) *api.VolumeMove {
+	for _, move := range slices.Backward(state.VolumeMoves()) {
+		if move.Backup != nil && move.Backup.ID == m.ID {
+			return move
+		}
+	}
+	return nil
+}
+
+func (s *Service) planRestore(state *fsm.Snapshot, m *manifest, r api.VolumeRestoreRequest) (*fsm.RestoreVolume, error) {
+	home := homeOf(state, m)
+	switch n := state.Node(home.NodeID); {
+	case m.Dump:
+		return nil, dumpAdvice(m, home, s.reachable(n) && n.Volume(m.Volume) != nil && home.Allows(n))
+	case m.Source.Shared || home.Shared:
+		return nil, api.Errorf(api.CodeInvalid, "volume %[1]s is shared between nodes: stop its jobs, and unpack the "+
+			"output of 'cube volume backup get %[1]s %.8[2]s' in its directory", m.fullName(), m.ID)
+	}
+	to, err := s.destination(state, r.To, home.NodeID)
+	if err != nil {
+		return nil, err
+	}
+	c := &fsm.RestoreVolume{Volume: m.Source, From: home.NodeID, To: to.ID, Backup: api.VolumeRestore{ID: m.ID,
+		Time: m.Time, Lineage: m.Lineage, Job: m.Job, Task: m.Task, Slot: m.Slot, Bind: !m.EveryNode,
+		Replace: r.Replace}}
+	c.Volume.Made = &api.VolumeOrigin{}
+	if m.EveryNode { // Each node keeps its own data.
+		c.From = to.ID
+		if home.NodeID != to.ID {
+			c.Backup.Lineage += "," + to.ID
+		}
+	}
+	switch {
+	case !s.reachable(to):
+		return nil, api.Errorf(api.CodeConflict, "node %s is not connected: use -to to select another node", to.Name)
+	case !hasRestic(to):
+		return nil, api.Errorf(api.CodeInvalid, "node %s has no restic: %s", to.Name, installRestic)
+	case !r.Replace && s.reachable(state.Node(c.From)):
+		return c, state.CheckNoLiveData(c.From, m.Volume)
+	}
+	// A node that only looks ready, as after a cluster restore, holds up the move until it is down or back.
+	return c, nil
+}
+
+// homeOf returns where the volume is whose place the backup would take. Job is empty if no slot is bound to that
+// volume, and NodeID is empty too if there is no such volume.
+func homeOf(state *fsm.Snapshot, m *manifest) (home api.VolumeBinding) {
+	for _, v := range state.BackedUpVolumes() {
+		if v.Volume == m.Volume && v.Lineage == m.Lineage && !v.Replaced {
+			home = api.VolumeBinding{NodeID: v.NodeID, Volume: v.Volume, Created: v.Created}
+			for _, b := range state.VolumeBindingsOn(v.NodeID, v.Volume) {
+				if !b.Borrowed && api.NamespaceOf(b.Job) == m.namespace() {
+					return b
+				}
+			}
+		}
+	}
+	for b := range state.VolumeBindings(m.Job, m.Volume) {
+		if b.Slot == m.Slot && home.Task != m.Task {
+			home = b
+		}
+	}
+	return home
+}
+
+func (s *Service) reachable(n *api.Node) bool {
+	if n == nil || n.Status != api.NodeReady {
+		return false
+	}
+	_, ok := s.dispatcher.SessionServer(n.ID)
+	return ok
+}
+
+func (s *Service) destination(state *fsm.Snapshot, name, home string) (*api.Node, error) {
+	if name != "" {
+		return s.dispatcher.FindNode(state, name)
+	}
+	if n := state.Node(home); s.reachable(n) {
+		return n, nil
+	}
+	ready := slices.DeleteFunc(state.FindNodes(""), func(n *api.Node) bool { return !n.Ready() || !s.reachable(n) })
+	switch len(ready) {
+	case 0:
+		return nil, api.Errorf(api.CodeConflict, "no node is ready to take the volume: see 'cube node status'")
+	case 1:
+		return ready[0], nil
+	}
+	return nil, api.Errorf(api.CodeInvalid, "%d nodes are ready: select one, for example with -to %s", len(ready),
+		ready[0].Name)
+}
+
+// authorizeRestore checks that the caller may change the volumes on both nodes, and the jobs that have data in them.
+func authorizeRestore(p *api.Permissions, state *fsm.Snapshot, c *fsm.RestoreVolume) error {
+	err, name := p.RequireFor(api.CapRun, c.Backup.Job), c.Volume.Name
+	for _, id := range []string{c.From, c.To} {
+		n := state.Node(id)
+		foreign := n != nil && n.Volume(name) != nil && n.Volume(name).Made == nil
+		for _, b := range state.VolumeBindingsOn(id, name) {
+			foreign = foreign || api.NamespaceOf(b.Job) != api.NamespaceOf(c.Backup.Job)
+			if j := state.Job(b.Job); j != nil && !foreign && slices.ContainsFunc(j.Tasks, reachesHost) {
+				err = cmp.Or(err, authorizeJob(p, api.CapRun, j.Name, true))
+			}
+		}
+		if denied := p.Require(api.CapNode, api.AllNamespaces); foreign && denied != nil {
+			return fmt.Errorf("volume %s is a host volume or is used by another namespace: %w", name, denied)
+		}
+	}
+	return err
+}
+
+// dumpAdvice returns the refusal to restore a dump, with the commands that load it.
+func dumpAdvice(m *manifest, home api.VolumeBinding, homeWorks bool) error {
+	first, instance := "", m.Instance
+	if home.Job != "" {
+		instance = home.Instance()
+	}
+	switch {
+	case homeWorks:
+	case home.Job == "":
+		first = fmt.Sprintf("Run job %s, and wait until it is healthy. ", m.Job)
+	default:
+		first = fmt.Sprintf("To give %s an empty volume, run 'cube volume release -yes -node %.8s %s', and wait until "+
+			"it is healthy. ", instance, home.NodeID, m.fullName())
+	}
+	return api.Errorf(api.CodeInvalid, "backup %.8[1]s is a dump, which only its database can load. %[2]sTo load it, "+
+		"run: cube volume backup get %[3]s %.8[1]s > dump && cube task exec '%[4]s' -- %[5]s < dump", m.ID, first,
+		m.fullName(), instance, m.Loader)
+}
+
+// loaderFor returns the command that loads the output of a backup command. It only copies the arguments that it knows,
+// because others may hold a password.
+func loaderFor(command []string) string {
+	const unknown = "YOUR-LOAD-COMMAND"
+	program, load := path.Base(command[0]), []string{"psql"}
+	if program != "pg_dump" && program != "pg_dumpall" {
+		return unknown
+	}
+	if program == "pg_dumpall" {
+		load = append(load, "-d", "postgres")
+	}
+	plain := func(word string) bool { return api.CheckName(strings.ReplaceAll(word, "_", "-")) == nil }
+	for args := command[1:]; len(args) > 0; args = args[1:] {
+		switch word := args[0]; {
+		case (word == "-U" || word == "-d") && len(args) > 1 && plain(args[1]):
+			load = append(load, word, args[1])
+			args = args[1:]
+		case word == "-Fc" || word == "--format=custom":
+			load[0] = "pg_restore"
+		case word == "--clean" || word == "-c" || word == "--if-exists":
+		case plain(word):
+			load = append(load, "-d", word)
+		default:
+			return unknown
+		}
+	}
+	if load[0] == "pg_restore" && !slices.Contains(load, "-d") {
+		return unknown
+	}
+	return strings.Join(load, " ")
+}
+
+// SendBackup makes one attempt to copy the backup of a restore to its node. Errors with CodeConflict are final.
+func (s *Service) SendBackup(ctx context.Context, move *api.VolumeMove, to rpc.Worker, c api.VolumeChange) error {
+	ctx, stores, end, err := s.begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+	namespace := api.NamespaceOf(move.Backup.Job)
+	err = inPool(ctx, &s.restores, namespace, func() error {
+		m, err := findByID(ctx, stores, path.Join(namespace, c.Name), move.Backup.ID)
+		if err != nil {
+			return err
+		}
+		order := rpc.RestoreOrder{Change: c, Replace: move.Backup.Replace, Password: m.repository.password(),
+			Snapshot: m.ID, Size: m.Size, Root: m.Root}
+		return s.readers.read(ctx, m.repository.name, func() error {
+			_, err := m.repository.serve(ctx, backup.ReadOnly, func(ctx context.Context, h http.Handler, _ func()) error {
+				if err := to.RestoreVolume(ctx, order, h); err != nil {
+					return public{err}
+				}
+				return nil
+			})
+			return err
+		})
+	})
+	if _, shown := errors.AsType[public](err); err == nil || shown || ctx.Err() != nil {
+		return err
+	}
+	// Everybody who sees the volume sees why its move failed.
+	s.logger.Error("failed to restore a volume", "volume", c.Name, "error", err)
+	return failure("the store failed: see the log of server %s", s.replica.Name())
+}
+
+func findByID(ctx context.Context, stores []store, folder, id string) (_ *manifest, failed error) {
+	for _, store := range stores {
+		l, err := store.list(ctx, folder, func(_, _ string) bool { return true })
+		if i := slices.IndexFunc(l.backups, func(m *manifest) bool { return m.ID == id }); i >= 0 {
+			return l.backups[i], nil
+		}
+		failed = cmp.Or(failed, err)
+	}
+	return nil, cmp.Or(failed, failure("backup %.8s no longer exists", id))
+}

@@ -1,0 +1,129 @@
+// Package volumebackup backs up volumes with restic, reads the stored data back, and restores it.
+//
+// The leader drives everything. It calls a node with an order and a handler for one repository, so nodes never see a
+// store's credentials. The signed manifests in a store are the only record of which backups exist.
+//
+// A repository only ever belongs to one uninterrupted history of one volume. A restore of the volume or of the cluster,
+// a release, and damage each end it, and the next backup starts another. Retention only looks at the current
+// repository, so none of these events can lead to the deletion of earlier backups.
+package volumebackup
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/agent/server/audit"
+	"cube/agent/server/backup"
+	"cube/agent/server/dispatcher"
+	"cube/agent/server/keyring"
+	"cube/agent/server/loop"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/share"
+)
+
+const (
+	// maxTransfers is the size of each pool. All data crosses the leader, and restic needs about 100 MiB there.
+	maxTransfers = 2
+	// maxDuration ends an operation that keeps making a little progress. It allows 1 TB at 100 Mbit/s.
+	maxDuration = 24 * time.Hour
+)
+
+// Replica is what this package needs from a replica.Replica.
+type Replica interface {
+	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
+	CheckWrite(w api.WriteMeta) error
+	CurrentLeadership() (*replica.Leadership, error)
+	LoopState(name string) loop.State
+	Name() string
+	Snapshot() *fsm.Snapshot
+	Time() time.Time
+	VerifyLeadership(ctx context.Context, l *replica.Leadership) error
+}
+
+// Service implements api.VolumeBackups. It is safe for concurrent use.
+type Service struct {
+	replica    Replica
+	keyring    *keyring.Service
+	audit      *audit.Service
+	dispatcher *dispatcher.Service
+	backups    *backup.Service
+	logger     hclog.Logger
+
+	volumes share.Pool // one backup or check at a time for each lineage
+	readers readers
+	// These are shared among namespaces. They are separate so that a restore never waits for anything else.
+	transfers, restores, downloads, listings share.Pool
+}
+
+// New returns the service.
+func New(r Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,
+	backups *backup.Service, logger hclog.Logger) *Service {
+	return &Service{replica: r, keyring: keyring, audit: audit, dispatcher: dispatcher, backups: backups,
+		logger: logger.Named("backup")}
+}
+
+// Lead runs the backups and checks when they are due.
+func (s *Service) Lead(l *replica.Leadership) {
+	l.Go((&scheduleLoop{State: s.replica.LoopState("volume-backup"), stores: s.addresses, work: s.runDue}).Run)
+}
+
+func (s *Service) addresses() (out []string) {
+	for _, t := range s.backups.Targets() {
+		out = append(out, t.To)
+	}
+	return out
+}
+
+// begin returns the stores, and a context that ends with this leadership. After a success, the caller must call end.
+func (s *Service) begin(ctx context.Context) (_ context.Context, stores []store, end func(), _ error) {
+	l, err := s.replica.CurrentLeadership()
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	key, err := s.keyring.ClusterKey()
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	leads := func(ctx context.Context) error { return s.replica.VerifyLeadership(ctx, l) }
+	for i, t := range s.backups.Targets() {
+		stores = append(stores, store{Store: t.Store, to: t.To, alias: fmt.Sprint("store ", i+1), key: key,
+			leads: leads, leadership: l.Context()})
+	}
+	if len(stores) == 0 {
+		return nil, nil, nil, s.noStore()
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(l.Context(), func() {
+		cancel(api.Errorf(api.CodeUnknown, "the leader changed: try again"))
+	})
+	return ctx, stores, func() { stop(); cancel(nil) }, nil
+}
+
+func (s *Service) noStore() error {
+	return api.Errorf(api.CodeInvalid, "server %s has no store for backups: add a backup block to the server block of "+
+		"its configuration, and run 'cube agent reload'", s.replica.Name())
+}
+
+// inPool runs work once the holder has a place in the pool.
+func inPool(ctx context.Context, pool *share.Pool, holder string, work func() error) error {
+	if pool.Wait(ctx, holder, share.Soft(maxTransfers)) != nil {
+		return context.Cause(ctx)
+	}
+	defer pool.Release(holder, 1)
+	return work()
+}
+
+// exclusively runs work as a transfer, while nothing else writes to the lineage's repositories or checks them.
+func (s *Service) exclusively(ctx context.Context, namespace, volume, lineage string, work func() error) error {
+	holder := volume + " " + lineage
+	if s.volumes.Wait(ctx, holder, share.Each(1)) != nil {
+		return context.Cause(ctx)
+	}
+	defer s.volumes.Release(holder, 1)
+	return inPool(ctx, &s.transfers, namespace, work)
+}

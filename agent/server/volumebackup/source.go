@@ -1,0 +1,151 @@
+package volumebackup
+
+import (
+	"slices"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// source is a volume that a task wants to have backed up.
+type source struct {
+	fsm.VolumeCopy
+	job    *api.Job
+	task   *api.Task
+	slot   uint32
+	policy api.VolumeBackupPolicy
+	node   string            // ID; also set for a shared volume
+	row    api.AllocationRow // the slot's running instance; zero if it has none
+	active bool              // the job may still change the data
+}
+
+func (v *source) instance() string { return api.InstanceName(v.job.Name, v.task.Name, v.slot) }
+
+// rank decides which of the slots that write to one volume backs it up.
+func (v *source) rank() (n int) {
+	for _, good := range []bool{v.active, v.row.ID != 0, v.row.Health == api.HealthHealthy} {
+		if good {
+			n++
+		}
+	}
+	return n
+}
+
+// sources is a set of volumes with a backup block.
+type sources map[fsm.VolumeKey]*source
+
+// findSources also reports whether any job has a backup block, even if its volume doesn't exist yet.
+func findSources(s *fsm.Snapshot) (found sources, asked bool) {
+	found = sources{}
+	for j := range s.Jobs() {
+		asked = found.addJob(s, j) || asked
+	}
+	return found, asked
+}
+
+func (found sources) addJob(s *fsm.Snapshot, j *api.Job) (asked bool) {
+	if j == nil || j.Parent != "" {
+		return false
+	}
+	for _, t := range j.Tasks {
+		for _, r := range t.Volumes {
+			if r.Backup != nil {
+				asked = true
+				found.addSlots(s, source{job: j, task: t, policy: *r.Backup}, r.Source)
+			}
+		}
+	}
+	return asked
+}
+
+// addSlots adds the volumes that a task's instances use, and those that its slots are bound to.
+func (found sources) addSlots(s *fsm.Snapshot, task source, volume string) {
+	j := task.job
+	for row := range s.JobRows(j.Name) {
+		if row.Task == task.task.Name && row.Wanted() && mounts(s, row, volume) {
+			v := task
+			v.slot, v.node = row.Slot, row.Node
+			v.active = !j.Stopped
+			if row.Phase == api.PhaseRunning {
+				v.row = row
+			}
+			found.add(s, v, volume)
+		}
+	}
+	bySlot := map[uint32][]api.VolumeBinding{}
+	for b := range s.VolumeBindings(j.Name, volume) {
+		bySlot[b.Slot] = append(bySlot[b.Slot], b)
+	}
+	for slot, candidates := range bySlot {
+		b, ok := j.BindingOf(task.task.Name, candidates)
+		if c, _ := s.VolumeCopy(b.NodeID, volume); ok && c.Created.Equal(b.Created) {
+			v := task
+			v.slot, v.node = slot, b.NodeID
+			v.active = !j.Stopped && int64(slot) < int64(v.task.Count)
+			found.add(s, v, volume)
+		}
+	}
+}
+
+// mounts reports whether an instance uses the volume. During an update, the node's volume of that name may be a
+// stranger's.
+func mounts(s *fsm.Snapshot, row api.AllocationRow, volume string) bool {
+	j := s.JobVersion(row.Job, row.Version)
+	return j != nil && j.Task(row.Task) != nil &&
+		slices.ContainsFunc(j.Task(row.Task).Volumes, func(r api.VolumeRequest) bool { return r.Source == volume })
+}
+
+func (found sources) add(s *fsm.Snapshot, v source, volume string) {
+	var exists bool
+	if v.VolumeCopy, exists = s.VolumeCopy(v.node, volume); !exists {
+		return
+	}
+	o := found[v.VolumeKey]
+	if o == nil || v.rank() > o.rank() || v.rank() == o.rank() && v.task == o.task && v.slot < o.slot {
+		found[v.VolumeKey] = &v
+	}
+}
+
+// check returns the reason why the volume can't be backed up right now.
+func (v *source) check(s *fsm.Snapshot) error {
+	switch n := s.Node(v.node); {
+	case n == nil:
+		return failure("the volume's node was removed")
+	case n.Status != api.NodeReady:
+		return failure("node %s is %s", n.Name, n.Status)
+	case n.Volume(v.Volume) == nil:
+		return failure("the volume is missing from node %s", n.Name)
+	case !n.Volume(v.Volume).Namespaces.Allows(v.job.Namespace()), n.Volume(v.Volume).Made == nil && v.job.NoHostVolumes:
+		return failure("the job may not use the volume on node %s", n.Name)
+	case slices.Contains(n.MovingVolumes, v.Volume):
+		return failure("the volume is being moved or restored")
+	case v.dump() && v.row.ID == 0:
+		return failure("%s is not running, so it cannot run the backup command", v.instance())
+	case v.NodeID == "" && !v.dump() && !v.policy.NoPause && v.writtenElsewhere(s):
+		return failure("the writers of a shared volume cannot be paused on several nodes: set a command or " +
+			"pause = false")
+	}
+	return nil
+}
+
+func (v *source) dump() bool { return len(v.policy.Command) > 0 }
+
+func (v *source) writtenElsewhere(s *fsm.Snapshot) bool {
+	for n := range s.Nodes() {
+		if o := n.Volume(v.Volume); o != nil && o.Shared && n.ID != v.node && s.NodeVolumes(n.ID)[o.Name].Writers > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// ready reports whether a backup is likely to succeed.
+func (v *source) ready(s *fsm.Snapshot) bool {
+	return v.check(s) == nil && (v.dump() || !s.Node(v.node).Volume(v.Volume).Empty) &&
+		(v.job.Type.Completes() || v.row.Health == api.HealthHealthy)
+}
+
+// onHost reports whether the volume's data is reserved for users with api.CapHost.
+func (v *source) onHost() bool { return v.Created.IsZero() || reachesHost(v.task) }
+
+func reachesHost(t *api.Task) bool { return t.Metadata || api.TraitsOf(t.Driver).HostFiles }

@@ -1,0 +1,74 @@
+package volumebackup
+
+import (
+	"fmt"
+	"slices"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/restic"
+	"cube/scheduler"
+)
+
+const installRestic = "install it with 'sudo apt install restic' or 'sudo dnf install restic'"
+
+func hasRestic(n *api.Node) bool { return n.Attributes[api.AttrRestic] != "" }
+
+// CheckVolumeBackups refuses jobs whose backup blocks could not work. A block that the job already has is let through:
+// its failures are reported anyway, and must not hold up an urgent update.
+func (s *Service) CheckVolumeBackups(state *fsm.Snapshot, jobs []*api.Job) error {
+	for _, j := range jobs {
+		for _, t := range j.Tasks {
+			for _, r := range t.Volumes {
+				if r.Backup == nil || backsUp(state.Job(j.Name), r.Source) {
+					continue
+				}
+				if err := s.checkTools(state, j, t, r); err != nil {
+					return fmt.Errorf("job %q: cannot back up volume %s: %w", j.Name, api.PlainVolumeName(r.Source), err)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func backsUp(j *api.Job, volume string) bool {
+	return j != nil && !j.Stopped && slices.ContainsFunc(j.Tasks, func(t *api.Task) bool {
+		return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool {
+			return r.Source == volume && r.Backup != nil
+		})
+	})
+}
+
+func (s *Service) checkTools(state *fsm.Snapshot, j *api.Job, t *api.Task, r api.VolumeRequest) error {
+	if len(s.backups.Targets()) == 0 {
+		return s.noStore()
+	}
+	if _, err := restic.Find(); err != nil {
+		return api.Errorf(api.CodeInvalid, "server %s: %w", s.replica.Name(), err)
+	}
+	if names := nodesWithoutRestic(state, j, t, r); len(names) > 0 {
+		return api.Errorf(api.CodeInvalid, "restic is missing on node %s: %s", api.FirstOf(names, 5), installRestic)
+	}
+	return nil
+}
+
+// nodesWithoutRestic looks at the ready nodes that have the task's volume, or could get it.
+func nodesWithoutRestic(state *fsm.Snapshot, j *api.Job, t *api.Task, r api.VolumeRequest) (names []string) {
+	homes, slots := map[string]bool{}, map[uint32]bool{}
+	for b := range state.VolumeBindings(j.Name, r.Source) {
+		if int64(b.Slot) < int64(t.Count) && !b.Shared {
+			homes[b.NodeID] = true
+			slots[b.Slot] = true
+		}
+	}
+	unbound, allows := j.Type.EveryNode() || len(slots) < int(t.Count), scheduler.Allows(j, t)
+	for n := range state.Nodes() {
+		if n.Status == api.NodeReady && !hasRestic(n) &&
+			(homes[n.ID] || unbound && n.Ready() && n.LacksVolume(j, &r) == "" && allows(n)) {
+			names = append(names, n.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
