@@ -181,6 +181,10 @@ const (
 	MoveFailed    VolumeMoveStage = "failed"    // only the old node has the volume
 )
 
+// MoveChecking is the first stage of a restore. The instances keep running while the leader reads the backup, or waits
+// to learn whether their node is lost.
+const MoveChecking VolumeMoveStage = "checking"
+
 // VolumeMove tracks a volume's move from one node to another.
 type VolumeMove struct {
 	ID               string
@@ -193,13 +197,15 @@ type VolumeMove struct {
 	By               string `json:",omitempty"`
 	StartedAt        time.Time
 	// Backup is set if the data comes from a backup. From is then the node whose volume is replaced. It may be empty,
-	// or the same as To. A restore never deletes the volume on another node. It goes through MoveCopying before
-	// MoveStopping, so a bad backup stops no instance. During MoveSwitched, the node puts the files in place.
+	// or the same as To. A restore never deletes the volume on another node. It begins with MoveChecking.
+	// During MoveSwitched, the node puts the files in place.
 	Backup *VolumeRestore `json:",omitempty"`
 }
 
 // Undecided reports whether the move can still fail or be canceled.
-func (m *VolumeMove) Undecided() bool { return m.Stage == MoveStopping || m.Stage == MoveCopying }
+func (m *VolumeMove) Undecided() bool {
+	return m.Stage == MoveChecking || m.Stage == MoveStopping || m.Stage == MoveCopying
+}
 
 // Ended reports whether the move has reached a terminal stage.
 func (m *VolumeMove) Ended() bool { return m.Stage == MoveComplete || m.Stage == MoveFailed }

@@ -85,6 +85,7 @@ func TestRestoreOnlyDisplacesALostNode(t *testing.T) {
 	c.refused(api.CodeConflict, stage(api.MoveStopping))
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
 	c.ok(stage(api.MoveStopping))
+	c.ok(stage(api.MoveCopying))
 	c.ok(stage(api.MoveSwitched))
 	equal(t, "before the files are in place", c.try("db", 0, "n3"), api.NewReason(api.ReasonVolumeMoving, "data"))
 	c.ok(stage(api.MoveComplete))
@@ -97,15 +98,16 @@ func TestRestoreOnlyDisplacesALostNode(t *testing.T) {
 	equal(t, "after a release", c.try("report", 0, "n1"), "")
 }
 
-func TestRestoreStopsInstancesAfterTheCopy(t *testing.T) {
+func TestRestoreStopsInstancesAfterTheCheck(t *testing.T) {
 	c := backedUpCluster(t)
 	id, late := c.live("db")[0], c.backupResults(VolumeBackupResults{Repository: "first"})
 	stage := c.startRestore("n1", "n1", true)
 	row, _ := c.m.Snapshot().Row(id)
-	equal(t, "during the copy", row.Desired, api.DesiredRun)
+	equal(t, "during the check", row.Desired, api.DesiredRun)
 	c.ok(stage(api.MoveStopping))
-	c.refused(api.CodeConflict, stage(api.MoveSwitched))
+	c.refused(api.CodeConflict, stage(api.MoveCopying))
 	c.report(id, api.PhaseComplete)
+	c.ok(stage(api.MoveCopying))
 	c.ok(stage(api.MoveSwitched))
 	c.ok(&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
 	c.refused(api.CodeConflict, late)
@@ -117,7 +119,7 @@ func TestRestoreBindsAJobThatIsNotThereYet(t *testing.T) {
 	c.nodes("n1")
 	stage := c.startRestore("", "n1", false)
 	c.volumeNodes("n1", "n2")
-	for _, s := range []api.VolumeMoveStage{api.MoveStopping, api.MoveSwitched, api.MoveComplete} {
+	for _, s := range []api.VolumeMoveStage{api.MoveStopping, api.MoveCopying, api.MoveSwitched, api.MoveComplete} {
 		c.ok(stage(s))
 	}
 	c.register(withVolume("db", 1, "data", api.AccessSingleWriter))

@@ -93,9 +93,7 @@ func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 func (t *tables) mayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
 	if m.Backup != nil {
 		switch to {
-		case api.MoveCopying:
-			return m.Stage == to
-		case api.MoveStopping, api.MoveSwitched:
+		case api.MoveStopping, api.MoveCopying, api.MoveSwitched:
 			return t.mayTakeOver(m, to)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // RestoreVolume starts a move whose source is a backup. It locks the volume on both nodes, but stops no instance until
-// the data has been copied. See api.VolumeMove.Backup.
+// the backup has been checked. See api.VolumeMove.Backup.
 type RestoreVolume struct {
 	Volume   api.NodeVolume
 	From, To string
@@ -20,7 +20,7 @@ func (c *RestoreVolume) apply(s *state, _ string) Result {
 	}
 	to, _ := s.nodes.get(c.To)
 	m := &api.VolumeMove{ID: s.text.Format(s.newID()), Volume: c.Volume, From: c.From, To: c.To, ToName: to.node.Name,
-		Stage: api.MoveCopying, By: s.by, StartedAt: s.time(), Backup: new(c.Backup)}
+		Stage: api.MoveChecking, By: s.by, StartedAt: s.time(), Backup: new(c.Backup)}
 	if from, ok := s.nodes.get(c.From); ok {
 		m.FromName = from.node.Name
 	} else if bound := s.volumes.on(c.From, c.Volume.Name); len(bound) > 0 {
@@ -106,23 +106,26 @@ func restoredSlot(m *api.VolumeMove) api.VolumeBinding {
 	return api.VolumeBinding{Job: m.Backup.Job, Task: m.Backup.Task, Slot: m.Backup.Slot, Volume: m.Volume.Name}
 }
 
-// mayTakeOver reports whether a restore whose data has arrived may stop the instances, and then switch them over.
+// mayTakeOver reports whether a restore may stop the instances, copy the data, or switch over to it.
 func (t *tables) mayTakeOver(m *api.VolumeMove, stage api.VolumeMoveStage) bool {
 	name := m.Volume.Name
 	to, ok := t.nodes.get(m.To)
-	if !ok || to.node.Status != api.NodeReady || to.node.EngineDown() || to.node.Volume(name) == nil ||
-		t.checkSlotUnmoved(m) != nil || !m.Backup.Replace && m.From != m.To && t.checkNoLiveData(m.From, name) != nil {
+	if !ok || to.node.Status != api.NodeReady || to.node.EngineDown() || t.checkSlotUnmoved(m) != nil ||
+		!m.Backup.Replace && m.From != m.To && t.checkNoLiveData(m.From, name) != nil {
 		return false
 	}
 	if stage == api.MoveStopping {
-		return m.Stage == api.MoveCopying
+		return m.Stage == api.MoveChecking
 	}
 	for _, id := range []string{m.From, m.To} {
 		if n, ok := t.nodes.get(id); ok && t.volumeUsers(n.handle)[name] != (api.VolumeUsers{}) {
 			return false
 		}
 	}
-	return m.Stage == api.MoveStopping
+	if stage == api.MoveCopying {
+		return m.Stage == api.MoveStopping || m.Stage == stage
+	}
+	return m.Stage == api.MoveCopying && to.node.Volume(name) != nil
 }
 
 // switchToRestored binds the slots to the restored volume, and keeps all tasks away from the one that it replaces.

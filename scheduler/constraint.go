@@ -34,6 +34,21 @@ func (r *request) requireConstraint(c api.Constraint) {
 	r.allowed.intersect(r.addFixedSet(conditionKey(c.Attribute, c.Operator, c.Value), f, set, seen))
 }
 
+// Allows returns a test for the nodes that a task's datacenters, driver and constraints permit.
+func Allows(j *api.Job, t *api.Task) func(*api.Node) bool {
+	var tests []func(*api.Node) bool
+	for _, c := range t.Constraints {
+		if match, err := newMatcher(c.Operator, c.Value); err == nil { // distinct_hosts is no test of one node
+			tests = append(tests, attributeTest(c.Attribute, match))
+		}
+	}
+	return func(n *api.Node) bool {
+		return (len(j.Datacenters) == 0 || slices.Contains(j.Datacenters, n.Datacenter)) &&
+			n.Drivers[t.Driver].Detected && n.Access.AllowsDriver(j.Namespace(), t.Driver) &&
+			!slices.ContainsFunc(tests, func(passes func(*api.Node) bool) bool { return !passes(n) })
+	}
+}
+
 func attributeTest(attribute string, match matcher) func(*api.Node) bool {
 	return func(n *api.Node) bool { return match(n.Attribute(attribute)) }
 }

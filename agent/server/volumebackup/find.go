@@ -76,7 +76,8 @@ func (s *Service) find(ctx context.Context, stores []store, name, instance strin
 				l.invalid[0])
 		}
 		if errs[i] != nil {
-			f.errors = append(f.errors, api.BackupError{To: stores[i].nameFor(p), Message: errorFor(p, errs[i]).Error()})
+			f.errors = append(f.errors,
+				api.BackupError{To: stores[i].nameFor(p), Message: errorFor(p, errs[i]).Error()})
 		}
 		for _, m := range l.backups {
 			m.To = stores[i].nameFor(p)
@@ -127,10 +128,11 @@ func (f found) selected(id string) ([]*manifest, error) {
 	backups := where(f.backups, func(m *manifest) bool { return id == "latest" || strings.HasPrefix(m.ID, id) })
 	switch {
 	case len(f.backups) == 0:
-		return nil, cmp.Or(f.storeError(), api.Errorf(api.CodeNotFound, "no backups of volume %.80q found: see 'cube "+
-			"volume backup list'. On new servers, first restore the cluster with its recovery key", f.name))
+		return nil, cmp.Or[error](f.storeError(), api.Errorf(api.CodeNotFound,
+			"no backups of volume %.80q found: see 'cube volume backup list'. "+
+				"On new servers, first restore the cluster with its recovery key", f.name))
 	case len(backups) == 0:
-		return nil, cmp.Or(f.storeError(), api.Errorf(api.CodeNotFound,
+		return nil, cmp.Or[error](f.storeError(), api.Errorf(api.CodeNotFound,
 			"volume %[1]s has no backup %.80[2]q: see 'cube volume backup list %[1]s'", f.name, id))
 	}
 	var names []string

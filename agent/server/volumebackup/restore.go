@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"path"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
 )
 
@@ -64,7 +66,8 @@ func latestRestore(state *fsm.Snapshot, m *manifest) *api.VolumeMove {
 	return nil
 }
 
-func (s *Service) planRestore(state *fsm.Snapshot, m *manifest, r api.VolumeRestoreRequest) (*fsm.RestoreVolume, error) {
+func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
+	r api.VolumeRestoreRequest) (*fsm.RestoreVolume, error) {
 	home := homeOf(state, m)
 	switch n := state.Node(home.NodeID); {
 	case m.Dump:
@@ -218,6 +221,30 @@ func loaderFor(command []string) string {
 
 // SendBackup makes one attempt to copy the backup of a restore to its node. Errors with CodeConflict are final.
 func (s *Service) SendBackup(ctx context.Context, move *api.VolumeMove, to rpc.Worker, c api.VolumeChange) error {
+	return s.readForRestore(ctx, move, func(ctx context.Context, m *manifest) error {
+		order := rpc.RestoreOrder{Change: c, Replace: move.Backup.Replace, Password: m.repository.password(),
+			Snapshot: m.ID, Size: m.Size, Root: m.Root}
+		_, err := m.repository.serve(ctx, backup.ReadOnly, func(ctx context.Context, h http.Handler, _ func()) error {
+			if err := to.RestoreVolume(ctx, order, h); err != nil {
+				return public{err}
+			}
+			return nil
+		})
+		return err
+	})
+}
+
+// CheckBackup reads the whole backup of a restore.
+func (s *Service) CheckBackup(ctx context.Context, move *api.VolumeMove) error {
+	return s.readForRestore(ctx, move, func(ctx context.Context, m *manifest) error {
+		return m.repository.run(ctx, backup.ReadOnly, func(p restic.Repository, ctx context.Context) error {
+			return p.Dump(ctx, m.ID, "/", io.Discard)
+		})
+	})
+}
+
+func (s *Service) readForRestore(ctx context.Context, move *api.VolumeMove,
+	read func(context.Context, *manifest) error) error {
 	ctx, stores, end, err := s.begin(ctx)
 	if err != nil {
 		return err
@@ -225,27 +252,17 @@ func (s *Service) SendBackup(ctx context.Context, move *api.VolumeMove, to rpc.W
 	defer end()
 	namespace := api.NamespaceOf(move.Backup.Job)
 	err = inPool(ctx, &s.restores, namespace, func() error {
-		m, err := findByID(ctx, stores, path.Join(namespace, c.Name), move.Backup.ID)
+		m, err := findByID(ctx, stores, path.Join(namespace, move.Volume.Name), move.Backup.ID)
 		if err != nil {
 			return err
 		}
-		order := rpc.RestoreOrder{Change: c, Replace: move.Backup.Replace, Password: m.repository.password(),
-			Snapshot: m.ID, Size: m.Size, Root: m.Root}
-		return s.readers.read(ctx, m.repository.name, func() error {
-			_, err := m.repository.serve(ctx, backup.ReadOnly, func(ctx context.Context, h http.Handler, _ func()) error {
-				if err := to.RestoreVolume(ctx, order, h); err != nil {
-					return public{err}
-				}
-				return nil
-			})
-			return err
-		})
+		return s.readers.read(ctx, m.repository.name, func() error { return read(ctx, m) })
 	})
 	if _, shown := errors.AsType[public](err); err == nil || shown || ctx.Err() != nil {
 		return err
 	}
 	// Everybody who sees the volume sees why its move failed.
-	s.logger.Error("failed to restore a volume", "volume", c.Name, "error", err)
+	s.logger.Error("failed to restore a volume", "volume", move.Volume.Name, "error", err)
 	return failure("the store failed: see the log of server %s", s.replica.Name())
 }
 

@@ -110,12 +110,12 @@ func (s *Service) backUp(ctx context.Context, r *run, from *source,
 		return nil, errVolumeChanged()
 	}
 	if err := from.check(state); err != nil {
-		return nil, r.failed(err)
+		return nil, r.blocked(err)
 	}
 	node := state.Node(from.node)
 	worker, err := s.dispatcher.WorkerOf(node.ID)
 	if err != nil {
-		return nil, r.failed(failure("node %s is not connected", node.Name))
+		return nil, r.blocked(failure("node %s is not connected", node.Name))
 	}
 	m, err := r.backUp(ctx, from, node, worker.BackUpVolume, progress)
 	if m != nil {
@@ -193,6 +193,12 @@ func (r *run) failed(err error) error {
 	r.status.FailedAt = r.now()
 	r.status.Error = err.Error()
 	return err
+}
+
+// blocked is like failed for an attempt that couldn't begin. That has paused nothing, so the delay doesn't grow.
+func (r *run) blocked(err error) error {
+	r.status.Failures = max(r.status.Failures, quietFailures) - 1
+	return r.failed(err)
 }
 
 // damaged ends the current repository. A new backup there might refer to the damaged data.

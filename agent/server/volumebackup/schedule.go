@@ -61,10 +61,6 @@ func readBackDue(s fsm.VolumeStore, now time.Time) bool {
 	return s.LastID != "" && s.Damage == "" && now.Sub(last) >= readBackInterval
 }
 
-func overdue(s fsm.VolumeStore, now time.Time) bool {
-	return s.Every > 0 && now.Sub(later(s.LastGood, s.Since)) > 2*s.Every
-}
-
 func later(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a
@@ -115,7 +111,7 @@ func (l *scheduleLoop) Run(ctx context.Context) error {
 func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.BackedUpVolume, from *source,
 	s fsm.VolumeStore) {
 	now := l.Now()
-	if !s.Overdue && overdue(s, now) {
+	if status := s.Status(); !s.Overdue && status.Has(api.BackupOverdue, now) {
 		_ = l.Apply(&fsm.RecordOverdueBackup{VolumeCopy: v.VolumeCopy, To: s.To,
 			Message: "it is overdue: no good backup for two intervals"}) // The next pass tries again.
 	}
@@ -129,7 +125,7 @@ func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.B
 	l.running.Go(func() {
 		defer l.busy.Delete(key)
 		if err := l.work(ctx, v, from, s.To); err != nil {
-			signal.Pause(ctx, firstRetry)
+			signal.Pause(ctx, firstRetry+min(l.Now().Sub(now), time.Hour)) // A long attempt has cost the store more.
 		}
 	})
 }

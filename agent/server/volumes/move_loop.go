@@ -72,6 +72,7 @@ func (v *moveLoop) drive(ctx context.Context, id string) {
 }
 
 func (v *moveLoop) step(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove) error {
+	displaced := v.checkDisplaced(s, m)
 	switch lost := lostNode(s, m); {
 	case m.Stage == api.MoveSwitched && m.Backup != nil:
 		return v.install(ctx, m, s.Node(m.To))
@@ -82,10 +83,10 @@ func (v *moveLoop) step(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove)
 	case lost != "":
 		v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveReverting, Failure: lost})
 		return nil
-	case m.Backup != nil:
-		if err := v.checkDisplaced(s, m); err != nil {
-			return err
-		}
+	case displaced != nil:
+		return displaced
+	case m.Stage == api.MoveChecking:
+		return v.checkBackup(ctx, s, m)
 	case m.Stage == api.MoveStopping:
 		v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveCopying})
 		return nil
@@ -100,11 +101,7 @@ func (v *moveLoop) step(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove)
 	if known := s.Node(m.To).Volume(m.Volume.Name); known == nil || !known.Same(done.Volume) {
 		return nil // Wait for the destination node to register the copied volume.
 	}
-	next := api.MoveSwitched
-	if m.Backup != nil && m.Stage == api.MoveCopying {
-		next = api.MoveStopping
-	}
-	v.advance(m, fsm.AdvanceVolumeMove{Stage: next, Copied: done.Total, Total: done.Total})
+	v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveSwitched, Copied: done.Total, Total: done.Total})
 	return nil
 }
 
@@ -150,13 +147,10 @@ func (v *moveLoop) progress(ctx context.Context, m *api.VolumeMove) (*api.Volume
 	return to.Volume(ctx, changeFor(m, api.VolumeProgress))
 }
 
-// copy makes a single attempt to copy the data, recording progress as it goes. It aborts if the move is canceled or
-// either node is lost.
-func (v *moveLoop) copy(ctx context.Context, m *api.VolumeMove) error {
+// watch records the move's progress until stop is called. Its context ends if the move is canceled or a node is lost.
+func (v *moveLoop) watch(ctx context.Context, m *api.VolumeMove) (_ context.Context, stop func()) {
 	var watching sync.WaitGroup
-	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	watching.Go(func() {
 		defer cancel()
 		for signal.Pause(ctx, copyInterval) {
@@ -170,6 +164,13 @@ func (v *moveLoop) copy(ctx context.Context, m *api.VolumeMove) error {
 			}
 		}
 	})
+	return ctx, func() { cancel(); watching.Wait() }
+}
+
+// copy makes a single attempt to copy the data.
+func (v *moveLoop) copy(ctx context.Context, m *api.VolumeMove) error {
+	ctx, stop := v.watch(ctx, m)
+	defer stop()
 	to, err := v.Worker(m.To)
 	if err != nil {
 		return err
@@ -215,6 +216,9 @@ func (v *moveLoop) cleanUp(ctx context.Context, m *api.VolumeMove, n *api.Node, 
 
 // checkDisplaced fails a restore that would take the place of data that the user didn't know about.
 func (v *moveLoop) checkDisplaced(s *fsm.Snapshot, m *api.VolumeMove) error {
+	if m.Backup == nil {
+		return nil
+	}
 	if err := s.CheckSlotUnmoved(m); err != nil || m.Backup.Replace || m.From == m.To {
 		return err
 	}
@@ -222,6 +226,22 @@ func (v *moveLoop) checkDisplaced(s *fsm.Snapshot, m *api.VolumeMove) error {
 		return nil // The move can't advance until the node is marked as down.
 	}
 	return s.CheckNoLiveData(m.From, m.Volume.Name)
+}
+
+// checkBackup lets a restore stop the instances. If any are working, it first makes sure that the backup is readable.
+func (v *moveLoop) checkBackup(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove) error {
+	if !s.VolumeMoveMayAdvance(m, api.MoveStopping) {
+		return nil
+	}
+	if _, away := v.Worker(m.From); away == nil && s.NodeVolumes(m.From)[m.Volume.Name] != (api.VolumeUsers{}) {
+		ctx, stop := v.watch(ctx, m)
+		defer stop()
+		if err := v.Backups.CheckBackup(ctx, m); err != nil {
+			return err
+		}
+	}
+	v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveStopping})
+	return nil
 }
 
 // install puts the restored files in place and finishes the move. If n is down, the volume stays locked until the node

@@ -40,6 +40,8 @@ func New(r Replica, audit *audit.Service, dispatcher *dispatcher.Service, schedu
 
 // BackupSender is the source of the moves that restore a backup.
 type BackupSender interface {
+	// CheckBackup reads the whole backup.
+	CheckBackup(ctx context.Context, m *api.VolumeMove) error
 	// SendBackup makes one attempt to copy the backup to a node. Errors with CodeConflict are final.
 	SendBackup(ctx context.Context, m *api.VolumeMove, to rpc.Worker, c api.VolumeChange) error
 }

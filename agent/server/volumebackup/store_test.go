@@ -1,0 +1,161 @@
+package volumebackup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cube/agent/server/backup"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/seal"
+	"cube/internal/lib/signal"
+)
+
+func equal[T comparable](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Fatalf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+func succeeds(t *testing.T, err error) {
+	t.Helper()
+	equal(t, "error", err, nil)
+}
+
+func fails(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Fatalf("got error %v, want %q", err, text)
+	}
+}
+
+func testRun(t *testing.T) *run {
+	dir := t.TempDir()
+	r := &run{readers: &readers{}, now: time.Now, apply: func(fsm.Body) error { return nil },
+		store: store{Store: backup.NewDirectory(dir), to: dir, alias: "store 1", key: seal.NewKey(),
+			leads: context.Context.Err, leadership: t.Context()}}
+	r.volume.Volume = "data_db"
+	r.volume.Lineage = "first"
+	return r
+}
+
+// record stores a manifest of the first slot of a job, without any data.
+func record(t *testing.T, s store, job, lineage, id string, sequence int, changes ...func(*manifest)) *manifest {
+	at := time.Date(2020, 1, 1, sequence, 0, 0, 0, time.UTC)
+	m := &manifest{VolumeBackup: api.VolumeBackup{ID: id, Volume: "data_db", Instance: job + "[0]", Time: at}, Job: job,
+		Lineage: lineage, Sequence: sequence, Since: at,
+		repository: repository{s, api.NamespaceOf(job) + "/data_db/" + lineage}}
+	for _, change := range changes {
+		change(m)
+	}
+	content, err := m.encode()
+	succeeds(t, errors.Join(err, s.Put(t.Context(), m.file(), content),
+		s.Put(t.Context(), m.repository.folder()+"/config", nil)))
+	return m
+}
+
+func latest(t *testing.T, s store, p *api.Permissions) (string, error) {
+	f, err := new(Service).findFor(api.WithPermissions(t.Context(), p), []store{s}, api.CapExec, "data",
+		api.VolumeBackupSelector{Backup: "latest"})
+	if err != nil {
+		return "", err
+	}
+	return f.backups[0].ID, nil
+}
+
+func TestLatestIsNeverAGuess(t *testing.T) {
+	s, owner := testRun(t).store, &api.Permissions{Owner: true}
+	record(t, s, "db", "first", "a", 1, func(m *manifest) { m.Time = m.Time.AddDate(1, 0, 0) })
+	record(t, s, "renamed", "first", "b", 2)
+	id, _ := latest(t, s, owner)
+	equal(t, "after a rename and a wrong clock", id, "b")
+
+	record(t, s, "renamed", "empty", "c", 3)
+	_, err := latest(t, s, owner)
+	fails(t, err, "released or recreated")
+
+	m := record(t, s, "renamed", "first", "d", 4, func(m *manifest) { m.Restore = "1" })
+	id, _ = latest(t, s, owner)
+	equal(t, "after a restore", id, "d")
+
+	content, _ := m.encode()
+	succeeds(t, s.Put(t.Context(), m.file(), bytes.ReplaceAll(content, []byte("2020"), []byte("2030"))))
+	_, err = latest(t, s, owner)
+	fails(t, err, "invalid signature")
+
+	s.key = seal.NewKey()
+	_, err = latest(t, s, owner)
+	fails(t, err, "no backups")
+}
+
+func TestTenantsOnlyReadTheirOwnBackups(t *testing.T) {
+	s := testRun(t).store
+	as := func(role api.Role, namespace string) *api.Permissions {
+		return &api.Permissions{Grants: []api.Grant{{Role: role, Namespace: namespace}}}
+	}
+	record(t, s, "shop:db", "first", "a", 1)
+	record(t, s, "host:db", "first", "b", 2, func(m *manifest) { m.Host = true })
+	id, _ := latest(t, s, as(api.RoleDeveloper, "shop"))
+	equal(t, "the tenant's backup", id, "a")
+	for p, want := range map[*api.Permissions]api.Code{as(api.RoleCI, "shop"): api.CodeForbidden,
+		as(api.RoleDeveloper, "host"): api.CodeForbidden, as(api.RoleDeveloper, "blog"): api.CodeNotFound} {
+		_, err := latest(t, s, p)
+		equal(t, p.Grants[0].Namespace, api.CodeOf(err), want)
+	}
+	s.Store = backup.NewDirectory(s.to + "/missing")
+	_, err := latest(t, s, as(api.RoleDeveloper, "shop"))
+	fails(t, err, "store 1: the store failed: ask an operator")
+}
+
+func TestTheStoreCorrectsTheStatus(t *testing.T) {
+	r := testRun(t)
+	r.status.LastID = "long-deleted"
+	own := record(t, r.store, "db", "first", "a", 1)
+	record(t, r.store, "db", "other", "b", 2)
+	succeeds(t, r.sync(t.Context(), ""))
+	equal(t, "after a cluster restore", r.status.Status(), api.VolumeBackupStatus{LastGood: own.Time})
+
+	succeeds(t, r.store.Delete(t.Context(), own.repository.folder()+"/config"))
+	succeeds(t, r.sync(t.Context(), "default"))
+	equal(t, "after a loss", r.status.Status(),
+		api.VolumeBackupStatus{Damage: "backup a has disappeared from the store"})
+}
+
+func TestStalledOperationsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for step, want := range map[time.Duration]string{time.Hour: "no progress", time.Minute: "timed out"} {
+			_, err := repository{store: testRun(t).store}.serve(t.Context(), backup.AppendOnly,
+				func(ctx context.Context, _ http.Handler, alive func()) error {
+					for signal.Pause(ctx, step) {
+						alive()
+					}
+					return ctx.Err()
+				})
+			fails(t, err, want)
+		}
+	})
+}
+
+func TestNothingIsDeletedWhileItIsRead(t *testing.T) {
+	var r readers
+	prune := func() error { return r.unlessRead("a", func() error { return errors.New("pruned") }) }
+	succeeds(t, r.read(t.Context(), "a", prune))
+	fails(t, r.read(t.Context(), "b", prune), "pruned")
+}
+
+func TestLoaderRevealsNoPassword(t *testing.T) {
+	for command, want := range map[string]string{
+		"pg_dumpall -U postgres":             "psql -d postgres -U postgres",
+		"pg_dump -Fc -U app shop":            "pg_restore -U app -d shop",
+		"pg_dump postgres://app:secret@db/a": "YOUR-LOAD-COMMAND",
+	} {
+		equal(t, command, loaderFor(strings.Fields(command)), want)
+	}
+}
