@@ -16,7 +16,7 @@ func TestEveryCommandIsListedOnce(t *testing.T) {
 		}
 	}
 	names := map[string]bool{}
-	for _, c := range commandTypes[1:] {
+	for _, c := range knownCommands() {
 		listed = append(listed, fmt.Sprintf("%T", c.newBody()))
 		names[c.name] = true
 	}
@@ -27,4 +27,9 @@ func TestEveryCommandIsListedOnce(t *testing.T) {
 	}
 	equal(t, "rows in commandTypes", len(listed), len(declared))
 	equal(t, "distinct names", len(names), len(listed))
+}
+
+// knownCommands returns commandTypes without the unused numbers.
+func knownCommands() []commandType {
+	return slices.DeleteFunc(slices.Clone(commandTypes[:]), func(c commandType) bool { return c.newBody == nil })
 }

@@ -229,7 +229,7 @@ func TestEncodeDecodeCommands(t *testing.T) {
 		}
 		kinds[c.Kind] = true
 	}
-	equal(t, "kinds", len(kinds), len(commandTypes)-1)
+	equal(t, "kinds", len(kinds), len(knownCommands()))
 }
 
 func TestDecodeErrors(t *testing.T) {

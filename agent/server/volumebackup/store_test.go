@@ -97,7 +97,7 @@ func TestLatestIsNeverAGuess(t *testing.T) {
 
 func TestTenantsOnlyReadTheirOwnBackups(t *testing.T) {
 	s := testRun(t).store
-	as := func(role api.Role, namespace string) *api.Permissions {
+	as := func(role api.AccessRole, namespace string) *api.Permissions {
 		return &api.Permissions{Grants: []api.Grant{{Role: role, Namespace: namespace}}}
 	}
 	record(t, s, "shop:db", "first", "a", 1)

@@ -1,0 +1,100 @@
+package volumebackup
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cube/agent/server/loop"
+	"cube/agent/server/loop/looptest"
+	"cube/api"
+	"cube/fsm"
+)
+
+// clusterWithBackups returns a cluster in which web[0] is starting on n2, with a volume that is backed up hourly.
+func clusterWithBackups(t *testing.T) *looptest.Cluster {
+	c := looptest.New(t)
+	c.Apply(&fsm.StopJob{Name: "web"})
+	c.Schedule()
+	c.Report(api.HealthUnknown)
+	n := *c.Machine.Snapshot().Node("n2")
+	n.Volumes = []api.NodeVolume{{Name: "data", Path: "/data"}}
+	c.Apply(&fsm.RegisterNode{Ready: true, Node: &n})
+	task := api.DefaultTask("web")
+	task.Image = "cube/hello:1"
+	task.Volumes = []api.VolumeRequest{{Name: "data", Destination: "/data",
+		Backup: &api.VolumeBackupPolicy{Every: time.Hour, Keep: 2}}}
+	job := &api.Job{Name: "web", Type: api.JobService, Priority: 50, Tasks: []*api.Task{task}}
+	job.Canonicalize()
+	c.Apply(&fsm.RegisterJobs{Jobs: []*api.Job{job}})
+	c.Schedule()
+	return c
+}
+
+func TestScheduleFollowsTheJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clusterWithBackups(t)
+		var backups atomic.Int32
+		var stuck atomic.Bool
+		l := &scheduleLoop{stores: func() []string { return []string{"/backups"} },
+			State: loop.State{Machine: c.Machine, Now: time.Now,
+				Apply: func(b fsm.Body) error { return c.Write(b, "") }}}
+		l.work = func(_ context.Context, v fsm.BackedUpVolume, from *source, to string) error {
+			s, _ := v.Store(to)
+			if s.Synced = true; !stuck.Load() && backupDue(c.Machine.Snapshot(), from, s, time.Now()) {
+				backups.Add(1)
+				s.LastGood = time.Now()
+			}
+			return l.Apply(&fsm.RecordVolumeBackup{VolumeCopy: v.VolumeCopy, Lineage: v.Lineage, To: to,
+				Results: s.VolumeBackupResults})
+		}
+		go l.Run(t.Context())
+		c.Sleep(10 * time.Minute)
+		equal(t, "backups before the instance is healthy", backups.Load(), 0)
+		c.Report(api.HealthHealthy)
+		c.Sleep(passInterval)
+		equal(t, "backups once it is", backups.Load(), 1)
+		c.Sleep(150 * time.Minute)
+		equal(t, "backups later", backups.Load(), 3)
+
+		c.Apply(&fsm.SetNotifyReceivers{Receivers: []string{"chat"}})
+		stuck.Store(true)
+		c.Sleep(2 * time.Hour)
+		equal(t, "notifications", len(c.Machine.Snapshot().NotificationsAfter(0)), 1)
+		c.Apply(&fsm.StopJob{Name: "web"})
+		c.Sleep(passInterval)
+		equal(t, "the interval of a stopped job", c.Machine.Snapshot().VolumeBackups("n2", "data")[0].Every, 0)
+	})
+}
+
+func TestOnlyAttemptsThatReachTheNodeBackOff(t *testing.T) {
+	for want, fail := range map[string]func(*run, error) error{
+		"[1 2 4 8 10 10]": (*run).failed, "[4 4 4 4 4 4]": (*run).blocked,
+	} {
+		r := testRun(t)
+		r.status.Every = 10 * time.Minute
+		r.status.LastGood = time.Now()
+		var minutes []float64
+		for range 6 {
+			fails(t, fail(r, failure("no luck")), "no luck")
+			minutes = append(minutes, nextBackup(r.status, true).Sub(r.status.FailedAt).Minutes())
+		}
+		equal(t, "delays", fmt.Sprint(minutes), want)
+	}
+}
+
+func TestOnlyNodesThatCouldHoldTheVolumeNeedRestic(t *testing.T) {
+	state := clusterWithBackups(t).Machine.Snapshot()
+	job := state.Job("web")
+	task := *job.Tasks[0]
+	missing := func(source string) string {
+		return fmt.Sprint(nodesWithoutRestic(state, job, &task, api.VolumeRequest{Source: source}))
+	}
+	equal(t, "a bound volume", missing("data"), "[n2]")
+	equal(t, "a new volume", missing("new_web"), "[n1 n2]")
+	task.Constraints = []api.Constraint{{Attribute: "node.name", Operator: api.OpEqual, Value: "n1"}}
+	equal(t, "with a constraint", missing("new_web"), "[n1]")
+}
