@@ -181,8 +181,8 @@ const (
 	MoveFailed    VolumeMoveStage = "failed"    // only the old node has the volume
 )
 
-// MoveChecking is the first stage of a restore. The instances keep running while the leader reads the backup, or waits
-// to learn whether their node is lost.
+// MoveChecking is the first stage of a restore. The instances keep running while the backup is read, and until it is
+// clear whether their node is lost. Unless VolumeDone.NeedsStop is set, this stage already copies the data.
 const MoveChecking VolumeMoveStage = "checking"
 
 // VolumeMove tracks a volume's move from one node to another.

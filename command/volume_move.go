@@ -194,6 +194,10 @@ func volumeMoveText(m *api.VolumeMove) string {
 		return "copied, waiting for " + m.FromName + " to delete the original"
 	case m.Stage == api.MoveReverting:
 		return "failed (" + wording.Reason(m.Failure) + "), waiting for " + m.ToName + " to delete the copy"
+	case m.Stage == api.MoveChecking && m.Total == 0:
+		return "reading the backup"
+	case m.Stage == api.MoveChecking && m.Copied == m.Total && m.From != "" && m.From != m.To && !m.Backup.Replace:
+		return "copied, making sure that the data on " + m.FromName + " is lost"
 	case m.Total == 0:
 		return "copying"
 	}

@@ -93,6 +93,8 @@ func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 func (t *tables) mayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
 	if m.Backup != nil {
 		switch to {
+		case api.MoveChecking:
+			return m.Stage == to
 		case api.MoveStopping, api.MoveCopying, api.MoveSwitched:
 			return t.mayTakeOver(m, to)
 		}

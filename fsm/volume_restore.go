@@ -87,8 +87,8 @@ func (t *tables) checkNoLiveData(node, volume string) error {
 	if v := n.node.Volume(volume); v == nil || v.Empty && t.volumeUsers(n.handle)[volume].Writers == 0 {
 		return nil
 	}
-	return api.Errorf(api.CodeConflict, "volume %s on node %s has data or is in use: add -replace to put the backup in "+
-		"its place", volume, n.node.Name)
+	return api.Errorf(api.CodeConflict, "volume %s on node %s has data or is in use: add -replace to put the backup "+
+		"in its place", volume, n.node.Name)
 }
 
 // CheckSlotUnmoved returns an error if the slot of a restore has got another volume since the restore began.

@@ -115,7 +115,8 @@ func (v *source) check(s *fsm.Snapshot) error {
 		return failure("node %s is %s", n.Name, n.Status)
 	case n.Volume(v.Volume) == nil:
 		return failure("the volume is missing from node %s", n.Name)
-	case !n.Volume(v.Volume).Namespaces.Allows(v.job.Namespace()), n.Volume(v.Volume).Made == nil && v.job.NoHostVolumes:
+	case !n.Volume(v.Volume).Namespaces.Allows(v.job.Namespace()),
+		n.Volume(v.Volume).Made == nil && v.job.NoHostVolumes:
 		return failure("the job may not use the volume on node %s", n.Name)
 	case slices.Contains(n.MovingVolumes, v.Volume):
 		return failure("the volume is being moved or restored")

@@ -24,7 +24,8 @@ func (s *Service) CheckVolumeBackups(state *fsm.Snapshot, jobs []*api.Job) error
 					continue
 				}
 				if err := s.checkTools(state, j, t, r); err != nil {
-					return fmt.Errorf("job %q: cannot back up volume %s: %w", j.Name, api.PlainVolumeName(r.Source), err)
+					return fmt.Errorf("job %q: cannot back up volume %s: %w", j.Name,
+						api.PlainVolumeName(r.Source), err)
 				}
 			}
 		}

@@ -160,7 +160,7 @@ func (v *moveLoop) watch(ctx context.Context, m *api.VolumeMove) (_ context.Cont
 				return
 			}
 			if done, err := v.progress(ctx, m); err == nil && done.Copied != now.Copied {
-				v.advance(now, fsm.AdvanceVolumeMove{Stage: api.MoveCopying, Copied: done.Copied, Total: done.Total})
+				v.advance(now, fsm.AdvanceVolumeMove{Stage: m.Stage, Copied: done.Copied, Total: done.Total})
 			}
 		}
 	})
@@ -228,12 +228,21 @@ func (v *moveLoop) checkDisplaced(s *fsm.Snapshot, m *api.VolumeMove) error {
 	return s.CheckNoLiveData(m.From, m.Volume.Name)
 }
 
-// checkBackup lets a restore stop the instances. If any are working, it first makes sure that the backup is readable.
+// checkBackup lets a restore stop the instances once the backup has proved readable. The node normally proves that by
+// copying it. If it can't while the volume is in use, the leader reads the backup.
 func (v *moveLoop) checkBackup(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove) error {
-	if !s.VolumeMoveMayAdvance(m, api.MoveStopping) {
+	done, err := v.progress(ctx, m)
+	switch {
+	case err != nil:
+		return err
+	case done.Received && m.Copied < done.Total:
+		v.advance(m, fsm.AdvanceVolumeMove{Stage: m.Stage, Copied: done.Total, Total: done.Total})
+	case done.Received:
+	case !done.NeedsStop:
+		return v.copy(ctx, m)
+	case !s.VolumeMoveMayAdvance(m, api.MoveStopping):
 		return nil
-	}
-	if _, away := v.Worker(m.From); away == nil && s.NodeVolumes(m.From)[m.Volume.Name] != (api.VolumeUsers{}) {
+	default:
 		ctx, stop := v.watch(ctx, m)
 		defer stop()
 		if err := v.Backups.CheckBackup(ctx, m); err != nil {
