@@ -27,6 +27,7 @@ type Cluster interface {
 	Admissions
 	Drains
 	Volumes
+	VolumeBackups
 	Secrets
 	Certificates
 	Images

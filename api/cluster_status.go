@@ -147,7 +147,7 @@ const MaxProblems = 20
 // object has at most one.
 type Problem struct {
 	Kind ProblemKind
-	// Name is the name of the job, node, server, route or namespace. It is empty if the problem concerns all servers.
+	// Name is the name of the object. It is empty if the problem concerns all servers.
 	Name     string
 	Severity Severity
 	Summary  string // what is wrong, such as "1 of 3 instances not placed"
@@ -162,6 +162,7 @@ const (
 	ProblemServer    ProblemKind = "server"
 	ProblemJob       ProblemKind = "job"
 	ProblemNode      ProblemKind = "node"
+	ProblemVolume    ProblemKind = "volume"
 	ProblemRoute     ProblemKind = "route"
 	ProblemNamespace ProblemKind = "namespace"
 )

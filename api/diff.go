@@ -114,6 +114,8 @@ func (d differ) field(out *Diff, f reflect.StructField, i int, a, b reflect.Valu
 	case f.Name == "Data" && (isSensitiveTemplate(a) || isSensitiveTemplate(b)):
 		old, new := formatValue(out.Block, f.Name, x), formatValue(out.Block, f.Name, y)
 		d.value(out, name, redact(old), redact(new), old != new)
+	case f.Name == "NoPause":
+		d.value(out, "pause", formatNegated(x), formatNegated(y), false)
 	default:
 		d.value(out, name, formatValue(out.Block, f.Name, x), formatValue(out.Block, f.Name, y), false)
 	}
@@ -371,7 +373,7 @@ func keyOf(v reflect.Value) string {
 
 // formatValue formats v using task file syntax. It returns "" if v is unset.
 func formatValue(block, field string, v reflect.Value) string {
-	if v = reflect.Indirect(v); !v.IsValid() {
+	if v = reflect.Indirect(v); !v.IsValid() || field == "MaxPause" && v.IsZero() {
 		return ""
 	}
 	switch w := v.Interface().(type) {
@@ -404,6 +406,14 @@ func formatValue(block, field string, v reflect.Value) string {
 		return formatExactMiB(v.Int())
 	}
 	return plainJSON(v.Interface())
+}
+
+// formatNegated formats the opposite of a boolean. It returns "" if its block is missing.
+func formatNegated(v reflect.Value) string {
+	if !v.IsValid() {
+		return ""
+	}
+	return strconv.FormatBool(!v.Bool())
 }
 
 // formatList formats a list of strings. It returns "" unless the list is set.

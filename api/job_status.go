@@ -106,6 +106,8 @@ type JobSummary struct {
 	ModifyIndex uint64
 	// Refusal is the job's call that failed most often of late. Only Jobs.ListJobs sets it.
 	Refusal *RefusalView `json:",omitempty"`
+	// BackupProblem is the worst problem with the backups of the job's volumes. Only Jobs.ListJobs sets it.
+	BackupProblem *Problem `json:",omitempty"`
 }
 
 // PhaseCounts counts a job's instances by phase. Queued is the number of instances that have not been placed yet.
@@ -133,4 +135,6 @@ type JobStatus struct {
 	LostSecrets []string `json:",omitempty"`
 	// Refusals lists recent calls from and to the job that failed. A change doesn't end a blocking query.
 	Refusals []RefusalView `json:",omitempty"`
+	// BackupProblems lists up to MaxProblems volumes whose backups need attention. A change doesn't end a query either.
+	BackupProblems []Problem `json:",omitempty"`
 }

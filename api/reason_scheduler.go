@@ -55,6 +55,8 @@ const (
 	ReasonStoppedJobData  ReasonCode = "stopped-job-data"   // args: volume, node, job
 	ReasonVolumeOnOldNode ReasonCode = "volume-on-old-node" // args: volume, node, node ID, node status
 	ReasonBoundToOldNode  ReasonCode = "bound-to-old-node"  // args: instance, volume, node, node ID, node status
+	// args: instance, volume, node, the node's name or ID, VolumeData.Several, VolumeBackupStatus.Dump
+	ReasonBoundToBackup ReasonCode = "bound-to-backup"
 
 	ReasonVolumePerInstance ReasonCode = "volume-per-instance" // args: volume
 

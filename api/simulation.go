@@ -56,6 +56,8 @@ type Simulation struct {
 	Totals
 	Summary string   // one-sentence summary of whether all instances would fit
 	Notes   []string `json:",omitempty"` // caveats about the result, as full sentences
+	// Data lists the volumes that would be lost if the failed nodes never came back.
+	Data []VolumeData `json:",omitempty"`
 	// Jobs lists the affected jobs. Jobs with missing instances come first, and ties are broken by name.
 	Jobs  []JobOutcome  `json:",omitempty"`
 	Nodes []NodeOutcome `json:",omitempty"` // most heavily used nodes after the change, plus lost or drained nodes

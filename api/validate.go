@@ -54,7 +54,7 @@ func (j *Job) ValidateTasks() error {
 		}
 	}
 	if err == nil {
-		err = cmp.Or(j.validateDependencies(), j.validateRouting())
+		err = cmp.Or(j.validateDependencies(), j.validateRouting(), j.validateVolumeBackups())
 	}
 	if err == nil {
 		return nil

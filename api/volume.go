@@ -25,6 +25,8 @@ type NodeVolume struct {
 	System bool `json:",omitempty"`
 	// Empty is set if the volume contained no files in the node's recent checks. It is never set for a shared volume.
 	Empty bool `json:",omitempty"`
+	// Size is roughly how many bytes the volume takes on its disk. It is 0 if the volume is empty or was not measured.
+	Size int64 `json:",omitempty"`
 }
 
 // VolumeOrigin records who created a volume, and when.
@@ -33,7 +35,7 @@ type VolumeOrigin struct {
 	At time.Time
 }
 
-// Same reports whether two volumes are equal, ignoring whether they are empty.
+// Same reports whether two volumes are equal, ignoring their contents.
 func (v NodeVolume) Same(o NodeVolume) bool {
 	equal := v.Name == o.Name && v.Path == o.Path && v.ReadOnly == o.ReadOnly && v.SingleWriter == o.SingleWriter &&
 		v.Shared == o.Shared && v.System == o.System && slices.Equal(v.Namespaces, o.Namespaces)
@@ -88,6 +90,7 @@ func (t *Task) canonicalizeVolumes() {
 	for i := range t.Volumes {
 		v := &t.Volumes[i]
 		v.Source, v.Access = cmp.Or(v.Source, v.Name), cmp.Or(v.Access, AccessSingleWriter)
+		v.Backup = v.Backup.canonical()
 	}
 }
 

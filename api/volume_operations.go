@@ -90,6 +90,8 @@ type VolumeView struct {
 	Replaced bool `json:",omitempty"`
 	// Backups has one entry for each store, if the volume is or was backed up.
 	Backups []VolumeBackupStatus `json:",omitempty"`
+	// BackupFault is the worst fault in Backups at the time of the request.
+	BackupFault BackupFault `json:",omitempty"`
 	// Kept indicates that existing files were preserved. For CreateVolume, the new volume contains files left by an
 	// earlier volume. For DeleteVolume, the files remain on the node.
 	Kept bool `json:",omitempty"`

@@ -15,6 +15,7 @@ import (
 	"cube/client/check"
 	"cube/client/driver"
 	"cube/client/memfile"
+	"cube/client/volume"
 	"cube/internal/lib/rpc"
 )
 
@@ -44,6 +45,7 @@ type Client struct {
 	// node holds the current node description, which is replaced rather than modified in place.
 	node           atomic.Pointer[api.Node]
 	findingVolumes sync.Mutex // serializes volume fingerprinting
+	volumeSizes    volume.Sizes
 	updatingNode   sync.Mutex // updatingNode is held while a new node description is being built.
 
 	diskBlocked atomic.Pointer[map[string]api.Reason] // by namespace; written by watchDisks
@@ -177,6 +179,7 @@ func (c *Client) Run(ctx context.Context) (err error) {
 		watching.Go(func() { c.findImageVolumes(ctx) })
 		watching.Go(func() { c.checkImageVolumes(ctx) })
 		watching.Go(func() { c.watchDisks(ctx) })
+		watching.Go(func() { c.measureVolumes(ctx) })
 	}
 	c.link.run(ctx)
 	watching.Wait()

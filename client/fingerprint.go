@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/lib/restic"
+	"cube/internal/lib/signal"
 )
 
 // fingerprintTimeout is the timeout for fingerprinting a driver. It is shorter than adoptTimeout so that an
@@ -212,6 +213,7 @@ func (c *Client) fingerprintVolumes() {
 		found.problem = err.Error()
 	}
 	found.restic, _ = restic.Find()
+	c.volumeSizes.Fill(found.list)
 	found.missing = c.cfg.Volumes.Missing(found.list)
 	c.mu.Lock()
 	before := c.volumes.problem
@@ -219,6 +221,16 @@ func (c *Client) fingerprintVolumes() {
 	c.mu.Unlock()
 	if found.problem != "" && found.problem != before {
 		c.log.Warn("some volumes are not available to tasks", "reason", found.problem)
+	}
+}
+
+// volumeSizeScan is the least time between two measurements of a volume.
+const volumeSizeScan = 3 * time.Second
+
+// measureVolumes measures the volumes until ctx is done. watchNode publishes the results, but must not wait for them.
+func (c *Client) measureVolumes(ctx context.Context) {
+	for signal.Pause(ctx, volumeSizeScan) {
+		c.volumeSizes.Measure(ctx, c.describe().Volumes)
 	}
 }
 

@@ -92,6 +92,13 @@ func (c *Client) createVolumes(j *api.Job, t *api.Task, a *instance.Allocation) 
 		c.registerVolumes()
 		if n := c.describe(); n.Volume(v.Source) == nil {
 			advice := "stop the job and run 'cube volume release"
+			if v.Backup != nil {
+				restore := "restore"
+				if len(v.Backup.Command) > 0 {
+					restore = "backup get"
+				}
+				advice = fmt.Sprintf("run 'cube volume %s %s latest'. To start empty, %s", restore, v.Source, advice)
+			}
 			if j.Type.EveryNode() {
 				advice = "run 'cube volume create"
 			}

@@ -65,7 +65,7 @@ func printCluster(s *session, f format, c *api.ClusterStatus) {
 	s.print(refusedText(f, c.Refused))
 	printReserved(s, f, c)
 	printServers(s, f, c)
-	printProblems(s, c)
+	printProblems(s, c.Problems, c.MoreProblems)
 }
 
 func printReserved(s *session, f format, c *api.ClusterStatus) {
@@ -103,12 +103,12 @@ func printServers(s *session, f format, c *api.ClusterStatus) {
 	s.printTable(f, t)
 }
 
-func printProblems(s *session, c *api.ClusterStatus) {
-	if len(c.Problems) == 0 {
+func printProblems(s *session, problems []api.Problem, more int) {
+	if len(problems) == 0 {
 		return
 	}
 	s.section("Problems")
-	for _, p := range c.Problems {
+	for _, p := range problems {
 		paint, headline := yellow, p.Summary
 		if p.Severity == api.SeverityError {
 			paint = red
@@ -121,9 +121,9 @@ func printProblems(s *session, c *api.ClusterStatus) {
 			s.print("  " + printable(p.Hint) + "\n")
 		}
 	}
-	if c.MoreProblems > 0 {
+	if more > 0 {
 		s.print(fmt.Sprintf("and %s. See 'cube status' and 'cube node status'\n",
-			countOf(c.MoreProblems, "more problem")))
+			countOf(more, "more problem")))
 	}
 }
 

@@ -146,6 +146,12 @@ func printSimulation(s *session, all bool, sim *api.Simulation) {
 	for _, note := range sim.Notes {
 		s.print("\n" + note + "\n")
 	}
+	if len(sim.Data) > 0 {
+		s.section("Data, if the disk is lost too")
+	}
+	for _, d := range sim.Data {
+		s.print(printable(d.NodeName+": "+d.Summary) + "\n")
+	}
 	s.section("Nodes")
 	t := newTable("Node", "CPU", "Memory", "Disk", "Leaving", "Arriving")
 	t.blank = "-"

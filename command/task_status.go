@@ -58,9 +58,19 @@ $ cube task status web`,
 				s.print("\n" + s.style.paint(faint, countOf(n, "earlier run")+" not shown. Use -all") + "\n")
 			}
 			printRefusals(s, worstRefusals(shown))
+			printProblems(s, backupProblems(shown), 0)
 			return nil
 		},
 	}
+}
+
+func backupProblems(jobs []*api.JobSummary) (problems []api.Problem) {
+	for _, j := range jobs {
+		if j.BackupProblem != nil {
+			problems = append(problems, *j.BackupProblem)
+		}
+	}
+	return problems
 }
 
 // jobReport is the -json and -t output for a single job.
@@ -100,6 +110,7 @@ func jobDetail(ctx context.Context, s *session, cluster api.Cluster, read *readF
 		s.print(printableLines(strings.Join(status.LostSecrets, "\n")) + "\n")
 	}
 	printRefusals(s, status.Refusals)
+	printProblems(s, status.BackupProblems, 0)
 	printRecent(s, f, events)
 	printLastOutputs(s, outputs, more)
 	seeAlso(s, name, len(outputs) > 0)

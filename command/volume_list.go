@@ -13,7 +13,8 @@ func newVolumeList(m *Meta) *command {
 		meta: m, name: "volume list", namespaced: true,
 		synopsis: "List volumes on all nodes",
 		description: `
-Lists volumes on all nodes. Volumes with the same name on different nodes do not share data.`,
+Lists volumes on all nodes, with their approximate size and the age of their last good backup. Volumes with the same
+name on different nodes do not share data.`,
 		example: "$ cube volume list",
 		flags:   read.declare,
 		run: readAndShow(&read, "listing volumes", func(ctx context.Context, s *session, c api.Cluster,
@@ -31,18 +32,18 @@ func printVolumes(s *session, f format, all []*api.VolumeView) {
 		s.print("No volumes. Cube creates one when you run a task that has a volume block\n")
 		return
 	}
-	t := newTable("Name", "Node", "Job", "Access", "Empty", "Used By", "Source", "Path")
+	t := newTable("Name", "Node", "Job", "Access", "Size", "Backup", "Used By", "Source", "Path")
 	if slices.ContainsFunc(all, func(v *api.VolumeView) bool { return v.Namespaces.String() != api.DefaultNamespace }) {
 		t = newTable(append(t.header, "Namespaces")...)
 	}
-	t.noTruncate, t.optional = []string{"Name", "Node"}, []string{"Path"}
+	t.noTruncate, t.optional = []string{"Name", "Node", "Size", "Backup"}, []string{"Path", "Source"}
 	for _, v := range all {
 		namespaces := v.Namespaces.String()
 		if v.Gone {
 			namespaces = ""
 		}
-		t.add(v.Name, volumeNode(v), volumeOwners(v), accessText(v), emptyText(v), usedBy(v), volumeSource(v), v.Path,
-			namespaces)
+		t.add(v.Name, volumeNode(v), volumeOwners(v), accessText(v), volumeSize(v), lastBackup(f, v), usedBy(v),
+			volumeSource(v), v.Path, namespaces)
 	}
 	s.printTable(f, t)
 }

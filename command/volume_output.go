@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 // printNodeVolumes lists the node's volumes.
@@ -66,15 +67,30 @@ func volumeNode(v *api.VolumeView) string {
 	return v.NodeName
 }
 
-// emptyText returns "yes" if the volume is empty, "no" if it has data, or "" if its contents are unknown.
-func emptyText(v *api.VolumeView) string {
+// volumeSize returns the size that the volume's node reported last.
+func volumeSize(v *api.VolumeView) string {
 	switch {
-	case v.Gone || v.Shared || v.NodeStatus == api.NodeDown:
-		return ""
-	case v.Empty:
-		return "yes"
+	case v.Size > 0:
+		return wording.Size(v.Size)
+	case v.Empty && v.NodeStatus != api.NodeDown: // An instance may still be writing on a node that is down.
+		return "empty"
 	}
-	return "no"
+	return "unknown"
+}
+
+// lastBackup returns the age of the volume's last good backup, and what is wrong with its backups.
+func lastBackup(f format, v *api.VolumeView) string {
+	text := "none"
+	if good := api.LastGoodBackup(v.Backups); good != nil {
+		text = f.ago(good.LastGood)
+	}
+	switch v.BackupFault {
+	case "":
+		return text
+	case api.BackupFailed:
+		return text + " (failing)"
+	}
+	return text + " (" + string(v.BackupFault) + ")"
 }
 
 // usedBy summarizes the instances that use a volume, such as "db[0] and 2 others".

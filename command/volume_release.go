@@ -20,7 +20,8 @@ func newVolumeRelease(m *Meta) *command {
 		description: `
 An instance that has written to a volume can only run on the node that stores the data. If the node or its disk is
 permanently lost, release the volume. The instance then starts with a new, empty volume. To restore a backup instead,
-first create a volume with the same name and fill it. The command lists such volumes before it asks for confirmation.
+use 'cube volume restore', or first create a volume with the same name and fill it. The command lists such volumes
+before it asks for confirmation.
 
 To give a stopped job's data to another job, release the volume and run that job.
 
@@ -78,6 +79,11 @@ func printReleasePreview(s *session, volumes []*api.VolumeView, on api.VolumeLoc
 		selected := len(v.Bindings) > 0 && on.Matches(v.NodeID, v.NodeName)
 		if selected {
 			s.print(printable("Volume "+v.Name+" on "+volumeNode(v)+" contains data for "+boundTo(v)) + ".\n")
+			data := api.VolumeData{Volume: v.Name, Instance: v.Bindings[0].Instance(), Several: len(volumes) > 1,
+				Backups: v.Backups}
+			if restore := data.RestoreCommand(); restore != "" {
+				s.print(printable("It has a backup. To get the data back, run '"+restore+"'") + ".\n")
+			}
 		}
 		if v.Gone || v.ReadOnly || v.NodeStatus == api.NodeDown {
 			continue

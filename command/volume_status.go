@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 func newVolumeStatus(m *Meta) *command {
@@ -58,7 +59,8 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 	if list := v.Namespaces.String(); list != api.DefaultNamespace {
 		b.add("Namespaces", "%s", list)
 	}
-	b.addIf("Empty", emptyText(v))
+	b.add("Size", "%s", volumeSize(v))
+	b.add("Backup", "%s", lastBackup(f, v))
 	b.add("From", "%s", printable(volumeSource(v)))
 	if v.Made != nil {
 		b.add("Created", "%s", f.ago(v.Made.At))
@@ -74,6 +76,9 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 		b.add("Move", "%s", printable("from "+m.FromName+" to "+m.ToName+": "+volumeMoveText(m)))
 	}
 	s.print(b.render(s.style))
+	for _, store := range v.Backups {
+		printBackupStatus(s, f, store)
+	}
 	if len(v.Claims) == 0 {
 		return
 	}
@@ -84,4 +89,21 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 		t.add(f.id(c.Allocation), c.Name, c.Access, c.Desired.String(), c.Phase.String())
 	}
 	s.printTable(f, t)
+}
+
+func printBackupStatus(s *session, f format, store api.VolumeBackupStatus) {
+	s.section("Backups in " + printable(store.To))
+	var b block
+	if store.Every > 0 {
+		b.add("Schedule", "every %s", api.Brief(store.Every))
+	} else {
+		b.add("Schedule", "off")
+	}
+	if !store.LastGood.IsZero() {
+		b.add("Latest", "%s, %s", f.ago(store.LastGood), wording.Size(store.Size))
+		b.add("Read Back", "%s", f.ago(store.ReadBack))
+	}
+	b.addIf("Error", printable(store.Error))
+	b.addIf("Damage", printable(store.Damage))
+	s.print(b.render(s.style))
 }

@@ -92,6 +92,7 @@ var commandTypes = [...]commandType{
 	65: command[RecordVolumeBackup]("record-volume-backup"),
 	66: command[RecordOverdueBackup]("record-overdue-backup"),
 	67: command[RestoreVolume]("restore-volume"),
+	68: command[RecordVolumeSizes]("record-volume-sizes"),
 }
 
 // commandType describes an implementation of Body.

@@ -158,6 +158,7 @@ func everyCommand() []*Command {
 		&DeleteCertificate{Name: "shop"},
 		&UpdateACME{Hosts: []ACMEHost{{Host: "a.test"}}, Delete: []string{"b.test"}},
 		&RenewCertificate{Host: "a.test"},
+		&RecordVolumeSizes{Node: "n1", Sizes: map[string]int64{"data": 7}},
 		&SetEdgePermission{Node: "n1", Allowed: true}, &RenameNode{Node: "n1", Name: "db"},
 		&SetUIHost{api.UIHost{Host: "cube.test"}},
 		&GrantRestartLock{Server: "s1", Boot: 1 << 63, After: 9},

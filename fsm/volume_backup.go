@@ -301,9 +301,9 @@ func (s *Snapshot) BackedUpVolumes() []BackedUpVolume { return s.volumes.backups
 
 // VolumeBackups returns the status of a volume's backups in each store, or nil if it has never been backed up. The node
 // may be gone. The caller owns the result, which has the stores' addresses in To and possibly in its errors.
-func (s *Snapshot) VolumeBackups(nodeID, volume string) (out []api.VolumeBackupStatus) {
-	c, _ := s.currentCopy(nodeID, volume)
-	v, _ := s.backedUp(c)
+func (t *tables) VolumeBackups(nodeID, volume string) (out []api.VolumeBackupStatus) {
+	c, _ := t.currentCopy(nodeID, volume)
+	v, _ := t.backedUp(c)
 	for _, store := range v.Stores {
 		out = append(out, store.Status())
 	}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"cube/api"
@@ -210,8 +211,10 @@ func (t *tables) checkMove(c *MoveVolume) error {
 		case slices.Contains(n.node.MovingVolumes, c.Volume):
 			return volumeMoving(n.node, c.Volume)
 		case n.node.Status == api.NodeDown && id == c.From:
-			return api.Errorf(api.CodeConflict, "node %[1]s is down, so its data cannot be copied. If the node is "+
-				"permanently lost, run 'cube volume release -node %[1]s %[2]s'", n.node.Name, c.Volume)
+			data := t.VolumeData(id, c.Volume)
+			return api.Errorf(api.CodeConflict, "node %s is down, so its data cannot be copied. If the node is "+
+				"permanently lost, run '%s'", n.node.Name,
+				cmp.Or(data.RestoreCommand(), "cube volume release -node "+n.node.Name+" "+c.Volume))
 		case n.node.EngineDown() && id == c.From:
 			return api.Errorf(api.CodeConflict, "node %[1]s is unhealthy, so an instance may still write to the "+
 				"volume. Repair it first: see 'cube node status %[1]s'", n.node.Name)

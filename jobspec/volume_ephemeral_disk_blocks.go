@@ -25,6 +25,24 @@ func (p *parser) readVolumes(b *body, t *api.Task) {
 			}
 			v.Access = api.AccessMultiReader
 		}
+		r.singleBlock("backup", func(r *body) { v.Backup = p.readBackup(r) })
 		t.Volumes = append(t.Volumes, v)
 	})
+}
+
+func (p *parser) readBackup(r *body) *api.VolumeBackupPolicy {
+	policy := &api.VolumeBackupPolicy{}
+	r.positiveDuration("every", &policy.Every, "back up every "+api.Brief(api.DefaultVolumeBackupEvery))
+	r.integer("keep", &policy.Keep, 1, api.MaxVolumeBackupKeep)
+	r.positiveDuration("max_pause", &policy.MaxPause, "allow "+api.Brief(api.DefaultMaxPause))
+	r.stringList("command", &policy.Command, 0)
+	if a := r.attr("command"); a != nil && len(policy.Command) == 0 && !r.hasErrors() {
+		p.addf(a.Expr.Range(), "command must not be empty; remove it to back up the volume's files")
+	}
+	pause := len(policy.Command) == 0
+	if r.boolean("pause", &pause); pause && len(policy.Command) > 0 {
+		p.addf(r.attr("pause").Expr.Range(), "pause = true is not allowed with command, which needs a running instance")
+	}
+	policy.NoPause = !pause
+	return policy
 }

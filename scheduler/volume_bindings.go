@@ -3,6 +3,7 @@ package scheduler
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"cube/api"
@@ -194,10 +195,7 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 		switch n := r.view.node(b.NodeID); {
 		case b.Shared:
 		case n == nil || n.Status == api.NodeDown || n.Volume(b.Volume) == nil && !b.Pending || !b.Allows(n):
-			if id, status := r.replacedNode(b); id != "" {
-				return api.NewReason(api.ReasonBoundToOldNode, name, b.Volume, b.NodeName, id, status)
-			}
-			return api.NewReason(api.ReasonBoundToLost, name, b.Volume, b.NodeName)
+			return r.lostAdvice(name, b)
 		case slices.Contains(n.MovingVolumes, b.Volume):
 			return api.NewReason(api.ReasonBoundMoving, name, b.Volume)
 		case home == nil || home == n:
@@ -221,6 +219,20 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 		return ""
 	}
 	return api.NewReason(api.ReasonBound, name, strings.Join(volumes, " "), home.Name)
+}
+
+// lostAdvice suggests how the named instance can start again if the data of its binding never comes back.
+func (r *request) lostAdvice(name string, b api.VolumeBinding) api.Reason {
+	id, status := r.replacedNode(b)
+	data := r.view.state.VolumeData(b.NodeID, b.Volume)
+	if good := api.LastGoodBackup(data.Backups); good != nil {
+		return api.NewReason(api.ReasonBoundToBackup, name, b.Volume, b.NodeName, cmp.Or(id, b.NodeName),
+			strconv.FormatBool(data.Several), strconv.FormatBool(good.Dump))
+	}
+	if id != "" {
+		return api.NewReason(api.ReasonBoundToOldNode, name, b.Volume, b.NodeName, id, status)
+	}
+	return api.NewReason(api.ReasonBoundToLost, name, b.Volume, b.NodeName)
 }
 
 // createAdvice suggests a command to create a required volume on one of the candidate nodes if no node has it yet. It

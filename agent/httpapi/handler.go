@@ -52,6 +52,7 @@ func (h *handler) routes() []Route {
 		h.nodeRoutes(),
 		h.trustRoutes(),
 		h.volumeRoutes(),
+		h.volumeBackupRoutes(),
 		h.namespaceRoutes(),
 		h.routingRoutes(),
 		h.secretRoutes(),

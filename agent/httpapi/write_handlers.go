@@ -14,15 +14,11 @@ const maxRequestID = 64
 // write returns a handler for a write endpoint.
 func write[T any](f func(ctx context.Context, r *http.Request, m api.WriteMeta) (T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		caller, _ := api.CallerFrom(r.Context())
-		m := api.WriteMeta{RequestID: r.Header.Get(rest.HeaderRequestID), Who: caller.Name}
-		if len(m.RequestID) > maxRequestID {
-			httpio.WriteError(w, api.Errorf(api.CodeInvalid, "%s must not exceed %d bytes", rest.HeaderRequestID,
-				maxRequestID))
+		m, err := writeMeta(r)
+		if err != nil {
+			httpio.WriteError(w, err)
 			return
 		}
-		m.DiscardData = r.Header.Get(rest.HeaderDiscardData) == "true"
-		m.Audit = api.AuditFrom(r.Context())
 		v, err := f(r.Context(), r, m)
 		if err != nil {
 			httpio.WriteError(w, err)
@@ -30,6 +26,16 @@ func write[T any](f func(ctx context.Context, r *http.Request, m api.WriteMeta) 
 		}
 		httpio.WriteJSON(w, http.StatusOK, v)
 	}
+}
+
+func writeMeta(r *http.Request) (api.WriteMeta, error) {
+	caller, _ := api.CallerFrom(r.Context())
+	m := api.WriteMeta{RequestID: r.Header.Get(rest.HeaderRequestID), Who: caller.Name,
+		DiscardData: r.Header.Get(rest.HeaderDiscardData) == "true", Audit: api.AuditFrom(r.Context())}
+	if len(m.RequestID) > maxRequestID {
+		return m, api.Errorf(api.CodeInvalid, "%s must not exceed %d bytes", rest.HeaderRequestID, maxRequestID)
+	}
+	return m, nil
 }
 
 // writeFunc performs a write, given the path parameter and the decoded request body.

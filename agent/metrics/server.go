@@ -24,6 +24,7 @@ func (e *Exporter) serverMetrics(ctx context.Context, s *scrape) error {
 	if cluster != nil {
 		capacityMetrics(s, cluster)
 		taskMetrics(s, cluster)
+		volumeBackupMetrics(s, cluster)
 	}
 	return err
 }

@@ -51,7 +51,7 @@ func plainTaskOutcome(t *api.TaskOutcome) {
 func conditional(e *api.Explanation) *api.Explanation {
 	out := *e
 	for _, p := range api.ReasonParts(e.Note) {
-		if p.Code == api.ReasonBoundToLost {
+		if p.Code == api.ReasonBoundToLost || p.Code == api.ReasonBoundToBackup {
 			text := fill("{1} would wait for its data, which is in volume {2} on {3}", p.Args)
 			out.Note = api.JoinReasons(api.WithoutReason(out.Note, p.Code), api.TextReason(text))
 		}

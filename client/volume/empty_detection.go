@@ -21,12 +21,14 @@ type volumeID struct {
 	created int64
 }
 
+func idOf(v *api.NodeVolume) volumeID { return volumeID{v.Name, v.Created().UnixMicro()} }
+
 // markEmpty sets the Empty field of each volume.
 func (s *Store) markEmpty(volumes []api.NodeVolume) {
 	now, hadData := time.Now(), map[volumeID]time.Time{}
 	for i := range volumes {
 		v := &volumes[i]
-		id := volumeID{v.Name, v.Created().UnixMicro()}
+		id := idOf(v)
 		hadData[id] = s.hadData[id]
 		if v.Shared || v.System || !isEmpty(v.Path) {
 			hadData[id] = now

@@ -507,3 +507,8 @@ func (w *World) VolumeBindingsOn(node, volume string) []api.VolumeBinding {
 		return b.NodeID != node || b.Volume != volume
 	})
 }
+
+// VolumeData implements scheduler.State. A World has no backups.
+func (w *World) VolumeData(node, volume string) api.VolumeData {
+	return api.VolumeData{NodeID: node, Volume: volume}
+}

@@ -97,6 +97,27 @@ groups:
         annotations:
           summary: No backup to {{ $labels.to }} has been verified for two intervals. Run 'cube cluster status'.
 
+      - alert: CubeVolumeBackupFailing
+        expr: max by (job, namespace, volume) (cube_volume_backup_fault{cube_role="server", fault="failed"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The backups of volume {{ $labels.volume }} keep failing. Run 'cube cluster status'.
+
+      - alert: CubeVolumeBackupOverdue
+        expr: max by (job, namespace, volume) (cube_volume_backup_fault{cube_role="server", fault="overdue"}) == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: The backups of volume {{ $labels.volume }} are overdue. Run 'cube cluster status'.
+
+      - alert: CubeVolumeBackupDamaged
+        expr: max by (job, namespace, volume) (cube_volume_backup_fault{cube_role="server", fault="damaged"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The backups of volume {{ $labels.volume }} are damaged. Run 'cube cluster status'.
+
       - alert: CubeCertificateExpiring
         expr: min by (job) (cube_certificate_expiry_timestamp_seconds{cube_role="server"}) - time() < 7 * 86400
         for: 1h

@@ -219,6 +219,48 @@ tests:
             exp_annotations:
               summary: No backup to /backups has been verified for two intervals. Run 'cube cluster status'.
 
+  - name: After five minutes, the backups of a volume keep failing.
+    interval: 1m
+    input_series:
+      - series: cube_volume_backup_fault{job="cube", cube_role="server", namespace="a", volume="db", fault="failed"}
+        values: 0x4 1x20
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CubeVolumeBackupFailing, exp_alerts: []}
+      - eval_time: 21m
+        alertname: CubeVolumeBackupFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cube, namespace: a, volume: db}
+            exp_annotations:
+              summary: The backups of volume db keep failing. Run 'cube cluster status'.
+
+  - name: After five minutes, the backups of a volume are overdue.
+    interval: 1m
+    input_series:
+      - series: cube_volume_backup_fault{job="cube", cube_role="server", namespace="a", volume="db", fault="overdue"}
+        values: 0x4 1x20
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CubeVolumeBackupOverdue, exp_alerts: []}
+      - eval_time: 21m
+        alertname: CubeVolumeBackupOverdue
+        exp_alerts:
+          - exp_labels: {severity: critical, job: cube, namespace: a, volume: db}
+            exp_annotations:
+              summary: The backups of volume db are overdue. Run 'cube cluster status'.
+
+  - name: After five minutes, the backups of a volume are damaged.
+    interval: 1m
+    input_series:
+      - series: cube_volume_backup_fault{job="cube", cube_role="server", namespace="a", volume="db", fault="damaged"}
+        values: 0x4 1x20
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CubeVolumeBackupDamaged, exp_alerts: []}
+      - eval_time: 21m
+        alertname: CubeVolumeBackupDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, job: cube, namespace: a, volume: db}
+            exp_annotations:
+              summary: The backups of volume db are damaged. Run 'cube cluster status'.
+
   - name: A certificate has a week and an hour left.
     interval: 1m
     input_series:

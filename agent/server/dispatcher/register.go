@@ -90,6 +90,10 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 	directives, clean := reconcileInventory(snapshot, r)
 	if known != nil && known.Status != api.NodeDown && sameNode(known, r.Node) &&
 		known.Network.Network == snapshot.Network() {
+		if sizes := changedSizes(known, r.Node); len(sizes) > 0 {
+			_, err := s.replica.Apply(&fsm.RecordVolumeSizes{Node: known.ID, Sizes: sizes}, replica.NodeOrigin(known.ID))
+			return snapshot, directives, err
+		}
 		return snapshot, directives, s.replica.VerifyLeadership(ctx, l)
 	}
 	if err := checkAddress(snapshot, s.replica.ServerAddresses(), s.moved.Get(l), r.Node); err != nil {
@@ -137,6 +141,17 @@ func sameNode(known, claimed *api.Node) bool {
 }
 
 func sameVolume(a, b api.NodeVolume) bool { return a.Same(b) && a.Empty == b.Empty }
+
+// changedSizes returns the new sizes of a node's volumes. Both descriptions must have the same volumes.
+func changedSizes(known, claimed *api.Node) map[string]int64 {
+	sizes := map[string]int64{}
+	for i, v := range claimed.Volumes {
+		if v.Size != known.Volumes[i].Size {
+			sizes[v.Name] = v.Size
+		}
+	}
+	return sizes
+}
 
 func sameDrivers(a, b map[string]api.DriverInfo) bool {
 	return maps.EqualFunc(a, b, func(v, w api.DriverInfo) bool {

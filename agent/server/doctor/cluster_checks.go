@@ -137,17 +137,41 @@ func checkBackups(f *Facts, found *findings) {
 	}
 }
 
+func boundInstance(fix string) issue {
+	return warning("Some instances can't leave their node",
+		"If the node fails, instances that keep data in its volumes stay down until it returns or you restore them.",
+		"More nodes would not help. "+fix)
+}
+
+// checkDataLoss says how much of each slot's data would be lost with its node.
+func checkDataLoss(f *Facts, found *findings) {
+	for _, d := range f.Data {
+		i := warning("Volume has no good backup", "If the node's disk fails, the data is lost.",
+			"Add backup {} to the volume block in the task file, and run the job again.")
+		switch {
+		case d.Job == "":
+			continue
+		case api.LastGoodBackup(d.Backups) != nil:
+			i = boundInstance("To lose less, back up more often, or have the program replicate its data.")
+		case len(d.Backups) > 0:
+			i.fix = "To see why, run 'cube volume status " + d.Volume + "'."
+		}
+		found.add(i, d.NodeName, "%s", wording.DataLoss(&d, f.Now))
+	}
+}
+
 func checkNodeLoss(f *Facts, found *findings) {
+	checkDataLoss(f, found)
 	loss := f.Status.NodeLossCheck
 	if loss == nil || loss.Tolerated != api.ToleratedNo {
 		return
 	}
 	for _, n := range loss.Critical {
 		if n.Lacks.Kind == api.FilterVolumeData {
-			found.add(warning("Some instances can't leave their node",
-				"If the node fails, instances that keep data in its volumes stay down until it returns.",
-				"More nodes would not help. Back up the volume, or have the program replicate its data."),
-				n.Name, "%s keeps its data in volume %s", n.Instance, n.Lacks.Name)
+			if !slices.ContainsFunc(f.Data, func(d api.VolumeData) bool { return d.NodeID == n.ID && d.Job != "" }) {
+				found.add(boundInstance("Add backup {} to the volume block, or have the program replicate its data."),
+					n.Name, "%s keeps its data in volume %s", n.Instance, n.Lacks.Name)
+			}
 			continue
 		}
 		node := "a node"

@@ -22,6 +22,7 @@ type Facts struct {
 	Self    string             // ID of the server that collected the facts
 	Servers []Machine
 	Nodes   []Machine
+	Data    []api.VolumeData // the volumes that would be lost with their node
 	Tokens  []api.Token
 	Routed  bool // true if any job has a route or an exposed port
 
@@ -65,6 +66,7 @@ func checks() []check {
 		{"node", statusProblems(api.ProblemNode), always},
 		{"job", statusProblems(api.ProblemJob), always},
 		{"route", statusProblems(api.ProblemRoute), always},
+		{"volume", statusProblems(api.ProblemVolume), always},
 		{"namespace", statusProblems(api.ProblemNamespace), always},
 		{"no-response", checkResponses, always},
 		{"node-health", checkNodeHealth, always},

@@ -7,6 +7,7 @@ import (
 
 	"cube/agent/server/images"
 	"cube/agent/server/scheduling"
+	"cube/agent/server/view"
 	"cube/agent/server/volumes"
 	"cube/api"
 	"cube/api/wording"
@@ -77,6 +78,7 @@ func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
 			return nil, err
 		}
 		wording.PlainSimulation(found)
+		found.Data = s.lostData(api.PermissionsFrom(ctx), snapshot, steps)
 		return found, nil
 	}
 	if q.Stale {
@@ -88,6 +90,24 @@ func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
 		return nil, meta, err
 	}
 	return out, api.ReadMeta{Index: max(1, out.Index), Stale: q.Stale}, nil
+}
+
+// lostData describes the volumes of the nodes that fail in the given steps.
+func (s *Service) lostData(p *api.Permissions, snapshot *fsm.Snapshot, steps []whatif.Step) (out []api.VolumeData) {
+	seen := map[string]bool{}
+	for _, step := range steps {
+		n := snapshot.Node(step.Down)
+		if n == nil || seen[n.ID] {
+			continue
+		}
+		seen[n.ID] = true
+		for _, d := range snapshot.DataOnNode(n) {
+			d.Backups = view.FilterVolumeBackups(p, d.Backups)
+			d.Summary = wording.DataLoss(&d, s.replica.Time())
+			out = append(out, d)
+		}
+	}
+	return out
 }
 
 // resolveStep replaces node names with IDs, and submitted jobs with their stored form.

@@ -82,6 +82,7 @@ func (s *Service) knownFacts(ctx context.Context, snapshot *fsm.Snapshot, status
 	for n := range snapshot.Nodes() {
 		f.Nodes = append(f.Nodes,
 			doctor.Machine{ID: n.ID, Name: n.Name, Version: n.Version, Gossip: s.roster.Node(n.ID), Node: n})
+		f.Data = append(f.Data, snapshot.DataOnNode(n)...)
 	}
 	for range snapshot.RoutedJobs() {
 		f.Routed = true

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cube/agent/server/view"
 	"cube/api"
 )
 
@@ -65,6 +66,7 @@ type ClusterMetrics struct {
 	NodeLossTolerated string
 	Jobs              []*JobMetrics // shared; must not be modified
 	SummedJobs        int           // number of jobs over the limit, which are summed in the last entry of Jobs
+	Volumes           []*VolumeMetrics
 }
 
 // ClusterMetrics returns nil unless this server is the leader, so that nothing is reported twice. The result only
@@ -86,6 +88,8 @@ func (s *Service) ClusterMetrics(ctx context.Context) (*ClusterMetrics, error) {
 		}
 		m.Capacity[n.Datacenter] = fill
 	}
+	backedUp := view.BackedUpData(api.PermissionsFrom(ctx), snapshot, snapshot.AllVolumeBindings())
+	m.Volumes = volumeMetrics(backedUp, s.replica.Time())
 	mayLag := isLarge(snapshot)
 	jobs, err := s.cache.jobs.get(ctx, snapshot.Index(), mayLag, func() []*JobMetrics { return jobMetrics(snapshot) })
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"cube/agent/server/jobs"
 	"cube/agent/server/nodes"
+	"cube/agent/server/view"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
@@ -18,7 +19,7 @@ import (
 // node. Each takes 3 to 8 ms in a large, full cluster. None are needed if there is enough spare capacity.
 const maxSimulations = 250
 
-// addFindings adds the node-loss check and the problems of jobs, drains, routes and namespaces to a status.
+// addFindings adds the node-loss check and the problems of jobs, drains, routes, namespaces and volumes.
 func (s *Service) addFindings(ctx context.Context, out *api.ClusterStatus, snapshot *fsm.Snapshot,
 	o scheduler.Options) error {
 	p, mayLag := api.PermissionsFrom(ctx), isLarge(snapshot)
@@ -38,6 +39,9 @@ func (s *Service) addFindings(ctx context.Context, out *api.ClusterStatus, snaps
 			out.Problems = append(out.Problems, problem.Problem)
 		}
 	}
+	// These are not cached, because a backup becomes overdue without a change to the state.
+	backups := view.BackupProblems(p, snapshot, snapshot.AllVolumeBindings(), s.replica.Time())
+	out.Problems = append(out.Problems, backups...)
 	return err
 }
 
@@ -106,7 +110,7 @@ func (s *Service) routeProblems(snapshot *fsm.Snapshot) (found []jobs.OwnedProbl
 func keepWorstProblems(c *api.ClusterStatus) {
 	severities := []api.Severity{api.SeverityError, api.SeverityWarning}
 	kinds := []api.ProblemKind{api.ProblemServer, api.ProblemJob, api.ProblemNode, api.ProblemRoute,
-		api.ProblemNamespace}
+		api.ProblemVolume, api.ProblemNamespace}
 	slices.SortStableFunc(c.Problems, func(a, b api.Problem) int {
 		return cmp.Or(slices.Index(severities, a.Severity)-slices.Index(severities, b.Severity),
 			slices.Index(kinds, a.Kind)-slices.Index(kinds, b.Kind))

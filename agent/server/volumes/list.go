@@ -50,7 +50,14 @@ func (s *Service) ListVolumes(ctx context.Context, q api.Query) ([]*api.VolumeVi
 		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableAllocations},
 			fsm.WatchKey{Table: fsm.TableVolumes}),
 		Get: func(snapshot *fsm.Snapshot) ([]*api.VolumeView, error) {
-			return filterVolumes(p, s.catalog().list(p, snapshot, q.Prefix)), nil
+			all := s.catalog().list(p, snapshot, q.Prefix)
+			for _, v := range all {
+				if !slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return !p.Sees(b.Job) }) {
+					v.Backups = view.FilterVolumeBackups(p, snapshot.VolumeBackups(v.NodeID, v.Name))
+					v.BackupFault, _ = api.WorstBackupFault(v.Backups, s.replica.Time())
+				}
+			}
+			return filterVolumes(p, all), nil
 		},
 	})
 }

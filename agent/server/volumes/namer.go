@@ -57,8 +57,8 @@ func Name(state *fsm.Snapshot, jobs []*api.Job) error {
 		if err := cmp.Or(CheckNotAdopted(state, j), checkSingleWriters(j)); err != nil {
 			return err
 		}
-		if slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.Volumes) > 1 }) {
-			if err := j.Validate(); err != nil { // Two sources may have turned out to be the same volume.
+		if slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.Volumes) > 0 }) {
+			if err := j.Validate(); err != nil { // Sources may have turned out to be the same volume, or another job's.
 				return err
 			}
 		}

@@ -4,6 +4,7 @@ package volumes
 
 import (
 	"context"
+	"time"
 
 	"cube/agent/server/audit"
 	"cube/agent/server/dispatcher"
@@ -22,6 +23,7 @@ type Replica interface {
 	CheckWrite(w api.WriteMeta) error
 	LoopState(name string) loop.State
 	Snapshot() *fsm.Snapshot
+	Time() time.Time
 	Watch(k fsm.WatchKey) <-chan struct{}
 }
 

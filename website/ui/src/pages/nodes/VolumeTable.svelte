@@ -10,6 +10,10 @@
     NodeName: string;
     NodeStatus: string;
     Gone?: boolean;
+    Empty?: boolean;
+    Size?: number;
+    Backups?: { LastGood?: string; Damage?: string }[];
+    BackupFault?: string;
     Claims?: { Allocation: string; Name: string; Job: string }[];
     Move?: { FromName: string; ToName: string; Copied: number; Total: number };
   }
@@ -17,16 +21,27 @@
 
 <script lang="ts">
   import Status from '../../components/Status.svelte';
-  import { percent } from '../../lib/format';
+  import Time from '../../components/Time.svelte';
+  import { mebibytes, percent } from '../../lib/format';
   import { jobURL, nodeURL } from '../../lib/router.svelte';
 
   let { volumes }: { volumes: VolumeView[] } = $props();
 
   const maxUsers = 3;
+
+  function sizeOf({ Size, Empty, NodeStatus }: VolumeView): string {
+    if (!Size) return Empty && NodeStatus !== 'down' ? 'empty' : 'unknown';
+    return Size < 2 ** 20 ? `${Math.ceil(Size / 1024)} KiB` : mebibytes(Math.round(Size / 2 ** 20));
+  }
+
+  const lastGoodBackup = ({ Backups = [] }: VolumeView) =>
+    Math.max(0, ...Backups.map((store) => (store.LastGood && !store.Damage ? Date.parse(store.LastGood) : 0)));
 </script>
 
 <table>
-  <thead><tr><th>Volume</th><th>Node</th><th>Status</th><th>Used by</th><th>Path</th></tr></thead>
+  <thead>
+    <tr><th>Volume</th><th>Node</th><th>Status</th><th>Used by</th><th>Size</th><th>Backup</th><th>Path</th></tr>
+  </thead>
   <tbody>
     {#each volumes as { Claims = [], Move, ...volume } (`${volume.NodeID}/${volume.Name}`)}
       <tr data-row>
@@ -55,6 +70,13 @@
               {claim.Name}
             </a>{/each}{#if Claims.length > maxUsers}and {Claims.length - maxUsers} more{/if}
         </td>
+        <td class="short" data-label="Size">{sizeOf(volume)}</td>
+        <td class="short" data-label="Backup">
+          {#if lastGoodBackup(volume)}<Time at={lastGoodBackup(volume)} />{:else}<span class="muted">none</span>{/if}
+          {#if volume.BackupFault}
+            <Status pill tone="error" status={volume.BackupFault === 'failed' ? 'failing' : volume.BackupFault} />
+          {/if}
+        </td>
         <td class="path wide mono muted">{volume.Path}</td>
       </tr>
     {/each}
@@ -66,6 +88,9 @@
     display: inline-block;
     min-height: 24px;
     margin-right: var(--space-2);
+  }
+  .short {
+    white-space: nowrap;
   }
   .path {
     overflow-wrap: anywhere;

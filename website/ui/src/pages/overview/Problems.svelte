@@ -17,6 +17,7 @@
   function pageOf({ Kind, Name }: Problem): string {
     if (Kind === 'job') return jobURL(Name);
     if (Kind === 'node') return nodeURL(Name);
+    if (Kind === 'volume') return '/ui/nodes?tab=volumes';
     if (Kind === 'namespace') return '/ui/jobs';
     return Kind === 'server' ? '/ui/nodes?tab=servers' : '/ui/routes';
   }

@@ -1,7 +1,7 @@
 import type { Fill } from '../../lib/types';
 
 export interface Problem {
-  Kind: 'job' | 'node' | 'server' | 'route' | 'namespace';
+  Kind: 'job' | 'node' | 'server' | 'route' | 'volume' | 'namespace';
   Name: string;
   Severity: 'error' | 'warning';
   Summary: string;

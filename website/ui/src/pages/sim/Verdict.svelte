@@ -11,13 +11,17 @@
     ...(simulation.Jobs ?? []).flatMap((job) => (job.Message ? [`${job.Name}: ${job.Message}`] : [])),
     ...tasksOf(simulation).flatMap((task) => task.Reasons ?? []),
   ]);
+  const data = $derived(simulation.Data ?? []);
 </script>
 
-<Notice tone={simulation.Missing > 0 ? 'error' : 'ok'}>
+<Notice tone={simulation.Missing > 0 ? 'error' : data.length > 0 ? 'warning' : 'ok'}>
   <div class="stack tight">
     <strong>{simulation.Summary}</strong>
     {#each reasons.slice(0, maxReasons) as reason}<p><Prose text={reason} /></p>{/each}
     {#if reasons.length > maxReasons}<p class="muted">And {plural(reasons.length - maxReasons, 'more reason')}</p>{/if}
+    {#if data.length > 0}<strong>Data, if the disk is lost too</strong>{/if}
+    {#each data.slice(0, maxReasons) as volume}<p>{volume.NodeName}: {volume.Summary}</p>{/each}
+    {#if data.length > maxReasons}<p class="muted">And {plural(data.length - maxReasons, 'more volume')}</p>{/if}
     {#each simulation.Notes ?? [] as note}<p class="muted">{note}</p>{/each}
   </div>
 </Notice>

@@ -30,6 +30,7 @@ export interface TaskOutcome {
 export interface Simulation {
   Summary: string;
   Notes?: string[];
+  Data?: { NodeName: string; Summary: string }[];
   Missing: number;
   Jobs?: { Name: string; Message?: string; Tasks: TaskOutcome[] | null }[];
   Nodes?: NodeOutcome[];

@@ -1,0 +1,177 @@
+package httpapi
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/lib/httpio"
+)
+
+const (
+	// backupKeepAlive is shorter than the idle timeouts of the edge and of common proxies.
+	backupKeepAlive = 10 * time.Second
+	// downloadStall is how long a caller may stop reading a backup. A database that loads a dump pauses to build indexes.
+	downloadStall = 30 * time.Minute
+)
+
+func (h *handler) volumeBackupRoutes() []Route {
+	updates := func(context.Context, string, api.VolumeBackupSelector) (u rest.BackupUpdate) { return u }
+	return []Route{{
+		Pattern: "GET /v1/volume-backups", summary: "List the backups of volumes",
+		Capability: api.CapRead, Scope: ScopeFiltered, Action: "volume.backup.list",
+		signature: returns[*api.VolumeBackupList], query: "volume instance backup",
+		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			h.unindexedRead(func(ctx context.Context) (any, error) {
+				return h.cluster.ListVolumeBackups(ctx, r.URL.Query().Get("volume"), backupSelector(r))
+			})(w, r)
+		}),
+	}, {
+		Pattern: "POST /v1/volumes/{name}/backups", summary: "Back up a volume to every store",
+		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.backup.now",
+		signature: updates, body: requiredBody, media: mediaLines,
+		handler: backupCall(h.cluster.BackUpVolume),
+	}, {
+		Pattern: "POST /v1/volumes/{name}/backups/verify", summary: "Read back a volume's backups",
+		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.backup.verify",
+		signature: updates, body: requiredBody, media: mediaLines,
+		handler: backupCall(func(ctx context.Context, name string, of api.VolumeBackupSelector,
+			_ func(api.VolumeBackupProgress), m api.WriteMeta) ([]api.VolumeBackup, error) {
+			return nil, h.cluster.VerifyVolumeBackups(ctx, name, of, m)
+		}),
+	}, {
+		Pattern: "GET /v1/volumes/{name}/backups/data", summary: "Download files from a volume's backup",
+		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.backup.get", sensitive: true,
+		signature: returns[string], media: mediaBinary, query: "instance backup path",
+		handler: http.HandlerFunc(h.readVolumeBackup),
+	}, {
+		Pattern: "GET /v1/volumes/{name}/backups/password", summary: "Get a volume's restic repositories",
+		Capability: api.CapOperator, Scope: ScopeCluster, Action: "volume.backup.password", sensitive: true,
+		signature: returns[[]api.VolumeRepository], query: "instance",
+		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Cache-Control", "no-store")
+			h.unindexedRead(func(ctx context.Context) (any, error) {
+				return h.cluster.VolumeRepositories(ctx, httpio.Param(r, "name"), backupSelector(r))
+			})(w, r)
+		}),
+	}, {
+		Pattern: "POST /v1/volumes/{name}/restore", summary: "Restore a volume from a backup",
+		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.restore",
+		handler: writeBody("name", h.cluster.RestoreVolume),
+	}}
+}
+
+func backupSelector(r *http.Request) api.VolumeBackupSelector {
+	return api.VolumeBackupSelector{Instance: r.URL.Query().Get("instance"), Backup: r.URL.Query().Get("backup")}
+}
+
+// backupCall is a call that can take hours. It is served as lines of rest.BackupUpdate. The response only begins with
+// the first line, so a request that is refused at once gets an ordinary error, and can be forwarded to a new leader.
+type backupCall func(ctx context.Context, name string, of api.VolumeBackupSelector,
+	progress func(api.VolumeBackupProgress), m api.WriteMeta) ([]api.VolumeBackup, error)
+
+func (call backupCall) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var of api.VolumeBackupSelector
+	m, err := writeMeta(r)
+	if err == nil {
+		err = httpio.ReadJSON(w, r, &of)
+	}
+	if err != nil {
+		httpio.WriteError(w, err)
+		return
+	}
+	out := &backupStream{w: w, progress: make(chan api.VolumeBackupProgress, 16)}
+	last := rest.BackupUpdate{Done: true}
+	out.during(func() { last.Backups, err = call(r.Context(), httpio.Param(r, "name"), of, out.report, m) })
+	if err != nil && !out.started && len(last.Backups) == 0 {
+		httpio.WriteError(w, err)
+		return
+	}
+	if err != nil {
+		last.Error = &api.Error{Code: api.CodeOf(err), Message: err.Error()}
+	}
+	out.send(last)
+}
+
+// backupStream is the response to a backupCall.
+type backupStream struct {
+	w        http.ResponseWriter
+	progress chan api.VolumeBackupProgress
+	started  bool
+}
+
+// report never blocks, because a slow caller must not hold up a backup whose writers are paused.
+func (s *backupStream) report(p api.VolumeBackupProgress) {
+	select {
+	case s.progress <- p:
+	default:
+	}
+}
+
+// during sends progress and keeps the connection alive while f runs.
+func (s *backupStream) during(f func()) {
+	var sender sync.WaitGroup
+	defer sender.Wait()
+	done := make(chan struct{})
+	defer close(done)
+	sender.Go(func() {
+		for {
+			select {
+			case p := <-s.progress:
+				s.send(rest.BackupUpdate{Progress: &p})
+			case <-time.After(backupKeepAlive):
+				s.send(rest.BackupUpdate{})
+			case <-done:
+				if len(s.progress) == 0 {
+					return
+				}
+			}
+		}
+	})
+	f()
+}
+
+// send ignores errors. They mean that the caller is gone, which also cancels the request.
+func (s *backupStream) send(u rest.BackupUpdate) {
+	if !s.started {
+		s.w.Header().Set("Content-Type", mediaLines)
+		s.started = true
+	}
+	control := http.NewResponseController(s.w)
+	_ = control.SetWriteDeadline(time.Now().Add(eventWriteTimeout))
+	_ = json.NewEncoder(s.w).Encode(u)
+	_ = control.Flush()
+}
+
+func (h *handler) readVolumeBackup(w http.ResponseWriter, r *http.Request) {
+	body, err := h.cluster.ReadVolumeBackup(r.Context(), httpio.Param(r, "name"), backupSelector(r),
+		r.URL.Query().Get("path"))
+	if err != nil {
+		httpio.WriteError(w, err)
+		return
+	}
+	defer body.Close()
+	data := bufio.NewReader(body)
+	if _, err := data.Peek(1); err != nil && err != io.EOF { // Once the response has begun, it can't say what failed.
+		httpio.WriteError(w, err)
+		return
+	}
+	w.Header().Set("Content-Type", mediaBinary)
+	w.Header().Set("Cache-Control", "no-store")
+	control := http.NewResponseController(w)
+	_ = control.Flush() // Without the header, a follower would take an abort for a lost leader, and try again.
+	for err == nil {
+		_ = control.SetWriteDeadline(time.Now().Add(downloadStall))
+		_, err = io.CopyN(w, data, 1<<20)
+	}
+	if err != io.EOF {
+		h.logger.Warn("download of a volume backup was cut off", "volume", httpio.Param(r, "name"), "error", err)
+		panic(http.ErrAbortHandler) // Abort the response so that the client knows that the data is incomplete.
+	}
+}

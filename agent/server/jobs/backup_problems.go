@@ -1,0 +1,35 @@
+package jobs
+
+import (
+	"context"
+	"slices"
+
+	"cube/agent/server/view"
+	"cube/api"
+	"cube/fsm"
+)
+
+// backupProblems returns the worst problems with the backups of a job's volumes. A run of a periodic job has none,
+// because its volumes belong to its parent.
+func (s *Service) backupProblems(ctx context.Context, snapshot *fsm.Snapshot, j *api.Job) []api.Problem {
+	var bindings []api.VolumeBinding
+	for _, t := range j.Tasks {
+		for _, r := range t.Volumes {
+			if r.Backup != nil {
+				bindings = slices.AppendSeq(bindings, snapshot.VolumeBindings(j.Name, r.Source))
+			}
+		}
+	}
+	if len(bindings) == 0 {
+		return nil
+	}
+	all := view.BackupProblems(api.PermissionsFrom(ctx), snapshot, bindings, s.replica.Time())
+	return all[:min(len(all), api.MaxProblems)]
+}
+
+func (s *Service) worstBackupProblem(ctx context.Context, snapshot *fsm.Snapshot, j *api.Job) *api.Problem {
+	if all := s.backupProblems(ctx, snapshot, j); len(all) > 0 {
+		return &all[0]
+	}
+	return nil
+}

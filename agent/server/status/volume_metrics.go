@@ -1,0 +1,49 @@
+package status
+
+import (
+	"time"
+
+	"cube/api"
+	"cube/internal/lib/share"
+)
+
+// maxMetricVolumes limits the number of series, like maxMetricJobs.
+const maxMetricVolumes = 1000
+
+// VolumeMetrics describes the backups of a namespace's volumes with one name. It has the worst values of all nodes.
+type VolumeMetrics struct {
+	Namespace string
+	Name      string // "other" for the volumes over the limit
+	LastGood  time.Time
+	Faults    map[api.BackupFault]bool
+}
+
+func volumeMetrics(all []api.VolumeData, now time.Time) (out []*VolumeMetrics) {
+	type key struct{ namespace, name string }
+	byKey := map[key]*VolumeMetrics{}
+	for _, d := range share.Interleave(all, func(d api.VolumeData) (string, int) { return api.NamespaceOf(d.Job), 1 }) {
+		k := key{api.NamespaceOf(d.Job), d.Volume}
+		if byKey[k] == nil && len(out) >= maxMetricVolumes {
+			k.name = "other"
+		}
+		var lastGood time.Time
+		if b := api.LastGoodBackup(d.Backups); b != nil {
+			lastGood = b.LastGood
+		}
+		m := byKey[k]
+		if m == nil {
+			m = &VolumeMetrics{k.namespace, k.name, lastGood, map[api.BackupFault]bool{}}
+			byKey[k] = m
+			out = append(out, m)
+		}
+		if lastGood.Before(m.LastGood) {
+			m.LastGood = lastGood
+		}
+		for _, store := range d.Backups {
+			for _, f := range api.BackupFaults() {
+				m.Faults[f] = m.Faults[f] || store.Has(f, now)
+			}
+		}
+	}
+	return out
+}

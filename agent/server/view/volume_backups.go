@@ -1,0 +1,61 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// BackedUpData returns the volumes that the caller can see and that are or were backed up, once each.
+func BackedUpData(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBinding) (out []api.VolumeData) {
+	type key struct{ node, volume string }
+	seen := map[key]bool{}
+	for _, b := range bindings {
+		k := key{b.NodeID, b.Volume}
+		if seen[k] || !p.Sees(b.Job) {
+			continue
+		}
+		seen[k] = true
+		if d := s.VolumeData(b.NodeID, b.Volume); len(d.Backups) > 0 && p.Sees(d.Job) {
+			d.Backups = FilterVolumeBackups(p, d.Backups)
+			out = append(out, d)
+		}
+	}
+	return out
+}
+
+// BackupProblems returns the problems with the backups of the bindings' volumes, errors first.
+func BackupProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBinding,
+	now time.Time) (out []api.Problem) {
+	for _, d := range BackedUpData(p, s, bindings) {
+		if problem, ok := wording.VolumeBackupProblem(&d, now); ok {
+			out = append(out, problem)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b api.Problem) int { return cmp.Compare(a.Severity, b.Severity) })
+	return out
+}
+
+// FilterVolumeBackups hides the stores' addresses, and the errors that may contain them, unless the caller sees all
+// namespaces. It modifies stores.
+func FilterVolumeBackups(p *api.Permissions, stores []api.VolumeBackupStatus) []api.VolumeBackupStatus {
+	if p.SeesAll() {
+		return stores
+	}
+	for i := range stores {
+		s := &stores[i]
+		s.To = fmt.Sprint("store ", i+1)
+		if s.Error != "" {
+			s.Error = "for details, start a backup or ask an operator"
+		}
+		if s.Damage != "" {
+			s.Damage = "ask an operator for details"
+		}
+	}
+	return stores
+}

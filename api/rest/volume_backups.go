@@ -1,0 +1,94 @@
+package rest
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/url"
+
+	"cube/api"
+)
+
+// BackupUpdate is a line in the response to a request that backs up or verifies a volume. Empty objects keep the
+// connection alive. A response that ends before a line with Done was cut off.
+type BackupUpdate struct {
+	Progress *api.VolumeBackupProgress `json:",omitempty"`
+	Done     bool                      `json:",omitempty"`
+	Backups  []api.VolumeBackup        `json:",omitempty"`
+	Error    *api.Error                `json:",omitempty"`
+}
+
+// BackUpVolume implements api.VolumeBackups.
+func (c *Client) BackUpVolume(ctx context.Context, name string, of api.VolumeBackupSelector,
+	progress func(api.VolumeBackupProgress), w api.WriteMeta) ([]api.VolumeBackup, error) {
+	return c.followBackup(ctx, expand("/v1/volumes/{name}/backups", name), of, progress, w)
+}
+
+// VerifyVolumeBackups implements api.VolumeBackups.
+func (c *Client) VerifyVolumeBackups(ctx context.Context, name string, of api.VolumeBackupSelector,
+	w api.WriteMeta) error {
+	_, err := c.followBackup(ctx, expand("/v1/volumes/{name}/backups/verify", name), of, nil, w)
+	return err
+}
+
+func (c *Client) followBackup(ctx context.Context, path string, of api.VolumeBackupSelector,
+	progress func(api.VolumeBackupProgress), w api.WriteMeta) ([]api.VolumeBackup, error) {
+	body, _ := json.Marshal(of) // strings can always be encoded
+	header := http.Header{"Content-Type": {"application/json"}}
+	setMeta(header, w)
+	resp, err := c.send(ctx, http.MethodPost, path, header, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	for lines := json.NewDecoder(resp.Body); ; {
+		var u BackupUpdate
+		switch err := lines.Decode(&u); {
+		case err != nil:
+			return nil, cmp.Or[error](ctx.Err(), api.Errorf(api.CodeUnavailable,
+				"the connection to the leader was lost before it had finished: try again"))
+		case u.Error != nil:
+			return u.Backups, u.Error
+		case u.Done:
+			return u.Backups, nil
+		case u.Progress != nil && progress != nil:
+			progress(*u.Progress)
+		}
+	}
+}
+
+// ListVolumeBackups implements api.VolumeBackups.
+func (c *Client) ListVolumeBackups(ctx context.Context, name string,
+	of api.VolumeBackupSelector) (*api.VolumeBackupList, error) {
+	path := "/v1/volume-backups" + selectorQuery(of) + "&volume=" + url.QueryEscape(name)
+	v, _, err := get[*api.VolumeBackupList](ctx, c, path, api.Query{})
+	return v, err
+}
+
+// RestoreVolume implements api.VolumeBackups.
+func (c *Client) RestoreVolume(ctx context.Context, name string, r api.VolumeRestoreRequest,
+	w api.WriteMeta) (*api.VolumeMove, error) {
+	return post[*api.VolumeMove](ctx, c, expand("/v1/volumes/{name}/restore", name), r, w)
+}
+
+// ReadVolumeBackup implements api.VolumeBackups.
+func (c *Client) ReadVolumeBackup(ctx context.Context, name string, of api.VolumeBackupSelector,
+	path string) (io.ReadCloser, error) {
+	query := selectorQuery(of) + "&path=" + url.QueryEscape(path)
+	return c.Download(ctx, expand("/v1/volumes/{name}/backups/data", name)+query)
+}
+
+// VolumeRepositories implements api.VolumeBackups.
+func (c *Client) VolumeRepositories(ctx context.Context, name string,
+	of api.VolumeBackupSelector) ([]api.VolumeRepository, error) {
+	path := expand("/v1/volumes/{name}/backups/password", name) + selectorQuery(of)
+	v, _, err := get[[]api.VolumeRepository](ctx, c, path, api.Query{})
+	return v, err
+}
+
+func selectorQuery(of api.VolumeBackupSelector) string {
+	return "?" + url.Values{"instance": {of.Instance}, "backup": {of.Backup}}.Encode()
+}

@@ -1,0 +1,113 @@
+package api
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The defaults of a volume's backup block. They keep a week of backups.
+const (
+	DefaultVolumeBackupEvery = 6 * time.Hour
+	DefaultVolumeBackupKeep  = 28
+	DefaultMaxPause          = 30 * time.Second
+)
+
+const (
+	// MaxVolumeBackupKeep is the most backups that a volume can keep. Listing them reads one record for each.
+	MaxVolumeBackupKeep = 1000
+
+	maxVolumeBackupEvery = 365 * 24 * time.Hour
+	maxBackupPause       = time.Hour
+)
+
+func (p *VolumeBackupPolicy) canonical() *VolumeBackupPolicy {
+	if p == nil {
+		return nil
+	}
+	c := *p
+	c.Every = cmp.Or(c.Every, DefaultVolumeBackupEvery)
+	c.Keep = cmp.Or(c.Keep, DefaultVolumeBackupKeep)
+	if len(c.Command) > 0 {
+		c.NoPause = false // A dump never pauses, so both spellings are the same job.
+	} else if !c.NoPause {
+		c.MaxPause = cmp.Or(c.MaxPause, DefaultMaxPause)
+	}
+	return &c
+}
+
+func (p *VolumeBackupPolicy) validate() error {
+	badWord := func(word string) bool { return len(word) > maxText || strings.ContainsRune(word, 0) }
+	switch {
+	case p.Every < time.Minute || p.Every > maxVolumeBackupEvery:
+		return outOfRange("every", time.Minute, maxVolumeBackupEvery, p.Every)
+	case p.Keep < 1 || p.Keep > MaxVolumeBackupKeep:
+		return outOfRange("keep", 1, MaxVolumeBackupKeep, p.Keep)
+	case len(p.Command) > maxEntries:
+		return tooMany("command", "command arguments", maxEntries, len(p.Command))
+	case len(p.Command) > 0 && p.Command[0] == "":
+		return errorAt("command", "command must start with a program")
+	case slices.ContainsFunc(p.Command, badWord):
+		return errorAt("command", "each argument of command must be at most %d bytes, without NUL characters", maxText)
+	case p.MaxPause != 0 && len(p.Command) > 0:
+		return errorAt("max_pause", "max_pause is not allowed with command, which doesn't pause the instance")
+	case p.MaxPause != 0 && p.NoPause:
+		return errorAt("max_pause", "max_pause is not allowed with pause = false")
+	case p.MaxPause < 0 || p.MaxPause > maxBackupPause:
+		return errorAt("max_pause", "max_pause must be positive and at most %s, got %s", Brief(maxBackupPause),
+			Brief(p.MaxPause))
+	}
+	return nil
+}
+
+func (j *Job) validateVolumeBackups() error {
+	type block struct {
+		task   string
+		policy *VolumeBackupPolicy
+	}
+	bySource := map[string]block{}
+	for _, t := range j.Tasks {
+		for _, r := range t.Volumes {
+			if r.Backup == nil {
+				continue
+			}
+			err := r.validateBackup(j.Type)
+			if other, ok := bySource[r.Source]; err == nil && ok && !sameJSON(other.policy, r.Backup) {
+				err = errorAt("", "task %q has a different backup block for volume %s: remove one of them", other.task,
+					PlainVolumeName(r.Source))
+			}
+			if err != nil {
+				return in(fmt.Sprintf("task %q", t.Name), in(fmt.Sprintf("volume %q", r.Name), in("backup", err)))
+			}
+			bySource[r.Source] = block{t.Name, r.Backup}
+		}
+	}
+	return nil
+}
+
+func (r *VolumeRequest) validateBackup(kind JobType) error {
+	switch {
+	case r.Reads():
+		return errorAt("", "backup is not allowed on a read-only volume: move it to the task that writes the data")
+	case r.Borrowed:
+		return errorAt("", "volume %s belongs to another job: move the backup block to that job", r.Source)
+	case kind.EveryNode():
+		return errorAt("", "backup is not allowed in a %s job, whose data can't be restored to another node: "+
+			"use a service", kind)
+	case kind.Completes() && len(r.Backup.Command) > 0:
+		return errorAt("command", "command needs a running instance, but a %s job ends: remove it to back up the files",
+			kind)
+	}
+	return r.Backup.validate()
+}
+
+// withoutBackups returns a copy of the requests that has no backup blocks.
+func withoutBackups(requests []VolumeRequest) []VolumeRequest {
+	requests = slices.Clone(requests)
+	for i := range requests {
+		requests[i].Backup = nil
+	}
+	return requests
+}

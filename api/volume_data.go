@@ -1,0 +1,86 @@
+package api
+
+import (
+	"fmt"
+	"time"
+)
+
+// VolumeData describes the data that one node's volume holds, and how well it is protected.
+type VolumeData struct {
+	Volume           string
+	NodeID, NodeName string
+	Job              string `json:",omitempty"` // "" if no slot is bound to the volume
+	Instance         string `json:",omitempty"`
+	// Several is set if the job has volumes with this name on other nodes too.
+	Several bool                 `json:",omitempty"`
+	Lost    bool                 `json:",omitempty"` // the node is down or removed, or no longer has the volume
+	Size    int64                `json:",omitempty"` // see NodeVolume.Size
+	Backups []VolumeBackupStatus `json:",omitempty"`
+	// Summary says what would be lost with the node. It is only set in a Simulation.
+	Summary string `json:",omitempty"`
+}
+
+// Arguments returns the arguments that select the data in the commands for backups.
+func (d *VolumeData) Arguments() string {
+	if d.Several {
+		return fmt.Sprintf("-instance %q %s", d.Instance, d.Volume)
+	}
+	return d.Volume
+}
+
+// RestoreCommand returns the command that gets the data back from its latest backup, or "" if there is none.
+func (d *VolumeData) RestoreCommand() string {
+	switch b := LastGoodBackup(d.Backups); {
+	case b == nil:
+		return ""
+	case b.Dump:
+		return "cube volume backup get " + d.Arguments() + " latest"
+	}
+	return "cube volume restore -to <node> " + d.Arguments() + " latest"
+}
+
+// LastGoodBackup returns the store with the latest backup that is not known to be damaged, or nil if there is none.
+func LastGoodBackup(stores []VolumeBackupStatus) (best *VolumeBackupStatus) {
+	for i, s := range stores {
+		if s.Damage == "" && !s.LastGood.IsZero() && (best == nil || s.LastGood.After(best.LastGood)) {
+			best = &stores[i]
+		}
+	}
+	return best
+}
+
+// BackupFault is what is wrong with a volume's backups in a store.
+type BackupFault string
+
+// The faults, worst first.
+const (
+	BackupDamaged BackupFault = "damaged"
+	BackupFailed  BackupFault = "failed"
+	BackupOverdue BackupFault = "overdue"
+)
+
+// BackupFaults lists all faults, worst first.
+func BackupFaults() []BackupFault { return []BackupFault{BackupDamaged, BackupFailed, BackupOverdue} }
+
+// Has reports whether the backups have the fault. They are overdue after two intervals without a success.
+func (s *VolumeBackupStatus) Has(f BackupFault, now time.Time) bool {
+	switch f {
+	case BackupDamaged:
+		return s.Damage != ""
+	case BackupFailed:
+		return s.Every > 0 && s.Error != ""
+	}
+	return s.Every > 0 && min(now.Sub(s.LastGood), now.Sub(s.Since)) > 2*s.Every
+}
+
+// WorstBackupFault returns the worst fault and a store that has it, or "" and nil if all is well.
+func WorstBackupFault(stores []VolumeBackupStatus, now time.Time) (BackupFault, *VolumeBackupStatus) {
+	for _, f := range BackupFaults() {
+		for i := range stores {
+			if stores[i].Has(f, now) {
+				return f, &stores[i]
+			}
+		}
+	}
+	return "", nil
+}

@@ -1,0 +1,92 @@
+package wording
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"cube/api"
+)
+
+// VolumeBackupProblem describes the worst fault of a volume's backups. ok is false if they need no attention.
+func VolumeBackupProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bool) {
+	fault, store := api.WorstBackupFault(d.Backups, now)
+	if store == nil {
+		return api.Problem{}, false
+	}
+	p := api.Problem{Kind: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError}
+	what := "volume " + d.Volume + " on " + d.NodeName
+	backUp := "'cube volume backup now " + d.Arguments() + "'"
+	switch fault {
+	case api.BackupDamaged:
+		p.Summary = "Backup is damaged"
+		p.Reason = fmt.Sprintf("The backups of %s can't be read back from %s: %s", what, store.To, store.Damage)
+		p.Hint = "Check the store's disk, then run " + backUp + " for a new, full backup."
+	case api.BackupFailed:
+		p.Summary = "Backup failed"
+		p.Reason = fmt.Sprintf("The latest backup of %s to %s failed: %s", what, store.To, store.Error)
+		p.Hint = "Cube keeps retrying. Once you have fixed the cause, run " + backUp + "."
+		if !store.LastGood.IsZero() && !store.Has(api.BackupOverdue, now) {
+			p.Severity = api.SeverityWarning
+		}
+	default:
+		p.Summary = "Backup is overdue"
+		p.Reason = fmt.Sprintf("A backup of %s to %s is due every %s", what, store.To, api.Brief(store.Every))
+		p.Hint = "To see what holds it up, run " + backUp + "."
+	}
+	p.Reason = strings.TrimSuffix(p.Reason, ".")
+	good := api.LastGoodBackup(d.Backups)
+	if good == nil {
+		p.Reason += ". The volume has no good backup."
+		return p, true
+	}
+	p.Reason += ". The last good backup is from " + good.LastGood.UTC().Format("2006-01-02 15:04 MST") + "."
+	if d.Lost {
+		p.Hint = "If the data is permanently lost, run '" + d.RestoreCommand() + "'."
+	}
+	return p, true
+}
+
+// DataLoss says in one line how much of a volume's data would be lost with its node.
+func DataLoss(d *api.VolumeData, now time.Time) string {
+	what := "volume " + d.Volume
+	if d.Instance != "" {
+		what += " of " + d.Instance
+	}
+	all, size := "all of its data", ""
+	if d.Size > 0 {
+		all, size = "all "+Size(d.Size), " ("+Size(d.Size)+")"
+	}
+	if good := api.LastGoodBackup(d.Backups); good != nil {
+		return fmt.Sprintf("%s%s would lose the writes of the last %s, since its last good backup", what, size,
+			backupAge(now.Sub(good.LastGood)))
+	}
+	if fault, _ := api.WorstBackupFault(d.Backups, now); fault == api.BackupDamaged {
+		return what + " could lose " + all + ": its backup is damaged"
+	}
+	return what + " would lose " + all + ": it has no backup"
+}
+
+func backupAge(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d >= 3*day:
+		return count(int(d.Round(day)/day), "day")
+	case d >= time.Minute:
+		return api.Brief(d.Round(time.Minute))
+	}
+	return api.Brief(max(d, time.Second).Round(time.Second))
+}
+
+// boundToBackup formats api.ReasonBoundToBackup.
+func boundToBackup(a arguments) string {
+	d := api.VolumeData{Instance: a.text(1), Volume: a.text(2), Several: a.text(5) == "true"}
+	text := "{1} is waiting for its data, which is in volume {2} on {3}. If the data is permanently lost, "
+	release := fill("'cube volume release -node {4} {2}'", a)
+	if a.text(6) == "true" {
+		return fill(text, a) + "save its dump with 'cube volume backup get " + d.Arguments() + " latest', run " +
+			release + " and load the dump"
+	}
+	return fill(text, a) + "run 'cube volume restore -to <node> " + d.Arguments() + " latest'. To start without it, " +
+		"run " + release
+}
