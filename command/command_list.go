@@ -57,7 +57,8 @@ func (m *Meta) leafCommands() []*command {
 		newSim(m), newTop(m), newClusterStatus(m), newRebalance(m), newRoute(m), newService(m),
 		newNodeStatus(m), newNodeEligibility(m), newNodeDrain(m), newNodeRemove(m),
 		newVolumeCreate(m), newVolumeList(m), newVolumeStatus(m), newVolumeMove(m), newVolumeRelease(m),
-		newVolumeDelete(m),
+		newVolumeDelete(m), newVolumeRestore(m), newVolumeBackupNow(m), newVolumeBackupList(m), newVolumeBackupGet(m),
+		newVolumeBackupVerify(m), newVolumeBackupPassword(m),
 		newNodeAccept(m), newInvite(m, api.RoleClient), newServerAccept(m), newInvite(m, api.RoleServer),
 		newNamespaceList(m), newNamespaceStatus(m), newNamespaceSet(m),
 		newSecretSet(m), newSecretGet(m), newSecretList(m), newSecretHistory(m), newSecretRevert(m), newSecretDelete(m),
@@ -153,6 +154,11 @@ in the node's agent configuration or created with these commands.`,
 			example: `
 $ cube volume create -node n1 db-data
 $ cube volume list`},
+		{meta: m, name: "volume backup", synopsis: "Create, list, read and verify backups of volumes",
+			description: `
+If a volume has a backup block in its task file, Cube regularly backs it up to the servers' stores. To get its files
+back, use 'cube volume restore'.`,
+			example: "$ cube volume backup list"},
 		{meta: m, name: "access", synopsis: "Manage roles and access",
 			description: `
 A grant gives a role to a person, a token or a server's local user, either in one namespace or in all of them. Without

@@ -104,7 +104,7 @@ func moveVolumes(ctx context.Context, s *session, cluster api.Cluster, o *volume
 		if o.cancel {
 			verb = "Cancelled the move of"
 		}
-		m.screen.log(true, printable(fmt.Sprintf("%s volume %s from %s to %s", verb, name, move.FromName, move.ToName)))
+		m.screen.log(true, printable(verb+" volume "+name+" "+moveDirection(move)))
 		moves = append(moves, move)
 	}
 	ctx, stop := s.Interrupt(ctx)
@@ -130,7 +130,9 @@ func followVolumeMove(ctx context.Context, m *monitor, cluster api.Cluster, move
 	last, offline := "", false
 	for index := uint64(0); !move.Ended(); {
 		q := api.Query{Index: index, Wait: cleanupWait}
-		if move.Undecided() && index > 0 {
+		// A restored volume is only in place once the restore has ended.
+		working := move.Undecided() || move.Backup != nil && move.Stage == api.MoveSwitched
+		if working && index > 0 {
 			q.Wait = watchWait
 			// Print one line per 5% of progress, regardless of how long the copy takes.
 			if step := fmt.Sprint(move.Stage, 20*move.Copied/max(move.Total, 1)); step != last {
@@ -140,7 +142,7 @@ func followVolumeMove(ctx context.Context, m *monitor, cluster api.Cluster, move
 		}
 		all, meta, err := cluster.ListVolumeMoves(ctx, q)
 		switch {
-		case ctx.Err() != nil, !move.Undecided() && meta.Index == index:
+		case ctx.Err() != nil, !working && meta.Index == index:
 			return nil
 		case err != nil && !api.IsTransient(err):
 			return err
@@ -185,11 +187,20 @@ func printMoveResult(ctx context.Context, m *monitor, cluster api.Cluster, move 
 	}
 }
 
+func moveDirection(m *api.VolumeMove) string {
+	if m.Backup != nil {
+		return fmt.Sprintf("from backup %.8s to %s", m.Backup.ID, m.ToName)
+	}
+	return "from " + m.FromName + " to " + m.ToName
+}
+
 // volumeMoveText describes an in-progress move.
 func volumeMoveText(m *api.VolumeMove) string {
 	switch {
 	case m.Stage == api.MoveStopping:
 		return "waiting for instances to stop using the volume"
+	case m.Stage == api.MoveSwitched && m.Backup != nil:
+		return "copied, waiting for " + m.ToName + " to put the files in place"
 	case m.Stage == api.MoveSwitched:
 		return "copied, waiting for " + m.FromName + " to delete the original"
 	case m.Stage == api.MoveReverting:

@@ -100,6 +100,10 @@ func usedBy(v *api.VolumeView) string {
 		names = append(names, c.Name)
 	}
 	switch {
+	case v.Move != nil && v.Move.Backup != nil:
+		return "restore to " + v.Move.ToName
+	case v.Replaced && len(names) == 0:
+		return "nobody (replaced by a restore)"
 	case v.Move != nil:
 		return "move to " + v.Move.ToName
 	case len(names) == 0 && len(v.Bindings) > 0:

@@ -72,8 +72,11 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 	if len(v.Bindings) > 0 {
 		b.add("Data Of", "%s", printable(boundTo(v)))
 	}
+	if v.Replaced {
+		b.add("Replaced", "yes, by a restore on another node. Delete this copy once you no longer need its data")
+	}
 	if m := v.Move; m != nil {
-		b.add("Move", "%s", printable("from "+m.FromName+" to "+m.ToName+": "+volumeMoveText(m)))
+		b.add("Move", "%s", printable(moveDirection(m)+": "+volumeMoveText(m)))
 	}
 	s.print(b.render(s.style))
 	for _, store := range v.Backups {

@@ -83,7 +83,15 @@ func TestAlertRules(t *testing.T) {
 	}
 }
 
-// TestPrometheus follows monitor.md with a server, a separate client and a real Prometheus. The cluster has a backup
+const monitoredVolume = `task "db" {
+  image = %q
+  volume "data" {
+    destination = "/data"
+    backup { pause = false }
+  }
+}`
+
+// TestPrometheus follows monitor.md with a server, a separate client and a real Prometheus. The cluster has backups
 // and a certificate, so that it exports every metric.
 func TestPrometheus(t *testing.T) {
 	if onOwnMachine(t) {
@@ -103,6 +111,7 @@ func TestPrometheus(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.does("task", "run", "-detach", write(t, "web.hcl", fmt.Sprintf(monitoredTask, helloimage.Tag)))
+	f.does("task", "run", "-detach", write(t, "db.hcl", fmt.Sprintf(monitoredVolume, helloimage.Tag)))
 	page := readRepositoryFile(t, "website/docs/monitor.md")
 	dir := f.startPrometheus(page)
 

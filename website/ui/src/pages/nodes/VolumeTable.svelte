@@ -15,7 +15,8 @@
     Backups?: { LastGood?: string; Damage?: string }[];
     BackupFault?: string;
     Claims?: { Allocation: string; Name: string; Job: string }[];
-    Move?: { FromName: string; ToName: string; Copied: number; Total: number };
+    Move?: { FromName: string; ToName: string; Copied: number; Total: number; Backup?: object };
+    Replaced?: boolean;
   }
 </script>
 
@@ -56,7 +57,10 @@
         </td>
         <td>
           {#if Move}
-            <Status tone="busy" status="moving to {Move.ToName}, {percent(Move.Copied, Move.Total)}%" />
+            {const verb = $derived(Move.Backup ? 'restoring' : 'moving')}
+            <Status tone="busy" status="{verb} to {Move.ToName}, {percent(Move.Copied, Move.Total)}%" />
+          {:else if volume.Replaced}
+            <Status tone="idle" status="replaced by a restore" />
           {:else if !volume.NodeStatus || volume.NodeStatus === 'down'}
             <Status tone="error" status="node {volume.NodeStatus || 'removed'}" />
           {:else if volume.Gone}

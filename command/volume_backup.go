@@ -1,0 +1,287 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+)
+
+func declareBackupInstance(f *flag.FlagSet, of *api.VolumeBackupSelector) {
+	f.StringVar(&of.Instance, "instance", "", "`Instance`, such as db[1], if several have a volume with this name.")
+}
+
+// backupVolumeName adds the selected namespace to a volume argument. The leader resolves short names, because the
+// volume may only exist in the stores.
+func (s *session) backupVolumeName(arg string) (string, error) {
+	namespace, name, err := s.volumeName(arg)
+	switch {
+	case err == nil && name == "":
+		return "", errors.New("the volume name is empty")
+	case namespace == "":
+		return name, err
+	}
+	return namespace + ":" + name, err
+}
+
+// onVolumeBackups builds the run function of a command whose first argument is a volume that may be gone. The action
+// is for error messages.
+func onVolumeBackups(read *readFlags, action string,
+	run func(ctx context.Context, s *session, c api.Cluster, name string, rest []string) error,
+) func(context.Context, *session, []string) error {
+	return func(ctx context.Context, s *session, args []string) error {
+		name, err := s.backupVolumeName(args[0])
+		if err = cmp.Or(err, read.check()); err != nil {
+			return err
+		}
+		cluster, err := s.cluster()
+		if err != nil {
+			return err
+		}
+		if err := run(ctx, s, cluster, name, args[1:]); err != nil {
+			return failed(err, "%s %q", action, args[0])
+		}
+		return nil
+	}
+}
+
+func newVolumeBackupNow(m *Meta) *command {
+	var read readFlags
+	var of api.VolumeBackupSelector
+	return &command{
+		meta: m, name: "volume backup now", args: "<volume>", min: 1, max: 1, predict: predictVolumes, namespaced: true,
+		synopsis: "Back up a volume now",
+		description: `
+Backs up a volume to every store, as its backup block describes, and waits for the result. If several instances have a
+volume with this name, it backs up all of them. The backup counts toward the 'keep' limit.
+
+Exits with code 1 unless every backup succeeds.`,
+		example: "$ cube volume backup now db-data",
+		flags: func(f *flag.FlagSet) {
+			declareBackupInstance(f, &of)
+			read.declareData(f)
+		},
+		run: onVolumeBackups(&read, "backing up volume",
+			func(ctx context.Context, s *session, c api.Cluster, name string, _ []string) error {
+				made, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) ([]api.VolumeBackup, error) {
+					return c.BackUpVolume(ctx, name, of, backupProgressPrinter(s), w)
+				})
+				if len(made) == 0 {
+					return err
+				}
+				if done, emitErr := read.emit(s, made); done {
+					return cmp.Or(err, emitErr)
+				}
+				for _, b := range made {
+					s.print(printable(newBackupText(b)) + "\n")
+				}
+				return err
+			}),
+	}
+}
+
+func newBackupText(b api.VolumeBackup) string {
+	text := fmt.Sprintf("Backed up volume %s of %s to %s as %.8s: %s, %s, %s added", b.Volume, b.Instance, b.To, b.ID,
+		volumeBackupContents(b), wording.Size(b.Size), wording.Size(b.Added))
+	if b.Paused > 0 {
+		text += ", paused for " + api.Brief(b.Paused.Round(10*time.Millisecond))
+	}
+	return text
+}
+
+func volumeBackupContents(b api.VolumeBackup) string {
+	if b.Dump {
+		return "dump"
+	}
+	return countOf(int(b.Files), "file")
+}
+
+// backupProgressEvery is the least time between two lines about the same stage of a backup.
+const backupProgressEvery = 5 * time.Second
+
+func backupProgressPrinter(s *session) func(api.VolumeBackupProgress) {
+	screen := &plainScreen{out: s.Stderr, now: s.Now}
+	printed := map[string]time.Time{}
+	return func(p api.VolumeBackupProgress) {
+		stages := map[api.VolumeBackupStage]string{api.BackupWaiting: "waiting for its turn",
+			api.BackupPaused: "paused, copying the last changes", api.BackupChecking: "checking the stored data"}
+		line := p.Instance + " to " + p.To + ": " + cmp.Or(stages[p.Stage], string(p.Stage))
+		if s.Now().Sub(printed[line]) < backupProgressEvery {
+			return
+		}
+		printed[line] = s.Now()
+		switch {
+		case p.Total > 0:
+			line += fmt.Sprintf(", %d%% of %s", min(100, 100*p.Copied/p.Total), wording.Size(p.Total))
+		case p.Copied > 0:
+			line += ", " + wording.Size(p.Copied)
+		}
+		screen.log(false, printable(line))
+	}
+}
+
+func newVolumeBackupList(m *Meta) *command {
+	var read readFlags
+	var of api.VolumeBackupSelector
+	return &command{
+		meta: m, name: "volume backup list", args: "[volume]", max: 1, predict: predictVolumes, namespaced: true,
+		synopsis: "List the backups of volumes",
+		description: `
+Lists the backups in all stores, newest first, including those of volumes that are gone. Exits with code 1 if a store
+can't be read.`,
+		example: `
+$ cube volume backup list
+$ cube volume backup list db-data`,
+		flags: func(f *flag.FlagSet) {
+			declareBackupInstance(f, &of)
+			read.declareData(f)
+		},
+		run: func(ctx context.Context, s *session, args []string) error {
+			var list *api.VolumeBackupList
+			err := readAndShow(&read, "listing backups",
+				func(ctx context.Context, s *session, c api.Cluster, _ []string) (_ *api.VolumeBackupList, err error) {
+					list, err = listVolumeBackups(ctx, s, c, args, of)
+					return list, err
+				}, printVolumeBackups)(ctx, s, args)
+			if err != nil {
+				return err
+			}
+			for _, e := range list.Errors {
+				err = exitCode(s.report(failed(errors.New(e.To+": "+e.Message), "listing backups")))
+			}
+			return err
+		},
+	}
+}
+
+func listVolumeBackups(ctx context.Context, s *session, c api.Cluster, args []string,
+	of api.VolumeBackupSelector) (*api.VolumeBackupList, error) {
+	if len(args) > 0 {
+		name, err := s.backupVolumeName(args[0])
+		if err != nil {
+			return nil, err
+		}
+		return c.ListVolumeBackups(ctx, name, of)
+	}
+	list, err := c.ListVolumeBackups(ctx, "", of)
+	if err == nil && s.general.namespace != "" {
+		list.Backups = slices.DeleteFunc(list.Backups, func(b api.VolumeBackup) bool {
+			return api.NamespaceOf(b.Instance) != s.general.namespace
+		})
+	}
+	return list, err
+}
+
+func printVolumeBackups(s *session, f format, list *api.VolumeBackupList) {
+	if len(list.Backups) == 0 {
+		if len(list.Errors) == 0 {
+			s.print("No backups. Cube backs up the volumes that have a backup block\n")
+		}
+		return
+	}
+	t := newTable("ID", "Volume", "Instance", "Node", "Taken", "Contents", "Size", "Added", "Store")
+	t.noTruncate, t.optional = []string{"ID", "Volume", "Instance", "Contents"}, []string{"Added", "Node"}
+	for _, b := range list.Backups {
+		contents := volumeBackupContents(b)
+		if b.Earlier {
+			contents += " of an earlier volume"
+		}
+		if b.Damaged {
+			contents += ", may be damaged"
+		}
+		t.add(f.id(b.ID), b.Volume, b.Instance, b.NodeName, f.ago(b.Time), contents, wording.Size(b.Size),
+			wording.Size(b.Added), b.To)
+	}
+	s.printTable(f, t)
+}
+
+func newVolumeBackupGet(m *Meta) *command {
+	var of api.VolumeBackupSelector
+	return &command{
+		meta: m, name: "volume backup get", args: "<volume> <backup> [path]", min: 2, max: 3, predict: predictVolumes,
+		namespaced: true,
+		synopsis:   "Write a dump or a file from a backup to standard output",
+		description: `
+Writes a file from a backup to standard output, or a directory as a tar archive. The path is relative to the volume.
+Without a path, it writes the dump, or the whole volume. The backup is an ID from 'cube volume backup list', or
+"latest".
+
+Exits with code 1 if the output is incomplete. Check that before you load a dump.`,
+		example: `
+$ cube volume backup get db-data latest > dump.sql
+$ cube volume backup get uploads 4f2a91c0 avatars/ann.png > ann.png`,
+		flags: func(f *flag.FlagSet) { declareBackupInstance(f, &of) },
+		run: onVolumeBackups(&readFlags{}, "reading the backup of volume",
+			func(ctx context.Context, s *session, c api.Cluster, name string, rest []string) error {
+				if s.isTerminal() && len(rest) == 1 {
+					return errors.New("refusing to write a whole backup to a terminal: add '> FILE' or a path")
+				}
+				of.Backup = rest[0]
+				body, err := c.ReadVolumeBackup(ctx, name, of, strings.Join(rest[1:], ""))
+				if err != nil {
+					return err
+				}
+				defer body.Close()
+				_, err = io.Copy(s.Stdout, &backupDownload{s: s, body: body, volume: name, printed: s.Now()})
+				return err
+			}),
+	}
+}
+
+// backupDownload shows the progress of a download, and explains a read that fails.
+type backupDownload struct {
+	s       *session
+	body    io.Reader
+	volume  string
+	size    int64
+	printed time.Time
+}
+
+func (d *backupDownload) Read(p []byte) (int, error) {
+	n, err := d.body.Read(p)
+	d.size += int64(n)
+	if err != nil && err != io.EOF {
+		return n, fmt.Errorf("the output is incomplete: it was cut off after %s (%w). Try again, or check the backup "+
+			"with 'cube volume backup verify %s'", wording.Size(d.size), err, d.volume)
+	}
+	if now := d.s.Now(); now.Sub(d.printed) >= backupProgressEvery {
+		d.printed = now
+		fmt.Fprintf(d.s.Stderr, "Received %s\n", wording.Size(d.size))
+	}
+	return n, err
+}
+
+func newVolumeBackupVerify(m *Meta) *command {
+	var of api.VolumeBackupSelector
+	return &command{
+		meta: m, name: "volume backup verify", args: "<volume>", min: 1, max: 1, predict: predictVolumes,
+		namespaced: true,
+		synopsis:   "Read back all of a volume's backups",
+		description: `
+Reads all of a volume's stored data back from every store, and checks it. Cube also does this by itself, a part at a
+time. Exits with code 1 if anything is damaged or can't be read.`,
+		example: "$ cube volume backup verify db-data",
+		flags:   func(f *flag.FlagSet) { declareBackupInstance(f, &of) },
+		run: onVolumeBackups(&readFlags{}, "verifying the backups of volume",
+			func(ctx context.Context, s *session, c api.Cluster, name string, _ []string) error {
+				if s.isTerminal() {
+					fmt.Fprintln(s.Stderr, "Reading back all stored data...")
+				}
+				_, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
+					return struct{}{}, c.VerifyVolumeBackups(ctx, name, of, w)
+				})
+				if err == nil {
+					s.print(printable("Verified the backups of volume "+name+": no damage found") + "\n")
+				}
+				return err
+			}),
+	}
+}
