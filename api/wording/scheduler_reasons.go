@@ -163,6 +163,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 }
 
 var schedulerPhrases = map[api.ReasonCode]func(a arguments) string{
+	api.ReasonBoundToBackup: boundToBackup,
 	api.ReasonQuotaCPU: func(a arguments) string {
 		cores := func(i int) string { return api.FormatCPU(int64(a.number(i))) }
 		return cores(1) + " of " + cores(2) + " cores in use, " + cores(3) + " requested"
