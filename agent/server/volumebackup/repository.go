@@ -33,7 +33,7 @@ func newRepositoryName(namespace, volume string, now time.Time) string {
 
 func (r repository) folder() string            { return r.path("restic", r.name) }
 func (r repository) record(file string) string { return r.path("manifests", r.name, file) }
-func (r repository) password() string          { return r.derive("password", r.name) }
+func (r repository) password() string          { return r.key.VolumeBackupPassword(r.name) }
 func (r repository) holds(m *manifest) bool {
 	return m.repository.name == r.name && m.repository.to == r.to
 }

@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/hmac"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"path"
@@ -74,15 +71,8 @@ type signed struct {
 	Signature string
 }
 
-// derive returns a keyed hash, in hexadecimal.
-func (s store) derive(purpose, text string) string {
-	mac := hmac.New(sha256.New, s.key.Bytes())
-	fmt.Fprintf(mac, "volume backup %s\n%s", purpose, text)
-	return hex.EncodeToString(mac.Sum(nil))
-}
-
 func (s store) path(parts ...string) string {
-	return path.Join("volumes", s.derive("folder", "")[:12], path.Join(parts...))
+	return path.Join("volumes", s.key.VolumeBackupFolder(), path.Join(parts...))
 }
 
 func (m *manifest) file() string { return m.repository.record(m.ID + ".json") }
@@ -93,7 +83,7 @@ func (m *manifest) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	content, err := json.Marshal(signed{body, m.repository.derive("manifest "+m.file(), string(body))})
+	content, err := json.Marshal(signed{body, m.repository.key.VolumeBackupHash("manifest "+m.file(), string(body))})
 	if len(content) > maxManifestSize {
 		return nil, failure("the volume's directory has too many extended attributes")
 	}
@@ -181,7 +171,7 @@ func (r repository) readManifest(ctx context.Context, f backup.File) (*manifest,
 	}
 	var file signed
 	if json.Unmarshal(content, &file) != nil ||
-		!hmac.Equal([]byte(file.Signature), []byte(r.derive("manifest "+f.Name, string(file.Manifest)))) {
+		!hmac.Equal([]byte(file.Signature), []byte(r.key.VolumeBackupHash("manifest "+f.Name, string(file.Manifest)))) {
 		return nil, errSignature
 	}
 	m := &manifest{repository: r}
