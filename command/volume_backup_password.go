@@ -29,7 +29,7 @@ With the recovery key, the command needs no cluster. Specify the repository inst
 volumes/CLUSTER/restic/NAMESPACE/VOLUME/GENERATION in the store.`,
 		example: `
 $ eval "$(cube volume backup password db-data)" && restic snapshots
-$ cube volume backup password -recovery-key key.txt /backups/volumes/*/restic/default/db-data_db/*`,
+$ cube volume backup password -recovery-key key.txt "$RESTIC_REPOSITORY"`,
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&key.keyFile, "recovery-key", "",
 				"`File` with the recovery key. Default: the key in the CUBE_RECOVERY_KEY environment variable.")

@@ -17,7 +17,7 @@ import (
 const (
 	// backupKeepAlive is shorter than the idle timeouts of the edge and of common proxies.
 	backupKeepAlive = 10 * time.Second
-	// downloadStall is how long a caller may stop reading a backup. A database that loads a dump pauses to build indexes.
+	// downloadStall is how long a caller may stop reading a backup. Loading a dump pauses to build indexes.
 	downloadStall = 30 * time.Minute
 )
 

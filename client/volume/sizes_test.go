@@ -22,7 +22,8 @@ func TestSizesOnlyCountTheVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	var s Sizes
-	volumes := []api.NodeVolume{{Name: "db", Path: filepath.Join(outside, "in")}, {Name: "nfs", Path: dir, Shared: true}}
+	volumes := []api.NodeVolume{{Name: "db", Path: filepath.Join(outside, "in")},
+		{Name: "nfs", Path: dir, Shared: true}}
 	s.Fill(volumes)
 	s.Measure(t.Context(), volumes)
 	if s.Fill(volumes); volumes[0].Size>>20 != 1 || volumes[1].Size != 0 {

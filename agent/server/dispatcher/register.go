@@ -91,7 +91,8 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 	if known != nil && known.Status != api.NodeDown && sameNode(known, r.Node) &&
 		known.Network.Network == snapshot.Network() {
 		if sizes := changedSizes(known, r.Node); len(sizes) > 0 {
-			_, err := s.replica.Apply(&fsm.RecordVolumeSizes{Node: known.ID, Sizes: sizes}, replica.NodeOrigin(known.ID))
+			c := &fsm.RecordVolumeSizes{Node: known.ID, Sizes: sizes}
+			_, err := s.replica.Apply(c, replica.NodeOrigin(known.ID))
 			return snapshot, directives, err
 		}
 		return snapshot, directives, s.replica.VerifyLeadership(ctx, l)
