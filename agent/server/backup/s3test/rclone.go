@@ -45,7 +45,8 @@ func Start(t *testing.T) *Server {
 	s.UseSecret(t, Secret)
 	cmd := exec.Command(rclone(), "serve", "s3", root, "--addr", "127.0.0.1:0", "--auth-key", KeyID+","+Secret,
 		"--cert", s.CAFile, "--key", key, "--config", os.DevNull, "--cache-dir", dir,
-		"--dir-cache-time", "0s") // so that tests can change the files in Dir
+		// This lets tests change the files in Dir. With zero, rclone spins on a timer for each folder and stalls.
+		"--dir-cache-time", "5ms")
 	s.Address = "s3://localhost:" + startAndReadPort(t, cmd) + "/bucket"
 	return s
 }
