@@ -345,7 +345,8 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 			return nil, err
 		}
 	} else if parent := earlier[0]; parent.NodeID == m.NodeID && parent.Dump == m.Dump {
-		order.Parent, order.ParentFlushed = parent.ID, parent.Flushed
+		order.Parent = parent.ID
+		order.ParentFlushed, order.ParentFinished = parent.Flushed, parent.Finished
 	}
 	var result *rpc.BackupResult
 	h, err := repo.serve(ctx, backup.AppendOnly, func(ctx context.Context, h http.Handler, alive func()) (err error) {
@@ -372,7 +373,7 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 	m.Files, m.Size = result.Files, result.Size
 	m.Added = h.Added()
 	m.Paused = result.Paused
-	m.Flushed = result.Flushed
+	m.Flushed, m.Finished = result.Flushed, result.Finished
 	m.Root = result.Root
 	progress(api.VolumeBackupProgress{Stage: api.BackupChecking})
 	if err := r.checkNew(ctx, m, earlier); err != nil {

@@ -60,6 +60,7 @@ type manifest struct {
 	Sequence         int            // orders the backups of a volume's name in a store, whatever the clocks did
 	NodeID           string
 	Flushed          time.Time `json:",omitzero"`
+	Finished         time.Time `json:",omitzero"`
 	Root             rpc.VolumeRoot
 
 	repository repository

@@ -179,15 +179,17 @@ func (b *Backup) run(ctx context.Context, p Pass, stdin io.Reader, args ...strin
 func (b *Backup) readError(m message, start time.Time) error {
 	name := strings.TrimPrefix(m.Item, b.session.dir+"/")
 	path := filepath.Join(b.dir, name)
-	var stat unix.Stat_t
-	err := cmp.Or(unix.Lstat(path, &stat), unix.Access(path, unix.R_OK))
+	var stat unix.Statx_t
+	err := cmp.Or(unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BTIME|unix.STATX_CTIME, &stat),
+		unix.Access(path, unix.R_OK))
+	created := cmp.Or(stat.Btime, stat.Ctime) // not every file system knows
 	switch text := m.Error.Message; {
 	case strings.HasSuffix(text, syscall.ENOENT.Error()), err == syscall.ENOTDIR:
 		err = syscall.ENOENT
 	case text != "" && !strings.Contains(text, "changed type"):
 		err = errors.New(text[strings.LastIndex(" "+text, ": ")+1:])
 	case err != nil:
-	case time.Unix(stat.Ctim.Unix()).After(start):
+	case time.Unix(created.Sec, int64(created.Nsec)).After(start):
 		err = syscall.ENOENT
 	default:
 		err = syscall.EIO
