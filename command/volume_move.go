@@ -211,6 +211,8 @@ func volumeMoveText(m *api.VolumeMove) string {
 		return "copied, making sure that the data on " + m.FromName + " is lost"
 	case m.Total == 0:
 		return "copying"
+	case m.Backup != nil && m.Stage == api.MoveCopying && m.Copied == m.Total:
+		return "switching to the restored files"
 	}
 	return fmt.Sprintf("copying, %d%% of %s", 100*m.Copied/m.Total, wording.Size(m.Total))
 }
