@@ -373,7 +373,7 @@ func keyOf(v reflect.Value) string {
 
 // formatValue formats v using task file syntax. It returns "" if v is unset.
 func formatValue(block, field string, v reflect.Value) string {
-	if v = reflect.Indirect(v); !v.IsValid() || field == "MaxPause" && v.IsZero() {
+	if v = reflect.Indirect(v); !v.IsValid() {
 		return ""
 	}
 	switch w := v.Interface().(type) {

@@ -208,7 +208,7 @@ func newVolumeBackupGet(m *Meta) *command {
 	return &command{
 		meta: m, name: "volume backup get", args: "<volume> <backup> [path]", min: 2, max: 3, predict: predictVolumes,
 		namespaced: true,
-		synopsis:   "Write a dump or a file from a backup to standard output",
+		synopsis:   "Download a dump or a file from a backup",
 		description: `
 Writes a file from a backup to standard output, or a directory as a tar archive. The path is relative to the volume.
 Without a path, it writes the dump, or the whole volume. The backup is an ID from 'cube volume backup list', or

@@ -28,6 +28,7 @@ there are several repositories, it selects the one with the latest backup, and p
 With the recovery key, the command needs no cluster. Specify the repository instead of the volume. It is the folder
 volumes/CLUSTER/restic/NAMESPACE/VOLUME/GENERATION in the store.`,
 		example: `
+$ cube volume backup password db-data
 $ eval "$(cube volume backup password db-data)" && restic snapshots
 $ cube volume backup password -recovery-key key.txt "$RESTIC_REPOSITORY"`,
 		flags: func(f *flag.FlagSet) {

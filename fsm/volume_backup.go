@@ -191,6 +191,9 @@ func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
 			store.VolumeBackupResults = r
 		}
 	})
+	if (r.LastID != old.LastID || r.Damage != old.Damage) && c.NodeID != "" && s.VolumeData(c.NodeID, c.Volume).Lost {
+		s.resourcesFreed() // The advice in the slot's blocked evaluation depends on whether there is a good backup.
+	}
 	return s.done()
 }
 

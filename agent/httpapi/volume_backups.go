@@ -23,6 +23,7 @@ const (
 
 func (h *handler) volumeBackupRoutes() []Route {
 	updates := func(context.Context, string, api.VolumeBackupSelector) (u rest.BackupUpdate) { return u }
+	download := func(context.Context, string, rest.BackupDownload) (data string) { return data }
 	return []Route{{
 		Pattern: "GET /v1/volume-backups", summary: "List the backups of volumes",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "volume.backup.list",
@@ -46,9 +47,9 @@ func (h *handler) volumeBackupRoutes() []Route {
 			return nil, h.cluster.VerifyVolumeBackups(ctx, name, of, m)
 		}),
 	}, {
-		Pattern: "GET /v1/volumes/{name}/backups/data", summary: "Download files from a volume's backup",
-		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.backup.get", sensitive: true,
-		signature: returns[string], media: mediaBinary, query: "instance backup path",
+		Pattern: "POST /v1/volumes/{name}/backups/data", summary: "Download files from a volume's backup",
+		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.backup.get",
+		signature: download, body: requiredBody, media: mediaBinary,
 		handler: http.HandlerFunc(h.readVolumeBackup),
 	}, {
 		Pattern: "GET /v1/volumes/{name}/backups/password", summary: "Get a volume's restic repositories",
@@ -149,9 +150,14 @@ func (s *backupStream) send(u rest.BackupUpdate) {
 	_ = control.Flush()
 }
 
+// readVolumeBackup uses POST so that the endpoint gets an audit entry, to which it adds the backup and the path.
 func (h *handler) readVolumeBackup(w http.ResponseWriter, r *http.Request) {
-	body, err := h.cluster.ReadVolumeBackup(r.Context(), httpio.Param(r, "name"), backupSelector(r),
-		r.URL.Query().Get("path"))
+	var in rest.BackupDownload
+	if err := httpio.ReadJSON(w, r, &in); err != nil {
+		httpio.WriteError(w, err)
+		return
+	}
+	body, err := h.cluster.ReadVolumeBackup(r.Context(), httpio.Param(r, "name"), in.VolumeBackupSelector, in.Path)
 	if err != nil {
 		httpio.WriteError(w, err)
 		return
@@ -165,7 +171,7 @@ func (h *handler) readVolumeBackup(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", mediaBinary)
 	w.Header().Set("Cache-Control", "no-store")
 	control := http.NewResponseController(w)
-	_ = control.Flush() // Without the header, a follower would take an abort for a lost leader, and try again.
+	_ = control.Flush() // Without the header, a follower would take an abort for a lost leader.
 	for err == nil {
 		_ = control.SetWriteDeadline(time.Now().Add(downloadStall))
 		_, err = io.CopyN(w, data, 1<<20)

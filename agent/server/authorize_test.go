@@ -36,6 +36,8 @@ func (w tenants) requestFor(r httpapi.Route, namespace string) (request string, 
 		return request, api.Submission{Job: tenantJob(namespace+":new", 0)}, true
 	case "volume.create":
 		return request, api.VolumeOrder{Name: "new", Namespace: namespace}, true
+	case "volume.backup.now", "volume.backup.verify", "volume.backup.get", "volume.restore":
+		request = strings.Replace(request, "volumes/", "volumes/"+namespace+":", 1) // Backups belong to a namespace.
 	case "volume.move":
 		body = api.VolumeMoveRequest{To: "node-1", From: "node-1"}
 	case "instance.exec":

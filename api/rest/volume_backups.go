@@ -21,6 +21,12 @@ type BackupUpdate struct {
 	Error    *api.Error                `json:",omitempty"`
 }
 
+// BackupDownload is a request for a part of a backup. See api.VolumeBackups.
+type BackupDownload struct {
+	api.VolumeBackupSelector
+	Path string `json:",omitempty"`
+}
+
 // BackUpVolume implements api.VolumeBackups.
 func (c *Client) BackUpVolume(ctx context.Context, name string, of api.VolumeBackupSelector,
 	progress func(api.VolumeBackupProgress), w api.WriteMeta) ([]api.VolumeBackup, error) {
@@ -77,8 +83,13 @@ func (c *Client) RestoreVolume(ctx context.Context, name string, r api.VolumeRes
 // ReadVolumeBackup implements api.VolumeBackups.
 func (c *Client) ReadVolumeBackup(ctx context.Context, name string, of api.VolumeBackupSelector,
 	path string) (io.ReadCloser, error) {
-	query := selectorQuery(of) + "&path=" + url.QueryEscape(path)
-	return c.Download(ctx, expand("/v1/volumes/{name}/backups/data", name)+query)
+	body, _ := json.Marshal(BackupDownload{of, path}) // strings can always be encoded
+	resp, err := c.send(ctx, http.MethodPost, expand("/v1/volumes/{name}/backups/data", name),
+		http.Header{"Content-Type": {"application/json"}}, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	return resp.Body, nil
 }
 
 // VolumeRepositories implements api.VolumeBackups.

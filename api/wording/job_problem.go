@@ -30,6 +30,7 @@ func NotPlacedProblem(j *api.Job, e *api.Explanation, nearest *api.NodeDiagnosis
 		p.Hint = "Add a machine to the cluster. 'cube node invite' prints the command to run on that machine."
 	case missing <= 0:
 		p.Summary = "Waiting to apply changes to instances"
+	case api.HasReason(e.Note, api.ReasonBoundToBackup): // The note says what to do, and another node would not help.
 	case nearest != nil:
 		p.Hint = whatWouldFit(nearest)
 	}

@@ -254,6 +254,18 @@ func faults() []fault {
 			c.Status.NodeLossCheck = &api.NodeLossCheck{Tolerated: api.ToleratedNo, Critical: []api.NodeLoss{
 				{Name: "n1", Missing: 1, Instance: "ml[0]", Lacks: api.Filter{Kind: api.FilterDevice, Name: "gpu"}}}}
 		}},
+		{"warning node-loss n1", "would lose all 2 GiB", "backup {}", func(c cluster) {
+			c.Data = []api.VolumeData{{Volume: "data", NodeName: "n1", Job: "db", Size: 2 << 30}}
+		}},
+		{"warning node-loss n1", "the writes of the last 3h", "more often", func(c cluster) {
+			c.Data = []api.VolumeData{{Volume: "data", NodeName: "n1", Job: "db",
+				Backups: []api.VolumeBackupStatus{{LastGood: c.Now.Add(-3 * time.Hour)}}}}
+		}},
+		{"error volume data", "disk full", "'cube volume backup now data'", func(c cluster) {
+			p, _ := wording.VolumeBackupProblem(&api.VolumeData{Volume: "data",
+				Backups: []api.VolumeBackupStatus{{Every: time.Hour, Error: "disk full"}}}, now())
+			c.problem(p)
+		}},
 		{"warning single-edge n1", "", "-edge", func(c cluster) { c.n2.Node.Edge = nil }},
 		{"warning token deploy", "2030-01-11", "-role ci -namespace shop'", func(c cluster) {
 			c.token(api.TokenService, 90*day, 10*day)

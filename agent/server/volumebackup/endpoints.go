@@ -19,7 +19,7 @@ import (
 // BackUpVolume implements api.VolumeBackups.
 func (s *Service) BackUpVolume(ctx context.Context, name string, of api.VolumeBackupSelector,
 	progress func(api.VolumeBackupProgress), w api.WriteMeta) (written []api.VolumeBackup, err error) {
-	ctx, stores, end, err := s.begin(ctx)
+	ctx, stores, end, err := s.beginFor(ctx, api.CapRun, name)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func (s *Service) ListVolumeBackups(ctx context.Context, name string,
 // VerifyVolumeBackups implements api.VolumeBackups.
 func (s *Service) VerifyVolumeBackups(ctx context.Context, name string, of api.VolumeBackupSelector,
 	w api.WriteMeta) error {
-	ctx, stores, end, err := s.begin(ctx)
+	ctx, stores, end, err := s.beginFor(ctx, api.CapRun, name)
 	if err != nil {
 		return err
 	}
@@ -196,7 +196,7 @@ func verifyError(p *api.Permissions, all []*manifest, m *manifest, err error) er
 // ReadVolumeBackup implements api.VolumeBackups.
 func (s *Service) ReadVolumeBackup(ctx context.Context, name string, of api.VolumeBackupSelector,
 	path string) (io.ReadCloser, error) {
-	ctx, stores, end, err := s.begin(ctx)
+	ctx, stores, end, err := s.beginFor(ctx, api.CapExec, name)
 	if err != nil {
 		return nil, err
 	}

@@ -201,6 +201,18 @@ func authorizeJob(p *api.Permissions, c api.Capability, job string, onHost bool)
 	return nil
 }
 
+// beginFor is like begin, but first checks the capability in the name's namespace, if it has one. A caller who lacks a
+// role then learns which one, and not that the volume has no backups.
+func (s *Service) beginFor(ctx context.Context, c api.Capability,
+	name string) (_ context.Context, _ []store, end func(), _ error) {
+	if strings.Contains(name, ":") {
+		if err := api.PermissionsFrom(ctx).RequireFor(c, name); err != nil {
+			return nil, nil, nil, err
+		}
+	}
+	return s.begin(ctx)
+}
+
 // findFor returns at least one backup, and checks that the caller has the capability for them.
 func (s *Service) findFor(ctx context.Context, stores []store, c api.Capability, name string,
 	of api.VolumeBackupSelector) (found, error) {

@@ -23,7 +23,7 @@ import (
 // RestoreVolume implements api.VolumeBackups. It only starts the move, which package volumes carries out.
 func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRestoreRequest,
 	w api.WriteMeta) (*api.VolumeMove, error) {
-	ctx, stores, end, err := s.begin(ctx)
+	ctx, stores, end, err := s.beginFor(ctx, api.CapExec, name)
 	if err != nil {
 		return nil, err
 	}
