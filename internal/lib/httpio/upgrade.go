@@ -62,6 +62,14 @@ type hijacked struct {
 
 func (h *hijacked) Read(p []byte) (int, error) { return h.in.Read(p) }
 
+const (
+	// BulkBuffer is the size of the pieces in which much data should cross a session. Each piece costs several system
+	// calls and context switches.
+	BulkBuffer = 256 << 10
+	// bulkAfter is how many bytes a stream carries before it gets such a buffer.
+	bulkAfter = 4 << 20
+)
+
 // Splice copies data in both directions until either side is closed or ctx is canceled. It then closes both sides.
 func Splice(ctx context.Context, a, b io.ReadWriteCloser) {
 	closeBoth := func() { a.Close(); b.Close() }
@@ -71,9 +79,11 @@ func Splice(ctx context.Context, a, b io.ReadWriteCloser) {
 	for _, pair := range [][2]io.ReadWriteCloser{{a, b}, {b, a}} {
 		copying.Go(func() {
 			defer closeBoth()
-			buffer := make([]byte, 32<<10)
-			// The error can be ignored because both sides will see the connection close.
-			_, _ = io.CopyBuffer(struct{ io.Writer }{pair[0]}, struct{ io.Reader }{pair[1]}, buffer)
+			// Errors can be ignored because both sides will see the connection close.
+			to, from := struct{ io.Writer }{pair[0]}, struct{ io.Reader }{pair[1]}
+			if _, err := io.CopyN(to, from, bulkAfter); err == nil {
+				_, _ = io.CopyBuffer(to, from, make([]byte, BulkBuffer))
+			}
 		})
 	}
 	copying.Wait()

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -110,7 +111,7 @@ type lender struct {
 
 func (l *lender) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path != pathReport {
-		l.repository.ServeHTTP(w, r)
+		l.repository.ServeHTTP(bulkResponse{w}, r)
 		return
 	}
 	var report backupReport
@@ -129,6 +130,31 @@ func (l *lender) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case l.progress != nil && (p.Stage == api.BackupCopying || p.Stage == api.BackupPaused):
 		l.progress(api.VolumeBackupProgress{Stage: p.Stage, Copied: max(0, p.Copied), Total: max(0, p.Total)})
 	}
+}
+
+// bulkResponse makes io.CopyN send large frames.
+type bulkResponse struct{ http.ResponseWriter }
+
+func (w bulkResponse) ReadFrom(r io.Reader) (int64, error) {
+	size := int64(httpio.BulkBuffer)
+	if limited, ok := r.(*io.LimitedReader); ok {
+		size = min(size, limited.N)
+	}
+	out := bufio.NewWriterSize(struct{ io.Writer }{w}, int(size))
+	n, err := out.ReadFrom(r)
+	return n, cmp.Or(err, out.Flush())
+}
+
+// bulkBuffers is an httputil.BufferPool.
+type bulkBuffers struct{ pool sync.Pool }
+
+func (b *bulkBuffers) Put(buffer []byte) { b.pool.Put(&buffer) }
+
+func (b *bulkBuffers) Get() []byte {
+	if buffer, ok := b.pool.Get().(*[]byte); ok {
+		return *buffer
+	}
+	return make([]byte, httpio.BulkBuffer)
 }
 
 func volumeBackupRoutes(r chi.Router, worker Worker) {
@@ -160,6 +186,7 @@ func borrow[Order any](operation func(context.Context, Order, http.Handler,
 		running.Go(func() {
 			defer near.Close()
 			transport := &http.Transport{Protocols: onlyHTTP2(), DisableCompression: true,
+				HTTP2:       &http.HTTP2Config{MaxReadFrameSize: httpio.BulkBuffer},
 				DialContext: func(context.Context, string, string) (net.Conn, error) { return near, nil }}
 			leader, err := transport.NewClientConn(ctx, "http", "cube:80")
 			if err != nil {
@@ -180,7 +207,7 @@ func borrow[Order any](operation func(context.Context, Order, http.Handler,
 }
 
 func proxyTo(leader http.RoundTripper) http.Handler {
-	return &httputil.ReverseProxy{Transport: leader, ErrorLog: log.New(io.Discard, "", 0),
+	return &httputil.ReverseProxy{Transport: leader, BufferPool: &bulkBuffers{}, ErrorLog: log.New(io.Discard, "", 0),
 		Rewrite: func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", "cube" },
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) {
 			http.Error(w, "the transfer through the leader was interrupted", http.StatusBadGateway)

@@ -12,13 +12,14 @@ import (
 	"cube/api"
 )
 
-// BackUpVolume uploads 3 MiB, and reports the repository's answer as the snapshot.
+// BackUpVolume uploads 5 MiB, and reports what follows the first 5 MiB of the answer as the snapshot.
 func (*node) BackUpVolume(ctx context.Context, _ BackupOrder, repository http.Handler,
 	progress func(api.VolumeBackupProgress)) (*BackupResult, error) {
 	progress(api.VolumeBackupProgress{Stage: api.BackupPaused, Copied: 1, To: "forged"})
 	w := httptest.NewRecorder()
 	repository.ServeHTTP(w,
-		httptest.NewRequestWithContext(ctx, "POST", "/data/1", bytes.NewReader(make([]byte, 3<<20))))
+		httptest.NewRequestWithContext(ctx, "POST", "/data/1", bytes.NewReader(make([]byte, 5<<20))))
+	w.Body.Next(5 << 20)
 	return &BackupResult{Snapshot: w.Body.String()}, nil
 }
 
@@ -35,8 +36,8 @@ func TestLendRepository(t *testing.T) {
 	for id, valid := range map[string]bool{strings.Repeat("a", 64): true, "--help": false} {
 		_, err := w.BackUpVolume(t.Context(), BackupOrder{},
 			http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if n, _ := io.Copy(io.Discard, r.Body); n == 3<<20 && n == r.ContentLength {
-					io.WriteString(w, id)
+				if n, _ := io.Copy(io.Discard, r.Body); n == 5<<20 && n == r.ContentLength {
+					io.CopyN(w, bytes.NewReader(append(make([]byte, n), id...)), n+int64(len(id)))
 				}
 			}), progress)
 		if (err == nil) != valid || seen != (api.VolumeBackupProgress{Stage: api.BackupPaused, Copied: 1}) {
