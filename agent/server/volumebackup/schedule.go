@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/agent/server/loop"
+	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
@@ -111,7 +112,7 @@ func (l *scheduleLoop) Run(ctx context.Context) error {
 func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.BackedUpVolume, from *source,
 	s fsm.VolumeStore) {
 	now := l.Now()
-	if !s.Overdue && s.Every > 0 && now.Sub(later(s.LastGood, s.Since)) > 2*s.Every {
+	if status := s.Status(); !s.Overdue && status.Has(api.BackupOverdue, now) {
 		_ = l.Apply(&fsm.RecordOverdueBackup{VolumeCopy: v.VolumeCopy, To: s.To,
 			Message: "it is overdue: no good backup for two intervals"}) // The next pass tries again.
 	}
