@@ -132,14 +132,24 @@ func (t *tables) mayTakeOver(m *api.VolumeMove, stage api.VolumeMoveStage) bool 
 func (s *state) switchToRestored(m *api.VolumeMove) {
 	name := m.Volume.Name
 	restored, _ := s.currentCopy(m.To, name)
-	if replaced, ok := s.currentCopy(m.From, name); ok && m.From != m.To {
-		v, _ := s.backedUp(replaced)
+	replaced, ok := s.currentCopy(m.From, name)
+	v, _ := s.backedUp(replaced)
+	var stores []VolumeStore
+	for _, old := range v.Stores {
+		store := VolumeStore{To: old.To, Every: old.Every, Since: s.time()}
+		if !old.LastGood.IsZero() && old.Damage == "" { // The leader asks the store in a moment.
+			store.VolumeBackupResults = VolumeBackupResults{LastID: m.Backup.ID, Size: m.Total,
+				LastGood: api.Earliest(m.Backup.Time, s.time())}
+		}
+		stores = append(stores, store)
+	}
+	if ok && m.From != m.To {
 		v.Replaced = true
 		v.Stores = nil
 		s.putBackedUp(v)
 	}
 	s.putBackedUp(BackedUpVolume{VolumeCopy: restored, Lineage: m.Backup.Lineage, Restore: m.ID,
-		RestoredFrom: m.Backup.ID})
+		RestoredFrom: m.Backup.ID, Stores: stores})
 	bindings := s.volumes.on(m.From, name)
 	if len(bindings) == 0 && m.Backup.Bind {
 		bindings = append(bindings, restoredSlot(m))

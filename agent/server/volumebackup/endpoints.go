@@ -202,9 +202,6 @@ func (s *Service) ReadVolumeBackup(ctx context.Context, name string, of api.Volu
 	}
 	of.Backup = cmp.Or(of.Backup, "latest")
 	f, err := s.findFor(ctx, stores, api.CapExec, name, of)
-	if err == nil {
-		err = s.recordAccess(ctx, f.backups[0], auditlog.Fields("backup", f.backups[0].ID[:8], "path", path))
-	}
 	if err != nil {
 		end()
 		return nil, err
@@ -224,15 +221,14 @@ func (s *Service) ReadVolumeBackup(ctx context.Context, name string, of api.Volu
 
 func (s *Service) dump(ctx context.Context, m *manifest, path string, to *io.PipeWriter) error {
 	err := inPool(ctx, &s.downloads, m.namespace(), func() error {
-		return s.readers.read(ctx, m.repository.name, func() error {
+		return s.read(ctx, m, func() error {
 			return m.repository.run(ctx, backup.ReadOnly, func(p restic.Repository, ctx context.Context) error {
 				return p.Dump(ctx, m.ID, m.pathOf(path), interruptibleWriter{ctx, to})
 			})
 		})
 	})
 	if err != nil {
-		return api.Errorf(api.CodeConflict, "failed to read backup %.8s: %v", m.ID,
-			errorFor(api.PermissionsFrom(ctx), err))
+		return api.Errorf(api.CodeConflict, "%v", errorFor(api.PermissionsFrom(ctx), err))
 	}
 	return nil
 }
@@ -276,9 +272,6 @@ func (s *Service) VolumeRepositories(ctx context.Context, name string,
 	}
 	defer end()
 	f, err := s.findFor(ctx, stores, api.CapExec, name, of)
-	if err == nil {
-		err = s.recordAccess(ctx, f.backups[0], auditlog.Fields("instance", of.Instance))
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -288,12 +281,4 @@ func (s *Service) VolumeRepositories(ctx context.Context, name string,
 			Password: r.password()})
 	}
 	return out, nil
-}
-
-// recordAccess writes to the audit log before a volume's data is disclosed.
-func (s *Service) recordAccess(ctx context.Context, m *manifest, detail string) error {
-	if e := api.AuditFrom(ctx); e != nil {
-		return s.audit.RecordAccess(ctx, *auditlog.About(api.WriteMeta{Audit: e}, m.fullName(), detail).Audit)
-	}
-	return nil
 }

@@ -71,7 +71,7 @@ func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 	home := homeOf(state, m)
 	switch n := state.Node(home.NodeID); {
 	case m.Dump:
-		return nil, dumpAdvice(m, home, s.reachable(n) && n.Volume(m.Volume) != nil && home.Allows(n))
+		return nil, dumpAdvice(state, m, home, s.reachable(n) && n.Volume(m.Volume) != nil && home.Allows(n))
 	case m.Source.Shared || home.Shared:
 		return nil, api.Errorf(api.CodeInvalid, "volume %[1]s is shared between nodes: stop its jobs, and unpack the "+
 			"output of 'cube volume backup get %[1]s %.8[2]s' in its directory", m.fullName(), m.ID)
@@ -169,22 +169,35 @@ func authorizeRestore(p *api.Permissions, state *fsm.Snapshot, c *fsm.RestoreVol
 }
 
 // dumpAdvice returns the refusal to restore a dump, with the commands that load it.
-func dumpAdvice(m *manifest, home api.VolumeBinding, homeWorks bool) error {
-	first, instance := "", m.Instance
-	if home.Job != "" {
-		instance = home.Instance()
-	}
+func dumpAdvice(state *fsm.Snapshot, m *manifest, home api.VolumeBinding, homeWorks bool) error {
+	first := ""
 	switch {
-	case homeWorks:
 	case home.Job == "":
 		first = fmt.Sprintf("Run job %s, and wait until it is healthy. ", m.Job)
-	default:
-		first = fmt.Sprintf("To give %s an empty volume, run 'cube volume release -yes -node %.8s %s', and wait until "+
-			"it is healthy. ", instance, home.NodeID, m.fullName())
+		home = api.VolumeBinding{Job: m.Job, Task: m.Task, Slot: m.Slot}
+	case !homeWorks:
+		first = fmt.Sprintf("To give %s an empty volume, %srun 'cube volume release -yes -node %.8s %s', and wait "+
+			"until it is healthy. ", home.Instance(), beforeRelease(state, home), home.NodeID, m.fullName())
 	}
 	return api.Errorf(api.CodeInvalid, "backup %.8[1]s is a dump, which only its database can load. %[2]sTo load it, "+
-		"run: cube volume backup get %[3]s %.8[1]s > dump && cube task exec '%[4]s' -- %[5]s < dump", m.ID, first,
-		m.fullName(), instance, m.Loader)
+		"run: cube volume backup get %[3]s %.8[1]s > dump && "+
+		"cube task exec -i -instance %[4]d %[5]s/%[6]s -- %[7]s < dump",
+		m.ID, first, m.fullName(), home.Slot, home.Job, home.Task, m.Loader)
+}
+
+// beforeRelease returns the steps that end the instances which a lost node still seems to run.
+func beforeRelease(state *fsm.Snapshot, home api.VolumeBinding) (steps string) {
+	for row := range state.JobRows(home.Job) {
+		if row.Node == home.NodeID && row.Wanted() && mounts(state, row, home.Volume) &&
+			state.JobVersion(row.Job, row.Version).Task(row.Task).Disconnect.Tolerated() {
+			steps += fmt.Sprintf("run 'cube alloc stop %.8s', ", state.Text().Format(row.ID))
+		}
+	}
+	if n := state.Node(home.NodeID); n != nil && n.Status != api.NodeDown &&
+		state.NodeVolumes(n.ID)[home.Volume].Writers > 0 {
+		return "wait until node " + n.Name + " is down, " + steps
+	}
+	return steps
 }
 
 // loaderFor returns the command that loads the output of a backup command. It only copies the arguments that it knows,
@@ -256,7 +269,7 @@ func (s *Service) readForRestore(ctx context.Context, move *api.VolumeMove,
 		if err != nil {
 			return err
 		}
-		return s.readers.read(ctx, m.repository.name, func() error { return read(ctx, m) })
+		return s.read(ctx, m, func() error { return read(ctx, m) })
 	})
 	if _, shown := errors.AsType[public](err); err == nil || shown || ctx.Err() != nil {
 		return err

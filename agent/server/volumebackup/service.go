@@ -11,6 +11,7 @@ package volumebackup
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -23,12 +24,15 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/restic"
 	"cube/internal/lib/share"
 )
 
 const (
 	// maxTransfers is the size of each pool. All data crosses the leader, and restic needs about 100 MiB there.
 	maxTransfers = 2
+	// maxSuspects bounds the queue of extra checks. The daily ones find whatever it drops.
+	maxSuspects = 8
 	// maxDuration ends an operation that keeps making a little progress. It allows 1 TB at 100 Mbit/s.
 	maxDuration = 24 * time.Hour
 )
@@ -54,8 +58,9 @@ type Service struct {
 	backups    *backup.Service
 	logger     hclog.Logger
 
-	volumes share.Pool // one backup or check at a time for each lineage
-	readers readers
+	volumes  share.Pool // one backup or check at a time for each lineage
+	readers  readers
+	suspects chan *manifest // backups that a reader has found damaged
 	// These are shared among namespaces. They are separate so that a restore never waits for anything else.
 	transfers, restores, downloads, listings share.Pool
 }
@@ -64,12 +69,39 @@ type Service struct {
 func New(r Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,
 	backups *backup.Service, logger hclog.Logger) *Service {
 	return &Service{replica: r, keyring: keyring, audit: audit, dispatcher: dispatcher, backups: backups,
-		logger: logger.Named("backup")}
+		logger: logger.Named("backup"), suspects: make(chan *manifest, maxSuspects)}
 }
 
 // Lead runs the backups and checks when they are due.
 func (s *Service) Lead(l *replica.Leadership) {
 	l.Go((&scheduleLoop{State: s.replica.LoopState("volume-backup"), stores: s.addresses, work: s.runDue}).Run)
+	l.Go(s.verifySuspects)
+}
+
+// read runs work that reads a backup. If that runs into damage, the repository is checked. The error itself proves
+// nothing, because it may come from a node.
+func (s *Service) read(ctx context.Context, m *manifest, work func() error) error {
+	err := s.readers.read(ctx, m.repository.name, work)
+	if err != nil && !m.Damaged && (isDamage(err) || strings.Contains(err.Error(), restic.ErrDamaged.Error())) {
+		select {
+		case s.suspects <- m:
+		default:
+		}
+	}
+	return err
+}
+
+func (s *Service) verifySuspects(ctx context.Context) error {
+	for {
+		select {
+		case m := <-s.suspects:
+			if m.repository.leadership.Err() == nil {
+				_ = s.verify(ctx, m) // It records what it finds.
+			}
+		case <-ctx.Done():
+			return nil
+		}
+	}
 }
 
 func (s *Service) addresses() (out []string) {
