@@ -113,7 +113,7 @@ func TestLostLayers(t *testing.T) {
 		layerFiles(t, dir, 3)
 		m.renew()
 		time.Sleep(11 * time.Minute)
-		m.wantBackupProblem(api.SeverityWarning, `not the image of job "api"`)
+		m.wantBackupProblem(api.SeverityError, `not the image of job "api"`)
 		if got := m.backups().Backups; len(got) != 2 {
 			t.Errorf("retries must neither add nor delete backups: %+v", got)
 		}

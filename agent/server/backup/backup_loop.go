@@ -138,10 +138,10 @@ func (l *Loop) backUp(ctx context.Context, resume bool) (*api.Backup, error) {
 	layers := layersToBackUp(state)
 	if resume {
 		if last := lastVerified(limited, store, existing, s); !last.IsZero() {
-			l.recordVerified(last, last)
 			if started.Sub(last) < l.target.Every {
-				return nil, l.backUpLayers(ctx, folder, layers)
+				return nil, l.complete(ctx, folder, layers, last, last)
 			}
+			l.recordPrevious(last)
 		}
 	}
 	ids := layerIDs(key, layers)
@@ -150,9 +150,8 @@ func (l *Loop) backUp(ctx context.Context, resume bool) (*api.Backup, error) {
 		return nil, err
 	}
 	b.To = l.target.To
-	l.recordVerified(started, b.Verified)
 	l.logger.Info("verified a backup", "name", b.Name, "bytes", b.Size, "jobs", b.Jobs)
-	if err := l.backUpLayers(ctx, folder, layers); err != nil {
+	if err := l.complete(ctx, folder, layers, started, b.Verified); err != nil {
 		return &b, err
 	}
 	if err := deleteFiles(ctx, store, expired(existing, s, l.target.Keep)); err != nil {
@@ -175,12 +174,31 @@ func lastVerified(ctx context.Context, store Store, existing []entry, s series) 
 	return b.Verified
 }
 
-func (l *Loop) recordVerified(started, verified time.Time) {
+// complete adds the layers to a backup of the state, and schedules the next attempt. Only a backup with all of its
+// layers counts as verified, so that the alert for overdue backups covers them.
+func (l *Loop) complete(ctx context.Context, folder layerFolder, layers []images.UsedLayer,
+	started, verified time.Time) error {
+	err := l.backUpLayers(ctx, folder, layers)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.due = started.Add(l.target.Every)
+	if l.onlyLayers = err != nil; l.onlyLayers {
+		l.due = time.Now().Add(min(layerRetryDelay, time.Until(l.due)))
+		return err
+	}
 	l.status.LastVerified = verified
 	l.status.Unknown = false
-	l.due = started.Add(l.target.Every)
+	return nil
+}
+
+// recordPrevious records when the previous leader verified its last backup.
+func (l *Loop) recordPrevious(verified time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.onlyLayers {
+		l.status.LastVerified = verified
+		l.status.Unknown = false
+	}
 }
 
 // recordOutcome updates the status after an attempt. It logs only the first of consecutive failures and the next
@@ -199,11 +217,9 @@ func (l *Loop) recordOutcome(err error, written bool) {
 	if err != nil {
 		l.status.Error = err.Error()
 	}
-	_, l.onlyLayers = errors.AsType[layersError](err)
-	switch {
-	case l.onlyLayers:
-		l.due = time.Now().Add(min(layerRetryDelay, time.Until(l.due)))
-	case err != nil && !written: // If only a deletion failed, retries would just add more files.
+	// If only a layer or a deletion failed, more backups of the state would just add files.
+	if _, layers := errors.AsType[layersError](err); err != nil && !written && !layers {
 		l.due = time.Now().Add(retryDelay)
+		l.onlyLayers = false
 	}
 }
