@@ -36,7 +36,9 @@
   }
 
   const lastGoodBackup = ({ Backups = [] }: VolumeView) =>
-    Math.max(0, ...Backups.map((store) => (store.LastGood && !store.Damage ? Date.parse(store.LastGood) : 0)));
+    Backups.flatMap((store) => (store.LastGood && !store.Damage ? [store.LastGood] : [])).sort(
+      (a, b) => Date.parse(b) - Date.parse(a),
+    )[0];
 </script>
 
 <table>
