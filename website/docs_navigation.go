@@ -21,6 +21,7 @@ func navigation() []group {
 			{"updates", "Update safely", "Roll out a new version without downtime, and roll it back."},
 			{"add-a-machine", "Add a machine", "Add a client or a server, manually or automatically."},
 			{"backup", "Back up and restore", "Write verified backups, and restore a cluster from scratch."},
+			{"volume-backups", "Back up volumes", "Keep your data when its machine is lost."},
 			{"failures", "When something fails", "What users notice, how long it takes, and what to do."},
 			{"recovery", "Recover from a lost server", "Replace failed servers, and recover from a loss of quorum."},
 			{"troubleshooting", "Troubleshooting", "Find out why a task isn't running."},

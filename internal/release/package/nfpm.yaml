@@ -5,6 +5,7 @@ version: ${VERSION}
 section: admin
 maintainer: Cube maintainers
 description: Runs containers on your machines and keeps them running
+recommends: [restic] # for the backups of volumes
 rpm:
   buildhost: localhost # The real host name would make the package differ between machines.
 
