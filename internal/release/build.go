@@ -68,7 +68,11 @@ func (b build) pack(ctx context.Context, p platform, binary string) error {
 	if p.os != "linux" {
 		return nil
 	}
-	if err := b.writeServerImage(p, program); err != nil {
+	restic, err := b.compileRestic(ctx, p, binary+"-restic")
+	if err != nil {
+		return err
+	}
+	if err := b.writeServerImage(p, program, restic); err != nil {
 		return err
 	}
 	return b.writePackages(ctx, p, binary)

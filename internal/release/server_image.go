@@ -21,8 +21,8 @@ type object = map[string]any
 //
 // There is no image for clients. A client in a container would see the container's resources and network instead of the
 // machine's.
-func (b build) writeServerImage(p platform, program []byte) error {
-	layer, err := tarred(b.date, serverFileSystem(program)...)
+func (b build) writeServerImage(p platform, program []byte, restic []entry) error {
+	layer, err := tarred(b.date, append(serverFileSystem(program), restic...)...)
 	if err != nil {
 		return err
 	}
