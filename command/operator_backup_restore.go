@@ -33,7 +33,7 @@ $ cube operator backup restore cube-20270104-130000-5e7e850c-0`,
 					return failed(err, "finding the latest backup")
 				}
 			}
-			return r.confirmAndRestore(s, storedBackup(ctx, cluster, name))
+			return r.confirmAndRestore(s, storedBackup(ctx, s, cluster, name))
 		},
 	}
 }
@@ -53,11 +53,12 @@ func findLatestBackup(ctx context.Context, s *session, c api.Cluster) (string, e
 	return b.Name, nil
 }
 
-func storedBackup(ctx context.Context, c api.Cluster, name string) restoreSource {
+func storedBackup(ctx context.Context, s *session, c api.Cluster, name string) restoreSource {
 	return restoreSource{kind: "backup", name: name, question: "Replace the cluster state with this backup?",
 		restore: func(confirm func() error, o api.RestoreOptions) error {
 			err := confirm()
 			if err == nil {
+				defer s.showWork(ctx, "downloading the backup and its images")()
 				err = c.RestoreBackup(ctx, name, o, api.WriteMeta{RequestID: newRequestID()})
 			}
 			if err != nil {

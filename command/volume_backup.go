@@ -272,10 +272,8 @@ time. Exits with code 1 if anything is damaged or can't be read.`,
 		flags:   func(f *flag.FlagSet) { declareBackupInstance(f, &of) },
 		run: onVolumeBackups(&readFlags{}, "verifying the backups of volume",
 			func(ctx context.Context, s *session, c api.Cluster, name string, _ []string) error {
-				if s.isTerminal() {
-					fmt.Fprintln(s.Stderr, "Reading back all stored data...")
-				}
 				_, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
+					defer s.showWork(ctx, "reading back all stored data")()
 					return struct{}{}, c.VerifyVolumeBackups(ctx, name, of, w)
 				})
 				if err == nil {

@@ -140,8 +140,8 @@ func (s *Service) destination(state *fsm.Snapshot, name, home string) (*api.Node
 	}
 	ready := slices.DeleteFunc(state.FindNodes(""), func(n *api.Node) bool { return !n.Ready() || !s.reachable(n) })
 	switch len(ready) {
-	case 0:
-		return nil, api.Errorf(api.CodeConflict, "no node is ready to take the volume: see 'cube node status'")
+	case 0: // After a cluster restore, the nodes take a moment to register again, so callers should retry.
+		return nil, api.Errorf(api.CodeBusy, "no node is ready to take the volume: see 'cube node status'")
 	case 1:
 		return ready[0], nil
 	}
