@@ -2,6 +2,7 @@ package docker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"sync"
@@ -70,7 +71,10 @@ func (x *execution) serveConsole(detached <-chan struct{}) {
 			x.d.log.Debug("failed to control console", "container", x.container, "error", err)
 		}
 		select {
-		case <-output:
+		case err := <-output:
+			if errors.Is(err, errCutOff) && x.r.Stderr != nil {
+				fmt.Fprintln(x.r.Stderr, "Warning:", err)
+			}
 			return
 		case <-detached:
 			return

@@ -220,19 +220,26 @@ func (x *execution) copyInput() {
 	}
 }
 
-func (x *execution) copyOutput() error {
-	or := func(w io.Writer) io.Writer {
-		if w == nil {
-			return io.Discard
-		}
-		return w
+// running reports whether the command or console surely runs. The engine may not answer while it handles the exit.
+func (x *execution) running() bool {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*exitPoll)
+	defer cancel()
+	if x.id == "" {
+		c, err := x.d.engine.ContainerInspect(ctx, x.container)
+		return err == nil && c.State != nil && c.State.Running
 	}
-	x.stdout.to = or(x.r.Stdout)
+	i, err := x.inspect(ctx)
+	return err == nil && i.Running
+}
+
+func (x *execution) copyOutput() error {
+	out := &execOutput{conn: x.conn, from: x.out, running: x.running}
+	x.stdout.to = out.writer(x.r.Stdout)
 	if x.r.TTY {
-		_, err := io.Copy(&x.stdout, x.out)
+		_, err := io.Copy(&x.stdout, out)
 		return err
 	}
-	_, err := stdcopy.StdCopy(&x.stdout, or(x.r.Stderr), x.out)
+	_, err := stdcopy.StdCopy(&x.stdout, out.writer(x.r.Stderr), out)
 	return err
 }
 
