@@ -4,14 +4,17 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
+	"cube/api"
 	"cube/internal/lib/atomicfile"
 )
 
@@ -21,6 +24,9 @@ const (
 	maxDirectoryCalls = 128
 	// abandonedAfter is the age at which a temporary file must be left over from a crash, even if clocks differ.
 	abandonedAfter = 24 * time.Hour
+	// Nodes must leave one of reserveParts of the disk free, but at most maxReserve bytes.
+	reserveParts = 20
+	maxReserve   = 512 << 20
 )
 
 // directory is a Store on the leader's file system.
@@ -28,12 +34,13 @@ type directory struct {
 	path   string
 	busy   chan struct{} // semaphore held until a call returns, even if it was abandoned
 	marker *diskMarker   // nil until a server uses the directory
+	statfs func(string, *syscall.Statfs_t) error
 }
 
 // NewDirectory returns a Store that keeps its files in path, readable only by their owner. It never creates the
 // directory: if a disk isn't mounted, backups must fail rather than end up on the server's own disk.
 func NewDirectory(path string) Store {
-	return &directory{path: path, busy: make(chan struct{}, maxDirectoryCalls)}
+	return &directory{path: path, busy: make(chan struct{}, maxDirectoryCalls), statfs: syscall.Statfs}
 }
 
 // inDirectory checks the disk and runs call. Both use the same open directory, so the disk can't change in between.
@@ -61,6 +68,23 @@ func (d *directory) change(ctx context.Context, call func(*os.Root) error) error
 			return nil, err
 		}
 		return nil, call(root)
+	})
+	return err
+}
+
+// checkReserve fails if the disk is almost full. The rest is for the cluster's backups and for pruning. The disk may
+// also hold the server's own state.
+func (d *directory) checkReserve(ctx context.Context) error {
+	_, err := interruptible(ctx, d.busy, func() (any, error) {
+		var disk syscall.Statfs_t
+		if d.statfs(d.path, &disk) != nil {
+			return nil, nil // Not every file system can tell.
+		}
+		reserve := min(disk.Blocks*uint64(disk.Bsize)/reserveParts, maxReserve)
+		if disk.Bavail*uint64(disk.Bsize) < reserve {
+			return nil, fmt.Errorf("%w (the last %s are reserved)", syscall.ENOSPC, api.FormatBytes(int64(reserve)))
+		}
+		return nil, nil
 	})
 	return err
 }

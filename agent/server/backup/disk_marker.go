@@ -31,10 +31,13 @@ const (
 type diskMarker struct {
 	mu     sync.Mutex // held while the files are in use
 	record string     // the file with the digests of the IDs, oldest first
+
+	fstab, mounts string // the files that list what should be mounted, and what is
 }
 
 func newDiskMarker(dataDir, directory string) *diskMarker {
-	return &diskMarker{record: filepath.Join(dataDir, "backup-disk-"+digest([]byte(filepath.Clean(directory)))[:16])}
+	return &diskMarker{record: filepath.Join(dataDir, "backup-disk-"+digest([]byte(filepath.Clean(directory)))[:16]),
+		fstab: "/etc/fstab", mounts: "/proc/self/mounts"}
 }
 
 // check fails if root isn't on the expected disk, and records a new ID. Its errors never wrap fs.ErrNotExist.
@@ -58,6 +61,8 @@ func (m *diskMarker) check(root *os.Root) error {
 	case missing && len(seen) > 0, position >= 0 && position < len(seen)-1:
 		return fmt.Errorf("the directory's disk is not mounted or was replaced: mount it, or run "+
 			"'truncate -s 0 %s' in the directory to start over on a new disk", markerName)
+	case missing:
+		return m.checkMounted(root.Name())
 	case len(id) == 0, position >= 0:
 		return nil
 	}
@@ -65,6 +70,31 @@ func (m *diskMarker) check(root *os.Root) error {
 		return fmt.Errorf("failed to write to the server's data directory: %v", withoutPath(err))
 	}
 	return nil
+}
+
+// checkMounted fails if the directory belongs on a disk that isn't mounted. A new server has nothing else to go by.
+func (m *diskMarker) checkMounted(directory string) error {
+	if resolved, err := filepath.EvalSymlinks(directory); err == nil {
+		directory = resolved
+	}
+	if want := mountPoint(m.fstab, directory); len(want) > len(mountPoint(m.mounts, directory)) {
+		return fmt.Errorf("the directory's disk is not mounted: mount %s, or remove it from %s", want, m.fstab)
+	}
+	return nil
+}
+
+// mountPoint returns the innermost mount point of a directory in a file like fstab(5), or "" for the root.
+func mountPoint(table, directory string) (found string) {
+	text, _ := os.ReadFile(table) // A container has no fstab.
+	for line := range strings.Lines(string(text)) {
+		if fields := strings.Fields(line); len(fields) > 1 && fields[0][0] != '#' {
+			point := filepath.Clean(strings.ReplaceAll(fields[1], `\040`, " "))
+			if strings.HasPrefix(directory+"/", point+"/") && len(point) > len(found) {
+				found = point
+			}
+		}
+	}
+	return found
 }
 
 // create gives the directory an ID, unless it has one. The directory must have passed check.

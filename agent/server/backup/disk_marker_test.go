@@ -44,3 +44,16 @@ func TestMissingDisk(t *testing.T) {
 	mount(first) // This is what unmounting reveals if the backups began without a disk.
 	fails()
 }
+
+func TestDiskThatWasNeverMounted(t *testing.T) {
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	check(t, err)
+	s := withDataDir(NewDirectory(dir), t.TempDir()).(*directory)
+	s.marker.fstab = filepath.Join(t.TempDir(), "fstab")
+	s.marker.mounts = filepath.Join(t.TempDir(), "mounts")
+	entry := "nas:/backups " + filepath.Dir(dir) + " nfs nofail 0 0\n"
+	check(t, os.WriteFile(s.marker.fstab, []byte("#old "+dir+"\n/dev/sda1 / ext4\n"+entry), 0o600))
+	wantError(t, s.Put(t.Context(), "v/a", nil), "not mounted")
+	check(t, os.WriteFile(s.marker.mounts, []byte(entry), 0o600))
+	check(t, s.Put(t.Context(), "v/a", nil))
+}

@@ -320,6 +320,11 @@ func (h *Handler) write(ctx context.Context, f repositoryFile, body io.Reader) e
 		}
 		return err
 	}
+	if d, ok := h.store.(*directory); ok && h.access == AppendOnly {
+		if err := d.checkReserve(ctx); err != nil {
+			return fmt.Errorf("failed to write to the store: %w", err)
+		}
+	}
 	if err := h.store.PutFrom(ctx, h.nameOf(f), content); err != nil {
 		return fmt.Errorf("failed to write to the store: %w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/iotest"
 )
@@ -120,4 +121,18 @@ func TestStoreFailureEndsTheOperation(t *testing.T) {
 		<-ctx.Done()
 		return ctx.Err()
 	}), "NoSuchBucket: acme is gone")
+}
+
+func TestNodesCannotUseUpTheDisk(t *testing.T) {
+	store := NewDirectory(t.TempDir()).(*directory)
+	store.statfs = func(_ string, disk *syscall.Statfs_t) error {
+		*disk = syscall.Statfs_t{Bsize: 4096, Blocks: 1000, Bavail: 49}
+		return nil
+	}
+	node := RepositoryHandler(withDataDir(store, t.TempDir()), "v", AppendOnly)
+	request(node, "POST /data/"+idOf("new"), "new")
+	wantError(t, node.Err(), "no space left")
+	prune := RepositoryHandler(store, "v", FullAccess)
+	request(prune, "POST /data/"+idOf("new"), "new")
+	check(t, prune.Err())
 }

@@ -88,7 +88,7 @@ var (
 func withDataDir(store Store, dataDir string) Store {
 	switch s := store.(type) {
 	case *directory:
-		return &directory{path: s.path, busy: s.busy, marker: newDiskMarker(dataDir, s.path)}
+		return &directory{path: s.path, busy: s.busy, statfs: s.statfs, marker: newDiskMarker(dataDir, s.path)}
 	case *s3:
 		bound := *s
 		bound.tempDir = dataDir
