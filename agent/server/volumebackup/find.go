@@ -167,6 +167,11 @@ func (f found) checkLatest(backups []*manifest) error {
 				f.name, newest.Instance, m.Instance)
 		}
 	}
+	intact := where(backups, func(m *manifest) bool { return !m.Damaged && !m.Earlier && m.To != newest.To })
+	if newest.Damaged && len(intact) > 0 {
+		return api.Errorf(api.CodeAmbiguous, "the latest backup %s may be damaged, so give an ID: %s has %s", newest,
+			intact[0].To, intact[0])
+	}
 	if newest.Restore != "" || newest.Time.Sub(newest.Since) > shadowPeriod { // The user has settled on this data.
 		return nil
 	}

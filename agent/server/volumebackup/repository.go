@@ -219,15 +219,33 @@ func (f *firstContent) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// retain deletes all but the first keep of the repository's backups, and the snapshots that were never signed. The
-// manifests go first, so an interruption leaves no backup that is listed but incomplete.
+// retained returns the backups to keep: the first keep, and up to two after which the data shrank by a quarter or more.
+// A database starts over in a volume that was wiped, and backups of that must not push out the last real one. The two
+// are the newest and the largest, so that neither an earlier cleanup nor a later one takes its place.
+func retained(backups []*manifest, keep int) []*manifest {
+	var newest, largest *manifest
+	for i := keep; i < len(backups); i++ {
+		if m := backups[i]; backups[i-1].Size < m.Size-m.Size/4 {
+			if newest = cmp.Or(newest, m); largest == nil || m.Size > largest.Size {
+				largest = m
+			}
+		}
+	}
+	return where(backups, func(m *manifest) bool {
+		return m == newest || m == largest || slices.Index(backups, m) < keep
+	})
+}
+
+// retain deletes the repository's backups that aren't retained, and the snapshots that were never signed. The manifests
+// go first, so an interruption leaves no backup that is listed but incomplete.
 func (r repository) retain(ctx context.Context, backups []*manifest, keep int) error {
-	if len(backups) <= keep {
+	staying := retained(backups, keep)
+	if len(staying) == len(backups) {
 		return nil
 	}
 	var kept []string
-	for i, m := range slices.Backward(backups) {
-		if i < keep {
+	for _, m := range slices.Backward(backups) {
+		if slices.Contains(staying, m) {
 			kept = append(kept, path.Join(r.folder(), "snapshots", m.ID))
 		} else if err := r.delete(ctx, m.file()); err != nil {
 			return err

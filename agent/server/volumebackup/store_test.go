@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -157,5 +158,30 @@ func TestLoaderRevealsNoPassword(t *testing.T) {
 		"pg_dump postgres://app:secret@db/a": "YOUR-LOAD-COMMAND",
 	} {
 		equal(t, command, loaderFor(strings.Fields(command)), want)
+	}
+}
+
+func TestLatestPointsToTheIntactStore(t *testing.T) {
+	fails(t, found{}.checkLatest([]*manifest{{VolumeBackup: api.VolumeBackup{ID: "b", To: "disk", Damaged: true}},
+		{VolumeBackup: api.VolumeBackup{ID: "a", To: "bucket"}}}), "bucket has a")
+}
+
+func TestAWipedVolumeKeepsItsLastRealBackup(t *testing.T) {
+	for want, history := range map[string][]int64{
+		"[101 99]":        {100, 105, 98, 99, 101},
+		"[43 42 101]":     {100, 101, 40, 41, 41, 42, 43},
+		"[42 41 101 900]": {900, 100, 101, 40, 41, 42},
+		"[1 1 50 900]":    {900, 1, 70, 1, 60, 1, 50, 1, 1, 1},
+		"[110 100]":       {100, 40, 60, 90, 100, 110, 100, 110},
+	} {
+		var backups []*manifest
+		for _, size := range history {
+			backups = retained(append([]*manifest{{VolumeBackup: api.VolumeBackup{Size: size}}}, backups...), 2)
+		}
+		var sizes []int64
+		for _, m := range backups {
+			sizes = append(sizes, m.Size)
+		}
+		equal(t, fmt.Sprint(history), fmt.Sprint(sizes), want)
 	}
 }
