@@ -39,7 +39,10 @@ backup interval. Exits with code 1 if any store fails.`,
 				if s.isTerminal() {
 					fmt.Fprintln(s.Stderr, "Writing and verifying a backup...")
 				}
-				return write(ctx, s, c.BackUp)
+				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.BackupList, error) {
+					defer s.showWork(ctx, "writing the backup and its images")()
+					return c.BackUp(ctx, w)
+				})
 			}),
 	}
 }

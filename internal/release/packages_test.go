@@ -288,6 +288,7 @@ func (s suite) image(t *testing.T) {
 	}
 	start()
 	docker(t, "exec", name, "cube", "namespace", "set", "kept", "-cpu", "1")
+	expect(t, docker(t, "exec", name, "restic", "version"), "^restic 0")
 	roots := filepath.Join(t.TempDir(), "roots")
 	docker(t, "cp", name+":/etc/ssl/certs/ca-certificates.crt", roots)
 	if text, err := os.ReadFile(roots); err != nil || strings.Count(string(text), "BEGIN CERTIFICATE") < 50 {
