@@ -1,0 +1,351 @@
+//go:build integration && rclone
+
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"cube/agent/server/backup/s3test"
+)
+
+// TestVolumeBackups backs up volumes to S3 while things fail. Its two clusters need the whole machine, so they only run
+// in parallel with each other.
+func TestVolumeBackups(t *testing.T) {
+	t.Run("files", func(t *testing.T) {
+		if onOwnMachine(t) {
+			return
+		}
+		f := newBackupFleet(t, 3)
+		f.configureStore()
+		f.backUpFiles()
+		f.storeRefusesBackups()
+		f.leaderDiesInBackup(http.MethodPut)
+		f.leaderDiesInBackup(http.MethodDelete) // Only a prune deletes data.
+		f.readWithPlainRestic()
+		f.damageBackup()
+		f.restoreFiles()
+	})
+	t.Run("databases", func(t *testing.T) {
+		archive := filepath.Join(filepath.Dir(binary), "postgres.tar")
+		if !isCopy() {
+			defer os.Remove(archive)
+			if out, err := exec.Command("docker", "save", "-o", archive, "cube/postgres:1").CombinedOutput(); err != nil {
+				t.Fatalf("%v: %s\nTo build the image, run: make tools", err, out)
+			}
+		}
+		if onOwnMachine(t) {
+			return
+		}
+		docker(t, "load", "-i", archive)
+		f := newBackupFleet(t, 1)
+		f.failsWith(1, "has no store for backups", "run", f.sqliteFile(longPause))
+		f.says(1, "not found", "task", "status", "lite")
+		f.configureStore()
+		f.does("run", f.sqliteFile(longPause))
+		f.does("run", "-detach", write(t, "pg.hcl", postgresTask))
+		f.awaitFirstBackup("lite")
+		f.dumpsFail()
+		f.pausesFail()
+		f.databasesLoseTheirNode()
+	})
+}
+
+const filesTask = `task "files" {
+  image          = "cube/hello:1"
+  args           = ["-listen", "none"]
+  shutdown_delay = "0s"
+  volume "files" {
+    destination = "/v"
+    backup {
+      keep  = 1
+      pause = false
+    }
+  }
+  update { min_healthy_time = "0s" }
+}`
+
+const changeFiles = "head -c 4M /dev/urandom >random"
+
+func (f *backupFleet) backUpFiles() {
+	n1 := f.clients[0]
+	f.does("run", write(f.t, "files.hcl", filesTask))
+	f.failsWith(1, "the volume is empty", "volume", "backup", "now", "files")
+	f.inVolume(n1, "files", changeFiles+`
+		mkdir -m 1777 empty; mkfifo pipe; ln -s /etc/passwd link; echo precious >note; ln note twin
+		chown -h 12:34 . note link; chmod 4751 note; chmod 2750 .; touch -d 2001-02-03 note`)
+	for _, name := range []string{".", "note"} {
+		f.must(syscall.Setxattr(filepath.Join(n1.volume("files"), name), "user.color", []byte("red"), 0))
+	}
+	f.backUp("files")
+	if b := f.backUp("files"); b.Size < 4<<20 || b.Added > 16<<10 {
+		f.t.Errorf("an unchanged volume of %d bytes has added %d bytes", b.Size, b.Added)
+	}
+}
+
+func (f *backupFleet) storeRefusesBackups() {
+	defer f.keepsStore("files")()
+	f.inVolume(f.clients[0], "files", changeFiles)
+	f.store.UseSecret(f.t, "wrong")
+	f.failsWith(1, "check the keys in credentials_file", "volume", "backup", "now", "files")
+	f.store.UseSecret(f.t, s3test.Secret)
+
+	defer f.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+		full := r.Method == http.MethodPut && r.ContentLength > 1<<20
+		if full {
+			refuseUpload(w, r)
+		}
+		return full
+	})()
+	f.failsWith(1, "StorageFull", "volume", "backup", "now", "files")
+	f.showsProblem("StorageFull")
+}
+
+// leaderDiesInBackup kills the leader at its first request for a pack with the given method.
+func (f *backupFleet) leaderDiesInBackup(method string) {
+	f.eventually("there are three voters", 20*time.Second, f.voters)
+	leader := f.leader()
+	f.servers = append(slices.DeleteFunc(f.servers, func(p *process) bool { return p == leader }), leader)
+	f.inVolume(f.clients[0], "files", changeFiles)
+	f.killInBackup(leader, "files", func(r *http.Request) bool {
+		return r.Method == method && strings.Contains(r.URL.Path, "/data/") && len(f.stored("files", "locks/*")) > 0
+	})
+	leader.start(f.t)
+	f.eventually("the node is back", 30*time.Second, func() error { return f.nodesReady(1) })
+	latest := f.backUp("files")
+	f.does("volume", "backup", "verify", "files")
+	if ids, locks := f.backupIDs("files"), f.stored("files", "locks/*"); ids != latest.ID || len(locks) > 0 {
+		f.t.Errorf("want only backup %s, got %s and the locks %q", latest.ID, ids, locks)
+	}
+}
+
+func (f *backupFleet) readWithPlainRestic() {
+	got := f.inVolume(f.clients[0], "files", fmt.Sprintf("%sset -a; . %s; restic -q --no-cache --cacert %s "+
+		"dump latest /note", f.does("volume", "backup", "password", "files"), f.store.CredentialsFile, f.caFile))
+	if got != "precious\n" {
+		f.t.Errorf("restic has read %q", got)
+	}
+	f.says(0, "precious", "volume", "backup", "get", "files", "latest", "note")
+	f.failsWith(1, "has no file", "volume", "backup", "get", "files", "latest", "nothing")
+
+	other := &fleet{t: f.t, servers: []*process{f.startServer(9)}}
+	defer other.servers[0].end(f.t, syscall.SIGKILL)
+	other.comesToSay(patience, "", "operator", "recovery-key")
+	f.failsWith(1, "belongs to another cluster", "volume", "backup", "password", "-recovery-key",
+		write(f.t, "key", other.does("operator", "recovery-key")), filepath.Dir(f.stored("files", "config")[0]))
+}
+
+func (f *backupFleet) damageBackup() {
+	defer f.keepsFiles()()
+	flip := func() {
+		for _, pack := range f.stored("files", "data/*/*") {
+			data, err := os.ReadFile(pack)
+			if f.must(err); len(data) > 100<<10 { // The small packs hold directories, whose damage is easier to find.
+				data[len(data)/2] ^= 1
+				f.must(os.WriteFile(pack, data, 0o600))
+			}
+		}
+	}
+	flip()
+	f.failsWith(1, "damaged", "volume", "backup", "verify", "files")
+	f.showsProblem("damaged")
+	awaitText(f.t, "the webhook", "damaged", f.messages.String)
+	f.failsWith(2, "damaged", "volume", "restore", "-replace", "-yes", "files", f.backupIDs("files"))
+	flip()
+	f.does("volume", "backup", "verify", "files")
+}
+
+func (f *backupFleet) restoreFiles() {
+	want, unchanged := f.describeFiles(f.clients[0]), f.keepsFiles()
+	n2 := f.join("n2", "127.0.0.12")
+	disk := n2.volume("")
+	f.must(os.MkdirAll(disk, 0o711), syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=1m,mode=711"))
+	f.failsWith(1, "-replace", "volume", "restore", "-to", "n2", "files", "latest")
+	restore := []string{"volume", "restore", "-replace", "-yes", "-to", "n2", "files", "latest"}
+	f.failsWith(2, "disk", restore...)
+	if left := f.inVolume(n2, "", "ls -A"); left != "" {
+		f.t.Errorf("the failed restore has left %s", left)
+	}
+	unchanged()
+	f.must(syscall.Unmount(disk, syscall.MNT_DETACH))
+
+	for _, target := range []string{"a new volume", "an existing volume"} {
+		f.does(restore...)
+		f.agree("files", 1, time.Minute)
+		if got := f.describeFiles(n2); got != want {
+			f.t.Errorf("restored to %s:\n%s\nwant:\n%s", target, got, want)
+		}
+		f.inVolume(n2, "files", "rm twin; touch extra; chown 0:0 .; chmod 777 .")
+	}
+}
+
+// describeFiles returns the content and metadata of a node's volume "files".
+func (f *backupFleet) describeFiles(node *process) string {
+	text := f.inVolume(node, "files", `stat -c '%A %u:%g' .; cksum random note
+		find . -mindepth 1 -printf '%p %M %U:%G %n %T@ %l\n' | sort`)
+	for _, name := range []string{".", "note"} {
+		color := make([]byte, 3)
+		_, err := syscall.Getxattr(filepath.Join(node.volume("files"), name), "user.color", color)
+		text += fmt.Sprintln(name, string(color), err)
+	}
+	return text
+}
+
+// keepsFiles returns a function that checks that n1 still has the same files, and runs the same container.
+func (f *backupFleet) keepsFiles() func() {
+	files, containers := f.describeFiles(f.clients[0]), f.running()
+	return func() {
+		f.t.Helper()
+		if now, running := f.describeFiles(f.clients[0]), f.running(); now != files || !slices.Equal(running, containers) {
+			f.t.Errorf("got:\n%s%v\nwant:\n%s%v", now, running, files, containers)
+		}
+	}
+}
+
+const longPause = `max_pause = "5m"`
+
+// Frequent checkpoints make it likely that a copy without a pause is wrong.
+const postgresTask = `task "pg" {
+  image = "cube/postgres:1"
+  args  = ["-c", "max_wal_size=32MB", "-c", "min_wal_size=32MB", "-c", "shared_buffers=1MB"]
+  env   = { POSTGRES_PASSWORD = "pony", PGUSER = "postgres" }
+  volume "pg" {
+    destination = "/var/lib/postgresql"
+    backup { ` + longPause + ` }
+  }
+  resources { memory = 512 }
+  update { min_healthy_time = "0s" }
+}`
+
+// sqliteWriter moves money between random accounts, so the balances always add up to zero.
+const sqliteWriter = `
+import random, sqlite3, time
+db = sqlite3.connect("/v/db", timeout=100)
+db.executescript("""PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 20; PRAGMA synchronous = OFF;
+  CREATE TABLE IF NOT EXISTS accounts (id PRIMARY KEY, balance, note UNIQUE)""")
+while True:
+  with db:
+    for amount in [1, -1] * 5:
+      db.execute("""INSERT INTO accounts VALUES (?, ?, randomblob(500)) ON CONFLICT (id)
+        DO UPDATE SET balance = balance + excluded.balance, note = excluded.note""", (random.randrange(5000), amount))
+  time.sleep(0.02)
+`
+
+const sqliteCheck = `
+import sqlite3, sys
+db = sqlite3.connect("/v/db", timeout=100)
+print(db.execute("SELECT (SELECT * FROM pragma_integrity_check), sum(balance), count(*) > 0 FROM accounts").fetchall(),
+  db.execute("SELECT * FROM marker").fetchall())
+`
+
+func (f *backupFleet) sqliteFile(policy string) string {
+	return write(f.t, "lite.hcl", fmt.Sprintf(`task "lite" {
+  image = "cube/postgres:1"
+  args  = ["python3", "-c", %q]
+  volume "lite" {
+    destination = "/v"
+    backup {
+      keep = 1
+      %s
+    }
+  }
+  update { min_healthy_time = "0s" }
+}`, sqliteWriter, policy))
+}
+
+func (f *backupFleet) dumpsFail() {
+	dumpWith := func(script string) { f.does("run", f.sqliteFile(fmt.Sprintf(`command = ["sh", "-c", %q]`, script))) }
+	dumpWith("echo all rows")
+	f.backUp("lite")
+	defer f.keepsStore("lite")()
+	dumpWith("head -c 30M /dev/urandom; echo connection lost >&2; exit 3") // enough for restic to upload a part
+	f.failsWith(1, "exit code 3: connection lost", "volume", "backup", "now", "lite")
+	f.showsProblem("exit code 3")
+	awaitText(f.t, "the webhook", "exit code 3", f.messages.String)
+	dumpWith("true")
+	f.failsWith(1, "the dump is empty", "volume", "backup", "now", "lite")
+	f.says(0, "all rows", "volume", "backup", "get", "lite", "latest")
+}
+
+func (f *backupFleet) pausesFail() {
+	f.awaitFirstBackup("pg")
+	n1, before := f.clients[0], f.running()
+	resumed := func() error {
+		if now := f.running(); !slices.Equal(now, before) {
+			return fmt.Errorf("running: %v, want %v", now, before)
+		}
+		return nil
+	}
+	f.does("run", f.sqliteFile(`max_pause = "1ms"`))
+	f.failsWith(1, "exceeded max_pause", "volume", "backup", "now", "lite")
+	f.eventually("the task is resumed", 5*time.Second, resumed)
+
+	f.does("run", f.sqliteFile(longPause))
+	f.killInBackup(n1, "lite", func(*http.Request) bool {
+		paused, _ := exec.Command("docker", "ps", "-q", "--filter", "status=paused").Output()
+		return len(paused) > 0
+	})
+	f.eventually("the guard resumes the task", 10*time.Second, resumed)
+	docker(f.t, "pause", before[0].ID, before[1].ID) // as if the guard had died too
+	n1.start(f.t)
+	f.eventually("the agent resumes the tasks", 20*time.Second, func() error {
+		return errors.Join(resumed(), f.nodesReady(1))
+	})
+}
+
+func (f *backupFleet) databasesLoseTheirNode() {
+	in := func(job string, command ...string) []string {
+		return append([]string{"task", "exec", job, "--"}, command...)
+	}
+	f.comesToSay(time.Minute, "accepting", in("pg", "pg_isready", "-h", "127.0.0.1")...)
+	f.does(in("pg", "pgbench", "-iq")...)
+	load := exec.CommandContext(f.t.Context(), binary, in("pg", "pgbench", "-n", "-R", "200", "-T", "900")...)
+	load.Env = append(os.Environ(), "CUBE_ADDR="+f.up().Address())
+	f.must(load.Start())
+	go load.Wait() // It ends with the node.
+	f.comesToSay(time.Minute, "balanced: true", in("pg", "psql", "-c", balancesAddUp)...)
+	f.does(in("lite", "python3", "-c",
+		`import sqlite3; sqlite3.connect("/v/db", timeout=100).execute("CREATE TABLE marker AS SELECT 'old'")`)...)
+	for _, volume := range []string{"pg", "lite"} {
+		if b := f.backUp(volume); b.Paused == 0 {
+			f.t.Errorf("the backup has paused nothing: %+v", b)
+		}
+	}
+
+	// PostgreSQL dies with the node. SQLite's writer goes on, as it would behind a broken network.
+	n1 := f.clients[0]
+	f.join("n2", "127.0.0.12")
+	n1.end(f.t, syscall.SIGKILL)
+	postgres := f.of("pg")[0].ID
+	docker(f.t, "kill", strings.TrimSpace(docker(f.t, "ps", "-q", "--filter", "label=cube.alloc="+postgres)))
+	f.eventually("n1 is gone", time.Minute, func() error { return f.nodesReady(1) })
+	f.does("volume", "restore", "-to", "n2", "pg", "latest")
+	f.does("volume", "restore", "lite", "latest")
+	f.comesToSay(time.Minute, "balanced: true", in("pg", "psql", "-c", balancesAddUp)...)
+	f.comesToSay(time.Minute, "[('ok', 0, 1)] [('old',)]", in("lite", "python3", "-c", sqliteCheck)...)
+
+	const lastStart = "stat -c %y 15/docker/postmaster.opts"
+	before, n2 := f.inVolume(n1, "pg", lastStart), f.nodeID("n2")
+	n1.start(f.t)
+	f.eventually("n1 is back, and runs nothing", 30*time.Second, func() error {
+		if now := f.running(); len(now) != 2 || now[0].Node != n2 || now[1].Node != n2 {
+			return fmt.Errorf("running: %v", now)
+		}
+		return f.nodesReady(2)
+	})
+	if b := f.backUp("lite"); b.NodeName != "n2" {
+		f.t.Errorf("backed up the old copy: %+v", b)
+	}
+	if f.inVolume(n1, "pg", lastStart) != before {
+		f.t.Error("PostgreSQL has started on its old copy")
+	}
+}
