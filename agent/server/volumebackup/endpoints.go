@@ -101,8 +101,7 @@ func (s *Service) backUpNow(ctx context.Context, from *source, to store,
 		m.To = to.nameFor(p)
 	}
 	if err != nil {
-		return m, api.Errorf(api.CodeConflict, "failed to back up volume %s of %s to %s: %v", from.Volume,
-			from.instance(), to.nameFor(p), errorFor(p, err))
+		return m, api.Errorf(api.CodeConflict, "%s to %s: %v", from.instance(), to.nameFor(p), errorFor(p, err))
 	}
 	return m, nil
 }
@@ -189,8 +188,8 @@ func verifyError(p *api.Permissions, all []*manifest, m *manifest, err error) er
 	default:
 		advice = ". Newer backups are intact"
 	}
-	return api.Errorf(api.CodeConflict, "failed to verify the backups of %s up to %.8s in %s: %v%s", m.Instance, m.ID,
-		m.To, errorFor(p, err), advice)
+	return api.Errorf(api.CodeConflict, "backups of %s up to %.8s in %s: %v%s", m.Instance, m.ID, m.To,
+		errorFor(p, err), advice)
 }
 
 // ReadVolumeBackup implements api.VolumeBackups.
