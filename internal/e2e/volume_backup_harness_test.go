@@ -84,7 +84,7 @@ func (f *backupFleet) configureStore() {
 		io.Copy(&f.messages, r.Body)
 	}))
 	f.t.Cleanup(webhook.Close)
-	f.must(os.WriteFile(f.config, fmt.Appendf(nil, `server {
+	f.reconfigure(fmt.Sprintf(`
   backup {
     to               = "s3://%s/bucket"
     credentials_file = %q
@@ -93,12 +93,13 @@ func (f *backupFleet) configureStore() {
   notify "ops" {
     url_file = %q
     on       = ["backup-failed"]
-  }
-}`, f.proxy.Listener.Addr(), f.store.CredentialsFile, f.caFile, write(f.t, "url", webhook.URL)), 0o600))
-	for i := range f.servers {
-		if code, out := run(f.t, f.api(i).Address(), "agent", "reload"); code != 0 {
-			f.t.Fatal(out)
-		}
+  }`, f.proxy.Listener.Addr(), f.store.CredentialsFile, f.caFile, write(f.t, "url", webhook.URL)))
+}
+
+func (f *backupFleet) reconfigure(blocks string) {
+	f.must(os.WriteFile(f.config, []byte("server {\n"+blocks+"\n}\n"), 0o600))
+	for _, p := range f.servers {
+		(&fleet{t: f.t, servers: []*process{p}}).comesToSay(10*time.Second, "", "agent", "reload")
 	}
 }
 
@@ -113,8 +114,20 @@ func refuseUpload(w http.ResponseWriter, r *http.Request) {
 	http.Error(w, "<Error><Code>XMinioStorageFull</Code></Error>", http.StatusInsufficientStorage)
 }
 
-// killInBackup runs a backup, and kills an agent at the first request to the store that matches.
-func (f *backupFleet) killInBackup(victim *process, volume string, matches func(*http.Request) bool) {
+func isPackRequest(r *http.Request, method string) bool {
+	return r.Method == method && strings.Contains(r.URL.Path, "/data/")
+}
+
+// avoidLeader sends further commands to a follower, and returns the leader once the cluster can do without it.
+func (f *backupFleet) avoidLeader() *process {
+	f.eventually("there are three voters", 20*time.Second, f.voters)
+	leader := f.leader()
+	f.servers = append(slices.DeleteFunc(f.servers, func(p *process) bool { return p == leader }), leader)
+	return leader
+}
+
+// killDuring runs a command, and kills an agent at the first request to the store that matches.
+func (f *backupFleet) killDuring(victim *process, matches func(*http.Request) bool, args ...string) (exitCode int) {
 	f.t.Helper()
 	var killed atomic.Bool
 	agent, done := victim.cmd.Process, victim.done
@@ -128,11 +141,12 @@ func (f *backupFleet) killInBackup(victim *process, volume string, matches func(
 		w.WriteHeader(http.StatusBadGateway)
 		return true
 	})()
-	code, out := f.cube("volume", "backup", "now", volume) // It may fail, or try again with the next leader.
+	code, out := f.cube(args...)
 	if f.t.Logf("exit code %d:\n%s", code, out); !killed.Load() {
-		f.t.Fatalf("the backup never reached the step at which to kill %s", victim.name)
+		f.t.Fatalf("the command never reached the step at which to kill %s", victim.name)
 	}
 	<-done
+	return code
 }
 
 func (f *backupFleet) backUp(volume string) api.VolumeBackup {
@@ -148,7 +162,7 @@ func (f *backupFleet) backUp(volume string) api.VolumeBackup {
 func (f *backupFleet) awaitFirstBackup(volume string) {
 	f.t.Helper()
 	f.eventually(volume+" has a backup", time.Minute, func() error {
-		if found, _ := filepath.Glob(f.store.Dir + "/volumes/*/manifests/default/*" + volume + "*/*/*"); found == nil {
+		if found, _ := filepath.Glob(f.store.Dir + "/volumes/*/manifests/default/" + volume + "_*/*/*"); found == nil {
 			return errors.New("the store has no manifest")
 		}
 		return nil
@@ -161,17 +175,19 @@ func (f *backupFleet) backupIDs(volume string) string {
 
 // stored returns the matching files of a volume's repositories.
 func (f *backupFleet) stored(volume, pattern string) []string {
-	files, _ := filepath.Glob(f.store.Dir + "/volumes/*/restic/default/*" + volume + "*/*/" + pattern)
+	files, _ := filepath.Glob(f.store.Dir + "/volumes/*/restic/default/" + volume + "_*/*/" + pattern)
 	return files
 }
 
-// keepsStore returns a function that checks that a volume still has the same backups and packs.
+// keepsStore returns a function that checks that a volume still has the same backups, and all of their packs. There may
+// be more packs, because the store can complete an upload that the leader has canceled.
 func (f *backupFleet) keepsStore(volume string) func() {
 	list := func() []string { return append(f.stored(volume, "data/*/*"), f.backupIDs(volume)) }
 	before := list()
 	return func() {
 		f.t.Helper()
-		if after := list(); len(after) < 2 || !slices.Equal(before, after) {
+		after := list()
+		if len(before) < 2 || slices.ContainsFunc(before, func(s string) bool { return !slices.Contains(after, s) }) {
 			f.t.Errorf("the store has changed from %q to %q", before, after)
 		}
 	}
@@ -217,9 +233,8 @@ func (f *backupFleet) must(errs ...error) {
 
 // volume returns the directory of a volume whose job has the same name, or of all volumes if the name is empty.
 func (p *process) volume(name string) string {
-	dir := filepath.Join(p.dir, "client", "volumes")
-	if found, _ := filepath.Glob(filepath.Join(dir, name+"*")); name != "" && len(found) > 0 {
-		return found[0]
+	if name != "" {
+		name += "_" + name
 	}
-	return filepath.Join(dir, name)
+	return filepath.Join(p.dir, "client", "volumes", name)
 }

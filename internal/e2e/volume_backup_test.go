@@ -34,12 +34,14 @@ func TestVolumeBackups(t *testing.T) {
 		f.readWithPlainRestic()
 		f.damageBackup()
 		f.restoreFiles()
+		f.directoryFillsUp()
 	})
 	t.Run("databases", func(t *testing.T) {
 		archive := filepath.Join(filepath.Dir(binary), "postgres.tar")
 		if !isCopy() {
 			defer os.Remove(archive)
-			if out, err := exec.Command("docker", "save", "-o", archive, "cube/postgres:1").CombinedOutput(); err != nil {
+			save := exec.Command("docker", "save", "-o", archive, "cube/postgres:1")
+			if out, err := save.CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s\nTo build the image, run: make tools", err, out)
 			}
 		}
@@ -54,8 +56,10 @@ func TestVolumeBackups(t *testing.T) {
 		f.does("run", f.sqliteFile(longPause))
 		f.does("run", "-detach", write(t, "pg.hcl", postgresTask))
 		f.awaitFirstBackup("lite")
+		f.awaitFirstBackup("pg")
 		f.dumpsFail()
 		f.pausesFail()
+		f.nodeAttacksStore()
 		f.databasesLoseTheirNode()
 	})
 }
@@ -112,19 +116,16 @@ func (f *backupFleet) storeRefusesBackups() {
 
 // leaderDiesInBackup kills the leader at its first request for a pack with the given method.
 func (f *backupFleet) leaderDiesInBackup(method string) {
-	f.eventually("there are three voters", 20*time.Second, f.voters)
-	leader := f.leader()
-	f.servers = append(slices.DeleteFunc(f.servers, func(p *process) bool { return p == leader }), leader)
+	leader := f.avoidLeader()
 	f.inVolume(f.clients[0], "files", changeFiles)
-	f.killInBackup(leader, "files", func(r *http.Request) bool {
-		return r.Method == method && strings.Contains(r.URL.Path, "/data/") && len(f.stored("files", "locks/*")) > 0
-	})
+	f.killDuring(leader, func(r *http.Request) bool {
+		return isPackRequest(r, method) && len(f.stored("files", "locks/*")) > 0
+	}, "volume", "backup", "now", "files")
 	leader.start(f.t)
-	f.eventually("the node is back", 30*time.Second, func() error { return f.nodesReady(1) })
-	latest := f.backUp("files")
+	f.comesToSay(15*time.Second, "Backed up", "volume", "backup", "now", "files") // The node must find the new leader.
 	f.does("volume", "backup", "verify", "files")
-	if ids, locks := f.backupIDs("files"), f.stored("files", "locks/*"); ids != latest.ID || len(locks) > 0 {
-		f.t.Errorf("want only backup %s, got %s and the locks %q", latest.ID, ids, locks)
+	if left := append(f.stored("files", "snapshots/*"), f.stored("files", "locks/*")...); len(left) != 1 {
+		f.t.Errorf("want one snapshot and no lock, got %q", left)
 	}
 }
 
@@ -178,14 +179,31 @@ func (f *backupFleet) restoreFiles() {
 	unchanged()
 	f.must(syscall.Unmount(disk, syscall.MNT_DETACH))
 
-	for _, target := range []string{"a new volume", "an existing volume"} {
-		f.does(restore...)
+	wantRestored := func(target string) {
 		f.agree("files", 1, time.Minute)
 		if got := f.describeFiles(n2); got != want {
 			f.t.Errorf("restored to %s:\n%s\nwant:\n%s", target, got, want)
 		}
-		f.inVolume(n2, "files", "rm twin; touch extra; chown 0:0 .; chmod 777 .")
 	}
+	leader := f.avoidLeader()
+	if f.killDuring(leader, func(r *http.Request) bool { return isPackRequest(r, http.MethodGet) }, restore...) != 0 {
+		f.t.Fatal("the restore has not survived its leader")
+	}
+	leader.start(f.t)
+	wantRestored("a new volume")
+	f.inVolume(n2, "files", "rm twin; touch extra; chown 0:0 .; chmod 777 .")
+	f.does(restore...)
+	wantRestored("an existing volume")
+}
+
+func (f *backupFleet) directoryFillsUp() {
+	disk := smallDisk(f.t, 7) // for one backup, but not for two
+	f.reconfigure(fmt.Sprintf("backup { to = %q }", disk))
+	good := f.backUp("files")
+	f.inVolume(f.clients[1], "files", changeFiles)
+	f.failsWith(1, "no space left", "volume", "backup", "now", "files")
+	f.says(0, "precious", "volume", "backup", "get", "files", good.ID, "note")
+	f.must(os.WriteFile(filepath.Join(disk, "free"), make([]byte, 1<<20), 0o600)) // The attempt has left nothing.
 }
 
 // describeFiles returns the content and metadata of a node's volume "files".
@@ -205,7 +223,8 @@ func (f *backupFleet) keepsFiles() func() {
 	files, containers := f.describeFiles(f.clients[0]), f.running()
 	return func() {
 		f.t.Helper()
-		if now, running := f.describeFiles(f.clients[0]), f.running(); now != files || !slices.Equal(running, containers) {
+		now, running := f.describeFiles(f.clients[0]), f.running()
+		if now != files || !slices.Equal(running, containers) {
 			f.t.Errorf("got:\n%s%v\nwant:\n%s%v", now, running, files, containers)
 		}
 	}
@@ -213,7 +232,7 @@ func (f *backupFleet) keepsFiles() func() {
 
 const longPause = `max_pause = "5m"`
 
-// Frequent checkpoints make it likely that a copy without a pause is wrong.
+// With little memory and a short log, PostgreSQL keeps writing to its tables while they are copied.
 const postgresTask = `task "pg" {
   image = "cube/postgres:1"
   args  = ["-c", "max_wal_size=32MB", "-c", "min_wal_size=32MB", "-c", "shared_buffers=1MB"]
@@ -241,7 +260,7 @@ while True:
 `
 
 const sqliteCheck = `
-import sqlite3, sys
+import sqlite3
 db = sqlite3.connect("/v/db", timeout=100)
 print(db.execute("SELECT (SELECT * FROM pragma_integrity_check), sum(balance), count(*) > 0 FROM accounts").fetchall(),
   db.execute("SELECT * FROM marker").fetchall())
@@ -277,7 +296,6 @@ func (f *backupFleet) dumpsFail() {
 }
 
 func (f *backupFleet) pausesFail() {
-	f.awaitFirstBackup("pg")
 	n1, before := f.clients[0], f.running()
 	resumed := func() error {
 		if now := f.running(); !slices.Equal(now, before) {
@@ -290,16 +308,38 @@ func (f *backupFleet) pausesFail() {
 	f.eventually("the task is resumed", 5*time.Second, resumed)
 
 	f.does("run", f.sqliteFile(longPause))
-	f.killInBackup(n1, "lite", func(*http.Request) bool {
+	f.killDuring(n1, func(*http.Request) bool {
 		paused, _ := exec.Command("docker", "ps", "-q", "--filter", "status=paused").Output()
 		return len(paused) > 0
-	})
+	}, "volume", "backup", "now", "lite")
 	f.eventually("the guard resumes the task", 10*time.Second, resumed)
 	docker(f.t, "pause", before[0].ID, before[1].ID) // as if the guard had died too
 	n1.start(f.t)
 	f.eventually("the agent resumes the tasks", 20*time.Second, func() error {
 		return errors.Join(resumed(), f.nodesReady(1))
 	})
+}
+
+// nodeAttacksStore sends requests of its own with the token of the node's restic.
+func (f *backupFleet) nodeAttacksStore() {
+	own := f.backUp("lite").ID
+	defer f.keepsStore("lite")()
+	foreign, err := filepath.Rel(filepath.Dir(f.stored("lite", "config")[0]), f.stored("pg", "config")[0])
+	f.must(err)
+	for method, path := range map[string]string{http.MethodDelete: "snapshots/" + own, http.MethodGet: foreign} {
+		stop := f.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+			if isPackRequest(r, http.MethodPut) {
+				attack := exec.Command("sh", "-c", `curl -fsS --path-as-is -X $0 \
+					"$(grep -ahso 'http://cube:[^/]*/' /proc/*/environ | head -n 1)$1"`, method, path)
+				if out, err := attack.CombinedOutput(); err == nil {
+					f.t.Errorf("%s %s has succeeded: %q", method, path, out)
+				}
+			}
+			return false
+		})
+		f.failsWith(1, "the leader refused a request", "volume", "backup", "now", "lite")
+		stop()
+	}
 }
 
 func (f *backupFleet) databasesLoseTheirNode() {
@@ -320,6 +360,7 @@ func (f *backupFleet) databasesLoseTheirNode() {
 			f.t.Errorf("the backup has paused nothing: %+v", b)
 		}
 	}
+	f.says(0, "pgbench", in("pg", "psql", "-c", "SELECT application_name FROM pg_stat_activity")...)
 
 	// PostgreSQL dies with the node. SQLite's writer goes on, as it would behind a broken network.
 	n1 := f.clients[0]
