@@ -157,7 +157,7 @@ func (f *backupFleet) damageBackup() {
 		}
 	}
 	flip()
-	f.failsWith(1, "damaged", "volume", "backup", "verify", "files")
+	f.failsWith(1, "damaged: the content of pack", "volume", "backup", "verify", "files")
 	f.showsProblem("damaged")
 	awaitText(f.t, "the webhook", "damaged", f.messages.String)
 	f.failsWith(2, "damaged", "volume", "restore", "-replace", "-yes", "files", f.backupIDs("files"))

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -119,13 +120,19 @@ func (s *session) run(ctx context.Context, c command) error {
 	return s.explain(cmp.Or(out.cause, out.fatal, out.last, err.Error()))
 }
 
+// changedPack matches the ways in which restic reports a wrong checksum. They consist mostly of hashes.
+var changedPack = regexp.MustCompile(
+	`^(?:Pack ID does not match, want|pack) ([0-9a-f]{8})[0-9a-f]*(?:, got | contains .*unexpected pack id)`)
+
 // explain turns a line of restic's output into an error.
 func (s *session) explain(line string) error {
 	text := strings.ReplaceAll(strings.TrimPrefix(line, "Fatal: "), s.relay.token, "***")
 	text = api.Shorten(api.SanitizeText(text), maxMessage)
-	switch {
+	switch pack := changedPack.FindStringSubmatch(line); {
 	case showsFullDisk(line):
 		return errors.New("the disk is full: no space left on device")
+	case pack != nil:
+		return fmt.Errorf("%w: the content of pack %s has changed", ErrDamaged, pack[1])
 	case showsDamage(line):
 		return fmt.Errorf("%w: %s", ErrDamaged, text)
 	case strings.Contains(line, "unsupported repository version"):
