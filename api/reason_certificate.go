@@ -14,6 +14,11 @@ const (
 	ReasonHostUnknown         ReasonCode = "host-unknown"
 	ReasonLookupFailed        ReasonCode = "lookup-failed"
 	ReasonHostElsewhere       ReasonCode = "host-elsewhere"       // args: address
+	ReasonHostAnswers         ReasonCode = "host-answers"         // args: address, HTTP status
+	ReasonProxyRejectsEdge    ReasonCode = "proxy-rejects-edge"   // args: address
+	ReasonDNSNotAllowed       ReasonCode = "dns-not-allowed"      // args: namespace
+	ReasonDNSUpdateFailed     ReasonCode = "dns-update-failed"    // args: record, error
+	ReasonDNSNotPropagated    ReasonCode = "dns-not-propagated"   // args: record, name server
 	ReasonOrderLimit          ReasonCode = "order-limit"          // args: orders per hour
 	ReasonAuthorityDown       ReasonCode = "authority-down"       // args: error
 	ReasonRateLimited         ReasonCode = "rate-limited"         // args: the CA's message

@@ -33,16 +33,29 @@ type CustomCertificate struct {
 // ACMEHost holds a host's automatic certificate and the state of its renewal. Stored rows are immutable.
 type ACMEHost struct {
 	Host      string
-	Directory string   // the CA that the Renewal and Progress fields apply to
-	Current   *KeyPair `json:",omitempty"`
-	Method    string   `json:",omitempty"` // the challenge type to try next
-	Renewal   Renewal  `json:",omitzero"`
-	Progress  Progress `json:",omitzero"`
+	Directory string    // the CA that the Renewal and Progress fields apply to
+	Current   *KeyPair  `json:",omitempty"`
+	Method    string    `json:",omitempty"` // the challenge type to try next
+	Renewal   Renewal   `json:",omitzero"`
+	Progress  Progress  `json:",omitzero"`
+	Record    DNSRecord `json:",omitzero"`
 
 	// Requested counts manual renewal requests. Handled is the value of Requested at the start of the last attempt.
 	Requested   uint64    `json:",omitempty"`
 	Handled     uint64    `json:",omitempty"`
 	UnusedSince time.Time `json:",omitzero"` // when the last route for the host was removed
+}
+
+// DNSRecord is the TXT record of a DNS-01 challenge. It is stored before it is created and until it is deleted, so that
+// any leader can clean it up.
+type DNSRecord struct {
+	Zone    string
+	Name    string
+	Value   string
+	Created time.Time `json:",omitzero"` // zero until the provider has confirmed it
+
+	FailedDeletes int       `json:",omitempty"`
+	NextDelete    time.Time `json:",omitzero"`
 }
 
 // Renewal specifies when to replace a certificate. At is zero if the certificate must be replaced ahead of schedule.
