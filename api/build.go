@@ -1,6 +1,9 @@
 package api
 
-import "maps"
+import (
+	"maps"
+	"slices"
+)
 
 // Build is a task's build block. The CLI builds the image and passes the result in Submission.Built. Servers never
 // build anything.
@@ -11,12 +14,21 @@ type Build struct {
 	Target     string            `json:",omitempty"`
 	Platform   string            `json:",omitempty"` // such as linux/amd64; defaults to the local engine's platform
 	Args       map[string]string `json:",omitempty"`
+	Secrets    []BuildSecret     `json:",omitempty"`
+	SSH        bool              `json:",omitempty"` // the build may use the user's SSH agent
+}
+
+// BuildSecret says where the CLI finds the value for a Dockerfile's RUN --mount=type=secret. Either Env or File is set.
+type BuildSecret struct {
+	ID   string
+	Env  string `json:",omitempty"` // a name in .env, or in the environment after CUBE_VAR_
+	File string `json:",omitempty"` // relative to the task file
 }
 
 // Equal reports whether b and o have the same settings.
 func (b Build) Equal(o Build) bool {
 	return b.Task == o.Task && b.Context == o.Context && b.Dockerfile == o.Dockerfile && b.Target == o.Target &&
-		b.Platform == o.Platform && maps.Equal(b.Args, o.Args)
+		b.Platform == o.Platform && maps.Equal(b.Args, o.Args) && slices.Equal(b.Secrets, o.Secrets) && b.SSH == o.SSH
 }
 
 // Builds returns the build blocks of the job's task file.

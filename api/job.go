@@ -117,6 +117,19 @@ type Source struct {
 	HCL       string
 	Variables map[string]string `json:",omitempty"`
 	Builds    []Build           `json:",omitempty"` // the build blocks of this job's tasks
+	EnvFiles  []EnvFile         `json:",omitempty"` // in the order in which they override each other
+	Commit    *Commit           `json:",omitempty"` // nil unless the file was in a Git repository
+}
+
+// EnvFile records which variables a task got from one of its env files. A later submission that lacks the file keeps
+// their values.
+type EnvFile struct {
+	Task, Path string
+	Keys       []string `json:",omitempty"` // sorted; without those that env or a later file overrides
+	// Missing is set if the file was not submitted, so that its values come from the previous version.
+	Missing bool `json:",omitempty"`
+	// Optional is set for a namespace's own file, such as .env.staging, which need not exist.
+	Optional bool `json:",omitempty"`
 }
 
 // Job limits. They are high enough for real workloads but low enough to protect the servers.
