@@ -179,4 +179,5 @@ type VersionChange struct {
 	Scaled      *Scaling         `json:",omitempty"`
 	Deployment  DeploymentStatus `json:",omitempty"` // status of the version's deployment, if it is still known
 	Diff        *Diff            `json:",omitempty"` // see Revision.Diff
+	Commit      *Commit          `json:",omitempty"`
 }
