@@ -35,8 +35,9 @@ const FilterProblems = "problems"
 
 // JobFilter selects and sorts jobs. Empty fields match everything.
 type JobFilter struct {
-	Status string // a job status or FilterProblems
-	Search string // case-insensitive substring of the name
+	Namespace string
+	Status    string // a job status or FilterProblems
+	Search    string // case-insensitive substring of the name
 	// Parent selects the children of the named job. If it is empty, child jobs are omitted, because there can be tens
 	// of thousands of them.
 	Parent string
@@ -50,6 +51,8 @@ type JobPage struct {
 	// Statuses counts the jobs by status, and Problems counts those that need attention. Both ignore JobFilter.Status.
 	Statuses map[string]int
 	Problems int
+	// Namespaces lists the namespaces that have jobs, in order. It ignores the filter.
+	Namespaces []string `json:",omitempty"`
 }
 
 // JobRow is a job in a JobPage.
@@ -59,6 +62,8 @@ type JobRow struct {
 	Problem *Problem    `json:",omitempty"`
 	NextRun time.Time   `json:",omitzero"`  // only set for periodic jobs
 	LastRun *JobSummary `json:",omitempty"` // most recent child job
+	// Addresses has at most one entry, except in a JobOverview.
+	Addresses []JobAddress `json:",omitempty"`
 }
 
 // JobOverview is the status of a job without its instances.
@@ -69,7 +74,6 @@ type JobOverview struct {
 	Tasks         []TaskOverview  // sorted by name; includes removed tasks that still have instances
 	Deployment    *DeploymentView `json:",omitempty"` // deployment of the current version
 	RevertTo      uint64          `json:",omitempty"` // version to revert to by default, if any
-	Addresses     []JobAddress    `json:",omitempty"`
 	Periodic      *Periodic       `json:",omitempty"`
 	Parameterized *Parameterized  `json:",omitempty"`
 	Warnings      []string        `json:",omitempty"` // warnings about lost secrets, skipped launches, etc.

@@ -11,7 +11,7 @@ func (h *handler) jobBrowsingRoutes() []Route {
 	return []Route{{
 		Pattern: "GET /v1/job-summaries", summary: "List job summaries",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "job.list",
-		signature: api.Cluster.JobSummaries, query: pagingParameters + " status search parent sort",
+		signature: api.Cluster.JobSummaries, query: pagingParameters + " namespace status search parent sort",
 		handler: readFiltered(h, "", parseJobFilter,
 			func(ctx context.Context, _ string, f api.JobFilter, q api.Query) (*api.JobPage, api.ReadMeta, error) {
 				return h.cluster.JobSummaries(ctx, f, q)
@@ -45,7 +45,7 @@ func (h *handler) jobBrowsingRoutes() []Route {
 
 func parseJobFilter(v url.Values) (api.JobFilter, error) {
 	f := api.JobFilter{Status: v.Get("status"), Search: v.Get("search"), Parent: api.CanonicalName(v.Get("parent")),
-		Sort: v.Get("sort")}
+		Sort: v.Get("sort"), Namespace: v.Get("namespace")}
 	if err := checkChoice(v, "status", append(api.JobStatuses(), api.FilterProblems)...); err != nil {
 		return f, err
 	}

@@ -12,7 +12,7 @@ const MaxInstances = 256
 // selectAllocs returns the allocations whose logs should be shown. Unless an instance was requested, it skips
 // terminal allocations whose slots have been removed from the job.
 func (r *Reader) selectAllocs(status *api.JobStatus) []*api.Allocation {
-	if r.request.Instance >= 0 {
+	if r.request.Instance >= 0 || r.request.Allocation != "" {
 		return status.Allocations
 	}
 	return slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {

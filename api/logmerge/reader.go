@@ -48,6 +48,7 @@ type Request struct {
 	Job            string
 	Task           string // "" for all
 	Instance       int    // instance number, or -1 for all
+	Allocation     string // if set, the ID of the only instance to read, even if it has been replaced
 	MaxLine        int    // if positive, the number of bytes to keep of each line
 
 	// RetryOutages makes the reader keep retrying while the job's status is unavailable. This only helps if the source
@@ -90,6 +91,9 @@ func Open(ctx context.Context, source Source, request Request) (*Reader, error) 
 	}
 	if err != nil {
 		return nil, err
+	}
+	if request.Allocation != "" && len(r.initial.Allocations) == 0 {
+		return nil, api.Errorf(api.CodeNotFound, "instance %.8s and its logs are no longer kept", request.Allocation)
 	}
 	if request.Instance >= 0 && len(r.initial.Allocations) == 0 {
 		return nil, api.Errorf(api.CodeNotFound, "job %q has no instance %d", r.request.Job, request.Instance)
@@ -256,10 +260,10 @@ func (r *Reader) status(ctx context.Context, index uint64) (*api.JobStatus, uint
 	if err != nil {
 		return nil, 0, err
 	}
-	if r.request.Instance >= 0 {
+	if slot, id := r.request.Instance, r.request.Allocation; slot >= 0 || id != "" {
 		one := *status
 		one.Allocations = slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
-			return a.Slot != r.request.Instance
+			return slot >= 0 && a.Slot != slot || id != "" && a.ID != id
 		})
 		status = &one
 	}

@@ -30,7 +30,8 @@ func instanceParameters(f api.InstanceFilter) map[string]string {
 // JobSummaries implements api.JobBrowser.
 func (c *Client) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query) (*api.JobPage, api.ReadMeta, error) {
 	return getFiltered[*api.JobPage](ctx, c, "/v1/job-summaries",
-		map[string]string{"status": f.Status, "search": f.Search, "parent": f.Parent, "sort": f.Sort}, q)
+		map[string]string{"status": f.Status, "search": f.Search, "parent": f.Parent, "sort": f.Sort,
+			"namespace": f.Namespace}, q)
 }
 
 // JobOverview implements api.JobBrowser.

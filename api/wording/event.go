@@ -2,6 +2,7 @@ package wording
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -67,7 +68,7 @@ func describe(m *api.TimelineEntry, nodes []string) (what, why string) {
 		return "evaluation " + detail, ""
 	case api.EventUnplaced:
 		if parts := api.ReasonParts(m.Detail); len(parts) > 1 && parts[1].Code != api.ReasonUnplaced {
-			return detail, "" // The second part is about another task, so it doesn't explain the first.
+			return severalTasks(parts), ""
 		}
 	}
 	// For deployment, tag and placement failure events, the first part of the detail says what happened and the
@@ -250,4 +251,21 @@ func Cause(cause string) string {
 		return text
 	}
 	return cause
+}
+
+// severalTasks describes an evaluation that reports on several tasks. No part explains the one before it, except for
+// the reason why no node fits. That comes last, but belongs to the first task that needs a node.
+func severalTasks(parts []api.ReasonPart) string {
+	var texts []string
+	for _, p := range parts {
+		texts = append(texts, part(p, api.MaxReasonDepth))
+	}
+	first := slices.IndexFunc(parts, func(p api.ReasonPart) bool {
+		return p.Code == api.ReasonNotPlaced || p.Code == api.ReasonNotPlacedOn || p.Code == api.ReasonCannotLeave
+	})
+	if last := len(parts) - 1; first >= 0 && parts[last].Code == api.ReasonUnplaced {
+		texts[first] += ": " + texts[last]
+		texts = texts[:last]
+	}
+	return strings.Join(texts, "; ")
 }

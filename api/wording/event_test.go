@@ -14,4 +14,10 @@ func TestOneTaskDoesNotExplainAnother(t *testing.T) {
 	if what, why := describe(&m, nil); what != "db: 1 of 1 instance not placed; web: waiting for db" || why != "" {
 		t.Errorf("got %q because of %q", what, why)
 	}
+	missing := api.FilterCount{FilterResult: api.FilterResult{Filter: api.Filter{Kind: api.FilterDistinctHosts}}}
+	m.Detail = api.JoinReasons(m.Detail, missing.Reason())
+	want := "db: 1 of 1 instance not placed: " + Reason(missing.Reason()) + "; web: waiting for db"
+	if what, _ := describe(&m, nil); what != want {
+		t.Errorf("got %q, want %q", what, want)
+	}
 }

@@ -3,6 +3,7 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -37,8 +38,13 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 			inspector.diagnoses = maxDiagnoses // Diagnoses are only needed for hints.
 			refusals := s.refusals.Explainer(ctx, snapshot)
 			var matches []listedJob
+			namespaces := map[string]bool{}
 			for j := range snapshot.Jobs() {
-				if !p.Sees(j.Name) || !strings.Contains(j.Name, search) || listedUnder(snapshot, j) != f.Parent {
+				if !p.Sees(j.Name) || listedUnder(snapshot, j) != f.Parent {
+					continue
+				}
+				namespaces[j.Namespace()] = true
+				if !strings.Contains(j.Name, search) || f.Namespace != "" && f.Namespace != j.Namespace() {
 					continue
 				}
 				l := listJob(inspector, j)
@@ -53,12 +59,28 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 			}
 			sortJobs(matches, f.Sort)
 			page.Total = len(matches)
+			page.Namespaces = slices.Sorted(maps.Keys(namespaces))
+			edges := s.ingress.EdgeViews(snapshot)
 			for _, l := range view.PageOf(matches, q) {
-				page.Jobs = append(page.Jobs, jobRow(snapshot, l.job, l.problem))
+				row := jobRow(snapshot, l.job, l.problem)
+				if !l.job.Stopped && len(l.job.RouteClaims()) > 0 {
+					row.Addresses = mainAddress(s.ingress.RouteViews(snapshot, l.job, edges))
+				}
+				page.Jobs = append(page.Jobs, row)
 			}
 			return page, nil
 		},
 	})
+}
+
+// mainAddress returns the first of the routes that has a URL, if there is one.
+func mainAddress(routes []*api.RouteView) []api.JobAddress {
+	for _, v := range routes {
+		if v.URL != "" {
+			return []api.JobAddress{{Name: v.Name, URL: v.URL, Problem: v.Problem}}
+		}
+	}
+	return nil
 }
 
 // listedUnder returns the job's parent. If the parent was purged, the job moves to the main list so that it can still
