@@ -24,7 +24,10 @@ type Certificates interface {
 }
 
 // EdgePermission is the body of POST /v1/nodes/ID/edge.
-type EdgePermission struct{ Allowed bool }
+type EdgePermission struct {
+	Allowed bool
+	Mode    EdgeMode `json:",omitempty"` // if set, the node also switches to this mode, and must be connected
+}
 
 // CertificateInfo summarizes an X.509 certificate.
 type CertificateInfo struct {

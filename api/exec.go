@@ -2,7 +2,8 @@ package api
 
 import "strings"
 
-// ExecRequest is a request to run a command in an instance.
+// ExecRequest is a request to run a command in an instance. Instead of a Command, it can have a Port or a Copy, which
+// the node carries out by itself, so the image needs no programs for them.
 type ExecRequest struct {
 	Command []string          // program and arguments; not interpreted by a shell
 	Env     map[string]string `json:",omitempty"` // extra variables to add to the instance's environment
@@ -13,6 +14,31 @@ type ExecRequest struct {
 	Part    string            `json:",omitempty"` // name of a running sidecar or hook; defaults to the main container
 	// Fresh runs the command as the main program of an allocation from OpenConsole, which is waiting for it.
 	Fresh bool `json:",omitempty"`
+	// Port connects stdin and stdout to this TCP port of the instance. It is the port that the program listens on.
+	Port uint16       `json:",omitempty"`
+	Copy *CopyRequest `json:",omitempty"`
+}
+
+// CopyRequest copies a file or directory as a tar archive. The archive's first entry is that file or directory, and all
+// other entries are below it.
+type CopyRequest struct {
+	Path string // in the instance; a relative path starts at its working directory
+	// In reads the archive from stdin. If Path is a directory, the copy goes into it. Otherwise, it gets that name.
+	// Without In, Path is written to stdout.
+	In bool `json:",omitempty"`
+}
+
+// maxCopyPath is Linux's PATH_MAX.
+const maxCopyPath = 4096
+
+func (r *ExecRequest) checkBuiltIn() error {
+	switch {
+	case len(r.Command) > 0 || r.Fresh || r.TTY || r.Port != 0 && r.Copy != nil:
+		return Errorf(CodeInvalid, "Port and Copy cannot be combined with each other, or with Command, Fresh or TTY")
+	case r.Copy != nil && (r.Copy.Path == "" || len(r.Copy.Path) > maxCopyPath || !printable(r.Copy.Path)):
+		return Errorf(CodeInvalid, "invalid path %.80q: specify a file or directory, such as /data", r.Copy.Path)
+	}
+	return nil
 }
 
 // WindowSize is the size of a terminal in characters. The zero value means unknown.
@@ -23,6 +49,9 @@ type WindowSize struct {
 
 // Check returns an error if the request is invalid.
 func (r *ExecRequest) Check() error {
+	if r.Port != 0 || r.Copy != nil {
+		return r.checkBuiltIn()
+	}
 	if len(r.Command) == 0 || r.Command[0] == "" {
 		return Errorf(CodeInvalid, "command is required: specify a program to run, such as sh")
 	}

@@ -25,10 +25,12 @@ type RouteView struct {
 	Expose    *Expose `json:",omitempty"`
 	// URL is where clients connect, such as http://example.com:8080/shop or tcp://10.0.0.1:5432. It is empty while no
 	// edge node is up.
-	URL     string `json:",omitempty"`
-	Counts  EndpointCounts
-	Edges   []EdgeView `json:",omitempty"` // sorted by name
-	Problem string     `json:",omitempty"` // what the route is waiting for
+	URL    string `json:",omitempty"`
+	Counts EndpointCounts
+	Edges  []EdgeView `json:",omitempty"` // sorted by name
+	// EdgeStarting is set while the only node of a cluster on one machine is becoming its edge.
+	EdgeStarting bool   `json:",omitempty"`
+	Problem      string `json:",omitempty"` // what the route is waiting for
 
 	Certificate *CertificateStatus `json:",omitempty"` // nil for exposed ports or if TLS is off
 }

@@ -85,6 +85,8 @@ type Config struct {
 	// SetNetwork, if set, receives the settings of the private network before any instance starts, and again after
 	// each registration.
 	SetNetwork func(api.NodeNetwork)
+	// SetEdgeMode is optional. See rpc.Worker.
+	SetEdgeMode func(context.Context, api.EdgeMode) error
 
 	// MeasureHost is optional. It collects the host information returned by Client.Facts.
 	MeasureHost func(context.Context, api.HostQuery) api.HostFacts

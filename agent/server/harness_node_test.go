@@ -146,6 +146,8 @@ func (worker) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage,
 	}
 	return all, nil
 }
+func (worker) SetEdgeMode(context.Context, api.EdgeMode) error { return nil }
+
 func (worker) RequestTotals(context.Context, []string) (map[string]rpc.RequestTotal, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "this node has no edge process")
 }

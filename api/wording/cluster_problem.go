@@ -112,7 +112,7 @@ func NoEdgeProblem(route, job string, edges []api.EdgeView) api.Problem {
 	p := api.Problem{Kind: api.ProblemRoute, Name: route, Severity: api.SeverityWarning,
 		Summary: "Not reachable from outside",
 		Reason:  "Traffic for job " + job + " requires an edge node, but the cluster has none.",
-		Hint:    "Start the agent with -edge on a node that your users can reach."}
+		Hint:    "Run 'cube node edge NODE' for a node that your users can reach."}
 	if len(edges) > 0 {
 		p.Severity = api.SeverityError
 		p.Reason = "Traffic for job " + job + " requires an edge node, but all edge nodes are down, disconnected " +

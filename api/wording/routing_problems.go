@@ -22,6 +22,17 @@ func ServiceProblem(c api.EndpointCounts, failsOpen bool) string {
 	return "no instances are running"
 }
 
+// NoEdge says that the cluster has no edge, and suggests the given node.
+func NoEdge(node string) string {
+	return "the cluster has no edge node. To add one, run 'cube node edge " + node + "'"
+}
+
+// LocalEdge says that the given node, which is the only edge, has api.EdgeModeLocal.
+func LocalEdge(node string) string {
+	return "only reachable on " + node + " itself. To open all routes to other machines, run 'cube node edge " + node +
+		"'"
+}
+
 // EdgeProblem explains why no edge serves the latest routes, or returns "" if at least one edge serves them.
 func EdgeProblem(edges []api.EdgeView) string {
 	has := func(status string) bool {
@@ -29,7 +40,7 @@ func EdgeProblem(edges []api.EdgeView) string {
 	}
 	switch {
 	case len(edges) == 0:
-		return "the cluster has no edge node. To add one, restart a client's agent with -edge"
+		return NoEdge("NODE")
 	case has(api.EdgeReady) || has(api.EdgeUnknown):
 		return ""
 	case has(api.EdgeUpdating):

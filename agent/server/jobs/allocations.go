@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"io"
+	"strconv"
 	"strings"
 
 	"cube/agent/server/auditlog"
@@ -144,10 +145,21 @@ func (s *Service) recordExec(ctx context.Context, row api.AllocationRow, r api.E
 	if request == nil {
 		return nil
 	}
-	program, _, _ := strings.Cut(r.Command[0], " ") // in case the whole command line was quoted
-	program, _, _ = strings.Cut(program, "=")
 	e := *request
+	var key, value string
+	switch {
+	case r.Port != 0:
+		key, value = "port-forward", strconv.Itoa(int(r.Port))
+	case r.Copy != nil && r.Copy.In:
+		key, value = "copy-to", r.Copy.Path
+	case r.Copy != nil:
+		key, value = "copy-from", r.Copy.Path
+	default:
+		key = "program"
+		value, _, _ = strings.Cut(r.Command[0], " ") // in case the whole command line was quoted
+		value, _, _ = strings.Cut(value, "=")
+	}
 	e.Object = api.InstanceName(row.Job, row.Task, row.Slot)
-	e.Detail = auditlog.Fields("node", s.replica.Snapshot().NodeName(row.Node), "program", program, "part", r.Part)
+	e.Detail = auditlog.Fields("node", s.replica.Snapshot().NodeName(row.Node), key, value, "part", r.Part)
 	return s.audit.RecordAccess(ctx, e)
 }

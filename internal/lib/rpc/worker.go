@@ -28,6 +28,8 @@ type Worker interface {
 	// RequestTotals reads the edge process's request counters for the named services; see ServiceName. Services that
 	// the node doesn't route to are omitted. It returns an error if the edge process is not running.
 	RequestTotals(ctx context.Context, services []string) (map[string]RequestTotal, error)
+	// SetEdgeMode returns once the node has saved the mode and opened its ports. The node then registers again.
+	SetEdgeMode(ctx context.Context, mode api.EdgeMode) error
 	// EphemeralDisk streams a terminal allocation's sticky directory. If the taken argument is true, it deletes the
 	// directory instead and returns nil. See DataMigrator.
 	EphemeralDisk(ctx context.Context, allocation api.ID, taken bool) (io.ReadCloser, error)

@@ -21,6 +21,7 @@ const (
 	pathUsage         = "/v1/worker/usage"
 	pathImageData     = "/v1/worker/image-data"
 	pathRequests      = "/v1/worker/requests"
+	pathEdgeMode      = "/v1/worker/edge-mode"
 	pathVolume        = "/v1/worker/volume"
 	pathLogs          = "/v1/worker/logs/"           // followed by the numeric ID of the allocation
 	pathExec          = "/v1/worker/exec/"           // followed by the numeric ID of the allocation
@@ -55,6 +56,9 @@ func NewWorkerHandler(worker Worker) http.Handler {
 	r.Post(pathRequests, internalHandler(func(ctx context.Context, services *[]string) (*requestTotals, error) {
 		totals, err := worker.RequestTotals(ctx, *services)
 		return &totals, err
+	}))
+	r.Post(pathEdgeMode, internalHandler(func(ctx context.Context, mode *api.EdgeMode) (*struct{}, error) {
+		return &struct{}{}, worker.SetEdgeMode(ctx, *mode)
 	}))
 	r.Post(pathVolume, internalHandler(func(ctx context.Context, c *api.VolumeChange) (*api.VolumeDone, error) {
 		return worker.Volume(ctx, *c)
@@ -136,6 +140,11 @@ func (w worker) RequestTotals(ctx context.Context, services []string) (requestTo
 		return nil, err
 	}
 	return *totals, nil
+}
+
+func (w worker) SetEdgeMode(ctx context.Context, mode api.EdgeMode) error {
+	_, err := askNode[struct{}](ctx, w, pathEdgeMode, &mode, maxInternalBody)
+	return err
 }
 
 func (w worker) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {

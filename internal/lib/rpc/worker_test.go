@@ -78,6 +78,8 @@ func (*node) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage, 
 	}
 	return all, nil
 }
+func (*node) SetEdgeMode(context.Context, api.EdgeMode) error { return nil }
+
 func (*node) RequestTotals(_ context.Context, services []string) (map[string]RequestTotal, error) {
 	return map[string]RequestTotal{services[0]: {Counter: 1<<64 - 1, Elapsed: 2, Busy: -3}}, nil
 }
