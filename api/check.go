@@ -43,15 +43,26 @@ type CheckType string
 
 const (
 	// The check sends an HTTP request and passes if the status code is between 200 and 399.
-	CheckHTTP CheckType = "http"
-	CheckTCP  CheckType = "tcp" // The check passes if it can open a TCP connection.
+	CheckHTTP  CheckType = "http"
+	CheckHTTPS CheckType = "https" // The check is like CheckHTTP, over TLS. It accepts any certificate.
+	CheckTCP   CheckType = "tcp"   // The check passes if it can open a TCP connection.
 	// The check calls grpc.health.v1.Health/Check and passes if the server's overall status is SERVING.
 	CheckGRPC CheckType = "grpc"
 	CheckExec CheckType = "exec" // The check runs a command in the instance and passes if the exit code is 0.
 )
 
 // CheckTypes returns all supported check types.
-func CheckTypes() []CheckType { return []CheckType{CheckHTTP, CheckTCP, CheckGRPC, CheckExec} }
+func CheckTypes() []CheckType {
+	return []CheckType{CheckHTTP, CheckHTTPS, CheckTCP, CheckGRPC, CheckExec}
+}
+
+// withoutTLS returns the type whose keys a check of this type has.
+func (t CheckType) withoutTLS() CheckType {
+	if t == CheckHTTPS {
+		return CheckHTTP
+	}
+	return t
+}
 
 // Check defines a health check that periodically probes each of a task's instances. An instance is healthy if all its
 // checks pass (readiness). If RestartAfter is set, a failing check also restarts the instance (liveness).
@@ -100,7 +111,7 @@ func (t *Task) canonicalizeChecks() {
 		if c.Port == "" && c.Type != CheckExec {
 			c.Port = port
 		}
-		if c.Type == CheckHTTP {
+		if c.Type.withoutTLS() == CheckHTTP {
 			c.Path, c.Method = cmp.Or(c.Path, "/"), strings.ToUpper(cmp.Or(c.Method, "GET"))
 		}
 		if c.Timeout == 0 {
@@ -154,7 +165,7 @@ func (c *Check) validateType() error {
 		{"headers", len(c.Headers) > 0, CheckHTTP},
 		{"body", c.Body != "", CheckHTTP}, {"command", len(c.Command) > 0, CheckExec},
 	} {
-		if field.set && c.Type != field.owns {
+		if field.set && c.Type.withoutTLS() != field.owns {
 			return errorAt(field.key, "%s is only allowed in %s checks", field.key, field.owns)
 		}
 	}
@@ -179,6 +190,9 @@ func (c *Check) validatePort(t *Task) error {
 		return errorAt("port", "%s checks require a port, but the task defines none", c.Type)
 	case t.IsUDP(c.Port) || len(t.tcpPorts()) == 0:
 		return errorAt("port", "%s checks require a TCP port: use an exec check for UDP", c.Type)
+	case c.Type == CheckHTTP &&
+		slices.ContainsFunc(t.Routes, func(r Route) bool { return r.Port == c.Port && r.Protocol == RouteHTTPS }):
+		return errorAt("type", `a route says that port %q speaks HTTPS: use type = "https"`, c.Port)
 	}
 	return checkPortLabel("a check", c.Port, t.tcpPorts())
 }
@@ -199,7 +213,7 @@ func (c *Check) validateRequest() error {
 			return err
 		}
 	}
-	if c.Type != CheckHTTP {
+	if c.Type.withoutTLS() != CheckHTTP {
 		return nil
 	}
 	switch {

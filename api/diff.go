@@ -378,6 +378,9 @@ func formatValue(block, field string, v reflect.Value) string {
 	}
 	switch w := v.Interface().(type) {
 	case time.Duration:
+		if block == "route" && w == 0 {
+			return ""
+		}
 		text := w.String()
 		if minutes, ok := strings.CutSuffix(text, "m0s"); ok {
 			text = strings.TrimSuffix(minutes+"m", "h0m") // 1h0m0s becomes 1h
@@ -394,6 +397,8 @@ func formatValue(block, field string, v reflect.Value) string {
 	switch {
 	case v.Kind() == reflect.String && v.Len() == 0, field == "MemoryMax" && v.IsZero():
 		return ""
+	case block == "route" && field == "Password":
+		return strings.Trim(v.String(), "${}")
 	case v.Kind() == reflect.String:
 		return strconv.Quote(v.String())
 	case block == "resources" && field == "CPU", block == "device" && field == "Share":

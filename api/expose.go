@@ -34,21 +34,25 @@ func (t *Task) canonicalizeExposes() {
 	for i := range t.Exposes {
 		e := &t.Exposes[i]
 		e.Port = cmp.Or(e.Port, onlyLabel(t.Ports))
-		var networks []string
-		for _, text := range e.From {
-			if a, err := netip.ParseAddr(text); err == nil {
-				text = netip.PrefixFrom(a, a.BitLen()).String()
-			} else if p, err := netip.ParsePrefix(text); err == nil {
-				text = p.Masked().String()
-			}
-			networks = append(networks, text)
-		}
-		slices.Sort(networks)
-		e.From = slices.Compact(networks)
+		e.From = canonicalNetworks(e.From)
 	}
 	slices.SortStableFunc(t.Exposes, func(a, b Expose) int {
 		return cmp.Or(cmp.Compare(a.Listen, b.Listen), cmp.Compare(a.Port, b.Port))
 	})
+}
+
+func canonicalNetworks(from []string) []string {
+	var networks []string
+	for _, text := range from {
+		if a, err := netip.ParseAddr(text); err == nil {
+			text = netip.PrefixFrom(a, a.BitLen()).String()
+		} else if p, err := netip.ParsePrefix(text); err == nil {
+			text = p.Masked().String()
+		}
+		networks = append(networks, text)
+	}
+	slices.Sort(networks)
+	return slices.Compact(networks)
 }
 
 func (t *Task) validateExposes() error {
@@ -81,10 +85,14 @@ func (e *Expose) validateOptions(t *Task) error {
 	if t.IsUDP(e.Port) && e.ProxyProtocol {
 		return errorAt("proxy_protocol", "proxy_protocol is only supported for TCP ports")
 	}
-	if len(e.From) > maxEntries {
-		return tooMany("from", "networks", maxEntries, len(e.From))
+	return checkNetworks(e.From)
+}
+
+func checkNetworks(from []string) error {
+	if len(from) > maxEntries {
+		return tooMany("from", "networks", maxEntries, len(from))
 	}
-	for _, text := range e.From {
+	for _, text := range from {
 		if p, err := netip.ParsePrefix(text); err != nil || p.Addr().Is4In6() {
 			return errorAt("from", "invalid network %.80q: use an address or a range such as 10.0.0.0/8", text)
 		}

@@ -7,12 +7,24 @@ type Ingress struct {
 	Ports    []IngressPort  `json:",omitempty"`
 	Draining bool           `json:",omitempty"` // the receiving node is draining or drained
 	UIHost   string         `json:",omitempty"` // see UIHost.Host
+
+	Maintenance []IngressMaintenance `json:",omitempty"`
+}
+
+// IngressMaintenance puts a job's routes for a host into maintenance.
+type IngressMaintenance struct {
+	Job, Host string
+	Page      []byte `json:",omitempty"` // HTML; empty for the default page
 }
 
 // IngressRoute is a route together with its destination.
 type IngressRoute struct {
 	Route
-	Service string // see Service.Name; "" for redirects
+	Service string // see Service.Name; "" for redirects and stopped jobs
+	Job     string `json:",omitempty"`
+	// Stopped marks the route of a stopped job. It only gets the requests that no other route matches.
+	Stopped      bool `json:",omitempty"`
+	ScaledToZero bool `json:",omitempty"` // no instance is coming, so requests don't wait for one
 }
 
 // IngressPort is an exposed port together with its destination.

@@ -108,6 +108,8 @@ type JobSummary struct {
 	Refusal *RefusalView `json:",omitempty"`
 	// BackupProblem is the worst problem with the backups of the job's volumes. Only Jobs.ListJobs sets it.
 	BackupProblem *Problem `json:",omitempty"`
+	// Maintenance lists the hosts whose visitors get a maintenance page instead of the job.
+	Maintenance []Maintenance `json:",omitempty"`
 }
 
 // PhaseCounts counts a job's instances by phase. Queued is the number of instances that have not been placed yet.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Route makes a task reachable over HTTP from outside the cluster.
@@ -13,7 +14,7 @@ type Route struct {
 	Path string `json:",omitempty"` // path prefix such as "/shop", matched by segment; "" matches all
 	Port string `json:",omitempty"` // port label; "" only for redirects
 
-	Protocol string `json:",omitempty"` // backend protocol: RouteH2C, or "" for HTTP/1.1
+	Protocol string `json:",omitempty"` // backend protocol: RouteH2C, RouteHTTPS, or "" for HTTP/1.1
 	TLS      string `json:",omitempty"` // RouteTLSOff, the name of a certificate, or "" to get one automatically
 	Strip    bool   `json:",omitempty"` // remove Path from the request and send it in X-Forwarded-Prefix
 	Sticky   bool   `json:",omitempty"` // use a cookie to pin each client to one instance
@@ -25,11 +26,22 @@ type Route struct {
 	// Headers are set on responses, and RequestHeaders on requests. An empty value removes the header.
 	Headers        map[string]string `json:",omitempty"`
 	RequestHeaders map[string]string `json:",omitempty"`
+
+	Timeout   time.Duration `json:",omitempty"` // how long to wait for a response to start; 0 is DefaultRouteTimeout
+	Password  string        `json:",omitempty"` // a SecretPlaceholder, never the password itself
+	From      []string      `json:",omitempty"` // networks that may send requests, as in Expose.From
+	RateLimit string        `json:",omitempty"` // for each client address and edge, such as "600/m"; see Rate
+	Compress  bool          `json:",omitempty"`
+	AccessLog bool          `json:",omitempty"`
 }
+
+// DefaultRouteTimeout is long enough for exports and long polls. Edges notice a dead machine much sooner.
+const DefaultRouteTimeout = 5 * time.Minute
 
 // Values for the fields of Route.
 const (
-	RouteH2C    = "h2c" // HTTP/2 without TLS, as used by gRPC
+	RouteH2C    = "h2c"   // HTTP/2 without TLS, as used by gRPC
+	RouteHTTPS  = "https" // HTTP/1.1 over TLS, with any certificate
 	RouteTLSOff = "off"
 
 	// The defaults are stored as empty strings.
@@ -63,6 +75,7 @@ func (t *Task) canonicalizeRoutes() {
 		r.Path = strings.TrimRight(r.Path, "/")
 		r.Protocol = omitDefault(r.Protocol, routeHTTP)
 		r.TLS = omitDefault(r.TLS, routeTLSAuto)
+		r.From = canonicalNetworks(r.From)
 		if r.Redirect == "" {
 			r.Port = cmp.Or(r.Port, port)
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Routing is the API for inspecting routes and services. Lists only include the caller's namespaces.
+// Routing is the API for routes and services. Lists only include the caller's namespaces.
 type Routing interface {
 	// ListRoutes returns the routes sorted by name, followed by the exposed ports.
 	ListRoutes(ctx context.Context, q Query) ([]*RouteView, ReadMeta, error)
@@ -14,6 +14,10 @@ type Routing interface {
 	ListServices(ctx context.Context, q Query) ([]*ServiceView, ReadMeta, error)
 	// JobServices returns a job's services with their instances.
 	JobServices(ctx context.Context, name string, q Query) ([]*ServiceView, ReadMeta, error)
+	// SetMaintenance returns all of the job's hosts that are in maintenance afterwards.
+	SetMaintenance(ctx context.Context, job string, r MaintenanceRequest, w WriteMeta) ([]Maintenance, error)
+	// AccessLog collects requests from the edges. They only record those of routes with Route.AccessLog.
+	AccessLog(ctx context.Context, job string, q AccessLogQuery) (*AccessLog, error)
 }
 
 // RouteView is the status of a route or an exposed port. Exactly one of Route and Expose is set.
@@ -33,6 +37,8 @@ type RouteView struct {
 	Problem      string `json:",omitempty"` // what the route is waiting for
 
 	Certificate *CertificateStatus `json:",omitempty"` // nil for exposed ports or if TLS is off
+	Maintenance *Maintenance       `json:",omitempty"`
+	Stopped     bool               `json:",omitempty"` // the job is stopped, and any other job can take the route
 }
 
 // EdgeView is the status of an edge node.

@@ -63,6 +63,8 @@ type SecretChange struct {
 	Registered      // job versions created to roll out the new value
 	// Skipped lists the jobs that keep the old value because their deployment is paused or has failed.
 	Skipped []string `json:",omitempty"`
+	// Routes lists the routes whose password this is. They use the new value at once.
+	Routes []string `json:",omitempty"`
 }
 
 // CheckSecretName validates the name of a secret and returns it in canonical form, which has no "default:" prefix.

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 )
 
 // validateRouting checks the routes and exposed ports of all tasks together.
@@ -26,7 +27,7 @@ func (j *Job) validateRouting() error {
 func (t *Task) validateRoutes() error {
 	for i := range t.Routes {
 		r := &t.Routes[i]
-		err := cmp.Or(r.validatePattern(), r.validateOptions(), r.validateDestination(t),
+		err := cmp.Or(r.validatePattern(), r.validateOptions(), r.validateAccess(), r.validateDestination(t),
 			checkRouteHeaders("headers", r.Headers), checkRouteHeaders("request_headers", r.RequestHeaders))
 		if err != nil {
 			return in(r.Block(), err)
@@ -57,8 +58,10 @@ func (r *Route) validatePattern() error {
 
 func (r *Route) validateOptions() error {
 	switch {
-	case r.Protocol != "" && r.Protocol != RouteH2C:
-		return notOneOf("protocol", r.Protocol, routeHTTP, RouteH2C)
+	case r.Protocol != "" && r.Protocol != RouteH2C && r.Protocol != RouteHTTPS:
+		return notOneOf("protocol", r.Protocol, routeHTTP, RouteHTTPS, RouteH2C)
+	case r.Timeout != 0 && (r.Timeout < time.Second || r.Timeout > maxTimeout):
+		return outOfRange("timeout", time.Second, maxTimeout, r.Timeout)
 	case r.TLS != "" && checkBareSecretName(r.TLS) != nil:
 		return errorAt("tls", `invalid tls %.80q: must be "auto", "off" or the name of a certificate`, r.TLS)
 	case r.Canary != nil && !(*r.Canary >= 0 && *r.Canary <= maxPercentage):
@@ -81,7 +84,8 @@ func (r *Route) validateDestination(t *Task) error {
 
 func (r *Route) validateRedirect() error {
 	unused := map[string]bool{"port": r.Port != "", "protocol": r.Protocol != "", "strip": r.Strip,
-		"sticky": r.Sticky, "canary": r.Canary != nil, "request_headers": len(r.RequestHeaders) > 0}
+		"sticky": r.Sticky, "canary": r.Canary != nil, "request_headers": len(r.RequestHeaders) > 0,
+		"timeout": r.Timeout != 0, "compress": r.Compress}
 	for _, key := range sortedKeys(unused) {
 		if unused[key] {
 			return errorAt(key, "%s is not allowed with redirect, because the requests never reach the task", key)

@@ -37,6 +37,8 @@ type Config struct {
 	// AwaitRefusals blocks until instances have failed to reach something, and returns at most rpc.MaxReportRefusals
 	// entries. It is optional.
 	AwaitRefusals func(context.Context) ([]api.Refusal, error)
+	// AccessLog implements rpc.Worker.AccessLog. It is optional.
+	AccessLog func(context.Context, *rpc.AccessLogQuery) (*rpc.AccessLog, error)
 	// Access specifies which namespaces may use raw_exec and the registry logins.
 	Access api.NodeAccess
 	// HostPaths checks the paths of configured volumes. If it is nil, paths are mounted unchanged.

@@ -75,6 +75,14 @@ func (r *runner) meterTargets(a *instance.Allocation) (out []meterTarget) {
 	return out
 }
 
+// AccessLog implements rpc.Worker.
+func (c *Client) AccessLog(ctx context.Context, q *rpc.AccessLogQuery) (*rpc.AccessLog, error) {
+	if c.cfg.AccessLog == nil {
+		return nil, api.Errorf(api.CodeNotSupported, "this node has no edge process")
+	}
+	return c.cfg.AccessLog(ctx, q)
+}
+
 // RequestTotals reads the edge process's request counters for the named services.
 func (c *Client) RequestTotals(ctx context.Context, services []string) (map[string]rpc.RequestTotal, error) {
 	if c.cfg.EdgeProcess == nil {

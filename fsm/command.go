@@ -93,6 +93,7 @@ var commandTypes = [...]commandType{
 	66: command[RecordOverdueBackup]("record-overdue-backup"),
 	67: command[RestoreVolume]("restore-volume"),
 	68: command[RecordVolumeSizes]("record-volume-sizes"),
+	72: command[SetMaintenance]("set-maintenance"),
 }
 
 // commandType describes an implementation of Body.

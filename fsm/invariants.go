@@ -103,7 +103,7 @@ func (c *checker) routes() {
 	var want []routeRow
 	var claims api.RouteClaimSet
 	for _, j := range c.s.jobs.all() {
-		if row := routeRowOf(j); len(row.claims) > 0 {
+		if row := routeRowOf(j); !row.empty() {
 			want = append(want, row)
 			err := claims.Add(row.claims...)
 			c.that(err == nil, "job %s holds a conflicting claim: %v", j.name, err)

@@ -16,6 +16,8 @@ type job struct {
 	handle   uint32
 	next     uint64    // next version number; preserved across purges
 	versions []version // newest first; empty if the job was purged
+
+	maintenance []maintenance
 }
 
 func (j *job) key() string { return j.name }

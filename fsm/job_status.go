@@ -17,6 +17,7 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 	sum := api.JobSummary{Name: j.Name, Type: j.Type, Priority: j.Priority, Version: j.Version, Stopped: j.Stopped,
 		Healthy: int(t.healthy), SubmittedAt: j.SubmittedAt, CreateIndex: j.CreateIndex, ModifyIndex: j.ModifyIndex}
 	sum.Parent = j.Parent
+	sum.Maintenance = s.Maintenance(name)
 	sum.Unhealthy = int(t.unhealthy)
 	sum.Answering = int(t.answering)
 	sum.Failing = int(t.failing)

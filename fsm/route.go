@@ -11,15 +11,20 @@ import (
 	"cube/fsm/rowtree"
 )
 
-// routeRow holds the routes and exposed ports of a job's current version. Stopped jobs and jobs without routes or
-// exposed ports have no row. The rows are derived from the job table, so they are not persisted in snapshots.
+// routeRow holds the routes and exposed ports of a job's current version. Jobs without any have no row.
+// The rows are derived from the job table, so they are not persisted in snapshots.
 type routeRow struct {
 	job    string
 	routes []api.JobRoute
 	ports  []api.IngressPort
 	claims []api.RouteClaim
 	bytes  int // see routeBytes
+
+	scaledToZero []string       // tasks
+	stopped      []api.JobRoute // the routes of a stopped job, whose other fields are empty
 }
+
+func (r *routeRow) empty() bool { return len(r.claims)+len(r.stopped) == 0 }
 
 func newRoutes() rowtree.Tree[routeRow] {
 	return rowtree.New(func(a, b *routeRow) bool { return a.job < b.job })
@@ -27,12 +32,13 @@ func newRoutes() rowtree.Tree[routeRow] {
 
 func routeRowOf(j *job) routeRow {
 	row, spec := routeRow{job: j.name}, j.current()
-	if spec == nil || spec.Stopped {
+	if spec == nil {
 		return row
 	}
-	row.claims = spec.RouteClaims()
-	row.bytes = routeBytes(spec)
 	for _, t := range spec.Tasks {
+		if t.Count == 0 && len(t.Routes) > 0 && !spec.Type.EveryNode() {
+			row.scaledToZero = append(row.scaledToZero, t.Name)
+		}
 		for _, r := range t.Routes {
 			row.routes = append(row.routes, api.JobRoute{Job: j.name, Task: t.Name, Route: r})
 		}
@@ -41,6 +47,11 @@ func routeRowOf(j *job) routeRow {
 				api.IngressPort{Expose: e, UDP: t.IsUDP(e.Port), Service: api.ServiceName(j.name, t.Name)})
 		}
 	}
+	if spec.Stopped {
+		return routeRow{job: j.name, stopped: row.routes}
+	}
+	row.claims = spec.RouteClaims()
+	row.bytes = routeBytes(spec)
 	return row
 }
 
@@ -49,7 +60,7 @@ func (s *state) indexRoutes(j *job) bool {
 	row := routeRowOf(j)
 	old, existed := s.routes.Get(row)
 	switch {
-	case len(row.claims) > 0:
+	case !row.empty():
 		s.routes.Set(row)
 		return !reflect.DeepEqual(old, row)
 	case existed:
@@ -72,10 +83,10 @@ func (s *Snapshot) Routes() iter.Seq[api.JobRoute] {
 	}
 }
 
-// RoutedJobs yields the jobs that have a route or an exposed port, ordered by name.
+// RoutedJobs yields the jobs that have a route or an exposed port and are not stopped, ordered by name.
 func (s *Snapshot) RoutedJobs() iter.Seq[*api.Job] {
 	return func(yield func(*api.Job) bool) {
-		s.routes.Scan(func(row routeRow) bool { return yield(s.Job(row.job)) })
+		s.routes.Scan(func(row routeRow) bool { return len(row.claims) == 0 || yield(s.Job(row.job)) })
 	}
 }
 
@@ -85,15 +96,22 @@ func (s *Snapshot) Ingress() *api.Ingress {
 	out := &api.Ingress{Version: s.TableIndex(WatchKey{Table: TableRoutes}), UIHost: s.UIHost().Host}
 	s.routes.Scan(func(row routeRow) bool {
 		for _, r := range row.routes {
-			route := api.IngressRoute{Route: r.Route}
+			route := api.IngressRoute{Route: r.Route, Job: r.Job}
 			if r.Redirect == "" {
 				route.Service = api.ServiceName(r.Job, r.Task)
+				route.ScaledToZero = slices.Contains(row.scaledToZero, r.Task)
 			}
 			out.Routes = append(out.Routes, route)
 		}
 		out.Ports = append(out.Ports, row.ports...)
+		for _, m := range s.jobs.get(row.job).maintenance {
+			out.Maintenance = append(out.Maintenance, api.IngressMaintenance{Job: row.job, Host: m.Host, Page: m.Page})
+		}
 		return true
 	})
+	for _, r := range s.StoppedRoutes() {
+		out.Routes = append(out.Routes, api.IngressRoute{Route: r.Route, Job: r.Job, Stopped: true})
+	}
 	return out
 }
 
@@ -155,11 +173,11 @@ const (
 
 // routeBytes estimates how many bytes a job adds to the encoded api.Ingress.
 func routeBytes(j *api.Job) (n int) {
-	const overhead = len(`,"UDP":true,"Service":""`)
+	const overhead = len(`,"UDP":true,"Service":"","Job":""`)
 	for _, t := range j.Tasks {
 		if count := len(t.Routes) + len(t.Exposes); count > 0 {
 			encoded, _ := json.Marshal([]any{t.Routes, t.Exposes}) // cannot fail for a valid job
-			n += len(encoded) + count*(overhead+len(api.ServiceName(j.Name, t.Name)))
+			n += len(encoded) + count*(overhead+len(j.Name)+len(api.ServiceName(j.Name, t.Name)))
 		}
 	}
 	return n

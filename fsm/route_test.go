@@ -22,7 +22,7 @@ func TestIngressOnlyChangesWithRoutes(t *testing.T) {
 	equal(t, "version", c.m.Snapshot().Ingress().Version, before.Ingress().Version)
 	stopped := c.ok(&StopJob{Name: "web"})
 	equal(t, "version after a stop", c.m.Snapshot().Ingress().Version, stopped.Index)
-	equal(t, "routes after a stop", len(c.m.Snapshot().Ingress().Routes), 0)
+	equal(t, "the route is marked as stopped", c.m.Snapshot().Ingress().Routes[0].Stopped, true)
 	equal(t, "routes in the old snapshot", len(before.Ingress().Routes), 1)
 }
 

@@ -226,6 +226,7 @@ func (s *state) secretUsers(name string) (users []*job, pinned map[uint64]bool) 
 				pinned[number] = true
 				uses = true
 			}
+			uses = uses || slices.Contains(v.job.PasswordSecrets(), name)
 		}
 		if uses {
 			users = append(users, j)
@@ -235,10 +236,14 @@ func (s *state) secretUsers(name string) (users []*job, pinned map[uint64]bool) 
 	return users, pinned
 }
 
-// needsSecret reports whether the job, as currently submitted, could still start an instance that uses the secret.
+// needsSecret reports whether the job, as currently submitted, uses the secret in a route or could still start an
+// instance that uses it.
 func (s *state) needsSecret(j *job, name string) bool {
 	current := j.current()
 	done := current.Stopped || current.Type == api.JobBatch && !current.Launches() && s.finished(j.name)
+	if !done && slices.Contains(current.PasswordSecrets(), name) {
+		return true
+	}
 	active := map[uint64]bool{current.Version: !done}
 	if d, pos := s.deployments.Newest(j.name), j.lastStable(); d != nil && d.Status.Active() && pos >= 0 {
 		active[j.versions[pos].job.Version] = true // the deployment may revert to this version
@@ -261,17 +266,19 @@ func (s *state) needsSecret(j *job, name string) bool {
 // exception). It returns an error if a secret does not exist.
 func (t *tables) PinSecrets(j *api.Job) (*api.Job, error) {
 	versions := j.SecretVersions()
-	if len(versions) == 0 {
-		return j, nil
-	}
-	for _, name := range slices.Sorted(maps.Keys(versions)) {
+	for _, name := range append(slices.Sorted(maps.Keys(versions)), j.PasswordSecrets()...) {
 		c, err := t.Secret(name)
 		if err != nil {
 			return nil, api.Errorf(api.CodeInvalid,
 				"job %q uses secret %q, which does not exist. To create it, run 'cube secret set %s'", j.Name, name,
 				name)
 		}
-		versions[name] = t.secretVersionFor(j.Name, c)
+		if _, pinned := versions[name]; pinned {
+			versions[name] = t.secretVersionFor(j.Name, c)
+		}
+	}
+	if len(versions) == 0 {
+		return j, nil
 	}
 	return j.WithSecretVersions(versions), nil
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"reflect"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -33,7 +34,7 @@ func TestPersistAndRestore(t *testing.T) {
 		t.Fatal(errs)
 	}
 	equal(t, "equal bytes", bytes.Equal(persisted(t, got), raw), true)
-	equal(t, "summary", got.Summary("web"), s.Summary("web"))
+	equal(t, "summary", reflect.DeepEqual(got.Summary("web"), s.Summary("web")), true)
 	equal(t, "completed", got.Completed("sum", "sum", 1, 0), true)
 	equal(t, "runnable", len(got.Runnable(0)), len(s.Runnable(0)))
 	equal(t, "text", got.Text(), s.Text())

@@ -246,6 +246,11 @@ var schema = []tableSchema{
 		persist: func(t *tables, k *snapshotWriter) { t.volumes.persistBackups(k) },
 		restore: (*loader).restoreBackedUpVolume,
 	},
+	{
+		section: 29,
+		persist: (*tables).persistMaintenance,
+		restore: (*loader).restoreMaintenance,
+	},
 }
 
 func newTables() (t tables) {

@@ -164,6 +164,9 @@ func otherTablesStory(t failer) *cluster {
 		ImageManifest: api.ImageManifest{Config: api.Blob{Digest: "sha256:" + strings.Repeat("a", 64), Size: 1}}}})
 	c.commit(&Command{Body: &RecordAccess{}, Audit: &api.AuditEntry{Who: "ada"}})
 
+	c.ok(submitRouted("site", "a.test"))
+	c.ok(&SetMaintenance{"site", api.MaintenanceRequest{Host: "a.test", On: true}})
+
 	c.register(withPort("cache", 2))
 	c.ok(&ScaleJob{Name: "cache", Count: 1})
 

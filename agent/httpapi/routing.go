@@ -1,6 +1,14 @@
 package httpapi
 
-import "cube/api"
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strconv"
+
+	"cube/api"
+	"cube/internal/lib/httpio"
+)
 
 func (h *handler) routingRoutes() []Route {
 	return []Route{{
@@ -15,5 +23,26 @@ func (h *handler) routingRoutes() []Route {
 		Pattern: "GET /v1/jobs/{name}/services", summary: "List a job's services",
 		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
 		handler: list(h, "name", h.cluster.JobServices),
+	}, {
+		Pattern: "POST /v1/jobs/{name}/maintenance", summary: "Start or end maintenance for a job's host",
+		Capability: api.CapRun, Scope: ScopeName, Action: "route.maintenance",
+		handler: writeBody("name", h.cluster.SetMaintenance),
+	}, {
+		Pattern: "GET /v1/jobs/{name}/access-log", summary: "Get the latest requests to a job's host",
+		Capability: api.CapLogs, Scope: ScopeName, Action: "route.logs",
+		signature: api.Cluster.AccessLog, query: "host tail:integer cursor",
+		handler: http.HandlerFunc(h.accessLog),
 	}}
+}
+
+func (h *handler) accessLog(w http.ResponseWriter, r *http.Request) {
+	write(func(ctx context.Context, r *http.Request, _ api.WriteMeta) (*api.AccessLog, error) {
+		values := r.URL.Query()
+		tail, err := strconv.Atoi(cmp.Or(values.Get("tail"), "0"))
+		if err != nil {
+			return nil, api.Errorf(api.CodeInvalid, "tail must be a number")
+		}
+		q := api.AccessLogQuery{Host: values.Get("host"), Tail: tail, Cursor: values.Get("cursor")}
+		return h.cluster.AccessLog(ctx, httpio.Param(r, "name"), q)
+	})(w, r)
 }

@@ -148,6 +148,10 @@ func (worker) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage,
 }
 func (worker) SetEdgeMode(context.Context, api.EdgeMode) error { return nil }
 
+func (worker) AccessLog(context.Context, *rpc.AccessLogQuery) (*rpc.AccessLog, error) {
+	return &rpc.AccessLog{}, nil
+}
+
 func (worker) RequestTotals(context.Context, []string) (map[string]rpc.RequestTotal, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "this node has no edge process")
 }

@@ -41,6 +41,9 @@ type CertificateSet struct {
 	Challenges   []api.Challenge     `json:",omitempty"`
 	Denied       bool                `json:",omitempty"` // the node has no access to certificates; see MemberKey.Edge
 	UI           *api.UIBackend      `json:",omitempty"` // nil if Denied is set or the UI has no host name
+
+	// Passwords has the routes' passwords by the full name of their secret. Unreadable and empty ones are missing.
+	Passwords map[string]PasswordVerifier `json:",omitempty"`
 }
 
 // ServedCertificate is a certificate and the hosts to serve it for.

@@ -23,6 +23,8 @@ type Worker interface {
 	// Usage returns resource usage and health check status for the given allocations. Allocations that are not running
 	// or have nothing to report are omitted.
 	Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error)
+	// AccessLog reads the requests that the edge process remembers.
+	AccessLog(ctx context.Context, q *AccessLogQuery) (*AccessLog, error)
 	// ImageData returns what the given allocations have written to the VOLUMEs of their images.
 	ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error)
 	// RequestTotals reads the edge process's request counters for the named services; see ServiceName. Services that

@@ -49,6 +49,9 @@ func NewWorkerHandler(worker Worker) http.Handler {
 		measured, err := worker.Usage(ctx, *ids)
 		return &measured, err
 	}))
+	r.Post(pathAccessLog, internalHandler(func(ctx context.Context, q *AccessLogQuery) (*AccessLog, error) {
+		return worker.AccessLog(ctx, q)
+	}))
 	r.Post(pathImageData, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]api.ImageData, error) {
 		found, err := worker.ImageData(ctx, *ids)
 		return &found, err

@@ -80,6 +80,10 @@ func (*node) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage, 
 }
 func (*node) SetEdgeMode(context.Context, api.EdgeMode) error { return nil }
 
+func (*node) AccessLog(context.Context, *AccessLogQuery) (*AccessLog, error) {
+	return &AccessLog{}, nil
+}
+
 func (*node) RequestTotals(_ context.Context, services []string) (map[string]RequestTotal, error) {
 	return map[string]RequestTotal{services[0]: {Counter: 1<<64 - 1, Elapsed: 2, Busy: -3}}, nil
 }
