@@ -35,6 +35,7 @@ type Cluster interface {
 	Allocations
 	Evaluations
 	UsageReader
+	ChartReader
 	Events
 	Access
 	AuditLog

@@ -121,7 +121,7 @@ func sanitizeValue(v reflect.Value) {
 		} else {
 			v.SetString(SanitizeText(v.String()))
 		}
-	case reflect.Float64:
+	case reflect.Float32, reflect.Float64:
 		v.SetFloat(sanitizeFloat(v.Float()))
 	case reflect.Int64:
 		if v.Type() != reflect.TypeFor[time.Duration]() { // some durations are counters that wrap around

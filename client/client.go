@@ -36,6 +36,7 @@ type Client struct {
 	probe    func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
 	meter    meter
 	totals   slotTotals
+	recorder recorder
 	streams  streams
 	shipping logShipping
 	started  chan struct{} // see Client.Started
@@ -180,6 +181,7 @@ func (c *Client) Run(ctx context.Context) (err error) {
 		watching.Go(func() { c.checkImageVolumes(ctx) })
 		watching.Go(func() { c.watchDisks(ctx) })
 		watching.Go(func() { c.measureVolumes(ctx) })
+		watching.Go(func() { c.record(ctx) })
 	}
 	c.link.run(ctx)
 	watching.Wait()

@@ -39,6 +39,8 @@ type Config struct {
 	AwaitRefusals func(context.Context) ([]api.Refusal, error)
 	// AccessLog implements rpc.Worker.AccessLog. It is optional.
 	AccessLog func(context.Context, *rpc.AccessLogQuery) (*rpc.AccessLog, error)
+	// TakeTraffic returns what the edge has counted since the previous call. It is optional.
+	TakeTraffic func(context.Context) []rpc.Series
 	// Access specifies which namespaces may use raw_exec and the registry logins.
 	Access api.NodeAccess
 	// HostPaths checks the paths of configured volumes. If it is nil, paths are mounted unchanged.

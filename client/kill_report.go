@@ -53,5 +53,16 @@ func (r *runner) survivedOOM(ref instance.Ref) {
 	if p != nil {
 		limit = p.Memory
 	}
+	r.recordKill(ref)
 	r.reportKill(ref, api.NewReason(api.ReasonChildMemory, limit))
+}
+
+// exited handles an exit that a driver has reported, possibly not for the first time.
+func (r *runner) exited(key driver.Key, x driver.Exit) {
+	ref := instance.RefOf(key)
+	if a := r.find(ref); x.OOM && a != nil && a.Key() == key &&
+		(a.Stage == instance.StageStarting || a.Stage == instance.StageRunning) {
+		r.recordKill(ref)
+	}
+	r.send(ref, instance.Exited{Key: key, Exit: x})
 }

@@ -196,7 +196,7 @@ func (r *runner) watchDriver(d *managedDriver, listed func()) {
 		for failures := 0; ctx.Err() == nil; failures++ {
 			start := time.Now()
 			err := d.Watch(ctx, func(h driver.Handle, x driver.Exit) {
-				r.post(func() { r.send(instance.RefOf(h.Key), instance.Exited{Key: h.Key, Exit: x}) })
+				r.post(func() { r.exited(h.Key, x) })
 			})
 			if time.Since(start) > driverMaxRetryDelay {
 				failures = 0

@@ -53,6 +53,7 @@ func (h *handler) routes() []Route {
 		h.trustRoutes(),
 		h.volumeRoutes(),
 		h.volumeBackupRoutes(),
+		h.chartRoutes(),
 		h.namespaceRoutes(),
 		h.routingRoutes(),
 		h.secretRoutes(),

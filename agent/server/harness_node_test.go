@@ -152,6 +152,10 @@ func (worker) AccessLog(context.Context, *rpc.AccessLogQuery) (*rpc.AccessLog, e
 	return &rpc.AccessLog{}, nil
 }
 
+func (worker) History(context.Context, rpc.HistoryQuery) (*rpc.History, error) {
+	return &rpc.History{}, nil
+}
+
 func (worker) RequestTotals(context.Context, []string) (map[string]rpc.RequestTotal, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "this node has no edge process")
 }

@@ -20,6 +20,7 @@ import (
 	"cube/agent/server/audit"
 	"cube/agent/server/autoscale"
 	"cube/agent/server/backup"
+	"cube/agent/server/charts"
 	"cube/agent/server/clock"
 	"cube/agent/server/deployments"
 	"cube/agent/server/dispatcher"
@@ -87,6 +88,7 @@ type Server struct {
 	*deploymentService
 	*namespaceService
 	*refusalService
+	*chartService
 	*jobService
 	*statusService
 }
@@ -117,6 +119,7 @@ type (
 	deploymentService   = deployments.Service
 	namespaceService    = namespaces.Service
 	refusalService      = refusals.Service
+	chartService        = charts.Service
 	jobService          = jobs.Service
 	statusService       = status.Service
 )
@@ -198,6 +201,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.deploymentService = deployments.New(s.core)
 	s.namespaceService = namespaces.New(s.core)
 	s.refusalService = refusals.New(s.core, s.peerService, s.dispatchService)
+	s.chartService = charts.New(s.core, s.dispatchService)
 	s.jobService = jobs.New(s.core, s.keyService, s.auditService, s.dispatchService, s.schedulingService,
 		s.ingressService, s.accessService, s.volumeService, s.secretService, s.autoscaleService, s.refusalService,
 		s.volumeBackupService)
@@ -234,6 +238,7 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 		s.dispatchService.TrackTunnelPeers,
 		s.ingressService.TrackEndpoints,
 		s.imageService.Maintain,
+		s.chartService.CopyHistory,
 		s.backupService.MarkDisks,
 		s.statusService.RefreshNodeLoss,
 		s.memberService.WatchMembers,

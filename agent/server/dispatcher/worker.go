@@ -41,6 +41,16 @@ func (s *Service) WorkerOf(nodeID string) (rpc.Worker, error) {
 	return rpc.NewWorker(transport), nil
 }
 
+// WorkerVia returns an RPC client whose calls succeed if the node is connected to the given server. Unlike WorkerOf, it
+// works on followers. ok is false if that is this server, and it has no such session.
+func (s *Service) WorkerVia(serverID, nodeID string) (w rpc.Worker, ok bool) {
+	if serverID != s.replica.ID() {
+		return rpc.NewWorker(relay{s.peers.Transport(serverID), nodeID}), true
+	}
+	transport, ok := s.NodeTransport(nodeID)
+	return rpc.NewWorker(transport), ok
+}
+
 // RouteToNode returns a transport to the node with the given name or ID prefix.
 func (s *Service) RouteToNode(nameOrID string) (http.RoundTripper, error) {
 	n, err := s.FindNode(s.replica.Snapshot(), nameOrID)

@@ -62,6 +62,8 @@ type Driver struct {
 	rules   firewallRules
 	groups  processGroups
 
+	measured measuredGroups
+
 	negotiating chan struct{} // acts as a lock during API version negotiation
 	negotiated  atomic.Bool
 	infoFailed  atomic.Bool // the latest fingerprint got no answer

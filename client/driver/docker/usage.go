@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
@@ -22,6 +23,9 @@ func (d *Driver) notRunning(h driver.Handle) error {
 // because the engine samples only once a second and blocks callers until the next sample. For a remote engine, Usage
 // falls back to the API.
 func (d *Driver) Usage(ctx context.Context, h driver.Handle) (driver.Usage, error) {
+	if u, ok := d.measured.read(h.Data); ok {
+		return u, nil
+	}
 	if err := d.negotiate(ctx); err != nil {
 		return driver.Usage{}, err
 	}
@@ -36,6 +40,7 @@ func (d *Driver) Usage(ctx context.Context, h driver.Handle) (driver.Usage, erro
 	here := ok && strings.Contains(g.Memory, full.ID) && strings.Contains(g.CPU, full.ID)
 	if here {
 		if u, ok := g.Usage(); ok {
+			d.measured.remember(h.Data, g)
 			return u, nil
 		}
 	}
@@ -68,4 +73,29 @@ func (d *Driver) engineUsage(ctx context.Context, h driver.Handle) (driver.Usage
 		Memory: int64(s.MemoryStats.Usage - min(files, s.MemoryStats.Usage)),
 		At:     s.Read,
 	}, nil
+}
+
+// measuredGroups remembers the cgroups of containers, so that regular measurements don't keep the engine busy.
+type measuredGroups struct {
+	mu     sync.Mutex
+	groups map[string]cgroup.Group // by container ID
+	since  time.Time
+}
+
+// read fails once the container has exited, because the engine then removes its cgroup.
+func (m *measuredGroups) read(container string) (driver.Usage, bool) {
+	m.mu.Lock()
+	g := m.groups[container]
+	m.mu.Unlock()
+	return g.Usage()
+}
+
+func (m *measuredGroups) remember(container string, g cgroup.Group) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if time.Since(m.since) > time.Hour { // forgets the containers that are gone
+		m.groups = map[string]cgroup.Group{}
+		m.since = time.Now()
+	}
+	m.groups[container] = g
 }

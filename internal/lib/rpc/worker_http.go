@@ -52,6 +52,9 @@ func NewWorkerHandler(worker Worker) http.Handler {
 	r.Post(pathAccessLog, internalHandler(func(ctx context.Context, q *AccessLogQuery) (*AccessLog, error) {
 		return worker.AccessLog(ctx, q)
 	}))
+	r.Post(pathHistory, internalHandler(func(ctx context.Context, q *HistoryQuery) (*History, error) {
+		return worker.History(ctx, *q)
+	}))
 	r.Post(pathImageData, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]api.ImageData, error) {
 		found, err := worker.ImageData(ctx, *ids)
 		return &found, err

@@ -128,3 +128,5 @@ func (d redirect) RoundTrip(r *http.Request) (*http.Response, error) {
 	r.URL.Host = strings.TrimPrefix(d.base, "http://")
 	return http.DefaultTransport.RoundTrip(r)
 }
+
+func (*node) History(context.Context, HistoryQuery) (*History, error) { return &History{}, nil }

@@ -1,0 +1,41 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"time"
+
+	"cube/api"
+	"cube/internal/lib/httpio"
+)
+
+func (h *handler) chartRoutes() []Route {
+	return []Route{{
+		Pattern: "GET /v1/jobs/{name}/charts", summary: "Get a job's usage and traffic over time",
+		Capability: api.CapRead, Scope: ScopeName, Action: "job.read", query: "last",
+		handler: readCharts("name", h.cluster.JobCharts),
+	}, {
+		Pattern: "GET /v1/nodes/{id}/charts", summary: "Get a node's usage over time",
+		Capability: api.CapRead, Scope: ScopeFiltered, Action: "node.read", query: "last",
+		handler: readCharts("id", h.cluster.NodeCharts),
+	}}
+}
+
+func readCharts(key string, f func(context.Context, string, time.Duration) (*api.Charts, error)) typedHandler {
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		text := cmp.Or(r.URL.Query().Get("last"), "1h")
+		last, err := time.ParseDuration(text)
+		if err != nil || last < time.Minute || last > api.MaxChartRange {
+			httpio.WriteError(w, api.Errorf(api.CodeInvalid, "last must be between 1m and 24h, got %.40q", text))
+			return
+		}
+		charts, err := f(r.Context(), httpio.Param(r, key), last)
+		if err != nil {
+			httpio.WriteError(w, err)
+			return
+		}
+		httpio.WriteJSON(w, http.StatusOK, charts)
+	}
+	return typedHandler{serve, f, noBody}
+}

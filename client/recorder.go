@@ -1,0 +1,192 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/instance"
+	"cube/internal/lib/history"
+	"cube/internal/lib/rpc"
+	"cube/internal/lib/signal"
+)
+
+// recorder measures the machine, its containers and its routes for the charts.
+type recorder struct {
+	file history.File
+	last map[driver.Key]driver.Usage // only used by Client.record
+
+	mu      sync.Mutex
+	pending map[rpc.SeriesKey]rpc.Point // the current interval
+}
+
+// recordedContainer is an instance, sidecar or hook. Each has its own series, because each has its own memory limit.
+type recordedContainer struct {
+	meterTarget
+	key       rpc.SeriesKey
+	resources api.Resources
+}
+
+// History implements rpc.Worker.
+func (c *Client) History(_ context.Context, q rpc.HistoryQuery) (*rpc.History, error) {
+	return c.recorder.file.Read(time.Now().Unix(), q), nil
+}
+
+// record adds a point to each series at the end of every interval, until ctx is done.
+func (c *Client) record(ctx context.Context) {
+	r := &c.recorder
+	r.file.Path = filepath.Join(c.cfg.DataDir, "history.jsonl")
+	r.file.Load()
+	var growing []recordedContainer
+	for {
+		start := time.Now().Truncate(history.Interval)
+		interval, cancel := context.WithTimeout(ctx, time.Until(start.Add(history.Interval)))
+		r.watchPeaks(interval, growing)
+		<-interval.Done()
+		cancel()
+		if ctx.Err() != nil {
+			return
+		}
+		growing = c.measureInterval(ctx)
+		if err := r.file.Append(start.Unix(), r.take(start.Unix())); err != nil {
+			c.log.Debug("failed to save the history for charts", "error", err) // watchDisks warns about the disk
+		}
+	}
+}
+
+// watchPeaks reads the containers' memory every second, so that a chart shows how far it got before a kill.
+func (r *recorder) watchPeaks(ctx context.Context, containers []recordedContainer) {
+	for len(containers) > 0 && signal.Pause(ctx, time.Second) {
+		usage := readContainers(ctx, containers)
+		for _, c := range containers {
+			if u, ok := usage[c.Handle.Key]; ok {
+				r.add(c.key, c.peak(u))
+			}
+		}
+	}
+}
+
+// measureInterval returns the containers that are new, or whose memory has grown by a fiftieth of its limit.
+func (c *Client) measureInterval(ctx context.Context) (growing []recordedContainer) {
+	r := &c.recorder
+	if load, err := c.cfg.Machine.Load(c.cfg.DataDir); err == nil {
+		cpu, memory := float32(load.CPU), float32(load.Memory)
+		r.add(rpc.SeriesKey{}, rpc.Point{Samples: 1, CPU: cpu, CPUPeak: cpu, Memory: memory, MemoryPeak: memory,
+			CPUReserved: float32(load.CPUTotal), MemoryLimit: float32(load.MemoryTotal)})
+	}
+	ctx, cancel := context.WithTimeout(ctx, metricsTimeout)
+	defer cancel()
+	if c.cfg.TakeTraffic != nil {
+		for _, s := range c.cfg.TakeTraffic(ctx) {
+			for _, p := range s.Points {
+				r.add(s.SeriesKey, p)
+			}
+		}
+	}
+	var containers []recordedContainer
+	if c.runner.postAndWait(ctx, func() { containers = c.runner.recordedContainers() }) != nil {
+		return nil
+	}
+	usage := readContainers(ctx, containers)
+	for _, container := range containers {
+		now, measured := usage[container.Handle.Key]
+		if !measured {
+			continue
+		}
+		p := container.peak(now)
+		before, known := r.last[container.Handle.Key]
+		if span := now.At.Sub(before.At); known && span > 0 {
+			p.Samples = 1
+			p.CPU = float32(max(0, now.CPU-before.CPU)) * 1000 / float32(span)
+			p.CPUPeak = p.CPU
+			p.Memory = p.MemoryPeak
+		}
+		r.add(container.key, p)
+		if !known || now.Memory-before.Memory > container.resources.MemoryLimit()<<20/50 {
+			growing = append(growing, container)
+		}
+	}
+	r.last = usage
+	return growing
+}
+
+func readContainers(ctx context.Context, containers []recordedContainer) map[driver.Key]driver.Usage {
+	targets := make([]meterTarget, len(containers))
+	for i, c := range containers {
+		targets[i] = c.meterTarget
+	}
+	return readUsage(ctx, targets)
+}
+
+// peak returns a point that doesn't count toward the averages.
+func (c recordedContainer) peak(u driver.Usage) rpc.Point {
+	return rpc.Point{MemoryPeak: float32(u.Memory) / (1 << 20), CPUReserved: float32(c.resources.CPU),
+		MemoryLimit: float32(c.resources.MemoryLimit())}
+}
+
+func (r *recorder) add(key rpc.SeriesKey, p rpc.Point) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.pending == nil {
+		r.pending = map[rpc.SeriesKey]rpc.Point{}
+	}
+	history.Merge(&p, r.pending[key])
+	r.pending[key] = p
+}
+
+// take ends the interval that began at the given time.
+func (r *recorder) take(at int64) (batch []rpc.Series) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for key, p := range r.pending {
+		p.At = at
+		batch = append(batch, rpc.Series{SeriesKey: key, Points: []rpc.Point{p}})
+	}
+	clear(r.pending)
+	return batch
+}
+
+func (r *runner) recordedContainers() (out []recordedContainer) {
+	for _, a := range r.allocs {
+		for _, target := range r.meterTargets(a) {
+			if c, ok := r.recordedContainer(instance.RefOf(target.Handle.Key)); ok {
+				c.meterTarget = target
+				out = append(out, c)
+			}
+		}
+	}
+	return out
+}
+
+// recordedContainer returns false for consoles and release steps, which would distort the charts of their task.
+func (r *runner) recordedContainer(ref instance.Ref) (c recordedContainer, ok bool) {
+	a := r.allocs[ref.ID]
+	if a == nil {
+		return c, false
+	}
+	spec := r.spec(a)
+	task := spec.task(a.Task)
+	if task == nil || spec.job.OneOff != nil {
+		return c, false
+	}
+	c.key = rpc.SeriesKey{Service: api.ServiceName(cmp.Or(spec.job.Parent, a.Job), a.Task), Part: ref.Part}
+	c.resources = task.Resources
+	for i := range task.Parts {
+		if task.Parts[i].Name == ref.Part {
+			c.resources = task.Parts[i].Resources
+		}
+	}
+	return c, true
+}
+
+// recordKill notes an out-of-memory kill. The job's timeline won't serve, because it merges repeated kills.
+func (r *runner) recordKill(ref instance.Ref) {
+	if c, ok := r.recordedContainer(ref); ok {
+		r.c.recorder.add(c.key, rpc.Point{Kills: 1, MemoryLimit: float32(c.resources.MemoryLimit())})
+		r.c.recorder.add(rpc.SeriesKey{}, rpc.Point{Kills: 1})
+	}
+}
