@@ -227,6 +227,7 @@ type EventView struct {
 	Cause      string    `json:",omitempty"` // what triggered the evaluation
 	By         string    `json:",omitempty"` // user who caused the event
 	Detail     string    `json:",omitempty"`
+	Failed     bool      `json:",omitempty"` // the event is the failure of a deployment
 }
 
 // EventRequest selects events.

@@ -36,7 +36,8 @@ func (h *handler) allocationRoutes() []Route {
 	}, {
 		Pattern: "GET /v1/jobs/{name}/logs", summary: "Read the merged logs of a job",
 		Capability: api.CapLogs, Scope: ScopeName, Action: "job.logs",
-		signature: returns[JobLogLine], media: mediaLines, query: logParameters + " task instance:integer",
+		signature: returns[JobLogLine], media: mediaLines,
+		query:   logParameters + " task instance:integer allocation until",
 		handler: http.HandlerFunc(h.jobLogs),
 	}, {
 		Pattern: "POST /v1/allocations/{id}/exec", summary: "Run a command in an instance",

@@ -11,7 +11,7 @@ import (
 func (h *handler) backupRoutes() []Route {
 	return []Route{{
 		Pattern: "GET /v1/operator/backups", summary: "List backups",
-		Capability: api.CapOperator, Scope: ScopeCluster, Action: "backup.list",
+		Capability: api.CapOperator, Scope: ScopeCluster, Action: "backup.list", safeForBrowsers: true,
 		signature: api.Cluster.ListBackups,
 		handler: h.unindexedRead(func(ctx context.Context) (any, error) {
 			return h.cluster.ListBackups(ctx)

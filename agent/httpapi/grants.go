@@ -10,7 +10,7 @@ import (
 func (h *handler) grantRoutes() []Route {
 	return []Route{{
 		Pattern: "GET /v1/access/grants", summary: "List grants",
-		Capability: api.CapAccess, Scope: ScopeCluster, Action: "access.list",
+		Capability: api.CapAccess, Scope: ScopeCluster, Action: "access.list", safeForBrowsers: true,
 		handler: listAll(h, h.cluster.ListGrants),
 	}, {
 		Pattern: "POST /v1/access/grants", summary: "Grant a role",

@@ -33,13 +33,19 @@ func (h *handler) jobLogs(w http.ResponseWriter, r *http.Request) {
 		httpio.WriteError(w, err)
 		return
 	}
+	var until time.Time
+	if s := r.URL.Query().Get("until"); s != "" && until.UnmarshalText([]byte(s)) != nil {
+		httpio.WriteError(w, api.Errorf(api.CodeInvalid,
+			"until must be a timestamp such as 2026-11-23T10:00:00Z, got %.40q", s))
+		return
+	}
 	reader, err := logmerge.Open(r.Context(), &limitedLogSource{Source: h.cluster, open: &h.logStreams}, request)
 	if err != nil {
 		httpio.WriteError(w, err)
 		return
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	out := &jobLogWriter{lines: json.NewEncoder(w), control: http.NewResponseController(w)}
+	out := &jobLogWriter{lines: json.NewEncoder(w), control: http.NewResponseController(w), until: until}
 	out.lines.SetEscapeHTML(false)
 	if err := reader.Run(r.Context(), out); err != nil && !errors.Is(err, logmerge.ErrIncomplete) {
 		code := api.CodeOf(err)
@@ -54,7 +60,8 @@ func parseJobLogRequest(r *http.Request) (logmerge.Request, error) {
 	v := r.URL.Query()
 	logs, err := httpio.ParseLogRequest(v)
 	request := logmerge.Request{LogRequest: logs, Job: httpio.Param(r, "name"), Task: v.Get("task"), Instance: -1,
-		MaxLine: maxJobLogLine, HintName: func(job string) string { return job }, Now: time.Now}
+		Allocation: v.Get("allocation"), MaxLine: maxJobLogLine, HintName: func(job string) string { return job },
+		Now: time.Now}
 	if s := v.Get("instance"); s != "" && err == nil {
 		if request.Instance, err = strconv.Atoi(s); err != nil || request.Instance < 0 {
 			err = api.Errorf(api.CodeInvalid, "instance must be a non-negative integer, got %.40q", s)
@@ -65,6 +72,8 @@ func parseJobLogRequest(r *http.Request) (logmerge.Request, error) {
 
 // jobLogWriter implements logmerge.Output for an HTTP response.
 type jobLogWriter struct {
+	until time.Time // if set, later lines are dropped
+
 	mu      sync.Mutex // guards the response
 	lines   *json.Encoder
 	control *http.ResponseController
@@ -72,6 +81,9 @@ type jobLogWriter struct {
 }
 
 func (w *jobLogWriter) Line(l logmerge.Line) error {
+	if !w.until.IsZero() && l.Time.After(w.until) {
+		return nil
+	}
 	line := JobLogLine{Instance: l.Instance.Name, ID: l.Instance.ID, Text: l.Text, Omitted: l.Omitted}
 	if !l.Time.IsZero() {
 		line.Time = strings.TrimSpace(string(api.AppendLogTime(nil, l.Time)))

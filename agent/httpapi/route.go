@@ -22,6 +22,8 @@ type Route struct {
 	sensitive bool
 	// extendsAccess marks a route that browsers can't use, whatever its capability; see deniedToBrowsers.
 	extendsAccess bool
+	// safeForBrowsers exempts a route from deniedToBrowsers. It must neither reveal nor create a credential.
+	safeForBrowsers bool
 
 	// The remaining fields are for the OpenAPI document. A typedHandler provides defaults for signature and body.
 
@@ -129,7 +131,7 @@ func (r Route) parameter() string {
 // deniedToBrowsers reports whether the route could be used to gain access that outlasts a browser token. Browser tokens
 // are more exposed than other tokens, so they expire quickly. These routes would let an attacker get around that limit.
 func (r Route) deniedToBrowsers() bool {
-	return r.extendsAccess || r.Capability == api.CapAccess || r.Capability == api.CapOperator
+	return r.extendsAccess || !r.safeForBrowsers && (r.Capability == api.CapAccess || r.Capability == api.CapOperator)
 }
 
 // TargetGroup is an entry in Prometheus' HTTP service discovery format. See

@@ -16,7 +16,7 @@ const (
 func (h *handler) tokenRoutes() []Route {
 	return []Route{{
 		Pattern: "GET /v1/access/tokens", summary: "List tokens",
-		Capability: api.CapAccess, Scope: ScopeCluster, Action: "token.list",
+		Capability: api.CapAccess, Scope: ScopeCluster, Action: "token.list", safeForBrowsers: true,
 		handler: listAll(h, h.cluster.ListTokens),
 	}, {
 		Pattern: "POST /v1/access/tokens", summary: "Create a service token",
@@ -24,7 +24,7 @@ func (h *handler) tokenRoutes() []Route {
 		handler: writeBody("", withoutID(h.cluster.CreateToken)),
 	}, {
 		Pattern: "POST /v1/access/tokens/{id}/revoke", summary: "Revoke tokens by ID or name",
-		Capability: api.CapAccess, Scope: ScopeCluster, Action: "token.revoke",
+		Capability: api.CapAccess, Scope: ScopeCluster, Action: "token.revoke", safeForBrowsers: true,
 		signature: api.Cluster.RevokeTokens,
 		handler: write(func(ctx context.Context, r *http.Request, m api.WriteMeta) ([]api.Token, error) {
 			return h.cluster.RevokeTokens(ctx, httpio.Param(r, "id"), m)

@@ -71,6 +71,8 @@ func TestJobSummaries(t *testing.T) {
 			"status=waiting":    "1: nightly",
 			"search=W":          "2: worker web",
 			"parent=hidden:web": "0:",
+			"namespace=hidden":  "0:",
+			"namespace=shop":    "4: worker api web nightly",
 		} {
 			page := getAs[api.JobPage](u, "/v1/job-summaries?"+query)
 			got := fmt.Sprint(page.Total, ":")
@@ -83,6 +85,9 @@ func TestJobSummaries(t *testing.T) {
 		}
 		page := getAs[api.JobPage](u, "/v1/job-summaries")
 		if diff := cmp.Diff(map[string]int{"degraded": 1, "running": 2, "waiting": 1}, page.Statuses); diff != "" {
+			t.Error(diff)
+		}
+		if diff := cmp.Diff([]string{"shop"}, page.Namespaces); diff != "" {
 			t.Error(diff)
 		}
 		if problem := page.Jobs[0].Problem; problem == nil || !strings.Contains(problem.Reason, "out of memory") {

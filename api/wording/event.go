@@ -16,7 +16,7 @@ func Event(m *api.TimelineEntry, ids api.IDText, name func(id string) string) *a
 		Index: m.Index, At: time.Unix(0, m.At).UTC(), Topic: m.Type.Topic(), Type: m.Type.String(), Job: m.Job,
 		Task:    m.Task,
 		Version: m.Version, NodeIDs: m.Nodes, Cause: m.Cause, By: m.By, Detail: Reason(m.Detail),
-	}
+		Failed: deploymentFailed(m)}
 	if m.Since != m.At {
 		v.Since = time.Unix(0, m.Since).UTC()
 	}
@@ -268,4 +268,10 @@ func severalTasks(parts []api.ReasonPart) string {
 		texts = texts[:last]
 	}
 	return strings.Join(texts, "; ")
+}
+
+func deploymentFailed(m *api.TimelineEntry) bool {
+	return m.Type == api.EventDeployment && slices.ContainsFunc(api.ReasonParts(m.Detail), func(p api.ReasonPart) bool {
+		return p.Code == api.ReasonDeployment && slices.Contains(p.Args, string(api.DeploymentFailedNow))
+	})
 }

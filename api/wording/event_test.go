@@ -21,3 +21,13 @@ func TestOneTaskDoesNotExplainAnother(t *testing.T) {
 		t.Errorf("got %q, want %q", what, want)
 	}
 }
+
+func TestOnlyAFailedDeploymentIsMarked(t *testing.T) {
+	for _, change := range []api.DeploymentChange{api.DeploymentSucceeded, api.DeploymentFailedNow} {
+		e := api.Event{Type: api.EventDeployment, Detail: api.NewReason(api.ReasonDeployment, 2, change)}
+		m := e.TimelineEntry()
+		if got := deploymentFailed(&m); got != (change == api.DeploymentFailedNow) {
+			t.Errorf("%s: got %v", change, got)
+		}
+	}
+}

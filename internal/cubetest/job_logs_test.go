@@ -93,7 +93,12 @@ func TestJobLogs(t *testing.T) {
 				"web[0] err 1", "web[0] err 2", "web[1] err 1", "web[1] err 2")
 		}
 		expect("one instance", c.jobLogs(c.Up(), "task=web&instance=1&tail=1")(), "web[1] attached", "web[1] err 2")
+		first := c.jobLogs(c.Up(), "instance=0&tail=1")()[1]
+		expect("by ID", c.jobLogs(c.Up(), "tail=1&allocation="+first.ID)(), "web[0] attached", "web[0] err 2")
+		expect("until", c.jobLogs(c.Up(), "tail=1&until="+first.Time)(), "web[0] attached", "web[1] attached",
+			"web[0] err 2")
 		for query, code := range map[string]api.Code{"task=db": api.CodeNotFound, "instance=7": api.CodeNotFound,
+			"allocation=gone": api.CodeNotFound, "until=noon": api.CodeInvalid,
 			"instance=-1": api.CodeInvalid, "instance=x": api.CodeInvalid, "tail=x&instance=0": api.CodeInvalid} {
 			if _, err := c.Up().Download(t.Context(), "/v1/jobs/web/logs?"+query); api.CodeOf(err) != code {
 				t.Errorf("%s: got %v, want %s", query, err, code)

@@ -139,7 +139,8 @@ func TestAttackBrowserEscalation(t *testing.T) {
 				"POST /v1/access/grants", "POST /v1/trust/invitations", "POST /v1/trust/accept",
 				"POST /v1/nodes/n1/edge", "GET /v1/trust/recovery-key", "GET /v1/operator/snapshot",
 				"PUT /v1/operator/snapshot", "POST /v1/operator/ui-host", "GET /debug/pprof/heap",
-				"GET /v1/access/why?who=alice&capability=read",
+				"GET /v1/access/why?who=alice&capability=read", "POST /v1/access/grants/revoke",
+				"POST /v1/operator/backups", "POST /v1/operator/backups/x/restore",
 			} {
 				method, path, _ := strings.Cut(request, " ")
 				r, _ := http.NewRequest(method, "http://cube"+path, strings.NewReader("{}"))
