@@ -16,6 +16,7 @@ type plainScreen struct {
 	now     func() time.Time
 	verbose bool
 	last    map[string]printedLine // by instance name
+	errors  startErrors
 }
 
 type printedLine struct {
@@ -56,6 +57,6 @@ func (p *plainScreen) show(lines []instanceLine) {
 		if l.note != "" {
 			text += ": " + l.note
 		}
-		p.log(false, printable(text))
+		p.log(false, p.errors.abridge(printable(text)))
 	}
 }

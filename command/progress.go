@@ -23,6 +23,7 @@ type instanceLine struct {
 	phase          string
 	note           string // status detail, such as an error message
 	restarts       int
+	failedStart    bool // the instance has tried to start, but has never run
 	done           bool // true once the instance has reached its target state
 }
 

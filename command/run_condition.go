@@ -410,7 +410,8 @@ func (c *runCondition) line(a *api.Allocation) instanceLine {
 }
 
 func lineOf(a *api.Allocation) instanceLine {
-	line := instanceLine{name: a.Name, id: a.ID, node: a.NodeName, phase: statusOf(a), restarts: a.Restarts}
+	line := instanceLine{name: a.Name, id: a.ID, node: a.NodeName, phase: statusOf(a), restarts: a.Restarts,
+		failedStart: a.Restarts > 0 && a.StartedAt.IsZero()}
 	if a.Phase != api.PhaseRunning {
 		line.note = a.Message
 	}

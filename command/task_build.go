@@ -86,10 +86,16 @@ func buildImage(ctx context.Context, s *session, project *projectFiles, j *api.J
 		// Such a builder may keep the result to itself, and the tag would still refer to an earlier build.
 		args = append(args, "--load")
 	}
-	cmd, err := dockerCommand(ctx, s, slices.Concat(args, options)...)
+	secrets, env, err := buildSecrets(ctx, s, project, j, b)
 	if err != nil {
 		return "", err
 	}
+	warnAboutCopiedSecrets(s, j, b)
+	cmd, err := dockerCommand(ctx, s, slices.Concat(args, secrets, options)...)
+	if err != nil {
+		return "", err
+	}
+	cmd.Env = append(cmd.Env, env...)
 	cmd.Stdout, cmd.Stderr = s.Stderr, s.Stderr
 	s.logStep(true, "Building %q", taskPath(j.Name, b.Task))
 	if err := cmd.Run(); err != nil {

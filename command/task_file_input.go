@@ -6,12 +6,30 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"cube/api"
 	"cube/jobspec"
 )
+
+// taskFileArgument returns the file that the user named, or else the working directory's task file.
+func taskFileArgument(args []string) (string, error) {
+	if len(args) > 0 {
+		return args[0], nil
+	}
+	found, _ := filepath.Glob("[^.]*.hcl")
+	switch {
+	case slices.Contains(found, projectFile):
+		return projectFile, nil
+	case len(found) == 0:
+		return "", errors.New("no task file in this directory: name one, or create one with 'cube task init'")
+	case len(found) > 1:
+		return "", fmt.Errorf("several task files in this directory: name one of %s", api.FirstOf(found, 5))
+	}
+	return found[0], nil
+}
 
 // readSource reads the task file at path, or standard input if path is "-". The path may refer to a pipe. Files that
 // are too large or clearly not task files are rejected.

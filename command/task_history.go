@@ -24,6 +24,8 @@ func newTaskHistory(m *Meta) *command {
 Lists the versions of a job, newest first, with their tags, when and by whom they were submitted, and where they came
 from. Cube keeps the last 10 versions, all versions that are still running, and all tagged versions.
 
+A Git commit is marked as dirty if there were uncommitted changes.
+
 With -diff or -version, also shows the changes. Sensitive values are never shown.`,
 		example: `
 $ cube task history web
@@ -84,12 +86,17 @@ func findVersion(history []*api.Revision, text string) ([]*api.Revision, error) 
 }
 
 func printHistory(s *session, f format, history []*api.Revision, diffs bool) {
-	t := newTable("Version", "Submitted", "By", "Tags", "Modify Index", "Source")
+	columns := []string{"Version", "Submitted", "By", "Tags", "Modify Index", "Source"}
+	if slices.ContainsFunc(history, func(r *api.Revision) bool { return commitText(r.Job) != "" }) {
+		columns = append(columns, "Commit")
+	}
+	t := newTable(columns...)
 	t.optional = []string{"By", "Modify Index"}
 	for _, r := range history {
 		j := r.Job
-		t.add(strconv.FormatUint(j.Version, 10), f.ago(j.SubmittedAt), j.SubmittedBy, strings.Join(j.Tags, ","),
-			strconv.FormatUint(j.ModifyIndex, 10), versionSource(f, j))
+		row := []string{strconv.FormatUint(j.Version, 10), f.ago(j.SubmittedAt), j.SubmittedBy,
+			strings.Join(j.Tags, ","), strconv.FormatUint(j.ModifyIndex, 10), versionSource(f, j), commitText(j)}
+		t.add(row[:len(columns)]...)
 	}
 	s.printTable(f, t)
 	if !diffs {

@@ -1,29 +1,51 @@
 package command
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
+	"os"
+	"slices"
+	"time"
 
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"cube/api"
 	"cube/jobspec"
+	"cube/jobspec/convert"
 )
 
-// exampleFile is the name of the file that `cube task init` creates by default.
-const exampleFile = "web.hcl"
+// The names of the files that `cube task init` creates by default.
+const (
+	projectFile = "cube.hcl"
+	exampleFile = "web.hcl"
+)
 
 func newTaskInit(m *Meta) *command {
+	var o converter
 	return &command{
 		meta: m, name: "task init", args: "[file]", max: 1, offline: true,
-		synopsis: "Create an example task file",
+		synopsis: "Create a task file for this directory",
 		description: `
-Creates an example task file, named web.hcl by default. Does not overwrite existing files.`,
+Creates cube.hcl from the Compose file or the Dockerfile in this directory, and adds .env to .dockerignore. If there is
+neither, creates an example named web.hcl. Does not overwrite an existing task file.`,
 		example: `
 $ cube task init
-$ cube task run web.hcl`,
-		run: func(_ context.Context, s *session, args []string) error {
-			path := exampleFile
+$ cube run`,
+		run: func(ctx context.Context, s *session, args []string) error {
+			o.session = s
 			if len(args) == 1 {
-				path = args[0]
+				o.out = args[0]
 			}
+			sources := slices.DeleteFunc([]string{"compose.yaml", "compose.yml", "docker-compose.yaml",
+				"docker-compose.yml", "Dockerfile", "dockerfile", "Containerfile"},
+				func(name string) bool { return !isFile(name) })
+			if len(sources) > 0 {
+				o.out = cmp.Or(o.out, projectFile)
+				return o.initProject(ctx, sources)
+			}
+			path := cmp.Or(o.out, exampleFile)
 			if err := writeNew(path, jobspec.Sample()); err != nil {
 				return failed(err, "writing %q", path)
 			}
@@ -31,4 +53,93 @@ $ cube task run web.hcl`,
 			return nil
 		},
 	}
+}
+
+func isFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
+// initProject writes the task file for the first of the sources.
+func (o *converter) initProject(ctx context.Context, sources []string) error {
+	name, source, err := readSource(o.Stdin, sources[0])
+	if err != nil {
+		return err
+	}
+	dir, err := o.sourceDir(name)
+	if err != nil {
+		return failed(plainPathError(err), "writing %q", o.out)
+	}
+	options := convert.Options{FileName: name, Name: o.jobName(name), ReadFile: o.project.reader(name), Dir: dir,
+		Routes: true}
+	var result *convert.Result
+	if fileFormat(name) == formatCompose {
+		result, err = convert.Compose(source, options)
+	} else {
+		result, err = convert.Dockerfile(source, options, func(image string) convert.Image {
+			return inspectBaseImage(ctx, o.session, image)
+		})
+	}
+	if err != nil {
+		return failed(err, "converting %q", name)
+	}
+	if err := writeNew(o.out, result.HCL); err != nil {
+		return failed(err, "writing %q", o.out)
+	}
+	fmt.Fprintf(o.Stdout, "Created %s from %s\n", printable(o.out), name)
+	for _, f := range result.Findings {
+		fmt.Fprintln(o.Stderr, printable(f.String()))
+	}
+	jobs := jobspec.Outline(result.HCL, o.out, result.Variables)
+	if last := sources[len(sources)-1]; fileFormat(last) != formatCompose &&
+		!slices.ContainsFunc(jobs, func(j *api.Job) bool { return len(j.Builds()) > 0 }) {
+		fmt.Fprintf(o.Stderr, "Warning: no service in %s builds %s. To run it too, add a task with a build block\n",
+			name, last)
+	}
+	if err := extendIgnoreFiles(ctx, o.session, jobs); err != nil {
+		return err
+	}
+	o.project.allowed = result.Outside
+	o.printNextSteps(jobs)
+	return nil
+}
+
+func (o *converter) printNextSteps(jobs []*api.Job) {
+	arguments := o.project.repeatFlags()
+	if o.out != projectFile {
+		arguments += " " + shellQuote(o.out)
+	}
+	step := func(what, command string) { fmt.Fprintf(o.Stdout, "%-22s cube %s\n", what, printable(command)) }
+	o.print("\n")
+	step("Run or update it:", "run"+arguments)
+	for _, j := range jobs {
+		if i := slices.IndexFunc(j.Tasks, func(t *api.Task) bool { return len(t.Routes) > 0 }); i >= 0 {
+			step("Run a staging copy:", "run -namespace staging"+arguments)
+			step("Run a one-off command:", "task exec -fresh "+taskPath(j.Name, j.Tasks[i].Name)+" -- <command>")
+			step("Roll back:", "task revert "+j.Name)
+			return
+		}
+	}
+}
+
+// inspectBaseImage pulls the image if necessary, as the build would. The result is empty if that fails.
+func inspectBaseImage(ctx context.Context, s *session, image string) convert.Image {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	inspect := []string{"image", "inspect", "--format={{json .Config}}", "--", image}
+	out, err := runDocker(ctx, s, inspect...)
+	if err != nil {
+		fmt.Fprintf(s.Stderr, "Pulling %s to read its ports and volumes\n", printable(image))
+		if _, err = runDocker(ctx, s, "pull", "--", image); err == nil {
+			out, err = runDocker(ctx, s, inspect...)
+		}
+	}
+	var config v1.ImageConfig
+	if err == nil {
+		err = json.Unmarshal(out, &config)
+	}
+	if err != nil {
+		fmt.Fprintf(s.Stderr, "Warning: continuing without the base image: %s\n", printable(err.Error()))
+	}
+	return convert.Image{Ports: sortedKeys(config.ExposedPorts), Env: config.Env, Volumes: sortedKeys(config.Volumes)}
 }

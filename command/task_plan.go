@@ -19,7 +19,7 @@ func newTaskPlan(m *Meta) *command {
 	var variables variableFlags
 	var read readFlags
 	return &command{
-		meta: m, name: "task plan", args: "<file>", min: 1, max: 1, predict: predictTaskFiles, readsInput: true,
+		meta: m, name: "task plan", args: "[file]", max: 1, predict: predictTaskFiles, readsInput: true,
 		errorCode:  exitPlanError,
 		namespaced: true,
 		synopsis:   "Show what running a task file would change",
@@ -40,7 +40,11 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			if err := read.check(); err != nil {
 				return err
 			}
-			submission, err := variables.submission(s, args[0])
+			path, err := taskFileArgument(args)
+			if err != nil {
+				return err
+			}
+			submission, err := variables.submission(s, path)
 			if err != nil {
 				return err
 			}
@@ -55,7 +59,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			}
 			forecast, err := cluster.PlanJobs(ctx, submission)
 			if err != nil {
-				return failed(err, "planning %q", args[0])
+				return failed(err, "planning %q", path)
 			}
 			done, err := read.emit(s, forecast)
 			if err != nil {
@@ -63,7 +67,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			}
 			if !done {
 				printForecast(s, forecast,
-					s.repeatNamespace()+variables.repeatFlags(submission.Source)+" "+shellQuote(args[0]))
+					s.repeatNamespace()+variables.repeatFlags(submission.Source)+" "+shellQuote(path))
 			}
 			if forecast.Changes() {
 				return exitCode(exitChanges)

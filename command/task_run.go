@@ -11,13 +11,15 @@ import (
 func newTaskRun(m *Meta) *command {
 	o := runFlags{showAddresses: true}
 	return &command{
-		meta: m, name: "task run", args: "<file>", min: 1, max: 1, predict: predictTaskFiles, readsInput: true,
+		meta: m, name: "task run", args: "[file]", max: 1, predict: predictTaskFiles, readsInput: true,
 		namespaced: true,
 		synopsis:   "Run a task file",
 		description: `
 Submits a task file: starts new jobs and updates existing ones. Use - to read from standard input. If any job in the
 file is invalid, nothing is submitted. Submitting an unchanged file does nothing. To run a finished batch job again,
 use 'cube task restart'.
+
+The default file is cube.hcl, or else the only .hcl file in this directory.
 
 If a task has a build block, its image is first built with Docker on this computer and uploaded to the cluster.
 
@@ -27,14 +29,19 @@ it is complete or has failed. If you press Ctrl-C, the command detaches and the 
 Exit codes: 0 if everything is running, 1 if the file was rejected, 2 if some instances could not be placed or started
 in time. In that case, the command prints the reasons and the last log lines of failing instances.`,
 		example: `
-$ cube task run web.hcl
+$ cube task run
+$ cube task run -namespace staging
 $ cube task run -var version=1.28 web.hcl`,
 		flags: func(f *flag.FlagSet) {
 			o.variables.declare(f)
 			o.declareReplace(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
-			submission, err := o.variables.submission(s, args[0])
+			path, err := taskFileArgument(args)
+			if err != nil {
+				return err
+			}
+			submission, err := o.variables.submission(s, path)
 			if err != nil {
 				return err
 			}
@@ -42,7 +49,8 @@ $ cube task run -var version=1.28 web.hcl`,
 			if err != nil {
 				return err
 			}
-			if err := buildAndPush(ctx, s, cluster, &submission, &o.variables.project, args[0]); err != nil {
+			submission.Commit = currentCommit(ctx, s, path)
+			if err := buildAndPush(ctx, s, cluster, &submission, &o.variables.project, path); err != nil {
 				return err
 			}
 			submission.CheckIndex = o.check.index
@@ -51,7 +59,7 @@ $ cube task run -var version=1.28 web.hcl`,
 				return cluster.RegisterJobs(ctx, submission, w)
 			})
 			if err != nil {
-				return failed(err, "running %q", args[0])
+				return failed(err, "running %q", path)
 			}
 			printNewVolumes(s, registered.NewVolumes)
 			for _, warning := range registered.Warnings {

@@ -13,7 +13,7 @@ func newTaskValidate(m *Meta) *command {
 	var variables variableFlags
 	var read readFlags
 	return &command{
-		meta: m, name: "task validate", args: "<file>", min: 1, max: 1, predict: predictTaskFiles, offline: true,
+		meta: m, name: "task validate", args: "[file]", max: 1, predict: predictTaskFiles, offline: true,
 		readsInput: true,
 		namespaced: true,
 		synopsis:   "Validate a task file",
@@ -29,16 +29,26 @@ prints the jobs in the file with defaults filled in.`,
 			if err := read.check(); err != nil {
 				return err
 			}
-			submission, err := variables.submission(s, args[0])
+			path, err := taskFileArgument(args)
+			if err != nil {
+				return err
+			}
+			submission, err := variables.submission(s, path)
 			if err != nil {
 				return err
 			}
 			file, err := jobspec.ParseSubmission(submission)
 			if err != nil {
-				return failed(err, "validating %q", args[0])
+				return failed(err, "validating %q", path)
 			}
 			shown := make([]*api.Job, len(file.Jobs))
 			for i, j := range file.Jobs {
+				for _, f := range j.Source.EnvFiles {
+					if f.Missing && !f.Optional {
+						return failed(fmt.Errorf("cannot read %q: no such file or directory. To use the job's current "+
+							"values, run 'cube task plan'", f.Path), "validating %q", path)
+					}
+				}
 				shown[i] = j.Redacted()
 			}
 			if done, err := read.emit(s, shown); done {

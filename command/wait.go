@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -31,15 +30,18 @@ type monitor struct {
 	timeout timeoutFlag
 	verbose bool
 	printed map[string]bool // explanations that were already printed
+	errors  startErrors
 }
 
 func newMonitor(s *session, cluster api.Cluster, timeout timeoutFlag, verbose bool) *monitor {
-	m := &monitor{session: s, cluster: cluster, timeout: timeout, verbose: verbose, printed: map[string]bool{}}
+	m := &monitor{session: s, cluster: cluster, timeout: timeout, verbose: verbose, printed: map[string]bool{},
+		errors: startErrors{}}
 	if s.isTerminal() {
 		m.screen = &terminalScreen{out: unguarded(s.Stdout), now: s.Now, size: s.Size, style: s.style,
 			verbose: verbose, started: s.Now()}
 	} else {
-		m.screen = &plainScreen{out: s.Stdout, now: s.Now, verbose: verbose, last: map[string]printedLine{}}
+		m.screen = &plainScreen{out: s.Stdout, now: s.Now, verbose: verbose, last: map[string]printedLine{},
+			errors: m.errors}
 	}
 	return m
 }
@@ -101,7 +103,11 @@ func (m *monitor) wait(ctx context.Context, conditions map[string]condition,
 		case <-recheck.C:
 		case <-refresh:
 		}
-		m.screen.show(linesOf(conditions))
+		lines := linesOf(conditions)
+		if !m.verbose {
+			m.errors.collect(lines)
+		}
+		m.screen.show(lines)
 		outcomes, next, decided := checkAll(conditions, m.Now())
 		if decided {
 			return result{outcomes: outcomes}
@@ -177,7 +183,11 @@ func (m *monitor) report(r result, detached string) error {
 			text = fmt.Sprintf("Timed out after %s: %s", duration(m.timeout.Duration), o.summary)
 		}
 		m.screen.log(true, text)
-		m.print(indented(slices.DeleteFunc(o.reasons, func(line string) bool { return m.printed[line] })))
+		for _, line := range o.reasons {
+			if !m.printed[line] {
+				m.print("    " + m.errors.abridge(line) + "\n")
+			}
+		}
 	}
 	return err
 }

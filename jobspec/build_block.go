@@ -1,10 +1,12 @@
 package jobspec
 
 import (
+	"fmt"
 	"maps"
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 
 	"cube/api"
 )
@@ -22,6 +24,8 @@ func (p *parser) readBuild(b *body, j *api.Job, t *api.Task) {
 		r.text("target", &build.Target)
 		r.text("platform", &build.Platform)
 		r.stringMap("args", &build.Args, 0)
+		r.boolean("ssh", &build.SSH)
+		r.each("secret", 1, func(s *body) { build.Secrets = append(build.Secrets, readBuildSecret(s)) })
 		if r.finish(); r.hasErrors() || p.collector != nil {
 			return
 		}
@@ -37,6 +41,16 @@ func (p *parser) readBuild(b *body, j *api.Job, t *api.Task) {
 		t.Image = api.ClusterImagePrefix + t.Name
 		p.builds[j] = append(p.builds[j], build)
 	})
+}
+
+func readBuildSecret(r *body) api.BuildSecret {
+	secret := api.BuildSecret{ID: r.block.Labels[0]}
+	r.text("env", &secret.Env)
+	r.text("file", &secret.File)
+	if secret.Env == "" && secret.File == "" {
+		secret.Env = strings.NewReplacer("-", "_", ".", "_").Replace(secret.ID)
+	}
+	return secret
 }
 
 func (p *parser) checkBuild(r *body, build api.Build) {
@@ -59,6 +73,16 @@ func (p *parser) checkBuild(r *body, build api.Build) {
 		size += len(name) + len(build.Args[name])
 		if !validName.MatchString(name) {
 			at("args", "invalid build argument name %.40q: use letters, digits and underscores", name)
+		}
+	}
+	for _, secret := range build.Secrets {
+		size += int(api.StoredSize(secret))
+		switch block := fmt.Sprintf("secret %q", secret.ID); {
+		case size > maxBuildBytes:
+		case !validName.MatchString(secret.ID):
+			at(block, "invalid build secret ID %.40q: use letters, digits and underscores", secret.ID)
+		case secret.Env != "" && secret.File != "":
+			at(block, "a build secret cannot have both env and file; remove one of them")
 		}
 	}
 	if size > maxBuildBytes {

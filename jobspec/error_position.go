@@ -20,6 +20,7 @@ func Locate(j *api.Job, field *api.FieldError) *api.ErrorDetail {
 		return nil
 	}
 	p := newParser([]byte(j.Source.HCL), j.Source.FileName, j.Source.Variables)
+	p.namespace = j.Namespace()
 	root := p.parse()
 	if root == nil {
 		return nil

@@ -3,11 +3,13 @@ package jobspec
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/function"
 
@@ -43,12 +45,21 @@ func ReadFiles(sub api.Submission, read ReadFunc) (map[string]string, error) {
 	return files, nil
 }
 
+// notSentError is how a file that doesn't exist looks to a server.
+type notSentError struct{}
+
+func (notSentError) Error() string {
+	return "it was not sent with the task file; use 'cube task run' on the computer that has it"
+}
+
+func (notSentError) Unwrap() error { return fs.ErrNotExist }
+
 // readFrom returns a ReadFunc that only knows the given files.
 func readFrom(files map[string]string) ReadFunc {
 	return func(name string) (string, error) {
 		text, ok := files[name]
 		if !ok {
-			return "", errors.New("it was not sent with the task file; use 'cube task run' on the computer that has it")
+			return "", notSentError{}
 		}
 		return text, nil
 	}
@@ -103,45 +114,93 @@ func holdsSecrets(name, text string) bool {
 		strings.HasPrefix(path.Base(name), ".env.")
 }
 
-// readEnv reads env_file and env, which overrides it. It returns a sorted list of the keys whose values are sensitive.
-// An env file usually holds passwords, and nothing says which lines do, so all of its values are sensitive.
-func (b *body) readEnv(to *map[string]string) (secret []string) {
-	secret = b.stringMap("env", to, runtimeNames|sensitiveValues)
+// maxEnvFiles limits the list in env_file, which is stored with the job.
+const maxEnvFiles = 16
+
+// EnvFileNames returns the files that stand for an env file in a namespace: the file itself, and for .env an optional
+// one such as .env.staging, which overrides it.
+func EnvFileNames(name, namespace string) []string {
+	if path.Base(name) != ".env" || namespace == "" || namespace == api.DefaultNamespace {
+		return []string{name}
+	}
+	return []string{name, name + "." + namespace}
+}
+
+// envFiles returns the files that env_file names.
+func (b *body) envFiles() (files []api.EnvFile, rng hcl.Range) {
 	v, rng, ok := b.value("env_file", 0)
 	if !ok {
-		return secret
+		return nil, rng
 	}
 	names := []cty.Value{v}
 	if isList(v) {
 		names = v.AsValueSlice()
 	}
-	lookup := func(name string) (value string, set bool) {
-		if value, set = b.p.setValue(name); !set {
-			value, set = (*to)[name]
-		}
-		return value, set
+	if len(names) > maxEnvFiles {
+		b.p.addf(rng, "env_file must not list more than %d files", maxEnvFiles)
+		return nil, rng
 	}
-	env := map[string]string{}
 	for _, name := range names {
-		if name.IsNull() || name.Type() != cty.String {
+		if name.IsNull() || name.Type() != cty.String || name.AsString() == "" || len(name.AsString()) > maxFileName {
 			b.p.addf(rng, `env_file must be a path or a list of paths, such as ".env"`)
-			return secret
+			return nil, rng
 		}
-		if err := b.p.readEnvFile(name.AsString(), env, lookup); err != nil {
+		for i, name := range EnvFileNames(path.Clean(name.AsString()), b.p.namespace) {
+			files = append(files, api.EnvFile{Path: name, Optional: i > 0})
+		}
+	}
+	return files, rng
+}
+
+// readEnv reads env_file and env, which overrides it. It returns a sorted list of the keys whose values are sensitive.
+// An env file usually holds passwords, and nothing says which lines do, so all of its values are sensitive.
+//
+// If record is not nil, it is called for each file, and a missing file is left for the servers to fill in.
+func (b *body) readEnv(to *map[string]string, record func(api.EnvFile)) (secret []string) {
+	secret = b.stringMap("env", to, runtimeNames|sensitiveValues)
+	env := map[string]string{}
+	origin := map[string]int{} // the last file that sets each key
+	files, rng := b.envFiles()
+	for i, f := range files {
+		own := map[string]string{}
+		err := b.p.readEnvFile(f.Path, own, firstOf(b.p.inputs, *to, own, env))
+		if errors.Is(err, fs.ErrNotExist) && (f.Optional || record != nil) {
+			files[i].Missing = true
+		} else if err != nil {
 			b.p.addf(rng, "%s", err)
 			return secret
 		}
+		for key, value := range own {
+			env[key] = value
+			origin[key] = i
+		}
 	}
-	for key := range env {
+	for _, key := range slices.Sorted(maps.Keys(env)) {
 		if _, overridden := (*to)[key]; !overridden {
 			secret = append(secret, key)
+			files[origin[key]].Keys = append(files[origin[key]].Keys, key)
 		}
+	}
+	for i := 0; record != nil && i < len(files); i++ {
+		record(files[i])
 	}
 	if maps.Copy(env, *to); len(env) > 0 {
 		*to = env
 	}
 	slices.Sort(secret)
 	return secret
+}
+
+// firstOf looks a name up in each of the maps in turn.
+func firstOf(sources ...map[string]string) shell.Lookup {
+	return func(name string) (string, bool) {
+		for _, values := range sources {
+			if value, set := values[name]; set {
+				return value, true
+			}
+		}
+		return "", false
+	}
 }
 
 func (p *parser) readEnvFile(name string, env map[string]string, lookup shell.Lookup) error {
@@ -182,9 +241,12 @@ func (p *parser) readVariableFiles() {
 		env, known := files[v.envFile]
 		if !known {
 			env = map[string]string{}
-			if err := p.readEnvFile(v.envFile, env, given); err != nil {
-				p.addf(v.rng, "%s", err)
-				env = nil
+			for i, file := range EnvFileNames(v.envFile, p.namespace) {
+				if err := p.readEnvFile(file, env, given); err != nil && (i == 0 || !errors.Is(err, fs.ErrNotExist)) {
+					p.addf(v.rng, "%s; to do without the file, set CUBE_VAR_%s", err, name)
+					env = nil
+					break
+				}
 			}
 			files[v.envFile] = env
 		}

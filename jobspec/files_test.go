@@ -94,7 +94,7 @@ func TestFileErrors(t *testing.T) {
 	}
 	files["many.env"] = many.String()
 	for _, c := range []struct{ top, task, want string }{
-		{"", `env_file = "missing"`, `f.hcl:4:12: cannot read "missing": file does not exist`},
+		{"", "release {\nenv_file = \"missing\"\n}", `f.hcl:5:12: cannot read "missing": file does not exist`},
 		{"", `env_file = "quote.env"`, `"quote.env", line 3: the closing quote is missing`},
 		{"", `env_file = "dollar.env"`, `line 1: "$" refers to a variable that is not set; to keep a "$", put`},
 		{"", `env_file = "name.env"`, `line 1: must be in the form NAME=value`},

@@ -19,7 +19,8 @@ func (p *parser) bindFunctions() map[string]function.Function {
 		return function.Parameter{Name: param.Name, Type: cty.DynamicPseudoType, AllowNull: param.AllowNull,
 			AllowDynamicType: true, AllowMarked: true}
 	}
-	bound := map[string]function.Function{"secret": secretFunction(), "file": p.fileFunction()}
+	bound := map[string]function.Function{"secret": secretFunction(), "file": p.fileFunction(),
+		"namespace": p.namespaceFunction()}
 	for name, b := range functions() {
 		spec := &function.Spec{
 			Type: function.StaticReturnType(cty.DynamicPseudoType),
@@ -164,4 +165,17 @@ func refusePlaceholder(text string) error {
 		return nil
 	}
 	return fmt.Errorf("%.80s is only known when an instance starts, so it cannot be compared or transformed", names[0])
+}
+
+// namespaceFunction implements namespace(), which returns the namespace that the file is submitted to.
+func (p *parser) namespaceFunction() function.Function {
+	return function.New(&function.Spec{
+		Type: function.StaticReturnType(cty.String),
+		Impl: func([]cty.Value, cty.Type) (cty.Value, error) {
+			if p.namespace == "" {
+				return cty.StringVal(api.DefaultNamespace), nil
+			}
+			return cty.StringVal(p.namespace), nil
+		},
+	})
 }

@@ -64,6 +64,16 @@ func Diagnostics(src []byte, fileName string, vars map[string]string) []api.Erro
 	return out
 }
 
+// Outline returns the valid jobs in a generated file. Like Diagnostics, it takes all other files to be empty.
+func Outline(src []byte, fileName string, vars map[string]string) []*api.Job {
+	p := newParser(src, fileName, vars)
+	p.read = func(string) (string, error) { return "", nil }
+	if body := p.parse(); body != nil {
+		return p.readFile(body)
+	}
+	return nil
+}
+
 // Syntax parses arbitrary HCL, applying the same size and nesting limits as for task files.
 func Syntax(src []byte, fileName string) (*hclsyntax.Body, error) {
 	p := newParser(src, fileName, nil)

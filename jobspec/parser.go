@@ -33,6 +33,7 @@ type parser struct {
 	declared  bool                 // all variables and locals have been declared
 	jobs      map[string]hcl.Range // where each job name is defined
 	builds    map[*api.Job][]api.Build
+	envFiles  map[*api.Job][]api.EnvFile
 	claims    api.RouteClaimSet // routes and exposed ports of the jobs read so far
 	work      int               // evaluation cost so far, see maxWork
 	patterns  int               // total compiled size of regular expressions, see api.MaxPatternSize
@@ -47,6 +48,7 @@ func newParser(src []byte, fileName string, vars map[string]string) *parser {
 		problems: problems{file: sanitize(api.Shorten(fileName, maxFileName)), src: src},
 		inputs:   vars, variables: map[string]*variable{}, locals: map[string]*local{},
 		jobs: map[string]hcl.Range{}, builds: map[*api.Job][]api.Build{}, read: readFrom(nil),
+		envFiles: map[*api.Job][]api.EnvFile{},
 	}
 	p.functions = p.bindFunctions()
 	return p
@@ -137,6 +139,7 @@ func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
 	for _, j := range jobs {
 		j.Source = new(*source)
 		j.Source.Builds = p.builds[j]
+		j.Source.EnvFiles = p.envFiles[j]
 	}
 	return jobs
 }
@@ -144,7 +147,7 @@ func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
 func (p *parser) checkTotalSize(jobs []*api.Job) {
 	var size int64
 	for _, j := range jobs {
-		size += j.SpecSize()
+		size += j.SpecSize() + api.StoredSize(p.envFiles[j])
 	}
 	if size > maxFileJobBytes {
 		p.addf(hcl.Range{Start: hcl.InitialPos}, "the file's jobs take %s, but the limit is %s; split it into "+

@@ -11,7 +11,7 @@ func readRelease(b *body, t *api.Task) {
 		}
 		r.textWith("command", &step.Command, runtimeNames)
 		r.stringList("args", &step.Args, runtimeNames)
-		step.Sensitive = r.readEnv(&step.Env)
+		step.Sensitive = r.readEnv(&step.Env, nil)
 		r.positiveDuration("timeout", &step.Timeout, "use the default")
 		r.stringList("volumes", &step.Volumes, 0)
 		r.singleBlock("resources", func(r *body) {

@@ -17,7 +17,7 @@ func (p *parser) readParts(b *body, t *api.Task) {
 			r.textWith("image", &part.Image, runtimeNames)
 			r.textWith("command", &part.Command, runtimeNames)
 			r.stringList("args", &part.Args, runtimeNames)
-			part.Sensitive = r.readEnv(&part.Env)
+			part.Sensitive = r.readEnv(&part.Env, nil)
 			r.textWith("user", &part.User, runtimeNames)
 			r.textWith("work_dir", &part.WorkDir, runtimeNames)
 			r.stringList("volumes", &part.Volumes, 0)

@@ -19,7 +19,10 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	p.readBuild(b, j, t)
 	b.textWith("command", &t.Command, runtimeNames)
 	b.stringList("args", &t.Args, runtimeNames)
-	t.Sensitive = b.readEnv(&t.Env)
+	t.Sensitive = b.readEnv(&t.Env, func(f api.EnvFile) {
+		f.Task = name
+		p.envFiles[j] = append(p.envFiles[j], f)
+	})
 	b.textWith("user", &t.User, runtimeNames)
 	b.textWith("work_dir", &t.WorkDir, runtimeNames)
 	b.boolean("metadata", &t.Metadata)

@@ -19,6 +19,7 @@ type compose struct {
 	mountCounts map[string]int    // number of mounts per volume, by its name in the task file
 	volumes     map[string]string // names in the task file by name in the Compose file
 	volumeNames nameSet
+	secrets     *tree // the top-level definitions
 }
 
 // service holds the state for converting a Compose service to a task.
@@ -50,6 +51,7 @@ func Compose(src []byte, o Options) (*Result, error) {
 	}
 	c := &compose{conversion: newConversion(o), variables: map[string]*composeVariable{}, mountCounts: map[string]int{},
 		dotEnv: map[string]string{}, volumes: map[string]string{}, volumeNames: nameSet{}}
+	c.secrets = root.get("secrets")
 	c.readDotEnv()
 	c.warnAboutOverride()
 	services.scalars(func(t *tree) { c.collectDefaults(t.text, t.line, 0) })
@@ -112,7 +114,7 @@ func (c *compose) readServices(root, services *tree) {
 		}
 	}
 	jobs, tasks := nameSet{}, nameSet{}
-	jobName = jobs.unique(dnsLabel(jobName, "app"))
+	jobName = jobs.unique(projectName(jobName))
 	job := &node{key: "job", label: jobName, origin: root.line, isBlock: true, what: "name"}
 	finished := oneShotServices(services)
 	c.nameVolumes(root.get("volumes"))
@@ -154,6 +156,9 @@ func (c *compose) readServices(root, services *tree) {
 	}
 	for _, s := range c.services {
 		s.findHostNames() // This can add ports to other services, so it must run before writePorts.
+	}
+	if c.Routes {
+		c.routeWebPorts(jobName)
 	}
 	for _, s := range c.services {
 		s.ensureReachable()

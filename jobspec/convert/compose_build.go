@@ -70,9 +70,25 @@ func (s *service) readBuild(t *tree) bool {
 			b.attr("platform", s.text(o.value.items[0], false).String(), o.line)
 		case o.key == "args" && !o.value.isScalar():
 			b.pairs("args", s.assignments(o.value, "build.args", false), o.line)
+		case o.key == "secrets":
+			s.readBuildSecrets(b, o.value)
+		case o.key == "ssh" && len(o.value.items) == 1 && o.value.items[0].text == "default":
+			b.attr("ssh", "true", o.line)
 		default:
 			s.drop(o.line, "build."+short(o.key), "", "if the build needs it, push the image and set image instead")
 		}
 	}
 	return true
+}
+
+func (s *service) readBuildSecrets(build *node, list *tree) {
+	for _, item := range list.items {
+		source := cmp.Or(item.get("source").scalar(), item.text)
+		b := build.block("secret", cmp.Or(item.get("target").scalar(), source), item.line)
+		if file := s.secrets.get(source).get("file").scalar(); file != "" {
+			b.attr("file", s.fromTaskFile(file, item.line), item.line)
+		} else if name := s.secrets.get(source).get("environment").scalar(); name != "" {
+			b.attr("env", quote(name), item.line)
+		}
+	}
 }

@@ -49,7 +49,7 @@ func (c *compose) warnAboutOverride() {
 	}
 }
 
-func (c *compose) readFile(name string) (string, error) {
+func (c *conversion) readFile(name string) (string, error) {
 	if c.ReadFile == nil {
 		return "", fs.ErrNotExist
 	}
@@ -65,7 +65,7 @@ func (c *compose) fromTaskFile(name string, line int) string {
 }
 
 // checkInProject records a finding if the task file needs permission to read a file that the converter has read.
-func (c *compose) checkInProject(name string, line int, what string) {
+func (c *conversion) checkInProject(name string, line int, what string) {
 	if !path.IsAbs(name) {
 		if fs.ValidPath(path.Join(".", c.Dir, name)) {
 			return

@@ -1,4 +1,4 @@
-// Package convert converts Compose files and Nomad jobs to task files.
+// Package convert converts Dockerfiles, Compose files and Nomad jobs to task files.
 //
 // Like package jobspec, it does no I/O and uses bounded time and memory. It doesn't evaluate functions. The result is
 // always a valid task file.
@@ -21,6 +21,8 @@ type Options struct {
 	Dir string
 	// CoreMHz is the clock speed used to convert Nomad's MHz to cores. It defaults to DefaultCoreMHz.
 	CoreMHz int
+	// Routes serves the web ports that a Compose file publishes through routes, instead of static ports.
+	Routes bool
 }
 
 // Result holds the generated task file and findings for anything that could not be converted.
@@ -29,6 +31,8 @@ type Result struct {
 	Findings []Finding // sorted by line
 	// Outside lists the files that the task file reads outside its directory. The paths start where FileName does.
 	Outside []string `json:"-"`
+	// Variables has values with which the task file is valid. They are made up, or come from .env.
+	Variables map[string]string `json:"-"`
 }
 
 // These limits apply in addition to the task file limits in package jobspec.
@@ -65,5 +69,5 @@ func (c *conversion) finish(values map[string]string) (*Result, error) {
 		c.findings = append(c.findings, Finding{File: c.FileName, Line: 1, What: "file",
 			Why: fmt.Sprintf("%d more findings omitted", c.unlisted)})
 	}
-	return &Result{HCL: hcl, Findings: c.findings, Outside: c.outside}, nil
+	return &Result{HCL: hcl, Findings: c.findings, Outside: c.outside, Variables: values}, nil
 }

@@ -27,6 +27,14 @@ func dnsLabel(name, fallback string) string {
 	return cmp.Or(strings.Trim(s, "-"), fallback)
 }
 
+// projectName turns a directory's name into a job's.
+func projectName(dir string) string {
+	if name := dnsLabel(dir, ""); api.CheckJobName(name) == nil {
+		return name
+	}
+	return "app"
+}
+
 // nameSet tracks which names are taken so that generated names are unique.
 type nameSet map[string]bool
 

@@ -45,7 +45,7 @@ func (s *Service) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wr
 	out, err := s.replica.WriteJobs(&fsm.RegisterJobs{Jobs: withoutSharedSource(jobs), CheckIndex: sub.CheckIndex}, w)
 	if err == nil {
 		out.NewVolumes = volumes
-		out.Warnings = allowWarnings(s.replica.Snapshot(), jobs)
+		out.Warnings = append(allowWarnings(s.replica.Snapshot(), jobs), envFileWarnings(before, jobs)...)
 		out.OutdatedSecrets = outdatedSecrets(s.replica.Snapshot(), out.Jobs)
 	}
 	return out, explainRouteError(ctx, err, jobs...)

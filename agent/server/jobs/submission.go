@@ -48,7 +48,10 @@ func (s *Service) parseSubmission(ctx context.Context, sub api.Submission) ([]*a
 	if err != nil {
 		return nil, err
 	}
-	return file.Jobs, nil
+	for _, j := range file.Jobs {
+		j.Source.Commit = sub.Commit
+	}
+	return file.Jobs, sub.Commit.Check()
 }
 
 // ValidateJobs implements api.Jobs.
@@ -99,6 +102,9 @@ func (s *Service) parseAuthorized(ctx context.Context, sub api.Submission, p ima
 	for _, j := range jobs {
 		if err := check.Permissions.RequireFor(api.CapRun, j.Name); err != nil {
 			return nil, fmt.Errorf("job %q: %w", j.Name, err)
+		}
+		if err := s.keepEnvValues(j); err != nil {
+			return nil, err
 		}
 	}
 	if err := volumes.Name(s.replica.Snapshot(), jobs); err != nil {

@@ -72,6 +72,9 @@ func (s *Service) JobChanges(ctx context.Context, name string, q api.Query) (*ap
 				c := api.VersionChange{Version: j.Version, SubmittedAt: j.SubmittedAt, SubmittedBy: j.SubmittedBy,
 					Origin: wording.Reason(j.Provenance()), Stable: j.Stable, Stopped: j.Stopped, Tags: j.Tags,
 					Scaled: view.Job(j).Scaled, Deployment: deployments[j.Version]}
+				if j.Source != nil {
+					c.Commit = j.Source.Commit
+				}
 				if older := q.Offset + i + 1; older < len(versions) {
 					c.Diff = api.DiffJobs(versions[older], j)
 				}

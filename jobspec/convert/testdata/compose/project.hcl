@@ -123,6 +123,7 @@ job "shop" {
       context    = "./app"
       dockerfile = "prod.Dockerfile"
       target     = "release"
+      ssh        = true
 
       args {
         VERSION = var.VERSION
@@ -149,6 +150,7 @@ job "shop" {
       context    = "./app"
       dockerfile = "prod.Dockerfile"
       target     = "release"
+      ssh        = true
 
       args {
         VERSION = var.VERSION

@@ -47,6 +47,13 @@
                   Submitted <Time at={version.SubmittedAt} />
                   {[version.SubmittedBy && `by ${version.SubmittedBy}`, version.Origin].filter(Boolean).join(' · ')}
                 </p>
+                {#if version.Commit}
+                  <p class="small commit">
+                    <code title={version.Commit.Hash}>{version.Commit.Hash.slice(0, 7)}</code>
+                    {version.Commit.Subject}
+                    {#if version.Commit.Dirty}<span class="tag">uncommitted changes</span>{/if}
+                  </p>
+                {/if}
                 {#if version.Scaled}
                   <p class="muted small">
                     Scaled {version.Scaled.What} by {version.Scaled.By}, <Time at={version.Scaled.At} />
@@ -90,6 +97,9 @@
   }
   li + li {
     border-top: 1px solid var(--border);
+  }
+  .commit {
+    overflow-wrap: anywhere;
   }
   .current {
     background: var(--accent-soft);

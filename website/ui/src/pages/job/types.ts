@@ -153,6 +153,7 @@ export interface VersionChange {
   SubmittedAt: string;
   SubmittedBy?: string;
   Origin?: string;
+  Commit?: { Hash: string; Subject?: string; Dirty?: boolean };
   Stable?: boolean;
   Stopped?: boolean;
   Tags?: string[];

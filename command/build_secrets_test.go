@@ -1,0 +1,28 @@
+package command
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestBuildOnlyGetsWhatTheUserHandsOver(t *testing.T) {
+	outside := t.TempDir()
+	for block, want := range map[string]string{
+		`secret "AWS_KEY" {}`: "no value: set CUBE_VAR_AWS_KEY",
+		`secret "key" { file = "` + filepath.ToSlash(outside) + `" }`: "outside the project",
+		`ssh = true`: `add -allow-read "$SSH_AUTH_SOCK"`,
+	} {
+		file := filepath.Join(t.TempDir(), projectFile)
+		if err := os.WriteFile(file, []byte("task \"web\" {\nbuild {\n"+block+"\n}\n}"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(filepath.Dir(file), "Dockerfile"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		p := newTerminal(t, nil)
+		p.env = map[string]string{"AWS_KEY": "hush", "SSH_AUTH_SOCK": outside}
+		p.cube(1, "run", file)
+		p.complains(want)
+	}
+}

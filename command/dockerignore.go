@@ -1,0 +1,150 @@
+package command
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/moby/patternmatcher"
+	"github.com/moby/patternmatcher/ignorefile"
+
+	"cube/api"
+)
+
+// dockerignore is a file that keeps other files out of a build's context. It need not exist.
+type dockerignore struct {
+	path, context, dockerfile string
+}
+
+// ignoreFiles returns the files that may apply to a build. BuildKit uses the last one, and the legacy builder the
+// first.
+func ignoreFiles(j *api.Job, b api.Build) []dockerignore {
+	dir := resolvePath(filepath.Dir(j.Source.FileName), b.Context)
+	dockerfile := resolvePath(dir, b.Dockerfile)
+	files := []dockerignore{{filepath.Join(dir, ".dockerignore"), dir, dockerfile}}
+	if own := dockerfile + ".dockerignore"; isFile(own) {
+		files = append(files, dockerignore{own, dir, dockerfile})
+	}
+	return files
+}
+
+// admitted returns those of the paths that the build can copy, as names within the context.
+func (d dockerignore) admitted(paths ...string) (names []string) {
+	text, _ := readRegularFile(d.path, api.MaxSourceBytes)
+	patterns, _ := ignorefile.ReadAll(strings.NewReader(text)) // Docker reports an invalid file.
+	dir, _ := filepath.Abs(d.context)
+	for _, path := range paths {
+		path, _ = filepath.Abs(path)
+		name, err := filepath.Rel(dir, path)
+		if err != nil || !filepath.IsLocal(name) {
+			continue
+		}
+		name = filepath.ToSlash(name)
+		ignored, _ := patternmatcher.MatchesOrParentMatches(name, patterns)
+		if !ignored && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// secretFiles returns the paths of the jobs' env files and build secrets.
+func secretFiles(jobs ...*api.Job) (paths []string) {
+	for _, j := range jobs {
+		dir := filepath.Dir(j.Source.FileName)
+		for _, f := range j.Source.EnvFiles {
+			paths = append(paths, resolvePath(dir, f.Path))
+		}
+		for _, b := range j.Builds() {
+			for _, secret := range b.Secrets {
+				paths = append(paths, resolvePath(dir, cmp.Or(secret.File, dotEnv)))
+			}
+		}
+	}
+	return paths
+}
+
+// warnAboutCopiedSecrets only warns, because the Dockerfile may not copy the files, or may need them.
+func warnAboutCopiedSecrets(s *session, j *api.Job, b api.Build) {
+	files := ignoreFiles(j, b)
+	d := files[len(files)-1]
+	for _, name := range d.admitted(slices.DeleteFunc(secretFiles(j), func(p string) bool { return !isFile(p) })...) {
+		fmt.Fprintln(s.Stderr, printable(fmt.Sprintf("Warning: the build can copy %s into the image, where it is not "+
+			"secret. Add it to %s", name, d.path)))
+	}
+}
+
+// extendIgnoreFiles keeps secrets out of the jobs' images. It also excludes the task file and .git, so that an edit or
+// a commit alone doesn't make a new image.
+func extendIgnoreFiles(ctx context.Context, s *session, jobs []*api.Job) error {
+	for _, j := range jobs {
+		for _, b := range j.Builds() {
+			for _, d := range ignoreFiles(j, b) {
+				if dir, err := realPath(d.context); err != nil || !isInside(repositoryOf("."), dir) {
+					continue // The build refuses such a context.
+				}
+				lines := d.missingLines(ctx, s, append(secretFiles(jobs...), j.Source.FileName))
+				if len(lines) == 0 {
+					continue
+				}
+				if err := d.add(lines); err != nil {
+					return failed(plainPathError(err), "adding %s to %q", strings.Join(lines, ", "), d.path)
+				}
+				fmt.Fprintln(s.Stdout, printable(fmt.Sprintf("Added to %s, to keep them out of the image: %s", d.path,
+					strings.Join(lines, " "))))
+			}
+		}
+	}
+	return nil
+}
+
+func (d dockerignore) missingLines(ctx context.Context, s *session, paths []string) []string {
+	lines := d.admitted(filepath.Join(d.context, dotEnv+".*"))
+	if len(lines) > 0 {
+		// Committed files such as .env.example are no secrets, and some builds need them.
+		tracked, _ := runGit(ctx, s, d.context, "ls-files", "--", dotEnv+".*")
+		for name := range strings.FieldsSeq(tracked) {
+			if path := filepath.Join(d.context, name); len(d.admitted(path)) > 0 {
+				lines = append(lines, "!"+name)
+			}
+		}
+	}
+	paths = append(paths, filepath.Join(d.context, dotEnv))
+	text, _ := readRegularFile(d.dockerfile, api.MaxSourceBytes)
+	if !regexp.MustCompile(`[ =/]\.git\b|git (describe|rev-parse|log)`).MatchString(text) {
+		paths = append(paths, filepath.Join(d.context, ".git"))
+	}
+	if regexp.MustCompile(`(?im)^(COPY|ADD)\b.*[ /]\.env `).MatchString(text) {
+		fmt.Fprintf(s.Stderr, "Warning: remove the line that copies .env from %s. The task gets the values as "+
+			"environment variables\n", printable(d.dockerfile))
+	}
+	return append(lines, d.admitted(paths...)...)
+}
+
+// add appends lines to the file. It doesn't follow a link that leads out of the project.
+func (d dockerignore) add(lines []string) error {
+	if path, err := realPath(filepath.Dir(d.path)); err != nil || !isInside(repositoryOf("."), path) {
+		return errors.New("it is outside the project's directory")
+	}
+	root, err := os.OpenRoot(filepath.Dir(d.path))
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	name := filepath.Base(d.path)
+	text, err := root.ReadFile(name)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if len(text) > 0 && !bytes.HasSuffix(text, []byte("\n")) {
+		text = append(text, '\n')
+	}
+	return root.WriteFile(name, append(text, strings.Join(lines, "\n")+"\n"...), 0o644)
+}

@@ -1,0 +1,58 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+	"unicode"
+
+	"cube/api"
+)
+
+// runGit returns the output of a git command that only reads.
+func runGit(ctx context.Context, s *session, dir string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	options := []string{"-C", dir, "--no-optional-locks", "-c", "core.fsmonitor=false", "-c",
+		"safe.bareRepository=explicit"}
+	cmd := exec.CommandContext(ctx, "git", append(options, args...)...)
+	cmd.Env = s.Environ()
+	out, err := cmd.Output()
+	return strings.TrimSpace(string(out)), err
+}
+
+// currentCommit returns the commit that is checked out where the task file is, or nil if Git doesn't know one.
+func currentCommit(ctx context.Context, s *session, taskFile string) *api.Commit {
+	dir := repositoryOf(filepath.Dir(taskFile))
+	if _, err := os.Lstat(filepath.Join(dir, ".git")); err != nil || !isFile(taskFile) {
+		return nil
+	}
+	out, _ := runGit(ctx, s, dir, "log", "-1", "--no-show-signature", "--format=%H %s")
+	hash, subject, _ := strings.Cut(out, " ")
+	subject = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(subject, "?"), unicode.IsControl), " ")
+	c := &api.Commit{Hash: hash, Subject: api.Shorten(subject, api.MaxCommitSubject)}
+	if c.Check() != nil {
+		return nil
+	}
+	// Untracked files count, because a build copies them.
+	changes, err := runGit(ctx, s, dir, "status", "--porcelain")
+	c.Dirty = changes != "" || err != nil
+	return c
+}
+
+// commitText describes the commit that a version came from. It is empty if there is none.
+func commitText(j *api.Job) string {
+	if j.Source == nil || j.Source.Commit == nil {
+		return ""
+	}
+	c := j.Source.Commit
+	text := fmt.Sprintf("%.7s", c.Hash)
+	if c.Dirty {
+		text += "-dirty"
+	}
+	return text + " " + api.Shorten(c.Subject, 50)
+}

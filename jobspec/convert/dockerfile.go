@@ -1,0 +1,129 @@
+package convert
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"strconv"
+
+	"cube/api"
+	"cube/jobspec/shell"
+)
+
+// assumedPort is for a program that only learns its port from PORT. It is also the most common fixed port.
+const assumedPort = 8080
+
+// Dockerfile writes a task file that builds a Dockerfile and serves the result. inspect returns what is known about the
+// base image.
+func Dockerfile(src []byte, o Options, inspect func(image string) Image) (*Result, error) {
+	d := readDockerfile(string(src))
+	if d.last.base == "" {
+		return nil, api.Errorf(api.CodeInvalid, "%s: no FROM instruction names a base image", o.FileName)
+	}
+	var base Image
+	if d.last.base != "scratch" {
+		base = inspect(d.last.base)
+	}
+	c := conversion{Options: o, draft: &node{isBlock: true}}
+	name := projectName(o.Name)
+	task := c.draft.block("task", name, 1)
+	task.attr("count", "1", 1)
+	c.declareHost(name)
+	c.writeBuild(task, d)
+	env := c.writeEnvFile(task)
+
+	to := d.last.port(base, env)
+	port := task.block("port", "http", 1)
+	if to == 0 {
+		to = assumedPort
+		c.annotate(port, 1, "EXPOSE", "no port found, so the program must listen on $PORT, which is 8080",
+			`for another port, change "to" and PORT. For no port, remove the port, route and check blocks`)
+	}
+	port.attr("to", strconv.Itoa(to), 1)
+	task.pairs("env", []pair{{"PORT", quote(strconv.Itoa(to)), 1}}, 1)
+	task.block("route", "main", 1).attr("host", "local.host", 1)
+	c.allowHost(task, "${local.host}", ".", env)
+	writeChecks(task, d.last.healthcheck)
+
+	resources := task.block("resources", "", 1)
+	resources.note("In MiB. Cube reserves memory, and kills an instance that uses more than memory_max.")
+	resources.attr("memory", "256", 1)
+	resources.attr("memory_max", "1024", 1)
+	writeVolumes(task, slices.Concat(d.last.volumes, base.Volumes))
+	return c.finish(nil)
+}
+
+func (c *conversion) writeBuild(task *node, d *dockerfile) {
+	build := task.block("build", "", 1)
+	if c.Dir != "" && c.Dir != "." {
+		build.attr("context", quote(c.Dir), 1)
+	}
+	if name := path.Base(c.FileName); name != "Dockerfile" {
+		build.attr("dockerfile", quote(name), 1)
+	}
+	if d.ssh {
+		build.attr("ssh", "true", 1)
+	}
+	for _, id := range d.secrets {
+		build.block("secret", id, 1).
+			note(`The value comes from .env, or from CUBE_VAR_ and the name. For a file, set file = "PATH".`)
+	}
+}
+
+// writeEnvFile makes the task read .env if there is one, and returns its values.
+func (c *conversion) writeEnvFile(task *node) map[string]string {
+	env := map[string]string{}
+	text, err := c.readFile(dotEnv)
+	if errors.Is(err, fs.ErrNotExist) {
+		task.ensure("env", 1).note(`Keep passwords in a file named .env, and add env_file = ".env" above this block.`)
+		return env
+	}
+	if err != nil {
+		c.drop(1, dotEnv, err.Error(), "")
+		return env
+	}
+	// Running the task file reports syntax errors.
+	_, _ = shell.ParseEnvFile(text, env, func(name string) (string, bool) { return env[name], true })
+	task.attr("env_file", quote(path.Join(c.Dir, dotEnv)), 1).
+		note("Cube encrypts these values and never shows them. With -namespace staging, .env.staging overrides them.")
+	c.checkInProject(dotEnv, 1, dotEnv)
+	return env
+}
+
+// writeChecks doesn't guess an HTTP path, because many healthy programs answer / with 401 or 404.
+func writeChecks(task *node, healthcheck []string) {
+	add := func(name, kind string) *node {
+		check := task.block("check", name, 1)
+		check.attr("type", quote(kind), 1)
+		check.attr("start_period", `"1m"`, 1)
+		return check
+	}
+	ready := add("ready", "tcp")
+	ready.note("An instance gets requests once this check passes.")
+	ready.note(`To check a page, set type = "http", path = "/health" and headers = { Host = local.host }.`)
+	if len(healthcheck) > 0 {
+		check := add("healthcheck", "exec")
+		check.attr("timeout", `"10s"`, 1)
+		for _, word := range healthcheck {
+			check.item("command", quote(word), 1)
+		}
+	}
+}
+
+func writeVolumes(task *node, paths []string) {
+	for i := range paths {
+		paths[i] = path.Join("/", paths[i])
+	}
+	slices.Sort(paths)
+	names := nameSet{}
+	for _, dir := range slices.Compact(paths) {
+		if dir == "/tmp" || dir == "/run" { // These hold no data, and a volume would tie the task to one node.
+			continue
+		}
+		volume := task.block("volume", names.unique(dnsLabel(path.Base(dir), "data")), 1)
+		volume.note("The image declares this VOLUME. Its data survives updates, and keeps the instance on its node.")
+		volume.attr("source", quote(volume.label), 1)
+		volume.attr("destination", quote(dir), 1)
+	}
+}

@@ -1,0 +1,211 @@
+package convert
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cube/jobspec/shell"
+)
+
+// Image is what an image's configuration says about running it.
+type Image struct {
+	Ports   []string // as in EXPOSE, such as 80 or 53/udp
+	Env     []string // NAME=value
+	Volumes []string
+}
+
+// stage is a stage of a Dockerfile, including what it inherits from earlier stages.
+type stage struct {
+	base                string // the image that the first of these stages starts from
+	args, env           map[string]string
+	ports, volumes      []string
+	entrypoint, command string
+	healthcheck         []string
+}
+
+// dockerfile reads the few instructions that matter for a task file, and leaves all errors to the build. BuildKit's
+// parser would tie our versions of gRPC and the Docker client to those of its very large module.
+type dockerfile struct {
+	global  stage // the arguments before the first FROM
+	named   map[string]*stage
+	last    *stage
+	secrets []string
+	ssh     bool
+}
+
+func readDockerfile(text string) *dockerfile {
+	d := &dockerfile{global: stage{args: map[string]string{}, env: map[string]string{}}, named: map[string]*stage{}}
+	d.last = &d.global
+	for _, line := range instructions(text) {
+		keyword := strings.Fields(line)[0]
+		d.apply(strings.ToUpper(keyword), strings.TrimSpace(line[len(keyword):]))
+	}
+	return d
+}
+
+// instructions joins continued lines, and drops comments and the bodies of here-documents.
+func instructions(text string) (out []string) {
+	const limit = 1000 // far more than Docker allows layers; each stage copies its parent's variables
+	heredoc := regexp.MustCompile(`(?:^|\s)<<-?["']?([A-Za-z_]\w*)`)
+	var pending strings.Builder
+	var until string
+	for line := range strings.Lines(strings.TrimPrefix(text, "\uFEFF")) {
+		line = strings.TrimSpace(line)
+		switch {
+		case line == until:
+			until = ""
+		case until != "" || line[0] == '#' || len(out) == limit:
+		case strings.HasSuffix(line, `\`):
+			pending.WriteString(line[:len(line)-1] + " ")
+		default:
+			line = strings.TrimSpace(pending.String() + line)
+			pending.Reset()
+			out = append(out, line)
+			if m := heredoc.FindStringSubmatch(line); m != nil {
+				until = m[1]
+			}
+		}
+	}
+	return out
+}
+
+func (d *dockerfile) apply(keyword, rest string) {
+	s := d.last
+	switch keyword {
+	case "FROM":
+		d.from(slices.DeleteFunc(d.global.words(rest), func(w string) bool { return strings.HasPrefix(w, "--") }))
+	case "ARG":
+		for _, word := range s.words(rest) {
+			name, value, _ := strings.Cut(word, "=")
+			s.args[name] = cmp.Or(value, d.global.args[name])
+		}
+	case "ENV":
+		words := s.words(rest)
+		if len(words) > 1 && !strings.Contains(words[0], "=") {
+			words = []string{words[0] + "=" + strings.Join(words[1:], " ")}
+		}
+		maps.Copy(s.env, environment(words))
+	case "EXPOSE":
+		s.ports = slices.Concat(s.words(rest), s.ports)
+	case "VOLUME":
+		s.volumes = slices.Concat(s.volumes, s.words(rest))
+	case "ENTRYPOINT":
+		s.entrypoint = rest
+	case "CMD":
+		s.command = rest
+	case "HEALTHCHECK":
+		s.healthcheck = nil
+		if _, command, ok := strings.Cut(rest, "CMD "); ok && json.Unmarshal([]byte(command), &s.healthcheck) != nil {
+			s.healthcheck = []string{"/bin/sh", "-c", strings.TrimSpace(command)}
+		}
+	case "RUN":
+		d.readMounts(rest)
+	}
+}
+
+func (d *dockerfile) from(words []string) {
+	if len(words) == 0 {
+		return
+	}
+	d.last = &stage{base: words[0], args: map[string]string{}, env: map[string]string{}}
+	if parent := d.named[strings.ToLower(words[0])]; parent != nil {
+		*d.last = *parent
+		d.last.args = maps.Clone(parent.args)
+		d.last.env = maps.Clone(parent.env)
+	}
+	if len(words) == 3 {
+		d.named[strings.ToLower(words[2])] = d.last
+	}
+}
+
+func (d *dockerfile) readMounts(run string) {
+	for word := range strings.FieldsSeq(run) {
+		if !strings.HasPrefix(word, "--") {
+			return
+		}
+		o := environment(strings.Split(strings.TrimPrefix(strings.ReplaceAll(word, `"`, ""), "--mount="), ","))
+		d.ssh = d.ssh || o["type"] == "ssh"
+		id := cmp.Or(o["id"], path.Base(cmp.Or(o["target"], o["dst"], o["destination"])))
+		if o["type"] == "secret" && !slices.Contains(d.secrets, id) {
+			d.secrets = append(d.secrets, id)
+		}
+	}
+}
+
+// environment turns NAME=value entries into a map.
+func environment(entries []string) map[string]string {
+	env := map[string]string{}
+	for _, entry := range entries {
+		name, value, _ := strings.Cut(entry, "=")
+		env[name] = value
+	}
+	return env
+}
+
+// words splits an instruction's arguments, which may be a JSON list, and replaces the variables in them.
+func (s *stage) words(text string) (words []string) {
+	if json.Unmarshal([]byte(text), &words) != nil {
+		words, _, _ = shell.Split(text)
+	}
+	for i, word := range words {
+		words[i], _ = shell.Substitute(word, func(name string) (string, bool) {
+			return cmp.Or(s.env[name], s.args[name]), true
+		})
+	}
+	return words
+}
+
+// port returns the TCP port that the program most likely serves HTTP on, or 0. A Dockerfile's own instructions count
+// for more than .env, which may be meant for a laptop, or its base image.
+func (s *stage) port(base Image, dotEnv map[string]string) int {
+	command := strings.Join(slices.Concat(s.words(s.entrypoint), s.words(s.command)), " ")
+	named := 0
+	listens := regexp.MustCompile(`(?:(?:[ =]|0\.0\.0\.0| 0|\]):|(?:[-.]port| -p|http\.server)[ =])(\d{2,5})\b`)
+	if m := listens.FindStringSubmatch(command); m != nil {
+		named = tcpPort(m[1])
+	}
+	own := cmp.Or(named, tcpPort(s.env["PORT"]))
+	return cmp.Or(bestPort(s.ports, own), own, bestPort(base.Ports, 0), tcpPort(environment(base.Env)["PORT"]),
+		programPort(command), tcpPort(dotEnv["PORT"]))
+}
+
+// programPort returns the default port of a well-known server that doesn't read PORT, or 0.
+func programPort(command string) int {
+	for word := range strings.FieldsSeq(command) {
+		switch path.Base(word) {
+		case "uvicorn", "fastapi", "daphne", "http.server":
+			return 8000
+		case "flask":
+			return 5000
+		}
+	}
+	return 0
+}
+
+// bestPort chooses among exposed ports: the preferred one, or else a usual HTTP port, or else the first.
+func bestPort(exposed []string, preferred int) (best int) {
+	for _, text := range exposed {
+		switch n := tcpPort(text); {
+		case n != 0 && n == preferred:
+			return n
+		case best == 0, portLabel("", n) == "http" && portLabel("", best) != "http":
+			best = n
+		}
+	}
+	return best
+}
+
+// tcpPort returns the number in a text such as 80 or 80/tcp, or 0.
+func tcpPort(text string) int {
+	n, err := strconv.ParseUint(strings.TrimSuffix(strings.ToLower(text), "/tcp"), 10, 16)
+	if err != nil {
+		return 0
+	}
+	return int(n)
+}

@@ -1,0 +1,108 @@
+package convert
+
+import (
+	"io/fs"
+	"strconv"
+	"strings"
+	"testing"
+
+	"cube/api"
+	"cube/jobspec"
+)
+
+// initJob converts the project's compose.yml or Dockerfile as 'cube task init' does, and parses the result.
+func initJob(t *testing.T, name, namespace string, files map[string]string) *api.Job {
+	t.Helper()
+	o := Options{FileName: "Dockerfile", Name: name, Routes: true, ReadFile: func(path string) (string, error) {
+		if text, ok := files[path]; ok {
+			return text, nil
+		}
+		return "", fs.ErrNotExist
+	}}
+	bases := map[string]Image{"nginx": {Ports: []string{"443/tcp", "80/tcp"}, Volumes: []string{"/data"}}}
+	result, err := Dockerfile([]byte(files["Dockerfile"]), o, func(image string) Image { return bases[image] })
+	if text, ok := files["compose.yml"]; ok {
+		result, err = Compose([]byte(text), o)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := jobspec.ParseSubmission(api.Submission{Source: string(result.HCL), Namespace: namespace, Files: files})
+	if err != nil {
+		t.Fatalf("%v\n%s", err, result.HCL)
+	}
+	return file.Jobs[0]
+}
+
+func TestDockerfilePort(t *testing.T) {
+	for text, want := range map[string]int{
+		"FROM a": 8080,
+		"from a\r\nexpose 53/udp \\\r\n# why\r\n\r\n 81/tcp":      81,
+		"FROM a\nEXPOSE 9090 3000 22":                             3000,
+		"FROM a\nEXPOSE 81\nFROM nginx":                           80,
+		"FROM nginx\nEXPOSE 81":                                   81,
+		"FROM a AS Base\nEXPOSE 81\nFROM b\nEXPOSE 82\nFROM base": 81,
+		"ARG B=nginx\nFROM --platform=$P ${B}":                    80,
+		"ARG P=81\nFROM a\nARG P\nENV A=\"b c\" Q=$P\nEXPOSE $Q":  81,
+		"FROM a\nEXPOSE ${P:-81}":                                 81,
+		"FROM a\nENV PORT 81":                                     81,
+		"FROM nginx\nRUN <<EOF\n\nfrom os import x\nEOF":          80,
+		"FROM a\nCMD [\"gunicorn\", \"-b\", \"0.0.0.0:81\"]":      81,
+		"FROM a\nCMD migrate db:5432 && serve --port 81":          81,
+		"FROM a\nCMD serve -b :$PORT":                             8080,
+		"FROM a\nCMD flask run":                                   5000,
+	} {
+		task := initJob(t, "shop", "", map[string]string{"Dockerfile": text}).Tasks[0]
+		if task.Ports[0].To != want || task.Env["PORT"] != strconv.Itoa(want) {
+			t.Errorf("%q: got %+v and %v, want port %d", text, task.Ports, task.Env, want)
+		}
+	}
+}
+
+func TestDockerfileHosts(t *testing.T) {
+	files := map[string]string{"Dockerfile": "FROM a"}
+	for dir, name := range map[string]string{"My Shop_2.0": "my-shop-2-0", "商店": "app", "ns": "app", "42": "42",
+		strings.Repeat("x", 99): strings.Repeat("x", 63)} {
+		for namespace, prefix := range map[string]string{"": "", "staging": "staging."} {
+			if host := initJob(t, dir, namespace, files).Tasks[0].Routes[0].Host; host != prefix+name+".localhost" {
+				t.Errorf("%q in namespace %q has the host %q", dir, namespace, host)
+			}
+		}
+	}
+}
+
+func TestDockerfileOfDjango(t *testing.T) {
+	j := initJob(t, "shop", "", map[string]string{
+		"Dockerfile": `FROM nginx
+			RUN --mount=type=secret,id=pip-token --mount=type=ssh pip install
+			VOLUME ["/app/data", "/tmp", "/data/"]
+			HEALTHCHECK --interval=5s CMD curl localhost:${PORT}`,
+		".env":             "KEY=hush",
+		"manage.py":        `os.environ.setdefault("DJANGO_SETTINGS_MODULE", "shop.settings")`,
+		"shop/settings.py": `ALLOWED_HOSTS = os.environ["SHOP_HOSTS"].split(" ")`,
+	})
+	task, build := j.Tasks[0], j.Builds()[0]
+	if task.Env["KEY"] != "hush" || task.Env["SHOP_HOSTS"] != "shop.localhost localhost" || len(task.Volumes) != 2 ||
+		len(task.Checks) != 2 || !build.SSH || build.Secrets[0].Env != "pip_token" ||
+		strings.Contains(j.Source.HCL, "hush") {
+		t.Errorf("got %+v from\n%s", task, j.Source.HCL)
+	}
+}
+
+func TestComposeWithRoutes(t *testing.T) {
+	j := initJob(t, "shop", "staging", map[string]string{".env": "ALLOWED_HOSTS=web", "compose.yml": `
+services:
+  admin: {image: adminer, ports: ["8080:8080"]}
+  hidden: {image: adminer, ports: ["127.0.0.1:8081:8080"]}
+  db: {image: postgres, ports: ["5432:5432"]}
+  web: {build: {secrets: [npm]}, env_file: .env, ports: ["4321:4321"]}
+secrets:
+  npm: {file: .npmrc}`})
+	web, db := j.Task("web"), j.Task("db").Ports[0]
+	if web.Routes[0].Host != "staging.shop.localhost" || web.Ports[0].Static != 0 ||
+		web.Env["ALLOWED_HOSTS"] != "staging.shop.localhost,web" || db.Static != 0 || db.Public != nil ||
+		j.Task("admin").Routes[0].Host != "admin.staging.shop.localhost" || len(j.Task("hidden").Routes) != 0 ||
+		j.Builds()[0].Secrets[0].File != ".npmrc" {
+		t.Errorf("got\n%s", j.Source.HCL)
+	}
+}
