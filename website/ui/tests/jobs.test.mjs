@@ -172,7 +172,8 @@ test('scale, restart, revert, stop and start', async (t) => {
   const source = (memory) => task('web', { count: 2, memory, update: 'max_parallel = 3' });
   await cluster.submit(source(100));
   await deployed('web', 1);
-  await cluster.submit(source(200));
+  const commit = { Hash: '3f2a9c1b'.repeat(5), Subject: 'Use more memory', Dirty: true };
+  await cluster.api('/v1/jobs', { Source: source(200), FileName: 'test.hcl', Commit: commit });
   await deployed('web', 2);
   const memory = async () => (await cluster.api('/v1/jobs/web')).Job.Tasks[0].Resources.Memory;
   const page = await open(t, cluster, '/ui/jobs/web');
@@ -208,6 +209,7 @@ test('scale, restart, revert, stop and start', async (t) => {
   await version(4).getByText('stable', { exact: true }).waitFor();
   await page.getByRole('group', { name: 'Deployment' }).waitFor({ state: 'detached' });
   assert.match(await version(2).innerText(), /-\s+memory = \D?100.*\+\s+memory = \D?200/s);
+  assert.match(await version(2).innerText(), /3f2a9c1\s+Use more memory\s+uncommitted changes/);
   await checkPage(page, 'job-versions');
   await confirm(page, 'Revert to version 2', 'Revert');
   await deployed('web', 5);
