@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"syscall"
 )
 
@@ -29,21 +30,28 @@ func Start(program string, args []string, logPath string, prepare func(*exec.Cmd
 	}
 	p := &Process{cmd: exec.Command(program, args...), log: log, exited: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	// Linux sends Pdeathsig when the thread that started the child exits, even if the process keeps running. This is
-	// safe here, because Go only terminates threads that are locked to a goroutine, and we never call LockOSThread.
 	// Setpgid puts the child in its own process group, so that Ctrl-C doesn't stop it before we have read its resource
 	// usage.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	if prepare != nil {
 		prepare(p.cmd)
 	}
-	if err := p.cmd.Start(); err != nil {
+	started := make(chan error)
+	go func() {
+		// Linux sends Pdeathsig when the thread that started the child exits. Keep the thread until the child has
+		// exited, or code that discards its thread could get it, as the edge's supervisor does.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		err := p.cmd.Start()
+		started <- err
+		if err == nil {
+			p.err = p.cmd.Wait()
+			close(p.exited)
+		}
+	}()
+	if err := <-started; err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to start %s: %w", program, err), log.Close())
 	}
-	go func() { // This goroutine runs until the child exits.
-		p.err = p.cmd.Wait()
-		close(p.exited)
-	}()
 	return p, nil
 }
 

@@ -3,7 +3,9 @@ package process
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -71,5 +73,29 @@ func TestProcess(t *testing.T) {
 	}
 	if _, err := Start(dir, nil, dir+"/3", nil); err == nil {
 		t.Error("started a directory")
+	}
+}
+
+func TestChildOutlivesTheCallersThread(t *testing.T) {
+	for range 3 { // One round may get the main thread, which never exits.
+		var p *Process
+		var err error
+		thread := make(chan int)
+		go func() {
+			runtime.LockOSThread()
+			p, err = Start("sleep", []string{"600"}, filepath.Join(t.TempDir(), "log"), nil)
+			thread <- syscall.Gettid()
+		}()
+		for id := <-thread; id != os.Getpid() && syscall.Tgkill(os.Getpid(), id, 0) == nil; {
+			runtime.Gosched()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = syscall.Kill(p.PID(), syscall.SIGTERM)
+		<-p.Exited()
+		if err := p.Stop(t.Context()); err == nil || !strings.Contains(err.Error(), "terminated") {
+			t.Errorf("got %v, want the child to live until SIGTERM", err)
+		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"cube/internal/bench/process"
 	"cube/internal/bench/result"
 )
 
@@ -50,7 +51,7 @@ func (b *testbed) workloads() []workload {
 // Run starts all programs on loopback addresses, measures them and stops them. It returns an error if any request
 // fails.
 func Run(ctx context.Context, cfg Config) (*result.Result, error) {
-	b := &testbed{cfg: cfg}
+	b := &testbed{cfg: cfg, peers: map[string]*process.Process{}}
 	defer b.close()
 	if err := b.start(ctx); err != nil {
 		return nil, err
@@ -64,7 +65,7 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 	// Measure memory first, because a process that has been busy has free memory to reuse.
 	if strings.Contains("memory", cfg.Only) {
 		if err := b.measureMemory(ctx, r); err != nil {
-			return nil, fmt.Errorf("memory: %w", err)
+			return nil, fmt.Errorf("memory: %w", b.explain(err))
 		}
 	}
 	for _, w := range b.workloads() {
@@ -75,7 +76,7 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 		default:
 			cfg.Progress("%s", w.name)
 			if err := b.compare(ctx, w, r); err != nil {
-				return nil, fmt.Errorf("%s: %w", w.name, err)
+				return nil, fmt.Errorf("%s: %w", w.name, b.explain(err))
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -62,6 +63,8 @@ type testbed struct {
 	cfg                           Config
 	dir                           string
 	cube, nginx, haproxy, coreDNS *program
+	peers                         map[string]*process.Process // by name
+	edgeLog                       string
 	cleanups                      []func()
 }
 
@@ -71,6 +74,21 @@ func (b *testbed) close() {
 	for _, cleanup := range slices.Backward(b.cleanups) {
 		cleanup()
 	}
+}
+
+// explain adds the processes that are gone to the error of a workload. Without its backend, a proxy looks broken.
+func (b *testbed) explain(err error) error {
+	for name, p := range b.peers {
+		select {
+		case <-p.Exited():
+			err = fmt.Errorf("%w\n%s is gone: %w", err, name, cmp.Or(p.Err(), errors.New("exit status 0")))
+		case <-time.After(50 * time.Millisecond): // A process closes its sockets before its exit is reported.
+		}
+	}
+	if _, gone := b.cube.cpuTime(); gone != nil {
+		err = fmt.Errorf("%w\nThe edge process is gone", err)
+	}
+	return fmt.Errorf("%w\nLast lines of the edge's log:\n%s", err, process.Tail(b.edgeLog))
 }
 
 func (b *testbed) start(ctx context.Context) (err error) {
@@ -127,6 +145,7 @@ func (b *testbed) startPeer(ctx context.Context, p *program, port int, binary st
 	}
 	b.cleanups = append(b.cleanups, func() { _ = started.Kill() })
 	p.pid = started.PID()
+	b.peers[p.name] = started
 	return p.awaitPort(ctx, port, log)
 }
 
@@ -167,7 +186,8 @@ func (b *testbed) startEdge(ctx context.Context, keyPair []byte) error {
 	if b.cube.pid, err = strconv.Atoi(strings.TrimSpace(string(pid))); err != nil {
 		return err
 	}
-	return b.cube.awaitPort(ctx, tcpPort, supervisor.LogPath())
+	b.edgeLog = supervisor.LogPath()
+	return b.cube.awaitPort(ctx, tcpPort, b.edgeLog)
 }
 
 func routingTable(keyPair []byte) *rpc.RoutingUpdate {
