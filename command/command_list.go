@@ -187,8 +187,23 @@ $ cube image push web:7
 $ cube image list`},
 		{meta: m, name: "certificate", synopsis: "Manage certificates for HTTPS",
 			description: `
-Cube gets and renews certificates for your routes automatically. You only need a custom certificate for a wildcard, a
-private domain, or an authority that doesn't support ACME.`,
+Cube gets and renews certificates for your routes automatically. You only need a custom certificate for a private
+domain, or an authority that doesn't support ACME.
+
+For wildcards, and for hosts that the authority can't reach, add your DNS provider to the configuration of every server,
+and restart the servers:
+
+    server {
+      acme {
+        dns "example.com" {
+          provider         = "cloudflare"
+          credentials_file = "/etc/cube/dns-token"
+        }
+      }
+    }
+
+The file contains an API token. For your own name server, use the provider "rfc2136" with a TSIG key, and add
+server = "ns1.example.com".`,
 			example: "$ cube certificate set shop -cert fullchain.pem -key privkey.pem"},
 		{meta: m, name: "token", synopsis: "Create, list and revoke API tokens",
 			description: "A token lets a CI job, a monitoring system or a person use the cluster from another machine.",

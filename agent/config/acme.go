@@ -11,6 +11,8 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 
 	"cube/agent/server/certificates"
@@ -26,6 +28,37 @@ type acmeFile struct {
 	Resolvers  []string `hcl:"resolvers,optional"`
 	EABKeyID   string   `hcl:"eab_key_id,optional"`
 	EABKeyFile string   `hcl:"eab_key_file,optional"`
+
+	DNS []dnsFile `hcl:"dns,block"`
+}
+
+// dnsFile is the HCL form of certificates.DNSProvider.
+type dnsFile struct {
+	Domain          string `hcl:"domain,label"`
+	Provider        string `hcl:"provider"`
+	CredentialsFile string `hcl:"credentials_file"`
+	Server          string `hcl:"server,optional"`
+	Alias           string `hcl:"alias,optional"`
+}
+
+func (f *dnsFile) apply(a *certificates.Authority) error {
+	canonical := func(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
+	p := certificates.DNSProvider{Domain: canonical(f.Domain), Name: f.Provider, CredentialsFile: f.CredentialsFile,
+		Server: f.Server, Alias: canonical(f.Alias)}
+	if _, _, err := net.SplitHostPort(p.Server); err != nil && p.Server != "" {
+		p.Server = net.JoinHostPort(p.Server, "53")
+	}
+	isName := regexp.MustCompile(`^[\w-]{1,63}(\.[\w-]{1,63})*$`).MatchString
+	switch {
+	case !isName(p.Domain):
+		return errors.New(`the label must be a domain such as "example.com", which includes all names below it`)
+	case p.Alias != "" && !isName(p.Alias):
+		return fmt.Errorf("alias must be a DNS name, got %.80q", f.Alias)
+	case slices.ContainsFunc(a.DNS, func(other certificates.DNSProvider) bool { return other.Domain == p.Domain }):
+		return errors.New("the domain already has a dns block")
+	}
+	a.DNS = append(a.DNS, p)
+	return p.Validate()
 }
 
 func (f *acmeFile) apply(a *certificates.Authority) error {
@@ -45,6 +78,11 @@ func (f *acmeFile) apply(a *certificates.Authority) error {
 	set(&a.Email, f.Email)
 	if a.Email != "" && (strings.Count(a.Email, "@") != 1 || strings.ContainsAny(a.Email, " ,:<>")) {
 		return fmt.Errorf("email must be an address such as ops@example.com, got %.120q", a.Email)
+	}
+	for _, block := range f.DNS {
+		if err := block.apply(a); err != nil {
+			return fmt.Errorf("dns %.80q: %w", block.Domain, err)
+		}
 	}
 	return cmp.Or(f.applyResolvers(a), f.loadRoots(a), f.loadBinding(a))
 }

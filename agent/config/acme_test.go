@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,6 +10,9 @@ import (
 
 func TestInvalidACMEBlock(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "agent.hcl")
+	dns := func(domain, provider string) string {
+		return fmt.Sprintf("dns %q {\nprovider = %q\ncredentials_file = \"key\"\n}\n", domain, provider)
+	}
 	for body, want := range map[string]string{
 		`directory = "http://ca.test"`: `"directory" must be an https:// URL`,
 		`email = "ops"`:                "email must be an address",
@@ -17,6 +21,11 @@ func TestInvalidACMEBlock(t *testing.T) {
 		`eab_key_id = "k"`:             "eab_key_id and eab_key_file must be set together",
 
 		"eab_key_id = \"k\"\neab_key_file = \"/dev/null\"": "eab_key_file: /dev/null must contain",
+
+		dns("*.a", "cloudflare"):                         `dns "*.a": the label must be a domain`,
+		dns("a", "bind"):                                 `dns "a": provider must be`,
+		dns("a", "rfc2136"):                              `dns "a": set "server"`,
+		dns("a", "cloudflare") + dns("A.", "cloudflare"): `dns "A.": the domain already has`,
 	} {
 		if err := os.WriteFile(path, []byte("server {\nacme {\n"+body+"\n}\n}\n"), 0o600); err != nil {
 			t.Fatal(err)

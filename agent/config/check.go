@@ -46,6 +46,11 @@ func (c *Config) completeAndReadFiles() error {
 			return fmt.Errorf("server.backup: %w", err)
 		}
 	}
+	for _, provider := range c.Server.ACME.DNS {
+		if err := provider.CheckCredentials(); err != nil {
+			return fmt.Errorf("server.acme: dns %q: %w", provider.Domain, err)
+		}
+	}
 	if err := c.Server.Notify.CheckFiles(); err != nil {
 		return fmt.Errorf("server.%w", err)
 	}

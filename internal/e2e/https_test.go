@@ -44,7 +44,7 @@ func TestHTTPS(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
-	f := newHTTPSFleet(t)
+	f := newHTTPSFleet(t, newPebble(t, false), newPebbleZone(t))
 	f.firstCertificateAndPermission()
 	f.indirectHosts()
 	f.renewalsAndOutage()
@@ -55,8 +55,8 @@ func TestHTTPS(t *testing.T) {
 	f.authorityChanges()
 }
 
-func newHTTPSFleet(t *testing.T) *httpsFleet {
-	f := &httpsFleet{fleet: &fleet{t: t}, ca: newPebble(t, false), zone: newPebbleZone(t),
+func newHTTPSFleet(t *testing.T, ca *pebble, zone *pebbleZone) *httpsFleet {
+	f := &httpsFleet{fleet: &fleet{t: t}, ca: ca, zone: zone,
 		traffic: capture(t, httpsEdge1),
 		debug:   []string{"-log-level=trace", "-config", write(t, "debug.hcl", "debug = true\n")}}
 	f.startServers("s")

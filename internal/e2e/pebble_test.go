@@ -49,7 +49,8 @@ type pebble struct {
 }
 
 // newPebble starts a CA. Like Let's Encrypt, it lets anyone register, unless externalAccount is set.
-func newPebble(t *testing.T, externalAccount bool) *pebble {
+// The settings go into the servers' acme block.
+func newPebble(t *testing.T, externalAccount bool, settings ...string) *pebble {
 	t.Setenv("PEBBLE_VA_NOSLEEP", "1")
 	t.Setenv("PEBBLE_AUTHZREUSE", "0")
 	t.Setenv("PEBBLE_WFE_NONCEREJECT", "0") // retries would look like additional orders
@@ -79,7 +80,8 @@ func newPebble(t *testing.T, externalAccount bool) *pebble {
     resolvers = [%q]
     %s
   }
-}`, p.directory, write(t, "root.pem", string(root)), pebbleResolver, account))
+}`, p.directory, write(t, "root.pem", string(root)), pebbleResolver,
+		strings.Join(append(settings, account), "\n")))
 	return p
 }
 

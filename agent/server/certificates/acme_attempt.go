@@ -19,10 +19,12 @@ const attemptTimeout = 3 * time.Minute
 // attempt is a single attempt to obtain a certificate for a host. Nothing else writes the host's row while the attempt
 // is running.
 type attempt struct {
-	loop       *ACMELoop
-	clusterKey *seal.Key
-	job        string
-	row        fsm.ACMEHost
+	loop        *ACMELoop
+	clusterKey  *seal.Key
+	job         string
+	row         fsm.ACMEHost
+	dns         *DNSProvider // nil unless the host uses DNS-01
+	onlyCleanUp bool         // delete the DNS record instead of obtaining a certificate
 
 	client   *acme.Client
 	observed observer
@@ -55,6 +57,9 @@ func (a *attempt) save(update fsm.UpdateACME) error {
 // run performs the attempt and records the outcome in the state. It only returns an error if the outcome can't be
 // saved.
 func (a *attempt) run(leadership context.Context) error {
+	if a.onlyCleanUp {
+		return a.cleanUp(leadership)
+	}
 	ctx, cancel := context.WithTimeout(leadership, attemptTimeout)
 	defer cancel()
 	a.observed.next = a.loop.transport

@@ -22,7 +22,7 @@ func (a *attempt) authorize(ctx context.Context, url string) error {
 		return err
 	}
 	authorization, err = a.client.PollAuthorization(ctx, a.account, authorization)
-	if err != nil && authorization.Status != acme.StatusPending {
+	if err != nil && authorization.Status != acme.StatusPending && a.dns == nil {
 		a.row.Method = otherMethod(a.row.Method)
 		return fmt.Errorf("%w: %w", errRetryable, err)
 	}
@@ -39,6 +39,9 @@ func otherMethod(method string) string {
 // startChallenge sends a challenge to the edges, and then asks the CA to validate it. The CA connects from several
 // locations, and each connection can reach a different edge.
 func (a *attempt) startChallenge(ctx context.Context, offered []acme.Challenge) error {
+	if a.dns != nil {
+		return a.startDNSChallenge(ctx, offered)
+	}
 	for _, method := range []string{cmp.Or(a.row.Method, acme.ChallengeTypeTLSALPN01), otherMethod(a.row.Method)} {
 		i := slices.IndexFunc(offered, func(c acme.Challenge) bool { return c.Type == method })
 		if i < 0 {

@@ -51,6 +51,7 @@ func (l *ACMELoop) Run(ctx context.Context) error {
 		for signal.Pause(ctx, passInterval) {
 			routes := l.Machine.Watch(fsm.WatchKey{Table: fsm.TableRoutes})
 			certificates := l.Machine.Watch(fsm.WatchKey{Table: fsm.TableCertificates})
+			allowedHosts := l.Machine.Watch(fsm.WatchKey{Table: fsm.TableQuotas})
 			next, err := l.pass(ctx, g)
 			if err != nil {
 				return err
@@ -59,6 +60,7 @@ func (l *ACMELoop) Run(ctx context.Context) error {
 			case host := <-l.finished:
 				delete(l.running, host)
 			case <-routes:
+			case <-allowedHosts:
 			case <-certificates:
 			case <-time.After(next.Sub(l.Now())):
 			case <-ctx.Done():
@@ -81,14 +83,17 @@ func (l *ACMELoop) pass(ctx context.Context, g *errgroup.Group) (next time.Time,
 	}
 	due, next := l.due(snapshot, clusterKey, hosts, now)
 	if len(due) > 0 && len(allowedEdges(snapshot)) == 0 {
-		return now.Add(2 * time.Second), nil // polling is cheaper than watching every node in a large cluster
+		due = nil
+		next = now.Add(2 * time.Second) // polling is cheaper than watching every node in a large cluster
 	}
+	cleanups, nextCleanup := l.dueCleanups(snapshot, hosts, now)
 	busy := map[string]int{}
 	for _, namespace := range l.running {
 		busy[namespace]++
 	}
-	for _, a := range due {
-		if len(l.running) == maxAttempts || busy[a.namespace()] == maxAttemptsPerNamespace {
+	for _, a := range append(due, cleanups...) {
+		_, running := l.running[a.row.Host]
+		if running || len(l.running) == maxAttempts || busy[a.namespace()] == maxAttemptsPerNamespace {
 			continue
 		}
 		busy[a.namespace()]++
@@ -98,7 +103,7 @@ func (l *ACMELoop) pass(ctx context.Context, g *errgroup.Group) (next time.Time,
 			return a.run(ctx)
 		})
 	}
-	return next, nil
+	return earliest(next, nextCleanup), nil
 }
 
 // due returns the attempts to start, and when to check again. Renewals come first, followed by the namespaces that have
@@ -108,14 +113,15 @@ func (l *ACMELoop) due(snapshot *fsm.Snapshot, clusterKey *seal.Key, hosts []fsm
 	next = now.Add(time.Hour)
 	account := snapshot.ACMEAccount(l.Authority.directory())
 	for _, h := range hosts {
-		if _, running := l.running[h.Host]; running || l.Authority.Ineligible(h.Host) != "" {
+		if _, running := l.running[h.Host]; running || l.Authority.Ineligible(snapshot, h) != "" {
 			continue
 		}
 		row := l.Authority.load(snapshot, clusterKey, h.Host)
 		if at := latest(nextAttempt(&row), account.RetryAfter); at.After(now) {
 			next = earliest(next, at)
 		} else {
-			due = append(due, &attempt{loop: l, clusterKey: clusterKey, job: h.Job, row: row})
+			due = append(due, &attempt{loop: l, clusterKey: clusterKey, job: h.Job, row: row,
+				dns: l.Authority.allowedProvider(snapshot, h)})
 		}
 	}
 	rank := func(a *attempt) int {

@@ -23,7 +23,8 @@ type Authority struct {
 	EABKey   string // base64url without padding
 
 	SkipHostCheck bool
-	Resolvers     []string // ip:port of the DNS servers for the host check; nil uses the system resolver
+	Resolvers     []string // ip:port of the DNS servers for all lookups; nil uses the system resolver
+	DNS           []DNSProvider
 }
 
 func (a *Authority) directory() string { return cmp.Or(a.Directory, letsEncrypt) }

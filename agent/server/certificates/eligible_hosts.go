@@ -5,16 +5,20 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/fsm"
 )
 
 // Ineligible returns why a host can't get an automatic certificate, or "" if it can.
-func (a *Authority) Ineligible(host string) api.Reason {
+func (a *Authority) Ineligible(snapshot *fsm.Snapshot, h fsm.TLSHost) api.Reason {
+	host := h.Host
 	_, notIP := netip.ParseAddr(host)
 	switch {
 	case notIP == nil, inDomain(host, "localhost"):
 		return api.NewReason(api.ReasonHostNotPublic)
-	case strings.HasPrefix(host, "*."):
+	case api.IsWildcardHost(host) && a.providerOf(host) == nil:
 		return api.NewReason(api.ReasonWildcardHost)
+	case api.IsWildcardHost(host) && a.allowedProvider(snapshot, h) == nil:
+		return api.NewReason(api.ReasonDNSNotAllowed, api.NamespaceOf(h.Job))
 	case a.Dev:
 		return api.NewReason(api.ReasonACMEDev)
 	case a.Disabled:

@@ -3,6 +3,7 @@ package certificates
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -13,7 +14,10 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,7 +35,7 @@ const (
 // checkHost postpones the order unless the host points to one of the cluster's edges, because failed validations count
 // toward the CA's rate limits. Renewals skip the check, so that a failed check can never cause a certificate to expire.
 func (a *attempt) checkHost(ctx context.Context) error {
-	if a.loop.Authority.SkipHostCheck || valid(&a.row, a.now()) {
+	if a.dns != nil || a.loop.Authority.SkipHostCheck || valid(&a.row, a.now()) {
 		return nil
 	}
 	addresses, err := resolve(ctx, a.loop.Authority.Resolvers, a.row.Host)
@@ -52,9 +56,9 @@ func (a *attempt) checkHost(ctx context.Context) error {
 		}
 	}
 	addresses = addresses[:min(len(addresses), maxAddresses)]
-	method := probe(ctx, probeTargets(addresses, edges), a.row.Progress.Challenge)
+	method, why := probe(ctx, probeTargets(addresses, edges), a.row.Progress.Challenge)
 	if method == "" {
-		return a.checkLater(api.NewReason(api.ReasonHostElsewhere, addresses[0]))
+		return a.checkLater(cmp.Or(why, api.NewReason(api.ReasonHostElsewhere, addresses[0])))
 	}
 	if a.row.Progress.Failures == 0 { // otherwise, rely on the CA's validation result
 		a.row.Method = method
@@ -62,8 +66,7 @@ func (a *attempt) checkHost(ctx context.Context) error {
 	return nil
 }
 
-// checkLater schedules another host check. Checks are frequent at first, when the user is probably creating the DNS
-// record.
+// checkLater postpones the order. Checks are frequent at first, when the user is probably fixing the problem.
 func (a *attempt) checkLater(why api.Reason) error {
 	now := a.now()
 	return &postponed{why, now.Add(min(max(now.Sub(a.row.Progress.Since)/10, 5*time.Second), 5*time.Minute))}
@@ -99,6 +102,7 @@ func resolve(ctx context.Context, servers []string, host string) (addresses []ne
 const (
 	probeTime        = 3 * time.Second
 	maxProbeResponse = 16 << 10
+	challengePath    = "/.well-known/acme-challenge/"
 )
 
 type probeTarget struct {
@@ -127,40 +131,79 @@ func probeTargets(addresses []netip.Addr, edges []*api.Node) (targets []probeTar
 	return targets
 }
 
-// probe returns the best challenge type for which at least one target serves c, or "" if there is none.
+// probe returns the best challenge type for which at least one target serves c. If there is none, it may know why.
 //
 // The addresses come from DNS records that an attacker may control. To prevent scans of the servers' network, the
-// request is fixed, redirects are not followed, and all failures look the same and take the same time.
-func probe(ctx context.Context, targets []probeTarget, c *api.Challenge) string {
+// request is fixed, redirects never lead beyond the targets, and all failures at private addresses look the same and
+// take the same time.
+func probe(ctx context.Context, targets []probeTarget, c *api.Challenge) (method string, why api.Reason) {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
 	var overTLS, overHTTP atomic.Bool
+	reasons := make([]api.Reason, len(targets))
 	var probes sync.WaitGroup
-	for _, t := range targets {
+	for i, t := range targets {
 		probes.Go(func() {
-			conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.address.String())
-			if err != nil {
+			if t.tls {
+				if conn, err := t.dial(ctx); err == nil && answersTLS(conn, c) {
+					overTLS.Store(true)
+					cancel()
+				}
 				return
 			}
-			defer conn.Close()
-			defer context.AfterFunc(ctx, func() { conn.Close() })()
-			if t.tls && answersTLS(conn, c) {
-				overTLS.Store(true)
-				cancel()
-			} else if !t.tls && answersHTTP(conn, c) {
+			answer := t.fetch(ctx, c)
+			if next := t.redirected(answer.location, c); slices.Contains(targets, next) {
+				answer = next.fetch(ctx, c)
+			}
+			if answer.correct {
 				overHTTP.Store(true)
 			}
+			reasons[i] = explainStatus(t.address.Addr(), answer.status)
 		})
 	}
 	<-ctx.Done()
 	probes.Wait()
 	switch {
 	case overTLS.Load():
-		return acme.ChallengeTypeTLSALPN01
+		return acme.ChallengeTypeTLSALPN01, ""
 	case overHTTP.Load():
-		return acme.ChallengeTypeHTTP01
+		return acme.ChallengeTypeHTTP01, ""
 	}
-	return ""
+	return "", cmp.Or(reasons...)
+}
+
+// explainStatus describes a wrong answer, unless the address is private.
+func explainStatus(address netip.Addr, status int) api.Reason {
+	const invalidOriginCertificate = 526 // Cloudflare's
+	switch {
+	case status == 0, !address.IsGlobalUnicast(), address.IsPrivate(),
+		netip.MustParsePrefix("100.64.0.0/10").Contains(address),
+		netip.MustParsePrefix("198.18.0.0/15").Contains(address):
+		return ""
+	case status == invalidOriginCertificate:
+		return api.NewReason(api.ReasonProxyRejectsEdge, address)
+	}
+	return api.NewReason(api.ReasonHostAnswers, address, status)
+}
+
+// dial returns a connection that is closed when ctx is done.
+func (t probeTarget) dial(ctx context.Context) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.address.String())
+	if err == nil {
+		context.AfterFunc(ctx, func() { conn.Close() })
+	}
+	return conn, err
+}
+
+// redirected returns the target of a redirect to the same URL over HTTPS, or the zero value for any other location.
+func (t probeTarget) redirected(location string, c *api.Challenge) probeTarget {
+	u, err := url.Parse(location)
+	if err != nil || u.Scheme != "https" || !strings.EqualFold(u.Hostname(), c.Host) ||
+		u.Path != challengePath+c.Token {
+		return probeTarget{}
+	}
+	port, _ := strconv.ParseUint(cmp.Or(u.Port(), "443"), 10, 16) // the caller only accepts known ports
+	return probeTarget{netip.AddrPortFrom(t.address.Addr(), uint16(port)), true}
 }
 
 func answersTLS(conn net.Conn, c *api.Challenge) bool {
@@ -171,14 +214,32 @@ func answersTLS(conn net.Conn, c *api.Challenge) bool {
 	return client.Handshake() == nil && bytes.Contains(client.ConnectionState().PeerCertificates[0].Raw, digest[:])
 }
 
-func answersHTTP(conn net.Conn, c *api.Challenge) bool {
-	fmt.Fprintf(conn, "GET /.well-known/acme-challenge/%s HTTP/1.1\r\nHost: %s\r\nUser-Agent: cube\r\n"+
-		"Connection: close\r\n\r\n", c.Token, c.Host)
+type probeAnswer struct {
+	status   int // 0 if there was no answer
+	location string
+	correct  bool
+}
+
+// fetch requests an HTTP-01 challenge. Like a CA, it accepts any certificate.
+func (t probeTarget) fetch(ctx context.Context, c *api.Challenge) probeAnswer {
+	conn, err := t.dial(ctx)
+	if err != nil {
+		return probeAnswer{}
+	}
+	if t.tls {
+		conn = tls.Client(conn, &tls.Config{ServerName: c.Host, InsecureSkipVerify: true})
+	}
+	fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: cube\r\nConnection: close\r\n\r\n",
+		challengePath+c.Token, c.Host)
 	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxProbeResponse)), nil)
 	if err != nil {
-		return false
+		return probeAnswer{}
 	}
 	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return probeAnswer{status: resp.StatusCode, location: resp.Header.Get("Location")}
+	}
 	body, err := io.ReadAll(resp.Body)
-	return err == nil && string(bytes.TrimSpace(body)) == c.KeyAuthorization
+	correct := err == nil && string(bytes.TrimSpace(body)) == c.KeyAuthorization
+	return probeAnswer{status: resp.StatusCode, correct: correct}
 }

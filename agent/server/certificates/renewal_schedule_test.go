@@ -99,10 +99,12 @@ func TestEligibleHosts(t *testing.T) {
 		"a.test": {false, true}, "a.internal": {false, true}, "web": {false, true},
 		"web.localhost": {}, "*.notexample.com": {}, "192.0.2.1": {},
 	} {
-		if got := [2]bool{new(Authority).Ineligible(host) == "", private.Ineligible(host) == ""}; got != want {
+		s := fsm.New().Snapshot()
+		h := fsm.TLSHost{Host: host}
+		if got := [2]bool{new(Authority).Ineligible(s, h) == "", private.Ineligible(s, h) == ""}; got != want {
 			t.Errorf("%s: eligible at the default and at a private authority: %v, want %v", host, got, want)
 		}
-		if (&Authority{Dev: true}).Ineligible(host) == "" || (&Authority{Disabled: true}).Ineligible(host) == "" {
+		if (&Authority{Dev: true}).Ineligible(s, h) == "" || (&Authority{Disabled: true}).Ineligible(s, h) == "" {
 			t.Errorf("%s is eligible although ACME is off", host)
 		}
 	}

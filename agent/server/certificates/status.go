@@ -16,7 +16,7 @@ func (a *Authority) Status(snapshot *fsm.Snapshot, clusterKey *seal.Key, h fsm.T
 	if h.Certificate != "" {
 		return customStatus(snapshot, clusterKey, h, now)
 	}
-	return a.automaticStatus(snapshot, a.load(snapshot, clusterKey, h.Host), hasEdge, now)
+	return a.automaticStatus(snapshot, h, a.load(snapshot, clusterKey, h.Host), hasEdge, now)
 }
 
 func customStatus(snapshot *fsm.Snapshot, clusterKey *seal.Key, h fsm.TLSHost, now time.Time) *api.CertificateStatus {
@@ -30,13 +30,13 @@ func customStatus(snapshot *fsm.Snapshot, clusterKey *seal.Key, h fsm.TLSHost, n
 	return explained(status, why)
 }
 
-func (a *Authority) automaticStatus(snapshot *fsm.Snapshot, row fsm.ACMEHost, hasEdge bool,
+func (a *Authority) automaticStatus(snapshot *fsm.Snapshot, h fsm.TLSHost, row fsm.ACMEHost, hasEdge bool,
 	now time.Time) *api.CertificateStatus {
 	status := &api.CertificateStatus{}
 	if c := row.Current; c != nil {
 		status.Issuer, status.NotAfter = c.Issuer, c.NotAfter
 	}
-	if why := a.Ineligible(row.Host); why != "" {
+	if why := a.Ineligible(snapshot, h); why != "" {
 		return explained(status, why)
 	}
 	status.RenewAt = row.Renewal.At
@@ -54,7 +54,11 @@ func (a *Authority) automaticStatus(snapshot *fsm.Snapshot, row fsm.ACMEHost, ha
 	if next.After(now) {
 		status.NextAttempt = next
 	}
-	return explained(status, cmp.Or(why, api.NewReason(api.ReasonOrdering)))
+	status = explained(status, cmp.Or(why, api.NewReason(api.ReasonOrdering)))
+	if why != "" && a.providerOf(h.Host) != nil && a.allowedProvider(snapshot, h) == nil {
+		status.Message += ". Also, " + wording.Reason(api.NewReason(api.ReasonDNSNotAllowed, api.NamespaceOf(h.Job)))
+	}
+	return status
 }
 
 func explained(status *api.CertificateStatus, why api.Reason) *api.CertificateStatus {

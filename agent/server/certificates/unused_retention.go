@@ -38,7 +38,7 @@ func (l *ACMELoop) collect(snapshot *fsm.Snapshot, hosts []fsm.TLSHost, now time
 		case !used[row.Host] && !marked:
 			row.UnusedSince = now.UTC()
 			update.Hosts = append(update.Hosts, row)
-		case marked && !now.Before(deleteAt(&row)):
+		case marked && row.Record.Name == "" && !now.Before(deleteAt(&row)):
 			update.Delete = append(update.Delete, row.Host)
 		}
 	}

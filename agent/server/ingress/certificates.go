@@ -98,7 +98,7 @@ func (s *Service) RenewCertificate(ctx context.Context, host string, w api.Write
 	if err := permissions.RequireFor(needs, hosts[i].Job); err != nil {
 		return err
 	}
-	if why := s.acme.Ineligible(hosts[i].Host); why != "" {
+	if why := s.acme.Ineligible(s.replica.Snapshot(), hosts[i]); why != "" {
 		return api.Errorf(api.CodeConflict, "%s", wording.Reason(why))
 	}
 	_, err := s.replica.Apply(&fsm.RenewCertificate{Host: hosts[i].Host}, replica.UserOrigin(w))

@@ -69,6 +69,8 @@ func (p *Proxy) certificateFor(hello *tls.ClientHelloInfo) (*tls.Certificate, er
 	c := index.find(host)
 	if slices.Equal(hello.SupportedProtos, []string{acmez.ACMETLS1Protocol}) {
 		c = index.challenges[host]
+	} else if c == nil && p.needsFallback(hello, index) {
+		c = &p.fallback
 	}
 	if c == nil {
 		return nil, nil // crypto/tls sends the unrecognized_name alert.

@@ -61,7 +61,7 @@ func TestServerNames(t *testing.T) {
 	for host, want := range map[string]int{"b.apps.test": 200, "bank.apps.test": 421, "web.test": 421, "x.test": 421} {
 		equal(t, host, e.get("https://a.apps.test", "Host: "+host).status, want)
 	}
-	for _, name := range []string{"", "unknown.test", "unrouted.test", "apps.test"} {
+	for _, name := range []string{"unknown.test", "unrouted.test", "apps.test"} {
 		_, err := e.handshake(name, "h2")
 		equal(t, name, fmt.Sprint(err), "remote error: tls: unrecognized name")
 	}

@@ -44,7 +44,7 @@ func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
 		x.respondText(http.StatusOK, answer)
 	case r.URL.Path == ReadyPath:
 		x.respond(p.readiness())
-	case r.TLS != nil && !certificates.covers(r.TLS.ServerName, host):
+	case x.misdirected(host, certificates):
 		x.respond(http.StatusMisdirectedRequest)
 	default:
 		x.followRoute(host, certificates)

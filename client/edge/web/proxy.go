@@ -35,6 +35,7 @@ type Proxy struct {
 	log          *limitedLog
 	server       *http.Server
 	tls          *tls.Config
+	fallback     certificate
 	clients      *clientConns
 	inFlight     requestCounts
 	byNamespace  share.Pool // requests in flight
@@ -61,6 +62,7 @@ func New(config Config) *Proxy {
 	p := &Proxy{config: config, log: &limitedLog{logger: config.Logger}, responseTimeout: responseTimeout}
 	p.stopping, p.stop = context.WithCancel(context.Background())
 	p.clients = &clientConns{limit: connectionLimit, log: p.log, all: map[net.Conn]*clientConn{}}
+	p.fallback.load = sync.OnceValues(newFallbackCertificate)
 	p.tls = &tls.Config{
 		GetCertificate: p.certificateFor,
 		NextProtos:     []string{"h2", "http/1.1", acmez.ACMETLS1Protocol},
