@@ -32,7 +32,7 @@ func (a *Agent) openEdge() error {
 	}
 	address, _ := netip.ParseAddr(a.cfg.Advertise) // The configuration has been validated.
 	err = a.edge.Open(edge.Config{
-		Address: address.Unmap(),
+		Address: address.Unmap(), Switchable: !a.cfg.Edge.Enabled && !a.cfg.NeverEdge,
 		Settings: edge.Settings{NodeID: a.client.NodeID(), Dev: a.cfg.Dev,
 			Ingress: a.cfg.Edge, LogLevel: a.cfg.LogLevel, LogJSON: a.cfg.LogJSON},
 		Dir: edgeDir(a.cfg.DataDir), Executable: a.cfg.Executable, Key: key, Logger: a.logger.Named("edge"),

@@ -36,7 +36,7 @@ func (a *Agent) StartupInfo() []StartupInfo {
 	if a.tunnel != nil {
 		info = append(info, StartupInfo{"Tunnel", a.tunnelSummary()})
 	}
-	if a.edge != nil && a.cfg.Edge.Enabled {
+	if a.edge != nil && a.edge.Ingress().Enabled {
 		info = append(info, StartupInfo{"Edge", a.edgeAddresses()})
 	}
 	info = append(info, StartupInfo{"Data", a.cfg.DataDir})

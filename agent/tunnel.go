@@ -63,7 +63,7 @@ func (a *Agent) tunnelStage() stage {
 		return nil
 	}
 	return stage{func(ctx context.Context) error {
-		a.tunnel.Run(ctx, func() bool { return a.cfg.Edge.Enabled || a.client.HasInstances() })
+		a.tunnel.Run(ctx, func() bool { return a.edge.Public() || a.client.HasInstances() })
 		return nil
 	}}
 }

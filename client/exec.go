@@ -57,6 +57,12 @@ func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest)
 	}
 	return c.serveExec(ctx, v.namespace, &r, func(ctx context.Context, request *driver.ExecRequest) (int, error) {
 		v.awaitResume(ctx)
+		switch {
+		case r.Port != 0:
+			return 0, v.forwardPort(ctx, r.Port, request)
+		case r.Copy != nil:
+			return v.copyFiles(ctx, *r.Copy, request)
+		}
 		return v.driver.Exec(ctx, v.instance, request)
 	})
 }
@@ -84,7 +90,7 @@ func execRequest(r *api.ExecRequest, command *attach.Command) *driver.ExecReques
 		Command: r.Command, Env: r.Env, WorkDir: r.WorkDir, TTY: r.TTY, Size: r.Size,
 		Stdout: command.Stdout, Stderr: command.Stderr, Resize: command.Resize, Signals: command.Signals,
 	}
-	if r.Stdin {
+	if r.Stdin || r.Port != 0 || r.Copy != nil && r.Copy.In {
 		out.Stdin = command.Stdin
 	}
 	return out

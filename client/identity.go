@@ -13,11 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"cube/api"
 	"cube/client/driver"
-	"cube/client/memfile"
 )
 
 // nodeID reads the node's ID. It returns "" if the file does not exist yet.
@@ -169,20 +166,12 @@ func (c *Client) removeInstancesOf(ctx context.Context, d driver.Driver, old pre
 			"or moved. If no other agent manages them, remove them manually", "instances", len(found))
 		return nil
 	}
-	var stops errgroup.Group
-	stops.SetLimit(maxStops)
 	for _, in := range found {
 		if in.Running {
 			log.Warn("stopping instance started under the previous node ID", "job", in.Job, "task", in.Task)
 		}
-		stops.Go(func() error {
-			if _, err := d.Stop(ctx, in.Handle, "", previousKillTimeout); err != nil {
-				return err
-			}
-			return errors.Join(memfile.New(old.NodeID).Remove(in.Handle.Key.Allocation), d.Remove(ctx, in.Handle))
-		})
 	}
-	if err := stops.Wait(); err != nil {
+	if err := removeInstances(ctx, d, old.NodeID, found); err != nil {
 		return err
 	}
 	return removeImageVolumes(ctx, d)

@@ -23,6 +23,7 @@ func (m *Meta) addAgentCommands() {
 	m.Agent = newAgentCommand
 	m.Supervise = newSuperviseCommand
 	m.Edge = newEdgeCommand
+	m.Uninstall = newUninstallCommand
 	m.Recover = agent.Recover
 }
 

@@ -25,6 +25,7 @@ func (f *agentFlags) config(getenv func(string) string) (config.Config, error) {
 	cfg.Client.Enabled = cfg.Client.Enabled || f.client
 	if f.edge != nil {
 		cfg.Edge.Enabled = *f.edge
+		cfg.NeverEdge = !*f.edge
 	}
 	if f.ui != nil {
 		cfg.DisableUI = !*f.ui

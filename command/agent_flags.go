@@ -26,7 +26,7 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 	s.BoolVar(&f.server, "server", false, "Run a server. Servers store the cluster's state and schedule instances.")
 	s.BoolVar(&f.client, "client", false, "Run a client. Clients run tasks.")
 	s.BoolFunc("edge", "Accept traffic from outside the cluster for all routes and exposed ports. Requires -client. "+
-		"Enabled by -dev, unless you pass -edge=false.", func(value string) error {
+		"Enabled by -dev. With -edge=false, the node never becomes an edge.", func(value string) error {
 		on, err := strconv.ParseBool(value)
 		f.edge = &on
 		return err

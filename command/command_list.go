@@ -9,7 +9,9 @@ import (
 
 // commonCommands returns the commands listed first in the help output, in display order. Each is shorthand for `cube
 // task ...`.
-func commonCommands() []string { return []string{"run", "status", "logs", "stop"} }
+func commonCommands() []string {
+	return []string{"run", "status", "logs", "stop", "exec", "cp", "port-forward"}
+}
 
 // hiddenSupervise is the command that a client starts for each raw_exec instance. It is for internal use only.
 const hiddenSupervise = "supervise"
@@ -22,6 +24,9 @@ func (m *Meta) commands() map[string]runner {
 	all := map[string]runner{}
 	if m.Agent != nil {
 		all["agent"] = m.Agent(m)
+	}
+	if m.Uninstall != nil {
+		all["uninstall"] = m.Uninstall(m)
 	}
 	if m.Edge != nil {
 		all[hiddenEdge] = m.Edge(m)
@@ -50,7 +55,7 @@ func (m *Meta) leafCommands() []*command {
 		newTaskRun(m), newTaskPlan(m), newTaskExplain(m), newTaskValidate(m), newTaskHistory(m), newTaskTimeline(m),
 		newTaskInspect(m), newTaskTag(m), newTaskRevert(m),
 		newTaskScale(m), newTaskRestart(m), newTaskDispatch(m), newTaskConvert(m), newTaskFmt(m), newTaskInit(m),
-		newTaskStatus(m), newTaskStop(m), newTaskLogs(m), newTaskExec(m),
+		newTaskStatus(m), newTaskStop(m), newTaskLogs(m), newTaskExec(m), newTaskCp(m), newTaskPortForward(m),
 		newAllocStatus(m), newAllocLogs(m), newAllocStop(m),
 		newAccessGrant(m), newAccessRevoke(m), newAccessList(m), newAccessWhy(m), newAccessWhoAmI(m),
 		newAudit(m), newAuditVerify(m),

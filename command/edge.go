@@ -34,7 +34,7 @@ $ cube edge stop -data-dir /var/lib/cube`,
 		},
 		run: func(_ context.Context, s *session, args []string) error {
 			if args[0] != "stop" {
-				return fmt.Errorf("unknown command %q. For help, run 'cube edge -h'", args[0])
+				return fmt.Errorf("unknown command %q. To add an edge node, see 'cube node edge -h'", args[0])
 			}
 			switch running, guarded, err := agent.StopEdge(dataDir); {
 			case err != nil:

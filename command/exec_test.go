@@ -204,7 +204,7 @@ func (updatingCluster) Job(context.Context, string, api.Query) (*api.JobStatus, 
 func TestExecAvoidsStoppingInstances(t *testing.T) {
 	s := &session{Meta: newMeta(strings.NewReader(""), io.Discard, io.Discard)}
 	for instance, want := range map[int]string{-1: "new1", 0: "old0", 1: "new1"} {
-		if a, err := s.instanceFor(t.Context(), updatingCluster{}, "web", instance); err != nil || a.ID != want {
+		if a, err := s.instanceFor(t.Context(), updatingCluster{}, "web", instance, ""); err != nil || a.ID != want {
 			t.Errorf("instance %d: got %+v, %v, want %s", instance, a, err, want)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/wording"
 	"cube/internal/lib/signal"
 )
 
@@ -36,6 +37,12 @@ func addAddresses(b *block, status *api.JobStatus) {
 			b.add("URL", "%s (%s)", text, note)
 		}
 	}
+	if slices.ContainsFunc(status.Routes, func(v *api.RouteView) bool { return v.Problem != "" }) {
+		return
+	}
+	if r := status.Routes; len(r) > 0 && len(r[0].Edges) > 0 && r[0].Edges[0].Local {
+		b.add("Edge", "%s", wording.LocalEdge(r[0].Edges[0].Name))
+	}
 }
 
 // printAddresses prints the addresses of the jobs.
@@ -59,7 +66,7 @@ func (m *runMonitor) printAddresses(ctx context.Context) {
 // awaitEdges polls the status until the edges have loaded the job's routes, so that a script can use the URL right
 // away. On failure, it returns the last status it read.
 func (m *runMonitor) awaitEdges(ctx context.Context, status *api.JobStatus) *api.JobStatus {
-	updating := func(v *api.RouteView) bool { return countEdges(v, api.EdgeUpdating) > 0 }
+	updating := func(v *api.RouteView) bool { return v.EdgeStarting || countEdges(v, api.EdgeUpdating) > 0 }
 	for slices.ContainsFunc(status.Routes, updating) && signal.Pause(ctx, edgePoll) {
 		if next, _, err := m.cluster.Job(ctx, status.Job.Name, api.Query{}); err == nil {
 			status = next

@@ -31,7 +31,7 @@ type Meta struct {
 	// Recover makes the stopped server in dataDir the sole voter in its cluster. It returns a human-readable summary.
 	Recover func(dataDir string) (string, error)
 	// These factories create the commands that only run on Linux. A command is not registered if its factory is nil.
-	Agent, Supervise, Edge func(*Meta) runner
+	Agent, Supervise, Edge, Uninstall func(*Meta) runner
 	// Version is the version of this binary.
 	Version string
 }

@@ -262,9 +262,11 @@ func printDrainResult(m *monitor, status *api.DrainStatus) error {
 	if !d.EndedAt.Before(d.Deadline) {
 		how = ". The deadline was reached, and the remaining instances were stopped"
 	}
-	m.screen.log(true,
-		printable(fmt.Sprintf("Node %s is drained: %s moved or stopped in %s%s", status.NodeName,
-			countOf(d.Instances, "instance"), duration(d.EndedAt.Sub(d.StartedAt)), how)))
+	result := countOf(d.Instances, "instance") + " moved or stopped in " + duration(d.EndedAt.Sub(d.StartedAt))
+	if d.Reboot { // If the drain began without -reboot, the count includes the instances that stay.
+		result = "only system jobs and services with volumes stay on it"
+	}
+	m.screen.log(true, printable("Node "+status.NodeName+" is drained: "+result+how))
 	if d.Reboot {
 		m.screen.log(true, "You can reboot the machine now. The node becomes eligible when it is back")
 	}

@@ -88,7 +88,9 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 	named := map[string]int{}
 	for _, n := range nodes {
 		named[n.Name]++
-		if n.Edge != nil {
+		if n.Edge != nil && n.Edge.Local {
+			edges = append(edges, n.Name+" (only for its own machine)")
+		} else if n.Edge != nil {
 			edges = append(edges, n.Name)
 		}
 	}

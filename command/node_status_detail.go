@@ -128,6 +128,9 @@ func printNode(s *session, f format, n *api.NodeView) {
 	}
 	if e := n.Edge; e != nil {
 		b.add("Edge", "HTTP port %d, HTTPS port %d", e.HTTPPort, e.HTTPSPort)
+		if e.Local {
+			b.add("Routes", "%s", wording.LocalEdge(n.Name))
+		}
 		if !n.EdgeAllowed {
 			b.add("HTTPS", "not allowed. If you trust the node, run 'cube node edge -allow %.8s'", n.ID)
 		}

@@ -103,7 +103,7 @@ func (s *session) execTarget(ctx context.Context, cluster api.Cluster, name stri
 	case !o.fresh && o.memory > 0:
 		return nil, api.Errorf(api.CodeInvalid, "-memory requires -fresh")
 	case !o.fresh:
-		return s.instanceFor(ctx, cluster, name, o.instance)
+		return s.instanceFor(ctx, cluster, name, o.instance, ". To run the command in a new container, add -fresh")
 	case o.tty && !typed: // Find out before an instance is stopped.
 		return nil, errNoTerminal()
 	}

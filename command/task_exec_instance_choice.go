@@ -10,9 +10,9 @@ import (
 	"cube/api"
 )
 
-// instanceFor selects the instance to run the command in.
+// instanceFor selects the instance to run the command in. hint ends the error if it is not running.
 func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name string,
-	instance int) (*api.Allocation, error) {
+	instance int, hint string) (*api.Allocation, error) {
 	job, task := splitName(name)
 	status, _, err := cluster.Job(ctx, job, api.Query{})
 	if err == nil {
@@ -46,7 +46,7 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 	if instance < 0 {
 		if len(running) == 0 {
 			return nil, api.Errorf(api.CodeConflict, "no instances are running. To see why, run "+
-				"'cube task status %s'. To run the command in a new container, add -fresh", s.hintName(name))
+				"'cube task status %s'%s", s.hintName(name), hint)
 		}
 		if n := len(running); n > 1 {
 			fmt.Fprintf(s.Stderr, "Using %s on %s (%d instances are running)\n", printable(running[0].Name),
@@ -59,8 +59,8 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 		return running[i], nil
 	}
 	if i := slices.IndexFunc(status.Allocations, inSlot); i >= 0 {
-		return nil, api.Errorf(api.CodeConflict, "instance %d is not running (status: %s). To run the command in a "+
-			"new container, add -fresh", instance, status.Allocations[i].Phase)
+		return nil, api.Errorf(api.CodeConflict, "instance %d is not running (status: %s)%s", instance,
+			status.Allocations[i].Phase, hint)
 	}
 	var slots []string
 	for _, a := range running {

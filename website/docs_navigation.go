@@ -17,6 +17,8 @@ func navigation() []group {
 			{"web-app", "Deploy a web app", "Run an app with a database, a password and a host name."},
 			{"examples", "Run real applications", "Copy task files for Django, WordPress, etcd, Patroni and Redis."},
 			{"ship-code", "Ship your code", "Build and upload images without a registry."},
+			{"ci", "Deploy from CI", "Copy a pipeline for GitHub Actions."},
+			{"daily-tasks", "Daily tasks", "Run a command, forward a port, copy files, reboot and uninstall."},
 			{"scheduled-jobs", "Run a cron job", "Run batch jobs on a schedule or on demand."},
 			{"updates", "Update safely", "Roll out a new version without downtime, and roll it back."},
 			{"add-a-machine", "Add a machine", "Add a client or a server, manually or automatically."},

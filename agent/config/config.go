@@ -27,6 +27,7 @@ type Config struct {
 	Server     Server
 	Client     Client
 	Edge       edge.IngressSettings
+	NeverEdge  bool // the edge is explicitly disabled, so the servers can't turn it on
 	Dev        bool // run a server and a client on loopback, with a temporary data directory
 
 	// Bind is the IP address to listen on. It defaults to all interfaces, or to Network.DefaultAddress if the machine

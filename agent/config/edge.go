@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-
-	"cube/client/edge"
 )
 
 // edgeFile is the HCL form of edge.IngressSettings.
@@ -19,11 +17,13 @@ type edgeFile struct {
 	ProxyProtocol  *bool    `hcl:"proxy_protocol"`
 }
 
-func (f *edgeFile) apply(c *edge.IngressSettings) error {
+func (f *edgeFile) apply(agent *Config) error {
 	if f == nil {
 		return nil
 	}
+	c := &agent.Edge
 	c.Enabled = f.Enabled == nil || *f.Enabled
+	agent.NeverEdge = !c.Enabled
 	set(&c.Bind, f.Bind)
 	set(&c.HTTPPort, f.HTTPPort)
 	set(&c.HTTPSPort, f.HTTPSPort)
@@ -57,8 +57,7 @@ func checkPort(key string, port *int) error {
 func (c *Config) completeEdge() error {
 	e := &c.Edge
 	switch {
-	case !e.Enabled:
-		return nil
+	case !e.Enabled: // The node can become an edge later.
 	case !c.Client.Enabled && c.Dev:
 		e.Enabled = false
 	case !c.Client.Enabled:

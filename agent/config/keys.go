@@ -76,7 +76,7 @@ func restartKeys() []restartKey {
 		{"client.image_gc.enabled", same(func(c *Config) any { return c.Client.KeepImages })},
 		{"client.image_gc.interval", same(func(c *Config) any { return c.Client.ImageGCInterval })},
 
-		{"edge.enabled", same(func(c *Config) any { return c.Edge.Enabled })},
+		{"edge.enabled", same(func(c *Config) any { return [2]bool{c.Edge.Enabled, c.NeverEdge} })},
 		{"edge.bind", same(func(c *Config) any { return c.Edge.Bind })},
 		{"edge.http_port", same(func(c *Config) any { return c.Edge.HTTPPort })},
 		{"edge.https_port", same(func(c *Config) any { return c.Edge.HTTPSPort })},

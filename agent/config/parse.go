@@ -132,7 +132,7 @@ func (c *Config) mergeSource(s source) error {
 	if diags := gohcl.DecodeBody(s.body, nil, &f); diags.HasErrors() {
 		return newSyntaxError(path, diags[0])
 	}
-	if err := cmp.Or(f.Edge.apply(&c.Edge), f.Client.applyLogs(&c.Client),
+	if err := cmp.Or(f.Edge.apply(c), f.Client.applyLogs(&c.Client),
 		f.Server.applyBackups(&c.Server), f.Server.applyNotify(&c.Server.Notify)); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}

@@ -25,7 +25,7 @@ func (h *handler) allocationRoutes() []Route {
 		handler: writeOptions("id", h.cluster.StopAllocation),
 	}, {
 		Pattern: "GET /v1/allocations/{id}/logs", summary: "Read an instance's logs",
-		Capability: api.CapLogs, Scope: ScopeFiltered, Action: "instance.logs",
+		Capability: api.CapLogs, limited: api.CapRun, Scope: ScopeFiltered, Action: "instance.logs",
 		signature: api.Cluster.Logs, media: mediaText, query: logParameters,
 		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			httpio.ServeLogs(w, r, func(ctx context.Context, req api.LogRequest) (io.ReadCloser, error) {

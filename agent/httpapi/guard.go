@@ -80,6 +80,9 @@ func (r Route) authorize(p *api.Permissions, req *http.Request) error {
 	case ScopeCaller:
 		return nil
 	case ScopeFiltered:
+		if r.limited != "" && p.AllowsAnywhere(r.limited) {
+			return nil
+		}
 		return p.RequireAnywhere(r.Capability)
 	case ScopeName:
 		name := httpio.Param(req, "name")

@@ -18,6 +18,8 @@ type Route struct {
 
 	handler    http.Handler // nil if the agent provides it
 	forwarding forwarding
+	// limited is another capability that reaches a ScopeFiltered endpoint, which decides how much it allows.
+	limited api.Capability
 	// sensitive marks a read that is recorded in the audit log before it is served. It can't be watched.
 	sensitive bool
 	// extendsAccess marks a route that browsers can't use, whatever its capability; see deniedToBrowsers.

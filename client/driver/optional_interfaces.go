@@ -2,6 +2,7 @@ package driver
 
 import (
 	"context"
+	"io"
 	"net/netip"
 
 	"cube/api"
@@ -120,4 +121,10 @@ type Pauser interface {
 	Pause(ctx context.Context, h Handle) error
 	// Resume undoes Pause, even that of an earlier agent.
 	Resume(ctx context.Context, h Handle) error
+}
+
+// Copier is implemented by drivers that can reach an instance's files without running a program in it.
+type Copier interface {
+	// Copy reads the archive from in or writes it to out. If it returns CodeNotSupported, it has used neither.
+	Copy(ctx context.Context, h Handle, r api.CopyRequest, in io.Reader, out io.Writer) error
 }

@@ -28,6 +28,7 @@ type Config struct {
 	Dir        string     // created on demand; its parent must exist and be private to the agent's user
 	Executable string     // binary that calls Serve when invoked with "edge run"
 	Key        *seal.Key  // encrypts the routing table on disk
+	Switchable bool       // the configuration leaves it to SetMode whether the node is an edge
 	Logger     hclog.Logger
 }
 

@@ -27,7 +27,7 @@ const (
 // listenHTTP opens the HTTP and HTTPS ports, or takes them over from the running process, and records them in the
 // settings. The agent keeps these sockets open, so that connections are queued in the kernel while the process
 // restarts.
-func (s *Supervisor) listenHTTP() (err error) {
+func (s *Supervisor) listenHTTP() error {
 	running := socketFiles{}
 	defer running.close()
 	if s.current != nil {
@@ -35,6 +35,10 @@ func (s *Supervisor) listenHTTP() (err error) {
 			s.log.Warn("failed to get listening sockets from the running edge process", "error", err)
 		}
 	}
+	return s.choosePorts(running)
+}
+
+func (s *Supervisor) choosePorts(running socketFiles) (err error) {
 	in := &s.cfg.Ingress
 	if in.HTTPPort, err = s.choosePort(schemeHTTP, in.HTTPPort, 80, running); err == nil {
 		in.HTTPSPort, err = s.choosePort(schemeHTTPS, in.HTTPSPort, 443, running)

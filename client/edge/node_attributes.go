@@ -23,7 +23,11 @@ func (s *Supervisor) Notes() []string { return s.notes }
 func (s *Supervisor) LogPath() string { return filepath.Join(s.cfg.Dir, logFile) }
 
 // Ingress returns the ingress settings, updated with the ports that were actually opened.
-func (s *Supervisor) Ingress() IngressSettings { return s.cfg.Ingress }
+func (s *Supervisor) Ingress() IngressSettings {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.cfg.Ingress
+}
 
 // SetNamesProblem implements driver.PrivateNetwork.
 func (s *Supervisor) SetNamesProblem(problem string) { s.setNamesProblem(&s.driverProblem, problem) }
@@ -50,9 +54,7 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 			in = latest.Settings.Ingress
 		}
 	}
-	if in.Enabled {
-		n.Edge = &api.EdgeInfo{HTTPPort: in.HTTPPort, HTTPSPort: in.HTTPSPort}
-	}
+	s.describeEdge(n, in)
 	for _, port := range slices.Sorted(maps.Keys(latest.PortErrors)) {
 		problems = append(problems, fmt.Sprintf("the edge can't expose port %s: %s", port, latest.PortErrors[port]))
 		n.Attributes["edge.expose."+port] = fmt.Sprintf("%.100s", latest.PortErrors[port]) // shown by 'cube route'
@@ -84,7 +86,7 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 
 // UsesPort reports whether the edge accepts traffic on the given IP address and port. An empty address means any.
 func (s *Supervisor) UsesPort(address string, port int, udp bool) bool {
-	in := s.cfg.Ingress
+	in := s.Ingress()
 	if !in.Enabled || in.Bind != "" && address != "" && in.Bind != address {
 		return false
 	}
@@ -97,4 +99,16 @@ func (s *Supervisor) UsesPort(address string, port int, udp bool) bool {
 	return u != nil && u.Ingress != nil && slices.ContainsFunc(u.Ingress.Ports, func(p api.IngressPort) bool {
 		return p.Listen == port && p.UDP == udp
 	})
+}
+
+// describeEdge says whether the node is an edge. s.mu must be held.
+func (s *Supervisor) describeEdge(n *api.Node, in IngressSettings) {
+	if in.Enabled {
+		n.Edge = &api.EdgeInfo{HTTPPort: in.HTTPPort, HTTPSPort: in.HTTPSPort, Local: s.mode == api.EdgeModeLocal}
+		if in.Bind != "" {
+			n.Attributes["edge.bind"] = in.Bind // shown by 'cube node edge'
+		}
+	} else if s.cfg.Switchable && s.mode == "" {
+		n.Attributes[api.AttributeEdgeUndecided] = "true"
+	}
 }

@@ -63,7 +63,7 @@ type process struct {
 func Serve() int {
 	var in startup
 	if unix.Fchdir(dirFD) != nil || os.Chdir(workDir) != nil || json.NewDecoder(os.Stdin).Decode(&in) != nil {
-		fmt.Fprintln(os.Stderr, "Error: only the agent can start the edge process. Run 'cube agent -client -edge'")
+		fmt.Fprintln(os.Stderr, "Error: only the agent can start the edge process. See 'cube node edge -h'")
 		return 1
 	}
 	ossignal.Ignore(unix.SIGPIPE, unix.SIGHUP)

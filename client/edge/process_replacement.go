@@ -56,6 +56,7 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 	}
 	s.change(func() {
 		s.startProblem = problem
+		s.switching = false
 		s.running = s.current != nil
 	})
 	s.resubscribed.Notify()

@@ -52,6 +52,15 @@ func (t *savedTable) merge(u *rpc.RoutingUpdate, followed []rpc.FollowedName) {
 	t.Update = &merged
 }
 
+// dropIngress removes what only an edge node needs.
+func (t *savedTable) dropIngress() {
+	if t.Update != nil {
+		u := *t.Update
+		u.Ingress, u.Certificates = nil, nil
+		t.Update = &u
+	}
+}
+
 // loadTable restores the table from disk. If a saved table exists, containers may depend on the edge process.
 func (s *Supervisor) loadTable() {
 	content, err := os.ReadFile(filepath.Join(s.cfg.Dir, tableFile))

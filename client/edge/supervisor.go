@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/api"
 	"cube/client/driver"
 	"cube/internal/lib/signal"
 )
@@ -26,13 +27,16 @@ const (
 // Supervisor starts, adopts, replaces and restarts a node's edge process. Call Open on the zero value, and then either
 // Run or Close. All other methods are safe for concurrent use.
 type Supervisor struct {
-	cfg       Config // Ingress holds the ports that were actually opened
-	log       hclog.Logger
-	build     string
-	notes     []string
-	listeners socketFiles // HTTP and HTTPS listening sockets
-	held      socketFiles // see holdNameSockets
-	current   *handle     // nil if no process is running; only used by Open, Run and Close
+	// cfg.Ingress holds the ports that were actually opened. It and mode only change with both updating and mu held.
+	cfg        Config
+	mode       api.EdgeMode
+	configured IngressSettings // without the mode
+	log        hclog.Logger
+	build      string
+	notes      []string
+	listeners  socketFiles // HTTP and HTTPS listening sockets; guarded by updating
+	held       socketFiles // see holdNameSockets
+	current    *handle     // nil if no process is running; only used by Open, Run and Close
 
 	removed    context.Context // canceled by NodeRemoved
 	setRemoved context.CancelFunc
@@ -49,6 +53,7 @@ type Supervisor struct {
 	mu            sync.Mutex // guards the fields below
 	needed        bool
 	running       bool
+	switching     bool    // the process has yet to be replaced for a new mode
 	status        *status // last reported status, kept after the process exits; nil before the first start
 	table         savedTable
 	startProblem  string
@@ -70,20 +75,20 @@ func (s *Supervisor) Open(cfg Config) (err error) {
 	s.log = cfg.Logger
 	s.listeners = socketFiles{}
 	s.settled = map[driver.Key]time.Time{}
-	s.needed = cfg.Ingress.Enabled
+	s.loadMode()
+	s.needed = s.cfg.Ingress.Enabled
 	s.removed, s.setRemoved = context.WithCancel(context.Background())
 	_ = os.Remove(filepath.Join(cfg.Dir, nextSocketFile)) // only exists if an agent died while starting a process
 	if err := s.adopt(); err != nil {
 		return err
 	}
-	if cfg.Ingress.Enabled {
+	if s.cfg.Ingress.Enabled {
 		if err := s.listenHTTP(); err != nil {
 			s.Close()
 			return err
 		}
-	} else if u := s.table.Update; u != nil { // the node may previously have been an edge node
-		u.Ingress = nil
-		u.Certificates = nil
+	} else {
+		s.table.dropIngress()
 	}
 	return nil
 }
@@ -131,11 +136,13 @@ func (s *Supervisor) Run(ctx context.Context, hasContainers func() bool) {
 		} else {
 			next = time.Now().Add(retryInterval)
 		}
-		signal.Wait(active, nil, next)
+		pause, cancel := context.WithDeadline(active, next)
+		s.waitFor(pause, func() bool { return s.switching })
+		cancel()
 	}
 	background.Wait()
 	s.Close()
-	if s.removed.Err() != nil || s.cfg.Dev || !s.cfg.Ingress.Enabled && !hasContainers() {
+	if s.removed.Err() != nil || s.cfg.Dev || !s.Public() && !hasContainers() {
 		if err := s.remove(); err != nil {
 			s.log.Error("failed to stop the edge process", "error", err)
 		}
@@ -148,6 +155,8 @@ func (s *Supervisor) NodeRemoved() { s.change(s.setRemoved) }
 
 // Close releases the agent's sockets without affecting the process. It can be called more than once.
 func (s *Supervisor) Close() {
+	s.updating.Lock()
+	defer s.updating.Unlock()
 	s.listeners.close()
 	s.held.close()
 	if s.current != nil {
@@ -180,9 +189,11 @@ func (s *Supervisor) start(ctx context.Context, in startup, listeners socketFile
 	return nil
 }
 
-// watch monitors the current process until it exits or ctx is done.
+// watch monitors the current process until it exits, the mode changes or ctx is done.
 func (s *Supervisor) watch(ctx context.Context) {
 	h := s.current
+	ctx, leave := context.WithCancel(ctx)
+	defer leave()
 	defer context.AfterFunc(ctx, func() { h.conn.Close() })()
 	var stopping sync.WaitGroup
 	defer stopping.Wait()
@@ -191,6 +202,12 @@ func (s *Supervisor) watch(ctx context.Context) {
 	stopping.Go(func() {
 		if s.waitFor(watching, s.outdated); watching.Err() == nil {
 			s.stopOutdated()
+		}
+	})
+	stopping.Go(func() {
+		s.waitFor(watching, func() bool { return s.switching })
+		if watching.Err() == nil {
+			leave()
 		}
 	})
 	latest, err := h.next()

@@ -4,6 +4,7 @@ package tunnel
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -280,6 +281,22 @@ func Stop(dir string) (err error) {
 		return err
 	}
 	return remove(dir, route.unreachable)
+}
+
+// Uninstall is like Stop, but leaves no routes, even if the interface is already gone.
+func Uninstall(dir string) error {
+	if err := Stop(dir); err != nil {
+		return err
+	}
+	var saved savedState
+	if data, _ := os.ReadFile(filepath.Join(dir, stateFile)); json.Unmarshal(data, &saved) != nil {
+		return nil
+	}
+	if l, err := saved.Slot.link(); err != nil || l.index != 0 { // Another agent has taken the slot.
+		return err
+	}
+	_, err := saved.Slot.pruneRoutes(func(route) bool { return false })
+	return err
 }
 
 func remove(dir string, keep func(route) bool) error {

@@ -91,7 +91,7 @@ func withVersion(set *rpc.CertificateSet) *rpc.CertificateSet {
 // allowedEdges returns the ready edge nodes that may receive private keys.
 func allowedEdges(snapshot *fsm.Snapshot) (edges []*api.Node) {
 	for n := range snapshot.Nodes() {
-		if n.Edge != nil && n.Status == api.NodeReady && snapshot.EdgeAllowed(n.ID) {
+		if n.Edge != nil && !n.Edge.Local && n.Status == api.NodeReady && snapshot.EdgeAllowed(n.ID) {
 			edges = append(edges, n)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -135,6 +136,7 @@ func sameNode(known, claimed *api.Node) bool {
 	return known.Incarnation == claimed.Incarnation && cmp.Or(known.AgentName, known.Name) == claimed.Name &&
 		known.Datacenter == claimed.Datacenter && known.Address == claimed.Address && known.Tunnel == claimed.Tunnel &&
 		known.HTTPAddr == claimed.HTTPAddr && known.Version == claimed.Version &&
+		reflect.DeepEqual(known.Edge, claimed.Edge) &&
 		known.Resources == claimed.Resources && maps.Equal(known.Attributes, claimed.Attributes) &&
 		maps.Equal(known.Meta, claimed.Meta) && sameDrivers(known.Drivers, claimed.Drivers) &&
 		slices.EqualFunc(known.Devices, claimed.Devices, api.DeviceGroup.Equal) &&

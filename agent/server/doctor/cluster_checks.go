@@ -190,13 +190,13 @@ func checkNodeLoss(f *Facts, found *findings) {
 func checkSingleEdge(f *Facts, found *findings) {
 	var edges []string
 	for _, m := range f.Nodes {
-		if m.Node.Edge != nil {
+		if m.Node.Edge != nil && !m.Node.Edge.Local {
 			edges = append(edges, m.Name)
 		}
 	}
 	if f.Routed && len(edges) == 1 && len(f.Nodes) > 1 {
 		found.add(warning("Only one edge node", "If the node fails, all routes become unreachable from outside.",
-			"Restart a second node with -edge, and add its address to your DNS records or load balancer."),
+			"Run 'cube node edge' for a second node, and add its address to your DNS records or load balancer."),
 			edges[0], "")
 	}
 }

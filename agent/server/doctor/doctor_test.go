@@ -266,7 +266,7 @@ func faults() []fault {
 				Backups: []api.VolumeBackupStatus{{Every: time.Hour, Error: "disk full"}}}, now())
 			c.problem(p)
 		}},
-		{"warning single-edge n1", "", "-edge", func(c cluster) { c.n2.Node.Edge = nil }},
+		{"warning single-edge n1", "", "cube node edge", func(c cluster) { c.n2.Node.Edge = nil }},
 		{"warning token deploy", "2030-01-11", "-role ci -namespace shop'", func(c cluster) {
 			c.token(api.TokenService, 90*day, 10*day)
 		}},

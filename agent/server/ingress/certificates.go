@@ -112,7 +112,9 @@ func (s *Service) CertificateStatus(snapshot *fsm.Snapshot, h fsm.TLSHost,
 	if err != nil {
 		return &api.CertificateStatus{}
 	}
-	hasEdge := slices.ContainsFunc(edges, func(e api.EdgeView) bool { return !e.Denied && e.Status != api.EdgeDown })
+	hasEdge := slices.ContainsFunc(edges, func(e api.EdgeView) bool {
+		return !e.Denied && !e.Local && e.Status != api.EdgeDown
+	})
 	return s.acme.Status(snapshot, key, h, hasEdge, s.replica.Time())
 }
 

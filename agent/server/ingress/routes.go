@@ -54,6 +54,9 @@ func (s *Service) EdgeViews(snapshot *fsm.Snapshot) (edges []api.EdgeView) {
 		}
 		e := api.EdgeView{Name: n.Name, Address: n.Address, EdgeInfo: *n.Edge, Status: api.EdgeReady,
 			Denied: !snapshot.EdgeAllowed(n.ID)}
+		if e.Local {
+			e.Address = "127.0.0.1"
+		}
 		switch has, ok := connected[n.ID]; {
 		case n.Status == api.NodeDown:
 			e.Status = api.EdgeDown
@@ -68,6 +71,10 @@ func (s *Service) EdgeViews(snapshot *fsm.Snapshot) (edges []api.EdgeView) {
 		}
 		edges = append(edges, e)
 	}
+	if slices.ContainsFunc(edges, func(e api.EdgeView) bool { return !e.Local }) {
+		// A local edge must not hide that the real ones are down, or provide the port for a URL.
+		edges = slices.DeleteFunc(edges, func(e api.EdgeView) bool { return e.Local })
+	}
 	slices.SortStableFunc(edges, func(a, b api.EdgeView) int { return cmp.Compare(a.Name, b.Name) })
 	return edges
 }
@@ -78,11 +85,12 @@ func (s *Service) RouteViews(snapshot *fsm.Snapshot, j *api.Job, edges []api.Edg
 	add := func(t *api.Task, label string, v *api.RouteView) {
 		v.Job, v.Task = j.Name, t.Name
 		v.Edges = edges
+		v.EdgeStarting = len(edges) == 0 && localEdgeCandidate(snapshot) != nil
 		if v.Route != nil && v.Route.TLS != api.RouteTLSOff {
 			v.Certificate = s.CertificateStatus(snapshot, fsm.TLSHostOf(j.Name, v.Route), edges)
 		}
 		v.URL = urlOf(v)
-		v.Problem = cmp.Or(wording.EdgeProblem(edges), exposeProblem(snapshot, v))
+		v.Problem = cmp.Or(edgeProblem(snapshot, v.Route, edges), exposeProblem(snapshot, v))
 		if port, ok := t.Port(label); ok {
 			v.Counts = counts[t.Name]
 			v.Problem = cmp.Or(v.Problem, wording.ServiceProblem(v.Counts, port.OnUnhealthy != api.PortClose))

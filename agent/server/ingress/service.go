@@ -57,7 +57,7 @@ func New(r Replica, keyring *keyring.Service, dispatcher *dispatcher.Service, ac
 	return s
 }
 
-// Lead orders and renews certificates.
+// Lead orders and renews certificates, and gives a cluster on one machine its edge.
 func (s *Service) Lead(l *replica.Leadership) {
 	automatic := &certificates.ACMELoop{State: s.replica.LoopState("acme"), Authority: s.acme,
 		ClusterKey: s.keyring.ClusterKey, AwaitEdges: s.AwaitEdges}
@@ -65,6 +65,7 @@ func (s *Service) Lead(l *replica.Leadership) {
 	custom := &certificates.CustomLoop{State: s.replica.LoopState("certificates"), ClusterKey: s.keyring.ClusterKey,
 		ReadSecret: s.keyring.CurrentSecret}
 	l.Go(custom.Run)
+	l.Go(s.startLocalEdge)
 }
 
 // TrackEndpoints keeps the endpoints of followed services up to date, until ctx is done.

@@ -46,7 +46,7 @@ func (s *Service) SetUIHost(_ context.Context, u api.UIHost, w api.WriteMeta) (*
 func (s *Service) uiRouteView(snapshot *fsm.Snapshot, edges []api.EdgeView) *api.RouteView {
 	ui := snapshot.UIHost()
 	v := &api.RouteView{Name: ui.Host, UI: true, Route: &api.Route{Host: ui.Host, TLS: ui.Certificate}, Edges: edges,
-		Problem:     wording.EdgeProblem(edges),
+		Problem:     edgeProblem(snapshot, &api.Route{Host: snapshot.UIHost().Host}, edges),
 		Certificate: s.CertificateStatus(snapshot, fsm.TLSHost{Host: ui.Host, Certificate: ui.Certificate}, edges)}
 	// Unlike other routes, the UI doesn't fall back to HTTP while it has no certificate.
 	if i := slices.IndexFunc(edges, servesHTTPS); i >= 0 {

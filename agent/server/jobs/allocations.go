@@ -95,7 +95,10 @@ func (s *Service) allocationRow(p *api.Permissions, c api.Capability, id string)
 // Logs implements api.Allocations. The leader can reach any node, while followers can only reach the nodes connected to
 // them.
 func (s *Service) Logs(ctx context.Context, id string, r api.LogRequest) (io.ReadCloser, error) {
-	row, err := s.allocationRow(api.PermissionsFrom(ctx), api.CapLogs, id)
+	row, err := s.allocationRow(api.PermissionsFrom(ctx), api.CapRead, id)
+	if err == nil {
+		r, err = authorizeLogs(ctx, s.replica.Snapshot(), row, r)
+	}
 	if err != nil {
 		return nil, err
 	}

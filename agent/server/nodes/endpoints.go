@@ -167,14 +167,6 @@ func (s *Service) RenameNode(_ context.Context, id string, r api.NodeRename, w a
 	return s.writeNode(id, w, func(node string) fsm.Body { return &fsm.RenameNode{Node: node, Name: r.Name} })
 }
 
-// SetEdgePermission implements api.Certificates.
-func (s *Service) SetEdgePermission(_ context.Context, id string, r api.EdgePermission,
-	w api.WriteMeta) (*api.NodeView, error) {
-	return s.writeNode(id, w, func(node string) fsm.Body {
-		return &fsm.SetEdgePermission{Node: node, Allowed: r.Allowed}
-	})
-}
-
 func filterNode(p *api.Permissions, v *api.NodeView) *api.NodeView {
 	if p.SeesAll() {
 		return v

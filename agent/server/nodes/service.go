@@ -17,6 +17,7 @@ type Replica interface {
 	replica.Reader
 	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
 	CheckWrite(w api.WriteMeta) error
+	CurrentLeadership() (*replica.Leadership, error)
 	Leadership() *replica.Leadership
 	LoopState(name string) loop.State
 	Snapshot() *fsm.Snapshot

@@ -57,6 +57,28 @@ func (s *store) recover(logger hclog.Logger) (api.RaftPeer, error) {
 		"server %s was removed from the cluster: run the recovery on another server", s.marker.ServerID)
 }
 
+// OtherServers returns the number of servers that share a Raft configuration with the stopped server in dir. It is 0 if
+// the server has never been in a cluster. member is false if it knows that it has been removed.
+func OtherServers(dir string) (others int, member bool, err error) {
+	logger := hclog.NewNullLogger()
+	s, err := openStore(dir, "", false, logger)
+	if err != nil {
+		return 0, false, err
+	}
+	_, transport := raft.NewInmemTransport("")
+	config := raftConfig(Config{ID: s.marker.ServerID, Timing: LANTiming(1), Logger: logger}, nil)
+	latest, err := raft.GetConfiguration(config, newAdapter(fsm.New(), func(error) {}, nil), s.bolt, s.bolt, s.snaps,
+		transport)
+	for _, server := range latest.Servers {
+		if string(server.ID) == s.marker.ServerID {
+			member = true
+		} else {
+			others++
+		}
+	}
+	return others, member, errors.Join(err, s.close())
+}
+
 // Recovered reports whether a call to Recover made this server the only voter and a new epoch has yet to be started.
 // The lost servers may have issued IDs that this server never saw, and the new epoch keeps those IDs from being reused.
 // Call ClearRecovered after starting the epoch.

@@ -2,6 +2,7 @@ package rawexec
 
 import (
 	"context"
+	"net"
 	"net/netip"
 	"slices"
 
@@ -22,4 +23,9 @@ func (d *Driver) Listening(ctx context.Context, _ driver.Handle, ports []api.Por
 	return driver.Sockets{OnHost: true, Addresses: slices.DeleteFunc(all, func(local netip.AddrPort) bool {
 		return !slices.ContainsFunc(ports, func(p api.PortBinding) bool { return p.Host == int(local.Port()) })
 	})}, err
+}
+
+// DialPort implements driver.PortDialer. Like a command in the instance, it can reach every port of the machine.
+func (d *Driver) DialPort(ctx context.Context, _ driver.Handle, port uint16) (net.Conn, error) {
+	return driver.DialListener(ctx, "/proc/self", port)
 }

@@ -17,29 +17,40 @@ const admittedMark uint32 = 1 << 27
 
 // OpenHostFirewall makes the machine's own firewall, such as ufw, accept the packets that a block has admitted. A
 // packet has to pass every table, so a block can't do this in its own. The added rule has no effect without a block,
-// and is never removed. The caller must be root.
+// and only Uninstall removes it. The caller must be root.
 func OpenHostFirewall(ctx context.Context) error {
 	return errors.Join(openIPTables(ctx, "iptables"), openIPTables(ctx, "ip6tables"), openNFTables())
 }
 
 func openIPTables(ctx context.Context, program string) error {
-	path, err := exec.LookPath(program)
-	if err != nil {
-		path = "/usr/sbin/" + program
-	}
-	mark := fmt.Sprintf("%#x/%#[1]x", admittedMark)
+	path := iptablesPath(program)
 	out, err := exec.CommandContext(ctx, path, "-w", "-S", "INPUT").Output()
-	if rules := string(out); err != nil || rules == "-P INPUT ACCEPT\n" || strings.Contains(rules, mark) {
+	if rules := string(out); err != nil || rules == "-P INPUT ACCEPT\n" || strings.Contains(rules, iptablesMark()) {
 		return err
 	}
-	return exec.CommandContext(ctx, path, "-w", "-I", "INPUT", "-i", interfacePrefix+"+", "-m", "mark", "--mark", mark,
-		"-j", "ACCEPT").Run()
+	return exec.CommandContext(ctx, path, iptablesRule("-I")...).Run()
 }
+
+func iptablesPath(program string) string {
+	if path, err := exec.LookPath(program); err == nil {
+		return path
+	}
+	return "/usr/sbin/" + program
+}
+
+func iptablesMark() string { return fmt.Sprintf("%#x/%#[1]x", admittedMark) }
+
+func iptablesRule(action string) []string {
+	return []string{"-w", action, "INPUT", "-i", interfacePrefix + "+", "-m", "mark", "--mark", iptablesMark(),
+		"-j", "ACCEPT"}
+}
+
+const admittedComment = "admitted by Cube"
 
 func openNFTables() error {
 	var conn nftables.Conn
 	chains, err := conn.ListChains()
-	label := comment("admitted by Cube")
+	label := comment(admittedComment)
 	for _, c := range chains {
 		if !isInputFilter(c) {
 			continue

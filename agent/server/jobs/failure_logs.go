@@ -1,0 +1,42 @@
+package jobs
+
+import (
+	"context"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// maxFailureLines is enough for a stack trace.
+const maxFailureLines = 100
+
+// authorizeLogs returns the part of a request that the caller may read. Without CapLogs, that is the last output of the
+// caller's own failure.
+func authorizeLogs(ctx context.Context, snapshot *fsm.Snapshot, row api.AllocationRow,
+	r api.LogRequest) (api.LogRequest, error) {
+	p := api.PermissionsFrom(ctx)
+	err := p.RequireFor(api.CapLogs, row.Job)
+	caller, _ := api.CallerFrom(ctx)
+	if err == nil || r.Follow || p.RequireFor(api.CapRun, row.Job) != nil || !isFailureOf(caller.Name, snapshot, row) {
+		return r, err
+	}
+	if r.Tail < 0 || r.Tail > maxFailureLines {
+		r.Tail = maxFailureLines
+	}
+	return r, nil
+}
+
+// isFailureOf reports whether an instance fails in a version that the given user submitted and that has never worked.
+func isFailureOf(who string, snapshot *fsm.Snapshot, row api.AllocationRow) bool {
+	j := snapshot.JobVersion(row.Job, row.Version)
+	if j == nil || j.IsConsole() {
+		return false
+	}
+	failing := row.Phase == api.PhaseFailed || row.Restarts > 0 ||
+		j.Type == api.JobService && row.Health != api.HealthHealthy
+	if j.OneOff != nil {
+		j = snapshot.JobVersion(j.Parent, j.OneOff.Version)
+	}
+	// An older instance was updated in place, and has the output of somebody else's version.
+	return failing && j != nil && j.SubmittedBy == who && !j.Stable && row.CreatedAt >= j.SubmittedAt.UnixNano()
+}

@@ -1,0 +1,172 @@
+package docker
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/docker/docker/api/types/container"
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/internal/lib/filecopy"
+)
+
+// Copy implements driver.Copier. It works through the container's root in /proc, so it sees the same mounts as the
+// program. The engine's own copy is not safe for an instance; see readAccounts.
+func (d *Driver) Copy(ctx context.Context, h driver.Handle, r api.CopyRequest, in io.Reader, out io.Writer) error {
+	root, full, err := d.openProc(ctx, h, "root")
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	files := containerFiles{root: root, mounts: full.Mounts}
+	probe, err := files.resolve("/", 0)
+	if err != nil {
+		return api.Errorf(api.CodeNotSupported, "the node's kernel is older than 5.6")
+	}
+	probe.Close()
+	if !path.IsAbs(r.Path) {
+		r.Path = strings.TrimSuffix(full.Config.WorkingDir, "/") + "/" + r.Path
+	}
+	if !r.In {
+		return files.write(out, r.Path)
+	}
+	status, err := os.ReadFile(path.Dir(root.Name()) + "/status")
+	_, uids, _ := strings.Cut(string(status), "\nUid:")
+	_, gids, _ := strings.Cut(string(status), "\nGid:")
+	_, noUser := fmt.Sscan(uids, &files.uid)
+	_, noGroup := fmt.Sscan(gids, &files.gid)
+	if err := cmp.Or(err, noUser, noGroup); err != nil {
+		return fmt.Errorf("failed to find the container's user: %w", err)
+	}
+	return filecopy.Destination{Path: r.Path, OpenDir: files.openDir, Created: files.adopt}.Extract(in)
+}
+
+// openProc opens a file in /proc of a container's first process. It returns CodeNotSupported if the agent can't.
+func (d *Driver) openProc(ctx context.Context, h driver.Handle, name string) (f *os.File,
+	full container.InspectResponse, err error) {
+	if os.Geteuid() != 0 {
+		return nil, full, api.Errorf(api.CodeNotSupported, "the node's agent is not running as root")
+	}
+	proc, err := d.procDir(ctx, h)
+	if proc == "" {
+		return nil, full, cmp.Or(err, d.notRunning(h))
+	}
+	if f, err = os.Open(proc + "/" + name); err != nil {
+		return nil, full, api.Errorf(api.CodeNotSupported, "the agent has no access to the container: %w", err)
+	}
+	// Another process may have got the ID in the meantime.
+	groups, _ := os.ReadFile(proc + "/cgroup")
+	if full, err = d.inspect(ctx, h.Data); err != nil || !strings.Contains(string(groups), full.ID) {
+		f.Close()
+		return nil, full, cmp.Or(err, d.notRunning(h))
+	}
+	return f, full, nil
+}
+
+// containerFiles gives the agent access to the files of a container, which can change them at any moment.
+type containerFiles struct {
+	root     *os.File
+	mounts   []container.MountPoint
+	uid, gid int
+}
+
+// resolve follows links as the container would, and returns an O_PATH descriptor.
+func (c containerFiles) resolve(name string, flags uint64) (*os.File, error) {
+	how := &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC | flags,
+		Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS}
+	fd, err := unix.Openat2(int(c.root.Fd()), name, how)
+	for try := 0; err == unix.EAGAIN && try < 100; try++ { // after any rename on the machine, if the path has ".."
+		fd, err = unix.Openat2(int(c.root.Fd()), name, how)
+	}
+	if err != nil {
+		return nil, api.Errorf(api.CodeNotFound, "%s: %w", name, err)
+	}
+	return os.NewFile(uintptr(fd), name), nil
+}
+
+func descriptorPath(fd int) string { return fmt.Sprint("/proc/self/fd/", fd) }
+
+func (c containerFiles) openDir(name string) (*os.Root, error) {
+	dir, err := c.resolve(name, unix.O_DIRECTORY)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	return os.OpenRoot(descriptorPath(int(dir.Fd())))
+}
+
+// adopt gives a new entry to the container's user. It refuses the container's tmpfs mounts, where the agent's writes
+// wouldn't count toward the memory limit.
+func (c containerFiles) adopt(dir *os.Root, name string) error {
+	f, err := dir.Open(".")
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	var fs unix.Statfs_t
+	var own, source unix.Stat_t
+	if err := cmp.Or(unix.Fstatfs(int(f.Fd()), &fs), unix.Fstat(int(f.Fd()), &own)); err != nil {
+		return err
+	}
+	holds := func(m container.MountPoint) bool { return unix.Stat(m.Source, &source) == nil && source.Dev == own.Dev }
+	if fs.Blocks == 0 || fs.Type == unix.TMPFS_MAGIC && !slices.ContainsFunc(c.mounts, holds) {
+		return errors.New("the directory is in memory. Choose one on disk, or a volume")
+	}
+	_ = dir.Lchown(name, c.uid, c.gid) // Some network file systems refuse this.
+	return nil
+}
+
+func (c containerFiles) write(out io.Writer, name string) error {
+	found, err := c.resolve(name, 0)
+	if err != nil {
+		return err
+	}
+	defer found.Close()
+	f, _, err := openOrdinary(int(found.Fd()))
+	if f == nil {
+		return cmp.Or[error](err, api.Errorf(api.CodeInvalid, "%s is a device or another special file", name))
+	}
+	defer f.Close()
+	buffered := bufio.NewWriterSize(out, 32<<10)
+	return cmp.Or(filecopy.Write(buffered, f, filecopy.Name(name), openEntry), buffered.Flush())
+}
+
+// openEntry is a filecopy.Opener.
+func openEntry(dir *os.File, name string) (*os.File, string, error) {
+	fd, err := unix.Openat(int(dir.Fd()), name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, "", err
+	}
+	defer unix.Close(fd)
+	return openOrdinary(fd)
+}
+
+// openOrdinary looks at an O_PATH descriptor before it opens the file. An image can contain the host's devices, and the
+// kernel's file systems show the agent more than they show the container.
+func openOrdinary(fd int) (f *os.File, link string, err error) {
+	var fs unix.Statfs_t
+	var stat unix.Stat_t
+	if err := cmp.Or(unix.Fstatfs(fd, &fs), unix.Fstat(fd, &stat)); err != nil {
+		return nil, "", err
+	}
+	switch kind := stat.Mode & unix.S_IFMT; {
+	case fs.Type == unix.PROC_SUPER_MAGIC || fs.Type == unix.SYSFS_MAGIC:
+	case kind == unix.S_IFLNK:
+		target := make([]byte, unix.PathMax)
+		n, err := unix.Readlinkat(fd, "", target)
+		return nil, string(target[:max(n, 0)]), err
+	case kind == unix.S_IFREG || kind == unix.S_IFDIR:
+		f, err = os.Open(descriptorPath(fd))
+	}
+	return f, "", err
+}

@@ -1,0 +1,65 @@
+package docker
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"os"
+	"runtime"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// DialPort implements driver.PortDialer. It connects from within the container's network, so it also reaches ports
+// that aren't declared or only listen on loopback.
+func (d *Driver) DialPort(ctx context.Context, h driver.Handle, port uint16) (conn net.Conn, err error) {
+	network, full, err := d.openProc(ctx, h, "ns/net")
+	if api.CodeOf(err) == api.CodeNotSupported {
+		return d.dialPublished(ctx, h, port, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer network.Close()
+	onDisposableThread(func() {
+		if err = unix.Setns(int(network.Fd()), unix.CLONE_NEWNET); err == nil {
+			conn, err = driver.DialListener(ctx, "/proc/"+strconv.Itoa(full.State.Pid), port)
+		}
+	})
+	return conn, err
+}
+
+// dialPublished is for an agent that can't enter the container's network, for the given reason.
+func (d *Driver) dialPublished(ctx context.Context, h driver.Handle, port uint16, why error) (net.Conn, error) {
+	full, err := d.inspect(ctx, h.Data)
+	if err != nil {
+		return nil, d.execError(ctx, h, err)
+	}
+	for inside, bindings := range full.HostConfig.PortBindings {
+		if inside.Int() == int(port) && inside.Proto() == "tcp" && len(bindings) > 0 {
+			address := net.JoinHostPort(cmp.Or(bindings[0].HostIP, "127.0.0.1"), bindings[0].HostPort)
+			return new(net.Dialer).DialContext(ctx, "tcp", address)
+		}
+	}
+	return nil, api.Errorf(api.CodeNotSupported, "port %d needs a port block, because %w", port, why)
+}
+
+// onDisposableThread runs f on a thread that ends with it. That is never the main thread, which /proc/self describes.
+func onDisposableThread(f func()) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		runtime.LockOSThread()
+		if unix.Gettid() != os.Getpid() {
+			f()
+			return
+		}
+		defer runtime.UnlockOSThread()
+		onDisposableThread(f)
+	}()
+	<-done
+}

@@ -1,0 +1,45 @@
+package vip
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+
+	"github.com/google/nftables"
+)
+
+// Uninstall is like Release. After the machine's last block, it also removes the registry and undoes OpenHostFirewall.
+func Uninstall(ctx context.Context, c Config) error {
+	registry := cmp.Or(c.Registry, defaultRegistry)
+	if _, err := os.Stat(registry); err != nil {
+		return nil
+	}
+	if err := Release(c); err != nil {
+		return err
+	}
+	if others, err := os.ReadDir(registry); err != nil || len(others) > 0 {
+		return err
+	}
+	_ = os.Remove(registry)                                     // It may be a mount point.
+	for _, program := range []string{"iptables", "ip6tables"} { // Most machines don't have the rule.
+		_ = exec.CommandContext(ctx, iptablesPath(program), iptablesRule("-D")...).Run()
+	}
+	var conn nftables.Conn
+	chains, _ := conn.ListChains() // Without nftables, there is no rule either.
+	var err error
+	for _, chain := range chains {
+		if !isInputFilter(chain) {
+			continue
+		}
+		rules, _ := conn.GetRules(chain.Table, chain) // OpenHostFirewall skips a chain that it can't read.
+		for _, r := range rules {
+			if bytes.Equal(r.UserData, comment(admittedComment)) {
+				err = errors.Join(err, conn.DelRule(r), conn.Flush())
+			}
+		}
+	}
+	return err
+}

@@ -1,0 +1,55 @@
+package client
+
+import (
+	"context"
+	"errors"
+
+	"golang.org/x/sync/errgroup"
+
+	"cube/client/driver"
+	"cube/client/memfile"
+)
+
+// ErrCopied means that the instances of a data directory's node may belong to an agent that uses another directory.
+var ErrCopied = errors.New("the data directory was copied or moved")
+
+// StopInstances gracefully stops and removes the instances that a client has left running, and their secret files.
+// Volumes stay. The caller must hold the directory's lock.
+func StopInstances(ctx context.Context, path string, newDrivers func(driver.Owner) ([]driver.Driver, error)) error {
+	dir := &dataDir{path: path}
+	st, saved, err := openStore(dir.statePath())
+	if err != nil {
+		return err
+	}
+	if err := st.Close(); err != nil || saved.Cluster.Cluster == "" {
+		return err
+	}
+	if saved.Cluster.DataDir != dir.realPath() {
+		return ErrCopied
+	}
+	drivers, err := newDrivers(driver.Owner{ClusterID: saved.Cluster.Cluster, NodeID: saved.Node})
+	for _, d := range drivers {
+		found, listErr := d.List(ctx)
+		err = errors.Join(err, listErr, removeInstances(ctx, d, saved.Node, found), d.Close())
+	}
+	files := memfile.New(saved.Node)
+	for _, id := range files.Allocations() {
+		err = errors.Join(err, files.Remove(id))
+	}
+	return err
+}
+
+// removeInstances stops and removes instances whose tasks are no longer known.
+func removeInstances(ctx context.Context, d driver.Driver, nodeID string, found []driver.Instance) error {
+	var stops errgroup.Group
+	stops.SetLimit(maxStops)
+	for _, in := range found {
+		stops.Go(func() error {
+			if _, err := d.Stop(ctx, in.Handle, "", previousKillTimeout); err != nil {
+				return err
+			}
+			return errors.Join(memfile.New(nodeID).Remove(in.Handle.Key.Allocation), d.Remove(ctx, in.Handle))
+		})
+	}
+	return stops.Wait()
+}

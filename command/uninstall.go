@@ -1,0 +1,185 @@
+//go:build linux
+
+package command
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+
+	"cube/agent"
+	"cube/api"
+	"cube/api/rest"
+)
+
+// uninstaller holds the flags and the plan of 'cube uninstall'.
+type uninstaller struct {
+	*agent.Installation
+	yes, force, volumes bool
+
+	leaving api.Cluster // the server, if it has to leave a cluster
+	last    bool        // the cluster ends with this server
+}
+
+func newUninstallCommand(m *Meta) runner {
+	var u uninstaller
+	var read readFlags
+	var dataDir string
+	return &command{
+		meta: m, name: "uninstall", offline: true, readsInput: true,
+		synopsis: "Remove Cube from this machine",
+		description: `
+Lists what the agent has added to this machine, asks, and then removes it: the service, instances, images, networks,
+firewall rules, the tunnel, the edge process and the state. A server first leaves its cluster. The data of volumes
+stays, and so do the program and its configuration files.
+
+If the cluster has other nodes, run 'cube node drain' first, so that the instances move without downtime.
+
+With -json, the command only prints what it has found.`,
+		example: `
+$ cube uninstall
+$ cube uninstall -delete-volumes -yes`,
+		flags: func(f *flag.FlagSet) {
+			read.declareData(f)
+			f.StringVar(&dataDir, "data-dir", "", "The agent's data `directory`, if it is not the default one.")
+			f.BoolVar(&u.volumes, "delete-volumes", false, "Also delete the data of the volumes that Cube has created.")
+			f.BoolVar(&u.force, "force", false, "Continue even if the cluster needs this server, or Docker is down.")
+			f.BoolVar(&u.yes, "yes", false, "Do not ask for confirmation.")
+		},
+		run: func(ctx context.Context, s *session, _ []string) (err error) {
+			u.Installation, err = agent.FindInstallation(ctx, dataDir)
+			if err = cmp.Or(read.check(), err); err == nil {
+				if printed, err := read.emit(s, u.Installation); printed || err != nil {
+					return err
+				}
+				err = u.run(ctx, s)
+			}
+			if err != nil {
+				return failed(err, "removing Cube")
+			}
+			return nil
+		},
+	}
+}
+
+func (u *uninstaller) run(ctx context.Context, s *session) error {
+	err := u.planServer(ctx)
+	if err == nil && u.DockerProblem != "" {
+		err = fmt.Errorf("cannot look for containers: %s", u.DockerProblem)
+	}
+	if err != nil && !u.force {
+		return fmt.Errorf("%v. To continue anyway, use -force", err)
+	}
+	u.printPlan(s)
+	if err := s.confirm(u.yes, "Remove Cube from this machine?"); err != nil {
+		return err
+	}
+	announce := func(step string) { s.print("==> " + step + "\n") }
+	if u.leaving != nil {
+		announce("Leaving the cluster")
+		if err := u.leaving.Leave(ctx); err != nil && !u.force {
+			return err
+		} else if err != nil {
+			u.leaving = nil
+		}
+	}
+	if err := u.Remove(ctx, u.volumes, u.force, announce); err != nil {
+		return err
+	}
+	u.printResult(s)
+	return nil
+}
+
+// planServer returns an error if other machines would suffer from the loss of the server. It only talks to the server
+// of this data directory, whichever cluster the user is logged in to.
+func (u *uninstaller) planServer(ctx context.Context) error {
+	if !u.Server {
+		return nil
+	}
+	if u.ServerPID == 0 {
+		others, member, err := u.OtherServers()
+		u.last = member && others == 0
+		if member && others > 0 {
+			return fmt.Errorf("this server is one of %d. Start it, so that it can leave the cluster", others+1)
+		}
+		return err
+	}
+	socket, err := agentSocket(u.ServerPID)
+	if err != nil {
+		return err
+	}
+	server, err := rest.NewClient(socket)
+	if err != nil {
+		return err
+	}
+	nodes, _, err := server.ListNodes(ctx, api.Query{})
+	if err != nil {
+		return fmt.Errorf("the cluster may need this server to recover: %w", err)
+	}
+	peers, err := server.RaftPeers(ctx)
+	if err != nil || len(peers) > 1 {
+		u.leaving = server
+		return err
+	}
+	u.last = true
+	for _, n := range nodes {
+		if n.ID != u.NodeID && n.Connected {
+			return fmt.Errorf("node %s still needs this server, which is the only one. Uninstall the clients first",
+				n.Name)
+		}
+	}
+	return nil
+}
+
+func (u *uninstaller) printPlan(s *session) {
+	item := func(format string, args ...any) { s.print("  * " + printable(fmt.Sprintf(format, args...)) + "\n") }
+	s.print("This removes:\n")
+	for _, unit := range u.Services {
+		item("the service %s, which is stopped and disabled", unit)
+	}
+	for _, pid := range u.PIDs() {
+		item("the running agent (process %d)", pid)
+	}
+	if u.Client {
+		item("all instances on this machine, with their logs and ephemeral disks")
+		item("%s, %s and %s that Cube has added to Docker", countOf(len(u.Docker.Containers), "container"),
+			countOf(len(u.Docker.Networks), "network"), countOf(len(u.Docker.Images), "image"))
+		item("the edge process, the tunnel and Cube's firewall rules")
+	}
+	item("the state in %s", u.DataDir)
+	if u.last {
+		item("THE WHOLE CLUSTER, with its jobs, secrets and keys, because this is its only server")
+	} else if u.leaving != nil {
+		item("this server from the cluster")
+	}
+	volumes := slices.Concat(u.Volumes, u.Docker.Volumes)
+	if len(volumes) > 0 && !u.volumes {
+		s.print("Unless you add -delete-volumes, it keeps:\n")
+	}
+	for _, v := range volumes {
+		item("the data of volume %s", v)
+	}
+	if len(u.Docker.Containers) > 0 && !u.last {
+		s.print(fmt.Sprintf("To move the instances without downtime, first run: cube node drain %.8s\n",
+			printable(u.NodeID)))
+	}
+}
+
+func (u *uninstaller) printResult(s *session) {
+	s.print("Removed Cube from this machine\n")
+	if u.Server && !u.last && u.leaving == nil {
+		s.print("If the cluster still lists the server, run this on another one: cube operator raft remove-peer NAME\n")
+	}
+	if u.Client && !u.last {
+		s.print(fmt.Sprintf("Once the node shows as down, run this on a server: cube node remove %.8s\n",
+			printable(u.NodeID)))
+	}
+	if program, err := os.Executable(); program == "/usr/bin/cube" {
+		s.print("To remove the program and its configuration too, remove the package, as in 'dpkg --purge cube'\n")
+	} else if err == nil {
+		s.print("To remove the program too, delete " + printable(program) + "\n")
+	}
+}
