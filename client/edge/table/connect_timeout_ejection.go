@@ -3,7 +3,6 @@ package table
 import (
 	"context"
 	"net"
-	"net/netip"
 	"time"
 
 	"cube/internal/lib/backoff"
@@ -21,7 +20,9 @@ const (
 // Dial opens a TCP connection. If that fails, the backend is ejected, and it is safe to try another one.
 func (b *Backend) Dial(ctx context.Context) (*net.TCPConn, error) {
 	dialer := net.Dialer{Timeout: connectTimeout}
-	conn, err := dialer.DialTCP(ctx, "tcp", netip.AddrPort{}, b.Addr)
+	// Dialer.DialTCP would bind a local port first. Nothing else on the machine could use that port until TIME_WAIT
+	// ends, so about 470 connections per second would use up all ports.
+	conn, err := dialer.DialContext(ctx, "tcp", b.Addr.String())
 	if err != nil {
 		if ctx.Err() == nil {
 			b.Eject()
@@ -32,7 +33,7 @@ func (b *Backend) Dial(ctx context.Context) (*net.TCPConn, error) {
 	defer b.service.mu.Unlock()
 	b.ejection = 0
 	b.ejectedUntil = time.Time{}
-	return conn, nil
+	return conn.(*net.TCPConn), nil
 }
 
 // Eject makes Service.Pick avoid the backend for a while. Other nodes and the servers are not notified.
