@@ -78,6 +78,7 @@ func (a *Agent) newClient() error {
 	cfg.BootID, _ = rawexec.BootID() // empty if the agent can't tell
 	if a.edge != nil {
 		cfg.AwaitRefusals = a.edge.AwaitRefusals
+		cfg.TakeTraffic = a.edge.TakeTraffic
 	}
 	if customize := a.cfg.Client.Customize; customize != nil {
 		customize(&cfg)

@@ -24,6 +24,7 @@ const (
 	methodRefusals = "refusals" // blocks until it can return a refusalList
 	methodChanges  = "changes"  // called by a replaced process; returns an rpc.RoutingUpdate
 	methodRequests = "requests" // returns a requestTotals
+	methodTraffic  = "traffic"  // returns a list of rpc.Series
 	methodNetwork  = "network"  // returns an error message, or ""
 )
 

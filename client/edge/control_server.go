@@ -41,6 +41,8 @@ func (p *process) answer(conn *net.UnixConn) error {
 		return out.Encode(savedTable{Update: p.table.Contents(), Network: p.network.Load()})
 	case methodRequests:
 		return out.Encode(requestTotals{ByService: p.table.RequestTotals(r.Services)})
+	case methodTraffic:
+		return out.Encode(p.takeTraffic())
 	case methodRefusals:
 		return out.Encode(p.awaitRefusals(conn))
 	case methodChanges:

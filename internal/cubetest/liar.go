@@ -172,6 +172,11 @@ func forgedAnswers(seed uint64) http.Handler {
 		switch path.Base(r.URL.Path) {
 		case "facts":
 			answer = forge[api.MachineFacts](f)
+		case "history":
+			now := time.Now().Unix() / 10 * 10
+			p := rpc.Point{At: now - 30, Samples: oneOf[float32](f, 1e-40, 1), CPU: 3e38, Kills: 3e38}
+			answer = rpc.History{Now: now, Series: []rpc.Series{
+				{SeriesKey: rpc.SeriesKey{Service: "prey.prey"}, Points: []rpc.Point{p, p}}}}
 		case "usage":
 			var ids []api.ID
 			_ = json.NewDecoder(r.Body).Decode(&ids)

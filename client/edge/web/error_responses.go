@@ -45,6 +45,7 @@ func (x *exchange) respondText(status int, text string) {
 	} else {
 		_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(headerTimeout))
 	}
+	x.countResponse(status)
 	x.announceClose()
 	x.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	x.w.WriteHeader(status)

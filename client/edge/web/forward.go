@@ -65,6 +65,7 @@ func (x *exchange) rewriteRequest(r *httputil.ProxyRequest) {
 }
 
 func (x *exchange) rewriteResponse(res *http.Response) error {
+	x.countResponse(res.StatusCode)
 	applyHeaderRules(res.Header, x.route.Headers)
 	if res.StatusCode == http.StatusSwitchingProtocols {
 		x.stopCounting() // WebSockets are usually idle and can't be moved to new instances.

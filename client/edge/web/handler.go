@@ -18,6 +18,7 @@ type exchange struct {
 	route       *route
 	rest        string // the path after the route's prefix
 	escapedRest string
+	started     time.Time
 
 	body     requestBody
 	response responseBody
@@ -47,6 +48,7 @@ func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
 	case x.misdirected(host, certificates):
 		x.respond(http.StatusMisdirectedRequest)
 	default:
+		x.started = time.Now()
 		x.followRoute(host, certificates)
 	}
 }

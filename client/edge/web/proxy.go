@@ -41,6 +41,7 @@ type Proxy struct {
 	byNamespace  share.Pool // requests in flight
 	pools        sync.Map   // maps *table.Backend to *pool
 	buffers      bufferPool
+	traffic      traffic
 	routes       atomic.Pointer[routeIndex]
 	certificates atomic.Pointer[certificateIndex]
 	ui           atomic.Pointer[uiTransport]
@@ -63,6 +64,7 @@ func New(config Config) *Proxy {
 	p.stopping, p.stop = context.WithCancel(context.Background())
 	p.clients = &clientConns{limit: connectionLimit, log: p.log, all: map[net.Conn]*clientConn{}}
 	p.fallback.load = sync.OnceValues(newFallbackCertificate)
+	p.traffic.reset()
 	p.tls = &tls.Config{
 		GetCertificate: p.certificateFor,
 		NextProtos:     []string{"h2", "http/1.1", acmez.ACMETLS1Protocol},

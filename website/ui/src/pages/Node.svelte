@@ -1,6 +1,7 @@
 <script lang="ts">
   import Card from '../components/Card.svelte';
   import Empty from '../components/Empty.svelte';
+  import Lazy from '../components/Lazy.svelte';
   import Load from '../components/Load.svelte';
   import Notice from '../components/Notice.svelte';
   import Page from '../components/Page.svelte';
@@ -23,6 +24,7 @@
 
   const live = watch<NodeView>(() => `/v1/nodes/${segment(name)}`);
   const node = $derived(live.data);
+  const loadCharts = () => import('../charts/ChartPanel.svelte');
 </script>
 
 {#snippet ineligible(what: string, at?: string, by?: string, reason?: string)}
@@ -75,6 +77,7 @@
           </Card>
         {/if}
         <Instances {node} />
+        <Lazy load={loadCharts} path="/v1/nodes/{node.ID}/charts" />
         <div class="columns">
           <Details {node} />
           {#key node.ID}<RecentEvents node={node.ID} />{/key}

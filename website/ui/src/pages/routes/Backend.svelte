@@ -14,6 +14,7 @@
   {#if of.Job}
     <a href={jobURL(of.Job)}>{of.Job}</a>
     {#if of.Task !== of.Job.split(':').at(-1)}<span class="muted">/ {of.Task}</span>{/if}
+    {#if 'Route' in of && !redirect}· <a href={jobURL(of.Job, 'charts')}>Charts</a>{/if}
   {:else}
     <span class="muted">None</span>
   {/if}

@@ -1,0 +1,57 @@
+package web
+
+import (
+	"net/http"
+	"sync"
+	"time"
+
+	"cube/internal/lib/history"
+	"cube/internal/lib/rpc"
+)
+
+// traffic counts the responses of each route for the charts. Only an agent can bring new routes, and it also empties
+// the map.
+type traffic struct {
+	mu      sync.Mutex
+	since   time.Time
+	byRoute map[rpc.SeriesKey]*rpc.Traffic
+}
+
+// countResponse must be called when the response begins, so that downloads and WebSockets don't look slow.
+func (x *exchange) countResponse(status int) {
+	if x.route == nil || x.route.ui || x.route.Service == "" {
+		return
+	}
+	key := rpc.SeriesKey{Service: x.route.Service, Route: x.route.Pattern()}
+	bucket := history.Bucket(time.Since(x.started))
+	t := &x.proxy.traffic
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	counts := t.byRoute[key]
+	if counts == nil {
+		counts = &rpc.Traffic{}
+		t.byRoute[key] = counts
+	}
+	counts.Latency[bucket]++
+	if status >= http.StatusInternalServerError && x.in.Context().Err() == nil { // A visitor who leaves is no error.
+		counts.Errors++
+	}
+}
+
+// TakeTraffic returns the responses since the previous call. The machine's series says how long ago that was.
+func (p *Proxy) TakeTraffic() []rpc.Series {
+	t := &p.traffic
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := []rpc.Series{{Points: []rpc.Point{{EdgeSeconds: float32(time.Since(t.since).Seconds())}}}}
+	for key, counts := range t.byRoute {
+		all = append(all, rpc.Series{SeriesKey: key, Points: []rpc.Point{{Traffic: counts}}})
+	}
+	t.reset()
+	return all
+}
+
+func (t *traffic) reset() {
+	t.since = time.Now()
+	t.byRoute = map[rpc.SeriesKey]*rpc.Traffic{}
+}

@@ -1,0 +1,11 @@
+<script lang="ts">
+  import ChartPanel from '../../charts/ChartPanel.svelte';
+  import Notice from '../../components/Notice.svelte';
+  import { jobPath } from './paths';
+  import type { JobOverview } from './types';
+
+  let { name, job }: { name: string; job: JobOverview } = $props();
+</script>
+
+{#if job.Parent}<Notice>These are the charts of {job.Parent}, which launched this run.</Notice>{/if}
+<ChartPanel path={jobPath(job.Parent || name, 'charts')} />
