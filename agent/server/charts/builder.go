@@ -137,12 +137,13 @@ func (r *routeSeries) add(machine, route []rpc.Point, full bool) {
 }
 
 func (b *builder) finish() *api.Charts {
+	events := b.Marks
 	for _, u := range b.usage {
 		if u.key.Part == "" || len(u.points) > 0 {
 			b.Usage = append(b.Usage, u.chart())
 		}
 		if !b.hideKills {
-			b.markKills(u)
+			b.markKills(u, events)
 		}
 	}
 	for _, r := range b.routes {

@@ -50,7 +50,7 @@ func (b *builder) markEvents(snapshot *fsm.Snapshot, job string) {
 	}
 }
 
-func (b *builder) markKills(u *usageSeries) {
+func (b *builder) markKills(u *usageSeries, events []api.ChartMark) {
 	for at, p := range u.points {
 		if p.Kills < 1 {
 			continue
@@ -62,6 +62,16 @@ func (b *builder) markKills(u *usageSeries) {
 		if u.task != "" {
 			text += fmt.Sprintf(" (limit %s)", api.FormatMiB(int64(p.MemoryLimit)))
 		}
-		b.mark(time.Unix(at, 0), api.MarkKill, u.task, text)
+		if b.Step > 60 {
+			text += fmt.Sprintf(" within %d minutes of this time", b.Step/60)
+		}
+		// Only the step is known. A deployment in the same step is more likely the cause than the cure.
+		when := at
+		for _, m := range events {
+			if m.Kind == api.MarkDeployment && m.At < at+b.Step {
+				when = max(when, m.At)
+			}
+		}
+		b.mark(time.Unix(when, 0), api.MarkKill, u.task, text)
 	}
 }

@@ -79,7 +79,9 @@ func (s *Service) JobCharts(ctx context.Context, name string, last time.Duration
 		sources[id] = source{usage: true}
 	}
 	if len(b.routes) > 0 {
-		for _, id := range b.limit(edgesOf(snapshot), "edges") {
+		edges, denied := edgesOf(snapshot)
+		b.noteNodes("Requests to %s are missing, because only allowed edges are counted.", denied)
+		for _, id := range b.limit(edges, "edges") {
 			sources[id] = source{usage: sources[id].usage, traffic: true}
 		}
 	}
@@ -138,14 +140,16 @@ func nodesOf(snapshot *fsm.Snapshot, name string, since int64) []string {
 	return slices.Sorted(maps.Keys(nodes))
 }
 
-// edgesOf leaves out the nodes that only claim to be edges.
-func edgesOf(snapshot *fsm.Snapshot) (ids []string) {
+// edgesOf returns the IDs of the edges, and the names of the nodes that only claim to be one.
+func edgesOf(snapshot *fsm.Snapshot) (ids, denied []string) {
 	for n := range snapshot.Nodes() {
 		if n.Edge != nil && snapshot.EdgeAllowed(n.ID) {
 			ids = append(ids, n.ID)
+		} else if n.Edge != nil {
+			denied = append(denied, n.Name)
 		}
 	}
-	return ids
+	return ids, denied
 }
 
 func (s *Service) collect(ctx context.Context, b *builder, sources map[string]source,

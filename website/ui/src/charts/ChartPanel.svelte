@@ -32,7 +32,10 @@
   const times = $derived.by(() => {
     if (!live.data) return [];
     const { From, To, Step, Usage, Routes = [] } = live.data;
-    const first = Math.min(...[...Usage, ...Routes].map((c) => c.Points?.[0].At ?? To), marks[0]?.At ?? To);
+    const first = Math.min(
+      ...[...Usage, ...Routes].map((c) => c.Points?.find((p) => p.Requests !== 0)?.At ?? To),
+      marks[0]?.At ?? To,
+    );
     const steps = Math.min((To - From) / Step, Math.max(minSteps, Math.ceil((To - first) / Step)));
     return Array.from({ length: steps + 1 }, (_, i) => To - (steps - i) * Step);
   });

@@ -28,7 +28,11 @@ const usageLines = (field: string, bound: string, label: string): Line[] => [
 ];
 
 const usage = (cpuBound: string, memoryBound: string): Kind[] => [
-  { title: 'CPU', lines: usageLines('CPU', 'CPUReserved', cpuBound), format: cores },
+  {
+    title: 'CPU',
+    lines: usageLines('CPU', 'CPUReserved', cpuBound),
+    format: (milli) => (milli < 100 ? `${Math.round(milli) / 1000} cores` : cores(milli)),
+  },
   {
     title: 'Memory',
     lines: usageLines('Memory', 'MemoryLimit', memoryBound),

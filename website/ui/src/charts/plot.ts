@@ -6,6 +6,7 @@ import type { Kind } from './kinds';
 import type { Mark, Point } from './types';
 
 const powersOfTwo = Array.from({ length: 30 }, (_, i) => 2 ** i);
+const roundSteps = Array.from({ length: 12 }, (_, i) => [1, 2, 5].map((n) => Number(`${n}e${i - 3}`))).flat();
 
 /** Draws a chart that fills the element, in the current theme. It reports the time under the pointer. */
 export function createPlot(element: HTMLElement, kind: Kind, point: (at?: number) => void) {
@@ -18,7 +19,8 @@ export function createPlot(element: HTMLElement, kind: Kind, point: (at?: number
     return resolved;
   }
   const markColors = { kill: color('error-fill'), deployment: color('neutral-fill') };
-  const lines = kind.lines.toReversed(); // the first line is on top
+  // Where lines coincide, errors are on top, and then the first line.
+  const lines = kind.lines.toReversed().sort((a, b) => Number(a.color === 'error') - Number(b.color === 'error'));
   const size = () => ({ width: element.clientWidth, height: element.clientHeight });
   const axis = {
     stroke: color('muted'),
@@ -45,7 +47,7 @@ export function createPlot(element: HTMLElement, kind: Kind, point: (at?: number
   const plot = new uPlot(
     {
       ...size(),
-      padding: [18, 24, 0, 0],
+      padding: [18, 30, 0, 0],
       legend: { show: false },
       cursor: { y: false, drag: { x: false }, sync: { key: 'charts' }, points: { show: false } },
       scales: { y: { range: (_, _min, max) => [0, (max || 1) * 1.08] } },
@@ -53,9 +55,10 @@ export function createPlot(element: HTMLElement, kind: Kind, point: (at?: number
         { ...axis, size: 28, space: 70, grid: { show: false }, values: (_, ticks) => timeLabels(ticks) },
         {
           ...axis,
-          size: 72,
+          size: 78,
           values: (_, ticks) => ticks.map(kind.format),
-          ...(kind.binary && { incrs: powersOfTwo }),
+          space: 24,
+          incrs: kind.binary ? powersOfTwo : roundSteps,
         },
       ],
       series: [
