@@ -77,6 +77,7 @@ func (a *Agent) newClient() error {
 	}
 	cfg.BootID, _ = rawexec.BootID() // empty if the agent can't tell
 	if a.edge != nil {
+		cfg.AccessLog = a.edge.AccessLog
 		cfg.AwaitRefusals = a.edge.AwaitRefusals
 		cfg.TakeTraffic = a.edge.TakeTraffic
 	}

@@ -18,16 +18,31 @@ func newRoute(m *Meta) *command {
 	unchecked := uncheckedTasks{}
 	return &command{
 		meta: m, name: "route", args: "[host]", max: 1, namespaced: true, predict: predictRoutes,
-		synopsis: "List routes and exposed ports",
+		synopsis: "List routes, read access logs, start maintenance",
 		description: `
 Lists the routes and exposed ports, with their target tasks, the number of healthy instances, the number of edge nodes
 that serve them, and how long their certificates are valid. If a route is not ready, the reason is shown below the
 table.
 
-With a host, a URL or a port number, shows the matching routes in detail, and the addresses of the edge nodes.`,
+With a host, a URL or a port number, shows the matching routes in detail, and the addresses of the edge nodes.
+
+'cube route maintenance' shows a maintenance page instead of a site, and 'cube route logs' shows its latest requests.
+All other options go into the task file, as shown below. Changing them restarts no instance.`,
 		example: `
 $ cube route
-$ cube route web.example.com`,
+$ cube route web.example.com
+$ cube route maintenance on web.example.com
+$ cube route logs web.example.com
+
+route "web.example.com" {
+  password   = secret("site")  # set it with 'cube secret set site'
+  from       = ["10.0.0.0/8"]  # allowed addresses
+  rate_limit = "600/m"         # for each visitor
+  timeout    = "30m"           # for a response to start; default 5m
+  protocol   = "https"         # of the instances: http, https or h2c
+  compress   = true
+  access_log = true
+}`,
 		flags: read.declare,
 		run: readAndShow(&read, "listing routes",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.RouteView, error) {
@@ -55,10 +70,7 @@ $ cube route web.example.com`,
 // matchingRoutes returns the routes for the given host, including matching wildcard routes. If arg is a port number, it
 // returns the exposed ports with that number. Paths are ignored.
 func matchingRoutes(all []*api.RouteView, arg string) ([]*api.RouteView, error) {
-	host := api.NewRoute(arg).Host
-	if u, err := url.Parse(arg); err == nil && u.Host != "" {
-		host = api.CanonicalHost(u.Hostname())
-	}
+	host := routeArgument(arg).Host
 	found := slices.DeleteFunc(all, func(v *api.RouteView) bool {
 		name, _, _ := strings.Cut(v.Name, "/")
 		return name != host && name != api.WildcardFor(host)
@@ -67,6 +79,14 @@ func matchingRoutes(all []*api.RouteView, arg string) ([]*api.RouteView, error) 
 		return nil, fmt.Errorf("no route matches %.80q. To list all routes, run 'cube route'", arg)
 	}
 	return found, nil
+}
+
+// routeArgument returns the host and path of a pattern or a URL.
+func routeArgument(arg string) api.Route {
+	if u, err := url.Parse(arg); err == nil && u.Host != "" {
+		arg = u.Hostname() + u.Path
+	}
+	return api.NewRoute(arg)
 }
 
 func printRoutes(s *session, f format, routes []*api.RouteView) {
@@ -103,6 +123,9 @@ func printRouteDetails(s *session, f format, routes []*api.RouteView, unchecked 
 		b.addIf("Healthy", routeHealth(v))
 		b.addIf("Options", routeOptions(v))
 		b.add("Status", "%s", cmp.Or(v.Problem, "ready"))
+		if m := v.Maintenance; m != nil {
+			b.add("Since", "%s, by %s", f.ago(m.Since), cmp.Or(m.By, "unknown"))
+		}
 		b.addIf("Note", unchecked.note(v.Job, v.Task, routePort(v)))
 		addCertificate(&b, f, v)
 		s.print(b.render(s.style))
@@ -156,6 +179,12 @@ func routeOptions(v *api.RouteView) string {
 	}
 	if r := v.Route; r != nil {
 		addIf(r.Protocol != "", r.Protocol)
+		addIf(r.Password != "", fmt.Sprintf("password from secret %q (any user name)", r.PasswordSecret()))
+		addIf(len(r.From) > 0, "from "+strings.Join(r.From, " "))
+		addIf(r.RateLimit != "", "rate_limit "+r.RateLimit)
+		addIf(r.Timeout != 0, "timeout "+api.Brief(r.Timeout))
+		addIf(r.Compress, "compress")
+		addIf(r.AccessLog, "access_log")
 		addIf(r.Strip, "strip")
 		addIf(r.Sticky, "sticky")
 		if r.Canary != nil {

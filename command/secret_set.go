@@ -80,6 +80,9 @@ func changeSecret(ctx context.Context, s *session, o *runFlags, action, name str
 	for _, j := range c.Jobs {
 		jobs = append(jobs, j.Name)
 	}
+	if len(c.Routes) > 0 {
+		text += ". It is now the password of " + api.FirstOf(c.Routes, 5)
+	}
 	if len(jobs) > 0 {
 		text += ". Rolling it out to " + api.FirstOf(jobs, 5)
 	}

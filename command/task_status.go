@@ -58,16 +58,19 @@ $ cube task status web`,
 				s.print("\n" + s.style.paint(faint, countOf(n, "earlier run")+" not shown. Use -all") + "\n")
 			}
 			printRefusals(s, worstRefusals(shown))
-			printProblems(s, backupProblems(shown), 0)
+			printProblems(s, listedProblems(shown), 0)
 			return nil
 		},
 	}
 }
 
-func backupProblems(jobs []*api.JobSummary) (problems []api.Problem) {
+func listedProblems(jobs []*api.JobSummary) (problems []api.Problem) {
 	for _, j := range jobs {
 		if j.BackupProblem != nil {
 			problems = append(problems, *j.BackupProblem)
+		}
+		for _, m := range j.Maintenance {
+			problems = append(problems, wording.MaintenanceProblem(j.Name, m))
 		}
 	}
 	return problems

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
 
 	"cube/api"
@@ -26,8 +27,37 @@ func readRoutes(b *body, t *api.Task) {
 		}
 		r.stringMap("headers", &route.Headers, 0)
 		r.stringMap("request_headers", &route.RequestHeaders, 0)
+		readRouteOptions(r, &route)
 		t.Routes = append(t.Routes, route)
 	})
+}
+
+func readRouteOptions(r *body, route *api.Route) {
+	r.positiveDuration("timeout", &route.Timeout, "use the default")
+	if v, rng, ok := r.typed("password", cty.String, runtimeNames|sensitiveValues); ok {
+		v, _ = v.Unmark() // Validation refuses all but a reference to a secret, and doesn't quote the value.
+		// An empty variable must not open the route by accident, but a condition may choose no password.
+		_, chosen := r.attr("password").Expr.(*hclsyntax.ConditionalExpr)
+		if route.Password = v.AsString(); route.Password == "" && !chosen {
+			r.p.addf(rng, `"password" must not be empty; remove it to let everybody in`)
+		}
+	}
+	readNetworks(r, &route.From)
+	r.textOr("rate_limit", &route.RateLimit, `give a unit, as in "20/s" or "600/m"`)
+	r.boolean("compress", &route.Compress)
+	r.boolean("access_log", &route.AccessLog)
+	for _, key := range []string{"auth", "basic_auth", "user", "username"} {
+		r.hints[key] = `; use password = secret("site-password"), which accepts any user name`
+	}
+	r.hints["allow"] = `; to allow only some addresses, use from = ["10.0.0.0/8"]`
+	r.hints["maintenance"] = "; run 'cube route maintenance on HOST' instead"
+}
+
+func readNetworks(r *body, networks *[]string) {
+	r.stringList("from", networks, 0)
+	if a := r.attr("from"); a != nil && len(*networks) == 0 && !r.hasErrors() {
+		r.p.addf(a.Expr.Range(), `"from" must not be empty; remove it to allow every address`)
+	}
 }
 
 // readRoutePattern returns a route's host and path. Labels can't contain variables, so the host and path can also be
@@ -61,10 +91,7 @@ func readExposes(b *body, t *api.Task) {
 		e := api.Expose{Listen: number}
 		r.textOr("port", &e.Port, portByLabel)
 		r.boolean("proxy_protocol", &e.ProxyProtocol)
-		r.stringList("from", &e.From, 0)
-		if a := r.attr("from"); a != nil && len(e.From) == 0 && !r.hasErrors() {
-			r.p.addf(a.Expr.Range(), `"from" must not be empty; remove it to allow every address`)
-		}
+		readNetworks(r, &e.From)
 		t.Exposes = append(t.Exposes, e)
 	})
 }

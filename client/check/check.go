@@ -59,7 +59,7 @@ func (p *Prober) Probe(ctx context.Context, c *api.Check, t Target) string {
 		err = probeExec(ctx, c, t.Exec)
 	case t.Address == "":
 		err = fmt.Errorf("the instance has no port %q", c.Port)
-	case c.Type == api.CheckHTTP:
+	case c.Type == api.CheckHTTP, c.Type == api.CheckHTTPS:
 		err = probeHTTP(ctx, c, t.Address)
 	case c.Type == api.CheckTCP:
 		err = probeTCP(ctx, t.Address)

@@ -3,11 +3,13 @@ package check
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"cube/api"
@@ -38,7 +40,12 @@ func probeHTTP(ctx context.Context, c *api.Check, address string) error {
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	resp, err := roundTrip(conn, request)
+	stream := conn
+	if c.Type == api.CheckHTTPS { // Instances sign their own certificates.
+		name := (&url.URL{Host: request.Host}).Hostname()
+		stream = tls.Client(conn, &tls.Config{ServerName: name, InsecureSkipVerify: true})
+	}
+	resp, err := roundTrip(stream, request)
 	if err != nil {
 		return err
 	}

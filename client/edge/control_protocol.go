@@ -21,6 +21,8 @@ const (
 	methodSockets = "sockets" // see sendSockets
 	methodCheck   = "check"   // tells the process that socketFile has changed; returns a status
 
+	methodAccessLog = "access-log" // returns an rpc.AccessLog
+
 	methodRefusals = "refusals" // blocks until it can return a refusalList
 	methodChanges  = "changes"  // called by a replaced process; returns an rpc.RoutingUpdate
 	methodRequests = "requests" // returns a requestTotals
@@ -57,6 +59,8 @@ type request struct {
 	Update *rpc.RoutingUpdate `json:",omitempty"`
 
 	Services []string `json:",omitempty"` // for methodRequests
+
+	AccessLog *rpc.AccessLogQuery `json:",omitempty"` // for methodAccessLog
 
 	Network *networkState `json:",omitempty"` // for methodNetwork
 

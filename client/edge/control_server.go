@@ -47,6 +47,8 @@ func (p *process) answer(conn *net.UnixConn) error {
 		return out.Encode(p.awaitRefusals(conn))
 	case methodChanges:
 		return out.Encode(rpc.RoutingUpdate{Services: p.table.ChangesFor(r.Followed)})
+	case methodAccessLog:
+		return out.Encode(p.accessLog(r.AccessLog))
 	case methodSockets:
 		return sendSockets(conn, p.sockets.open())
 	case methodCheck:

@@ -72,12 +72,12 @@ func (t *nomadTask) readCheck(r *reader, service, port string, taken nameSet) *n
 	check := (&node{}).block("check", taken.unique(dnsLabel(name, "check")), r.line).named(r.path)
 	switch kind {
 	case "http", "tcp", "grpc":
-		if protocol, _ := r.constant("protocol"); protocol == "https" {
-			r.drop(r.line, r.path, "health checks do not support TLS", `use type = "tcp"`)
-			r.skip(strings.Fields("path method header body interval timeout tls_skip_verify tls_server_name")...)
-			return nil
+		checkType := kind
+		if protocol, _ := r.constant("protocol"); protocol == "https" && kind == "http" {
+			checkType = protocol
+			r.skip("tls_skip_verify")
 		}
-		check.attr("type", quote(kind), r.line)
+		check.attr("type", quote(checkType), r.line)
 		if port != "" {
 			check.attr("port", quote(portName(port)), r.line)
 		}

@@ -48,7 +48,10 @@ type traefikRouter struct {
 	path          string
 	port          string // container port; "" for the service's default
 	strip         bool
-	sticky, h2c   bool
+	sticky        bool
+	protocol      string
+	options       routeOptions
+	prioritized   bool // may win against a router with a longer path
 	redirectsOnly bool // only redirects HTTP to HTTPS, which Cube does by default
 }
 
@@ -67,6 +70,7 @@ func (t traefik) router(name string) (*traefikRouter, error) {
 	if err := r.readRule(settings["rule"].value); err != nil {
 		return nil, err
 	}
+	r.prioritized = settings["priority"].value != ""
 	for _, middleware := range commaList(settings["middlewares"].value) {
 		m := t.under("http.middlewares." + strings.TrimSuffix(middleware, "@docker"))
 		switch {
@@ -75,7 +79,7 @@ func (t traefik) router(name string) (*traefikRouter, error) {
 			r.redirectsOnly = entries == "web" || entries == "http"
 		case r.path != "" && strings.TrimRight(m["stripprefix.prefixes"].value, "/") == r.path:
 			r.strip = true
-		default:
+		case !r.options.readMiddleware(strings.TrimSuffix(middleware, "@docker"), m):
 			return nil, fmt.Errorf("the router depends on middleware %s", short(middleware))
 		}
 	}
@@ -117,11 +121,10 @@ func (r *traefikRouter) readService(services traefik, name string) error {
 	switch {
 	case name != "" && len(balancer) == 0:
 		return fmt.Errorf("service %s is defined elsewhere", short(name))
-	case scheme == "https":
-		return errors.New("edge nodes don't use TLS to connect to instances")
+	case scheme == "https", scheme == "h2c":
+		r.protocol = scheme
 	}
 	r.port = balancer["server.port"].value
-	r.h2c = scheme == "h2c"
 	r.sticky = balancer["sticky.cookie"].value == "true" || len(balancer.under("sticky.cookie")) > 0
 	return nil
 }
@@ -144,6 +147,8 @@ func (c *conversion) writeRoutes(task *node, t traefik, what string, portOf func
 			r, err := t.router(name)
 			if protocol != "http" {
 				err = errors.New("TCP and UDP routers require an expose block")
+			} else if err == nil && slices.ContainsFunc(routers, r.conflictsWith) {
+				err = errors.New("another router for the same requests has different middlewares")
 			}
 			if err != nil {
 				c.warn(line, what, "no routes were created because of router "+short(name)+": "+err.Error(),
@@ -156,13 +161,13 @@ func (c *conversion) writeRoutes(task *node, t traefik, what string, portOf func
 	}
 	for _, r := range routers {
 		if !r.redirectsOnly {
-			r.write(task, portOf(r.port, r.line), what)
+			r.write(c, task, portOf(r.port, r.line), what)
 		}
 	}
 	return task.find("route") != nil
 }
 
-func (r *traefikRouter) write(task *node, port, what string) {
+func (r *traefikRouter) write(c *conversion, task *node, port, what string) {
 	line := r.line
 	for _, host := range r.hosts {
 		label := host + r.path
@@ -173,8 +178,8 @@ func (r *traefikRouter) write(task *node, port, what string) {
 		if port != "" {
 			b.attr("port", port, line)
 		}
-		if r.h2c {
-			b.attr("protocol", `"h2c"`, line)
+		if r.protocol != "" {
+			b.attr("protocol", quote(r.protocol), line)
 		}
 		if r.strip {
 			b.attr("strip", "true", line)
@@ -182,5 +187,6 @@ func (r *traefikRouter) write(task *node, port, what string) {
 		if r.sticky {
 			b.attr("sticky", "true", line)
 		}
+		c.writeRouteOptions(b, r.options)
 	}
 }

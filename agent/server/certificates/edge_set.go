@@ -21,9 +21,9 @@ type EdgeSets struct {
 }
 
 type setInputs struct {
-	clusterKey           *seal.Key
-	epoch                uint32
-	routes, certificates uint64
+	clusterKey                    *seal.Key
+	epoch                         uint32
+	routes, certificates, secrets uint64
 }
 
 // Get returns the certificate set for an edge. Without permission, an edge only gets the challenges, which are not
@@ -31,7 +31,8 @@ type setInputs struct {
 // result.
 func (e *EdgeSets) Get(snapshot *fsm.Snapshot, clusterKey *seal.Key, allowed bool) *rpc.CertificateSet {
 	inputs := setInputs{clusterKey, snapshot.Epoch(), snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableRoutes}),
-		snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableCertificates})}
+		snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableCertificates}),
+		snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableSecrets})}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.builtFrom != inputs {
@@ -48,7 +49,7 @@ func (e *EdgeSets) Get(snapshot *fsm.Snapshot, clusterKey *seal.Key, allowed boo
 // buildSet builds the certificate set for an edge. It includes expired certificates. Without a certificate, the edges
 // would fall back to serving the host over plain HTTP.
 func buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *rpc.CertificateSet {
-	set := &rpc.CertificateSet{}
+	set := &rpc.CertificateSet{Passwords: routePasswords(snapshot, clusterKey)}
 	position := map[string]int{}
 	add := func(host, label string, pair *fsm.KeyPair) {
 		if i, ok := position[label]; ok {
@@ -59,7 +60,7 @@ func buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *rpc.CertificateSet 
 				rpc.ServedCertificate{Hosts: []string{host}, Chain: pair.Chain, Key: key})
 		}
 	}
-	for _, h := range snapshot.TLSHosts() {
+	for _, h := range servedHosts(snapshot) {
 		if h.Certificate != "" {
 			if c := snapshot.CustomCertificate(h.Certificate); c != nil && c.Covers(h.Host) {
 				add(h.Host, customLabel+c.Name, &c.KeyPair)
@@ -77,9 +78,25 @@ func buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *rpc.CertificateSet 
 	return set
 }
 
+// servedHosts adds the hosts of stopped jobs to TLSHosts. Their certificates aren't renewed, but a browser needs one to
+// show the error page.
+func servedHosts(snapshot *fsm.Snapshot) []fsm.TLSHost {
+	hosts, taken := snapshot.TLSHosts(), map[string]bool{}
+	for r := range snapshot.Routes() {
+		taken[r.Host] = true
+	}
+	for _, r := range snapshot.StoppedRoutes() {
+		if r.TLS != api.RouteTLSOff && !taken[r.Host] && !taken[api.WildcardFor(r.Host)] {
+			taken[r.Host] = true
+			hosts = append(hosts, fsm.TLSHostOf(r.Job, &r.Route))
+		}
+	}
+	return hosts
+}
+
 func withVersion(set *rpc.CertificateSet) *rpc.CertificateSet {
 	sum := sha256.New()
-	fmt.Fprintln(sum, set.Denied, set.Challenges)
+	fmt.Fprintln(sum, set.Denied, set.Challenges, set.Passwords)
 	for _, c := range set.Certificates {
 		fmt.Fprintln(sum, c.Hosts)
 		sum.Write(c.Chain)

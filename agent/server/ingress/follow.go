@@ -90,6 +90,7 @@ func (s *Service) followAsEdge(ctx context.Context, call *routing.Call, r *rpc.F
 	for first := true; ; first = false {
 		routes := s.replica.Watch(fsm.WatchKey{Table: fsm.TableRoutes})
 		certificates := s.replica.Watch(fsm.WatchKey{Table: fsm.TableCertificates})
+		passwords := s.replica.Watch(fsm.WatchKey{Table: fsm.TableSecrets})
 		elected := s.replica.LeaderChanged()
 		u, err := s.consistentEdgeChanges(ctx, call, r, first)
 		if err != nil || len(u.Services) > 0 || u.Ingress != nil || u.Certificates != nil {
@@ -104,6 +105,7 @@ func (s *Service) followAsEdge(ctx context.Context, call *routing.Call, r *rpc.F
 		case <-call.Changed():
 		case <-routes:
 		case <-certificates:
+		case <-passwords:
 		case <-elected:
 		case <-leaderless:
 			return nil, api.Errorf(api.CodeNoLeader, "this server has no known leader")

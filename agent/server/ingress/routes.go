@@ -29,6 +29,14 @@ func (s *Service) ListRoutes(ctx context.Context, q api.Query) ([]*api.RouteView
 					out = append(out, s.RouteViews(snapshot, j, edges)...)
 				}
 			}
+			for _, r := range snapshot.StoppedRoutes() {
+				if api.PermissionsFrom(ctx).Sees(r.Job) {
+					v := &api.RouteView{Name: r.Pattern(), Job: r.Job, Task: r.Task, Route: &r.Route, Edges: edges,
+						Stopped: true}
+					s.explainRefusal(snapshot, v)
+					out = append(out, v)
+				}
+			}
 			out = slices.DeleteFunc(out, func(v *api.RouteView) bool { return !strings.HasPrefix(v.Name, q.Prefix) })
 			slices.SortFunc(out, func(a, b *api.RouteView) int {
 				return cmp.Or(cmp.Compare(exposedPort(a), exposedPort(b)), cmp.Compare(a.Name, b.Name))
@@ -95,6 +103,9 @@ func (s *Service) RouteViews(snapshot *fsm.Snapshot, j *api.Job, edges []api.Edg
 			v.Counts = counts[t.Name]
 			v.Problem = cmp.Or(v.Problem, wording.ServiceProblem(v.Counts, port.OnUnhealthy != api.PortClose))
 		}
+		if v.Route != nil {
+			s.explainRefusal(snapshot, v)
+		}
 		out = append(out, v)
 	}
 	for _, t := range j.Tasks {
@@ -106,6 +117,40 @@ func (s *Service) RouteViews(snapshot *fsm.Snapshot, j *api.Job, edges []api.Edg
 		}
 	}
 	return out
+}
+
+// explainRefusal completes the view of a route whose requests the edges don't pass on.
+func (s *Service) explainRefusal(snapshot *fsm.Snapshot, v *api.RouteView) {
+	for _, m := range snapshot.Maintenance(v.Job) {
+		if m.Host == v.Route.Host {
+			v.Maintenance = &m
+		}
+	}
+	switch j := snapshot.Job(v.Job); {
+	case v.Maintenance != nil:
+		v.Problem = wording.InMaintenance(v.Route.Host)
+	case v.Stopped:
+		v.Problem = wording.RouteStopped
+	case v.Route.Redirect == "" && j.Task(v.Task).Count == 0 && !j.Type.EveryNode():
+		v.Problem = wording.RouteScaledToZero
+	case v.Route.Password != "":
+		v.Problem = cmp.Or(s.passwordProblem(snapshot, j.SecretName(v.Route.PasswordSecret()), v.Edges), v.Problem)
+	}
+}
+
+func (s *Service) passwordProblem(snapshot *fsm.Snapshot, secret string, edges []api.EdgeView) string {
+	if key, err := s.keyring.ClusterKey(); err == nil {
+		if _, usable := s.edgeSets.Get(snapshot, key, true).Passwords[secret]; !usable {
+			return wording.UnusablePassword(secret)
+		}
+	}
+	for _, e := range edges {
+		if e.Denied && e.Status != api.EdgeDown {
+			return "node " + e.Name + " may not check passwords, so it refuses all requests. Run 'cube node edge " +
+				e.Name + "'"
+		}
+	}
+	return ""
 }
 
 // exposeProblem lists the edge nodes that failed to open an exposed port. Nodes report such failures in a node

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"cube/agent/server/deployments"
@@ -132,6 +133,9 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 	return replica.Read(ctx, s.replica, q, replica.Lookup[*api.JobStatus]{
 		Keys: func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
 			keys, err := own(snapshot)
+			if j := snapshot.Job(name); j != nil && len(j.RouteClaims()) > 0 { // for its maintenance
+				keys = append(slices.Clip(keys), fsm.WatchKey{Table: fsm.TableRoutes})
+			}
 			return append(keys, releaseKeys(snapshot, name)...), err
 		},
 		Get: func(snapshot *fsm.Snapshot) (*api.JobStatus, error) {

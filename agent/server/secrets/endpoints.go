@@ -85,6 +85,11 @@ func secretUsers(snapshot *fsm.Snapshot) map[secretKey][]string {
 				used[secretKey{name, version}] = true
 			}
 		}
+		for _, name := range j.PasswordSecrets() {
+			if c, err := snapshot.Secret(name); err == nil {
+				used[secretKey{name, c.Last}] = true
+			}
+		}
 		for key := range used {
 			users[key] = append(users[key], j.Name)
 		}
@@ -183,6 +188,11 @@ func (s *Service) writeSecret(ctx context.Context, name string, body fsm.Body, n
 			change.Jobs = append(change.Jobs, j)
 		} else {
 			change.Skipped = append(change.Skipped, j.Name)
+		}
+	}
+	for r := range snapshot.Routes() {
+		if r.Password != "" && api.QualifiedName(api.NamespaceOf(r.Job), r.PasswordSecret()) == name {
+			change.Routes = append(change.Routes, r.Pattern())
 		}
 	}
 	return change, nil

@@ -85,6 +85,9 @@ func (s *Service) routeProblems(snapshot *fsm.Snapshot) (found []jobs.OwnedProbl
 	})
 	for j := range snapshot.RoutedJobs() {
 		add := func(p api.Problem) { found = append(found, jobs.OwnedProblem{Problem: p, Owner: j.Name}) }
+		for _, m := range snapshot.Maintenance(j.Name) {
+			add(wording.MaintenanceProblem(j.Name, m))
+		}
 		for _, t := range j.Tasks {
 			for _, r := range t.Routes {
 				if !served {

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,8 @@ import (
 type clientConns struct {
 	limit func() int // can be raised while the process runs
 	log   *limitedLog
+	// trusts is set if the server's only idle timeout is the one for trusted proxies. Other clients then get a timer.
+	trusts func(netip.Addr) bool
 	// perClient limits the requests in flight from one address, so that a single client can't keep all connections
 	// busy.
 	perClient atomic.Int64
@@ -28,9 +31,12 @@ type clientConns struct {
 }
 
 type clientConn struct {
-	conn   net.Conn
-	cancel context.CancelFunc // cancels the connection's requests
-	http2  atomic.Bool
+	conn      net.Conn
+	cancel    context.CancelFunc // cancels the connection's requests
+	http2     atomic.Bool
+	ended     atomic.Bool
+	idleTimer *time.Timer                  // may be nil; see clientConns.trusts
+	signedIn  atomic.Pointer[instanceConn] // idle, and only for this client; see signsIn
 
 	// The fields below are guarded by clientConns.mu.
 	state       http.ConnState
@@ -38,6 +44,16 @@ type clientConn struct {
 	waiting     *list.Element
 	resets      int
 	resetsSince time.Time
+}
+
+// end releases what belongs to a closed connection.
+func (c *clientConn) end() {
+	c.cancel()
+	c.ended.Store(true)
+	c.keep(nil)
+	if c.idleTimer != nil {
+		c.idleTimer.Stop()
+	}
 }
 
 type clientConnKey struct{}
@@ -53,6 +69,9 @@ func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	cs.all[conn] = c
+	if cs.trusts != nil && !cs.trusts(parseForwarded(conn.RemoteAddr().String()).Unmap().WithZone("")) {
+		c.idleTimer = time.AfterFunc(keepAlive, func() { cs.closeIfIdle(c) })
+	}
 	c.waiting = cs.waiting.PushBack(c)
 	limit := cs.limit()
 	cs.capacity.Store(int64(limit))
@@ -62,6 +81,21 @@ func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
 		cs.log.log(hclog.Warn, "closing excess connections; raise the open file limit", "connections", limit)
 	}
 	return context.WithValue(ctx, clientConnKey{}, c)
+}
+
+// closeIfIdle closes a connection that has been idle for keepAlive, or else checks again when that could be the case.
+func (cs *clientConns) closeIfIdle(c *clientConn) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	switch idle := time.Since(c.idleSince); {
+	case c.ended.Load():
+	case c.state != http.StateIdle:
+		c.idleTimer.Reset(keepAlive)
+	case idle < keepAlive:
+		c.idleTimer.Reset(keepAlive - idle)
+	default:
+		cs.close(c)
+	}
 }
 
 func (cs *clientConns) setState(conn net.Conn, state http.ConnState) {
@@ -78,7 +112,7 @@ func (cs *clientConns) setState(conn net.Conn, state http.ConnState) {
 		c.idleSince = time.Now()
 		c.waiting = cs.waiting.PushBack(c)
 	case http.StateClosed:
-		c.cancel()
+		c.end()
 		delete(cs.all, conn)
 	}
 }
@@ -103,7 +137,7 @@ func (cs *clientConns) close(c *clientConn) {
 		conn = encrypted.NetConn() // Sending the TLS close_notify alert could block.
 	}
 	_ = conn.Close()
-	c.cancel()
+	c.end()
 }
 
 // endUpgrade stops tracking a hijacked connection, since http.Server doesn't report when those end.

@@ -33,10 +33,16 @@ func (x *exchange) fail(_ http.ResponseWriter, _ *http.Request, err error) {
 
 // respond sends a generic response that doesn't leak any details about the cluster.
 func (x *exchange) respond(status int) {
+	if status >= http.StatusBadRequest && x.fromBrowser() {
+		x.respondWith(status, mediaHTML, errorPage(status))
+		return
+	}
 	x.respondText(status, strconv.Itoa(status)+" "+http.StatusText(status)+"\n")
 }
 
-func (x *exchange) respondText(status int, text string) {
+func (x *exchange) respondText(status int, text string) { x.respondWith(status, mediaText, text) }
+
+func (x *exchange) respondWith(status int, media, text string) {
 	if x.in.ProtoMajor == 2 && x.in.Context().Err() != nil && !x.origin.trusted {
 		x.proxy.clients.countReset(clientOf(x.in))
 	}
@@ -47,7 +53,10 @@ func (x *exchange) respondText(status int, text string) {
 	}
 	x.countResponse(status)
 	x.announceClose()
-	x.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	x.w.Header().Set("Content-Type", media)
+	if status >= http.StatusBadRequest {
+		x.w.Header().Set("Cache-Control", "no-store")
+	}
 	x.w.WriteHeader(status)
 	_, _ = io.WriteString(x.w, text)
 }

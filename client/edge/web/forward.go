@@ -54,8 +54,10 @@ func (x *exchange) rewriteRequest(r *httputil.ProxyRequest) {
 	x.setForwardingHeaders(out.Header)
 	if x.route.Strip && x.route.Path != "" {
 		out.URL.Path = cmp.Or(x.rest, "/")
-		out.URL.RawPath = x.escapedRest
+		setSentPath(out.URL, x.escapedRest)
 		out.Header.Set("X-Forwarded-Prefix", x.route.Path)
+	} else if x.in.URL.RawPath != "" {
+		setSentPath(out.URL, sentPath(x.in.URL))
 	}
 	delete(out.Header, "Host")
 	applyHeaderRules(out.Header, x.route.RequestHeaders)
@@ -83,6 +85,12 @@ func (x *exchange) rewriteResponse(res *http.Response) error {
 		res.Body = grpcBody{res.Body, res}
 	} else if !small {
 		x.response.client = x.w
+	}
+	if x.origin.trusted && (x.route.Password != "" || len(x.route.From) > 0) {
+		res.Header.Add("Cache-Control", "private") // A CDN would serve its copy to everybody.
+	}
+	if x.route.Compress {
+		x.compress(res)
 	}
 	return nil
 }

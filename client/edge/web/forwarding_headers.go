@@ -8,7 +8,8 @@ import (
 // setForwardingHeaders sets the forwarding headers, replacing any values supplied by the client.
 func (x *exchange) setForwardingHeaders(h http.Header) {
 	for name := range h {
-		if isUnsafeHeader(name) || !x.origin.trusted && isProxyHeader(name) {
+		// CGI exposes Proxy as $HTTP_PROXY.
+		if name == "Proxy" || x.isDisguised(name) || !x.origin.trusted && isProxyHeader(name) {
 			delete(h, name)
 		}
 	}
@@ -27,23 +28,41 @@ func (x *exchange) setForwardingHeaders(h http.Header) {
 	if earlier := x.in.Header["Via"]; len(earlier) > 0 {
 		via = strings.Join(earlier, ", ") + ", " + via
 	}
-	values := []string{x.forwardedFor(), scheme, host, via}
-	for i, name := range [...]string{"X-Forwarded-For", "X-Forwarded-Proto", "X-Forwarded-Host", "Via"} {
+	chain := x.forwardedFor()
+	client, _, _ := strings.Cut(chain, ",")
+	values := []string{chain, client, scheme, host, via}
+	for i, name := range [...]string{"X-Forwarded-For", "X-Real-Ip", "X-Forwarded-Proto", "X-Forwarded-Host", "Via"} {
 		h[name] = values[i : i+1 : i+1]
 	}
 }
 
-// isUnsafeHeader reports whether a header must always be dropped. This applies even to requests from trusted proxies,
-// which often forward these headers unchecked. CGI and PHP treat X_Forwarded_For and X.Forwarded.For as
-// X-Forwarded-For, and expose Proxy as $HTTP_PROXY.
-func isUnsafeHeader(name string) bool {
-	return strings.ContainsAny(name, "_.") || name == "Proxy" || name == "X-Real-Ip"
+// isDisguised reports whether an instance could mistake a header for one that a proxy controls. CGI and PHP treat
+// X_Forwarded_For and X.Forwarded.For as X-Forwarded-For. Even trusted proxies often forward such names unchecked.
+func (x *exchange) isDisguised(name string) bool {
+	if !strings.ContainsAny(name, "_.") {
+		return false
+	}
+	name = withHyphens(name)
+	for ruled := range x.route.RequestHeaders {
+		if withHyphens(ruled) == name {
+			return true
+		}
+	}
+	return isProxyHeader(name) || name == "Content-Length" || name == "Transfer-Encoding" ||
+		x.origin.trusted && x.in.Header[name] != nil
+}
+
+func withHyphens(name string) string {
+	return http.CanonicalHeaderKey(strings.ReplaceAll(strings.ReplaceAll(name, "_", "-"), ".", "-"))
 }
 
 // isProxyHeader reports whether common frameworks assume that a proxy has set the header.
 func isProxyHeader(name string) bool {
 	switch name {
-	case "Client-Ip", "X-Client-Ip", "True-Client-Ip", "X-Cluster-Client-Ip", "X-Original-Url", "X-Rewrite-Url":
+	case "Client-Ip", "X-Client-Ip", "True-Client-Ip", "X-Cluster-Client-Ip", "X-Original-Url", "X-Rewrite-Url",
+		"X-Real-Ip", "Cf-Connecting-Ip", "Cf-Connecting-Ipv6", "Cf-Pseudo-Ipv4", "Cf-Visitor", "Fastly-Client-Ip",
+		"Fly-Client-Ip", "Cloudfront-Viewer-Address", "X-Azure-Clientip", "X-Appengine-User-Ip",
+		"X-Envoy-External-Address", "X-Original-Forwarded-For", "Forwarded-For":
 		return true
 	}
 	return strings.HasPrefix(name, "X-Forwarded")

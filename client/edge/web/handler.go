@@ -14,6 +14,7 @@ type exchange struct {
 	w      http.ResponseWriter
 	in     *http.Request
 	origin origin
+	client *clientConn
 
 	route       *route
 	rest        string // the path after the route's prefix
@@ -27,9 +28,9 @@ type exchange struct {
 }
 
 func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
-	x := &exchange{proxy: p, w: w, in: r, origin: p.originOf(r)}
+	x := &exchange{proxy: p, w: w, in: r, origin: p.originOf(r), client: clientOf(r)}
 	if r.ProtoMajor == 2 {
-		clientOf(r).http2.Store(true)
+		x.client.http2.Store(true)
 	} else if r.ContentLength != 0 {
 		// Set a deadline, because net/http reads the body even if the request is rejected.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(idleTimeout))

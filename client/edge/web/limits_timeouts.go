@@ -1,14 +1,20 @@
 package web
 
 import (
+	"cmp"
 	"syscall"
 	"time"
+
+	"cube/api"
 )
 
 const (
-	headerTimeout   = 10 * time.Second // applies separately to the TLS handshake and the request headers
-	idleTimeout     = 60 * time.Second // applies between requests and to clients that stall mid-body
-	responseTimeout = 60 * time.Second // time to wait for response headers after sending the request
+	headerTimeout = 10 * time.Second // applies separately to the TLS handshake and the request headers
+	idleTimeout   = 60 * time.Second // applies to clients that stall mid-body
+	// A load balancer answers 502 if we close an idle connection just as it sends a request, so it must close first.
+	// Most do after a minute. Google's waits for 10 minutes, Cloudflare for 15, and Amazon's for up to 67.
+	keepAlive        = 75 * time.Second
+	trustedKeepAlive = 70 * time.Minute
 	// shutdownGrace is how long idle connections stay open during shutdown. Closing them right away would race with the
 	// client's next request.
 	shutdownGrace = 5 * time.Second
@@ -25,6 +31,9 @@ const (
 	maxResets   = 4 * maxStreams
 	resetWindow = 10 * time.Second
 )
+
+// timeout returns how long to wait for the response's headers after sending the request.
+func (r *route) timeout() time.Duration { return cmp.Or(r.Timeout, api.DefaultRouteTimeout) }
 
 // connectionLimit limits client connections to a third of the file descriptors. Upstream connections need another
 // third, and the rest is for DNS and TCP traffic.

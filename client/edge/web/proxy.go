@@ -47,7 +47,10 @@ type Proxy struct {
 	ui           atomic.Pointer[uiTransport]
 	notReady     atomic.Bool
 
-	responseTimeout time.Duration // overridden in tests
+	indexing    sync.Mutex // held while routes is rebuilt
+	rates       rateBuckets
+	compressing share.Pool // responses that are being compressed
+	compressors sync.Pool  // idle *gzip.Writer
 
 	mu        sync.Mutex      // synchronizes Serve with Shutdown
 	stopping  context.Context // canceled by Shutdown
@@ -60,7 +63,7 @@ func New(config Config) *Proxy {
 	if config.Logger == nil {
 		config.Logger = hclog.NewNullLogger()
 	}
-	p := &Proxy{config: config, log: &limitedLog{logger: config.Logger}, responseTimeout: responseTimeout}
+	p := &Proxy{config: config, log: &limitedLog{logger: config.Logger}}
 	p.stopping, p.stop = context.WithCancel(context.Background())
 	p.clients = &clientConns{limit: connectionLimit, log: p.log, all: map[net.Conn]*clientConn{}}
 	p.fallback.load = sync.OnceValues(newFallbackCertificate)
@@ -72,7 +75,7 @@ func New(config Config) *Proxy {
 	p.server = &http.Server{
 		Handler:           http.HandlerFunc(p.handle),
 		ReadHeaderTimeout: headerTimeout,
-		IdleTimeout:       idleTimeout,
+		IdleTimeout:       keepAlive,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ConnContext:       p.clients.add,
 		ConnState:         p.clients.setState,
@@ -82,6 +85,10 @@ func New(config Config) *Proxy {
 			WriteByteTimeout: idleTimeout},
 
 		DisableGeneralOptionsHandler: true, // The built-in handler would read a request body without a timeout.
+	}
+	if len(config.TrustedProxies) > 0 {
+		p.server.IdleTimeout = trustedKeepAlive
+		p.clients.trusts = p.trusts
 	}
 	p.server.Protocols.SetHTTP1(true)
 	p.server.Protocols.SetHTTP2(true)

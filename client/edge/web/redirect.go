@@ -9,23 +9,42 @@ import (
 )
 
 func (x *exchange) followRoute(host string, certificates *certificateIndex) {
-	x.route, x.rest = x.proxy.currentRoutes().match(host, x.in.URL.Path)
+	index := x.proxy.currentRoutes()
+	x.route, x.rest = index.match(host, x.in.URL.Path)
 	if x.route == nil {
 		x.respond(http.StatusNotFound)
 		return
+	}
+	if x.route.log != nil {
+		defer x.startLogging(host)()
 	}
 	var ok bool
 	x.escapedRest, ok = escapedRest(x.in.URL, x.rest)
 	port := x.proxy.config.HTTPSPort
 	switch {
-	case !ok:
+	case !ok, x.evadesRestriction(index, host):
 		x.respond(http.StatusBadRequest)
 	case !x.origin.https && port != 0 && x.route.TLS != api.RouteTLSOff && certificates.find(host) != nil:
 		// If we are behind a load balancer, clients connect to the load balancer's port rather than ours.
 		if port != 443 && !x.origin.trusted {
 			host += ":" + strconv.Itoa(port)
 		}
-		x.redirect("https://"+host, x.in.URL.EscapedPath())
+		x.redirect("https://"+host, sentPath(x.in.URL))
+	default:
+		x.serveRoute()
+	}
+}
+
+// serveRoute comes after the redirect to HTTPS, so that a browser doesn't send a password in the clear.
+func (x *exchange) serveRoute() {
+	switch status := x.admit(); {
+	case status != 0:
+		x.respond(status)
+	case x.route.maintenance != nil:
+		x.respondMaintenance()
+	case x.route.Stopped, x.route.ScaledToZero:
+		x.w.Header().Set("Retry-After", "60")
+		x.respond(http.StatusServiceUnavailable)
 	case x.route.Redirect != "":
 		applyHeaderRules(x.w.Header(), x.route.Headers)
 		x.redirect(x.route.Redirect, x.escapedRest)

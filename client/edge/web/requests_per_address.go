@@ -46,9 +46,7 @@ type requestCounts struct {
 
 // add adjusts a client's request count and returns the new count.
 func (c *requestCounts) add(client netip.Addr, delta int) int {
-	if client.Is6() {
-		client = netip.PrefixFrom(client, 64).Masked().Addr() // Each IPv6 client has at least a /64.
-	}
+	client = clientNetwork(client)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.byClient == nil {
@@ -61,4 +59,12 @@ func (c *requestCounts) add(client netip.Addr, delta int) int {
 		c.byClient[client] = n
 	}
 	return n
+}
+
+// clientNetwork returns the address that limits apply to. Each IPv6 client has at least a /64.
+func clientNetwork(client netip.Addr) netip.Addr {
+	if client.Is6() {
+		return netip.PrefixFrom(client, 64).Masked().Addr()
+	}
+	return client
 }

@@ -27,7 +27,7 @@ const (
 var (
 	errNotSent         = errors.New("failed to connect")                       // safe to retry with any method
 	errNoResponse      = errors.New("connection lost while awaiting response") // the request may have been processed
-	errResponseTimeout = errors.New("timed out waiting for the response")
+	errResponseTimeout = errors.New("timed out waiting for the response: raise the route's timeout")
 	errUnavailable     = errors.New("service unavailable")
 )
 
@@ -52,6 +52,9 @@ func (x *exchange) sendToService(out *http.Request) (*http.Response, error) {
 		return nil, fmt.Errorf("%w: %w", errUnavailable, err)
 	}
 	pick.Sticky = x.stickyInstance(service.Spec())
+	if own := x.client.signedIn.Load(); own != nil && pick.Sticky == 0 {
+		pick.Sticky = own.pool.backend.ID
+	}
 	var last error
 	for replays := 0; ctx.Err() == nil; {
 		if out.Body, err = x.body.open(); err != nil {

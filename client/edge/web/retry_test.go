@@ -171,8 +171,8 @@ func TestRequestWaitsForAnInstance(t *testing.T) {
 
 func TestResponseTimeout(t *testing.T) {
 	for _, protocol := range []string{"", api.RouteH2C} {
-		e := newEdge(t, func(p *Proxy) { p.responseTimeout = time.Millisecond })
-		e.setRoutes(to("web", api.Route{Host: "web.test", Protocol: protocol}))
+		e := newEdge(t)
+		e.setRoutes(to("web", api.Route{Host: "web.test", Protocol: protocol, Timeout: time.Millisecond}))
 		e.setService("web", endpointAt(listen(t)))
 		equal(t, "status", e.get("http://web.test").status, 504)
 	}

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
 	"strings"
@@ -13,41 +14,85 @@ import (
 type routeIndex struct {
 	source *api.Ingress
 	byHost map[string][]*route // longest path first
+
+	stopped    map[string][]*route // like byHost, for stopped jobs
+	restricted map[string][]*route // those of byHost that refuse some visitors
+	logs       map[site]*accessLog
 }
+
+// site stands for a job's routes on one host.
+type site struct{ job, host string }
 
 type route struct {
 	*api.IngressRoute
 	ui      bool // see uiRoute
 	cookies atomic.Pointer[cookieIndex]
+
+	// The fields below are nil unless the route uses them.
+	admission   *admission
+	maintenance *string // the page; "" for the default one
+	log         *accessLog
 }
 
 func (p *Proxy) currentRoutes() *routeIndex {
-	ingress := p.config.Table.Ingress()
-	if index := p.routes.Load(); index != nil && index.source == ingress {
+	if index := p.routes.Load(); index != nil && index.source == p.config.Table.Ingress() {
 		return index
 	}
-	index := &routeIndex{source: ingress, byHost: map[string][]*route{}}
+	p.indexing.Lock()
+	defer p.indexing.Unlock()
+	index := cmp.Or(p.routes.Load(), &routeIndex{})
+	if ingress := p.config.Table.Ingress(); index.source != ingress {
+		index = newRouteIndex(ingress, index)
+		p.routes.Store(index)
+	}
+	return index
+}
+
+func newRouteIndex(ingress *api.Ingress, earlier *routeIndex) *routeIndex {
+	index := &routeIndex{source: ingress, byHost: map[string][]*route{}, stopped: map[string][]*route{},
+		restricted: map[string][]*route{}, logs: map[site]*accessLog{}}
+	pages := map[site]*string{}
+	for _, m := range ingress.Maintenance {
+		pages[site{m.Job, m.Host}] = new(string(m.Page))
+	}
+	routes := make([]*route, len(ingress.Routes))
 	for i := range ingress.Routes {
 		r := &ingress.Routes[i]
-		index.byHost[r.Host] = append(index.byHost[r.Host], &route{IngressRoute: r})
+		routes[i] = &route{IngressRoute: r, maintenance: pages[site{r.Job, r.Host}]}
+		if r.Restricted() {
+			routes[i].admission = newAdmission(r)
+		}
 	}
-	for _, routes := range index.byHost {
-		slices.SortStableFunc(routes, func(a, b *route) int { return len(b.Path) - len(a.Path) })
+	slices.SortStableFunc(routes, func(a, b *route) int { return len(b.Path) - len(a.Path) })
+	for _, r := range routes {
+		if r.Stopped {
+			index.stopped[r.Host] = append(index.stopped[r.Host], r)
+			continue
+		}
+		index.byHost[r.Host] = append(index.byHost[r.Host], r)
+		if r.Restricted() {
+			index.restricted[r.Host] = append(index.restricted[r.Host], r)
+		}
 	}
 	if host := ingress.UIHost; host != "" {
 		index.byHost[host] = []*route{uiRoute(host)}
 	}
-	p.routes.Store(index)
+	index.attachLogs(routes, earlier.logs)
 	return index
 }
 
 // match returns the route that matches a decoded path, along with the remainder of the path. The route is nil if there
 // is no match.
 func (index *routeIndex) match(host, path string) (*route, string) {
-	if r, rest := matchPath(index.byHost[host], path); r != nil {
-		return r, rest
+	for _, routes := range [...]map[string][]*route{index.byHost, index.stopped} {
+		if r, rest := matchPath(routes[host], path); r != nil {
+			return r, rest
+		}
+		if r, rest := matchPath(routes[wildcardFor(host)], path); r != nil {
+			return r, rest
+		}
 	}
-	return matchPath(index.byHost[wildcardFor(host)], path)
+	return nil, ""
 }
 
 func matchPath(routes []*route, path string) (*route, string) {
@@ -77,7 +122,7 @@ func cutSegments(path, prefix string) (rest string, ok bool) {
 // escapedRest returns the remainder of u's path in its original encoding. It fails if the route only matched because of
 // an encoded slash, since servers disagree on whether that separates segments.
 func escapedRest(u *url.URL, rest string) (escaped string, ok bool) {
-	escaped = u.EscapedPath()
+	escaped = sentPath(u)
 	for i := range len(u.Path) - len(rest) {
 		switch {
 		case escaped[0] != '%':

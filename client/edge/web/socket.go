@@ -41,7 +41,7 @@ func (c *instanceConn) awaitResponse(x *exchange) error {
 				return errUnreachable
 			}
 		}
-		if time.Duration(c.waited.Add(1))*livenessInterval >= x.proxy.responseTimeout {
+		if time.Duration(c.waited.Add(1))*livenessInterval >= x.route.timeout() {
 			return errResponseTimeout
 		}
 		if !probing {

@@ -49,6 +49,15 @@ func (x *exchange) forwardedFor() string {
 	return chain
 }
 
+// clientAddress returns the first address of forwardedFor.
+func (x *exchange) clientAddress() netip.Addr {
+	if !x.origin.trusted {
+		return x.origin.peer
+	}
+	first, _, _ := strings.Cut(x.forwardedFor(), ",")
+	return parseForwarded(first)
+}
+
 func parseForwarded(entry string) netip.Addr {
 	if addr, err := netip.ParseAddr(entry); err == nil {
 		return addr

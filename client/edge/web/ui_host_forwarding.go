@@ -34,7 +34,7 @@ func (p *Proxy) currentUITransport() *uiTransport {
 		return t
 	}
 	t := &uiTransport{backend, rest.NewServerTransport(backend.Pin, backend.Servers)}
-	t.ResponseHeaderTimeout = p.responseTimeout
+	t.ResponseHeaderTimeout = api.DefaultRouteTimeout
 	if old := p.ui.Swap(t); old != nil {
 		old.CloseIdleConnections()
 	}

@@ -41,7 +41,7 @@ func (p *pool) newH2CTransport() *http.Transport {
 func (p *pool) sendH2C(out *http.Request, x *exchange) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(out.Context())
 	if !x.body.streamed() && !x.isGRPC() {
-		defer time.AfterFunc(x.proxy.responseTimeout, func() { cancel(errResponseTimeout) }).Stop()
+		defer time.AfterFunc(x.route.timeout(), func() { cancel(errResponseTimeout) }).Stop()
 	}
 	var sent atomic.Bool
 	out = out.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -57,7 +57,12 @@ func (p *pool) sendH2C(out *http.Request, x *exchange) (*http.Response, error) {
 	if x.body.streamed() && x.in.ProtoMajor == 1 {
 		out.Body = x.pipeBody(ctx)
 	}
-	res, err := p.h2c.RoundTrip(out)
+	transport := p.h2c
+	if signsIn(out) {
+		transport = p.newH2CTransport()
+		transport.DisableKeepAlives = true
+	}
+	res, err := transport.RoundTrip(out)
 	if err == nil {
 		res.Body = &h2cBody{res.Body, p, cancel}
 		return res, nil

@@ -19,12 +19,16 @@ import (
 // a failed request was sent, retries on its own, and passes each request through two more goroutines.
 type instanceConn struct {
 	tcp         *net.TCPConn
+	stream      halfCloser // tcp, or TLS on top of it
+	serverName  string     // "" without TLS
 	socket      *socket
 	pool        *pool
-	limit       io.LimitedReader // wraps tcp and feeds reader
+	limit       io.LimitedReader // wraps stream and feeds reader
 	reader      *bufio.Reader
 	writer      *bufio.Writer
-	respondedAt time.Time // approximate start of the instance's keep-alive timeout
+	respondedAt time.Time   // approximate start of the instance's keep-alive timeout
+	signedIn    bool        // see signsIn; the connection never returns to the pool
+	owner       *clientConn // the only client that may use it then, if any
 
 	// The fields below describe the current request.
 	sent     atomic.Bool  // at least one byte was written
@@ -32,8 +36,13 @@ type instanceConn struct {
 	waited   atomic.Int64 // number of liveness intervals since the last write
 }
 
+type halfCloser interface {
+	io.Writer
+	CloseWrite() error
+}
+
 func newInstanceConn(tcp *net.TCPConn, p *pool) *instanceConn {
-	c := &instanceConn{tcp: tcp, socket: newSocket(tcp), pool: p, limit: io.LimitedReader{R: tcp}}
+	c := &instanceConn{tcp: tcp, stream: tcp, socket: newSocket(tcp), pool: p, limit: io.LimitedReader{R: tcp}}
 	c.reader = bufio.NewReader(&c.limit)
 	c.writer = bufio.NewWriter(c)
 	return c
@@ -42,7 +51,7 @@ func newInstanceConn(tcp *net.TCPConn, p *pool) *instanceConn {
 func (c *instanceConn) close() { _ = c.tcp.Close() }
 
 func (c *instanceConn) Write(p []byte) (int, error) {
-	n, err := c.tcp.Write(p)
+	n, err := c.stream.Write(p)
 	if n > 0 {
 		c.sent.Store(true)
 		c.waited.Store(0)
@@ -51,7 +60,7 @@ func (c *instanceConn) Write(p []byte) (int, error) {
 }
 
 func (p *pool) sendHTTP1(out *http.Request, x *exchange) (*http.Response, error) {
-	c, err := p.get(out.Context())
+	c, err := x.connFor(out, p)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +99,7 @@ func (c *instanceConn) roundTrip(out *http.Request, x *exchange) (*http.Response
 	}
 	switch err := c.awaitResponse(x); {
 	case err == nil:
-		return c.readResponse(out)
+		return c.readResponse(out, x.route.timeout())
 	case errors.Is(err, errResponseTimeout):
 		return nil, err
 	default:
@@ -123,9 +132,9 @@ func (c *instanceConn) writeRequest(out *http.Request) error {
 }
 
 // readResponse forwards informational responses, such as 103 Early Hints, and returns the final one.
-func (c *instanceConn) readResponse(out *http.Request) (*http.Response, error) {
+func (c *instanceConn) readResponse(out *http.Request, timeout time.Duration) (*http.Response, error) {
 	c.respondedAt = time.Now()
-	_ = c.tcp.SetReadDeadline(c.respondedAt.Add(responseTimeout))
+	_ = c.tcp.SetReadDeadline(c.respondedAt.Add(timeout))
 	for {
 		res, err := http.ReadResponse(c.reader, out)
 		if err != nil {
@@ -160,7 +169,7 @@ func (b *http1Body) Read(p []byte) (int, error) {
 	// Don't reuse a connection with unread bytes, which would become the response to another client's request.
 	if err == io.EOF && b.keepAlive && c.wroteAll.Load() && c.reader.Buffered() == 0 && b.stop() {
 		b.conn = nil
-		c.pool.put(c)
+		c.release()
 	}
 	return n, err
 }
@@ -177,6 +186,6 @@ func (b *http1Body) Close() error {
 type tunnel struct{ conn *instanceConn }
 
 func (t tunnel) Read(p []byte) (int, error)  { return t.conn.reader.Read(p) }
-func (t tunnel) Write(p []byte) (int, error) { return t.conn.tcp.Write(p) }
-func (t tunnel) CloseWrite() error           { return t.conn.tcp.CloseWrite() }
+func (t tunnel) Write(p []byte) (int, error) { return t.conn.stream.Write(p) }
+func (t tunnel) CloseWrite() error           { return t.conn.stream.CloseWrite() }
 func (t tunnel) Close() error                { return t.conn.tcp.Close() }

@@ -66,9 +66,12 @@ func (p *pool) close() {
 
 func (p *pool) closeIdle() {
 	p.h2c.CloseIdleConnections()
-	for c := p.pop(); c != nil; c = p.pop() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.idle {
 		c.close()
 	}
+	p.idle = nil
 }
 
 func (p *pool) dial(ctx context.Context) (*net.TCPConn, error) {
@@ -79,9 +82,10 @@ func (p *pool) dial(ctx context.Context) (*net.TCPConn, error) {
 	return conn, nil
 }
 
-func (p *pool) get(ctx context.Context) (*instanceConn, error) {
-	for c := p.pop(); c != nil; c = p.pop() {
-		if time.Since(c.respondedAt) < reuseFor && c.socket.quiet() {
+// get returns a connection with the given instanceConn.serverName.
+func (p *pool) get(ctx context.Context, serverName string) (*instanceConn, error) {
+	for c := p.pop(serverName); c != nil; c = p.pop(serverName) {
+		if time.Since(c.respondedAt) < reuseFor && c.quiet() {
 			return c, nil
 		}
 		c.close()
@@ -90,19 +94,23 @@ func (p *pool) get(ctx context.Context) (*instanceConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newInstanceConn(conn, p), nil
+	c := newInstanceConn(conn, p)
+	if serverName != "" {
+		err = c.startTLS(ctx, serverName)
+	}
+	return c, err
 }
 
-func (p *pool) pop() *instanceConn {
+func (p *pool) pop(serverName string) *instanceConn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n := len(p.idle)
-	if n == 0 {
-		return nil
+	for i, c := range slices.Backward(p.idle) {
+		if c.serverName == serverName {
+			p.idle = slices.Delete(p.idle, i, i+1)
+			return c
+		}
 	}
-	c := p.idle[n-1]
-	p.idle = slices.Delete(p.idle, n-1, n)
-	return c
+	return nil
 }
 
 func (p *pool) put(c *instanceConn) {

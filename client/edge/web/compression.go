@@ -1,0 +1,111 @@
+package web
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/klauspost/compress/gzip"
+	"golang.org/x/net/http/httpguts"
+
+	"cube/api"
+	"cube/internal/lib/share"
+)
+
+const (
+	minCompressed  = 1024 // smaller bodies fit into a packet anyway
+	maxCompressors = 256  // each takes about 1 MB; further responses are sent as they are
+)
+
+// compress makes the response use gzip if that is allowed and worthwhile. The library's own middleware doesn't serve,
+// because it holds back the headers of a stream, and has no limit on its memory.
+func (x *exchange) compress(res *http.Response) {
+	if !compressible(res) {
+		return
+	}
+	h := res.Header
+	if !httpguts.HeaderValuesContainsToken(h["Vary"], "Accept-Encoding") {
+		h.Add("Vary", "Accept-Encoding")
+	}
+	namespace := api.NamespaceOf(x.route.Job)
+	if x.in.Method == http.MethodHead || !acceptsGzip(x.in.Header) ||
+		!x.proxy.compressing.Take(namespace, 1, share.Hard(maxCompressors).UnlessSingleTeam(namespace)) {
+		return
+	}
+	h.Set("Content-Encoding", "gzip")
+	h.Del("Content-Length")
+	h.Del("Accept-Ranges")
+	if tag := h.Get("Etag"); strings.HasPrefix(tag, `"`) {
+		h.Set("Etag", "W/"+tag)
+	}
+	writer, ok := x.proxy.compressors.Get().(*gzip.Writer)
+	if !ok {
+		writer = gzip.NewWriter(nil)
+	}
+	body := &gzipBody{source: res.Body, writer: writer, release: sync.OnceFunc(func() {
+		x.proxy.compressors.Put(writer)
+		x.proxy.compressing.Release(namespace, 1)
+	})}
+	writer.Reset(&body.output)
+	res.Body = body
+}
+
+func compressible(res *http.Response) bool {
+	switch res.StatusCode {
+	case http.StatusNoContent, http.StatusPartialContent, http.StatusNotModified:
+		return false
+	}
+	if res.ContentLength >= 0 && res.ContentLength < minCompressed || res.Header["Content-Encoding"] != nil ||
+		httpguts.HeaderValuesContainsToken(res.Header["Cache-Control"], "no-transform") {
+		return false
+	}
+	media, _, _ := strings.Cut(strings.ToLower(res.Header.Get("Content-Type")), ";")
+	media = strings.TrimSpace(media)
+	if media == "text/event-stream" || strings.HasPrefix(media, "application/grpc") {
+		return false // These stay open for hours.
+	}
+	return strings.HasPrefix(media, "text/") || slices.ContainsFunc([]string{"json", "xml", "javascript", "wasm"},
+		func(suffix string) bool { return strings.HasSuffix(media, suffix) })
+}
+
+func acceptsGzip(h http.Header) bool {
+	for entry := range strings.SplitSeq(strings.ToLower(strings.Join(h["Accept-Encoding"], ",")), ",") {
+		if name, weight, weighted := strings.Cut(entry, ";"); strings.TrimSpace(name) == "gzip" {
+			return !weighted || strings.ContainsAny(weight, "123456789")
+		}
+	}
+	return false
+}
+
+// gzipBody compresses a body. It passes on all that it has before it waits for more, so a stream isn't delayed.
+type gzipBody struct {
+	source  io.ReadCloser
+	writer  *gzip.Writer // writes to output, so it can't fail
+	output  bytes.Buffer
+	err     error // from source
+	release func()
+}
+
+func (b *gzipBody) Read(p []byte) (n int, _ error) {
+	if b.output.Len() == 0 && b.err == nil {
+		n, b.err = b.source.Read(p)
+		_, _ = b.writer.Write(p[:n])
+		if b.err == io.EOF {
+			_ = b.writer.Close()
+		} else {
+			_ = b.writer.Flush()
+		}
+	}
+	if b.output.Len() == 0 {
+		return 0, b.err
+	}
+	return b.output.Read(p)
+}
+
+func (b *gzipBody) Close() error {
+	b.release()
+	return b.source.Close()
+}

@@ -1,0 +1,62 @@
+package web
+
+import (
+	"net/http"
+	"strings"
+)
+
+// signsIn reports whether a request uses a scheme that authenticates its whole connection (RFC 4559).
+func signsIn(r *http.Request) bool {
+	for _, value := range r.Header["Authorization"] {
+		for _, scheme := range [...]string{"NTLM", "Negotiate", "Nego2", "Kerberos"} {
+			if len(value) >= len(scheme) && strings.EqualFold(value[:len(scheme)], scheme) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// connFor returns the client's own connection to the instance if it has one, and otherwise one from the pool.
+func (x *exchange) connFor(out *http.Request, p *pool) (*instanceConn, error) {
+	name := x.serverName(out)
+	own := &x.client.signedIn
+	if c := own.Load(); c != nil && c.pool == p && c.serverName == name && own.CompareAndSwap(c, nil) {
+		if c.quiet() {
+			return c, nil
+		}
+		c.close()
+	}
+	c, err := p.get(out.Context(), name)
+	if err == nil && signsIn(out) {
+		c.signedIn = true
+		// A proxy sends the requests of many visitors over one connection.
+		if !x.origin.trusted && x.in.Header["Via"] == nil && x.in.Header["X-Forwarded-For"] == nil &&
+			x.in.Header["Forwarded"] == nil {
+			c.owner = x.client
+		}
+	}
+	return c, err
+}
+
+// release makes an idle connection available to those who may use it.
+func (c *instanceConn) release() {
+	switch {
+	case !c.signedIn:
+		c.pool.put(c)
+	case c.owner == nil:
+		c.close()
+	default:
+		c.owner.keep(c)
+	}
+}
+
+// keep replaces the client's own connection to an instance. conn may be nil.
+func (c *clientConn) keep(conn *instanceConn) {
+	if old := c.signedIn.Swap(conn); old != nil {
+		old.close()
+	}
+	if conn != nil && c.ended.Load() {
+		c.keep(nil)
+	}
+}
