@@ -63,7 +63,7 @@ func TestBadRoutesAreRefusedWithTheirLine(t *testing.T) {
 		{`route "main" { host = "" }` + httpPort, "use a name such as"},
 		{`route "main" { host = "a_b.test" }` + httpPort, "only lowercase letters"},
 		{`route "main" { host = "https://a.test" }` + httpPort, "scheme"},
-		{with(`protocol = "grpc"`), "http, h2c"},
+		{with(`protocol = "grpc"`), "http, https, h2c"},
 		{with(`tls = "other:cert"`), "invalid tls"},
 		{with(`strip = true`), "requires a path"},
 		{with(`canary = 5`), "percentage"},

@@ -245,3 +245,11 @@ func TestExec(t *testing.T) {
 		cancel()
 	}
 }
+
+func TestHTTPS(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer server.Close()
+	if got := probe(api.Check{Type: api.CheckHTTPS, Path: "/"}, server.Listener.Addr().String()); got != "" {
+		t.Error(got)
+	}
+}

@@ -32,6 +32,14 @@ const (
 	resetWindow = 10 * time.Second
 )
 
+func (p *Proxy) setKeepAlive() {
+	p.server.IdleTimeout = keepAlive
+	if len(p.config.TrustedProxies) > 0 {
+		p.server.IdleTimeout = trustedKeepAlive
+		p.clients.trusts = p.trusts
+	}
+}
+
 // timeout returns how long to wait for the response's headers after sending the request.
 func (r *route) timeout() time.Duration { return cmp.Or(r.Timeout, api.DefaultRouteTimeout) }
 

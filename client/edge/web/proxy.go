@@ -75,7 +75,6 @@ func New(config Config) *Proxy {
 	p.server = &http.Server{
 		Handler:           http.HandlerFunc(p.handle),
 		ReadHeaderTimeout: headerTimeout,
-		IdleTimeout:       keepAlive,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ConnContext:       p.clients.add,
 		ConnState:         p.clients.setState,
@@ -86,10 +85,7 @@ func New(config Config) *Proxy {
 
 		DisableGeneralOptionsHandler: true, // The built-in handler would read a request body without a timeout.
 	}
-	if len(config.TrustedProxies) > 0 {
-		p.server.IdleTimeout = trustedKeepAlive
-		p.clients.trusts = p.trusts
-	}
+	p.setKeepAlive()
 	p.server.Protocols.SetHTTP1(true)
 	p.server.Protocols.SetHTTP2(true)
 	p.server.Protocols.SetUnencryptedHTTP2(true)

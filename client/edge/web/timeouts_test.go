@@ -14,7 +14,7 @@ import (
 )
 
 // inVirtualTime runs a test against an edge whose service has no instances.
-func inVirtualTime(t *testing.T, test func(*testing.T, *edge)) {
+func inVirtualTime(t *testing.T, test func(*testing.T, *edge), options ...func(*Proxy)) {
 	memnet.Bubble(t, func(t *testing.T) {
 		network := memnet.New(1)
 		t.Cleanup(network.Close)
@@ -22,7 +22,7 @@ func inVirtualTime(t *testing.T, test func(*testing.T, *edge)) {
 		check(t, err)
 		secure, err := network.Host("10.0.0.1").Listen("10.0.0.1:443")
 		check(t, err)
-		e := newEdgeOn(t, plain, secure)
+		e := newEdgeOn(t, plain, secure, options...)
 		e.transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return network.Host("10.0.0.2").Dial(ctx, "10.0.0.1:80")
 		}
@@ -66,7 +66,11 @@ func TestStalledClients(t *testing.T) {
 			c := e.dial().send(request)
 			equal(t, request, c.reply().status, status)
 			equal(t, "closed", c.ended(), true)
-			equal(t, "seconds", secondsSince(began), 60)
+			want := 60
+			if strings.HasPrefix(request, "GET") { // complete, so the connection is merely idle
+				want = 75
+			}
+			equal(t, "seconds", secondsSince(began), want)
 		})
 	}
 }

@@ -83,4 +83,40 @@ job "shop" {
     # memory: the default limit is 512 MiB
     resources {}
   }
+
+  task "staff" {
+    image = "shop/staff"
+
+    port "https" {
+      to = 8443
+    }
+
+    route "staff.example.com" {
+      port       = "https"
+      protocol   = "https"
+      password   = secret("login-password")
+      from       = ["10.0.0.0/8", "192.0.2.1"]
+      rate_limit = "100/m"
+      compress   = true
+    }
+
+    # memory: the default limit is 512 MiB
+    resources {}
+  }
+
+  task "twice" {
+    image = "shop/twice"
+
+    # memory: the default limit is 512 MiB
+    resources {}
+
+    config {
+      labels = {
+        "traefik.http.routers.a.rule"                             = "Host(`twice.example.com`)"
+        "traefik.http.routers.b.rule"                             = "Host(`twice.example.com`)"
+        "traefik.http.routers.b.middlewares"                      = "office"
+        "traefik.http.middlewares.office.ipallowlist.sourcerange" = "10.0.0.0/8"
+      }
+    }
+  }
 }

@@ -91,6 +91,14 @@ job "shop-web" {
       }
     }
 
+    check "secure" {
+      type     = "https"
+      port     = "http"
+      path     = "/"
+      interval = "5s"
+      timeout  = "1s"
+    }
+
     constraint {
       attribute = "attr.kernel.name"
       value     = "linux"
