@@ -378,17 +378,7 @@ func formatValue(block, field string, v reflect.Value) string {
 	}
 	switch w := v.Interface().(type) {
 	case time.Duration:
-		if block == "route" && w == 0 {
-			return ""
-		}
-		text := w.String()
-		if minutes, ok := strings.CutSuffix(text, "m0s"); ok {
-			text = strings.TrimSuffix(minutes+"m", "h0m") // 1h0m0s becomes 1h
-			if strings.HasSuffix(minutes, "h0") {
-				text += "h"
-			}
-		}
-		return strconv.Quote(text)
+		return formatDurationField(block, w)
 	case AllowList:
 		return formatList(w, w != nil)
 	case []string:
@@ -411,6 +401,20 @@ func formatValue(block, field string, v reflect.Value) string {
 		return formatExactMiB(v.Int())
 	}
 	return plainJSON(v.Interface())
+}
+
+func formatDurationField(block string, d time.Duration) string {
+	if block == "route" && d == 0 {
+		return ""
+	}
+	text := d.String()
+	if minutes, ok := strings.CutSuffix(text, "m0s"); ok {
+		text = strings.TrimSuffix(minutes+"m", "h0m") // 1h0m0s becomes 1h
+		if strings.HasSuffix(minutes, "h0") {
+			text += "h"
+		}
+	}
+	return strconv.Quote(text)
 }
 
 // formatNegated formats the opposite of a boolean. It returns "" if its block is missing.

@@ -26,8 +26,7 @@ table.
 
 With a host, a URL or a port number, shows the matching routes in detail, and the addresses of the edge nodes.
 
-'cube route maintenance' shows a maintenance page instead of a site, and 'cube route logs' shows its latest requests.
-All other options go into the task file, as shown below. Changing them restarts no instance.`,
+A route's options go into the task file, as shown below. Changing them restarts no instance.`,
 		example: `
 $ cube route
 $ cube route web.example.com

@@ -112,6 +112,7 @@ func (r *accessLogReader) print(s *session, requests []api.LoggedRequest) {
 			continue
 		}
 		s.print(printable(fmt.Sprintf("%s  %s  %d  %s %s%s  %s  %d ms  %q", q.Time.Format(time.RFC3339), q.Client,
-			q.Status, q.Method, q.Host, q.Path, api.FormatBytes(q.Bytes), q.Duration.Milliseconds(), q.UserAgent)) + "\n")
+			q.Status, q.Method, q.Host, q.Path, api.FormatBytes(q.Bytes), q.Duration.Milliseconds(),
+			q.UserAgent)) + "\n")
 	}
 }

@@ -35,7 +35,8 @@ $ cube route maintenance on shop.example.com
 $ cube route maintenance on shop.example.com -page back-soon.html
 $ cube route maintenance off shop.example.com`,
 		flags: func(f *flag.FlagSet) {
-			f.StringVar(&page, "page", "", "Show this HTML `file` instead of the default page. Embed its styles and images.")
+			f.StringVar(&page, "page", "",
+				"Show this HTML `file` instead of the default page. Embed its styles and images.")
 			f.BoolVar(&output.json, "json", false, "Print the affected routes as JSON.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {

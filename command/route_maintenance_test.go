@@ -4,7 +4,8 @@ import "testing"
 
 func TestRouteMaintenance(t *testing.T) {
 	withCluster(t, 1, func(u user) {
-		u.runs(0, "task \"web\" {\n driver = \"fake\"\n port \"http\" { check = false }\n route \"a.test\" {}\n}", "-detach")
+		u.runs(0, "task \"web\" {\n driver = \"fake\"\n port \"http\" { check = false }\n route \"a.test\" {}\n}",
+			"-detach")
 		shows := func(code int, want string, args ...string) {
 			u.t.Helper()
 			u.types(code, args...)

@@ -209,7 +209,8 @@ func TestSingleErrors(t *testing.T) {
 			`5:13: distinct_hosts is only allowed in constraints: use spread instead`},
 		// Checks
 		{inCheck(`port = "http"`), `5:2: type is required: must be one of http, https, tcp, grpc, exec`},
-		{inCheck("type = \"udp\"\n port = \"http\""), `6:8: invalid type "udp": must be one of http, https, tcp, grpc, exec`},
+		{inCheck("type = \"udp\"\n port = \"http\""),
+			`6:8: invalid type "udp": must be one of http, https, tcp, grpc, exec`},
 		{inCheck(`type = "tcp"`), `5:2: port is required: must be one of admin, http`},
 		{inCheck("type = \"tcp\"\n port = \"https\""), `7:9: port "https" is not defined: must be one of admin, http`},
 		{inCheck("type = \"tcp\"\n port = 80"), `7:9: port must be a string, not a number`},

@@ -198,6 +198,8 @@ func (f *httpsFleet) firstCertificateAndPermission() {
 	f.does("node", "edge", "-allow", "n2")
 
 	f.does("task", "stop", "web")
+	f.served("web.test", "") // for the error page
+	f.does("task", "stop", "-purge", "web")
 	f.notServed(httpsEdge1, "web.test")
 	f.route("web.test", "")
 	f.served("web.test", "")

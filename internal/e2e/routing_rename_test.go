@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -34,9 +35,15 @@ func TestRoutingAcrossRenames(t *testing.T) {
 		r.serving(w)
 	})
 
-	r.comesToSay(5*time.Second, "shop/front (www)  2/2      2/2", "route")
+	r.eventually("the list shows the new names", 5*time.Second, func() error {
+		list := strings.Join(strings.Fields(r.does("route")), " ") // Stopped jobs of other tests widen the columns.
+		if !strings.Contains(list, "shop/front (www) 2/2 2/2") {
+			return errors.New(list)
+		}
+		return nil
+	})
 	r.says(0, "10.77.0.2", "route", "http://SHOP.test/cart")
-	r.says(1, "no route matches", "route", "blog.test")
+	r.says(1, "no route matches", "route", "typo.test")
 	r.says(0, "80 (www)", "service")
 	for _, name := range []string{"shop", "front", "shop/front", "front.shop.cube.internal"} {
 		r.says(0, "shop/front[1]", "service", name)

@@ -81,7 +81,8 @@ func (c *conversion) writeRouteOptions(route *node, o routeOptions) {
 			fmt.Sprintf("run 'cube secret set %s'", secret.Name))
 	}
 	if o.rateLimit != "" {
-		c.warn(route.origin, route.what, "rate_limit has no separate burst: it allows a whole period's requests at once", "")
+		c.warn(route.origin, route.what,
+			"rate_limit has no separate burst: it allows a whole period's requests at once", "")
 	}
 }
 

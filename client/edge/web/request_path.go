@@ -87,7 +87,9 @@ func loosePath(path string) (loose string, ok bool) {
 		if end := strings.IndexAny(name, ";?#\x00"); end >= 0 {
 			name = name[:end]
 		}
-		name = strings.TrimFunc(name, func(r rune) bool { return r <= ' ' || unicode.IsSpace(r) || r == utf8.RuneError })
+		name = strings.TrimFunc(name, func(r rune) bool {
+			return r <= ' ' || unicode.IsSpace(r) || r == utf8.RuneError
+		})
 		if name == "." || name == ".." {
 			return "", false
 		}

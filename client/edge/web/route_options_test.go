@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -75,7 +74,7 @@ func TestPassword(t *testing.T) {
 	equal(t, "right", r.status, 200)
 	equal(t, "at the instance", r.Get("Got-Authorization"), "")
 	equal(t, "for a CDN", r.Get("Cache-Control"), "private")
-	eventually(t, "guessing is blocked", func() bool { return try("wrong").status == 429 && try("right").status == 429 })
+	eventually(t, "guesses wait", func() bool { return try("wrong").status == 429 && try("right").status == 429 })
 }
 
 func TestLimitsUseTheRealAddress(t *testing.T) {
@@ -112,23 +111,6 @@ func TestPagesComeAtOnce(t *testing.T) {
 		equal(t, "for programs", e.get("http://zero.test").body, "503 Service Unavailable\n")
 		equal(t, "seconds", secondsSince(began), 0)
 	})
-}
-
-func TestTrustedProxyKeepsItsIdleConnection(t *testing.T) {
-	for network, want := range map[string]int{"10.0.0.2/32": 4200, "10.0.0.9/32": 75} {
-		inVirtualTime(t, func(t *testing.T, e *edge) {
-			c := e.dial()
-			c.SetDeadline(time.Time{})
-			time.Sleep(5 * time.Second)
-			c.send("GET / HTTP/1.1\r\nHost: x\r\n\r\n").reply()
-			began := time.Now()
-			c.ended()
-			equal(t, network, secondsSince(began), want)
-		}, func(p *Proxy) {
-			p.config.TrustedProxies = []netip.Prefix{netip.MustParsePrefix(network)}
-			p.setKeepAlive()
-		})
-	}
 }
 
 func TestSignedInConnectionStaysWithItsVisitor(t *testing.T) {

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"net"
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -116,4 +117,21 @@ func TestShutdownWaitsForQuietClients(t *testing.T) {
 		check(t, <-done)
 		equal(t, "seconds", secondsSince(began), 8)
 	})
+}
+
+func TestTrustedProxyKeepsItsIdleConnection(t *testing.T) {
+	for network, want := range map[string]int{"10.0.0.2/32": 4200, "10.0.0.9/32": 75} {
+		inVirtualTime(t, func(t *testing.T, e *edge) {
+			c := e.dial()
+			c.SetDeadline(time.Time{})
+			time.Sleep(5 * time.Second)
+			c.send("GET / HTTP/1.1\r\nHost: x\r\n\r\n").reply()
+			began := time.Now()
+			c.ended()
+			equal(t, network, secondsSince(began), want)
+		}, func(p *Proxy) {
+			p.config.TrustedProxies = []netip.Prefix{netip.MustParsePrefix(network)}
+			p.setKeepAlive()
+		})
+	}
 }
