@@ -49,12 +49,37 @@ test('the routes page shows where traffic goes', async (t) => {
   await checkPage(page, 'services');
 });
 
+test('certificates are listed by host and by name', async (t) => {
+  const page = await open(t, cluster, '/ui/certificates');
+  await page.getByRole('row', { name: /shop.test valid.*in 59d/ }).waitFor();
+  await checkPage(page, 'certificates');
+  await page.getByRole('link', { name: 'Your own' }).click();
+  await page.getByTitle('It is used by shop.test').waitFor();
+  await checkPage(page, 'certificates-custom');
+});
+
+test('maintenance starts at the route and shows on its job', async (t) => {
+  const page = await open(t, cluster, '/ui/routes?search=shop');
+  await page.getByRole('button', { name: 'Maintenance' }).click();
+  await page.getByRole('button', { name: 'Start maintenance' }).click();
+  await page.getByRole('cell', { name: 'In maintenance', exact: true }).waitFor();
+  await page.getByRole('link', { name: 'Jobs' }).click();
+  await page
+    .getByRole('row', { name: /in maintenance https:..shop.test/ })
+    .getByRole('link')
+    .first()
+    .click();
+  await page.getByRole('button', { name: 'End maintenance' }).click();
+  await page.getByText('shop.test is in maintenance').waitFor({ state: 'detached' });
+});
+
 test('the events page follows, pauses, filters and links to a moment', async (t) => {
   const page = await open(t, cluster, '/ui/events');
   const rows = page.getByRole('list', { name: 'Events' }).locator('[data-row]');
   const about = (job) => rows.filter({ has: page.getByRole('link', { name: job, exact: true }) });
   await rows.getByText('node n1 is ready').waitFor();
-  await page.getByText('Older events are not available.').waitFor();
+  await page.getByText('For older events').waitFor();
+  assert.equal(await rows.getByText('Evaluation complete').count(), 0);
   await checkPage(page, 'events');
 
   await page.getByLabel('Topic').selectOption('Jobs');
@@ -84,7 +109,9 @@ test('the events page follows, pauses, filters and links to a moment', async (t)
   await page.getByRole('link', { name: 'Clear filters' }).click();
   await rows.getByText('node n1 is ready').waitFor();
 
-  await cluster.submit(Array.from({ length: 130 }, (_, i) => task(`many-${i}`, 'count = 0')).join(''));
+  for (const name of ['many', 'more']) {
+    await cluster.submit(Array.from({ length: 125 }, (_, i) => task(`${name}-${i}`, 'count = 0')).join(''));
+  }
   await page.getByText('Showing the latest 250 events').waitFor();
   assert.equal(await rows.count(), 250);
 });
@@ -101,7 +128,7 @@ test('the palette works with the keyboard alone', async (t) => {
   };
   await loaded(page);
 
-  await search('volume');
+  await search('volume-');
   await page.getByRole('option', { name: /^volume-backup/, selected: true }).waitFor();
   await checkPage(page, 'palette');
   await page.keyboard.press('ArrowDown');

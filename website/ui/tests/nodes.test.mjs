@@ -68,13 +68,16 @@ test('the map leads to a node, which shows its instances, drivers and events', a
   await page.getByRole('heading', { name: 'Node not found' }).waitFor();
 });
 
-test('the other tabs show servers and volumes', async (t) => {
+test('servers and volumes are listed', async (t) => {
   const page = await open(t, cluster, '/ui/nodes?tab=servers');
   await page.getByRole('row', { name: /s1 healthy Leader/ }).waitFor();
   await checkPage(page, 'nodes-servers');
+  await page.getByRole('button', { name: 'More' }).click();
   await page.getByRole('link', { name: 'Volumes' }).click();
-  await page.getByRole('row', { name: /data n1 in use db\[0\]/ }).waitFor();
-  await checkPage(page, 'nodes-volumes');
+  await page.getByRole('row', { name: /data n1 in use db/ }).waitFor();
+  await page.getByRole('link', { name: 'All backups' }).click();
+  await page.getByRole('heading', { name: 'Backups are not set up' }).waitFor();
+  await checkPage(page, 'backups-off');
 });
 
 test('a viewer in another namespace can neither see the instances nor drain the node', async (t) => {

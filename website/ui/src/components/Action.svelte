@@ -67,7 +67,7 @@
 </script>
 
 <button type="button" class={look} aria-disabled={!!obstacle || running} title={obstacle || undefined} onclick={click}>
-  {label}
+  {label}{running && !open ? '…' : ''}
 </button>
 
 {#if open}

@@ -56,6 +56,9 @@
     align-items: center;
     gap: var(--space-1) var(--space-3);
   }
+  .heading div:empty {
+    display: none;
+  }
   h1 {
     overflow-wrap: anywhere;
   }

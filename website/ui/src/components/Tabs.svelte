@@ -37,4 +37,13 @@
     border-color: var(--accent);
     color: var(--text);
   }
+  @media (max-width: 720px) {
+    nav {
+      column-gap: var(--space-4);
+    }
+    a {
+      min-width: 24px;
+      padding-block: 6px;
+    }
+  }
 </style>

@@ -1,10 +1,12 @@
-// What the signed-in user may do. The UI only uses this to explain disabled buttons. The servers check every request.
+// What the signed-in user may do. The UI uses this to explain what is unavailable. The servers check every request.
 
-export type Capability = 'read' | 'logs' | 'run' | 'exec' | 'node' | 'operator';
+export type Capability =
+  'read' | 'logs' | 'run' | 'exec' | 'secret-use' | 'secret-write' | 'node' | 'audit' | 'access' | 'operator';
 
 /** See api.CallerInfo. */
 export interface CallerInfo {
   Name: string;
+  TokenID?: string;
   Capabilities: Record<string, string[]> | null;
 }
 
@@ -20,4 +22,12 @@ export function denial(capability: Capability, job?: string): string {
   const namespace = job === undefined ? '' : namespaceOf(job);
   if (held['']?.includes(capability) || held[namespace]?.includes(capability)) return '';
   return `You need the "${capability}" capability in ${namespace ? `namespace ${namespace}` : 'all namespaces'}`;
+}
+
+/** Returns a name with its namespace, in the form that the servers use. */
+export const qualified = (namespace: string, name: string) => (namespace === 'default' ? name : `${namespace}:${name}`);
+
+/** Returns a namespace in which the user has a capability, preferably the default one. */
+export function namespaceWith(capability: Capability): string | undefined {
+  return ['default', ...Object.keys(access.caller?.Capabilities ?? {})].find((name) => !denial(capability, `${name}:`));
 }

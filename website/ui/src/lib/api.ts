@@ -18,20 +18,26 @@ const timeoutMs = 30_000;
 /** Sends a request and returns the decoded response. It throws an ApiError on failure. */
 export async function request<T>(method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<T> {
   const timeout = AbortSignal.timeout(timeoutMs);
+  const text = await slowRequest(method, path, body, signal ? AbortSignal.any([signal, timeout]) : timeout);
+  return text ? JSON.parse(text) : (undefined as T);
+}
+
+/** Like request, but has no time limit and returns the response as text. A Blob is sent as it is. */
+export async function slowRequest(method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<string> {
   let response: Response;
   let text: string;
   try {
     response = await fetch(path, {
       method,
       headers: { Authorization: `Bearer ${session.token}`, 'Content-Type': 'application/json' },
-      body: body === undefined ? undefined : JSON.stringify(body),
-      signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
+      body: body instanceof Blob ? body : JSON.stringify(body),
+      signal,
     });
     text = await response.text();
   } catch {
     throw new ApiError('unreachable', 'the agent did not respond');
   }
-  if (response.ok) return text ? JSON.parse(text) : (undefined as T);
+  if (response.ok) return text;
   if (response.status === 401) session.expire();
   throw parseError(response, text);
 }

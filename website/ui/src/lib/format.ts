@@ -39,3 +39,10 @@ export const shortID = (id: string) => id.slice(0, 8);
 /** Quotes an argument for a shell if necessary. */
 export const shellQuote = (text: string) =>
   /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+
+export const bytes = (n: number) =>
+  n < 2 ** 20 ? `${number(Math.ceil(n / 1024))} KiB` : mebibytes(Math.round(n / 2 ** 20));
+
+/** Formats a local time with its day, such as "Nov 23, 14:02:11". */
+export const dateAndTime = (at: string) =>
+  `${new Date(at).toLocaleDateString('en', { month: 'short', day: 'numeric' })}, ${timeOfDay(at)}`;

@@ -71,3 +71,4 @@ export const router = new Router();
 export const jobURL = (name: string, tab = '') => `${base}/jobs/${segment(name)}${tab && `/${tab}`}`;
 export const nodeURL = (name: string) => `${base}/nodes/${segment(name)}`;
 export const terminalURL = (instanceID: string) => `${base}/exec/${segment(instanceID)}`;
+export const volumeURL = (name: string) => `${base}/volumes/${segment(name)}`;

@@ -30,4 +30,5 @@ export interface EventView {
   Allocation?: string;
   Cause?: string;
   By?: string;
+  Failed?: boolean;
 }

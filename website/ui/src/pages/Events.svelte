@@ -102,7 +102,7 @@
             {#if index}
               Showing up to {maxEvents} events starting at the highlighted event, oldest first.
             {:else if list.length < maxEvents}
-              Older events are not available.
+              For older events, see each job's timeline.
             {:else}
               Showing the latest {maxEvents} events. To find older ones, filter by job or node.
             {/if}

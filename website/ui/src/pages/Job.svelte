@@ -1,5 +1,6 @@
 <!-- One job: whether it runs, which version, and what is wrong. The tabs have the details. -->
 <script lang="ts">
+  import { MediaQuery } from 'svelte/reactivity';
   import Card from '../components/Card.svelte';
   import Empty from '../components/Empty.svelte';
   import Lazy from '../components/Lazy.svelte';
@@ -17,8 +18,10 @@
   import JobActions from './job/JobActions.svelte';
   import JobFacts from './job/JobFacts.svelte';
   import { jobPath } from './job/paths';
+  import { jobTone } from './job/states';
   import { tabsOf } from './job/tabs';
   import type { JobOverview } from './job/types';
+  import MaintenanceButton from './routes/MaintenanceButton.svelte';
 
   let { name, tab }: { name: string; tab: string } = $props();
 
@@ -28,6 +31,9 @@
   const tabs = $derived(tabsOf(launches));
   const current = $derived(tabs.find((t) => t.path === tab) ?? tabs[0]);
   const load = $derived(current.load);
+  // On a phone, the summary would push a tab's content off the screen, so only the first tab has it.
+  const phone = new MediaQuery('max-width: 720px');
+  const compact = $derived(phone.current && !!current.path);
 
   const failing = $derived(
     job?.Status === 'update-failed' ||
@@ -38,18 +44,25 @@
   );
 </script>
 
+{#snippet tabBar()}
+  <Tabs
+    label="Job"
+    tabs={tabs.map((t) => ({ label: t.label, key: t.key, href: jobURL(name, t.path), current: t === current }))}
+  />
+{/snippet}
+
 <Page title={name} {parent} command={job && `cube task ${current.command} ${shellQuote(name)}`}>
   {#snippet badge()}
-    {#if job}<Status status={job.Status} pill />{/if}
+    {#if job}<Status status={job.Status} tone={jobTone(job)} pill />{/if}
   {/snippet}
   {#snippet subtitle()}
-    {#if job}
+    {#if job && !compact}
       Version {job.Version} of a {job.Periodic ? 'periodic' : job.Type} job, submitted <Time at={job.SubmittedAt} />
       {#if job.SubmittedBy}by {job.SubmittedBy}{/if}
     {/if}
   {/snippet}
   {#snippet actions()}
-    {#if job}<JobActions {job} />{/if}
+    {#if job && !compact}<JobActions {job} />{/if}
   {/snippet}
 
   {#if overview.error?.code === 'not_found'}
@@ -62,36 +75,42 @@
   {:else}
     <Load of={overview}>
       {#snippet children(job)}
-        {#if job.Problem}
-          <Notice tone={job.Problem.Severity}>
-            <p><strong>{job.Problem.Summary}.</strong> <Prose text={job.Problem.Reason} /></p>
-            <!-- The other tabs need the space, and Why has better advice. -->
-            {#if job.Problem.Hint && !current.path}<p class="muted"><Prose text={job.Problem.Hint} /></p>{/if}
-            {#snippet actions()}
-              {#if job.LastRun}
-                <a class="button small" href={jobURL(job.LastRun.Name)}>Open the last run</a>
-              {:else if failing}
-                {#if tab !== 'logs'}<a class="button small" href={jobURL(name, 'logs')}>Show the logs</a>{/if}
-              {:else if tab !== 'why' && (job.Counts.Queued > 0 || job.Status === 'update-stuck')}
-                <a class="button small" href={jobURL(name, 'why')}>See why</a>
-              {/if}
-            {/snippet}
-          </Notice>
-        {/if}
-        {#each job.Warnings ?? [] as warning}<Notice tone="warning"><Prose text={warning} /></Notice>{/each}
-        {#each job.Refusals ?? [] as { Summary, Fix, Incoming }}
-          <Notice tone={Incoming ? 'info' : 'warning'}><Prose text="{Summary}: {Fix}" /></Notice>
-        {/each}
-        <Card flush>
-          <JobFacts {job} />
-          {#if job.Deployment && !job.Stopped && job.Deployment.Status !== 'successful'}
-            <Deployment {job} deployment={job.Deployment} />
+        {#if phone.current}{@render tabBar()}{/if}
+        {#if !compact}
+          {#if job.Problem}
+            <Notice tone={job.Problem.Severity}>
+              <p><strong>{job.Problem.Summary}.</strong> <Prose text={job.Problem.Reason} /></p>
+              <!-- The other tabs need the space, and Why has better advice. -->
+              {#if job.Problem.Hint && !current.path}<p class="muted"><Prose text={job.Problem.Hint} /></p>{/if}
+              {#snippet actions()}
+                {#if job.LastRun}
+                  <a class="button small" href={jobURL(job.LastRun.Name)}>Open the last run</a>
+                {:else if failing}
+                  {#if tab !== 'logs'}<a class="button small" href={jobURL(name, 'logs')}>Show the logs</a>{/if}
+                {:else if tab !== 'why' && (job.Counts.Queued > 0 || job.Status === 'update-stuck')}
+                  <a class="button small" href={jobURL(name, 'why')}>See why</a>
+                {/if}
+              {/snippet}
+            </Notice>
           {/if}
-        </Card>
-        <Tabs
-          label="Job"
-          tabs={tabs.map((t) => ({ label: t.label, key: t.key, href: jobURL(name, t.path), current: t === current }))}
-        />
+          {#each job.Maintenance ?? [] as { Host, Since, By } (Host)}
+            <Notice tone="warning">
+              <strong>{Host} is in maintenance.</strong> Started <Time at={Since} />{By && ` by ${By}`}.
+              {#snippet actions()}<MaintenanceButton job={name} host={Host} on />{/snippet}
+            </Notice>
+          {/each}
+          {#each job.Warnings ?? [] as warning}<Notice tone="warning"><Prose text={warning} /></Notice>{/each}
+          {#each job.Refusals ?? [] as { Summary, Fix, Incoming }}
+            <Notice tone={Incoming ? 'info' : 'warning'}><Prose text="{Summary}: {Fix}" /></Notice>
+          {/each}
+          <Card flush>
+            <JobFacts {job} />
+            {#if job.Deployment && !job.Stopped && job.Deployment.Status !== 'successful'}
+              <Deployment {job} deployment={job.Deployment} />
+            {/if}
+          </Card>
+        {/if}
+        {#if !phone.current}{@render tabBar()}{/if}
         <Lazy {load} {name} {job} />
       {/snippet}
     </Load>

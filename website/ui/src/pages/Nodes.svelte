@@ -17,14 +17,12 @@
   import Rebalance from './nodes/Rebalance.svelte';
   import { groupRows, rowsOf, type NodeMap } from './nodes/rows';
   import Servers from './nodes/Servers.svelte';
-  import Volumes from './nodes/Volumes.svelte';
   import WaitingMachines from './nodes/WaitingMachines.svelte';
 
   const tabs = [
     { id: '', label: 'Map', command: 'cube node status' },
     { id: 'table', label: 'Table', command: 'cube node status' },
-    { id: 'servers', label: 'Servers', command: 'cube status' },
-    { id: 'volumes', label: 'Volumes', command: 'cube volume list' },
+    { id: 'servers', label: 'Servers', command: 'cube server members' },
     { id: 'rebalance', label: 'Rebalance', command: 'cube rebalance -plan' },
   ];
   const tab = $derived(tabs.find(({ id }) => id === router.param('tab')) ?? tabs[0]);
@@ -64,8 +62,6 @@
   />
   {#if tab.id === 'servers'}
     <Servers />
-  {:else if tab.id === 'volumes'}
-    <Volumes exampleNode={rows?.[0]?.name} />
   {:else if tab.id === 'rebalance'}
     <Rebalance />
   {:else}

@@ -6,6 +6,7 @@
   import Icon from '../components/Icon.svelte';
   import Load from '../components/Load.svelte';
   import Page from '../components/Page.svelte';
+  import { denial } from '../lib/access.svelte';
   import { watch } from '../lib/live.svelte';
   import Capacity from './overview/Capacity.svelte';
   import Counts from './overview/Counts.svelte';
@@ -19,6 +20,7 @@
 
 <Page title="Overview" command="cube cluster status">
   {#snippet actions()}
+    {#if !denial('node')}<a class="button" href="/ui/doctor">Run the doctor</a>{/if}
     {#if status.data?.Jobs.Total}<a class="button" href="/ui/run"><Icon name="plus" size={14} />Run a task</a>{/if}
   {/snippet}
   <Load of={status}>

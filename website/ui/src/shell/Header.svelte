@@ -6,7 +6,7 @@
   import { router } from '../lib/router.svelte';
   import { session } from '../lib/session.svelte';
   import { socket } from '../lib/socket.svelte';
-  import { sections } from './pages';
+  import { moreSections, sections } from './pages';
 
   let { search, help, skip }: { search(): void; help(): void; skip(): void } = $props();
 
@@ -17,16 +17,46 @@
   ];
   const current = $derived(router.segments[0] === 'run' ? 'jobs' : (router.segments[0] ?? ''));
   const freshness = $derived(socket.state === 'live' && unconfirmed.size > 0 ? 'stale' : socket.state);
+
+  let menuButton: HTMLElement;
+  let menu: HTMLElement;
+  let menuAt = $state({ top: 0, left: 0 });
+  function placeMenu() {
+    const { bottom, left } = menuButton.getBoundingClientRect();
+    menuAt = { top: bottom + scrollY + 6, left };
+  }
 </script>
+
+{#snippet link({ path, label }: { path: string; label: string })}
+  <a
+    href="/ui/{path}"
+    class={{ spare: path === 'sim' }}
+    aria-current={path === current ? 'page' : undefined}
+    onclick={() => menu.togglePopover(false)}
+  >
+    {label}
+  </a>
+{/snippet}
+
+<svelte:window onresize={placeMenu} />
 
 <header>
   <button class="skip" onclick={skip}>Skip to content</button>
   <div class="inner">
     <a class="brand" href="/ui/"><img src="/ui/icon.svg" alt="" width="24" height="24" />Cube</a>
     <nav aria-label="Main">
-      {#each sections as section}
-        <a href="/ui/{section.path}" aria-current={section.path === current ? 'page' : undefined}>{section.label}</a>
-      {/each}
+      {#each sections as section}{@render link(section)}{/each}
+      <button
+        class={{ current: moreSections.some(({ path }) => path === current) }}
+        popovertarget="more"
+        bind:this={menuButton}
+        onclick={placeMenu}
+      >
+        More<Icon name="down" size={12} />
+      </button>
+      <div id="more" popover bind:this={menu} style:top="{menuAt.top}px" style:--left="{menuAt.left}px">
+        {#each [...moreSections, sections.at(-1)!] as section}{@render link(section)}{/each}
+      </div>
     </nav>
     <div class="tools">
       <span class={['freshness', freshness]}>{freshness}</span>
@@ -90,7 +120,12 @@
     letter-spacing: -0.02em;
     text-decoration: none;
   }
-  nav a {
+  nav a,
+  nav button {
+    gap: 2px;
+    border: 0;
+    background: none;
+    box-shadow: none;
     padding: 6px var(--space-3);
     border-radius: var(--radius-small);
     color: var(--muted);
@@ -98,7 +133,8 @@
     text-decoration: none;
     white-space: nowrap;
   }
-  nav a:hover,
+  nav :is(a, button):hover,
+  nav .current,
   nav a[aria-current] {
     background: var(--sunken);
     color: var(--text);
@@ -153,7 +189,22 @@
     box-shadow: var(--shadow-raised);
     color: var(--text);
   }
-  @media (max-width: 1020px) {
+  #more {
+    right: auto;
+    left: min(var(--left), 100vw - 196px);
+    width: 180px;
+    padding: var(--space-2);
+  }
+  #more a {
+    display: block;
+    padding: var(--space-2) var(--space-3);
+    color: var(--text);
+    font-size: inherit;
+  }
+  #more .spare {
+    display: none;
+  }
+  @media (max-width: 1080px) {
     .inner {
       flex-wrap: wrap;
       column-gap: 0;
@@ -177,7 +228,15 @@
       justify-content: space-between;
       gap: 0;
     }
-    nav a {
+    /* The last section makes room for the menu, and moves into it. */
+    nav > .spare {
+      display: none;
+    }
+    #more .spare {
+      display: block;
+    }
+    nav a,
+    nav button {
       padding: 6px 5px;
       font-size: 0.8125rem;
     }

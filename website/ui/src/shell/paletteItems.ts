@@ -3,7 +3,7 @@ import { withQuery } from '../lib/api';
 import { shortID } from '../lib/format';
 import { preferences, type Theme } from '../lib/preferences.svelte';
 import { jobURL, nodeURL, terminalURL } from '../lib/router.svelte';
-import { sections } from './pages';
+import { moreSections, sections } from './pages';
 
 /** See api.SearchResult. */
 export interface SearchResult {
@@ -33,8 +33,9 @@ const maxDocs = 5;
 const setTheme = (theme: Theme) => () => preferences.setTheme(theme);
 
 const commands: Item[] = [
-  ...sections.map((s) => ({ group: 'Pages', label: s.label, target: `/ui/${s.path}` })),
+  ...[...sections, ...moreSections].map((s) => ({ group: 'Pages', label: s.label, target: `/ui/${s.path}` })),
   { group: 'Pages', label: 'Services', target: '/ui/routes?tab=services' },
+  { group: 'Pages', label: 'Tokens', target: '/ui/access?tab=tokens' },
   { group: 'Pages', label: 'Documentation', target: '/docs' },
   { group: 'Actions', label: 'Run a job', target: '/ui/run' },
   { group: 'Actions', label: 'Use the dark theme', target: setTheme('dark') },

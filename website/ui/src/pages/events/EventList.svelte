@@ -1,6 +1,8 @@
 <script lang="ts">
+  import Icon from '../../components/Icon.svelte';
   import { sentence, timeOfDay } from '../../lib/format';
   import { jobURL, nodeURL, router } from '../../lib/router.svelte';
+  import { toneOfEvent } from '../job/event_kinds';
   import type { NumberedEvent } from './eventLog';
 
   let { events, marked }: { events: NumberedEvent[]; marked?: number } = $props();
@@ -11,6 +13,7 @@
 
 <ol class="plain-list" aria-label="Events">
   {#each events as event, i (event.serial)}
+    {const tone = $derived(toneOfEvent(event))}
     {#if day(event) !== day(events[i - 1])}<li class="day">{day(event)}</li>{/if}
     <li data-row class={{ marked: event.Index === marked }}>
       {#if event.Job}
@@ -20,7 +23,12 @@
       {:else}
         <span class="subject">Cluster</span>
       {/if}
-      <p class={{ muted: event.Topic === 'evaluation' }}>{sentence(event.Text ?? '')}</p>
+      <p style:color={tone && tone !== 'ok' ? `var(--${tone})` : undefined}>
+        <span class="mark" style:color={tone && `var(--${tone})`}>
+          {#if tone}<Icon name={tone} />{/if}
+        </span>
+        {sentence(event.Text ?? '')}
+      </p>
       <a class="time muted small" href={router.with({ index: event.Index })} title="Link to this event">
         {timeOfDay(event.At!)}
       </a>
@@ -41,6 +49,14 @@
   }
   a {
     min-height: 24px;
+  }
+  p {
+    position: relative;
+    padding-left: var(--space-5);
+  }
+  .mark {
+    position: absolute;
+    left: 0;
   }
   .day {
     display: block;

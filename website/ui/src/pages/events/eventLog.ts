@@ -3,7 +3,6 @@ import { ApiError, withQuery } from '../../lib/api';
 import { Live, stream } from '../../lib/live.svelte';
 import type { EventView } from '../../lib/types';
 
-/** This many fit into one batch from the server, so the list appears all at once. */
 export const maxEvents = 250;
 
 export interface EventFilter {
@@ -19,16 +18,20 @@ export type NumberedEvent = EventView & { serial: number };
 
 type Line = EventView & { Error?: { Code: string; Message: string } };
 
+// Every change causes these, so they are only shown when the user asks for evaluations.
+const routine = ['eval-created', 'evaluated'];
+
 let serial = 0;
 
 /** Keeps live.data up to date, oldest event first, until the returned function is called. */
 export function readEvents({ index, ...filter }: EventFilter, live: Live<NumberedEvent[]>): () => void {
-  const range = index ? { index: index - 1 } : { follow: true, tail: maxEvents };
+  const range = index ? { index: index - 1 } : { follow: true, tail: filter.topic ? maxEvents : 4 * maxEvents };
   let events: NumberedEvent[] = [];
   let interruption: ApiError | undefined;
 
   function receive(line: Line) {
     if (line.Error) interruption = new ApiError(line.Error.Code, line.Error.Message);
+    else if (!filter.topic && routine.includes(line.Type ?? '')) return;
     else if (line.Type) events.push({ ...line, serial: ++serial });
     else {
       // A line without a type marks the end of a batch.

@@ -7,6 +7,7 @@
   import { watch } from '../../lib/live.svelte';
   import { router } from '../../lib/router.svelte';
   import Choices from './Choices.svelte';
+  import EarlierInstances from './EarlierInstances.svelte';
   import InstanceRow from './InstanceRow.svelte';
   import { jobPath, selection, setFilter } from './paths';
   import SearchField from './SearchField.svelte';
@@ -80,5 +81,6 @@
       {/if}
       <Pager total={page.Total} {size} />
     </Card>
+    <EarlierInstances job={name} />
   {/snippet}
 </Load>

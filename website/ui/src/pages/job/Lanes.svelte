@@ -25,8 +25,13 @@
   const recent = $derived(events.filter((e) => time(e.At) >= start));
   const changes = $derived(recent.filter(changeLabel));
   const incidents = $derived(recent.filter((e) => toneOfEvent(e) === 'error' && e.Slots));
+  const recoveries = $derived(
+    recent.filter((e) => e.Type === 'healthy' && incidents.some((i) => i.Allocation === e.Allocation)),
+  );
   const scale = $derived(
-    timeScale([...lifetimes, ...[...changes, ...incidents].map((e) => time(e.At))].filter(Number.isFinite)),
+    timeScale(
+      [...lifetimes, ...[...changes, ...incidents, ...recoveries].map((e) => time(e.At))].filter(Number.isFinite),
+    ),
   );
   const x = (at?: string) => scale.position(time(at));
 
@@ -45,6 +50,14 @@
   function happenedTo(event: EventView, { ID, Version, From, Until }: LaneInstance): boolean {
     if (!event.Count) return event.Allocation === ID;
     return event.Version === Version && time(From) <= time(event.At) && time(event.Since ?? event.At) <= time(Until);
+  }
+
+  /** Returns when an instance was healthy again after an incident, unless the timeline has merged that moment away. */
+  function recovery(incident: EventView, lane: Lane): string | undefined {
+    const next = events.find(
+      (e) => e.Type === 'healthy' && names(e, lane.Task, lane.Slot) && time(e.At) > time(incident.At),
+    );
+    return next?.Allocation === incident.Allocation ? next?.At : undefined;
   }
 
   function tooltip({ Version, Node, From, Until, State, Message }: LaneInstance): string {
@@ -94,6 +107,16 @@
           {#if lane.State === 'unplaced'}<span class="bar unplaced"><span>unplaced</span></span>{/if}
           {#each incidents.filter((e) => names(e, lane.Task, lane.Slot)) as incident}
             {const bar = $derived(bars.findLast((b) => happenedTo(incident, b.instance)))}
+            {const until = $derived(recovery(incident, lane))}
+            {#if until}
+              <span
+                class="bar error"
+                style:left="{x(incident.At)}%"
+                style:width="{x(until) - x(incident.At)}%"
+                style:--track={bar?.track ?? 0}
+                title="Healthy again at {timeOfDay(until)}"
+              ></span>
+            {/if}
             <span class="incident" style:left="{x(incident.At)}%" style:--track={bar?.track ?? 0} title={incident.Text}>
               <Icon name="close" size={10} />
             </span>

@@ -7,7 +7,7 @@
   import Load from '../../components/Load.svelte';
   import Notice from '../../components/Notice.svelte';
   import Status from '../../components/Status.svelte';
-  import { number, plural } from '../../lib/format';
+  import { dateAndTime, number, plural, shortID } from '../../lib/format';
   import { jobURL, router } from '../../lib/router.svelte';
   import { socket } from '../../lib/socket.svelte';
   import { asText } from './logs/buffer';
@@ -18,6 +18,12 @@
   let { name, job }: { name: string; job: JobOverview } = $props();
 
   const tails = ['200', '2000', '10000'];
+  const periods = new Map([
+    ['5m', { label: '5 minutes', minutes: 5 }],
+    ['1h', { label: 'hour', minutes: 60 }],
+    ['24h', { label: '24 hours', minutes: 24 * 60 }],
+    ['7d', { label: '7 days', minutes: 7 * 24 * 60 }],
+  ]);
   const maxNotices = 3;
 
   // Separate values keep a change of the filter from reopening the stream.
@@ -25,11 +31,27 @@
   const task = $derived(router.param('task'));
   const instance = $derived(router.param('instance'));
   const stream = $derived(router.param('stream'));
-  const tail = $derived(tails.includes(router.param('tail')) ? router.param('tail') : tails[0]);
+  const allocation = $derived(router.param('allocation'));
+  const until = $derived(Date.parse(router.param('until')) ? router.param('until') : '');
+  // Nodes count lines from the end of the log, so a count can't be combined with an earlier end.
+  const counts = $derived(until ? [] : tails);
+  const last = $derived(
+    [...counts, ...periods.keys()].find((value) => value === router.param('last')) ?? counts[0] ?? '1h',
+  );
   const filter = $derived(router.param('filter'));
   const wrap = $derived(router.param('wrap') === 'true');
 
-  const feed = $derived(new LogFeed(jobName, { task, instance, stream, tail }));
+  function range() {
+    const period = periods.get(last);
+    if (!period) return { tail: last };
+    return { since: new Date((Date.parse(until) || Date.now()) - period.minutes * 60_000).toISOString() };
+  }
+
+  /** Converts a time to the format of a datetime-local field. */
+  const localTime = (at: Date) => new Date(+at - at.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+
+  const feed = $derived(new LogFeed(jobName, { task, instance, allocation, stream, until, ...range() }));
+  let expanded = $state(false);
   let following = $state(true);
   $effect(() => {
     following = true;
@@ -41,7 +63,7 @@
   // The stream ends with the job, so try again whenever the job changes.
   $effect(() => {
     void job;
-    untrack(() => (feed.state === 'finished' || feed.state === 'failed') && feed.start());
+    untrack(() => !until && (feed.state === 'finished' || feed.state === 'failed') && feed.start());
   });
 
   const pattern = $derived(filter ? new RegExp(filter.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'), 'i') : undefined);
@@ -65,7 +87,7 @@
 </script>
 
 <div class="stack">
-  <div class="controls row">
+  <div class={['controls row', { expanded }]}>
     <input
       type="search"
       aria-label="Filter lines"
@@ -74,6 +96,7 @@
       value={filter}
       oninput={setParam('filter')}
     />
+    <button aria-expanded={expanded} onclick={() => (expanded = !expanded)}>Options</button>
     {#if tasks.length > 1 || (task && task !== tasks[0])}
       <select aria-label="Task" value={task} onchange={setParam('task')}>
         <option value="">All tasks</option>
@@ -93,10 +116,26 @@
       <option value="stdout">stdout only</option>
       <option value="stderr">stderr only</option>
     </select>
-    <select aria-label="Earlier lines to load" value={tail} onchange={setParam('tail')}>
-      {#each tails as count}<option value={count}>Last {number(+count)} per instance</option>{/each}
+    <select aria-label="Earlier lines to load" value={last} onchange={setParam('last')}>
+      {#each counts as count}<option value={count}>Last {number(+count)} per instance</option>{/each}
+      {#each periods as [value, { label }]}<option {value}>Last {label}</option>{/each}
     </select>
+    <label class="muted">
+      Until <input
+        type="datetime-local"
+        step="1"
+        value={until && localTime(new Date(until))}
+        onchange={({ currentTarget: { value } }) => router.set({ until: value && new Date(value).toISOString() })}
+      />
+    </label>
   </div>
+
+  {#if allocation || until}
+    <p class="muted">
+      Output of {allocation ? `instance ${shortID(allocation)}` : 'the job'}{until && ` until ${dateAndTime(until)}`}.
+      <a href={jobURL(name, 'logs')}>Show the live logs</a>
+    </p>
+  {/if}
 
   {#if feed.data && feed.error}<Failure error={feed.error} retry={feed.start} />{/if}
   {#each notices.slice(0, maxNotices) as { Notice: kind, Message }}
@@ -113,8 +152,10 @@
       <Card flush>
         <div class="bar row apart">
           <div class="row small">
-            {#if feed.state === 'finished'}<Status status="job finished" tone="idle" />
+            {#if until}<Status status={feed.state === 'streaming' ? 'loading' : 'past'} tone="idle" />
+            {:else if feed.state === 'finished'}<Status status="job finished" tone="idle" />
             {:else if !connected}<Status status="disconnected" />
+            {:else if allocation}<Status status="one instance" tone="idle" />
             {:else if following}<Status status="live" tone="ok" />
             {:else}<Status status="paused" tone="idle" />{/if}
             <span class="muted">
@@ -143,6 +184,10 @@
             <Empty title="No instances have started" icon="busy">
               <p>Their output will appear here. <a href={jobURL(name, 'why')}>See why they aren't running</a>.</p>
             </Empty>
+          {:else if until || allocation}
+            <Empty title="No output in this period" icon="idle">
+              <p>Try a longer period. Nodes delete old logs after a while.</p>
+            </Empty>
           {:else}
             <Empty title="No output" icon="idle">
               <p>Anything that the instances write to {stream || 'stdout or stderr'} appears here.</p>
@@ -156,11 +201,20 @@
 
 <style>
   .controls > [type='search'] {
-    flex: 1 1 240px;
+    flex: 1 1 140px;
+    min-width: 0;
+  }
+  @media (min-width: 721px) {
+    .controls > button {
+      display: none;
+    }
   }
   @media (max-width: 720px) {
     .controls > * {
       flex-grow: 1;
+    }
+    .controls:not(.expanded) > button ~ * {
+      display: none;
     }
   }
   .controls > [type='number'] {

@@ -8,6 +8,7 @@
   import { jobURL, nodeURL } from '../../lib/router.svelte';
   import type { EventView } from '../../lib/types';
   import { changeLabel, toneOfEvent } from './event_kinds';
+  import { logsUntilURL } from './paths';
 
   let { job, events, pointed = $bindable() }: { job: string; events: EventView[]; pointed?: EventView } = $props();
 
@@ -19,11 +20,6 @@
     for (const event of events.toReversed()) days.set(dayOf(event), [...(days.get(dayOf(event)) ?? []), event]);
     return days;
   });
-
-  function logsURL({ Task, Slots }: EventView): string {
-    const single = Slots?.length === 1 && Slots[0].From === Slots[0].To;
-    return withQuery(jobURL(job, 'logs'), { task: Task, instance: single ? Slots[0].From : undefined });
-  }
 </script>
 
 {#each days as [day, events] (day)}
@@ -45,8 +41,8 @@
             <a href={withQuery(jobURL(job, 'why'), { task: event.Task })}>Why</a>
           {:else if event.Type === 'lost' && event.Nodes?.length === 1}
             <a href={nodeURL(event.Nodes[0])}>Node {event.Nodes[0]}</a>
-          {:else if tone === 'error' && event.Type !== 'lost'}
-            <a href={logsURL(event)}>Logs</a>
+          {:else if (tone === 'error' && event.Type !== 'lost') || event.Type === 'killed'}
+            <a href={logsUntilURL(job, event.Allocation, event.At!)}>Logs</a>
           {/if}
         </div>
       </li>
@@ -67,7 +63,7 @@
   }
   li {
     display: grid;
-    grid-template-columns: 58px 16px minmax(0, 1fr);
+    grid-template-columns: max-content 16px minmax(0, 1fr);
     gap: var(--space-3);
     padding: 0 var(--padding);
     line-height: 24px;

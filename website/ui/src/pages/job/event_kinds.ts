@@ -6,14 +6,18 @@ const tones: Record<string, Tone> = {
   lost: 'error',
   unhealthy: 'error',
   restarted: 'error',
+  down: 'error',
+  fault: 'error',
+  killed: 'warning',
   unplaced: 'warning',
   skipped: 'warning',
   healthy: 'ok',
+  ready: 'ok',
   completed: 'ok',
 };
 
 /** Returns the tone of an event that is good or bad news. */
-export const toneOfEvent = (event: EventView): Tone | undefined => tones[event.Type ?? ''];
+export const toneOfEvent = (event: EventView): Tone | undefined => (event.Failed ? 'error' : tones[event.Type ?? '']);
 
 export const isProblem = (event: EventView) => ['error', 'warning'].includes(toneOfEvent(event) ?? '');
 

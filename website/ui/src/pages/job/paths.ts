@@ -14,3 +14,7 @@ export const selection = () => ({ task: router.param('task'), instance: router.p
 
 /** Changes a filter and returns to the first page. */
 export const setFilter = (changes: Record<string, string | undefined>) => router.set({ ...changes, page: undefined });
+
+/** Returns the URL of what one instance printed up to a moment, such as a crash. The node's clock may be ahead. */
+export const logsUntilURL = (job: string, allocation: string | undefined, at: string) =>
+  withQuery(jobURL(job, 'logs'), { allocation, until: new Date(Date.parse(at) + 2000).toISOString() });

@@ -1,5 +1,5 @@
 import { toneOf } from '../../lib/tone';
-import type { Counts, JobSummary } from './types';
+import type { Counts, JobRow, JobSummary } from './types';
 
 /** The states of instances, worst first. See api.InstanceStates. */
 export const instanceStates = [
@@ -31,3 +31,9 @@ export const statesOf = ({ Counts: c, Healthy, Failing = 0, Unhealthy = 0 }: Job
 });
 
 export const runsToCompletion = (job: JobSummary) => job.Type === 'batch' || job.Type === 'sysbatch';
+
+/** A job with a problem never looks fine, even if its status is "running" or "pending". */
+export function jobTone({ Status, Problem }: JobRow) {
+  const tone = toneOf(Status);
+  return Problem && tone !== 'error' ? 'warning' : tone;
+}

@@ -1,5 +1,6 @@
 // The responses of api.JobBrowser. Each type has the same name in the Go package api.
 import type { Resources } from '../../lib/types';
+import type { Maintenance } from '../routes/routing';
 
 /** Counts by state or status. Those without any are omitted. */
 export type Counts = Record<string, number>;
@@ -20,10 +21,12 @@ export interface JobSummary {
   Failing?: number;
   SubmittedAt: string;
   ModifyIndex: number;
+  Maintenance?: Maintenance[];
 }
 
 export interface JobRow extends JobSummary {
   Problem?: { Severity: 'error' | 'warning'; Summary: string; Reason: string; Hint?: string };
+  Addresses?: { Name: string; URL?: string; Problem?: string }[];
   NextRun?: string;
   LastRun?: JobSummary;
 }
@@ -33,6 +36,7 @@ export interface JobPage {
   Total: number;
   Statuses: Counts;
   Problems: number;
+  Namespaces?: string[];
 }
 
 export interface TaskOverview {
@@ -59,7 +63,6 @@ export interface JobOverview extends JobRow {
   Tasks: TaskOverview[];
   Deployment?: DeploymentView;
   RevertTo?: number;
-  Addresses?: { Name: string; URL?: string; Problem?: string }[];
   Periodic?: { Crons: string[]; TimeZone?: string };
   Parameterized?: { Payload: 'optional' | 'required' | 'forbidden'; MetaRequired?: string[]; MetaOptional?: string[] };
   Warnings?: string[];

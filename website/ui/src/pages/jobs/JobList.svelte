@@ -21,7 +21,11 @@
   const size = 50;
   const defaultSort = $derived(parent ? 'submitted' : 'status');
   const sort = $derived(router.param('sort') || defaultSort);
-  const filter = $derived({ status: router.param('status'), search: router.param('search').trim() });
+  const filter = $derived({
+    namespace: router.param('namespace'),
+    status: router.param('status'),
+    search: router.param('search').trim(),
+  });
   const jobs = watch<JobPage>(() =>
     withQuery('/v1/job-summaries', { ...filter, parent, sort, limit: size, offset: pageOffset(size) }),
   );
@@ -40,7 +44,7 @@
   // When a search without results is cleared, the empty result stays for a moment. The field must not disappear then.
   let searched = $state(false);
   $effect(() => {
-    if (filter.search || filter.status) searched = true;
+    if (filter.search || filter.status || filter.namespace) searched = true;
   });
 </script>
 
@@ -53,6 +57,14 @@
         <Choices label="Status" param="status" choices={choices(page)} />
         <div class="row">
           <SearchField label="Search by name" param="search" />
+          {#if filter.namespace || (page.Namespaces?.length ?? 0) > 1}
+            <select aria-label="Namespace" bind:value={() => filter.namespace, (namespace) => setFilter({ namespace })}>
+              <option value="">All namespaces</option>
+              {#each new Set((page.Namespaces ?? []).concat(filter.namespace || [])) as name (name)}<option>
+                  {name}
+                </option>{/each}
+            </select>
+          {/if}
           <select
             aria-label="Order"
             value={sort}

@@ -1,21 +1,32 @@
 <script lang="ts">
+  import Icon from '../../components/Icon.svelte';
   import Status from '../../components/Status.svelte';
   import Time from '../../components/Time.svelte';
   import { number } from '../../lib/format';
   import { jobURL } from '../../lib/router.svelte';
   import StateBar from '../job/StateBar.svelte';
-  import { runsToCompletion, statesOf } from '../job/states';
+  import { jobTone, runsToCompletion, statesOf } from '../job/states';
   import type { JobRow } from '../job/types';
 
   let { job }: { job: JobRow } = $props();
 
   const launches = $derived(job.Status === 'waiting' || job.Status === 'last-run-failed');
   const done = $derived(runsToCompletion(job) ? job.Counts.Complete : job.Healthy);
+  const url = $derived(job.Addresses?.[0].URL ?? '');
 </script>
 
 <tr data-row>
   <th scope="row">
     <a href={jobURL(job.Name)}>{job.Name}</a>
+    {#if job.Maintenance}<Status pill tone="warning" status="in maintenance" />{/if}
+    {#if /^https?:\/\/[^*]+$/.test(url)}
+      <div>
+        <a class="note" href={url} target="_blank" rel="noopener noreferrer">
+          {url}
+          <Icon name="external" size={12} />
+        </a>
+      </div>
+    {/if}
     {#if job.Problem}
       <p class="problem muted small" title={job.Problem.Reason}>
         <span class={job.Problem.Severity}>{job.Problem.Summary}.</span>
@@ -23,7 +34,7 @@
       </p>
     {/if}
   </th>
-  <td><Status status={job.Status} /></td>
+  <td><Status status={job.Status} tone={jobTone(job)} /></td>
   <td class="wide small">
     {#if launches}
       <div>

@@ -23,6 +23,6 @@
   <p class="muted">{denied} to simulate this.</p>
 {:else}
   <Result of={simulation}>
-    {#snippet children(data)}<Verdict simulation={data} maxReasons={2} />{/snippet}
+    {#snippet children(data)}<Verdict simulation={data} maxReasons={2} calm={change === 'down'} />{/snippet}
   </Result>
 {/if}

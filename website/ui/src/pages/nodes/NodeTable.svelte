@@ -36,7 +36,7 @@
         </td>
         <td>{row.datacenter}</td>
         {#each resources as resource}
-          <td data-label={resource}>
+          <td data-label="{resource} reserved">
             <span class="share">
               <Meter value={row.Held[resource]} total={row.Total[resource]} />{reserved(row, resource)}%
             </span>

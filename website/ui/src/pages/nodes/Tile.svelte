@@ -21,7 +21,7 @@
       {#each ['CPU', 'Memory'] as const as resource}
         <span class="muted">{resource}</span>
         <Meter value={row.Held[resource]} total={row.Total[resource]} />
-        <span class="value">{reserved(row, resource)}%</span>
+        <span class="value">{reserved(row, resource)}% <span class="muted">reserved</span></span>
       {/each}
     </div>
     <div class={['last small', row.problem ? 'problem' : 'muted']}>
@@ -76,7 +76,8 @@
   }
   .bars {
     display: grid;
-    grid-template-columns: auto 1fr 36px;
+    grid-template-columns: auto 1fr auto;
+    white-space: nowrap;
     align-items: center;
     gap: 2px var(--space-2);
   }

@@ -20,7 +20,7 @@ export interface Scale {
 }
 
 export const colorings = [
-  ['', 'Fullest resource'],
+  ['', 'Most reserved'],
   ['memory', 'Reserved memory'],
   ['cpu', 'Reserved CPU'],
   ['disk', 'Reserved disk'],

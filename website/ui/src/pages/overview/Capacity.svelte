@@ -49,7 +49,8 @@
 <style>
   .bar {
     display: grid;
-    grid-template-columns: 64px minmax(0, 1fr) 36px;
+    grid-template-columns: 8.5ch minmax(0, 1fr) 5ch;
+    white-space: nowrap;
     align-items: center;
     gap: var(--space-2);
   }

@@ -17,8 +17,8 @@
   function pageOf({ Kind, Name }: Problem): string {
     if (Kind === 'job') return jobURL(Name);
     if (Kind === 'node') return nodeURL(Name);
-    if (Kind === 'volume') return '/ui/nodes?tab=volumes';
-    if (Kind === 'namespace') return '/ui/jobs';
+    if (Kind === 'volume') return `/ui/volumes?search=${encodeURIComponent(Name)}`;
+    if (Kind === 'namespace') return '/ui/namespaces';
     return Kind === 'server' ? '/ui/nodes?tab=servers' : '/ui/routes';
   }
 </script>

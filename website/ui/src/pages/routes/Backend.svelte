@@ -22,6 +22,10 @@
 <td>
   {#if 'UI' in of}
     <span class="muted">Serves this UI</span>
+  {:else if 'Maintenance' in of}
+    <Status status="In maintenance" tone="warning" />
+  {:else if 'Stopped' in of}
+    <Status status="Job stopped" tone="idle" />
   {:else if redirect}
     <span class="muted">Redirects to {redirect}</span>
   {:else if Total === 0}

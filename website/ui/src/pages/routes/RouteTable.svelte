@@ -5,15 +5,34 @@
   import { now } from '../../lib/clock';
   import { sentence } from '../../lib/format';
   import Backend from './Backend.svelte';
-  import type { RouteView } from './routing';
+  import MaintenanceButton from './MaintenanceButton.svelte';
+  import type { Route, RouteView } from './routing';
 
   let { routes }: { routes: RouteView[] } = $props();
+
+  const optionsOf = (r: Route) =>
+    [
+      r.Password && 'password',
+      r.From && `only from ${r.From.length > 1 ? `${r.From.length} networks` : r.From[0]}`,
+      r.RateLimit && `limit ${r.RateLimit}`,
+      r.Timeout && `timeout ${r.Timeout % 60e9 ? `${r.Timeout / 1e9}s` : `${r.Timeout / 60e9}m`}`,
+      r.Protocol && `${r.Protocol} backend`,
+      r.Sticky && 'sticky',
+      r.Compress && 'compressed',
+      r.AccessLog && 'access log',
+    ].filter(Boolean);
 </script>
 
 <table aria-label="Routes">
-  <thead><tr><th>Route</th><th>Job</th><th>Instances</th><th>Certificate</th></tr></thead>
+  <thead>
+    <tr>
+      <th>Route</th><th>Job</th><th>Instances</th><th>Certificate</th><th>
+        <span class="visually-hidden">Actions</span>
+      </th>
+    </tr>
+  </thead>
   <tbody>
-    {#each routes as route}
+    {#each routes as route (`${route.Name} ${route.Job} ${route.Task}`)}
       {const certificate = $derived(route.Certificate)}
       <tr data-row>
         <th scope="row">
@@ -30,6 +49,9 @@
           {:else}
             <p class="muted small">{route.URL}</p>
           {/if}
+          {#if route.Route}<div class="row">
+              {#each optionsOf(route.Route) as option}<span class="tag">{option}</span>{/each}
+            </div>{/if}
         </th>
         <Backend of={route} redirect={route.Route?.Redirect} />
         <td class="wide">
@@ -41,6 +63,13 @@
             {certificate ? 'No certificate' : 'TLS is off'}
           {/if}
           {#if certificate?.Message}<p class="muted small"><Prose text={sentence(certificate.Message)} /></p>{/if}
+        </td>
+        <td class="number">
+          {#if route.Route && route.Job}<MaintenanceButton
+              job={route.Job}
+              host={route.Route.Host}
+              on={!!route.Maintenance}
+            />{/if}
         </td>
       </tr>
     {/each}

@@ -18,7 +18,28 @@ export interface CertificateStatus {
   Name?: string;
   Issuer?: string;
   NotAfter?: string;
+  RenewAt?: string;
+  NextAttempt?: string;
   Message?: string;
+}
+
+export interface Route {
+  Host: string;
+  Redirect?: string;
+  Protocol?: string;
+  Sticky?: boolean;
+  Timeout?: number;
+  Password?: string;
+  From?: string[];
+  RateLimit?: string;
+  Compress?: boolean;
+  AccessLog?: boolean;
+}
+
+export interface Maintenance {
+  Host: string;
+  Since: string;
+  By?: string;
 }
 
 export interface RouteView {
@@ -26,7 +47,9 @@ export interface RouteView {
   Job: string;
   Task: string;
   UI?: true;
-  Route?: { Redirect?: string };
+  Route?: Route;
+  Maintenance?: Maintenance;
+  Stopped?: boolean;
   URL?: string;
   Counts: EndpointCounts;
   Edges?: EdgeView[];

@@ -5,16 +5,18 @@
   import { plural } from '../../lib/format';
   import { tasksOf, type Simulation } from './simulation';
 
-  let { simulation, maxReasons }: { simulation: Simulation; maxReasons: number } = $props();
+  /** `calm` is for a simulation that the user didn't ask for, which must not look like an alarm. */
+  let { simulation, maxReasons, calm }: { simulation: Simulation; maxReasons: number; calm?: boolean } = $props();
 
   const reasons = $derived([
     ...(simulation.Jobs ?? []).flatMap((job) => (job.Message ? [`${job.Name}: ${job.Message}`] : [])),
     ...tasksOf(simulation).flatMap((task) => task.Reasons ?? []),
   ]);
   const data = $derived(simulation.Data ?? []);
+  const tone = $derived(simulation.Missing > 0 ? 'error' : data.length > 0 ? 'warning' : 'ok');
 </script>
 
-<Notice tone={simulation.Missing > 0 ? 'error' : data.length > 0 ? 'warning' : 'ok'}>
+<Notice tone={calm && tone !== 'ok' ? 'info' : tone}>
   <div class="stack tight">
     <strong>{simulation.Summary}</strong>
     {#each reasons.slice(0, maxReasons) as reason}<p><Prose text={reason} /></p>{/each}

@@ -8,7 +8,11 @@ export interface Selection {
   task: string;
   instance: string;
   stream: string;
-  tail: string;
+  allocation: string;
+  tail?: string;
+  since?: string;
+  /** If set, the feed ends there instead of following. */
+  until: string;
 }
 
 const permanent = ['invalid', 'not_found', 'forbidden', 'unauthenticated'];
@@ -42,7 +46,9 @@ export class LogFeed {
     this.#cancel = stream<JobLogLine>({
       path: () => {
         this.notices.clear(); // the new stream repeats those that still apply
-        return withQuery(this.#path, { ...this.#selection, ...this.#buffer.resume(), follow: true });
+        // The tail of a resumed stream could lie entirely after the end.
+        if (this.#selection.until) this.#buffer = new LogBuffer();
+        return withQuery(this.#path, { ...this.#selection, ...this.#buffer.resume(), follow: !this.#selection.until });
       },
       lines: (lines) => this.#receive(lines),
       end: (error) => this.#end(error),

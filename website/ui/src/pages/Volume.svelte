@@ -1,0 +1,103 @@
+<!-- A volume on each node that has it, and its backups, which outlive it. -->
+<script lang="ts">
+  import Action from '../components/Action.svelte';
+  import Card from '../components/Card.svelte';
+  import Failure from '../components/Failure.svelte';
+  import JobLinks from '../components/JobLinks.svelte';
+  import Load from '../components/Load.svelte';
+  import Notice from '../components/Notice.svelte';
+  import Page from '../components/Page.svelte';
+  import Prose from '../components/Prose.svelte';
+  import Status from '../components/Status.svelte';
+  import { segment, slowRequest, withQuery } from '../lib/api';
+  import { duration, plural, sentence } from '../lib/format';
+  import { watch } from '../lib/live.svelte';
+  import { argumentsFor, fullName, jobsOf, lastGoodBackup, sizeOf, statusOf, type VolumeView } from './volumes/volume';
+  import VolumeBackups from './volumes/VolumeBackups.svelte';
+
+  let { name }: { name: string } = $props();
+
+  const maxCopies = 12;
+  const title = $derived(name.split(':').at(-1)!);
+  const volumes = watch<VolumeView[]>(() => withQuery('/v1/volumes', { prefix: title }));
+  const copies = $derived(volumes.data?.filter((v) => fullName(v) === name) ?? []);
+
+  let working = $state('');
+  let error = $state<Error>();
+  let finished = $state(0);
+  const changed = $derived([finished, ...copies.map(lastGoodBackup)].join());
+
+  /** The response has a line for each step, and only the last one says whether the work has succeeded. */
+  async function work(route: string, what: string, success: string) {
+    working = what;
+    error = undefined;
+    try {
+      const lines = await slowRequest('POST', `/v1/volumes/${segment(name)}/${route}`, {});
+      const last = JSON.parse(lines.trim().split('\n').at(-1)!);
+      if (last.Error || !last.Done) throw new Error(last.Error?.Message ?? 'the connection was lost');
+      return success;
+    } catch (e) {
+      error = e as Error;
+      return `${what} failed`;
+    } finally {
+      working = '';
+      finished++;
+    }
+  }
+</script>
+
+<Page {title} parent={{ label: 'Volumes', href: '/ui/volumes' }} command="cube volume backup list {argumentsFor(name)}">
+  {#snippet actions()}
+    <Action
+      label="Verify backups"
+      needs="run"
+      job={name}
+      disabled={working}
+      run={() => work('backups/verify', 'Verifying the backups', 'The backups are intact')}
+    />
+    <Action
+      label="Back up now"
+      needs="run"
+      job={name}
+      disabled={working}
+      run={() => work('backups', 'Backing up', `Backed up ${title}`)}
+    />
+  {/snippet}
+  {#if working}<div role="status"><Notice>{working}. Keep this tab open until it is done.</Notice></div>{/if}
+  {#if error}<Failure {error} />{/if}
+  <Load of={volumes}>
+    <div class="columns">
+      {#each copies.slice(0, maxCopies) as volume (volume.NodeID)}
+        <Card title="On {volume.NodeName}">
+          {#snippet actions()}<Status {...statusOf(volume)} />{/snippet}
+          <dl class="facts">
+            <dt>Used by</dt>
+            <dd><JobLinks jobs={jobsOf(volume)} /></dd>
+            <dt>Size</dt>
+            <dd>{sizeOf(volume)}</dd>
+            <dt>Path</dt>
+            <dd class="mono">{volume.Path}</dd>
+            <dt>Backups</dt>
+            <dd class="stack tight">
+              {#if volume.BackupFault}<Status tone="error" status={volume.BackupFault} />{/if}
+              {#each volume.Backups ?? [] as store}
+                {const problem = $derived(store.Damage ?? store.Error)}
+                <p>{store.Every ? `Every ${duration(store.Every / 1e6)}` : 'Only on request,'} to {store.To}</p>
+                {#if problem}<Notice tone="error"><Prose text={sentence(problem)} /></Notice>{/if}
+              {:else}
+                Off
+              {/each}
+            </dd>
+          </dl>
+        </Card>
+      {:else}
+        <Notice>No node has this volume.</Notice>
+      {/each}
+    </div>
+    {#if copies.length > maxCopies}
+      <a href={withQuery('/ui/volumes', { search: title })}>Show it on all {plural(copies.length, 'node')}</a>
+    {/if}
+    <h2>Backups</h2>
+    <VolumeBackups volume={name} {changed} />
+  </Load>
+</Page>

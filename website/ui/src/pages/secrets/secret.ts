@@ -1,0 +1,24 @@
+// Each type has the same name in the Go package api.
+import { segment } from '../../lib/api';
+
+export interface Secret {
+  Name: string;
+  /** Newest first. */
+  Versions: { Version: number; SetAt: string; SetBy: string; UsedBy?: string[]; Lost?: boolean }[];
+}
+
+export interface SecretChange {
+  Name: string;
+  Version: number;
+  Changed: boolean;
+  Skipped?: string[];
+}
+
+export const secretPath = (name: string) => `/v1/secrets/${segment(name)}`;
+
+export const usersOf = (secret: Secret) => [...new Set(secret.Versions.flatMap((v) => v.UsedBy ?? []))];
+
+export function describe({ Name, Version, Changed, Skipped }: SecretChange): string {
+  if (!Changed) return `No changes: ${Name} already has this value`;
+  return `${Name} is now at version ${Version}${Skipped ? `. Still on the old value: ${Skipped.join(', ')}` : ''}`;
+}

@@ -1,0 +1,149 @@
+// The pages in the More menu, and the way from a crash to its logs.
+import assert from 'node:assert/strict';
+import fs from 'node:fs/promises';
+import os from 'node:os';
+import path from 'node:path';
+import { after, before, test } from 'node:test';
+import { checkPage, open } from './harness/browser.mjs';
+import { eventually, startCluster } from './harness/cluster.mjs';
+
+const task = (name, script, more = '') => `task "${name}" {
+  driver  = "raw_exec"
+  command = "/bin/sh"
+  args    = ["-c", "${script}"]
+  update { min_healthy_time = "0s" }
+  ${more}
+}
+`;
+const click = (within, name) => within.getByRole('button', { name, exact: true }).click();
+const row = (page, name) => page.getByRole('row', { name });
+
+async function goTo(page, name) {
+  await click(page, 'More');
+  await page.getByRole('navigation', { name: 'Main' }).getByRole('link', { name }).click();
+  await page.getByRole('heading', { name, level: 1 }).waitFor();
+}
+
+let cluster, store;
+before(async () => {
+  store = await fs.mkdtemp(path.join(os.tmpdir(), 'cube-ui-store-'));
+  cluster = await startCluster({ clients: 1, serverConfig: `server {\n backup { to = "${store}" }\n}\n` });
+  await cluster.submit(
+    task('db', 'echo rows > $CUBE_VOLUME_DATA/rows; exec sleep 3600', 'volume "data" {\n backup {}\n}'),
+  );
+  await cluster.submit(task('app', 'echo last words; exit 3'));
+});
+after(async () => {
+  await cluster?.stop();
+  await fs.rm(store, { recursive: true, force: true });
+});
+
+test('a secret is added, changed, reverted and deleted, and its value is never shown', async (t) => {
+  const page = await open(t, cluster, '/ui/secrets', { token: await cluster.token('developer', 'shop') });
+  const dialog = page.getByRole('dialog');
+  const value = async () => atob((await cluster.api('/v1/secrets/shop:key/value')).Value);
+  await page.getByRole('heading', { name: 'No secrets yet' }).waitFor();
+  await click(page, 'Add a secret');
+  await dialog.getByLabel('Name').fill('shop:key');
+  await dialog.getByLabel('Value').fill('hunter "1"');
+  await click(dialog, 'Save');
+  await click(page, 'Change');
+  await dialog.getByLabel('Value').fill('hunter2\n');
+  await click(dialog, 'Save');
+  await row(page, /shop:key 2/).waitFor();
+  assert.equal(await value(), 'hunter2');
+  assert.doesNotMatch(await page.content(), /hunter/);
+  await checkPage(page, 'secrets');
+  await click(page, 'Revert');
+  await click(dialog, 'Revert');
+  await row(page, /shop:key 3/).waitFor();
+  assert.equal(await value(), 'hunter "1"');
+  await click(page, 'Delete');
+  await click(dialog, 'Delete');
+  await page.getByRole('heading', { name: 'No secrets yet' }).waitFor();
+
+  await goTo(page, 'Access');
+  await page.getByText('Ask an administrator for the admin role').waitFor();
+  await click(page, 'More');
+  await checkPage(page, 'forbidden');
+});
+
+test('only an administrator revokes a token, and the audit log says who did', async (t) => {
+  const token = await cluster.token('ci');
+  await assert.rejects(cluster.api('/v1/access/tokens', undefined, await cluster.browserToken(token)), /403/);
+  const page = await open(t, cluster, '/ui/access');
+  await row(page, /token:ci-\d ci all/).waitFor();
+  await checkPage(page, 'access');
+  await page.getByRole('link', { name: 'Tokens' }).click();
+  await page.getByText('this browser').waitFor();
+  await checkPage(page, 'tokens');
+  await click(row(page, /service ci/), 'Revoke');
+  await click(page.getByRole('dialog'), 'Revoke');
+  await row(page, /service ci/).waitFor({ state: 'detached' });
+  await assert.rejects(cluster.api('/v1/jobs', undefined, token), /401/);
+
+  await goTo(page, 'Audit log');
+  await row(page, /admin-\d.*token.revoke/).waitFor();
+  await click(page, 'Check for tampering');
+  await page.getByText('The log on s1 is intact').waitFor();
+  await checkPage(page, 'audit');
+  await page.getByLabel('Result').selectOption('denied');
+  await row(page, /token.revoke/).waitFor({ state: 'detached' });
+});
+
+test('a crash leads to the logs of the instance that crashed, even on a phone', async (t) => {
+  await eventually('it has crashed', async () =>
+    (await cluster.api('/v1/jobs/app/timeline')).some((e) => e.Type === 'restarted'),
+  );
+  await cluster.run(task('app', 'echo all is well; exec sleep 3600'));
+  const page = await open(t, cluster, '/ui/jobs/app', { viewport: { width: 360, height: 640 } });
+  await page.getByRole('list', { name: 'Earlier instances' }).getByText('v1 on n1').waitFor();
+  await page.getByRole('navigation', { name: 'Job' }).getByRole('link', { name: 'Timeline' }).click();
+  await page.getByRole('listitem').filter({ hasText: 'restarted' }).getByRole('link', { name: 'Logs' }).first().click();
+  const line = await page.getByText('last words').first().boundingBox();
+  assert.ok(line.y + line.height < 640, `the first line is at ${line.y}`);
+  await page.getByText('past', { exact: true }).waitFor();
+  assert.equal(await page.getByText('all is well').count(), 0);
+  await checkPage(page, 'logs-crash');
+  await page.getByRole('link', { name: 'Show the live logs' }).click();
+  await page.getByText('all is well').waitFor();
+});
+
+test('a volume is backed up, and the backups say how to restore them', async (t) => {
+  const page = await open(t, cluster, '/ui/volumes');
+  await row(page, /data_db n1 in use db/).waitFor();
+  await checkPage(page, 'volumes');
+  await page.getByRole('link', { name: 'data_db' }).click();
+  await click(page, 'Back up now');
+  await page.getByText('Backed up data_db').waitFor();
+  await row(page, /db\[0\] on n1/)
+    .first()
+    .waitFor();
+  await checkPage(page, 'volume');
+  await goTo(page, 'Backups');
+  await click(row(page, /data_db/).first(), 'Restore');
+  await page.getByText(/cube volume restore data_db \w{8}/).waitFor();
+  await click(page, 'Close');
+  await cluster.api('/v1/operator/backups', {});
+  await page.getByRole('link', { name: 'Cluster' }).click();
+  await row(page, /2 jobs, 1 node/)
+    .first()
+    .waitFor();
+  await checkPage(page, 'backups-cluster');
+});
+
+test('the doctor, images and namespaces have pages', async (t) => {
+  const page = await open(t, cluster, '/ui/doctor');
+  await page.getByText(/checks on 1 server and 1 node/).waitFor();
+  await checkPage(page, 'doctor');
+  await goTo(page, 'Images');
+  await page.getByRole('heading', { name: 'No images yet' }).waitFor();
+  await cluster.api('/v1/namespaces/staging/quota', { Instances: 7 });
+  await goTo(page, 'Namespaces');
+  await row(page, /staging.*0 of 7/).waitFor();
+  await checkPage(page, 'namespaces');
+  await page.getByRole('link', { name: 'staging' }).click();
+  await page.getByRole('heading', { name: 'No matching jobs' }).waitFor();
+  await page.getByLabel('Namespace').selectOption('default');
+  await row(page, /db running/).waitFor();
+});
