@@ -19,12 +19,19 @@
   import Prediction from './node/Prediction.svelte';
   import Resources from './node/Resources.svelte';
   import type { NodeView } from './node/types';
+  import type { ClusterStatus } from './overview/status';
 
   let { name }: { name: string } = $props();
 
   const live = watch<NodeView>(() => `/v1/nodes/${segment(name)}`);
   const node = $derived(live.data);
   const loadCharts = () => import('../charts/ChartPanel.svelte');
+
+  // A node that looks fine to itself may not to others, for example if a firewall blocks its tunnel.
+  const status = watch<ClusterStatus>(() =>
+    node?.State === 'ready' && !node.Problems?.length ? '/v1/status' : undefined,
+  );
+  const observed = $derived(status.data?.Problems?.filter((p) => p.Kind === 'node' && p.Name === node?.Name) ?? []);
 </script>
 
 {#snippet ineligible(what: string, at?: string, by?: string, reason?: string)}
@@ -39,7 +46,11 @@
   parent={{ label: 'Nodes', href: '/ui/nodes' }}
   command="cube node status {shellQuote(name)}"
 >
-  {#snippet badge()}{#if node}<Status status={node.State} pill />{/if}{/snippet}
+  {#snippet badge()}{#if node}<Status
+        status={node.State}
+        tone={observed.length > 0 ? 'warning' : undefined}
+        pill
+      />{/if}{/snippet}
   {#snippet subtitle()}{#if node}{node.Datacenter} · {node.Address} · Cube {node.Version}{/if}{/snippet}
   {#snippet actions()}{#if node}<Actions {node} />{/if}{/snippet}
 
@@ -59,6 +70,9 @@
             <Prose text={down ? `This node is ${problem}` : sentence(problem)} />
             {#if down}<span class="muted">(<Time at={node.StatusAt} />)</span>{/if}
           </Notice>
+        {/each}
+        {#each observed as { Severity, Summary, Reason = '', Hint = '' }}
+          <Notice tone={Severity}><strong>{Summary}.</strong> <Prose text="{Reason} {Hint}" /></Notice>
         {/each}
         {#if node.Drain && node.Drain.Stage !== 'complete'}
           <DrainProgress id={node.ID} drain={node.Drain} />
