@@ -32,7 +32,7 @@ test('the routes page shows where traffic goes', async (t) => {
   await shop.getByText('2 of 2 healthy').waitFor();
   await shop.getByText(/shop,\s+expires\s+in 59d/).waitFor();
   assert.match(await shop.getByRole('link', { name: 'shop.test' }).getAttribute('href'), /^https:\/\/shop.test/);
-  await page.getByRole('row', { name: /blog.test.*No instances are running/ }).waitFor();
+  await page.getByRole('row', { name: /blog.test.*scaled to 0/ }).waitFor();
   await page
     .getByRole('table', { name: 'Edge nodes' })
     .getByRole('row', { name: /n1 ready/ })
