@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"path"
 	"strings"
 )
 
@@ -18,6 +19,9 @@ type view struct {
 	Results []searchResult
 }
 
+// imagesURL serves the diagrams in docs/ and the files in screenshots/.
+const imagesURL = "/docs/assets/images/"
+
 // docsAsset returns the file for a path below /docs/assets/. The documentation shares the UI's colors and icon, but
 // serves them from its own URLs because the UI may be turned off or require TLS.
 func docsAsset(urlPath string) string {
@@ -28,6 +32,9 @@ func docsAsset(urlPath string) string {
 		return "ui/src/styles/tokens.css"
 	case "icon.svg":
 		return "dist/icon.svg"
+	}
+	if dir, name := path.Split(urlPath); dir == imagesURL {
+		return map[string]string{".svg": "docs/" + name, ".png": "screenshots/" + name}[path.Ext(name)]
 	}
 	return ""
 }

@@ -48,6 +48,8 @@ func (m markdown) render(p *page, name string, source []byte) {
 			linkToItself(n)
 		case *ast.Link:
 			resolveLink(n, name, source)
+		case *ast.Image:
+			n.Destination = []byte(imagesURL + path.Base(string(n.Destination)))
 		case *ast.FencedCodeBlock:
 			code := codeBlock(string(n.Language(source)), string(n.Lines().Value(source)))
 			n.Parent().ReplaceChild(n.Parent(), n, rawHTML(code))
