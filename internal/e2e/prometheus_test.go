@@ -148,12 +148,13 @@ func TestPrometheus(t *testing.T) {
 		return nil
 	})
 
+	reference := readRepositoryFile(t, "website/docs/monitoring-reference.md")
 	for _, target := range []string{"server=s1", "node=n1"} {
 		text := download(t, f.up(), "/v1/metrics?"+target)
 		promtool(t, text, "check", "metrics")
 		for _, m := range regexp.MustCompile(`# TYPE (cube_\w+)`).FindAllStringSubmatch(text, -1) {
-			if !strings.Contains(page, "`"+m[1]+"`") {
-				t.Errorf("monitor.md doesn't list %s", m[1])
+			if !strings.Contains(reference, "`"+m[1]+"`") {
+				t.Errorf("monitoring-reference.md doesn't list %s", m[1])
 			}
 		}
 	}

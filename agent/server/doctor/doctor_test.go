@@ -307,7 +307,7 @@ func TestFaults(t *testing.T) {
 			}
 		})
 	}
-	docs, err := os.ReadFile("../../../website/docs/troubleshooting.md")
+	docs, err := os.ReadFile("../../../website/docs/monitoring-reference.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -320,7 +320,7 @@ func TestFaults(t *testing.T) {
 			row = fmt.Sprintf("\n| `%s` \\* |", c.name)
 		}
 		if !strings.Contains(string(docs), row) {
-			t.Errorf("troubleshooting.md has no row that starts with %q", row)
+			t.Errorf("monitoring-reference.md has no row that starts with %q", row)
 		}
 	}
 }
