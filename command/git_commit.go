@@ -13,14 +13,15 @@ import (
 	"cube/api"
 )
 
-// runGit returns the output of a git command that only reads.
+// runGit returns the output of a git command that only reads. A project from an archive brings its own .git/config,
+// so Git must not start any program that the configuration names.
 func runGit(ctx context.Context, s *session, dir string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	options := []string{"-C", dir, "--no-optional-locks", "-c", "core.fsmonitor=false", "-c",
 		"safe.bareRepository=explicit"}
 	cmd := exec.CommandContext(ctx, "git", append(options, args...)...)
-	cmd.Env = s.Environ()
+	cmd.Env = append(s.Environ(), "GIT_ALLOW_PROTOCOL=none") // Git may try to fetch a missing object.
 	out, err := cmd.Output()
 	return strings.TrimSpace(string(out)), err
 }
@@ -38,10 +39,29 @@ func currentCommit(ctx context.Context, s *session, taskFile string) *api.Commit
 	if c.Check() != nil {
 		return nil
 	}
-	// Untracked files count, because a build copies them.
-	changes, err := runGit(ctx, s, dir, "status", "--porcelain")
-	c.Dirty = changes != "" || err != nil
+	c.Dirty = !isCommitted(ctx, s, dir)
 	return c
+}
+
+// isCommitted reports whether a repository is known to have no changes. Untracked files count, because a build copies
+// them. Filters are programs, so it turns them off, and stays out of submodules, which have their own.
+func isCommitted(ctx context.Context, s *session, dir string) bool {
+	keys, err := runGit(ctx, s, dir, "config", "--list", "--name-only", "-z")
+	if err != nil {
+		return false
+	}
+	var args []string
+	for key := range strings.SplitSeq(keys, "\x00") {
+		if !strings.HasPrefix(key, "filter.") {
+			continue
+		}
+		if strings.Contains(key, "=") { // -c can't express this key.
+			return false
+		}
+		args = append(args, "-c", key+"=")
+	}
+	changes, err := runGit(ctx, s, dir, append(args, "status", "--porcelain", "--ignore-submodules=dirty")...)
+	return changes == "" && err == nil
 }
 
 // commitText describes the commit that a version came from. It is empty if there is none.

@@ -55,4 +55,13 @@ END
 	}
 	sh("cube task history my-shop", sh("git rev-parse HEAD")[:7]+"-dirty Open the shop")
 	sh("rm .env; git add .; git commit -m 'Add Cube'; cube run", "No changes")
+
+	// A project from an archive can name programs in its Git configuration.
+	sh(`for name in plain a=b; do
+			echo "* filter=$name" > .git/info/attributes; git config "filter.$name.clean" 'touch ../ran; cat'
+			touch -d yesterday Dockerfile; cube run -detach
+		done
+		git config extensions.partialClone origin; git config remote.origin.url host:shop
+		git config core.sshCommand 'touch ../ran; false'; rm -rf .git/objects/??; cube run -detach
+		test ! -e ../ran`)
 }
