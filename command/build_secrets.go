@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 
 	"cube/api"
@@ -34,11 +34,12 @@ func buildSecrets(ctx context.Context, s *session, project *projectFiles, j *api
 		env = append(env, name+"="+value)
 	}
 	if b.SSH {
-		socket := s.Getenv("SSH_AUTH_SOCK")
-		if _, err := os.Stat(socket); err != nil {
+		socket, err := realPath(s.Getenv("SSH_AUTH_SOCK"))
+		if err != nil || s.Getenv("SSH_AUTH_SOCK") == "" {
 			return nil, nil, buildError(j, b, "ssh", "no SSH agent is running: start ssh-agent, and run ssh-add")
 		}
-		if _, err := project.resolve(filepath.Dir(j.Source.FileName), socket); err != nil {
+		// The project's directory doesn't count: for a task file in /tmp, it contains the socket.
+		if !slices.ContainsFunc(project.allowed, func(dir string) bool { return isInside(dir, socket) }) {
 			return nil, nil, buildError(j, b, "ssh",
 				`to let the build use your SSH keys, add -allow-read "$SSH_AUTH_SOCK"`)
 		}

@@ -20,9 +20,11 @@ func TestBuildOnlyGetsWhatTheUserHandsOver(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(filepath.Dir(file), "Dockerfile"), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		p := newTerminal(t, nil)
-		p.env = map[string]string{"AWS_KEY": "hush", "SSH_AUTH_SOCK": outside}
-		p.cube(1, "run", file)
-		p.complains(want)
+		for _, socket := range []string{outside, filepath.Dir(file)} {
+			p := newTerminal(t, nil)
+			p.env = map[string]string{"AWS_KEY": "hush", "SSH_AUTH_SOCK": socket}
+			p.cube(1, "run", file)
+			p.complains(want)
+		}
 	}
 }
