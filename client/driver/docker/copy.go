@@ -29,11 +29,9 @@ func (d *Driver) Copy(ctx context.Context, h driver.Handle, r api.CopyRequest, i
 	}
 	defer root.Close()
 	files := containerFiles{root: root, mounts: full.Mounts}
-	probe, err := files.resolve("/", 0)
-	if err != nil {
-		return api.Errorf(api.CodeNotSupported, "the node's kernel is older than 5.6")
+	if err := files.checkConfined(); err != nil {
+		return err
 	}
-	probe.Close()
 	if !path.IsAbs(r.Path) {
 		r.Path = strings.TrimSuffix(full.Config.WorkingDir, "/") + "/" + r.Path
 	}
@@ -48,7 +46,8 @@ func (d *Driver) Copy(ctx context.Context, h driver.Handle, r api.CopyRequest, i
 	if err := cmp.Or(err, noUser, noGroup); err != nil {
 		return fmt.Errorf("failed to find the container's user: %w", err)
 	}
-	return filecopy.Destination{Path: r.Path, OpenDir: files.openDir, Created: files.adopt}.Extract(in)
+	to := filecopy.Destination{Path: r.Path, OpenDir: files.openDir, Created: files.adopt, CheckName: refuseMountPoint}
+	return to.Extract(in)
 }
 
 // openProc opens a file in /proc of a container's first process. It returns CodeNotSupported if the agent can't.
@@ -80,6 +79,25 @@ type containerFiles struct {
 	uid, gid int
 }
 
+// checkConfined returns CodeNotSupported unless resolve keeps paths away from the machine's files. If the engine runs
+// containers in virtual machines, the process that it reports is the hypervisor, whose root is the machine's.
+func (c containerFiles) checkConfined() error {
+	root, err := c.root.Stat()
+	if err != nil {
+		return err
+	}
+	for _, name := range []string{"/", "/proc/1/root"} {
+		if machine, _ := os.Stat(name); os.SameFile(root, machine) {
+			return api.Errorf(api.CodeNotSupported, "the container's runtime hides its files from the agent")
+		}
+	}
+	probe, err := c.resolve("/", 0)
+	if err != nil {
+		return api.Errorf(api.CodeNotSupported, "the node's kernel is older than 5.6")
+	}
+	return probe.Close()
+}
+
 // resolve follows links as the container would, and returns an O_PATH descriptor.
 func (c containerFiles) resolve(name string, flags uint64) (*os.File, error) {
 	how := &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC | flags,
@@ -103,6 +121,27 @@ func (c containerFiles) openDir(name string) (*os.Root, error) {
 	}
 	defer dir.Close()
 	return os.OpenRoot(descriptorPath(int(dir.Fd())))
+}
+
+// refuseMountPoint protects mounted files. From outside the container, Linux lets a rename replace one, even if it is
+// read-only, and silently removes the mount.
+func refuseMountPoint(dir *os.Root, name string) error {
+	f, err := dir.Open(".")
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	how := &unix.OpenHow{Flags: unix.O_PATH | unix.O_NOFOLLOW | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_XDEV}
+	switch fd, err := unix.Openat2(int(f.Fd()), name, how); err {
+	case nil:
+		return unix.Close(fd)
+	case unix.ENOENT:
+		return nil
+	case unix.EXDEV:
+		return errors.New("it is mounted into the container. Change it at its source, or choose another name")
+	default:
+		return err
+	}
 }
 
 // adopt gives a new entry to the container's user. It refuses the container's tmpfs mounts, where the agent's writes

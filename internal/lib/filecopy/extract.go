@@ -22,6 +22,8 @@ type Destination struct {
 	OpenDir func(path string) (*os.Root, error)
 	// Created is called for each new entry while it is still empty, and can refuse it. It may be nil.
 	Created func(dir *os.Root, name string) error
+	// CheckName is called with the name that an entry is going to take or replace, and can refuse it. It may be nil.
+	CheckName func(dir *os.Root, name string) error
 }
 
 // Extract unpacks an archive. It only writes to the copy and below it, whatever names and links the archive has. A file
@@ -118,6 +120,9 @@ func (d Destination) create(root *os.Root, name string, h *tar.Header, content i
 		return nil
 	}
 	defer dir.Remove(temporary)
+	if err == nil && d.CheckName != nil {
+		err = d.CheckName(dir, name)
+	}
 	if err == nil && d.Created != nil {
 		err = d.Created(dir, temporary)
 	}
