@@ -34,6 +34,8 @@ const (
 	packageService = "cube.service"
 	// removedIDFile replaces node-id while volumes are kept. It finds them later, and a new agent gets a new ID.
 	removedIDFile = "uninstalled-node-id"
+	// disownedID is what removedIDFile holds in a copy of a data directory. It matches nothing in Docker.
+	disownedID = "copy"
 	// agentStopTimeout is systemd's default.
 	agentStopTimeout = 90 * time.Second
 )
@@ -48,6 +50,8 @@ type Installation struct {
 	Docker               docker.Footprint
 	DockerProblem        string   // why Docker's objects are unknown
 	Volumes              []string // directories
+
+	copied bool // NodeID may belong to an agent with another directory
 }
 
 // FindInstallation inspects a data directory. The default is that of the package's service, or else the agent's.
@@ -235,6 +239,7 @@ func (i *Installation) removeInstances(ctx context.Context, withVolumes bool) er
 	err := client.StopInstances(ctx, dir, hostDrivers(dir, "", true, nil, hclog.NewNullLogger()))
 	if errors.Is(err, client.ErrCopied) {
 		i.Docker = docker.Footprint{}
+		i.copied = true
 		return fmt.Errorf("%w, so its instances may belong to another agent", err)
 	}
 	return cmp.Or(err, i.withDocker(func(d *docker.Driver) error { return d.RemoveFootprint(ctx, withVolumes) }))
@@ -266,6 +271,12 @@ func (i *Installation) removeState(withVolumes bool) error {
 func (i *Installation) removeClientState(withVolumes bool) error {
 	_ = os.Rename(i.path("client", "node-id"), i.path("client", removedIDFile)) // missing the second time
 	_ = syscall.Rmdir(i.path("client", "volumes"))                              // only succeeds if it is empty
+	// Only the state shows that this is a copy. Without it, the next call would remove the original's objects.
+	if i.copied {
+		if err := os.WriteFile(i.path("client", removedIDFile), []byte(disownedID), 0o600); err != nil {
+			return err
+		}
+	}
 	entries, err := os.ReadDir(i.path("client"))
 	for _, e := range entries {
 		if e.Name() != removedIDFile && (withVolumes || e.Name() != "volumes") {

@@ -48,6 +48,7 @@ func TestDailyTasks(t *testing.T) {
 	u.copiesFiles()
 	u.forwardsAPort()
 	u.runsThePipeline()
+	u.uninstallsACopy()
 
 	uninstall := "cube uninstall -data-dir " + u.dir
 	u.types("! "+uninstall, "THE WHOLE CLUSTER")
@@ -132,6 +133,8 @@ func (u dailyUser) copiesFiles() {
 	u.types("! cube cp web:/dev/zero stolen", "special file")
 	u.types("! cube cp web:/proc/kallsyms stolen", "special file")
 	u.types("! cube cp in web:/dev/shm", "in memory")
+	u.types("! cube cp in/sub/file web:/etc/hosts", "is mounted")
+	u.types("cube cp in web:/data", "Copied") // replaces a file and a link
 	u.says("audit", "copy-from")
 }
 
@@ -167,4 +170,15 @@ func (u dailyUser) runsThePipeline() {
 	u.types(asCI+"! cube cp web:/data .", `"exec" capability`)
 	const crash = `args = ["-print", "/missing"]\n restart {\n attempts = 0\n mode = "fail"\n }`
 	u.types(fmt.Sprintf(task, crash)+pipeline+" && exit 1 || true", "open /missing")
+}
+
+// uninstallsACopy removes a copy of the data directory, which must not affect the original's containers.
+func (u dailyUser) uninstallsACopy() {
+	u.end(u.t, syscall.SIGTERM) // so that the copy is consistent
+	u.types(fmt.Sprintf(`mkdir -p copy/client
+		for f in node-id state.db volumes; do cp -a %s/client/$f copy/client; done
+		cube uninstall -data-dir copy -yes -force; cube uninstall -data-dir copy -yes -delete-volumes
+		test ! -e copy; test -n "$(docker ps -q)"`, u.dir), "Removed Cube")
+	u.boot()
+	u.says("route web.localhost", " ready")
 }
