@@ -34,8 +34,9 @@ func (s *Service) AccessLog(ctx context.Context, job string, q api.AccessLogQuer
 		return nil, api.Errorf(api.CodeInvalid, "tail must not be negative, and cursor must be from an earlier answer")
 	}
 	tail := min(cmp.Or(q.Tail, api.MaxAccessLog), api.MaxAccessLog)
-	out := &api.AccessLog{Requests: []api.LoggedRequest{}}
-	var mu sync.Mutex // guards out and cursor
+	out := &api.AccessLog{}
+	merged := mergedLog{tail: tail}
+	var mu sync.Mutex // guards out, merged and cursor
 	var calls errgroup.Group
 	calls.SetLimit(accessLogCalls)
 	for n := range snapshot.Nodes() {
@@ -53,18 +54,17 @@ func (s *Service) AccessLog(ctx context.Context, job string, q api.AccessLogQuer
 				out.Unreachable = append(out.Unreachable, n.Name)
 				return nil
 			}
-			for _, r := range log.Requests {
-				r.Edge = n.Name
-				out.Requests = append(out.Requests, r)
+			for i, r := range log.Requests {
+				log.Requests[i].Edge = n.Name
 				cursor.Set(n.Name, r.Time.Format(time.RFC3339Nano))
 			}
-			slices.SortStableFunc(out.Requests, func(a, b api.LoggedRequest) int { return a.Time.Compare(b.Time) })
-			out.Requests = out.Requests[max(0, len(out.Requests)-tail):]
+			merged.add(log.Requests, snapshot.EdgeAllowed(n.ID))
 			return nil
 		})
 	}
 	_ = calls.Wait()
 	slices.Sort(out.Unreachable)
+	out.Requests = merged.requests()
 	out.Cursor = cursor.Encode()
 	return out, nil
 }
@@ -77,4 +77,30 @@ func (s *Service) edgeLog(ctx context.Context, node string, q *rpc.AccessLogQuer
 	ctx, cancel := context.WithTimeout(ctx, accessLogWait)
 	defer cancel()
 	return worker.AccessLog(ctx, q)
+}
+
+// mergedLog keeps the latest requests of all edges. Any node can claim to be an edge and invent requests from the
+// future, so the edges that aren't allowed only get the room that the others leave.
+type mergedLog struct {
+	tail            int
+	allowed, others []api.LoggedRequest
+}
+
+func (m *mergedLog) add(requests []api.LoggedRequest, allowed bool) {
+	if allowed {
+		m.allowed = latestRequests(m.tail, m.allowed, requests)
+	} else {
+		m.others = latestRequests(m.tail, m.others, requests)
+	}
+}
+
+func (m *mergedLog) requests() []api.LoggedRequest {
+	return latestRequests(m.tail, m.allowed, latestRequests(m.tail-len(m.allowed), m.others))
+}
+
+// latestRequests never returns nil, which would be null in JSON.
+func latestRequests(n int, lists ...[]api.LoggedRequest) []api.LoggedRequest {
+	all := slices.Concat(lists...)
+	slices.SortStableFunc(all, func(a, b api.LoggedRequest) int { return a.Time.Compare(b.Time) })
+	return append([]api.LoggedRequest{}, all[max(0, len(all)-n):]...)
 }
