@@ -52,15 +52,18 @@ func printCluster(s *session, f format, c *api.ClusterStatus) {
 	}
 	s.print(b.render(s.style))
 	if c.NodeLossCheck != nil {
-		paint := yellow
+		paint, summary := yellow, c.NodeLossCheck.Summary
 		switch c.NodeLossCheck.Tolerated {
 		case api.ToleratedYes:
-			paint = green
+			if c.Voters > 1 && c.Spare == 0 { // the check only covers capacity, but nodes are often servers too
+				summary += ". But the cluster cannot lose a server"
+			} else {
+				paint = green
+			}
 		case api.ToleratedNo:
 			paint = red
 		}
-		s.print("\nCan lose any one node: " +
-			s.style.paint(paint, printable(c.NodeLossCheck.Summary)) + "\n")
+		s.print("\nCan lose any one node: " + s.style.paint(paint, printable(summary)) + "\n")
 	}
 	s.print(refusedText(f, c.Refused))
 	printReserved(s, f, c)
