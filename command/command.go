@@ -65,7 +65,10 @@ func (c *command) Run(args []string) int {
 		ctx, stop = c.meta.Interrupt(ctx)
 		defer stop()
 	}
-	return s.report(c.run(ctx, s, positional))
+	if err = c.run(ctx, s, positional); err == nil {
+		s.updateLoginServers(ctx)
+	}
+	return s.report(err)
 }
 
 func (c *command) flagSet(g *generalFlags) *flag.FlagSet {

@@ -32,7 +32,11 @@ func (m *Meta) connect(address string) (api.Cluster, error) {
 		return nil, err
 	}
 	if login := chooseLogin(m.Context, logins, address); login != nil {
-		return m.loginClient(*login, address)
+		client, err := m.loginClient(*login, address)
+		if err == nil {
+			m.usedLogin.Store(&loginConnection{cluster: login.Cluster, client: client})
+		}
+		return client, err
 	}
 	client, err := rest.NewClient(address)
 	if err == nil && os.Geteuid() == 0 { // Root is an administrator of every server on the machine.

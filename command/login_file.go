@@ -1,14 +1,18 @@
 package command
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
+	"cube/api"
 	"cube/api/rest"
 )
 
@@ -71,6 +75,39 @@ func (m *Meta) updatePin(cluster, pin string) {
 	logins, _ := m.loadLogins()
 	if login := findLogin(logins, func(l savedLogin) bool { return l.Cluster == cluster }); login != nil {
 		login.Pin = pin
+		_ = m.saveLogins(logins)
+	}
+}
+
+// loginConnection is a client that uses the saved login for a cluster.
+type loginConnection struct {
+	cluster string
+	client  api.Cluster
+}
+
+// updateLoginServers saves the cluster's current servers, so that the login can fail over to those that joined after it
+// was made. Errors are ignored, because the next command tries again.
+func (m *Meta) updateLoginServers(ctx context.Context) {
+	used := m.usedLogin.Load()
+	if used == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	peers, err := used.client.RaftPeers(ctx)
+	if err != nil || len(peers) == 0 {
+		return
+	}
+	var servers []string
+	for _, p := range peers {
+		if _, _, err := net.SplitHostPort(p.Address); err == nil { // a replaced server has only a placeholder
+			servers = append(servers, p.Address)
+		}
+	}
+	logins, _ := m.loadLogins()
+	login := findLogin(logins, func(l savedLogin) bool { return l.Cluster == used.cluster })
+	if login != nil && !slices.Equal(login.Servers, servers) {
+		login.Servers = servers
 		_ = m.saveLogins(logins)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -34,6 +35,8 @@ type Meta struct {
 	Agent, Supervise, Edge, Uninstall func(*Meta) runner
 	// Version is the version of this binary.
 	Version string
+
+	usedLogin atomic.Pointer[loginConnection] // nil unless the command has connected with a saved login
 }
 
 // newMeta returns a Meta that uses the real environment, clock and terminal.
