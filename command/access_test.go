@@ -55,3 +55,8 @@ func TestListInNamespaceWithoutRole(t *testing.T) {
 	p.cube(1, "secret", "list", "-namespace", "default")
 	p.complains("use -namespace shop or set CUBE_NAMESPACE=shop. Otherwise, ask")
 }
+
+// ClusterStatus fails, which must not keep 'cube status' from listing jobs.
+func (shopDeveloper) ClusterStatus(context.Context, api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
+	return nil, api.ReadMeta{}, api.Errorf(api.CodeUnavailable, "no answer")
+}

@@ -75,6 +75,7 @@ func TestAdviceOnStuckDrain(t *testing.T) {
 		u.types(0, "node", "drain", "n1")
 		u.meta.Interrupt = context.WithCancel
 		u.comesToShow("Drain is stuck", "cluster", "status")
+		u.comesToShow("it will be stopped", "status")
 		u.follows("To cancel the drain, run")
 		u.hasNoProblems()
 	})

@@ -154,11 +154,15 @@ A node is a machine that runs a Cube client. You can refer to it by name, ID, or
 			example: "$ cube node status"},
 		{meta: m, name: "volume", synopsis: "Manage volumes on nodes",
 			description: `
-A volume is a directory on one node that tasks can mount. Its data persists after instances stop. Volumes are defined
-in the node's agent configuration or created with these commands.`,
+A volume is a directory on one node that tasks can mount. Its data persists after instances stop. To get one, add a
+volume block to a task, as shown below. You can also use these commands, or the node's agent configuration.`,
 			example: `
 $ cube volume create -node n1 db-data
-$ cube volume list`},
+$ cube volume list
+
+volume "db-data" {
+  destination = "/data"  # the path in the container
+}`},
 		{meta: m, name: "volume backup", synopsis: "Create, list, read and verify backups of volumes",
 			description: `
 If a volume has a backup block in its task file, Cube regularly backs it up to the servers' stores. To get its files
@@ -182,7 +186,11 @@ A secret is an encrypted value that tasks receive as a file or environment varia
 its own namespace.`,
 			example: `
 $ cube secret set db-password
-$ cube secret list`},
+$ cube secret list
+
+env {  # in a task
+  DB_PASSWORD = secret("db-password")
+}`},
 		{meta: m, name: "image", synopsis: "Upload images without a registry",
 			description: `
 The servers can store images and send them to the nodes, so you don't need a registry. A job can only use images from
@@ -217,8 +225,12 @@ server = "ns1.example.com".`,
 			description: "Shows the state of all servers, nodes and jobs.",
 			example:     "$ cube cluster status"},
 		{meta: m, name: "server", synopsis: "List cluster members and manage servers",
-			description: "Servers store the cluster's state and schedule instances.",
-			example:     "$ cube server members"},
+			description: `
+Servers store the cluster's state and schedule instances. Three servers tolerate one failure, and two tolerate none.
+
+To add a server, run 'cube agent -server -join HOST' on its machine, and accept the code that it prints. To make a
+client a server too, restart its agent with both -server and -client. Its instances keep running.`,
+			example: "$ cube server members"},
 		{meta: m, name: "eval", synopsis: "Inspect the scheduler's evaluations",
 			description: `
 The scheduler evaluates a job whenever a change affects it. An evaluation records the cause and the result.`,

@@ -67,6 +67,7 @@ func TestExecExitCodes(t *testing.T) {
 				"shop/cart, shop/pay\n"},
 		{args: "shop/none -- true", exit: 125, stderr: "Error: job \"shop\" has no task \"none\""},
 		{args: "web", exit: 125, stderr: "Error: missing argument: this command requires <name> -- <command>"},
+		{args: "web ls -l", exit: 125, stderr: "Error: put -- before a command that has flags, as in 'web -- ls'"},
 		{args: "-nope web -- true", exit: 125, stderr: "Error: unknown flag -nope"},
 		{args: "-it web -- sh", exit: 125,
 			stderr: "Error running sh in web[0]: -t requires standard input to be a terminal"},

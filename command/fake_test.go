@@ -329,7 +329,7 @@ func (c *fakeCluster) ExplainJob(_ context.Context, name string) (*api.JobDiagno
 }
 
 func (c *fakeCluster) ClusterStatus(_ context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
-	return c.overview, c.readMeta(q), c.begin("ClusterStatus", q)
+	return cmp.Or(c.overview, &api.ClusterStatus{}), c.readMeta(q), c.begin("ClusterStatus", q)
 }
 
 func (c *fakeCluster) Simulate(_ context.Context, r api.SimulationRequest, q api.Query) (*api.Simulation,

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"strconv"
@@ -9,7 +10,7 @@ import (
 
 // reorder separates flags from positional arguments so that they can be interspersed. (Package flag stops parsing at
 // the first non-flag argument.) Negative numbers, "-" (standard input) and everything after "--" are treated as
-// positional.
+// positional. If a flag is unknown, rest holds the arguments before it.
 func reorder(f *flag.FlagSet, args []string) (flags, rest []string, err error) {
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
@@ -27,7 +28,7 @@ func reorder(f *flag.FlagSet, args []string) (flags, rest []string, err error) {
 				rest = append(rest, arg)
 				continue
 			}
-			return nil, nil, unknownFlag(f, name)
+			return nil, rest, unknownFlag(f, name)
 		}
 		flags = append(flags, arg)
 		if hasValue || isBool(known) {
@@ -48,6 +49,9 @@ func isBool(f *flag.Flag) bool {
 }
 
 func unknownFlag(f *flag.FlagSet, name string) error {
+	if name == "previous" && f.Lookup("since") != nil { // as in 'kubectl logs'
+		return errors.New("unknown flag -previous. To look further back, use -since, as in -since 1h")
+	}
 	var known []string
 	f.VisitAll(func(f *flag.Flag) { known = append(known, f.Name) })
 	if near := nearest(name, known); near != "" {

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"strings"
+	"time"
 
 	"cube/api"
 	"cube/api/wording"
@@ -18,8 +19,10 @@ func newTaskStatus(m *Meta) *command {
 		jobArg:   true,
 		synopsis: "List jobs, or show one job and its instances",
 		description: `
-Lists all jobs. Given a job name (or job/task), shows the job's instances, why any of them are not running, recent
-events, and the last log lines of failing instances. Each instance is followed by the one it replaced. With -verbose,
+Lists all jobs, and any problems with nodes and servers.
+
+Given a job name (or job/task), shows the job's instances, why any of them are not running, recent events, and the last
+log lines of failing instances. Each instance is followed by the one it replaced. With -verbose,
 all earlier instances are listed.
 
 If the cluster has no leader, the command shows the last known state and a warning.`,
@@ -58,7 +61,7 @@ $ cube task status web`,
 				s.print("\n" + s.style.paint(faint, countOf(n, "earlier run")+" not shown. Use -all") + "\n")
 			}
 			printRefusals(s, worstRefusals(shown))
-			printProblems(s, listedProblems(shown), 0)
+			printProblems(s, append(listedProblems(shown), machineProblems(ctx, cluster, &read)...), 0)
 			return nil
 		},
 	}
@@ -71,6 +74,26 @@ func listedProblems(jobs []*api.JobSummary) (problems []api.Problem) {
 		}
 		for _, m := range j.Maintenance {
 			problems = append(problems, wording.MaintenanceProblem(j.Name, m))
+		}
+	}
+	return problems
+}
+
+// machineProblemsWait is how long 'cube status' waits for the problems of machines after it has listed the jobs.
+const machineProblemsWait = 3 * time.Second
+
+// machineProblems returns the problems of nodes and servers, which can threaten jobs that still look fine. It returns
+// nil on error, because the list of jobs is useful without them.
+func machineProblems(ctx context.Context, cluster api.Cluster, read *readFlags) (problems []api.Problem) {
+	ctx, cancel := context.WithTimeout(ctx, machineProblemsWait)
+	defer cancel()
+	status, _, err := cluster.ClusterStatus(ctx, api.Query{Stale: read.stale})
+	if err != nil {
+		return nil
+	}
+	for _, p := range status.Problems {
+		if p.Kind == api.ProblemNode || p.Kind == api.ProblemServer {
+			problems = append(problems, p)
 		}
 	}
 	return problems

@@ -294,7 +294,8 @@ func (b *body) finish() {
 		switch {
 		case slices.Contains(b.attrs, a.Name):
 		case slices.Contains(b.blocks, a.Name):
-			b.p.addf(a.NameRange, "%s is a block: write %s { ... } without =", a.Name, a.Name)
+			b.p.addf(a.NameRange, "%s is a block: write %s without =", a.Name,
+				cmp.Or(blockExample(a.Name), a.Name+" { ... }"))
 		default:
 			b.reportUnknownKey(a.Name, a.NameRange, known)
 		}

@@ -94,7 +94,9 @@ func TestSingleErrors(t *testing.T) {
 		{inTask(`port "../x" {}`),
 			`3:3: port label "../x" must contain only lowercase letters, digits and hyphens, and must not start`},
 		{inTask(`port {}`), `3:3: port requires exactly one name: use port "name" { ... }`},
-		{inTask(`port = 80`), `3:3: port is a block: write port { ... } without =`},
+		{inTask(`port = 80`), `3:3: port is a block: write port "http" { to = 8080 } without =`},
+		{inTask(`volumes = ["a:/b"]`),
+			`3:3: unknown key "volumes"; write a block for each, such as volume "data" { destination = "/data" }`},
 		// Names
 		{`task "../x" { image = "i" }`,
 			`1:6: task name "../x" must contain only lowercase letters, digits and hyphens, and must not start or`},

@@ -22,12 +22,32 @@ func (b *body) reportUnknownKey(name string, rng hcl.Range, known []string) {
 		b.p.add(rng, api.CodeNotSupported, fmt.Sprintf("%s is not supported yet", name))
 		return
 	}
-	hint := cmp.Or(b.hints[name], b.p.misplacedKeyHint(name, b), didYouMean(name, known))
+	hint := cmp.Or(b.hints[name], b.pluralHint(name), b.p.misplacedKeyHint(name, b), didYouMean(name, known))
 	if hint == "" {
 		hint = fmt.Sprintf("; %s accepts %s", b.title,
 			cmp.Or(strings.Join(slices.Compact(slices.Sorted(slices.Values(known))), ", "), "none"))
 	}
 	b.p.addf(rng, "unknown key %q%s", name, hint)
+}
+
+// blockExample shows how to write a block that Docker users know as a list of strings. It returns "" for other blocks.
+func blockExample(kind string) string {
+	switch kind {
+	case "port":
+		return `port "http" { to = 8080 }`
+	case "volume":
+		return `volume "data" { destination = "/data" }`
+	}
+	return ""
+}
+
+// pluralHint explains what replaces Compose's "ports" and "volumes". It returns "" for other keys.
+func (b *body) pluralHint(key string) string {
+	kind := strings.TrimSuffix(key, "s")
+	if example := blockExample(kind); example != "" && slices.Contains(b.blocks, kind) {
+		return "; write a block for each, such as " + example
+	}
+	return ""
 }
 
 // isPlannedKey reports whether key belongs to a planned feature that is not yet supported.

@@ -113,10 +113,14 @@ func NoEdgeProblem(route, job string, edges []api.EdgeView) api.Problem {
 		Summary: "Not reachable from outside",
 		Reason:  "Traffic for job " + job + " requires an edge node, but the cluster has none.",
 		Hint:    "Run 'cube node edge NODE' for a node that your users can reach."}
-	if len(edges) > 0 {
+	if at := slices.IndexFunc(edges, func(e api.EdgeView) bool { return e.Status == api.EdgeDraining }); at >= 0 {
 		p.Severity = api.SeverityError
-		p.Reason = "Traffic for job " + job + " requires an edge node, but all edge nodes are down, disconnected " +
-			"or draining."
+		p.Summary = "No edge node is ready"
+		p.Reason = "Traffic for job " + job + " depends on " + edges[at].Name + ", which is draining. It answers " +
+			"until it shuts down, but load balancers no longer use it."
+	} else if len(edges) > 0 {
+		p.Severity = api.SeverityError
+		p.Reason = "Traffic for job " + job + " requires an edge node, but all edge nodes are down or disconnected."
 		p.Hint = "For details, run 'cube node status " + edges[0].Name + "'."
 	}
 	return p

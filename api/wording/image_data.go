@@ -38,3 +38,12 @@ func AlsoDiscarded(instances []string) string {
 	}
 	return text
 }
+
+// ImageDataProblem describes an instance that has written to a VOLUME of its image.
+func ImageDataProblem(job, instance string) api.Problem {
+	return api.Problem{Kind: api.ProblemJob, Name: job, Severity: api.SeverityWarning,
+		Summary: "Data is outside a volume",
+		Reason:  instance + " wrote to a VOLUME of its image that no volume block covers, so it can't be backed up.",
+		Hint: "To keep the files, add a new volume with that destination. To find the path, run " +
+			"'docker image inspect -f {{.Config.Volumes}} IMAGE'."}
+}

@@ -42,11 +42,16 @@ func TestImageDataKeepsInstanceOnLivingNode(t *testing.T) {
 		}
 		home.Start()
 		time.Sleep(2 * time.Minute)
+		status, _, err := c.Up().Job(t.Context(), "blog", api.Query{})
+		home.check(err)
+		if p := status.BackupProblems; len(p) != 1 || !strings.Contains(p[0].Reason, "blog[0] wrote to a VOLUME") {
+			t.Errorf("the job's problems are %v", p)
+		}
 
 		home.Engine.Crash()
 		time.Sleep(2 * time.Minute)
 		c.awaitJobsOn(other, 0)
-		_, err := c.Up().DrainNode(t.Context(), home.Name, api.DrainRequest{}, api.WriteMeta{})
+		_, err = c.Up().DrainNode(t.Context(), home.Name, api.DrainRequest{}, api.WriteMeta{})
 		if err == nil || !strings.Contains(err.Error(), "files that blog[0] wrote") {
 			t.Fatalf("a drain during the outage returned %v", err)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"cube/agent/server/view"
 	"cube/api"
+	"cube/api/wording"
 	"cube/fsm"
 )
 
@@ -32,4 +33,15 @@ func (s *Service) worstBackupProblem(ctx context.Context, snapshot *fsm.Snapshot
 		return &all[0]
 	}
 	return nil
+}
+
+// withImageDataProblem adds a problem if an instance has written to a VOLUME of its image, which no backup covers.
+// That usually means that a database's volume is missing, or mounted in the wrong place.
+func withImageDataProblem(problems []api.Problem, snapshot *fsm.Snapshot, job string) []api.Problem {
+	for row := range snapshot.JobRows(job) {
+		if row.ImageVolumes == api.ImageVolumesWritten && row.Wanted() && len(problems) < api.MaxProblems {
+			return append(problems, wording.ImageDataProblem(job, api.InstanceName(job, row.Task, row.Slot)))
+		}
+	}
+	return problems
 }

@@ -162,7 +162,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 			status.Autoscaling = s.autoscale.AutoscaleStatus(job)
 			status.LostSecrets = s.secrets.LostSecrets(snapshot, job)
 			status.Refusals = s.refusals.Explainer(ctx, snapshot).All(job)
-			status.BackupProblems = s.backupProblems(ctx, snapshot, job)
+			status.BackupProblems = withImageDataProblem(s.backupProblems(ctx, snapshot, job), snapshot, name)
 			status.Launches = periodic.Status(snapshot, job, s.replica.Time())
 			return status, nil
 		},
