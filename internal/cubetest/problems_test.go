@@ -77,7 +77,7 @@ func TestJobProblems(t *testing.T) {
 		c.hasProblem(s, "error job hungry | 1 of 1 instance out of memory", "limited to 16 MiB")
 		c.hasProblem(s, "error job broken | 1 of 1 instance cannot start", "no such file")
 		c.hasProblem(s, "warning job slow | 1 of 1 instance slow to start")
-		c.hasProblem(s, "warning route shop.test", "-edge")
+		c.hasProblem(s, "warning route shop.test", "cube node edge")
 		c.hasProblem(s, "error job updated | Update to version 2 is stuck", "'cube task revert updated'")
 		c.hasProblem(s, "warning job canary | Update to version 2 is waiting for promotion")
 		for range 40 {
