@@ -119,6 +119,9 @@ func TestSearch(t *testing.T) {
 		"depends_on": "/docs/task-file#depends_on", "cube node drain": "/docs/commands/node-drain",
 		"lost server": "/docs/recovery", "systemd": "/docs/operating#start-agents-with-systemd", "https": "/docs/https",
 		"rollb": "/docs/updates", "kubernetes": "/docs/comparison#kubernetes-and-k3s",
+		"uninstall":      "/docs/daily-tasks#uninstall-cube-from-a-machine",
+		"github actions": "/docs/ci#github-actions-pipeline", "port forward": "/docs/commands/task-port-forward",
+		"basic auth": "/docs/routes#password-basic-auth-allowed-addresses-and-rate-limit",
 	} {
 		if got := search(query); len(got) == 0 || got[0].URL != want {
 			t.Errorf("%q: got %+v, want %s first", query, got[:min(3, len(got))], want)
