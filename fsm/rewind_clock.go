@@ -199,7 +199,8 @@ func (s *state) rewindACME(r rewind) {
 	for _, old := range s.certificates.hosts.Items() {
 		h := *old
 		p := &h.Progress
-		times := []*time.Time{&h.UnusedSince, &h.Renewal.CheckAt, &p.Since, &p.NextAttempt, &p.RetryAfter}
+		times := []*time.Time{&h.UnusedSince, &h.Renewal.CheckAt, &p.Since, &p.NextAttempt, &p.RetryAfter,
+			&h.Record.Created, &h.Record.NextDelete}
 		if p.Order = cloned(p.Order); p.Order != nil {
 			times = append(times, &p.Order.Created)
 		}

@@ -38,6 +38,7 @@ var keptTimes = []string{
 	// Records of the past, from which nothing is counted.
 	"api.Drain.EndedAt", "api.Evaluation.At", "api.Evaluation.ModifiedAt", "api.MemberKey.AcceptedAt",
 	"api.VolumeMove.StartedAt", "api.VolumeRestore.Time", "fsm.CustomCertificate.SetAt", "fsm.SecretVersion.SetAt",
+	"api.Maintenance.Since",
 	// Queued notifications.
 	"api.Notification.At", "api.Event.At", "api.TimelineEntry.Since",
 	// These are only corrected in a job's current version and its latest deployment.

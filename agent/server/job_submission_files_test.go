@@ -23,7 +23,7 @@ func TestSubmittedFiles(t *testing.T) {
 		}
 		sub := api.Submission{Source: fmt.Sprintf("task \"web\" {\nimage = \"web\"\nenv_file = %q\n}", path)}
 		_, err := m.RegisterJobs(asOwner(), sub, api.WriteMeta{})
-		if wantCode(t, err, api.CodeInvalid); !strings.Contains(err.Error(), "not sent with the task file") {
+		if wantCode(t, err, api.CodeInvalid); !strings.Contains(err.Error(), "has no values from it yet") {
 			t.Errorf("without the file: %v", err)
 		}
 
