@@ -137,6 +137,6 @@ type JobStatus struct {
 	LostSecrets []string `json:",omitempty"`
 	// Refusals lists recent calls from and to the job that failed. A change doesn't end a blocking query.
 	Refusals []RefusalView `json:",omitempty"`
-	// BackupProblems lists up to MaxProblems volumes whose backups need attention. A change doesn't end a query either.
-	BackupProblems []Problem `json:",omitempty"`
+	// DataProblems lists up to MaxProblems bad backups, and data outside volumes. A change doesn't end a query either.
+	DataProblems []Problem `json:",omitempty"`
 }

@@ -136,7 +136,7 @@ func jobDetail(ctx context.Context, s *session, cluster api.Cluster, read *readF
 		s.print(printableLines(strings.Join(status.LostSecrets, "\n")) + "\n")
 	}
 	printRefusals(s, status.Refusals)
-	printProblems(s, status.BackupProblems, 0)
+	printProblems(s, status.DataProblems, 0)
 	printRecent(s, f, events)
 	printLastOutputs(s, outputs, more)
 	seeAlso(s, name, len(outputs) > 0)

@@ -58,8 +58,8 @@ func (t *tables) checkUnneeded(n nodeRow) error {
 		}
 	}
 	if len(n.node.Volumes) > 0 {
-		return api.Errorf(api.CodeConflict, "node %s (%.8s) still has volume %s. If the volume's data is lost or no "+
-			"longer needed, use -force", n.node.Name, n.id, n.node.Volumes[0].Name)
+		return api.Errorf(api.CodeConflict, "node %s (%.8s) still has volume %s. If the volume's data is lost, "+
+			"restored elsewhere or no longer needed, use -force", n.node.Name, n.id, n.node.Volumes[0].Name)
 	}
 	return nil
 }

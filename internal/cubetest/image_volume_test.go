@@ -44,7 +44,7 @@ func TestImageDataKeepsInstanceOnLivingNode(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		status, _, err := c.Up().Job(t.Context(), "blog", api.Query{})
 		home.check(err)
-		if p := status.BackupProblems; len(p) != 1 || !strings.Contains(p[0].Reason, "blog[0] wrote to a VOLUME") {
+		if p := status.DataProblems; len(p) != 1 || !strings.Contains(p[0].Reason, "blog[0] wrote to a VOLUME") {
 			t.Errorf("the job's problems are %v", p)
 		}
 

@@ -118,7 +118,7 @@ func (s *Service) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary,
 				if strings.HasPrefix(j.Name, q.Prefix) && p.Sees(j.Name) {
 					summary := snapshot.Summary(j.Name)
 					summary.Refusal = refusals.Worst(j.Name)
-					summary.BackupProblem = s.worstBackupProblem(ctx, snapshot, j)
+					summary.BackupProblem = s.worstDataProblem(ctx, snapshot, j)
 					out = append(out, &summary)
 				}
 			}
@@ -162,7 +162,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 			status.Autoscaling = s.autoscale.AutoscaleStatus(job)
 			status.LostSecrets = s.secrets.LostSecrets(snapshot, job)
 			status.Refusals = s.refusals.Explainer(ctx, snapshot).All(job)
-			status.BackupProblems = withImageDataProblem(s.backupProblems(ctx, snapshot, job), snapshot, name)
+			status.DataProblems = withImageDataProblem(s.backupProblems(ctx, snapshot, job), snapshot, name)
 			status.Launches = periodic.Status(snapshot, job, s.replica.Time())
 			return status, nil
 		},

@@ -48,7 +48,7 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 					continue
 				}
 				l := listJob(inspector, j)
-				l.problem = cmp.Or(refusals.Problem(j.Name, l.problem), s.worstBackupProblem(ctx, snapshot, j))
+				l.problem = cmp.Or(refusals.Problem(j.Name, l.problem), s.worstDataProblem(ctx, snapshot, j))
 				page.Statuses[l.status]++
 				if l.problem != nil {
 					page.Problems++

@@ -28,8 +28,13 @@ func (s *Service) backupProblems(ctx context.Context, snapshot *fsm.Snapshot, j 
 	return all[:min(len(all), api.MaxProblems)]
 }
 
-func (s *Service) worstBackupProblem(ctx context.Context, snapshot *fsm.Snapshot, j *api.Job) *api.Problem {
-	if all := s.backupProblems(ctx, snapshot, j); len(all) > 0 {
+func (s *Service) worstDataProblem(ctx context.Context, snapshot *fsm.Snapshot, j *api.Job) *api.Problem {
+	all := s.backupProblems(ctx, snapshot, j)
+	// A list can't afford to read every instance. It is the owners of a volume who believe that their data is safe.
+	if slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.Volumes) > 0 }) {
+		all = withImageDataProblem(all, snapshot, j.Name)
+	}
+	if len(all) > 0 {
 		return &all[0]
 	}
 	return nil
