@@ -14,8 +14,8 @@ const catchUpWait = 5 * time.Second
 
 // Lookup describes a blocking query: what to watch and how to compute the result.
 type Lookup[T any] struct {
-	// Keys returns up to five watch keys that the result depends on. It returns an error if the requested object does
-	// not exist.
+	// Keys returns the watch keys that the result depends on. With more than five, it is called after every change to
+	// the state. It returns an error if the requested object does not exist.
 	Keys func(*fsm.Snapshot) ([]fsm.WatchKey, error)
 	// Get computes the result from a state snapshot.
 	Get func(*fsm.Snapshot) (T, error)
@@ -91,11 +91,11 @@ func (r *Replica) awaitChange(ctx context.Context, q api.Query, lost <-chan stru
 			return 0, err
 		}
 		var changed [5]<-chan struct{}
+		watched := named
 		if len(named) > len(changed) {
-			return 0, api.Errorf(api.CodeInternal, "a blocking query can watch at most %d keys, got %d", len(changed),
-				len(named))
+			watched = []fsm.WatchKey{{Table: fsm.TableAny}}
 		}
-		for i, k := range named {
+		for i, k := range watched {
 			changed[i] = r.machine.Watch(k)
 		}
 		snapshot, index := r.machine.Snapshot(), max(1, r.node.RestoredAt())
