@@ -38,7 +38,7 @@ $ cube task port-forward web 9000:8080`,
 		flags: func(f *flag.FlagSet) {
 			read.declareData(f)
 			f.Var((*slotFlag)(&instance), "instance", "Connect to the instance with this `number`.")
-			f.StringVar(&bind, "bind", "127.0.0.1", "Listen on this `address`. Whoever reaches it reaches the task.")
+			f.StringVar(&bind, "bind", "127.0.0.1", "Listen on this `address`. It has no authentication.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			cluster, err := s.cluster()

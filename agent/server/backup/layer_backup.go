@@ -108,7 +108,7 @@ func (l *Loop) backUpLayer(ctx context.Context, folder layerFolder, layer images
 }
 
 // deleteUnusedLayers deletes the layers that no backup of the cluster lists, whatever its epoch. Signatures don't
-// matter, because whoever can change a manifest can also delete the layers. latest are those of the new backup.
+// matter, because anyone who can change a manifest can also delete the layers. latest are those of the new backup.
 func deleteUnusedLayers(ctx context.Context, folder layerFolder, cluster string, latest []string) error {
 	unused, err := unusedLayerFiles(ctx, folder, cluster, latest)
 	if err != nil {

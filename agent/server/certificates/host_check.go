@@ -226,7 +226,7 @@ func (t probeTarget) fetch(ctx context.Context, c *api.Challenge) probeAnswer {
 	if err != nil {
 		return probeAnswer{}
 	}
-	if t.tls {
+	if t.tls { // The host may have no valid certificate yet.
 		conn = tls.Client(conn, &tls.Config{ServerName: c.Host, InsecureSkipVerify: true})
 	}
 	fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: cube\r\nConnection: close\r\n\r\n",

@@ -29,7 +29,7 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	}
 	defer end()
 	r.Backup = cmp.Or(r.Backup, "latest")
-	// Whoever can restore a backup can run a job that reads it.
+	// Anyone who can restore a backup can run a job that reads it.
 	f, err := s.findFor(ctx, stores, api.CapExec, name, r.VolumeBackupSelector)
 	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ const (
 
 var errMissing = errors.New("the repository has no such file")
 
-// relay serves a repository on loopback to whoever knows its token.
+// relay serves a repository on loopback to anyone who knows its token.
 type relay struct {
 	next           http.Handler
 	address, token string
