@@ -83,7 +83,7 @@ const (
 	FailureCheck      // a failing health check reached its restart_after limit
 	FailureTimeout    // the instance ran longer than MaxRunDuration
 	FailureDisconnect // The client stopped the instance after being disconnected for StopOnClientAfter.
-	FailureImage      // The image was not found or the registry denied access. The client keeps retrying.
+	FailureImage      // The image or an artifact is missing, forbidden or invalid. The client keeps retrying.
 	// The container engine doesn't respond. Unlike the others, this failure is only reported while it lasts. An
 	// instance only fails with it if it has never started, and should be placed on another node.
 	FailureEngine

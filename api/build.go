@@ -39,9 +39,10 @@ func (j *Job) Builds() []Build {
 	return j.Source.Builds
 }
 
-// BuiltImage is the result of a build block.
+// BuiltImage is the result of a build block, or a packed local artifact.
 type BuiltImage struct {
 	Job, Task    string
+	Artifact     string `json:",omitempty"` // the artifact's name; "" for a build block
 	Digest       string
 	Architecture string
 }

@@ -75,6 +75,7 @@ func (t *Task) canonicalize() {
 	canonicalizeTemplates(t.Templates)
 	t.KillSignal = canonicalSignal(t.KillSignal)
 	t.canonicalizeVolumes()
+	t.canonicalizeArtifacts()
 	t.canonicalizeEphemeralDisk()
 	slices.SortStableFunc(t.Devices, func(a, b DeviceRequest) int { return cmp.Compare(a.Type, b.Type) })
 	for i := range t.Devices {

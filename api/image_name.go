@@ -131,11 +131,16 @@ func (t *Task) ClusterImages() iter.Seq[ImageField] {
 }
 
 // ImageDigests returns the digests of the task's images in the cluster's store. The digest is empty for images that
-// have not been pinned.
+// have not been pinned. Local artifacts count as images.
 func (t *Task) ImageDigests() (digests []string) {
 	for field := range t.ClusterImages() {
 		_, digest, _ := strings.Cut(*field.Image, "@")
 		digests = append(digests, digest)
+	}
+	for _, a := range t.Artifacts {
+		if a.IsLocal() {
+			digests = append(digests, a.Digest)
+		}
 	}
 	return digests
 }

@@ -81,6 +81,9 @@ func (j *Job) Variables(t *Task) []string {
 	if t.EphemeralDisk != nil {
 		names = append(names, "CUBE_ALLOC_DIR")
 	}
+	if len(t.Artifacts) > 0 {
+		names = append(names, ArtifactsVariable)
+	}
 	if t.DispatchPayload != nil {
 		names = append(names, "CUBE_PAYLOAD_FILE")
 	}

@@ -109,6 +109,7 @@ func (t *Task) oneOffTask() *Task {
 	c := DefaultTask(t.Name)
 	c.Driver = t.Driver
 	c.Image = t.Image
+	c.Artifacts = t.Artifacts
 	c.Config = t.Config
 	c.User = t.User
 	c.WorkDir = t.WorkDir

@@ -187,6 +187,8 @@ const (
 	ReasonNoProgress      ReasonCode = "no-progress"       // args: healthy instances, all instances, progress_deadline
 	ReasonNotHealthyAfter ReasonCode = "not-healthy-after" // args: instance, healthy_deadline
 	ReasonInstanceFailed  ReasonCode = "instance-failed"   // args: instance
+	ReasonNoArtifact      ReasonCode = "no-artifact"       // args: instance
+	ReasonNoFiles         ReasonCode = "no-files"          // args: instance (its image or an artifact is unavailable)
 	ReasonNoImage         ReasonCode = "no-image"          // args: instance (the image is unavailable in the registry)
 )
 

@@ -103,7 +103,7 @@ func (t *Task) validateRelease(kind JobType) error {
 		in("resources", c.Resources.validate()))
 }
 
-// sameRelease reports whether two versions of a task have the same image and release step. The values of secrets and
+// sameRelease reports whether two versions of a task have the same code and release step. The values of secrets and
 // sensitive variables don't count.
 func sameRelease(a, b *Task) bool {
 	step := func(t *Task) Release {
@@ -115,7 +115,7 @@ func sameRelease(a, b *Task) bool {
 		}
 		return r
 	}
-	return a != nil && b != nil && a.Release != nil && b.Release != nil && a.Image == b.Image &&
+	return a != nil && b != nil && a.Release != nil && b.Release != nil && SameCode(a, b) &&
 		sameJSON(step(a), step(b))
 }
 

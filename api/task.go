@@ -58,6 +58,8 @@ type Task struct {
 	EphemeralDisk   *EphemeralDisk   `json:",omitempty"` // optional scratch directory for each instance
 	DispatchPayload *DispatchPayload `json:",omitempty"` // optional file for the dispatch payload
 
+	Artifacts []Artifact `json:",omitempty"` // sorted by name
+
 	// Parts lists each instance's sidecars and hooks, ordered as in PartKinds.
 	Parts []TaskPart `json:",omitempty"`
 

@@ -109,7 +109,7 @@ func (t *Task) validate() error {
 	for _, check := range []func() error{
 		t.validateProgram, t.validateEnvironment, t.validatePorts, t.validateChecks, t.validateVolumes,
 		t.validateEphemeralDisk, t.validateTemplates, t.validateParts, t.validateShutdown, t.validatePlacement,
-		t.validateRoutes, t.validateExposes,
+		t.validateRoutes, t.validateExposes, t.validateArtifacts,
 	} {
 		if err := check(); err != nil {
 			return err

@@ -17,6 +17,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	b.text("driver", &t.Driver)
 	b.textWith("image", &t.Image, runtimeNames)
 	p.readBuild(b, j, t)
+	readArtifacts(b, t)
 	b.textWith("command", &t.Command, runtimeNames)
 	b.stringList("args", &t.Args, runtimeNames)
 	t.Sensitive = b.readEnv(&t.Env, func(f api.EnvFile) {

@@ -110,7 +110,7 @@ func (c *reconciler) releaseFor(task string) string {
 		return task
 	}
 	t := c.job.Task(task)
-	i := slices.IndexFunc(c.job.Unreleased, func(name string) bool { return c.job.Task(name).Image == t.Image })
+	i := slices.IndexFunc(c.job.Unreleased, func(name string) bool { return api.SameCode(c.job.Task(name), t) })
 	if i < 0 || !c.changesImage(t) || slices.Contains(withDependencies(c.job, c.job.Unreleased...), task) {
 		return ""
 	}
@@ -124,7 +124,8 @@ func (c *reconciler) changesImage(t *api.Task) bool {
 	}
 	for _, rows := range c.heldSlots(t) {
 		in := c.occupants(rows)
-		if old := c.state.JobVersion(c.job.Name, in.last().Version); old != nil && old.Task(t.Name).Image != t.Image {
+		old := c.state.JobVersion(c.job.Name, in.last().Version)
+		if old != nil && !api.SameCode(old.Task(t.Name), t) {
 			return true
 		}
 	}

@@ -132,6 +132,10 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	retrying := "the node is trying again. For the last error, run 'cube task timeline " + f.Row.Job + "'"
 	switch f.Row.Failure {
 	case api.FailureImage:
+		if len(t.Artifacts) > 0 {
+			return f.describe(api.SeverityError, "cannot start", "cannot get its files", cmp.Or(message, retrying),
+				"Fix the error in the task file, then run the job again.")
+		}
 		if api.IsClusterImage(t.Image) {
 			return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
 				"Push the image again, or run the task file again if the task has a build block.")

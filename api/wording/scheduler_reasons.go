@@ -132,6 +132,8 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonNotPromoted:     "canaries not promoted within {1}",
 	api.ReasonNotHealthyAfter: "{1} is not healthy after {2}",
 	api.ReasonInstanceFailed:  "{1} failed",
+	api.ReasonNoArtifact:      "{1} cannot get an artifact",
+	api.ReasonNoFiles:         "{1} cannot get its image or an artifact",
 	api.ReasonNoImage:         "{1} cannot pull its image",
 	api.ReasonNoProgress:      "no progress for {3}: {1} of {2} instances healthy",
 

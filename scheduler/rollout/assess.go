@@ -155,13 +155,24 @@ func (j *assessment) checkStarting(c *count, row *api.AllocationRow) {
 	switch {
 	case row.Failure == api.FailureImage && j.isNew(row):
 		c.Unhealthy++
-		j.blame(row, api.ReasonNoImage)
+		j.blame(row, fetchFailure(c.task))
 	case !due.After(j.now):
 		c.Unhealthy++
 		j.blame(row, api.ReasonNotHealthyAfter, c.task.Update.HealthyDeadline)
 	default:
 		j.next = api.Earliest(j.next, due)
 	}
+}
+
+// fetchFailure says what api.FailureImage means for a task.
+func fetchFailure(t *api.Task) api.ReasonCode {
+	switch {
+	case len(t.Artifacts) == 0:
+		return api.ReasonNoImage
+	case t.Image == "":
+		return api.ReasonNoArtifact
+	}
+	return api.ReasonNoFiles
 }
 
 // excuses reports whether an outage of the instance's node keeps it from becoming healthy or from being replaced.
