@@ -30,7 +30,9 @@ type Config struct {
 	// Executable is the supervisor binary. It must call Supervise when invoked as `EXECUTABLE supervise DIRECTORY`. It
 	// defaults to the current executable.
 	Executable string
-	Logger     hclog.Logger
+	// Hidden lists directories that sandboxes must not see even if they are under /usr, such as the data directory.
+	Hidden []string
+	Logger hclog.Logger
 }
 
 // Driver is the raw_exec driver. Create it with New.
@@ -41,6 +43,7 @@ type Driver struct {
 	archive    *transcript.Archive
 	log        hclog.Logger
 	locks      driver.Locks
+	program    Program // nil for raw_exec, which has no sandbox
 
 	logSize int // logSize defaults to logFileBytes. Tests override it.
 
