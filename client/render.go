@@ -99,7 +99,7 @@ func (c *Client) renderFiles(ctx context.Context, r *startRequest, t *api.Task, 
 // openFiles returns the directory for a container's files.
 func (c *Client) openFiles(r *startRequest, t *api.Task, p placement) (*memfile.Dir, error) {
 	reader := memfile.Mounted
-	if users, ok := r.driver.(driver.HostUsers); ok {
+	if users, ok := r.driver.(driver.HostUsers); ok && api.TraitsOf(t.Driver).HostFiles {
 		env := environment(r.main, t, p.node, p.id)
 		maps.Copy(env, r.spec.job.DispatchEnv())
 		i := interpolator{lookup: variablesOf(env, p.node, p.node.Address)}

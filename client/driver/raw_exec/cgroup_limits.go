@@ -7,9 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -50,13 +52,28 @@ func cgroupVersion(root string) string {
 	return "v1"
 }
 
-// newGroup creates a cgroup with the given limits. The returned error lists any limits that could not be set. If the
-// group could not be created at all, newGroup returns the zero value.
-func newGroup(root, name string, limits api.Resources) (group, error) {
-	var g group
+// groupNamed returns a cgroup that may not exist yet.
+func groupNamed(root, name string) (g group) {
 	switch cgroupVersion(root) {
 	case "v2":
 		g = group{root: root, unified: true, dirs: []string{filepath.Join(root, "cube", name)}}
+	case "v1":
+		g.root = root
+		for _, c := range controllers {
+			g.dirs = append(g.dirs, filepath.Join(root, c, "cube", name))
+		}
+	}
+	return g
+}
+
+// newGroup creates a cgroup with the given limits. The returned error lists any limits that could not be set. If the
+// group could not be created at all, newGroup returns the zero value.
+func newGroup(root, name string, limits api.Resources) (group, error) {
+	g := groupNamed(root, name)
+	if len(g.dirs) == 0 {
+		return g, errors.New("cgroups are not writable on this host")
+	}
+	if g.unified {
 		// Each level of the hierarchy must enable the controllers for its children. Ignore errors here, since they will
 		// surface when the limits are set.
 		for _, d := range []string{root, filepath.Join(root, "cube")} {
@@ -67,13 +84,6 @@ func newGroup(root, name string, limits api.Resources) (group, error) {
 				_ = os.WriteFile(filepath.Join(d, "cgroup.subtree_control"), []byte("+"+c), 0)
 			}
 		}
-	case "v1":
-		g.root = root
-		for _, c := range controllers {
-			g.dirs = append(g.dirs, filepath.Join(root, c, "cube", name))
-		}
-	default:
-		return group{}, errors.New("cgroups are not writable on this host")
 	}
 	for _, d := range g.dirs {
 		if err := os.MkdirAll(d, 0o755); err != nil {
@@ -217,5 +227,24 @@ func (g group) kill() {
 func (g group) remove() {
 	for _, d := range g.dirs {
 		_ = unix.Rmdir(d)
+	}
+	if len(g.dirs) > 1 { // On cgroup v1, runc adds the group to all other hierarchies.
+		root := filepath.Join(g.dirs[0], "../../..")
+		hierarchies, _ := os.ReadDir(root)
+		for _, h := range hierarchies {
+			_ = unix.Rmdir(filepath.Join(root, h.Name(), "cube", filepath.Base(g.dirs[0])))
+		}
+	}
+}
+
+// destroy kills what a dead supervisor has left in the group, and tries for two seconds to remove the group.
+func (g group) destroy() {
+	for range 200 {
+		g.kill()
+		g.remove()
+		if !slices.ContainsFunc(g.dirs, isDir) {
+			return
+		}
+		time.Sleep(10 * time.Millisecond)
 	}
 }

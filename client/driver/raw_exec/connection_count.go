@@ -1,6 +1,7 @@
 package rawexec
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -25,7 +26,18 @@ func (d *Driver) Listening(ctx context.Context, _ driver.Handle, ports []api.Por
 	})}, err
 }
 
-// DialPort implements driver.PortDialer. Like a command in the instance, it can reach every port of the machine.
-func (d *Driver) DialPort(ctx context.Context, _ driver.Handle, port uint16) (net.Conn, error) {
+// DialPort implements driver.PortDialer. Without a sandbox, it can reach every port of the machine, like a command in
+// the instance. With one, it only reaches the ports of the sandbox's user, because the firewall trusts the agent.
+func (d *Driver) DialPort(ctx context.Context, h driver.Handle, port uint16) (net.Conn, error) {
+	if d.program != nil {
+		run, program, err := d.running(h)
+		if err != nil {
+			return nil, err
+		}
+		program.close()
+		if foreign, err := driver.OthersListen(ctx, "/proc/self", port, run.UID); foreign || err != nil {
+			return nil, cmp.Or(err, error(api.Errorf(api.CodeConflict, "port %d belongs to another program", port)))
+		}
+	}
 	return driver.DialListener(ctx, "/proc/self", port)
 }

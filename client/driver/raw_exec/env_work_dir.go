@@ -61,7 +61,7 @@ func (d *Driver) specOf(c *driver.Config) (*spec, error) {
 		}
 	}
 	return &spec{
-		Labels: labelsOf(c), Name: fmt.Sprintf("%s-%d", d.text.Format(c.Key.Allocation), c.Key.Restarts),
+		Labels: labelsOf(c), Name: d.runName(c.Key),
 		Command: c.Command, Args: c.Args, Env: env, User: c.User, WorkDir: dir,
 		Resources: c.Resources, LogSize: d.logSize, Logs: logFiles,
 	}, nil
@@ -74,4 +74,12 @@ func isDir(path string) bool {
 		return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
 	}
 	return i.IsDir()
+}
+
+func environ(env map[string]string) []string {
+	list := make([]string, 0, len(env))
+	for k, v := range env {
+		list = append(list, k+"="+v)
+	}
+	return list
 }

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -25,12 +26,15 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 	if r.Stdin != nil {
 		defer r.Stdin.Close()
 	}
+	if err := d.checkEnter(); err != nil {
+		return -1, err
+	}
 	run, program, err := d.running(h)
 	if err != nil {
 		return -1, err
 	}
 	defer program.close()
-	env, err := environmentOf(run.Program.PID)
+	env, err := environmentOf(run)
 	if err != nil {
 		return -1, err
 	}
@@ -45,14 +49,23 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 	if err != nil {
 		return -1, err
 	}
-	command, err := d.enter(ctx, target, ends)
+	var command *exec.Cmd
+	send := signalGroup
+	if d.program != nil {
+		send = signalChildren
+		command, err = d.enterSandbox(ctx, run, target, ends)
+	} else {
+		command, err = d.enter(ctx, target, ends)
+	}
 	ends.close()
 	if err != nil {
 		s.close()
 		return d.execFailed(h, run, err)
 	}
-	return s.run(ctx, command, program)
+	return s.run(ctx, command, program, send)
 }
+
+func signalGroup(leader int, s syscall.Signal) { _ = unix.Kill(-leader, s) } // fails if the group is gone
 
 // execFailed converts a command's startup error into Exec's return values.
 func (d *Driver) execFailed(h driver.Handle, run *runState, err error) (int, error) {
@@ -99,10 +112,14 @@ func (d *Driver) running(h driver.Handle) (*runState, *process, error) {
 	return run, program, nil
 }
 
-// environmentOf returns the initial environment of the given process. The environment is never persisted because it may
+// environmentOf returns the initial environment of a run's program. The environment is never persisted because it may
 // contain secrets.
-func environmentOf(pid int) (map[string]string, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
+func environmentOf(run *runState) (map[string]string, error) {
+	file := fmt.Sprintf("/proc/%d/environ", run.Program.PID)
+	if run.EnvFD != 0 {
+		file = fmt.Sprintf("/proc/%d/fd/%d", run.Supervisor.PID, run.EnvFD)
+	}
+	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, fmt.Errorf("failed to read instance environment: %w", err)
 	}
@@ -162,7 +179,8 @@ func (d *Driver) enter(ctx context.Context, target *execSpec, ends *childEnds) (
 }
 
 // run copies input and output until the command exits, then returns its exit code.
-func (s *streams) run(ctx context.Context, command *exec.Cmd, program *process) (int, error) {
+func (s *streams) run(ctx context.Context, command *exec.Cmd, program *process,
+	send func(pid int, s syscall.Signal)) (int, error) {
 	defer s.close()
 	callCtx, cancel := context.WithCancelCause(ctx)
 	pid := command.Process.Pid
@@ -177,19 +195,23 @@ func (s *streams) run(ctx context.Context, command *exec.Cmd, program *process) 
 
 	signals, sizes, over := s.r.Signals, s.r.Resize, callCtx.Done()
 	var failed error
+	var again <-chan time.Time
 	for running := true; running; {
 		select {
 		case failed = <-done:
 			running = false
 		case <-over:
 			over = nil
-			_ = unix.Kill(-pid, unix.SIGKILL) // This is safe because the PID cannot be reused until we reap the child.
+			send(pid, unix.SIGKILL) // This is safe because the PID cannot be reused until we reap the child.
+			again = time.After(time.Second)
+		case <-again: // see signalChildren
+			send(pid, unix.SIGKILL)
 		case n, ok := <-signals:
 			if !ok {
 				signals = nil
 				continue
 			}
-			_ = unix.Kill(-pid, n)
+			send(pid, n)
 		case size, ok := <-sizes:
 			if !ok {
 				sizes = nil
@@ -273,9 +295,6 @@ func execCommand(in io.Reader) *execError {
 	if now, ok := identify(e.Program.PID); !ok || now != e.Program {
 		return fail(-1, errInstanceEnded)
 	}
-	if len(e.Command) == 0 {
-		return fail(driver.ExecNotFound, errors.New("no command given"))
-	}
 	credential, err := credentialOf(e.User)
 	if err != nil {
 		return fail(-1, err)
@@ -283,19 +302,34 @@ func execCommand(in io.Reader) *execError {
 	if err := becomeUser(credential, e.TTY); err != nil {
 		return fail(-1, err)
 	}
+	path, failed := e.locate()
+	if failed != nil {
+		return failed
+	}
+	return notRunnable(e.Command[0], syscall.Exec(path, e.Command, environ(e.Env)))
+}
+
+// locate changes to the working directory, and returns the path of the command's program.
+func (e *execSpec) locate() (string, *execError) {
+	if len(e.Command) == 0 {
+		return "", &execError{driver.ExecNotFound, "no command given"}
+	}
 	if err := os.Chdir(e.WorkDir); err != nil {
-		return fail(driver.ExecNotRunnable, fmt.Errorf("failed to change to the working directory: %w", err))
+		return "", &execError{driver.ExecNotRunnable, fmt.Sprint("failed to change to the working directory: ", err)}
 	}
 	path, err := lookPath(e.Command[0], e.Env["PATH"], e.WorkDir)
 	if err != nil {
-		return fail(driver.ExecNotFound, err)
+		return "", &execError{driver.ExecNotFound, err.Error()}
 	}
-	env := make([]string, 0, len(e.Env))
-	for k, v := range e.Env {
-		env = append(env, k+"="+v)
+	return path, nil
+}
+
+// notRunnable explains why a file that exists couldn't be executed.
+func notRunnable(program string, err error) *execError {
+	if errors.Is(err, syscall.ENOENT) {
+		err = errors.New("its interpreter or dynamic loader is missing")
 	}
-	err = syscall.Exec(path, e.Command, env)
-	return fail(driver.ExecNotRunnable, fmt.Errorf("failed to run %s: %w", e.Command[0], err))
+	return &execError{driver.ExecNotRunnable, fmt.Sprintf("failed to run %s: %v", program, err)}
 }
 
 // joinGroup moves the current process and all of its threads into the cgroup at dir.

@@ -42,8 +42,8 @@ func (d *Driver) writeLogs(
 ) error {
 	if r.Part != "" {
 		return api.Errorf(api.CodeNotFound,
-			"allocation %s has no sidecar or hook %.80s: raw_exec does not support sidecars or hooks",
-			d.text.Format(allocation), r.Part)
+			"allocation %s has no sidecar or hook %.80s: %s does not support sidecars or hooks",
+			d.text.Format(allocation), r.Part, d.Name())
 	}
 	resp := transcript.NewResponse(w, r)
 	defer resp.UseBudget(ctx)()

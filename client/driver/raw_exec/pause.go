@@ -78,7 +78,14 @@ func (d *Driver) processes(h driver.Handle) (all []identity, err error) {
 		}
 	}
 	add([]int{run.Program.PID})
-	add(children(run.Supervisor.PID))
+	for _, pid := range children(run.Supervisor.PID) {
+		if d.program == nil {
+			add([]int{pid})
+			continue
+		}
+		seen[pid] = true // The init process must keep running to notice if the program is killed.
+		add(children(pid))
+	}
 	for _, dir := range run.Cgroups { // commands that Exec has started
 		add(readPIDs(filepath.Join(dir, "cgroup.procs")))
 	}

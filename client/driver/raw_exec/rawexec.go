@@ -1,4 +1,5 @@
-// Package rawexec runs instances as plain processes on the node, without isolation.
+// Package rawexec runs instances as plain processes on the node: without isolation (New), or in a sandbox that runc
+// builds (NewSandbox). See DESIGN.md.
 //
 // Each program runs as the child of a supervisor process, which saves its output and records its exit status. This
 // allows instances to survive an agent restart. A run's state lives in the allocation directory and in /proc.
@@ -35,7 +36,7 @@ type Config struct {
 	Logger hclog.Logger
 }
 
-// Driver is the raw_exec driver. Create it with New.
+// Driver is the raw_exec driver or a sandboxed one. Create it with New or NewSandbox.
 type Driver struct {
 	owner      driver.Owner
 	text       api.IDText
@@ -43,7 +44,10 @@ type Driver struct {
 	archive    *transcript.Archive
 	log        hclog.Logger
 	locks      driver.Locks
-	program    Program // nil for raw_exec, which has no sandbox
+
+	program Program // nil for raw_exec, which has no sandbox
+	hidden  []string
+	users   sandboxUsers
 
 	logSize int // logSize defaults to logFileBytes. Tests override it.
 
@@ -76,14 +80,27 @@ func New(c Config) (*Driver, error) {
 	}, nil
 }
 
-func (d *Driver) Name() string { return Name }
+// Name implements driver.Driver.
+func (d *Driver) Name() string {
+	if d.program != nil {
+		return d.program.Name()
+	}
+	return Name
+}
 
-// CheckOptions validates a task's config block. raw_exec does not have any options.
-func (d *Driver) CheckOptions(options map[string]any) error { return api.CheckOptions(Name, options) }
+// runName returns a name for a run that is unique on the host.
+func (d *Driver) runName(k driver.Key) string {
+	return fmt.Sprintf("%s-%d", d.text.Format(k.Allocation), k.Restarts)
+}
+
+// CheckOptions validates a task's config block.
+func (d *Driver) CheckOptions(options map[string]any) error {
+	return api.CheckOptions(d.Name(), options)
+}
 
 // Fingerprint reports whether the machine can run instances. The cgroup attribute is v1, v2 or none. Without cgroups,
 // CPU and memory limits are not enforced.
-func (d *Driver) Fingerprint(context.Context) api.DriverInfo {
+func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 	cgroup := cgroupVersion(cgroup.Root)
 	if cgroup == "" {
 		cgroup = "none"
@@ -91,13 +108,19 @@ func (d *Driver) Fingerprint(context.Context) api.DriverInfo {
 	info := api.DriverInfo{Detected: true, Attributes: map[string]string{"cgroup": cgroup}}
 	fd, err := unix.PidfdOpen(os.Getpid(), 0)
 	if err != nil {
-		info.Reason = "the kernel does not support pidfd_open: raw_exec requires Linux 5.4 or later"
+		info.Reason = "the kernel does not support pidfd_open: " + d.Name() + " requires Linux 5.4 or later"
 		return info
 	}
 	unix.Close(fd)
 	if _, err := os.Stat(d.executable); err != nil {
 		info.Reason = fmt.Sprintf("the agent's executable is missing: %v. Restart the agent", err)
 		return info
+	}
+	if d.program != nil {
+		if err := d.checkSandbox(); err != nil {
+			return api.DriverInfo{Detected: true, Reason: err.Error()}
+		}
+		return d.program.Fingerprint(ctx)
 	}
 	info.Healthy = true
 	return info

@@ -1,6 +1,7 @@
 package rawexec
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -15,6 +16,8 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/driver/cgroup"
+	"cube/internal/lib/dirtree"
 )
 
 const (
@@ -48,7 +51,7 @@ func (d *Driver) start(ctx context.Context, c *driver.Config) (*runState, error)
 	if c.Key.Part != "" {
 		// This should never happen, because task validation rejects sidecars and hooks for this driver.
 		return nil, startError(true,
-			fmt.Errorf("the %s driver does not support sidecars or hooks, got %q", Name, c.Key.Part))
+			fmt.Errorf("the %s driver does not support sidecars or hooks, got %q", d.Name(), c.Key.Part))
 	}
 	if err := d.archive.Register(c.Key.Allocation, c.Dir); err != nil {
 		return nil, startError(false, err)
@@ -67,7 +70,7 @@ func (d *Driver) start(ctx context.Context, c *driver.Config) (*runState, error)
 			return nil, startError(false, fmt.Errorf("failed to stop existing process: %w", err))
 		}
 	}
-	if err := os.RemoveAll(dir); err != nil {
+	if err := dirtree.Remove(dir); err != nil {
 		return nil, startError(false, fmt.Errorf("failed to clear run directory: %w", err))
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -75,16 +78,30 @@ func (d *Driver) start(ctx context.Context, c *driver.Config) (*runState, error)
 	}
 	made, err := d.startSupervisor(ctx, dir, c)
 	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
+		groupNamed(cgroup.Root, d.runName(c.Key)).destroy() // in case the supervisor was killed
+		return nil, errors.Join(err, dirtree.Remove(dir))
 	}
 	return made, nil
 }
 
+// prepare returns the supervisor's spec, or a driver.StartError.
+func (d *Driver) prepare(ctx context.Context, dir string, c *driver.Config) (target *spec, err error) {
+	if d.program != nil {
+		target, err = d.prepareSandbox(ctx, dir, c)
+	} else {
+		target, err = d.specOf(c)
+	}
+	if _, classified := errors.AsType[*driver.StartError](err); err != nil && !classified {
+		err = startError(true, err)
+	}
+	return target, err
+}
+
 // startSupervisor starts a supervisor and waits for its report. On error, the supervisor is guaranteed to have exited.
 func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Config) (*runState, error) {
-	target, err := d.specOf(c)
+	target, err := d.prepare(ctx, dir, c)
 	if err != nil {
-		return nil, startError(true, err)
+		return nil, err
 	}
 	in, err := json.Marshal(target)
 	if err != nil {
@@ -139,7 +156,7 @@ func (d *Driver) superviseCommand(path, mode string) *exec.Cmd {
 	}
 }
 
-// exchange starts a command, writes data to one pipe, and reads the reply from another until EOF. It gives up after
+// exchange starts a command, writes data to one pipe, and reads a line or EOF from another. It gives up after
 // startTimeout or when ctx is done. The attach callback connects the pipes to the command. Errors from sending the data
 // are returned separately in writeErr. After an error, the command may still be running unless command.Process is nil.
 func exchange(
@@ -173,7 +190,9 @@ func exchange(
 	defer stop()
 	_, writeErr = sender.Write(data)
 	sender.Close()
-	text, err = io.ReadAll(reader)
+	if text, err = bufio.NewReader(io.LimitReader(reader, 1<<20)).ReadBytes('\n'); errors.Is(err, io.EOF) {
+		err = nil
+	}
 	return text, writeErr, err
 }
 

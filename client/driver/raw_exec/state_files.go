@@ -49,6 +49,8 @@ type spec struct {
 	Resources api.Resources // limits for the cgroup
 	LogSize   int           // maximum size of each output file in bytes
 	Logs      int           // maximum number of output files
+	Runc      string        // the path of runc, if the run's directory is a bundle for it
+	UID       int           // the sandbox's user
 }
 
 // runState is the record that the supervisor writes to disk once the program has started.
@@ -61,6 +63,9 @@ type runState struct {
 	User       string
 	WorkDir    string
 	StartedAt  time.Time
+	UID        int `json:",omitempty"` // the sandbox's user
+	// EnvFD is the supervisor's file with a sandbox's environment. Programs such as nginx overwrite their own copy.
+	EnvFD int `json:",omitempty"`
 }
 
 // data returns the driver-specific part of a handle, which is enough to identify the run's processes without reading

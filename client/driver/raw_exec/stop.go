@@ -14,6 +14,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/transcript"
+	"cube/internal/lib/dirtree"
 )
 
 // killTimeout is how long to wait for an instance to exit after SIGKILL. Its processes can be stuck in the kernel.
@@ -43,10 +44,15 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 		return false, d.awaitEnd(ctx, supervisor, killTimeout)
 	}
 	defer program.close()
-	if err := program.signal(number); err != nil {
-		return false, err
+	deadline := time.Now().Add(timeout)
+	asking, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	if number == syscall.SIGKILL || !d.shutDownGuest(asking, h) {
+		if err := program.signal(number); err != nil {
+			return false, err
+		}
 	}
-	if err := d.awaitEnd(ctx, supervisor, timeout); !errors.Is(err, errStillRunning) {
+	if err := d.awaitEnd(ctx, supervisor, time.Until(deadline)); !errors.Is(err, errStillRunning) {
 		return false, err
 	}
 	if err := program.signal(syscall.SIGKILL); err != nil {
@@ -130,7 +136,7 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 	if x == nil {
 		return fmt.Errorf("the instance is still running (PID %d): stop it first", s.Program.PID)
 	}
-	group{dirs: s.Cgroups}.remove()
+	group{dirs: s.Cgroups}.destroy()
 	tail := transcript.LastBytes(transcript.KeepBytes)
 	output := transcript.OpenOutput(dir)
 	defer output.Close()
@@ -142,7 +148,7 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 		// Remove the instance even if its output is unreadable.
 		d.log.Warn("failed to save instance logs", "dir", dir, "error", err)
 	}
-	if err := os.RemoveAll(dir); err != nil {
+	if err := dirtree.Remove(dir); err != nil {
 		return fmt.Errorf("failed to delete run directory: %w", err)
 	}
 	return nil

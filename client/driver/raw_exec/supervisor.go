@@ -38,12 +38,17 @@ const (
 //
 // Exec uses `cube supervise -enter` to run a command in a running program's environment.
 func Supervise(args []string) int {
-	if len(args) == 1 && args[0] == enterFlag {
-		return enterInstance()
-	}
 	if len(args) != 1 {
 		fmt.Fprintln(os.Stderr, "usage: cube supervise DIRECTORY (for internal use)")
 		return 2
+	}
+	switch args[0] {
+	case enterFlag:
+		return enterInstance()
+	case initFlag:
+		return runInit()
+	case joinFlag:
+		return joinSandbox()
 	}
 	// Pin this goroutine to its OS thread. The program inherits the cgroup of the thread that starts it and is killed
 	// by the kernel when that thread exits.
@@ -91,6 +96,8 @@ type supervisor struct {
 	state   runState
 	pipes   [2]*os.File // read ends of the program's stdout and stderr pipes
 	readers sync.WaitGroup
+	child   int          // the program, or the sandbox's init process
+	sandbox *sandboxLink // nil without a sandbox
 }
 
 func newSupervisor(dir string, in io.Reader) (*supervisor, error) {
@@ -119,10 +126,16 @@ func (s *supervisor) start(signals <-chan os.Signal) error {
 	if s.group, err = newGroup(cgroup.Root, s.spec.Name, s.spec.Resources); err != nil {
 		fmt.Fprintln(os.Stderr, "supervise: failed to apply resource limits:", err)
 	}
-	pid, err := s.launch()
-	if err != nil {
+	if s.child, err = s.launch(); err != nil {
+		s.reap(0)
 		s.group.remove()
 		return err
+	}
+	pid := s.child
+	envFD := 0
+	if s.sandbox != nil {
+		pid = s.sandbox.program
+		envFD = s.sandbox.envFD
 	}
 	boot, err := BootID()
 	program, ok := identify(pid)
@@ -134,15 +147,14 @@ func (s *supervisor) start(signals <-chan os.Signal) error {
 		running, err = program.open()
 	}
 	s.state = runState{
-		Labels: s.spec.Labels, Boot: boot, Supervisor: self, Program: program,
+		Labels: s.spec.Labels, Boot: boot, Supervisor: self, Program: program, UID: s.spec.UID, EnvFD: envFD,
 		Cgroups: s.group.dirs, User: s.spec.User, WorkDir: s.spec.WorkDir, StartedAt: time.Now().Round(0),
 	}
 	if err == nil {
 		err = writeJSON(s.dir, stateFile, &s.state)
 	}
 	if err != nil {
-		_ = unix.Kill(pid, unix.SIGKILL) // the PID cannot be reused until we have reaped this child process
-		s.reap(pid)
+		s.reap(0)
 		return err
 	}
 	if running != nil {
@@ -165,10 +177,6 @@ func handleAbort(signals <-chan os.Signal, program *process) {
 
 // launch starts the program and begins saving its output.
 func (s *supervisor) launch() (pid int, err error) {
-	command, err := s.command()
-	if err != nil {
-		return 0, &driver.StartError{Permanent: true, Err: err}
-	}
 	var ends [2]*os.File
 	for i := range ends {
 		if s.pipes[i], ends[i], err = os.Pipe(); err != nil {
@@ -176,7 +184,21 @@ func (s *supervisor) launch() (pid int, err error) {
 		}
 		defer ends[i].Close()
 	}
-	command.Stdout, command.Stderr = ends[0], ends[1]
+	for i, stream := range []transcript.Stream{transcript.Stdout, transcript.Stderr} {
+		s.readers.Go(func() { s.copy(stream, s.pipes[i]) })
+	}
+	if s.spec.Runc != "" {
+		return s.launchSandbox(ends[0], ends[1])
+	}
+	return s.launchOnHost(ends[0], ends[1])
+}
+
+func (s *supervisor) launchOnHost(stdout, stderr *os.File) (pid int, err error) {
+	command, err := s.command()
+	if err != nil {
+		return 0, &driver.StartError{Permanent: true, Err: err}
+	}
+	command.Stdout, command.Stderr = stdout, stderr
 
 	leave, err := s.group.enter()
 	if err != nil {
@@ -199,9 +221,6 @@ func (s *supervisor) launch() (pid int, err error) {
 		err = fmt.Errorf("failed to start %s: %w", s.spec.Command, err)
 		return 0, &driver.StartError{Permanent: permanent, Err: err}
 	}
-	for i, stream := range []transcript.Stream{transcript.Stdout, transcript.Stderr} {
-		s.readers.Go(func() { s.copy(stream, s.pipes[i]) })
-	}
 	pid = command.Process.Pid
 	// Release the handle, since s.reap waits for all child processes, including this one.
 	return pid, command.Process.Release()
@@ -216,10 +235,7 @@ func (s *supervisor) command() (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	env := make([]string, 0, len(s.spec.Env))
-	for k, v := range s.spec.Env {
-		env = append(env, k+"="+v)
-	}
+	env := environ(s.spec.Env)
 	return &exec.Cmd{
 		Path: path, Args: append([]string{s.spec.Command}, s.spec.Args...), Env: env, Dir: s.spec.WorkDir,
 		SysProcAttr: &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL, Credential: credential},
@@ -246,7 +262,10 @@ func (s *supervisor) copy(stream transcript.Stream, from *os.File) {
 
 // finish waits for the program and its descendants to exit, then records the exit status.
 func (s *supervisor) finish() error {
-	status := s.reap(s.state.Program.PID)
+	status := s.reap(s.child)
+	if s.sandbox != nil {
+		status = s.sandbox.exitStatus()
+	}
 	x := driver.Exit{Code: status.ExitStatus(), FinishedAt: time.Now().Round(0)}
 	if status.Signaled() {
 		x.Signal = int(status.Signal())
@@ -267,9 +286,10 @@ func (s *supervisor) finish() error {
 	return writeJSON(s.dir, exitFile, &x)
 }
 
-// reap waits for the program, then kills and reaps its descendants, which have become our children.
+// reap waits for the program, then kills and reaps its descendants, which have become our children. If program is
+// 0, it kills them at once.
 func (s *supervisor) reap(program int) (status unix.WaitStatus) {
-	for ended := false; ; {
+	for ended := program == 0; ; {
 		if ended {
 			s.group.kill()
 			for _, pid := range children(os.Getpid()) {

@@ -34,7 +34,9 @@ type end struct {
 	exit   driver.Exit
 }
 
-func newHarness(t *testing.T) *harness {
+func newHarness(t *testing.T) *harness { return harnessFor(t, open) }
+
+func harnessFor(t *testing.T, open func(testing.TB, driver.Owner, string) *Driver) *harness {
 	t.Helper()
 	owner := driver.Owner{ClusterID: "trouble-" + rand.Text(), NodeID: rand.Text()}
 	s := &harness{T: t, Driver: open(t, owner, t.TempDir()), ends: make(chan end, 16)}

@@ -1,0 +1,136 @@
+//go:build integration
+
+package rawexec
+
+import (
+	"errors"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/driver/cgroup"
+	"cube/client/driver/drivertest"
+)
+
+func openSandbox(t testing.TB, owner driver.Owner, dir string) *Driver {
+	t.Helper()
+	d, err := NewSandbox(Config{Owner: owner, Dir: filepath.Join(dir, "exec")}, Exec{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+func TestSandboxContract(t *testing.T) {
+	const hello = "/artifacts/hello"
+	drivertest.Run(t, drivertest.Harness{
+		Engine: func(t *testing.T) drivertest.Open {
+			dir := t.TempDir()
+			return func(t *testing.T, owner driver.Owner) driver.Driver {
+				return openSandbox(t, owner, filepath.Join(dir, owner.ClusterID+owner.NodeID))
+			}
+		},
+		Configure: func(c *driver.Config, p drivertest.Program) {
+			configure(c, p)
+			c.Volumes = []driver.Volume{{Path: os.Getenv(helloVariable), Destination: hello, ReadOnly: true}}
+			c.Command = hello
+		},
+		Command: func(p drivertest.Program) []string { return append([]string{hello}, p.Flags()...) },
+		Break:   func(c *driver.Config) { c.Command = "/no/such/program" },
+		Ports:   true, Surrounding: true, Pauses: true, OOM: true, Counts: true,
+	})
+}
+
+func TestSandboxIsolates(t *testing.T) {
+	t.Parallel()
+	s := harnessFor(t, openSandbox)
+	s.hidden = append(s.hidden, "/usr/share")
+	for script, want := range map[string]string{
+		`ls -A /usr/share; ls -d /var /root /etc/shadow /tmp/*`:               "",
+		`set -- /proc/[0-9]*; echo $#`:                                        "2",
+		`readlink /proc/1/fd/3; ls /proc/$$/fd`:                               "0 1 2",
+		`grep -E '^(CapBnd|NoNewPrivs|Seccomp):' /proc/self/status | cut -f2`: "0000000000000000 1 2",
+		`unshare -U true || echo refused`:                                     "refused",
+		`for d in / /usr /etc /dev /tmp ~; do touch $d/x && echo $d; done`:    "/tmp /home/task",
+		`cat /dev/zero >/tmp/x; du -m /tmp/x`:                                 "32 /tmp/x",
+		`cd /sys/fs/cgroup; cat pids.max pids/pids.max`:                       "4096",
+		`id -un >/dev/stdout`:                                                 "task",
+	} {
+		got := s.run(s.config("sh", "-c", "exec 2>/dev/null; "+script+"; true"))
+		if strings.Join(strings.Fields(got), " ") != want {
+			t.Errorf("%s printed %q, want %q", script, got, want)
+		}
+	}
+}
+
+func TestSandboxTakesOverAMovedVolume(t *testing.T) {
+	t.Parallel()
+	volume := t.TempDir()
+	if err := errors.Join(os.Chmod(volume, 0o777), os.WriteFile(volume+"/container", nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	users := ""
+	for range 2 {
+		node := harnessFor(t, openSandbox)
+		c := node.config("sh", "-ec", `umask 77; cd /data; mkdir -p a; id -u >>a/b; cat a/b; test ! -r container`)
+		c.Volumes = []driver.Volume{{Path: volume, Destination: "/data"}}
+		users = node.run(c)
+	}
+	if ids := strings.Fields(users); len(ids) != 2 || ids[0] == ids[1] {
+		t.Errorf("the file has %q, want two different users", users)
+	}
+}
+
+func TestSandboxKeepsItsEnvironmentOffTheDisk(t *testing.T) {
+	t.Parallel()
+	s := harnessFor(t, openSandbox)
+	c := s.config("env", "-i", "sleep", "600")
+	c.Env = map[string]string{"SECRET": "swordfish"}
+	var out strings.Builder
+	_, err := s.Exec(s.ctx, s.start(c), &driver.ExecRequest{Command: []string{"printenv", "SECRET"}, Stdout: &out})
+	if err != nil || out.String() != "swordfish\n" {
+		t.Errorf("a command got %q, %v", &out, err)
+	}
+	if found, _ := exec.Command("grep", "-rl", "swordfish", c.Dir).Output(); len(found) > 0 {
+		t.Errorf("the secret is in %s", found)
+	}
+}
+
+func TestSandboxOnlyForwardsItsOwnPorts(t *testing.T) {
+	t.Parallel()
+	s := harnessFor(t, openSandbox)
+	other, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	_, err = s.DialPort(s.ctx, s.start(s.config("sleep", "600")), uint16(other.Addr().(*net.TCPAddr).Port))
+	if api.CodeOf(err) != api.CodeConflict {
+		t.Errorf("dialing another program's port returned %v", err)
+	}
+}
+
+func TestSandboxEndsWithItsSupervisor(t *testing.T) {
+	t.Parallel()
+	s := harnessFor(t, openSandbox)
+	h := s.start(s.config("sh", "-c", "setsid sleep 600 & sleep 600"))
+	run, err := parseData(h.Data)
+	if err = errors.Join(err, run.Supervisor.signal(syscall.SIGKILL)); err != nil {
+		t.Fatal(err)
+	}
+	s.end(h)
+	if err := s.Remove(s.ctx, h); err != nil {
+		t.Fatal(err)
+	}
+	for _, pattern := range []string{"/cube/", "/*/cube/"} {
+		if left, _ := filepath.Glob(cgroup.Root + pattern + s.runName(h.Key)); len(left) > 0 {
+			t.Errorf("cgroups are left: %v", left)
+		}
+	}
+}
