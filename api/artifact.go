@@ -99,6 +99,10 @@ func (t *Task) validateArtifacts() error {
 }
 
 func (t *Task) checkArtifactsMount() error {
+	if TraitsOf(t.Driver).HostFiles && t.User != "" {
+		return errorAt("", "with the %s driver, only the agent's user can read artifacts: remove user, or use the "+
+			"exec driver", t.Driver)
+	}
 	var mounts []string
 	for _, v := range t.Volumes {
 		mounts = append(mounts, v.Destination)
@@ -113,7 +117,8 @@ func (t *Task) checkArtifactsMount() error {
 	}
 	for _, m := range mounts {
 		if pathsOverlap(m, ArtifactsDirectory) {
-			return errorAt("", "artifacts are mounted in %s: choose another destination than %.80q", ArtifactsDirectory, m)
+			return errorAt("", "artifacts are mounted in %s: choose another destination than %.80q",
+				ArtifactsDirectory, m)
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
+	"cube/client/artifact"
 	"cube/client/check"
 	"cube/client/driver"
 	"cube/client/memfile"
@@ -27,19 +28,20 @@ type Client struct {
 	incarnation uint64   // random value that changes on every agent start
 	dir         *dataDir // nil if Config.Ephemeral is set
 	// saved is the state loaded from disk at startup. Client.Run restores this state and then sets the field to nil.
-	saved    *savedState
-	save     *saver             // nil if Config.Ephemeral is set
-	previous []previousIdentity // The list of previous identities is never modified after the client is created.
-	files    *memfile.Store
-	runner   *runner
-	link     *link
-	probe    func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
-	meter    meter
-	totals   slotTotals
-	recorder recorder
-	streams  streams
-	shipping logShipping
-	started  chan struct{} // see Client.Started
+	saved     *savedState
+	save      *saver             // nil if Config.Ephemeral is set
+	previous  []previousIdentity // The list of previous identities is never modified after the client is created.
+	files     *memfile.Store
+	artifacts *artifact.Cache // nil if Config.Ephemeral is set
+	runner    *runner
+	link      *link
+	probe     func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
+	meter     meter
+	totals    slotTotals
+	recorder  recorder
+	streams   streams
+	shipping  logShipping
+	started   chan struct{} // see Client.Started
 
 	attributes map[string]string // machine attributes
 	total      api.Resources     // including the reserved resources
@@ -113,6 +115,7 @@ func (c *Client) open() error {
 		return err
 	}
 	c.dir = dir
+	c.artifacts = c.openArtifacts()
 	return nil
 }
 
@@ -173,7 +176,8 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	var watching sync.WaitGroup
 	watching.Go(func() { c.watchNode(ctx) })
 	if !c.cfg.KeepImages && !c.cfg.Ephemeral {
-		watching.Go(func() { c.collectImages(ctx) })
+		watching.Go(func() { c.collectImages(ctx, c.imageStore) })
+		watching.Go(func() { c.collectImages(ctx, func() driver.ImageStore { return c.artifacts }) })
 	}
 	if !c.cfg.Ephemeral {
 		watching.Go(func() { c.collectImageVolumes(ctx) })

@@ -25,6 +25,7 @@ import (
 //	state.db   the client's state; see boltStore
 //	previous   earlier identities that may still have instances; see previousIdentity
 //	alloc/ID/  an allocation's directory
+//	artifacts/ see package artifact
 //	log-positions.json  how far each log has been shipped; see package logship
 //	writable-volumes.json  the host directories that tasks have had write access to; see volume.Guard
 type dataDir struct {

@@ -86,6 +86,9 @@ func runtimeEnv(
 	if p.secretsDir != "" {
 		env[api.SecretsVariable] = p.secretsDir
 	}
+	if len(t.Artifacts) > 0 {
+		env[api.ArtifactsVariable] = artifactsDir(t, p.dir)
+	}
 	if p.dir != "" {
 		dirs = mountAllocationDir(j, t, p.dir, env)
 	}

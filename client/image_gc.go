@@ -26,11 +26,11 @@ const (
 // collectImages garbage collects images until ctx is done. An image is only removed once two consecutive server queries
 // confirm that no retained job version references it. This gives users time to resubmit a purged job. If the
 // disk is almost full, one query is enough.
-func (c *Client) collectImages(ctx context.Context) {
+func (c *Client) collectImages(ctx context.Context, currentStore func() driver.ImageStore) {
 	unneeded := map[string]bool{} // IDs of images that have been eligible for removal since the last query
 	// Start at a random offset to stagger queries from nodes that started at the same time.
 	for scan := rand.N(imageScans); signal.Pause(ctx, c.cfg.Tuning.ImageGC/imageScans); scan++ {
-		store := c.imageStore()
+		store := currentStore()
 		if store == nil {
 			continue
 		}

@@ -25,6 +25,7 @@ func (r *runner) retain(a *instance.Allocation) {
 		return
 	}
 	r.ended = append(r.ended, a.ID)
+	r.releaseArtifacts(a)
 	same := 0
 	for i := len(r.ended) - 1; i >= 0; i-- {
 		if r.allocs[r.ended[i]].SameSlot(a) {

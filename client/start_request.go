@@ -50,6 +50,9 @@ func (c *Client) prepareStart(ctx context.Context, r *startRequest) (*driver.Con
 	if err != nil {
 		return nil, err
 	}
+	if err := c.fetchArtifacts(ctx, r, t, dir); err != nil {
+		return nil, err
+	}
 	if r.inputs == nil {
 		return c.configureStart(r, t, placement{node: c.describe(), owner: c.owner(), id: r.id, dir: dir})
 	}
@@ -94,6 +97,7 @@ func (c *Client) configureStart(r *startRequest, t *api.Task, p placement) (cfg 
 	if r.instance.Part == "" || r.instance.Kind == api.KindSidecar {
 		cfg.ImageVolumesOf = r.main.ImageVolumeOwner()
 	}
+	cfg.Volumes = append(cfg.Volumes, c.artifactMounts(cfg.Job, t)...)
 	cfg.Previous = r.predecessors
 	configureOneOff(cfg, r.spec.job, r.console)
 	cfg.ImageSource = imageSource{c, r.main.ID, r.progress}

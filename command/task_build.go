@@ -14,9 +14,10 @@ import (
 	"cube/jobspec"
 )
 
-// builtImage is the result of a task's build block.
+// builtImage is the result of a task's build block, or a packed artifact.
 type builtImage struct {
 	namespace, task string
+	artifact        string // "" for a build block
 	archive         *ociarchive.Archive
 	stored          []api.Blob // layers that the servers already have, and that the archive may lack
 }
@@ -25,15 +26,18 @@ type builtImages []builtImage
 
 // buildImages runs the file's build blocks with the local Docker engine and records the results in sub. The result has
 // the layers that are missing from the cluster pushTo, which is nil if nothing will be pushed. The caller must close
-// the result, even if there is an error.
+// the result, even if there is an error. Local artifacts become images too, but need no Docker.
 func buildImages(ctx context.Context, s *session, sub *api.Submission, project *projectFiles,
 	pushTo api.Cluster) (images builtImages, err error) {
-	if !strings.Contains(sub.Source, "build") {
+	if !strings.Contains(sub.Source, "build") && !strings.Contains(sub.Source, "artifact") {
 		return nil, nil // Skip parsing, which is slow for large files.
 	}
 	file, err := jobspec.ParseSubmission(*sub)
 	if err != nil {
 		return nil, nil // The servers will report this error when the file is submitted.
+	}
+	if images, err = packArtifacts(ctx, s, sub, project, file.Jobs); err != nil {
+		return images, failed(err, "packing artifacts")
 	}
 	for _, j := range file.Jobs {
 		for _, b := range j.Builds() {
@@ -149,8 +153,11 @@ func buildOptions(b api.Build, dir, dockerfile string) []string {
 
 // buildError returns an error prefixed with the source position of the given key in the build block.
 func buildError(j *api.Job, b api.Build, key, format string, args ...any) error {
-	field := &api.FieldError{Path: []string{fmt.Sprintf("task %q", b.Task), "build", key},
-		Err: fmt.Errorf(format, args...)}
+	return locatedError(j, &api.FieldError{Path: []string{fmt.Sprintf("task %q", b.Task), "build", key},
+		Err: fmt.Errorf(format, args...)})
+}
+
+func locatedError(j *api.Job, field *api.FieldError) error {
 	if at := jobspec.Locate(j, field); at != nil {
 		return fmt.Errorf("%s:%d:%d: %w", at.File, at.Line, at.Column, field.Err)
 	}
@@ -167,12 +174,13 @@ func (images builtImages) push(ctx context.Context, s *session, cluster api.Clus
 		return err
 	}
 	for _, i := range images {
-		s.logStep(true, "Pushing the image of %q (%s)", i.task, api.ShortDigest(i.archive.Digest()))
+		name, title := i.describe()
+		s.logStep(true, "Pushing %s (%s)", title, api.ShortDigest(i.archive.Digest()))
 		manifest, err := i.archive.Manifest(i.stored)
 		if err != nil {
 			return err
 		}
-		push := api.ImagePush{Namespace: i.namespace, Name: i.task, ImageManifest: manifest}
+		push := api.ImagePush{Namespace: i.namespace, Name: name, ImageManifest: manifest}
 		if _, err := pushImage(ctx, s, cluster, push, i.archive); err != nil {
 			return err
 		}

@@ -17,7 +17,6 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	b.text("driver", &t.Driver)
 	b.textWith("image", &t.Image, runtimeNames)
 	p.readBuild(b, j, t)
-	readArtifacts(b, t)
 	b.textWith("command", &t.Command, runtimeNames)
 	b.stringList("args", &t.Args, runtimeNames)
 	t.Sensitive = b.readEnv(&t.Env, func(f api.EnvFile) {
@@ -52,6 +51,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 		r.text("file", &t.DispatchPayload.File)
 	})
 	t.Templates = p.readTemplates(b, t)
+	readArtifacts(b, t)
 	p.readParts(b, t)
 	readRelease(b, t)
 	p.readReschedule(b, t, j.Type)

@@ -52,7 +52,7 @@ func (b *body) pluralHint(key string) string {
 
 // isPlannedKey reports whether key belongs to a planned feature that is not yet supported.
 func isPlannedKey(key string) bool {
-	return slices.Contains([]string{"artifact", "service"}, key)
+	return key == "service"
 }
 
 // keyLocation identifies a block in which a given key is valid.

@@ -75,7 +75,7 @@ func badFiles() []badFile {
 		{"an impossible digest", "task \"web\" {\n  image = \"a@sha256:zz\"\n}\n", ":2:11: "},
 		{"a type that is none", "job \"j\" {\n  type = \"daemon\"\n" + task("") + "}\n", ":2:10: "},
 		{"a count on every node", "job \"j\" {\n  type = \"system\"\n" + task("count = 2") + "}\n", ":5:"},
-		{"a block that is not there yet", task(`artifact "log" {}`), ":3:3: artifact is not supported yet"},
+		{"a block that is not there yet", task(`service "log" {}`), ":3:3: service is not supported yet"},
 		{"a prestart with a port", task("prestart \"p\" {\n    image = \"i\"\n    port \"http\" {}\n  }"),
 			`:5:5: unknown key "port"; define it in the task`},
 		{"a task that waits for itself", task(`depends_on "web" {}`), ":3:3: a task cannot depend on itself"},

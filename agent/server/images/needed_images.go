@@ -73,13 +73,16 @@ func (x *imageIndex) get(ctx context.Context, machine *fsm.Machine) (map[string]
 }
 
 // keptImages returns the images referenced by all retained job versions. Stopped jobs are included because they can
-// still be reverted.
+// still be reverted. Artifacts are listed by their cache keys.
 func keptImages(snapshot *fsm.Snapshot) map[string]bool {
 	images := map[string]bool{}
 	for job := range snapshot.Jobs() {
 		for _, version := range snapshot.Versions(job.Name) {
 			for _, t := range version.Tasks {
 				images[api.CanonicalImage(t.Image)] = true
+				for _, a := range t.Artifacts {
+					images[a.CacheKey(job.Namespace())] = true
+				}
 				for i := range t.Parts {
 					images[api.CanonicalImage(t.Parts[i].ImageIn(t))] = true
 				}

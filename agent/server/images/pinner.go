@@ -35,6 +35,9 @@ type pinner struct {
 // pinJob modifies j, which must not be a stored job. It also restricts each task to nodes that can run its images.
 func (p pinner) pinJob(j *api.Job) error {
 	for _, t := range j.Tasks {
+		if err := p.pinArtifacts(j, t); err != nil {
+			return err
+		}
 		for field := range t.ClusterImages() {
 			architecture, err := p.pinField(j, t, &field)
 			if err == nil && architecture != "" {
@@ -88,7 +91,7 @@ func (p pinner) pinField(j *api.Job, t *api.Task, field *api.ImageField) (archit
 // having the source code.
 func (p pinner) resultOf(j *api.Job, build api.Build) (digest, architecture string) {
 	for _, b := range p.built {
-		if b.Job == j.Name && b.Task == build.Task {
+		if b.Job == j.Name && b.Task == build.Task && b.Artifact == "" {
 			return b.Digest, b.Architecture
 		}
 	}

@@ -1,0 +1,54 @@
+package images
+
+import (
+	"fmt"
+
+	"cube/agent/server/view"
+	"cube/api"
+	"cube/fsm"
+)
+
+// pinArtifacts sets the digests of a task's local artifacts.
+func (p pinner) pinArtifacts(j *api.Job, t *api.Task) error {
+	for i := range t.Artifacts {
+		a := &t.Artifacts[i]
+		if !a.IsLocal() {
+			continue
+		}
+		a.Digest = p.artifactDigest(j.Name, t.Name, a)
+		if err := p.checkArtifact(j.Namespace(), a); err != nil {
+			path := []string{fmt.Sprintf("task %q", t.Name), fmt.Sprintf("artifact %q", a.Name), "source"}
+			return view.ErrorInFile(api.CodeInvalid, j, &api.FieldError{Path: path, Err: err})
+		}
+	}
+	return nil
+}
+
+// artifactDigest follows the rule of resultOf: without an upload, an unchanged block keeps its current content.
+func (p pinner) artifactDigest(job, task string, a *api.Artifact) string {
+	for _, b := range p.built {
+		if b.Job == job && b.Task == task && b.Artifact == a.Name {
+			return b.Digest
+		}
+	}
+	if current := p.snapshot.Job(job); a.Digest == "" && current != nil && current.Task(task) != nil {
+		if old := current.Task(task).Artifact(a.Name); old != nil && old.Source == a.Source {
+			return old.Digest
+		}
+	}
+	return a.Digest
+}
+
+func (p pinner) checkArtifact(namespace string, a *api.Artifact) error {
+	switch image := p.snapshot.Image(fsm.ImageKey{Namespace: namespace, Digest: a.Digest}); {
+	case a.Digest == "" && p.purpose != ForSimulate:
+		return fmt.Errorf("%.80q is a local path: run 'cube task run' on the computer that has it, or use a URL "+
+			"with sha256", a.Source)
+	case image == nil && p.purpose == ForSubmit:
+		return fmt.Errorf("%.80q has not been uploaded to namespace %s: run 'cube task run' on the computer that "+
+			"has it", a.Source, namespace)
+	case image != nil && image.Architecture != api.ArtifactArchitecture:
+		return fmt.Errorf("image %s is not an artifact", api.ShortDigest(a.Digest))
+	}
+	return a.Check()
+}

@@ -1,0 +1,98 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"net/netip"
+	"os"
+	"path/filepath"
+
+	"cube/api"
+	"cube/client/artifact"
+	"cube/client/driver"
+	"cube/client/edge/vip"
+	"cube/client/instance"
+	"cube/internal/lib/dirtree"
+)
+
+// artifactLinks returns the directory that has a link to each of an allocation's artifacts.
+func artifactLinks(allocation string) string { return filepath.Join(allocation, "artifacts") }
+
+func (c *Client) openArtifacts() *artifact.Cache {
+	return artifact.Open(artifact.Config{
+		Dir:   filepath.Join(cmp.Or(c.dir.realPath(), c.dir.path), "artifacts"),
+		Links: c.dir.allArtifactLinks,
+		Disk: func() (size, free int64, err error) {
+			d, err := diskSpaceOf(c.dir.path)
+			return d.size, d.free, err
+		},
+		Forbidden: func(a netip.Addr) bool { return forbidsDownload(c.link.clusterState().Network.Network, a) },
+	})
+}
+
+// forbidsDownload keeps a job from using the agent to reach what its own instances can't. That includes the private
+// network, whose rules don't apply to the agent.
+func forbidsDownload(n api.Network, a netip.Addr) bool {
+	return !a.IsGlobalUnicast() || vip.IsMetadata(a) || api.IsLoopbackAlias(a.String()) || n.Prefix().Contains(a)
+}
+
+func (d *dataDir) allArtifactLinks() (links []string, err error) {
+	allocations, err := os.ReadDir(d.allocation(""))
+	for _, a := range allocations {
+		dir := artifactLinks(d.allocation(a.Name()))
+		entries, err := os.ReadDir(dir)
+		if err != nil && a.IsDir() && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		for _, e := range entries {
+			links = append(links, filepath.Join(dir, e.Name()))
+		}
+	}
+	return links, err
+}
+
+// fetchArtifacts makes sure that the node has the task's artifacts, and keeps them until releaseArtifacts.
+func (c *Client) fetchArtifacts(ctx context.Context, r *startRequest, t *api.Task, dir string) error {
+	if c.artifacts == nil {
+		return nil
+	}
+	for _, a := range t.Artifacts {
+		request := artifact.Request{Artifact: a, Job: r.main.Job, Version: r.main.Version,
+			Images: imageSource{c, r.main.ID, r.progress}, Progress: r.progress}
+		if err := c.artifacts.Link(ctx, request, artifactLinks(dir)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// releaseArtifacts removes the links of an ended allocation, whose directory may be kept for months.
+func (r *runner) releaseArtifacts(a *instance.Allocation) {
+	if t := r.spec(a).task(a.Task); r.c.dir == nil || t != nil && len(t.Artifacts) == 0 {
+		return
+	}
+	links := artifactLinks(r.c.dir.allocation(r.text.Format(a.ID)))
+	r.ops.Go(func() { _ = dirtree.Remove(links) }) // Otherwise, they go with the directory.
+}
+
+// artifactMounts returns a mount for each artifact. Programs that run on the host use the links instead.
+func (c *Client) artifactMounts(job string, t *api.Task) (mounts []driver.Volume) {
+	if c.artifacts == nil || api.TraitsOf(t.Driver).HostFiles {
+		return nil
+	}
+	for _, a := range t.Artifacts {
+		mounts = append(mounts,
+			driver.Volume{Name: a.Name, Path: c.artifacts.Path(job, a), Destination: a.Path(), ReadOnly: true})
+	}
+	return mounts
+}
+
+// artifactsDir returns the directory in which the instance finds its artifacts.
+func artifactsDir(t *api.Task, allocation string) string {
+	if api.TraitsOf(t.Driver).HostFiles {
+		return artifactLinks(allocation)
+	}
+	return api.ArtifactsDirectory
+}

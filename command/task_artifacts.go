@@ -1,0 +1,94 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"cube/api"
+	"cube/internal/lib/ociarchive"
+)
+
+// packArtifacts turns the jobs' local artifacts into images and records them in sub. The caller must close the result,
+// even if there is an error.
+func packArtifacts(ctx context.Context, s *session, sub *api.Submission, project *projectFiles,
+	jobs []*api.Job) (images builtImages, err error) {
+	digests := map[[2]string]string{} // by namespace and path, because tasks often share one program
+	err = eachLocalArtifact(project, jobs, func(j *api.Job, t *api.Task, a api.Artifact, source string) error {
+		key := [2]string{j.Namespace(), source}
+		if digests[key] == "" {
+			archive, err := ociarchive.PackArtifact(ctx, source, func(name string) bool {
+				if isPrivateFile(name) {
+					s.logStep(false, "leaving %s out of artifact %q", name, a.Name)
+				}
+				return isPrivateFile(name)
+			})
+			if err != nil {
+				return err
+			}
+			digests[key] = archive.Digest()
+			images = append(images,
+				builtImage{namespace: j.Namespace(), task: t.Name, artifact: a.Name, archive: archive})
+		}
+		sub.Built = append(sub.Built, api.BuiltImage{Job: j.Name, Task: t.Name, Artifact: a.Name, Digest: digests[key]})
+		return nil
+	})
+	return images, err
+}
+
+// isPrivateFile recognizes what lies in a project's directory but must not reach the nodes.
+func isPrivateFile(name string) bool {
+	name = path.Base(name)
+	return name == ".git" || name == ".env" || strings.HasPrefix(name, ".env.")
+}
+
+// eachLocalArtifact calls visit with the real path of each local artifact. Errors point at the artifact's block.
+func eachLocalArtifact(project *projectFiles, jobs []*api.Job,
+	visit func(j *api.Job, t *api.Task, a api.Artifact, source string) error) error {
+	for _, j := range jobs {
+		for _, t := range j.Tasks {
+			for _, a := range t.Artifacts {
+				if !a.IsLocal() {
+					continue
+				}
+				source, err := findArtifact(project, filepath.Dir(j.Source.FileName), a)
+				if err == nil {
+					err = visit(j, t, a, source)
+				}
+				if err != nil {
+					return locatedError(j, &api.FieldError{Err: fmt.Errorf("cannot read %.200q: %w", a.Source, err),
+						Path: []string{fmt.Sprintf("task %q", t.Name), fmt.Sprintf("artifact %q", a.Name), "source"}})
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// findArtifact allows the same paths as a build block does.
+func findArtifact(project *projectFiles, dir string, a api.Artifact) (string, error) {
+	source, err := project.resolve(repositoryOf(dir), resolvePath(dir, a.Source))
+	if err != nil {
+		return "", err
+	}
+	if info, err := os.Stat(source); err == nil && info.IsDir() && a.Extract {
+		return "", errors.New("it is a directory, not an archive: remove extract")
+	}
+	return source, nil
+}
+
+// describe returns the image's name in the store, and what to call it in messages.
+func (i *builtImage) describe() (name, title string) {
+	if i.artifact == "" {
+		return i.task, fmt.Sprintf("the image of %q", i.task)
+	}
+	name = "artifact/" + strings.ToLower(i.artifact)
+	if (api.ImageRef{Name: name}).Check() != nil {
+		name = "artifact"
+	}
+	return name, fmt.Sprintf("artifact %q", i.artifact)
+}

@@ -1,0 +1,115 @@
+package ociarchive
+
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+
+	"cube/api"
+)
+
+// ArtifactEntry is the name of the file or directory in the only layer of an artifact's image.
+const ArtifactEntry = "artifact"
+
+// PackArtifact turns a file or directory into an image. The digest only depends on names and content, not on times,
+// owners or permissions, so it is the same on every computer. Entries of a directory are left out if omit returns true
+// for their relative path. The caller must close the result.
+func PackArtifact(ctx context.Context, source string, omit func(name string) bool) (*Archive, error) {
+	a, err := newArchive(maxArchiveSize)
+	if err != nil {
+		return nil, err
+	}
+	r, w := io.Pipe()
+	defer r.Close()
+	defer context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })()
+	go func() { w.CloseWithError(writeArtifact(w, source, omit)) }()
+	layer, err := a.addBlob(r)
+	if err == nil {
+		a.Architecture = api.ArtifactArchitecture
+		a.layers = []string{layer.Digest}
+		a.Config, err = a.addBlob(bytes.NewReader(fmt.Appendf(nil,
+			`{"architecture":%q,"os":"linux","rootfs":{"type":"layers","diff_ids":[%q]}}`,
+			a.Architecture, layer.Digest)))
+	}
+	if err != nil {
+		a.Close()
+		return nil, err
+	}
+	return a, nil
+}
+
+func (a *Archive) addBlob(content io.Reader) (api.Blob, error) {
+	e, err := a.spool.store(content)
+	if err != nil {
+		return api.Blob{}, err
+	}
+	e, err = a.spool.hash(e)
+	a.byDigest[e.Digest] = e
+	return e.Blob, err
+}
+
+func writeArtifact(w io.Writer, source string, omit func(string) bool) error {
+	archive := tar.NewWriter(w)
+	var size int64
+	err := filepath.Walk(source, func(file string, info fs.FileInfo, err error) error {
+		name, _ := filepath.Rel(source, file) // Walk only visits what is below source.
+		name = filepath.ToSlash(name)
+		switch omitted := name != "." && info != nil && omit(name); {
+		case omitted && info.IsDir():
+			return filepath.SkipDir
+		case omitted:
+			return nil
+		case err != nil:
+			return err
+		}
+		if size += info.Size(); size > api.MaxLayerSize {
+			return fmt.Errorf("it is larger than %s", api.FormatBytes(api.MaxLayerSize))
+		}
+		return writeArtifactEntry(archive, file, name, info)
+	})
+	return cmp.Or(err, archive.Close())
+}
+
+func writeArtifactEntry(archive *tar.Writer, file, name string, info fs.FileInfo) error {
+	h := &tar.Header{Typeflag: tar.TypeDir, Name: path.Join(ArtifactEntry, name), Mode: 0o755}
+	switch {
+	case info.IsDir():
+		return archive.WriteHeader(h)
+	case info.Mode()&fs.ModeSymlink != 0:
+		target, err := os.Readlink(file)
+		if err != nil {
+			return err
+		}
+		h.Typeflag = tar.TypeSymlink
+		h.Linkname = filepath.ToSlash(target)
+		if filepath.IsAbs(target) || !filepath.IsLocal(path.Join(path.Dir(name), h.Linkname)) {
+			return fmt.Errorf("the link %q is absolute or leads out of the directory: replace it with a copy", name)
+		}
+		return archive.WriteHeader(h)
+	case !info.Mode().IsRegular():
+		return fmt.Errorf("%s is not a regular file or a directory", file)
+	}
+	f, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	h.Typeflag = tar.TypeReg
+	h.Size = info.Size()
+	if err := archive.WriteHeader(h); err != nil {
+		return err
+	}
+	n, err := io.Copy(archive, f)
+	if errors.Is(err, tar.ErrWriteTooLong) || err == nil && n < h.Size {
+		return fmt.Errorf("%s changed while it was read: try again", file)
+	}
+	return err
+}
