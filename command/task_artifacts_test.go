@@ -37,7 +37,7 @@ func TestLocalArtifact(t *testing.T) {
 		write("dist/.env", "PASSWORD=1", 0o600)
 		u.types(0, "run", file)
 		u.shows("No changes")
-		u.complains("sent 0 B", "leaving .env out")
+		u.complains("sent 0 bytes", "leaving .env out")
 
 		write("dist/app.jar", "two", 0o600)
 		u.types(0, "run", file)
