@@ -121,7 +121,7 @@ check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that web
 	@rm -rf bin/committed; cp -R website/dist bin/committed; gzip -dr bin/committed/assets
 	@diff -rq bin/dist bin/committed || { echo "website/dist is out of date: run make ui" >&2; exit 1; }
 
-SCENARIOS ?= agent c1m c100k churn nodeloss reconnect idle watch restart failover oneshot edge network
+SCENARIOS ?= agent c1m c100k churn nodeloss reconnect idle watch restart failover oneshot sandbox edge network
 
 .PHONY: bench
 bench: build ## run the benchmarks of website/docs/performance.md (25 minutes; needs Docker), or some: SCENARIOS="c1m idle"

@@ -45,6 +45,7 @@ func scenarios() []scenario {
 		{"watch", "measure the latency and cost of notifying 10,000 blocking queries", measureWatch},
 		{"oneshot", "measure the overhead that Cube adds to starting a Docker container",
 			measureOneshot},
+		{"sandbox", "compare the time from submission to running for exec and Docker", measureSandbox},
 		{"restart", "kill and restart a server that holds a million instances", restart},
 		{"failover", "kill the leader under load 100 times, measure recovery time and check for lost writes",
 			measureFailover},
