@@ -83,7 +83,7 @@ func addDevices(s *specs.Spec, assigned []driver.Device, paths []string) error {
 			return fmt.Errorf("a sandbox can't use %s devices: use the docker driver", d.Vendor)
 		}
 		if d.Path != "" {
-			paths = append(paths, d.Path)
+			paths = append(paths, deviceFiles(d.Path)...)
 		}
 	}
 	slices.Sort(paths)
@@ -101,4 +101,18 @@ func addDevices(s *specs.Spec, assigned []driver.Device, paths []string) error {
 			specs.LinuxDeviceCgroup{Allow: true, Type: kind, Major: &major, Minor: &minor, Access: "rw"})
 	}
 	return nil
+}
+
+// deviceFiles returns path, or the devices in it if it is a directory.
+func deviceFiles(path string) (files []string) {
+	if !isDir(path) {
+		return []string{path}
+	}
+	_ = filepath.WalkDir(path, func(file string, e os.DirEntry, err error) error { // returns only our errors
+		if err == nil && e.Type()&os.ModeDevice != 0 {
+			files = append(files, file)
+		}
+		return nil
+	})
+	return files
 }

@@ -27,6 +27,9 @@ func runcCommand(runc, dir string, args ...string) *exec.Cmd {
 
 // runcError extracts the cause from runc's output.
 func runcError(output []byte) error {
+	if regexp.MustCompile(`new OS thread|[Rr]esource temporarily unavailable`).Match(output) {
+		return fmt.Errorf("too many processes and threads (limit %d)", pidsLimit)
+	}
 	line := lastLine(output)
 	if found := regexp.MustCompile(`msg=(".*")`).FindStringSubmatch(line); found != nil {
 		if text, err := strconv.Unquote(found[1]); err == nil {

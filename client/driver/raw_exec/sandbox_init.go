@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -48,6 +50,7 @@ func runInit() int {
 		os.Exit(1)
 	}()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT)
+	reserveThreads(3)
 	path, failed := e.prepareInSandbox()
 	if failed != nil {
 		_ = reports.Encode(initReport{Error: failed.Text})
@@ -67,6 +70,21 @@ func runInit() int {
 			return 0
 		}
 	}
+}
+
+// reserveThreads leaves the Go runtime with n idle threads. It would crash if it needed one at the process limit.
+func reserveThreads(n int) {
+	var locked, done sync.WaitGroup
+	locked.Add(n)
+	for range n {
+		done.Go(func() {
+			runtime.LockOSThread()
+			defer runtime.UnlockOSThread()
+			locked.Done()
+			locked.Wait()
+		})
+	}
+	done.Wait()
 }
 
 // prepareInSandbox sets up what the command inherits from this process, and returns the path of its program.

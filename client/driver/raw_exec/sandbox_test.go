@@ -134,3 +134,21 @@ func TestSandboxEndsWithItsSupervisor(t *testing.T) {
 		}
 	}
 }
+
+func TestSandboxSurvivesItsProcessLimit(t *testing.T) {
+	t.Parallel()
+	s := harnessFor(t, openSandbox)
+	h := s.start(s.config("sh", "-c",
+		`trap 'i=0; while [ $((i+=1)) -lt 9999 ]; do kill 1; done; exit 7' TERM; sleep 600 & echo ready; wait`))
+	s.firstLine(h)
+	limit := "/cube/" + s.runName(h.Key) + "/pids.max"
+	if cgroupVersion(cgroup.Root) == "v1" {
+		limit = "/pids" + limit
+	}
+	if err := errors.Join(os.WriteFile(cgroup.Root+limit, []byte("1"), 0), s.Signal(s.ctx, h, "SIGTERM")); err != nil {
+		t.Fatal(err)
+	}
+	if x := s.end(h); x.Code != 7 {
+		t.Errorf("exit = %+v, want code 7", x)
+	}
+}
