@@ -51,7 +51,8 @@ type Installation struct {
 	DockerProblem        string   // why Docker's objects are unknown
 	Volumes              []string // directories
 
-	copied bool // NodeID may belong to an agent with another directory
+	copied   bool // NodeID may belong to an agent with another directory
+	noDocker bool // the node only ran other drivers
 }
 
 // FindInstallation inspects a data directory. The default is that of the package's service, or else the agent's.
@@ -154,8 +155,27 @@ func (i *Installation) findClientObjects(ctx context.Context) {
 		i.Docker, err = d.Footprint(ctx)
 		return err
 	})
-	if err != nil {
+	if i.noDocker = err != nil && !i.mayHaveDocker(); err != nil && !i.noDocker {
 		i.DockerProblem = err.Error()
+	}
+}
+
+// mayHaveDocker tells an engine that is down from one that was never there.
+func (i *Installation) mayHaveDocker() bool {
+	installed := func(program string) bool {
+		_, err := exec.LookPath(program)
+		return err == nil
+	}
+	used, _ := os.ReadDir(i.path("client", "docker"))
+	return len(used) > 0 || os.Getenv("DOCKER_HOST") != "" ||
+		slices.ContainsFunc([]string{"docker", "dockerd", "podman"}, installed)
+}
+
+// usedDrivers leaves out Docker if the machine has none.
+func (i *Installation) usedDrivers(all config.DriverFactory) config.DriverFactory {
+	return func(owner driver.Owner) ([]driver.Driver, error) {
+		drivers, err := all(owner)
+		return slices.DeleteFunc(drivers, func(d driver.Driver) bool { return i.noDocker && d.Name() == "docker" }), err
 	}
 }
 
@@ -236,11 +256,14 @@ func takeLock(path string) (*os.File, error) {
 
 func (i *Installation) removeInstances(ctx context.Context, withVolumes bool) error {
 	dir := i.path("client")
-	err := client.StopInstances(ctx, dir, hostDrivers(dir, "", true, nil, hclog.NewNullLogger()))
+	err := client.StopInstances(ctx, dir, i.usedDrivers(hostDrivers(dir, "", true, nil, hclog.NewNullLogger())))
 	if errors.Is(err, client.ErrCopied) {
 		i.Docker = docker.Footprint{}
 		i.copied = true
 		return fmt.Errorf("%w, so its instances may belong to another agent", err)
+	}
+	if i.noDocker {
+		return err
 	}
 	return cmp.Or(err, i.withDocker(func(d *docker.Driver) error { return d.RemoveFootprint(ctx, withVolumes) }))
 }
