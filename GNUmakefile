@@ -65,8 +65,10 @@ test-race: ## run the concurrent tests of 'make test' under the race detector; n
 # The parts of test-all. Only packages with tagged files run again.
 .PHONY: tools integration browser
 tools:
-	@.ci/install debootstrap:debootstrap $(TOOLS)
+	@.ci/install debootstrap:debootstrap runc:runc javac:default-jdk-headless qemu-system-x86_64:qemu-system-x86 \
+		qemu-img:qemu-utils syslinux:syslinux mcopy:mtools cpio:cpio depmod:kmod pgrep:procps $(TOOLS)
 	@.ci/example-images
+	@.ci/guest-disk
 
 integration:
 	$(GO) test -tags integration$(shell .ci/has-rclone && echo ,rclone) -count=1 -timeout 60m \

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -71,6 +72,8 @@ type Harness struct {
 	Command func(p Program) []string
 	// Break modifies c to refer to an image or command that doesn't exist.
 	Break func(c *driver.Config)
+	// Only selects tests by their names, for a driver that can't run a Program. It is usually nil.
+	Only *regexp.Regexp
 	// These fields declare the driver's capabilities. Tests for unsupported features are skipped.
 	Ports       bool // instances listen on real ports
 	Surrounding bool // instances can print their arguments, environment and directory; see Program.Show
@@ -136,7 +139,7 @@ func Run(t *testing.T, h Harness) {
 		{"a sidecar requires a running instance", h.Parts, sidecarNeedsRunningMain},
 		{"a sidecar shares the network", h.Networks, partSharesTheNetwork},
 	} {
-		if !c.need {
+		if !c.need || h.Only != nil && !h.Only.MatchString(c.name) {
 			continue
 		}
 		t.Run(c.name, func(t *testing.T) {

@@ -3,12 +3,17 @@
 package java
 
 import (
-	"cube/api"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
 	rawexec "cube/client/driver/raw_exec"
 	"cube/internal/hello/helloimage"
-	"cube/internal/lib/signal"
 )
 
 // TestMain also implements the supervisor, because the driver starts this test binary again.

@@ -2,9 +2,10 @@
 package java
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"os"
 	"path"
 	"slices"
 	"strings"

@@ -1,6 +1,9 @@
 package java
 
 import (
+	"fmt"
+	"testing"
+
 	"cube/api"
 	"cube/client/driver"
 )

@@ -1,5 +1,14 @@
 package java
 
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
 func TestFindJDKs(t *testing.T) {
 	dir, _ := filepath.EvalSymlinks(t.TempDir())
 	for name, version := range map[string]string{"a": "1.8.0_412", "b": "21", "c": "21.0.3", "d": "26-ea", "e": "x",

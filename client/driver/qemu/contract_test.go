@@ -3,12 +3,20 @@
 package qemu
 
 import (
-"crypto/rand"
+	"context"
+	"crypto/rand"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
 	rawexec "cube/client/driver/raw_exec"
-	"cube/internal/hello/helloimage"
 	"cube/internal/lib/signal"
 )
 
@@ -58,7 +66,7 @@ func TestGuestKeepsItsDiskInAVolume(t *testing.T) {
 		[]byte("echo boot >>/disk/boots; echo boots: $(wc -l </disk/boots); cat /seed/meta-data /seed/secrets/*"))
 	c := &driver.Config{
 		Owner: driver.Owner{ClusterID: rand.Text(), NodeID: rand.Text()}, Key: driver.Key{Allocation: api.MakeID(0, 1)},
-		Job: "vm", Task: "vm", Dir: t.TempDir(), Resources: api.Resources{CPU: 1000, Memory: 384},
+		Job: "vm", Task: "vm", Dir: t.TempDir(), Resources: api.Resources{CPU: 1000, Memory: 512},
 		Env:     map[string]string{"PATH": "/guest", "NETWORK": "only for the guest"},
 		Options: map[string]any{"disk": "disk", "emulate": true, "volume": "data"},
 		Volumes: []driver.Volume{

@@ -2,12 +2,14 @@
 package qemu
 
 import (
+	"cmp"
 	"context"
 	_ "embed" // for launchScript
-	"encoding/json"
 	"fmt"
+	"maps"
 	"net/netip"
 	"runtime"
+	"slices"
 	"strings"
 
 	"cube/api"

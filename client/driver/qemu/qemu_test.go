@@ -1,6 +1,15 @@
 package qemu
 
 import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
 	"cube/api"
 	"cube/client/driver"
 )

@@ -26,7 +26,7 @@ type Program interface {
 // Guest is a Program that runs a virtual machine. The driver refuses to run commands in it or to copy its files.
 type Guest interface {
 	Program
-	// Shutdown asks the guest to stop, and doesn't wait until it has. If it fails, the driver sends the stop signal.
+	// Shutdown asks the guest to stop, and may wait until it has. If it fails, the driver sends the stop signal.
 	// The instance may have been started by an earlier agent. It controls the files in home, so don't follow links.
 	Shutdown(ctx context.Context, home string) error
 }

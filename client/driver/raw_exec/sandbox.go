@@ -96,7 +96,9 @@ func (d *Driver) prepareSandbox(ctx context.Context, dir string, c *driver.Confi
 	}
 	env := map[string]string{"PATH": defaultPath, "HOME": HomeDir, "USER": userName, "LANG": "C.UTF-8"}
 	maps.Copy(env, command.Env)
-	maps.Copy(env, c.Env)
+	if _, isGuest := d.program.(Guest); !isGuest { // the variables are for the guest, and must not steer its emulator
+		maps.Copy(env, c.Env)
+	}
 	return &spec{
 		Labels: labelsOf(c), Name: d.runName(c.Key), Command: command.Args[0], Args: command.Args[1:], Env: env,
 		WorkDir: cmp.Or(c.WorkDir, HomeDir), Resources: c.Resources, LogSize: d.logSize, Logs: logFiles,
