@@ -6,14 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
-
-	"cube/internal/hello/helloimage"
 )
 
 // driverExamples runs the examples for exec, java and qemu on a node without Docker.
@@ -69,14 +66,10 @@ func TestDriverExamples(t *testing.T) {
 
 func newDriverExamples(t *testing.T) *driverExamples {
 	e := &driverExamples{&site{fleet: &fleet{t: t}, router: newRouter(t)}, t.TempDir()}
-	hello, err := helloimage.Binary(t.Context(), t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
 	e.shell(`cp "$1" cube && cp "$2" server
 		cp "$OLDPWD/$3"{exec,java,qemu}/*.hcl .
 		cp "$OLDPWD/../../bin/guest/disk.qcow2" . # 'make tools' builds it
-		javac -d . "$OLDPWD/testdata/Api.java"`, binary, hello, examplesDir)
+		javac -d . "$OLDPWD/testdata/Api.java"`, binary, helloBinary, examplesDir)
 	host := e.router.attach(t, "n1", 1)
 	config := write(t, "agent.hcl", "client {\n  sandbox_namespaces = [\"default\"]\n}\n")
 	e.servers = []*process{{name: "n1", exe: e.dir + "/cube", host: host, bind: host.ip, dir: e.dir + "/data",
@@ -129,7 +122,7 @@ func (e *driverExamples) serve(version string) {
 // QEMU's gateway leads.
 func (e *driverExamples) checkGuestNetwork() {
 	host := e.servers[0].host
-	host.daemon(e.t, filepath.Join(filepath.Dir(binary), "hello"), "-listen", "127.0.0.1:7000")
+	host.daemon(e.t, helloBinary, "-listen", "127.0.0.1:7000")
 	host.sh(e.t, "curl -fsS --retry 10 --retry-connrefused 127.0.0.1:7000")
 	e.shell(`echo "$1" >probe.hcl`, `task "probe" {
   driver = "qemu"

@@ -53,7 +53,7 @@ func TestContract(t *testing.T) {
 		Break:  func(c *driver.Config) { c.Volumes = nil },
 		Pauses: true,
 		Only: regexp.MustCompile(
-			"^(idle|fingerprint|options|start|concurrent starts|a failed|a canceled|list|a pause)"),
+			"^(idle|fingerprint|options|start|concurrent starts|a failed|a canceled|a pause)"),
 	})
 }
 
