@@ -32,7 +32,7 @@ func (a *Agent) newClient() error {
 	}
 	drivers := a.cfg.Client.Drivers
 	if drivers == nil {
-		drivers = hostDrivers(dir, agentLabel(a.cfg.Name, a.cfg.Advertise, dir), a.cfg.Client.RawExec, supervisor,
+		drivers = hostDrivers(dir, agentLabel(a.cfg.Name, a.cfg.Advertise, dir), a.driverEnabled, supervisor,
 			a.logger)
 	}
 	static, err := device.Static(a.cfg.Client.Devices)

@@ -10,14 +10,17 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/config"
+	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/docker"
+	"cube/client/driver/java"
+	"cube/client/driver/qemu"
 	rawexec "cube/client/driver/raw_exec"
 )
 
-// hostDrivers returns a factory for the production drivers: docker, plus raw_exec if it is enabled. The docker driver
+// hostDrivers returns a factory for the production drivers: docker, plus those that are enabled. The docker driver
 // is always included so that a node can report that Docker isn't running.
-func hostDrivers(dataDir, label string, rawExec bool, names driver.PrivateNetwork,
+func hostDrivers(dataDir, label string, enabled func(driver string) bool, names driver.PrivateNetwork,
 	logger hclog.Logger) config.DriverFactory {
 	return func(owner driver.Owner) ([]driver.Driver, error) {
 		d, err := docker.New(docker.Config{Owner: owner, Agent: label, DataDir: filepath.Join(dataDir, "docker"),
@@ -26,23 +29,39 @@ func hostDrivers(dataDir, label string, rawExec bool, names driver.PrivateNetwor
 			return nil, err
 		}
 		drivers := []driver.Driver{d}
-		if !rawExec {
-			return drivers, nil
+		configOf := func(name string) rawexec.Config {
+			return rawexec.Config{Owner: owner, Dir: filepath.Join(dataDir, name),
+				Hidden: []string{filepath.Dir(dataDir)}, Logger: logger.Named(name)}
 		}
-		self, err := os.Executable()
-		if err != nil {
-			return nil, err
+		if enabled(rawexec.Name) {
+			r, err := rawexec.New(configOf(rawexec.Name))
+			if err != nil {
+				return nil, err
+			}
+			drivers = append(drivers, r)
 		}
-		r, err := rawexec.New(rawexec.Config{Owner: owner, Dir: filepath.Join(dataDir, "raw_exec"), Executable: self,
-			Logger: logger.Named("raw_exec")})
-		if err != nil {
-			return nil, err
+		for _, p := range []rawexec.Program{rawexec.Exec{}, java.Program{}, qemu.Program{}} {
+			if !enabled(p.Name()) {
+				continue
+			}
+			s, err := rawexec.NewSandbox(configOf(p.Name()), p)
+			if err != nil {
+				return nil, err
+			}
+			drivers = append(drivers, s)
 		}
-		return append(drivers, r), nil
+		return drivers, nil
 	}
 }
 
-// Supervise implements the hidden command that supervises a single raw_exec instance. See package rawexec.
+func (a *Agent) driverEnabled(name string) bool {
+	if api.TraitsOf(name).Sandboxed {
+		return a.cfg.Client.Sandbox
+	}
+	return a.cfg.Client.RawExec
+}
+
+// Supervise implements the hidden command that supervises a single program. See package rawexec.
 // The command also runs a pauseGuard.
 func Supervise(args []string) int {
 	if len(args) == 1 && args[0] == guardFlag {

@@ -13,7 +13,6 @@ import (
 
 	"cube/client"
 	"cube/client/driver"
-	rawexec "cube/client/driver/raw_exec"
 )
 
 // guardFlag makes the hidden supervise command guard a pause.
@@ -62,7 +61,8 @@ func guardPause(in io.Reader) (exitCode int) {
 	}()
 	<-ctx.Done()
 	time.Sleep(time.Second) // The engine may still be carrying out the agent's request to pause.
-	drivers, err := hostDrivers(g.DataDir, "", len(g.Instances[rawexec.Name]) > 0, nil, hclog.NewNullLogger())(g.Owner)
+	used := func(name string) bool { return len(g.Instances[name]) > 0 }
+	drivers, err := hostDrivers(g.DataDir, "", used, nil, hclog.NewNullLogger())(g.Owner)
 	if err != nil {
 		return 1
 	}

@@ -256,7 +256,8 @@ func takeLock(path string) (*os.File, error) {
 
 func (i *Installation) removeInstances(ctx context.Context, withVolumes bool) error {
 	dir := i.path("client")
-	err := client.StopInstances(ctx, dir, i.usedDrivers(hostDrivers(dir, "", true, nil, hclog.NewNullLogger())))
+	all := func(string) bool { return true }
+	err := client.StopInstances(ctx, dir, i.usedDrivers(hostDrivers(dir, "", all, nil, hclog.NewNullLogger())))
 	if errors.Is(err, client.ErrCopied) {
 		i.Docker = docker.Footprint{}
 		i.copied = true

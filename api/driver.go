@@ -11,13 +11,20 @@ import (
 type DriverTraits struct {
 	NeedsImage   bool // tasks must set image
 	NeedsCommand bool // tasks must set command, because there is no image to provide a default
-	// HostNetwork means that instances use the node's network. They must listen on their host ports, and tasks cannot
-	// have sidecars or hooks.
+	// HostNetwork means that instances are programs in the node's network, not containers. They must listen on their
+	// host ports, tasks cannot have an image, sidecars or hooks, and a node must enable the driver for each namespace.
 	HostNetwork bool
-	// HostFiles means that instances use the node's file system. Tasks cannot specify an image or volume destinations.
+	// HostFiles means that instances use the node's file system. Tasks cannot specify volume destinations.
 	// Directory paths are passed to instances in environment variables.
 	HostFiles bool
+	// Sandboxed means that instances are isolated with runc, as a user that the node chooses.
+	Sandboxed bool
+	// Guest means that the program is a virtual machine, which forwards each host port to the port's To.
+	Guest bool
 }
+
+// ForwardsPorts reports whether the task's own program listens on Port.To, and not on the host port.
+func (t DriverTraits) ForwardsPorts() bool { return !t.HostNetwork || t.Guest }
 
 // driverType is the static description of a driver.
 type driverType struct {
@@ -45,10 +52,36 @@ var driverTypes = []driverType{
 			{"log_max_files", OptionNumber, "Maximum number of log files to keep (1 to 100)."},
 			{"log_max_size", OptionSize, "Maximum size of a log file before it is rotated."},
 			{"read_only", OptionBool, "Make the root file system read-only."},
+			{"runtime", OptionString, "Docker runtime, such as runsc. The node must allow it."},
 			{"shm_size", OptionSize, "Size of /dev/shm. Default: 64 MiB."},
 			{"sysctls", OptionMap, "Kernel parameters that only affect the container, such as net.core.somaxconn."},
 			{"tmpfs", OptionList, "Paths at which to mount an empty in-memory file system."},
 			{"ulimits", OptionMap, "Process limits such as nofile, each as a number or as soft:hard."},
+		},
+	},
+	{
+		name:   DriverExec,
+		traits: DriverTraits{NeedsCommand: true, HostNetwork: true, Sandboxed: true},
+	},
+	{
+		name:   DriverJava,
+		traits: DriverTraits{HostNetwork: true, Sandboxed: true},
+		options: []DriverOption{
+			{"class", OptionString, "Main class. Default: the one in the jar's manifest."},
+			{"class_path", OptionList, "Jars and directories in which to look for class."},
+			{"jar", OptionString, "The artifact to run."},
+			{"jvm_options", OptionList, "Options for the JVM."},
+			{"version", OptionNumber, "Major version of Java. Default: the newest on the node."},
+		},
+	},
+	{
+		name:   DriverQEMU,
+		traits: DriverTraits{HostNetwork: true, Sandboxed: true, Guest: true},
+		options: []DriverOption{
+			{"disk", OptionString, "The artifact to boot from."},
+			{"emulate", OptionBool, "Run without KVM, which is much slower."},
+			{"user_data", OptionString, "User data for cloud-init."},
+			{"volume", OptionString, "The volume that keeps the disk. Default: changes are lost at a restart."},
 		},
 	},
 	{

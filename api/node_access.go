@@ -39,6 +39,8 @@ func (l NamespaceList) Check() error {
 // list.
 type NodeAccess struct {
 	RawExec    NamespaceList    `json:",omitempty"` // applies to all drivers that use the node's file system
+	Sandbox    NamespaceList    `json:",omitempty"` // applies to all sandboxed drivers
+	Runtimes   []string         `json:",omitempty"` // the Docker runtimes that tasks in any namespace may ask for
 	Registries []RegistryAccess `json:",omitempty"`
 }
 
@@ -46,6 +48,17 @@ type NodeAccess struct {
 func (a *NodeAccess) Check() error {
 	if err := a.RawExec.Check(); err != nil {
 		return fmt.Errorf("raw_exec: %w", err)
+	}
+	if err := a.Sandbox.Check(); err != nil {
+		return fmt.Errorf("sandbox: %w", err)
+	}
+	if len(a.Runtimes) > maxEntries {
+		return fmt.Errorf("at most %d docker_runtimes are allowed, got %d", maxEntries, len(a.Runtimes))
+	}
+	for _, name := range a.Runtimes {
+		if err := checkRuntime(name); err != nil {
+			return fmt.Errorf("each of docker_runtimes %w", err)
+		}
 	}
 	if len(a.Registries) > maxEntries {
 		return fmt.Errorf("at most %d registries are allowed, got %d", maxEntries, len(a.Registries))
@@ -67,7 +80,8 @@ func (a *NodeAccess) Check() error {
 
 // Equal reports whether a and o have the same lists.
 func (a *NodeAccess) Equal(o *NodeAccess) bool {
-	return slices.Equal(a.RawExec, o.RawExec) &&
+	return slices.Equal(a.RawExec, o.RawExec) && slices.Equal(a.Sandbox, o.Sandbox) &&
+		slices.Equal(a.Runtimes, o.Runtimes) &&
 		slices.EqualFunc(a.Registries, o.Registries, func(x, y RegistryAccess) bool {
 			return x.Prefix == y.Prefix && slices.Equal(x.Namespaces, y.Namespaces)
 		})
@@ -75,6 +89,9 @@ func (a *NodeAccess) Equal(o *NodeAccess) bool {
 
 // AllowsDriver reports whether the namespace may use the driver.
 func (a *NodeAccess) AllowsDriver(namespace, driver string) bool {
+	if TraitsOf(driver).Sandboxed {
+		return a.Sandbox.Allows(namespace)
+	}
 	return !TraitsOf(driver).HostFiles || a.RawExec.Allows(namespace)
 }
 
@@ -182,8 +199,8 @@ func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error 
 	}
 	hasDriver := func(n *Node) bool { _, ok := n.Drivers[t.Driver]; return ok }
 	if denied(hasDriver, func(n *Node) bool { return n.Access.AllowsDriver(namespace, t.Driver) }) {
-		return errorAt("driver", "namespace %s may not use driver %s: add the namespace to %[2]s in a node's "+
-			"configuration", namespace, t.Driver)
+		return errorAt("driver", "namespace %s may not use driver %s: add the namespace to %s in a node's "+
+			"configuration", namespace, t.Driver, driverSetting(t.Driver))
 	}
 	for _, v := range t.Volumes {
 		// Any node can create the job's own volume, whatever another node has under that name.

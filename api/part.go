@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -88,6 +89,10 @@ func (p *TaskPart) AsTask(t *Task) *Task {
 	c.WorkDir = p.WorkDir
 	c.Resources = p.Resources
 	c.Config = p.Config
+	if runtime := RuntimeOf(t.Config); runtime != "" { // A hook runs the same code, so it gets the same isolation.
+		c.Config = map[string]any{"runtime": runtime}
+		maps.Copy(c.Config, p.Config)
+	}
 	c.Volumes = nil
 	for _, v := range t.Volumes {
 		if slices.Contains(p.Volumes, v.Name) {
@@ -187,6 +192,11 @@ func (p *TaskPart) validate(t *Task) error {
 		}
 	}
 	switch {
+	case p.Config["runtime"] != nil:
+		return in("config", errorAt("runtime", "runtime must be set in the task's config, which also covers hooks"))
+	case p.Kind == KindSidecar && RuntimeOf(t.Config) != "":
+		return errorAt("", "a task with a runtime cannot have sidecars, because gVisor and Kata don't share a "+
+			"container's network: use a separate task")
 	case p.Kind == KindSidecar && p.Timeout != 0:
 		return errorAt("timeout", "timeout is not allowed in a sidecar, which runs as long as the main container")
 	case p.Kind != KindSidecar && p.Timeout != 0 && (p.Timeout < time.Second || p.Timeout > maxTimeout):

@@ -9,8 +9,13 @@ const (
 	ReasonNotSet         ReasonCode = "not-set"          // the node does not have the attribute
 	ReasonBadConstraint  ReasonCode = "bad-constraint"   // args: error in the constraint
 	ReasonDriverMissing  ReasonCode = "driver-missing"   // the node does not have the driver
-	ReasonMoreValues     ReasonCode = "more-values"      // some values were omitted
-	ReasonNoNodes        ReasonCode = "no-nodes"         // the cluster has no nodes yet
+	ReasonDriverOff      ReasonCode = "driver-off"       // args: the setting that enables it, namespace
+	ReasonRuntimeDenied  ReasonCode = "runtime-denied"   // args: runtime
+	ReasonRuntimeMissing ReasonCode = "runtime-missing"  // args: runtime
+	ReasonJavaMissing    ReasonCode = "java-missing"     // args: version, the node's versions
+	ReasonKVMMissing     ReasonCode = "kvm-missing"
+	ReasonMoreValues     ReasonCode = "more-values" // some values were omitted
+	ReasonNoNodes        ReasonCode = "no-nodes"    // the cluster has no nodes yet
 
 	// ReasonRetry means that a failed instance will be rescheduled. Its arguments are the Retry fields, in order, with
 	// the time in RFC 3339 format.

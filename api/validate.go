@@ -109,7 +109,7 @@ func (t *Task) validate() error {
 	for _, check := range []func() error{
 		t.validateProgram, t.validateEnvironment, t.validatePorts, t.validateChecks, t.validateVolumes,
 		t.validateEphemeralDisk, t.validateTemplates, t.validateParts, t.validateShutdown, t.validatePlacement,
-		t.validateRoutes, t.validateExposes, t.validateArtifacts,
+		t.validateRoutes, t.validateExposes, t.validateArtifacts, t.validateSandbox,
 	} {
 		if err := check(); err != nil {
 			return err
@@ -133,7 +133,7 @@ func (t *Task) validateProgram() error {
 		return errorAt("image", "image is required for the %s driver", t.Driver)
 	case traits.NeedsCommand && t.Command == "":
 		return errorAt("command", "command is required for the %s driver", t.Driver)
-	case traits.HostFiles && t.Image != "":
+	case traits.HostNetwork && t.Image != "":
 		return errorAt("image", "image is not supported by the %s driver", t.Driver)
 	case len(t.Image) > maxImageName || strings.HasPrefix(t.Image, "-") || strings.ContainsAny(t.Image, " \t") ||
 		!printable(t.Image):

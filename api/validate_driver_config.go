@@ -54,6 +54,8 @@ func (o DriverOption) check(v any) error {
 	switch o.Name {
 	case "labels":
 		return checkLabels(v)
+	case "runtime":
+		return checkRuntime(v.(string))
 	case "shm_size":
 		if n, _ := ParseBytes(v.(string)); n < 1<<20 {
 			return fmt.Errorf("must be at least 1 MiB, got %.80q", v)
@@ -63,6 +65,14 @@ func (o DriverOption) check(v any) error {
 	case "ulimits":
 		_, err := ParseUlimits(v)
 		return err
+	}
+	return nil
+}
+
+// checkRuntime also rejects variables, because the scheduler has to know the name.
+func checkRuntime(name string) error {
+	if !isAccount(name) {
+		return fmt.Errorf(`must be the name of a runtime, such as "runsc", got %.80q`, name)
 	}
 	return nil
 }

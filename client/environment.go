@@ -14,7 +14,7 @@ import (
 
 // containerPort returns the port that an instance has to listen on.
 func containerPort(b api.PortBinding, driver string) int {
-	if api.TraitsOf(driver).HostNetwork || b.To == 0 {
+	if !api.TraitsOf(driver).ForwardsPorts() || b.To == 0 {
 		return b.Host
 	}
 	return b.To

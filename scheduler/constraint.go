@@ -42,6 +42,8 @@ func Allows(j *api.Job, t *api.Task) func(*api.Node) bool {
 			tests = append(tests, attributeTest(c.Attribute, match))
 		}
 	}
+	need := api.DriverNeedOf(j.Namespace(), t)
+	tests = append(tests, func(n *api.Node) bool { return !n.Drivers[t.Driver].Healthy || need.Lacks(n) == "" })
 	return func(n *api.Node) bool {
 		return (len(j.Datacenters) == 0 || slices.Contains(j.Datacenters, n.Datacenter)) &&
 			n.Drivers[t.Driver].Detected && n.Access.AllowsDriver(j.Namespace(), t.Driver) &&

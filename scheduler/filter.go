@@ -3,7 +3,6 @@ package scheduler
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"cube/api"
@@ -60,27 +59,10 @@ func (r *request) requireDatacenter() {
 }
 
 func (r *request) requireDriver() {
-	name, namespace := r.task.Driver, r.job.Namespace()
-	key := "driver " + strconv.Quote(name)
-	if api.TraitsOf(name).HostFiles { // For other drivers, all namespaces can share the cached result.
-		key += namespace
-	}
-	r.addFixed(key, filter{Filter: api.Filter{Kind: api.FilterDriver, Name: name}},
-		func(n *api.Node) bool {
-			d := n.Drivers[name]
-			return d.Detected && d.Healthy && n.Access.AllowsDriver(namespace, name)
-		},
-		func(n *api.Node) api.Reason {
-			switch d := n.Drivers[name]; {
-			case d.Reason != "":
-				return value(d.Reason)
-			case !d.Detected:
-				return api.NewReason(api.ReasonDriverMissing)
-			case d.Healthy:
-				return api.NewReason(api.ReasonNamespaceDenied, namespace)
-			}
-			return api.NewReason(api.ReasonDriverUnhealthy, name)
-		})
+	need := api.DriverNeedOf(r.job.Namespace(), r.task)
+	r.addFixed("driver "+need.Driver+" "+need.Namespace+" "+need.Value,
+		filter{Filter: api.Filter{Kind: api.FilterDriver, Name: need.Driver}},
+		func(n *api.Node) bool { return need.Lacks(n) == "" }, need.Lacks)
 }
 
 // requireImages filters out nodes on which any of the task's images is restricted to other namespaces.

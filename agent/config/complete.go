@@ -20,7 +20,7 @@ func Dev() Config {
 		Dev:    true,
 		Bind:   "127.0.0.1",
 		Server: Server{Enabled: true},
-		Client: Client{Enabled: true, RawExec: true},
+		Client: Client{Enabled: true, RawExec: true, Sandbox: true},
 		Edge:   edge.IngressSettings{Enabled: true},
 	}
 }

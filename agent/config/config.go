@@ -96,6 +96,7 @@ type Client struct {
 	Devices     []device.Block // devices that are not detected automatically
 	Volumes     []volume.Block // host directories that tasks can mount
 	NewIdentity bool           // register as a new node, for example if the data directory was copied
+	Sandbox     bool           // enable the exec, java and qemu drivers
 	RawExec     bool           // enable the raw_exec driver, which runs instances without isolation
 	Access      api.NodeAccess // namespaces that may use raw_exec and registry logins
 	Drivers     DriverFactory  // defaults to docker, plus raw_exec if enabled

@@ -32,6 +32,9 @@ func reloadableKeys() []reloadableKey {
 		{"client.reserved", same(func(c *Config) any { return c.Client.Reserved }), Target.ApplyNodeSettings},
 		{"client.device", same(func(c *Config) any { return c.Client.Devices }), Target.ApplyNodeSettings},
 		{"client.volume", same(func(c *Config) any { return c.Client.Volumes }), Target.ApplyNodeSettings},
+		{"client.sandbox", same(func(c *Config) any { return c.Client.Access.Sandbox }), Target.ApplyNodeSettings},
+		{"client.docker_runtimes", same(func(c *Config) any { return c.Client.Access.Runtimes }),
+			Target.ApplyNodeSettings},
 		{"client.raw_exec", same(func(c *Config) any { return c.Client.Access.RawExec }), Target.ApplyNodeSettings},
 		{"client.registry", same(func(c *Config) any { return c.Client.Access.Registries }),
 			Target.ApplyNodeSettings},
@@ -73,6 +76,7 @@ func restartKeys() []restartKey {
 		{"client.enabled", same(func(c *Config) any { return c.Client.Enabled })},
 		// Only the list of namespaces is reloadable. Turning the driver on or off is not.
 		{"client.raw_exec", same(func(c *Config) any { return c.Client.RawExec })},
+		{"client.sandbox", same(func(c *Config) any { return c.Client.Sandbox })},
 		{"client.image_gc.enabled", same(func(c *Config) any { return c.Client.KeepImages })},
 		{"client.image_gc.interval", same(func(c *Config) any { return c.Client.ImageGCInterval })},
 

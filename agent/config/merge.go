@@ -2,13 +2,13 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"sort"
 	"time"
 
+	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/gohcl"
 
 	"cube/agent/server/rebalance"
@@ -111,15 +111,28 @@ func (c *Config) merge(path string, f *configFile) error {
 	return nil
 }
 
+// applyDriverSetting reads a setting that is a boolean or a list of namespaces. a is nil if the file doesn't have it.
+func applyDriverSetting(a *hcl.Attribute, enabled *bool, allowed *api.NamespaceList) error {
+	if a == nil {
+		return nil
+	}
+	var namespaces []string
+	if !gohcl.DecodeExpression(a.Expr, nil, &namespaces).HasErrors() {
+		*enabled = len(namespaces) > 0
+	} else if gohcl.DecodeExpression(a.Expr, nil, enabled).HasErrors() {
+		return fmt.Errorf(`%s must be true, false or a list of namespaces such as ["ops"]`, a.Name)
+	}
+	*allowed = namespaces
+	return nil
+}
+
 func (f *clientFile) applyAccess(c *Client) error {
-	if a := f.RawExec; a != nil {
-		var namespaces []string
-		if !gohcl.DecodeExpression(a.Expr, nil, &namespaces).HasErrors() {
-			c.RawExec = len(namespaces) > 0
-		} else if gohcl.DecodeExpression(a.Expr, nil, &c.RawExec).HasErrors() {
-			return errors.New(`raw_exec must be true, false or a list of namespaces such as ["ops"]`)
-		}
-		c.Access.RawExec = namespaces
+	if err := cmp.Or(applyDriverSetting(f.RawExec, &c.RawExec, &c.Access.RawExec),
+		applyDriverSetting(f.Sandbox, &c.Sandbox, &c.Access.Sandbox)); err != nil {
+		return err
+	}
+	if f.Runtimes != nil {
+		c.Access.Runtimes = *f.Runtimes
 	}
 	for _, r := range f.Registries {
 		if len(r.Namespaces) == 0 {

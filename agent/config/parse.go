@@ -65,6 +65,8 @@ type clientFile struct {
 	Enabled  *bool             `hcl:"enabled"`
 	Meta     map[string]string `hcl:"meta,optional"`
 	RawExec  *hcl.Attribute    `hcl:"raw_exec"` // a boolean or a list of namespaces
+	Sandbox  *hcl.Attribute    `hcl:"sandbox"`  // likewise
+	Runtimes *[]string         `hcl:"docker_runtimes"`
 	Reserved *reservedFile     `hcl:"reserved,block"`
 	Devices  []deviceFile      `hcl:"device,block"`
 	Volumes  []volumeFile      `hcl:"volume,block"`

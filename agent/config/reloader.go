@@ -78,6 +78,9 @@ func (r *Reloader) keepUntilRestart(next *Config) {
 	if !r.started.Client.Enabled || !next.Client.Enabled {
 		next.Client = current.Client
 	}
+	if !r.started.Client.Sandbox || !next.Client.Sandbox {
+		next.Client.Access.Sandbox = current.Client.Access.Sandbox
+	}
 	if !r.started.Client.RawExec || !next.Client.RawExec {
 		next.Client.Access.RawExec = current.Client.Access.RawExec
 	}

@@ -132,7 +132,7 @@ func (r *Refusal) undeclaredFix() string {
 
 func (r *Refusal) addPort() string {
 	key := "to"
-	if api.TraitsOf(r.Task.Driver).HostNetwork {
+	if !api.TraitsOf(r.Task.Driver).ForwardsPorts() {
 		key = "static"
 	}
 	if r.UDP {

@@ -71,7 +71,7 @@ func newDriverExamples(t *testing.T) *driverExamples {
 		cp "$OLDPWD/../../bin/guest/disk.qcow2" . # 'make tools' builds it
 		javac -d . "$OLDPWD/testdata/Api.java"`, binary, helloBinary, examplesDir)
 	host := e.router.attach(t, "n1", 1)
-	config := write(t, "agent.hcl", "client {\n  sandbox_namespaces = [\"default\"]\n}\n")
+	config := write(t, "agent.hcl", "client {\n  sandbox = true\n}\n")
 	e.servers = []*process{{name: "n1", exe: e.dir + "/cube", host: host, bind: host.ip, dir: e.dir + "/data",
 		log: &lockedBuffer{}, args: []string{"-server", "-client", "-edge", "-config", config}}}
 	t.Cleanup(e.logFailure)

@@ -46,7 +46,8 @@ func (s *Service) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wr
 	out, err := s.replica.WriteJobs(&fsm.RegisterJobs{Jobs: withoutSharedSource(jobs), CheckIndex: sub.CheckIndex}, w)
 	if err == nil {
 		out.NewVolumes = volumes
-		out.Warnings = append(allowWarnings(s.replica.Snapshot(), jobs), envFileWarnings(before, jobs)...)
+		out.Warnings = slices.Concat(allowWarnings(s.replica.Snapshot(), jobs), envFileWarnings(before, jobs),
+			guestWarnings(jobs))
 		out.OutdatedSecrets = outdatedSecrets(s.replica.Snapshot(), out.Jobs)
 	}
 	return out, explainRouteError(ctx, err, jobs...)

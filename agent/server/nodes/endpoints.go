@@ -187,6 +187,7 @@ func filterNode(p *api.Permissions, v *api.NodeView) *api.NodeView {
 	for i := range v.Volumes {
 		v.Volumes[i].Namespaces = view.FilterNamespaces(p, v.Volumes[i].Namespaces)
 	}
+	v.Access.Sandbox = view.FilterNamespaces(p, v.Access.Sandbox)
 	v.Access.RawExec = view.FilterNamespaces(p, v.Access.RawExec)
 	registries := v.Access.Registries
 	v.Access.Registries = nil

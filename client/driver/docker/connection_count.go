@@ -50,6 +50,9 @@ func (d *Driver) procDir(ctx context.Context, h driver.Handle) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("failed to inspect container %.12s: %w", h.Data, err)
 	}
+	if runtime := full.Config.Labels[labelRuntime]; runtime != "" {
+		return "", api.Errorf(api.CodeNotSupported, "the agent can't look into containers of the runtime %s", runtime)
+	}
 	// With a remote engine, the process ID may belong to an unrelated process on this machine.
 	proc := fmt.Sprintf("/proc/%d", full.State.Pid)
 	if groups, _ := os.ReadFile(proc + "/cgroup"); !strings.Contains(string(groups), full.ID) {

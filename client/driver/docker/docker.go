@@ -7,7 +7,10 @@ package docker
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -125,8 +128,8 @@ func (d *Driver) Close() error {
 	return nil
 }
 
-// Fingerprint reports the engine's health along with the attributes version, api_version, os, cgroup_version and
-// storage.
+// Fingerprint reports the engine's health along with the attributes version, api_version, os, cgroup_version,
+// storage and runtimes.
 func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 	ctx, cancel := context.WithTimeout(ctx, fingerprintTimeout)
 	defer cancel()
@@ -145,6 +148,7 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 		"cgroup_version": info.CgroupVersion,
 		"storage":        info.Driver,
 	}}
+	found.Attributes[api.AttributeRuntimes] = strings.Join(slices.Sorted(maps.Keys(info.Runtimes)), ",")
 	if d.names.server != nil {
 		if local, err := d.isLocal(ctx); err == nil && !local || d.isolationProblem() != "" {
 			found.Attributes[api.AttributeUnprotected] = "true"

@@ -35,6 +35,7 @@ func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 	}
 	return &container.HostConfig{
 		NetworkMode:  network,
+		Runtime:      o.runtime,
 		Init:         &init,
 		PortBindings: portBindings(c),
 		// Cube restarts instances itself, according to the task's policy.

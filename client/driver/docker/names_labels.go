@@ -22,6 +22,7 @@ const (
 	labelVersion  = "cube.version"
 	labelRestarts = "cube.restarts"
 	labelMember   = "cube.network" // a driver.Member in JSON; empty unless the container is on Cube's bridge
+	labelRuntime  = "cube.runtime" // empty unless the task chose one, which may hide the container from the kernel
 	labelPart     = "cube.part"    // empty except for sidecars and hooks
 	labelRun      = "cube.run"     // the main container's run number; only set on sidecars and hooks
 )
@@ -53,6 +54,7 @@ func (d *Driver) labels(c *driver.Config, o *options) map[string]string {
 	l[labelRestarts] = strconv.FormatUint(uint64(c.Key.Restarts), 10)
 	l[labelPart], l[labelRun] = "", "" // otherwise, Docker would inherit them from the image
 	l[labelMember] = ""
+	l[labelRuntime] = o.runtime
 	if c.Key.Part != "" {
 		l[labelPart], l[labelRun] = c.Key.Part, strconv.FormatUint(uint64(c.Key.Of), 10)
 	}

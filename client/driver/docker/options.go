@@ -19,6 +19,7 @@ type options struct {
 	labels      map[string]string
 	logMaxSize  int64 // bytes
 	logMaxFiles int64
+	runtime     string
 	readOnly    bool
 	capDrop     []string
 	extraHosts  []string
@@ -68,6 +69,8 @@ func (o *options) set(key string, value any) (err error) {
 		}
 	case "read_only":
 		o.readOnly, _ = value.(bool)
+	case "runtime":
+		o.runtime, _ = value.(string)
 	case "cap_drop":
 		o.capDrop, _ = api.OptionStrings(value)
 	case "extra_hosts":

@@ -31,11 +31,10 @@ func (Program) Fingerprint(context.Context) api.DriverInfo {
 		versions = append(versions, fmt.Sprint(j.version))
 	}
 	if len(versions) == 0 {
-		return api.DriverInfo{Detected: true,
-			Reason: "Java is not installed: install a package such as default-jre-headless"}
+		return api.DriverInfo{Reason: "Java is not installed: install a package such as default-jre-headless"}
 	}
 	return api.DriverInfo{Detected: true, Healthy: true,
-		Attributes: map[string]string{"versions": strings.Join(versions, ",")}}
+		Attributes: map[string]string{api.AttributeJavaVersions: strings.Join(versions, ",")}}
 }
 
 // Command implements rawexec.Program.

@@ -22,12 +22,12 @@ const (
 func (Program) Fingerprint(context.Context) api.DriverInfo {
 	for _, name := range []string{emulator, "qemu-img"} {
 		if !installed(name) {
-			return api.DriverInfo{Detected: true,
+			return api.DriverInfo{
 				Reason: name + " is not installed: install the qemu-system-x86 and qemu-utils packages"}
 		}
 	}
 	return api.DriverInfo{Detected: true, Healthy: true,
-		Attributes: map[string]string{"kvm": strconv.FormatBool(hasKVM())}}
+		Attributes: map[string]string{api.AttributeKVM: strconv.FormatBool(hasKVM())}}
 }
 
 // installed ignores the agent's PATH, because a sandbox only has the node's /usr.

@@ -118,7 +118,7 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 	}
 	if d.program != nil {
 		if err := d.checkSandbox(); err != nil {
-			return api.DriverInfo{Detected: true, Reason: err.Error()}
+			return api.DriverInfo{Reason: err.Error()}
 		}
 		return d.program.Fingerprint(ctx)
 	}

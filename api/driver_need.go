@@ -1,0 +1,82 @@
+package api
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// These attributes of a DriverInfo are lists, separated by commas.
+const (
+	AttributeRuntimes     = "runtimes" // the runtimes that Docker has
+	AttributeJavaVersions = "versions"
+	AttributeKVM          = "kvm" // "true" or "false"
+)
+
+// maxNodeText limits what an explanation, which is part of the state, quotes from a node.
+const maxNodeText = 112
+
+// DriverNeed is what a task needs from its driver on a node. Tasks with equal needs can use the same nodes.
+type DriverNeed struct {
+	Driver    string
+	Namespace string // "" if the driver is open to all namespaces
+	// If Attribute is set, the driver's attribute of that name must list Value.
+	Attribute, Value string
+}
+
+// DriverNeedOf returns the need of a task in the given namespace.
+func DriverNeedOf(namespace string, t *Task) DriverNeed {
+	need := DriverNeed{Driver: t.Driver}
+	if TraitsOf(t.Driver).HostNetwork {
+		need.Namespace = namespace
+	}
+	switch runtime := RuntimeOf(t.Config); {
+	case runtime != "":
+		need.Attribute, need.Value = AttributeRuntimes, runtime
+	case t.Driver == DriverJava && JavaOptionsOf(t.Config).Version != 0:
+		need.Attribute, need.Value = AttributeJavaVersions, strconv.FormatInt(JavaOptionsOf(t.Config).Version, 10)
+	case t.Driver == DriverQEMU && !QEMUOptionsOf(t.Config).Emulate:
+		need.Attribute, need.Value = AttributeKVM, "true"
+	}
+	return need
+}
+
+// RuntimeOf returns the Docker runtime that a config block asks for, or "" for the engine's default.
+func RuntimeOf(config map[string]any) string {
+	runtime, _ := config["runtime"].(string)
+	return runtime
+}
+
+// Lacks returns why the node can't meet the need now, or "" if it can.
+func (need DriverNeed) Lacks(n *Node) Reason {
+	d, enabled := n.Drivers[need.Driver]
+	switch usable := d.Detected && d.Healthy; {
+	case !usable && d.Reason != "":
+		return NewReason(ReasonText, Shorten(d.Reason, maxNodeText))
+	case !enabled && TraitsOf(need.Driver).HostNetwork:
+		return NewReason(ReasonDriverOff, driverSetting(need.Driver), need.Namespace)
+	case !d.Detected:
+		return NewReason(ReasonDriverMissing)
+	case !usable:
+		return NewReason(ReasonDriverUnhealthy, need.Driver)
+	case !n.Access.AllowsDriver(need.Namespace, need.Driver):
+		return NewReason(ReasonNamespaceDenied, need.Namespace)
+	case need.Attribute == AttributeRuntimes && !slices.Contains(n.Access.Runtimes, need.Value):
+		return NewReason(ReasonRuntimeDenied, need.Value)
+	case need.Attribute == "" || slices.Contains(strings.Split(d.Attributes[need.Attribute], ","), need.Value):
+		return ""
+	case need.Attribute == AttributeRuntimes:
+		return NewReason(ReasonRuntimeMissing, need.Value)
+	case need.Attribute == AttributeJavaVersions:
+		return NewReason(ReasonJavaMissing, need.Value, Shorten(d.Attributes[need.Attribute], maxNodeText))
+	}
+	return NewReason(ReasonKVMMissing)
+}
+
+// driverSetting returns the key in a node's configuration that enables a driver.
+func driverSetting(driver string) string {
+	if TraitsOf(driver).Sandboxed {
+		return "sandbox"
+	}
+	return driver
+}
