@@ -56,12 +56,12 @@ func TestDriverExamples(t *testing.T) {
 		t.Errorf("the processes were %q before the upgrade, and are now %q", before, after)
 	}
 
-	vm := e.of("vm")[0].ID
-	e.says(0, "The guest has booted", "task", "logs", vm)
+	stopped := time.Now().Format(time.RFC3339) // earlier versions have also shut down
+	e.says(0, "The guest has booted", "task", "logs", "vm")
 	for _, job := range jobs {
 		e.does("task", "stop", job)
 	}
-	e.comesToSay(30*time.Second, "The guest has shut down cleanly", "task", "logs", vm)
+	e.comesToSay(30*time.Second, "The guest has shut down cleanly", "task", "logs", "-since", stopped, "vm")
 }
 
 func newDriverExamples(t *testing.T) *driverExamples {
