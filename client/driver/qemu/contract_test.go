@@ -70,7 +70,7 @@ func TestGuestKeepsItsDiskInAVolume(t *testing.T) {
 		Env:     map[string]string{"PATH": "/guest", "NETWORK": "only for the guest"},
 		Options: map[string]any{"disk": "disk", "emulate": true, "volume": "data"},
 		Volumes: []driver.Volume{
-			{Path: "../../../bin/guest/disk.qcow2", Destination: "/artifacts/disk", ReadOnly: true}, // from 'make tools'
+			{Path: "../../../bin/guest/disk.qcow2", Destination: "/artifacts/disk", ReadOnly: true}, // 'make tools'
 			{Path: userData.Path, Destination: "/cloud-init/user-data", ReadOnly: true},
 			{Path: writeImage(t, "key", []byte("swordfish\n")).Path, Destination: "/secrets/key", ReadOnly: true},
 			{Name: "data", Path: volume, Destination: `/a,driver=raw "$(false)`},

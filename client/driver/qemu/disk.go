@@ -31,7 +31,8 @@ type disk struct {
 
 func findDisk(mounts []driver.Volume, options api.QEMUOptions) (*disk, error) {
 	d := &disk{image: path.Join(api.ArtifactsDirectory, options.Disk), path: rawexec.HomeDir + "/disk.qcow2"}
-	i := slices.IndexFunc(mounts, func(v driver.Volume) bool { return strings.HasPrefix(d.image+"/", v.Destination+"/") })
+	i := slices.IndexFunc(mounts,
+		func(v driver.Volume) bool { return strings.HasPrefix(d.image+"/", v.Destination+"/") })
 	if i < 0 {
 		return nil, fmt.Errorf("disk %q is not one of the task's artifacts", options.Disk)
 	}
