@@ -52,6 +52,7 @@ func (c *conversion) renderValid(values map[string]string) ([]byte, error) {
 func nodeToRemove(path []*node) *node {
 	optional := map[string][]string{
 		"route": {}, "constraint": {}, "volume": {}, "periodic": {}, "parameterized": {}, "dispatch_payload": {},
+		"artifact": {},
 		"affinity": {"weight"}, "spread": {"weight"}, "depends_on": {"timeout"}, "variable": {"description"},
 		"check": {"interval", "timeout", "start_period", "success_before_passing", "failures_before_critical",
 			"restart_after"},

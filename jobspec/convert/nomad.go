@@ -20,6 +20,9 @@ type nomad struct {
 	values       map[string]string // dummy values for required variables, used for validation
 	meta         []string          // meta keys of a parameterized job
 	hasChildJobs bool              // true for periodic and parameterized jobs
+
+	// hasArtifacts is set while reading the values that moveArtifactPaths will go over.
+	hasArtifacts bool
 }
 
 // Nomad converts a Nomad job to a Cube job with the same tasks. Cube has no groups, so each task inherits its group's

@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 
+	"cube/api"
+
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
@@ -19,10 +21,9 @@ func (t *nomadTask) readDriver() bool {
 		t.driver = "docker"
 	case "raw_exec":
 		t.out.attr("driver", `"raw_exec"`, t.line)
-	case "exec", "exec2":
-		driver := t.out.attr("driver", `"raw_exec"`, t.line)
-		t.annotate(driver, t.line, t.path+".driver", "converted to raw_exec, which does not isolate the process",
-			"build an image and use the docker driver")
+	case api.DriverExec, "exec2", api.DriverJava, api.DriverQEMU:
+		t.driver = strings.TrimSuffix(t.driver, "2")
+		t.out.attr("driver", quote(t.driver), t.line)
 	case "":
 		t.drop(t.line, t.path, "no driver is specified", "")
 		return false
@@ -43,8 +44,13 @@ func (t *nomadTask) readDriver() bool {
 func (t *nomadTask) readConfig() {
 	for _, b := range t.config {
 		c := t.open(b, t.path+".config")
-		if t.driver == "docker" {
+		switch t.driver {
+		case "docker":
 			t.readDocker(c)
+		case api.DriverJava:
+			t.readJava(c)
+		case api.DriverQEMU:
+			t.readQEMU(c)
 		}
 		c.copy(t.out, "command args work_dir")
 		c.reportUnused()
@@ -65,7 +71,7 @@ func (t *nomadTask) readDocker(c *reader) {
 	}
 	c.skip("memory_swap") // see readSwap
 	options := &node{isBlock: true}
-	c.copy(options, "hostname init entrypoint force_pull cap_drop extra_hosts readonly_rootfs=read_only")
+	c.copy(options, "hostname init entrypoint force_pull cap_drop extra_hosts runtime readonly_rootfs=read_only")
 	options.pairs("labels", c.pairs("labels"), c.line)
 	if len(options.children) > 0 {
 		config := t.out.ensure("config", c.line)
@@ -75,10 +81,7 @@ func (t *nomadTask) readDocker(c *reader) {
 	if a := c.attr("ports"); a != nil {
 		t.ports, _ = plainTexts(a.Expr)
 	}
-	t.portMap = c.pairs("port_map")
-	for _, p := range t.portMap {
-		t.ports = append(t.ports, p.key)
-	}
+	t.readPortMap(c)
 	if a := c.attr("network_mode"); a != nil {
 		if mode, _ := plainText(a.Expr); mode != "bridge" {
 			c.drop(a.NameRange.Start.Line, c.path+".network_mode", bridgeOnly, "")
@@ -92,6 +95,13 @@ func (t *nomadTask) readDocker(c *reader) {
 	})
 	if a := c.attr("volumes"); a != nil {
 		t.readBinds(c.path+".volumes", a.Expr)
+	}
+}
+
+func (t *nomadTask) readPortMap(c *reader) {
+	t.portMap = c.pairs("port_map")
+	for _, p := range t.portMap {
+		t.ports = append(t.ports, p.key)
 	}
 }
 
@@ -130,7 +140,7 @@ func (t *nomadTask) readMount(m *reader) {
 func (t *nomadTask) readLogs(r *reader) {
 	if t.driver != "docker" {
 		r.skip("max_files", "max_file_size", "disabled")
-		r.drop(r.line, r.path, "raw_exec always keeps 5 files of 10 MiB", "")
+		r.drop(r.line, r.path, t.driver+" always keeps 5 files of 10 MiB", "")
 		return
 	}
 	config := t.out.ensure("config", r.line)

@@ -35,6 +35,9 @@ func (n *nomad) runtime(x hclsyntax.Expression, name, what string) text {
 	if cube, ok := n.cubeName(name); ok {
 		return text{{expression: cube, needsQuotes: true}}
 	}
+	if name == "NOMAD_TASK_DIR" && n.hasArtifacts {
+		return literal("/local")
+	}
 	why, advice := "${"+short(name)+"} is not supported and is kept as literal text", ""
 	switch {
 	case strings.HasSuffix(name, "_DIR"):

@@ -15,6 +15,7 @@ type nomadTask struct {
 	driver string
 	config []*hclsyntax.Block // driver config; empty if the driver is not supported
 	ports  []string           // port labels listed in the driver config
+	moved  []movedPath
 
 	// Legacy jobs define ports in the task's resources block and map them with port_map.
 	ownPorts []nomadPort
@@ -42,10 +43,14 @@ func (n *nomad) readTask(b *hclsyntax.Block, g *group, from inherited) *nomadTas
 	}
 	t.out.label = n.tasks.unique(t.out.label)
 	n.job.children = append(n.job.children, t.out)
+	n.hasArtifacts = len(t.blocks("artifact")) > 0
+	t.each("artifact", t.readArtifact)
 	t.readConfig()
 	t.copy(t.out, "user shutdown_delay kill_signal kill_timeout")
 	t.groupSettings()
 	t.out.pairs("env", t.pairs("env"), t.line)
+	t.moveArtifactPaths()
+	n.hasArtifacts = false
 	common := t.inherit(from)
 	t.out.pairs("meta", lastWins(append(common.meta, t.pairs("meta")...)), t.line)
 	resources := t.blocks("resources")
@@ -55,6 +60,7 @@ func (n *nomad) readTask(b *hclsyntax.Block, g *group, from inherited) *nomadTas
 	if len(resources) == 0 {
 		t.readResources(&reader{nomad: n, body: &hclsyntax.Body{}, path: path + ".resources", line: t.line})
 	}
+	t.completeSandbox()
 	t.writePorts()
 	t.keepUDP()
 	for _, block := range slices.Concat(common.blocks, common.placement) {

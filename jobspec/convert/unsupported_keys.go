@@ -34,7 +34,7 @@ func unsupported() map[string]string {
 		{"label_file", "set the labels in config { labels { ... } }"},
 
 		// Files and secrets
-		{"artifact configs mount mounts", "add the files to the image, or put their contents in a template block"},
+		{"configs mount mounts", "add the files to the image, or put their contents in a template block"},
 		{"template", "rewrite it as a Cube template block, which uses ${...} instead of {{ ... }}"},
 		{"secret vault", "store the value with 'cube secret set' and add a secret block"},
 		{"volumes_from", "define each volume in the task"},

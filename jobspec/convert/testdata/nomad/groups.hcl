@@ -53,12 +53,20 @@ job "stack" {
   }
 
   task "main" {
-    # unsupported driver java; build an image for the program and set its name here
-    image = "stack-main"
+    driver = "java"
+
+    # the jar must be an artifact; put it next to the task file
+    artifact "app.jar" {
+      source = "./app.jar"
+    }
 
     resources {
       # Nomad's default
       memory = 300
+    }
+
+    config {
+      jar = "app.jar"
     }
   }
 }

@@ -25,7 +25,7 @@ job "till" {
   }
 
   task "ledger" {
-    # unsupported driver java; build an image for the program and set its name here
+    # unsupported driver lxc; build an image for the program and set its name here
     image = "till-ledger"
     count = 2
 

@@ -9,10 +9,15 @@ job "transcode" {
   }
 
   task "ffmpeg" {
-    # converted to raw_exec, which does not isolate the process; build an image and use the docker driver
-    driver  = "raw_exec"
+    driver  = "exec"
     command = "/usr/bin/ffmpeg"
-    args    = ["-i", "local/in.mp4", "-preset", "${CUBE_META_profile}"]
+    args    = ["-i", "/artifacts/ffmpeg/in.mp4", "-preset", "${CUBE_META_profile}"]
+
+    # a URL requires a SHA-256 checksum; put a copy next to the task file, or use the URL with sha256
+    artifact "ffmpeg" {
+      source  = "./ffmpeg.tar.gz"
+      extract = true
+    }
 
     resources {
       # Nomad's default
