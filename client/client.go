@@ -212,14 +212,14 @@ func (c *Client) Current() (Conn, bool) {
 // CurrentChanged returns a channel that is closed when the current session changes; see Client.Current.
 func (c *Client) CurrentChanged() <-chan struct{} { return c.link.connChanged.Wait() }
 
-// HasContainers reports whether the client may have left containers running, or programs with ports.
+// HasContainers reports whether the client may have left containers running, sandboxes, or programs with ports.
 // Call it only after Run has returned.
 func (c *Client) HasContainers() bool {
 	if d := c.runner.drivers[api.DefaultDriver]; d == nil || !d.listed {
 		return true
 	}
 	for _, a := range c.runner.allocs {
-		if (a.Driver == api.DefaultDriver || len(a.Ports) > 0) && !a.Ended() {
+		if (a.Driver == api.DefaultDriver || len(a.Ports) > 0 || api.TraitsOf(a.Driver).Sandboxed) && !a.Ended() {
 			return true
 		}
 	}

@@ -29,19 +29,12 @@ func instanceNetwork(j *api.Job, a *instance.Allocation, t *api.Task, n *api.Nod
 	return network
 }
 
-// startInstance calls the driver. If the program will use the machine's own network, it first closes the private ports.
+// startInstance calls the driver. If the program will use the machine's own network, it first sets up the firewall.
 // Drivers for containers do that themselves.
 func (c *Client) startInstance(ctx context.Context, d driver.Driver, cfg *driver.Config, progress driver.Progress,
 ) (driver.Handle, time.Time, error) {
-	// A node may only find out that its kernel rejects the rules when it starts its first instance.
-	if c.cfg.PrivateNetwork != nil && cfg.Restricted {
-		if bridge, err := c.cfg.PrivateNetwork.Bridge(ctx); bridge == nil {
-			return driver.Handle{}, time.Time{}, cmp.Or(err,
-				errors.New(`the node can't enforce a port's "allow". See 'cube node status'`))
-		}
-	}
-	if c.cfg.PrivateNetwork != nil && api.TraitsOf(d.Name()).HostNetwork && len(cfg.Ports) > 0 {
-		_, settled, err := c.cfg.PrivateNetwork.Attach(ctx, cfg.Member(cfg.Key), nil)
+	if c.cfg.PrivateNetwork != nil {
+		settled, err := c.attach(ctx, d, cfg)
 		if err != nil {
 			return driver.Handle{}, time.Time{}, err
 		}
@@ -50,31 +43,98 @@ func (c *Client) startInstance(ctx context.Context, d driver.Driver, cfg *driver
 	return d.Start(ctx, cfg, progress)
 }
 
-// syncPrograms tells the private network which programs have ports in the machine's own network.
+func (c *Client) attach(ctx context.Context, d driver.Driver, cfg *driver.Config) (settled func(), err error) {
+	sandboxed := api.TraitsOf(d.Name()).Sandboxed
+	var bridge *driver.Bridge
+	// A node may only find out that its kernel rejects the rules when it starts its first instance.
+	if cfg.Restricted || sandboxed {
+		switch bridge, err = c.cfg.PrivateNetwork.Bridge(ctx); {
+		case bridge == nil && sandboxed:
+			return nil, cmp.Or(err, errors.New("the node can't set up a sandbox's firewall. See 'cube node status'"))
+		case bridge == nil:
+			return nil, cmp.Or(err, errors.New(`the node can't enforce a port's "allow". See 'cube node status'`))
+		}
+	}
+	if !needsRules(d.Name(), cfg.Ports) {
+		return func() {}, nil
+	}
+	m, err := program{d, cfg.Key, cfg.Network, cmp.Or(cfg.NamesOf, cfg.Job)}.member()
+	if err != nil {
+		return nil, err
+	}
+	a, settled, err := c.cfg.PrivateNetwork.Attach(ctx, m, nil)
+	if sandboxed {
+		cfg.ResolvConf = driver.ResolvConf(bridge.Gateway().String(), a.Search, a.Options)
+	}
+	return settled, err
+}
+
+// needsRules reports whether an instance uses the machine's own network in a way that concerns the firewall.
+func needsRules(driver string, ports []api.PortBinding) bool {
+	traits := api.TraitsOf(driver)
+	return traits.Sandboxed || traits.HostNetwork && len(ports) > 0
+}
+
+// program is an instance in the machine's own network.
+type program struct {
+	driver  driver.Driver // nil if it is no longer enabled
+	key     driver.Key
+	network driver.Network
+	namesOf string
+}
+
+// member may use the disk, so the runner must not call it.
+func (p program) member() (m driver.Member, err error) {
+	m = p.network.Member(p.key)
+	if d, ok := p.driver.(driver.Sandboxer); ok && api.TraitsOf(p.driver.Name()).Sandboxed {
+		m.User, err = d.SandboxUser(p.network.CallerTask())
+		m.Address = driver.SandboxAddress(m.User)
+		m.Caller = "0." + p.network.CallerTask() // The user doesn't tell a task's instances apart.
+		m.NamesOf = p.namesOf
+		m.Guest = api.TraitsOf(p.driver.Name()).Guest
+	}
+	return m, err
+}
+
+// syncPrograms tells the private network which programs use the machine's own network.
 func (c *Client) syncPrograms(ctx context.Context) {
 	if c.cfg.PrivateNetwork == nil {
 		return
 	}
-	err := c.cfg.PrivateNetwork.Sync(ctx, false, func() (members []driver.Member, err error) {
-		err = c.runner.postAndWait(ctx, func() { members = c.runner.programs() })
-		return members, err
+	err := c.cfg.PrivateNetwork.Sync(ctx, false, func() (members []driver.Member, _ error) {
+		var programs []program
+		if err := c.runner.postAndWait(ctx, func() { programs = c.runner.programs() }); err != nil {
+			return nil, err
+		}
+		for _, p := range programs {
+			m, err := p.member()
+			if err != nil {
+				return nil, err
+			}
+			members = append(members, m)
+		}
+		return members, nil
 	})
 	if err != nil {
 		c.log.Debug("failed to update the private ports", "error", err)
 	}
 }
 
-func (r *runner) programs() (members []driver.Member) {
+func (r *runner) programs() (programs []program) {
 	for _, a := range r.allocs {
 		switch {
-		case !api.TraitsOf(a.Driver).HostNetwork || len(a.Ports) == 0 || a.Ended():
+		case !needsRules(a.Driver, a.Ports) || a.Ended():
 		case a.Busy == instance.OpStart: // This keeps an attached member, but closes no port that Attach has refused.
-			members = append(members, driver.Member{Key: a.Key()})
+			programs = append(programs, program{key: a.Key()})
 		case a.HasInstance():
-			t := cmp.Or(r.spec(a).task(a.Task), &api.Task{})
-			network := instanceNetwork(nil, a, t, r.c.describe())
-			members = append(members, network.Member(a.Instance.Key))
+			s := cmp.Or(r.spec(a), &spec{})
+			p := program{key: a.Instance.Key, namesOf: a.Job,
+				network: instanceNetwork(s.job, a, cmp.Or(s.task(a.Task), &api.Task{}), r.c.describe())}
+			if d := r.drivers[a.Driver]; d != nil {
+				p.driver = d.Driver
+			}
+			programs = append(programs, p)
 		}
 	}
-	return members
+	return programs
 }

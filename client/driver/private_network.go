@@ -2,9 +2,11 @@ package driver
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 )
 
 // PrivateNetwork is the node's part of the private network. Its methods are safe for concurrent use.
@@ -43,12 +45,45 @@ type Attachment struct {
 type Member struct {
 	Key       Key
 	Container bool         `json:",omitempty"` // false for a program in the machine's own network
-	Address   netip.Addr   `json:",omitzero"`  // a container's address on the bridge
+	Address   netip.Addr   `json:",omitzero"`  // a container's address on the bridge, or a SandboxAddress
 	Caller    string       `json:",omitempty"` // see Network.Caller
 	NamesOf   string       `json:",omitempty"` // the job whose tasks the container reaches by their short names
 	Metadata  bool         `json:",omitempty"`
+	User      uint32       `json:",omitempty"` // a sandbox's user ID, which all instances of its task share
+	Guest     bool         `json:",omitempty"` // the sandbox must not reach the machine's loopback addresses
 	Hosts     []netip.Addr `json:",omitempty"` // the node's addresses that have the ports
 	Ports     []HostPort   `json:",omitempty"`
+}
+
+// Sandboxes have user and group IDs in a range that neither useradd nor systemd hands out. See
+// https://systemd.io/UIDS-GIDS.
+const FirstSandboxUser, SandboxUsers = 0x70000000, 1 << 24
+
+// SandboxAddress returns the address by which the edge knows a sandbox's user. It is a loopback address, so it needs no
+// route and can't come from outside.
+func SandboxAddress(user uint32) netip.Addr {
+	return netip.AddrFrom4([4]byte{127, byte(user >> 16), byte(user >> 8), byte(user)})
+}
+
+// IsSandboxAddress reports whether a may be a SandboxAddress. Sandboxes only reach services over IPv4.
+func IsSandboxAddress(a netip.Addr) bool { return a.Is4() && a.IsLoopback() && a.As4()[1] != 0 }
+
+// Sandboxer is implemented by drivers whose instances the firewall knows by their user ID.
+type Sandboxer interface {
+	// SandboxUser reserves the user ID that Start uses for the instances of a task; see Network.CallerTask.
+	SandboxUser(task string) (uint32, error)
+}
+
+// CallerTask returns the Caller without its slot.
+func (n *Network) CallerTask() string {
+	_, task, _ := strings.Cut(n.Caller, ".")
+	return task
+}
+
+// ResolvConf returns the content of a resolv.conf.
+func ResolvConf(server string, search, options []string) string {
+	return fmt.Sprintf("nameserver %s\nsearch %s\noptions %s\n", server, strings.Join(search, " "),
+		strings.Join(options, " "))
 }
 
 // HostPort is a port on the node that leads to a member.

@@ -44,6 +44,8 @@ func (s *Supervisor) Attach(ctx context.Context, m driver.Member, taken []netip.
 	}
 	if m.Container {
 		a.Address6 = vip.IPv6(a.Address)
+	}
+	if a.Address.IsValid() {
 		a.Search = dns.SearchList(m.NamesOf)
 		a.Options = dns.Options()
 	}
@@ -174,7 +176,7 @@ func (s *Supervisor) merge(running []driver.Member, containers bool, began time.
 		}
 	}
 	for _, m := range missing {
-		if m.Container || len(m.Ports) > 0 {
+		if m.Container || m.User != 0 || len(m.Ports) > 0 {
 			members = append(members, m)
 		}
 	}

@@ -29,8 +29,10 @@ type networkState struct {
 func (n *networkState) callers() map[netip.Addr]string {
 	callers := map[netip.Addr]string{}
 	for _, m := range n.Members {
-		if m.Container {
+		if m.Address.IsValid() {
 			callers[m.Address] = m.Caller
+		}
+		if m.Container {
 			callers[vip.IPv6(m.Address)] = m.Caller
 		}
 	}

@@ -2,7 +2,6 @@ package docker
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"path"
 	"path/filepath"
@@ -31,8 +30,7 @@ func (d *Driver) mountResolvConf(h *container.HostConfig, c *driver.Config) {
 		return
 	}
 	file := resolvConfOf(c)
-	content := fmt.Appendf(nil, "nameserver %s\nsearch %s\noptions %s\n", h.DNS[0], strings.Join(h.DNSSearch, " "),
-		strings.Join(h.DNSOptions, " "))
+	content := []byte(driver.ResolvConf(h.DNS[0], h.DNSSearch, h.DNSOptions))
 	// An earlier container may still have the old file, and could stall a write with a lease.
 	if err := cmp.Or(os.RemoveAll(file), os.WriteFile(file, content, 0o644), os.Chmod(file, 0o644)); err != nil {
 		d.log.Warn("failed to write resolv.conf", "container", d.name(c.Key), "error", err)

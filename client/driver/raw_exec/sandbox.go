@@ -72,7 +72,7 @@ func (d *Driver) prepareSandbox(ctx context.Context, dir string, c *driver.Confi
 		return nil, fmt.Errorf("the %s driver chooses the user itself: remove user", d.Name())
 	}
 	home := filepath.Join(dir, homeName)
-	user, err := d.users.of(c.Job)
+	user, err := d.users.of(c)
 	if err = cmp.Or(err, os.Mkdir(home, 0o700)); err != nil {
 		return nil, startError(false, err)
 	}

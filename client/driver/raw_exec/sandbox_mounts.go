@@ -44,17 +44,12 @@ func writeRoot(root string, user sandboxUser, c *driver.Config) error {
 		"group":         fmt.Sprintf("root:x:0:\nnogroup:x:65534:\n%s:x:%d:\n", userName, user.gid),
 		"hosts":         fmt.Sprintf("127.0.0.1 localhost %s\n::1 localhost\n", host),
 		"nsswitch.conf": "passwd: files\ngroup: files\nhosts: files dns\n",
-		"resolv.conf":   resolvConf(c),
+		"resolv.conf":   c.ResolvConf,
 	} {
 		file := filepath.Join(etc, name)
 		err = cmp.Or(err, os.WriteFile(file, []byte(text), 0o644), os.Chmod(file, 0o644))
 	}
 	return err
-}
-
-func resolvConf(c *driver.Config) string {
-	text, _ := os.ReadFile("/etc/resolv.conf") // the node may have none either
-	return string(text)
 }
 
 func bind(source, destination string, options ...string) specs.Mount {

@@ -21,9 +21,8 @@ import (
 )
 
 const (
-	// Sandboxes have user and group IDs in a range that neither useradd nor systemd hands out. See
-	// https://systemd.io/UIDS-GIDS.
-	firstID, idCount = 0x70000000, 1 << 24
+	// The IDs at both ends are left out, because their driver.SandboxAddress has other uses.
+	firstID, idCount = driver.FirstSandboxUser + 1<<16, driver.SandboxUsers - 2<<16
 	// userName is what a sandbox calls its own user and group.
 	userName = "task"
 	// idLease is how long an ID stays reserved without a process. No start takes that long.
@@ -46,13 +45,19 @@ func hashID(text string) int {
 
 func isSandboxID(id uint32) bool { return id >= firstID && id < firstID+idCount }
 
-// of reserves the user of a job.
-func (u sandboxUsers) of(job string) (sandboxUser, error) {
-	uid, err := u.reserve(job)
+// SandboxUser implements driver.Sandboxer.
+func (d *Driver) SandboxUser(task string) (uint32, error) {
+	uid, err := d.users.reserve(task)
+	return uint32(uid), err
+}
+
+// of reserves the user of an instance.
+func (u sandboxUsers) of(c *driver.Config) (sandboxUser, error) {
+	uid, err := u.reserve(cmp.Or(c.CallerTask(), c.Job))
 	if err != nil {
 		return sandboxUser{}, fmt.Errorf("failed to reserve a user ID: %w", err)
 	}
-	return sandboxUser{uid, hashID(api.NamespaceOf(job))}, nil
+	return sandboxUser{uid, hashID(api.NamespaceOf(c.Job))}, nil
 }
 
 func (u sandboxUsers) reserve(holder string) (int, error) {

@@ -21,6 +21,8 @@ const (
 	// masqueradePriority is where Docker gives a container's packets the address of the machine.
 	masqueradePriority = 100
 
+	firstAgentPort, lastAgentPort = 5555, api.DefaultTunnelPort + 7
+
 	refuseChain  = "refuse"       // records an attempt, and continues with answerChain
 	answerChain  = "answer"       // tells the caller that the port is closed
 	privateChain = "private_port" // decides on a packet for a private port that didn't come through the tunnel
@@ -75,7 +77,12 @@ func (b *Block) chains(r Redirect) []chain {
 			all.protocol(unix.IPPROTO_TCP).and(&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}),
 			all.and(&expr.Reject{Type: unix.NFT_REJECT_ICMPX_UNREACH, Code: unix.NFT_REJECT_ICMPX_PORT_UNREACH}),
 		}),
-		plain(refuseChain, refuseRules()),
+		plain(refuseChain, refuseRules(ipVersion.refusals)),
+		plain(sandboxRefuseChain, refuseRules(ipVersion.sandboxRefusals)),
+		plain(sandboxCallsChain, b.sandboxCallRules(r.LAN)),
+		plain(sandboxRepliesChain, sandboxReplyRules()),
+		hooked("confine", filter, nftables.ChainHookOutput, filterPriority, confineRules()),
+		hooked("sandboxes", nat, nftables.ChainHookOutput, natPriority-1, b.redirectRules(ownSandbox(), r)),
 		plain(privateChain, privatePortRules(r.LAN)),
 		// A container must get its refusal before the guard of another client drops the packet.
 		hooked("isolate", filter, nftables.ChainHookPrerouting, filterPriority-1, b.isolateRules(r.LAN)),
@@ -86,7 +93,7 @@ func (b *Block) chains(r Redirect) []chain {
 		hooked("node", nat, nftables.ChainHookOutput, natPriority+b.index(), b.redirectRules(all, r)),
 		// Before version 27, Docker only masquerades IPv4.
 		hooked("outbound", nat, nftables.ChainHookPostrouting, masqueradePriority-1, append(
-			b.reservedSourceRules(&expr.Masq{FullyRandom: true}),
+			b.reservedSourceRules(&expr.Masq{FullyRandom: true}), b.sandboxSourceRule(),
 			all.from(IPv6Prefix(b.Prefix())).out(b.Bridge()).negated().to(IPv6Prefix(b.network.Prefix())).negated().
 				and(&expr.Masq{}))),
 		// The kernel can pick a reserved port by chance, and a container can try as often as it likes.
@@ -98,7 +105,6 @@ func (b *Block) chains(r Redirect) []chain {
 // reservedSourceRules apply an action to a container's new connections from the ports of SSH, the edge and the agents.
 // Masquerading keeps the source port, so the container would get what its peer sends to that port of the machine.
 func (b *Block) reservedSourceRules(action expr.Any) []rule {
-	const firstAgentPort, lastAgentPort = 5555, api.DefaultTunnelPort + 7
 	leaving := rule{}.state(expr.CtStateBitNEW).in(b.Bridge()).out(b.Bridge()).negated()
 	tcp, udp := leaving.protocol(unix.IPPROTO_TCP), leaving.protocol(unix.IPPROTO_UDP)
 	return []rule{
@@ -110,12 +116,12 @@ func (b *Block) reservedSourceRules(action expr.Any) []rule {
 	}
 }
 
-func refuseRules() []rule {
+func refuseRules(setOf func(ipVersion) *set) []rule {
 	var all rule
 	rules := []rule{all.state(expr.CtStateBitINVALID).drop()} // A reset could end a connection that is allowed.
 	for _, v := range []ipVersion{ip4, ip6} {
-		rules = append(rules, all.protocol(unix.IPPROTO_TCP).record(v.refusals()),
-			all.protocol(unix.IPPROTO_UDP).record(v.refusals()))
+		rules = append(rules, all.protocol(unix.IPPROTO_TCP).record(setOf(v)),
+			all.protocol(unix.IPPROTO_UDP).record(setOf(v)))
 	}
 	return append(rules, all.goTo(answerChain))
 }
@@ -166,9 +172,14 @@ func (b *Block) isolateRules(lan netip.Addr) []rule {
 		users := versionOf(service.Addr()).memberSets(nil).metadata
 		rules = append(rules, all.to(service).listed(users).negated().goTo(refuseChain))
 	}
+	return append(rules, tagRules(lan)...)
+}
+
+// tagRules label an instance's calls into the LAN, because other nodes will see this node's address as the source.
+func tagRules(lan netip.Addr) (rules []rule) {
 	for _, network := range api.PrivateNetworks() {
-		if lan.Is4() && network.Contains(lan) { // Other nodes will see this node's address as the source.
-			rules = append(rules, all.to(network).state(expr.CtStateBitNEW).tag())
+		if lan.Is4() && network.Contains(lan) {
+			rules = append(rules, rule{}.to(network).state(expr.CtStateBitNEW).tag())
 		}
 	}
 	return rules

@@ -2,6 +2,7 @@ package vip
 
 import (
 	"net/netip"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -18,6 +19,11 @@ type memberSets struct {
 
 	programPorts *set // the ports of programs that run directly on the machine
 	closedPorts  *set // those of them that are private
+}
+
+// setsOf returns all sets that describe members.
+func setsOf(members []driver.Member) []*set {
+	return slices.Concat(ip4.memberSets(members).all(), ip6.memberSets(members).all(), sandboxSetsOf(members).all())
 }
 
 func (s memberSets) all() []*set {

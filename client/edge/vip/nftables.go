@@ -67,11 +67,9 @@ func (b *Block) createTable(chains []chain, r Redirect, members []driver.Member)
 	defer func() { _ = conn.CloseLasting() }()
 	conn.DelTable(conn.AddTable(b.table())) // Deleting a missing table would fail the transaction.
 	conn.AddTable(b.table())
-	for _, v := range []ipVersion{ip4, ip6} {
-		for _, s := range append(v.memberSets(nil).all(), v.refusals()) {
-			if err := conn.AddSet(s.in(b.table()), nil); err != nil {
-				return err
-			}
+	for _, s := range append(setsOf(nil), refusalSets()...) {
+		if err := conn.AddSet(s.in(b.table()), nil); err != nil {
+			return err
 		}
 	}
 	for _, c := range chains {
@@ -99,7 +97,7 @@ func (b *Block) SetMembers(r Redirect, members []driver.Member) (err error) {
 
 // commit fills the sets, stamps the table and ends the transaction.
 func (b *Block) commit(conn *nftables.Conn, r Redirect, members []driver.Member) error {
-	for _, s := range append(ip4.memberSets(members).all(), ip6.memberSets(members).all()...) {
+	for _, s := range setsOf(members) {
 		conn.FlushSet(s.in(b.table()))
 		for elements := range slices.Chunk(s.elements, elementsPerMessage) {
 			if err := conn.SetAddElements(s.in(b.table()), elements); err != nil {

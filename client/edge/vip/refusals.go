@@ -1,17 +1,20 @@
 package vip
 
 import (
+	"encoding/binary"
 	"fmt"
 	"net/netip"
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
+
+	"cube/client/driver"
 )
 
 // maxRefusals bounds the kernel's memory during a port scan. Further attempts are refused without a record.
 const maxRefusals = 1024
 
-// Refusal counts the attempts of a container to reach a destination that the rules forbid.
+// Refusal counts the attempts of an instance to reach a destination that the rules forbid.
 type Refusal struct {
 	From  netip.Addr
 	To    netip.AddrPort
@@ -25,23 +28,37 @@ func (v ipVersion) refusals() *set {
 	return s
 }
 
+func (v ipVersion) sandboxRefusals() *set {
+	s := v.refusals()
+	s.name = "sandbox_" + s.name
+	s.key[0] = userField()
+	return s
+}
+
+func refusalSets() []*set {
+	return []*set{ip4.refusals(), ip6.refusals(), ip4.sandboxRefusals(), ip6.sandboxRefusals()}
+}
+
 // TakeRefusals returns and forgets the refusals of the last minute. It may miss those that happen during the call.
 func (b *Block) TakeRefusals() (list []Refusal, err error) {
 	var conn nftables.Conn
-	for _, v := range []ipVersion{ip4, ip6} {
-		refused := v.refusals().in(b.table())
+	for _, s := range refusalSets() {
+		refused := s.in(b.table())
 		elements, err := conn.GetSetElements(refused)
 		if err != nil {
 			return nil, fmt.Errorf("failed to read nftables set %s: %w", refused.Name, err)
 		}
-		size := int(v.source().kind.Bytes)
+		toAt, protocolAt := s.key[0].kind.Bytes, s.key[0].kind.Bytes+s.key[1].kind.Bytes
 		for _, e := range elements {
 			if len(e.Key) != int(refused.KeyType.Bytes) || e.Counter == nil {
 				continue
 			}
-			from, _ := netip.AddrFromSlice(e.Key[:size])
-			list = append(list, Refusal{From: from, To: addrPort(e.Key[size:2*size], e.Key[2*size+4:]),
-				UDP: e.Key[2*size] == unix.IPPROTO_UDP, Count: e.Counter.Packets})
+			from, _ := netip.AddrFromSlice(e.Key[:toAt])
+			if s.key[0].kind == nftables.TypeUID {
+				from = driver.SandboxAddress(binary.NativeEndian.Uint32(e.Key))
+			}
+			list = append(list, Refusal{From: from, To: addrPort(e.Key[toAt:protocolAt], e.Key[protocolAt+4:]),
+				UDP: e.Key[protocolAt] == unix.IPPROTO_UDP, Count: e.Counter.Packets})
 		}
 		if len(elements) > 0 {
 			conn.FlushSet(refused)

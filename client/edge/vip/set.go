@@ -2,9 +2,11 @@ package vip
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 )
@@ -83,7 +85,8 @@ func protocolField() field {
 type set struct {
 	name     string
 	key      []field
-	requires rule // matches the packets that have the fields
+	value    nftables.SetDatatype // only set for a map
+	requires rule                 // matches the packets that have the fields
 	elements []nftables.SetElement
 	// If limit is not 0, rules add up to that many elements, which expire.
 	limit uint32
@@ -95,6 +98,12 @@ func (s *set) add(values ...[]byte) {
 		key = append(append(key, v...), make([]byte, -len(v)&3)...)
 	}
 	s.elements = append(s.elements, nftables.SetElement{Key: key})
+}
+
+// bySourcePort returns a set whose key ends with a port, as a rule for replies needs it.
+func (s set) bySourcePort() *set {
+	s.key = append(slices.Clone(s.key[:len(s.key)-1]), sourcePortField())
+	return &s
 }
 
 // loadKey loads a packet's key into register 1 and those after it.
@@ -113,6 +122,11 @@ func (s *set) in(table *nftables.Table) *nftables.Set {
 		kinds = append(kinds, f.kind)
 	}
 	out := &nftables.Set{Table: table, Name: s.name, KeyType: nftables.MustConcatSetType(kinds...), Size: s.limit}
+	out.DataType = s.value
+	out.IsMap = s.value.Bytes > 0
+	if len(kinds) == 1 && kinds[0] == nftables.TypeUID { // Otherwise, nft would save the IDs with their bytes swapped.
+		out.KeyByteOrder = binaryutil.NativeEndian
+	}
 	if s.limit > 0 {
 		out.Dynamic = true
 		out.HasTimeout = true
