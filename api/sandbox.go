@@ -125,7 +125,7 @@ func (t *Task) validateGuest() error {
 // checkInArtifact checks that an option names one of the task's artifacts, or a file in one.
 func (t *Task) checkInArtifact(option, file string) error {
 	name, _, _ := strings.Cut(path.Clean(file), "/")
-	if strings.Contains(name, "${") || slices.ContainsFunc(t.Artifacts, func(a Artifact) bool { return a.Name == name }) {
+	if strings.Contains(name, "${") || t.Artifact(name) != nil {
 		return nil
 	}
 	return in("config", errorAt(option, "%s must name an artifact, got %.80q: add artifact %.80q { source = ... }",

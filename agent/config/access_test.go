@@ -34,6 +34,10 @@ func TestNamespaceLists(t *testing.T) {
 		`raw_exec = "ops"`:   "must be true, false or a list",
 		`raw_exec = ["Ops"]`: `raw_exec: namespace "Ops" must`,
 
+		`sandbox = ["ops"]`:           "sandbox true ops",
+		`docker_runtimes = ["runsc"]`: "sandbox false default, runtimes [runsc]",
+		`docker_runtimes = ["*"]`:     "must be the name of a runtime",
+
 		`registry "docker.io" { namespaces = ["*"] }`:       "false {default [{docker.io *}]}",
 		`registry "acme" { namespaces = ["a"] }`:            "invalid registry",
 		`registry "https://a.io" { namespaces = ["a"] }`:    "invalid registry",
@@ -41,7 +45,8 @@ func TestNamespaceLists(t *testing.T) {
 		"volume \"a\" {\npath = \"/a\"\nnamespaces = []\n}": "must not be empty",
 	} {
 		c, err := loadClientBlock(t, body)
-		got := fmt.Sprint(c.RawExec, c.Access)
+		got := fmt.Sprintf("%v {%v %v} sandbox %v %v, runtimes %v", c.RawExec, c.Access.RawExec, c.Access.Registries,
+			c.Sandbox, c.Access.Sandbox, c.Access.Runtimes)
 		if err != nil {
 			got = err.Error()
 		}

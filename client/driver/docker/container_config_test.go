@@ -38,6 +38,7 @@ func everything() *driver.Config {
 			"force_pull": true,
 			"hostname":   "web1", "init": true, "labels": map[string]any{"team": "shop"}, "log_max_files": float64(3),
 			"log_max_size": "1MiB",
+			"runtime":      "runsc",
 			"read_only":    true, "tmpfs": []any{"/tmp", "/run:size=64m"},
 			"shm_size": "256MiB", "sysctls": map[string]any{"net.core.somaxconn": "1024"},
 			"ulimits": map[string]any{"nofile": "1024:4096", "memlock": "unlimited"},
@@ -50,7 +51,7 @@ func everything() *driver.Config {
 func TestHostConfigIsAllowed(t *testing.T) {
 	allowed := map[string]bool{
 		"LogConfig": true, "PortBindings": true, "RestartPolicy": true, "CapDrop": true, "ExtraHosts": true,
-		"ReadonlyRootfs": true, "SecurityOpt": true, "Tmpfs": true,
+		"ReadonlyRootfs": true, "Runtime": true, "SecurityOpt": true, "Tmpfs": true,
 		"ShmSize": true, "Sysctls": true, "Resources.Ulimits": true,
 		"Resources.CPUShares": true, "Resources.Memory": true, "Resources.MemorySwap": true,
 		"Resources.PidsLimit": true,
@@ -109,6 +110,7 @@ func TestContainer(t *testing.T) {
 		{"ulimits", host.Ulimits, []*container.Ulimit{{Name: "memlock", Soft: -1, Hard: -1},
 			{Name: "nofile", Soft: 1024, Hard: 4096}}},
 		{"hosts", host.ExtraHosts, []string{"db:10.0.0.1"}},
+		{"runtime", host.Runtime, "runsc"},
 		{"root", host.ReadonlyRootfs, true},
 		{"http", host.PortBindings["8080/tcp"][0].HostIP + ":" + host.PortBindings["8080/tcp"][0].HostPort,
 			"127.0.0.2:20001"},
