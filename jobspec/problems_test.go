@@ -116,7 +116,8 @@ func TestSingleErrors(t *testing.T) {
 			`3:8: task "a" is already defined at f.hcl:2:8`},
 		// Images and commands
 		{`task "t" {}`, `1:1: image is required for the docker driver`},
-		{inTask(`driver = "podman"`), `3:12: invalid driver "podman": must be one of docker, exec, java, qemu, raw_exec`},
+		{inTask(`driver = "podman"`),
+			`3:12: invalid driver "podman": must be one of docker, exec, java, qemu, raw_exec`},
 		{inTask(`driver = "raw_exec"`), `1:1: command is required for the raw_exec driver`},
 		{`task "t" { image = "-v" }`, `1:20: invalid image "-v"`},
 		{`task "t" { image = 5 }`, `1:20: image must be a string, not a number`},
