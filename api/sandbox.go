@@ -124,6 +124,9 @@ func (t *Task) validateGuest() error {
 
 // checkInArtifact checks that an option names one of the task's artifacts, or a file in one.
 func (t *Task) checkInArtifact(option, file string) error {
+	if rest, ok := strings.CutPrefix(file, ArtifactsDirectory+"/"); ok {
+		return in("config", errorAt(option, "%s is relative to %s: write %.80q", option, ArtifactsDirectory, rest))
+	}
 	name, _, _ := strings.Cut(path.Clean(file), "/")
 	if strings.Contains(name, "${") || t.Artifact(name) != nil {
 		return nil

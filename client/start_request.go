@@ -238,9 +238,6 @@ func (c *Client) enforceAccess(driverName string, cfg *driver.Config) error {
 	if !cfg.Access.AllowsDriver(namespace, driverName) {
 		return fmt.Errorf("namespace %s may not use driver %s on node %s", namespace, driverName, c.cfg.Name)
 	}
-	if runtime := api.RuntimeOf(cfg.Options); runtime != "" && !slices.Contains(cfg.Access.Runtimes, runtime) {
-		return fmt.Errorf("runtime %s is not in docker_runtimes on node %s", runtime, c.cfg.Name)
-	}
 	for _, image := range cfg.Images {
 		if !cfg.Access.AllowsImage(namespace, cfg.NoHost, image.Name) {
 			return fmt.Errorf("namespace %s may not use image %s on node %s", namespace, image.Name, c.cfg.Name)

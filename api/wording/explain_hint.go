@@ -23,7 +23,7 @@ func remedy(d *api.NodeDiagnosis) string {
 		case api.FilterReady:
 			conditions = append(conditions, "the node were ready")
 		case api.FilterDriver:
-			conditions = append(conditions, "its "+f.Name+" driver were healthy")
+			conditions = append(conditions, "its "+f.Name+" driver could run the task")
 		case api.FilterAllow:
 			conditions = append(conditions, `the node could enforce "allow"`)
 		case api.FilterDatacenter:

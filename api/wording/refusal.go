@@ -117,6 +117,8 @@ func (r *Refusal) undeclaredFix() string {
 	var numbers []int
 	for _, p := range r.Task.Ports {
 		switch {
+		case p.UDP() == r.UDP && p.ServicePort() == 0 && api.TraitsOf(r.Task.Driver).Sandboxed:
+			return fmt.Sprintf("add at = %d to port %q of %s", r.Port, p.Label, r.task())
 		case p.UDP() != r.UDP || p.ServicePort() == 0:
 		case p.To == int(r.Port) || p.Static == int(r.Port):
 			return fmt.Sprintf("connect to %s:%d instead", r.Host, p.ServicePort())

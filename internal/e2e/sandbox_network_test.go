@@ -34,9 +34,9 @@ func TestSandboxesObeyTheNetwork(t *testing.T) {
   args    = ["-listen", ":%d"]
   artifact "hello" { source = %q }`, port, helloBinary)
 	}
-	const port = "\nport \"http\" {\nstatic = %d\nto = %d\nallow = [\"app/friend\"]\n}"
-	s.does("run", write(t, "app.hcl", `job "app" {`+"\n"+
-		task("friend", "n1", program(7001))+task("stranger", "n1", program(7002))+
+	const port = "\nport \"http\" {\nstatic = %d\nto = %d\nallow = [\"callers/friend\"]\n}"
+	s.does("run", "-allow-read", helloBinary, write(t, "app.hcl", `job "callers" {`+"\n"+
+		task("friend", "n1", program(7001))+task("stranger", "n1", program(7002))+"}\njob \"app\" {\n"+
 		task("near", "n1", program(7003)+fmt.Sprintf(port, 7003, 7003))+
 		task("far", "n2", program(7004)+fmt.Sprintf(port, 7004, 7004))+
 		task("box", "n1", fmt.Sprintf("image = %q"+port, helloimage.Tag, 7005, 8080))+"}"))
@@ -47,7 +47,7 @@ func TestSandboxesObeyTheNetwork(t *testing.T) {
 	}
 	container := n1.host.sh(t, "docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "+
 		"$(docker ps -q)")
-	names := "near:7003 far:7004 box:8080"
+	names := "near.app.cube.internal:7003 far.app.cube.internal:7004 box.app.cube.internal:8080"
 	direct := fmt.Sprintf("127.0.0.1:7003 %s:7003 %s:7005 %s:7004 %s:8080 169.254.169.254:7002",
 		n1.bind, private("n1"), private("n2"), container)
 	const script = `for to in %s; do if curl -fsm5 -o /dev/null http://$to; then echo $to; fi; done`
@@ -58,7 +58,7 @@ func TestSandboxesObeyTheNetwork(t *testing.T) {
 		return nil
 	}
 	reaches := func(who, wanted string) error {
-		_, out := s.cube("task", "exec", "app/"+who, "sh", "-c", fmt.Sprintf(script, names+" "+direct))
+		_, out := s.cube("task", "exec", "callers/"+who, "--", "sh", "-c", fmt.Sprintf(script, names+" "+direct))
 		return want(who, out, wanted)
 	}
 	check := func() error {
@@ -66,7 +66,7 @@ func TestSandboxesObeyTheNetwork(t *testing.T) {
 			reaches("stranger", ""))
 	}
 	s.eventually("the rules hold", 30*time.Second, check)
-	s.comesToSay(30*time.Second, "169.254.169.254", "task", "status", "app")
+	s.comesToSay(30*time.Second, "169.254.169.254", "task", "status", "callers")
 	if _, err := n2.host.try("curl -fsm1 http://%s:7001", n1.bind); err == nil {
 		t.Error("another machine reaches an undeclared port")
 	}

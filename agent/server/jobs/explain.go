@@ -120,9 +120,10 @@ func problemsFirst(row api.AllocationRow) int {
 // namesWarnings describes the first few nodes on which the job's containers can't reach services by name.
 func namesWarnings(snapshot *fsm.Snapshot, job *api.Job) (warnings []string) {
 	const limit = 5
+	usesNames := func(t *api.Task) bool { return t.Driver == api.DefaultDriver || api.TraitsOf(t.Driver).Sandboxed }
 	seen := map[string]bool{}
 	for row := range snapshot.JobRows(job.Name) {
-		if t := job.Task(row.Task); seen[row.Node] || t == nil || t.Driver != api.DefaultDriver {
+		if t := job.Task(row.Task); seen[row.Node] || t == nil || !usesNames(t) {
 			continue
 		}
 		seen[row.Node] = true

@@ -17,7 +17,7 @@ import (
 // versions of the SDK add.
 var allowedHostFields = [...]string{"CapDrop", "CPUShares", "DeviceRequests", "Devices", "ExtraHosts", "Init",
 	"LogConfig", "Memory", "MemorySwap", "Mounts", "NetworkMode", "PidsLimit", "PortBindings", "ReadonlyRootfs",
-	"RestartPolicy", "SecurityOpt", "ShmSize", "Sysctls", "Tmpfs", "Ulimits"}
+	"RestartPolicy", "Runtime", "SecurityOpt", "ShmSize", "Sysctls", "Tmpfs", "Ulimits"}
 
 // checkHostConfig is the last check before a container is created. It returns an error if h grants more access to the
 // host than the client has approved in c, so that a mistake in a driver option can't expose the host.
@@ -30,6 +30,9 @@ func checkHostConfig(h *container.HostConfig, c *driver.Config) error {
 	}
 	if h.NetworkMode != "" && string(h.NetworkMode) != "container:"+c.NetworkOf {
 		return fmt.Errorf("network mode %s is not allowed", h.NetworkMode)
+	}
+	if h.Runtime != "" && !slices.Contains(c.Access.Runtimes, h.Runtime) {
+		return fmt.Errorf("runtime %s is not in the node's docker_runtimes", h.Runtime)
 	}
 	if !slices.Equal(h.SecurityOpt, []string{"no-new-privileges"}) {
 		return fmt.Errorf("security options %q are not allowed", h.SecurityOpt)

@@ -17,6 +17,10 @@ func TestAttackHostConfig(t *testing.T) {
 		}
 		return hostConfig(c, o, true)
 	}
+	if checkHostConfig(build(), c) == nil {
+		t.Error("a runtime that the node doesn't allow was accepted")
+	}
+	c.Access.Runtimes = []string{"runsc"}
 	if err := checkHostConfig(build(), c); err != nil {
 		t.Fatal(err)
 	}
