@@ -89,7 +89,8 @@ func systemMounts(more, hidden []string) (mounts []specs.Mount, masked []string)
 			mounts = append(mounts, bind(source, path, "bind", "ro"))
 		}
 	}
-	for _, dir := range hidden {
+	// Like /etc, /usr/local/etc may hold the operator's secrets.
+	for _, dir := range append([]string{"/usr/local/etc"}, hidden...) {
 		dir, _ = filepath.Abs(dir)
 		dir, _ = filepath.EvalSymlinks(dir) // what doesn't exist needn't be hidden
 		for _, m := range mounts {

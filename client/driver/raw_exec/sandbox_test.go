@@ -60,6 +60,7 @@ func TestSandboxIsolates(t *testing.T) {
 		`for d in / /usr /etc /dev /tmp ~; do touch $d/x && echo $d; done`:    "/tmp /home/task",
 		`cat /dev/zero >/tmp/x; du -m /tmp/x`:                                 "32 /tmp/x",
 		`cd /sys/fs/cgroup; cat pids.max pids/pids.max`:                       "4096",
+		`ls -A /usr/local/etc`:                                                "",
 		`id -un >/dev/stdout`:                                                 "task",
 	} {
 		got := s.run(s.config("sh", "-c", "exec 2>/dev/null; "+script+"; true"))
