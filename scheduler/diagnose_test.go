@@ -126,7 +126,7 @@ func TestDiagnosisListsAllFailures(t *testing.T) {
 	if got, want := remedy(d.Nodes[0]),
 		"if the task requested 0.05 less CPU and 28 MiB less memory and did not require constraint attr.class = edge "+
 			"or device gpu, and the node were ready, and the job allowed datacenter dc2, and its docker driver "+
-			"were healthy"; got != want {
+			"could run the task"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -31,6 +31,7 @@ func (s *service) handlers() []handler {
 		{"restart", "s", s.readRestart}, {"deploy", "m", s.readDeploy}, {"healthcheck", "m", s.readHealth},
 		{"platform", "s", s.readPlatform},
 		{"hostname", "s", s.option("hostname")}, {"cap_drop", "sl", s.option("cap_drop")},
+		{"runtime", "s", s.option("runtime")},
 		{"tmpfs", "sl", s.option("tmpfs")},
 		{"shm_size", "s", s.readShmSize}, {"ulimits", "m", s.readUlimits}, {"sysctls", "lm", s.readSysctls},
 		{"read_only", "s", s.flag("read_only", "true")}, {"pull_policy", "s", s.readPull},

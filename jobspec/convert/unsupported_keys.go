@@ -14,7 +14,6 @@ func unsupported() map[string]string {
 		{"blkio_config cpu_rt_period cpu_rt_runtime dns dns_opt dns_search dns_servers " +
 			"oom_kill_disable oom_score_adj storage_opt",
 			"Cube uses Docker's default; change it in the image or on the host"},
-		{"runtime", "Cube uses Docker's default runtime"},
 		{"pids_limit", "containers are limited to 4,096 processes"},
 		{"cpu_count cpu_percent cpu_period cpu_quota cpu_shares", "use cpus"},
 		{"cpuset", "use resources { cpu = ... }"},
