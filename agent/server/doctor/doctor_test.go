@@ -208,6 +208,10 @@ func faults() []fault {
 			docker := c.n1.Node.Drivers["docker"].Attributes
 			docker["api_version"], docker["version"] = "1.40", "19.03.15"
 		}},
+		{"warning runc-version n1", "1.1.5", "'-ignore runc-version'", func(c cluster) {
+			c.n1.Facts.Engine = nil
+			c.n1.Node.Drivers["exec"] = api.DriverInfo{Healthy: true, Attributes: map[string]string{"runc": "1.1.5"}}
+		}},
 		{"warning runc-version n1", "1.3.2+ds1", "'-ignore runc-version'", func(c cluster) {
 			c.n1.Facts.Engine.RuncVersion = "1.3.2+ds1"
 			c.n2.Facts.Engine.RuncVersion = "1.2.8"

@@ -34,11 +34,17 @@ func checkRuncVersion(f *Facts, found *findings) {
 		"A hostile image or task may be able to take over the node (CVE-2025-31133).",
 		"Install runc 1.2.8, 1.3.3 or later. If your distribution has patched its version, skip this check with "+
 			"'-ignore runc-version'.")
-	for _, m := range f.engines() {
+	vulnerable := func(version string) bool {
 		var minor, patch int
-		version := m.Facts.Engine.RuncVersion
 		_, err := fmt.Sscanf(version, "1.%d.%d", &minor, &patch)
-		if err == nil && (minor < 2 || minor == 2 && patch < 8 || minor == 3 && patch < 3) {
+		return err == nil && (minor < 2 || minor == 2 && patch < 8 || minor == 3 && patch < 3)
+	}
+	for _, m := range responding(f.Nodes) {
+		version := m.Node.Drivers["exec"].Attributes["runc"]
+		if !vulnerable(version) && m.Facts.Engine != nil { // Docker may have its own copy
+			version = m.Facts.Engine.RuncVersion
+		}
+		if vulnerable(version) {
 			found.add(old, m.Name, "version %s", version)
 		}
 	}

@@ -46,8 +46,8 @@ type Exec struct{}
 func (Exec) Name() string { return "exec" }
 
 // Fingerprint implements Program.
-func (Exec) Fingerprint(context.Context) api.DriverInfo {
-	return api.DriverInfo{Detected: true, Healthy: true}
+func (Exec) Fingerprint(ctx context.Context) api.DriverInfo {
+	return api.DriverInfo{Detected: true, Healthy: true, Attributes: map[string]string{"runc": runcVersion(ctx)}}
 }
 
 // Command implements Program.

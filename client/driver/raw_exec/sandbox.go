@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"time"
 
 	"cube/api"
 	"cube/client/driver"
@@ -43,6 +45,18 @@ func findRunc() (string, error) {
 		return "", errors.New("runc is not installed: install the runc package")
 	}
 	return filepath.Abs(path)
+}
+
+// runcVersion returns the version of the runc that sandboxes use, or "unknown".
+func runcVersion(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	version := "unknown"
+	if runc, err := findRunc(); err == nil {
+		out, _ := exec.CommandContext(ctx, runc, "--version").Output()
+		_, _ = fmt.Sscanf(string(out), "runc version %64s", &version)
+	}
+	return version
 }
 
 // checkSandbox returns why this machine can't run sandboxes.
