@@ -1,10 +1,13 @@
 package agent
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/go-hclog"
@@ -29,29 +32,40 @@ func hostDrivers(dataDir, label string, enabled func(driver string) bool, names 
 			return nil, err
 		}
 		drivers := []driver.Driver{d}
-		configOf := func(name string) rawexec.Config {
-			return rawexec.Config{Owner: owner, Dir: filepath.Join(dataDir, name),
-				Hidden: []string{filepath.Dir(dataDir)}, Logger: logger.Named(name)}
-		}
-		if enabled(rawexec.Name) {
-			r, err := rawexec.New(configOf(rawexec.Name))
+		programs := map[string]rawexec.Program{api.DriverExec: rawexec.Exec{}, api.DriverJava: java.Program{},
+			api.DriverQEMU: qemu.Program{}, rawexec.Name: nil}
+		for _, name := range slices.Sorted(maps.Keys(programs)) {
+			d, err := programDriver(rawexec.Config{Owner: owner, Dir: filepath.Join(dataDir, name),
+				Hidden: []string{filepath.Dir(dataDir)}, Disabled: !enabled(name), Logger: logger.Named(name)},
+				programs[name])
 			if err != nil {
 				return nil, err
 			}
-			drivers = append(drivers, r)
-		}
-		for _, p := range []rawexec.Program{rawexec.Exec{}, java.Program{}, qemu.Program{}} {
-			if !enabled(p.Name()) {
-				continue
+			if d != nil {
+				drivers = append(drivers, d)
 			}
-			s, err := rawexec.NewSandbox(configOf(p.Name()), p)
-			if err != nil {
-				return nil, err
-			}
-			drivers = append(drivers, s)
 		}
 		return drivers, nil
 	}
+}
+
+// programDriver returns the driver for p, or raw_exec if p is nil. It returns nil for a disabled driver, unless that
+// has instances left. Those would otherwise run on with nobody to stop them or to keep their ports closed.
+func programDriver(c rawexec.Config, p rawexec.Program) (d *rawexec.Driver, err error) {
+	if _, err := os.Stat(c.Dir); err != nil && c.Disabled {
+		return nil, nil
+	}
+	if p == nil {
+		d, err = rawexec.New(c)
+	} else {
+		d, err = rawexec.NewSandbox(c, p)
+	}
+	if err == nil && c.Disabled {
+		if left, err := d.List(context.Background()); err == nil && len(left) == 0 {
+			return nil, d.Close()
+		}
+	}
+	return d, err
 }
 
 func (a *Agent) driverEnabled(name string) bool {

@@ -74,6 +74,8 @@ func TestSandboxesObeyTheNetwork(t *testing.T) {
 	n1.end(t, syscall.SIGTERM)
 	n1.host.sh(t, `nft list table $(nft list tables | grep -o 'inet cube-[0-9.]*$') >/run/rules
 		(sed -n '1s/\(.*\){/delete \1/p' /run/rules; cat /run/rules) | nft -f -`)
+	n1.args[1] = write(t, "off.hcl", "client { sandbox = false }") // must not leave the instances unprotected
 	n1.start(t)
+	s.comesToSay(30*time.Second, "no longer enabled", "node", "status", "n1")
 	s.eventually("the rules hold after a restart and a reload of the firewall", time.Minute, check)
 }

@@ -7,6 +7,7 @@ package rawexec
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"sync"
@@ -23,11 +24,15 @@ import (
 // Name is the name of this driver in task files.
 const Name = "raw_exec"
 
+var errDisabled = errors.New("the driver is no longer enabled in the node's configuration")
+
 // Config configures New.
 type Config struct {
 	Owner driver.Owner
 	// Dir contains links to the allocations' directories. It must not be shared with another driver.
 	Dir string
+	// Disabled makes the driver look after its existing instances, but start none.
+	Disabled bool
 	// Executable is the supervisor binary. It must call Supervise when invoked as `EXECUTABLE supervise DIRECTORY`. It
 	// defaults to the current executable.
 	Executable string
@@ -41,6 +46,7 @@ type Driver struct {
 	owner      driver.Owner
 	text       api.IDText
 	executable string
+	disabled   bool
 	archive    *transcript.Archive
 	log        hclog.Logger
 	locks      driver.Locks
@@ -76,7 +82,7 @@ func New(c Config) (*Driver, error) {
 	}
 	return &Driver{
 		owner: c.Owner, text: api.NewIDText(c.Owner.ClusterID), executable: executable, archive: archive, log: log,
-		logSize: logFileBytes, watchers: map[*watcher]bool{},
+		disabled: c.Disabled, logSize: logFileBytes, watchers: map[*watcher]bool{},
 	}, nil
 }
 
@@ -101,6 +107,9 @@ func (d *Driver) CheckOptions(options map[string]any) error {
 // Fingerprint reports whether the machine can run instances. The cgroup attribute is v1, v2 or none. Without cgroups,
 // CPU and memory limits are not enforced.
 func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
+	if d.disabled {
+		return api.DriverInfo{Reason: errDisabled.Error()}
+	}
 	cgroup := cgroupVersion(cgroup.Root)
 	if cgroup == "" {
 		cgroup = "none"

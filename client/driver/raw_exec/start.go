@@ -48,6 +48,9 @@ func (d *Driver) Start(ctx context.Context, c *driver.Config, _ driver.Progress)
 }
 
 func (d *Driver) start(ctx context.Context, c *driver.Config) (*runState, error) {
+	if d.disabled {
+		return nil, startError(true, errDisabled)
+	}
 	if c.Key.Part != "" {
 		// This should never happen, because task validation rejects sidecars and hooks for this driver.
 		return nil, startError(true,
