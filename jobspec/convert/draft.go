@@ -241,6 +241,6 @@ func keyOrder() []string {
 		max_parallel order min_healthy_time healthy_deadline progress_deadline canary auto_promote auto_revert
 		source destination access read_only sticky move
 		attribute operator value weight cpu memory disk device
-		build artifact env resources volume ephemeral_disk dispatch_payload restart reschedule update migrate check depends_on
-		constraint affinity spread config periodic parameterized meta task`)
+		build artifact env resources volume ephemeral_disk dispatch_payload restart reschedule update migrate check
+		depends_on constraint affinity spread config periodic parameterized meta task`)
 }
