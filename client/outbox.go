@@ -14,6 +14,10 @@ import (
 // only have to commit one status instead of two.
 const startingDelay = 250 * time.Millisecond
 
+// leavingDelay is how long a busy server isn't told that an instance is leaving the rotation, which that server has
+// asked for. An instance without connections has stopped by then.
+const leavingDelay = 3 * time.Second
+
 // maxReport is the maximum number of statuses in a report.
 const maxReport = rpc.MaxReportStatuses
 
@@ -22,11 +26,14 @@ const maxReport = rpc.MaxReportStatuses
 type outbox struct {
 	wake chan struct{} // signals that the next report may be due earlier
 
-	mu      sync.Mutex // guards the fields below
-	pending map[api.ID]api.AllocationStatus
-	urgent  bool      // true if a pending status must be sent immediately
-	lazyAt  time.Time // when to send pending statuses that are not urgent
-	ready   bool      // true if the node still needs to report that it is ready
+	mu          sync.Mutex // guards the fields below
+	pending     map[api.ID]api.AllocationStatus
+	urgent      bool // true if a pending status must be sent immediately
+	failing     bool // a pending status takes an instance out of rotation, so it doesn't wait for spacedUntil
+	busy        bool // the server has asked for spacing
+	spacedUntil time.Time
+	lazyAt      time.Time // when to send pending statuses that are not urgent
+	ready       bool      // true if the node still needs to report that it is ready
 	// registration is a generation counter. It ensures that a ready flag set for one registration is not sent after the
 	// next registration has begun.
 	registration uint64
@@ -40,10 +47,15 @@ func newOutbox() *outbox {
 func (o *outbox) put(s api.AllocationStatus, now time.Time) {
 	o.mu.Lock()
 	o.pending[s.ID] = s
-	if s.Phase != api.PhasePreparing || s.Message != "" {
+	switch {
+	case s.Phase == api.PhasePreparing && s.Message == "":
+		o.lazyAt = api.Earliest(o.lazyAt, now.Add(startingDelay))
+	case o.busy && s.Phase == api.PhaseRunning && api.HasReason(s.Message, api.ReasonLeavingRotation):
+		o.lazyAt = api.Earliest(o.lazyAt, now.Add(leavingDelay))
+	default:
 		o.urgent = true
-	} else if o.lazyAt.IsZero() {
-		o.lazyAt = now.Add(startingDelay)
+		o.failing = o.failing || s.Phase == api.PhaseFailed || s.Health == api.HealthUnhealthy ||
+			s.Routing == api.RoutingStandby || s.Restarts > 0 && s.Phase < api.PhaseRunning
 	}
 	o.mu.Unlock()
 	o.notify()
@@ -74,13 +86,24 @@ func (o *outbox) notify() {
 func (o *outbox) due(now time.Time) time.Time {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	at := o.lazyAt
 	switch {
 	case o.urgent || o.ready:
-		return now
-	case len(o.pending) > 0:
-		return o.lazyAt
+		at = now
+	case len(o.pending) == 0:
+		return time.Time{}
 	}
-	return time.Time{}
+	if !o.failing && at.Before(o.spacedUntil) {
+		return o.spacedUntil
+	}
+	return at
+}
+
+// space applies the spacing that the server has asked for in its answer to the report that was sent at the given time.
+func (o *outbox) space(sent time.Time, spacing time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.spacedUntil, o.busy = sent.Add(spacing), spacing > 0
 }
 
 // reportContent is the payload of a single report.
@@ -101,6 +124,7 @@ func (o *outbox) take() reportContent {
 	}
 	slices.SortFunc(statuses, func(a, b api.AllocationStatus) int { return cmp.Compare(a.ID, b.ID) })
 	o.urgent, o.lazyAt = false, time.Time{}
+	o.failing = o.failing && len(statuses) > maxReport
 	if len(statuses) > maxReport {
 		statuses = statuses[:maxReport:maxReport]
 		o.urgent = true // send the rest right after this report

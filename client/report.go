@@ -17,16 +17,12 @@ const reportTimeout = 30 * time.Second
 // interval between reports.
 func (s *session) report(ctx context.Context) error {
 	var r retrier
-	var notBefore time.Time
 	last, loadInterval := time.Now(), s.c.cfg.Tuning.LoadInterval
 	for {
 		now := time.Now()
 		at := s.out.due(now)
 		switch {
 		case !at.IsZero():
-			if at.Before(notBefore) {
-				at = notBefore
-			}
 		case loadInterval > 0:
 			at = last.Add(loadInterval)
 		default:
@@ -47,7 +43,7 @@ func (s *session) report(ctx context.Context) error {
 			continue
 		}
 		r = retrier{}
-		notBefore = now.Add(resp.Spacing)
+		s.out.space(now, resp.Spacing)
 		if loadInterval > 0 {
 			loadInterval = max(s.c.cfg.Tuning.LoadInterval, resp.LoadEvery)
 		}

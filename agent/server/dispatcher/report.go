@@ -204,7 +204,14 @@ type commitResult struct {
 // commitReports commits status updates from multiple requests as a single log entry.
 func (s *Service) commitReports(_ context.Context, lists [][]fsm.NodeReport) ([]commitResult, error) {
 	s.entryCount.Add(1)
-	result, err := s.replica.Apply(&fsm.UpdateStatuses{Reports: slices.Concat(lists...)}, replica.LoopOrigin("reports"))
+	reports, now := slices.Concat(lists...), time.Now()
+	entry := s.replica.Begin(&fsm.UpdateStatuses{Reports: reports}, replica.LoopOrigin("reports"))
+	// In a busy cluster, the next batch is certain to come, so other writes travel with it.
+	for range reports {
+		s.commitRate.Count(now)
+	}
+	s.replica.FlushAndHold(s.commitRate.Spacing(0, now))
+	result, err := entry.Wait()
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,7 @@ type Replica interface {
 	Begin(body fsm.Body, o replica.Origin) replica.Proposal
 	Boot() uint64
 	CurrentLeadership() (*replica.Leadership, error)
+	FlushAndHold(d time.Duration)
 	ID() string
 	LeaderChangedAt() time.Time
 	Leadership() *replica.Leadership
@@ -48,6 +49,7 @@ type Service struct {
 	cursors    *sessions.Cursors                        // tracks the assignments sent to each node
 	reportRate sessions.Rate
 	pollRate   sessions.Rate // rate of polls that returned changes
+	commitRate sessions.Rate // rate of all nodes' reports, on the leader
 	specs      *specCache
 	refused    refusedClients
 	writes     writeBudgets

@@ -13,6 +13,9 @@ import (
 	"cube/internal/lib/rpc"
 )
 
+// gatherFactor makes a busy server gather new endpoints for up to 300 ms. A quiet one sends them at once.
+const gatherFactor = 6
+
 // Follow implements rpc.Dispatcher. Any server can serve the request from its local state.
 func (s *Service) Follow(ctx context.Context, r *rpc.FollowRequest) (*rpc.RoutingUpdate, error) {
 	if err := s.awaitEpoch(ctx, r.Epoch, r.Index); err != nil {
@@ -29,6 +32,7 @@ func (s *Service) Follow(ctx context.Context, r *rpc.FollowRequest) (*rpc.Routin
 		return nil, err
 	}
 	for {
+		call.Gather(gatherFactor * s.followRate.Spacing(0, time.Now()))
 		u, err := serviceChanges(ctx, call, s.replica.Snapshot().Node(r.Node), false)
 		if err != nil {
 			return nil, err

@@ -25,6 +25,7 @@ type proposer struct {
 	raft       *raft.Raft
 	now        func() int64
 	fsmVersion func() uint16 // returns the active FSM version
+	group      groupCommit
 	// requests is locked for reading while a user's command is enqueued, and for writing during a restore.
 	requests sync.RWMutex
 }
@@ -47,7 +48,7 @@ func NodeOrigin(node string) Origin { return Origin{Who: "node/" + node} }
 
 // Proposal is an entry that is being committed.
 type Proposal struct {
-	future raft.ApplyFuture
+	future func() raft.ApplyFuture
 	err    error
 }
 
@@ -69,13 +70,14 @@ func (p *proposer) Begin(body fsm.Body, o Origin) Proposal {
 	if err != nil {
 		return Proposal{err: err}
 	}
-	return Proposal{future: p.raft.Apply(b, enqueueTimeout)}
+	return Proposal{future: p.group.add(b)}
 }
 
 // PauseRequests rejects user commands until resume is called, and waits until earlier ones have been applied. A restore
 // would otherwise drop revocations and audit entries that are committed while it prepares the snapshot.
 func (p *proposer) PauseRequests() (resume func(), err error) {
 	p.requests.Lock()
+	p.group.flush(0)
 	if err := p.raft.Barrier(enqueueTimeout).Error(); err != nil {
 		p.requests.Unlock()
 		return nil, RaftError(err)
@@ -92,13 +94,14 @@ func (p Proposal) Wait() (fsm.Result, error) {
 	if p.err != nil {
 		return fsm.Result{}, p.err
 	}
-	if err := p.future.Error(); err != nil {
+	future := p.future()
+	if err := future.Error(); err != nil {
 		return fsm.Result{}, RaftError(err)
 	}
-	result, ok := p.future.Response().(fsm.Result)
+	result, ok := future.Response().(fsm.Result)
 	if !ok {
 		return fsm.Result{}, api.Errorf(api.CodeInternal, "unexpected result of type %T from the state machine",
-			p.future.Response())
+			future.Response())
 	}
 	return result, result.Err
 }

@@ -163,6 +163,9 @@ func (c *Cache) unload(j *job) {
 	}
 	j.services = nil
 	j.invalidate()
+	for v := range j.views {
+		v.follower.lose() // Any endpoint may be gone.
+	}
 }
 
 func (c *Cache) sweep(now time.Time) {

@@ -18,11 +18,14 @@ type follower struct {
 	views   map[string]*view
 	invalid []*view // oldest first
 
-	call       *Call // nil between calls
-	calls      uint64
-	idleSince  time.Time
-	restUntil  time.Time // see charge
-	pacedUntil time.Time // see Call.Pace
+	call      *Call // nil between calls
+	calls     uint64
+	idleSince time.Time
+	restUntil time.Time // see charge
+	pacedAt   time.Time // see Call.Pace
+	pace      time.Duration
+	invalidAt time.Time // when invalid was last empty
+	losing    bool      // the node has an endpoint as healthy that no longer is
 }
 
 func (f *follower) wake() {
@@ -34,12 +37,24 @@ func (f *follower) wake() {
 	}
 }
 
+// lose records that one of the node's healthy endpoints is gone.
+func (f *follower) lose() {
+	if f.losing = true; f.call != nil {
+		select {
+		case f.call.hurried <- struct{}{}:
+		default:
+		}
+	}
+}
+
 // Call is a node's request for changes. It must only be used by one goroutine.
 type Call struct {
 	cache    *Cache
 	follower *follower
 	changed  chan struct{}
-	urgent   bool // the node is waiting for its first response about a name
+	hurried  chan struct{} // signaled when the call's turn has moved forward
+	urgent   bool          // the node is waiting for its first response about a name
+	gather   time.Duration
 }
 
 // Begin starts a call, which the caller must Close. If the node already has a call in progress, the older call fails
@@ -54,7 +69,7 @@ func (c *Cache) Begin(node string) *Call {
 		c.joined.Notify()
 	}
 	f.wake()
-	f.call = &Call{cache: c, follower: f, changed: make(chan struct{}, 1)}
+	f.call = &Call{cache: c, follower: f, changed: make(chan struct{}, 1), hurried: make(chan struct{}, 1)}
 	return f.call
 }
 
@@ -71,21 +86,26 @@ func (c *Call) Close() {
 // Changed returns a channel that is signaled when the node changes or when Changes may have new results.
 func (c *Call) Changed() <-chan struct{} { return c.changed }
 
-// Pace delays the node's next changes for d, unless the node subscribes to a new name.
+// Pace delays the node's next changes for d, unless the node subscribes to a new name. The loss of a healthy
+// endpoint only waits for a tenth of d.
 func (c *Call) Pace(d time.Duration) {
 	c.cache.mu.Lock()
 	defer c.cache.mu.Unlock()
-	c.follower.pacedUntil = time.Now().Add(d)
+	c.follower.pacedAt, c.follower.pace = time.Now(), d
 }
+
+// Gather makes each change wait for up to d, so that the instances of one job arrive in one update. Neither new names
+// nor the loss of a healthy endpoint wait.
+func (c *Call) Gather(d time.Duration) { c.gather = d }
 
 // inTurn waits until the time returned by the turn callback, and then calls the work callback. Both callbacks run with
 // the cache locked.
 func (c *Call) inTurn(ctx context.Context, turn func() time.Time, work func()) error {
 	c.cache.mu.Lock()
 	defer c.cache.mu.Unlock()
-	if wait := time.Until(turn()); wait > 0 {
+	for at := turn(); time.Now().Before(at) && ctx.Err() == nil; at = api.Earliest(at, turn()) {
 		c.cache.mu.Unlock()
-		signal.Pause(ctx, wait)
+		signal.Wait(ctx, c.hurried, at)
 		c.cache.mu.Lock()
 	}
 	if ctx.Err() != nil {
@@ -152,10 +172,14 @@ func (c *Call) Changes(ctx context.Context, node *api.Node, edge bool) (services
 
 func (c *Call) turn() time.Time {
 	f := c.follower
-	if !c.urgent && len(f.invalid) > 0 && f.pacedUntil.After(f.rested()) {
-		return f.pacedUntil
+	latest := func(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
+	switch {
+	case c.urgent || len(f.invalid) == 0:
+		return f.rested()
+	case f.losing:
+		return latest(f.rested(), f.pacedAt.Add(f.pace/10))
 	}
-	return f.rested()
+	return latest(f.rested(), f.pacedAt.Add(f.pace), f.invalidAt.Add(c.gather))
 }
 
 func (c *Cache) renderInvalid(f *follower) (changed []*api.Service) {
@@ -172,6 +196,8 @@ func (c *Cache) renderInvalid(f *follower) (changed []*api.Service) {
 	}
 	if f.invalid = slices.Delete(f.invalid, 0, done); len(f.invalid) > 0 {
 		f.wake()
+	} else {
+		f.losing = false
 	}
 	f.charge(total)
 	return changed

@@ -16,6 +16,7 @@ type service struct {
 	canary    uint64             // see fsm.Snapshot.CanaryVersion
 	layout    *portLayout        // nil if it needs to be recomputed
 	views     map[*view]struct{} // the valid views of this service
+	outdated  map[*view]struct{} // the invalid ones, until they lose a healthy endpoint
 }
 
 type endpoint struct {
@@ -56,7 +57,7 @@ func (c *Cache) serviceOf(j *job, task string) *service {
 	s := j.services[task]
 	if s == nil {
 		s = &service{job: j, task: task, versions: map[uint64]int{}, views: map[*view]struct{}{},
-			canary: c.snapshot.CanaryVersion(j.name, task)}
+			outdated: map[*view]struct{}{}, canary: c.snapshot.CanaryVersion(j.name, task)}
 		j.services[task] = s
 	}
 	return s
@@ -125,6 +126,15 @@ func (s *service) changed(e *instance, delta int) {
 	for v := range s.views {
 		if portsMayDiffer || v.subset.contains(e) {
 			v.invalidate()
+		}
+	}
+	if delta > 0 || e.state != api.EndpointHealthy {
+		return
+	}
+	for v := range s.outdated {
+		if v.subset.contains(e) {
+			v.follower.lose()
+			v.detach()
 		}
 	}
 }

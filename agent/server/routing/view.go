@@ -21,7 +21,7 @@ type view struct {
 	call     uint64 // number of the latest call that requested the name
 	invalid  bool   // the view is in follower.invalid
 
-	service *service // nil if the view is invalid or the name doesn't resolve
+	service *service // the service that was last rendered; nil if the name didn't resolve
 	subset  subset
 }
 
@@ -61,6 +61,7 @@ func (c *Cache) leaveJob(v *view) {
 func (v *view) detach() {
 	if v.service != nil {
 		delete(v.service.views, v)
+		delete(v.service.outdated, v)
 		v.service = nil
 	}
 }
@@ -69,7 +70,13 @@ func (v *view) detach() {
 func (v *view) invalidate() {
 	if !v.invalid {
 		v.invalid = true
-		v.detach()
+		if s := v.service; s != nil {
+			delete(s.views, v)
+			s.outdated[v] = struct{}{}
+		}
+		if len(v.follower.invalid) == 0 {
+			v.follower.invalidAt = time.Now()
+		}
 		v.follower.invalid = append(v.follower.invalid, v)
 		v.follower.wake()
 	}
@@ -101,6 +108,7 @@ func (c *Cache) wakeAddresses(job string) {
 // render recomputes an invalidated view. It returns the content, without a version, and the estimated cost.
 func (c *Cache) render(v *view) (*api.Service, time.Duration) {
 	v.invalid = false
+	v.detach()
 	cost := costPerView
 	target, ok := c.resolve(v)
 	if !ok {

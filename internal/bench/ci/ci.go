@@ -23,7 +23,7 @@ import (
 )
 
 // limits.json holds the baseline and limit for each metric. Limits are set to twice the baseline to catch regressions
-// without tripping on noise.
+// without tripping on noise. Counts of messages vary less, so their limits are closer.
 //
 //go:embed testdata/limits.json
 var limitsFile []byte

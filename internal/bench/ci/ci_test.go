@@ -19,8 +19,8 @@ func TestLimits(t *testing.T) {
 			t.Errorf("%+v: no name, no reason, or a duplicate", b)
 		}
 		seen[b.Metric] = true
-		if b.Measured <= 0 || b.AtMost < 1.5*b.Measured || b.AtMost > 2.5*b.Measured {
-			t.Errorf("%s: measured %g, limit %g; the limit should be about twice as much",
+		if b.Measured <= 0 || b.AtMost <= b.Measured || b.AtMost > 2.5*b.Measured {
+			t.Errorf("%s: measured %g, limit %g; the limit should be higher, and at most about twice as much",
 				b.Metric, b.Measured, b.AtMost)
 		}
 	}

@@ -10,17 +10,25 @@ import (
 )
 
 // checkFollowers runs a small churn benchmark in which nodes follow service names. The run itself fails if a change
-// doesn't reach a node.
-func checkFollowers(ctx context.Context, cfg Config, _ map[string]float64) error {
+// doesn't reach a node. It has enough nodes that their messages rarely merge by chance, and enough load that the
+// servers count as busy.
+func checkFollowers(ctx context.Context, cfg Config, metrics map[string]float64) error {
 	sc := cfg.Scale
 	sc.Cluster, sc.Progress = cfg.Cluster, cfg.Progress
 	sc.Cluster.Extra = cluster.StableLeader
+	sc.Nodes = 600
 	// The run is too short for any job to be both stopped and resubmitted, so a stall can't reorder those requests.
-	c := scale.Churn{Steady: scale.Steady{Instances: 2300}, Rate: 100, Count: 10, Lifetime: 3 * time.Second,
-		Duration: 3 * time.Second, Followers: scale.Followers{Names: 20, Churning: 18, Edges: 2}}
+	c := scale.Churn{Steady: scale.Steady{Instances: 3500}, Rate: 500, Count: 10, Lifetime: 3 * time.Second,
+		Duration: 3 * time.Second, Followers: scale.Followers{Names: 20, Churning: 4, Edges: 2}}
 	r, err := c.Run(ctx, sc)
 	if err != nil {
 		return err
+	}
+	for _, kind := range []string{"reports", "polls", "routing updates"} {
+		m, ok := r.Metric(kind + " per replaced instance")
+		if ok {
+			metrics[m.Name] = m.Value
+		}
 	}
 	// These values depend on timing, so they have no baseline. Latencies are allowed to reach ten times their target.
 	// Even without batching, a node needs only slightly more than one update per change.

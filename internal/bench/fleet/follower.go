@@ -31,7 +31,10 @@ type Arrivals struct {
 }
 
 // FollowStats is the result of Fleet.TakeArrivals.
-type FollowStats struct{ Edges, Nodes Arrivals }
+type FollowStats struct {
+	Edges, Nodes   Arrivals
+	Reports, Polls int // the calls that carried statuses or assignments
+}
 
 // followers holds the routing tables of all nodes.
 type followers struct {
@@ -143,7 +146,7 @@ func (f *follower) Apply(_ context.Context, u *rpc.RoutingUpdate) error {
 	return nil
 }
 
-// reportTimer records when instances are reported as healthy.
+// reportTimer records when instances are reported as healthy, and counts calls.
 type reportTimer struct {
 	client.Conn
 	*followers
@@ -151,6 +154,7 @@ type reportTimer struct {
 
 func (c reportTimer) Report(ctx context.Context, r *rpc.Report) (*rpc.ReportAnswer, error) {
 	c.mu.Lock()
+	c.stats.Reports += min(len(r.Statuses), 1)
 	for i := range r.Statuses {
 		if s := &r.Statuses[i]; c.healthyAt != nil && s.Health == api.HealthHealthy && c.healthyAt[s.ID].IsZero() {
 			c.healthyAt[s.ID] = time.Now()
@@ -160,13 +164,24 @@ func (c reportTimer) Report(ctx context.Context, r *rpc.Report) (*rpc.ReportAnsw
 	return c.Conn.Report(ctx, r)
 }
 
+func (c reportTimer) Poll(ctx context.Context, r *rpc.PollRequest) (*rpc.PollAnswer, error) {
+	answer, err := c.Conn.Poll(ctx, r)
+	if err == nil && len(answer.Assignments) > 0 {
+		c.mu.Lock()
+		c.stats.Polls++
+		c.mu.Unlock()
+	}
+	return answer, err
+}
+
 // takeArrivals returns the recorded arrivals, and starts a new recording.
 func (fs *followers) takeArrivals() FollowStats {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	taken := fs.stats
 	fs.healthyAt = map[api.ID]time.Time{}
-	fs.stats = FollowStats{Arrivals{Emptied: map[string][]int64{}}, Arrivals{Emptied: map[string][]int64{}}}
+	fs.stats = FollowStats{Edges: Arrivals{Emptied: map[string][]int64{}},
+		Nodes: Arrivals{Emptied: map[string][]int64{}}}
 	return taken
 }
 

@@ -104,7 +104,27 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 	s.reportOtherCPU(r, before, after)
 	c.Followers.report(r, arrivals, rounds)
 	s.reportPerMinute(r, samples, rounds)
-	return r, s.reportUsage(ctx, r, before, after, total)
+	err = s.reportUsage(ctx, r, before, after, total)
+	s.reportCost(r, arrivals, len(rounds)*c.Count)
+	return r, err
+}
+
+// reportCost reports the calls and the CPU time of all processes for each replaced instance.
+func (s *testbed) reportCost(r *result.Result, stats fleet.FollowStats, replaced int) {
+	add := func(what string, total float64, unit string) {
+		r.Add(what+" per replaced instance", total/float64(max(replaced, 1)), unit)
+	}
+	seconds := func(of string) float64 {
+		m, _ := r.Metric("CPU of " + of)
+		return m.Value
+	}
+	add("CPU", 1000*(seconds("the leader")+float64(s.c.Size()-1)*seconds("a follower, mean")+
+		seconds("the simulated nodes")+seconds("the load generator")), "ms")
+	if stats.Reports > 0 { // Only followers count their calls.
+		add("reports", float64(stats.Reports), "")
+		add("polls", float64(stats.Polls), "")
+		add("routing updates", float64(stats.Nodes.Updates+stats.Edges.Updates), "")
+	}
 }
 
 // runChurn generates the load, sampling resource usage at the start, once a minute, and at the end.

@@ -1,0 +1,42 @@
+package replica
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+func TestGroupCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sizes []int
+		g := groupCommit{apply: func(b []byte) raft.ApplyFuture { sizes = append(sizes, len(b)); return nil }}
+		sent := func(when string, want ...int) {
+			t.Helper()
+			g.mu.Lock()
+			defer g.mu.Unlock()
+			if !slices.Equal(sizes, want) {
+				t.Errorf("%s: sent %v, want %v", when, sizes, want)
+			}
+			sizes = nil
+		}
+		g.add(make([]byte, 1))
+		sent("when quiet", 1)
+		g.flush(time.Second)
+		g.add(make([]byte, 2))
+		g.add(make([]byte, 3))
+		sent("while holding")
+		g.flush(time.Second)
+		sent("at the next flush", 2, 3)
+		g.add(make([]byte, 4))
+		g.add(make([]byte, maxGroupBytes))
+		sent("with a large entry", 4, maxGroupBytes)
+		start := time.Now()
+		g.add(make([]byte, 5))()
+		if sent("without another flush", 5); time.Since(start) != time.Second {
+			t.Errorf("the entry waited for %s", time.Since(start))
+		}
+	})
+}
