@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync/atomic"
 	"time"
 
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/instance"
+	"cube/internal/lib/background"
 )
 
 // markDirty queues the allocation for the next call to advanceAll.
@@ -142,7 +142,7 @@ func (r *runner) inBackground(ref instance.Ref, d *managedDriver, do instance.Op
 	subject.Busy = do
 	job := subject.Job
 	r.ops.Go(func() {
-		growStack()
+		background.GrowStack()
 		event := f()
 		r.post(func() {
 			delete(r.cancels, ref)
@@ -153,16 +153,6 @@ func (r *runner) inBackground(ref instance.Ref, d *managedDriver, do instance.Op
 			d.gate(do).leave(job)
 		})
 	})
-}
-
-// growStack grows a new goroutine's stack to the size that a driver call needs. Otherwise, the runtime grows the stack
-// repeatedly from deep inside the call. This used to account for an eighth of the client's CPU time when starting
-// instances.
-//
-//go:noinline
-func growStack() {
-	var frame [5 << 10]byte
-	runtime.KeepAlive(&frame)
 }
 
 // start starts the next instance of the given allocation or hook.

@@ -101,23 +101,24 @@ func TestLostEndpointDoesNotWaitForOthers(t *testing.T) {
 		node.urgent = false // as in the node's next call
 		node.Gather(time.Second)
 		start := time.Now()
-		first := s.start(0, 1, 1)
+		ids := s.start(0, 2, 1)
+		s.report(api.HealthUnknown, ids[1])
 		s.sync()
 		if len(node.service().Endpoints) != 1 || time.Since(start) != time.Second {
 			t.Errorf("got %+v after %s", node.latest, time.Since(start))
 		}
 		start = time.Now()
 		node.Pace(time.Second)
-		s.start(1, 2, 1)
+		s.report(api.HealthHealthy, ids[1])
 		s.sync()
 		time.AfterFunc(200*time.Millisecond, func() {
-			s.reportPhase(api.PhaseFailed, api.HealthUnknown, first...)
+			s.reportPhase(api.PhaseFailed, api.HealthUnknown, ids[0])
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.sync()
 		})
 		got := node.service().Endpoints
-		if len(got) != 1 || got[0].ID == first[0] || time.Since(start) != 200*time.Millisecond {
+		if len(got) != 1 || got[0].ID != ids[1] || time.Since(start) != 200*time.Millisecond {
 			t.Errorf("got %+v after %s", got, time.Since(start))
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/internal/lib/background"
 )
 
 const callOverhead = 8 << 10 // estimated memory used by a call's goroutine, in bytes
@@ -89,6 +90,7 @@ func (s *Session) handleCall(base context.Context, h Handler, number uint32, bod
 	}
 	s.callBytes.Add(size)
 	s.calls.Go(func() {
+		background.GrowStack()
 		defer s.callBytes.Add(-size)
 		defer cancel()
 		out, err := safeCall(ctx, h.Call, method, body)
