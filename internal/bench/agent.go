@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -86,10 +88,10 @@ func measureStartup(ctx context.Context, cube string, row addRow) error {
 
 // devAgent is a running cube agent -dev.
 type devAgent struct {
-	cmd   *exec.Cmd
-	api   *rest.Client
-	ready time.Duration // time from process start until the agent reports that it is the leader
-	log   string
+	process *process.Process
+	api     *rest.Client
+	ready   time.Duration // time from process start until the agent reports that it is the leader
+	log     string
 }
 
 // startDev starts an agent, with env added to its environment, and waits until it becomes the leader.
@@ -103,13 +105,14 @@ func startDev(ctx context.Context, cube string, env ...string) (*devAgent, error
 	if err != nil {
 		return nil, fmt.Errorf("failed to find the binary: %w", err)
 	}
-	d := &devAgent{cmd: exec.CommandContext(ctx, path, "agent", "-dev", "-bind", "127.0.7.1"), log: log.Name()}
-	d.cmd.Stdout, d.cmd.Stderr, d.cmd.Env = log, log, append(os.Environ(), env...)
+	d := &devAgent{log: log.Name()}
 	if d.api, err = rest.NewClient("http://127.0.7.1:5555"); err != nil {
 		return nil, err
 	}
 	start := time.Now()
-	if err := d.cmd.Start(); err != nil {
+	d.process, err = process.Start(path, []string{"agent", "-dev", "-bind", "127.0.7.1"}, d.log,
+		func(cmd *exec.Cmd) { cmd.Env = append(os.Environ(), env...) })
+	if err != nil {
 		return nil, fmt.Errorf("failed to start the agent: %w", err)
 	}
 	tick := time.NewTicker(2 * time.Millisecond)
@@ -120,11 +123,9 @@ func startDev(ctx context.Context, cube string, env ...string) (*devAgent, error
 			return d, nil
 		}
 		if time.Since(start) > 10*time.Second || ctx.Err() != nil {
-			// Reading the log is best effort, since it only adds detail to the error.
-			text, _ := os.ReadFile(log.Name())
-			d.stop()
-			return nil, fmt.Errorf("agent did not become leader within %s. Log output:\n%s",
-				time.Since(start).Round(time.Millisecond), text)
+			err := fmt.Errorf("agent did not become leader within %s. Log output:\n%s",
+				time.Since(start).Round(time.Millisecond), process.Tail(d.log))
+			return nil, cmp.Or(d.stop(), err)
 		}
 		<-tick.C
 	}
@@ -132,22 +133,18 @@ func startDev(ctx context.Context, cube string, env ...string) (*devAgent, error
 
 func (d *devAgent) stop() error {
 	defer os.Remove(d.log)
-	if err := d.cmd.Process.Signal(os.Interrupt); err != nil {
-		return nil // the process has already exited
-	}
-	if err := d.cmd.Wait(); err != nil {
-		return fmt.Errorf("the agent failed: %w", err)
-	}
-	return nil
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	return d.process.Stop(ctx)
 }
 
 // measureIdleAgent measures an idle agent.
-func measureIdleAgent(ctx context.Context, cube string, row addRow) error {
+func measureIdleAgent(ctx context.Context, cube string, row addRow) (err error) {
 	d, err := startDev(ctx, cube)
 	if err != nil {
 		return err
 	}
-	defer d.stop()
+	defer func() { err = errors.Join(err, d.stop()) }()
 	settle := time.NewTimer(5 * time.Second) // let startup work finish
 	defer settle.Stop()
 	select {
@@ -155,7 +152,7 @@ func measureIdleAgent(ctx context.Context, cube string, row addRow) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	before, err := process.ReadUsage(d.cmd.Process.Pid)
+	before, err := process.ReadUsage(d.process.PID())
 	if err != nil {
 		return err
 	}
@@ -166,7 +163,7 @@ func measureIdleAgent(ctx context.Context, cube string, row addRow) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	after, err := process.ReadUsage(d.cmd.Process.Pid)
+	after, err := process.ReadUsage(d.process.PID())
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ package fleet
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -63,10 +64,16 @@ func Start(cfg Config, logPath string) (*Fleet, error) {
 func (f *Fleet) Exited() <-chan struct{} { return f.process.Exited() }
 
 // Err returns the reason the process exited.
-func (f *Fleet) Err() error { return f.process.Err() }
+func (f *Fleet) Err() error { return f.process.Died() }
 
 // Usage returns the resource usage of the process.
-func (f *Fleet) Usage() (process.Usage, error) { return process.ReadUsage(f.process.PID()) }
+func (f *Fleet) Usage() (process.Usage, error) {
+	usage, err := process.ReadUsage(f.process.PID())
+	if err != nil {
+		err = cmp.Or(f.process.Died(), err)
+	}
+	return usage, err
+}
 
 // Stats forces a garbage collection and returns the fleet's statistics. With a million instances, this takes several
 // seconds of CPU time.
@@ -101,7 +108,7 @@ func (f *Fleet) call(request string, resp any) error {
 		err = json.Unmarshal(line, resp)
 	}
 	if err != nil {
-		return fmt.Errorf("failed to send %q to the fleet: %w", request, err)
+		return fmt.Errorf("failed to send %q to the fleet: %w", request, cmp.Or(f.process.Died(), err))
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ package network
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 
@@ -26,9 +27,9 @@ type path struct {
 }
 
 // Run measures the paths in turn, and reports the medians.
-func Run(ctx context.Context, cfg Config) (*result.Result, error) {
+func Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	var b testbed
-	defer b.stop()
+	defer func() { err = errors.Join(err, b.stop()) }()
 	if err := b.start(ctx, cfg); err != nil {
 		return nil, err
 	}
@@ -60,7 +61,7 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 
 func (p *path) measure(ctx context.Context, b *testbed) error {
 	const traffic = `"$BENCH" ` + Command
-	out, _, err := b.sh(ctx, 1, traffic+" ping "+p.address)
+	out, _, err := b.machines[1].Sh(ctx, traffic+" ping "+p.address)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"runtime"
 	"syscall"
+	"time"
 )
 
 // Process is a child process. Its methods are not safe for concurrent use.
@@ -66,7 +67,22 @@ func (p *Process) Err() error {
 	if p.err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s (process %d) exited: %w. Last lines of %s:\n%s", p.cmd.Path, p.PID(), p.err,
+	return p.exitError()
+}
+
+// Died is for a process that should still run. It returns nil if it does, and otherwise why it exited and the tail of
+// its log. It waits for a moment, because a process closes its sockets before its exit is reported.
+func (p *Process) Died() error {
+	select {
+	case <-p.exited:
+		return p.exitError()
+	case <-time.After(50 * time.Millisecond):
+		return nil
+	}
+}
+
+func (p *Process) exitError() error {
+	return fmt.Errorf("%s (process %d) exited: %s. Last lines of %s:\n%s", p.cmd.Path, p.PID(), p.cmd.ProcessState,
 		p.log.Name(), Tail(p.log.Name()))
 }
 

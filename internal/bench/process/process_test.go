@@ -1,6 +1,8 @@
 package process
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -62,7 +64,7 @@ func TestProcess(t *testing.T) {
 	if p, err = Start("/bin/sleep", []string{"1000"}, filepath.Join(dir, "2"), nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.Kill(); err != nil {
+	if err := errors.Join(p.Died(), p.Kill()); err != nil {
 		t.Error(err)
 	}
 	if err := p.Err(); err == nil || !strings.Contains(err.Error(), "signal: killed") {
@@ -96,6 +98,22 @@ func TestChildOutlivesTheCallersThread(t *testing.T) {
 		<-p.Exited()
 		if err := p.Stop(t.Context()); err == nil || !strings.Contains(err.Error(), "terminated") {
 			t.Errorf("got %v, want the child to live until SIGTERM", err)
+		}
+	}
+}
+
+func TestDiedNamesTheProcessTheCauseAndTheLog(t *testing.T) {
+	for end, cause := range map[string]string{"exit 0": "status 0", "exit 3": "status 3", "kill -9 $$": "killed"} {
+		p, err := Start("/bin/sh", []string{"-c", "echo last words; " + end}, filepath.Join(t.TempDir(), "log"), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		<-p.Exited()
+		got := fmt.Sprint(errors.Join(p.Died(), p.Kill()))
+		for _, want := range []string{"/bin/sh", cause, "last words"} {
+			if !strings.Contains(got, want) {
+				t.Errorf("%s: %q is missing from %q", end, want, got)
+			}
 		}
 	}
 }

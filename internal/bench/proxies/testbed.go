@@ -8,7 +8,6 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -79,10 +78,8 @@ func (b *testbed) close() {
 // explain adds the processes that are gone to the error of a workload. Without its backend, a proxy looks broken.
 func (b *testbed) explain(err error) error {
 	for name, p := range b.peers {
-		select {
-		case <-p.Exited():
-			err = fmt.Errorf("%w\n%s is gone: %w", err, name, cmp.Or(p.Err(), errors.New("exit status 0")))
-		case <-time.After(50 * time.Millisecond): // A process closes its sockets before its exit is reported.
+		if died := p.Died(); died != nil {
+			err = fmt.Errorf("%w\n%s is gone: %w", err, name, died)
 		}
 	}
 	if _, gone := b.cube.cpuTime(); gone != nil {
@@ -146,7 +143,10 @@ func (b *testbed) startPeer(ctx context.Context, p *program, port int, binary st
 	b.cleanups = append(b.cleanups, func() { _ = started.Kill() })
 	p.pid = started.PID()
 	b.peers[p.name] = started
-	return p.awaitPort(ctx, port, log)
+	if err := p.awaitPort(ctx, port, log); err != nil {
+		return cmp.Or(started.Died(), err)
+	}
+	return nil
 }
 
 // startEdge starts the edge process the way an agent does. It supplies the routing table itself, because there are no
