@@ -123,15 +123,18 @@ check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that web
 	@rm -rf bin/committed; cp -R website/dist bin/committed; gzip -dr bin/committed/assets
 	@diff -rq bin/dist bin/committed || { echo "website/dist is out of date: run make ui" >&2; exit 1; }
 
-SCENARIOS ?= agent c1m c100k churn nodeloss reconnect idle watch restart failover oneshot sandbox edge network
+SCENARIOS ?= agent c1m c100k churn sizes nodeloss reconnect idle watch restart failover oneshot sandbox edge network \
+	containers
 
 .PHONY: bench
-bench: build ## run the benchmarks of website/docs/performance.md (25 minutes; needs Docker), or some: SCENARIOS="c1m idle"
+bench: build ## run the benchmarks of website/docs/performance.md (30 minutes; needs Docker), or some: SCENARIOS="c1m idle"
 	$(if $(filter edge,$(SCENARIOS)),./.ci/bench-tools)
 	$(if $(filter network,$(SCENARIOS)),command -v wg >/dev/null || .ci/install wg:wireguard-tools)
 	$(if $(filter network,$(SCENARIOS)),$(GO) build -o bin/wireguard-go golang.zx2c4.com/wireguard)
 	$(GO) build -o bin/bench ./internal/bench
-	@for scenario in $(SCENARIOS); do bin/bench $$scenario -cube $(BIN) || exit; echo; done
+	@trap 'exit 130' INT; failed=; \
+		for scenario in $(SCENARIOS); do bin/bench $$scenario -cube $(BIN) || failed="$$failed $$scenario"; echo; done; \
+		[ -z "$$failed" ] || { echo "Failed scenarios:$$failed" >&2; exit 1; }
 
 .PHONY: ratios
 ratios: build ## run small benchmarks, which fail if a ratio exceeds its limit

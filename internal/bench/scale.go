@@ -20,12 +20,18 @@ type scaleFlags struct {
 }
 
 func newScaleFlags(name string, nodes, classes int) *scaleFlags {
+	f := newUnsizedFlags(name)
+	f.IntVar(&f.cfg.Nodes, "nodes", nodes, "simulated nodes")
+	f.IntVar(&f.cfg.Classes, "classes", classes, "number of node classes; each job requires one class")
+	return f
+}
+
+// newUnsizedFlags leaves the numbers of nodes and classes to the scenario.
+func newUnsizedFlags(name string) *scaleFlags {
 	f := &scaleFlags{FlagSet: flag.NewFlagSet(name, flag.ContinueOnError)}
 	f.register(f.FlagSet)
 	// Match the node size used in Nomad's Million Container Challenge: 8 cores, 30 GiB.
 	f.cfg.Node = api.Resources{CPU: 8000, Memory: 30 << 10, Disk: 100 << 10}
-	f.IntVar(&f.cfg.Nodes, "nodes", nodes, "simulated nodes")
-	f.IntVar(&f.cfg.Classes, "classes", classes, "number of node classes; each job requires one class")
 	f.IntVar(&f.cfg.Concurrency, "concurrency", 32, "concurrent submissions; the servers accept at most 64")
 	f.DurationVar(&f.cfg.Timeout, "timeout", 10*time.Minute, "maximum duration of each phase before the run fails")
 	return f

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"time"
+
+	"cube/internal/bench/containers"
+)
+
+// measureContainers compares Cube with plain Docker, and with Nomad if it is on the PATH.
+func measureContainers(ctx context.Context, args []string) error {
+	f := flag.NewFlagSet("containers", flag.ContinueOnError)
+	var o options
+	cfg := containers.Config{Progress: progress()}
+	f.StringVar(&o.json, "json", "", "also write the result to this file")
+	f.StringVar(&cfg.Cube, "cube", "bin/cube", "binary to measure")
+	f.IntVar(&cfg.Instances, "instances", 60, "containers to start")
+	f.DurationVar(&cfg.Timeout, "timeout", 6*time.Minute, "maximum duration for each system before the run fails")
+	if err := f.Parse(args); err != nil {
+		return err
+	}
+	if cfg.Instances < 3 {
+		return errors.New("-instances must be at least 3, one for each machine")
+	}
+	r, err := containers.Run(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	return o.publish(r)
+}

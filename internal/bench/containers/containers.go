@@ -1,0 +1,155 @@
+// Package containers runs real containers on three machines with plain Docker, Cube and Nomad, and compares them.
+package containers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"cube/internal/bench/result"
+	"cube/internal/hello/helloimage"
+)
+
+// settleTime lets the agents finish their work before a measurement.
+const settleTime = 5 * time.Second
+
+// Config describes a run.
+type Config struct {
+	Cube      string // path of the binary
+	Instances int
+	Timeout   time.Duration // for each system
+	Progress  func(format string, args ...any)
+}
+
+// Run measures the systems in turn, each on new machines. It needs root, and must be called inside the module's tree.
+func Run(ctx context.Context, cfg Config) (*result.Result, error) {
+	program, err := filepath.Abs(cfg.Cube)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp("", "cube-bench-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	hello, err := helloimage.Binary(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	r := result.New("containers")
+	r.Set("instances", cfg.Instances)
+	r.Note("Three machines share this host. All run instances, and the first is also the only server. " +
+		"The third loses power")
+	r.Note("An instance counts when its process runs. Plain Docker's time includes one docker command for each")
+	r.Note("PSS is the sum over all machines, without Docker and the instances. They share one copy of the " +
+		"binary. Cube's helpers include the init process that it adds to each container")
+	systems := []system{docker(), cube(program)}
+	if out, err := exec.CommandContext(ctx, "nomad", "version").Output(); err != nil {
+		r.Note("Nomad was not measured: %v", err)
+	} else {
+		version, _, _ := strings.Cut(string(out), "\n")
+		r.Note("The agents of Cube and %s run with their defaults. Both jobs ask to be spread", version)
+		systems = append(systems, nomad())
+	}
+	for _, s := range systems {
+		t := trial{system: s, cfg: cfg, result: r}
+		if err := t.run(ctx, hello); err != nil {
+			return nil, fmt.Errorf("%s: %w", s.name, err)
+		}
+	}
+	return r, nil
+}
+
+// trial is the measurement of one system.
+type trial struct {
+	system
+	testbed
+	cfg    Config
+	result *result.Result
+}
+
+func (t *trial) run(ctx context.Context, hello string) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout)
+	defer cancel()
+	defer func() { err = errors.Join(err, t.stop()) }()
+	t.cfg.Progress("%s: starting the machines", t.name)
+	err = t.start(ctx, hello, "PROGRAM="+t.program, "IMAGE="+helloimage.Tag, fmt.Sprint("COUNT=", t.cfg.Instances))
+	if err != nil {
+		return err
+	}
+	if t.agent == "" {
+		return t.measureStart(ctx)
+	}
+	steps := []func(context.Context) error{t.startAgents, t.measureStart, t.measureMemory, t.measureRecovery}
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *trial) add(name string, value float64, unit string) {
+	t.cfg.Progress("%s: %s: %.4g %s", t.name, name, value, unit)
+	t.result.Add(t.name+": "+name, value, unit)
+}
+
+func (t *trial) startAgents(ctx context.Context) error {
+	for _, m := range t.machines {
+		if err := m.Daemon("agent", t.agent); err != nil {
+			return err
+		}
+	}
+	if _, _, err := t.machines[0].Sh(ctx, t.ready); err != nil {
+		return err
+	}
+	return sleep(ctx, settleTime)
+}
+
+func (t *trial) measureStart(ctx context.Context) error {
+	began := time.Now()
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		_, _, err := t.machines[0].Sh(ctx, t.submit)
+		return err
+	})
+	err := awaitRunning(ctx, t.cfg.Instances, t.machines)
+	if err == nil {
+		t.add("start all instances", time.Since(began).Seconds(), "s")
+	}
+	return errors.Join(g.Wait(), err)
+}
+
+func (t *trial) measureMemory(ctx context.Context) error {
+	if err := sleep(ctx, settleTime); err != nil {
+		return err
+	}
+	count, mib := t.agentMemory()
+	t.add("agents and helper processes", float64(count), "")
+	t.add("PSS of those processes", mib, "MiB")
+	return nil
+}
+
+func (t *trial) measureRecovery(ctx context.Context) error {
+	lost := running(t.machines[2])
+	if lost == 0 {
+		return errors.New("machine 3 has no instances to lose: raise -instances")
+	}
+	t.add("instances lost in the power cut", float64(lost), "")
+	began := time.Now()
+	if err := t.cutPower(ctx); err != nil {
+		return err
+	}
+	if err := awaitRunning(ctx, t.cfg.Instances, t.machines[:2]); err != nil {
+		return err
+	}
+	t.add("power cut until all run again", time.Since(began).Seconds(), "s")
+	return nil
+}

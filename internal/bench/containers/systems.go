@@ -1,0 +1,66 @@
+package containers
+
+// system is a way to run containers, as shell scripts. $PROGRAM is its binary, and $COUNT the number of instances.
+// Every container gets one published port and 32 MiB.
+type system struct {
+	name, program string
+	agent         string // runs on every machine; empty if there is no orchestrator
+	ready         string // runs on machine 1, and waits until all machines can take instances
+	submit        string // runs on machine 1, and waits until the system considers the work done
+}
+
+// docker starts all containers at once.
+func docker() system {
+	return system{name: "Docker", program: "docker",
+		submit: `for i in $(seq $COUNT); do echo $((i % 3 + 1)); done |
+			xargs -P0 -I{} "$PROGRAM" -H "unix://$HOME/docker{}.sock" run -d -p 8080 -m 32m $IMAGE`}
+}
+
+func cube(program string) system {
+	return system{name: "Cube", program: program,
+		agent: `role=-server
+			[ $me = 1 ] || { retry test -s invitation$me; role="-join 10.77.0.1 -invite-file invitation$me"; }
+			exec "$PROGRAM" agent -client $role -bind 10.77.0.$me -data-dir n$me`,
+		ready: `for n in 2 3; do retry "$PROGRAM" node invite -t '{{.Invitation}}' >invitation$n; done
+			ready() { [ $("$PROGRAM" node status | grep -c '\bn[123] .* ready') = 3 ]; }; retry ready`,
+		submit: `echo 'task "web" {
+				image     = "'$IMAGE'"
+				count     = '$COUNT'
+				scheduler = "spread"
+				port "http" { to = 8080 }
+				resources {
+					cpu    = 0.01
+					memory = "32MiB"
+				}
+			}' | "$PROGRAM" run -`}
+}
+
+// nomad keeps the agent's defaults. The job asks for little disk, so that it also fits on a small host.
+func nomad() system {
+	return system{name: "Nomad", program: "nomad",
+		agent: `role="-server -bootstrap-expect 1"
+			[ $me = 1 ] || { retry "$PROGRAM" node status -address http://10.77.0.1:4646; role="-servers 10.77.0.1"; }
+			exec "$PROGRAM" agent -client $role -data-dir "$HOME/n$me"`,
+		ready: `ready() { [ $("$PROGRAM" node status | grep -c ' ready') = 3 ]; }; retry ready`,
+		submit: `echo 'job "web" {
+				group "web" {
+					count = '$COUNT'
+					spread { attribute = "${node.unique.id}" }
+					ephemeral_disk { size = 101 }
+					network {
+						port "http" { to = 8080 }
+					}
+					task "web" {
+						driver = "docker"
+						config {
+							image = "'$IMAGE'"
+							ports = ["http"]
+						}
+						resources {
+							cpu    = 25
+							memory = 32
+						}
+					}
+				}
+			}' | "$PROGRAM" job run -`}
+}
