@@ -107,5 +107,8 @@ func (c *Connector) receiveCredentials(_ context.Context, method string, body []
 	if err := json.Unmarshal(body, &credentials); err != nil {
 		return nil, err
 	}
+	if len(credentials.Chain) == 0 {
+		return nil, c.Credentials.InstallGossipKeys(credentials.GossipKeys)
+	}
 	return nil, c.Credentials.Install(&credentials)
 }

@@ -1,10 +1,12 @@
 package membership
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,19 +24,35 @@ const renewTimeout = 30 * time.Second
 type renewal struct {
 	version uint64 // see api.Trust.Version
 	at      time.Time
+	keys    *keyring.Keys // the keys of that version, if known
 }
 
 // newRenewal picks a random time between a third and half of the certificate's lifetime, so that machines that joined
 // together don't all renew together.
 func newRenewal(version uint64, expires time.Time) renewal {
-	return renewal{version, expires.Add(-identity.Lifetime/2 - rand.N(identity.Lifetime/6))}
+	return renewal{version: version, at: expires.Add(-identity.Lifetime/2 - rand.N(identity.Lifetime/6))}
 }
 
 // due reports whether the certificate needs to be renewed. It returns false if this server's state is older than the
 // certificate, so that no member reverts to an old root CA.
 func (r renewal) due(k *keyring.Keys, now time.Time) bool {
+	return r.version < k.Trust.Version || r.version == k.Trust.Version && r.expiring(now)
+}
+
+func (r renewal) expiring(now time.Time) bool {
 	fromFuture := r.at.Sub(now) > identity.Lifetime // issued while the time was wrong
-	return r.version < k.Trust.Version || r.version == k.Trust.Version && (now.After(r.at) || fromFuture)
+	return now.After(r.at) || fromFuture
+}
+
+// needsCertificate reports whether a due renewal takes more than the gossip keys. Dropping a key always does: the
+// version in the certificate keeps a server with older state from bringing that key back.
+func (r renewal) needsCertificate(k *keyring.Keys, now time.Time) bool {
+	if r.keys == nil || r.expiring(now) || len(k.Gossip) == 1 || !bytes.Equal(r.keys.Trust.Root, k.Trust.Root) {
+		return true
+	}
+	return slices.ContainsFunc(r.keys.Gossip, func(old []byte) bool {
+		return !slices.ContainsFunc(k.Gossip, func(key []byte) bool { return bytes.Equal(key, old) })
+	})
 }
 
 // certificateSigner serializes renewals. After a rotation, all nodes need new certificates at once, and signing them in
@@ -88,6 +106,9 @@ func (s *Service) renewClientCertificate(ctx context.Context, c *memberConn) {
 		return
 	}
 	k, err := s.keyring.Keys()
+	if err == nil && c.renewal.version == k.Trust.Version {
+		c.renewal.keys = k
+	}
 	if err != nil || !c.renewal.due(k, s.replica.Time()) {
 		c.renewing.Store(false)
 		return
@@ -110,12 +131,19 @@ func (s *Service) sendCredentials(ctx context.Context, c *memberConn, k *keyring
 	if m == nil {
 		return errNotMember
 	}
-	s.signer.clients.Lock()
-	credentials, err := k.Issue(m, s.replica.Time())
-	s.signer.clients.Unlock()
-	if err != nil {
-		return err
+	credentials := &api.MemberCredentials{GossipKeys: k.Gossip}
+	next := renewal{version: k.Trust.Version, at: c.renewal.at}
+	if now := s.replica.Time(); c.renewal.needsCertificate(k, now) {
+		var err error
+		s.signer.clients.Lock()
+		credentials, err = k.Issue(m, now)
+		s.signer.clients.Unlock()
+		if err != nil {
+			return err
+		}
+		next = newRenewal(k.Trust.Version, now.Add(identity.Lifetime))
 	}
+	next.keys = k
 	body, err := json.Marshal(credentials)
 	if err != nil {
 		return err
@@ -125,7 +153,7 @@ func (s *Service) sendCredentials(ctx context.Context, c *memberConn, k *keyring
 	if _, err := c.session.Call(ctx, api.MethodCredentials, body); err != nil {
 		return err
 	}
-	c.renewal = newRenewal(k.Trust.Version, s.replica.Time().Add(identity.Lifetime))
+	c.renewal = next
 	return nil
 }
 

@@ -103,6 +103,11 @@ func (c *Credentials) Install(m *api.MemberCredentials) error {
 	return err
 }
 
+// InstallGossipKeys is like Install, but keeps the certificate.
+func (c *Credentials) InstallGossipKeys(keys [][]byte) error {
+	return c.Install(&api.MemberCredentials{Chain: c.certificate().Certificate, GossipKeys: keys})
+}
+
 // Self returns this agent's identity as seen by its peers.
 func (c *Credentials) Self() Peer { return c.current.Load().self }
 
