@@ -136,6 +136,12 @@ bench: build ## run the benchmarks of website/docs/performance.md (30 minutes; n
 		for scenario in $(SCENARIOS); do bin/bench $$scenario -cube $(BIN) || failed="$$failed $$scenario"; echo; done; \
 		[ -z "$$failed" ] || { echo "Failed scenarios:$$failed" >&2; exit 1; }
 
+MEMBERS ?= 100,200,400
+
+.PHONY: bench-gossip
+bench-gossip: ## measure gossip on virtual time, in pools of several sizes: MEMBERS=100,200
+	$(GO) test ./agent/gossip -run TestScale -count=1 -v -timeout=0 -members $(MEMBERS)
+
 .PHONY: ratios
 ratios: build ## run small benchmarks, which fail if a ratio exceeds its limit
 	$(GO) run ./internal/bench ci -cube $(BIN)

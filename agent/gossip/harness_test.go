@@ -89,15 +89,17 @@ func withKey(c Config) Config {
 	return c
 }
 
-// startWith starts an agent with the given configuration, overriding its transport and logger.
+// startWith starts an agent with the given configuration, overriding its logger.
 func startWith(t *testing.T, n *memnet.Network, ip string, c Config, join ...string) *agent {
 	t.Helper()
 	a := &agent{ip: ip, logs: &logs{}}
-	trans, err := n.Host(ip).Transport(":5557")
-	if err != nil {
-		t.Fatal(err)
+	var err error
+	if c.Transport == nil {
+		if c.Transport, err = n.Host(ip).Transport(":5557"); err != nil {
+			t.Fatal(err)
+		}
 	}
-	c.Transport, c.Logger = trans, hclog.New(&hclog.LoggerOptions{Output: a.logs, Level: hclog.Info})
+	c.Logger = hclog.New(&hclog.LoggerOptions{Output: a.logs, Level: hclog.Info})
 	a.Pool, err = New(withKey(c))
 	if err != nil {
 		t.Fatal(err)

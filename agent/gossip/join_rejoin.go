@@ -29,6 +29,8 @@ const (
 	// lostServerInterval is used instead of rejoinInterval on servers. It is shorter because there are only a few
 	// servers, and they need each other for quorum.
 	lostServerInterval = 5 * time.Second
+	// headStart is how long a new client waits for one address before it tries the others too.
+	headStart = time.Second
 	// warnInterval is the minimum interval between warnings about failed joins.
 	warnInterval = 30 * time.Second
 )
@@ -124,6 +126,17 @@ func (p *Pool) rejoin(ctx context.Context, join []string) (int, []joinError) {
 		return 0, nil
 	}
 	targets, failed := resolve(ctx, join)
+	joinTargets := p.joinAll
+	if p.role == api.RoleClient && p.isAlone() {
+		joinTargets = p.joinOneFirst
+	}
+	n, more := joinTargets(ctx, p.missing(targets))
+	return n, append(failed, more...)
+}
+
+// missing returns the given addresses and those of failed servers, except for the addresses of live members.
+func (p *Pool) missing(addrs []string) []string {
+	targets := slices.Clone(addrs)
 	alive := map[string]bool{p.addr: true}
 	for _, m := range p.Members() {
 		switch {
@@ -134,9 +147,28 @@ func (p *Pool) rejoin(ctx context.Context, join []string) (int, []joinError) {
 		}
 	}
 	slices.Sort(targets)
-	targets = slices.DeleteFunc(slices.Compact(targets), func(t string) bool { return alive[t] })
-	n, more := p.joinAll(ctx, targets)
-	return n, append(failed, more...)
+	return slices.DeleteFunc(slices.Compact(targets), func(t string) bool { return alive[t] })
+}
+
+// joinOneFirst is like joinAll, but gives a random target a head start, and then skips the members that it knew about.
+// An exchange carries the whole member list, so a fleet that starts at once must not ask every server for it.
+func (p *Pool) joinOneFirst(ctx context.Context, targets []string) (reached int, failed []joinError) {
+	if len(targets) == 0 {
+		return 0, nil
+	}
+	first := targets[rand.N(len(targets))]
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		reached, failed = p.joinAll(ctx, []string{first})
+	}()
+	var others []string
+	if signal.Wait(ctx, done, time.Now().Add(headStart)) {
+		others = slices.DeleteFunc(p.missing(targets), func(t string) bool { return t == first })
+	}
+	n, more := p.joinAll(ctx, others)
+	<-done
+	return reached + n, append(failed, more...)
 }
 
 // hasFailedServer reports whether any server has failed.

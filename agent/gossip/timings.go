@@ -15,8 +15,13 @@ const (
 	// small pools detect failures within seconds.
 	probeInterval = 500 * time.Millisecond
 	probeTimeout  = 250 * time.Millisecond
-	// suspicionMaxMult extends the suspicion timeout, up to 8s, when no other member confirms the failure.
+	// suspicionMaxMult extends the suspicion timeout when no other member confirms the failure. The timeout grows with
+	// the logarithm of the pool's size: from 2s (8s unconfirmed) with 10 members to 7.4s (30s) with 5,000.
 	suspicionMaxMult = 4
+	// fanout is the most packets of broadcasts that a member sends every 200ms, which comes to 110 kB/s. It doesn't
+	// change how often a broadcast is repeated, only how fast the queue drains. That matters because memberlist sends
+	// long messages first, so news of a failure waits behind the announcements of new members.
+	fanout = 16
 	// streamTimeout is the timeout for dials and state exchanges. The sum of streamTimeout and resolveTimeout is under
 	// 5s, so failed joins are reported quickly.
 	streamTimeout  = 3 * time.Second
@@ -41,6 +46,7 @@ func (p *Pool) memberlistConfig() *memberlist.Config {
 	cfg.ProbeInterval = probeInterval
 	cfg.ProbeTimeout = probeTimeout
 	cfg.SuspicionMaxTimeoutMult = suspicionMaxMult
+	cfg.GossipNodes = fanout
 	cfg.TCPTimeout = streamTimeout
 	cfg.PushPullInterval = exchangeInterval
 	cfg.DeadNodeReclaimTime = reclaimAfter
