@@ -2,6 +2,7 @@ package dispatcher
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,15 +28,17 @@ const (
 // batcher processes requests in batches. Requests that arrive while a batch is in flight are collected into the next
 // batch, so a thousand reports need only a few log entries or RPCs.
 type batcher[In, Out any] struct {
-	size    func(In) (statuses, bytes int)
-	fatal   func(error) bool // optional; reports whether an error should stop the batcher
-	arrived signal.Broadcast
+	size     func(In) (statuses, bytes int)
+	fatal    func(error) bool // optional; reports whether an error should stop the batcher
+	isUrgent func(In) bool    // optional; reports whether a request goes before the others
+	arrived  signal.Broadcast
 	// interval is the minimum time between the starts of consecutive batches. It doesn't apply after a full batch.
 	interval time.Duration
 
 	mu      sync.Mutex
 	ended   bool
 	waiting []*request[In, Out]
+	urgent  int // number of urgent requests, which are at the front of waiting
 }
 
 type request[In, Out any] struct {
@@ -73,6 +76,20 @@ func sizeOf(list []api.AllocationStatus) (statuses, bytes int) {
 	return len(list), bytes
 }
 
+// leavesRotation reports whether one of a node's statuses takes an instance out of rotation. Such a report can safely
+// overtake others, because statuses have sequence numbers.
+func leavesRotation(snapshot *fsm.Snapshot, node string, statuses []api.AllocationStatus) bool {
+	return slices.ContainsFunc(statuses, func(s api.AllocationStatus) bool {
+		starting := s.Restarts == 0 && s.Health == api.HealthUnknown
+		if !s.Phase.Terminal() && s.Routing != api.RoutingStandby && (starting || s.Health == api.HealthHealthy) {
+			return false
+		}
+		row, ok := snapshot.Row(s.ID)
+		state, listed := row.EndpointState()
+		return ok && row.Node == node && s.Seq > row.Seq && (listed && state != api.EndpointUnhealthy || row.Early())
+	})
+}
+
 func errBatcherEnded() error {
 	return api.Errorf(api.CodeUnknown,
 		"leadership was lost while writing a report: it may not have been committed and must be resent")
@@ -81,12 +98,18 @@ func errBatcherEnded() error {
 // submit queues a request and blocks until its batch has been processed.
 func (b *batcher[In, Out]) submit(ctx context.Context, in In) (out Out, err error) {
 	r := &request[In, Out]{in: in, done: make(chan struct{})}
+	urgent := b.isUrgent != nil && b.isUrgent(in)
 	b.mu.Lock()
 	if b.ended {
 		b.mu.Unlock()
 		return out, errBatcherEnded()
 	}
-	b.waiting = append(b.waiting, r)
+	if urgent {
+		b.waiting = slices.Insert(b.waiting, b.urgent, r)
+		b.urgent++
+	} else {
+		b.waiting = append(b.waiting, r)
+	}
 	b.mu.Unlock()
 	b.arrived.Notify()
 	select {
@@ -147,7 +170,7 @@ func (b *batcher[In, Out]) end() {
 	b.waiting = nil
 }
 
-// take dequeues as many requests as fit in one batch, oldest first. An oversized request gets a batch of its own.
+// take dequeues as many requests as fit in one batch. An oversized request gets a batch of its own.
 func (b *batcher[In, Out]) take() (batch []*request[In, Out], full bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -163,6 +186,7 @@ func (b *batcher[In, Out]) take() (batch []*request[In, Out], full bool) {
 	}
 	batch = b.waiting[:n:n]
 	b.waiting = b.waiting[n:]
+	b.urgent = max(0, b.urgent-n)
 	if len(b.waiting) == 0 {
 		b.waiting = nil
 	}

@@ -9,8 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cube/agent/server/loop/looptest"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/rpc"
 )
 
 // TestBatcher checks that requests that arrive while a batch is being processed share the next batch.
@@ -101,6 +103,33 @@ func TestCommitInterval(t *testing.T) {
 		time.Sleep(commitInterval)
 		if took := timeToCommit(1, 1); took != 0 {
 			t.Errorf("a report after a quiet period took %s, want no delay", took)
+		}
+	})
+}
+
+func TestFailuresOvertakeOtherReports(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		snapshot := looptest.New(t).Machine.Snapshot()
+		row := slices.Collect(snapshot.JobRows("web"))[0]
+		b := newForwarder()
+		defer b.end()
+		b.isUrgent = func(r *rpc.Report) bool { return leavesRotation(snapshot, r.Node, r.Statuses) }
+		send := func(node string, seq uint64, phase api.Phase, health api.HealthStatus) *rpc.Report {
+			status := []api.AllocationStatus{{ID: row.ID, Seq: seq, Phase: phase, Health: health}}
+			r := &rpc.Report{Node: node, Statuses: slices.Repeat(status, batchStatuses)}
+			go b.submit(t.Context(), r)
+			synctest.Wait()
+			return r
+		}
+		healthy := send("n1", row.Seq+1, api.PhaseRunning, api.HealthHealthy)
+		foreign := send("n2", row.Seq+1, api.PhaseFailed, api.HealthUnknown)
+		stale := send("n1", row.Seq, api.PhaseFailed, api.HealthUnknown)
+		unhealthy := send("n1", row.Seq+2, api.PhaseRunning, api.HealthUnhealthy)
+		failed := send("n1", row.Seq+3, api.PhaseFailed, api.HealthUnknown)
+		for i, want := range []*rpc.Report{unhealthy, failed, healthy, foreign, stale} {
+			if batch, _ := b.take(); batch[0].in != want {
+				t.Errorf("batch %d has %+v from %s", i, batch[0].in.Statuses[0], batch[0].in.Node)
+			}
 		}
 	})
 }

@@ -4,6 +4,7 @@ package dispatcher
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -64,7 +65,9 @@ type Service struct {
 
 // New returns the service. The caller must run ReportSessions, ForwardReports and TrackTunnelPeers.
 func New(r Replica, peers *peers.Service, registry *sessions.Registry, logger hclog.Logger) *Service {
-	return &Service{replica: r, peers: peers, registry: registry, logger: logger, forwarder: newForwarder(),
+	forwarder := newForwarder()
+	forwarder.isUrgent = func(in *rpc.Report) bool { return leavesRotation(r.Snapshot(), in.Node, in.Statuses) }
+	return &Service{replica: r, peers: peers, registry: registry, logger: logger, forwarder: forwarder,
 		cursors: sessions.NewCursors(), specs: newSpecCache(rpc.EncodeJob)}
 }
 
@@ -73,6 +76,12 @@ func (s *Service) Lead(l *replica.Leadership) {
 	s.directory.Set(l, sessions.NewDirectory(s.replica.ID(), time.Now()))
 	s.moved.Set(l, new(movedNodes))
 	reports := newCommitter()
+	reports.isUrgent = func(list []fsm.NodeReport) bool {
+		snapshot := s.replica.Snapshot()
+		return slices.ContainsFunc(list, func(r fsm.NodeReport) bool {
+			return leavesRotation(snapshot, r.Node, r.Statuses)
+		})
+	}
 	s.reports.Set(l, reports)
 	l.Go(func(ctx context.Context) error { return reports.run(ctx, s.commitReports) })
 }

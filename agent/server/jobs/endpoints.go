@@ -23,6 +23,10 @@ func (s *Service) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wr
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
+	return s.scheduling.AddWork(ctx, w, func() (*api.Registered, error) { return s.register(ctx, sub, w) })
+}
+
+func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteMeta) (*api.Registered, error) {
 	jobs, err := s.parseAuthorized(ctx, sub, images.ForSubmit)
 	if err != nil {
 		return nil, err
@@ -77,7 +81,15 @@ func (s *Service) ScaleJob(ctx context.Context, name string, r api.ScaleRequest,
 	if err := s.volumes.RefuseStop(ctx, snapshot, w, snapshot.JobRows(name), surplus); err != nil {
 		return nil, err
 	}
-	return s.replica.WriteJobs(&fsm.ScaleJob{Name: name, Task: r.Task, Count: r.Count, CheckIndex: r.CheckIndex}, w)
+	write := func() (*api.Registered, error) {
+		scale := &fsm.ScaleJob{Name: name, Task: r.Task, Count: r.Count, CheckIndex: r.CheckIndex}
+		return s.replica.WriteJobs(scale, w)
+	}
+	grows := func(t *api.Task) bool { return (r.Task == "" || r.Task == t.Name) && r.Count > t.Count }
+	if j := snapshot.Job(name); j != nil && slices.ContainsFunc(j.Tasks, grows) {
+		return s.scheduling.AddWork(ctx, w, write)
+	}
+	return write()
 }
 
 // RestartJob implements api.History.
@@ -104,7 +116,9 @@ func (s *Service) DispatchJob(ctx context.Context, name string, r api.DispatchRe
 	if err := s.access.NewHostCheck(ctx).CurrentVersion(name); err != nil {
 		return nil, err
 	}
-	return s.replica.WriteJobs(&fsm.LaunchJob{Request: order.Request{Name: name, Dispatch: &r}}, w)
+	return s.scheduling.AddWork(ctx, w, func() (*api.Registered, error) {
+		return s.replica.WriteJobs(&fsm.LaunchJob{Request: order.Request{Name: name, Dispatch: &r}}, w)
+	})
 }
 
 // ListJobs implements api.Jobs.

@@ -3,6 +3,7 @@ package scheduling
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -30,8 +31,9 @@ type Loop struct {
 	Options       func(now time.Time) scheduler.Options
 	RecordMetrics func(took time.Duration, placed, rejected int) // RecordMetrics is called after each plan.
 
-	pacer  pacer
-	memory scheduler.Cache // Lookups are cached here so that later plans can reuse them.
+	overtook bool // The last plan was for urgent evaluations. The next one is for all, so that none starves.
+	pacer    pacer
+	memory   scheduler.Cache // Lookups are cached here so that later plans can reuse them.
 }
 
 // Run runs the loop until ctx is canceled or a plan can't be committed.
@@ -43,6 +45,13 @@ func (s *Loop) pass(now time.Time) (loop.Wakeup, error) {
 	runnable := nextBatch(snapshot, now, batchEvaluations+len(s.pacer.jobs))
 	var admitted []*api.Evaluation
 	admitted, wake.At = s.pacer.admit(runnable, now)
+	var first []*api.Evaluation
+	if !s.overtook {
+		first, _ = s.pacer.admit(urgentBatch(snapshot, admitted), now)
+	}
+	if s.overtook = len(first) > 0; s.overtook {
+		admitted = first
+	}
 	if len(admitted) > 0 {
 		return loop.Wakeup{At: now}, s.plan(snapshot, admitted, now)
 	}
@@ -72,6 +81,35 @@ func nextBatch(snapshot *fsm.Snapshot, now time.Time, size int) []*api.Evaluatio
 		}
 	}
 	return batch
+}
+
+// urgentBatch returns the evaluations that get a plan of their own before batch, from anywhere in the queue. It returns
+// none if batch is so small that they lose no time in it.
+func urgentBatch(snapshot *fsm.Snapshot, batch []*api.Evaluation) []*api.Evaluation {
+	work, priority, contended := 0, 0, false
+	for _, e := range batch {
+		priority = max(priority, e.Priority)
+		contended = contended || e.Status == api.EvalBlocked
+		if e.Status == api.EvalPending {
+			work += max(1, snapshot.Summary(e.Job).Counts.Queued)
+		}
+	}
+	if work < entryChanges && len(batch) < batchEvaluations {
+		return nil
+	}
+	urgent := slices.DeleteFunc(snapshot.Waiting(api.EvalPending, math.MaxInt), func(e *api.Evaluation) bool {
+		switch e.Cause {
+		case api.CauseStop:
+			return false
+		case api.CauseScale:
+			return snapshot.Summary(e.Job).Counts.Queued > 0
+		case api.CauseAllocStop, api.CauseNodeDown, api.CauseRevert:
+			// These also place instances, and must not take capacity that another job has a better claim to.
+			return contended || e.Priority < priority
+		}
+		return true
+	})
+	return urgent[:min(len(urgent), batchEvaluations)]
 }
 
 // plan runs the scheduler once and commits the resulting plan.

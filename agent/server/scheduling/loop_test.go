@@ -50,8 +50,8 @@ func (c tenants) addNode() {
 	c.settle()
 }
 
-func (c tenants) settle() {
-	l := &Loop{
+func (c tenants) newLoop() *Loop {
+	return &Loop{
 		State: loop.State{Machine: c.Machine, Now: time.Now, Logger: hclog.NewNullLogger()},
 		Begin: func(p *api.Plan) func() (fsm.Result, error) {
 			return func() (fsm.Result, error) { return fsm.Result{}, c.Write(&fsm.CommitPlan{Plan: p}, "") }
@@ -59,6 +59,10 @@ func (c tenants) settle() {
 		Options:       func(time.Time) scheduler.Options { return scheduler.Options{} },
 		RecordMetrics: func(time.Duration, int, int) {},
 	}
+}
+
+func (c tenants) settle() {
+	l := c.newLoop()
 	for plans := 0; len(c.Machine.Snapshot().Runnable(1)) > 0; plans++ {
 		if _, err := l.pass(time.Now()); err != nil || plans > 110 {
 			c.Fatalf("not done after %d plans: %v", plans, err)
@@ -165,4 +169,33 @@ func TestHugeNodeDoesNotProlongTurns(t *testing.T) {
 	c.submit(service("a:web", 20, 450, 64), service("b:web", 20, 450, 64))
 	c.addNode()
 	c.has("b", 8, 12)
+}
+
+func TestStopsOvertakeABacklog(t *testing.T) {
+	c := newTenants(t)
+	c.addNode()
+	c.submit(service("stop:web", 2, 10, 16), service("down:web", 2, 10, 16), service("up:web", 2, 10, 16))
+	for i := range batchEvaluations + 200 {
+		job := service(fmt.Sprint("flood:job-", i), 1, 450, 64)
+		job.Priority = 60
+		c.Apply(&fsm.RegisterJobs{Jobs: []*api.Job{job}})
+	}
+	c.Apply(&fsm.StopJob{Name: "stop:web"})
+	c.Apply(&fsm.ScaleJob{Name: "down:web", Count: 1})
+	c.Apply(&fsm.ScaleJob{Name: "up:web", Count: 3})
+	l := c.newLoop()
+	plan := func(done map[string]bool) {
+		t.Helper()
+		if _, err := l.pass(time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		for job, want := range done {
+			if got := c.Machine.Snapshot().Open(job) == nil; got != want {
+				t.Errorf("%s is done: got %t, want %t", job, got, want)
+			}
+		}
+	}
+	plan(map[string]bool{"stop:web": true, "down:web": true, "up:web": false, "flood:job-0": false})
+	c.Apply(&fsm.StopJob{Name: "down:web"})
+	plan(map[string]bool{"flood:job-0": true}) // Stops don't starve the rest.
 }

@@ -37,14 +37,16 @@ type Service struct {
 	dispatcher *dispatcher.Service
 	policy     Policy
 
-	limiter *limiter
+	limiter   *limiter
+	admission *admission
 
 	plans, planTime, placements, rejections atomic.Uint64
 }
 
 // New returns the service.
 func New(r Replica, dispatcher *dispatcher.Service, policy Policy) *Service {
-	return &Service{replica: r, dispatcher: dispatcher, policy: policy, limiter: newLimiter()}
+	return &Service{replica: r, dispatcher: dispatcher, policy: policy, limiter: newLimiter(),
+		admission: newAdmission(r.Snapshot)}
 }
 
 // Lead turns evaluations into plans, and commits them.
