@@ -25,15 +25,24 @@ type Churn struct {
 	Reader   *rest.Client  // Reader is used for blocking queries and can point to any server.
 }
 
-// Round records the timing of one job submission.
+// Round records the timing of one accepted submission.
 type Round struct {
 	Due     time.Time // when the job was due to be submitted
 	Running time.Time // when all of the job's instances were running
-	Stopped Job       // the job that was due to be stopped at the same time
 }
 
-// maxInFlight limits the number of outstanding requests. If the cluster falls that far behind, the run fails.
-const maxInFlight = 4000
+// Stop records when a job was due to be stopped. That is never before it was running.
+type Stop struct {
+	Job Job
+	Due time.Time
+}
+
+// Outcome describes a run. Its lists are sorted by due time.
+type Outcome struct {
+	Rounds  []Round
+	Stops   []Stop
+	Refused int // submissions that the servers were too busy for
+}
 
 // Prepare stops the first c.Stopped jobs. All jobs must be running.
 func (c Churn) Prepare(ctx context.Context) error {
@@ -51,24 +60,22 @@ func (c Churn) Prepare(ctx context.Context) error {
 }
 
 // Run churns jobs for duration d, then waits until all started jobs are running and all stopped jobs have terminated.
-// The returned rounds are sorted by scheduled submission time. Call Prepare before calling Run.
-func (c Churn) Run(ctx context.Context, d time.Duration) ([]Round, error) {
+// A job whose submission is refused stays stopped until its next turn, or the end. Call Prepare before calling Run.
+func (c Churn) Run(ctx context.Context, d time.Duration) (Outcome, error) {
 	g, groupCtx := errgroup.WithContext(ctx)
-	g.SetLimit(maxInFlight)
-	var mu sync.Mutex
-	var rounds []Round
+	run := &churnRun{Churn: c, refused: make([]bool, len(c.Jobs)), running: make([]time.Time, len(c.Jobs))}
 	began, ticks := time.Now(), int(d/c.Interval)
 	// In a slow cluster, a submission could overtake the job's stop, and the job would never run again.
 	busy := make([]chan struct{}, len(c.Jobs))
-	inOrder := func(job int, step func() error) bool {
-		previous, done := busy[job%len(busy)], make(chan struct{})
-		busy[job%len(busy)] = done
-		return g.TryGo(func() error {
+	inOrder := func(job int, due time.Time, step func(context.Context, int, time.Time) error) {
+		previous, done := busy[job], make(chan struct{})
+		busy[job] = done
+		g.Go(func() error {
 			defer close(done)
 			if previous != nil {
 				<-previous
 			}
-			return step()
+			return step(groupCtx, job, due)
 		})
 	}
 	for i := range ticks {
@@ -76,36 +83,88 @@ func (c Churn) Run(ctx context.Context, d time.Duration) ([]Round, error) {
 		if !sleepUntil(groupCtx, due) {
 			break
 		}
-		stop, start := c.Jobs[(i+c.Stopped)%len(c.Jobs)], c.Jobs[i%len(c.Jobs)]
-		started := inOrder(i+c.Stopped, func() error {
-			if _, err := c.Writer.StopJob(groupCtx, stop.Name, api.StopRequest{}, api.WriteMeta{}); err != nil {
-				return fmt.Errorf("failed to stop %s: %w", stop.Name, err)
-			}
-			return nil
-		}) && inOrder(i, func() error {
-			running, err := c.resubmit(groupCtx, start)
-			mu.Lock()
-			defer mu.Unlock()
-			rounds = append(rounds, Round{due, running, stop})
-			return err
-		})
-		if !started {
-			return nil, errors.Join(fmt.Errorf("%d outstanding requests after %s: the cluster cannot keep up",
-				maxInFlight, time.Since(began).Round(time.Second)), g.Wait())
-		}
+		inOrder((i+c.Stopped)%len(c.Jobs), due, run.stop)
+		inOrder(i%len(c.Jobs), due, run.start)
 	}
 	if err := g.Wait(); err != nil {
-		return nil, err
+		return Outcome{}, err
+	}
+	if err := run.startRefused(ctx); err != nil {
+		return Outcome{}, err
 	}
 	for i := range min(c.Stopped, ticks) {
 		// Only wait for the most recently stopped jobs. The others have already been resubmitted.
 		if err := c.awaitStopped(ctx, c.Jobs[(ticks-1-i+c.Stopped)%len(c.Jobs)]); err != nil {
-			return nil, err
+			return Outcome{}, err
 		}
 	}
-	slices.SortFunc(rounds, func(a, b Round) int { return a.Due.Compare(b.Due) })
-	return rounds, nil
+	slices.SortFunc(run.out.Rounds, func(a, b Round) int { return a.Due.Compare(b.Due) })
+	slices.SortFunc(run.out.Stops, func(a, b Stop) int { return a.Due.Compare(b.Due) })
+	return run.out, nil
 }
+
+// churnRun is the state of a run. Only a job's current step touches its elements of refused and running.
+type churnRun struct {
+	Churn
+	refused []bool      // the job should be running, but was refused
+	running []time.Time // when the job last started
+
+	mu  sync.Mutex
+	out Outcome
+}
+
+func (r *churnRun) stop(ctx context.Context, job int, due time.Time) error {
+	if r.refused[job] {
+		r.refused[job] = false
+		return nil
+	}
+	j := r.Jobs[job]
+	if _, err := r.Writer.StopJob(ctx, j.Name, api.StopRequest{}, api.WriteMeta{}); err != nil {
+		return fmt.Errorf("failed to stop %s: %w", j.Name, err)
+	}
+	if r.running[job].After(due) {
+		due = r.running[job]
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.out.Stops = append(r.out.Stops, Stop{j, due})
+	return nil
+}
+
+func (r *churnRun) start(ctx context.Context, job int, due time.Time) (err error) {
+	r.running[job], err = r.resubmit(ctx, r.Jobs[job])
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if errors.Is(err, errRefused) {
+		r.refused[job] = true
+		r.out.Refused++
+		return nil
+	}
+	r.out.Rounds = append(r.out.Rounds, Round{due, r.running[job]})
+	return err
+}
+
+// startRefused starts the jobs that are missing at the end, so that the caller can check the number of instances.
+func (r *churnRun) startRefused(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(32) // fits into the servers' queue
+	for job, refused := range r.refused {
+		if !refused {
+			continue
+		}
+		g.Go(func() error {
+			for {
+				_, err := r.resubmit(ctx, r.Jobs[job])
+				if !errors.Is(err, errRefused) || !sleepUntil(ctx, time.Now().Add(retryDelay)) {
+					return err
+				}
+			}
+		})
+	}
+	return g.Wait()
+}
+
+var errRefused = errors.New("the servers are too busy for the submission")
 
 // sleepUntil blocks until the given time. It returns false if ctx is done first.
 func sleepUntil(ctx context.Context, at time.Time) bool {
@@ -123,6 +182,9 @@ func sleepUntil(ctx context.Context, at time.Time) bool {
 func (c Churn) resubmit(ctx context.Context, j Job) (time.Time, error) {
 	registered, err := c.Writer.RegisterJobs(ctx,
 		api.Submission{Source: j.Source(), FileName: j.Name + ".hcl"}, api.WriteMeta{})
+	if api.CodeOf(err) == api.CodeBusy {
+		return time.Time{}, errRefused
+	}
 	if err != nil {
 		return time.Time{}, fmt.Errorf("failed to register %s: %w", j.Name, err)
 	}

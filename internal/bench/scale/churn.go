@@ -87,7 +87,7 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 		interval, stoppedFor, c.Instances)
 	r.Note("Latency is measured from a job's scheduled submission until a blocking query to a follower shows all its " +
 		"instances as running")
-	samples, rounds, err := s.runChurn(ctx, r, churn, c.Duration)
+	samples, outcome, err := s.runChurn(ctx, r, churn, c.Duration)
 	if err != nil {
 		return nil, err
 	}
@@ -99,10 +99,12 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 	if _, err := s.verifyRunning(total); err != nil {
 		return nil, err
 	}
+	rounds := outcome.Rounds
 	c.reportLatency(r, rounds, before, after)
+	r.AtMost("submissions refused", float64(outcome.Refused), "", 0)
 	r.AtMost("leader's share of a core", s.cpuPercent(before, after, s.leader), "%", 60)
 	s.reportOtherCPU(r, before, after)
-	c.Followers.report(r, arrivals, rounds)
+	c.Followers.report(r, arrivals, outcome.Stops)
 	s.reportPerMinute(r, samples, rounds)
 	err = s.reportUsage(ctx, r, before, after, total)
 	s.reportCost(r, arrivals, len(rounds)*c.Count)
@@ -129,10 +131,10 @@ func (s *testbed) reportCost(r *result.Result, stats fleet.FollowStats, replaced
 
 // runChurn generates the load, sampling resource usage at the start, once a minute, and at the end.
 func (s *testbed) runChurn(ctx context.Context, r *result.Result, churn load.Churn, d time.Duration) (samples []sample,
-	rounds []load.Round, err error) {
+	outcome load.Outcome, err error) {
 	first, err := s.takeSample(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, outcome, err
 	}
 	samples = append(samples, first)
 	g, ctx := errgroup.WithContext(ctx)
@@ -141,7 +143,7 @@ func (s *testbed) runChurn(ctx context.Context, r *result.Result, churn load.Chu
 	g.Go(func() error {
 		defer end()
 		return s.withProfiling(ctx, r, int(d.Seconds()), func() (err error) {
-			rounds, err = churn.Run(ctx, d)
+			outcome, err = churn.Run(ctx, d)
 			return err
 		})
 	})
@@ -157,10 +159,10 @@ func (s *testbed) runChurn(ctx context.Context, r *result.Result, churn load.Chu
 		return nil
 	})
 	if err := errors.Join(g.Wait(), s.fleetsErr()); err != nil {
-		return nil, nil, err
+		return nil, outcome, err
 	}
 	last, err := s.takeSample(context.WithoutCancel(ctx))
-	return append(samples, last), rounds, err
+	return append(samples, last), outcome, err
 }
 
 // reportLatency reports replacement throughput and latency.

@@ -85,15 +85,15 @@ func (s *testbed) awaitFollowers(ctx context.Context, jobs []load.Job) (fleet.Fo
 	return s.fleets[0].TakeArrivals()
 }
 
-func (f Followers) report(r *result.Result, stats fleet.FollowStats, rounds []load.Round) {
+func (f Followers) report(r *result.Result, stats fleet.FollowStats, due []load.Stop) {
 	r.Set("follow", f.Names)
 	r.Set("follow-churning", f.Churning)
 	r.Set("edges", f.Edges)
 	r.Note("The time for a change to reach a follower includes the commit. It starts when a node reports an instance " +
 		"as healthy, or when a job is due to be stopped")
 	stops := map[string][]int64{}
-	for _, round := range rounds {
-		stops[round.Stopped.Service()] = append(stops[round.Stopped.Service()], round.Due.UnixNano())
+	for _, stop := range due {
+		stops[stop.Job.Service()] = append(stops[stop.Job.Service()], stop.Due.UnixNano())
 	}
 	add := func(who string, a fleet.Arrivals) {
 		var stopped []time.Duration
