@@ -42,6 +42,7 @@ type Outcome struct {
 	Rounds  []Round
 	Stops   []Stop
 	Refused int // submissions that the servers were too busy for
+	Late    int // those of them that were made up for at the end
 }
 
 // Prepare stops the first c.Stopped jobs. All jobs must be running.
@@ -152,6 +153,7 @@ func (r *churnRun) startRefused(ctx context.Context) error {
 		if !refused {
 			continue
 		}
+		r.out.Late++
 		g.Go(func() error {
 			for {
 				_, err := r.resubmit(ctx, r.Jobs[job])

@@ -100,14 +100,16 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 		return nil, err
 	}
 	rounds := outcome.Rounds
-	c.reportLatency(r, rounds, before, after)
+	replaced := (len(rounds) + outcome.Late) * c.Count
+	r.Add("instances replaced", float64(replaced)/after.at.Sub(before.at).Seconds(), "/s")
+	reportLatency(r, rounds)
 	r.AtMost("submissions refused", float64(outcome.Refused), "", 0)
 	r.AtMost("leader's share of a core", s.cpuPercent(before, after, s.leader), "%", 60)
 	s.reportOtherCPU(r, before, after)
 	c.Followers.report(r, arrivals, outcome.Stops)
 	s.reportPerMinute(r, samples, rounds)
 	err = s.reportUsage(ctx, r, before, after, total)
-	s.reportCost(r, arrivals, len(rounds)*c.Count)
+	s.reportCost(r, arrivals, replaced)
 	return r, err
 }
 
@@ -165,13 +167,12 @@ func (s *testbed) runChurn(ctx context.Context, r *result.Result, churn load.Chu
 	return append(samples, last), outcome, err
 }
 
-// reportLatency reports replacement throughput and latency.
-func (c Churn) reportLatency(r *result.Result, rounds []load.Round, before, after sample) {
+// reportLatency reports the time from submission to running.
+func reportLatency(r *result.Result, rounds []load.Round) {
 	took := make([]time.Duration, len(rounds))
 	for i, round := range rounds {
 		took[i] = round.Running.Sub(round.Due)
 	}
-	r.Add("instances replaced", float64(len(rounds)*c.Count)/after.at.Sub(before.at).Seconds(), "/s")
 	r.Add("submit to running per job, p50", percentile(took, 50, time.Millisecond), "ms")
 	r.AtMost("submit to running per job, p99", percentile(took, 99, time.Millisecond), "ms", 250)
 	r.Add("submit to running per job, slowest", percentile(took, 100, time.Millisecond), "ms")
