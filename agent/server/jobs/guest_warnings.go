@@ -10,13 +10,17 @@ import (
 )
 
 // guestWarnings finds the virtual machines that would count as healthy while they boot, or even if they never do,
-// and the templates that their guests can't see.
+// those that would lose their disks, and the templates that their guests can't see.
 func guestWarnings(jobs []*api.Job) (warnings []string) {
 	reachesGuest := func(c api.Check) bool { return c.Type != api.CheckTCP }
 	for _, j := range jobs {
 		for _, t := range j.Tasks {
 			if !api.TraitsOf(t.Driver).Guest {
 				continue
+			}
+			if api.QEMUOptionsOf(t.Config).Volume == "" && !j.Type.Completes() {
+				warnings = append(warnings, fmt.Sprintf("Task %s loses all changes to its disk when it restarts. "+
+					"To keep them, add a volume block and set volume in its config block.", t.Name))
 			}
 			for _, tmpl := range t.Templates {
 				to := path.Clean(tmpl.Destination)

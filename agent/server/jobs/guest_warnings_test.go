@@ -21,7 +21,11 @@ func TestGuestWarnings(t *testing.T) {
 		{api.Task{Driver: "qemu", Templates: file("/cloud-init/user-data")}, ""},
 		{api.Task{Driver: "qemu", Templates: file("/secrets/a")}, ""},
 		{api.Task{Driver: "qemu", Templates: file("/secrets.conf")}, `can't see the template "/secrets.conf"`},
+		{api.Task{Driver: "qemu", Config: map[string]any{}}, "loses all changes"},
 	} {
+		if c.task.Config == nil {
+			c.task.Config = map[string]any{"volume": "disk"}
+		}
 		got := strings.Join(guestWarnings([]*api.Job{{Tasks: []*api.Task{&c.task}}}), "\n")
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("case %d: got %q, want %q", i, got, c.want)
