@@ -133,7 +133,9 @@ func (s *Service) sendCredentials(ctx context.Context, c *memberConn, k *keyring
 	}
 	credentials := &api.MemberCredentials{GossipKeys: k.Gossip}
 	next := renewal{version: k.Trust.Version, at: c.renewal.at}
-	if now := s.replica.Time(); c.renewal.needsCertificate(k, now) {
+	now := s.replica.Time()
+	keysOnly := !c.renewal.needsCertificate(k, now)
+	if !keysOnly {
 		var err error
 		s.signer.clients.Lock()
 		credentials, err = k.Issue(m, now)
@@ -151,6 +153,10 @@ func (s *Service) sendCredentials(ctx context.Context, c *memberConn, k *keyring
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
 	if _, err := c.session.Call(ctx, api.MethodCredentials, body); err != nil {
+		if keysOnly && ctx.Err() == nil { // A client that hasn't been upgraded takes keys only with a certificate.
+			c.renewal.keys = nil
+			return s.sendCredentials(ctx, c, k)
+		}
 		return err
 	}
 	c.renewal = next
