@@ -118,9 +118,19 @@ func (a *admission) record(who string, s submission) {
 	b.recent = append(b.recent, s)
 }
 
-// inTransit reports whether a job waits for the scheduler, or for a node's first report. Waiting for capacity, an image
-// or a health check doesn't count.
+// inTransit reports whether a job waits for the scheduler, or for a node's first report. Waiting for capacity, an
+// image, a health check or a restart doesn't count.
 func inTransit(snapshot *fsm.Snapshot, job string) bool {
-	e := snapshot.Open(job)
-	return e != nil && e.Status == api.EvalPending || snapshot.Summary(job).Counts.Pending > 0
+	if e := snapshot.Open(job); e != nil && e.Status == api.EvalPending {
+		return true
+	}
+	if snapshot.Summary(job).Counts.Pending == 0 {
+		return false
+	}
+	for row := range snapshot.JobRows(job) {
+		if row.Wanted() && row.Seq == 0 {
+			return true
+		}
+	}
+	return false
 }

@@ -56,5 +56,10 @@ func TestBacklogHoldsBackItsCaller(t *testing.T) {
 		trickles("the node is behind")
 		c.Report(api.HealthUnknown)
 		passes("the cluster has caught up", "ci", 100)
+		for row := range c.Machine.Snapshot().JobRows("web") {
+			crashed := []api.AllocationStatus{{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhasePending, Restarts: 1}}
+			c.Apply(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: row.Node, Statuses: crashed}}})
+		}
+		passes("the instance waits for a restart", "ci", 100)
 	})
 }

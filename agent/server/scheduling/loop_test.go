@@ -199,3 +199,27 @@ func TestStopsOvertakeABacklog(t *testing.T) {
 	c.Apply(&fsm.StopJob{Name: "down:web"})
 	plan(map[string]bool{"flood:job-0": true}) // Stops don't starve the rest.
 }
+
+func TestRepairsOnlyOvertakeEqualPriorities(t *testing.T) {
+	for name, writes := range map[string][]fsm.Body{
+		"failed node": {&fsm.NodesDown{Nodes: []string{"n1"}}},
+		"revert": {&fsm.RegisterJobs{Jobs: []*api.Job{service("web", 2, 20, 16)}},
+			&fsm.RevertJob{Name: "web", To: "1"}},
+	} {
+		for higherBy, want := range []int{1, 0} {
+			c := newTenants(t)
+			c.addNode()
+			c.submit(service("web", 2, 10, 16))
+			flood := service("flood", entryChanges, 10, 16)
+			flood.Priority += higherBy
+			c.Apply(&fsm.RegisterJobs{Jobs: []*api.Job{flood}})
+			for _, w := range writes {
+				c.Apply(w)
+			}
+			snapshot := c.Machine.Snapshot()
+			if got := len(urgentBatch(snapshot, snapshot.Runnable(batchEvaluations))); got != want {
+				t.Errorf("%s, behind a priority that is higher by %d: %d urgent evaluations", name, higherBy, got)
+			}
+		}
+	}
+}
