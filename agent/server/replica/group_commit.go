@@ -13,7 +13,7 @@ const maxGroupBytes = 32 << 10
 // groupCommit holds back small entries while another one is known to follow soon, so that they share its disk writes,
 // its round trips and its copy of the state. It keeps entries in order, and is safe for concurrent use.
 type groupCommit struct {
-	apply func([]byte) raft.ApplyFuture
+	apply func(data []byte, timeout time.Duration) raft.ApplyFuture
 
 	mu    sync.Mutex
 	until time.Time // entries wait until then at the latest
@@ -34,7 +34,7 @@ func (g *groupCommit) add(data []byte) func() raft.ApplyFuture {
 	wait := time.Until(g.until)
 	if len(g.held) == 0 && wait <= 0 {
 		g.mu.Unlock()
-		future := g.apply(data)
+		future := g.apply(data, enqueueTimeout)
 		return func() raft.ApplyFuture { return future }
 	}
 	defer g.mu.Unlock()
@@ -63,8 +63,9 @@ func (g *groupCommit) send() {
 	if g.timer != nil {
 		g.timer.Stop()
 	}
+	deadline := time.Now().Add(enqueueTimeout) // for the whole group, because all other writers wait for it
 	for _, e := range g.held {
-		e.future = g.apply(e.data)
+		e.future = g.apply(e.data, max(time.Until(deadline), time.Millisecond))
 	}
 	for _, e := range g.held { // Waking the writers earlier would give Raft time to start with half of the group.
 		close(e.sent)

@@ -12,7 +12,10 @@ import (
 func TestGroupCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sizes []int
-		g := groupCommit{apply: func(b []byte) raft.ApplyFuture { sizes = append(sizes, len(b)); return nil }}
+		g := groupCommit{apply: func(b []byte, _ time.Duration) raft.ApplyFuture {
+			sizes = append(sizes, len(b))
+			return nil
+		}}
 		sent := func(when string, want ...int) {
 			t.Helper()
 			g.mu.Lock()
@@ -37,6 +40,20 @@ func TestGroupCommit(t *testing.T) {
 		g.add(make([]byte, 5))()
 		if sent("without another flush", 5); time.Since(start) != time.Second {
 			t.Errorf("the entry waited for %s", time.Since(start))
+		}
+	})
+}
+
+func TestGroupSharesOneTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stalled := func(_ []byte, timeout time.Duration) raft.ApplyFuture { time.Sleep(timeout); return nil }
+		g, start := groupCommit{apply: stalled}, time.Now()
+		g.flush(time.Second)
+		for range 20 {
+			g.add(nil)
+		}
+		if g.flush(0); time.Since(start) > enqueueTimeout+time.Second {
+			t.Errorf("the group blocked writes for %s", time.Since(start))
 		}
 	})
 }

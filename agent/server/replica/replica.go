@@ -59,7 +59,7 @@ func (r *Replica) Open(c raftnode.Config) (err error) {
 		return err
 	}
 	r.proposer = &proposer{raft: r.node.Raft, now: r.Now, fsmVersion: r.machine.FSMVersion}
-	r.group.apply = func(b []byte) raft.ApplyFuture { return r.raft.Apply(b, enqueueTimeout) }
+	r.group.apply = r.raft.Apply
 	r.reads = newVerifier(func() error { return r.node.VerifyLeader().Error() })
 	return nil
 }
