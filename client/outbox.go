@@ -54,11 +54,17 @@ func (o *outbox) put(s api.AllocationStatus, now time.Time) {
 		o.lazyAt = api.Earliest(o.lazyAt, now.Add(leavingDelay))
 	default:
 		o.urgent = true
-		o.failing = o.failing || s.Phase == api.PhaseFailed || s.Health == api.HealthUnhealthy ||
-			s.Routing == api.RoutingStandby || s.Restarts > 0 && s.Phase < api.PhaseRunning
+		o.failing = o.failing || isFailure(s)
 	}
 	o.mu.Unlock()
 	o.notify()
+}
+
+// isFailure reports whether a status may take an instance out of rotation.
+func isFailure(s api.AllocationStatus) bool {
+	exited := s.Phase == api.PhaseRunning && s.FinishedAt > s.StartedAt // The phase stays while hooks run.
+	return exited || s.Phase == api.PhaseFailed || s.Health == api.HealthUnhealthy ||
+		s.Routing == api.RoutingStandby || s.Restarts > 0 && s.Phase < api.PhaseRunning
 }
 
 // setReady sets whether the next report marks the node as ready. It is called with false when a registration begins,
@@ -149,6 +155,7 @@ func (o *outbox) putBack(c reportContent) {
 		}
 	}
 	o.urgent = o.urgent || len(c.statuses) > 0
+	o.failing = o.failing || slices.ContainsFunc(c.statuses, isFailure)
 	o.ready = o.ready || c.ready && c.registration == o.registration
 }
 

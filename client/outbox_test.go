@@ -34,6 +34,7 @@ func TestWhenStatusesAreDue(t *testing.T) {
 		{api.AllocationStatus{Phase: api.PhasePreparing}, 0, startingDelay},
 		{api.AllocationStatus{Phase: api.PhaseRunning}, time.Second, time.Second},
 		{api.AllocationStatus{Phase: api.PhaseRunning, Health: api.HealthUnhealthy}, time.Second, 0},
+		{api.AllocationStatus{Phase: api.PhaseRunning, FinishedAt: 1}, time.Second, 0},
 		{api.AllocationStatus{Phase: api.PhaseFailed}, time.Second, 0},
 		{api.AllocationStatus{Phase: api.PhasePreparing, Restarts: 1, Message: "exited"}, time.Second, 0},
 	} {

@@ -80,7 +80,7 @@ func sizeOf(list []api.AllocationStatus) (statuses, bytes int) {
 // overtake others, because statuses have sequence numbers.
 func leavesRotation(snapshot *fsm.Snapshot, node string, statuses []api.AllocationStatus) bool {
 	return slices.ContainsFunc(statuses, func(s api.AllocationStatus) bool {
-		starting := s.Restarts == 0 && s.Health == api.HealthUnknown
+		starting := s.Restarts == 0 && s.FinishedAt == 0 && s.Health == api.HealthUnknown
 		if !s.Phase.Terminal() && s.Routing != api.RoutingStandby && (starting || s.Health == api.HealthHealthy) {
 			return false
 		}
