@@ -83,4 +83,4 @@ func (j *Job) spec() *Job {
 
 // CanRevertTo reports whether v qualifies as the default revert target for j. To qualify, v must be stable and differ
 // from j.
-func (j *Job) CanRevertTo(v *Job) bool { return v.Stable && !SpecEqual(v, j) }
+func (j *Job) CanRevertTo(v *Job) bool { return v.Stable && v != j && !SpecEqual(v, j) }
