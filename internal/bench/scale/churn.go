@@ -86,7 +86,7 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 		"stopped %s earlier is submitted again. The other %d instances keep running", len(jobs), c.Count,
 		interval, stoppedFor, c.Instances)
 	r.Note("Latency is measured from a job's scheduled submission until a blocking query to a follower shows all its " +
-		"instances as running")
+		"instances as running. Refused submissions have none, and a stop is never due before its job runs")
 	samples, outcome, err := s.runChurn(ctx, r, churn, c.Duration)
 	if err != nil {
 		return nil, err

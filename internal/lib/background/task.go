@@ -1,4 +1,5 @@
-// Package background keeps a stalled disk from blocking code that has more urgent work, such as serving traffic.
+// Package background keeps a stalled disk from blocking code that has more urgent work, such as serving traffic. It
+// also makes short goroutines cheaper.
 package background
 
 import (
