@@ -29,6 +29,16 @@ type Machine struct {
 	log        changeLog     // guarded by mu
 	watches    watches
 	observer   Observer // can be nil
+	latest     atomic.Pointer[sharedSnapshot]
+}
+
+// sharedSnapshot is the snapshot for the readers that arrive between two entries. Only the first of them takes
+// Machine.mu. If all did, a busy server would apply one entry each time that thousands of readers have had their turn.
+// The others wait on a channel, because a sync.Once would wake them one by one.
+type sharedSnapshot struct {
+	claimed  atomic.Bool
+	ready    chan struct{} // closed once snapshot is set
+	snapshot *Snapshot
 }
 
 // Observer receives events from a Machine. Apply and Restore call the observer in log order. Its methods must not block
@@ -46,7 +56,9 @@ func (m *Machine) Observe(o Observer) { m.observer = o }
 
 // New returns a Machine with an empty state.
 func New() *Machine {
-	return &Machine{state: newState(), watches: watches{waiting: map[WatchKey]chan struct{}{}}}
+	m := &Machine{state: newState(), watches: watches{waiting: map[WatchKey]chan struct{}{}}}
+	m.expireSnapshot()
+	return m
 }
 
 // Result is the result of a command.
@@ -72,8 +84,8 @@ type Result struct {
 // not modify it afterward.
 func (m *Machine) Apply(index uint64, c *Command) Result {
 	m.mu.Lock()
-	m.snapshot = nil
 	result := m.state.apply(index, c)
+	m.expireSnapshot()
 	m.fsmVersion.Store(uint32(m.state.fsmVersion))
 	changed, events := m.state.changes, m.state.events
 	m.state.changes, m.state.events = changed[:0], events[:0]
@@ -88,9 +100,21 @@ func (m *Machine) Apply(index uint64, c *Command) Result {
 
 // Snapshot returns an immutable, consistent view of the state as of the last Apply. It runs in constant time.
 func (m *Machine) Snapshot() *Snapshot {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.snapshotLocked()
+	shared := m.latest.Load()
+	if shared.claimed.CompareAndSwap(false, true) {
+		m.mu.Lock()
+		shared.snapshot = m.snapshotLocked()
+		m.mu.Unlock()
+		close(shared.ready)
+	}
+	<-shared.ready
+	return shared.snapshot
+}
+
+// expireSnapshot must be called after the state has changed, before observers and watchers learn of it.
+func (m *Machine) expireSnapshot() {
+	m.snapshot = nil
+	m.latest.Store(&sharedSnapshot{ready: make(chan struct{})})
 }
 
 func (m *Machine) snapshotLocked() *Snapshot {
@@ -100,7 +124,7 @@ func (m *Machine) snapshotLocked() *Snapshot {
 	return m.snapshot
 }
 
-// FSMVersion returns the active FSM version. Unlike Snapshot, it doesn't wait for Apply.
+// FSMVersion returns the active FSM version. Unlike Snapshot, it never waits for Apply.
 func (m *Machine) FSMVersion() uint16 { return uint16(m.fsmVersion.Load()) }
 
 // Restore replaces the state with a snapshot written by Persist and wakes all watchers. On error, the state is left
@@ -111,7 +135,8 @@ func (m *Machine) Restore(r io.Reader) error {
 		return err
 	}
 	m.mu.Lock()
-	m.state, m.snapshot = restored, nil
+	m.state = restored
+	m.expireSnapshot()
 	m.log = changeLog{}
 	m.fsmVersion.Store(uint32(restored.fsmVersion))
 	if m.observer != nil {

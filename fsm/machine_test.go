@@ -22,3 +22,17 @@ func TestEntryIsAppliedOnce(t *testing.T) {
 	equal(t, "code", api.CodeOf(r.Err), api.CodeConflict)
 	equal(t, "stopped", c.m.Snapshot().Job("web").Stopped, false)
 }
+
+func TestLaterReadersDoNotCompeteWithApply(t *testing.T) {
+	m := newCluster(t).m
+	first, second := m.Snapshot(), make(chan *Snapshot, 1)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	go func() { second <- m.Snapshot() }()
+	select {
+	case got := <-second:
+		equal(t, "index", got.Index(), first.Index())
+	case <-time.After(time.Minute):
+		t.Error("the reader waits for the writer's lock")
+	}
+}

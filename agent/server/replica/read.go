@@ -123,7 +123,8 @@ func (r *Replica) awaitChange(ctx context.Context, q api.Query, lost <-chan stru
 
 // AwaitIndex blocks until the local state has caught up to the given index.
 func (r *Replica) AwaitIndex(ctx context.Context, index uint64) error {
-	deadline := time.Now().Add(catchUpWait)
+	began := time.Now()
+	deadline := began.Add(catchUpWait)
 	for {
 		changed := r.machine.Watch(fsm.WatchKey{Table: fsm.TableAny})
 		if r.machine.Snapshot().Index() >= index {
@@ -134,7 +135,9 @@ func (r *Replica) AwaitIndex(ctx context.Context, index uint64) error {
 				"this server is stale (server index %d, node index %d). Try another server",
 				r.machine.Snapshot().Index(), index)
 		}
-		if !signal.Wait(ctx, changed, deadline) {
+		// Look less and less often. If every entry woke every node's poll, a server that lags would never catch up.
+		pause := min(time.Since(began)/2, time.Until(deadline))
+		if !signal.Pause(ctx, pause) || !signal.Wait(ctx, changed, deadline) {
 			return ctx.Err()
 		}
 	}

@@ -152,9 +152,13 @@ func (c *Call) Subscribe(ctx context.Context, names []rpc.FollowedName) error {
 // from. It blocks while the node is throttled, but does not wait for changes.
 func (c *Call) Changes(ctx context.Context, node *api.Node, edge bool) (services []*api.Service,
 	snapshot *fsm.Snapshot, err error) {
-	f := c.follower
+	f, arrival := c.follower, c.cache.machine.Snapshot()
+	epoch, index := arrival.Epoch(), arrival.Index()
 	err = c.inTurn(ctx, c.turn, func() {
-		c.cache.sync()
+		// Calls that have queued up share one sync, because it waits for the state machine with the cache locked.
+		if has := c.cache.snapshot; has == nil || has.Epoch() != epoch || has.Index() < index {
+			c.cache.sync()
+		}
 		snapshot = c.cache.snapshot
 		if at := locationOf(node); at != f.location || edge != f.edge {
 			f.location = at
