@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cube/api"
@@ -36,20 +37,26 @@ type FollowStats struct {
 	Reports, Polls int // the calls that carried statuses or assignments
 }
 
-// followers holds the routing tables of all nodes.
+// followers holds the routing tables of all nodes. Running nodes share no lock, on which an edge would have to queue
+// behind thousands of others.
 type followers struct {
-	mu        sync.Mutex // guards the fields below and those of each follower
-	all       []*follower
-	healthyAt map[api.ID]time.Time // nil until the recording starts
-	stats     FollowStats
+	mu  sync.Mutex // guards all
+	all []*follower
+
+	recording      atomic.Bool
+	healthyAt      sync.Map // time.Time by api.ID
+	reports, polls atomic.Int64
 }
 
 // follower is a minimal routing table, because thousands of real routing tables would need more CPU than the servers.
 type follower struct {
 	*followers
+	started chan struct{} // closed by followers.start
+
+	mu        sync.Mutex // guards the fields below
 	sub       rpc.Subscription
 	endpoints map[string][]api.ID
-	started   chan struct{} // closed by followers.start
+	arrivals  Arrivals
 }
 
 // attach sets up node i to follow service names.
@@ -120,10 +127,7 @@ func (f *follower) Apply(_ context.Context, u *rpc.RoutingUpdate) error {
 	if u.Certificates != nil {
 		f.sub.Certificates = u.Certificates.Version
 	}
-	arrivals := &f.stats.Nodes
-	if f.sub.Edge {
-		arrivals = &f.stats.Edges
-	}
+	arrivals := &f.arrivals
 	arrivals.Updates++
 	for _, s := range u.Services {
 		if i := slices.IndexFunc(f.sub.Names, func(n rpc.FollowedName) bool { return n.Name == s.Name }); i >= 0 {
@@ -134,11 +138,11 @@ func (f *follower) Apply(_ context.Context, u *rpc.RoutingUpdate) error {
 		old, ids := f.endpoints[s.Name], make([]api.ID, len(s.Endpoints))
 		for i := range s.Endpoints {
 			ids[i] = s.Endpoints[i].ID
-			if at, ok := f.healthyAt[ids[i]]; ok && !slices.Contains(old, ids[i]) {
-				arrivals.Healthy = append(arrivals.Healthy, time.Since(at))
+			if at, ok := f.healthyAt.Load(ids[i]); ok && !slices.Contains(old, ids[i]) {
+				arrivals.Healthy = append(arrivals.Healthy, time.Since(at.(time.Time)))
 			}
 		}
-		if f.healthyAt != nil && len(old) > 0 && len(ids) == 0 {
+		if f.recording.Load() && len(old) > 0 && len(ids) == 0 {
 			arrivals.Emptied[s.Name] = append(arrivals.Emptied[s.Name], time.Now().UnixNano())
 		}
 		f.endpoints[s.Name] = ids
@@ -153,23 +157,19 @@ type reportTimer struct {
 }
 
 func (c reportTimer) Report(ctx context.Context, r *rpc.Report) (*rpc.ReportAnswer, error) {
-	c.mu.Lock()
-	c.stats.Reports += min(len(r.Statuses), 1)
+	c.reports.Add(int64(min(len(r.Statuses), 1)))
 	for i := range r.Statuses {
-		if s := &r.Statuses[i]; c.healthyAt != nil && s.Health == api.HealthHealthy && c.healthyAt[s.ID].IsZero() {
-			c.healthyAt[s.ID] = time.Now()
+		if s := &r.Statuses[i]; s.Health == api.HealthHealthy && c.recording.Load() {
+			c.healthyAt.LoadOrStore(s.ID, time.Now())
 		}
 	}
-	c.mu.Unlock()
 	return c.Conn.Report(ctx, r)
 }
 
 func (c reportTimer) Poll(ctx context.Context, r *rpc.PollRequest) (*rpc.PollAnswer, error) {
 	answer, err := c.Conn.Poll(ctx, r)
 	if err == nil && len(answer.Assignments) > 0 {
-		c.mu.Lock()
-		c.stats.Polls++
-		c.mu.Unlock()
+		c.polls.Add(1)
 	}
 	return answer, err
 }
@@ -178,10 +178,24 @@ func (c reportTimer) Poll(ctx context.Context, r *rpc.PollRequest) (*rpc.PollAns
 func (fs *followers) takeArrivals() FollowStats {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	taken := fs.stats
-	fs.healthyAt = map[api.ID]time.Time{}
-	fs.stats = FollowStats{Edges: Arrivals{Emptied: map[string][]int64{}},
-		Nodes: Arrivals{Emptied: map[string][]int64{}}}
+	taken := FollowStats{Reports: int(fs.reports.Swap(0)), Polls: int(fs.polls.Swap(0)),
+		Edges: Arrivals{Emptied: map[string][]int64{}}, Nodes: Arrivals{Emptied: map[string][]int64{}}}
+	for _, f := range fs.all {
+		sum := &taken.Nodes
+		if f.sub.Edge {
+			sum = &taken.Edges
+		}
+		f.mu.Lock()
+		sum.Updates += f.arrivals.Updates
+		sum.Healthy = append(sum.Healthy, f.arrivals.Healthy...)
+		for name, times := range f.arrivals.Emptied {
+			sum.Emptied[name] = append(sum.Emptied[name], times...)
+		}
+		f.arrivals = Arrivals{Emptied: map[string][]int64{}}
+		f.mu.Unlock()
+	}
+	fs.healthyAt.Clear()
+	fs.recording.Store(true)
 	return taken
 }
 
@@ -191,11 +205,13 @@ func (fs *followers) endpointCounts() map[string][]int {
 	defer fs.mu.Unlock()
 	counts := map[string][]int{}
 	for _, f := range fs.all {
+		f.mu.Lock()
 		for _, followed := range f.sub.Names {
 			if n := len(f.endpoints[followed.Name]); !slices.Contains(counts[followed.Name], n) {
 				counts[followed.Name] = append(counts[followed.Name], n)
 			}
 		}
+		f.mu.Unlock()
 	}
 	return counts
 }
