@@ -150,10 +150,10 @@ func (s *Service) sendCredentials(ctx context.Context, c *memberConn, k *keyring
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
+	call, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
-	if _, err := c.session.Call(ctx, api.MethodCredentials, body); err != nil {
-		if keysOnly && ctx.Err() == nil { // A client that hasn't been upgraded takes keys only with a certificate.
+	if _, err := c.session.Call(call, api.MethodCredentials, body); err != nil {
+		if keysOnly && call.Err() == nil { // A client that hasn't been upgraded takes keys only with a certificate.
 			c.renewal.keys = nil
 			return s.sendCredentials(ctx, c, k)
 		}
