@@ -131,6 +131,7 @@ func (n *nodes) node(ctx context.Context, i int, connector *agent.Connector) (*c
 		// from the servers.
 		Tuning: client.Tuning{Fingerprint: 24 * time.Hour},
 	}
+	takeTurns(&cfg)
 	if n.cfg.Following != nil {
 		n.followers.attach(&cfg, n.cfg.Following, i)
 	}
