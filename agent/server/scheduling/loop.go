@@ -86,7 +86,8 @@ func nextBatch(snapshot *fsm.Snapshot, now time.Time, size int) []*api.Evaluatio
 // urgentBatch returns the evaluations that get a plan of their own before batch, from anywhere in the queue. It returns
 // none if batch is so small that they lose no time in it.
 func urgentBatch(snapshot *fsm.Snapshot, batch []*api.Evaluation) []*api.Evaluation {
-	work, priority, contended := 0, 0, false
+	var work, priority int
+	contended := false
 	for _, e := range batch {
 		priority = max(priority, e.Priority)
 		contended = contended || e.Status == api.EvalBlocked
