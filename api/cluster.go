@@ -220,6 +220,5 @@ type WriteMeta struct {
 	// writing again. Reusing an ID with a different body is a conflict. The ID is optional and limited to 64 bytes.
 	RequestID string
 	Who       string // the caller's name, recorded with the change; set by the server
-	// DiscardData allows a change that stops or replaces instances although they have ImageData.
-	DiscardData bool
+	Consent   Consent
 }

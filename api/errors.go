@@ -16,6 +16,7 @@ const (
 	CodeNotFound     Code = "not_found"     // the named object does not exist
 	CodeAmbiguous    Code = "ambiguous"     // an ID prefix matches several objects
 	CodeConflict     Code = "conflict"      // the request conflicts with the current state, or reuses a request ID
+	CodeDataLoss     Code = "data_loss"     // the change needs consent; see Error.Losses
 	CodeTooLarge     Code = "too_large"     // the request body or a value exceeds its size limit
 	CodeBusy         Code = "busy"          // a queue is full or a rate limit was reached; retry later
 	CodeNoLeader     Code = "no_leader"     // no leader was elected in time; nothing was written
@@ -44,7 +45,7 @@ func (c Code) HTTPStatus() int {
 		return 403
 	case CodeNotFound:
 		return 404
-	case CodeConflict:
+	case CodeConflict, CodeDataLoss:
 		return 409
 	case CodeTooOld:
 		return 410
@@ -66,6 +67,8 @@ type Error struct {
 	Message string
 	// Details lists the individual problems and their positions in the task file, in source order.
 	Details []ErrorDetail `json:",omitempty"`
+	// Losses is set for CodeDataLoss. To go ahead, repeat the request with a Consent that covers them.
+	Losses []Loss `json:",omitempty"`
 
 	cause error // The cause is kept for errors.Is and errors.As. It is not sent over the network.
 }
@@ -129,7 +132,7 @@ func NothingWritten(err error) bool {
 func IsTransient(err error) bool {
 	switch CodeOf(err) {
 	case "", CodeNotFound, CodeInvalid, CodeForbidden, CodeAmbiguous, CodeNotSupported,
-		CodeIncompatible, CodeUnauthenticated:
+		CodeIncompatible, CodeUnauthenticated, CodeDataLoss:
 		return false
 	}
 	return true

@@ -35,6 +35,8 @@ type JobForecast struct {
 	Summary string
 	// ScaleWarning is set if the submission would undo the most recent 'cube task scale'.
 	ScaleWarning string `json:",omitempty"`
+	// Losses lists what the submission would need consent for.
+	Losses []Loss `json:",omitempty"`
 	// NewVolumes lists the volumes that Cube would create.
 	NewVolumes []NewVolume `json:",omitempty"`
 }

@@ -35,6 +35,7 @@ type Node struct {
 	Drivers    map[string]DriverInfo
 	Devices    []DeviceGroup `json:",omitempty"` // sorted by type and model
 	Volumes    []NodeVolume  `json:",omitempty"` // sorted by name
+	Trash      []TrashedCopy `json:",omitempty"` // oldest first
 	Access     NodeAccess    `json:",omitzero"`
 	Edge       *EdgeInfo     `json:",omitempty"` // nil unless the node accepts traffic from outside the cluster
 	Tunnel     NodeTunnel    `json:",omitzero"`
@@ -61,8 +62,8 @@ type Node struct {
 	// MovingVolumes lists the volumes that tasks cannot use on this node because they are being moved. See
 	// VolumeMove.Locks.
 	MovingVolumes []string `json:",omitempty"`
-	// ReplacedVolumes lists the volumes whose place a restored backup has taken on another node. Their data may be
-	// newer than the backup, so it is kept, but tasks cannot use it until the volume is released.
+	// ReplacedVolumes lists the volumes whose instances have gone on without them, even if the node has yet to set
+	// CopyRecord.Replaced. They may have writes that exist nowhere else, so they stay until a user decides.
 	ReplacedVolumes []string `json:",omitempty"`
 	// Disconnection describes the most recent disconnect in which the node's instances were not immediately marked
 	// lost.
@@ -258,7 +259,7 @@ func (r NodeRename) Check() error {
 
 // NodeRemoval contains the options for removing a node.
 type NodeRemoval struct {
-	// Force removes the node even if it has volumes, or if removing it would cause instances to start on other nodes.
+	// Force removes the node even if that would cause instances to start on other nodes.
 	Force bool `json:",omitempty"`
 }
 

@@ -110,6 +110,8 @@ func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 		return NewReason(ReasonVolumeDenied, r.Source, j.Namespace())
 	case v.Made == nil && j.NoHostVolumes:
 		return NewReason(ReasonVolumeOnHost, r.Source)
+	case v.Emptied:
+		return NewReason(ReasonVolumeEmptied, r.Source)
 	case v.ReadOnly && !r.Reads():
 		return NewReason(ReasonVolumeReadOnly, r.Source)
 	case v.SingleWriter && r.Access == AccessMultiWriter:

@@ -121,7 +121,7 @@ func (t *Task) oneOffTask() *Task {
 	c.Templates = t.Templates
 	c.KillSignal = t.KillSignal
 	c.KillTimeout = t.KillTimeout
-	c.Volumes = withoutBackups(t.Volumes)
+	c.Volumes = onlyMounts(t.Volumes)
 	c.Constraints = slices.Clone(t.Constraints)
 	c.Affinities = t.Affinities
 	c.Resources = oneOffResources(max(t.Resources.MemoryLimit(), DefaultMemoryMax))

@@ -53,6 +53,8 @@ const (
 	// The job was not reverted because the deployment only restarted its instances. The previous version is identical
 	// to the current one.
 	ReasonSameAsBefore    ReasonCode = "same-as-before"
+	ReasonRevertLosesData ReasonCode = "revert-loses-data" // args: Loss.Name, job
+	ReasonMachineOff      ReasonCode = "machine-off"
 	ReasonRevertForbidden ReasonCode = "revert-forbidden"  // the submitter may not run the stable version
 	ReasonRevertRouteLost ReasonCode = "revert-route-lost" // args: the route or port that is no longer available
 	ReasonNoStableVersion ReasonCode = "no-stable-version" // there is no stable version to revert to

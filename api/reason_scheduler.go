@@ -39,6 +39,7 @@ const (
 	ReasonVolumeHeld      ReasonCode = "volume-held"       // args: writers, readers
 	ReasonVolumeAccess    ReasonCode = "volume-access"     // args: requested access
 	ReasonVolumeReplaced  ReasonCode = "volume-replaced"   // args: volume
+	ReasonVolumeEmptied   ReasonCode = "volume-emptied"    // args: volume
 	ReasonVolumeRestoring ReasonCode = "volume-restoring"  // args: volume
 	ReasonVolumeMoving    ReasonCode = "volume-moving"     // args: volume
 	ReasonVolumeElsewhere ReasonCode = "volume-elsewhere"  // args: volume, node
@@ -48,6 +49,9 @@ const (
 	ReasonCreateVolume    ReasonCode = "create-volume"     // args: volume (with namespace), node
 	ReasonBound           ReasonCode = "bound"             // args: instance, volumes, node
 	ReasonBoundToLost     ReasonCode = "bound-to-lost"     // args: instance, volume, node
+	ReasonBoundToCopy     ReasonCode = "bound-to-copy"     // args: instance, volume, node, other node, its copy
+	ReasonSeveralCopies   ReasonCode = "several-copies"    // args: volume
+	ReasonReleasedData    ReasonCode = "released-data"     // args: volume, node
 	ReasonBoundMoving     ReasonCode = "bound-moving"      // args: instance, volume
 	ReasonVolumeMovesTo   ReasonCode = "volume-moves-to"   // args: volume, node
 	ReasonVolumeCancelled ReasonCode = "volume-cancelled"  // args: user

@@ -89,6 +89,10 @@ func (s *AllocationStatus) Sanitize() {
 // Sanitize repairs the description that a node has sent of itself.
 func (n *Node) Sanitize() {
 	Sanitize(n)
+	n.Trash = n.Trash[:min(len(n.Trash), MaxNodeVolumes)]
+	for i, v := range n.Volumes {
+		n.Volumes[i].Replaces = v.Replaces[:min(len(v.Replaces), MaxReplaces)]
+	}
 	limitAmounts(maxNodeAmount, &n.Resources.CPU, &n.Resources.Memory, &n.Resources.Disk)
 	for _, label := range []*string{&n.Datacenter, &n.HTTPAddr, &n.Version, &n.BootID} {
 		*label = Shorten(*label, maxNodeLabel)

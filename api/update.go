@@ -228,7 +228,7 @@ func (t *Task) instance() *Task {
 	c.Routes = nil
 	c.Exposes = nil
 	c.Drain = nil
-	c.Volumes = withoutBackups(c.Volumes)
+	c.Volumes = onlyMounts(c.Volumes)
 	c.Ports = slices.Clone(c.Ports)
 	for i := range c.Ports {
 		if !c.Ports[i].IsPublic() {

@@ -96,6 +96,10 @@ func (r *VolumeRequest) validate(driver string) error {
 	if !slices.Contains(AccessModes(), r.Access) {
 		return notOneOf("access", r.Access, AccessModes()...)
 	}
+	if r.Replicated && r.Access != AccessSingleWriter {
+		return errorAt("replicated", "replicated gives each instance its own volume, so access must be %q, got %q",
+			AccessSingleWriter, r.Access)
+	}
 	hostFiles := TraitsOf(driver).HostFiles
 	switch {
 	case hostFiles && r.Destination != "":

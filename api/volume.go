@@ -11,8 +11,9 @@ import (
 // NodeVolume is a directory on a node that instances can mount. Volumes with the same name on different nodes contain
 // different data, unless they are shared.
 type NodeVolume struct {
-	Name     string
-	Path     string
+	Name string
+	Path string
+	CopyRecord
 	ReadOnly bool `json:",omitempty"` // ReadOnly prevents all instances from writing to the volume.
 	// Shared means that the data is the same on all nodes that mark the volume as shared, as with an NFS mount.
 	Shared bool `json:",omitempty"`
@@ -38,19 +39,12 @@ type VolumeOrigin struct {
 // Same reports whether two volumes are equal, ignoring their contents.
 func (v NodeVolume) Same(o NodeVolume) bool {
 	equal := v.Name == o.Name && v.Path == o.Path && v.ReadOnly == o.ReadOnly && v.SingleWriter == o.SingleWriter &&
-		v.Shared == o.Shared && v.System == o.System && slices.Equal(v.Namespaces, o.Namespaces)
+		v.Shared == o.Shared && v.System == o.System && slices.Equal(v.Namespaces, o.Namespaces) &&
+		v.equal(o.CopyRecord)
 	if v.Made == nil || o.Made == nil {
 		return equal && v.Made == o.Made
 	}
 	return equal && v.Made.By == o.Made.By && v.Made.At.Equal(o.Made.At)
-}
-
-// Created returns when the volume was created, or the zero time if it is defined in the node's configuration.
-func (v *NodeVolume) Created() time.Time {
-	if v.Made == nil {
-		return time.Time{}
-	}
-	return v.Made.At
 }
 
 // Access returns the most permissive access mode that tasks can request for the volume.
@@ -70,6 +64,8 @@ type VolumeRequest struct {
 	Source      string // name of the volume on the node; defaults to Name
 	Destination string `json:",omitempty"` // path in the container; not used by raw_exec
 	Access      string // default: AccessSingleWriter
+	// Replicated means that the program copies its data between its instances, so each may have a volume of its own.
+	Replicated bool `json:",omitempty"`
 	// Borrowed is set by the servers if the task writes to a volume that belongs to another job.
 	Borrowed bool                `json:",omitempty"`
 	Backup   *VolumeBackupPolicy `json:",omitempty"`
@@ -157,6 +153,7 @@ func (h VolumeUsers) String() string {
 
 // A volume that Cube creates is named after the task file's source and its owner, as in Compose: db-data_shop, or
 // db-data_shop_staging outside the default namespace. The parts can't contain underscores, so owners never collide.
+// A volume that a user creates has no job in its name: db-data, or db-data__staging.
 
 // everyNodeSuffix marks the volumes of jobs that run on every node. They are never bound, so without it they would look
 // like volumes that were released for another job to adopt.
@@ -181,6 +178,22 @@ func (j *Job) OwnVolume(source string) string {
 	return name
 }
 
+// VolumeNameIn completes a volume's name with a namespace, unless it has one.
+func VolumeNameIn(namespace, name string) string {
+	if missing := 2 - strings.Count(name, "_"); missing > 0 && cmp.Or(namespace, DefaultNamespace) != DefaultNamespace {
+		return name + strings.Repeat("_", missing) + namespace
+	}
+	return name
+}
+
+// NamespaceOfVolume returns the namespace in the complete name of a created volume.
+func NamespaceOfVolume(name string) string {
+	if parts := strings.Split(name, "_"); len(parts) > 2 {
+		return parts[2]
+	}
+	return DefaultNamespace
+}
+
 // PlainVolumeName returns a volume's name without its owner.
 func PlainVolumeName(name string) string {
 	plain, _, _ := strings.Cut(name, "_")
@@ -188,14 +201,20 @@ func PlainVolumeName(name string) string {
 }
 
 // HasOwnerInName reports whether the name has the form that OwnVolume returns.
-func HasOwnerInName(name string) bool { return strings.Contains(name, "_") }
+func HasOwnerInName(name string) bool {
+	return strings.Contains(name, "_") && !strings.Contains(name, "__")
+}
 
 // IsEveryNodeVolume reports whether Cube made the name for a job that runs on every node.
 func IsEveryNodeVolume(name string) bool { return strings.Count(name, "_") == 3 }
 
 // CheckVolumeName checks a volume's name, with or without an owner. Callers should prefix the error with the name.
 func CheckVolumeName(name string) error {
-	for _, part := range strings.SplitN(name, "_", 4) {
+	parts := strings.SplitN(name, "_", 4)
+	if len(parts) == 3 && parts[1] == "" {
+		parts = slices.Delete(parts, 1, 2)
+	}
+	for _, part := range parts {
 		if err := CheckName(part); err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ type VolumeBackups interface {
 	// VerifyVolumeBackups reads back all stored data of a volume, and returns an error if any of it is damaged.
 	VerifyVolumeBackups(ctx context.Context, name string, of VolumeBackupSelector, w WriteMeta) error
 	// RestoreVolume starts a move whose source is a backup. See Volumes.ListVolumeMoves for its progress. It returns
-	// CodeConflict if the restore would overwrite data that the request doesn't allow it to replace.
+	// CodeDataLoss if the restore would take the place of data without consent.
 	RestoreVolume(ctx context.Context, name string, r VolumeRestoreRequest, w WriteMeta) (*VolumeMove, error)
 	// ReadVolumeBackup streams a file from a backup, or a directory as a tar archive. An empty path selects the dump,
 	// or the whole volume. If the data is damaged or incomplete, Read returns an error other than io.EOF.
@@ -110,20 +110,23 @@ type VolumeRestoreRequest struct {
 	// To is the node (see VolumeOrder.Node). It defaults to the volume's node if that is ready, or else to the only
 	// ready node.
 	To string `json:",omitempty"`
-	// Replace allows the restore to take the place of data that still exists.
-	Replace bool `json:",omitempty"`
+	// NoUndo deletes the data that is replaced, instead of keeping it in the node's trash.
+	NoUndo bool `json:",omitempty"`
 }
 
-// VolumeRestore is the source of a VolumeMove that restores a backup.
+// VolumeRestore is the source of a VolumeMove that restores a backup or recovers a copy.
 type VolumeRestore struct {
+	Source  RestoreSource `json:",omitempty"`
 	ID      string
-	Time    time.Time
-	Lineage string // names the data in the backup
+	Time    time.Time `json:",omitzero"` // only set for a backup
+	Lineage string    // names the data in the backup
 	// The slot that was backed up. It gets the volume, unless other slots are bound to the one that is replaced.
 	Job, Task string
 	Slot      uint32
 	Bind      bool `json:",omitempty"` // false for a job that runs on every node
-	Replace   bool `json:",omitempty"`
+	Replace   bool `json:",omitempty"` // the user has accepted the loss of the volume's data
+	NoUndo    bool `json:",omitempty"` // see VolumeRestoreRequest
+	Off       bool `json:",omitempty"` // the machine of VolumeMove.From is off, so nobody has to stop its instances
 }
 
 // VolumeRepository is a restic repository.

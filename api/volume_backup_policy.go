@@ -103,11 +103,12 @@ func (r *VolumeRequest) validateBackup(kind JobType) error {
 	return r.Backup.validate()
 }
 
-// withoutBackups returns a copy of the requests that has no backup blocks.
-func withoutBackups(requests []VolumeRequest) []VolumeRequest {
+// onlyMounts returns a copy of the requests without the settings that an instance doesn't notice.
+func onlyMounts(requests []VolumeRequest) []VolumeRequest {
 	requests = slices.Clone(requests)
 	for i := range requests {
 		requests[i].Backup = nil
+		requests[i].Replicated = false
 	}
 	return requests
 }

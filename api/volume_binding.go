@@ -3,26 +3,36 @@ package api
 import (
 	"cmp"
 	"slices"
-	"time"
 )
 
 // VolumeBinding records which node holds a slot's volume data. The slot is pinned to that node, because a volume with
 // the same name on another node contains different data. A binding outlives the slot's allocations, its job and the
-// node. It changes only when a user moves, releases or deletes the volume.
+// node. It follows the data, and ends only when a user releases or deletes the volume.
 type VolumeBinding struct {
 	Job      string // see Job.VolumeOwner
 	Task     string
 	Slot     uint32
 	Volume   string
 	NodeID   string
-	NodeName string // NodeName is stored so that it can still be displayed after the node is removed.
-	Shared   bool   `json:",omitempty"` // see NodeVolume.Shared
-	Borrowed bool   `json:",omitempty"` // see VolumeRequest.Borrowed
-	// Created is the volume's creation time. It distinguishes this volume from any volume created later with the same
-	// name on the same node.
-	Created time.Time `json:",omitzero"`
+	NodeName string    // NodeName is stored so that it can still be displayed after the node is removed.
+	Shared   bool      `json:",omitempty"` // see NodeVolume.Shared
+	Borrowed bool      `json:",omitempty"` // see VolumeRequest.Borrowed
+	Copy     string    `json:",omitempty"` // see CopyRecord.ID
+	Use      VolumeUse `json:",omitzero"`
 	// Pending is set until the node reports the volume that it creates for the slot.
 	Pending bool `json:",omitempty"`
+}
+
+// VolumeUse is how a job last used a volume. The next version is compared with it, even after a purge.
+type VolumeUse struct {
+	Path     string `json:",omitempty"` // see VolumeRequest.Destination
+	BackedUp bool   `json:",omitempty"`
+	Unused   bool   `json:",omitempty"` // the job has dropped the volume, or has no instance for this copy
+}
+
+// Use returns the use that the request makes of its volume.
+func (r *VolumeRequest) Use() VolumeUse {
+	return VolumeUse{Path: r.Destination, BackedUp: r.Backup != nil}
 }
 
 // Instance returns the name of the slot, such as db[0].
@@ -33,7 +43,7 @@ func (b *VolumeBinding) Instance() string { return InstanceName(b.Job, b.Task, b
 func (b *VolumeBinding) Allows(n *Node) bool {
 	v := n.Volume(b.Volume)
 	if !b.Shared {
-		return n.ID == b.NodeID && (v == nil || b.Pending || v.Created().Equal(b.Created))
+		return n.ID == b.NodeID && (v == nil || b.Pending || v.ID == b.Copy && !v.Replaced && !v.Emptied)
 	}
 	return v != nil && v.Shared
 }
@@ -45,10 +55,14 @@ func (b *VolumeBinding) Lacks(n *Node) Reason {
 		return ""
 	case b.Shared:
 		return NewReason(ReasonVolumeNotShared, b.Volume)
-	case n.ID == b.NodeID:
-		return NewReason(ReasonVolumeRecreated, b.Volume)
+	case n.ID != b.NodeID:
+		return NewReason(ReasonVolumeElsewhere, b.Volume, b.NodeName)
+	case n.Volume(b.Volume).Replaced:
+		return NewReason(ReasonVolumeReplaced, b.Volume)
+	case n.Volume(b.Volume).Emptied:
+		return NewReason(ReasonVolumeEmptied, b.Volume)
 	}
-	return NewReason(ReasonVolumeElsewhere, b.Volume, b.NodeName)
+	return NewReason(ReasonVolumeRecreated, b.Volume)
 }
 
 // Lost reports whether the slot had a volume on n that is gone, and that n would create again if it ran the slot.

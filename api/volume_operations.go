@@ -15,9 +15,12 @@ type Volumes interface {
 	// CreateVolume creates a volume on a node and blocks until tasks can use it. It returns CodeUnavailable unless the
 	// node is ready and connected, and CodeConflict if the node already has a volume with the same name.
 	CreateVolume(ctx context.Context, o VolumeOrder, w WriteMeta) (*VolumeView, error)
-	// DeleteVolume deletes a volume that was created with CreateVolume. It returns CodeConflict, without changing
-	// anything, if the volume is in use or is defined in the node's configuration.
+	// DeleteVolume moves a volume to its node's trash. It returns CodeConflict, without changing anything, if the
+	// volume is in use or is defined in the node's configuration. Deleting data needs consent.
 	DeleteVolume(ctx context.Context, name string, r VolumeRemoval, w WriteMeta) (*VolumeView, error)
+	// RecoverVolume starts a move that gives a volume's instances another copy of it. What they have now goes to the
+	// trash, which needs consent.
+	RecoverVolume(ctx context.Context, name string, r VolumeRecovery, w WriteMeta) (*VolumeMove, error)
 	// MoveVolume starts moving a volume and its data to another node. Instances using the volume are stopped. If the
 	// same move is already in progress, MoveVolume returns the existing move.
 	MoveVolume(ctx context.Context, name string, r VolumeMoveRequest, w WriteMeta) (*VolumeMove, error)
@@ -47,7 +50,8 @@ func (l VolumeLocation) Matches(id, name string) bool {
 type VolumeOrder struct {
 	Name string
 	Node string // name, ID or unique ID prefix; optional if only one node is up
-	// Namespace is the only namespace that may use the volume. If it is empty, the default namespace is used.
+	// Namespace is the only namespace that may use the volume, and becomes part of its name; see VolumeNameIn. If it
+	// is empty, the name decides.
 	Namespace string `json:",omitempty"`
 	// Access is the most permissive access mode that tasks can request. It defaults to AccessMultiWriter.
 	Access string `json:",omitempty"`
@@ -61,16 +65,22 @@ func (o *VolumeOrder) Check() error {
 	if o.Access != "" && !slices.Contains(AccessModes(), o.Access) {
 		return Errorf(CodeInvalid, "%w", notOneOf("access", o.Access, AccessModes()...))
 	}
-	return CheckNamespace(cmp.Or(o.Namespace, DefaultNamespace))
+	namespace := NamespaceOfVolume(VolumeNameIn(o.Namespace, o.Name))
+	if err := CheckNamespace(cmp.Or(o.Namespace, namespace)); err != nil || cmp.Or(o.Namespace, namespace) == namespace {
+		return err
+	}
+	return Errorf(CodeInvalid, "the name %s is for a volume of namespace %s: choose a name without underscores", o.Name,
+		namespace)
 }
 
 // VolumeRemoval is a request to delete a volume.
 type VolumeRemoval struct {
 	// Node has the same format as VolumeOrder.Node. It can be omitted if only one node has a volume with this name.
 	Node string `json:",omitempty"`
-	// Data specifies whether to delete the volume's files as well. If false, the files remain on the node and reappear
-	// if a volume with the same name is created.
-	Data bool `json:",omitempty"`
+	// Copy is a prefix of TrashedCopy.ID. If it is set, that copy is deleted for good, and the volume is left alone.
+	Copy string `json:",omitempty"`
+	// NoUndo deletes the volume's files for good. Like Copy, it needs CapExec.
+	NoUndo bool `json:",omitempty"`
 }
 
 // VolumeView is the API representation of a volume.
@@ -86,16 +96,20 @@ type VolumeView struct {
 	Bindings []VolumeBinding `json:",omitempty"` // slots whose data is in the volume
 	// Move is set while the volume is unavailable to tasks because it is being moved.
 	Move *VolumeMove `json:",omitempty"`
-	// Replaced is set if a restore has taken the volume's place. See Node.ReplacedVolumes.
-	Replaced bool `json:",omitempty"`
+	// Problem is set if the volume was emptied, or is a second copy that needs a decision.
+	Problem *Problem `json:",omitempty"`
 	// Backups has one entry for each store, if the volume is or was backed up.
 	Backups []VolumeBackupStatus `json:",omitempty"`
 	// BackupFault is the worst fault in Backups at the time of the request.
 	BackupFault BackupFault `json:",omitempty"`
-	// Kept indicates that existing files were preserved. For CreateVolume, the new volume contains files left by an
-	// earlier volume. For DeleteVolume, the files remain on the node.
+	// Trash has the volume's earlier data on this node, oldest first. A deleted volume is listed while it has any.
+	Trash []TrashedCopy `json:",omitempty"`
+	// Kept, from CreateVolume, means that the new volume's directory already existed.
 	Kept bool `json:",omitempty"`
 }
+
+// Deleted reports whether nothing is left of the volume but its Trash.
+func (v *VolumeView) Deleted() bool { return v.Gone && len(v.Claims)+len(v.Bindings) == 0 }
 
 // VolumeClaim records an instance's use of a volume.
 type VolumeClaim struct {
@@ -131,6 +145,14 @@ const (
 	// VolumeInstall replaces a volume's files with the restored ones that wait beside them, if there are any. It can't
 	// be undone, so it follows MoveSwitched. The volume must stay locked on the node until this step has succeeded.
 	VolumeInstall VolumeStep = "install"
+	// VolumeContinue records that a moved volume has taken the place of its original.
+	VolumeContinue VolumeStep = "continue"
+	// VolumeMarkReplaced sets CopyRecord.Replaced.
+	VolumeMarkReplaced VolumeStep = "mark-replaced"
+	// VolumeRenew makes an emptied or replaced volume a new one, with the files that it has.
+	VolumeRenew VolumeStep = "renew"
+	// VolumeErase deletes a copy from the trash.
+	VolumeErase VolumeStep = "erase"
 )
 
 // VolumeChange asks a node to perform a step.
@@ -140,12 +162,14 @@ type VolumeChange struct {
 	Access  string `json:",omitempty"` // access mode for the new volume
 	By      string `json:",omitempty"` // user who requested the new volume
 	Request string `json:",omitempty"` // ID of the request or move, which makes the step idempotent
-	Data    bool   `json:",omitempty"` // Data tells the VolumeRemove step to delete the volume's files as well.
+	NoUndo  bool   `json:",omitempty"` // the data that the step removes doesn't go to the trash
 	// Namespaces lists the namespaces that may use the new volume.
 	Namespaces NamespaceList `json:",omitempty"`
-	// Created is the creation time of the volume being retired. It prevents a delayed request from deleting a newer
-	// volume.
-	Created time.Time `json:",omitzero"`
+	// Copy is the ID of the copy that the step is meant for, so that a delayed request can't hit a newer one.
+	Copy     string         `json:",omitempty"`
+	Contents VolumeContents `json:",omitzero"` // for the new volume
+	// Replaces is for VolumeInstall and VolumeContinue. See CopyRecord.
+	Replaces []string `json:",omitempty"`
 }
 
 // VolumeDone is a node's response to a VolumeChange.
@@ -154,6 +178,8 @@ type VolumeDone struct {
 	// Kept normally has the same meaning as VolumeView.Kept. For VolumeDiscard and VolumeRetire, it means that the node
 	// has an unrelated volume with the same name, which was left untouched.
 	Kept bool
+	// Trashed, from VolumeRemove and VolumeInstall, is what has become of the old data, if there was any.
+	Trashed *TrashedCopy `json:",omitempty"`
 
 	Copied, Total int64 // in bytes; only set for VolumeProgress
 	Received      bool  // Received indicates that the copy is complete and on disk. It is set only for VolumeProgress.
@@ -198,8 +224,10 @@ type VolumeMove struct {
 	Failure          Reason `json:",omitempty"` // why the move failed; rendered as text by the HTTP API
 	By               string `json:",omitempty"`
 	StartedAt        time.Time
-	// Backup is set if the data comes from a backup. From is then the node whose volume is replaced. It may be empty,
-	// or the same as To. A restore never deletes the volume on another node. It begins with MoveChecking.
+	// Replaces is what the destination records once the move has switched. See CopyRecord.
+	Replaces []string `json:",omitempty"`
+	// Backup is set if the data comes from a backup or an earlier copy. From is then the node whose volume is
+	// replaced. It may be empty, or the same as To. Such a move begins with MoveChecking.
 	// During MoveSwitched, the node puts the files in place.
 	Backup *VolumeRestore `json:",omitempty"`
 }

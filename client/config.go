@@ -123,6 +123,14 @@ type Volumes interface {
 	Restore(o rpc.RestoreOrder, fill func(dir string, progress func(int64)) error) error
 	// ExpectMounted returns an error if the volume's disk has been unmounted since the previous call.
 	ExpectMounted(api.NodeVolume) error
+	// CheckStart returns an error if the volume was emptied or replaced. To tell whether a program empties its own
+	// volume, it needs WatchWriters and WatchStop.
+	CheckStart(name string, backedUp bool) error
+	WatchWriters(running []string)
+	WatchStop(written []api.NodeVolume, stop func())
+	Trash() []api.TrashedCopy
+	// TidyTrash deletes what has expired.
+	TidyTrash(context.Context) error
 }
 
 // HostPaths keeps configured volumes from exposing the rest of the host; see volume.Guard. Its methods must be safe for

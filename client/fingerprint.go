@@ -39,6 +39,7 @@ func (c *Client) watchNode(ctx context.Context) {
 		c.fingerprintDevices(all)
 		c.releaseHostPaths(ctx)
 		c.syncPrograms(ctx)
+		c.watchWriters(ctx)
 		c.fingerprintVolumes()
 		c.fingerprintOrphans(ctx)
 		c.fingerprintDrivers(ctx, func(i api.DriverInfo) bool { return all || !i.Healthy })
@@ -133,7 +134,7 @@ func (c *Client) updateNode() {
 	node := &api.Node{
 		ID: c.id, Name: c.cfg.Name, Datacenter: c.cfg.Datacenter, Address: c.cfg.Address, HTTPAddr: c.cfg.HTTPAddr,
 		Version: c.cfg.Version, Attributes: attributes, Meta: settings.Meta, Resources: settings.available(c.total),
-		Drivers: infos, Devices: devices.groups, Volumes: volumes.list, Access: settings.Access,
+		Drivers: infos, Devices: devices.groups, Volumes: volumes.list, Trash: volumes.trash, Access: settings.Access,
 		Incarnation: c.incarnation, BootID: c.cfg.BootID, Network: c.link.clusterState().Network,
 	}
 	if c.cfg.EdgeProcess != nil {
@@ -194,6 +195,7 @@ func (c *Client) fingerprintDevices(all bool) {
 // foundVolumes is the result of the latest volume fingerprint.
 type foundVolumes struct {
 	list    []api.NodeVolume
+	trash   []api.TrashedCopy
 	restic  string   // the path of the program, if it is installed
 	missing []string // configured volumes that are unavailable
 	problem string   // which volumes are unavailable, and why
@@ -213,6 +215,7 @@ func (c *Client) fingerprintVolumes() {
 		found.problem = err.Error()
 	}
 	found.restic, _ = restic.Find()
+	found.trash = c.cfg.Volumes.Trash()
 	c.volumeSizes.Fill(found.list)
 	found.missing = c.cfg.Volumes.Missing(found.list)
 	c.mu.Lock()
@@ -227,10 +230,17 @@ func (c *Client) fingerprintVolumes() {
 // volumeSizeScan is the least time between two measurements of a volume.
 const volumeSizeScan = 3 * time.Second
 
-// measureVolumes measures the volumes until ctx is done. watchNode publishes the results, but must not wait for them.
+// measureVolumes measures the volumes and tidies their trash until ctx is done. watchNode publishes the results, but
+// must not wait for them.
 func (c *Client) measureVolumes(ctx context.Context) {
 	for signal.Pause(ctx, volumeSizeScan) {
 		c.volumeSizes.Measure(ctx, c.describe().Volumes)
+		if c.cfg.Volumes == nil {
+			continue
+		}
+		if err := c.cfg.Volumes.TidyTrash(ctx); err != nil {
+			c.log.Debug("failed to tidy the trash of volumes, will retry", "error", err)
+		}
 	}
 }
 

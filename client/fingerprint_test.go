@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"io"
 	"reflect"
@@ -70,6 +71,12 @@ func (s *memVolumes) Find() ([]api.NodeVolume, error) {
 	defer s.mu.Unlock()
 	return slices.Clone(s.list), nil
 }
+
+func (*memVolumes) CheckStart(string, bool) error             { return nil }
+func (*memVolumes) WatchWriters([]string)                     {}
+func (*memVolumes) WatchStop(_ []api.NodeVolume, stop func()) { stop() }
+func (*memVolumes) Trash() []api.TrashedCopy                  { return nil }
+func (*memVolumes) TidyTrash(context.Context) error           { return nil }
 
 func (s *memVolumes) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 	s.mu.Lock()

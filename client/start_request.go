@@ -46,6 +46,9 @@ func (c *Client) prepareStart(ctx context.Context, r *startRequest) (*driver.Con
 	if err := c.createVolumes(r.spec.job, t, r.main); err != nil {
 		return nil, err
 	}
+	if err := c.checkVolumeData(r, t); err != nil {
+		return nil, err
+	}
 	dir, err := c.prepareDir(r, t)
 	if err != nil {
 		return nil, err

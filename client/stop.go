@@ -12,8 +12,11 @@ import (
 func (r *runner) stop(a *instance.Allocation, d *managedDriver) {
 	h := a.Instance
 	signal, timeout := r.killSettings(a)
+	written := r.writtenVolumes(a)
 	r.inBackground(a.Ref(), d, instance.OpStop, func() instance.Event {
-		return instance.Stopped{Err: r.stopInstance(d.Driver, h, signal, timeout)}
+		var err error
+		r.c.stopWriter(written, func() { err = r.stopInstance(d.Driver, h, signal, timeout) })
+		return instance.Stopped{Err: err}
 	})
 }
 

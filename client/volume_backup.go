@@ -27,7 +27,7 @@ func (c *Client) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repository
 	defer c.streams.backups.Release(o.Volume, 1)
 	c.registerVolumes() // Check the path again before reading from it.
 	v := c.describe().Volume(o.Volume)
-	if v == nil || v.System || !v.Created().Equal(o.Created) {
+	if v == nil || v.System || !v.Shared && v.ID != o.Copy {
 		return nil, api.Errorf(api.CodeNotFound,
 			"volume %.80s is not available on node %s: see 'cube node status %[2]s'", o.Volume, c.cfg.Name)
 	}

@@ -22,7 +22,7 @@ func (c *Client) Volume(ctx context.Context, change api.VolumeChange) (*api.Volu
 		if err := c.checkNameUnmounted(ctx, change.Name); err != nil {
 			return nil, err
 		}
-	case api.VolumeWithdraw, api.VolumeRemove, api.VolumeRetire, api.VolumeInstall:
+	case api.VolumeWithdraw, api.VolumeRemove, api.VolumeRetire, api.VolumeInstall, api.VolumeMarkReplaced:
 		if err := c.checkVolumeUnused(ctx, change.Name); err != nil {
 			return nil, err
 		}
@@ -107,6 +107,67 @@ func (c *Client) createVolumes(j *api.Job, t *api.Task, a *instance.Allocation) 
 		}
 	}
 	return nil
+}
+
+// checkVolumeData refuses to start a program on a volume that was emptied or replaced. A hook may well empty a volume
+// for the program that follows it, and so may a batch job for its next run, unless the volume has backups.
+func (c *Client) checkVolumeData(r *startRequest, t *api.Task) error {
+	j := r.spec.job
+	first := !r.main.EverStarted()
+	restart := r.instance.Ref() == r.main.Ref() && r.main.Status.StartedAt != 0
+	for _, v := range t.Volumes {
+		if c.cfg.Volumes == nil || v.Reads() || j.Type.EveryNode() || !first && !restart ||
+			j.Type.Completes() && j.OneOff == nil && v.Backup == nil {
+			continue
+		}
+		if err := c.cfg.Volumes.CheckStart(v.Source, v.Backup != nil); err != nil {
+			c.registerVolumes()
+			return err
+		}
+	}
+	return nil
+}
+
+// writtenVolumes returns the node's volumes that an allocation may write to.
+func (r *runner) writtenVolumes(a *instance.Allocation) (volumes []api.NodeVolume) {
+	if t := r.spec(a).task(a.Task); t != nil {
+		for _, request := range t.Volumes {
+			if v := r.c.describe().Volume(request.Source); v != nil && !request.Reads() {
+				volumes = append(volumes, *v)
+			}
+		}
+	}
+	return volumes
+}
+
+// stopWriter calls stop. It then reports the volumes, so that the servers know at once whether they have data.
+func (c *Client) stopWriter(written []api.NodeVolume, stop func()) {
+	if len(written) == 0 {
+		stop()
+		return
+	}
+	c.cfg.Volumes.WatchStop(written, stop)
+	c.registerVolumes()
+}
+
+// watchWriters tells Config.Volumes which volumes have a running writer.
+func (c *Client) watchWriters(ctx context.Context) {
+	if len(c.describe().Volumes) == 0 {
+		return
+	}
+	var names []string
+	err := c.runner.postAndWait(ctx, func() {
+		for _, a := range c.runner.allocs {
+			for _, v := range c.runner.writtenVolumes(a) {
+				if a.Stage == instance.StageRunning {
+					names = append(names, v.Name)
+				}
+			}
+		}
+	})
+	if err == nil {
+		c.cfg.Volumes.WatchWriters(names)
+	}
 }
 
 // checkNameUnmounted prevents a new volume from reusing the name of a removed volume that is still mounted. Otherwise,

@@ -12,7 +12,8 @@ func newAllocStop(m *Meta) *command {
 	var o stopFlags
 	return &command{
 		meta: m, name: "alloc stop", args: "<allocation>", min: 1, max: 1, predict: predictAllocations,
-		synopsis: "Stop an instance and start a new one",
+		mayLoseData: true,
+		synopsis:    "Stop an instance and start a new one",
 		description: `
 Stops one instance. The scheduler then starts a replacement, possibly on another node. To stop a whole job, use 'cube
 task stop'.
@@ -30,7 +31,6 @@ Waits until the instance has stopped. Pressing Ctrl-C detaches without canceling
 				return failed(err, "reading allocation %q", args[0])
 			}
 			eval, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.EvaluationView, error) {
-				w.DiscardData = o.discardData
 				return cluster.StopAllocation(ctx, a.ID, o.request(), w)
 			})
 			if err != nil {

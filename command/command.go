@@ -35,6 +35,8 @@ type command struct {
 	namespaced  bool   // The command accepts -namespace and CUBE_NAMESPACE.
 	jobArg      bool   // Like namespaced, but also adds the namespace to the first argument.
 	secretArg   bool   // Like jobArg, but the argument is the name of a secret or certificate.
+	// mayLoseData and replacesCopy add the flags for api.Consent.
+	mayLoseData, replacesCopy bool
 	// readsInput is set for commands that read files or standard input. A blocked read can't be canceled, so these
 	// commands keep the default Ctrl-C behavior until they call Meta.Interrupt.
 	readsInput bool
@@ -79,6 +81,7 @@ func (c *command) flagSet(g *generalFlags) *flag.FlagSet {
 	if c.usesNamespace() {
 		g.declareNamespace(f)
 	}
+	c.declareConsent(f, &g.consent)
 	if c.flags != nil {
 		c.flags(f)
 	}

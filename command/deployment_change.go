@@ -35,8 +35,9 @@ func newDeploymentChange(m *Meta, action, synopsis, description string) *command
 	var read readFlags
 	return &command{
 		meta: m, name: "deployment " + action, args: "<deployment>", min: 1, max: 1, predict: predictJobs,
-		jobArg:   true,
-		synopsis: synopsis,
+		mayLoseData: action == "fail", // It may roll back.
+		jobArg:      true,
+		synopsis:    synopsis,
 		description: description +
 			"\n\n<deployment> is a deployment ID or ID prefix. Use a job name to select the job's latest deployment.",
 		example: "$ cube deployment " + action + " web",

@@ -901,7 +901,7 @@ func (c *fakeCluster) DeleteVolume(_ context.Context, name string, r api.VolumeR
 		for i, v := range n.Volumes {
 			if v.Name == name && v.Made != nil {
 				n.Volumes = slices.Delete(n.Volumes, i, i+1)
-				return &api.VolumeView{NodeVolume: v, NodeID: n.ID, NodeName: n.Name, Kept: !r.Data}, nil
+				return &api.VolumeView{NodeVolume: v, NodeID: n.ID, NodeName: n.Name}, nil
 			}
 		}
 	}

@@ -19,7 +19,6 @@ type drainFlags struct {
 	force, ignoreSystem, reboot    bool
 	message                        string
 	cancel, keepIneligible, detach bool
-	discardData                    bool
 	isSet                          func(name string) bool
 }
 
@@ -35,7 +34,6 @@ func (o *drainFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.keepIneligible, "keep-ineligible", false,
 		"Keep the node ineligible after canceling the drain. Requires -cancel.")
 	f.BoolVar(&o.detach, "detach", false, "Do not wait for the drain to complete.")
-	discardVar(f, &o.discardData)
 	o.isSet = func(name string) (yes bool) {
 		f.Visit(func(g *flag.Flag) { yes = yes || g.Name == name })
 		return yes
@@ -78,7 +76,8 @@ func newNodeDrain(m *Meta) *command {
 	var o drainFlags
 	return &command{
 		meta: m, name: "node drain", args: "<node>", min: 1, max: 1, predict: predictNodes,
-		synopsis: "Move all instances off a node",
+		mayLoseData: true,
+		synopsis:    "Move all instances off a node",
 		description: `
 Drains a node: the scheduler stops placing instances on it, and moves the existing ones to other nodes. Each task's
 migrate block limits how many instances move at a time. The next instance moves when the previous one is healthy on
@@ -113,7 +112,6 @@ $ cube node drain -cancel n2`,
 				return cancelDrain(ctx, s, cluster, id, args[0], o.keepIneligible)
 			}
 			node, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NodeView, error) {
-				w.DiscardData = o.discardData
 				return cluster.DrainNode(ctx, id, o.request(), w)
 			})
 			if err != nil {

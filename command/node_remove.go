@@ -13,10 +13,11 @@ func newNodeRemove(m *Meta) *command {
 	var removal api.NodeRemoval
 	return &command{
 		meta: m, name: "node remove", args: "<node>", min: 1, max: 1, predict: predictNodes,
-		synopsis: "Remove a node and revoke its access",
+		mayLoseData: true,
+		synopsis:    "Remove a node and revoke its access",
 		description: `
 Removes a node from the cluster, along with the records of its instances. The machine is disconnected and can only
-rejoin as a new node, with -new-identity. Its volumes are not deleted.
+rejoin as a new node, with -new-identity. Its volumes are not deleted, and Cube recognizes them if it rejoins.
 
 If a new node has the same name as the old one, the name refers to the old node. With -force, you must specify the
 node's ID.
@@ -29,8 +30,8 @@ $ cube node remove n2
 $ cube node remove -force 5e7e850c`,
 		flags: func(f *flag.FlagSet) {
 			read.declareData(f)
-			f.BoolVar(&removal.Force, "force", false, "Remove the node even if it has volumes, or if doing so "+
-				"would cause its instances to start on other nodes.")
+			f.BoolVar(&removal.Force, "force", false,
+				"Remove the node even if that causes its instances to start on other nodes.")
 		},
 		run: readAndShow(&read, "removing node %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.NodeView, error) {

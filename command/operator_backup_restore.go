@@ -11,7 +11,8 @@ func newBackupRestore(m *Meta) *command {
 	var r restoreFlags
 	return &command{
 		meta: m, name: "operator backup restore", args: "<latest|name>", min: 1, max: 1,
-		synopsis: "Restore the cluster's state from a backup",
+		mayLoseData: true,
+		synopsis:    "Restore the cluster's state from a backup",
 		description: `
 Replaces the state of the cluster with a backup. All changes made after the backup are lost, except for access control
 changes. If the backup is damaged, nothing is changed.
@@ -59,7 +60,7 @@ func storedBackup(ctx context.Context, s *session, c api.Cluster, name string) r
 			err := confirm()
 			if err == nil {
 				defer s.showWork(ctx, "downloading the backup and its images")()
-				err = c.RestoreBackup(ctx, name, o, api.WriteMeta{RequestID: newRequestID()})
+				err = c.RestoreBackup(ctx, name, o, s.writeMeta())
 			}
 			if err != nil {
 				return failed(err, "restoring %q", name)

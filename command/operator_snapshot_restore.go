@@ -11,8 +11,9 @@ func newSnapshotRestore(m *Meta) *command {
 	var r restoreFlags
 	return &command{
 		meta: m, name: "operator snapshot restore", args: "<file>", min: 1, max: 1, predict: predictFiles,
-		readsInput: true,
-		synopsis:   "Restore the cluster's state from a file",
+		mayLoseData: true,
+		readsInput:  true,
+		synopsis:    "Restore the cluster's state from a file",
 		description: `
 Replaces the state of the cluster with a snapshot. Use - for standard input. All changes made after the snapshot are
 lost, except for access control changes. If the snapshot is corrupt or uses a newer format, nothing is changed.
@@ -46,7 +47,7 @@ func snapshotFile(ctx context.Context, s *session, c api.Cluster, path string) r
 			}
 			defer body.Close()
 			if err = confirm(); err == nil {
-				err = c.RestoreSnapshot(ctx, body, o, api.WriteMeta{RequestID: newRequestID()})
+				err = c.RestoreSnapshot(ctx, body, o, s.writeMeta())
 			}
 			if err != nil {
 				return failed(err, "restoring %q", path)

@@ -21,7 +21,6 @@ type runFlags struct {
 	check     indexFlag
 	secret    string // the secret that is being rolled out, if any
 
-	discardData   bool
 	showAddresses bool // print the jobs' URLs and names at the end
 	awaitsBatch   bool // wait until batch jobs have ended, not only until they run
 }
@@ -33,17 +32,6 @@ func (o *runFlags) declareFollow(f *flag.FlagSet) {
 	o.check.declareCheck(f)
 }
 
-// declareReplace declares the flags of commands that may replace instances.
-func (o *runFlags) declareReplace(f *flag.FlagSet) {
-	o.declareFollow(f)
-	discardVar(f, &o.discardData)
-}
-
-func discardVar(f *flag.FlagSet, discard *bool) {
-	f.BoolVar(discard, "discard-data", false,
-		"Continue even if instances have written files to a VOLUME of their image, which are then lost.")
-}
-
 // changeJob submits a change for the named job and waits for the result.
 func changeJob(ctx context.Context, s *session, o *runFlags, action, name string,
 	change func(context.Context, api.Cluster, api.WriteMeta) (*api.Registered, error)) error {
@@ -52,7 +40,6 @@ func changeJob(ctx context.Context, s *session, o *runFlags, action, name string
 		return err
 	}
 	registered, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
-		w.DiscardData = o.discardData
 		return change(ctx, cluster, w)
 	})
 	switch {

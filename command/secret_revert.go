@@ -12,8 +12,9 @@ func newSecretRevert(m *Meta) *command {
 	var o runFlags
 	return &command{
 		meta: m, name: "secret revert", args: "<name> [version]", min: 1, max: 2, predict: predictSecrets,
-		secretArg: true,
-		synopsis:  "Revert a secret to an earlier value",
+		mayLoseData: true,
+		secretArg:   true,
+		synopsis:    "Revert a secret to an earlier value",
 		description: `
 Stores the value of an earlier version as a new version and rolls it out like 'cube secret set'. The default is the
 version before the current one. 'cube secret history' lists all versions.`,

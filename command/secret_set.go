@@ -14,8 +14,9 @@ func newSecretSet(m *Meta) *command {
 	var o runFlags
 	return &command{
 		meta: m, name: "secret set", args: "<name>", min: 1, max: -1, predict: predictSecrets, readsInput: true,
-		secretArg: true,
-		synopsis:  "Create a secret or change its value",
+		mayLoseData: true,
+		secretArg:   true,
+		synopsis:    "Create a secret or change its value",
 		description: `
 Reads a value of up to 64 KiB from standard input and stores it exactly as given. In a terminal, prompts for the value
 without showing it.
@@ -51,7 +52,6 @@ $ cube secret set shop:tls.key < tls.key`,
 func (o *runFlags) declareRotation(f *flag.FlagSet) {
 	f.BoolVar(&o.detach, "detach", false, "Return immediately instead of waiting for the jobs that use the secret.")
 	f.BoolVar(&o.json, "json", false, "Print the API response as JSON and return immediately.")
-	discardVar(f, &o.discardData)
 	timeoutVar(f, &o.timeout, ", or longer while a deployment is in progress")
 }
 
@@ -63,7 +63,6 @@ func changeSecret(ctx context.Context, s *session, o *runFlags, action, name str
 		return err
 	}
 	c, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.SecretChange, error) {
-		w.DiscardData = o.discardData
 		return change(ctx, cluster, w)
 	})
 	if err != nil {

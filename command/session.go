@@ -19,6 +19,7 @@ type session struct {
 type generalFlags struct {
 	address string
 	noColor bool
+	consent api.Consent
 
 	namespace         string // from -namespace or CUBE_NAMESPACE; "" if neither is set
 	explicitNamespace bool   // -namespace is set

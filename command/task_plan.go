@@ -98,6 +98,10 @@ func printForecast(s *session, f *api.Forecast, what string) {
 			printNewVolumes(s, j.NewVolumes)
 		}
 		printEffects(s, j)
+		for _, l := range j.Losses {
+			warning := "Needs -accept-loss " + l.Name + ": " + l.Message
+			s.print("\n" + s.style.paint(yellow, printable(warning)) + "\n")
+		}
 	}
 	if f.Changes() {
 		s.print(fmt.Sprintf("\nTo apply exactly this plan:\n\n    cube task run -check-index %d%s\n", f.CheckIndex,

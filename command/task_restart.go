@@ -12,8 +12,9 @@ func newTaskRestart(m *Meta) *command {
 	var instances slotsFlag
 	return &command{
 		meta: m, name: "task restart", args: "<name>", min: 1, max: 1, predict: predictJobs,
-		jobArg:   true,
-		synopsis: "Restart a job",
+		mayLoseData: true,
+		jobArg:      true,
+		synopsis:    "Restart a job",
 		description: `
 Performs a rolling restart of a job, replacing its instances according to each task's update block. If a new instance
 does not become healthy, the restart stops and the remaining instances keep running. Instances that failed permanently
@@ -30,7 +31,7 @@ $ cube task restart -instance 0 -instance 2 shop/cart`,
 		flags: func(f *flag.FlagSet) {
 			f.Var(&instances, "instance", "Restart only the instance with this `number`. Can be repeated.")
 			f.BoolVar(&o.json, "json", false, "Print the API response as JSON and return immediately.")
-			o.declareReplace(f)
+			o.declareFollow(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			job, task := splitName(args[0])

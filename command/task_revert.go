@@ -10,8 +10,9 @@ func newTaskRevert(m *Meta) *command {
 	var o runFlags
 	return &command{
 		meta: m, name: "task revert", args: "<name> [version]", min: 1, max: 2, predict: predictJobs,
-		jobArg:   true,
-		synopsis: "Revert a job to an earlier version",
+		mayLoseData: true,
+		jobArg:      true,
+		synopsis:    "Revert a job to an earlier version",
 		description: `
 Reverts a job to an earlier version by resubmitting it as a new version. By default, this is the latest stable version
 that differs from the current one. A version is stable if its deployment succeeded. To choose another version, specify
@@ -21,7 +22,7 @@ Like 'cube task run', this command waits for the result and uses the same exit c
 		example: `
 $ cube task revert web
 $ cube task revert web 3`,
-		flags: o.declareReplace,
+		flags: o.declareFollow,
 		run: func(ctx context.Context, s *session, args []string) error {
 			to := ""
 			if len(args) == 2 {

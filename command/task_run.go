@@ -12,8 +12,9 @@ func newTaskRun(m *Meta) *command {
 	o := runFlags{showAddresses: true}
 	return &command{
 		meta: m, name: "task run", args: "[file]", max: 1, predict: predictTaskFiles, readsInput: true,
-		namespaced: true,
-		synopsis:   "Run a task file",
+		mayLoseData: true,
+		namespaced:  true,
+		synopsis:    "Run a task file",
 		description: `
 Submits a task file: starts new jobs and updates existing ones. Use - to read from standard input. If any job in the
 file is invalid, nothing is submitted. Submitting an unchanged file does nothing. To run a finished batch job again,
@@ -34,7 +35,7 @@ $ cube task run -namespace staging
 $ cube task run -var version=1.28 web.hcl`,
 		flags: func(f *flag.FlagSet) {
 			o.variables.declare(f)
-			o.declareReplace(f)
+			o.declareFollow(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			path, err := taskFileArgument(args)
@@ -55,7 +56,6 @@ $ cube task run -var version=1.28 web.hcl`,
 			}
 			submission.CheckIndex = o.check.index
 			registered, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
-				w.DiscardData = o.discardData
 				return cluster.RegisterJobs(ctx, submission, w)
 			})
 			if err != nil {

@@ -12,8 +12,9 @@ func newTaskScale(m *Meta) *command {
 	var o runFlags
 	return &command{
 		meta: m, name: "task scale", args: "<name> <count>", min: 2, max: 2, predict: predictJobs,
-		jobArg:   true,
-		synopsis: "Change a task's instance count",
+		mayLoseData: true,
+		jobArg:      true,
+		synopsis:    "Change a task's instance count",
 		description: `
 Changes a task's instance count. The remaining instances are not restarted. If the job has multiple tasks, use
 job/task. Scaling does not create a new version. The next time you run the task file, the count is reset to the value
@@ -25,7 +26,7 @@ Like 'cube task run', this command waits for the result and uses the same exit c
 		example: `
 $ cube task scale web 5
 $ cube task scale shop/cart 3`,
-		flags: o.declareReplace,
+		flags: o.declareFollow,
 		run: func(ctx context.Context, s *session, args []string) error {
 			count, err := strconv.Atoi(args[1])
 			if err != nil || count < 0 || count > api.MaxTaskInstances {

@@ -15,7 +15,6 @@ type stopFlags struct {
 	detach, verbose bool
 	timeout         timeoutFlag
 	noDelay         bool
-	discardData     bool
 }
 
 func (o *stopFlags) declare(f *flag.FlagSet) {
@@ -23,7 +22,6 @@ func (o *stopFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.verbose, "verbose", false, "Show full IDs and exact times.")
 	f.BoolVar(&o.noDelay, "no-shutdown-delay", false,
 		"Ignore the task's shutdown_delay and drain settings, even for instances that are already shutting down.")
-	discardVar(f, &o.discardData)
 	timeoutVar(f, &o.timeout, "")
 }
 
@@ -33,8 +31,9 @@ func newTaskStop(m *Meta) *command {
 	var o stopFlags
 	return &command{
 		meta: m, name: "task stop", args: "<name>", min: 1, max: 1, predict: predictJobs,
-		jobArg:   true,
-		synopsis: "Stop a job",
+		mayLoseData: true,
+		jobArg:      true,
+		synopsis:    "Stop a job",
 		description: `
 Stops all instances of a job. The job and its version history are kept, and 'cube task run' starts it again. With
 -purge, the job is deleted once all its instances have stopped. The runs of a periodic or parameterized job continue
@@ -62,7 +61,6 @@ some instances did not stop in time.`,
 				return err
 			}
 			eval, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.EvaluationView, error) {
-				w.DiscardData = o.discardData || o.purge
 				return cluster.StopJob(ctx, name, o.request(), w)
 			})
 			if err != nil {

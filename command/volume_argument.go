@@ -14,13 +14,12 @@ func (s *session) volumeName(arg string) (namespace, name string, err error) {
 	if !strings.Contains(arg, ":") {
 		return s.general.namespace, arg, nil
 	}
-	full, err := s.qualify(arg)
-	return api.NamespaceOf(full), api.ShortName(full), err
+	full, err := s.qualify(api.PlainVolumeName(arg)) // Only the names of volumes have underscores.
+	return api.NamespaceOf(full), api.ShortName(arg), err
 }
 
-// resolveVolumes replaces each of args with the volume's full name, without a namespace prefix. Volume names are not
-// scoped by namespace, so it also checks that each volume is available to the selected namespace on the given node. An
-// empty node matches any node.
+// resolveVolumes replaces each of args with the volume's full name, without a namespace prefix. It also checks that
+// each volume is available to the selected namespace on the given node. An empty node matches any node.
 func (s *session) resolveVolumes(ctx context.Context, cluster api.Cluster, node string, args []string) error {
 	for i, arg := range args {
 		namespace, name, err := s.volumeName(arg)
@@ -51,8 +50,9 @@ func volumesMeant(all []*api.VolumeView, namespace, name, node string) (names []
 	for _, v := range all {
 		switch {
 		case v.NodeName != node && !strings.HasPrefix(v.NodeID, node):
-		case v.Name == name && (namespace == "" || usableIn(v, namespace)):
-			return []string{name}
+		case (v.Name == name || v.Name == api.VolumeNameIn(namespace, name)) &&
+			(namespace == "" || usableIn(v, namespace)):
+			return []string{v.Name}
 		case api.PlainVolumeName(v.Name) == name && usableIn(v, cmp.Or(namespace, api.DefaultNamespace)):
 			names = append(names, v.Name)
 		}
@@ -63,5 +63,6 @@ func volumesMeant(all []*api.VolumeView, namespace, name, node string) (names []
 // usableIn reports whether the namespace is allowed to use the volume or already has data stored there.
 func usableIn(v *api.VolumeView, namespace string) bool {
 	return !v.Gone && v.Namespaces.Allows(namespace) ||
+		slices.ContainsFunc(v.Trash, func(t api.TrashedCopy) bool { return t.Namespaces.Allows(namespace) }) ||
 		slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return api.NamespaceOf(b.Job) == namespace })
 }

@@ -31,7 +31,6 @@ func TestVolumeBackupCommands(t *testing.T) {
 			"another cluster":      {"backup", "password", "-recovery-key", file, "/volumes/0/restic/default/db/1"},
 			"is not a repository":  {"backup", "password", "-recovery-key", file, "db"},
 			"output is incomplete": {"backup", "get", "db", "latest"},
-			"Use -yes":             {"restore", "-replace", "db", "latest"},
 		} {
 			p.fresh()
 			p.cube(1, append([]string{"volume"}, args...)...)

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -13,13 +14,11 @@ func newVolumeCreate(m *Meta) *command {
 	var read readFlags
 	var node, access string
 	return &command{
-		meta: m, name: "volume create", args: "<name>", min: 1, max: 1, jobArg: true,
+		meta: m, name: "volume create", args: "<name>", min: 1, max: 1, namespaced: true,
 		synopsis: "Create a volume on a node",
 		description: `
 Cube creates volumes when tasks need them. Use this command to choose the node, or to fill the directory first. The
-volume belongs to the first job of its namespace that writes to it, and exists until you run 'cube volume delete'.
-
-If a volume with the same name was previously deleted from the node without -data, its data is reused.`,
+volume belongs to the first job of its namespace that writes to it, and exists until you run 'cube volume delete'.`,
 		example: `
 $ cube volume create -node n1 db-data
 $ cube volume create -node n1 -access single-writer queue`,
@@ -34,9 +33,9 @@ $ cube volume create -node n1 -access single-writer queue`,
 			if err := read.check(); err != nil {
 				return err
 			}
-			order := api.VolumeOrder{Node: node, Access: access}
-			order.Namespace, order.Name = api.SplitName(args[0])
-			if err := order.Check(); err != nil {
+			namespace, name, err := s.volumeName(args[0])
+			order := api.VolumeOrder{Name: name, Namespace: namespace, Node: node, Access: access}
+			if err := cmp.Or(err, order.Check()); err != nil {
 				return err
 			}
 			cluster, err := s.cluster()
@@ -54,7 +53,7 @@ $ cube volume create -node n1 -access single-writer queue`,
 			}
 			with := "empty"
 			if v.Kept {
-				with = "with data from a previous volume"
+				with = "with the files that were already there"
 			}
 			s.print(printable(fmt.Sprintf("Created volume %s on node %s at %s (%s)",
 				v.Name, v.NodeName, v.Path, with)) + "\n")

@@ -14,7 +14,7 @@ func newVolumeList(m *Meta) *command {
 		synopsis: "List volumes on all nodes",
 		description: `
 Lists volumes on all nodes, with their approximate size and the age of their last good backup. Volumes with the same
-name on different nodes do not share data.`,
+name on different nodes do not share data. The list ends with the trash: data that was deleted or replaced.`,
 		example: "$ cube volume list",
 		flags:   read.declare,
 		run: readAndShow(&read, "listing volumes", func(ctx context.Context, s *session, c api.Cluster,
@@ -28,7 +28,8 @@ name on different nodes do not share data.`,
 }
 
 func printVolumes(s *session, f format, all []*api.VolumeView) {
-	if len(all) == 0 {
+	defer printTrash(s, f, all)
+	if all = slices.DeleteFunc(slices.Clone(all), (*api.VolumeView).Deleted); len(all) == 0 {
 		s.print("No volumes. Cube creates one when you run a task that has a volume block\n")
 		return
 	}

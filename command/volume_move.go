@@ -47,8 +47,9 @@ func newVolumeMove(m *Meta) *command {
 	var o volumeMoveFlags
 	return &command{
 		meta: m, name: "volume move", args: "<name>...", min: 1, max: api.MaxTaskVolumes, predict: predictVolumes,
-		namespaced: true,
-		synopsis:   "Move a volume and its data to another node",
+		mayLoseData: true,
+		namespaced:  true,
+		synopsis:    "Move a volume and its data to another node",
 		description: `
 Moves a volume to another node. Cube stops the instances that use the volume, copies the data (preserving ownership
 and permissions), and starts the instances on the new node. If an instance writes to multiple volumes, you must
@@ -188,6 +189,9 @@ func printMoveResult(ctx context.Context, m *monitor, cluster api.Cluster, move 
 }
 
 func moveDirection(m *api.VolumeMove) string {
+	if m.Backup != nil && m.Backup.Source != api.FromBackup {
+		return fmt.Sprintf("from copy %.8s on %s", m.Backup.ID, m.ToName)
+	}
 	if m.Backup != nil {
 		return fmt.Sprintf("from backup %.8s to %s", m.Backup.ID, m.ToName)
 	}
@@ -205,10 +209,10 @@ func volumeMoveText(m *api.VolumeMove) string {
 		return "copied, waiting for " + m.FromName + " to delete the original"
 	case m.Stage == api.MoveReverting:
 		return "failed (" + wording.Reason(m.Failure) + "), waiting for " + m.ToName + " to delete the copy"
+	case m.Backup != nil && m.Backup.Source != api.FromBackup:
+		return "preparing the copy"
 	case m.Stage == api.MoveChecking && m.Total == 0:
 		return "reading the backup"
-	case m.Stage == api.MoveChecking && m.Copied == m.Total && m.From != "" && m.From != m.To && !m.Backup.Replace:
-		return "copied, making sure that the data on " + m.FromName + " is lost"
 	case m.Total == 0:
 		return "copying"
 	case m.Backup != nil && m.Stage == api.MoveCopying && m.Copied == m.Total:

@@ -102,8 +102,10 @@ func usedBy(v *api.VolumeView) string {
 	switch {
 	case v.Move != nil && v.Move.Backup != nil:
 		return "restore to " + v.Move.ToName
-	case v.Replaced && len(names) == 0:
-		return "nobody (replaced by a restore)"
+	case v.Replaced && v.Move == nil && len(names) == 0:
+		return "nobody (an old copy)"
+	case v.Emptied:
+		return "nobody (it was emptied)"
 	case v.Move != nil:
 		return "move to " + v.Move.ToName
 	case len(names) == 0 && len(v.Bindings) > 0:

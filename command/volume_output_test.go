@@ -33,10 +33,7 @@ func TestVolumes(t *testing.T) {
 		p.shows("assets 1 reader")
 
 		p.cube(0, "volume", "delete", "db-data")
-		p.shows("Deleted volume db-data on node n1. Its data is still in /var/lib/cube/client/volumes/db-data")
-		p.cube(0, "volume", "create", "-node", c.nodes[0].ID, "db-data")
-		p.cube(0, "volume", "delete", "-data", "-yes", "db-data")
-		p.shows("Deleted volume db-data on node n1 and its data")
+		p.shows("Deleted volume db-data on node n1")
 	})
 }
 
@@ -47,9 +44,9 @@ func TestVolumeErrors(t *testing.T) {
 			`volume name "../data" must contain only lowercase letters`: {"create", "-node", "n1", "../data"},
 			`invalid access "rw": must be one of single-writer, multi-writer`: {"create", "-node", "n1", "-access",
 				"rw", "data"},
-			`volume "data" not found`:   {"status", "data"},
-			`: volume "data" not found`: {"delete", "data"},
-			"action cannot be undone":   {"delete", "-data", "data"},
+			`volume "data" not found`:    {"status", "data"},
+			`: volume "data" not found`:  {"delete", "data"},
+			"the name that Cube printed": {"delete", "-accept-loss", "-no-undo", "data"},
 		} {
 			p.fresh()
 			p.cube(1, append([]string{"volume"}, args...)...)

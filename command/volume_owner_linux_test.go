@@ -89,7 +89,7 @@ func TestLostVolumeIsNotCreatedAgain(t *testing.T) {
 		u.waits(2 * time.Minute)
 		u.runs(0, fakeTask("db", dataVolume), "-detach")
 		u.comesToShow("cube volume release", "status", "db")
-		u.types(0, "volume", "release", "-yes", "data")
+		u.types(0, "volume", "release", "data")
 		u.c.Runs("db", 1, time.Minute)
 	})
 }
@@ -116,7 +116,7 @@ func TestRestartDoesNotReplaceWipedVolume(t *testing.T) {
 			}
 			u.types(0, "task", "stop", "db")
 			u.waits(time.Minute)
-			u.types(0, "volume", "release", "-yes", "-node", "n1", "data_db")
+			u.types(0, "volume", "release", "-node", "n1", "data_db")
 			u.runs(0, fakeTask("db", dataVolume))
 			u.volumesAre("data_db")
 		})
@@ -224,7 +224,7 @@ func TestJobDoesNotReturnToAdoptedVolume(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		u.runs(0, fakeTask("old", multiWriter("data")))
 		u.types(0, "task", "stop", "old")
-		u.types(0, "volume", "release", "-yes", "data_old")
+		u.types(0, "volume", "release", "data_old")
 		u.runs(0, fakeTask("new", multiWriter("data")))
 		u.types(1, "task", "revert", "old", "1")
 		u.complains(`now belongs to job "new"`)

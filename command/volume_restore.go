@@ -10,17 +10,28 @@ import (
 	"cube/api/wording"
 )
 
+// restoreWaitFlags holds the flags that 'cube volume restore' shares with 'cube volume recover'.
+type restoreWaitFlags struct {
+	read   readFlags
+	detach bool
+}
+
+func (o *restoreWaitFlags) declare(f *flag.FlagSet) {
+	f.BoolVar(&o.detach, "detach", false, "Do not wait for the data to be copied.")
+	o.read.declareData(f)
+}
+
 // volumeRestoreFlags holds the flags for 'cube volume restore'.
 type volumeRestoreFlags struct {
 	api.VolumeRestoreRequest
-	read        readFlags
-	yes, detach bool
+	restoreWaitFlags
 }
 
 func newVolumeRestore(m *Meta) *command {
 	var o volumeRestoreFlags
 	return &command{
 		meta: m, name: "volume restore", args: "<volume> <backup>", min: 2, max: 2, predict: predictVolumes,
+		mayLoseData: true, replacesCopy: true,
 		namespaced: true,
 		synopsis:   "Restore a volume from a backup",
 		description: `
@@ -28,20 +39,18 @@ Restores a volume's files from a backup, and starts its instances with them. The
 'cube volume backup list', or "latest". This works even if the volume, its node or its job is gone. To get a dump, use
 'cube volume backup get' instead.
 
-The command refuses to take the place of data that is still available, unless you use -replace. If the restore fails,
+The data that the backup replaces is kept for 5 days, and 'cube volume recover' brings it back. If the restore fails,
 nothing is changed, and the exit code is 2.
 
 If you press Ctrl-C, the command detaches and the restore continues. To cancel it, run 'cube volume move -cancel'.`,
 		example: `
-$ cube volume restore -to n2 db-data latest
-$ cube volume restore -replace db-data 4f2a91c0`,
+$ cube volume restore -to n2 -machine-is-off n1 -accept-loss db-data_db db-data latest
+$ cube volume restore -accept-loss db-data_db db-data 4f2a91c0`,
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&o.To, "to", "", "`Node` to restore to. Default: the volume's node, or the only ready node.")
-			f.BoolVar(&o.Replace, "replace", false, "Replace the volume's current data.")
-			f.BoolVar(&o.yes, "yes", false, "Do not ask for confirmation of -replace.")
-			f.BoolVar(&o.detach, "detach", false, "Do not wait for the data to be copied.")
+			noUndoVar(f, &o.NoUndo)
 			declareBackupInstance(f, &o.VolumeBackupSelector)
-			o.read.declareData(f)
+			o.declare(f)
 		},
 		run: onVolumeBackups(&o.read, "restoring volume", o.restore),
 	}
@@ -51,27 +60,37 @@ func (o *volumeRestoreFlags) restore(ctx context.Context, s *session, c api.Clus
 	if o.Backup = rest[0]; o.Backup == "" {
 		return errors.New(`the backup is empty: specify an ID or "latest"`)
 	}
-	question := fmt.Sprintf("Replace the data in volume %q with backup %q, and lose all later writes?", name, o.Backup)
-	if err := s.confirm(o.yes || !o.Replace, question); err != nil {
-		return err
-	}
 	move, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {
 		return c.RestoreVolume(ctx, name, o.VolumeRestoreRequest, w)
 	})
 	if err != nil {
 		return err
 	}
+	return o.follow(ctx, s, c, move,
+		fmt.Sprintf("backup %.8s, taken %s", move.Backup.ID, o.read.format(s).ago(move.Backup.Time)))
+}
+
+// follow shows the progress and the result of a restore.
+func (o *restoreWaitFlags) follow(ctx context.Context, s *session, c api.Cluster, move *api.VolumeMove,
+	from string) error {
 	m := newMonitor(s, c, timeoutFlag{}, false)
 	if o.read.json || o.read.template != "" {
 		m.screen = &plainScreen{out: s.Stderr, now: s.Now}
 	}
-	m.screen.log(true, printable(fmt.Sprintf("Restoring volume %s to %s from backup %.8s, taken %s", move.Volume.Name,
-		move.ToName, move.Backup.ID, o.read.format(s).ago(move.Backup.Time))))
+	m.screen.log(true, printable(fmt.Sprintf("Restoring volume %s to %s from %s", move.Volume.Name, move.ToName, from)))
 	if !o.detach {
 		if err := followVolumeMove(ctx, m, c, move); err != nil {
 			return err
 		}
 		m.screen.log(true, printable(restoreResult(move)))
+		volumes, _, _ := c.ListVolumes(ctx, api.Query{Prefix: move.Volume.Name}) // 'cube volume list' says the same.
+		for _, v := range volumes {
+			for _, t := range v.Trash {
+				if t.Move == move.ID {
+					m.screen.log(false, printable(undoHint(&t)))
+				}
+			}
+		}
 	}
 	if _, err := o.read.emit(s, move); err != nil || move.Failure == "" {
 		return err
@@ -86,8 +105,11 @@ func restoreResult(m *api.VolumeMove) string {
 	case !m.Ended():
 		return "Detached. To check progress, run 'cube volume status " + m.Volume.Name + "'"
 	}
-	text := fmt.Sprintf("Restored volume %s to %s (%s)", m.Volume.Name, m.ToName, wording.Size(m.Total))
-	if m.From != "" && m.From != m.To {
+	text := fmt.Sprintf("Restored volume %s to %s", m.Volume.Name, m.ToName)
+	if m.Total > 0 {
+		text += " (" + wording.Size(m.Total) + ")"
+	}
+	if m.Backup.Off {
 		text += ". Any data left on " + m.FromName + " is kept, but no longer used"
 	}
 	return text

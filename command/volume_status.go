@@ -39,7 +39,12 @@ Shows a volume and the instances that use it. If multiple nodes have a volume wi
 			}
 			return found, err
 		}, func(s *session, f format, found []*api.VolumeView) {
-			for i, v := range found {
+			existing := slices.DeleteFunc(slices.Clone(found), (*api.VolumeView).Deleted)
+			if len(existing) == 0 {
+				s.print("The volume was deleted\n")
+			}
+			defer printTrash(s, f, found)
+			for i, v := range existing {
 				if i > 0 {
 					s.print("\n")
 				}
@@ -55,6 +60,7 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 	b.add("Node", "%s (%s), %s", printable(v.NodeName), f.id(v.NodeID), cmp.Or(v.NodeStatus, "removed"))
 	b.addIf("Job", printable(volumeOwners(v)))
 	b.addIf("Path", v.Path)
+	b.addIf("Copy", printable(f.id(v.ID)))
 	b.add("Access", "%s", accessText(v))
 	if list := v.Namespaces.String(); list != api.DefaultNamespace {
 		b.add("Namespaces", "%s", list)
@@ -72,8 +78,8 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 	if len(v.Bindings) > 0 {
 		b.add("Data Of", "%s", printable(boundTo(v)))
 	}
-	if v.Replaced {
-		b.add("Replaced", "yes, by a restore on another node. Delete this copy once you no longer need its data")
+	if p := v.Problem; p != nil {
+		b.add("Problem", "%s", printable(p.Reason+" "+p.Hint))
 	}
 	if m := v.Move; m != nil {
 		b.add("Move", "%s", printable(moveDirection(m)+": "+volumeMoveText(m)))

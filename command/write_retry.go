@@ -17,10 +17,15 @@ const (
 	writeRetryPause = 500 * time.Millisecond
 )
 
+// writeMeta returns the metadata for a new request.
+func (s *session) writeMeta() api.WriteMeta {
+	return api.WriteMeta{RequestID: newRequestID(), Consent: s.general.consent}
+}
+
 // write sends a write request and retries until the outcome is known. All attempts share a request ID, so the change is
 // applied at most once. If the agent is unreachable on the first attempt, write fails immediately.
 func write[T any](ctx context.Context, s *session, f func(context.Context, api.WriteMeta) (T, error)) (T, error) {
-	meta := api.WriteMeta{RequestID: newRequestID()}
+	meta := s.writeMeta()
 	started := s.Now()
 	for try := 0; ; try++ {
 		v, err := f(ctx, meta)

@@ -29,6 +29,7 @@ type RaiseEpoch struct {
 	Above    uint32              `json:",omitempty"`
 	Bindings []api.VolumeBinding `json:",omitempty"` // volume bindings from before the restore
 	BackedUp []BackedUpVolume    `json:",omitempty"` // like Bindings
+	Replaced []string            `json:",omitempty"` // like Bindings; see Snapshot.ReplacedCopies
 	Trust    *TrustState         `json:",omitempty"` // root CA and members to use after the restore
 	// Grants, Tokens and Audit, if set, replace those in the snapshot.
 	Grants *[]api.Grant   `json:",omitempty"`
@@ -51,7 +52,7 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 		s.audit = *b.Audit
 	}
 	s.abandonMoves()
-	s.keepBindings(b.Bindings)
+	s.keepBindings(b.Bindings, b.Replaced)
 	s.doubtBackups(b.BackedUp)
 	for _, j := range s.jobs.all() {
 		current := j.current()

@@ -15,7 +15,8 @@ type Command struct {
 	Why       string // free-form note for debugging
 	Body      Body
 	// Audit is added to the audit log together with the result. It is nil unless the command was issued by a user.
-	Audit *api.AuditEntry
+	Audit     *api.AuditEntry
+	Clearance *Clearance // nil if there is none
 }
 
 // Body is a command's payload. Each implementation has a row in commandTypes.
@@ -94,6 +95,7 @@ var commandTypes = [...]commandType{
 	67: command[RestoreVolume]("restore-volume"),
 	68: command[RecordVolumeSizes]("record-volume-sizes"),
 	72: command[SetMaintenance]("set-maintenance"),
+	73: command[DeleteVolume]("delete-volume"),
 }
 
 // commandType describes an implementation of Body.

@@ -93,6 +93,9 @@ func (t *tables) currentJob(name string) *api.Job { return t.jobs.get(name).curr
 
 func (s *state) putJob(j *job) {
 	s.stored.add(api.NamespaceOf(j.name), j.bytes()-s.jobs.get(j.name).bytes())
+	if changesTasks(s.currentJob(j.name), j.current()) {
+		s.noteMounts(j.current())
+	}
 	s.updateAddresses(j.name, s.currentJob(j.name), j.current())
 	s.jobs.rows.Set(j)
 	s.touch(WatchKey{Table: TableJobs, Key: j.name})

@@ -32,7 +32,8 @@ const crcOffset = 2
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Encode serializes the command as a log entry: kind, format, CRC32C of all other fields, request ID, time, user,
-// reason, body and an optional audit entry. Plans and statuses use compact encodings. All other bodies are JSON.
+// reason, body, and optionally an audit entry and a clearance. Plans and statuses use compact encodings. All other
+// bodies are JSON.
 func (c *Command) Encode() ([]byte, error) { return c.EncodeFor(LatestVersion) }
 
 // EncodeFor is like Encode, but uses the entry format for the given FSM version so that all servers can read the
@@ -57,12 +58,18 @@ func (c *Command) EncodeFor(fsmVersion uint16) ([]byte, error) {
 	w.String(c.Who)
 	w.String(c.Why)
 	w.Bytes(body)
-	if c.Audit != nil {
-		audit, err := json.Marshal(c.Audit)
+	var optional []any
+	if c.Clearance != nil {
+		optional = []any{c.Audit, c.Clearance}
+	} else if c.Audit != nil {
+		optional = []any{c.Audit}
+	}
+	for _, field := range optional {
+		text, err := json.Marshal(field)
 		if err != nil {
 			return nil, api.Errorf(api.CodeInternal, "failed to encode %s: %w", c.Kind, err)
 		}
-		w.Bytes(audit)
+		w.Bytes(text)
 	}
 	binary.LittleEndian.PutUint32(w.B[crcOffset:], entryCRC(w.B))
 	return w.B, nil
@@ -96,6 +103,9 @@ func Decode(b []byte) (*Command, error) {
 	raw := r.Bytes()
 	if len(r.B) > 0 {
 		r.json(&c.Audit)
+	}
+	if len(r.B) > 0 {
+		r.json(&c.Clearance)
 	}
 	err := r.close()
 	if err == nil {

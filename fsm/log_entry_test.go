@@ -158,6 +158,7 @@ func everyCommand() []*Command {
 		&DeleteCertificate{Name: "shop"},
 		&UpdateACME{Hosts: []ACMEHost{{Host: "a.test"}}, Delete: []string{"b.test"}},
 		&RenewCertificate{Host: "a.test"},
+		&DeleteVolume{Node: "n1", Volume: "data", NoUndo: true},
 		&RecordVolumeSizes{Node: "n1", Sizes: map[string]int64{"data": 7}},
 		&SetEdgePermission{Node: "n1", Allowed: true}, &RenameNode{Node: "n1", Name: "db"},
 		&SetMaintenance{"web", api.MaintenanceRequest{Host: "a.test", On: true, Page: "<p>"}},

@@ -64,7 +64,7 @@ func New() *Machine {
 // Result is the result of a command.
 type Result struct {
 	Index uint64
-	// Err is an *api.Error if the command was rejected. A rejected command does not change the state.
+	// Err is or wraps an *api.Error if the command was rejected. A rejected command does not change the state.
 	Err        error
 	Registered []RegisteredJob // set by commands that can create or change a job version
 	// Evaluation is the job's open evaluation, or 0 if it has none. It is set by StopJob and StopAllocation.
@@ -186,12 +186,12 @@ func (s *state) apply(index uint64, c *Command) Result {
 	if replay != nil {
 		return *replay
 	}
-	result := s.dispatch(c)
+	result := s.guard(c)
 	s.assignOptionalAddresses()
 	if result.Err == nil {
 		s.remember(c, hash, result)
 	}
-	if c.Audit != nil {
+	if c.Audit != nil && !awaitsInspection(c, result) {
 		s.appendAudit(c, result)
 	}
 	s.timeline.Record(s.events)

@@ -57,7 +57,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	node.EligibilityReason = ""
 	node.Drain, node.Disconnection = nil, nil
 	node.MovingVolumes = s.volumes.locked(node.ID)
-	node.ReplacedVolumes = s.replacedVolumes(&node)
+	s.noteReplaced(&node)
 	status, event := api.NodeInitializing, api.Event{Type: api.EventRegistered, Node: node.ID}
 	row, known := s.nodes.get(node.ID)
 	if known {
@@ -100,6 +100,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	row.excess = excessOf(&row)
 	s.syncDevices(&row)
 	s.putNode(s.withStatus(row, status, ""))
+	s.followCopies(&node, !known)
 	s.refreshBindings(&node)
 	if engineBack {
 		s.evaluateKept(row)

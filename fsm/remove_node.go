@@ -41,7 +41,7 @@ func (b *RemoveNode) apply(s *state, _ string) Result {
 }
 
 // checkUnneeded returns an error if removing the node is unsafe. This is the case if the node may still be running
-// instances, has a failed instance that would be restarted elsewhere, or has volumes.
+// instances, or has a failed instance that would be restarted elsewhere.
 func (t *tables) checkUnneeded(n nodeRow) error {
 	for _, a := range t.allocationsOn(n.handle) {
 		j := t.jobs.get(t.names[a.job])
@@ -56,10 +56,6 @@ func (t *tables) checkUnneeded(n nodeRow) error {
 			return api.Errorf(api.CodeConflict, "%s failed on this node and would be restarted on another node. "+
 				"Stop the job first, or use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
 		}
-	}
-	if len(n.node.Volumes) > 0 {
-		return api.Errorf(api.CodeConflict, "node %s (%.8s) still has volume %s. If the volume's data is lost, "+
-			"restored elsewhere or no longer needed, use -force", n.node.Name, n.id, n.node.Volumes[0].Name)
 	}
 	return nil
 }

@@ -134,6 +134,15 @@ func (s *state) revertFailed(d *api.Deployment) {
 		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertRouteLost, refusal.Claim.Name))
 		return
 	}
+	// The guard would take back the whole entry, and the deployment would never end.
+	spec.Tasks = withBackupsOf(&spec, current)
+	diff := comparison{before: &s.tables, after: &s.tables, automatic: true}
+	next := *spec.KeepCounts(current)
+	next.Stopped, next.Restarted = false, current.Restarted
+	if diff.job(d.Job, &next); len(diff.Losses) > 0 {
+		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertLosesData, diff.Losses[0].Name, d.Job))
+		return
+	}
 	s.noteRolledBackSecrets(current, &spec)
 	d.Status, d.RevertedTo = api.DeploymentReverted, row.next
 	spec.SubmittedBy, spec.Origin = d.By, api.NewReason(api.ReasonRolledBack, spec.Version, d.Version, d.Reason)

@@ -47,7 +47,7 @@ var keptTimes = []string{
 	// The scheduler computes these again.
 	"api.Evaluation.WakeAt", "api.Retry.At",
 	// These come from the clock of a node or a certificate authority.
-	"api.VolumeOrigin.At", "api.VolumeBinding.Created", "fsm.VolumeCopy.Created",
+	"api.VolumeOrigin.At", "api.CopyRecord.LastWrite", "api.TrashedCopy.At", "api.TrashedCopy.Until",
 	"api.CertificateInfo.NotBefore", "api.CertificateInfo.NotAfter", "fsm.Renewal.At",
 }
 

@@ -251,6 +251,11 @@ var schema = []tableSchema{
 		persist: (*tables).persistMaintenance,
 		restore: (*loader).restoreMaintenance,
 	},
+	{
+		section: 30,
+		persist: func(t *tables, k *snapshotWriter) { t.volumes.persistReplaced(k) },
+		restore: (*loader).restoreReplaced,
+	},
 }
 
 func newTables() (t tables) {

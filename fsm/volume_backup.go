@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -16,21 +15,19 @@ type VolumeKey struct{ NodeID, Volume string }
 // VolumeCopy tells a volume from those that had its name on the same node earlier or later.
 type VolumeCopy struct {
 	VolumeKey
-	Created time.Time `json:",omitzero"` // see NodeVolume.Created
+	ID string `json:",omitempty"` // see api.CopyRecord; empty for a shared volume
 }
 
 // CopyOf returns the identity of a node's volume.
 func CopyOf(node string, v *api.NodeVolume) VolumeCopy {
 	if v.Shared {
-		node = ""
+		return VolumeCopy{VolumeKey: VolumeKey{Volume: v.Name}}
 	}
-	return VolumeCopy{VolumeKey{node, v.Name}, v.Created()}
+	return VolumeCopy{VolumeKey{node, v.Name}, v.ID}
 }
 
 // Is reports whether both are the same volume.
-func (c VolumeCopy) Is(o VolumeCopy) bool {
-	return c.VolumeKey == o.VolumeKey && c.Created.Equal(o.Created)
-}
+func (c VolumeCopy) Is(o VolumeCopy) bool { return c == o }
 
 // BackedUpVolume sums up the backups of one volume. The stores know which backups exist; this row only saves asking
 // them. It follows the data through a move, and ends when the volume is gone.
@@ -39,10 +36,8 @@ type BackedUpVolume struct {
 	// Lineage names the data. A move or a restore keeps it, and a volume that starts empty gets a new one.
 	Lineage string
 	// Restore and RestoredFrom are the IDs of the latest restore into the volume, and of its backup.
-	Restore, RestoredFrom string `json:",omitempty"`
-	// Replaced means that a restore has taken the volume's place on another node. See Node.ReplacedVolumes.
-	Replaced bool          `json:",omitempty"`
-	Stores   []VolumeStore `json:",omitempty"` // immutable once stored
+	Restore, RestoredFrom string        `json:",omitempty"`
+	Stores                []VolumeStore `json:",omitempty"` // immutable once stored
 }
 
 // VolumeStore is the schedule and the results of a volume's backups in one store.
@@ -99,19 +94,17 @@ func (t *tables) backedUp(c VolumeCopy) (BackedUpVolume, bool) {
 	if v, ok := t.volumes.backups.Get(BackedUpVolume{VolumeCopy: c}); ok && v.Is(c) {
 		return v, true
 	}
-	return BackedUpVolume{VolumeCopy: c, Lineage: fmt.Sprintf("%s@%d", c.NodeID, c.Created.UnixMicro())}, false
+	return BackedUpVolume{VolumeCopy: c, Lineage: cmp.Or(c.ID, "shared")}, false
 }
 
 func (s *state) putBackedUp(v BackedUpVolume) {
 	s.volumes.backups.Set(v)
 	s.touch(WatchKey{Table: TableVolumes})
-	s.refreshReplaced(v.NodeID)
 }
 
 func (s *state) deleteBackedUp(k VolumeKey) {
 	if _, ok := s.volumes.backups.Delete(BackedUpVolume{VolumeCopy: VolumeCopy{VolumeKey: k}}); ok {
 		s.touch(WatchKey{Table: TableVolumes})
-		s.refreshReplaced(k.NodeID)
 	}
 }
 
@@ -236,10 +229,10 @@ func (s *state) releaseBackups(node, volume string) {
 	if !ok {
 		return
 	}
-	if c.Created.IsZero() && !v.Replaced { // Nothing tells whether a configured directory still has the same data.
+	if n, ok := s.nodes.get(node); ok && n.node.Volume(volume) != nil && n.node.Volume(volume).Made == nil {
+		// Nothing tells whether a configured directory still has the same data.
 		v = BackedUpVolume{VolumeCopy: c, Lineage: s.text.Format(s.newID())}
 	}
-	v.Replaced = false
 	s.changeStores(v, func(store *VolumeStore) { store.Repository = "" })
 }
 
@@ -274,10 +267,10 @@ func (t *tables) currentCopy(node, volume string) (VolumeCopy, bool) {
 	}
 	for _, b := range t.volumes.on(node, volume) {
 		if b.Shared {
-			node = ""
+			node, b.Copy = "", ""
 		}
 		if !b.Pending {
-			return VolumeCopy{VolumeKey{node, volume}, b.Created}, true
+			return VolumeCopy{VolumeKey{node, volume}, b.Copy}, true
 		}
 	}
 	return VolumeCopy{}, false

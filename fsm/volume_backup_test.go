@@ -1,13 +1,14 @@
 package fsm
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"cube/api"
 )
 
-func dataOn(node string) VolumeCopy { return VolumeCopy{VolumeKey: VolumeKey{node, "data"}} }
+func dataOn(node string) VolumeCopy { return VolumeCopy{VolumeKey{node, "data"}, "copy-" + node} }
 
 // backedUpCluster is a boundCluster whose volume has a backup.
 func backedUpCluster(t *testing.T) *cluster {
@@ -29,9 +30,10 @@ func (c *cluster) backupStore(node string) VolumeStore {
 }
 
 // startRestore restores db[0] and returns a function that builds the command for a later stage.
-func (c *cluster) startRestore(from, to string, replace bool) func(api.VolumeMoveStage) Body {
-	c.ok(&RestoreVolume{Volume: api.NodeVolume{Name: "data"}, From: from, To: to,
-		Backup: api.VolumeRestore{ID: "1", Lineage: "old", Job: "db", Task: "db", Bind: true, Replace: replace}})
+func (c *cluster) startRestore(from, to string, want ...api.LossKind) func(api.VolumeMoveStage) Body {
+	c.losing(&RestoreVolume{Volume: api.NodeVolume{Name: "data"}, From: from, To: to,
+		Backup: api.VolumeRestore{ID: "1", Lineage: "old", Job: "db", Task: "db", Bind: true, Replace: len(want) > 0,
+			Off: slices.Contains(want, api.LossSecondWriter)}}, want...)
 	id := c.m.Snapshot().VolumeMoves()[0].ID
 	return func(stage api.VolumeMoveStage) Body { return &AdvanceVolumeMove{ID: id, Stage: stage} }
 }
@@ -78,10 +80,10 @@ func TestBadBackupsNotifyOnce(t *testing.T) {
 
 func TestRestoreOnlyDisplacesALostNode(t *testing.T) {
 	c := backedUpCluster(t)
-	c.refused(api.CodeConflict, &RestoreVolume{Volume: api.NodeVolume{Name: "data"}, From: "n1", To: "n1"})
+	c.refused(api.CodeDataLoss, &RestoreVolume{Volume: api.NodeVolume{Name: "data"}, From: "n1", To: "n1"})
 	c.nodes("n3")
-	stage := c.startRestore("n1", "n3", false)
-	c.volumeNodes("n3")
+	stage := c.startRestore("n1", "n3", api.LossReplaced, api.LossSecondWriter)
+	c.volumeNodes("n1", "n3") // n1 was not off after all.
 	c.refused(api.CodeConflict, stage(api.MoveStopping))
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
 	c.ok(stage(api.MoveStopping))
@@ -94,14 +96,12 @@ func TestRestoreOnlyDisplacesALostNode(t *testing.T) {
 	c.volumeNodes("n1")
 	c.register(withVolume("report", 1, "data", api.AccessMultiReader))
 	equal(t, "on the returned node", c.try("report", 0, "n1"), api.NewReason(api.ReasonVolumeReplaced, "data"))
-	c.ok(&ReleaseVolume{Node: "n1", Volume: "data"})
-	equal(t, "after a release", c.try("report", 0, "n1"), "")
 }
 
 func TestRestoreStopsInstancesAfterTheCheck(t *testing.T) {
 	c := backedUpCluster(t)
 	id, late := c.live("db")[0], c.backupResults(VolumeBackupResults{Repository: "first"})
-	stage := c.startRestore("n1", "n1", true)
+	stage := c.startRestore("n1", "n1", api.LossReplaced)
 	row, _ := c.m.Snapshot().Row(id)
 	equal(t, "during the check", row.Desired, api.DesiredRun)
 	c.ok(stage(api.MoveStopping))
@@ -117,7 +117,7 @@ func TestRestoreStopsInstancesAfterTheCheck(t *testing.T) {
 func TestRestoreBindsAJobThatIsNotThereYet(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1")
-	stage := c.startRestore("", "n1", false)
+	stage := c.startRestore("", "n1")
 	c.volumeNodes("n1", "n2")
 	for _, s := range []api.VolumeMoveStage{api.MoveStopping, api.MoveCopying, api.MoveSwitched, api.MoveComplete} {
 		c.ok(stage(s))

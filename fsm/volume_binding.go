@@ -16,7 +16,8 @@ type volumeTables struct {
 	byNode rowtree.Tree[api.VolumeBinding]
 	moves  []*api.VolumeMove // moves is ordered oldest first and is copy-on-write.
 
-	backups rowtree.Tree[BackedUpVolume]
+	backups  rowtree.Tree[BackedUpVolume]
+	replaced rowtree.Dense[string] // see markReplaced
 }
 
 func newVolumeTables() volumeTables {
@@ -25,11 +26,14 @@ func newVolumeTables() volumeTables {
 			cmp.Compare(a.Task, b.Task))
 	}
 	return volumeTables{
-		bySlot: rowtree.New(func(a, b *api.VolumeBinding) bool { return slots(a, b) < 0 }),
+		bySlot: rowtree.New(func(a, b *api.VolumeBinding) bool {
+			return cmp.Or(cmp.Compare(a.Job, b.Job), slots(a, b)) < 0
+		}),
 		byNode: rowtree.New(func(a, b *api.VolumeBinding) bool {
 			return cmp.Or(cmp.Compare(a.NodeID, b.NodeID), slots(a, b)) < 0
 		}),
-		backups: newBackedUpVolumes(),
+		backups:  newBackedUpVolumes(),
+		replaced: rowtree.NewDense(func(a, b string) bool { return a < b }),
 	}
 }
 
@@ -46,7 +50,8 @@ func (t *volumeTables) remove(b api.VolumeBinding) {
 }
 
 func (t *volumeTables) copy() volumeTables {
-	return volumeTables{bySlot: t.bySlot.Copy(), byNode: t.byNode.Copy(), moves: t.moves, backups: t.backups.Copy()}
+	return volumeTables{bySlot: t.bySlot.Copy(), byNode: t.byNode.Copy(), moves: t.moves, backups: t.backups.Copy(),
+		replaced: t.replaced.Copy()}
 }
 
 // of returns the binding for the given slot and volume.
@@ -73,6 +78,34 @@ func (t *volumeTables) on(node, volume string) (out []api.VolumeBinding) {
 		return same
 	})
 	return out
+}
+
+// copiesOf returns a job's bindings, grouped by node and volume.
+func (t *volumeTables) copiesOf(job string) (copies [][]api.VolumeBinding) {
+	position := map[VolumeKey]int{}
+	t.bySlot.Ascend(api.VolumeBinding{Job: job}, func(b api.VolumeBinding) bool {
+		if b.Job != job {
+			return false
+		}
+		k := VolumeKey{b.NodeID, b.Volume}
+		if _, ok := position[k]; !ok {
+			position[k] = len(copies)
+			copies = append(copies, nil)
+		}
+		copies[position[k]] = append(copies[position[k]], b)
+		return true
+	})
+	return copies
+}
+
+// nodesOf returns the IDs of the nodes on which a job is bound to a volume.
+func (t *volumeTables) nodesOf(job, volume string, onlyUsed bool) (nodes []string) {
+	for _, bound := range t.copiesOf(job) {
+		if b := bound[0]; b.Volume == volume && !(onlyUsed && b.Use.Unused) {
+			nodes = append(nodes, b.NodeID)
+		}
+	}
+	return nodes
 }
 
 // unbound reports whether no slot is bound to the named volume on the given node.
@@ -122,12 +155,15 @@ func (s *state) bind(job *api.Job, p *api.Placement) {
 		n, _ := s.nodes.get(p.Node)
 		b := api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot, Volume: volume, NodeID: p.Node,
 			NodeName: n.node.Name, Pending: true}
-		b.Borrowed = slices.ContainsFunc(job.Task(p.Task).Volumes, func(r api.VolumeRequest) bool {
-			return r.Source == volume && r.Borrowed
-		})
+		requests := job.Task(p.Task).Volumes
+		r := &requests[slices.IndexFunc(requests, func(r api.VolumeRequest) bool { return r.Source == volume })]
+		b.Borrowed, b.Use = r.Borrowed, r.Use()
+		if old, ok := s.volumes.bySlot.Get(b); ok { // The placement may be of an older version.
+			b.Use = old.Use
+		}
 		if v := n.node.Volume(volume); v != nil {
 			b.Shared = v.Shared
-			b.Created = v.Created()
+			b.Copy = v.ID
 			b.Pending = false
 		}
 		s.volumes.put(b)
@@ -142,10 +178,10 @@ func (s *state) refreshBindings(n *api.Node) {
 		for _, b := range s.volumes.on(n.ID, v.Name) {
 			if b.Pending {
 				b.Pending = false
-				b.Created = v.Created()
+				b.Copy = v.ID
 				s.volumes.put(b)
 			}
-			if !v.Created().Equal(b.Created) {
+			if v.ID != b.Copy || v.Replaced || v.Emptied {
 				replaced = true
 			} else if b.NodeName != n.Name || b.Shared != v.Shared {
 				b.NodeName = n.Name
@@ -162,11 +198,24 @@ func (s *state) refreshBindings(n *api.Node) {
 
 // keepBindings replaces the bindings in a restored snapshot with more recent ones. Restoring a snapshot does not move
 // any volume data, so the snapshot's bindings may point to the wrong node.
-func (s *state) keepBindings(recent []api.VolumeBinding) {
+func (s *state) keepBindings(recent []api.VolumeBinding, replaced []string) {
+	for _, id := range replaced {
+		s.volumes.replaced.Set(id)
+	}
 	for _, b := range recent {
 		s.volumes.put(b)
 	}
+	for _, j := range s.jobs.all() {
+		if changesTasks(nil, j.current()) {
+			s.noteMounts(j.current())
+		}
+	}
 	for _, n := range s.nodes.rows.Items() {
+		for _, v := range n.node.Volumes {
+			if slices.Contains(replaced, v.ID) {
+				s.markReplaced(n.id, v.ID)
+			}
+		}
 		if len(recent) > 0 && len(n.node.Volumes) > 0 {
 			s.stopWithoutData(n.id)
 		}
@@ -181,6 +230,7 @@ func (s *state) stopWithoutData(node string) {
 			Reason: s.checkBindings(j.version(uint64(a.version)).job, s.names[a.task], a.slot, node)}
 		if stop.Reason != "" && s.stop(j, stop) {
 			s.emitStopping(nil, stop)
+			s.evaluate(j, api.CauseVolumeMove, "", nil)
 		}
 	}
 }
@@ -200,7 +250,7 @@ func (s *Snapshot) VolumeBindingsOn(node, volume string) []api.VolumeBinding {
 	return s.volumes.on(node, volume)
 }
 
-// AllVolumeBindings returns all bindings, ordered by volume, job and slot.
+// AllVolumeBindings returns all bindings, ordered by job, volume and slot.
 func (s *Snapshot) AllVolumeBindings() []api.VolumeBinding { return s.volumes.bySlot.Items() }
 
 func (t *volumeTables) persistBindings(k *snapshotWriter) {
@@ -217,8 +267,12 @@ func (s *state) restoreBinding(r *reader) {
 	}
 }
 
-// ReleaseVolume deletes all bindings for the named volume on the given node.
-type ReleaseVolume struct{ Node, Volume string }
+// ReleaseVolume deletes all bindings for the named volume on the given node. If their data is out of reach, it
+// counts as replaced from then on.
+type ReleaseVolume struct {
+	Node, Volume string
+	Deleted      bool `json:",omitempty"` // the node has deleted the volume, so it can't turn up again
+}
 
 func (c *ReleaseVolume) apply(s *state, _ string) Result {
 	if n, ok := s.nodes.get(c.Node); ok {
@@ -235,6 +289,10 @@ func (c *ReleaseVolume) apply(s *state, _ string) Result {
 	s.releaseBackups(c.Node, c.Volume)
 	var jobs []string
 	for _, b := range s.volumes.on(c.Node, c.Volume) {
+		n, _ := s.nodes.get(c.Node)
+		if !c.Deleted && !b.Shared && (!s.controls(c.Node) || n.node.Volume(c.Volume) == nil) {
+			s.markReplaced(c.Node, b.Copy)
+		}
 		s.volumes.remove(b)
 		jobs = append(jobs, b.Job)
 	}

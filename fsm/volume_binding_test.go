@@ -35,7 +35,7 @@ func TestBindingOutlivesJobAndNode(t *testing.T) {
 	}
 	c.register(withVolume("db", 1, "data", api.AccessSingleWriter))
 	equal(t, "before the release", c.try("db", 0, "n2"), elsewhere)
-	c.ok(&ReleaseVolume{Node: "n1", Volume: "data"})
+	c.losing(&ReleaseVolume{Node: "n1", Volume: "data"}, api.LossReleased, api.LossSecondWriter)
 	equal(t, "after the release", c.try("db", 0, "n2"), "")
 }
 
@@ -86,6 +86,6 @@ func TestRestoreAbandonsVolumeMoves(t *testing.T) {
 func TestReleaseIsTheCauseOfTheNextPlacement(t *testing.T) {
 	c := boundCluster(t)
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
-	c.ok(&ReleaseVolume{Node: "n1", Volume: "data"})
+	c.losing(&ReleaseVolume{Node: "n1", Volume: "data"}, api.LossReleased, api.LossSecondWriter)
 	equal(t, "cause", c.m.Snapshot().Open("db").Cause, api.CauseRelease)
 }

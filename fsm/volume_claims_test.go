@@ -11,7 +11,8 @@ import (
 // withVolume returns a job with one task that uses a volume.
 func withVolume(name string, count int, source, access string) *api.Job {
 	j := testJob(name, api.JobService, count)
-	j.Tasks[0].Volumes = []api.VolumeRequest{{Name: "v", Source: source, Destination: "/v", Access: access}}
+	j.Tasks[0].Volumes = []api.VolumeRequest{{Name: "v", Source: source, Destination: "/v", Access: access,
+		Replicated: count > 1 && access == api.AccessSingleWriter}}
 	return j
 }
 
@@ -19,7 +20,8 @@ func withVolume(name string, count int, source, access string) *api.Job {
 func (c *cluster) volumeNodes(ids ...string) {
 	for _, id := range ids {
 		n := testNode(id)
-		n.Volumes = []api.NodeVolume{{Name: "const", Path: "/const", ReadOnly: true}, {Name: "data", Path: "/data"}}
+		n.Volumes = []api.NodeVolume{{Name: "const", Path: "/const", ReadOnly: true},
+			{Name: "data", Path: "/data", CopyRecord: api.CopyRecord{ID: dataOn(id).ID}}}
 		c.ok(&RegisterNode{Node: n, Ready: true})
 	}
 }

@@ -78,13 +78,13 @@ func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 			break
 		}
 		to, _ := s.nodes.get(m.To)
-		s.moveBackups(CopyOf(m.From, &m.Volume), CopyOf(m.To, to.node.Volume(m.Volume.Name)))
-		for _, b := range s.volumes.on(m.From, m.Volume.Name) {
-			if b.Created.Equal(m.Volume.Created()) {
-				b.NodeID, b.NodeName = m.To, m.ToName
-				b.Created = to.node.Volume(b.Volume).Created()
-				s.volumes.put(b)
-			}
+		original := CopyOf(m.From, &m.Volume)
+		m.Replaces = s.historyOf(original)
+		s.rebind(original, to.node)
+		s.markReplaced(m.From, original.ID)
+	case api.MoveComplete:
+		if from, ok := s.nodes.get(m.From); ok && m.Backup == nil && from.node.Volume(m.Volume.Name) == nil {
+			s.volumes.replaced.Delete(m.Volume.ID)
 		}
 	}
 	s.putMove(&m)
@@ -222,6 +222,10 @@ func (t *tables) checkMove(c *MoveVolume) error {
 			return api.Errorf(api.CodeConflict, "node %s is %s", n.node.Name, n.node.Status)
 		}
 	}
+	return t.checkMovedVolume(c)
+}
+
+func (t *tables) checkMovedVolume(c *MoveVolume) error {
 	from, _ := t.nodes.get(c.From)
 	to, _ := t.nodes.get(c.To)
 	switch v, other := from.node.Volume(c.Volume), to.node.Volume(c.Volume); {
@@ -229,6 +233,9 @@ func (t *tables) checkMove(c *MoveVolume) error {
 		return api.Errorf(api.CodeNotFound, "node %s has no volume %.80q", from.node.Name, c.Volume)
 	case c.From == c.To:
 		return api.Errorf(api.CodeConflict, "volume %s is already on node %s", c.Volume, to.node.Name)
+	case v.Emptied || slices.Contains(from.node.ReplacedVolumes, c.Volume):
+		return api.Errorf(api.CodeConflict, "volume %[1]s on node %[2]s was emptied or replaced. See 'cube volume "+
+			"status %[1]s'", c.Volume, from.node.Name)
 	case v.System:
 		return api.Errorf(api.CodeConflict, "volume %s is a system path and cannot be moved", c.Volume)
 	case other != nil && other.Namespaces.String() != v.Namespaces.String():

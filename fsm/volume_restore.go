@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"slices"
-
 	"cube/api"
 )
 
@@ -27,6 +25,9 @@ func (c *RestoreVolume) apply(s *state, _ string) Result {
 		m.FromName = bound[0].NodeName
 	}
 	s.putMove(m)
+	if c.Backup.Off { // After a restore of the cluster, its lost nodes look ready for minutes.
+		s.nodesDown(&NodesDown{Nodes: []string{c.From}, Reason: api.NewReason(api.ReasonMachineOff)})
+	}
 	return s.done()
 }
 
@@ -70,34 +71,46 @@ func (t *tables) checkOverwrite(c *RestoreVolume, to *api.Node) error {
 	case v.Shared || v.System || v.ReadOnly:
 		return api.Errorf(api.CodeConflict, "volume %s on node %s is shared, read-only or a system path: fetch its "+
 			"files with 'cube volume backup get'", name, to.Name)
-	case !c.Backup.Replace:
-		return t.checkNoLiveData(c.To, name)
 	}
 	return nil
 }
 
-// CheckNoLiveData returns an error if a restore needs the user's permission to take the place of a node's volume.
-func (s *Snapshot) CheckNoLiveData(node, volume string) error { return s.checkNoLiveData(node, volume) }
-
+// checkNoLiveData returns an error if a restore needs consent to take the place of a node's volume.
 func (t *tables) checkNoLiveData(node, volume string) error {
 	n, ok := t.nodes.get(node)
 	if !ok || n.node.Status == api.NodeDown {
 		return nil
 	}
-	if v := n.node.Volume(volume); v == nil || v.Empty && t.volumeUsers(n.handle)[volume].Writers == 0 {
+	if v := n.node.Volume(volume); v == nil || v.Emptied || v.Empty && t.volumeUsers(n.handle)[volume].Writers == 0 {
 		return nil
 	}
-	return api.Errorf(api.CodeConflict, "volume %s on node %s has data or is in use: add -replace to put the backup "+
-		"in its place", volume, n.node.Name)
+	return api.Errorf(api.CodeConflict, "volume %s on node %s now has data or is in use: run the command again",
+		volume, n.node.Name)
 }
 
-// CheckSlotUnmoved returns an error if the slot of a restore has got another volume since the restore began.
-func (s *Snapshot) CheckSlotUnmoved(m *api.VolumeMove) error { return s.checkSlotUnmoved(m) }
+// CheckDisplaced returns an error if what the user has agreed to for a restore no longer holds.
+func (t *tables) CheckDisplaced(m *api.VolumeMove) error {
+	if err := t.checkSlotUnmoved(m); err != nil || m.From == "" || m.From == m.To {
+		return err
+	}
+	from, ok := t.nodes.get(m.From)
+	switch down := !ok || from.node.Status == api.NodeDown; {
+	case m.Backup.Off && !down:
+		return api.Errorf(api.CodeConflict, "node %s is back, so its data is not lost", m.FromName)
+	case !m.Backup.Off && (down || from.node.EngineDown()):
+		return api.Errorf(api.CodeConflict, "node %s has failed, so an instance may still write to the volume there",
+			m.FromName)
+	case m.Backup.Replace:
+		return nil
+	}
+	return t.checkNoLiveData(m.From, m.Volume.Name)
+}
 
+// checkSlotUnmoved returns an error if the slot of a restore has got another volume since the restore began.
 func (t *tables) checkSlotUnmoved(m *api.VolumeMove) error {
 	if b, ok := t.volumes.bySlot.Get(restoredSlot(m)); ok && t.volumes.unbound(m.From, b.Volume) {
-		return api.Errorf(api.CodeConflict, "%s has started with another volume on node %s: restore again with "+
-			"-replace", b.Instance(), b.NodeName)
+		return api.Errorf(api.CodeConflict, "%s has started with another volume on node %s: run the command again",
+			b.Instance(), b.NodeName)
 	}
 	return nil
 }
@@ -109,9 +122,8 @@ func restoredSlot(m *api.VolumeMove) api.VolumeBinding {
 // mayTakeOver reports whether a restore may stop the instances, copy the data, or switch over to it.
 func (t *tables) mayTakeOver(m *api.VolumeMove, stage api.VolumeMoveStage) bool {
 	name := m.Volume.Name
-	to, ok := t.nodes.get(m.To)
-	if !ok || to.node.Status != api.NodeReady || to.node.EngineDown() || t.checkSlotUnmoved(m) != nil ||
-		!m.Backup.Replace && m.From != m.To && t.checkNoLiveData(m.From, name) != nil {
+	to, _ := t.nodes.get(m.To)
+	if !t.controls(m.To) || t.CheckDisplaced(m) != nil || m.From != "" && !m.Backup.Off && !t.controls(m.From) {
 		return false
 	}
 	if stage == api.MoveStopping {
@@ -133,55 +145,43 @@ func (s *state) switchToRestored(m *api.VolumeMove) {
 	name := m.Volume.Name
 	restored, _ := s.currentCopy(m.To, name)
 	replaced, ok := s.currentCopy(m.From, name)
+	bindings := s.volumes.on(m.From, name)
+	if len(bindings) > 0 && !bindings[0].Pending {
+		replaced.ID = bindings[0].Copy
+	}
 	v, _ := s.backedUp(replaced)
+	backup := ""
+	if m.Backup.Source == api.FromBackup {
+		backup = m.Backup.ID
+	}
 	var stores []VolumeStore
 	for _, old := range v.Stores {
 		store := VolumeStore{To: old.To, Every: old.Every, Since: s.time()}
-		if !old.LastGood.IsZero() && old.Damage == "" { // The leader asks the store in a moment.
+		if backup != "" && !old.LastGood.IsZero() && old.Damage == "" { // The leader asks the store in a moment.
 			store.VolumeBackupResults = VolumeBackupResults{LastID: m.Backup.ID, Size: m.Total,
 				LastGood: api.Earliest(m.Backup.Time, s.time())}
 		}
 		stores = append(stores, store)
 	}
-	if ok && m.From != m.To {
-		v.Replaced = true
-		v.Stores = nil
-		s.putBackedUp(v)
+	if ok && replaced != restored {
+		m.Replaces = s.historyOf(replaced)
+		s.deleteBackedUp(replaced.VolumeKey)
+		s.markReplaced(m.From, replaced.ID)
+	} else if _, marked := s.volumes.replaced.Get(restored.ID); marked {
+		m.Replaces = s.historyOf(restored) // It gets a new ID that way.
 	}
 	s.putBackedUp(BackedUpVolume{VolumeCopy: restored, Lineage: m.Backup.Lineage, Restore: m.ID,
-		RestoredFrom: m.Backup.ID, Stores: stores})
-	bindings := s.volumes.on(m.From, name)
+		RestoredFrom: backup, Stores: stores})
 	if len(bindings) == 0 && m.Backup.Bind {
 		bindings = append(bindings, restoredSlot(m))
 	}
 	for _, b := range bindings {
 		b.NodeID, b.NodeName = m.To, m.ToName
-		b.Created = restored.Created
+		b.Copy = restored.ID
 		b.Pending = false
 		s.volumes.put(b)
 	}
-}
-
-// replacedVolumes returns the value of n.ReplacedVolumes.
-func (t *tables) replacedVolumes(n *api.Node) (names []string) {
-	for i := range n.Volumes {
-		c := CopyOf(n.ID, &n.Volumes[i])
-		if v, _ := t.volumes.backups.Get(BackedUpVolume{VolumeCopy: c}); v.Replaced && v.Is(c) {
-			names = append(names, c.Volume)
-		}
-	}
-	return names
-}
-
-func (s *state) refreshReplaced(node string) {
-	n, ok := s.nodes.get(node)
-	if !ok {
-		return
-	}
-	if names := s.replacedVolumes(n.node); !slices.Equal(names, n.node.ReplacedVolumes) {
-		n.node = new(*n.node)
-		n.node.ReplacedVolumes = names
-		s.putNode(n)
-		s.resourcesFreed()
+	if j := s.currentJob(m.Backup.Job); j != nil {
+		s.noteMounts(j)
 	}
 }

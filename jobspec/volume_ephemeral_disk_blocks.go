@@ -17,6 +17,7 @@ func (p *parser) readVolumes(b *body, t *api.Task) {
 		r.text("source", &v.Source)
 		r.text("destination", &v.Destination)
 		r.text("access", &v.Access)
+		r.boolean("replicated", &v.Replicated)
 		readOnly := false
 		if r.boolean("read_only", &readOnly); readOnly {
 			if v.Access != "" && v.Access != api.AccessMultiReader {

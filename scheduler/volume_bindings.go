@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -194,10 +195,10 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	for _, b := range own {
 		switch n := r.view.node(b.NodeID); {
 		case b.Shared:
+		case n != nil && n.Status != api.NodeDown && slices.Contains(n.MovingVolumes, b.Volume):
+			return api.NewReason(api.ReasonBoundMoving, name, b.Volume)
 		case n == nil || n.Status == api.NodeDown || n.Volume(b.Volume) == nil && !b.Pending || !b.Allows(n):
 			return r.lostAdvice(name, b)
-		case slices.Contains(n.MovingVolumes, b.Volume):
-			return api.NewReason(api.ReasonBoundMoving, name, b.Volume)
 		case home == nil || home == n:
 			home = n
 			volumes = append(volumes, b.Volume)
@@ -223,6 +224,11 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 
 // lostAdvice suggests how the named instance can start again if the data of its binding never comes back.
 func (r *request) lostAdvice(name string, b api.VolumeBinding) api.Reason {
+	for _, n := range r.view.nodes {
+		if v := n.Volume(b.Volume); v != nil && r.mayContinue(n, v, b) {
+			return api.NewReason(api.ReasonBoundToCopy, name, b.Volume, b.NodeName, n.Name, fmt.Sprintf("%.8s", v.ID))
+		}
+	}
 	id, status := r.replacedNode(b)
 	data := r.view.state.VolumeData(b.NodeID, b.Volume)
 	if good := api.LastGoodBackup(data.Backups); good != nil {
@@ -233,6 +239,16 @@ func (r *request) lostAdvice(name string, b api.VolumeBinding) api.Reason {
 		return api.NewReason(api.ReasonBoundToOldNode, name, b.Volume, b.NodeName, id, status)
 	}
 	return api.NewReason(api.ReasonBoundToLost, name, b.Volume, b.NodeName)
+}
+
+// mayContinue reports whether a node's volume is unused, and likely to hold the data of a binding.
+func (r *request) mayContinue(n *api.Node, v *api.NodeVolume, b api.VolumeBinding) bool {
+	if n.Status != api.NodeReady || v.ID == "" || v.Empty || v.Emptied || !v.Namespaces.Allows(r.job.Namespace()) ||
+		slices.Contains(n.ReplacedVolumes, v.Name) || slices.Contains(n.MovingVolumes, v.Name) {
+		return false
+	}
+	unused := n.ID == b.NodeID || len(r.view.state.VolumeBindingsOn(n.ID, v.Name)) == 0
+	return unused && (v.Made != nil || v.ID == b.Copy || n.Name == b.NodeName)
 }
 
 // createAdvice suggests a command to create a required volume on one of the candidate nodes if no node has it yet. It

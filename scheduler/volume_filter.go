@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"fmt"
+	"slices"
 
 	"cube/api"
 )
@@ -46,9 +47,9 @@ func (r *request) findCommonVolume(volume string) commonVolume {
 		return commonVolume{volume, map[string]bool{r.view.nodes[node].ID: true}}
 	}
 	for _, n := range r.view.nodes {
-		// A volume on a down node only counts if somebody is still bound to it. Otherwise, it was released.
 		bound := len(r.view.state.VolumeBindingsOn(n.ID, volume)) > 0
-		if bound || n.Volume(volume) != nil && n.Status != api.NodeDown {
+		v := n.Volume(volume)
+		if bound || v != nil && !slices.Contains(n.ReplacedVolumes, volume) && (n.Status != api.NodeDown || !v.Empty) {
 			homes[n.ID] = true
 		}
 	}

@@ -13,18 +13,20 @@ type unclaimedVolumes struct {
 	volume   string
 	all      []*api.Node
 	withData []*api.Node
+	// ambiguous means that there are more copies of the job's own data than instances, so any choice would be a guess.
+	ambiguous bool
 }
 
-// findUnclaimed looks at the nodes that the task's constraints allow. It returns nil if it finds nothing.
+// findUnclaimed looks at the nodes that the task could use, and for the job's own data at all others too. It returns
+// nil if it finds nothing.
 func (r *request) findUnclaimed(volume string) *unclaimedVolumes {
 	u := &unclaimedVolumes{volume: volume}
 	i := slices.IndexFunc(r.task.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume })
 	for node, n := range r.view.nodes {
 		switch v := n.Volume(volume); {
-		case v == nil || v.Shared || !r.allowed.has(node):
+		case v == nil || v.Shared || slices.Contains(n.ReplacedVolumes, volume):
 		case n.LacksVolume(r.job, &r.task.Volumes[i]) != "" && !slices.Contains(n.MovingVolumes, volume):
-		case n.Status == api.NodeDown:
-			// Otherwise, a slot would stay stuck even after the user released its volume on that node.
+		case (n.Status == api.NodeDown || !r.allowed.has(node)) && (v.Empty || !api.HasOwnerInName(volume)):
 		case len(r.view.state.VolumeBindingsOn(n.ID, volume)) > 0 || r.view.volumes(node)[volume].Writers > 0:
 		case !v.Empty:
 			u.withData = append(u.withData, n)
@@ -36,12 +38,15 @@ func (r *request) findUnclaimed(volume string) *unclaimedVolumes {
 	if len(u.all) == 0 {
 		return nil
 	}
+	u.ambiguous = api.HasOwnerInName(volume) && len(u.withData) > max(1, r.task.Count) && !r.task.Volumes[i].Replicated
 	return u
 }
 
 // rulesOut returns the reason an unbound slot must not start on n, or "" if it may.
 func (u *unclaimedVolumes) rulesOut(n *api.Node) api.Reason {
 	switch v := n.Volume(u.volume); {
+	case u.ambiguous:
+		return api.NewReason(api.ReasonSeveralCopies, u.volume)
 	case v == nil && len(u.all) > 0 && api.HasOwnerInName(u.volume):
 		return api.NewReason(api.ReasonVolumeMissing, u.volume)
 	case v != nil && v.Empty && !v.Shared && len(u.withData) > 0:
@@ -73,8 +78,13 @@ func (r *request) claimVolumes(node int) {
 // unclaimedAdvice explains how to use or ignore the data that a slot is waiting for. It returns "" if there is none.
 func (r *request) unclaimedAdvice() api.Reason {
 	for _, u := range r.bound.unclaimed {
-		elsewhere := api.HasOwnerInName(u.volume) || len(u.all) > len(u.withData)
-		if len(u.withData) > 0 && elsewhere {
+		switch {
+		case len(u.withData) == 0:
+		case u.ambiguous:
+			return api.NewReason(api.ReasonSeveralCopies, u.volume)
+		case api.HasOwnerInName(u.volume):
+			return api.NewReason(api.ReasonReleasedData, u.volume, u.withData[0].Name)
+		case len(u.all) > len(u.withData):
 			return api.NewReason(api.ReasonUnboundData, u.volume, u.withData[0].Name)
 		}
 	}

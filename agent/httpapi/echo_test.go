@@ -275,6 +275,11 @@ func (e *echo) MoveVolume(_ context.Context, name string, r api.VolumeMoveReques
 	e.sent, e.write = r, w
 	return &api.VolumeMove{ID: name}, e.err
 }
+func (e *echo) RecoverVolume(_ context.Context, name string, r api.VolumeRecovery,
+	w api.WriteMeta) (*api.VolumeMove, error) {
+	e.sent, e.write = r, w
+	return &api.VolumeMove{ID: name}, e.err
+}
 func (e *echo) CancelVolumeMove(_ context.Context, name string, r api.VolumeLocation,
 	w api.WriteMeta) (*api.VolumeMove, error) {
 	e.sent, e.write = r, w

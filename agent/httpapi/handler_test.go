@@ -201,7 +201,10 @@ func TestEchoThroughClient(t *testing.T) {
 			return c.MoveVolume(ctx, "db", api.VolumeMoveRequest{From: "n1", To: "n2"}, w)
 		},
 		"DeleteVolume": func(c api.Cluster) (any, error) {
-			return c.DeleteVolume(ctx, "db", api.VolumeRemoval{Node: "n1", Data: true}, w)
+			return c.DeleteVolume(ctx, "db", api.VolumeRemoval{Node: "n1", NoUndo: true}, w)
+		},
+		"RecoverVolume": func(c api.Cluster) (any, error) {
+			return c.RecoverVolume(ctx, "db", api.VolumeRecovery{Copy: "7c1e"}, w)
 		},
 		"SetSecret": func(c api.Cluster) (any, error) { return c.SetSecret(ctx, "db", []byte("\x00\xff\n"), w) },
 		"RevertSecret": func(c api.Cluster) (any, error) {
@@ -243,7 +246,7 @@ func TestEchoThroughClient(t *testing.T) {
 			if e.write.Audit == nil || e.write.Audit.Who != w.Who {
 				t.Errorf("audit entry: %+v", e.write.Audit)
 			}
-			if e.write.Audit = nil; e.write != w || !cmp.Equal(direct.sent, e.sent) {
+			if e.write.Audit = nil; !reflect.DeepEqual(e.write, w) || !cmp.Equal(direct.sent, e.sent) {
 				t.Errorf("got %+v with %+v, want %+v with %+v", e.sent, e.write, direct.sent, w)
 			}
 			e.sent = nil

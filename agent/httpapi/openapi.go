@@ -146,6 +146,8 @@ func (r Route) parameters() []object {
 	}
 	if slices.Contains(r.arguments(), reflect.TypeFor[api.WriteMeta]()) {
 		add("header", rest.HeaderRequestID, object{"type": "string", "maxLength": maxRequestID})
+		add("header", rest.HeaderAcceptLoss, object{"type": "string"})
+		add("header", rest.HeaderMachineIsOff, object{"type": "string"})
 	}
 	if slices.Contains(r.arguments(), reflect.TypeFor[api.RestoreOptions]()) {
 		add("header", rest.HeaderRecoveryKey, object{"type": "string"})

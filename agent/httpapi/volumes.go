@@ -21,6 +21,10 @@ func (h *handler) volumeRoutes() []Route {
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.release",
 		handler: writeOptions("name", h.cluster.ReleaseVolume),
 	}, {
+		Pattern: "POST /v1/volumes/{name}/recover", summary: "Bring back data that was deleted or replaced",
+		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.recover",
+		handler: writeOptions("name", h.cluster.RecoverVolume),
+	}, {
 		Pattern: "POST /v1/volumes/{name}/move", summary: "Move a volume to another node",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.move",
 		body:    requiredBody,

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"cube/api"
 	"cube/api/rest"
@@ -31,11 +32,19 @@ func write[T any](f func(ctx context.Context, r *http.Request, m api.WriteMeta) 
 func writeMeta(r *http.Request) (api.WriteMeta, error) {
 	caller, _ := api.CallerFrom(r.Context())
 	m := api.WriteMeta{RequestID: r.Header.Get(rest.HeaderRequestID), Who: caller.Name,
-		DiscardData: r.Header.Get(rest.HeaderDiscardData) == "true", Audit: api.AuditFrom(r.Context())}
+		Audit: api.AuditFrom(r.Context())}
+	m.Consent = api.Consent{Loss: headerList(r, rest.HeaderAcceptLoss), Off: headerList(r, rest.HeaderMachineIsOff)}
 	if len(m.RequestID) > maxRequestID {
 		return m, api.Errorf(api.CodeInvalid, "%s must not exceed %d bytes", rest.HeaderRequestID, maxRequestID)
 	}
 	return m, nil
+}
+
+func headerList(r *http.Request, name string) (list []string) {
+	for _, value := range r.Header.Values(name) {
+		list = append(list, strings.FieldsFunc(value, func(c rune) bool { return c == ',' || c == ' ' })...)
+	}
+	return list
 }
 
 // writeFunc performs a write, given the path parameter and the decoded request body.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
 
@@ -28,6 +29,14 @@ func withUploads(t *testing.T, test func(*testing.T, tenants)) {
 		n.register(m)
 		w := tenants{m, n}
 		w.startHealthy(job("blog", 2))
+		r := &rpc.Report{Node: n.row.ID, Incarnation: n.row.Incarnation}
+		for row := range w.Snapshot().JobRows("blog") {
+			r.Statuses = append(r.Statuses, api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: row.Phase,
+				Health: row.Health, ImageVolumes: api.ImageVolumesUnused}) // The files are newer than this report.
+		}
+		if _, err := w.Report(t.Context(), r); err != nil {
+			t.Fatal(err)
+		}
 		test(t, w)
 	})
 }
@@ -54,8 +63,8 @@ func TestDiscardingImageDataNeedsConsent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withUploads(t, func(t *testing.T, w tenants) {
 				_, err := change(w, api.WriteMeta{})
-				wantCode(t, err, api.CodeConflict)
-				if _, err := change(w, api.WriteMeta{DiscardData: true}); err != nil {
+				wantCode(t, err, api.CodeDataLoss)
+				if _, err := change(w, api.WriteMeta{Consent: api.Consent{Loss: []string{"blog"}}}); err != nil {
 					t.Fatal(err)
 				}
 			})
@@ -66,10 +75,14 @@ func TestDiscardingImageDataNeedsConsent(t *testing.T) {
 func TestRestartKeepsImageData(t *testing.T) {
 	for _, discard := range []bool{false, true} {
 		withUploads(t, func(t *testing.T, w tenants) {
-			_, err := w.RestartJob(asOwner(), "blog", api.RestartRequest{}, api.WriteMeta{DiscardData: discard})
+			var m api.WriteMeta
+			if discard {
+				m.Consent.Loss = []string{"blog"}
+			}
+			_, err := w.RestartJob(asOwner(), "blog", api.RestartRequest{}, m)
 			j := w.Snapshot().Job("blog")
 			if err != nil || j.RenewsWithData(j.Tasks[0].Name, 0, 1) == discard {
-				t.Errorf("with DiscardData %t, got %+v, %v", discard, j.Restarted, err)
+				t.Errorf("with consent %t, got %+v, %v", discard, j.Restarted, err)
 			}
 		})
 	}

@@ -183,8 +183,9 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.auditService = audit.New(s.core, s.peerService, c.DataDir, c.Dev, c.Logger)
 	s.imageService = images.New(s.core, s.peerService, s.roster, blobs, c.Logger)
 	s.accessService = access.New(s.core, s.peerService, s.keyService, s.auditService, s.ingressService)
-	s.volumeService = volumes.New(s.core, s.auditService, s.dispatchService, s.schedulingService)
-	s.secretService = secrets.New(s.core, s.keyService, s.auditService, s.accessService, s.volumeService)
+	s.volumeService = volumes.New(s.core, s.roster, s.auditService, s.dispatchService, s.schedulingService, c.Dial)
+	s.core.InspectWith(s.volumeService)
+	s.secretService = secrets.New(s.core, s.keyService, s.auditService, s.accessService)
 	s.memberService = membership.New(s.core, s.roster, c.Credentials, s.peerService, s.keyService, s.auditService,
 		s.dispatchService, s.imageService, membership.Config{Listener: c.Listener, Stream: s.stream,
 			Gossip: c.Membership, Version: c.Version, Dev: c.Dev}, c.Logger)
@@ -196,7 +197,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.imageService.FallBackTo(s.backupService.FindLayer)
 	s.volumeBackupService = volumebackup.New(s.core, s.keyService, s.auditService, s.dispatchService, s.backupService,
 		c.Logger)
-	s.nodeService = nodes.New(s.core, s.roster, s.dispatchService, s.volumeService, s.memberService, c.GracePeriods)
+	s.nodeService = nodes.New(s.core, s.roster, s.dispatchService, s.memberService, c.GracePeriods)
 	s.autoscaleService = autoscale.New(s.core, s.dispatchService, c.Logger)
 	s.deploymentService = deployments.New(s.core)
 	s.namespaceService = namespaces.New(s.core)

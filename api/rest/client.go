@@ -153,8 +153,11 @@ func post[T any](ctx context.Context, c *Client, path string, body any, m api.Wr
 }
 
 func setMeta(header http.Header, m api.WriteMeta) {
-	if m.DiscardData {
-		header.Set(HeaderDiscardData, "true")
+	if len(m.Consent.Loss) > 0 {
+		header.Set(HeaderAcceptLoss, strings.Join(m.Consent.Loss, ","))
+	}
+	if len(m.Consent.Off) > 0 {
+		header.Set(HeaderMachineIsOff, strings.Join(m.Consent.Off, ","))
 	}
 	if m.RequestID != "" {
 		header.Set(HeaderRequestID, m.RequestID)

@@ -6,8 +6,9 @@ const (
 	HeaderIndex     = "X-Cube-Index"
 	HeaderStale     = "X-Cube-Stale"      // "true" if the read was not confirmed by the leader
 	HeaderRequestID = "X-Cube-Request-ID" // idempotency key that makes it safe to retry a write
-	// HeaderDiscardData is "true" to set api.WriteMeta.DiscardData.
-	HeaderDiscardData = "X-Cube-Discard-Data"
+	// These hold the lists of api.Consent, separated by commas.
+	HeaderAcceptLoss   = "X-Cube-Accept-Loss"
+	HeaderMachineIsOff = "X-Cube-Machine-Is-Off"
 )
 
 // HeaderRecoveryKey holds the recovery key for a snapshot or backup, or NoRecoveryKey to restore it without one.

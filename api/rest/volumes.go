@@ -44,3 +44,9 @@ func (c *Client) CancelVolumeMove(ctx context.Context, name string, from api.Vol
 func (c *Client) ListVolumeMoves(ctx context.Context, q api.Query) ([]*api.VolumeMove, api.ReadMeta, error) {
 	return get[[]*api.VolumeMove](ctx, c, "/v1/volume-moves", q)
 }
+
+// RecoverVolume implements api.Volumes.
+func (c *Client) RecoverVolume(ctx context.Context, name string, r api.VolumeRecovery,
+	w api.WriteMeta) (*api.VolumeMove, error) {
+	return post[*api.VolumeMove](ctx, c, expand("/v1/volumes/{name}/recover", name), r, w)
+}

@@ -37,6 +37,8 @@ var clusterTexts = map[api.ReasonCode]string{
 	api.ReasonFailedOnRequest: "marked as failed",
 	api.ReasonRevertedOnce:    "not rolled back: this version is itself a rollback",
 	api.ReasonSameAsBefore:    "not rolled back: this was a restart, so the previous version is identical",
+	api.ReasonRevertLosesData: "not rolled back: that would lose data of {1}. For details, run 'cube task revert {2}'",
+	api.ReasonMachineOff:      "an operator stated that the machine is off",
 	api.ReasonRevertForbidden: "not rolled back: the submitter is not allowed to run the stable version",
 	api.ReasonRevertRouteLost: "not rolled back: the stable version uses {1}, which is no longer available",
 	api.ReasonNoStableVersion: "not rolled back: there is no stable version",

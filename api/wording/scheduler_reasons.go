@@ -34,8 +34,9 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonVolumeReadOnly:  "volume {1} is read-only",
 	api.ReasonVolumeOneWriter: "volume {1} allows only one writer",
 	api.ReasonVolumeAccess:    "{1}",
-	api.ReasonVolumeReplaced:  "volume {1} has the data from before a restore",
-	api.ReasonVolumeRestoring: "volume {1} is being restored from a backup",
+	api.ReasonVolumeReplaced:  "volume {1} is an old copy that was replaced",
+	api.ReasonVolumeEmptied:   "volume {1} had data, and is now empty",
+	api.ReasonVolumeRestoring: "volume {1} is being restored",
 	api.ReasonVolumeMoving:    "volume {1} is being moved",
 	api.ReasonVolumeElsewhere: "the data for volume {1} is on {2}",
 	api.ReasonVolumeNotShared: "the shared volume {1} is missing",
@@ -46,6 +47,12 @@ var schedulerTexts = map[api.ReasonCode]string{
 		"{3} -to <node> {2}'",
 	api.ReasonBoundToLost: "{1} is waiting for its data, which is in volume {2} on {3}. If the data is permanently " +
 		"lost, run 'cube volume release -node {3} {2}'",
+	api.ReasonBoundToCopy: "{1} is waiting for its data, which was in volume {2} on {3}. Node {4} has a copy that no " +
+		"instance uses. To start with that, run 'cube volume recover {2} {5}'",
+	api.ReasonSeveralCopies: "volume {1} has several copies with data, and Cube doesn't guess. To choose one, see " +
+		"'cube volume status {1}'",
+	api.ReasonReleasedData: "volume {1} on {2} has data. To use it on another node, run 'cube volume move -from {2} " +
+		"-to <node> {1}'. To start without it, delete the volume, or remove the node if it is lost",
 	api.ReasonBoundMoving:     "{1} will start once volume {2} has been moved",
 	api.ReasonVolumeMovesTo:   "volume {1} is moving to {2}",
 	api.ReasonVolumeCancelled: "cancelled by {1}",

@@ -90,3 +90,34 @@ func boundToBackup(a arguments) string {
 	return fill(text, a) + "run 'cube volume restore -to <node> " + d.Arguments() + " latest'. To start without it, " +
 		"run " + release
 }
+
+// EmptiedProblem describes a volume that has api.CopyRecord.Emptied.
+func EmptiedProblem(d *api.VolumeData) api.Problem {
+	hint := "If its disk isn't mounted, mount it. "
+	if restore := d.RestoreCommand(); restore != "" {
+		hint += "To get the data back, run '" + strings.Replace(restore, "<node>", d.NodeName, 1) + "'. "
+	}
+	return api.Problem{Kind: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError,
+		Summary: "Volume was emptied",
+		Reason: fmt.Sprintf("Volume %s on %s had data and is now empty, so Cube starts nothing on it.", d.Volume,
+			d.NodeName),
+		Hint: fmt.Sprintf("%sTo start empty, run 'cube volume release -node %s %s'.", hint, d.NodeName, d.Volume)}
+}
+
+// SpareCopyProblem describes a copy of a volume whose instances have gone on without it.
+func SpareCopyProblem(node string, v *api.NodeVolume) api.Problem {
+	p := api.Problem{Kind: api.ProblemVolume, Name: v.Name, Severity: api.SeverityWarning,
+		Summary: "A second copy needs a decision",
+		Reason: fmt.Sprintf("Node %s has a copy of volume %s that no instance uses. It may have writes that are in no "+
+			"backup and no other copy.", node, v.Name)}
+	if !v.LastWrite.IsZero() {
+		p.Reason += " It was last written at " + moment(v.LastWrite) + "."
+	}
+	giveUp := "delete"
+	if v.Made == nil {
+		giveUp = "release"
+	}
+	p.Hint = fmt.Sprintf("Its files are in %s. To switch to it, run 'cube volume recover %s %.8s'. To give it up, run "+
+		"'cube volume %s -node %s %[2]s'.", v.Path, v.Name, v.ID, giveUp, node)
+	return p
+}

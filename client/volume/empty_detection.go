@@ -16,24 +16,25 @@ import (
 const emptyDelay = 5 * time.Minute
 
 // volumeID distinguishes a volume from an earlier one with the same name.
-type volumeID struct {
-	name    string
-	created int64
-}
+type volumeID struct{ name, copy string }
 
-func idOf(v *api.NodeVolume) volumeID { return volumeID{v.Name, v.Created().UnixMicro()} }
+func idOf(v *api.NodeVolume) volumeID { return volumeID{v.Name, v.ID} }
 
-// markEmpty sets the Empty field of each volume.
+// markEmpty sets the Empty and CopyRecord fields of each volume.
 func (s *Store) markEmpty(volumes []api.NodeVolume) {
 	now, hadData := time.Now(), map[volumeID]time.Time{}
 	for i := range volumes {
 		v := &volumes[i]
+		local := !v.Shared && !v.System
+		empty := local && isEmpty(v.Path)
+		s.noteFiles(v.Name, local && !empty)
+		v.CopyRecord = s.record(v.Name).CopyRecord
 		id := idOf(v)
 		hadData[id] = s.hadData[id]
-		if v.Shared || v.System || !isEmpty(v.Path) {
+		if !empty {
 			hadData[id] = now
 		}
-		v.Empty = now.Sub(hadData[id]) >= emptyDelay
+		v.Empty = v.Emptied || now.Sub(hadData[id]) >= emptyDelay
 	}
 	s.hadData = hadData
 }

@@ -41,8 +41,8 @@ func (s *Store) accept(name string) error {
 	}
 	switch files, err := os.ReadDir(s.path(name)); {
 	case len(files) > 0:
-		return api.Errorf(api.CodeConflict, "%s already contains other data: delete the data or choose another node",
-			s.path(name))
+		return api.Errorf(api.CodeConflict, "volume %[1]s already contains other data there: choose another node, or "+
+			"see 'cube volume status %[1]s'", name)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return api.Errorf(api.CodeConflict, "failed to read volume %s: %w", name, err)
 	}
@@ -123,11 +123,9 @@ func (s *Store) adopt(c api.VolumeChange, partial string) error {
 		// os.Remove fails on a non-empty directory, so existing data is never overwritten.
 		return err
 	}
-	r := newRecord(c)
-	if err := s.write(c.Name, r); err != nil {
+	if err := s.write(c.Name, newRecord(c)); err != nil {
 		return err
 	}
-	s.made[c.Name] = r
 	delete(s.withdrawn, c.Name)
 	if err := os.Rename(partial, s.path(c.Name)); err != nil {
 		return err
@@ -140,7 +138,7 @@ func (s *Store) createdBy(c api.VolumeChange) bool {
 }
 
 func (s *Store) received(c api.VolumeChange) bool {
-	return s.createdBy(c) && s.exists(c.Name) || s.staged(c)
+	return s.createdBy(c) && s.exists(c.Name) || s.staged(c) && s.directory(c.Name) != ""
 }
 
 func (s *Store) progress(c api.VolumeChange) (*api.VolumeDone, error) {
@@ -167,7 +165,8 @@ func (s *Store) discard(c api.VolumeChange) (*api.VolumeDone, error) {
 		return nil, err
 	}
 	if s.createdBy(c) {
-		return &api.VolumeDone{}, s.remove(c.Name, true)
+		c.NoUndo = true
+		return s.remove(c)
 	}
 	_, made := s.made[c.Name]
 	return &api.VolumeDone{Kept: made || s.named(c.Name)}, nil
@@ -181,8 +180,8 @@ func (s *Store) retire(c api.VolumeChange) (*api.VolumeDone, error) {
 	case s.named(c.Name):
 		return &api.VolumeDone{},
 			errors.Join(os.MkdirAll(s.dir, 0o711), os.WriteFile(s.path(movedPrefix+c.Name), nil, 0o600), s.sync())
-	case made && r.At.Equal(c.Created):
-		return &api.VolumeDone{}, s.remove(c.Name, true)
+	case made && r.ID == c.Copy:
+		return s.remove(c)
 	}
 	return &api.VolumeDone{Kept: made}, nil
 }
@@ -205,8 +204,9 @@ func (s *Store) configured() (volumes []api.NodeVolume, moved error) {
 func (s *Store) forgetMoved() error {
 	marks, err := filepath.Glob(s.path(movedPrefix + "*"))
 	for _, mark := range marks {
-		if !s.named(strings.TrimPrefix(filepath.Base(mark), movedPrefix)) {
-			err = errors.Join(err, os.Remove(mark))
+		if name := strings.TrimPrefix(filepath.Base(mark), movedPrefix); !s.named(name) {
+			delete(s.hosted, name)
+			err = errors.Join(err, os.RemoveAll(s.path(hostPrefix+name)), os.Remove(mark))
 		}
 	}
 	return err

@@ -3,18 +3,17 @@ package volume
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"cube/api"
-	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/rpc"
 )
@@ -31,7 +30,7 @@ const (
 	phaseStaged   = ".staged-"   // the new files are on disk, and the volume's own are untouched
 	phaseClearing = ".clearing-" // the volume's files are moving to "old"
 	phaseFilling  = ".filling-"  // the new files are moving into the volume
-	phaseCleaning = ".cleaning-" // the old files are being deleted
+	phaseCleaning = ".cleaning-" // the old files are going to the trash
 )
 
 // replacement is the record of a restore into a volume that exists.
@@ -40,45 +39,110 @@ type replacement struct {
 	Work    string // see workDir
 	Replace bool
 	Root    rpc.VolumeRoot
+	New     string // where the new files wait
+	Source  string // the entry of the trash that they come from, if any
+	Trash   string // the entry that gets the old files; empty if they are not kept
+	Old     string // what becomes the data of that entry
 }
 
 // FillFunc writes a backup's files to an empty directory. It returns io.ErrUnexpectedEOF if it is worth retrying.
 type FillFunc = func(dir string, progress func(written int64)) error
 
-// Restore is like Receive, with a backup as the source. If the volume exists, the files wait for api.VolumeInstall.
-// Instances may use the volume until then, unless VolumeProgress reports NeedsStop.
+// Restore is like Receive, with a backup or a copy in the trash as the source. If the volume exists, the files wait
+// for api.VolumeInstall. Instances may use the volume until then, unless VolumeProgress reports NeedsStop.
 func (s *Store) Restore(o rpc.RestoreOrder, fill FillFunc) error {
-	c := o.Change
-	var dir, work string
-	t, err := s.beginTransfer(c, func() error {
-		work = s.workDir(c.Name)
-		if dir = s.directory(c.Name); dir == "" {
-			return cmp.Or(s.checkMounted(c.Name, resolve(s.dir)), s.accept(c.Name), s.checkShare(c),
-				os.MkdirAll(s.dir, 0o711))
-		}
-		return s.acceptReplacement(o, dir)
+	var dir string
+	var r replacement
+	t, err := s.beginTransfer(o.Change, func() (err error) {
+		dir = s.directory(o.Change.Name)
+		r, err = s.planRestore(o, dir)
+		return err
 	})
 	if err != nil {
 		return err
 	}
 	t.total.Store(o.Size)
-	err = stage(work, o.Root, func(dir string) error {
+	err = s.gather(&r, dir, func(dir string) error {
 		return fill(dir, func(written int64) { t.copied.Store(min(written, o.Size)) })
 	})
-	switch fresh := filepath.Join(work, "new"); {
+	adopts := dir == "" && r.Source == ""
+	switch {
 	case err != nil:
-	case dir == "":
-		err = s.adopt(c, fresh)
+	case adopts:
+		err = s.adopt(o.Change, r.New)
 	default:
-		record, invalid := json.Marshal(replacement{c.Request, work, o.Replace, o.Root})
-		if err = cmp.Or(invalid, checkMovable(fresh), os.MkdirAll(s.dir, 0o711)); err == nil {
-			err = atomicfile.Write(s.path(phaseStaged+c.Name), record)
-		}
+		err = s.awaitInstall(o.Change, r)
 	}
-	if err != nil || dir == "" {
-		_ = dirtree.Remove(work) // If this fails, the next attempt or VolumeDiscard reports the error.
+	if err != nil || adopts {
+		_ = dirtree.Remove(r.Work) // If this fails, the next attempt or VolumeDiscard reports the error.
+		s.dropTrash(r.Trash)
+	}
+	if dir != "" && err != nil && strings.Contains(err.Error(), unix.ENOSPC.Error()) {
+		err = fmt.Errorf("%w. The node needs room for both copies. Restore to another node, or give up the current "+
+			"data first: stop the job and run 'cube volume delete -no-undo %s'", err, o.Change.Name)
 	}
 	return s.endTransfer(t, err)
+}
+
+// planRestore checks the order, and decides where the new and the old files go. dir is empty if there is no volume.
+func (s *Store) planRestore(o rpc.RestoreOrder, dir string) (replacement, error) {
+	c, work := o.Change, s.workDir(o.Change.Name)
+	r := replacement{Move: c.Request, Work: work, Replace: o.Replace, Root: o.Root, Source: o.Trashed,
+		New: filepath.Join(work, "new"), Old: filepath.Join(work, "old")}
+	if o.Trashed != "" {
+		if err := s.checkTrashed(c.Name, o.Trashed); err != nil {
+			return r, err
+		}
+	}
+	if dir == "" {
+		return r, cmp.Or(s.checkMounted(c.Name, resolve(s.dir)), s.accept(c.Name), s.checkShare(c),
+			os.MkdirAll(s.dir, 0o711))
+	}
+	if err := s.acceptReplacement(o, dir); err != nil || c.NoUndo {
+		return r, err
+	}
+	t, err := s.prepareTrash(c.Name, c.Request)
+	r.Trash = t.ID
+	return r, err
+}
+
+// gather gets the new files ready. If the restore works inside the volume, nothing can be renamed to or from the trash,
+// so it copies. No instance uses the volume then.
+func (s *Store) gather(r *replacement, dir string, fill func(dir string) error) (err error) {
+	inside := filepath.Dir(r.Work) == dir
+	if inside && r.Trash != "" {
+		r.Old = s.trashPath(r.Trash, "old")
+		if err := cmp.Or(dirtree.Remove(r.Work), copyToTrash(dir, r.Old)); err != nil {
+			return err
+		}
+	}
+	if r.Source == "" {
+		return stage(r.Work, r.Root, fill)
+	}
+	kept := resolve(s.trashPath(r.Source, trashData))
+	r.Root, err = readRoot(kept)
+	if err = cmp.Or(err, makeWorkDir(r.Work)); err != nil {
+		return err
+	}
+	if inside || !within(kept, resolve(s.dir)) { // A deleted volume may have been a link to another disk.
+		return copyTree(kept, r.New)
+	}
+	r.New = kept
+	return syncDir(r.Work)
+}
+
+// awaitInstall records that the new files are ready. A deleted volume is created again, to receive them.
+func (s *Store) awaitInstall(c api.VolumeChange, r replacement) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := cmp.Or(checkMovable(r.New), os.MkdirAll(s.dir, 0o711)); err != nil {
+		return err
+	}
+	err := writeJSON(s.path(phaseStaged+c.Name), r)
+	if err == nil && s.directory(c.Name) == "" {
+		_, err = s.create(c)
+	}
+	return err
 }
 
 // directory returns the real path of a volume that is configured or exists, and "" otherwise.
@@ -131,19 +195,24 @@ func (s *Store) acceptReplacement(o rpc.RestoreOrder, dir string) error {
 		return err
 	}
 	if !o.Replace && !isEmpty(dir) {
-		return fmt.Errorf("%s already contains data: use -replace to overwrite it", dir)
+		return fmt.Errorf("%s already contains data: run the command again", dir)
 	}
 	return os.RemoveAll(s.path(phaseStaged + name)) // of an abandoned restore
 }
 
-// stage fills work/new and writes it to disk. Only the agent can enter work.
-func stage(work string, root rpc.VolumeRoot, fill func(dir string) error) error {
-	fresh := filepath.Join(work, "new")
+// makeWorkDir creates an empty directory that only the agent can enter, with "old" in it.
+func makeWorkDir(work string) error {
 	if err := cmp.Or(dirtree.Remove(work), os.Mkdir(work, 0o700)); err != nil {
 		return err
 	}
 	_ = unix.Removexattr(work, "system.posix_acl_default") // if there is one, all files would inherit it
-	if err := cmp.Or(os.Mkdir(fresh, 0o700), os.Mkdir(filepath.Join(work, "old"), 0o700)); err != nil {
+	return os.Mkdir(filepath.Join(work, "old"), 0o700)
+}
+
+// stage fills work/new and writes it to disk.
+func stage(work string, root rpc.VolumeRoot, fill func(dir string) error) error {
+	fresh := filepath.Join(work, "new")
+	if err := cmp.Or(makeWorkDir(work), os.Mkdir(fresh, 0o700)); err != nil {
 		return err
 	}
 	if err := fill(fresh); err != nil {
@@ -192,10 +261,7 @@ func checkMovable(dir string) error {
 }
 
 func (s *Store) readReplacement(phase, name string) (r replacement, err error) {
-	text, err := os.ReadFile(s.path(phase + name))
-	if err == nil {
-		err = json.Unmarshal(text, &r)
-	}
+	err = readJSON(s.path(phase+name), &r)
 	return r, err
 }
 
@@ -207,17 +273,31 @@ func (s *Store) staged(c api.VolumeChange) bool {
 // checkStillEmpty returns an error if a restore would overwrite files that have appeared since it began.
 func (s *Store) checkStillEmpty(c api.VolumeChange) error {
 	if r, _ := s.readReplacement(phaseStaged, c.Name); s.staged(c) && !r.Replace && !isEmpty(s.directory(c.Name)) {
-		return api.Errorf(api.CodeConflict, "volume %s now contains data: use -replace to overwrite it", c.Name)
+		return api.Errorf(api.CodeConflict, "volume %s now contains data: run the command again", c.Name)
 	}
 	return nil
 }
 
-func (s *Store) install(c api.VolumeChange) error {
+func (s *Store) install(c api.VolumeChange) (*api.VolumeDone, error) {
+	if err := s.replaceFiles(c); err != nil {
+		return nil, err
+	}
+	err := s.continueHistory(c)
+	done := &api.VolumeDone{Volume: s.volume(c.Name)}
+	for _, t := range s.trash() {
+		if t.Move == c.Request {
+			done.Trashed = &t
+		}
+	}
+	return done, err
+}
+
+func (s *Store) replaceFiles(c api.VolumeChange) error {
 	switch r, err := s.readReplacement(phaseStaged, c.Name); {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
 	case err == nil && r.Move == c.Request:
-		if entries, _ := ownEntries(filepath.Join(r.Work, "new")); len(entries) == 0 {
+		if entries, _ := ownEntries(r.New); len(entries) == 0 {
 			return fmt.Errorf("the restored files of volume %s are missing: check that its disk is mounted", c.Name)
 		}
 		if err := cmp.Or(os.Rename(s.path(phaseStaged+c.Name), s.path(phaseClearing+c.Name)), s.sync()); err != nil {
@@ -249,8 +329,11 @@ func (s *Store) runPhase(phase, name string) error {
 	from, to, next := dir, r.Work+"/old", phaseFilling
 	switch phase {
 	case phaseFilling:
-		from, to, next = r.Work+"/new", dir, phaseCleaning
+		from, to, next = r.New, dir, phaseCleaning
 	case phaseCleaning:
+		if err := s.keepOldFiles(r, dir); err != nil {
+			return err
+		}
 		_ = dirtree.Remove(r.Work) // What can't be deleted must not keep the task down.
 		if err := cmp.Or(writeRoot(dir, r.Root), flush(dir)); err != nil {
 			return err
@@ -261,6 +344,25 @@ func (s *Store) runPhase(phase, name string) error {
 		return err
 	}
 	return os.Rename(s.path(phase+name), s.path(next+name))
+}
+
+// keepOldFiles completes the entry of the trash for the old files of dir, and ends the one that has been recovered.
+func (s *Store) keepOldFiles(r replacement, dir string) error {
+	s.dropTrash(r.Source)
+	switch {
+	case r.Trash == "" || !exists(r.Old):
+		return nil
+	case isEmpty(r.Old):
+		s.dropTrash(r.Trash)
+		return nil
+	}
+	root, err := readRoot(dir)
+	kept := s.trashPath(r.Trash, trashData)
+	if err = cmp.Or(err, os.Rename(r.Old, kept)); err != nil {
+		return err
+	}
+	_ = writeRoot(kept, root) // The files matter more than the mode of their directory.
+	return syncDir(s.trashPath(r.Trash))
 }
 
 // moveEntries moves all data between two directories, and writes that to disk.
@@ -286,12 +388,14 @@ func (s *Store) finishReplacements(all []api.NodeVolume) (whole []api.NodeVolume
 
 // discardStaged deletes the files of a restore that wasn't installed.
 func (s *Store) discardStaged(c api.VolumeChange) error {
-	if r, err := s.readReplacement(phaseStaged, c.Name); err == nil && r.Move != c.Request {
+	r, err := s.readReplacement(phaseStaged, c.Name)
+	if err == nil && r.Move != c.Request {
 		return nil
 	}
 	if err := cmp.Or(s.finishReplacement(c.Name), os.RemoveAll(s.path(phaseStaged+c.Name))); err != nil {
 		return err
 	}
+	s.dropTrash(r.Trash)
 	work := s.workDir(c.Name)
 	if _, err := os.Lstat(work); err != nil {
 		return nil

@@ -76,7 +76,7 @@ func (s *restoreScene) want(want string) {
 func TestRestoreChangesNothingUntilInstalled(t *testing.T) {
 	s := newRestoreScene(t)
 	s.order.Replace = false
-	wantError(t, s.restore(nil), "-replace")
+	wantError(t, s.restore(nil), "contains data")
 	s.order.Replace = true
 	for failure, code := range map[error]api.Code{syscall.ENOSPC: api.CodeConflict,
 		io.ErrUnexpectedEOF: api.CodeUnavailable} {
@@ -117,7 +117,7 @@ func TestRestoreCreatesAVolume(t *testing.T) {
 	noError(t, os.Remove(s.data+"/b"), os.Remove(s.data+"/c"), s.restore(nil), os.WriteFile(s.data+"/d", nil, 0o600))
 	s.want("d=")
 	_, err := s.progress(s.order.Change)
-	wantError(t, err, "-replace")
+	wantError(t, err, "contains data")
 	s.step(api.VolumeDiscard)
 	s.order.Replace = true
 	noError(t, s.restore(nil))
@@ -150,6 +150,9 @@ func TestReplacementSurvivesACrashAtEveryStep(t *testing.T) {
 		_, err := s.Find()
 		noError(t, err)
 		s.want("b=new c=new")
+		s.stageTrash()
+		s.step(api.VolumeInstall)
+		s.want("a=old b=old")
 	}
 }
 

@@ -3,7 +3,6 @@ package volume
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,7 +15,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/share"
 )
@@ -28,15 +26,15 @@ const withdrawTime = 30 * time.Second
 // Store manages a node's volumes. Volumes created through the API are stored under a single directory:
 //
 //	NAME/            the data
-//	NAME.json        who created the volume and how it may be used
-//	.owner-NAME      the namespaces that may reuse the data of a removed volume
+//	NAME.json        its record: who created it, how it may be used, and which copy of the data it holds
+//	.host-NAME       the record of a configured volume
+//	.trash/          data that was deleted or replaced
 //	.incoming-NAME/  data that is being received from another node
 //	.moved-NAME      marks a configured volume whose data has moved to another node
 //	.mount-NAME      the mount point that held the volume when it was last backed up
 //	.staged-NAME     a restore that replaces the volume's files; see phaseStaged for its later names
 //
-// A volume exists if its JSON file exists. A directory with no JSON file holds leftover data from a removed volume. A
-// Store must be created with New and is safe for concurrent use.
+// A volume exists if its JSON file exists. A Store must be created with New and is safe for concurrent use.
 type Store struct {
 	dir   string
 	guard *Guard
@@ -44,33 +42,19 @@ type Store struct {
 	mu     sync.Mutex // guards the fields below and the files in dir
 	static []api.NodeVolume
 	made   map[string]record
+	hosted map[string]record // of the configured volumes
 	// withdrawn records when each volume that is pending deletion becomes available again.
-	withdrawn map[string]time.Time
-	incoming  map[string]*transfer   // the latest attempt to receive each volume
-	loaded    bool                   // true once all files in dir have been read
-	hadData   map[volumeID]time.Time // when files were last seen in each volume
-}
-
-// record is the metadata stored in NAME.json.
-type record struct {
-	ReadOnly     bool   `json:",omitempty"`
-	SingleWriter bool   `json:",omitempty"`
-	By           string `json:",omitempty"`
-	At           time.Time
-	Namespaces   api.NamespaceList `json:",omitempty"`
-	// Request is the ID of the request or move that created the volume. It is used to detect retries.
-	Request string `json:",omitempty"`
-}
-
-func newRecord(c api.VolumeChange) record {
-	return record{ReadOnly: c.Access == api.AccessMultiReader, SingleWriter: c.Access == api.AccessSingleWriter,
-		By: c.By, At: time.Now().UTC(), Request: c.Request, Namespaces: c.Namespaces}
+	withdrawn  map[string]time.Time
+	incoming   map[string]*transfer   // the latest attempt to receive each volume
+	loaded     bool                   // true once all files in dir have been read
+	hadData    map[volumeID]time.Time // when files were last seen in each volume
+	emptySince map[string]time.Time   // see WatchWriters
 }
 
 // New returns a Store for the statically configured volumes and those stored in dir. It doesn't access the disk; dir is
 // created along with the first volume.
 func New(dir string, static []api.NodeVolume, guard *Guard) *Store {
-	return &Store{dir: dir, static: static, guard: guard, made: map[string]record{},
+	return &Store{dir: dir, static: static, guard: guard, made: map[string]record{}, hosted: map[string]record{},
 		withdrawn: map[string]time.Time{}, incoming: map[string]*transfer{}}
 }
 
@@ -136,7 +120,15 @@ func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 	case api.VolumeDiscard:
 		return s.discard(c)
 	case api.VolumeInstall:
-		return &api.VolumeDone{Volume: s.volume(c.Name), Kept: true}, s.install(c)
+		return s.install(c)
+	case api.VolumeContinue, api.VolumeMarkReplaced, api.VolumeRenew:
+		err := s.changeRecord(c)
+		return &api.VolumeDone{Volume: s.volume(c.Name)}, err
+	case api.VolumeErase:
+		if err := s.checkTrashed(c.Name, c.Copy); err != nil {
+			return nil, err
+		}
+		return &api.VolumeDone{}, s.erase(c.Name, c.Copy)
 	case api.VolumeRetire:
 		return s.retire(c)
 	}
@@ -194,8 +186,7 @@ func (s *Store) removalStep(c api.VolumeChange) (*api.VolumeDone, error) {
 			return nil, api.Errorf(api.CodeConflict,
 				"timed out removing volume %s; it is still available to tasks. Try again", c.Name)
 		}
-		done.Kept = !c.Data
-		return done, s.remove(c.Name, c.Data)
+		return s.remove(c)
 	default:
 		return nil, api.Errorf(api.CodeNotSupported,
 			"the node's agent does not support volume operation %.20q: upgrade the agent", c.Step)
@@ -218,14 +209,14 @@ func (s *Store) path(name string) string { return filepath.Join(s.dir, name) }
 
 func (s *Store) volume(name string) api.NodeVolume {
 	if i := slices.IndexFunc(s.static, func(v api.NodeVolume) bool { return v.Name == name }); i >= 0 {
-		if _, made := s.made[name]; !made {
-			return s.static[i]
-		}
+		v := s.static[i]
+		v.CopyRecord = s.hosted[name].CopyRecord
+		return v
 	}
 	r := s.made[name]
 	return api.NodeVolume{
 		Name: name, Path: s.path(name), ReadOnly: r.ReadOnly, SingleWriter: r.SingleWriter,
-		Made: &api.VolumeOrigin{By: r.By, At: r.At}, Namespaces: r.Namespaces,
+		Made: &api.VolumeOrigin{By: r.By, At: r.At}, Namespaces: r.Namespaces, CopyRecord: r.CopyRecord,
 	}
 }
 
@@ -239,14 +230,11 @@ func (s *Store) load() error {
 	if err != nil {
 		return fmt.Errorf("failed to list volumes in %s: %w", s.dir, err)
 	}
-	problems := s.forgetMoved()
+	problems := errors.Join(s.forgetMoved(), s.loadHosted())
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".json")
 		var r record
-		b, err := os.ReadFile(file)
-		if err == nil {
-			err = json.Unmarshal(b, &r)
-		}
+		err := readJSON(file, &r)
 		if err == nil {
 			if wrong := api.CheckVolumeName(name); wrong != nil {
 				err = fmt.Errorf("the name %w", wrong)
@@ -256,7 +244,12 @@ func (s *Store) load() error {
 			problems = errors.Join(problems, fmt.Errorf("volume %s: failed to read %s: %w", name, file, err))
 			continue
 		}
-		s.made[name] = r
+		if r.ID == "" { // The record was written by hand.
+			r.ID, r.unsaved = newID(), true
+		}
+		if _, known := s.made[name]; !known {
+			s.made[name] = r
+		}
 	}
 	s.loaded = problems == nil
 	return problems
@@ -279,7 +272,7 @@ func (s *Store) create(c api.VolumeChange) (*api.VolumeDone, error) {
 	if err := api.CheckVolumes([]api.NodeVolume{{Name: c.Name, Path: path}}); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(s.checkShare(c), s.checkLeftoverOwner(c)); err != nil {
+	if err := s.checkShare(c); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(s.dir, 0o711); err != nil {
@@ -293,11 +286,9 @@ func (s *Store) create(c api.VolumeChange) (*api.VolumeDone, error) {
 	if err != nil && !done.Kept {
 		return nil, fmt.Errorf("failed to create volume %s: %w", c.Name, err)
 	}
-	r := newRecord(c)
-	if err := s.write(c.Name, r); err != nil {
+	if err := s.write(c.Name, newRecord(c)); err != nil {
 		return nil, fmt.Errorf("failed to create volume %s: %w", c.Name, err)
 	}
-	s.made[c.Name] = r
 	delete(s.withdrawn, c.Name)
 	done.Volume = s.volume(c.Name)
 	return done, nil
@@ -320,51 +311,40 @@ func (s *Store) checkShare(c api.VolumeChange) error {
 		"namespaces: delete a volume, or use another node", own)
 }
 
-// write writes the volume's JSON file atomically: after a crash, the file is either complete or missing.
-func (s *Store) write(name string, r record) error {
-	b, err := json.Marshal(r)
-	if err != nil {
-		return err
+// remove removes a created volume. Its data goes to the trash, unless c.NoUndo is set, which works on a full disk too.
+func (s *Store) remove(c api.VolumeChange) (*api.VolumeDone, error) {
+	done, removed := &api.VolumeDone{Volume: s.volume(c.Name)}, s.path(".removed-"+c.Name)
+	if err := dirtree.Remove(removed); err != nil {
+		return nil, err
 	}
-	return atomicfile.Write(s.path(name)+".json", append(b, '\n'))
-}
-
-// remove removes the named volume. If the "data" argument is true, it also deletes the volume's directory and any
-// leftovers from an earlier removal.
-func (s *Store) remove(name string, data bool) error {
-	if err := s.saveOwner(name); err != nil && !data { // Allow deleting the data even if the disk is full.
-		return fmt.Errorf("failed to delete volume %s: %w", name, err)
+	to := removed
+	if !c.NoUndo && s.exists(c.Name) && !isEmpty(s.path(c.Name)) {
+		t, err := s.prepareTrash(c.Name, c.Request)
+		if err != nil {
+			return nil, err
+		}
+		done.Trashed, to = &t, t.Path
 	}
-	if err := os.Remove(s.path(name) + ".json"); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("failed to delete volume %s: %w", name, err)
-	}
-	delete(s.made, name)
-	delete(s.withdrawn, name)
-	err := s.sync()
-	if err == nil && data {
-		removed := filepath.Join(s.dir, ".removed-"+name)
-		if err = dirtree.Remove(removed); err == nil {
-			err = os.Rename(s.path(name), removed) // rename first, because deleting the data can take a long time
-		}
-		if err == nil {
-			err = dirtree.Remove(removed)
-		}
-		if errors.Is(err, fs.ErrNotExist) {
-			err = nil
-		}
-		if err == nil {
-			err = errors.Join(os.RemoveAll(s.path(ownerPrefix+name)), os.RemoveAll(s.path(mountPrefix+name)))
-		}
+	err := os.Rename(s.path(c.Name), to)
+	if err == nil || !s.exists(c.Name) {
+		err = cmp.Or(syncDir(filepath.Dir(to)), os.RemoveAll(s.path(c.Name)+".json"))
 	}
 	if err != nil {
-		return api.Errorf(api.CodeInternal, "volume %s was deleted, but some of its data remains in %s: %w", name,
-			s.dir, err)
+		return nil, fmt.Errorf("failed to delete volume %s: %w", c.Name, err)
 	}
-	return nil
+	delete(s.made, c.Name)
+	delete(s.withdrawn, c.Name)
+	if err := errors.Join(s.sync(), dirtree.Remove(removed), os.RemoveAll(s.path(mountPrefix+c.Name))); err != nil {
+		return nil, api.Errorf(api.CodeInternal, "volume %s was deleted, but some of its data remains in %s: %w",
+			c.Name, s.dir, err)
+	}
+	return done, nil
 }
 
-func (s *Store) sync() error {
-	d, err := os.Open(s.dir)
+func (s *Store) sync() error { return syncDir(s.dir) }
+
+func syncDir(dir string) error {
+	d, err := os.Open(dir)
 	if err != nil {
 		return err
 	}

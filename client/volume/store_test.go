@@ -94,31 +94,29 @@ func TestLifecycle(t *testing.T) {
 	n.refuses(api.VolumeChange{Step: api.VolumeMake, Name: "data", Request: "r2"}, api.CodeConflict,
 		"volume data already exists")
 
-	n.refuses(api.VolumeChange{Step: api.VolumeRemove, Name: "data", Data: true}, api.CodeConflict, "Try again")
+	n.refuses(api.VolumeChange{Step: api.VolumeRemove, Name: "data", NoUndo: true}, api.CodeConflict, "Try again")
 	n.change(api.VolumeChange{Step: api.VolumeWithdraw, Name: "data"})
 	n.offers("assets multi-reader, one single-writer, still multi-reader")
-	if done := n.change(api.VolumeChange{Step: api.VolumeRemove, Name: "data"}); !done.Kept {
-		t.Error("the data was not reported as kept")
-	}
+	trashed := n.change(api.VolumeChange{Step: api.VolumeRemove, Name: "data"}).Trashed
 	n.refuses(api.VolumeChange{Step: api.VolumeWithdraw, Name: "data"}, api.CodeNotFound, "volume data not found")
 	n.start()
 	n.offers("assets multi-reader, one single-writer, still multi-reader")
 
-	if done := n.change(api.VolumeChange{Step: api.VolumeMake, Name: "data"}); !done.Kept {
-		t.Error("the previous volume's data was not reported")
+	if done := n.change(api.VolumeChange{Step: api.VolumeMake, Name: "data"}); !isEmpty(done.Volume.Path) {
+		t.Error("a new volume has the data of the deleted one")
 	}
-	if b, err := os.ReadFile(file); err != nil || string(b) != "kept" {
+	if b, err := os.ReadFile(trashed.Path + "/deep/file"); err != nil || string(b) != "kept" {
 		t.Errorf("the file holds %q, %v", b, err)
 	}
 	n.change(api.VolumeChange{Step: api.VolumeWithdraw, Name: "data"})
-	if done := n.change(api.VolumeChange{Step: api.VolumeRemove, Name: "data", Data: true}); done.Kept {
+	noError(t, os.Mkdir(filepath.Dir(file), 0o700))
+	if done := n.change(api.VolumeChange{Step: api.VolumeRemove, Name: "data", NoUndo: true}); done.Trashed != nil {
 		t.Error("deleted data was reported as kept")
 	}
 	left, err := filepath.Glob(filepath.Join(n.dir, "volumes", "*"))
-	hidden, _ := filepath.Glob(filepath.Join(n.dir, "volumes", ".*"))
-	if want := "[one one.json still still.json]"; err != nil || len(hidden) > 0 ||
+	if want := "[.host-assets .trash one one.json still still.json]"; err != nil ||
 		strings.ReplaceAll(fmt.Sprint(left), n.dir+"/volumes/", "") != want {
-		t.Errorf("remaining: %v and %v, %v; want %s", left, hidden, err, want)
+		t.Errorf("remaining: %v, %v; want %s", left, err, want)
 	}
 }
 

@@ -66,7 +66,7 @@ func TestImageDataKeepsInstanceOnLivingNode(t *testing.T) {
 		home.Engine.Crash()
 		time.Sleep(time.Minute)
 		_, err = c.Up().DrainNode(t.Context(), home.Name, api.DrainRequest{Force: true},
-			api.WriteMeta{DiscardData: true})
+			api.WriteMeta{Consent: api.Consent{Loss: []string{"blog"}}})
 		home.check(err)
 		c.awaitJobsOn(other, 10*time.Second, "blog")
 	})

@@ -140,10 +140,15 @@ func sameNode(known, claimed *api.Node) bool {
 		known.Resources == claimed.Resources && maps.Equal(known.Attributes, claimed.Attributes) &&
 		maps.Equal(known.Meta, claimed.Meta) && sameDrivers(known.Drivers, claimed.Drivers) &&
 		slices.EqualFunc(known.Devices, claimed.Devices, api.DeviceGroup.Equal) &&
-		slices.EqualFunc(known.Volumes, claimed.Volumes, sameVolume) && known.Access.Equal(&claimed.Access)
+		slices.EqualFunc(known.Volumes, claimed.Volumes, sameVolume) && known.Access.Equal(&claimed.Access) &&
+		slices.EqualFunc(known.Trash, claimed.Trash, sameTrashed)
 }
 
-func sameVolume(a, b api.NodeVolume) bool { return a.Same(b) && a.Empty == b.Empty }
+func sameVolume(a, b api.NodeVolume) bool {
+	return a.Same(b) && a.Empty == b.Empty && a.VolumeContents == b.VolumeContents
+}
+
+func sameTrashed(a, b api.TrashedCopy) bool { return a.ID == b.ID && a.Size == b.Size }
 
 // changedSizes returns the new sizes of a node's volumes. Both descriptions must have the same volumes.
 func changedSizes(known, claimed *api.Node) map[string]int64 {

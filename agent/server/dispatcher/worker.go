@@ -32,6 +32,15 @@ func (s *Service) SessionServer(nodeID string) (serverID string, ok bool) {
 	return holder, holder != "" && holder != s.replica.ID()
 }
 
+// Reaches reports whether the leader can start and stop a node's instances right now. n may be nil.
+func (s *Service) Reaches(n *api.Node) bool {
+	if n == nil || n.Status != api.NodeReady || n.EngineDown() {
+		return false
+	}
+	_, ok := s.SessionServer(n.ID)
+	return ok
+}
+
 // WorkerOf returns an RPC client for a node.
 func (s *Service) WorkerOf(nodeID string) (rpc.Worker, error) {
 	transport, err := s.routeTo(nodeID)

@@ -66,11 +66,6 @@ func (s *Service) StopAllocation(ctx context.Context, id string, r api.StopReque
 	if err != nil {
 		return nil, err
 	}
-	snapshot := s.replica.Snapshot()
-	chosen := func(o *api.AllocationRow) bool { return o.ID == row.ID }
-	if err := s.volumes.RefuseStop(ctx, snapshot, w, snapshot.NodeRows(row.Node, 0), chosen); err != nil {
-		return nil, err
-	}
 	w = auditlog.About(w, api.InstanceName(row.Job, row.Task, row.Slot), "")
 	return s.writeForEvaluation(&fsm.StopAllocation{ID: row.ID, NoShutdownDelay: r.NoShutdownDelay}, w)
 }

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -10,26 +11,33 @@ import (
 	"cube/fsm"
 )
 
-// backupProblems returns the worst problems with the backups of a job's volumes. A run of a periodic job has none,
+// volumeProblems returns the worst problems with a job's volumes and their backups. A run of a periodic job has none,
 // because its volumes belong to its parent.
-func (s *Service) backupProblems(ctx context.Context, snapshot *fsm.Snapshot, j *api.Job) []api.Problem {
+func (s *Service) volumeProblems(ctx context.Context, snapshot *fsm.Snapshot, j *api.Job) []api.Problem {
+	var written []string
 	var bindings []api.VolumeBinding
 	for _, t := range j.Tasks {
+		written = append(written, j.BoundVolumes(t)...)
 		for _, r := range t.Volumes {
 			if r.Backup != nil {
 				bindings = slices.AppendSeq(bindings, snapshot.VolumeBindings(j.Name, r.Source))
 			}
 		}
 	}
-	if len(bindings) == 0 {
+	if len(written) == 0 || j.Parent != "" {
 		return nil
 	}
-	all := view.BackupProblems(api.PermissionsFrom(ctx), snapshot, bindings, s.replica.Time())
+	p := api.PermissionsFrom(ctx)
+	own := func(v *api.NodeVolume) bool {
+		return slices.Contains(written, v.Name) && v.Namespaces.Allows(j.Namespace())
+	}
+	all := append(view.CopyProblems(p, snapshot, own), view.BackupProblems(p, snapshot, bindings, s.replica.Time())...)
+	slices.SortStableFunc(all, func(a, b api.Problem) int { return cmp.Compare(a.Severity, b.Severity) })
 	return all[:min(len(all), api.MaxProblems)]
 }
 
 func (s *Service) worstDataProblem(ctx context.Context, snapshot *fsm.Snapshot, j *api.Job) *api.Problem {
-	all := s.backupProblems(ctx, snapshot, j)
+	all := s.volumeProblems(ctx, snapshot, j)
 	// A list can't afford to read every instance. It is the owners of a volume who believe that their data is safe.
 	if slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.Volumes) > 0 }) {
 		all = withImageDataProblem(all, snapshot, j.Name)

@@ -43,9 +43,6 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 		return nil, err
 	}
 	before := s.replica.Snapshot()
-	if err := s.volumes.RefuseDiscard(ctx, before, w, pinned(before, jobs)...); err != nil {
-		return nil, err
-	}
 	volumes := volumes.ToCreate(before, jobs...)
 	out, err := s.replica.WriteJobs(&fsm.RegisterJobs{Jobs: withoutSharedSource(jobs), CheckIndex: sub.CheckIndex}, w)
 	if err == nil {
@@ -58,13 +55,8 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 }
 
 // StopJob implements api.Jobs.
-func (s *Service) StopJob(ctx context.Context, name string, r api.StopRequest,
+func (s *Service) StopJob(_ context.Context, name string, r api.StopRequest,
 	w api.WriteMeta) (*api.EvaluationView, error) {
-	snapshot := s.replica.Snapshot()
-	all := func(*api.AllocationRow) bool { return true }
-	if err := s.volumes.RefuseStop(ctx, snapshot, w, snapshot.JobRows(name), all); err != nil {
-		return nil, err
-	}
 	return s.writeForEvaluation(&fsm.StopJob{Name: name, NoShutdownDelay: r.NoShutdownDelay}, w)
 }
 
@@ -74,19 +66,12 @@ func (s *Service) ScaleJob(ctx context.Context, name string, r api.ScaleRequest,
 	if err := s.autoscale.CheckAutoscaledCount(name, r); err != nil {
 		return nil, err
 	}
-	snapshot := s.replica.Snapshot()
-	surplus := func(row *api.AllocationRow) bool {
-		return int(row.Slot) >= r.Count && (row.Task == r.Task || r.Task == "" && len(snapshot.Job(name).Tasks) == 1)
-	}
-	if err := s.volumes.RefuseStop(ctx, snapshot, w, snapshot.JobRows(name), surplus); err != nil {
-		return nil, err
-	}
 	write := func() (*api.Registered, error) {
 		scale := &fsm.ScaleJob{Name: name, Task: r.Task, Count: r.Count, CheckIndex: r.CheckIndex}
 		return s.replica.WriteJobs(scale, w)
 	}
 	grows := func(t *api.Task) bool { return (r.Task == "" || r.Task == t.Name) && r.Count > t.Count }
-	if j := snapshot.Job(name); j != nil && slices.ContainsFunc(j.Tasks, grows) {
+	if j := s.replica.Snapshot().Job(name); j != nil && slices.ContainsFunc(j.Tasks, grows) {
 		return s.scheduling.AddWork(ctx, w, write)
 	}
 	return write()
@@ -99,10 +84,7 @@ func (s *Service) RestartJob(ctx context.Context, name string, r api.RestartRequ
 		return nil, api.Errorf(api.CodeInvalid,
 			"job %.80q has no instances of its own: restart one of its child jobs instead", name)
 	}
-	keep, err := s.volumes.KeptByRestart(ctx, name, r, w)
-	if err != nil {
-		return nil, err
-	}
+	keep := s.volumes.KeptByRestart(ctx, name, r, w.Consent)
 	return s.replica.WriteJobs(&fsm.RestartJob{Name: name, RestartRequest: r, KeepData: keep}, w)
 }
 
@@ -177,7 +159,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 			status.Autoscaling = s.autoscale.AutoscaleStatus(job)
 			status.LostSecrets = s.secrets.LostSecrets(snapshot, job)
 			status.Refusals = s.refusals.Explainer(ctx, snapshot).All(job)
-			status.DataProblems = withImageDataProblem(s.backupProblems(ctx, snapshot, job), snapshot, name)
+			status.DataProblems = withImageDataProblem(s.volumeProblems(ctx, snapshot, job), snapshot, name)
 			status.Launches = periodic.Status(snapshot, job, s.replica.Time())
 			return status, nil
 		},

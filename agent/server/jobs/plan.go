@@ -47,7 +47,7 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 			return f, nil
 		})
 	if err == nil { // Waiting for nodes must not count toward OnLeader's concurrency limit.
-		s.volumes.WarnAboutDiscard(ctx, s.replica.Snapshot(), f, jobs)
+		s.volumes.WarnAboutLosses(ctx, f, jobs)
 	}
 	return f, err
 }

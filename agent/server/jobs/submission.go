@@ -180,17 +180,6 @@ func (s *Service) asStored(snapshot *fsm.Snapshot, jobs []*api.Job) (err error) 
 	return s.keyring.SealJobs(jobs)
 }
 
-// pinned returns the jobs with the secret versions that a submission would give them. It omits jobs whose secrets are
-// missing, which the state machine rejects.
-func pinned(snapshot *fsm.Snapshot, jobs []*api.Job) (out []*api.Job) {
-	for _, j := range jobs {
-		if p, err := snapshot.PinSecrets(j); err == nil {
-			out = append(out, p)
-		}
-	}
-	return out
-}
-
 // outdatedSecrets returns the value for api.Registered.OutdatedSecrets.
 func outdatedSecrets(snapshot *fsm.Snapshot, jobs []api.RegisteredJob) (names []string) {
 	for _, registered := range jobs {

@@ -4,6 +4,7 @@
 package members
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -109,6 +110,13 @@ func (r *Roster) Node(id string) api.MemberStatus {
 		key = memberKey{api.RoleClient, id}
 	}
 	return r.members[key].Status
+}
+
+// GossipAddress returns the host:port at which a node's agent was last seen, or "" if it never was.
+func (r *Roster) GossipAddress(node string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.members[cmp.Or(r.nodes[node], memberKey{api.RoleClient, node})].GossipAddr
 }
 
 // ServerOn returns the ID of the server that runs in the same agent as the given node, or "" if there is none.

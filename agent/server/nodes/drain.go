@@ -12,22 +12,10 @@ import (
 )
 
 // DrainNode implements api.Drains.
-func (s *Service) DrainNode(ctx context.Context, id string, r api.DrainRequest,
+func (s *Service) DrainNode(_ context.Context, id string, r api.DrainRequest,
 	w api.WriteMeta) (*api.NodeView, error) {
 	if err := r.Check(); err != nil {
 		return nil, err
-	}
-	snapshot := s.replica.Snapshot()
-	if n, err := s.dispatcher.FindNode(snapshot, id); err == nil { // Otherwise, writeNode reports the error.
-		drained := *n
-		drained.Drain = &api.Drain{IgnoreSystem: r.IgnoreSystem || r.Reboot, Reboot: r.Reboot}
-		evicts := func(row *api.AllocationRow) bool {
-			j := snapshot.JobVersion(row.Job, row.Version)
-			return drained.Drain.Drains(j.Type) && !drained.KeepsForReboot(j, row.Task)
-		}
-		if err := s.volumes.RefuseStop(ctx, snapshot, w, snapshot.NodeRows(n.ID, 0), evicts); err != nil {
-			return nil, err
-		}
 	}
 	return s.writeNode(id, w, func(node string) fsm.Body { return &fsm.DrainNode{Node: node, Begin: &r} })
 }

@@ -7,7 +7,6 @@ import (
 	"cube/agent/server/members"
 	"cube/agent/server/membership"
 	"cube/agent/server/replica"
-	"cube/agent/server/volumes"
 	"cube/api"
 	"cube/fsm"
 )
@@ -28,15 +27,14 @@ type Service struct {
 	replica    Replica
 	roster     *members.Roster
 	dispatcher *dispatcher.Service
-	volumes    *volumes.Service
 	membership *membership.Service
 	grace      GracePeriods
 }
 
 // New returns the service.
-func New(r Replica, roster *members.Roster, dispatcher *dispatcher.Service, volumes *volumes.Service,
+func New(r Replica, roster *members.Roster, dispatcher *dispatcher.Service,
 	membership *membership.Service, grace GracePeriods) *Service {
-	return &Service{replica: r, roster: roster, dispatcher: dispatcher, volumes: volumes, membership: membership,
+	return &Service{replica: r, roster: roster, dispatcher: dispatcher, membership: membership,
 		grace: grace}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -35,10 +36,13 @@ type Origin struct {
 	RequestID string          // idempotency key, so that a retried request is applied only once
 	Who       string          // user name, leader/<loop> or node/<ID>
 	Audit     *api.AuditEntry // nil unless a user requested the write
+	Clearance fsm.Clearance
 }
 
 // UserOrigin returns the origin of a write that a user has requested.
-func UserOrigin(w api.WriteMeta) Origin { return Origin{w.RequestID, w.Who, w.Audit} }
+func UserOrigin(w api.WriteMeta) Origin {
+	return Origin{w.RequestID, w.Who, w.Audit, fsm.Clearance{Consent: w.Consent}}
+}
 
 // LoopOrigin returns the origin of a write by one of the leader's loops.
 func LoopOrigin(name string) Origin { return Origin{Who: "leader/" + name} }
@@ -52,14 +56,12 @@ type Proposal struct {
 	err    error
 }
 
-// Apply commits a log entry and returns its result. If the state machine rejects the entry, the error is Result.Err.
-// For any other error, the error code indicates either that nothing was written (CodeNotLeader, CodeBusy) or that the
-// outcome is unknown (CodeUnknown).
-func (p *proposer) Apply(body fsm.Body, o Origin) (fsm.Result, error) { return p.Begin(body, o).Wait() }
-
 // Begin enqueues an entry. Entries are committed in call order.
 func (p *proposer) Begin(body fsm.Body, o Origin) Proposal {
 	c := fsm.Command{At: p.now(), RequestID: o.RequestID, Who: o.Who, Body: body}
+	if o.Clearance.Inspected || len(o.Clearance.Loss) > 0 {
+		c.Clearance = &o.Clearance
+	}
 	if c.Audit = auditEntryFor(body, o); c.Audit != nil {
 		if !p.requests.TryRLock() {
 			return Proposal{err: restoreInProgress()}
@@ -195,6 +197,8 @@ func auditEntryFor(body fsm.Body, o Origin) *api.AuditEntry {
 	object, detail := auditlog.DescribeCommand(body)
 	e.Who = cmp.Or(e.Who, o.Who)
 	e.Object = auditlog.Text(cmp.Or(object, e.Object), auditlog.MaxObject)
-	e.Detail = auditlog.Text(cmp.Or(detail, e.Detail), auditlog.MaxText)
+	consent := auditlog.Fields("accept-loss", strings.Join(o.Clearance.Loss, ","),
+		"machine-is-off", strings.Join(o.Clearance.Off, ","))
+	e.Detail = auditlog.Text(strings.TrimSpace(cmp.Or(detail, e.Detail)+" "+consent), auditlog.MaxText)
 	return &e
 }

@@ -36,6 +36,8 @@ type Replica struct {
 	node    *raftnode.Node
 	roster  *members.Roster
 
+	inspector Inspector
+
 	leader     leaderView
 	leadership atomic.Pointer[Leadership] // nil unless this server is the leader and has caught up
 	reads      *verifier

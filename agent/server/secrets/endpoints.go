@@ -1,7 +1,6 @@
 package secrets
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"strings"
@@ -132,14 +131,7 @@ func (s *Service) SetSecret(ctx context.Context, name string, value []byte,
 	if err != nil {
 		return nil, err
 	}
-	same := false
-	if c, err := s.replica.Snapshot().Secret(name); err == nil {
-		if v, err := c.Version(c.Last); err == nil {
-			current, err := keyring.OpenSecret(key, name, v)
-			same = err == nil && bytes.Equal(current, value)
-		}
-	}
-	return s.writeSecret(ctx, name, &fsm.SetSecret{Name: name, Sealed: keyring.SealSecret(key, name, value)}, !same, w)
+	return s.writeSecret(ctx, name, &fsm.SetSecret{Name: name, Sealed: keyring.SealSecret(key, name, value)}, w)
 }
 
 // RevertSecret implements api.Secrets.
@@ -163,19 +155,16 @@ func (s *Service) RevertSecret(ctx context.Context, name string, r api.SecretRev
 			return nil, err
 		}
 	}
-	return s.writeSecret(ctx, c.Name, &fsm.RevertSecret{Name: c.Name, SecretRevert: r}, true, w)
+	return s.writeSecret(ctx, c.Name, &fsm.RevertSecret{Name: c.Name, SecretRevert: r}, w)
 }
 
-// writeSecret commits a change to a secret. newValue is false if the secret already has the value.
-func (s *Service) writeSecret(ctx context.Context, name string, body fsm.Body, newValue bool,
+// writeSecret commits a change to a secret.
+func (s *Service) writeSecret(ctx context.Context, name string, body fsm.Body,
 	w api.WriteMeta) (*api.SecretChange, error) {
 	if err := s.access.NewHostCheck(ctx).SecretUsers(name); err != nil {
 		return nil, err
 	}
 	snapshot := s.replica.Snapshot()
-	if err := s.volumes.RefuseDiscard(ctx, snapshot, w, withLatestSecret(snapshot, name, newValue)...); err != nil {
-		return nil, err
-	}
 	r, err := s.replica.WriteJobs(body, w)
 	if err != nil {
 		return nil, err
@@ -209,24 +198,4 @@ func (s *Service) DeleteSecret(ctx context.Context, name string, w api.WriteMeta
 	}
 	_, err = s.replica.Apply(&fsm.DeleteSecret{Name: name}, replica.UserOrigin(w))
 	return err
-}
-
-// withLatestSecret returns the jobs that use a secret, as they would be after it is set.
-func withLatestSecret(snapshot *fsm.Snapshot, name string, newValue bool) (out []*api.Job) {
-	c, err := snapshot.Secret(name)
-	if err != nil {
-		return nil
-	}
-	next := c.Last
-	if newValue {
-		next++
-	}
-	for j := range snapshot.Jobs() {
-		versions := j.SecretVersions()
-		if _, uses := versions[name]; uses && !j.Stopped {
-			versions[name] = next
-			out = append(out, j.WithSecretVersions(versions))
-		}
-	}
-	return out
 }

@@ -8,7 +8,6 @@ import (
 	"cube/agent/server/audit"
 	"cube/agent/server/keyring"
 	"cube/agent/server/replica"
-	"cube/agent/server/volumes"
 	"cube/api"
 	"cube/fsm"
 )
@@ -31,11 +30,9 @@ type Service struct {
 	keyring *keyring.Service
 	audit   *audit.Service
 	access  *access.Service
-	volumes *volumes.Service
 }
 
 // New returns the service.
-func New(r Replica, keyring *keyring.Service, audit *audit.Service, access *access.Service,
-	volumes *volumes.Service) *Service {
-	return &Service{replica: r, keyring: keyring, audit: audit, access: access, volumes: volumes}
+func New(r Replica, keyring *keyring.Service, audit *audit.Service, access *access.Service) *Service {
+	return &Service{replica: r, keyring: keyring, audit: audit, access: access}
 }

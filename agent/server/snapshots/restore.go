@@ -71,9 +71,9 @@ func (s *Service) Restore(ctx context.Context, from Origin, r io.Reader, o api.R
 		return err
 	}
 	defer resume()
-	meta, err := s.raiseEpoch(f, from, o, w.Who)
-	if api.CodeOf(err) == api.CodeConflict {
-		return err // the CLI turns this error into a confirmation prompt
+	meta, err := s.raiseEpoch(ctx, f, from, o, w)
+	if code := api.CodeOf(err); code == api.CodeConflict || code == api.CodeDataLoss {
+		return err // These ask the user for a decision.
 	}
 	if err != nil {
 		return fmt.Errorf("failed to restore snapshot: %w. Nothing was changed", err)
@@ -93,8 +93,8 @@ func (s *Service) Restore(ctx context.Context, from Origin, r io.Reader, o api.R
 // raiseEpoch rewrites the snapshot in f with a new epoch. This happens before the snapshot is passed to Raft so that
 // the state and the epoch change atomically. Otherwise, a leader crash between the two steps could cause IDs to be
 // reused. raiseEpoch also validates the snapshot, because Raft panics if a restore fails.
-func (s *Service) raiseEpoch(f *os.File, from Origin, o api.RestoreOptions,
-	who string) (*raft.SnapshotMeta, error) {
+func (s *Service) raiseEpoch(ctx context.Context, f *os.File, from Origin, o api.RestoreOptions,
+	w api.WriteMeta) (*raft.SnapshotMeta, error) {
 	m := fsm.New()
 	if err := m.Restore(f); err != nil {
 		return nil, err
@@ -116,6 +116,10 @@ func (s *Service) raiseEpoch(f *os.File, from Origin, o api.RestoreOptions,
 	raise.Grants = s.grantsAfterRestore(now, m.Snapshot())
 	raise.Tokens = new(s.tokensAfterRestore(now, m.Snapshot()))
 	if now.ClusterID() == m.Snapshot().ClusterID() {
+		if err := s.replica.CheckRestore(ctx, m.Snapshot(), w.Consent); err != nil {
+			return nil, err
+		}
+		raise.Replaced = now.ReplacedCopies()
 		raise.Bindings = now.AllVolumeBindings()
 		raise.BackedUp = now.BackedUpVolumes()
 	} else {
@@ -123,7 +127,7 @@ func (s *Service) raiseEpoch(f *os.File, from Origin, o api.RestoreOptions,
 		// restore. Skip an arbitrary number of epochs to make reuse very unlikely.
 		raise.Above = max(raise.Above, m.Snapshot().Epoch()) + uint32(time.Now().Unix()%maxSkippedEpochs)
 	}
-	c := &fsm.Command{At: s.replica.Now(), Who: who, Why: "snapshot restore", Body: raise}
+	c := &fsm.Command{At: s.replica.Now(), Who: w.Who, Why: "snapshot restore", Body: raise}
 	if err := m.Apply(index, c).Err; err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ import (
 
 // Replica is what this package needs from a replica.Replica.
 type Replica interface {
+	CheckRestore(ctx context.Context, restored *fsm.Snapshot, c api.Consent) error
 	CheckWrite(w api.WriteMeta) error
 	CurrentLeadership() (*replica.Leadership, error)
 	ID() string

@@ -35,7 +35,7 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 		return nil, err
 	}
 	m, state := f.backups[0], s.replica.Snapshot()
-	if move := latestRestore(state, m); move != nil && move.Undecided() && move.Backup.Replace == r.Replace &&
+	if move := latestRestore(state, m); move != nil && move.Undecided() && move.Backup.NoUndo == r.NoUndo &&
 		(api.VolumeLocation{Node: r.To}).Matches(move.To, move.ToName) {
 		return move, nil
 	}
@@ -47,7 +47,8 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 		return nil, err
 	}
 	w = auditlog.About(w, m.fullName(),
-		auditlog.Fields("backup", m.ID[:8], "to", state.NodeName(c.To), "replace", r.Replace))
+		auditlog.Fields("backup", m.ID[:8], "to", state.NodeName(c.To), "no-undo", r.NoUndo))
+	c.Backup.Replace = w.Consent.CoversVolume(m.Volume)
 	if _, err := s.replica.Apply(c, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
@@ -71,7 +72,8 @@ func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 	home := homeOf(state, m)
 	switch n := state.Node(home.NodeID); {
 	case m.Dump:
-		return nil, dumpAdvice(state, m, home, s.reachable(n) && n.Volume(m.Volume) != nil && home.Allows(n))
+		homeWorks := s.dispatcher.Reaches(n) && n.Volume(m.Volume) != nil && home.Allows(n)
+		return nil, dumpAdvice(state, m, home, homeWorks)
 	case m.Source.Shared || home.Shared:
 		return nil, api.Errorf(api.CodeInvalid, "volume %[1]s is shared between nodes: stop its jobs, and unpack the "+
 			"output of 'cube volume backup get %[1]s %.8[2]s' in its directory", m.fullName(), m.ID)
@@ -82,7 +84,7 @@ func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 	}
 	c := &fsm.RestoreVolume{Volume: m.Source, From: home.NodeID, To: to.ID, Backup: api.VolumeRestore{ID: m.ID,
 		Time: m.Time, Lineage: m.Lineage, Job: m.Job, Task: m.Task, Slot: m.Slot, Bind: !m.EveryNode,
-		Replace: r.Replace}}
+		NoUndo: r.NoUndo}}
 	c.Volume.Made = &api.VolumeOrigin{}
 	if m.EveryNode { // Each node keeps its own data.
 		c.From = to.ID
@@ -91,14 +93,12 @@ func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 		}
 	}
 	switch {
-	case !s.reachable(to):
-		return nil, api.Errorf(api.CodeConflict, "node %s is not connected: use -to to select another node", to.Name)
+	case !s.dispatcher.Reaches(to):
+		return nil, api.Errorf(api.CodeConflict, "node %s is not ready: use -to to select another node", to.Name)
 	case !hasRestic(to):
 		return nil, api.Errorf(api.CodeInvalid, "node %s has no restic: %s", to.Name, installRestic)
-	case !r.Replace && s.reachable(state.Node(c.From)):
-		return c, state.CheckNoLiveData(c.From, m.Volume)
 	}
-	// A node that only looks ready, as after a cluster restore, holds up the move until it is down or back.
+	c.Backup.Off = c.From != "" && !s.dispatcher.Reaches(state.Node(c.From))
 	return c, nil
 }
 
@@ -106,8 +106,8 @@ func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 // volume, and NodeID is empty too if there is no such volume.
 func homeOf(state *fsm.Snapshot, m *manifest) (home api.VolumeBinding) {
 	for _, v := range state.BackedUpVolumes() {
-		if v.Volume == m.Volume && v.Lineage == m.Lineage && !v.Replaced {
-			home = api.VolumeBinding{NodeID: v.NodeID, Volume: v.Volume, Created: v.Created}
+		if v.Volume == m.Volume && v.Lineage == m.Lineage {
+			home = api.VolumeBinding{NodeID: v.NodeID, Volume: v.Volume, Copy: v.ID}
 			for _, b := range state.VolumeBindingsOn(v.NodeID, v.Volume) {
 				if !b.Borrowed && api.NamespaceOf(b.Job) == m.namespace() {
 					return b
@@ -123,22 +123,16 @@ func homeOf(state *fsm.Snapshot, m *manifest) (home api.VolumeBinding) {
 	return home
 }
 
-func (s *Service) reachable(n *api.Node) bool {
-	if n == nil || n.Status != api.NodeReady {
-		return false
-	}
-	_, ok := s.dispatcher.SessionServer(n.ID)
-	return ok
-}
-
 func (s *Service) destination(state *fsm.Snapshot, name, home string) (*api.Node, error) {
 	if name != "" {
 		return s.dispatcher.FindNode(state, name)
 	}
-	if n := state.Node(home); s.reachable(n) {
+	if n := state.Node(home); s.dispatcher.Reaches(n) {
 		return n, nil
 	}
-	ready := slices.DeleteFunc(state.FindNodes(""), func(n *api.Node) bool { return !n.Ready() || !s.reachable(n) })
+	ready := slices.DeleteFunc(state.FindNodes(""), func(n *api.Node) bool {
+		return !n.Ready() || !s.dispatcher.Reaches(n)
+	})
 	switch len(ready) {
 	case 0: // After a cluster restore, the nodes take a moment to register again, so callers should retry.
 		return nil, api.Errorf(api.CodeBusy, "no node is ready to take the volume: see 'cube node status'")
@@ -176,7 +170,7 @@ func dumpAdvice(state *fsm.Snapshot, m *manifest, home api.VolumeBinding, homeWo
 		first = fmt.Sprintf("Run job %s, and wait until it is healthy. ", m.Job)
 		home = api.VolumeBinding{Job: m.Job, Task: m.Task, Slot: m.Slot}
 	case !homeWorks:
-		first = fmt.Sprintf("To give %s an empty volume, %srun 'cube volume release -yes -node %.8s %s', and wait "+
+		first = fmt.Sprintf("To give %s an empty volume, %srun 'cube volume release -node %.8s %s', and wait "+
 			"until it is healthy. ", home.Instance(), beforeRelease(state, home), home.NodeID, m.fullName())
 	}
 	return api.Errorf(api.CodeInvalid, "backup %.8[1]s is a dump, which only its database can load. %[2]sTo load it, "+

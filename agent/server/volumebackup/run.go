@@ -338,7 +338,7 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall,
 	progress func(api.VolumeBackupProgress)) ([]byte, error) {
 	repo, earlier := m.repository, where(r.backups, m.repository.holds)
-	order := rpc.BackupOrder{Volume: from.Volume, Created: from.Created, Password: repo.password(), Policy: from.policy,
+	order := rpc.BackupOrder{Volume: from.Volume, Copy: from.ID, Password: repo.password(), Policy: from.policy,
 		Allocation: from.row.ID}
 	if len(earlier) == 0 {
 		if err := repo.run(ctx, backup.FullAccess, restic.Repository.Init); err != nil {

@@ -154,7 +154,6 @@ func scheduleChanges(state *fsm.Snapshot, found sources, stores []string) (chang
 	for _, v := range state.BackedUpVolumes() {
 		switch {
 		case found[v.VolumeKey] != nil:
-		case v.Replaced && state.Node(v.NodeID) != nil: // Even if it is missing, its disk may come back.
 		case state.HasVolumeCopy(v.VolumeCopy):
 			set(v.VolumeCopy, 0, storesOf(v))
 		default:

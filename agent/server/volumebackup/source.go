@@ -16,6 +16,7 @@ type source struct {
 	policy api.VolumeBackupPolicy
 	node   string            // ID; also set for a shared volume
 	row    api.AllocationRow // the slot's running instance; zero if it has none
+	host   bool              // the volume comes from the node's configuration
 	active bool              // the job may still change the data
 }
 
@@ -78,7 +79,7 @@ func (found sources) addSlots(s *fsm.Snapshot, task source, volume string) {
 	}
 	for slot, candidates := range bySlot {
 		b, ok := j.BindingOf(task.task.Name, candidates)
-		if c, _ := s.VolumeCopy(b.NodeID, volume); ok && c.Created.Equal(b.Created) {
+		if c, _ := s.VolumeCopy(b.NodeID, volume); ok && (c.ID == b.Copy || b.Shared) {
 			v := task
 			v.slot, v.node = slot, b.NodeID
 			v.active = !j.Stopped && int64(slot) < int64(v.task.Count)
@@ -100,6 +101,9 @@ func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 	if v.VolumeCopy, exists = s.VolumeCopy(v.node, volume); !exists {
 		return
 	}
+	if n := s.Node(v.node); n != nil && n.Volume(volume) != nil {
+		v.host = n.Volume(volume).Made == nil
+	}
 	o := found[v.VolumeKey]
 	if o == nil || v.rank() > o.rank() || v.rank() == o.rank() && v.task == o.task && v.slot < o.slot {
 		found[v.VolumeKey] = &v
@@ -118,6 +122,8 @@ func (v *source) check(s *fsm.Snapshot) error {
 	case !n.Volume(v.Volume).Namespaces.Allows(v.job.Namespace()),
 		n.Volume(v.Volume).Made == nil && v.job.NoHostVolumes:
 		return failure("the job may not use the volume on node %s", n.Name)
+	case slices.Contains(n.ReplacedVolumes, v.Volume):
+		return failure("the volume on node %s is an old copy that was replaced", n.Name)
 	case slices.Contains(n.MovingVolumes, v.Volume):
 		return failure("the volume is being moved or restored")
 	case v.dump() && v.row.ID == 0:
@@ -147,6 +153,6 @@ func (v *source) ready(s *fsm.Snapshot) bool {
 }
 
 // onHost reports whether the volume's data is reserved for users with api.CapHost.
-func (v *source) onHost() bool { return v.Created.IsZero() || reachesHost(v.task) }
+func (v *source) onHost() bool { return v.host || reachesHost(v.task) }
 
 func reachesHost(t *api.Task) bool { return t.Metadata || api.TraitsOf(t.Driver).HostFiles }

@@ -10,7 +10,8 @@ import (
 
 // seesVolumeView is like SeesVolume. If the volume no longer exists, ownership is inferred from the jobs that used it.
 func seesVolumeView(p *api.Permissions, v *api.VolumeView) bool {
-	return p.SeesAll() || !v.Gone && view.SeesVolume(p, &v.NodeVolume) || slices.ContainsFunc(volumeJobs(v), p.Sees)
+	return p.SeesAll() || v.Deleted() || !v.Gone && view.SeesVolume(p, &v.NodeVolume) ||
+		slices.ContainsFunc(volumeJobs(v), p.Sees)
 }
 
 // volumeJobs returns the jobs that use v or have data in it.
@@ -24,9 +25,9 @@ func volumeJobs(v *api.VolumeView) (jobs []string) {
 	return jobs
 }
 
-// authorizeVolumeChange checks that the caller may delete, move or release v. A volume that was created for a namespace
-// is managed by users who can run jobs in that namespace. All other volumes are treated as part of their node.
-func authorizeVolumeChange(p *api.Permissions, v *api.VolumeView) error {
+// authorizeVolume checks that the caller has a capability for changing v. A volume that was created for a namespace
+// is managed by the users of that namespace. All other volumes are treated as part of their node.
+func authorizeVolume(p *api.Permissions, c api.Capability, v *api.VolumeView) error {
 	switch {
 	case p.Allows(api.CapNode, api.AllNamespaces):
 		return nil
@@ -36,7 +37,7 @@ func authorizeVolumeChange(p *api.Permissions, v *api.VolumeView) error {
 			p.Require(api.CapNode, api.AllNamespaces))
 	}
 	for _, job := range volumeJobs(v) {
-		if err := p.RequireFor(api.CapRun, job); err != nil {
+		if err := p.RequireFor(c, job); err != nil {
 			return err
 		}
 	}
@@ -45,10 +46,10 @@ func authorizeVolumeChange(p *api.Permissions, v *api.VolumeView) error {
 	}
 	for _, g := range p.Grants {
 		if g.Namespace != api.AllNamespaces && v.Namespaces.Allows(g.Namespace) {
-			return p.Require(api.CapRun, g.Namespace)
+			return p.Require(c, g.Namespace)
 		}
 	}
-	return p.Require(api.CapRun, api.AllNamespaces)
+	return p.Require(c, api.AllNamespaces)
 }
 
 func filterVolumes(p *api.Permissions, volumes []*api.VolumeView) []*api.VolumeView {

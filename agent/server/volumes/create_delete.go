@@ -53,8 +53,9 @@ func (c *catalog) create(ctx context.Context, n *api.Node, o api.VolumeOrder,
 
 // delete deletes a volume in two phases. First, the node stops advertising the volume so that no new instances can
 // claim it. Then the node deletes the volume. If the volume turns out to be in use, the node resumes advertising it
-// instead.
-func (c *catalog) delete(ctx context.Context, v *api.VolumeView, data bool) (*api.VolumeView, error) {
+// instead. Nothing changes unless permit returns nil.
+func (c *catalog) delete(ctx context.Context, v *api.VolumeView, noUndo bool,
+	permit func() error) (*api.VolumeView, error) {
 	n := c.snapshot().Node(v.NodeID)
 	switch {
 	case n == nil:
@@ -66,16 +67,15 @@ func (c *catalog) delete(ctx context.Context, v *api.VolumeView, data bool) (*ap
 			"volume %s is defined in the agent configuration on node %s and must be removed there", v.Name, n.Name)
 	case len(v.Claims) > 0:
 		return nil, volumeInUse(v)
-	case len(v.Bindings) > 0 && !data && c.existsElsewhere(v):
-		return nil, api.Errorf(api.CodeConflict, "%[1]s would start with different data because another node also "+
-			"has a volume named %[2]s. To allow this, run 'cube volume release -node %[3]s %[2]s' first",
-			v.Bindings[0].Instance(), v.Name, n.Name)
 	}
 	worker, err := c.connected(n, "delete volume "+v.Name)
 	if err != nil {
 		return nil, err
 	}
-	change := api.VolumeChange{Step: api.VolumeWithdraw, Name: v.Name, Data: data}
+	if err := permit(); err != nil {
+		return nil, err
+	}
+	change := api.VolumeChange{Step: api.VolumeWithdraw, Name: v.Name, NoUndo: noUndo}
 	if _, err := worker.Volume(ctx, change); err != nil {
 		return nil, withNode(n, err)
 	}
@@ -93,14 +93,12 @@ func (c *catalog) delete(ctx context.Context, v *api.VolumeView, data bool) (*ap
 		return nil, withNode(n, err)
 	}
 	deleted := *v
-	deleted.Kept = done.Kept
+	deleted.Trash, deleted.Problem = nil, nil
+	if done.Trashed != nil {
+		deleted.Trash = []api.TrashedCopy{*done.Trashed}
+		c.awaitTrash(ctx, n.ID, done.Trashed.ID, true)
+	}
 	return &deleted, nil
-}
-
-func (c *catalog) existsElsewhere(v *api.VolumeView) bool {
-	return slices.ContainsFunc(c.snapshot().FindNodes(""), func(n *api.Node) bool {
-		return n.ID != v.NodeID && n.Volume(v.Name) != nil
-	})
 }
 
 // awaitUnused waits until the node no longer advertises the volume. It fails if an instance is still using the volume
@@ -175,7 +173,9 @@ func (s *Service) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Wri
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
-	if err := api.PermissionsFrom(ctx).Require(api.CapRun, cmp.Or(o.Namespace, api.DefaultNamespace)); err != nil {
+	o.Name = api.VolumeNameIn(o.Namespace, o.Name)
+	o.Namespace = api.NamespaceOfVolume(o.Name)
+	if err := api.PermissionsFrom(ctx).Require(api.CapRun, o.Namespace); err != nil {
 		return nil, err
 	}
 	n, err := s.nodeForVolume(s.replica.Snapshot(), o.Node)
@@ -216,6 +216,9 @@ func (s *Service) DeleteVolume(ctx context.Context, name string, r api.VolumeRem
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
+	if r.Copy != "" {
+		return s.erase(ctx, name, r, w)
+	}
 	snapshot, node := s.replica.Snapshot(), (*api.Node)(nil)
 	if r.Node != "" {
 		var err error
@@ -227,19 +230,27 @@ func (s *Service) DeleteVolume(ctx context.Context, name string, r api.VolumeRem
 	if err != nil {
 		return nil, err
 	}
-	if err := authorizeVolumeChange(p, v); err != nil {
+	needed := api.CapRun
+	if r.NoUndo { // A leaked token for deployments must not be able to destroy data.
+		needed = api.CapExec
+	}
+	if err := authorizeVolume(p, needed, v); err != nil {
 		return nil, err
 	}
-	w = auditlog.About(w, name, auditlog.Fields("node", v.NodeName, "data", r.Data))
-	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
-		return nil, err
+	w = auditlog.About(w, name, auditlog.Fields("node", v.NodeName, "no-undo", r.NoUndo))
+	deleted, err := s.catalog().delete(ctx, v, r.NoUndo, func() error {
+		permit := &fsm.DeleteVolume{Node: v.NodeID, Volume: name, NoUndo: r.NoUndo}
+		_, err := s.replica.Apply(permit, replica.UserOrigin(w))
+		return err
+	})
+	if api.CodeOf(err) != api.CodeDataLoss { // The guard's refusal is already in the audit log.
+		s.audit.RecordFailure(ctx, w.Audit, err)
 	}
-	deleted, err := s.catalog().delete(ctx, v, r.Data)
-	s.audit.RecordFailure(ctx, w.Audit, err)
 	if err != nil || len(v.Bindings) == 0 {
 		return deleted, err
 	}
-	if _, err := s.replica.Apply(&fsm.ReleaseVolume{Node: v.NodeID, Volume: name}, replica.UserOrigin(w)); err != nil {
+	permitted := replica.UserOrigin(api.WriteMeta{Who: w.Who, Consent: api.Consent{Loss: []string{name}}})
+	if _, err := s.replica.Apply(&fsm.ReleaseVolume{Node: v.NodeID, Volume: name, Deleted: true}, permitted); err != nil {
 		return nil, api.Errorf(api.CodeInternal, "the volume was deleted, but instances are still bound to it (%w). "+
 			"Run 'cube volume release -node %s %s'", err, v.NodeName, name)
 	}
@@ -255,8 +266,8 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	}
 	// Match the node against the volume's bindings rather than looking it up by name. The node may have been removed,
 	// and another node may now have its name.
-	found := slices.DeleteFunc(s.catalog().list(p, s.replica.Snapshot(), name), func(v *api.VolumeView) bool {
-		return v.Name != name || len(v.Bindings) == 0 && !v.Replaced || !on.Matches(v.NodeID, v.NodeName)
+	found := slices.DeleteFunc(s.catalog().named(p, s.replica.Snapshot(), name), func(v *api.VolumeView) bool {
+		return len(v.Bindings) == 0 && !needsRenewal(v) || !on.Matches(v.NodeID, v.NodeName)
 	})
 	switch {
 	case len(found) == 0 && on.Node != "":
@@ -267,7 +278,7 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 		return nil, api.Errorf(api.CodeAmbiguous, "instances are bound to volume %[1]s on %[2]d nodes: use -node to "+
 			"select a node. See 'cube volume status %[1]s'", name, len(found))
 	}
-	if err := authorizeVolumeChange(p, found[0]); err != nil {
+	if err := authorizeVolume(p, api.CapRun, found[0]); err != nil {
 		return nil, err
 	}
 	w = auditlog.About(w, name, auditlog.Fields("node", found[0].NodeName))
@@ -275,5 +286,22 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
-	return found[0], nil
+	return found[0], s.catalog().renew(ctx, found[0])
+}
+
+// needsRenewal reports whether a release must also lift a mark on the node. A created volume is deleted instead.
+func needsRenewal(v *api.VolumeView) bool {
+	return v.NodeStatus == api.NodeReady && (v.Emptied || v.Replaced && v.Made == nil)
+}
+
+// renew makes a released volume usable again, if it is marked.
+func (c *catalog) renew(ctx context.Context, v *api.VolumeView) error {
+	if !needsRenewal(v) {
+		return nil
+	}
+	worker, err := c.worker(v.NodeID)
+	if err == nil {
+		_, err = worker.Volume(ctx, api.VolumeChange{Step: api.VolumeRenew, Name: v.Name, Copy: v.ID})
+	}
+	return err
 }

@@ -48,13 +48,15 @@ func (n volumeNode) Volume(_ context.Context, c api.VolumeChange) (*api.VolumeDo
 		slices.SortFunc(row.Volumes, func(a, b api.NodeVolume) int { return strings.Compare(a.Name, b.Name) })
 		n.w.do(&fsm.RegisterNode{Node: &row})
 	}
-	return &api.VolumeDone{Volume: v, Kept: !c.Data}, nil
+	return &api.VolumeDone{Volume: v, Kept: c.Step == api.VolumeMake}, nil
 }
 
 func (w *volumeRig) do(body fsm.Body) {
 	w.Helper()
 	w.index++
-	if r := w.m.Apply(w.index, &fsm.Command{At: int64(w.index) * int64(time.Second), Body: body}); r.Err != nil {
+	c := &fsm.Command{At: int64(w.index) * int64(time.Second), Body: body,
+		Clearance: &fsm.Clearance{Consent: api.Consent{Loss: []string{"data"}}}}
+	if r := w.m.Apply(w.index, c); r.Err != nil {
 		w.Fatal(r.Err)
 	}
 }
@@ -113,12 +115,12 @@ func (w *volumeRig) create(node, name string) (*api.VolumeView, error) {
 		api.WriteMeta{Who: "ann"})
 }
 
-func (w *volumeRig) remove(name, node string, data bool) (*api.VolumeView, error) {
+func (w *volumeRig) remove(name, node string, noUndo bool) (*api.VolumeView, error) {
 	v, err := w.cluster().find(owner, w.m.Snapshot(), name, w.m.Snapshot().Node(node))
 	if err != nil {
 		return nil, err
 	}
-	if v, err = w.cluster().delete(w.Context(), v, data); err == nil {
+	if v, err = w.cluster().delete(w.Context(), v, noUndo, func() error { return nil }); err == nil {
 		w.do(&fsm.ReleaseVolume{Node: v.NodeID, Volume: name}) // as Server.DeleteVolume does
 	}
 	return v, err

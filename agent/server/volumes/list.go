@@ -72,7 +72,8 @@ func (c *catalog) list(p *api.Permissions, s *fsm.Snapshot, prefix string) []*ap
 			}
 		}
 	}
-	out = slices.DeleteFunc(withBindings(s, out, prefix), func(v *api.VolumeView) bool { return !seesVolumeView(p, v) })
+	out = withTrash(p, s, withBindings(s, out, prefix), prefix)
+	out = slices.DeleteFunc(out, func(v *api.VolumeView) bool { return !seesVolumeView(p, v) })
 	slices.SortFunc(out, func(a, b *api.VolumeView) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.NodeName, b.NodeName), cmp.Compare(a.NodeID, b.NodeID))
 	})
@@ -86,6 +87,9 @@ func withBindings(s *fsm.Snapshot, views []*api.VolumeView, prefix string) []*ap
 	byKey := map[key]*api.VolumeView{}
 	for _, v := range views {
 		v.Replaced = slices.Contains(s.Node(v.NodeID).ReplacedVolumes, v.Name)
+		if !v.Gone {
+			v.Problem = view.CopyProblem(s, s.Node(v.NodeID), &v.NodeVolume)
+		}
 		byKey[key{v.NodeID, v.Name}] = v
 		v.Move = lockingMove(s, v.NodeID, v.Name)
 	}
@@ -104,6 +108,25 @@ func withBindings(s *fsm.Snapshot, views []*api.VolumeView, prefix string) []*ap
 			views = append(views, v)
 		}
 		v.Bindings = append(v.Bindings, b)
+	}
+	return views
+}
+
+// withTrash adds the copies that the caller can see to their volumes, and appends those that were deleted.
+func withTrash(p *api.Permissions, s *fsm.Snapshot, views []*api.VolumeView, prefix string) []*api.VolumeView {
+	for n := range s.Nodes() {
+		for _, t := range view.FilterTrash(p, n.Trash) {
+			if !strings.HasPrefix(t.Volume, prefix) {
+				continue
+			}
+			i := slices.IndexFunc(views, func(v *api.VolumeView) bool { return v.NodeID == n.ID && v.Name == t.Volume })
+			if i < 0 {
+				i = len(views)
+				views = append(views, &api.VolumeView{NodeVolume: api.NodeVolume{Name: t.Volume}, NodeID: n.ID,
+					NodeName: n.Name, NodeStatus: n.Status, Gone: true, Move: lockingMove(s, n.ID, t.Volume)})
+			}
+			views[i].Trash = append(views[i].Trash, t)
+		}
 	}
 	return views
 }

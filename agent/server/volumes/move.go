@@ -72,7 +72,7 @@ func (s *Service) authorizeMove(p *api.Permissions, snapshot *fsm.Snapshot, name
 	if err != nil {
 		return err
 	}
-	return authorizeVolumeChange(p, v)
+	return authorizeVolume(p, api.CapRun, v)
 }
 
 // moveSource returns the ID of the source node for a volume move.
@@ -120,7 +120,7 @@ func (s *Service) CancelVolumeMove(ctx context.Context, name string, from api.Vo
 			"volume %s is being moved from %d nodes: use -from to select the source node", name,
 			len(found))
 	}
-	if err := authorizeVolumeChange(p, &api.VolumeView{NodeVolume: found[0].Volume}); err != nil {
+	if err := authorizeVolume(p, api.CapRun, &api.VolumeView{NodeVolume: found[0].Volume}); err != nil {
 		return nil, err
 	}
 	cancel := &fsm.AdvanceVolumeMove{ID: found[0].ID, Stage: api.MoveReverting,

@@ -2,6 +2,8 @@ package volumes
 
 import (
 	"context"
+	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -72,14 +74,17 @@ func (v *moveLoop) drive(ctx context.Context, id string) {
 }
 
 func (v *moveLoop) step(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove) error {
-	displaced := v.checkDisplaced(s, m)
+	var displaced error
+	if m.Backup != nil {
+		displaced = s.CheckDisplaced(m)
+	}
 	switch lost := lostNode(s, m); {
 	case m.Stage == api.MoveSwitched && m.Backup != nil:
-		return v.install(ctx, m, s.Node(m.To))
+		return v.install(ctx, s, m)
 	case m.Stage == api.MoveSwitched:
-		return v.cleanUp(ctx, m, s.Node(m.From), api.VolumeRetire, api.MoveComplete)
+		return v.retire(ctx, s, m)
 	case m.Stage == api.MoveReverting:
-		return v.cleanUp(ctx, m, s.Node(m.To), api.VolumeDiscard, api.MoveFailed)
+		return v.cleanUp(ctx, m, s.Node(m.To), changeFor(m, api.VolumeDiscard), api.MoveFailed)
 	case lost != "":
 		v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveReverting, Failure: lost})
 		return nil
@@ -130,9 +135,13 @@ func lostNode(s *fsm.Snapshot, m *api.VolumeMove) api.Reason {
 
 func changeFor(m *api.VolumeMove, step api.VolumeStep) api.VolumeChange {
 	c := api.VolumeChange{Step: step, Name: m.Volume.Name, Access: m.Volume.Access(), By: m.By, Request: m.ID,
-		Namespaces: m.Volume.Namespaces}
+		Namespaces: m.Volume.Namespaces, Replaces: m.Replaces, NoUndo: m.Backup != nil && m.Backup.NoUndo}
+	c.Contents = m.Volume.VolumeContents
+	if len(m.Replaces) > 0 {
+		c.Copy = m.Replaces[0]
+	}
 	if made := m.Volume.Made; made != nil && m.Backup == nil {
-		c.By, c.Created = made.By, made.At
+		c.By = made.By
 	}
 	return c
 }
@@ -144,7 +153,14 @@ func (v *moveLoop) progress(ctx context.Context, m *api.VolumeMove) (*api.Volume
 	}
 	ctx, cancel := context.WithTimeout(ctx, copyCallTimeout)
 	defer cancel()
-	return to.Volume(ctx, changeFor(m, api.VolumeProgress))
+	done, err := to.Volume(ctx, changeFor(m, api.VolumeProgress))
+	if err != nil || m.Backup == nil || m.Backup.Source != api.FromVolume {
+		return done, err
+	}
+	if done.Volume.ID != m.Backup.ID {
+		return nil, api.Errorf(api.CodeConflict, "node %s no longer has copy %.8s", m.ToName, m.Backup.ID)
+	}
+	return &api.VolumeDone{Volume: done.Volume, Received: true}, nil
 }
 
 // watch records the move's progress until stop is called. Its context ends if the move is canceled or a node is lost.
@@ -175,6 +191,11 @@ func (v *moveLoop) copy(ctx context.Context, m *api.VolumeMove) error {
 	if err != nil {
 		return err
 	}
+	if m.Backup != nil && m.Backup.Source == api.FromTrash {
+		order := rpc.RestoreOrder{Change: changeFor(m, api.VolumeMake), Replace: m.Backup.Replace, Trashed: m.Backup.ID,
+			Size: m.Volume.Size}
+		return to.RestoreVolume(ctx, order, http.NotFoundHandler())
+	}
 	if m.Backup != nil {
 		return v.Backups.SendBackup(ctx, m, to, changeFor(m, api.VolumeMake))
 	}
@@ -190,19 +211,40 @@ func (v *moveLoop) copy(ctx context.Context, m *api.VolumeMove) error {
 	return to.ReceiveVolume(ctx, changeFor(m, api.VolumeMake), data)
 }
 
+// retire deletes the original of a moved volume, once the copy has recorded that it continues the data.
+func (v *moveLoop) retire(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove) error {
+	to, c := s.Node(m.To), changeFor(m, api.VolumeRetire)
+	if to != nil && to.Status != api.NodeDown && to.Volume(c.Name) != nil {
+		// Otherwise, the original goes to the trash, because it may be all that is left.
+		c.NoUndo = slices.Contains(to.Volume(c.Name).Replaces, c.Copy)
+		if !c.NoUndo {
+			done, err := v.change(ctx, m.To, changeFor(m, api.VolumeContinue))
+			if err != nil {
+				return err
+			}
+			c.NoUndo = slices.Contains(done.Volume.Replaces, c.Copy)
+		}
+	}
+	return v.cleanUp(ctx, m, s.Node(m.From), c, api.MoveComplete)
+}
+
+func (v *moveLoop) change(ctx context.Context, node string, c api.VolumeChange) (*api.VolumeDone, error) {
+	worker, err := v.Worker(node)
+	if err != nil {
+		return nil, err
+	}
+	return worker.Volume(ctx, c)
+}
+
 // cleanUp deletes the unused copy of the data from n and finishes the move. If n is down, its copy stays locked until
 // the node reconnects or is removed.
-func (v *moveLoop) cleanUp(ctx context.Context, m *api.VolumeMove, n *api.Node, step api.VolumeStep,
+func (v *moveLoop) cleanUp(ctx context.Context, m *api.VolumeMove, n *api.Node, c api.VolumeChange,
 	end api.VolumeMoveStage) error {
 	if n != nil {
 		if n.Status == api.NodeDown {
 			return nil
 		}
-		worker, err := v.Worker(n.ID)
-		if err != nil {
-			return err
-		}
-		done, err := worker.Volume(ctx, changeFor(m, step))
+		done, err := v.change(ctx, n.ID, c)
 		if err != nil {
 			return err
 		}
@@ -212,20 +254,6 @@ func (v *moveLoop) cleanUp(ctx context.Context, m *api.VolumeMove, n *api.Node, 
 	}
 	v.advance(m, fsm.AdvanceVolumeMove{Stage: end})
 	return nil
-}
-
-// checkDisplaced fails a restore that would take the place of data that the user didn't know about.
-func (v *moveLoop) checkDisplaced(s *fsm.Snapshot, m *api.VolumeMove) error {
-	if m.Backup == nil {
-		return nil
-	}
-	if err := s.CheckSlotUnmoved(m); err != nil || m.Backup.Replace || m.From == m.To {
-		return err
-	}
-	if _, err := v.Worker(m.From); err != nil {
-		return nil // The move can't advance until the node is marked as down.
-	}
-	return s.CheckNoLiveData(m.From, m.Volume.Name)
 }
 
 // checkBackup lets a restore stop the instances once the backup has proved readable. The node normally proves that by
@@ -242,7 +270,7 @@ func (v *moveLoop) checkBackup(ctx context.Context, s *fsm.Snapshot, m *api.Volu
 		return v.copy(ctx, m)
 	case !s.VolumeMoveMayAdvance(m, api.MoveStopping):
 		return nil
-	default:
+	case m.Backup.Source == api.FromBackup:
 		ctx, stop := v.watch(ctx, m)
 		defer stop()
 		if err := v.Backups.CheckBackup(ctx, m); err != nil {
@@ -253,18 +281,31 @@ func (v *moveLoop) checkBackup(ctx context.Context, s *fsm.Snapshot, m *api.Volu
 	return nil
 }
 
-// install puts the restored files in place and finishes the move. If n is down, the volume stays locked until the node
-// reconnects or is removed.
-func (v *moveLoop) install(ctx context.Context, m *api.VolumeMove, n *api.Node) error {
-	if n != nil {
-		worker, err := v.Worker(n.ID)
+// install puts the restored files in place and finishes the move. If the destination is down, the volume stays locked
+// until it reconnects or is removed.
+func (v *moveLoop) install(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove) error {
+	if to := s.Node(m.To); to != nil {
+		done, err := v.change(ctx, m.To, changeFor(m, api.VolumeInstall))
 		if err != nil {
 			return err
 		}
-		if _, err := worker.Volume(ctx, changeFor(m, api.VolumeInstall)); err != nil {
-			return err
+		if known := to.Volume(m.Volume.Name); known != nil && !known.Same(done.Volume) || !listsTrashed(to, done) {
+			return nil // Wait for the node to register the change.
+		}
+	}
+	if from := s.Node(m.From); from != nil && m.From != m.To && !m.Backup.Off && from.Status == api.NodeReady {
+		if old := from.Volume(m.Volume.Name); old != nil && old.Made != nil {
+			// If the old data can't go to the trash, it stays as a replaced copy.
+			if done, err := v.change(ctx, m.From, changeFor(m, api.VolumeRetire)); err == nil && !done.Kept {
+				return nil // Wait for the node to register the change.
+			}
 		}
 	}
 	v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveComplete})
 	return nil
+}
+
+func listsTrashed(n *api.Node, done *api.VolumeDone) bool {
+	return done.Trashed == nil ||
+		slices.ContainsFunc(n.Trash, func(t api.TrashedCopy) bool { return t.ID == done.Trashed.ID })
 }

@@ -79,7 +79,7 @@ func CheckNotAdopted(state *fsm.Snapshot, j *api.Job) error {
 			own := func(b api.VolumeBinding) bool { return b.Job == j.VolumeOwner() }
 			if len(owners) > 0 && !slices.ContainsFunc(owners, own) {
 				return api.Errorf(api.CodeConflict, "job %q: volume %s now belongs to job %q. To start empty, choose "+
-					"another source. To take it back, stop that job and run 'cube volume release -yes -node %s %s'",
+					"another source. To take it back, stop that job and run 'cube volume release -node %s %s'",
 					j.Name, r.Source, owners[0].Job, owners[0].NodeName, api.QualifiedName(j.Namespace(), r.Source))
 			}
 		}
@@ -127,8 +127,8 @@ func cloneVolumeRequests(j *api.Job) (requests []*api.VolumeRequest) {
 // name resolves a source that doesn't refer to another job.
 func (v namer) name(source string) (string, error) {
 	own := v.job.OwnVolume(api.PlainVolumeName(source))
-	if source == own {
-		return own, nil
+	if source != api.PlainVolumeName(source) { // It is already complete.
+		return source, nil
 	}
 	switch name := v.inUse(source); {
 	case name != "":
@@ -138,7 +138,7 @@ func (v namer) name(source string) (string, error) {
 	case v.onHost(source):
 		return source, v.checkLeftOnHost(source)
 	case len(writers(v.job, source)) == 0:
-		return source, v.checkReader(source)
+		return v.unowned(source), v.checkReader(source)
 	}
 	if err := v.checkLeftData(source); err != nil {
 		return "", err
@@ -151,6 +151,14 @@ func (v namer) name(source string) (string, error) {
 		}
 	}
 	return own, nil
+}
+
+// unowned returns the name of the volume that a user has created, or would create, under a plain name.
+func (v namer) unowned(source string) string {
+	if v.exists(source) { // It came from a node's configuration, and was moved or restored.
+		return source
+	}
+	return api.VolumeNameIn(v.job.Namespace(), source)
 }
 
 // nameShared resolves a source that names another job's volume, which is how jobs share a volume. The result differs
@@ -219,7 +227,7 @@ func (v namer) neighbors() []*api.Job {
 // checkReader refuses a job that would read another job's volume, or wait forever for one, because of a common name.
 func (v namer) checkReader(source string) error {
 	for _, j := range v.neighbors() {
-		if name := writtenAs(j, source); name == source || name != "" && !v.exists(source) {
+		if name := writtenAs(j, source); name == v.unowned(source) || name != "" && !v.exists(v.unowned(source)) {
 			return api.Errorf(api.CodeConflict, "job %q: volume %s belongs to job %q. To read it, set source = %q",
 				v.job.Name, source, j.Name, source+"_"+api.ShortName(j.Name))
 		}
@@ -269,7 +277,7 @@ func (v namer) checkLeftData(source string) error {
 		}) {
 			continue
 		}
-		adopt := fmt.Sprintf("run 'cube volume release -yes -node %s %s'", b.NodeName,
+		adopt := fmt.Sprintf("run 'cube volume release -node %s %s'", b.NodeName,
 			api.QualifiedName(namespace, b.Volume))
 		node := b.NodeName
 		if n := v.state.Node(b.NodeID); n == nil || n.Status == api.NodeDown {
@@ -287,7 +295,7 @@ func (v namer) checkLeftData(source string) error {
 // the volume, and no other job could end up in it.
 func (v namer) mayTake(n *api.Node, o *api.NodeVolume) bool {
 	if !o.Namespaces.Allows(v.job.Namespace()) || api.IsEveryNodeVolume(o.Name) ||
-		len(v.state.VolumeBindingsOn(n.ID, o.Name)) > 0 {
+		slices.Contains(n.ReplacedVolumes, o.Name) || len(v.state.VolumeBindingsOn(n.ID, o.Name)) > 0 {
 		return false
 	}
 	// If a user created the name on several nodes, the scheduler keeps single writers apart.

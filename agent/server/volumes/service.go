@@ -1,14 +1,16 @@
-// Package volumes decides which volume a task file means. It creates, lists, moves and deletes volumes, and refuses
-// changes that would discard data.
+// Package volumes decides which volume a task file means. It creates, lists, moves and deletes volumes, and asks the
+// nodes about the losses that the state machine's guard suspects.
 package volumes
 
 import (
 	"context"
+	"net"
 	"time"
 
 	"cube/agent/server/audit"
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/loop"
+	"cube/agent/server/members"
 	"cube/agent/server/replica"
 	"cube/agent/server/scheduling"
 	"cube/api"
@@ -30,14 +32,18 @@ type Replica interface {
 // Service implements api.Volumes. It is safe for concurrent use.
 type Service struct {
 	replica    Replica
+	roster     *members.Roster
 	audit      *audit.Service
 	dispatcher *dispatcher.Service
 	scheduling *scheduling.Service
+	dial       func(ctx context.Context, address string) (net.Conn, error)
 }
 
 // New returns the service.
-func New(r Replica, audit *audit.Service, dispatcher *dispatcher.Service, scheduling *scheduling.Service) *Service {
-	return &Service{replica: r, audit: audit, dispatcher: dispatcher, scheduling: scheduling}
+func New(r Replica, roster *members.Roster, audit *audit.Service, dispatcher *dispatcher.Service,
+	scheduling *scheduling.Service, dial func(context.Context, string) (net.Conn, error)) *Service {
+	return &Service{replica: r, roster: roster, audit: audit, dispatcher: dispatcher, scheduling: scheduling,
+		dial: dial}
 }
 
 // BackupSender is the source of the moves that restore a backup.
@@ -48,8 +54,9 @@ type BackupSender interface {
 	SendBackup(ctx context.Context, m *api.VolumeMove, to rpc.Worker, c api.VolumeChange) error
 }
 
-// Lead carries out the moves of volumes.
+// Lead carries out the moves of volumes, and marks the copies that they leave behind.
 func (s *Service) Lead(l *replica.Leadership, backups BackupSender) {
 	moves := &moveLoop{State: s.replica.LoopState("volumes"), Worker: s.dispatcher.WorkerOf, Backups: backups}
 	l.Go(moves.Run)
+	l.Go((&replacedLoop{State: moves.State, Worker: moves.Worker}).Run)
 }

@@ -47,7 +47,8 @@ func WriteError(w http.ResponseWriter, err error) {
 	if recorder, ok := w.(*RefusalRecorder); ok && code == api.CodeForbidden {
 		recorder.Record(err.Error())
 	}
-	WriteStatus(w, code.HTTPStatus(), &api.Error{Code: code, Message: err.Error(), Details: api.DetailsOf(err)})
+	WriteStatus(w, code.HTTPStatus(), &api.Error{Code: code, Message: err.Error(), Details: api.DetailsOf(err),
+		Losses: api.LossesOf(err)})
 }
 
 // WriteStatus is like WriteError, but the caller chooses the status.

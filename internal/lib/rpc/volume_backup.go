@@ -9,7 +9,7 @@ import (
 // BackupOrder asks a node to back up a volume to a repository that exists.
 type BackupOrder struct {
 	Volume   string
-	Created  time.Time // see api.NodeVolume.Created; the node refuses to back up another volume of the same name
+	Copy     string // see api.CopyRecord.ID; the node refuses to back up another volume of the same name
 	Password string
 	Policy   api.VolumeBackupPolicy
 	// Allocation is the instance that runs Policy.Command.
@@ -41,6 +41,7 @@ type VolumeRoot struct {
 type RestoreOrder struct {
 	Change   api.VolumeChange // as for Worker.ReceiveVolume
 	Replace  bool             // the node's volume may have files
+	Trashed  string           // the ID of a copy in the node's trash, in place of the fields below
 	Password string
 	Snapshot string
 	Size     int64 // see BackupResult

@@ -37,7 +37,7 @@ func TestWorker(t *testing.T) {
 		t.Errorf("requests: got %+v, %v; want %+v", totals, err, want)
 	}
 	change := api.VolumeChange{Step: api.VolumeMake, Name: "db", Access: api.AccessMultiReader, By: "ann", Request: "r",
-		Data: true}
+		NoUndo: true}
 	done, err := w.Volume(t.Context(), change)
 	if want, _ := node.Volume(t.Context(), change); err != nil || !cmp.Equal(done, want) {
 		t.Errorf("volume: got %+v, %v; want %+v", done, err, want)
@@ -100,7 +100,7 @@ func (*node) ReceiveVolume(context.Context, api.VolumeChange, io.Reader) error {
 func (*node) Volume(_ context.Context, c api.VolumeChange) (*api.VolumeDone, error) {
 	made := api.VolumeOrigin{By: c.By + c.Request, At: time.Unix(3, 4000).UTC()}
 	return &api.VolumeDone{Volume: api.NodeVolume{Name: c.Name, ReadOnly: c.Access == api.AccessMultiReader,
-		Made: &made}, Kept: c.Data}, nil
+		Made: &made}, Kept: c.NoUndo}, nil
 }
 func (*node) EphemeralDisk(_ context.Context, id api.ID, taken bool) (io.ReadCloser, error) {
 	switch {

@@ -28,7 +28,10 @@ task "etcd" {
     ETCD_INITIAL_CLUSTER             = join(",", local.members)
   }
 
-  volume "data" { destination = "/data" } # each member gets its own
+  volume "data" {
+    destination = "/data"
+    replicated  = true # each member gets its own
+  }
   constraint { distinct_hosts = true }
 
   port "client" { to = 2379 }

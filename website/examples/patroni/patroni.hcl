@@ -44,7 +44,10 @@ task "patroni" {
     END
   }
 
-  volume "data" { destination = "/var/lib/postgresql" }
+  volume "data" {
+    destination = "/var/lib/postgresql"
+    replicated  = true
+  }
   constraint { distinct_hosts = true }
   resources { memory = 512 }
 

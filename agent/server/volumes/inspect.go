@@ -1,0 +1,92 @@
+package volumes
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"syscall"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// probeTimeout is how long a machine has to answer a connection attempt. It allows for two lost packets.
+const probeTimeout = 4 * time.Second
+
+// Inspect implements replica.Inspector.
+func (s *Service) Inspect(ctx context.Context, r *fsm.Refusal, c api.Consent) (losses []api.Loss) {
+	if r == nil {
+		return nil
+	}
+	snapshot := s.replica.Snapshot()
+	for _, l := range append(s.confirmImageData(ctx, snapshot, r), otherLosses(r)...) {
+		l.Message = wording.Loss(&l)
+		l.Data.Backups = nil // Not every caller may see the stores.
+		if l.Kind != api.LossSecondWriter || s.mayStillWrite(ctx, snapshot, &l, c) {
+			losses = append(losses, l)
+		}
+	}
+	return losses
+}
+
+func otherLosses(r *fsm.Refusal) []api.Loss {
+	return slices.DeleteFunc(slices.Clone(r.Losses), func(l api.Loss) bool { return l.Kind == api.LossImageData })
+}
+
+// mayStillWrite judges an api.LossSecondWriter. If the machine is evidently on, it changes l to say so.
+func (s *Service) mayStillWrite(ctx context.Context, snapshot *fsm.Snapshot, l *api.Loss, c api.Consent) bool {
+	n := snapshot.Node(l.Data.NodeID)
+	var neighbors []*api.Node // other agents that answer at the same address
+	for o := range snapshot.Nodes() {
+		if n != nil && o != n && o.Address == n.Address && s.dispatcher.Reaches(o) {
+			neighbors = append(neighbors, o)
+		}
+	}
+	sign := ""
+	switch _, connected := s.dispatcher.SessionServer(l.Data.NodeID); {
+	case n == nil: // A removed node has no address, and its key is revoked.
+	case connected:
+		sign = "its agent is connected, but can't stop instances now"
+	case slices.ContainsFunc(neighbors, func(o *api.Node) bool { return o.Name == n.Name }):
+		return false // The machine has rejoined, which has ended its earlier instances.
+	case s.roster.Node(n.ID) == api.MemberAlive:
+		sign = "other machines heard from it in the last seconds"
+	case len(neighbors) == 0 && s.answers(ctx, n):
+		sign = "it answers at " + n.Address
+	}
+	if sign != "" {
+		l.Name, l.Message = "", wording.MachineAlive(&l.Data, sign)
+	}
+	return sign != "" || !c.SaysOff(l.Data.NodeID, l.Data.NodeName)
+}
+
+// answers reports whether a node's machine reacts to a connection. A refusal counts: containers outlive their agent.
+func (s *Service) answers(ctx context.Context, n *api.Node) bool {
+	address := s.roster.GossipAddress(n.ID) // Firewalls leave this port open.
+	for _, server := range s.roster.Servers() {
+		host, port, _ := net.SplitHostPort(server.GossipAddr)
+		if server.Status == api.MemberAlive && host == n.Address {
+			return false // The answer would be the server's.
+		}
+		if address == "" {
+			address = net.JoinHostPort(n.Address, port)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	conn, err := s.dial(ctx, address)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil || errors.Is(err, syscall.ECONNREFUSED)
+}
+
+// WarnAboutLosses adds to a forecast what the guard would refuse.
+func (s *Service) WarnAboutLosses(ctx context.Context, f *api.Forecast, jobs []*api.Job) {
+	for i, j := range jobs {
+		f.Jobs[i].Losses = s.Inspect(ctx, s.replica.Snapshot().SubmissionLosses(j), api.Consent{})
+	}
+}

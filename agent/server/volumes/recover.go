@@ -1,0 +1,205 @@
+package volumes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+)
+
+// spareCopy is data that no instance uses: a copy in a node's trash, or a node's volume.
+type spareCopy struct {
+	id      string
+	in      *api.VolumeView
+	trashed *api.TrashedCopy
+}
+
+// volume returns the copy as a volume, for deciding who may use it.
+func (c spareCopy) volume() api.NodeVolume {
+	t := c.trashed
+	if t == nil {
+		return c.in.NodeVolume
+	}
+	v := api.NodeVolume{Name: t.Volume, Namespaces: t.Namespaces, SingleWriter: t.SingleWriter, Size: t.Size}
+	if !t.Host {
+		v.Made = &api.VolumeOrigin{}
+	}
+	return v
+}
+
+// named returns the views of one name.
+func (c *catalog) named(p *api.Permissions, s *fsm.Snapshot, name string) []*api.VolumeView {
+	return slices.DeleteFunc(c.list(p, s, name), func(v *api.VolumeView) bool { return v.Name != name })
+}
+
+// findSpare returns the one copy whose ID has the prefix.
+func findSpare(views []*api.VolumeView, name, prefix string, on api.VolumeLocation) (spareCopy, error) {
+	var found []spareCopy
+	for _, v := range views {
+		used := slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return b.Copy == v.ID })
+		if v.ID != "" && !v.Shared && !v.Empty && (!used || v.Replaced) {
+			found = append(found, spareCopy{id: v.ID, in: v})
+		}
+		for i, t := range v.Trash {
+			found = append(found, spareCopy{t.ID, v, &v.Trash[i]})
+		}
+	}
+	found = slices.DeleteFunc(found, func(c spareCopy) bool {
+		return !strings.HasPrefix(c.id, prefix) || !on.Matches(c.in.NodeID, c.in.NodeName)
+	})
+	// A machine that has rejoined shows its copies under both of its identities.
+	if i := slices.IndexFunc(found, func(c spareCopy) bool { return c.in.NodeStatus != api.NodeDown }); i >= 0 {
+		id := found[i].id
+		found = slices.DeleteFunc(found, func(c spareCopy) bool { return c.id == id && c.in.NodeStatus == api.NodeDown })
+	}
+	var choices []string
+	for _, c := range found {
+		choices = append(choices, fmt.Sprintf("%.8s on %s", c.id, c.in.NodeName))
+	}
+	switch len(found) {
+	case 0:
+		return spareCopy{}, api.Errorf(api.CodeNotFound, "volume %.80q has no unused or deleted copy%.80s: see 'cube "+
+			"volume list'", name, strings.TrimRight(" "+prefix, " "))
+	case 1:
+		return found[0], nil
+	}
+	return spareCopy{}, api.Errorf(api.CodeAmbiguous, "volume %[1]s has several unused or deleted copies: choose from "+
+		"%[2]s. See 'cube volume status %[1]s'", name, api.FirstOf(choices, 5))
+}
+
+// placeFor returns the volume whose place the copy would take, or nil if no instance has one.
+func placeFor(c spareCopy, views []*api.VolumeView, instance string) (*api.VolumeView, error) {
+	bound := slices.DeleteFunc(slices.Clone(views), func(v *api.VolumeView) bool {
+		return !slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool {
+			return c.volume().Namespaces.Allows(api.NamespaceOf(b.Job)) &&
+				(instance == "" || instance == b.Instance() || instance == api.ShortName(b.Instance()))
+		})
+	})
+	lost := slices.DeleteFunc(slices.Clone(bound), func(v *api.VolumeView) bool {
+		return !v.Gone && v.NodeStatus != api.NodeDown
+	})
+	switch {
+	case slices.Contains(bound, c.in):
+		return c.in, nil
+	case len(bound) == 1:
+		return bound[0], nil
+	case len(lost) == 1:
+		return lost[0], nil
+	case len(bound) > 1:
+		return nil, api.Errorf(api.CodeAmbiguous, "%d instances have a volume %s: select one, for example with "+
+			"-instance %q", len(bound), c.in.Name, bound[0].Bindings[0].Instance())
+	case instance != "":
+		return nil, api.Errorf(api.CodeNotFound, "instance %.80q has no volume %s", instance, c.in.Name)
+	}
+	return nil, nil
+}
+
+// RecoverVolume implements api.Volumes. It only starts the move; moveLoop carries it out.
+func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRecovery,
+	w api.WriteMeta) (*api.VolumeMove, error) {
+	if err := s.replica.CheckWrite(w); err != nil {
+		return nil, err
+	}
+	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
+	views := s.catalog().named(p, snapshot, name)
+	spare, err := findSpare(views, name, r.Copy, api.VolumeLocation{Node: r.Node})
+	if err != nil {
+		return nil, err
+	}
+	from, err := placeFor(spare, views, r.Instance)
+	if err = cmp.Or(err, authorizeSpare(p, spare), authorizeVolume(p, api.CapExec, cmp.Or(from, spare.in))); err != nil {
+		return nil, err
+	}
+	if m := spare.in.Move; m != nil && m.Backup != nil && m.Backup.ID == spare.id {
+		return m, nil
+	}
+	if !s.dispatcher.Reaches(snapshot.Node(spare.in.NodeID)) {
+		return nil, api.Errorf(api.CodeConflict, "copy %.8s is on node %[2]s, which is not ready: see 'cube node "+
+			"status %[2]s'", spare.id, spare.in.NodeName)
+	}
+	c := s.planRecovery(snapshot, spare, from)
+	c.Backup.Replace, c.Backup.NoUndo = w.Consent.CoversVolume(name), r.NoUndo
+	w = auditlog.About(w, name, auditlog.Fields("copy", spare.id, "node", spare.in.NodeName, "no-undo", r.NoUndo))
+	if _, err := s.replica.Apply(c, replica.UserOrigin(w)); err != nil {
+		return nil, err
+	}
+	for _, m := range slices.Backward(s.replica.Snapshot().VolumeMoves()) {
+		if m.Backup != nil && m.Backup.ID == spare.id {
+			return viewMove(m), nil
+		}
+	}
+	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
+}
+
+func (s *Service) planRecovery(snapshot *fsm.Snapshot, spare spareCopy, from *api.VolumeView) *fsm.RestoreVolume {
+	c := &fsm.RestoreVolume{Volume: spare.volume(), To: spare.in.NodeID,
+		Backup: api.VolumeRestore{Source: api.FromVolume, ID: spare.id, Lineage: spare.id}}
+	if spare.trashed != nil {
+		c.Backup.Source = api.FromTrash
+	}
+	if from == nil {
+		if len(c.Volume.Namespaces) > 0 {
+			c.Backup.Job = api.QualifiedName(c.Volume.Namespaces[0], "")
+		}
+		return c
+	}
+	b := from.Bindings[0]
+	current, _ := snapshot.VolumeCopy(b.NodeID, b.Volume)
+	if row, ok := snapshot.BackedUpVolume(current); ok {
+		c.Backup.Lineage = row.Lineage
+	}
+	c.From = b.NodeID
+	c.Backup.Job, c.Backup.Task, c.Backup.Slot = b.Job, b.Task, b.Slot
+	c.Backup.Off = !s.dispatcher.Reaches(snapshot.Node(c.From))
+	return c
+}
+
+// authorizeSpare checks that the caller may recover or erase a copy. That is as much as restoring a backup.
+func authorizeSpare(p *api.Permissions, c spareCopy) error {
+	return cmp.Or(authorizeVolume(p, api.CapExec, &api.VolumeView{NodeVolume: c.volume()}),
+		authorizeVolume(p, api.CapExec, c.in))
+}
+
+// erase deletes a copy from a node's trash.
+func (s *Service) erase(ctx context.Context, name string, r api.VolumeRemoval,
+	w api.WriteMeta) (*api.VolumeView, error) {
+	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
+	spare, err := findSpare(s.catalog().named(p, snapshot, name), name, r.Copy, api.VolumeLocation{Node: r.Node})
+	if err != nil {
+		return nil, err
+	}
+	if spare.trashed == nil {
+		return nil, api.Errorf(api.CodeConflict, "copy %.8s is not in the trash: run 'cube volume delete -node %s %s'",
+			spare.id, spare.in.NodeName, name)
+	}
+	n := snapshot.Node(spare.in.NodeID)
+	worker, err := s.catalog().connected(n, "delete a copy of volume "+name)
+	if err = cmp.Or(authorizeSpare(p, spare), err); err != nil {
+		return nil, err
+	}
+	w = auditlog.About(w, name, auditlog.Fields("node", n.Name, "copy", spare.id))
+	permit := &fsm.DeleteVolume{Node: n.ID, Volume: name, Trashed: spare.id}
+	if _, err := s.replica.Apply(permit, replica.UserOrigin(w)); err != nil {
+		return nil, err
+	}
+	if _, err := worker.Volume(ctx, api.VolumeChange{Step: api.VolumeErase, Name: name, Copy: spare.id}); err != nil {
+		s.audit.RecordFailure(ctx, w.Audit, err)
+		return nil, withNode(n, err)
+	}
+	s.catalog().awaitTrash(ctx, n.ID, spare.id, false)
+	return &api.VolumeView{NodeVolume: spare.volume(), NodeID: n.ID, NodeName: n.Name, NodeStatus: n.Status}, nil
+}
+
+// awaitTrash gives a node time to report a change to its trash, so that the user's next command sees it.
+func (c *catalog) awaitTrash(ctx context.Context, node, id string, listed bool) {
+	_ = c.await(ctx, node, func(s *fsm.Snapshot) bool { // The change itself has succeeded.
+		n := s.Node(node)
+		return n == nil || slices.ContainsFunc(n.Trash, func(t api.TrashedCopy) bool { return t.ID == id }) == listed
+	})
+}

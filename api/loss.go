@@ -1,0 +1,81 @@
+package api
+
+import (
+	"errors"
+	"slices"
+	"time"
+)
+
+// LossKind says what a change would do to data.
+type LossKind string
+
+// The kinds of loss. All but the last need Consent.Loss.
+const (
+	LossUnmounted   LossKind = "unmounted"    // the job no longer mounts the volume
+	LossRemounted   LossKind = "remounted"    // the job mounts the volume at another path
+	LossScaledDown  LossKind = "scaled-down"  // the count leaves no instance for this copy
+	LossSplit       LossKind = "split"        // the instances of one task would write to separate copies
+	LossScattered   LossKind = "scattered"    // the instances want to share a volume that has several copies
+	LossBackups     LossKind = "backups"      // the volume's backups end
+	LossDeleted     LossKind = "deleted"      // the volume goes to the trash
+	LossReplaced    LossKind = "replaced"     // a backup or another copy takes the place of the data
+	LossReleased    LossKind = "released"     // the instance may start without its data
+	LossNodeRemoved LossKind = "node-removed" // the volume leaves the cluster with its node
+	LossImageData   LossKind = "image-data"   // see ImageData
+
+	// LossSecondWriter means that an instance may still write to the copy that is given up. It needs Consent.Off.
+	LossSecondWriter LossKind = "second-writer"
+)
+
+// Loss is one way in which a change would hide, split or discard data, or end its backups.
+type Loss struct {
+	Kind LossKind
+	// Name is what the consent must name: the volume, the job for data outside a volume, or the node for
+	// LossSecondWriter. It is empty if no consent would help.
+	Name    string
+	Message string     // what would be lost, and the safe alternative
+	Data    VolumeData // whose data it is, and where
+
+	Path      string    `json:",omitempty"` // where the program sees the data, if that matters and is known
+	Part      string    `json:",omitempty"` // see ImageData
+	Since     time.Time `json:",omitzero"`  // for LossReplaced: the time of the backup
+	Permanent bool      `json:",omitempty"` // the data doesn't go to the trash
+
+	Allocation ID `json:"-"` // for LossImageData
+}
+
+// Consent is what a user accepts along with one request.
+type Consent struct {
+	// Loss lists the values of Loss.Name whose losses are accepted. There is no wildcard, so that a script can't accept
+	// a loss that its author didn't foresee.
+	Loss []string `json:",omitempty"`
+	// Off lists the nodes, by name or ID, whose machines the user knows to be switched off.
+	Off []string `json:",omitempty"`
+}
+
+// Covers reports whether the user has accepted the loss. A volume's name may have its namespace in front.
+func (c Consent) Covers(l *Loss) bool {
+	return l.Kind != LossSecondWriter && slices.ContainsFunc(c.Loss, func(name string) bool {
+		return name == l.Name || l.Data.Volume != "" && ShortName(name) == l.Name
+	})
+}
+
+// CoversVolume reports whether the user has accepted losses of the volume.
+func (c Consent) CoversVolume(name string) bool {
+	return c.Covers(&Loss{Name: name, Data: VolumeData{Volume: name}})
+}
+
+// SaysOff reports whether the user has stated that a node's machine is off.
+func (c Consent) SaysOff(id, name string) bool {
+	return slices.ContainsFunc(c.Off, func(node string) bool {
+		return node != "" && VolumeLocation{Node: node}.Matches(id, name)
+	})
+}
+
+// LossesOf returns the losses of the first Error in err's chain, or nil if there is none.
+func LossesOf(err error) []Loss {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Losses
+	}
+	return nil
+}

@@ -1,0 +1,73 @@
+package api
+
+import (
+	"slices"
+	"time"
+)
+
+// CopyRecord says which data a node's volume holds. The node keeps it outside of what tasks see, so it outlives the
+// node's identity and the state of the servers.
+type CopyRecord struct {
+	// ID tells this copy from all others. It is random, and empty for a system path.
+	ID string `json:",omitempty"`
+	// Replaces lists the copies whose place this one has taken through moves and restores, the latest first.
+	Replaces []string `json:",omitempty"`
+	// Replaced means that the volume's instances have gone on without this copy. No task may use it.
+	Replaced bool `json:",omitempty"`
+	// LastWrite is when a file of a replaced copy last changed, or zero if that is unknown.
+	LastWrite time.Time `json:",omitzero"`
+	VolumeContents
+	// Emptied means that the volume had files, and had none when an instance was about to start. No task may use it
+	// until files are back, or the volume is released.
+	Emptied bool `json:",omitempty"`
+}
+
+// VolumeContents is what a node has learned about a volume's files. It goes along when the volume is moved.
+type VolumeContents struct {
+	Filled bool `json:",omitempty"` // the volume has had files
+	Drains bool `json:",omitempty"` // its own program leaves it empty at times, as with a spool
+}
+
+// MaxReplaces limits CopyRecord.Replaces.
+const MaxReplaces = 16
+
+func (r CopyRecord) equal(o CopyRecord) bool {
+	return r.ID == o.ID && slices.Equal(r.Replaces, o.Replaces) && r.Replaced == o.Replaced && r.Emptied == o.Emptied
+}
+
+// TrashRetention is how long a node keeps data that was deleted or replaced. It covers a long weekend.
+const TrashRetention = 5 * 24 * time.Hour
+
+// TrashedCopy is the data that a volume had when it was deleted or replaced.
+type TrashedCopy struct {
+	ID           string
+	Volume       string
+	Namespaces   NamespaceList `json:",omitempty"`
+	SingleWriter bool          `json:",omitempty"`
+	Host         bool          `json:",omitempty"` // the volume came from the node's configuration
+	At, Until    time.Time     // by the node's clock, in UTC
+	Size         int64         `json:",omitempty"` // bytes; 0 until it has been measured
+	Move         string        `json:",omitempty"` // the ID of the VolumeMove that replaced the data; empty if it was deleted
+	Path         string        // where the files are on the node
+}
+
+// VolumeRecovery is a request to use another copy of a volume: one in a node's trash, or one that no instance uses.
+type VolumeRecovery struct {
+	// Copy is a prefix of TrashedCopy.ID or CopyRecord.ID. It can be omitted if there is only one such copy.
+	Copy string `json:",omitempty"`
+	// Node is the node that has the copy. It is only needed if a machine was cloned. See VolumeLocation.
+	Node string `json:",omitempty"`
+	// Instance gets the copy. It can be omitted unless several instances have a volume with the name.
+	Instance string `json:",omitempty"`
+	NoUndo   bool   `json:",omitempty"` // see VolumeRestoreRequest
+}
+
+// RestoreSource is where a VolumeRestore takes its files from.
+type RestoreSource string
+
+// The sources of a restore.
+const (
+	FromBackup RestoreSource = ""
+	FromTrash  RestoreSource = "trash"  // a TrashedCopy on the destination
+	FromVolume RestoreSource = "volume" // the destination's volume, as it is
+)

@@ -1,0 +1,131 @@
+package wording
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/api"
+)
+
+// Loss says in one line what a change would do to data, and what to do instead.
+func Loss(l *api.Loss) string {
+	d := &l.Data
+	volume := "volume " + d.Volume + " on " + d.NodeName
+	if d.Size > 0 {
+		volume += " (" + Size(d.Size) + ")"
+	}
+	switch l.Kind {
+	case api.LossUnmounted:
+		return fmt.Sprintf("job %q would no longer see its data in %s. To keep using it, keep a volume block with "+
+			"source = %q", d.Job, volume, api.PlainVolumeName(d.Volume))
+	case api.LossRemounted:
+		return fmt.Sprintf("job %q would no longer find the data of %s at %.200[3]q, and may start empty. Unless the "+
+			"program looks in the new place, keep destination = %.200[3]q", d.Job, volume, l.Path)
+	case api.LossScaledDown:
+		return fmt.Sprintf("no instance would serve the data that %s has in %s. If the other instances have the same "+
+			"data, set replicated = true in the volume block", d.Instance, volume)
+	case api.LossSplit:
+		return fmt.Sprintf("each instance of job %q would get its own volume %s, so what one writes is missing from "+
+			`the others. If they can share their files, set access = "multi-writer" in the volume block. If the `+
+			"program copies its data between them, set replicated = true", d.Job, d.Volume)
+	case api.LossScattered:
+		return fmt.Sprintf("the instances of job %q would not share their files, because several nodes have their own "+
+			"volume %s. Scale to 1, and merge and delete the others: see 'cube volume status %[2]s'", d.Job, d.Volume)
+	case api.LossBackups:
+		return "the backups of " + volume + " would end. To keep them, run a task file that has its backup block"
+	case api.LossDeleted:
+		return "this would delete data of " + volume + ". " + undo(l)
+	case api.LossReplaced:
+		return replacedData(l, volume)
+	case api.LossReleased:
+		return d.Instance + " would start without its data in " + volume + "." + rescue(d)
+	case api.LossNodeRemoved:
+		return "the data in " + volume + " would leave the cluster with its node." + rescue(d)
+	case api.LossSecondWriter:
+		return fmt.Sprintf("Cube can't reach %s, where an instance may still be running and writing to volume %s. "+
+			"Make sure that the machine is switched off", d.NodeName, d.Volume)
+	}
+	return discardedImageData(l)
+}
+
+// MachineAlive is the message of an api.LossSecondWriter that no statement can settle.
+func MachineAlive(d *api.VolumeData, sign string) string {
+	return fmt.Sprintf("%s is still on (%s), so an instance may still be writing to volume %s there. Repair its agent "+
+		"and its network, or switch the machine off", d.NodeName, sign, d.Volume)
+}
+
+func undo(l *api.Loss) string {
+	switch {
+	case l.Data.Lost:
+		return "If the node returns, Cube keeps its copy"
+	case l.Permanent:
+		return "That can't be undone"
+	}
+	return "It can be recovered for " + backupAge(api.TrashRetention)
+}
+
+func replacedData(l *api.Loss, volume string) string {
+	what := "another copy would take the place of the data in " + volume
+	if !l.Since.IsZero() {
+		what = "the backup would replace the data in " + volume + ", and lacks all writes since " + moment(l.Since)
+	}
+	return what + ". " + undo(l)
+}
+
+func moment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST") }
+
+// rescue names the command that saves the data, after a space.
+func rescue(d *api.VolumeData) string {
+	switch {
+	case !d.Lost:
+		return fmt.Sprintf(" To take it to another node, run 'cube volume move -from %s -to <node> %s'", d.NodeName,
+			d.Volume)
+	case d.RestoreCommand() != "":
+		return " To get it from its backup, run '" + d.RestoreCommand() + "'"
+	}
+	return " It has no backup"
+}
+
+// LossError returns the error for a change that needs consent. Each loss must have its message. The error has a line
+// for the first loss of each kind and name, and ends with the flags that accept all of them.
+func LossError(losses []api.Loss) *api.Error {
+	var lines, flags []string
+	accept := ". To go ahead, add "
+	for i, l := range losses {
+		alike := func(o api.Loss) bool { return o.Kind == l.Kind && o.Name == l.Name }
+		if slices.IndexFunc(losses, alike) < i {
+			continue
+		}
+		lines = append(lines, l.Message+alsoLost(&l, losses[i+1:], alike))
+		flag := "-accept-loss " + l.Name
+		if l.Kind == api.LossSecondWriter {
+			flag = "-machine-is-off " + l.Name
+		}
+		if !slices.Contains(flags, flag) {
+			flags = append(flags, flag)
+		}
+	}
+	if accept += strings.Join(flags, " "); slices.ContainsFunc(losses, func(l api.Loss) bool { return l.Name == "" }) {
+		accept = ""
+	}
+	return &api.Error{Code: api.CodeDataLoss, Losses: losses,
+		Message: strings.Join(lines, ".\nAlso, ") + ".\nNothing was changed" + accept}
+}
+
+// alsoLost names the other data that the consent to a loss would cover.
+func alsoLost(first *api.Loss, rest []api.Loss, alike func(api.Loss) bool) string {
+	name := func(l *api.Loss) string { return cmp.Or(l.Data.Instance, "the copy") + " on " + l.Data.NodeName }
+	var others []string
+	for _, l := range rest {
+		if alike(l) && name(&l) != name(first) {
+			others = append(others, name(&l))
+		}
+	}
+	if len(others) == 0 {
+		return ""
+	}
+	return ". The same goes for " + api.FirstOf(slices.Compact(others), 10)
+}

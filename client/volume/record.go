@@ -1,0 +1,176 @@
+package volume
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/dirtree"
+)
+
+const (
+	hostPrefix = ".host-"
+	// lastWriteTimeout limits the search for a volume's newest file, which holds up the store.
+	lastWriteTimeout = 5 * time.Second
+)
+
+// record is what the node knows about a volume. The first group of fields is only set for volumes that Cube created.
+type record struct {
+	ReadOnly     bool              `json:",omitempty"`
+	SingleWriter bool              `json:",omitempty"`
+	By           string            `json:",omitempty"`
+	At           time.Time         `json:",omitzero"`
+	Namespaces   api.NamespaceList `json:",omitempty"`
+	// Request is the ID of the request or move that created the volume. It is used to detect retries.
+	Request string `json:",omitempty"`
+
+	api.CopyRecord
+	Continued string `json:",omitempty"` // the latest move that has set Replaces
+
+	unsaved bool // the file is behind, because the disk was full
+}
+
+func newRecord(c api.VolumeChange) record {
+	return record{ReadOnly: c.Access == api.AccessMultiReader, SingleWriter: c.Access == api.AccessSingleWriter,
+		By: c.By, At: time.Now().UTC(), Request: c.Request, Namespaces: c.Namespaces,
+		CopyRecord: api.CopyRecord{ID: newID(), VolumeContents: c.Contents}}
+}
+
+func newID() string {
+	var id [8]byte
+	rand.Read(id[:]) // never fails
+	return hex.EncodeToString(id[:])
+}
+
+func readJSON(file string, v any) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, v)
+}
+
+// writeJSON writes a file atomically: after a crash, it is either complete or as it was.
+func writeJSON(file string, v any) error {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(file, append(text, '\n'))
+}
+
+// records returns the map that has the volume's record, and the record's file.
+func (s *Store) records(name string) (_ map[string]record, file string) {
+	if s.named(name) {
+		return s.hosted, s.path(hostPrefix + name)
+	}
+	return s.made, s.path(name) + ".json"
+}
+
+// record returns the record of a volume. Its ID is empty if there is none.
+func (s *Store) record(name string) record {
+	all, _ := s.records(name)
+	return all[name]
+}
+
+// write stores a volume's record. If that fails, nothing has changed.
+func (s *Store) write(name string, r record) error {
+	all, file := s.records(name)
+	r.unsaved = false
+	err := cmp.Or(os.MkdirAll(s.dir, 0o711), writeJSON(file, r))
+	if err == nil {
+		all[name] = r
+	}
+	return err
+}
+
+// note is like write for what the node has observed. That holds even if the disk is full, so Find writes it later.
+func (s *Store) note(name string, r record) {
+	if all, _ := s.records(name); s.write(name, r) != nil {
+		r.unsaved = true
+		all[name] = r
+	}
+}
+
+// loadHosted gives each configured volume a record. That stays if the volume leaves the configuration for a while.
+func (s *Store) loadHosted() (problems error) {
+	for _, v := range s.static {
+		if _, ok := s.hosted[v.Name]; ok || v.System {
+			continue
+		}
+		var r record
+		switch err := readJSON(s.path(hostPrefix+v.Name), &r); {
+		case errors.Is(err, fs.ErrNotExist):
+			s.note(v.Name, record{CopyRecord: api.CopyRecord{ID: newID()}})
+		case err != nil:
+			problems = errors.Join(problems, fmt.Errorf("volume %s: failed to read %s: %w", v.Name,
+				s.path(hostPrefix+v.Name), err))
+		default:
+			s.hosted[v.Name] = r
+		}
+	}
+	return problems
+}
+
+// continueHistory records that a move has made the volume the one that its instances use.
+func (s *Store) continueHistory(c api.VolumeChange) error {
+	r := s.record(c.Name)
+	if r.ID == "" || r.Continued == c.Request {
+		return nil
+	}
+	r.Continued, r.Emptied = c.Request, false
+	if len(c.Replaces) > 0 || r.Replaced {
+		id, history := r.ID, slices.Concat(c.Replaces, r.Replaces)
+		if !s.createdBy(c) { // Other copies may say that they have replaced this one, so it needs a new ID.
+			id, history = newID(), slices.Insert(history, 0, r.ID)
+		}
+		r.CopyRecord = api.CopyRecord{ID: id, Replaces: history[:min(len(history), api.MaxReplaces)],
+			VolumeContents: r.VolumeContents}
+	}
+	return s.write(c.Name, r)
+}
+
+// changeRecord performs the steps that leave a volume's files alone.
+func (s *Store) changeRecord(c api.VolumeChange) error {
+	switch r := s.record(c.Name); {
+	case c.Step == api.VolumeContinue && s.createdBy(c):
+		return s.continueHistory(c)
+	case c.Step == api.VolumeContinue, r.ID == "", r.ID != c.Copy:
+		return nil // The copy has gone on to something else.
+	case c.Step == api.VolumeMarkReplaced:
+		r.Replaced, r.LastWrite = true, lastWrite(s.directory(c.Name))
+		return s.write(c.Name, r)
+	default:
+		r.CopyRecord = api.CopyRecord{ID: newID()}
+		return s.write(c.Name, r)
+	}
+}
+
+// lastWrite returns when a file in dir last changed, or the zero time if it can't tell.
+func lastWrite(dir string) (last time.Time) {
+	ctx, cancel := context.WithTimeout(context.Background(), lastWriteTimeout)
+	defer cancel()
+	err := dirtree.Walk(ctx, dir, func(_ int, _ string, stat *unix.Stat_t) error {
+		// A task can set any time, and JSON can't hold every one.
+		if t := time.Unix(stat.Mtim.Unix()).UTC(); t.After(last) && !t.After(time.Unix(stat.Ctim.Unix())) {
+			last = t
+		}
+		return nil
+	})
+	if err != nil {
+		return time.Time{}
+	}
+	return last
+}

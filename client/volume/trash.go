@@ -1,0 +1,189 @@
+package volume
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+	"cube/client/migrate"
+	"cube/internal/lib/dirtree"
+	"cube/internal/lib/share"
+)
+
+// The trash keeps data that was deleted or replaced, for api.TrashRetention:
+//
+//	.trash/ID/copy.json  an api.TrashedCopy; without it, the entry is garbage
+//	.trash/ID/data/      the files; without them, the entry is still being prepared
+//
+// An entry is prepared first, so that the step which can't be taken back is a rename that needs no disk space.
+const (
+	trashDir    = ".trash"
+	trashRecord = "copy.json"
+	trashData   = "data"
+)
+
+func (s *Store) trashPath(id string, file ...string) string {
+	return filepath.Join(s.dir, trashDir, id, filepath.Join(file...))
+}
+
+// Trash returns the copies in the trash, oldest first.
+func (s *Store) Trash() []api.TrashedCopy {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.trash()
+}
+
+func (s *Store) trash() (copies []api.TrashedCopy) {
+	entries, _ := os.ReadDir(s.path(trashDir)) // missing until something is deleted
+	for _, e := range entries {
+		if t, err := s.trashed(e.Name()); err == nil && exists(t.Path) {
+			copies = append(copies, t)
+		}
+	}
+	slices.SortStableFunc(copies, func(a, b api.TrashedCopy) int { return a.At.Compare(b.At) })
+	return copies
+}
+
+func (s *Store) trashed(id string) (t api.TrashedCopy, err error) {
+	err = readJSON(s.trashPath(id, trashRecord), &t)
+	t.Path = s.trashPath(id, trashData)
+	return t, err
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// checkTrashed returns an error unless the trash has this copy of the volume.
+func (s *Store) checkTrashed(name, id string) error {
+	if !slices.ContainsFunc(s.trash(), func(t api.TrashedCopy) bool { return t.ID == id && t.Volume == name }) {
+		return api.Errorf(api.CodeNotFound, "copy %.8q of volume %s is no longer in the trash", id, name)
+	}
+	return nil
+}
+
+// prepareTrash makes an entry for a volume's data. The caller then renames the data to its Path.
+func (s *Store) prepareTrash(name, move string) (api.TrashedCopy, error) {
+	v, now := s.volume(name), time.Now().UTC()
+	t := api.TrashedCopy{ID: newID(), Volume: name, Namespaces: v.Namespaces, SingleWriter: v.SingleWriter,
+		Host: v.Made == nil, Move: move, At: now, Until: now.Add(api.TrashRetention)}
+	t.Path = s.trashPath(t.ID, trashData)
+	all, own := s.trash(), int64(0)
+	for _, o := range all {
+		if slices.Equal(o.Namespaces, t.Namespaces) {
+			own++
+		}
+	}
+	if !share.Hard(api.MaxNodeVolumes)(own, int64(len(all)), 1) {
+		return t, noRoom(fmt.Errorf("it already has %d copies of this namespace", own))
+	}
+	err := cmp.Or(os.MkdirAll(s.dir, 0o711), os.MkdirAll(s.trashPath(t.ID), 0o700),
+		writeJSON(s.trashPath(t.ID, trashRecord), t), syncDir(s.path(trashDir)), s.sync())
+	if err != nil {
+		return t, noRoom(err)
+	}
+	return t, nil
+}
+
+func noRoom(cause error) error {
+	return api.Errorf(api.CodeConflict, "the node's trash has no room for the current data (%w). Make room, or add "+
+		"-no-undo to delete that data for good", cause)
+}
+
+// copyToTrash copies a volume whose files can't be renamed into the trash. It never fills the disk.
+func copyToTrash(dir, to string) error {
+	var disk unix.Statfs_t
+	if err := unix.Statfs(filepath.Dir(to), &disk); err != nil {
+		return err
+	}
+	free := (int64(disk.Bavail) - int64(min(disk.Blocks/10, disk.Bavail/2))) * int64(disk.Bsize)
+	if size := sizeOf(context.Background(), dir); size > free {
+		return noRoom(fmt.Errorf("it needs %s, and has %s", api.FormatBytes(size), api.FormatBytes(free)))
+	}
+	if err := copyTree(dir, to); err != nil {
+		return noRoom(err)
+	}
+	return nil
+}
+
+// copyTree makes an exact copy of a directory, and writes it to disk.
+func copyTree(from, to string) error {
+	in, out := io.Pipe()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		out.CloseWithError(migrate.PackExact(context.Background(), out, from))
+	}()
+	err := migrate.UnpackExact(in, to, func(_, _ int64) {})
+	in.Close()
+	<-done
+	return err
+}
+
+// erase takes a copy out of the trash. TidyTrash deletes its files.
+func (s *Store) erase(name, id string) error {
+	if s.restoreUses(name, id) {
+		return api.Errorf(api.CodeConflict, "volume %s is being restored: try again afterward", name)
+	}
+	return os.Remove(s.trashPath(id, trashRecord))
+}
+
+// dropTrash makes an entry garbage, if there is one. If that fails, the entry expires later.
+func (s *Store) dropTrash(id string) {
+	if id != "" {
+		_ = os.Remove(s.trashPath(id, trashRecord))
+	}
+}
+
+// restoreUses reports whether a restore of the volume may need an entry of the trash.
+func (s *Store) restoreUses(name, id string) bool {
+	for _, phase := range []string{phaseStaged, phaseClearing, phaseFilling, phaseCleaning} {
+		if r, err := s.readReplacement(phase, name); err == nil && (r.Source == id || r.Trash == id) {
+			return true
+		}
+	}
+	return s.incoming[name] != nil && s.incoming[name].running
+}
+
+// TidyTrash deletes the copies that have expired, and measures new ones. It can take long, but holds up nothing else.
+func (s *Store) TidyTrash(ctx context.Context) (problems error) {
+	entries, _ := os.ReadDir(s.path(trashDir)) // missing until something is deleted
+	for _, e := range entries {
+		if t, garbage := s.expire(e.Name()); garbage {
+			problems = errors.Join(problems, dirtree.Remove(s.trashPath(e.Name())))
+		} else if t.ID != "" && t.Size == 0 && exists(t.Path) {
+			problems = errors.Join(problems, s.setTrashedSize(t.ID, max(1, sizeOf(ctx, t.Path))))
+		}
+	}
+	return problems
+}
+
+// expire ends an entry if its time is up. An entry whose record can't be read stays.
+func (s *Store) expire(id string) (_ api.TrashedCopy, garbage bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t, err := s.trashed(id)
+	return t, errors.Is(err, fs.ErrNotExist) || err == nil && time.Now().After(t.Until) && s.erase(t.Volume, id) == nil
+}
+
+func (s *Store) setTrashedSize(id string, size int64) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t, err := s.trashed(id)
+	if err != nil {
+		return err
+	}
+	t.Size = size
+	return writeJSON(s.trashPath(id, trashRecord), t)
+}

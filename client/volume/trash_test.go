@@ -1,0 +1,87 @@
+package volume
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cube/api"
+)
+
+// newCreatedScene is like newRestoreScene, with a volume that Cube has created.
+func newCreatedScene(t *testing.T) *restoreScene {
+	s := newRestoreScene(t)
+	s.order.Change = api.VolumeChange{Name: "made"}
+	s.data = s.step(api.VolumeMake).Volume.Path
+	s.order.Change.Request = "move"
+	noError(t, os.WriteFile(s.data+"/a", []byte("old"), 0o600), os.WriteFile(s.data+"/b", []byte("old"), 0o600))
+	return s
+}
+
+// stageTrash prepares to recover the only copy in the trash.
+func (s *restoreScene) stageTrash() {
+	s.Helper()
+	trash := s.Trash()
+	if len(trash) != 1 {
+		s.Fatalf("the trash has %+v", trash)
+	}
+	s.order.Trashed = trash[0].ID
+	s.order.Change.Request += "+"
+	noError(s.T, s.Restore(s.order, nil))
+}
+
+func TestRestoreCanBeUndoneAndRedone(t *testing.T) {
+	for _, s := range []*restoreScene{newRestoreScene(t), newCreatedScene(t)} {
+		noError(t, os.Chmod(s.data, 0o711), s.restore(nil))
+		s.step(api.VolumeInstall)
+		s.stageTrash()
+		s.step(api.VolumeDiscard)
+		noError(t, s.TidyTrash(t.Context()))
+		s.want("b=new c=new")
+
+		s.stageTrash()
+		s.step(api.VolumeInstall)
+		s.want("a=old b=old")
+		if info, _ := os.Stat(s.data); info.Mode().Perm() != 0o711 {
+			t.Errorf("the directory has mode %v", info.Mode())
+		}
+		s.stageTrash()
+		s.step(api.VolumeInstall)
+		s.want("b=new c=new")
+	}
+}
+
+func TestDeletedVolumeComesBackUntilItExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCreatedScene(t)
+		remove := func(age time.Duration) {
+			s.step(api.VolumeWithdraw)
+			s.step(api.VolumeRemove)
+			time.Sleep(age)
+			noError(t, s.TidyTrash(t.Context()))
+		}
+		remove(api.TrashRetention - time.Minute)
+		s.stageTrash()
+		time.Sleep(time.Hour) // It must not expire halfway.
+		noError(t, s.TidyTrash(t.Context()))
+		s.step(api.VolumeInstall)
+		s.want("a=old b=old")
+
+		remove(api.TrashRetention + time.Minute)
+		if left, _ := filepath.Glob(s.trashPath("*")); len(left) > 0 {
+			t.Errorf("the trash still has %v", left)
+		}
+	})
+}
+
+func TestUnusableTrashAsks(t *testing.T) {
+	s := newCreatedScene(t)
+	noError(t, os.WriteFile(s.path(trashDir), nil, 0o600))
+	wantError(t, s.restore(nil), "-no-undo")
+	s.order.Change.NoUndo = true
+	noError(t, s.restore(nil))
+	s.step(api.VolumeInstall)
+	s.want("b=new c=new")
+}

@@ -1,0 +1,86 @@
+package command
+
+import (
+	"context"
+	"flag"
+	"fmt"
+
+	"cube/api"
+)
+
+func newVolumeRecover(m *Meta) *command {
+	var o restoreWaitFlags
+	var r api.VolumeRecovery
+	return &command{
+		meta: m, name: "volume recover", args: "<volume> [copy]", min: 1, max: 2, predict: predictVolumes,
+		namespaced: true, mayLoseData: true, replacesCopy: true,
+		synopsis: "Bring back data that was deleted or replaced",
+		description: `
+Nodes keep data that was deleted or replaced for 5 days. This command brings it back, and starts the volume's instances
+with it. It also switches to a copy that no instance uses, such as that of a lost machine that has returned.
+'cube volume status' shows the copies. If there is only one, you can leave out its ID.
+
+The volume's current data goes to the trash in turn, so you can change your mind. If the command fails, nothing is
+changed, and the exit code is 2.`,
+		example: `
+$ cube volume recover db-data
+$ cube volume recover -accept-loss db-data_db db-data 7c1e04b9`,
+		flags: func(f *flag.FlagSet) {
+			f.StringVar(&r.Node, "node", "", "`Node` that has the copy.")
+			f.StringVar(&r.Instance, "instance", "", "`Instance` that gets the copy, if several have such a volume.")
+			noUndoVar(f, &r.NoUndo)
+			o.declare(f)
+		},
+		run: func(ctx context.Context, s *session, args []string) error {
+			if err := o.read.check(); err != nil {
+				return err
+			}
+			cluster, err := s.cluster()
+			if err != nil {
+				return err
+			}
+			if err := s.resolveVolumes(ctx, cluster, r.Node, args[:1]); err != nil {
+				return err
+			}
+			if len(args) > 1 {
+				r.Copy = args[1]
+			}
+			move, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {
+				return cluster.RecoverVolume(ctx, args[0], r, w)
+			})
+			if err != nil {
+				return failed(err, "recovering volume %q", args[0])
+			}
+			return o.follow(ctx, s, cluster, move, fmt.Sprintf("copy %.8s", move.Backup.ID))
+		},
+	}
+}
+
+// undoHint says how to get a copy back from the trash.
+func undoHint(t *api.TrashedCopy) string {
+	return fmt.Sprintf("The old data is kept until %s. To bring it back, run 'cube volume recover %s %.8s'",
+		t.Until.Format(trashTime), t.Volume, t.ID)
+}
+
+const trashTime = "2006-01-02 15:04 MST"
+
+// printTrash lists the copies in the nodes' trash, if there are any.
+func printTrash(s *session, f format, volumes []*api.VolumeView) {
+	t := newTable("Name", "Copy", "Node", "Size", "Why", "Kept Until", "Path")
+	t.noTruncate, t.optional = []string{"Name", "Copy"}, []string{"Path"}
+	for _, v := range volumes {
+		for _, c := range v.Trash {
+			why := "replaced "
+			if c.Move == "" {
+				why = "deleted "
+			}
+			size := volumeSize(&api.VolumeView{NodeVolume: api.NodeVolume{Size: c.Size}})
+			t.add(c.Volume, f.id(c.ID), volumeNode(v), size, why+f.ago(c.At), c.Until.Format(trashTime), c.Path)
+		}
+	}
+	if len(t.rows) > 0 {
+		s.section("Trash")
+		s.printTable(f, t)
+		s.print("To bring a copy back, run 'cube volume recover <name> <copy>'\n")
+	}
+}

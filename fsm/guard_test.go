@@ -1,0 +1,160 @@
+package fsm
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"cube/api"
+)
+
+// losing applies a command that the guard must refuse for these kinds of loss, and then accepts them.
+func (c *cluster) losing(body Body, want ...api.LossKind) {
+	c.t.Helper()
+	if got := c.consenting(body); !slices.Equal(got, want) {
+		c.t.Fatalf("%T: got the losses %v, want %v", body, got, want)
+	}
+}
+
+// consenting applies a command, and accepts whatever it loses.
+func (c *cluster) consenting(body Body) (kinds []api.LossKind) {
+	c.t.Helper()
+	r := c.apply(body)
+	if refusal, ok := errors.AsType[*Refusal](r.Err); ok {
+		var clearance Clearance
+		for _, l := range refusal.Losses {
+			kinds = append(kinds, l.Kind)
+			clearance.Loss = append(clearance.Loss, l.Name)
+			if l.Kind == api.LossSecondWriter {
+				clearance.Disproved = append(clearance.Disproved, LossKey(&l))
+			}
+		}
+		r = c.commit(&Command{At: c.at, Who: "test", Body: body, Clearance: &clearance})
+	}
+	if r.Err != nil {
+		c.t.Fatalf("%T: %v", body, r.Err)
+	}
+	return kinds
+}
+
+// dbWith returns the submission of a boundCluster's job after some edits.
+func dbWith(edits ...func(*api.Task)) Body {
+	j := withVolume("db", 1, "data", api.AccessSingleWriter)
+	for _, edit := range edits {
+		edit(j.Tasks[0])
+	}
+	return &RegisterJobs{Jobs: []*api.Job{j}}
+}
+
+func otherSource(t *api.Task) { t.Volumes[0].Source = "other_db" }
+func withBackup(t *api.Task)  { t.Volumes[0].Backup = &api.VolumeBackupPolicy{Keep: 1} }
+
+func (c *cluster) purge(job string) {
+	ids := c.live(job)
+	c.ok(&StopJob{Name: job})
+	for _, id := range ids {
+		c.report(id, api.PhaseComplete)
+	}
+	c.ok(&Reap{Allocations: ids, Jobs: []string{job}})
+}
+
+func TestGuardJudgesEdits(t *testing.T) {
+	for name, test := range map[string]struct {
+		edit func(*api.Task)
+		want []api.LossKind
+	}{
+		"image":       {edit: func(t *api.Task) { t.Image = "newer" }},
+		"label":       {edit: func(t *api.Task) { t.Volumes[0].Name = "files" }},
+		"task name":   {edit: func(t *api.Task) { t.Name = "postgres" }},
+		"count 0":     {edit: func(t *api.Task) { t.Count = 0 }},
+		"replicas":    {edit: func(t *api.Task) { t.Count, t.Volumes[0].Replicated = 2, true }},
+		"source":      {otherSource, []api.LossKind{api.LossUnmounted}},
+		"no volume":   {func(t *api.Task) { t.Volumes = nil }, []api.LossKind{api.LossUnmounted}},
+		"destination": {func(t *api.Task) { t.Volumes[0].Destination = "/w" }, []api.LossKind{api.LossRemounted}},
+		"no backup":   {func(t *api.Task) { t.Volumes[0].Backup = nil }, []api.LossKind{api.LossBackups}},
+		"count 2":     {func(t *api.Task) { t.Count = 2 }, []api.LossKind{api.LossSplit}},
+		"autoscaling": {func(t *api.Task) { t.Scale = &api.Scale{Min: 1, Max: 2} }, []api.LossKind{api.LossSplit}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, purged := range []bool{false, true} {
+				c := boundCluster(t)
+				c.ok(dbWith(withBackup))
+				if purged {
+					c.purge("db")
+				}
+				c.losing(dbWith(withBackup, test.edit), test.want...)
+				c.ok(dbWith(withBackup, test.edit, func(t *api.Task) { t.Image = "asks only once" }))
+			}
+		})
+	}
+}
+
+func TestConsentMustNameTheVolume(t *testing.T) {
+	c := boundCluster(t)
+	for _, name := range []string{"db", "*"} {
+		consent := api.Consent{Loss: []string{name}}
+		r := c.commit(&Command{Body: dbWith(otherSource), Clearance: &Clearance{Consent: consent}})
+		equal(t, name, api.CodeOf(r.Err), api.CodeDataLoss)
+	}
+}
+
+func TestScalingThroughZeroHidesNothing(t *testing.T) {
+	c := boundCluster(t)
+	c.losing(&ScaleJob{Name: "db", Count: 2}, api.LossSplit)
+	equal(t, "second placement", c.try("db", 1, "n2"), "")
+	for _, count := range []int{0, 2, 0} {
+		c.ok(&ScaleJob{Name: "db", Count: count})
+	}
+	c.losing(&ScaleJob{Name: "db", Count: 1}, api.LossScaledDown)
+	c.losing(&ScaleJob{Name: "db", Count: 2}, api.LossSplit)
+}
+
+// A refused command must leave no trace in what the writer keeps beside the tables.
+func TestGuardTakesEverythingBack(t *testing.T) {
+	c := boundCluster(t)
+	both := dbWith(otherSource).(*RegisterJobs)
+	both.Jobs = append(both.Jobs, testJob("agent", api.JobSystem, 1))
+	c.refused(api.CodeDataLoss, both)
+	c.nodes("n3") // takes the handle that the job had, and evaluates the system jobs
+	c.register(testJob("agent", api.JobService, 1))
+	equal(t, "placement", c.try("agent", 0, "n3"), "")
+	equal(t, "version", c.m.Snapshot().Job("db").Version, 1)
+}
+
+func TestGuardJudgesTheLeader(t *testing.T) {
+	c := boundCluster(t)
+	r := c.commit(&Command{Who: "leader/autoscale", Body: &ScaleJob{Name: "db", Count: 2}})
+	equal(t, "code", api.CodeOf(r.Err), api.CodeDataLoss)
+}
+
+func TestEveryStopOfImageDataIsALoss(t *testing.T) {
+	for _, body := range []Body{
+		&StopJob{Name: "db"}, &ScaleJob{Name: "db"}, &RestartJob{Name: "db"}, &StopAllocation{},
+		dbWith(func(t *api.Task) { t.Image = "newer" }),
+		dbWith(func(t *api.Task) { t.Constraints = []api.Constraint{{Attribute: "node.name", Value: "other"}} }),
+		&DrainNode{Node: "n1", Begin: &api.DrainRequest{}}, &RemoveNode{Node: "n1", Force: true},
+		&MoveVolume{Volume: "data", From: "n1", To: "n2"},
+		&RestoreVolume{Volume: api.NodeVolume{Name: "data"}, From: "n1", To: "n1"},
+	} {
+		c := boundCluster(t)
+		id := c.live("db")[0]
+		if d := c.m.Snapshot().Deployment("db"); d != nil { // It would hold up the restart.
+			c.ok(&ChangeDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: "fail"}})
+		}
+		c.report(id, api.PhaseRunning, func(s *api.AllocationStatus) { s.ImageVolumes = api.ImageVolumesWritten })
+		if stop, ok := body.(*StopAllocation); ok {
+			stop.ID = id
+		}
+		if kinds := c.consenting(body); !slices.Contains(kinds, api.LossImageData) {
+			t.Errorf("%T only loses %v", body, kinds)
+		}
+	}
+}
+
+func TestClusterRestoreIsGuarded(t *testing.T) {
+	c := boundCluster(t)
+	earlier := c.m.Snapshot()
+	equal(t, "without a change", c.m.Snapshot().RestoreLosses(earlier), nil)
+	c.ok(dbWith(withBackup))
+	equal(t, "loss", c.m.Snapshot().RestoreLosses(earlier).Losses[0].Kind, api.LossBackups)
+}

@@ -1,0 +1,206 @@
+package fsm
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// This part of the guard protects the data in volumes.
+
+// lose adds a loss of a node's volume, and returns it for further details.
+func (c *comparison) lose(kind api.LossKind, node, volume string) *api.Loss {
+	l := api.Loss{Kind: kind, Name: volume, Data: c.before.VolumeData(node, volume)}
+	if kind == api.LossSecondWriter {
+		l.Name = l.Data.NodeName
+	}
+	c.Losses = append(c.Losses, l)
+	return &c.Losses[len(c.Losses)-1]
+}
+
+// mounts finds the data that the next version of a job would no longer serve or back up.
+func (c *comparison) mounts(old, next *api.Job) {
+	for _, bound := range append(c.before.volumes.copiesOf(next.Name), c.before.unboundCopies(old)...) {
+		b := bound[0]
+		kind := c.before.mountOf(next, bound).loss(bound)
+		if kind != "" && !b.Borrowed && c.before.mayHoldData(b) {
+			l := c.lose(kind, b.NodeID, b.Volume)
+			l.Data.Job, l.Data.Instance = b.Job, b.Instance()
+			l.Path = b.Use.Path
+		}
+	}
+}
+
+// unboundCopies is like copiesOf for the created volumes that a job would use without being bound to them: they were
+// released or recovered, or the job runs on every node.
+func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
+	for task, r := range writtenVolumes(j) {
+		if !r.Creates() || r.Borrowed || len(t.volumes.nodesOf(j.Name, r.Source, false)) > 0 {
+			continue
+		}
+		for _, n := range t.nodesWith(r.Source) {
+			if t.volumes.unbound(n.ID, r.Source) {
+				copies = append(copies, []api.VolumeBinding{{Job: j.Name, Task: task.Name, Volume: r.Source,
+					NodeID: n.ID, Copy: n.Volume(r.Source).ID, Use: r.Use()}})
+			}
+		}
+	}
+	return copies
+}
+
+// nodesWith returns the nodes that have their own usable copy of a volume.
+func (t *tables) nodesWith(volume string) (nodes []*api.Node) {
+	t.nodes.rows.Scan(func(n nodeRow) bool {
+		v := n.node.Volume(volume)
+		if v != nil && !v.Shared && !v.System && !slices.Contains(n.node.ReplacedVolumes, volume) {
+			nodes = append(nodes, n.node)
+		}
+		return true
+	})
+	return nodes
+}
+
+// mayHoldData reports false only if a binding's volume is known to be empty, and to stay so.
+func (t *tables) mayHoldData(b api.VolumeBinding) bool {
+	n, ok := t.nodes.get(b.NodeID)
+	if !ok || n.node.Status != api.NodeReady || !b.Allows(n.node) {
+		return true
+	}
+	switch v := n.node.Volume(b.Volume); {
+	case v != nil && v.System:
+		return false
+	case v != nil && !v.Empty, v == nil && !b.Pending:
+		return true
+	}
+	// The node takes a few seconds to notice the first file.
+	return slices.ContainsFunc(t.liveAllocations(n.handle), func(a allocation) bool {
+		return a.phase == api.PhaseRunning && a.health == api.HealthHealthy &&
+			slices.ContainsFunc(t.volumesOf(&a), func(r api.VolumeRequest) bool { return r.Source == b.Volume })
+	})
+}
+
+// splits finds the volumes of which the next version of a service would write to more copies than before.
+func (c *comparison) splits(old, next *api.Job) {
+	if next.Type != api.JobService {
+		return
+	}
+	for task, r := range writtenVolumes(next) {
+		if r.Replicated || highestCount(task) < 2 {
+			continue
+		}
+		kind, copies, before := api.LossSplit, highestCount(task), 0
+		switch {
+		case r.Access == api.AccessMultiWriter:
+			kind, copies = api.LossScattered, min(copies, c.before.sharedCopies(next, r))
+		case !r.Creates() && len(c.before.nodesWith(r.Source)) == 0:
+			continue // It is shared between nodes, or missing.
+		default:
+			before = len(c.before.volumes.nodesOf(next.Name, r.Source, true))
+		}
+		for task, o := range writtenVolumes(old) {
+			if o.Source == r.Source && o.Access == r.Access {
+				before = max(before, highestCount(task))
+			}
+		}
+		if copies > max(1, before) {
+			c.Losses = append(c.Losses,
+				api.Loss{Kind: kind, Name: r.Source, Data: api.VolumeData{Job: next.Name, Volume: r.Source}})
+		}
+	}
+}
+
+// sharedCopies returns among how many copies the writers of a multi-writer volume may be spread. A directory that the
+// configurations of several nodes offer, such as one for logs, is meant to be separate on each.
+func (t *tables) sharedCopies(j *api.Job, r *api.VolumeRequest) int {
+	if bound := t.volumes.nodesOf(j.Name, r.Source, false); r.Creates() && len(bound) > 0 {
+		return len(bound)
+	}
+	return len(slices.DeleteFunc(t.nodesWith(r.Source), func(n *api.Node) bool {
+		return n.Volume(r.Source).Made == nil
+	}))
+}
+
+// highestCount includes what the autoscaler may choose, because nobody could consent then.
+func highestCount(t *api.Task) int {
+	if t.Scale == nil {
+		return t.Count
+	}
+	_, highest := t.Scale.Bounds()
+	return max(highest, t.Count)
+}
+
+// releases finds the bindings that have ended. That is harmless if the next instance can only get the same data.
+func (c *comparison) releases() {
+	var last VolumeKey
+	c.before.volumes.byNode.Scan(func(b api.VolumeBinding) bool {
+		k := VolumeKey{b.NodeID, b.Volume}
+		if _, stays := c.after.volumes.bySlot.Get(b); stays || k == last || b.Shared {
+			return true
+		}
+		last = k
+		if c.before.mayHoldData(b) && (!c.before.intact(b) || c.before.hasRival(b)) {
+			c.lose(api.LossReleased, b.NodeID, b.Volume)
+		}
+		if !c.before.controls(b.NodeID) {
+			c.lose(api.LossSecondWriter, b.NodeID, b.Volume)
+		}
+		return true
+	})
+}
+
+// hasRival reports whether another node has data that an unbound slot could take in place of the binding's.
+func (t *tables) hasRival(b api.VolumeBinding) bool {
+	return slices.ContainsFunc(t.nodesWith(b.Volume), func(n *api.Node) bool {
+		return n.ID != b.NodeID && !n.Volume(b.Volume).Empty && t.volumes.unbound(n.ID, b.Volume)
+	})
+}
+
+// restores finds the data whose place a new restore would take.
+func (c *comparison) restores() {
+	for _, m := range c.after.volumes.moves {
+		if m.Backup == nil || c.before.volumes.move(m.ID) != nil {
+			continue
+		}
+		name := m.Volume.Name
+		for _, node := range slices.Compact([]string{m.From, m.To}) {
+			if node == "" || node == m.To && m.Backup.Source == api.FromVolume {
+				continue
+			}
+			away := node != m.To && (m.Backup.Off || !c.before.controls(node))
+			if away || c.before.checkNoLiveData(node, name) != nil {
+				l := c.lose(api.LossReplaced, node, name)
+				l.Since, l.Permanent, l.Data.Lost = m.Backup.Time, m.Backup.NoUndo, away
+			}
+			if away {
+				c.lose(api.LossSecondWriter, node, name)
+			}
+		}
+	}
+}
+
+// removal finds the data that leaves with a node. A replaced copy on a lost node was given up when it was replaced.
+func (c *comparison) removal(n *api.Node) {
+	for _, v := range n.Volumes {
+		bound := c.before.volumes.on(n.ID, v.Name)
+		switch {
+		case v.Shared, n.Status != api.NodeReady && slices.Contains(n.ReplacedVolumes, v.Name):
+		case len(bound) > 0 && c.before.mayHoldData(bound[0]), v.Made != nil && !v.Empty:
+			c.lose(api.LossNodeRemoved, n.ID, v.Name)
+		}
+	}
+}
+
+// deletion judges the one change that happens on a node before the state shows it.
+func (c *comparison) deletion(d *DeleteVolume) {
+	n, _ := c.before.nodes.get(d.Node)
+	v := n.node.Volume(d.Volume)
+	if d.Trashed == "" && !d.NoUndo && v != nil && v.Empty &&
+		!slices.ContainsFunc(c.before.volumes.on(d.Node, d.Volume), c.before.mayHoldData) {
+		return
+	}
+	l := c.lose(api.LossDeleted, d.Node, d.Volume)
+	l.Permanent, l.Data.Lost = d.NoUndo || d.Trashed != "", false
+	if i := slices.IndexFunc(n.node.Trash, func(t api.TrashedCopy) bool { return t.ID == d.Trashed }); i >= 0 {
+		l.Data.Size = n.node.Trash[i].Size
+	}
+}

@@ -1,0 +1,58 @@
+package fsm
+
+import (
+	"testing"
+
+	"cube/api"
+)
+
+// holder returns the registration of a machine of its own that has a copy of the volume "data".
+func holder(id, name string, r api.CopyRecord) Body {
+	n := testNode(id)
+	n.Name, n.Address = name, "10.0.1."+id[1:]
+	n.Volumes = []api.NodeVolume{{Name: "data", Path: "/data", Made: &api.VolumeOrigin{}, CopyRecord: r}}
+	return &RegisterNode{Node: n, Ready: true}
+}
+
+func (c *cluster) home() string { return c.m.Snapshot().AllVolumeBindings()[0].NodeID }
+
+func TestBindingFollowsARejoinedMachine(t *testing.T) {
+	c := backedUpCluster(t)
+	c.ok(&NodesDown{Nodes: []string{"n1"}})
+	c.ok(holder("n3", "host-n1", api.CopyRecord{ID: dataOn("n1").ID}))
+	equal(t, "placement", c.try("db", 0, "n3"), "")
+	equal(t, "its backup", c.m.Snapshot().VolumeBackups("n3", "data")[0].Size, 7)
+	c.ok(&RemoveNode{Node: "n1"})
+}
+
+func TestBindingNeverFollowsAClone(t *testing.T) {
+	c, clone := boundCluster(t), holder("n3", "host-n1", api.CopyRecord{ID: dataOn("n1").ID})
+	c.ok(clone)
+	c.ok(&NodesDown{Nodes: []string{"n1"}})
+	c.ok(clone)
+	equal(t, "home", c.home(), "n1")
+}
+
+// The state is from before a restore on n3, as if the servers had been rebuilt from an old snapshot.
+func TestBindingFollowsASuccessor(t *testing.T) {
+	c := boundCluster(t)
+	id := c.live("db")[0]
+	c.ok(holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{"between", dataOn("n1").ID}}))
+	row, _ := c.m.Snapshot().Row(id)
+	equal(t, "the instance on the old copy", row.Desired, api.DesiredStop)
+	equal(t, "home", c.home(), "n3")
+	equals(t, "replaced", c.m.Snapshot().Node("n1").ReplacedVolumes, []string{"data"})
+}
+
+func TestMarkedCopyDoesNotStart(t *testing.T) {
+	for code, r := range map[api.ReasonCode]api.CopyRecord{
+		api.ReasonVolumeReplaced: {ID: dataOn("n1").ID, Replaced: true},
+		api.ReasonVolumeEmptied:  {ID: dataOn("n1").ID, Emptied: true},
+	} {
+		c := boundCluster(t)
+		c.ok(holder("n1", "host-n1", r))
+		c.report(c.live("db")[0], api.PhaseComplete)
+		equal(t, "placement", c.try("db", 0, "n1"), api.NewReason(code, "data"))
+		c.losing(&ReleaseVolume{Node: "n1", Volume: "data"}, api.LossReleased)
+	}
+}

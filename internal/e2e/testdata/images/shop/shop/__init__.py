@@ -1,1 +1,0 @@
-from .celery import app  # noqa: F401

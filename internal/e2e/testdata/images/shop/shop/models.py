@@ -1,6 +1,0 @@
-from django.db import models
-
-
-class Order(models.Model):
-    name = models.TextField()
-    shipped = models.BooleanField(default=False)
