@@ -13,7 +13,7 @@ import (
 // overwrite the row in place.
 type counterTree[K cmp.Ordered, T interface{ key() K }] struct {
 	rows *btree.Map[K, *T]
-	// unshared holds the rows that were written after the last Copy, which no snapshot can see. It is nil in a copy.
+	// unshared holds the rows that were written after the last Copy, which no snapshot can see. It may be nil.
 	unshared map[K]*T
 }
 
@@ -21,7 +21,7 @@ func newCounterTree[K cmp.Ordered, T interface{ key() K }]() counterTree[K, T] {
 	return counterTree[K, T]{rows: btree.NewMap[K, *T](rowtree.Degree), unshared: map[K]*T{}}
 }
 
-// Copy returns a read-only copy of t.
+// Copy returns a copy of t.
 func (t *counterTree[K, T]) Copy() counterTree[K, T] {
 	// Replace the map if it has grown large, as it does after a restore. Maps never shrink, and clearing one takes time
 	// proportional to its capacity.
@@ -50,6 +50,9 @@ func (t *counterTree[K, T]) Set(row T) {
 	key := row.key()
 	stored := t.unshared[key]
 	if stored == nil {
+		if t.unshared == nil {
+			t.unshared = map[K]*T{}
+		}
 		stored = new(T)
 		t.unshared[key] = stored
 		t.rows.Set(key, stored)

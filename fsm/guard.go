@@ -74,9 +74,7 @@ func (s *state) guard(c *Command) Result {
 	if unguarded(c.Body) {
 		return s.dispatch(c)
 	}
-	saved := *s
-	saved.tables = s.snapshot().tables
-	saved.systemJobs = s.systemJobs.Copy()
+	saved := s.savepoint()
 	result := s.dispatch(c)
 	if result.Err != nil {
 		return result
@@ -92,11 +90,24 @@ func (s *state) guard(c *Command) Result {
 	if refusal == nil {
 		return result
 	}
+	s.rollBack(saved)
+	return refused(s.index, refusal)
+}
+
+// savepoint returns what rollBack needs. It takes constant time, because the tables are copied on write.
+func (s *state) savepoint() *state {
+	saved := *s
+	saved.tables = s.snapshot().tables
+	saved.systemJobs = s.systemJobs.Copy()
+	return &saved
+}
+
+// rollBack undoes what a command has done since the savepoint. No reader has seen it.
+func (s *state) rollBack(saved *state) {
 	for _, name := range s.names[len(saved.names):] {
 		delete(s.handles, name)
 	}
-	*s = saved
-	return refused(s.index, refusal)
+	*s = *saved
 }
 
 // awaitsInspection reports whether the leader will propose the command again, so that its outcome is still open.

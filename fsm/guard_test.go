@@ -121,6 +121,26 @@ func TestGuardTakesEverythingBack(t *testing.T) {
 	equal(t, "version", c.m.Snapshot().Job("db").Version, 1)
 }
 
+func TestEveryCommandCanBeTakenBack(t *testing.T) {
+	stories := goldenStories()
+	stories["other tables"] = otherTablesStory
+	for name, story := range stories {
+		c, m := story(t), New()
+		for i, raw := range c.log {
+			tried, err := Decode(raw)
+			applied, _ := Decode(raw)
+			if err != nil {
+				t.Fatal(err)
+			}
+			saved := m.state.savepoint()
+			m.state.dispatch(tried)
+			m.state.rollBack(saved)
+			m.Apply(uint64(i+1), applied)
+		}
+		equal(t, name, m.Snapshot().Fingerprint(), c.m.Snapshot().Fingerprint())
+	}
+}
+
 func TestGuardJudgesTheLeader(t *testing.T) {
 	c := boundCluster(t)
 	r := c.commit(&Command{Who: "leader/autoscale", Body: &ScaleJob{Name: "db", Count: 2}})
@@ -139,7 +159,7 @@ func TestEveryStopOfImageDataIsALoss(t *testing.T) {
 		c := boundCluster(t)
 		id := c.live("db")[0]
 		if d := c.m.Snapshot().Deployment("db"); d != nil { // It would hold up the restart.
-			c.ok(&ChangeDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: "fail"}})
+			c.ok(&ChangeDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: api.DeploymentFail}})
 		}
 		c.report(id, api.PhaseRunning, func(s *api.AllocationStatus) { s.ImageVolumes = api.ImageVolumesWritten })
 		if stop, ok := body.(*StopAllocation); ok {

@@ -8,6 +8,7 @@ func navigation() []group {
 		{Title: "Start here", entries: []entry{
 			{"getting-started", "Getting started", "Start a cluster and run your first task in ten minutes."},
 			{"concepts", "Concepts", "Servers, nodes, tasks, routes and volumes, in one picture."},
+			{"promises", "What Cube promises", "What you can rely on, and where that ends."},
 			{"production", "Go to production", "From three rented machines to a site with HTTPS and backups."},
 			{"install", "Install Cube", "Install a package, a container image or the CLI."},
 			{"comparison", "Is Cube right for you?",

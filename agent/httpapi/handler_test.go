@@ -34,7 +34,7 @@ func TestEchoThroughClient(t *testing.T) {
 	c := start(t, e)
 	ctx := t.Context()
 	q := api.Query{Index: 5, Wait: 3 * time.Second, Stale: true, Prefix: "w/%"}
-	w := api.WriteMeta{RequestID: "r1", Who: "me"}
+	w := api.WriteMeta{RequestID: "r1", Who: "me", Consent: api.Consent{Loss: []string{"a", "b"}, Off: []string{"n1"}}}
 	reads := map[string]func(api.Cluster) (any, api.ReadMeta, error){
 		"ListJobs": func(c api.Cluster) (any, api.ReadMeta, error) {
 			v, m, err := c.ListJobs(ctx, q)
@@ -246,7 +246,7 @@ func TestEchoThroughClient(t *testing.T) {
 			if e.write.Audit == nil || e.write.Audit.Who != w.Who {
 				t.Errorf("audit entry: %+v", e.write.Audit)
 			}
-			if e.write.Audit = nil; !reflect.DeepEqual(e.write, w) || !cmp.Equal(direct.sent, e.sent) {
+			if e.write.Audit = nil; !cmp.Equal(e.write, w) || !cmp.Equal(direct.sent, e.sent) {
 				t.Errorf("got %+v with %+v, want %+v with %+v", e.sent, e.write, direct.sent, w)
 			}
 			e.sent = nil
