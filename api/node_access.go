@@ -226,3 +226,6 @@ func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error 
 	}
 	return err
 }
+
+// ReachesHost reports whether the task can use the node's own files or credentials.
+func (t *Task) ReachesHost() bool { return t.Metadata || TraitsOf(t.Driver).HostFiles }

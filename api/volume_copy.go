@@ -47,7 +47,7 @@ type TrashedCopy struct {
 	Host         bool          `json:",omitempty"` // the volume came from the node's configuration
 	At, Until    time.Time     // by the node's clock, in UTC
 	Size         int64         `json:",omitempty"` // bytes; 0 until it has been measured
-	Move         string        `json:",omitempty"` // the ID of the VolumeMove that replaced the data; empty if it was deleted
+	Move         string        `json:",omitempty"` // the VolumeMove that replaced the data; empty if it was deleted
 	Path         string        // where the files are on the node
 }
 

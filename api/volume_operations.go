@@ -66,7 +66,8 @@ func (o *VolumeOrder) Check() error {
 		return Errorf(CodeInvalid, "%w", notOneOf("access", o.Access, AccessModes()...))
 	}
 	namespace := NamespaceOfVolume(VolumeNameIn(o.Namespace, o.Name))
-	if err := CheckNamespace(cmp.Or(o.Namespace, namespace)); err != nil || cmp.Or(o.Namespace, namespace) == namespace {
+	wanted := cmp.Or(o.Namespace, namespace)
+	if err := CheckNamespace(wanted); err != nil || wanted == namespace {
 		return err
 	}
 	return Errorf(CodeInvalid, "the name %s is for a volume of namespace %s: choose a name without underscores", o.Name,

@@ -60,14 +60,14 @@ func TestEachJobGetsItsOwnVolume(t *testing.T) {
 		u.complains("Specify one of: data_blog, data_shop\n")
 		u.types(0, "task", "stop", "staging:shop")
 		u.waits(time.Minute)
-		u.types(0, "volume", "delete", "staging:data")
+		u.types(0, "volume", "delete", "staging:data_shop_staging")
 		u.volumesAre("data_blog", "data_shop")
 	})
 }
 
 func TestVolumesOfSeveralInstances(t *testing.T) {
 	withCluster(t, 3, func(u user) {
-		u.runs(0, fakeTask("etcd", "count = 3", dataVolume))
+		u.runs(0, fakeTask("etcd", "count = 3", "volume \"data\" {\ndestination = \"/data\"\nreplicated = true\n}"))
 		u.runs(0, "job \"web\" {\nscheduler = \"spread\"\n"+
 			fakeTask("app", "count = 3",
 				"volume \"data\" {\ndestination = \"/data\"\naccess = \"multi-writer\"\n}")+
@@ -89,7 +89,7 @@ func TestLostVolumeIsNotCreatedAgain(t *testing.T) {
 		u.waits(2 * time.Minute)
 		u.runs(0, fakeTask("db", dataVolume), "-detach")
 		u.comesToShow("cube volume release", "status", "db")
-		u.types(0, "volume", "release", "data")
+		u.types(0, "volume", "release", "-accept-loss", "data_db", "data")
 		u.c.Runs("db", 1, time.Minute)
 	})
 }
@@ -116,7 +116,7 @@ func TestRestartDoesNotReplaceWipedVolume(t *testing.T) {
 			}
 			u.types(0, "task", "stop", "db")
 			u.waits(time.Minute)
-			u.types(0, "volume", "release", "-node", "n1", "data_db")
+			u.types(0, "volume", "release", "-accept-loss", "data_db", "-node", "n1", "data_db")
 			u.runs(0, fakeTask("db", dataVolume))
 			u.volumesAre("data_db")
 		})
@@ -149,7 +149,9 @@ func TestSharingVolumeIsExplicit(t *testing.T) {
 
 func TestAdviceOnSingleWritersOnOneNode(t *testing.T) {
 	withCluster(t, 1, func(u user) {
-		u.runs(exitNotPlaced, fakeTask("web", "count = 3", dataVolume))
+		u.runs(1, fakeTask("web", "count = 3", dataVolume))
+		u.complains("-accept-loss data_web")
+		u.runs(exitNotPlaced, fakeTask("web", "count = 3", dataVolume), "-accept-loss", "data_web")
 		u.shows("each instance needs its own volume data_web", `set access = "multi-writer"`)
 		u.runs(0, fakeTask("web", "count = 3",
 			"volume \"data\" {\ndestination = \"/data\"\naccess = \"multi-writer\"\n}"))

@@ -60,7 +60,9 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 	b.add("Node", "%s (%s), %s", printable(v.NodeName), f.id(v.NodeID), cmp.Or(v.NodeStatus, "removed"))
 	b.addIf("Job", printable(volumeOwners(v)))
 	b.addIf("Path", v.Path)
-	b.addIf("Copy", printable(f.id(v.ID)))
+	if v.ID != "" {
+		b.add("Copy", "%s", printable(f.id(v.ID)))
+	}
 	b.add("Access", "%s", accessText(v))
 	if list := v.Namespaces.String(); list != api.DefaultNamespace {
 		b.add("Namespaces", "%s", list)

@@ -178,3 +178,33 @@ func TestClusterRestoreIsGuarded(t *testing.T) {
 	c.ok(dbWith(withBackup))
 	equal(t, "loss", c.m.Snapshot().RestoreLosses(earlier).Losses[0].Kind, api.LossBackups)
 }
+
+func TestAutomaticRevertLosesNothing(t *testing.T) {
+	c := newCluster(t)
+	c.volumeNodes("n1")
+	web := func(t *api.Task) { t.Name, t.Update.AutoRevert = "web", true }
+	deploy := func(outcome string, edits ...func(*api.Task)) *api.Deployment {
+		submission := dbWith(append(edits, web)...).(*RegisterJobs)
+		submission.Jobs[0].Name = "web"
+		c.consenting(submission)
+		if len(c.live("web")) == 0 {
+			equal(t, "placement", c.try("web", 0, "n1"), "")
+		}
+		return c.judge(outcome, "")
+	}
+	deploy(api.StepSucceed)
+	d := deploy(api.StepFail, withBackup, func(t *api.Task) { t.Image = "broken" })
+	equal(t, "status", d.Status, api.DeploymentReverted)
+	equal(t, "backups go on", c.m.Snapshot().Job("web").Tasks[0].Volumes[0].Backup != nil, true)
+
+	d = deploy(api.StepFail, withBackup, func(t *api.Task) { t.Volumes[0].Destination = "/w" })
+	equal(t, "status", d.Status, api.DeploymentFailed)
+	equal(t, "says why", api.HasReason(d.Reason, api.ReasonRevertLosesData), true)
+}
+
+func TestAnotherTaskDoesNotCoverForTheWriter(t *testing.T) {
+	c, renamed := boundCluster(t), dbWith(otherSource).(*RegisterJobs)
+	reader := withVolume("exporter", 1, "data", api.AccessMultiReader).Tasks[0]
+	renamed.Jobs[0].Tasks = append(renamed.Jobs[0].Tasks, reader)
+	c.losing(renamed, api.LossUnmounted)
+}

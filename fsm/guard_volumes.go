@@ -23,7 +23,10 @@ func (c *comparison) mounts(old, next *api.Job) {
 	for _, bound := range append(c.before.volumes.copiesOf(next.Name), c.before.unboundCopies(old)...) {
 		b := bound[0]
 		kind := c.before.mountOf(next, bound).loss(bound)
-		if kind != "" && !b.Borrowed && c.before.mayHoldData(b) {
+		named := slices.ContainsFunc(c.Losses, func(l api.Loss) bool {
+			return l.Kind == kind && l.Name == b.Volume && l.Data.NodeID == b.NodeID
+		})
+		if kind != "" && !named && !b.Borrowed && c.before.mayHoldData(b) {
 			l := c.lose(kind, b.NodeID, b.Volume)
 			l.Data.Job, l.Data.Instance = b.Job, b.Instance()
 			l.Path = b.Use.Path

@@ -38,13 +38,6 @@ func TestRemoveNodeNeedsForce(t *testing.T) {
 			c.register(j)
 			c.report(c.run("web", 1, "n1")[0], api.PhaseFailed)
 		},
-		"volume": func(c *cluster, j *api.Job) {
-			n := testNode("n1")
-			n.Volumes = []api.NodeVolume{{Name: "data", Path: "/data"}}
-			c.ok(&RegisterNode{Node: n, Ready: true})
-			c.register(j)
-			c.run("web", 1, "n1")
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
@@ -58,4 +51,10 @@ func TestRemoveNodeNeedsForce(t *testing.T) {
 			equals(t, "jobs to evaluate", c.runnable(), []string{"web"})
 		})
 	}
+}
+
+func TestForceDoesNotRemoveData(t *testing.T) {
+	c := boundCluster(t)
+	c.ok(&RemoveNode{Node: "n2"})
+	c.losing(&RemoveNode{Node: "n1", Force: true}, api.LossNodeRemoved)
 }

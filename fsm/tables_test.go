@@ -175,7 +175,7 @@ func otherTablesStory(t failer) *cluster {
 	c.run("db", 1, "n1")
 	c.ok(&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
 	c.ok(&MoveVolume{Volume: "data", From: "n1", To: "n2"})
-	c.ok(holder("n9", "host-n9", api.CopyRecord{ID: "newer", Replaces: []string{dataOn("n1").ID}}))
+	c.ok(&RaiseEpoch{Replaced: []string{"lost-copy"}})
 
 	c.register(testJob("web", api.JobService, 1))
 	for range keptEnded + 2 {

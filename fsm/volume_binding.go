@@ -80,14 +80,14 @@ func (t *volumeTables) on(node, volume string) (out []api.VolumeBinding) {
 	return out
 }
 
-// copiesOf returns a job's bindings, grouped by node and volume.
+// copiesOf returns a job's bindings, grouped by node, volume and task.
 func (t *volumeTables) copiesOf(job string) (copies [][]api.VolumeBinding) {
-	position := map[VolumeKey]int{}
+	position := map[[3]string]int{}
 	t.bySlot.Ascend(api.VolumeBinding{Job: job}, func(b api.VolumeBinding) bool {
 		if b.Job != job {
 			return false
 		}
-		k := VolumeKey{b.NodeID, b.Volume}
+		k := [3]string{b.NodeID, b.Volume, b.Task}
 		if _, ok := position[k]; !ok {
 			position[k] = len(copies)
 			copies = append(copies, nil)
@@ -105,7 +105,8 @@ func (t *volumeTables) nodesOf(job, volume string, onlyUsed bool) (nodes []strin
 			nodes = append(nodes, b.NodeID)
 		}
 	}
-	return nodes
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
 }
 
 // unbound reports whether no slot is bound to the named volume on the given node.
@@ -158,8 +159,11 @@ func (s *state) bind(job *api.Job, p *api.Placement) {
 		requests := job.Task(p.Task).Volumes
 		r := &requests[slices.IndexFunc(requests, func(r api.VolumeRequest) bool { return r.Source == volume })]
 		b.Borrowed, b.Use = r.Borrowed, r.Use()
-		if old, ok := s.volumes.bySlot.Get(b); ok { // The placement may be of an older version.
-			b.Use = old.Use
+		if owner := s.currentJob(b.Job); owner != nil { // The placement may be of a release step or an older version.
+			b.Use = s.mountOf(owner, []api.VolumeBinding{b}).use(b.Use)
+		}
+		if old, ok := s.volumes.bySlot.Get(b); ok {
+			b.Restored = old.Restored
 		}
 		if v := n.node.Volume(volume); v != nil {
 			b.Shared = v.Shared
@@ -201,6 +205,10 @@ func (s *state) refreshBindings(n *api.Node) {
 func (s *state) keepBindings(recent []api.VolumeBinding, replaced []string) {
 	for _, id := range replaced {
 		s.volumes.replaced.Set(id)
+	}
+	for _, b := range s.volumes.bySlot.Items() {
+		b.Restored = true
+		s.volumes.put(b)
 	}
 	for _, b := range recent {
 		s.volumes.put(b)

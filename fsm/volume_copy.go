@@ -33,7 +33,7 @@ func (s *state) followCopies(n *api.Node, isNew bool) {
 		var from api.VolumeBinding
 		s.volumes.bySlot.Scan(func(b api.VolumeBinding) bool {
 			if b.Volume == v.Name && b.Copy != "" && v.Namespaces.Allows(api.NamespaceOf(b.Job)) &&
-				(slices.Contains(v.Replaces, b.Copy) || b.Copy == v.ID && s.rejoins(n, b, isNew)) {
+				(succeeds(n, v, b) || b.Copy == v.ID && s.rejoins(n, b, isNew)) {
 				from = b
 			}
 			return from.Copy == ""
@@ -44,6 +44,12 @@ func (s *state) followCopies(n *api.Node, isNew bool) {
 	}
 }
 
+// succeeds reports whether a node's volume has replaced a binding's copy. Another node is only believed if the state
+// may have missed that, or any node could claim a volume.
+func succeeds(n *api.Node, v *api.NodeVolume, b api.VolumeBinding) bool {
+	return slices.Contains(v.Replaces, b.Copy) && (b.NodeID == n.ID || b.Restored)
+}
+
 // rejoins reports whether a node that has a binding's copy is the binding's machine under a new identity. Otherwise,
 // it may be a clone with older data, and only a user can tell.
 func (t *tables) rejoins(n *api.Node, b api.VolumeBinding, isNew bool) bool {
@@ -52,7 +58,7 @@ func (t *tables) rejoins(n *api.Node, b api.VolumeBinding, isNew bool) bool {
 		old.node.Volume(b.Volume).Path == n.Volume(b.Volume).Path {
 		return true
 	}
-	return isNew && b.NodeName == n.Name && (!known || old.node.Status == api.NodeDown)
+	return isNew && b.NodeName == n.Name && !known
 }
 
 // follow moves a binding, and the others of its copy, to the volume that continues the data.

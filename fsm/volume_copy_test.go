@@ -7,7 +7,7 @@ import (
 )
 
 // holder returns the registration of a machine of its own that has a copy of the volume "data".
-func holder(id, name string, r api.CopyRecord) Body {
+func holder(id, name string, r api.CopyRecord) *RegisterNode {
 	n := testNode(id)
 	n.Name, n.Address = name, "10.0.1."+id[1:]
 	n.Volumes = []api.NodeVolume{{Name: "data", Path: "/data", Made: &api.VolumeOrigin{}, CopyRecord: r}}
@@ -19,7 +19,9 @@ func (c *cluster) home() string { return c.m.Snapshot().AllVolumeBindings()[0].N
 func TestBindingFollowsARejoinedMachine(t *testing.T) {
 	c := backedUpCluster(t)
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
-	c.ok(holder("n3", "host-n1", api.CopyRecord{ID: dataOn("n1").ID}))
+	rejoin := holder("n3", "host-n1", api.CopyRecord{ID: dataOn("n1").ID})
+	rejoin.Node.Address = testNode("n1").Address
+	c.ok(rejoin)
 	equal(t, "placement", c.try("db", 0, "n3"), "")
 	equal(t, "its backup", c.m.Snapshot().VolumeBackups("n3", "data")[0].Size, 7)
 	c.ok(&RemoveNode{Node: "n1"})
@@ -27,7 +29,6 @@ func TestBindingFollowsARejoinedMachine(t *testing.T) {
 
 func TestBindingNeverFollowsAClone(t *testing.T) {
 	c, clone := boundCluster(t), holder("n3", "host-n1", api.CopyRecord{ID: dataOn("n1").ID})
-	c.ok(clone)
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
 	c.ok(clone)
 	equal(t, "home", c.home(), "n1")
@@ -37,7 +38,11 @@ func TestBindingNeverFollowsAClone(t *testing.T) {
 func TestBindingFollowsASuccessor(t *testing.T) {
 	c := boundCluster(t)
 	id := c.live("db")[0]
-	c.ok(holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{"between", dataOn("n1").ID}}))
+	successor := holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{"between", dataOn("n1").ID}})
+	c.ok(successor)
+	equal(t, "if the state has missed nothing", c.home(), "n1")
+	c.ok(&RaiseEpoch{})
+	c.ok(successor)
 	row, _ := c.m.Snapshot().Row(id)
 	equal(t, "the instance on the old copy", row.Desired, api.DesiredStop)
 	equal(t, "home", c.home(), "n3")

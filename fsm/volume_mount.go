@@ -9,35 +9,43 @@ import (
 
 // mount is how a version of a job uses one copy of a volume.
 type mount struct {
-	paths      []string // where instances see the copy; empty if none does
-	requested  bool     // a task has a block for it, though its count may leave the copy out
-	backedUp   bool
-	replicated bool
+	paths     []string // where instances see the copy; empty if none does
+	requested bool     // a task has a block for it, though its count may leave the copy out
+	backedUp  bool
+	spare     bool // the count may leave the copy out: others have its data, or it is a directory of the node
 }
 
-// mountOf returns how j would use the copy that has the given bindings.
+// mountOf returns how j would use the copy that one task has the given bindings to. If that task is gone, it may
+// have been renamed, so any other counts.
 func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
 	for _, task := range j.Tasks {
 		i := slices.IndexFunc(task.Volumes, func(r api.VolumeRequest) bool { return r.Source == bound[0].Volume })
 		if i < 0 {
 			continue
 		}
-		r, serves := &task.Volumes[i], false
-		for _, b := range bound {
-			if own, ok := t.volumes.of(j, task.Name, b.Slot, b.Volume); ok && own.NodeID != b.NodeID && !b.Shared {
-				continue
-			}
-			m.requested = true
-			// A count of zero is a stop, which changes nothing about the data.
-			serves = serves || int(b.Slot) < task.Count || task.Count == 0 && !b.Use.Unused || b.Shared
+		r := &task.Volumes[i]
+		m.backedUp = m.backedUp || r.Backup != nil
+		if task.Name != bound[0].Task && j.Task(bound[0].Task) != nil {
+			continue
 		}
-		if serves {
+		own := slices.DeleteFunc(slices.Clone(bound), func(b api.VolumeBinding) bool {
+			o, ok := t.volumes.of(j, task.Name, b.Slot, b.Volume)
+			return ok && o.NodeID != b.NodeID && !b.Shared
+		})
+		m.requested = m.requested || len(own) > 0
+		if hasInstance(task, own) {
 			m.paths = append(m.paths, r.Destination)
 		}
-		m.backedUp = m.backedUp || r.Backup != nil
-		m.replicated = m.replicated || r.Replicated
+		m.spare = m.spare || r.Replicated || r.Access == api.AccessMultiWriter && t.onHost(bound[0])
 	}
 	return m
+}
+
+// hasInstance reports whether a task's count reaches one of the slots. Zero is a stop, which leaves the data as it is.
+func hasInstance(t *api.Task, bound []api.VolumeBinding) bool {
+	return slices.ContainsFunc(bound, func(b api.VolumeBinding) bool {
+		return int(b.Slot) < t.Count || t.Count == 0 && !b.Use.Unused || b.Shared
+	})
 }
 
 // loss compares the mount with the use that the bindings remember. It returns "" if nothing is lost.
@@ -54,7 +62,7 @@ func (m mount) loss(bound []api.VolumeBinding) api.LossKind {
 	case !used:
 	case !m.requested:
 		return api.LossUnmounted
-	case len(m.paths) == 0 && m.replicated:
+	case len(m.paths) == 0 && m.spare:
 	case len(m.paths) == 0:
 		return api.LossScaledDown
 	case !samePath:
@@ -65,15 +73,29 @@ func (m mount) loss(bound []api.VolumeBinding) api.LossKind {
 	return ""
 }
 
+// use returns what a binding must remember from now on.
+func (m mount) use(u api.VolumeUse) api.VolumeUse {
+	u.Unused, u.BackedUp = len(m.paths) == 0, m.backedUp
+	if !u.Unused && !slices.Contains(m.paths, u.Path) {
+		u.Path = m.paths[0]
+	}
+	return u
+}
+
+// onHost reports whether a binding's volume comes from its node's configuration, as far as the state knows.
+func (t *tables) onHost(b api.VolumeBinding) bool {
+	if n, ok := t.nodes.get(b.NodeID); ok && n.node.Volume(b.Volume) != nil {
+		return n.node.Volume(b.Volume).Made == nil
+	}
+	return b.Volume == api.PlainVolumeName(b.Volume)
+}
+
 // noteMounts makes a job's bindings remember how its current version uses them.
 func (s *state) noteMounts(j *api.Job) {
 	for _, bound := range s.volumes.copiesOf(j.Name) {
 		m := s.mountOf(j, bound)
 		for _, b := range bound {
-			b.Use.Unused, b.Use.BackedUp = len(m.paths) == 0, m.backedUp
-			if !b.Use.Unused && !slices.Contains(m.paths, b.Use.Path) {
-				b.Use.Path = m.paths[0]
-			}
+			b.Use = m.use(b.Use)
 			s.volumes.put(b)
 		}
 	}

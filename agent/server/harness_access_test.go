@@ -93,7 +93,7 @@ func withTenants(t *testing.T, test func(*testing.T, tenants)) {
 		n := c.node(1)
 		n.row.Drivers["raw_exec"] = api.DriverInfo{Detected: true, Healthy: true}
 		n.row.Volumes = []api.NodeVolume{
-			{Name: "etc", Path: "/srv/etc", Namespaces: api.NamespaceList{"hidden", "shop"}},
+			{Name: "etc", Path: "/etc", System: true, Namespaces: api.NamespaceList{"hidden", "shop"}},
 			{Name: "hidden-data", Path: "/a", Made: &api.VolumeOrigin{}, Namespaces: api.NamespaceList{"hidden"}},
 			{Name: "shop-data", Path: "/b", Made: &api.VolumeOrigin{}, Namespaces: api.NamespaceList{"shop"}},
 		}

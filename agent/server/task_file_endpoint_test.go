@@ -42,7 +42,7 @@ func TestPlanWarnsAboutManualScaling(t *testing.T) {
 // An editor only needs the newest version, and each version contains a whole file.
 func TestVersionsCanBeLimited(t *testing.T) {
 	withTenants(t, func(t *testing.T, w tenants) {
-		w.register(tenantJob("shop:web", 1))
+		w.register(tenantJob("shop:web", 1, "shop-data"))
 		root := w.as("root")
 		root.expect(200, `"Version":1,`, "GET /v1/jobs/shop:web/versions", "")
 		newest := root.expect(200, `"Version":2,`, "GET /v1/jobs/shop:web/versions?limit=1", "")

@@ -49,8 +49,8 @@ var schedulerTexts = map[api.ReasonCode]string{
 		"lost, run 'cube volume release -node {3} {2}'",
 	api.ReasonBoundToCopy: "{1} is waiting for its data, which was in volume {2} on {3}. Node {4} has a copy that no " +
 		"instance uses. To start with that, run 'cube volume recover {2} {5}'",
-	api.ReasonSeveralCopies: "volume {1} has several copies with data, and Cube doesn't guess. To choose one, see " +
-		"'cube volume status {1}'",
+	api.ReasonSeveralCopies: "volume {1} has several copies with data, and Cube doesn't guess. Delete those that " +
+		"you don't want: see 'cube volume status {1}'",
 	api.ReasonReleasedData: "volume {1} on {2} has data. To use it on another node, run 'cube volume move -from {2} " +
 		"-to <node> {1}'. To start without it, delete the volume, or remove the node if it is lost",
 	api.ReasonBoundMoving:     "{1} will start once volume {2} has been moved",

@@ -269,7 +269,7 @@ func (s *Store) create(c api.VolumeChange) (*api.VolumeDone, error) {
 		return nil, api.Errorf(api.CodeInvalid, "the node has reached its limit of %d volumes", n)
 	}
 	path := s.path(c.Name)
-	if err := api.CheckVolumes([]api.NodeVolume{{Name: c.Name, Path: path}}); err != nil {
+	if err := api.CheckVolumes([]api.NodeVolume{{Name: c.Name, Path: path, Namespaces: c.Namespaces}}); err != nil {
 		return nil, err
 	}
 	if err := s.checkShare(c); err != nil {

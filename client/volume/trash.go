@@ -149,7 +149,8 @@ func (s *Store) dropTrash(id string) {
 // restoreUses reports whether a restore of the volume may need an entry of the trash.
 func (s *Store) restoreUses(name, id string) bool {
 	for _, phase := range []string{phaseStaged, phaseClearing, phaseFilling, phaseCleaning} {
-		if r, err := s.readReplacement(phase, name); err == nil && (r.Source == id || r.Trash == id) {
+		if r, err := s.readReplacement(phase, name); r.Source == id || r.Trash == id ||
+			err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return true
 		}
 	}
@@ -169,12 +170,14 @@ func (s *Store) TidyTrash(ctx context.Context) (problems error) {
 	return problems
 }
 
-// expire ends an entry if its time is up. An entry whose record can't be read stays.
+// expire ends an entry if its time is up, or if a crash has left it unfinished. One whose record can't be read stays.
 func (s *Store) expire(id string) (_ api.TrashedCopy, garbage bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t, err := s.trashed(id)
-	return t, errors.Is(err, fs.ErrNotExist) || err == nil && time.Now().After(t.Until) && s.erase(t.Volume, id) == nil
+	_, dataErr := os.Lstat(t.Path)
+	over := time.Now().After(t.Until) || errors.Is(dataErr, fs.ErrNotExist)
+	return t, errors.Is(err, fs.ErrNotExist) || err == nil && over && s.erase(t.Volume, id) == nil
 }
 
 func (s *Store) setTrashedSize(id string, size int64) error {

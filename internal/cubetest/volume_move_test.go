@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -62,6 +63,7 @@ func moveWithFault(t *testing.T, victim string, stage api.VolumeMoveStage) {
 	}
 	c.Eventually("one node has the volume", 5*time.Minute, func(ctx context.Context) error {
 		all, _, err := c.Up().ListVolumes(ctx, api.Query{})
+		all = slices.DeleteFunc(all, (*api.VolumeView).Deleted) // If the target was down, the original is in the trash.
 		if err != nil || len(all) != 1 || all[0].Move != nil || len(all[0].Claims) != 1 {
 			return fmt.Errorf("%d volumes, %v", len(all), err)
 		}

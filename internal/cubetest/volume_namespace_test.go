@@ -14,8 +14,8 @@ import (
 	"cube/internal/memnet"
 )
 
-// TestAttackVolumeOfOtherNamespace tries to reach a volume's data directly, after a move, after the volume has been
-// deleted, and by reverting to an old version.
+// TestAttackVolumeOfOtherNamespace tries to reach a volume's data directly, after a move and after the volume has been
+// deleted. It also tries to take the names of another namespace.
 func TestAttackVolumeOfOtherNamespace(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)
@@ -27,10 +27,10 @@ func TestAttackVolumeOfOtherNamespace(t *testing.T) {
 				t.Fatalf("got %v, want %q", err, want)
 			}
 		}
-		create := func(namespace, node, want string) *api.VolumeView {
+		create := func(namespace, node string) *api.VolumeView {
 			t.Helper()
 			v, err := client.CreateVolume(ctx, api.VolumeOrder{Name: "db", Node: node, Namespace: namespace}, w)
-			expect(err, want)
+			expect(err, "")
 			return v
 		}
 		submit := func(namespace, want string) {
@@ -40,7 +40,7 @@ func TestAttackVolumeOfOtherNamespace(t *testing.T) {
 			expect(err, want)
 		}
 
-		expect(os.WriteFile(filepath.Join(create("shop", "n1", "").Path, "orders"), nil, 0o600), "")
+		expect(os.WriteFile(filepath.Join(create("shop", "n1").Path, "orders"), nil, 0o600), "")
 		// Other namespaces get a volume of their own.
 		ownVolume := func(job, want string) {
 			t.Helper()
@@ -53,7 +53,7 @@ func TestAttackVolumeOfOtherNamespace(t *testing.T) {
 		}
 		ownVolume("blog:db", "db_db_blog")
 
-		_, err := client.MoveVolume(ctx, "db", api.VolumeMoveRequest{To: "n2"}, w)
+		_, err := client.MoveVolume(ctx, "db__shop", api.VolumeMoveRequest{To: "n2"}, w)
 		expect(err, "")
 		c.Eventually("the move is complete", 5*time.Minute, func(ctx context.Context) error {
 			moves, _, err := client.ListVolumeMoves(ctx, api.Query{})
@@ -68,20 +68,19 @@ func TestAttackVolumeOfOtherNamespace(t *testing.T) {
 			}
 		}
 		ownVolume("db", "db_db")
-		submit("shop", "")
+		ownVolume("shop:db", "db__shop")
+		create("blog", "n2")
+		for _, name := range []string{"data__shop", "data_db_shop", "data_agent_default_node"} {
+			_, err = client.CreateVolume(ctx, api.VolumeOrder{Name: name, Node: "n1", Namespace: "blog"}, w)
+			expect(err, "is for a volume of namespace")
+		}
 
-		create("blog", "n1", "")
-		_, err = client.MoveVolume(ctx, "db", api.VolumeMoveRequest{To: "n1"}, w)
-		expect(err, "for another namespace")
-
-		c.Submit(shopTask("db"))
-		_, err = client.DeleteVolume(ctx, "db", api.VolumeRemoval{Node: "n2"}, w)
+		w.Consent.Loss = []string{"shop:db__shop"}
+		_, err = client.DeleteVolume(ctx, "db__shop", api.VolumeRemoval{}, w)
 		expect(err, "")
-		_, err = client.RevertJob(ctx, "shop:db", api.RevertRequest{To: "1"}, w)
-		expect(err, `db.hcl:4:1: namespace shop may not use volume "db"`)
-
-		create("blog", "n2", "belongs to another namespace")
-		create("", "n2", "belongs to another namespace")
-		create("shop", "n2", "")
+		_, err = os.Stat(filepath.Join(create("", "n2").Path, "orders"))
+		expect(err, "no such file")
+		_, err = client.RecoverVolume(ctx, "db__blog", api.VolumeRecovery{}, w)
+		expect(err, "no unused or deleted copy")
 	})
 }

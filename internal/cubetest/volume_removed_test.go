@@ -53,7 +53,7 @@ func TestAttackRemovedVolume(t *testing.T) {
 		c.Runs("db", 1, time.Minute)
 		offers("[unrelated]", time.Second)
 
-		c.Submit(fakeTask("db", "count = 0"))
+		c.Submit(fakeTask("db", "count = 0\n"+`volume "data" { destination = "/v" }`))
 		offers("[plain unrelated]", 2*time.Minute)
 	})
 }

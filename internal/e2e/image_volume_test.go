@@ -105,7 +105,7 @@ func TestImageVolume(t *testing.T) {
 			t.Fatalf("%v replaced the instance", args)
 		}
 	}
-	f.does("task", "restart", "-discard-data", "blog")
+	f.does("task", "restart", "-accept-loss", "blog", "blog")
 	put(root()+"/uploads/photo", "a dog")
 
 	f.does("task", "run", file(fix))

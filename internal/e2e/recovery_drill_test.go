@@ -33,7 +33,7 @@ func TestRecoveryDrill(t *testing.T) {
 	d := &drill{t: t, router: newRouter(t), store: t.TempDir(), dir: t.TempDir()}
 	old := d.rent("old", 2, "cube/shop:1")
 	old.file(blocks(before)[0].text)
-	agent := &process{name: "old", host: old.host, bind: old.host.ip, dir: t.TempDir(), log: &lockedBuffer{},
+	agent := &process{name: "n1", host: old.host, bind: old.host.ip, dir: t.TempDir(), log: &lockedBuffer{},
 		args: []string{"-server", "-client", "-edge", "-config", filepath.Join(d.dir, "backup.hcl")}}
 	agent.start(t)
 	s := &site{fleet: &fleet{t: t, servers: []*process{agent}}}

@@ -160,7 +160,7 @@ func (f *backupFleet) damageBackup() {
 	f.failsWith(1, "damaged: the content of pack", "volume", "backup", "verify", "files")
 	f.showsProblem("damaged")
 	awaitText(f.t, "the webhook", "damaged", f.messages.String)
-	f.failsWith(2, "damaged", "volume", "restore", "-replace", "-yes", "files", f.backupIDs("files"))
+	f.failsWith(2, "damaged", "volume", "restore", "-accept-loss", "files_files", "files", f.backupIDs("files"))
 	flip()
 	f.does("volume", "backup", "verify", "files")
 }
@@ -170,8 +170,8 @@ func (f *backupFleet) restoreFiles() {
 	n2 := f.join("n2", "127.0.0.12")
 	disk := n2.volume("")
 	f.must(os.MkdirAll(disk, 0o711), syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=1m,mode=711"))
-	f.failsWith(1, "-replace", "volume", "restore", "-to", "n2", "files", "latest")
-	restore := []string{"volume", "restore", "-replace", "-yes", "-to", "n2", "files", "latest"}
+	f.failsWith(1, "-accept-loss files_files", "volume", "restore", "-to", "n2", "files", "latest")
+	restore := []string{"volume", "restore", "-accept-loss", "files_files", "-to", "n2", "files", "latest"}
 	f.failsWith(2, "disk", restore...)
 	if left := f.inVolume(n2, "", "ls -A"); left != "" {
 		f.t.Errorf("the failed restore has left %s", left)
@@ -362,15 +362,16 @@ func (f *backupFleet) databasesLoseTheirNode() {
 	}
 	f.says(0, "pgbench", in("pg", "psql", "-c", "SELECT application_name FROM pg_stat_activity")...)
 
-	// PostgreSQL dies with the node. SQLite's writer goes on, as it would behind a broken network.
+	// PostgreSQL dies with the node. SQLite's writer goes on, although the operator says that it is off.
 	n1 := f.clients[0]
 	f.join("n2", "127.0.0.12")
 	n1.end(f.t, syscall.SIGKILL)
 	postgres := f.of("pg")[0].ID
 	docker(f.t, "kill", strings.TrimSpace(docker(f.t, "ps", "-q", "--filter", "label=cube.alloc="+postgres)))
 	f.eventually("n1 is gone", time.Minute, func() error { return f.nodesReady(1) })
-	f.does("volume", "restore", "-to", "n2", "pg", "latest")
-	f.does("volume", "restore", "lite", "latest")
+	f.failsWith(1, "-machine-is-off n1", "volume", "restore", "-accept-loss", "pg_pg", "pg", "latest")
+	f.does("volume", "restore", "-machine-is-off", "n1", "-accept-loss", "pg_pg", "-to", "n2", "pg", "latest")
+	f.does("volume", "restore", "-machine-is-off", "n1", "-accept-loss", "lite_lite", "lite", "latest")
 	f.comesToSay(time.Minute, "balanced: true", in("pg", "psql", "-c", balancesAddUp)...)
 	f.comesToSay(time.Minute, "[('ok', 0, 1)] [('old',)]", in("lite", "python3", "-c", sqliteCheck)...)
 
@@ -383,6 +384,7 @@ func (f *backupFleet) databasesLoseTheirNode() {
 		}
 		return f.nodesReady(2)
 	})
+	f.showsProblem("second copy")
 	if b := f.backUp("lite"); b.NodeName != "n2" {
 		f.t.Errorf("backed up the old copy: %+v", b)
 	}

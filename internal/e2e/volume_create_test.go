@@ -61,8 +61,7 @@ func TestCreateVolume(t *testing.T) {
 
 	f.does("task", "run", task("1", "/v/mark"))
 	f.says(0, "db[0]", "volume", "status", "db-data")
-	f.says(1, "volume db-data on node n1 is in use by db[0]: stop the job first", "volume", "delete",
-		"-data", "-yes", "db-data")
+	f.says(1, "volume db-data on node n1 is in use by db[0]: stop the job first", "volume", "delete", "db-data")
 	if out := f.says(0, "", "task", "explain", "db"); strings.Contains(out, "Pinned") {
 		t.Errorf("task explain mentions pinning, although there is only one node:\n%s", out)
 	}
@@ -92,16 +91,16 @@ func TestCreateVolume(t *testing.T) {
 	})
 
 	f.does("task", "stop", "-purge", "db")
-	f.says(0, "Its data is still in "+path, "volume", "delete", "db-data")
-	if len(volumes()) != 0 {
-		t.Errorf("volumes: %+v", volumes())
+	f.says(1, "-accept-loss db-data", "volume", "delete", "db-data")
+	f.says(0, "cube volume recover db-data", "volume", "delete", "-accept-loss", "db-data", "db-data")
+	if all := volumes(); len(all) != 1 || !all[0].Deleted() {
+		t.Errorf("volumes: %+v", all)
 	}
-	f.says(0, "with data from a previous volume", "volume", "create", "-node", "n1", "-access",
-		"single-writer", "db-data")
+	f.does("volume", "recover", "db-data")
 	if kept, err := os.ReadFile(filepath.Join(path, "mark")); err != nil || string(kept) != "kept\n" {
 		t.Errorf("the file contains %q, %v", kept, err)
 	}
-	f.says(0, "and its data", "volume", "delete", "-data", "-yes", "db-data")
+	f.does("volume", "delete", "-no-undo", "-accept-loss", "db-data", "db-data")
 	if _, err := os.Stat(path); !os.IsNotExist(err) {
 		t.Errorf("the directory still exists: %v", err)
 	}

@@ -60,7 +60,7 @@ func TestVolumeMove(t *testing.T) {
 	f.does("volume", "create", "-node", "n2", "dbdata")
 	f.does("task", "scale", "db", "0")
 	f.says(0, "db[0] (not running)", "volume", "list") // scale waits for the instance to stop
-	f.says(1, "would start with different data", "volume", "delete", "-node", "n1", "dbdata")
+	f.says(1, "-accept-loss dbdata", "volume", "delete", "-node", "n1", "dbdata")
 	f.does("task", "scale", "db", "1")
 	runsOn("n1")
 	backup := filepath.Join(t.TempDir(), "backup")
@@ -97,20 +97,20 @@ func TestVolumeMove(t *testing.T) {
 	f.does("operator", "snapshot", "restore", "-yes", backup)
 	runsOn("n2")
 
-	f.says(1, "stop the job first", "volume", "release", "-yes", "dbdata")
+	f.says(1, "stop the job first", "volume", "release", "dbdata")
 	n2.end(t, syscall.SIGKILL)
 	f.comesToSay(patience, "cube volume release -node n2 dbdata", "task", "status", "db")
 	f.says(0, ", down)", "volume", "list")
 	f.says(0, "on node n1", "volume", "create", "other") // n1 is the only node that is up
-	f.says(1, "n1: empty", "volume", "release", "dbdata")
+	f.says(1, "would start without its data", "volume", "release", "dbdata")
 	fill(n1)
 	f.comesToSay(patience, "n1 false", "volume", "status", "-t", "{{range .}}{{.NodeName}} {{.Empty}};{{end}}",
 		"dbdata")
-	f.says(1, "n1: has data", "volume", "release", "dbdata")
+	f.comesToSay(patience, "cube volume recover dbdata", "task", "status", "db")
 	n2.dir = filepath.Join(t.TempDir(), "reinstalled")
 	n2.start(t)
 	f.comesToSay(patience, "is on the old n2 (", "task", "status", "db")
 	f.says(0, "on the old n2 (", "task", "explain", "db")
-	f.says(0, "db[0] can now start", "volume", "release", "-yes", "-node", "n2", "dbdata")
+	f.does("volume", "recover", "-accept-loss", "dbdata", "dbdata") // The new n2 shows that the old one has stopped.
 	runsOn("n1")
 }

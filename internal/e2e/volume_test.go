@@ -88,7 +88,7 @@ func TestVolumes(t *testing.T) {
 	}
 	f.does("task", "stop", "db")
 	f.comesToSay(patience, "cube volume release -node n1 data", "task", "explain", "second")
-	f.comesToSay(patience, "Released volume data", "volume", "release", "-yes", "data")
+	f.comesToSay(patience, "Released volume data", "volume", "release", "data")
 	f.eventually("the second task gets the volume", 15*time.Second, func() error { return f.placed("second", 1) })
 
 	// A reader cannot write to a read-only volume.

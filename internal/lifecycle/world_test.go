@@ -168,6 +168,9 @@ func (w *world) commit() {
 	if err != nil {
 		w.fatalf("decode %T: %v", e.body, err)
 	}
+	if !strings.HasPrefix(command.Who, "leader/") { // These users change volumes at will.
+		command.Clearance = &fsm.Clearance{Consent: api.Consent{Loss: []string{"data"}}}
+	}
 	w.index++
 	before := w.m.Snapshot()
 	r := w.m.Apply(w.index, command)

@@ -187,6 +187,9 @@ func (a *Autoscaler) decide(name taskName, t *autoscaledTask) error {
 	}
 	err := a.Apply(&fsm.ScaleJob{Name: name.job, Task: name.task, Count: count, CheckIndex: &current.ModifyIndex,
 		Why: why})
+	if len(api.LossesOf(err)) > 0 {
+		t.decision = api.NewReason(api.ReasonCountKept, t.count, api.TextReason(err.Error()))
+	}
 	if code := api.CodeOf(err); code == api.CodeConflict || code == api.CodeNotFound {
 		return nil
 	}

@@ -39,8 +39,9 @@ func (r *Replica) Apply(body fsm.Body, o Origin) (fsm.Result, error) {
 		losses := r.inspector.Inspect(l.Context(), refusal, o.Clearance.Consent)
 		o.Clearance.Inspected = true
 		for _, suspected := range refusal.Losses {
-			if !slices.ContainsFunc(losses, func(l api.Loss) bool { return fsm.LossKey(&l) == fsm.LossKey(&suspected) }) {
-				o.Clearance.Disproved = append(o.Clearance.Disproved, fsm.LossKey(&suspected))
+			key := fsm.LossKey(&suspected)
+			if !slices.ContainsFunc(losses, func(l api.Loss) bool { return fsm.LossKey(&l) == key }) {
+				o.Clearance.Disproved = append(o.Clearance.Disproved, key)
 			}
 		}
 		// This attempt is made even if it must fail, so that the audit log gets the refusal.

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/agent/server/loop"
+	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/signal"
 )
@@ -150,6 +151,9 @@ func (r *Replica) LoopState(name string) loop.State {
 		Now:     r.Time,
 		Apply: func(b fsm.Body) error {
 			_, err := r.Apply(b, Origin{Who: "leader/" + name})
+			if losses := api.LossesOf(err); len(losses) > 0 { // A loop can't consent, so its step is just rejected.
+				return &api.Error{Code: api.CodeConflict, Message: losses[0].Message, Losses: losses}
+			}
 			return err
 		},
 		Logger: r.logger.Named(name),

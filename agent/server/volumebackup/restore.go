@@ -151,7 +151,7 @@ func authorizeRestore(p *api.Permissions, state *fsm.Snapshot, c *fsm.RestoreVol
 		foreign := n != nil && n.Volume(name) != nil && n.Volume(name).Made == nil
 		for _, b := range state.VolumeBindingsOn(id, name) {
 			foreign = foreign || api.NamespaceOf(b.Job) != api.NamespaceOf(c.Backup.Job)
-			if j := state.Job(b.Job); j != nil && !foreign && slices.ContainsFunc(j.Tasks, reachesHost) {
+			if j := state.Job(b.Job); j != nil && !foreign && slices.ContainsFunc(j.Tasks, (*api.Task).ReachesHost) {
 				err = cmp.Or(err, authorizeJob(p, api.CapRun, j.Name, true))
 			}
 		}

@@ -153,6 +153,4 @@ func (v *source) ready(s *fsm.Snapshot) bool {
 }
 
 // onHost reports whether the volume's data is reserved for users with api.CapHost.
-func (v *source) onHost() bool { return v.host || reachesHost(v.task) }
-
-func reachesHost(t *api.Task) bool { return t.Metadata || api.TraitsOf(t.Driver).HostFiles }
+func (v *source) onHost() bool { return v.host || v.task.ReachesHost() }

@@ -68,7 +68,7 @@ func (s *Service) answers(ctx context.Context, n *api.Node) bool {
 	address := s.roster.GossipAddress(n.ID) // Firewalls leave this port open.
 	for _, server := range s.roster.Servers() {
 		host, port, _ := net.SplitHostPort(server.GossipAddr)
-		if server.Status == api.MemberAlive && host == n.Address {
+		if server.Status == api.MemberAlive && (host == n.Address || net.ParseIP(n.Address).IsLoopback()) {
 			return false // The answer would be the server's.
 		}
 		if address == "" {

@@ -115,8 +115,8 @@ func withBindings(s *fsm.Snapshot, views []*api.VolumeView, prefix string) []*ap
 // withTrash adds the copies that the caller can see to their volumes, and appends those that were deleted.
 func withTrash(p *api.Permissions, s *fsm.Snapshot, views []*api.VolumeView, prefix string) []*api.VolumeView {
 	for n := range s.Nodes() {
-		for _, t := range view.FilterTrash(p, n.Trash) {
-			if !strings.HasPrefix(t.Volume, prefix) {
+		for _, t := range n.Trash {
+			if !strings.HasPrefix(t.Volume, prefix) || !p.SeesAll() && !view.SeesAnyOf(p, t.Namespaces) {
 				continue
 			}
 			i := slices.IndexFunc(views, func(v *api.VolumeView) bool { return v.NodeID == n.ID && v.Name == t.Volume })

@@ -9,6 +9,7 @@ import (
 
 	"cube/agent/server/auditlog"
 	"cube/agent/server/replica"
+	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
 )
@@ -56,7 +57,9 @@ func findSpare(views []*api.VolumeView, name, prefix string, on api.VolumeLocati
 	// A machine that has rejoined shows its copies under both of its identities.
 	if i := slices.IndexFunc(found, func(c spareCopy) bool { return c.in.NodeStatus != api.NodeDown }); i >= 0 {
 		id := found[i].id
-		found = slices.DeleteFunc(found, func(c spareCopy) bool { return c.id == id && c.in.NodeStatus == api.NodeDown })
+		found = slices.DeleteFunc(found, func(c spareCopy) bool {
+			return c.id == id && c.in.NodeStatus == api.NodeDown
+		})
 	}
 	var choices []string
 	for _, c := range found {
@@ -96,6 +99,9 @@ func placeFor(c spareCopy, views []*api.VolumeView, instance string) (*api.Volum
 			"-instance %q", len(bound), c.in.Name, bound[0].Bindings[0].Instance())
 	case instance != "":
 		return nil, api.Errorf(api.CodeNotFound, "instance %.80q has no volume %s", instance, c.in.Name)
+	case c.trashed == nil && !c.in.Replaced:
+		return nil, api.Errorf(api.CodeConflict, "copy %.8s is already free for the next job that asks for volume %s. "+
+			"If there are other copies, delete those", c.id, c.in.Name)
 	}
 	return nil, nil
 }
@@ -109,15 +115,18 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
 	views := s.catalog().named(p, snapshot, name)
 	spare, err := findSpare(views, name, r.Copy, api.VolumeLocation{Node: r.Node})
+	if err != nil && len(views) > 0 { // A caller who lacks the role should hear that first.
+		err = cmp.Or(authorizeVolume(p, api.CapExec, views[0]), err)
+	}
 	if err != nil {
 		return nil, err
 	}
 	from, err := placeFor(spare, views, r.Instance)
-	if err = cmp.Or(err, authorizeSpare(p, spare), authorizeVolume(p, api.CapExec, cmp.Or(from, spare.in))); err != nil {
+	if err = cmp.Or(err, authorizeSpare(p, spare), authorizeSwap(p, snapshot, cmp.Or(from, spare.in))); err != nil {
 		return nil, err
 	}
 	if m := spare.in.Move; m != nil && m.Backup != nil && m.Backup.ID == spare.id {
-		return m, nil
+		return view.FilterMove(p, m), nil
 	}
 	if !s.dispatcher.Reaches(snapshot.Node(spare.in.NodeID)) {
 		return nil, api.Errorf(api.CodeConflict, "copy %.8s is on node %[2]s, which is not ready: see 'cube node "+
@@ -131,7 +140,7 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 	}
 	for _, m := range slices.Backward(s.replica.Snapshot().VolumeMoves()) {
 		if m.Backup != nil && m.Backup.ID == spare.id {
-			return viewMove(m), nil
+			return view.FilterMove(p, viewMove(m)), nil
 		}
 	}
 	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
@@ -166,6 +175,17 @@ func authorizeSpare(p *api.Permissions, c spareCopy) error {
 		authorizeVolume(p, api.CapExec, c.in))
 }
 
+// authorizeSwap checks that the caller may give the jobs of a volume other files, which they may run.
+func authorizeSwap(p *api.Permissions, s *fsm.Snapshot, v *api.VolumeView) error {
+	err := authorizeVolume(p, api.CapExec, v)
+	for _, name := range volumeJobs(v) {
+		if j := s.Job(name); j != nil && slices.ContainsFunc(j.Tasks, (*api.Task).ReachesHost) {
+			err = cmp.Or(err, p.RequireFor(api.CapHost, name))
+		}
+	}
+	return err
+}
+
 // erase deletes a copy from a node's trash.
 func (s *Service) erase(ctx context.Context, name string, r api.VolumeRemoval,
 	w api.WriteMeta) (*api.VolumeView, error) {
@@ -193,7 +213,7 @@ func (s *Service) erase(ctx context.Context, name string, r api.VolumeRemoval,
 		return nil, withNode(n, err)
 	}
 	s.catalog().awaitTrash(ctx, n.ID, spare.id, false)
-	return &api.VolumeView{NodeVolume: spare.volume(), NodeID: n.ID, NodeName: n.Name, NodeStatus: n.Status}, nil
+	return &api.VolumeView{NodeVolume: api.NodeVolume{Name: name}, NodeID: n.ID, NodeName: n.Name}, nil
 }
 
 // awaitTrash gives a node time to report a change to its trash, so that the user's next command sees it.
