@@ -22,12 +22,15 @@ type Backups interface {
 // Backup describes a snapshot that was written to a store, read back and restored successfully.
 type Backup struct {
 	Name     string
-	To       string `json:",omitempty"` // the store
-	Cluster  string // cluster ID
-	Index    uint64 // Raft index of the snapshot
-	Size     int64  // bytes
+	To       string   `json:",omitempty"` // the store
+	Cluster  string   // cluster ID
+	Ancestry Ancestry `json:",omitempty"`
+	Index    uint64   // Raft index of the snapshot
+	Size     int64    // bytes
 	SHA256   string
 	Verified time.Time
+	// Foreign is set in a list if the backup is not from the responding cluster's past.
+	Foreign bool `json:",omitempty"`
 
 	Jobs, Nodes, Instances int
 }
@@ -92,12 +95,33 @@ func (l *BackupList) Latest() (Backup, error) {
 		len(found), strings.Join(names, " or "))
 }
 
-// newestOfEach returns the newest backup of each selected cluster.
+// newestOfEach returns the newest backup of each selected cluster. If a cluster was restored elsewhere, it returns one
+// for each copy that may be the real one. The responding cluster knows that about itself.
 func (l *BackupList) newestOfEach(selected func(cluster string) bool) (found []Backup) {
+	var seen []Backup
 	for _, b := range l.Backups {
-		if selected(b.Cluster) && !slices.ContainsFunc(found, func(f Backup) bool { return f.Cluster == b.Cluster }) {
+		own := b.Cluster == l.Cluster
+		if !selected(b.Cluster) || own && b.Foreign {
+			continue
+		}
+		same := func(f Backup) bool { return f.Cluster == b.Cluster && (own || f.Ancestry.Equal(b.Ancestry)) }
+		if slices.ContainsFunc(seen, same) {
+			continue
+		}
+		seen = append(seen, b)
+		if !slices.ContainsFunc(found, func(f Backup) bool { return f.Cluster == b.Cluster && f.outlives(b) }) {
 			found = append(found, b)
 		}
 	}
 	return found
+}
+
+// takeoverPeriod is how long a restored cluster must be the only one that writes backups before it counts as the
+// successor. Until then, it may be a rehearsal, shortly after which the real cluster was lost.
+const takeoverPeriod = 24 * time.Hour
+
+// outlives reports whether b's cluster is the real one, given the last backup of a copy that stopped writing earlier.
+func (b Backup) outlives(last Backup) bool {
+	forked := b.Ancestry.ForkedAt(last.Ancestry)
+	return forked.IsZero() || !last.Verified.After(forked) && b.Verified.Sub(forked) >= takeoverPeriod
 }

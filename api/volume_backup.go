@@ -19,6 +19,9 @@ type VolumeBackups interface {
 	ListVolumeBackups(ctx context.Context, name string, of VolumeBackupSelector) (*VolumeBackupList, error)
 	// VerifyVolumeBackups reads back all stored data of a volume, and returns an error if any of it is damaged.
 	VerifyVolumeBackups(ctx context.Context, name string, of VolumeBackupSelector, w WriteMeta) error
+	// ExpireVolumeBackups brings VolumeBackup.Expires forward, and deletes the backups that are no longer kept. It
+	// returns those whose expiry has changed.
+	ExpireVolumeBackups(ctx context.Context, name string, r VolumeBackupExpiry, w WriteMeta) ([]VolumeBackup, error)
 	// RestoreVolume starts a move whose source is a backup. See Volumes.ListVolumeMoves for its progress. It returns
 	// CodeDataLoss if the restore would take the place of data without consent.
 	RestoreVolume(ctx context.Context, name string, r VolumeRestoreRequest, w WriteMeta) (*VolumeMove, error)
@@ -32,7 +35,7 @@ type VolumeBackups interface {
 // VolumeBackupPolicy is the backup block of a task's volume.
 type VolumeBackupPolicy struct {
 	Every time.Duration
-	Keep  int // number of backups to keep in each store
+	Keep  int // the least number of backups in each store; a backup expires after Keep intervals
 	// Command runs in the instance, and its output is the backup. Without it, the backup has the volume's files.
 	Command []string `json:",omitempty"`
 	// NoPause copies the files while the writers keep running.
@@ -47,6 +50,12 @@ type VolumeBackupSelector struct {
 	Backup   string `json:",omitempty"` // an ID, a unique prefix of one, or "latest"
 }
 
+// VolumeBackupExpiry is a request to let backups expire early. Backup is required, and can also be "all".
+type VolumeBackupExpiry struct {
+	VolumeBackupSelector
+	After time.Duration `json:",omitempty"` // the age at which they expire
+}
+
 // VolumeBackup describes a complete backup in one store.
 type VolumeBackup struct {
 	ID       string // restic's snapshot ID
@@ -55,6 +64,7 @@ type VolumeBackup struct {
 	Instance string // such as db[0]
 	NodeName string
 	Time     time.Time // when the backup started, by the leader's clock
+	Expires  time.Time // it is never deleted before this time
 	Dump     bool      `json:",omitempty"` // the backup is the output of VolumeBackupPolicy.Command
 	Files    int64
 	Size     int64         // bytes before deduplication and compression
@@ -62,6 +72,10 @@ type VolumeBackup struct {
 	Paused   time.Duration `json:",omitempty"`
 	// Earlier means that the instance's newest backup has other data: its volume was released or recreated in between.
 	Earlier bool `json:",omitempty"`
+	// Foreign means that another cluster with the same ID has made the backup. See Ancestry.
+	Foreign bool `json:",omitempty"`
+	// Missed is a path outside the volume where the program kept data. Such a backup doesn't count as a good one.
+	Missed string `json:",omitempty"`
 	// Damaged means that the backup's repository has failed a check. The backup itself may still be readable.
 	Damaged bool `json:",omitempty"`
 }
@@ -77,10 +91,11 @@ type VolumeBackupStage string
 
 // The stages of a backup, in order.
 const (
-	BackupWaiting  VolumeBackupStage = "waiting" // for other backups to end
-	BackupCopying  VolumeBackupStage = "copying"
-	BackupPaused   VolumeBackupStage = "paused" // copying what has changed, while the writers are paused
-	BackupChecking VolumeBackupStage = "checking"
+	BackupWaiting   VolumeBackupStage = "waiting" // for other backups to end
+	BackupCopying   VolumeBackupStage = "copying"
+	BackupPaused    VolumeBackupStage = "paused"    // copying what has changed, while the writers are paused
+	BackupUploading VolumeBackupStage = "uploading" // the changes that were kept on the node
+	BackupChecking  VolumeBackupStage = "checking"
 )
 
 // VolumeBackupProgress describes a running backup.

@@ -131,6 +131,8 @@ type Volumes interface {
 	Trash() []api.TrashedCopy
 	// TidyTrash deletes what has expired.
 	TidyTrash(context.Context) error
+	// SpoolPath returns the name of a temporary file for a volume's backup.
+	SpoolPath(volume string) string
 }
 
 // HostPaths keeps configured volumes from exposing the rest of the host; see volume.Guard. Its methods must be safe for

@@ -35,7 +35,7 @@ func (c *Client) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repository
 		return nil, err
 	}
 	b := volume.Backup{Order: o, Repository: restic.Repository{Handler: repository, Password: o.Password},
-		Progress: progress}
+		Progress: progress, Spool: c.cfg.Volumes.SpoolPath(o.Volume)}
 	if len(o.Policy.Command) > 0 {
 		return c.backUpDump(ctx, b)
 	}

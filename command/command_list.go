@@ -64,7 +64,7 @@ func (m *Meta) leafCommands() []*command {
 		newVolumeCreate(m), newVolumeList(m), newVolumeStatus(m), newVolumeMove(m), newVolumeRelease(m),
 		newVolumeDelete(m), newVolumeRestore(m), newVolumeBackupNow(m), newVolumeBackupList(m), newVolumeBackupGet(m),
 		newVolumeRecover(m),
-		newVolumeBackupVerify(m), newVolumeBackupPassword(m),
+		newVolumeBackupVerify(m), newVolumeBackupExpire(m), newVolumeBackupPassword(m),
 		newNodeAccept(m), newInvite(m, api.RoleClient), newServerAccept(m), newInvite(m, api.RoleServer),
 		newNamespaceList(m), newNamespaceStatus(m), newNamespaceSet(m),
 		newSecretSet(m), newSecretGet(m), newSecretList(m), newSecretHistory(m), newSecretRevert(m), newSecretDelete(m),

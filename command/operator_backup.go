@@ -79,7 +79,7 @@ func printBackups(s *session, f format, list *api.BackupList) {
 	t.noTruncate = []string{"Name"}
 	for _, b := range list.Backups {
 		cluster := "other"
-		if b.Cluster == list.Cluster {
+		if !b.Foreign {
 			cluster = "this"
 		}
 		t.add(b.Name, f.ago(b.Verified), cluster, strconv.Itoa(b.Jobs), strconv.Itoa(b.Nodes), backupSize(b.Size), b.To)

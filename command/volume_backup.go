@@ -61,7 +61,8 @@ func newVolumeBackupNow(m *Meta) *command {
 		synopsis: "Back up a volume now",
 		description: `
 Backs up a volume to every store, as its backup block describes, and waits for the result. If several instances have a
-volume with this name, it backs up all of them. The backup counts toward the 'keep' limit.
+volume with this name, it backs up all of them. It pushes out no backup that has yet to expire. A volume can
+have 100 such unscheduled backups.
 
 Exits with code 1 unless every backup succeeds.`,
 		example: "$ cube volume backup now db-data",
@@ -187,20 +188,33 @@ func printVolumeBackups(s *session, f format, list *api.VolumeBackupList) {
 		}
 		return
 	}
-	t := newTable("ID", "Volume", "Instance", "Node", "Taken", "Contents", "Size", "Added", "Store")
+	t := newTable("ID", "Volume", "Instance", "Node", "Taken", "Expires", "Contents", "Size", "Added", "Store")
 	t.noTruncate, t.optional = []string{"ID", "Volume", "Instance", "Contents"}, []string{"Added", "Node"}
 	for _, b := range list.Backups {
 		contents := volumeBackupContents(b)
 		if b.Earlier {
 			contents += " of an earlier volume"
 		}
+		if b.Foreign {
+			contents += " of another cluster"
+		}
+		if b.Missed != "" {
+			contents += ", without " + b.Missed
+		}
 		if b.Damaged {
 			contents += ", may be damaged"
 		}
-		t.add(f.id(b.ID), b.Volume, b.Instance, b.NodeName, f.ago(b.Time), contents, wording.Size(b.Size),
-			wording.Size(b.Added), b.To)
+		t.add(f.id(b.ID), b.Volume, b.Instance, b.NodeName, f.ago(b.Time), backupExpiry(f, b), contents,
+			wording.Size(b.Size), wording.Size(b.Added), b.To)
 	}
 	s.printTable(f, t)
+}
+
+func backupExpiry(f format, b api.VolumeBackup) string {
+	if f.verbose || !b.Expires.After(f.now) {
+		return f.ago(b.Expires)
+	}
+	return "in " + duration(b.Expires.Sub(f.now))
 }
 
 func newVolumeBackupGet(m *Meta) *command {

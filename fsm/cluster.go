@@ -1,6 +1,10 @@
 package fsm
 
-import "cube/api"
+import (
+	"slices"
+
+	"cube/api"
+)
 
 // InitCluster sets the cluster ID and keys. It is the first log entry in a new cluster and can only be applied once.
 type InitCluster struct {
@@ -31,6 +35,10 @@ type RaiseEpoch struct {
 	BackedUp []BackedUpVolume    `json:",omitempty"` // like Bindings
 	Replaced []string            `json:",omitempty"` // like Bindings; see Snapshot.ReplacedCopies
 	Trust    *TrustState         `json:",omitempty"` // root CA and members to use after the restore
+	// InPlace means that a running cluster goes back to a snapshot, and keeps its Ancestry. Otherwise, the servers that
+	// the state comes from may still be running.
+	InPlace  bool         `json:",omitempty"`
+	Ancestry api.Ancestry `json:",omitempty"`
 	// Grants, Tokens and Audit, if set, replace those in the snapshot.
 	Grants *[]api.Grant   `json:",omitempty"`
 	Tokens *[]StoredToken `json:",omitempty"`
@@ -41,6 +49,11 @@ type RaiseEpoch struct {
 // the epoch and would otherwise repeat.
 func (b *RaiseEpoch) apply(s *state, _ string) Result {
 	s.epoch = max(s.epoch, b.Above) + 1
+	if b.InPlace {
+		s.ancestry = b.Ancestry
+	} else {
+		s.ancestry = append(slices.Clone(s.ancestry), s.time())
+	}
 	s.replaceTrust(b.Trust)
 	if b.Grants != nil {
 		s.replaceGrants(*b.Grants)

@@ -201,6 +201,7 @@ func (s *state) restoreState(r *reader) {
 			s.changed[i], s.deleted[i] = changed, deleted
 		}
 	}
+	r.json(&s.ancestry)
 	if s.clusterID != "" {
 		s.text = api.NewIDText(s.clusterID)
 	}

@@ -107,4 +107,5 @@ func (t *tables) persistState(k *snapshotWriter) {
 		k.Uvarint(t.changed[i])
 		k.Uvarint(t.deleted[i])
 	}
+	k.json(t.ancestry)
 }

@@ -15,6 +15,7 @@ type tables struct {
 	clusterID  string
 	text       api.IDText
 	fsmVersion uint16
+	ancestry   api.Ancestry // immutable once stored
 	epoch      uint32
 	counter    uint32             // counter value of the last ID issued in this epoch
 	changed    [tableCount]uint64 // index of the latest change, by table

@@ -38,6 +38,17 @@ type BackedUpVolume struct {
 	// Restore and RestoredFrom are the IDs of the latest restore into the volume, and of its backup.
 	Restore, RestoredFrom string        `json:",omitempty"`
 	Stores                []VolumeStore `json:",omitempty"` // immutable once stored
+	// Writer is kept for the last backup, which may come after the job was purged.
+	Writer VolumeWriter `json:",omitzero"`
+}
+
+// VolumeWriter is the slot that asks for a volume's backups.
+type VolumeWriter struct {
+	Job, Task string
+	Slot      uint32
+	Node      string `json:",omitempty"` // only for a shared volume
+	Host      bool   `json:",omitempty"` // the data is reserved for users with api.CapHost
+	Keep      int
 }
 
 // VolumeStore is the schedule and the results of a volume's backups in one store.
@@ -46,6 +57,8 @@ type VolumeStore struct {
 	Every   time.Duration // 0 while no running job asks for backups
 	Since   time.Time     // when Every began to apply
 	Overdue bool          `json:",omitempty"` // the receivers of notifications know that a backup is overdue
+	// Stopped is when the writer stopped, while its last backup is outstanding. Every applies until that has succeeded.
+	Stopped time.Time `json:",omitzero"`
 	VolumeBackupResults
 }
 
@@ -122,6 +135,9 @@ type ScheduleVolumeBackups struct {
 	VolumeCopy
 	Every  time.Duration
 	Stores []string
+	Writer VolumeWriter `json:",omitzero"`
+	// Last asks for one more backup in each store that has a schedule. Every must be 0.
+	Last   bool `json:",omitempty"`
 	Forget bool `json:",omitempty"` // delete the row instead, because the volume is gone
 }
 
@@ -134,20 +150,42 @@ func (c *ScheduleVolumeBackups) apply(s *state, _ string) Result {
 		return s.done()
 	}
 	v := old
+	v.Writer = c.Writer
 	v.Stores = nil
 	for _, to := range c.Stores {
 		store, _ := old.Store(to)
-		if store.Every == 0 || c.Every < store.Every { // A shorter interval must not make a backup overdue at once.
-			store.Since = s.time()
-		}
-		if store.Every = c.Every; c.Every == 0 {
-			store.Overdue = false
-			store.Failures, store.Error = 0, ""
+		switch {
+		case !c.Last || store.Every == 0:
+			store.setInterval(c.Every, s.time())
+		case store.Stopped.IsZero():
+			store.Stopped = s.time()
 		}
 		v.Stores = append(v.Stores, store)
 	}
 	s.putBackedUp(v)
 	return s.done()
+}
+
+// Changes reports whether the command would change the volume's row.
+func (c *ScheduleVolumeBackups) Changes(v BackedUpVolume) bool {
+	return v.Writer != c.Writer || !slices.EqualFunc(v.Stores, c.Stores, func(s VolumeStore, to string) bool {
+		if !s.Stopped.IsZero() {
+			return s.To == to && c.Last
+		}
+		return s.To == to && s.Every == c.Every
+	})
+}
+
+func (s *VolumeStore) setInterval(every time.Duration, now time.Time) {
+	// A shorter interval must not make a backup overdue at once.
+	if s.Every == 0 || every < s.Every {
+		s.Since = now
+	}
+	s.Stopped = time.Time{}
+	if s.Every = every; every == 0 {
+		s.Overdue = false
+		s.Failures, s.Error = 0, ""
+	}
 }
 
 // RecordVolumeBackup stores the results of the work on one store, and queues a notification if they have turned bad.
@@ -157,6 +195,8 @@ type RecordVolumeBackup struct {
 	Lineage, Restore string // as in the row when the work began
 	To               string
 	Results          VolumeBackupResults
+	// LastFor is the VolumeStore.Stopped whose last backup the work has made, if any.
+	LastFor time.Time `json:",omitzero"`
 }
 
 func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
@@ -182,12 +222,20 @@ func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
 		if store.To == c.To {
 			store.Overdue = store.Overdue && !r.LastGood.After(store.LastGood)
 			store.VolumeBackupResults = r
+			store.finishLast(c.LastFor, s.time())
 		}
 	})
 	if (r.LastID != old.LastID || r.Damage != old.Damage) && c.NodeID != "" && s.VolumeData(c.NodeID, c.Volume).Lost {
 		s.resourcesFreed() // The advice in the slot's blocked evaluation depends on whether there is a good backup.
 	}
 	return s.done()
+}
+
+// finishLast ends the schedule, unless the writer has run again since it stopped at the given time.
+func (s *VolumeStore) finishLast(stopped, now time.Time) {
+	if !stopped.IsZero() && stopped.Equal(s.Stopped) {
+		s.setInterval(0, now)
+	}
 }
 
 // RecordOverdueBackup queues a notification about an overdue backup of a volume, once until the next good one.
@@ -233,6 +281,7 @@ func (s *state) releaseBackups(node, volume string) {
 		// Nothing tells whether a configured directory still has the same data.
 		v = BackedUpVolume{VolumeCopy: c, Lineage: s.text.Format(s.newID())}
 	}
+	v.Writer = VolumeWriter{}
 	s.changeStores(v, func(store *VolumeStore) { store.Repository = "" })
 }
 
@@ -255,7 +304,7 @@ func (s *state) doubtBackups(recent []BackedUpVolume) {
 func (s *state) rewindVolumeBackups(r rewind) {
 	for _, v := range s.volumes.backups.Items() {
 		s.changeStores(v, func(store *VolumeStore) {
-			r.past(&store.Since, &store.LastGood, &store.FailedAt, &store.ReadBack)
+			r.past(&store.Since, &store.LastGood, &store.FailedAt, &store.ReadBack, &store.Stopped)
 		})
 	}
 }

@@ -23,6 +23,7 @@ const (
 
 func (h *handler) volumeBackupRoutes() []Route {
 	updates := func(context.Context, string, api.VolumeBackupSelector) (u rest.BackupUpdate) { return u }
+	expiry := func(context.Context, string, api.VolumeBackupExpiry) (u rest.BackupUpdate) { return u }
 	download := func(context.Context, string, rest.BackupDownload) (data string) { return data }
 	return []Route{{
 		Pattern: "GET /v1/volume-backups", summary: "List the backups of volumes",
@@ -37,14 +38,23 @@ func (h *handler) volumeBackupRoutes() []Route {
 		Pattern: "POST /v1/volumes/{name}/backups", summary: "Back up a volume to every store",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.backup.now",
 		signature: updates, body: requiredBody, media: mediaLines,
-		handler: backupCall(h.cluster.BackUpVolume),
+		handler: backupCall[api.VolumeBackupSelector](h.cluster.BackUpVolume),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/backups/verify", summary: "Read back a volume's backups",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.backup.verify",
 		signature: updates, body: requiredBody, media: mediaLines,
-		handler: backupCall(func(ctx context.Context, name string, of api.VolumeBackupSelector,
-			_ func(api.VolumeBackupProgress), m api.WriteMeta) ([]api.VolumeBackup, error) {
+		handler: backupCall[api.VolumeBackupSelector](func(ctx context.Context, name string,
+			of api.VolumeBackupSelector, _ func(api.VolumeBackupProgress),
+			m api.WriteMeta) ([]api.VolumeBackup, error) {
 			return nil, h.cluster.VerifyVolumeBackups(ctx, name, of, m)
+		}),
+	}, {
+		Pattern: "POST /v1/volumes/{name}/backups/expire", summary: "Let a volume's backups expire early",
+		Capability: api.CapOperator, Scope: ScopeCluster, Action: "volume.backup.expire",
+		signature: expiry, body: requiredBody, media: mediaLines,
+		handler: backupCall[api.VolumeBackupExpiry](func(ctx context.Context, name string, r api.VolumeBackupExpiry,
+			_ func(api.VolumeBackupProgress), m api.WriteMeta) ([]api.VolumeBackup, error) {
+			return h.cluster.ExpireVolumeBackups(ctx, name, r, m)
 		}),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/backups/data", summary: "Download files from a volume's backup",
@@ -74,14 +84,14 @@ func backupSelector(r *http.Request) api.VolumeBackupSelector {
 
 // backupCall is a call that can take hours. It is served as lines of rest.BackupUpdate. The response only begins with
 // the first line, so a request that is refused at once gets an ordinary error, and can be forwarded to a new leader.
-type backupCall func(ctx context.Context, name string, of api.VolumeBackupSelector,
+type backupCall[In any] func(ctx context.Context, name string, in In,
 	progress func(api.VolumeBackupProgress), m api.WriteMeta) ([]api.VolumeBackup, error)
 
-func (call backupCall) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	var of api.VolumeBackupSelector
+func (call backupCall[In]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var in In
 	m, err := writeMeta(r)
 	if err == nil {
-		err = httpio.ReadJSON(w, r, &of)
+		err = httpio.ReadJSON(w, r, &in)
 	}
 	if err != nil {
 		httpio.WriteError(w, err)
@@ -89,7 +99,7 @@ func (call backupCall) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	out := &backupStream{w: w, progress: make(chan api.VolumeBackupProgress, 16)}
 	last := rest.BackupUpdate{Done: true}
-	out.during(func() { last.Backups, err = call(r.Context(), httpio.Param(r, "name"), of, out.report, m) })
+	out.during(func() { last.Backups, err = call(r.Context(), httpio.Param(r, "name"), in, out.report, m) })
 	if err != nil && !out.started && len(last.Backups) == 0 {
 		httpio.WriteError(w, err)
 		return

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -19,7 +20,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/server/backup"
+	"cube/agent/server/replica"
 	"cube/api"
+	"cube/fsm"
 	"cube/internal/memnet"
 )
 
@@ -188,7 +191,7 @@ func TestBadBackupsAreNeitherVerifiedNorRestored(t *testing.T) {
 			time.Sleep(2*time.Minute + time.Second)
 			m.wantBackupProblem(api.SeverityError, want)
 			files, _ := filepath.Glob(filepath.Join(dir, "cube-*"))
-			if list := m.backups().Backups; len(files) != 2 || !slices.Equal(list, []api.Backup{good}) {
+			if list := m.backups().Backups; len(files) != 2 || !reflect.DeepEqual(list, []api.Backup{good}) {
 				t.Errorf("%s: the store has %q and lists %+v, want only %+v", want, files, list, good)
 			}
 			m.as("root").expect(400, want, "POST /v1/operator/backups/"+good.Name+"/restore", "")
@@ -237,7 +240,8 @@ func TestNewClusterNeitherHidesNorDeletesOldBackups(t *testing.T) {
 		m := startWithBackups(t, nil, directoryTarget(dir, time.Minute, 1))
 		time.Sleep(3 * time.Minute)
 		list := m.backups()
-		if latest, err := list.Latest(); err != nil || latest != last || list.Backups[0].Cluster != m.ClusterID() {
+		if latest, err := list.Latest(); err != nil || latest.Name != last.Name ||
+			list.Backups[0].Cluster != m.ClusterID() {
 			t.Fatalf("the latest of %+v is %+v, %v", list, latest, err)
 		}
 		m.as("root").expect(409, "recovery key", "POST /v1/operator/backups/"+last.Name+"/restore", "")
@@ -250,7 +254,8 @@ func TestNewClusterNeitherHidesNorDeletesOldBackups(t *testing.T) {
 		time.Sleep(3*time.Minute + time.Second)
 		list = m.backups()
 		latest, err := list.Latest()
-		if err != nil || latest.Cluster != last.Cluster || latest == last || !slices.Contains(list.Backups, last) {
+		if err != nil || latest.Cluster != last.Cluster || latest.Name == last.Name ||
+			!slices.ContainsFunc(list.Backups, func(b api.Backup) bool { return b.Name == last.Name }) {
 			t.Errorf("after the restore, the latest of %+v is %+v, %v", list, latest, err)
 		}
 		files, _ := filepath.Glob(filepath.Join(dir, "*"))
@@ -331,7 +336,7 @@ func TestPlantedBackupsAffectNeitherNamesNorRetention(t *testing.T) {
 		}
 		written = append(written, m.backUp(), m.backUp())
 		slices.Reverse(written)
-		if list := m.backups().Backups; len(list) != 6 || !slices.Equal(list[3:], written) {
+		if list := m.backups().Backups; len(list) != 6 || !reflect.DeepEqual(list[3:], written) {
 			t.Errorf("got %+v, want the 3 planted backups and %+v", list, written)
 		}
 	})
@@ -370,4 +375,44 @@ func TestFollowersKnowTheirBackupDisk(t *testing.T) {
 		time.Sleep(time.Minute)
 		second.wantBackupProblem(api.SeverityError, "disk is not mounted")
 	})
+}
+
+func TestRehearsalNeverBecomesLatest(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		target := directoryTarget(t.TempDir(), time.Hour, 1)
+		production := startWithBackups(t, hclog.NewNullLogger(), target)
+		if _, err := production.core.Apply(&fsm.RegisterJobs{Jobs: []*api.Job{idleJob()}},
+			replica.LoopOrigin("test")); err != nil {
+			t.Fatal(err)
+		}
+		want := production.backUp()
+		key, err := production.RecoveryKey(asOwner())
+		if err != nil {
+			t.Fatal(err)
+		}
+		restore := func(m *member, name string) api.Backup {
+			err := m.RestoreBackup(asOwner(), name, api.RestoreOptions{RecoveryKey: key.Key}, api.WriteMeta{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			return m.backUp()
+		}
+		test := restore(startWithBackups(t, hclog.NewNullLogger(), target), want.Name)
+		list := production.backups()
+		if got, err := list.Latest(); got.Name != want.Name || !list.Backups[0].Foreign {
+			t.Errorf("got %q, %v, want %q from %+v", got.Name, err, want.Name, list.Backups)
+		}
+		if b := restore(production, test.Name); len(b.Ancestry) > 0 {
+			t.Errorf("a restore in place has made production another cluster: %v", b.Ancestry)
+		}
+	})
+}
+
+func idleJob() *api.Job {
+	task := api.DefaultTask("web")
+	task.Image = "cube/hello:1"
+	j := &api.Job{Name: "web", Type: api.JobService, Priority: 50, Tasks: []*api.Task{task}}
+	j.Canonicalize()
+	return j
 }

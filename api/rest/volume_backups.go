@@ -12,7 +12,7 @@ import (
 	"cube/api"
 )
 
-// BackupUpdate is a line in the response to a request that backs up or verifies a volume. Empty objects keep the
+// BackupUpdate is a line in the response to a request that works on a volume's backups. Empty objects keep the
 // connection alive. A response that ends before a line with Done was cut off.
 type BackupUpdate struct {
 	Progress *api.VolumeBackupProgress `json:",omitempty"`
@@ -40,9 +40,15 @@ func (c *Client) VerifyVolumeBackups(ctx context.Context, name string, of api.Vo
 	return err
 }
 
-func (c *Client) followBackup(ctx context.Context, path string, of api.VolumeBackupSelector,
+// ExpireVolumeBackups implements api.VolumeBackups.
+func (c *Client) ExpireVolumeBackups(ctx context.Context, name string, r api.VolumeBackupExpiry,
+	w api.WriteMeta) ([]api.VolumeBackup, error) {
+	return c.followBackup(ctx, expand("/v1/volumes/{name}/backups/expire", name), r, nil, w)
+}
+
+func (c *Client) followBackup(ctx context.Context, path string, request any,
 	progress func(api.VolumeBackupProgress), w api.WriteMeta) ([]api.VolumeBackup, error) {
-	body, _ := json.Marshal(of) // strings can always be encoded
+	body, _ := json.Marshal(request) // strings and numbers can always be encoded
 	header := http.Header{"Content-Type": {"application/json"}}
 	setMeta(header, w)
 	resp, err := c.send(ctx, http.MethodPost, path, header, bytes.NewReader(body))

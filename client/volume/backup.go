@@ -19,6 +19,7 @@ type Backup struct {
 	Order      rpc.BackupOrder
 	Repository restic.Repository
 	Progress   func(api.VolumeBackupProgress)
+	Spool      string // the name of a temporary file for the changes that wait for their upload
 }
 
 // PauseFunc pauses a volume's writers until resume is called, or the context of the backup is done. resume returns an
@@ -26,66 +27,100 @@ type Backup struct {
 type PauseFunc func() (resume func() error, err error)
 
 // Files backs up the files in dir while they are in use. Unless the policy forbids it, it then pauses the writers and
-// copies what has changed. The caller must cancel ctx afterward.
+// copies what has changed. The pause never waits for the store. The caller must cancel ctx afterward.
 func (b Backup) Files(ctx context.Context, dir string, pause PauseFunc) (*rpc.BackupResult, error) {
 	if dir = resolve(dir); isEmpty(dir) {
 		return nil, errEmpty
 	}
-	first := b.pass(api.BackupCopying)
-	first.Changing = true
-	if o := b.Order; o.Parent != "" && touchChanged(ctx, dir, o.ParentFlushed, o.ParentFinished) == nil {
-		first.Parent = o.Parent
-	}
-	signal.Pause(ctx, 2*clockTick) // so that the files just touched don't count as changed again
-	result := &rpc.BackupResult{Flushed: time.Now()}
-	if err := flush(dir); err != nil {
-		return nil, err
-	}
-	summary, err := b.Repository.BackUp(ctx, dir, func(ctx context.Context, run *restic.Backup) error {
-		summary, err := run.Run(ctx, first)
-		if err == nil && !b.Order.Policy.NoPause {
-			second := b.pausedPass(ctx, dir, pause, &result.Paused)
-			if touchChanged(ctx, dir, result.Flushed, time.Now()) == nil {
-				second.Parent = summary.Snapshot
-			}
-			summary, err = run.Run(ctx, second)
-		}
-		if err != nil || summary.Files == 0 {
-			return cmp.Or(err, errEmpty)
-		}
-		result.Root, err = readRoot(dir)
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	f := &fileBackup{Backup: b, dir: dir, pause: pause, spool: newSpool(b.Repository.Handler, b.Spool, abort)}
+	b.Repository.Handler = f.spool
+	var summary restic.Summary
+	err := f.spool.during(ctx, func() (err error) {
+		summary, err = b.Repository.BackUp(ctx, dir, f.passes)
 		return err
 	})
-	return complete(result, summary, err)
+	return complete(&f.result, summary, err)
+}
+
+// fileBackup is a call to Files.
+type fileBackup struct {
+	Backup
+	dir    string
+	pause  PauseFunc
+	spool  *spool
+	result rpc.BackupResult
+}
+
+func (f *fileBackup) passes(ctx context.Context, run *restic.Backup) error {
+	summary, err := f.livePass(ctx, run, f.Order.Parent, f.Order.ParentFlushed, f.Order.ParentFinished)
+	if err == nil && !f.Order.Policy.NoPause {
+		// Much may have changed during the upload. A second pass catches up at the disk's speed, which leaves little
+		// for the pause. It also brings the directories that the last pass needs into restic's cache.
+		f.spool.holdsPacks.Store(true)
+		if summary, err = f.livePass(ctx, run, summary.Snapshot, f.result.Flushed, time.Now()); err == nil {
+			summary, err = f.pausedPass(ctx, run, summary.Snapshot)
+		}
+	}
+	if err != nil || summary.Files == 0 {
+		return cmp.Or(err, errEmpty)
+	}
+	if f.result.Root, err = readRoot(f.dir); err != nil {
+		return err
+	}
+	f.Progress(api.VolumeBackupProgress{Stage: api.BackupUploading})
+	return f.spool.upload(ctx)
+}
+
+// livePass copies the files while they change. The times are those of the parent snapshot.
+func (f *fileBackup) livePass(ctx context.Context, run *restic.Backup, parent string,
+	flushed, finished time.Time) (restic.Summary, error) {
+	p := f.pass(api.BackupCopying)
+	p.Changing = true
+	if parent != "" && touchChanged(ctx, f.dir, flushed, finished) == nil {
+		p.Parent = parent
+	}
+	signal.Pause(ctx, 2*clockTick) // so that the files just touched don't count as changed again
+	f.result.Flushed = time.Now()
+	if err := flush(f.dir); err != nil {
+		return restic.Summary{}, err
+	}
+	return run.Run(ctx, p)
+}
+
+func (f *fileBackup) pausedPass(ctx context.Context, run *restic.Backup, parent string) (restic.Summary, error) {
+	var resume func() error
+	var start, still time.Time
+	p := f.pass(api.BackupPaused)
+	if touchChanged(ctx, f.dir, f.result.Flushed, time.Now()) == nil {
+		p.Parent = parent
+	}
+	p.Progress(0, 0)
+	p.Before = func() (err error) {
+		f.spool.offline.Store(true)
+		resume, err = f.pause()
+		start = time.Now()
+		if err == nil && stampingOf(f.dir) == stampsOnFlush {
+			err = flush(f.dir)
+		}
+		still = time.Now()
+		return err
+	}
+	p.After = func() error {
+		changed := checkUnchanged(ctx, f.dir, still)
+		err := resume()
+		f.result.Paused = time.Since(start)
+		f.spool.offline.Store(false)
+		return cmp.Or(err, changed)
+	}
+	return run.Run(ctx, p)
 }
 
 func (b Backup) pass(stage api.VolumeBackupStage) restic.Pass {
 	return restic.Pass{Exclude: []string{lostAndFound, restoreDir}, Progress: func(copied, total int64) {
 		b.Progress(api.VolumeBackupProgress{Stage: stage, Copied: copied, Total: total})
 	}}
-}
-
-func (b Backup) pausedPass(ctx context.Context, dir string, pause PauseFunc, took *time.Duration) restic.Pass {
-	var resume func() error
-	var start, still time.Time
-	p := b.pass(api.BackupPaused)
-	p.Progress(0, 0)
-	p.Before = func() (err error) {
-		resume, err = pause()
-		start = time.Now()
-		if err == nil && stampingOf(dir) == stampsOnFlush {
-			err = flush(dir)
-		}
-		still = time.Now()
-		return err
-	}
-	p.After = func() error {
-		changed := checkUnchanged(ctx, dir, still)
-		err := resume()
-		*took = time.Since(start)
-		return cmp.Or(err, changed)
-	}
-	return p
 }
 
 func complete(r *rpc.BackupResult, s restic.Summary, err error) (*rpc.BackupResult, error) {

@@ -8,8 +8,10 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -26,7 +28,6 @@ func TestBackupWithRestic(t *testing.T) {
 	owner := restic.Repository{Handler: backup.RepositoryHandler(store, "r", backup.FullAccess), Password: "secret"}
 	noError(t, owner.Init(ctx), owner.Init(ctx))
 	b := Backup{Repository: owner, Progress: func(api.VolumeBackupProgress) {}}
-	b.Repository.Handler = backup.RepositoryHandler(store, "r", backup.AppendOnly)
 
 	// Only the first write to a mapped page changes the file's times.
 	file, err := os.OpenFile(s.data+"/a", os.O_RDWR, 0)
@@ -37,14 +38,21 @@ func TestBackupWithRestic(t *testing.T) {
 	defer unix.Munmap(mapped)
 	busy := b
 	var once sync.Once
+	var paused atomic.Bool
 	busy.Repository.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		once.Do(func() { copy(mapped, "one") })
+		if r.URL.Path == "/config" {
+			once.Do(func() { copy(mapped, "one") })
+		}
+		if paused.Load() {
+			t.Errorf("the pause waits for the store: %s %s", r.Method, r.URL)
+		}
 		b.Repository.Handler.ServeHTTP(w, r)
 	})
 	noError(t, os.Mkdir(filepath.Join(s.data, lostAndFound), 0))
 	first, err := busy.Files(ctx, s.data, func() (func() error, error) {
 		copy(mapped, "two")
-		return func() error { copy(mapped, "end"); return nil }, nil
+		paused.Store(true)
+		return func() error { paused.Store(false); copy(mapped, "end"); return nil }, nil
 	})
 	noError(t, err)
 	wantFile := func(snapshot, name, want string) {
@@ -89,4 +97,21 @@ func TestBackupWithRestic(t *testing.T) {
 	}
 	wantError(t, s.Restore(s.order, fill), "damaged")
 	s.want("a=two b=old lost+found=")
+}
+
+func TestRestoreKeepsFilesSparseIfResticCan(t *testing.T) {
+	const size = 32 << 20
+	ctx, from, to := t.Context(), t.TempDir(), t.TempDir()
+	b := Backup{Progress: func(api.VolumeBackupProgress) {}, Repository: restic.Repository{Password: "secret",
+		Handler: backup.RepositoryHandler(backup.NewDirectory(t.TempDir()), "r", backup.FullAccess)}}
+	b.Order.Policy.NoPause = true
+	noError(t, b.Repository.Init(ctx), os.WriteFile(from+"/disk", []byte("a"), 0o600), os.Truncate(from+"/disk", size))
+	result, err := b.Files(ctx, from, nil)
+	noError(t, err)
+	version, err := exec.Command("restic", "version").Output()
+	var stat unix.Stat_t
+	noError(t, err, b.Repository.Restore(ctx, result.Snapshot, to, func(int64) {}), unix.Stat(to+"/disk", &stat))
+	if stat.Size != size || stat.Blocks*512 > size/8 && !bytes.HasPrefix(version, []byte("restic 0.14.")) {
+		t.Errorf("the file has %d bytes in %d blocks with %s", stat.Size, stat.Blocks, version)
+	}
 }

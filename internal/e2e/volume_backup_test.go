@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -61,6 +62,7 @@ func TestVolumeBackups(t *testing.T) {
 		f.pausesFail()
 		f.nodeAttacksStore()
 		f.databasesLoseTheirNode()
+		f.purgeLeavesLastBackup()
 	})
 }
 
@@ -118,11 +120,13 @@ func (f *backupFleet) storeRefusesBackups() {
 func (f *backupFleet) leaderDiesInBackup(method string) {
 	leader := f.avoidLeader()
 	f.inVolume(f.clients[0], "files", changeFiles)
+	f.does("volume", "backup", "expire", "files", "all")
 	f.killDuring(leader, func(r *http.Request) bool {
 		return isPackRequest(r, method) && len(f.stored("files", "locks/*")) > 0
 	}, "volume", "backup", "now", "files")
 	leader.start(f.t)
 	f.comesToSay(15*time.Second, "Backed up", "volume", "backup", "now", "files") // The node must find the new leader.
+	f.does("volume", "backup", "expire", "files", "all")
 	f.does("volume", "backup", "verify", "files")
 	if left := append(f.stored("files", "snapshots/*"), f.stored("files", "locks/*")...); len(left) != 1 {
 		f.t.Errorf("want one snapshot and no lock, got %q", left)
@@ -270,6 +274,7 @@ func (f *backupFleet) sqliteFile(policy string) string {
 	return write(f.t, "lite.hcl", fmt.Sprintf(`task "lite" {
   image = "cube/postgres:1"
   args  = ["python3", "-c", %q]
+  kill_timeout = "1s"
   volume "lite" {
     destination = "/v"
     backup {
@@ -308,16 +313,49 @@ func (f *backupFleet) pausesFail() {
 	f.eventually("the task is resumed", 5*time.Second, resumed)
 
 	f.does("run", f.sqliteFile(longPause))
-	f.killDuring(n1, func(*http.Request) bool {
-		paused, _ := exec.Command("docker", "ps", "-q", "--filter", "status=paused").Output()
-		return len(paused) > 0
-	}, "volume", "backup", "now", "lite")
+	f.killInPause(n1)
 	f.eventually("the guard resumes the task", 10*time.Second, resumed)
 	docker(f.t, "pause", before[0].ID, before[1].ID) // as if the guard had died too
 	n1.start(f.t)
 	f.eventually("the agent resumes the tasks", 20*time.Second, func() error {
 		return errors.Join(resumed(), f.nodesReady(1))
 	})
+}
+
+// killInPause prolongs the pause with a huge file, which appears when restic takes the lock for its last pass.
+func (f *backupFleet) killInPause(node *process) {
+	huge := filepath.Join(node.volume("lite"), "huge")
+	defer os.Remove(huge)
+	var passes atomic.Int32
+	defer f.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/locks/") && passes.Add(1) == 3 {
+			if err := errors.Join(os.WriteFile(huge, nil, 0o600), os.Truncate(huge, 1<<40)); err != nil {
+				f.t.Error(err)
+			}
+		}
+		return false
+	})()
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		f.cube("volume", "backup", "now", "lite")
+	}()
+	f.eventually("the task is paused", time.Minute, func() error {
+		if strings.TrimSpace(docker(f.t, "ps", "-q", "--filter", "status=paused")) == "" {
+			return errors.New("it is running")
+		}
+		return nil
+	})
+	node.end(f.t, syscall.SIGKILL)
+	<-ended
+}
+
+// purgeLeavesLastBackup purges a job whose backup command can then no longer run.
+func (f *backupFleet) purgeLeavesLastBackup() {
+	f.does("run", f.sqliteFile(`command = ["echo", "rows"]`))
+	f.inVolume(f.clients[1], "lite", "echo last words >note")
+	f.does("task", "stop", "-purge", "lite")
+	f.comesToSay(time.Minute, "last words", "volume", "backup", "get", "lite", "latest", "note")
 }
 
 // nodeAttacksStore sends requests of its own with the token of the node's restic.

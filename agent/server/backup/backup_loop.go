@@ -133,7 +133,7 @@ func (l *Loop) backUp(ctx context.Context, resume bool) (*api.Backup, error) {
 		return nil, err
 	}
 	s := seriesOf(state)
-	existing = authenticate(limited, store, existing, s.cluster, key)
+	existing = authenticate(limited, store, existing, state, key)
 	folder := newLayerFolder(store, s.cluster, key)
 	layers := layersToBackUp(state)
 	if resume {
@@ -163,7 +163,7 @@ func (l *Loop) backUp(ctx context.Context, resume bool) (*api.Backup, error) {
 // lastVerified returns when the newest backup of the series was verified. It returns the zero time if this can't be
 // determined, because an extra backup is harmless.
 func lastVerified(ctx context.Context, store Store, existing []entry, s series) time.Time {
-	i := slices.IndexFunc(existing, func(e entry) bool { return e.series == s && e.signed })
+	i := slices.IndexFunc(existing, func(e entry) bool { return e.series == s && e.signed && !e.foreign })
 	if i < 0 {
 		return time.Time{}
 	}

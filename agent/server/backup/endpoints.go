@@ -18,6 +18,10 @@ func (s *Service) ListBackups(ctx context.Context) (*api.BackupList, error) {
 	}
 	list := List(ctx, *s.targets.Load())
 	list.Cluster = s.replica.ClusterID()
+	ancestry := s.replica.Snapshot().Ancestry()
+	for i, b := range list.Backups {
+		list.Backups[i].Foreign = b.Cluster != list.Cluster || !ancestry.Includes(b.Ancestry, b.Verified)
+	}
 	return list, nil
 }
 

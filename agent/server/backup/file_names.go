@@ -36,6 +36,8 @@ type entry struct {
 	files []string // includes partially written files
 	// signed is set by authenticate if the backup is complete and this cluster has signed its manifest.
 	signed bool
+	// foreign is set by authenticate if a copy of this cluster has written the backup. It may have the same epoch.
+	foreign bool
 }
 
 func (e entry) verified() bool {

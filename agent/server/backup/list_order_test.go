@@ -27,7 +27,7 @@ func TestLatestAcrossStores(t *testing.T) {
 			targets = append(targets, Target{Store: store})
 		}
 		for _, order := range [][]Target{targets, {targets[1], targets[0]}} {
-			if got, err := List(t.Context(), order).Latest(); err != nil || got != stores[0][0] {
+			if got, err := List(t.Context(), order).Latest(); err != nil || got.Name != stores[0][0].Name {
 				t.Errorf("%s: got %+v, %v, want %+v", name, got, err, stores[0][0])
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/fsm"
 	"cube/internal/lib/seal"
 )
 
@@ -25,8 +26,12 @@ func sign(b api.Backup, key *seal.Key) manifest {
 
 // signedText lists the fields one by one, so that a new field in api.Backup doesn't invalidate existing backups.
 func signedText(b api.Backup) string {
-	return fmt.Sprintf("backup manifest %q %q %q %d %d %d %d %d %d", b.Name, b.Cluster, b.SHA256, b.Index, b.Size,
+	text := fmt.Sprintf("backup manifest %q %q %q %d %d %d %d %d %d", b.Name, b.Cluster, b.SHA256, b.Index, b.Size,
 		b.Verified.UnixNano(), b.Jobs, b.Nodes, b.Instances)
+	for _, at := range b.Ancestry {
+		text += fmt.Sprint(" ", at.UnixNano())
+	}
+	return text
 }
 
 func (m manifest) signedWith(key *seal.Key) bool {
@@ -34,12 +39,14 @@ func (m manifest) signedWith(key *seal.Key) bool {
 	return err == nil
 }
 
-// authenticate returns the entries that belong to the given cluster, with their signed field populated. If a manifest
+// authenticate returns the entries that belong to the given cluster, with signed and foreign populated. If a manifest
 // can't be read, its entry is treated as unsigned.
-func authenticate(ctx context.Context, store Store, all []entry, cluster string, key *seal.Key) []entry {
+func authenticate(ctx context.Context, store Store, all []entry, state *fsm.Snapshot, key *seal.Key) []entry {
+	cluster := seriesOf(state).cluster
 	own := slices.DeleteFunc(slices.Clone(all), func(e entry) bool { return e.cluster != cluster })
 	forEachManifest(ctx, store, own, func(i int, m manifest, err error) {
 		own[i].signed = err == nil && m.signedWith(key)
+		own[i].foreign = own[i].signed && !m.Ancestry.Equal(state.Ancestry())
 	})
 	return own
 }

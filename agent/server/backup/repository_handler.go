@@ -10,6 +10,7 @@ import (
 	"hash"
 	"io"
 	"io/fs"
+	"iter"
 	"net/http"
 	"path"
 	"slices"
@@ -26,7 +27,7 @@ type Access int
 // Every level may create and delete locks.
 const (
 	ReadOnly   Access = iota
-	AppendOnly        // may also add data, indexes and snapshots
+	AppendOnly        // may also add data, and offer indexes and snapshots; see Handler.Accept
 	FullAccess        // may also create the repository and delete files
 )
 
@@ -39,6 +40,10 @@ const (
 	// maxBrokenReads is how many downloads in a row may break off. The store can't retry those, but restic does.
 	maxBrokenReads = 8
 )
+
+// IncomingFolder is where a repository's indexes and snapshots wait for Handler.Accept. restic never looks there, so
+// whatever an interrupted or hostile writer leaves behind can't affect other backups. The owner has to empty it.
+const IncomingFolder = "incoming"
 
 // ErrDamaged is wrapped by a Handler's error if restic needs data that is missing from the store.
 var ErrDamaged = errors.New("the backup is damaged")
@@ -58,14 +63,15 @@ type Handler struct {
 	mu          sync.Mutex // guards the fields below
 	added       int64      // bytes
 	files       int64
-	locks       []string // the IDs of those that were added and still exist
-	snapshots   []string
+	locks       []string            // the IDs of those that were added and still exist
+	stored      map[string][]string // IDs by kind
 	brokenReads int
 }
 
 // RepositoryHandler returns a handler for one operation on the repository in a folder of the store. It serves at "/".
 func RepositoryHandler(store Store, folder string, access Access) *Handler {
 	h := &Handler{store: store, folder: folder, access: access, requests: make(chan struct{}, maxRequests)}
+	h.stored = map[string][]string{}
 	h.failed, h.fail = context.WithCancelCause(context.Background())
 	return h
 }
@@ -90,11 +96,57 @@ func (h *Handler) Added() int64 {
 	return h.added
 }
 
-// Snapshots returns the full IDs of the snapshots that were stored through this handler, oldest first.
-func (h *Handler) Snapshots() []string {
+// Stored returns the IDs of the new files of a kind, such as "snapshots", that were stored through this handler.
+func (h *Handler) Stored(kind string) []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return slices.Clone(h.snapshots)
+	return slices.Compact(slices.Sorted(slices.Values(h.stored[kind])))
+}
+
+// IncomingIndexes reads the indexes that Accept would add.
+func (h *Handler) IncomingIndexes(ctx context.Context) iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
+		for _, id := range h.Stored("index") {
+			content, err := h.readIncoming(ctx, repositoryFile{"index", id})
+			if err != nil {
+				h.fail(err)
+				err = errors.New("the store failed")
+			}
+			if !yield(content, err) {
+				return
+			}
+		}
+	}
+}
+
+// Accept adds the indexes of a client with AppendOnly access to the repository, and then one of its snapshots. The
+// client must have ended, and the caller must have verified the indexes.
+func (h *Handler) Accept(ctx context.Context, snapshot string) error {
+	ctx, cancel := withTimeout(ctx, transferTimeout)
+	defer cancel()
+	var files []repositoryFile
+	for _, id := range h.Stored("index") {
+		files = append(files, repositoryFile{"index", id})
+	}
+	for _, f := range append(files, repositoryFile{"snapshots", snapshot}) {
+		content, err := h.readIncoming(ctx, f)
+		if err == nil {
+			err = h.store.Put(ctx, h.nameOf(f), content)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (h *Handler) readIncoming(ctx context.Context, f repositoryFile) ([]byte, error) {
+	_, maxSize := f.rules()
+	content, err := h.store.Get(ctx, h.destinationOf(f), maxSize)
+	if err == nil && digest(content) != f.id {
+		return nil, fmt.Errorf("%s file %.10s has changed in the store", f.kind, f.id)
+	}
+	return content, err
 }
 
 // refusal is an error that the client caused, and may see.
@@ -197,6 +249,14 @@ func (h *Handler) nameOf(f repositoryFile) string {
 		return path.Join(h.folder, f.kind, f.id[:2], f.id)
 	}
 	return path.Join(h.folder, f.kind, f.id)
+}
+
+// destinationOf returns where the client's upload of a valid file goes.
+func (h *Handler) destinationOf(f repositoryFile) string {
+	if h.access == AppendOnly && (f.kind == "index" || f.kind == "snapshots") {
+		return path.Join(h.folder, IncomingFolder, f.kind+"-"+f.id)
+	}
+	return h.nameOf(f)
 }
 
 func (h *Handler) list(ctx context.Context, w http.ResponseWriter, kind string) error {
@@ -325,7 +385,7 @@ func (h *Handler) write(ctx context.Context, f repositoryFile, body io.Reader) e
 			return fmt.Errorf("failed to write to the store: %w", err)
 		}
 	}
-	if err := h.store.PutFrom(ctx, h.nameOf(f), content); err != nil {
+	if err := h.store.PutFrom(ctx, h.destinationOf(f), content); err != nil {
 		return fmt.Errorf("failed to write to the store: %w", err)
 	}
 	h.recordWrite(f, content.size)
@@ -347,9 +407,7 @@ func (h *Handler) recordWrite(f repositoryFile, size int64) {
 	}
 	h.added += size
 	h.files++
-	if f.kind == "snapshots" {
-		h.snapshots = append(h.snapshots, f.id)
-	}
+	h.stored[f.kind] = append(h.stored[f.kind], f.id)
 }
 
 // upload is the body of a request. It only ends with io.EOF if it may be stored.

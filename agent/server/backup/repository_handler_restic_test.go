@@ -37,6 +37,9 @@ func TestPlainResticReadsTheStore(t *testing.T) {
 		defer relay.Close()
 		return h.Run(t.Context(), func(ctx context.Context) error {
 			_, err := restic(ctx, "rest:"+relay.URL, args...)
+			if err == nil && args[0] == "backup" {
+				err = h.Accept(ctx, h.Stored("snapshots")[0])
+			}
 			return err
 		})
 	}

@@ -38,6 +38,7 @@ func TestHandlerStoresFilesInResticsLayout(t *testing.T) {
 		{"POST /data/" + id, "200 "},
 		{"POST /data/" + id, "200 "},
 		{"POST /snapshots/" + id, "200 "},
+		{"GET /snapshots/", "200 []"},
 		{"GET /data/", `200 [{"name":"` + id + `","size":5}]`},
 		{"GET /data/" + id, "200 hello"},
 		{"GET /data/" + id + " bytes=1-2", "206 el"},
@@ -54,8 +55,8 @@ func TestHandlerStoresFilesInResticsLayout(t *testing.T) {
 		httptest.NewRequest("POST", "/data/"+idOf(""), iotest.ErrReader(io.ErrClosedPipe)))
 	_, err := os.Stat(filepath.Join(dir, "a/b/data", id[:2], id))
 	check(t, errors.Join(err, h.Err()))
-	if h.Added() != 10 || !slices.Equal(h.Snapshots(), []string{id}) {
-		t.Errorf("added %d bytes and the snapshots %q", h.Added(), h.Snapshots())
+	if h.Added() != 10 || !slices.Equal(h.Stored("snapshots"), []string{id}) {
+		t.Errorf("added %d bytes and the snapshots %q", h.Added(), h.Stored("snapshots"))
 	}
 	for _, line := range []string{"GET /data/" + idOf(""), "GET /data/" + id + " bytes=2-9"} {
 		h = RepositoryHandler(NewDirectory(dir), "a/b", ReadOnly)

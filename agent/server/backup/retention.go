@@ -12,7 +12,7 @@ func expired(before []entry, s series, keep int) (files []string) {
 	kept := 1 // the new backup
 	for _, e := range before {
 		switch {
-		case e.series != s, e.verified() && !e.signed:
+		case e.series != s, e.foreign, e.verified() && !e.signed:
 		case e.verified() && kept < keep:
 			kept++
 		default:

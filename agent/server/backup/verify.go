@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"cube/agent/server/snapshots"
@@ -60,7 +61,7 @@ func verify(ctx context.Context, store Store, b, want api.Backup) error {
 	if err := m.Restore(bytes.NewReader(content)); err != nil {
 		return fmt.Errorf("cannot verify the backup: %w", err)
 	}
-	if got := summarize(m.Snapshot()); got != want {
+	if got := summarize(m.Snapshot()); !reflect.DeepEqual(got, want) {
 		return fmt.Errorf("cannot verify the backup: the restored state is %+v instead of %+v", got, want)
 	}
 	return nil
@@ -68,7 +69,7 @@ func verify(ctx context.Context, store Store, b, want api.Backup) error {
 
 // summarize returns the fields of a backup that describe the state.
 func summarize(s *fsm.Snapshot) api.Backup {
-	b := api.Backup{Cluster: s.ClusterID(), Index: s.Index()}
+	b := api.Backup{Cluster: s.ClusterID(), Ancestry: s.Ancestry(), Index: s.Index()}
 	for range s.Jobs() {
 		b.Jobs++
 	}

@@ -120,6 +120,7 @@ func (s *Service) raiseEpoch(ctx context.Context, f *os.File, from Origin, o api
 			return nil, err
 		}
 		raise.Replaced = now.ReplacedCopies()
+		raise.InPlace, raise.Ancestry = true, now.Ancestry()
 		raise.Bindings = now.AllVolumeBindings()
 		raise.BackedUp = now.BackedUpVolumes()
 	} else {

@@ -93,6 +93,9 @@ func (s *Service) backUpNow(ctx context.Context, from *source, to store,
 	v, _ := s.replica.Snapshot().BackedUpVolume(from.VolumeCopy)
 	err := s.withRun(ctx, v, from.job.Namespace(), to, func(r *run) (err error) {
 		if err = r.sync(ctx, from.job.Namespace()); err == nil {
+			err = r.checkLimit(from)
+		}
+		if err == nil {
 			m, err = s.backUp(ctx, r, from, report)
 		}
 		return err
@@ -140,6 +143,9 @@ func (s *Service) VerifyVolumeBackups(ctx context.Context, name string, of api.V
 	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
 		return err
 	}
+	if past := where(f.backups, func(m *manifest) bool { return !m.Foreign }); len(past) > 0 {
+		f.backups = past
+	}
 	w = auditlog.About(w, f.backups[0].fullName(), auditlog.Fields("instance", of.Instance))
 	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
 		return err
@@ -154,14 +160,19 @@ func (s *Service) VerifyVolumeBackups(ctx context.Context, name string, of api.V
 	return err
 }
 
-// verify reads back the repository of m, and tells the row of the volume that has its data, if there is one.
+// verify reads back the repository of m.
 func (s *Service) verify(ctx context.Context, m *manifest) error {
+	return s.withRunOf(ctx, m, func(r *run) error { return r.verify(ctx, m.repository) })
+}
+
+// withRunOf works on the repository of m, and tells the row of the volume that has its data, if there is one.
+func (s *Service) withRunOf(ctx context.Context, m *manifest, synced func(*run) error) error {
 	to := m.repository.store
 	work := func(r *run) error {
 		if err := r.sync(ctx, m.namespace()); err != nil {
 			return err
 		}
-		return r.verify(ctx, m.repository)
+		return synced(r)
 	}
 	for _, v := range s.replica.Snapshot().BackedUpVolumes() {
 		status, ok := v.Store(to.to)
@@ -274,7 +285,8 @@ func (s *Service) VolumeRepositories(ctx context.Context, name string,
 	if err != nil {
 		return nil, err
 	}
-	for _, m := range newestOfEachRepository(f.backups) {
+	past := where(f.backups, func(m *manifest) bool { return !m.Foreign }) // The CLI selects the first repository.
+	for _, m := range newestOfEachRepository(append(past, f.backups...)) {
 		r := m.repository
 		out = append(out, api.VolumeRepository{Instance: m.Instance, Location: r.ResticLocation(r.folder()),
 			Password: r.password()})

@@ -92,11 +92,14 @@ func (s *Service) find(ctx context.Context, stores []store, name, instance strin
 // arrange sorts the listings of several stores by time. It names the backups of each lineage after the instance that
 // had the data last, which covers renamed tasks and jobs, and marks those of an instance's earlier data.
 func arrange(backups []*manifest) {
-	type key struct{ volume, part string }
+	type key struct {
+		volume, part string
+		foreign      bool // Another cluster's backups say nothing about ours.
+	}
 	// A backup from a clock that was ahead must not stay the latest, so none counts as newer than its successor.
 	order, successor := map[*manifest]time.Time{}, map[key]time.Time{}
 	for _, m := range backups {
-		k := key{m.fullName(), m.To}
+		k := key{m.fullName(), m.To, m.Foreign}
 		successor[k] = api.Earliest(successor[k], m.Time)
 		order[m] = successor[k]
 	}
@@ -104,12 +107,12 @@ func arrange(backups []*manifest) {
 
 	owners, lineages := map[key]*manifest{}, map[key]string{}
 	for _, m := range backups {
-		k := key{m.fullName(), m.Lineage}
+		k := key{m.fullName(), m.Lineage, m.Foreign}
 		owners[k] = cmp.Or(owners[k], m)
 		owner := owners[k]
 		m.Job, m.Task, m.Slot = owner.Job, owner.Task, owner.Slot
 		m.Instance = owner.Instance
-		k = key{m.fullName(), m.Instance}
+		k = key{m.fullName(), m.Instance, m.Foreign}
 		lineages[k] = cmp.Or(lineages[k], m.Lineage)
 		m.Earlier = m.Lineage != lineages[k]
 	}
@@ -148,11 +151,38 @@ func (f found) selected(id string) ([]*manifest, error) {
 	case id == "":
 		return backups, nil
 	case id == "latest":
-		return backups[:1], f.checkLatest(backups)
+		return f.latest(backups)
 	case slices.ContainsFunc(backups, func(m *manifest) bool { return m.ID != backups[0].ID }):
 		return nil, api.Errorf(api.CodeAmbiguous, "%d backups start with %q: give more of the ID", len(backups), id)
 	}
 	return backups[:1], nil
+}
+
+// latest returns the newest of a volume's backups from this cluster's past.
+func (f found) latest(backups []*manifest) ([]*manifest, error) {
+	past := where(backups, func(m *manifest) bool { return !m.Foreign })
+	if len(past) == 0 {
+		return nil, api.Errorf(api.CodeAmbiguous, "only another cluster has backups of volume %s, so give an ID "+
+			"instead of latest, such as %s", f.name, backups[0])
+	}
+	for _, m := range backups[:slices.Index(backups, past[0])] {
+		if m.mayContinue(past[0]) {
+			return nil, api.Errorf(api.CodeAmbiguous, "another cluster has a newer backup of volume %s, so give an ID "+
+				"instead of latest: %s is from this cluster's past, and %s from the other", f.name, past[0], m)
+		}
+	}
+	return past[:1], f.checkLatest(past)
+}
+
+// mayContinue reports whether a foreign backup may be what the user of a restored cluster wants, instead of the last
+// one from that cluster's past. It isn't if it comes from a copy that ran beside that past.
+func (m *manifest) mayContinue(last *manifest) bool {
+	cluster := m.repository.ancestry
+	if last.own() || cluster.ForkedAt(m.Ancestry).IsZero() {
+		return false
+	}
+	forked := m.Ancestry.ForkedAt(cluster)
+	return forked.IsZero() || forked.After(last.Time)
 }
 
 // checkLatest returns an error unless the newest of a volume's backups is surely the one that the user means.
@@ -166,6 +196,10 @@ func (f found) checkLatest(backups []*manifest) error {
 			return api.Errorf(api.CodeAmbiguous, "volume %s has backups of %s and %s: use -instance to select one",
 				f.name, newest.Instance, m.Instance)
 		}
+	}
+	if newest.Missed != "" {
+		return api.Errorf(api.CodeAmbiguous, "the latest backup %s lacks the data in %s, so give an ID", newest,
+			newest.Missed)
 	}
 	intact := where(backups, func(m *manifest) bool { return !m.Damaged && !m.Earlier && m.To != newest.To })
 	if newest.Damaged && len(intact) > 0 {

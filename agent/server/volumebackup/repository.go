@@ -148,8 +148,25 @@ func (r repository) deleteExcept(ctx context.Context, keep []string, folders ...
 	return nil
 }
 
-// unlock deletes restic's locks. They are all stale, because the leader runs one operation at a time.
-func (r repository) unlock(ctx context.Context) error { return r.deleteExcept(ctx, nil, "locks") }
+// tidy deletes restic's locks and a node's incoming files. They are all stale, because the leader runs one operation at
+// a time.
+func (r repository) tidy(ctx context.Context) error {
+	return r.deleteExcept(ctx, nil, "locks", backup.IncomingFolder)
+}
+
+// accept reads back what a node has stored through h. Only if all of it is sound does it become part of the repository.
+func (r repository) accept(ctx context.Context, h *backup.Handler, m *manifest) error {
+	err := r.run(ctx, backup.ReadOnly, func(p restic.Repository, ctx context.Context) error {
+		if len(h.Stored("index")) == 0 { // Nothing has changed. restic ignores packs that no index names.
+			return nil
+		}
+		return p.VerifyIndexes(ctx, h.IncomingIndexes(ctx), h.Stored("data"))
+	})
+	if err = cmp.Or(h.Err(), err, r.leads(ctx)); err != nil {
+		return fmt.Errorf("failed to verify the data from node %s: %w", m.NodeName, err)
+	}
+	return cmp.Or(h.Accept(ctx, m.ID), r.tidy(ctx))
+}
 
 // rollBack deletes what was added since the files were listed. At no point does a file refer to a deleted one.
 func (r repository) rollBack(ctx context.Context, before []string) error {
@@ -162,9 +179,6 @@ func isDamage(err error) bool {
 
 // check checks that the backups are complete, and reads a subset of the data (see restic.Repository.Check).
 func (r repository) check(ctx context.Context, backups []*manifest, subset string) error {
-	if err := r.unlock(ctx); err != nil {
-		return err
-	}
 	files, err := r.files(ctx, "")
 	if err != nil {
 		return err
@@ -217,46 +231,4 @@ func (f *firstContent) Write(p []byte) (int, error) {
 		f.stop()
 	}
 	return len(p), nil
-}
-
-// retained returns the backups to keep: the first keep, and up to two after which the data shrank by a quarter or more.
-// A database starts over in a volume that was wiped, and backups of that must not push out the last real one. The two
-// are the newest and the largest, so that neither an earlier cleanup nor a later one takes its place.
-func retained(backups []*manifest, keep int) []*manifest {
-	var newest, largest *manifest
-	for i := keep; i < len(backups); i++ {
-		if m := backups[i]; backups[i-1].Size < m.Size-m.Size/4 {
-			if newest = cmp.Or(newest, m); largest == nil || m.Size > largest.Size {
-				largest = m
-			}
-		}
-	}
-	return where(backups, func(m *manifest) bool {
-		return m == newest || m == largest || slices.Index(backups, m) < keep
-	})
-}
-
-// retain deletes the repository's backups that aren't retained, and the snapshots that were never signed. The manifests
-// go first, so an interruption leaves no backup that is listed but incomplete.
-func (r repository) retain(ctx context.Context, backups []*manifest, keep int) error {
-	staying := retained(backups, keep)
-	if len(staying) == len(backups) {
-		return nil
-	}
-	var kept []string
-	for _, m := range slices.Backward(backups) {
-		if slices.Contains(staying, m) {
-			kept = append(kept, path.Join(r.folder(), "snapshots", m.ID))
-		} else if err := r.delete(ctx, m.file()); err != nil {
-			return err
-		}
-	}
-	slices.Sort(kept)
-	if err := r.deleteExcept(ctx, kept, "snapshots", "locks"); err != nil {
-		return err
-	}
-	if err := r.run(ctx, backup.FullAccess, restic.Repository.Prune); err != nil {
-		return fmt.Errorf("prune: %w", err)
-	}
-	return nil
 }

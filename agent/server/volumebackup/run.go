@@ -24,6 +24,7 @@ type run struct {
 	volume  fsm.BackedUpVolume
 	status  fsm.VolumeStore // changed as the work goes on, and stored by save
 	backups []*manifest     // of all volumes with this name, newest first; set by sync
+	lastFor time.Time       // see fsm.RecordVolumeBackup
 
 	readers *readers
 	now     func() time.Time
@@ -92,6 +93,10 @@ func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source
 		if _, away := s.dispatcher.WorkerOf(from.node); away != nil && r.now().Before(nextBackup(r.status, false)) {
 			return away // The node may still be looking for a new leader.
 		}
+		if refused := r.checkLimit(from); refused != nil {
+			_ = r.failed(refused)
+			return err
+		}
 		quiet := r.status.LastGood.IsZero() && r.status.Error == "" && r.status.Failures < quietFailures
 		if m, _ := s.backUp(ctx, r, from, func(api.VolumeBackupProgress) {}); m == nil && quiet {
 			r.status.Error = ""
@@ -106,6 +111,7 @@ func (s *Service) backUp(ctx context.Context, r *run, from *source,
 	// The instance may have been replaced while this backup waited for its turn.
 	state, found := s.replica.Snapshot(), sources{}
 	found.addJob(state, state.Job(from.job.Name))
+	found.addOrphan(state, r.volume)
 	if from = found[from.VolumeKey]; from == nil || !from.Is(r.volume.VolumeCopy) {
 		return nil, errVolumeChanged()
 	}
@@ -117,7 +123,13 @@ func (s *Service) backUp(ctx context.Context, r *run, from *source,
 	if err != nil {
 		return nil, r.blocked(failure("node %s is not connected", node.Name))
 	}
+	if from.missed, err = r.findMissed(ctx, from, worker.ImageData); err != nil {
+		return nil, r.blocked(err)
+	}
 	m, err := r.backUp(ctx, from, node, worker.BackUpVolume, progress)
+	if from.stopped(state) && (m != nil || from.empty(s.replica.Snapshot())) {
+		r.lastFor = r.status.Stopped
+	}
 	if m != nil {
 		s.logger.Info("backed up a volume", "volume", m.Volume, "to", r.store.to, "id", m.ID[:8], "bytes", m.Size)
 	}
@@ -129,7 +141,7 @@ func (r *run) save(ctx context.Context) error {
 		return public{err}
 	}
 	err := r.apply(&fsm.RecordVolumeBackup{VolumeCopy: r.volume.VolumeCopy, Lineage: r.volume.Lineage,
-		Restore: r.volume.Restore, To: r.store.to, Results: r.status.VolumeBackupResults})
+		Restore: r.volume.Restore, To: r.store.to, Results: r.status.VolumeBackupResults, LastFor: r.lastFor})
 	if err != nil {
 		return public{err}
 	}
@@ -166,10 +178,11 @@ func (r *run) sync(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// last returns the latest backup of the volume's present data, or an empty manifest.
+// last returns the latest good backup of the volume's present data, or an empty manifest.
 func (r *run) last() *manifest {
 	for _, m := range r.backups {
-		if m.Lineage == r.volume.Lineage && m.Restore == r.volume.Restore || m.ID == r.volume.RestoredFrom {
+		present := !m.Foreign && m.Lineage == r.volume.Lineage && m.Restore == r.volume.Restore
+		if m.Missed == "" && (present || m.ID == r.volume.RestoredFrom) {
 			return m
 		}
 	}
@@ -212,14 +225,18 @@ func (r *run) damaged(finding string) {
 
 // check checks a repository, and records damage in the store, where it outlives the cluster's state.
 func (r *run) check(ctx context.Context, repo repository, subset string) error {
-	err := repo.check(ctx, where(r.backups, repo.holds), subset)
+	backups := where(r.backups, repo.holds)
+	err := repo.check(ctx, backups, subset)
 	if !isDamage(err) {
 		return err
 	}
 	if repo.holds(r.last()) {
 		r.damaged(err.Error())
 	}
-	_ = repo.put(ctx, repo.record(damageFile), []byte(err.Error()+"\n")) // If the store is full, the row still knows.
+	// Another cluster's repository also looks damaged while that cluster prunes it.
+	if len(backups) == 0 || backups[0].own() {
+		_ = repo.put(ctx, repo.record(damageFile), []byte(err.Error()+"\n")) // If the store is full, the row knows.
+	}
 	return err
 }
 
@@ -264,6 +281,9 @@ func (r *run) backUp(ctx context.Context, from *source, node *api.Node, call nod
 	m := r.newManifest(repo, from, node)
 	content, err := r.copy(ctx, m, from, call, progress)
 	if err != nil {
+		if m.Missed != "" { // That may be why the volume is empty.
+			err = fmt.Errorf("%w. Also, %w", errMissed(m), err)
+		}
 		return nil, r.failed(r.undo(ctx, repo, before, err))
 	}
 	// A write that fails may have arrived, so from here on the data stays.
@@ -271,15 +291,17 @@ func (r *run) backUp(ctx context.Context, from *source, node *api.Node, call nod
 		return nil, r.failed(err)
 	}
 	r.backups = slices.Insert(r.backups, 0, m)
+	if m.Missed != "" { // It is better than nothing, so it stays until it expires.
+		_ = r.deleteExpired(ctx, repo) // The next good backup reports a failure.
+		return m, r.failed(errMissed(m))
+	}
 	r.setLast(m)
 	r.status.Failures, r.status.Error = 0, ""
 	r.status.Damage = ""
 	if err := r.save(ctx); err != nil || r.status.CheckError != "" {
 		return m, err
 	}
-	err = r.readers.unlessRead(repo.name, func() error {
-		return repo.retain(ctx, where(r.backups, repo.holds), max(from.policy.Keep, 1))
-	})
+	err = r.deleteExpired(ctx, repo)
 	if err != nil { // This is no reason for an early retry, which would only add more data.
 		err = fmt.Errorf("created backup %.8s, but failed to delete old ones: %w", m.ID, err)
 		r.status.Error = err.Error()
@@ -297,7 +319,7 @@ func (r *run) open(ctx context.Context, namespace string) (repository, []string,
 			if err == nil && len(files) == 0 { // A rollback to this listing would delete everything.
 				err = failure("the repository has disappeared from the store")
 			}
-			return repo, files, cmp.Or(err, repo.unlock(ctx))
+			return repo, files, cmp.Or(err, repo.tidy(ctx))
 		}
 		// An interrupted first backup can go. Snapshots stay, in case somebody has only deleted their manifests.
 		if snapshots, err := repo.files(ctx, "snapshots"); err != nil {
@@ -315,15 +337,17 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 	v := node.Volume(from.Volume)
 	m := &manifest{
 		VolumeBackup: api.VolumeBackup{Volume: v.Name, Instance: from.instance(), NodeName: node.Name,
-			Time: r.now().UTC(), Dump: from.dump()},
+			Time: r.now().UTC(), Dump: from.dump(), Missed: from.missed},
 		Source: api.NodeVolume{Name: v.Name, SingleWriter: v.SingleWriter, Shared: v.Shared,
 			Namespaces: api.NamespaceList{from.job.Namespace()}},
 		Job: from.job.Name, Task: from.task.Name, Slot: from.slot, EveryNode: from.job.Type.EveryNode(),
 		Host: from.onHost(), Lineage: r.volume.Lineage, Restore: r.volume.Restore, NodeID: node.ID, repository: repo,
+		Ancestry: r.store.ancestry, Keep: from.policy.Keep, Unscheduled: r.unscheduled(from.policy),
 	}
 	if m.Dump {
 		m.Loader = loaderFor(from.policy.Command)
 	}
+	m.Expires = m.Time.Add(lifetime(from.policy))
 	m.Since = m.Time
 	for _, o := range r.backups {
 		m.Sequence = max(m.Sequence, o.Sequence+1)
@@ -366,7 +390,7 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 	switch {
 	case err != nil:
 		return nil, err
-	case result == nil || !slices.Contains(h.Snapshots(), result.Snapshot):
+	case result == nil || !slices.Contains(h.Stored("snapshots"), result.Snapshot):
 		return nil, failure("node %s reported a backup that it has not stored", m.NodeName)
 	}
 	m.ID = result.Snapshot
@@ -376,6 +400,9 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 	m.Flushed, m.Finished = result.Flushed, result.Finished
 	m.Root = result.Root
 	progress(api.VolumeBackupProgress{Stage: api.BackupChecking})
+	if err := repo.accept(ctx, h, m); err != nil {
+		return nil, err
+	}
 	if err := r.checkNew(ctx, m, earlier); err != nil {
 		return nil, err
 	}
@@ -383,19 +410,14 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 }
 
 func (r *run) checkNew(ctx context.Context, m *manifest, earlier []*manifest) error {
-	subset := ""
-	if r.status.Damage != "" { // This store has lost data before.
-		subset = "1/1"
-	}
 	// Each run of restic spends half a second on its key, so these two run side by side.
 	empty := make(chan error, 1)
 	go func() { empty <- m.repository.checkNotEmpty(ctx, m) }()
-	err := m.repository.check(ctx, append(earlier, m), subset)
+	err := m.repository.check(ctx, append(earlier, m), "")
 	return cmp.Or(err, <-empty)
 }
 
-// undo deletes what a failed attempt has added, so that failures neither fill the store nor let a node spoil the
-// repository. It returns the error to report.
+// undo deletes what a failed attempt has added, so that failures don't fill the store. It returns the error to report.
 func (r *run) undo(ctx context.Context, repo repository, before []string, cause error) error {
 	if err := repo.rollBack(repo.leadership, before); err != nil || len(before) == 0 {
 		return cause // Anything that is left goes with the next prune.

@@ -2,7 +2,6 @@ package volumebackup
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -33,7 +32,11 @@ const (
 // nextBackup returns when a backup should start. If the volume isn't ready, the attempt will probably only tell why.
 func nextBackup(s fsm.VolumeStore, ready bool) time.Time {
 	due := later(s.LastGood.Add(s.Every), s.Since)
-	switch {
+	switch last := !s.Stopped.IsZero() && (s.Failures == 0 || s.FailedAt.Before(s.Stopped)); {
+	case last && ready:
+		return s.Stopped
+	case last:
+		return s.Stopped.Add(patience)
 	case s.Failures > 0 && s.Error == "":
 		return s.FailedAt.Add(quietRetry)
 	case s.Failures > 0 && s.LastGood.IsZero():
@@ -51,7 +54,13 @@ func nextBackup(s fsm.VolumeStore, ready bool) time.Time {
 }
 
 func backupDue(state *fsm.Snapshot, v *source, s fsm.VolumeStore, now time.Time) bool {
-	return v != nil && s.Every > 0 && !now.Before(nextBackup(s, true)) && !now.Before(nextBackup(s, v.ready(state)))
+	switch {
+	case v == nil || s.Every == 0 || now.Before(nextBackup(s, true)):
+		return false
+	case !s.Stopped.IsZero():
+		return v.stopped(state) && !now.Before(nextBackup(s, v.check(state) == nil))
+	}
+	return !now.Before(nextBackup(s, v.ready(state)))
 }
 
 func readBackDue(s fsm.VolumeStore, now time.Time) bool {
@@ -133,14 +142,6 @@ func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.B
 
 // scheduleChanges returns the commands that make the rows match the jobs and the stores.
 func scheduleChanges(state *fsm.Snapshot, found sources, stores []string) (changes []*fsm.ScheduleVolumeBackups) {
-	set := func(c fsm.VolumeCopy, every time.Duration, stores []string) {
-		v, _ := state.BackedUpVolume(c)
-		if !slices.EqualFunc(v.Stores, stores, func(s fsm.VolumeStore, to string) bool {
-			return s.To == to && s.Every == every
-		}) {
-			changes = append(changes, &fsm.ScheduleVolumeBackups{VolumeCopy: c, Every: every, Stores: stores})
-		}
-	}
 	// A leader without stores must not hide that the backups have stopped, so the old entries stay and become overdue.
 	storesOf := func(v fsm.BackedUpVolume) (old []string) {
 		if len(stores) > 0 {
@@ -151,11 +152,18 @@ func scheduleChanges(state *fsm.Snapshot, found sources, stores []string) (chang
 		}
 		return old
 	}
+	set := func(v fsm.BackedUpVolume, c fsm.ScheduleVolumeBackups) {
+		c.VolumeCopy = v.VolumeCopy
+		c.Stores = storesOf(v)
+		if c.Changes(v) {
+			changes = append(changes, &c)
+		}
+	}
 	for _, v := range state.BackedUpVolumes() {
 		switch {
 		case found[v.VolumeKey] != nil:
 		case state.HasVolumeCopy(v.VolumeCopy):
-			set(v.VolumeCopy, 0, storesOf(v))
+			set(v, fsm.ScheduleVolumeBackups{})
 		default:
 			changes = append(changes, &fsm.ScheduleVolumeBackups{VolumeCopy: v.VolumeCopy, Forget: true})
 		}
@@ -163,9 +171,9 @@ func scheduleChanges(state *fsm.Snapshot, found sources, stores []string) (chang
 	for _, from := range found {
 		v, _ := state.BackedUpVolume(from.VolumeCopy)
 		if from.active {
-			set(v.VolumeCopy, from.policy.Every, storesOf(v))
+			set(v, fsm.ScheduleVolumeBackups{Every: from.policy.Every, Writer: from.writer()})
 		} else {
-			set(v.VolumeCopy, 0, storesOf(v))
+			set(v, fsm.ScheduleVolumeBackups{Last: true, Writer: v.Writer})
 		}
 	}
 	return changes

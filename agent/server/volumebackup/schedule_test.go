@@ -26,7 +26,7 @@ func clusterWithBackups(t *testing.T) *looptest.Cluster {
 	task := api.DefaultTask("web")
 	task.Image = "cube/hello:1"
 	task.Volumes = []api.VolumeRequest{{Name: "data", Destination: "/data",
-		Backup: &api.VolumeBackupPolicy{Every: time.Hour, Keep: 2}}}
+		Backup: &api.VolumeBackupPolicy{Every: time.Hour, Keep: 2, Command: []string{"dump"}}}}
 	job := &api.Job{Name: "web", Type: api.JobService, Priority: 50, Tasks: []*api.Task{task}}
 	job.Canonicalize()
 	c.Apply(&fsm.RegisterJobs{Jobs: []*api.Job{job}})
@@ -64,10 +64,52 @@ func TestScheduleFollowsTheJob(t *testing.T) {
 		stuck.Store(true)
 		c.Sleep(2 * time.Hour)
 		equal(t, "notifications", len(c.Machine.Snapshot().NotificationsAfter(0)), 1)
-		c.Apply(&fsm.StopJob{Name: "web"})
-		c.Sleep(passInterval)
-		equal(t, "the interval of a stopped job", c.Machine.Snapshot().VolumeBackups("n2", "data")[0].Every, 0)
 	})
+}
+
+// TestLastBackup keeps nothing but the state between its steps, like a cluster whose leader changes all the time.
+func TestLastBackup(t *testing.T) {
+	for name, stop := range map[string]fsm.Body{"stop": &fsm.StopJob{Name: "web"}, "purge": &fsm.StopJob{Name: "web"},
+		"scale": &fsm.ScaleJob{Name: "web"}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clusterWithBackups(t)
+			var v fsm.BackedUpVolume
+			var from *source
+			due := func() bool {
+				found, _ := findSources(c.Machine.Snapshot())
+				for _, change := range scheduleChanges(c.Machine.Snapshot(), found, []string{"/backups"}) {
+					c.Apply(change)
+				}
+				state := c.Machine.Snapshot()
+				equal(t, "further changes", len(scheduleChanges(state, found, []string{"/backups"})), 0)
+				v = state.BackedUpVolumes()[0]
+				from = found[v.VolumeKey]
+				return backupDue(state, from, v.Stores[0], time.Now())
+			}
+			backUp := func(lastFor time.Time) {
+				c.Apply(&fsm.RecordVolumeBackup{VolumeCopy: v.VolumeCopy, Lineage: v.Lineage, To: "/backups",
+					Results: fsm.VolumeBackupResults{LastGood: time.Now()}, LastFor: lastFor})
+			}
+			c.Report(api.HealthHealthy)
+			equal(t, "a dump is due", due() && from.dump(), true)
+			c.Apply(stop)
+			c.Schedule()
+			equal(t, name+": due while the instance stops", due(), false)
+			backUp(time.Time{}) // This one began before the stop.
+			c.Report(api.HealthUnknown)
+			if name == "purge" {
+				reap := &fsm.Reap{Jobs: []string{"web"}}
+				for row := range c.Machine.Snapshot().JobRows("web") {
+					reap.Allocations = append(reap.Allocations, row.ID, row.Replaces)
+				}
+				c.Apply(reap)
+				equal(t, "the job", c.Machine.Snapshot().Job("web"), nil)
+			}
+			equal(t, name+": the files are due", due() && !from.dump() && from.policy.Keep == 2, true)
+			backUp(v.Stores[0].Stopped)
+			equal(t, name+": the schedule has ended", !due() && v.Stores[0].Every == 0, true)
+		})
+	}
 }
 
 func TestOnlyAttemptsThatReachTheNodeBackOff(t *testing.T) {

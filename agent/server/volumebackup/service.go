@@ -6,6 +6,9 @@
 // A repository only ever belongs to one uninterrupted history of one volume. A restore of the volume or of the cluster,
 // a release, and damage each end it, and the next backup starts another. Retention only looks at the current
 // repository, so none of these events can lead to the deletion of earlier backups.
+//
+// Whoever writes backups can't destroy them. A node's indexes only enter a repository once the leader has compared them
+// with the data, and a job's policy never shortens the expiry that is signed into a manifest.
 package volumebackup
 
 import (
@@ -124,7 +127,7 @@ func (s *Service) begin(ctx context.Context) (_ context.Context, stores []store,
 	leads := func(ctx context.Context) error { return s.replica.VerifyLeadership(ctx, l) }
 	for i, t := range s.backups.Targets() {
 		stores = append(stores, store{Store: t.Store, to: t.To, alias: fmt.Sprint("store ", i+1), key: key,
-			leads: leads, leadership: l.Context()})
+			ancestry: s.replica.Snapshot().Ancestry(), leads: leads, leadership: l.Context()})
 	}
 	if len(stores) == 0 {
 		return nil, nil, nil, s.noStore()

@@ -1,7 +1,9 @@
 package volumebackup
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
 	"cube/api"
 	"cube/fsm"
@@ -16,8 +18,9 @@ type source struct {
 	policy api.VolumeBackupPolicy
 	node   string            // ID; also set for a shared volume
 	row    api.AllocationRow // the slot's running instance; zero if it has none
-	host   bool              // the volume comes from the node's configuration
+	host   bool              // the volume comes from the node's configuration, or fsm.VolumeWriter.Host is set
 	active bool              // the job may still change the data
+	missed string            // see api.VolumeBackup.Missed; set when a backup starts
 }
 
 func (v *source) instance() string { return api.InstanceName(v.job.Name, v.task.Name, v.slot) }
@@ -41,7 +44,71 @@ func findSources(s *fsm.Snapshot) (found sources, asked bool) {
 	for j := range s.Jobs() {
 		asked = found.addJob(s, j) || asked
 	}
+	for _, v := range s.BackedUpVolumes() {
+		found.addOrphan(s, v)
+	}
 	return found, asked
+}
+
+// addOrphan adds a volume whose job or task is gone, until it has had its last backup. Of both, the source only has the
+// names.
+func (found sources) addOrphan(s *fsm.Snapshot, v fsm.BackedUpVolume) {
+	w, every := v.Writer, time.Duration(0)
+	for _, store := range v.Stores {
+		every = max(every, store.Every)
+	}
+	if found[v.VolumeKey] != nil || w.Job == "" || every == 0 || !s.HasVolumeCopy(v.VolumeCopy) ||
+		declines(s.Job(w.Job), v.Volume) {
+		return
+	}
+	found[v.VolumeKey] = &source{VolumeCopy: v.VolumeCopy, job: &api.Job{Name: w.Job}, task: &api.Task{Name: w.Task},
+		slot: w.Slot, policy: atRest(every, w.Keep), node: cmp.Or(v.NodeID, w.Node), host: w.Host}
+}
+
+// declines reports whether a job still has a volume, but no backup block for it.
+func declines(j *api.Job, volume string) (has bool) {
+	if j == nil {
+		return false
+	}
+	for _, t := range j.Tasks {
+		for _, r := range t.Volumes {
+			if r.Source == volume && r.Backup != nil {
+				return false
+			}
+			has = has || r.Source == volume
+		}
+	}
+	return has
+}
+
+// atRest is the policy for a program that has stopped. It can't run a command, but its files are consistent. The pause
+// keeps them so if it starts again.
+func atRest(every time.Duration, keep int) api.VolumeBackupPolicy {
+	return api.VolumeBackupPolicy{Every: every, Keep: keep, MaxPause: api.DefaultMaxPause}
+}
+
+func (v *source) writer() fsm.VolumeWriter {
+	w := fsm.VolumeWriter{Job: v.job.Name, Task: v.task.Name, Slot: v.slot, Host: v.onHost(), Keep: v.policy.Keep}
+	if v.NodeID == "" {
+		w.Node = v.node
+	}
+	return w
+}
+
+// stopped reports whether the job has made its last write.
+func (v *source) stopped(s *fsm.Snapshot) bool {
+	for row := range s.JobRows(v.job.Name) {
+		if row.Live() && row.Task == v.task.Name && (row.Node == v.node || v.NodeID == "") && mounts(s, row, v.Volume) {
+			return false
+		}
+	}
+	return !v.active
+}
+
+// empty reports whether the node has found no files in the volume.
+func (v *source) empty(s *fsm.Snapshot) bool {
+	n := s.Node(v.node)
+	return n != nil && n.Volume(v.Volume) != nil && n.Volume(v.Volume).Empty
 }
 
 func (found sources) addJob(s *fsm.Snapshot, j *api.Job) (asked bool) {
@@ -104,6 +171,9 @@ func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 	if n := s.Node(v.node); n != nil && n.Volume(volume) != nil {
 		v.host = n.Volume(volume).Made == nil
 	}
+	if !v.active && v.dump() {
+		v.policy = atRest(v.policy.Every, v.policy.Keep)
+	}
 	o := found[v.VolumeKey]
 	if o == nil || v.rank() > o.rank() || v.rank() == o.rank() && v.task == o.task && v.slot < o.slot {
 		found[v.VolumeKey] = &v
@@ -148,7 +218,7 @@ func (v *source) writtenElsewhere(s *fsm.Snapshot) bool {
 
 // ready reports whether a backup is likely to succeed.
 func (v *source) ready(s *fsm.Snapshot) bool {
-	return v.check(s) == nil && (v.dump() || !s.Node(v.node).Volume(v.Volume).Empty) &&
+	return v.check(s) == nil && (v.dump() || !v.empty(s)) &&
 		(v.job.Type.Completes() || v.row.Health == api.HealthHealthy)
 }
 

@@ -41,6 +41,7 @@ type store struct {
 	to         string
 	alias      string // stands in for the address if the caller may not see it
 	key        *seal.Key
+	ancestry   api.Ancestry                // of this cluster
 	leads      func(context.Context) error // fails once another server may be writing to the store
 	leadership context.Context             // for cleaning up after a caller who has left
 }
@@ -58,6 +59,9 @@ type manifest struct {
 	Lineage, Restore string         // see fsm.BackedUpVolume
 	Since            time.Time      // the Time of the lineage's first backup
 	Sequence         int            // orders the backups of a volume's name in a store, whatever the clocks did
+	Ancestry         api.Ancestry   `json:",omitempty"` // of the cluster that made the backup
+	Keep             int            // see api.VolumeBackupPolicy
+	Unscheduled      bool           `json:",omitempty"` // see maxUnscheduled
 	NodeID           string
 	Flushed          time.Time `json:",omitzero"`
 	Finished         time.Time `json:",omitzero"`
@@ -77,6 +81,10 @@ func (s store) path(parts ...string) string {
 }
 
 func (m *manifest) file() string { return m.repository.record(m.ID + ".json") }
+
+// own reports whether this very cluster made the backup. It changes no other repositories, not even its ancestors',
+// because it can't know that they are gone.
+func (m *manifest) own() bool { return m.Ancestry.Equal(m.repository.ancestry) }
 
 // encode signs the manifest together with its name, so that it can't be copied to another volume.
 func (m *manifest) encode() ([]byte, error) {
@@ -154,6 +162,7 @@ func (l *listing) add(ctx context.Context, r repository, files []backup.File) er
 			l.invalid = append(l.invalid, files[i].Name)
 		} else if m != nil {
 			m.Damaged = damaged || slices.Contains(invalid, true)
+			m.Foreign = !r.ancestry.Includes(m.Ancestry, m.Time)
 			l.backups = append(l.backups, m)
 		}
 	}

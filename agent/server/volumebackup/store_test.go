@@ -176,12 +176,68 @@ func TestAWipedVolumeKeepsItsLastRealBackup(t *testing.T) {
 	} {
 		var backups []*manifest
 		for _, size := range history {
-			backups = retained(append([]*manifest{{VolumeBackup: api.VolumeBackup{Size: size}}}, backups...), 2)
+			backups = retained(append([]*manifest{{VolumeBackup: api.VolumeBackup{Size: size}}}, backups...), 2,
+				time.Now())
 		}
 		var sizes []int64
 		for _, m := range backups {
 			sizes = append(sizes, m.Size)
 		}
 		equal(t, fmt.Sprint(history), fmt.Sprint(sizes), want)
+	}
+}
+
+func TestAnotherClustersBackupIsNeverLatest(t *testing.T) {
+	restoredAt := func(hour int) api.Ancestry { return api.Ancestry{time.Date(2020, 1, 1, hour, 30, 0, 0, time.UTC)} }
+	r := testRun(t)
+	write := func(id string, hour int, by api.Ancestry) {
+		record(t, r.store, "db", "first", id, hour, func(m *manifest) { m.Ancestry = by })
+	}
+	sees := func(cluster api.Ancestry, want, lastGood string) {
+		t.Helper()
+		r.store.ancestry, r.status = cluster, fsm.VolumeStore{}
+		if id, err := latest(t, r.store, &api.Permissions{Owner: true}); id != want {
+			fails(t, err, want)
+		}
+		succeeds(t, r.sync(t.Context(), "default"))
+		equal(t, "the last good backup", r.status.LastID, lastGood)
+	}
+	staging, recovered := restoredAt(1), restoredAt(9)
+	write("real-one", 1, nil)
+	sees(staging, "real-one", "real-one")
+	write("test-one", 2, staging)
+	sees(nil, "real-one", "real-one")
+	sees(recovered, "give an ID", "real-one") // Staging might be an earlier recovery.
+	write("real-two", 3, nil)
+	sees(staging, "test-one", "test-one")
+	write("test-two", 4, staging)
+	sees(recovered, "real-two", "real-two")
+	write("real-end", 10, nil)
+	sees(recovered, "give an ID", "real-two") // Production is alive after all.
+}
+
+func TestOnlyUnscheduledBackupsAreLimited(t *testing.T) {
+	r, from := testRun(t), &source{policy: api.VolumeBackupPolicy{Every: time.Hour, Keep: 5},
+		job: &api.Job{Name: "db"}, task: &api.Task{Name: "db"}}
+	node := &api.Node{Volumes: []api.NodeVolume{{}}}
+	for range 1 + maxUnscheduled {
+		succeeds(t, r.checkLimit(from))
+		r.backups = append([]*manifest{r.newManifest(repository{store: r.store}, from, node)}, r.backups...)
+	}
+	fails(t, r.checkLimit(from), "volume backup expire")
+	r.now = func() time.Time { return time.Now().Add(time.Hour) }
+	succeeds(t, r.checkLimit(from))
+	equal(t, "before the expiry", len(retained(r.backups, 1, r.now().Add(3*time.Hour))), len(r.backups))
+	equal(t, "after it", len(retained(r.backups, 5, r.now().Add(4*time.Hour))), 5)
+	equal(t, "the longest", lifetime(api.VolumeBackupPolicy{Every: 8760 * time.Hour, Keep: 1000}), maxLifetime)
+}
+
+func TestMissedPath(t *testing.T) {
+	task := &api.Task{Volumes: []api.VolumeRequest{{Source: "data", Destination: "/var/log/app/"}}}
+	for d, want := range map[api.ImageData]bool{
+		{Path: "/var/log/app/data"}: true, {Path: "/var/lib/mysql"}: true, {Path: "/var/log/app/tmp"}: false,
+		{Path: "/tmp"}: false, {Path: "/var/cache/nginx"}: false, {Path: "/data", Part: "proxy"}: false,
+	} {
+		equal(t, d.Path, missedPath(task, "data", []api.ImageData{d}) != "", want)
 	}
 }

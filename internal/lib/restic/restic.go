@@ -67,8 +67,9 @@ func (r Repository) Init(ctx context.Context) error {
 }
 
 // Check verifies the repository's structure. It also reads back a subset of the data, such as "3/7", unless that is "".
+// It takes no lock.
 func (r Repository) Check(ctx context.Context, subset string) error {
-	c := command{args: []string{"check"}}
+	c := command{args: []string{"check", "--no-lock"}}
 	if subset != "" {
 		c.args = append(c.args, "--read-data-subset="+subset)
 	}

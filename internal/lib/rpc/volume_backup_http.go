@@ -127,7 +127,8 @@ func (l *lender) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case p == nil:
 		l.outcome = &report
 		l.end()
-	case l.progress != nil && (p.Stage == api.BackupCopying || p.Stage == api.BackupPaused):
+	case l.progress == nil:
+	case p.Stage == api.BackupCopying, p.Stage == api.BackupPaused, p.Stage == api.BackupUploading:
 		l.progress(api.VolumeBackupProgress{Stage: p.Stage, Copied: max(0, p.Copied), Total: max(0, p.Total)})
 	}
 }

@@ -17,7 +17,7 @@
   interface Backup {
     Name: string;
     To: string;
-    Cluster: string;
+    Foreign?: boolean;
     Size: number;
     Verified: string;
     Jobs: number;
@@ -30,7 +30,7 @@
   const stores = $derived(status.data?.Backups ?? []);
   const changed = $derived(stores.map((store) => store.LastVerified).join());
   const denied = $derived(denial('operator'));
-  const list = compute<{ Cluster: string; Backups: Backup[]; Errors: BackupError[] }>((signal) => {
+  const list = compute<{ Backups: Backup[]; Errors: BackupError[] }>((signal) => {
     void changed;
     return denied ? undefined : get('/v1/operator/backups', signal);
   });
@@ -56,7 +56,7 @@
         {#snippet cells(backup)}
           <th scope="row">
             {dateAndTime(backup.Verified)}
-            {#if backup.Cluster !== list.data?.Cluster}<span class="tag">another cluster</span>{/if}
+            {#if backup.Foreign}<span class="tag">another cluster</span>{/if}
             <div class="note">{backup.Name}</div>
           </th>
           <td>{plural(backup.Jobs, 'job')}, {plural(backup.Nodes, 'node')}</td>

@@ -36,6 +36,8 @@
         <th scope="row">
           {dateAndTime(backup.Time)}
           {#if backup.Damaged}<Status pill tone="error" status="may be damaged" />{/if}
+          {#if backup.Missed}<Status pill tone="error" status="without {backup.Missed}" />{/if}
+          {#if backup.Foreign}<span class="tag">another cluster</span>{/if}
           {#if backup.Earlier}<span class="tag">earlier data</span>{/if}
           <div class="note"><code>{shortID(backup.ID)}</code> · <Time at={backup.Time} /></div>
         </th>
@@ -44,7 +46,10 @@
           <div class={{ note: !volume }}>{backup.Instance} on {backup.NodeName}</div>
         </td>
         <td class="nowrap">{bytes(backup.Size)}{backup.Dump ? ' dump' : ''}</td>
-        <td><span class="note">{backup.To}</span></td>
+        <td>
+          <span class="note">{backup.To}</span>
+          <div class="note">Protected until {dateAndTime(backup.Expires)}</div>
+        </td>
         <td class="number wide">
           {#if backup.Dump}
             <HowTo label="Restore" look="small" command="cube volume backup get {which} > dump">

@@ -33,7 +33,10 @@ export interface VolumeBackup {
   Time: string;
   Size: number;
   Dump?: boolean;
+  Expires: string;
   Earlier?: boolean;
+  Foreign?: boolean;
+  Missed?: string;
   Damaged?: boolean;
 }
 

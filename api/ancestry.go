@@ -1,0 +1,30 @@
+package api
+
+import (
+	"slices"
+	"time"
+)
+
+// Ancestry tells apart clusters that have the same ID and recovery key, such as production and a copy for staging. It
+// lists when the state was restored on new servers or recovered, oldest first. Each time, the old servers may have gone
+// on running. The original cluster's ancestry is empty.
+type Ancestry []time.Time
+
+// Equal reports whether both belong to the same cluster.
+func (a Ancestry) Equal(b Ancestry) bool { return slices.EqualFunc(a, b, time.Time.Equal) }
+
+// ForkedAt returns the first restore that a doesn't share with b. It is zero if a is b, or an ancestor of b.
+func (a Ancestry) ForkedAt(b Ancestry) time.Time {
+	for i, at := range a {
+		if i >= len(b) || !at.Equal(b[i]) {
+			return at
+		}
+	}
+	return time.Time{}
+}
+
+// Includes reports whether what a cluster wrote at some time is part of a's past. That covers an ancestor's writes up
+// to the restore, even those after the snapshot that was restored.
+func (a Ancestry) Includes(writer Ancestry, at time.Time) bool {
+	return a.Equal(writer) || writer.ForkedAt(a).IsZero() && !at.After(a.ForkedAt(writer))
+}

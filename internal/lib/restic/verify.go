@@ -1,0 +1,228 @@
+package restic
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net/http"
+	"slices"
+
+	"github.com/klauspost/compress/zstd"
+	//lint:ignore SA1019 restic's format uses Poly1305-AES, which no other package offers.
+	"golang.org/x/crypto/poly1305"
+	"golang.org/x/sync/errgroup"
+)
+
+// The format is described in https://restic.readthedocs.io/en/stable/100_references.html#design.
+const (
+	compressedFile = 2        // the first byte of an index that is compressed
+	maxIndexJSON   = 64 << 20 // bytes; restic starts another index long before that
+	maxWindow      = 16 << 20 // bytes of memory for decompression; restic needs 512 KiB
+	parallelPacks  = 2        // each one is held in memory
+)
+
+// VerifyIndexes checks index files from an untrusted writer, before they are added to the repository. They may only
+// name the given packs, once each. It reads those packs, which must hold exactly what the indexes say.
+//
+// restic believes every index. One that calls junk a copy of stored data spoils all snapshots with that data, and a
+// prune may delete the real copy. Check won't serve: it can't be limited to some packs, and only sees an index once all
+// readers do.
+func (r Repository) VerifyIndexes(ctx context.Context, indexes iter.Seq2[[]byte, error], packs []string) error {
+	unclaimed := map[string]bool{}
+	for _, id := range packs {
+		unclaimed[id] = true
+	}
+	return r.open(ctx, nil, func(ctx context.Context, s *session) error {
+		var text bytes.Buffer
+		var key masterKey
+		err := s.run(ctx, command{args: []string{"cat", "--quiet", "--no-lock", "masterkey"}, stdout: &text})
+		if err = cmp.Or(err, json.Unmarshal(text.Bytes(), &key)); err != nil {
+			return err
+		}
+		read := func(id string) ([]byte, error) { return s.relay.request(ctx, http.MethodGet, "data/"+id, nil) }
+		for index, err := range indexes {
+			if err == nil {
+				err = key.verifyIndex(index, unclaimed, read)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// masterKey encrypts all files of a repository.
+type masterKey struct {
+	MAC     struct{ K, R []byte }
+	Encrypt []byte
+}
+
+type indexedPack struct {
+	ID    string        `json:"id"`
+	Blobs []indexedBlob `json:"blobs"`
+}
+
+type indexedBlob struct {
+	ID           string `json:"id"`
+	Type         string `json:"type"`
+	Offset       uint32 `json:"offset"`
+	Length       uint32 `json:"length"`
+	Uncompressed uint32 `json:"uncompressed_length,omitempty"` // zero unless the blob is compressed
+}
+
+// verifyIndex also removes the index's packs from unclaimed.
+func (k *masterKey) verifyIndex(file []byte, unclaimed map[string]bool, read func(id string) ([]byte, error)) error {
+	packs, err := k.parseIndex(file)
+	if err != nil {
+		return fmt.Errorf("an index is invalid: %w", err)
+	}
+	for _, p := range packs {
+		if !unclaimed[p.ID] {
+			return fmt.Errorf("an index names pack %.8q, which is not new", p.ID)
+		}
+		delete(unclaimed, p.ID)
+	}
+	var all errgroup.Group
+	all.SetLimit(parallelPacks)
+	for _, p := range packs {
+		all.Go(func() error {
+			content, err := read(p.ID)
+			if err == nil && !k.packMatches(content, p.Blobs) {
+				return fmt.Errorf("pack %.8s doesn't hold what its index says", p.ID)
+			}
+			return err
+		})
+	}
+	return all.Wait()
+}
+
+func (k *masterKey) parseIndex(file []byte) ([]indexedPack, error) {
+	text, err := k.decrypt(file)
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > 0 && text[0] == compressedFile {
+		decoder := newDecoder()
+		defer decoder.Close()
+		if text, err = decoder.DecodeAll(text[1:], nil); err != nil {
+			return nil, err
+		}
+	}
+	var index struct{ Packs []indexedPack }
+	// JSON can be read in several ways, for example if a key is repeated. restic's own spelling has only one meaning.
+	if json.Unmarshal(text, &index) != nil ||
+		!bytes.Equal(bytes.TrimSuffix(text, []byte("\n")), encodeIndex(index.Packs)) {
+		return nil, errors.New("no known version of restic writes this format: check the node and its restic")
+	}
+	return index.Packs, nil
+}
+
+func encodeIndex(packs []indexedPack) []byte {
+	text, _ := json.Marshal(map[string]any{"packs": packs}) // never fails
+	return text
+}
+
+// packMatches reports whether a pack consists of the blobs, a header that lists them, and the header's length. It
+// overwrites the pack.
+func (k *masterKey) packMatches(pack []byte, blobs []indexedBlob) bool {
+	decoder := newDecoder()
+	defer decoder.Close()
+	slices.SortFunc(blobs, func(a, b indexedBlob) int { return cmp.Compare(a.Offset, b.Offset) })
+	var want []byte
+	rest := pack
+	for _, b := range blobs {
+		if int64(b.Offset) != int64(len(pack)-len(rest)) || int64(b.Length) > int64(len(rest)) ||
+			!k.blobMatches(rest[:b.Length], b, decoder) {
+			return false
+		}
+		rest = rest[b.Length:]
+		want = b.appendHeaderEntry(want)
+	}
+	size := len(rest) - 4
+	if len(blobs) == 0 || size < 0 || binary.LittleEndian.Uint32(rest[size:]) != uint32(size) {
+		return false
+	}
+	header, err := k.decrypt(rest[:size])
+	return err == nil && bytes.Equal(header, want)
+}
+
+func (k *masterKey) blobMatches(sealed []byte, b indexedBlob, decoder *zstd.Decoder) bool {
+	plain, err := k.decrypt(sealed)
+	if err != nil || b.Type != "data" && b.Type != "tree" {
+		return false
+	}
+	content, want := io.Reader(bytes.NewReader(plain)), int64(len(plain))
+	if b.Uncompressed > 0 { // A restore computes the offsets in a file from this length.
+		if decoder.Reset(content) != nil {
+			return false
+		}
+		content, want = decoder, int64(b.Uncompressed)
+	}
+	sum := sha256.New()
+	size, err := io.Copy(sum, io.LimitReader(content, want+1))
+	return err == nil && size == want && hex.EncodeToString(sum.Sum(nil)) == b.ID
+}
+
+func (b indexedBlob) appendHeaderEntry(header []byte) []byte {
+	const tree, compressed = 1, 2
+	entry := binary.LittleEndian.AppendUint32([]byte{0}, b.Length)
+	if b.Type == "tree" {
+		entry[0] |= tree
+	}
+	if b.Uncompressed > 0 {
+		entry[0] |= compressed
+		entry = binary.LittleEndian.AppendUint32(entry, b.Uncompressed)
+	}
+	id, _ := hex.DecodeString(b.ID) // blobMatches has compared it with a hash
+	return append(append(header, entry...), id...)
+}
+
+// decrypt works in place on a nonce, a ciphertext and its tag.
+func (k *masterKey) decrypt(sealed []byte) ([]byte, error) {
+	end := len(sealed) - poly1305.TagSize
+	if end < aes.BlockSize || [aes.BlockSize]byte(sealed) == [aes.BlockSize]byte{} { // restic rejects a zero nonce
+		return nil, errors.New("it is not encrypted")
+	}
+	text := sealed[aes.BlockSize:end]
+	stream, mac, err := k.ciphers(sealed[:aes.BlockSize])
+	if err != nil {
+		return nil, err
+	}
+	if mac.Write(text); !mac.Verify(sealed[end:]) {
+		return nil, errors.New("it is not encrypted with the repository's key")
+	}
+	stream.XORKeyStream(text, text)
+	return text, nil
+}
+
+func (k *masterKey) ciphers(nonce []byte) (cipher.Stream, *poly1305.MAC, error) {
+	forData, err := aes.NewCipher(k.Encrypt)
+	if err != nil {
+		return nil, nil, err
+	}
+	forMAC, err := aes.NewCipher(k.MAC.K)
+	if err != nil {
+		return nil, nil, err
+	}
+	var oneTime [32]byte
+	copy(oneTime[:16], k.MAC.R)
+	forMAC.Encrypt(oneTime[16:], nonce)
+	return cipher.NewCTR(forData, nonce), poly1305.New(&oneTime), nil
+}
+
+func newDecoder() *zstd.Decoder {
+	d, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow),
+		zstd.WithDecoderMaxMemory(maxIndexJSON)) // the options are valid
+	return d
+}
