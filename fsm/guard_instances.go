@@ -66,13 +66,24 @@ func (c *comparison) instance(a *allocation, next *api.Job) {
 }
 
 func (c *comparison) mayHaveData(a *allocation) bool {
+	if a.imageVolumes == api.ImageVolumesNone {
+		return false
+	}
+	if node := c.before.names[a.node]; c.statedOff(node) {
+		return false // The command only records that the machine is off.
+	}
 	if a.imageVolumes != api.ImageVolumesWritten {
-		return a.imageVolumes != api.ImageVolumesNone && a.wanted() && !c.automatic
+		return a.wanted() && !c.automatic
 	}
 	j := c.before.jobs.get(c.before.names[a.job])
 	awaitsRetry := a.desired == api.DesiredRun && c.before.latestFailure(j, a) &&
 		uint64(a.version) == j.current().Version
 	return a.wanted() || awaitsRetry
+}
+
+func (c *comparison) statedOff(node string) bool {
+	n, ok := c.after.nodes.get(node)
+	return ok && c.before.controls(node) && api.HasReason(n.node.StatusReason, api.ReasonMachineOff)
 }
 
 // stopCauses returns why the instance would be stopped if j were its job's current version.

@@ -92,7 +92,8 @@ func TestConsoleAndSingleWriter(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := oneOffs{New(t, 1, 2), "db"}
 		db := func(config string) string {
-			return "task \"db\" {\ndriver = \"fake\"\ncount = 2\nvolume \"data\" { destination = \"/v\" }\n" +
+			return "task \"db\" {\ndriver = \"fake\"\ncount = 2\n" +
+				"volume \"data\" {\ndestination = \"/v\"\nreplicated = true\n}\n" +
 				"update { max_parallel = 2 }\nconfig {\n" + config + "\n}\n}"
 		}
 		c.NodesReady(2, 30*time.Second)

@@ -406,7 +406,7 @@ func (f *backupFleet) databasesLoseTheirNode() {
 	n1.end(f.t, syscall.SIGKILL)
 	postgres := f.of("pg")[0].ID
 	docker(f.t, "kill", strings.TrimSpace(docker(f.t, "ps", "-q", "--filter", "label=cube.alloc="+postgres)))
-	f.eventually("n1 is gone", time.Minute, func() error { return f.nodesReady(1) })
+	f.comesToSay(time.Minute, ", down)", "volume", "list")
 	f.failsWith(1, "-machine-is-off n1", "volume", "restore", "-accept-loss", "pg_pg", "pg", "latest")
 	f.does("volume", "restore", "-machine-is-off", "n1", "-accept-loss", "pg_pg", "-to", "n2", "pg", "latest")
 	f.does("volume", "restore", "-machine-is-off", "n1", "-accept-loss", "lite_lite", "lite", "latest")
