@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/logship"
+	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
 )
 
@@ -66,6 +67,7 @@ type Config struct {
 	// GuardPause, if set, starts something that outlives the agent, and resumes the instances if the agent dies or the
 	// limit passes before dismiss is called.
 	GuardPause func(Pause) (dismiss func(), err error)
+	Restic     restic.Twin // nil except in tests
 	// Connect opens a session with the server at addr. It must return when ctx is done.
 	Connect func(ctx context.Context, addr string, h Hello) (Conn, error)
 	// Servers returns the RPC addresses of servers discovered through gossip. If there are none, the client falls back

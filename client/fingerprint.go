@@ -214,7 +214,7 @@ func (c *Client) fingerprintVolumes() {
 	if found.list, err = c.cfg.Volumes.Find(); err != nil {
 		found.problem = err.Error()
 	}
-	found.restic, _ = restic.Find()
+	found.restic, _ = restic.Find(c.cfg.Restic)
 	found.trash = c.cfg.Volumes.Trash()
 	c.volumeSizes.Fill(found.list)
 	found.missing = c.cfg.Volumes.Missing(found.list)

@@ -34,7 +34,7 @@ func (c *Client) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repository
 	if err := c.cfg.Volumes.ExpectMounted(*v); err != nil {
 		return nil, err
 	}
-	b := volume.Backup{Order: o, Repository: restic.Repository{Handler: repository, Password: o.Password},
+	b := volume.Backup{Order: o, Repository: c.repository(repository, o.Password),
 		Progress: progress, Spool: c.cfg.Volumes.SpoolPath(o.Volume)}
 	if len(o.Policy.Command) > 0 {
 		return c.backUpDump(ctx, b)
@@ -44,6 +44,10 @@ func (c *Client) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repository
 	return b.Files(ctx, v.Path, func() (func() error, error) {
 		return c.pauseWriters(ctx, abort, o.Volume, o.Policy.MaxPause)
 	})
+}
+
+func (c *Client) repository(h http.Handler, password string) restic.Repository {
+	return restic.Repository{Handler: h, Password: password, Twin: c.cfg.Restic}
 }
 
 func (c *Client) backUpDump(ctx context.Context, b volume.Backup) (*rpc.BackupResult, error) {
@@ -85,7 +89,7 @@ func (c *Client) RestoreVolume(ctx context.Context, o rpc.RestoreOrder, reposito
 	defer c.streams.transfers.Add(-1)
 	defer c.registerVolumes()
 	return c.cfg.Volumes.Restore(o, func(dir string, progress func(int64)) error {
-		err := restic.Repository{Handler: repository, Password: o.Password}.Restore(ctx, o.Snapshot, dir, progress)
+		err := c.repository(repository, o.Password).Restore(ctx, o.Snapshot, dir, progress)
 		if ctx.Err() != nil {
 			return io.ErrUnexpectedEOF
 		}

@@ -151,7 +151,7 @@ func TestExecOnATerminal(t *testing.T) {
 	m.Getenv = func(string) string { return "" }
 	m.Connect = newTerminal(t, c).meta.Connect
 	done := make(chan int)
-	go func() { done <- m.main([]string{"task", "exec", "-it", "web", "--", "sh"}) }()
+	go func() { done <- m.Run([]string{"task", "exec", "-it", "web", "--", "sh"}) }()
 
 	screen := ""
 	sees := func(want string) {

@@ -88,7 +88,7 @@ func (p *terminal) fresh() {
 // cube runs a command and checks its exit code.
 func (p *terminal) cube(wantCode int, args ...string) {
 	p.t.Helper()
-	if code := p.meta.main(args); code != wantCode {
+	if code := p.meta.Run(args); code != wantCode {
 		p.t.Fatalf("cube %s: exit code %d, want %d\nstdout:\n%s\nstderr:\n%s", strings.Join(args, " "), code, wantCode,
 			p.stdout.String(), p.stderr.String())
 	}

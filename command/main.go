@@ -20,7 +20,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	m.Version = version.Number
 	m.Connect = m.connect
 	m.addAgentCommands()
-	code := m.main(args)
+	code := m.Run(args)
 	if out.err != nil && code == exitOK {
 		fmt.Fprintf(stderr, "Error writing output: %s\n", printable(out.err.Error()))
 		return exitError
@@ -46,7 +46,8 @@ func (w *checkedWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-func (m *Meta) main(args []string) int {
+// Run runs a command line without the program name, and returns the exit code.
+func (m *Meta) Run(args []string) int {
 	if m.rejectTokenArguments(args) {
 		return exitError
 	}

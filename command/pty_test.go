@@ -32,7 +32,7 @@ func TestRealTerminal(t *testing.T) {
 		b, _ := io.ReadAll(person) // returns EIO when the other end is closed
 		seen <- string(b)
 	}()
-	if code := m.main([]string{"node", "status"}); code != 0 {
+	if code := m.Run([]string{"node", "status"}); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
 	tty.Close()

@@ -242,7 +242,7 @@ func TestTopOnATerminal(t *testing.T) {
 			}
 		}
 		ended := make(chan int)
-		go func() { ended <- m.main([]string{"top"}) }()
+		go func() { ended <- m.Run([]string{"top"}) }()
 		sees("n3") // only changes are written, so wait for new text
 		sees("shop")
 		c.addNode("n4", nil)

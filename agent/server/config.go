@@ -16,6 +16,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/restic"
 )
 
 // Config configures a Server. All fields are required unless marked optional.
@@ -57,10 +58,11 @@ type Config struct {
 	Logger     hclog.Logger
 }
 
-// Faults lets tests simulate a faulty machine. Both functions are optional.
+// Faults lets tests simulate a machine and its faults. All fields are optional.
 type Faults struct {
 	ClockSkew   func() time.Duration // is added to the wall clock
 	BeforeWrite func()               // is called before each write to Raft's store, and may block
+	Restic      restic.Twin          // runs in place of the program
 }
 
 // Policy holds the server's scheduler settings.

@@ -197,6 +197,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.imageService.FallBackTo(s.backupService.FindLayer)
 	s.volumeBackupService = volumebackup.New(s.core, s.keyService, s.auditService, s.dispatchService, s.backupService,
 		c.Logger)
+	s.volumeBackupService.Restic = c.Faults.Restic
 	s.nodeService = nodes.New(s.core, s.roster, s.dispatchService, s.memberService, c.GracePeriods)
 	s.autoscaleService = autoscale.New(s.core, s.dispatchService, c.Logger)
 	s.deploymentService = deployments.New(s.core)

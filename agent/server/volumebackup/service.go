@@ -54,6 +54,8 @@ type Replica interface {
 
 // Service implements api.VolumeBackups. It is safe for concurrent use.
 type Service struct {
+	Restic restic.Twin // nil except in tests; set before the first use
+
 	replica    Replica
 	keyring    *keyring.Service
 	audit      *audit.Service
@@ -127,7 +129,7 @@ func (s *Service) begin(ctx context.Context) (_ context.Context, stores []store,
 	leads := func(ctx context.Context) error { return s.replica.VerifyLeadership(ctx, l) }
 	for i, t := range s.backups.Targets() {
 		stores = append(stores, store{Store: t.Store, to: t.To, alias: fmt.Sprint("store ", i+1), key: key,
-			ancestry: s.replica.Snapshot().Ancestry(), leads: leads, leadership: l.Context()})
+			ancestry: s.replica.Snapshot().Ancestry(), leads: leads, leadership: l.Context(), twin: s.Restic})
 	}
 	if len(stores) == 0 {
 		return nil, nil, nil, s.noStore()

@@ -17,6 +17,7 @@ import (
 
 	"cube/agent/server/backup"
 	"cube/api"
+	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/seal"
 )
@@ -44,6 +45,7 @@ type store struct {
 	ancestry   api.Ancestry                // of this cluster
 	leads      func(context.Context) error // fails once another server may be writing to the store
 	leadership context.Context             // for cleaning up after a caller who has left
+	twin       restic.Twin
 }
 
 // manifest is the signed record of a backup.

@@ -45,7 +45,7 @@ func (s *Service) checkTools(state *fsm.Snapshot, j *api.Job, t *api.Task, r api
 	if len(s.backups.Targets()) == 0 {
 		return s.noStore()
 	}
-	if _, err := restic.Find(); err != nil {
+	if _, err := restic.Find(s.Restic); err != nil {
 		return api.Errorf(api.CodeInvalid, "server %s: %w", s.replica.Name(), err)
 	}
 	if names := nodesWithoutRestic(state, j, t, r); len(names) > 0 {

@@ -34,9 +34,15 @@ type relay struct {
 	address, token string
 	abort          func(error) // ends the operation
 	close          func()
+	transport      http.RoundTripper // for our own requests
 
 	mu     sync.Mutex
 	failed map[string][]error // by request, until it succeeds
+}
+
+func newRelay(next http.Handler, address string, abort func(error)) *relay {
+	return &relay{next: next, address: address, token: rand.Text(), abort: abort,
+		transport: &http.Transport{DisableKeepAlives: true}, failed: map[string][]error{}}
 }
 
 func startRelay(ctx context.Context, next http.Handler, abort func(error)) (*relay, error) {
@@ -44,8 +50,7 @@ func startRelay(ctx context.Context, next http.Handler, abort func(error)) (*rel
 	if err != nil {
 		return nil, fmt.Errorf("failed to listen for restic: %w", err)
 	}
-	r := &relay{next: next, address: listener.Addr().String(), token: rand.Text(), abort: abort,
-		failed: map[string][]error{}}
+	r := newRelay(next, listener.Addr().String(), abort)
 	r.close = httpio.ServeDuring(ctx, &http.Server{Handler: r}, listener)
 	return r, nil
 }
@@ -127,7 +132,7 @@ func (r *relay) request(ctx context.Context, method, file string, body []byte) (
 	}
 	req.SetBasicAuth("cube", r.token)
 	req.Header.Set("Accept", listFormat)
-	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	resp, err := r.transport.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}

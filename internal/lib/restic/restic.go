@@ -30,10 +30,14 @@ type Repository struct {
 	Handler  http.Handler // serves restic's REST protocol at "/"
 	Password string
 	TempDir  string // where an operation keeps its files while it runs; defaults to os.TempDir
+	Twin     Twin   // nil except in tests
 }
 
-// Find returns the path of the program, or an error that says how to install it.
-func Find() (string, error) {
+// Find returns the path of the program, or an error that says how to install it. Only tests have a twin.
+func Find(twin Twin) (string, error) {
+	if twin != nil {
+		return "twin", nil
+	}
 	program, err := exec.LookPath("restic")
 	if err != nil {
 		return "", api.Errorf(api.CodeNotSupported,

@@ -31,6 +31,7 @@ var errIncomplete = errors.New("some files could not be read")
 // session is what the runs of one operation share. Its paths are those that the program sees.
 type session struct {
 	relay              *relay
+	twin               Twin
 	password           string
 	root               string // "" unless the program is confined
 	program, dir, temp string
@@ -44,7 +45,10 @@ type directory struct {
 
 // open calls operation with a new session, which only that goroutine may run commands in.
 func (r Repository) open(ctx context.Context, dir *directory, operation func(context.Context, *session) error) error {
-	program, err := Find()
+	if r.Twin != nil {
+		return r.openTwin(ctx, dir, operation)
+	}
+	program, err := Find(nil)
 	if err != nil {
 		return err
 	}
@@ -85,6 +89,9 @@ type command struct {
 }
 
 func (s *session) run(ctx context.Context, c command) error {
+	if s.twin != nil {
+		return s.runTwin(ctx, c)
+	}
 	out := &output{each: c.line}
 	cmd := exec.CommandContext(ctx, s.program, c.args...)
 	cmd.Dir = s.dir
