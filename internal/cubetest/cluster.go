@@ -34,6 +34,7 @@ type Cluster struct {
 	t            *testing.T
 	stateChecker *stateChecker
 	bootstrapKey string // path of the key file
+	quiet        bool   // a failure doesn't print the agents' logs
 }
 
 // Agent is a cluster member, which may be running or stopped.
@@ -162,7 +163,7 @@ func (c *Cluster) close() {
 		if err := a.Stop(); err != nil {
 			c.t.Errorf("%s: %v", a.Name, err)
 		}
-		if c.t.Failed() {
+		if c.t.Failed() && !c.quiet {
 			c.t.Logf("log of %s:\n%s", a.Name, a.log)
 		}
 	}

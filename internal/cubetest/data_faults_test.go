@@ -1,0 +1,310 @@
+package cubetest
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/agent/server/backup"
+	"cube/api"
+	"cube/client"
+	"cube/client/driver"
+	"cube/internal/memnet"
+)
+
+// fault is what is wrong with a machine.
+type fault string
+
+const (
+	crashed    fault = "has lost its agent, but its programs run"
+	cutOff     fault = "is cut off, but its programs run"
+	poweredOff fault = "is powered off"
+	diskLost   fault = "is off, and has lost its disk"
+	removed    fault = "is no member of the cluster"
+)
+
+func (o *operator) addServer(name, ip string, expect int) *Agent {
+	s, store := o.agent(o.dir, name, ip), filepath.Join(o.dir, "store")
+	o.enableServer(s, expect)
+	s.check(os.MkdirAll(store, 0o700))
+	s.cfg.Server.Backups = []backup.Target{{To: store, Every: 24 * time.Hour, Keep: 3,
+		Store: backup.NewDirectory(store)}}
+	s.cfg.Server.Faults.Restic = resticTwin{}
+	o.Servers = append(o.Servers, s)
+	return s
+}
+
+func (o *operator) addMachine(name, ip string) {
+	m := o.agent(o.disks(), name, ip)
+	m.enableClient()
+	customize := m.cfg.Client.Customize
+	m.cfg.Client.Customize = func(c *client.Config) {
+		customize(c)
+		c.Restic = resticTwin{}
+	}
+	m.cfg.Client.Drivers = func(owner driver.Owner) ([]driver.Driver, error) {
+		images := filepath.Join(o.dir, "images", owner.NodeID)
+		return []driver.Driver{programDriver{m.Engine.Driver(owner), o.programs, name, images}}, nil
+	}
+	o.Clients = append(o.Clients, m)
+}
+
+// disks returns the directory that has the machines' data directories.
+func (o *operator) disks() string { return filepath.Join(o.dir, "machines") }
+
+func (a *Agent) nodeID() string {
+	id, _ := os.ReadFile(filepath.Join(a.cfg.DataDir, "client", "node-id")) // The disk may be lost.
+	if len(id) == 0 {
+		return a.Name
+	}
+	return strings.TrimSpace(string(id))
+}
+
+// isOff reports whether a node can't run anything: its machine is off, or has become another node.
+func (o *operator) isOff(node string) bool {
+	m := o.named(node)
+	return o.faults[m] == "" || o.faults[m] == poweredOff || o.faults[m] == diskLost
+}
+
+func (o *operator) accidents() []action {
+	strike := func(f fault) func(*app) {
+		return func(a *app) {
+			if m := o.machine(a); o.faults[m] == "" {
+				o.strike(m, f)
+				o.maybeAwaitReport(a, m)
+			}
+		}
+	}
+	return []action{
+		{2, strike(crashed)},
+		{3, strike(cutOff)},
+		{3, strike(poweredOff)},
+		{1, strike(diskLost)},
+		{10, func(*app) {
+			if i := slices.IndexFunc(o.Clients, func(m *Agent) bool { return o.faults[m] != "" }); i >= 0 {
+				o.repair(o.Clients[i])
+			}
+		}},
+		{2, func(a *app) {
+			if m := o.machine(a); o.faults[m] == "" {
+				o.rejoin(m)
+			}
+		}},
+		{2, o.wipeVolume},
+		{2, func(*app) { o.crashLeader() }},
+		{5, func(*app) { o.rebuildServers() }},
+	}
+}
+
+func (o *operator) strike(m *Agent, f fault) {
+	o.tell("FAULT: %s %s", m.Name, f)
+	o.faults[m] = f
+	o.excuseImageVolumes(m)
+	switch f {
+	case cutOff:
+		o.partition()
+	case crashed:
+		o.Net.Crash(m.IP, memnet.Reset)
+		_ = m.Stop() // Errors are expected while it is disconnected.
+	default:
+		o.Net.Crash(m.IP, memnet.Blackhole)
+		_ = m.Stop()
+		m.Engine.Crash()
+		m.boots++
+	}
+	if f == diskLost {
+		o.destroy(rowsBelow(m.cfg.DataDir))
+		m.Wipe()
+	}
+}
+
+// maybeAwaitReport sometimes lets a fault last until Cube must have said that the files in an image's VOLUME are lost.
+func (o *operator) maybeAwaitReport(a *app, m *Agent) {
+	const noticed = int(time.Minute / writeInterval) // A node looks for such files every 30 seconds.
+	lost := o.find(func(t dataset) bool {
+		return t.app == a.name && t.inImage && t.machine == m.Name && len(t.rows) > noticed
+	})
+	if lost == nil || !a.settled || len(o.faults) > 1 || o.r.IntN(2) == 0 {
+		return
+	}
+	o.pause(180)
+	if timeline := o.cube("task timeline " + a.job).out; !strings.Contains(timeline, "VOLUME") {
+		o.fail("lost without a report: %s\n%s", lost[0].place, timeline)
+	}
+}
+
+// excuseImageVolumes models a limit of the promise: the files in an image's VOLUME go down with their node.
+func (o *operator) excuseImageVolumes(m *Agent) {
+	o.excuse(func(t dataset) bool { return t.inImage && t.machine == m.Name })
+}
+
+func (o *operator) partition() {
+	var groups [][]string
+	for m, f := range o.faults {
+		if f == cutOff {
+			groups = append(groups, []string{m.IP})
+		}
+	}
+	o.Net.Partition(groups...)
+}
+
+// repair ends a machine's fault. If the servers don't take it back, it joins as a new node.
+func (o *operator) repair(m *Agent) {
+	o.tell("%s is repaired", m.Name)
+	delete(o.faults, m)
+	o.partition()
+	if m.Engine.Recover(); !m.Running() {
+		m.Return()
+	}
+	if !o.awaitNode(m) {
+		o.rejoin(m)
+	}
+}
+
+func (o *operator) rejoin(m *Agent) {
+	o.tell("%s joins again with -new-identity", m.Name)
+	o.excuseImageVolumes(m)
+	_ = m.Stop() // It may have been refused.
+	m.cfg.Client.NewIdentity = true
+	m.Start()
+	m.cfg.Client.NewIdentity = false
+	if !o.awaitNode(m) {
+		o.fail("can't rejoin: %s", m.Name)
+	}
+}
+
+func (o *operator) awaitNode(m *Agent) (connected bool) {
+	for range 20 {
+		o.pause(3)
+		nodes, _, _ := o.Up().ListNodes(o.t.Context(), api.Query{}) // There may be no leader yet.
+		id := m.nodeID()
+		if slices.ContainsFunc(nodes, func(n *api.NodeView) bool { return n.ID == id && n.Connected }) {
+			o.machines[id] = m
+			return true
+		}
+	}
+	return false
+}
+
+// wipeVolume empties a volume behind Cube's back. Its program crashes.
+func (o *operator) wipeVolume(a *app) {
+	writers := o.programs.find(func(p *program) bool { return p.dataset.app == a.name && !p.place.inImage })
+	o.pause(15) // A node takes some seconds to notice a volume's first file.
+	if len(writers) == 0 || !writers[0].driver.Alive(writers[0].handle) {
+		return
+	}
+	p := writers[0]
+	m := o.named(p.place.machine)
+	if !m.Running() {
+		return
+	}
+	o.tell("FAULT: %s is wiped", p.place)
+	o.programs.mu.Lock()
+	o.destroy(rowsBelow(p.dir.Name()))
+	m.check(p.dir.Remove(rowsFile))
+	o.update(p.dataset, func(t *dataset) { t.wiped = true })
+	m.Engine.Kill(p.handle.Key.Allocation, driver.Exit{Code: 1})
+	o.programs.mu.Unlock()
+	o.excuse(func(t dataset) bool { return t.inImage && t.app == a.name }) // Cube has to stop the instance.
+	o.maybeAwaitReport(a, m)
+}
+
+// readReports looks whether Cube has reported the volumes that were wiped.
+func (o *operator) readReports() {
+	for _, t := range o.find(func(t dataset) bool { return t.wiped && !t.reported }) {
+		if strings.Contains(o.cube("status").out, t.name+": Volume was emptied") {
+			o.update(t.datasetKey, func(t *dataset) { t.reported = true })
+		}
+	}
+}
+
+func (o *operator) crashLeader() {
+	o.tell("FAULT: the leader crashes and returns")
+	leader := o.Leader()
+	leader.Crash()
+	o.pause(5)
+	leader.Return()
+	o.Leader()
+	o.reconnect()
+}
+
+// rebuildServers replaces all servers with a new one, which gets the latest snapshot.
+func (o *operator) rebuildServers() {
+	o.tell("FAULT: all servers are lost")
+	for _, s := range o.Servers {
+		s.Crash()
+	}
+	o.Servers = nil
+	s := o.addServer(fmt.Sprint("s", time.Now().Unix()), "10.0.0.1", 1)
+	s.cfg.Server.AfterApply = nil // Its log is unrelated to that of the lost servers.
+	s.Return()
+	o.Leader()
+	o.pause(2)
+	o.excuseForgottenEdits()
+	o.excuseForgottenCopies()
+	line := fmt.Sprintf("operator snapshot restore -recovery-key %s/key %s", o.dir, o.snapshotFile())
+	if s := o.enter(line); s.refused() {
+		o.fail("can't rebuild the servers: %s", s.err)
+	}
+	o.reconnect()
+}
+
+// snapshotFacts is what was true when a snapshot was saved.
+type snapshotFacts struct {
+	files  map[*app]taskFile
+	nodes  map[*Agent]string
+	places map[datasetKey]place
+}
+
+func (o *operator) factsNow() snapshotFacts {
+	f := snapshotFacts{map[*app]taskFile{}, map[*Agent]string{}, map[datasetKey]place{}}
+	for _, a := range o.apps {
+		f.files[a] = a.taskFile
+	}
+	for _, m := range o.Clients {
+		f.nodes[m] = m.nodeID()
+	}
+	for _, t := range o.find(func(dataset) bool { return true }) {
+		f.places[t.datasetKey] = t.place
+	}
+	return f
+}
+
+// excuseForgottenCopies models a limit of the promise: if data has gone to another machine since the snapshot, new
+// servers only learn of it when that machine connects.
+func (o *operator) excuseForgottenCopies() {
+	copies := o.find(func(dataset) bool { return true })
+	for _, p := range o.programs.find(func(*program) bool { return true }) {
+		copies = append(copies, dataset{datasetKey: p.dataset, place: p.place})
+	}
+	for _, t := range copies {
+		m := o.named(t.machine)
+		if t.place != o.saved.places[t.datasetKey] && (o.faults[m] != "" || m.nodeID() != o.saved.nodes[m]) {
+			o.update(t.datasetKey, func(t *dataset) { t.excused, t.forgotten = true, true })
+		}
+	}
+}
+
+// excuseForgottenEdits models a limit of the promise: new servers run the jobs of the snapshot. They can't know that a
+// later version had other mounts or backups, or that later instances have files in an image's VOLUME.
+func (o *operator) excuseForgottenEdits() {
+	for a, then := range o.saved.files {
+		remounted := then.job != a.job || then.source != a.source || then.destination != a.destination
+		o.excuse(func(t dataset) bool {
+			return t.app == a.name && (remounted || t.inImage || t.slot >= then.count || then.count > a.count)
+		})
+		a.taskFile = then
+	}
+}
+
+// reconnect waits for the working machines. Those that the servers don't know join again.
+func (o *operator) reconnect() {
+	for _, m := range o.Clients {
+		if o.faults[m] == "" && !o.awaitNode(m) {
+			o.rejoin(m)
+		}
+	}
+}

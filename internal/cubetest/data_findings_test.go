@@ -1,0 +1,46 @@
+package cubetest
+
+import "testing"
+
+// These tests keep what TestCarelessOperator has found. The model watches them too.
+
+// replay runs a story on a cluster whose app db has been running since before the latest snapshot.
+func replay(t *testing.T, story func(o *operator, db *app)) {
+	withOperator(t, 1, func(o *operator) {
+		o.consents = true
+		story(o, o.apps[0])
+	})
+}
+
+// must runs a line that has to succeed, and gives it time to take effect.
+func (o *operator) must(line string) {
+	if s := o.insist(line); s.code != 0 {
+		o.fail("exit code %d: %s%s", s.code, s.out, s.err)
+	}
+	o.pause(15)
+	o.observe()
+}
+
+func (o *operator) dataOf(a *app) dataset {
+	return o.find(func(t dataset) bool { return t.app == a.name })[0]
+}
+
+func TestVersionNumberIsUsedAgainAfterRestore(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.must(o.edit(db, func(f *taskFile) { f.edit = "undone" }))
+		o.must("operator snapshot restore " + o.snapshotFile())
+		o.must("volume create -node " + o.dataOf(db).machine + " other_db") // That node remembers the first version 2.
+		o.must(o.edit(db, func(f *taskFile) { f.source = "other" }))
+		if got := o.dataOf(db).name; got != "other_db" {
+			o.fail("the second version 2 runs with volume %s", got)
+		}
+	})
+}
+
+func TestForgottenInstanceGivesUpItsVolume(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.must(o.edit(db, func(f *taskFile) { f.source = "other" }))
+		o.rebuildServers()
+		o.must("volume delete other_db")
+	})
+}

@@ -1,0 +1,325 @@
+package cubetest
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"cube/api"
+)
+
+// operator is a careless user of a cluster that has bad luck.
+type operator struct {
+	*Cluster
+	*model
+	programs *programs
+	r        *rand.Rand
+	dir      string
+	apps     []*app
+	faults   map[*Agent]fault
+	machines map[string]*Agent // by the IDs that they have had as nodes
+	saved    snapshotFacts
+
+	consents bool     // its mood in this step
+	accepted []string // the losses that it has accepted in this step
+	stdin    string
+	requests log // the method and path of each request that the CLI has sent
+}
+
+// app is a service with data. It stays the same app whatever the operator renames.
+type app struct {
+	name, paths string
+	taskFile           // what the cluster last had
+	volume      string // the full name of its latest volume
+	settled     bool   // it runs as its file says, and nothing is under way
+}
+
+// taskFile is what the operator varies in an app's file.
+type taskFile struct {
+	job, task                  string
+	label, source, destination string // of the volume block, which is left out if it has no destination
+	backup                     bool
+	count                      int
+	edit                       string
+}
+
+func (a *app) usesImageVolume() bool { return a.paths != a.destination }
+
+func (a *app) render(f taskFile) string {
+	volume := ""
+	if f.backup {
+		volume = `backup { every = "1m" }`
+	}
+	volume = fmt.Sprintf("volume %q {\nsource = %q\ndestination = %q\n%s\n}", f.label, f.source, f.destination, volume)
+	if f.destination == "" {
+		volume = ""
+	}
+	return fmt.Sprintf(`job %q {
+		task %q {
+			driver = "fake"
+			count  = %d
+			env    = { APP = %q, PATHS = %q, EDIT = %q, PASSWORD = secret(%[4]q) }
+			update { min_healthy_time = "2s" }
+			%[7]s
+		}
+	}`, f.job, f.task, f.count, a.name, a.paths, f.edit, volume)
+}
+
+func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+// renamed switches between two names, so that old ones come back.
+func renamed(name string) string {
+	if short, ok := strings.CutSuffix(name, "2"); ok {
+		return short
+	}
+	return name + "2"
+}
+
+// action is one step of a history.
+type action struct {
+	weight int
+	do     func(*app)
+}
+
+func (o *operator) commands() []action {
+	return slices.Concat(o.jobCommands(), o.volumeCommands(), o.clusterCommands())
+}
+
+// edit prepares a changed file, and returns the line that runs it.
+func (o *operator) edit(a *app, change func(*taskFile)) string {
+	f := a.taskFile
+	change(&f)
+	was := strings.Fields(strings.Trim(fmt.Sprintf("%+v", a.taskFile), "{}"))
+	for field := range strings.FieldsSeq(strings.Trim(fmt.Sprintf("%+v", f), "{}")) {
+		if !slices.Contains(was, field) {
+			o.tell("in %s.hcl, set %s", a.name, field)
+		}
+	}
+	file := filepath.Join(o.dir, a.name+".hcl")
+	o.Servers[0].check(os.WriteFile(file, []byte(a.render(f)), 0o600))
+	return "run " + file
+}
+
+func (o *operator) unchanged(a *app) string { return o.edit(a, func(*taskFile) {}) }
+
+func (o *operator) jobCommands() []action {
+	harmless := func(change func(*taskFile)) func(*app) {
+		return func(a *app) { o.harmless(a, "%s", o.edit(a, change)) }
+	}
+	risky := func(change func(*taskFile)) func(*app) {
+		return func(a *app) { o.try("%s", o.edit(a, change)) }
+	}
+	return []action{
+		{2, func(a *app) { o.harmless(a, "task restart %s", a.job) }},
+		{1, o.stopInstance},
+		{1, o.changeSecret},
+		{1, func(a *app) { o.try("secret revert %s", a.name) }},
+		{1, func(a *app) { o.try("secret delete %s", a.name); o.changeSecret(a) }},
+		{1, o.failDeployment},
+		{2, harmless(func(f *taskFile) { f.task = renamed(f.task) })},
+		{1, harmless(func(f *taskFile) { f.label = renamed(f.label) })},
+		{2, risky(func(f *taskFile) { f.source = renamed(f.source) })},
+		{1, risky(func(f *taskFile) { f.destination = pick(o.r, "", "/elsewhere", "/uploads") })},
+		{2, risky(func(f *taskFile) { f.destination = "/data" })},
+		{1, risky(func(f *taskFile) { f.backup = false })},
+		{2, harmless(func(f *taskFile) { f.backup = true })},
+		{1, risky(func(f *taskFile) { f.count = 3 - f.count })},
+		{3, func(a *app) { o.try("task revert %s %s", a.job, pick(o.r, "", "previous", "1", "2")) }},
+		{2, func(a *app) { o.try("task scale %s %d", a.job, 3-a.count) }},
+		{1, func(a *app) { o.harmless(a, "task scale %s 0", a.job) }},
+		{2, func(a *app) { o.harmless(a, "stop %s", a.job) }},
+		{2, func(a *app) { o.harmless(a, "stop -purge %s", a.job) }},
+		{1, o.renameJob},
+		{6, harmless(func(f *taskFile) { f.edit = renamed(f.edit) })},
+	}
+}
+
+func (o *operator) stopInstance(a *app) {
+	all, _, _ := o.Up().JobAllocations(o.t.Context(), a.job, api.Query{}) // The job may be gone.
+	if i := slices.IndexFunc(all, func(a *api.Allocation) bool { return a.Phase == api.PhaseRunning }); i >= 0 {
+		o.harmless(a, "alloc stop %s", all[i].ID)
+	}
+}
+
+func (o *operator) changeSecret(a *app) {
+	o.stdin = fmt.Sprint(o.r.Uint64())
+	o.harmless(a, "secret set %s", a.name)
+}
+
+// failDeployment makes Cube itself revert a version that may already have written to another volume.
+func (o *operator) failDeployment(a *app) {
+	o.try("%s -detach", o.edit(a, func(f *taskFile) {
+		f.edit = renamed(f.edit)
+		f.source = pick(o.r, f.source, renamed(f.source))
+	}))
+	o.pause(1)
+	o.try("deployment fail %s", a.job)
+}
+
+// renameJob stops the old job first. Otherwise, nobody could tell the new one from a second app.
+func (o *operator) renameJob(a *app) {
+	if !o.harmless(a, "stop %s %s", pick(o.r, "", "-purge"), a.job).refused() {
+		o.try("%s", o.edit(a, func(f *taskFile) { f.job = fmt.Sprint(a.name, o.r.IntN(1e4)) }))
+	}
+}
+
+func (o *operator) volumeCommands() []action {
+	return []action{
+		{2, func(a *app) { o.try("volume backup now %s", a.volume) }},
+		{1, func(a *app) { o.try("volume backup verify %s", a.volume) }},
+		{1, func(a *app) { o.try("volume backup expire %s all", a.volume) }},
+		{4, o.moveVolume},
+		{1, func(a *app) {
+			o.try("volume move -detach -to %s %s", o.workingMachine().Name, a.volume)
+			o.try("volume move -cancel %s", a.volume)
+		}},
+		{2, func(a *app) { o.try("volume restore %s %s", a.volume, pick(o.r, o.backupsOf(a.volume)...)) }},
+		{6, func(a *app) {
+			o.try("volume restore %s -to %s %s latest", o.maybeDetach(), o.workingMachine().Name, a.volume)
+		}},
+		{1, func(a *app) { o.try("volume create -node %s %s", o.machine(a).Name, pick(o.r, a.volume, a.source)) }},
+		{2, func(a *app) { o.try("volume release -node %s %s", o.machine(a).Name, a.volume) }},
+		{2, func(a *app) { o.try("volume delete -node %s %s", o.machine(a).Name, a.volume) }},
+		{3, o.recoverAnyCopy},
+		{3, o.destroyAndUndo},
+		{8, func(a *app) { o.follow(o.advice(a)) }},
+	}
+}
+
+func (o *operator) recoverAnyCopy(a *app) {
+	copies := []string{""}
+	volumes, _, _ := o.Up().ListVolumes(o.t.Context(), api.Query{Prefix: a.volume}) // There may be no leader.
+	for _, v := range volumes {
+		if len(v.Bindings) == 0 {
+			copies = append(copies, v.ID)
+		}
+		for _, t := range v.Trash {
+			copies = append(copies, t.ID)
+		}
+	}
+	o.try("volume recover %s %s %.8s", o.maybeDetach(), a.volume, pick(o.r, copies...))
+}
+
+// destroyAndUndo deletes or replaces a volume's data, and regrets it. The command that Cube prints must bring it back.
+func (o *operator) destroyAndUndo(a *app) {
+	inVolume := func(t dataset) bool { return t.name == a.volume }
+	before := o.find(inVolume)
+	if !a.settled || len(before) != 1 || len(o.faults) > 0 {
+		return
+	}
+	o.consents = true
+	o.insist("stop " + a.job)
+	s := o.insist(fmt.Sprintf(pick(o.r, "volume delete -node %s %s", "volume restore -to %s %s latest"),
+		before[0].machine, a.volume))
+	if s.code != 0 {
+		return
+	}
+	if o.r.IntN(2) == 0 {
+		o.insist(o.unchanged(a))
+	}
+	o.follow(s.suggestions())
+	o.insist(o.unchanged(a))
+	o.pause(10)
+	if o.observe(); a.settled && !continues(o.find(inVolume)[0].rows, before[0].rows) {
+		o.fail("no undo: the rows of %s are not back\n%s", before[0].place, s.out)
+	}
+}
+
+// backupsOf returns the ways to name a volume's backups: "latest", and then the IDs, newest first.
+func (o *operator) backupsOf(volume string) []string {
+	ids := []string{"latest"}
+	if list, err := o.Up().ListVolumeBackups(o.t.Context(), volume, api.VolumeBackupSelector{}); err == nil {
+		for _, b := range list.Backups {
+			ids = append(ids, b.ID[:8])
+		}
+	}
+	return ids
+}
+
+// maybeDetach lets the next step happen in the middle of a command.
+func (o *operator) maybeDetach() string { return pick(o.r, "", "", "-detach") }
+
+func (o *operator) moveVolume(a *app) {
+	a.settled = false // The nodes may be the wrong ones, which is a good reason to refuse.
+	o.harmless(a, "volume move %s -from %s -to %s %s", o.maybeDetach(), o.machine(a).Name, o.workingMachine().Name,
+		a.volume)
+}
+
+// advice returns the commands that the status screens suggest.
+func (o *operator) advice(a *app) (lines []string) {
+	for _, line := range []string{"status", "status " + a.job, "volume status " + a.volume} {
+		lines = append(lines, o.cube(line).suggestions()...)
+	}
+	return lines
+}
+
+func (o *operator) clusterCommands() []action {
+	return []action{
+		{2, o.drain},
+		{1, func(a *app) { o.try("node drain -cancel %s", o.machine(a).Name) }},
+		{2, func(a *app) { o.try("node eligibility -enable %s", o.machine(a).Name) }},
+		{1, func(*app) { o.try("rebalance -detach"); o.try("rebalance -cancel") }},
+		{2, func(*app) { o.saveCluster() }},
+		{1, func(*app) { o.try("operator snapshot restore %s", o.snapshotFile()) }},
+		{1, func(*app) { o.try("operator backup restore latest") }},
+		{2, o.removeNode},
+	}
+}
+
+func (o *operator) drain(a *app) {
+	m := o.machine(a)
+	line := "node drain " + pick(o.r, "-deadline 20s ", "-force ") + m.Name
+	if len(o.find(func(t dataset) bool { return t.inImage })) > 0 {
+		o.try("%s", line)
+		return
+	}
+	a.settled = false // The name may belong to several nodes.
+	o.harmless(a, "%s", line)
+}
+
+func (o *operator) snapshotFile() string { return filepath.Join(o.dir, "snapshot") }
+
+func (o *operator) saveCluster() {
+	o.enter("operator backup now")
+	if !o.enter("operator snapshot save " + o.snapshotFile()).refused() {
+		o.saved = o.factsNow()
+	}
+}
+
+func (o *operator) removeNode(a *app) {
+	m := o.machine(a)
+	if !o.try("node remove %s %.8s", pick(o.r, "", "-force"), m.nodeID()).refused() && o.faults[m] == "" {
+		o.faults[m] = removed
+	}
+}
+
+// machine picks a machine, most often one that has the app's data.
+func (o *operator) machine(a *app) *Agent {
+	random, anywhere := pick(o.r, o.Clients...), o.r.IntN(4) == 0
+	datasets := o.find(func(t dataset) bool { return t.app == a.name })
+	if anywhere || len(datasets) == 0 {
+		return random
+	}
+	return o.named(pick(o.r, datasets...).machine)
+}
+
+func (o *operator) workingMachine() *Agent {
+	working := slices.DeleteFunc(slices.Clone(o.Clients), func(m *Agent) bool { return o.faults[m] != "" })
+	if len(working) == 0 {
+		return o.Clients[0]
+	}
+	return pick(o.r, working...)
+}
+
+// named returns the machine that has a node's name or ID.
+func (o *operator) named(node string) *Agent {
+	for id, m := range o.machines {
+		if m.Name == node || strings.HasPrefix(id, node) {
+			return m
+		}
+	}
+	return nil
+}

@@ -1,0 +1,202 @@
+package cubetest
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/driver/fake"
+	"cube/internal/lib/signal"
+)
+
+const (
+	rowsFile      = "rows"
+	writeInterval = 3 * time.Second
+)
+
+// programs gives life to the instances of the fake engines. Each is a database that appends rows to a file in each of
+// the directories in $PATHS, which its image declares as VOLUMEs. It starts over if it finds no file.
+type programs struct {
+	model *model
+	mu    sync.Mutex // guards all, and the files
+	all   []*program
+}
+
+// program is the part of an instance that writes to one directory.
+type program struct {
+	dataset datasetKey
+	place   place
+	dir     *os.Root // follows a rename, as a mount does
+	driver  programDriver
+	handle  driver.Handle
+	id      string // of its instance
+	paused  bool
+}
+
+func (ps *programs) run(ctx context.Context) {
+	for signal.Pause(ctx, writeInterval) {
+		ps.mu.Lock()
+		for _, p := range ps.alive() {
+			if !p.paused {
+				ps.write(p)
+			}
+		}
+		ps.mu.Unlock()
+	}
+}
+
+// alive forgets the programs that have exited, and returns the others. The caller must hold mu.
+func (ps *programs) alive() []*program {
+	ps.all = slices.DeleteFunc(ps.all, func(p *program) bool {
+		return !p.driver.Alive(p.handle) && p.dir.Close() == nil
+	})
+	return ps.all
+}
+
+func (ps *programs) find(match func(*program) bool) []*program {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(ps.alive()), func(p *program) bool { return !match(p) })
+}
+
+func (ps *programs) write(p *program) {
+	text, _ := p.dir.ReadFile(rowsFile) // The model notices what is missing.
+	row := ps.model.write(p.dataset, p.place, strings.Fields(string(text)))
+	f, err := p.dir.OpenFile(rowsFile, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err == nil {
+		defer f.Close()
+		_, err = fmt.Fprintln(f, row)
+	}
+	if err != nil {
+		ps.model.fail("removed while in use: %s: %v", p.place, err)
+	}
+}
+
+func (ps *programs) start(p *program, dir string) (err error) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	for _, other := range ps.alive() {
+		switch {
+		case other.dataset != p.dataset:
+		case other.handle == p.handle && other.place == p.place:
+			return nil // The agent has repeated its call.
+		default:
+			ps.model.addWriter(p.dataset, other.place, p.place)
+		}
+	}
+	if p.dir, err = os.OpenRoot(dir); err == nil {
+		ps.all = append(ps.all, p)
+		ps.write(p)
+	}
+	return err
+}
+
+// rowsBelow returns the rows of each file that programs have written below dir.
+func rowsBelow(dir string) (files [][]string) {
+	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // What can't be read counts as lost.
+		if filepath.Base(path) == rowsFile {
+			text, _ := os.ReadFile(path)
+			files = append(files, strings.Fields(string(text)))
+		}
+		return nil
+	})
+	return files
+}
+
+// programDriver adds to the fake driver what Docker does with mounts, pauses and the VOLUMEs of images.
+type programDriver struct {
+	*fake.Driver
+	programs *programs
+	machine  string
+	images   string // has the image volumes, as ALLOCATION/PATH
+}
+
+func (d programDriver) Start(ctx context.Context, c *driver.Config,
+	progress driver.Progress) (driver.Handle, time.Time, error) {
+	h, started, err := d.Driver.Start(ctx, c, progress)
+	for path := range strings.FieldsSeq(c.Env["PATHS"]) {
+		p := &program{dataset: datasetKey{c.Env["APP"], path, int(c.Slot)}, driver: d, handle: h, id: c.ID}
+		var dir string
+		if err == nil {
+			p.place, dir, err = d.mount(c, path)
+		}
+		if err == nil {
+			err = d.programs.start(p, dir)
+		}
+	}
+	return h, started, err
+}
+
+func (d programDriver) mount(c *driver.Config, path string) (_ place, dir string, _ error) {
+	i := slices.IndexFunc(c.Volumes, func(v driver.Volume) bool { return v.Destination == path })
+	if i < 0 {
+		dir = d.imageVolume(c.ImageVolumesOf) + path
+		return place{c.Job, d.machine, true}, dir, os.MkdirAll(dir, 0o700)
+	}
+	at, dir := place{c.Volumes[i].Source, d.machine, false}, c.Volumes[i].Path
+	for _, id := range c.Previous { // An empty volume takes over the files of the image's VOLUME.
+		rows, err := os.ReadFile(filepath.Join(d.imageVolume(id), path, rowsFile))
+		if err == nil && len(rowsBelow(dir)) == 0 {
+			return at, dir, os.WriteFile(filepath.Join(dir, rowsFile), rows, 0o600)
+		}
+	}
+	return at, dir, nil
+}
+
+func (d programDriver) imageVolume(id api.ID) string {
+	return filepath.Join(d.images, fmt.Sprint(uint64(id)))
+}
+
+func (d programDriver) ImageData(ctx context.Context, ids []api.ID) (all []api.ImageData, _ error) {
+	for _, id := range ids {
+		paths, _ := os.ReadDir(d.imageVolume(id)) // Most allocations have none.
+		for _, path := range paths {
+			all = append(all, api.ImageData{Allocation: id, Path: "/" + path.Name()})
+		}
+	}
+	return all, d.Ping(ctx)
+}
+
+func (d programDriver) ImageVolumeOwners(ctx context.Context) (ids []api.ID, _ error) {
+	owners, _ := os.ReadDir(d.images) // It comes with the first volume.
+	for _, owner := range owners {
+		id, err := strconv.ParseUint(owner.Name(), 10, 64)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, api.ID(id))
+	}
+	return ids, d.Ping(ctx)
+}
+
+func (d programDriver) RemoveImageVolumes(_ context.Context, ids []api.ID) error {
+	for _, id := range ids {
+		if err := os.RemoveAll(d.imageVolume(id)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d programDriver) Pause(_ context.Context, h driver.Handle) error  { return d.setPaused(h, true) }
+func (d programDriver) Resume(_ context.Context, h driver.Handle) error { return d.setPaused(h, false) }
+
+func (d programDriver) setPaused(h driver.Handle, paused bool) error {
+	d.programs.mu.Lock()
+	defer d.programs.mu.Unlock()
+	for _, p := range d.programs.all {
+		if p.handle == h && p.place.machine == d.machine {
+			p.paused = paused
+		}
+	}
+	return nil
+}

@@ -1,0 +1,183 @@
+package cubetest
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/api/rest"
+	"cube/command"
+)
+
+// patience is how long the operator watches a command before it presses Ctrl-C.
+const patience = 30 * time.Second
+
+var (
+	consentFlag = regexp.MustCompile(`(-accept-loss|-machine-is-off) ['"]?([\w:/\[\]-]+)`)
+	suggestion  = regexp.MustCompile(`(?m)(?:'|^ +|: +)cube ([^',\n]+)`)
+	// notAdvice matches commands that only read, that need a real machine, or that are mentioned without arguments.
+	notAdvice  = regexp.MustCompile(`^(agent|task init)|<copy>|\b(status|list|explain|timeline|history|logs)\b|^\S+( \S+)?$`)
+	usageError = regexp.MustCompile(`For help, run|Usage: cube`)
+)
+
+// screen is the outcome of a command.
+type screen struct {
+	code     int
+	out, err string
+}
+
+func (s screen) refused() bool { return s.code == 1 }
+
+// wantsConsent returns the flags that a refusal asks for, each as a match of consentFlag.
+func (s screen) wantsConsent() [][]string {
+	if !s.refused() {
+		return nil
+	}
+	return consentFlag.FindAllStringSubmatch(s.err, -1)
+}
+
+func (s screen) suggestions() (lines []string) {
+	for _, m := range suggestion.FindAllStringSubmatch(s.out+s.err, -1) {
+		if !notAdvice.MatchString(m[1]) {
+			lines = append(lines, strings.ReplaceAll(m[1], `"`, ""))
+		}
+	}
+	return lines
+}
+
+// cube runs a line in the real CLI.
+func (o *operator) cube(line string) screen {
+	ctx, cancel := context.WithTimeout(o.t.Context(), 4*patience)
+	defer cancel()
+	server := o.Servers[slices.IndexFunc(o.Servers, (*Agent).Running)]
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: server.dialAPI}
+	client := rest.NewTransportClient(roundTripper(func(r *http.Request) (*http.Response, error) {
+		fmt.Fprintln(&o.requests, r.Method, r.URL.EscapedPath())
+		return transport.RoundTrip(r)
+	}))
+	var out, err log
+	meta := &command.Meta{Stdin: strings.NewReader(o.stdin), Stdout: &out, Stderr: &err, Context: ctx, Now: time.Now,
+		Getenv:  func(string) string { return "" },
+		Environ: func() []string { return nil },
+		Size:    func() (int, int, bool) { return 0, 0, false },
+		Connect: func(string) (api.Cluster, error) { return client, nil },
+		Interrupt: func(ctx context.Context) (context.Context, context.CancelFunc) {
+			return context.WithTimeout(ctx, patience)
+		},
+	}
+	code := meta.Run(strings.Fields(line))
+	return screen{code, out.String(), err.String()}
+}
+
+// enter runs a line as a part of the story, and says yes to any question.
+func (o *operator) enter(line string) screen {
+	o.readReports()
+	o.tell("cube %s", line)
+	var accepted []string
+	for _, m := range consentFlag.FindAllStringSubmatch(line, -1) {
+		accepted = append(accepted, m[2])
+	}
+	revoke := o.excuse(func(t dataset) bool { return slices.Contains(accepted, t.name) })
+	s := o.cube(line)
+	if s.refused() && strings.Contains(s.err, "-yes") && strings.Contains(o.cube(line+" -h").out, "  -yes") {
+		s = o.cube(line + " -yes")
+	}
+	if s.wantsConsent() != nil {
+		revoke()
+	} else {
+		o.accepted = append(o.accepted, accepted...)
+	}
+	if *verbose {
+		o.tell("    exit code %d\n%s%s", s.code, s.out, s.err)
+	} else if s.refused() {
+		o.tell("    %.200s", strings.Join(strings.Fields(strings.ReplaceAll(s.err, o.dir+"/", "")), " "))
+	}
+	if usageError.MatchString(s.err) {
+		o.fail("not a valid command: cube %s\n%s", line, s.err)
+	}
+	return s
+}
+
+// insist runs a line. If the operator is in the mood, it adds the flags that Cube asks for. But it never says that a
+// machine is off unless that is true.
+func (o *operator) insist(line string) screen {
+	s := o.enter(line)
+	if !o.consents || s.wantsConsent() == nil {
+		return s
+	}
+	longer := line
+	for _, m := range s.wantsConsent() {
+		if m[1] == "-machine-is-off" && !o.isOff(m[2]) {
+			return s
+		}
+		if flag := " " + m[1] + " " + m[2]; !strings.Contains(longer+" ", flag+" ") {
+			longer += flag
+		}
+	}
+	if longer == line {
+		o.fail("consent doesn't work: cube %s\n%s", line, s.err)
+		return s
+	}
+	return o.insist(longer)
+}
+
+// try is like insist. After a refusal, it may do what Cube suggests, and try again.
+func (o *operator) try(format string, args ...any) screen {
+	line := fmt.Sprintf(format, args...)
+	s := o.insist(line)
+	if s.refused() && len(s.suggestions()) > 0 && o.r.IntN(3) > 0 {
+		o.follow(s.suggestions())
+		return o.insist(line)
+	}
+	return s
+}
+
+// harmless is like try for a command that endangers no volume. Unless the app keeps data elsewhere, Cube must not ask
+// for consent. If all is well, it must not refuse for any other reason either.
+func (o *operator) harmless(a *app, format string, args ...any) screen {
+	if a.usesImageVolume() || len(o.find(func(t dataset) bool { return t.app == a.name && (t.inImage || t.excused) })) > 0 {
+		return o.try(format, args...)
+	}
+	s := o.enter(fmt.Sprintf(format, args...))
+	if s.wantsConsent() != nil || s.refused() && a.settled && o.allIsWell(false) {
+		o.fail("a harmless command was refused: %s", s.err)
+	}
+	a.settled = false
+	return s
+}
+
+// follow runs one of the commands that Cube has suggested. It must work, or lead to another step.
+func (o *operator) follow(suggestions []string) {
+	suggestions = slices.DeleteFunc(suggestions, func(line string) bool { return !o.mayType(line) })
+	if len(suggestions) == 0 {
+		return
+	}
+	suggested := pick(o.r, suggestions...)
+	line := strings.NewReplacer("<node>", o.workingMachine().Name, "NODE", o.workingMachine().Name).Replace(suggested)
+	well := o.allIsWell(true) && !strings.HasPrefix(line, "volume backup now") // That is for finding the cause.
+	o.tell("follow Cube's advice:")
+	s := o.insist(line)
+	if line == suggested && well && s.refused() && s.wantsConsent() == nil && s.suggestions() == nil {
+		o.fail("a suggested command doesn't work: cube %s\n%s", line, s.err)
+	}
+}
+
+// allIsWell reports whether all machines work, and all nodes are connected. A node that a machine has been before it
+// rejoined is not, and it takes the servers a while to call that one down.
+func (o *operator) allIsWell(orDown bool) bool {
+	nodes, _, err := o.Up().ListNodes(o.t.Context(), api.Query{})
+	return err == nil && len(o.faults) == 0 && !slices.ContainsFunc(nodes, func(n *api.NodeView) bool {
+		return !n.Connected && !(orDown && n.Status == api.NodeDown)
+	})
+}
+
+// mayType reports whether the operator agrees with all that a suggested line says. It doesn't tell Cube that a renamed
+// job is another app, which is what creating a volume for that job would mean.
+func (o *operator) mayType(line string) bool {
+	return !strings.HasPrefix(line, "volume create") && !consentFlag.MatchString(line)
+}

@@ -1,0 +1,267 @@
+package cubetest
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cube/api"
+	"cube/internal/memnet"
+)
+
+var verbose = flag.Bool("screens", false, "show all screens and the agents' logs if TestCarelessOperator fails")
+
+const operatorSteps = 25 // The story of a longer history is hard to read.
+
+// TestCarelessOperator searches for ways to lose data. Programs write to their volumes while machines fail, and an
+// operator types random commands, says yes to every question and follows Cube's advice. It checks that:
+//
+//   - a program finds every acknowledged write, unless Cube has named the loss and got consent;
+//   - no volume has two writers;
+//   - no command destroys the data of a volume for good;
+//   - backups don't end without consent;
+//   - harmless commands are not refused, and suggested ones work;
+//   - in the end, Cube's advice gets every app running, and needs no consent if the data is intact.
+//
+// It runs fixed seeds, unless -seeds asks for new ones. A seed fixes the operator's choices, but not the nodes' IDs or
+// the order of goroutines, so a failure may take a few runs to repeat.
+func TestCarelessOperator(t *testing.T) {
+	first, count := uint64(1), uint64(8)
+	flag.Visit(func(f *flag.Flag) {
+		if f.Name == "seeds" {
+			first, count = 1+rand.Uint64N(1e9), *seeds
+		}
+	})
+	if *firstSeed != 0 {
+		first = *firstSeed
+	}
+	for seed := first; seed < first+count; seed++ {
+		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
+			t.Logf("to repeat: go test ./internal/cubetest -run CarelessOperator -count 5 -seeds 1 -seed %d", seed)
+			withOperator(t, seed, (*operator).history)
+		})
+	}
+}
+
+func withOperator(t *testing.T, seed uint64, work func(*operator)) {
+	memnet.Bubble(t, func(t *testing.T) {
+		m := &model{datasets: map[datasetKey]*dataset{}, stored: map[string]place{}}
+		o := &operator{Cluster: newCluster(t), model: m, programs: &programs{model: m}, dir: t.TempDir(),
+			r: rand.New(rand.NewPCG(seed, 3)), faults: map[*Agent]fault{}, machines: map[string]*Agent{}}
+		o.quiet = !*verbose
+		defer o.report()
+		ctx, cancel := context.WithCancel(t.Context())
+		var writing sync.WaitGroup
+		defer writing.Wait()
+		defer cancel()
+		writing.Go(func() { o.programs.run(ctx) })
+		o.setUp()
+		work(o)
+	})
+}
+
+func (o *operator) report() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.violation != "" || o.t.Failed() {
+		story := strings.ReplaceAll(strings.Join(o.story, "\n"), o.dir+"/", "")
+		o.t.Errorf("the story (for more, add -screens):\n%s\nVIOLATION: %s", story, o.violation)
+	}
+}
+
+func (o *operator) setUp() {
+	servers := pick(o.r, 1, 1, 1, 1, 3) // Three take twice as long.
+	for i := 1; i <= servers; i++ {
+		o.addServer(fmt.Sprint("s", i), fmt.Sprint("10.0.0.", i), servers)
+	}
+	for i := 1; i <= 3; i++ {
+		o.addMachine(fmt.Sprint("n", i), fmt.Sprint("10.0.1.", i))
+	}
+	o.start()
+	o.reconnect()
+	o.Servers[0].check(os.WriteFile(filepath.Join(o.dir, "key"), []byte(o.cube("operator recovery-key").out), 0o600))
+	o.apps = []*app{{name: "db", paths: "/data"}}
+	if o.r.IntN(3) == 0 {
+		o.apps = append(o.apps, &app{name: "blog", paths: "/data /uploads"})
+	}
+	for _, a := range o.apps {
+		a.taskFile = taskFile{job: a.name, task: a.name, label: "data", source: a.name + "-data", destination: "/data",
+			backup: o.r.IntN(4) > 0, count: 1, edit: "v"}
+		o.tell("%s.hcl says %+v", a.name, a.taskFile)
+		o.changeSecret(a)
+		if s := o.enter(o.unchanged(a)); s.code != 0 {
+			o.t.Fatal(s.out, s.err)
+		}
+	}
+	o.pause(35)
+	o.observe()
+	o.saveCluster()
+}
+
+func (o *operator) history() {
+	// Each history leaves out some actions, so that the others meet more often (Groce et al., "Swarm Testing").
+	var deck []action
+	for _, a := range append(o.commands(), o.accidents()...) {
+		if a.weight > 5 || o.r.IntN(2) == 0 {
+			deck = append(deck, slices.Repeat([]action{a}, a.weight)...)
+		}
+	}
+	for range operatorSteps {
+		o.consents = o.r.IntN(3) > 0
+		o.step(pick(o.r, deck...).do, pick(o.r, o.apps...))
+	}
+	for _, m := range o.Clients {
+		if o.faults[m] != "" {
+			o.step(func(*app) { o.repair(m) }, nil)
+		}
+	}
+	for _, a := range o.apps {
+		o.step(o.bringBack, a)
+		o.step(o.checkBackups, a)
+	}
+}
+
+// step gives each action its own random numbers, so that a difference in one doesn't change the rest of the history.
+func (o *operator) step(do func(*app), a *app) {
+	if o.failed() {
+		return
+	}
+	outer := o.r
+	o.r = rand.New(rand.NewPCG(outer.Uint64(), 4))
+	do(a)
+	o.r = outer
+	o.pause(pick(o.r, 0, 1, 5, 10, 10, 40))
+	o.observe()
+}
+
+func (o *operator) pause(seconds int) { time.Sleep(time.Duration(seconds) * time.Second) }
+
+// observe finds out what the last step has done.
+func (o *operator) observe() {
+	for _, a := range o.apps {
+		a.settled = false
+		if status := o.jobOf(a); status != nil {
+			o.readFile(a, status.Job)
+			a.settled = o.hasSettled(a, status)
+		}
+		if a.settled {
+			o.settle(a.name, a.count)
+		}
+	}
+	o.accepted = nil
+	synctest.Wait() // Nothing moves while the disks are read.
+	o.checkStored(rowsBelow(o.disks()))
+}
+
+// jobOf returns the job that runs an app, or else its stopped job, or nil.
+func (o *operator) jobOf(a *app) (found *api.JobStatus) {
+	jobs, _, _ := o.Up().ListJobs(o.t.Context(), api.Query{Prefix: a.name}) // There may be no leader.
+	for _, j := range jobs {
+		status, _, err := o.Up().Job(o.t.Context(), j.Name, api.Query{})
+		if err == nil && (j.Name == a.job && found == nil || !status.Job.Stopped) {
+			found = status
+		}
+	}
+	return found
+}
+
+// readFile updates the operator's file to what the cluster has, for example after a revert.
+func (o *operator) readFile(a *app, j *api.Job) {
+	before, t := *a, j.Tasks[0]
+	a.job, a.task = j.Name, t.Name
+	if t.Count > 0 {
+		a.count = t.Count
+	}
+	a.destination = ""
+	a.backup = false
+	for _, v := range t.Volumes {
+		a.label, a.volume, a.destination = v.Name, v.Source, v.Destination
+		a.source, _, _ = strings.Cut(v.Source, "_")
+		a.backup = v.Backup != nil
+	}
+	hasData := len(o.find(func(t dataset) bool { return t.name == before.volume && !t.excused })) > 0
+	if before.backup && !a.backup && hasData && !slices.Contains(o.accepted, before.volume) {
+		o.fail("backups ended without consent: %s", before.volume)
+	}
+}
+
+func (o *operator) hasSettled(a *app, status *api.JobStatus) bool {
+	moves, _, err := o.Up().ListVolumeMoves(o.t.Context(), api.Query{})
+	if err != nil || slices.ContainsFunc(moves, (*api.VolumeMove).Undecided) ||
+		status.Deployment != nil && status.Deployment.Status.Active() {
+		return false
+	}
+	running := map[string]bool{}
+	for _, in := range status.Allocations {
+		if in.Phase == api.PhaseRunning && in.Desired == api.DesiredRun && in.JobVersion == status.Job.Version {
+			running[in.ID] = true
+		}
+	}
+	writers := o.programs.find(func(p *program) bool { return p.dataset.app == a.name && p.dataset.path == "/data" })
+	return len(running) == a.count && len(writers) == a.count && status.Summary.Desired == a.count &&
+		!slices.ContainsFunc(writers, func(p *program) bool {
+			return !running[p.id] || o.faults[o.named(p.place.machine)] != ""
+		})
+}
+
+// bringBack gets an app running on the repaired machines, with nothing but its file and Cube's advice.
+func (o *operator) bringBack(a *app) {
+	o.tell("bring back %s", a.name)
+	o.reconnect()
+	for round := 0; !a.settled && !o.failed(); round++ {
+		if round == 12 {
+			o.fail("Cube's advice doesn't bring back %s (consent: %t):\n%s%s", a.name, o.consents,
+				o.cube("status "+a.job).out, o.cube("volume list").out)
+		}
+		for _, m := range o.Clients {
+			o.cube("node drain -cancel " + m.nodeID())
+			o.cube("node eligibility -enable " + m.nodeID())
+		}
+		o.consents = !o.isIntact(a)
+		o.try("%s -detach", o.edit(a, func(f *taskFile) { f.edit = fmt.Sprint("round", round) }))
+		o.pause(20)
+		if o.observe(); !a.settled {
+			o.follow(o.cube("status " + a.job).suggestions())
+			o.pause(10 + 10*round) // An instance that a restored state doesn't know runs for ten minutes.
+			o.observe()
+		}
+	}
+}
+
+// isIntact reports whether all that an app has served is in volumes, and the operator hasn't given up any of it.
+func (o *operator) isIntact(a *app) bool {
+	synctest.Wait()
+	files := rowsBelow(o.disks())
+	return o.find(func(t dataset) bool {
+		exists := slices.ContainsFunc(files, func(rows []string) bool { return continues(rows, t.rows) })
+		return t.app == a.name && (t.excused || t.inImage || !exists)
+	}) == nil
+}
+
+// checkBackups checks that what an app serves now gets into a backup, if its file asks for that.
+func (o *operator) checkBackups(a *app) {
+	for _, t := range o.find(func(t dataset) bool { return a.backup && t.app == a.name && !t.inImage }) {
+		for start := time.Now(); !o.isBackedUp(t); o.pause(30) {
+			if time.Since(start) > 10*time.Minute {
+				o.fail("backups have ended: %s\n%s", t.place, o.cube("status").out)
+				return
+			}
+		}
+	}
+}
+
+func (o *operator) isBackedUp(t dataset) bool {
+	ids := o.backupsOf(t.name)
+	return slices.ContainsFunc(ids[:min(len(ids), 3)], func(id string) bool {
+		return continues(strings.Fields(o.cube("volume backup get "+t.name+" "+id+" "+rowsFile).out), t.rows)
+	})
+}
