@@ -18,6 +18,8 @@ type spec struct {
 	job   *api.Job // nil if decoding failed
 	err   error    // decoding error
 	saved bool     // persisted in state.db
+	// ofOrphans has the versions that had this number before a snapshot was restored, for the instances that run them.
+	ofOrphans map[api.ID]*spec
 
 	// policies caches the results of spec.policy. Each task has one entry for regular instances and one for migrated
 	// instances.
@@ -33,24 +35,46 @@ func (s *spec) task(name string) *api.Task {
 }
 
 // spec returns the allocation's job version, or nil if it has not been received yet.
-func (r *runner) spec(a *instance.Allocation) *spec { return r.specs[specKey{a.Job, a.Version}] }
+func (r *runner) spec(a *instance.Allocation) *spec {
+	sp := r.specs[specKey{a.Job, a.Version}]
+	if sp != nil && sp.ofOrphans[a.ID] != nil {
+		return sp.ofOrphans[a.ID]
+	}
+	return sp
+}
 
-// addSpec stores a job version received from a server.
+// addSpec stores a job version received from a server. After a snapshot restore, the servers use the later version
+// numbers again, so it may take the place of another one.
 func (r *runner) addSpec(s *rpc.JobSpec) {
 	key := specKey{s.Job, s.Version}
 	sp := r.specs[key]
-	if sp == nil || sp.err != nil {
-		job, err := r.c.cfg.DecodeJob(s.Body)
+	job, err := r.c.cfg.DecodeJob(s.Body)
+	if sp == nil || sp.err != nil || err == nil && !job.SubmittedAt.Equal(sp.job.SubmittedAt) {
 		if err != nil {
 			r.log.Error("failed to decode job", "job", s.Job, "version", s.Version, "error", err)
 		}
-		sp = &spec{job: job, err: err}
+		sp = &spec{job: job, err: err, ofOrphans: r.stopOrphansOf(key)}
 		r.specs[key] = sp
 	}
 	if r.save != nil && !sp.saved {
 		sp.saved = true
 		r.unsaved.setSpec(key, s.Body)
 	}
+}
+
+// stopOrphansOf stops the orphans of a version, which state.db is about to forget. It returns what each of them runs.
+func (r *runner) stopOrphansOf(key specKey) map[api.ID]*spec {
+	if r.specs[key] == nil {
+		return nil
+	}
+	specs := map[api.ID]*spec{}
+	for _, a := range r.allocs {
+		if a.IsOrphan() && key == (specKey{a.Job, a.Version}) {
+			specs[a.ID] = r.spec(a)
+			r.stopOrphans([]*instance.Allocation{a})
+		}
+	}
+	return specs
 }
 
 // policy returns the policy for the named task, or nil if the task is unknown. The "moved" flag means that the instance

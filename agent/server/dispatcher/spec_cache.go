@@ -20,9 +20,9 @@ type specCache struct {
 type specKey struct {
 	job     string
 	version uint64
-	// The create index is part of the key because a snapshot restore can bring in a different job with the same name
-	// and version.
+	// These tell apart jobs with the same name and version, as there can be after a snapshot restore.
 	created uint64
+	epoch   uint32
 }
 
 // maxSpecCacheBytes is the maximum cache size. When the cache fills up, it is cleared and versions are re-encoded on
@@ -39,7 +39,7 @@ func (c *specCache) get(snapshot *fsm.Snapshot, name string, version uint64) (rp
 		return rpc.JobSpec{}, api.Errorf(api.CodeInternal, "version %d of job %s was deleted while still in use",
 			version, name)
 	}
-	key := specKey{name, version, job.CreateIndex}
+	key := specKey{name, version, job.CreateIndex, snapshot.Epoch()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if spec, ok := c.specs[key]; ok {
