@@ -9,6 +9,7 @@ import (
 	"cube/api"
 	"cube/client/instance"
 	"cube/client/migrate"
+	"cube/internal/lib/signal"
 )
 
 // Volume performs one step of a volume create, move or delete operation on this node; see rpc.Worker. Before returning,
@@ -23,9 +24,12 @@ func (c *Client) Volume(ctx context.Context, change api.VolumeChange) (*api.Volu
 			return nil, err
 		}
 	case api.VolumeWithdraw, api.VolumeRemove, api.VolumeRetire, api.VolumeInstall, api.VolumeMarkReplaced:
+		c.stopOrphansUsing(ctx, change.Name)
 		if err := c.checkVolumeUnused(ctx, change.Name); err != nil {
 			return nil, err
 		}
+	case api.VolumeRenew: // An orphan that waits for the volume would start on it.
+		c.stopOrphansUsing(ctx, change.Name)
 	}
 	defer c.registerVolumes() // Re-register even on error, because the change may have been partly applied.
 	done, err := c.cfg.Volumes.Change(change)
@@ -37,6 +41,7 @@ func (c *Client) Volume(ctx context.Context, change api.VolumeChange) (*api.Volu
 
 // SendVolume implements rpc.Worker.
 func (c *Client) SendVolume(ctx context.Context, name string) (io.ReadCloser, error) {
+	c.stopOrphansUsing(ctx, name)
 	if err := c.checkVolumeUnused(ctx, name); err != nil {
 		return nil, err
 	}
@@ -192,6 +197,25 @@ func (c *Client) checkNameUnmounted(ctx context.Context, name string) error {
 	// Don't name the instance, which may belong to another namespace.
 	return api.Errorf(api.CodeConflict,
 		"an instance is still using a previous volume named %s: stop the instance or choose another name", name)
+}
+
+// stopOrphansUsing stops the users of a volume that a restored state doesn't know, and waits for them until ctx is
+// done. No command could stop those.
+func (c *Client) stopOrphansUsing(ctx context.Context, name string) {
+	for {
+		var orphans []*instance.Allocation
+		err := c.runner.postAndWait(ctx, func() {
+			for _, a := range c.runner.allocs {
+				if a.IsOrphan() && c.runner.usesVolume(a, name) {
+					orphans = append(orphans, a)
+				}
+			}
+			c.runner.stopOrphans(orphans)
+		})
+		if err != nil || len(orphans) == 0 || !signal.Pause(ctx, predecessorPoll) {
+			return
+		}
+	}
 }
 
 func (c *Client) checkVolumeUnused(ctx context.Context, name string) error {
