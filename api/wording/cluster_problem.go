@@ -11,12 +11,16 @@ import (
 	"cube/api"
 )
 
-// NodeDownProblem describes a node that is down.
-func NodeDownProblem(n *api.Node) api.Problem {
+// NodeDownProblem describes a node that is down. If other such nodes have its name, the hint uses its ID.
+func NodeDownProblem(n *api.Node, sharesName bool) api.Problem {
+	node := n.Name
+	if sharesName {
+		node = fmt.Sprintf("%.8s", n.ID)
+	}
 	p := api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Node is down",
 		Reason: "The servers can't reach the node: " + cmp.Or(Reason(n.StatusReason), "connection lost") + ".",
 		Hint: fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run 'cube node remove %s'.",
-			n.Name)}
+			node)}
 	if n.Drain != nil && !n.Drain.Active() {
 		p.Severity = api.SeverityWarning // The node was drained first, so this is probably maintenance.
 	}

@@ -122,6 +122,7 @@ func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node stri
 	loads map[string]api.NodeLoad) *api.ClusterStatus {
 	out := &api.ClusterStatus{Cluster: s.ClusterID(), Index: s.Index()}
 	devices := map[string]*api.DeviceFill{}
+	out.Problems = downProblems(s)
 	for n, held := range s.Nodes() {
 		countNode(out, n, connected)
 		if n.Ready() && !n.Unhealthy() {
@@ -162,13 +163,27 @@ func addLoad(out *api.ClusterStatus, load api.NodeLoad) {
 	out.UsedOf.Memory += load.MemoryTotal
 }
 
+func downProblems(s *fsm.Snapshot) (problems []api.Problem) {
+	var down []*api.Node
+	named := map[string]int{}
+	for n := range s.Nodes() {
+		if n.Status == api.NodeDown {
+			down = append(down, n)
+			named[n.Name]++
+		}
+	}
+	for _, n := range down {
+		problems = append(problems, wording.NodeDownProblem(n, named[n.Name] > 1))
+	}
+	return problems
+}
+
 func countNode(out *api.ClusterStatus, n *api.Node, connected func(string) bool) {
 	c := &out.Nodes
 	c.Total++
 	switch {
 	case n.Status == api.NodeDown:
 		c.Down++
-		out.Problems = append(out.Problems, wording.NodeDownProblem(n))
 		return
 	case n.Unhealthy():
 		c.Unhealthy++
