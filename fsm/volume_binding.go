@@ -236,6 +236,9 @@ func (s *state) stopWithoutData(node string) {
 		j := s.jobs.get(s.names[a.job])
 		stop := api.Stop{Allocation: a.id,
 			Reason: s.checkBindings(j.version(uint64(a.version)).job, s.names[a.task], a.slot, node)}
+		if stop.Reason != "" && a.imageVolumes == api.ImageVolumesWritten {
+			stop.Reason = api.JoinReasons(stop.Reason, api.NewReason(api.ReasonImageDataLost))
+		}
 		if stop.Reason != "" && s.stop(j, stop) {
 			s.emitStopping(nil, stop)
 			s.evaluate(j, api.CauseVolumeMove, "", nil)
