@@ -44,3 +44,18 @@ func TestForgottenInstanceGivesUpItsVolume(t *testing.T) {
 		o.must("volume delete other_db")
 	})
 }
+
+func TestRecoveredCopyReturnsToItsInstance(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.must("task scale db 2")
+		before := o.dataOf(db)
+		o.must("stop db")
+		o.must("volume delete -node " + before.machine + " db-data_db")
+		o.consents = false
+		o.must("volume recover db-data_db")
+		o.must(o.unchanged(db))
+		if !continues(o.dataOf(db).rows, before.rows) {
+			o.fail("db[0] has other rows")
+		}
+	})
+}

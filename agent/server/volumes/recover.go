@@ -34,6 +34,8 @@ func (c spareCopy) volume() api.NodeVolume {
 	return v
 }
 
+func (c spareCopy) wasDeleted() bool { return c.trashed != nil && c.trashed.Move == "" }
+
 // named returns the views of one name.
 func (c *catalog) named(p *api.Permissions, s *fsm.Snapshot, name string) []*api.VolumeView {
 	return slices.DeleteFunc(c.list(p, s, name), func(v *api.VolumeView) bool { return v.Name != name })
@@ -77,7 +79,7 @@ func findSpare(views []*api.VolumeView, name, prefix string, on api.VolumeLocati
 }
 
 // placeFor returns the volume whose place the copy would take, or nil if no instance has one.
-func placeFor(c spareCopy, views []*api.VolumeView, instance string) (*api.VolumeView, error) {
+func placeFor(s *fsm.Snapshot, c spareCopy, views []*api.VolumeView, instance string) (*api.VolumeView, error) {
 	bound := slices.DeleteFunc(slices.Clone(views), func(v *api.VolumeView) bool {
 		return !slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool {
 			return c.volume().Namespaces.Allows(api.NamespaceOf(b.Job)) &&
@@ -90,6 +92,8 @@ func placeFor(c spareCopy, views []*api.VolumeView, instance string) (*api.Volum
 	switch {
 	case slices.Contains(bound, c.in):
 		return c.in, nil
+	case instance == "" && c.wasDeleted() && len(bound) > 0 && hasUnboundSlot(s, bound[0].Bindings[0]):
+		return nil, nil // The copy was that slot's, which gets it back at its next start.
 	case len(bound) == 1:
 		return bound[0], nil
 	case len(lost) == 1:
@@ -104,6 +108,19 @@ func placeFor(c spareCopy, views []*api.VolumeView, instance string) (*api.Volum
 			"If there are other copies, delete those", c.id, c.in.Name)
 	}
 	return nil, nil
+}
+
+// hasUnboundSlot reports whether another slot of a binding's task has no copy of the volume.
+func hasUnboundSlot(s *fsm.Snapshot, b api.VolumeBinding) bool {
+	bound, slots := map[uint32]bool{}, 0
+	for o := range s.VolumeBindings(b.Job, b.Volume) {
+		bound[o.Slot] = true
+		slots = max(slots, int(o.Slot)+1)
+		if j := s.Job(o.Job); j != nil && j.Task(o.Task) != nil {
+			slots = max(slots, j.Task(o.Task).Count)
+		}
+	}
+	return len(bound) < slots
 }
 
 // RecoverVolume implements api.Volumes. It only starts the move; moveLoop carries it out.
@@ -121,7 +138,7 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 	if err != nil {
 		return nil, err
 	}
-	from, err := placeFor(spare, views, r.Instance)
+	from, err := placeFor(snapshot, spare, views, r.Instance)
 	if err = cmp.Or(err, authorizeSpare(p, spare), authorizeSwap(p, snapshot, cmp.Or(from, spare.in))); err != nil {
 		return nil, err
 	}
