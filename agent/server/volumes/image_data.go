@@ -84,7 +84,7 @@ func (s *Service) confirmImageData(ctx context.Context, snapshot *fsm.Snapshot, 
 		row := d.row
 		j, n, volume := r.Updates[row.ID], snapshot.Node(row.Node), [4]string{row.Node, row.Job, row.Task, d.Path}
 		if j == nil || taken[volume] || !j.Task(row.Task).TakesOver(d.ImageData, j.Type, n) ||
-			leaves(taskForecast(forecast(), &row), n) {
+			leaves(taskForecast(forecast(), &row), n) || boundElsewhere(snapshot, j, &row) {
 			l := suspected[row.ID]
 			l.Path, l.Part = d.Path, d.Part
 			lost = append(lost, l)
@@ -98,6 +98,18 @@ func (s *Service) confirmImageData(ctx context.Context, snapshot *fsm.Snapshot, 
 func staysInPlace(snapshot *fsm.Snapshot, next *api.Job, row *api.AllocationRow) bool {
 	running, t := view.TaskOf(snapshot, row), next.Task(row.Task)
 	return running != nil && api.SameInstance(running, t) && scheduler.Allows(next, t)(snapshot.Node(row.Node))
+}
+
+// boundElsewhere reports whether an instance's replacement has to wait for a volume on another node.
+func boundElsewhere(snapshot *fsm.Snapshot, next *api.Job, row *api.AllocationRow) bool {
+	for _, volume := range next.BoundVolumes(next.Task(row.Task)) {
+		for b := range snapshot.VolumeBindings(next.VolumeOwner(), volume) {
+			if b.Slot == row.Slot && b.NodeID != row.Node && !b.Shared {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // leaves reports whether all of a task's new instances would run on nodes other than n.
