@@ -52,6 +52,7 @@ const (
 	ReasonBoundToCopy     ReasonCode = "bound-to-copy"     // args: instance, volume, node, other node, its copy
 	ReasonSeveralCopies   ReasonCode = "several-copies"    // args: volume
 	ReasonReleasedData    ReasonCode = "released-data"     // args: volume, node
+	ReasonReleasedLost    ReasonCode = "released-lost"     // args: volume, node, short node ID
 	ReasonBoundMoving     ReasonCode = "bound-moving"      // args: instance, volume
 	ReasonVolumeMovesTo   ReasonCode = "volume-moves-to"   // args: volume, node
 	ReasonVolumeCancelled ReasonCode = "volume-cancelled"  // args: user

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"fmt"
 	"slices"
 
 	"cube/api"
@@ -78,8 +79,12 @@ func (r *request) claimVolumes(node int) {
 // unclaimedAdvice explains how to use or ignore the data that a slot is waiting for. It returns "" if there is none.
 func (r *request) unclaimedAdvice() api.Reason {
 	for _, u := range r.bound.unclaimed {
+		down := slices.IndexFunc(u.withData, func(n *api.Node) bool { return n.Status == api.NodeDown })
 		switch {
 		case len(u.withData) == 0:
+		case down >= 0:
+			n := u.withData[down]
+			return api.NewReason(api.ReasonReleasedLost, u.volume, n.Name, fmt.Sprintf("%.8s", n.ID))
 		case u.ambiguous:
 			return api.NewReason(api.ReasonSeveralCopies, u.volume)
 		case api.HasOwnerInName(u.volume):

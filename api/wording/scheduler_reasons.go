@@ -52,7 +52,9 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonSeveralCopies: "volume {1} has several copies with data, and Cube doesn't guess. Delete those that " +
 		"you don't want: see 'cube volume status {1}'",
 	api.ReasonReleasedData: "volume {1} on {2} has data. To use it on another node, run 'cube volume move -from {2} " +
-		"-to <node> {1}'. To start without it, delete the volume, or remove the node if it is lost",
+		"-to <node> {1}'. To start without it, delete the volume",
+	api.ReasonReleasedLost: "volume {1} has data on {2}, which is down. If that data is permanently lost, restore " +
+		"a backup. To start without it, run 'cube node remove {3}'",
 	api.ReasonBoundMoving:     "{1} will start once volume {2} has been moved",
 	api.ReasonVolumeMovesTo:   "volume {1} is moving to {2}",
 	api.ReasonVolumeCancelled: "cancelled by {1}",
