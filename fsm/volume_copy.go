@@ -40,6 +40,8 @@ func (s *state) followCopies(n *api.Node, isNew bool) {
 		})
 		if from.Copy != "" {
 			s.follow(from, n, v)
+		} else if isNew && v.Made != nil {
+			s.forgetEarlierIdentity(n, v)
 		}
 	}
 }
@@ -54,11 +56,31 @@ func succeeds(n *api.Node, v *api.NodeVolume, b api.VolumeBinding) bool {
 // it may be a clone with older data, and only a user can tell.
 func (t *tables) rejoins(n *api.Node, b api.VolumeBinding, isNew bool) bool {
 	old, known := t.nodes.get(b.NodeID)
-	if known && old.node.Address == n.Address && old.node.Volume(b.Volume) != nil &&
-		old.node.Volume(b.Volume).Path == n.Volume(b.Volume).Path {
+	if known && sameDirectory(old.node, n, b.Volume) {
 		return true
 	}
 	return isNew && b.NodeName == n.Name && !known
+}
+
+func sameDirectory(old, n *api.Node, volume string) bool {
+	return old.Address == n.Address && old.Volume(volume) != nil && old.Volume(volume).Path == n.Volume(volume).Path
+}
+
+// forgetEarlierIdentity calls forgetCopy for a rejoined machine's volume that no binding leads to.
+func (s *state) forgetEarlierIdentity(n *api.Node, v *api.NodeVolume) {
+	for _, old := range s.nodes.rows.Items() {
+		if old.id != n.ID && sameDirectory(old.node, n, v.Name) && s.volumes.unbound(old.id, v.Name) {
+			s.forgetCopy(old, v.ID)
+		}
+	}
+}
+
+// forgetCopy takes a volume from a machine's old identity, where it would look like a second copy.
+func (s *state) forgetCopy(old nodeRow, id string) {
+	old.node = new(*old.node)
+	old.node.Volumes = slices.DeleteFunc(slices.Clone(old.node.Volumes),
+		func(o api.NodeVolume) bool { return o.ID == id })
+	s.putNode(old)
 }
 
 // follow moves a binding, and the others of its copy, to the volume that continues the data.
@@ -70,11 +92,8 @@ func (s *state) follow(b api.VolumeBinding, n *api.Node, v *api.NodeVolume) {
 	old, known := s.nodes.get(b.NodeID)
 	if b.Copy != v.ID {
 		s.markReplaced(b.NodeID, b.Copy)
-	} else if known { // The old identity must not look like a second copy.
-		old.node = new(*old.node)
-		old.node.Volumes = slices.DeleteFunc(slices.Clone(old.node.Volumes),
-			func(o api.NodeVolume) bool { return o.ID == v.ID })
-		s.putNode(old)
+	} else if known {
+		s.forgetCopy(old, v.ID)
 	}
 	if known {
 		s.stopWithoutData(b.NodeID)

@@ -69,3 +69,13 @@ func TestVolumeOnAnotherNodeTakesOverNothing(t *testing.T) {
 		o.must("node eligibility -enable " + home)
 	})
 }
+
+func TestReleasedDataSurvivesARejoin(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.consents = false
+		o.must("stop db")
+		o.must("volume release db-data_db")
+		o.rejoin(o.named(o.dataOf(db).machine))
+		o.must(o.unchanged(db))
+	})
+}
