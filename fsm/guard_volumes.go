@@ -165,6 +165,7 @@ func (c *comparison) restores() {
 			continue
 		}
 		name := m.Volume.Name
+		c.strays(m)
 		for _, node := range slices.Compact([]string{m.From, m.To}) {
 			if node == "" || node == m.To && m.Backup.Source == api.FromVolume {
 				continue
@@ -177,6 +178,21 @@ func (c *comparison) restores() {
 			if away {
 				c.lose(api.LossSecondWriter, node, name)
 			}
+		}
+	}
+}
+
+// strays finds a job's data that no slot is bound to, and that a restore would pass over. It may be the newest: it was
+// released, or the servers were rebuilt from an older snapshot.
+func (c *comparison) strays(m *api.VolumeMove) {
+	name := m.Volume.Name
+	if !api.HasOwnerInName(name) || api.IsEveryNodeVolume(name) {
+		return
+	}
+	for _, n := range c.before.nodesWith(name) {
+		if n.ID != m.From && n.ID != m.To && !n.Volume(name).Empty && c.before.volumes.unbound(n.ID, name) {
+			l := c.lose(api.LossReplaced, n.ID, name)
+			l.Since, l.Data.Lost = m.Backup.Time, !c.before.controls(n.ID)
 		}
 	}
 }

@@ -79,3 +79,17 @@ func TestReleasedDataSurvivesARejoin(t *testing.T) {
 		o.must(o.unchanged(db))
 	})
 }
+
+func TestRestoreAsksAboutAForgottenCopy(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.must(o.edit(db, func(f *taskFile) { f.backup = true }))
+		first := o.dataOf(db).machine
+		o.must("stop db")
+		o.must("volume delete db-data_db")
+		o.must("node eligibility -disable " + first)
+		o.must(o.unchanged(db))
+		o.must("stop db")
+		o.rebuildServers()
+		o.must("volume restore -to " + first + " db-data_db " + o.backupsOf(db.volume)[1])
+	})
+}
