@@ -126,6 +126,7 @@ type AllocationStatus struct {
 	// min_healthy_time. The field is 0 unless the task is Reloadable.
 	ProvenVersion uint64         `json:",omitempty"`
 	ImageVolumes  ImageVolumeUse `json:",omitempty"`
+	HasDisk       bool           `json:",omitempty"` // the allocation has taken over its slot's sticky disk
 }
 
 // MaxStatusMessage is the maximum length of AllocationStatus.Message in bytes.

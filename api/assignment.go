@@ -14,9 +14,8 @@ type Assignment struct {
 	SkipDrain bool
 	// Moved is set if the allocation replaces an instance that is migrating from another node (see Task.MigrateTimes).
 	Moved bool
-	// Previous lists earlier terminal allocations in the same slot, newest first. A task with a sticky disk can inherit
-	// their data.
-	Previous []PreviousAllocation
+	// Previous is the allocation that has the slot's sticky disk. It is zero if the slot has none yet.
+	Previous PreviousAllocation
 	Ports    []PortBinding
 	Devices  []DeviceClaim
 	Restarts uint32 // last recorded restart count; the node resumes counting from here
@@ -32,6 +31,7 @@ type PreviousAllocation struct {
 	Allocation ID
 	Node       string // node ID
 	NodeName   string
+	Abandoned  bool `json:",omitempty"` // a user has given up its data
 }
 
 // Directive tells a node what to do with an instance in its inventory.

@@ -10,7 +10,7 @@ type EphemeralDisk struct {
 	// directory.
 	Sticky bool `json:",omitempty"`
 	// Move controls whether a sticky directory is migrated when its slot moves to another node. Valid values are
-	// DiskMoveMust, DiskMoveNever and "" (meaning DiskMoveTry).
+	// DiskMoveNever and "" (meaning DiskMoveMust).
 	Move string `json:",omitempty"`
 }
 
@@ -28,7 +28,7 @@ func (t *Task) canonicalizeEphemeralDisk() {
 	if !TraitsOf(t.Driver).HostFiles {
 		d.Destination = cmp.Or(d.Destination, DefaultEphemeralDisk)
 	}
-	if d.Move == DiskMoveTry {
+	if d.Move == DiskMoveMust && d.Sticky {
 		d.Move = ""
 	}
 	t.EphemeralDisk = &d
@@ -56,9 +56,12 @@ func (t *Task) validateEphemeralDisk() error {
 		}
 	}
 	switch d.Move {
-	case "", DiskMoveTry, DiskMoveMust, DiskMoveNever:
+	case "", DiskMoveMust, DiskMoveNever:
+	case "try":
+		return in("ephemeral_disk", errorAt("move", `move = "try" is not supported, because it loses data by chance: `+
+			`remove it to wait for the data, or use "never" to start empty on another node`))
 	default:
-		return in("ephemeral_disk", notOneOf("move", d.Move, DiskMoveTry, DiskMoveMust, DiskMoveNever))
+		return in("ephemeral_disk", notOneOf("move", d.Move, DiskMoveMust, DiskMoveNever))
 	}
 	if d.Move != "" && !d.Sticky {
 		return in("ephemeral_disk", errorAt("move", "move requires sticky = true"))
@@ -85,7 +88,6 @@ func (t *Task) validateEphemeralDisk() error {
 // Values of EphemeralDisk.Move, which specifies what happens to the data in a sticky directory if the next instance
 // runs on another node.
 const (
-	DiskMoveTry   = "try"   // migrate the data if possible; otherwise start with an empty directory
 	DiskMoveMust  = "must"  // do not start the instance until its data has been migrated
 	DiskMoveNever = "never" // leave the data on the old node
 )

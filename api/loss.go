@@ -22,6 +22,8 @@ const (
 	LossReleased    LossKind = "released"     // the instance may start without its data
 	LossNodeRemoved LossKind = "node-removed" // the volume leaves the cluster with its node
 	LossImageData   LossKind = "image-data"   // see ImageData
+	LossStickyDisk  LossKind = "sticky-disk"  // the job would go on without the data in a sticky disk
+	LossStickyNode  LossKind = "sticky-node"  // a sticky disk leaves the cluster with its node
 
 	// LossSecondWriter means that an instance may still write to the copy that is given up. It needs Consent.Off.
 	LossSecondWriter LossKind = "second-writer"

@@ -80,8 +80,8 @@ const (
 	ReasonDataFetched    ReasonCode = "data-fetched"     // args: node, bytes, duration
 	ReasonDataNotFetched ReasonCode = "data-not-fetched" // args: node, error
 	ReasonLinksSkipped   ReasonCode = "links-skipped"    // args: number of symbolic links that point outside the data
-	ReasonOlderData      ReasonCode = "older-data"       // the instance starts with older data found on this node
-	ReasonNoData         ReasonCode = "no-data"          // the instance starts with an empty directory
+	ReasonNoData         ReasonCode = "no-data"          // the instance starts empty; args: the node that had the data
+	ReasonDataRequired   ReasonCode = "data-required"    // args: job, task, slot
 	ReasonDataFetching   ReasonCode = "data-fetching"    // args: node, bytes, percentage
 	ReasonDataWaiting    ReasonCode = "data-waiting"     // args: node, error
 
@@ -93,7 +93,7 @@ const (
 // AboutData reports whether the code describes what happened to the previous instance's data.
 func (c ReasonCode) AboutData() bool {
 	switch c {
-	case ReasonDataFetched, ReasonDataNotFetched, ReasonLinksSkipped, ReasonOlderData, ReasonNoData:
+	case ReasonDataFetched, ReasonLinksSkipped, ReasonNoData:
 		return true
 	}
 	return false

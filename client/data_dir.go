@@ -122,7 +122,7 @@ func (c *Client) prepareDir(r *startRequest, t *api.Task) (string, error) {
 		return "", fmt.Errorf("failed to create allocation directory: %w", err)
 	}
 	if t.EphemeralDisk != nil {
-		if err := migrate.EnsureDataDir(dir, r.previous); err != nil {
+		if err := migrate.EnsureDataDir(dir); err != nil {
 			return "", fmt.Errorf("failed to create ephemeral disk: %w", err)
 		}
 	}

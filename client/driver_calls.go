@@ -169,7 +169,7 @@ func (r *runner) start(a *instance.Allocation, d *managedDriver) {
 	}
 	request := startRequest{
 		main: &main, instance: subject, spec: r.spec(&main), driver: d.Driver,
-		id: r.text.Format(ref.ID), previous: r.previousData(&main), inputs: r.inputs[ref.ID], progress: r.progress(ref),
+		id: r.text.Format(ref.ID), inputs: r.inputs[ref.ID], progress: r.progress(ref),
 		predecessors: r.predecessors(&main),
 		console:      r.sessionOf(ref.ID),
 	}

@@ -13,9 +13,8 @@ import (
 const (
 	keepPerSlot = 3 // keepPerSlot matches the retention limit on the servers.
 	keepTotal   = 32
-	// stickyDataRetention is how long sticky data remains available to other nodes, even if keepTotal is exceeded. It
-	// matches the default drain deadline.
-	stickyDataRetention = api.DefaultDrainDeadline
+	// stickyDataRetention is how long sticky data stays although the servers don't list it. Their list may be stale.
+	stickyDataRetention = time.Hour
 )
 
 // retain adds a terminal allocation to the retention list once it has been cleaned up, and garbage collects older
@@ -30,12 +29,17 @@ func (r *runner) retain(a *instance.Allocation) {
 	for i := len(r.ended) - 1; i >= 0; i-- {
 		if r.allocs[r.ended[i]].SameSlot(a) {
 			same++
-			if same > keepPerSlot {
+			if same > keepPerSlot && !r.mustKeepData(r.allocs[r.ended[i]]) {
 				r.forget(i)
 			}
 		}
 	}
-	if len(r.ended) > keepTotal {
+	if len(r.ended) <= keepTotal {
+		return
+	}
+	// Sticky disks don't count, or they would push out all logs.
+	spare := slices.DeleteFunc(slices.Clone(r.ended), func(id api.ID) bool { return r.mustKeepData(r.allocs[id]) })
+	for range len(spare) - keepTotal {
 		if i := r.leastNeeded(); i >= 0 {
 			r.forget(i)
 		}
@@ -59,9 +63,18 @@ func (r *runner) leastNeeded() int {
 	return best
 }
 
-// mustKeepData reports whether another node may still fetch the terminal allocation's data.
+// mustKeepData reports whether a successor may still ask for the terminal allocation's data.
 func (r *runner) mustKeepData(a *instance.Allocation) bool {
-	return !a.DataTaken && r.isSticky(a) && time.Since(time.UnixMilli(a.Status.FinishedAt)) < stickyDataRetention
+	if !a.Status.HasDisk {
+		return false
+	}
+	if r.stickyDisks == nil {
+		return !a.DataTaken
+	}
+	listed := slices.ContainsFunc(*r.stickyDisks, func(id api.ID) bool {
+		return id == a.ID || id < a.ID && !a.DataTaken && r.allocs[id] != nil && r.allocs[id].SameSlot(a)
+	})
+	return listed || !a.DataTaken && time.Since(time.UnixMilli(a.Status.FinishedAt)) < stickyDataRetention
 }
 
 // forget deletes the terminal allocation at index i, along with its directory.

@@ -47,14 +47,15 @@ type runner struct {
 	calls   context.Context                     // parent context for driver calls and watches
 	cancels map[instance.Ref]context.CancelFunc // cancels in-flight starts and data migrations
 	// registered is set once the node has registered since agent startup. See mayStart.
-	registered bool
-	refused    bool      // a server has rejected the node, which may be a clone of another
-	offlineAt  time.Time // when the wait for a server is over
-	closing    bool      // set during shutdown to prevent new instances from starting
-	pending    pendingStops
-	ended      []api.ID                 // terminal allocations that are kept for their logs and data, oldest first
-	unsaved    stateChanges             // changes not yet handed to the saver
-	watchers   map[api.ID]chan struct{} // each channel is closed when its allocation changes
+	registered  bool
+	refused     bool      // a server has rejected the node, which may be a clone of another
+	offlineAt   time.Time // when the wait for a server is over
+	closing     bool      // set during shutdown to prevent new instances from starting
+	pending     pendingStops
+	stickyDisks *[]api.ID                // see rpc.PollAnswer.StickyDisks; nil until the servers have sent it
+	ended       []api.ID                 // terminal allocations that are kept for their logs and data, oldest first
+	unsaved     stateChanges             // changes not yet handed to the saver
+	watchers    map[api.ID]chan struct{} // each channel is closed when its allocation changes
 }
 
 func newRunner(c *Client, out *outbox, save *saver) *runner {

@@ -11,7 +11,6 @@ import (
 	"cube/client/device"
 	"cube/client/driver"
 	"cube/client/instance"
-	"cube/client/migrate"
 	"cube/internal/lib/rpc"
 )
 
@@ -21,9 +20,8 @@ type startRequest struct {
 	instance *instance.Allocation // the main allocation or the hook being started
 	spec     *spec
 	driver   driver.Driver
-	id       string             // the user-facing allocation ID
-	previous []migrate.Previous // see runner.previousData
-	inputs   *inputState        // nil unless the task has secrets, sensitive values or templates
+	id       string      // the user-facing allocation ID
+	inputs   *inputState // nil unless the task has secrets, sensitive values or templates
 	progress driver.Progress
 
 	predecessors []api.ID        // see driver.Config.Previous

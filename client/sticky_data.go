@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
 	"os"
-	"slices"
 
 	"cube/api"
 	"cube/client/instance"
@@ -30,59 +28,44 @@ func (r *runner) isSticky(a *instance.Allocation) bool {
 	return t != nil && t.Sticky()
 }
 
-// previousData returns the slot's previous allocations on this and other nodes, newest first. It returns nil if the
-// disk is not sticky.
-func (r *runner) previousData(a *instance.Allocation) []migrate.Previous {
-	if !r.isSticky(a) || r.c.dir == nil {
-		return nil
-	}
-	previous := map[api.ID]migrate.Previous{}
-	for id, o := range r.allocs {
-		if o.Ended() && id < a.ID && o.SameSlot(a) {
-			previous[id] = migrate.Previous{Dir: r.c.dir.allocation(r.text.Format(id))}
+// dirsFrom returns the directories of the slot's ended allocations from the given one on, newest first. It leaves out
+// later ones whose disk was not sticky, unless the slot has never had a sticky disk.
+func (r *runner) dirsFrom(first api.ID, slot *instance.Allocation) (dirs []string) {
+	for _, o := range r.endedInSlot(slot) {
+		if first == 0 || o.ID >= first && r.isSticky(o) {
+			dirs = append(dirs, r.c.dir.allocation(r.text.Format(o.ID)))
 		}
 	}
-	for _, f := range a.Previous {
-		if f.Node != r.c.id {
-			previous[f.Allocation] = migrate.Previous{Remote: f}
-		}
-	}
-	var out []migrate.Previous
-	for _, id := range slices.Backward(slices.Sorted(maps.Keys(previous))) {
-		out = append(out, previous[id])
-	}
-	return out
+	return dirs
 }
 
-// DataReady reports whether the data that the allocation needs to start is in place. If the data might be on another
-// node, DataReady starts or queues a migration.
+// dataReady reports whether the data that the allocation needs to start is in place. If not, it starts or queues a
+// migration.
 func (r *runner) dataReady(a *instance.Allocation) bool {
-	if len(a.Previous) == 0 || a.Data == instance.DataReady {
+	if a.Data == instance.DataReady || r.c.dir == nil || !r.isSticky(a) {
 		return true
 	}
-	if a.Data == instance.DataUnknown && enter(&r.migrations, a) {
-		r.migrateData(a)
+	if a.Status.HasDisk { // The agent has restarted, and only checks that the disk is still there.
+		a.Previous = api.PreviousAllocation{Allocation: a.ID, Node: r.c.id, NodeName: r.c.cfg.Name}
 	}
-	return a.Data == instance.DataReady
+	remote := a.Previous.Allocation != 0 && a.Previous.Node != r.c.id
+	if a.Data == instance.DataUnknown && (!remote || enter(&r.migrations, a)) {
+		r.migrateData(a, remote)
+	}
+	return false
 }
 
-// migrateData fetches the allocation's data in a separate goroutine and sends Migrated when done.
-func (r *runner) migrateData(a *instance.Allocation) {
+// migrateData gets the allocation's data in a separate goroutine and sends Migrated when done.
+func (r *runner) migrateData(a *instance.Allocation, remote bool) {
 	ref, t, id := a.Ref(), r.spec(a).task(a.Task), r.text.Format(a.ID)
 	job := a.Job
-	previous := r.previousData(a)
-	if len(previous) == 0 || t == nil {
-		a.Data = instance.DataReady
-		r.migrations.leave(job)
-		return
-	}
 	a.Data = instance.DataFetching
 	ctx, cancel := context.WithCancel(r.calls)
 	r.cancels[ref] = cancel
 	progress := r.progress(ref)
 	migration := &migrate.Migration{
-		Dir: r.c.dir.allocation(id), Previous: previous, MountPath: t.EphemeralDisk.Destination,
-		Required: t.EphemeralDisk.Move == api.DiskMoveMust,
+		Dir: r.c.dir.allocation(id), Previous: a.Previous, Remote: remote, Local: r.dirsFrom(a.Previous.Allocation, a),
+		MountPath: t.EphemeralDisk.Destination, Never: !t.MovesData(),
 		Fetch: func(ctx context.Context, previous api.ID, taken bool) (io.ReadCloser, error) {
 			return r.c.link.fetch(ctx, rpc.FetchRequest{Allocation: ref.ID, Previous: previous, Copied: taken})
 		},
@@ -92,6 +75,9 @@ func (r *runner) migrateData(a *instance.Allocation) {
 	r.ops.Go(func() {
 		defer cancel()
 		err := os.MkdirAll(migration.Dir, 0o700)
+		if err == nil && t.MovesData() {
+			err = os.WriteFile(migrate.OwnerFile(migration.Dir), []byte(job), 0o600)
+		}
 		note := api.Reason("")
 		if err == nil {
 			note, err = migration.Run(ctx)
@@ -100,15 +86,25 @@ func (r *runner) migrateData(a *instance.Allocation) {
 		r.post(func() {
 			delete(r.cancels, ref)
 			if a := r.allocs[ref.ID]; a != nil {
-				a.Data = instance.DataUnknown
-				if err == nil {
-					a.Data = instance.DataReady
-				}
-				r.handle(a, instance.Migrated{Note: note, Err: err})
+				r.migrated(a, instance.Migrated{Note: note, Err: err})
 			}
-			r.migrations.leave(job)
+			if remote {
+				r.migrations.leave(job)
+			}
 		})
 	})
+}
+
+func (r *runner) migrated(a *instance.Allocation, e instance.Migrated) {
+	a.Data = instance.DataUnknown
+	if e.Err == nil {
+		a.Data = instance.DataReady
+		for _, o := range r.endedInSlot(a) {
+			o.DataTaken = true
+			r.saveAllocation(o)
+		}
+	}
+	r.handle(a, e)
 }
 
 // fetch streams data from another node via the currently connected server. See rpc.DataMigrator.
@@ -164,6 +160,11 @@ func (r *runner) endedData(ctx context.Context, allocation api.ID, taken bool) (
 			failure = api.Errorf(api.CodeNotFound, "node %s has no data for allocation %s", r.c.cfg.Name, id)
 			return
 		}
+		for _, o := range r.allocs { // A successor may have taken the disk without getting to report that.
+			if o.ID > a.ID && o.SameSlot(a) && o.Status.HasDisk {
+				a = o
+			}
+		}
 		if !a.Ended() {
 			failure = api.Errorf(api.CodeBusy, "allocation %s is still running on node %s", id, r.c.cfg.Name)
 			return
@@ -172,7 +173,7 @@ func (r *runner) endedData(ctx context.Context, allocation api.ID, taken bool) (
 			a.DataTaken = true
 			r.saveAllocation(a)
 		}
-		path = migrate.DataDir(r.c.dir.allocation(id))
+		path = migrate.DataDir(r.c.dir.allocation(r.text.Format(a.ID)))
 	})
 	return path, id, errors.Join(err, failure)
 }

@@ -102,8 +102,8 @@ func (w *world) inherits(t *testing.T) (place func(slot uint32, more ...func(*ap
 			j.Tasks[0].EphemeralDisk = &api.EphemeralDisk{Destination: "/alloc", Sticky: true, Move: j.Meta["move"]}
 		})
 		return w.s.placeAs(w.c.NodeID(), job(nil, more...),
-			api.Assignment{Slot: slot, Previous: []api.PreviousAllocation{
-				{Allocation: api.ID(slot), Node: "n0", NodeName: "n0"}}})
+			api.Assignment{Slot: slot, Previous: api.PreviousAllocation{
+				Allocation: api.ID(slot), Node: "n0", NodeName: "n0"}})
 	}
 	own = func(id api.ID) string {
 		return migrate.DataDir(filepath.Join(w.dir, "client", "alloc", api.NewIDText("c0ffee").Format(id)))
@@ -128,26 +128,27 @@ func TestStickyDataFromAnotherNode(t *testing.T) {
 			"data fetched from node n0: 1 KiB in ") {
 			t.Errorf("unexpected status: %+v", st)
 		}
-		without := place(2, named("two"))
+		never := func(j *api.Job) { j.Meta = map[string]string{"move": api.DiskMoveNever} }
+		without := place(2, named("two"), never)
 		w.after(time.Second + api.DefaultMinHealthyTime)
 		w.wantMessage(without, 0, api.PhaseRunning,
-			"failed to fetch data from node n0: node n0 is down; starting with an empty directory")
-		lost := place(4, named("four"), func(j *api.Job) {
+			"starting with an empty sticky disk, without the data from node n0")
+		lost := place(4, named("four"), never, func(j *api.Job) {
 			j.Tasks[0].Config = map[string]any{"run_for": "10ms",
 				"exit_code": 1}
 		})
 		w.after(500 * time.Millisecond)
 		w.wantMessage(lost, 1, api.PhasePending,
-			"exit code 1; failed to fetch data from node n0: node n0 is down; "+
-				"starting with an empty directory; restart 1 in 1s")
-		must := place(3, named("three"), func(j *api.Job) { j.Meta = map[string]string{"move": api.DiskMoveMust} })
+			"exit code 1; starting with an empty sticky disk, without the data from node n0; restart 1 in 1s")
+		must := place(3, named("three"))
 		w.after(500 * time.Millisecond)
 		w.wantMessage(must, 1, api.PhasePending,
-			"start failed: failed to fetch data from node n0: node n0 is down; restart 1 in 1s")
+			"failed to fetch data from node n0: node n0 is down; to start empty, run "+
+				"'cube task restart -instance 3 -accept-loss three three/web'; restart 1 in 1s")
 	})
 }
 
-// The client keeps the data until another node has fetched it or a time limit is reached.
+// The client keeps the data for a while, even if the servers don't list it.
 func TestStickyDataIsKeptForOtherNodes(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.up()

@@ -129,17 +129,18 @@ func (s *state) emitKilled(a *allocation, before, message api.Reason) {
 }
 
 // emitStatus emits the events for a status update. Redundant events are suppressed: there is no health event for an
-// instance that starts out healthy, and no start event after a restart.
+// instance that starts out healthy, and no start event after a restart unless it has news about a sticky disk.
 func (s *state) emitStatus(old, a *allocation, message api.Reason) {
 	if a.restarts > old.restarts {
 		e := s.eventOf(api.EventRestarted, a, api.WithoutReason(endReason(a, message), api.ReasonRestart))
 		e.Times = a.restarts - old.restarts
 		s.emit(e)
 	}
-	started := a.phase == api.PhaseRunning && old.phase != api.PhaseRunning && a.restarts == 0
+	data := api.PickReason(message, api.ReasonCode.AboutData)
+	started := a.phase == api.PhaseRunning && old.phase != api.PhaseRunning && (a.restarts == 0 || data != "")
 	switch {
 	case started:
-		s.emit(s.eventOf(api.EventStarted, a, api.PickReason(message, api.ReasonCode.AboutData)))
+		s.emit(s.eventOf(api.EventStarted, a, data))
 	case a.live():
 	case a.desired == api.DesiredStop:
 		s.emit(s.eventOf(api.EventTerminated, a, ""))

@@ -56,13 +56,13 @@ func (r *Refusal) Without(c *Clearance) *Refusal {
 
 // unguarded lists the commands that decide nothing about data.
 func unguarded(b Body) bool {
-	switch b.(type) {
+	switch b := b.(type) {
 	case *RegisterNode, *NodeReady, *NodesDown, *EnginesLost, *UpdateStatuses, *RecordVolumeSizes:
 		return true // They record what has already happened.
 	case *CommitPlan:
 		return true // It carries out what guarded commands have asked for, and checks each placement's bindings.
 	case *Reap:
-		return true // It deletes the rows of what has ended. Bindings outlive them.
+		return !b.Purge // It deletes the rows of what has ended. Bindings outlive them.
 	case *RaiseEpoch:
 		return true // It runs on the restored state. RestoreLosses compares that with the present one.
 	}
@@ -180,6 +180,7 @@ func (c *comparison) job(name string, next *api.Job) {
 		c.splits(row.current(), next)
 	}
 	if row.current() != nil {
+		c.stickyDisks(row.current(), next)
 		c.before.eachOfJob(row.handle, func(a allocation) bool { c.instance(&a, next); return true })
 	}
 }
@@ -198,5 +199,6 @@ func (c *comparison) node(id string) {
 	c.before.eachOfNode(n.handle, 0, func(a allocation) bool { c.instances(a.id); return true })
 	if _, stays := c.after.nodes.get(id); !stays {
 		c.removal(n.node)
+		c.stickyRemoval(id)
 	}
 }

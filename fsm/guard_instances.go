@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// This part of the guard protects the data that ends with its instance; see api.ImageData.
+// This part of the guard protects the data that ends with its instance (see api.ImageData), and sticky disks.
 
 // stopCauses is a set of reasons why an instance is going to be stopped.
 type stopCauses uint8
@@ -119,4 +119,45 @@ func (t *tables) jobCauses(a *allocation, j *api.Job) (causes stopCauses) {
 		causes |= stopUpdated
 	}
 	return causes
+}
+
+// stickyDisks finds the disks that a job would go on without. next is nil if it is purged.
+func (c *comparison) stickyDisks(current, next *api.Job) {
+	for _, d := range c.before.sticky.ofJob(current.Name) {
+		if !c.protects(d) {
+			continue
+		}
+		now, _ := c.after.sticky.bySlot.Get(d)
+		if now.Abandoned || next == nil || !keepsStickyDisk(current.Task(d.Task), next.Task(d.Task), int(d.Slot)) {
+			c.loseStickyDisk(api.LossStickyDisk, d)
+		}
+	}
+}
+
+func keepsStickyDisk(was, is *api.Task, slot int) bool {
+	return is != nil && is.Sticky() && is.EphemeralDisk.Destination == was.EphemeralDisk.Destination &&
+		(is.Count == 0 || is.Count >= was.Count || slot < is.Count)
+}
+
+// stickyRemoval finds the disks that leave with a node. Those of jobs that run on every node are of no use elsewhere.
+func (c *comparison) stickyRemoval(node string) {
+	for _, d := range c.before.sticky.on(node) {
+		if c.protects(d) && !c.before.jobs.get(d.Job).everyNode() {
+			c.loseStickyDisk(api.LossStickyNode, d)
+		}
+	}
+}
+
+// protects reports whether a disk is in use, and nobody has consented to its loss yet. Autoscaling and automatic
+// reverts need no consent, because the disk stays for the slot's next instance.
+func (c *comparison) protects(d stickyDisk) bool {
+	j := c.before.currentJob(d.Job)
+	t := j.Task(d.Task)
+	return !c.automatic && !d.Abandoned && j.Parent == "" && t != nil && t.MovesData() &&
+		(t.Count == 0 || int(d.Slot) < j.Slots(t))
+}
+
+func (c *comparison) loseStickyDisk(kind api.LossKind, d stickyDisk) {
+	c.Losses = append(c.Losses, api.Loss{Kind: kind, Name: d.Job, Data: api.VolumeData{Job: d.Job,
+		Instance: api.InstanceName(d.Job, d.Task, d.Slot), NodeID: d.Node, NodeName: d.NodeName}})
 }

@@ -21,6 +21,7 @@ type Reap struct {
 	Evaluations []api.ID `json:",omitempty"`
 	Jobs        []string `json:",omitempty"` // stopped jobs to purge and launched jobs to delete
 	Nodes       []string `json:",omitempty"`
+	Purge       bool     `json:",omitempty"` // a user has asked for it, so the guard applies
 }
 
 // apply deletes allocations first, because a job or node cannot be deleted while it still has allocations.

@@ -11,6 +11,8 @@ type RestartJob struct {
 	Name string
 	api.RestartRequest
 	KeepData []string `json:",omitempty"` // names of tasks; see api.Renewal.KeepData
+	// StartEmpty gives up the sticky disks that the selected instances have failed to get.
+	StartEmpty bool `json:",omitempty"`
 }
 
 // apply resubmits the current version. If the whole of a completed batch job is restarted, the job runs again.
@@ -27,6 +29,17 @@ func (b *RestartJob) apply(s *state, who string) Result {
 	if err != nil {
 		return refused(s.index, err)
 	}
+	var missing []stickyDisk
+	if b.StartEmpty {
+		missing = s.missingStickyDisks(row, b.Task, slots)
+	}
+	// A deployment can't finish while an instance waits for its disk.
+	if d := s.deployments.Newest(row.name); d != nil && d.Status.Active() && len(missing) == 0 {
+		return refused(s.index, api.Errorf(api.CodeConflict,
+			"version %d of job %.80q is being deployed, so its instances are already being replaced. Wait for the "+
+				"deployment to finish, or mark it as failed",
+			d.Version, row.name))
+	}
 	completed, err := s.checkRestartSelection(row, b.Task, slots)
 	if err != nil {
 		return refused(s.index, err)
@@ -37,6 +50,10 @@ func (b *RestartJob) apply(s *state, who string) Result {
 	}
 	if err := s.checkStoredCopy(row.name, row.versions[0].bytes); err != nil {
 		return refused(s.index, err)
+	}
+	for _, d := range missing {
+		d.Abandoned = true
+		s.sticky.put(d)
 	}
 	spec := *old
 	spec.Restarted, spec.Origin = old.Restart(b.Task, slots, row.next, b.KeepData...)
@@ -50,12 +67,6 @@ func (b *RestartJob) apply(s *state, who string) Result {
 // checkRestartSelection returns an error if the job cannot be restarted now, and reports whether all selected instances
 // have completed. If task is empty, all tasks are selected. If slots is empty, all slots are selected.
 func (s *state) checkRestartSelection(row *job, task string, slots []int) (completed bool, err error) {
-	if d := s.deployments.Newest(row.name); d != nil && d.Status.Active() {
-		return false, api.Errorf(api.CodeConflict,
-			"version %d of job %.80q is being deployed, so its instances are already being replaced. Wait for the "+
-				"deployment to finish, or mark it as failed",
-			d.Version, row.name)
-	}
 	v := &row.versions[0]
 	if len(v.job.Unreleased) > 0 {
 		return false, api.Errorf(api.CodeConflict, "the release step of job %.80q has not succeeded, so version %d "+

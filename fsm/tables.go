@@ -31,6 +31,7 @@ type tables struct {
 	ports       portTables
 	claims      rowtree.Dense[claim] // device claims
 	volumes     volumeTables
+	sticky      stickyTables
 	trust       trustTables
 	quotas      quotaTable
 	stored      storedTable
@@ -256,6 +257,13 @@ var schema = []tableSchema{
 		section: 30,
 		persist: func(t *tables, k *snapshotWriter) { t.volumes.persistReplaced(k) },
 		restore: (*loader).restoreReplaced,
+	},
+	{
+		create:  func(t *tables) { t.sticky = newStickyTables() },
+		isolate: func(c, t *tables) { c.sticky = t.sticky.copy() },
+		section: 31,
+		persist: func(t *tables, k *snapshotWriter) { t.sticky.persist(k) },
+		restore: func(l *loader, r *reader) { l.sticky.restore(r) },
 	},
 }
 

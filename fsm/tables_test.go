@@ -177,6 +177,13 @@ func otherTablesStory(t failer) *cluster {
 	c.ok(&MoveVolume{Volume: "data", From: "n1", To: "n2"})
 	c.ok(&RaiseEpoch{Replaced: []string{"lost-copy"}})
 
+	queue := testJob("queue", api.JobService, 1)
+	queue.Tasks[0].EphemeralDisk = &api.EphemeralDisk{Destination: "/data", Sticky: true}
+	queue.Tasks[0].Update.Order, queue.Tasks[0].Migrate.Order = api.OrderStopFirst, api.OrderStopFirst
+	c.register(queue)
+	c.ok(&UpdateStatuses{Reports: []NodeReport{{Node: "n2", Statuses: []api.AllocationStatus{
+		{ID: c.run("queue", 1, "n2")[0], Seq: 9, Phase: api.PhaseRunning, HasDisk: true}}}}})
+
 	c.register(testJob("web", api.JobService, 1))
 	for range keptEnded + 2 {
 		c.report(c.run("web", 1, "n1")[0], api.PhaseFailed)

@@ -67,6 +67,9 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 		s.quarantinePort(a.node, st.Port, text.message)
 	}
 	j := s.jobs.get(s.names[a.job])
+	if st.HasDisk {
+		s.recordStickyDisk(&a)
+	}
 	s.emitKilled(&a, before, text.message)
 	s.emitStatus(&old, &a, api.WithoutReason(text.message, api.ReasonKilled))
 	s.change(j, old, a)
@@ -108,6 +111,7 @@ func encodeReports(reports []NodeReport) []byte {
 			w.Uvarint(st.ProvenVersion)
 			w.Uint8(uint8(st.Routing))
 			w.Uint8(uint8(st.ImageVolumes))
+			w.Bool(st.HasDisk)
 		}
 		lastStart := int64(0)
 		for i := range r.Statuses {
@@ -123,9 +127,9 @@ func encodeReports(reports []NodeReport) []byte {
 	return w.B
 }
 
-// statusSize is the minimum size of an encoded status in bytes: the ID, eleven small fields, two timestamps and the
+// statusSize is the minimum size of an encoded status in bytes: the ID, twelve small fields, two timestamps and the
 // message length.
-const statusSize = 1 + 11 + 2 + 1
+const statusSize = 1 + 12 + 2 + 1
 
 func decodeReports(raw []byte) ([]NodeReport, error) {
 	r := newReader(raw)
@@ -147,6 +151,7 @@ func decodeReports(raw []byte) ([]NodeReport, error) {
 			st.ProvenVersion = r.Uvarint()
 			st.Routing = api.RoutingState(r.Uint8())
 			st.ImageVolumes = api.ImageVolumeUse(r.Uint8())
+			st.HasDisk = r.Bool()
 		}
 		lastStart := int64(0)
 		for k := range statuses {

@@ -66,8 +66,8 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonAgentStopped:    "stopped because the -dev agent shut down",
 
 	api.ReasonDataNotFetched: "failed to fetch data from node {1}: {2}",
-	api.ReasonOlderData:      "starting with older data from this node",
-	api.ReasonNoData:         "starting with an empty directory",
+	api.ReasonNoData:         "starting with an empty sticky disk, without the data from node {1}",
+	api.ReasonDataRequired:   "to start empty, run 'cube task restart -instance {3} -accept-loss {1} {1}/{2}'",
 	api.ReasonDataWaiting:    "waiting for data on node {1}: {2}",
 }
 

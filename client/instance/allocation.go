@@ -99,10 +99,9 @@ type Assigned struct {
 	HadVolumes  []string `json:",omitempty"`
 	SlotAddress string   `json:",omitempty"` // the address of the slot, if it has one
 
-	// Previous lists the slot's previous allocations on other nodes, from which sticky data is fetched.
-	Previous  []api.PreviousAllocation `json:",omitempty"`
-	DataNote  api.Reason               `json:",omitempty"` // result of the data migration, shown in the status
-	DataTaken bool                     `json:",omitempty"` // another node has fetched this allocation's data
+	Previous  api.PreviousAllocation `json:",omitzero"`  // see api.Assignment
+	DataNote  api.Reason             `json:",omitempty"` // result of the data migration, shown in the status
+	DataTaken bool                   `json:",omitempty"` // a successor has taken this allocation's data
 
 	HasHooks bool   `json:",omitempty"` // true if the task is known to have hooks
 	Part     string `json:",omitempty"` // name of the hook; "" for the allocation itself

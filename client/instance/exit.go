@@ -8,8 +8,8 @@ import (
 	"cube/client/driver"
 )
 
-// shortRun is the uptime below which a crash may be due to missing sticky data. If the data could not be fetched and
-// the instance exits within this time, the exit reason mentions the failed fetch.
+// shortRun is the uptime below which a crash may be due to missing sticky data. If an instance starts without its
+// data and exits within this time, the exit reason says so.
 const shortRun = time.Minute
 
 // afterExit completes, restarts or fails the allocation after its current instance has exited.
@@ -47,7 +47,7 @@ func (a *Allocation) afterExit(x driver.Exit, p *Policy, now time.Time) {
 	if a.Status.StartedAt > 0 {
 		uptime = x.FinishedAt.Sub(time.UnixMilli(a.Status.StartedAt))
 	}
-	if hasReason(a.DataNote, api.ReasonDataNotFetched) && uptime < shortRun {
+	if hasReason(a.DataNote, api.ReasonNoData) && uptime < shortRun {
 		reason = api.JoinReasons(reason, a.DataNote)
 	}
 	a.DataNote = ""

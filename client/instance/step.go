@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -205,11 +206,22 @@ const (
 // migrated handles the result of a data migration. A failed migration counts as a failed start.
 func (a *Allocation) migrated(e Migrated, p *Policy, now time.Time) {
 	switch {
+	case e.Err == nil && a.Ended():
+		a.Status.HasDisk = true // It is too late to tell the servers, but the node must keep the data.
+	case e.Err == nil:
+		a.DataNote = cmp.Or(e.Note, a.DataNote)
+		a.setStatus(func(s *api.AllocationStatus) {
+			s.HasDisk = true
+			s.Message = cmp.Or(e.Note, s.Message)
+		})
 	case a.Stage != StagePending:
-	case e.Err != nil:
+	case a.Previous.Allocation == 0:
 		a.startFailed(e.Err, p, now)
-	case e.Note != "":
-		a.DataNote = e.Note
-		a.setStatus(func(s *api.AllocationStatus) { s.Message = e.Note })
+	default:
+		const maxError = 150 // leaves room for the command in api.MaxStatusMessage
+		a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureStart })
+		a.restartOrFail(p, restartRequest{reason: api.JoinReasons(
+			api.NewReason(api.ReasonDataNotFetched, a.Previous.NodeName, api.Shorten(e.Err.Error(), maxError)),
+			api.NewReason(api.ReasonDataRequired, a.Job, a.Task, a.Slot))}, now)
 	}
 }

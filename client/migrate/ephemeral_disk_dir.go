@@ -10,21 +10,15 @@ import (
 // DataDir returns the path of an allocation's ephemeral disk, given the allocation's directory.
 func DataDir(allocation string) string { return filepath.Join(allocation, "data") }
 
-// EnsureDataDir creates the allocation's data directory if it does not exist. If a previous allocation on this node has
-// a data directory, it is renamed into place. Otherwise, an empty directory is created. Both operations are atomic, so
-// a crash cannot leave an incomplete directory behind.
-func EnsureDataDir(allocation string, previous []Previous) error {
+// OwnerFile returns the path of the file that marks an allocation's disk as one whose loss needs consent. It holds the
+// job's name, for 'cube uninstall', which can't ask the agent.
+func OwnerFile(allocation string) string { return filepath.Join(allocation, "sticky-job") }
+
+// EnsureDataDir atomically creates the allocation's data directory if it does not exist.
+func EnsureDataDir(allocation string) error {
 	data := DataDir(allocation)
 	if _, err := os.Stat(data); err == nil {
 		return nil
-	}
-	for _, p := range previous {
-		if p.Dir == "" {
-			continue
-		}
-		if err := os.Rename(DataDir(p.Dir), data); !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
 	}
 	// Create the directory under a temporary name so that it is never visible with the wrong mode.
 	fresh := data + ".new"

@@ -18,11 +18,7 @@ func TestEnsureDataDir(t *testing.T) {
 	}
 	inherit := func(name string, before ...string) {
 		t.Helper()
-		var all []Previous
-		for _, b := range before {
-			all = append(all, Previous{Dir: b})
-		}
-		if err := EnsureDataDir(dir(name), all); err != nil {
+		if _, err := (&Migration{Dir: dir(name), Local: before}).Run(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}

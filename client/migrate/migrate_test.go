@@ -54,7 +54,7 @@ func closing(in io.Reader) io.ReadCloser {
 	return io.NopCloser(in)
 }
 
-// taking is a migration that can use data from another node or from an older allocation on this node.
+// taking is a migration that needs data from another node.
 type taking struct {
 	*Migration
 	*node
@@ -80,8 +80,7 @@ func newTaking(t *testing.T) *taking {
 	}
 	k.Migration = &Migration{
 		Dir: heir, Fetch: k.give, Progress: func(r api.Reason) { k.said = append(k.said, wording.Reason(r)) },
-		Previous: []Previous{{Remote: api.PreviousAllocation{Allocation: 7, Node: "n1", NodeName: "n1"}},
-			{Dir: write("6", "here, earlier")}},
+		Previous: api.PreviousAllocation{Allocation: 7, Node: "n1", NodeName: "n1"}, Remote: true,
 	}
 	return k
 }
@@ -115,35 +114,28 @@ func TestFetch(t *testing.T) {
 	}
 }
 
-func TestFetchFallsBackToOlderData(t *testing.T) {
-	k := newTaking(t)
-	k.dirs = nil
-	k.finds("here, earlier", "")
-	k = newTaking(t)
-	k.dirs, k.Previous = nil, k.Previous[:1]
-	// There is no data anywhere, so the migration succeeds without any data.
-	k.Required = true
-	k.finds("", "")
-}
-
-func TestFetchFails(t *testing.T) {
-	down := func(int) (io.Reader, error) { return nil, api.Errorf(api.CodeConflict, "node n1 is down") }
-	k := newTaking(t)
-	k.answer = down
-	k.finds("here, earlier",
-		"failed to fetch data from node n1: node n1 is down; starting with older data from this node")
-	k = newTaking(t)
-	k.answer, k.Previous = down, k.Previous[:1]
-	k.finds("", "failed to fetch data from node n1: node n1 is down; starting with an empty directory")
-	k = newTaking(t)
-	k.answer, k.Required = down, true
-	if note, err := k.Run(t.Context()); note != "" || err == nil ||
-		err.Error() != "failed to fetch data from node n1: node n1 is down" {
-		t.Errorf("%q, %v", note, err)
+func (k *taking) fails(want string) {
+	k.t.Helper()
+	if note, err := k.Run(k.t.Context()); err == nil || err.Error() != want {
+		k.t.Errorf("got %q, %v; want the error %q", note, err, want)
 	}
 	if _, err := os.Stat(DataDir(k.Dir)); err == nil {
-		t.Error("a directory was created although the required data is missing")
+		k.t.Error("a directory was created although the data is missing")
 	}
+}
+
+func TestMissingDataNeedsConsent(t *testing.T) {
+	const empty = "starting with an empty sticky disk, without the data from node n1"
+	k := newTaking(t)
+	k.dirs = nil
+	k.fails("nothing is there")
+	k.Remote = false
+	k.fails("the sticky disk is no longer there")
+	k.Previous.Abandoned = true
+	k.finds("", empty)
+	k = newTaking(t)
+	k.Never = true
+	k.finds("", empty)
 }
 
 // TestFetchRetries interrupts the stream in several ways.
@@ -191,8 +183,7 @@ func TestFetchGivesUp(t *testing.T) {
 				api.Errorf(api.CodeUnavailable, "node n1 is not connected")
 		}
 		start := time.Now()
-		k.finds("here, earlier",
-			"failed to fetch data from node n1: node n1 is not connected; ")
+		k.fails("node n1 is not connected")
 		if took := time.Since(start); took != retryTimeout {
 			t.Errorf("it waits %s", took)
 		}

@@ -15,23 +15,58 @@ import (
 	"cube/internal/lib/signal"
 )
 
-// Previous is an earlier allocation in the same slot. Either Dir or Remote is set.
-type Previous struct {
-	Dir    string                 // the allocation's directory, if it ran on this node
-	Remote api.PreviousAllocation // the allocation, if it ran on another node
-}
-
-// Migration moves sticky data from a slot's previous allocations to a new one.
+// Migration moves sticky data from a slot's previous allocation to a new one.
 type Migration struct {
-	Dir       string     // the allocation's directory; it must exist
-	Previous  []Previous // newest first
-	MountPath string     // mount point inside the container; empty if the task uses the host path
-	// Required makes the migration fail if the data cannot be fetched. Otherwise, the instance starts without the data.
-	Required bool
+	Dir      string                 // the allocation's directory; it must exist
+	Previous api.PreviousAllocation // who has the data, according to the servers; zero if nobody
+	Remote   bool                   // Previous ran on another node
+	// Local has the directories of the slot's allocations on this node from Previous on, newest first. A later one may
+	// have taken the data without getting to report that.
+	Local     []string
+	MountPath string // mount point inside the container; empty if the task uses the host path
+	Never     bool   // see api.DiskMoveNever
 	// Fetch opens the stream from another node; see rpc.DataMigrator.Fetch.
 	Fetch func(ctx context.Context, previous api.ID, taken bool) (io.ReadCloser, error)
 	// Progress receives frequent progress updates. It must not block.
 	Progress func(api.Reason)
+}
+
+// Run gives the allocation its data directory, unless it has one. It fails if the slot has had data that it can't get,
+// and that no user has given up.
+//
+// The returned note describes where the data came from or that it is missing. It is "" if there is nothing to report.
+// If Run returns an error or the agent crashes, no incomplete data directory is left behind.
+func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
+	data := DataDir(m.Dir)
+	if _, err := os.Stat(data); err == nil {
+		return "", nil
+	}
+	for _, dir := range m.Local {
+		if err := os.Rename(DataDir(dir), data); !errors.Is(err, os.ErrNotExist) {
+			return "", err
+		}
+	}
+	switch {
+	case m.Previous.Allocation == 0:
+		return "", EnsureDataDir(m.Dir)
+	case m.Previous.Abandoned || m.Never:
+		return api.NewReason(api.ReasonNoData, m.Previous.NodeName), EnsureDataDir(m.Dir)
+	case !m.Remote:
+		return "", errors.New("the sticky disk is no longer there")
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxTime)
+	defer cancel()
+	start := time.Now()
+	got, err := m.fetch(ctx, m.Previous)
+	if err != nil {
+		return "", err
+	}
+	took := api.Brief(time.Since(start).Round(100 * time.Millisecond))
+	note = api.NewReason(api.ReasonDataFetched, m.Previous.NodeName, got.Bytes, took)
+	if got.SkippedLinks > 0 {
+		note = api.JoinReasons(note, api.NewReason(api.ReasonLinksSkipped, got.SkippedLinks))
+	}
+	return note, nil
 }
 
 // fetch copies a previous allocation's data directory from another node. It retries on temporary errors but gives up if

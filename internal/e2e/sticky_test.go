@@ -63,12 +63,12 @@ func TestStickyDisk(t *testing.T) {
 	f.does("task", "run", file("/alloc/mark", "true"))
 	writes("opened /alloc/mark")
 
-	f.does("task", "run", "-detach", file("/alloc/./mark", "false"))
+	f.does("task", "run", "-detach", "-accept-loss", "cache", file("/alloc/./mark", "false"))
 	writes("no such file or directory")
 }
 
 // TestStickyDiskMoves checks that sticky data moves to another node and back when nodes are drained. If the node with
-// the data is lost, the instance must start with an empty disk, and the timeline must say so.
+// the data is lost, the instance only starts empty with consent, and the timeline must say so.
 func TestStickyDiskMoves(t *testing.T) {
 	if onOwnMachine(t) {
 		return
@@ -143,6 +143,7 @@ func TestStickyDiskMoves(t *testing.T) {
 	f.does("node", "drain", "n1")
 	f.does("node", "eligibility", "-enable", "n1")
 	second.end(t, syscall.SIGKILL)
-	f.comesToSay(soon, "failed to fetch data from node n2: node n2 is down; starting with an empty directory",
-		"task", "timeline", "cache")
+	f.comesToSay(soon, "node n2 is down; to start empty, run", "task", "timeline", "cache")
+	f.does("task", "restart", "-detach", "-accept-loss", "cache", "cache")
+	f.comesToSay(soon, "starting with an empty sticky disk", "task", "timeline", "cache")
 }

@@ -45,7 +45,7 @@ func (w *world) drawClaims(job *api.Job, task *api.Task) {
 			return
 		}
 		task.EphemeralDisk = &api.EphemeralDisk{Sticky: true,
-			Move: rapid.SampledFrom([]string{api.DiskMoveTry, api.DiskMoveNever}).Draw(w.t, "move data")}
+			Move: rapid.SampledFrom([]string{api.DiskMoveMust, api.DiskMoveNever}).Draw(w.t, "move data")}
 		task.Update.Order, task.Migrate.Order = api.OrderStopFirst, api.OrderStopFirst
 		task.Update.Canary, task.Update.AutoPromote = 0, false
 	}

@@ -192,12 +192,15 @@ func (s *Service) buildPollResponse(snapshot *fsm.Snapshot, r *rpc.PollRequest, 
 			size += len(spec.Body)
 		}
 	}
+	if len(resp.Assignments) > 0 {
+		resp.StickyDisks = snapshot.StickyDisksOn(r.Node)
+	}
 	return resp, nil
 }
 
 // assignmentBytes estimates the encoded size of an assignment whose names are long.
 func assignmentBytes(a *api.Assignment) int {
-	return 128 * (2 + len(a.Ports) + len(a.Devices) + len(a.Previous) + len(a.HadVolumes))
+	return 128 * (2 + len(a.Ports) + len(a.Devices) + int(min(a.Previous.Allocation, 1)) + len(a.HadVolumes))
 }
 
 // hadVolumes returns the allocation's volumes that its node must not create, because it has reported them before.

@@ -72,7 +72,8 @@ func (r *migrationRig) report(phase api.Phase) {
 	r.Helper()
 	for _, row := range slices.Collect(r.m.Snapshot().JobRows("web")) {
 		st := api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: phase,
-			Health: api.HealthOf(phase, api.HealthHealthy)}
+			HasDisk: phase == api.PhaseRunning && r.m.Snapshot().Job("web").Tasks[0].Sticky(),
+			Health:  api.HealthOf(phase, api.HealthHealthy)}
 		if row.Desired == api.DesiredStop {
 			st.Phase, st.Health = api.PhaseComplete, row.Health
 		}
@@ -125,8 +126,7 @@ func TestDrainMovesData(t *testing.T) {
 	next := r.row()
 	waits("web[0] is starting on n2 and still has to copy its data from this node")
 	a := r.told(next)
-	if !a.Moved || len(a.Previous) != 1 ||
-		a.Previous[0] != (api.PreviousAllocation{Allocation: first.ID, Node: "n1", NodeName: "n1"}) {
+	if !a.Moved || a.Previous != (api.PreviousAllocation{Allocation: first.ID, Node: "n1", NodeName: "n1"}) {
 		t.Errorf("the new node got %+v", a)
 	}
 	for _, c := range []struct {
@@ -140,7 +140,7 @@ func TestDrainMovesData(t *testing.T) {
 		{"n2", rpc.FetchRequest{Allocation: next.ID, Previous: next.ID}, api.CodeForbidden},
 		{"n1", rpc.FetchRequest{Allocation: first.ID, Previous: first.ID}, api.CodeForbidden},
 		{"n2", rpc.FetchRequest{Allocation: 12345, Previous: first.ID}, api.CodeUnavailable},
-		{"n2", rpc.FetchRequest{Allocation: next.ID, Previous: 12345}, api.CodeNotFound},
+		{"n2", rpc.FetchRequest{Allocation: next.ID, Previous: 12345}, api.CodeForbidden},
 	} {
 		previous, err := dispatcher.CheckFetch(r.m.Snapshot(), c.node, c.request)
 		if api.CodeOf(err) != c.want || err == nil && previous.Node != "n1" {
@@ -153,8 +153,8 @@ func TestDrainMovesData(t *testing.T) {
 	if due, lines := r.drained("n1"); !due || lines != "1 of 1 instances moved" {
 		t.Errorf("drain complete: %v, progress %q", due, lines)
 	}
-	if a := r.told(r.row()); a.Previous != nil {
-		t.Errorf("a running instance got previous instances %+v", a.Previous)
+	if a := r.told(r.row()); a.Previous.Allocation != next.ID {
+		t.Errorf("after the move, the disk is with %+v", a.Previous)
 	}
 }
 
@@ -184,7 +184,7 @@ func TestOnlyStickyDataMoves(t *testing.T) {
 	r := newMigrationRig(t, func(*api.Task) {})
 	r.apply(&fsm.DrainNode{Node: "n1", Begin: &api.DrainRequest{Deadline: time.Hour}})
 	r.schedule()
-	if a := r.told(r.row()); !a.Moved || a.Previous != nil {
+	if a := r.told(r.row()); !a.Moved || a.Previous.Allocation != 0 {
 		t.Errorf("the replacement got %+v", a)
 	}
 	if _, err := dispatcher.CheckFetch(r.m.Snapshot(), "n2",
@@ -197,7 +197,7 @@ func TestOnlyStickyDataMoves(t *testing.T) {
 	r.apply(&fsm.NodesDown{Nodes: []string{"n1"}})
 	r.schedule()
 	a := r.told(r.row())
-	if a.Moved || len(a.Previous) != 1 {
+	if a.Moved || a.Previous.Allocation != first.ID {
 		t.Errorf("the replacement of a lost instance got %+v", a)
 	}
 	if _, err := dispatcher.CheckFetch(r.m.Snapshot(), "n2",

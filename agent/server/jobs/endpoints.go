@@ -85,7 +85,8 @@ func (s *Service) RestartJob(ctx context.Context, name string, r api.RestartRequ
 			"job %.80q has no instances of its own: restart one of its child jobs instead", name)
 	}
 	keep := s.volumes.KeptByRestart(ctx, name, r, w.Consent)
-	return s.replica.WriteJobs(&fsm.RestartJob{Name: name, RestartRequest: r, KeepData: keep}, w)
+	return s.replica.WriteJobs(&fsm.RestartJob{Name: name, RestartRequest: r, KeepData: keep,
+		StartEmpty: slices.Contains(w.Consent.Loss, name)}, w)
 }
 
 // DispatchJob implements api.Dispatches. Malformed requests are rejected before anything is written to the log.

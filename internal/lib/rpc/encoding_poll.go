@@ -47,6 +47,10 @@ func encodePollAnswer(p *PollAnswer) []byte {
 		w.Bytes(p.Specs[i].Body)
 	}
 	w.assignments(p.Assignments)
+	w.Uvarint(uint64(len(p.StickyDisks)))
+	for _, id := range p.StickyDisks {
+		w.Uvarint(uint64(id))
+	}
 	return w.B
 }
 
@@ -60,6 +64,10 @@ func decodePollAnswer(b []byte) (*PollAnswer, error) {
 		p.Specs[i] = JobSpec{Job: r.String(), Version: r.Uvarint(), Body: r.Bytes()}
 	}
 	p.Assignments = r.assignments()
+	p.StickyDisks = wire.Slice[api.ID](r.Count(1))
+	for i := range p.StickyDisks {
+		p.StickyDisks[i] = api.ID(r.Uvarint())
+	}
 	return p, r.done()
 }
 
@@ -97,11 +105,11 @@ func (w *layoutWriter) assignments(list []api.Assignment) {
 			w.String(d.ID)
 			w.Varint(int64(d.Share))
 		}
-		w.Uvarint(uint64(len(a.Previous)))
-		for _, f := range a.Previous {
-			w.Uvarint(uint64(f.Allocation))
-			w.name(&node, f.Node)
-			w.name(&nodeName, f.NodeName)
+		w.Uvarint(uint64(a.Previous.Allocation))
+		if a.Previous.Allocation != 0 {
+			w.name(&node, a.Previous.Node)
+			w.name(&nodeName, a.Previous.NodeName)
+			w.Bool(a.Previous.Abandoned)
 		}
 		w.Uvarint(uint64(len(a.HadVolumes)))
 		for _, volume := range a.HadVolumes {
@@ -136,10 +144,9 @@ func (r *layoutReader) assignments() []api.Assignment {
 		for k := range a.Devices {
 			a.Devices[k] = api.DeviceClaim{Type: r.name(&kind), ID: r.String(), Share: int(r.Varint())}
 		}
-		a.Previous = wire.Slice[api.PreviousAllocation](r.Count(3))
-		for k := range a.Previous {
-			a.Previous[k] = api.PreviousAllocation{Allocation: api.ID(r.Uvarint()),
-				Node: r.name(&node), NodeName: r.name(&nodeName)}
+		if id := api.ID(r.Uvarint()); id != 0 {
+			a.Previous = api.PreviousAllocation{Allocation: id, Node: r.name(&node), NodeName: r.name(&nodeName),
+				Abandoned: r.Bool()}
 		}
 		a.HadVolumes = wire.Slice[string](r.Count(1))
 		for k := range a.HadVolumes {

@@ -32,6 +32,7 @@ func (w *layoutWriter) report(p *Report) {
 		w.Uvarint(s.ProvenVersion)
 		w.Uint8(uint8(s.Routing))
 		w.Uint8(uint8(s.ImageVolumes))
+		w.Bool(s.HasDisk)
 	}
 }
 
@@ -50,6 +51,7 @@ func (r *layoutReader) report(p *Report) {
 		s.ProvenVersion = r.Uvarint()
 		s.Routing = api.RoutingState(r.Uint8())
 		s.ImageVolumes = api.ImageVolumeUse(r.Uint8())
+		s.HasDisk = r.Bool()
 	}
 }
 

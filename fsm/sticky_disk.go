@@ -1,0 +1,136 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"cube/api"
+	"cube/fsm/rowtree"
+)
+
+// stickyDisk records which allocation has a slot's sticky disk. It outlives that allocation's row and its node, so that
+// a later instance knows what it is missing. Unlike a volume's binding, it doesn't tie the slot to the node.
+type stickyDisk struct {
+	Job, Task string
+	Slot      uint32
+	api.PreviousAllocation
+}
+
+type stickyTables struct{ bySlot, byNode rowtree.Tree[stickyDisk] }
+
+func newStickyTables() stickyTables {
+	return stickyTables{
+		bySlot: rowtree.New(func(a, b *stickyDisk) bool {
+			return cmp.Or(cmp.Compare(a.Job, b.Job), cmp.Compare(a.Task, b.Task), cmp.Compare(a.Slot, b.Slot)) < 0
+		}),
+		byNode: rowtree.New(func(a, b *stickyDisk) bool {
+			return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Allocation, b.Allocation)) < 0
+		}),
+	}
+}
+
+func (t *stickyTables) copy() stickyTables { return stickyTables{t.bySlot.Copy(), t.byNode.Copy()} }
+
+func (t *stickyTables) put(d stickyDisk) {
+	t.delete(d)
+	t.bySlot.Set(d)
+	t.byNode.Set(d)
+}
+
+func (t *stickyTables) delete(d stickyDisk) {
+	if old, ok := t.bySlot.Delete(d); ok {
+		t.byNode.Delete(old)
+	}
+}
+
+func (t *stickyTables) ofJob(job string) (disks []stickyDisk) {
+	t.bySlot.Ascend(stickyDisk{Job: job}, func(d stickyDisk) bool {
+		if d.Job == job {
+			disks = append(disks, d)
+		}
+		return d.Job == job
+	})
+	return disks
+}
+
+func (t *stickyTables) on(node string) (disks []stickyDisk) {
+	t.byNode.Ascend(stickyDisk{PreviousAllocation: api.PreviousAllocation{Node: node}}, func(d stickyDisk) bool {
+		if d.Node == node {
+			disks = append(disks, d)
+		}
+		return d.Node == node
+	})
+	return disks
+}
+
+// StickyDisk returns who has the sticky disk of an allocation's slot. It is zero if nobody has had one.
+func (s *Snapshot) StickyDisk(row *api.AllocationRow) api.PreviousAllocation {
+	d, ok := s.sticky.bySlot.Get(stickyDisk{Job: row.Job, Task: row.Task, Slot: row.Slot})
+	if ok && d.Node != row.Node && s.jobs.get(row.Job).everyNode() {
+		return api.PreviousAllocation{} // Another node has had the slot's number before.
+	}
+	return d.PreviousAllocation
+}
+
+// StickyDisksOn returns the allocations whose data a node must keep, sorted.
+func (s *Snapshot) StickyDisksOn(node string) (ids []api.ID) {
+	for _, d := range s.sticky.on(node) {
+		ids = append(ids, d.Allocation)
+	}
+	return ids
+}
+
+// recordStickyDisk notes that an allocation has its slot's disk. With move = "never", two can have one for a while.
+// The disk of the one that outlives the other counts.
+func (s *state) recordStickyDisk(a *allocation) {
+	key := stickyDisk{Job: s.names[a.job], Task: s.names[a.task], Slot: a.slot}
+	old, _ := s.sticky.bySlot.Get(key)
+	other, known := s.allocations.get(old.Allocation)
+	if old.Allocation == a.id || known && other.id > a.id && other.wanted() {
+		return
+	}
+	n, _ := s.nodes.get(s.names[a.node])
+	key.PreviousAllocation = api.PreviousAllocation{Allocation: a.id, Node: n.id, NodeName: n.node.Name}
+	s.sticky.put(key)
+}
+
+// pruneStickyDisks forgets the disks that no revert could bring back into use.
+func (s *state) pruneStickyDisks(j *job) {
+	for _, d := range s.sticky.ofJob(j.name) {
+		used := false
+		for i := range j.versions {
+			t := j.versions[i].job.Task(d.Task)
+			used = used || t != nil && t.Sticky()
+		}
+		if !used {
+			s.sticky.delete(d)
+		}
+	}
+}
+
+// missingStickyDisks returns the disks that the selected instances have failed to get. See RestartJob for the selection.
+func (s *state) missingStickyDisks(j *job, task string, slots []int) []stickyDisk {
+	return slices.DeleteFunc(s.sticky.ofJob(j.name), func(d stickyDisk) bool {
+		if task != "" && d.Task != task || len(slots) > 0 && !slices.Contains(slots, int(d.Slot)) {
+			return true
+		}
+		return !slices.ContainsFunc(s.allocations.ofSlot(j.handle, s.handles[d.Task], d.Slot), func(a allocation) bool {
+			// A successor gets the disk before anything else, so nothing else can have failed.
+			return a.id > d.Allocation && a.failure == api.FailureStart ||
+				a.id == d.Allocation && api.HasReason(s.messages(a.id).message, api.ReasonDataRequired)
+		})
+	})
+}
+
+func (t *stickyTables) persist(k *snapshotWriter) {
+	t.bySlot.Scan(func(d stickyDisk) bool {
+		k.json(d)
+		return k.row()
+	})
+}
+
+func (t *stickyTables) restore(r *reader) {
+	var d stickyDisk
+	r.json(&d)
+	t.put(d)
+}
