@@ -91,6 +91,8 @@ type DrainStatus struct {
 	Drain    *Drain             // nil if the node was never drained or the drain was canceled
 	Left     []DrainingInstance // instances yet to be drained, sorted by name
 	Volumes  []*VolumeMove      `json:",omitempty"` // volumes that are being copied from the node
+	// Stopped names the instances that have not moved but stopped, because their data is on the node.
+	Stopped []string `json:",omitempty"`
 }
 
 // DrainingInstance describes an instance that has not yet been drained from its node.
@@ -106,12 +108,12 @@ type DrainingInstance struct {
 	Stuck      bool         `json:",omitempty"` // the instance cannot migrate before the deadline without intervention
 }
 
-// Moved returns the number of instances drained so far.
+// Moved returns the number of instances that have moved so far.
 func (s *DrainStatus) Moved() int {
 	if s.Drain == nil {
 		return 0
 	}
-	return max(0, s.Drain.Instances-len(s.Left))
+	return max(0, s.Drain.Instances-len(s.Left)-len(s.Stopped))
 }
 
 // Lines returns a progress summary, such as "12 of 20 instances moved", followed by lines describing what the remaining
@@ -125,6 +127,9 @@ func (s *DrainStatus) Lines() []string {
 		if !slices.Contains(lines, left.Waits) {
 			lines = append(lines, left.Waits)
 		}
+	}
+	for _, name := range s.Stopped {
+		lines = append(lines, name+" is stopped, because its data is on this node")
 	}
 	for _, m := range s.Volumes {
 		lines = append(lines, "volume "+m.Volume.Name+" is moving to "+m.ToName)

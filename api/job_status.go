@@ -104,9 +104,12 @@ type JobSummary struct {
 	SubmittedAt time.Time
 	CreateIndex uint64
 	ModifyIndex uint64
+	// Unconfirmed counts those of Counts.Running whose nodes are not connected, as after a restore of the cluster. Only
+	// the leader knows it, and only Jobs.ListJobs and Jobs.Job set it.
+	Unconfirmed int `json:",omitempty"`
 	// Refusal is the job's call that failed most often of late. Only Jobs.ListJobs sets it.
 	Refusal *RefusalView `json:",omitempty"`
-	// BackupProblem is the worst problem with the backups of the job's volumes. Only Jobs.ListJobs sets it.
+	// BackupProblem is the worst problem with the job's volumes or their backups. Only Jobs.ListJobs sets it.
 	BackupProblem *Problem `json:",omitempty"`
 	// Maintenance lists the hosts whose visitors get a maintenance page instead of the job.
 	Maintenance []Maintenance `json:",omitempty"`

@@ -14,16 +14,20 @@ const (
 	NotifyInstanceFailed      NotifyEvent = "instance-failed"
 	NotifyNodeDown            NotifyEvent = "node-down"
 	NotifyBackupFailed        NotifyEvent = "backup-failed"
+	NotifyVolumeProblem       NotifyEvent = "volume-problem"
 )
 
 // NotifyEvents returns all events that a notify block can subscribe to.
 func NotifyEvents() []NotifyEvent {
 	return []NotifyEvent{NotifyDeploymentStarted, NotifyDeploymentSucceeded, NotifyDeploymentFailed,
-		NotifyDeploymentCancelled, NotifyInstanceRestarted, NotifyInstanceFailed, NotifyNodeDown, NotifyBackupFailed}
+		NotifyDeploymentCancelled, NotifyInstanceRestarted, NotifyInstanceFailed, NotifyNodeDown, NotifyBackupFailed,
+		NotifyVolumeProblem}
 }
 
 // Namespaced reports whether events of this kind belong to a job, and therefore to a namespace.
-func (e NotifyEvent) Namespaced() bool { return e != NotifyNodeDown && e != NotifyBackupFailed }
+func (e NotifyEvent) Namespaced() bool {
+	return e != NotifyNodeDown && e != NotifyBackupFailed && e != NotifyVolumeProblem
+}
 
 // Notification is an event that is waiting to be sent to webhooks and the trace collector. Stored notifications are
 // immutable.
@@ -33,9 +37,16 @@ type Notification struct {
 	Index uint64 // the log entry that caused the event
 	At    int64  // Unix nanoseconds, from the leader's clock
 
-	Entry      *TimelineEntry `json:",omitempty"` // nil for NotifyBackupFailed
+	Entry      *TimelineEntry `json:",omitempty"` // nil if Backup or Volume is set
 	Deployment *Deployment    `json:",omitempty"` // for deployment events: the deployment right after the event
 	Backup     *BackupError   `json:",omitempty"` // for NotifyBackupFailed
+	Volume     *VolumeNotice  `json:",omitempty"` // for NotifyVolumeProblem
+}
+
+// VolumeNotice describes a volume that was emptied, or a replaced copy that has returned.
+type VolumeNotice struct {
+	Copy NodeVolume
+	Data VolumeData
 }
 
 // Notifier is the API for the webhooks configured in the servers' notify blocks.

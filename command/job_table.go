@@ -28,6 +28,9 @@ func runningOf(j *api.JobSummary) string {
 	if j.Type.Completes() {
 		running += j.Counts.Complete
 	}
+	if j.Unconfirmed > 0 {
+		return fmt.Sprintf("%d/%d (%d unconfirmed)", running, j.Desired, j.Unconfirmed)
+	}
 	return fmt.Sprintf("%d/%d", running, j.Desired)
 }
 

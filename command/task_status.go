@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +20,7 @@ func newTaskStatus(m *Meta) *command {
 		jobArg:   true,
 		synopsis: "List jobs, or show one job and its instances",
 		description: `
-Lists all jobs, and any problems with nodes and servers.
+Lists all jobs, and any problems with nodes, servers and volumes.
 
 Given a job name (or job/task), shows the job's instances, why any of them are not running, recent events, and the last
 log lines of failing instances. Each instance is followed by the one it replaced. With -verbose,
@@ -44,7 +45,12 @@ $ cube task status web`,
 			if len(args) == 1 {
 				return jobDetail(ctx, s, cluster, &read, args[0])
 			}
-			jobs, err := queryList(ctx, s, &read, cluster, api.CapRead, cluster.ListJobs)
+			var answered api.Query // If there is no leader, the next read must not wait for one again.
+			jobs, err := queryList(ctx, s, &read, cluster, api.CapRead,
+				func(ctx context.Context, q api.Query) ([]*api.JobSummary, api.ReadMeta, error) {
+					answered = q
+					return cluster.ListJobs(ctx, q)
+				})
 			if err != nil {
 				return failed(err, "listing jobs")
 			}
@@ -61,7 +67,7 @@ $ cube task status web`,
 				s.print("\n" + s.style.paint(faint, countOf(n, "earlier run")+" not shown. Use -all") + "\n")
 			}
 			printRefusals(s, worstRefusals(shown))
-			printProblems(s, append(listedProblems(shown), machineProblems(ctx, cluster, &read)...), 0)
+			printAllProblems(ctx, s, cluster, answered, listedProblems(shown))
 			return nil
 		},
 	}
@@ -69,7 +75,7 @@ $ cube task status web`,
 
 func listedProblems(jobs []*api.JobSummary) (problems []api.Problem) {
 	for _, j := range jobs {
-		if j.BackupProblem != nil {
+		if j.BackupProblem != nil && !slices.Contains(problems, *j.BackupProblem) {
 			problems = append(problems, *j.BackupProblem)
 		}
 		for _, m := range j.Maintenance {
@@ -79,24 +85,31 @@ func listedProblems(jobs []*api.JobSummary) (problems []api.Problem) {
 	return problems
 }
 
-// machineProblemsWait is how long 'cube status' waits for the problems of machines after it has listed the jobs.
-const machineProblemsWait = 3 * time.Second
+// problemsWait is how long 'cube status' waits for the cluster's problems after it has listed the jobs.
+const problemsWait = 10 * time.Second
 
-// machineProblems returns the problems of nodes and servers, which can threaten jobs that still look fine. It returns
-// nil on error, because the list of jobs is useful without them.
-func machineProblems(ctx context.Context, cluster api.Cluster, read *readFlags) (problems []api.Problem) {
-	ctx, cancel := context.WithTimeout(ctx, machineProblemsWait)
+// printAllProblems adds the problems of nodes, servers and volumes, which can threaten jobs that still look fine. If it
+// can't get them, that is a problem too.
+func printAllProblems(ctx context.Context, s *session, cluster api.Cluster, q api.Query, problems []api.Problem) {
+	ctx, cancel := context.WithTimeout(ctx, problemsWait)
 	defer cancel()
-	status, _, err := cluster.ClusterStatus(ctx, api.Query{Stale: read.stale})
+	status, _, err := cluster.ClusterStatus(ctx, q)
 	if err != nil {
-		return nil
+		if ctx.Err() != nil {
+			err = fmt.Errorf("no answer within %s", problemsWait)
+		}
+		printProblems(s, append(problems, api.Problem{Severity: api.SeverityWarning,
+			Summary: "Problems of nodes, servers and volumes are unknown",
+			Reason:  "Failed to read them: " + err.Error() + ".", Hint: "To try again, run 'cube cluster status'."}), 0)
+		return
 	}
+	kinds := []api.ProblemKind{api.ProblemNode, api.ProblemServer, api.ProblemVolume}
 	for _, p := range status.Problems {
-		if p.Kind == api.ProblemNode || p.Kind == api.ProblemServer {
+		if slices.Contains(kinds, p.Kind) && !slices.Contains(problems, p) {
 			problems = append(problems, p)
 		}
 	}
-	return problems
+	printProblems(s, problems, status.MoreProblems)
 }
 
 // jobReport is the -json and -t output for a single job.

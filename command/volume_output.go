@@ -15,7 +15,7 @@ func printNodeVolumes(s *session, f format, n *api.NodeView) {
 	t.noTruncate, t.optional = []string{"Name"}, []string{"Path"}
 	for i := range n.Volumes {
 		v := &n.Volumes[i]
-		t.add(v.Name, v.Access(), n.VolumeUse[v.Name].String(), v.Path)
+		t.add(v.Name, accessInUse(v, n.VolumeUse[v.Name]), n.VolumeUse[v.Name].String(), v.Path)
 	}
 	for _, name := range sortedKeys(n.VolumeUse) {
 		if n.Volume(name) == nil {
@@ -54,6 +54,17 @@ func accessText(v *api.VolumeView) string {
 	}
 	if v.Gone {
 		return "no longer on the node"
+	}
+	return accessInUse(&v.NodeVolume, v.Hold)
+}
+
+// accessInUse returns the mode of the volume's writers. If it has none, it returns what the volume permits.
+func accessInUse(v *api.NodeVolume, users api.VolumeUsers) string {
+	switch {
+	case users.Single:
+		return api.AccessSingleWriter
+	case users.Writers == 0 && v.Access() == api.AccessMultiWriter:
+		return "any"
 	}
 	return v.Access()
 }

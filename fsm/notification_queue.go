@@ -160,6 +160,19 @@ func (s *state) queueFailures() {
 	}
 }
 
+// queueVolumeProblems queues what is new about the volumes of a node that registers. old is nil for a new node.
+func (s *state) queueVolumeProblems(n, old *api.Node) {
+	for _, v := range n.Volumes {
+		v.Replaced = slices.Contains(n.ReplacedVolumes, v.Name)
+		returned := v.Replaced && (old == nil || old.Status == api.NodeDown)
+		emptied := v.Emptied && (old == nil || old.Volume(v.Name) == nil || !old.Volume(v.Name).Emptied)
+		if (returned || emptied) && !slices.Contains(n.MovingVolumes, v.Name) {
+			s.queueNotification(api.Notification{Event: api.NotifyVolumeProblem,
+				Volume: &api.VolumeNotice{Copy: v, Data: s.VolumeData(n.ID, v.Name)}})
+		}
+	}
+}
+
 // evict drops the oldest notification of the namespace that has the most. Those about the cluster itself count as one
 // more namespace.
 func (q *notificationQueue) evict() {
@@ -210,7 +223,8 @@ func (q *notificationQueue) persist(k *snapshotWriter) {
 func (q *notificationQueue) restore(r *reader) {
 	r.json(q)
 	for i, n := range q.Pending {
-		if n == nil || n.Seq > q.Last || i > 0 && n.Seq <= q.Pending[i-1].Seq || (n.Entry == nil) == (n.Backup == nil) {
+		if n == nil || n.Seq > q.Last || i > 0 && n.Seq <= q.Pending[i-1].Seq ||
+			(n.Entry == nil) == (n.Backup == nil && n.Volume == nil) {
 			r.Fail("notification %d of %d is incomplete or out of order", i+1, len(q.Pending))
 			return
 		}

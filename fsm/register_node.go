@@ -60,8 +60,8 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	s.noteReplaced(&node)
 	status, event := api.NodeInitializing, api.Event{Type: api.EventRegistered, Node: node.ID}
 	row, known := s.nodes.get(node.ID)
+	old := row.node
 	if known {
-		old := row.node
 		node.CreateIndex = old.CreateIndex
 		node.Ineligible = old.Ineligible
 		node.EligibilityAt = old.EligibilityAt
@@ -102,6 +102,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	s.putNode(s.withStatus(row, status, ""))
 	s.followCopies(&node, !known)
 	s.refreshBindings(&node)
+	s.queueVolumeProblems(&node, old)
 	if engineBack {
 		s.evaluateKept(row)
 	}

@@ -49,7 +49,9 @@ func TestAllEventsOfANamespace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := slices.DeleteFunc(api.NotifyEvents(), func(e api.NotifyEvent) bool { return e == api.NotifyBackupFailed })
+	want := slices.DeleteFunc(api.NotifyEvents(), func(e api.NotifyEvent) bool {
+		return e == api.NotifyBackupFailed || e == api.NotifyVolumeProblem
+	})
 	if got := c.Server.Notify.Webhooks[0].On; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

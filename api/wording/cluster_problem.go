@@ -55,6 +55,16 @@ func NodeDisconnectedProblem(n *api.Node) api.Problem {
 		Hint:    "Check the machine's network and its Cube agent."}
 }
 
+// UnconfirmedProblem describes api.JobSummary.Unconfirmed. It returns nil for 0.
+func UnconfirmedProblem(job string, instances int) *api.Problem {
+	if instances == 0 {
+		return nil
+	}
+	return &api.Problem{Kind: api.ProblemJob, Name: job, Severity: api.SeverityWarning,
+		Summary: count(instances, "instance") + " unconfirmed",
+		Reason:  "Cube only has the last known state of instances whose nodes are not connected."}
+}
+
 // StuckDrainProblem describes a drain that is waiting for an instance that cannot move.
 func StuckDrainProblem(n *api.Node, stuck *api.DrainingInstance) api.Problem {
 	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning, Summary: "Drain is stuck",

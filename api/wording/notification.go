@@ -16,6 +16,13 @@ func Notification(n *api.Notification, name func(id string) string) string {
 	if n.Backup != nil {
 		return "Backup to " + n.Backup.To + " failed: " + n.Backup.Message
 	}
+	if v := n.Volume; v != nil {
+		p := EmptiedProblem(&v.Data)
+		if v.Copy.Replaced {
+			p = SpareCopyProblem(v.Data.NodeName, &v.Copy)
+		}
+		return p.Reason + " " + p.Hint
+	}
 	v := Event(n.Entry, api.IDText{}, name)
 	if n.Event != api.NotifyNodeDown {
 		if v.Topic == api.TopicAllocation {

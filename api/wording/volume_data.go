@@ -121,3 +121,33 @@ func SpareCopyProblem(node string, v *api.NodeVolume) api.Problem {
 		"'cube volume %s -node %s %[2]s'.", v.Path, v.Name, v.ID, giveUp, node)
 	return p
 }
+
+// UnreachableDataProblem describes a volume that a job needs, and whose node is down or removed.
+func UnreachableDataProblem(d *api.VolumeData) api.Problem {
+	p := api.Problem{Kind: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError,
+		Summary: "Data of job " + d.Job + " is unreachable",
+		Reason: fmt.Sprintf("%s has its data in volume %s on %s, which Cube can't reach.", d.Instance, d.Volume,
+			d.NodeName)}
+	if good := api.LastGoodBackup(d.Backups); good != nil {
+		p.Reason += " The last good backup is from " + moment(good.LastGood) + "."
+		p.Hint = "If the machine is lost, run '" + d.RestoreCommand() + "'."
+		return p
+	}
+	p.Reason += " The volume has no good backup."
+	p.Hint = fmt.Sprintf("If the machine is lost, start empty with 'cube volume release -node %.8s %s'.", d.NodeID,
+		d.Volume)
+	return p
+}
+
+// DrainedDataProblem describes an instance that a drain has stopped, because it can't leave its volume.
+func DrainedDataProblem(b *api.VolumeBinding, n *api.Node) api.Problem {
+	undo := "eligibility -enable"
+	if n.Drain.Active() {
+		undo = "drain -cancel"
+	}
+	return api.Problem{Kind: api.ProblemVolume, Name: b.Volume, Severity: api.SeverityError,
+		Summary: "A drain has stopped " + b.Instance(),
+		Reason:  fmt.Sprintf("Its data is in volume %s on %s, so it can't run on another node.", b.Volume, n.Name),
+		Hint: fmt.Sprintf("To start it there again, run 'cube node %s %s'. To move it, run "+
+			"'cube volume move -from %[2]s -to <node> %s'.", undo, n.Name, b.Volume)}
+}

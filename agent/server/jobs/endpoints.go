@@ -111,10 +111,12 @@ func (s *Service) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary,
 		Keys: replica.StaticKeys(view.AnyJobKeys()...),
 		Get: func(snapshot *fsm.Snapshot) ([]*api.JobSummary, error) {
 			out := []*api.JobSummary{}
+			unconfirmed := s.allUnconfirmed(snapshot)
 			refusals := s.refusals.Explainer(ctx, snapshot)
 			for j := range snapshot.Jobs() {
 				if strings.HasPrefix(j.Name, q.Prefix) && p.Sees(j.Name) {
 					summary := snapshot.Summary(j.Name)
+					summary.Unconfirmed = unconfirmed[j.Name]
 					summary.Refusal = refusals.Worst(j.Name)
 					summary.BackupProblem = s.worstDataProblem(ctx, snapshot, j)
 					out = append(out, &summary)
@@ -156,6 +158,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 			if !job.Stopped && len(job.RouteClaims()) > 0 {
 				status.Routes = s.ingress.RouteViews(snapshot, job, s.ingress.EdgeViews(snapshot))
 			}
+			status.Summary.Unconfirmed = s.unconfirmed(snapshot, name)
 			status.Releases = releaseStatus(snapshot, job)
 			status.Autoscaling = s.autoscale.AutoscaleStatus(job)
 			status.LostSecrets = s.secrets.LostSecrets(snapshot, job)

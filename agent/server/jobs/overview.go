@@ -16,7 +16,8 @@ import (
 func (s *Service) JobOverview(ctx context.Context, name string, q api.Query) (*api.JobOverview, api.ReadMeta, error) {
 	q.Wait = min(cmp.Or(q.Wait, ProblemRefresh), ProblemRefresh)
 	return readJob(ctx, s, name, q, func(snapshot *fsm.Snapshot, job *api.Job) (*api.JobOverview, error) {
-		problem := cmp.Or(problemOf(s.newJobInspector(snapshot), job), s.worstDataProblem(ctx, snapshot, job))
+		problem := cmp.Or(problemOf(s.newJobInspector(snapshot), job), s.worstDataProblem(ctx, snapshot, job),
+			wording.UnconfirmedProblem(name, s.unconfirmed(snapshot, name)))
 		o := &api.JobOverview{JobRow: jobRow(snapshot, job, problem), SubmittedBy: job.SubmittedBy,
 			Origin: wording.Reason(job.Provenance()), Tasks: taskOverviews(snapshot, job),
 			Deployment: deployments.View(snapshot, snapshot.Deployment(name)), Periodic: job.Periodic,

@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/agent/server/view"
 	"cube/api"
+	"cube/api/wording"
 	"cube/fsm"
 )
 
@@ -37,6 +38,7 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 			inspector := s.newJobInspector(snapshot)
 			inspector.diagnoses = maxDiagnoses // Diagnoses are only needed for hints.
 			refusals := s.refusals.Explainer(ctx, snapshot)
+			unconfirmed := s.allUnconfirmed(snapshot)
 			var matches []listedJob
 			namespaces := map[string]bool{}
 			for j := range snapshot.Jobs() {
@@ -48,7 +50,8 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 					continue
 				}
 				l := listJob(inspector, j)
-				l.problem = cmp.Or(refusals.Problem(j.Name, l.problem), s.worstDataProblem(ctx, snapshot, j))
+				l.problem = cmp.Or(refusals.Problem(j.Name, l.problem), s.worstDataProblem(ctx, snapshot, j),
+					wording.UnconfirmedProblem(j.Name, unconfirmed[j.Name]))
 				page.Statuses[l.status]++
 				if l.problem != nil {
 					page.Problems++

@@ -14,6 +14,7 @@ import (
 // DrainStatus reports the progress of a node's drain.
 func DrainStatus(s *fsm.Snapshot, n *api.Node) *api.DrainStatus {
 	out := &api.DrainStatus{Node: n.ID, NodeName: n.Name, Drain: n.Drain, Left: []api.DrainingInstance{}}
+	out.Stopped = view.StoppedByDrain(s, n)
 	if !n.Drain.Active() {
 		return out
 	}
@@ -107,6 +108,11 @@ func filterDrain(p *api.Permissions, d *api.DrainStatus) *api.DrainStatus {
 		if !p.Sees(left.Name) {
 			d.Left[i] = api.DrainingInstance{Name: api.HiddenName, Desired: left.Desired, Phase: left.Phase,
 				Waits: "waiting for instances in other namespaces"}
+		}
+	}
+	for i, name := range d.Stopped {
+		if !p.Sees(name) {
+			d.Stopped[i] = api.HiddenName
 		}
 	}
 	d.Volumes = view.VisibleMoves(p, d.Volumes)

@@ -3,9 +3,11 @@ package notify
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
+	"cube/agent/server/view"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
@@ -45,6 +47,13 @@ func eventMessage(s *fsm.Snapshot, n *api.Notification) *message {
 		m.Volume = n.Backup.Volume
 		return m
 	}
+	if n.Volume != nil {
+		m.Volume, m.Nodes = n.Volume.Copy.Name, []string{n.Volume.Data.NodeName}
+		return m
+	}
+	if n.Entry.Type == api.EventDown {
+		m.Text += escapeMarkup(unreachableData(s, n.Entry.Nodes))
+	}
 	v := wording.Event(n.Entry, s.Text(), s.NodeName)
 	m.Task = v.Task
 	m.Version = v.Version
@@ -59,6 +68,20 @@ func eventMessage(s *fsm.Snapshot, n *api.Notification) *message {
 		m.Reason = wording.Reason(d.Reason)
 	}
 	return m
+}
+
+// unreachableData returns a line for each volume that the nodes have taken down with them.
+func unreachableData(s *fsm.Snapshot, nodes []string) (text string) {
+	const maxLines = 5 // Chat services limit the size of a message.
+	elsewhere := func(b api.VolumeBinding) bool { return !slices.Contains(nodes, b.NodeID) }
+	problems := view.OutageProblems(nil, s, slices.DeleteFunc(s.AllVolumeBindings(), elsewhere))
+	for _, p := range problems[:min(len(problems), maxLines)] {
+		text += "\n" + p.Summary + ": " + p.Reason + " " + p.Hint
+	}
+	if len(problems) > maxLines {
+		text += "\nFor the other volumes, run 'cube status'."
+	}
+	return text
 }
 
 // eventCount returns the number of events that were merged into a notification.

@@ -39,7 +39,7 @@ type pool struct {
 	ctx    context.Context // parent context for dials; canceled on close
 	cancel context.CancelFunc
 
-	serving sync.WaitGroup // goroutines that serve sessions
+	serving sync.WaitGroup // goroutines that open and serve sessions
 
 	mu       sync.Mutex
 	sessions map[string]*session.Session // most recent session by server ID; may be closed
@@ -66,21 +66,27 @@ func (p *pool) get(ctx context.Context, id string) (*session.Session, error) {
 		p.mu.Unlock()
 		return s, nil
 	}
-	a := p.attempts[id]
-	if a != nil {
+	if p.ctx.Err() != nil {
 		p.mu.Unlock()
-		select {
-		case <-a.done:
-			return a.session, a.err
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+		return nil, notSent{errors.New("this server is shutting down")}
 	}
-	a = &attempt{done: make(chan struct{})}
-	p.attempts[id] = a
+	a := p.attempts[id]
+	if a == nil {
+		a = &attempt{done: make(chan struct{})}
+		p.attempts[id] = a
+		p.serving.Go(func() { p.open(id, a) })
+	}
 	p.mu.Unlock()
+	select {
+	case <-a.done:
+		return a.session, a.err
+	case <-ctx.Done():
+		return nil, notSent{ctx.Err()}
+	}
+}
 
-	// Don't use this request's context: the dial is shared with other requests that may have later deadlines.
+// open makes an attempt. It belongs to no request, because those that share it have different deadlines.
+func (p *pool) open(id string, a *attempt) {
 	dial, cancel := context.WithTimeout(p.ctx, dialTimeout)
 	defer cancel()
 	s, err := p.dial(dial, id)
@@ -101,7 +107,6 @@ func (p *pool) get(ctx context.Context, id string) (*session.Session, error) {
 	p.mu.Unlock()
 	a.session, a.err = s, err
 	close(a.done)
-	return s, err
 }
 
 // close closes all sessions. All further requests fail.

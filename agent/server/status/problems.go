@@ -42,7 +42,8 @@ func (s *Service) addFindings(ctx context.Context, out *api.ClusterStatus, snaps
 	// These are not cached, because a backup becomes overdue without a change to the state.
 	backups := view.BackupProblems(p, snapshot, snapshot.AllVolumeBindings(), s.replica.Time())
 	copies := view.CopyProblems(p, snapshot, func(*api.NodeVolume) bool { return true })
-	out.Problems = slices.Concat(out.Problems, copies, backups)
+	outages := view.OutageProblems(p, snapshot, snapshot.AllVolumeBindings())
+	out.Problems = slices.Concat(out.Problems, copies, outages, backups)
 	return err
 }
 

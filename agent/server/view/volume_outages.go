@@ -1,0 +1,67 @@
+package view
+
+import (
+	"slices"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// OutageProblems returns a problem for each of the bindings' volumes that is needed, but on a lost or drained node.
+func OutageProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBinding) (out []api.Problem) {
+	seen := map[fsm.VolumeKey]bool{}
+	for _, b := range bindings {
+		key := fsm.VolumeKey{NodeID: b.NodeID, Volume: b.Volume}
+		if seen[key] || b.Borrowed || !p.Sees(b.Job) || !isNeeded(s, &b) {
+			continue
+		}
+		switch n := s.Node(b.NodeID); {
+		case n == nil || n.Status == api.NodeDown:
+			d := s.VolumeData(b.NodeID, b.Volume)
+			d.Job, d.Instance = b.Job, b.Instance()
+			out = append(out, wording.UnreachableDataProblem(&d))
+			seen[key] = true
+		case stoppedByDrain(s, n, &b):
+			out = append(out, wording.DrainedDataProblem(&b, n))
+			seen[key] = true
+		}
+	}
+	return out
+}
+
+// isNeeded reports whether a binding ties a slot that should run to its node.
+func isNeeded(s *fsm.Snapshot, b *api.VolumeBinding) bool {
+	j := s.Job(b.Job)
+	if j == nil || j.Stopped || b.Shared || b.Pending || b.Use.Unused {
+		return false
+	}
+	t := j.Task(b.Task) // nil if it was renamed
+	return t == nil || int(b.Slot) < t.Count
+}
+
+// StoppedByDrain returns the names of the instances that have left a drained node, but can't run on another.
+func StoppedByDrain(s *fsm.Snapshot, n *api.Node) (names []string) {
+	for _, v := range n.Volumes {
+		for _, b := range s.VolumeBindingsOn(n.ID, v.Name) {
+			if isNeeded(s, &b) && stoppedByDrain(s, n, &b) {
+				names = append(names, b.Instance())
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func stoppedByDrain(s *fsm.Snapshot, n *api.Node, b *api.VolumeBinding) bool {
+	if n.Drain == nil || !n.Ineligible || s.Job(b.Job).Type != api.JobService ||
+		slices.Contains(n.MovingVolumes, b.Volume) {
+		return false
+	}
+	for row := range s.NodeRows(n.ID, 0) {
+		if row.Live() && row.Job == b.Job && row.Task == b.Task && row.Slot == b.Slot {
+			return false
+		}
+	}
+	return true
+}
