@@ -24,5 +24,5 @@ func Recover(dataDir string) (string, error) {
 		return "", err
 	}
 	return fmt.Sprintf("Server %s is now the only voter. Start it first. "+
-		"Then start the other servers with empty data directories and -join.", p.ID), nil
+		"On each other server, delete only DATA-DIR/server, and start it with -join.", p.ID), nil
 }

@@ -23,7 +23,9 @@ import (
 	"cube/client/driver/docker"
 	"cube/client/edge"
 	"cube/client/edge/vip"
+	"cube/client/migrate"
 	"cube/client/tunnel"
+	"cube/client/volume"
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/signal"
 )
@@ -48,8 +50,9 @@ type Installation struct {
 	Services             []string // systemd units
 	NodeID               string
 	Docker               docker.Footprint
-	DockerProblem        string   // why Docker's objects are unknown
-	Volumes              []string // directories
+	DockerProblem        string // why Docker's objects are unknown
+	Volumes              []volume.Stored
+	StickyDisks          []string // the jobs whose sticky disks have data here
 
 	copied   bool // NodeID may belong to an agent with another directory
 	noDocker bool // the node only ran other drivers
@@ -144,13 +147,42 @@ func unitOf(pid int) string {
 	return packageService
 }
 
-func (i *Installation) findClientObjects(ctx context.Context) {
-	entries, _ := os.ReadDir(i.path("client", "volumes")) // If this fails, removeState keeps the directory.
-	for _, e := range entries {
-		if !e.Type().IsRegular() {
-			i.Volumes = append(i.Volumes, i.path("client", "volumes", e.Name()))
+func (i *Installation) findData() {
+	i.Volumes = volume.ListStored(i.path("client", "volumes"))
+	allocations, _ := os.ReadDir(i.path("client", "alloc")) // missing if the node has run nothing
+	for _, e := range allocations {
+		dir := i.path("client", "alloc", e.Name())
+		job, _ := os.ReadFile(migrate.OwnerFile(dir))
+		files, err := os.ReadDir(migrate.DataDir(dir))
+		hasData := len(files) > 0 || errors.Is(err, os.ErrPermission)
+		if len(job) > 0 && hasData && !slices.Contains(i.StickyDisks, string(job)) {
+			i.StickyDisks = append(i.StickyDisks, string(job))
 		}
 	}
+}
+
+// CheckConsent returns an error unless the names cover all data that can't be kept, and nothing that isn't there.
+func (i *Installation) CheckConsent(names []string) error {
+	known := slices.Concat(i.StickyDisks, i.Docker.Volumes)
+	for _, v := range i.Volumes {
+		known = append(known, v.Volume)
+	}
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("this machine has no data named %q. To list its data, leave out -accept-loss and -yes",
+				name)
+		}
+	}
+	if slices.ContainsFunc(i.StickyDisks, func(job string) bool { return !slices.Contains(names, job) }) {
+		return fmt.Errorf("this would delete the data in the sticky disks of %s. To keep it, drain the node first.\n"+
+			"Nothing was changed. To go ahead, add -accept-loss %s", strings.Join(i.StickyDisks, ", "),
+			strings.Join(i.StickyDisks, " -accept-loss "))
+	}
+	return nil
+}
+
+func (i *Installation) findClientObjects(ctx context.Context) {
+	i.findData()
 	err := i.withDocker(func(d *docker.Driver) (err error) {
 		i.Docker, err = d.Footprint(ctx)
 		return err
@@ -193,8 +225,9 @@ func (i *Installation) OtherServers() (others int, member bool, err error) {
 }
 
 // Remove stops the agents and removes everything, and announces each step. The state goes last, so that a failed call
-// can be repeated. If force is set, instances that can't be stopped are no reason to fail.
-func (i *Installation) Remove(ctx context.Context, withVolumes, force bool, announce func(step string)) error {
+// can be repeated. If force is set, instances that can't be stopped are no reason to fail. Volumes stay, with their
+// records and their trash, unless they are named.
+func (i *Installation) Remove(ctx context.Context, volumes []string, force bool, announce func(step string)) error {
 	announce("Stopping the agent")
 	for _, unit := range i.Services {
 		if out, err := exec.CommandContext(ctx, "systemctl", "disable", "--now", unit).CombinedOutput(); err != nil {
@@ -215,7 +248,7 @@ func (i *Installation) Remove(ctx context.Context, withVolumes, force bool, anno
 	}
 	if i.Client {
 		announce("Removing instances, networks and images")
-		if err := i.removeInstances(ctx, withVolumes); err != nil && !force {
+		if err := i.removeInstances(ctx, volumes); err != nil && !force {
 			return fmt.Errorf("%w. To leave the instances and remove the rest, use -force", err)
 		}
 		announce("Removing the edge process, the tunnel and the firewall rules")
@@ -224,7 +257,7 @@ func (i *Installation) Remove(ctx context.Context, withVolumes, force bool, anno
 		}
 	}
 	announce("Deleting the state")
-	err := i.removeState(withVolumes)
+	err := i.removeState(volumes)
 	if errors.Is(err, os.ErrPermission) { // Containers write files as other users.
 		return fmt.Errorf("%w. Run the command again with sudo and -data-dir %s", err, i.DataDir)
 	}
@@ -254,7 +287,7 @@ func takeLock(path string) (*os.File, error) {
 	return lock, err
 }
 
-func (i *Installation) removeInstances(ctx context.Context, withVolumes bool) error {
+func (i *Installation) removeInstances(ctx context.Context, volumes []string) error {
 	dir := i.path("client")
 	all := func(string) bool { return true }
 	err := client.StopInstances(ctx, dir, i.usedDrivers(hostDrivers(dir, "", all, nil, hclog.NewNullLogger())))
@@ -266,7 +299,7 @@ func (i *Installation) removeInstances(ctx context.Context, withVolumes bool) er
 	if i.noDocker {
 		return err
 	}
-	return cmp.Or(err, i.withDocker(func(d *docker.Driver) error { return d.RemoveFootprint(ctx, withVolumes) }))
+	return cmp.Or(err, i.withDocker(func(d *docker.Driver) error { return d.RemoveFootprint(ctx, volumes) }))
 }
 
 func (i *Installation) removeNetwork(ctx context.Context) error {
@@ -277,14 +310,14 @@ func (i *Installation) removeNetwork(ctx context.Context) error {
 }
 
 // removeState leaves alone whatever else is in the data directory.
-func (i *Installation) removeState(withVolumes bool) error {
+func (i *Installation) removeState(volumes []string) error {
 	if i.Server {
 		if err := dirtree.Remove(i.path("server")); err != nil {
 			return err
 		}
 	}
 	if i.Client {
-		if err := i.removeClientState(withVolumes); err != nil {
+		if err := i.removeClientState(volumes); err != nil {
 			return err
 		}
 	}
@@ -292,9 +325,16 @@ func (i *Installation) removeState(withVolumes bool) error {
 	return nil
 }
 
-func (i *Installation) removeClientState(withVolumes bool) error {
+func (i *Installation) removeClientState(volumes []string) error {
 	_ = os.Rename(i.path("client", "node-id"), i.path("client", removedIDFile)) // missing the second time
-	_ = syscall.Rmdir(i.path("client", "volumes"))                              // only succeeds if it is empty
+	for _, v := range i.Volumes {
+		if slices.Contains(volumes, v.Volume) {
+			if err := v.Erase(); err != nil {
+				return err
+			}
+		}
+	}
+	volume.RemoveIfEmpty(i.path("client", "volumes"))
 	// Only the state shows that this is a copy. Without it, the next call would remove the original's objects.
 	if i.copied {
 		if err := os.WriteFile(i.path("client", removedIDFile), []byte(disownedID), 0o600); err != nil {
@@ -303,11 +343,12 @@ func (i *Installation) removeClientState(withVolumes bool) error {
 	}
 	entries, err := os.ReadDir(i.path("client"))
 	for _, e := range entries {
-		if e.Name() != removedIDFile && (withVolumes || e.Name() != "volumes") {
+		if e.Name() != removedIDFile && e.Name() != "volumes" {
 			err = cmp.Or(err, dirtree.Remove(i.path("client", e.Name())))
 		}
 	}
-	if err != nil || !withVolumes && (exists(i.path("client", "volumes")) || len(i.Docker.Volumes) > 0) {
+	kept := func(name string) bool { return !slices.Contains(volumes, name) }
+	if err != nil || exists(i.path("client", "volumes")) || slices.ContainsFunc(i.Docker.Volumes, kept) {
 		return err
 	}
 	return dirtree.Remove(i.path("client"))

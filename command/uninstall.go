@@ -18,7 +18,8 @@ import (
 // uninstaller holds the flags and the plan of 'cube uninstall'.
 type uninstaller struct {
 	*agent.Installation
-	yes, force, volumes bool
+	yes, force bool
+	losses     []string
 
 	leaving api.Cluster // the server, if it has to leave a cluster
 	last    bool        // the cluster ends with this server
@@ -33,19 +34,20 @@ func newUninstallCommand(m *Meta) runner {
 		synopsis: "Remove Cube from this machine",
 		description: `
 Lists what the agent has added to this machine, asks, and then removes it: the service, instances, images, networks,
-firewall rules, the tunnel, the edge process and the state. A server first leaves its cluster. The data of volumes
-stays, and so do the program and its configuration files.
+firewall rules, the tunnel, the edge process and the state. A server first leaves its cluster. The program and its
+configuration files stay. So do the volumes and their trash, except for those that you name with -accept-loss.
 
 If the cluster has other nodes, run 'cube node drain' first, so that the instances move without downtime.
 
 With -json, the command only prints what it has found.`,
 		example: `
 $ cube uninstall
-$ cube uninstall -delete-volumes -yes`,
+$ cube uninstall -accept-loss data_db -yes`,
 		flags: func(f *flag.FlagSet) {
 			read.declareData(f)
 			f.StringVar(&dataDir, "data-dir", "", "The agent's data `directory`, if it is not the default one.")
-			f.BoolVar(&u.volumes, "delete-volumes", false, "Also delete the data of the volumes that Cube has created.")
+			f.Func("accept-loss", "`Name` of a volume to delete for good, or of a job whose sticky disks may be "+
+				"deleted. Can be repeated.", appendNames(&u.losses))
 			f.BoolVar(&u.force, "force", false, "Continue even if the cluster needs this server, or Docker is down.")
 			f.BoolVar(&u.yes, "yes", false, "Do not ask for confirmation.")
 		},
@@ -73,6 +75,9 @@ func (u *uninstaller) run(ctx context.Context, s *session) error {
 	if err != nil && !u.force {
 		return fmt.Errorf("%v. To continue anyway, use -force", err)
 	}
+	if err := u.CheckConsent(u.losses); err != nil {
+		return err
+	}
 	u.printPlan(s)
 	if err := s.confirm(u.yes, "Remove Cube from this machine?"); err != nil {
 		return err
@@ -86,7 +91,7 @@ func (u *uninstaller) run(ctx context.Context, s *session) error {
 			u.leaving = nil
 		}
 	}
-	if err := u.Remove(ctx, u.volumes, u.force, announce); err != nil {
+	if err := u.Remove(ctx, u.losses, u.force, announce); err != nil {
 		return err
 	}
 	u.printResult(s)
@@ -155,17 +160,42 @@ func (u *uninstaller) printPlan(s *session) {
 	} else if u.leaving != nil {
 		item("this server from the cluster")
 	}
-	volumes := slices.Concat(u.Volumes, u.Docker.Volumes)
-	if len(volumes) > 0 && !u.volumes {
-		s.print("Unless you add -delete-volumes, it keeps:\n")
+	for _, data := range u.describeData(true) {
+		item("FOR GOOD: %s", data)
 	}
-	for _, v := range volumes {
-		item("the data of volume %s", v)
+	for i, data := range u.describeData(false) {
+		if i == 0 {
+			s.print("It keeps this data, unless you name the volume with -accept-loss:\n")
+		}
+		item("%s", data)
 	}
 	if len(u.Docker.Containers) > 0 && !u.last {
 		s.print(fmt.Sprintf("To move the instances without downtime, first run: cube node drain %.8s\n",
 			printable(u.NodeID)))
 	}
+}
+
+// describeData lists the data that the user has named, or else the rest.
+func (u *uninstaller) describeData(named bool) (lines []string) {
+	add := func(name, line string) {
+		if slices.Contains(u.losses, name) == named {
+			lines = append(lines, line)
+		}
+	}
+	for _, v := range u.Volumes {
+		if v.Trashed {
+			add(v.Volume, "earlier data of volume "+v.Volume+", in the trash at "+v.Path)
+		} else {
+			add(v.Volume, "volume "+v.Volume+", in "+v.Path)
+		}
+	}
+	for _, name := range u.Docker.Volumes {
+		add(name, "volume "+name+", in Docker")
+	}
+	for _, job := range u.StickyDisks {
+		add(job, "the sticky disks of job "+job)
+	}
+	return lines
 }
 
 func (u *uninstaller) printResult(s *session) {

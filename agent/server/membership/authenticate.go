@@ -48,7 +48,7 @@ func (s *Service) memberWithKey(role api.Role, id string, publicKey []byte) (*ap
 func revokedError(role api.Role) error {
 	if role == api.RoleServer {
 		return api.Errorf(api.CodeForbidden,
-			"this server was removed from the cluster. To rejoin, delete its data directory and start it with -join")
+			"this server was removed from the cluster. To rejoin, delete only DATA-DIR/server and start it with -join")
 	}
 	return api.Errorf(api.CodeForbidden, "this node was removed from the cluster. To rejoin, restart it once with "+
 		"-new-identity")

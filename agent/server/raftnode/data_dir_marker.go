@@ -54,8 +54,8 @@ func readMarker(dir string) (*marker, error) {
 	var m marker
 	if err := json.Unmarshal(b, &m); err != nil {
 		return nil, api.Errorf(api.CodeInvalid,
-			"%s is corrupt (%w): restore the data directory from a backup, or delete it and rejoin the cluster",
-			path, err)
+			"%s is corrupt (%w): restore %s from a backup, or delete only that directory and rejoin the cluster",
+			path, err, dir)
 	}
 	if m.Format > formatVersion {
 		return nil, api.Errorf(api.CodeIncompatible,

@@ -122,6 +122,6 @@ func corruptionError(path string, err error) error {
 			path, err)
 	}
 	return api.Errorf(api.CodeConflict,
-		"%s is corrupt (%w): restore the data directory from a backup, or delete it and start with -join", path,
-		err)
+		"%s is corrupt (%w): restore %s from a backup, or delete only that directory and start with -join", path,
+		err, filepath.Dir(path))
 }

@@ -196,7 +196,7 @@ func (r *Replica) FindServer(nameOrID string) (string, error) {
 
 // Recover makes the server stored in dataDir the cluster's only voter and returns that server. Use it when a majority
 // of servers have been permanently lost. The server must not be running. Any log entries that were not replicated to it
-// are lost. All other servers must rejoin with empty data directories.
+// are lost. All other servers must rejoin without their state.
 func Recover(dataDir string, logger hclog.Logger) (api.RaftPeer, error) {
 	return raftnode.Recover(dataDir, logger)
 }

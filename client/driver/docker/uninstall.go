@@ -3,6 +3,7 @@ package docker
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/docker/docker/api/types/container"
@@ -50,8 +51,9 @@ func (d *Driver) Footprint(ctx context.Context) (f Footprint, err error) {
 	return f, errors.Join(networkErr, err)
 }
 
-// RemoveFootprint removes the node's objects, except for images and networks that something else uses.
-func (d *Driver) RemoveFootprint(ctx context.Context, withVolumes bool) error {
+// RemoveFootprint removes the node's objects, except for images and networks that something else uses. Of its
+// volumes, it only removes those that are named.
+func (d *Driver) RemoveFootprint(ctx context.Context, volumes []string) error {
 	f, err := d.Footprint(ctx)
 	each := func(names []string, remove func(context.Context, string) error) {
 		for _, name := range names {
@@ -65,9 +67,8 @@ func (d *Driver) RemoveFootprint(ctx context.Context, withVolumes bool) error {
 	each(f.Containers, func(ctx context.Context, id string) error { return d.removeContainer(ctx, id, true) })
 	each(f.Networks, d.engine.NetworkRemove)
 	each(f.Images, d.removeImageAndBuild)
-	if withVolumes {
-		each(f.Volumes, func(ctx context.Context, name string) error { return d.engine.VolumeRemove(ctx, name, false) })
-	}
+	named := slices.DeleteFunc(f.Volumes, func(name string) bool { return !slices.Contains(volumes, name) })
+	each(named, func(ctx context.Context, name string) error { return d.engine.VolumeRemove(ctx, name, false) })
 	return err
 }
 

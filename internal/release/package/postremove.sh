@@ -8,6 +8,6 @@ if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
 fi
 if [ -d /var/lib/cube ]; then
-	echo "cube: Your data, including volumes, is still in /var/lib/cube. Delete it if you no longer need it."
+	echo "cube: Your data, including volumes, is still in /var/lib/cube."
 fi
 exit 0

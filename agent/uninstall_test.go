@@ -1,0 +1,42 @@
+package agent
+
+import (
+	"cmp"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestUninstallOnlyDeletesDataThatIsNamed(t *testing.T) {
+	i := &Installation{DataDir: t.TempDir(), Client: true}
+	kept := map[string]string{"volumes/db/rows": "1", "volumes/db.json": "{}", "volumes/.host-photos": "{}",
+		"volumes/.trash/a/copy.json": `{"Volume": "db"}`, "volumes/.trash/a/data/rows": "0"}
+	deleted := map[string]string{"volumes/logs/today": "1", "volumes/logs.json": "{}",
+		"volumes/.trash/b/copy.json": `{"Volume": "logs"}`, "volumes/.trash/b/data/old": "0",
+		"alloc/1/sticky-job": "queue", "alloc/1/data/mail": "1", "alloc/2/sticky-job": "moved", "alloc/3/data/tmp": "1"}
+	all := maps.Clone(kept)
+	maps.Copy(all, deleted)
+	for name, text := range all {
+		path := i.path("client", name)
+		if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	i.findData()
+	for name, want := range map[string]string{"logs": "add -accept-loss queue", ".trash": "no data named"} {
+		if err := i.CheckConsent([]string{name}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("consent for %s: got %v, want %q", name, err, want)
+		}
+	}
+	names := []string{"logs", "queue"}
+	if err := cmp.Or(i.CheckConsent(names), i.removeState(names)); err != nil {
+		t.Fatal(err)
+	}
+	for name := range all {
+		if got := exists(i.path("client", name)); got != (kept[name] != "") {
+			t.Errorf("%s exists: %v", name, got)
+		}
+	}
+}
