@@ -60,6 +60,7 @@ func newConversion(o Options) conversion {
 // finish renders the task file. The given map supplies dummy values for required variables, so that the file can be
 // validated.
 func (c *conversion) finish(values map[string]string) (*Result, error) {
+	c.warnAboutSplitVolumes(c.draft)
 	hcl, err := c.renderValid(values)
 	if err != nil {
 		return nil, err

@@ -40,6 +40,25 @@ func (c *conversion) addVolume(task *node, line int, what, source, destination s
 	return v
 }
 
+// warnAboutSplitVolumes finds the services that Cube would refuse, because each instance gets its own volume. Only the
+// user knows whether that is intended.
+func (c *conversion) warnAboutSplitVolumes(n *node) {
+	if kind := n.text("type"); kind != "" && kind != "service" {
+		return
+	}
+	several := n.key == "task" && !slices.Contains([]string{"", "0", "1"}, n.text("count"))
+	for _, child := range n.children {
+		switch {
+		case child.key == "job" || child.key == "task":
+			c.warnAboutSplitVolumes(child)
+		case several && child.key == "volume" && child.find("access") == nil && child.find("read_only") == nil:
+			c.annotate(child, child.origin, child.what,
+				"Cube refuses a count above 1, because each instance would get its own volume "+child.label,
+				`set replicated = true if the program copies its data, or access = "multi-writer" to share the files`)
+		}
+	}
+}
+
 // notMounted records a finding for a bind mount that was dropped.
 func (c *conversion) notMounted(task *node, line int, what string, m mount, advice string) {
 	why := short(m.target) + " is not mounted"
