@@ -147,3 +147,38 @@ test('the doctor, images and namespaces have pages', async (t) => {
   await page.getByLabel('Namespace').selectOption('default');
   await row(page, /db running/).waitFor();
 });
+
+test('a change that puts data at risk needs consent, and deleted data says how to recover it', async (t) => {
+  await cluster.run(task('pg', 'echo rows > $CUBE_VOLUME_DATA/rows; exec sleep 3600', 'volume "data" {}'));
+  const count = async () => (await cluster.api('/v1/jobs/pg')).Job.Tasks[0].Count;
+  const page = await open(t, cluster, '/ui/jobs/pg');
+  const scale = page.getByRole('dialog', { name: /Scale/ });
+  const consent = page.getByRole('dialog', { name: 'This change puts data at risk' });
+  await click(page, 'Scale');
+  await scale.getByLabel('Instances').fill('2');
+  await click(scale, 'Scale');
+  await consent.getByText('would get its own volume data_pg').waitFor();
+  await checkPage(page, 'consent');
+  await click(consent, 'Go ahead'); // does nothing, because the name is not confirmed
+  await click(consent, 'Cancel');
+  await scale.getByText('Nothing was changed').waitFor();
+  assert.equal(await count(), 1);
+
+  await click(scale, 'Scale');
+  await consent.getByLabel('I accept this for data_pg').check();
+  await click(consent, 'Go ahead');
+  await scale.waitFor({ state: 'detached' });
+  assert.equal(await count(), 2);
+
+  await cluster.cube('task', 'stop', '-purge', 'pg');
+  await cluster.cube('volume', 'delete', '-accept-loss', 'data_pg', 'data_pg');
+  const volumes = await open(t, cluster, '/ui/volumes');
+  await row(volumes, /data_pg.*deleted/)
+    .getByRole('link', { name: 'data_pg' })
+    .click();
+  await volumes.getByText(/Deleted .* expires/).waitFor();
+  await checkPage(volumes, 'volume-deleted');
+  await click(volumes, 'Recover');
+  const [command] = (await volumes.getByRole('dialog').innerText()).match(/volume recover data_pg \w{8}/);
+  await cluster.cube(...command.split(' '));
+});

@@ -14,6 +14,9 @@
     <h3>Job {job.Name}</h3>
     <span class="muted">{job.Summary}</span>
   </div>
+  {#each new Set(job.Losses?.map((loss) => loss.Message)) as message}
+    <Notice tone="error"><Prose text={sentence(message)} /></Notice>
+  {/each}
   {#if job.ScaleWarning}<Notice tone="warning">{job.ScaleWarning}</Notice>{/if}
   {#each job.Tasks ?? [] as task (task.Task)}
     <div>

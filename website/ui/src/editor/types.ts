@@ -1,4 +1,5 @@
 // The API's types for task files. Each has the same name in the Go package api.
+import type { Loss } from '../lib/consent.svelte';
 import type { Diff } from '../pages/job/types';
 
 export interface ErrorDetail {
@@ -48,6 +49,7 @@ export interface JobForecast {
   ModifyIndex: number;
   Changed: boolean;
   Summary: string;
+  Losses?: Loss[];
   ScaleWarning?: string;
   Message?: string;
   Diff: Diff;

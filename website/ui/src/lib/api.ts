@@ -1,4 +1,5 @@
 // Single requests to the HTTP API. Data that should stay up to date comes from live.svelte.ts instead.
+import { askConsent, consentHeaders, type Loss } from './consent.svelte';
 import { session } from './session.svelte';
 
 /** An error response from the API. The code "unreachable" means that there was no response. */
@@ -7,6 +8,7 @@ export class ApiError extends Error {
     readonly code: string,
     message: string,
     readonly details: unknown[] = [],
+    readonly losses: Loss[] = [],
   ) {
     super(message);
   }
@@ -17,19 +19,39 @@ const timeoutMs = 30_000;
 
 /** Sends a request and returns the decoded response. It throws an ApiError on failure. */
 export async function request<T>(method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<T> {
-  const timeout = AbortSignal.timeout(timeoutMs);
-  const text = await slowRequest(method, path, body, signal ? AbortSignal.any([signal, timeout]) : timeout);
+  const text = await withConsent((accepted) => {
+    const timeout = AbortSignal.timeout(timeoutMs);
+    return send(method, path, body, accepted, signal ? AbortSignal.any([signal, timeout]) : timeout);
+  });
   return text ? JSON.parse(text) : (undefined as T);
 }
 
 /** Like request, but has no time limit and returns the response as text. A Blob is sent as it is. */
-export async function slowRequest(method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<string> {
+export const slowRequest = (method: string, path: string, body?: unknown, signal?: AbortSignal) =>
+  withConsent((accepted) => send(method, path, body, accepted, signal));
+
+/** Repeats a write that would lose data, once the user has accepted each loss. */
+async function withConsent(attempt: (accepted: Loss[]) => Promise<string>, accepted: Loss[] = []): Promise<string> {
+  try {
+    return await attempt(accepted);
+  } catch (e) {
+    if (!(e instanceof ApiError) || e.code !== 'data_loss' || e.losses.length === 0) throw e;
+    if (!(await askConsent(e.losses))) throw new ApiError(e.code, 'nothing was changed, because data would be at risk');
+    return withConsent(attempt, [...accepted, ...e.losses]);
+  }
+}
+
+async function send(method: string, path: string, body: unknown, accepted: Loss[], signal?: AbortSignal) {
   let response: Response;
   let text: string;
   try {
     response = await fetch(path, {
       method,
-      headers: { Authorization: `Bearer ${session.token}`, 'Content-Type': 'application/json' },
+      headers: {
+        Authorization: `Bearer ${session.token}`,
+        'Content-Type': 'application/json',
+        ...consentHeaders(accepted),
+      },
       body: body instanceof Blob ? body : JSON.stringify(body),
       signal,
     });
@@ -45,7 +67,7 @@ export async function slowRequest(method: string, path: string, body?: unknown, 
 function parseError(response: Response, text: string): ApiError {
   try {
     const e = JSON.parse(text);
-    return new ApiError(e.Code, e.Message, e.Details);
+    return new ApiError(e.Code, e.Message, e.Details, e.Losses);
   } catch {
     return new ApiError('unavailable', `unexpected response with status ${response.status}`); // from a proxy
   }

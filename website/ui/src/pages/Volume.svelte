@@ -3,16 +3,27 @@
   import Action from '../components/Action.svelte';
   import Card from '../components/Card.svelte';
   import Failure from '../components/Failure.svelte';
+  import HowTo from '../components/HowTo.svelte';
   import JobLinks from '../components/JobLinks.svelte';
   import Load from '../components/Load.svelte';
   import Notice from '../components/Notice.svelte';
   import Page from '../components/Page.svelte';
   import Prose from '../components/Prose.svelte';
   import Status from '../components/Status.svelte';
+  import Time from '../components/Time.svelte';
   import { segment, slowRequest, withQuery } from '../lib/api';
-  import { duration, plural, sentence } from '../lib/format';
+  import { bytes, duration, plural, sentence } from '../lib/format';
   import { watch } from '../lib/live.svelte';
-  import { argumentsFor, fullName, jobsOf, lastGoodBackup, sizeOf, statusOf, type VolumeView } from './volumes/volume';
+  import {
+    argumentsFor,
+    fullName,
+    isDeleted,
+    jobsOf,
+    lastGoodBackup,
+    sizeOf,
+    statusOf,
+    type VolumeView,
+  } from './volumes/volume';
   import VolumeBackups from './volumes/VolumeBackups.svelte';
 
   let { name }: { name: string } = $props();
@@ -66,28 +77,55 @@
   {#if working}<div role="status"><Notice>{working}. Keep this tab open until it is done.</Notice></div>{/if}
   {#if error}<Failure {error} />{/if}
   <Load of={volumes}>
+    {#each copies.flatMap((volume) => volume.Problem ?? []).slice(0, maxCopies) as problem}
+      <Notice tone={problem.Severity}>
+        <strong>{problem.Summary}.</strong>
+        <Prose text="{problem.Reason} {problem.Hint}" />
+      </Notice>
+    {/each}
     <div class="columns">
       {#each copies.slice(0, maxCopies) as volume (volume.NodeID)}
         <Card title="On {volume.NodeName}">
           {#snippet actions()}<Status {...statusOf(volume)} />{/snippet}
           <dl class="facts">
-            <dt>Used by</dt>
-            <dd><JobLinks jobs={jobsOf(volume)} /></dd>
-            <dt>Size</dt>
-            <dd>{sizeOf(volume)}</dd>
-            <dt>Path</dt>
-            <dd class="mono">{volume.Path}</dd>
-            <dt>Backups</dt>
-            <dd class="stack tight">
-              {#if volume.BackupFault}<Status tone="error" status={volume.BackupFault} />{/if}
-              {#each volume.Backups ?? [] as store}
-                {const problem = $derived(store.Damage ?? store.Error)}
-                <p>{store.Every ? `Every ${duration(store.Every / 1e6)}` : 'Only on request,'} to {store.To}</p>
-                {#if problem}<Notice tone="error"><Prose text={sentence(problem)} /></Notice>{/if}
-              {:else}
-                Off
-              {/each}
-            </dd>
+            {#if !isDeleted(volume)}<dt>Used by</dt>
+              <dd><JobLinks jobs={jobsOf(volume)} /></dd>
+              <dt>Size</dt>
+              <dd>{sizeOf(volume)}</dd>
+              <dt>Path</dt>
+              <dd class="mono">{volume.Path}</dd>
+              <dt>Backups</dt>
+              <dd class="stack tight">
+                {#if volume.BackupFault}<Status tone="error" status={volume.BackupFault} />{/if}
+                {#each volume.Backups ?? [] as store}
+                  {const problem = $derived(store.Damage ?? store.Error)}
+                  <p>{store.Every ? `Every ${duration(store.Every / 1e6)}` : 'Only on request,'} to {store.To}</p>
+                  {#if problem}<Notice tone="error"><Prose text={sentence(problem)} /></Notice>{/if}
+                {:else}
+                  Off
+                {/each}
+              </dd>
+            {/if}
+            {#if volume.Trash}
+              <dt>Trash</dt>
+              <dd class="stack tight">
+                {#each volume.Trash as copy (copy.ID)}
+                  <div class="row apart">
+                    <span>
+                      {copy.Move ? 'Replaced' : 'Deleted'}
+                      <Time at={copy.At} />{copy.Size ? ` (${bytes(copy.Size)})` : ''}, expires <Time at={copy.Until} />
+                    </span>
+                    <HowTo
+                      label="Recover"
+                      look="small"
+                      command="cube volume recover {argumentsFor(name)} {copy.ID.slice(0, 8)}"
+                    >
+                      Run this in a terminal. If the volume has data now, that goes to the trash in turn.
+                    </HowTo>
+                  </div>
+                {/each}
+              </dd>
+            {/if}
           </dl>
         </Card>
       {:else}

@@ -2,6 +2,7 @@
   import Toasts from '../components/Toasts.svelte';
   import { router } from '../lib/router.svelte';
   import { session } from '../lib/session.svelte';
+  import Consent from './Consent.svelte';
   import Shell from './Shell.svelte';
   import SignIn from './SignIn.svelte';
 </script>
@@ -9,7 +10,7 @@
 <svelte:window onpopstate={router.onPopState} onclick={router.onClick} />
 
 {#if session.token}
-  {#key session.token}<Shell />{/key}
+  {#key session.token}<Shell /><Consent />{/key}
 {:else}
   <SignIn />
 {/if}

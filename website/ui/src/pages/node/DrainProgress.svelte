@@ -13,6 +13,7 @@
   /** See api.DrainStatus. */
   interface DrainStatus {
     Left: { Name: string; Desired: string; Successor?: string; Waits: string; Stuck?: boolean }[];
+    Stopped?: string[];
     Volumes?: { ID: string; Volume: { Name: string }; ToName: string; Copied: number; Total: number }[];
   }
 
@@ -35,16 +36,17 @@
     </span>
   {/snippet}
   <Load of={status}>
-    {#snippet children({ Left, Volumes = [] })}
-      {const total = $derived(Math.max(drain.Instances, Left.length))}
+    {#snippet children({ Left, Stopped = [], Volumes = [] })}
+      {const total = $derived(Math.max(drain.Instances, Left.length + Stopped.length))}
       <div class="progress stack tight">
         <div class="row apart">
-          <strong>{total - Left.length} of {plural(total, 'instance')} moved</strong>
+          <strong>{total - Left.length - Stopped.length} of {plural(total, 'instance')} moved</strong>
           <span class="muted small">
             Started <Time at={drain.StartedAt} />{drain.By && ` by ${drain.By}`}{drain.Message && `: ${drain.Message}`}
           </span>
         </div>
         <Meter value={total - Left.length} {total} tone="ok" />
+        {#if Stopped.length}<p>Stopped, because the data is on this node: {Stopped.join(', ')}</p>{/if}
       </div>
       <table aria-label="Instances that have not moved yet">
         <tbody>

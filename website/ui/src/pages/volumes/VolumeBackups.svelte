@@ -57,7 +57,8 @@
             </HowTo>
           {:else}
             <HowTo label="Restore" look="small" command="cube volume restore {which}">
-              Run this in a terminal. It doesn't overwrite existing data unless you add <code>-replace</code>.
+              Run this in a terminal. If the volume has data, the command says what would be lost, and how to accept
+              that.
             </HowTo>
           {/if}
         </td>

@@ -2,6 +2,7 @@
 import { namespaceOf, qualified } from '../../lib/access.svelte';
 import { bytes, percent, shellQuote } from '../../lib/format';
 import type { Tone } from '../../lib/tone';
+import type { Problem } from '../overview/status';
 
 export interface VolumeView {
   Name: string;
@@ -22,6 +23,10 @@ export interface VolumeView {
   Bindings?: { Job: string }[];
   Move?: { ToName: string; Copied: number; Total: number; Backup?: object };
   Replaced?: boolean;
+  Emptied?: boolean;
+  Hold: { Single: boolean };
+  Problem?: Problem;
+  Trash?: { ID: string; At: string; Until: string; Size?: number; Move?: string; Namespaces?: string[] }[];
 }
 
 export interface VolumeBackup {
@@ -47,29 +52,35 @@ export interface BackupError {
 
 export const jobsOf = ({ Claims = [], Bindings = [] }: VolumeView) => [...Bindings, ...Claims].map(({ Job }) => Job);
 
+/** Reports whether nothing is left of a volume but its trash. */
+export const isDeleted = (volume: VolumeView) => !!volume.Gone && jobsOf(volume).length === 0;
+
 /** Returns a volume's name with the namespace that its backups belong to. */
 export function fullName(volume: VolumeView): string {
   const [job] = jobsOf(volume);
-  return qualified(
-    job ? namespaceOf(job) : (volume.Namespaces?.find((name) => name !== '*') ?? 'default'),
-    volume.Name,
-  );
+  const namespaces = volume.Namespaces ?? volume.Trash?.at(-1)?.Namespaces;
+  return qualified(job ? namespaceOf(job) : (namespaces?.find((name) => name !== '*') ?? 'default'), volume.Name);
 }
 
 /** Returns the arguments that select a volume in a command, given its full name. */
 export const argumentsFor = (name: string) =>
   (name.includes(':') ? '-namespace ' : '') + name.split(':').map(shellQuote).join(' ');
 
-export function sizeOf({ Size, Empty, NodeStatus }: VolumeView): string {
+export function sizeOf(volume: VolumeView): string {
+  const { Size, Empty, NodeStatus } = volume;
+  if (isDeleted(volume)) return 'in the trash';
   if (Size) return bytes(Size);
   return Empty && NodeStatus !== 'down' ? 'empty' : 'unknown';
 }
 
-export function statusOf({ Move, Replaced, NodeStatus, Gone, Claims }: VolumeView): { tone: Tone; status: string } {
+export function statusOf(volume: VolumeView): { tone: Tone; status: string } {
+  const { Move, Replaced, NodeStatus, Gone, Claims, Problem, Emptied } = volume;
   if (Move) {
     const verb = Move.Backup ? 'restoring' : 'moving';
     return { tone: 'busy', status: `${verb} to ${Move.ToName}, ${percent(Move.Copied, Move.Total)}%` };
   }
+  if (isDeleted(volume)) return { tone: 'idle', status: 'deleted' };
+  if (Problem) return { tone: Problem.Severity, status: Emptied ? 'emptied' : 'second copy' };
   if (Replaced) return { tone: 'idle', status: 'replaced by a restore' };
   if (!NodeStatus || NodeStatus === 'down') return { tone: 'error', status: `node ${NodeStatus || 'removed'}` };
   if (Gone) return { tone: 'error', status: 'missing' };
