@@ -1,10 +1,12 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"os"
+	"slices"
 
 	"cube/api"
 	"cube/client/instance"
@@ -28,10 +30,22 @@ func (r *runner) isSticky(a *instance.Allocation) bool {
 	return t != nil && t.Sticky()
 }
 
+// earlierInSlot returns the slot's ended allocations, newest first. Unlike endedInSlot, it includes those that never
+// started, because they may have taken the disk.
+func (r *runner) earlierInSlot(a *instance.Allocation) (ended []*instance.Allocation) {
+	for _, o := range r.allocs {
+		if o.Ended() && o.ID < a.ID && o.SameSlot(a) {
+			ended = append(ended, o)
+		}
+	}
+	slices.SortFunc(ended, func(x, y *instance.Allocation) int { return cmp.Compare(y.ID, x.ID) })
+	return ended
+}
+
 // dirsFrom returns the directories of the slot's ended allocations from the given one on, newest first. It leaves out
 // later ones whose disk was not sticky, unless the slot has never had a sticky disk.
 func (r *runner) dirsFrom(first api.ID, slot *instance.Allocation) (dirs []string) {
-	for _, o := range r.endedInSlot(slot) {
+	for _, o := range r.earlierInSlot(slot) {
 		if first == 0 || o.ID >= first && r.isSticky(o) {
 			dirs = append(dirs, r.c.dir.allocation(r.text.Format(o.ID)))
 		}
@@ -59,6 +73,7 @@ func (r *runner) dataReady(a *instance.Allocation) bool {
 func (r *runner) migrateData(a *instance.Allocation, remote bool) {
 	ref, t, id := a.Ref(), r.spec(a).task(a.Task), r.text.Format(a.ID)
 	job := a.Job
+	mark := t.MovesData() && !a.Status.HasDisk
 	a.Data = instance.DataFetching
 	ctx, cancel := context.WithCancel(r.calls)
 	r.cancels[ref] = cancel
@@ -75,7 +90,7 @@ func (r *runner) migrateData(a *instance.Allocation, remote bool) {
 	r.ops.Go(func() {
 		defer cancel()
 		err := os.MkdirAll(migration.Dir, 0o700)
-		if err == nil && t.MovesData() {
+		if err == nil && mark {
 			err = os.WriteFile(migrate.OwnerFile(migration.Dir), []byte(job), 0o600)
 		}
 		note := api.Reason("")
@@ -99,7 +114,7 @@ func (r *runner) migrated(a *instance.Allocation, e instance.Migrated) {
 	a.Data = instance.DataUnknown
 	if e.Err == nil {
 		a.Data = instance.DataReady
-		for _, o := range r.endedInSlot(a) {
+		for _, o := range r.earlierInSlot(a) {
 			o.DataTaken = true
 			r.saveAllocation(o)
 		}

@@ -78,3 +78,15 @@ func TestFullNotificationQueueEvictsFromLargestNamespace(t *testing.T) {
 	equal(t, "oldest", s.notifications.after(0)[0].Entry.Job, "shop:db")
 	equal(t, "after the gap", s.notifications.after(1)[0].Seq, 8)
 }
+
+func TestReturnedCopyIsNotifiedOnce(t *testing.T) {
+	c := boundCluster(t)
+	c.ok(&NodesDown{Nodes: []string{"n1"}})
+	c.ok(&SetNotifyReceivers{Receivers: []string{"ops"}})
+	c.ok(holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{dataOn("n1").ID}}))
+	c.ok(holder("n1", "host-n1", api.CopyRecord{ID: dataOn("n1").ID}))
+	c.ok(holder("n1", "host-n1", api.CopyRecord{ID: dataOn("n1").ID, Replaced: true}))
+	if got := c.m.Snapshot().NotificationsAfter(0); len(got) != 1 || !got[0].Volume.Copy.Replaced {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -108,7 +108,7 @@ func (s *state) pruneStickyDisks(j *job) {
 	}
 }
 
-// missingStickyDisks returns the disks that the selected instances have failed to get. See RestartJob for the selection.
+// missingStickyDisks returns the disks that the selected instances have failed to get.
 func (s *state) missingStickyDisks(j *job, task string, slots []int) []stickyDisk {
 	return slices.DeleteFunc(s.sticky.ofJob(j.name), func(d stickyDisk) bool {
 		if task != "" && d.Task != task || len(slots) > 0 && !slices.Contains(slots, int(d.Slot)) {

@@ -48,8 +48,8 @@ func Loss(l *api.Loss) string {
 		return fmt.Sprintf("job %q would lose the data that %s has in its sticky disk on %s. That data needs the same "+
 			"job, task name, instance number and destination, and sticky = true", d.Job, d.Instance, d.NodeName)
 	case api.LossStickyNode:
-		return fmt.Sprintf("the data that %s has in its sticky disk would leave the cluster with %s. To keep it, drain "+
-			"the node while it is up and the job is running", d.Instance, d.NodeName)
+		return fmt.Sprintf("the data that %s has in its sticky disk would leave the cluster with %s. To keep it, "+
+			"drain the node while it is up and the job is running", d.Instance, d.NodeName)
 	case api.LossSecondWriter:
 		return fmt.Sprintf("Cube can't reach %s, where an instance may still be running and writing to volume %s. "+
 			"Make sure that the machine is switched off", d.NodeName, d.Volume)

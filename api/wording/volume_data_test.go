@@ -44,3 +44,12 @@ func TestLostVolumeAdviceNamesTheBackupFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreachableDataNamesItsBackup(t *testing.T) {
+	p := UnreachableDataProblem(&api.VolumeData{Volume: "data_db",
+		Backups: []api.VolumeBackupStatus{{LastGood: time.Date(2026, 3, 1, 6, 0, 0, 0, time.UTC)}}})
+	if !strings.Contains(p.Reason, "2026-03-01 06:00") ||
+		!strings.Contains(p.Hint, "restore -to <node> data_db latest") {
+		t.Errorf("got %+v", p)
+	}
+}

@@ -249,6 +249,9 @@ func (a *Agent) ServerID() string {
 	return c.Self().ID
 }
 
+// DataDir returns the agent's data directory.
+func (a *Agent) DataDir() string { return a.cfg.DataDir }
+
 // Wipe deletes the agent's data directory. The agent must be stopped.
 func (a *Agent) Wipe() {
 	a.t.Helper()

@@ -74,7 +74,8 @@ func eventMessage(s *fsm.Snapshot, n *api.Notification) *message {
 func unreachableData(s *fsm.Snapshot, nodes []string) (text string) {
 	const maxLines = 5 // Chat services limit the size of a message.
 	elsewhere := func(b api.VolumeBinding) bool { return !slices.Contains(nodes, b.NodeID) }
-	problems := view.OutageProblems(nil, s, slices.DeleteFunc(s.AllVolumeBindings(), elsewhere))
+	bindings := slices.DeleteFunc(s.AllVolumeBindings(), elsewhere)
+	problems := view.OutageProblems(&api.Permissions{Owner: true}, s, bindings)
 	for _, p := range problems[:min(len(problems), maxLines)] {
 		text += "\n" + p.Summary + ": " + p.Reason + " " + p.Hint
 	}
