@@ -1,7 +1,6 @@
 package command
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -103,12 +102,15 @@ func TestStickyDiskStartsEmptyOnRequest(t *testing.T) {
 		t.Run(why, func(t *testing.T) {
 			withStickyData(t, source, func(u user, n1, _ *cubetest.Agent) {
 				lose(u, n1)
-				for running := range 2 {
-					u.comesToShow(why, "status", "queue")
-					u.shows(fmt.Sprintf("= %d/2", running))
-					u.follows("to start empty, run")
-					u.c.Runs("queue", running+1, time.Minute)
-				}
+				u.waits(2 * time.Minute)
+				u.types(0, "status", "queue")
+				u.shows(why, "= 0/2")
+				u.types(0, "task", "restart", "-detach", "-instance", "0", "-accept-loss", "queue", "queue")
+				u.waits(time.Minute)
+				u.types(0, "status", "queue")
+				u.shows(why, "= 1/2")
+				u.follows("to start empty, run")
+				u.c.Runs("queue", 2, time.Minute)
 				u.types(0, "task", "timeline", "queue")
 				u.shows("starting with an empty sticky disk, without the data from node n1")
 			})

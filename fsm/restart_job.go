@@ -51,16 +51,15 @@ func (b *RestartJob) apply(s *state, who string) Result {
 	if err := s.checkStoredCopy(row.name, row.versions[0].bytes); err != nil {
 		return refused(s.index, err)
 	}
-	for _, d := range missing {
-		d.Abandoned = true
-		s.sticky.put(d)
-	}
 	spec := *old
 	spec.Restarted, spec.Origin = old.Restart(b.Task, slots, row.next, b.KeepData...)
 	spec.SubmittedBy = who
 	r := s.done()
 	how := registration{cause: api.CauseRestart, who: who, restart: true, rerun: completed}
 	r.Registered = []RegisteredJob{s.registerJob(&spec, how)}
+	for _, d := range missing {
+		s.abandonStickyDisk(d)
+	}
 	return r
 }
 

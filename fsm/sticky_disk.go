@@ -122,6 +122,16 @@ func (s *state) missingStickyDisks(j *job, task string, slots []int) []stickyDis
 	})
 }
 
+// abandonStickyDisk lets a slot start empty. The instance that waits is replaced at once, because a rolling restart
+// would be held up by other slots that are waiting too.
+func (s *state) abandonStickyDisk(d stickyDisk) {
+	d.Abandoned = true
+	s.sticky.put(d)
+	j := s.jobs.get(d.Job)
+	newest := s.allocations.newest(j.handle, s.handles[d.Task], d.Slot)
+	s.evaluate(j, api.CauseRestart, "", s.stillToStop([]api.ID{newest}))
+}
+
 func (t *stickyTables) persist(k *snapshotWriter) {
 	t.bySlot.Scan(func(d stickyDisk) bool {
 		k.json(d)

@@ -80,6 +80,9 @@ func TestDeletingTheServerDirectoryKeepsVolumes(t *testing.T) {
 			backup := saveSnapshot(t, c)
 			a.check(a.Stop())
 			a.check(os.RemoveAll(filepath.Join(a.DataDir(), "server")))
+			if servers == 1 {
+				a.cfg.Server.AfterApply = nil // It starts a new log.
+			}
 			a.Start()
 			if time.Sleep(time.Minute); servers == 1 {
 				backup.restore(t, c)
