@@ -53,6 +53,8 @@ const (
 	ReasonSeveralCopies   ReasonCode = "several-copies"    // args: volume
 	ReasonReleasedData    ReasonCode = "released-data"     // args: volume, node
 	ReasonReleasedLost    ReasonCode = "released-lost"     // args: volume, node, short node ID
+	ReasonMayStillWrite   ReasonCode = "may-still-write"   // args: volume, node
+	ReasonAwaitsWriter    ReasonCode = "awaits-writer"     // args: instance, volume, node
 	ReasonBoundMoving     ReasonCode = "bound-moving"      // args: instance, volume
 	ReasonVolumeMovesTo   ReasonCode = "volume-moves-to"   // args: volume, node
 	ReasonVolumeCancelled ReasonCode = "volume-cancelled"  // args: user

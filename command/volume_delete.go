@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"flag"
+	"fmt"
 
 	"cube/api"
 )
@@ -51,6 +52,8 @@ $ cube volume delete -accept-loss db-data_db db-data 7c1e04b9`,
 			s.print(printable("Deleted "+what+" on node "+v.NodeName) + "\n")
 			for _, t := range v.Trash {
 				s.print(printable(undoHint(&t)) + "\n")
+				erase := fmt.Sprintf("To free its space now, run 'cube volume delete %s %.8s'", t.Volume, t.ID)
+				s.print(printable(erase) + "\n")
 			}
 			if len(v.Bindings) > 0 {
 				s.print(printable(released(v)) + "\n")

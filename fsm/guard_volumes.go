@@ -137,11 +137,11 @@ func (c *comparison) releases() {
 	var last VolumeKey
 	c.before.volumes.byNode.Scan(func(b api.VolumeBinding) bool {
 		k := VolumeKey{b.NodeID, b.Volume}
-		if _, stays := c.after.volumes.bySlot.Get(b); stays || k == last || b.Shared {
+		if _, stays := c.after.volumes.bySlot.Get(b); stays || k == last {
 			return true
 		}
 		last = k
-		if c.before.mayHoldData(b) && (!c.before.intact(b) || c.before.hasRival(b)) {
+		if c.before.mayHoldData(b) && (!b.Shared && !c.before.intact(b) || c.before.hasRival(b)) {
 			c.lose(api.LossReleased, b.NodeID, b.Volume)
 		}
 		if !c.before.controls(b.NodeID) {

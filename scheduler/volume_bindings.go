@@ -141,6 +141,9 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 		if why := b.Lacks(n); why != "" {
 			return why
 		}
+		if r.mayStillWrite(b) {
+			return api.NewReason(api.ReasonMayStillWrite, b.Volume, b.NodeName)
+		}
 		if b.Lost(n) {
 			return api.NewReason(api.ReasonVolumeMissing, b.Volume)
 		}
@@ -162,6 +165,18 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 		}
 	}
 	return ""
+}
+
+// mayStillWrite reports whether the only writer of a shared volume last ran on a node where nobody can stop it now.
+func (r *request) mayStillWrite(b api.VolumeBinding) bool {
+	if !b.Shared || r.task.Count != 1 || r.job.Type != api.JobService {
+		return false
+	}
+	n := r.view.node(b.NodeID)
+	return (n == nil || n.Status != api.NodeReady || n.EngineDown()) &&
+		slices.ContainsFunc(r.task.Volumes, func(v api.VolumeRequest) bool {
+			return v.Source == b.Volume && v.Access == api.AccessSingleWriter
+		})
 }
 
 // replacedNode checks whether the binding's node has been replaced, meaning that it is down or removed and another node
@@ -190,6 +205,9 @@ func (r *request) explainSlot(e *api.Explanation, slot uint32) {
 // help.
 func (r *request) volumeAdvice(slot uint32) api.Reason {
 	own, name := r.bound.bySlot[slot], api.InstanceName(r.job.Name, r.task.Name, slot)
+	if i := slices.IndexFunc(own, r.mayStillWrite); i >= 0 {
+		return api.NewReason(api.ReasonAwaitsWriter, name, own[i].Volume, own[i].NodeName)
+	}
 	var home *api.Node
 	var volumes []string
 	for _, b := range own {

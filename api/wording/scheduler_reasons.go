@@ -55,6 +55,9 @@ var schedulerTexts = map[api.ReasonCode]string{
 		"-to <node> {1}'. To start without it, delete the volume",
 	api.ReasonReleasedLost: "volume {1} has data on {2}, which is down. If that data is permanently lost, restore " +
 		"a backup. To start without it, run 'cube node remove {3}'",
+	api.ReasonMayStillWrite: "an instance on {2} may still write to volume {1}",
+	api.ReasonAwaitsWriter: "{1} must be the only writer of volume {2}. Once {3} is switched off, run 'cube volume " +
+		`release -node {3} {2}'. If two writers do no harm, set access = "multi-writer"`,
 	api.ReasonBoundMoving:     "{1} will start once volume {2} has been moved",
 	api.ReasonVolumeMovesTo:   "volume {1} is moving to {2}",
 	api.ReasonVolumeCancelled: "cancelled by {1}",

@@ -117,7 +117,10 @@ func (s *Store) gather(r *replacement, dir string, fill func(dir string) error) 
 		}
 	}
 	if r.Source == "" {
-		return stage(r.Work, r.Root, fill)
+		if err := stage(r.Work, r.Root, fill); err != nil || inside || r.Trash == "" {
+			return err
+		}
+		return checkRoom(dir, dir, false)
 	}
 	kept := resolve(s.trashPath(r.Source, trashData))
 	r.Root, err = readRoot(kept)

@@ -101,15 +101,33 @@ func noRoom(cause error) error {
 		"-no-undo to delete that data for good", cause)
 }
 
-// copyToTrash copies a volume whose files can't be renamed into the trash. It never fills the disk.
-func copyToTrash(dir, to string) error {
+// crowds reports whether keeping size bytes is what leaves a disk short of space. free is what would be left. Below a
+// tenth, the node begins to stop instances.
+func crowds(size, free, total int64) bool {
+	return free < total/10 && (free+size >= total/10 || size > free)
+}
+
+// checkRoom returns an error if the disk of path can't keep the files of dir. copied says that they have yet to get
+// there.
+func checkRoom(dir, path string, copied bool) error {
 	var disk unix.Statfs_t
-	if err := unix.Statfs(filepath.Dir(to), &disk); err != nil {
+	if err := unix.Statfs(path, &disk); err != nil || isEmpty(dir) {
 		return err
 	}
-	free := (int64(disk.Bavail) - int64(min(disk.Blocks/10, disk.Bavail/2))) * int64(disk.Bsize)
-	if size := sizeOf(context.Background(), dir); size > free {
-		return noRoom(fmt.Errorf("it needs %s, and has %s", api.FormatBytes(size), api.FormatBytes(free)))
+	size, free := sizeOf(context.Background(), dir), int64(disk.Bavail)*int64(disk.Bsize)
+	if copied {
+		free -= size
+	}
+	if crowds(size, free, int64(disk.Blocks)*int64(disk.Bsize)) {
+		return noRoom(fmt.Errorf("its %s would leave less than 10%% of the disk free", api.FormatBytes(size)))
+	}
+	return nil
+}
+
+// copyToTrash copies a volume whose files can't be renamed into the trash.
+func copyToTrash(dir, to string) error {
+	if err := checkRoom(dir, filepath.Dir(to), true); err != nil {
+		return err
 	}
 	if err := copyTree(dir, to); err != nil {
 		return noRoom(err)

@@ -85,3 +85,14 @@ func TestUnusableTrashAsks(t *testing.T) {
 	s.step(api.VolumeInstall)
 	s.want("b=new c=new")
 }
+
+func TestOnlyDataThatCrowdsTheDiskAsks(t *testing.T) {
+	for _, c := range []struct {
+		size, free int64 // of 1,000
+		want       bool
+	}{{400, 100, false}, {20, 90, true}, {1, 50, false}, {30, 20, true}, {30, -10, true}} {
+		if got := crowds(c.size, c.free, 1000); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
