@@ -52,7 +52,7 @@ type Installation struct {
 	Docker               docker.Footprint
 	DockerProblem        string // why Docker's objects are unknown
 	Volumes              []volume.Stored
-	StickyDisks          []string // the jobs whose sticky disks have data here
+	StickyDisks          []string // those with data, as JOB/disk, which no volume can be called
 
 	copied   bool // NodeID may belong to an agent with another directory
 	noDocker bool // the node only ran other drivers
@@ -151,12 +151,9 @@ func (i *Installation) findData() {
 	i.Volumes = volume.ListStored(i.path("client", "volumes"))
 	allocations, _ := os.ReadDir(i.path("client", "alloc")) // missing if the node has run nothing
 	for _, e := range allocations {
-		dir := i.path("client", "alloc", e.Name())
-		job, _ := os.ReadFile(migrate.OwnerFile(dir))
-		files, err := os.ReadDir(migrate.DataDir(dir))
-		hasData := len(files) > 0 || errors.Is(err, os.ErrPermission)
-		if len(job) > 0 && hasData && !slices.Contains(i.StickyDisks, string(job)) {
-			i.StickyDisks = append(i.StickyDisks, string(job))
+		job := migrate.Owner(i.path("client", "alloc", e.Name()))
+		if name := job + "/disk"; job != "" && !slices.Contains(i.StickyDisks, name) {
+			i.StickyDisks = append(i.StickyDisks, name)
 		}
 	}
 }
@@ -174,7 +171,7 @@ func (i *Installation) CheckConsent(names []string) error {
 		}
 	}
 	if slices.ContainsFunc(i.StickyDisks, func(job string) bool { return !slices.Contains(names, job) }) {
-		return fmt.Errorf("this would delete the data in the sticky disks of %s. To keep it, drain the node first.\n"+
+		return fmt.Errorf("this would delete the data in the sticky disks %s. To keep it, drain the node first.\n"+
 			"Nothing was changed. To go ahead, add -accept-loss %s", strings.Join(i.StickyDisks, ", "),
 			strings.Join(i.StickyDisks, " -accept-loss "))
 	}

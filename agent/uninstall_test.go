@@ -30,7 +30,7 @@ func TestUninstallOnlyDeletesDataThatIsNamed(t *testing.T) {
 			t.Errorf("consent for %s: got %v, want %q", name, err, want)
 		}
 	}
-	names := []string{"logs", "queue"}
+	names := []string{"logs", "queue/disk"}
 	if err := cmp.Or(i.CheckConsent(names), i.removeState(names)); err != nil {
 		t.Fatal(err)
 	}

@@ -102,6 +102,9 @@ func (d *dataDir) sweep(keep map[string]bool, now time.Time) (removed int, err e
 		if keep[e.Name()] || statErr != nil || now.Sub(info.ModTime()) < time.Minute {
 			continue
 		}
+		if migrate.Owner(d.allocation(e.Name())) != "" {
+			continue // The node has lost its state or its identity, and this may be a sticky disk's only copy.
+		}
 		if e := dirtree.Remove(d.allocation(e.Name())); e != nil {
 			err = errors.Join(err, e)
 			continue

@@ -74,7 +74,11 @@ func (r *runner) mustKeepData(a *instance.Allocation) bool {
 	listed := slices.ContainsFunc(*r.stickyDisks, func(id api.ID) bool {
 		return id == a.ID || id < a.ID && !a.DataTaken && r.allocs[id] != nil && r.allocs[id].SameSlot(a)
 	})
-	return listed || !a.DataTaken && time.Since(time.UnixMilli(a.Status.FinishedAt)) < stickyDataRetention
+	retention := stickyDataRetention
+	if sp := r.spec(a); sp.task(a.Task) != nil && sp.task(a.Task).MovesData() && !sp.job.Type.Completes() {
+		retention = api.TrashRetention // The servers may never have heard that the disk has come here.
+	}
+	return listed || !a.DataTaken && time.Since(time.UnixMilli(a.Status.FinishedAt)) < retention
 }
 
 // forget deletes the terminal allocation at index i, along with its directory.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"time"
 
 	"cube/api"
 	"cube/client/instance"
@@ -58,6 +59,13 @@ func (r *runner) dirsFrom(first api.ID, slot *instance.Allocation) (dirs []strin
 func (r *runner) dataReady(a *instance.Allocation) bool {
 	if a.Data == instance.DataReady || r.c.dir == nil || !r.isSticky(a) {
 		return true
+	}
+	for _, o := range r.allocs {
+		if o != a && o.IsOrphan() && o.SameSlot(a) { // It has the disk, though the restored servers don't know.
+			r.stopOrphans([]*instance.Allocation{o})
+			r.wakeAt(a, time.Now().Add(predecessorPoll))
+			return false
+		}
 	}
 	if a.Status.HasDisk { // The agent has restarted, and only checks that the disk is still there.
 		a.Previous = api.PreviousAllocation{Allocation: a.ID, Node: r.c.id, NodeName: r.c.cfg.Name}

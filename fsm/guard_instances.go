@@ -136,7 +136,7 @@ func (c *comparison) stickyDisks(current, next *api.Job) {
 
 func keepsStickyDisk(was, is *api.Task, slot int) bool {
 	return is != nil && is.Sticky() && is.EphemeralDisk.Destination == was.EphemeralDisk.Destination &&
-		(is.Count == 0 || is.Count >= was.Count || slot < is.Count)
+		(is.Count == 0 || was.Count > 0 && is.Count >= was.Count || slot < is.Count)
 }
 
 // stickyRemoval finds the disks that leave with a node. Those of jobs that run on every node are of no use elsewhere.

@@ -136,6 +136,9 @@ func UnreachableDataProblem(d *api.VolumeData) api.Problem {
 	p.Reason += " The volume has no good backup."
 	p.Hint = fmt.Sprintf("If the machine is lost, start empty with 'cube volume release -node %.8s %s'.", d.NodeID,
 		d.Volume)
+	if len(d.Backups) > 0 {
+		p.Hint = "An incomplete backup may help: see 'cube volume backup list " + d.Volume + "'. " + p.Hint
+	}
 	return p
 }
 

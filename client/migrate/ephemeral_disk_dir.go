@@ -14,6 +14,15 @@ func DataDir(allocation string) string { return filepath.Join(allocation, "data"
 // job's name, for 'cube uninstall', which can't ask the agent.
 func OwnerFile(allocation string) string { return filepath.Join(allocation, "sticky-job") }
 
+// Owner returns the job in an allocation's OwnerFile, or "" unless its disk has data.
+func Owner(allocation string) string {
+	if files, err := os.ReadDir(DataDir(allocation)); len(files) == 0 && !errors.Is(err, fs.ErrPermission) {
+		return ""
+	}
+	job, _ := os.ReadFile(OwnerFile(allocation)) // missing unless the disk is sticky
+	return string(job)
+}
+
 // EnsureDataDir atomically creates the allocation's data directory if it does not exist.
 func EnsureDataDir(allocation string) error {
 	data := DataDir(allocation)

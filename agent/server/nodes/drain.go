@@ -117,8 +117,9 @@ func pendingDataMigrations(s *fsm.Snapshot, n *api.Node) (out []api.DrainingInst
 		}
 		successor, ok := s.Successor(row.ID)
 		i := drainingInstance(s, &row)
-		switch {
-		case ok && (successor.Node == n.ID || successor.Phase >= api.PhaseRunning):
+		disk := s.StickyDisk(&row)
+		switch stays := disk.Allocation == row.ID && !disk.Abandoned; {
+		case ok && (successor.Node == n.ID || successor.Phase >= api.PhaseRunning && !stays):
 			continue
 		case ok:
 			i.Successor, i.Node, i.Health = s.Text().Format(successor.ID), s.NodeName(successor.Node), successor.Health

@@ -125,7 +125,17 @@ func (r *run) deleteExpired(ctx context.Context, repo repository) error {
 // push out the last real one. The two are the newest and the largest, so that neither an earlier cleanup nor a later
 // one takes its place.
 func retained(backups []*manifest, keep int, now time.Time) []*manifest {
-	good := where(backups, func(m *manifest) bool { return m.Missed == "" })
+	kept := []*manifest{backups[0]}
+	// A job with a dump gets a backup of its files when it stops. Their sizes can't be compared.
+	for _, dump := range []bool{false, true} {
+		good := where(backups, func(m *manifest) bool { return m.Missed == "" && m.Dump == dump })
+		kept = append(kept, beforeShrinking(good, keep)...)
+		kept = append(kept, good[:min(keep, len(good))]...)
+	}
+	return where(backups, func(m *manifest) bool { return m.Expires.After(now) || slices.Contains(kept, m) })
+}
+
+func beforeShrinking(good []*manifest, keep int) []*manifest {
 	var newest, largest *manifest
 	for i := keep; i < len(good); i++ {
 		if m := good[i]; good[i-1].Size < m.Size-m.Size/4 {
@@ -134,8 +144,7 @@ func retained(backups []*manifest, keep int, now time.Time) []*manifest {
 			}
 		}
 	}
-	kept := append([]*manifest{backups[0], newest, largest}, good[:min(keep, len(good))]...)
-	return where(backups, func(m *manifest) bool { return m.Expires.After(now) || slices.Contains(kept, m) })
+	return []*manifest{newest, largest}
 }
 
 // retain deletes the repository's backups that aren't staying, and the snapshots that were never signed. The manifests

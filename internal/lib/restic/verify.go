@@ -25,10 +25,12 @@ import (
 
 // The format is described in https://restic.readthedocs.io/en/stable/100_references.html#design.
 const (
-	compressedFile = 2        // the first byte of an index that is compressed
-	maxIndexJSON   = 64 << 20 // bytes; restic starts another index long before that
-	maxWindow      = 16 << 20 // bytes of memory for decompression; restic needs 512 KiB
-	parallelPacks  = 2        // each one is held in memory
+	compressedFile = 2         // the first byte of an index that is compressed
+	maxIndexJSON   = 64 << 20  // bytes; restic starts another index long before that
+	maxWindow      = 16 << 20  // bytes of memory for decompression; restic needs 512 KiB
+	minFieldJSON   = 16        // bytes for each comma in an index; denser text would take far more memory to decode
+	maxPackContent = 256 << 30 // bytes after decompression; it bounds the work for one pack
+	parallelPacks  = 2         // each one is held in memory
 )
 
 // VerifyIndexes checks index files from an untrusted writer, before they are added to the repository. They may only
@@ -121,7 +123,7 @@ func (k *masterKey) parseIndex(file []byte) ([]indexedPack, error) {
 	}
 	var index struct{ Packs []indexedPack }
 	// JSON can be read in several ways, for example if a key is repeated. restic's own spelling has only one meaning.
-	if json.Unmarshal(text, &index) != nil ||
+	if bytes.Count(text, []byte(",")) > len(text)/minFieldJSON || json.Unmarshal(text, &index) != nil ||
 		!bytes.Equal(bytes.TrimSuffix(text, []byte("\n")), encodeIndex(index.Packs)) {
 		return nil, errors.New("no known version of restic writes this format: check the node and its restic")
 	}
@@ -140,8 +142,11 @@ func (k *masterKey) packMatches(pack []byte, blobs []indexedBlob) bool {
 	defer decoder.Close()
 	slices.SortFunc(blobs, func(a, b indexedBlob) int { return cmp.Compare(a.Offset, b.Offset) })
 	var want []byte
-	rest := pack
+	rest, content := pack, int64(0)
 	for _, b := range blobs {
+		if content += int64(b.Uncompressed); content > maxPackContent {
+			return false
+		}
 		if int64(b.Offset) != int64(len(pack)-len(rest)) || int64(b.Length) > int64(len(rest)) ||
 			!k.blobMatches(rest[:b.Length], b, decoder) {
 			return false
