@@ -81,6 +81,7 @@ func TestFullNotificationQueueEvictsFromLargestNamespace(t *testing.T) {
 
 func TestReturnedCopyIsNotifiedOnce(t *testing.T) {
 	c := boundCluster(t)
+	c.ok(&RaiseEpoch{})
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
 	c.ok(&SetNotifyReceivers{Receivers: []string{"ops"}})
 	c.ok(holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{dataOn("n1").ID}}))

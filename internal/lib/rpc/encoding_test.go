@@ -23,8 +23,8 @@ func fill(v reflect.Value, r *rand.Rand) {
 		*address, _ = netip.ParseAddr([]string{"", "10.1.2.3", "2001:db8::1"}[r.IntN(3)])
 		return
 	}
-	if v.Type() == reflect.TypeFor[[]api.ErrorDetail]() {
-		return // Only errors in task files have details, and nodes never receive those.
+	if v.Type() == reflect.TypeFor[[]api.ErrorDetail]() || v.Type() == reflect.TypeFor[[]api.Loss]() {
+		return // Only errors for users have details or losses, and nodes never receive those.
 	}
 	switch v.Kind() {
 	case reflect.Pointer:

@@ -29,7 +29,7 @@
           <th scope="row">
             <a href={volumeURL(fullName(volume))}>{volume.Name}</a>
             {#if volume.ReadOnly}<span class="tag">read-only</span>{/if}
-            {#if volume.SingleWriter || volume.Hold.Single}<span class="tag">single writer</span>{/if}
+            {#if volume.SingleWriter}<span class="tag">single writer</span>{/if}
             {#if volume.Shared}<span class="tag">shared</span>{/if}
           </th>
           <td data-label="Node">

@@ -24,7 +24,6 @@ export interface VolumeView {
   Move?: { ToName: string; Copied: number; Total: number; Backup?: object };
   Replaced?: boolean;
   Emptied?: boolean;
-  Hold: { Single: boolean };
   Problem?: Problem;
   Trash?: { ID: string; At: string; Until: string; Size?: number; Move?: string; Namespaces?: string[] }[];
 }
