@@ -59,7 +59,7 @@ func TestDailyTasks(t *testing.T) {
 		t.Errorf("the machine had:\n%s\nbut now has:\n%s", before, after)
 	}
 	u.types(fmt.Sprintf("cd %s; test ! -e server; cat client/volumes/*/in/sub/file", u.dir), "content")
-	u.types(uninstall+" -yes -accept-loss data_web; test ! -e "+u.dir, "Removed Cube")
+	u.types(uninstall+" -yes -accept-loss files_web; test ! -e "+u.dir, "Removed Cube")
 }
 
 // TestUninstallProtectsQuorum removes the second of two servers, which only works while both are running.
@@ -177,7 +177,7 @@ func (u dailyUser) uninstallsACopy() {
 	u.end(u.t, syscall.SIGTERM) // so that the copy is consistent
 	u.types(fmt.Sprintf(`mkdir -p copy/client
 		for f in node-id state.db volumes; do cp -a %s/client/$f copy/client; done
-		cube uninstall -data-dir copy -yes -force; cube uninstall -data-dir copy -yes -accept-loss data_web
+		cube uninstall -data-dir copy -yes -force; cube uninstall -data-dir copy -yes -accept-loss files_web
 		test ! -e copy; test -n "$(docker ps -q)"`, u.dir), "Removed Cube")
 	u.boot()
 	u.says("route web.localhost", " ready")
