@@ -44,7 +44,7 @@ nothing is changed, and the exit code is 2.
 
 If you press Ctrl-C, the command detaches and the restore continues. To cancel it, run 'cube volume move -cancel'.`,
 		example: `
-$ cube volume restore -to n2 -machine-is-off n1 -accept-loss db-data_db db-data latest
+$ cube volume restore -to n2 db-data latest
 $ cube volume restore -accept-loss db-data_db db-data 4f2a91c0`,
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&o.To, "to", "", "`Node` to restore to. Default: the volume's node, or the only ready node.")
