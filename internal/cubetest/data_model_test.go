@@ -51,7 +51,7 @@ type dataset struct {
 
 // mayLose reports whether a program may find other rows than the dataset's.
 func (t *dataset) mayLose(found []string) bool {
-	justStarted := t.inImage && len(t.rows) <= 2 // A node takes a moment to find a new instance's VOLUME.
+	justStarted := len(t.rows) <= 2 // A node takes a few seconds to notice the first file.
 	return t.excused || justStarted || t.reported && len(found) > 0
 }
 

@@ -21,8 +21,10 @@ var (
 	consentFlag = regexp.MustCompile(`(-accept-loss|-machine-is-off) ['"]?([\w:/\[\]-]+)`)
 	suggestion  = regexp.MustCompile(`(?m)(?:'|^ +|: +)cube ([^',\n]+)`)
 	// notAdvice matches commands that only read, that need a real machine, or that are mentioned without arguments.
-	notAdvice  = regexp.MustCompile(`^(agent|task init)|<copy>|\b(status|list|explain|timeline|history|logs)\b|^\S+( \S+)?$`)
-	usageError = regexp.MustCompile(`For help, run|Usage: cube`)
+	notAdvice    = regexp.MustCompile(`^(agent|task init)|<copy>|\b(status|list|explain|timeline|history|logs)\b|^\S+( \S+)?$`)
+	backupID     = regexp.MustCompile(`\b[0-9a-f]{8}\b`)
+	instanceName = regexp.MustCompile(`[\w/]+\[\d\]`)
+	usageError   = regexp.MustCompile(`For help, run|Usage: cube`)
 )
 
 // screen is the outcome of a command.
@@ -32,6 +34,10 @@ type screen struct {
 }
 
 func (s screen) refused() bool { return s.code == 1 }
+
+func (s screen) deadEnd() bool {
+	return s.refused() && s.wantsConsent() == nil && s.suggestions() == nil
+}
 
 // wantsConsent returns the flags that a refusal asks for, each as a match of consentFlag.
 func (s screen) wantsConsent() [][]string {
@@ -107,6 +113,9 @@ func (o *operator) enter(line string) screen {
 // machine is off unless that is true.
 func (o *operator) insist(line string) screen {
 	s := o.enter(line)
+	if chosen := o.choose(line, s); chosen != line {
+		return o.insist(chosen)
+	}
 	if !o.consents || s.wantsConsent() == nil {
 		return s
 	}
@@ -124,6 +133,18 @@ func (o *operator) insist(line string) screen {
 		return s
 	}
 	return o.insist(longer)
+}
+
+// choose returns the line with one of the choices that its refusal offers, if there are any.
+func (o *operator) choose(line string, s screen) string {
+	if strings.Contains(s.err, "give an ID instead of latest") {
+		return strings.Replace(line, "latest", pick(o.r, backupID.FindAllString(s.err, -1)...), 1)
+	}
+	if strings.Contains(s.err, "select one") && strings.Contains(s.err, "-instance") &&
+		!strings.Contains(line, "-instance") {
+		return line + " -instance " + pick(o.r, instanceName.FindAllString(s.err, -1)...)
+	}
+	return line
 }
 
 // try is like insist. After a refusal, it may do what Cube suggests, and try again.
@@ -161,8 +182,11 @@ func (o *operator) follow(suggestions []string) {
 	line := strings.NewReplacer("<node>", o.workingMachine().Name, "NODE", o.workingMachine().Name).Replace(suggested)
 	well := o.allIsWell(true) && !strings.HasPrefix(line, "volume backup now") // That is for finding the cause.
 	o.tell("follow Cube's advice:")
-	s := o.insist(line)
-	if line == suggested && well && s.refused() && s.wantsConsent() == nil && s.suggestions() == nil {
+	if !o.insist(line).deadEnd() || line != suggested || !well {
+		return
+	}
+	o.pause(5) // An instance may be stopping.
+	if s := o.insist(line); s.deadEnd() {
 		o.fail("a suggested command doesn't work: cube %s\n%s", line, s.err)
 	}
 }

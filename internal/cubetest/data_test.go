@@ -226,7 +226,7 @@ func (o *operator) bringBack(a *app) {
 			o.cube("node drain -cancel " + m.nodeID())
 			o.cube("node eligibility -enable " + m.nodeID())
 		}
-		o.consents = !o.isIntact(a)
+		o.consents = !o.isIntact(a) || a.count > 1
 		o.try("%s -detach", o.edit(a, func(f *taskFile) { f.edit = fmt.Sprint("round", round) }))
 		o.pause(20)
 		if o.observe(); !a.settled {
