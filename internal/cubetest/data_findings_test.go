@@ -93,3 +93,17 @@ func TestRestoreAsksAboutAForgottenCopy(t *testing.T) {
 		o.must("volume restore -to " + first + " db-data_db " + o.backupsOf(db.volume)[1])
 	})
 }
+
+// handOver gives db's volume to a job with another name.
+func (o *operator) handOver(db *app) {
+	o.must("stop db")
+	o.must("volume release db-data_db")
+	o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }))
+}
+
+func TestRenamedJobPrefersDataToAnEmptyVolume(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.must("volume create -node " + o.dataOf(db).machine + " db-data")
+		o.handOver(db)
+	})
+}

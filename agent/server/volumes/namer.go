@@ -143,14 +143,23 @@ func (v namer) name(source string) (string, error) {
 	if err := v.checkLeftData(source); err != nil {
 		return "", err
 	}
+	return cmp.Or(v.adoptable(source), own), nil
+}
+
+// adoptable returns a volume that the job may take, or "". One with data comes before an empty one.
+func (v namer) adoptable(source string) (empty string) {
 	for n := range v.state.Nodes() {
 		for i := range n.Volumes {
-			if o := &n.Volumes[i]; api.PlainVolumeName(o.Name) == source && v.mayTake(n, o) {
-				return o.Name, nil
+			switch o := &n.Volumes[i]; {
+			case api.PlainVolumeName(o.Name) != source || !v.mayTake(n, o):
+			case o.Empty:
+				empty = cmp.Or(empty, o.Name)
+			default:
+				return o.Name
 			}
 		}
 	}
-	return own, nil
+	return empty
 }
 
 // unowned returns the name of the volume that a user has created, or would create, under a plain name.
