@@ -211,7 +211,7 @@ func (s *state) keepBindings(recent []api.VolumeBinding, replaced []string) {
 		s.volumes.put(b)
 	}
 	for _, b := range recent {
-		s.volumes.put(b)
+		s.keepBinding(b, recent)
 	}
 	for _, j := range s.jobs.all() {
 		if changesTasks(nil, j.current()) {
@@ -227,6 +227,26 @@ func (s *state) keepBindings(recent []api.VolumeBinding, replaced []string) {
 		if len(recent) > 0 && len(n.node.Volumes) > 0 {
 			s.stopWithoutData(n.id)
 		}
+	}
+}
+
+// keepBinding stores a recent binding. If its job has adopted the volume since the snapshot, and ends with the restore,
+// the former owner gets the binding instead.
+func (s *state) keepBinding(b api.VolumeBinding, recent []api.VolumeBinding) {
+	var former []api.VolumeBinding
+	if s.currentJob(b.Job) == nil && !b.Borrowed && api.HasOwnerInName(b.Volume) {
+		former = slices.DeleteFunc(s.volumes.bySlot.Items(), func(o api.VolumeBinding) bool {
+			stillBound := func(r api.VolumeBinding) bool { return r.Job == o.Job && r.Volume == o.Volume }
+			return o.Volume != b.Volume || o.Slot != b.Slot || o.Borrowed ||
+				api.NamespaceOf(o.Job) != api.NamespaceOf(b.Job) || slices.ContainsFunc(recent, stillBound)
+		})
+	}
+	if len(former) == 0 {
+		s.volumes.put(b)
+	}
+	for _, o := range former {
+		b.Job, b.Task = o.Job, o.Task
+		s.volumes.put(b)
 	}
 }
 

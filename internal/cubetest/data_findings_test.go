@@ -107,3 +107,15 @@ func TestRenamedJobPrefersDataToAnEmptyVolume(t *testing.T) {
 		o.handOver(db)
 	})
 }
+
+func TestRestoreUndoesTheRenamingOfAJob(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.handOver(db)
+		before := o.dataOf(db)
+		o.must("volume move db-data_db -to " + map[string]string{"n1": "n2", "n2": "n3", "n3": "n1"}[before.machine])
+		o.must("operator snapshot restore " + o.snapshotFile())
+		if !db.settled || db.job != "db" || !continues(o.dataOf(db).rows, before.rows) {
+			o.fail("the old job doesn't run with the data:\n%s", o.cube("status db").out)
+		}
+	})
+}
