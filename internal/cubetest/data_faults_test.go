@@ -274,15 +274,15 @@ func (o *operator) factsNow() snapshotFacts {
 }
 
 // excuseForgottenCopies models a limit of the promise: if data has gone to another machine since the snapshot, new
-// servers only learn of it when that machine connects.
+// servers only learn of it when that machine connects. If it has gone to another volume, they never know its writer.
 func (o *operator) excuseForgottenCopies() {
 	copies := o.find(func(dataset) bool { return true })
 	for _, p := range o.programs.find(func(*program) bool { return true }) {
 		copies = append(copies, dataset{datasetKey: p.dataset, place: p.place})
 	}
 	for _, t := range copies {
-		m := o.named(t.machine)
-		if t.place != o.saved.places[t.datasetKey] && (o.faults[m] != "" || m.nodeID() != o.saved.nodes[m]) {
+		m, then := o.named(t.machine), o.saved.places[t.datasetKey]
+		if t.name != then.name || t.place != then && (o.faults[m] != "" || m.nodeID() != o.saved.nodes[m]) {
 			o.update(t.datasetKey, func(t *dataset) { t.excused, t.forgotten = true, true })
 		}
 	}

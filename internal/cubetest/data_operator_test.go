@@ -220,7 +220,7 @@ func (o *operator) destroyAndUndo(a *app) {
 	if o.r.IntN(2) == 0 {
 		o.insist(o.unchanged(a))
 	}
-	o.follow(s.suggestions())
+	o.follow(slices.DeleteFunc(s.suggestions(), func(line string) bool { return !strings.Contains(line, "recover") }))
 	o.insist(o.unchanged(a))
 	o.pause(10)
 	if o.observe(); a.settled && !continues(o.find(inVolume)[0].rows, before[0].rows) {

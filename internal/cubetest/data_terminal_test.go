@@ -98,6 +98,9 @@ func (o *operator) enter(line string) screen {
 	} else {
 		o.accepted = append(o.accepted, accepted...)
 	}
+	if s.code == 0 && strings.HasPrefix(line, "volume release") {
+		o.excuseReleasedSlots(strings.Fields(line))
+	}
 	if *verbose {
 		o.tell("    exit code %d\n%s%s", s.code, s.out, s.err)
 	} else if s.refused() {
@@ -109,14 +112,22 @@ func (o *operator) enter(line string) screen {
 	return s
 }
 
+// excuseReleasedSlots models a limit of the promise: if several instances have a copy each, a released one no longer
+// belongs to a slot, and may go to another.
+func (o *operator) excuseReleasedSlots(words []string) {
+	if released := func(t dataset) bool { return slices.Contains(words, t.name) }; len(o.find(released)) > 1 {
+		o.excuse(released)
+	}
+}
+
 // insist runs a line. If the operator is in the mood, it adds the flags that Cube asks for. But it never says that a
-// machine is off unless that is true.
+// machine is off unless that is true, and never accepts what can't be undone.
 func (o *operator) insist(line string) screen {
 	s := o.enter(line)
 	if chosen := o.choose(line, s); chosen != line {
 		return o.insist(chosen)
 	}
-	if !o.consents || s.wantsConsent() == nil {
+	if !o.consents || s.wantsConsent() == nil || strings.Contains(s.err, "can't be undone") {
 		return s
 	}
 	longer := line
@@ -161,7 +172,8 @@ func (o *operator) try(format string, args ...any) screen {
 // harmless is like try for a command that endangers no volume. Unless the app keeps data elsewhere, Cube must not ask
 // for consent. If all is well, it must not refuse for any other reason either.
 func (o *operator) harmless(a *app, format string, args ...any) screen {
-	if a.usesImageVolume() || len(o.find(func(t dataset) bool { return t.app == a.name && (t.inImage || t.excused) })) > 0 {
+	atRisk := o.find(func(t dataset) bool { return t.app == a.name && (t.inImage || t.excused) })
+	if a.usesImageVolume() || len(atRisk) > 0 {
 		return o.try(format, args...)
 	}
 	s := o.enter(fmt.Sprintf(format, args...))
