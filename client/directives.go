@@ -43,6 +43,10 @@ func (r *runner) applyDirectives(items []rpc.InventoryItem, directives []api.Dir
 		}
 		seq := a.Status.Seq
 		*a = instance.ApplyDirective(*a, directives[i], r.policy(a), restored, time.Now(), r.c.cfg.Tuning.OrphanAfter)
+		if a.IsOrphan() && slices.ContainsFunc(r.volumesOf(a), writesAlone) {
+			// The servers take its volume for idle, so they could start a second writer on another copy.
+			a.OrphanDeadline = time.Now()
+		}
 		if a.StopReason != "" && !a.Ended() {
 			if directives[i] != api.DirectiveShutdown {
 				// The node is not ready until this instance has stopped. Graceful shutdowns are exempt because their
@@ -61,6 +65,8 @@ func (r *runner) applyDirectives(items []rpc.InventoryItem, directives []api.Dir
 	}
 	r.reportReady()
 }
+
+func writesAlone(v api.VolumeRequest) bool { return v.Access == api.AccessSingleWriter }
 
 // reportReady tells the servers that the node is ready once all stale instances have stopped.
 func (r *runner) reportReady() {

@@ -41,6 +41,9 @@ func TestForgottenInstanceGivesUpItsVolume(t *testing.T) {
 	replay(t, func(o *operator, db *app) {
 		o.must(o.edit(db, func(f *taskFile) { f.source = "other" }))
 		o.rebuildServers()
+		if len(o.programs.find(func(p *program) bool { return p.place.name == "other_db" })) > 0 {
+			o.fail("the forgotten instance still writes")
+		}
 		o.must("volume delete other_db")
 	})
 }

@@ -136,7 +136,9 @@ func (m *model) find(match func(dataset) bool) (found []dataset) {
 			found = append(found, *t)
 		}
 	}
-	slices.SortFunc(found, func(a, b dataset) int { return strings.Compare(a.datasetKey.String(), b.datasetKey.String()) })
+	slices.SortFunc(found, func(a, b dataset) int {
+		return strings.Compare(a.datasetKey.String(), b.datasetKey.String())
+	})
 	return found
 }
 

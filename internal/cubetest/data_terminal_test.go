@@ -21,7 +21,8 @@ var (
 	consentFlag = regexp.MustCompile(`(-accept-loss|-machine-is-off) ['"]?([\w:/\[\]-]+)`)
 	suggestion  = regexp.MustCompile(`(?m)(?:'|^ +|: +)cube ([^',\n]+)`)
 	// notAdvice matches commands that only read, that need a real machine, or that are mentioned without arguments.
-	notAdvice    = regexp.MustCompile(`^(agent|task init)|<copy>|\b(status|list|explain|timeline|history|logs)\b|^\S+( \S+)?$`)
+	notAdvice = regexp.MustCompile(
+		`^(agent|task init)|<copy>|\b(status|list|explain|timeline|history|logs)\b|^\S+( \S+)?$`)
 	backupID     = regexp.MustCompile(`\b[0-9a-f]{8}\b`)
 	instanceName = regexp.MustCompile(`[\w/]+\[\d\]`)
 	usageError   = regexp.MustCompile(`For help, run|Usage: cube`)
@@ -36,7 +37,7 @@ type screen struct {
 func (s screen) refused() bool { return s.code == 1 }
 
 func (s screen) deadEnd() bool {
-	return s.refused() && s.wantsConsent() == nil && s.suggestions() == nil
+	return s.refused() && s.wantsConsent() == nil && s.suggestions() == nil && !strings.Contains(s.err, "being moved")
 }
 
 // wantsConsent returns the flags that a refusal asks for, each as a match of consentFlag.
