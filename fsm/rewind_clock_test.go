@@ -44,6 +44,8 @@ var keptTimes = []string{
 	// These are only corrected in a job's current version and its latest deployment.
 	"api.Job.SubmittedAt", "api.Launched.Time", "api.Scaling.At",
 	"api.Deployment.CreatedAt", "api.Deployment.ModifiedAt", "api.Deployment.ProgressAt", "api.Deployment.Since",
+	// Backups identify their cluster by these.
+	"fsm.tables.ancestry",
 	// The scheduler computes these again.
 	"api.Evaluation.WakeAt", "api.Retry.At",
 	// These come from the clock of a node or a certificate authority.

@@ -16,7 +16,7 @@ func TestRelayNeedsItsTokenAndGivesUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.close()
-	stranger := &relay{address: r.address, token: "guess"}
+	stranger := newRelay(nil, r.address, abort)
 	if _, err := stranger.request(ctx, "GET", "config", nil); err == nil || r.failure() != nil {
 		t.Errorf("a stranger has reached the repository: %v", err)
 	}
