@@ -230,7 +230,12 @@ func (o *operator) bringBack(a *app) {
 		o.try("%s -detach", o.edit(a, func(f *taskFile) { f.edit = fmt.Sprint("round", round) }))
 		o.pause(20)
 		if o.observe(); !a.settled {
-			o.follow(o.cube("status " + a.job).suggestions())
+			status := o.cube("status " + a.job)
+			if strings.Contains(status.out, "Delete those that you don't want") {
+				o.consents = true
+				o.insist("volume delete -node " + o.workingMachine().Name + " " + a.volume)
+			}
+			o.follow(status.suggestions())
 			o.pause(10 + 10*round) // An instance that a restored state doesn't know runs for ten minutes.
 			o.observe()
 		}
