@@ -21,6 +21,10 @@ func (o *operator) must(line string) {
 	o.observe()
 }
 
+func machineAfter(name string) string {
+	return map[string]string{"n1": "n2", "n2": "n3", "n3": "n1"}[name]
+}
+
 func (o *operator) dataOf(a *app) dataset {
 	return o.find(func(t dataset) bool { return t.app == a.name })[0]
 }
@@ -115,10 +119,21 @@ func TestRestoreUndoesTheRenamingOfAJob(t *testing.T) {
 	replay(t, func(o *operator, db *app) {
 		o.handOver(db)
 		before := o.dataOf(db)
-		o.must("volume move db-data_db -to " + map[string]string{"n1": "n2", "n2": "n3", "n3": "n1"}[before.machine])
+		o.must("volume move db-data_db -to " + machineAfter(before.machine))
 		o.must("operator snapshot restore " + o.snapshotFile())
 		if !db.settled || db.job != "db" || !continues(o.dataOf(db).rows, before.rows) {
 			o.fail("the old job doesn't run with the data:\n%s", o.cube("status db").out)
+		}
+	})
+}
+
+func TestWipedVolumeStaysEmptiedAfterAMove(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.wipeVolume(db)
+		o.enter("volume move db-data_db -to " + machineAfter(o.dataOf(db).machine))
+		o.pause(30)
+		if o.readReports(); !o.dataOf(db).reported {
+			o.fail("the wipe is not reported:\n%s", o.cube("status").out)
 		}
 	})
 }

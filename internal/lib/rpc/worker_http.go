@@ -209,7 +209,8 @@ func volumeDataRoutes(r chi.Router, worker Worker) {
 	r.Put(pathVolumeData+"{name}", func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
 		c := api.VolumeChange{Name: chi.URLParam(r, "name"), Access: q.Get("access"), By: q.Get("by"),
-			Request: q.Get("move"), Namespaces: q["namespace"]}
+			Request: q.Get("move"), Namespaces: q["namespace"],
+			Contents: api.VolumeContents{Filled: q.Get("filled") == "true", Drains: q.Get("drains") == "true"}}
 		if err := worker.ReceiveVolume(r.Context(), c, r.Body); err != nil {
 			httpio.WriteError(w, err)
 		}
@@ -221,7 +222,8 @@ func (w worker) SendVolume(ctx context.Context, name string) (io.ReadCloser, err
 }
 
 func (w worker) ReceiveVolume(ctx context.Context, c api.VolumeChange, data io.Reader) error {
-	q := url.Values{"access": {c.Access}, "by": {c.By}, "move": {c.Request}, "namespace": c.Namespaces}
+	q := url.Values{"access": {c.Access}, "by": {c.By}, "move": {c.Request}, "namespace": c.Namespaces,
+		"filled": {fmt.Sprint(c.Contents.Filled)}, "drains": {fmt.Sprint(c.Contents.Drains)}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://cube"+pathVolumeData+c.Name+"?"+q.Encode(),
 		io.NopCloser(data))
 	if err != nil {
