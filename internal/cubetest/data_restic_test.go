@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cube/internal/lib/restic"
+	"cube/internal/lib/signal"
 )
 
 // resticTwin stands in for restic. It only knows the programs' one file, and keeps that in the snapshot itself.
@@ -35,7 +36,9 @@ func (resticTwin) Transport(h http.Handler) http.RoundTripper {
 }
 
 func (r resticTwin) Run(ctx context.Context, send restic.Request, dir string, args []string, out io.Writer) error {
-	time.Sleep(500 * time.Millisecond) // restic derives its key, which gives faults a chance to strike
+	if !signal.Pause(ctx, 500*time.Millisecond) { // restic derives its key, which gives faults a chance to strike
+		return ctx.Err()
+	}
 	switch last := len(args) - 1; {
 	case args[0] == "check", args[0] == "prune", args[last] == "--help":
 		return nil
