@@ -151,8 +151,12 @@ func (c *comparison) releases() {
 	})
 }
 
-// hasRival reports whether another node has data that an unbound slot could take in place of the binding's.
+// hasRival reports whether another node has data that an unbound slot could take in place of the binding's, or whether
+// another slot could take the binding's.
 func (t *tables) hasRival(b api.VolumeBinding) bool {
+	if !b.Shared && t.VolumeData(b.NodeID, b.Volume).Several {
+		return true
+	}
 	return slices.ContainsFunc(t.nodesWith(b.Volume), func(n *api.Node) bool {
 		return n.ID != b.NodeID && !n.Volume(b.Volume).Empty && t.volumes.unbound(n.ID, b.Volume)
 	})

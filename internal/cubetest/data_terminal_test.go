@@ -99,9 +99,6 @@ func (o *operator) enter(line string) screen {
 	} else {
 		o.accepted = append(o.accepted, accepted...)
 	}
-	if s.code == 0 && strings.HasPrefix(line, "volume release") {
-		o.excuseReleasedSlots(strings.Fields(line))
-	}
 	if *verbose {
 		o.tell("    exit code %d\n%s%s", s.code, s.out, s.err)
 	} else if s.refused() {
@@ -111,14 +108,6 @@ func (o *operator) enter(line string) screen {
 		o.fail("not a valid command: cube %s\n%s", line, s.err)
 	}
 	return s
-}
-
-// excuseReleasedSlots models a limit of the promise: if several instances have a copy each, a released one no longer
-// belongs to a slot, and may go to another.
-func (o *operator) excuseReleasedSlots(words []string) {
-	if released := func(t dataset) bool { return slices.Contains(words, t.name) }; len(o.find(released)) > 1 {
-		o.excuse(released)
-	}
 }
 
 // insist runs a line. If the operator is in the mood, it adds the flags that Cube asks for. But it never says that a
