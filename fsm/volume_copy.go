@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"time"
 
 	"cube/api"
 )
@@ -33,7 +34,7 @@ func (s *state) followCopies(n *api.Node, isNew bool) {
 		var from api.VolumeBinding
 		s.volumes.bySlot.Scan(func(b api.VolumeBinding) bool {
 			if b.Volume == v.Name && b.Copy != "" && v.Namespaces.Allows(api.NamespaceOf(b.Job)) &&
-				(succeeds(n, v, b) || b.Copy == v.ID && s.rejoins(n, b, isNew)) {
+				(s.succeeds(n, v, b) || b.Copy == v.ID && s.rejoins(n, b, isNew)) {
 				from = b
 			}
 			return from.Copy == ""
@@ -48,8 +49,19 @@ func (s *state) followCopies(n *api.Node, isNew bool) {
 
 // succeeds reports whether a node's volume has replaced a binding's copy. Another node is only believed if the state
 // may have missed that, or any node could claim a volume.
-func succeeds(n *api.Node, v *api.NodeVolume, b api.VolumeBinding) bool {
-	return slices.Contains(v.Replaces, b.Copy) && (b.NodeID == n.ID || b.Restored)
+func (t *tables) succeeds(n *api.Node, v *api.NodeVolume, b api.VolumeBinding) bool {
+	return slices.Contains(v.Replaces, b.Copy) && (b.NodeID == n.ID || b.Restored && !t.settled(b))
+}
+
+// reconnectPeriod is how long the nodes get to report newer copies to servers that were rebuilt.
+const reconnectPeriod = 10 * time.Minute
+
+// settled reports whether a binding's copy has been in use since the servers were rebuilt, for longer than nodes need
+// to reconnect. Its writes may then matter more than those of a newer copy, so a user has to decide.
+func (t *tables) settled(b api.VolumeBinding) bool {
+	n, _ := t.nodes.get(b.NodeID)
+	recent := func(at time.Time) bool { return t.now-at.UnixNano() < int64(reconnectPeriod) }
+	return t.intact(b) && !recent(n.node.StatusAt) && !slices.ContainsFunc(t.ancestry, recent)
 }
 
 // rejoins reports whether a node that has a binding's copy is the binding's machine under a new identity. Otherwise,

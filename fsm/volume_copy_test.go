@@ -61,3 +61,11 @@ func TestMarkedCopyDoesNotStart(t *testing.T) {
 		c.losing(&ReleaseVolume{Node: "n1", Volume: "data"}, api.LossReleased)
 	}
 }
+
+func TestLateSuccessorHidesNoWrites(t *testing.T) {
+	c := boundCluster(t)
+	c.ok(&RaiseEpoch{})
+	c.wait(reconnectPeriod)
+	c.ok(holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{dataOn("n1").ID}}))
+	equal(t, "home", c.home(), "n1")
+}

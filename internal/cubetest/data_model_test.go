@@ -47,12 +47,15 @@ type dataset struct {
 	wiped, reported bool
 	// forgotten is set if the servers can't know the copy, so that even a second writer is excused.
 	forgotten bool
+	// unseen has the rows of such a copy. Cube goes back to it when its machine returns, and keeps the older one.
+	unseen []string
 }
 
 // mayLose reports whether a program may find other rows than the dataset's.
 func (t *dataset) mayLose(found []string) bool {
 	justStarted := len(t.rows) <= 2 // A node takes a few seconds to notice the first file.
-	return t.excused || justStarted || t.reported && len(found) > 0
+	returned := len(t.unseen) > 0 && continues(found, t.unseen) && !continues(t.rows, t.unseen)
+	return t.excused || justStarted || returned || t.reported && len(found) > 0
 }
 
 func (m *model) tell(format string, args ...any) {
@@ -107,6 +110,9 @@ func (m *model) write(k datasetKey, at place, found []string) string {
 		m.failLocked("lost without consent: %s had %d rows in %s, and now has %d in %s", k, len(t.rows), t.place,
 			len(found), at)
 	case lost:
+		if t.forgotten {
+			t.unseen = t.rows
+		}
 		m.tellLocked("    %s has other rows, in %s", k, at)
 	case at != t.place:
 		m.tellLocked("    %s is in %s", k, at)

@@ -103,8 +103,12 @@ func (l *Liar) Lie(r *rand.Rand) {
 // Remove disconnects the liar and removes its node. The cluster needs a leader.
 func (l *Liar) Remove() {
 	l.disconnect()
+	var w api.WriteMeta
 	l.cluster.Eventually("the liar is removed", time.Minute, func(ctx context.Context) error {
-		_, err := l.cluster.Up().RemoveNode(ctx, l.ID, api.NodeRemoval{Force: true}, api.WriteMeta{})
+		_, err := l.cluster.Up().RemoveNode(ctx, l.ID, api.NodeRemoval{Force: true}, w)
+		for _, loss := range api.LossesOf(err) { // The liar may have claimed to hold data.
+			w.Consent.Loss = append(w.Consent.Loss, loss.Name)
+		}
 		if api.CodeOf(err) == api.CodeNotFound {
 			return nil
 		}
