@@ -65,7 +65,7 @@ func TestBadDataDirectories(t *testing.T) {
 		{"the marker lost", remove("server", "marker.json"),
 			[]string{"marker.json is missing", "restore the file, or delete"}},
 		{"the marker emptied", truncate(0, "server", "marker.json"),
-			[]string{"server/marker.json is corrupt", "restore the data directory"}},
+			[]string{"server/marker.json is corrupt", "delete only that directory"}},
 		{"a newer server", func(t *testing.T, dir string) {
 			edit(t, at(dir, "server", "marker.json"), `"Format":1`, `"Format":2`)
 		}, []string{"/server was written by a newer version of Cube (format 2, but this version supports 1)",

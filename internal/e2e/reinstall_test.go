@@ -72,7 +72,11 @@ func TestReinstalledNode(t *testing.T) {
 
 	f.says(0, "Removed node n2 ("+old+")", "node", "remove", "n2")
 	f.says(0, "2 nodes: 1 ready, 1 ineligible;", "node", "status")
-	f.says(1, "use -force", "node", "remove", "n2")
+	if err := os.WriteFile(filepath.Join(n2.dir, "client", "volumes", "data", "rows"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f.comesToSay(time.Minute, "false", "volume", "status", "-t", "{{range .}}{{.Empty}}{{end}}", "data")
+	f.says(1, "-accept-loss data", "node", "remove", "-force", "n2")
 	f.says(1, "no node matches", "node", "remove", old)
 }
 
