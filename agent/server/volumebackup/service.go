@@ -7,7 +7,7 @@
 // a release, and damage each end it, and the next backup starts another. Retention only looks at the current
 // repository, so none of these events can lead to the deletion of earlier backups.
 //
-// Whoever writes backups can't destroy them. A node's indexes only enter a repository once the leader has compared them
+// Nodes and jobs can't destroy backups. A node's indexes only enter a repository once the leader has compared them
 // with the data, and a job's policy never shortens the expiry that is signed into a manifest.
 package volumebackup
 
