@@ -70,6 +70,8 @@ type VolumeBackup struct {
 	Size     int64         // bytes before deduplication and compression
 	Added    int64         // bytes that the backup added to the store
 	Paused   time.Duration `json:",omitempty"`
+	// AfterStop marks the last backup that a volume gets when its job is stopped, purged or scaled down.
+	AfterStop bool `json:",omitempty"`
 	// Earlier means that the instance's newest backup has other data: its volume was released or recreated in between.
 	Earlier bool `json:",omitempty"`
 	// Foreign means that another cluster with the same ID has made the backup. See Ancestry.
@@ -131,10 +133,11 @@ type VolumeRestoreRequest struct {
 
 // VolumeRestore is the source of a VolumeMove that restores a backup or recovers a copy.
 type VolumeRestore struct {
-	Source  RestoreSource `json:",omitempty"`
-	ID      string
-	Time    time.Time `json:",omitzero"` // only set for a backup
-	Lineage string    // names the data in the backup
+	Source    RestoreSource `json:",omitempty"`
+	ID        string
+	Time      time.Time `json:",omitzero"` // only set for a backup
+	Lineage   string    // names the data in the backup
+	AfterStop bool      `json:",omitempty"` // see VolumeBackup
 	// The slot that was backed up. It gets the volume, unless other slots are bound to the one that is replaced.
 	Job, Task string
 	Slot      uint32

@@ -198,6 +198,9 @@ func printVolumeBackups(s *session, f format, list *api.VolumeBackupList) {
 		if b.Foreign {
 			contents += " of another cluster"
 		}
+		if b.AfterStop {
+			contents += ", after a stop"
+		}
 		if b.Missed != "" {
 			contents += ", without " + b.Missed
 		}

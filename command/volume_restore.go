@@ -66,8 +66,11 @@ func (o *volumeRestoreFlags) restore(ctx context.Context, s *session, c api.Clus
 	if err != nil {
 		return err
 	}
-	return o.follow(ctx, s, c, move,
-		fmt.Sprintf("backup %.8s, taken %s", move.Backup.ID, o.read.format(s).ago(move.Backup.Time)))
+	from := fmt.Sprintf("backup %.8s, taken %s", move.Backup.ID, o.read.format(s).ago(move.Backup.Time))
+	if move.Backup.AfterStop {
+		from += ", after its job had stopped"
+	}
+	return o.follow(ctx, s, c, move, from)
 }
 
 // follow shows the progress and the result of a restore.

@@ -171,6 +171,9 @@ func (f found) latest(backups []*manifest) ([]*manifest, error) {
 				"instead of latest: %s is from this cluster's past, and %s from the other", f.name, past[0], m)
 		}
 	}
+	if i := slices.IndexFunc(past, func(m *manifest) bool { return !m.AfterStop && !m.Earlier }); i >= 0 {
+		past[0].whileRunning = past[i]
+	}
 	return past[:1], f.checkLatest(past)
 }
 

@@ -34,7 +34,8 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
 		return nil, err
 	}
-	m, state := f.backups[0], s.replica.Snapshot()
+	state := s.replica.Snapshot()
+	m := forPresentOwner(state, f.backups[0])
 	if move := latestRestore(state, m); move != nil && move.Undecided() && move.Backup.NoUndo == r.NoUndo &&
 		(api.VolumeLocation{Node: r.To}).Matches(move.To, move.ToName) {
 		return move, nil
@@ -42,6 +43,9 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	c, err := s.planRestore(state, m, r)
 	if err == nil {
 		err = authorizeRestore(api.PermissionsFrom(ctx), state, c)
+	}
+	if err == nil && r.Backup == "latest" && !c.Backup.Off {
+		err = checkChangesData(state, m, c.From)
 	}
 	if err != nil {
 		return nil, err
@@ -56,6 +60,46 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 		return move, nil
 	}
 	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
+}
+
+// forPresentOwner returns the manifest with the job that has adopted the volume since the backup, if one has.
+func forPresentOwner(state *fsm.Snapshot, m *manifest) *manifest {
+	if !api.HasOwnerInName(m.Volume) || m.EveryNode { // Unrelated jobs may use the same name.
+		return m
+	}
+	owners := slices.DeleteFunc(state.AllVolumeBindings(), func(b api.VolumeBinding) bool {
+		return b.Volume != m.Volume || b.Borrowed || api.NamespaceOf(b.Job) != m.namespace()
+	})
+	owns := func(r api.VolumeRequest) bool { return r.Source == m.Volume && r.Creates() && !r.Borrowed }
+	for j := range state.Jobs() { // It may still wait for its first placement.
+		for _, t := range j.Tasks {
+			if !j.Stopped && j.Namespace() == m.namespace() && slices.ContainsFunc(t.Volumes, owns) {
+				owners = append(owners, api.VolumeBinding{Job: j.VolumeOwner(), Task: t.Name})
+			}
+		}
+	}
+	if len(owners) == 0 || slices.ContainsFunc(owners, func(b api.VolumeBinding) bool { return b.Job == m.Job }) {
+		return m
+	}
+	adopted := *m
+	adopted.Job, adopted.Task = owners[0].Job, owners[0].Task
+	return &adopted
+}
+
+// checkChangesData refuses the last backup of a stopped job while the node still has the files that it was made from.
+// Whoever stops a job and then restores it wants the data from before some accident.
+func checkChangesData(state *fsm.Snapshot, m *manifest, node string) error {
+	n := state.Node(node)
+	if !m.AfterStop || m.whileRunning == nil || n == nil || state.NodeVolumes(node)[m.Volume].Writers > 0 {
+		return nil
+	}
+	current, _ := state.VolumeCopy(node, m.Volume)
+	row, _ := state.BackedUpVolume(current)
+	if v := n.Volume(m.Volume); v == nil || v.Empty || row.Lineage != m.Lineage || row.Restore != m.Restore {
+		return nil
+	}
+	return api.Errorf(api.CodeAmbiguous, "the latest backup has the data that job %q left when it stopped, so give an "+
+		"ID instead of latest: %s is from before the stop, and %s from after it", m.Job, m.whileRunning, m)
 }
 
 func latestRestore(state *fsm.Snapshot, m *manifest) *api.VolumeMove {
@@ -84,7 +128,7 @@ func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 	}
 	c := &fsm.RestoreVolume{Volume: m.Source, From: home.NodeID, To: to.ID, Backup: api.VolumeRestore{ID: m.ID,
 		Time: m.Time, Lineage: m.Lineage, Job: m.Job, Task: m.Task, Slot: m.Slot, Bind: !m.EveryNode,
-		NoUndo: r.NoUndo}}
+		AfterStop: m.AfterStop, NoUndo: r.NoUndo}}
 	c.Volume.Made = &api.VolumeOrigin{}
 	if m.EveryNode { // Each node keeps its own data.
 		c.From = to.ID
@@ -145,14 +189,18 @@ func (s *Service) destination(state *fsm.Snapshot, name, home string) (*api.Node
 
 // authorizeRestore checks that the caller may change the volumes on both nodes, and the jobs that have data in them.
 func authorizeRestore(p *api.Permissions, state *fsm.Snapshot, c *fsm.RestoreVolume) error {
-	err, name := p.RequireFor(api.CapRun, c.Backup.Job), c.Volume.Name
+	reachesHost := func(job string) bool {
+		j := state.Job(job)
+		return j != nil && slices.ContainsFunc(j.Tasks, (*api.Task).ReachesHost)
+	}
+	err, name := authorizeJob(p, api.CapRun, c.Backup.Job, reachesHost(c.Backup.Job)), c.Volume.Name
 	for _, id := range []string{c.From, c.To} {
 		n := state.Node(id)
 		foreign := n != nil && n.Volume(name) != nil && n.Volume(name).Made == nil
 		for _, b := range state.VolumeBindingsOn(id, name) {
 			foreign = foreign || api.NamespaceOf(b.Job) != api.NamespaceOf(c.Backup.Job)
-			if j := state.Job(b.Job); j != nil && !foreign && slices.ContainsFunc(j.Tasks, (*api.Task).ReachesHost) {
-				err = cmp.Or(err, authorizeJob(p, api.CapRun, j.Name, true))
+			if !foreign && reachesHost(b.Job) {
+				err = cmp.Or(err, authorizeJob(p, api.CapRun, b.Job, true))
 			}
 		}
 		if denied := p.Require(api.CapNode, api.AllNamespaces); foreign && denied != nil {

@@ -337,7 +337,8 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 	v := node.Volume(from.Volume)
 	m := &manifest{
 		VolumeBackup: api.VolumeBackup{Volume: v.Name, Instance: from.instance(), NodeName: node.Name,
-			Time: r.now().UTC(), Dump: from.dump(), Missed: from.missed},
+			Time: r.now().UTC(), Dump: from.dump(), Missed: from.missed,
+			AfterStop: !from.active && !r.status.Stopped.IsZero()},
 		Source: api.NodeVolume{Name: v.Name, SingleWriter: v.SingleWriter, Shared: v.Shared,
 			Namespaces: api.NamespaceList{from.job.Namespace()}},
 		Job: from.job.Name, Task: from.task.Name, Slot: from.slot, EveryNode: from.job.Type.EveryNode(),

@@ -70,6 +70,8 @@ type manifest struct {
 	Root             rpc.VolumeRoot
 
 	repository repository
+	// whileRunning is only set in the result for "latest". It is the newest backup without AfterStop, if there is one.
+	whileRunning *manifest
 }
 
 // signed is the content of a manifest's file.

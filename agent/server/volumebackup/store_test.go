@@ -187,6 +187,16 @@ func TestAWipedVolumeKeepsItsLastRealBackup(t *testing.T) {
 	}
 }
 
+func TestBackupsAfterAStopPushOutNoDump(t *testing.T) {
+	var backups []*manifest
+	for _, b := range []api.VolumeBackup{{ID: "old dump", Dump: true, Size: 5}, {ID: "old files", Size: 90},
+		{ID: "dump", Dump: true, Size: 5}, {ID: "files", Size: 90}} {
+		backups = retained(append([]*manifest{{VolumeBackup: b}}, backups...), 1, time.Now())
+	}
+	equal(t, "count", len(backups), 2)
+	equal(t, "kept", backups[0].ID+" and "+backups[1].ID, "files and dump")
+}
+
 func TestAnotherClustersBackupIsNeverLatest(t *testing.T) {
 	restoredAt := func(hour int) api.Ancestry { return api.Ancestry{time.Date(2020, 1, 1, hour, 30, 0, 0, time.UTC)} }
 	r := testRun(t)

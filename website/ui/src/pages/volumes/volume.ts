@@ -39,6 +39,7 @@ export interface VolumeBackup {
   Dump?: boolean;
   Expires: string;
   Earlier?: boolean;
+  AfterStop?: boolean;
   Foreign?: boolean;
   Missed?: string;
   Damaged?: boolean;
