@@ -42,6 +42,8 @@ type Loss struct {
 	Part      string    `json:",omitempty"` // see ImageData
 	Since     time.Time `json:",omitzero"`  // for LossReplaced: the time of the backup
 	Permanent bool      `json:",omitempty"` // the data doesn't go to the trash
+	// Guessed is set for a LossSecondWriter if the node is not known to have the volume. See Node.Restored.
+	Guessed bool `json:",omitempty"`
 
 	Allocation ID `json:"-"` // for LossImageData
 }

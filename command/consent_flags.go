@@ -17,7 +17,7 @@ func (c *command) declareConsent(f *flag.FlagSet, consent *api.Consent) {
 	}
 	if c.replacesCopy {
 		f.Func("machine-is-off", "State that the machine of this `node` is switched off, so that nothing writes to "+
-			"the volume there. Needed if Cube can't reach the node.", appendNames(&consent.Off))
+			"the volume there. Needed if Cube can't reach the node. Can be repeated.", appendNames(&consent.Off))
 	}
 }
 

@@ -64,6 +64,7 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 	if b.Audit != nil {
 		s.audit = *b.Audit
 	}
+	s.doubtNodes()
 	s.abandonMoves()
 	s.keepBindings(b.Bindings, b.Replaced)
 	s.doubtBackups(b.BackedUp)
@@ -75,4 +76,16 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 		s.evaluate(j, api.CauseRestore, "", nil)
 	}
 	return s.done()
+}
+
+// doubtNodes sets api.Node.Restored. Servers that were never rebuilt needn't, because they keep their bindings.
+func (s *state) doubtNodes() {
+	if len(s.ancestry) == 0 {
+		return
+	}
+	for _, n := range s.nodes.rows.Items() {
+		n.node = new(*n.node)
+		n.node.Restored = true
+		s.putNode(n)
+	}
 }

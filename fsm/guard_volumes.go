@@ -147,6 +147,9 @@ func (c *comparison) releases() {
 		if !c.before.controls(b.NodeID) {
 			c.lose(api.LossSecondWriter, b.NodeID, b.Volume)
 		}
+		if c.before.mayHaveMoved(b) {
+			c.unknownWriters(b.Volume)
+		}
 		return true
 	})
 }
@@ -182,6 +185,35 @@ func (c *comparison) restores() {
 			if away {
 				c.lose(api.LossSecondWriter, node, name)
 			}
+		}
+		if bound := c.before.volumes.on(m.From, name); len(bound) == 0 && m.Backup.Bind ||
+			slices.ContainsFunc(bound, c.before.mayHaveMoved) {
+			c.unknownWriters(name)
+		}
+	}
+}
+
+// mayHaveMoved reports whether a binding comes from a snapshot, and its node has not confirmed that it has the copy.
+func (t *tables) mayHaveMoved(b api.VolumeBinding) bool {
+	n, ok := t.nodes.get(b.NodeID)
+	if !ok || n.node.Restored {
+		return b.Restored
+	}
+	v := n.node.Volume(b.Volume)
+	return b.Restored && (v == nil || v.ID != b.Copy || v.Replaced)
+}
+
+// unknownWriters suspects every node that rebuilt servers have not heard from. The volume may have gone to any of them.
+func (c *comparison) unknownWriters(volume string) {
+	named := map[string]bool{}
+	for _, l := range c.Losses {
+		if l.Kind == api.LossSecondWriter {
+			named[l.Data.NodeID] = true
+		}
+	}
+	for _, n := range c.before.nodes.rows.Items() {
+		if n.node.Restored && !named[n.id] {
+			c.lose(api.LossSecondWriter, n.id, volume).Guessed = n.node.Volume(volume) == nil
 		}
 	}
 }

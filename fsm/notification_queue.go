@@ -165,8 +165,14 @@ func (s *state) queueVolumeProblems(n, old *api.Node) {
 	for _, v := range n.Volumes {
 		v.Replaced = slices.Contains(n.ReplacedVolumes, v.Name)
 		returned := v.Replaced && (old == nil || old.Status == api.NodeDown)
-		emptied := v.Emptied && (old == nil || old.Volume(v.Name) == nil || !old.Volume(v.Name).Emptied)
-		if (returned || emptied) && !slices.Contains(n.MovingVolumes, v.Name) {
+		var was *api.NodeVolume
+		if old != nil {
+			was = old.Volume(v.Name)
+		}
+		emptied := v.Emptied && (was == nil || !was.Emptied)
+		// Nobody can tell a spool from a volume that was wiped under its program, so the user hears of it once.
+		drained := v.Drains && was != nil && was.ID == v.ID && !was.Drains
+		if (returned || emptied || drained) && !slices.Contains(n.MovingVolumes, v.Name) {
 			s.queueNotification(api.Notification{Event: api.NotifyVolumeProblem,
 				Volume: &api.VolumeNotice{Copy: v, Data: s.VolumeData(n.ID, v.Name)}})
 		}

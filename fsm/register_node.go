@@ -56,6 +56,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	node.EligibilityBy = ""
 	node.EligibilityReason = ""
 	node.Drain, node.Disconnection = nil, nil
+	node.Restored = false
 	node.MovingVolumes = s.volumes.locked(node.ID)
 	s.noteReplaced(&node)
 	status, event := api.NodeInitializing, api.Event{Type: api.EventRegistered, Node: node.ID}

@@ -178,7 +178,7 @@ func (s *state) switchToRestored(m *api.VolumeMove) {
 	for _, b := range bindings {
 		b.NodeID, b.NodeName = m.To, m.ToName
 		b.Copy = restored.ID
-		b.Pending = false
+		b.Pending, b.Restored = false, false
 		s.volumes.put(b)
 	}
 	if j := s.currentJob(m.Backup.Job); j != nil {

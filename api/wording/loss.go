@@ -51,14 +51,28 @@ func Loss(l *api.Loss) string {
 		return fmt.Sprintf("the data that %s has in its sticky disk would leave the cluster with %s. To keep it, "+
 			"drain the node while it is up and the job is running", d.Instance, d.NodeName)
 	case api.LossSecondWriter:
-		return fmt.Sprintf("Cube can't reach %s, where an instance may still be running and writing to volume %s. "+
-			"Make sure that the machine is switched off", d.NodeName, d.Volume)
+		return secondWriter(l)
 	}
 	return discardedImageData(l)
 }
 
+func secondWriter(l *api.Loss) string {
+	if l.Guessed {
+		return fmt.Sprintf("%s has not connected since the servers were rebuilt, and volume %s may have moved there "+
+			"after their snapshot. Reconnect the machine, or make sure that it is switched off", l.Data.NodeName,
+			l.Data.Volume)
+	}
+	return fmt.Sprintf("Cube can't reach %s, where an instance may still be running and writing to volume %s. "+
+		"Make sure that the machine is switched off", l.Data.NodeName, l.Data.Volume)
+}
+
 // MachineAlive is the message of an api.LossSecondWriter that no statement can settle.
-func MachineAlive(d *api.VolumeData, sign string) string {
+func MachineAlive(d *api.VolumeData, n *api.Node, sign string) string {
+	if n.Restored {
+		return fmt.Sprintf("%s is still on (%s), but has not connected since the servers were rebuilt, so it may be "+
+			"writing to volume %s. If these servers replace the old ones, reconnect the machine or switch it off. If "+
+			"they are only a rehearsal, run 'cube node remove -force %[1]s' on them", d.NodeName, sign, d.Volume)
+	}
 	return fmt.Sprintf("%s is still on (%s), so an instance may still be writing to volume %s there. Repair its agent "+
 		"and its network, or switch the machine off", d.NodeName, sign, d.Volume)
 }
@@ -101,11 +115,12 @@ func LossError(losses []api.Loss) *api.Error {
 	var lines, flags []string
 	accept := ". To go ahead, add "
 	for i, l := range losses {
-		alike := func(o api.Loss) bool { return o.Kind == l.Kind && o.Name == l.Name }
-		if slices.IndexFunc(losses, alike) < i {
-			continue
+		alike := func(o api.Loss) bool {
+			return o.Kind == l.Kind && (o.Name == l.Name || o.Guessed && l.Guessed && o.Name != "" && l.Name != "")
 		}
-		lines = append(lines, l.Message+alsoLost(&l, losses[i+1:], alike))
+		if slices.IndexFunc(losses, alike) == i {
+			lines = append(lines, l.Message+alsoLost(&l, losses[i+1:], alike))
+		}
 		flag := "-accept-loss " + l.Name
 		if l.Kind == api.LossSecondWriter {
 			flag = "-machine-is-off " + l.Name
@@ -123,7 +138,12 @@ func LossError(losses []api.Loss) *api.Error {
 
 // alsoLost names the other data that the consent to a loss would cover.
 func alsoLost(first *api.Loss, rest []api.Loss, alike func(api.Loss) bool) string {
-	name := func(l *api.Loss) string { return cmp.Or(l.Data.Instance, "the copy") + " on " + l.Data.NodeName }
+	name := func(l *api.Loss) string {
+		if l.Kind == api.LossSecondWriter {
+			return l.Data.NodeName
+		}
+		return cmp.Or(l.Data.Instance, "the copy") + " on " + l.Data.NodeName
+	}
 	var others []string
 	for _, l := range rest {
 		if alike(l) && name(&l) != name(first) {

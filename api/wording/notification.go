@@ -17,6 +17,11 @@ func Notification(n *api.Notification, name func(id string) string) string {
 		return "Backup to " + n.Backup.To + " failed: " + n.Backup.Message
 	}
 	if v := n.Volume; v != nil {
+		if !v.Copy.Replaced && !v.Copy.Emptied {
+			return fmt.Sprintf("Volume %s on %s became empty while its program was running. Cube assumes that the "+
+				"program did that, and won't say so again. If it didn't, see 'cube volume status %[1]s'.",
+				v.Data.Volume, v.Data.NodeName)
+		}
 		p := EmptiedProblem(&v.Data)
 		if v.Copy.Replaced {
 			p = SpareCopyProblem(v.Data.NodeName, &v.Copy)

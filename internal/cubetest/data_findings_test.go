@@ -1,6 +1,9 @@
 package cubetest
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // These tests keep what TestCarelessOperator has found. The model watches them too.
 
@@ -134,6 +137,61 @@ func TestWipedVolumeStaysEmptiedAfterAMove(t *testing.T) {
 		o.pause(30)
 		if o.readReports(); !o.dataOf(db).reported {
 			o.fail("the wipe is not reported:\n%s", o.cube("status").out)
+		}
+	})
+}
+
+// refuses runs a line that has to be refused with the given words.
+func (o *operator) refuses(line, words string) {
+	if s := o.enter(line); !s.refused() || !strings.Contains(s.err, words) {
+		o.fail("want a refusal with %q, got exit code %d: %s%s", words, s.code, s.out, s.err)
+	}
+}
+
+// withBackup turns on db's backups, and returns the ID of one.
+func (o *operator) withBackup(db *app) string {
+	o.must(o.edit(db, func(f *taskFile) { f.backup = true }))
+	o.must("volume backup now db-data_db")
+	return o.backupsOf(db.volume)[1]
+}
+
+func TestBackupOfARenamedJobGoesToItsSuccessor(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		backup, home := o.withBackup(db), o.dataOf(db).machine
+		o.must("stop -purge db")
+		o.must("volume release db-data_db")
+		o.must("node eligibility -disable " + home)
+		o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }) + " -detach")
+		o.must("volume restore -to " + machineAfter(home) + " db-data_db " + backup)
+		if !db.settled || o.dataOf(db).machine != machineAfter(home) {
+			o.fail("db2 doesn't run with the restored data:\n%s", o.cube("status db2").out)
+		}
+	})
+}
+
+func TestRebuiltServersAskAboutEverySilentMachine(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		backup, first := o.withBackup(db), o.dataOf(db).machine
+		second := o.named(machineAfter(first))
+		o.must("volume move db-data_db -to " + second.Name)
+		o.strike(second, cutOff)
+		o.rebuildServers()
+		restore := "volume restore -to " + first + " db-data_db " + backup
+		o.refuses(restore, "-machine-is-off "+second.Name)
+		o.refuses("volume release db-data_db", "-machine-is-off "+second.Name)
+		o.strike(second, poweredOff)
+		o.must(restore)
+	})
+}
+
+func TestLatestDoesNotRestoreWhatTheJobWasStoppedFor(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.withBackup(db)
+		o.must("stop db")
+		o.refuses("volume restore db-data_db latest", o.backupsOf(db.volume)[2])
+		o.must("volume delete db-data_db")
+		if s := o.enter("volume restore -to n1 db-data_db latest"); !strings.Contains(s.out, "after its job had stopped") {
+			o.fail("the last backup doesn't bring back a deleted volume: %s%s", s.out, s.err)
 		}
 	})
 }

@@ -48,6 +48,17 @@ func TestNotificationsNameTheData(t *testing.T) {
 	})
 }
 
+func TestWipeUnderARunningProgramIsReported(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
+			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyVolumeProblem}})
+		})
+		c.Clients[0].check(os.Remove(c.runDatabase()))
+		time.Sleep(20 * time.Minute)
+		chat.accepts("ops", time.Minute, "Volume data_db on n1 became empty while its program was running")
+	})
+}
+
 func TestRestoredInstancesAreUnconfirmed(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		unconfirmed := func(c *Cluster, want int) {

@@ -89,7 +89,7 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 	snapshot := s.replica.Snapshot()
 	known := snapshot.Node(r.Node.ID)
 	directives, clean := reconcileInventory(snapshot, r)
-	if known != nil && known.Status != api.NodeDown && sameNode(known, r.Node) &&
+	if known != nil && known.Status != api.NodeDown && !known.Restored && sameNode(known, r.Node) &&
 		known.Network.Network == snapshot.Network() {
 		if sizes := changedSizes(known, r.Node); len(sizes) > 0 {
 			c := &fsm.RecordVolumeSizes{Node: known.ID, Sizes: sizes}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -22,10 +23,20 @@ func (s *Service) Inspect(ctx context.Context, r *fsm.Refusal, c api.Consent) (l
 		return nil
 	}
 	snapshot := s.replica.Snapshot()
-	for _, l := range append(s.confirmImageData(ctx, snapshot, r), otherLosses(r)...) {
-		l.Message = wording.Loss(&l)
+	suspected := append(s.confirmImageData(ctx, snapshot, r), otherLosses(r)...)
+	disproved := make([]bool, len(suspected))
+	var probes sync.WaitGroup // Each machine that is off takes probeTimeout.
+	for i := range suspected {
+		l := &suspected[i]
+		l.Message = wording.Loss(l)
 		l.Data.Backups = nil // Not every caller may see the stores.
-		if l.Kind != api.LossSecondWriter || s.mayStillWrite(ctx, snapshot, &l, c) {
+		if l.Kind == api.LossSecondWriter {
+			probes.Go(func() { disproved[i] = !s.mayStillWrite(ctx, snapshot, l, c) })
+		}
+	}
+	probes.Wait()
+	for i, l := range suspected {
+		if !disproved[i] {
 			losses = append(losses, l)
 		}
 	}
@@ -58,7 +69,7 @@ func (s *Service) mayStillWrite(ctx context.Context, snapshot *fsm.Snapshot, l *
 		sign = "it answers at " + n.Address
 	}
 	if sign != "" {
-		l.Name, l.Message = "", wording.MachineAlive(&l.Data, sign)
+		l.Name, l.Message = "", wording.MachineAlive(&l.Data, n, sign)
 	}
 	return sign != "" || !c.SaysOff(l.Data.NodeID, l.Data.NodeName)
 }
