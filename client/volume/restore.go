@@ -78,10 +78,20 @@ func (s *Store) Restore(o rpc.RestoreOrder, fill FillFunc) error {
 		s.dropTrash(r.Trash)
 	}
 	if dir != "" && err != nil && strings.Contains(err.Error(), unix.ENOSPC.Error()) {
-		err = fmt.Errorf("%w. The node needs room for both copies. Restore to another node, or give up the current "+
-			"data first: stop the job and run 'cube volume delete -no-undo %s'", err, o.Change.Name)
+		err = fmt.Errorf("%w. The node needs room for both copies. Restore to another node, or %s", err,
+			s.howToMakeRoom(o.Change.Name))
 	}
 	return s.endTransfer(t, err)
+}
+
+// howToMakeRoom only suggests deleting the current data if the trash has no older copy of it.
+func (s *Store) howToMakeRoom(name string) string {
+	for _, t := range s.Trash() {
+		if t.Volume == name {
+			return fmt.Sprintf("take the oldest copy out of the trash with 'cube volume delete %s %.8s'", name, t.ID)
+		}
+	}
+	return "give up the current data first: stop the job and run 'cube volume delete -no-undo " + name + "'"
 }
 
 // planRestore checks the order, and decides where the new and the old files go. dir is empty if there is no volume.

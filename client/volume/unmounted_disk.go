@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"errors"
 	"fmt"
 	"os"
 
@@ -15,13 +16,34 @@ const mountPrefix = ".mount-"
 func (s *Store) ExpectMounted(v api.NodeVolume) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	dir := resolve(v.Path)
+	return s.expectMounted(v)
+}
+
+// withoutUnmounted leaves out the shared volumes whose network file system is no longer mounted. An instance that came
+// from another node would start over in the bare directory.
+func (s *Store) withoutUnmounted(all []api.NodeVolume) (mounted []api.NodeVolume, problems error) {
+	for _, v := range all {
+		if v.Shared {
+			_, _ = os.Stat(v.Path + "/.") // This makes an automounter mount it.
+			if err := s.expectMounted(v); err != nil {
+				problems = errors.Join(problems, fmt.Errorf("volume %s: %w", v.Name, err))
+				continue
+			}
+		}
+		mounted = append(mounted, v)
+	}
+	return mounted, problems
+}
+
+func (s *Store) expectMounted(v api.NodeVolume) error {
+	dir, record := resolve(v.Path), s.path(mountPrefix+v.Name)
 	if err := s.checkMounted(v.Name, dir); err != nil {
 		return err
 	}
 	h, err := inspectHost(nil)
-	if err == nil && os.MkdirAll(s.dir, 0o711) == nil {
-		_ = atomicfile.Write(s.path(mountPrefix+v.Name), []byte(h.mountOf(dir).point)) // back up a full disk too
+	known, _ := os.ReadFile(record) // missing at the first call
+	if err == nil && string(known) != h.mountOf(dir).point && os.MkdirAll(s.dir, 0o711) == nil {
+		_ = atomicfile.Write(record, []byte(h.mountOf(dir).point)) // back up a full disk too
 	}
 	return err
 }
