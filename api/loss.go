@@ -13,9 +13,11 @@ type LossKind string
 const (
 	LossUnmounted   LossKind = "unmounted"    // the job no longer mounts the volume
 	LossRemounted   LossKind = "remounted"    // the job mounts the volume at another path
+	LossRetyped     LossKind = "retyped"      // the job begins or ceases to run on every node, and gets other volumes
 	LossScaledDown  LossKind = "scaled-down"  // the count leaves no instance for this copy
 	LossSplit       LossKind = "split"        // the instances of one task would write to separate copies
 	LossScattered   LossKind = "scattered"    // the instances want to share a volume that has several copies
+	LossWriters     LossKind = "writers"      // single writers on several nodes would write to one shared volume
 	LossBackups     LossKind = "backups"      // the volume's backups end
 	LossDeleted     LossKind = "deleted"      // the volume goes to the trash
 	LossReplaced    LossKind = "replaced"     // a backup or another copy takes the place of the data

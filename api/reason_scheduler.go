@@ -54,7 +54,7 @@ const (
 	ReasonReleasedData    ReasonCode = "released-data"     // args: volume, node
 	ReasonReleasedLost    ReasonCode = "released-lost"     // args: volume, node, short node ID
 	ReasonMayStillWrite   ReasonCode = "may-still-write"   // args: volume, node
-	ReasonAwaitsWriter    ReasonCode = "awaits-writer"     // args: instance, volume, node
+	ReasonAwaitsWriter    ReasonCode = "awaits-writer"     // args: instance, volume, node, bound node
 	ReasonBoundMoving     ReasonCode = "bound-moving"      // args: instance, volume
 	ReasonVolumeMovesTo   ReasonCode = "volume-moves-to"   // args: volume, node
 	ReasonVolumeCancelled ReasonCode = "volume-cancelled"  // args: user
@@ -71,6 +71,7 @@ const (
 	ReasonBoundToBackup ReasonCode = "bound-to-backup"
 
 	ReasonVolumePerInstance ReasonCode = "volume-per-instance" // args: volume
+	ReasonTooFewVolumes     ReasonCode = "too-few-volumes"     // args: volume
 
 	ReasonDevices         ReasonCode = "devices"           // args: count, model (optional), constraints (optional)
 	ReasonNoDevices       ReasonCode = "no-devices"        // the node has no devices of this type

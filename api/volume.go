@@ -225,14 +225,18 @@ func CheckVolumeName(name string) error {
 // Creates reports whether a node that lacks the volume creates it when the instance starts.
 func (r *VolumeRequest) Creates() bool { return HasOwnerInName(r.Source) && !r.Reads() }
 
-// NewVolume announces a volume that Cube will create.
+// NewVolume announces a volume that a task will get.
 type NewVolume struct {
 	Name        string
 	Task        string
 	PerInstance bool `json:",omitempty"`
+	Adopted     bool `json:",omitempty"` // the volume exists, and another job has released it
 }
 
 func (v NewVolume) String() string {
+	if v.Adopted {
+		return fmt.Sprintf("Cube will give the released volume %s to %s", v.Name, v.Task)
+	}
 	if v.PerInstance {
 		return fmt.Sprintf("Cube will create an empty volume %s for each new instance of %s, one per node",
 			v.Name, v.Task)

@@ -112,6 +112,8 @@ type VolumeBackupStatus struct {
 	To    string
 	Every time.Duration // 0 if no job asks for backups anymore
 	Since time.Time     // when backups were first asked for
+	// Stopped is when the volume's job stopped, while its last backup is outstanding.
+	Stopped time.Time `json:",omitzero"`
 	// LastGood is the VolumeBackup.Time of the latest backup of this data, or zero if there is none.
 	LastGood time.Time `json:",omitzero"`
 	Size     int64     `json:",omitempty"` // of that backup

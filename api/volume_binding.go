@@ -90,6 +90,13 @@ func (j *Job) BoundVolumes(t *Task) (names []string) {
 	return names
 }
 
+// WritesAlone reports whether t is a service with one instance, and needs to be the volume's only writer.
+func (j *Job) WritesAlone(t *Task, volume string) bool {
+	return j.Type == JobService && t.Count == 1 && slices.ContainsFunc(t.Volumes, func(r VolumeRequest) bool {
+		return r.Source == volume && r.Access == AccessSingleWriter
+	})
+}
+
 // BindingOf selects the named task's binding from the given candidates, which must be the job's bindings for a single
 // volume and slot number. If the task has no binding of its own, the task inherits a binding from another task that no
 // longer writes to the volume. This lets a task keep its data when it is renamed.

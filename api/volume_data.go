@@ -34,7 +34,7 @@ func (d *VolumeData) RestoreCommand() string {
 	case b == nil:
 		return ""
 	case b.Dump:
-		return "cube volume backup get " + d.Arguments() + " latest"
+		return "cube volume restore " + d.Arguments() + " latest" // It prints the steps that load the dump.
 	}
 	return "cube volume restore -to <node> " + d.Arguments() + " latest"
 }

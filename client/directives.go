@@ -46,6 +46,7 @@ func (r *runner) applyDirectives(items []rpc.InventoryItem, directives []api.Dir
 		if a.IsOrphan() && slices.ContainsFunc(r.volumesOf(a), writesAlone) {
 			// The servers take its volume for idle, so they could start a second writer on another copy.
 			a.OrphanDeadline = time.Now()
+			r.pending.allocs[a.ID] = struct{}{}
 		}
 		if a.StopReason != "" && !a.Ended() {
 			if directives[i] != api.DirectiveShutdown {

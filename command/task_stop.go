@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 
 	"cube/api"
 )
@@ -90,8 +91,14 @@ func waitForStop(ctx context.Context, s *session, cluster api.Cluster, o stopFla
 	}
 	r := m.wait(ctx, map[string]condition{job: c}, nil)
 	err := m.report(r, fmt.Sprintf("Detached. To check the job, run 'cube task status %s'", m.hintName(job)))
-	if err != nil || r.detached || !o.purge {
+	if err != nil || r.detached {
 		return err
+	}
+	if eval.ID != "" && c.status != nil && c.status.Job.Stopped && slices.ContainsFunc(c.status.Job.Tasks, hasBackups) {
+		m.screen.log(false, "Cube now makes a last backup. Before you switch off a machine, see 'cube volume list'")
+	}
+	if !o.purge {
+		return nil
 	}
 	if c.status != nil && c.status.Job.Launches() {
 		if err := m.stopRuns(ctx, job, o.request()); err != nil || ctx.Err() != nil {
@@ -103,6 +110,10 @@ func waitForStop(ctx context.Context, s *session, cluster api.Cluster, o stopFla
 	}
 	m.screen.log(true, fmt.Sprintf("Job %q has been purged", job))
 	return nil
+}
+
+func hasBackups(t *api.Task) bool {
+	return t.Count > 0 && slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool { return r.Backup != nil })
 }
 
 // purgeJob deletes a job that has stopped.

@@ -105,9 +105,12 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 func printBackupStatus(s *session, f format, store api.VolumeBackupStatus) {
 	s.section("Backups in " + printable(store.To))
 	var b block
-	if store.Every > 0 {
+	switch {
+	case !store.Stopped.IsZero():
+		b.add("Schedule", "one last backup is due, because the job stopped %s", f.ago(store.Stopped))
+	case store.Every > 0:
 		b.add("Schedule", "every %s", api.Brief(store.Every))
-	} else {
+	default:
 		b.add("Schedule", "off")
 	}
 	if !store.LastGood.IsZero() {

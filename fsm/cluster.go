@@ -78,14 +78,18 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 	return s.done()
 }
 
-// doubtNodes sets api.Node.Restored. Servers that were never rebuilt needn't, because they keep their bindings.
+// doubtNodes sets api.Node.Restored. Servers that were never rebuilt keep their bindings, so they only need it where an
+// instance that they have forgotten may write to a shared volume.
 func (s *state) doubtNodes() {
-	if len(s.ancestry) == 0 {
-		return
-	}
 	for _, n := range s.nodes.rows.Items() {
-		n.node = new(*n.node)
-		n.node.Restored = true
-		s.putNode(n)
+		if len(s.ancestry) > 0 || sharesVolumes(n.node) {
+			n.node = new(*n.node)
+			n.node.Restored = true
+			s.putNode(n)
+		}
 	}
+}
+
+func sharesVolumes(n *api.Node) bool {
+	return slices.ContainsFunc(n.Volumes, func(v api.NodeVolume) bool { return v.Shared })
 }

@@ -180,6 +180,7 @@ func (c *comparison) job(name string, next *api.Job) {
 	row := c.before.jobs.get(name)
 	if changesTasks(row.current(), next) {
 		c.mounts(row.current(), next)
+		c.newMounts(row.current(), next)
 		c.splits(row.current(), next)
 	}
 	if row.current() != nil {

@@ -89,6 +89,13 @@ func TestGuardJudgesEdits(t *testing.T) {
 	}
 }
 
+func TestWritersOfSeparateHostDirectoriesNeedConsentOnce(t *testing.T) {
+	c := boundCluster(t)
+	c.ok(dbWith(func(t *api.Task) { t.Volumes[0].Access = api.AccessMultiWriter }))
+	c.losing(&ScaleJob{Name: "db", Count: 2}, api.LossScattered)
+	c.ok(&ScaleJob{Name: "db", Count: 3})
+}
+
 func TestConsentMustNameTheVolume(t *testing.T) {
 	c := boundCluster(t)
 	for _, name := range []string{"db", "*"} {

@@ -23,6 +23,9 @@ func (c *comparison) mounts(old, next *api.Job) {
 	for _, bound := range append(c.before.volumes.copiesOf(next.Name), c.before.unboundCopies(old)...) {
 		b := bound[0]
 		kind := c.before.mountOf(next, bound).loss(bound)
+		if kind == api.LossUnmounted && next.Type.EveryNode() && !api.IsEveryNodeVolume(b.Volume) && old == nil {
+			kind = api.LossRetyped
+		}
 		named := slices.ContainsFunc(c.Losses, func(l api.Loss) bool {
 			return l.Kind == kind && l.Name == b.Volume && l.Data.NodeID == b.NodeID
 		})
@@ -88,15 +91,21 @@ func (c *comparison) splits(old, next *api.Job) {
 		return
 	}
 	for task, r := range writtenVolumes(next) {
-		if r.Replicated || highestCount(task) < 2 {
-			continue
-		}
 		kind, copies, before := api.LossSplit, highestCount(task), 0
 		switch {
+		case copies < 2:
+			continue
+		case r.Access == api.AccessSingleWriter && c.before.isShared(r.Source):
+			kind, copies = api.LossWriters, 2 // A third writer is nothing new.
+		case r.Replicated:
+			continue
 		case r.Access == api.AccessMultiWriter:
 			kind, copies = api.LossScattered, min(copies, c.before.sharedCopies(next, r))
+			if !r.Creates() { // It may only be returning from a count of 0.
+				before = len(c.before.volumes.nodesOf(next.Name, r.Source, true))
+			}
 		case !r.Creates() && len(c.before.nodesWith(r.Source)) == 0:
-			continue // It is shared between nodes, or missing.
+			continue // It is missing.
 		default:
 			before = len(c.before.volumes.nodesOf(next.Name, r.Source, true))
 		}
@@ -112,15 +121,76 @@ func (c *comparison) splits(old, next *api.Job) {
 	}
 }
 
+// isShared reports whether nodes share a volume through a network file system.
+func (t *tables) isShared(volume string) (shared bool) {
+	t.nodes.rows.Scan(func(n nodeRow) bool {
+		v := n.node.Volume(volume)
+		shared = v != nil && v.Shared
+		return !shared
+	})
+	return shared
+}
+
 // sharedCopies returns among how many copies the writers of a multi-writer volume may be spread. A directory that the
-// configurations of several nodes offer, such as one for logs, is meant to be separate on each.
+// configurations of several nodes offer, such as one for logs, may be meant to be separate on each. The user is asked
+// about that once, and not again for each further instance.
 func (t *tables) sharedCopies(j *api.Job, r *api.VolumeRequest) int {
 	if bound := t.volumes.nodesOf(j.Name, r.Source, false); r.Creates() && len(bound) > 0 {
 		return len(bound)
 	}
-	return len(slices.DeleteFunc(t.nodesWith(r.Source), func(n *api.Node) bool {
-		return n.Volume(r.Source).Made == nil
-	}))
+	nodes := t.nodesWith(r.Source)
+	if slices.ContainsFunc(nodes, func(n *api.Node) bool { return n.Volume(r.Source).Made == nil }) {
+		return min(len(nodes), 2)
+	}
+	return len(nodes)
+}
+
+// newMounts judges the volumes that a job begins to write to. Their data may come from another job.
+func (c *comparison) newMounts(old, next *api.Job) {
+	known := map[string]bool{}
+	for _, r := range writtenVolumes(old) {
+		known[r.Source] = true
+	}
+	for task, r := range writtenVolumes(next) {
+		if !known[r.Source] && r.Creates() && len(c.before.volumes.nodesOf(next.Name, r.Source, false)) == 0 {
+			c.adoption(next, r)
+		}
+		if (!known[r.Source] || old.Stopped) && next.WritesAlone(task, r.Source) && c.before.isShared(r.Source) &&
+			c.after.hasSoleWriter(r.Source, next) {
+			c.Losses = append(c.Losses,
+				api.Loss{Kind: api.LossWriters, Name: r.Source, Data: api.VolumeData{Job: next.Name, Volume: r.Source}})
+		}
+	}
+}
+
+// adoption finds the backups that end when a job takes over a released volume, and the data that the job left behind
+// when it still ran on every node.
+func (c *comparison) adoption(j *api.Job, r *api.VolumeRequest) {
+	for _, n := range c.before.nodesWith(r.Source) {
+		row, _ := c.before.backedUp(CopyOf(n.ID, n.Volume(r.Source)))
+		if row.Wanted && !r.Borrowed && !c.before.mountOf(j, []api.VolumeBinding{{Volume: r.Source}}).backedUp {
+			c.lose(api.LossBackups, n.ID, r.Source)
+		}
+	}
+	earlier := (&api.Job{Name: j.Name, Type: api.JobSystem}).OwnVolume(api.PlainVolumeName(r.Source))
+	for _, n := range c.before.nodesWith(earlier) {
+		if !j.Type.EveryNode() && !n.Volume(earlier).Empty {
+			c.lose(api.LossRetyped, n.ID, earlier).Data.Job = j.Name
+		}
+	}
+}
+
+// hasSoleWriter reports whether another running job of j's namespace needs to be a volume's only writer.
+func (t *tables) hasSoleWriter(volume string, j *api.Job) bool {
+	for _, row := range t.jobs.all() {
+		for task := range writtenVolumes(row.current()) {
+			if o := row.current(); o.Name != j.Name && o.Namespace() == j.Namespace() && !o.Stopped &&
+				o.WritesAlone(task, volume) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // highestCount includes what the autoscaler may choose, because nobody could consent then.
@@ -144,7 +214,7 @@ func (c *comparison) releases() {
 		if c.before.mayHoldData(b) && (!b.Shared && !c.before.intact(b) || c.before.hasRival(b)) {
 			c.lose(api.LossReleased, b.NodeID, b.Volume)
 		}
-		if !c.before.controls(b.NodeID) {
+		if n, _ := c.before.nodes.get(b.NodeID); !c.before.controls(b.NodeID) || n.node.Restored {
 			c.lose(api.LossSecondWriter, b.NodeID, b.Volume)
 		}
 		if c.before.mayHaveMoved(b) {
@@ -186,8 +256,8 @@ func (c *comparison) restores() {
 				c.lose(api.LossSecondWriter, node, name)
 			}
 		}
-		if bound := c.before.volumes.on(m.From, name); len(bound) == 0 && m.Backup.Bind ||
-			slices.ContainsFunc(bound, c.before.mayHaveMoved) {
+		if bound := c.before.volumes.on(m.From, name); slices.ContainsFunc(bound, c.before.mayHaveMoved) ||
+			len(bound) == 0 && m.Backup.Bind && len(c.before.ancestry) > 0 {
 			c.unknownWriters(name)
 		}
 	}
@@ -196,7 +266,7 @@ func (c *comparison) restores() {
 // mayHaveMoved reports whether a binding comes from a snapshot, and its node has not confirmed that it has the copy.
 func (t *tables) mayHaveMoved(b api.VolumeBinding) bool {
 	n, ok := t.nodes.get(b.NodeID)
-	if !ok || n.node.Restored {
+	if !ok || n.node.Restored || b.Shared {
 		return b.Restored
 	}
 	v := n.node.Volume(b.Volume)

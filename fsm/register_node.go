@@ -72,8 +72,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 		node.StatusAt = old.StatusAt
 		node.Disconnection = old.Disconnection
 		s.endRebootDrain(&node, old)
-		if old.Status == api.NodeReady && old.Incarnation == node.Incarnation {
-			// The agent has not restarted and is only reporting a change, so it has no leftover instances to clean up.
+		if staysReady(old, &node) {
 			status = api.NodeReady
 			event.Type, event.Detail = api.EventChanged, node.Changes(old)
 		}
@@ -101,6 +100,9 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	row.excess = excessOf(&row)
 	s.syncDevices(&row)
 	s.putNode(s.withStatus(row, status, ""))
+	if !known {
+		s.followShared(&node)
+	}
 	s.followCopies(&node, !known)
 	s.refreshBindings(&node)
 	s.queueVolumeProblems(&node, old)
@@ -114,6 +116,13 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 		s.emit(api.Event{Type: api.EventReady, Node: node.ID})
 	}
 	return s.done()
+}
+
+// staysReady reports whether a registration only reports a change, so that there are no leftover instances to stop. A
+// restart of the agent may leave some, and so may a restore of the cluster. Other nodes must then wait for those that
+// write to a shared volume.
+func staysReady(old, n *api.Node) bool {
+	return old.Status == api.NodeReady && old.Incarnation == n.Incarnation && !(old.Restored && sharesVolumes(n))
 }
 
 // NodeReady marks a node as ready after it has cleaned up its leftover instances. The command is rejected if the node

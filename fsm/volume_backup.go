@@ -40,6 +40,8 @@ type BackedUpVolume struct {
 	Stores                []VolumeStore `json:",omitempty"` // immutable once stored
 	// Writer is kept for the last backup, which may come after the job was purged.
 	Writer VolumeWriter `json:",omitzero"`
+	// Wanted is set if the volume had a backup block when it was last released. Its next job should have one too.
+	Wanted bool `json:",omitempty"`
 }
 
 // VolumeWriter is the slot that asks for a volume's backups.
@@ -94,7 +96,7 @@ func (v BackedUpVolume) Store(to string) (VolumeStore, bool) {
 // Status returns the entry as the API shows it.
 func (s VolumeStore) Status() api.VolumeBackupStatus {
 	return api.VolumeBackupStatus{To: s.To, Every: s.Every, Since: s.Since, LastGood: s.LastGood, Size: s.Size,
-		Dump: s.Dump, ReadBack: s.ReadBack, Error: cmp.Or(s.Error, s.CheckError), Damage: s.Damage}
+		Dump: s.Dump, ReadBack: s.ReadBack, Error: cmp.Or(s.Error, s.CheckError), Damage: s.Damage, Stopped: s.Stopped}
 }
 
 func newBackedUpVolumes() rowtree.Tree[BackedUpVolume] {
@@ -281,7 +283,11 @@ func (s *state) releaseBackups(node, volume string) {
 		// Nothing tells whether a configured directory still has the same data.
 		v = BackedUpVolume{VolumeCopy: c, Lineage: s.text.Format(s.newID())}
 	}
-	v.Writer = VolumeWriter{}
+	bound := s.volumes.on(node, volume)
+	v.Wanted = slices.ContainsFunc(bound, func(b api.VolumeBinding) bool { return b.Use.BackedUp })
+	if !slices.ContainsFunc(bound, s.intact) { // Otherwise, its last backup may be outstanding.
+		v.Writer = VolumeWriter{}
+	}
 	s.changeStores(v, func(store *VolumeStore) { store.Repository = "" })
 }
 

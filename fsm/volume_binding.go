@@ -131,6 +131,18 @@ func (t *tables) checkBindings(job *api.Job, task string, slot uint32, node stri
 	return ""
 }
 
+// checkSoleWriter returns the reason to stop an instance of a restored snapshot, if its slot has since gone on to write
+// to a shared volume from another node.
+func (t *tables) checkSoleWriter(job *api.Job, task string, slot uint32, node string) api.Reason {
+	for _, volume := range job.BoundVolumes(job.Task(task)) {
+		b, ok := t.volumes.of(job, task, slot, volume)
+		if ok && b.Shared && b.NodeID != node && job.WritesAlone(job.Task(task), volume) {
+			return api.NewReason(api.ReasonMayStillWrite, volume, b.NodeName)
+		}
+	}
+	return ""
+}
+
 // checkLostVolumes returns a rejection reason if the placement would replace a slot's lost volume with an empty one.
 func (t *tables) checkLostVolumes(job *api.Job, p *api.Placement) api.Reason {
 	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
@@ -156,6 +168,11 @@ func (s *state) bind(job *api.Job, p *api.Placement) {
 		n, _ := s.nodes.get(p.Node)
 		b := api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot, Volume: volume, NodeID: p.Node,
 			NodeName: n.node.Name, Pending: true}
+		if v := n.node.Volume(volume); v != nil {
+			b.Shared = v.Shared
+			b.Copy = v.ID
+			b.Pending = false
+		}
 		requests := job.Task(p.Task).Volumes
 		r := &requests[slices.IndexFunc(requests, func(r api.VolumeRequest) bool { return r.Source == volume })]
 		b.Borrowed, b.Use = r.Borrowed, r.Use()
@@ -163,12 +180,10 @@ func (s *state) bind(job *api.Job, p *api.Placement) {
 			b.Use = s.mountOf(owner, []api.VolumeBinding{b}).use(b.Use)
 		}
 		if old, ok := s.volumes.bySlot.Get(b); ok {
-			b.Restored = old.Restored
+			b.Restored = old.Restored && !old.Shared
 		}
-		if v := n.node.Volume(volume); v != nil {
-			b.Shared = v.Shared
-			b.Copy = v.ID
-			b.Pending = false
+		if old, ok := s.volumes.of(job, p.Task, p.Slot, volume); ok && old.Shared && job.Parent == "" {
+			s.volumes.remove(old) // If the task got its old name back, this would point at the wrong node.
 		}
 		s.volumes.put(b)
 	}
@@ -209,6 +224,11 @@ func (s *state) keepBindings(recent []api.VolumeBinding, replaced []string) {
 	for _, b := range s.volumes.bySlot.Items() {
 		b.Restored = true
 		s.volumes.put(b)
+		if b.Shared && slices.ContainsFunc(recent, func(r api.VolumeBinding) bool {
+			return r.Job == b.Job && r.Volume == b.Volume
+		}) {
+			s.volumes.remove(b) // Its task may have been renamed, and the slot must inherit the recent binding.
+		}
 	}
 	for _, b := range recent {
 		s.keepBinding(b, recent)
@@ -254,8 +274,9 @@ func (s *state) keepBinding(b api.VolumeBinding, recent []api.VolumeBinding) {
 func (s *state) stopWithoutData(node string) {
 	for _, a := range s.liveAllocations(s.handles[node]) {
 		j := s.jobs.get(s.names[a.job])
-		stop := api.Stop{Allocation: a.id,
-			Reason: s.checkBindings(j.version(uint64(a.version)).job, s.names[a.task], a.slot, node)}
+		version, task := j.version(uint64(a.version)).job, s.names[a.task]
+		stop := api.Stop{Allocation: a.id, Reason: cmp.Or(s.checkBindings(version, task, a.slot, node),
+			s.checkSoleWriter(version, task, a.slot, node))}
 		if stop.Reason != "" && a.imageVolumes == api.ImageVolumesWritten {
 			stop.Reason = api.JoinReasons(stop.Reason, api.NewReason(api.ReasonImageDataLost))
 		}

@@ -76,7 +76,7 @@ func TestSingleWriterVolume(t *testing.T) {
 		c.volumeNodes("n1", "n2")
 		accesses := api.AccessModes()
 		for _, access := range accesses {
-			c.register(withVolume(access, 3, "data", access))
+			c.consenting(&RegisterJobs{Jobs: []*api.Job{withVolume(access, 3, "data", access)}})
 		}
 		placed := map[string]bool{}
 		for range rapid.IntRange(1, 12).Draw(rt, "steps") {

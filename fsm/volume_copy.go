@@ -47,6 +47,25 @@ func (s *state) followCopies(n *api.Node, isNew bool) {
 	}
 }
 
+// followShared gives a new node the bindings to shared volumes that its machine had as another node. The rejoin has
+// ended their instances, so nobody has to state that the machine is off.
+func (s *state) followShared(n *api.Node) {
+	if !sharesVolumes(n) {
+		return
+	}
+	for _, b := range s.volumes.bySlot.Items() {
+		if v := n.Volume(b.Volume); b.Shared && v != nil && v.ID != "" && v.ID == b.Copy && s.rejoins(n, b, true) {
+			b.NodeID, b.NodeName = n.ID, n.Name
+			s.volumes.put(b)
+		}
+	}
+	for _, v := range n.Volumes {
+		if v.Shared && v.ID != "" { // The old node looks ready for a while, and must not get the next instance.
+			s.forgetEarlierIdentity(n, &v)
+		}
+	}
+}
+
 // succeeds reports whether a node's volume has replaced a binding's copy. Another node is only believed if the state
 // may have missed that, or any node could claim a volume.
 func (t *tables) succeeds(n *api.Node, v *api.NodeVolume, b api.VolumeBinding) bool {

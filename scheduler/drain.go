@@ -52,7 +52,7 @@ func (c *reconciler) drain(r *request, slots []slot) {
 	c.wakeForLate(r.task, slots, &p)
 	nodes := &placer{c: c}
 	r.count(c.rows, c.result.Placements)
-	for _, i := range p.next(r.task.Migrate) {
+	for _, i := range p.next(r.migrate()) {
 		if !c.moveOut(r, &slots[i], nodes) {
 			break
 		}
@@ -76,7 +76,7 @@ func (c *reconciler) drain(r *request, slots []slot) {
 		c.report(api.ReasonDraining, c.drainingNodeName(s), c.moveStatus(r, s))
 	case len(p.pending) > 0:
 		c.report(api.ReasonDrainWaits, c.waitsFor(r.task, &slots[p.pending[0]]))
-	case len(p.failed) > 0 && r.task.Migrate.Order == api.OrderStopFirst:
+	case len(p.failed) > 0 && r.migrate().Order == api.OrderStopFirst:
 		c.report(api.ReasonDrainWaits, c.waitsFor(r.task, &slots[p.failed[0]]))
 	}
 }
@@ -95,7 +95,7 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 	if s.state == slotOutdated && row == s.last {
 		as = r.before
 	}
-	if !c.quotaAllowsMove(as, s, r.task.Migrate.Order) {
+	if !c.quotaAllowsMove(as, s, r.migrate().Order) {
 		c.cannotLeave(r, s, row, api.NewReason(api.ReasonOverQuota, c.job.Namespace()), false)
 		return false
 	}
@@ -108,7 +108,7 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 	if s.isUpdating() && row == s.last {
 		reason = api.NewReason(api.ReasonMakesRoom, api.InstanceName(c.job.Name, r.task.Name, s.number), n.Name)
 	}
-	begun := c.replace(replacement{slot: s, order: r.task.Migrate.Order, as: as, reason: reason,
+	begun := c.replace(replacement{slot: s, order: r.migrate().Order, as: as, reason: reason,
 		place: func() (int, grant, bool) { return nodes.next(as, s.number, away) }})
 	if !begun && !c.full {
 		c.cannotLeave(r, s, row, api.NewReason(api.ReasonNoOtherNode), true)
@@ -218,7 +218,7 @@ func (c *reconciler) drainProgress(r *request, slots []slot) (p drainProgress) {
 		case s.state == slotStarting, s.state == slotHealthy, s.state == slotOutdated:
 			list := c.listOfStaying(r.task, s, &p)
 			if row := c.leaving(r, s); row != nil {
-				list = p.listOfLeaving(s, row, r.task.Migrate.Order)
+				list = p.listOfLeaving(s, row, r.migrate().Order)
 			}
 			if list != nil {
 				*list = append(*list, i)

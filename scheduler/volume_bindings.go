@@ -27,6 +27,8 @@ type bindings struct {
 	unclaimed []*unclaimedVolumes
 	// common holds the volumes that all slots share.
 	common []commonVolume
+	// earlier is set while the task's only instance has to wait for a shared volume.
+	earlier *earlierWriter
 }
 
 // loadBindings loads the task's volume bindings.
@@ -51,6 +53,7 @@ func (r *request) loadBindings() {
 		if single && !r.job.Type.Completes() {
 			r.loadOtherTasksVolumes(volume)
 		}
+		r.bound.earlier = cmp.Or(r.bound.earlier, r.findEarlierWriter(volume))
 		r.loadForeignVolumes(volume)
 		if u := r.findUnclaimed(volume); u != nil {
 			r.bound.unclaimed = append(r.bound.unclaimed, u)
@@ -80,7 +83,8 @@ func (r *request) loadOtherTasksVolumes(volume string) {
 // must not use a single-writer volume that is bound to another slot, even if the volume is idle.
 func (r *request) forSlot(slot uint32) *request {
 	own := r.bound.bySlot[slot]
-	if len(own)+len(r.bound.taken)+len(r.bound.foreign)+len(r.bound.unclaimed)+len(r.bound.common) == 0 {
+	if len(own)+len(r.bound.taken)+len(r.bound.foreign)+len(r.bound.unclaimed)+len(r.bound.common) == 0 &&
+		r.bound.earlier == nil {
 		return r
 	}
 	key := ""
@@ -141,12 +145,12 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 		if why := b.Lacks(n); why != "" {
 			return why
 		}
-		if r.mayStillWrite(b) {
-			return api.NewReason(api.ReasonMayStillWrite, b.Volume, b.NodeName)
-		}
 		if b.Lost(n) {
 			return api.NewReason(api.ReasonVolumeMissing, b.Volume)
 		}
+	}
+	if w := r.bound.earlier; w != nil {
+		return api.NewReason(api.ReasonMayStillWrite, w.Volume, w.suspect)
 	}
 	for _, c := range r.bound.common {
 		if len(c.homes) > 0 && !c.homes[n.ID] {
@@ -165,18 +169,6 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 		}
 	}
 	return ""
-}
-
-// mayStillWrite reports whether the only writer of a shared volume last ran on a node where nobody can stop it now.
-func (r *request) mayStillWrite(b api.VolumeBinding) bool {
-	if !b.Shared || r.task.Count != 1 || r.job.Type != api.JobService {
-		return false
-	}
-	n := r.view.node(b.NodeID)
-	return (n == nil || n.Status != api.NodeReady || n.EngineDown()) &&
-		slices.ContainsFunc(r.task.Volumes, func(v api.VolumeRequest) bool {
-			return v.Source == b.Volume && v.Access == api.AccessSingleWriter
-		})
 }
 
 // replacedNode checks whether the binding's node has been replaced, meaning that it is down or removed and another node
@@ -205,8 +197,8 @@ func (r *request) explainSlot(e *api.Explanation, slot uint32) {
 // help.
 func (r *request) volumeAdvice(slot uint32) api.Reason {
 	own, name := r.bound.bySlot[slot], api.InstanceName(r.job.Name, r.task.Name, slot)
-	if i := slices.IndexFunc(own, r.mayStillWrite); i >= 0 {
-		return api.NewReason(api.ReasonAwaitsWriter, name, own[i].Volume, own[i].NodeName)
+	if w := r.bound.earlier; w != nil {
+		return r.writerAdvice(name, w)
 	}
 	var home *api.Node
 	var volumes []string

@@ -72,7 +72,7 @@ func (r *request) ownerAdvice() api.Reason {
 // that is not the problem.
 func (r *request) perInstanceAdvice() api.Reason {
 	for _, v := range r.task.Volumes {
-		if !v.Creates() || v.Access != api.AccessSingleWriter || r.task.Count < 2 || r.job.Type.EveryNode() {
+		if v.Access != api.AccessSingleWriter || r.task.Count < 2 || r.job.Type.EveryNode() {
 			continue
 		}
 		used, free := 0, 0
@@ -85,8 +85,12 @@ func (r *request) perInstanceAdvice() api.Reason {
 				free++
 			}
 		}
-		if used > 0 && free == 0 {
+		switch {
+		case used == 0 || free > 0:
+		case v.Creates():
 			return api.NewReason(api.ReasonVolumePerInstance, v.Source)
+		default:
+			return api.NewReason(api.ReasonTooFewVolumes, v.Source)
 		}
 	}
 	return ""

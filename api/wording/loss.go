@@ -24,16 +24,29 @@ func Loss(l *api.Loss) string {
 	case api.LossRemounted:
 		return fmt.Sprintf("job %q would no longer find the data of %s at %.200[3]q, and may start empty. Unless the "+
 			"program looks in the new place, keep destination = %.200[3]q", d.Job, volume, l.Path)
+	case api.LossRetyped:
+		return fmt.Sprintf("job %q would no longer see its data in %s, because jobs that run on every node have "+
+			"volumes of their own. To keep using it, keep the job's type", d.Job, volume)
 	case api.LossScaledDown:
 		return fmt.Sprintf("no instance would serve the data that %s has in %s. If the other instances have the same "+
 			"data, set replicated = true in the volume block", d.Instance, volume)
 	case api.LossSplit:
 		return fmt.Sprintf("each instance of job %q would get its own volume %s, so what one writes is missing from "+
-			`the others. If they can share their files, set access = "multi-writer" in the volume block. If the `+
-			"program copies its data between them, set replicated = true", d.Job, d.Volume)
+			"the others. Keep a database at one instance, or set replicated = true in the volume block if it copies "+
+			`its data between them. For files such as uploads, but never for a database, set access = "multi-writer"`,
+			d.Job, d.Volume)
 	case api.LossScattered:
+		if !api.HasOwnerInName(d.Volume) {
+			return fmt.Sprintf("the instances of job %q would not share their files, because several nodes have "+
+				"their own volume %s. If that is one network file system, set shared = true in their configuration",
+				d.Job, d.Volume)
+		}
 		return fmt.Sprintf("the instances of job %q would not share their files, because several nodes have their own "+
 			"volume %s. Scale to 1, and merge and delete the others: see 'cube volume status %[2]s'", d.Job, d.Volume)
+	case api.LossWriters:
+		return fmt.Sprintf("with job %q, several instances would write to the files in shared volume %s, which "+
+			`corrupts a database. If the program is made for that, set access = "multi-writer" in the volume block`,
+			d.Job, d.Volume)
 	case api.LossBackups:
 		return "the backups of " + volume + " would end. To keep them, run a task file that has its backup block"
 	case api.LossDeleted:

@@ -57,7 +57,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 		"a backup. To start without it, run 'cube node remove {3}'",
 	api.ReasonMayStillWrite: "an instance on {2} may still write to volume {1}",
 	api.ReasonAwaitsWriter: "{1} must be the only writer of volume {2}. Once {3} is switched off, run 'cube volume " +
-		`release -node {3} {2}'. If two writers do no harm, set access = "multi-writer"`,
+		`release -node {4} {2}'. If two writers do no harm, set access = "multi-writer"`,
 	api.ReasonBoundMoving:     "{1} will start once volume {2} has been moved",
 	api.ReasonVolumeMovesTo:   "volume {1} is moving to {2}",
 	api.ReasonVolumeCancelled: "cancelled by {1}",
@@ -71,7 +71,9 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonStoppedJobData: "volume {1} on {2} has data from job {3}. To use it, run 'cube volume release -node " +
 		"{2} {1}'. To start without it, create a volume with another name and use that",
 	api.ReasonVolumePerInstance: "each instance needs its own volume {1}, and a node holds only one. Add nodes or " +
-		`lower the count. If the instances can share their files, set access = "multi-writer"`,
+		`lower the count. To share files such as uploads, but never a database, set access = "multi-writer"`,
+	api.ReasonTooFewVolumes: "each instance needs its own node with volume {1}. Add the volume to more nodes, or " +
+		`lower the count. To share files such as uploads, but never a database, set access = "multi-writer"`,
 	api.ReasonVolumeOnOldNode: "the data for volume {1} is on the old {2} ({3}, {4})",
 	api.ReasonBoundToOldNode: "{1} is waiting for its data, which is in volume {2} on the old {3} ({4}, {5}). If the " +
 		"data is permanently lost, run 'cube volume release -node {4} {2}'",

@@ -122,6 +122,26 @@ func SpareCopyProblem(node string, v *api.NodeVolume) api.Problem {
 	return p
 }
 
+// LastCopyProblem is like SpareCopyProblem while the copy that an instance is bound to is out of reach. It doesn't
+// suggest deleting what may be the only data.
+func LastCopyProblem(node string, v *api.NodeVolume) api.Problem {
+	p := SpareCopyProblem(node, v)
+	p.Summary = "An unused copy may be the only one left"
+	p.Hint = fmt.Sprintf("Its files are in %s. To switch to it, run 'cube volume recover %s %.8s'.", v.Path, v.Name,
+		v.ID)
+	return p
+}
+
+// UnreachableWriterProblem describes a shared volume whose only writer ran on a node that is down or removed.
+func UnreachableWriterProblem(b *api.VolumeBinding) api.Problem {
+	return api.Problem{Kind: api.ProblemVolume, Name: b.Volume, Severity: api.SeverityError,
+		Summary: "Job " + b.Job + " waits for its last writer",
+		Reason: fmt.Sprintf("%s must be the only writer of volume %s, and may still be running on %s.", b.Instance(),
+			b.Volume, b.NodeName),
+		Hint: fmt.Sprintf("Once that machine is switched off, run 'cube volume release -node %.8s %s'.", b.NodeID,
+			b.Volume)}
+}
+
 // UnreachableDataProblem describes a volume that a job needs, and whose node is down or removed.
 func UnreachableDataProblem(d *api.VolumeData) api.Problem {
 	p := api.Problem{Kind: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError,

@@ -12,6 +12,7 @@ import (
 	"cube/api"
 	"cube/client"
 	"cube/client/driver"
+	"cube/client/volume"
 	"cube/internal/memnet"
 )
 
@@ -40,6 +41,15 @@ func (o *operator) addServer(name, ip string, expect int) *Agent {
 func (o *operator) addMachine(name, ip string) {
 	m := o.agent(o.disks(), name, ip)
 	m.enableClient()
+	if slices.Contains(o.hosts, name) {
+		dir := filepath.Join(o.disks(), name+"-srv")
+		if o.shared {
+			dir = filepath.Join(o.disks(), "nfs")
+		}
+		m.check(os.MkdirAll(dir, 0o700))
+		m.cfg.Client.Volumes = []volume.Block{{Name: "db-data", Path: dir, Shared: o.shared,
+			Namespaces: []string{o.namespace}}}
+	}
 	customize := m.cfg.Client.Customize
 	m.cfg.Client.Customize = func(c *client.Config) {
 		customize(c)
@@ -118,6 +128,7 @@ func (o *operator) strike(m *Agent, f fault) {
 	if f == diskLost {
 		o.destroy(rowsBelow(m.cfg.DataDir))
 		m.Wipe()
+		o.lostRecords = o.lostRecords || slices.Contains(o.hosts, m.Name)
 	}
 }
 
@@ -198,7 +209,7 @@ func (o *operator) wipeVolume(a *app) {
 	}
 	p := writers[0]
 	m := o.named(p.place.machine)
-	if !m.Running() {
+	if !m.Running() || o.shared && p.place.name == "db-data" { // No node watches a shared volume.
 		return
 	}
 	o.tell("FAULT: %s is wiped", p.place)

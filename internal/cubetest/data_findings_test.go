@@ -1,6 +1,8 @@
 package cubetest
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -148,6 +150,13 @@ func (o *operator) refuses(line, words string) {
 	}
 }
 
+// shows runs a line that has to print the given words.
+func (o *operator) shows(line, words string) {
+	if s := o.enter(line); !strings.Contains(s.out+s.err, words) {
+		o.fail("want %q, got exit code %d: %s%s", words, s.code, s.out, s.err)
+	}
+}
+
 // withBackup turns on db's backups, and returns the ID of one.
 func (o *operator) withBackup(db *app) string {
 	o.must(o.edit(db, func(f *taskFile) { f.backup = true }))
@@ -190,8 +199,94 @@ func TestLatestDoesNotRestoreWhatTheJobWasStoppedFor(t *testing.T) {
 		o.must("stop db")
 		o.refuses("volume restore db-data_db latest", o.backupsOf(db.volume)[2])
 		o.must("volume delete db-data_db")
-		if s := o.enter("volume restore -to n1 db-data_db latest"); !strings.Contains(s.out, "after its job had stopped") {
-			o.fail("the last backup doesn't bring back a deleted volume: %s%s", s.out, s.err)
+		o.shows("volume restore -to n1 db-data_db latest", "after its job had stopped")
+	})
+}
+
+// rewritten returns the line that runs an app's file, after each of the texts has been replaced with the one after it.
+func (o *operator) rewritten(a *app, texts ...string) string {
+	file := filepath.Join(o.dir, "rewritten.hcl")
+	o.Servers[0].check(os.WriteFile(file, []byte(strings.NewReplacer(texts...).Replace(a.render(a.taskFile))), 0o600))
+	return "run " + file
+}
+
+func TestRenamedJobsNeverSwapTheirData(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		wiki := &app{name: "wiki", paths: "/data", taskFile: db.taskFile}
+		wiki.job = "wiki"
+		o.apps = append(o.apps, wiki)
+		o.changeSecret(wiki)
+		o.must(o.unchanged(wiki))
+		o.consents = false
+		for _, a := range []*app{db, wiki} {
+			o.must("stop " + a.job)
+			o.must("volume release " + a.volume)
+		}
+		o.refuses(o.edit(wiki, func(f *taskFile) { f.job = "wiki2" }), "db-data_db, db-data_wiki")
+		o.must(o.edit(wiki, func(f *taskFile) { f.job, f.source = "wiki2", "db-data_wiki" }))
+		o.must(o.edit(wiki, func(f *taskFile) { f.backup = true })) // Only an owner may do that.
+		o.shows(o.edit(db, func(f *taskFile) { f.job = "db2" }), "give the released volume db-data_db")
+	})
+}
+
+func TestBackupsSurviveTheRenamingOfAJob(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.withBackup(db)
+		o.shows("stop db", "last backup")
+		o.must("volume release db-data_db")
+		if !o.isBackedUp(o.dataOf(db)) {
+			o.fail("the release has dropped the last backup")
+		}
+		o.refuses(o.edit(db, func(f *taskFile) { f.job, f.backup = "db2", false }), "backups of volume db-data_db")
+	})
+}
+
+func TestBackupsGoOnForABorrower(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		const sharing = "access = \"multi-writer\"\nsource ="
+		o.withBackup(db)
+		o.must(o.rewritten(db, "source =", sharing))
+		borrower := &app{name: "db", taskFile: taskFile{job: "cron", task: "cron", label: "data", source: "db-data_db",
+			destination: "/data", count: 1}}
+		o.must(o.rewritten(borrower, "source =", sharing))
+		for _, stop := range []string{"stop db", "stop -purge db"} {
+			o.must(stop)
+			last := o.backupsOf(db.volume)[1]
+			if o.pause(70); o.backupsOf(db.volume)[1] == last {
+				o.fail("backups have ended")
+			}
+		}
+	})
+}
+
+func TestChangeOfTypeNeedsConsent(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.must("stop -purge db")
+		db.paths = "" // The model knows no job that runs on every node.
+		system := o.rewritten(db, `job "db" {`, "job \"db\" {\ntype = \"system\"", "count  = 1", "")
+		o.refuses(system, "keep the job's type")
+		o.must("volume delete db-data_db")
+		o.apps = nil
+		o.must(system)
+		file := filepath.Join(o.Clients[0].DataDir(), "client/volumes/db-data_db_default_node/file")
+		o.Clients[0].check(os.WriteFile(file, nil, 0o600))
+		o.must("stop -purge db")
+		o.refuses(o.unchanged(db), "keep the job's type")
+	})
+}
+
+func TestNoAdviceDeletesTheLastCopy(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		backup, first := o.withBackup(db), o.named(o.dataOf(db).machine)
+		o.strike(first, poweredOff)
+		o.pause(90)
+		o.must("volume restore -to " + machineAfter(first.Name) + " db-data_db " + backup)
+		o.repair(first)
+		o.shows("status", "volume delete -node "+first.Name)
+		o.strike(o.named(machineAfter(first.Name)), diskLost)
+		o.pause(90)
+		if status := o.cube("status").out; strings.Contains(status, "volume delete") {
+			o.fail("bad advice:\n%s", status)
 		}
 	})
 }

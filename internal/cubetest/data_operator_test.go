@@ -22,12 +22,32 @@ type operator struct {
 	faults   map[*Agent]fault
 	machines map[string]*Agent // by the IDs that they have had as nodes
 	saved    snapshotFacts
+	setting
+	lostRecords bool // a configured directory has outlived its node's records, so Cube can't recognize its data
 
 	consents bool     // its mood in this step
 	accepted []string // the losses that it has accepted in this step
+	pasting  bool     // it copies one of Cube's commands, which must work without $CUBE_NAMESPACE
 	stdin    string
 	requests log // the method and path of each request that the CLI has sent
 }
+
+// setting is what stays the same in a history.
+type setting struct {
+	namespace string
+	hosts     []string // the machines whose configuration has a directory for the volume db-data
+	shared    bool     // they have the same directory, as with NFS
+}
+
+func settingFor(seed uint64) setting {
+	return setting{
+		namespace: []string{"shop", api.DefaultNamespace, api.DefaultNamespace}[seed%3],
+		hosts:     [][]string{{"n1", "n2"}, nil, nil, {"n1"}, nil, {"n1", "n2", "n3"}, nil}[seed%7],
+		shared:    seed%7 == 5,
+	}
+}
+
+func (s setting) qualified(name string) string { return api.QualifiedName(s.namespace, name) }
 
 // app is a service with data. It stays the same app whatever the operator renames.
 type app struct {
@@ -138,7 +158,7 @@ func (o *operator) jobCommands() []action {
 }
 
 func (o *operator) stopInstance(a *app) {
-	all, _, _ := o.Up().JobAllocations(o.t.Context(), a.job, api.Query{}) // The job may be gone.
+	all, _, _ := o.Up().JobAllocations(o.t.Context(), o.qualified(a.job), api.Query{}) // The job may be gone.
 	if i := slices.IndexFunc(all, func(a *api.Allocation) bool { return a.Phase == api.PhaseRunning }); i >= 0 {
 		o.harmless(a, "alloc stop %s", all[i].ID)
 	}

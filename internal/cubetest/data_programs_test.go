@@ -21,6 +21,7 @@ import (
 const (
 	rowsFile      = "rows"
 	writeInterval = 3 * time.Second
+	stopTime      = 2 * time.Second
 )
 
 // programs gives life to the instances of the fake engines. Each is a database that appends rows to a file in each of
@@ -134,6 +135,12 @@ func (d programDriver) Start(ctx context.Context, c *driver.Config,
 		}
 	}
 	return h, started, err
+}
+
+// Stop takes a moment, as it does for a database. A successor that doesn't wait for it is a second writer.
+func (d programDriver) Stop(ctx context.Context, h driver.Handle, sig string, timeout time.Duration) (bool, error) {
+	signal.Pause(ctx, min(timeout, stopTime))
+	return d.Driver.Stop(ctx, h, sig, timeout)
 }
 
 func (d programDriver) mount(c *driver.Config, path string) (_ place, dir string, _ error) {

@@ -23,9 +23,10 @@ var (
 	// notAdvice matches commands that only read, that need a real machine, or that are mentioned without arguments.
 	notAdvice = regexp.MustCompile(
 		`^(agent|task init)|<copy>|\b(status|list|explain|timeline|history|logs)\b|^\S+( \S+)?$`)
-	backupID     = regexp.MustCompile(`\b[0-9a-f]{8}\b`)
-	instanceName = regexp.MustCompile(`[\w/]+\[\d\]`)
-	usageError   = regexp.MustCompile(`For help, run|Usage: cube`)
+	backupID      = regexp.MustCompile(`\b[0-9a-f]{8}\b`)
+	instanceName  = regexp.MustCompile(`[\w/]+\[\d\]`)
+	permanentLoss = regexp.MustCompile(`can't be undone|corrupts a database`)
+	usageError    = regexp.MustCompile(`For help, run|Usage: cube`)
 )
 
 // screen is the outcome of a command.
@@ -69,7 +70,7 @@ func (o *operator) cube(line string) screen {
 	}))
 	var out, err log
 	meta := &command.Meta{Stdin: strings.NewReader(o.stdin), Stdout: &out, Stderr: &err, Context: ctx, Now: time.Now,
-		Getenv:  func(string) string { return "" },
+		Getenv:  o.getenv,
 		Environ: func() []string { return nil },
 		Size:    func() (int, int, bool) { return 0, 0, false },
 		Connect: func(string) (api.Cluster, error) { return client, nil },
@@ -79,6 +80,13 @@ func (o *operator) cube(line string) screen {
 	}
 	code := meta.Run(strings.Fields(line))
 	return screen{code, out.String(), err.String()}
+}
+
+func (o *operator) getenv(name string) string {
+	if name == "CUBE_NAMESPACE" && o.namespace != api.DefaultNamespace && !o.pasting {
+		return o.namespace
+	}
+	return ""
 }
 
 // enter runs a line as a part of the story, and says yes to any question.
@@ -117,7 +125,7 @@ func (o *operator) insist(line string) screen {
 	if chosen := o.choose(line, s); chosen != line {
 		return o.insist(chosen)
 	}
-	if !o.consents || s.wantsConsent() == nil || strings.Contains(s.err, "can't be undone") {
+	if !o.consents || s.wantsConsent() == nil || permanentLoss.MatchString(s.err) {
 		return s
 	}
 	longer := line
@@ -184,6 +192,8 @@ func (o *operator) follow(suggestions []string) {
 	line := strings.NewReplacer("<node>", o.workingMachine().Name, "NODE", o.workingMachine().Name).Replace(suggested)
 	well := o.allIsWell(true) && !strings.HasPrefix(line, "volume backup now") // That is for finding the cause.
 	o.tell("follow Cube's advice:")
+	o.pasting = true
+	defer func() { o.pasting = false }()
 	if !o.insist(line).deadEnd() || line != suggested || !well {
 		return
 	}

@@ -58,6 +58,8 @@ func withOperator(t *testing.T, seed uint64, work func(*operator)) {
 		o := &operator{Cluster: newCluster(t), model: m, programs: &programs{model: m}, dir: t.TempDir(),
 			r: rand.New(rand.NewPCG(seed, 3)), faults: map[*Agent]fault{}, machines: map[string]*Agent{}}
 		o.quiet = !*verbose
+		o.setting = settingFor(seed)
+		o.tell("%+v", o.setting)
 		defer o.report()
 		ctx, cancel := context.WithCancel(t.Context())
 		var writing sync.WaitGroup
@@ -164,10 +166,10 @@ func (o *operator) observe() {
 
 // jobOf returns the job that runs an app, or else its stopped job, or nil.
 func (o *operator) jobOf(a *app) (found *api.JobStatus) {
-	jobs, _, _ := o.Up().ListJobs(o.t.Context(), api.Query{Prefix: a.name}) // There may be no leader.
+	jobs, _, _ := o.Up().ListJobs(o.t.Context(), api.Query{Prefix: o.qualified(a.name)}) // There may be no leader.
 	for _, j := range jobs {
 		status, _, err := o.Up().Job(o.t.Context(), j.Name, api.Query{})
-		if err == nil && (j.Name == a.job && found == nil || !status.Job.Stopped) {
+		if err == nil && (j.Name == o.qualified(a.job) && found == nil || !status.Job.Stopped) {
 			found = status
 		}
 	}
@@ -177,7 +179,7 @@ func (o *operator) jobOf(a *app) (found *api.JobStatus) {
 // readFile updates the operator's file to what the cluster has, for example after a revert.
 func (o *operator) readFile(a *app, j *api.Job) {
 	before, t := *a, j.Tasks[0]
-	a.job, a.task = j.Name, t.Name
+	a.job, a.task = api.ShortName(j.Name), t.Name
 	if t.Count > 0 {
 		a.count = t.Count
 	}
@@ -226,7 +228,7 @@ func (o *operator) bringBack(a *app) {
 			o.cube("node drain -cancel " + m.nodeID())
 			o.cube("node eligibility -enable " + m.nodeID())
 		}
-		o.consents = !o.isIntact(a) || a.count > 1
+		o.consents = !o.isIntact(a) || a.count > 1 || o.lostRecords
 		o.try("%s -detach", o.edit(a, func(f *taskFile) { f.edit = fmt.Sprint("round", round) }))
 		o.pause(20)
 		if o.observe(); !a.settled {
@@ -234,6 +236,9 @@ func (o *operator) bringBack(a *app) {
 			if strings.Contains(status.out, "Delete those that you don't want") {
 				o.consents = true
 				o.insist("volume delete -node " + o.workingMachine().Name + " " + a.volume)
+			}
+			if strings.Contains(status.out, "lower the count") {
+				o.insist("task scale " + a.job + " 1")
 			}
 			o.follow(status.suggestions())
 			o.pause(10 + 10*round) // An instance that a restored state doesn't know runs for ten minutes.

@@ -27,6 +27,12 @@ func CopyProblem(s *fsm.Snapshot, n *api.Node, v *api.NodeVolume) *api.Problem {
 	switch {
 	case n.Status == api.NodeDown || slices.Contains(n.MovingVolumes, v.Name):
 	case slices.Contains(n.ReplacedVolumes, v.Name), isStray(s, n, v):
+		lost := func(b api.VolumeBinding) bool {
+			return b.Volume == v.Name && b.Copy != v.ID && s.VolumeData(b.NodeID, b.Volume).Lost
+		}
+		if slices.ContainsFunc(s.AllVolumeBindings(), lost) {
+			return new(wording.LastCopyProblem(n.Name, v))
+		}
 		return new(wording.SpareCopyProblem(n.Name, v))
 	case v.Emptied:
 		return new(wording.EmptiedProblem(new(s.VolumeData(n.ID, v.Name))))

@@ -220,6 +220,10 @@ func dumpAdvice(state *fsm.Snapshot, m *manifest, home api.VolumeBinding, homeWo
 	case !homeWorks:
 		first = fmt.Sprintf("To give %s an empty volume, %srun 'cube volume release -node %.8s %s', and wait "+
 			"until it is healthy. ", home.Instance(), beforeRelease(state, home), home.NodeID, m.fullName())
+	default:
+		first = fmt.Sprintf("That database must be empty, or rows end up in it twice. If it isn't, run 'cube stop %s' "+
+			"and 'cube volume delete -node %s %s', which can be undone, and run the job again. ", home.Job,
+			home.NodeName, m.fullName())
 	}
 	return api.Errorf(api.CodeInvalid, "backup %.8[1]s is a dump, which only its database can load. %[2]sTo load it, "+
 		"run: cube volume backup get %[3]s %.8[1]s > dump && "+

@@ -20,6 +20,7 @@ type source struct {
 	row    api.AllocationRow // the slot's running instance; zero if it has none
 	host   bool              // the volume comes from the node's configuration, or fsm.VolumeWriter.Host is set
 	active bool              // the job may still change the data
+	lent   bool              // the job has stopped, but another one may change the data; implies active
 	missed string            // see api.VolumeBackup.Missed; set when a backup starts
 }
 
@@ -63,6 +64,16 @@ func (found sources) addOrphan(s *fsm.Snapshot, v fsm.BackedUpVolume) {
 	}
 	found[v.VolumeKey] = &source{VolumeCopy: v.VolumeCopy, job: &api.Job{Name: w.Job}, task: &api.Task{Name: w.Task},
 		slot: w.Slot, policy: atRest(every, w.Keep), node: cmp.Or(v.NodeID, w.Node), host: w.Host}
+	found[v.VolumeKey].noteBorrowers(s)
+}
+
+// noteBorrowers keeps up the schedule of a stopped job for as long as another job writes to its volume.
+func (v *source) noteBorrowers(s *fsm.Snapshot) {
+	v.lent = !v.active && slices.ContainsFunc(s.VolumeBindingsOn(v.node, v.Volume), func(b api.VolumeBinding) bool {
+		j := s.Job(b.Job)
+		return b.Borrowed && !b.Use.Unused && j != nil && !j.Stopped
+	})
+	v.active = v.active || v.lent
 }
 
 // declines reports whether a job still has a volume, but no backup block for it.
@@ -174,6 +185,7 @@ func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 	if !v.active && v.dump() {
 		v.policy = atRest(v.policy.Every, v.policy.Keep)
 	}
+	v.noteBorrowers(s)
 	o := found[v.VolumeKey]
 	if o == nil || v.rank() > o.rank() || v.rank() == o.rank() && v.task == o.task && v.slot < o.slot {
 		found[v.VolumeKey] = &v
@@ -219,7 +231,7 @@ func (v *source) writtenElsewhere(s *fsm.Snapshot) bool {
 // ready reports whether a backup is likely to succeed.
 func (v *source) ready(s *fsm.Snapshot) bool {
 	return v.check(s) == nil && (v.dump() || !v.empty(s)) &&
-		(v.job.Type.Completes() || v.row.Health == api.HealthHealthy)
+		(v.lent || v.job.Type.Completes() || v.row.Health == api.HealthHealthy)
 }
 
 // onHost reports whether the volume's data is reserved for users with api.CapHost.

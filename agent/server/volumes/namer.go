@@ -51,7 +51,8 @@ func Name(state *fsm.Snapshot, jobs []*api.Job) error {
 			return err
 		}
 		r.request.Source = name
-		r.request.Borrowed = !r.request.Reads() && name != namer.inUse(api.PlainVolumeName(name))
+		r.request.Borrowed = !r.request.Reads() && name != namer.inUse(api.PlainVolumeName(name)) &&
+			!namer.adopts(name)
 	}
 	for _, j := range jobs {
 		if err := cmp.Or(CheckNotAdopted(state, j), checkSingleWriters(j)); err != nil {
@@ -140,26 +141,50 @@ func (v namer) name(source string) (string, error) {
 	case len(writers(v.job, source)) == 0:
 		return v.unowned(source), v.checkReader(source)
 	}
-	if err := v.checkLeftData(source); err != nil {
-		return "", err
+	withData, empty := v.adoptable(source)
+	if len(withData) == 0 {
+		return cmp.Or(empty, own), v.checkLeftData(source)
 	}
-	return cmp.Or(v.adoptable(source), own), nil
+	return withData[0], v.checkOneCandidate(source, withData)
 }
 
-// adoptable returns a volume that the job may take, or "". One with data comes before an empty one.
-func (v namer) adoptable(source string) (empty string) {
+// adoptable returns the names of the volumes with data that the job may take, and that of an empty one or "".
+func (v namer) adoptable(source string) (withData []string, empty string) {
 	for n := range v.state.Nodes() {
 		for i := range n.Volumes {
 			switch o := &n.Volumes[i]; {
 			case api.PlainVolumeName(o.Name) != source || !v.mayTake(n, o):
 			case o.Empty:
 				empty = cmp.Or(empty, o.Name)
-			default:
-				return o.Name
+			case !slices.Contains(withData, o.Name):
+				withData = append(withData, o.Name)
 			}
 		}
 	}
-	return empty
+	return withData, empty
+}
+
+// adopts reports whether the job takes over the volume that it names in full, because its owner has released it.
+func (v namer) adopts(name string) bool {
+	released, _ := v.adoptable(api.PlainVolumeName(name))
+	current := v.state.Job(v.job.Name)
+	return slices.Contains(released, name) && (current == nil || len(writers(current, name)) == 0)
+}
+
+// checkOneCandidate refuses a job that could be the successor of several others. A guess could swap their databases.
+func (v namer) checkOneCandidate(source string, released []string) error {
+	all := slices.Clone(released)
+	for _, b := range v.leftData(source) {
+		all = append(all, b.Volume)
+	}
+	slices.Sort(all)
+	if all = slices.Compact(all); len(all) == 1 {
+		return v.checkLeftData(source)
+	}
+	return api.Errorf(api.CodeConflict, "job %q: several unused volumes have data under the name %s: %s. To take over "+
+		"one that is released, give its full name, as in source = %q. To start empty, run 'cube volume create -node "+
+		"<node> %s'", v.job.Name, source, api.FirstOf(all, 5), slices.Max(released),
+		api.QualifiedName(v.job.Namespace(), v.job.OwnVolume(source)))
 }
 
 // unowned returns the name of the volume that a user has created, or would create, under a plain name.
@@ -218,7 +243,8 @@ func (v namer) inUse(source string) string {
 		}
 	}
 	for _, b := range v.state.AllVolumeBindings() {
-		if b.Job == v.job.VolumeOwner() && !b.Borrowed && api.PlainVolumeName(b.Volume) == source {
+		retyped := v.job.Type.EveryNode() && api.HasOwnerInName(b.Volume) // Every node would get an empty copy.
+		if b.Job == v.job.VolumeOwner() && !b.Borrowed && api.PlainVolumeName(b.Volume) == source && !retyped {
 			return b.Volume
 		}
 	}
@@ -272,32 +298,39 @@ func (v namer) onHost(name string) bool {
 	return false
 }
 
-// checkLeftData refuses the job if a stopped or purged job of its namespace has data under the same name. The job may
-// be the old one under a new name, so only the user knows whether it should have that data.
-func (v namer) checkLeftData(source string) error {
-	namespace := v.job.Namespace()
-	for _, b := range v.state.AllVolumeBindings() {
-		if b.Shared || b.Borrowed || api.NamespaceOf(b.Job) != namespace || api.PlainVolumeName(b.Volume) != source {
-			continue
-		}
-		if slices.ContainsFunc(v.state.VolumeBindingsOn(b.NodeID, b.Volume), func(b api.VolumeBinding) bool {
-			j := v.state.Job(b.Job)
-			return j != nil && !j.Stopped
-		}) {
-			continue
-		}
-		adopt := fmt.Sprintf("run 'cube volume release -node %s %s'", b.NodeName,
-			api.QualifiedName(namespace, b.Volume))
-		node := b.NodeName
-		if n := v.state.Node(b.NodeID); n == nil || n.Status == api.NodeDown {
-			adopt = "bring that node back first"
-			node = "<node>"
-		}
-		return api.Errorf(api.CodeConflict, "job %q left data in volume %s on node %s. To give it to job %q, %s. "+
-			"To start empty, run 'cube volume create -node %s %s'. Then run the job again", b.Job, b.Volume, b.NodeName,
-			v.job.Name, adopt, node, api.QualifiedName(namespace, v.job.OwnVolume(source)))
+// leftData returns the bindings to the data that stopped and purged jobs of the namespace have under the name.
+func (v namer) leftData(source string) []api.VolumeBinding {
+	running := func(b api.VolumeBinding) bool {
+		j := v.state.Job(b.Job)
+		return j != nil && !j.Stopped
 	}
-	return nil
+	return slices.DeleteFunc(v.state.AllVolumeBindings(), func(b api.VolumeBinding) bool {
+		return b.Shared || b.Borrowed || b.Job == v.job.VolumeOwner() || api.NamespaceOf(b.Job) != v.job.Namespace() ||
+			api.PlainVolumeName(b.Volume) != source ||
+			slices.ContainsFunc(v.state.VolumeBindingsOn(b.NodeID, b.Volume), running)
+	})
+}
+
+// checkLeftData refuses the job if there is leftData. The job may be the old one under a new name, so only the user
+// knows whether it should have that data.
+func (v namer) checkLeftData(source string) error {
+	namespace, left := v.job.Namespace(), v.leftData(source)
+	if len(left) == 0 {
+		return nil
+	}
+	b := left[0]
+	adopt := fmt.Sprintf("run 'cube volume release -node %s %s'", b.NodeName, api.QualifiedName(namespace, b.Volume))
+	node := b.NodeName
+	if n := v.state.Node(b.NodeID); n == nil || n.Status == api.NodeDown {
+		adopt = "bring that node back first"
+		node = "<node>"
+	}
+	if slices.ContainsFunc(left, func(o api.VolumeBinding) bool { return o.Volume != b.Volume }) {
+		adopt += ". Other jobs also left data under that name: see 'cube volume list'"
+	}
+	return api.Errorf(api.CodeConflict, "job %q left data in volume %s on node %s. To give it to job %q, %s. "+
+		"To start empty, run 'cube volume create -node %s %s'. Then run the job again", b.Job, b.Volume, b.NodeName,
+		v.job.Name, adopt, node, api.QualifiedName(namespace, v.job.OwnVolume(source)))
 }
 
 // mayTake reports whether the job may use a volume that was not made for it. That is so if a user created or released
@@ -349,7 +382,7 @@ func writers(j *api.Job, volume string) (modes []string) {
 	return modes
 }
 
-// ToCreate returns the volumes that the jobs need and that don't exist yet.
+// ToCreate returns the volumes that the jobs need and that don't exist yet, or that they take over.
 func ToCreate(s *fsm.Snapshot, jobs ...*api.Job) (out []api.NewVolume) {
 	for _, j := range jobs {
 		for _, t := range j.Tasks {
@@ -361,16 +394,18 @@ func ToCreate(s *fsm.Snapshot, jobs ...*api.Job) (out []api.NewVolume) {
 				for b := range s.VolumeBindings(j.VolumeOwner(), r.Source) {
 					have[b.NodeID] = true
 				}
+				adopted := len(have) == 0 && !r.Borrowed && r.Source != j.OwnVolume(api.PlainVolumeName(r.Source))
 				for n := range s.Nodes() {
 					if n.Volume(r.Source) != nil {
 						have[n.ID] = true
 					}
 				}
 				each := r.Access == api.AccessSingleWriter && t.Count > 1
-				if (len(have) == 0 || each && len(have) < int(t.Count)) &&
+				if (adopted || len(have) == 0 || each && len(have) < int(t.Count)) &&
 					!slices.ContainsFunc(out, func(v api.NewVolume) bool { return v.Name == r.Source }) {
 					each = each || j.Type.EveryNode()
-					out = append(out, api.NewVolume{Name: r.Source, Task: t.Name, PerInstance: each})
+					out = append(out, api.NewVolume{Name: r.Source, Task: t.Name, PerInstance: each,
+						Adopted: adopted && len(have) > 0})
 				}
 			}
 		}

@@ -1,0 +1,64 @@
+package cubetest
+
+import "testing"
+
+// replayShared is like replay, but db's volume is a directory that all machines share.
+func replayShared(t *testing.T, story func(o *operator, db *app)) {
+	withOperator(t, 5, func(o *operator) {
+		if !o.shared {
+			t.Fatal("the seed has no shared volume")
+		}
+		story(o, o.apps[0])
+		if o.observe(); !o.apps[0].settled {
+			o.fail("db doesn't run:\n%s", o.cube("status "+o.apps[0].job).out)
+		}
+	})
+}
+
+func TestSharedVolumeNeverHasTwoWriters(t *testing.T) {
+	leave := func(o *operator, db *app) { o.must("node eligibility -disable " + o.dataOf(db).machine) }
+	for name, story := range map[string]func(*operator, *app){
+		"drain": func(o *operator, db *app) {
+			o.consents = true // Another app may have files in an image's VOLUME.
+			o.must("node drain -detach " + o.dataOf(db).machine)
+		},
+		"renamed task": func(o *operator, db *app) {
+			leave(o, db)
+			o.must(o.edit(db, func(f *taskFile) { f.task = "sql" }) + " -detach")
+		},
+		"renamed job": func(o *operator, db *app) {
+			leave(o, db)
+			rename := o.edit(db, func(f *taskFile) { f.job = "db2" }) + " -detach"
+			o.refuses(rename, "corrupts a database")
+			o.enter("stop -detach db")
+			o.must(rename)
+		},
+		"scaling": func(o *operator, db *app) { o.refuses("task scale db 2", "corrupts a database") },
+		"cluster restore": func(o *operator, db *app) {
+			leave(o, db)
+			o.must("task restart db")
+			o.must("operator snapshot restore " + o.snapshotFile())
+		},
+		"rejoin": func(o *operator, db *app) {
+			o.rejoin(o.named(o.dataOf(db).machine))
+			o.pause(90)
+		},
+		"lost machine": func(o *operator, db *app) {
+			o.consents = true
+			o.strike(o.named(o.dataOf(db).machine), poweredOff)
+			o.pause(90)
+			o.shows("status", "Job db waits for its last writer")
+			o.must("volume release db-data")
+		},
+	} {
+		t.Run(name, func(t *testing.T) { replayShared(t, story) })
+	}
+}
+
+func TestSharedVolumeStaysGuardedOnAnotherNode(t *testing.T) {
+	replayShared(t, func(o *operator, db *app) {
+		o.must("node eligibility -disable " + o.dataOf(db).machine)
+		o.must("task restart db")
+		o.refuses(o.edit(db, func(f *taskFile) { f.source = "other" }), "would no longer see its data")
+	})
+}

@@ -1,0 +1,86 @@
+package scheduler
+
+import (
+	"cmp"
+	"slices"
+
+	"cube/api"
+)
+
+// Every node that shares a volume sees the same files, so no single node can keep a second writer out. The instance
+// that must write alone therefore waits until its predecessor has stopped, wherever that was.
+
+// earlierWriter is a binding to a shared volume whose instance may still be running.
+type earlierWriter struct {
+	api.VolumeBinding
+	suspect  string // the name of the node where it would run
+	stopping bool   // that node works, so the wait ends by itself
+}
+
+// findEarlierWriter returns nil unless the task has to wait for the volume. A task that has no binding yet may belong
+// to a renamed job, so it also waits for the stopped jobs of its namespace.
+func (r *request) findEarlierWriter(volume string) *earlierWriter {
+	if !r.job.WritesAlone(r.task, volume) {
+		return nil
+	}
+	for _, b := range r.bound.bySlot[0] {
+		if b.Volume == volume {
+			return r.mayStillWrite(b)
+		}
+	}
+	for _, n := range r.view.nodes {
+		if v := n.Volume(volume); v == nil || !v.Shared {
+			continue
+		}
+		for _, b := range r.view.state.VolumeBindingsOn(n.ID, volume) {
+			j := r.view.state.Job(b.Job)
+			if w := r.mayStillWrite(b); w != nil && (j == nil || j.Stopped) &&
+				api.NamespaceOf(b.Job) == r.job.Namespace() {
+				return w
+			}
+		}
+	}
+	return nil
+}
+
+func (r *request) mayStillWrite(b api.VolumeBinding) *earlierWriter {
+	switch n := r.view.node(b.NodeID); {
+	case !b.Shared:
+		return nil
+	case n == nil || n.Status != api.NodeReady || n.EngineDown() || n.Restored:
+		return &earlierWriter{VolumeBinding: b, suspect: b.NodeName}
+	}
+	for _, n := range r.view.nodes { // The instance may have moved after the snapshot.
+		if b.Restored && (n.Restored || n.Status == api.NodeInitializing) && n.Volume(b.Volume) != nil {
+			return &earlierWriter{VolumeBinding: b, suspect: n.Name}
+		}
+	}
+	if b.Job == r.job.Name && b.Task == r.task.Name {
+		return nil // Updates and drains stop the slot's own instance first.
+	}
+	for row := range r.view.state.JobRows(b.Job) {
+		if row.Task == b.Task && row.Live() {
+			return &earlierWriter{VolumeBinding: b, suspect: b.NodeName, stopping: true}
+		}
+	}
+	return nil
+}
+
+func (r *request) writerAdvice(instance string, w *earlierWriter) api.Reason {
+	if w.stopping {
+		return ""
+	}
+	id, _ := r.replacedNode(api.VolumeBinding{NodeID: w.NodeID, NodeName: w.NodeName})
+	return api.NewReason(api.ReasonAwaitsWriter, instance, w.Volume, w.suspect, cmp.Or(id, w.NodeName))
+}
+
+// migrate returns the task's migrate block, with the order that its volumes allow.
+func (r *request) migrate() api.Migrate {
+	m := r.task.Migrate
+	if slices.ContainsFunc(r.bound.bySlot[0], func(b api.VolumeBinding) bool {
+		return b.Shared && r.job.WritesAlone(r.task, b.Volume)
+	}) {
+		m.Order = api.OrderStopFirst
+	}
+	return m
+}
