@@ -145,3 +145,18 @@ func TestDiskThatNeverMovesSaysThatItIsEmpty(t *testing.T) {
 		u.types(0, "task", "stop", "-purge", "queue")
 	})
 }
+
+func TestStickyDiskIsGivenUpOnce(t *testing.T) {
+	withStickyData(t, fakeTask("queue", stickyDisk, "count = 3"), func(u user, _, _ *cubetest.Agent) {
+		u.types(0, "task", "scale", "-accept-loss", "queue", "queue", "2")
+		u.types(0, "task", "scale", "queue", "0")
+		u.types(1, "task", "scale", "queue", "1")
+		u.complains("queue[1]")
+		u.types(0, "task", "scale", "queue", "2")
+
+		u.types(0, "task", "scale", "queue", "3") // The disk is in use again.
+		u.types(0, "task", "scale", "queue", "0")
+		u.types(1, "task", "scale", "queue", "2")
+		u.complains("queue[2]")
+	})
+}

@@ -153,8 +153,7 @@ func (c *comparison) stickyRemoval(node string) {
 func (c *comparison) protects(d stickyDisk) bool {
 	j := c.before.currentJob(d.Job)
 	t := j.Task(d.Task)
-	return !c.automatic && !d.Abandoned && j.Parent == "" && t != nil && t.MovesData() &&
-		(t.Count == 0 || int(d.Slot) < j.Slots(t))
+	return !c.automatic && !d.Abandoned && !d.Surplus && j.Parent == "" && t != nil && t.MovesData()
 }
 
 func (c *comparison) loseStickyDisk(kind api.LossKind, d stickyDisk) {

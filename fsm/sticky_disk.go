@@ -13,6 +13,7 @@ import (
 type stickyDisk struct {
 	Job, Task string
 	Slot      uint32
+	Surplus   bool `json:",omitempty"` // the task's latest count other than 0 leaves the slot out
 	api.PreviousAllocation
 }
 
@@ -91,11 +92,20 @@ func (s *state) recordStickyDisk(a *allocation) {
 	}
 	n, _ := s.nodes.get(s.names[a.node])
 	key.PreviousAllocation = api.PreviousAllocation{Allocation: a.id, Node: n.id, NodeName: n.node.Name}
+	key.Surplus = key.surplusIn(s.currentJob(key.Job))
 	s.sticky.put(key)
 }
 
-// pruneStickyDisks forgets the disks that no revert could bring back into use.
-func (s *state) pruneStickyDisks(j *job) {
+// surplusIn returns the value of Surplus once j is the job's current version.
+func (d stickyDisk) surplusIn(j *api.Job) bool {
+	if t := j.Task(d.Task); t != nil && j.Slots(t) > 0 {
+		return int(d.Slot) >= j.Slots(t)
+	}
+	return d.Surplus
+}
+
+// updateStickyDisks marks a job's surplus disks, and forgets those that no revert could bring back into use.
+func (s *state) updateStickyDisks(j *job) {
 	for _, d := range s.sticky.ofJob(j.name) {
 		used := false
 		for i := range j.versions {
@@ -104,6 +114,9 @@ func (s *state) pruneStickyDisks(j *job) {
 		}
 		if !used {
 			s.sticky.delete(d)
+		} else if surplus := d.surplusIn(j.current()); surplus != d.Surplus {
+			d.Surplus = surplus
+			s.sticky.put(d)
 		}
 	}
 }
