@@ -160,3 +160,17 @@ func TestStickyDiskIsGivenUpOnce(t *testing.T) {
 		u.complains("queue[2]")
 	})
 }
+
+func TestReplacementReturnsToItsStickyDisk(t *testing.T) {
+	withStickyData(t, fakeTask("queue", stickyDisk), func(u user, n1, _ *cubetest.Agent) {
+		n1.Crash()
+		u.waits(2 * time.Minute) // An instance waits on n2.
+		u.types(0, "task", "scale", "queue", "0")
+		n1.Return()
+		u.waits(time.Minute)
+		u.types(0, "task", "scale", "queue", "1")
+		if u.queueHasItsData(); stickyFiles(n1, "mail") == nil {
+			t.Error("the disk has moved for no reason")
+		}
+	})
+}

@@ -42,16 +42,31 @@ func (c *reconciler) fillSticky(r *request, slots []slot, vacant slotState) (pla
 		if s.state != vacant || s.last == nil || c.budget == 0 || !c.withinQuota(r, s) {
 			continue
 		}
-		node := s.last.NodeOrdinal
-		if node < 0 || !r.forSlot(s.number).feasible.has(node) || slices.Contains(s.retry.avoid(c.view), int32(node)) {
-			continue
-		}
-		if given, ok := r.grantOn(node); ok {
-			c.put(r, s, node, given)
-			placed++
+		for _, node := range c.nodesWithData(r.task, s) {
+			if !r.forSlot(s.number).feasible.has(node) {
+				continue
+			}
+			if given, ok := r.grantOn(node); ok {
+				c.put(r, s, node, given)
+				placed++
+				break
+			}
 		}
 	}
 	return placed
+}
+
+// nodesWithData returns the nodes that a slot prefers, best first. If its last instance never got the sticky disk, the
+// disk's node comes first: the disk may be too large to move.
+func (c *reconciler) nodesWithData(t *api.Task, s *slot) (nodes []int) {
+	disk := c.state.StickyDisk(s.last)
+	if t.Sticky() && !disk.Abandoned && disk.Node != s.last.Node && c.view.node(disk.Node) != nil {
+		nodes = append(nodes, c.view.ordinal(disk.Node))
+	}
+	if last := s.last.NodeOrdinal; last >= 0 && !slices.Contains(s.retry.avoid(c.view), int32(last)) {
+		nodes = append(nodes, last)
+	}
+	return nodes
 }
 
 // leftImageData reports whether an instance has failed, and left data in its image's VOLUME on a node that still lives.

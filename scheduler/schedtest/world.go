@@ -501,6 +501,11 @@ func (w *World) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding]
 	}))
 }
 
+// StickyDisk implements State. A World keeps no record of disks.
+func (w *World) StickyDisk(*api.AllocationRow) api.PreviousAllocation {
+	return api.PreviousAllocation{}
+}
+
 // VolumeBindingsOn implements State.
 func (w *World) VolumeBindingsOn(node, volume string) []api.VolumeBinding {
 	return slices.DeleteFunc(slices.Clone(w.bindings), func(b api.VolumeBinding) bool {
