@@ -195,7 +195,7 @@ func (s *Snapshot) nodeGarbage(n nodeRow, left *int, r *Reap) {
 		return
 	}
 	s.eachOfNode(n.handle, 0, func(a allocation) bool {
-		if s.reapable(&a) {
+		if s.reapable(&a) && !s.holdsStickySlot(&a) {
 			r.Allocations = append(r.Allocations, a.id)
 			*left--
 		}

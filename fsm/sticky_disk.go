@@ -121,6 +121,14 @@ func (s *state) updateStickyDisks(j *job) {
 	}
 }
 
+// holdsStickySlot reports whether an allocation is what ties a node to the slot of its disk, in a job that runs on
+// every node. Without it, the node could return to another slot, and start empty.
+func (t *tables) holdsStickySlot(a *allocation) bool {
+	d, ok := t.sticky.bySlot.Get(stickyDisk{Job: t.names[a.job], Task: t.names[a.task], Slot: a.slot})
+	return ok && d.Node == t.names[a.node] && t.jobs.get(d.Job).everyNode() &&
+		t.allocations.newest(a.job, a.task, a.slot) == a.id
+}
+
 // missingStickyDisks returns the disks that the selected instances have failed to get.
 func (s *state) missingStickyDisks(j *job, task string, slots []int) []stickyDisk {
 	return slices.DeleteFunc(s.sticky.ofJob(j.name), func(d stickyDisk) bool {
