@@ -25,6 +25,7 @@ const (
 	LossNodeRemoved LossKind = "node-removed" // the volume leaves the cluster with its node
 	LossImageData   LossKind = "image-data"   // see ImageData
 	LossStickyDisk  LossKind = "sticky-disk"  // the job would go on without the data in a sticky disk
+	LossStickyMoved LossKind = "sticky-moved" // a restored state wouldn't know where a sticky disk is
 	LossStickyNode  LossKind = "sticky-node"  // a sticky disk leaves the cluster with its node
 
 	// LossSecondWriter means that an instance may still write to the copy that is given up. It needs Consent.Off.

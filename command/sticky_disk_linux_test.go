@@ -174,3 +174,13 @@ func TestReplacementReturnsToItsStickyDisk(t *testing.T) {
 		}
 	})
 }
+
+func TestRestoreAsksBeforeItForgetsAStickyDisk(t *testing.T) {
+	withStickyData(t, fakeTask("queue", stickyDisk), func(u user, _, _ *cubetest.Agent) {
+		file := filepath.Join(t.TempDir(), "snapshot")
+		u.types(0, "operator", "snapshot", "save", file)
+		u.types(0, "node", "drain", "n1")
+		u.types(1, "operator", "snapshot", "restore", "-yes", file)
+		u.complains("sticky disk is on n2", "add -accept-loss queue")
+	})
+}

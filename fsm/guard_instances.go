@@ -130,6 +130,8 @@ func (c *comparison) stickyDisks(current, next *api.Job) {
 		now, _ := c.after.sticky.bySlot.Get(d)
 		if now.Abandoned || next == nil || !keepsStickyDisk(current.Task(d.Task), next.Task(d.Task), int(d.Slot)) {
 			c.loseStickyDisk(api.LossStickyDisk, d)
+		} else if now.Node != d.Node {
+			c.loseStickyDisk(api.LossStickyMoved, d)
 		}
 	}
 }
