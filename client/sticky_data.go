@@ -32,10 +32,10 @@ func (r *runner) isSticky(a *instance.Allocation) bool {
 }
 
 // earlierInSlot returns the slot's ended allocations, newest first. Unlike endedInSlot, it includes those that never
-// started, because they may have taken the disk.
+// started, because they may have taken the disk. If a restored state has brought a back, that can be a later one too.
 func (r *runner) earlierInSlot(a *instance.Allocation) (ended []*instance.Allocation) {
 	for _, o := range r.allocs {
-		if o.Ended() && o.ID < a.ID && o.SameSlot(a) {
+		if o.Ended() && (o.ID < a.ID || o.ID > a.ID && !a.Ended()) && o.SameSlot(a) {
 			ended = append(ended, o)
 		}
 	}
@@ -184,9 +184,12 @@ func (r *runner) endedData(ctx context.Context, allocation api.ID, taken bool) (
 			return
 		}
 		for _, o := range r.allocs { // A successor may have taken the disk without getting to report that.
-			if o.ID > a.ID && o.SameSlot(a) && o.Status.HasDisk {
+			if o.ID > a.ID && o.SameSlot(a) && o.Status.HasDisk && !o.DataTaken {
 				a = o
 			}
+		}
+		if a.IsOrphan() {
+			r.stopOrphans([]*instance.Allocation{a})
 		}
 		if !a.Ended() {
 			failure = api.Errorf(api.CodeBusy, "allocation %s is still running on node %s", id, r.c.cfg.Name)

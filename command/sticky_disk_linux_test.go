@@ -184,3 +184,31 @@ func TestRestoreAsksBeforeItForgetsAStickyDisk(t *testing.T) {
 		u.complains("sticky disk is on n2", "add -accept-loss queue")
 	})
 }
+
+// The restored servers don't know the instance that has the disk. The node may have forgotten the one that they know.
+func TestStickyDiskSurvivesARestore(t *testing.T) {
+	for name, c := range map[string]struct {
+		restarts int
+		leaves   bool
+	}{"stays": {1, false}, "leaves": {1, true}, "stays much later": {6, false}, "leaves much later": {6, true}} {
+		t.Run(name, func(t *testing.T) {
+			withStickyData(t, fakeTask("queue", stickyDisk), func(u user, _, _ *cubetest.Agent) {
+				file := filepath.Join(t.TempDir(), "snapshot")
+				if c.leaves {
+					u.types(0, "node", "eligibility", "-disable", "n1")
+				}
+				u.types(0, "operator", "snapshot", "save", file)
+				u.types(0, "node", "eligibility", "-enable", "n1")
+				for range c.restarts {
+					u.types(0, "task", "restart", "queue")
+				}
+				u.types(0, "operator", "snapshot", "restore", "-yes", file)
+				u.waits(2 * time.Minute)
+				u.c.Runs("queue", 1, time.Second)
+				u.queueHasItsData()
+				u.types(0, "task", "restart", "queue")
+				u.queueHasItsData()
+			})
+		})
+	}
+}
