@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/api"
 	"cube/internal/cubetest"
 )
 
@@ -211,4 +212,30 @@ func TestStickyDiskSurvivesARestore(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDrainWaitsForAStickyDiskThatFailsToMove(t *testing.T) {
+	source := fakeTask("queue", stickyDisk, "restart {\nattempts = 0\nmode = \"fail\"\n}",
+		"reschedule {\ndelay = \"10s\"\nmax_delay = \"10s\"\n}")
+	withStickyData(t, source, func(u user, n1, _ *cubetest.Agent) {
+		draining := func() bool {
+			status, _, err := u.c.Up().NodeDrain(u.t.Context(), "n1", api.Query{})
+			return err == nil && status.Drain.Active()
+		}
+		disk := stickyFiles(n1, "")[0]
+		if err := os.Rename(disk, disk+".away"); err != nil {
+			u.t.Fatal(err)
+		}
+		u.types(0, "node", "drain", "-detach", "n1")
+		if u.waits(3 * time.Minute); !draining() {
+			u.t.Fatal("the drain has ended without the disk")
+		}
+		if err := os.Rename(disk+".away", disk); err != nil {
+			u.t.Fatal(err)
+		}
+		u.queueHasItsData()
+		if u.waits(time.Minute); draining() {
+			u.t.Error("the disk has moved, but the drain goes on")
+		}
+	})
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"cube/api"
@@ -79,6 +80,25 @@ func (s *Snapshot) StickyDisksOn(node string) (ids []api.ID) {
 		ids = append(ids, d.Allocation)
 	}
 	return ids
+}
+
+// WantedStickyDisks yields the disks on a node that running jobs would need on another one. For each, it yields the
+// allocation that has the disk, and the newest allocation of the slot.
+func (s *Snapshot) WantedStickyDisks(node string) iter.Seq2[api.ID, api.AllocationRow] {
+	return func(yield func(api.ID, api.AllocationRow) bool) {
+		for _, d := range s.sticky.on(node) {
+			j := s.jobs.get(d.Job)
+			t := j.current().Task(d.Task)
+			if d.Abandoned || j.current().Stopped || j.everyNode() || t == nil || !t.MovesData() {
+				continue
+			}
+			task := j.versions[0].handles[slices.Index(j.current().Tasks, t)]
+			row, ok := s.Row(s.allocations.newest(j.handle, task, d.Slot))
+			if ok && int(d.Slot) < t.Count && !yield(d.Allocation, row) {
+				return
+			}
+		}
+	}
 }
 
 // recordStickyDisk notes that an allocation has its slot's disk. With move = "never", two can have one for a while.

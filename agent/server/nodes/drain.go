@@ -105,29 +105,16 @@ func DueDrains(s *fsm.Snapshot, now time.Time) (due []string, deadline time.Time
 // pendingDataMigrations returns the instances that have moved off n but whose data hasn't been fetched by their
 // replacements yet. The drain waits for these migrations because a drained machine is likely to be shut down.
 func pendingDataMigrations(s *fsm.Snapshot, n *api.Node) (out []api.DrainingInstance) {
-	const ended = 1 // passing 0 would make NodeRows skip terminal allocations
-	for row := range s.NodeRows(n.ID, ended) {
-		job := s.Job(row.Job)
-		if row.Live() || row.Desired != api.DesiredStop || job == nil || job.Stopped {
+	for holder, row := range s.WantedStickyDisks(n.ID) {
+		if row.Node == n.ID && (row.Live() || row.Desired != api.DesiredStop) {
 			continue
 		}
-		t := job.Task(row.Task)
-		if t == nil || !t.MovesData() || int64(row.Slot) >= int64(t.Count) {
-			continue
-		}
-		successor, ok := s.Successor(row.ID)
-		i := drainingInstance(s, &row)
-		disk := s.StickyDisk(&row)
-		switch stays := disk.Allocation == row.ID && !disk.Abandoned; {
-		case ok && (successor.Node == n.ID || successor.Phase >= api.PhaseRunning && !stays):
-			continue
-		case ok:
-			i.Successor, i.Node, i.Health = s.Text().Format(successor.ID), s.NodeName(successor.Node), successor.Health
+		i := api.DrainingInstance{Allocation: s.Text().Format(holder),
+			Name: api.InstanceName(row.Job, row.Task, row.Slot), Desired: api.DesiredStop, Phase: api.PhaseComplete}
+		i.Waits = i.Name + " has no replacement yet, and its data is still on this node"
+		if row.Live() {
+			i.Successor, i.Node, i.Health = s.Text().Format(row.ID), s.NodeName(row.Node), row.Health
 			i.Waits = i.Name + " is starting on " + i.Node + " and still has to copy its data from this node"
-		case isReplaced(s, &row):
-			continue
-		default:
-			i.Waits = i.Name + " has no replacement yet, and its data is still on this node"
 		}
 		out = append(out, i)
 	}
@@ -142,14 +129,4 @@ func leavingVolumes(s *fsm.Snapshot, n *api.Node) (out []*api.VolumeMove) {
 		}
 	}
 	return out
-}
-
-// isReplaced reports whether the given allocation has been superseded by another one in the same slot.
-func isReplaced(s *fsm.Snapshot, row *api.AllocationRow) bool {
-	for other := range s.JobAllRows(row.Job) {
-		if other.Task == row.Task && other.Slot == row.Slot && fsm.CurrentFirst(other, *row) < 0 {
-			return true
-		}
-	}
-	return false
 }
