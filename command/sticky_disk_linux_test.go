@@ -75,7 +75,7 @@ func TestStickyDiskOutlastsReschedules(t *testing.T) {
 		n1.Crash()
 		u.waits(10 * time.Minute)
 		u.types(0, "status", "queue")
-		u.shows("= 0/1")
+		u.shows("= 0/1", "to start empty")
 		n1.Return()
 		u.queueHasItsData()
 	})
@@ -237,5 +237,15 @@ func TestDrainWaitsForAStickyDiskThatFailsToMove(t *testing.T) {
 		if u.waits(time.Minute); draining() {
 			u.t.Error("the disk has moved, but the drain goes on")
 		}
+	})
+}
+
+func TestStoppedInstanceDoesNotSuggestStartingEmpty(t *testing.T) {
+	withStickyData(t, fakeTask("queue", stickyDisk), func(u user, n1, _ *cubetest.Agent) {
+		n1.Crash()
+		u.waits(2 * time.Minute)
+		u.types(0, "task", "scale", "queue", "0")
+		u.types(0, "status", "queue")
+		u.neverShows("to start empty")
 	})
 }

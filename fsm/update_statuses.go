@@ -71,7 +71,8 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 		s.recordStickyDisk(&a)
 	}
 	s.emitKilled(&a, before, text.message)
-	s.emitStatus(&old, &a, api.WithoutReason(text.message, api.ReasonKilled))
+	// An event stays, so it must not suggest giving up data that may be back by then.
+	s.emitStatus(&old, &a, api.WithoutReason(text.message, api.ReasonKilled, api.ReasonDataRequired))
 	s.change(j, old, a)
 	if a.live() {
 		s.updateStranded(j, &old, &a)

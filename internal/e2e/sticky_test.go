@@ -143,7 +143,7 @@ func TestStickyDiskMoves(t *testing.T) {
 	f.does("node", "drain", "n1")
 	f.does("node", "eligibility", "-enable", "n1")
 	second.end(t, syscall.SIGKILL)
-	f.comesToSay(soon, "node n2 is down; to start empty, run", "task", "timeline", "cache")
+	f.comesToSay(soon, "node n2 is down; to start empty, run", "task", "status", "cache")
 	f.does("task", "restart", "-detach", "-accept-loss", "cache", "cache")
 	f.comesToSay(soon, "starting with an empty sticky disk", "task", "timeline", "cache")
 }
