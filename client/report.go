@@ -83,6 +83,9 @@ func (r *runner) acknowledged(statuses []api.AllocationStatus, unknown []api.ID)
 		if slices.Contains(unknown, s.ID) && !a.Ended() {
 			register = true
 		}
+		if a.Status.HasDisk && !a.EverStarted() {
+			r.markDirty(a) // See dataReady.
+		}
 		r.saveAllocation(a)
 		r.retain(a)
 	}

@@ -57,8 +57,12 @@ func (r *runner) dirsFrom(first api.ID, slot *instance.Allocation) (dirs []strin
 // dataReady reports whether the data that the allocation needs to start is in place. If not, it starts or queues a
 // migration.
 func (r *runner) dataReady(a *instance.Allocation) bool {
-	if a.Data == instance.DataReady || r.c.dir == nil || !r.isSticky(a) {
+	if r.c.dir == nil || !r.isSticky(a) {
 		return true
+	}
+	if a.Data == instance.DataReady {
+		// Nothing may write to a disk that the servers don't know, or a replacement could start without it.
+		return a.EverStarted() || a.Acked >= a.Status.Seq
 	}
 	for _, o := range r.allocs {
 		if o != a && o.IsOrphan() && o.SameSlot(a) { // It has the disk, though the restored servers don't know.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -218,4 +219,25 @@ func TestSweepSparesStickyData(t *testing.T) {
 	if left, _ := filepath.Glob(d.allocation("*")); err != nil || len(left) != 1 || left[0] != d.allocation("sticky") {
 		t.Errorf("the sweep has left %v, %v", left, err)
 	}
+}
+
+// If the node were lost now, the servers would take the slot for one that has never had data.
+func TestStickyDiskIsReportedBeforeItIsUsed(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		w.after(time.Second)
+		place, _ := w.inherits(t)
+		w.s.set(func() { w.s.spacing = time.Second })
+		w.s.place(w.c.NodeID(), job(nil, named("other")), 0) // Its report delays the next one.
+		w.after(100 * time.Millisecond)
+		id := place(0)
+		w.after(10 * time.Second)
+		w.wantPhase(id, 0, api.PhaseRunning)
+		w.s.set(func() {
+			i := slices.IndexFunc(w.s.seen, func(s api.AllocationStatus) bool { return s.HasDisk })
+			if w.s.seen[i].StartedAt != 0 {
+				t.Error("the instance ran before the servers knew of its disk")
+			}
+		})
+	})
 }
