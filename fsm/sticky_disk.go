@@ -116,6 +116,17 @@ func (s *state) recordStickyDisk(a *allocation) {
 	s.sticky.put(key)
 }
 
+// recordLateMove notes that an allocation had fetched its slot's disk before it was lost. The instance that waits looks
+// for the disk on the old node, so it is replaced.
+func (s *state) recordLateMove(a *allocation) {
+	d, ok := s.sticky.bySlot.Get(stickyDisk{Job: s.names[a.job], Task: s.names[a.task], Slot: a.slot})
+	t := s.taskOf(a)
+	if ok && !d.Abandoned && d.Allocation < a.id && d.Node != s.names[a.node] && t != nil && t.MovesData() {
+		s.recordStickyDisk(a)
+		s.replaceWaiting(d)
+	}
+}
+
 // surplusIn returns the value of Surplus once j is the job's current version.
 func (d stickyDisk) surplusIn(j *api.Job) bool {
 	if t := j.Task(d.Task); t != nil && j.Slots(t) > 0 {
@@ -168,6 +179,11 @@ func (s *state) missingStickyDisks(j *job, task string, slots []int) []stickyDis
 func (s *state) abandonStickyDisk(d stickyDisk) {
 	d.Abandoned = true
 	s.sticky.put(d)
+	s.replaceWaiting(d)
+}
+
+// replaceWaiting replaces the instance that waits for a disk. Its node only learns about the disk once.
+func (s *state) replaceWaiting(d stickyDisk) {
 	j := s.jobs.get(d.Job)
 	newest := s.allocations.newest(j.handle, s.handles[d.Task], d.Slot)
 	s.evaluate(j, api.CauseRestart, "", s.stillToStop([]api.ID{newest}))

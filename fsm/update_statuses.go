@@ -27,6 +27,9 @@ func (b *UpdateStatuses) apply(s *state, _ string) Result {
 				r.Unknown = append(r.Unknown, st.ID)
 				continue
 			}
+			if st.HasDisk && a.phase == api.PhaseLost {
+				s.recordLateMove(&a)
+			}
 			if outdated(&a, st) {
 				continue
 			}
