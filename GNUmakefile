@@ -40,6 +40,7 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 	$(MAKE) --no-print-directory test-race PKGS=./internal/cubetest
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestNemesis$$' -seeds 500
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessOperator$$' -seeds 500
+	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessWithStickyDisks$$' -seeds 200
 	$(MAKE) --no-print-directory test-kernel
 	.ci/package-machine
 	.ci/engine-machines

@@ -177,6 +177,7 @@ func (o *operator) repair(m *Agent) {
 
 func (o *operator) rejoin(m *Agent) {
 	o.tell("%s joins again with -new-identity", m.Name)
+	o.strandStickyDisks(m)
 	o.excuseImageVolumes(m)
 	_ = m.Stop() // It may have been refused.
 	m.cfg.Client.NewIdentity = true
@@ -204,7 +205,7 @@ func (o *operator) awaitNode(m *Agent) (connected bool) {
 func (o *operator) wipeVolume(a *app) {
 	writers := o.programs.find(func(p *program) bool { return p.dataset.app == a.name && !p.place.inImage })
 	o.pause(15) // A node takes some seconds to notice a volume's first file.
-	if len(writers) == 0 || !writers[0].driver.Alive(writers[0].handle) {
+	if len(writers) == 0 || a.sticky || !writers[0].driver.Alive(writers[0].handle) {
 		return
 	}
 	p := writers[0]
@@ -268,10 +269,11 @@ type snapshotFacts struct {
 	files  map[*app]taskFile
 	nodes  map[*Agent]string
 	places map[datasetKey]place
+	rows   map[datasetKey][]string
 }
 
 func (o *operator) factsNow() snapshotFacts {
-	f := snapshotFacts{map[*app]taskFile{}, map[*Agent]string{}, map[datasetKey]place{}}
+	f := snapshotFacts{map[*app]taskFile{}, map[*Agent]string{}, map[datasetKey]place{}, map[datasetKey][]string{}}
 	for _, a := range o.apps {
 		f.files[a] = a.taskFile
 	}
@@ -280,6 +282,7 @@ func (o *operator) factsNow() snapshotFacts {
 	}
 	for _, t := range o.find(func(dataset) bool { return true }) {
 		f.places[t.datasetKey] = t.place
+		f.rows[t.datasetKey] = t.rows
 	}
 	return f
 }
@@ -292,6 +295,10 @@ func (o *operator) excuseForgottenCopies() {
 		copies = append(copies, dataset{datasetKey: p.dataset, place: p.place})
 	}
 	for _, t := range copies {
+		if t.sticky {
+			o.forgetStickyDisk(t)
+			continue
+		}
 		m, then := o.named(t.machine), o.saved.places[t.datasetKey]
 		if t.name != then.name || t.place != then && (o.faults[m] != "" || m.nodeID() != o.saved.nodes[m]) {
 			o.update(t.datasetKey, func(t *dataset) { t.excused, t.forgotten = true, true })

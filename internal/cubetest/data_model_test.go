@@ -29,9 +29,10 @@ func (k datasetKey) String() string { return fmt.Sprintf("%s of %s #%d", k.path,
 
 // place is where a program keeps a dataset.
 type place struct {
-	name    string // what consent must name: the volume, or the job for an image's VOLUME
+	name    string // what consent must name: the volume, or the job for an image's VOLUME or a sticky disk
 	machine string
 	inImage bool
+	sticky  bool
 }
 
 func (p place) String() string { return p.name + " on " + p.machine }
@@ -49,11 +50,13 @@ type dataset struct {
 	forgotten bool
 	// unseen has the rows of such a copy. Cube goes back to it when its machine returns, and keeps the older one.
 	unseen []string
+	// stranded is set if Cube can't find a sticky disk. It may wait for consent, but not start without the rows.
+	stranded bool
 }
 
 // mayLose reports whether a program may find other rows than the dataset's.
 func (t *dataset) mayLose(found []string) bool {
-	justStarted := len(t.rows) <= 2 // A node takes a few seconds to notice the first file.
+	justStarted := len(t.rows) <= 2 && !t.sticky // A node takes a few seconds to notice the first file.
 	returned := len(t.unseen) > 0 && continues(found, t.unseen) && !continues(t.rows, t.unseen)
 	return t.excused || justStarted || returned || t.reported && len(found) > 0
 }
@@ -99,7 +102,7 @@ func (m *model) write(k datasetKey, at place, found []string) string {
 	t := m.datasets[k]
 	if t == nil {
 		first := m.datasets[datasetKey{k.app, k.path, 0}]
-		if first != nil && !first.excused && !at.inImage && len(first.rows) > 1 {
+		if first != nil && !first.excused && !at.inImage && !at.sticky && len(first.rows) > 1 {
 			m.failLocked("split without consent: %s is in %s, beside %s", k, at, first.place)
 		}
 		t = &dataset{datasetKey: k}
@@ -122,7 +125,7 @@ func (m *model) write(k datasetKey, at place, found []string) string {
 	t.place = at
 	t.wiped, t.reported = false, false
 	t.rows = append(found, row)
-	if !at.inImage {
+	if !at.inImage && !at.sticky {
 		m.stored[row] = at
 	}
 	return row
@@ -158,6 +161,9 @@ func (m *model) update(k datasetKey, change func(*dataset)) {
 func (m *model) addWriter(k datasetKey, first, second place) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if (first.sticky || second.sticky) && m.datasets[k].excused {
+		return // The first one has a disk that the operator has given up.
+	}
 	if first.name == second.name && !second.inImage && !m.datasets[k].forgotten {
 		m.failLocked("two writers: %s is written in %s and in %s", k, first, second)
 	}
@@ -192,6 +198,7 @@ func (m *model) settle(app string, count int) {
 		case k.app != app:
 		case k.slot < count:
 			t.excused, t.forgotten = false, false
+			t.stranded = false
 		case t.mayLose(nil):
 			delete(m.datasets, k)
 		default:

@@ -24,6 +24,7 @@ type operator struct {
 	saved    snapshotFacts
 	setting
 	lostRecords bool // a configured directory has outlived its node's records, so Cube can't recognize its data
+	sticky      bool // the apps have sticky disks instead of volumes
 
 	consents bool     // its mood in this step
 	accepted []string // the losses that it has accepted in this step
@@ -55,6 +56,7 @@ type app struct {
 	taskFile           // what the cluster last had
 	volume      string // the full name of its latest volume
 	settled     bool   // it runs as its file says, and nothing is under way
+	sticky      bool
 }
 
 // taskFile is what the operator varies in an app's file.
@@ -74,6 +76,9 @@ func (a *app) render(f taskFile) string {
 		volume = `backup { every = "1m" }`
 	}
 	volume = fmt.Sprintf("volume %q {\nsource = %q\ndestination = %q\n%s\n}", f.label, f.source, f.destination, volume)
+	if a.sticky {
+		volume = fmt.Sprintf("ephemeral_disk {\nsticky = true\ndestination = %q\n}", f.destination)
+	}
 	if f.destination == "" {
 		volume = ""
 	}
@@ -105,6 +110,9 @@ type action struct {
 }
 
 func (o *operator) commands() []action {
+	if o.sticky {
+		return o.stickyCommands()
+	}
 	return slices.Concat(o.jobCommands(), o.volumeCommands(), o.clusterCommands())
 }
 

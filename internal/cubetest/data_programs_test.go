@@ -147,9 +147,12 @@ func (d programDriver) mount(c *driver.Config, path string) (_ place, dir string
 	i := slices.IndexFunc(c.Volumes, func(v driver.Volume) bool { return v.Destination == path })
 	if i < 0 {
 		dir = d.imageVolume(c.ImageVolumesOf) + path
-		return place{c.Job, d.machine, true}, dir, os.MkdirAll(dir, 0o700)
+		return place{name: c.Job, machine: d.machine, inImage: true}, dir, os.MkdirAll(dir, 0o700)
 	}
-	at, dir := place{c.Volumes[i].Source, d.machine, false}, c.Volumes[i].Path
+	if c.Volumes[i].Name == "ephemeral_disk" {
+		return place{name: c.Job, machine: d.machine, sticky: true}, c.Volumes[i].Path, nil
+	}
+	at, dir := place{name: c.Volumes[i].Source, machine: d.machine}, c.Volumes[i].Path
 	for _, id := range c.Previous { // An empty volume takes over the files of the image's VOLUME.
 		rows, err := os.ReadFile(filepath.Join(d.imageVolume(id), path, rowsFile))
 		if err == nil && len(rowsBelow(dir)) == 0 {

@@ -35,7 +35,13 @@ const operatorSteps = 25 // The story of a longer history is hard to read.
 // It runs fixed seeds, unless -seeds asks for new ones. A seed fixes the operator's choices, but not the nodes' IDs or
 // the order of goroutines, so a failure may take a few runs to repeat.
 func TestCarelessOperator(t *testing.T) {
-	first, count := uint64(1), uint64(8)
+	search(t, 8, func(t *testing.T, seed uint64) { withOperator(t, seed, (*operator).history) })
+}
+
+// search runs a history for each of the first count seeds, or for those that the flags ask for.
+func search(t *testing.T, count uint64, history func(t *testing.T, seed uint64)) {
+	name := t.Name()
+	first := uint64(1)
 	flag.Visit(func(f *flag.Flag) {
 		if f.Name == "seeds" {
 			first, count = 1+rand.Uint64N(1e9), *seeds
@@ -46,13 +52,13 @@ func TestCarelessOperator(t *testing.T) {
 	}
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			t.Logf("to repeat: go test ./internal/cubetest -run CarelessOperator -count 5 -seeds 1 -seed %d", seed)
-			withOperator(t, seed, (*operator).history)
+			t.Logf("to repeat: go test ./internal/cubetest -run %s -count 5 -seeds 1 -seed %d", name, seed)
+			history(t, seed)
 		})
 	}
 }
 
-func withOperator(t *testing.T, seed uint64, work func(*operator)) {
+func withOperator(t *testing.T, seed uint64, work func(*operator), options ...func(*operator)) {
 	memnet.Bubble(t, func(t *testing.T) {
 		m := &model{datasets: map[datasetKey]*dataset{}, stored: map[string]place{}}
 		o := &operator{Cluster: newCluster(t), model: m, programs: &programs{model: m}, dir: t.TempDir(),
@@ -66,6 +72,9 @@ func withOperator(t *testing.T, seed uint64, work func(*operator)) {
 		defer writing.Wait()
 		defer cancel()
 		writing.Go(func() { o.programs.run(ctx) })
+		for _, set := range options {
+			set(o)
+		}
 		o.setUp()
 		work(o)
 	})
@@ -98,6 +107,9 @@ func (o *operator) setUp() {
 	for _, a := range o.apps {
 		a.taskFile = taskFile{job: a.name, task: a.name, label: "data", source: a.name + "-data", destination: "/data",
 			backup: o.r.IntN(4) > 0, count: 1, edit: "v"}
+		if o.sticky {
+			a.useStickyDisk()
+		}
 		o.tell("%s.hcl says %+v", a.name, a.taskFile)
 		o.changeSecret(a)
 		if s := o.enter(o.unchanged(a)); s.code != 0 {
@@ -185,6 +197,9 @@ func (o *operator) readFile(a *app, j *api.Job) {
 	}
 	a.destination = ""
 	a.backup = false
+	if t.Sticky() {
+		a.destination = t.EphemeralDisk.Destination
+	}
 	for _, v := range t.Volumes {
 		a.label, a.volume, a.destination = v.Name, v.Source, v.Destination
 		a.source, _, _ = strings.Cut(v.Source, "_")
@@ -253,7 +268,7 @@ func (o *operator) isIntact(a *app) bool {
 	files := rowsBelow(o.disks())
 	return o.find(func(t dataset) bool {
 		exists := slices.ContainsFunc(files, func(rows []string) bool { return continues(rows, t.rows) })
-		return t.app == a.name && (t.excused || t.inImage || !exists)
+		return t.app == a.name && (t.excused || t.inImage || t.stranded || !exists)
 	}) == nil
 }
 

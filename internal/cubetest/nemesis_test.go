@@ -24,7 +24,7 @@ import (
 )
 
 var (
-	seeds     = flag.Uint64("seeds", 3, "number of random histories in TestNemesis and TestCarelessOperator")
+	seeds     = flag.Uint64("seeds", 3, "number of random histories in TestNemesis and the searches for lost data")
 	firstSeed = flag.Uint64("seed", 0, "seed of the first history; by default, every run tries new ones")
 )
 

@@ -1,0 +1,118 @@
+package cubetest
+
+import (
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+)
+
+// TestCarelessWithStickyDisks is like TestCarelessOperator for apps that keep their rows in sticky disks. Those have no
+// backups and no trash, and each instance has its own, so scaling up splits nothing.
+func TestCarelessWithStickyDisks(t *testing.T) {
+	search(t, 4, func(t *testing.T, seed uint64) { withOperator(t, seed, (*operator).history, useStickyDisks) })
+}
+
+func useStickyDisks(o *operator) { o.sticky = true }
+
+func (a *app) useStickyDisk() {
+	a.sticky = true
+	a.paths = a.destination
+	a.backup = false
+}
+
+func (o *operator) stickyCommands() []action {
+	update := func(a *app) string { return o.edit(a, func(f *taskFile) { f.edit = renamed(f.edit) }) }
+	risky := func(change func(*taskFile)) func(*app) {
+		return func(a *app) { o.try("%s", o.edit(a, change)) }
+	}
+	return append(o.clusterCommands(), []action{
+		{8, func(a *app) { o.harmless(a, "%s %s", update(a), o.maybeDetach()) }},
+		{3, func(a *app) { o.harmless(a, "task restart %s", a.job) }},
+		{2, o.stopInstance},
+		{1, o.changeSecret},
+		{1, func(a *app) { o.try("%s -detach", update(a)); o.try("deployment fail %s", a.job) }},
+		{2, risky(func(f *taskFile) { f.task = renamed(f.task) })},
+		{1, risky(func(f *taskFile) { f.destination = pick(o.r, "", "/elsewhere") })},
+		{2, risky(func(f *taskFile) { f.destination = "/data" })},
+		{3, func(a *app) { o.try("task revert %s %s", a.job, pick(o.r, "", "previous", "1", "2")) }},
+		{4, func(a *app) { o.try("task scale %s %d", a.job, 3-a.count) }},
+		{2, func(a *app) { o.harmless(a, "task scale %s 0", a.job) }},
+		{2, func(a *app) { o.harmless(a, "stop %s", a.job) }},
+		{2, func(a *app) { o.try("stop -purge %s", a.job) }},
+		{6, o.moveStickyDisk},
+		{2, func(a *app) { o.strikeAtHandover("node drain -detach " + o.machine(a).Name) }},
+		{1, func(a *app) { o.strikeAtHandover("task scale -detach " + a.job + " 2") }},
+		{1, func(a *app) { o.strikeAtHandover(update(a) + " -detach") }},
+		{3, func(*app) { o.try("operator snapshot restore %s", o.snapshotFile()) }},
+		{6, func(a *app) { o.follow(o.cube("status " + a.job).suggestions()) }},
+	}...)
+}
+
+// moveStickyDisk drains a node, and makes sure that the others can take its instances.
+func (o *operator) moveStickyDisk(a *app) {
+	for _, m := range o.Clients {
+		o.cube("node eligibility -enable " + m.nodeID())
+	}
+	o.drain(a)
+}
+
+// strandStickyDisks models a limit of the promise: Cube doesn't find the sticky disks of a machine's former identity.
+func (o *operator) strandStickyDisks(m *Agent) {
+	for _, t := range o.find(func(t dataset) bool { return t.sticky && t.machine == m.Name }) {
+		o.update(t.datasetKey, func(t *dataset) { t.stranded = true })
+	}
+}
+
+// forgetStickyDisk models a limit of the promise: new servers look for a sticky disk where the snapshot has it. They
+// don't know a disk that has begun since.
+func (o *operator) forgetStickyDisk(t dataset) {
+	then := o.saved.rows[t.datasetKey]
+	o.excuse(func(now dataset) bool {
+		return now.datasetKey == t.datasetKey && (then == nil || !continues(now.rows, then))
+	})
+	m := o.named(t.machine)
+	if t.place != o.saved.places[t.datasetKey] || m.nodeID() != o.saved.nodes[m] {
+		o.update(t.datasetKey, func(t *dataset) { t.stranded = true })
+	}
+}
+
+// strikeAtHandover runs a line, and cuts off the first machine that gets a disk, before it can tell the servers.
+func (o *operator) strikeAtHandover(line string) {
+	disks := func(m *Agent) []string {
+		dirs, _ := filepath.Glob(filepath.Join(m.cfg.DataDir, "client", "alloc", "*", "data")) // The pattern is valid.
+		return dirs
+	}
+	var before []string
+	for _, m := range o.Clients {
+		before = append(before, disks(m)...)
+	}
+	o.insist(line)
+	for range 100 {
+		for _, m := range o.Clients {
+			isNew := func(dir string) bool { return !slices.Contains(before, dir) }
+			if o.faults[m] == "" && slices.ContainsFunc(disks(m), isNew) {
+				o.strike(m, cutOff)
+				return
+			}
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+}
+
+func TestStickyDiskArrivesAsItsNodeIsCutOff(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		if o.strikeAtHandover("node drain -detach " + o.dataOf(db).machine); len(o.faults) == 0 {
+			o.fail("no machine has got the disk")
+		}
+		o.pause(120)
+		for m := range o.faults {
+			o.repair(m)
+		}
+		o.pause(120)
+		if o.observe(); !db.settled {
+			o.fail("db doesn't run:\n%s", o.cube("status db").out)
+		}
+	}, useStickyDisks)
+}
