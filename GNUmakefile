@@ -49,7 +49,7 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -v -full \
 		-run '^(TestRevertAfterAMonth|TestReplacingInstancesAddsNoSeries)$$'
 	$(GO) test -tags integration,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
-		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestShipCode|TestRollingUpgrade)$$'
+		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestShipCode|TestRollingUpgrade|TestExamples)$$'
 
 .PHONY: test-kernel
 test-kernel: ## test the tunnel with the kernel's WireGuard, in an emulated machine; needs root, installs packages
