@@ -67,6 +67,12 @@ func (b *VolumeBinding) Lacks(n *Node) Reason {
 	return NewReason(ReasonVolumeRecreated, b.Volume)
 }
 
+// PassesTo reports whether the binding is to a shared volume, and its job may have been renamed to j. owner is the
+// binding's job, or nil if that was purged.
+func (b *VolumeBinding) PassesTo(j, owner *Job) bool {
+	return b.Shared && (owner == nil || owner.Stopped) && NamespaceOf(b.Job) == j.Namespace()
+}
+
 // Lost reports whether the slot had a volume on n that is gone, and that n would create again if it ran the slot.
 func (b *VolumeBinding) Lost(n *Node) bool {
 	return HasOwnerInName(b.Volume) && !b.Pending && n.Volume(b.Volume) == nil

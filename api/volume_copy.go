@@ -49,6 +49,8 @@ type TrashedCopy struct {
 	Size         int64         `json:",omitempty"` // bytes; 0 until it has been measured
 	Move         string        `json:",omitempty"` // the VolumeMove that replaced the data; empty if it was deleted
 	Path         string        // where the files are on the node
+	// History has the CopyRecord.ID that the data had, and then its Replaces. A recovered copy continues it.
+	History []string `json:",omitempty"`
 }
 
 // VolumeRecovery is a request to use another copy of a volume: one in a node's trash, or one that no instance uses.

@@ -80,6 +80,9 @@ func (s *state) guard(c *Command) Result {
 		return result
 	}
 	diff := comparison{before: &saved.tables, after: &s.tables, automatic: strings.HasPrefix(c.Who, "leader/")}
+	if r, ok := c.Body.(*ReleaseVolume); ok {
+		diff.deleted = r.Deleted
+	}
 	for _, k := range s.changes[len(saved.changes):] {
 		diff.row(k)
 	}
@@ -143,6 +146,7 @@ type comparison struct {
 	before, after *tables
 	// automatic is set for the leader's own decisions. Nobody could consent, so only data that is known counts.
 	automatic bool
+	deleted   bool // the command follows the deletion of a volume, which explains why its node lacks it
 	compared  map[WatchKey]bool
 }
 

@@ -37,15 +37,20 @@ func (c *comparison) mounts(old, next *api.Job) {
 	}
 }
 
-// unboundCopies is like copiesOf for the created volumes that a job would use without being bound to them: they were
-// released or recovered, or the job runs on every node.
+// unboundCopies is like copiesOf for the volumes that a job would use without being bound to them: they were released
+// or recovered, or the job runs on every node. A directory of the host only counts for a job that writes to it alone.
 func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
 	for task, r := range writtenVolumes(j) {
-		if !r.Creates() || r.Borrowed || len(t.volumes.nodesOf(j.Name, r.Source, false)) > 0 {
+		if !r.Creates() && !j.WritesAlone(task, r.Source) || r.Borrowed ||
+			len(t.volumes.nodesOf(j.Name, r.Source, false)) > 0 {
 			continue
 		}
-		for _, n := range t.nodesWith(r.Source) {
-			if t.volumes.unbound(n.ID, r.Source) {
+		nodes, sharing := t.nodesWith(r.Source), t.nodeSharing(r.Source)
+		if sharing != nil {
+			nodes = append(nodes, sharing)
+		}
+		for _, n := range nodes {
+			if (n == sharing || t.volumes.unbound(n.ID, r.Source)) && (r.Creates() || n.LacksVolume(j, r) == "") {
 				copies = append(copies, []api.VolumeBinding{{Job: j.Name, Task: task.Name, Volume: r.Source,
 					NodeID: n.ID, Copy: n.Volume(r.Source).ID, Use: r.Use()}})
 			}
@@ -95,7 +100,7 @@ func (c *comparison) splits(old, next *api.Job) {
 		switch {
 		case copies < 2:
 			continue
-		case r.Access == api.AccessSingleWriter && c.before.isShared(r.Source):
+		case r.Access == api.AccessSingleWriter && c.before.nodeSharing(r.Source) != nil:
 			kind, copies = api.LossWriters, 2 // A third writer is nothing new.
 		case r.Replicated:
 			continue
@@ -121,14 +126,15 @@ func (c *comparison) splits(old, next *api.Job) {
 	}
 }
 
-// isShared reports whether nodes share a volume through a network file system.
-func (t *tables) isShared(volume string) (shared bool) {
+// nodeSharing returns one of the nodes that share a volume through a network file system, or nil if none does.
+func (t *tables) nodeSharing(volume string) (found *api.Node) {
 	t.nodes.rows.Scan(func(n nodeRow) bool {
-		v := n.node.Volume(volume)
-		shared = v != nil && v.Shared
-		return !shared
+		if v := n.node.Volume(volume); v != nil && v.Shared {
+			found = n.node
+		}
+		return found == nil
 	})
-	return shared
+	return found
 }
 
 // sharedCopies returns among how many copies the writers of a multi-writer volume may be spread. A directory that the
@@ -152,11 +158,12 @@ func (c *comparison) newMounts(old, next *api.Job) {
 		known[r.Source] = true
 	}
 	for task, r := range writtenVolumes(next) {
-		if !known[r.Source] && r.Creates() && len(c.before.volumes.nodesOf(next.Name, r.Source, false)) == 0 {
+		if !known[r.Source] && !r.Borrowed && !next.Type.EveryNode() &&
+			len(c.before.volumes.nodesOf(next.Name, r.Source, false)) == 0 {
 			c.adoption(next, r)
 		}
-		if (!known[r.Source] || old.Stopped) && next.WritesAlone(task, r.Source) && c.before.isShared(r.Source) &&
-			c.after.hasSoleWriter(r.Source, next) {
+		if (!known[r.Source] || old.Stopped) && next.WritesAlone(task, r.Source) &&
+			c.before.nodeSharing(r.Source) != nil && c.after.hasSoleWriter(r.Source, next) {
 			c.Losses = append(c.Losses,
 				api.Loss{Kind: api.LossWriters, Name: r.Source, Data: api.VolumeData{Job: next.Name, Volume: r.Source}})
 		}
@@ -166,15 +173,17 @@ func (c *comparison) newMounts(old, next *api.Job) {
 // adoption finds the backups that end when a job takes over a released volume, and the data that the job left behind
 // when it still ran on every node.
 func (c *comparison) adoption(j *api.Job, r *api.VolumeRequest) {
+	backedUp := c.before.mountOf(j, []api.VolumeBinding{{Volume: r.Source}}).backedUp
 	for _, n := range c.before.nodesWith(r.Source) {
 		row, _ := c.before.backedUp(CopyOf(n.ID, n.Volume(r.Source)))
-		if row.Wanted && !r.Borrowed && !c.before.mountOf(j, []api.VolumeBinding{{Volume: r.Source}}).backedUp {
+		if row.Wanted && !backedUp && c.before.volumes.unbound(n.ID, r.Source) &&
+			n.Volume(r.Source).Namespaces.Allows(j.Namespace()) {
 			c.lose(api.LossBackups, n.ID, r.Source)
 		}
 	}
 	earlier := (&api.Job{Name: j.Name, Type: api.JobSystem}).OwnVolume(api.PlainVolumeName(r.Source))
 	for _, n := range c.before.nodesWith(earlier) {
-		if !j.Type.EveryNode() && !n.Volume(earlier).Empty {
+		if !n.Volume(earlier).Empty {
 			c.lose(api.LossRetyped, n.ID, earlier).Data.Job = j.Name
 		}
 	}
@@ -217,7 +226,7 @@ func (c *comparison) releases() {
 		if n, _ := c.before.nodes.get(b.NodeID); !c.before.controls(b.NodeID) || n.node.Restored {
 			c.lose(api.LossSecondWriter, b.NodeID, b.Volume)
 		}
-		if c.before.mayHaveMoved(b) {
+		if !c.deleted && c.before.mayHaveMoved(b) {
 			c.unknownWriters(b.Volume)
 		}
 		return true
@@ -292,10 +301,13 @@ func (c *comparison) unknownWriters(volume string) {
 // released, or the servers were rebuilt from an older snapshot.
 func (c *comparison) strays(m *api.VolumeMove) {
 	name := m.Volume.Name
-	if !api.HasOwnerInName(name) || api.IsEveryNodeVolume(name) {
+	if api.IsEveryNodeVolume(name) {
 		return
 	}
 	for _, n := range c.before.nodesWith(name) {
+		if row, _ := c.before.backedUp(CopyOf(n.ID, n.Volume(name))); !api.HasOwnerInName(name) && !row.Wanted {
+			continue // Nothing says that this directory of a host has the job's data.
+		}
 		if n.ID != m.From && n.ID != m.To && !n.Volume(name).Empty && c.before.volumes.unbound(n.ID, name) {
 			l := c.lose(api.LossReplaced, n.ID, name)
 			l.Since, l.Data.Lost = m.Backup.Time, !c.before.controls(n.ID)

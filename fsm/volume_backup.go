@@ -279,7 +279,8 @@ func (s *state) releaseBackups(node, volume string) {
 	if !ok {
 		return
 	}
-	if n, ok := s.nodes.get(node); ok && n.node.Volume(volume) != nil && n.node.Volume(volume).Made == nil {
+	shared := c.NodeID == "" // It is released to let its writer go on with the same data.
+	if n, ok := s.nodes.get(node); ok && !shared && n.node.Volume(volume) != nil && n.node.Volume(volume).Made == nil {
 		// Nothing tells whether a configured directory still has the same data.
 		v = BackedUpVolume{VolumeCopy: c, Lineage: s.text.Format(s.newID())}
 	}

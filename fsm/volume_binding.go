@@ -176,16 +176,33 @@ func (s *state) bind(job *api.Job, p *api.Placement) {
 		requests := job.Task(p.Task).Volumes
 		r := &requests[slices.IndexFunc(requests, func(r api.VolumeRequest) bool { return r.Source == volume })]
 		b.Borrowed, b.Use = r.Borrowed, r.Use()
-		if owner := s.currentJob(b.Job); owner != nil { // The placement may be of a release step or an older version.
-			b.Use = s.mountOf(owner, []api.VolumeBinding{b}).use(b.Use)
+		old, bound := s.volumes.of(job, p.Task, p.Slot, volume)
+		// The placement may be of a release step or an older version. If that version begins a new copy, nobody has
+		// consented to its loss yet.
+		if owner := s.currentJob(b.Job); owner != nil {
+			if use := s.mountOf(owner, []api.VolumeBinding{b}).use(b.Use); bound || job.Parent != "" || !use.Unused {
+				b.Use = use
+			}
 		}
-		if old, ok := s.volumes.bySlot.Get(b); ok {
-			b.Restored = old.Restored && !old.Shared
-		}
-		if old, ok := s.volumes.of(job, p.Task, p.Slot, volume); ok && old.Shared && job.Parent == "" {
-			s.volumes.remove(old) // If the task got its old name back, this would point at the wrong node.
+		b.Restored = old.Restored && !old.Shared
+		if b.Shared && job.Parent == "" {
+			s.dropPredecessors(job, b)
 		}
 		s.volumes.put(b)
+	}
+}
+
+// dropPredecessors deletes the bindings that a slot had to a shared volume before its task or job was renamed. If the
+// old name came back, they would point at the wrong node.
+func (s *state) dropPredecessors(job *api.Job, b api.VolumeBinding) {
+	if old, bound := s.volumes.of(job, b.Task, b.Slot, b.Volume); bound {
+		s.volumes.remove(old)
+	} else if job.WritesAlone(job.Task(b.Task), b.Volume) {
+		for _, o := range s.volumes.bySlot.Items() {
+			if o.Volume == b.Volume && o.PassesTo(job, s.currentJob(o.Job)) {
+				s.volumes.remove(o)
+			}
+		}
 	}
 }
 

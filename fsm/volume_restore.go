@@ -169,6 +169,8 @@ func (s *state) switchToRestored(m *api.VolumeMove) {
 		s.markReplaced(m.From, replaced.ID)
 	} else if _, marked := s.volumes.replaced.Get(restored.ID); marked {
 		m.Replaces = s.historyOf(restored) // It gets a new ID that way.
+	} else if m.Backup.Source == api.FromTrash {
+		m.Replaces = m.Volume.Replaces // A snapshot of the cluster may still know the copy that was deleted.
 	}
 	s.putBackedUp(BackedUpVolume{VolumeCopy: restored, Lineage: m.Backup.Lineage, Restore: m.ID,
 		RestoredFrom: backup, Stores: stores})

@@ -50,6 +50,8 @@ type State interface {
 	VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding]
 	// VolumeBindingsOn returns the bindings of all jobs for a volume on the node with the given ID.
 	VolumeBindingsOn(node, volume string) []api.VolumeBinding
+	// AllVolumeBindings returns the bindings of all jobs, including those to nodes that were removed.
+	AllVolumeBindings() []api.VolumeBinding
 	// VolumeData describes the data in a node's volume. It is only called to explain why a slot is waiting.
 	VolumeData(node, volume string) api.VolumeData
 	// StickyDisk returns who has the sticky disk of an allocation's slot. It is zero if nobody has had one.

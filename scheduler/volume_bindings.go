@@ -265,9 +265,13 @@ func (r *request) mayContinue(n *api.Node, v *api.NodeVolume, b api.VolumeBindin
 // returns "" if there is nothing to suggest.
 func (r *request) createAdvice(candidates []*api.Node) api.Reason {
 	for _, v := range r.task.Volumes {
+		has := func(n *api.Node) bool {
+			return n.Volume(v.Source) != nil &&
+				(n.Status != api.NodeDown || !slices.Contains(n.ReplacedVolumes, v.Source))
+		}
 		switch name := api.QualifiedName(r.job.Namespace(), v.Source); {
 		case api.HasOwnerInName(v.Source):
-		case slices.ContainsFunc(r.view.nodes, func(n *api.Node) bool { return n.Volume(v.Source) != nil }):
+		case slices.ContainsFunc(r.view.nodes, has):
 		case len(candidates) == 1:
 			return api.NewReason(api.ReasonCreateVolume, name, candidates[0].Name)
 		case len(candidates) > 1:

@@ -28,14 +28,12 @@ func (r *request) findEarlierWriter(volume string) *earlierWriter {
 			return r.mayStillWrite(b)
 		}
 	}
-	for _, n := range r.view.nodes {
-		if v := n.Volume(volume); v == nil || !v.Shared {
-			continue
-		}
-		for _, b := range r.view.state.VolumeBindingsOn(n.ID, volume) {
-			j := r.view.state.Job(b.Job)
-			if w := r.mayStillWrite(b); w != nil && (j == nil || j.Stopped) &&
-				api.NamespaceOf(b.Job) == r.job.Namespace() {
+	if api.HasOwnerInName(volume) { // Cube creates no shared volumes.
+		return nil
+	}
+	for _, b := range r.view.state.AllVolumeBindings() {
+		if b.Volume == volume && b.PassesTo(r.job, r.view.state.Job(b.Job)) {
+			if w := r.mayStillWrite(b); w != nil {
 				return w
 			}
 		}
@@ -74,13 +72,18 @@ func (r *request) writerAdvice(instance string, w *earlierWriter) api.Reason {
 	return api.NewReason(api.ReasonAwaitsWriter, instance, w.Volume, w.suspect, cmp.Or(id, w.NodeName))
 }
 
-// migrate returns the task's migrate block, with the order that its volumes allow.
+// migrate returns the task's migrate block, with the order that its volumes allow. While a deployment is on hold, a
+// drain also moves instances of the version before.
 func (r *request) migrate() api.Migrate {
 	m := r.task.Migrate
-	if slices.ContainsFunc(r.bound.bySlot[0], func(b api.VolumeBinding) bool {
-		return b.Shared && r.job.WritesAlone(r.task, b.Volume)
-	}) {
+	if r.writesSharedAlone() || r.before != nil && r.before.writesSharedAlone() {
 		m.Order = api.OrderStopFirst
 	}
 	return m
+}
+
+func (r *request) writesSharedAlone() bool {
+	return slices.ContainsFunc(r.bound.bySlot[0], func(b api.VolumeBinding) bool {
+		return b.Shared && r.job.WritesAlone(r.task, b.Volume)
+	})
 }

@@ -39,7 +39,10 @@ func (r *request) findUnclaimed(volume string) *unclaimedVolumes {
 	if len(u.all) == 0 {
 		return nil
 	}
-	u.ambiguous = api.HasOwnerInName(volume) && len(u.withData) > max(1, r.task.Count) && !r.task.Volumes[i].Replicated
+	// The directories of several hosts may have been filled alike. One that was moved or restored has a job's writes.
+	written := api.HasOwnerInName(volume) ||
+		slices.ContainsFunc(u.withData, func(n *api.Node) bool { return len(n.Volume(volume).Replaces) > 0 })
+	u.ambiguous = written && len(u.withData) > max(1, r.task.Count) && !r.task.Volumes[i].Replicated
 	return u
 }
 

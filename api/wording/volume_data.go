@@ -119,6 +119,10 @@ func SpareCopyProblem(node string, v *api.NodeVolume) api.Problem {
 	}
 	p.Hint = fmt.Sprintf("Its files are in %s. To switch to it, run 'cube volume recover %s %.8s'. To give it up, run "+
 		"'cube volume %s -node %s %[2]s'.", v.Path, v.Name, v.ID, giveUp, node)
+	if v.Empty {
+		p.Reason = fmt.Sprintf("Node %s has an empty copy of volume %s that no instance uses.", node, v.Name)
+		p.Hint = fmt.Sprintf("To give it up, run 'cube volume %s -node %s %s'.", giveUp, node, v.Name)
+	}
 	return p
 }
 

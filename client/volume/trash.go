@@ -79,6 +79,7 @@ func (s *Store) prepareTrash(name, move string) (api.TrashedCopy, error) {
 	t := api.TrashedCopy{ID: newID(), Volume: name, Namespaces: v.Namespaces, SingleWriter: v.SingleWriter,
 		Host: v.Made == nil, Move: move, At: now, Until: now.Add(api.TrashRetention)}
 	t.Path = s.trashPath(t.ID, trashData)
+	t.History = append([]string{s.record(name).ID}, s.record(name).Replaces...)
 	all, own := s.trash(), int64(0)
 	for _, o := range all {
 		if slices.Equal(o.Namespaces, t.Namespaces) {

@@ -300,6 +300,9 @@ func (o *operator) excuseForgottenCopies() {
 			continue
 		}
 		m, then := o.named(t.machine), o.saved.places[t.datasetKey]
+		if first := o.saved.rows[t.datasetKey]; t.rows != nil && first != nil && t.rows[0] != first[0] {
+			o.update(t.datasetKey, func(t *dataset) { t.stranded = true }) // It has started over since.
+		}
 		if t.name != then.name || t.place != then && (o.faults[m] != "" || m.nodeID() != o.saved.nodes[m]) {
 			o.update(t.datasetKey, func(t *dataset) { t.excused, t.forgotten = true, true })
 		}
@@ -315,6 +318,17 @@ func (o *operator) excuseForgottenEdits() {
 			return t.app == a.name && (remounted || t.inImage || t.slot >= then.count || then.count > a.count)
 		})
 		a.taskFile = then
+	}
+}
+
+// excuseOwnerless models a limit of the promise: once a job is purged and its volume released, nothing says how the
+// next job should mount that volume.
+func (o *operator) excuseOwnerless(a *app) {
+	volumes, _, err := o.Up().ListVolumes(o.t.Context(), api.Query{Prefix: a.volume})
+	bound := func(v *api.VolumeView) bool { return v.Name == a.volume && len(v.Bindings) > 0 }
+	if err == nil && strings.Contains(o.requests.String(), a.volume+"/release") && o.jobOf(a) == nil &&
+		!slices.ContainsFunc(volumes, bound) {
+		o.excuse(func(t dataset) bool { return t.name == a.volume })
 	}
 }
 

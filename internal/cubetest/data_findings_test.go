@@ -290,3 +290,25 @@ func TestNoAdviceDeletesTheLastCopy(t *testing.T) {
 		}
 	})
 }
+
+func TestRebuiltServersRecognizeARecoveredCopy(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.must("stop db")
+		o.must("volume delete db-data_db")
+		o.must("volume recover db-data_db")
+		o.rebuildServers()
+		o.pause(60)
+		if o.observe(); !db.settled {
+			o.fail("db doesn't run:\n%s", o.cube("status db").out)
+		}
+	})
+}
+
+func TestCopyThatAnOldVersionBeginsIsGuarded(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.insist(o.edit(db, func(f *taskFile) { f.source = "other" }) + " -detach")
+		o.must("deployment fail db")
+		o.must("task scale -detach db 2")
+		o.refuses(o.edit(db, func(f *taskFile) { f.edit = "again" }), "-accept-loss db-data_db")
+	})
+}

@@ -50,7 +50,7 @@ type dataset struct {
 	forgotten bool
 	// unseen has the rows of such a copy. Cube goes back to it when its machine returns, and keeps the older one.
 	unseen []string
-	// stranded is set if Cube can't find a sticky disk. It may wait for consent, but not start without the rows.
+	// stranded is set if Cube can't recognize the data. It may wait for consent, but not start without the rows.
 	stranded bool
 }
 

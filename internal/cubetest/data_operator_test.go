@@ -120,6 +120,9 @@ func (o *operator) commands() []action {
 func (o *operator) edit(a *app, change func(*taskFile)) string {
 	f := a.taskFile
 	change(&f)
+	if f.source != a.source || f.destination != a.destination {
+		o.excuseOwnerless(a)
+	}
 	was := strings.Fields(strings.Trim(fmt.Sprintf("%+v", a.taskFile), "{}"))
 	for field := range strings.FieldsSeq(strings.Trim(fmt.Sprintf("%+v", f), "{}")) {
 		if !slices.Contains(was, field) {

@@ -22,6 +22,13 @@ func TestSharedVolumeNeverHasTwoWriters(t *testing.T) {
 			o.consents = true // Another app may have files in an image's VOLUME.
 			o.must("node drain -detach " + o.dataOf(db).machine)
 		},
+		"drain after a failed deployment": func(o *operator, db *app) {
+			o.consents = true
+			o.insist(o.edit(db, func(f *taskFile) { f.source = "other" }) + " -detach")
+			o.must("deployment fail db")
+			o.must("node drain -detach " + o.dataOf(db).machine)
+			o.must("task revert db 1")
+		},
 		"renamed task": func(o *operator, db *app) {
 			leave(o, db)
 			o.must(o.edit(db, func(f *taskFile) { f.task = "sql" }) + " -detach")
@@ -32,6 +39,23 @@ func TestSharedVolumeNeverHasTwoWriters(t *testing.T) {
 			o.refuses(rename, "corrupts a database")
 			o.enter("stop -detach db")
 			o.must(rename)
+		},
+		"renamed job and cluster restore": func(o *operator, db *app) {
+			o.consents = true
+			leave(o, db)
+			o.must("stop db")
+			o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }))
+			o.must("operator snapshot restore " + o.snapshotFile())
+		},
+		"renamed job and removed node": func(o *operator, db *app) {
+			o.consents = true
+			m := o.named(o.dataOf(db).machine)
+			o.strike(m, cutOff)
+			o.must("node remove -force " + m.Name)
+			o.must("stop db")
+			o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }) + " -detach")
+			o.strike(m, poweredOff)
+			o.must("volume release db-data")
 		},
 		"scaling": func(o *operator, db *app) { o.refuses("task scale db 2", "corrupts a database") },
 		"cluster restore": func(o *operator, db *app) {

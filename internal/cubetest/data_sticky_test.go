@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -97,6 +98,7 @@ func (o *operator) strikeAtHandover(line string) {
 			}
 		}
 		time.Sleep(5 * time.Millisecond)
+		synctest.Wait() // Nothing moves while the disks are read.
 	}
 }
 

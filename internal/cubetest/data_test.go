@@ -255,6 +255,9 @@ func (o *operator) bringBack(a *app) {
 			if strings.Contains(status.out, "lower the count") {
 				o.insist("task scale " + a.job + " 1")
 			}
+			if o.consents && strings.Contains(status.out, "to create the volume") {
+				o.insist("volume create -node " + o.workingMachine().Name + " " + a.volume)
+			}
 			o.follow(status.suggestions())
 			o.pause(10 + 10*round) // An instance that a restored state doesn't know runs for ten minutes.
 			o.observe()

@@ -506,6 +506,9 @@ func (w *World) StickyDisk(*api.AllocationRow) api.PreviousAllocation {
 	return api.PreviousAllocation{}
 }
 
+// AllVolumeBindings implements State.
+func (w *World) AllVolumeBindings() []api.VolumeBinding { return w.bindings }
+
 // VolumeBindingsOn implements State.
 func (w *World) VolumeBindingsOn(node, volume string) []api.VolumeBinding {
 	return slices.DeleteFunc(slices.Clone(w.bindings), func(b api.VolumeBinding) bool {

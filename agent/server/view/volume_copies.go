@@ -30,7 +30,7 @@ func CopyProblem(s *fsm.Snapshot, n *api.Node, v *api.NodeVolume) *api.Problem {
 		lost := func(b api.VolumeBinding) bool {
 			return b.Volume == v.Name && b.Copy != v.ID && s.VolumeData(b.NodeID, b.Volume).Lost
 		}
-		if slices.ContainsFunc(s.AllVolumeBindings(), lost) {
+		if !v.Empty && slices.ContainsFunc(s.AllVolumeBindings(), lost) {
 			return new(wording.LastCopyProblem(n.Name, v))
 		}
 		return new(wording.SpareCopyProblem(n.Name, v))

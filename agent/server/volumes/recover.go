@@ -168,6 +168,7 @@ func (s *Service) planRecovery(snapshot *fsm.Snapshot, spare spareCopy, from *ap
 		Backup: api.VolumeRestore{Source: api.FromVolume, ID: spare.id, Lineage: spare.id}}
 	if spare.trashed != nil {
 		c.Backup.Source = api.FromTrash
+		c.Volume.Replaces = spare.trashed.History
 	}
 	if from == nil {
 		if len(c.Volume.Namespaces) > 0 {
