@@ -89,7 +89,7 @@ func (o *operator) strikeAtHandover(line string) {
 		before = append(before, disks(m)...)
 	}
 	o.insist(line)
-	for range 100 {
+	for start := time.Now(); time.Since(start) < stopTime+time.Second; {
 		for _, m := range o.Clients {
 			isNew := func(dir string) bool { return !slices.Contains(before, dir) }
 			if o.faults[m] == "" && slices.ContainsFunc(disks(m), isNew) {
