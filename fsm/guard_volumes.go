@@ -41,16 +41,17 @@ func (c *comparison) mounts(old, next *api.Job) {
 // or recovered, or the job runs on every node. A directory of the host only counts for a job that writes to it alone.
 func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
 	for task, r := range writtenVolumes(j) {
-		if !r.Creates() && !j.WritesAlone(task, r.Source) || r.Borrowed ||
-			len(t.volumes.nodesOf(j.Name, r.Source, false)) > 0 {
+		alone := j.WritesAlone(task, r.Source) || task.Count == 0 && r.Access == api.AccessSingleWriter
+		if !r.Creates() && !alone || r.Borrowed || len(t.volumes.nodesOf(j.Name, r.Source, false)) > 0 {
 			continue
 		}
-		nodes, sharing := t.nodesWith(r.Source), t.nodeSharing(r.Source)
+		nodes, sharing := t.nodesWith(r.Source), t.nodesSharing(r.Source)
 		if sharing != nil {
-			nodes = append(nodes, sharing)
+			nodes = append(nodes, sharing[0])
 		}
 		for _, n := range nodes {
-			if (n == sharing || t.volumes.unbound(n.ID, r.Source)) && (r.Creates() || n.LacksVolume(j, r) == "") {
+			free := n.Volume(r.Source).Shared || t.volumes.unbound(n.ID, r.Source)
+			if free && (r.Creates() || n.LacksVolume(j, r) == "") {
 				copies = append(copies, []api.VolumeBinding{{Job: j.Name, Task: task.Name, Volume: r.Source,
 					NodeID: n.ID, Copy: n.Volume(r.Source).ID, Use: r.Use()}})
 			}
@@ -100,7 +101,7 @@ func (c *comparison) splits(old, next *api.Job) {
 		switch {
 		case copies < 2:
 			continue
-		case r.Access == api.AccessSingleWriter && c.before.nodeSharing(r.Source) != nil:
+		case r.Access == api.AccessSingleWriter && c.before.nodesSharing(r.Source) != nil:
 			kind, copies = api.LossWriters, 2 // A third writer is nothing new.
 		case r.Replicated:
 			continue
@@ -126,15 +127,15 @@ func (c *comparison) splits(old, next *api.Job) {
 	}
 }
 
-// nodeSharing returns one of the nodes that share a volume through a network file system, or nil if none does.
-func (t *tables) nodeSharing(volume string) (found *api.Node) {
+// nodesSharing returns the nodes that share a volume through a network file system.
+func (t *tables) nodesSharing(volume string) (nodes []*api.Node) {
 	t.nodes.rows.Scan(func(n nodeRow) bool {
 		if v := n.node.Volume(volume); v != nil && v.Shared {
-			found = n.node
+			nodes = append(nodes, n.node)
 		}
-		return found == nil
+		return true
 	})
-	return found
+	return nodes
 }
 
 // sharedCopies returns among how many copies the writers of a multi-writer volume may be spread. A directory that the
@@ -153,17 +154,18 @@ func (t *tables) sharedCopies(j *api.Job, r *api.VolumeRequest) int {
 
 // newMounts judges the volumes that a job begins to write to. Their data may come from another job.
 func (c *comparison) newMounts(old, next *api.Job) {
-	known := map[string]bool{}
-	for _, r := range writtenVolumes(old) {
+	known, written := map[string]bool{}, map[string]bool{}
+	for task, r := range writtenVolumes(old) {
 		known[r.Source] = true
+		written[r.Source] = written[r.Source] || task.Count > 0 && !old.Stopped
 	}
 	for task, r := range writtenVolumes(next) {
 		if !known[r.Source] && !r.Borrowed && !next.Type.EveryNode() &&
 			len(c.before.volumes.nodesOf(next.Name, r.Source, false)) == 0 {
 			c.adoption(next, r)
 		}
-		if (!known[r.Source] || old.Stopped) && next.WritesAlone(task, r.Source) &&
-			c.before.nodeSharing(r.Source) != nil && c.after.hasSoleWriter(r.Source, next) {
+		if !written[r.Source] && !next.Stopped && next.WritesAlone(task, r.Source) &&
+			c.before.nodesSharing(r.Source) != nil && c.after.hasSoleWriter(r.Source, next) {
 			c.Losses = append(c.Losses,
 				api.Loss{Kind: api.LossWriters, Name: r.Source, Data: api.VolumeData{Job: next.Name, Volume: r.Source}})
 		}
@@ -174,7 +176,7 @@ func (c *comparison) newMounts(old, next *api.Job) {
 // when it still ran on every node.
 func (c *comparison) adoption(j *api.Job, r *api.VolumeRequest) {
 	backedUp := c.before.mountOf(j, []api.VolumeBinding{{Volume: r.Source}}).backedUp
-	for _, n := range c.before.nodesWith(r.Source) {
+	for _, n := range append(c.before.nodesWith(r.Source), c.before.nodesSharing(r.Source)...) {
 		row, _ := c.before.backedUp(CopyOf(n.ID, n.Volume(r.Source)))
 		if row.Wanted && !backedUp && c.before.volumes.unbound(n.ID, r.Source) &&
 			n.Volume(r.Source).Namespaces.Allows(j.Namespace()) {
@@ -321,10 +323,23 @@ func (c *comparison) removal(n *api.Node) {
 		bound := c.before.volumes.on(n.ID, v.Name)
 		switch {
 		case v.Shared, n.Status != api.NodeReady && slices.Contains(n.ReplacedVolumes, v.Name):
-		case len(bound) > 0 && c.before.mayHoldData(bound[0]), v.Made != nil && !v.Empty:
+		case len(bound) > 0 && c.before.mayHoldData(bound[0]),
+			!v.Empty && (v.Made != nil || c.before.awaited(n, v)):
 			c.lose(api.LossNodeRemoved, n.ID, v.Name)
 		}
 	}
+}
+
+// awaited reports whether a job that is bound to no copy of a volume would use this one.
+func (t *tables) awaited(n *api.Node, v api.NodeVolume) bool {
+	for _, j := range t.jobs.all() {
+		for _, bound := range t.unboundCopies(j.current()) {
+			if bound[0].NodeID == n.ID && bound[0].Volume == v.Name {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // deletion judges the one change that happens on a node before the state shows it.

@@ -14,6 +14,8 @@ type RegisterNode struct {
 	Node      *api.Node
 	Ready     bool
 	SeenIndex uint64 `json:",omitempty"`
+	// Running lists the node's live instances, if this is its first registration after a restore of the cluster.
+	Running []api.ID `json:",omitempty"`
 }
 
 func (s *state) checkNewNode(n *api.Node) error {
@@ -105,6 +107,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	}
 	s.followCopies(&node, !known)
 	s.refreshBindings(&node)
+	s.stopRevivedWriters(old, b.Running)
 	s.queueVolumeProblems(&node, old)
 	if engineBack {
 		s.evaluateKept(row)
@@ -120,9 +123,9 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 
 // staysReady reports whether a registration only reports a change, so that there are no leftover instances to stop. A
 // restart of the agent may leave some, and so may a restore of the cluster. Other nodes must then wait for those that
-// write to a shared volume.
+// write to a volume.
 func staysReady(old, n *api.Node) bool {
-	return old.Status == api.NodeReady && old.Incarnation == n.Incarnation && !(old.Restored && sharesVolumes(n))
+	return old.Status == api.NodeReady && old.Incarnation == n.Incarnation && !(old.Restored && len(n.Volumes) > 0)
 }
 
 // NodeReady marks a node as ready after it has cleaned up its leftover instances. The command is rejected if the node

@@ -304,6 +304,26 @@ func (s *state) stopWithoutData(node string) {
 	}
 }
 
+// stopRevivedWriters keeps a node from starting a snapshot's instance again, if that must write alone to a shared
+// volume. Its successor may still run on another node, and only a new placement waits for that.
+func (s *state) stopRevivedWriters(n *api.Node, running []api.ID) {
+	if n == nil || !n.Restored {
+		return
+	}
+	for _, a := range s.liveAllocations(s.handles[n.ID]) {
+		j := s.jobs.get(s.names[a.job])
+		version := j.version(uint64(a.version)).job
+		alone := slices.ContainsFunc(n.Volumes, func(v api.NodeVolume) bool {
+			return v.Shared && version.WritesAlone(version.Task(s.names[a.task]), v.Name)
+		})
+		stop := api.Stop{Allocation: a.id, Reason: api.NewReason(api.ReasonVolumeRestored)}
+		if alone && !slices.Contains(running, a.id) && s.stop(j, stop) {
+			s.emitStopping(nil, stop)
+			s.evaluate(j, api.CauseRestore, "", nil)
+		}
+	}
+}
+
 // VolumeBindings yields a job's bindings for the given volume, ordered by slot and task. owner is the value of
 // Job.VolumeOwner.
 func (s *Snapshot) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding] {

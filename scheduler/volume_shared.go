@@ -10,7 +10,7 @@ import (
 // Every node that shares a volume sees the same files, so no single node can keep a second writer out. The instance
 // that must write alone therefore waits until its predecessor has stopped, wherever that was.
 
-// earlierWriter is a binding to a shared volume whose instance may still be running.
+// earlierWriter is a binding whose instance may still be running.
 type earlierWriter struct {
 	api.VolumeBinding
 	suspect  string // the name of the node where it would run
@@ -44,14 +44,12 @@ func (r *request) findEarlierWriter(volume string) *earlierWriter {
 func (r *request) mayStillWrite(b api.VolumeBinding) *earlierWriter {
 	switch n := r.view.node(b.NodeID); {
 	case !b.Shared:
-		return nil
+		return r.forgottenWriter(b)
 	case n == nil || n.Status != api.NodeReady || n.EngineDown() || n.Restored:
-		return &earlierWriter{VolumeBinding: b, suspect: b.NodeName}
+		return &earlierWriter{VolumeBinding: b, suspect: b.NodeName, stopping: reconnecting(n)}
 	}
-	for _, n := range r.view.nodes { // The instance may have moved after the snapshot.
-		if b.Restored && (n.Restored || n.Status == api.NodeInitializing) && n.Volume(b.Volume) != nil {
-			return &earlierWriter{VolumeBinding: b, suspect: n.Name}
-		}
+	if w := r.forgottenWriter(b); w != nil {
+		return w
 	}
 	if b.Job == r.job.Name && b.Task == r.task.Name {
 		return nil // Updates and drains stop the slot's own instance first.
@@ -63,6 +61,24 @@ func (r *request) mayStillWrite(b api.VolumeBinding) *earlierWriter {
 	}
 	return nil
 }
+
+// forgottenWriter looks for a node that the instance may have moved to after a restored snapshot was taken. Unless the
+// volume is shared, a node that is down doesn't count: its copy is kept, and is a problem when it returns.
+func (r *request) forgottenWriter(b api.VolumeBinding) *earlierWriter {
+	if !b.Restored {
+		return nil
+	}
+	for _, n := range r.view.nodes {
+		if n.ID != b.NodeID && (n.Restored || n.Status == api.NodeInitializing) && n.Volume(b.Volume) != nil &&
+			(b.Shared || reconnecting(n)) {
+			return &earlierWriter{VolumeBinding: b, suspect: n.Name, stopping: reconnecting(n)}
+		}
+	}
+	return nil
+}
+
+// reconnecting reports whether a node that has yet to account for its instances will soon be either ready or down.
+func reconnecting(n *api.Node) bool { return n != nil && n.Status != api.NodeDown && !n.EngineDown() }
 
 func (r *request) writerAdvice(instance string, w *earlierWriter) api.Reason {
 	if w.stopping {

@@ -227,7 +227,8 @@ func (o *operator) wipeVolume(a *app) {
 // readReports looks whether Cube has reported the volumes that were wiped.
 func (o *operator) readReports() {
 	for _, t := range o.find(func(t dataset) bool { return t.wiped && !t.reported }) {
-		if strings.Contains(o.cube("status").out, t.name+": Volume was emptied") {
+		if strings.Contains(o.cube("status").out, t.name+": Volume was emptied") ||
+			emptySize.MatchString(o.cube("volume status "+t.name).out) { // Nothing has tried to start on it yet.
 			o.update(t.datasetKey, func(t *dataset) { t.reported = true })
 		}
 	}
@@ -245,6 +246,7 @@ func (o *operator) crashLeader() {
 
 // rebuildServers replaces all servers with a new one, which gets the latest snapshot.
 func (o *operator) rebuildServers() {
+	o.excuseReleasedCopies()
 	o.tell("FAULT: all servers are lost")
 	for _, s := range o.Servers {
 		s.Crash()
@@ -307,6 +309,20 @@ func (o *operator) excuseForgottenCopies() {
 			o.update(t.datasetKey, func(t *dataset) { t.excused, t.forgotten = true, true })
 		}
 	}
+}
+
+// excuseReleasedCopies models a limit of the promise: only the servers know which of two copies was released.
+func (o *operator) excuseReleasedCopies() {
+	usable := map[string]int{}
+	volumes, _, _ := o.Up().ListVolumes(o.t.Context(), api.Query{}) // There may be no leader.
+	for _, v := range volumes {
+		if v.Made != nil && v.NodeStatus == api.NodeReady && !v.Empty && !v.Replaced {
+			usable[v.Name]++
+		}
+	}
+	o.excuse(func(t dataset) bool {
+		return usable[t.name] > 1 && strings.Contains(o.requests.String(), t.name+"/release")
+	})
 }
 
 // excuseForgottenEdits models a limit of the promise: new servers run the jobs of the snapshot. They can't know that a

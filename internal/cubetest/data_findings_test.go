@@ -312,3 +312,13 @@ func TestCopyThatAnOldVersionBeginsIsGuarded(t *testing.T) {
 		o.refuses(o.edit(db, func(f *taskFile) { f.edit = "again" }), "-accept-loss db-data_db")
 	})
 }
+
+func TestReleasedHostVolumeKeepsItsNode(t *testing.T) {
+	withOperator(t, 10, func(o *operator) { // Only n1 has the directory.
+		o.must("stop db")
+		o.must("volume release -node n1 db-data")
+		o.strike(o.named("n1"), poweredOff)
+		o.pause(60)
+		o.refuses("node remove n1", "-accept-loss db-data")
+	})
+}

@@ -63,6 +63,29 @@ func TestSharedVolumeNeverHasTwoWriters(t *testing.T) {
 			o.must("task restart db")
 			o.must("operator snapshot restore " + o.snapshotFile())
 		},
+		"drain and new servers": func(o *operator, db *app) {
+			o.consents = true
+			o.must("node drain -detach " + o.dataOf(db).machine)
+			o.rebuildServers() // This makes the first node forget its instance.
+			o.pause(30)
+			leave(o, db)
+			o.must("task restart db")
+			o.rebuildServers()
+			o.pause(30)
+		},
+		"purged job and cluster restore": func(o *operator, db *app) {
+			o.consents = true
+			leave(o, db)
+			o.must("stop -purge db")
+			o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }))
+			o.must("operator snapshot restore " + o.snapshotFile())
+		},
+		"scaling up from 0": func(o *operator, db *app) {
+			o.must("task scale db 0")
+			o.must(o.edit(db, func(f *taskFile) { f.job, f.count = "db2", 1 }))
+			o.refuses("task scale db 1", "corrupts a database")
+			o.must("stop db")
+		},
 		"rejoin": func(o *operator, db *app) {
 			o.rejoin(o.named(o.dataOf(db).machine))
 			o.pause(90)
@@ -85,4 +108,16 @@ func TestSharedVolumeStaysGuardedOnAnotherNode(t *testing.T) {
 		o.must("task restart db")
 		o.refuses(o.edit(db, func(f *taskFile) { f.source = "other" }), "would no longer see its data")
 	})
+}
+
+func TestReleasedSharedVolumeKeepsItsBackups(t *testing.T) {
+	for _, stop := range []string{"stop -purge db", "task scale db 0"} {
+		replayShared(t, func(o *operator, db *app) {
+			o.must(o.edit(db, func(f *taskFile) { f.backup = true }))
+			o.must(stop)
+			o.must("volume release -node " + o.dataOf(db).machine + " db-data")
+			o.refuses(o.edit(db, func(f *taskFile) { f.backup = false }), "-accept-loss db-data")
+			o.must(o.unchanged(db))
+		})
+	}
 }

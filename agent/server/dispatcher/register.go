@@ -110,6 +110,11 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 		// An agent that has no cluster ID yet may not have discovered all of its containers, so don't mark its node as
 		// ready.
 		c.Ready = clean && r.ClusterID != ""
+		for _, item := range r.Inventory {
+			if known.Restored && !item.Phase.Terminal() {
+				c.Running = append(c.Running, item.ID)
+			}
+		}
 	}
 	if _, err := s.replica.Apply(c, replica.NodeOrigin(r.Node.ID)); err != nil {
 		return nil, nil, err

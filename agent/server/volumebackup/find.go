@@ -201,8 +201,8 @@ func (f found) checkLatest(backups []*manifest) error {
 		}
 	}
 	if newest.Missed != "" {
-		return api.Errorf(api.CodeAmbiguous, "the latest backup %s lacks the data in %s, so give an ID", newest,
-			newest.Missed)
+		return api.Errorf(api.CodeAmbiguous,
+			"the latest backup %s lacks the data in %s, so give an ID instead of latest", newest, newest.Missed)
 	}
 	intact := where(backups, func(m *manifest) bool { return !m.Damaged && !m.Earlier && m.To != newest.To })
 	if newest.Damaged && len(intact) > 0 {
