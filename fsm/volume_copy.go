@@ -129,6 +129,19 @@ func (s *state) follow(b api.VolumeBinding, n *api.Node, v *api.NodeVolume) {
 	if known {
 		s.stopWithoutData(b.NodeID)
 	}
+	if !b.Restored || b.Copy == v.ID {
+		return
+	}
+	b.NodeID, b.Copy = n.ID, v.ID
+	// A still newer copy may have connected first, and only know of this one.
+	for _, other := range s.nodesWith(v.Name) {
+		next := other.Volume(v.Name)
+		if other.ID != n.ID && slices.Contains(next.Replaces, v.ID) && s.volumes.unbound(other.ID, v.Name) &&
+			next.Namespaces.Allows(api.NamespaceOf(b.Job)) {
+			s.follow(b, other, next)
+			return
+		}
+	}
 }
 
 // rebind gives the bindings and the backups of a copy to the volume of the same name on a node.

@@ -316,7 +316,7 @@ func (o *operator) excuseReleasedCopies() {
 	usable := map[string]int{}
 	volumes, _, _ := o.Up().ListVolumes(o.t.Context(), api.Query{}) // There may be no leader.
 	for _, v := range volumes {
-		if v.Made != nil && v.NodeStatus == api.NodeReady && !v.Empty && !v.Replaced {
+		if !v.Shared && !v.Empty && (!v.Replaced || v.NodeStatus == api.NodeDown) { // That node has no record yet.
 			usable[v.Name]++
 		}
 	}

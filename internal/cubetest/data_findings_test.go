@@ -322,3 +322,23 @@ func TestReleasedHostVolumeKeepsItsNode(t *testing.T) {
 		o.refuses("node remove n1", "-accept-loss db-data")
 	})
 }
+
+func TestNewestCopyConnectsBeforeItsPredecessor(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		first := o.named(o.dataOf(db).machine)
+		second := o.named(machineAfter(first.Name))
+		o.must(o.edit(db, func(f *taskFile) { f.backup = true }))
+		o.must("volume backup now db-data_db")
+		o.must("volume restore -to " + second.Name + " db-data_db latest")
+		o.strike(second, poweredOff)
+		o.strike(first, poweredOff)
+		o.must("operator snapshot restore " + o.snapshotFile()) // The servers forget what the second copy replaces.
+		o.pause(60)
+		o.must("volume restore -to " + machineAfter(second.Name) + " db-data_db latest")
+		o.rebuildServers()
+		o.repair(second)
+		if o.pause(90); o.dataOf(db).machine != machineAfter(second.Name) {
+			o.fail("db went back to %s", o.dataOf(db).place)
+		}
+	})
+}

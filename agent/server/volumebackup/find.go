@@ -41,6 +41,19 @@ func matchesInstance(selector, instance string) bool {
 	return selector == "" || selector == instance || selector == api.ShortName(instance)
 }
 
+// ofInstance returns the backups of the selected instance. If it has none, its task may have been renamed, so those of
+// the same job and slot count.
+func ofInstance(backups []*manifest, selector string) []*manifest {
+	if own := where(backups, func(m *manifest) bool { return matchesInstance(selector, m.Instance) }); len(own) > 0 {
+		return own
+	}
+	name, slot, _ := strings.Cut(selector, "[")
+	job, _, _ := strings.Cut(name, "/")
+	return where(backups, func(m *manifest) bool {
+		return matchesInstance(job, m.Job) && slot == fmt.Sprint(m.Slot, "]")
+	})
+}
+
 func (m *manifest) namespace() string { return api.NamespaceOf(m.Job) }
 
 // fullName returns the volume's name with its namespace.
@@ -85,7 +98,7 @@ func (s *Service) find(ctx context.Context, stores []store, name, instance strin
 		f.backups = append(f.backups, l.backups...)
 	}
 	arrange(f.backups)
-	f.backups = where(f.backups, func(m *manifest) bool { return matchesInstance(instance, m.Instance) })
+	f.backups = ofInstance(f.backups, instance)
 	return f, err
 }
 
