@@ -11,7 +11,7 @@ import (
 	"cube/client"
 	"cube/client/device"
 	"cube/client/driver"
-	rawexec "cube/client/driver/raw_exec"
+	"cube/client/driver/supervised"
 	"cube/client/edge"
 	"cube/client/tunnel"
 	"cube/client/volume"
@@ -75,7 +75,7 @@ func (a *Agent) newClient() error {
 	if a.cfg.Executable != "" && a.cfg.Client.Drivers == nil {
 		cfg.GuardPause = pauseGuard{DataDir: dir}.start
 	}
-	cfg.BootID, _ = rawexec.BootID() // empty if the agent can't tell
+	cfg.BootID, _ = supervised.BootID() // empty if the agent can't tell
 	if a.edge != nil {
 		cfg.AccessLog = a.edge.AccessLog
 		cfg.AwaitRefusals = a.edge.AwaitRefusals

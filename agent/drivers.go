@@ -18,7 +18,8 @@ import (
 	"cube/client/driver/docker"
 	"cube/client/driver/java"
 	"cube/client/driver/qemu"
-	rawexec "cube/client/driver/raw_exec"
+	"cube/client/driver/sandbox"
+	"cube/client/driver/supervised"
 )
 
 // hostDrivers returns a factory for the production drivers: docker, plus those that are enabled. The docker driver
@@ -32,12 +33,11 @@ func hostDrivers(dataDir, label string, enabled func(driver string) bool, names 
 			return nil, err
 		}
 		drivers := []driver.Driver{d}
-		programs := map[string]rawexec.Program{api.DriverExec: rawexec.Exec{}, api.DriverJava: java.Program{},
-			api.DriverQEMU: qemu.Program{}, rawexec.Name: nil}
+		programs := map[string]sandbox.Program{api.DriverExec: sandbox.Exec{}, api.DriverJava: java.Program{},
+			api.DriverQEMU: qemu.Program{}, supervised.Name: nil}
 		for _, name := range slices.Sorted(maps.Keys(programs)) {
-			d, err := programDriver(rawexec.Config{Owner: owner, Dir: filepath.Join(dataDir, name),
-				Hidden: []string{filepath.Dir(dataDir)}, Disabled: !enabled(name), Logger: logger.Named(name)},
-				programs[name])
+			d, err := programDriver(supervised.Config{Owner: owner, Dir: filepath.Join(dataDir, name),
+				Disabled: !enabled(name), Logger: logger.Named(name)}, programs[name], filepath.Dir(dataDir))
 			if err != nil {
 				return nil, err
 			}
@@ -51,14 +51,14 @@ func hostDrivers(dataDir, label string, enabled func(driver string) bool, names 
 
 // programDriver returns the driver for p, or raw_exec if p is nil. It returns nil for a disabled driver, unless that
 // has instances left. Those would otherwise run on with nobody to stop them or to keep their ports closed.
-func programDriver(c rawexec.Config, p rawexec.Program) (d *rawexec.Driver, err error) {
+func programDriver(c supervised.Config, p sandbox.Program, hidden string) (d driver.Driver, err error) {
 	if _, err := os.Stat(c.Dir); err != nil && c.Disabled {
 		return nil, nil
 	}
 	if p == nil {
-		d, err = rawexec.New(c)
+		d, err = supervised.New(c)
 	} else {
-		d, err = rawexec.NewSandbox(c, p)
+		d, err = sandbox.New(c, p, hidden)
 	}
 	if err == nil && c.Disabled {
 		if left, err := d.List(context.Background()); err == nil && len(left) == 0 {
@@ -75,13 +75,13 @@ func (a *Agent) driverEnabled(name string) bool {
 	return a.cfg.Client.RawExec
 }
 
-// Supervise implements the hidden command that supervises a single program. See package rawexec.
+// Supervise implements the hidden command that supervises a single program. See package supervised.
 // The command also runs a pauseGuard.
 func Supervise(args []string) int {
 	if len(args) == 1 && args[0] == guardFlag {
 		return guardPause(os.Stdin)
 	}
-	return rawexec.Supervise(args)
+	return sandbox.Supervise(args)
 }
 
 // agentLabel returns an identifier for the agent that stays the same even if its data directory is wiped. Each agent

@@ -11,20 +11,20 @@ import (
 type DriverTraits struct {
 	NeedsImage   bool // tasks must set image
 	NeedsCommand bool // tasks must set command, because there is no image to provide a default
-	// HostNetwork means that instances are programs in the node's network, not containers. They must listen on their
-	// host ports, tasks cannot have an image, sidecars or hooks, and a node must enable the driver for each namespace.
-	HostNetwork bool
+	// Program means that instances are programs of the node, not containers. Tasks cannot have an image, sidecars or
+	// hooks, and a node must enable the driver for each namespace.
+	Program bool
 	// HostFiles means that instances use the node's file system. Tasks cannot specify volume destinations.
 	// Directory paths are passed to instances in environment variables.
 	HostFiles bool
 	// Sandboxed means that instances are isolated with runc, as a user that the node chooses.
 	Sandboxed bool
-	// Guest means that the program is a virtual machine, which forwards each host port to the port's To.
+	// Guest means that the program is a virtual machine.
 	Guest bool
 }
 
-// ForwardsPorts reports whether the task's own program listens on Port.To, and not on the host port.
-func (t DriverTraits) ForwardsPorts() bool { return !t.HostNetwork || t.Guest }
+// HostNetwork reports whether instances share the node's network, and listen on their host ports instead of Port.To.
+func (t DriverTraits) HostNetwork() bool { return t.Program && !t.Sandboxed }
 
 // driverType is the static description of a driver.
 type driverType struct {
@@ -61,11 +61,11 @@ var driverTypes = []driverType{
 	},
 	{
 		name:   DriverExec,
-		traits: DriverTraits{NeedsCommand: true, HostNetwork: true, Sandboxed: true},
+		traits: DriverTraits{NeedsCommand: true, Program: true, Sandboxed: true},
 	},
 	{
 		name:   DriverJava,
-		traits: DriverTraits{HostNetwork: true, Sandboxed: true},
+		traits: DriverTraits{Program: true, Sandboxed: true},
 		options: []DriverOption{
 			{"class", OptionString, "Main class. Default: the one in the jar's manifest."},
 			{"class_path", OptionList, "Jars and directories in which to look for class."},
@@ -76,7 +76,7 @@ var driverTypes = []driverType{
 	},
 	{
 		name:   DriverQEMU,
-		traits: DriverTraits{HostNetwork: true, Sandboxed: true, Guest: true},
+		traits: DriverTraits{Program: true, Sandboxed: true, Guest: true},
 		options: []DriverOption{
 			{"disk", OptionString, "The artifact to boot from."},
 			{"emulate", OptionBool, "Run without KVM, which is much slower."},
@@ -86,7 +86,7 @@ var driverTypes = []driverType{
 	},
 	{
 		name:   "raw_exec",
-		traits: DriverTraits{NeedsCommand: true, HostNetwork: true, HostFiles: true},
+		traits: DriverTraits{NeedsCommand: true, Program: true, HostFiles: true},
 	},
 	{
 		name:   "fake",

@@ -27,7 +27,7 @@ type DriverNeed struct {
 // DriverNeedOf returns the need of a task in the given namespace.
 func DriverNeedOf(namespace string, t *Task) DriverNeed {
 	need := DriverNeed{Driver: t.Driver}
-	if TraitsOf(t.Driver).HostNetwork {
+	if TraitsOf(t.Driver).Program {
 		need.Namespace = namespace
 	}
 	switch runtime := RuntimeOf(t.Config); {
@@ -53,7 +53,7 @@ func (need DriverNeed) Lacks(n *Node) Reason {
 	switch usable := d.Detected && d.Healthy; {
 	case !usable && d.Reason != "":
 		return NewReason(ReasonText, Shorten(d.Reason, maxNodeText))
-	case !enabled && TraitsOf(need.Driver).HostNetwork:
+	case !enabled && TraitsOf(need.Driver).Program:
 		return NewReason(ReasonDriverOff, driverSetting(need.Driver), need.Namespace)
 	case !d.Detected:
 		return NewReason(ReasonDriverMissing)

@@ -59,7 +59,7 @@ func (j *Job) CheckConsole(r *ConsoleRequest) (*Task, error) {
 			len(j.Tasks), j.Name, j.Tasks[0].Name)
 	case t == nil:
 		return nil, Errorf(CodeNotFound, "job %.80q has no task %.80q", j.Name, r.Task)
-	case TraitsOf(t.Driver).HostNetwork:
+	case TraitsOf(t.Driver).Program:
 		return nil, Errorf(CodeNotSupported, "the %s driver does not run containers, so it cannot start a fresh one",
 			t.Driver)
 	case r.Instance < 0 || r.Instance >= MaxTaskInstances:

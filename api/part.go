@@ -160,7 +160,7 @@ func (t *Task) validateParts() error {
 		if slices.ContainsFunc(t.Parts[:i], func(o TaskPart) bool { return o.Name == p.Name }) {
 			return in(block, errorAt("", "the task already has a sidecar or hook named %q", p.Name))
 		}
-		if TraitsOf(t.Driver).HostNetwork {
+		if TraitsOf(t.Driver).Program {
 			return in(block, errorAt("", "%s is not supported by the %s driver, which does not run containers", p.Kind,
 				t.Driver))
 		}

@@ -63,12 +63,6 @@ func (t *Task) validateSandbox() error {
 	case t.Command != "" && t.Driver != DriverExec:
 		return errorAt("command", "the %s driver builds the command from the config block: remove command", t.Driver)
 	}
-	for _, p := range t.Ports {
-		if p.Static > 0 && p.Static < 1024 {
-			return in(`port "`+p.Label+`"`, errorAt("static",
-				"the %s driver cannot listen on a port below 1024: use a route or an expose block", t.Driver))
-		}
-	}
 	switch t.Driver {
 	case DriverJava:
 		return t.validateJava()

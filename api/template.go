@@ -138,7 +138,7 @@ func (t *Task) checkPermissions(f Template) error {
 		return errorAt("mode", `invalid mode %.40q: use octal permissions such as "0400"`, f.Mode)
 	case f.Owner != "" && (!isAccount(user) || hasGroup && !isAccount(group)):
 		return errorAt("owner", `invalid owner %.80q: use a user such as "postgres", "999" or "999:999"`, f.Owner)
-	case TraitsOf(t.Driver).HostNetwork && f.Owner != "":
+	case TraitsOf(t.Driver).Program && f.Owner != "":
 		return errorAt("owner", "the %s driver does not support owner: files belong to the task's user", t.Driver)
 	case onHost && mode&0o077 != 0:
 		return errorAt("mode", `with the %s driver, mode %s would open the file to other users of the node: use "0400"`,

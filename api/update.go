@@ -190,7 +190,7 @@ func (t *Task) StopsFirst(kind JobType) Reason {
 		return NewReason(ReasonOrderSet, "migrate")
 	case t.Disconnect.Tolerated() && !t.Disconnect.Replace:
 		return NewReason(ReasonOrderNoReplace)
-	case !TraitsOf(t.Driver).ForwardsPorts() && len(t.Ports) == 0:
+	case TraitsOf(t.Driver).HostNetwork() && len(t.Ports) == 0:
 		return NewReason(ReasonOrderHostNetwork, t.Driver)
 	}
 	return ""

@@ -133,7 +133,7 @@ func (t *Task) validateProgram() error {
 		return errorAt("image", "image is required for the %s driver", t.Driver)
 	case traits.NeedsCommand && t.Command == "":
 		return errorAt("command", "command is required for the %s driver", t.Driver)
-	case traits.HostNetwork && t.Image != "":
+	case traits.Program && t.Image != "":
 		return errorAt("image", "image is not supported by the %s driver", t.Driver)
 	case len(t.Image) > maxImageName || strings.HasPrefix(t.Image, "-") || strings.ContainsAny(t.Image, " \t") ||
 		!printable(t.Image):

@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"net/netip"
 	"os"
 	"path/filepath"
 
 	"cube/api"
 	"cube/client/artifact"
 	"cube/client/driver"
-	"cube/client/edge/vip"
 	"cube/client/instance"
 	"cube/internal/lib/dirtree"
 )
@@ -28,14 +26,7 @@ func (c *Client) openArtifacts() *artifact.Cache {
 			d, err := diskSpaceOf(c.dir.path)
 			return d.size, d.free, err
 		},
-		Forbidden: func(a netip.Addr) bool { return forbidsDownload(c.link.clusterState().Network.Network, a) },
 	})
-}
-
-// forbidsDownload keeps a job from using the agent to reach what its own instances can't. That includes the private
-// network, whose rules don't apply to the agent.
-func forbidsDownload(n api.Network, a netip.Addr) bool {
-	return !a.IsGlobalUnicast() || vip.IsMetadata(a) || api.IsLoopbackAlias(a.String()) || n.Prefix().Contains(a)
 }
 
 func (d *dataDir) allArtifactLinks() (links []string, err error) {
@@ -60,7 +51,8 @@ func (c *Client) fetchArtifacts(ctx context.Context, r *startRequest, t *api.Tas
 	}
 	for _, a := range t.Artifacts {
 		request := artifact.Request{Artifact: a, Job: r.main.Job, Version: r.main.Version,
-			Images: imageSource{c, r.main.ID, r.progress}, Progress: r.progress}
+			Images: imageSource{c, r.main.ID, r.progress}, Progress: r.progress,
+			Network: func() (artifact.Dial, func(), error) { return c.borrowNetwork(ctx, r, t) }}
 		if err := c.artifacts.Link(ctx, request, artifactLinks(dir)); err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 
 // containerPort returns the port that an instance has to listen on.
 func containerPort(b api.PortBinding, driver string) int {
-	if !api.TraitsOf(driver).ForwardsPorts() || b.To == 0 {
+	if api.TraitsOf(driver).HostNetwork() || b.To == 0 {
 		return b.Host
 	}
 	return b.To
@@ -22,7 +22,7 @@ func containerPort(b api.PortBinding, driver string) int {
 
 // nodeAddress returns the node's address as seen from inside an instance.
 func nodeAddress(n *api.Node, driver string) string {
-	if api.TraitsOf(driver).HostNetwork {
+	if api.TraitsOf(driver).HostNetwork() {
 		return n.Address
 	}
 	return cmp.Or(n.LoopbackAlias(), n.Address)

@@ -5,10 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/netip"
 	"time"
 
 	"cube/api"
+	"cube/client/artifact"
 	"cube/client/driver"
+	"cube/client/driver/netns"
 	"cube/client/instance"
 )
 
@@ -29,8 +33,8 @@ func instanceNetwork(j *api.Job, a *instance.Allocation, t *api.Task, n *api.Nod
 	return network
 }
 
-// startInstance calls the driver. If the program will use the machine's own network, it first sets up the firewall.
-// Drivers for containers do that themselves.
+// startInstance calls the driver. For a program, it first sets up the firewall. Drivers for containers do that
+// themselves.
 func (c *Client) startInstance(ctx context.Context, d driver.Driver, cfg *driver.Config, progress driver.Progress,
 ) (driver.Handle, time.Time, error) {
 	if c.cfg.PrivateNetwork != nil {
@@ -45,10 +49,9 @@ func (c *Client) startInstance(ctx context.Context, d driver.Driver, cfg *driver
 
 func (c *Client) attach(ctx context.Context, d driver.Driver, cfg *driver.Config) (settled func(), err error) {
 	sandboxed := api.TraitsOf(d.Name()).Sandboxed
-	var bridge *driver.Bridge
 	// A node may only find out that its kernel rejects the rules when it starts its first instance.
 	if cfg.Restricted || sandboxed {
-		switch bridge, err = c.cfg.PrivateNetwork.Bridge(ctx); {
+		switch bridge, err := c.cfg.PrivateNetwork.Bridge(ctx); {
 		case bridge == nil && sandboxed:
 			return nil, cmp.Or(err, errors.New("the node can't set up a sandbox's firewall. See 'cube node status'"))
 		case bridge == nil:
@@ -58,45 +61,65 @@ func (c *Client) attach(ctx context.Context, d driver.Driver, cfg *driver.Config
 	if !needsRules(d.Name(), cfg.Ports) {
 		return func() {}, nil
 	}
-	m, err := program{d, cfg.Key, cfg.Network, cmp.Or(cfg.NamesOf, cfg.Job)}.member()
-	if err != nil {
-		return nil, err
-	}
-	a, settled, err := c.cfg.PrivateNetwork.Attach(ctx, m, nil)
-	if sandboxed {
-		cfg.ResolvConf = driver.ResolvConf(bridge.Gateway().String(), a.Search, a.Options)
-	}
+	m := cfg.Member(cfg.Key)
+	m.Sandbox = sandboxed
+	m.NamesOf = cmp.Or(cfg.NamesOf, cfg.Job)
+	cfg.Attachment, settled, err = c.cfg.PrivateNetwork.Attach(ctx, m, nil)
 	return settled, err
 }
 
-// needsRules reports whether an instance uses the machine's own network in a way that concerns the firewall.
+// borrowNetwork returns a function that connects with a task's rights: from a network like that of a sandbox, so that
+// the firewall judges it. The network lasts until release.
+func (c *Client) borrowNetwork(ctx context.Context, r *startRequest, t *api.Task,
+) (dial artifact.Dial, release func(), err error) {
+	direct := func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", to.String())
+	}
+	if c.cfg.PrivateNetwork == nil || api.TraitsOf(t.Driver).HostNetwork() {
+		return direct, func() {}, nil
+	}
+	key := r.instance.Key()
+	key.Part += "/download"
+	a, settled, err := c.cfg.PrivateNetwork.Attach(ctx, driver.Member{Key: key, Sandbox: true, Metadata: t.Metadata,
+		Caller: instanceNetwork(r.spec.job, r.main, t, c.describe()).Caller}, nil)
+	if err != nil || !a.Sandbox { // The node has no rules for the task either.
+		return direct, settled, err
+	}
+	namespace, err := netns.New()
+	release = func() {
+		_ = namespace.Close()
+		settled()
+	}
+	if err == nil {
+		err = netns.Connect(namespace, a)
+	}
+	if err != nil {
+		release()
+		return nil, nil, err
+	}
+	return func(ctx context.Context, to netip.AddrPort) (conn net.Conn, err error) {
+		err = netns.Do(namespace, func() (err error) {
+			conn, err = direct(ctx, to)
+			return err
+		})
+		return conn, err
+	}, release, nil
+}
+
+// needsRules reports whether an instance concerns the firewall, although it is no container.
 func needsRules(driver string, ports []api.PortBinding) bool {
 	traits := api.TraitsOf(driver)
-	return traits.Sandboxed || traits.HostNetwork && len(ports) > 0
+	return traits.Sandboxed || traits.HostNetwork() && len(ports) > 0
 }
 
-// program is an instance in the machine's own network.
+// program is an instance for which needsRules holds.
 type program struct {
-	driver  driver.Driver // nil if it is no longer enabled
-	key     driver.Key
-	network driver.Network
-	namesOf string
+	member  driver.Member
+	sandbox driver.Sandboxer // knows the member instead, but uses the disk, so the runner must not ask it
+	handle  driver.Handle
 }
 
-// member may use the disk, so the runner must not call it.
-func (p program) member() (m driver.Member, err error) {
-	m = p.network.Member(p.key)
-	if d, ok := p.driver.(driver.Sandboxer); ok && api.TraitsOf(p.driver.Name()).Sandboxed {
-		m.User, err = d.SandboxUser(p.network.CallerTask())
-		m.Address = driver.SandboxAddress(m.User)
-		m.Caller = "0." + p.network.CallerTask() // The user doesn't tell a task's instances apart.
-		m.NamesOf = p.namesOf
-		m.Guest = api.TraitsOf(p.driver.Name()).Guest
-	}
-	return m, err
-}
-
-// syncPrograms tells the private network which programs use the machine's own network.
+// syncPrograms tells the private network which programs are running.
 func (c *Client) syncPrograms(ctx context.Context) {
 	if c.cfg.PrivateNetwork == nil {
 		return
@@ -107,11 +130,15 @@ func (c *Client) syncPrograms(ctx context.Context) {
 			return nil, err
 		}
 		for _, p := range programs {
-			m, err := p.member()
-			if err != nil {
+			var err error
+			if p.sandbox != nil {
+				p.member, err = p.sandbox.Member(p.handle)
+			}
+			if err == nil {
+				members = append(members, p.member)
+			} else if api.CodeOf(err) != api.CodeConflict {
 				return nil, err
 			}
-			members = append(members, m)
 		}
 		return members, nil
 	})
@@ -125,13 +152,13 @@ func (r *runner) programs() (programs []program) {
 		switch {
 		case !needsRules(a.Driver, a.Ports) || a.Ended():
 		case a.Busy == instance.OpStart: // This keeps an attached member, but closes no port that Attach has refused.
-			programs = append(programs, program{key: a.Key()})
+			programs = append(programs, program{member: driver.Member{Key: a.Key()}})
 		case a.HasInstance():
 			s := cmp.Or(r.spec(a), &spec{})
-			p := program{key: a.Instance.Key, namesOf: a.Job,
-				network: instanceNetwork(s.job, a, cmp.Or(s.task(a.Task), &api.Task{}), r.c.describe())}
+			network := instanceNetwork(s.job, a, cmp.Or(s.task(a.Task), &api.Task{}), r.c.describe())
+			p := program{member: network.Member(a.Instance.Key), handle: a.Instance}
 			if d := r.drivers[a.Driver]; d != nil {
-				p.driver = d.Driver
+				p.sandbox, _ = d.Driver.(driver.Sandboxer)
 			}
 			programs = append(programs, p)
 		}

@@ -276,7 +276,8 @@ type EdgeProcess interface {
 func (c *Client) checkEdgePorts(t *api.Task, ports []api.PortBinding) error {
 	for _, p := range ports {
 		address := c.describe().PortAddress()
-		if slices.Contains(t.PublicPorts(), p.Label) || api.TraitsOf(t.Driver).HostNetwork && address != c.cfg.Address {
+		if slices.Contains(t.PublicPorts(), p.Label) ||
+			api.TraitsOf(t.Driver).HostNetwork() && address != c.cfg.Address {
 			address = ""
 		}
 		if c.cfg.EdgeProcess != nil && c.cfg.EdgeProcess.UsesPort(address, p.Host, isUDP(t, p.Label)) {

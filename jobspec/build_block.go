@@ -32,7 +32,7 @@ func (p *parser) readBuild(b *body, j *api.Job, t *api.Task) {
 		switch {
 		case b.attr("image") != nil:
 			p.addf(r.block.DefRange(), "a task cannot have both an image and a build block; remove one of them")
-		case api.TraitsOf(t.Driver).HostNetwork:
+		case api.TraitsOf(t.Driver).Program:
 			p.addf(r.block.DefRange(), "build is not supported by the %s driver, which does not run images", t.Driver)
 		default:
 			p.checkBuild(r, build)

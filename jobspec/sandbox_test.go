@@ -15,7 +15,6 @@ func TestSandboxRefusals(t *testing.T) {
 	for _, c := range [][2]string{
 		{program + `user = "root"`, "remove user"},
 		{program + `image = "i"`, "image is not supported"},
-		{program + `port "p" { static = 53 }`, "below 1024"},
 		{java, "requires a jar or a class"},
 		{java + `config { jar = "b" }`, "jar must name an artifact"},
 		{java + `config { jar = "a" }; command = "java"`, "remove command"},

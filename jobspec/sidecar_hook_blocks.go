@@ -35,7 +35,7 @@ func (p *parser) readParts(b *body, t *api.Task) {
 				stub.Image = "x"
 				stub.Command = "x"
 				stub.Config = nil
-				if api.TraitsOf(t.Driver).HostNetwork {
+				if api.TraitsOf(t.Driver).Program {
 					stub.Image = ""
 				}
 				stub.Volumes, stub.Parts = slices.Clone(t.Volumes), []api.TaskPart{part}

@@ -134,7 +134,7 @@ func (r *Refusal) undeclaredFix() string {
 
 func (r *Refusal) addPort() string {
 	key := "to"
-	if !api.TraitsOf(r.Task.Driver).ForwardsPorts() {
+	if api.TraitsOf(r.Task.Driver).HostNetwork() {
 		key = "static"
 	}
 	if r.UDP {

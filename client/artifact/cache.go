@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -31,8 +30,6 @@ type Config struct {
 	Links func() ([]string, error)
 	// Disk returns the size and the free space of Dir's file system, in bytes.
 	Disk func() (size, free int64, err error)
-	// Forbidden reports whether downloads must stay away from an address.
-	Forbidden func(netip.Addr) bool
 }
 
 // Cache is a directory with one entry for each api.Artifact.CacheKey. An entry that exists is complete and never
@@ -64,6 +61,8 @@ type Request struct {
 	Version  uint64
 	Images   driver.ImageSource
 	Progress driver.Progress
+	// Network opens the network to download from a URL with, and returns a function that closes it.
+	Network func() (_ Dial, release func(), err error)
 }
 
 // scratchDir holds incomplete entries. No namespace can have this name.

@@ -11,10 +11,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -37,10 +37,9 @@ type node struct {
 func newNode(t *testing.T) *node {
 	n := &node{t: t, allocations: t.TempDir()}
 	n.Cache = Open(Config{
-		Dir:       t.TempDir(),
-		Links:     func() ([]string, error) { return filepath.Glob(n.allocations + "/*/*") },
-		Disk:      func() (int64, int64, error) { return 100 << 30, 5 << 30, nil },
-		Forbidden: func(a netip.Addr) bool { return a.String() == "127.0.0.2" },
+		Dir:   t.TempDir(),
+		Links: func() ([]string, error) { return filepath.Glob(n.allocations + "/*/*") },
+		Disk:  func() (int64, int64, error) { return 100 << 30, 5 << 30, nil },
 	})
 	return n
 }
@@ -55,8 +54,12 @@ func must(t *testing.T, err error) {
 func (n *node) handle(content []byte, h http.HandlerFunc) Request {
 	s := httptest.NewServer(h)
 	n.t.Cleanup(s.Close)
-	return Request{Job: "web", Progress: func(string) {}, Artifact: api.Artifact{Name: "app",
-		Source: s.URL + "/hunter2?token=hunter2", SHA256: fmt.Sprintf("%x", sha256.Sum256(content))}}
+	dial := func(context.Context, netip.AddrPort) (net.Conn, error) {
+		return net.Dial("tcp", s.Listener.Addr().String())
+	}
+	network := func() (Dial, func(), error) { return dial, func() {}, nil }
+	return Request{Job: "web", Progress: func(string) {}, Network: network, Artifact: api.Artifact{Name: "app",
+		Source: "http://192.0.2.1/hunter2?token=hunter2", SHA256: fmt.Sprintf("%x", sha256.Sum256(content))}}
 }
 
 func (n *node) serve(content []byte) Request {
@@ -148,17 +151,6 @@ func TestHostileServers(t *testing.T) {
 			w.Header().Set(c.header, c.value)
 			w.WriteHeader(c.status)
 		}), c.permanent, c.want)
-	}
-}
-
-func TestProxyIsNoWayAroundTheGuard(t *testing.T) {
-	proxy, _ := url.Parse(newNode(t).serve(nil).Source)
-	client := http.Client{Transport: guard{netip.Addr.IsLoopback, http.ProxyURL(proxy)}}
-	response, err := client.Get("http://192.0.2.1/")
-	must(t, err)
-	response.Body.Close()
-	if _, err := client.Get("http://127.0.0.2/"); !isRefusal(err) {
-		t.Errorf("got %v, want a refusal", err)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"net/url"
 	"syscall"
 	"time"
 
@@ -24,6 +23,9 @@ const (
 	stallTimeout = time.Minute // A large file may take hours, so only silence is limited.
 	maxRedirects = 10
 )
+
+// Dial opens a TCP connection with the rights of an artifact's task.
+type Dial func(ctx context.Context, to netip.AddrPort) (net.Conn, error)
 
 var errStalled = errors.New("the server stopped sending")
 
@@ -39,7 +41,15 @@ func (f *fetch) fromURL(ctx context.Context, t *tree) error {
 	}
 	failed := func(err error) error { return fmt.Errorf("cannot download from %.80s: %w", request.URL.Host, err) }
 	request.Header.Set("User-Agent", "cube/"+version.Number)
-	client := http.Client{Transport: guard{f.cfg.Forbidden, http.ProxyFromEnvironment}, CheckRedirect: checkRedirect}
+	dial, release, err := f.Network()
+	if err != nil {
+		return failed(err)
+	}
+	defer release()
+	// With compression, a .gz file could arrive unpacked and fail its checksum.
+	client := http.Client{CheckRedirect: checkRedirect, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment,
+		DialContext: dial.byName, DisableKeepAlives: true, DisableCompression: true,
+		TLSHandshakeTimeout: stallTimeout, MaxResponseHeaderBytes: 1 << 20}}
 	response, err := client.Do(request)
 	if err != nil {
 		return failed(cmp.Or(context.Cause(ctx), withoutQuotes(err)))
@@ -100,42 +110,31 @@ func withoutQuotes(err error) error {
 	return errors.New("the response is invalid or incomplete")
 }
 
-// guard is an http.RoundTripper that stays away from forbidden addresses. It checks each address as it connects, so
-// neither a redirect nor a changing DNS record gets around it.
-type guard struct {
-	forbidden func(netip.Addr) bool
-	proxy     func(*http.Request) (*url.URL, error)
-}
-
-func (g guard) RoundTrip(r *http.Request) (*http.Response, error) {
-	proxy, err := g.proxy(r)
-	if err != nil {
-		return nil, refuse("the agent's proxy setting is invalid")
+// byName tries a host's addresses in turn. The agent's proxy is a host like any other.
+func (d Dial) byName(ctx context.Context, _, address string) (net.Conn, error) {
+	host, service, _ := net.SplitHostPort(address) // Package http has built it.
+	port, invalid := net.LookupPort("tcp", service)
+	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if err = cmp.Or(invalid, err); err != nil {
+		return nil, &net.OpError{Op: "dial", Err: err}
 	}
-	dialer := &net.Dialer{Timeout: dialTimeout}
-	if proxy == nil {
-		dialer.Control = func(_, address string, _ syscall.RawConn) error {
-			to, err := netip.ParseAddrPort(address)
-			return cmp.Or(err, g.check(to.Addr()))
-		}
-	} else {
-		// The operator's proxy may have any address. It may also be the only one that can resolve the name.
-		addresses, _ := net.DefaultResolver.LookupNetIP(r.Context(), "ip", r.URL.Hostname())
-		if err := g.check(addresses...); err != nil {
-			return nil, err
-		}
-	}
-	// With compression, a .gz file could arrive unpacked and fail its checksum.
-	transport := &http.Transport{Proxy: http.ProxyURL(proxy), DialContext: dialer.DialContext, DisableKeepAlives: true,
-		DisableCompression: true, TLSHandshakeTimeout: stallTimeout, MaxResponseHeaderBytes: 1 << 20}
-	return transport.RoundTrip(r)
-}
-
-func (g guard) check(addresses ...netip.Addr) error {
 	for _, a := range addresses {
-		if a = a.Unmap().WithZone(""); g.forbidden(a) {
-			return refuse("%s is a loopback, metadata or cluster address: use another host, or a local path", a)
+		conn, failure := d.try(ctx, netip.AddrPortFrom(a.Unmap(), uint16(port)))
+		if failure == nil {
+			return conn, nil
+		}
+		if err == nil || errors.Is(err, syscall.ENETUNREACH) { // That only says that there is no IPv6.
+			err = failure
 		}
 	}
-	return nil
+	return nil, err
+}
+
+func (d Dial) try(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+	if !to.Addr().IsGlobalUnicast() { // Such an address means something else in every network.
+		return nil, refuse("%s is a loopback or link-local address: use another host, or a local path", to.Addr())
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	return d(ctx, to)
 }

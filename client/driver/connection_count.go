@@ -17,7 +17,7 @@ import (
 // CountConnections counts the established TCP connections in a process's network namespace. A connection is only
 // counted if match returns true for its local address. proc is the process's directory, such as /proc/self.
 func CountConnections(ctx context.Context, proc string, match func(local netip.AddrPort) bool) (n int, err error) {
-	err = scanSockets(ctx, proc, func(local netip.AddrPort, state, _ string) bool {
+	err = scanSockets(ctx, proc, func(local netip.AddrPort, state string) bool {
 		if state == stateEstablished && match(local) {
 			n++
 		}
@@ -28,20 +28,11 @@ func CountConnections(ctx context.Context, proc string, match func(local netip.A
 
 // ListeningAddresses returns the TCP addresses that are being listened on in a process's network namespace.
 func ListeningAddresses(ctx context.Context, proc string) (found []netip.AddrPort, err error) {
-	err = scanSockets(ctx, proc, func(local netip.AddrPort, state, _ string) bool {
+	err = scanSockets(ctx, proc, func(local netip.AddrPort, state string) bool {
 		if state == stateListen {
 			found = append(found, local)
 		}
 		return state == stateListen // The kernel lists these first, and a busy server has many connections.
-	})
-	return found, err
-}
-
-// OthersListen reports whether a user other than uid listens on a TCP port in a process's network namespace.
-func OthersListen(ctx context.Context, proc string, port uint16, uid int) (found bool, err error) {
-	err = scanSockets(ctx, proc, func(local netip.AddrPort, state, owner string) bool {
-		found = found || state == stateListen && local.Port() == port && owner != strconv.Itoa(uid)
-		return state == stateListen
 	})
 	return found, err
 }
@@ -53,7 +44,7 @@ const (
 )
 
 // scanSockets visits the IPv4 sockets and then the IPv6 sockets. If visit returns false, it skips the rest of a table.
-func scanSockets(ctx context.Context, proc string, visit func(local netip.AddrPort, state, uid string) bool) error {
+func scanSockets(ctx context.Context, proc string, visit func(local netip.AddrPort, state string) bool) error {
 	if err := scanTable(ctx, filepath.Join(proc, "net/tcp"), visit); err != nil {
 		return err
 	}
@@ -64,7 +55,7 @@ func scanSockets(ctx context.Context, proc string, visit func(local netip.AddrPo
 	return err
 }
 
-func scanTable(ctx context.Context, path string, visit func(local netip.AddrPort, state, uid string) bool) error {
+func scanTable(ctx context.Context, path string, visit func(local netip.AddrPort, state string) bool) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -73,8 +64,8 @@ func scanTable(ctx context.Context, path string, visit func(local netip.AddrPort
 	lines := bufio.NewScanner(f)
 	lines.Scan() // the heading
 	for ctx.Err() == nil && lines.Scan() {
-		// The columns are the line number, the local address, the remote address and the state. The user is eighth.
-		if c := strings.Fields(lines.Text()); len(c) > 7 && !visit(parseTableAddress(c[1]), c[3], c[7]) {
+		// The columns are the line number, the local address, the remote address and the state.
+		if c := strings.Fields(lines.Text()); len(c) > 3 && !visit(parseTableAddress(c[1]), c[3]) {
 			break
 		}
 	}

@@ -89,9 +89,9 @@ type Network struct {
 	// Caller is the name of the slot that the instance calls services as, such as "0.db.web". A job that another has
 	// launched uses its parent's name.
 	Caller     string
-	Metadata   bool   // the instance may use the cloud's metadata service
-	Restricted bool   // see api.Task.RestrictsCallers
-	ResolvConf string // the content of a sandbox's resolv.conf
+	Metadata   bool       // the instance may use the cloud's metadata service
+	Restricted bool       // see api.Task.RestrictsCallers
+	Attachment Attachment // only for a sandbox, which has nothing but loopback without it
 	// NetworkOf is the Handle.Data of the running instance whose network this sidecar or hook should join. If empty,
 	// the instance gets its own network.
 	NetworkOf string

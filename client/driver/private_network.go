@@ -1,8 +1,10 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"slices"
@@ -13,8 +15,8 @@ import (
 type PrivateNetwork interface {
 	// Bridge returns the bridge for containers. It returns nil and no error if the node can't have one.
 	Bridge(ctx context.Context) (*Bridge, error)
-	// Attach must be called before an instance starts. It closes the private ports, and gives a container an address
-	// that is not in taken. The caller must call settled once the instance has started or failed to.
+	// Attach must be called before an instance starts. It closes the private ports, and gives a member with its own
+	// network an address that is not in taken. The caller must call settled once the instance has started or failed to.
 	Attach(ctx context.Context, m Member, taken []netip.Addr) (_ Attachment, settled func(), err error)
 	// Sync replaces either the containers or the other members by the running ones, which list returns. It keeps those
 	// that are starting. This is the only way in which members leave, so it must be called regularly.
@@ -34,44 +36,43 @@ type Bridge struct {
 // Gateway returns the bridge's own IPv4 address.
 func (b *Bridge) Gateway() netip.Addr { return b.Subnet.Addr().Next() }
 
-// Attachment holds a container's network settings.
+// Attachment holds the network settings of a container or a sandbox.
 type Attachment struct {
 	Member
 	Address6        netip.Addr
-	Search, Options []string // for resolv.conf
+	Gateway         netip.Addr // also the DNS server
+	Link            string     // what the node's end of a sandbox's veth pair must be called
+	Search, Options []string   // for resolv.conf
 }
 
 // Member is an instance as the private network sees it.
 type Member struct {
 	Key       Key
-	Container bool         `json:",omitempty"` // false for a program in the machine's own network
-	Address   netip.Addr   `json:",omitzero"`  // a container's address on the bridge, or a SandboxAddress
+	Container bool         `json:",omitempty"` // the engine connects its network, and publishes its ports
+	Sandbox   bool         `json:",omitempty"` // Cube does that itself
+	Address   netip.Addr   `json:",omitzero"`  // zero for a program in the machine's own network
 	Caller    string       `json:",omitempty"` // see Network.Caller
 	NamesOf   string       `json:",omitempty"` // the job whose tasks the container reaches by their short names
 	Metadata  bool         `json:",omitempty"`
-	User      uint32       `json:",omitempty"` // a sandbox's user ID, which all instances of its task share
-	Guest     bool         `json:",omitempty"` // the sandbox must not reach the machine's loopback addresses
 	Hosts     []netip.Addr `json:",omitempty"` // the node's addresses that have the ports
 	Ports     []HostPort   `json:",omitempty"`
 }
 
-// Sandboxes have user and group IDs in a range that neither useradd nor systemd hands out. See
-// https://systemd.io/UIDS-GIDS.
-const FirstSandboxUser, SandboxUsers = 0x70000000, 1 << 24
+// OwnNetwork reports whether the member has a network namespace of its own.
+func (m Member) OwnNetwork() bool { return m.Container || m.Sandbox }
 
-// SandboxAddress returns the address by which the edge knows a sandbox's user. It is a loopback address, so it needs no
-// route and can't come from outside.
-func SandboxAddress(user uint32) netip.Addr {
-	return netip.AddrFrom4([4]byte{127, byte(user >> 16), byte(user >> 8), byte(user)})
+// HostsOf returns the addresses on which one of the member's ports is published.
+func (m Member) HostsOf(p HostPort) []netip.Addr {
+	if p.Public {
+		return []netip.Addr{netip.IPv4Unspecified()} // Package net includes IPv6.
+	}
+	return m.Hosts
 }
 
-// IsSandboxAddress reports whether a may be a SandboxAddress. Sandboxes only reach services over IPv4.
-func IsSandboxAddress(a netip.Addr) bool { return a.Is4() && a.IsLoopback() && a.As4()[1] != 0 }
-
-// Sandboxer is implemented by drivers whose instances the firewall knows by their user ID.
+// Sandboxer is implemented by drivers that need a Network.Attachment.
 type Sandboxer interface {
-	// SandboxUser reserves the user ID that Start uses for the instances of a task; see Network.CallerTask.
-	SandboxUser(task string) (uint32, error)
+	// Member returns the member that an instance was started as. It fails with api.CodeConflict if that has ended.
+	Member(h Handle) (Member, error)
 }
 
 // CallerTask returns the Caller without its slot.
@@ -89,10 +90,20 @@ func ResolvConf(server string, search, options []string) string {
 // HostPort is a port on the node that leads to a member.
 type HostPort struct {
 	Number      uint16
-	UDP, Public bool `json:",omitempty"`
+	To          uint16 // the port in the member's own network
+	UDP, Public bool   `json:",omitempty"`
 }
 
-// MAC returns the hardware address that a container must have.
+// Listen opens the port on an address. It returns a *net.TCPListener or a *net.UDPConn.
+func (p HostPort) Listen(host netip.Addr) (io.Closer, error) {
+	address := netip.AddrPortFrom(host, p.Number)
+	if p.UDP {
+		return net.ListenUDP("udp", net.UDPAddrFromAddrPort(address))
+	}
+	return net.ListenTCP("tcp", net.TCPAddrFromAddrPort(address))
+}
+
+// MAC returns the hardware address that a container or a sandbox must have.
 func (m Member) MAC() net.HardwareAddr { return append([]byte{0x02, 0x42}, m.Address.AsSlice()...) }
 
 // Member describes the instance with the given key.
@@ -104,8 +115,8 @@ func (n *Network) Member(key Key) Member {
 		}
 	}
 	for _, p := range n.Ports {
-		m.Ports = append(m.Ports, HostPort{Number: uint16(p.Host), UDP: slices.Contains(n.UDP, p.Label),
-			Public: slices.Contains(n.Public, p.Label)})
+		m.Ports = append(m.Ports, HostPort{Number: uint16(p.Host), To: uint16(cmp.Or(p.To, p.Host)),
+			UDP: slices.Contains(n.UDP, p.Label), Public: slices.Contains(n.Public, p.Label)})
 	}
 	return m
 }

@@ -15,9 +15,9 @@ import (
 // The "nobody" user is unsuitable, because other programs that run as that user could kill the process.
 const unprivilegedID = 65531
 
-// startUnprivileged starts the command with only the capabilities that it needs to maintain its nftables table and to
-// open exposed ports. If that is not possible, for example because only root may execute the binary, the command runs
-// as the agent's user.
+// startUnprivileged starts the command with only the capabilities that it needs to maintain its nftables table, to name
+// the recipients of its calls and to open exposed ports. If that is not possible, for example because only root may
+// execute the binary, the command runs as the agent's user.
 func (s *Supervisor) startUnprivileged(cmd *exec.Cmd) error {
 	if os.Geteuid() != 0 {
 		return startWithoutNewPrivileges(cmd)
@@ -25,7 +25,7 @@ func (s *Supervisor) startUnprivileged(cmd *exec.Cmd) error {
 	original := *cmd
 	attributes := *cmd.SysProcAttr
 	attributes.Credential = &syscall.Credential{Uid: unprivilegedID, Gid: unprivilegedID}
-	attributes.AmbientCaps = permitted(unix.CAP_NET_ADMIN, unix.CAP_NET_BIND_SERVICE)
+	attributes.AmbientCaps = permitted(unix.CAP_NET_ADMIN, unix.CAP_NET_RAW, unix.CAP_NET_BIND_SERVICE)
 	cmd.SysProcAttr = &attributes
 	err := chownFiles(filepath.Join(s.cfg.Dir, workDir))
 	if err == nil { // see process.followSuccessor

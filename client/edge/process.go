@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
 
+	"cube/api"
 	"cube/client/driver"
 	"cube/client/edge/stream"
 	"cube/client/edge/table"
@@ -79,6 +80,12 @@ func Serve() int {
 			JSONFormat: in.Settings.LogJSON, Output: log}),
 		table: table.New(in.Settings.Ingress.Enabled), sockets: inheritSockets(in.Sockets),
 		fixed: status{Settings: in.Settings, Build: in.Build},
+	}
+	p.table.IPOptions = func(id api.ID, to netip.Addr) string {
+		if in.Settings.Network.Nodes().Contains(to) || to.Is4() && to.IsLoopback() || api.IsLoopbackAlias(to.String()) {
+			return vip.RecipientOption(id)
+		}
+		return "" // Outside the tunnel, routers may drop packets with options.
 	}
 	stopped, stop := stopContext(in.Settings.Dev)
 	defer stop()

@@ -46,7 +46,9 @@ func (p *process) awaitRefusals(conn net.Conn) refusalList {
 
 // countKernelRefusals adds what the nftables rules have refused to the proxy's own refusals.
 func (n *serviceNames) countKernelRefusals() {
+	n.mu.Lock()
 	list, err := n.Block.TakeRefusals()
+	n.mu.Unlock()
 	if err != nil { // If the table is missing, reconcile reports it.
 		n.Logger.Debug("failed to read the kernel's refusals", "error", err)
 	}

@@ -86,6 +86,11 @@ func listenNames(c namesConfig) (*serviceNames, error) {
 func (n *serviceNames) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	defer func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.Block.Close()
+	}()
 	server := dns.New(dns.Config{Table: n.Table, Network: n.Block.Network(), IPv6: n.ipv6.Load, Lookups: n.lookups()})
 	wg.Go(func() {
 		if err := server.Serve(ctx, n.dns.udp, n.Streams.Limit(n.dns.tcp)); err != nil {
@@ -115,7 +120,7 @@ func (n *serviceNames) run(ctx context.Context) {
 func (n *serviceNames) reconcile() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	bridge, state := n.Block.Bridge(), n.Network()
+	state := n.Network()
 	if err := cmp.Or(n.Block.AddRoutes(), n.Block.FilterBridge()); err != nil {
 		return err
 	}
@@ -123,16 +128,20 @@ func (n *serviceNames) reconcile() error {
 	if err := cmp.Or(n.listen(&n.dns, "dns", local), n.listen(&n.proxy, "names", local)); err != nil {
 		return err
 	}
-	want := vip.Redirect{LAN: state.LAN, DNS: n.dns.ports, Proxy: n.proxy.ports}
+	noRouter, err := vip.EnsureForwarding(state.hasSandbox())
+	if err != nil { // The rules are needed all the same.
+		n.Logger.Warn("failed to turn on forwarding for sandboxes: set net.ipv4.ip_forward=1", "error", err)
+	}
+	want := vip.Redirect{LAN: state.LAN, NoRouter: noRouter, DNS: n.dns.ports, Proxy: n.proxy.ports}
 	// If IPv6 can't be set up, there are no AAAA records and containers use IPv4.
-	if vip.HasIPv6(bridge) && n.Block.AddIPv6Address() == nil && n.listen(&n.proxy6, "names", vip.IPv6(local)) == nil {
+	if n.Block.HasIPv6() && n.Block.AddIPv6Address() == nil && n.listen(&n.proxy6, "names", vip.IPv6(local)) == nil {
 		want.Proxy6 = n.proxy6.ports
 	}
 	if want == n.installed {
 		if n.Block.Installed(want, n.applied.Members) &&
 			(state == n.applied || n.Block.SetMembers(want, state.Members) == nil) {
 			n.applied = state
-			return nil
+			return n.Block.Renew(want, state.Members)
 		}
 		n.Logger.Warn("nftables rules for service discovery were modified externally; restoring them")
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -47,6 +48,9 @@ type Supervisor struct {
 	resubscribed signal.Broadcast // see Subscription
 
 	// sending is like updating, for the networkState. If both are needed, it is locked second.
+	opening         sync.Mutex // held by openHostFirewall
+	openToSandboxes atomic.Bool
+
 	sending sync.Mutex
 	sent    *networkState // guarded by sending
 

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -42,10 +40,13 @@ func (s *Supervisor) Attach(ctx context.Context, m driver.Member, taken []netip.
 			return a, nil, err
 		}
 	}
-	if m.Container {
-		a.Address6 = vip.IPv6(a.Address)
+	if m.Sandbox {
+		a.Link = vip.NewBlock(bridge.Subnet, api.Network{}).Link(a.Address)
+		s.openHostFirewall(ctx, false)
 	}
-	if a.Address.IsValid() {
+	if m.OwnNetwork() {
+		a.Address6 = vip.IPv6(a.Address)
+		a.Gateway = bridge.Gateway()
 		a.Search = dns.SearchList(m.NamesOf)
 		a.Options = dns.Options()
 	}
@@ -78,7 +79,7 @@ func (s *Supervisor) addMember(m driver.Member, subnet netip.Prefix, taken []net
 	if !known {
 		err = s.checkPortsFree(m)
 	}
-	if err == nil && m.Container && !subnet.Contains(m.Address) {
+	if err == nil && m.OwnNetwork() && !subnet.Contains(m.Address) {
 		m.Address, err = s.nextAddress(subnet, used)
 	}
 	if err != nil {
@@ -102,18 +103,20 @@ func (s *Supervisor) nextAddress(subnet netip.Prefix, used map[netip.Addr]bool) 
 			return address, nil
 		}
 	}
-	return netip.Addr{}, fmt.Errorf("the node already has %d containers, which is the limit", size)
+	return netip.Addr{}, fmt.Errorf("the node already has %d containers and sandboxes, which is the limit", size)
 }
 
 // checkPortsFree keeps a task from closing the port of one of the machine's own services by asking for it.
 func (s *Supervisor) checkPortsFree(m driver.Member) error {
-	hosts := m.Hosts
-	if !m.Container {
-		hosts = append(slices.Clone(hosts), s.cfg.Address)
-	}
-	for _, host := range hosts {
-		for _, p := range m.Ports {
-			if portInUse(netip.AddrPortFrom(host, p.Number), p.UDP) {
+	for _, p := range m.Ports {
+		hosts := m.Hosts
+		if m.Sandbox {
+			hosts = m.HostsOf(p)
+		} else if !m.Container {
+			hosts = append(slices.Clone(hosts), s.cfg.Address)
+		}
+		for _, host := range hosts {
+			if portInUse(host, p) {
 				return &driver.StartError{Failure: api.FailurePortTaken, Port: int(p.Number),
 					Err: fmt.Errorf("port %d on %s is in use by another program", p.Number, host)}
 			}
@@ -122,16 +125,10 @@ func (s *Supervisor) checkPortsFree(m driver.Member) error {
 	return nil
 }
 
-func portInUse(address netip.AddrPort, udp bool) bool {
+func portInUse(host netip.Addr, p driver.HostPort) bool {
 	syscall.ForkLock.RLock() // A child would hold on to the socket until it executes its program.
 	defer syscall.ForkLock.RUnlock()
-	var socket io.Closer
-	var err error
-	if udp {
-		socket, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(address))
-	} else {
-		socket, err = net.ListenTCP("tcp", net.TCPAddrFromAddrPort(address))
-	}
+	socket, err := p.Listen(host)
 	if err == nil {
 		_ = socket.Close()
 	}
@@ -176,7 +173,7 @@ func (s *Supervisor) merge(running []driver.Member, containers bool, began time.
 		}
 	}
 	for _, m := range missing {
-		if m.Container || m.User != 0 || len(m.Ports) > 0 {
+		if m.OwnNetwork() || len(m.Ports) > 0 {
 			members = append(members, m)
 		}
 	}

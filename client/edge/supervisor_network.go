@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,12 +32,14 @@ func (n *networkState) callers() map[netip.Addr]string {
 	for _, m := range n.Members {
 		if m.Address.IsValid() {
 			callers[m.Address] = m.Caller
-		}
-		if m.Container {
 			callers[vip.IPv6(m.Address)] = m.Caller
 		}
 	}
 	return callers
+}
+
+func (n *networkState) hasSandbox() bool {
+	return slices.ContainsFunc(n.Members, func(m driver.Member) bool { return m.Sandbox })
 }
 
 func (t *savedTable) network() *networkState { return cmp.Or(t.Network, &networkState{}) }
@@ -157,9 +160,24 @@ func (s *Supervisor) keepHostFirewallOpen(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if err := vip.OpenHostFirewall(ctx); err != nil { // The driver reports it if containers are affected.
-			s.log.Trace("failed to add a rule to the machine's firewall", "error", err)
-		}
+		s.openHostFirewall(ctx, true)
 		signal.Pause(ctx, hostFirewallInterval)
 	}
+}
+
+// openHostFirewall is slow. Unless it is told to check, it only acts for the node's first sandbox.
+func (s *Supervisor) openHostFirewall(ctx context.Context, check bool) {
+	if !check && s.openToSandboxes.Load() {
+		return
+	}
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	if !check && s.openToSandboxes.Load() {
+		return
+	}
+	sandboxes := s.network().hasSandbox()
+	if err := vip.OpenHostFirewall(ctx, sandboxes); err != nil { // The driver reports it if containers are affected.
+		s.log.Trace("failed to add a rule to the machine's firewall", "error", err)
+	}
+	s.openToSandboxes.Store(sandboxes)
 }

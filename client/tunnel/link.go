@@ -1,8 +1,8 @@
 package tunnel
 
 import (
+	"cmp"
 	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/mdlayher/netlink"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"cube/api"
@@ -33,7 +33,7 @@ func (s slot) port() uint16 { return api.DefaultTunnelPort + uint16(s) }
 // link is a tunnel's network interface.
 type link struct {
 	slot   slot
-	index  uint32 // 0 if the interface doesn't exist
+	index  int    // 0 if the interface doesn't exist
 	owner  string // the interface's alias; see ownerName
 	kernel bool   // a WireGuard interface rather than a TUN interface
 	ready  bool   // it was found up, and with the right MTU
@@ -47,9 +47,9 @@ func ownerName(dir string) string {
 	return dir
 }
 
-// mayChangeNetwork reports whether the process has CAP_NET_ADMIN over its network. The request changes nothing.
+// mayChangeNetwork reports whether the process has CAP_NET_ADMIN over its network. Nobody can delete lo.
 func mayChangeNetwork() bool {
-	_, err := rtnetlink(unix.RTM_SETLINK, netlink.Acknowledge, linkHeader(loopbackIndex, 0))
+	err := netlink.LinkDel(link{index: loopbackIndex}.device())
 	return !errors.Is(err, os.ErrPermission)
 }
 
@@ -66,11 +66,8 @@ func claimLink(dir string, last slot) (link, error) {
 	if err != nil || found && l.ready {
 		return l, err
 	}
-	_, err = rtnetlink(unix.RTM_SETLINK, netlink.Acknowledge,
-		encode(linkHeader(l.index, unix.IFF_UP), func(e *netlink.AttributeEncoder) {
-			e.Uint32(unix.IFLA_MTU, mtu)
-			e.String(unix.IFLA_IFALIAS, ownerName(dir))
-		}))
+	err = cmp.Or(netlink.LinkSetAlias(l.device(), ownerName(dir)), netlink.LinkSetMTU(l.device(), mtu),
+		netlink.LinkSetUp(l.device()))
 	if err != nil {
 		return l, fmt.Errorf("failed to bring up %s: %w", l.slot, err)
 	}
@@ -114,12 +111,9 @@ func (s slot) hasFreePort() bool {
 }
 
 func (s slot) create() error {
-	_, err := rtnetlink(unix.RTM_NEWLINK, netlink.Acknowledge|netlink.Create|netlink.Excl,
-		encode(linkHeader(0, 0), func(e *netlink.AttributeEncoder) {
-			e.String(unix.IFLA_IFNAME, s.String())
-			e.Bytes(unix.IFLA_LINKINFO,
-				encode(nil, func(e *netlink.AttributeEncoder) { e.String(unix.IFLA_INFO_KIND, "wireguard") }))
-		}))
+	attributes := netlink.NewLinkAttrs()
+	attributes.Name = s.String()
+	err := netlink.LinkAdd(&netlink.Wireguard{LinkAttrs: attributes})
 	if err == nil || errors.Is(err, unix.EEXIST) {
 		return err
 	}
@@ -146,19 +140,17 @@ func openTUN(s slot, flags uint16) (fd int, err error) {
 
 func (s slot) link() (link, error) {
 	l := link{slot: s}
-	answer, err := rtnetlink(unix.RTM_GETLINK, 0,
-		encode(linkHeader(0, 0), func(e *netlink.AttributeEncoder) { e.String(unix.IFLA_IFNAME, s.String()) }))
-	if errors.Is(err, unix.ENODEV) {
+	found, err := netlink.LinkByName(s.String())
+	if _, missing := errors.AsType[netlink.LinkNotFoundError](err); missing {
 		return l, nil
 	}
 	if err != nil {
 		return l, fmt.Errorf("failed to look up %s: %w", s, err)
 	}
-	header, values := answer[0].Data, decode(answer[0].Data[unix.SizeofIfInfomsg:])
-	l.index = binary.NativeEndian.Uint32(header[4:])
-	l.owner = unix.ByteSliceToString(values[unix.IFLA_IFALIAS])
-	l.kernel = unix.ByteSliceToString(decode(values[unix.IFLA_LINKINFO])[unix.IFLA_INFO_KIND]) == "wireguard"
-	l.ready = binary.NativeEndian.Uint32(header[8:])&unix.IFF_UP != 0 && values.number(unix.IFLA_MTU) == mtu
+	l.index = found.Attrs().Index
+	l.owner = found.Attrs().Alias
+	l.kernel = found.Type() == "wireguard"
+	l.ready = found.Attrs().Flags&net.FlagUp != 0 && found.Attrs().MTU == mtu
 	return l, nil
 }
 
@@ -179,15 +171,13 @@ func (l link) precedesOthers() bool {
 }
 
 func (l link) delete() error {
-	_, err := rtnetlink(unix.RTM_DELLINK, netlink.Acknowledge, linkHeader(l.index, 0))
+	err := netlink.LinkDel(l.device())
 	if err != nil && !errors.Is(err, unix.ENODEV) {
 		return fmt.Errorf("failed to delete %s: %w", l.slot, err)
 	}
 	return nil
 }
 
-// linkHeader returns an ifinfomsg that sets the given flags.
-func linkHeader(index, flags uint32) []byte {
-	header, _ := binary.Append(nil, binary.NativeEndian, [4]uint32{0, index, flags, flags})
-	return header
+func (l link) device() netlink.Link {
+	return &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: l.index}}
 }

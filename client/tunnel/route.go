@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 
-	"github.com/mdlayher/netlink"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"cube/api"
@@ -19,14 +20,14 @@ const (
 	routeProtocol = 203
 )
 
-// route is a route or a routing rule, which netlink encodes alike. The slot's port serves as the metric of its routes,
-// the priority of its rules and the number of its table.
+// route is a route or a routing rule. The slot's port serves as the metric of its routes, the priority of its rules
+// and the number of its table.
 type route struct {
-	kind   uint8 // such as unix.RTN_LOCAL, or unix.FR_ACT_TO_TBL for a rule
-	table  uint32
+	kind   int // such as unix.RTN_LOCAL; 0 for a rule
+	table  int
 	to     netip.Prefix
 	from   netip.Prefix // only set in a rule
-	link   uint32
+	link   int
 	source netip.Addr
 }
 
@@ -57,12 +58,12 @@ func wantedRoutes(n api.NodeNetwork, l link, subnet netip.Prefix, peers peerSet)
 		routes = append(routes, route{kind: unix.RTN_UNICAST, table: unix.RT_TABLE_MAIN,
 			to: netip.PrefixFrom(p.address, 32), link: l.index, source: n.Address})
 	}
-	table := uint32(l.slot.port())
+	table := int(l.slot.port())
 	routes = append(routes,
 		route{kind: unix.RTN_UNICAST, table: table, to: n.Nodes(), link: l.index, source: n.Address})
 	for _, from := range []netip.Prefix{netip.PrefixFrom(n.Address, 32), subnet} {
 		if from.IsValid() {
-			routes = append(routes, route{kind: unix.FR_ACT_TO_TBL, table: table, from: from, to: n.Nodes()})
+			routes = append(routes, route{table: table, from: from, to: n.Nodes()})
 		}
 	}
 	return routes
@@ -80,11 +81,7 @@ func (s slot) setRoutes(wanted []route) error {
 
 func (s slot) addRoutes(routes []route) error {
 	for _, r := range routes {
-		kind := netlink.HeaderType(unix.RTM_NEWROUTE)
-		if r.from.IsValid() {
-			kind = unix.RTM_NEWRULE
-		}
-		_, err := rtnetlink(kind, netlink.Acknowledge|netlink.Create|netlink.Excl, s.encodeRoute(r))
+		err := s.apply(r, netlink.RouteAdd, netlink.RuleAdd)
 		if err != nil && !errors.Is(err, unix.EEXIST) && !(r.from.IsValid() && lacksRules(err)) {
 			return fmt.Errorf("failed to add a route to %s: %w", r.to, err)
 		}
@@ -99,20 +96,13 @@ func lacksRules(err error) bool {
 
 // pruneRoutes deletes the slot's routes except those that keep accepts, and returns the latter.
 func (s slot) pruneRoutes(keep func(route) bool) (kept map[route]bool, err error) {
-	routes, err := rtnetlink(unix.RTM_GETROUTE, netlink.Dump, []byte{unix.AF_INET, 5: routeProtocol, 11: 0})
-	rules, rulesErr := rtnetlink(unix.RTM_GETRULE, netlink.Dump, []byte{unix.AF_INET, 11: 0})
-	if !lacksRules(rulesErr) {
-		err = cmp.Or(err, rulesErr)
-	}
+	routes, err := s.listRoutes()
 	kept = map[route]bool{}
-	for _, m := range append(routes, rules...) {
-		switch r, own := s.decodeRoute(m); {
-		case !own:
-		case keep(r):
+	for _, r := range routes {
+		if keep(r) {
 			kept[r] = true
-		default:
-			// Each RTM_DEL number follows its RTM_NEW number.
-			_, failure := rtnetlink(m.Header.Type+1, netlink.Acknowledge, s.encodeRoute(r))
+		} else {
+			failure := s.apply(r, netlink.RouteDel, netlink.RuleDel)
 			if !errors.Is(failure, unix.ESRCH) && !errors.Is(failure, unix.ENOENT) {
 				err = cmp.Or(err, failure)
 			}
@@ -124,40 +114,53 @@ func (s slot) pruneRoutes(keep func(route) bool) (kept map[route]bool, err error
 	return kept, nil
 }
 
-func (s slot) encodeRoute(r route) []byte {
-	header := [unix.SizeofRtMsg]byte{unix.AF_INET, byte(r.to.Bits()), 7: r.kind}
+// apply passes r to the function for its kind.
+func (s slot) apply(r route, toRoute func(*netlink.Route) error, toRule func(*netlink.Rule) error) error {
 	if r.from.IsValid() {
-		header[2] = byte(r.from.Bits())
-	} else {
-		header[5] = routeProtocol
-		header[6] = map[uint8]byte{unix.RTN_LOCAL: unix.RT_SCOPE_HOST, unix.RTN_UNICAST: unix.RT_SCOPE_LINK}[r.kind]
+		rule := netlink.NewRule()
+		rule.Priority = int(s.port())
+		rule.Table = r.table
+		rule.Src, rule.Dst = ipNet(r.from), ipNet(r.to)
+		return toRule(rule)
 	}
-	return encode(header[:], func(e *netlink.AttributeEncoder) {
-		e.Bytes(unix.RTA_DST, r.to.Addr().AsSlice())
-		e.Uint32(unix.RTA_TABLE, r.table)
-		e.Uint32(unix.RTA_PRIORITY, uint32(s.port()))
-		if r.from.IsValid() {
-			e.Bytes(unix.RTA_SRC, r.from.Addr().AsSlice())
-		}
-		if r.link != 0 {
-			e.Uint32(unix.RTA_OIF, r.link)
-			e.Bytes(unix.RTA_PREFSRC, r.source.AsSlice())
-		}
-	})
+	scopes := map[int]netlink.Scope{unix.RTN_LOCAL: netlink.SCOPE_HOST, unix.RTN_UNICAST: netlink.SCOPE_LINK}
+	return toRoute(&netlink.Route{Type: r.kind, Scope: scopes[r.kind], Table: r.table, Dst: ipNet(r.to),
+		LinkIndex: r.link, Src: r.source.AsSlice(), Protocol: routeProtocol, Priority: int(s.port())})
 }
 
-func (s slot) decodeRoute(m netlink.Message) (r route, own bool) {
-	if len(m.Data) < unix.SizeofRtMsg {
-		return r, false
+// listRoutes may miss some routes while another program changes its own. Adding those again does no harm.
+func (s slot) listRoutes() (own []route, err error) {
+	kernel, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
+		return nil, err
 	}
-	header, values := m.Data, decode(m.Data[unix.SizeofRtMsg:])
-	r = route{kind: header[7], table: values.number(unix.RTA_TABLE),
-		to: netip.PrefixFrom(values.address(unix.RTA_DST), int(header[1]))}
-	own = values.number(unix.RTA_PRIORITY) == uint32(s.port())
-	if m.Header.Type == unix.RTM_NEWRULE {
-		r.from = netip.PrefixFrom(values.address(unix.RTA_SRC), int(header[2]))
-		return r, own && r.table == uint32(s.port())
+	defer kernel.Close()
+	_ = kernel.SetStrictCheck(true) // makes Linux 4.20 and later filter what it lists
+	routes, routesErr := kernel.RouteListFiltered(netlink.FAMILY_V4,
+		&netlink.Route{Protocol: routeProtocol, Table: unix.RT_TABLE_UNSPEC},
+		netlink.RT_FILTER_PROTOCOL|netlink.RT_FILTER_TABLE)
+	for _, r := range routes {
+		if source, _ := netip.AddrFromSlice(r.Src); r.Priority == int(s.port()) {
+			own = append(own, route{kind: r.Type, table: r.Table, to: prefix(r.Dst), link: r.LinkIndex, source: source})
+		}
 	}
-	r.link, r.source = values.number(unix.RTA_OIF), values.address(unix.RTA_PREFSRC)
-	return r, own && header[5] == routeProtocol
+	rules, rulesErr := netlink.RuleList(netlink.FAMILY_V4)
+	for _, r := range rules {
+		if r.Priority == int(s.port()) && r.Table == int(s.port()) {
+			own = append(own, route{table: r.Table, from: prefix(r.Src), to: prefix(r.Dst)})
+		}
+	}
+	if err = cmp.Or(routesErr, rulesErr); lacksRules(err) || errors.Is(err, netlink.ErrDumpInterrupted) {
+		return own, nil
+	}
+	return own, err
+}
+
+func ipNet(p netip.Prefix) *net.IPNet {
+	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), 32)}
+}
+
+func prefix(n *net.IPNet) netip.Prefix {
+	p, _ := netip.ParsePrefix(n.String()) // zero for nil
+	return p
 }

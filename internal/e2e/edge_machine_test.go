@@ -150,7 +150,9 @@ func (m *machine) awaitEdges(t *testing.T, processes, tables int) (pids []string
 		if err := inNamespace(string(m.network), func() error {
 			all, err := new(nftables.Conn).ListTables()
 			for _, table := range all {
-				found += strings.Count(table.Name, "cube")
+				if strings.Count(table.Name, "-") == 1 { // not the protected copy
+					found += strings.Count(table.Name, "cube")
+				}
 			}
 			return err
 		}); err != nil {

@@ -339,7 +339,7 @@ func (r *rented) sideDoors(t *testing.T) {
 
 func (r *rented) firewallFlush(t *testing.T) {
 	for _, node := range r.clients {
-		node.host.sh(t, "nft list tables | grep cube | sed 's/^/delete /' | nft -f -")
+		node.host.sh(t, "nft list tables | grep 'cube-[0-9.]*$' | sed 's/^/delete /' | nft -f -")
 	}
 	r.reaches(r.processOf(r.app).network(), r.dbAddress+":7")
 	r.eventually("the rules are back", 5*time.Second, func() error {

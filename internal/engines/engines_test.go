@@ -219,7 +219,7 @@ func (m *machine) operate() {
 	const get = `cube task exec web -- /hello -listen none -exit-after 0s -get `
 	m.expect(get+`http://web:8080`, "hello from")
 	m.run(`nft delete table inet cube-198.18.0.0`)
-	m.await(`nft list tables`, "cube-")
+	m.await(`nft list table inet cube-198.18.0.0`, "chain")
 	m.expect(get+`http://web:8080`, "hello from")
 	m.expect(get+`http://198.18.128.9 2>&1 || true`, "connection refused")
 

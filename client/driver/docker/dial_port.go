@@ -4,14 +4,11 @@ import (
 	"cmp"
 	"context"
 	"net"
-	"os"
-	"runtime"
 	"strconv"
-
-	"golang.org/x/sys/unix"
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/driver/netns"
 )
 
 // DialPort implements driver.PortDialer. It connects from within the container's network, so it also reaches ports
@@ -25,10 +22,9 @@ func (d *Driver) DialPort(ctx context.Context, h driver.Handle, port uint16) (co
 		return nil, err
 	}
 	defer network.Close()
-	onDisposableThread(func() {
-		if err = unix.Setns(int(network.Fd()), unix.CLONE_NEWNET); err == nil {
-			conn, err = driver.DialListener(ctx, "/proc/"+strconv.Itoa(full.State.Pid), port)
-		}
+	err = netns.Do(network, func() (err error) {
+		conn, err = driver.DialListener(ctx, "/proc/"+strconv.Itoa(full.State.Pid), port)
+		return err
 	})
 	return conn, err
 }
@@ -46,20 +42,4 @@ func (d *Driver) dialPublished(ctx context.Context, h driver.Handle, port uint16
 		}
 	}
 	return nil, api.Errorf(api.CodeNotSupported, "port %d needs a port block, because %w", port, why)
-}
-
-// onDisposableThread runs f on a thread that ends with it. That is never the main thread, which /proc/self describes.
-func onDisposableThread(f func()) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		runtime.LockOSThread()
-		if unix.Gettid() != os.Getpid() {
-			f()
-			return
-		}
-		defer runtime.UnlockOSThread()
-		onDisposableThread(f)
-	}()
-	<-done
 }

@@ -8,16 +8,15 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/miekg/dns"
-	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/client/driver/netns"
 )
 
 // firewallCheckInterval is how often to check for firewall changes.
@@ -134,7 +133,7 @@ func (d *Driver) reaches(ctx context.Context, id string, server netip.Addr) (boo
 // ports.
 func probeFrom(ctx context.Context, namespace *os.File, server netip.Addr) (reached bool, err error) {
 	var failure error
-	if err := inNamespace(namespace, func() { failure = queryZone(ctx, server) }); err != nil {
+	if err := netns.Do(namespace, func() error { failure = queryZone(ctx, server); return nil }); err != nil {
 		return false, err
 	}
 	if op, ok := errors.AsType[*net.OpError](failure); ok && op.Op == "dial" {
@@ -154,27 +153,6 @@ func (d *Driver) openNetworkNamespace(ctx context.Context, id string) (*os.File,
 		return os.Open(process + "/ns/net")
 	}
 	return os.Open(i.NetworkSettings.SandboxKey)
-}
-
-// inNamespace calls f on a thread that runs in the given network namespace.
-func inNamespace(namespace *os.File, f func()) error {
-	result := make(chan error)
-	go func() {
-		runtime.LockOSThread() // If the namespace can't be restored, the thread exits with this goroutine.
-		own, err := os.Open("/proc/thread-self/ns/net")
-		if err == nil {
-			defer own.Close()
-			err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET)
-		}
-		if err == nil {
-			f()
-		}
-		if err != nil || unix.Setns(int(own.Fd()), unix.CLONE_NEWNET) == nil {
-			runtime.UnlockOSThread()
-		}
-		result <- err
-	}()
-	return <-result
 }
 
 // queryZone sends a query that the DNS server can answer without forwarding. It opens the socket on the calling thread.

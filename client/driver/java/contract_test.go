@@ -12,14 +12,15 @@ import (
 
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
-	rawexec "cube/client/driver/raw_exec"
+	"cube/client/driver/sandbox"
+	"cube/client/driver/supervised"
 	"cube/internal/hello/helloimage"
 )
 
 // TestMain also implements the supervisor, because the driver starts this test binary again.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "supervise" {
-		os.Exit(rawexec.Supervise(os.Args[2:]))
+		os.Exit(sandbox.Supervise(os.Args[2:]))
 	}
 	m.Run()
 }
@@ -28,7 +29,7 @@ func engine(t *testing.T) drivertest.Open {
 	dir := t.TempDir()
 	return func(t *testing.T, owner driver.Owner) driver.Driver {
 		own := filepath.Join(dir, owner.ClusterID+owner.NodeID, "java")
-		d, err := rawexec.NewSandbox(rawexec.Config{Owner: owner, Dir: own}, Program{})
+		d, err := sandbox.New(supervised.Config{Owner: owner, Dir: own}, Program{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,8 +54,8 @@ func TestContract(t *testing.T) {
 			if p.Ends {
 				jvm = append(jvm, fmt.Sprint("-Dafter=", p.After.Milliseconds()))
 			}
-			if p.Serve {
-				jvm = append(jvm, fmt.Sprint("-Dport=", c.Ports[0].Host))
+			if drivertest.Attach(c); p.Serve {
+				jvm = append(jvm, fmt.Sprint("-Dport=", c.Attachment.Ports[0].To))
 			}
 			c.Args = p.Args
 			c.Options = map[string]any{"class": "Hello", "class_path": []string{"app"},

@@ -1,4 +1,4 @@
-// Package java runs Java programs. It builds the JVM's command line for the sandbox of package rawexec.
+// Package java runs Java programs. It builds the JVM's command line for package sandbox.
 package java
 
 import (
@@ -12,19 +12,19 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	rawexec "cube/client/driver/raw_exec"
+	"cube/client/driver/sandbox"
 )
 
 // heapPercent is the heap's share of the memory limit. The JVM needs the rest for threads, classes and compiled code.
 const heapPercent = 75
 
-// Program implements rawexec.Program.
+// Program implements sandbox.Program.
 type Program struct{}
 
-// Name implements rawexec.Program.
+// Name implements sandbox.Program.
 func (Program) Name() string { return api.DriverJava }
 
-// Fingerprint implements rawexec.Program. It starts no JVM.
+// Fingerprint implements sandbox.Program. It starts no JVM.
 func (Program) Fingerprint(context.Context) api.DriverInfo {
 	var versions []string
 	for _, j := range findJDKs(jdkHomes()) {
@@ -37,8 +37,8 @@ func (Program) Fingerprint(context.Context) api.DriverInfo {
 		Attributes: map[string]string{api.AttributeJavaVersions: strings.Join(versions, ",")}}
 }
 
-// Command implements rawexec.Program.
-func (Program) Command(_ context.Context, c *driver.Config, _ string) (*rawexec.Command, error) {
+// Command implements sandbox.Program.
+func (Program) Command(_ context.Context, c *driver.Config, _ string) (*sandbox.Command, error) {
 	options := api.JavaOptionsOf(c.Options)
 	jdks := findJDKs(jdkHomes())
 	i := slices.IndexFunc(jdks, func(j jdk) bool { return options.Version == 0 || j.version == int(options.Version) })
@@ -50,7 +50,7 @@ func (Program) Command(_ context.Context, c *driver.Config, _ string) (*rawexec.
 	if options.Class != "" {
 		main = []string{"-cp", classPath(options), options.Class}
 	}
-	return &rawexec.Command{
+	return &sandbox.Command{
 		Args:   slices.Concat([]string{home + "/bin/java"}, heap(c, options), options.JVMOptions, main, c.Args),
 		Env:    map[string]string{"JAVA_HOME": home, "PATH": home + "/bin:/usr/local/bin:/usr/bin:/bin"},
 		Mounts: append(glob("/etc/java*", "/etc/pki/java"), home), // packaged JDKs link to their configuration

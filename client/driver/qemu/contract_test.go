@@ -16,14 +16,15 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
-	rawexec "cube/client/driver/raw_exec"
+	"cube/client/driver/sandbox"
+	"cube/client/driver/supervised"
 	"cube/internal/lib/signal"
 )
 
 // TestMain also implements the supervisor, because the driver starts this test binary again.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "supervise" {
-		os.Exit(rawexec.Supervise(os.Args[2:]))
+		os.Exit(sandbox.Supervise(os.Args[2:]))
 	}
 	m.Run()
 }
@@ -32,7 +33,7 @@ func engine(t *testing.T) drivertest.Open {
 	dir := t.TempDir()
 	return func(t *testing.T, owner driver.Owner) driver.Driver {
 		own := filepath.Join(dir, owner.ClusterID+owner.NodeID, "qemu")
-		d, err := rawexec.NewSandbox(rawexec.Config{Owner: owner, Dir: own}, Program{})
+		d, err := sandbox.New(supervised.Config{Owner: owner, Dir: own}, Program{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -18,7 +18,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	rawexec "cube/client/driver/raw_exec"
+	"cube/client/driver/sandbox"
 )
 
 // disk is what a guest boots from: a temporary overlay on the image, or a full copy of the image in a volume. The copy
@@ -30,7 +30,7 @@ type disk struct {
 }
 
 func findDisk(mounts []driver.Volume, options api.QEMUOptions) (*disk, error) {
-	d := &disk{image: path.Join(api.ArtifactsDirectory, options.Disk), path: rawexec.HomeDir + "/disk.qcow2"}
+	d := &disk{image: path.Join(api.ArtifactsDirectory, options.Disk), path: sandbox.HomeDir + "/disk.qcow2"}
 	i := slices.IndexFunc(mounts,
 		func(v driver.Volume) bool { return strings.HasPrefix(d.image+"/", v.Destination+"/") })
 	if i < 0 {

@@ -18,7 +18,7 @@ const (
 	kvmDevice = "/dev/kvm"
 )
 
-// Fingerprint implements rawexec.Program. It starts no process.
+// Fingerprint implements sandbox.Program. It starts no process.
 func (Program) Fingerprint(context.Context) api.DriverInfo {
 	for _, name := range []string{emulator, "qemu-img"} {
 		if !installed(name) {

@@ -1,20 +1,18 @@
-// Package qemu runs virtual machines. It builds QEMU's command line for the sandbox of package rawexec.
+// Package qemu runs virtual machines. It builds QEMU's command line for package sandbox.
 package qemu
 
 import (
-	"cmp"
 	"context"
 	_ "embed" // for launchScript
 	"fmt"
 	"maps"
-	"net/netip"
 	"runtime"
 	"slices"
 	"strings"
 
 	"cube/api"
 	"cube/client/driver"
-	rawexec "cube/client/driver/raw_exec"
+	"cube/client/driver/sandbox"
 )
 
 //go:embed launch.sh
@@ -23,28 +21,24 @@ var launchScript string
 // guestNetwork is reserved for documentation. QEMU's default would hide 10.0.2.0/24, which many real networks use.
 const guestNetwork = "192.0.2.0/24"
 
-// Program implements rawexec.Guest.
+// Program implements sandbox.Guest.
 type Program struct{}
 
-var _ rawexec.Guest = Program{}
+var _ sandbox.Guest = Program{}
 
-// Name implements rawexec.Program.
+// Name implements sandbox.Program.
 func (Program) Name() string { return api.DriverQEMU }
 
-// Command implements rawexec.Program.
-func (Program) Command(_ context.Context, c *driver.Config, _ string) (*rawexec.Command, error) {
+// Command implements sandbox.Program.
+func (Program) Command(_ context.Context, c *driver.Config, _ string) (*sandbox.Command, error) {
 	options := api.QEMUOptionsOf(c.Options)
 	disk, err := findDisk(c.Volumes, options)
 	if err != nil {
 		return nil, err
 	}
-	network, err := userNetwork(c.Member(c.Key), c.Ports)
-	if err != nil {
-		return nil, err
-	}
-	command := &rawexec.Command{Env: map[string]string{
+	command := &sandbox.Command{Env: map[string]string{
 		"IMAGE": disk.image, "FORMAT": disk.format, "DISK": disk.path, "VOLUME": disk.volume,
-		"NETWORK": network, "USER_DATA": options.UserData, "META_DATA": metaData(c),
+		"NETWORK": userNetwork(c.Member(c.Key).Ports), "USER_DATA": options.UserData, "META_DATA": metaData(c),
 	}}
 	accelerator := "tcg,tb-size=32" // the cache of translated code would otherwise grow to 1 GiB
 	if !options.Emulate {
@@ -57,7 +51,7 @@ func (Program) Command(_ context.Context, c *driver.Config, _ string) (*rawexec.
 		"-smp", fmt.Sprint(cores), "-m", fmt.Sprint(api.GuestMemory(c.Resources)),
 		"-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny",
 		"-display", "none", "-device", "VGA", // some boot loaders need a screen
-		"-serial", "stdio", "-qmp", "unix:" + rawexec.HomeDir + "/" + monitorSocket + ",server=on,wait=off",
+		"-serial", "stdio", "-qmp", "unix:" + sandbox.HomeDir + "/" + monitorSocket + ",server=on,wait=off",
 		"-blockdev", disk.blockdev(), "-device", "virtio-blk-pci,drive=disk,bootindex=0,werror=report",
 		"-blockdev", "driver=vvfat,node-name=seed,dir=/run/seed,label=CIDATA,read-only=on",
 		"-device", "virtio-blk-pci,drive=seed",
@@ -66,27 +60,19 @@ func (Program) Command(_ context.Context, c *driver.Config, _ string) (*rawexec.
 	return command, nil
 }
 
-// userNetwork returns the value of -netdev. Only numbers and parsed addresses go into it.
-func userNetwork(m driver.Member, ports []api.PortBinding) (string, error) {
+// userNetwork returns the value of -netdev, which passes the sandbox's ports on to the guest.
+func userNetwork(ports []driver.HostPort) string {
 	options := []string{"user,id=net,ipv4=on,ipv6=off,net=" + guestNetwork}
-	for i, p := range m.Ports {
+	for _, p := range ports {
 		protocol := "tcp"
 		if p.UDP {
 			protocol = "udp"
 		}
-		hosts := m.Hosts
-		if p.Public {
-			hosts = []netip.Addr{netip.IPv4Unspecified()}
-		}
-		for _, host := range hosts {
-			if !host.Is4() {
-				return "", fmt.Errorf("QEMU cannot forward ports on %s: use a node with an IPv4 address", host)
-			}
-			options = append(options,
-				fmt.Sprintf("hostfwd=%s:%s:%d-:%d", protocol, host, p.Number, cmp.Or(ports[i].To, ports[i].Host)))
+		if forward := fmt.Sprintf("hostfwd=%s::%d-:%[2]d", protocol, p.To); !slices.Contains(options, forward) {
+			options = append(options, forward)
 		}
 	}
-	return strings.Join(options, ","), nil
+	return strings.Join(options, ",")
 }
 
 // metaData returns cloud-init's meta-data file, which is YAML. The launch script adds the instance ID.

@@ -76,9 +76,9 @@ func TestVolumeRefusesAnotherArtifact(t *testing.T) {
 func TestPortForwards(t *testing.T) {
 	n := driver.Network{Address: "10.0.0.1", UDP: []string{"b"}, Public: []string{"b"},
 		Ports: []api.PortBinding{{Label: "a", Host: 20000, To: 22}, {Label: "b", Host: 53}}}
-	got, err := userNetwork(n.Member(driver.Key{}), n.Ports)
-	if !strings.HasSuffix(got, ",hostfwd=tcp:10.0.0.1:20000-:22,hostfwd=udp:0.0.0.0:53-:53") {
-		t.Errorf("got %q, %v", got, err)
+	got := userNetwork(n.Member(driver.Key{}).Ports)
+	if !strings.HasSuffix(got, ",hostfwd=tcp::22-:22,hostfwd=udp::53-:53") {
+		t.Errorf("got %q", got)
 	}
 }
 

@@ -22,7 +22,7 @@ const (
 	maxReplyBytes = 1 << 16
 )
 
-// Shutdown implements rawexec.Guest. It presses the power button until QEMU exits or ctx is done.
+// Shutdown implements sandbox.Guest. It presses the power button until QEMU exits or ctx is done.
 func (Program) Shutdown(ctx context.Context, home string) error {
 	monitor, err := dialMonitor(home)
 	if err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/miekg/dns"
 
 	"cube/api"
-	"cube/client/driver"
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
 )
@@ -73,7 +72,7 @@ func (s *Server) answerInZone(client netip.Addr, name string, reply *dns.Msg) in
 		return answerSRV(service.Spec(), port[1:], protocol, reply)
 	case !service.Spec().Address.IsValid():
 		return dns.RcodeNameError
-	case q.Qtype == dns.TypeA, q.Qtype == dns.TypeAAAA && s.config.IPv6() && !driver.IsSandboxAddress(client):
+	case q.Qtype == dns.TypeA, q.Qtype == dns.TypeAAAA && s.config.IPv6():
 		return answerAddress(service.Spec().Address, reply)
 	}
 	return dns.RcodeSuccess

@@ -160,7 +160,7 @@ func (u *udpProxy) run(ctx context.Context, f *flow) {
 	defer release()
 	var instance *net.UDPConn
 	backend, err := u.connect(ctx, f.target, func(b *table.Backend, _ api.ServicePort) (err error) {
-		instance, err = net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(b.Addr))
+		instance, err = b.DialUDP()
 		return err
 	})
 	if err == nil && revoked.Err() != nil {

@@ -14,9 +14,10 @@ type Backend struct {
 	ID   api.ID
 	Addr netip.AddrPort
 
-	service *Service
-	active  atomic.Int64
-	removed event
+	ipOptions string // see Table.IPOptions
+	service   *Service
+	active    atomic.Int64
+	removed   event
 
 	// The fields below are guarded by service.mu.
 	state        api.EndpointState

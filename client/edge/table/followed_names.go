@@ -153,7 +153,7 @@ func (t *Table) dropUnused(now time.Time) {
 func (t *Table) drop(s *Service) {
 	name := s.Spec().Name
 	delete(t.services, name)
-	s.update(&api.Service{Name: name, Missing: true}, time.Time{})
+	s.update(&api.Service{Name: name, Missing: true}, nil, time.Time{})
 }
 
 // Subscription returns the routing data to request from the servers, with sorted names. The channel is closed when

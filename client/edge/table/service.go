@@ -38,7 +38,7 @@ func newService(name string, now time.Time) *Service {
 func (s *Service) Spec() *api.Service { return s.spec.Load() }
 
 // update replaces the endpoints. Counters are preserved for existing backends.
-func (s *Service) update(spec *api.Service, now time.Time) {
+func (s *Service) update(spec *api.Service, ipOptions func(api.ID, netip.Addr) string, now time.Time) {
 	type key struct {
 		label string
 		id    api.ID
@@ -67,6 +67,9 @@ func (s *Service) update(spec *api.Service, now time.Time) {
 			delete(old, k)
 			if b == nil {
 				b = &Backend{ID: e.ID, Addr: k.addr, service: s, removed: newEvent(), unhealthy: newEvent()}
+				if ipOptions != nil {
+					b.ipOptions = ipOptions(e.ID, address)
+				}
 			}
 			b.update(e, port, now)
 			s.backends[port.Label] = append(s.backends[port.Label], b)

@@ -16,6 +16,10 @@ import (
 
 // Table holds the latest routing data from the servers. The data never expires while the servers are unreachable.
 type Table struct {
+	// IPOptions returns the IPv4 options for the first packet of a connection to an instance, and for each datagram. It
+	// is optional, and must be set before the first update.
+	IPOptions func(instance api.ID, address netip.Addr) string
+
 	edge      bool
 	updated   signal.Broadcast
 	requested signal.Broadcast
@@ -45,7 +49,7 @@ func (t *Table) Apply(u *rpc.RoutingUpdate) {
 	t.epoch = u.Epoch
 	t.index = u.Index
 	for _, spec := range u.Services {
-		t.ensure(spec.Name, now).update(spec, now)
+		t.ensure(spec.Name, now).update(spec, t.IPOptions, now)
 	}
 	if t.edge && u.Ingress != nil {
 		t.setIngress(u.Ingress, now)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"time"
 
 	"github.com/google/nftables"
 
@@ -19,16 +20,23 @@ const (
 	maxBlocks = 64
 
 	interfacePrefix = "cube"
-	ownInterfaces   = interfacePrefix + "*" // the bridges and tunnels of all clients on the machine
+	ownInterfaces   = interfacePrefix + "*" // of all clients on the machine
+	linkPrefix      = interfacePrefix + "v" // the veth pairs of sandboxes
 	tunnels         = interfacePrefix + "-wg*"
 )
 
-// Block is the subnet of one client's bridge.
+// Block is the subnet of one client's containers and sandboxes. Calls that touch its rules must not overlap.
 type Block struct {
 	first   netip.Addr
 	network api.Network
 	// updates stays open for SetMembers. Closing it would wait for the kernel to clean up, and delay every start.
 	updates *nftables.Conn
+	// protected is the copy of the table that updates owns, or nil; see protect.
+	protected  *nftables.Table
+	closed     bool
+	createdAt  time.Time
+	size       int // of the table's rules, in bytes
+	udpTargets map[uint16]netip.Addr
 }
 
 // NewBlock returns a Block for a prefix that another process has already claimed.
@@ -49,6 +57,17 @@ func (b *Block) DNS() netip.Addr { return b.first.Next() }
 // Bridge returns the name of the containers' interface.
 func (b *Block) Bridge() string { return fmt.Sprint(interfacePrefix, b.index()) }
 
+// Link returns the name of the interface that leads to the sandbox with the given address.
+func (b *Block) Link(address netip.Addr) string {
+	return fmt.Sprintf("%s%d-%x", linkPrefix, b.index(), address.AsSlice()[2:])
+}
+
+func (b *Block) links() string { return fmt.Sprintf("%s%d-*", linkPrefix, b.index()) }
+
+// own returns the rules that match what the block's containers and sandboxes send, and foreign matches the rest.
+func (b *Block) own() []rule   { return []rule{rule{}.in(b.Bridge()), rule{}.in(b.links())} }
+func (b *Block) foreign() rule { return rule{}.in(b.Bridge()).negated().in(b.links()).negated() }
+
 // index returns the block's position in its range. It is unique on the machine, even among different ranges.
 func (b *Block) index() int { return int(b.first.As4()[2] >> (24 - bridgeBits)) }
 
@@ -56,4 +75,7 @@ func (b *Block) index() int { return int(b.first.As4()[2] >> (24 - bridgeBits)) 
 func (b *Block) Contains(addr netip.Addr) bool { return b.Prefix().Contains(IPv4(addr)) }
 
 // Uninstall removes the block's rules and routes from the kernel. The block stays reserved.
-func (b *Block) Uninstall() error { return errors.Join(b.deleteRoutes(), b.deleteTable()) }
+func (b *Block) Uninstall() error {
+	b.Close()
+	return errors.Join(endForwarding(), b.deleteRoutes(), b.deleteTable())
+}

@@ -5,27 +5,23 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/mdlayher/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 )
 
 // FilterBridge makes the traffic between the block's containers pass through the rules, even on a machine that has
 // turned that off for its other bridges, as hosts of virtual machines do. It does nothing while there is no bridge.
 func (b *Block) FilterBridge() error {
-	conn, err := netlink.Dial(unix.NETLINK_ROUTE, nil)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	link := encode(make([]byte, unix.SizeofIfInfomsg), func(e *netlink.AttributeEncoder) {
-		e.String(unix.IFLA_IFNAME, b.Bridge())
-	})
-	found, err := conn.Execute(netlink.Message{
-		Header: netlink.Header{Type: unix.RTM_GETLINK, Flags: netlink.Request}, Data: link})
+	found, err := b.bridgeRequest(unix.RTM_GETLINK).Execute(unix.NETLINK_ROUTE, unix.RTM_NEWLINK)
 	if slices.ContainsFunc(found, isUnfiltered) { // Each write wakes all programs that watch the machine's links.
-		_, err = conn.Execute(netlink.Message{
-			Header: netlink.Header{Type: unix.RTM_NEWLINK, Flags: netlink.Request | netlink.Acknowledge},
-			Data:   encode(link, enableFilter)})
+		info := nl.NewRtAttr(unix.IFLA_LINKINFO, nil)
+		info.AddRtAttr(unix.IFLA_INFO_KIND, nl.ZeroTerminated("bridge"))
+		options := info.AddRtAttr(unix.IFLA_INFO_DATA, nil)
+		options.AddRtAttr(unix.IFLA_BR_NF_CALL_IPTABLES, []byte{1})
+		options.AddRtAttr(unix.IFLA_BR_NF_CALL_IP6TABLES, []byte{1})
+		request := b.bridgeRequest(unix.RTM_NEWLINK)
+		request.AddData(info)
+		_, err = request.Execute(unix.NETLINK_ROUTE, 0)
 	}
 	if err != nil && !errors.Is(err, unix.ENODEV) {
 		return fmt.Errorf("failed to turn on filtering for %s: %w", b.Bridge(), err)
@@ -33,17 +29,15 @@ func (b *Block) FilterBridge() error {
 	return nil
 }
 
-func isUnfiltered(link netlink.Message) bool {
-	info := attribute(link.Data[min(unix.SizeofIfInfomsg, len(link.Data)):], unix.IFLA_LINKINFO)
-	return slices.Equal(attribute(attribute(info, unix.IFLA_INFO_DATA), unix.IFLA_BR_NF_CALL_IPTABLES), []byte{0})
+// bridgeRequest uses the library's lower level, because netlink.Bridge lacks these options.
+func (b *Block) bridgeRequest(kind int) *nl.NetlinkRequest {
+	request := nl.NewNetlinkRequest(kind, unix.NLM_F_ACK)
+	request.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
+	request.AddData(nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(b.Bridge())))
+	return request
 }
 
-func enableFilter(link *netlink.AttributeEncoder) {
-	link.Bytes(unix.IFLA_LINKINFO, encode(nil, func(info *netlink.AttributeEncoder) {
-		info.String(unix.IFLA_INFO_KIND, "bridge")
-		info.Bytes(unix.IFLA_INFO_DATA, encode(nil, func(options *netlink.AttributeEncoder) {
-			options.Uint8(unix.IFLA_BR_NF_CALL_IPTABLES, 1)
-			options.Uint8(unix.IFLA_BR_NF_CALL_IP6TABLES, 1)
-		}))
-	}))
+func isUnfiltered(link []byte) bool {
+	info := attribute(link[min(unix.SizeofIfInfomsg, len(link)):], unix.IFLA_LINKINFO)
+	return slices.Equal(attribute(attribute(info, unix.IFLA_INFO_DATA), unix.IFLA_BR_NF_CALL_IPTABLES), []byte{0})
 }

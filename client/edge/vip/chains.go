@@ -23,9 +23,10 @@ const (
 
 	firstAgentPort, lastAgentPort = 5555, api.DefaultTunnelPort + 7
 
-	refuseChain  = "refuse"       // records an attempt, and continues with answerChain
-	answerChain  = "answer"       // tells the caller that the port is closed
-	privateChain = "private_port" // decides on a packet for a private port that didn't come through the tunnel
+	refuseChain    = "refuse"       // records an attempt, and continues with answerChain
+	answerChain    = "answer"       // tells the caller that the port is closed
+	recipientChain = "recipient"    // refuses a call that is meant for an earlier owner of the port
+	privateChain   = "private_port" // decides on a packet for a private port that didn't come through the tunnel
 )
 
 // metadataServices returns the addresses at which cloud providers hand out a machine's credentials.
@@ -64,10 +65,10 @@ type chain struct {
 // chains returns the table's chains, each before those that refer to it.
 func (b *Block) chains(r Redirect) []chain {
 	plain := func(name string, rules []rule) chain {
-		return chain{&nftables.Chain{Table: b.table(), Name: name}, rules}
+		return chain{&nftables.Chain{Name: name}, rules}
 	}
 	hooked := func(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority int, rules []rule) chain {
-		return chain{&nftables.Chain{Table: b.table(), Name: name, Type: kind, Hooknum: hook,
+		return chain{&nftables.Chain{Name: name, Type: kind, Hooknum: hook,
 			Priority: new(nftables.ChainPriority(priority))}, rules}
 	}
 	const filter, nat = nftables.ChainTypeFilter, nftables.ChainTypeNAT
@@ -77,25 +78,21 @@ func (b *Block) chains(r Redirect) []chain {
 			all.protocol(unix.IPPROTO_TCP).and(&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}),
 			all.and(&expr.Reject{Type: unix.NFT_REJECT_ICMPX_UNREACH, Code: unix.NFT_REJECT_ICMPX_PORT_UNREACH}),
 		}),
-		plain(refuseChain, refuseRules(ipVersion.refusals)),
-		plain(sandboxRefuseChain, refuseRules(ipVersion.sandboxRefusals)),
-		plain(sandboxCallsChain, b.sandboxCallRules(r.LAN)),
-		plain(sandboxRepliesChain, sandboxReplyRules()),
-		hooked("confine", filter, nftables.ChainHookOutput, filterPriority, confineRules()),
-		hooked("sandboxes", nat, nftables.ChainHookOutput, natPriority-1, b.redirectRules(ownSandbox(), r)),
+		plain(refuseChain, refuseRules()),
+		plain(recipientChain, recipientRules()),
+		hooked("local", filter, nftables.ChainHookOutput, filterPriority, []rule{checkRecipient()}),
 		plain(privateChain, privatePortRules(r.LAN)),
 		// A container must get its refusal before the guard of another client drops the packet.
 		hooked("isolate", filter, nftables.ChainHookPrerouting, filterPriority-1, b.isolateRules(r.LAN)),
 		hooked("guard", filter, nftables.ChainHookPrerouting, filterPriority, b.guardRules()),
-		hooked("transit", filter, nftables.ChainHookForward, filterPriority, b.transitRules()),
-		hooked("containers", nat, nftables.ChainHookPrerouting, natPriority, b.redirectRules(all.in(b.Bridge()), r)),
+		hooked("transit", filter, nftables.ChainHookForward, filterPriority, b.transitRules(r.NoRouter)),
+		hooked("containers", nat, nftables.ChainHookPrerouting, natPriority,
+			slices.Concat(publishRules(), []rule{b.foreign().accept()}, b.redirectRules(r))),
 		// If several clients have the same range, the first one serves the machine's own programs.
-		hooked("node", nat, nftables.ChainHookOutput, natPriority+b.index(), b.redirectRules(all, r)),
-		// Before version 27, Docker only masquerades IPv4.
-		hooked("outbound", nat, nftables.ChainHookPostrouting, masqueradePriority-1, append(
-			b.reservedSourceRules(&expr.Masq{FullyRandom: true}), b.sandboxSourceRule(),
-			all.from(IPv6Prefix(b.Prefix())).out(b.Bridge()).negated().to(IPv6Prefix(b.network.Prefix())).negated().
-				and(&expr.Masq{}))),
+		hooked("node", nat, nftables.ChainHookOutput, natPriority+b.index(),
+			append(publishRules(), b.redirectRules(r)...)),
+		hooked("outbound", nat, nftables.ChainHookPostrouting, masqueradePriority-1,
+			append(b.reservedSourceRules(&expr.Masq{FullyRandom: true}), b.masqueradeRules()...)),
 		// The kernel can pick a reserved port by chance, and a container can try as often as it likes.
 		hooked("masqueraded", filter, nftables.ChainHookPostrouting, masqueradePriority+1,
 			b.reservedSourceRules(&expr.Verdict{Kind: expr.VerdictDrop})),
@@ -104,32 +101,35 @@ func (b *Block) chains(r Redirect) []chain {
 
 // reservedSourceRules apply an action to a container's new connections from the ports of SSH, the edge and the agents.
 // Masquerading keeps the source port, so the container would get what its peer sends to that port of the machine.
-func (b *Block) reservedSourceRules(action expr.Any) []rule {
-	leaving := rule{}.state(expr.CtStateBitNEW).in(b.Bridge()).out(b.Bridge()).negated()
-	tcp, udp := leaving.protocol(unix.IPPROTO_TCP), leaving.protocol(unix.IPPROTO_UDP)
-	return []rule{
-		tcp.fromPorts(22, 22).and(action),
-		tcp.fromPorts(80, 80).and(action),
-		tcp.fromPorts(443, 443).and(action),
-		tcp.fromPorts(firstAgentPort, lastAgentPort).and(action),
-		udp.fromPorts(firstAgentPort, lastAgentPort).and(action),
+func (b *Block) reservedSourceRules(action expr.Any) (rules []rule) {
+	for _, own := range b.own() {
+		leaving := rule{}.state(expr.CtStateBitNEW).and(own...).out(ownInterfaces).negated()
+		tcp, udp := leaving.protocol(unix.IPPROTO_TCP), leaving.protocol(unix.IPPROTO_UDP)
+		rules = append(rules,
+			tcp.fromPorts(22, 22).and(action),
+			tcp.fromPorts(80, 80).and(action),
+			tcp.fromPorts(443, 443).and(action),
+			tcp.fromPorts(firstAgentPort, lastAgentPort).and(action),
+			udp.fromPorts(firstAgentPort, lastAgentPort).and(action))
 	}
+	return rules
 }
 
-func refuseRules(setOf func(ipVersion) *set) []rule {
+func refuseRules() []rule {
 	var all rule
 	rules := []rule{all.state(expr.CtStateBitINVALID).drop()} // A reset could end a connection that is allowed.
 	for _, v := range []ipVersion{ip4, ip6} {
-		rules = append(rules, all.protocol(unix.IPPROTO_TCP).record(setOf(v)),
-			all.protocol(unix.IPPROTO_UDP).record(setOf(v)))
+		rules = append(rules, all.protocol(unix.IPPROTO_TCP).record(v.refusals()),
+			all.protocol(unix.IPPROTO_UDP).record(v.refusals()))
 	}
 	return append(rules, all.goTo(answerChain))
 }
 
 // redirectRules lead DNS queries and the traffic for services to the edge.
-func (b *Block) redirectRules(callers rule, r Redirect) []rule {
+func (b *Block) redirectRules(r Redirect) []rule {
+	var all rule
 	local := b.DNS()
-	dns, services := callers.to(only(local)), callers.to(b.network.Services())
+	dns, services := all.to(only(local)), all.to(b.network.Services())
 	rules := []rule{
 		dns.protocol(unix.IPPROTO_UDP).port(53).dnat(local, r.DNS.UDP),
 		dns.protocol(unix.IPPROTO_TCP).port(53).dnat(local, r.DNS.TCP),
@@ -140,18 +140,18 @@ func (b *Block) redirectRules(callers rule, r Redirect) []rule {
 	if r.Proxy6 == (Ports{}) {
 		return rules
 	}
-	services = callers.to(IPv6Prefix(b.network.Services()))
+	services = all.to(IPv6Prefix(b.network.Services()))
 	return append(rules,
 		services.protocol(unix.IPPROTO_TCP).dnat(IPv6(local), r.Proxy6.TCP),
 		services.protocol(unix.IPPROTO_UDP).dnat(IPv6(local), r.Proxy6.UDP),
 		services.protocol(unix.IPPROTO_ICMPV6).dnat(IPv6(local), 0))
 }
 
-// isolateRules decide what the block's containers may send.
+// isolateRules decide what the block's containers and sandboxes may send.
 func (b *Block) isolateRules(lan netip.Addr) []rule {
 	var all rule
 	ethernet := all.equals(meta(expr.MetaKeyIIFTYPE), binary.NativeEndian.AppendUint16(nil, unix.ARPHRD_ETHER)...)
-	rules := []rule{all.in(b.Bridge()).negated().accept(), neighborDiscovery().accept()}
+	rules := []rule{b.foreign().accept(), neighborDiscovery().accept(), all.to(loopback()).drop()}
 	for _, v := range []ipVersion{ip4, ip6} {
 		sets, gateway := v.memberSets(nil), v.prefix(only(b.DNS()))
 		rules = append(rules,
@@ -160,7 +160,7 @@ func (b *Block) isolateRules(lan netip.Addr) []rule {
 			all.from(gateway).drop(),
 			ethernet.listed(sets.containers).listed(sets.macs).negated().drop(),
 
-			all.version(v).reply().accept(),
+			all.version(v).natReply().accept(),
 			all.to(v.prefix(b.network.Services())).admit(),
 			all.to(gateway).port(53).admit(),
 			all.listed(sets.ownPorts).admit(),
@@ -194,18 +194,19 @@ func neighborDiscovery() rule {
 // with any addresses to this machine.
 func (b *Block) guardRules() []rule {
 	var all rule
-	nodes, foreign := b.network.Nodes(), all.in(b.Bridge()).negated()
+	nodes, foreign := b.network.Nodes(), b.foreign()
 	rules := []rule{
 		all.in("lo").accept(),
-		all.admitted().accept(),
+		all.in(ownInterfaces).admitted().accept(),
 		all.from(nodes).in(tunnels).negated().drop(),
 		foreign.from(b.Prefix()).drop(),
 		foreign.from(IPv6Prefix(b.Prefix())).drop(),
-		all.reply().accept(),
+		all.natReply().accept(),
 		all.from(nodes).to(nodes).negated().drop(), // Other nodes must not use this one as a router.
 		all.to(nodes).in(tunnels).negated().drop(),
 		foreign.to(b.Prefix()).drop(),
 		foreign.to(IPv6Prefix(b.Prefix())).drop(),
+		all.in(tunnels).and(checkRecipient()...),
 		all.to(nodes).listed(ip4.memberSets(nil).programPorts).admit(),
 		all.in(tunnels).accept(),
 	}
@@ -237,16 +238,24 @@ func privatePortRules(lan netip.Addr) []rule {
 }
 
 // transitRules cover the packets that can only be judged by where they would leave the machine.
-func (b *Block) transitRules() []rule {
+func (b *Block) transitRules(noRouter bool) (rules []rule) {
 	var all rule
-	own := all.in(b.Bridge())
-	return []rule{
+	if noRouter {
+		rules = append(rules, all.in(linkPrefix+"*").negated().out(linkPrefix+"*").negated().drop())
+	}
+	// Docker admits its containers' packets to the machine's firewall. For sandboxes, that happens here.
+	return append(rules,
+		all.in(b.links()).translated().admit(),
+		all.out(b.links()).translated().admit(),
+		all.out(b.links()).natReply().admit(),
 		all.translated().accept(),
 		all.to(b.network.Services()).drop(),
 		all.to(IPv6Prefix(b.network.Services())).drop(),
 		neighborDiscovery().accept(),
-		own.out(b.Bridge()).drop(), // broadcast and multicast
-		own.out("docker*").goTo(refuseChain),
-		own.out("podman*").goTo(refuseChain),
-	}
+		b.foreign().accept(),
+		all.out(ownInterfaces).drop(), // broadcast and multicast
+		all.out("docker*").goTo(refuseChain),
+		all.out("podman*").goTo(refuseChain),
+		all.in(b.links()).out("br-*").negated().admit(), // Docker guards its other networks itself.
+	)
 }

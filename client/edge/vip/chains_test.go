@@ -61,6 +61,7 @@ func newNode(t *testing.T, address string, r Redirect) *node {
 	n.stranger = peer("docker0", "172.17.0")
 	n.sh(n.lan, "ip address add 169.254.169.254 dev lo; ip address add 45.0.0.1 dev lo")
 	n.sh(nil, "ip route add default via 10.0.0.2")
+	n.sh(nil, "iptables -t nat -A POSTROUTING -s 198.18.0.0/22 ! -o cube0 -j MASQUERADE") // as Docker does
 	for _, p := range []*netnstest.Peer{nil, n.db, n.lan, n.tunnel, n.stranger} {
 		for _, port := range []string{":80", ":20001", ":20002", ":20003"} {
 			check(t, p.Do(func() error {
@@ -196,7 +197,7 @@ func TestHostFirewallOnlyOpensForAdmittedPackets(t *testing.T) {
 		Policy: new(nftables.ChainPolicyDrop)})
 	check(t, conn.Flush())
 	for range 2 {
-		check(t, OpenHostFirewall(t.Context()))
+		check(t, OpenHostFirewall(t.Context(), true))
 	}
 	rules, err := conn.GetRules(input.Table, input)
 	if count := netnstest.Sh(t, "iptables -S INPUT | grep -c cube"); count != "1\n" || len(rules) != 1 {
@@ -252,7 +253,6 @@ func TestContainersCannotSendFromPortsOfTheMachine(t *testing.T) {
 		return
 	}
 	n := newNode(t, "198.18.128.1", someRedirect())
-	n.sh(nil, "iptables -t nat -A POSTROUTING -s 198.18.0.0/22 -j MASQUERADE")                    // as Docker does
 	n.sh(nil, "iptables -t nat -I POSTROUTING -p udp --sport 4000 -j MASQUERADE --to-ports 5558") // as by chance
 	peer := n.listenUDP(n.lan, 5558)
 	if source := n.send(n.listenUDP(n.web, 4000), peer, "10.0.0.2:5558", 200*time.Millisecond); source.IsValid() {
@@ -268,4 +268,85 @@ func TestContainersCannotSendFromPortsOfTheMachine(t *testing.T) {
 			return nil
 		})
 	}
+}
+
+func TestAReloadOpensNothing(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	n := newNode(t, "198.18.128.1", someRedirect())
+	n.members = append(n.members, driver.Member{Sandbox: true, Address: netip.MustParseAddr("198.18.0.9"),
+		Hosts: n.members[1].Hosts, Ports: []driver.HostPort{{Number: 1, To: 2}, {Number: 3, To: 4, Public: true}}})
+	check(t, n.block.SetMembers(someRedirect(), n.members))
+	saved := t.TempDir() + "/rules"
+	netnstest.Sh(t, "(echo flush ruleset; nft list ruleset) >%s; nft flush ruleset", saved)
+	n.expectSilence(n.lan, "10.0.0.1:20002")
+	n.expect(syscall.ECONNREFUSED, n.web, "198.18.0.3:80")
+
+	n.block.createdAt = time.Now().Add(-renewInterval)
+	check(t, n.block.Renew(someRedirect(), n.members))
+	netnstest.Sh(t, "nft -f %s", saved)
+	n.block.Close()
+	n.expectSilence(n.lan, "10.0.0.1:20002")
+	n.expect(nil, n.tunnel, "198.18.128.1:20002")
+}
+
+func TestAConnectionThroughAGapEnds(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	n := newNode(t, "198.18.128.1", someRedirect())
+	n.block.Close() // as on a kernel that can't protect a table
+	n.members[2].Ports = []driver.HostPort{{Number: 7}, {Number: 7, UDP: true}}
+	server, err := net.Listen("tcp", ":7")
+	check(t, err)
+	defer server.Close()
+	datagrams := n.listenUDP(nil, 7)
+	for _, from := range []*netnstest.Peer{n.lan, n.web} {
+		n.sh(nil, "nft flush ruleset")
+		var caller net.Conn
+		check(t, from.Do(func() (err error) {
+			caller, err = net.Dial("tcp", "10.0.0.1:7")
+			return err
+		}))
+		defer caller.Close()
+		accepted, err := server.Accept()
+		check(t, err)
+		defer accepted.Close()
+		sender := n.listenUDP(from, 0)
+		source := n.send(sender, datagrams, "10.0.0.1:7", 10*time.Second)
+		check(t, n.block.Install(someRedirect(), n.members))
+
+		// The server speaks first, so the kernel takes it for the caller.
+		fmt.Fprint(accepted, "hello")
+		_, _ = caller.Read(make([]byte, 5))
+		fmt.Fprint(caller, "request")
+		check(t, accepted.SetReadDeadline(time.Now().Add(300*time.Millisecond)))
+		if got, _ := accepted.Read(make([]byte, 1)); got > 0 {
+			t.Errorf("the connection from %s still works", source.Addr())
+		}
+		n.send(datagrams, sender, source.String(), time.Second)
+		if n.send(sender, datagrams, "10.0.0.1:7", 300*time.Millisecond).IsValid() {
+			t.Errorf("datagrams from %s still arrive", source.Addr())
+		}
+	}
+}
+
+func TestForwardingForSandboxesMakesNoRouter(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	r := someRedirect()
+	n := newNode(t, "198.18.128.1", r)
+	n.expect(nil, n.stranger, "10.0.0.2:80")
+	n.sh(nil, "echo 0 >/proc/sys/net/ipv4/ip_forward")
+	var err error
+	r.NoRouter, err = EnsureForwarding(true)
+	check(t, errors.Join(err, n.block.Install(r, n.members)))
+	if forwardingOf("lan") == "0" {
+		t.Error("forwarding is off")
+	}
+	n.expectSilence(n.stranger, "10.0.0.2:80")
+	check(t, n.block.Uninstall())
+	n.expectSilence(n.stranger, "10.0.0.2:80")
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 
+	"cube/client/driver"
+
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 )
@@ -89,9 +91,9 @@ func (c *Conntrack) execute(op netlink.HeaderType, flags netlink.HeaderFlags, bo
 	return c.conn.Execute(netlink.Message{Header: netlink.Header{Type: op, Flags: netlink.Request | flags}, Data: body})
 }
 
-// deleteStaleFlows deletes the conntrack entries that point to the sockets of a previous process, or were created while
-// the nftables table was missing. NAT rules only see the first packet of a flow, so a UDP client that keeps sending
-// would otherwise never recover.
+// deleteStaleFlows deletes the conntrack entries that point to the sockets of a previous process or to a previous
+// sandbox, or were created while the nftables table was missing. NAT rules only see the first packet of a flow, so a
+// UDP client that keeps sending would otherwise never recover.
 func (b *Block) deleteStaleFlows(r Redirect) error {
 	c, err := OpenConntrack()
 	if err != nil {
@@ -105,7 +107,7 @@ func (b *Block) deleteStaleFlows(r Redirect) error {
 	for _, entry := range entries {
 		original := parseTuple(entry, ctaOriginal)
 		socket := parseTuple(entry, ctaReply).source
-		if !b.redirects(original, socket) || !b.stale(r, original, socket) {
+		if !(b.redirects(original, socket) && b.stale(r, original, socket)) && !b.missesSandbox(original, socket) {
 			continue
 		}
 		_, err := c.execute(ctDelete, netlink.Acknowledge, original.request(ctaOriginal))
@@ -114,6 +116,26 @@ func (b *Block) deleteStaleFlows(r Redirect) error {
 		}
 	}
 	return nil
+}
+
+// udpTargets returns the address of the sandbox behind each UDP host port.
+func udpTargets(members []driver.Member) map[uint16]netip.Addr {
+	targets := map[uint16]netip.Addr{}
+	for _, m := range members {
+		for _, p := range m.Ports {
+			if m.Sandbox && p.UDP {
+				targets[p.Number] = m.Address
+			}
+		}
+	}
+	return targets
+}
+
+// missesSandbox reports whether a flow for a sandbox's port leads elsewhere. It also matches the machine's own calls to
+// that port number, whose next packet restores the entry.
+func (b *Block) missesSandbox(original tuple, socket netip.AddrPort) bool {
+	target, ok := b.udpTargets[original.destination.Port()]
+	return ok && original.protocol == unix.IPPROTO_UDP && socket.Addr() != target && !b.Contains(original.source.Addr())
 }
 
 // redirects reports whether a flow is for this block's edge. Other clients may have the same service addresses.
@@ -194,4 +216,12 @@ func attribute(attributes []byte, types ...uint16) []byte {
 func addrPort(ip, port []byte) netip.AddrPort {
 	addr, _ := netip.AddrFromSlice(ip)
 	return netip.AddrPortFrom(addr, binary.BigEndian.Uint16(port))
+}
+
+// encode appends netlink attributes to header.
+func encode(header []byte, attributes func(*netlink.AttributeEncoder)) []byte {
+	e := netlink.NewAttributeEncoder()
+	attributes(e)
+	encoded, _ := e.Encode() // This only fails for attributes over 64 KiB.
+	return append(header, encoded...)
 }

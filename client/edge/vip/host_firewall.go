@@ -17,18 +17,48 @@ const admittedMark uint32 = 1 << 27
 
 // OpenHostFirewall makes the machine's own firewall, such as ufw, accept the packets that a block has admitted. A
 // packet has to pass every table, so a block can't do this in its own. The added rule has no effect without a block,
-// and only Uninstall removes it. The caller must be root.
-func OpenHostFirewall(ctx context.Context) error {
-	return errors.Join(openIPTables(ctx, "iptables"), openIPTables(ctx, "ip6tables"), openNFTables())
+// and only Uninstall removes it. Forwarded packets only need it if there are sandboxes. The caller must be root.
+func OpenHostFirewall(ctx context.Context, sandboxes bool) error {
+	err := openNFTables(sandboxes)
+	for _, program := range []string{"iptables", "ip6tables"} {
+		err = errors.Join(err, openIPTables(ctx, program, "INPUT"))
+		if sandboxes {
+			err = errors.Join(err, openIPTables(ctx, program, "FORWARD"))
+		}
+	}
+	if sandboxes {
+		err = errors.Join(err, openFirewalld(ctx))
+	}
+	return err
 }
 
-func openIPTables(ctx context.Context, program string) error {
+func openIPTables(ctx context.Context, program, chain string) error {
 	path := iptablesPath(program)
-	out, err := exec.CommandContext(ctx, path, "-w", "-S", "INPUT").Output()
-	if rules := string(out); err != nil || rules == "-P INPUT ACCEPT\n" || strings.Contains(rules, iptablesMark()) {
+	out, err := exec.CommandContext(ctx, path, "-w", "-S", chain).Output()
+	rules := strings.Split(strings.TrimSpace(string(out)), "\n") // The first line has the policy.
+	if err != nil || string(out) == "-P "+chain+" ACCEPT\n" || bytes.Contains(out, []byte(iptablesMark())) {
 		return err
 	}
-	return exec.CommandContext(ctx, path, iptablesRule("-I")...).Run()
+	position := 1
+	// What the operator forbids containers, as in DOCKER-USER, comes first. Only a rule against everything doesn't.
+	for chain == "FORWARD" && position < len(rules) && rules[position] != "-A FORWARD -j DROP" &&
+		!strings.HasPrefix(rules[position], "-A FORWARD -j REJECT") {
+		position++
+	}
+	for _, rule := range iptablesRules(chain) {
+		insert := append([]string{"-w", "-I", chain, fmt.Sprint(position)}, rule...)
+		err = errors.Join(err, exec.CommandContext(ctx, path, insert...).Run())
+	}
+	return err
+}
+
+// openFirewalld puts the sandboxes into a zone that accepts their packets, as Docker does with its bridges. That lasts
+// until firewalld reloads.
+func openFirewalld(ctx context.Context) error {
+	if rules := listRules("firewalld"); len(rules) == 0 || bytes.Contains(rules, []byte(linkPrefix)) {
+		return nil
+	}
+	return exec.CommandContext(ctx, "firewall-cmd", "--zone=trusted", "--add-interface="+linkPrefix+"+").Run()
 }
 
 func iptablesPath(program string) string {
@@ -40,26 +70,36 @@ func iptablesPath(program string) string {
 
 func iptablesMark() string { return fmt.Sprintf("%#x/%#[1]x", admittedMark) }
 
-func iptablesRule(action string) []string {
-	return []string{"-w", action, "INPUT", "-i", interfacePrefix + "+", "-m", "mark", "--mark", iptablesMark(),
-		"-j", "ACCEPT"}
+func iptablesRules(chain string) [][]string {
+	accept := func(direction, prefix string) []string {
+		return []string{direction, prefix + "+", "-m", "mark", "--mark", iptablesMark(), "-j", "ACCEPT"}
+	}
+	if chain == "INPUT" {
+		return [][]string{accept("-i", interfacePrefix)}
+	}
+	return [][]string{accept("-i", linkPrefix), accept("-o", linkPrefix)}
 }
 
 const admittedComment = "admitted by Cube"
 
-func openNFTables() error {
+func openNFTables(sandboxes bool) error {
 	var conn nftables.Conn
 	chains, err := conn.ListChains()
 	label := comment(admittedComment)
 	for _, c := range chains {
-		if !isInputFilter(c) {
+		if !isHostFilter(c) || *c.Hooknum == *nftables.ChainHookForward && !sandboxes {
 			continue
 		}
 		rules, failure := conn.GetRules(c.Table, c)
 		done := slices.ContainsFunc(rules, func(r *nftables.Rule) bool { return bytes.Equal(r.UserData, label) })
 		if failure == nil && !done {
-			conn.InsertRule(&nftables.Rule{Table: c.Table, Chain: c, Exprs: rule{}.admitted().accept(),
-				UserData: label})
+			matches := []rule{rule{}.in(ownInterfaces)}
+			if *c.Hooknum == *nftables.ChainHookForward {
+				matches = []rule{rule{}.in(linkPrefix + "*"), rule{}.out(linkPrefix + "*")}
+			}
+			for _, r := range matches {
+				conn.InsertRule(&nftables.Rule{Table: c.Table, Chain: c, Exprs: r.admitted().accept(), UserData: label})
+			}
 			failure = conn.Flush()
 		}
 		err = errors.Join(err, failure)
@@ -67,11 +107,12 @@ func openNFTables() error {
 	return err
 }
 
-// isInputFilter reports whether a chain filters input, and tolerates rules that its owner didn't write.
-func isInputFilter(c *nftables.Chain) bool {
+// isHostFilter reports whether a chain filters input or forwarding, and tolerates rules that its owner didn't write.
+func isHostFilter(c *nftables.Chain) bool {
 	families := []nftables.TableFamily{nftables.TableFamilyINet, nftables.TableFamilyIPv4, nftables.TableFamilyIPv6}
-	ofIPTables := c.Name == "INPUT" && c.Table.Family != nftables.TableFamilyINet
-	return c.Type == nftables.ChainTypeFilter && c.Hooknum != nil && *c.Hooknum == *nftables.ChainHookInput &&
+	ofIPTables := (c.Name == "INPUT" || c.Name == "FORWARD") && c.Table.Family != nftables.TableFamilyINet
+	return c.Type == nftables.ChainTypeFilter && c.Hooknum != nil &&
+		(*c.Hooknum == *nftables.ChainHookInput || *c.Hooknum == *nftables.ChainHookForward) &&
 		slices.Contains(families, c.Table.Family) && !ofIPTables && c.Table.Name != "firewalld" &&
-		!strings.HasPrefix(c.Table.Name, tablePrefix)
+		c.Table.Name != "docker-bridges" && !strings.HasPrefix(c.Table.Name, tablePrefix)
 }

@@ -1,12 +1,11 @@
 package vip
 
 import (
-	"encoding/binary"
 	"net/netip"
-	"slices"
 
-	"github.com/mdlayher/netlink"
-	"golang.org/x/sys/unix"
+	"cube/api"
+
+	"github.com/vishvananda/netlink"
 )
 
 // IPv6 returns the IPv6 address that maps to the same service as the IPv4 address addr. It embeds addr in the unique
@@ -28,44 +27,13 @@ func IPv4(addr netip.Addr) netip.Addr {
 // IPv6Prefix is like IPv6, for a network.
 func IPv6Prefix(p netip.Prefix) netip.Prefix { return netip.PrefixFrom(IPv6(p.Addr()), 96+p.Bits()) }
 
-// HasIPv6 reports whether the containers on a bridge have IPv6 addresses. Link-local addresses don't count.
-//
-// It is called every second, so it only asks the kernel about the bridge. The net package would list all interfaces and
-// their addresses, and every container adds one.
-func HasIPv6(bridge string) bool {
-	index, err := interfaceIndex(bridge)
-	if err != nil {
+// HasIPv6 reports whether the block's containers have IPv6 addresses. It is called every second, so it lists nothing.
+func (b *Block) HasIPv6() bool {
+	// No sandbox has the last address, and so no route of its own.
+	routes, unreachable := netlink.RouteGet(IPv6(api.AddressAt(b.Prefix(), api.PrefixSize(b.Prefix())-1)).AsSlice())
+	if unreachable != nil || len(routes) == 0 {
 		return false
 	}
-	conn, err := netlink.Dial(unix.NETLINK_ROUTE, nil)
-	if err != nil {
-		return false
-	}
-	defer conn.Close()
-	// Before Linux 4.20, this option doesn't exist, and the reply covers all interfaces.
-	_ = conn.SetOption(netlink.GetStrictCheck, true)
-	request := binary.NativeEndian.AppendUint32([]byte{unix.AF_INET6, 0, 0, 0}, index) // struct ifaddrmsg
-	addresses, _ := conn.Execute(netlink.Message{
-		Header: netlink.Header{Type: unix.RTM_GETADDR, Flags: netlink.Request | netlink.Dump}, Data: request})
-	return slices.ContainsFunc(addresses, func(m netlink.Message) bool {
-		if len(m.Data) < unix.SizeofIfAddrmsg || binary.NativeEndian.Uint32(m.Data[4:]) != index {
-			return false
-		}
-		addr, _ := netip.AddrFromSlice(attribute(m.Data[unix.SizeofIfAddrmsg:], unix.IFA_ADDRESS))
-		return addr.Is6() && addr.IsGlobalUnicast()
-	})
-}
-
-func interfaceIndex(name string) (uint32, error) {
-	request, err := unix.NewIfreq(name)
-	if err != nil {
-		return 0, err
-	}
-	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return 0, err
-	}
-	defer unix.Close(socket)
-	err = unix.IoctlIfreq(socket, unix.SIOCGIFINDEX, request)
-	return request.Uint32(), err
+	link, err := netlink.LinkByIndex(routes[0].LinkIndex)
+	return err == nil && link.Attrs().Name == b.Bridge()
 }

@@ -9,9 +9,11 @@ import (
 	"cube/client/driver"
 )
 
-// memberSets hold everything that the rules know about instances, so that a start or stop changes no rule.
+// memberSets hold everything that the rules know about instances, so that a start or stop changes no rule. A sandbox
+// counts as a container.
 type memberSets struct {
 	containers *set
+	sandboxes  *set
 	macs       *set // each container's hardware address
 	metadata   *set // the containers that may use the metadata service
 	published  *set // the containers' private host ports
@@ -23,16 +25,20 @@ type memberSets struct {
 
 // setsOf returns all sets that describe members.
 func setsOf(members []driver.Member) []*set {
-	return slices.Concat(ip4.memberSets(members).all(), ip6.memberSets(members).all(), sandboxSetsOf(members).all())
+	private, public := portMaps(members)
+	ports, recipients := recipientSets(members)
+	return slices.Concat(ip4.memberSets(members).all(), ip6.memberSets(members).all(),
+		[]*set{private, public, ports, recipients})
 }
 
 func (s memberSets) all() []*set {
-	return []*set{s.containers, s.macs, s.metadata, s.published, s.ownPorts, s.programPorts, s.closedPorts}
+	return []*set{s.containers, s.sandboxes, s.macs, s.metadata, s.published, s.ownPorts, s.programPorts, s.closedPorts}
 }
 
 func (v ipVersion) memberSets(members []driver.Member) memberSets {
 	s := memberSets{
 		containers:   v.newSet("containers", v.source()),
+		sandboxes:    v.newSet("sandboxes", v.source()),
 		macs:         v.newSet("macs", sourceMACField(), v.source()),
 		metadata:     v.newSet("metadata_users", v.source()),
 		published:    v.newSet("published", v.destination(), protocolField(), portField()),
@@ -41,7 +47,7 @@ func (v ipVersion) memberSets(members []driver.Member) memberSets {
 		closedPorts:  v.newSet("closed_ports", protocolField(), portField()),
 	}
 	for _, m := range members {
-		if m.Container {
+		if m.OwnNetwork() {
 			s.addContainer(v.prefix(only(m.Address)).Addr(), m)
 			continue
 		}
@@ -58,6 +64,9 @@ func (v ipVersion) memberSets(members []driver.Member) memberSets {
 func (s memberSets) addContainer(address netip.Addr, m driver.Member) {
 	s.containers.add(address.AsSlice())
 	s.macs.add(m.MAC(), address.AsSlice())
+	if m.Sandbox {
+		s.sandboxes.add(address.AsSlice())
+	}
 	if m.Metadata {
 		s.metadata.add(address.AsSlice())
 	}

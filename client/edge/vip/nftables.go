@@ -3,11 +3,16 @@ package vip
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/userdata"
@@ -25,83 +30,158 @@ const (
 	bufferSize = 16 << 20
 	// elementsPerMessage keeps a list of set elements below netlink's limit of 64 KiB.
 	elementsPerMessage = 500
+	// renewInterval is how long the protected table keeps its name.
+	renewInterval = time.Minute
 )
 
 // Redirect specifies which sockets receive a block's traffic, and how other nodes reach the instances.
 type Redirect struct {
 	// LAN is the address at which private networks may reach private ports. It is only set on a node without a tunnel.
-	LAN    netip.Addr
-	DNS    Ports // bound to Block.DNS
-	Proxy  Ports // bound to Block.DNS
-	Proxy6 Ports // bound to the IPv6 equivalent of Block.DNS; zero if IPv6 is unavailable
+	LAN      netip.Addr
+	NoRouter bool  // the machine must only forward packets for sandboxes; see EnsureForwarding
+	DNS      Ports // bound to Block.DNS
+	Proxy    Ports // bound to Block.DNS
+	Proxy6   Ports // bound to the IPv6 equivalent of Block.DNS; zero if IPv6 is unavailable
 }
 
 // Ports holds the port numbers for a TCP and a UDP socket.
 type Ports struct{ TCP, UDP uint16 }
 
 // Install replaces the block's nftables table atomically. Existing connections are unaffected as long as r still
-// includes their sockets. The table outlives the process.
+// includes their sockets. The table outlives the process, and has a protected copy until Close.
 func (b *Block) Install(r Redirect, members []driver.Member) error {
-	chains := b.chains(r)
-	err := b.createTable(chains, r, members)
-	if errors.Is(err, unix.EOPNOTSUPP) { // Before Linux 5.11, a packet that hasn't been routed can only be dropped.
-		for i := range chains[0].rules {
-			chains[0].rules[i] = rule{}.drop()
-		}
-		err = b.createTable(chains, r, members)
+	if err := b.replaceTables(r, members); err != nil {
+		return err
 	}
-	if err != nil {
-		return fmt.Errorf("failed to create nftables table %s: %w", b.table().Name, err)
-	}
+	b.udpTargets = udpTargets(members)
 	if err := b.deleteStaleFlows(r); err != nil {
 		return fmt.Errorf("failed to delete stale conntrack entries: %w", err)
 	}
 	return nil
 }
 
-func (b *Block) createTable(chains []chain, r Redirect, members []driver.Member) error {
-	conn, err := openTransactions()
+// Renew gives the protected table a new name once in a while. A rule set that somebody has saved includes that table,
+// and can't be loaded for as long as it exists.
+func (b *Block) Renew(r Redirect, members []driver.Member) error {
+	if b.protected == nil || time.Since(b.createdAt) < renewInterval {
+		return nil
+	}
+	return b.replaceTables(r, members)
+}
+
+// Close removes the protected table. A process must call it once it no longer follows the members.
+func (b *Block) Close() {
+	if b.updates != nil {
+		_ = b.updates.CloseLasting()
+	}
+	b.updates, b.protected = nil, nil
+	b.closed = true
+}
+
+func (b *Block) replaceTables(r Redirect, members []driver.Member) error {
+	chains := b.chains(r)
+	err := b.createTables(chains, r, members)
+	if errors.Is(err, unix.EOPNOTSUPP) { // Before Linux 5.11, a packet that hasn't been routed can only be dropped.
+		for i := range chains[0].rules {
+			chains[0].rules[i] = rule{}.drop()
+		}
+		err = b.createTables(chains, r, members)
+	}
+	if err != nil {
+		return fmt.Errorf("failed to create nftables table %s: %w", b.table().Name, err)
+	}
+	b.createdAt = time.Now()
+	b.size = len(listRules(b.table().Name))
+	return nil
+}
+
+// createTables leaves the old tables in place if it fails.
+func (b *Block) createTables(chains []chain, r Redirect, members []driver.Member) (err error) {
+	next := NewBlock(b.Prefix(), b.network)
+	defer next.Close()
+	next.updates, err = nftables.New(nftables.AsLasting(), nftables.WithSockOptions(func(c *netlink.Conn) error {
+		if !b.closed {
+			next.protected = protect(c, fmt.Sprintf("%s-%08x", b.table().Name, rand.Uint32()))
+		}
+		return errors.Join(c.SetReadBuffer(bufferSize), c.SetWriteBuffer(bufferSize))
+	}))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.CloseLasting() }()
+	conn := next.updates
 	conn.DelTable(conn.AddTable(b.table())) // Deleting a missing table would fail the transaction.
 	conn.AddTable(b.table())
-	for _, s := range append(setsOf(nil), refusalSets()...) {
-		if err := conn.AddSet(s.in(b.table()), nil); err != nil {
-			return err
+	for _, table := range next.tables() {
+		for _, s := range append(setsOf(nil), refusalSets()...) {
+			if err := conn.AddSet(s.in(table), nil); err != nil {
+				return err
+			}
+		}
+		for _, c := range chains {
+			c.Table = table
+			conn.AddChain(c.Chain)
+			for _, rule := range c.rules {
+				conn.AddRule(&nftables.Rule{Table: table, Chain: c.Chain, Exprs: rule})
+			}
 		}
 	}
-	for _, c := range chains {
-		conn.AddChain(c.Chain)
-		for _, rule := range c.rules {
-			conn.AddRule(&nftables.Rule{Table: c.Table, Chain: c.Chain, Exprs: rule})
-		}
+	if err := next.commit(r, members); err != nil {
+		return err
 	}
-	return b.commit(conn, r, members)
+	b.updates, next.updates = next.updates, b.updates
+	b.protected = next.protected
+	return nil
 }
 
-// SetMembers atomically replaces the members of a table that was installed with r. Calls must not overlap.
-func (b *Block) SetMembers(r Redirect, members []driver.Member) (err error) {
+// protect creates a table that only its socket can change, and that a firewall's reload skips. It returns nil before
+// Linux 5.12. The table ends with the socket, so it is only a copy. One table could do both since Linux 6.9, which most
+// machines lack.
+func protect(socket *netlink.Conn, name string) *nftables.Table {
+	const owned = 2 // NFT_TABLE_F_OWNER; package nftables sends no flags
+	batch := func(kind netlink.HeaderType) netlink.Message {
+		return netlink.Message{Header: netlink.Header{Type: kind, Flags: netlink.Request},
+			Data: []byte{unix.AF_UNSPEC, unix.NFNETLINK_V0, 0, unix.NFNL_SUBSYS_NFTABLES}}
+	}
+	_, err := socket.SendMessages([]netlink.Message{batch(unix.NFNL_MSG_BATCH_BEGIN), {
+		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWTABLE,
+			Flags: netlink.Request | netlink.Acknowledge | netlink.Create | netlink.Excl},
+		Data: encode(nfgenmsg(unix.NFPROTO_INET), func(e *netlink.AttributeEncoder) {
+			e.ByteOrder = binary.BigEndian
+			e.String(unix.NFTA_TABLE_NAME, name)
+			e.Uint32(unix.NFTA_TABLE_FLAGS, owned)
+		})}, batch(unix.NFNL_MSG_BATCH_END)})
+	if err == nil {
+		_, err = socket.Receive()
+	}
+	if err != nil {
+		return nil
+	}
+	return &nftables.Table{Family: nftables.TableFamilyINet, Name: name}
+}
+
+// SetMembers atomically replaces the members of a table that was installed with r. After an error, the socket may have
+// unread replies, so the caller must call Install.
+func (b *Block) SetMembers(r Redirect, members []driver.Member) error {
 	if b.updates == nil {
-		if b.updates, err = openTransactions(); err != nil {
-			return err
-		}
+		return net.ErrClosed
 	}
-	if err = b.commit(b.updates, r, members); err != nil { // The socket may have unread replies.
-		_ = b.updates.CloseLasting()
-		b.updates = nil
+	if err := b.commit(r, members); err != nil || maps.Equal(udpTargets(members), b.udpTargets) {
+		return err
 	}
-	return err
+	b.udpTargets = udpTargets(members)
+	return b.deleteStaleFlows(r)
 }
 
 // commit fills the sets, stamps the table and ends the transaction.
-func (b *Block) commit(conn *nftables.Conn, r Redirect, members []driver.Member) error {
+func (b *Block) commit(r Redirect, members []driver.Member) error {
+	conn := b.updates
 	for _, s := range setsOf(members) {
-		conn.FlushSet(s.in(b.table()))
-		for elements := range slices.Chunk(s.elements, elementsPerMessage) {
-			if err := conn.SetAddElements(s.in(b.table()), elements); err != nil {
-				return err
+		for _, table := range b.tables() {
+			conn.FlushSet(s.in(table))
+			for elements := range slices.Chunk(s.elements, elementsPerMessage) {
+				if err := conn.SetAddElements(s.in(table), elements); err != nil {
+					return err
+				}
 			}
 		}
 	}
@@ -109,12 +189,6 @@ func (b *Block) commit(conn *nftables.Conn, r Redirect, members []driver.Member)
 	conn.FlushChain(c)
 	conn.AddRule(&nftables.Rule{Table: c.Table, Chain: c, Exprs: rule{}.accept(), UserData: stamp(r, members)})
 	return conn.Flush()
-}
-
-func openTransactions() (*nftables.Conn, error) {
-	return nftables.New(nftables.AsLasting(), nftables.WithSockOptions(func(c *netlink.Conn) error {
-		return errors.Join(c.SetReadBuffer(bufferSize), c.SetWriteBuffer(bufferSize))
-	}))
 }
 
 func stamp(r Redirect, members []driver.Member) []byte {
@@ -126,9 +200,15 @@ func comment(text string) []byte { return userdata.AppendString(nil, userdata.Ty
 // Installed reports whether the table is still complete and up to date. Firewalls flush all tables when they reload,
 // and some then restore a saved copy.
 func (b *Block) Installed(r Redirect, members []driver.Member) bool {
+	rules := listRules(b.table().Name)
+	return len(rules) == b.size && bytes.Contains(rules, stamp(r, members))
+}
+
+// listRules returns a table's rules as the kernel encodes them, or nothing if it is missing.
+func listRules(table string) (rules []byte) {
 	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
 	if err != nil {
-		return false
+		return nil
 	}
 	defer conn.Close()
 	// This runs every second. Package nftables would make a request for each chain, and decode every rule.
@@ -136,14 +216,20 @@ func (b *Block) Installed(r Redirect, members []driver.Member) bool {
 		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETRULE,
 			Flags: netlink.Request | netlink.Dump},
 		Data: encode(nfgenmsg(unix.NFPROTO_INET), func(e *netlink.AttributeEncoder) {
-			e.String(unix.NFTA_RULE_TABLE, b.table().Name)
+			e.String(unix.NFTA_RULE_TABLE, table)
 		})})
-	count, want := 1, stamp(r, members)
-	for _, c := range b.chains(r) {
-		count += len(c.rules)
+	for _, m := range found {
+		rules = append(rules, attribute(m.Data[len(nfgenmsg(0)):], unix.NFTA_RULE_EXPRESSIONS)...)
+		rules = append(rules, attribute(m.Data[len(nfgenmsg(0)):], unix.NFTA_RULE_USERDATA)...)
 	}
-	return len(found) == count &&
-		slices.ContainsFunc(found, func(m netlink.Message) bool { return bytes.Contains(m.Data, want) })
+	return rules
+}
+
+func (b *Block) tables() []*nftables.Table {
+	if b.protected == nil {
+		return []*nftables.Table{b.table()}
+	}
+	return []*nftables.Table{b.table(), b.protected}
 }
 
 func (b *Block) table() *nftables.Table {

@@ -1,14 +1,12 @@
 package vip
 
 import (
-	"encoding/binary"
+	"cmp"
 	"fmt"
 	"net/netip"
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
-
-	"cube/client/driver"
 )
 
 // maxRefusals bounds the kernel's memory during a port scan. Further attempts are refused without a record.
@@ -28,23 +26,21 @@ func (v ipVersion) refusals() *set {
 	return s
 }
 
-func (v ipVersion) sandboxRefusals() *set {
-	s := v.refusals()
-	s.name = "sandbox_" + s.name
-	s.key[0] = userField()
-	return s
-}
-
-func refusalSets() []*set {
-	return []*set{ip4.refusals(), ip6.refusals(), ip4.sandboxRefusals(), ip6.sandboxRefusals()}
-}
+func refusalSets() []*set { return []*set{ip4.refusals(), ip6.refusals()} }
 
 // TakeRefusals returns and forgets the refusals of the last minute. It may miss those that happen during the call.
 func (b *Block) TakeRefusals() (list []Refusal, err error) {
-	var conn nftables.Conn
+	for _, table := range b.tables() {
+		more, failure := takeRefusals(cmp.Or(b.updates, &nftables.Conn{}), table)
+		list, err = append(list, more...), cmp.Or(err, failure)
+	}
+	return list, err
+}
+
+func takeRefusals(conn *nftables.Conn, table *nftables.Table) (list []Refusal, err error) {
 	for _, s := range refusalSets() {
-		refused := s.in(b.table())
-		elements, err := conn.GetSetElements(refused)
+		refused := s.in(table)
+		elements, err := new(nftables.Conn).GetSetElements(refused)
 		if err != nil {
 			return nil, fmt.Errorf("failed to read nftables set %s: %w", refused.Name, err)
 		}
@@ -54,15 +50,15 @@ func (b *Block) TakeRefusals() (list []Refusal, err error) {
 				continue
 			}
 			from, _ := netip.AddrFromSlice(e.Key[:toAt])
-			if s.key[0].kind == nftables.TypeUID {
-				from = driver.SandboxAddress(binary.NativeEndian.Uint32(e.Key))
-			}
 			list = append(list, Refusal{From: from, To: addrPort(e.Key[toAt:protocolAt], e.Key[protocolAt+4:]),
 				UDP: e.Key[protocolAt] == unix.IPPROTO_UDP, Count: e.Counter.Packets})
 		}
 		if len(elements) > 0 {
 			conn.FlushSet(refused)
+			if err := conn.Flush(); err != nil {
+				return nil, err
+			}
 		}
 	}
-	return list, conn.Flush()
+	return list, nil
 }

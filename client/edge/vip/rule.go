@@ -101,6 +101,13 @@ func (r rule) state(bit uint32) rule {
 	return r.hasBit(&expr.Ct{Key: expr.CtKeySTATE, Register: 1}, bit)
 }
 
+// natReply matches the replies of connections with a rewritten address. Only their direction can be trusted: the kernel
+// takes whoever speaks first for the caller, if a connection was made while the rules were missing.
+func (r rule) natReply() rule {
+	const anyNAT = 3 << 4 // IPS_NAT_MASK
+	return r.reply().hasBit(&expr.Ct{Key: expr.CtKeySTATUS, Register: 1}, anyNAT)
+}
+
 // translated matches connections whose destination has been rewritten.
 func (r rule) translated() rule {
 	const destinationNAT = 1 << 5 // IPS_DST_NAT
@@ -123,9 +130,7 @@ func (r rule) admit() rule {
 		&expr.Meta{Key: expr.MetaKeyMARK, SourceRegister: true, Register: 1}).accept()
 }
 
-func (r rule) admitted() rule {
-	return r.in(ownInterfaces).hasBit(meta(expr.MetaKeyMARK), admittedMark)
-}
+func (r rule) admitted() rule { return r.hasBit(meta(expr.MetaKeyMARK), admittedMark) }
 
 // containerClass is a DSCP value that is reserved for local use (RFC 2474), in its position in the IPv4 header.
 const containerClass = 3 << 2

@@ -2,11 +2,9 @@ package vip
 
 import (
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 )
@@ -92,18 +90,17 @@ type set struct {
 	limit uint32
 }
 
-func (s *set) add(values ...[]byte) {
-	var key []byte
-	for _, v := range values {
-		key = append(append(key, v...), make([]byte, -len(v)&3)...)
-	}
-	s.elements = append(s.elements, nftables.SetElement{Key: key})
+func (s *set) add(fields ...[]byte) { s.put(concat(fields...), nil) }
+
+func (s *set) put(key, value []byte) {
+	s.elements = append(s.elements, nftables.SetElement{Key: key, Val: value})
 }
 
-// bySourcePort returns a set whose key ends with a port, as a rule for replies needs it.
-func (s set) bySourcePort() *set {
-	s.key = append(slices.Clone(s.key[:len(s.key)-1]), sourcePortField())
-	return &s
+func concat(fields ...[]byte) (joined []byte) {
+	for _, f := range fields {
+		joined = append(append(joined, f...), make([]byte, -len(f)&3)...)
+	}
+	return joined
 }
 
 // loadKey loads a packet's key into register 1 and those after it.
@@ -124,9 +121,6 @@ func (s *set) in(table *nftables.Table) *nftables.Set {
 	out := &nftables.Set{Table: table, Name: s.name, KeyType: nftables.MustConcatSetType(kinds...), Size: s.limit}
 	out.DataType = s.value
 	out.IsMap = s.value.Bytes > 0
-	if len(kinds) == 1 && kinds[0] == nftables.TypeUID { // Otherwise, nft would save the IDs with their bytes swapped.
-		out.KeyByteOrder = binaryutil.NativeEndian
-	}
 	if s.limit > 0 {
 		out.Dynamic = true
 		out.HasTimeout = true

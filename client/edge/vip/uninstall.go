@@ -25,13 +25,18 @@ func Uninstall(ctx context.Context, c Config) error {
 	}
 	_ = os.Remove(registry)                                     // It may be a mount point.
 	for _, program := range []string{"iptables", "ip6tables"} { // Most machines don't have the rule.
-		_ = exec.CommandContext(ctx, iptablesPath(program), iptablesRule("-D")...).Run()
+		for _, chain := range []string{"INPUT", "FORWARD"} {
+			for _, rule := range iptablesRules(chain) {
+				remove := append([]string{"-w", "-D", chain}, rule...)
+				_ = exec.CommandContext(ctx, iptablesPath(program), remove...).Run()
+			}
+		}
 	}
 	var conn nftables.Conn
 	chains, _ := conn.ListChains() // Without nftables, there is no rule either.
 	var err error
 	for _, chain := range chains {
-		if !isInputFilter(chain) {
+		if !isHostFilter(chain) {
 			continue
 		}
 		rules, _ := conn.GetRules(chain.Table, chain) // OpenHostFirewall skips a chain that it can't read.

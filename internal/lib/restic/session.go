@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -104,6 +105,8 @@ func (s *session) run(ctx context.Context, c command) error {
 	if c.stdout != nil {
 		cmd.Stdout = c.stdout
 	}
+	runtime.LockOSThread() // Pdeathsig follows the thread, which another goroutine could otherwise end.
+	defer runtime.UnlockOSThread()
 	if err := cmd.Start(); err != nil {
 		return cmp.Or(context.Cause(ctx), fmt.Errorf("failed to start restic, which must be a plain binary: %w", err))
 	}

@@ -1,0 +1,62 @@
+package vip
+
+import (
+	"cmp"
+	"os"
+	"strings"
+)
+
+// Sandboxes need the machine to forward packets. Docker turns that on for everything. Without Docker, Cube turns it on
+// for each interface, and drops what isn't its own. So the machine doesn't become a router, and Cube steps back as soon
+// as another program sets net.ipv4.ip_forward.
+const (
+	interfaceSettings = "/proc/sys/net/ipv4/conf/"
+	// forwardingForCube tells later processes who has turned forwarding on. The kernel takes any number but 0 as on.
+	forwardingForCube = "2"
+)
+
+// EnsureForwarding turns on forwarding if it is needed, and returns the value for Redirect.NoRouter.
+func EnsureForwarding(needed bool) (noRouter bool, err error) {
+	if forwardingOf("all") != "0" {
+		return false, nil
+	}
+	for _, name := range machineInterfaces() {
+		if needed && forwardingOf(name) == "0" {
+			err = cmp.Or(err, setForwarding(name, forwardingForCube))
+		}
+		noRouter = noRouter || forwardingOf(name) == forwardingForCube
+	}
+	return noRouter, err
+}
+
+// endForwarding undoes EnsureForwarding. Any other client on the machine that needs it calls that again.
+func endForwarding() (err error) {
+	for _, name := range machineInterfaces() {
+		if forwardingOf(name) == forwardingForCube {
+			err = cmp.Or(err, setForwarding(name, "0"))
+		}
+	}
+	return err
+}
+
+func machineInterfaces() (names []string) {
+	entries, _ := os.ReadDir(interfaceSettings) // Without them, no sandbox can be connected, which then says so.
+	for _, e := range entries {
+		if name := e.Name(); name != "all" && name != "default" && !strings.HasPrefix(name, linkPrefix) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func forwardingOf(name string) string {
+	text, _ := os.ReadFile(interfaceSettings + name + "/forwarding") // The interface may be gone.
+	return strings.TrimSpace(string(text))
+}
+
+func setForwarding(name, value string) error {
+	if err := os.WriteFile(interfaceSettings+name+"/forwarding", []byte(value), 0); !os.IsNotExist(err) {
+		return err
+	}
+	return nil
+}
