@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"cube/api"
+	"cube/command/project"
 	"cube/jobspec"
 	"cube/jobspec/shell"
 )
@@ -20,9 +20,9 @@ const dotEnv = ".env"
 // buildSecrets returns the options and the environment that give 'docker build' its secrets. Values are never in the
 // options, which other users can see. A task file can come from anyone, so it gets neither arbitrary environment
 // variables nor the SSH agent unless the user hands them over.
-func buildSecrets(ctx context.Context, s *session, project *projectFiles, j *api.Job,
+func buildSecrets(ctx context.Context, s *session, files *projectFiles, j *api.Job,
 	b api.Build) (options, env []string, err error) {
-	read := project.reader(j.Source.FileName)
+	read := files.reader(j.Source.FileName)
 	for i, secret := range b.Secrets {
 		value, err := buildSecretValue(s, read, secret)
 		if err != nil {
@@ -34,12 +34,12 @@ func buildSecrets(ctx context.Context, s *session, project *projectFiles, j *api
 		env = append(env, name+"="+value)
 	}
 	if b.SSH {
-		socket, err := realPath(s.Getenv("SSH_AUTH_SOCK"))
+		socket, err := project.RealPath(s.Getenv("SSH_AUTH_SOCK"))
 		if err != nil || s.Getenv("SSH_AUTH_SOCK") == "" {
 			return nil, nil, buildError(j, b, "ssh", "no SSH agent is running: start ssh-agent, and run ssh-add")
 		}
 		// The project's directory doesn't count: for a task file in /tmp, it contains the socket.
-		if !slices.ContainsFunc(project.allowed, func(dir string) bool { return isInside(dir, socket) }) {
+		if !files.repository(j.Source.FileName).UserAllows(socket) {
 			return nil, nil, buildError(j, b, "ssh",
 				`to let the build use your SSH keys, add -allow-read "$SSH_AUTH_SOCK"`)
 		}

@@ -1,12 +1,9 @@
 package command
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -16,28 +13,30 @@ import (
 	"github.com/moby/patternmatcher/ignorefile"
 
 	"cube/api"
+	"cube/command/project"
 )
 
 // dockerignore is a file that keeps other files out of a build's context. It need not exist.
 type dockerignore struct {
+	root                      *project.Root
 	path, context, dockerfile string
 }
 
 // ignoreFiles returns the files that may apply to a build. BuildKit uses the last one, and the legacy builder the
 // first.
-func ignoreFiles(j *api.Job, b api.Build) []dockerignore {
+func ignoreFiles(root *project.Root, j *api.Job, b api.Build) []dockerignore {
 	dir := resolvePath(filepath.Dir(j.Source.FileName), b.Context)
 	dockerfile := resolvePath(dir, b.Dockerfile)
-	files := []dockerignore{{filepath.Join(dir, ".dockerignore"), dir, dockerfile}}
+	files := []dockerignore{{root, filepath.Join(dir, ".dockerignore"), dir, dockerfile}}
 	if own := dockerfile + ".dockerignore"; isFile(own) {
-		files = append(files, dockerignore{own, dir, dockerfile})
+		files = append(files, dockerignore{root, own, dir, dockerfile})
 	}
 	return files
 }
 
 // admitted returns those of the paths that the build can copy, as names within the context.
 func (d dockerignore) admitted(paths ...string) (names []string) {
-	text, _ := readRegularFile(d.path, api.MaxSourceBytes)
+	text, _ := readProjectFile(d.root, d.path, api.MaxSourceBytes)
 	patterns, _ := ignorefile.ReadAll(strings.NewReader(text)) // Docker reports an invalid file.
 	dir, _ := filepath.Abs(d.context)
 	for _, path := range paths {
@@ -72,8 +71,8 @@ func secretFiles(jobs ...*api.Job) (paths []string) {
 }
 
 // warnAboutCopiedSecrets only warns, because the Dockerfile may not copy the files, or may need them.
-func warnAboutCopiedSecrets(s *session, j *api.Job, b api.Build) {
-	files := ignoreFiles(j, b)
+func warnAboutCopiedSecrets(s *session, root *project.Root, j *api.Job, b api.Build) {
+	files := ignoreFiles(root, j, b)
 	d := files[len(files)-1]
 	for _, name := range d.admitted(slices.DeleteFunc(secretFiles(j), func(p string) bool { return !isFile(p) })...) {
 		fmt.Fprintln(s.Stderr, printable(fmt.Sprintf("Warning: the build can copy %s into the image, where it is not "+
@@ -84,10 +83,11 @@ func warnAboutCopiedSecrets(s *session, j *api.Job, b api.Build) {
 // extendIgnoreFiles keeps secrets out of the jobs' images. It also excludes the task file and .git, so that an edit or
 // a commit alone doesn't make a new image.
 func extendIgnoreFiles(ctx context.Context, s *session, jobs []*api.Job) error {
+	root := project.New(project.Repository("."), nil) // -allow-read permits no writes.
 	for _, j := range jobs {
 		for _, b := range j.Builds() {
-			for _, d := range ignoreFiles(j, b) {
-				if dir, err := realPath(d.context); err != nil || !isInside(repositoryOf("."), dir) {
+			for _, d := range ignoreFiles(root, j, b) {
+				if _, err := root.Resolve(d.context); err != nil {
 					continue // The build refuses such a context.
 				}
 				lines := d.missingLines(ctx, s, append(secretFiles(jobs...), j.Source.FileName))
@@ -117,7 +117,7 @@ func (d dockerignore) missingLines(ctx context.Context, s *session, paths []stri
 		}
 	}
 	paths = append(paths, filepath.Join(d.context, dotEnv))
-	text, _ := readRegularFile(d.dockerfile, api.MaxSourceBytes)
+	text, _ := readProjectFile(d.root, d.dockerfile, api.MaxSourceBytes)
 	if !regexp.MustCompile(`[ =/]\.git\b|git (describe|rev-parse|log)`).MatchString(text) {
 		paths = append(paths, filepath.Join(d.context, ".git"))
 	}
@@ -128,23 +128,11 @@ func (d dockerignore) missingLines(ctx context.Context, s *session, paths []stri
 	return append(lines, d.admitted(paths...)...)
 }
 
-// add appends lines to the file. It doesn't follow a link that leads out of the project.
+// add appends lines to the file.
 func (d dockerignore) add(lines []string) error {
-	if path, err := realPath(filepath.Dir(d.path)); err != nil || !isInside(repositoryOf("."), path) {
-		return errors.New("it is outside the project's directory")
+	text := strings.Join(lines, "\n") + "\n"
+	if old, _ := readProjectFile(d.root, d.path, api.MaxSourceBytes); old != "" && !strings.HasSuffix(old, "\n") {
+		text = "\n" + text
 	}
-	root, err := os.OpenRoot(filepath.Dir(d.path))
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	name := filepath.Base(d.path)
-	text, err := root.ReadFile(name)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	if len(text) > 0 && !bytes.HasSuffix(text, []byte("\n")) {
-		text = append(text, '\n')
-	}
-	return root.WriteFile(name, append(text, strings.Join(lines, "\n")+"\n"...), 0o644)
+	return d.root.Append(d.path, text)
 }

@@ -25,6 +25,7 @@ func plainPathError(err error) error {
 	return err
 }
 
+// openFile opens a file that the user has named. For the files of a project, see projectFiles.
 func openFile(path string) (io.ReadCloser, error) {
 	info, err := os.Stat(path)
 	if err != nil {

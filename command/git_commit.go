@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"cube/api"
+	"cube/command/project"
 )
 
 // runGit returns the output of a git command that only reads. A project from an archive brings its own .git/config,
@@ -28,7 +29,7 @@ func runGit(ctx context.Context, s *session, dir string, args ...string) (string
 
 // currentCommit returns the commit that is checked out where the task file is, or nil if Git doesn't know one.
 func currentCommit(ctx context.Context, s *session, taskFile string) *api.Commit {
-	dir := repositoryOf(filepath.Dir(taskFile))
+	dir := project.Repository(filepath.Dir(taskFile))
 	if _, err := os.Lstat(filepath.Join(dir, ".git")); err != nil || !isFile(taskFile) {
 		return nil
 	}

@@ -122,7 +122,7 @@ func parseSimArgs(s *session, variables *variableFlags, args []string) (r api.Si
 			}
 			what.Scale = &api.ScaleAssumption{Job: job, Task: task, Count: count}
 		case "run":
-			submission, err := variables.submission(s, arg)
+			submission, err := variables.submission(s, namedFile(arg))
 			if err != nil {
 				return r, err
 			}

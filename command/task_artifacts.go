@@ -5,27 +5,22 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path"
 	"path/filepath"
 	"strings"
 
 	"cube/api"
-	"cube/internal/lib/ociarchive"
 )
 
 // packArtifacts turns the jobs' local artifacts into images and records them in sub. The caller must close the result,
 // even if there is an error.
-func packArtifacts(ctx context.Context, s *session, sub *api.Submission, project *projectFiles,
+func packArtifacts(ctx context.Context, s *session, sub *api.Submission, files *projectFiles,
 	jobs []*api.Job) (images builtImages, err error) {
 	digests := map[[2]string]string{} // by namespace and path, because tasks often share one program
-	err = eachLocalArtifact(project, jobs, func(j *api.Job, t *api.Task, a api.Artifact, source string) error {
+	err = eachLocalArtifact(files, jobs, func(j *api.Job, t *api.Task, a api.Artifact, source string) error {
 		key := [2]string{j.Namespace(), source}
 		if digests[key] == "" {
-			archive, err := ociarchive.PackArtifact(ctx, source, func(name string) bool {
-				if isPrivateFile(name) {
-					s.logStep(false, "leaving %s out of artifact %q", name, a.Name)
-				}
-				return isPrivateFile(name)
+			archive, err := files.repository(j.Source.FileName).PackArtifact(ctx, source, func(name string) {
+				s.logStep(false, "leaving %s out of artifact %q", name, a.Name)
 			})
 			if err != nil {
 				return err
@@ -40,14 +35,8 @@ func packArtifacts(ctx context.Context, s *session, sub *api.Submission, project
 	return images, err
 }
 
-// isPrivateFile recognizes what lies in a project's directory but must not reach the nodes.
-func isPrivateFile(name string) bool {
-	name = path.Base(name)
-	return name == ".git" || name == ".env" || strings.HasPrefix(name, ".env.")
-}
-
 // eachLocalArtifact calls visit with the real path of each local artifact. Errors point at the artifact's block.
-func eachLocalArtifact(project *projectFiles, jobs []*api.Job,
+func eachLocalArtifact(files *projectFiles, jobs []*api.Job,
 	visit func(j *api.Job, t *api.Task, a api.Artifact, source string) error) error {
 	for _, j := range jobs {
 		for _, t := range j.Tasks {
@@ -55,7 +44,7 @@ func eachLocalArtifact(project *projectFiles, jobs []*api.Job,
 				if !a.IsLocal() {
 					continue
 				}
-				source, err := findArtifact(project, filepath.Dir(j.Source.FileName), a)
+				source, err := findArtifact(files, j.Source.FileName, a)
 				if err == nil {
 					err = visit(j, t, a, source)
 				}
@@ -70,10 +59,10 @@ func eachLocalArtifact(project *projectFiles, jobs []*api.Job,
 }
 
 // findArtifact allows the same paths as a build block does.
-func findArtifact(project *projectFiles, dir string, a api.Artifact) (string, error) {
-	source, err := project.resolve(repositoryOf(dir), resolvePath(dir, a.Source))
+func findArtifact(files *projectFiles, taskFile string, a api.Artifact) (string, error) {
+	source, err := files.repository(taskFile).Resolve(resolvePath(filepath.Dir(taskFile), a.Source))
 	if err != nil {
-		return "", err
+		return "", withAllowHint(plainPathError(err))
 	}
 	if info, err := os.Stat(source); err == nil && info.IsDir() && a.Extract {
 		return "", errors.New("it is a directory, not an archive: remove extract")

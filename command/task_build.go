@@ -27,7 +27,7 @@ type builtImages []builtImage
 // buildImages runs the file's build blocks with the local Docker engine and records the results in sub. The result has
 // the layers that are missing from the cluster pushTo, which is nil if nothing will be pushed. The caller must close
 // the result, even if there is an error. Local artifacts become images too, but need no Docker.
-func buildImages(ctx context.Context, s *session, sub *api.Submission, project *projectFiles,
+func buildImages(ctx context.Context, s *session, sub *api.Submission, files *projectFiles,
 	pushTo api.Cluster) (images builtImages, err error) {
 	if !strings.Contains(sub.Source, "build") && !strings.Contains(sub.Source, "artifact") {
 		return nil, nil // Skip parsing, which is slow for large files.
@@ -36,13 +36,13 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission, project *
 	if err != nil {
 		return nil, nil // The servers will report this error when the file is submitted.
 	}
-	if images, err = packArtifacts(ctx, s, sub, project, file.Jobs); err != nil {
+	if images, err = packArtifacts(ctx, s, sub, files, file.Jobs); err != nil {
 		return images, failed(err, "packing artifacts")
 	}
 	for _, j := range file.Jobs {
 		for _, b := range j.Builds() {
 			i := builtImage{namespace: j.Namespace(), task: b.Task}
-			tag, err := buildImage(ctx, s, project, j, b)
+			tag, err := buildImage(ctx, s, files, j, b)
 			if err == nil {
 				err = i.export(ctx, s, tag, pushTo)
 			}
@@ -61,7 +61,7 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission, project *
 }
 
 // buildImage runs 'docker build' and returns the image's name in the engine.
-func buildImage(ctx context.Context, s *session, project *projectFiles, j *api.Job, b api.Build) (string, error) {
+func buildImage(ctx context.Context, s *session, files *projectFiles, j *api.Job, b api.Build) (string, error) {
 	// If the file was read from standard input, its paths are relative to the working directory.
 	dir, err := filepath.Abs(resolvePath(filepath.Dir(j.Source.FileName), b.Context))
 	if err != nil {
@@ -74,12 +74,12 @@ func buildImage(ctx context.Context, s *session, project *projectFiles, j *api.J
 	if info, err := os.Stat(dockerfile); err != nil || info.IsDir() {
 		return "", buildError(j, b, "dockerfile", "file not found: %s. Create it, or set dockerfile", dockerfile)
 	}
-	root := repositoryOf(filepath.Dir(j.Source.FileName))
-	if _, err := project.resolve(root, dir); err != nil {
-		return "", buildError(j, b, "context", "cannot build %s: %w", dir, err)
+	root := files.repository(j.Source.FileName)
+	if _, err := root.Resolve(dir); err != nil {
+		return "", buildError(j, b, "context", "cannot build %s: %w", dir, withAllowHint(err))
 	}
-	if _, err := project.resolve(root, dockerfile); err != nil {
-		return "", buildError(j, b, "dockerfile", "cannot read %s: %w", dockerfile, err)
+	if _, err := root.Resolve(dockerfile); err != nil {
+		return "", buildError(j, b, "dockerfile", "cannot read %s: %w", dockerfile, withAllowHint(err))
 	}
 	options := buildOptions(b, dir, dockerfile)
 	// The tag keeps the image in Docker's build cache. It is derived from the build options, so that concurrent builds
@@ -90,12 +90,22 @@ func buildImage(ctx context.Context, s *session, project *projectFiles, j *api.J
 		// Such a builder may keep the result to itself, and the tag would still refer to an earlier build.
 		args = append(args, "--load")
 	}
-	secrets, env, err := buildSecrets(ctx, s, project, j, b)
+	secrets, env, err := buildSecrets(ctx, s, files, j, b)
 	if err != nil {
 		return "", err
 	}
-	warnAboutCopiedSecrets(s, j, b)
-	cmd, err := dockerCommand(ctx, s, slices.Concat(args, secrets, options)...)
+	copied, err := root.CopyBuild(ctx, dir, dockerfile)
+	if err != nil {
+		return "", buildError(j, b, "context", "%w", withAllowHint(err))
+	}
+	defer copied.Close()
+	if len(copied.LeftOut) > 0 {
+		s.logStep(false, "leaving %s out of the build (to include a path, use -allow-read)",
+			api.FirstOf(copied.LeftOut, 3))
+	}
+	warnAboutCopiedSecrets(s, root, j, b)
+	args = slices.Concat(args, secrets, buildOptions(b, copied.Context, copied.Dockerfile))
+	cmd, err := dockerCommand(ctx, s, args...)
 	if err != nil {
 		return "", err
 	}
@@ -195,9 +205,9 @@ func (images builtImages) close() {
 }
 
 // buildAndPush runs the file's build blocks, uploads the images and records them in sub.
-func buildAndPush(ctx context.Context, s *session, cluster api.Cluster, sub *api.Submission, project *projectFiles,
+func buildAndPush(ctx context.Context, s *session, cluster api.Cluster, sub *api.Submission, files *projectFiles,
 	path string) error {
-	images, err := buildImages(ctx, s, sub, project, cluster)
+	images, err := buildImages(ctx, s, sub, files, cluster)
 	defer images.close()
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/posener/complete"
 
+	"cube/command/project"
 	"cube/jobspec/convert"
 )
 
@@ -77,7 +78,7 @@ func (o *converter) convert(path string) error {
 	if err != nil {
 		return failed(err, "converting %q", path)
 	}
-	fileName, source, err := readSource(o.Stdin, path)
+	fileName, source, err := o.project.readSource(o.Stdin, namedFile(path))
 	if err != nil {
 		return err
 	}
@@ -119,11 +120,11 @@ func (o *converter) sourceDir(fileName string) (string, error) {
 	if o.out == "" {
 		return "", nil
 	}
-	from, err := realPath(filepath.Dir(o.out))
+	from, err := project.RealPath(filepath.Dir(o.out))
 	if err != nil {
 		return "", err
 	}
-	to, err := realPath(filepath.Dir(fileName))
+	to, err := project.RealPath(filepath.Dir(fileName))
 	if err != nil {
 		return "", err
 	}

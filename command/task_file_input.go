@@ -15,28 +15,29 @@ import (
 )
 
 // taskFileArgument returns the file that the user named, or else the working directory's task file.
-func taskFileArgument(args []string) (string, error) {
+func taskFileArgument(args []string) (sourceFile, error) {
 	if len(args) > 0 {
-		return args[0], nil
+		return namedFile(args[0]), nil
 	}
 	found, _ := filepath.Glob("[^.]*.hcl")
 	switch {
 	case slices.Contains(found, projectFile):
-		return projectFile, nil
+		return sourceFile{path: projectFile}, nil
 	case len(found) == 0:
-		return "", errors.New("no task file in this directory: name one, or create one with 'cube task init'")
+		return sourceFile{}, errors.New("no task file in this directory: name one, or create one with 'cube task init'")
 	case len(found) > 1:
-		return "", fmt.Errorf("several task files in this directory: name one of %s", api.FirstOf(found, 5))
+		return sourceFile{}, fmt.Errorf("several task files in this directory: name one of %s", api.FirstOf(found, 5))
 	}
-	return found[0], nil
+	return sourceFile{path: found[0]}, nil
 }
 
-// readSource reads the task file at path, or standard input if path is "-". The path may refer to a pipe. Files that
+// readSource reads a task file, or standard input if the path is "-". A named file may be a pipe. Files that
 // are too large or clearly not task files are rejected.
-func readSource(stdin io.Reader, path string) (name string, source []byte, err error) {
+func (p *projectFiles) readSource(stdin io.Reader, file sourceFile) (name string, source []byte, err error) {
+	path := file.path
 	in, name := stdin, "<stdin>"
 	if path != "-" {
-		f, err := openFile(path)
+		f, err := p.open(file)
 		if err != nil {
 			return "", nil, failed(err, "reading %q", path)
 		}
@@ -61,8 +62,9 @@ func readSource(stdin io.Reader, path string) (name string, source []byte, err e
 }
 
 // readTaskFile is like readSource, but rejects Compose files and Nomad jobs with a hint on how to convert them.
-func readTaskFile(stdin io.Reader, path string) (name string, source []byte, err error) {
-	name, source, err = readSource(stdin, path)
+func (p *projectFiles) readTaskFile(stdin io.Reader, file sourceFile) (name string, source []byte, err error) {
+	path := file.path
+	name, source, err = p.readSource(stdin, file)
 	if err != nil {
 		return "", nil, err
 	}

@@ -28,6 +28,7 @@ $ cube task fmt -check .`,
 				"List unformatted files without modifying them. Exit with code 1 if any are found.")
 			f.BoolVar(&o.write, "write", true,
 				"Format files in place. If false, print the result to standard output.")
+			o.project.declare(f)
 		},
 		run: func(_ context.Context, s *session, args []string) error {
 			o.session = s
@@ -49,6 +50,7 @@ $ cube task fmt -check .`,
 
 type formatter struct {
 	*session
+	project      projectFiles
 	check, write bool
 	changed      int // number of files that needed formatting
 }
@@ -57,22 +59,23 @@ type formatter struct {
 func (o *formatter) path(path string) error {
 	info, err := os.Stat(path)
 	if path == "-" || err != nil || !info.IsDir() {
-		return o.file(path) // If Stat failed, o.file will hit the same error and report it.
+		return o.file(namedFile(path)) // If Stat failed, o.file will hit the same error and report it.
 	}
 	found, err := filepath.Glob(filepath.Join(path, "*.hcl"))
 	if err != nil {
 		return failed(err, "reading %q", path)
 	}
 	for _, file := range found {
-		if err := o.file(file); err != nil {
+		if err := o.file(sourceFile{path: file}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (o *formatter) file(path string) error {
-	name, source, err := readTaskFile(o.Stdin, path)
+func (o *formatter) file(file sourceFile) error {
+	path := file.path
+	name, source, err := o.project.readTaskFile(o.Stdin, file)
 	if err != nil {
 		return err
 	}

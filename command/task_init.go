@@ -33,6 +33,7 @@ neither, creates an example named web.hcl. Does not overwrite an existing task f
 		example: `
 $ cube task init
 $ cube run`,
+		flags: o.project.declare,
 		run: func(ctx context.Context, s *session, args []string) error {
 			o.session = s
 			if len(args) == 1 {
@@ -62,7 +63,7 @@ func isFile(path string) bool {
 
 // initProject writes the task file for the first of the sources.
 func (o *converter) initProject(ctx context.Context, sources []string) error {
-	name, source, err := readSource(o.Stdin, sources[0])
+	name, source, err := o.project.readSource(o.Stdin, sourceFile{path: sources[0]})
 	if err != nil {
 		return err
 	}
@@ -99,7 +100,7 @@ func (o *converter) initProject(ctx context.Context, sources []string) error {
 	if err := extendIgnoreFiles(ctx, o.session, jobs); err != nil {
 		return err
 	}
-	o.project.allowed = result.Outside
+	o.project.allowed = append(o.project.allowed, result.Outside...)
 	o.printNextSteps(jobs)
 	return nil
 }

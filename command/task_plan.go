@@ -40,11 +40,11 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			if err := read.check(); err != nil {
 				return err
 			}
-			path, err := taskFileArgument(args)
+			input, err := taskFileArgument(args)
 			if err != nil {
 				return err
 			}
-			submission, err := variables.submission(s, path)
+			submission, err := variables.submission(s, input)
 			if err != nil {
 				return err
 			}
@@ -59,7 +59,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			}
 			forecast, err := cluster.PlanJobs(ctx, submission)
 			if err != nil {
-				return failed(err, "planning %q", path)
+				return failed(err, "planning %q", input.path)
 			}
 			done, err := read.emit(s, forecast)
 			if err != nil {
@@ -67,7 +67,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			}
 			if !done {
 				printForecast(s, forecast,
-					s.repeatNamespace()+variables.repeatFlags(submission.Source)+" "+shellQuote(path))
+					s.repeatNamespace()+variables.repeatFlags(submission.Source)+" "+shellQuote(input.path))
 			}
 			if forecast.Changes() {
 				return exitCode(exitChanges)

@@ -38,11 +38,11 @@ $ cube task run -var version=1.28 web.hcl`,
 			o.declareFollow(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
-			path, err := taskFileArgument(args)
+			input, err := taskFileArgument(args)
 			if err != nil {
 				return err
 			}
-			submission, err := o.variables.submission(s, path)
+			submission, err := o.variables.submission(s, input)
 			if err != nil {
 				return err
 			}
@@ -50,8 +50,8 @@ $ cube task run -var version=1.28 web.hcl`,
 			if err != nil {
 				return err
 			}
-			submission.Commit = currentCommit(ctx, s, path)
-			if err := buildAndPush(ctx, s, cluster, &submission, &o.variables.project, path); err != nil {
+			submission.Commit = currentCommit(ctx, s, input.path)
+			if err := buildAndPush(ctx, s, cluster, &submission, &o.variables.project, input.path); err != nil {
 				return err
 			}
 			submission.CheckIndex = o.check.index
@@ -59,7 +59,7 @@ $ cube task run -var version=1.28 web.hcl`,
 				return cluster.RegisterJobs(ctx, submission, w)
 			})
 			if err != nil {
-				return failed(err, "running %q", path)
+				return failed(err, "running %q", input.path)
 			}
 			printNewVolumes(s, registered.NewVolumes)
 			for _, warning := range registered.Warnings {

@@ -29,24 +29,24 @@ prints the jobs in the file with defaults filled in.`,
 			if err := read.check(); err != nil {
 				return err
 			}
-			path, err := taskFileArgument(args)
+			input, err := taskFileArgument(args)
 			if err != nil {
 				return err
 			}
-			submission, err := variables.submission(s, path)
+			submission, err := variables.submission(s, input)
 			if err != nil {
 				return err
 			}
 			file, err := jobspec.ParseSubmission(submission)
 			if err != nil {
-				return failed(err, "validating %q", path)
+				return failed(err, "validating %q", input.path)
 			}
 			shown := make([]*api.Job, len(file.Jobs))
 			for i, j := range file.Jobs {
 				for _, f := range j.Source.EnvFiles {
 					if f.Missing && !f.Optional {
 						return failed(fmt.Errorf("cannot read %q: no such file or directory. To use the job's current "+
-							"values, run 'cube task plan'", f.Path), "validating %q", path)
+							"values, run 'cube task plan'", f.Path), "validating %q", input.path)
 					}
 				}
 				shown[i] = j.Redacted()

@@ -31,9 +31,9 @@ func (v *variableFlags) declare(f *flag.FlagSet) {
 	v.project.declare(f)
 }
 
-// submission reads the task file at path and collects its variables. If path is "-", it reads from standard input.
-func (v *variableFlags) submission(s *session, path string) (api.Submission, error) {
-	name, source, err := readTaskFile(s.Stdin, path)
+// submission reads a task file and the files that it names, and collects its variables.
+func (v *variableFlags) submission(s *session, file sourceFile) (api.Submission, error) {
+	name, source, err := v.project.readTaskFile(s.Stdin, file)
 	if err != nil {
 		return api.Submission{}, err
 	}
@@ -45,7 +45,7 @@ func (v *variableFlags) submission(s *session, path string) (api.Submission, err
 	sub := api.Submission{Source: string(source), FileName: name, Variables: values, Namespace: s.general.namespace}
 	if strings.Contains(sub.Source, "file") { // Otherwise skip parsing, which is slow for large files.
 		if sub.Files, err = jobspec.ReadFiles(sub, v.project.reader(name)); err != nil {
-			return sub, failed(err, "reading %q", path)
+			return sub, failed(err, "reading %q", file.path)
 		}
 	}
 	s.warnAboutTasks(sub)
@@ -69,7 +69,7 @@ func (v *variableFlags) collect(m *Meta, source []byte) (map[string]string, erro
 		}
 	}
 	for _, path := range v.files {
-		values, err := readVariables(path)
+		values, err := v.readVariables(path)
 		if err != nil {
 			return nil, failed(err, "reading variables from %q", path)
 		}
@@ -105,8 +105,8 @@ func (v *variableFlags) repeatFlags(source string) string {
 	return out.String()
 }
 
-func readVariables(path string) (map[string]string, error) {
-	f, err := openFile(path)
+func (v *variableFlags) readVariables(path string) (map[string]string, error) {
+	f, err := v.project.open(namedFile(path))
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,8 @@ package floors
 
 import (
 	"go/ast"
+	"go/types"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -107,6 +109,31 @@ func pure(pkg string) bool {
 	top, _, _ := strings.Cut(pkg, "/")
 	return pkg == "internal/lib/wire" || slices.Contains([]string{"api", "fsm", "scheduler", "jobspec"}, top) &&
 		pkg != "api/rest" && pkg != "api/attach" && pkg != "api/logmerge"
+}
+
+// TestProjectFiles keeps the command line from opening a project's files without the checks of package project.
+func TestProjectFiles(t *testing.T) {
+	opens := regexp.MustCompile(`^(os\.(Open.*|ReadFile|WriteFile|Create|DirFS|CopyFS|Link)|filepath\.Walk.*|` +
+		`ociarchive\.PackArtifact|filecopy\.OpenLocal|outbound\.Read.*|openFile|readKeyFile)$`)
+	// These only open the system's files, the user's settings, and paths from the command line.
+	exempt := strings.Fields(`agent_reload.go certificate_set.go credential_precedence.go file_io.go login_file.go
+		open_browser.go operator_snapshot_restore.go restore_recovery_key_input.go route_maintenance.go task_cp.go
+		task_dispatch.go`)
+	for _, s := range tree(t) {
+		if s.test || !within(s.pkg, "command") || s.pkg == "command/project" ||
+			slices.Contains(exempt, strings.TrimPrefix(s.path, "command/")) {
+			continue
+		}
+		for n := range ast.Preorder(s.file) {
+			switch n.(type) {
+			case *ast.Ident, *ast.SelectorExpr:
+				if name := types.ExprString(n.(ast.Expr)); opens.MatchString(name) {
+					t.Errorf("%s:%d: %s could reach the user's credentials: use a project.Root", s.path, s.line(n),
+						name)
+				}
+			}
+		}
+	}
 }
 
 // TestSleeps finds tests that sleep in real time. Such tests are slow, and they fail on slow machines.

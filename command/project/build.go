@@ -1,0 +1,186 @@
+package project
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/moby/patternmatcher"
+	"github.com/moby/patternmatcher/ignorefile"
+)
+
+const ignoreFile = ".dockerignore"
+
+// Build is a temporary copy of the files that 'docker build' may read.
+//
+// Docker never gets the project's own directory. An ignore file wouldn't confine it, because a Dockerfile can choose a
+// frontend that disregards the file. An archive on standard input would have to contain the Dockerfile, which
+// 'COPY . .' would then put into the image.
+type Build struct {
+	Context, Dockerfile string
+	LeftOut             []string // what the project may not read, although its ignore file admits it
+
+	root    *Root
+	temp    string
+	ignored *patternmatcher.PatternMatcher
+}
+
+// CopyBuild copies a build's context and Dockerfile, with hard links where possible. The caller must close the result.
+func (r *Root) CopyBuild(ctx context.Context, dir, dockerfile string) (*Build, error) {
+	dir, err := r.Resolve(dir)
+	if err != nil {
+		return nil, err
+	}
+	temp, err := os.MkdirTemp("", "cube-build-")
+	if err != nil {
+		return nil, err
+	}
+	// BuildKit recognizes a context by its base name, and then only transfers what has changed.
+	b := &Build{root: r, temp: temp, Context: filepath.Join(temp, "context", filepath.Base(dir)),
+		Dockerfile: filepath.Join(temp, "file", filepath.Base(dockerfile))}
+	if err = b.copyInstructions(dir, dockerfile); err == nil {
+		err = b.copyContext(ctx, dir)
+	}
+	if err != nil {
+		b.Close()
+		return nil, err
+	}
+	return b, nil
+}
+
+// Close removes the copy.
+func (b *Build) Close() { _ = os.RemoveAll(b.temp) }
+
+// copyInstructions copies the Dockerfile and the ignore files. Docker would follow links there, so they become regular
+// files. As in BuildKit, the Dockerfile's own ignore file replaces that of the context.
+func (b *Build) copyInstructions(dir, dockerfile string) error {
+	if err := errors.Join(os.MkdirAll(b.Context, 0o700), os.Mkdir(filepath.Dir(b.Dockerfile), 0o700)); err != nil {
+		return err
+	}
+	if _, err := b.copyText(dockerfile, b.Dockerfile); err != nil {
+		return err
+	}
+	var patterns []string
+	for _, file := range []struct{ from, to string }{
+		{filepath.Join(dir, ignoreFile), filepath.Join(b.Context, ignoreFile)},
+		{dockerfile + ignoreFile, b.Dockerfile + ignoreFile},
+	} {
+		text, err := b.copyText(file.from, file.to)
+		if err == nil {
+			patterns, err = ignorefile.ReadAll(bytes.NewReader(text))
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	var err error
+	if b.ignored, err = patternmatcher.New(patterns); err != nil {
+		return fmt.Errorf("invalid %s: %w", ignoreFile, err)
+	}
+	return nil
+}
+
+func (b *Build) copyText(from, to string) ([]byte, error) {
+	f, err := b.root.Open(from)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read %s: %w", from, err)
+	}
+	defer f.Close()
+	text, err := io.ReadAll(f)
+	if err != nil {
+		return nil, err
+	}
+	return text, os.WriteFile(to, text, 0o644)
+}
+
+func (b *Build) copyContext(ctx context.Context, dir string) error {
+	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		name, _ := filepath.Rel(dir, path) // WalkDir only visits what is below dir.
+		if name == "." || ctx.Err() != nil {
+			return errors.Join(err, ctx.Err())
+		}
+		ignored, invalid := b.ignored.MatchesOrParentMatches(name)
+		switch {
+		case invalid != nil:
+			return fmt.Errorf("invalid %s: %w", ignoreFile, invalid)
+		case name == ignoreFile, entry.Name() == filepath.Base(b.temp): // The context may contain the copy.
+			return skip(entry)
+		case ignored && (err != nil || !entry.IsDir() || !b.hasExceptionBelow(name)):
+			return skip(entry)
+		case b.root.hides(path):
+			if !ignored {
+				b.LeftOut = append(b.LeftOut, path)
+			}
+			return skip(entry)
+		case err == nil:
+			err = copyEntry(path, filepath.Join(b.Context, name))
+		}
+		if err != nil {
+			return fmt.Errorf("%w. If the build doesn't need %s, add it to %s", err, name, ignoreFile)
+		}
+		return nil
+	})
+}
+
+func skip(entry fs.DirEntry) error {
+	if entry.IsDir() {
+		return filepath.SkipDir
+	}
+	return nil
+}
+
+// hasExceptionBelow reports whether a pattern that starts with ! could admit a file in an ignored directory.
+func (b *Build) hasExceptionBelow(dir string) bool {
+	return slices.ContainsFunc(b.ignored.Patterns(), func(p *patternmatcher.Pattern) bool {
+		text := p.String()
+		return p.Exclusion() && (strings.HasPrefix(text, dir+string(filepath.Separator)) ||
+			strings.Contains(text, "**") || strings.ContainsAny(filepath.Dir(text), `*?[\`))
+	})
+}
+
+// copyEntry leaves out sockets, pipes and devices. Links stay links, which Docker resolves within the context.
+func copyEntry(from, to string) error {
+	info, err := os.Lstat(from)
+	switch {
+	case err != nil:
+		return err
+	case info.IsDir():
+		if err := os.Mkdir(to, 0o700); err != nil {
+			return err
+		}
+		return os.Chmod(to, info.Mode()|0o700)
+	case info.Mode()&fs.ModeSymlink != 0:
+		target, err := os.Readlink(from)
+		if err != nil {
+			return err
+		}
+		return os.Symlink(target, to)
+	case !info.Mode().IsRegular():
+		return nil
+	}
+	if err := os.Link(from, to); err != nil {
+		return copyFile(from, to, info)
+	}
+	return nil
+}
+
+func copyFile(from, to string, info fs.FileInfo) error {
+	in, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(out, in)
+	return errors.Join(err, out.Chmod(info.Mode()), out.Close(), os.Chtimes(to, info.ModTime(), info.ModTime()))
+}

@@ -1,0 +1,176 @@
+// Package project opens the files of a project. A project can come from anyone, and what it reads is printed or sent to
+// the cluster. It therefore only gets the files below its own directory, without .git and without the hidden entries of
+// a home directory, unless the user allows more.
+//
+// The package guards against hostile names and links, not against a program that changes them during a command.
+package project
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Root gives access to the files of one project. Its methods take paths that are absolute or start at the working
+// directory.
+type Root struct {
+	dir     string
+	allowed []string
+	homes   homes
+}
+
+// New returns the project in dir. It may also read the allowed paths, under the same rules as its own directory.
+func New(dir string, allowed []string) *Root {
+	r := &Root{homes: findHomes()}
+	r.dir, _ = RealPath(dir) // A missing directory contains nothing.
+	for _, path := range allowed {
+		if path, err := RealPath(path); err == nil {
+			r.allowed = append(r.allowed, path)
+		}
+	}
+	return r
+}
+
+// Repository returns the root of the Git repository that contains dir, or dir if there is none. A home directory never
+// counts as a repository.
+func Repository(dir string) string {
+	homes := findHomes()
+	at, err := RealPath(dir)
+	for ; err == nil && !homes.include(at) && at != filepath.Dir(at); at = filepath.Dir(at) {
+		if _, err := os.Lstat(filepath.Join(at, ".git")); err == nil {
+			return at
+		}
+	}
+	return dir
+}
+
+// Refusal is the error for a file that the project may not read.
+type Refusal struct {
+	Path   string // what the user would have to allow
+	reason string
+}
+
+func (e *Refusal) Error() string { return e.reason }
+
+// Resolve follows the links in path. It returns a *Refusal if the project may not read the result.
+func (r *Root) Resolve(path string) (string, error) {
+	target, err := RealPath(path)
+	if err != nil || r.UserAllows(target) {
+		return target, err
+	}
+	if !contains(r.dir, target) {
+		return "", &Refusal{target, "it is outside the project's directory"}
+	}
+	// The name counts too, because ~/.ssh may be a link to a directory that isn't hidden.
+	for _, name := range []string{target, path} {
+		if reason := r.whyPrivate(r.dir, name); reason != "" {
+			return "", &Refusal{target, reason}
+		}
+	}
+	return target, nil
+}
+
+// UserAllows reports whether one of the allowed paths covers target, which must contain no links.
+func (r *Root) UserAllows(target string) bool {
+	return slices.ContainsFunc(r.allowed, func(dir string) bool {
+		return contains(dir, target) && r.whyPrivate(dir, target) == ""
+	})
+}
+
+// whyPrivate returns a reason if the way from dir to path enters a place that holds credentials. What leads to dir
+// itself doesn't count, because a project may be kept in a place such as ~/.cache.
+func (r *Root) whyPrivate(dir, path string) string {
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		if reason := r.whyPrivateEntry(path); reason != "" {
+			if target, _ := RealPath(path); !contains(target, dir) {
+				return reason
+			}
+		}
+	}
+	return ""
+}
+
+// whyPrivateEntry only judges the last element of path.
+func (r *Root) whyPrivateEntry(path string) string {
+	switch name := filepath.Base(path); {
+	case strings.EqualFold(name, ".git"): // Some file systems ignore case.
+		return "it is part of .git, which can hold credentials"
+	case name[0] == '.' && name != ignoreFile && r.homes.include(filepath.Dir(path)):
+		return "it is among the hidden files of a home directory"
+	}
+	return ""
+}
+
+// hides reports whether a walk through a permitted directory must leave out an entry.
+func (r *Root) hides(entry string) bool {
+	return r.whyPrivateEntry(entry) != "" && !r.UserAllows(entry)
+}
+
+// Open opens a regular file. It refuses pipes and devices, because reading them may never end.
+func (r *Root) Open(path string) (*os.File, error) { return r.open(path, os.O_RDONLY) }
+
+func (r *Root) open(path string, flag int) (*os.File, error) {
+	target, err := r.Resolve(path)
+	if err != nil {
+		return nil, err
+	}
+	if info, err := os.Stat(target); err == nil && !info.Mode().IsRegular() {
+		return nil, errors.New("it is not a regular file")
+	}
+	return os.OpenFile(target, flag, 0)
+}
+
+// OpenNamed opens a file that the user has named. It may be anywhere, and may be a pipe. But the project may have made
+// it a link, so it must not lead to credentials.
+func (r *Root) OpenNamed(path string) (*os.File, error) {
+	info, err := os.Lstat(path)
+	if err != nil {
+		return nil, err
+	}
+	// The links to pipes in /dev/fd have no target.
+	if target, err := RealPath(path); err == nil && info.Mode()&fs.ModeSymlink != 0 && !r.UserAllows(target) {
+		if reason := r.whyPrivate(r.dir, target); reason != "" {
+			return nil, &Refusal{target, reason}
+		}
+	}
+	return os.Open(path)
+}
+
+// Append adds text to a file, which it creates if necessary.
+func (r *Root) Append(path, text string) error {
+	if _, err := r.Resolve(filepath.Dir(path)); err != nil {
+		return err
+	}
+	f, err := r.open(path, os.O_WRONLY|os.O_APPEND)
+	if errors.Is(err, fs.ErrNotExist) {
+		f, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) // O_EXCL refuses a dangling link.
+	}
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	return errors.Join(err, f.Close())
+}
+
+// RealPath returns an absolute path that contains no links.
+func RealPath(path string) (string, error) {
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil || filepath.IsAbs(path) {
+		return path, err
+	}
+	// The working directory may have been entered through a link, and then ".." is not what its name suggests.
+	dir, err := os.Getwd()
+	if err == nil {
+		dir, err = filepath.EvalSymlinks(dir)
+	}
+	return filepath.Join(dir, path), err
+}
+
+// contains reports whether path is dir or lies below it. Both must come from RealPath.
+func contains(dir, path string) bool {
+	relative, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(relative)
+}
