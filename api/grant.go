@@ -19,6 +19,9 @@ type Grant struct {
 	Expires   time.Time `json:",omitzero"` // zero if the grant is permanent
 	By        string
 	At        time.Time
+	// Sponsor is the subject of the person who gave this access, directly or through a chain of service tokens. It is
+	// empty for a server's owner, who can't be removed.
+	Sponsor string `json:",omitempty"`
 }
 
 // Expired reports whether the grant has expired at the given time.
@@ -45,6 +48,15 @@ func (c Caller) Grantee() string {
 		return "unix:" + c.Name
 	}
 	return strings.TrimPrefix(c.Subject, "user:")
+}
+
+// GrantorFrom returns the subject whose roles let the caller in ctx give access to others. It is empty for an owner,
+// who needs no role.
+func GrantorFrom(ctx context.Context) string {
+	if c, _ := CallerFrom(ctx); !c.Owner {
+		return c.Subject
+	}
+	return ""
 }
 
 // maxGrantDuration prevents expiration times from overflowing.
@@ -77,11 +89,14 @@ func checkGrantNamespace(namespace string) error {
 	return checkName("namespace", namespace)
 }
 
-// RevokeRequest removes the grants of a subject. Role and Namespace, if set, narrow down the selection.
+// RevokeRequest removes the grants of a subject. Role and Namespace, if set, narrow down the selection. A person
+// who is left without a role is removed: their logins end, and so do the invitations and service tokens that they
+// sponsored.
 type RevokeRequest struct {
-	Who       string
-	Role      AccessRole `json:",omitempty"`
-	Namespace string     `json:",omitempty"`
+	Who        string
+	Role       AccessRole `json:",omitempty"`
+	Namespace  string     `json:",omitempty"`
+	KeepTokens bool       `json:",omitempty"` // don't revoke the service tokens of a removed person
 }
 
 // Check validates all fields except Who.
@@ -100,7 +115,17 @@ func (r *RevokeRequest) Selects(g Grant) bool {
 // Revocation is the response to a RevokeRequest.
 type Revocation struct {
 	Revoked, Remaining []Grant
-	Tokens             []Token `json:",omitempty"` // logins and invitations that were revoked along with the roles
+	Tokens             []Token          `json:",omitempty"` // revoked along with the roles
+	NodeInvitations    []NodeInvitation `json:",omitempty"` // likewise
+	Kept               Sponsored        `json:",omitzero"`
+}
+
+// Sponsored is the access that a person has given to others.
+type Sponsored struct {
+	Tokens          []Token          `json:",omitempty"` // including the logins of invited people
+	Grants          []Grant          `json:",omitempty"` // except those of the service tokens above
+	NodeInvitations []NodeInvitation `json:",omitempty"`
+	Machines        []MemberKey      `json:",omitempty"` // without their keys
 }
 
 // AccessQuery asks whether a subject has a capability.
@@ -154,7 +179,7 @@ type Access interface {
 	// ListGrants returns the grants that have not expired. Query.Prefix filters by Grant.Who.
 	ListGrants(ctx context.Context, q Query) ([]Grant, ReadMeta, error)
 	GrantRole(ctx context.Context, r GrantRequest, w WriteMeta) (*Grant, error)
-	// RevokeRoles returns CodeNotFound if no grant matches.
+	// RevokeRoles returns CodeNotFound if there is nothing to revoke.
 	RevokeRoles(ctx context.Context, r RevokeRequest, w WriteMeta) (*Revocation, error)
 	// ExplainAccess requires CapAccess, except when callers are checking their own access.
 	ExplainAccess(ctx context.Context, q AccessQuery) (*AccessDecision, error)

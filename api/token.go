@@ -22,6 +22,7 @@ type Token struct {
 	Kind      TokenKind
 	Name      string // name of the service or person
 	CreatedBy string
+	Sponsor   string `json:",omitempty"` // see Grant.Sponsor
 	CreatedAt time.Time
 	Expires   time.Time
 	Grants    []Grant `json:",omitempty"` // the holder's current roles; only set in responses

@@ -45,6 +45,7 @@ type MemberKey struct {
 	PublicKey  []byte `json:",omitempty"` // DER-encoded PKIX
 	ClusterKey []byte `json:",omitempty"` // the cluster key, encrypted for PublicKey; servers only
 	AcceptedBy string
+	Sponsor    string `json:",omitempty"` // see Grant.Sponsor
 	AcceptedAt time.Time
 	// Edge allows a client to receive the private keys for HTTPS. Unlike Node.Edge, this field cannot be set by the
 	// node.
@@ -99,7 +100,8 @@ type NodeInvitation struct {
 	Remaining int // number of machines that can still join
 	Expires   time.Time
 	CreatedBy string
-	Edge      bool `json:",omitempty"` // see MemberKey.Edge
+	Sponsor   string `json:",omitempty"` // see Grant.Sponsor
+	Edge      bool   `json:",omitempty"` // see MemberKey.Edge
 }
 
 // NewNodeInvitation is the response to a NodeInvitationRequest. The secret can't be retrieved later.

@@ -14,18 +14,21 @@ func newAccessRevoke(m *Meta) *command {
 	var r api.RevokeRequest
 	return &command{
 		meta: m, name: "access revoke", args: "<who> [<role>]", min: 1, max: 2,
-		synopsis: "Revoke a user's roles",
+		synopsis: "Remove a person, or revoke a role",
 		description: `
-Revokes all roles of a person, token or local user, or only the given role. That user's open event streams, log streams
-and exec sessions are closed. The user's jobs keep running.
+Revokes all roles of a person, token or local user, or only the given role. Their open event streams, log streams and
+exec sessions are closed. Their jobs keep running.
 
-Unused invitations for these roles are revoked too. A person who loses their last role also loses their logins, and
-needs a new invitation. To change someone's role, grant the new one first.`,
+A person who is left without a role is removed. This revokes their logins, the unused invitations and the service tokens
+that they created, and the tokens that those tokens created. People and machines that they admitted are listed, and keep
+their access. To change someone's role, grant the new one first.`,
 		example: `
-$ cube access revoke unix:bob
+$ cube access revoke alice
+$ cube access revoke -keep-tokens unix:bob
 $ cube access revoke alice developer -namespace shop`,
 		flags: func(f *flag.FlagSet) {
 			declareGrantNamespace(f, &r.Namespace, "Only revoke roles that were granted for this `namespace`.")
+			f.BoolVar(&r.KeepTokens, "keep-tokens", false, "Keep the service tokens that the person created.")
 			read.declareData(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -48,19 +51,58 @@ $ cube access revoke alice developer -namespace shop`,
 			if done, err := read.emit(s, out); done {
 				return err
 			}
-			for _, g := range out.Revoked {
-				s.print(printable(fmt.Sprintf("Revoked the role %s from %s", g.Summary(), g.Who)) + "\n")
-			}
-			for _, t := range out.Tokens {
-				s.print(revokedText(format{}, t) + "\n")
-			}
-			if len(out.Tokens) > 0 && len(out.Remaining) == 0 {
-				s.print(printable(r.Who) + " has no remaining roles and needs a new invitation to log in\n")
-			}
-			for _, g := range out.Remaining {
-				s.print(printable(fmt.Sprintf("%s still has the role %s", g.Who, grantText(s, g))) + "\n")
-			}
+			printRevocation(s, r.Who, out)
+			printKeptAccess(s, r.Who, out.Kept)
 			return nil
 		},
 	}
+}
+
+func printRevocation(s *session, who string, r *api.Revocation) {
+	var f format
+	for _, g := range r.Revoked {
+		s.print(printable(fmt.Sprintf("Revoked the role %s from %s", g.Summary(), g.Who)) + "\n")
+	}
+	for _, t := range r.Tokens {
+		s.print(revokedText(f, t) + "\n")
+	}
+	for _, i := range r.NodeInvitations {
+		s.print(fmt.Sprintf("Revoked invitation %s for %s\n", f.id(i.ID), countOf(i.Remaining, string(i.Role))))
+	}
+	for _, g := range r.Remaining {
+		s.print(printable(fmt.Sprintf("%s still has the role %s", g.Who, grantText(s, g))) + "\n")
+	}
+	if len(r.Remaining) == 0 {
+		s.print(printable(who) + " has no roles left. Jobs keep running\n")
+	}
+}
+
+func printKeptAccess(s *session, who string, kept api.Sponsored) {
+	if len(kept.Grants)+len(kept.Tokens)+len(kept.NodeInvitations)+len(kept.Machines) == 0 {
+		return
+	}
+	var f format
+	rows := newTable("Name", "Access", "To End It")
+	for _, g := range kept.Grants {
+		revoke := fmt.Sprintf("cube access revoke %s %s", shellQuote(g.Who), g.Role)
+		if g.Namespace != api.AllNamespaces {
+			revoke += " -namespace " + g.Namespace
+		}
+		rows.add(g.Who, g.Summary(), revoke)
+	}
+	for _, t := range kept.Tokens {
+		rows.add(t.Name, string(t.Kind)+" token", "cube token revoke "+f.id(t.ID))
+	}
+	for _, i := range kept.NodeInvitations {
+		rows.add(f.id(i.ID), string(i.Role)+" invitation", "cube operator trust revoke-invite "+f.id(i.ID))
+	}
+	for _, m := range kept.Machines {
+		remove := "cube node remove "
+		if m.Role == api.RoleServer {
+			remove = "cube operator raft remove-peer "
+		}
+		rows.add(m.Name, string(m.Role), remove+f.id(m.ID))
+	}
+	s.print("\nThese got their access from " + printable(who) + ", and keep it:\n")
+	s.print(rows.render(s.style, 0)) // A command must not be cut off.
 }

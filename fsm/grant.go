@@ -20,18 +20,47 @@ func newGrants() rowtree.Tree[api.Grant] {
 // request is identical to the original.
 type GrantRole struct {
 	Subject string
+	Grantor string `json:",omitempty"` // see sponsorFor
 	api.GrantRequest
 }
 
-func (b *GrantRole) apply(s *state, _ string) Result { return s.grantRole(b) }
+func (b *GrantRole) apply(s *state, _ string) Result {
+	sponsor, err := s.sponsorFor(b.Grantor)
+	if err != nil {
+		return refused(s.index, err)
+	}
+	return s.grantRole(b, sponsor)
+}
 
-func (s *state) grantRole(b *GrantRole) Result {
-	g := api.Grant{Subject: b.Subject, Who: b.Who, Role: b.Role, Namespace: b.Namespace, By: s.by, At: s.time()}
+func (s *state) grantRole(b *GrantRole, sponsor string) Result {
+	g := api.Grant{Subject: b.Subject, Who: b.Who, Role: b.Role, Namespace: b.Namespace, By: s.by, At: s.time(),
+		Sponsor: sponsor}
 	if b.For > 0 {
 		g.Expires = g.At.Add(b.For)
 	}
 	s.putGrant(g)
 	return s.done()
+}
+
+// sponsorFor returns the sponsor of the access that grantor gives; see api.GrantorFrom. It fails if grantor has no role
+// anymore. Otherwise, a request that was authorized just before a person's removal would let them back in.
+func (s *state) sponsorFor(grantor string) (string, error) {
+	if grantor == "" {
+		return "", nil
+	}
+	if !s.hasRole(grantor) {
+		return "", api.Errorf(api.CodeRoleEnded, "your last role was revoked or has expired")
+	}
+	for _, t := range s.tokens.Items() {
+		if t.Kind == api.TokenService && t.Subject() == grantor {
+			return t.Sponsor, nil
+		}
+	}
+	return grantor, nil
+}
+
+func (s *state) hasRole(subject string) bool {
+	return len(unexpiredGrants(s.grantsOf(subject), s.time())) > 0
 }
 
 // putGrant stores g. It also deletes expired grants, so no separate cleanup loop is needed.
@@ -98,7 +127,7 @@ func (s *state) restoreGrant(r *reader) {
 }
 
 // RevokeRoles deletes the selected grants for the given subjects, along with any invitations that offer those grants.
-// Users who are left without a role are logged out.
+// Users who are left without a role are removed; see api.RevokeRequest.
 type RevokeRoles struct {
 	Subjects []string
 	api.RevokeRequest
@@ -112,7 +141,12 @@ func (b *RevokeRoles) apply(s *state, _ string) Result {
 		return !slices.Contains(b.Subjects, t.Subject()) || t.Offer == nil || !b.Selects(*t.Offer) ||
 			t.Expired(s.time())
 	})
-	if len(selected) == 0 && len(invitations) == 0 {
+	// A person whose roles have expired, or whose tokens were kept, can still be removed.
+	removes := b.Role == "" && b.Namespace == "" && slices.ContainsFunc(b.Subjects, func(subject string) bool {
+		tokens, nodeInvitations := s.credentialsOf(subject, b.KeepTokens)
+		return len(tokens) > 0 || len(nodeInvitations) > 0
+	})
+	if len(selected) == 0 && len(invitations) == 0 && !removes {
 		return refused(s.index, api.Errorf(api.CodeNotFound, "%s has no matching grant. See 'cube access list'", b.Who))
 	}
 	for _, g := range selected {
@@ -122,16 +156,50 @@ func (b *RevokeRoles) apply(s *state, _ string) Result {
 		s.deleteToken(t)
 	}
 	for _, subject := range b.Subjects {
-		s.logOutIfNoRole(subject)
+		if !s.hasRole(subject) {
+			s.removePerson(subject, b.KeepTokens)
+		}
 	}
 	s.touch(WatchKey{Table: TableGrants})
 	return s.done()
 }
 
+func (s *state) removePerson(subject string, keepTokens bool) {
+	tokens, nodeInvitations := s.credentialsOf(subject, keepTokens)
+	for _, t := range tokens {
+		s.deleteToken(t)
+	}
+	for _, i := range nodeInvitations {
+		s.trust.invitations.Delete(i)
+		s.touch(WatchKey{Table: TableTrust})
+	}
+}
+
+// credentialsOf returns the credentials that were issued to a person, or whose secrets were shown to them.
+func (s *state) credentialsOf(subject string, keepTokens bool) (tokens []StoredToken, _ []*api.NodeInvitation) {
+	for _, t := range s.tokens.Items() {
+		own := t.Subject() == subject && !t.Owner
+		sponsored := t.Sponsor == subject
+		switch t.Kind {
+		case api.TokenService:
+			own = sponsored && !keepTokens
+		case api.TokenInvitation, api.TokenCode:
+			own = own || sponsored
+		case api.TokenBrowser:
+			own = own || sponsored && t.Parent != "" // signed in with one of the person's service tokens
+		}
+		if own {
+			tokens = append(tokens, t)
+		}
+	}
+	others := func(i *api.NodeInvitation) bool { return i.Sponsor != subject }
+	return tokens, slices.DeleteFunc(s.trust.invitations.Items(), others)
+}
+
 // logOutIfNoRole deletes a user's logins and invitations if the user has no role. Otherwise, those credentials would
 // inherit any role that is later granted to the same name.
 func (s *state) logOutIfNoRole(subject string) {
-	if len(unexpiredGrants(s.grantsOf(subject), s.time())) > 0 {
+	if s.hasRole(subject) {
 		return
 	}
 	for _, t := range s.tokens.Items() {

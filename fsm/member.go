@@ -9,6 +9,7 @@ import (
 // AcceptMember adds a machine's key. It does nothing if the machine is already a member.
 type AcceptMember struct {
 	Member     api.MemberKey
+	Grantor    string `json:",omitempty"` // see sponsorFor
 	Invitation string `json:",omitempty"` // ID of the invitation to use, if any
 }
 
@@ -21,10 +22,14 @@ func (b *AcceptMember) apply(s *state, who string) Result {
 		}
 		return s.done()
 	}
+	var err error
 	if b.Invitation != "" {
-		if err := s.useNodeInvitation(b.Invitation, m.Role); err != nil {
-			return refused(s.index, err)
-		}
+		m.Sponsor, err = s.useNodeInvitation(b.Invitation, m.Role)
+	} else {
+		m.Sponsor, err = s.sponsorFor(b.Grantor)
+	}
+	if err != nil {
+		return refused(s.index, err)
 	}
 	m.AcceptedBy, m.AcceptedAt = who, s.time()
 	s.trust.setMember(&m)

@@ -7,15 +7,24 @@ import (
 )
 
 // InviteMachines stores an invitation and deletes any expired invitations.
-type InviteMachines struct{ Invitation api.NodeInvitation }
+type InviteMachines struct {
+	Invitation api.NodeInvitation
+	Grantor    string `json:",omitempty"` // see sponsorFor
+}
 
 func (b *InviteMachines) apply(s *state, _ string) Result {
+	i := b.Invitation
+	sponsor, err := s.sponsorFor(b.Grantor)
+	if err != nil {
+		return refused(s.index, err)
+	}
+	i.Sponsor = sponsor
 	for _, old := range s.trust.invitations.Items() {
 		if !s.time().Before(old.Expires) {
 			s.trust.invitations.Delete(old)
 		}
 	}
-	s.trust.invitations.Set(&b.Invitation)
+	s.trust.invitations.Set(&i)
 	s.touch(WatchKey{Table: TableTrust})
 	return s.done()
 }
@@ -47,10 +56,10 @@ func CheckNodeInvitation(i *api.NodeInvitation, role api.Role, now time.Time) er
 	return nil
 }
 
-func (s *state) useNodeInvitation(id string, role api.Role) error {
+func (s *state) useNodeInvitation(id string, role api.Role) (sponsor string, err error) {
 	old, _ := s.trust.invitations.Get(&api.NodeInvitation{ID: id})
 	if err := CheckNodeInvitation(old, role, s.time()); err != nil {
-		return err
+		return "", err
 	}
 	used := *old
 	if used.Remaining--; used.Remaining > 0 {
@@ -58,5 +67,5 @@ func (s *state) useNodeInvitation(id string, role api.Role) error {
 	} else {
 		s.trust.invitations.Delete(old)
 	}
-	return nil
+	return used.Sponsor, nil
 }

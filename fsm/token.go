@@ -101,12 +101,18 @@ func (s *state) restoreToken(r *reader) {
 // retry replaces the token from the earlier attempt.
 type IssueToken struct {
 	Token      StoredToken
+	Grantor    string     `json:",omitempty"` // see sponsorFor
 	Grant      *GrantRole `json:",omitempty"` // only set for service tokens
 	Invitation string     `json:",omitempty"` // ID of the invitation or code that the token replaces
 }
 
 func (b *IssueToken) apply(s *state, _ string) Result {
 	t := b.Token
+	sponsor, err := s.sponsorFor(b.Grantor)
+	if err != nil {
+		return refused(s.index, err)
+	}
+	t.Sponsor = sponsor
 	var obsolete []StoredToken
 	var invitation *StoredToken
 	for _, old := range s.tokens.Items() {
@@ -130,14 +136,23 @@ func (b *IssueToken) apply(s *state, _ string) Result {
 		s.deleteToken(old)
 	}
 	s.prepareSubject(t)
-	s.putToken(t)
-	if invitation != nil && invitation.Offer != nil {
-		s.putGrant(*invitation.Offer)
+	if invitation != nil {
+		t.Sponsor = invitation.Sponsor
+		s.grantOffer(invitation)
 	}
+	s.putToken(t)
 	if b.Grant != nil {
-		return s.grantRole(b.Grant)
+		return s.grantRole(b.Grant, sponsor)
 	}
 	return s.done()
+}
+
+func (s *state) grantOffer(invitation *StoredToken) {
+	if invitation.Offer != nil {
+		g := *invitation.Offer
+		g.Sponsor = invitation.Sponsor
+		s.putGrant(g)
+	}
 }
 
 // exchangedFor returns the kind of token that must be redeemed to obtain the given kind, or "" if no exchange is

@@ -91,3 +91,26 @@ func TestCodesAreLimitedPerSubject(t *testing.T) {
 	}
 	equals(t, "oldest codes", c.validTokens(t)[:2], []string{"000", fmt.Sprintf("%03d", maxBrowserTokens)})
 }
+
+// The servers authorize a request before its entry is in the log, so the entry may follow the caller's removal.
+func TestRemovedPersonGivesNoAccess(t *testing.T) {
+	c := newCluster(t)
+	const ada = "user:ada"
+	admin := api.GrantRequest{Role: api.RoleAdmin}
+	c.ok(&GrantRole{Subject: ada, GrantRequest: admin})
+	token := c.token("1", api.TokenService, "")
+	token.Grantor = ada
+	c.ok(token)
+	c.ok(&InviteMachines{Grantor: ada, Invitation: api.NodeInvitation{ID: "i", Role: api.RoleClient, Remaining: 2,
+		Expires: token.Token.Expires}})
+	c.ok(&AcceptMember{Member: api.MemberKey{ID: "m1", Role: api.RoleClient}, Invitation: "i"})
+	equal(t, "the machine's sponsor", c.m.Snapshot().MemberKey("m1").Sponsor, ada)
+
+	c.ok(&RevokeRoles{Subjects: []string{ada}})
+	c.refused(api.CodeRoleEnded, token)
+	c.refused(api.CodeRoleEnded, &GrantRole{Subject: ada, Grantor: ada, GrantRequest: admin})
+	c.refused(api.CodeRoleEnded, &InviteMachines{Grantor: ada})
+	c.refused(api.CodeRoleEnded, &AcceptMember{Member: api.MemberKey{ID: "m2"}, Grantor: ada})
+	c.refused(api.CodeForbidden, &AcceptMember{Member: api.MemberKey{ID: "m2", Role: api.RoleClient}, Invitation: "i"})
+	equals(t, "tokens", c.validTokens(t), nil)
+}

@@ -70,7 +70,7 @@ func (s *Service) GrantRole(ctx context.Context, r api.GrantRequest, w api.Write
 		return nil, api.Errorf(api.CodeNotFound, "token %q not found. See 'cube token list'", name)
 	}
 	r.Who = g.Who
-	command := &fsm.GrantRole{Subject: g.Subject, GrantRequest: r}
+	command := &fsm.GrantRole{Subject: g.Subject, Grantor: api.GrantorFrom(ctx), GrantRequest: r}
 	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
@@ -106,8 +106,43 @@ func (s *Service) RevokeRoles(ctx context.Context, r api.RevokeRequest, w api.Wr
 	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
-	_, out.Tokens = s.splitByValidity(s.tokensOf(before, subjects...))
+	after := s.replica.Snapshot()
+	sponsored := sponsoredBy(before, s.replica.Time(), subjects)
+	_, out.Tokens = s.splitByValidity(append(s.tokensOf(before, subjects...), sponsored.Tokens...))
+	out.NodeInvitations = slices.DeleteFunc(sponsored.NodeInvitations, func(i api.NodeInvitation) bool {
+		return after.NodeInvitation(i.ID) != nil
+	})
+	out.Kept = sponsoredBy(after, s.replica.Time(), subjects)
 	return out, nil
+}
+
+// sponsoredBy returns the access that others have received from the subjects.
+func sponsoredBy(snapshot *fsm.Snapshot, now time.Time, subjects []string) (out api.Sponsored) {
+	among := func(subject string) bool { return slices.Contains(subjects, subject) }
+	out.Tokens = SelectTokens(snapshot, now, func(t api.Token) bool { return among(t.Sponsor) && !among(t.Subject()) })
+	for _, g := range snapshot.Grants(now) {
+		listed := func(t api.Token) bool { return t.Kind == api.TokenService && t.Subject() == g.Subject }
+		if among(g.Sponsor) && !among(g.Subject) && !slices.ContainsFunc(out.Tokens, listed) {
+			out.Grants = append(out.Grants, g)
+		}
+	}
+	for i := range snapshot.NodeInvitations() {
+		if among(i.Sponsor) && now.Before(i.Expires) {
+			out.NodeInvitations = append(out.NodeInvitations, *i)
+		}
+	}
+	for m := range snapshot.MemberKeys() {
+		if !among(m.Sponsor) || m.Revoked {
+			continue
+		}
+		machine := *m
+		machine.PublicKey, machine.ClusterKey = nil, nil
+		if n := snapshot.Node(m.ID); n != nil {
+			machine.Name = n.Name // It may have been renamed.
+		}
+		out.Machines = append(out.Machines, machine)
+	}
+	return out
 }
 
 // subjectsToRevoke returns the subject that the given name currently refers to, plus any subjects whose grants are

@@ -93,6 +93,9 @@ func (s *Service) issueToken(ctx context.Context, command *fsm.IssueToken, secre
 		return nil, api.Errorf(api.CodeUnavailable,
 			"new tokens must be audited, but server %s cannot write its audit log: %w", s.replica.Name(), err)
 	}
+	if command.Invitation == "" {
+		command.Grantor = api.GrantorFrom(ctx)
+	}
 	t := command.Token.Token
 	detail := auditlog.Fields("id", t.ID, "parent", t.Parent)
 	if command.Grant != nil {

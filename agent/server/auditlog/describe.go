@@ -65,7 +65,7 @@ func DescribeCommand(body fsm.Body) (object, detail string) {
 	case *fsm.GrantRole:
 		return b.Who, DescribeGrant(b.GrantRequest)
 	case *fsm.RevokeRoles:
-		return b.Who, Fields("role", b.Role, "namespace", b.Namespace)
+		return b.Who, Fields("role", b.Role, "namespace", b.Namespace, "keep-tokens", trueOrEmpty(b.KeepTokens))
 	}
 	return "", ""
 }

@@ -37,7 +37,7 @@ func (s *Service) AcceptMachine(ctx context.Context, r api.AcceptRequest,
 		return nil, api.Errorf(api.CodeConflict, "%s (%s) wants to join as a client: run 'cube node accept %s'",
 			m.Name, m.Address, r.Code)
 	}
-	if err := s.acceptMember(m.Applicant, "", m.Edge, replica.WithoutRequestID(w)); err != nil {
+	if err := s.acceptMember(m.Applicant, "", api.GrantorFrom(ctx), m.Edge, replica.WithoutRequestID(w)); err != nil {
 		return nil, err
 	}
 	confirm()
@@ -79,7 +79,8 @@ func (s *Service) InviteMachines(ctx context.Context, r api.NodeInvitationReques
 	secret.Reusable = r.Count > 1
 	i := api.NodeInvitation{ID: secret.Hash(), Role: r.Role, Remaining: r.Count, CreatedBy: w.Who, Edge: r.Edge,
 		Expires: s.replica.Time().UTC().Add(r.For)}
-	if _, err := s.replica.Apply(&fsm.InviteMachines{Invitation: i}, replica.WithoutRequestID(w)); err != nil {
+	command := &fsm.InviteMachines{Invitation: i, Grantor: api.GrantorFrom(ctx)}
+	if _, err := s.replica.Apply(command, replica.WithoutRequestID(w)); err != nil {
 		return nil, err
 	}
 	self, _ := s.roster.Server(s.replica.ID())

@@ -104,7 +104,7 @@ func (s *Service) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, e
 	var receipt []byte
 	switch {
 	case a.Sponsor != "":
-		err = s.acceptMember(a, "", true, replica.Origin{Who: "server/" + a.Sponsor})
+		err = s.acceptMember(a, "", "", true, replica.Origin{Who: "server/" + a.Sponsor})
 	case a.Invitation != "":
 		err = s.acceptInvited(a)
 	case a.Ticket != nil:
@@ -133,10 +133,10 @@ func (s *Service) acceptInvited(a *api.Applicant) error {
 	if err := fsm.CheckNodeInvitation(i, a.Role, s.replica.Time()); err != nil {
 		return err
 	}
-	return s.acceptMember(a, i.ID, i.Edge, replica.Origin{Who: i.CreatedBy})
+	return s.acceptMember(a, i.ID, "", i.Edge, replica.Origin{Who: i.CreatedBy})
 }
 
-func (s *Service) acceptMember(a *api.Applicant, invitation string, edge bool, o replica.Origin) error {
+func (s *Service) acceptMember(a *api.Applicant, invitation, grantor string, edge bool, o replica.Origin) error {
 	clusterKey, err := s.keyring.ClusterKey()
 	if err != nil {
 		return err
@@ -149,6 +149,6 @@ func (s *Service) acceptMember(a *api.Applicant, invitation string, edge bool, o
 	if o.Audit == nil {
 		o.Audit = &api.AuditEntry{Action: "machine.join", From: a.Address}
 	}
-	_, err = s.replica.Apply(&fsm.AcceptMember{Member: m, Invitation: invitation}, o)
+	_, err = s.replica.Apply(&fsm.AcceptMember{Member: m, Grantor: grantor, Invitation: invitation}, o)
 	return err
 }
