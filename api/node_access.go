@@ -136,7 +136,7 @@ func (a *NodeAccess) AllowsImage(namespace string, noHost bool, image string) bo
 	if r.Prefix != "" && !r.Namespaces.Allows(namespace) {
 		return false
 	}
-	if !noHost || namespace == DefaultNamespace || IsClusterImage(image) {
+	if !noHost || IsClusterImage(image) {
 		return true
 	}
 	host, path, _ := strings.Cut(ImageRepository(image), "/")

@@ -113,7 +113,8 @@ func TestRegistriesOfTenants(t *testing.T) {
 		eve.expect(403, "registry block", "POST /v1/jobs",
 			taskWith("blog:a", "x", `sidecar "s" { image = "e.test/a" }`))
 		w.as("root").expect(200, "", "POST /v1/jobs", taskWith("blog:a", "evil.test/a", ""))
-		w.granted("bob", api.RoleCI, "default").expect(200, "", "POST /v1/jobs", taskWith("a", "evil.test/a", ""))
+		w.granted("bob", api.RoleCI, "default").expect(403, "registry block", "POST /v1/jobs",
+			taskWith("a", "evil.test/a", ""))
 	})
 }
 
