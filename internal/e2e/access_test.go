@@ -70,8 +70,8 @@ func TestWhoReachesWhat(t *testing.T) {
 		node.end(t, syscall.SIGKILL)
 	}
 	m.staysClosed("without Cube's processes")
+	m.clients[1].host.sh(t, "rm %s", edgeFile(m.clients[1], "table")) // The sandboxes must remember their addresses.
 	for _, node := range m.clients {
-		node.host.sh(t, "rm %s", edgeFile(node, "table")) // The drivers must know their members.
 		node.start(t)
 	}
 	m.holds("after a crash")
