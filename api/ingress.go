@@ -22,7 +22,7 @@ type IngressRoute struct {
 	Route
 	Service string // see Service.Name; "" for redirects and stopped jobs
 	Job     string `json:",omitempty"`
-	// Stopped marks the route of a stopped job. It only gets the requests that no other route matches.
+	// Stopped marks the route of a stopped job. Unless it is restricted, it only gets what no other route matches.
 	Stopped      bool `json:",omitempty"`
 	ScaledToZero bool `json:",omitempty"` // no instance is coming, so requests don't wait for one
 }

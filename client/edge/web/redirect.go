@@ -20,9 +20,13 @@ func (x *exchange) followRoute(host string, certificates *certificateIndex) {
 	}
 	var ok bool
 	x.escapedRest, ok = escapedRest(x.in.URL, x.rest)
+	if neighbors := index.restrictedNeighbors(x.route, host); ok && len(neighbors) > 0 {
+		ok = x.avoids(neighbors)
+		x.keepPlainHeaders()
+	}
 	port := x.proxy.config.HTTPSPort
 	switch {
-	case !ok, x.evadesRestriction(index, host):
+	case !ok:
 		x.respond(http.StatusBadRequest)
 	case !x.origin.https && port != 0 && x.route.TLS != api.RouteTLSOff && certificates.find(host) != nil:
 		// If we are behind a load balancer, clients connect to the load balancer's port rather than ours.

@@ -15,7 +15,7 @@ type routeIndex struct {
 	source *api.Ingress
 	byHost map[string][]*route // longest path first
 
-	stopped    map[string][]*route // like byHost, for stopped jobs
+	stopped    map[string][]*route // like byHost, for the open routes of stopped jobs
 	restricted map[string][]*route // those of byHost that refuse some visitors
 	logs       map[site]*accessLog
 }
@@ -65,7 +65,7 @@ func newRouteIndex(ingress *api.Ingress, earlier *routeIndex) *routeIndex {
 	}
 	slices.SortStableFunc(routes, func(a, b *route) int { return len(b.Path) - len(a.Path) })
 	for _, r := range routes {
-		if r.Stopped {
+		if r.Stopped && !r.Restricted() {
 			index.stopped[r.Host] = append(index.stopped[r.Host], r)
 			continue
 		}
@@ -148,8 +148,11 @@ func canonicalHost(host string) string {
 	return strings.ToLower(strings.TrimSuffix(host, "."))
 }
 
+// wildcardFor returns the wildcard that matches a host, or "". It only stands for a DNS label, because an instance may
+// take "%61dmin.example.com" for a host that has a route of its own.
 func wildcardFor(host string) string {
-	if i := strings.IndexByte(host, '.'); i > 0 {
+	i := strings.IndexFunc(host, func(r rune) bool { return !isAlphanumeric(r) && r != '-' && r != '_' })
+	if i > 0 && host[i] == '.' {
 		return "*" + host[i:]
 	}
 	return ""

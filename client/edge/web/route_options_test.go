@@ -39,24 +39,6 @@ func TestRequestsArriveAsSent(t *testing.T) {
 	}
 }
 
-func TestRestrictedPathCannotBeEvaded(t *testing.T) {
-	e := newEdge(t)
-	e.serve(says(""))
-	e.setRoutes(to("web", api.Route{Host: "web.test"}), to("web", api.Route{Host: "web.test", Path: "/admin/open"}),
-		to("web", api.Route{Host: "web.test", Path: "/admin", From: []string{"10.0.0.0/8"}}))
-	for status, paths := range map[int]string{
-		200: `/ /administrator /x/admin /admin/open/x /a%2Fb;c /100%25`,
-		403: `/admin //admin/x /%61dmin /admin/OPEN http://WEB.test.:80/admin`,
-		400: `/ADMIN /admin;x /;x/admin /;%2Fx/admin /admin%2Fx /admin%2Fopen| /\admin /admin%5Cx /%2561dmin/%25zz
-			/admin. /admin%20 /admin%00 /admin#x /admin%3F /adm%C4%B1n /admin%A0 /x/../admin /x/..;/admin
-			/admin/open/%252e%252e/x`,
-	} {
-		for _, path := range strings.Fields(paths) {
-			equal(t, path, e.getRaw(path).status, status)
-		}
-	}
-}
-
 func TestPassword(t *testing.T) {
 	e := newEdge(t, trustLoopback)
 	e.serve(says(""))

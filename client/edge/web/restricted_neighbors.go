@@ -1,0 +1,178 @@
+package web
+
+import (
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+// An instance that serves one route of a host may also have the pages of its neighbors, the host's other routes. If a
+// neighbor is restricted, a request must show that it doesn't belong there, and only plain characters count as proof.
+// The edge assumes the worst of all others: a server may skip them, stop at them, or take them for a slash.
+
+// restrictedNeighbors returns the restricted routes that share a host with r. The result may include r, but is empty if
+// there is no other.
+func (index *routeIndex) restrictedNeighbors(r *route, host string) []*route {
+	neighbors := index.restricted[host]
+	if r.Host != host {
+		neighbors = slices.Concat(neighbors, index.restricted[r.Host])
+	}
+	if len(neighbors) == 1 && neighbors[0] == r {
+		return nil
+	}
+	return neighbors
+}
+
+// avoids reports whether the request's path is outside all the neighbors, however a server reads it.
+func (x *exchange) avoids(neighbors []*route) bool {
+	own, rest := fold(x.route.Path), fold(x.rest)
+	repeatsSlash := !strings.HasPrefix(x.in.URL.Path, x.route.Path)
+	if repeatsSlash || strings.Count(rest, scriptSuffix) > maxScripts || !onlyDescends(rest) {
+		return false
+	}
+	path, fromScript := own+rest, pathsAfterScript(own, rest)
+	exact := strings.HasPrefix(sentPath(x.in.URL), x.route.Path)
+	for _, n := range neighbors {
+		prefix := fold(n.Path)
+		mayEnter := func(path string) bool { return !diverges(path, prefix) }
+		switch {
+		case n == x.route:
+		case n.Host == x.route.Host && mayEnter(own):
+			// The route is an exception within its neighbor, which gets whatever a server doesn't recognize.
+			if !exact || !x.route.Restricted() && slices.ContainsFunc(fromScript, mayEnter) {
+				return false
+			}
+		case mayEnter(path), slices.ContainsFunc(fromScript, mayEnter),
+			x.route.Strip && !n.Strip && n.Service == x.route.Service && n.Port == x.route.Port && mayEnter(rest):
+			return false
+		}
+	}
+	return true
+}
+
+// fold removes the differences that some servers ignore: case, accents, variant forms and invisible characters.
+// Invalid UTF-8 becomes utf8.RuneError.
+func fold(path string) string {
+	return strings.Map(func(r rune) rune {
+		if r > unicode.MaxASCII && unicode.In(r, unicode.Mn, unicode.Cf) {
+			return -1
+		}
+		return unicode.ToLower(unicode.ToUpper(r))
+	}, norm.NFKD.String(path))
+}
+
+// isPlain reports whether all servers take a folded character for a part of a name.
+func isPlain(r rune) bool {
+	if r > unicode.MaxASCII {
+		return unicode.IsPrint(r)
+	}
+	return isAlphanumeric(r) || strings.ContainsRune(`-._~!$&'()*+,=:@[]{}|^"<>`, r)
+}
+
+func isAlphanumeric(r rune) bool {
+	return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9'
+}
+
+func isDoubtful(r rune) bool { return !isPlain(r) }
+
+var escapeSequence = regexp.MustCompile(`%(u[0-9a-f]{2})?[0-9a-f]{2}`)
+
+// onlyDescends reports whether no part of a folded path can undo an earlier part. The path must be text that a second
+// decoding leaves as it is, and no name in it may end in "..".
+func onlyDescends(path string) bool {
+	if strings.ContainsFunc(path, func(r rune) bool { return r == utf8.RuneError || unicode.IsControl(r) }) ||
+		escapeSequence.MatchString(path) {
+		return false
+	}
+	for name := range strings.FieldsFuncSeq(path, isDoubtful) {
+		if name = strings.TrimRight(name, "+"); strings.HasSuffix(name, "..") && !strings.HasSuffix(name, "...") {
+			return false
+		}
+	}
+	return true
+}
+
+// diverges reports whether a path follows a prefix exactly, until it ends early or has a clearly different segment.
+// Both are folded.
+func diverges(path, prefix string) bool {
+	path = strings.TrimPrefix(path, "/")
+	for want := range strings.FieldsFuncSeq(prefix, func(r rune) bool { return r == '/' }) {
+		if path == "" {
+			return true
+		}
+		var segment string
+		if segment, path, _ = strings.Cut(path, "/"); segment != want {
+			return clearlyDiffers(segment, want)
+		}
+	}
+	return false
+}
+
+// clearlyDiffers reports whether a segment is a name other than want, wherever a server stops reading it.
+func clearlyDiffers(segment, want string) bool {
+	const padding = ".+" // Servers trim dots and spaces, and some take "+" for a space.
+	want = strings.Trim(want, padding)
+	name := make([]byte, 0, 64)
+	for _, r := range strings.TrimLeft(segment, padding) {
+		switch {
+		case len(name) > len(want):
+			return true
+		case isDoubtful(r):
+			if len(name) == 0 || string(name) == want {
+				return false
+			}
+		case string(name) != want || !strings.ContainsRune(padding, r):
+			name = utf8.AppendRune(name, r)
+		}
+	}
+	return len(name) > 0 && string(name) != want
+}
+
+const (
+	scriptSuffix = ".php"
+	maxScripts   = 4 // in one path; this limits the work for a request
+)
+
+// pathsAfterScript returns the paths that a PHP program may see. It takes "/blog/index.php/a" for "/blog/a" or "/a".
+func pathsAfterScript(own, rest string) (paths []string) {
+	for _, after, _ := strings.Cut(rest, scriptSuffix); after != ""; _, after, _ = strings.Cut(after, scriptSuffix) {
+		directory, _ := path.Split(strings.TrimSuffix(rest, after))
+		tail := strings.TrimPrefix(after, "/")
+		paths = append(paths, "/"+tail, own+"/"+tail, own+directory+tail)
+	}
+	return paths
+}
+
+// keepPlainHeaders removes the request headers that could give the instance another path than the one that was checked.
+// That includes those from trusted proxies, which pass on what they don't know.
+func (x *exchange) keepPlainHeaders() {
+	maps.DeleteFunc(x.in.Header, func(name string, values []string) bool { return !isPlainHeader(name, values) })
+}
+
+func isPlainHeader(name string, values []string) bool {
+	// Other names can pass for a server's own variables, such as SCRIPT_NAME.
+	if strings.ContainsFunc(name, func(r rune) bool { return !isAlphanumeric(r) && r != '-' }) {
+		return false
+	}
+	if !strings.HasPrefix(name, "X-") {
+		return true
+	}
+	// Proxies describe the visitor's URL in extension headers, which they name after its parts.
+	for word := range strings.SplitSeq(name, "-") {
+		switch word {
+		case "Url", "Uri", "Path", "Prefix", "Script":
+			return false
+		case "Scheme", "Proto", "Protocol", "Host", "Port":
+			if strings.ContainsAny(strings.Join(values, ""), `/\?#`) {
+				return false
+			}
+		}
+	}
+	return true
+}
