@@ -195,3 +195,26 @@ func TestChallengeWaitsForEdges(t *testing.T) {
 		waits(ingress.ChallengeWait)
 	})
 }
+
+func TestPasswordWaitsForTheCertificate(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), nil))
+		m.as("root").expect(200, "", "PUT /v1/secrets/site", "right")
+		key, err := m.ClusterKey()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var sets certificates.EdgeSets
+		versions := map[uint64]bool{}
+		for host, waits := range map[string]bool{"shop.org": true, "shop.test": false} {
+			file := routedFile("site", `route "`+host+`"`)
+			file.Source = strings.Replace(file.Source, "{}", `{ password = secret("site") }`, 1)
+			m.as("root").expect(200, "", "POST /v1/jobs", file)
+			set := sets.Get(m.Snapshot(), key, true)
+			if set.HTTPSOnly[host] != waits || versions[set.Version] {
+				t.Errorf("%s: edges get %v in version %d, after %v", host, set.HTTPSOnly, set.Version, versions)
+			}
+			versions[set.Version] = true
+		}
+	})
+}

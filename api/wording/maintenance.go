@@ -24,3 +24,6 @@ func MaintenanceProblem(job string, m api.Maintenance) api.Problem {
 func UnusablePassword(secret string) string {
 	return "the password is empty or unreadable, so all requests are refused. Run 'cube secret set " + secret + "'"
 }
+
+// PasswordAwaitsCertificate explains why a route with a password refuses plain HTTP.
+const PasswordAwaitsCertificate = "the password needs HTTPS, so plain HTTP is refused. There is no certificate yet"

@@ -15,6 +15,8 @@ import (
 // EdgeSets builds and caches the certificate sets that a server sends to edges. The zero value is ready to use and is
 // safe for concurrent use.
 type EdgeSets struct {
+	Authority Authority // must not change after the first Get
+
 	mu               sync.Mutex
 	builtFrom        setInputs
 	full, restricted *rpc.CertificateSet
@@ -37,7 +39,7 @@ func (e *EdgeSets) Get(snapshot *fsm.Snapshot, clusterKey *seal.Key, allowed boo
 	defer e.mu.Unlock()
 	if e.builtFrom != inputs {
 		e.builtFrom = inputs
-		e.full = withVersion(buildSet(snapshot, clusterKey))
+		e.full = withVersion(e.buildSet(snapshot, clusterKey))
 		e.restricted = withVersion(&rpc.CertificateSet{Challenges: e.full.Challenges, Denied: true})
 	}
 	if allowed {
@@ -48,8 +50,9 @@ func (e *EdgeSets) Get(snapshot *fsm.Snapshot, clusterKey *seal.Key, allowed boo
 
 // buildSet builds the certificate set for an edge. It includes expired certificates. Without a certificate, the edges
 // would fall back to serving the host over plain HTTP.
-func buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *rpc.CertificateSet {
-	set := &rpc.CertificateSet{Passwords: routePasswords(snapshot, clusterKey)}
+func (e *EdgeSets) buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *rpc.CertificateSet {
+	set := &rpc.CertificateSet{Passwords: routePasswords(snapshot, clusterKey),
+		HTTPSOnly: e.Authority.httpsOnlyHosts(snapshot)}
 	position := map[string]int{}
 	add := func(host, label string, pair *fsm.KeyPair) {
 		if i, ok := position[label]; ok {
@@ -96,7 +99,7 @@ func servedHosts(snapshot *fsm.Snapshot) []fsm.TLSHost {
 
 func withVersion(set *rpc.CertificateSet) *rpc.CertificateSet {
 	sum := sha256.New()
-	fmt.Fprintln(sum, set.Denied, set.Challenges, set.Passwords)
+	fmt.Fprintln(sum, set.Denied, set.Challenges, set.Passwords, set.HTTPSOnly)
 	for _, c := range set.Certificates {
 		fmt.Fprintln(sum, c.Hosts)
 		sum.Write(c.Chain)

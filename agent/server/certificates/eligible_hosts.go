@@ -10,15 +10,21 @@ import (
 
 // Ineligible returns why a host can't get an automatic certificate, or "" if it can.
 func (a *Authority) Ineligible(snapshot *fsm.Snapshot, h fsm.TLSHost) api.Reason {
-	host := h.Host
-	_, notIP := netip.ParseAddr(host)
-	switch {
+	switch host := h.Host; {
+	case !api.IsWildcardHost(host), inDomain(host, "localhost"):
+	case a.providerOf(host) == nil:
+		return api.NewReason(api.ReasonWildcardHost)
+	case a.allowedProvider(snapshot, h) == nil:
+		return api.NewReason(api.ReasonDNSNotAllowed, api.NamespaceOf(h.Job))
+	}
+	return a.ineligibleName(h.Host)
+}
+
+// ineligibleName is like Ineligible, but assumes that the cluster can prove its control of the host.
+func (a *Authority) ineligibleName(host string) api.Reason {
+	switch _, notIP := netip.ParseAddr(host); {
 	case notIP == nil, inDomain(host, "localhost"):
 		return api.NewReason(api.ReasonHostNotPublic)
-	case api.IsWildcardHost(host) && a.providerOf(host) == nil:
-		return api.NewReason(api.ReasonWildcardHost)
-	case api.IsWildcardHost(host) && a.allowedProvider(snapshot, h) == nil:
-		return api.NewReason(api.ReasonDNSNotAllowed, api.NamespaceOf(h.Job))
 	case a.Dev:
 		return api.NewReason(api.ReasonACMEDev)
 	case a.Disabled:

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 
 	"cube/agent/server/keyring"
+	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/seal"
@@ -28,4 +29,20 @@ func routePasswords(snapshot *fsm.Snapshot, clusterKey *seal.Key) map[string]rpc
 		}
 	}
 	return verifiers
+}
+
+// PasswordNeedsHTTPS reports whether a route has a password, and a host that is meant to have a certificate.
+func (a *Authority) PasswordNeedsHTTPS(r *api.Route) bool {
+	return r.Password != "" && r.TLS != api.RouteTLSOff && (r.TLS != "" || a.ineligibleName(r.Host) == "")
+}
+
+// httpsOnlyHosts returns the value of rpc.CertificateSet.HTTPSOnly.
+func (a *Authority) httpsOnlyHosts(snapshot *fsm.Snapshot) map[string]bool {
+	hosts := map[string]bool{}
+	for r := range snapshot.Routes() {
+		if a.PasswordNeedsHTTPS(&r.Route) {
+			hosts[r.Host] = true
+		}
+	}
+	return hosts
 }

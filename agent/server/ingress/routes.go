@@ -135,6 +135,9 @@ func (s *Service) explainRefusal(snapshot *fsm.Snapshot, v *api.RouteView) {
 		v.Problem = wording.RouteScaledToZero
 	case v.Route.Password != "":
 		v.Problem = cmp.Or(s.passwordProblem(snapshot, j.SecretName(v.Route.PasswordSecret()), v.Edges), v.Problem)
+		if s.acme.PasswordNeedsHTTPS(v.Route) && v.Certificate.NotAfter.IsZero() {
+			v.Problem = cmp.Or(v.Problem, wording.PasswordAwaitsCertificate)
+		}
 	}
 }
 

@@ -53,6 +53,7 @@ type Service struct {
 func New(r Replica, keyring *keyring.Service, dispatcher *dispatcher.Service, acme certificates.Authority,
 	logger hclog.Logger) *Service {
 	s := &Service{replica: r, keyring: keyring, dispatcher: dispatcher, acme: acme, logger: logger}
+	s.edgeSets.Authority = acme
 	s.routing = routing.New(s.replica.Machine())
 	return s
 }

@@ -61,7 +61,14 @@ func (x *exchange) admit() int {
 }
 
 func (x *exchange) checkPassword(secret string, client netip.Addr) int {
-	verifier, known := x.proxy.config.Table.Certificates().Passwords[secret]
+	set := x.proxy.config.Table.Certificates()
+	if !x.origin.https && set.HTTPSOnly[x.route.Host] {
+		x.proxy.log.log(hclog.Warn, "refusing plain HTTP requests, because the route's password needs HTTPS",
+			"route", x.route.Pattern())
+		x.w.Header().Set("Retry-After", "60")
+		return http.StatusServiceUnavailable
+	}
+	verifier, known := set.Passwords[secret]
 	if !known {
 		x.proxy.log.log(hclog.Warn, "refusing requests, because this edge doesn't have the route's password",
 			"route", x.route.Pattern())

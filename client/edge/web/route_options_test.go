@@ -39,6 +39,24 @@ func TestRequestsArriveAsSent(t *testing.T) {
 	}
 }
 
+func TestPasswordWaitsForHTTPS(t *testing.T) {
+	const claim = "X-Forwarded-Proto: https"
+	direct, proxied := newEdge(t), newEdge(t, trustLoopback)
+	for _, e := range []*edge{direct, proxied} {
+		e.serve(says(""))
+		e.setRoutes(to("web", api.Route{Host: "*.test"}),
+			to("web", api.Route{Host: "*.test", Path: "/admin", Password: api.SecretPlaceholder("site")}))
+		e.config.Table.Apply(&rpc.RoutingUpdate{Certificates: &rpc.CertificateSet{
+			HTTPSOnly: map[string]bool{"*.test": true},
+			Passwords: map[string]rpc.PasswordVerifier{"site": rpc.NewPasswordVerifier(nil, []byte("right"))}}})
+		equal(t, "the open route", e.get("http://web.test").status, 200)
+		equal(t, "without the password", e.get("http://web.test/admin").status, 503)
+		equal(t, "with the password", e.get("http://ada:right@web.test/admin").status, 503)
+	}
+	equal(t, "a visitor claims HTTPS", direct.get("http://ada:right@web.test/admin", claim).status, 503)
+	equal(t, "a proxy received HTTPS", proxied.get("http://ada:right@web.test/admin", claim).status, 200)
+}
+
 func TestPassword(t *testing.T) {
 	e := newEdge(t, trustLoopback)
 	e.serve(says(""))

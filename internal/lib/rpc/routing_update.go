@@ -44,6 +44,8 @@ type CertificateSet struct {
 
 	// Passwords has the routes' passwords by the full name of their secret. Unreadable and empty ones are missing.
 	Passwords map[string]PasswordVerifier `json:",omitempty"`
+	// HTTPSOnly has the hosts, as in Route.Host, that never ask for a password over plain HTTP.
+	HTTPSOnly map[string]bool `json:",omitempty"`
 }
 
 // ServedCertificate is a certificate and the hosts to serve it for.
