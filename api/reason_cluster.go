@@ -56,6 +56,8 @@ const (
 	ReasonRevertLosesData ReasonCode = "revert-loses-data" // args: Loss.Name, job
 	ReasonMachineOff      ReasonCode = "machine-off"
 	ReasonRevertForbidden ReasonCode = "revert-forbidden"  // the submitter may not run the stable version
+	ReasonRevertOpensPath ReasonCode = "revert-opens-path" // args: the restricted route, job
+	ReasonOnlyRestricted  ReasonCode = "only-restricted"
 	ReasonRevertRouteLost ReasonCode = "revert-route-lost" // args: the route or port that is no longer available
 	ReasonNoStableVersion ReasonCode = "no-stable-version" // there is no stable version to revert to
 	ReasonSuperseded      ReasonCode = "superseded"        // args: new version

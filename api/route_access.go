@@ -46,6 +46,24 @@ func (j *Job) PasswordSecrets() (names []string) {
 // Restricted reports whether the route refuses some visitors.
 func (r *Route) Restricted() bool { return r.Password != "" || len(r.From) > 0 || r.RateLimit != "" }
 
+// RestrictionsMissingIn returns the patterns of the job's routes whose password or networks another version lacks.
+func (j *Job) RestrictionsMissingIn(other *Job) (patterns []string) {
+	theirs := map[string]Route{}
+	for _, t := range other.Tasks {
+		for _, r := range t.Routes {
+			theirs[r.Pattern()] = r
+		}
+	}
+	for _, t := range j.Tasks {
+		for _, r := range t.Routes {
+			if o := theirs[r.Pattern()]; r.Password != "" && o.Password == "" || len(r.From) > 0 && len(o.From) == 0 {
+				patterns = append(patterns, r.Pattern())
+			}
+		}
+	}
+	return patterns
+}
+
 func (r *Route) validateAccess() error {
 	if requests, _ := r.Rate(); r.RateLimit != "" && requests == 0 {
 		return errorAt("rate_limit", `invalid rate_limit %.40q: use requests per second, minute or hour, such as `+

@@ -42,9 +42,13 @@ func changeJob(ctx context.Context, s *session, o *runFlags, action, name string
 	registered, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
 		return change(ctx, cluster, w)
 	})
-	switch {
-	case err != nil:
+	if err != nil {
 		return failed(err, "%s %q", action, name)
+	}
+	for _, warning := range registered.Warnings {
+		fmt.Fprintf(s.Stderr, "Warning: %s\n", printable(warning))
+	}
+	switch {
 	case o.json:
 		_, err = (&readFlags{json: true}).emit(s, registered)
 		return err

@@ -129,6 +129,15 @@ func (s *state) revertFailed(d *api.Deployment) {
 		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertForbidden))
 		return
 	}
+	var lost string
+	if spec.Tasks, lost = s.withRestrictionsOf(&spec, current); lost != "" {
+		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertOpensPath, lost, d.Job))
+		return
+	}
+	if api.SpecEqual(current, &spec) {
+		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonOnlyRestricted))
+		return
+	}
 	var refusal *api.RouteError
 	if errors.As(s.CheckRoutes(&spec), &refusal) {
 		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertRouteLost, refusal.Claim.Name))

@@ -21,7 +21,7 @@ type routeRow struct {
 	bytes  int // see routeBytes
 
 	scaledToZero []string       // tasks
-	stopped      []api.JobRoute // the routes of a stopped job, whose other fields are empty
+	stopped      []api.JobRoute // replaces routes, ports and claims while the job is stopped
 }
 
 func (r *routeRow) empty() bool { return len(r.claims)+len(r.stopped) == 0 }
@@ -48,7 +48,11 @@ func routeRowOf(j *job) routeRow {
 		}
 	}
 	if spec.Stopped {
-		return routeRow{job: j.name, stopped: row.routes}
+		row = routeRow{job: j.name, stopped: row.routes}
+		if slices.ContainsFunc(row.stopped, func(r api.JobRoute) bool { return r.Restricted() }) {
+			row.bytes = routeBytes(spec) // Restrictions must reach the edges, so the job keeps its space.
+		}
+		return row
 	}
 	row.claims = spec.RouteClaims()
 	row.bytes = routeBytes(spec)

@@ -2,7 +2,9 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -139,4 +141,82 @@ func TestRouteSizeIsLimited(t *testing.T) {
 	equal(t, "a full namespace", api.CodeOf(submit("x")), api.CodeConflict)
 	equal(t, "another namespace", submit("f:f"), nil)
 	equal(t, "a full cluster", api.CodeOf(submit("g:g")), api.CodeConflict)
+}
+
+// restricted restricts those routes of a submission that have the given patterns.
+func restricted(b *RegisterJobs, patterns ...string) *RegisterJobs {
+	routes := b.Jobs[0].Tasks[0].Routes
+	for i := range routes {
+		if slices.Contains(patterns, routes[i].Pattern()) {
+			routes[i].From = []string{"10.0.0.0/8"}
+		}
+	}
+	return b
+}
+
+// restrictions returns the patterns of the restricted routes that edges get.
+func (c *cluster) restrictions() string {
+	var patterns []string
+	for _, r := range c.m.Snapshot().Ingress().Routes {
+		if r.Restricted() {
+			patterns = append(patterns, r.Pattern())
+		}
+	}
+	return strings.Join(patterns, " ")
+}
+
+func TestRestrictionOutlastsAStop(t *testing.T) {
+	c := newCluster(t)
+	admin := restricted(submitRouted("admin", "a.test/admin"), "a.test/admin")
+	for i := range 30 { // more than maxNamespaceStoppedRouteBytes
+		r := api.NewRoute(fmt.Sprintf("large.test/%d", i))
+		r.Headers = map[string]string{"Link": strings.Repeat("<", 4000)}
+		admin.Jobs[0].Tasks[0].Routes = append(admin.Jobs[0].Tasks[0].Routes, r)
+	}
+	c.ok(admin)
+	c.ok(&ScaleJob{Name: "admin", Count: 0})
+	equal(t, "scaled to 0", c.restrictions(), "a.test/admin")
+	c.ok(&StopJob{Name: "admin"})
+	equal(t, "stopped", c.restrictions(), "a.test/admin")
+	web := submitRouted("web", "a.test")
+	web.Jobs[0].Tasks[0].Routes[0].TLS = api.RouteTLSOff
+	c.ok(web)
+	equal(t, "beside a route with another TLS setting", c.restrictions(), "a.test/admin")
+	c.ok(submitRouted("web", "a.test", "a.test/admin"))
+	equal(t, "after another job took the route", c.restrictions(), "")
+}
+
+func TestRollbackKeepsRestrictions(t *testing.T) {
+	for name, test := range map[string]struct {
+		task, port, restrict, want string
+		refusal                    api.ReasonCode
+	}{
+		"the same route":        {restrict: "a.test", want: "a.test"},
+		"a renamed task":        {task: "new", restrict: "a.test", want: "a.test"},
+		"a new path":            {restrict: "a.test/x", want: "a.test/x"},
+		"on another job's host": {restrict: "b.test/x", want: "b.test/x"},
+		"on a new host":         {task: "new", restrict: "c.test"},
+		"a new task's path":     {"new", "", "a.test/x", "a.test/x", api.ReasonRevertOpensPath},
+		"a new port's path":     {"", "new", "a.test/x", "a.test/x", api.ReasonRevertOpensPath},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			c.ok(together(submitRouted("web", "a.test"), submitRouted("blog", "b.test")))
+			c.judge(api.StepSucceed, "")
+			stable := c.m.Snapshot().Job("web").Tasks[0]
+			update := restricted(submitRouted("web", "a.test", "a.test/x", "b.test/x", "c.test"), test.restrict)
+			task := update.Jobs[0].Tasks[0]
+			task.Name = cmp.Or(test.task, task.Name)
+			task.Routes[1].Port = test.port
+			task.Image = "broken"
+			autoRevert(&task.Update)
+			c.ok(update)
+			equal(t, "during the deployment", c.restrictions(), test.restrict)
+			d := c.judge(api.StepFail, "web[0] failed")
+			equal(t, "afterwards", c.restrictions(), test.want)
+			equal(t, "rolled back", c.m.Snapshot().Job("web").Tasks[0].Image == stable.Image, test.refusal == "")
+			equal(t, "explained", test.refusal == "" || api.HasReason(d.Reason, test.refusal), true)
+			equal(t, "the stable version is unchanged", len(stable.Routes) == 1 && !stable.Routes[0].Restricted(), true)
+		})
+	}
 }

@@ -7,14 +7,16 @@ import (
 	"cube/api"
 )
 
-// Stopping a job can't be refused, so the routes beyond these sizes are left out instead.
+// Stopping a job can't be refused, so the routes beyond these sizes are left out instead. Jobs with a restricted
+// route are exempt, because they still count toward maxRouteBytes.
 const (
 	maxStoppedRouteBytes          = 2 << 20
 	maxNamespaceStoppedRouteBytes = 512 << 10
 )
 
 // StoppedRoutes returns the routes of stopped jobs, for which edges show an error page. A stopped job claims nothing,
-// so a route is left out if it conflicts with one of a running job, or of a job that was submitted later.
+// so a route is left out if a running job, or one that was submitted later, has the same pattern or has taken the host
+// to another namespace. Nothing else ends a restriction.
 func (s *Snapshot) StoppedRoutes() (out []api.JobRoute) {
 	stopped := slices.DeleteFunc(s.routes.Items(), func(row routeRow) bool { return len(row.stopped) == 0 })
 	if len(stopped) == 0 {
@@ -24,18 +26,22 @@ func (s *Snapshot) StoppedRoutes() (out []api.JobRoute) {
 		return cmp.Compare(s.Job(b.job).SubmittedAt.UnixNano(), s.Job(a.job).SubmittedAt.UnixNano())
 	})
 	var claims api.RouteClaimSet
-	s.routes.Scan(func(row routeRow) bool { return claims.Add(row.claims...) == nil })
+	claim := func(r api.JobRoute) error { // without the TLS setting, which running jobs are free to change
+		return claims.Add(api.RouteClaim{Job: r.Job, Name: r.Pattern(), Host: r.Host})
+	}
+	for r := range s.Routes() {
+		_ = claim(r) // They were checked when they were submitted.
+	}
 	total, byNamespace := 0, map[string]int{}
 	for _, row := range stopped {
-		size, namespace := routeBytes(s.Job(row.job)), api.NamespaceOf(row.job)
+		size, namespace := routeBytes(s.Job(row.job))-row.bytes, api.NamespaceOf(row.job)
 		if total+size > maxStoppedRouteBytes || byNamespace[namespace]+size > maxNamespaceStoppedRouteBytes {
 			continue
 		}
 		total += size
 		byNamespace[namespace] += size
 		for _, r := range row.stopped {
-			claim := api.RouteClaim{Job: r.Job, Name: r.Pattern(), Host: r.Host, TLS: r.TLS}
-			if r.Host != s.UIHost().Host && claims.Add(claim) == nil {
+			if r.Host != s.UIHost().Host && claim(r) == nil {
 				out = append(out, r)
 			}
 		}

@@ -84,3 +84,17 @@ func TestServiceStatusExplainsTraffic(t *testing.T) {
 		}
 	})
 }
+
+func TestRevertWarnsAboutLostRestrictions(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		const revert = "POST /v1/jobs/shop:site/revert"
+		root, file := w.as("root"), routedFile("shop:site", `route "a.test"`)
+		root.expect(200, "", "POST /v1/jobs", file)
+		file.Source = strings.Replace(file.Source, "{}", `{ from = ["10.0.0.0/8"] }`, 1)
+		root.expect(200, "", "POST /v1/jobs", file)
+		root.expect(200, "a.test has lost", revert, api.RevertRequest{To: "1"})
+		if seen := root.expect(200, "", revert, api.RevertRequest{To: "2"}); strings.Contains(seen, "has lost") {
+			t.Errorf("restoring the restriction warns: %s", seen)
+		}
+	})
+}

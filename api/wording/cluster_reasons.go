@@ -40,6 +40,8 @@ var clusterTexts = map[api.ReasonCode]string{
 	api.ReasonRevertLosesData: "not rolled back: that would lose data of {1}. For details, run 'cube task revert {2}'",
 	api.ReasonMachineOff:      "an operator stated that the machine is off",
 	api.ReasonRevertForbidden: "not rolled back: the submitter is not allowed to run the stable version",
+	api.ReasonRevertOpensPath: "not rolled back: {1} would lose its restrictions. To do it, run 'cube task revert {2}'",
+	api.ReasonOnlyRestricted:  "not rolled back: only restrictions of routes have changed, and a rollback keeps those",
 	api.ReasonRevertRouteLost: "not rolled back: the stable version uses {1}, which is no longer available",
 	api.ReasonNoStableVersion: "not rolled back: there is no stable version",
 	api.ReasonSuperseded:      "replaced by version {1}",

@@ -1,6 +1,7 @@
 package wording
 
 import (
+	"fmt"
 	"slices"
 
 	"cube/api"
@@ -72,3 +73,8 @@ func NotHealthy(a *api.Allocation) string {
 
 // Standby explains why a healthy instance gets no traffic.
 const Standby = "standby: a routing-only check does not pass"
+
+// RestrictionReverted warns that a revert has removed a route's password or networks.
+func RestrictionReverted(route string, version uint64) string {
+	return fmt.Sprintf("%s has lost its 'password' or 'from' setting, which version %d doesn't have", route, version)
+}

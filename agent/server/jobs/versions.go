@@ -112,7 +112,8 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 		return nil, err
 	}
 	snapshot := s.replica.Snapshot()
-	if target := snapshot.RevertTarget(name, r.To); target != nil {
+	target := snapshot.RevertTarget(name, r.To)
+	if target != nil {
 		if err := s.authorizePriority(check.Permissions, target); err != nil {
 			return nil, err
 		}
@@ -131,6 +132,11 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 	}
 	if api.CodeOf(err) == api.CodeForbidden && len(revert.Forbidden) > 0 {
 		err = fmt.Errorf("%w: %w", err, check.Permissions.RequireFor(api.CapHost, name))
+	}
+	if err == nil && target != nil {
+		for _, pattern := range snapshot.Job(name).RestrictionsMissingIn(target) {
+			out.Warnings = append(out.Warnings, wording.RestrictionReverted(pattern, target.Version))
+		}
 	}
 	return out, err
 }
