@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"syscall"
 	"time"
 
 	"cube/internal/lib/version"
@@ -123,7 +122,7 @@ func (d Dial) byName(ctx context.Context, _, address string) (net.Conn, error) {
 		if failure == nil {
 			return conn, nil
 		}
-		if err == nil || errors.Is(err, syscall.ENETUNREACH) { // That only says that there is no IPv6.
+		if err == nil || a.Unmap().Is4() { // Most tasks have no IPv6, so that error says little.
 			err = failure
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/google/nftables"
 
 	"cube/api"
+	"cube/client/driver"
 )
 
 const (
@@ -32,11 +33,11 @@ type Block struct {
 	// updates stays open for SetMembers. Closing it would wait for the kernel to clean up, and delay every start.
 	updates *nftables.Conn
 	// protected is the copy of the table that updates owns, or nil; see protect.
-	protected  *nftables.Table
-	closed     bool
-	createdAt  time.Time
-	size       int // of the table's rules, in bytes
-	udpTargets map[uint16]netip.Addr
+	protected *nftables.Table
+	closed    bool
+	createdAt time.Time
+	size      int // of the table's rules, in bytes
+	members   []driver.Member
 }
 
 // NewBlock returns a Block for a prefix that another process has already claimed.

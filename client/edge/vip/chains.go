@@ -4,9 +4,11 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"cube/api"
@@ -26,6 +28,7 @@ const (
 	refuseChain    = "refuse"       // records an attempt, and continues with answerChain
 	answerChain    = "answer"       // tells the caller that the port is closed
 	recipientChain = "recipient"    // refuses a call that is meant for an earlier owner of the port
+	bridgesChain   = "bridges"      // keeps sandboxes away from the networks of other containers
 	privateChain   = "private_port" // decides on a packet for a private port that didn't come through the tunnel
 )
 
@@ -79,6 +82,7 @@ func (b *Block) chains(r Redirect) []chain {
 			all.and(&expr.Reject{Type: unix.NFT_REJECT_ICMPX_UNREACH, Code: unix.NFT_REJECT_ICMPX_PORT_UNREACH}),
 		}),
 		plain(refuseChain, refuseRules()),
+		plain(bridgesChain, bridgeRules()),
 		plain(recipientChain, recipientRules()),
 		hooked("local", filter, nftables.ChainHookOutput, filterPriority, []rule{checkRecipient()}),
 		plain(privateChain, privatePortRules(r.LAN)),
@@ -87,15 +91,17 @@ func (b *Block) chains(r Redirect) []chain {
 		hooked("guard", filter, nftables.ChainHookPrerouting, filterPriority, b.guardRules()),
 		hooked("transit", filter, nftables.ChainHookForward, filterPriority, b.transitRules(r.NoRouter)),
 		hooked("containers", nat, nftables.ChainHookPrerouting, natPriority,
-			slices.Concat(publishRules(), []rule{b.foreign().accept()}, b.redirectRules(r))),
+			slices.Concat(b.publishRules(), []rule{b.foreign().accept()}, b.redirectRules(r))),
 		// If several clients have the same range, the first one serves the machine's own programs.
 		hooked("node", nat, nftables.ChainHookOutput, natPriority+b.index(),
-			append(publishRules(), b.redirectRules(r)...)),
+			append(b.publishRules(), b.redirectRules(r)...)),
 		hooked("outbound", nat, nftables.ChainHookPostrouting, masqueradePriority-1,
 			append(b.reservedSourceRules(&expr.Masq{FullyRandom: true}), b.masqueradeRules()...)),
 		// The kernel can pick a reserved port by chance, and a container can try as often as it likes.
 		hooked("masqueraded", filter, nftables.ChainHookPostrouting, masqueradePriority+1,
-			b.reservedSourceRules(&expr.Verdict{Kind: expr.VerdictDrop})),
+			append(b.reservedSourceRules(&expr.Verdict{Kind: expr.VerdictDrop}),
+				// The route to a sandbox ends with it, and its packets must not take the default route.
+				all.to(b.Prefix()).out(ownInterfaces).negated().out("lo").negated().drop())),
 	}
 }
 
@@ -238,10 +244,10 @@ func privatePortRules(lan netip.Addr) []rule {
 }
 
 // transitRules cover the packets that can only be judged by where they would leave the machine.
-func (b *Block) transitRules(noRouter bool) (rules []rule) {
+func (b *Block) transitRules(noRouter string) (rules []rule) {
 	var all rule
-	if noRouter {
-		rules = append(rules, all.in(linkPrefix+"*").negated().out(linkPrefix+"*").negated().drop())
+	for name := range strings.FieldsSeq(noRouter) {
+		rules = append(rules, all.in(name).out(linkPrefix+"*").negated().drop())
 	}
 	// Docker admits its containers' packets to the machine's firewall. For sandboxes, that happens here.
 	return append(rules,
@@ -256,6 +262,28 @@ func (b *Block) transitRules(noRouter bool) (rules []rule) {
 		all.out(ownInterfaces).drop(), // broadcast and multicast
 		all.out("docker*").goTo(refuseChain),
 		all.out("podman*").goTo(refuseChain),
-		all.in(b.links()).out("br-*").negated().admit(), // Docker guards its other networks itself.
+		all.in(b.links()).and(&expr.Verdict{Kind: expr.VerdictJump, Chain: bridgesChain}),
+		all.in(b.links()).admit(),
 	)
+}
+
+// bridgeRules do for sandboxes what Docker's isolation does for containers. Its networks can have any name, so every
+// bridge is closed unless it has a port that is no veth pair, such as a network card.
+func bridgeRules() []rule {
+	const kind = 27 // NFT_META_OIFKIND
+	closed := rule{}.equals(meta(kind), interfaceName("bridge")...)
+	links, _ := netlink.LinkList() // The next renewal tries again.
+	open := map[int]bool{}
+	for _, l := range links {
+		if l.Type() != "veth" {
+			open[l.Attrs().MasterIndex] = true
+		}
+	}
+	var rules []rule
+	for _, l := range links {
+		if open[l.Attrs().Index] {
+			rules = append(rules, rule{}.out(l.Attrs().Name).admit())
+		}
+	}
+	return append(rules, closed.goTo(refuseChain))
 }

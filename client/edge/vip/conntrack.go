@@ -3,6 +3,7 @@ package vip
 import (
 	"encoding/binary"
 	"errors"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -104,10 +105,11 @@ func (b *Block) deleteStaleFlows(r Redirect) error {
 	if err != nil {
 		return err
 	}
+	misses := b.missesSandbox()
 	for _, entry := range entries {
 		original := parseTuple(entry, ctaOriginal)
 		socket := parseTuple(entry, ctaReply).source
-		if !(b.redirects(original, socket) && b.stale(r, original, socket)) && !b.missesSandbox(original, socket) {
+		if !(b.redirects(original, socket) && b.stale(r, original, socket)) && !misses(original, socket) {
 			continue
 		}
 		_, err := c.execute(ctDelete, netlink.Acknowledge, original.request(ctaOriginal))
@@ -131,11 +133,32 @@ func udpTargets(members []driver.Member) map[uint16]netip.Addr {
 	return targets
 }
 
-// missesSandbox reports whether a flow for a sandbox's port leads elsewhere. It also matches the machine's own calls to
-// that port number, whose next packet restores the entry.
-func (b *Block) missesSandbox(original tuple, socket netip.AddrPort) bool {
-	target, ok := b.udpTargets[original.destination.Port()]
-	return ok && original.protocol == unix.IPPROTO_UDP && socket.Addr() != target && !b.Contains(original.source.Addr())
+func addressesOf(members []driver.Member) map[netip.Addr]bool {
+	addresses := map[netip.Addr]bool{}
+	for _, m := range members {
+		addresses[m.Address] = true
+	}
+	return addresses
+}
+
+// leavesStaleFlows reports whether a sandbox has left, or has got a UDP port. Docker looks after its containers' flows.
+func leavesStaleFlows(before, after []driver.Member) bool {
+	stays := addressesOf(after)
+	return !maps.Equal(udpTargets(before), udpTargets(after)) ||
+		slices.ContainsFunc(before, func(m driver.Member) bool { return m.Sandbox && !stays[m.Address] })
+}
+
+// missesSandbox matches the UDP flows that the next owner of an address would inherit, and those for a sandbox's port
+// that lead elsewhere. That includes the machine's own calls to that port number, whose next packet restores the entry.
+func (b *Block) missesSandbox() func(original tuple, socket netip.AddrPort) bool {
+	targets, used := udpTargets(b.members), addressesOf(b.members)
+	used[b.DNS()] = true
+	free := func(a netip.AddrPort) bool { return b.Contains(a.Addr()) && !used[IPv4(a.Addr())] }
+	return func(original tuple, socket netip.AddrPort) bool {
+		target, ok := targets[original.destination.Port()]
+		astray := ok && socket.Addr() != target && !b.Contains(original.source.Addr())
+		return original.protocol == unix.IPPROTO_UDP && (astray || free(socket) || free(original.source))
+	}
 }
 
 // redirects reports whether a flow is for this block's edge. Other clients may have the same service addresses.

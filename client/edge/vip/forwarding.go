@@ -16,15 +16,17 @@ const (
 )
 
 // EnsureForwarding turns on forwarding if it is needed, and returns the value for Redirect.NoRouter.
-func EnsureForwarding(needed bool) (noRouter bool, err error) {
+func EnsureForwarding(needed bool) (noRouter string, err error) {
 	if forwardingOf("all") != "0" {
-		return false, nil
+		return "", nil
 	}
 	for _, name := range machineInterfaces() {
 		if needed && forwardingOf(name) == "0" {
 			err = cmp.Or(err, setForwarding(name, forwardingForCube))
 		}
-		noRouter = noRouter || forwardingOf(name) == forwardingForCube
+		if forwardingOf(name) == forwardingForCube {
+			noRouter += name + " "
+		}
 	}
 	return noRouter, err
 }

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
 )
 
 // admittedMark is the bit of the packet mark that rule.admit sets. Kubernetes, Tailscale and wg-quick use lower bits.
@@ -41,8 +43,8 @@ func openIPTables(ctx context.Context, program, chain string) error {
 	}
 	position := 1
 	// What the operator forbids containers, as in DOCKER-USER, comes first. Only a rule against everything doesn't.
-	for chain == "FORWARD" && position < len(rules) && rules[position] != "-A FORWARD -j DROP" &&
-		!strings.HasPrefix(rules[position], "-A FORWARD -j REJECT") {
+	last := regexp.MustCompile(`^-A FORWARD -j (DROP|REJECT|LOG|ufw6?-after-logging-forward)`)
+	for chain == "FORWARD" && position < len(rules) && !last.MatchString(rules[position]) {
 		position++
 	}
 	for _, rule := range iptablesRules(chain) {
@@ -93,18 +95,46 @@ func openNFTables(sandboxes bool) error {
 		rules, failure := conn.GetRules(c.Table, c)
 		done := slices.ContainsFunc(rules, func(r *nftables.Rule) bool { return bytes.Equal(r.UserData, label) })
 		if failure == nil && !done {
-			matches := []rule{rule{}.in(ownInterfaces)}
-			if *c.Hooknum == *nftables.ChainHookForward {
-				matches = []rule{rule{}.in(linkPrefix + "*"), rule{}.out(linkPrefix + "*")}
-			}
-			for _, r := range matches {
-				conn.InsertRule(&nftables.Rule{Table: c.Table, Chain: c, Exprs: r.admitted().accept(), UserData: label})
-			}
+			addAdmitted(&conn, c, rules)
 			failure = conn.Flush()
 		}
 		err = errors.Join(err, failure)
 	}
 	return err
+}
+
+// addAdmitted puts Cube's rules where openIPTables would.
+func addAdmitted(conn *nftables.Conn, c *nftables.Chain, rules []*nftables.Rule) {
+	matches, position := []rule{rule{}.in(ownInterfaces)}, 0
+	if *c.Hooknum == *nftables.ChainHookForward {
+		matches = []rule{rule{}.in(linkPrefix + "*"), rule{}.out(linkPrefix + "*")}
+		position = slices.IndexFunc(rules, refusesEverything)
+	}
+	for _, match := range matches {
+		r := &nftables.Rule{Table: c.Table, Chain: c, Exprs: match.admitted().accept(),
+			UserData: comment(admittedComment)}
+		if position < 0 || len(rules) == 0 {
+			conn.AddRule(r)
+			continue
+		}
+		r.Position = rules[position].Handle
+		conn.InsertRule(r)
+	}
+}
+
+func refusesEverything(r *nftables.Rule) bool {
+	for _, e := range r.Exprs {
+		switch e := e.(type) {
+		case *expr.Counter, *expr.Log:
+		case *expr.Reject:
+			return true
+		case *expr.Verdict:
+			return e.Kind == expr.VerdictDrop
+		default:
+			return false
+		}
+	}
+	return false
 }
 
 // isHostFilter reports whether a chain filters input or forwarding, and tolerates rules that its owner didn't write.

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -37,8 +36,9 @@ const (
 // Redirect specifies which sockets receive a block's traffic, and how other nodes reach the instances.
 type Redirect struct {
 	// LAN is the address at which private networks may reach private ports. It is only set on a node without a tunnel.
-	LAN      netip.Addr
-	NoRouter bool  // the machine must only forward packets for sandboxes; see EnsureForwarding
+	LAN netip.Addr
+	// NoRouter has the interfaces that only forward packets to sandboxes, separated by spaces; see EnsureForwarding.
+	NoRouter string
 	DNS      Ports // bound to Block.DNS
 	Proxy    Ports // bound to Block.DNS
 	Proxy6   Ports // bound to the IPv6 equivalent of Block.DNS; zero if IPv6 is unavailable
@@ -53,17 +53,17 @@ func (b *Block) Install(r Redirect, members []driver.Member) error {
 	if err := b.replaceTables(r, members); err != nil {
 		return err
 	}
-	b.udpTargets = udpTargets(members)
+	b.members = members
 	if err := b.deleteStaleFlows(r); err != nil {
 		return fmt.Errorf("failed to delete stale conntrack entries: %w", err)
 	}
 	return nil
 }
 
-// Renew gives the protected table a new name once in a while. A rule set that somebody has saved includes that table,
-// and can't be loaded for as long as it exists.
+// Renew replaces the tables once in a while. That notices new bridges, and gives the protected table a new name: a rule
+// set that somebody has saved includes that table, and can't be loaded for as long as it exists.
 func (b *Block) Renew(r Redirect, members []driver.Member) error {
-	if b.protected == nil || time.Since(b.createdAt) < renewInterval {
+	if time.Since(b.createdAt) < renewInterval {
 		return nil
 	}
 	return b.replaceTables(r, members)
@@ -85,6 +85,10 @@ func (b *Block) replaceTables(r Redirect, members []driver.Member) error {
 		for i := range chains[0].rules {
 			chains[0].rules[i] = rule{}.drop()
 		}
+		err = b.createTables(chains, r, members)
+	}
+	if errors.Is(err, unix.EOPNOTSUPP) { // Before Linux 5.1, rules can't tell a bridge. There are no sandboxes either.
+		chains[slices.IndexFunc(chains, func(c chain) bool { return c.Name == bridgesChain })].rules = nil
 		err = b.createTables(chains, r, members)
 	}
 	if err != nil {
@@ -165,10 +169,11 @@ func (b *Block) SetMembers(r Redirect, members []driver.Member) error {
 	if b.updates == nil {
 		return net.ErrClosed
 	}
-	if err := b.commit(r, members); err != nil || maps.Equal(udpTargets(members), b.udpTargets) {
+	before := b.members
+	b.members = members
+	if err := b.commit(r, members); err != nil || !leavesStaleFlows(before, members) {
 		return err
 	}
-	b.udpTargets = udpTargets(members)
 	return b.deleteStaleFlows(r)
 }
 

@@ -36,14 +36,15 @@ func portMaps(members []driver.Member) (private, public *set) {
 	return private, public
 }
 
-func publishRules() []rule {
+func (b *Block) publishRules() []rule {
 	private, public := portMaps(nil)
 	translate := func(r rule, targets *set) rule {
 		return r.and(targets.loadKey()...).and(
 			&expr.Lookup{SourceRegister: 1, DestRegister: 1, IsDestRegSet: true, SetName: targets.name},
 			&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(ip4), RegAddrMin: 1, RegProtoMin: unix.NFT_REG32_01})
 	}
-	return []rule{translate(nil, private), translate(rule{}.toMachine(), public)}
+	// A public port 53 must not replace the DNS server on a gateway.
+	return []rule{translate(nil, private), translate(rule{}.toMachine().to(b.network.Containers()).negated(), public)}
 }
 
 // masqueradeRules replace the sources that the receiver couldn't answer.
