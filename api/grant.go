@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -95,7 +96,7 @@ func checkGrantNamespace(namespace string) error {
 type RevokeRequest struct {
 	Who        string
 	Role       AccessRole `json:",omitempty"`
-	Namespace  string     `json:",omitempty"`
+	Namespace  string     `json:",omitempty"` // "*" selects the grants for all namespaces
 	KeepTokens bool       `json:",omitempty"` // don't revoke the service tokens of a removed person
 }
 
@@ -104,12 +105,15 @@ func (r *RevokeRequest) Check() error {
 	if err := r.Role.Check(); r.Role != "" && err != nil {
 		return err
 	}
+	if r.Namespace == "*" {
+		return nil
+	}
 	return checkGrantNamespace(r.Namespace)
 }
 
 // Selects reports whether the role and namespace of g match the request.
 func (r *RevokeRequest) Selects(g Grant) bool {
-	return (r.Role == "" || r.Role == g.Role) && (r.Namespace == "" || r.Namespace == g.Namespace)
+	return (r.Role == "" || r.Role == g.Role) && (r.Namespace == "" || r.Namespace == cmp.Or(g.Namespace, "*"))
 }
 
 // Revocation is the response to a RevokeRequest.

@@ -46,17 +46,35 @@ func (j *Job) PasswordSecrets() (names []string) {
 // Restricted reports whether the route refuses some visitors.
 func (r *Route) Restricted() bool { return r.Password != "" || len(r.From) > 0 || r.RateLimit != "" }
 
-// RestrictionsMissingIn returns the patterns of the job's routes whose password or networks another version lacks.
-func (j *Job) RestrictionsMissingIn(other *Job) (patterns []string) {
-	theirs := map[string]Route{}
-	for _, t := range other.Tasks {
-		for _, r := range t.Routes {
-			theirs[r.Pattern()] = r
+// RouteServing returns the job's route that gets the requests for r's pattern, or the zero value.
+func (j *Job) RouteServing(r *Route) (best Route) {
+	for _, host := range []string{r.Host, WildcardFor(r.Host)} {
+		for _, t := range j.Tasks {
+			for _, o := range t.Routes {
+				if o.Host == host && strings.HasPrefix(r.Path+"/", o.Path+"/") && len(o.Path) >= len(best.Path) {
+					best = o
+				}
+			}
+		}
+		if best.Host != "" {
+			break
 		}
 	}
-	for _, t := range j.Tasks {
+	return best
+}
+
+// RestrictionsMissingIn returns the patterns that need a password or a network in the job, but not in another version.
+// The job may be nil.
+func (j *Job) RestrictionsMissingIn(other *Job) (patterns []string) {
+	if j == nil {
+		return nil
+	}
+	for _, t := range slices.Concat(j.Tasks, other.Tasks) {
 		for _, r := range t.Routes {
-			if o := theirs[r.Pattern()]; r.Password != "" && o.Password == "" || len(r.From) > 0 && len(o.From) == 0 {
+			was, is := j.RouteServing(&r), other.RouteServing(&r)
+			lost := was.Password != "" && is.Password == "" || len(was.From) > 0 && len(is.From) == 0
+			// Another job may get a path that has no route here.
+			if lost && (is.Host != "" || r.Path != "") && !slices.Contains(patterns, r.Pattern()) {
 				patterns = append(patterns, r.Pattern())
 			}
 		}

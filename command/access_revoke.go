@@ -27,7 +27,8 @@ $ cube access revoke alice
 $ cube access revoke -keep-tokens unix:bob
 $ cube access revoke alice developer -namespace shop`,
 		flags: func(f *flag.FlagSet) {
-			declareGrantNamespace(f, &r.Namespace, "Only revoke roles that were granted for this `namespace`.")
+			declareGrantNamespace(f, &r.Namespace,
+				"Only revoke roles that were granted for this `namespace`, or with * for the whole cluster.")
 			f.BoolVar(&r.KeepTokens, "keep-tokens", false, "Keep the service tokens that the person created.")
 			read.declareData(f)
 		},
@@ -84,10 +85,8 @@ func printKeptAccess(s *session, who string, kept api.Sponsored) {
 	var f format
 	rows := newTable("Name", "Access", "To End It")
 	for _, g := range kept.Grants {
-		revoke := fmt.Sprintf("cube access revoke %s %s", shellQuote(g.Who), g.Role)
-		if g.Namespace != api.AllNamespaces {
-			revoke += " -namespace " + g.Namespace
-		}
+		revoke := fmt.Sprintf("cube access revoke %s %s -namespace %s", shellQuote(g.Who), g.Role,
+			shellQuote(cmp.Or(g.Namespace, "*")))
 		rows.add(g.Who, g.Summary(), revoke)
 	}
 	for _, t := range kept.Tokens {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"cube/command/project"
 	"cube/internal/lib/atomicfile"
 )
 
@@ -34,7 +35,7 @@ func openFile(path string) (io.ReadCloser, error) {
 	if info.IsDir() {
 		return nil, errIsDirectory
 	}
-	f, err := os.Open(path)
+	f, err := project.OpenNamed(path)
 	return f, plainPathError(err)
 }
 

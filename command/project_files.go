@@ -55,12 +55,14 @@ type sourceFile struct {
 func namedFile(path string) sourceFile { return sourceFile{path: path, named: true} }
 
 func (p *projectFiles) open(file sourceFile) (io.ReadCloser, error) {
-	root := p.repository(file.path)
-	open := root.Open
 	if file.named {
-		open = root.OpenNamed
+		f, err := project.OpenNamed(file.path, p.allowed...)
+		return f, withAllowHint(plainPathError(err))
 	}
-	f, err := open(file.path)
+	if err := project.CheckNamed(filepath.Dir(file.path), p.allowed...); err != nil {
+		return nil, withAllowHint(err)
+	}
+	f, err := p.repository(file.path).Open(file.path)
 	return f, withAllowHint(plainPathError(err))
 }
 

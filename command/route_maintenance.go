@@ -7,13 +7,13 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/command/project"
 	"cube/internal/lib/signal"
 )
 
@@ -70,7 +70,7 @@ func maintenanceRequest(state, file string) (r api.MaintenanceRequest, _ error) 
 	case !r.On:
 		return r, errors.New("-page is only allowed with on")
 	}
-	f, err := os.Open(file)
+	f, err := project.OpenNamed(file)
 	if err != nil {
 		return r, err
 	}

@@ -190,6 +190,9 @@ func (o *converter) write(source string, contents []byte) error {
 	if in, err := os.Stat(source); err == nil && os.SameFile(in, out) {
 		return errors.New("the output file must be different from the input file")
 	}
+	if err := project.CheckNamed(o.out); err != nil {
+		return err
+	}
 	return replaceFile(o.out, contents)
 }
 

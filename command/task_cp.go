@@ -14,6 +14,7 @@ import (
 
 	"cube/api"
 	"cube/api/attach"
+	"cube/command/project"
 	"cube/internal/lib/filecopy"
 )
 
@@ -107,7 +108,7 @@ func (c *fileCopy) run(ctx context.Context, cluster api.Cluster, a *api.Allocati
 	remote := &attach.Client{Stdout: w, Stderr: headWriter{&problems}}
 	local := func() error { return c.extract(io.TeeReader(r, progress)) }
 	if c.In {
-		f, err := os.Open(c.local)
+		f, err := project.OpenNamed(c.local)
 		if err != nil {
 			return plainPathError(err)
 		}

@@ -13,12 +13,23 @@ import (
 func (t *tables) withRestrictionsOf(stable, failed *api.Job) (tasks []*api.Task, lost string) {
 	next := *stable
 	next.Tasks = slices.Clone(stable.Tasks)
+	has := map[string]bool{}
+	for i, task := range next.Tasks {
+		next.Tasks[i] = new(*task)
+		next.Tasks[i].Routes = slices.Clone(task.Routes)
+		for k := range task.Routes {
+			r := &next.Tasks[i].Routes[k]
+			restrictLike(r, failed.RouteServing(r))
+			has[r.Pattern()] = true
+		}
+	}
 	for _, task := range failed.Tasks {
 		for _, r := range task.Routes {
-			if !r.Restricted() || restrictRoute(next.Tasks, &r) || !t.inherited(&r, stable) {
+			if !r.Restricted() || has[r.Pattern()] || !t.inherited(&r, stable) {
 				continue
 			}
-			if !addRoute(next.Tasks, task.Name, r) || new(api.RouteClaimSet).Add(next.RouteClaims()...) != nil {
+			vital := r.Password != "" || len(r.From) > 0 // A rate limit is not worth a site that stays down.
+			if !addRoute(next.Tasks, task.Name, r) && vital || new(api.RouteClaimSet).Add(next.RouteClaims()...) != nil {
 				return nil, r.Pattern()
 			}
 		}
@@ -26,24 +37,12 @@ func (t *tables) withRestrictionsOf(stable, failed *api.Job) (tasks []*api.Task,
 	return next.Tasks, ""
 }
 
-// restrictRoute copies r's restrictions to the route with the same pattern. It fails if there is none.
-func restrictRoute(tasks []*api.Task, r *api.Route) (ok bool) {
-	for i, task := range tasks {
-		k := slices.IndexFunc(task.Routes, func(o api.Route) bool { return o.Host == r.Host && o.Path == r.Path })
-		if k < 0 {
-			continue
-		}
-		tasks[i] = new(*task)
-		tasks[i].Routes = slices.Clone(task.Routes)
-		same := &tasks[i].Routes[k]
-		same.Password = cmp.Or(r.Password, same.Password)
-		same.RateLimit = cmp.Or(r.RateLimit, same.RateLimit)
-		if len(r.From) > 0 {
-			same.From = r.From
-		}
-		return true
+func restrictLike(r *api.Route, model api.Route) {
+	r.Password = cmp.Or(model.Password, r.Password)
+	r.RateLimit = cmp.Or(model.RateLimit, r.RateLimit)
+	if len(model.From) > 0 {
+		r.From = model.From
 	}
-	return false
 }
 
 // addRoute adds a route to the named task. It fails if the task or the route's port is missing.

@@ -220,3 +220,17 @@ func TestRollbackKeepsRestrictions(t *testing.T) {
 		})
 	}
 }
+
+func TestRollbackRestrictsAPathThatComesBack(t *testing.T) {
+	c := newCluster(t)
+	c.ok(submitRouted("web", "a.test", "a.test/api"))
+	c.judge(api.StepSucceed, "")
+	stable := c.m.Snapshot().Job("web")
+	update := restricted(submitRouted("web", "a.test"), "a.test")
+	update.Jobs[0].Tasks[0].Image = "broken"
+	autoRevert(&update.Jobs[0].Tasks[0].Update)
+	c.ok(update)
+	equal(t, "a revert opens", strings.Join(update.Jobs[0].RestrictionsMissingIn(stable), " "), "a.test a.test/api")
+	c.judge(api.StepFail, "web[0] failed")
+	equal(t, "after the rollback", c.restrictions(), "a.test a.test/api")
+}

@@ -1,7 +1,6 @@
 package wording
 
 import (
-	"fmt"
 	"slices"
 
 	"cube/api"
@@ -74,7 +73,10 @@ func NotHealthy(a *api.Allocation) string {
 // Standby explains why a healthy instance gets no traffic.
 const Standby = "standby: a routing-only check does not pass"
 
-// RestrictionReverted warns that a revert has removed a route's password or networks.
-func RestrictionReverted(route string, version uint64) string {
-	return fmt.Sprintf("%s has lost its 'password' or 'from' setting, which version %d doesn't have", route, version)
+// LostRestrictions warns about the routes to which a job's next version admits more visitors.
+func LostRestrictions(before, next *api.Job) (warnings []string) {
+	for _, pattern := range before.RestrictionsMissingIn(next) {
+		warnings = append(warnings, pattern+" has lost its 'password' or 'from' setting")
+	}
+	return warnings
 }

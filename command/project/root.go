@@ -123,18 +123,25 @@ func (r *Root) open(path string, flag int) (*os.File, error) {
 	return os.OpenFile(target, flag, 0)
 }
 
-// OpenNamed opens a file that the user has named. It may be anywhere, and may be a pipe. But the project may have made
-// it a link, so it must not lead to credentials.
-func (r *Root) OpenNamed(path string) (*os.File, error) {
-	info, err := os.Lstat(path)
-	if err != nil {
-		return nil, err
+// CheckNamed returns a *Refusal if a path that the user has typed looks harmless, but leads to credentials. The path
+// may be anywhere. A project may have made any part of it a link.
+func CheckNamed(path string, allowed ...string) error {
+	r := New(".", allowed)
+	target, missing := RealPath(path) // The links to pipes in /dev/fd have no target.
+	typed, err := filepath.Abs(path)
+	if missing != nil || err != nil || r.UserAllows(target) || r.whyPrivate(r.dir, typed) != "" {
+		return err
 	}
-	// The links to pipes in /dev/fd have no target.
-	if target, err := RealPath(path); err == nil && info.Mode()&fs.ModeSymlink != 0 && !r.UserAllows(target) {
-		if reason := r.whyPrivate(r.dir, target); reason != "" {
-			return nil, &Refusal{target, reason}
-		}
+	if reason := r.whyPrivate(r.dir, target); reason != "" {
+		return &Refusal{target, reason}
+	}
+	return nil
+}
+
+// OpenNamed opens a file that passes CheckNamed.
+func OpenNamed(path string, allowed ...string) (*os.File, error) {
+	if err := CheckNamed(path, allowed...); err != nil {
+		return nil, err
 	}
 	return os.Open(path)
 }

@@ -115,3 +115,14 @@ func TestCopyBuild(t *testing.T) {
 		t.Errorf("with a linked ignore file: %v", err)
 	}
 }
+
+func TestCheckNamed(t *testing.T) {
+	inHome(t, ".ssh/key", "notes", "app/page>../.ssh/key", "app/conf>../.ssh", "app/notes>../notes")
+	t.Chdir("app")
+	for path, refused := range map[string]bool{"page": true, "conf/key": true, "../app/conf": true, "notes": false,
+		"../.ssh/key": false, "missing": false} {
+		if err := CheckNamed(path); (err != nil) != refused {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+}

@@ -55,7 +55,8 @@ func TestRemovePerson(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		revoke(api.RevokeRequest{Who: "x-ada", Role: api.RoleViewer}, "ada ada ada bob bobs child code parent unused")
+		revoke(api.RevokeRequest{Who: "x-ada", Role: api.RoleViewer, Namespace: "*"},
+			"ada ada ada bob bobs child code parent unused")
 		out := revoke(api.RevokeRequest{Who: "x-ada", KeepTokens: true}, "bob bobs child parent")
 		if len(out.Tokens) != 5 || len(out.NodeInvitations) != 1 || len(out.Kept.Tokens) != 2 ||
 			len(out.Kept.Grants) != 1 || out.Kept.Grants[0].Who != "x-bob" {

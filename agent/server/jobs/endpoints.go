@@ -49,6 +49,9 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 		out.NewVolumes = volumes
 		out.Warnings = slices.Concat(allowWarnings(s.replica.Snapshot(), jobs), envFileWarnings(before, jobs),
 			guestWarnings(jobs))
+		for _, j := range jobs {
+			out.Warnings = append(out.Warnings, wording.LostRestrictions(before.Job(j.Name), j)...)
+		}
 		out.OutdatedSecrets = outdatedSecrets(s.replica.Snapshot(), out.Jobs)
 	}
 	return out, explainRouteError(ctx, err, jobs...)

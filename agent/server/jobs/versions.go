@@ -134,9 +134,7 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 		err = fmt.Errorf("%w: %w", err, check.Permissions.RequireFor(api.CapHost, name))
 	}
 	if err == nil && target != nil {
-		for _, pattern := range snapshot.Job(name).RestrictionsMissingIn(target) {
-			out.Warnings = append(out.Warnings, wording.RestrictionReverted(pattern, target.Version))
-		}
+		out.Warnings = append(out.Warnings, wording.LostRestrictions(snapshot.Job(name), target)...)
 	}
 	return out, err
 }

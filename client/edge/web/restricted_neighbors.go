@@ -43,17 +43,30 @@ func (x *exchange) avoids(neighbors []*route) bool {
 		mayEnter := func(path string) bool { return !diverges(path, prefix) }
 		switch {
 		case n == x.route:
+		case x.route.stripsInto(n) && mayEnter(rest):
+			return false
 		case n.Host == x.route.Host && mayEnter(own):
 			// The route is an exception within its neighbor, which gets whatever a server doesn't recognize.
-			if !exact || !x.route.Restricted() && slices.ContainsFunc(fromScript, mayEnter) {
+			if !exact || !x.route.asStrictAs(n) && slices.ContainsFunc(fromScript, mayEnter) {
 				return false
 			}
-		case mayEnter(path), slices.ContainsFunc(fromScript, mayEnter),
-			x.route.Strip && !n.Strip && n.Service == x.route.Service && n.Port == x.route.Port && mayEnter(rest):
+		case mayEnter(path), slices.ContainsFunc(fromScript, mayEnter):
 			return false
 		}
 	}
 	return true
+}
+
+// stripsInto reports whether r's requests arrive, without their prefix, where those of a neighbor arrive with theirs.
+// If the neighbor has none, the user has opened all of it on purpose.
+func (r *route) stripsInto(n *route) bool {
+	return r.Strip && !n.Strip && n.Path != "" && n.Service == r.Service && n.Port == r.Port
+}
+
+// asStrictAs reports whether a neighbor would admit all of r's visitors.
+func (r *route) asStrictAs(n *route) bool {
+	return r.Restricted() && (n.Password == "" || n.Password == r.Password) &&
+		(len(n.From) == 0 || slices.Equal(n.From, r.From))
 }
 
 // fold removes the differences that some servers ignore: case, accents, variant forms and invisible characters.

@@ -108,3 +108,16 @@ func TestStoppedRouteStaysRestricted(t *testing.T) {
 		e.expectStatuses(map[int]string{200: "/ /blog", 503: "/admin /admin/x", 403: "/staff", 400: "/ADMIN //x/admin"})
 	}
 }
+
+func TestAnExceptionDoesNotOpenItsParent(t *testing.T) {
+	e := newEdge(t)
+	e.serve(says(""))
+	hook, limited := openRoute("web.test/admin/hook"), openRoute("web.test/admin/blog")
+	hook.Strip = true
+	limited.RateLimit = "100/s"
+	e.setRoutes(closedRoute("web.test/admin"), hook, limited)
+	e.expectStatuses(map[int]string{
+		200: `/admin/hook/x /admin/blog/x`,
+		400: `/admin/hook/admin /admin/blog/index.php/admin`,
+	})
+}
