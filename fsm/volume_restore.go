@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"fmt"
+
 	"cube/api"
 )
 
@@ -31,6 +33,15 @@ func (c *RestoreVolume) apply(s *state, _ string) Result {
 	return s.done()
 }
 
+func (t *tables) moveInTheWay(m *api.VolumeMove) error {
+	advice := "See 'cube volume status " + m.Volume.Name + "'"
+	if !m.Undecided() && !t.controls(m.To) {
+		advice = fmt.Sprintf("That waits for node %s. If it is permanently lost, run 'cube node remove %.8s'", m.ToName,
+			m.To)
+	}
+	return api.Errorf(api.CodeConflict, "volume %s is already being moved or restored. %s", m.Volume.Name, advice)
+}
+
 func (t *tables) checkRestore(c *RestoreVolume) error {
 	name := c.Volume.Name
 	to, ok := t.nodes.get(c.To)
@@ -38,10 +49,12 @@ func (t *tables) checkRestore(c *RestoreVolume) error {
 		return noNode(c.To)
 	}
 	for _, m := range t.volumes.moves {
+		if m.Stage == api.MoveReverting && m.To != c.To && !t.controls(m.To) {
+			continue // It has failed, and only waits to delete its temporary files on a lost node.
+		}
 		sameData := m.Backup != nil && m.Backup.Lineage == c.Backup.Lineage && m.Undecided()
 		if m.Volume.Name == name && (sameData || m.Locks(c.To) || c.From != "" && m.Locks(c.From)) {
-			return api.Errorf(api.CodeConflict,
-				"volume %[1]s is already being moved or restored. See 'cube volume status %[1]s'", name)
+			return t.moveInTheWay(m)
 		}
 	}
 	switch {

@@ -342,3 +342,18 @@ func TestNewestCopyConnectsBeforeItsPredecessor(t *testing.T) {
 		}
 	})
 }
+
+func TestFailedRestoreOnALostNodeBlocksNoOther(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		m := o.named(o.dataOf(db).machine)
+		o.must(o.edit(db, func(f *taskFile) { f.backup = true }))
+		o.must("volume backup now db-data_db")
+		o.strike(m, poweredOff)
+		o.insist("volume restore db-data_db latest") // The node still looks ready.
+		o.pause(60)
+		o.must("volume restore -to " + machineAfter(m.Name) + " db-data_db latest")
+		o.repair(m)
+		o.pause(30)
+		o.shows("status", "A second copy needs a decision")
+	})
+}
