@@ -29,7 +29,8 @@ func (t *tables) withRestrictionsOf(stable, failed *api.Job) (tasks []*api.Task,
 				continue
 			}
 			vital := r.Password != "" || len(r.From) > 0 // A rate limit is not worth a site that stays down.
-			if !addRoute(next.Tasks, task.Name, r) && vital || new(api.RouteClaimSet).Add(next.RouteClaims()...) != nil {
+			if !addRoute(next.Tasks, task.Name, r) && vital ||
+				new(api.RouteClaimSet).Add(next.RouteClaims()...) != nil {
 				return nil, r.Pattern()
 			}
 		}
