@@ -3,11 +3,13 @@ package client
 import (
 	"errors"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"cube/api"
 	"cube/client/driver"
@@ -177,7 +179,7 @@ func TestInterpolation(t *testing.T) {
 		Options: map[string]any{"labels": map[string]any{"rack": "r7"}, "list": []any{"n1", 1, true},
 			"words": []string{"n1"}, "n": 5},
 	}
-	if diff := cmp.Diff(want, got); diff != "" {
+	if diff := cmp.Diff(want, got, cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if task.Args[1] != "${CUBE_PORT_raw}" || task.Config["words"].([]string)[0] != "${node.id}" {
