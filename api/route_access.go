@@ -72,14 +72,31 @@ func (j *Job) RestrictionsMissingIn(other *Job) (patterns []string) {
 	for _, t := range slices.Concat(j.Tasks, other.Tasks) {
 		for _, r := range t.Routes {
 			was, is := j.RouteServing(&r), other.RouteServing(&r)
-			lost := was.Password != "" && is.Password == "" || len(was.From) > 0 && len(is.From) == 0
 			// Another job may get a path that has no route here.
-			if lost && (is.Host != "" || r.Path != "") && !slices.Contains(patterns, r.Pattern()) {
+			if is.admitsMoreThan(&was) && (is.Host != "" || r.Path != "") && !slices.Contains(patterns, r.Pattern()) {
 				patterns = append(patterns, r.Pattern())
 			}
 		}
 	}
 	return patterns
+}
+
+// RestrictionsHiddenBy returns the task's restricted wildcard routes whose pages r serves to more visitors. That
+// happens because an exact host wins over a wildcard, even over one with a longer path.
+func (t *Task) RestrictionsHiddenBy(r *Route) (hidden []Route) {
+	own := Job{Tasks: []*Task{t}}
+	for _, w := range t.Routes {
+		if w.Host == WildcardFor(r.Host) && w.Port == r.Port && w.Path != r.Path && r.admitsMoreThan(&w) {
+			if serving := own.RouteServing(&Route{Host: r.Host, Path: w.Path}); serving.Pattern() == r.Pattern() {
+				hidden = append(hidden, w)
+			}
+		}
+	}
+	return hidden
+}
+
+func (r *Route) admitsMoreThan(o *Route) bool {
+	return o.Password != "" && r.Password == "" || len(o.From) > 0 && len(r.From) == 0
 }
 
 func (r *Route) validateAccess() error {

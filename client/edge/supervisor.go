@@ -47,10 +47,11 @@ type Supervisor struct {
 	changed      signal.Broadcast // notified when any field below changes
 	resubscribed signal.Broadcast // see Subscription
 
-	// sending is like updating, for the networkState. If both are needed, it is locked second.
 	opening         sync.Mutex // held by openHostFirewall
+	openingFailed   bool       // guarded by opening
 	openToSandboxes atomic.Bool
 
+	// sending is like updating, for the networkState. If both are needed, it is locked second.
 	sending sync.Mutex
 	sent    *networkState // guarded by sending
 

@@ -176,8 +176,10 @@ func (s *Supervisor) openHostFirewall(ctx context.Context, check bool) {
 		return
 	}
 	sandboxes := s.network().hasSandbox()
-	if err := vip.OpenHostFirewall(ctx, sandboxes); err != nil { // The driver reports it if containers are affected.
-		s.log.Trace("failed to add a rule to the machine's firewall", "error", err)
+	err := vip.OpenHostFirewall(ctx, sandboxes)
+	if err != nil && !s.openingFailed && ctx.Err() == nil {
+		s.log.Warn("failed to add a rule to the machine's firewall, which may block the tasks' traffic", "error", err)
 	}
+	s.openingFailed = err != nil
 	s.openToSandboxes.Store(sandboxes)
 }

@@ -37,9 +37,12 @@ func OpenHostFirewall(ctx context.Context, sandboxes bool) error {
 func openIPTables(ctx context.Context, program, chain string) error {
 	path := iptablesPath(program)
 	out, err := exec.CommandContext(ctx, path, "-w", "-S", chain).Output()
+	if err != nil {
+		return nil // The machine doesn't have this kind of firewall.
+	}
 	rules := strings.Split(strings.TrimSpace(string(out)), "\n") // The first line has the policy.
-	if err != nil || string(out) == "-P "+chain+" ACCEPT\n" || bytes.Contains(out, []byte(iptablesMark())) {
-		return err
+	if string(out) == "-P "+chain+" ACCEPT\n" || bytes.Contains(out, []byte(iptablesMark())) {
+		return nil
 	}
 	position := 1
 	// What the operator forbids containers, as in DOCKER-USER, comes first. Only a rule against everything doesn't.
@@ -49,7 +52,7 @@ func openIPTables(ctx context.Context, program, chain string) error {
 	}
 	for _, rule := range iptablesRules(chain) {
 		insert := append([]string{"-w", "-I", chain, fmt.Sprint(position)}, rule...)
-		err = errors.Join(err, exec.CommandContext(ctx, path, insert...).Run())
+		err = errors.Join(err, changeFirewall(ctx, path, insert...))
 	}
 	return err
 }
@@ -60,7 +63,21 @@ func openFirewalld(ctx context.Context) error {
 	if rules := listRules("firewalld"); len(rules) == 0 || bytes.Contains(rules, []byte(linkPrefix)) {
 		return nil
 	}
-	return exec.CommandContext(ctx, "firewall-cmd", "--zone=trusted", "--add-interface="+linkPrefix+"+").Run()
+	return changeFirewall(ctx, "firewall-cmd", "--zone=trusted", "--add-interface="+linkPrefix+"+")
+}
+
+func closeFirewalld(ctx context.Context) error {
+	if !bytes.Contains(listRules("firewalld"), []byte(linkPrefix)) {
+		return nil
+	}
+	return changeFirewall(ctx, "firewall-cmd", "--zone=trusted", "--remove-interface="+linkPrefix+"+")
+}
+
+func changeFirewall(ctx context.Context, program string, args ...string) error {
+	if out, err := exec.CommandContext(ctx, program, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %.200s", program, err, bytes.TrimSpace(out))
+	}
+	return nil
 }
 
 func iptablesPath(program string) string {

@@ -34,7 +34,7 @@ func Uninstall(ctx context.Context, c Config) error {
 	}
 	var conn nftables.Conn
 	chains, _ := conn.ListChains() // Without nftables, there is no rule either.
-	var err error
+	err := closeFirewalld(ctx)
 	for _, chain := range chains {
 		if !isHostFilter(chain) {
 			continue

@@ -28,7 +28,8 @@ type exchange struct {
 }
 
 func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
-	x := &exchange{proxy: p, w: w, in: r, origin: p.originOf(r), client: clientOf(r)}
+	x := &exchange{proxy: p, w: w, in: r, client: clientOf(r)}
+	x.findOrigin()
 	if r.ProtoMajor == 2 {
 		x.client.http2.Store(true)
 	} else if r.ContentLength != 0 {

@@ -27,7 +27,7 @@ func (x *exchange) followRoute(host string, certificates *certificateIndex) {
 	port := x.proxy.config.HTTPSPort
 	switch {
 	case !ok:
-		x.respond(http.StatusBadRequest)
+		x.respondAmbiguous()
 	case !x.origin.https && port != 0 && x.route.TLS != api.RouteTLSOff && certificates.find(host) != nil:
 		// If we are behind a load balancer, clients connect to the load balancer's port rather than ours.
 		if port != 443 && !x.origin.trusted {

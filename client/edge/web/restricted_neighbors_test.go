@@ -28,6 +28,15 @@ func (e *edge) expectStatuses(targets map[int]string) {
 	}
 }
 
+func TestAnAmbiguousPathGetsAReason(t *testing.T) {
+	e := newEdge(t)
+	e.serve(says(""))
+	e.setRoutes(openRoute("web.test"), closedRoute("web.test/admin"))
+	if r := e.getRaw("/files/a%2520b"); r.status != 400 || !strings.Contains(r.body, "encoded twice") {
+		t.Errorf("got %d %q", r.status, r.body)
+	}
+}
+
 func TestOrdinaryRequestsPassARestrictedNeighbor(t *testing.T) {
 	e := newEdge(t)
 	e.serve(says(""))

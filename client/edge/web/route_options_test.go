@@ -55,6 +55,10 @@ func TestPasswordWaitsForHTTPS(t *testing.T) {
 	}
 	equal(t, "a visitor claims HTTPS", direct.get("http://ada:right@web.test/admin", claim).status, 503)
 	equal(t, "a proxy received HTTPS", proxied.get("http://ada:right@web.test/admin", claim).status, 200)
+	for chain, want := range map[string]int{"192.0.2.1": 503, "192.0.2.1, 127.0.0.1": 200} {
+		r := proxied.get("http://ada:right@web.test/admin", claim+", http", "X-Forwarded-For: "+chain)
+		equal(t, "the last proxy received HTTP after "+chain, r.status, want)
+	}
 }
 
 func TestPassword(t *testing.T) {

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -14,15 +13,26 @@ type origin struct {
 	https   bool       // the request reached us or the trusted proxy over TLS
 }
 
-func (p *Proxy) originOf(r *http.Request) origin {
-	peer, _ := netip.ParseAddrPort(r.RemoteAddr)
-	o := origin{peer: peer.Addr().Unmap().WithZone(""), https: r.TLS != nil}
-	o.trusted = p.trusts(o.peer)
-	if o.trusted {
-		scheme, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Proto"), ",")
-		o.https = o.https || strings.EqualFold(scheme, "https") || strings.EqualFold(scheme, "wss")
+func (x *exchange) findOrigin() {
+	peer, _ := netip.ParseAddrPort(x.in.RemoteAddr)
+	x.origin = origin{peer: peer.Addr().Unmap().WithZone(""), https: x.in.TLS != nil}
+	x.origin.trusted = x.proxy.trusts(x.origin.peer)
+	if x.origin.trusted && !x.origin.https {
+		scheme := x.forwardedScheme()
+		x.origin.https = strings.EqualFold(scheme, "https") || strings.EqualFold(scheme, "wss")
 	}
-	return o
+}
+
+// forwardedScheme returns what the first trusted proxy received. Each proxy may add an entry, so the client has written
+// any that come before theirs.
+func (x *exchange) forwardedScheme() string {
+	list := strings.Join(x.in.Header["X-Forwarded-Proto"], ",")
+	if !strings.Contains(list, ",") {
+		return list
+	}
+	entries := strings.Split(list, ",")
+	proxies := max(1, strings.Count(x.forwardedFor(), ","))
+	return strings.TrimSpace(entries[max(0, len(entries)-proxies)])
 }
 
 func (p *Proxy) trusts(addr netip.Addr) bool {
