@@ -42,7 +42,7 @@ func TestEdgeProcessLifecycle(t *testing.T) {
 	first := stillServes("at first")
 	status := m.sh(t, "cat /proc/%s/status", first)
 	t.Log(regexp.MustCompile(`Rss.*`).FindAllString(status, -1))
-	for _, want := range []string{"Uid:\t65531\t65531\t65531", "CapPrm:\t0000000000001400", "NoNewPrivs:\t1"} {
+	for _, want := range []string{"Uid:\t65531\t65531\t65531", "CapPrm:\t0000000000003400", "NoNewPrivs:\t1"} {
 		if !strings.Contains(status, want) {
 			t.Errorf("the edge process lacks %q:\n%s", want, status)
 		}
