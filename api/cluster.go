@@ -95,10 +95,8 @@ func (s *Submission) UnmarshalJSON(b []byte) error {
 type Registered struct {
 	Jobs  []RegisteredJob // in file order
 	Index uint64
-	// OutdatedSecrets lists the secrets that are pinned to an older value because a submitted job was rolled back.
-	OutdatedSecrets []string `json:",omitempty"`
 	// Warnings describes settings that are valid, but probably mistakes.
-	Warnings []string `json:",omitempty"`
+	Warnings []Problem `json:",omitempty"`
 	// NewVolumes lists the volumes that Cube will create.
 	NewVolumes []NewVolume `json:",omitempty"`
 }
@@ -120,7 +118,8 @@ type StopRequest struct {
 
 // Validation is the response from /v1/validate.
 type Validation struct {
-	Jobs []*Job
+	Jobs     []*Job
+	Warnings []Problem `json:",omitempty"` // those of Registered.Warnings that only depend on the file
 }
 
 // Jobs is the API for querying and managing jobs.

@@ -6,7 +6,8 @@ type Forecast struct {
 	// CheckIndex can be passed as Submission.CheckIndex to make the submission fail if any of its jobs has changed
 	// since the forecast.
 	CheckIndex uint64
-	Index      uint64 // Raft index of the state that the forecast is based on
+	Index      uint64    // Raft index of the state that the forecast is based on
+	Warnings   []Problem `json:",omitempty"` // the same as Registered.Warnings
 }
 
 // Changes reports whether the submission would change anything.
@@ -33,8 +34,6 @@ type JobForecast struct {
 
 	// Summary describes the job's version, such as "new" or "no changes to version 3".
 	Summary string
-	// ScaleWarning is set if the submission would undo the most recent 'cube task scale'.
-	ScaleWarning string `json:",omitempty"`
 	// Losses lists what the submission would need consent for.
 	Losses []Loss `json:",omitempty"`
 	// NewVolumes lists the volumes that Cube would create.

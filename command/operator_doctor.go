@@ -100,7 +100,7 @@ func printDoctorReport(s *session, f format, r *api.DoctorReport) {
 		countOf(r.Nodes, "node"), result))
 }
 
-func printFinding(s *session, f format, finding *api.Finding) {
+func printFinding(s *session, f format, finding *api.Problem) {
 	line := func(indent, text string) {
 		if text != "" {
 			s.print(indent + printable(text) + "\n")
@@ -121,12 +121,12 @@ func printFinding(s *session, f format, finding *api.Finding) {
 		} else {
 			line("  ", subject.Name+subject.Detail)
 		}
-		line("    Fix: ", subject.Fix)
+		line("    Fix: ", subject.Hint)
 	}
 	if more := len(finding.Subjects) - len(shown); more > 0 {
 		line("  ", fmt.Sprintf("and %d more (use -verbose to list them)", more))
 	}
 	line("  ", finding.Reason)
-	line("  Fix: ", finding.Fix)
+	line("  Fix: ", finding.Hint)
 	s.print("\n")
 }

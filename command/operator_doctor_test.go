@@ -28,11 +28,11 @@ func TestOperatorDoctor(t *testing.T) {
 	p.cube(255, "operator", "doctor", "-ignore", "disk,dsik")
 	p.complains(`unknown check "dsik": must be one of autostart, `)
 
-	many := api.Finding{Check: "disk", Severity: api.SeverityWarning, Summary: "Full", Reason: "Bad.", Fix: "Clean."}
+	many := api.Problem{Check: "disk", Severity: api.SeverityWarning, Summary: "Full", Reason: "Bad.", Hint: "Clean."}
 	for i := range 7 {
-		many.Subjects = append(many.Subjects, api.FindingSubject{Name: fmt.Sprint("n", i), Detail: "\x1b[2J"})
+		many.Subjects = append(many.Subjects, api.ProblemSubject{Name: fmt.Sprint("n", i), Detail: "\x1b[2J"})
 	}
-	c.report.Findings = []api.Finding{many}
+	c.report.Findings = []api.Problem{many}
 	p.fresh()
 	p.cube(1, "operator", "doctor")
 	p.shows("Warning: Full [disk]\n  n0: \\x1b[2J\n",
@@ -41,8 +41,8 @@ func TestOperatorDoctor(t *testing.T) {
 		t.Errorf("all subjects are listed:\n%s", p.stdout.String())
 	}
 
-	c.report.Findings = append(c.report.Findings, api.Finding{Check: "node", Severity: api.SeverityError,
-		Summary: "Down", Subjects: []api.FindingSubject{{Name: "a", Fix: "Start a."}, {Name: "b", Fix: "Start b."}}})
+	c.report.Findings = append(c.report.Findings, api.Problem{Check: "node", Severity: api.SeverityError,
+		Summary: "Down", Subjects: []api.ProblemSubject{{Name: "a", Hint: "Start a."}, {Name: "b", Hint: "Start b."}}})
 	p.cube(2, "operator", "doctor", "-verbose")
 	p.shows("n6", "Error: Down [node]\n  a\n    Fix: Start a.\n  b\n    Fix: Start b.\n\n", "1 error, 1 warning\n")
 	p.cube(2, "operator", "doctor", "-json")

@@ -45,9 +45,7 @@ func changeJob(ctx context.Context, s *session, o *runFlags, action, name string
 	if err != nil {
 		return failed(err, "%s %q", action, name)
 	}
-	for _, warning := range registered.Warnings {
-		fmt.Fprintf(s.Stderr, "Warning: %s\n", printable(warning))
-	}
+	s.printWarnings(registered.Warnings)
 	switch {
 	case o.json:
 		_, err = (&readFlags{json: true}).emit(s, registered)

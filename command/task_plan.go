@@ -61,6 +61,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			if err != nil {
 				return failed(err, "planning %q", input.path)
 			}
+			s.printWarnings(forecast.Warnings)
 			done, err := read.emit(s, forecast)
 			if err != nil {
 				return err
@@ -90,9 +91,6 @@ func printForecast(s *session, f *api.Forecast, what string) {
 			continue
 		}
 		printDiff(s, j.Diff, 0, " ("+printable(j.Summary)+")")
-		if j.ScaleWarning != "" {
-			s.print("\n" + s.style.paint(yellow, printable(j.ScaleWarning)) + "\n")
-		}
 		if len(j.NewVolumes) > 0 {
 			s.print("\n")
 			printNewVolumes(s, j.NewVolumes)

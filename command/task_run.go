@@ -62,13 +62,7 @@ $ cube task run -var version=1.28 web.hcl`,
 				return failed(err, "running %q", input.path)
 			}
 			printNewVolumes(s, registered.NewVolumes)
-			for _, warning := range registered.Warnings {
-				fmt.Fprintf(s.Stderr, "Warning: %s\n", printable(warning))
-			}
-			for _, name := range registered.OutdatedSecrets {
-				fmt.Fprintf(s.Stderr, "Warning: using an earlier value of secret %q, because the current value was "+
-					"rolled back. To try again, run 'cube secret set %s'\n", name, printable(s.hintName(name)))
-			}
+			s.printWarnings(registered.Warnings)
 			if o.detach {
 				printEvaluations(s, registered)
 				printRerunHints(ctx, s, cluster, registered)

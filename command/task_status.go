@@ -75,7 +75,7 @@ $ cube task status web`,
 
 func listedProblems(jobs []*api.JobSummary) (problems []api.Problem) {
 	for _, j := range jobs {
-		if j.BackupProblem != nil && !slices.Contains(problems, *j.BackupProblem) {
+		if j.BackupProblem != nil && !slices.ContainsFunc(problems, j.BackupProblem.Same) {
 			problems = append(problems, *j.BackupProblem)
 		}
 		for _, m := range j.Maintenance {
@@ -105,7 +105,7 @@ func printAllProblems(ctx context.Context, s *session, cluster api.Cluster, q ap
 	}
 	kinds := []api.ProblemKind{api.ProblemNode, api.ProblemServer, api.ProblemVolume}
 	for _, p := range status.Problems {
-		if slices.Contains(kinds, p.Kind) && !slices.Contains(problems, p) {
+		if slices.Contains(kinds, p.Kind) && !slices.ContainsFunc(problems, p.Same) {
 			problems = append(problems, p)
 		}
 	}

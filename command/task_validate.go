@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/api/wording"
 	"cube/jobspec"
 )
 
@@ -51,6 +52,7 @@ prints the jobs in the file with defaults filled in.`,
 				}
 				shown[i] = j.Redacted()
 			}
+			s.printWarnings(wording.FileWarnings(file.Jobs))
 			if done, err := read.emit(s, shown); done {
 				return err
 			}

@@ -48,7 +48,6 @@ func (v *variableFlags) submission(s *session, file sourceFile) (api.Submission,
 			return sub, failed(err, "reading %q", file.path)
 		}
 	}
-	s.warnAboutTasks(sub)
 	return sub, s.checkFileNamespaces(sub)
 }
 

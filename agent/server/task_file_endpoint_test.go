@@ -29,11 +29,11 @@ func TestPlanWarnsAboutManualScaling(t *testing.T) {
 	withTenants(t, func(t *testing.T, w tenants) {
 		w.granted("ada", api.RoleDeveloper, "shop").expect(200, "", "POST /v1/jobs/shop:web/scale", `{"Count": 5}`)
 		root := w.as("root")
-		root.expect(200, `"ScaleWarning":"ada manually scaled web from 3 to 5. This file sets the count to 3"`,
+		root.expect(200, `"Summary":"ada manually scaled web from 3 to 5. This file sets the count to 3"`,
 			"POST /v1/plan", api.Submission{Job: tenantJob("shop:web", 3)})
 		plan := root.expect(200, `"Summary":"version 2"`, "POST /v1/plan",
 			api.Submission{Job: tenantJob("shop:web", 5)})
-		if strings.Contains(plan, "ScaleWarning") {
+		if strings.Contains(plan, "Warnings") {
 			t.Errorf("a file with the scaled count got a warning: %s", plan)
 		}
 	})

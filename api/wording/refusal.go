@@ -171,7 +171,7 @@ func endSentence(text string) string {
 }
 
 // UnknownAllowEntry warns about an entry in a port's allow list that names no job, or no task of its job.
-func UnknownAllowEntry(job, port, entry string) string {
-	return fmt.Sprintf(`job %q: port %q allows %q, but namespace %q has no such job or task. Entries have the form `+
-		`"job", "job/task" or "namespace:job"`, job, port, entry, api.NamespaceOf(job))
+func UnknownAllowEntry(job, port, entry string) api.Problem {
+	return JobWarning(job, fmt.Sprintf("job %q: port %q allows %q, but namespace %q has no such job or task", job, port,
+		entry, api.NamespaceOf(job)), `Entries have the form "job", "job/task" or "namespace:job".`)
 }

@@ -1,7 +1,6 @@
 package wording
 
 import (
-	"fmt"
 	"slices"
 
 	"cube/api"
@@ -74,19 +73,10 @@ func NotHealthy(a *api.Allocation) string {
 // Standby explains why a healthy instance gets no traffic.
 const Standby = "standby: a routing-only check does not pass"
 
-// LostRestrictions warns about the routes to which a job's next version admits more visitors than before, or
-// than it seems to.
-func LostRestrictions(before, next *api.Job) (warnings []string) {
+// LostRestrictions warns about the routes to which a job's next version admits more visitors.
+func LostRestrictions(before, next *api.Job) (warnings []api.Problem) {
 	for _, pattern := range before.RestrictionsMissingIn(next) {
-		warnings = append(warnings, pattern+" has lost its 'password' or 'from' setting")
-	}
-	for _, t := range next.Tasks {
-		for _, r := range t.Routes {
-			for _, w := range t.RestrictionsHiddenBy(&r) {
-				warnings = append(warnings, fmt.Sprintf("%s lacks the 'password' or 'from' setting of %s, because an "+
-					"exact host wins over a wildcard. Give it a route of its own", r.Host+w.Path, w.Pattern()))
-			}
-		}
+		warnings = append(warnings, JobWarning(next.Name, pattern+" loses its 'password' or 'from' setting", ""))
 	}
 	return warnings
 }

@@ -129,7 +129,7 @@ func CheckNames(names []string) error {
 
 // Diagnose runs all checks except the ignored ones. It doesn't modify f.
 func Diagnose(f *Facts, ignore []string) *api.DoctorReport {
-	report := &api.DoctorReport{Findings: []api.Finding{}, Servers: len(responding(f.Servers)),
+	report := &api.DoctorReport{Findings: []api.Problem{}, Servers: len(responding(f.Servers)),
 		Nodes: len(responding(f.Nodes))}
 	for _, c := range checks() {
 		if c.production && f.Dev || slices.Contains(ignore, c.name) {
@@ -141,7 +141,7 @@ func Diagnose(f *Facts, ignore []string) *api.DoctorReport {
 		report.Checks++
 	}
 	severities := []api.Severity{api.SeverityError, api.SeverityWarning}
-	slices.SortStableFunc(report.Findings, func(a, b api.Finding) int {
+	slices.SortStableFunc(report.Findings, func(a, b api.Problem) int {
 		return slices.Index(severities, a.Severity) - slices.Index(severities, b.Severity)
 	})
 	return report

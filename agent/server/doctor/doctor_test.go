@@ -303,7 +303,7 @@ func TestFaults(t *testing.T) {
 			}
 			f := report.Findings[0]
 			tested[f.Check] = true
-			if !strings.Contains(f.Subjects[0].Detail, fault.detail) || !strings.Contains(f.Fix, fault.fix) {
+			if !strings.Contains(f.Subjects[0].Detail, fault.detail) || !strings.Contains(f.Hint, fault.fix) {
 				t.Errorf("want the detail %q and the fix %q, got %+v", fault.detail, fault.fix, f)
 			}
 			if got := describe(Diagnose(c.Facts, []string{f.Check})); got != nil {
@@ -385,7 +385,7 @@ func TestGrouping(t *testing.T) {
 	var got []string
 	for _, finding := range Diagnose(f, nil).Findings {
 		got = append(got, fmt.Sprintf("%s %d, common fix: %v, own fix: %v", finding.Check, len(finding.Subjects),
-			finding.Fix != "", finding.Subjects[0].Fix != ""))
+			finding.Hint != "", finding.Subjects[0].Hint != ""))
 	}
 	want := []string{"node 30, common fix: false, own fix: true", "disk 100, common fix: true, own fix: false",
 		"live-restore 5000, common fix: true, own fix: false"}

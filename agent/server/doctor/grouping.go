@@ -37,7 +37,7 @@ func (i issue) urgentIf(condition bool) issue {
 // findings collects the results of one check. Issues with the same severity and summary become a single finding.
 type findings struct {
 	check string
-	list  []api.Finding
+	list  []api.Problem
 	index map[issue]int // position in list, by severity and summary
 }
 
@@ -52,23 +52,23 @@ func (f *findings) add(i issue, name, format string, args ...any) {
 		at = len(f.list)
 		f.index[key] = at
 		f.list = append(f.list,
-			api.Finding{Check: f.check, Severity: i.severity, Summary: plain(i.summary), Reason: i.reason})
+			api.Problem{Check: f.check, Severity: i.severity, Summary: plain(i.summary), Reason: i.reason})
 	}
 	f.list[at].Subjects = append(f.list[at].Subjects,
-		api.FindingSubject{Name: plain(name), Detail: plain(fmt.Sprintf(format, args...)), Fix: plain(i.fix)})
+		api.ProblemSubject{Name: plain(name), Detail: plain(fmt.Sprintf(format, args...)), Hint: plain(i.fix)})
 }
 
 // grouped returns the findings. If all subjects have the same fix, it is set once on the finding instead.
-func (f *findings) grouped() []api.Finding {
+func (f *findings) grouped() []api.Problem {
 	for i := range f.list {
 		subjects := f.list[i].Subjects
-		slices.SortStableFunc(subjects, func(a, b api.FindingSubject) int { return cmp.Compare(a.Name, b.Name) })
-		if slices.ContainsFunc(subjects, func(s api.FindingSubject) bool { return s.Fix != subjects[0].Fix }) {
+		slices.SortStableFunc(subjects, func(a, b api.ProblemSubject) int { return cmp.Compare(a.Name, b.Name) })
+		if slices.ContainsFunc(subjects, func(s api.ProblemSubject) bool { return s.Hint != subjects[0].Hint }) {
 			continue
 		}
-		f.list[i].Fix = subjects[0].Fix
+		f.list[i].Hint = subjects[0].Hint
 		for j := range subjects {
-			subjects[j].Fix = ""
+			subjects[j].Hint = ""
 		}
 	}
 	return f.list

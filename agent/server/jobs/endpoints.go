@@ -47,12 +47,7 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 	out, err := s.replica.WriteJobs(&fsm.RegisterJobs{Jobs: withoutSharedSource(jobs), CheckIndex: sub.CheckIndex}, w)
 	if err == nil {
 		out.NewVolumes = volumes
-		out.Warnings = slices.Concat(allowWarnings(s.replica.Snapshot(), jobs), envFileWarnings(before, jobs),
-			guestWarnings(jobs))
-		for _, j := range jobs {
-			out.Warnings = append(out.Warnings, wording.LostRestrictions(before.Job(j.Name), j)...)
-		}
-		out.OutdatedSecrets = outdatedSecrets(s.replica.Snapshot(), out.Jobs)
+		out.Warnings = warnings(before, jobs)
 	}
 	return out, explainRouteError(ctx, err, jobs...)
 }

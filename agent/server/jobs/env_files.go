@@ -7,7 +7,6 @@ import (
 	"cube/agent/server/keyring"
 	"cube/agent/server/view"
 	"cube/api"
-	"cube/fsm"
 )
 
 // keepEnvValues takes the values of the env files that were not submitted from the job's current version. Such files
@@ -78,22 +77,4 @@ func envFiles(j *api.Job) []api.EnvFile {
 		return nil
 	}
 	return j.Source.EnvFiles
-}
-
-// envFileWarnings says where values came from, if the submitter may expect otherwise.
-func envFileWarnings(before *fsm.Snapshot, jobs []*api.Job) (warnings []string) {
-	for _, j := range jobs {
-		for _, f := range envFiles(j) {
-			switch {
-			case f.Missing && len(f.Keys) > 0:
-				warnings = append(warnings,
-					fmt.Sprintf("%s not found, so job %q keeps its current values", f.Path, j.Name))
-			case f.Missing && f.Optional && before.Job(j.Name) == nil:
-				warnings = append(warnings, fmt.Sprintf("job %q uses the values in .env. To override some, "+
-					"such as its database, put them in %s", j.Name, f.Path))
-			}
-		}
-	}
-	slices.Sort(warnings)
-	return slices.Compact(warnings)
 }

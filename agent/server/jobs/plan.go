@@ -42,8 +42,8 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 			warnAboutMaximums(f, snapshot, jobs, o)
 			for i, j := range jobs {
 				f.Jobs[i].NewVolumes = volumes.ToCreate(snapshot, j)
-				f.Jobs[i].ScaleWarning = wording.ScaleWarning(snapshot.Job(j.Name), j)
 			}
+			f.Warnings = warnings(snapshot, jobs)
 			return f, nil
 		})
 	if err == nil { // Waiting for nodes must not count toward OnLeader's concurrency limit.

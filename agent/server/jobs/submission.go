@@ -12,6 +12,7 @@ import (
 	"cube/agent/server/view"
 	"cube/agent/server/volumes"
 	"cube/api"
+	"cube/api/wording"
 	"cube/fsm"
 	"cube/jobspec"
 )
@@ -70,7 +71,7 @@ func (s *Service) ValidateJobs(ctx context.Context, sub api.Submission) (*api.Va
 	if err := s.ingress.CheckCertificates(own); err != nil {
 		return nil, err
 	}
-	v := &api.Validation{}
+	v := &api.Validation{Warnings: wording.FileWarnings(jobs)}
 	for _, j := range jobs {
 		v.Jobs = append(v.Jobs, j.Redacted())
 	}
@@ -178,24 +179,6 @@ func (s *Service) asStored(snapshot *fsm.Snapshot, jobs []*api.Job) (err error) 
 		}
 	}
 	return s.keyring.SealJobs(jobs)
-}
-
-// outdatedSecrets returns the value for api.Registered.OutdatedSecrets.
-func outdatedSecrets(snapshot *fsm.Snapshot, jobs []api.RegisteredJob) (names []string) {
-	for _, registered := range jobs {
-		j := snapshot.JobVersion(registered.Name, registered.Version)
-		if j == nil {
-			continue
-		}
-		for name, version := range j.SecretVersions() {
-			c, err := snapshot.Secret(name)
-			if err == nil && version != c.Last && slices.Contains(c.RolledBack, j.Name) {
-				names = append(names, name)
-			}
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
 }
 
 // withoutSharedSource drops the task file from jobs that are in different namespaces. A reader of one of the jobs

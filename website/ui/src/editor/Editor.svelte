@@ -134,7 +134,7 @@
     }
   }
 
-  function leave({ Jobs, OutdatedSecrets }: Registered): string {
+  function leave({ Jobs }: Registered): string {
     draft.reset(draft.base);
     draft.save();
     const submitted = Jobs.filter((j) => j.Changed);
@@ -142,10 +142,7 @@
     document.querySelector('main')?.focus(); // the focused element is about to be removed
     router.go(jobURL(next.Name));
     const what = submitted.length > 1 ? plural(submitted.length, 'job') : `version ${next.Version} of ${next.Name}`;
-    const warning = OutdatedSecrets
-      ? `. These secrets use an earlier value due to a rollback: ${OutdatedSecrets.join(', ')}`
-      : '';
-    return `Submitted ${what}${warning}`;
+    return `Submitted ${what}`;
   }
 
   /** Other problems have the code conflict too, so this plans again to see whether a job has changed. */

@@ -17,7 +17,6 @@
   {#each new Set(job.Losses?.map((loss) => loss.Message)) as message}
     <Notice tone="error"><Prose text={sentence(message)} /></Notice>
   {/each}
-  {#if job.ScaleWarning}<Notice tone="warning">{job.ScaleWarning}</Notice>{/if}
   {#each job.Tasks ?? [] as task (task.Task)}
     <div>
       <p><strong>{job.Tasks?.length === 1 ? 'Instances' : task.Task}:</strong> {task.Summary}</p>

@@ -1,6 +1,7 @@
 <!-- The result of a review: the problems in the file, or what running it would do. -->
 <script lang="ts">
   import Failure from '../components/Failure.svelte';
+  import Notice from '../components/Notice.svelte';
   import Prose from '../components/Prose.svelte';
   import Status from '../components/Status.svelte';
   import { denial } from '../lib/access.svelte';
@@ -17,7 +18,7 @@
   }
   let { review, edited, reveal }: Props = $props();
 
-  const { error, missing, problems, jobs, forecast } = $derived(review.result);
+  const { error, missing, problems, jobs, forecast, warnings } = $derived(review.result);
 
   const [tone, headline]: [Tone, string] = $derived.by(() => {
     if (problems.length > 0) return ['error', plural(problems.length, 'problem')];
@@ -56,6 +57,10 @@
       {/each}
     </ul>
   {/if}
+
+  {#each warnings ?? [] as { Summary, Reason, Hint = '' }}
+    <Notice tone="warning"><Prose text="{sentence(Summary)}. {Reason} {Hint}" /></Notice>
+  {/each}
 
   {#if missing.length > 0}
     <p>To see the plan, enter a value for <strong>{missing.map((v) => v.Name).join(', ')}</strong> under Variables.</p>

@@ -2,6 +2,7 @@
 // running it would change.
 import { denial } from '../lib/access.svelte';
 import { ApiError, post } from '../lib/api';
+import type { Problem } from '../lib/types';
 import type { Draft } from './draft.svelte';
 import type { ErrorDetail, Forecast, Job, Registered, Variable } from './types';
 
@@ -17,6 +18,7 @@ interface Result {
   problems: ErrorDetail[];
   /** The names of the jobs, if the file is valid. */
   jobs: string[];
+  warnings?: Problem[];
   forecast?: Forecast;
   /** Exactly what the forecast is for. */
   submission?: object;
@@ -91,9 +93,11 @@ export class Review {
     this.#draft.protect(variables);
 
     const submission = this.#draft.submission(variables);
-    const jobs = (await post<{ Jobs: Job[] }>('/v1/validate', submission, signal)).Jobs.map((job) => job.Name);
-    if (jobs.some((job) => denial('run', job))) return { ...nothing, jobs };
-    return { ...nothing, jobs, submission, forecast: await post<Forecast>('/v1/plan', submission, signal) };
+    const valid = await post<{ Jobs: Job[]; Warnings?: Problem[] }>('/v1/validate', submission, signal);
+    const jobs = valid.Jobs.map((job) => job.Name);
+    if (jobs.some((job) => denial('run', job))) return { ...nothing, jobs, warnings: valid.Warnings };
+    const forecast = await post<Forecast>('/v1/plan', submission, signal);
+    return { ...nothing, jobs, submission, forecast, warnings: forecast.Warnings };
   }
 
   /** A variable without a value is not a mistake in the file, so it is reported by the form instead. */

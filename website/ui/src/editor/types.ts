@@ -1,4 +1,5 @@
 // The API's types for task files. Each has the same name in the Go package api.
+import type { Problem } from '../lib/types';
 import type { Loss } from '../lib/consent.svelte';
 import type { Diff } from '../pages/job/types';
 
@@ -50,7 +51,6 @@ export interface JobForecast {
   Changed: boolean;
   Summary: string;
   Losses?: Loss[];
-  ScaleWarning?: string;
   Message?: string;
   Diff: Diff;
   Tasks?: TaskForecast[];
@@ -59,9 +59,9 @@ export interface JobForecast {
 export interface Forecast {
   Jobs: JobForecast[];
   CheckIndex: number;
+  Warnings?: Problem[];
 }
 
 export interface Registered {
   Jobs: { Name: string; Version: number; Changed: boolean }[];
-  OutdatedSecrets?: string[];
 }

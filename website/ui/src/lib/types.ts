@@ -32,3 +32,13 @@ export interface EventView {
   By?: string;
   Failed?: boolean;
 }
+
+export interface Problem {
+  Kind: 'job' | 'node' | 'server' | 'route' | 'volume' | 'namespace';
+  Name: string;
+  Severity: 'error' | 'warning';
+  Summary: string;
+  Reason: string;
+  Hint?: string;
+  Subjects?: { Name: string; Detail?: string; Hint?: string }[];
+}

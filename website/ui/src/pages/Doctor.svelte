@@ -11,18 +11,11 @@
   import { slowRequest } from '../lib/api';
   import { compute } from '../lib/compute.svelte';
   import { number, plural } from '../lib/format';
+  import type { Problem } from '../lib/types';
 
   /** See api.DoctorReport. */
   interface Report {
-    Findings:
-      | {
-          Severity: 'error' | 'warning';
-          Summary: string;
-          Reason?: string;
-          Fix?: string;
-          Subjects: { Name: string; Detail?: string; Fix?: string }[] | null;
-        }[]
-      | null;
+    Findings: Problem[] | null;
     Checks: number;
     Servers: number;
     Nodes: number;
@@ -46,16 +39,16 @@
     <Result of={report}>
       {#snippet children({ Findings, Checks, Servers, Nodes, ImagesOmitted })}
         {#each Findings ?? [] as finding}
-          {const subjects = $derived(finding.Subjects?.filter((s) => s.Name || s.Detail || s.Fix) ?? [])}
+          {const subjects = $derived(finding.Subjects?.filter((s) => s.Name || s.Detail || s.Hint) ?? [])}
           <Card title={finding.Summary}>
             {#snippet actions()}<Status pill status={finding.Severity} tone={finding.Severity} />{/snippet}
             <dl class="facts">
               {#if subjects.length > 0}
                 <dt>Found</dt>
                 <dd class="stack tight">
-                  {#each subjects.slice(0, maxSubjects) as { Name, Detail = '', Fix }}
+                  {#each subjects.slice(0, maxSubjects) as { Name, Detail = '', Hint }}
                     <p><strong>{Name}{Name && Detail && ':'}</strong> <Prose text={Detail} /></p>
-                    {#if Fix}<p class="muted"><Prose text={Fix} /></p>{/if}
+                    {#if Hint}<p class="muted"><Prose text={Hint} /></p>{/if}
                   {/each}
                   {#if subjects.length > maxSubjects}<p class="muted">
                       And {number(subjects.length - maxSubjects)} more
@@ -64,8 +57,8 @@
               {/if}
               {#if finding.Reason}<dt>Risk</dt>
                 <dd><Prose text={finding.Reason} /></dd>{/if}
-              {#if finding.Fix}<dt>Fix</dt>
-                <dd><Prose text={finding.Fix} /></dd>{/if}
+              {#if finding.Hint}<dt>Fix</dt>
+                <dd><Prose text={finding.Hint} /></dd>{/if}
             </dl>
           </Card>
         {:else}

@@ -4,6 +4,7 @@
   import { post } from '../../lib/api';
   import { plural } from '../../lib/format';
   import { jobURL } from '../../lib/router.svelte';
+  import { changeJob } from './change';
   import { jobPath } from './paths';
   import RunNow from './RunNow.svelte';
   import type { JobOverview } from './types';
@@ -38,10 +39,8 @@
     scaleTask(tasks[0].Name);
   }
 
-  async function change(route: string, body: object, done: string) {
-    await post(jobPath(job.Name, route), { ...body, CheckIndex: seen!.ModifyIndex });
-    return done;
-  }
+  const change = (route: string, body: object, done: string) =>
+    changeJob(job.Name, route, { ...body, CheckIndex: seen!.ModifyIndex }, done);
 
   async function stop() {
     await post(jobPath(job.Name, 'stop'));

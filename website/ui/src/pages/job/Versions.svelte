@@ -6,8 +6,8 @@
   import Pager, { pageOffset } from '../../components/Pager.svelte';
   import Status from '../../components/Status.svelte';
   import Time from '../../components/Time.svelte';
-  import { post } from '../../lib/api';
   import { watch } from '../../lib/live.svelte';
+  import { changeJob } from './change';
   import { jobPath } from './paths';
   import SpecDiff from './SpecDiff.svelte';
   import type { ChangePage, JobOverview } from './types';
@@ -18,10 +18,8 @@
   const changes = watch<ChangePage>(() => jobPath(name, 'changes', { limit: size, offset: pageOffset(size) }));
   let checkIndex = 0;
 
-  async function revert(version: number) {
-    await post(jobPath(name, 'revert'), { To: `${version}`, CheckIndex: checkIndex });
-    return `Reverting to version ${version}`;
-  }
+  const revert = (version: number) =>
+    changeJob(name, 'revert', { To: `${version}`, CheckIndex: checkIndex }, `Reverting to version ${version}`);
 </script>
 
 <Load of={changes}>

@@ -1,5 +1,5 @@
 // The responses of api.JobBrowser. Each type has the same name in the Go package api.
-import type { Resources } from '../../lib/types';
+import type { Problem, Resources } from '../../lib/types';
 import type { Maintenance } from '../routes/routing';
 
 /** Counts by state or status. Those without any are omitted. */
@@ -25,7 +25,7 @@ export interface JobSummary {
 }
 
 export interface JobRow extends JobSummary {
-  Problem?: { Severity: 'error' | 'warning'; Summary: string; Reason: string; Hint?: string };
+  Problem?: Problem;
   Addresses?: { Name: string; URL?: string; Problem?: string }[];
   NextRun?: string;
   LastRun?: JobSummary;

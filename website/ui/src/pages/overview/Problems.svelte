@@ -6,7 +6,8 @@
   import { unconfirmed } from '../../lib/live.svelte';
   import { jobURL, nodeURL } from '../../lib/router.svelte';
   import { socket } from '../../lib/socket.svelte';
-  import type { ClusterStatus, Problem } from './status';
+  import type { Problem } from '../../lib/types';
+  import type { ClusterStatus } from './status';
 
   let { status }: { status: ClusterStatus } = $props();
 

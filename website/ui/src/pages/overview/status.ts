@@ -1,13 +1,4 @@
-import type { Fill } from '../../lib/types';
-
-export interface Problem {
-  Kind: 'job' | 'node' | 'server' | 'route' | 'volume' | 'namespace';
-  Name: string;
-  Severity: 'error' | 'warning';
-  Summary: string;
-  Reason?: string;
-  Hint?: string;
-}
+import type { Fill, Problem } from '../../lib/types';
 
 export interface NodeLossCheck {
   Tolerated: 'yes' | 'no' | 'unknown';

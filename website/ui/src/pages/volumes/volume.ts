@@ -2,7 +2,7 @@
 import { namespaceOf, qualified } from '../../lib/access.svelte';
 import { bytes, percent, shellQuote } from '../../lib/format';
 import type { Tone } from '../../lib/tone';
-import type { Problem } from '../overview/status';
+import type { Problem } from '../../lib/types';
 
 export interface VolumeView {
   Name: string;

@@ -1,0 +1,90 @@
+package wording
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"cube/api"
+)
+
+// JobWarning returns a warning about a submitted job. The summary names what it is about, and the hint may be empty.
+func JobWarning(job, summary, hint string) api.Problem {
+	return api.Problem{Kind: api.ProblemJob, Name: job, Severity: api.SeverityWarning, Summary: summary, Hint: hint}
+}
+
+// FileWarnings finds the settings that are valid, but probably don't do what the user expects. It needs no cluster.
+func FileWarnings(jobs []*api.Job) (warnings []api.Problem) {
+	for _, j := range jobs {
+		for _, t := range j.Tasks {
+			warn := func(summary, hint string) {
+				name := j.Name
+				if t.Name != api.ShortName(j.Name) {
+					name += "/" + t.Name
+				}
+				warnings = append(warnings, JobWarning(j.Name, fmt.Sprintf("task %q: %s", name, summary), hint))
+			}
+			warnAboutTraffic(t, warn)
+			warnAboutHooks(t, warn)
+			if api.TraitsOf(t.Driver).Guest {
+				warnAboutGuest(t, j.Type, warn)
+			}
+		}
+	}
+	return warnings
+}
+
+func warnAboutTraffic(t *api.Task, warn func(summary, hint string)) {
+	if t.Update.Canary == 0 && slices.ContainsFunc(t.Routes, func(r api.Route) bool { return r.Canary != nil }) {
+		warn(`a route's "canary" attribute has no effect without canaries`, "Add update { canary = 1 }.")
+	}
+	for _, r := range t.Routes {
+		for _, w := range t.RestrictionsHiddenBy(&r) {
+			warn(fmt.Sprintf("%s lacks the 'password' or 'from' setting of %s", r.Host+w.Path, w.Pattern()),
+				"An exact host wins over a wildcard, so give the path a route of its own.")
+		}
+	}
+	for _, p := range t.Ports {
+		if p.Static != 0 && p.Public == nil {
+			warn(fmt.Sprintf("static port %d is private to the cluster", p.Static), fmt.Sprintf(
+				"To open it, add public = true to port %q. To hide this warning, add public = false.", p.Label))
+		}
+	}
+	labels, _ := t.Config["labels"].(map[string]any)
+	for name := range labels {
+		if strings.HasPrefix(name, "traefik.") {
+			warn("Cube's edge ignores traefik.* labels", "Unless you run Traefik, use a route block.")
+			return
+		}
+	}
+}
+
+func warnAboutHooks(t *api.Task, warn func(summary, hint string)) {
+	for _, p := range t.Parts {
+		migrates := strings.Contains(p.Name+" "+strings.Join(p.Args, " "), "migrat")
+		if p.Kind == api.KindPrestart && migrates && (t.Count > 1 || t.Scale != nil) {
+			warn(fmt.Sprintf("prestart %q runs in every instance, possibly at the same time", p.Name),
+				"To run a migration once, use a release block.")
+		}
+	}
+}
+
+func warnAboutGuest(t *api.Task, kind api.JobType, warn func(summary, hint string)) {
+	if api.QEMUOptionsOf(t.Config).Volume == "" && !kind.Completes() {
+		warn("it loses all changes to its disk when it restarts",
+			"To keep them, add a volume block and set volume in its config block.")
+	}
+	for _, tmpl := range t.Templates {
+		to := path.Clean(tmpl.Destination)
+		if !strings.HasPrefix(to, "/cloud-init/") && !strings.HasPrefix(to, "/secrets/") {
+			warn(fmt.Sprintf("the guest can't see the template %q", to),
+				"Use a destination in /cloud-init, and read it from the CIDATA disk.")
+		}
+	}
+	reachesGuest := func(c api.Check) bool { return c.Type != api.CheckTCP }
+	if len(t.Ports) > 0 && !slices.ContainsFunc(t.Checks, reachesGuest) {
+		warn("it counts as healthy even if its guest doesn't boot, because QEMU accepts TCP connections itself",
+			"Add an http check.")
+	}
+}
