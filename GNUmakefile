@@ -35,12 +35,13 @@ test-all: tools test ## also test with Docker, machines in namespaces and a brow
 		echo "Left out: the slowest tests. To run them: make test-long"; exit $$status
 
 .PHONY: test-long
-test-long: TOOLS := valgrind:valgrind gcc:gcc
+test-long: TOOLS := valgrind:valgrind gcc:gcc docker-registry:docker-registry
 test-long: tools build ## run the slowest tests; needs root, an idle machine, 15 GB of disk space and two hours
 	$(MAKE) --no-print-directory test-race PKGS=./internal/cubetest
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestNemesis$$' -seeds 500
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessOperator$$' -seeds 500
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessWithStickyDisks$$' -seeds 200
+	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessReleases$$' -seeds 200
 	$(MAKE) --no-print-directory test-kernel
 	.ci/package-machine
 	.ci/engine-machines
@@ -50,6 +51,8 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 		-run '^(TestRevertAfterAMonth|TestReplacingInstancesAddsNoSeries)$$'
 	$(GO) test -tags integration,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
 		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestShipCode|TestRollingUpgrade|TestExamples)$$'
+	$(GO) test -tags integration,long -count=1 -timeout 30m ./internal/e2e -v -parallel 1 \
+		-run '^(TestImageTags)$$'
 
 .PHONY: test-kernel
 test-kernel: ## test the tunnel with the kernel's WireGuard, in an emulated machine; needs root, installs packages

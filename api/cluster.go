@@ -62,6 +62,8 @@ type Submission struct {
 	// Built holds the results of the file's build blocks. A task with no entry here keeps its current image, provided
 	// that its build block has not changed.
 	Built []BuiltImage `json:",omitempty"`
+	// Pull says which tasks follow a tag that has moved in its registry.
+	Pull PullPolicy `json:",omitempty"`
 	// Commit is recorded in the new versions. It is ignored without Source.
 	Commit *Commit `json:",omitempty"`
 	// CheckIndex, if set, must equal the highest modify index among the submitted jobs, or 0 if none of them exists

@@ -389,6 +389,8 @@ func formatValue(block, field string, v reflect.Value) string {
 		return ""
 	case block == "route" && field == "Password":
 		return strings.Trim(v.String(), "${}")
+	case field == "Image":
+		return strconv.Quote(ShortImage(v.String()))
 	case v.Kind() == reflect.String:
 		return strconv.Quote(v.String())
 	case block == "resources" && field == "CPU", block == "device" && field == "Share":

@@ -45,7 +45,7 @@ var driverTypes = []driverType{
 			{"cap_drop", OptionList, "Linux capabilities to drop, such as NET_RAW, or ALL."},
 			{"entrypoint", OptionList, "Override the image's entrypoint."},
 			{"extra_hosts", OptionList, "Entries for /etc/hosts, in the form name:address."},
-			{"force_pull", OptionBool, "Pull the image even if it is already present."},
+			{"force_pull", OptionBool, "Pull an image that has no digest even if it is already present."},
 			{"hostname", OptionString, "Hostname of the container."},
 			{"init", OptionBool, "Run an init process as PID 1. Default: true, unless the image has its own."},
 			{"labels", OptionMap, "Labels for the container. The prefix \"cube.\" is reserved."},

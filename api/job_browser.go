@@ -173,15 +173,16 @@ type ChangePage struct {
 
 // VersionChange describes who created a version and what it changed.
 type VersionChange struct {
-	Version     uint64
-	SubmittedAt time.Time
-	SubmittedBy string           `json:",omitempty"`
-	Origin      string           `json:",omitempty"` // see JobOverview.Origin
-	Stable      bool             `json:",omitempty"`
-	Stopped     bool             `json:",omitempty"`
-	Tags        []string         `json:",omitempty"`
-	Scaled      *Scaling         `json:",omitempty"`
-	Deployment  DeploymentStatus `json:",omitempty"` // status of the version's deployment, if it is still known
-	Diff        *Diff            `json:",omitempty"` // see Revision.Diff
-	Commit      *Commit          `json:",omitempty"`
+	Version      uint64
+	SubmittedAt  time.Time
+	SubmittedBy  string           `json:",omitempty"`
+	Origin       string           `json:",omitempty"` // see JobOverview.Origin
+	Stable       bool             `json:",omitempty"`
+	Stopped      bool             `json:",omitempty"`
+	Tags         []string         `json:",omitempty"`
+	Scaled       *Scaling         `json:",omitempty"`
+	Deployment   DeploymentStatus `json:",omitempty"` // status of the version's deployment, if it is still known
+	Diff         *Diff            `json:",omitempty"` // see Revision.Diff
+	ImageRemoved bool             `json:",omitempty"` // see Revision.ImageRemoved
+	Commit       *Commit          `json:",omitempty"`
 }

@@ -19,6 +19,8 @@ const (
 type Revision struct {
 	Job  *Job  // sensitive values are redacted
 	Diff *Diff `json:",omitempty"` // changes since the previous retained version; nil if there is none
+	// ImageRemoved means that an image or artifact has made room for newer ones, so a revert would be refused.
+	ImageRemoved bool `json:",omitempty"`
 }
 
 // TagRequest adds or removes a tag on a job version.

@@ -17,8 +17,9 @@ const (
 
 // FactsRequest asks a node for its MachineFacts.
 type FactsRequest struct {
-	Images []JobImage   `json:",omitempty"` // images to look up in their registries; at most MaxImageChecks
-	Peers  []netip.Addr `json:",omitempty"` // private addresses to contact; at most MaxProbedPeers
+	Images   []JobImage   `json:",omitempty"` // images to look up in their registries; at most MaxImageChecks
+	Unpinned []JobImage   `json:",omitempty"` // images whose copies to report; at most MaxImageChecks
+	Peers    []netip.Addr `json:",omitempty"` // private addresses to contact; at most MaxProbedPeers
 }
 
 // JobImage pairs an image with a job that uses it. The job's namespace determines which registry logins apply.
@@ -31,6 +32,7 @@ type MachineFacts struct {
 	Engine *EngineFacts `json:",omitempty"` // nil on servers, and if the container engine doesn't respond
 
 	LogShipping *LogShippingFacts `json:",omitempty"` // nil unless the node has a logs block
+	ImageCopies []ImageCopy       `json:",omitempty"` // of FactsRequest.Unpinned
 	SilentPeers []netip.Addr      `json:",omitempty"` // those of FactsRequest.Peers that did not respond
 
 	// Only servers set the following fields.
@@ -105,6 +107,7 @@ type EngineFacts struct {
 	NoMemoryLimit    bool
 	NoCPUShares      bool
 	PullFailures     []PullFailure `json:",omitempty"`
+	MovedTags        []JobImage    `json:",omitempty"` // pinned images whose tag has another digest by now
 }
 
 // PullFailure explains why an image can no longer be pulled.
@@ -120,6 +123,9 @@ func (f *MachineFacts) LimitForNode(r FactsRequest) {
 	f.Settings, f.Unreachable = nil, nil
 	f.SilentPeers = slices.DeleteFunc(slices.Clone(r.Peers),
 		func(p netip.Addr) bool { return !slices.Contains(f.SilentPeers, p) })
+	f.ImageCopies = slices.DeleteFunc(f.ImageCopies, func(c ImageCopy) bool {
+		return !slices.ContainsFunc(r.Unpinned, func(use JobImage) bool { return use.Image == c.Image })
+	})
 	f.Disks = slices.Clone(f.Disks[:min(len(f.Disks), MaxDisks)])
 	texts := []*string{&f.BootID, &f.WriteError, &f.Unit.Name, &f.Unit.KillMode, &f.Unit.Restart, &f.Unit.UnitFileState}
 	for i := range f.Disks {
@@ -137,6 +143,7 @@ func (f *MachineFacts) LimitForNode(r FactsRequest) {
 			}
 		}
 		e.PullFailures = requested
+		e.MovedTags = slices.DeleteFunc(e.MovedTags, func(use JobImage) bool { return !slices.Contains(r.Images, use) })
 		texts = append(texts, &e.Dir, &e.DefaultLogDriver, &e.RuncVersion)
 		for i := range requested {
 			texts = append(texts, &requested[i].Error)

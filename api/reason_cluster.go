@@ -59,6 +59,7 @@ const (
 	ReasonRevertOpensPath ReasonCode = "revert-opens-path" // args: the restricted route, job
 	ReasonOnlyRestricted  ReasonCode = "only-restricted"
 	ReasonRevertRouteLost ReasonCode = "revert-route-lost" // args: the route or port that is no longer available
+	ReasonRevertNoImage   ReasonCode = "revert-no-image"   // the stable version has given up its image
 	ReasonNoStableVersion ReasonCode = "no-stable-version" // there is no stable version to revert to
 	ReasonSuperseded      ReasonCode = "superseded"        // args: new version
 	ReasonJobStopped      ReasonCode = "job-stopped"       // the job was stopped

@@ -183,6 +183,9 @@ func (r *runner) start(a *instance.Allocation, d *managedDriver) {
 			return instance.StartFailed{Err: err}
 		}
 		h, at, err := r.c.startInstance(ctx, d.Driver, c, request.progress)
+		if err != nil && r.c.makeRoomAfter(ctx, d.Driver, err) {
+			h, at, err = r.c.startInstance(ctx, d.Driver, c, request.progress)
+		}
 		if err != nil {
 			r.pingEngine(ctx, d)
 			if failed, ok := errors.AsType[*driver.StartError](err); ok && failed.Failure == api.FailureEngine {

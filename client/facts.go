@@ -17,6 +17,7 @@ func (c *Client) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFa
 	start := time.Now()
 	silent := c.probePeers(ctx, r.Peers)
 	facts := &api.MachineFacts{Engine: c.engineFacts(ctx, r.Images[:min(len(r.Images), api.MaxImageChecks)])}
+	facts.ImageCopies = c.imageCopies(ctx, r.Unpinned[:min(len(r.Unpinned), api.MaxImageChecks)])
 	facts.SilentPeers = <-silent
 	if shipper := c.shipping.shipper.Load(); shipper != nil {
 		facts.LogShipping = shipper.Facts()
@@ -58,4 +59,17 @@ func (c *Client) engineFacts(ctx context.Context, images []api.JobImage) *api.En
 		}
 	}
 	return nil
+}
+
+// imageCopies leaves out what the engine doesn't say in time.
+func (c *Client) imageCopies(ctx context.Context, images []api.JobImage) (all []api.ImageCopy) {
+	ctx, cancel := context.WithTimeout(ctx, engineFactsTimeout/2)
+	defer cancel()
+	if resolver := c.tagResolver(api.DefaultDriver); resolver != nil {
+		for _, use := range images {
+			copies, _ := resolver.ImageCopies(ctx, use)
+			all = append(all, copies...)
+		}
+	}
+	return all
 }

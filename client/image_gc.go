@@ -5,6 +5,8 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
+	"syscall"
 	"time"
 
 	"cube/api"
@@ -25,7 +27,7 @@ const (
 
 // collectImages garbage collects images until ctx is done. An image is only removed once two consecutive server queries
 // confirm that no retained job version references it. This gives users time to resubmit a purged job. If the
-// disk is almost full, one query is enough.
+// disk is almost full, one query is enough, and the oldest versions give up their images too.
 func (c *Client) collectImages(ctx context.Context, currentStore func() driver.ImageStore) {
 	unneeded := map[string]bool{} // IDs of images that have been eligible for removal since the last query
 	// Start at a random offset to stagger queries from nodes that started at the same time.
@@ -40,8 +42,12 @@ func (c *Client) collectImages(ctx context.Context, currentStore func() driver.I
 		})
 		urgent := len(unused) > 0 && c.imageDiskAlmostFull(ctx, store)
 		if urgent || len(unused) > 0 && scan%imageScans == 0 {
-			unused, err = c.withoutNeeded(ctx, unused)
+			var spare []driver.Image
+			unused, spare, err = c.withoutNeeded(ctx, unused)
 			unneeded = c.removeImages(ctx, store, unused, unneeded, urgent)
+			for ; urgent && len(spare) > 0 && c.imageDiskAlmostFull(ctx, store); spare = spare[1:] {
+				c.removeImages(ctx, store, spare[:1], nil, true)
+			}
 		}
 		if err != nil { // Log at debug level, since the client warns about unreachable servers and engines elsewhere.
 			c.log.Debug("failed to check for unused images", "error", err)
@@ -72,11 +78,12 @@ func (c *Client) imageStore() driver.ImageStore {
 	return nil
 }
 
-// withoutNeeded queries a server and filters out images that are still referenced by a retained job version.
-func (c *Client) withoutNeeded(ctx context.Context, images []driver.Image) ([]driver.Image, error) {
+// withoutNeeded queries a server and filters out images that are still referenced by a retained job version. It also
+// returns those that only old versions use, oldest first.
+func (c *Client) withoutNeeded(ctx context.Context, images []driver.Image) (unneeded, spare []driver.Image, _ error) {
 	conn, ok := c.Current()
 	if !ok {
-		return nil, api.Errorf(api.CodeUnavailable, "not connected to a server")
+		return nil, nil, api.Errorf(api.CodeUnavailable, "not connected to a server")
 	}
 	c.link.mu.Lock()
 	q := &rpc.ImageQuery{Node: c.id, Epoch: c.link.cluster.Epoch, Index: max(c.link.cluster.Index, c.link.pollIndex)}
@@ -88,11 +95,39 @@ func (c *Client) withoutNeeded(ctx context.Context, images []driver.Image) ([]dr
 	defer cancel()
 	answer, err := conn.NeededImages(ctx, q)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return slices.DeleteFunc(images, func(i driver.Image) bool {
-		return slices.ContainsFunc(i.Names, func(name string) bool { return slices.Contains(answer.Needed, name) })
-	}), nil
+	age := map[string]int{} // by ID: the last position in answer.Spare
+	for _, i := range images {
+		needed, essential := false, false
+		for _, name := range i.Names {
+			if at := slices.Index(answer.Spare, name); slices.Contains(answer.Needed, name) {
+				needed = true
+				essential = essential || at < 0
+				age[i.ID] = max(age[i.ID], at)
+			}
+		}
+		if !needed {
+			unneeded = append(unneeded, i)
+		} else if !essential {
+			spare = append(spare, i)
+		}
+	}
+	slices.SortStableFunc(spare, func(a, b driver.Image) int { return age[a.ID] - age[b.ID] })
+	return unneeded, spare, nil
+}
+
+// makeRoomAfter removes all images that the node can spare if a start has failed on a full disk, and reports whether
+// there were any. A large image may not fit although the disk is below imageDiskThreshold.
+func (c *Client) makeRoomAfter(ctx context.Context, d driver.Driver, failure error) bool {
+	store, ok := d.(driver.ImageStore)
+	if !ok || c.cfg.KeepImages || !strings.Contains(failure.Error(), syscall.ENOSPC.Error()) { // Engines only send text.
+		return false
+	}
+	unused, _ := store.UnusedImages(ctx) // After an error, nothing is removed, and the caller reports the full disk.
+	unneeded, spare, _ := c.withoutNeeded(ctx, unused)
+	c.removeImages(ctx, store, slices.Concat(unneeded, spare), nil, true)
+	return len(unneeded)+len(spare) > 0
 }
 
 // removeImages removes images that were found to be unneeded in both this pass and the previous one, or all unneeded

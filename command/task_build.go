@@ -180,6 +180,7 @@ func (images builtImages) push(ctx context.Context, s *session, cluster api.Clus
 	if len(images) == 0 {
 		return nil
 	}
+	sub.Pull = api.PullNone // The submission itself asks the registries.
 	if _, err := cluster.PlanJobs(ctx, sub); err != nil {
 		return err
 	}

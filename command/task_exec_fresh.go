@@ -80,7 +80,7 @@ func (s *session) explainConsole(console, parent *api.Job) {
 	o, task := console.OneOff, console.Tasks[0].Name
 	if parent.AwaitsRelease(task) {
 		fmt.Fprintf(s.Stderr, "Using version %d (image %s), whose release step has not succeeded\n", o.Version,
-			printable(console.Tasks[0].Image))
+			printable(api.ShortImage(console.Tasks[0].Image)))
 	}
 	instance := printable(api.InstanceName(parent.Name, task, o.Slot))
 	volumes := printable(strings.Join(o.ReadOnly, ", "))

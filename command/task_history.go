@@ -22,7 +22,8 @@ func newTaskHistory(m *Meta) *command {
 		synopsis: "Show a job's version history",
 		description: `
 Lists the versions of a job, newest first, with their tags, when and by whom they were submitted, and where they came
-from. Cube keeps the last 10 versions, all versions that are still running, and all tagged versions.
+from. Cube keeps the last 10 versions, all versions that are still running, and all tagged versions. You can
+revert to any of them, except those whose image or artifact was removed because the image store was full.
 
 A Git commit is marked as dirty if there were uncommitted changes.
 
@@ -94,8 +95,12 @@ func printHistory(s *session, f format, history []*api.Revision, diffs bool) {
 	t.optional = []string{"By", "Modify Index"}
 	for _, r := range history {
 		j := r.Job
+		source := versionSource(f, j)
+		if r.ImageRemoved {
+			source = strings.TrimSuffix("no revert: image removed; "+source, "; ")
+		}
 		row := []string{strconv.FormatUint(j.Version, 10), f.ago(j.SubmittedAt), j.SubmittedBy,
-			strings.Join(j.Tags, ","), strconv.FormatUint(j.ModifyIndex, 10), versionSource(f, j), commitText(j)}
+			strings.Join(j.Tags, ","), strconv.FormatUint(j.ModifyIndex, 10), source, commitText(j)}
 		t.add(row[:len(columns)]...)
 	}
 	s.printTable(f, t)

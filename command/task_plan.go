@@ -18,6 +18,7 @@ const (
 func newTaskPlan(m *Meta) *command {
 	var variables variableFlags
 	var read readFlags
+	var pull bool
 	return &command{
 		meta: m, name: "task plan", args: "[file]", max: 1, predict: predictTaskFiles, readsInput: true,
 		errorCode:  exitPlanError,
@@ -34,6 +35,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 		example: "$ cube task plan web.hcl",
 		flags: func(f *flag.FlagSet) {
 			variables.declare(f)
+			pullVar(f, &pull)
 			read.declareData(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -57,6 +59,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			if err != nil {
 				return err
 			}
+			submission.Pull = pullPolicy(pull)
 			forecast, err := cluster.PlanJobs(ctx, submission)
 			if err != nil {
 				return failed(err, "planning %q", input.path)
@@ -67,8 +70,11 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 				return err
 			}
 			if !done {
-				printForecast(s, forecast,
-					s.repeatNamespace()+variables.repeatFlags(submission.Source)+" "+shellQuote(input.path))
+				flags := s.repeatNamespace() + variables.repeatFlags(submission.Source)
+				if pull {
+					flags += " -pull"
+				}
+				printForecast(s, forecast, flags+" "+shellQuote(input.path))
 			}
 			if forecast.Changes() {
 				return exitCode(exitChanges)

@@ -10,6 +10,7 @@ import (
 
 func newTaskRun(m *Meta) *command {
 	o := runFlags{showAddresses: true}
+	var pull bool
 	return &command{
 		meta: m, name: "task run", args: "[file]", max: 1, predict: predictTaskFiles, readsInput: true,
 		mayLoseData: true,
@@ -23,6 +24,7 @@ use 'cube task restart'.
 The default file is cube.hcl, or else the only .hcl file in this directory.
 
 If a task has a build block, its image is first built with Docker on this computer and uploaded to the cluster.
+A tag that has moved in its registry counts as a change, except for tasks that have data. These wait for -pull.
 
 Waits until all instances are healthy, as defined by their checks and min_healthy_time. For a batch job, waits until
 it is complete or has failed. If you press Ctrl-C, the command detaches and the job keeps running.
@@ -35,6 +37,7 @@ $ cube task run -namespace staging
 $ cube task run -var version=1.28 web.hcl`,
 		flags: func(f *flag.FlagSet) {
 			o.variables.declare(f)
+			pullVar(f, &pull)
 			o.declareFollow(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -54,6 +57,7 @@ $ cube task run -var version=1.28 web.hcl`,
 			if err := buildAndPush(ctx, s, cluster, &submission, &o.variables.project, input.path); err != nil {
 				return err
 			}
+			submission.Pull = pullPolicy(pull)
 			submission.CheckIndex = o.check.index
 			registered, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
 				return cluster.RegisterJobs(ctx, submission, w)
@@ -86,4 +90,16 @@ func printRerunHints(ctx context.Context, s *session, cluster api.Cluster, r *ap
 				rerunHint(s.hintName(j.Name)))
 		}
 	}
+}
+
+func pullVar(f *flag.FlagSet, pull *bool) {
+	f.BoolVar(pull, "pull", false, "Follow moved image tags even for tasks that have data, such as databases. "+
+		"Fail if a registry doesn't answer.")
+}
+
+func pullPolicy(pull bool) api.PullPolicy {
+	if pull {
+		return api.PullAll
+	}
+	return api.PullDefault
 }

@@ -140,7 +140,10 @@ type PutImage struct {
 type DeleteImage struct{ api.ImageRemoval }
 
 // ExpireImages deletes all images that are expired when the command is applied. See Snapshot.ExpiredImages.
-type ExpireImages struct{}
+type ExpireImages struct {
+	// Evict lists further images to delete, as far as they are still among Snapshot.SpareImages.
+	Evict []ImageKey `json:",omitempty"`
+}
 
 func (b *PutImage) apply(s *state, who string) Result {
 	if s.deleted[TableImages] > b.Since {
@@ -195,7 +198,12 @@ func (b *DeleteImage) apply(s *state, _ string) Result {
 	return s.done()
 }
 
-func (*ExpireImages) apply(s *state, _ string) Result {
+func (b *ExpireImages) apply(s *state, _ string) Result {
+	for _, i := range s.SpareImages(s.time()) {
+		if slices.Contains(b.Evict, KeyOf(i)) {
+			s.dropImage(i)
+		}
+	}
 	for _, i := range s.ExpiredImages(s.time()) {
 		s.dropImage(i)
 	}

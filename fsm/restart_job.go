@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"cube/api"
@@ -22,7 +23,7 @@ func (b *RestartJob) apply(s *state, who string) Result {
 	if old == nil {
 		return refused(s.index, noJob(b.Name))
 	}
-	if err := s.checkIndex(b.CheckIndex, old); err != nil {
+	if err := cmp.Or(s.checkIndex(b.CheckIndex, old), s.checkRunnable(old)); err != nil {
 		return refused(s.index, err)
 	}
 	slots, err := old.CheckRestart(b.RestartRequest)

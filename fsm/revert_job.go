@@ -43,7 +43,8 @@ func (b *RevertJob) apply(s *state, who string) Result {
 	if _, err := s.PinSecrets(&spec); err != nil {
 		return refused(s.index, err)
 	}
-	err = cmp.Or(s.CheckRoutes(&spec), s.checkStoredCopy(row.name, row.versions[pos].bytes), s.CheckAddresses(&spec))
+	err = cmp.Or(s.checkRunnable(&spec), s.CheckRoutes(&spec), s.checkStoredCopy(row.name, row.versions[pos].bytes),
+		s.CheckAddresses(&spec))
 	if err != nil {
 		return refused(s.index, err)
 	}
@@ -127,6 +128,10 @@ func (s *state) revertFailed(d *api.Deployment) {
 	spec := *row.versions[pos].job
 	if slices.Contains(current.NoRevertTo, spec.Version) {
 		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertForbidden))
+		return
+	}
+	if s.LacksImage(&spec) {
+		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertNoImage))
 		return
 	}
 	var lost string

@@ -78,7 +78,7 @@ func (r *request) requireImages() {
 	for _, image := range images {
 		if repository := api.ImageRepository(image); repository != "" {
 			r.addFixed(fmt.Sprintf("image %s %t %s", namespace, noHost, repository),
-				filter{Filter: api.Filter{Kind: api.FilterImage, Name: api.Shorten(image, maxFilterName)}},
+				filter{Filter: api.Filter{Kind: api.FilterImage, Name: api.Shorten(api.ShortImage(image), maxFilterName)}},
 				func(n *api.Node) bool { return n.Access.AllowsImage(namespace, noHost, image) },
 				func(*api.Node) api.Reason { return api.NewReason(api.ReasonNamespaceDenied, namespace) })
 		}

@@ -170,6 +170,10 @@ func (worker) EphemeralDisk(_ context.Context, id api.ID, taken bool) (io.ReadCl
 	return io.NopCloser(strings.NewReader(fmt.Sprintf("data of %d", id))), nil
 }
 
+func (worker) LookUpTag(context.Context, api.TagQuery) (*api.TagAnswer, error) {
+	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
+}
+
 func (worker) ImageData(context.Context, []api.ID) ([]api.ImageData, error) { return nil, nil }
 
 func (worker) SendVolume(context.Context, string) (io.ReadCloser, error) {

@@ -181,7 +181,7 @@ func (s *Server) buildBeforeRaft() {
 func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	c := &s.cfg
 	s.auditService = audit.New(s.core, s.peerService, c.DataDir, c.Dev, c.Logger)
-	s.imageService = images.New(s.core, s.peerService, s.roster, blobs, c.Logger)
+	s.imageService = images.New(s.core, s.peerService, s.dispatchService, s.roster, blobs, c.Logger)
 	s.accessService = access.New(s.core, s.peerService, s.keyService, s.auditService, s.ingressService)
 	s.volumeService = volumes.New(s.core, s.roster, s.auditService, s.dispatchService, s.schedulingService, c.Dial)
 	s.core.InspectWith(s.volumeService)
@@ -206,7 +206,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.chartService = charts.New(s.core, s.dispatchService)
 	s.jobService = jobs.New(s.core, s.keyService, s.auditService, s.dispatchService, s.schedulingService,
 		s.ingressService, s.accessService, s.volumeService, s.secretService, s.autoscaleService, s.refusalService,
-		s.volumeBackupService)
+		s.volumeBackupService, s.imageService)
 	s.statusService = status.New(s.core, s.roster, s.peerService, s.keyService, s.dispatchService, s.schedulingService,
 		s.imageService, s.ingressService, s.memberService, status.Config{
 			Reporters:   []status.Reporter{s.backupService, s.notifyService, s.refusalService},

@@ -43,6 +43,7 @@ var clusterTexts = map[api.ReasonCode]string{
 	api.ReasonRevertOpensPath: "not rolled back: {1} would lose its restrictions. To do it, run 'cube task revert {2}'",
 	api.ReasonOnlyRestricted:  "not rolled back: only restrictions of routes have changed, and a rollback keeps those",
 	api.ReasonRevertRouteLost: "not rolled back: the stable version uses {1}, which is no longer available",
+	api.ReasonRevertNoImage:   "not rolled back: the image of the stable version was removed to make room",
 	api.ReasonNoStableVersion: "not rolled back: there is no stable version",
 	api.ReasonSuperseded:      "replaced by version {1}",
 	api.ReasonJobStopped:      "the job was stopped",

@@ -140,6 +140,11 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 			return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
 				"Push the image again, or run the task file again if the task has a build block.")
 		}
+		if _, digest := api.SplitPin(t.Image); digest != "" {
+			return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
+				"If the registry has deleted this image, run the task file with -pull. If it is private, the node "+
+					"needs credentials for the registry.")
+		}
 		return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
 			"Check the name and tag of the image "+t.Image+
 				". If it is private, the node needs credentials for the registry.")

@@ -32,6 +32,14 @@ type ImageStore interface {
 	ImageDiskUsage(ctx context.Context) (float64, error)
 }
 
+// TagResolver is implemented by drivers whose images come from registries.
+type TagResolver interface {
+	// ResolveTag returns api.TagAnswer.Digest. It only uses the node's login if logIn is set.
+	ResolveTag(ctx context.Context, q api.TagQuery, logIn bool) (digest string, err error)
+	// ImageCopies returns what the tag stands for on this node, without asking a registry.
+	ImageCopies(ctx context.Context, use api.JobImage) ([]api.ImageCopy, error)
+}
+
 // DiskUser is implemented by drivers whose instances write files outside the client's data directory.
 type DiskUser interface {
 	// DataDir returns the directory on this machine that holds those files.

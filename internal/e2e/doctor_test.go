@@ -42,6 +42,8 @@ func TestDoctor(t *testing.T) {
 	}
 	registry := newRegistry(t)
 	image := registry.push("1")
+	digest := registry.digest("1")
+	pinned := api.ShortImage(image + "@" + digest)
 	f := newAlone(t, "127.0.226.1")
 	f.does("task", "run", write(t, "jobs.hcl", fmt.Sprintf(
 		"task \"pulled\" {\n  image = %q\n}\ntask \"local\" {\n  image = \"cube/hello:1\"\n}\n", image)))
@@ -58,7 +60,7 @@ func TestDoctor(t *testing.T) {
 		"error inodes n2: 0 of 200 free on " + disk,
 		"error data-dir n2: " + filepath.Join(n2.dir, "client") + ": no space left on device",
 		"warning file-limit n2: the limit is 256",
-		"error image " + image + ": job pulled on n1: image " + image + " not found",
+		"error image " + pinned + ": job pulled on n1: image " + pinned + " not found",
 	}
 	has := func(lines []string, prefix string) bool {
 		return slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, prefix) })
@@ -74,7 +76,7 @@ func TestDoctor(t *testing.T) {
 		t.Errorf("live restore is %v, but the findings are %q", liveRestore, before)
 	}
 
-	registry.content.Delete("1")
+	registry.content.Delete(digest)
 	exhaust(t, filepath.Join(disk, "fill"))
 	if err := syscall.Mount("", disk, "", syscall.MS_REMOUNT, "nr_inodes=200"); err != nil {
 		t.Fatal(err)

@@ -4,6 +4,8 @@ package e2e
 
 import (
 	"fmt"
+	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -29,10 +31,24 @@ func TestImageGC(t *testing.T) {
 		f.does("task", "run", write(t, "job.hcl", text+"constraint {\nattribute = \"node.name\"\nvalue = \"n2\"\n}\n}"))
 		f.comesToSay(2*time.Minute, "complete", "task", "status", "-t", "{{.Summary.Status}}", job)
 	}
-	wantTags := func(want string) {
+	// An image that was pulled by its digest has no tag, so the test names each after the first tag of its push.
+	pushed := map[string]string{}
+	push := func(tags ...string) string {
+		image := r.push(tags...)
+		pushed[r.digest(tags[0])] = tags[0]
+		return image
+	}
+	wantImages := func(want string) {
 		t.Helper()
 		f.eventually("the images are "+want, 2*time.Minute, func() error {
-			if got := strings.Join(r.local("{{.Tag}}"), " "); got != want {
+			var names []string
+			for digest, name := range pushed {
+				if exec.Command("docker", "image", "inspect", r.repository+"@"+digest).Run() == nil {
+					names = append(names, name)
+				}
+			}
+			slices.Sort(names)
+			if got := strings.Join(names, " "); got != want {
 				return fmt.Errorf("they are %s", got)
 			}
 			return nil
@@ -45,26 +61,26 @@ func TestImageGC(t *testing.T) {
 		return remove
 	}
 
-	// All of the first version's images are kept, except for the one whose tag is reassigned.
-	r.push("n2")
-	batch("kept", r.push("v1"), r.push("moving"), r.repository+":${node.name}")
-	batch("kept", r.push("moving"))
+	// All of the first version's images are kept, even the one whose tag is reassigned.
+	push("n2")
+	batch("kept", push("v1"), push("moving"), r.repository+":${node.name}")
+	batch("kept", push("moving"))
 
-	docker(t, "pull", r.push("foreign"))
-	batch("purged", r.push("one", "two"), r.repository+":two", r.repository+":foreign", r.push("tagged"),
-		r.push("used"), r.push("shared"))
-	docker(t, "tag", r.repository+":tagged", r.repository+":mine")
-	removeUser := create(r.repository + ":used")
-	removeNeighbor := create("--label", "cube.cluster=neighbor", r.repository+":shared")
+	docker(t, "pull", push("foreign"))
+	batch("purged", push("one", "two"), r.repository+":two", r.repository+":foreign", push("tagged"),
+		push("used"), push("shared"))
+	docker(t, "tag", r.repository+"@"+r.digest("tagged"), r.repository+":mine")
+	removeUser := create(r.repository + "@" + r.digest("used"))
+	removeNeighbor := create("--label", "cube.cluster=neighbor", r.repository+"@"+r.digest("shared"))
 	f.does("task", "stop", "-purge", "purged")
-	wantTags("foreign mine moving n2 shared tagged used v1")
+	wantImages("foreign moving moving n2 shared tagged used v1")
 
 	n2.end(t, syscall.SIGKILL)
 	removeNeighbor()
 	removeUser()
 	n2.start(t)
 	f.does("task", "stop", "-purge", "kept")
-	wantTags("foreign mine shared tagged")
+	wantImages("foreign shared tagged")
 }
 
 func TestMissingImageOfPart(t *testing.T) {

@@ -82,7 +82,8 @@ func TestAttackPrivateImages(t *testing.T) {
 	}
 	f.says(1, "task.hcl:2:9: namespace default may not use image", "run", taskFile(t, "thief", shop))
 
-	digest := strings.TrimSpace(docker(t, "inspect", "--format", "{{index .RepoDigests 0}}", private))
+	digest := unlisted.repository + "@" + unlisted.digest("1")
+	docker(t, "tag", digest, private) // An image that was pulled by its digest has no tag.
 	const hint = "add namespace blog to a registry block"
 	for job, c := range map[string]struct{ image, want string }{
 		"blog:pull":     {unlisted.push("2"), hint},

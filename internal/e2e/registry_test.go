@@ -93,6 +93,12 @@ func (r *registry) push(tags ...string) string {
 	return r.repository + ":" + tags[0]
 }
 
+// digest returns what a tag points to.
+func (r *registry) digest(tag string) string {
+	manifest, _ := r.content.Load(tag)
+	return r.add(manifest.([]byte))
+}
+
 // local formats the engine's images from this registry, and sorts the results.
 func (r *registry) local(format string) []string {
 	return slices.Sorted(strings.FieldsSeq(docker(r.t, "images", "--format", format, r.repository)))

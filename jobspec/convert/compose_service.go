@@ -193,7 +193,7 @@ func (s *service) readPull(e entry) {
 	case v == "always":
 		s.task.ensure("config", e.line).attr("force_pull", "true", e.line)
 	default:
-		s.drop(e.line, "pull_policy", "Cube only pulls missing images, unless force_pull = true", "")
+		s.drop(e.line, "pull_policy", "Cube looks up the tag whenever you run the file", "")
 	}
 }
 

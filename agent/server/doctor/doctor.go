@@ -101,6 +101,8 @@ func checks() []check {
 		{"storage-driver", checkStorageDriver, production},
 		{"cgroups", checkCgroups, production},
 		{ImageCheck, checkImages, always},
+		{"image-tag", checkMovedTags, always},
+		{"image-copies", checkImageCopies, always},
 
 		{"node-name", checkNodeNames, always},
 		{"foreign-client", checkForeignClients, always},

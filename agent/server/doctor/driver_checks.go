@@ -121,7 +121,38 @@ func checkImages(f *Facts, found *findings) {
 			if p.Permanent {
 				i = gone
 			}
-			found.add(i, p.Image, "job %s on %s: %s", p.Job, m.Name, p.Error)
+			found.add(i, api.ShortImage(p.Image), "job %s on %s: %s", p.Job, m.Name, p.Error)
+		}
+	}
+}
+
+func checkMovedTags(f *Facts, found *findings) {
+	moved := warning("A newer image exists", "The tag has moved in its registry, so the job may lack security fixes.",
+		"Run the job's task file with 'cube task run -pull'.")
+	for _, m := range f.engines() {
+		for _, use := range m.Facts.Engine.MovedTags {
+			found.add(moved, api.ShortImage(use.Image), "job %s", use.Job)
+		}
+	}
+}
+
+// checkImageCopies compares the images that have no digest. Those for different architectures always differ.
+func checkImageCopies(f *Facts, found *findings) {
+	mixed := warning("Different images have the same name", "The instances of one version may run different code.",
+		"Upload the image with 'cube image push'. If it is in a registry, run the task file with -pull.")
+	type key struct{ image, architecture string }
+	first, where, reported := map[key]api.ImageCopy{}, map[key]string{}, map[key]bool{}
+	for _, m := range responding(f.Nodes) {
+		for _, c := range m.Facts.ImageCopies {
+			architecture, _ := m.Node.Attribute("attr.cpu.arch")
+			k := key{c.Image, architecture}
+			if other, seen := first[k]; !seen {
+				first[k], where[k] = c, m.Name
+			} else if other.Content != c.Content && !reported[k] {
+				reported[k] = true
+				found.add(mixed, c.Image, "%s on %s, but %s on %s", api.ShortDigest(other.ID), where[k],
+					api.ShortDigest(c.ID), m.Name)
+			}
 		}
 	}
 }

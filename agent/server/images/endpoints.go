@@ -3,6 +3,7 @@ package images
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -58,13 +59,25 @@ func (s *Service) BeginImagePush(ctx context.Context, p api.ImagePush) ([]api.Bl
 	if err := cmp.Or(s.checkImageWrite(ctx, p.Namespace, api.WriteMeta{}), p.Check()); err != nil {
 		return nil, err
 	}
-	missing, err := s.leaseBlobs(ctx, rpc.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()})
-	if err == nil && s.blobs.CheckShare(p.Namespace, missing) != nil {
-		_ = s.sweepBlobs(ctx) // If this frees nothing, the next check says so.
-		err = s.blobs.CheckShare(p.Namespace, missing)
+	set := rpc.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()}
+	missing, err := s.leaseUpload(ctx, set)
+	if api.CodeOf(err) == api.CodeTooLarge {
+		if err = s.makeRoom(ctx, set); err == nil {
+			missing, err = s.leaseUpload(ctx, set)
+		}
 	}
 	if api.CodeOf(err) == api.CodeTooLarge {
 		err = fmt.Errorf("%w. %s", err, howToFreeSpace(s.replica.Snapshot(), p.Namespace))
+	}
+	return missing, err
+}
+
+// leaseUpload is like leaseBlobs, but keeps the namespace within its share.
+func (s *Service) leaseUpload(ctx context.Context, set rpc.BlobSet) ([]api.BlobUpload, error) {
+	missing, err := s.leaseBlobs(ctx, set)
+	if err == nil && s.blobs.CheckShare(set.Namespace, missing) != nil {
+		_ = s.sweepBlobs(ctx) // If this frees nothing, the next check says so.
+		err = s.blobs.CheckShare(set.Namespace, missing)
 	}
 	return missing, err
 }
@@ -114,6 +127,26 @@ func (s *Service) CommitImage(ctx context.Context, p api.ImagePush, w api.WriteM
 	}
 	ctx, cancel := context.WithTimeout(ctx, imagestore.MaxCommitTime)
 	defer cancel()
+	set := rpc.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()}
+	for {
+		image, err := s.commit(ctx, p, w)
+		if api.CodeOf(err) != api.CodeTooLarge {
+			return image, err
+		}
+		// The other servers may have less space than this one.
+		spare := s.spareFor(s.replica.Snapshot(), set)
+		if len(spare) == 0 || !errors.As(err, new(replicationError)) || s.evict(ctx, set, spare[:1]) != nil {
+			return nil, err
+		}
+	}
+}
+
+// replicationError means that too few servers have stored an image.
+type replicationError struct{ error }
+
+func (e replicationError) Unwrap() error { return e.error }
+
+func (s *Service) commit(ctx context.Context, p api.ImagePush, w api.WriteMeta) (*api.Image, error) {
 	since := s.replica.Snapshot().Index() // must be read before any lease is taken; see fsm.PutImage
 	set := rpc.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()}
 	if missing, err := s.blobs.Lease(set); err != nil || len(missing) > 0 {
@@ -124,7 +157,7 @@ func (s *Service) CommitImage(ctx context.Context, p api.ImagePush, w api.WriteM
 		return nil, err
 	}
 	if err := s.replicateToMajority(ctx, set); err != nil {
-		return nil, err
+		return nil, replicationError{err}
 	}
 	ref := api.ImageRef{Name: p.Name, Tag: p.Tag}
 	w = auditlog.About(w, ref.String(), auditlog.Fields("namespace", p.Namespace, "digest", p.Digest()))

@@ -2,6 +2,7 @@ package images
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"cube/api"
@@ -22,10 +23,14 @@ func (s *Service) NeededImages(ctx context.Context, q *rpc.ImageQuery) (*rpc.Ima
 	}
 	answer := &rpc.ImageAnswer{}
 	for _, name := range q.Images {
-		if images[name] {
+		if use, needed := images[name]; needed {
 			answer.Needed = append(answer.Needed, name)
+			if !use.essential {
+				answer.Spare = append(answer.Spare, name)
+			}
 		}
 	}
+	slices.SortStableFunc(answer.Spare, func(a, b string) int { return images[a].last.Compare(images[b].last) })
 	return answer, nil
 }
 
@@ -37,10 +42,16 @@ const (
 	maxImagePause    = 10 * time.Second // This must stay well below the timeout for node requests.
 )
 
+// imageUse sums up the versions that use an image.
+type imageUse struct {
+	essential bool      // see fsm.Snapshot.EssentialVersions
+	last      time.Time // when the newest was submitted
+}
+
 // imageIndex caches the set of images referenced by retained job versions.
 type imageIndex struct {
 	lock      chan struct{} // guards the fields below
-	images    map[string]bool
+	images    map[string]imageUse
 	epoch     uint32
 	index     uint64
 	nextBuild time.Time
@@ -50,7 +61,7 @@ func newImageIndex() *imageIndex { return &imageIndex{lock: make(chan struct{}, 
 
 // get returns the set of referenced images, which is at least as recent as the state at the time of the call. The
 // caller must not modify the result.
-func (x *imageIndex) get(ctx context.Context, machine *fsm.Machine) (map[string]bool, error) {
+func (x *imageIndex) get(ctx context.Context, machine *fsm.Machine) (map[string]imageUse, error) {
 	snapshot := machine.Snapshot()
 	select {
 	case x.lock <- struct{}{}:
@@ -74,17 +85,25 @@ func (x *imageIndex) get(ctx context.Context, machine *fsm.Machine) (map[string]
 
 // keptImages returns the images referenced by all retained job versions. Stopped jobs are included because they can
 // still be reverted. Artifacts are listed by their cache keys.
-func keptImages(snapshot *fsm.Snapshot) map[string]bool {
-	images := map[string]bool{}
+func keptImages(snapshot *fsm.Snapshot) map[string]imageUse {
+	images := map[string]imageUse{}
 	for job := range snapshot.Jobs() {
+		essential := snapshot.EssentialVersions(job.Name)
 		for _, version := range snapshot.Versions(job.Name) {
-			for _, t := range version.Tasks {
-				images[api.CanonicalImage(t.Image)] = true
-				for _, a := range t.Artifacts {
-					images[a.CacheKey(job.Namespace())] = true
+			add := func(name string) {
+				use := images[name]
+				use.essential = use.essential || essential[version.Version]
+				if version.SubmittedAt.After(use.last) {
+					use.last = version.SubmittedAt
 				}
-				for i := range t.Parts {
-					images[api.CanonicalImage(t.Parts[i].ImageIn(t))] = true
+				images[name] = use
+			}
+			for _, t := range version.Tasks {
+				for _, image := range t.ImageNames() {
+					add(api.CanonicalImage(*image))
+				}
+				for _, a := range t.Artifacts {
+					add(a.CacheKey(job.Namespace()))
 				}
 			}
 		}

@@ -1,5 +1,6 @@
 // Package images stores pushed and built images. It receives their layers, copies them between servers, delivers them
-// to nodes, and deletes those that nothing needs. Package imagestore has the files.
+// to nodes, and deletes those that nothing needs. Package imagestore has the files. It also pins the
+// images of submitted jobs to their digests, including those in registries.
 package images
 
 import (
@@ -9,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"cube/agent/server/dispatcher"
 	"cube/agent/server/imagestore"
 	"cube/agent/server/members"
 	"cube/agent/server/peers"
@@ -41,24 +43,26 @@ type Replica interface {
 
 // Service implements api.Images, rpc.ImageSource and rpc.ImagePeer. It is safe for concurrent use.
 type Service struct {
-	replica Replica
-	peers   *peers.Service
-	roster  *members.Roster
-	blobs   *imagestore.Store
-	logger  hclog.Logger
+	replica    Replica
+	peers      *peers.Service
+	dispatcher *dispatcher.Service
+	roster     *members.Roster
+	blobs      *imagestore.Store
+	logger     hclog.Logger
 
 	transfers imagestore.Transfers // transfers to and from nodes and users
 	copiers   share.Pool           // the number of copies, by namespace
 	copies    share.Pool           // the blobs that are being copied from other servers
+	lookups   share.Pool           // the tags that nodes are being asked about, by namespace
 	copied    signal.Broadcast
 	index     *imageIndex
 	fallback  LayerSource
 }
 
 // New returns the service. The caller must call FallBackTo and run Maintain.
-func New(r Replica, peers *peers.Service, roster *members.Roster, blobs *imagestore.Store,
-	logger hclog.Logger) *Service {
-	return &Service{replica: r, peers: peers, roster: roster, blobs: blobs, logger: logger,
+func New(r Replica, peers *peers.Service, dispatcher *dispatcher.Service, roster *members.Roster,
+	blobs *imagestore.Store, logger hclog.Logger) *Service {
+	return &Service{replica: r, peers: peers, dispatcher: dispatcher, roster: roster, blobs: blobs, logger: logger,
 		index: newImageIndex()}
 }
 

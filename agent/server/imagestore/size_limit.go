@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
 )
 
@@ -56,19 +57,52 @@ func (s *Store) CheckShare(namespace string, missing []api.BlobUpload) error {
 
 // checkShare returns an error if a namespace would leave too little for the others. The caller must hold s.mu.
 func (s *Store) checkShare(namespace string, needed int64) error {
-	var own int64
-	for k, b := range s.blobs {
-		if k.Namespace == namespace {
-			own += charge(b.size)
-		}
-	}
-	_, free, err := s.disk()
-	capacity := min(s.limit, s.used+free-s.unwritten-diskReserve)
+	own := s.usedBy(namespace)
+	capacity, err := s.capacity()
 	if err != nil || needed == 0 || share.Hard(capacity).UnlessSingleTeam(namespace)(own, s.used, needed) {
 		return err
 	}
 	return api.Errorf(api.CodeTooLarge, "the image store is full for namespace %s: it uses %s and needs %s more, "+
 		"which leaves too little for other namespaces", namespace, api.FormatBytes(own), api.FormatBytes(needed))
+}
+
+// FitsWithout reports whether the set could be uploaded once the freed blobs are gone.
+func (s *Store) FitsWithout(set rpc.BlobSet, freed []Key) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own, used, needed := s.usedBy(set.Namespace), s.used, int64(0)
+	for _, b := range set.Blobs {
+		if s.blobs[Key{set.Namespace, b.Digest}] == nil {
+			needed += charge(b.Size)
+		}
+	}
+	for _, k := range freed {
+		if b := s.blobs[k]; b != nil {
+			used -= charge(b.size)
+			if k.Namespace == set.Namespace {
+				own -= charge(b.size)
+			}
+		}
+	}
+	capacity, err := s.capacity()
+	return err == nil && used+needed <= capacity &&
+		share.Hard(capacity).UnlessSingleTeam(set.Namespace)(own, used, needed)
+}
+
+// usedBy returns the charges of a namespace. The caller must hold s.mu.
+func (s *Store) usedBy(namespace string) (own int64) {
+	for k, b := range s.blobs {
+		if k.Namespace == namespace {
+			own += charge(b.size)
+		}
+	}
+	return own
+}
+
+// capacity returns the limit, or less if the disk can't hold that much. The caller must hold s.mu.
+func (s *Store) capacity() (int64, error) {
+	_, free, err := s.disk()
+	return min(s.limit, s.used+free-s.unwritten-diskReserve), err
 }
 
 // disk returns the size of the store's file system and its free space, in bytes.

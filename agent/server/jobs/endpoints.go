@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"cube/agent/server/auditlog"
 	"cube/agent/server/deployments"
 	"cube/agent/server/images"
 	"cube/agent/server/ingress"
@@ -34,6 +35,11 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 	if err := checkNodeAccess(s.replica.Snapshot(), jobs...); err != nil {
 		return nil, err
 	}
+	pins, err := s.images.PinTags(ctx, jobs, sub.Pull, images.ForSubmit)
+	if err != nil {
+		return nil, err
+	}
+	w = auditlog.About(w, auditlog.DescribeJobs(jobs), auditlog.Fields("digests-from", strings.Join(pins.Nodes, ",")))
 	check := s.access.NewHostCheck(ctx)
 	for _, j := range jobs {
 		j.SubmittedBy = w.Who
@@ -47,7 +53,7 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 	out, err := s.replica.WriteJobs(&fsm.RegisterJobs{Jobs: withoutSharedSource(jobs), CheckIndex: sub.CheckIndex}, w)
 	if err == nil {
 		out.NewVolumes = volumes
-		out.Warnings = warnings(before, jobs)
+		out.Warnings = warnings(before, jobs, pins)
 	}
 	return out, explainRouteError(ctx, err, jobs...)
 }

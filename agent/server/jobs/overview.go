@@ -42,7 +42,7 @@ func (s *Service) JobOverview(ctx context.Context, name string, q api.Query) (*a
 func taskOverviews(snapshot *fsm.Snapshot, job *api.Job) []api.TaskOverview {
 	tasks := map[string]*api.TaskOverview{}
 	for _, t := range job.Tasks {
-		tasks[t.Name] = &api.TaskOverview{Name: t.Name, Runs: cmp.Or(t.Image, t.Command),
+		tasks[t.Name] = &api.TaskOverview{Name: t.Name, Runs: cmp.Or(api.ShortImage(t.Image), t.Command),
 			States: map[api.InstanceState]int{}}
 		if !job.Type.EveryNode() {
 			tasks[t.Name].Count = t.Count

@@ -22,6 +22,10 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 	if err != nil {
 		return nil, err
 	}
+	pins, err := s.images.PinTags(ctx, jobs, sub.Pull, images.ForPlan)
+	if err != nil {
+		return nil, err
+	}
 	f, err := scheduling.OnLeader(ctx, s.scheduling,
 		func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Forecast, error) {
 			if err := checkNodeAccess(snapshot, jobs...); err != nil {
@@ -43,7 +47,7 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 			for i, j := range jobs {
 				f.Jobs[i].NewVolumes = volumes.ToCreate(snapshot, j)
 			}
-			f.Warnings = warnings(snapshot, jobs)
+			f.Warnings = warnings(snapshot, jobs, pins)
 			return f, nil
 		})
 	if err == nil { // Waiting for nodes must not count toward OnLeader's concurrency limit.
@@ -63,6 +67,9 @@ func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
 	for i := range r.Changes {
 		if run := r.Changes[i].Run; run != nil {
 			if steps[i].Run, err = s.parseAuthorized(ctx, *run, images.ForSimulate); err != nil {
+				return nil, meta, err
+			}
+			if _, err = s.images.PinTags(ctx, steps[i].Run, api.PullNone, images.ForSimulate); err != nil {
 				return nil, meta, err
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"cube/agent/server/audit"
 	"cube/agent/server/autoscale"
 	"cube/agent/server/dispatcher"
+	"cube/agent/server/images"
 	"cube/agent/server/ingress"
 	"cube/agent/server/keyring"
 	"cube/agent/server/refusals"
@@ -47,14 +48,15 @@ type Service struct {
 	autoscale  *autoscale.Service
 	refusals   *refusals.Service
 	backups    *volumebackup.Service
+	images     *images.Service
 }
 
 // New returns the service.
 func New(r Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,
 	scheduling *scheduling.Service, ingress *ingress.Service, access *access.Service, volumes *volumes.Service,
 	secrets *secrets.Service, autoscale *autoscale.Service, refusals *refusals.Service,
-	backups *volumebackup.Service) *Service {
+	backups *volumebackup.Service, images *images.Service) *Service {
 	return &Service{replica: r, keyring: keyring, audit: audit, dispatcher: dispatcher, scheduling: scheduling,
 		ingress: ingress, access: access, volumes: volumes, secrets: secrets, autoscale: autoscale, refusals: refusals,
-		backups: backups}
+		backups: backups, images: images}
 }

@@ -92,7 +92,7 @@ func checkNodeAccess(snapshot *fsm.Snapshot, jobs ...*api.Job) error {
 
 // parseAuthorized parses a submission and checks that the caller may run every job in it. The check cannot happen any
 // earlier, because only the parsed file shows which namespaces, drivers and volumes it uses. It also pins
-// the jobs' images.
+// the jobs' cluster images.
 func (s *Service) parseAuthorized(ctx context.Context, sub api.Submission, p images.Purpose) ([]*api.Job, error) {
 	jobs, err := s.parseSubmission(ctx, sub)
 	if err != nil {

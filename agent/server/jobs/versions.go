@@ -38,12 +38,12 @@ func (s *Service) JobVersions(ctx context.Context, name string, q api.Query) ([]
 // includes their values.
 func (s *Service) JobHistory(ctx context.Context, name string, q api.Query) ([]*api.Revision, api.ReadMeta, error) {
 	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.Revision]{
-		Keys: view.JobKeys(name, fsm.TableJobs),
+		Keys: historyKeys(name, fsm.TableJobs),
 		Get: func(snapshot *fsm.Snapshot) ([]*api.Revision, error) {
 			out := []*api.Revision{}
 			versions := snapshot.Versions(name)
 			for i, j := range versions {
-				r := &api.Revision{Job: view.Job(j)}
+				r := &api.Revision{Job: view.Job(j), ImageRemoved: snapshot.LacksImage(j)}
 				if i+1 < len(versions) {
 					r.Diff = api.DiffJobs(versions[i+1], j)
 				}
@@ -57,7 +57,7 @@ func (s *Service) JobHistory(ctx context.Context, name string, q api.Query) ([]*
 // JobChanges implements api.JobBrowser.
 func (s *Service) JobChanges(ctx context.Context, name string, q api.Query) (*api.ChangePage, api.ReadMeta, error) {
 	return replica.Read(ctx, s.replica, q, replica.Lookup[*api.ChangePage]{
-		Keys: view.JobKeys(name, fsm.TableJobs, fsm.TableDeployments),
+		Keys: historyKeys(name, fsm.TableJobs, fsm.TableDeployments),
 		Get: func(snapshot *fsm.Snapshot) (*api.ChangePage, error) {
 			deployments := map[uint64]api.DeploymentStatus{}
 			snapshot.Deployments().Each(func(d *api.Deployment) bool {
@@ -71,7 +71,7 @@ func (s *Service) JobChanges(ctx context.Context, name string, q api.Query) (*ap
 			for i, j := range view.PageOf(versions, q) {
 				c := api.VersionChange{Version: j.Version, SubmittedAt: j.SubmittedAt, SubmittedBy: j.SubmittedBy,
 					Origin: wording.Reason(j.Provenance()), Stable: j.Stable, Stopped: j.Stopped, Tags: j.Tags,
-					Scaled: view.Job(j).Scaled, Deployment: deployments[j.Version]}
+					Scaled: view.Job(j).Scaled, Deployment: deployments[j.Version], ImageRemoved: snapshot.LacksImage(j)}
 				if j.Source != nil {
 					c.Commit = j.Source.Commit
 				}
@@ -83,6 +83,14 @@ func (s *Service) JobChanges(ctx context.Context, name string, q api.Query) (*ap
 			return page, nil
 		},
 	})
+}
+
+// historyKeys also watches the images, because a version can lose its own.
+func historyKeys(job string, tables ...fsm.Table) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
+	return func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
+		keys, err := view.JobKeys(job, tables...)(snapshot)
+		return append(slices.Clip(keys), fsm.WatchKey{Table: fsm.TableImages}), err
+	}
 }
 
 // TagVersion implements api.History.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"cube/agent/server/images"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
@@ -13,8 +14,8 @@ import (
 
 // warnings finds what is valid in a submission, but probably a mistake. It only looks at the state before the write, so
 // a plan and the submission itself get the same answer. A rule that needs no cluster goes into wording.FileWarnings.
-func warnings(before *fsm.Snapshot, jobs []*api.Job) []api.Problem {
-	found := slices.Concat(wording.FileWarnings(jobs), allowWarnings(before, jobs))
+func warnings(before *fsm.Snapshot, jobs []*api.Job, pins images.TagPins) []api.Problem {
+	found := slices.Concat(wording.FileWarnings(jobs), allowWarnings(before, jobs), pins.Warnings)
 	for _, j := range jobs {
 		current := before.Job(j.Name)
 		found = append(found, slices.Concat(

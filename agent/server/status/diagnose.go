@@ -52,7 +52,7 @@ func (s *Service) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.Docto
 	for i := range facts.Servers {
 		all.Go(func() { s.askServer(ctx, &facts.Servers[i]) })
 	}
-	askNodes(ctx, facts.Nodes, images.byNode, s.reachableWorker)
+	askNodes(ctx, facts.Nodes, images, s.reachableWorker)
 	all.Wait()
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -125,7 +125,7 @@ func (s *Service) askServer(ctx context.Context, m *doctor.Machine) {
 }
 
 // askNodes fills in the facts of all nodes for which WorkerOf returns a client.
-func askNodes(ctx context.Context, nodes []doctor.Machine, images map[string][]api.JobImage,
+func askNodes(ctx context.Context, nodes []doctor.Machine, images imageChecks,
 	workerOf func(node string) rpc.Worker) {
 	deadline := time.Now().Add(doctorTimeout)
 	slots := make(chan struct{}, maxConcurrentFacts)
@@ -143,7 +143,7 @@ func askNodes(ctx context.Context, nodes []doctor.Machine, images map[string][]a
 		}
 		all.Go(func() {
 			defer func() { <-slots }()
-			r := api.FactsRequest{Images: images[m.ID], Peers: m.Probes}
+			r := api.FactsRequest{Images: images.byNode[m.ID], Unpinned: images.unpinned[m.ID], Peers: m.Probes}
 			askMachine(ctx, m, func(ctx context.Context) (*api.MachineFacts, error) { return w.Facts(ctx, &r) })
 			if m.Facts != nil {
 				m.Facts.LimitForNode(r)
@@ -177,15 +177,17 @@ func askMachine(ctx context.Context, m *doctor.Machine, get func(context.Context
 
 // imageChecks assigns image registry lookups to nodes.
 type imageChecks struct {
-	byNode  map[string][]api.JobImage
-	omitted int // images skipped because all eligible nodes had reached their limit
+	byNode   map[string][]api.JobImage
+	unpinned map[string][]api.JobImage // by node: what it runs without a digest
+	omitted  int                       // images skipped because all eligible nodes had reached their limit
 }
 
 // assignImageChecks picks one node for each image and namespace. The node must be running the image. Such a node has
 // the right registry login, and learns nothing about jobs that run elsewhere.
 func assignImageChecks(snapshot *fsm.Snapshot, reachable func(node string) bool) imageChecks {
 	type use struct{ image, namespace string }
-	out, assigned := imageChecks{byNode: map[string][]api.JobImage{}}, map[use]bool{}
+	out := imageChecks{byNode: map[string][]api.JobImage{}, unpinned: map[string][]api.JobImage{}}
+	assigned := map[use]bool{}
 	for j := range snapshot.Jobs() {
 		for row := range snapshot.JobRows(j.Name) {
 			t := j.Task(row.Task)
@@ -193,6 +195,7 @@ func assignImageChecks(snapshot *fsm.Snapshot, reachable func(node string) bool)
 				continue
 			}
 			for _, image := range fixedImages(t) {
+				out.addUnpinned(row.Node, api.JobImage{Image: image, Job: j.Name})
 				key := use{image, api.NamespaceOf(j.Name)}
 				if assigned[key] || !reachable(row.Node) {
 					continue
@@ -209,6 +212,13 @@ func assignImageChecks(snapshot *fsm.Snapshot, reachable func(node string) bool)
 		}
 	}
 	return out
+}
+
+func (c imageChecks) addUnpinned(node string, use api.JobImage) {
+	list := c.unpinned[node]
+	if !strings.Contains(use.Image, "@") && len(list) < api.MaxImageChecks && !slices.Contains(list, use) {
+		c.unpinned[node] = append(list, use)
+	}
 }
 
 // fixedImages returns the images of a task, its sidecars and its hooks. It omits images that differ between nodes or

@@ -43,7 +43,7 @@ func TestAskThousandsOfNodes(t *testing.T) {
 			nodes := make([]doctor.Machine, 5000)
 			var asked, active atomic.Int32
 			start := time.Now()
-			askNodes(t.Context(), nodes, nil, func(string) rpc.Worker {
+			askNodes(t.Context(), nodes, imageChecks{}, func(string) rpc.Worker {
 				return factsNode{answer: func(ctx context.Context) (*api.MachineFacts, error) {
 					if active.Add(1) > maxConcurrentFacts {
 						t.Error("too many concurrent requests")
@@ -79,7 +79,7 @@ func TestAskThousandsOfNodes(t *testing.T) {
 func TestAttackOversizedFacts(t *testing.T) {
 	ask := func(f *api.MachineFacts, err error) (m doctor.Machine, size int) {
 		nodes := []doctor.Machine{{ID: "n"}}
-		askNodes(t.Context(), nodes, map[string][]api.JobImage{"n": {{Image: "mine", Job: "web"}}},
+		askNodes(t.Context(), nodes, imageChecks{byNode: map[string][]api.JobImage{"n": {{Image: "mine", Job: "web"}}}},
 			func(string) rpc.Worker {
 				answer := func(context.Context) (*api.MachineFacts, error) { return f, err }
 				return rpc.NewWorker(factsNode{answer: answer})

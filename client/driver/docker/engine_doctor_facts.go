@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/distribution/reference"
 	"github.com/docker/docker/api/types/versions"
 
 	"cube/api"
@@ -38,10 +37,12 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 		facts.Dir = info.DockerRootDir
 	}
 	failures := make([]api.PullFailure, len(images))
+	moved := make([]bool, len(images))
 	var all sync.WaitGroup
 	for i, use := range images {
+		logIn := access.AllowsLogin(api.NamespaceOf(use.Job), use.Image)
+		all.Go(func() { moved[i] = d.tagHasMoved(ctx, use.Image, logIn) })
 		all.Go(func() {
-			logIn := access.AllowsLogin(api.NamespaceOf(use.Job), use.Image)
 			if err := d.checkPullable(ctx, use.Image, logIn); err != nil {
 				var failed *driver.StartError
 				failures[i] = api.PullFailure{JobImage: use, Error: api.Shorten(err.Error(), maxPullError),
@@ -50,6 +51,11 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 		})
 	}
 	all.Wait()
+	for i, use := range images {
+		if moved[i] {
+			facts.MovedTags = append(facts.MovedTags, use)
+		}
+	}
 	facts.PullFailures = slices.DeleteFunc(failures, func(f api.PullFailure) bool { return f.Error == "" })
 	return facts, nil
 }
@@ -70,24 +76,20 @@ const maxPullError = 300
 // checkPullable checks that an image can still be pulled by fetching its manifest from the registry. It skips images
 // that the driver didn't pull, since an image that was built or loaded on the node was never in a registry.
 func (d *Driver) checkPullable(ctx context.Context, name string, logIn bool) error {
-	named, err := reference.ParseNormalizedNamed(name)
-	if err != nil {
-		return nil
-	}
 	local, err := d.inspectImage(ctx, name)
 	if _, pulled := d.pulled.all()[local.ID]; err != nil || !pulled || len(local.RepoDigests) == 0 {
 		return nil
 	}
-	auth := ""
-	if logIn {
-		auth, _ = registryAuth(ctx, named) // As with pulls, fall back to anonymous access on error.
+	_, err = d.registryDigest(ctx, name, logIn)
+	return err
+}
+
+// tagHasMoved reports whether the tag of a pinned image is known to have another digest by now.
+func (d *Driver) tagHasMoved(ctx context.Context, name string, logIn bool) bool {
+	tag, pin, pinned := strings.Cut(name, "@")
+	if !pinned {
+		return false
 	}
-	_, err = d.engine.DistributionInspect(ctx, name, auth)
-	switch {
-	case err == nil:
-		return nil
-	case ctx.Err() != nil:
-		return fmt.Errorf("registry %s did not respond in time", reference.Domain(named))
-	}
-	return pullError(name, err, d.reason(err))
+	digest, err := d.registryDigest(ctx, tag, logIn)
+	return err == nil && digest != pin
 }

@@ -32,7 +32,7 @@ func (d *Driver) startError(c *driver.Config, err error) error {
 		"unable to find user", "cannot assign requested address"} {
 		permanent = permanent || strings.Contains(text, s)
 	}
-	return startFailed(permanent, fmt.Errorf("failed to start container from %s: %s", c.Image, text)).err
+	return startFailed(permanent, fmt.Errorf("failed to start container from %s: %s", api.ShortImage(c.Image), text)).err
 }
 
 // isNetworkError reports whether the engine failed to connect a container. Other errors quote the task's user, command
@@ -65,7 +65,11 @@ func pullError(name string, err error, text string) error {
 	if missing {
 		what = "not found"
 	}
-	failed := &driver.StartError{Failure: api.FailureStart, Err: fmt.Errorf("image %s %s: %s", name, what, text)}
+	if missing && !denied && strings.Contains(name, "@") {
+		text = "the registry doesn't have this digest, and may have deleted it when the tag moved"
+	}
+	failed := &driver.StartError{Failure: api.FailureStart,
+		Err: errors.New(api.ShortImage(fmt.Sprintf("image %s %s: %s", name, what, text)))}
 	if missing || denied {
 		failed.Failure, failed.Permanent = api.FailureImage, true
 	}

@@ -72,7 +72,7 @@ func (d *Driver) pullImage(ctx context.Context, c *driver.Config, name string, p
 	stalled := time.AfterFunc(d.pull, func() { cancel(errStalled) })
 	defer stalled.Stop()
 
-	progress("pulling " + name)
+	progress("pulling " + api.ShortImage(name))
 	auth := ""
 	if mayLogIn(c, name) {
 		auth, err = registryAuth(stream, named)
@@ -94,7 +94,8 @@ func (d *Driver) pullImage(ctx context.Context, c *driver.Config, name string, p
 		return fmt.Errorf("failed to pull %s: %w", name, ctx.Err())
 	case errors.Is(context.Cause(stream), errStalled):
 		return startFailed(false, fmt.Errorf("pull of image %s made no progress for %v; "+
-			"check that the registry %s is reachable from this node", name, d.pull, reference.Domain(named))).err
+			"check that the registry %s is reachable from this node", api.ShortImage(name), d.pull,
+			reference.Domain(named))).err
 	}
 	return withLoginHint(c, name, pullError(name, err, d.reason(err)))
 }
@@ -119,7 +120,7 @@ func (d *Driver) receive(ctx context.Context, name, auth string, onProgress func
 		if m.Error != nil {
 			return m.Error
 		}
-		message := layers.add(name, &m)
+		message := layers.add(api.ShortImage(name), &m)
 		if message == previous {
 			message = ""
 		} else {

@@ -70,6 +70,9 @@ func (d *Driver) loadAndStart(ctx context.Context, c *driver.Config, progress dr
 	if err != nil {
 		return startFailed(true, err)
 	}
+	if _, digest := api.SplitPin(c.Image); digest != "" {
+		o.forcePull = false // A pinned image never changes, so a restart needs no registry.
+	}
 	if c.Console != nil {
 		o.entrypoint = c.Console.Request.Command
 	}
@@ -89,7 +92,7 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, o *options, progre
 	if err := d.checkImageAccess(ctx, c, progress); err != nil {
 		return startResult{err: err}
 	}
-	if o.forcePull && !api.IsClusterImage(c.Image) { // A pinned image never changes.
+	if o.forcePull {
 		if err := d.pullImage(ctx, c, c.Image, progress); err != nil {
 			return startResult{err: err}
 		}
@@ -203,7 +206,7 @@ func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, e *en
 		default:
 			permanent := errdefs.IsInvalidArgument(err) || isNotFound(err)
 			return startFailed(permanent,
-				fmt.Errorf("failed to create container from %s: %s", c.Image, d.reason(err)))
+				fmt.Errorf("failed to create container from %s: %s", api.ShortImage(c.Image), d.reason(err)))
 		}
 	}
 	return startFailed(false, fmt.Errorf(

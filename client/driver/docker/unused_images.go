@@ -110,7 +110,7 @@ func (d *Driver) UnusedImages(ctx context.Context) ([]driver.Image, error) {
 }
 
 // namesInJobs returns the names that jobs can use to refer to the image. Tags that now point to a newer image are
-// excluded, because a reverted job would also get the newer image.
+// excluded, because a version without a digest would also get the newer image.
 func (p pulledImage) namesInJobs(id string, current imageNames) []string {
 	names := slices.Concat(current.tags, current.digests, []string{id})
 	for _, use := range p.Templates {

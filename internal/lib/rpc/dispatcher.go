@@ -153,7 +153,11 @@ type ImageQuery struct {
 }
 
 // ImageAnswer is the response to an ImageQuery.
-type ImageAnswer struct{ Needed []string }
+type ImageAnswer struct {
+	Needed []string
+	// Spare lists those of Needed that only old versions use, oldest first. They may go if the disk runs short.
+	Spare []string `json:",omitempty"`
+}
 
 // SecretQuery is a node's request for the secrets of one of its allocations.
 type SecretQuery struct {

@@ -29,6 +29,8 @@ type Worker interface {
 	History(ctx context.Context, q HistoryQuery) (*History, error)
 	// ImageData returns what the given allocations have written to the VOLUMEs of their images.
 	ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error)
+	// LookUpTag finds out what an image's tag stands for. It returns CodeNotSupported if the driver uses no registries.
+	LookUpTag(ctx context.Context, q api.TagQuery) (*api.TagAnswer, error)
 	// RequestTotals reads the edge process's request counters for the named services; see ServiceName. Services that
 	// the node doesn't route to are omitted. It returns an error if the edge process is not running.
 	RequestTotals(ctx context.Context, services []string) (map[string]RequestTotal, error)

@@ -20,6 +20,7 @@ const (
 	pathStats         = "/v1/worker/stats"
 	pathUsage         = "/v1/worker/usage"
 	pathImageData     = "/v1/worker/image-data"
+	pathTag           = "/v1/worker/tag"
 	pathRequests      = "/v1/worker/requests"
 	pathEdgeMode      = "/v1/worker/edge-mode"
 	pathVolume        = "/v1/worker/volume"
@@ -58,6 +59,9 @@ func NewWorkerHandler(worker Worker) http.Handler {
 	r.Post(pathImageData, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]api.ImageData, error) {
 		found, err := worker.ImageData(ctx, *ids)
 		return &found, err
+	}))
+	r.Post(pathTag, internalHandler(func(ctx context.Context, q *api.TagQuery) (*api.TagAnswer, error) {
+		return worker.LookUpTag(ctx, *q)
 	}))
 	r.Post(pathRequests, internalHandler(func(ctx context.Context, services *[]string) (*requestTotals, error) {
 		totals, err := worker.RequestTotals(ctx, *services)
@@ -138,6 +142,10 @@ func (w worker) ImageData(ctx context.Context, allocations []api.ID) ([]api.Imag
 	}
 	foreign := func(d api.ImageData) bool { return !slices.Contains(allocations, d.Allocation) }
 	return slices.DeleteFunc(*found, foreign), nil
+}
+
+func (w worker) LookUpTag(ctx context.Context, q api.TagQuery) (*api.TagAnswer, error) {
+	return askNode[api.TagAnswer](ctx, w, pathTag, &q, maxFactsBody)
 }
 
 func (w worker) RequestTotals(ctx context.Context, services []string) (requestTotals, error) {

@@ -87,6 +87,11 @@ func (*node) AccessLog(context.Context, *AccessLogQuery) (*AccessLog, error) {
 func (*node) RequestTotals(_ context.Context, services []string) (map[string]RequestTotal, error) {
 	return map[string]RequestTotal{services[0]: {Counter: 1<<64 - 1, Elapsed: 2, Busy: -3}}, nil
 }
+
+func (*node) LookUpTag(context.Context, api.TagQuery) (*api.TagAnswer, error) {
+	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
+}
+
 func (*node) ImageData(context.Context, []api.ID) ([]api.ImageData, error) { return nil, nil }
 
 func (*node) SendVolume(context.Context, string) (io.ReadCloser, error) {

@@ -109,6 +109,7 @@ export class Draft {
       Source: this.source,
       FileName: this.fileName,
       Namespace: this.namespace,
+      Pull: 'none', // Editing a setting must not bring new code along.
       Variables: Object.fromEntries(given),
     };
   }

@@ -58,7 +58,9 @@
                   </p>
                 {/if}
               </div>
-              {#if version.Version !== job.Version}
+              {#if version.ImageRemoved}
+                <p class="muted small">No revert: its image was removed to make room.</p>
+              {:else if version.Version !== job.Version}
                 <Action
                   label="Revert to version {version.Version}"
                   look="small"

@@ -162,6 +162,7 @@ export interface VersionChange {
   Tags?: string[];
   Scaled?: { At: string; By: string; What: string };
   Deployment?: string;
+  ImageRemoved?: boolean;
   Diff?: Diff;
 }
 

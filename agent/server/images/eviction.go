@@ -1,0 +1,72 @@
+package images
+
+import (
+	"context"
+	"slices"
+
+	"cube/agent/server/imagestore"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/rpc"
+)
+
+// makeRoom evicts the fewest old images with which a push fits. If it wouldn't fit without them either, they all stay.
+func (s *Service) makeRoom(ctx context.Context, push rpc.BlobSet) error {
+	snapshot := s.replica.Snapshot()
+	users := map[imagestore.Key]int{}
+	for i := range snapshot.Images() {
+		for _, b := range i.Blobs() {
+			users[imagestore.Key{Namespace: i.Namespace, Digest: b.Digest}]++
+		}
+	}
+	for _, b := range push.Blobs {
+		users[imagestore.Key{Namespace: push.Namespace, Digest: b.Digest}]++
+	}
+	var freed []imagestore.Key
+	spare := s.spareFor(snapshot, push)
+	for n, i := range spare {
+		for _, b := range i.Blobs() {
+			key := imagestore.Key{Namespace: i.Namespace, Digest: b.Digest}
+			if users[key]--; users[key] == 0 {
+				freed = append(freed, key)
+			}
+		}
+		if s.blobs.FitsWithout(push, freed) {
+			return s.evict(ctx, push, spare[:n+1])
+		}
+	}
+	return nil
+}
+
+// spareFor returns the images that a push may evict, in order. Its own namespace pays first, and others keep their tags.
+func (s *Service) spareFor(snapshot *fsm.Snapshot, push rpc.BlobSet) []*api.Image {
+	var own, others []*api.Image
+	for _, i := range snapshot.SpareImages(s.replica.Time()) {
+		if i.Namespace == push.Namespace {
+			own = append(own, i)
+		} else if len(i.Tags) == 0 {
+			others = append(others, i)
+		}
+	}
+	return append(own, others...)
+}
+
+// evict deletes images, and frees this server's blobs except those that the push shares with them.
+func (s *Service) evict(ctx context.Context, push rpc.BlobSet, images []*api.Image) error {
+	push.Blobs = slices.DeleteFunc(slices.Clone(push.Blobs), func(b api.Blob) bool {
+		return !s.blobs.Has(rpc.BlobSet{Namespace: push.Namespace, Blobs: []api.Blob{b}})
+	})
+	if _, err := s.blobs.Lease(push); err != nil {
+		return err
+	}
+	expire := &fsm.ExpireImages{}
+	for _, i := range images {
+		expire.Evict = append(expire.Evict, fsm.KeyOf(i))
+	}
+	if _, err := s.replica.Apply(expire, replica.LoopOrigin("images")); err != nil {
+		return err
+	}
+	s.logger.Info("removed the images of old versions to make room", "images", len(images), "for", push.Namespace)
+	return s.sweepBlobs(ctx)
+}

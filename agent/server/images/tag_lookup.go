@@ -1,0 +1,129 @@
+package images
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/share"
+)
+
+const (
+	// lookupTimeout limits all lookups of a submission. Clients wait for 30 seconds.
+	lookupTimeout = 15 * time.Second
+	// maxLookups is the number of lookups in flight.
+	maxLookups = 16
+	// maxAskedNodes is how many nodes may fail at one tag. Not every node has a login, or a route to the registry.
+	maxAskedNodes = 3
+)
+
+// lookup is what the nodes said about a tag. If digest and err are both empty, the image only exists on nodes.
+type lookup struct {
+	digest   string
+	node     string // the name of the node that answered
+	err      error
+	machines int // how many could have been asked
+	// outdated means that a job runs the tag unpinned, and has another image than the registry.
+	outdated bool
+}
+
+// lookUp asks for the digest of a tag that the uses share. Servers never contact a registry themselves.
+func (s *Service) lookUp(ctx context.Context, snapshot *fsm.Snapshot, uses []*tagUse) (l lookup) {
+	u := uses[0]
+	if err := s.lookups.Wait(ctx, u.job.Namespace(), share.Soft(maxLookups)); err != nil {
+		return lookup{err: errors.New("too many images are being looked up")}
+	}
+	defer s.lookups.Release(u.job.Namespace(), 1)
+	q := u.query()
+	q.Pinned = slices.ContainsFunc(uses, func(u *tagUse) bool { return u.pin != "" })
+	nodes := s.nodesToAsk(snapshot, q)
+	hosts := map[string]bool{} // Agents on one machine share its images.
+	for _, n := range nodes {
+		host, _ := n.Attribute("attr.hostname")
+		hosts[host] = true
+	}
+	l.machines = len(hosts)
+	for _, n := range nodes[:min(len(nodes), maxAskedNodes)] {
+		answer, err := s.ask(ctx, n.ID, q)
+		if err == nil && (answer.Digest != "" || q.Pinned) {
+			err = api.CheckDigest(answer.Digest)
+		}
+		if err == nil {
+			outdated := func(u *tagUse) bool { return u.runsUnpinned && s.runsOther(ctx, snapshot, u, answer.Digest) }
+			return lookup{digest: answer.Digest, node: n.Name, machines: l.machines,
+				outdated: answer.Digest != "" && slices.ContainsFunc(uses, outdated)}
+		}
+		l.err = cmp.Or(l.err, fmt.Errorf("on %s, %w", n.Name, err))
+	}
+	if len(nodes) == 0 {
+		l.err = errors.New("no node that may use it is ready")
+	}
+	return l
+}
+
+// nodesToAsk returns the nodes on which the job may use the image. A node could name any digest of the repository, such
+// as an old and vulnerable one, so a server's own node comes first. Those that run the job are next.
+func (s *Service) nodesToAsk(snapshot *fsm.Snapshot, q api.TagQuery) []*api.Node {
+	running := map[string]bool{}
+	for row := range snapshot.JobRows(q.Job) {
+		running[row.Node] = running[row.Node] || row.Live()
+	}
+	var server, hosts, others []*api.Node
+	for n := range snapshot.Nodes() {
+		switch {
+		case !n.Drivers[q.Driver].Healthy || !s.dispatcher.Reaches(n):
+		case !n.Access.AllowsImage(api.NamespaceOf(q.Job), q.NoHost, q.Image):
+		case server == nil && s.isServer(n):
+			server = append(server, n)
+		case running[n.ID]:
+			hosts = append(hosts, n)
+		default:
+			others = append(others, n)
+		}
+	}
+	return slices.Concat(server, hosts, others)
+}
+
+// isServer doesn't rely on gossip alone, in which any agent can call itself a server.
+func (s *Service) isServer(n *api.Node) bool {
+	id := raft.ServerID(s.roster.ServerOn(n.ID))
+	return id != "" && slices.ContainsFunc(s.replica.Servers(), func(p raft.Server) bool { return p.ID == id })
+}
+
+// runsOther reports whether a node of the task is known to have another image under the tag.
+func (s *Service) runsOther(ctx context.Context, snapshot *fsm.Snapshot, u *tagUse, digest string) bool {
+	q, asked := u.query(), map[string]bool{}
+	q.Copies = true
+	other := func(c api.ImageCopy) bool { return !slices.Contains(c.Digests, digest) }
+	for row := range snapshot.JobRows(u.job.Name) {
+		if row.Task != u.task.Name || !row.Live() || asked[row.Node] {
+			continue
+		}
+		asked[row.Node] = true
+		if answer, err := s.ask(ctx, row.Node, q); err == nil && slices.ContainsFunc(answer.Copies, other) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *Service) ask(ctx context.Context, node string, q api.TagQuery) (*api.TagAnswer, error) {
+	w, err := s.dispatcher.WorkerOf(node)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, api.RegistryTimeout+time.Second)
+	defer cancel()
+	answer, err := w.LookUpTag(ctx, q)
+	if err != nil && ctx.Err() != nil {
+		err = errors.New("the agent did not respond in time")
+	}
+	return answer, err
+}

@@ -1,0 +1,222 @@
+package images
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// TagPins reports on the tags of a submission.
+type TagPins struct {
+	Warnings []api.Problem
+	Nodes    []string // the names of the nodes that gave a digest, for the audit log
+}
+
+// PinTags adds a digest to each image that the jobs take from a registry, so that a version always runs the same code.
+// It modifies the jobs, which the caller must have authorized. Only the leader can look up tags.
+func (s *Service) PinTags(ctx context.Context, jobs []*api.Job, pull api.PullPolicy, p Purpose) (TagPins, error) {
+	var pins TagPins
+	if err := pull.Check(); err != nil {
+		return pins, err
+	}
+	tags := tagsOf(s.replica.Snapshot(), jobs)
+	// The web editor asks for a plan whenever its user pauses, and registries limit requests.
+	lookups, err := s.lookUpAll(ctx, tags, func(u *tagUse) bool {
+		return pull != api.PullNone || p == ForSubmit && u.pin == "" && !u.runsUnpinned
+	})
+	if err != nil {
+		return pins, err
+	}
+	// Another submission may have moved a pin while the nodes were asked.
+	for i, uses := range tagsOf(s.replica.Snapshot(), jobs) {
+		l := lookups[i]
+		if l.err != nil && pull == api.PullAll {
+			return pins, api.Errorf(api.CodeConflict, "cannot look up image %s, so nothing was changed: %v",
+				*uses[0].image, l.err)
+		}
+		for _, u := range uses {
+			digest := u.choose(uses, l, pull)
+			pins.Warnings = append(pins.Warnings, u.warnings(digest, l)...)
+			if digest != "" {
+				*u.image += "@" + digest
+			}
+		}
+		if l.digest != "" && !slices.Contains(pins.Nodes, l.node) {
+			pins.Nodes = append(pins.Nodes, l.node)
+		}
+	}
+	return pins, nil
+}
+
+// lookUpAll returns a lookup for each tag. It is empty unless one of the tag's uses needs it.
+func (s *Service) lookUpAll(ctx context.Context, tags [][]*tagUse, needs func(*tagUse) bool) ([]lookup, error) {
+	lookups := make([]lookup, len(tags))
+	if !slices.ContainsFunc(slices.Concat(tags...), needs) {
+		return lookups, nil
+	}
+	// A new leader doesn't know yet which nodes it can reach.
+	leadership, err := s.replica.CurrentLeadership()
+	if err == nil {
+		err = s.dispatcher.AwaitSessions(ctx, leadership)
+	}
+	if err != nil {
+		return nil, err
+	}
+	limited, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	snapshot := s.replica.Snapshot()
+	var all sync.WaitGroup
+	for i, uses := range tags {
+		if slices.ContainsFunc(uses, needs) {
+			all.Go(func() { lookups[i] = s.lookUp(limited, snapshot, uses) })
+		}
+	}
+	all.Wait()
+	return lookups, ctx.Err()
+}
+
+// tagUse is a field of a submitted job that names a tag without a digest.
+type tagUse struct {
+	job   *api.Job
+	task  *api.Task
+	image *string
+
+	pin          string // the digest that the job has for the tag so far
+	hasData      bool
+	runsUnpinned bool // the task's current version has the tag without a digest
+	unchanged    bool // only set with runsUnpinned: nothing but a digest would replace the task's instances
+}
+
+// tagsOf groups the uses by namespace and tag. The order only depends on the jobs.
+func tagsOf(snapshot *fsm.Snapshot, jobs []*api.Job) (tags [][]*tagUse) {
+	index := map[[2]string]int{}
+	for _, j := range jobs {
+		for _, t := range j.Tasks {
+			for _, image := range t.ImageNames() {
+				tag, digest := api.SplitPin(*image)
+				if tag == "" || digest != "" {
+					continue
+				}
+				key := [2]string{j.Namespace(), tag}
+				if _, known := index[key]; !known {
+					index[key] = len(tags)
+					tags = append(tags, nil)
+				}
+				u := &tagUse{job: j, task: t, image: image}
+				u.readHistory(snapshot, tag)
+				tags[index[key]] = append(tags[index[key]], u)
+			}
+		}
+	}
+	return tags
+}
+
+// readHistory looks back to the last stable version, so that correcting a mistyped tag doesn't upgrade a database.
+func (u *tagUse) readHistory(snapshot *fsm.Snapshot, tag string) {
+	u.hasData = u.task.KeepsData()
+	ran := false
+	for row := range snapshot.JobRows(u.job.Name) {
+		ran = ran || row.Task == u.task.Name && row.Phase == api.PhaseRunning
+		u.hasData = u.hasData || row.Task == u.task.Name && row.Live() && row.ImageVolumes.Pins()
+	}
+	for i, v := range snapshot.Versions(u.job.Name) {
+		var user *api.Task
+		user, u.pin = pinIn(v, u.task.Name, tag)
+		if u.runsUnpinned = i == 0 && user != nil && u.pin == ""; u.runsUnpinned {
+			// A batch job would run again.
+			u.unchanged = !v.Stopped && (ran || v.Type.Completes() && !v.Launches()) && sameInstance(v, user, u.task)
+		}
+		if user != nil || v.Stable {
+			return
+		}
+	}
+}
+
+// pinIn returns a task of the version that has the tag, and its digest. It prefers the named task.
+func pinIn(v *api.Job, task, tag string) (*api.Task, string) {
+	tasks := v.Tasks
+	if own := v.Task(task); own != nil {
+		tasks = append([]*api.Task{own}, tasks...)
+	}
+	for _, t := range tasks {
+		for _, image := range t.ImageNames() {
+			if known, digest := api.SplitPin(*image); known == tag {
+				return t, digest
+			}
+		}
+	}
+	return nil, ""
+}
+
+// sameInstance compares a stored task with a submitted one, which lacks digests, encryption and versions of secrets.
+func sameInstance(v *api.Job, stored, submitted *api.Task) bool {
+	plain := func(t api.Task) *api.Task {
+		t.Parts = slices.Clone(t.Parts)
+		for _, image := range t.ImageNames() {
+			if tag, _ := api.SplitPin(*image); tag != "" {
+				*image = tag
+			}
+		}
+		j := &api.Job{Name: v.Name, Tasks: []*api.Task{&t}}
+		return j.WithSecretVersions(v.SecretVersions()).Redacted().Tasks[0]
+	}
+	return api.SameInstance(plain(*stored), plain(*submitted))
+}
+
+func (u *tagUse) query() api.TagQuery {
+	return api.TagQuery{JobImage: api.JobImage{Image: *u.image, Job: u.job.Name}, Driver: u.task.Driver,
+		NoHost: u.job.NoHostVolumes}
+}
+
+// holds reports whether the use keeps what it has, whatever the registry says.
+func (u *tagUse) holds(l lookup, pull api.PullPolicy) bool {
+	switch {
+	case pull == api.PullAll || u.pin == "" && !u.runsUnpinned:
+		return false
+	case pull == api.PullNone || l.digest == "":
+		return true
+	}
+	// If the instances already run the registry's image, a digest would restart them for nothing.
+	return u.hasData || u.unchanged && !l.outdated
+}
+
+// choose returns the digest for u, or "" to leave it unpinned. All uses of a tag follow one that holds, or else a worker
+// would get code whose release step hasn't run.
+func (u *tagUse) choose(uses []*tagUse, l lookup, pull api.PullPolicy) string {
+	if u.holds(l, pull) {
+		return u.pin
+	}
+	var held *tagUse
+	for _, other := range uses {
+		if other.holds(l, pull) && (held == nil || other.job == u.job) {
+			held = other
+		}
+	}
+	if held != nil {
+		return held.pin
+	}
+	return l.digest
+}
+
+func (u *tagUse) warnings(digest string, l lookup) []api.Problem {
+	var w api.Problem
+	switch job, image := u.job.Name, *u.image; {
+	case api.CodeOf(l.err) == api.CodeNotSupported, l.machines == 0 && !api.TraitsOf(u.task.Driver).NeedsImage:
+		return nil
+	case l.err != nil:
+		w = wording.TagUnknown(job, image, digest, l.err.Error())
+	case l.digest == "" && l.machines > 1:
+		w = wording.ImageOnlyOnNodes(job, image)
+	case l.digest == "" || l.digest == digest:
+		return nil
+	case digest == "" && !l.outdated:
+		w = wording.TagNotPinned(job, image)
+	default:
+		w = wording.TagHeld(job, image)
+	}
+	return []api.Problem{w}
+}

@@ -1,0 +1,87 @@
+package api
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/distribution/reference"
+)
+
+// PullPolicy says which tasks of a submission follow a tag that has moved in its registry.
+type PullPolicy string
+
+const (
+	PullDefault PullPolicy = ""     // all except those that have data
+	PullAll     PullPolicy = "all"  // the submission fails if a registry doesn't answer
+	PullNone    PullPolicy = "none" // only tags that are new to the job are looked up, and not by a plan
+)
+
+// Check validates the policy.
+func (p PullPolicy) Check() error {
+	if p != PullDefault && p != PullAll && p != PullNone {
+		return Errorf(CodeInvalid, "invalid Pull %.40q: use %q or %q, or leave it out", p, PullAll, PullNone)
+	}
+	return nil
+}
+
+// SplitPin returns the tag that an image name has in a registry, such as docker.io/library/redis:latest, and its
+// digest, if any. The tag is "" for cluster images, IDs and names with runtime variables.
+func SplitPin(image string) (tag, digest string) {
+	name, digest, _ := strings.Cut(image, "@")
+	ref, _ := reference.ParseAnyReference(name) // nil if the name is invalid
+	if named, ok := ref.(reference.Named); ok && !IsClusterImage(name) {
+		tag = reference.TagNameOnly(named).String()
+	}
+	return tag, digest
+}
+
+var longDigest = regexp.MustCompile(`(sha256:[0-9a-f]{12})[0-9a-f]{52}`)
+
+// ShortImage shortens the digests in an image name, or in a message about one.
+func ShortImage(text string) string { return longDigest.ReplaceAllString(text, "$1") }
+
+// ImageNames returns the image fields of the task, its sidecars and its hooks. Some may be empty.
+func (t *Task) ImageNames() []*string {
+	names := []*string{&t.Image}
+	for i := range t.Parts {
+		names = append(names, &t.Parts[i].Image)
+	}
+	return names
+}
+
+// KeepsData reports whether the task writes to a volume or a sticky disk.
+func (t *Task) KeepsData() bool {
+	return t.Sticky() || slices.ContainsFunc(t.Volumes, func(v VolumeRequest) bool { return !v.Reads() })
+}
+
+// RegistryTimeout is how long a node waits for the digest of a tag. A lookup takes several requests.
+const RegistryTimeout = 8 * time.Second
+
+// TagQuery asks a node what an image's tag stands for.
+type TagQuery struct {
+	JobImage
+	Driver string
+	NoHost bool // see Job.NoHostVolumes
+	// Pinned means that the tag is known to be in a registry, so that an image built on the node doesn't count.
+	Pinned bool
+	// Copies asks for TagAnswer.Copies instead of the digest.
+	Copies bool
+}
+
+// TagAnswer is the response to a TagQuery.
+type TagAnswer struct {
+	// Digest is that of the registry's index for all platforms. It is empty if the image was built or loaded on the node.
+	Digest string      `json:",omitempty"`
+	Copies []ImageCopy `json:",omitempty"`
+}
+
+// ImageCopy is an image that a node has under a tag, or that it started a job's container from when it had that tag.
+type ImageCopy struct {
+	Image string // the tag, as it was asked for
+	ID    string
+	// Content is the same for all copies of one image. The ID isn't, because it depends on the engine's image store.
+	Content string
+	Digests []string `json:",omitempty"` // in the tag's repository
+}

@@ -1,0 +1,107 @@
+package docker
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/distribution/reference"
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/filters"
+	"github.com/docker/docker/api/types/image"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+var _ driver.TagResolver = (*Driver)(nil)
+
+// ResolveTag implements driver.TagResolver.
+func (d *Driver) ResolveTag(ctx context.Context, q api.TagQuery, logIn bool) (string, error) {
+	if err := d.negotiate(ctx); err != nil {
+		return "", err
+	}
+	local, err := d.inspectImage(ctx, q.Image)
+	if err != nil && !isNotFound(err) {
+		return "", fmt.Errorf("failed to inspect image %s: %s", q.Image, d.reason(err))
+	}
+	onNode := err == nil && !q.Pinned
+	// A stranger may own the same name on Docker Hub, and must not replace what was built here.
+	if onNode && len(digestsOf(local, q.Image)) == 0 {
+		return "", nil
+	}
+	// The containerd image store gives a digest to every image, so only the registry knows if it came from there.
+	_, pulled := d.pulled.all()[local.ID]
+	if onNode && !pulled && slices.Contains(digestsOf(local, q.Image), local.ID) {
+		if _, err := d.registryDigest(ctx, q.Image+"@"+local.ID, logIn); err != nil {
+			return "", nil
+		}
+	}
+	return d.registryDigest(ctx, q.Image, logIn)
+}
+
+// registryDigest fetches an image's manifest, but none of its layers.
+func (d *Driver) registryDigest(ctx context.Context, name string, logIn bool) (string, error) {
+	named, err := reference.ParseNormalizedNamed(name)
+	if err != nil {
+		return "", fmt.Errorf("invalid image name %q: %w", name, err)
+	}
+	auth := ""
+	if logIn {
+		auth, _ = registryAuth(ctx, named) // As with pulls, fall back to anonymous access on error.
+	}
+	found, err := d.engine.DistributionInspect(ctx, name, auth)
+	switch {
+	case err == nil:
+		return found.Descriptor.Digest.String(), nil
+	case ctx.Err() != nil:
+		return "", fmt.Errorf("registry %s did not respond in time", reference.Domain(named))
+	}
+	return "", pullError(name, err, d.reason(err))
+}
+
+// ImageCopies implements driver.TagResolver.
+func (d *Driver) ImageCopies(ctx context.Context, use api.JobImage) (copies []api.ImageCopy, _ error) {
+	if err := d.negotiate(ctx); err != nil {
+		return nil, err
+	}
+	running, err := d.engine.ContainerList(ctx, container.ListOptions{Filters: filters.NewArgs(
+		filters.Arg("label", labelNode+"="+d.owner.NodeID), filters.Arg("label", labelJob+"="+use.Job))})
+	if err != nil {
+		return nil, fmt.Errorf("failed to list containers: %s", d.reason(err))
+	}
+	names := []string{use.Image}
+	for _, c := range running {
+		// The list shows the ID in place of a tag that has moved.
+		if c.Image == c.ImageID && !slices.Contains(names, c.ImageID) {
+			if i, err := d.engine.ContainerInspect(ctx, c.ID); err == nil && i.Config.Image == use.Image {
+				names = append(names, c.ImageID)
+			}
+		}
+	}
+	for _, name := range names {
+		switch i, err := d.inspectImage(ctx, name); {
+		case err == nil:
+			content := sha256.Sum256(fmt.Append(nil, parseTime(i.Created).Unix(), i.RootFS.Layers))
+			copies = append(copies, api.ImageCopy{Image: use.Image, ID: i.ID, Content: fmt.Sprintf("%x", content),
+				Digests: digestsOf(i, use.Image)})
+		case !isNotFound(err):
+			return nil, fmt.Errorf("failed to inspect image %s: %s", name, d.reason(err))
+		case name != use.Image: // The containerd image store may forget an image that lost its tag.
+			copies = append(copies, api.ImageCopy{Image: use.Image, ID: name, Content: name})
+		}
+	}
+	return copies, nil
+}
+
+// digestsOf returns the digests that an image has in the repository of name.
+func digestsOf(i image.InspectResponse, name string) (digests []string) {
+	for _, known := range i.RepoDigests {
+		if _, digest, _ := strings.Cut(known, "@"); api.ImageRepository(known) == api.ImageRepository(name) {
+			digests = append(digests, digest)
+		}
+	}
+	return digests
+}

@@ -1,0 +1,43 @@
+package client
+
+import (
+	"context"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// LookUpTag implements rpc.Worker. It applies the rules for a pull, so that a plan reaches no further than a job.
+func (c *Client) LookUpTag(ctx context.Context, q api.TagQuery) (answer *api.TagAnswer, err error) {
+	access, namespace := c.nodeSettings().Access, api.NamespaceOf(q.Job)
+	if !access.AllowsImage(namespace, q.NoHost, q.Image) {
+		return nil, api.Errorf(api.CodeInvalid, "namespace %s may not use image %s", namespace, q.Image)
+	}
+	resolver := c.tagResolver(q.Driver)
+	if resolver == nil {
+		return nil, api.Errorf(api.CodeNotSupported, "driver %s uses no registries", q.Driver)
+	}
+	ctx, cancel := context.WithTimeout(ctx, api.RegistryTimeout)
+	defer cancel()
+	answer = &api.TagAnswer{}
+	if q.Copies {
+		answer.Copies, err = resolver.ImageCopies(ctx, q.JobImage)
+	} else {
+		answer.Digest, err = resolver.ResolveTag(ctx, q, access.AllowsLogin(namespace, q.Image))
+	}
+	if err != nil {
+		return nil, api.Errorf(api.CodeUnavailable, "%v", err)
+	}
+	return answer, nil
+}
+
+func (c *Client) tagResolver(name string) driver.TagResolver {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, d := range c.drivers {
+		if resolver, ok := d.(driver.TagResolver); ok && d.Name() == name {
+			return resolver
+		}
+	}
+	return nil
+}

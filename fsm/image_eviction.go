@@ -1,0 +1,82 @@
+package fsm
+
+import (
+	"slices"
+	"time"
+
+	"cube/api"
+)
+
+// EssentialVersions returns the versions of a job that keep their images and artifacts when space runs short: the
+// current one, those that still run, the stable version before it, and tagged ones. A finished child job has none.
+func (t *tables) EssentialVersions(name string) map[uint64]bool {
+	j := t.jobs.get(name)
+	if j.current() == nil || j.current().Parent != "" && t.finished(name) {
+		return nil
+	}
+	essential := map[uint64]bool{j.current().Version: true}
+	if len(j.versions) == 1 {
+		return essential
+	}
+	before := j.lastStable()
+	if before < 0 {
+		before, _ = j.previous() // Jobs without deployments have no stable versions. On error, this is the current one.
+	}
+	for i, v := range j.versions {
+		if i == before || len(v.job.Tags) > 0 {
+			essential[v.job.Version] = true
+		}
+	}
+	t.eachOfJob(j.handle, func(a allocation) bool {
+		if a.live() {
+			essential[uint64(a.version)] = true
+		}
+		return true
+	})
+	return essential
+}
+
+// SpareImages returns the images that may make room for a new one, least recently used first. It leaves out those of
+// essential versions, and those that still wait for a job: tagged ones, and those pushed a moment ago.
+func (t *tables) SpareImages(now time.Time) []*api.Image {
+	used, essential := map[ImageKey]time.Time{}, map[ImageKey]bool{}
+	submitted := map[string]time.Time{} // by namespace
+	for _, j := range t.jobs.all() {
+		keep := t.EssentialVersions(j.name)
+		for _, v := range j.versions {
+			for _, key := range imagesOf(v.job) {
+				essential[key] = essential[key] || keep[v.job.Version]
+				used[key] = laterTime(used[key], v.job.SubmittedAt)
+				submitted[key.Namespace] = laterTime(submitted[key.Namespace], v.job.SubmittedAt)
+			}
+		}
+	}
+	spare := slices.DeleteFunc(t.images.Items(), func(i *api.Image) bool {
+		return essential[KeyOf(i)] || len(i.Tags) > 0 && used[KeyOf(i)].IsZero() ||
+			i.PushedAt.After(submitted[i.Namespace]) && now.Sub(i.PushedAt) < untaggedImageGrace
+	})
+	slices.SortStableFunc(spare, func(a, b *api.Image) int {
+		return laterTime(used[KeyOf(a)], a.PushedAt).Compare(laterTime(used[KeyOf(b)], b.PushedAt))
+	})
+	return spare
+}
+
+func laterTime(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// LacksImage reports whether a version has given up an image or an artifact, so that it can't run again.
+func (t *tables) LacksImage(v *api.Job) bool { return t.checkImages(v) != nil }
+
+// checkRunnable rejects a stored version that lacks an image.
+func (t *tables) checkRunnable(v *api.Job) error {
+	if !t.LacksImage(v) {
+		return nil
+	}
+	return api.Errorf(api.CodeConflict, "version %d of job %q can't run again, because its image or artifact was "+
+		"removed to make room for newer ones. Deploy its code again, or choose a version from 'cube task history %[2]s'",
+		v.Version, v.Name)
+}
