@@ -27,6 +27,7 @@ const (
 	LossStickyDisk  LossKind = "sticky-disk"  // the job would go on without the data in a sticky disk
 	LossStickyMoved LossKind = "sticky-moved" // a restored state wouldn't know where a sticky disk is
 	LossStickyNode  LossKind = "sticky-node"  // a sticky disk leaves the cluster with its node
+	LossPassword    LossKind = "password"     // a secret changes, but the data may still need its old value
 
 	// LossSecondWriter means that an instance may still write to the copy that is given up. It needs Consent.Off.
 	LossSecondWriter LossKind = "second-writer"
@@ -35,14 +36,15 @@ const (
 // Loss is one way in which a change would hide, split or discard data, or end its backups.
 type Loss struct {
 	Kind LossKind
-	// Name is what the consent must name: the volume, the job for data outside a volume, or the node for
-	// LossSecondWriter. It is empty if no consent would help.
+	// Name is what the consent must name: the volume, the job for data outside a volume and for LossPassword, or
+	// the node for LossSecondWriter. It is empty if no consent would help.
 	Name    string
 	Message string     // what would be lost, and the safe alternative
 	Data    VolumeData // whose data it is, and where
 
 	Path      string    `json:",omitempty"` // where the program sees the data, if that matters and is known
 	Part      string    `json:",omitempty"` // see ImageData
+	Secret    string    `json:",omitempty"` // for LossPassword
 	Since     time.Time `json:",omitzero"`  // for LossReplaced: the time of the backup
 	Permanent bool      `json:",omitempty"` // the data doesn't go to the trash
 	// Guessed is set for a LossSecondWriter if the node is not known to have the volume. See Node.Restored.

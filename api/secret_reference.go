@@ -3,6 +3,8 @@ package api
 import (
 	"cmp"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -168,4 +170,29 @@ func (j *Job) ReplaceSensitive(replace func(location, value string) string) *Job
 			}
 		}
 	})
+}
+
+// passwordName matches what images call the secrets that they store in their data, or encrypt it with.
+var passwordName = regexp.MustCompile(`(?i)pass|pwd|(^|[^a-z])(pw|auth)$|encrypt|(master|app)[-_.]?key`)
+
+// SecretUse reports whether the main container of a task uses a secret, given by its full name. password is set if the
+// name of the secret, of its variable or of its file suggests that the task's data depends on the value.
+func (j *Job) SecretUse(t *Task, secret string) (uses, password bool) {
+	isSecret := func(name string) bool { return j.SecretName(name) == secret }
+	if !slices.ContainsFunc(sortedKeys(t.Inputs().AllSecrets()), isSecret) {
+		return false, false
+	}
+	var files []string
+	for _, f := range t.Templates {
+		if slices.ContainsFunc(sortedKeys(f.Secrets), isSecret) {
+			files = append(files, f.Destination)
+		}
+	}
+	names := append([]string{ShortName(secret)}, files...)
+	for _, key := range sortedKeys(t.Env) {
+		if slices.ContainsFunc(secretsIn(t.Env[key]), isSecret) || slices.Contains(files, t.Env[key]) {
+			names = append(names, key)
+		}
+	}
+	return true, slices.ContainsFunc(names, passwordName.MatchString)
 }

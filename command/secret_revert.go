@@ -19,8 +19,8 @@ func newSecretRevert(m *Meta) *command {
 Stores the value of an earlier version as a new version and rolls it out like 'cube secret set'. The default is the
 version before the current one. 'cube secret history' lists all versions.`,
 		example: `
-$ cube secret revert db-password
-$ cube secret revert db-password 3`,
+$ cube secret revert api-token
+$ cube secret revert api-token 3`,
 		flags: o.declareRotation,
 		run: func(ctx context.Context, s *session, args []string) error {
 			to, err := secretVersionArg(args)

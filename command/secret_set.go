@@ -23,9 +23,12 @@ without showing it.
 
 Running jobs that use the secret get a new version, which is rolled out like any other update. If the deployment fails,
 the job reverts to the previous value. Like 'cube task run', this command waits for the result and uses the same exit
-codes.`,
+codes.
+
+A database keeps its password in its data, so change it there first. If a task with data uses the secret as a password,
+the command asks for -accept-loss. The page "Secrets" in the documentation has the steps for PostgreSQL.`,
 		example: `
-$ cube secret set db-password
+$ cube secret set api-token
 $ cube secret set shop:tls.key < tls.key`,
 		flags: o.declareRotation,
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -86,6 +89,7 @@ func changeSecret(ctx context.Context, s *session, o *runFlags, action, name str
 		text += ". Rolling it out to " + api.FirstOf(jobs, 5)
 	}
 	s.print(printable(text) + "\n")
+	s.printWarnings(c.Warnings)
 	for _, job := range c.Skipped {
 		fmt.Fprintf(s.Stderr, "Warning: job %q keeps the old value because its deployment is paused or has failed. "+
 			"Resubmit the job with 'cube task run', or resume or revert the job and set the secret again\n", job)

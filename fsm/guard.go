@@ -170,6 +170,8 @@ func (c *comparison) row(k WatchKey) {
 	case k.Table == TableVolumes && c.first(k):
 		c.releases()
 		c.restores()
+	case k.Table == TableSecrets && c.first(k):
+		c.passwords()
 	case k.Table == TableAllocations:
 		c.instances(k.ID)
 	case k.Table == TableEvaluations:

@@ -66,10 +66,20 @@ func Loss(l *api.Loss) string {
 	case api.LossStickyNode:
 		return fmt.Sprintf("the data that %s has in its sticky disk would leave the cluster with %s. To keep it, "+
 			"drain the node while it is up and the job is running", d.Instance, d.NodeName)
+	case api.LossPassword:
+		return fmt.Sprintf("%s has data, and uses secret %q as a password or key. A database keeps its password in its "+
+			"data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL with "+
+			"ALTER USER", d.Instance, l.Secret)
 	case api.LossSecondWriter:
 		return secondWriter(l)
 	}
 	return discardedImageData(l)
+}
+
+// SecretUnderData warns that a task with data gets a new value of a secret that doesn't look like a password.
+func SecretUnderData(job, task, secret string) api.Problem {
+	return JobWarning(job, fmt.Sprintf("task %q has data, and gets the new value of secret %q", task, secret),
+		"If its data needs the old value, run 'cube secret revert "+secret+"'.")
 }
 
 func secondWriter(l *api.Loss) string {

@@ -8,6 +8,7 @@ import (
 	"cube/agent/server/keyring"
 	"cube/agent/server/replica"
 	"cube/api"
+	"cube/api/wording"
 	"cube/fsm"
 )
 
@@ -175,6 +176,7 @@ func (s *Service) writeSecret(ctx context.Context, name string, body fsm.Body,
 	for _, j := range r.Jobs[1:] {
 		if j.Changed {
 			change.Jobs = append(change.Jobs, j)
+			change.Warnings = append(change.Warnings, dataWarnings(snapshot.Job(j.Name), name)...)
 		} else {
 			change.Skipped = append(change.Skipped, j.Name)
 		}
@@ -185,6 +187,19 @@ func (s *Service) writeSecret(ctx context.Context, name string, body fsm.Body,
 		}
 	}
 	return change, nil
+}
+
+// dataWarnings names the tasks with data that get a new value without consent. The guard only asks about passwords.
+func dataWarnings(j *api.Job, secret string) (found []api.Problem) {
+	if j == nil || j.Type.Completes() {
+		return nil
+	}
+	for _, t := range j.Tasks {
+		if uses, password := j.SecretUse(t, secret); uses && !password && t.KeepsData() {
+			found = append(found, wording.SecretUnderData(j.Name, t.Name, secret))
+		}
+	}
+	return found
 }
 
 // DeleteSecret implements api.Secrets.
