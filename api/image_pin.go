@@ -72,7 +72,7 @@ type TagQuery struct {
 
 // TagAnswer is the response to a TagQuery.
 type TagAnswer struct {
-	// Digest is that of the registry's index for all platforms. It is empty if the image was built or loaded on the node.
+	// Digest is that of the registry's index for all platforms. It is empty for an image built or loaded on the node.
 	Digest string      `json:",omitempty"`
 	Copies []ImageCopy `json:",omitempty"`
 }

@@ -121,7 +121,7 @@ func (c *Client) withoutNeeded(ctx context.Context, images []driver.Image) (unne
 // there were any. A large image may not fit although the disk is below imageDiskThreshold.
 func (c *Client) makeRoomAfter(ctx context.Context, d driver.Driver, failure error) bool {
 	store, ok := d.(driver.ImageStore)
-	if !ok || c.cfg.KeepImages || !strings.Contains(failure.Error(), syscall.ENOSPC.Error()) { // Engines only send text.
+	if !ok || c.cfg.KeepImages || !strings.Contains(failure.Error(), syscall.ENOSPC.Error()) { // Engines send text.
 		return false
 	}
 	unused, _ := store.UnusedImages(ctx) // After an error, nothing is removed, and the caller reports the full disk.

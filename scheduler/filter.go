@@ -77,8 +77,9 @@ func (r *request) requireImages() {
 	noHost := r.job.NoHostVolumes
 	for _, image := range images {
 		if repository := api.ImageRepository(image); repository != "" {
+			name := api.Shorten(api.ShortImage(image), maxFilterName)
 			r.addFixed(fmt.Sprintf("image %s %t %s", namespace, noHost, repository),
-				filter{Filter: api.Filter{Kind: api.FilterImage, Name: api.Shorten(api.ShortImage(image), maxFilterName)}},
+				filter{Filter: api.Filter{Kind: api.FilterImage, Name: name}},
 				func(n *api.Node) bool { return n.Access.AllowsImage(namespace, noHost, image) },
 				func(*api.Node) api.Reason { return api.NewReason(api.ReasonNamespaceDenied, namespace) })
 		}

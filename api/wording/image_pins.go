@@ -30,6 +30,7 @@ func TagNotPinned(job, image string) api.Problem {
 // TagHeld warns that a tag has moved, and that the job doesn't follow it.
 func TagHeld(job, image string) api.Problem {
 	return JobWarning(job,
-		fmt.Sprintf("a newer image exists for %s, but job %q keeps its own, because a task with data uses it", image, job),
+		fmt.Sprintf("a newer image exists for %s, but job %q keeps its own, because a task with data uses it",
+			image, job),
 		"To update it, run the file with -pull.")
 }

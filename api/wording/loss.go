@@ -67,9 +67,9 @@ func Loss(l *api.Loss) string {
 		return fmt.Sprintf("the data that %s has in its sticky disk would leave the cluster with %s. To keep it, "+
 			"drain the node while it is up and the job is running", d.Instance, d.NodeName)
 	case api.LossPassword:
-		return fmt.Sprintf("%s has data, and uses secret %q as a password or key. A database keeps its password in its "+
-			"data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL with "+
-			"ALTER USER", d.Instance, l.Secret)
+		return fmt.Sprintf("%s has data, and uses secret %q as a password or key. A database keeps its password in "+
+			"its data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL "+
+			"with ALTER USER", d.Instance, l.Secret)
 	case api.LossSecondWriter:
 		return secondWriter(l)
 	}

@@ -25,7 +25,7 @@ func TestSecretChangesUnderData(t *testing.T) {
 		o.Submit(`job "shop" {
 			task "db" {
 				driver = "fake"
-				env = { POSTGRES_PASSWORD = secret("in-env"), PASSWORD_FILE = "/secrets/in-file", KEY = secret("license") }
+				env = { DB_PASSWORD = secret("in-env"), PASSWORD_FILE = "/secrets/in-file", KEY = secret("license") }
 				secret "in-file" {}
 				volume "data" { destination = "/data" }
 			}

@@ -264,7 +264,8 @@ func (s *tagSite) unpinnedJob() {
 func (s *tagSite) deletedDigest() {
 	image := s.publish("deleted", "one")
 	s.onlyOn(0, func() { s.does("run", taskFile(s.t, "deleted", image)) })
-	s.builder.sh(s.t, "d=$(docker inspect -f '{{index .RepoDigests 0}}' %s); curl -fX DELETE %sv2/deleted/manifests/${d#*@}",
+	s.builder.sh(s.t,
+		"d=$(docker inspect -f '{{index .RepoDigests 0}}' %s); curl -fX DELETE %sv2/deleted/manifests/${d#*@}",
 		image, tagRegistry)
 	s.onlyOn(1, func() {
 		s.does("task", "scale", "-detach", "deleted", "2")

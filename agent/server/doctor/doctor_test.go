@@ -216,6 +216,13 @@ func faults() []fault {
 			c.n1.Facts.Engine.RuncVersion = "1.3.2+ds1"
 			c.n2.Facts.Engine.RuncVersion = "1.2.8"
 		}},
+		{"warning image-tag db:18", "job shop", "-pull", func(c cluster) {
+			c.n1.Facts.Engine.MovedTags = []api.JobImage{{Image: "db:18", Job: "shop"}}
+		}},
+		{"warning image-copies web:1", "aa on n1, but bb on n2", "'cube image push'", func(c cluster) {
+			c.n1.Facts.ImageCopies = []api.ImageCopy{{Image: "web:1", ID: "aa", Content: "a"}, {Image: "same", ID: "c"}}
+			c.n2.Facts.ImageCopies = []api.ImageCopy{{Image: "web:1", ID: "bb", Content: "b"}, {Image: "same", ID: "d"}}
+		}},
 		{"warning live-restore n2", "", `"live-restore": true`, func(c cluster) {
 			c.n2.Facts.Engine.StopsContainers = true
 		}},

@@ -39,7 +39,7 @@ func (s *Service) makeRoom(ctx context.Context, push rpc.BlobSet) error {
 	return nil
 }
 
-// spareFor returns the images that a push may evict, in order. Its own namespace pays first, and others keep their tags.
+// spareFor returns what a push may evict, in order. Its own namespace pays first, and others keep their tags.
 func (s *Service) spareFor(snapshot *fsm.Snapshot, push rpc.BlobSet) []*api.Image {
 	var own, others []*api.Image
 	for _, i := range snapshot.SpareImages(s.replica.Time()) {

@@ -184,7 +184,7 @@ func (u *tagUse) holds(l lookup, pull api.PullPolicy) bool {
 	return u.hasData || u.unchanged && !l.outdated
 }
 
-// choose returns the digest for u, or "" to leave it unpinned. All uses of a tag follow one that holds, or else a worker
+// choose returns the digest for u, or "" to leave it unpinned. All uses of a tag follow one that holds, or a worker
 // would get code whose release step hasn't run.
 func (u *tagUse) choose(uses []*tagUse, l lookup, pull api.PullPolicy) string {
 	if u.holds(l, pull) {

@@ -71,7 +71,8 @@ func (s *Service) JobChanges(ctx context.Context, name string, q api.Query) (*ap
 			for i, j := range view.PageOf(versions, q) {
 				c := api.VersionChange{Version: j.Version, SubmittedAt: j.SubmittedAt, SubmittedBy: j.SubmittedBy,
 					Origin: wording.Reason(j.Provenance()), Stable: j.Stable, Stopped: j.Stopped, Tags: j.Tags,
-					Scaled: view.Job(j).Scaled, Deployment: deployments[j.Version], ImageRemoved: snapshot.LacksImage(j)}
+					Scaled: view.Job(j).Scaled, Deployment: deployments[j.Version],
+					ImageRemoved: snapshot.LacksImage(j)}
 				if j.Source != nil {
 					c.Commit = j.Source.Commit
 				}
