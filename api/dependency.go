@@ -139,3 +139,16 @@ func (j *Job) findCycle() []string {
 	}
 	return nil
 }
+
+// WithDependencies returns the task, followed by all tasks that it depends on directly or indirectly.
+func (j *Job) WithDependencies(task string) []string {
+	all := []string{task}
+	for i := 0; i < len(all); i++ {
+		for _, d := range j.Task(all[i]).DependsOn {
+			if !slices.Contains(all, d.Task) {
+				all = append(all, d.Task)
+			}
+		}
+	}
+	return all
+}

@@ -65,6 +65,8 @@ type Job struct {
 	OneOff            *OneOff     `json:",omitempty"` // nil unless the job is a release step or a console
 	// Unreleased lists the tasks whose release step has yet to succeed for this version.
 	Unreleased []string `json:",omitempty"`
+	// Holds lists the tasks that wait for the release step of another task.
+	Holds []ReleaseHold `json:",omitempty"`
 	// NoRevertTo lists the earlier versions that the user who submitted this version was not allowed to run. A failed
 	// deployment is never reverted to them.
 	NoRevertTo []uint64 `json:",omitempty"`

@@ -154,10 +154,10 @@ func (j *Job) Released(t *Task) *Job {
 	return &next
 }
 
-// RetriesRelease reports whether submitting j again creates a new version although nothing has changed. d is the
+// RetriesRelease reports whether submitting next creates a new version although it has the same content as j. d is the
 // deployment of j, or nil.
-func (j *Job) RetriesRelease(d *Deployment) bool {
-	return len(j.Unreleased) > 0 && d != nil && d.Status == DeploymentFailed
+func (j *Job) RetriesRelease(next *Job, d *Deployment) bool {
+	return !slices.Equal(j.Holds, next.Holds) || j.Held() && d != nil && d.Status == DeploymentFailed
 }
 
 // ReleaseStatus describes the latest run of a task's release step.

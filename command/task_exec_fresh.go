@@ -78,7 +78,7 @@ func writerIsStopping(ctx context.Context, cluster api.Cluster, console *api.Job
 // explainConsole says how a console differs from the task's instances, and what it means for single-writer volumes.
 func (s *session) explainConsole(console, parent *api.Job) {
 	o, task := console.OneOff, console.Tasks[0].Name
-	if parent.AwaitsRelease(task) {
+	if parent.HeldBy(task) != "" {
 		fmt.Fprintf(s.Stderr, "Using version %d (image %s), whose release step has not succeeded\n", o.Version,
 			printable(api.ShortImage(console.Tasks[0].Image)))
 	}

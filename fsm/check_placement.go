@@ -18,7 +18,7 @@ func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) 
 	if planned == nil || planned.job.Task(p.Task) == nil {
 		return 0, api.NewReason(api.ReasonRejectNoTask, p.Version)
 	}
-	if planned.job.AwaitsRelease(p.Task) {
+	if planned.job.HeldBy(p.Task) != "" {
 		return 0, api.NewReason(api.ReasonRejectUnreleased)
 	}
 	task, known := s.handles[p.Task]

@@ -44,6 +44,8 @@ func (s *Snapshot) jobStatus(j *api.Job, t *counters, sum *api.JobSummary) strin
 	broken := status == api.JobUnhealthy || status == api.JobDegraded
 	looksFine := update == api.JobUpdating || update == api.JobUpdatePaused
 	switch {
+	case j.Type != api.JobService && s.ReleaseWait(j).Failed: // A service has a deployment that fails.
+		return api.JobUpdateFailed
 	case status == api.JobWaiting && j.Periodic != nil && s.lastRunFailed(j):
 		return api.JobLastRunFailed
 	case sum.Counts.Failed > 0, looksFine && (status == api.JobUnhealthy || sum.Failing > 0):

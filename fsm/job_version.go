@@ -158,9 +158,9 @@ func (s *Snapshot) JobVersion(name string, number uint64) *api.Job {
 }
 
 // Versions returns the job's retained versions, newest first.
-func (s *Snapshot) Versions(name string) []*api.Job {
+func (t *tables) Versions(name string) []*api.Job {
 	var out []*api.Job
-	if j := s.jobs.get(name); j != nil {
+	if j := t.jobs.get(name); j != nil {
 		for i := range j.versions {
 			out = append(out, j.versions[i].job)
 		}
@@ -199,6 +199,9 @@ func (s *state) dropVersions(j *job) {
 		return
 	}
 	used := map[uint64]bool{}
+	if v := j.launchedVersion(); v != nil {
+		used[v.Version] = true
+	}
 	s.eachOfJob(j.handle, func(a allocation) bool {
 		if a.live() {
 			used[uint64(a.version)] = true

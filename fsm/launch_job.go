@@ -21,7 +21,11 @@ func (b *LaunchJob) apply(s *state, who string) Result {
 		return s.openConsole(parent, b.Console, who)
 	}
 	jobs := launch.Jobs{Exists: s.isJob, Finished: s.finished, Job: s.currentJob, NoRoom: s.checkStoredRun(parent)}
+	jobs.Released = row.launchedVersion()
 	if b.Dispatch != nil {
+		if jobs.Released == nil && parent.Launches() {
+			return refused(s.index, errHeld(parent))
+		}
 		jobs.NoRoom = cmp.Or(jobs.NoRoom, s.checkAddresses(parent))
 		return s.dispatchJob(b, parent, jobs, who)
 	}
@@ -69,7 +73,7 @@ func (s *state) dispatchJob(b *LaunchJob, parent *api.Job, jobs launch.Jobs, who
 // correction, and they would keep later runs from starting, or hold on to their volumes and capacity. Runs of a
 // parameterized job are left alone, because no later run does their work.
 func (s *state) stopBrokenRuns(parent *api.Job, who string) {
-	if parent.Periodic == nil {
+	if parent.Periodic == nil || parent.Held() {
 		return
 	}
 	for _, name := range s.jobs.launches.Children(parent.Name) {

@@ -58,6 +58,7 @@ func (b *RegisterJobs) apply(s *state, who string) Result {
 			return refused(s.index, err)
 		}
 	}
+	pinned = api.WithReleaseHolds(pinned, s.Versions)
 	if err := cmp.Or(s.CheckStoredJobs(pinned...), s.CheckAddresses(pinned...)); err != nil {
 		return refused(s.index, err)
 	}
@@ -99,7 +100,7 @@ type registration struct {
 func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	row := s.jobs.get(spec.Name)
 	old := row.current()
-	if old != nil && !old.Stopped && !r.restart && api.SpecEqual(old, spec) && !s.retriesRelease(old) {
+	if old != nil && !old.Stopped && !r.restart && api.SpecEqual(old, spec) && !s.retriesRelease(old, spec) {
 		return RegisteredJob{Name: old.Name, Version: old.Version, Evaluation: s.counters(row.handle).open}
 	}
 	next := &job{name: spec.Name, handle: s.intern(spec.Name), next: 1}

@@ -41,6 +41,75 @@ func (s *state) releaseSucceeded(run *api.Job) {
 	}
 	s.emit(api.Event{Type: api.EventDeployment, Job: row.name, Version: run.OneOff.Version,
 		Detail: api.NewReason(api.ReasonReleaseSucceeded, task)})
+	if t := source.job.Task(task); !awaitsStepFor(row.current(), task, t) {
+		s.endHolds(row.name, t)
+	}
+	s.continueAfterRelease(s.jobs.get(row.name))
+}
+
+// awaitsStepFor reports whether a job has yet to run a task's release step for the code of t. The job may be nil.
+func awaitsStepFor(j *api.Job, task string, t *api.Task) bool {
+	return j != nil && j.AwaitsRelease(task) && api.SameCode(j.Task(task), t)
+}
+
+// endHolds frees the tasks that wait for the release step of t. Steps are too rare to be worth an index.
+func (s *state) endHolds(owner string, t *api.Task) {
+	var held []*job
+	s.jobs.rows.Scan(func(row *job) bool {
+		if slices.ContainsFunc(row.versions, func(v version) bool { return len(v.job.Holds) > 0 }) {
+			held = append(held, row)
+		}
+		return true
+	})
+	for _, row := range held {
+		before := row.current()
+		for i, v := range row.versions {
+			if freed := v.job.WithoutHolds(owner, t); freed != v.job {
+				row = s.replaceVersion(row, i, freed)
+			}
+		}
+		if row.current() != before && row.name != owner {
+			s.continueAfterRelease(row)
+		}
+	}
+}
+
+// ReleaseWait returns the release step of another job that j waits for. One that has failed comes first.
+func (t *tables) ReleaseWait(j *api.Job) (w api.ReleaseWait) {
+	for _, h := range j.Holds {
+		if h.StepJob == j.Name || j.Stopped || w.Failed {
+			continue
+		}
+		d := t.deployments.Newest(h.StepJob)
+		pending := d != nil && d.Status.Active() &&
+			awaitsStepFor(t.jobs.get(h.StepJob).current(), h.StepTask, j.Task(h.Task))
+		w = api.ReleaseWait{Job: h.StepJob, Step: h.Step(j.Name), Failed: !pending}
+	}
+	return w
+}
+
+// LaunchedVersion returns the version whose tasks a periodic or parameterized job launches. That is an earlier one
+// while the current one waits for a release step. The result is nil if there is none, and for other jobs.
+func (t *tables) LaunchedVersion(name string) *api.Job { return t.jobs.get(name).launchedVersion() }
+
+func (j *job) launchedVersion() *api.Job {
+	if j.current() == nil || !j.current().Launches() {
+		return nil
+	}
+	i := slices.IndexFunc(j.versions, func(v version) bool { return !v.job.Held() })
+	if i < 0 || i > 0 && j.versions[i].job.Stopped {
+		return nil
+	}
+	return j.versions[i].job
+}
+
+func errHeld(j *api.Job) error {
+	h := j.Holds[0]
+	return api.Errorf(api.CodeConflict, "job %.80q cannot start until the release step of %s has succeeded. "+
+		"See 'cube task status %s'", j.Name, h.Step(j.Name), h.StepJob)
+}
+
+func (s *state) continueAfterRelease(row *job) {
 	if d := s.deployments.Newest(row.name); d != nil && d.Status == api.DeploymentRunning {
 		next := *d
 		next.ProgressAt = s.time()
@@ -62,9 +131,9 @@ func (s *state) stopReleases(job string, failed bool) {
 	}
 }
 
-// retriesRelease reports whether an unchanged job gets a new version, so that its release step runs again.
-func (t *tables) retriesRelease(j *api.Job) bool {
-	return j.RetriesRelease(t.deployments.Newest(j.Name))
+// retriesRelease reports whether an unchanged job gets a new version because of a release step.
+func (t *tables) retriesRelease(old, next *api.Job) bool {
+	return old.RetriesRelease(next, t.deployments.Newest(old.Name))
 }
 
 // pendingReleases returns the tasks of a new version that have to wait for their release step. A revert restores a

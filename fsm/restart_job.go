@@ -72,6 +72,9 @@ func (s *state) checkRestartSelection(row *job, task string, slots []int) (compl
 		return false, api.Errorf(api.CodeConflict, "the release step of job %.80q has not succeeded, so version %d "+
 			"cannot start. Run the task file again, or run 'cube task revert %[1]s' first", row.name, v.job.Version)
 	}
+	if v.job.Held() {
+		return false, errHeld(v.job)
+	}
 	if !v.job.Type.Completes() && !v.job.Type.EveryNode() {
 		return false, nil
 	}

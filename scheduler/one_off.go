@@ -85,7 +85,7 @@ func keepEmpty(slots []slot, borrowers []*api.Job) {
 
 // awaitRelease returns a task's wait for a release step. It is the zero value if there is nothing to wait for.
 func (c *reconciler) awaitRelease(task string) wait {
-	owner := c.releaseFor(task)
+	owner := c.job.HeldBy(task)
 	switch {
 	case owner == "":
 		return wait{}
@@ -97,50 +97,7 @@ func (c *reconciler) awaitRelease(task string) wait {
 
 // heldByRelease reports whether the task's update waits for a release step, or that of a dependency does.
 func (c *reconciler) heldByRelease(t *api.Task) bool {
-	return len(c.job.Unreleased) > 0 && slices.ContainsFunc(withDependencies(c.job, t.Name), func(task string) bool {
-		return c.releaseFor(task) != ""
+	return c.job.Held() && slices.ContainsFunc(c.job.WithDependencies(t.Name), func(task string) bool {
+		return c.job.HeldBy(task) != ""
 	})
-}
-
-// releaseFor returns the task whose release step has to succeed before the given task is updated, or "". A task that
-// moves to the same image as one with a step has the same code, so it must not meet the old schema either. That doesn't
-// apply to tasks that a step waits for in turn.
-func (c *reconciler) releaseFor(task string) string {
-	if c.job.AwaitsRelease(task) {
-		return task
-	}
-	t := c.job.Task(task)
-	i := slices.IndexFunc(c.job.Unreleased, func(name string) bool { return api.SameCode(c.job.Task(name), t) })
-	if i < 0 || !c.changesImage(t) || slices.Contains(withDependencies(c.job, c.job.Unreleased...), task) {
-		return ""
-	}
-	return c.job.Unreleased[i]
-}
-
-// changesImage reports whether the deployment replaces instances of the task that have another image.
-func (c *reconciler) changesImage(t *api.Task) bool {
-	if d := c.state.Deployment(c.job.Name); d == nil || d.Before == 0 {
-		return false
-	}
-	for _, rows := range c.heldSlots(t) {
-		in := c.occupants(rows)
-		old := c.state.JobVersion(c.job.Name, in.last().Version)
-		if old != nil && !api.SameCode(old.Task(t.Name), t) {
-			return true
-		}
-	}
-	return false
-}
-
-// withDependencies returns the tasks, and all tasks that they depend on directly or indirectly.
-func withDependencies(j *api.Job, tasks ...string) []string {
-	all := slices.Clone(tasks)
-	for i := 0; i < len(all); i++ {
-		for _, d := range j.Task(all[i]).DependsOn {
-			if !slices.Contains(all, d.Task) {
-				all = append(all, d.Task)
-			}
-		}
-	}
-	return all
 }

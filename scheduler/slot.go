@@ -174,7 +174,7 @@ func (c *reconciler) emptySlot(r *request, number uint32, in occupants) slot {
 	if s.state == slotVacant && r.before != nil && (s.last == nil || c.outdated(r, s.last)) {
 		c.fillInPrevious(r.before, &s)
 	}
-	if s.state == slotVacant && r.waits && (c.isFirstStart(r, s.last) || c.job.AwaitsRelease(r.task.Name)) {
+	if s.state == slotVacant && r.waits && (c.isFirstStart(r, s.last) || c.job.HeldBy(r.task.Name) != "") {
 		s.state = slotWaiting
 	}
 	return s

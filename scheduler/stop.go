@@ -90,7 +90,7 @@ func (c *reconciler) stopRemoved() {
 // outlastsRelease reports whether an instance of a removed task keeps serving because a release step has yet to
 // succeed. It doesn't if it holds something exclusive, such as a volume, which the new version may need first.
 func (c *reconciler) outlastsRelease(old *api.AllocationRow) bool {
-	if len(c.job.Unreleased) == 0 {
+	if !c.job.Held() {
 		return false
 	}
 	j := c.state.JobVersion(old.Job, old.Version)

@@ -43,7 +43,7 @@ func (c *reconciler) unchanged(r *request, row *api.AllocationRow) bool {
 		}
 		r.unchanged[row.Version] = same
 	}
-	return same && !c.job.AwaitsRelease(row.Task) && !c.job.Renews(row.Task, row.Slot, row.Version)
+	return same && c.job.HeldBy(row.Task) == "" && !c.job.Renews(row.Task, row.Slot, row.Version)
 }
 
 // A reload is an in-place update that changes the files of a running instance (see api.NeedsReload). The instance is

@@ -217,6 +217,17 @@ func DeploymentProblem(d *api.Deployment) api.Problem {
 		"To update the other instances, run "+command("promote")+".")
 }
 
+// HeldProblem describes a job that can't run its version, because the release step of another job has failed. launched
+// is the version that its runs use instead, or nil.
+func HeldProblem(j *api.Job, w api.ReleaseWait, launched *api.Job) api.Problem {
+	reason := fmt.Sprintf("It has the same code as %s, whose release step has not succeeded", w.Step)
+	if launched != nil {
+		reason += fmt.Sprintf(". Its runs use version %d", launched.Version)
+	}
+	return jobProblem(j.Name, api.SeverityError, fmt.Sprintf("Version %d cannot start", j.Version), reason,
+		"Fix the step or go back to the earlier code, and run the task file again.")
+}
+
 // DuringUpdate rewrites a job's problem to mention the update if the job's status shows a failed or stuck update.
 func DuringUpdate(p api.Problem, s *api.JobSummary) api.Problem {
 	outcome := map[string]string{api.JobUpdateFailed: "failed", api.JobUpdateStuck: "is stuck"}[s.Status]

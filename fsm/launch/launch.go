@@ -26,6 +26,8 @@ type Jobs struct {
 	Finished func(name string) bool
 	Job      func(name string) *api.Job // Job returns the current version of the job.
 	NoRoom   error                      // NoRoom is set if the namespace can't store another run.
+	// Released is the version that runs while the parent waits for a release step. If it is nil, nothing runs then.
+	Released *api.Job
 }
 
 // CheckDue returns an error unless the scheduled launch is due. Launch times must be strictly increasing, which guards
@@ -58,6 +60,8 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 		note = api.NewReason(api.ReasonNoLeader)
 	case o.Full:
 		note = api.NewReason(api.ReasonTooManyLaunches, api.MaxUnfinished)
+	case parent.Held() && jobs.Released == nil:
+		note = api.NewReason(api.ReasonNotReleased, parent.Holds[0].Step(parent.Name))
 	case jobs.NoRoom != nil:
 		note = api.NewReason(api.ReasonNamespaceFull, parent.Namespace())
 	}
@@ -66,7 +70,7 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 	if note != "" {
 		return &after, nil, nil
 	}
-	return &after, childOf(parent, name, api.NewReason(api.ReasonLaunchedFor, due.Format(time.RFC3339))), nil
+	return &after, jobs.childOf(parent, name, api.NewReason(api.ReasonLaunchedFor, due.Format(time.RFC3339))), nil
 }
 
 // blockedBy returns the reason the launch is currently blocked, or "" if it can proceed.

@@ -144,7 +144,10 @@ func (t *Table) Parents(keep int) (out []string) {
 }
 
 // childOf builds a child job from parent.
-func childOf(parent *api.Job, name string, origin api.Reason) *api.Job {
+func (jobs Jobs) childOf(parent *api.Job, name string, origin api.Reason) *api.Job {
+	if parent.Held() {
+		parent = jobs.Released
+	}
 	spec := *parent
 	spec.Name = name
 	spec.Parent = parent.Name

@@ -295,11 +295,14 @@ func TestTasksWithTheSameImageWaitForReleaseStep(t *testing.T) {
 		}
 		c.NodesReady(1, 30*time.Second)
 		submit("shop:1")
-		c.exit(c.step(1), driver.Exit{})
+		step := c.step(1)
+		c.runs("db", 1)
+		c.runs("worker")
+		c.exit(step, driver.Exit{})
 		c.deployment(api.DeploymentSuccessful, "")
 
 		submit("shop:2")
-		step := c.step(2)
+		step = c.step(2)
 		c.runs("db", 2)
 		c.must(c.Up().StopAllocation(t.Context(), c.runs("worker", 1)[0].ID, api.StopRequest{}, api.WriteMeta{}))
 		time.Sleep(time.Minute) // virtual time
@@ -314,6 +317,82 @@ func TestTasksWithTheSameImageWaitForReleaseStep(t *testing.T) {
 		c.exit(step, driver.Exit{})
 		c.deployment(api.DeploymentSuccessful, "")
 		c.runs("worker", 3)
+	})
+}
+
+const shopWithOtherJobs = `
+task "shop" {
+  driver = "fake"
+  image  = %[1]q
+  release { args = ["migrate"] }
+  update { auto_revert = true }
+}
+task "mailer" {
+  driver = "fake"
+  image  = %[1]q
+}
+task "agent" {
+  type   = "system"
+  driver = "fake"
+  image  = %[1]q
+}
+task "import" {
+  type   = "batch"
+  driver = "fake"
+  image  = %[1]q
+}
+task "invoices" {
+  type   = "batch"
+  driver = "fake"
+  image  = %[1]q
+  periodic { crons = ["*/10 * * * *"] }
+}`
+
+func TestReleaseStepGuardsTheOtherJobsOfItsFile(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := oneOffs{New(t, 1, 2), "shop"}
+		c.NodesReady(2, 30*time.Second)
+		mailer := oneOffs{c.Cluster, "mailer"}
+		othersRun := func(image string, versions ...uint64) {
+			t.Helper()
+			mailer.runs("mailer", versions...)
+			oneOffs{c.Cluster, "import"}.runs("import", versions...)
+			oneOffs{c.Cluster, "agent"}.runs("agent", slices.Repeat(versions, 2)...)
+			got := ""
+			r, err := c.Up().DispatchJob(t.Context(), "invoices", api.DispatchRequest{}, api.WriteMeta{})
+			if err == nil {
+				run := oneOffs{c.Cluster, r.Jobs[0].Name}.await("it exists", func(*api.JobStatus) bool { return true })
+				got = run.Job.Tasks[0].Image
+			}
+			if got != image {
+				t.Fatalf("the periodic job launched %q (%v), want %q", got, err, image)
+			}
+		}
+		c.Submit(fmt.Sprintf(shopWithOtherJobs, "shop:1"))
+		step := c.step(1)
+		time.Sleep(15 * time.Minute) // virtual time; longer than progress_deadline
+		othersRun("")
+		if n := len(c.containers("invoices")); n > 0 {
+			t.Errorf("the schedule started %d runs before the step", n)
+		}
+		c.exit(step, driver.Exit{})
+		othersRun("shop:1", 1)
+		c.deployment(api.DeploymentSuccessful, "")
+		mailer.deployment(api.DeploymentSuccessful, "")
+
+		c.Submit(fmt.Sprintf(shopWithOtherJobs, "shop:2"))
+		c.exit(c.step(2), driver.Exit{Code: 1})
+		mailer.deployment(api.DeploymentFailed, "the release step of shop has not succeeded")
+		for _, job := range []string{"mailer", "agent", "import", "invoices"} {
+			oneOffs{c.Cluster, job}.await(job+" shows the failure", func(s *api.JobStatus) bool {
+				return s.Summary.Status == api.JobUpdateFailed
+			})
+		}
+		othersRun("shop:1", 1)
+
+		c.Submit(fmt.Sprintf(shopWithOtherJobs, "shop:3"))
+		c.exit(c.step(4), driver.Exit{})
+		othersRun("shop:3", 3)
 	})
 }
 

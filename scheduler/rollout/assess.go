@@ -31,8 +31,9 @@ type Outcome struct {
 
 // Waits is what a deployment may wait for, apart from the job's allocations.
 type Waits struct {
-	Runs   []api.OneOffRun // the job's one-off jobs
-	Outage bool            // an instance or a release step is not placed; see api.Explanation.Outage
+	Runs    []api.OneOffRun // the job's one-off jobs
+	Release api.ReleaseWait
+	Outage  bool // an instance or a release step is not placed; see api.Explanation.Outage
 }
 
 // Assess decides whether a deployment continues, succeeds or fails as of the given time. The caller must pass the job's
@@ -77,6 +78,7 @@ func Assess(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], n
 	}
 	j.checkDependencies()
 	j.checkReleases(w.Runs)
+	j.checkOtherRelease(w.Release)
 	return j.outcome()
 }
 
@@ -303,7 +305,7 @@ func (j *assessment) sum() sum {
 		c := j.tasks[t.Name]
 		s.healthy += c.Healthy
 		s.desired += c.Desired
-		if !c.complete() || j.job.AwaitsRelease(t.Name) {
+		if !c.complete() || j.job.HeldBy(t.Name) != "" {
 			s.complete = false
 			if s.deadline == 0 || t.Update.ProgressDeadline < s.deadline {
 				s.deadline = t.Update.ProgressDeadline

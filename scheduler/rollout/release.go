@@ -16,6 +16,7 @@ type release struct {
 	start   string     // the task whose step should start now
 	reason  api.Reason // what the deployment is waiting for
 	running *api.Job   // a step that is running, which has a timeout of its own
+	foreign bool       // the step belongs to another job, whose deployment limits the wait
 }
 
 // checkReleases fails the deployment if one of its steps has failed. Otherwise, it decides what to start or wait for.
@@ -42,6 +43,16 @@ func (j *assessment) checkReleases(runs []api.OneOffRun) {
 	if i >= 0 && j.release.reason == "" {
 		j.release = release{start: j.job.Unreleased[i],
 			reason: api.NewReason(api.ReasonAwaitRelease, j.job.Unreleased[i])}
+	}
+}
+
+// checkOtherRelease makes the deployment share the fate of another job's step. The job's own steps come first.
+func (j *assessment) checkOtherRelease(w api.ReleaseWait) {
+	switch {
+	case w.Failed && j.cause == "":
+		j.cause = w.Reason()
+	case w.Step != "" && len(j.job.Unreleased) == 0:
+		j.release = release{reason: w.Reason(), foreign: true}
 	}
 }
 
@@ -82,6 +93,8 @@ func (j *assessment) awaitRelease(v *Outcome, progressDeadline time.Duration) {
 	switch {
 	case j.release.start != "":
 		v.Step, v.Task = api.StepRelease, j.release.start
+	case j.release.foreign:
+		v.Deadline = j.now.Add(progressDeadline)
 	case j.release.running != nil:
 		// This is only an estimate. The node enforces the timeout, counting from the actual start.
 		v.Deadline = j.release.running.SubmittedAt.Add(j.release.running.Tasks[0].MaxRunDuration)

@@ -104,12 +104,13 @@ func (p *planning) submit(j *api.Job) api.JobForecast {
 	f := api.JobForecast{Name: j.Name, Version: p.NextVersion(j.Name), Changed: true, Diff: api.DiffJobs(old, j)}
 	if old != nil {
 		f.ModifyIndex, f.Starts = old.ModifyIndex, old.Stopped
-		if f.Diff.Kind == api.DiffNone && !old.Stopped && !old.RetriesRelease(p.State.Deployment(j.Name)) {
+		if f.Diff.Kind == api.DiffNone && !old.Stopped && !old.RetriesRelease(j, p.State.Deployment(j.Name)) {
 			f.Version, f.Changed = old.Version, false
 			return f
 		}
 	}
 	assumed := *j
+	assumed.Holds = nil // The forecast is for the time after the release steps.
 	assumed.Version, assumed.ModifyIndex = f.Version, p.Index()
 	if old != nil {
 		assumed.Restarted = old.Restarted.Pending(func(api.Renewal) bool { return true })

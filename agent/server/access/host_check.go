@@ -38,10 +38,14 @@ func (c *HostCheck) CurrentVersion(name string) error {
 	if c.Exempt(name) {
 		return nil
 	}
-	if j := c.snapshot().Job(name); j != nil {
-		return c.Tasks(j, j.Tasks...)
+	j := c.snapshot().Job(name)
+	if j == nil {
+		return nil
 	}
-	return nil
+	if launched := c.snapshot().LaunchedVersion(name); launched != nil && j.Held() {
+		return cmp.Or(c.Tasks(j, j.Tasks...), c.Tasks(launched, launched.Tasks...))
+	}
+	return c.Tasks(j, j.Tasks...)
 }
 
 // ReplacedVersion is like CurrentVersion for a caller who only replaces that version. If the job uses a created volume,

@@ -114,7 +114,7 @@ func (d *Loop) due(s *fsm.Snapshot, row *api.Deployment, last deploymentCheck, n
 	switch {
 	case last.row != row.ModifyIndex, last.job != job.ModifyIndex, last.worsened != worsened, !now.Before(last.next):
 		return true
-	case last.awaitsDependent, len(job.Unreleased) > 0, last.outage != unplacedByOutage(s, row.Job):
+	case last.awaitsDependent, job.Held(), last.outage != unplacedByOutage(s, row.Job):
 		return true
 	case healthy >= desired && placed >= desired: // the deployment may be complete
 		return true
@@ -144,6 +144,7 @@ func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (de
 // Assess calls rollout.Assess for an active deployment.
 func Assess(s *fsm.Snapshot, d *api.Deployment, now time.Time) rollout.Outcome {
 	w := rollout.Waits{Runs: s.OneOffs(d.Job), Outage: unplacedByOutage(s, d.Job)}
+	w.Release = s.ReleaseWait(s.Job(d.Job))
 	for _, run := range w.Runs {
 		w.Outage = w.Outage || !run.Job.IsConsole() && unplacedByOutage(s, run.Job.Name)
 	}

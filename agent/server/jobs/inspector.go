@@ -70,6 +70,9 @@ func (in *inspector) problems() (found []OwnedProblem) {
 // that depends on it.
 func (in *inspector) problem(j *api.Job) (api.Problem, bool) {
 	summary := in.Summary(j.Name)
+	if w := in.ReleaseWait(j); w.Failed {
+		return wording.HeldProblem(j, w, in.LaunchedVersion(j.Name)), true
+	}
 	// If a release step fails, the problem is its parent's deployment.
 	if j.Stopped || j.Launches() || j.OneOff != nil || summary.Status == api.JobComplete ||
 		summary.Status == api.JobFailed && in.laterRunCompleted(j) {

@@ -29,14 +29,20 @@ func (s *Service) OpenConsole(ctx context.Context, name string, r api.ConsoleReq
 	return s.replica.WriteJobs(&fsm.LaunchJob{Request: launch.Request{Name: name, Console: &r}}, w)
 }
 
-// releaseKeys returns the keys to watch for the placement of a job's latest release step.
-func releaseKeys(snapshot *fsm.Snapshot, job string) []fsm.WatchKey {
-	for _, run := range snapshot.OneOffs(job) {
-		if !run.Job.IsConsole() {
-			return []fsm.WatchKey{{Table: fsm.TableJobEvaluations, Key: run.Job.Name}}
+// releaseKeys returns the keys to watch for the placement of a job's latest release step, and for the other jobs' steps
+// that it waits for.
+func releaseKeys(snapshot *fsm.Snapshot, job string) (keys []fsm.WatchKey) {
+	if j := snapshot.Job(job); j != nil {
+		for _, h := range j.Holds {
+			keys = append(keys, fsm.WatchKey{Table: fsm.TableDeployments, Key: h.StepJob})
 		}
 	}
-	return nil
+	for _, run := range snapshot.OneOffs(job) {
+		if !run.Job.IsConsole() {
+			return append(keys, fsm.WatchKey{Table: fsm.TableJobEvaluations, Key: run.Job.Name})
+		}
+	}
+	return keys
 }
 
 // releaseStatus returns the latest run of each task's release step.
@@ -64,6 +70,9 @@ func forecastReleases(f *api.Forecast, snapshot *fsm.Snapshot, jobs []*api.Job) 
 		for k := range f.Jobs[i].Tasks {
 			task := &f.Jobs[i].Tasks[k]
 			if !slices.Contains(pending, task.Task) {
+				if step := j.HeldBy(task.Task); step != "" {
+					task.RawRelease = api.NewReason(api.ReasonReleaseWillHold, step)
+				}
 				continue
 			}
 			task.RawRelease = api.NewReason(api.ReasonReleaseWillRun)

@@ -37,6 +37,7 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 			if err := s.asStored(snapshot, jobs); err != nil {
 				return nil, err
 			}
+			jobs = api.WithReleaseHolds(jobs, snapshot.Versions)
 			if err := cmp.Or(snapshot.CheckStoredJobs(jobs...), snapshot.CheckAddresses(jobs...)); err != nil {
 				return nil, err
 			}

@@ -108,7 +108,7 @@ func (s *Service) parseAuthorized(ctx context.Context, sub api.Submission, p ima
 			return nil, err
 		}
 	}
-	if err := volumes.Name(s.replica.Snapshot(), jobs); err != nil {
+	if err := cmp.Or(api.CheckReleaseSteps(jobs), volumes.Name(s.replica.Snapshot(), jobs)); err != nil {
 		return nil, err
 	}
 	for _, j := range jobs {
