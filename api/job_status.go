@@ -126,6 +126,7 @@ type PhaseCounts struct {
 type JobStatus struct {
 	Job         *Job
 	Summary     JobSummary
+	Readiness   Readiness
 	Allocations []*Allocation   // sorted by task and instance number, current instance first
 	Evaluation  *Evaluation     // most recent evaluation
 	Deployment  *DeploymentView `json:",omitempty"` // deployment of the current version

@@ -5,8 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"cube/agent/server/readiness"
 	"cube/api"
 )
+
+func judged(status *api.JobStatus) *api.JobStatus {
+	status.Readiness = readiness.Judge(status, readiness.Facts{})
+	return status
+}
 
 func TestRunEndsWithItsDeployment(t *testing.T) {
 	canary := func(u *api.Update) { u.Canary = 1 }
@@ -41,7 +47,7 @@ func TestRunEndsWithItsDeployment(t *testing.T) {
 			if c.edit != nil {
 				c.edit(&task.Update)
 			}
-			g := newRunCondition(api.RegisteredJob{Name: "web", Version: 2, Changed: true}, time.Unix(0, 0))
+			g := newRunCondition(api.RegisteredJob{Name: "web", Version: 2, Changed: true})
 			status := &api.JobStatus{Job: &api.Job{Name: "web", Type: api.JobService, Version: c.version,
 				Tasks: []*api.Task{task}}, Deployment: &c.d, Summary: api.JobSummary{Desired: 3}}
 			for i := range c.healthy {
@@ -49,7 +55,7 @@ func TestRunEndsWithItsDeployment(t *testing.T) {
 					&api.Allocation{ID: api.InstanceName("web", "web", uint32(i)), Job: "web", Task: "web", Slot: i,
 						JobVersion: 2, Phase: api.PhaseRunning, Health: api.HealthHealthy})
 			}
-			g.observe(status, nil, time.Unix(1, 0))
+			g.observe(judged(status), nil)
 			if v := g.check(time.Unix(1, 0)); v.state != c.want || v.summary != c.summary {
 				t.Errorf("%v %q", v.state, v.summary)
 			}
@@ -68,14 +74,14 @@ func TestAFailedDeploymentIsExplained(t *testing.T) {
 		{"web[0] failed: exit code 2", []string{"web[0] failed: exit code 2"}},
 		{"web[1] failed: exit code 25", []string{"web[1] failed: exit code 25", "web[0]: exit code 2"}},
 	} {
-		g := newRunCondition(api.RegisteredJob{Name: "web", Version: 1, Changed: true}, time.Unix(0, 0))
-		g.observe(&api.JobStatus{
+		g := newRunCondition(api.RegisteredJob{Name: "web", Version: 1, Changed: true})
+		g.observe(judged(&api.JobStatus{
 			Job: &api.Job{Name: "web", Type: api.JobService, Version: 1,
 				Tasks: []*api.Task{api.DefaultTask("web")}},
 			Deployment: &api.DeploymentView{Version: 1, Status: api.DeploymentFailed, Reason: c.reason},
 			Allocations: []*api.Allocation{{ID: "a", Name: "web[0]", Job: "web", Task: "web", JobVersion: 1,
 				Desired: api.DesiredRun, Phase: api.PhaseFailed, Message: "exit code 2"}},
-		}, nil, time.Unix(1, 0))
+		}), nil)
 		if got := g.check(time.Unix(1, 0)).reasons; !slices.Equal(got, c.want) {
 			t.Errorf("%q: %q", c.reason, got)
 		}

@@ -67,7 +67,7 @@ func failingInSlot(slot []*api.Allocation, now time.Time) *api.Allocation {
 	})
 	for i, a := range slot {
 		switch {
-		case (i == 0 || a.Phase == api.PhaseFailed) && isFailing(a, now) && logmerge.MayHaveLogs(a, a.Part):
+		case (i == 0 || a.Phase == api.PhaseFailed) && a.Failing(now) && logmerge.MayHaveLogs(a, a.Part):
 			return a
 		case a.Phase == api.PhaseComplete || a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy:
 			return nil
@@ -142,30 +142,13 @@ const (
 	tailTimeout = 3 * time.Second
 	// tailBytes caps the number of bytes read, in case lines are very long.
 	tailBytes = 64 << 10
-	// failingAfterRestart is how long a running instance counts as failing after a restart.
-	failingAfterRestart = time.Minute
 )
-
-// isFailing reports whether the instance has failed, is unhealthy or keeps restarting.
-func isFailing(a *api.Allocation, now time.Time) bool {
-	switch {
-	case a.Phase == api.PhaseFailed:
-		return true
-	case a.Unknown:
-		return false
-	case a.Health == api.HealthUnhealthy && a.Desired == api.DesiredRun:
-		return true
-	case a.Desired == api.DesiredStop || a.Phase.Terminal() || a.Restarts == 0 || a.Excused:
-		return false
-	}
-	return a.Phase != api.PhaseRunning || now.Sub(a.StartedAt) < failingAfterRestart
-}
 
 // failingInstances returns the failing instances that have written logs.
 func failingInstances(allocs []*api.Allocation, now time.Time) []*api.Allocation {
 	var out []*api.Allocation
 	for _, a := range allocs {
-		if isFailing(a, now) && logmerge.MayHaveLogs(a, a.Part) {
+		if a.Failing(now) && logmerge.MayHaveLogs(a, a.Part) {
 			out = append(out, a)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"cube/agent/server/readiness"
 	"cube/api"
 	"cube/api/attach"
 	"cube/api/wording"
@@ -177,6 +178,7 @@ func (c *fakeCluster) set(id string, change func(*api.Allocation)) {
 			if a.ID == id {
 				next := *a // don't mutate values that callers already have
 				change(&next)
+				next.ModifiedAt = time.Now()
 				c.allocs[i] = &next
 				c.output[id].ended = c.output[id].ended || next.Phase.Terminal()
 			}
@@ -622,6 +624,7 @@ func (c *fakeCluster) status(name string) *api.JobStatus {
 		}
 	}
 	s.Summary.Counts.Queued = max(0, s.Summary.Desired-occupied)
+	s.Readiness = readiness.Judge(s, readiness.Facts{Now: time.Now(), NoNodes: len(c.nodes) == 0})
 	return s
 }
 

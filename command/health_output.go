@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 // awaitsHealth reports whether the task's instances take a noticeable time to become healthy. This is the case if the
@@ -13,28 +14,15 @@ func awaitsHealth(t *api.Task) bool {
 	return len(t.Checks) > 0 || t.Update.MinHealthyTime > api.DefaultMinHealthyTime
 }
 
-// failsDefaultCheck reports whether a running instance of a task without checks can't be reached. Default checks are
-// only mentioned when they fail.
-func failsDefaultCheck(t *api.Task, a *api.Allocation) bool {
-	return len(t.Ports) > 0 && a.Phase == api.PhaseRunning && a.Health != api.HealthHealthy && a.Message != ""
-}
-
 // showsHealth reports whether a table of the task's instances needs a column for their health.
 func showsHealth(t *api.Task, instances []*api.Allocation) bool {
 	return t != nil && (len(t.Checks) > 0 ||
-		slices.ContainsFunc(instances, func(a *api.Allocation) bool { return failsDefaultCheck(t, a) }))
-}
-
-// anyShowsHealth reports whether it would be misleading to only say how many of a job's instances are running.
-func anyShowsHealth(status *api.JobStatus) bool {
-	return slices.ContainsFunc(status.Job.Tasks, func(t *api.Task) bool {
-		return showsHealth(t, instancesOf(status.Allocations, t.Name))
-	})
+		slices.ContainsFunc(instances, func(a *api.Allocation) bool { return wording.FailsDefaultCheck(t, a) }))
 }
 
 // healthNote explains why a running instance is not healthy yet. It returns "" if there is nothing to wait for.
 func healthNote(t *api.Task, a *api.Allocation) string {
-	if a.Phase != api.PhaseRunning || t == nil || !awaitsHealth(t) && !failsDefaultCheck(t, a) {
+	if a.Phase != api.PhaseRunning || t == nil || !awaitsHealth(t) && !wording.FailsDefaultCheck(t, a) {
 		return ""
 	}
 	note := ""

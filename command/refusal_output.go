@@ -36,7 +36,7 @@ func (m *runMonitor) noteRefusals(c *runCondition) {
 	if c.status == nil || len(c.status.Refusals) == 0 {
 		return
 	}
-	failing := slices.ContainsFunc(c.instances(), func(a *api.Allocation) bool {
+	failing := slices.ContainsFunc(c.status.Instances(), func(a *api.Allocation) bool {
 		return a.Health == api.HealthUnhealthy || a.Restarts > c.earlierRestarts[a.ID]
 	})
 	for _, r := range c.status.Refusals {

@@ -19,8 +19,8 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 	noNodes, retrying := false, false
 	for _, job := range sortedKeys(m.jobs) {
 		c := m.jobs[job]
-		noNodes = noNodes || c.noNodes
-		retrying = retrying || c.retrying()
+		noNodes = noNodes || c.current().NoNodes
+		retrying = retrying || c.current().Retrying
 		if c.status != nil {
 			failing = append(failing, failingInstances(api.OnePerSlot(c.status.Allocations, c.version), m.Now())...)
 			failing = append(failing, c.abandoned()...)
@@ -93,16 +93,10 @@ func usesSecret(job *api.Job, task, secret string) bool {
 
 // noteSlowStart says once why the command keeps waiting for an instance that fails its checks.
 func (m *runMonitor) noteSlowStart(c *runCondition) {
-	if m.notedSlowStart || m.advised || c.status == nil {
-		return
-	}
-	for _, a := range c.instances() {
-		if left := c.startDeadline(a).Sub(m.Now()); left > 0 && a.Health == api.HealthUnhealthy {
-			m.notedSlowStart = true
-			m.screen.log(false, fmt.Sprintf("%s may still be starting: it has %s left to become healthy "+
-				"(healthy_deadline). Press Ctrl-C to detach", printable(a.Name), duration(left)))
-			return
-		}
+	if r := c.current(); r.SlowInstance != "" && !m.notedSlowStart && !m.advised {
+		m.notedSlowStart = true
+		m.screen.log(false, fmt.Sprintf("%s may still be starting: it has %s left to become healthy "+
+			"(healthy_deadline). Press Ctrl-C to detach", printable(r.SlowInstance), duration(r.SlowTimeLeft)))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/agent/server/readiness"
 	"cube/api"
 )
 
@@ -24,8 +25,9 @@ func TestRunGivesUpOnProgramThatListensElsewhere(t *testing.T) {
 		}
 		begun := time.Now()
 		p.cube(2, "run", jobFile(t, webJob(1, api.DefaultCheck("http"))))
-		if took := since(begun); took < elsewhereTimeout || took > elsewhereTimeout+progressTimeout {
-			t.Errorf("it took %s, want about %s", took, elsewhereTimeout)
+		if took := since(begun); took < readiness.ElsewhereTimeout ||
+			took > readiness.ElsewhereTimeout+readiness.ProgressTimeout {
+			t.Errorf("it took %s, want about %s", took, readiness.ElsewhereTimeout)
 		}
 		p.shows(message)
 	})

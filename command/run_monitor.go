@@ -25,9 +25,9 @@ func newRunMonitor(s *session, cluster api.Cluster, o *runFlags) *runMonitor {
 }
 
 // add adds a job to wait for.
-func (m *runMonitor) add(j api.RegisteredJob, untilDone bool) {
-	c := newRunCondition(j, m.Now())
-	c.untilDone = untilDone
+func (m *runMonitor) add(j api.RegisteredJob, dispatched bool) {
+	c := newRunCondition(j)
+	c.dispatched = dispatched
 	c.hintName = m.hintName(j.Name)
 	m.jobs[j.Name] = c
 }
@@ -52,7 +52,6 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 		m.jobs[j.Name].unchanged = !j.Changed
 		m.jobs[j.Name].awaitsBatch = o.awaitsBatch
 		m.jobs[j.Name].scale = o.scale
-		m.jobs[j.Name].reverts = o.secret != ""
 		id := format{verbose: o.verbose}.id(j.Evaluation)
 		text := fmt.Sprintf("Submitted job %q version %d (evaluation %s)", j.Name, j.Version, id)
 		if !j.Changed {
@@ -81,8 +80,8 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 	return nil
 }
 
-// onUpdate prints new placement failures for the job and checks whether the cluster has any nodes.
-func (m *runMonitor) onUpdate(ctx context.Context, job string) {
+// onUpdate prints new placement failures for the job.
+func (m *runMonitor) onUpdate(job string) {
 	c := m.jobs[job]
 	m.adviseOnSecret(c)
 	m.noteSlowStart(c)
@@ -92,7 +91,6 @@ func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 		return
 	}
 	e := c.status.Evaluation
-	c.noNodes = e.Status == api.EvalBlocked && sawNoNodes(e.Explanations) && m.noNodes(ctx)
 	if e.Status != api.EvalBlocked {
 		return
 	}
@@ -106,20 +104,4 @@ func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 		m.screen.log(false, line)
 		m.printed[line] = true
 	}
-}
-
-// sawNoNodes reports whether the scheduler found no nodes at all.
-func sawNoNodes(explanations []api.Explanation) bool {
-	for _, e := range explanations {
-		if e.Placed < e.Wanted && e.Nodes == 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// noNodes reports whether the cluster has no nodes.
-func (m *runMonitor) noNodes(ctx context.Context) bool {
-	nodes, _, err := m.cluster.ListNodes(ctx, api.Query{})
-	return err == nil && len(nodes) == 0
 }

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cube/agent/server/readiness"
 	"cube/api"
 
 	"github.com/charmbracelet/x/ansi"
@@ -128,7 +129,7 @@ func TestRunWithoutClientsPrintsTheJoinCommand(t *testing.T) {
 		}
 		begun := time.Now()
 		p.cube(2, "run", jobFile(t, webJob(1)))
-		if took := since(begun); took != progressTimeout {
+		if took := since(begun); took != readiness.ProgressTimeout {
 			t.Errorf("it took %s; a client may be on its way", took)
 		}
 		golden(t, "run_no_clients", p.stdout.String())
@@ -395,7 +396,7 @@ func TestRunWaitsForDependency(t *testing.T) {
 		node := c.addNode("n1", nil)
 		c.registered = func(c *fakeCluster, job *api.Job) {
 			id := c.place(job, "web", 0, node, nil)
-			c.crashes(id, time.Second, maxCrashes-1)
+			c.crashes(id, time.Second, readiness.MaxCrashes-1)
 			c.phase(id, api.PhaseRunning, "")
 		}
 		p.cube(0, "run", jobFile(t, webJob(1)))

@@ -52,10 +52,11 @@ func TestAdviceOnFailingSecret(t *testing.T) {
 		a := &api.Allocation{Task: "web", JobVersion: 2}
 		d := &api.DeploymentView{Version: 2, Status: api.DeploymentRunning, Deadline: time.Now().Add(10 * time.Minute)}
 		job := webJob(1)
+		job.Version = 2
 		job.Name, job.Tasks[0].Secrets = "shop:web", api.SecretVersions{"db": 2}
 		m.jobs["web"].status = &api.JobStatus{Job: job, Allocations: []*api.Allocation{a}, Deployment: d}
 		for a.Restarts = range 3 {
-			m.onUpdate(t.Context(), "web")
+			m.onUpdate("web")
 			if strings.Count(p.stdout.String(), "cube secret revert shop:db") != min(a.Restarts, 1) {
 				t.Errorf("after %d restarts:\n%s", a.Restarts, &p.stdout)
 			}
@@ -69,19 +70,20 @@ func TestOtherRestartsAreNotBlamedOnSecret(t *testing.T) {
 		m := newRunMonitor(&session{Meta: p.meta}, c, &runFlags{secret: "db"})
 		m.add(api.RegisteredJob{Name: "web", Version: 2}, false)
 		job := webJob(1)
+		job.Version = 2
 		job.Tasks[0].Secrets = api.SecretVersions{"db": 2}
 		job.Tasks = append(job.Tasks, api.DefaultTask("cache"))
 		reloaded := &api.Allocation{ID: "w", Task: "web", JobVersion: 2, Restarts: 3, CreateIndex: 5}
 		cache := &api.Allocation{ID: "c", Task: "cache", JobVersion: 2, CreateIndex: 5}
 		m.jobs["web"].observe(&api.JobStatus{Job: job, Allocations: []*api.Allocation{cache, reloaded},
 			Deployment: &api.DeploymentView{Version: 2, Status: api.DeploymentRunning, CreateIndex: 9}},
-			nil, time.Now())
+			nil)
 		cache.Restarts++
-		if m.onUpdate(t.Context(), "web"); p.stdout.String() != "" {
+		if m.onUpdate("web"); p.stdout.String() != "" {
 			t.Errorf("false alarm:\n%s", &p.stdout)
 		}
 		reloaded.Restarts++
-		m.onUpdate(t.Context(), "web")
+		m.onUpdate("web")
 		p.shows("is failing with the new value")
 	})
 }

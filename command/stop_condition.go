@@ -22,7 +22,7 @@ func newStopCondition(allocation, what string) *stopCondition {
 	return &stopCondition{allocation: allocation, name: what, shown: map[string]bool{}}
 }
 
-func (c *stopCondition) observe(status *api.JobStatus, err error, _ time.Time) {
+func (c *stopCondition) observe(status *api.JobStatus, err error) {
 	if err != nil {
 		if !api.IsTransient(err) {
 			c.readErr = err

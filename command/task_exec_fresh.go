@@ -10,6 +10,9 @@ import (
 	"cube/api"
 )
 
+// placementWait gives the scheduler time to place a console.
+const placementWait = 5 * time.Second
+
 // openConsole prepares a fresh container for 'cube task exec -fresh' and returns its allocation. The container starts
 // when the command is sent.
 func (s *session) openConsole(ctx context.Context, cluster api.Cluster, name string,
@@ -51,9 +54,9 @@ func (s *session) awaitConsole(ctx context.Context, cluster api.Cluster, name st
 		return nil, err
 	}
 	s.explainConsole(console, parent.Job)
-	for giveUp := s.Now().Add(progressTimeout); len(status.Allocations) == 0; {
+	for giveUp := s.Now().Add(placementWait); len(status.Allocations) == 0; {
 		if console.OneOff.Exclusive && writerIsStopping(ctx, cluster, console) {
-			giveUp = s.Now().Add(progressTimeout)
+			giveUp = s.Now().Add(placementWait)
 		}
 		if e := status.Evaluation; e != nil && !s.Now().Before(giveUp) {
 			return nil, api.Errorf(api.CodeConflict, "no node can run the container: %s",

@@ -177,7 +177,7 @@ func printJob(s *session, f format, status *api.JobStatus, used usage) {
 		return
 	}
 	b.add("Running", "%s", runningOf(sum))
-	if anyShowsHealth(status) {
+	if wording.ShowsHealth(status) {
 		b.add("Healthy", "%d/%d", sum.Healthy, sum.Desired)
 	}
 	b.add("Submitted", "%s", f.ago(j.SubmittedAt))

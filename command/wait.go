@@ -62,8 +62,7 @@ type observation struct {
 
 // wait watches the jobs until all conditions are resolved. If a callback is provided, it is called after each job
 // query.
-func (m *monitor) wait(ctx context.Context, conditions map[string]condition,
-	observed func(ctx context.Context, job string)) result {
+func (m *monitor) wait(ctx context.Context, conditions map[string]condition, observed func(job string)) result {
 	ctx, cancel := context.WithCancel(ctx)
 	timeout := time.NewTimer(m.timeout.Duration)
 	defer timeout.Stop()
@@ -85,8 +84,6 @@ func (m *monitor) wait(ctx context.Context, conditions map[string]condition,
 		defer t.Stop()
 		refresh = t.C
 	}
-	recheck := time.NewTimer(0)
-	defer recheck.Stop()
 	offline, late := false, false
 	for {
 		select {
@@ -95,12 +92,11 @@ func (m *monitor) wait(ctx context.Context, conditions map[string]condition,
 		case <-timeout.C:
 			late = true
 		case o := <-observations:
-			conditions[o.job].observe(o.status, o.err, m.Now())
+			conditions[o.job].observe(o.status, o.err)
 			offline = m.reportConnection(offline, o.err)
 			if observed != nil {
-				observed(ctx, o.job)
+				observed(o.job)
 			}
-		case <-recheck.C:
 		case <-refresh:
 		}
 		lines := linesOf(conditions)
@@ -108,15 +104,12 @@ func (m *monitor) wait(ctx context.Context, conditions map[string]condition,
 			m.errors.collect(lines)
 		}
 		m.screen.show(lines)
-		outcomes, next, decided := checkAll(conditions, m.Now())
+		outcomes, decided := checkAll(conditions, m.Now())
 		if decided {
 			return result{outcomes: outcomes}
 		}
 		if late && (m.timeout.explicit || offline || !haveDeadlines(outcomes)) {
 			return m.timeOut(conditions)
-		}
-		if !next.IsZero() {
-			recheck.Reset(max(0, next.Sub(m.Now())))
 		}
 	}
 }
@@ -136,10 +129,13 @@ func (m *monitor) reportConnection(offline bool, err error) bool {
 
 // watch sends the job's status to the channel whenever it changes, until ctx is canceled.
 func (m *monitor) watch(ctx context.Context, job string, observations chan<- observation) {
-	var index uint64
+	var q api.Query
 	for ctx.Err() == nil {
-		status, meta, err := m.cluster.Job(ctx, job, api.Query{Index: index, Wait: watchWait})
-		index = meta.Index // After an error the index is 0, so the next query returns immediately.
+		status, meta, err := m.cluster.Job(ctx, job, q)
+		q.Index, q.Wait = meta.Index, watchWait // After an error the index is 0, so the next query returns immediately.
+		if err == nil && status.Readiness.RecheckIn > 0 {
+			q.Wait = min(watchWait, status.Readiness.RecheckIn)
+		}
 		select {
 		case observations <- observation{job, status, err}:
 		case <-ctx.Done():
@@ -203,21 +199,14 @@ func linesOf(conditions map[string]condition) []instanceLine {
 	return lines
 }
 
-// checkAll evaluates all conditions and returns their outcomes. It also returns the earliest time at which a condition
-// must be rechecked and reports whether all of them are resolved.
-func checkAll(conditions map[string]condition, now time.Time) (outcomes map[string]outcome, next time.Time,
-	decided bool) {
+// checkAll returns the outcomes of all conditions, and reports whether all of them are resolved.
+func checkAll(conditions map[string]condition, now time.Time) (outcomes map[string]outcome, decided bool) {
 	outcomes, decided = map[string]outcome{}, true
 	for job, c := range conditions {
-		o := c.check(now)
-		outcomes[job] = o
-		if o.state != waiting {
-			continue
-		}
-		decided = false
-		next = api.Earliest(next, o.recheckAt)
+		outcomes[job] = c.check(now)
+		decided = decided && outcomes[job].state != waiting
 	}
-	return outcomes, next, decided
+	return outcomes, decided
 }
 
 // haveDeadlines reports whether all pending conditions have their own deadlines.
@@ -242,7 +231,7 @@ func indented(lines []string) string {
 // clock. It is not safe for concurrent use.
 type condition interface {
 	// observe updates the condition with the result of a job query. status is nil if err is set.
-	observe(status *api.JobStatus, err error, now time.Time)
+	observe(status *api.JobStatus, err error)
 	// lines returns the instances to show, in order.
 	lines() []instanceLine
 	check(now time.Time) outcome
@@ -253,10 +242,9 @@ type condition interface {
 // outcome is the result of checking a condition.
 type outcome struct {
 	state       conditionState
-	summary     string    // summary starts with a lowercase letter. It is empty until the condition is resolved.
-	reasons     []string  // reasons explains why the condition is not met. The strings are safe to print.
-	recheckAt   time.Time // when to check again if nothing changes; zero means never
-	hasDeadline bool      // true if the wait is bounded by a deployment's deadline
+	summary     string   // summary starts with a lowercase letter. It is empty until the condition is resolved.
+	reasons     []string // reasons explains why the condition is not met. The strings are safe to print.
+	hasDeadline bool     // true if the wait is bounded by a deployment's deadline
 }
 
 type conditionState int

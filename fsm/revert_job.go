@@ -93,6 +93,12 @@ func (j *job) lastStable() int {
 	})
 }
 
+// RevertsOnFailure reports whether the job has an active deployment whose failure would lead to a revert.
+func (s *Snapshot) RevertsOnFailure(name string) bool {
+	d := s.Deployment(name)
+	return d != nil && d.Status.Active() && s.jobs.get(name).revertsOnFailure()
+}
+
 // revertsOnFailure reports whether a failed deployment of the current version should be reverted. A deployment caused
 // by a secret change is reverted even without auto_revert, because the user who set the secret may know nothing about
 // the job.

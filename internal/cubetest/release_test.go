@@ -385,7 +385,7 @@ func TestReleaseStepGuardsTheOtherJobsOfItsFile(t *testing.T) {
 		mailer.deployment(api.DeploymentFailed, "the release step of shop has not succeeded")
 		for _, job := range []string{"mailer", "agent", "import", "invoices"} {
 			oneOffs{c.Cluster, job}.await(job+" shows the failure", func(s *api.JobStatus) bool {
-				return s.Summary.Status == api.JobUpdateFailed
+				return s.Summary.Status == api.JobUpdateFailed && s.Readiness.State == api.ReadinessFailed
 			})
 		}
 		othersRun("shop:1", 1)

@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/images"
 	"cube/agent/server/ingress"
 	"cube/agent/server/periodic"
+	"cube/agent/server/readiness"
 	"cube/agent/server/replica"
 	"cube/agent/server/view"
 	"cube/agent/server/volumes"
@@ -169,9 +170,20 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 			status.Refusals = s.refusals.Explainer(ctx, snapshot).All(job)
 			status.DataProblems = withImageDataProblem(s.volumeProblems(ctx, snapshot, job), snapshot, name)
 			status.Launches = periodic.Status(snapshot, job, s.replica.Time())
+			status.Readiness = readiness.Judge(status, s.readinessFacts(snapshot, job))
 			return status, nil
 		},
 	})
+}
+
+func (s *Service) readinessFacts(snapshot *fsm.Snapshot, job *api.Job) readiness.Facts {
+	f := readiness.Facts{Now: s.replica.Time(), NoNodes: true, Reverts: snapshot.RevertsOnFailure(job.Name),
+		Release: snapshot.ReleaseWait(job)}
+	for range snapshot.Nodes() {
+		f.NoNodes = false
+		break
+	}
+	return f
 }
 
 // JobAllocations implements api.Jobs.

@@ -14,9 +14,6 @@ import (
 const (
 	// normalWait is how long an instance can be waiting or starting before that counts as a problem.
 	normalWait = time.Minute
-	// crashMemory is how long a restarted instance must run before its crash is forgotten. Without this delay, the
-	// problem reported for a crash loop would appear and disappear with every restart.
-	crashMemory = time.Minute
 	// failedBatchMemory is how long a failed batch job counts as a problem. The job itself stays in the job list for
 	// much longer.
 	failedBatchMemory = 24 * time.Hour
@@ -170,7 +167,7 @@ func (in *inspector) isFailing(j *api.Job, s *api.AllocationStatus) bool {
 	case s.Phase == api.PhaseFailed:
 		return !j.Type.Completes() || s.FinishedAt == 0 || sinceExit < failedBatchMemory
 	case s.Phase == api.PhaseRunning:
-		return s.Failure != api.FailureNone && sinceExit < crashMemory
+		return s.Failure != api.FailureNone && sinceExit < api.CrashMemory
 	}
 	return s.Failure != api.FailureNone
 }

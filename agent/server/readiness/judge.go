@@ -1,0 +1,204 @@
+// Package readiness decides whether a job's current version is ready, waiting or failed. The answer only depends on the
+// job's status and the time, so every client gets the same one, however long it has been watching.
+package readiness
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+)
+
+// ProgressTimeout is how long nothing must happen before failing instances fail their version. It gives the scheduler
+// time to react, and new clients time to join.
+const ProgressTimeout = 5 * time.Second
+
+// Facts are what Judge needs besides the job's status.
+type Facts struct {
+	Now     time.Time // on the cluster's clock
+	NoNodes bool
+	Reverts bool // a failed deployment will be reverted
+	Release api.ReleaseWait
+}
+
+// judge holds the state of one call of Judge.
+type judge struct {
+	*api.JobStatus
+	Facts
+	instances, surplus []*api.Allocation
+	deployment         *api.DeploymentView // of the current version, or nil
+	outdated           int                 // instances of older versions that are meant to keep running
+	starting, failing  int                 // see count
+	progressAt         time.Time
+	healthyAt          time.Time // about when the deployment last got one more healthy instance
+	goal               string    // what the instances must be, such as "healthy"
+	out                api.Readiness
+}
+
+// Judge returns the readiness of the job's current version. It takes time in proportion to the job's allocations.
+func Judge(status *api.JobStatus, f Facts) api.Readiness {
+	j := &judge{JobStatus: status, Facts: f, instances: status.Instances(), surplus: status.Surplus(),
+		goal: wording.InstanceGoal(status)}
+	if d := status.Deployment; d != nil && d.Version == status.Job.Version {
+		j.deployment = d
+	}
+	j.out.NoNodes = f.NoNodes && j.Evaluation != nil && j.Evaluation.Status == api.EvalBlocked
+	j.survey()
+	j.count()
+	j.out.State, j.out.Summary = j.version()
+	if j.out.State != api.ReadinessReady {
+		j.out.Reasons = j.reasons()
+		j.out.Retrying = j.retrying()
+	}
+	j.judgeTasks()
+	return j.out
+}
+
+func (j *judge) version() (api.ReadinessState, string) {
+	switch e := j.Evaluation; {
+	case j.Job.Stopped:
+		return api.ReadinessFailed, fmt.Sprintf("job %q was stopped", j.Job.Name)
+	case j.deploymentFailed() || j.deployment != nil && j.deployment.Status == api.DeploymentPaused:
+		return j.halted()
+	case j.Release.Failed:
+		return api.ReadinessFailed, j.name() + " cannot start: " + wording.Reason(j.Release.Reason())
+	case j.Release.Step != "":
+		return api.ReadinessWaiting, j.name() + " is " + wording.Reason(j.Release.Reason())
+	case j.Job.Launches():
+		return api.ReadinessReady, j.name() + " is registered"
+	case j.Summary.Status == api.JobComplete && j.evaluated():
+		return api.ReadinessReady, j.name() + " is complete"
+	case j.Summary.Status == api.JobFailed:
+		return api.ReadinessFailed, fmt.Sprintf("job %q has failed", j.Job.Name)
+	case e != nil && e.Status == api.EvalFailed:
+		return api.ReadinessFailed, fmt.Sprintf("the scheduler failed to evaluate job %q", j.Job.Name)
+	case j.Deploying():
+		return j.duringDeployment()
+	}
+	return j.byInstances()
+}
+
+// halted judges a version whose deployment is paused or has failed. Its instances may have got there after all, for
+// example a slow program after the deadline.
+func (j *judge) halted() (api.ReadinessState, string) {
+	d := j.deployment
+	switch state, summary := j.byInstances(); {
+	case state == api.ReadinessReady && !j.Job.Held() && j.Summary.Status != api.JobUpdateFailed:
+		return state, summary + j.deploymentNote()
+	case d.Status == api.DeploymentPaused:
+		j.out.Needs = api.DeploymentResume
+		return api.ReadinessWaiting, "deployment of " + j.name() + " is paused"
+	}
+	return api.ReadinessFailed, "deployment of " + j.name() + " failed"
+}
+
+// duringDeployment leaves success to the deployment. It leaves failure to it as well if something follows from that,
+// unless the update is already known to be stuck.
+func (j *judge) duringDeployment() (api.ReadinessState, string) {
+	canaries, healthy := 0, true
+	for _, t := range j.deployment.Tasks {
+		if t.Canaries > 0 && !t.Promoted {
+			canaries += min(t.Canaries, t.Desired)
+			healthy = healthy && t.Healthy >= min(t.Canaries, t.Desired)
+		}
+	}
+	manual := func(t *api.Task) bool { return t.Update.Canary > 0 && !t.Update.AutoPromote }
+	if canaries > 0 && healthy && slices.ContainsFunc(j.Job.Tasks, manual) {
+		j.out.Needs = api.DeploymentPromote
+		return api.ReadinessWaiting, fmt.Sprintf("%s: %d of %[2]d canaries healthy", j.name(), canaries)
+	}
+	decides := (j.Reverts || canaries > 0) && j.Summary.Status != api.JobUpdateStuck
+	if state, summary := j.byInstances(); state == api.ReadinessFailed && !decides {
+		return state, summary
+	}
+	return j.waiting()
+}
+
+// byInstances judges the version without regard to its deployment.
+func (j *judge) byInstances() (api.ReadinessState, string) {
+	ready, desired, everyNode := j.out.Ready, j.out.Desired, j.Job.Type.EveryNode()
+	var failure string
+	switch {
+	case everyNode && !j.evaluated() && j.failing == 0: // The scheduler has not chosen the nodes yet.
+	case everyNode && desired == 0:
+		failure = j.name() + " is not running on any node"
+	case ready >= desired && len(j.surplus)+j.out.Retiring > 0:
+	case ready >= desired:
+		return api.ReadinessReady, fmt.Sprintf("%s: %d of %d instances %s", j.name(), ready, desired, j.goal)
+	case j.out.NoNodes:
+		failure = "the cluster has no clients"
+	case j.failing > 0 && j.starting == 0 && j.out.Retiring == 0:
+		which := "instances"
+		if j.outdated > 0 {
+			which = "instances of this version"
+		}
+		failure = fmt.Sprintf("%s was submitted, but %d of %d %s are %s", j.name(), ready, desired, which, j.goal)
+	}
+	if failure != "" && j.stalled() {
+		return api.ReadinessFailed, failure
+	}
+	return j.waiting()
+}
+
+func (j *judge) waiting() (api.ReadinessState, string) {
+	return api.ReadinessWaiting,
+		fmt.Sprintf("%s has %d of %d instances %s", j.name(), j.out.Ready, j.out.Desired, j.goal)
+}
+
+// judgeTasks serves those who have scaled a task. They don't care about another task, or about a deployment that goes
+// nowhere.
+func (j *judge) judgeTasks() {
+	settled := j.Deployment == nil || j.deployment != nil && j.deployment.Status == api.DeploymentSuccessful
+	if j.Job.Stopped || j.Job.Type != api.JobService || settled && j.out.State == api.ReadinessReady {
+		return
+	}
+	healthy, failing := j.countSlots()
+	for _, t := range j.Job.Tasks {
+		r := api.TaskReadiness{Task: t.Name, State: api.ReadinessWaiting,
+			Summary: fmt.Sprintf("task %q: %d of %d instances %s", t.Name, healthy[t.Name], t.Count, j.goal)}
+		if !settled {
+			r.Summary += j.deploymentNote()
+		}
+		stopping := slices.ContainsFunc(j.surplus, func(a *api.Allocation) bool { return a.Task == t.Name })
+		switch {
+		case healthy[t.Name] == t.Count && !stopping:
+			r.State = api.ReadinessReady
+		case settled:
+			continue
+		case !stopping && healthy[t.Name]+failing[t.Name]+j.notPlaced() >= t.Count && j.stalled():
+			r.State = api.ReadinessFailed
+		}
+		j.out.Tasks = append(j.out.Tasks, r)
+	}
+}
+
+func (j *judge) name() string { return fmt.Sprintf("job %q version %d", j.Job.Name, j.Job.Version) }
+
+func (j *judge) deploymentNote() string {
+	return fmt.Sprintf(". Deployment of version %d: %s", j.Deployment.Version, j.Deployment.Status)
+}
+
+func (j *judge) deploymentFailed() bool {
+	d := j.deployment
+	return d != nil && (d.Status == api.DeploymentFailed || d.Status == api.DeploymentReverted)
+}
+
+// evaluated reports whether the scheduler has finished evaluating this version.
+func (j *judge) evaluated() bool {
+	e := j.Evaluation
+	return e == nil || e.JobVersion >= j.Job.Version && !e.Status.Open()
+}
+
+func (j *judge) stalled() bool { return !j.Now.Before(j.progressAt.Add(ProgressTimeout)) }
+
+func (j *judge) retrying() bool {
+	if j.Job.Stopped || j.deploymentFailed() || j.Release.Failed {
+		return false
+	}
+	return j.Evaluation != nil && j.Evaluation.Status.Open() ||
+		slices.ContainsFunc(j.instances, func(a *api.Allocation) bool {
+			return j.isCurrent(a) && !a.Phase.Terminal() && a.Phase != api.PhaseRunning
+		})
+}
