@@ -6,11 +6,12 @@ const (
 	ReasonDriver   ReasonCode = "driver"   // args: a driver's explanation of how an instance ended
 
 	// How an instance exited, or why it failed to start.
-	ReasonExit           ReasonCode = "exit"            // args: exit code, signal (0 for none)
-	ReasonOutOfMemory    ReasonCode = "out-of-memory"   // args: memory limit in MiB (0 if unknown)
-	ReasonChildMemory    ReasonCode = "child-memory"    // args: memory limit in MiB (a child process was killed)
-	ReasonServiceExit    ReasonCode = "service-exit"    // a service exited with code 0, which counts as a failure
-	ReasonInterrupted    ReasonCode = "interrupted"     // The instance was stopped outside of Cube.
+	ReasonExit           ReasonCode = "exit"          // args: exit code, signal (0 for none)
+	ReasonOutOfMemory    ReasonCode = "out-of-memory" // args: memory limit in MiB (0 if unknown)
+	ReasonChildMemory    ReasonCode = "child-memory"  // args: memory limit in MiB (a child process was killed)
+	ReasonServiceExit    ReasonCode = "service-exit"  // a service exited with code 0, which counts as a failure
+	ReasonInterrupted    ReasonCode = "interrupted"   // The instance was stopped outside of Cube.
+	ReasonCauseUnseen    ReasonCode = "cause-unseen"
 	ReasonExitUnseen     ReasonCode = "exit-unseen"     // The instance exited while the agent was down.
 	ReasonInstanceGone   ReasonCode = "instance-gone"   // The instance was removed outside of Cube.
 	ReasonStartFailed    ReasonCode = "start-failed"    // args: error

@@ -37,7 +37,7 @@ $ cube alloc status 3afe8858`,
 			if len(args) == 0 {
 				return listAllocations(ctx, s, cluster, &read)
 			}
-			awaitUsage := readUsageAsync(ctx, cluster, api.UsageQuery{Allocations: args, Stale: read.stale})
+			awaitUsage := s.readUsageAsync(ctx, cluster, api.UsageQuery{Allocations: args, Stale: read.stale})
 			a, err := query(ctx, s, &read,
 				func(ctx context.Context, q api.Query) (*api.Allocation, api.ReadMeta, error) {
 					return cluster.Allocation(ctx, args[0], q)
@@ -45,7 +45,7 @@ $ cube alloc status 3afe8858`,
 			if err != nil {
 				return failed(err, "reading allocation %q", args[0])
 			}
-			report := &allocationReport{Allocation: a, Others: otherAllocations(ctx, cluster, &read, a)}
+			report := &allocationReport{Allocation: a, Others: s.otherAllocations(ctx, cluster, &read, a)}
 			used := awaitUsage()
 			if used.UsageReport != nil && len(used.Instances) == 1 {
 				report.Usage = &used.Instances[0]
@@ -89,13 +89,11 @@ type allocationReport struct {
 	Others []*api.Allocation `json:",omitempty"`
 }
 
-// otherAllocations returns the other allocations in the given allocation's slot. It is best effort and returns nil on
-// error.
-func otherAllocations(ctx context.Context, cluster api.Cluster, read *readFlags, a *api.Allocation) []*api.Allocation {
+// otherAllocations returns the other allocations in the given allocation's slot.
+func (s *session) otherAllocations(ctx context.Context, cluster api.Cluster, read *readFlags,
+	a *api.Allocation) []*api.Allocation {
 	all, _, err := cluster.JobAllocations(ctx, a.Job, api.Query{Stale: read.stale})
-	if err != nil {
-		return nil
-	}
+	s.warnIfUnknown("the slot's other instances", err)
 	return slices.DeleteFunc(slices.Clone(all), func(o *api.Allocation) bool {
 		return o.SlotKey() != a.SlotKey() || o.ID == a.ID
 	})

@@ -63,10 +63,11 @@ func newAccept(m *Meta, role api.Role, synopsis, description string) *command {
 }
 
 // waitingMachines returns the machines that are waiting to be accepted, if the user is allowed to see them.
-func waitingMachines(ctx context.Context, cluster api.Cluster, q api.Query) []api.WaitingMachine {
+func (s *session) waitingMachines(ctx context.Context, cluster api.Cluster, q api.Query) []api.WaitingMachine {
 	ctx, cancel := context.WithTimeout(ctx, refusedTimeout)
 	defer cancel()
-	waiting, _, _ := cluster.WaitingMachines(ctx, q)
+	waiting, _, err := cluster.WaitingMachines(ctx, q)
+	s.warnIfUnknown("the machines that wait to be accepted", err)
 	return waiting
 }
 

@@ -17,12 +17,12 @@ const (
 	refusedTimeout = 2 * time.Second
 )
 
-// refusedClients returns the clients that the servers have refused. The list is only supplementary information, so
-// errors are ignored.
-func refusedClients(ctx context.Context, cluster api.Cluster, q api.Query) []api.RefusedClient {
+// refusedClients returns the clients that the servers have refused.
+func (s *session) refusedClients(ctx context.Context, cluster api.Cluster, q api.Query) []api.RefusedClient {
 	ctx, cancel := context.WithTimeout(ctx, refusedTimeout)
 	defer cancel()
-	refused, _, _ := cluster.RefusedClients(ctx, q)
+	refused, _, err := cluster.RefusedClients(ctx, q)
+	s.warnIfUnknown("the refused clients", err)
 	return refused
 }
 

@@ -98,8 +98,7 @@ func printRoutes(s *session, f format, routes []*api.RouteView) {
 	t.blank = "-"
 	problems := problemList{}
 	for _, v := range routes {
-		t.add(v.Name, routeTarget(v), routeHealth(v), fmt.Sprintf("%d/%d", countEdges(v, api.EdgeReady), len(v.Edges)),
-			certificateSummary(f, v.Certificate), v.URL)
+		t.add(v.Name, routeTarget(v), routeHealth(v), edgeCount(v), certificateSummary(f, v.Certificate), v.URL)
 		problems.add(v.Name, v.Problem)
 		for _, problem := range httpsProblems(f, v) {
 			problems.add(v.Name, problem)
@@ -107,6 +106,19 @@ func printRoutes(s *session, f format, routes []*api.RouteView) {
 	}
 	s.printTable(f, t)
 	problems.print(s)
+}
+
+// edgeCount says how many edges are ready. One that the leader can't ask probably still serves its visitors.
+func edgeCount(v *api.RouteView) string {
+	text := fmt.Sprintf("%d/%d", countEdges(v, api.EdgeReady), len(v.Edges))
+	switch unknown := countEdges(v, api.EdgeUnknown) + countEdges(v, api.EdgeDisconnected); unknown {
+	case 0:
+		return text
+	case len(v.Edges):
+		return "unknown"
+	default:
+		return fmt.Sprintf("%s, %d unknown", text, unknown)
+	}
 }
 
 func printRouteDetails(s *session, f format, routes []*api.RouteView, unchecked uncheckedTasks) {

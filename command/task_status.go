@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"cube/api"
 	"cube/api/wording"
 )
@@ -122,8 +124,8 @@ type jobReport struct {
 
 func jobDetail(ctx context.Context, s *session, cluster api.Cluster, read *readFlags, name string) error {
 	job, task := splitName(name)
-	awaitUsage := readUsageAsync(ctx, cluster, api.UsageQuery{Jobs: []string{job}, Stale: read.stale})
-	awaitTimeline := readTimelineAsync(ctx, cluster, read, job)
+	awaitUsage := s.readUsageAsync(ctx, cluster, api.UsageQuery{Jobs: []string{job}, Stale: read.stale})
+	awaitTimeline := s.readTimelineAsync(ctx, cluster, read, job)
 	status, err := query(ctx, s, read, func(ctx context.Context, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
 		status, meta, err := cluster.Job(ctx, job, q)
 		if err == nil {
@@ -244,19 +246,21 @@ func orAny(names []string) string {
 
 // readTimelineAsync fetches the job's timeline in the background and returns a function that waits for the result. The
 // result is nil on error.
-func readTimelineAsync(ctx context.Context, cluster api.Cluster, read *readFlags, job string) func() []*api.EventView {
-	reply := make(chan []*api.EventView, 1)
-	go func() {
-		events, _, err := cluster.JobTimeline(ctx, job, api.Query{Stale: read.stale})
+func (s *session) readTimelineAsync(ctx context.Context, cluster api.Cluster, read *readFlags,
+	job string) func() []*api.EventView {
+	var events []*api.EventView
+	var g errgroup.Group
+	g.Go(func() (err error) {
+		events, _, err = cluster.JobTimeline(ctx, job, api.Query{Stale: read.stale})
 		if leaderUnavailable(err) && !read.stale {
 			events, _, err = cluster.JobTimeline(ctx, job, api.Query{Stale: true})
 		}
-		if err != nil {
-			events = nil
-		}
-		reply <- events
-	}()
-	return func() []*api.EventView { return <-reply }
+		return err
+	})
+	return func() []*api.EventView {
+		s.warnIfUnknown("the recent events", g.Wait())
+		return events
+	}
 }
 
 // recent returns the latest events.

@@ -15,6 +15,7 @@ const usageTimeout = 3 * time.Second
 // usage holds per-instance CPU and memory usage. The zero value means usage is unknown.
 type usage struct {
 	*api.UsageReport // nil if the request failed
+	err              error
 	byAlloc          map[string]*api.InstanceUsage
 }
 
@@ -24,7 +25,7 @@ func readUsage(ctx context.Context, cluster api.Cluster, q api.UsageQuery) usage
 	defer cancel()
 	report, err := cluster.Usage(ctx, q)
 	if err != nil {
-		return usage{}
+		return usage{err: err}
 	}
 	return newUsage(report)
 }
@@ -40,10 +41,14 @@ func newUsage(report *api.UsageReport) usage {
 }
 
 // readUsageAsync is like readUsage, but reads in the background. The function it returns waits for the result.
-func readUsageAsync(ctx context.Context, cluster api.Cluster, q api.UsageQuery) func() usage {
+func (s *session) readUsageAsync(ctx context.Context, cluster api.Cluster, q api.UsageQuery) func() usage {
 	reply := make(chan usage, 1)
 	go func() { reply <- readUsage(ctx, cluster, q) }()
-	return func() usage { return <-reply }
+	return func() usage {
+		u := <-reply
+		s.warnIfUnknown("the use of CPU and memory", u.err)
+		return u
+	}
 }
 
 // unknownValue is the placeholder for a missing measurement.

@@ -164,6 +164,9 @@ func endReason(a *allocation, message api.Reason) api.Reason {
 	if message != "" {
 		return message
 	}
+	if a.live() && a.exit == 0 && a.signal == 0 && a.failure != api.FailureExit {
+		return api.NewReason(api.ReasonCauseUnseen) // A later report has overtaken that of a failed start.
+	}
 	return api.NewReason(api.ReasonExit, a.exit, a.signal)
 }
 

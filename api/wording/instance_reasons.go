@@ -8,14 +8,11 @@ import (
 
 // instanceTexts contains the text for each code in api/reason_instance.go.
 var instanceTexts = map[api.ReasonCode]string{
-	api.ReasonProgress: "{1}",
-	api.ReasonDriver:   "{1}",
-
 	api.ReasonServiceExit:    "services are not expected to exit",
 	api.ReasonInterrupted:    "stopped outside of Cube",
 	api.ReasonExitUnseen:     "exited while the agent was down; exit code unknown",
 	api.ReasonInstanceGone:   "instance not found: it was removed outside of Cube",
-	api.ReasonStartFailed:    "start failed: {1}",
+	api.ReasonCauseUnseen:    "the node did not report the cause",
 	api.ReasonMaxRun:         "exceeded max_run_duration ({1})",
 	api.ReasonHookTimeout:    "timed out after {1}",
 	api.ReasonDisconnected:   "disconnected from all servers for {1} (stop_on_client_after is {2})",
@@ -58,7 +55,6 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonNeverStarted:    "stopped before it started",
 	api.ReasonShutdownDelay:   "stopping after a shutdown delay of {1}",
 	api.ReasonLeavingRotation: "stopping: taken out of rotation",
-	api.ReasonStopFailed:      "stop failed: {1}; retrying in {2}",
 	api.ReasonHookStopped:     "the hook was stopped along with its instance",
 	api.ReasonEndedElsewhere:  "stopped: the servers have marked this instance as {1}",
 	api.ReasonUnknown:         "stopped: the servers have no record of this instance",
@@ -73,6 +69,12 @@ var instanceTexts = map[api.ReasonCode]string{
 
 // instancePhrases contains the codes whose text depends on their arguments.
 var instancePhrases = map[api.ReasonCode]func(a arguments) string{
+	api.ReasonProgress:    func(a arguments) string { return foreignError(a.text(1)) },
+	api.ReasonDriver:      func(a arguments) string { return foreignError(a.text(1)) },
+	api.ReasonStartFailed: func(a arguments) string { return "start failed: " + foreignError(a.text(1)) },
+	api.ReasonStopFailed: func(a arguments) string {
+		return "stop failed: " + foreignError(a.text(1)) + "; retrying in " + a.text(2)
+	},
 	api.ReasonExit:        func(a arguments) string { return api.ExitText(a.number(1), a.number(2)) },
 	api.ReasonOutOfMemory: func(a arguments) string { return "out of memory" + limit(a.number(1)) },
 	api.ReasonDiskShare: func(a arguments) string {

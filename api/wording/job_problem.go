@@ -149,8 +149,7 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 			"Check the name and tag of the image "+t.Image+
 				". If it is private, the node needs credentials for the registry.")
 	case api.FailureStart, api.FailurePortTaken:
-		return f.describe(api.SeverityError, "cannot start", "is not running", cmp.Or(message, retrying),
-			"Fix the error in the task file or on the node, then run the job again.")
+		return f.describe(api.SeverityError, "cannot start", "is not running", cmp.Or(message, retrying), startHint(f))
 	case api.FailureOOM:
 		return f.describe(api.SeverityError, "out of memory", verb, cmp.Or(message, "out of memory"), fmt.Sprintf(
 			"Task %s is limited to %s. Raise memory in its resources block and run the job again.", t.Name,
@@ -193,6 +192,13 @@ func SlowStartProblem(f *FailingInstances) api.Problem {
 	return f.describe(api.SeverityWarning, "slow to start", "has not started yet", Reason(f.Status.Message), "")
 }
 
+func startHint(f *FailingInstances) string {
+	if f.Row.Phase == api.PhaseFailed {
+		return "Fix the error in the task file or on the node, then run the job again."
+	}
+	return "Cube keeps trying, so a passing fault needs nothing from you. If it stays, fix the task file or the node."
+}
+
 func checkHint(f *FailingInstances) string {
 	if api.ListensElsewhere(f.Status.Message) {
 		return "Make the program listen on 0.0.0.0, and on the port that its port block names."
@@ -208,7 +214,7 @@ func DeploymentProblem(d *api.Deployment) api.Problem {
 	switch d.Status {
 	case api.DeploymentFailed:
 		return jobProblem(d.Job, api.SeverityError, update+" failed", "The deployment stopped: "+Reason(d.Reason),
-			"To try again, run "+command("resume")+". "+revertHint(d.Job))
+			"To try again, run "+command("resume")+".")
 	case api.DeploymentPaused:
 		return jobProblem(d.Job, api.SeverityWarning, update+" is paused", "It was paused by "+cmp.Or(d.By, "a user"),
 			"To continue, run "+command("resume")+".")
@@ -235,11 +241,13 @@ func DuringUpdate(p api.Problem, s *api.JobSummary) api.Problem {
 		p.Severity = api.SeverityError
 		p.Summary = fmt.Sprintf("Update to version %d %s: %s", s.Version, outcome,
 			strings.ToLower(p.Summary[:1])+p.Summary[1:])
-		p.Hint = strings.TrimSpace(p.Hint + " " + revertHint(s.Name))
 	}
 	return p
 }
 
-func revertHint(job string) string {
-	return "To go back to the last stable version, run 'cube task revert " + job + "'."
+// WithRevertHint adds the way back to the problem of a job that has a stable version.
+func WithRevertHint(p api.Problem) api.Problem {
+	hint := "To go back to the last stable version, run 'cube task revert " + p.Name + "'."
+	p.Hint = strings.TrimSpace(p.Hint + " " + hint)
+	return p
 }

@@ -162,7 +162,8 @@ func unplacedByOutage(s *fsm.Snapshot, job string) bool {
 func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
 	if v.Step == api.StepFail && v.Culprit != 0 {
 		if a, ok := s.AllocationStatusOf(v.Culprit); ok && a.Message != "" {
-			return api.NewReason(api.ReasonAbout, v.Reason, api.LimitReason(a.Message, maxQuoted))
+			cause := api.WithoutReason(a.Message, api.ReasonRestart) // "restart in 8s" would stay there forever
+			return api.NewReason(api.ReasonAbout, v.Reason, api.LimitReason(cause, maxQuoted))
 		}
 	}
 	return v.Reason

@@ -88,13 +88,21 @@ func (in *inspector) problem(j *api.Job) (api.Problem, bool) {
 	case slow.Count > 0:
 		p = wording.SlowStartProblem(&slow)
 	case in.deploymentNeedsUser(j, &summary):
-		return wording.DeploymentProblem(in.Deployment(j.Name)), true
+		return in.withWayBack(wording.DeploymentProblem(in.Deployment(j.Name)), &summary), true
 	case unplaced != nil:
 		p = wording.NotPlacedProblem(j, unplaced, nil)
 	default:
 		return p, false
 	}
-	return wording.DuringUpdate(p, &summary), true
+	return in.withWayBack(wording.DuringUpdate(p, &summary), &summary), true
+}
+
+// withWayBack suggests a revert if an update has gone wrong, and there is a version to go back to.
+func (in *inspector) withWayBack(p api.Problem, s *api.JobSummary) api.Problem {
+	if (s.Status == api.JobUpdateFailed || s.Status == api.JobUpdateStuck) && in.RevertTarget(s.Name, "") != nil {
+		return wording.WithRevertHint(p)
+	}
+	return p
 }
 
 // laterRunCompleted reports whether j is a run of a periodic job that has succeeded since.

@@ -45,7 +45,7 @@ func CallLeader[T any](ctx context.Context, r LeaderFinder, retryable func(error
 	case ctx.Err() != nil:
 		return out, ctx.Err()
 	}
-	return out, api.Errorf(api.CodeNoLeader, "the cluster has no leader: nothing was written, try again")
+	return out, api.Errorf(api.CodeNoLeader, "the cluster has no leader: try again in a moment")
 }
 
 // ErrNotSent indicates that a request never reached the other server and is safe to retry.

@@ -128,7 +128,7 @@ func RaftError(err error) error {
 
 // NotLeader returns the error that makes the HTTP layer forward a request to the leader.
 func NotLeader() error {
-	return api.Errorf(api.CodeNotLeader, "this server is not the leader: nothing was written")
+	return api.Errorf(api.CodeNotLeader, "the cluster's leader is changing: try again in a moment")
 }
 
 // LostLeadership reports whether a loop's error was caused solely by this server losing leadership.

@@ -64,7 +64,7 @@ func (v *verifier) wait(ctx context.Context) error {
 	v.mu.Unlock()
 	if err := v.verify(); err != nil {
 		r.err = api.Errorf(api.CodeNotLeader,
-			"this server could not confirm that it is still the leader (%w): nothing was written", err)
+			"this server could not confirm that it is still the leader (%w): try again in a moment", err)
 	}
 	close(r.done)
 	return r.err

@@ -32,8 +32,7 @@ func (d *Driver) startError(c *driver.Config, err error) error {
 		"unable to find user", "cannot assign requested address"} {
 		permanent = permanent || strings.Contains(text, s)
 	}
-	return startFailed(permanent,
-		fmt.Errorf("failed to start container from %s: %s", api.ShortImage(c.Image), text)).err
+	return startFailed(permanent, errors.New(text)).err
 }
 
 // isNetworkError reports whether the engine failed to connect a container. Other errors quote the task's user, command

@@ -34,6 +34,30 @@ function countRequests(page) {
   return count;
 }
 
+test('a remembered page is not called live while its data is late', async (t) => {
+  await addRoute('remembered');
+  const page = await open(t, cluster, '/ui/sim');
+  let late;
+  await page.routeWebSocket('**/v1/watch', (browser) => {
+    const agent = browser.connectToServer();
+    browser.onMessage((message) => (late ? late.push(() => agent.send(message)) : agent.send(message)));
+  });
+  await page.goto(new URL('/ui/routes', page.url()).href);
+  await route(page, 'remembered').waitFor();
+  await page.getByRole('banner').getByRole('link', { name: 'Jobs' }).click();
+  await route(page, 'remembered').waitFor({ state: 'detached' });
+
+  late = [];
+  await page.goBack();
+  await route(page, 'remembered').waitFor();
+  await freshness(page, 'stale').waitFor();
+  await page.getByText('Waiting for current data').waitFor();
+
+  late.forEach((send) => send());
+  late = undefined;
+  await freshness(page, 'live').waitFor();
+});
+
 test('ten tabs stay live with one socket each', async (t) => {
   const first = await open(t, cluster, '/ui/routes');
   const tabs = [first];

@@ -10,16 +10,25 @@ export class Live<T> {
   error = $state<ApiError>();
 }
 
-/** The paths on screen whose data no leader has confirmed, each with the time of its last confirmation. */
-export const unconfirmed = new SvelteMap<string, number>();
+/** Data on screen that may be out of date: when it was last known to be right, and why there is nothing newer. */
+interface Outdated {
+  asOf: number;
+  why: string;
+}
+
+/** The paths on screen whose data no leader has confirmed. */
+export const unconfirmed = new SvelteMap<string, Outdated>();
+
+// Remembered data gets this long to be replaced, so that the usual quick answer causes no flicker.
+const graceMs = 1000;
 
 // Recent responses let Back show a page immediately, even while the servers are unreachable.
-const recent = new Map<string, unknown>();
+const recent = new Map<string, { body: unknown; asOf: number }>();
 const maxRecent = 30;
 
 function remember(path: string, body: unknown) {
   recent.delete(path);
-  recent.set(path, body);
+  recent.set(path, { body, asOf: Date.now() });
   if (recent.size > maxRecent) recent.delete(recent.keys().next().value!);
 }
 
@@ -38,11 +47,19 @@ export function watch<T>(getPath: () => string | undefined): Live<T> {
   const live = new Live<T>();
   const path = $derived(getPath());
   let previous: string | undefined;
+  let grace = 0;
 
-  function receive(path: string, message: Message) {
+  function doubt(path: string, why: string, asOf = Date.now()) {
+    unconfirmed.set(path, { why, asOf: unconfirmed.get(path)?.asOf ?? asOf });
+  }
+
+  /** `remembered` is the time of the data on screen, if this subscription hasn't delivered it. */
+  function receive(path: string, message: Message, remembered?: number) {
     const code = message.Error?.Code ?? '';
-    if (!message.Stale && !noLeader.includes(code)) unconfirmed.delete(path);
-    else if (!unconfirmed.has(path)) unconfirmed.set(path, Date.now());
+    clearTimeout(grace);
+    if (message.Stale || noLeader.includes(code)) doubt(path, 'No leader is responding', remembered);
+    else if (temporary.includes(code) && live.data !== undefined) doubt(path, message.Error!.Message, remembered);
+    else unconfirmed.delete(path);
 
     live.error = message.Error && new ApiError(message.Error.Code, message.Error.Message);
     if (temporary.includes(code)) return;
@@ -53,12 +70,27 @@ export function watch<T>(getPath: () => string | undefined): Live<T> {
   $effect(() => {
     const current = path;
     return untrack(() => {
-      if (withoutQuery(current) !== withoutQuery(previous)) live.data = recent.get(current ?? '') as T;
+      let remembered: number | undefined;
+      if (withoutQuery(current) !== withoutQuery(previous)) {
+        const old = recent.get(current ?? '');
+        live.data = old?.body as T;
+        remembered = old?.asOf;
+      }
       live.error = undefined;
       previous = current;
       if (current === undefined) return;
-      const cancel = socket.subscribe({ path: () => current, receive: (message) => receive(current, message) });
+      if (live.data !== undefined) {
+        grace = window.setTimeout(() => doubt(current, 'Waiting for current data', remembered), graceMs);
+      }
+      const cancel = socket.subscribe({
+        path: () => current,
+        receive(message) {
+          receive(current, message, remembered);
+          remembered = undefined;
+        },
+      });
       return () => {
+        clearTimeout(grace);
         cancel();
         unconfirmed.delete(current);
       };

@@ -7,7 +7,8 @@
   import { socket } from '../lib/socket.svelte';
 
   const disconnected = $derived(socket.state === 'disconnected');
-  const asOf = $derived(Math.min(socket.heardAt, ...unconfirmed.values()));
+  const outdated = $derived([...unconfirmed.values()]);
+  const asOf = $derived(Math.min(socket.heardAt, ...outdated.map((data) => data.asOf)));
 
   const status = watch<{ Problems: { Kind: string; Name: string; Reason: string }[] }>(() =>
     unconfirmed.size > 0 ? '/v1/status' : undefined,
@@ -24,9 +25,9 @@
       {socket.retryAt > now() ? `Retrying in ${duration(socket.retryAt - now())}.` : 'Retrying.'}
       {#snippet actions()}<button class="small" onclick={() => socket.connect()}>Retry now</button>{/snippet}
     </Notice>
-  {:else if unconfirmed.size > 0}
+  {:else if outdated.length > 0}
     <Notice tone="warning">
-      <strong role="alert">No leader is responding.</strong>
+      <strong role="alert">{sentence(outdated[0].why)}.</strong>
       Showing data as of {timeOfDay(asOf)} ({duration(now() - asOf)} ago). Instances keep running. {cause}
     </Notice>
   {/if}

@@ -1,0 +1,30 @@
+package wording
+
+import (
+	"regexp"
+	"strings"
+)
+
+var (
+	// longHash matches a digest or a container's ID.
+	longHash = regexp.MustCompile(`(got )?\b[0-9a-f]{64}\b`)
+	// emptyLinks matches the links in a chain of errors that only say which layer has passed it on.
+	emptyLinks = regexp.MustCompile(`(Error response from daemon|failed to create task for container|` +
+		`failed to create shim( task)?|OCI runtime \w+ failed|runc \w+ failed|unable to start container process|` +
+		`error during container init|failed to do request): |rpc error: code = \w+ desc = `)
+	// saysTimeout matches an error that has named its time limit before Go's words for it.
+	saysTimeout = regexp.MustCompile(`( (?:after|within|for) [0-9][0-9.hms]*): context deadline exceeded`)
+)
+
+// foreignError makes an error of Docker, runc or a registry readable.
+func foreignError(text string) string {
+	const shortHash = 12 // as in Docker's output
+	text = longHash.ReplaceAllStringFunc(text, func(hash string) string {
+		if strings.HasPrefix(hash, "got ") {
+			return hash // The user may want to copy a checksum into the task file.
+		}
+		return hash[:shortHash]
+	})
+	text = saysTimeout.ReplaceAllString(emptyLinks.ReplaceAllString(text, ""), "$1")
+	return strings.ReplaceAll(text, "context deadline exceeded", "timed out")
+}

@@ -1,0 +1,24 @@
+package wording
+
+import (
+	"strings"
+	"testing"
+
+	"cube/api"
+)
+
+func TestAFailedStartIsOneReadableSentence(t *testing.T) {
+	hash := strings.Repeat("7628087508b022a1", 4)
+	for _, c := range []struct{ raw, want string }{
+		{"no response from Docker after 30s: context deadline exceeded", "no response from Docker after 30s"},
+		{"image app@sha256:" + hash + " cannot be pulled: failed to do request: context deadline exceeded",
+			"image app@sha256:7628087508b0 cannot be pulled: timed out"},
+		{"failed to create task for container: failed to create shim task: OCI runtime create failed: runc create " +
+			"failed: unable to start container process: unable to find user ada", "unable to find user ada"},
+		{"wrong sha256: expected " + hash + ", got " + hash, "wrong sha256: expected 7628087508b0, got " + hash},
+	} {
+		if got := Reason(api.NewReason(api.ReasonStartFailed, c.raw)); got != "start failed: "+c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
