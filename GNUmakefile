@@ -52,7 +52,7 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 	$(GO) test -tags integration,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
 		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestShipCode|TestRollingUpgrade|TestExamples)$$'
 	$(GO) test -tags integration,long -count=1 -timeout 30m ./internal/e2e -v -parallel 1 \
-		-run '^(TestImageTags|TestChangeDatabasePassword)$$'
+		-run '^(TestImageTags|TestChangeDatabasePassword|TestRolloutsUnderErrors)$$'
 
 .PHONY: test-kernel
 test-kernel: ## test the tunnel with the kernel's WireGuard, in an emulated machine; needs root, installs packages

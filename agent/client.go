@@ -80,6 +80,7 @@ func (a *Agent) newClient() error {
 		cfg.AccessLog = a.edge.AccessLog
 		cfg.AwaitRefusals = a.edge.AwaitRefusals
 		cfg.TakeTraffic = a.edge.TakeTraffic
+		cfg.Outcomes = a.edge
 	}
 	if customize := a.cfg.Client.Customize; customize != nil {
 		customize(&cfg)

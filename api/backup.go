@@ -46,6 +46,7 @@ type BackupList struct {
 type BackupError struct {
 	To, Message string
 	Volume      string `json:",omitempty"` // set in notifications about the backups of a volume
+	Job         string `json:",omitempty"` // the owner of that volume
 }
 
 // BackupTarget is the status of a backup block.

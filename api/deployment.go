@@ -38,7 +38,9 @@ type Deployment struct {
 	Before  uint64 `json:",omitempty"` // the version being replaced; 0 if the job is new or was stopped
 	// Automatic is true if the deployment is an automatic revert. If such a deployment fails, the job is not reverted
 	// again.
-	Automatic  bool `json:",omitempty"`
+	Automatic bool `json:",omitempty"`
+	// Repair is true if the site was down when the deployment began. Failed requests then don't stop it.
+	Repair     bool `json:",omitempty"`
 	Status     DeploymentStatus
 	Reason     Reason           `json:",omitempty"` // reason for the current status
 	By         string           // user or leader loop that made the last change

@@ -61,6 +61,8 @@ const (
 	EventSkipped
 	EventCertificate
 	EventFault
+	EventRouteFailing
+	EventRouteRecovered
 	eventTypeCount
 )
 
@@ -110,6 +112,9 @@ var eventTypes = [eventTypeCount]eventType{
 
 	EventCertificate: {"certificate", TopicJob, true}, // a route's certificate was issued or needs attention
 	EventFault:       {"fault", TopicNode, false},     // see Node.Unhealthy
+
+	EventRouteFailing:   {"route-failing", TopicJob, true},
+	EventRouteRecovered: {"route-recovered", TopicJob, true},
 }
 
 // EventTypes returns all event types.

@@ -19,6 +19,7 @@ const (
 	JobDead      = "stopped"   // the job is stopped and has no instances left
 
 	JobLastRunFailed = "last-run-failed" // a periodic job whose latest finished run has failed
+	JobBlocked       = "blocked"         // a periodic job whose runs keep being skipped
 
 	JobUpdating     = "updating"      // a new version is replacing an older one
 	JobUpdateStuck  = "update-stuck"  // the update cannot continue, because new instances cannot be placed
@@ -28,8 +29,9 @@ const (
 
 // JobStatuses returns all job statuses, worst first.
 func JobStatuses() []string {
-	return []string{JobFailed, JobUnhealthy, JobLastRunFailed, JobUpdateFailed, JobDegraded, JobUpdateStuck, JobPending,
-		JobUpdatePaused, JobUpdating, JobStarting, JobRunning, JobWaiting, JobComplete, JobStopping, JobDead}
+	return []string{JobFailed, JobUnhealthy, JobBlocked, JobLastRunFailed, JobUpdateFailed, JobDegraded, JobUpdateStuck,
+		JobPending, JobUpdatePaused, JobUpdating, JobStarting, JobRunning, JobWaiting, JobComplete, JobStopping,
+		JobDead}
 }
 
 // DeriveStatus computes the job's status from the summary's other fields. The caller passes in the number of
@@ -113,6 +115,10 @@ type JobSummary struct {
 	BackupProblem *Problem `json:",omitempty"`
 	// Maintenance lists the hosts whose visitors get a maintenance page instead of the job.
 	Maintenance []Maintenance `json:",omitempty"`
+	// RouteFailures lists the routes that keep failing. They make the job degraded or unhealthy.
+	RouteFailures []RouteFailure `json:",omitempty"`
+	// WorkProblem explains failing routes or a blocked schedule. Only Jobs.ListJobs and Jobs.Job set it.
+	WorkProblem *Problem `json:",omitempty"`
 }
 
 // PhaseCounts counts a job's instances by phase. Queued is the number of instances that have not been placed yet.

@@ -44,6 +44,18 @@ func (j *Job) Launches() bool { return j.Periodic != nil || j.Parameterized != n
 type Launched struct {
 	Time time.Time
 	Note Reason `json:",omitempty"` // why the launch was skipped; empty if it was not skipped
+	// Blocked is set if the skipped launch is more than an occasional overlap.
+	Blocked bool `json:",omitempty"`
+}
+
+// Blocker returns the run that was still running when the launch was due, or "".
+func (l *Launched) Blocker() string {
+	for _, p := range ReasonParts(l.Note) {
+		if p.Code == ReasonJobStillRuns && len(p.Args) > 0 {
+			return p.Args[0]
+		}
+	}
+	return ""
 }
 
 // LaunchStatus is the status of a job that launches other jobs.

@@ -120,3 +120,11 @@ const (
 func (f *FilterResult) Reason() Reason {
 	return NewReason(ReasonUnplaced, f.Kind, f.Name, f.Wanted, f.Seen, f.Need, f.Least, f.Most)
 }
+
+// Reason codes for what visitors get.
+const (
+	ReasonRouteFailing   ReasonCode = "route-failing"   // args: route, RequestOutcome, percent, edge
+	ReasonRouteRecovered ReasonCode = "route-recovered" // args: route
+	ReasonMoreErrors     ReasonCode = "more-errors"     // args: task, failed, requests, the old version's percent
+	ReasonAwaitRequests  ReasonCode = "await-requests"
+)

@@ -38,6 +38,7 @@ type RouteView struct {
 
 	Certificate *CertificateStatus `json:",omitempty"` // nil for exposed ports or if TLS is off
 	Maintenance *Maintenance       `json:",omitempty"`
+	Failure     *RouteFailure      `json:",omitempty"` // Problem describes it
 	Stopped     bool               `json:",omitempty"` // the job is stopped, and any other job can take the route
 }
 

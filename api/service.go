@@ -78,8 +78,9 @@ type Endpoint struct {
 	Ports    []uint16   // host ports in the order of Service.Ports; 0 if this instance lacks the port
 	State    EndpointState
 	Distance Distance
-	Canary   bool `json:",omitempty"` // not yet promoted
-	Unnamed  bool `json:",omitempty"` // the slot has no address, so its name doesn't resolve
+	Canary   bool   `json:",omitempty"` // not yet promoted
+	Unnamed  bool   `json:",omitempty"` // the slot has no address, so its name doesn't resolve
+	Version  uint64 `json:",omitempty"` // of the job
 }
 
 // EndpointState determines when an endpoint receives traffic. The states are listed in order of preference. An endpoint

@@ -33,6 +33,8 @@ type Update struct {
 	AutoPromote bool
 	// AutoRevert reverts to the last stable version when the deployment fails.
 	AutoRevert bool
+	// IgnoreErrors lets a deployment continue although the task's routes fail more requests than before.
+	IgnoreErrors bool
 }
 
 // Values of Update.Order and Migrate.Order.
@@ -58,6 +60,7 @@ func (u Update) MarshalJSON() ([]byte, error) {
 		Canary           int           `json:",omitempty"`
 		AutoPromote      bool          `json:",omitempty"`
 		AutoRevert       bool          `json:",omitempty"`
+		IgnoreErrors     bool          `json:",omitempty"`
 	}(u)
 	defaults := DefaultUpdate()
 	if out.MaxParallel == defaults.MaxParallel {
@@ -151,6 +154,8 @@ func (u Update) validateFor(kind JobType) error {
 		return errorAt("canary", "canary is only allowed in %s jobs, not in %s jobs", JobService, kind)
 	case u.AutoRevert:
 		return errorAt("auto_revert", "auto_revert is only allowed in %s jobs, not in %s jobs", JobService, kind)
+	case u.IgnoreErrors:
+		return errorAt("ignore_errors", "ignore_errors is only allowed in %s jobs, not in %s jobs", JobService, kind)
 	}
 	return nil
 }

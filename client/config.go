@@ -32,6 +32,7 @@ type Config struct {
 	Reserved api.Resources // Reserved is subtracted from the machine's total resources.
 	Finders
 	EdgeProcess EdgeProcess // optional
+	Outcomes    Outcomes    // optional
 	// PrivateNetwork closes the ports of programs that use the machine's own network. It is optional.
 	PrivateNetwork driver.PrivateNetwork
 

@@ -391,6 +391,10 @@ func (c *memConn) OpenImageBlob(context.Context, rpc.ImageRequest, string) (io.R
 	return nil, api.Errorf(api.CodeNotFound, "no images")
 }
 
+func (c *memConn) ReportRoutes(context.Context, *rpc.RouteReport) (*struct{}, error) {
+	return &struct{}{}, nil
+}
+
 func (c *memConn) ReportRefusals(context.Context, *rpc.RefusalReport) (*rpc.RefusalAnswer, error) {
 	return &rpc.RefusalAnswer{}, nil
 }

@@ -60,6 +60,9 @@ func (s *session) work(ctx context.Context) error {
 	if s.c.cfg.AwaitRefusals != nil {
 		g.Go(func() error { return s.reportRefusals(ctx) })
 	}
+	if s.c.cfg.Outcomes != nil {
+		g.Go(func() error { return s.reportRoutes(ctx) })
+	}
 	g.Go(func() error { return s.monitor(ctx) })
 	if s.c.describe().Tunnel != (api.NodeTunnel{}) {
 		g.Go(func() error { return s.followPeers(ctx) })

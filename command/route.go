@@ -174,6 +174,9 @@ func routeHealth(v *api.RouteView) string {
 	if v.UI || v.Route != nil && v.Route.Redirect != "" {
 		return ""
 	}
+	if v.Failure != nil {
+		return "failing"
+	}
 	return healthyEndpoints(v.Counts)
 }
 

@@ -77,6 +77,9 @@ $ cube task status web`,
 
 func listedProblems(jobs []*api.JobSummary) (problems []api.Problem) {
 	for _, j := range jobs {
+		if j.WorkProblem != nil {
+			problems = append(problems, *j.WorkProblem)
+		}
 		if j.BackupProblem != nil && !slices.ContainsFunc(problems, j.BackupProblem.Same) {
 			problems = append(problems, *j.BackupProblem)
 		}
@@ -105,7 +108,7 @@ func printAllProblems(ctx context.Context, s *session, cluster api.Cluster, q ap
 			Reason:  "Failed to read them: " + err.Error() + ".", Hint: "To try again, run 'cube cluster status'."}), 0)
 		return
 	}
-	kinds := []api.ProblemKind{api.ProblemNode, api.ProblemServer, api.ProblemVolume}
+	kinds := []api.ProblemKind{api.ProblemNode, api.ProblemServer, api.ProblemVolume, api.ProblemNamespace}
 	for _, p := range status.Problems {
 		if slices.Contains(kinds, p.Kind) && !slices.ContainsFunc(problems, p.Same) {
 			problems = append(problems, p)
@@ -151,7 +154,11 @@ func jobDetail(ctx context.Context, s *session, cluster api.Cluster, read *readF
 		s.print(printableLines(strings.Join(status.LostSecrets, "\n")) + "\n")
 	}
 	printRefusals(s, status.Refusals)
-	printProblems(s, status.DataProblems, 0)
+	problems := status.DataProblems
+	if p := status.Summary.WorkProblem; p != nil {
+		problems = append([]api.Problem{*p}, problems...)
+	}
+	printProblems(s, problems, 0)
 	printRecent(s, f, events)
 	printLastOutputs(s, outputs, more)
 	seeAlso(s, name, len(outputs) > 0)

@@ -15,6 +15,8 @@ func certificateStory(t failer) *cluster {
 	c.ok(&UpdateACME{Account: &ACMEAccount{Directory: "https://ca.test/dir", SealedKey: []byte("account")},
 		Hosts: []ACMEHost{{Host: "a.test", Current: &KeyPair{Chain: []byte("chain"), SealedKey: []byte("key")}}},
 		Job:   "web", Event: api.NewReason(api.ReasonCertificateIssued, "a.test")})
+	c.ok(&SetRouteFailures{"web", []api.RouteFailure{{Route: "a.test", Cause: api.OutcomeError, Percent: 50}}})
+	c.ok(&SetRouteFailures{Job: "web"})
 
 	set := func(name, chain string, ifIndex uint64) uint64 {
 		row := CustomCertificate{Name: name, KeyPair: KeyPair{Chain: []byte(chain)}}

@@ -96,6 +96,8 @@ var commandTypes = [...]commandType{
 	68: command[RecordVolumeSizes]("record-volume-sizes"),
 	72: command[SetMaintenance]("set-maintenance"),
 	73: command[DeleteVolume]("delete-volume"),
+	80: command[SetRouteFailures]("set-route-failures"),
+	81: command[RecordRefusedUpload]("record-refused-upload"),
 }
 
 // commandType describes an implementation of Body.

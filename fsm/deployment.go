@@ -19,6 +19,7 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 	if j.Type == api.JobService {
 		d = deployment.Begin(s.newID(), j, before, last, r.who, time.Unix(0, s.now).UTC())
 		d.CreateIndex, d.Automatic = s.index, r.automatic
+		d.Repair = before != nil && s.siteIsDown(before)
 		for i := range d.Tasks {
 			// An automatic revert restores a stable version, so it doesn't need canaries. Nor does a return to what is
 			// still running because a release step has held the update back.

@@ -176,6 +176,7 @@ func (b *PutImage) apply(s *state, who string) Result {
 		slices.Sort(row.Tags)
 	}
 	s.putImage(row)
+	s.forgetRefusedUpload(b.Namespace, b.Name)
 	return s.done()
 }
 
@@ -195,6 +196,7 @@ func (b *DeleteImage) apply(s *state, _ string) Result {
 			users[0].Version, users[0].Name))
 	}
 	s.dropImage(image)
+	s.forgetRefusedUpload(b.Namespace, "")
 	return s.done()
 }
 

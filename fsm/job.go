@@ -18,6 +18,7 @@ type job struct {
 	versions []version // newest first; empty if the job was purged
 
 	maintenance []maintenance
+	failures    []api.RouteFailure
 }
 
 func (j *job) key() string { return j.name }
@@ -92,6 +93,7 @@ func (t *tables) isJob(name string) bool { return t.currentJob(name) != nil }
 func (t *tables) currentJob(name string) *api.Job { return t.jobs.get(name).current() }
 
 func (s *state) putJob(j *job) {
+	j.dropIntendedFailures()
 	s.stored.add(api.NamespaceOf(j.name), j.bytes()-s.jobs.get(j.name).bytes())
 	if changesTasks(s.currentJob(j.name), j.current()) {
 		s.noteMounts(j.current())

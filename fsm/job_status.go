@@ -30,7 +30,8 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 		Failed: int(t.counts[api.PhaseFailed]), Lost: int(t.counts[api.PhaseLost]),
 		Unknown: int(t.counts[countUnknown]),
 	}
-	sum.Status = s.jobStatus(j, &t, &sum)
+	sum.RouteFailures = row.failures
+	sum.Status = withRouteFailures(s.jobStatus(j, &t, &sum), row.failures)
 	if sum.OneOff && !j.Stopped && s.oneOffRun(row).Status == api.OneOffFailed {
 		sum.Status = api.JobFailed // It is not replaced if it gets lost.
 	}
@@ -46,6 +47,8 @@ func (s *Snapshot) jobStatus(j *api.Job, t *counters, sum *api.JobSummary) strin
 	switch {
 	case j.Type != api.JobService && s.ReleaseWait(j).Failed: // A service has a deployment that fails.
 		return api.JobUpdateFailed
+	case status == api.JobWaiting && s.scheduleBlocked(j):
+		return api.JobBlocked
 	case status == api.JobWaiting && j.Periodic != nil && s.lastRunFailed(j):
 		return api.JobLastRunFailed
 	case sum.Counts.Failed > 0, looksFine && (status == api.JobUnhealthy || sum.Failing > 0):
@@ -56,6 +59,15 @@ func (s *Snapshot) jobStatus(j *api.Job, t *counters, sum *api.JobSummary) strin
 		return api.JobPending
 	}
 	return status
+}
+
+// scheduleBlocked reports whether a periodic job's runs keep being skipped. That ends with the run that was in the way.
+func (s *Snapshot) scheduleBlocked(j *api.Job) bool {
+	if j.Launched == nil || !j.Launched.Blocked {
+		return false
+	}
+	run := j.Launched.Blocker()
+	return run == "" || j.Periodic.ProhibitOverlap && s.isJob(run) && !s.finished(run)
 }
 
 // lastRunFailed reports whether the latest of a periodic job's runs that came to a result has failed.
@@ -111,7 +123,7 @@ func (s *Snapshot) updateStatus(j *api.Job, t *counters, desired int) string {
 		if (e == nil || !api.HasReason(e.Message, api.ReasonUpdating)) && !s.startsUpdatedInstance(j, t) {
 			return ""
 		}
-	case d.Status == api.DeploymentFailed && (outdated || d.Before != 0 && int(t.currentHealthy) < desired):
+	case d.Status == api.DeploymentFailed && leftUnfinished(d, t, desired):
 		return api.JobUpdateFailed
 	case !d.Status.Active() || d.Before == 0 || !outdated && t.counts[api.PhaseRunning] == 0:
 		return ""
@@ -124,6 +136,12 @@ func (s *Snapshot) updateStatus(j *api.Job, t *counters, desired int) string {
 		return api.JobUpdateStuck
 	}
 	return api.JobUpdating
+}
+
+// leftUnfinished reports whether a failed deployment still matters. It doesn't if all its instances have come to work.
+func leftUnfinished(d *api.Deployment, t *counters, desired int) bool {
+	return t.wanted > t.current || d.Before != 0 && int(t.currentHealthy) < desired ||
+		api.HasReason(d.Reason, api.ReasonMoreErrors)
 }
 
 // startsUpdatedInstance reports whether a system job is starting an instance to replace an outdated one. This cannot be

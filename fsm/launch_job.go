@@ -41,6 +41,9 @@ func (b *LaunchJob) apply(s *state, who string) Result {
 	s.replaceVersion(row, 0, noted)
 	if skipped, ok := launch.SkippedEvent(noted); ok {
 		s.emit(skipped)
+		if noted.Launched.Blocked && !parent.Launched.Blocked {
+			s.queueLastEvent(api.Notification{Event: api.NotifyScheduleBlocked})
+		}
 	}
 	if child != nil {
 		s.emit(launch.LaunchedEvent(child))

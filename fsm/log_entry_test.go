@@ -162,6 +162,8 @@ func everyCommand() []*Command {
 		&RecordVolumeSizes{Node: "n1", Sizes: map[string]int64{"data": 7}},
 		&SetEdgePermission{Node: "n1", Allowed: true}, &RenameNode{Node: "n1", Name: "db"},
 		&SetMaintenance{"web", api.MaintenanceRequest{Host: "a.test", On: true, Page: "<p>"}},
+		&SetRouteFailures{"web", []api.RouteFailure{{Route: "a.test", Cause: api.OutcomeError, Percent: 50}}},
+		&RecordRefusedUpload{"shop", "web"},
 		&SetUIHost{api.UIHost{Host: "cube.test"}},
 		&GrantRestartLock{Server: "s1", Boot: 1 << 63, After: 9},
 		&PutImage{ImagePush: api.ImagePush{Namespace: "shop", Name: "web", Tag: "7"}, Architecture: "amd64", Since: 3},

@@ -8,8 +8,7 @@ import (
 	"cube/fsm/timeline"
 )
 
-// MaxNotifications bounds the queue. If a receiver falls further behind, it loses the oldest notifications of the
-// namespace that has the most.
+// MaxNotifications bounds the queue. If a receiver falls further behind, it loses notifications; see evict.
 const MaxNotifications = 1000
 
 // maxBackupError is the maximum size of a backup error in the queue, in bytes.
@@ -127,6 +126,11 @@ func (s *state) queueDeploymentChange(change api.DeploymentChange, d *api.Deploy
 	default:
 		return
 	}
+	s.queueLastEvent(n)
+}
+
+// queueLastEvent queues a notification about the event that was just emitted.
+func (s *state) queueLastEvent(n api.Notification) {
 	entry := s.events[len(s.events)-1].TimelineEntry()
 	n.Entry = &entry
 	s.queueNotification(n)
@@ -180,22 +184,23 @@ func (s *state) queueVolumeProblems(n, old *api.Node) {
 }
 
 // evict drops the oldest notification of the namespace that has the most. Those about the cluster itself count as one
-// more namespace.
+// more namespace. As long as there are routine events or restarts, only those are considered.
 func (q *notificationQueue) evict() {
-	holder := func(n *api.Notification) string {
-		if n.Entry == nil || !n.Event.Namespaced() {
-			return ""
-		}
-		return api.NamespaceOf(n.Entry.Job)
+	expendable := func(n *api.Notification) bool { return n.Event.Routine() || n.Event == api.NotifyInstanceRestarted }
+	if !slices.ContainsFunc(q.Pending, expendable) {
+		expendable = func(*api.Notification) bool { return true }
 	}
 	counts := map[string]int{}
 	most := 0
 	for _, n := range q.Pending {
-		h := holder(n)
-		counts[h]++
-		most = max(most, counts[h])
+		if namespace := n.Namespace(); expendable(n) {
+			counts[namespace]++
+			most = max(most, counts[namespace])
+		}
 	}
-	i := slices.IndexFunc(q.Pending, func(n *api.Notification) bool { return counts[holder(n)] == most })
+	i := slices.IndexFunc(q.Pending, func(n *api.Notification) bool {
+		return expendable(n) && counts[n.Namespace()] == most
+	})
 	q.Pending = slices.Concat(q.Pending[:i], q.Pending[i+1:])
 }
 
@@ -230,7 +235,7 @@ func (q *notificationQueue) restore(r *reader) {
 	r.json(q)
 	for i, n := range q.Pending {
 		if n == nil || n.Seq > q.Last || i > 0 && n.Seq <= q.Pending[i-1].Seq ||
-			(n.Entry == nil) == (n.Backup == nil && n.Volume == nil) {
+			(n.Entry == nil) == (n.Backup == nil && n.Volume == nil && n.Upload == nil) {
 			r.Fail("notification %d of %d is incomplete or out of order", i+1, len(q.Pending))
 			return
 		}

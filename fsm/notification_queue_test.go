@@ -91,3 +91,11 @@ func TestReturnedCopyIsNotifiedOnce(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestFullQueueKeepsFailures(t *testing.T) {
+	entry := &api.TimelineEntry{Event: api.Event{Job: "web"}}
+	failure := &api.Notification{Event: api.NotifyDeploymentFailed, Entry: entry}
+	q := notificationQueue{Pending: []*api.Notification{failure, {Event: api.NotifyDeploymentStarted, Entry: entry}}}
+	q.evict()
+	equal(t, "the remaining event", q.Pending[0].Event, failure.Event)
+}

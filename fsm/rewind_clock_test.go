@@ -39,6 +39,8 @@ var keptTimes = []string{
 	"api.Drain.EndedAt", "api.Evaluation.At", "api.Evaluation.ModifiedAt", "api.MemberKey.AcceptedAt",
 	"api.VolumeMove.StartedAt", "api.VolumeRestore.Time", "fsm.CustomCertificate.SetAt", "fsm.SecretVersion.SetAt",
 	"api.Maintenance.Since",
+	// It expires in both directions.
+	"api.RefusedUpload.At",
 	// Queued notifications.
 	"api.Notification.At", "api.Event.At", "api.TimelineEntry.Since",
 	// These are only corrected in a job's current version and its latest deployment.

@@ -48,6 +48,8 @@ type tables struct {
 
 	certificates  certificateTables
 	notifications notificationQueue
+
+	refusedUploads []api.RefusedUpload
 }
 
 // tableSchema says how a part of tables is created, isolated from snapshots, persisted and restored.
@@ -264,6 +266,16 @@ var schema = []tableSchema{
 		section: 31,
 		persist: func(t *tables, k *snapshotWriter) { t.sticky.persist(k) },
 		restore: func(l *loader, r *reader) { l.sticky.restore(r) },
+	},
+	{
+		section: 32,
+		persist: (*tables).persistRouteFailures,
+		restore: (*loader).restoreRouteFailures,
+	},
+	{
+		section: 33,
+		persist: (*tables).persistRefusedUploads,
+		restore: func(l *loader, r *reader) { r.json(&l.refusedUploads) },
 	},
 }
 

@@ -166,6 +166,9 @@ func otherTablesStory(t failer) *cluster {
 
 	c.ok(submitRouted("site", "a.test"))
 	c.ok(&SetMaintenance{"site", api.MaintenanceRequest{Host: "a.test", On: true}})
+	c.ok(submitRouted("broken", "b.test"))
+	c.ok(&SetRouteFailures{"broken", []api.RouteFailure{{Route: "b.test", Cause: api.OutcomeError, Percent: 50}}})
+	c.ok(&RecordRefusedUpload{"shop", "web"})
 
 	c.register(withPort("cache", 2))
 	c.ok(&ScaleJob{Name: "cache", Count: 1})

@@ -216,9 +216,9 @@ func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
 	}
 	switch failure := cmp.Or(r.Error, r.CheckError); {
 	case r.Damage != "" && old.Damage == "":
-		s.notifyVolumeBackup(c.Volume, c.To, r.Damage)
+		s.notifyVolumeBackup(c.VolumeKey, c.To, r.Damage)
 	case failure != "" && old.Status().Error == "":
-		s.notifyVolumeBackup(c.Volume, c.To, failure)
+		s.notifyVolumeBackup(c.VolumeKey, c.To, failure)
 	}
 	s.changeStores(v, func(store *VolumeStore) {
 		if store.To == c.To {
@@ -251,16 +251,17 @@ func (c *RecordOverdueBackup) apply(s *state, _ string) Result {
 		s.changeStores(v, func(store *VolumeStore) {
 			if store.To == c.To && !store.Overdue {
 				store.Overdue = true
-				s.notifyVolumeBackup(c.Volume, c.To, c.Message)
+				s.notifyVolumeBackup(c.VolumeKey, c.To, c.Message)
 			}
 		})
 	}
 	return s.done()
 }
 
-func (s *state) notifyVolumeBackup(volume, to, message string) {
+func (s *state) notifyVolumeBackup(k VolumeKey, to, message string) {
 	s.queueNotification(api.Notification{Event: api.NotifyBackupFailed,
-		Backup: &api.BackupError{To: to, Message: message, Volume: volume}})
+		Backup: &api.BackupError{To: to, Message: message, Volume: k.Volume,
+			Job: s.VolumeData(k.NodeID, k.Volume).Job}})
 }
 
 // moveBackups lets a volume's backups follow it to another node.

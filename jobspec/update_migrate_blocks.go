@@ -12,6 +12,7 @@ func readUpdate(r *body, u *api.Update) {
 	r.integer("canary", &u.Canary, 0, api.MaxTaskInstances)
 	r.boolean("auto_promote", &u.AutoPromote)
 	r.boolean("auto_revert", &u.AutoRevert)
+	r.boolean("ignore_errors", &u.IgnoreErrors)
 	if r.attr("healthy_deadline") == nil {
 		u.HealthyDeadline = max(u.HealthyDeadline, 2*u.MinHealthyTime)
 	}

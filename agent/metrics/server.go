@@ -108,10 +108,12 @@ func taskMetrics(s *scrape, m *status.ClusterMetrics) {
 	wanted := s.gauges("cube_task_instances_wanted", "Number of instances that should be running.")
 	healthy := s.gauges("cube_task_instances_healthy", "Number of healthy instances.")
 	status := s.gauges("cube_job_status", "1 for the job's current status, as 'cube status' shows it.")
+	failing := s.gauges("cube_job_routes_failing", "Number of routes and exposed ports that keep failing.")
 	for _, j := range m.Jobs {
 		if j.Status != "" {
 			namespace, name := api.SplitName(j.Name)
 			status.add(1, labels("namespace", namespace, "job_name", name, "status", j.Status))
+			failing.add(float64(j.FailingRoutes), labels("namespace", namespace, "job_name", name))
 		}
 		for _, t := range j.Tasks {
 			name := taskLabels(j.Name, t.Name, "type", string(j.Type))

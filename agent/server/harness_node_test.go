@@ -148,6 +148,10 @@ func (worker) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage,
 }
 func (worker) SetEdgeMode(context.Context, api.EdgeMode) error { return nil }
 
+func (worker) RequestSamples(context.Context, string) ([]api.RequestSample, error) {
+	return nil, nil
+}
+
 func (worker) AccessLog(context.Context, *rpc.AccessLogQuery) (*rpc.AccessLog, error) {
 	return &rpc.AccessLog{}, nil
 }

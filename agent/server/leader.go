@@ -66,6 +66,7 @@ func (s leader) Lead(l *replica.Leadership) error {
 	s.autoscaleService.Lead(l)
 	s.deploymentService.Lead(l)
 	s.refusalService.Lead(l)
+	s.routeHealthService.Lead(l)
 	l.Go((&periodic.Loop{State: s.core.LoopState("launch")}).Run)
 	l.Go((&retention.Loop{State: s.core.LoopState("retention")}).Run)
 	return nil

@@ -40,6 +40,7 @@ import (
 	"cube/agent/server/rebalance"
 	"cube/agent/server/refusals"
 	"cube/agent/server/replica"
+	"cube/agent/server/routehealth"
 	"cube/agent/server/scheduling"
 	"cube/agent/server/secrets"
 	"cube/agent/server/sessions"
@@ -88,6 +89,7 @@ type Server struct {
 	*deploymentService
 	*namespaceService
 	*refusalService
+	*routeHealthService
 	*chartService
 	*jobService
 	*statusService
@@ -119,6 +121,7 @@ type (
 	deploymentService   = deployments.Service
 	namespaceService    = namespaces.Service
 	refusalService      = refusals.Service
+	routeHealthService  = routehealth.Service
 	chartService        = charts.Service
 	jobService          = jobs.Service
 	statusService       = status.Service
@@ -200,9 +203,10 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.volumeBackupService.Restic = c.Faults.Restic
 	s.nodeService = nodes.New(s.core, s.roster, s.dispatchService, s.memberService, c.GracePeriods)
 	s.autoscaleService = autoscale.New(s.core, s.dispatchService, c.Logger)
-	s.deploymentService = deployments.New(s.core)
+	s.deploymentService = deployments.New(s.core, s.ingressService.ReadRequestSamples)
 	s.namespaceService = namespaces.New(s.core)
 	s.refusalService = refusals.New(s.core, s.peerService, s.dispatchService)
+	s.routeHealthService = routehealth.New(s.core, s.peerService, s.dispatchService)
 	s.chartService = charts.New(s.core, s.dispatchService)
 	s.jobService = jobs.New(s.core, s.keyService, s.auditService, s.dispatchService, s.schedulingService,
 		s.ingressService, s.accessService, s.volumeService, s.secretService, s.autoscaleService, s.refusalService,

@@ -158,3 +158,13 @@ func CertificateProblem(route string, c *api.CertificateStatus, now time.Time) (
 	}
 	return p, true
 }
+
+// RefusedUploadProblem describes an image store that had no room.
+func RefusedUploadProblem(u api.RefusedUpload) api.Problem {
+	return api.Problem{Kind: api.ProblemNamespace, Name: u.Namespace, Severity: api.SeverityError,
+		Summary: "The image store refuses uploads",
+		Reason: "The image store had no room for " + u.Name + " in namespace " + u.Namespace +
+			", so it can't be deployed.",
+		Hint: "Look for unused images with 'cube image list', or give the servers more space (image_store_size). " +
+			"Then upload it again."}
+}

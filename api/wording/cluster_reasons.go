@@ -10,6 +10,10 @@ import (
 
 // clusterTexts contains the text for each code in api/reason_cluster.go.
 var clusterTexts = map[api.ReasonCode]string{
+	api.ReasonRouteRecovered: "{1} has stopped failing",
+	api.ReasonAwaitRequests:  "checking how the new version answers requests",
+	api.ReasonMoreErrors:     "the new version of {1} failed {2} of {3} requests, while the old one failed {4}%",
+
 	api.ReasonText: "{1}",
 
 	api.ReasonLaunched:        "started {1}",
@@ -76,6 +80,7 @@ var clusterTexts = map[api.ReasonCode]string{
 
 // clusterPhrases contains the codes whose text depends on their arguments.
 var clusterPhrases = map[api.ReasonCode]func(a arguments) string{
+	api.ReasonRouteFailing: routeFailingPhrase,
 	api.ReasonRolledBack: func(a arguments) string {
 		return "rolled back to version " + a.text(1) + " because version " + a.text(2) + " failed" + a.because(3)
 	},

@@ -213,8 +213,12 @@ func DeploymentProblem(d *api.Deployment) api.Problem {
 	command := func(verb string) string { return "'cube deployment " + verb + " " + d.Job + "'" }
 	switch d.Status {
 	case api.DeploymentFailed:
+		retry := "To try again, run " + command("resume") + "."
+		if api.HasReason(d.Reason, api.ReasonMoreErrors) {
+			retry = "To deploy it anyway, set ignore_errors = true in the update block."
+		}
 		return jobProblem(d.Job, api.SeverityError, update+" failed", "The deployment stopped: "+Reason(d.Reason),
-			"To try again, run "+command("resume")+".")
+			retry)
 	case api.DeploymentPaused:
 		return jobProblem(d.Job, api.SeverityWarning, update+" is paused", "It was paused by "+cmp.Or(d.By, "a user"),
 			"To continue, run "+command("resume")+".")
@@ -232,6 +236,16 @@ func HeldProblem(j *api.Job, w api.ReleaseWait, launched *api.Job) api.Problem {
 	}
 	return jobProblem(j.Name, api.SeverityError, fmt.Sprintf("Version %d cannot start", j.Version), reason,
 		"Fix the step or go back to the earlier code, and run the task file again.")
+}
+
+// BlockedScheduleProblem describes a periodic job with the status api.JobBlocked.
+func BlockedScheduleProblem(j *api.Job) api.Problem {
+	hint := "To see its runs, run 'cube task status " + j.Name + "'."
+	if run := j.Launched.Blocker(); run != "" {
+		hint = "If that run hangs, run 'cube task stop " + run + "'. To limit future runs, set max_run_duration."
+	}
+	return jobProblem(j.Name, api.SeverityError, "Scheduled runs are being skipped",
+		"The run at "+j.Periodic.Local(j.Launched.Time)+" was not started: "+Reason(j.Launched.Note), hint)
 }
 
 // DuringUpdate rewrites a job's problem to mention the update if the job's status shows a failed or stuck update.

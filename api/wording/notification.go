@@ -16,6 +16,10 @@ func Notification(n *api.Notification, name func(id string) string) string {
 	if n.Backup != nil {
 		return "Backup to " + n.Backup.To + " failed: " + n.Backup.Message
 	}
+	if n.Upload != nil {
+		p := RefusedUploadProblem(*n.Upload)
+		return p.Reason + " " + p.Hint
+	}
 	if v := n.Volume; v != nil {
 		if !v.Copy.Replaced && !v.Copy.Emptied {
 			return fmt.Sprintf("Volume %s on %s became empty while its program was running. Cube assumes that the "+
@@ -49,12 +53,31 @@ func Notification(n *api.Notification, name func(id string) string) string {
 	return text
 }
 
+// AffectedJobs names jobs along with their sites. It returns "" if there are none, and otherwise starts a new line.
+func AffectedJobs(jobs []*api.Job) string {
+	var sites, others []string
+	for _, j := range jobs {
+		if claims := j.RouteClaims(); len(claims) > 0 {
+			sites = append(sites, j.Name+" ("+claims[0].Name+")")
+		} else {
+			others = append(others, j.Name)
+		}
+	}
+	if len(jobs) == 0 {
+		return ""
+	}
+	return "\nAffected: " + api.FirstOf(append(sites, others...), 10) + "."
+}
+
 // NotifyLimitReached returns a notice that the source of n has reached a webhook's rate limit. The notice is appended
 // to the last message sent before the limit takes effect.
 func NotifyLimitReached(n *api.Notification, limit int, until time.Time) string {
 	source := string(n.Event) + " events"
+	if n.Event.Routine() {
+		source = "routine events"
+	}
 	if n.Event.Namespaced() {
-		source = "namespace " + api.NamespaceOf(n.Entry.Job)
+		source += " in namespace " + n.Namespace()
 	}
 	return fmt.Sprintf("This webhook has reached its limit of %d messages an hour for %s. The rest will be summarized "+
 		"at %s.", limit, source, until.UTC().Format("15:04 MST"))

@@ -2,8 +2,10 @@ package edge
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"cube/internal/lib/rpc"
 )
@@ -54,4 +56,20 @@ func (s *Supervisor) RequestTotals(ctx context.Context, services []string) (map[
 		return nil, fmt.Errorf("failed to read the edge process's request counters: %w", err)
 	}
 	return totals.ByService, nil
+}
+
+// await waits for the process, and makes a call that may block for any time.
+func (s *Supervisor) await(ctx context.Context, r request, answer any) error {
+	s.waitFor(ctx, func() bool { return s.running })
+	conn, err := dialControl(s.cfg.Dir)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if err := send(conn, r); err != nil {
+		return err
+	}
+	_ = conn.SetDeadline(time.Time{}) // Heartbeats detect a hung process.
+	return json.NewDecoder(conn).Decode(answer)
 }

@@ -27,6 +27,8 @@ const (
 	methodChanges  = "changes"  // called by a replaced process; returns an rpc.RoutingUpdate
 	methodRequests = "requests" // returns a requestTotals
 	methodTraffic  = "traffic"  // returns a list of rpc.Series
+	methodFailing  = "failing"  // returns outcomes
+	methodSamples  = "samples"  // returns outcomes
 	methodNetwork  = "network"  // returns an error message, or ""
 )
 
@@ -59,6 +61,8 @@ type request struct {
 	Update *rpc.RoutingUpdate `json:",omitempty"`
 
 	Services []string `json:",omitempty"` // for methodRequests
+	Service  string   `json:",omitempty"` // for methodSamples
+	Wait     bool     `json:",omitempty"` // for methodFailing
 
 	AccessLog *rpc.AccessLogQuery `json:",omitempty"` // for methodAccessLog
 

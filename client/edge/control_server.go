@@ -3,6 +3,7 @@ package edge
 import (
 	"context"
 	"encoding/json"
+	"io"
 	"net"
 	"time"
 
@@ -44,7 +45,9 @@ func (p *process) answer(conn *net.UnixConn) error {
 	case methodTraffic:
 		return out.Encode(p.takeTraffic())
 	case methodRefusals:
-		return out.Encode(p.awaitRefusals(conn))
+		return out.Encode(refusalList{p.streams.Refusals().Await(p.whileConnected(conn))})
+	case methodFailing, methodSamples:
+		return out.Encode(p.outcomes(conn, &r))
 	case methodChanges:
 		return out.Encode(rpc.RoutingUpdate{Services: p.table.ChangesFor(r.Followed)})
 	case methodAccessLog:
@@ -63,6 +66,16 @@ func (p *process) answer(conn *net.UnixConn) error {
 	}
 	current, _, _ := p.status()
 	return out.Encode(current)
+}
+
+// whileConnected returns a context that ends when the agent hangs up, or the process stops accepting connections.
+func (p *process) whileConnected(conn net.Conn) context.Context {
+	ctx, cancel := context.WithCancel(p.accepting)
+	go func() { // ends when the caller closes conn
+		defer cancel()
+		_, _ = io.Copy(io.Discard, conn)
+	}()
+	return ctx
 }
 
 func (p *process) streamStatus(out *json.Encoder) error {

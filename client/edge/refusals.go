@@ -2,11 +2,7 @@ package edge
 
 import (
 	"context"
-	"encoding/json"
-	"io"
-	"net"
 	"net/netip"
-	"time"
 
 	"cube/api"
 	"cube/client/edge/refusal"
@@ -18,30 +14,9 @@ type refusalList struct{ Refusals []api.Refusal }
 
 // AwaitRefusals implements client.Config.AwaitRefusals. It fails or returns nothing when the process ends.
 func (s *Supervisor) AwaitRefusals(ctx context.Context) ([]api.Refusal, error) {
-	s.waitFor(ctx, func() bool { return s.running })
-	conn, err := dialControl(s.cfg.Dir)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if err := send(conn, request{Method: methodRefusals}); err != nil {
-		return nil, err
-	}
-	_ = conn.SetDeadline(time.Time{}) // Heartbeats detect a hung process.
 	var list refusalList
-	err = json.NewDecoder(conn).Decode(&list)
+	err := s.await(ctx, request{Method: methodRefusals}, &list)
 	return list.Refusals, err
-}
-
-// awaitRefusals waits until there are refusals, the agent hangs up, or the process stops accepting connections.
-func (p *process) awaitRefusals(conn net.Conn) refusalList {
-	ctx, cancel := context.WithCancel(p.accepting)
-	go func() { // ends when the caller closes conn
-		defer cancel()
-		_, _ = io.Copy(io.Discard, conn)
-	}()
-	return refusalList{p.streams.Refusals().Await(ctx)}
 }
 
 // countKernelRefusals adds what the nftables rules have refused to the proxy's own refusals.

@@ -42,6 +42,10 @@ func (n *networkState) hasSandbox() bool {
 	return slices.ContainsFunc(n.Members, func(m driver.Member) bool { return m.Sandbox })
 }
 
+func (n *networkState) hasContainer() bool {
+	return slices.ContainsFunc(n.Members, func(m driver.Member) bool { return !m.Sandbox && m.Address.IsValid() })
+}
+
 func (t *savedTable) network() *networkState { return cmp.Or(t.Network, &networkState{}) }
 
 // SetNetwork applies the cluster's settings. A new range restarts the process. SetNetwork does not block.

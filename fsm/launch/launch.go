@@ -19,6 +19,10 @@ type Request struct {
 	Console  *api.ConsoleRequest  `json:",omitempty"` // launch a console, which any job can have
 }
 
+// rareLaunch is the interval from which a single skipped launch is a problem. Frequent jobs may overlap now and then,
+// so they must skip two in a row.
+const rareLaunch = time.Hour
+
 // Jobs provides information about other jobs.
 type Jobs struct {
 	Exists func(name string) bool // Exists reports whether the job exists.
@@ -68,6 +72,8 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 	after := *parent
 	after.Launched = &api.Launched{Time: due, Note: note}
 	if note != "" {
+		last := parent.Launched
+		after.Launched.Blocked = !o.Missed && last != nil && (last.Note != "" || due.Sub(last.Time) >= rareLaunch)
 		return &after, nil, nil
 	}
 	return &after, jobs.childOf(parent, name, api.NewReason(api.ReasonLaunchedFor, due.Format(time.RFC3339))), nil

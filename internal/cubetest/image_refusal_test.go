@@ -1,12 +1,14 @@
 package cubetest
 
 import (
+	"fmt"
 	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"cube/agent/server/notify"
 	"cube/api"
 	"cube/internal/lib/ociarchive"
 	"cube/internal/lib/ociarchive/archivetest"
@@ -55,5 +57,23 @@ func TestRefusedImagesChangeNothing(t *testing.T) {
 		if images, _, err := c.Up().ListImages(t.Context(), api.Query{}); len(images) != 3 {
 			t.Errorf("got %+v, %v, want the first three images", images, err)
 		}
+	})
+}
+
+func TestFullImageStoreIsAProblem(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
+			a.cfg.Server.ImageStoreSize = 1 << 20
+			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyUploadRefused}})
+		})
+		for _, size := range []int{2 << 20, 2 << 20, 1} {
+			err := imageCluster{Cluster: c}.push("default", "1", archivetest.New(t, strings.Repeat("x", size)))
+			status, _, _ := c.Up().ClusterStatus(t.Context(), api.Query{})
+			if shown := strings.Contains(fmt.Sprint(status.Problems), "refuses uploads"); shown != (size > 1) {
+				t.Errorf("after a push of %d bytes (%v), the problems are %+v", size, err, status.Problems)
+			}
+			time.Sleep(2 * time.Minute)
+		}
+		chat.accepts("ops", 0, "The image store had no room for ")
 	})
 }

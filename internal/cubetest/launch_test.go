@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/agent/server/notify"
 	"cube/api"
 	"cube/internal/memnet"
 )
@@ -136,5 +137,20 @@ task "resize" {
 				t.Errorf("%s was dispatched as %+v", id, status.Job.Dispatched)
 			}
 		}
+	})
+}
+
+func TestHungRunIsAProblem(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
+			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyScheduleBlocked}})
+		})
+		c.Submit(fakeTask("dump", `type = "batch"`, `config { run_for = "270s" }`,
+			"periodic {\ncrons = [\"* * * * *\"]\nprohibit_overlap = true\n}"))
+		time.Sleep(150 * time.Second) // A single overlap is normal.
+		c.shows("dump", api.JobWaiting, "", 0)
+		c.shows("dump", api.JobBlocked, "was not started", time.Minute)
+		c.shows("dump", api.JobWaiting, "", 160*time.Second)
+		chat.accepts("ops", 0, "Job dump: ")
 	})
 }

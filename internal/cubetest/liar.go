@@ -95,6 +95,7 @@ func (l *Liar) Lie(r *rand.Rand) {
 	_, _ = conn.NeededImages(ctx, &rpc.ImageQuery{Node: l.ID, Epoch: epoch, Images: forge[[]string](f)})
 	_, _ = conn.AllocationSecrets(ctx, &rpc.SecretQuery{Node: l.ID, Epoch: epoch, Allocation: forge[api.ID](f)})
 	_, _ = conn.ReportRefusals(ctx, &rpc.RefusalReport{Node: l.ID, Refusals: forge[[]api.Refusal](f)})
+	_, _ = conn.ReportRoutes(ctx, &rpc.RouteReport{Node: l.ID, Failing: forge[[]rpc.FailingRoute](f)})
 	follow := &rpc.FollowRequest{Node: l.ID, Incarnation: 1, Subscription: forge[rpc.Subscription](f)}
 	follow.Index = 0
 	_, _ = conn.Follow(ctx, follow)

@@ -376,3 +376,21 @@ func TestRateLimitIsPerNamespace(t *testing.T) {
 		chat.accepts("ops", 2*time.Minute, append(want, "Job web:", "Node n1 is down")...)
 	})
 }
+
+func TestRoutineMessagesDoNotSilenceAFailure(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
+			a.addWebhook(notify.Webhook{Name: "ops", On: api.NotifyEvents()})
+		})
+		for i := range 14 {
+			c.Submit(fakeTask("blog", fmt.Sprintf(`env = { V = "%d" }`, i)))
+		}
+		c.Submit(fakeTask("shop"))
+		fail := api.DeploymentAction{Action: api.DeploymentFail}
+		if _, err := c.Up().ChangeDeployment(t.Context(), "shop", fail, api.WriteMeta{}); err != nil {
+			t.Fatal(err)
+		}
+		chat.accepts("ops", time.Minute,
+			append(slices.Repeat([]string{"Job blog:"}, 20), "Job shop: deployment of version 1 failed")...)
+	})
+}

@@ -19,9 +19,10 @@ import (
 type flaw string
 
 const (
-	flawless     flaw = "works"
-	crashes      flaw = "crashes"
-	badMigration flaw = "fails its release step"
+	flawless      flaw = "works"
+	crashes       flaw = "crashes"
+	servesNothing flaw = "passes its check, but answers with errors"
+	badMigration  flaw = "fails its release step"
 )
 
 // build is an image in the registry.

@@ -20,6 +20,7 @@ import (
 //   - all containers of a version that name one tag run one image;
 //   - only running the file brings in new code, and a revert brings back exactly the code of its target;
 //   - the database only gets a new image with -pull;
+//   - a job that has served nobody for a minute is not shown as healthy;
 //   - in the end, a good image can be deployed, and then it is all that runs.
 //
 // See TestCarelessOperator for the seeds.
@@ -31,6 +32,7 @@ func TestCarelessReleases(t *testing.T) {
 type releaser struct {
 	*operator
 	registry *registry
+	visitors *visitors
 	edits    int
 	newest   map[string]*build // by tag
 
@@ -55,6 +57,8 @@ job "shop" {
     depends_on "db" {}
     release { args = ["migrate"] }
     sidecar "proxy" { image = "proxy:1" }
+    port "http" { at = 80 }
+    route "shop.test" { tls = "off" }
     update {
       auto_revert      = true
       min_healthy_time = "3s"
@@ -97,6 +101,8 @@ func (o *releaser) history() {
 	if s := o.run("-pull"); s.code != 0 {
 		o.t.Fatal(s.out, s.err)
 	}
+	o.visitors = &visitors{releaser: o, edge: o.makeEdge(o.Clients[0])}
+	defer o.visitors.arrive()()
 	var deck []action
 	for _, a := range o.actions() {
 		deck = append(deck, slices.Repeat([]action{a}, a.weight)...)
@@ -111,7 +117,7 @@ func (o *releaser) actions() []action {
 	return []action{
 		{4, func(*app) { o.push(pick(o.r, "app:latest", "app:latest", "db:1", "proxy:1"), flawless) }},
 		{4, func(*app) {
-			o.push("app:latest", pick(o.r, flawless, flawless, crashes, badMigration))
+			o.push("app:latest", pick(o.r, flawless, flawless, crashes, badMigration, servesNothing))
 			o.run(pick(o.r, "", "-detach"))
 		}},
 		{2, func(*app) {
@@ -135,6 +141,7 @@ func (o *releaser) actions() []action {
 			o.tell("FAULT: the registry is down")
 			o.registry.setDown(true)
 		}},
+		{2, func(*app) { o.visitors.shipAtNight() }},
 		{1, func(*app) { o.crashLeader() }},
 		{4, func(*app) { o.repairAll() }},
 	}

@@ -88,6 +88,23 @@ groups:
             An instance of task {{ $labels.task }} keeps restarting.
             Run 'cube task status -namespace {{ $labels.namespace }} {{ $labels.job_name }}'.
 
+      # The edges have already waited to see whether the failure lasts.
+      - alert: CubeRouteFailing
+        expr: max by (job, namespace, job_name) (cube_job_routes_failing{cube_role="server"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Requests to job {{ $labels.job_name }} keep failing.
+            Run 'cube task status -namespace {{ $labels.namespace }} {{ $labels.job_name }}'.
+
+      - alert: CubeScheduleBlocked
+        expr: max by (job, namespace, job_name) (cube_job_status{cube_role="server", status="blocked"}) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The runs of job {{ $labels.job_name }} are being skipped.
+            Run 'cube task status -namespace {{ $labels.namespace }} {{ $labels.job_name }}'.
+
       - alert: CubeBackupOverdue
         expr: |
           time() - max by (job, to) (cube_backup_verified_timestamp_seconds{cube_role="server"})

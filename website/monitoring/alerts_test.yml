@@ -290,3 +290,25 @@ tests:
           - exp_labels: {severity: warning, job: cube, cube_role: server, instance: s2}
             exp_annotations:
               summary: The image store on s2 is more than 90% full. Run 'cube image list'.
+
+  - name: A site fails for a while, and a schedule is blocked.
+    interval: 1m
+    input_series:
+      - series: cube_job_routes_failing{job="cube", cube_role="server", namespace="shop", job_name="web"}
+        values: 0 1 1 0
+      - series: cube_job_status{job="cube", cube_role="server", namespace="shop", job_name="dump", status="blocked"}
+        values: _ 1 1 1
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: CubeRouteFailing
+        exp_alerts:
+          - exp_labels: {severity: critical, job: cube, namespace: shop, job_name: web}
+            exp_annotations:
+              summary: Requests to job web keep failing. Run 'cube task status -namespace shop web'.
+      - {eval_time: 3m, alertname: CubeRouteFailing, exp_alerts: []}
+      - eval_time: 1m
+        alertname: CubeScheduleBlocked
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cube, namespace: shop, job_name: dump}
+            exp_annotations:
+              summary: The runs of job dump are being skipped. Run 'cube task status -namespace shop dump'.

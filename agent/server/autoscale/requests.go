@@ -2,7 +2,6 @@ package autoscale
 
 import (
 	"context"
-	"iter"
 	"slices"
 
 	"cube/api"
@@ -26,23 +25,12 @@ func (a *Autoscaler) readEdges(ctx context.Context, s *fsm.Snapshot, tasks map[t
 		return nil
 	}
 	slices.Sort(services)
-	edges := trustedEdges(s.Nodes(), s.EdgeAllowed)
+	edges := s.TrustedEdges()
 	readings := edgeReadings{}
 	for i, totals := range a.ReadRequests(ctx, edges, services) {
 		readings[edges[i]] = totals
 	}
 	return readings
-}
-
-// trustedEdges returns the IDs of the ready edge nodes that have the edge permission. Any node can claim to be an edge.
-// Without the permission check, a node could report fake requests, or prevent scaling down by not responding.
-func trustedEdges(nodes iter.Seq2[*api.Node, api.Resources], allowed func(node string) bool) (ids []string) {
-	for n := range nodes {
-		if n.Edge != nil && n.Status == api.NodeReady && allowed(n.ID) {
-			ids = append(ids, n.ID)
-		}
-	}
-	return ids
 }
 
 // averageSince returns the average number of requests in flight to a service since the earlier readings, summed over

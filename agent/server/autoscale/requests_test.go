@@ -42,25 +42,6 @@ func TestRequestsAreSummedOverEdges(t *testing.T) {
 	}
 }
 
-func TestOnlyAuthorizedEdgesAreAsked(t *testing.T) {
-	nodes := func(yield func(*api.Node, api.Resources) bool) {
-		for _, n := range []*api.Node{
-			{ID: "edge", Status: api.NodeReady, Edge: &api.EdgeInfo{}},
-			{ID: "impostor", Status: api.NodeReady, Edge: &api.EdgeInfo{}},
-			{ID: "down", Status: api.NodeDown, Edge: &api.EdgeInfo{}},
-			{ID: "former edge", Status: api.NodeReady},
-		} {
-			if !yield(n, api.Resources{}) {
-				return
-			}
-		}
-	}
-	got := trustedEdges(nodes, func(id string) bool { return id != "impostor" })
-	if !slices.Equal(got, []string{"edge"}) {
-		t.Errorf("asked %q, want only the ready and authorized edge", got)
-	}
-}
-
 // restartWithRoute stops the job, and starts it again with a route and the given policy.
 func (r *autoscaleRig) restartWithRoute(policy *api.Scale) {
 	job := r.Machine.Snapshot().Job("web").UserSpec()

@@ -35,6 +35,9 @@ const (
 // Loop watches active deployments and promotes, completes or fails them based on their health and deadlines.
 type Loop struct {
 	loop.State
+	ReadSamples SampleReader // only Run needs it
+
+	watches    trafficWatches
 	lastChecks map[api.ID]deploymentCheck // keyed by deployment ID
 }
 
@@ -54,7 +57,13 @@ type deploymentCheck struct {
 }
 
 // Run runs the loop until ctx is canceled or a Raft write fails.
-func (d *Loop) Run(ctx context.Context) error { return loop.Run(ctx, d.Now, d.pass) }
+func (d *Loop) Run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer d.watches.running.Wait()
+	defer cancel()
+	d.watches.ctx = ctx
+	return loop.Run(ctx, d.Now, d.pass)
+}
 
 func (d *Loop) pass(now time.Time) (loop.Wakeup, error) {
 	deployments, allocations, jobs := d.Watch(fsm.TableDeployments), d.Watch(fsm.TableAllocations),
@@ -74,13 +83,17 @@ func (d *Loop) pass(now time.Time) (loop.Wakeup, error) {
 func (d *Loop) Evaluate(now time.Time) (active int, deadline time.Time, err error) {
 	s := d.Machine.Snapshot()
 	table := s.Deployments()
+	d.watches.update(d, s)
 	var moves []deployment.Step
 	checks := make(map[api.ID]deploymentCheck, table.NumActive())
 	table.Active(func(row *api.Deployment) bool {
 		j := d.lastChecks[row.ID]
 		if d.due(s, row, j, now) {
 			var m *deployment.Step
-			if j, m = evaluateDeployment(s, row, now); m != nil && len(moves) < maxTransitionsPerEntry {
+			j, m = evaluateDeployment(s, row, now)
+			if w := d.watches.byID[row.ID]; w != nil && accepts(m) {
+				w.ready.Notify()
+			} else if m != nil && len(moves) < maxTransitionsPerEntry {
 				moves = append(moves, *m)
 				d.log(row, m)
 				j = deploymentCheck{} // the transition invalidates the cached result

@@ -27,16 +27,17 @@ type Replica interface {
 // Service implements api.Deployments. It is safe for concurrent use.
 type Service struct {
 	replica Replica
+	samples SampleReader
 }
 
 // New returns the service.
-func New(r Replica) *Service {
-	return &Service{replica: r}
+func New(r Replica, samples SampleReader) *Service {
+	return &Service{replica: r, samples: samples}
 }
 
 // Lead advances the deployments.
 func (s *Service) Lead(l *replica.Leadership) {
-	deployer := &Loop{State: s.replica.LoopState("deployer")}
+	deployer := &Loop{State: s.replica.LoopState("deployer"), ReadSamples: s.samples}
 	l.Go(deployer.Run)
 }
 
@@ -50,6 +51,9 @@ func View(s *fsm.Snapshot, d *api.Deployment) *api.DeploymentView {
 	if job := s.Job(d.Job); d.Status.Active() && job != nil {
 		now := Assess(s, d, time.Now())
 		v.Tasks = now.Tasks
+		if now.Step == api.StepSucceed && len(watchedTasks(s, d)) > 0 {
+			now.Reason = api.JoinReasons(now.Reason, api.NewReason(api.ReasonAwaitRequests))
+		}
 		v.Reason = wording.Reason(now.Reason)
 		v.Deadline = now.Deadline
 	}

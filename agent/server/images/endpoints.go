@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"cube/agent/server/auditlog"
 	"cube/agent/server/imagestore"
@@ -69,6 +70,7 @@ func (s *Service) BeginImagePush(ctx context.Context, p api.ImagePush) ([]api.Bl
 	if api.CodeOf(err) == api.CodeTooLarge {
 		err = fmt.Errorf("%w. %s", err, howToFreeSpace(s.replica.Snapshot(), p.Namespace))
 	}
+	s.recordRefusal(p, err)
 	return missing, err
 }
 
@@ -136,6 +138,7 @@ func (s *Service) CommitImage(ctx context.Context, p api.ImagePush, w api.WriteM
 		// The other servers may have less space than this one.
 		spare := s.spareFor(s.replica.Snapshot(), set)
 		if len(spare) == 0 || !errors.As(err, new(replicationError)) || s.evict(ctx, set, spare[:1]) != nil {
+			s.recordRefusal(p, err)
 			return nil, err
 		}
 	}
@@ -211,4 +214,19 @@ func (s *Service) checkImageConfig(p api.ImagePush) (architecture string, err er
 		return "", api.Errorf(api.CodeInvalid, "the list of layers does not match the image's configuration")
 	}
 	return config.Architecture, nil
+}
+
+// recordRefusal makes a lack of room a problem of the cluster. The error itself may only reach a pipeline's log.
+func (s *Service) recordRefusal(p api.ImagePush, refusal error) {
+	known := func(u api.RefusedUpload) bool { // Retries must not fill the log.
+		return u.Namespace == p.Namespace && s.replica.Time().Sub(u.At) < time.Minute
+	}
+	if api.CodeOf(refusal) != api.CodeTooLarge ||
+		slices.ContainsFunc(s.replica.Snapshot().RefusedUploads(s.replica.Time()), known) {
+		return
+	}
+	note := &fsm.RecordRefusedUpload{Namespace: p.Namespace, Name: p.Name}
+	if _, err := s.replica.Apply(note, replica.LoopOrigin("images")); err != nil {
+		s.logger.Warn("failed to record a refused upload", "error", err)
+	}
 }

@@ -18,7 +18,8 @@ import (
 func (s *Service) ListRoutes(ctx context.Context, q api.Query) ([]*api.RouteView, api.ReadMeta, error) {
 	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.RouteView]{
 		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableRoutes}, fsm.WatchKey{Table: fsm.TableAllocations},
-			fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableCertificates}),
+			fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableCertificates},
+			fsm.WatchKey{Table: fsm.TableJobs}),
 		Get: func(snapshot *fsm.Snapshot) (out []*api.RouteView, _ error) {
 			edges := s.EdgeViews(snapshot)
 			if snapshot.UIHost().Host != "" {
@@ -102,6 +103,12 @@ func (s *Service) RouteViews(snapshot *fsm.Snapshot, j *api.Job, edges []api.Edg
 		if port, ok := t.Port(label); ok {
 			v.Counts = counts[t.Name]
 			v.Problem = cmp.Or(v.Problem, wording.ServiceProblem(v.Counts, port.OnUnhealthy != api.PortClose))
+		}
+		for _, f := range snapshot.RouteFailures(j.Name) {
+			if f.Route == v.Name {
+				v.Failure = &f
+				v.Problem = strings.TrimSuffix(wording.RouteFailure(f)+"; "+v.Problem, "; ")
+			}
 		}
 		if v.Route != nil {
 			s.explainRefusal(snapshot, v)

@@ -67,6 +67,25 @@ func (in *inspector) problems() (found []OwnedProblem) {
 // that depends on it.
 func (in *inspector) problem(j *api.Job) (api.Problem, bool) {
 	summary := in.Summary(j.Name)
+	p, found := in.instanceProblem(j, summary)
+	if work := workProblem(j, &summary); work != nil && p.Severity != api.SeverityError {
+		return *work, true
+	}
+	return wording.WithRouteFailures(p, summary.RouteFailures), found
+}
+
+// workProblem returns the problem of a job that doesn't do its work, whatever the state of its instances, or nil.
+func workProblem(j *api.Job, summary *api.JobSummary) *api.Problem {
+	switch {
+	case summary.Status == api.JobBlocked:
+		return new(wording.BlockedScheduleProblem(j))
+	case len(summary.RouteFailures) > 0:
+		return new(wording.RouteFailureProblem(j.Name, summary.RouteFailures))
+	}
+	return nil
+}
+
+func (in *inspector) instanceProblem(j *api.Job, summary api.JobSummary) (api.Problem, bool) {
 	if w := in.ReleaseWait(j); w.Failed {
 		return wording.HeldProblem(j, w, in.LaunchedVersion(j.Name)), true
 	}

@@ -25,6 +25,8 @@ type message struct {
 	Namespace  string   `json:"namespace,omitempty"`
 	Job        string   `json:"job,omitempty"`
 	Task       string   `json:"task,omitempty"`
+	Route      string   `json:"route,omitempty"`
+	Affected   []string `json:"affected,omitempty"`
 	Version    uint64   `json:"version,omitempty"`
 	Deployment string   `json:"deployment,omitempty"`
 	Instances  string   `json:"instances,omitempty"`
@@ -47,6 +49,10 @@ func eventMessage(s *fsm.Snapshot, n *api.Notification) *message {
 		m.Volume = n.Backup.Volume
 		return m
 	}
+	if n.Upload != nil {
+		m.Namespace = n.Upload.Namespace
+		return m
+	}
 	if n.Volume != nil {
 		m.Volume, m.Nodes = n.Volume.Copy.Name, []string{n.Volume.Data.NodeName}
 		return m
@@ -56,6 +62,7 @@ func eventMessage(s *fsm.Snapshot, n *api.Notification) *message {
 	}
 	v := wording.Event(n.Entry, s.Text(), s.NodeName)
 	m.Task = v.Task
+	m.Route = n.Route
 	m.Version = v.Version
 	m.Instances = v.Instances
 	m.Nodes = v.Nodes

@@ -24,17 +24,20 @@ func (w Webhook) receiver(l *Leader) *receiver {
 }
 
 func (w Webhook) wants(n *api.Notification) bool {
-	return slices.Contains(w.On, n.Event) && (len(w.Namespaces) == 0 || !n.Event.Namespaced() ||
-		slices.Contains(w.Namespaces, api.NamespaceOf(n.Entry.Job)))
+	return slices.Contains(w.On, n.Event) && (!n.Event.Namespaced() || w.covers(n.Namespace()))
 }
 
-// sourceOf returns the key that a notification is counted under. Namespaces, nodes and backups are counted separately,
-// so that a crash loop in one namespace can't suppress messages about anything else.
+func (w Webhook) covers(namespace string) bool {
+	return len(w.Namespaces) == 0 || slices.Contains(w.Namespaces, namespace)
+}
+
+// sourceOf returns the key that a notification is counted under. Each kind of failure is counted separately in each
+// namespace, so that neither a busy day nor a crash loop can suppress messages about anything else.
 func sourceOf(n *api.Notification) string {
-	if n.Event.Namespaced() {
-		return "namespace/" + api.NamespaceOf(n.Entry.Job)
+	if n.Event.Routine() {
+		return "routine/" + n.Namespace()
 	}
-	return string(n.Event)
+	return string(n.Event) + "/" + n.Namespace()
 }
 
 // next returns the webhook's next message, if one is due.
@@ -67,6 +70,7 @@ func (w Webhook) next(c fsm.NotifyCursor, s *fsm.Snapshot, now time.Time) step {
 			sent[source]++
 			c.Sent = sent
 			m := eventMessage(s, n)
+			w.addAffectedJobs(m, s, n)
 			if sent[source] == rateLimit {
 				m.Text += "\n" + wording.NotifyLimitReached(n, rateLimit, time.Unix(0, c.WindowEnd))
 			}

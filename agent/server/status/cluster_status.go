@@ -233,7 +233,7 @@ func countJob(c *api.JobCounts, j *api.JobSummary) {
 		c.Starting++
 	case api.JobUnhealthy:
 		c.Unhealthy++
-	case api.JobFailed, api.JobLastRunFailed:
+	case api.JobFailed, api.JobLastRunFailed, api.JobBlocked:
 		c.Failed++
 	case api.JobComplete:
 		c.Complete++

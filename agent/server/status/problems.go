@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"cube/agent/server/jobs"
 	"cube/agent/server/nodes"
@@ -32,7 +33,8 @@ func (s *Service) addFindings(ctx context.Context, out *api.ClusterStatus, snaps
 	problems, err := s.cache.problems.get(ctx, snapshot.Index(), mayLag, func() []jobs.OwnedProblem {
 		found, fine := jobs.Problems(snapshot, o, s.replica.Time(), s.cache.fineJobs)
 		s.cache.fineJobs = fine
-		return slices.Concat(found, drainProblems(snapshot), s.routeProblems(snapshot), namespaceProblems(snapshot))
+		return slices.Concat(found, drainProblems(snapshot), s.routeProblems(snapshot),
+			namespaceProblems(snapshot, s.replica.Time()))
 	})
 	for _, problem := range problems {
 		if p.Sees(problem.Owner) {
@@ -70,7 +72,11 @@ func drainProblems(s *fsm.Snapshot) (found []jobs.OwnedProblem) {
 	return found
 }
 
-func namespaceProblems(s *fsm.Snapshot) (found []jobs.OwnedProblem) {
+func namespaceProblems(s *fsm.Snapshot, now time.Time) (found []jobs.OwnedProblem) {
+	for _, u := range s.RefusedUploads(now) {
+		owner := api.QualifiedName(u.Namespace, "")
+		found = append(found, jobs.OwnedProblem{Problem: wording.RefusedUploadProblem(u), Owner: owner})
+	}
 	for _, n := range s.AlmostFullNamespaces() {
 		owner := api.QualifiedName(n.Name, "")
 		found = append(found, jobs.OwnedProblem{Problem: wording.StoredDataProblem(n), Owner: owner})

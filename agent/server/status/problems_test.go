@@ -109,7 +109,7 @@ func TestAlmostFullNamespaceIsAProblem(t *testing.T) {
 	want := func(severity api.Severity) {
 		t.Helper()
 		var got api.Severity
-		for _, p := range namespaceProblems(h.Snapshot()) {
+		for _, p := range namespaceProblems(h.Snapshot(), time.Now()) {
 			if api.NamespaceOf(p.Owner) == "blog" {
 				got = p.Severity
 			}

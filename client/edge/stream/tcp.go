@@ -12,7 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/client/edge/outcome"
 	"cube/client/edge/table"
+	"cube/internal/lib/rpc"
 )
 
 // connection pairs a client's TCP connection with the upstream connection to an instance.
@@ -54,12 +56,21 @@ func (c *connection) dial(t target) error {
 	if err := c.hold(release, err); err != nil {
 		return err
 	}
+	result := api.OutcomeNoInstance
 	backend, err := c.proxy.connect(c.proxy.aborted, t, func(b *table.Backend, port api.ServicePort) (err error) {
+		result = api.OutcomeUnreachable
 		if c.instance, err = b.Dial(c.proxy.aborted); err == nil && port.CloseUnhealthy {
 			c.when(b.Unhealthy(), c.reset)
 		}
 		return err
 	})
+	if err == nil {
+		result = api.OutcomeServed
+	}
+	if t.label != "" {
+		key := rpc.RouteKey{Service: t.service, Exposed: t.label}
+		c.proxy.config.Table.Outcomes.Record(outcome.Request{Route: key, Outcome: result}, time.Now())
+	}
 	if err != nil {
 		return err
 	}

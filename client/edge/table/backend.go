@@ -17,6 +17,7 @@ type Backend struct {
 	ipOptions string // see Table.IPOptions
 	service   *Service
 	active    atomic.Int64
+	version   atomic.Uint64
 	removed   event
 
 	// The fields below are guarded by service.mu.
@@ -45,7 +46,11 @@ func (b *Backend) update(e api.Endpoint, port api.ServicePort, now time.Time) {
 	b.setState(e.State, port, now)
 	b.distance = e.Distance
 	b.canary = e.Canary
+	b.version.Store(e.Version)
 }
+
+// Version returns the version of the instance's job. An update in place changes it.
+func (b *Backend) Version() uint64 { return b.version.Load() }
 
 // Release releases a backend that was returned by Service.Pick.
 func (b *Backend) Release() {

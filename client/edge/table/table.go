@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/edge/outcome"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
@@ -19,6 +20,8 @@ type Table struct {
 	// IPOptions returns the IPv4 options for the first packet of a connection to an instance, and for each datagram. It
 	// is optional, and must be set before the first update.
 	IPOptions func(instance api.ID, address netip.Addr) string
+	// Outcomes records what the visitors of the ingress get.
+	Outcomes outcome.Recorder
 
 	edge      bool
 	updated   signal.Broadcast
@@ -64,6 +67,7 @@ func (t *Table) Apply(u *rpc.RoutingUpdate) {
 
 func (t *Table) setIngress(ingress *api.Ingress, now time.Time) {
 	t.ingress = ingress
+	t.Outcomes.SetIngress(ingress)
 	t.routed = map[string]bool{}
 	for _, r := range ingress.Routes {
 		if r.Service != "" {

@@ -3,6 +3,7 @@ package vip
 import (
 	"cmp"
 	"os"
+	"slices"
 	"strings"
 )
 
@@ -29,6 +30,12 @@ func EnsureForwarding(needed bool) (noRouter string, err error) {
 		}
 	}
 	return noRouter, err
+}
+
+// Forwards reports whether any of the machine's interfaces forwards packets.
+func Forwards() bool {
+	on := func(name string) bool { return forwardingOf(name) != "0" }
+	return on("all") || slices.ContainsFunc(machineInterfaces(), on)
 }
 
 // endForwarding undoes EnsureForwarding. Any other client on the machine that needs it calls that again.

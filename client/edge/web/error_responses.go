@@ -12,6 +12,7 @@ import (
 )
 
 func (x *exchange) fail(_ http.ResponseWriter, _ *http.Request, err error) {
+	x.failure = err
 	status := http.StatusBadGateway
 	switch bodyErr := x.body.failure(); {
 	case errors.Is(bodyErr, os.ErrDeadlineExceeded):

@@ -25,6 +25,10 @@ type exchange struct {
 	response responseBody
 	counted  *table.Backend // the backend whose service counts this request as in flight, if any
 	writers  sync.WaitGroup // goroutines that write the request to an instance
+
+	version     uint64 // of the instance that was tried last
+	unreachable bool   // the edge could not connect to that instance
+	failure     error  // why no instance has answered
 }
 
 func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {

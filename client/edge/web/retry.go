@@ -66,6 +66,7 @@ func (x *exchange) sendToService(out *http.Request) (*http.Response, error) {
 		}
 		pool := x.proxy.poolFor(backend)
 		x.startCounting(backend)
+		x.version = backend.Version()
 		res, err := x.attempt(out, pool, service.Spec())
 		if err == nil {
 			if x.route.Sticky && backend.ID != pick.Sticky {
@@ -77,6 +78,7 @@ func (x *exchange) sendToService(out *http.Request) (*http.Response, error) {
 		backend.Release()
 		last = fmt.Errorf("instance at %s: %w", backend.Addr, err)
 		pick.Tried = append(pick.Tried, backend)
+		x.unreachable = errors.Is(err, errNotSent)
 		switch {
 		case errors.Is(err, errNotSent):
 			if time.Now().After(pick.Deadline) {

@@ -23,7 +23,9 @@ func (x *exchange) countResponse(status int) {
 		return
 	}
 	key := rpc.SeriesKey{Service: x.route.Service, Route: x.route.Pattern()}
-	bucket := history.Bucket(time.Since(x.started))
+	took := time.Since(x.started)
+	x.recordOutcome(key.Route, status, x.started.Add(took))
+	bucket := history.Bucket(took)
 	t := &x.proxy.traffic
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -32,6 +32,8 @@ type Dispatcher interface {
 	Report(ctx context.Context, r *Report) (*ReportAnswer, error)
 	// ReportRefusals passes refusals to the leader, which ignores those of other nodes' instances. It stores nothing.
 	ReportRefusals(ctx context.Context, r *RefusalReport) (*RefusalAnswer, error)
+	// ReportRoutes passes an edge's failing routes to the leader.
+	ReportRoutes(ctx context.Context, r *RouteReport) (*struct{}, error)
 	// NeededImages returns the subset of the given images that are referenced by any retained job version. It returns
 	// CodeUnavailable if the server's state may be stale.
 	NeededImages(ctx context.Context, q *ImageQuery) (*ImageAnswer, error)

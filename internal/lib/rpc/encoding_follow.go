@@ -101,6 +101,7 @@ func (w *layoutWriter) service(s *api.Service) {
 		w.Uint8(uint8(e.Distance))
 		w.Bool(e.Canary)
 		w.Bool(e.Unnamed)
+		w.Uvarint(e.Version)
 		w.Uvarint(uint64(len(e.Ports)))
 		for _, port := range e.Ports {
 			w.Uint16(port)
@@ -125,6 +126,7 @@ func (r *layoutReader) service() *api.Service {
 		last += api.ID(r.Varint())
 		e := api.Endpoint{ID: last, Slot: r.Uvarint32(), Address: r.address(), Alias: r.address(),
 			State: api.EndpointState(r.Uint8()), Distance: api.Distance(r.Uint8()), Canary: r.Bool(), Unnamed: r.Bool()}
+		e.Version = r.Uvarint()
 		e.Ports = wire.Slice[uint16](r.Count(2))
 		for k := range e.Ports {
 			e.Ports[k] = r.Uint16()

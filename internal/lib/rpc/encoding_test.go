@@ -133,6 +133,10 @@ func (m machines) AllocationSecrets(context.Context, *SecretQuery) (*SecretAnswe
 	return &SecretAnswer{}, nil
 }
 
+func (m machines) ReportRoutes(context.Context, *RouteReport) (*struct{}, error) {
+	return &struct{}{}, nil
+}
+
 func (m machines) ReportRefusals(context.Context, *RefusalReport) (*RefusalAnswer, error) {
 	return &RefusalAnswer{}, nil
 }
@@ -148,6 +152,10 @@ func (m machines) Enroll(ctx context.Context, r *Registration) (*RegistrationAns
 }
 func (m machines) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
 	return &api.JoinAnswer{Receipt: a.Ticket}, nil
+}
+
+func (m machines) DeliverRoutes(context.Context, *RouteReport) (*struct{}, error) {
+	return &struct{}{}, nil
 }
 
 func (m machines) DeliverRefusals(context.Context, *RefusalReport) (*struct{}, error) {

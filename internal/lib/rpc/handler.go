@@ -21,6 +21,7 @@ func NewHandler(d Dispatcher, p Peer, sender senderFunc) CallFunc {
 	serve(methods, peersMethod(), fromNode(sender, d.TunnelPeers))
 	serve(methods, reportMethod(), fromNode(sender, d.Report))
 	serve(methods, methodReportRefusals, fromNode(sender, d.ReportRefusals))
+	serve(methods, methodReportRoutes, fromNode(sender, d.ReportRoutes))
 	serve(methods, imagesMethod(), fromNode(sender, d.NeededImages))
 	serve(methods, secretsMethod(), fromNode(sender, d.AllocationSecrets))
 	serveToServers(methods, sessionsMethod(), sender, p.Sessions)
@@ -29,6 +30,7 @@ func NewHandler(d Dispatcher, p Peer, sender senderFunc) CallFunc {
 	serveToServers(methods, admitMethod(), sender, p.Admit)
 	serveToServers(methods, deliverMethod(), sender, p.Deliver)
 	serveToServers(methods, methodDeliverRefusals, sender, p.DeliverRefusals)
+	serveToServers(methods, methodDeliverRoutes, sender, p.DeliverRoutes)
 	serveToServers(methods, methodClocks, sender, p.Clocks)
 	return func(ctx context.Context, method string, body []byte) ([]byte, error) {
 		f, ok := methods[method]

@@ -22,6 +22,8 @@ type Peer interface {
 	Deliver(ctx context.Context, r *ReportBatch) (*ReportBatchAnswer, error)
 	// DeliverRefusals forwards a node's refusals.
 	DeliverRefusals(ctx context.Context, r *RefusalReport) (*struct{}, error)
+	// DeliverRoutes forwards an edge's failing routes.
+	DeliverRoutes(ctx context.Context, r *RouteReport) (*struct{}, error)
 	// ServerFacts collects the server's machine facts for Doctor.Diagnose. Any server can handle this call.
 	ServerFacts(ctx context.Context, _ *struct{}) (*api.MachineFacts, error)
 	// Clocks reads the server's clocks. Any server can handle this call.

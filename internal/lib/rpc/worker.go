@@ -25,6 +25,8 @@ type Worker interface {
 	Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error)
 	// AccessLog reads the requests that the edge process remembers.
 	AccessLog(ctx context.Context, q *AccessLogQuery) (*AccessLog, error)
+	// RequestSamples returns the latest requests that the node's edge has sent to each version of a service.
+	RequestSamples(ctx context.Context, service string) ([]api.RequestSample, error)
 	// History returns the usage and traffic that the node has recorded.
 	History(ctx context.Context, q HistoryQuery) (*History, error)
 	// ImageData returns what the given allocations have written to the VOLUMEs of their images.

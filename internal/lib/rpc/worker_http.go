@@ -53,6 +53,10 @@ func NewWorkerHandler(worker Worker) http.Handler {
 	r.Post(pathAccessLog, internalHandler(func(ctx context.Context, q *AccessLogQuery) (*AccessLog, error) {
 		return worker.AccessLog(ctx, q)
 	}))
+	r.Post(pathRequestSamples, internalHandler(func(ctx context.Context, name *string) (*[]api.RequestSample, error) {
+		samples, err := worker.RequestSamples(ctx, *name)
+		return &samples, err
+	}))
 	r.Post(pathHistory, internalHandler(func(ctx context.Context, q *HistoryQuery) (*History, error) {
 		return worker.History(ctx, *q)
 	}))

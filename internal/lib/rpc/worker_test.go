@@ -80,6 +80,10 @@ func (*node) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage, 
 }
 func (*node) SetEdgeMode(context.Context, api.EdgeMode) error { return nil }
 
+func (*node) RequestSamples(context.Context, string) ([]api.RequestSample, error) {
+	return nil, nil
+}
+
 func (*node) AccessLog(context.Context, *AccessLogQuery) (*AccessLog, error) {
 	return &AccessLog{}, nil
 }

@@ -39,6 +39,10 @@ func (s *stub) AllocationSecrets(context.Context, *rpc.SecretQuery) (*rpc.Secret
 	return &rpc.SecretAnswer{}, nil
 }
 
+func (s *stub) ReportRoutes(context.Context, *rpc.RouteReport) (*struct{}, error) {
+	return &struct{}{}, nil
+}
+
 func (s *stub) ReportRefusals(context.Context, *rpc.RefusalReport) (*rpc.RefusalAnswer, error) {
 	return &rpc.RefusalAnswer{}, nil
 }

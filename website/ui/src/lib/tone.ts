@@ -13,7 +13,7 @@ const statuses: Record<Tone, string[]> = {
     'reverted',
     'unplaced',
   ],
-  error: ['failed', 'failing', 'degraded', 'unhealthy', 'update-failed', 'last-run-failed', 'down', 'lost'],
+  error: ['failed', 'failing', 'degraded', 'unhealthy', 'update-failed', 'last-run-failed', 'blocked', 'down', 'lost'],
   busy: ['pending', 'preparing', 'starting', 'stopping', 'updating', 'initializing'],
   idle: [],
 };

@@ -8,6 +8,8 @@ const tones: Record<string, Tone> = {
   restarted: 'error',
   down: 'error',
   fault: 'error',
+  'route-failing': 'error',
+  'route-recovered': 'ok',
   killed: 'warning',
   unplaced: 'warning',
   skipped: 'warning',

@@ -10,7 +10,7 @@
 
   let { job }: { job: JobRow } = $props();
 
-  const launches = $derived(job.Status === 'waiting' || job.Status === 'last-run-failed');
+  const launches = $derived(['waiting', 'last-run-failed', 'blocked'].includes(job.Status));
   const done = $derived(runsToCompletion(job) ? job.Counts.Complete : job.Healthy);
   const url = $derived(job.Addresses?.[0].URL ?? '');
 </script>

@@ -26,6 +26,8 @@
     <Status status="In maintenance" tone="warning" />
   {:else if 'Stopped' in of}
     <Status status="Job stopped" tone="idle" />
+  {:else if 'Failure' in of}
+    <Status status="Requests fail" tone="error" />
   {:else if redirect}
     <span class="muted">Redirects to {redirect}</span>
   {:else if Total === 0}

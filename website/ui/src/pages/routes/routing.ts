@@ -49,6 +49,7 @@ export interface RouteView {
   UI?: true;
   Route?: Route;
   Maintenance?: Maintenance;
+  Failure?: { Percent: number };
   Stopped?: boolean;
   URL?: string;
   Counts: EndpointCounts;

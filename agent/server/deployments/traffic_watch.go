@@ -1,0 +1,229 @@
+package deployments
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/fsm/deployment"
+	"cube/internal/lib/signal"
+	"cube/scheduler/rollout"
+)
+
+const (
+	// The edges are asked every busyInterval while the new version gets requests.
+	busyInterval  = time.Second
+	quietInterval = 5 * time.Second
+	// confirmTime is how long a version must stay worse. A fault that hits both versions shows in the meantime.
+	confirmTime = 3 * time.Second
+	// A rollout that is otherwise complete waits up to requestWait for enough requests, and up to suspectWait if too
+	// many of them have failed.
+	requestWait = 10 * time.Second
+	suspectWait = time.Minute
+	// reconnectTime is how long a program may need to notice that another task of its job is back.
+	reconnectTime = 3 * time.Second
+	// minBaseline is the number of samples below which those of earlier versions are added.
+	minBaseline = 50
+)
+
+// SampleReader asks all edges for their samples of a service. complete is false if one of them did not answer.
+type SampleReader func(ctx context.Context, s *fsm.Snapshot, service string) (_ []api.RequestSample, complete bool)
+
+// watchedTasks returns the tasks whose requests can fail the deployment. Nothing may keep a job from returning to a
+// stable version, from being restarted, or from being repaired.
+func watchedTasks(s *fsm.Snapshot, d *api.Deployment) (tasks []*api.Task) {
+	job := s.Job(d.Job)
+	if d.Status != api.DeploymentRunning || d.Before == 0 || d.Automatic || d.Repair || job.IsRestart() {
+		return nil
+	}
+	for _, t := range job.Tasks {
+		if len(t.Routes) > 0 && t.Count > 0 && !t.Update.IgnoreErrors {
+			tasks = append(tasks, t)
+		}
+	}
+	return tasks
+}
+
+// accepts reports whether the step declares the new version good.
+func accepts(m *deployment.Step) bool {
+	return m != nil && (m.To == api.StepSucceed || m.To == api.StepPromote)
+}
+
+// trafficWatches runs a trafficWatch for each deployment that needs one. Only the loop's goroutine may use it.
+type trafficWatches struct {
+	ctx     context.Context
+	running sync.WaitGroup
+	byID    map[api.ID]*trafficWatch
+}
+
+// update starts and stops watches. There are none unless the loop runs.
+func (all *trafficWatches) update(l *Loop, s *fsm.Snapshot) {
+	needed := map[api.ID]*trafficWatch{}
+	s.Deployments().Active(func(d *api.Deployment) bool {
+		if all.ctx == nil || len(watchedTasks(s, d)) == 0 {
+			return true
+		}
+		w := all.byID[d.ID]
+		if w == nil {
+			ctx, stop := context.WithCancel(all.ctx)
+			w = &trafficWatch{loop: l, id: d.ID, stop: stop}
+			if len(d.Tasks) > 1 {
+				w.countFrom = l.Now() // A previous leader may have seen one of the tasks down.
+			}
+			all.running.Go(func() { w.run(ctx) })
+		}
+		needed[d.ID] = w
+		return true
+	})
+	for id, w := range all.byID {
+		if needed[id] == nil {
+			w.stop()
+		}
+	}
+	all.byID = needed
+}
+
+// trafficWatch fails a deployment whose version fails clearly more requests than the old one. It also takes the steps
+// that accept the version, so that they rest on fresh samples. The edges keep those, so a new leader has them too.
+type trafficWatch struct {
+	loop  *Loop
+	id    api.ID
+	stop  func()
+	ready signal.Broadcast // the loop would accept the version
+
+	// These fields belong to run.
+	countFrom  time.Time // earlier requests to the new version don't count
+	readySince time.Time
+	worseSince time.Time
+}
+
+// findings sums up the comparisons of a job's tasks.
+type findings struct {
+	worse  api.Reason
+	wait   time.Duration // how long it is worth waiting for more requests
+	active bool          // there is traffic to judge
+}
+
+func (w *trafficWatch) run(ctx context.Context) {
+	for {
+		ready, pause := w.ready.Wait(), quietInterval
+		if w.check(ctx) {
+			pause = busyInterval
+		}
+		if !w.readySince.IsZero() {
+			ready, pause = nil, busyInterval
+		}
+		if !signal.Wait(ctx, ready, time.Now().Add(pause)) {
+			return
+		}
+	}
+}
+
+// check takes the step that is due, if any. It returns findings.active.
+func (w *trafficWatch) check(ctx context.Context) (active bool) {
+	s := w.loop.Machine.Snapshot()
+	d := s.Deployments().Get(w.id)
+	if d == nil {
+		return false
+	}
+	f := w.compare(ctx, s, d)
+	s, now := w.loop.Machine.Snapshot(), w.loop.Now() // The edges may have been slow.
+	if d = s.Deployments().Get(w.id); d == nil || d.Status != api.DeploymentRunning || ctx.Err() != nil {
+		return false
+	}
+	_, m := evaluateDeployment(s, d, now)
+	w.readySince = since(accepts(m), w.readySince, now)
+	w.worseSince = since(f.worse != "", w.worseSince, now)
+	switch {
+	case f.worse != "" && now.Sub(w.worseSince) >= confirmTime:
+		v := Assess(s, d, now)
+		m = &deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: api.StepFail, Reason: f.worse, Healthy: v.Healthy,
+			Tasks: v.Tasks}
+	case f.worse != "" || !accepts(m) || now.Sub(w.readySince) < f.wait:
+		return f.active
+	}
+	w.loop.log(d, m)
+	if err := w.loop.Apply(&fsm.AdvanceDeployments{Moves: []deployment.Step{*m}}); err != nil {
+		w.loop.Logger.Warn("failed to update a deployment, retrying", "job", d.Job, "error", err)
+	}
+	w.readySince = time.Time{}
+	return true
+}
+
+// since returns the time since which a condition has held, or zero.
+func since(holds bool, before, now time.Time) time.Time {
+	if !holds {
+		return time.Time{}
+	}
+	return api.Earliest(before, now)
+}
+
+func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *api.Deployment) (f findings) {
+	tasks := watchedTasks(s, d)
+	if len(tasks) > 0 && len(d.Tasks) > 1 && anyServiceDown(s, s.Job(d.Job)) {
+		// While the rollout restarts the database, errors are not the fault of the web app.
+		w.countFrom = w.loop.Now().Add(reconnectTime)
+		f.active = true
+	}
+	for _, t := range tasks {
+		samples, complete := w.loop.ReadSamples(ctx, s, api.ServiceName(d.Job, t.Name))
+		now := w.loop.Now()
+		old, next := split(s, d, samples, now.Sub(d.CreatedAt), min(now.Sub(d.Since), now.Sub(w.countFrom)))
+		c, busy := rollout.Compare(old, next), rollout.Busy(old, now.Sub(d.CreatedAt))
+		// A few errors while the program warmed up are over, however clear they were.
+		if c.Worse() && stillFails(next) {
+			f.worse = c.Reason(t.Name)
+		}
+		switch {
+		case c.Suspect() && stillFails(next):
+			f.wait = suspectWait
+		case !complete, busy && !c.Enough():
+			f.wait = max(f.wait, requestWait)
+		}
+		f.active = f.active || !complete || f.worse != "" || len(samples) > 0 && samples[0].Age < quietInterval
+	}
+	return f
+}
+
+// stillFails reports whether a request has failed in the last seconds, or among the last few.
+func stillFails(newestFirst []api.RequestSample) bool {
+	const few = 15
+	i := slices.IndexFunc(newestFirst, func(s api.RequestSample) bool { return s.Failed })
+	return i >= 0 && (i < few || newestFirst[i].Age < confirmTime/2)
+}
+
+// anyServiceDown reports whether a task that others can call has no healthy instance.
+func anyServiceDown(s *fsm.Snapshot, job *api.Job) bool {
+	up := map[string]bool{}
+	for row := range s.JobRows(job.Name) {
+		up[row.Task] = up[row.Task] || row.Wanted() && row.Health == api.HealthHealthy
+	}
+	return slices.ContainsFunc(job.Tasks, func(t *api.Task) bool {
+		return len(t.Ports) > 0 && t.Count > 0 && !up[t.Name]
+	})
+}
+
+// split sorts the samples, newest first, and divides them. The old ones are from the versions that the deployment has
+// found running. If those are too few, earlier versions fill up. The other arguments are ages.
+func split(s *fsm.Snapshot, d *api.Deployment, samples []api.RequestSample,
+	began, countFrom time.Duration) (old, next []api.RequestSample) {
+	slices.SortFunc(samples, func(a, b api.RequestSample) int { return cmp.Compare(a.Age, b.Age) })
+	found, rejected := map[uint64]bool{d.Before: true}, map[uint64]bool{}
+	for _, earlier := range s.Deployments().OfJob(d.Job) {
+		rejected[earlier.Version] = earlier.Status == api.DeploymentFailed || earlier.Status == api.DeploymentReverted
+	}
+	for _, x := range samples {
+		found[x.Version] = found[x.Version] || x.Age < began && !rejected[x.Version]
+		switch {
+		case x.Version == d.Version && x.Age <= countFrom:
+			next = append(next, x)
+		case x.Version < d.Version && (found[x.Version] || len(old) < minBaseline && !rejected[x.Version]):
+			old = append(old, x)
+		}
+	}
+	return old, next
+}

@@ -1,0 +1,46 @@
+package api
+
+import "time"
+
+// RequestOutcome is what a visitor got for a request, or for a connection to an exposed port.
+type RequestOutcome string
+
+const (
+	OutcomeServed      RequestOutcome = "served"
+	OutcomeRejected    RequestOutcome = "rejected"    // an instance answered with 4xx, which is neither good nor bad
+	OutcomeError       RequestOutcome = "error"       // an instance answered with 5xx
+	OutcomeNoAnswer    RequestOutcome = "no-answer"   // an instance closed the connection, or exceeded the timeout
+	OutcomeAbandoned   RequestOutcome = "abandoned"   // the visitor gave up waiting for an instance's answer
+	OutcomeUnreachable RequestOutcome = "unreachable" // the edge could not connect to any instance
+	OutcomeNoInstance  RequestOutcome = "no-instance" // no instance was healthy
+	OutcomeEdgeRefused RequestOutcome = "edge-refused"
+)
+
+// Failed reports whether o is a known kind of failure.
+func (o RequestOutcome) Failed() bool {
+	switch o {
+	case OutcomeError, OutcomeNoAnswer, OutcomeAbandoned, OutcomeUnreachable, OutcomeNoInstance, OutcomeEdgeRefused:
+		return true
+	}
+	return false
+}
+
+// RouteFailure describes a route or an exposed port that keeps failing.
+type RouteFailure struct {
+	Route   string // see RouteClaim.Name
+	Cause   RequestOutcome
+	Percent int    // of the recent requests at Edge, roughly
+	Edge    string // name of the node that sees the most failures
+	Down    bool   `json:",omitempty"` // as far as Cube knows, no visitor is served
+}
+
+// RequestSample is a recent request that an edge has sent to a version of a task. Hashes stand for what was asked and
+// by whom. They are the same on all edges.
+type RequestSample struct {
+	Version uint64
+	Age     time.Duration
+	URL     uint32 // the method, the route, the path and the query
+	Page    uint32 // like URL, without the words that contain a digit, which are usually IDs
+	Visitor uint32
+	Failed  bool `json:",omitempty"`
+}

@@ -1,0 +1,62 @@
+package wording
+
+import (
+	"fmt"
+
+	"cube/api"
+)
+
+// RouteFailure says what the visitors of a failing route get, and why.
+func RouteFailure(f api.RouteFailure) string {
+	share := fmt.Sprintf("about %d%% of requests", min(95, (f.Percent+2)/5*5))
+	if f.Percent == 100 {
+		share = "all requests"
+	}
+	switch f.Cause {
+	case api.OutcomeError:
+		return share + " get a server error (5xx) from the program"
+	case api.OutcomeUnreachable:
+		return share + " to edge " + f.Edge + " fail, because it can't connect to any instance"
+	case api.OutcomeEdgeRefused:
+		return share + " to edge " + f.Edge + " are refused there"
+	case api.OutcomeNoInstance:
+		return share + " fail, because no instance is healthy"
+	}
+	return share + " get no answer from the program"
+}
+
+func routeFailingPhrase(a arguments) string {
+	return a.text(1) + " is failing: " +
+		RouteFailure(api.RouteFailure{Cause: api.RequestOutcome(a.text(2)), Percent: a.number(3), Edge: a.text(4)})
+}
+
+// RouteFailureProblem describes a job's failing routes, of which there must be at least one.
+func RouteFailureProblem(job string, failures []api.RouteFailure) api.Problem {
+	var names []string
+	worst := failures[0]
+	for _, f := range failures {
+		names = append(names, f.Route)
+		if f.Percent > worst.Percent {
+			worst = f
+		}
+	}
+	hint := "The program's output usually shows the cause: run 'cube task logs " + job + "'."
+	switch worst.Cause {
+	case api.OutcomeUnreachable:
+		hint = "Check that the program listens on its port, and run 'cube operator doctor' to check the nodes."
+	case api.OutcomeEdgeRefused:
+		hint = "Run 'cube route', and read the edge's log on " + worst.Edge + "."
+	case api.OutcomeNoInstance:
+		hint = "To see why, run 'cube task explain " + job + "'."
+	}
+	return jobProblem(job, api.SeverityError, "Requests to "+api.FirstOf(names, 2)+" are failing",
+		"At "+worst.Route+", "+RouteFailure(worst), hint)
+}
+
+// WithRouteFailures adds what visitors get to a problem of the job that probably causes it.
+func WithRouteFailures(p api.Problem, failures []api.RouteFailure) api.Problem {
+	if len(failures) > 0 {
+		p.Reason += " " + RouteFailureProblem(p.Name, failures).Reason
+	}
+	return p
+}

@@ -1,0 +1,121 @@
+package outcome
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/internal/lib/rpc"
+)
+
+var (
+	shop    = rpc.RouteKey{Service: "shop.shop", Pattern: "shop.test"}
+	ingress = api.Ingress{Routes: []api.IngressRoute{{Route: api.Route{Host: "shop.test"}, Service: shop.Service}}}
+)
+
+type visitor struct {
+	Recorder
+	now time.Time
+}
+
+func newVisitor() *visitor {
+	v := &visitor{now: time.Now()}
+	v.SetIngress(&ingress)
+	return v
+}
+
+// gets repeats the pattern of outcomes, and reports whether the route was failing at any time.
+func (v *visitor) gets(pattern string, every, during time.Duration) (failed bool) {
+	outcomes := map[byte]api.RequestOutcome{'2': api.OutcomeServed, '4': api.OutcomeRejected, '5': api.OutcomeError,
+		'-': api.OutcomeAbandoned}
+	for i := range int(during / every) {
+		v.Record(Request{Route: shop, Outcome: outcomes[pattern[i%len(pattern)]]}, v.now)
+		v.now = v.now.Add(every)
+		failed = failed || v.fails()
+	}
+	return failed
+}
+
+func (v *visitor) fails() bool { return len(v.failing(v.now)) > 0 }
+
+func TestWhichRoutesFail(t *testing.T) {
+	const often = 100 * time.Millisecond
+	for name, c := range map[string]struct {
+		pattern       string
+		every, during time.Duration
+		want          bool
+	}{
+		"all fail":               {"5", often, 25 * time.Second, true},
+		"half fail":              {"25", often, 30 * time.Second, true},
+		"half of a few fail":     {"25", 3 * time.Second, 50 * time.Second, true},
+		"only a monitor calls":   {"5", 5 * time.Minute, 15 * time.Minute, true},
+		"a scanner can't hide":   {"4444444445", often, 25 * time.Second, true},
+		"all visitors give up":   {"-", 5 * time.Second, 30 * time.Second, true},
+		"long polls end":         {"---2", time.Second, time.Hour, false},
+		"pages aren't found":     {"4", time.Second, time.Hour, false},
+		"background errors":      {"2222222225", time.Second, time.Hour, false},
+		"a restart is too short": {"5", often, 14 * time.Second, false},
+	} {
+		v := newVisitor()
+		v.gets("2", c.every, time.Minute)
+		if got := v.gets(c.pattern, c.every, c.during); got != c.want {
+			t.Errorf("%s: failing = %t", name, got)
+		}
+		if v.gets("2", time.Second, 30*time.Second); v.fails() {
+			t.Errorf("%s: no recovery", name)
+		}
+	}
+}
+
+func TestFailureEndsWithoutTraffic(t *testing.T) {
+	for name, end := range map[string]func(*visitor){
+		"one success": func(v *visitor) { v.gets("2", 50*time.Second, 50*time.Second) },
+		"silence":     func(v *visitor) { v.now = v.now.Add(forgetAfter) },
+		"maintenance": func(v *visitor) {
+			v.SetIngress(&api.Ingress{Routes: ingress.Routes,
+				Maintenance: []api.IngressMaintenance{{Host: "shop.test"}}})
+			v.gets("5", time.Second, time.Minute)
+			v.SetIngress(&ingress)
+		},
+	} {
+		v := newVisitor()
+		v.gets("5", time.Second, 62*time.Second)
+		if v.SetIngress(&ingress); !v.fails() {
+			t.Fatal("the route doesn't fail")
+		}
+		if end(v); v.fails() {
+			t.Errorf("it still fails after %s", name)
+		}
+	}
+}
+
+func request(path string) Request {
+	return Request{Route: shop, Outcome: api.OutcomeServed, Version: 1,
+		Fingerprint: FingerprintOf(netip.Addr{}, "GET", shop.Pattern, path, "")}
+}
+
+func TestPagesIgnoreIDs(t *testing.T) {
+	a, b, c := request("/item/a17/edit"), request("/item/2-b/edit"), request("/item/a17/view")
+	if a.Page != b.Page || a.URL == b.URL || a.Page == c.Page {
+		t.Errorf("fingerprints: %v, %v, %v", a, b, c)
+	}
+}
+
+func TestFloodIsCheapAndKeepsOtherSamples(t *testing.T) {
+	v := newVisitor()
+	v.Record(request("/"), v.now)
+	if n := testing.AllocsPerRun(1000, func() { v.Record(request("/flood"), v.now) }); n > 0 {
+		t.Errorf("%v allocations for each request", n)
+	}
+	if got, _ := v.RequestSamples(t.Context(), shop.Service); len(got) != 1+perSecond {
+		t.Errorf("%d samples", len(got))
+	}
+}
+
+func BenchmarkRecord(b *testing.B) {
+	v := newVisitor()
+	for b.Loop() {
+		v.Record(request("/products/1234/reviews"), v.now)
+	}
+}

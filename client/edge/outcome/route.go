@@ -1,0 +1,116 @@
+package outcome
+
+import (
+	"time"
+
+	"cube/api"
+)
+
+const (
+	period = 5 * time.Second
+
+	// A route fails if badPercent of its requests have failed in the window, and in badPeriods of its periods. So a
+	// restart or a burst of errors is not enough.
+	window     = 9
+	badPeriods = 5
+	badPercent = 20
+	// It also fails if minStreak requests in a row have failed over minOutage, however rare its visitors are.
+	minStreak = 3
+	minOutage = 20 * time.Second
+
+	// It has recovered if less than goodPercent have failed in goodPeriods. The gap to badPercent prevents flapping.
+	goodPeriods = 4
+	goodPercent = 10
+	// forgetAfter ends a failure that no request has confirmed. Uptime monitors call at least every five minutes.
+	forgetAfter = 10 * time.Minute
+)
+
+type counts struct{ requests, failed int }
+
+func (c counts) percent() int { return 100 * c.failed / max(1, c.requests) }
+
+// route decides whether one route keeps failing.
+type route struct {
+	periods   [window]counts // newest first
+	periodEnd time.Time
+
+	streak      int // failures since the last success
+	streakSince time.Time
+	failedAt    time.Time
+	cause       api.RequestOutcome
+	answered    bool // the latest request did not fail
+	failing     bool
+}
+
+func (r *route) add(o api.RequestOutcome, now time.Time) {
+	r.advance(now)
+	r.answered = !o.Failed()
+	switch o {
+	case api.OutcomeRejected:
+		return
+	case api.OutcomeServed:
+		r.periods[0].requests++
+		r.streak = 0
+		return
+	case api.OutcomeAbandoned: // Long polls end like this, so it only counts while nobody is served.
+	default:
+		r.periods[0].requests++
+		r.periods[0].failed++
+	}
+	if r.streak++; r.streak == 1 {
+		r.streakSince = now
+	}
+	r.failedAt = now
+	r.cause = o
+	r.failing = r.failing || r.down() || r.oftenFails()
+}
+
+func (r *route) down() bool {
+	return r.streak >= minStreak && r.failedAt.Sub(r.streakSince) >= minOutage
+}
+
+func (r *route) oftenFails() bool {
+	bad := 0
+	for _, c := range r.periods {
+		if c.percent() >= badPercent {
+			bad++
+		}
+	}
+	return bad >= badPeriods && r.latest(window).percent() >= badPercent
+}
+
+// advance starts a new period if it is time, and then ends a failure that is over.
+func (r *route) advance(now time.Time) {
+	if now.Before(r.periodEnd) {
+		return
+	}
+	passed := now.Sub(r.periodEnd)/period + 1
+	r.periodEnd = r.periodEnd.Add(passed * period)
+	n := min(passed, window)
+	copy(r.periods[n:], r.periods[:])
+	clear(r.periods[:n])
+
+	calm := now.Sub(r.failedAt)
+	recent := r.latest(1 + goodPeriods)
+	switch {
+	case calm >= forgetAfter, r.failing && !r.down() && recent.requests > 0 && recent.percent() < goodPercent,
+		r.answered && calm >= window*period && (r.failing || r.streak > 0):
+		*r = route{periodEnd: r.periodEnd}
+	}
+}
+
+func (r *route) latest(periods int) (sum counts) {
+	for _, c := range r.periods[:periods] {
+		sum.requests += c.requests
+		sum.failed += c.failed
+	}
+	return sum
+}
+
+// percent is only 100 if the route is down.
+func (r *route) percent() int {
+	if r.down() {
+		return 100
+	}
+	return min(max(r.latest(1+goodPeriods).percent(), goodPercent), 99)
+}

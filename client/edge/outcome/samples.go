@@ -1,0 +1,103 @@
+package outcome
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/internal/lib/rpc"
+)
+
+const (
+	keptVersions = 4
+	perVersion   = rpc.MaxRequestSamples / keptVersions
+	// perSecond limits the samples of a page, so that a flood of requests for it doesn't push the others out.
+	perSecond = 10
+	// maxHashed limits the work for each part of a URL.
+	maxHashed = 200
+)
+
+// Fingerprint has the hashes of an api.RequestSample.
+type Fingerprint struct{ URL, Page, Visitor uint32 }
+
+// FingerprintOf hashes a visitor's address and the parts of a request with FNV-1a.
+func FingerprintOf(visitor netip.Addr, parts ...string) Fingerprint {
+	const offset, prime = 2166136261, 16777619
+	f := Fingerprint{offset, offset, offset}
+	for _, b := range visitor.As16() {
+		f.Visitor = (f.Visitor ^ uint32(b)) * prime
+	}
+	for _, part := range parts {
+		beforeWord, isID := f.Page, false
+		for i := range min(len(part), maxHashed) {
+			c := part[i]
+			f.URL = (f.URL ^ uint32(c)) * prime
+			f.Page = (f.Page ^ uint32(c)) * prime
+			switch {
+			case c == '/' || c == '&' || c == '=':
+				beforeWord, isID = f.Page, false
+			case isID || '0' <= c && c <= '9':
+				f.Page, isID = beforeWord*prime, true
+			}
+		}
+	}
+	return f
+}
+
+// samples holds the latest requests to a service. Each version has its own, so that a new one can still be compared
+// with the old one after that has stopped.
+type samples struct {
+	start    time.Time
+	versions []*versionSamples
+}
+
+type versionSamples struct {
+	version uint64
+	ring    [perVersion]sample
+	added   int
+	second  time.Duration
+	taken   [251]uint8 // in that second, by the page's hash
+}
+
+type sample struct {
+	at time.Duration // since samples.start
+	Fingerprint
+	failed bool
+}
+
+func (s *samples) add(q Request, now time.Time) {
+	v, at := s.of(q.Version), now.Sub(s.start)
+	if second := at / time.Second; second > v.second {
+		v.second = second
+		clear(v.taken[:])
+	}
+	if taken := &v.taken[q.Page%uint32(len(v.taken))]; *taken < perSecond {
+		*taken++
+		v.ring[v.added%perVersion] = sample{at, q.Fingerprint, q.Outcome.Failed()}
+		v.added++
+	}
+}
+
+// of finds or adds a version. It replaces the one that has had no request for the longest time.
+func (s *samples) of(version uint64) *versionSamples {
+	for _, v := range s.versions {
+		if v.version == version {
+			return v
+		}
+	}
+	v := &versionSamples{version: version}
+	slices.SortStableFunc(s.versions, func(a, b *versionSamples) int { return int(b.second - a.second) })
+	s.versions = append(s.versions[:min(len(s.versions), keptVersions-1)], v)
+	return v
+}
+
+func (s *samples) list(now time.Time) (out []api.RequestSample) {
+	for _, v := range s.versions {
+		for _, x := range v.ring[:min(v.added, perVersion)] {
+			out = append(out, api.RequestSample{Version: v.version, Age: now.Sub(s.start) - x.at, URL: x.URL,
+				Page: x.Page, Visitor: x.Visitor, Failed: x.failed})
+		}
+	}
+	return out
+}

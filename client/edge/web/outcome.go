@@ -1,0 +1,51 @@
+package web
+
+import (
+	"errors"
+	"net/http"
+	"time"
+
+	"cube/api"
+	"cube/client/edge/outcome"
+	"cube/internal/lib/rpc"
+)
+
+// abandonedAfter is how long a visitor must have waited for leaving to count as a failure. Browsers cancel requests
+// all the time. It is just below the shortest timeout that monitors tend to have.
+const abandonedAfter = 1900 * time.Millisecond
+
+// recordOutcome records what the visitor gets. Redirects and the edge's own 4xx say nothing about the instances.
+func (x *exchange) recordOutcome(pattern string, status int, now time.Time) {
+	q := outcome.Request{Route: rpc.RouteKey{Service: x.route.Service, Pattern: pattern}, Version: x.version}
+	if q.Outcome = x.outcome(status, now); q.Outcome != "" {
+		q.Fingerprint = outcome.FingerprintOf(clientNetwork(x.clientAddress()), x.in.Method, pattern, x.rest,
+			x.in.URL.RawQuery)
+		x.proxy.config.Table.Outcomes.Record(q, now)
+	}
+}
+
+func (x *exchange) outcome(status int, now time.Time) api.RequestOutcome {
+	if x.response.source != nil && x.failure == nil {
+		switch {
+		case status >= http.StatusInternalServerError:
+			return api.OutcomeError
+		case status >= http.StatusBadRequest:
+			return api.OutcomeRejected
+		}
+		return api.OutcomeServed
+	}
+	left := x.in.Context().Err() != nil
+	switch {
+	case status < http.StatusInternalServerError, left && now.Sub(x.started) < abandonedAfter:
+		return ""
+	case x.failure == nil:
+		return api.OutcomeEdgeRefused
+	case x.unreachable:
+		return api.OutcomeUnreachable
+	case errors.Is(x.failure, errUnavailable):
+		return api.OutcomeNoInstance
+	case left:
+		return api.OutcomeAbandoned
+	}
+	return api.OutcomeNoAnswer
+}

@@ -1,0 +1,39 @@
+package client
+
+import (
+	"context"
+
+	"cube/api"
+	"cube/internal/lib/rpc"
+	"cube/internal/lib/signal"
+)
+
+// Outcomes tells what the visitors of the node's edge get. See outcome.Recorder.
+type Outcomes interface {
+	FailingRoutes(ctx context.Context, wait bool) ([]rpc.FailingRoute, error)
+	RequestSamples(ctx context.Context, service string) ([]api.RequestSample, error)
+}
+
+// reportRoutes repeats the list of failing routes for as long as it has entries, and then sends it once more. So a lost
+// report or a new leader needs no special care, and an edge whose routes work sends nothing.
+func (s *session) reportRoutes(ctx context.Context) error {
+	for reported := false; ; {
+		if list, err := s.c.cfg.Outcomes.FailingRoutes(ctx, !reported); err == nil && (reported || len(list) > 0) {
+			call, cancel := context.WithTimeout(ctx, rpc.RouteReportInterval)
+			_, err := s.conn.ReportRoutes(call, &rpc.RouteReport{Node: s.c.id, Failing: list})
+			cancel()
+			reported = err != nil || len(list) > 0
+		}
+		if !signal.Pause(ctx, rpc.RouteReportInterval) {
+			return ctx.Err()
+		}
+	}
+}
+
+// RequestSamples implements rpc.Worker.
+func (c *Client) RequestSamples(ctx context.Context, service string) ([]api.RequestSample, error) {
+	if c.cfg.Outcomes == nil {
+		return nil, nil
+	}
+	return c.cfg.Outcomes.RequestSamples(ctx, service)
+}

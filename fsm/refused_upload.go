@@ -1,0 +1,55 @@
+package fsm
+
+import (
+	"slices"
+	"time"
+
+	"cube/api"
+)
+
+const (
+	// refusedUploadMemory ends the problem if nobody tries again.
+	refusedUploadMemory = 24 * time.Hour
+	maxRefusedUploads   = 100
+)
+
+// RecordRefusedUpload notes that the image store had no room for an image or an artifact. Each namespace has at most
+// one note, which ends when it stores an upload with that name, or deletes an image.
+type RecordRefusedUpload struct{ Namespace, Name string }
+
+func (b *RecordRefusedUpload) apply(s *state, _ string) Result {
+	refused := api.RefusedUpload{Namespace: b.Namespace, Name: b.Name, At: s.time()}
+	all := s.RefusedUploads(s.time())
+	if !slices.ContainsFunc(all, func(u api.RefusedUpload) bool { return u.Namespace == b.Namespace }) {
+		s.queueNotification(api.Notification{Event: api.NotifyUploadRefused, Upload: &refused})
+	}
+	s.refusedUploads = all[max(0, len(all)-maxRefusedUploads+1):]
+	s.forgetRefusedUpload(b.Namespace, "")
+	s.refusedUploads = append(s.refusedUploads, refused)
+	return s.done()
+}
+
+// forgetRefusedUpload replaces the list, which snapshots share. An empty name matches any.
+func (s *state) forgetRefusedUpload(namespace, name string) {
+	var kept []api.RefusedUpload
+	for _, u := range s.refusedUploads {
+		if u.Namespace != namespace || name != "" && u.Name != name {
+			kept = append(kept, u)
+		}
+	}
+	s.refusedUploads = kept
+}
+
+// RefusedUploads returns the uploads that still count as a problem, oldest first.
+func (t *tables) RefusedUploads(now time.Time) []api.RefusedUpload {
+	return slices.DeleteFunc(slices.Clone(t.refusedUploads), func(u api.RefusedUpload) bool {
+		return now.Sub(u.At).Abs() >= refusedUploadMemory // The clock may have been set back.
+	})
+}
+
+func (t *tables) persistRefusedUploads(k *snapshotWriter) {
+	if len(t.refusedUploads) > 0 {
+		k.json(t.refusedUploads)
+		k.row()
+	}
+}

@@ -1,0 +1,142 @@
+package fsm
+
+import (
+	"iter"
+	"slices"
+
+	"cube/api"
+)
+
+// SetRouteFailures replaces the list of a job's failing routes. It ignores routes that aren't meant to serve, because
+// the job may have changed since the leader looked.
+type SetRouteFailures struct {
+	Job      string
+	Failures []api.RouteFailure
+}
+
+func (b *SetRouteFailures) apply(s *state, _ string) Result {
+	if !s.isJob(b.Job) {
+		return s.done()
+	}
+	old := s.jobs.get(b.Job)
+	next := *old
+	next.failures = b.Failures
+	s.putJob(&next)
+	announce := func(t api.EventType, n api.NotifyEvent, route string, detail api.Reason) {
+		s.emit(api.Event{Type: t, Job: b.Job, Version: old.current().Version, Detail: detail})
+		s.queueLastEvent(api.Notification{Event: n, Route: route})
+	}
+	for _, f := range next.failures {
+		if !old.fails(f.Route) {
+			announce(api.EventRouteFailing, api.NotifyRouteFailing, f.Route,
+				api.NewReason(api.ReasonRouteFailing, f.Route, f.Cause, f.Percent, f.Edge))
+		}
+	}
+	for _, f := range old.failures {
+		if !next.fails(f.Route) {
+			announce(api.EventRouteRecovered, api.NotifyRouteRecovered, f.Route,
+				api.NewReason(api.ReasonRouteRecovered, f.Route))
+		}
+	}
+	return s.done()
+}
+
+func (j *job) fails(route string) bool {
+	return slices.ContainsFunc(j.failures, func(f api.RouteFailure) bool { return f.Route == route })
+}
+
+// dropIntendedFailures ends the failures of routes that the user has turned off. That is no recovery, so it is silent.
+func (j *job) dropIntendedFailures() {
+	var kept []api.RouteFailure
+	for _, f := range j.failures {
+		if j.shouldServe(f.Route) {
+			kept = append(kept, f)
+		}
+	}
+	j.failures = kept
+}
+
+func (j *job) shouldServe(route string) bool {
+	current := j.current()
+	if current == nil || current.Stopped {
+		return false
+	}
+	return slices.ContainsFunc(current.RouteClaims(), func(c api.RouteClaim) bool {
+		return c.Name == route && (current.Task(c.Task).Count > 0 || current.Type.EveryNode()) &&
+			!slices.ContainsFunc(j.maintenance, func(m maintenance) bool { return m.Host == c.Host })
+	})
+}
+
+// ShouldServe reports whether a job has the route or exposed port, and is neither stopped, scaled to 0 nor in
+// maintenance.
+func (s *Snapshot) ShouldServe(job, route string) bool { return s.jobs.get(job).shouldServe(route) }
+
+// RouteFailures returns a job's routes and exposed ports that keep failing. The caller must not modify the result.
+func (s *Snapshot) RouteFailures(job string) []api.RouteFailure {
+	if j := s.jobs.get(job); j != nil {
+		return slices.Clip(j.failures)
+	}
+	return nil
+}
+
+// TrustedEdges returns the IDs of the ready edge nodes that have the edge permission. Any node can claim to be an edge.
+// Without the permission, it could report fake requests, or hold decisions up by not responding.
+func (s *Snapshot) TrustedEdges() []string { return trustedEdges(s.Nodes(), s.EdgeAllowed) }
+
+func trustedEdges(nodes iter.Seq2[*api.Node, api.Resources], allowed func(node string) bool) (ids []string) {
+	for n := range nodes {
+		if n.Edge != nil && n.Status == api.NodeReady && allowed(n.ID) {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+// siteIsDown reports whether a route of the given version of a job serves nobody.
+func (s *state) siteIsDown(j *api.Job) bool {
+	row := s.jobs.get(j.Name)
+	return anyDown(row.failures) || slices.ContainsFunc(j.Tasks, func(t *api.Task) bool {
+		down := len(t.Routes) > 0 && t.Count > 0
+		s.eachOfJob(row.handle, func(a allocation) bool {
+			down = down && !(s.names[a.task] == t.Name && a.wanted() && a.health == api.HealthHealthy)
+			return down
+		})
+		return down
+	})
+}
+
+func anyDown(failures []api.RouteFailure) bool {
+	return slices.ContainsFunc(failures, func(f api.RouteFailure) bool { return f.Down })
+}
+
+// withRouteFailures corrects a status that the instances alone have led to.
+func withRouteFailures(status string, failures []api.RouteFailure) string {
+	looksFine := []string{api.JobRunning, api.JobStarting, api.JobUpdating, api.JobUpdatePaused, api.JobDegraded}
+	switch {
+	case len(failures) == 0 || !slices.Contains(looksFine, status):
+		return status
+	case anyDown(failures):
+		return api.JobUnhealthy
+	}
+	return api.JobDegraded
+}
+
+func (t *tables) persistRouteFailures(k *snapshotWriter) {
+	t.jobs.rows.Scan(func(j *job) bool {
+		if len(j.failures) == 0 {
+			return true
+		}
+		k.name(j.handle)
+		k.json(j.failures)
+		return k.row()
+	})
+}
+
+func (s *state) restoreRouteFailures(r *reader) {
+	j := s.jobs.get(s.names[s.handle(r)])
+	if j.current() == nil {
+		r.Fail("failing routes of an unknown job")
+		return
+	}
+	r.json(&j.failures)
+}

@@ -1,0 +1,166 @@
+package rollout
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"cube/api"
+)
+
+const (
+	// A version is worse if it has minExcess more failures than expected, if they are minExcessShare of its requests,
+	// and if chance doesn't explain them. minScore is high because a rollout is judged again every second.
+	minExcess      = 6
+	minExcessShare = 0.1
+	minScore       = 3.5
+	// enoughRequests without a failure clear a version. One that fails every fourth passes 3 times in 1,000.
+	enoughRequests = 20
+
+	// maxExtrapolation is the number of new requests that one old request can be the measure for.
+	maxExtrapolation = 4
+	// minRecent is the least number of old requests that stand for the present state of the site.
+	minRecent = 20
+	// brokenShare is the share of failures at which a URL counts as broken.
+	brokenShare = 0.9
+
+	// A site is busy if it gets busyRequests within busySpan.
+	busyRequests = 10
+	busySpan     = 15 * time.Second
+)
+
+// Comparison sets a new version's failures against those that the old one would have had for the same requests.
+type Comparison struct {
+	Requests, Failed int
+	expected         float64
+	basis            int // old requests that expected is derived from
+}
+
+// Worse reports whether the new version fails clearly more requests. It uses the two-proportion z-test.
+func (c Comparison) Worse() bool {
+	if !c.Suspect() || c.excess() < minExcess {
+		return false
+	}
+	n, m := float64(c.Requests), float64(c.basis)
+	pooled := (float64(c.Failed) + c.expected/n*m) / (n + m)
+	return c.excess()/n >= minScore*math.Sqrt(pooled*(1-pooled)*(1/n+1/m))
+}
+
+// Suspect reports whether the new version looks worse so far, which may still be chance.
+func (c Comparison) Suspect() bool { return c.excess() >= max(1.5, minExcessShare*float64(c.Requests)) }
+
+// Enough reports whether the new version has had enough requests to be judged.
+func (c Comparison) Enough() bool { return c.Requests >= enoughRequests }
+
+// Reason describes a comparison that is Worse.
+func (c Comparison) Reason(task string) api.Reason {
+	return api.NewReason(api.ReasonMoreErrors, task, c.Failed, c.Requests,
+		int(math.Round(100*c.expected/float64(c.Requests))))
+}
+
+func (c Comparison) excess() float64 { return float64(c.Failed) - c.expected }
+
+// Compare measures each request to the new version by the old version's answers for the same URL, or else for the same
+// page. So it doesn't matter who calls what how often. The less the old version knows about a request, the less
+// repeating it counts: an unknown URL counts once, and unknown pages count once for each visitor.
+//
+// Both lists must be sorted, newest first.
+func Compare(old, next []api.RequestSample) (c Comparison) {
+	if len(old) == 0 || len(next) == 0 {
+		return c
+	}
+	all, recent := newBaseline(old), newBaseline(recentOf(old, next[len(next)-1].Age))
+	used := map[group]int{}
+	for _, s := range next {
+		url, page := group{byURL, s.URL}, group{byPage, s.Page}
+		measure, once := url, []group(nil)
+		if all.groups[page].requests == 0 {
+			measure, once = group{}, []group{page, {byVisitor, s.Visitor}}
+		} else if all.groups[url].requests == 0 {
+			measure, once = page, []group{url}
+		}
+		// If something else breaks during the rollout, only the old version's latest requests show it.
+		known, share := all.groups[measure].requests, max(all.share(s), recent.share(s))
+		if s.Failed && share >= brokenShare || used[measure] >= maxExtrapolation*known ||
+			slices.ContainsFunc(once, func(g group) bool { return used[g] > 0 }) {
+			continue
+		}
+		if used[measure]++; used[measure] == 1 {
+			c.basis = min(c.basis+known, len(old))
+		}
+		for _, g := range once {
+			used[g]++
+		}
+		c.Requests++
+		c.expected += share
+		if s.Failed {
+			c.Failed++
+		}
+	}
+	return c
+}
+
+// recentOf returns the latest samples, including all up to the given age.
+func recentOf(samples []api.RequestSample, age time.Duration) []api.RequestSample {
+	n, _ := slices.BinarySearchFunc(samples, age, func(s api.RequestSample, age time.Duration) int {
+		return cmp.Compare(s.Age, age)
+	})
+	return samples[:min(max(n, minRecent), len(samples))]
+}
+
+// Busy reports whether the old version had steady traffic when the rollout began, which was the given time ago. Only
+// then is it worth waiting for the new version's requests.
+func Busy(old []api.RequestSample, began time.Duration) bool {
+	return len(old) >= busyRequests && old[0].Age <= began+busySpan/busyRequests &&
+		old[busyRequests-1].Age-old[0].Age <= busySpan
+}
+
+// group selects requests. The zero value selects all.
+type group struct {
+	by   int
+	hash uint32
+}
+
+const (
+	byURL = iota + 1
+	byPage
+	byVisitor
+)
+
+type failures struct{ requests, failed int }
+
+// baseline holds the old version's failures.
+type baseline struct {
+	groups  map[group]failures
+	typical float64 // the share of failures of an average page
+}
+
+func newBaseline(samples []api.RequestSample) baseline {
+	b := baseline{groups: map[group]failures{}}
+	var pages []group
+	for _, s := range samples {
+		for _, g := range []group{{}, {byURL, s.URL}, {byPage, s.Page}} {
+			f := b.groups[g]
+			if f.requests++; f.requests == 1 && g.by == byPage {
+				pages = append(pages, g)
+			}
+			if s.Failed {
+				f.failed++
+			}
+			b.groups[g] = f
+		}
+	}
+	for _, g := range pages {
+		b.typical += float64(b.groups[g].failed) / float64(b.groups[g].requests*len(pages))
+	}
+	return b
+}
+
+// share returns the share of failures among the requests that are most like s.
+func (b baseline) share(s api.RequestSample) float64 {
+	if f := cmp.Or(b.groups[group{byURL, s.URL}], b.groups[group{byPage, s.Page}]); f.requests > 0 {
+		return float64(f.failed) / float64(f.requests)
+	}
+	return b.typical
+}
