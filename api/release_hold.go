@@ -1,6 +1,9 @@
 package api
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // ReleaseHold keeps a task from running a version until another task's release step has succeeded. Both tasks come from
 // one file and have the same code, so neither may meet the old schema.
@@ -8,6 +11,38 @@ type ReleaseHold struct {
 	Task     string // the task that waits
 	StepJob  string // the job that has the step; it may be the task's own
 	StepTask string
+	Code     string // the image or artifact that they share; see Task.Code
+}
+
+// Code identifies the task's image and each of its artifacts, whatever their names are. It leaves out sidecars and
+// hooks, which a release step doesn't get.
+func (t *Task) Code() (code []string) {
+	if t.Image != "" {
+		code = append(code, imageCode(t.Image))
+	}
+	for _, a := range t.Artifacts {
+		code = append(code, a.CacheKey(""))
+	}
+	return code
+}
+
+// allCode is like Code, but includes sidecars and hooks. The task may be nil.
+func (t *Task) allCode() []string {
+	if t == nil {
+		return nil
+	}
+	code := t.Code()
+	for _, p := range t.Parts {
+		if p.Image != "" {
+			code = append(code, imageCode(p.Image))
+		}
+	}
+	return code
+}
+
+func imageCode(image string) string {
+	tag, digest := SplitPin(image)
+	return cmp.Or(digest, tag, image)
 }
 
 // Step names the task that has the step, for someone who looks at the given job.
@@ -58,18 +93,13 @@ func CheckReleaseSteps(jobs []*Job) error {
 //
 // A task doesn't wait for code that it may already run. Nor does it wait if one of its job's steps depends on it.
 func WithReleaseHolds(jobs []*Job, versions func(job string) []*Job) []*Job {
-	type step struct {
-		job  *Job
-		task *Task
-	}
-	var steps []step
+	var steps []ReleaseHold
 	needed := map[*Job][]string{}
 	for _, j := range jobs {
 		for _, name := range j.PendingReleases(versions(j.Name)) {
-			t := j.Task(name)
 			needed[j] = append(needed[j], j.WithDependencies(name)[1:]...)
-			if t.Image != "" || len(t.Artifacts) > 0 { // Otherwise, nothing shows who shares the code.
-				steps = append(steps, step{j, t})
+			for _, code := range j.Task(name).Code() {
+				steps = append(steps, ReleaseHold{StepJob: j.Name, StepTask: name, Code: code})
 			}
 		}
 	}
@@ -77,29 +107,66 @@ func WithReleaseHolds(jobs []*Job, versions func(job string) []*Job) []*Job {
 	for i, j := range jobs {
 		out[i] = new(*j)
 		out[i].Holds = nil
+		all := withEarlierSteps(steps, j, jobs, versions)
 		for _, t := range j.Tasks {
-			for _, s := range steps {
-				if s.task != t && s.job.Namespace() == j.Namespace() && SameCode(s.task, t) &&
-					!slices.Contains(needed[j], t.Name) && !mayRunCode(versions(j.Name), t) {
-					out[i].Holds = append(out[i].Holds, ReleaseHold{t.Name, s.job.Name, s.task.Name})
-				}
+			if len(all) > 0 && !slices.Contains(needed[j], t.Name) {
+				out[i].Holds = append(out[i].Holds, j.holdsOf(t, all, versions(j.Name))...)
 			}
 		}
 	}
 	return out
 }
 
-// mayRunCode reports whether the latest version of t that was allowed to run has t's code.
-func mayRunCode(earlier []*Job, t *Task) bool {
-	i := slices.IndexFunc(earlier, func(v *Job) bool { return v.HeldBy(t.Name) == "" })
-	return i >= 0 && earlier[i].Task(t.Name) != nil && SameCode(earlier[i].Task(t.Name), t)
+// withEarlierSteps adds the steps that j's stored versions still wait for, unless they have been removed. So code that
+// a step has rejected doesn't get in with a file in which that step no longer has it.
+func withEarlierSteps(steps []ReleaseHold, j *Job, submitted []*Job, versions func(string) []*Job) []ReleaseHold {
+	exists := func(h ReleaseHold) bool {
+		owner := versions(h.StepJob)
+		if i := slices.IndexFunc(submitted, func(o *Job) bool { return o.Name == h.StepJob }); i >= 0 {
+			owner = submitted[i:]
+		}
+		return len(owner) > 0 && owner[0].Task(h.StepTask) != nil && owner[0].Task(h.StepTask).Release != nil
+	}
+	steps = slices.Clip(steps)
+	for _, v := range versions(j.Name) {
+		for _, h := range v.Holds {
+			if h.Task = ""; h.StepJob != j.Name && !slices.Contains(steps, h) && exists(h) {
+				steps = append(steps, h)
+			}
+		}
+	}
+	return steps
 }
 
-// WithoutHolds returns j as it is after the release step of a job's task t has succeeded. The result is j itself if
-// that step holds nothing.
-func (j *Job) WithoutHolds(job string, t *Task) *Job {
+// holdsOf returns those of the steps whose code is new to t, compared with its latest version that was allowed to run.
+func (j *Job) holdsOf(t *Task, steps []ReleaseHold, earlier []*Job) (holds []ReleaseHold) {
+	var had []string
+	if i := slices.IndexFunc(earlier, func(v *Job) bool { return v.HeldBy(t.Name) == "" }); i >= 0 {
+		had = earlier[i].Task(t.Name).allCode()
+	}
+	has := t.allCode()
+	for _, h := range steps {
+		own := h.StepJob == j.Name && h.StepTask == t.Name
+		isNew := slices.Contains(has, h.Code) && !slices.Contains(had, h.Code)
+		if isNew && !own && NamespaceOf(h.StepJob) == j.Namespace() {
+			h.Task = t.Name
+			holds = append(holds, h)
+		}
+	}
+	return holds
+}
+
+// PendingIn reports whether a version of the step's job has yet to run the step for this code. It may be nil.
+func (h ReleaseHold) PendingIn(owner *Job) bool {
+	return owner != nil && owner.AwaitsRelease(h.StepTask) && slices.Contains(owner.Task(h.StepTask).Code(), h.Code)
+}
+
+// WithoutHolds returns j as it is after the release step of t has succeeded. owner is the current version of t's job.
+// The result is j itself if that step holds nothing.
+func (j *Job) WithoutHolds(owner *Job, t *Task) *Job {
 	ends := func(h ReleaseHold) bool {
-		return h.StepJob == job && h.StepTask == t.Name && SameCode(j.Task(h.Task), t)
+		return h.StepJob == owner.Name && h.StepTask == t.Name && slices.Contains(t.Code(), h.Code) &&
+			!h.PendingIn(owner) // A newer version may have changed the step.
 	}
 	if !slices.ContainsFunc(j.Holds, ends) {
 		return j

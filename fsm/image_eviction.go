@@ -23,7 +23,7 @@ func (t *tables) EssentialVersions(name string) map[uint64]bool {
 		before, _ = j.previous() // Jobs without deployments have no stable versions. On error, this is the current one.
 	}
 	for i, v := range j.versions {
-		if i == before || len(v.job.Tags) > 0 {
+		if i == before || len(v.job.Tags) > 0 || v.job == j.launchedVersion() {
 			essential[v.job.Version] = true
 		}
 	}

@@ -41,19 +41,12 @@ func (s *state) releaseSucceeded(run *api.Job) {
 	}
 	s.emit(api.Event{Type: api.EventDeployment, Job: row.name, Version: run.OneOff.Version,
 		Detail: api.NewReason(api.ReasonReleaseSucceeded, task)})
-	if t := source.job.Task(task); !awaitsStepFor(row.current(), task, t) {
-		s.endHolds(row.name, t)
-	}
+	s.endHolds(row.current(), source.job.Task(task))
 	s.continueAfterRelease(s.jobs.get(row.name))
 }
 
-// awaitsStepFor reports whether a job has yet to run a task's release step for the code of t. The job may be nil.
-func awaitsStepFor(j *api.Job, task string, t *api.Task) bool {
-	return j != nil && j.AwaitsRelease(task) && api.SameCode(j.Task(task), t)
-}
-
 // endHolds frees the tasks that wait for the release step of t. Steps are too rare to be worth an index.
-func (s *state) endHolds(owner string, t *api.Task) {
+func (s *state) endHolds(owner *api.Job, t *api.Task) {
 	var held []*job
 	s.jobs.rows.Scan(func(row *job) bool {
 		if slices.ContainsFunc(row.versions, func(v version) bool { return len(v.job.Holds) > 0 }) {
@@ -68,7 +61,7 @@ func (s *state) endHolds(owner string, t *api.Task) {
 				row = s.replaceVersion(row, i, freed)
 			}
 		}
-		if row.current() != before && row.name != owner {
+		if row.current() != before && row.name != owner.Name {
 			s.continueAfterRelease(row)
 		}
 	}
@@ -81,8 +74,7 @@ func (t *tables) ReleaseWait(j *api.Job) (w api.ReleaseWait) {
 			continue
 		}
 		d := t.deployments.Newest(h.StepJob)
-		pending := d != nil && d.Status.Active() &&
-			awaitsStepFor(t.jobs.get(h.StepJob).current(), h.StepTask, j.Task(h.Task))
+		pending := d != nil && d.Status.Active() && h.PendingIn(t.currentJob(h.StepJob))
 		w = api.ReleaseWait{Job: h.StepJob, Step: h.Step(j.Name), Failed: !pending}
 	}
 	return w

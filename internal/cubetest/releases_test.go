@@ -17,6 +17,7 @@ import (
 // TestCarelessReleases searches for ways to run other code than a version names. Tags move, some of them to broken
 // images, while an operator deploys, scales, restarts and reverts, and machines and the registry fail. It checks that:
 //
+//   - no container gets the app's code before a release step with that code has succeeded;
 //   - all containers of a version that name one tag run one image;
 //   - only running the file brings in new code, and a revert brings back exactly the code of its target;
 //   - the database only gets a new image with -pull;
@@ -70,6 +71,18 @@ job "shop" {
     image  = "app:latest"
     update { min_healthy_time = "3s" }
   }
+}
+task "mailer" {
+  driver = "fake"
+  image  = "app:latest"
+  update { min_healthy_time = "3s" }
+}
+task "invoices" {
+  type             = "batch"
+  driver           = "fake"
+  image            = "app:latest"
+  max_run_duration = "5s"
+  periodic { crons = ["* * * * *"] }
 }`
 
 func withReleaser(t *testing.T, seed uint64, work func(*releaser)) {
@@ -199,6 +212,13 @@ func (o *releaser) checkStart(now started, earlier []started) {
 		o.fail("nobody has deployed %s", now.build.name)
 	}
 	o.checkOneImage(now, earlier)
+	migrated := slices.ContainsFunc(earlier, func(s started) bool {
+		return s.isReleaseStep() && s.build == now.build && s.build.flaw != badMigration &&
+			now.at.Sub(s.at) >= migrationTime
+	})
+	if strings.HasPrefix(now.Image, "app:") && !now.isReleaseStep() && !migrated {
+		o.fail("%s starts before its release step has succeeded", now.build.name)
+	}
 }
 
 func (o *releaser) checkOneImage(now started, earlier []started) {
@@ -227,7 +247,7 @@ func (o *releaser) shipFix(*app) {
 }
 
 func (o *releaser) runsNewest() bool {
-	all := slices.Concat(o.registry.running("web"), o.registry.running("worker"))
+	all := slices.Concat(o.registry.running("web"), o.registry.running("worker"), o.registry.running("mailer"))
 	all = slices.DeleteFunc(all, func(s started) bool { return s.Key.Part != "" || s.isReleaseStep() })
-	return len(all) == 3 && !slices.ContainsFunc(all, func(s started) bool { return s.build != o.newest["app:latest"] })
+	return len(all) == 4 && !slices.ContainsFunc(all, func(s started) bool { return s.build != o.newest["app:latest"] })
 }

@@ -86,6 +86,7 @@ type tagUse struct {
 	image *string
 
 	pin          string // the digest that the job has for the tag so far
+	unreleased   bool   // the pin has never run, because it waits for the release step of another task
 	hasData      bool
 	runsUnpinned bool // the task's current version has the tag without a digest
 	unchanged    bool // only set with runsUnpinned: nothing but a digest would replace the task's instances
@@ -126,6 +127,8 @@ func (u *tagUse) readHistory(snapshot *fsm.Snapshot, tag string) {
 	for i, v := range snapshot.Versions(u.job.Name) {
 		var user *api.Task
 		user, u.pin = pinIn(v, u.task.Name, tag)
+		u.unreleased = slices.ContainsFunc(v.Holds, func(h api.ReleaseHold) bool { return h.Code == u.pin }) &&
+			!v.AwaitsRelease(u.task.Name)
 		if u.runsUnpinned = i == 0 && user != nil && u.pin == ""; u.runsUnpinned {
 			// A batch job would run again.
 			u.unchanged = !v.Stopped && (ran || v.Type.Completes() && !v.Launches()) && sameInstance(v, user, u.task)
@@ -187,12 +190,12 @@ func (u *tagUse) holds(l lookup, pull api.PullPolicy) bool {
 // choose returns the digest for u, or "" to leave it unpinned. All uses of a tag follow one that holds, or a worker
 // would get code whose release step hasn't run.
 func (u *tagUse) choose(uses []*tagUse, l lookup, pull api.PullPolicy) string {
-	if u.holds(l, pull) {
+	if u.holds(l, pull) && !u.unreleased {
 		return u.pin
 	}
 	var held *tagUse
 	for _, other := range uses {
-		if other.holds(l, pull) && (held == nil || other.job == u.job) {
+		if other.holds(l, pull) && (held == nil || held.unreleased || other.job == u.job && !other.unreleased) {
 			held = other
 		}
 	}
