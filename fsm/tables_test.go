@@ -19,7 +19,7 @@ import (
 // or appends to them, but never changes what a snapshot can see.
 var sharedFields = []string{
 	"names", "nodes.order", "nodes.disconnected", "nodes.rebalance", "volumes.moves", "trust.root", "audit.Lines",
-	"certificates.account", "notifications.Cursors", "notifications.Pending", "ancestry",
+	"certificates.account", "notifications.Cursors", "notifications.Pending", "ancestry", "refusedUploads",
 }
 
 // localFields are not replicated, so a restore may change them.

@@ -69,7 +69,7 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 			problems = append(problems, err.Error())
 		}
 	}
-	if s.table.network().hasContainer() && !vip.Forwards() {
+	if s.table.network().lacksForwarding() {
 		problems = append(problems, "IP forwarding is off, which cuts this node's containers off from other machines. "+
 			"Run 'sysctl -w net.ipv4.ip_forward=1', and look in /etc/sysctl.d for what has turned it off")
 	}

@@ -42,8 +42,10 @@ func (n *networkState) hasSandbox() bool {
 	return slices.ContainsFunc(n.Members, func(m driver.Member) bool { return m.Sandbox })
 }
 
-func (n *networkState) hasContainer() bool {
-	return slices.ContainsFunc(n.Members, func(m driver.Member) bool { return !m.Sandbox && m.Address.IsValid() })
+// lacksForwarding reports whether the machine has containers, but doesn't forward their packets.
+func (n *networkState) lacksForwarding() bool {
+	isContainer := func(m driver.Member) bool { return !m.Sandbox && m.Address.IsValid() }
+	return slices.ContainsFunc(n.Members, isContainer) && !vip.Forwards()
 }
 
 func (t *savedTable) network() *networkState { return cmp.Or(t.Network, &networkState{}) }
