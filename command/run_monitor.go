@@ -68,6 +68,10 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 		return err
 	}
 	for _, j := range registered.Jobs {
+		// After a change, the problem may be one that it has just fixed.
+		if status := m.jobs[j.Name].status; !j.Changed && status != nil && status.Summary.WorkProblem != nil {
+			s.printWarnings([]api.Problem{*status.Summary.WorkProblem})
+		}
 		if j.Changed && ctx.Err() == nil {
 			if err := m.reportEarlierRuns(ctx, m.jobs[j.Name].status); err != nil {
 				return err

@@ -73,7 +73,8 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 	after.Launched = &api.Launched{Time: due, Note: note}
 	if note != "" {
 		last := parent.Launched
-		after.Launched.Blocked = !o.Missed && last != nil && (last.Note != "" || due.Sub(last.Time) >= rareLaunch)
+		excused := o.Missed || api.HasReason(note, api.ReasonNotReleased) // A failed step is a problem of its own.
+		after.Launched.Blocked = !excused && last != nil && (last.Note != "" || due.Sub(last.Time) >= rareLaunch)
 		return &after, nil, nil
 	}
 	return &after, jobs.childOf(parent, name, api.NewReason(api.ReasonLaunchedFor, due.Format(time.RFC3339))), nil

@@ -124,7 +124,7 @@ func (s *Service) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary,
 					summary.Unconfirmed = unconfirmed[j.Name]
 					summary.Refusal = refusals.Worst(j.Name)
 					summary.BackupProblem = s.worstDataProblem(ctx, snapshot, j)
-					summary.WorkProblem = workProblem(j, &summary)
+					summary.WorkProblem = workProblem(snapshot, j, &summary)
 					out = append(out, &summary)
 				}
 			}
@@ -165,7 +165,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 				status.Routes = s.ingress.RouteViews(snapshot, job, s.ingress.EdgeViews(snapshot))
 			}
 			status.Summary.Unconfirmed = s.unconfirmed(snapshot, name)
-			status.Summary.WorkProblem = workProblem(job, &status.Summary)
+			status.Summary.WorkProblem = workProblem(snapshot, job, &status.Summary)
 			status.Releases = releaseStatus(snapshot, job)
 			status.Autoscaling = s.autoscale.AutoscaleStatus(job)
 			status.LostSecrets = s.secrets.LostSecrets(snapshot, job)

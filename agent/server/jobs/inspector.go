@@ -68,15 +68,19 @@ func (in *inspector) problems() (found []OwnedProblem) {
 func (in *inspector) problem(j *api.Job) (api.Problem, bool) {
 	summary := in.Summary(j.Name)
 	p, found := in.instanceProblem(j, summary)
-	if work := workProblem(j, &summary); work != nil && p.Severity != api.SeverityError {
+	if work := workProblem(in.Snapshot, j, &summary); work != nil &&
+		(p.Severity != api.SeverityError || in.ReleaseWait(j).Failed) {
 		return *work, true
 	}
 	return wording.WithRouteFailures(p, summary.RouteFailures), found
 }
 
 // workProblem returns the problem of a job that doesn't do its work, whatever the state of its instances, or nil.
-func workProblem(j *api.Job, summary *api.JobSummary) *api.Problem {
-	switch {
+func workProblem(s *fsm.Snapshot, j *api.Job, summary *api.JobSummary) *api.Problem {
+	switch w := s.ReleaseWait(j); {
+	case w.Failed:
+		held := wording.HeldProblem(j, w, s.LaunchedVersion(j.Name))
+		return new(wording.WithRouteFailures(held, summary.RouteFailures))
 	case summary.Status == api.JobBlocked:
 		return new(wording.BlockedScheduleProblem(j))
 	case len(summary.RouteFailures) > 0:
@@ -86,9 +90,6 @@ func workProblem(j *api.Job, summary *api.JobSummary) *api.Problem {
 }
 
 func (in *inspector) instanceProblem(j *api.Job, summary api.JobSummary) (api.Problem, bool) {
-	if w := in.ReleaseWait(j); w.Failed {
-		return wording.HeldProblem(j, w, in.LaunchedVersion(j.Name)), true
-	}
 	// If a release step fails, the problem is its parent's deployment.
 	if j.Stopped || j.Launches() || j.OneOff != nil || summary.Status == api.JobComplete ||
 		summary.Status == api.JobFailed && in.laterRunCompleted(j) {

@@ -115,7 +115,8 @@ func (s *Service) newJobInspector(snapshot *fsm.Snapshot) *inspector {
 // problemOf returns the job's problem, or nil if there is none. For a job that launches child jobs, it checks the most
 // recent child.
 func problemOf(in *inspector, j *api.Job) *api.Problem {
-	if last := lastRun(in.Snapshot, j); last != nil && !j.Stopped && in.Summary(j.Name).Status != api.JobBlocked {
+	if last := lastRun(in.Snapshot, j); last != nil && !j.Stopped &&
+		workProblem(in.Snapshot, j, new(in.Summary(j.Name))) == nil {
 		j = in.Job(last.Name)
 	}
 	if p, ok := in.problem(j); ok {
