@@ -37,5 +37,8 @@ func TestChangeDatabasePassword(t *testing.T) {
 
 	p.must(recipe)
 	p.must(curl + " -d name=after && " + curl + " | grep before")
-	p.must("cube task exec shop/db -- psql postgres://postgres:pony@db/shop -c '' 2>&1 | grep 'authentication failed'")
+	out := p.run("cube task exec shop/worker -- psql postgres://postgres:pony@db/shop -c 'SELECT 1'")
+	if !strings.Contains(out, "authentication failed") {
+		t.Errorf("the old password must be refused, got: %s", out)
+	}
 }
