@@ -78,6 +78,7 @@ func TestAFailedDeploymentIsExplained(t *testing.T) {
 		g.observe(judged(&api.JobStatus{
 			Job: &api.Job{Name: "web", Type: api.JobService, Version: 1,
 				Tasks: []*api.Task{api.DefaultTask("web")}},
+			Summary:    api.JobSummary{Desired: 1},
 			Deployment: &api.DeploymentView{Version: 1, Status: api.DeploymentFailed, Reason: c.reason},
 			Allocations: []*api.Allocation{{ID: "a", Name: "web[0]", Job: "web", Task: "web", JobVersion: 1,
 				Desired: api.DesiredRun, Phase: api.PhaseFailed, Message: "exit code 2"}},

@@ -166,6 +166,7 @@ func TestStatusWithoutATimeline(t *testing.T) {
 		if text := p.stdout.String(); strings.Contains(text, "Recent events") || !strings.Contains(text, "See also") {
 			t.Errorf("shown:\n%s", text)
 		}
+		p.complains("Warning: failed to read the recent events: broken")
 		if !slices.Contains(c.asked, "JobTimeline") {
 			t.Error("nobody asked for it")
 		}

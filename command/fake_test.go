@@ -209,6 +209,7 @@ func (c *fakeCluster) becomesHealthy(id string) {
 		if j := c.jobs[a.Job]; j != nil && j.Task(a.Task) != nil && !awaitsHealth(j.Task(a.Task)) {
 			next := *a
 			next.Health = api.HealthHealthy
+			next.ModifiedAt = time.Now()
 			c.allocs[i] = &next
 			c.touch()
 		}
@@ -346,7 +347,7 @@ func (c *fakeCluster) Simulate(_ context.Context, r api.SimulationRequest, q api
 
 // Events sends c.events in batches of two. It interrupts the stream c.streams times after the first batch.
 func (c *fakeCluster) Events(ctx context.Context, r api.EventRequest, take func(api.EventBatch) error) error {
-	if err := c.begin("Events", api.Query{}); err != nil {
+	if err := c.begin("Events", api.Query{Stale: true}); err != nil { // Each server has its own journal.
 		return err
 	}
 	c.asks = r

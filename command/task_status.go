@@ -265,7 +265,10 @@ func (s *session) readTimelineAsync(ctx context.Context, cluster api.Cluster, re
 		return err
 	})
 	return func() []*api.EventView {
-		s.warnIfUnknown("the recent events", g.Wait())
+		if err := g.Wait(); err != nil {
+			s.warnIfUnknown("the recent events", err)
+			return nil
+		}
 		return events
 	}
 }

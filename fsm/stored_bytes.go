@@ -108,7 +108,8 @@ func (t *tables) checkStoredWithin(namespace string, n, limit int64) error {
 func (t *tables) CheckStoredJobs(jobs ...*api.Job) error {
 	added := map[string]int64{}
 	for _, j := range jobs {
-		if old := t.currentJob(j.Name); old != nil && !old.Stopped && api.SpecEqual(old, j) && !t.retriesRelease(old, j) {
+		old := t.currentJob(j.Name)
+		if old != nil && !old.Stopped && api.SpecEqual(old, j) && !t.retriesRelease(old, j) {
 			continue
 		}
 		added[j.Namespace()] += rowBytes(j)
