@@ -92,8 +92,8 @@ func TestRevertWarnsAboutLostRestrictions(t *testing.T) {
 		root.expect(200, "", "POST /v1/jobs", file)
 		file.Source = strings.Replace(file.Source, "{}", `{ from = ["10.0.0.0/8"] }`, 1)
 		root.expect(200, "", "POST /v1/jobs", file)
-		root.expect(200, "a.test has lost", revert, api.RevertRequest{To: "1"})
-		if seen := root.expect(200, "", revert, api.RevertRequest{To: "2"}); strings.Contains(seen, "has lost") {
+		root.expect(200, "a.test loses", revert, api.RevertRequest{To: "1"})
+		if seen := root.expect(200, "", revert, api.RevertRequest{To: "2"}); strings.Contains(seen, "loses") {
 			t.Errorf("restoring the restriction warns: %s", seen)
 		}
 	})

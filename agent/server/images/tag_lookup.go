@@ -91,6 +91,17 @@ func (s *Service) nodesToAsk(snapshot *fsm.Snapshot, q api.TagQuery) []*api.Node
 	return slices.Concat(server, hosts, others)
 }
 
+// lacksSession reports whether no node can be asked about a tag, although one might be able to answer.
+func (s *Service) lacksSession(uses []*tagUse) bool {
+	snapshot, q := s.replica.Snapshot(), uses[0].query()
+	for n := range snapshot.Nodes() {
+		if n.Status == api.NodeReady && n.Drivers[q.Driver].Healthy {
+			return len(s.nodesToAsk(snapshot, q)) == 0
+		}
+	}
+	return false
+}
+
 // isServer doesn't rely on gossip alone, in which any agent can call itself a server.
 func (s *Service) isServer(n *api.Node) bool {
 	id := raft.ServerID(s.roster.ServerOn(n.ID))

@@ -60,7 +60,7 @@ func (s *Service) lookUpAll(ctx context.Context, tags [][]*tagUse, needs func(*t
 	}
 	// A new leader doesn't know yet which nodes it can reach.
 	leadership, err := s.replica.CurrentLeadership()
-	if err == nil {
+	if err == nil && slices.ContainsFunc(tags, s.lacksSession) {
 		err = s.dispatcher.AwaitSessions(ctx, leadership)
 	}
 	if err != nil {
