@@ -12,6 +12,9 @@ var (
 	emptyLinks = regexp.MustCompile(`(Error response from daemon|failed to create task for container|` +
 		`failed to create shim( task)?|OCI runtime \w+ failed|runc \w+ failed|unable to start container process|` +
 		`error during container init|failed to do request): |rpc error: code = \w+ desc = `)
+	// failedDial matches Go's words before the address or name that it couldn't reach.
+	failedDial = regexp.MustCompile(
+		`(?:(?:Get|Head) "[^"]*": )?dial tcp(?:: lookup)? (\S+)(?: on \S+)?: (?:connect: )?`)
 	// saysTimeout matches an error that has named its time limit before Go's words for it.
 	saysTimeout = regexp.MustCompile(`( (?:after|within|for) [0-9][0-9.hms]*): context deadline exceeded`)
 )
@@ -26,5 +29,6 @@ func foreignError(text string) string {
 		return hash[:shortHash]
 	})
 	text = saysTimeout.ReplaceAllString(emptyLinks.ReplaceAllString(text, ""), "$1")
+	text = failedDial.ReplaceAllString(text, "cannot reach $1: ")
 	return strings.ReplaceAll(text, "context deadline exceeded", "timed out")
 }

@@ -15,6 +15,9 @@ func TestAFailedStartIsOneReadableSentence(t *testing.T) {
 			"image app@sha256:7628087508b0 cannot be pulled: timed out"},
 		{"failed to create task for container: failed to create shim task: OCI runtime create failed: runc create " +
 			"failed: unable to start container process: unable to find user ada", "unable to find user ada"},
+		{`Get "http://r.test/v2/": dial tcp 192.0.2.1:80: connect: connection refused`,
+			"cannot reach 192.0.2.1:80: connection refused"},
+		{"dial tcp: lookup r.test on 192.0.2.1:53: no such host", "cannot reach r.test: no such host"},
 		{"wrong sha256: expected " + hash + ", got " + hash, "wrong sha256: expected 7628087508b0, got " + hash},
 	} {
 		if got := Reason(api.NewReason(api.ReasonStartFailed, c.raw)); got != "start failed: "+c.want {

@@ -12,7 +12,7 @@ func TagUnknown(job, image, kept, cause string) api.Problem {
 	if kept != "" {
 		effect = "it stays at " + api.ShortDigest(kept)
 	}
-	return JobWarning(job, fmt.Sprintf("cannot look up image %s, so %s (%s)", image, effect, cause), "")
+	return JobWarning(job, fmt.Sprintf("cannot look up image %s, so %s (%s)", image, effect, foreignError(cause)), "")
 }
 
 // ImageOnlyOnNodes warns about an image that has no digest, in a cluster with several machines.
