@@ -86,7 +86,7 @@ func (a *app) render(f taskFile) string {
 		task %q {
 			driver = "fake"
 			count  = %d
-			env    = { APP = %q, PATHS = %q, EDIT = %q, PASSWORD = secret(%[4]q) }
+			env    = { APP = %q, PATHS = %q, EDIT = %q, API_TOKEN = secret(%[4]q) }
 			update { min_healthy_time = "2s" }
 			%[7]s
 		}
