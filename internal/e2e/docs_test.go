@@ -320,6 +320,7 @@ func normalize(s string) string {
 		{`\[\d\](.* node NODE is draining)`, "[SLOT]$1"}, // one of several interchangeable instances
 		// The pages show a real registry's response. Without a network, the pull times out.
 		{`(is not healthy after \d+s|cannot pull its image): (start failed: image \S+) .*`, "$2 WHY"},
+		{`Warning: cannot look up image nginx:.*\n`, ""},
 		{` +-?\d\.\d{3}\b`, " SCORE"},
 		{`\b(uid \d+|[\w-]+)@`, "WHO@"},
 		{`[ \t]+`, " "},
