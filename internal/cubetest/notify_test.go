@@ -368,7 +368,7 @@ func TestRateLimitIsPerNamespace(t *testing.T) {
 			c.Submit(fakeTask(fmt.Sprint("loop", i), `namespace = "node-down"`,
 				"resources {\n cpu = 0.01\n memory = 16\n}", "config {\n run_for = \"1s\"\n exit_code = 3\n}"))
 		}
-		want := slices.Repeat([]string{"Job node-down:loop"}, 20)
+		want := slices.Repeat([]string{"Job node-down:loop"}, 6+20) // all deployments, and the limit of restarts
 		time.Sleep(2 * time.Minute)
 		chat.accepts("ops", time.Minute, want...)
 		c.Submit(fakeTask("web", "count = 0"))
