@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -25,7 +26,10 @@ func TestChangeDatabasePassword(t *testing.T) {
 	p := &reader{t: t, dir: homeFor(t, 0), home: homeFor(t, 0), host: bootMachine(t, "vm")}
 	p.host.disk = disk
 	p.host.withDocker(t, "--bip", "169.254.17.1/24")
-	docker(t, "save", "-o", archive, "cube/shop:1", "cube/postgres:1", "cube/redis:1")
+	save := exec.Command("docker", "save", "-o", archive, "cube/shop:1", "cube/postgres:1", "cube/redis:1")
+	if out, err := save.CombinedOutput(); err != nil {
+		t.Fatalf("docker save: %v: %s", err, out)
+	}
 	p.host.sh(t, "docker load -i %s; ln -s %s %s/cube", archive, binary, p.home)
 	p.agent("cube agent -dev", "...")
 

@@ -128,7 +128,8 @@ func (s *tagSite) movedTag() {
 	starts := 0
 	for _, n := range s.clients {
 		starts += len(strings.Fields(n.host.sh(s.t,
-			"docker events --since 1 --until 0s -f event=start -f label=code=two --format '{{.Actor.ID}}'")))
+			"docker events --since 1 --until %d -f event=start -f label=code=two --format '{{.Actor.ID}}'",
+			time.Now().Unix()+1))) // Docker would round "now" down to a second.
 	}
 	if starts != 3 {
 		s.t.Errorf("the new code started %d times, want one release step and two instances", starts)
