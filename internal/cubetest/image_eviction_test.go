@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/agent/config"
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/lib/ociarchive/archivetest"
@@ -27,19 +28,19 @@ func TestOldVersionsMakeRoom(t *testing.T) {
 }
 
 func oldVersionsMakeRoom(t *testing.T, variant string) {
-	c := newImageCluster(t, 3)
-	if variant == "smaller followers" {
-		large := c.Servers[0]
-		large.Crash()
-		large.cfg.Server.ImageStoreSize *= 4
-		large.Return()
-		for leader := c.Leader(); leader != large; leader = c.Leader() {
-			leader.Crash()
-			c.Leader()
-			leader.Return()
-			time.Sleep(5 * time.Second)
+	c := newImageCluster(t, 3, func(s *config.Server) {
+		if variant == "smaller followers" {
+			s.ImageStoreSize *= 4
 		}
-		c.NodesReady(1, time.Minute)
+	})
+	leader := c.Leader()
+	for _, s := range c.Servers {
+		if variant == "smaller followers" && s != leader {
+			s.Crash()
+			s.cfg.Server.ImageStoreSize /= 4
+			s.Return()
+			time.Sleep(20 * time.Second)
+		}
 	}
 	images := map[int]*archivetest.Image{}
 	for version := 1; version <= 8; version++ {

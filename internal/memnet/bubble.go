@@ -1,7 +1,10 @@
 package memnet
 
 import (
+	"log"
+	"os"
 	"runtime"
+	"runtime/pprof"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,10 +19,20 @@ import (
 // It advances the clock by 30 seconds after the last cleanup. Memberlist's Shutdown does not wait for in-flight probes,
 // and synctest fails if any goroutines are still sleeping when the bubble exits. Goroutines that wait for anything else
 // still fail the test.
+//
+// If f is still running shortly before the tests time out, it ends the process with the test's name. Go would print
+// thousands of stacks after that name.
 func Bubble(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	emptyPools()
 	defer emptyPools()
+	if deadline, ok := t.Deadline(); ok {
+		began := time.Now()
+		defer time.AfterFunc(time.Until(deadline)-time.Second, func() {
+			_ = pprof.Lookup("goroutine").WriteTo(os.Stderr, 1)
+			log.Fatalf("the tests timed out, %s into %s", time.Since(began).Round(time.Second), t.Name())
+		}).Stop()
+	}
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(30 * time.Second) })
 		f(t)
