@@ -173,6 +173,7 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	if c.owner().ClusterID != "" { // a new node starts its drivers after its first registration
 		c.waitForDrivers(ctx, c.startDrivers())
 	}
+	c.syncPrograms(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() { c.watchNode(ctx) })
 	if !c.cfg.KeepImages && !c.cfg.Ephemeral {

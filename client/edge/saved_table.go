@@ -62,7 +62,10 @@ func (t *savedTable) dropIngress() {
 }
 
 // loadTable restores the table from disk. If a saved table exists, containers may depend on the edge process.
+//
+// Without one, the process waits for the client's list of programs. It would replace the rules that protect them.
 func (s *Supervisor) loadTable() {
+	defer func() { s.lacksMembers = s.table.Network == nil && !s.cfg.Dev }()
 	content, err := os.ReadFile(filepath.Join(s.cfg.Dir, tableFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return

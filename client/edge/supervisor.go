@@ -58,6 +58,7 @@ type Supervisor struct {
 	mu            sync.Mutex // guards the fields below
 	needed        bool
 	running       bool
+	lacksMembers  bool    // see loadTable
 	switching     bool    // the process has yet to be replaced for a new mode
 	status        *status // last reported status, kept after the process exits; nil before the first start
 	table         savedTable
@@ -132,7 +133,7 @@ func (s *Supervisor) Run(ctx context.Context, hasContainers func() bool) {
 	if os.Geteuid() == 0 {
 		background.Go(func() { s.keepHostFirewallOpen(active) })
 	}
-	s.waitFor(active, func() bool { return s.needed })
+	s.waitFor(active, func() bool { return s.needed && !s.lacksMembers })
 	for active.Err() == nil {
 		next := time.Now().Add(restartInterval)
 		s.ensureProcess(active)

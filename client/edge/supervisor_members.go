@@ -137,6 +137,9 @@ func portInUse(host netip.Addr, p driver.HostPort) bool {
 
 // Sync implements driver.PrivateNetwork.
 func (s *Supervisor) Sync(ctx context.Context, containers bool, list func() ([]driver.Member, error)) error {
+	if !containers { // also after a failure, or one unreadable sandbox would keep the process from starting
+		defer s.change(func() { s.lacksMembers = false })
+	}
 	began := time.Now()
 	running, err := list()
 	if err != nil {

@@ -70,9 +70,10 @@ func TestWhoReachesWhat(t *testing.T) {
 		node.end(t, syscall.SIGKILL)
 	}
 	m.staysClosed("without Cube's processes")
-	m.clients[1].host.sh(t, "rm %s", edgeFile(m.clients[1], "table")) // The sandboxes must remember their addresses.
 	for _, node := range m.clients {
+		node.host.sh(t, "rm %s", edgeFile(node, "table")) // The instances must remember their addresses and ports.
 		node.start(t)
+		m.staysClosed("while " + node.name + " starts")
 	}
 	m.holds("after a crash")
 
