@@ -81,12 +81,9 @@ func Serve() int {
 		table: table.New(in.Settings.Ingress.Enabled), sockets: inheritSockets(in.Sockets),
 		fixed: status{Settings: in.Settings, Build: in.Build},
 	}
-	p.table.IPOptions = func(id api.ID, to netip.Addr) string {
-		if in.Settings.Network.Nodes().Contains(to) || to.Is4() && to.IsLoopback() || api.IsLoopbackAlias(to.String()) {
-			return vip.RecipientOption(id)
-		}
-		return "" // Outside the tunnel, routers may drop packets with options.
-	}
+	p.table.IPOptions = &table.IPOptions{Naming: vip.RecipientOption, Direct: func(to netip.Addr) bool {
+		return in.Settings.Network.Nodes().Contains(to) || to.IsLoopback() || api.IsLoopbackAlias(to.String())
+	}}
 	stopped, stop := stopContext(in.Settings.Dev)
 	defer stop()
 	p.stopped = stopped

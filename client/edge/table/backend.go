@@ -14,7 +14,7 @@ type Backend struct {
 	ID   api.ID
 	Addr netip.AddrPort
 
-	ipOptions string // see Table.IPOptions
+	ipOptions *IPOptions
 	service   *Service
 	active    atomic.Int64
 	version   atomic.Uint64

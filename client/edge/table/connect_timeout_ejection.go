@@ -1,11 +1,8 @@
 package table
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"net"
-	"syscall"
 	"time"
 
 	"cube/internal/lib/backoff"
@@ -22,10 +19,10 @@ const (
 
 // Dial opens a TCP connection. If that fails, the backend is ejected, and it is safe to try another one.
 func (b *Backend) Dial(ctx context.Context) (*net.TCPConn, error) {
-	dialer := net.Dialer{Timeout: connectTimeout, Control: b.setOptions}
+	options := b.ipOptions.of(b)
 	// Dialer.DialTCP would bind a local port first. Nothing else on the machine could use that port until TIME_WAIT
 	// ends, so about 470 connections per second would use up all ports.
-	conn, err := dialer.DialContext(ctx, "tcp", b.Addr.String())
+	conn, err := dialerWith(options, connectTimeout).DialContext(ctx, "tcp", b.Addr.String())
 	if err != nil {
 		if ctx.Err() == nil {
 			b.Eject()
@@ -33,7 +30,7 @@ func (b *Backend) Dial(ctx context.Context) (*net.TCPConn, error) {
 		return nil, err
 	}
 	// Options slow the kernel down, and the connection can't change its recipient.
-	if raw, err := conn.(*net.TCPConn).SyscallConn(); err == nil && b.ipOptions != "" {
+	if raw, err := conn.(*net.TCPConn).SyscallConn(); err == nil && options != "" {
 		_ = setIPOptions(raw, "")
 	}
 	b.service.mu.Lock()
@@ -45,30 +42,14 @@ func (b *Backend) Dial(ctx context.Context) (*net.TCPConn, error) {
 
 // DialUDP returns a socket that sends to the backend.
 func (b *Backend) DialUDP() (*net.UDPConn, error) {
-	conn, err := (&net.Dialer{Control: b.setOptions}).Dial("udp", b.Addr.String())
+	conn, err := dialerWith(b.ipOptions.of(b), 0).Dial("udp", b.Addr.String())
 	socket, _ := conn.(*net.UDPConn)
 	return socket, err
 }
 
-func (b *Backend) setOptions(_, _ string, raw syscall.RawConn) error {
-	if b.ipOptions == "" {
-		return nil
-	}
-	if err := setIPOptions(raw, b.ipOptions); !errors.Is(err, syscall.EINVAL) {
-		return err
-	}
-	return nil // The agent isn't root, or lacks CAP_NET_RAW.
-}
-
-func setIPOptions(raw syscall.RawConn, options string) (err error) {
-	closed := raw.Control(func(fd uintptr) {
-		err = syscall.SetsockoptString(int(fd), syscall.IPPROTO_IP, syscall.IP_OPTIONS, options)
-	})
-	return cmp.Or(closed, err)
-}
-
 // Eject makes Service.Pick avoid the backend for a while. Other nodes and the servers are not notified.
 func (b *Backend) Eject() {
+	b.ipOptions.callFailed(b.Addr.Addr())
 	now := time.Now()
 	b.service.mu.Lock()
 	defer b.service.mu.Unlock()

@@ -38,7 +38,7 @@ func newService(name string, now time.Time) *Service {
 func (s *Service) Spec() *api.Service { return s.spec.Load() }
 
 // update replaces the endpoints. Counters are preserved for existing backends.
-func (s *Service) update(spec *api.Service, ipOptions func(api.ID, netip.Addr) string, now time.Time) {
+func (s *Service) update(spec *api.Service, ipOptions *IPOptions, now time.Time) {
 	type key struct {
 		label string
 		id    api.ID
@@ -66,10 +66,8 @@ func (s *Service) update(spec *api.Service, ipOptions func(api.ID, netip.Addr) s
 			b := old[k]
 			delete(old, k)
 			if b == nil {
-				b = &Backend{ID: e.ID, Addr: k.addr, service: s, removed: newEvent(), unhealthy: newEvent()}
-				if ipOptions != nil {
-					b.ipOptions = ipOptions(e.ID, address)
-				}
+				b = &Backend{ID: e.ID, Addr: k.addr, service: s, removed: newEvent(), unhealthy: newEvent(),
+					ipOptions: ipOptions}
 			}
 			b.update(e, port, now)
 			s.backends[port.Label] = append(s.backends[port.Label], b)

@@ -17,9 +17,9 @@ import (
 
 // Table holds the latest routing data from the servers. The data never expires while the servers are unreachable.
 type Table struct {
-	// IPOptions returns the IPv4 options for the first packet of a connection to an instance, and for each datagram. It
-	// is optional, and must be set before the first update.
-	IPOptions func(instance api.ID, address netip.Addr) string
+	// IPOptions go into the first packet of a connection to an instance, and into each datagram. The field is optional,
+	// and must be set before the first update.
+	IPOptions *IPOptions
 	// Outcomes records what the visitors of the ingress get.
 	Outcomes outcome.Recorder
 

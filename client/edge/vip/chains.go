@@ -88,7 +88,7 @@ func (b *Block) chains(r Redirect) []chain {
 		plain(privateChain, privatePortRules(r.LAN)),
 		// A container must get its refusal before the guard of another client drops the packet.
 		hooked("isolate", filter, nftables.ChainHookPrerouting, filterPriority-1, b.isolateRules(r.LAN)),
-		hooked("guard", filter, nftables.ChainHookPrerouting, filterPriority, b.guardRules()),
+		hooked("guard", filter, nftables.ChainHookPrerouting, filterPriority, b.guardRules(r.LAN)),
 		hooked("transit", filter, nftables.ChainHookForward, filterPriority, b.transitRules(r.NoRouter)),
 		hooked("containers", nat, nftables.ChainHookPrerouting, natPriority,
 			slices.Concat(b.publishRules(), []rule{b.foreign().accept()}, b.redirectRules(r))),
@@ -198,7 +198,7 @@ func neighborDiscovery() rule {
 
 // guardRules keep everyone else away from the instances. They go by interface, because a neighbor can send packets
 // with any addresses to this machine.
-func (b *Block) guardRules() []rule {
+func (b *Block) guardRules(lan netip.Addr) []rule {
 	var all rule
 	nodes, foreign := b.network.Nodes(), b.foreign()
 	rules := []rule{
@@ -215,6 +215,11 @@ func (b *Block) guardRules() []rule {
 		all.in(tunnels).and(checkRecipient()...),
 		all.to(nodes).listed(ip4.memberSets(nil).programPorts).admit(),
 		all.in(tunnels).accept(),
+	}
+	for _, network := range api.PrivateNetworks() {
+		if lan.Is4() && network.Addr().Is4() {
+			rules = append(rules, all.from(network).to(only(lan)).and(checkRecipient()...))
+		}
 	}
 	for _, v := range []ipVersion{ip4, ip6} {
 		sets := v.memberSets(nil)
