@@ -55,7 +55,7 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 		-run '^(TestImageTags|TestChangeDatabasePassword|TestRolloutsUnderErrors)$$'
 
 .PHONY: test-kernel
-test-kernel: ## test the tunnel with the kernel's WireGuard, in an emulated machine; needs root, installs packages
+test-kernel: ## test the tunnel and the firewall rules on Debian's kernel, in an emulated machine; needs root, installs packages
 	@.ci/install qemu-system-x86_64:qemu-system-x86 cpio:cpio depmod:kmod
 	.ci/kernel-machine
 
