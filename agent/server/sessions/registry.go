@@ -10,7 +10,8 @@ import (
 	"cube/internal/lib/signal"
 )
 
-// Link is a server's connection to a node.
+// Link is a server's connection to a node. The registry never calls it with its lock held, because a session calls the
+// registry too.
 type Link interface {
 	Transport() http.RoundTripper
 	// Probe pings the node in the background and closes the session if there is no response.
@@ -88,11 +89,12 @@ func (r *Registry) Add(node string, incarnation uint64, link Link) (remove func(
 // Transport returns the transport for the given node incarnation if it has a session with this server.
 func (r *Registry) Transport(node string, incarnation uint64) (http.RoundTripper, bool) {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	if e := r.links[nodeIncarnation{node, incarnation}]; e != nil {
-		return e.link.Transport(), true
+	e := r.links[nodeIncarnation{node, incarnation}]
+	r.mu.Unlock()
+	if e == nil {
+		return nil, false
 	}
-	return nil, false
+	return e.link.Transport(), true
 }
 
 // SetLoad records the given node's load.

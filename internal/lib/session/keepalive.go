@@ -115,6 +115,7 @@ var errPingTimeout = errors.New("ping timed out")
 
 // startKeepalive starts the keepalive timer. The accepting side pings immediately to announce its ping interval.
 func (s *Session) startKeepalive(interval func() time.Duration) {
+	first := interval() // The callback may take a lock whose holder calls the session.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.reason != nil {
@@ -124,7 +125,7 @@ func (s *Session) startKeepalive(interval func() time.Duration) {
 		s.timer = time.AfterFunc(maxPingInterval+pingTimeout, func() { s.checkKeepalive(nil) })
 		return
 	}
-	s.timer = time.AfterFunc(s.keepalive.setInterval(interval()), func() { s.checkKeepalive(interval) })
+	s.timer = time.AfterFunc(s.keepalive.setInterval(first), func() { s.checkKeepalive(interval) })
 	// The error can be ignored, because a failed write closes the session.
 	s.calls.Go(func() { _ = s.write(s.keepalive.ping()) })
 }
