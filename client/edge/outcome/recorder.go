@@ -70,7 +70,7 @@ func (r *Recorder) Record(q Request, now time.Time) {
 		r.routes[q.Route] = state
 	}
 	was := state.failing
-	if state.add(q.Outcome, now); state.failing && !was {
+	if state.add(q.Outcome, q.URL, now); state.failing && !was {
 		r.began.Notify()
 	}
 	if q.Version == 0 || q.Outcome == api.OutcomeRejected {

@@ -28,9 +28,13 @@ func newVisitor() *visitor {
 // gets repeats the pattern of outcomes, and reports whether the route was failing at any time.
 func (v *visitor) gets(pattern string, every, during time.Duration) (failed bool) {
 	outcomes := map[byte]api.RequestOutcome{'2': api.OutcomeServed, '4': api.OutcomeRejected, '5': api.OutcomeError,
-		'-': api.OutcomeAbandoned}
+		'-': api.OutcomeAbandoned, 'h': api.OutcomeAbandoned}
 	for i := range int(during / every) {
-		v.Record(Request{Route: shop, Outcome: outcomes[pattern[i%len(pattern)]]}, v.now)
+		q := Request{Route: shop, Outcome: outcomes[pattern[i%len(pattern)]], Fingerprint: Fingerprint{URL: 1}}
+		if pattern[i%len(pattern)] == '-' { // a long poll, unlike a page that hangs
+			q.URL = 2
+		}
+		v.Record(q, v.now)
 		v.now = v.now.Add(every)
 		failed = failed || v.fails()
 	}
@@ -46,16 +50,18 @@ func TestWhichRoutesFail(t *testing.T) {
 		every, during time.Duration
 		want          bool
 	}{
-		"all fail":               {"5", often, 25 * time.Second, true},
-		"half fail":              {"25", often, 30 * time.Second, true},
-		"half of a few fail":     {"25", 3 * time.Second, 50 * time.Second, true},
-		"only a monitor calls":   {"5", 5 * time.Minute, 15 * time.Minute, true},
-		"a scanner can't hide":   {"4444444445", often, 25 * time.Second, true},
-		"all visitors give up":   {"-", 5 * time.Second, 30 * time.Second, true},
-		"long polls end":         {"---2", time.Second, time.Hour, false},
-		"pages aren't found":     {"4", time.Second, time.Hour, false},
-		"background errors":      {"2222222225", time.Second, time.Hour, false},
-		"a restart is too short": {"5", often, 14 * time.Second, false},
+		"all fail":                {"5", often, 25 * time.Second, true},
+		"half fail":               {"25", often, 30 * time.Second, true},
+		"half of a few fail":      {"25", 3 * time.Second, 50 * time.Second, true},
+		"half of even fewer fail": {"52", 6 * time.Second, time.Minute, true},
+		"only a monitor calls":    {"5", 5 * time.Minute, 15 * time.Minute, true},
+		"a scanner can't hide":    {"4444444445", often, 25 * time.Second, true},
+		"all visitors give up":    {"-", 5 * time.Second, 30 * time.Second, true},
+		"long polls end":          {"---2", time.Second, time.Hour, false},
+		"half hang":               {"2h", often, 30 * time.Second, true},
+		"pages aren't found":      {"4", time.Second, time.Hour, false},
+		"background errors":       {"2222222225", time.Second, time.Hour, false},
+		"a restart is too short":  {"5", often, 14 * time.Second, false},
 	} {
 		v := newVisitor()
 		v.gets("2", c.every, time.Minute)
@@ -87,6 +93,14 @@ func TestFailureEndsWithoutTraffic(t *testing.T) {
 		if end(v); v.fails() {
 			t.Errorf("it still fails after %s", name)
 		}
+	}
+}
+
+func TestAPauseIsNoRecovery(t *testing.T) {
+	v := newVisitor()
+	v.gets("52", time.Second, time.Minute)
+	if v.now = v.now.Add(forgetAfter / 2); !v.fails() {
+		t.Error("the route has recovered without a request")
 	}
 }
 

@@ -10,7 +10,7 @@ const (
 	period = 5 * time.Second
 
 	// A route fails if badPercent of its requests have failed in the window, and in badPeriods of its periods. So a
-	// restart or a burst of errors is not enough.
+	// restart or a burst of errors is not enough. Periods without requests are left out.
 	window     = 9
 	badPeriods = 5
 	badPercent = 20
@@ -21,6 +21,8 @@ const (
 	// It has recovered if less than goodPercent have failed in goodPeriods. The gap to badPercent prevents flapping.
 	goodPeriods = 4
 	goodPercent = 10
+	// If its visitors stay away, goodAnswers after the last failure are enough.
+	goodAnswers = 5
 	// forgetAfter ends a failure that no request has confirmed. Uptime monitors call at least every five minutes.
 	forgetAfter = 10 * time.Minute
 )
@@ -33,26 +35,31 @@ func (c counts) percent() int { return 100 * c.failed / max(1, c.requests) }
 type route struct {
 	periods   [window]counts // newest first
 	periodEnd time.Time
+	served    [64]uint32 // some URLs that got an answer, each at its own remainder
 
 	streak      int // failures since the last success
 	streakSince time.Time
 	failedAt    time.Time
 	cause       api.RequestOutcome
-	answered    bool // the latest request did not fail
+	answers     int // since the last failure; one that ends an outage, or comes much later, counts as goodAnswers
 	failing     bool
 }
 
-func (r *route) add(o api.RequestOutcome, now time.Time) {
+func (r *route) add(o api.RequestOutcome, url uint32, now time.Time) {
 	r.advance(now)
-	r.answered = !o.Failed()
-	switch o {
-	case api.OutcomeRejected:
+	served := &r.served[url%uint32(len(r.served))]
+	if r.answers++; r.down() || now.Sub(r.failedAt) >= minOutage {
+		r.answers = goodAnswers
+	}
+	switch {
+	case o == api.OutcomeRejected:
 		return
-	case api.OutcomeServed:
+	case o == api.OutcomeServed:
+		*served = url
 		r.periods[0].requests++
 		r.streak = 0
 		return
-	case api.OutcomeAbandoned: // Long polls end like this, so it only counts while nobody is served.
+	case o == api.OutcomeAbandoned && *served != url: // It may be a long poll, so it only counts if nobody is served.
 	default:
 		r.periods[0].requests++
 		r.periods[0].failed++
@@ -60,6 +67,7 @@ func (r *route) add(o api.RequestOutcome, now time.Time) {
 	if r.streak++; r.streak == 1 {
 		r.streakSince = now
 	}
+	r.answers = 0
 	r.failedAt = now
 	r.cause = o
 	r.failing = r.failing || r.down() || r.oftenFails()
@@ -86,15 +94,16 @@ func (r *route) advance(now time.Time) {
 	}
 	passed := now.Sub(r.periodEnd)/period + 1
 	r.periodEnd = r.periodEnd.Add(passed * period)
-	n := min(passed, window)
-	copy(r.periods[n:], r.periods[:])
-	clear(r.periods[:n])
+	if r.periods[0].requests > 0 {
+		copy(r.periods[1:], r.periods[:])
+		r.periods[0] = counts{}
+	}
 
 	calm := now.Sub(r.failedAt)
 	recent := r.latest(1 + goodPeriods)
 	switch {
 	case calm >= forgetAfter, r.failing && !r.down() && recent.requests > 0 && recent.percent() < goodPercent,
-		r.answered && calm >= window*period && (r.failing || r.streak > 0):
+		calm >= window*period && (r.failing && r.answers >= goodAnswers || !r.failing && r.streak > 0 && r.answers > 0):
 		*r = route{periodEnd: r.periodEnd}
 	}
 }
