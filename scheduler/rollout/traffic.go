@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -22,6 +23,8 @@ const (
 	maxExtrapolation = 4
 	// minRecent is the least number of old requests that stand for the present state of the site.
 	minRecent = 20
+	// minNewPages is how many pages a visitor must have been alone in asking for, to be its own measure.
+	minNewPages = 10
 	// brokenShare is the share of failures at which a URL counts as broken.
 	brokenShare = 0.9
 
@@ -63,7 +66,8 @@ func (c Comparison) excess() float64 { return float64(c.Failed) - c.expected }
 
 // Compare measures each request to the new version by the old version's answers for the same URL, or else for the same
 // page. So it doesn't matter who calls what how often. The less the old version knows about a request, the less
-// repeating it counts: an unknown URL counts once, and unknown pages count once for each visitor.
+// repeating it counts: an unknown URL counts once, and unknown pages count once for each visitor. The exception is a
+// visitor, such as a proxy, that kept asking the old version for new pages too. Those answers are its measure.
 //
 // Both lists must be sorted, newest first.
 func Compare(old, next []api.RequestSample) (c Comparison) {
@@ -75,10 +79,14 @@ func Compare(old, next []api.RequestSample) (c Comparison) {
 	for _, s := range next {
 		url, page := group{byURL, s.URL}, group{byPage, s.Page}
 		measure, once := url, []group(nil)
-		if all.groups[page].requests == 0 {
-			measure, once = group{}, []group{page, {byVisitor, s.Visitor}}
-		} else if all.groups[url].requests == 0 {
+		switch visitor := (group{byVisitor, s.Visitor}); {
+		case all.groups[url].requests > 0:
+		case all.groups[page].requests > 0:
 			measure, once = page, []group{url}
+		case all.groups[visitor].requests > 0:
+			measure, once = visitor, []group{page}
+		default:
+			measure, once = group{}, []group{page, visitor}
 		}
 		// If something else breaks during the rollout, only the old version's latest requests show it.
 		known, share := all.groups[measure].requests, max(all.share(s), recent.share(s))
@@ -125,10 +133,18 @@ type group struct {
 const (
 	byURL = iota + 1
 	byPage
-	byVisitor
+	byVisitor // in a baseline, only the pages that nobody has asked for again
 )
 
 type failures struct{ requests, failed int }
+
+func (f failures) with(s api.RequestSample) failures {
+	f.requests++
+	if s.Failed {
+		f.failed++
+	}
+	return f
+}
 
 // baseline holds the old version's failures.
 type baseline struct {
@@ -141,16 +157,17 @@ func newBaseline(samples []api.RequestSample) baseline {
 	var pages []group
 	for _, s := range samples {
 		for _, g := range []group{{}, {byURL, s.URL}, {byPage, s.Page}} {
-			f := b.groups[g]
-			if f.requests++; f.requests == 1 && g.by == byPage {
+			if b.groups[g] = b.groups[g].with(s); b.groups[g].requests == 1 && g.by == byPage {
 				pages = append(pages, g)
 			}
-			if s.Failed {
-				f.failed++
-			}
-			b.groups[g] = f
 		}
 	}
+	for _, s := range samples {
+		if g := (group{byVisitor, s.Visitor}); b.groups[group{byPage, s.Page}].requests == 1 {
+			b.groups[g] = b.groups[g].with(s)
+		}
+	}
+	maps.DeleteFunc(b.groups, func(g group, f failures) bool { return g.by == byVisitor && f.requests < minNewPages })
 	for _, g := range pages {
 		b.typical += float64(b.groups[g].failed) / float64(b.groups[g].requests*len(pages))
 	}
@@ -159,7 +176,8 @@ func newBaseline(samples []api.RequestSample) baseline {
 
 // share returns the share of failures among the requests that are most like s.
 func (b baseline) share(s api.RequestSample) float64 {
-	if f := cmp.Or(b.groups[group{byURL, s.URL}], b.groups[group{byPage, s.Page}]); f.requests > 0 {
+	f := cmp.Or(b.groups[group{byURL, s.URL}], b.groups[group{byPage, s.Page}], b.groups[group{byVisitor, s.Visitor}])
+	if f.requests > 0 {
 		return float64(f.failed) / float64(f.requests)
 	}
 	return b.typical

@@ -47,6 +47,8 @@ func TestCompare(t *testing.T) {
 		{"half fail", home(.02), home(.5), true},
 		{"half fail, with unique URLs", items(.02), items(.5), true},
 		{"half fail, with unique pages", articles(.02, 1000), articles(.5, 1000), true},
+		{"half fail, with unique pages behind a proxy", articles(.02, 1), articles(.5, 1), true},
+		{"a scanner keeps going", mix(home(0), 3, articles(1, 1)), mix(home(0), 10, articles(1, 1)), false},
 		{"one of two pages breaks", mix(home(0), 2, url(3, 3, 0)), mix(home(0), 2, broken), true},
 		{"half fail beside a broken path", mix(home(0), 3, broken), mix(home(.5), 3, broken), true},
 		{"background errors", home(.02), home(.02), false},
