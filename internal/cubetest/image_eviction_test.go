@@ -62,7 +62,7 @@ func oldVersionsMakeRoom(t *testing.T, variant string) {
 		time.Sleep(20 * time.Second)
 	}
 	// Nothing is given up for an image that can't fit anyway.
-	c.expect(c.push("default", "", archivetest.New(t, strings.Repeat("x", 4<<20))), "the image store is full")
+	c.expect(c.push("default", "", archivetest.New(t, strings.Repeat("x", 1<<20))), "the image store is full")
 
 	history, _, err := c.Up().JobHistory(t.Context(), "web", api.Query{})
 	c.expect(err, "")

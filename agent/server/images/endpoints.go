@@ -63,7 +63,7 @@ func (s *Service) BeginImagePush(ctx context.Context, p api.ImagePush) ([]api.Bl
 	set := rpc.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()}
 	missing, err := s.leaseUpload(ctx, set)
 	if api.CodeOf(err) == api.CodeTooLarge {
-		if err = s.makeRoom(ctx, set); err == nil {
+		if err = s.makeRoom(ctx, set, s.blobs.FitsShareAfter); err == nil {
 			missing, err = s.leaseUpload(ctx, set)
 		}
 	}
@@ -129,19 +129,15 @@ func (s *Service) CommitImage(ctx context.Context, p api.ImagePush, w api.WriteM
 	}
 	ctx, cancel := context.WithTimeout(ctx, imagestore.MaxCommitTime)
 	defer cancel()
-	set := rpc.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()}
-	for {
-		image, err := s.commit(ctx, p, w)
-		if api.CodeOf(err) != api.CodeTooLarge {
-			return image, err
-		}
-		// The other servers may have less space than this one.
-		spare := s.spareFor(s.replica.Snapshot(), set)
-		if len(spare) == 0 || !errors.As(err, new(replicationError)) || s.evict(ctx, set, spare[:1]) != nil {
-			s.recordRefusal(p, err)
-			return nil, err
+	image, err := s.commit(ctx, p, w)
+	if api.CodeOf(err) == api.CodeTooLarge && errors.As(err, new(replicationError)) {
+		set := rpc.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()}
+		if err = s.makeRoom(ctx, set, func(e rpc.Eviction) bool { return s.fitsOnMajority(ctx, e) }); err == nil {
+			image, err = s.commit(ctx, p, w)
 		}
 	}
+	s.recordRefusal(p, err)
+	return image, err
 }
 
 // replicationError means that too few servers have stored an image.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/agent/server/imagestore"
+	"cube/agent/server/peers"
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
@@ -12,7 +13,7 @@ import (
 )
 
 // makeRoom evicts the fewest old images with which a push fits. If it wouldn't fit without them either, they all stay.
-func (s *Service) makeRoom(ctx context.Context, push rpc.BlobSet) error {
+func (s *Service) makeRoom(ctx context.Context, push rpc.BlobSet, fits func(rpc.Eviction) bool) error {
 	snapshot := s.replica.Snapshot()
 	users := map[imagestore.Key]int{}
 	for i := range snapshot.Images() {
@@ -23,18 +24,33 @@ func (s *Service) makeRoom(ctx context.Context, push rpc.BlobSet) error {
 	for _, b := range push.Blobs {
 		users[imagestore.Key{Namespace: push.Namespace, Digest: b.Digest}]++
 	}
-	var freed []imagestore.Key
+	eviction := rpc.Eviction{Push: push, Freed: map[string][]string{}}
 	spare := s.spareFor(snapshot, push)
 	for n, i := range spare {
 		for _, b := range i.Blobs() {
 			key := imagestore.Key{Namespace: i.Namespace, Digest: b.Digest}
 			if users[key]--; users[key] == 0 {
-				freed = append(freed, key)
+				eviction.Freed[i.Namespace] = append(eviction.Freed[i.Namespace], b.Digest)
 			}
 		}
-		if s.blobs.FitsWithout(push, freed) {
+		if fits(eviction) {
 			return s.evict(ctx, push, spare[:n+1])
 		}
+	}
+	return nil
+}
+
+// fitsOnMajority reports whether enough of the other servers would have room. They may have less than this one.
+func (s *Service) fitsOnMajority(ctx context.Context, e rpc.Eviction) bool {
+	ctx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
+	defer cancel()
+	return s.onMajority(ctx, func(ctx context.Context, p rpc.ImagePeer) error { return p.CheckRoom(ctx, e) }) == nil
+}
+
+// CheckRoom implements rpc.ImagePeer.
+func (s *Service) CheckRoom(_ context.Context, e rpc.Eviction) error {
+	if !s.blobs.FitsAfter(e) {
+		return api.Errorf(api.CodeTooLarge, "the image store would still be full")
 	}
 	return nil
 }

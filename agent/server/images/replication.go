@@ -30,6 +30,11 @@ func (s *Service) imagePeer(id raft.ServerID) rpc.ImagePeer {
 // replicateToMajority returns once a majority of the voters has all blobs. This server must have them already. The
 // remaining servers copy the blobs when they see the image in the state.
 func (s *Service) replicateToMajority(ctx context.Context, set rpc.BlobSet) error {
+	return s.onMajority(ctx, func(ctx context.Context, p rpc.ImagePeer) error { return p.ReplicateBlobs(ctx, set) })
+}
+
+// onMajority calls the other voters, and returns once those that can store the image make a majority with this one.
+func (s *Service) onMajority(ctx context.Context, call func(context.Context, rpc.ImagePeer) error) error {
 	voters := slices.DeleteFunc(slices.Clone(s.replica.Servers()), func(p raft.Server) bool {
 		return p.Suffrage != raft.Voter
 	})
@@ -44,7 +49,7 @@ func (s *Service) replicateToMajority(ctx context.Context, set rpc.BlobSet) erro
 			continue
 		}
 		calls.Go(func() {
-			err := s.imagePeer(p.ID).ReplicateBlobs(ctx, set)
+			err := call(ctx, s.imagePeer(p.ID))
 			if err != nil {
 				err = fmt.Errorf("server %s: %w", s.replica.ServerName(string(p.ID)), err)
 			}

@@ -66,27 +66,41 @@ func (s *Store) checkShare(namespace string, needed int64) error {
 		"which leaves too little for other namespaces", namespace, api.FormatBytes(own), api.FormatBytes(needed))
 }
 
-// FitsWithout reports whether the set could be uploaded once the freed blobs are gone.
-func (s *Store) FitsWithout(set rpc.BlobSet, freed []Key) bool {
+// FitsAfter reports whether the push could be copied from another server after the eviction.
+func (s *Store) FitsAfter(e rpc.Eviction) bool {
+	store, _ := s.roomAfter(e)
+	return store
+}
+
+// FitsShareAfter is like FitsAfter for an upload, which must also stay within its namespace's share.
+func (s *Store) FitsShareAfter(e rpc.Eviction) bool {
+	store, namespace := s.roomAfter(e)
+	return store && namespace
+}
+
+func (s *Store) roomAfter(e rpc.Eviction) (inStore, inShare bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	own, used, needed := s.usedBy(set.Namespace), s.used, int64(0)
-	for _, b := range set.Blobs {
-		if s.blobs[Key{set.Namespace, b.Digest}] == nil {
+	var needed int64
+	for _, b := range e.Push.Blobs {
+		if s.blobs[Key{e.Push.Namespace, b.Digest}] == nil {
 			needed += charge(b.Size)
 		}
 	}
-	for _, k := range freed {
-		if b := s.blobs[k]; b != nil {
-			used -= charge(b.size)
-			if k.Namespace == set.Namespace {
-				own -= charge(b.size)
+	own, used := s.usedBy(e.Push.Namespace), s.used
+	for namespace, digests := range e.Freed {
+		for _, digest := range digests {
+			if b := s.blobs[Key{namespace, digest}]; b != nil {
+				used -= charge(b.size)
+				if namespace == e.Push.Namespace {
+					own -= charge(b.size)
+				}
 			}
 		}
 	}
 	capacity, err := s.capacity()
-	return err == nil && used+needed <= capacity &&
-		share.Hard(capacity).UnlessSingleTeam(set.Namespace)(own, used, needed)
+	return err == nil && used+needed <= capacity,
+		share.Hard(capacity).UnlessSingleTeam(e.Push.Namespace)(own, used, needed)
 }
 
 // usedBy returns the charges of a namespace. The caller must hold s.mu.

@@ -40,6 +40,12 @@ type BlobSet struct {
 	Blobs     []api.Blob
 }
 
+// Eviction is a proposal to delete blobs, so that those of a push fit.
+type Eviction struct {
+	Push  BlobSet
+	Freed map[string][]string // digests by namespace
+}
+
 // ImagePeer is the server-to-server API of the image store.
 type ImagePeer interface {
 	// OpenLocalBlob streams a blob from the server's own disk, or returns CodeNotFound.
@@ -47,6 +53,8 @@ type ImagePeer interface {
 	// ReplicateBlobs fetches any missing blobs from the other servers. When it returns nil, all blobs are on disk and
 	// are protected from cleanup until the push has had time to finish.
 	ReplicateBlobs(ctx context.Context, set BlobSet) error
+	// CheckRoom returns CodeTooLarge if the push wouldn't fit after the eviction. It changes nothing.
+	CheckRoom(ctx context.Context, e Eviction) error
 	// LeaderIndex returns an index that includes every acknowledged write. Only the leader can handle this call.
 	LeaderIndex(ctx context.Context) (uint64, error)
 }
@@ -89,6 +97,9 @@ func NewImagePeerHandler(p ImagePeer, sender senderFunc) http.Handler {
 	})
 	r.Post(PathImagePeer+"replicate", internalHandler(func(ctx context.Context, set *BlobSet) (*struct{}, error) {
 		return &struct{}{}, p.ReplicateBlobs(ctx, *set)
+	}))
+	r.Post(PathImagePeer+"room", internalHandler(func(ctx context.Context, e *Eviction) (*struct{}, error) {
+		return &struct{}{}, p.CheckRoom(ctx, *e)
 	}))
 	r.Post(PathImagePeer+"index", internalHandler(func(ctx context.Context, _ *struct{}) (*uint64, error) {
 		index, err := p.LeaderIndex(ctx)
@@ -159,6 +170,11 @@ func (t imageTransfer) OpenLocalBlob(ctx context.Context, namespace, digest stri
 
 func (t imageTransfer) ReplicateBlobs(ctx context.Context, set BlobSet) error {
 	_, err := call[BlobSet, struct{}](ctx, t.internalClient, PathImagePeer+"replicate", &set)
+	return err
+}
+
+func (t imageTransfer) CheckRoom(ctx context.Context, e Eviction) error {
+	_, err := call[Eviction, struct{}](ctx, t.internalClient, PathImagePeer+"room", &e)
 	return err
 }
 
