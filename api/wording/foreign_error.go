@@ -11,7 +11,10 @@ var (
 	// emptyLinks matches the links in a chain of errors that only say which layer has passed it on.
 	emptyLinks = regexp.MustCompile(`(Error response from daemon|failed to create task for container|` +
 		`failed to create shim( task)?|OCI runtime \w+ failed|runc \w+ failed|unable to start container process|` +
-		`error during container init|failed to do request): |rpc error: code = \w+ desc = `)
+		`error during container init|failed to do request|(read|write|dial) udp \S+: \w+): |` +
+		`rpc error: code = \w+ desc = `)
+	// missingManifest matches a registry's ways to repeat that an image was not found.
+	missingManifest = regexp.MustCompile(` not found(: manifest (for \S+ not found|unknown))+`)
 	// failedDial matches Go's words before the address or name that it couldn't reach.
 	failedDial = regexp.MustCompile(
 		`(?:(?:Get|Head) "[^"]*": )?dial tcp(?:: lookup)? (\S+)(?: on \S+)?: (?:connect: )?`)
@@ -30,5 +33,6 @@ func foreignError(text string) string {
 	})
 	text = saysTimeout.ReplaceAllString(emptyLinks.ReplaceAllString(text, ""), "$1")
 	text = failedDial.ReplaceAllString(text, "cannot reach $1: ")
+	text = missingManifest.ReplaceAllString(text, " not found")
 	return strings.ReplaceAll(text, "context deadline exceeded", "timed out")
 }

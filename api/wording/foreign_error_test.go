@@ -18,6 +18,9 @@ func TestAFailedStartIsOneReadableSentence(t *testing.T) {
 		{`Get "http://r.test/v2/": dial tcp 192.0.2.1:80: connect: connection refused`,
 			"cannot reach 192.0.2.1:80: connection refused"},
 		{"dial tcp: lookup r.test on 192.0.2.1:53: no such host", "cannot reach r.test: no such host"},
+		{"dial tcp: lookup r.test on 192.0.2.1:53: read udp 192.0.2.2:9->192.0.2.1:53: read: connection refused",
+			"cannot reach r.test: connection refused"},
+		{"image a:9 not found: manifest for a:9 not found: manifest unknown: manifest unknown", "image a:9 not found"},
 		{"wrong sha256: expected " + hash + ", got " + hash, "wrong sha256: expected 7628087508b0, got " + hash},
 	} {
 		if got := Reason(api.NewReason(api.ReasonStartFailed, c.raw)); got != "start failed: "+c.want {
