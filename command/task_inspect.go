@@ -5,6 +5,8 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"slices"
+	"strings"
 
 	"cube/api"
 )
@@ -61,6 +63,18 @@ func printTaskFile(s *session, _ format, job *api.Job) {
 	for _, name := range sortedKeys(job.Source.Variables) {
 		fmt.Fprintf(s.Stderr, "Note: submitted with -var %s\n",
 			printable(shellQuote(name+"="+job.Source.Variables[name])))
+	}
+	var pinned []string
+	for _, t := range job.Tasks {
+		for _, image := range t.ImageNames() {
+			if tag, digest := api.SplitPin(*image); tag != "" && !strings.Contains(job.Source.HCL, digest) {
+				pinned = append(pinned, *image)
+			}
+		}
+	}
+	slices.Sort(pinned)
+	for _, image := range slices.Compact(pinned) {
+		fmt.Fprintf(s.Stderr, "Note: this version has %s, but the tag may have moved since\n", printable(image))
 	}
 	if job.Scaled != nil {
 		fmt.Fprintf(s.Stderr, "Note: the job was scaled after this file was submitted (%s)\n",
