@@ -84,4 +84,31 @@ type ImageCopy struct {
 	// Content is the same for all copies of one image. The ID isn't, because it depends on the engine's image store.
 	Content string
 	Digests []string `json:",omitempty"` // in the tag's repository
+	Running bool     `json:",omitempty"` // a container of the job runs it
+}
+
+// ImageCopies compares the nodes' copies of images. The zero value is empty.
+type ImageCopies struct {
+	first map[[2]string]NodeImage // by name and architecture, because copies for different ones always differ
+}
+
+// NodeImage is a copy on the node with the given name.
+type NodeImage struct {
+	Node string
+	ImageCopy
+}
+
+// Add returns an earlier copy and the new one if they have the same name but differ. Otherwise, it returns nil.
+func (all *ImageCopies) Add(n *Node, c ImageCopy) *[2]NodeImage {
+	if all.first == nil {
+		all.first = map[[2]string]NodeImage{}
+	}
+	architecture, _ := n.Attribute("attr.cpu.arch")
+	key := [2]string{c.Image, architecture}
+	if first, seen := all.first[key]; !seen {
+		all.first[key] = NodeImage{n.Name, c}
+	} else if first.Content != c.Content {
+		return &[2]NodeImage{first, {n.Name, c}}
+	}
+	return nil
 }

@@ -76,7 +76,7 @@ type JobOverview struct {
 	RevertTo      uint64          `json:",omitempty"` // version to revert to by default, if any
 	Periodic      *Periodic       `json:",omitempty"`
 	Parameterized *Parameterized  `json:",omitempty"`
-	Warnings      []string        `json:",omitempty"` // warnings about lost secrets, skipped launches, etc.
+	Warnings      []Problem       `json:",omitempty"` // warnings about lost secrets, skipped launches, etc.
 	Refusals      []RefusalView   `json:",omitempty"` // see JobStatus.Refusals
 }
 

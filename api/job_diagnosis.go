@@ -18,7 +18,7 @@ type JobDiagnosis struct {
 	Evaluation *EvaluationView `json:",omitempty"` // most recent evaluation
 	Tasks      []TaskDiagnosis `json:",omitempty"` // sorted by name; empty if the job is stopped
 	Index      uint64
-	Warnings   []string `json:",omitempty"` // problems with the nodes that run the job
+	Warnings   []Problem `json:",omitempty"` // problems with the nodes that run the job
 }
 
 // TaskDiagnosis is the per-task section of a JobDiagnosis.

@@ -117,7 +117,7 @@ type JobSummary struct {
 	Maintenance []Maintenance `json:",omitempty"`
 	// RouteFailures lists the routes that keep failing. They make the job degraded or unhealthy.
 	RouteFailures []RouteFailure `json:",omitempty"`
-	// WorkProblem explains failing routes or a blocked schedule. Only Jobs.ListJobs and Jobs.Job set it.
+	// WorkProblem explains failing routes, a blocked schedule or mixed images. Only Jobs.ListJobs and Jobs.Job set it.
 	WorkProblem *Problem `json:",omitempty"`
 }
 

@@ -27,7 +27,7 @@ const (
 	LossStickyDisk  LossKind = "sticky-disk"  // the job would go on without the data in a sticky disk
 	LossStickyMoved LossKind = "sticky-moved" // a restored state wouldn't know where a sticky disk is
 	LossStickyNode  LossKind = "sticky-node"  // a sticky disk leaves the cluster with its node
-	LossPassword    LossKind = "password"     // a secret changes, but the data may still need its old value
+	LossPassword    LossKind = "password"     // a password changes, but the data may still need its old value
 
 	// LossSecondWriter means that an instance may still write to the copy that is given up. It needs Consent.Off.
 	LossSecondWriter LossKind = "second-writer"
@@ -45,6 +45,7 @@ type Loss struct {
 	Path      string    `json:",omitempty"` // where the program sees the data, if that matters and is known
 	Part      string    `json:",omitempty"` // see ImageData
 	Secret    string    `json:",omitempty"` // for LossPassword
+	Variable  string    `json:",omitempty"` // for LossPassword, if no secret changes
 	Since     time.Time `json:",omitzero"`  // for LossReplaced: the time of the backup
 	Permanent bool      `json:",omitempty"` // the data doesn't go to the trash
 	// Guessed is set for a LossSecondWriter if the node is not known to have the volume. See Node.Restored.

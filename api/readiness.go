@@ -51,14 +51,15 @@ const CrashMemory = time.Minute
 
 // Failing reports whether the instance has failed, is unhealthy or keeps restarting.
 func (a *Allocation) Failing(now time.Time) bool {
+	return a.Crashing(now) || !a.Unknown && a.Health == HealthUnhealthy && a.Desired == DesiredRun
+}
+
+// Crashing reports whether the instance has failed or keeps restarting.
+func (a *Allocation) Crashing(now time.Time) bool {
 	switch {
 	case a.Phase == PhaseFailed:
 		return true
-	case a.Unknown:
-		return false
-	case a.Health == HealthUnhealthy && a.Desired == DesiredRun:
-		return true
-	case a.Desired == DesiredStop || a.Phase.Terminal() || a.Restarts == 0 || a.Excused:
+	case a.Unknown || a.Desired == DesiredStop || a.Phase.Terminal() || a.Restarts == 0 || a.Excused:
 		return false
 	}
 	return a.Phase != PhaseRunning || now.Sub(a.StartedAt) < CrashMemory

@@ -19,6 +19,7 @@ const (
 	ReasonTooManyLaunches ReasonCode = "too-many-launches" // args: number of launched jobs that are not finished
 	ReasonNamespaceFull   ReasonCode = "namespace-full"    // args: namespace
 	ReasonJobExists       ReasonCode = "job-exists"        // args: job that already uses the name
+	ReasonRunNotPlaced    ReasonCode = "run-not-placed"    // args: launched job
 	ReasonJobStillRuns    ReasonCode = "job-still-runs"    // args: launched job that is still running
 
 	// Changes to a job.
@@ -125,6 +126,7 @@ func (f *FilterResult) Reason() Reason {
 const (
 	ReasonRouteFailing   ReasonCode = "route-failing"   // args: route, RequestOutcome, percent, edge
 	ReasonRouteRecovered ReasonCode = "route-recovered" // args: route
+	ReasonStillFailing   ReasonCode = "still-failing"   // args: task, the stable version
 	ReasonMoreErrors     ReasonCode = "more-errors"     // args: task, failed, requests, the old version's percent
 	ReasonAwaitRequests  ReasonCode = "await-requests"
 )

@@ -15,6 +15,7 @@ const (
 	ReasonReleaseUnreachable ReasonCode = "release-unreachable" // args: one-off job, node
 	ReasonReleaseReadOnly    ReasonCode = "release-read-only"   // args: volume
 	ReasonReleaseWillRun     ReasonCode = "release-will-run"
+	ReasonLaunchWillWait     ReasonCode = "launch-will-wait"   // args: task
 	ReasonReleaseWillHold    ReasonCode = "release-will-hold"  // args: task
 	ReasonReleaseWillStop    ReasonCode = "release-will-stop"  // args: volume
 	ReasonVolumesLent        ReasonCode = "volumes-lent"       // args: instance, one-off job

@@ -14,9 +14,10 @@ const (
 	OutcomeUnreachable RequestOutcome = "unreachable" // the edge could not connect to any instance
 	OutcomeNoInstance  RequestOutcome = "no-instance" // no instance was healthy
 	OutcomeEdgeRefused RequestOutcome = "edge-refused"
+	OutcomeNoEdge      RequestOutcome = "no-edge" // all edge nodes are down; only the leader concludes this
 )
 
-// Failed reports whether o is a known kind of failure.
+// Failed reports whether o is a failure that an edge can see.
 func (o RequestOutcome) Failed() bool {
 	switch o {
 	case OutcomeError, OutcomeNoAnswer, OutcomeAbandoned, OutcomeUnreachable, OutcomeNoInstance, OutcomeEdgeRefused:

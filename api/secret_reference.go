@@ -196,3 +196,26 @@ func (j *Job) SecretUse(t *Task, secret string) (uses, password bool) {
 	}
 	return true, slices.ContainsFunc(names, passwordName.MatchString)
 }
+
+// passwordVariable is stricter than passwordName, because most variables hold ordinary settings.
+var passwordVariable = regexp.MustCompile(`(?i)(^|_)(pass(word|wd)?|(encryption|master|app)_?key)$`)
+
+// ChangedPassword returns a variable that looks like a password and has another value in next, or "". Both tasks must
+// be in their stored form, and next may be nil. A value that moves between the file, .env and a secret doesn't count,
+// because it can't be compared.
+func (t *Task) ChangedPassword(next *Task) string {
+	if next == nil {
+		return ""
+	}
+	form := func(t *Task, key string) [2]bool {
+		return [2]bool{slices.Contains(t.Inputs().Sensitive, key), len(secretsIn(t.Env[key])) > 0}
+	}
+	for _, key := range sortedKeys(t.Env) {
+		from, to := t.Env[key], next.Env[key]
+		if from != "" && to != "" && from != to && form(t, key) == form(next, key) &&
+			passwordVariable.MatchString(key) {
+			return key
+		}
+	}
+	return ""
+}

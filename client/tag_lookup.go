@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 
 	"cube/api"
 	"cube/client/driver"
@@ -25,7 +26,9 @@ func (c *Client) LookUpTag(ctx context.Context, q api.TagQuery) (answer *api.Tag
 	} else {
 		answer.Digest, err = resolver.ResolveTag(ctx, q, access.AllowsLogin(namespace, q.Image))
 	}
-	if err != nil {
+	if refusal, ok := errors.AsType[*driver.StartError](err); ok && refusal.Permanent {
+		return nil, api.Errorf(api.CodeNotFound, "%v", err)
+	} else if err != nil {
 		return nil, api.Errorf(api.CodeUnavailable, "%v", err)
 	}
 	return answer, nil

@@ -127,7 +127,7 @@ func printDiagnosis(s *session, f format, d *api.JobDiagnosis, oneNode bool) {
 		s.print(printable(line) + "\n")
 	}
 	for _, warning := range d.Warnings {
-		s.print(printable("Warning: "+warning) + "\n")
+		s.print(printable("Warning: "+warning.Line()) + "\n")
 	}
 	if d.Summary.Stopped {
 		s.print("The job is stopped\n")

@@ -137,6 +137,7 @@ func (s *Snapshot) RestoreLosses(restored *Snapshot) *Refusal {
 			diff.mounts(j.current(), &api.Job{Name: j.name}) // It may have had another name then, with other data.
 		}
 	}
+	diff.passwords()
 	return diff.Without(nil)
 }
 
@@ -188,6 +189,7 @@ func (c *comparison) job(name string, next *api.Job) {
 		c.mounts(row.current(), next)
 		c.newMounts(row.current(), next)
 		c.splits(row.current(), next)
+		c.passwordVariables(row.current(), next)
 	}
 	if row.current() != nil {
 		c.stickyDisks(row.current(), next)

@@ -66,6 +66,9 @@ func (s *Snapshot) scheduleBlocked(j *api.Job) bool {
 	if j.Launched == nil || !j.Launched.Blocked {
 		return false
 	}
+	if api.HasReason(j.Launched.Note, api.ReasonRunNotPlaced) {
+		return s.unplacedRun(j.Name) != ""
+	}
 	run := j.Launched.Blocker()
 	return run == "" || j.Periodic.ProhibitOverlap && s.isJob(run) && !s.finished(run)
 }

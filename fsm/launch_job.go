@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"slices"
 
 	"cube/api"
 	"cube/fsm/launch"
@@ -33,6 +34,7 @@ func (b *LaunchJob) apply(s *state, who string) Result {
 		return refused(s.index, err)
 	}
 	s.stopBrokenRuns(parent, who) // A run may have broken since the parent was changed.
+	jobs.Unplaced = s.unplacedRun(b.Name)
 	noted, child, err := s.jobs.launches.Launch(&b.Request, parent, jobs, s.time())
 	if err != nil {
 		return refused(s.index, err)
@@ -86,6 +88,20 @@ func (s *state) stopBrokenRuns(parent *api.Job, who string) {
 			s.stopJob(&StopJob{Name: name}, who)
 		}
 	}
+}
+
+// unplacedRun returns the latest run of a job if the scheduler has found no node for it, or "".
+func (t *tables) unplacedRun(parent string) (found string) {
+	t.jobs.launches.Each(parent, func(name string) bool {
+		if run := t.jobs.get(name); !run.current().Stopped && t.counters(run.handle).live == 0 {
+			e := t.evaluations.get(t.counters(run.handle).open)
+			if e != nil && slices.ContainsFunc(e.Explanations, func(x api.Explanation) bool { return x.NoNodeFits() }) {
+				found = name
+			}
+		}
+		return false
+	})
+	return found
 }
 
 // brokenRun reports whether an unfinished run keeps failing or can't be placed.

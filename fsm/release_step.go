@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/fsm/deployment"
 )
 
 // startRelease launches a task's release step and records it in d, which the caller must store. It returns false if the
@@ -102,10 +103,17 @@ func errHeld(j *api.Job) error {
 }
 
 func (s *state) continueAfterRelease(row *job) {
-	if d := s.deployments.Newest(row.name); d != nil && d.Status == api.DeploymentRunning {
+	switch d := s.deployments.Newest(row.name); {
+	case d == nil:
+	case d.Status == api.DeploymentRunning:
 		next := *d
 		next.ProgressAt = s.time()
 		s.putDeployment(&next)
+	case d.Status == api.DeploymentFailed && api.HasReason(d.Reason, api.ReasonNotReleased): // The step was retried.
+		resume := api.DeploymentAction{Action: api.DeploymentResume}
+		if next, err := deployment.ApplyAction(d, resume, s.deploymentInputs(d, d.By)); err == nil {
+			s.putDeployment(next)
+		}
 	}
 	if !row.current().Stopped {
 		s.evaluate(row, api.CauseOneOff, "", nil)

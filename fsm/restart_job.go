@@ -35,11 +35,8 @@ func (b *RestartJob) apply(s *state, who string) Result {
 		missing = s.missingStickyDisks(row, b.Task, slots)
 	}
 	// A deployment can't finish while an instance waits for its disk.
-	if d := s.deployments.Newest(row.name); d != nil && d.Status.Active() && len(missing) == 0 {
-		return refused(s.index, api.Errorf(api.CodeConflict,
-			"version %d of job %.80q is being deployed, so its instances are already being replaced. Wait for the "+
-				"deployment to finish, or mark it as failed",
-			d.Version, row.name))
+	if err := checkRestartAfter(s.deployments.Newest(row.name)); err != nil && len(missing) == 0 {
+		return refused(s.index, err)
 	}
 	completed, err := s.checkRestartSelection(row, b.Task, slots)
 	if err != nil {
@@ -62,6 +59,22 @@ func (b *RestartJob) apply(s *state, who string) Result {
 		s.abandonStickyDisk(d)
 	}
 	return r
+}
+
+// checkRestartAfter returns an error if a restart would overrule the job's latest deployment, which may be nil.
+func checkRestartAfter(d *api.Deployment) error {
+	switch {
+	case d == nil:
+	case d.Status.Active():
+		return api.Errorf(api.CodeConflict,
+			"version %d of job %.80q is being deployed, so its instances are already being replaced. Wait for the "+
+				"deployment to finish, or mark it as failed", d.Version, d.Job)
+	case d.Status == api.DeploymentFailed && api.HasReason(d.Reason, api.ReasonMoreErrors):
+		return api.Errorf(api.CodeConflict,
+			"version %d of job %.80q failed too many requests, and a restart would roll it out. Go back with "+
+				"'cube task revert %[2]s', or try it again with 'cube deployment resume %[2]s'", d.Version, d.Job)
+	}
+	return nil
 }
 
 // checkRestartSelection returns an error if the job cannot be restarted now, and reports whether all selected instances

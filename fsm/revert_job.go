@@ -33,13 +33,14 @@ func (b *RevertJob) apply(s *state, who string) Result {
 	if err != nil {
 		return refused(s.index, err)
 	}
-	spec := *row.versions[pos].job
+	target, _ := s.WithDataPasswords(row.versions[pos].job)
+	spec := *target
 	if slices.Contains(b.Forbidden, spec.Version) {
 		return refused(s.index, api.Errorf(api.CodeForbidden,
 			"you are not allowed to revert to version %d because it uses the raw_exec driver, an exposed port, a "+
 				"wildcard host or a volume that was not created for the job's namespace", spec.Version))
 	}
-	// Only check that the secrets still exist. The old job version keeps the values that it was deployed with.
+	// Only check that the secrets still exist. The old job version keeps the other values that it had.
 	if _, err := s.PinSecrets(&spec); err != nil {
 		return refused(s.index, err)
 	}
@@ -139,6 +140,10 @@ func (s *state) revertFailed(d *api.Deployment) {
 	if s.LacksImage(&spec) {
 		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertNoImage))
 		return
+	}
+	if !api.SameExceptSecrets(current, &spec) { // Otherwise, the new password is what has failed.
+		withPasswords, _ := s.WithDataPasswords(&spec)
+		spec.Tasks = withPasswords.Tasks
 	}
 	var lost string
 	if spec.Tasks, lost = s.withRestrictionsOf(&spec, current); lost != "" {

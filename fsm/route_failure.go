@@ -92,16 +92,25 @@ func trustedEdges(nodes iter.Seq2[*api.Node, api.Resources], allowed func(node s
 	return ids
 }
 
-// siteIsDown reports whether a route of the given version of a job serves nobody.
+// siteIsDown reports whether a task of the given version of a job has routes, but serves nobody. If it only fails on
+// some routes, the edges' samples show which.
 func (s *state) siteIsDown(j *api.Job) bool {
 	row := s.jobs.get(j.Name)
-	return anyDown(row.failures) || slices.ContainsFunc(j.Tasks, func(t *api.Task) bool {
-		down := len(t.Routes) > 0 && t.Count > 0
-		s.eachOfJob(row.handle, func(a allocation) bool {
-			down = down && !(s.names[a.task] == t.Name && a.wanted() && a.health == api.HealthHealthy)
-			return down
+	works := func(r api.Route) bool {
+		return !slices.ContainsFunc(row.failures, func(f api.RouteFailure) bool {
+			return f.Down && (f.Route == r.Pattern() || f.Cause == api.OutcomeUnreachable)
 		})
-		return down
+	}
+	return slices.ContainsFunc(j.Tasks, func(t *api.Task) bool {
+		if len(t.Routes) == 0 || t.Count == 0 {
+			return false
+		}
+		healthy := false
+		s.eachOfJob(row.handle, func(a allocation) bool {
+			healthy = healthy || s.names[a.task] == t.Name && a.wanted() && a.health == api.HealthHealthy
+			return !healthy
+		})
+		return !healthy || !slices.ContainsFunc(t.Routes, works)
 	})
 }
 

@@ -41,3 +41,19 @@ func TestRoutesThatAreOffOnPurposeDoNotFail(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyASiteThatIsDownEverywhereNeedsRepair(t *testing.T) {
+	down := func(route string) api.RouteFailure {
+		return api.RouteFailure{Route: route, Cause: api.OutcomeError, Percent: 100, Down: true}
+	}
+	for _, failures := range [][]api.RouteFailure{{down("a.test/x")}, {down("a.test"), down("a.test/x")}} {
+		c := newCluster(t)
+		c.nodes("n1")
+		c.ok(submitRouted("site", "a.test", "a.test/x"))
+		c.report(c.run("site", 1, "n1")[0], api.PhaseRunning,
+			func(s *api.AllocationStatus) { s.Health = api.HealthHealthy })
+		c.ok(&SetRouteFailures{"site", failures})
+		c.ok(submitRouted("site", "a.test", "a.test/x", "b.test"))
+		equal(t, "repair", c.m.Snapshot().Deployment("site").Repair, len(failures) == 2)
+	}
+}

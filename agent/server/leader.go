@@ -56,6 +56,7 @@ func (s leader) Lead(l *replica.Leadership) error {
 	s.clockService.Lead(l)
 	s.keyService.Lead(l)
 	s.schedulingService.Lead(l)
+	s.imageService.Lead(l)
 	s.ingressService.Lead(l)
 	s.volumeService.Lead(l, s.volumeBackupService)
 	s.memberService.Lead(l)

@@ -213,7 +213,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 		s.volumeBackupService, s.imageService)
 	s.statusService = status.New(s.core, s.roster, s.peerService, s.keyService, s.dispatchService, s.schedulingService,
 		s.imageService, s.ingressService, s.memberService, status.Config{
-			Reporters:   []status.Reporter{s.backupService, s.notifyService, s.refusalService},
+			Reporters:   []status.Reporter{s.backupService, s.notifyService, s.refusalService, s.imageService},
 			Configured:  []status.Configured{s.backupService, s.notifyService, s.nodeService, s.rebalanceService},
 			MeasureHost: c.MeasureHost, DataDir: c.DataDir, RaftMultiplier: c.RaftMultiplier, Dev: c.Dev})
 }

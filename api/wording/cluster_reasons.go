@@ -12,6 +12,7 @@ import (
 var clusterTexts = map[api.ReasonCode]string{
 	api.ReasonRouteRecovered: "{1} has stopped failing",
 	api.ReasonAwaitRequests:  "checking how the new version answers requests",
+	api.ReasonStillFailing:   "not marked as stable, because {1} fails more requests than version {2} did",
 	api.ReasonMoreErrors:     "the new version of {1} failed {2} of {3} requests, while the old one failed {4}%",
 
 	api.ReasonText: "{1}",
@@ -22,6 +23,7 @@ var clusterTexts = map[api.ReasonCode]string{
 	api.ReasonTooManyLaunches: "{1} earlier runs have not finished",
 	api.ReasonNamespaceFull:   "namespace {1} has reached its limit of stored data",
 	api.ReasonJobExists:       "job {1} already exists",
+	api.ReasonRunNotPlaced:    "{1} is still waiting for a node",
 	api.ReasonJobStillRuns:    "{1} is still running",
 
 	api.ReasonSecretChanged: "secret {1} changed to version {2}",

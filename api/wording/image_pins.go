@@ -34,3 +34,43 @@ func TagHeld(job, image string) api.Problem {
 			image, job),
 		"To update it, run the file with -pull.")
 }
+
+// MixedImagesHint says how to get the same code on every node.
+const MixedImagesHint = "Upload the image with 'cube image push'. If it is in a registry, run the task file with -pull."
+
+// MixedImages says where two copies of an image are.
+func MixedImages(c *[2]api.NodeImage) string {
+	return fmt.Sprintf("%.20s on %s, but %.20s on %s", api.ShortDigest(c[0].ID), c[0].Node, api.ShortDigest(c[1].ID),
+		c[1].Node)
+}
+
+// MixedImagesProblem describes a version whose instances run different copies of an image.
+func MixedImagesProblem(job string, c *[2]api.NodeImage) api.Problem {
+	hint := MixedImagesHint
+	if c[0].Node == c[1].Node {
+		hint = "To run the newer one everywhere, run 'cube task restart " + job + "'."
+	}
+	return jobProblem(job, api.SeverityWarning, "Instances run different code",
+		"Image "+c[0].Image+" is "+MixedImages(c), hint)
+}
+
+// TagMissing warns that a registry doesn't show a tag that is new to the job.
+func TagMissing(job, image string) api.Problem {
+	return JobWarning(job, fmt.Sprintf("cannot look up image %s: it doesn't exist, or needs a login", image),
+		"Only nodes that already have it can start it.")
+}
+
+// Downgrades warns about the tasks with data that a revert gives another image.
+func Downgrades(current, target *api.Job) (found []api.Problem) {
+	for _, t := range target.Tasks {
+		// An app with uploads has data too, but it has a route or a release step, and is what users mean to revert.
+		now := current.Task(t.Name)
+		if now != nil && now.Image != t.Image && t.KeepsData() && len(t.Routes) == 0 && t.Release == nil {
+			found = append(found, JobWarning(current.Name,
+				fmt.Sprintf("task %q has data, and goes back to image %s", t.Name, api.ShortImage(t.Image)),
+				fmt.Sprintf("If it can't read the newer data, run 'cube task revert %s %d'.", current.Name,
+					current.Version)))
+		}
+	}
+	return found
+}

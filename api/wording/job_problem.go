@@ -215,7 +215,8 @@ func DeploymentProblem(d *api.Deployment) api.Problem {
 	case api.DeploymentFailed:
 		retry := "To try again, run " + command("resume") + "."
 		if api.HasReason(d.Reason, api.ReasonMoreErrors) {
-			retry = "To deploy it anyway, set ignore_errors = true in the update block."
+			retry = "Run 'cube task logs " + d.Job + "' to find the cause. " +
+				"If the errors are expected, set ignore_errors = true in the update block."
 		}
 		return jobProblem(d.Job, api.SeverityError, update+" failed", "The deployment stopped: "+Reason(d.Reason),
 			retry)

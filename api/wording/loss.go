@@ -67,13 +67,20 @@ func Loss(l *api.Loss) string {
 		return fmt.Sprintf("the data that %s has in its sticky disk would leave the cluster with %s. To keep it, "+
 			"drain the node while it is up and the job is running", d.Instance, d.NodeName)
 	case api.LossPassword:
-		return fmt.Sprintf("%s has data, and uses secret %q as a password or key. A database keeps its password in "+
+		source := cmp.Or(l.Variable, fmt.Sprintf("secret %q", l.Secret))
+		return fmt.Sprintf("%s has data, and uses %s as a password or key. A database keeps its password in "+
 			"its data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL "+
-			"with ALTER USER", d.Instance, l.Secret)
+			"with ALTER USER", d.Instance, source)
 	case api.LossSecondWriter:
 		return secondWriter(l)
 	}
 	return discardedImageData(l)
+}
+
+// PasswordKept says that a revert leaves a secret as it is.
+func PasswordKept(job, secret string) api.Problem {
+	return JobWarning(job, fmt.Sprintf("secret %q keeps its current value, because a task with data uses it", secret),
+		"If that task needs the earlier value, run 'cube secret revert "+secret+"'.")
 }
 
 // SecretUnderData warns that a task with data gets a new value of a secret that doesn't look like a password.

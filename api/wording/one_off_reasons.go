@@ -19,6 +19,7 @@ var oneOffTexts = map[api.ReasonCode]string{
 	api.ReasonReleaseReadOnly: "volume {1} is read-only for the release step, because the instance writes to it. " +
 		"To stop the instance and write instead, add volumes = [\"{1}\"] to the release block",
 	api.ReasonReleaseWillRun:  "The release step runs first",
+	api.ReasonLaunchWillWait:  "this version only runs after the release step of {1}, which has the same code",
 	api.ReasonReleaseWillHold: "It waits for the release step of {1}, which has the same code",
 	api.ReasonReleaseWillStop: "expect downtime, because it writes to volume {1} in place of the instance",
 	api.ReasonVolumesLent:     "{1} stays stopped while {2} writes to its volumes",

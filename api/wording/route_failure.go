@@ -21,6 +21,8 @@ func RouteFailure(f api.RouteFailure) string {
 		return share + " to edge " + f.Edge + " are refused there"
 	case api.OutcomeNoInstance:
 		return share + " fail, because no instance is healthy"
+	case api.OutcomeNoEdge:
+		return "requests probably fail, because every edge node is down"
 	}
 	return share + " get no answer from the program"
 }
@@ -48,6 +50,8 @@ func RouteFailureProblem(job string, failures []api.RouteFailure) api.Problem {
 		hint = "Run 'cube route', and read the edge's log on " + worst.Edge + "."
 	case api.OutcomeNoInstance:
 		hint = "To see why, run 'cube task explain " + job + "'."
+	case api.OutcomeNoEdge:
+		hint = "Bring " + worst.Edge + " back, or run 'cube node edge NODE' and point your DNS records to that node."
 	}
 	return jobProblem(job, api.SeverityError, "Requests to "+api.FirstOf(names, 2)+" are failing",
 		"At "+worst.Route+", "+RouteFailure(worst), hint)

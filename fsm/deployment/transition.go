@@ -171,7 +171,9 @@ func Apply(old *api.Deployment, m *Step, f Inputs) *api.Deployment {
 }
 
 // Proven reports whether a successful deployment actually verified the new version. At least one instance must have
-// become healthy. The version is not proven if any task was scaled to 0 before it had a healthy instance.
+// become healthy. The version is not proven if any task was scaled to 0 before it had a healthy instance, or if
+// it only passed because the version before it was broken too.
 func Proven(d *api.Deployment) bool {
-	return d.Healthy > 0 && !slices.ContainsFunc(d.Tasks, func(t api.DeploymentTask) bool { return t.Unproven })
+	return d.Healthy > 0 && !api.HasReason(d.Reason, api.ReasonStillFailing) &&
+		!slices.ContainsFunc(d.Tasks, func(t api.DeploymentTask) bool { return t.Unproven })
 }

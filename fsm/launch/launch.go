@@ -30,6 +30,8 @@ type Jobs struct {
 	Finished func(name string) bool
 	Job      func(name string) *api.Job // Job returns the current version of the job.
 	NoRoom   error                      // NoRoom is set if the namespace can't store another run.
+	// Unplaced is the latest run, if no node can take it. More would pile up unnoticed, and then start all at once.
+	Unplaced string
 	// Released is the version that runs while the parent waits for a release step. If it is nil, nothing runs then.
 	Released *api.Job
 }
@@ -66,6 +68,8 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 		note = api.NewReason(api.ReasonTooManyLaunches, api.MaxUnfinished)
 	case parent.Held() && jobs.Released == nil:
 		note = api.NewReason(api.ReasonNotReleased, parent.Holds[0].Step(parent.Name))
+	case jobs.Unplaced != "":
+		note = api.NewReason(api.ReasonRunNotPlaced, jobs.Unplaced)
 	case jobs.NoRoom != nil:
 		note = api.NewReason(api.ReasonNamespaceFull, parent.Namespace())
 	}

@@ -4,6 +4,7 @@
 package launch
 
 import (
+	"maps"
 	"slices"
 
 	"cube/api"
@@ -146,7 +147,10 @@ func (t *Table) Parents(keep int) (out []string) {
 // childOf builds a child job from parent.
 func (jobs Jobs) childOf(parent *api.Job, name string, origin api.Reason) *api.Job {
 	if parent.Held() {
-		parent = jobs.Released
+		secrets := api.SecretVersions{} // Only the code is held back.
+		maps.Copy(secrets, jobs.Released.SecretVersions())
+		maps.Copy(secrets, parent.SecretVersions())
+		parent = jobs.Released.WithSecretVersions(secrets)
 	}
 	spec := *parent
 	spec.Name = name

@@ -46,6 +46,10 @@ func TestWhichSubmissionsFollowATag(t *testing.T) {
 		o.registry.setDown(true)
 		submit(task("web", "app:latest", ""), api.PullDefault, first, "it stays at "+api.ShortDigest(first.digest))
 
+		if said := o.cube("task inspect web"); !strings.Contains(said.err, "app:latest@"+first.digest) {
+			o.t.Errorf("inspect doesn't name the digest: %+v", said)
+		}
+
 		// A database keeps its image, also across a typo, and so does the rest of its file.
 		const volume = `volume "data" { destination = "/data" }`
 		db, file := o.newest["db:1"], task("db", "db:1", volume)+task("dump", "db:1", "")
@@ -54,6 +58,9 @@ func TestWhichSubmissionsFollowATag(t *testing.T) {
 		submit(task("db", "db:typo", volume), api.PullDefault, nil, "cannot look up image db:typo")
 		submit(file, api.PullDefault, db, "-pull")
 		submit(file, api.PullAll, o.newest["db:1"], "")
+		if said := o.cube("task revert db"); !strings.Contains(said.err, `task "db" has data, and goes back to image`) {
+			o.t.Errorf("a revert of the database: %+v", said)
+		}
 
 		// A job without a digest gets one when its instances are replaced anyway, or when its tag moves.
 		for _, name := range []string{"edited", "moved"} {

@@ -9,6 +9,7 @@ import (
 
 	"cube/agent/server/notify"
 	"cube/api"
+	"cube/client/driver"
 	"cube/internal/memnet"
 )
 
@@ -152,5 +153,44 @@ func TestHungRunIsAProblem(t *testing.T) {
 		c.shows("dump", api.JobBlocked, "was not started", time.Minute)
 		c.shows("dump", api.JobWaiting, "", 160*time.Second)
 		chat.accepts("ops", 0, "Job dump: ")
+	})
+}
+
+func TestRunsThatFitNowhereBlockTheirSchedule(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 1, 1)
+		c.NodesReady(1, time.Minute)
+		report := func(cpu string) {
+			c.Submit(fakeTask("report", `type = "batch"`, `periodic { crons = ["* * * * *"] }`,
+				`config { run_for = "1s" }`, "resources { cpu = "+cpu+" }"))
+		}
+		report("1000")
+		c.shows("report", api.JobBlocked, "is still waiting for a node", 4*time.Minute)
+		report("0.1")
+		c.shows("report", api.JobWaiting, "", 2*time.Minute)
+	})
+}
+
+func TestHeldRunsGetNewSecrets(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := oneOffs{New(t, 1, 1), "shop"}
+		c.NodesReady(1, time.Minute)
+		o := &operator{Cluster: c.Cluster}
+		file := strings.Replace(shopWithOtherJobs, "periodic", "env = { T = secret(\"token\") }\nperiodic", 1)
+		for i, exit := range []driver.Exit{{}, {Code: 1}} {
+			o.stdin = "old"
+			o.cube("secret set token")
+			c.Submit(fmt.Sprintf(file, fmt.Sprint("shop:", i)))
+			c.exit(c.step(uint64(i+1)), exit)
+			o.pause(30)
+		}
+		o.stdin = "new"
+		o.cube("secret set token")
+		r, err := c.Up().DispatchJob(t.Context(), "invoices", api.DispatchRequest{}, api.WriteMeta{})
+		c.must(r, err)
+		run := oneOffs{c.Cluster, r.Jobs[0].Name}.await("it exists", func(*api.JobStatus) bool { return true }).Job
+		if run.Tasks[0].Image != "shop:0" || run.SecretVersions()["token"] != 2 {
+			t.Errorf("the run has %s and the secrets %v", run.Tasks[0].Image, run.SecretVersions())
+		}
 	})
 }

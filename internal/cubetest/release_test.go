@@ -393,6 +393,21 @@ func TestReleaseStepGuardsTheOtherJobsOfItsFile(t *testing.T) {
 		c.Submit(fmt.Sprintf(shopWithOtherJobs, "shop:3"))
 		c.exit(c.step(4), driver.Exit{})
 		othersRun("shop:3", 3)
+
+		// Retrying the step also retries what it has held up.
+		file := strings.Replace(fmt.Sprintf(shopWithOtherJobs, "shop:4"), "auto_revert = true", "", 1)
+		plan, err := c.Up().PlanJobs(t.Context(), api.Submission{Source: file})
+		if !strings.Contains(fmt.Sprint(plan), "only runs after the release step of shop") {
+			t.Errorf("the plan doesn't say that the periodic job waits: %+v, %v", plan, err)
+		}
+		c.Submit(file)
+		c.exit(c.step(5), driver.Exit{Code: 1})
+		mailer.deployment(api.DeploymentFailed, "")
+		c.must(c.Up().ChangeDeployment(t.Context(), c.deployment(api.DeploymentFailed, "").Deployment.ID,
+			api.DeploymentAction{Action: api.DeploymentResume}, api.WriteMeta{}))
+		c.exit(c.step(5), driver.Exit{})
+		othersRun("shop:4", 4)
+		mailer.deployment(api.DeploymentSuccessful, "")
 	})
 }
 

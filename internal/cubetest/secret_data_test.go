@@ -1,10 +1,13 @@
 package cubetest
 
 import (
+	"errors"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
+	"cube/api"
 	"cube/internal/memnet"
 )
 
@@ -34,14 +37,52 @@ func TestSecretChangesUnderData(t *testing.T) {
 				env    = { SMTP_PASSWORD = secret("smtp-password") }
 			}
 		}`)
+		o.Submit(fakeTask("reports", `env = { DB = secret("in-env"), SMTP = secret("smtp-password") }`))
 		o.pause(30)
 		expect("new", "secret set in-env", 1, "Nothing was changed. To go ahead, add -accept-loss shop")
 		expect("new", "secret set in-file", 1, "Change it in the database first")
 		expect("old", "secret set in-env", 0, "")
 		expect("new", "secret set smtp-password", 0, "")
 		expect("new", "secret set license", 0, `task "db" has data`)
+		snapshot := t.TempDir() + "/snapshot"
+		o.cube("operator snapshot save " + snapshot)
 		expect("new", "secret set -accept-loss shop in-env", 0, "")
+		expect("", "operator snapshot restore -yes "+snapshot, 1, "-accept-loss shop")
+		for _, job := range []string{"shop", "reports"} {
+			expect("", "task revert "+job+" 1", 0, `secret "in-env" keeps its current value`)
+			status, _, err := o.Up().Job(t.Context(), job, api.Query{})
+			o.Servers[0].check(err)
+			if got := status.Job.SecretVersions(); got["in-env"] != 2 || got["smtp-password"] != 1 {
+				t.Errorf("after a revert, %s has the versions %v", job, got)
+			}
+		}
 		expect("", "task stop shop", 0, "")
 		expect("", "secret revert in-env", 1, "-accept-loss shop")
+		o.Servers[0].check(o.Up().DeleteSecret(t.Context(), "in-file", api.WriteMeta{}))
+		expect("new", "secret set in-file", 1, "-accept-loss shop")
+	})
+}
+
+func TestPasswordChangesInAFile(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		o, dir := &operator{Cluster: New(t, 1, 1)}, t.TempDir()
+		o.NodesReady(1, time.Minute)
+		for _, step := range []struct{ inFile, inEnv, flags, refused string }{
+			{`DB_PASSWORD = "a"`, "ROOT_PASS=a\nBYPASS=a", "", ""},
+			{`DB_PASSWORD = "a"`, "ROOT_PASS=a\nBYPASS=b", "", ""},
+			{`DB_PASSWORD = "b"`, "ROOT_PASS=a", "", "DB_PASSWORD"},
+			{`DB_PASSWORD = "a"`, "ROOT_PASS=b", "", "ROOT_PASS"},
+			{`DB_PASSWORD = "a"`, "ROOT_PASS=b", "-accept-loss db ", ""},
+			{"", "ROOT_PASS=b\nDB_PASSWORD=a", "", ""},
+		} {
+			file := fakeTask("db", `volume "data" { destination = "/data" }`, `env_file = ".env"`,
+				"env = {"+step.inFile+"}")
+			o.Servers[0].check(errors.Join(os.WriteFile(dir+"/db.hcl", []byte(file), 0o600),
+				os.WriteFile(dir+"/.env", []byte(step.inEnv), 0o600)))
+			s := o.cube("run " + step.flags + dir + "/db.hcl")
+			if (s.code == 0) != (step.refused == "") || !strings.Contains(s.err, step.refused) {
+				t.Fatalf("%+v: got %+v", step, s)
+			}
+		}
 	})
 }

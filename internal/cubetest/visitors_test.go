@@ -194,10 +194,25 @@ func TestFailingRouteIsAProblem(t *testing.T) {
 		s.shows("web", api.JobRunning, "", 40*time.Second)
 
 		s.Clients[0].Crash()
-		got := s.chat.accepts("ops", 5*time.Minute, failing, over, failing, over, "Node n1 is down")
+		got := s.chat.accepts("ops", 5*time.Minute, failing, over, failing, over, "Node n1 is down", failing)
 		if text := got[4].Text; !strings.Contains(text, "Affected: web (web.example.com).") {
 			t.Errorf("the message doesn't name the site: %s", text)
 		}
+	})
+}
+
+func TestJobWithoutAnEdgeIsNotHealthy(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 1, 2)
+		c.makeEdge(c.Clients[0])
+		c.NodesReady(2, time.Minute)
+		c.Submit(routedTask("web", 1, ""))
+		c.shows("web", api.JobRunning, "", time.Minute)
+		c.Clients[0].Crash()
+		time.Sleep(time.Minute)
+		c.shows("web", api.JobUnhealthy, "down", 0)
+		c.Clients[0].Return()
+		c.shows("web", api.JobRunning, "", time.Minute)
 	})
 }
 
@@ -210,6 +225,13 @@ func TestErrorsStopARollout(t *testing.T) {
 		s.deploy(1, 50, "", api.DeploymentFailed)
 		if j, _, _ := s.Up().Job(t.Context(), "web", api.Query{}); j.Summary.Status != api.JobUpdateFailed {
 			t.Errorf("the job is %s", j.Summary.Status)
+		}
+		if said := (&operator{Cluster: s.Cluster}).cube("task restart web"); !strings.Contains(said.err, "revert web") {
+			t.Fatalf("a restart of the rejected version: %+v", said)
+		}
+		s.deploy(1, 45, revert, api.DeploymentSuccessful)
+		if j, _, _ := s.Up().Job(t.Context(), "web", api.Query{}); j.Job.Stable {
+			t.Error("a fix that hasn't helped is stable")
 		}
 		s.deploy(1, 0, revert, api.DeploymentSuccessful)
 		s.deploy(1, 100, revert+"ignore_errors = true", api.DeploymentSuccessful)

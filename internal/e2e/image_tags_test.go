@@ -207,6 +207,7 @@ func (s *tagSite) registryDown() {
 	const everywhere = "count = 2\nconstraint { distinct_hosts = true }"
 	s.does("run", taskFile(s.t, "down", image, everywhere))
 	before := s.runs("down", "one", "one")
+	s.says(1, "it doesn't exist, or needs a login", "task", "plan", taskFile(s.t, "typo", tagRegistry+"typo"))
 	s.withoutRegistries(func() {
 		changed := taskFile(s.t, "down", image, everywhere, `env = { A = "b" }`, "config { force_pull = true }")
 		s.says(1, "nothing was changed", "run", "-pull", changed)
@@ -220,6 +221,8 @@ func (s *tagSite) registryDown() {
 		s.says(0, "local:1 is not from a registry", "run", taskFile(s.t, "local", "local:1", everywhere))
 		s.runs("local", "n1", "n2")
 		s.finds("image-copies local:1")
+		s.comesToSay(patience, "Instances run different code", "task", "status", "local")
+		s.comesToSay(patience, "Image local:1 is ", "status")
 	})
 	s.does("task", "stop", "down")
 	s.does("task", "stop", "local")

@@ -103,9 +103,10 @@ type trafficWatch struct {
 
 // findings sums up the comparisons of a job's tasks.
 type findings struct {
-	worse  api.Reason
-	wait   time.Duration // how long it is worth waiting for more requests
-	active bool          // there is traffic to judge
+	worse    api.Reason
+	unproven api.Reason    // see unprovenReason
+	wait     time.Duration // how long it is worth waiting for more requests
+	active   bool          // there is traffic to judge
 }
 
 func (w *trafficWatch) run(ctx context.Context) {
@@ -145,6 +146,8 @@ func (w *trafficWatch) check(ctx context.Context) (active bool) {
 			Tasks: v.Tasks}
 	case f.worse != "" || !accepts(m) || now.Sub(w.readySince) < f.wait:
 		return f.active
+	case m.To == api.StepSucceed:
+		m.Reason = cmp.Or(f.unproven, m.Reason)
 	}
 	w.loop.log(d, m)
 	if err := w.loop.Apply(&fsm.AdvanceDeployments{Moves: []deployment.Step{*m}}); err != nil {
@@ -178,6 +181,7 @@ func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *api.Depl
 		if c.Worse() && stillFails(next) {
 			f.worse = c.Reason(t.Name)
 		}
+		f.unproven = cmp.Or(f.unproven, unprovenReason(s, d, t.Name, samples, next))
 		switch {
 		case c.Suspect() && stillFails(next):
 			f.wait = suspectWait
@@ -187,6 +191,19 @@ func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *api.Depl
 		f.active = f.active || !complete || f.worse != "" || len(samples) > 0 && samples[0].Age < quietInterval
 	}
 	return f
+}
+
+// unprovenReason is set for a fix that hasn't helped. It may be deployed, but a revert must find the good version.
+func unprovenReason(s *fsm.Snapshot, d *api.Deployment, task string, all, next []api.RequestSample) api.Reason {
+	stable, before := s.RevertTarget(d.Job, ""), s.JobVersion(d.Job, d.Before)
+	if stable == nil || before == nil || before.Stable {
+		return ""
+	}
+	good := slices.DeleteFunc(slices.Clone(all), func(x api.RequestSample) bool { return x.Version != stable.Version })
+	if !rollout.Compare(good, next).Suspect() || !stillFails(next) {
+		return ""
+	}
+	return api.NewReason(api.ReasonStillFailing, task, stable.Version)
 }
 
 // stillFails reports whether a request has failed in the last seconds, or among the last few.

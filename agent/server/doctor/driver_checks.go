@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 // engines returns the nodes whose container engine has responded.
@@ -136,22 +137,17 @@ func checkMovedTags(f *Facts, found *findings) {
 	}
 }
 
-// checkImageCopies compares the images that have no digest. Those for different architectures always differ.
+// checkImageCopies compares the images that have no digest. Unlike the status, it includes those that don't run yet.
 func checkImageCopies(f *Facts, found *findings) {
 	mixed := warning("Different images have the same name", "The instances of one version may run different code.",
-		"Upload the image with 'cube image push'. If it is in a registry, run the task file with -pull.")
-	type key struct{ image, architecture string }
-	first, where, reported := map[key]api.ImageCopy{}, map[key]string{}, map[key]bool{}
+		wording.MixedImagesHint)
+	var copies api.ImageCopies
+	reported := map[string]bool{}
 	for _, m := range responding(f.Nodes) {
 		for _, c := range m.Facts.ImageCopies {
-			architecture, _ := m.Node.Attribute("attr.cpu.arch")
-			k := key{c.Image, architecture}
-			if other, seen := first[k]; !seen {
-				first[k], where[k] = c, m.Name
-			} else if other.Content != c.Content && !reported[k] {
-				reported[k] = true
-				found.add(mixed, c.Image, "%s on %s, but %s on %s", api.ShortDigest(other.ID), where[k],
-					api.ShortDigest(c.ID), m.Name)
+			if conflict := copies.Add(m.Node, c); conflict != nil && !reported[c.Image] {
+				reported[c.Image] = true
+				found.add(mixed, c.Image, "%s", wording.MixedImages(conflict))
 			}
 		}
 	}

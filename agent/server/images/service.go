@@ -57,6 +57,7 @@ type Service struct {
 	copied    signal.Broadcast
 	index     *imageIndex
 	fallback  LayerSource
+	mixed     replica.LeaderLocal[*mixedImages]
 }
 
 // New returns the service. The caller must call FallBackTo and run Maintain.

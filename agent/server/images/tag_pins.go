@@ -210,6 +210,8 @@ func (u *tagUse) warnings(digest string, l lookup) []api.Problem {
 	switch job, image := u.job.Name, *u.image; {
 	case api.CodeOf(l.err) == api.CodeNotSupported, l.machines == 0 && !api.TraitsOf(u.task.Driver).NeedsImage:
 		return nil
+	case api.CodeOf(l.err) == api.CodeNotFound && digest == "":
+		w = wording.TagMissing(job, image)
 	case l.err != nil:
 		w = wording.TagUnknown(job, image, digest, l.err.Error())
 	case l.digest == "" && l.machines > 1:

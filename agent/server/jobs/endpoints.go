@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -124,7 +125,7 @@ func (s *Service) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary,
 					summary.Unconfirmed = unconfirmed[j.Name]
 					summary.Refusal = refusals.Worst(j.Name)
 					summary.BackupProblem = s.worstDataProblem(ctx, snapshot, j)
-					summary.WorkProblem = workProblem(snapshot, j, &summary)
+					summary.WorkProblem = cmp.Or(workProblem(snapshot, j, &summary), s.images.MixedImages(j.Name))
 					out = append(out, &summary)
 				}
 			}
@@ -165,7 +166,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 				status.Routes = s.ingress.RouteViews(snapshot, job, s.ingress.EdgeViews(snapshot))
 			}
 			status.Summary.Unconfirmed = s.unconfirmed(snapshot, name)
-			status.Summary.WorkProblem = workProblem(snapshot, job, &status.Summary)
+			status.Summary.WorkProblem = cmp.Or(workProblem(snapshot, job, &status.Summary), s.images.MixedImages(name))
 			status.Releases = releaseStatus(snapshot, job)
 			status.Autoscaling = s.autoscale.AutoscaleStatus(job)
 			status.LostSecrets = s.secrets.LostSecrets(snapshot, job)

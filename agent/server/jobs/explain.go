@@ -118,7 +118,7 @@ func problemsFirst(row api.AllocationRow) int {
 }
 
 // namesWarnings describes the first few nodes on which the job's containers can't reach services by name.
-func namesWarnings(snapshot *fsm.Snapshot, job *api.Job) (warnings []string) {
+func namesWarnings(snapshot *fsm.Snapshot, job *api.Job) (warnings []api.Problem) {
 	const limit = 5
 	usesNames := func(t *api.Task) bool { return t.Driver == api.DefaultDriver || api.TraitsOf(t.Driver).Sandboxed }
 	seen := map[string]bool{}
@@ -128,7 +128,7 @@ func namesWarnings(snapshot *fsm.Snapshot, job *api.Job) (warnings []string) {
 		}
 		seen[row.Node] = true
 		if n := snapshot.Node(row.Node); n != nil && n.Attributes["names.trouble"] != "" && len(warnings) < limit {
-			warnings = append(warnings, n.Name+": "+n.Attributes["names.trouble"])
+			warnings = append(warnings, wording.JobWarning(job.Name, n.Name+": "+n.Attributes["names.trouble"], ""))
 		}
 	}
 	return warnings

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -43,7 +44,7 @@ type inspector struct {
 	wasFine, fine map[string]uint64
 }
 
-// problems returns the problems of all jobs, highest priority first.
+// problems returns the problems of all jobs, highest priority first, and then those that visitors notice.
 func (in *inspector) problems() (found []OwnedProblem) {
 	launched := map[string]int{} // maps a parent job to its index in found
 	for j := range in.Jobs() {
@@ -59,7 +60,10 @@ func (in *inspector) problems() (found []OwnedProblem) {
 		launched[j.Parent] = len(found)
 		found = append(found, OwnedProblem{p, j.Name, j.Priority})
 	}
-	slices.SortStableFunc(found, func(a, b OwnedProblem) int { return b.priority - a.priority })
+	suffers := func(p OwnedProblem) int { return min(1, len(in.RouteFailures(p.Owner))) }
+	slices.SortStableFunc(found, func(a, b OwnedProblem) int {
+		return cmp.Or(b.priority-a.priority, suffers(b)-suffers(a))
+	})
 	return found
 }
 
@@ -156,7 +160,7 @@ func (in *inspector) scanInstances(j *api.Job,
 		status, _ := in.AllocationStatusOf(row.ID)
 		group := &slow
 		switch {
-		case in.isFailing(j, &status):
+		case in.hasCrashed(j, &row):
 			group = &failing
 		case ready || !row.Live():
 			continue
@@ -189,15 +193,15 @@ func matters(j *api.Job, summary *api.JobSummary, row *api.AllocationRow) bool {
 	return row.Live() || row.FailedPermanently() && (summary.Counts.Failed > 0 || summary.Status == api.JobUpdateFailed)
 }
 
-func (in *inspector) isFailing(j *api.Job, s *api.AllocationStatus) bool {
-	sinceExit := in.now.Sub(time.UnixMilli(s.FinishedAt))
-	switch {
-	case s.Phase == api.PhaseFailed:
-		return !j.Type.Completes() || s.FinishedAt == 0 || sinceExit < failedBatchMemory
-	case s.Phase == api.PhaseRunning:
-		return s.Failure != api.FailureNone && sinceExit < api.CrashMemory
+// hasCrashed is api.Allocation.Crashing, except that a batch job's failure is forgotten after a while.
+func (in *inspector) hasCrashed(j *api.Job, row *api.AllocationRow) bool {
+	if row.Failure == api.FailureNone && row.Phase != api.PhaseFailed {
+		return false // Building an allocation is too slow for a large job that is starting.
 	}
-	return s.Failure != api.FailureNone
+	a, _ := in.Allocation(row.ID)
+	forgotten := j.Type.Completes() && a.Phase == api.PhaseFailed && !a.FinishedAt.IsZero() &&
+		in.now.Sub(a.FinishedAt) >= failedBatchMemory
+	return a.Crashing(in.now) && !forgotten
 }
 
 // unplaced returns why the scheduler can't place all of the job's instances. It returns nil if they can be placed or

@@ -67,6 +67,10 @@ func releaseStatus(snapshot *fsm.Snapshot, job *api.Job) (out []api.ReleaseStatu
 func forecastReleases(f *api.Forecast, snapshot *fsm.Snapshot, jobs []*api.Job) {
 	for i, j := range jobs {
 		pending := j.PendingReleases(snapshot.Versions(j.Name))
+		if j.Launches() && len(j.Holds) > 0 { // Its forecast has no tasks.
+			f.Jobs[i].RawMessage = api.JoinReasons(f.Jobs[i].RawMessage,
+				api.NewReason(api.ReasonLaunchWillWait, j.Holds[0].Step(j.Name)))
+		}
 		for k := range f.Jobs[i].Tasks {
 			task := &f.Jobs[i].Tasks[k]
 			if !slices.Contains(pending, task.Task) {

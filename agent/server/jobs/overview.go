@@ -17,18 +17,21 @@ func (s *Service) JobOverview(ctx context.Context, name string, q api.Query) (*a
 	q.Wait = min(cmp.Or(q.Wait, ProblemRefresh), ProblemRefresh)
 	return readJob(ctx, s, name, q, func(snapshot *fsm.Snapshot, job *api.Job) (*api.JobOverview, error) {
 		problem := cmp.Or(problemOf(s.newJobInspector(snapshot), job), s.worstDataProblem(ctx, snapshot, job),
-			wording.UnconfirmedProblem(name, s.unconfirmed(snapshot, name)))
+			wording.UnconfirmedProblem(name, s.unconfirmed(snapshot, name)), s.images.MixedImages(name))
 		o := &api.JobOverview{JobRow: jobRow(snapshot, job, problem), SubmittedBy: job.SubmittedBy,
 			Origin: wording.Reason(job.Provenance()), Tasks: taskOverviews(snapshot, job),
 			Deployment: deployments.View(snapshot, snapshot.Deployment(name)), Periodic: job.Periodic,
-			Parameterized: job.Parameterized, Warnings: s.secrets.LostSecrets(snapshot, job)}
+			Parameterized: job.Parameterized}
+		for _, lost := range s.secrets.LostSecrets(snapshot, job) {
+			o.Warnings = append(o.Warnings, wording.JobWarning(name, lost, ""))
+		}
 		o.Refusals = s.refusals.Explainer(ctx, snapshot).All(job)
 		if target := snapshot.RevertTarget(name, ""); target != nil {
 			o.RevertTo = target.Version
 		}
 		if l := job.Launched; l != nil && l.Note != "" && job.Periodic != nil {
-			o.Warnings = append(o.Warnings,
-				"The run at "+job.Periodic.Local(l.Time)+" was not started: "+wording.Reason(l.Note))
+			o.Warnings = append(o.Warnings, wording.JobWarning(name,
+				"The run at "+job.Periodic.Local(l.Time)+" was not started: "+wording.Reason(l.Note), ""))
 		}
 		if !job.Stopped && len(job.RouteClaims()) > 0 {
 			for _, v := range s.ingress.RouteViews(snapshot, job, s.ingress.EdgeViews(snapshot)) {

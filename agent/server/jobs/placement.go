@@ -57,8 +57,10 @@ func placement(snapshot *fsm.Snapshot, name string, f api.InstanceFilter,
 	if d.Nearest >= 0 {
 		p.Fix = wording.SmallerResources(task, &d.Nodes[d.Nearest])
 	}
-	p.Notes = slices.DeleteFunc(append([]string{d.Limit, d.Advice}, namesWarnings(snapshot, job)...),
-		func(note string) bool { return note == "" })
+	p.Notes = slices.DeleteFunc([]string{d.Limit, d.Advice}, func(note string) bool { return note == "" })
+	for _, w := range namesWarnings(snapshot, job) {
+		p.Notes = append(p.Notes, w.Line())
+	}
 	addCandidates(p, &d, nodesNamed(snapshot, f.Node))
 	p.Summary = wording.FitSummary(&d, p.Fit)
 

@@ -51,7 +51,7 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 				}
 				l := listJob(inspector, j)
 				l.problem = cmp.Or(refusals.Problem(j.Name, l.problem), s.worstDataProblem(ctx, snapshot, j),
-					wording.UnconfirmedProblem(j.Name, unconfirmed[j.Name]))
+					wording.UnconfirmedProblem(j.Name, unconfirmed[j.Name]), s.images.MixedImages(j.Name))
 				page.Statuses[l.status]++
 				if l.problem != nil {
 					page.Problems++

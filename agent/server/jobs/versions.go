@@ -144,6 +144,11 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 	}
 	if err == nil && target != nil {
 		out.Warnings = append(out.Warnings, wording.LostRestrictions(snapshot.Job(name), target)...)
+		out.Warnings = append(out.Warnings, wording.Downgrades(snapshot.Job(name), target)...)
+		_, kept := snapshot.WithDataPasswords(target)
+		for _, secret := range kept {
+			out.Warnings = append(out.Warnings, wording.PasswordKept(name, secret))
+		}
 	}
 	return out, err
 }

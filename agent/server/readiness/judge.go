@@ -118,7 +118,8 @@ func (j *judge) duringDeployment() (api.ReadinessState, string) {
 
 // byInstances judges the version without regard to its deployment.
 func (j *judge) byInstances() (api.ReadinessState, string) {
-	ready, desired, everyNode := j.out.Ready, j.out.Desired, j.Job.Type.EveryNode()
+	ready, desired := j.out.Ready, j.out.Desired
+	everyNode := j.Job.Type.EveryNode()
 	var failure string
 	switch {
 	case everyNode && !j.evaluated() && j.failing == 0: // The scheduler has not chosen the nodes yet.

@@ -62,20 +62,27 @@ func (t *tracker) run(ctx context.Context) error {
 }
 
 func (t *tracker) pass(now time.Time) (loop.Wakeup, error) {
-	wake := loop.Wakeup{Changes: [4]<-chan struct{}{t.received.Wait()}, Pause: time.Second}
+	wake := loop.Wakeup{Changes: [4]<-chan struct{}{t.received.Wait(), t.Watch(fsm.TableNodes),
+		t.Watch(fsm.TableRoutes)}, Pause: time.Second}
 	s := t.Machine.Snapshot()
 	seen, edges := t.sightings(s, now), len(s.TrustedEdges())
 	// Silence only means recovery if some edge could have spoken.
 	informed := edges > 0 && now.Sub(t.started) >= reportLifetime
 	maps.DeleteFunc(t.written, func(_ string, at time.Time) bool { return now.Sub(at) >= refreshInterval })
+	down, anyUp := edgeStates(s)
 	for j := range s.RoutedJobs() {
 		stored, found := s.RouteFailures(j.Name), failuresOf(s, j, seen, edges)
+		if !anyUp && down != "" {
+			found = withoutEdge(s, j, down)
+		}
 		if len(stored)+len(found) == 0 {
 			continue
 		}
 		wake.At = now.Add(rpc.RouteReportInterval)
-		if !informed {
-			found = append(found, stored...)
+		for _, f := range stored {
+			if over := f.Cause == api.OutcomeNoEdge && anyUp; !informed && !over {
+				found = append(found, f)
+			}
 		}
 		slices.SortStableFunc(found, func(a, b api.RouteFailure) int { return cmp.Compare(a.Route, b.Route) })
 		found = slices.CompactFunc(found, func(a, b api.RouteFailure) bool { return a.Route == b.Route })
@@ -88,6 +95,31 @@ func (t *tracker) pass(now time.Time) (loop.Wakeup, error) {
 		t.written[j.Name] = now
 	}
 	return wake, nil
+}
+
+// edgeStates returns the name of an edge node that is down, if any. It skips edges that only listen on loopback.
+func edgeStates(s *fsm.Snapshot) (down string, anyUp bool) {
+	for n := range s.Nodes() {
+		switch {
+		case n.Edge == nil || n.Edge.Local:
+		case n.Status == api.NodeDown:
+			down = cmp.Or(down, n.Name)
+		default:
+			anyUp = true
+		}
+	}
+	return down, anyUp
+}
+
+// withoutEdge returns the failures that no edge is left to report.
+func withoutEdge(s *fsm.Snapshot, j *api.Job, edge string) (found []api.RouteFailure) {
+	for _, c := range j.RouteClaims() {
+		if s.ShouldServe(j.Name, c.Name) {
+			found = append(found,
+				api.RouteFailure{Route: c.Name, Cause: api.OutcomeNoEdge, Percent: 100, Edge: edge, Down: true})
+		}
+	}
+	return found
 }
 
 func (t *tracker) upToDate(job string, stored, found []api.RouteFailure) bool {

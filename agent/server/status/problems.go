@@ -96,6 +96,9 @@ func (s *Service) routeProblems(snapshot *fsm.Snapshot) (found []jobs.OwnedProbl
 		for _, m := range snapshot.Maintenance(j.Name) {
 			add(wording.MaintenanceProblem(j.Name, m))
 		}
+		if !served && len(snapshot.RouteFailures(j.Name)) > 0 {
+			continue // The job's problem says so.
+		}
 		for _, t := range j.Tasks {
 			for _, r := range t.Routes {
 				if !served {

@@ -85,12 +85,13 @@ func (d *Driver) ImageCopies(ctx context.Context, use api.JobImage) (copies []ap
 		switch i, err := d.inspectImage(ctx, name); {
 		case err == nil:
 			content := sha256.Sum256(fmt.Append(nil, parseTime(i.Created).Unix(), i.RootFS.Layers))
+			runs := func(c container.Summary) bool { return c.ImageID == i.ID }
 			copies = append(copies, api.ImageCopy{Image: use.Image, ID: i.ID, Content: fmt.Sprintf("%x", content),
-				Digests: digestsOf(i, use.Image)})
+				Digests: digestsOf(i, use.Image), Running: slices.ContainsFunc(running, runs)})
 		case !isNotFound(err):
 			return nil, fmt.Errorf("failed to inspect image %s: %s", name, d.reason(err))
 		case name != use.Image: // The containerd image store may forget an image that lost its tag.
-			copies = append(copies, api.ImageCopy{Image: use.Image, ID: name, Content: name})
+			copies = append(copies, api.ImageCopy{Image: use.Image, ID: name, Content: name, Running: true})
 		}
 	}
 	return copies, nil

@@ -68,7 +68,9 @@
     <Failure {error} retry={() => review.check()} />
   {:else if forecast}
     {#each forecast.Jobs as job (job.Name)}<JobPlan {job} />{/each}
-    {#if !forecast.Jobs.some((job) => job.Changed)}
+    {#if forecast.Jobs.some((job) => job.Changed)}
+      <p class="muted small">New images are only looked up in their registries when you run the file.</p>
+    {:else}
       <p class="muted">
         {edited
           ? "Changes to comments and formatting alone don't create a new version."

@@ -99,7 +99,7 @@
               {#snippet actions()}<MaintenanceButton job={name} host={Host} on />{/snippet}
             </Notice>
           {/each}
-          {#each job.Warnings ?? [] as warning}<Notice tone="warning"><Prose text={warning} /></Notice>{/each}
+          {#each job.Warnings ?? [] as warning}<Notice tone="warning"><Prose text={warning.Summary} /></Notice>{/each}
           {#each job.Refusals ?? [] as { Summary, Fix, Incoming }}
             <Notice tone={Incoming ? 'info' : 'warning'}><Prose text="{Summary}: {Fix}" /></Notice>
           {/each}

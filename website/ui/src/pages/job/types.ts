@@ -65,7 +65,7 @@ export interface JobOverview extends JobRow {
   RevertTo?: number;
   Periodic?: { Crons: string[]; TimeZone?: string };
   Parameterized?: { Payload: 'optional' | 'required' | 'forbidden'; MetaRequired?: string[]; MetaOptional?: string[] };
-  Warnings?: string[];
+  Warnings?: Problem[];
   Refusals?: { Summary: string; Fix: string; Incoming?: boolean }[];
 }
 

@@ -1,0 +1,151 @@
+package images
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"cube/agent/server/loop"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+const (
+	// comparePause lets one comparison cover a burst of starts.
+	comparePause = 3 * time.Second
+	// compareRetry is the delay after a node has failed to answer.
+	compareRetry = time.Minute
+	// maxCompared limits the questions about one job. Nobody loads an image by hand on more nodes.
+	maxCompared = 32
+)
+
+// mixedImages finds the jobs whose instances run different code under a name that has no digest. It only asks the nodes
+// of a job whose instances have changed.
+type mixedImages struct {
+	service *Service
+	byJob   atomic.Pointer[map[string]comparison] // never nil, and never modified in place
+}
+
+type comparison struct {
+	index   uint64 // of the job's allocations
+	problem *api.Problem
+	retryAt time.Time // zero if all nodes have answered
+}
+
+// Lead compares the nodes' copies of images that have no digest.
+func (s *Service) Lead(l *replica.Leadership) {
+	m := &mixedImages{service: s}
+	m.byJob.Store(&map[string]comparison{})
+	s.mixed.Set(l, m)
+	l.Go(func(ctx context.Context) error {
+		return loop.Run(ctx, time.Now, func(now time.Time) (loop.Wakeup, error) { return m.pass(ctx, now), nil })
+	})
+}
+
+func (s *Service) comparisons() map[string]comparison {
+	if l := s.replica.Leadership(); l != nil {
+		return *s.mixed.Get(l).byJob.Load()
+	}
+	return nil
+}
+
+// MixedImages returns the problem of a job whose instances run different code, or nil. Only the leader knows.
+func (s *Service) MixedImages(job string) *api.Problem { return s.comparisons()[job].problem }
+
+// AddStatus implements status.Reporter.
+func (s *Service) AddStatus(ctx context.Context, out *api.ClusterStatus) {
+	all := s.comparisons()
+	for _, job := range slices.Sorted(maps.Keys(all)) {
+		if p := all[job].problem; p != nil && api.PermissionsFrom(ctx).Sees(job) {
+			out.Problems = append(out.Problems, *p)
+		}
+	}
+}
+
+func (m *mixedImages) pass(ctx context.Context, now time.Time) loop.Wakeup {
+	r := m.service.replica
+	wake := loop.Wakeup{Pause: comparePause}
+	wake.Changes[0] = r.Watch(fsm.WatchKey{Table: fsm.TableAllocations})
+	snapshot, next := r.Snapshot(), map[string]comparison{}
+	for j := range snapshot.Jobs() {
+		if j.Stopped || j.Type.Completes() || !slices.ContainsFunc(j.Tasks, hasUnpinned) {
+			continue
+		}
+		c := (*m.byJob.Load())[j.Name]
+		index := snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableJobAllocations, Key: j.Name})
+		if c.index != index || !c.retryAt.IsZero() && !now.Before(c.retryAt) {
+			c = m.compare(ctx, snapshot, j)
+			c.index = index
+		}
+		if next[j.Name] = c; !c.retryAt.IsZero() {
+			wake.At = api.Earliest(wake.At, c.retryAt)
+		}
+	}
+	m.byJob.Store(&next)
+	return wake
+}
+
+func hasUnpinned(t *api.Task) bool {
+	return api.TraitsOf(t.Driver).NeedsImage && slices.ContainsFunc(t.ImageNames(), unpinned)
+}
+
+// unpinned leaves out names with runtime variables, which are meant to differ.
+func unpinned(image *string) bool { return *image != "" && !strings.ContainsAny(*image, "@$") }
+
+func (m *mixedImages) compare(ctx context.Context, snapshot *fsm.Snapshot, j *api.Job) (c comparison) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	var copies api.ImageCopies
+	for _, q := range copiesToCompare(snapshot, j) {
+		answer, err := m.service.ask(ctx, q.node.ID, q.TagQuery)
+		if err != nil {
+			if api.CodeOf(err) != api.CodeNotSupported {
+				c.retryAt = time.Now().Add(compareRetry)
+			}
+			continue
+		}
+		for _, found := range answer.Copies {
+			if found.Image = q.Image; !found.Running {
+				continue
+			}
+			if conflict := copies.Add(q.node, found); conflict != nil {
+				return comparison{problem: new(wording.MixedImagesProblem(j.Name, conflict))}
+			}
+		}
+	}
+	return c
+}
+
+type nodeQuery struct {
+	node *api.Node
+	api.TagQuery
+}
+
+// copiesToCompare returns nothing while an update or a restart is replacing the job's instances.
+func copiesToCompare(snapshot *fsm.Snapshot, j *api.Job) (queries []nodeQuery) {
+	running := map[string]int{} // by image
+	for row := range snapshot.JobRows(j.Name) {
+		t, n := j.Task(row.Task), snapshot.Node(row.Node)
+		switch {
+		case row.Phase != api.PhaseRunning || n == nil || n.Status != api.NodeReady:
+			continue
+		case row.Version != j.Version || t == nil:
+			return nil
+		case len(queries) >= maxCompared:
+			continue
+		}
+		for _, image := range t.ImageNames() {
+			q := nodeQuery{n, (&tagUse{job: j, task: t, image: image}).query()}
+			q.Copies = true
+			if running[*image]++; unpinned(image) && !slices.Contains(queries, q) {
+				queries = append(queries, q)
+			}
+		}
+	}
+	return slices.DeleteFunc(queries, func(q nodeQuery) bool { return running[q.Image] < 2 })
+}
