@@ -86,6 +86,9 @@ func (c *Cache) sync() {
 		for _, j := range c.jobs {
 			c.unload(j)
 		}
+		for _, f := range c.followers {
+			f.wake() // Its node may have become an edge.
+		}
 	}
 	for _, k := range changed {
 		switch k.Table {

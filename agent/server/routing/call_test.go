@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/fsm"
 	"cube/internal/lib/rpc"
 )
 
@@ -122,4 +123,18 @@ func TestLostEndpointDoesNotWaitForOthers(t *testing.T) {
 			t.Errorf("got %+v after %s", got, time.Since(start))
 		}
 	})
+}
+
+// TestLostChangesWakeEveryCall covers a cluster's first edge, whose registration races with its first call.
+func TestLostChangesWakeEveryCall(t *testing.T) {
+	s := newServer(t, 1)
+	call, edge := s.Begin("n0"), testNode(0)
+	edge.Edge = &api.EdgeInfo{}
+	s.apply(&fsm.RegisterNode{Node: edge, Ready: true})
+	s.sync()
+	select {
+	case <-call.Changed():
+	default:
+		t.Error("the call sleeps until its timeout")
+	}
 }
