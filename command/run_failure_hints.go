@@ -123,7 +123,7 @@ func (m *runMonitor) canRevert(ctx context.Context, c *runCondition) bool {
 	}
 	history, _, err := m.cluster.JobHistory(ctx, c.name, api.Query{})
 	return err == nil && slices.ContainsFunc(history, func(r *api.Revision) bool {
-		return history[0].Job.Version == c.version && history[0].Job.CanRevertTo(r.Job)
+		return history[0].Job.Version <= c.version && history[0].Job.CanRevertTo(r.Job)
 	})
 }
 
