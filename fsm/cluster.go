@@ -64,7 +64,7 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 	if b.Audit != nil {
 		s.audit = *b.Audit
 	}
-	s.doubtNodes()
+	s.doubtNodes(b.Bindings)
 	s.abandonMoves()
 	s.keepBindings(b.Bindings, b.Replaced)
 	s.doubtBackups(b.BackedUp)
@@ -79,10 +79,14 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 }
 
 // doubtNodes sets api.Node.Restored. Servers that were never rebuilt keep their bindings, so they only need it where an
-// instance that they have forgotten may write to a shared volume.
-func (s *state) doubtNodes() {
+// instance that they have forgotten may write to a shared volume, or to a copy that the snapshot doesn't know.
+func (s *state) doubtNodes(recent []api.VolumeBinding) {
+	hasNewCopy := map[string]bool{}
+	for _, b := range recent {
+		hasNewCopy[b.NodeID] = hasNewCopy[b.NodeID] || s.controls(b.NodeID) && !s.intact(b)
+	}
 	for _, n := range s.nodes.rows.Items() {
-		if len(s.ancestry) > 0 || sharesVolumes(n.node) {
+		if len(s.ancestry) > 0 || sharesVolumes(n.node) || hasNewCopy[n.id] {
 			n.node = new(*n.node)
 			n.node.Restored = true
 			s.putNode(n)

@@ -357,3 +357,15 @@ func TestFailedRestoreOnALostNodeBlocksNoOther(t *testing.T) {
 		o.shows("status", "A second copy needs a decision")
 	})
 }
+
+func TestRestoreDoesNotVouchForACutOffWriter(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		second := o.named(machineAfter(o.dataOf(db).machine))
+		o.must("volume move db-data_db -to " + second.Name)
+		o.strike(second, cutOff)
+		o.pause(60)
+		o.insist("operator snapshot restore " + o.snapshotFile()) // In the snapshot, the node is ready.
+		o.pause(5)
+		o.refuses("volume release -node "+second.Name+" db-data_db", "-machine-is-off "+second.Name)
+	})
+}
