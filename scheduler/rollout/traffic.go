@@ -23,7 +23,7 @@ const (
 	maxExtrapolation = 4
 	// minRecent is the least number of old requests that stand for the present state of the site.
 	minRecent = 20
-	// minNewPages is how many pages a visitor must have been alone in asking for, to be its own measure.
+	// minNewPages is the number of unique pages that a visitor must request to get a baseline of its own.
 	minNewPages = 10
 	// brokenShare is the share of failures at which a URL counts as broken.
 	brokenShare = 0.9
@@ -67,7 +67,7 @@ func (c Comparison) excess() float64 { return float64(c.Failed) - c.expected }
 // Compare measures each request to the new version by the old version's answers for the same URL, or else for the same
 // page. So it doesn't matter who calls what how often. The less the old version knows about a request, the less
 // repeating it counts: an unknown URL counts once, and unknown pages count once for each visitor. The exception is a
-// visitor, such as a proxy, that kept asking the old version for new pages too. Those answers are its measure.
+// visitor, such as a proxy, that kept asking the old version for new pages too. Those requests are its baseline.
 //
 // Both lists must be sorted, newest first.
 func Compare(old, next []api.RequestSample) (c Comparison) {
