@@ -247,7 +247,7 @@ func TestNodeCannotRelayBetweenServers(t *testing.T) {
 			return from.cfg.Dial(ctx, address)
 		}
 		forged := members.NewRoster([]api.Member{{ID: to.cfg.ID, Role: api.RoleServer, RPCAddr: relay}}, nil)
-		p := peers.New(from.Server, forged, from.cfg.Credentials, peers.Config{Dial: dial}, c.log)
+		p := peers.New(from.core, forged, from.cfg.Credentials, peers.Config{Dial: dial}, c.log)
 		defer p.Close()
 		conn, err := p.DialRaft(t.Context(), to.cfg.Advertise, to.cfg.ID)
 		if err != nil {

@@ -4,30 +4,19 @@ package autoscale
 
 import (
 	"context"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
 
 	"cube/agent/server/dispatcher"
-	"cube/agent/server/loop"
 	"cube/agent/server/replica"
 	"cube/api"
-	"cube/fsm"
 	"cube/internal/lib/rpc"
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	Leadership() *replica.Leadership
-	LoopState(name string) loop.State
-	Snapshot() *fsm.Snapshot
-	Time() time.Time
-}
-
 // Service runs an Autoscaler while this server leads. It is safe for concurrent use.
 type Service struct {
-	replica    Replica
+	replica    *replica.Replica
 	dispatcher *dispatcher.Service
 	logger     hclog.Logger
 
@@ -35,7 +24,7 @@ type Service struct {
 }
 
 // New returns the service.
-func New(r Replica, dispatcher *dispatcher.Service, logger hclog.Logger) *Service {
+func New(r *replica.Replica, dispatcher *dispatcher.Service, logger hclog.Logger) *Service {
 	return &Service{replica: r, dispatcher: dispatcher, logger: logger}
 }
 

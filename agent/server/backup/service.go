@@ -14,7 +14,6 @@ import (
 	"cube/agent/server/audit"
 	"cube/agent/server/images"
 	"cube/agent/server/keyring"
-	"cube/agent/server/loop"
 	"cube/agent/server/replica"
 	"cube/agent/server/snapshots"
 	"cube/api"
@@ -24,22 +23,10 @@ import (
 	"cube/internal/lib/signal"
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	CheckWrite(w api.WriteMeta) error
-	ClusterID() string
-	CurrentLeadership() (*replica.Leadership, error)
-	Leadership() *replica.Leadership
-	LoopState(name string) loop.State
-	Name() string
-	Snapshot() *fsm.Snapshot
-	VerifyLeadership(ctx context.Context, l *replica.Leadership) error
-}
-
 // Service implements api.Backups, and runs a Loop for each target while this server leads. It is safe for concurrent
 // use.
 type Service struct {
-	replica   Replica
+	replica   *replica.Replica
 	keyring   *keyring.Service
 	audit     *audit.Service
 	snapshots *snapshots.Service
@@ -55,7 +42,7 @@ type Service struct {
 }
 
 // New returns the service. The caller must run MarkDisks.
-func New(r Replica, keyring *keyring.Service, audit *audit.Service, snapshots *snapshots.Service,
+func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, snapshots *snapshots.Service,
 	images *images.Service, targets []Target, dataDir string, logger hclog.Logger) *Service {
 	s := &Service{replica: r, keyring: keyring, audit: audit, snapshots: snapshots, images: images, dataDir: dataDir,
 		logger: logger}

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
 
 	"cube/agent/server/dispatcher"
@@ -34,24 +33,16 @@ const (
 	maxJobs           = 50 // the runs of a periodic job, or the jobs on a node, that one read looks at
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	CurrentLeadership() (*replica.Leadership, error)
-	Servers() []raft.Server
-	Snapshot() *fsm.Snapshot
-	Time() time.Time
-}
-
 // Service implements api.ChartReader. It is safe for concurrent use.
 type Service struct {
-	replica    Replica
+	replica    *replica.Replica
 	dispatcher *dispatcher.Service
 	reads      share.Pool
 	copies     atomic.Pointer[map[string]*nodeCopy] // by node ID; replaced by CopyHistory
 }
 
 // New returns the service.
-func New(r Replica, dispatcher *dispatcher.Service) *Service {
+func New(r *replica.Replica, dispatcher *dispatcher.Service) *Service {
 	s := &Service{replica: r, dispatcher: dispatcher}
 	s.copies.Store(&map[string]*nodeCopy{})
 	return s

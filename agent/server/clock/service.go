@@ -34,20 +34,9 @@ const (
 	maxStateAhead = 5 * time.Second
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.LeaderFinder
-	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
-	ID() string
-	Servers() []raft.Server
-	SetTime(to, at time.Time)
-	Snapshot() *fsm.Snapshot
-	Time() time.Time
-}
-
 // Service sets the replica's time. It is safe for concurrent use.
 type Service struct {
-	replica Replica
+	replica *replica.Replica
 	peers   *peers.Service
 	skew    func() time.Duration
 	logger  hclog.Logger
@@ -56,7 +45,7 @@ type Service struct {
 }
 
 // New returns the service. Tests use skew to move this machine's clock. It can be nil.
-func New(r Replica, p *peers.Service, skew func() time.Duration, logger hclog.Logger) *Service {
+func New(r *replica.Replica, p *peers.Service, skew func() time.Duration, logger hclog.Logger) *Service {
 	if skew == nil {
 		skew = func() time.Duration { return 0 }
 	}

@@ -8,30 +8,20 @@ import (
 	"time"
 
 	"cube/agent/server/auditlog"
-	"cube/agent/server/loop"
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.Reader
-	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
-	CheckWrite(w api.WriteMeta) error
-	LoopState(name string) loop.State
-	Snapshot() *fsm.Snapshot
-}
-
 // Service implements api.Deployments. It is safe for concurrent use.
 type Service struct {
-	replica Replica
+	replica *replica.Replica
 	samples SampleReader
 }
 
 // New returns the service.
-func New(r Replica, samples SampleReader) *Service {
+func New(r *replica.Replica, samples SampleReader) *Service {
 	return &Service{replica: r, samples: samples}
 }
 

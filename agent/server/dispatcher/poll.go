@@ -156,6 +156,12 @@ func (s *Service) buildPollResponse(snapshot *fsm.Snapshot, r *rpc.PollRequest, 
 	if resp.Register {
 		return resp, nil
 	}
+	return s.withAssignments(snapshot, r, cursor, resp)
+}
+
+// withAssignments adds the next page of changed assignments to resp.
+func (s *Service) withAssignments(snapshot *fsm.Snapshot, r *rpc.PollRequest, cursor *sessions.Cursor,
+	resp *rpc.PollAnswer) (*rpc.PollAnswer, error) {
 	type version struct {
 		job     string
 		version uint64

@@ -12,7 +12,7 @@ import (
 func TestLargeAnswersArePaged(t *testing.T) {
 	snapshot := looptest.New(t).Machine.Snapshot() // One entry has changed all four allocations.
 	for _, sameServer := range []bool{true, false} {
-		s := New(follower{}, nil, sessions.NewRegistry(), nil)
+		s := New(nil, nil, sessions.NewRegistry(), nil)
 		s.specs.encode = func(*api.Job) ([]byte, error) { return make([]byte, maxAnswerBytes), nil }
 		r, seen := &rpc.PollRequest{Node: "n1"}, map[api.ID]bool{}
 		for page := range 4 {
@@ -20,7 +20,7 @@ func TestLargeAnswersArePaged(t *testing.T) {
 			if !cursor.HasChanges(snapshot, r) {
 				t.Fatalf("the poll for page %d would block", page)
 			}
-			a, err := s.buildPollResponse(snapshot, r, cursor, &rpc.PollAnswer{Index: snapshot.Index()})
+			a, err := s.withAssignments(snapshot, r, cursor, &rpc.PollAnswer{Index: snapshot.Index()})
 			if err != nil || len(a.Assignments) != 1 || len(a.Specs) != 1 {
 				t.Fatalf("page %d doesn't have one assignment with its job (error: %v)", page, err)
 			}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 
 	"cube/agent/server/peers"
 	"cube/agent/server/replica"
@@ -19,29 +18,9 @@ import (
 	"cube/internal/lib/session"
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.Reader
-	replica.LeaderFinder
-	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
-	AwaitIndex(ctx context.Context, index uint64) error
-	Begin(body fsm.Body, o replica.Origin) replica.Proposal
-	Boot() uint64
-	CurrentLeadership() (*replica.Leadership, error)
-	FlushAndHold(d time.Duration)
-	ID() string
-	LeaderChangedAt() time.Time
-	Leadership() *replica.Leadership
-	ServerAddresses() []string
-	Servers() []raft.Server
-	Snapshot() *fsm.Snapshot
-	VerifyLeadership(ctx context.Context, l *replica.Leadership) error
-	Watch(k fsm.WatchKey) <-chan struct{}
-}
-
 // Service serves the nodes that are connected to this server. It is safe for concurrent use.
 type Service struct {
-	replica  Replica
+	replica  *replica.Replica
 	peers    *peers.Service
 	registry *sessions.Registry
 	logger   hclog.Logger
@@ -64,7 +43,7 @@ type Service struct {
 }
 
 // New returns the service. The caller must run ReportSessions, ForwardReports and TrackTunnelPeers.
-func New(r Replica, peers *peers.Service, registry *sessions.Registry, logger hclog.Logger) *Service {
+func New(r *replica.Replica, peers *peers.Service, registry *sessions.Registry, logger hclog.Logger) *Service {
 	forwarder := newForwarder()
 	forwarder.isUrgent = func(in *rpc.Report) bool { return leavesRotation(r.Snapshot(), in.Node, in.Statuses) }
 	return &Service{replica: r, peers: peers, registry: registry, logger: logger, forwarder: forwarder,

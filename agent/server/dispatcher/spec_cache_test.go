@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"cube/agent/server/loop/looptest"
-	"cube/agent/server/replica"
 	"cube/agent/server/sessions"
 	"cube/api"
 	"cube/internal/lib/rpc"
@@ -13,7 +12,7 @@ import (
 // TestVersionIsEncodedOnce checks that a version is encoded once for all polls.
 func TestVersionIsEncodedOnce(t *testing.T) {
 	snapshot := looptest.New(t).Machine.Snapshot()
-	s := New(follower{}, nil, sessions.NewRegistry(), nil)
+	s := New(nil, nil, sessions.NewRegistry(), nil)
 	encoded := 0
 	s.specs.encode = func(j *api.Job) ([]byte, error) {
 		encoded++
@@ -21,7 +20,7 @@ func TestVersionIsEncodedOnce(t *testing.T) {
 	}
 	for range 3 {
 		r := &rpc.PollRequest{Node: "n1"}
-		a, err := s.buildPollResponse(snapshot, r, s.cursors.Take(r), &rpc.PollAnswer{})
+		a, err := s.withAssignments(snapshot, r, s.cursors.Take(r), &rpc.PollAnswer{})
 		if err != nil || len(a.Assignments) != 4 || len(a.Specs) != 1 {
 			t.Fatalf("got %+v, %v", a, err)
 		}
@@ -30,9 +29,3 @@ func TestVersionIsEncodedOnce(t *testing.T) {
 		t.Errorf("the version was encoded %d times", encoded)
 	}
 }
-
-// follower is a server that knows no other server.
-type follower struct{ Replica }
-
-func (follower) ServerAddresses() []string       { return nil }
-func (follower) Leadership() *replica.Leadership { return nil }

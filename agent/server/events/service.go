@@ -11,23 +11,16 @@ import (
 	"cube/fsm"
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.Reader
-	Machine() *fsm.Machine
-	Snapshot() *fsm.Snapshot
-}
-
 // Service implements api.Events. It is safe for concurrent use.
 type Service struct {
-	replica    Replica
+	replica    *replica.Replica
 	dispatcher *dispatcher.Service
 
 	journal *journal
 }
 
 // New returns the service. It must be called before the replica is opened, so that it sees every entry.
-func New(r Replica, dispatcher *dispatcher.Service) *Service {
+func New(r *replica.Replica, dispatcher *dispatcher.Service) *Service {
 	s := &Service{replica: r, dispatcher: dispatcher, journal: newJournal(defaultJournalLimits(), r.Snapshot)}
 	s.replica.Machine().Observe(s.journal)
 	return s

@@ -4,46 +4,20 @@
 package images
 
 import (
-	"context"
-	"time"
-
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/imagestore"
 	"cube/agent/server/members"
 	"cube/agent/server/peers"
 	"cube/agent/server/replica"
-	"cube/api"
-	"cube/fsm"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.Reader
-	replica.LeaderFinder
-	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
-	AwaitIndex(ctx context.Context, index uint64) error
-	CheckWrite(w api.WriteMeta) error
-	CurrentLeadership() (*replica.Leadership, error)
-	ID() string
-	Leadership() *replica.Leadership
-	Machine() *fsm.Machine
-	Name() string
-	ServerName(id string) string
-	Servers() []raft.Server
-	Snapshot() *fsm.Snapshot
-	Time() time.Time
-	VerifyLeadership(ctx context.Context, l *replica.Leadership) error
-	Watch(k fsm.WatchKey) <-chan struct{}
-}
-
 // Service implements api.Images, rpc.ImageSource and rpc.ImagePeer. It is safe for concurrent use.
 type Service struct {
-	replica    Replica
+	replica    *replica.Replica
 	peers      *peers.Service
 	dispatcher *dispatcher.Service
 	roster     *members.Roster
@@ -61,7 +35,7 @@ type Service struct {
 }
 
 // New returns the service. The caller must call FallBackTo and run Maintain.
-func New(r Replica, peers *peers.Service, dispatcher *dispatcher.Service, roster *members.Roster,
+func New(r *replica.Replica, peers *peers.Service, dispatcher *dispatcher.Service, roster *members.Roster,
 	blobs *imagestore.Store, logger hclog.Logger) *Service {
 	return &Service{replica: r, peers: peers, dispatcher: dispatcher, roster: roster, blobs: blobs, logger: logger,
 		index: newImageIndex()}

@@ -4,41 +4,20 @@ package ingress
 
 import (
 	"context"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/server/certificates"
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/keyring"
-	"cube/agent/server/loop"
 	"cube/agent/server/replica"
 	"cube/agent/server/routing"
 	"cube/agent/server/sessions"
-	"cube/api"
-	"cube/fsm"
 )
-
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.Reader
-	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
-	AwaitIndex(ctx context.Context, index uint64) error
-	CheckWrite(w api.WriteMeta) error
-	CurrentLeadership() (*replica.Leadership, error)
-	LeaderChanged() <-chan struct{}
-	LeaderInfo() (leader api.Leader, self, known bool)
-	LoopState(name string) loop.State
-	Machine() *fsm.Machine
-	ServerAddresses() []string
-	Snapshot() *fsm.Snapshot
-	Time() time.Time
-	Watch(k fsm.WatchKey) <-chan struct{}
-}
 
 // Service implements api.Routing, api.UIHosts and the requests for certificates. It is safe for concurrent use.
 type Service struct {
-	replica    Replica
+	replica    *replica.Replica
 	keyring    *keyring.Service
 	dispatcher *dispatcher.Service
 	acme       certificates.Authority
@@ -50,7 +29,7 @@ type Service struct {
 }
 
 // New returns the service. The caller must run TrackEndpoints.
-func New(r Replica, keyring *keyring.Service, dispatcher *dispatcher.Service, acme certificates.Authority,
+func New(r *replica.Replica, keyring *keyring.Service, dispatcher *dispatcher.Service, acme certificates.Authority,
 	logger hclog.Logger) *Service {
 	s := &Service{replica: r, keyring: keyring, dispatcher: dispatcher, acme: acme, logger: logger}
 	s.edgeSets.Authority = acme

@@ -3,8 +3,6 @@
 package jobs
 
 import (
-	"time"
-
 	"cube/agent/server/access"
 	"cube/agent/server/audit"
 	"cube/agent/server/autoscale"
@@ -18,25 +16,12 @@ import (
 	"cube/agent/server/secrets"
 	"cube/agent/server/volumebackup"
 	"cube/agent/server/volumes"
-	"cube/api"
-	"cube/fsm"
 )
-
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.Reader
-	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
-	CheckWrite(w api.WriteMeta) error
-	CurrentLeadership() (*replica.Leadership, error)
-	Snapshot() *fsm.Snapshot
-	Time() time.Time
-	WriteJobs(body fsm.Body, w api.WriteMeta) (*api.Registered, error)
-}
 
 // Service implements api.Jobs and the other interfaces about jobs, allocations and evaluations. It is safe for
 // concurrent use.
 type Service struct {
-	replica    Replica
+	replica    *replica.Replica
 	keyring    *keyring.Service
 	audit      *audit.Service
 	dispatcher *dispatcher.Service
@@ -52,7 +37,7 @@ type Service struct {
 }
 
 // New returns the service.
-func New(r Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,
+func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,
 	scheduling *scheduling.Service, ingress *ingress.Service, access *access.Service, volumes *volumes.Service,
 	secrets *secrets.Service, autoscale *autoscale.Service, refusals *refusals.Service,
 	backups *volumebackup.Service, images *images.Service) *Service {

@@ -4,30 +4,15 @@ package keyring
 
 import (
 	"sync/atomic"
-	"time"
 
-	"github.com/hashicorp/raft"
-
-	"cube/agent/server/loop"
 	"cube/agent/server/peers"
 	"cube/agent/server/replica"
-	"cube/fsm"
 	"cube/internal/lib/identity"
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	ID() string
-	LoopState(name string) loop.State
-	ServerName(id string) string
-	Servers() []raft.Server
-	Snapshot() *fsm.Snapshot
-	Time() time.Time
-}
-
 // Service opens the keys in the state, and caches them. It is safe for concurrent use.
 type Service struct {
-	replica     Replica
+	replica     *replica.Replica
 	peers       *peers.Service
 	credentials *identity.Credentials
 
@@ -35,7 +20,7 @@ type Service struct {
 }
 
 // New returns the service.
-func New(r Replica, peers *peers.Service, credentials *identity.Credentials) *Service {
+func New(r *replica.Replica, peers *peers.Service, credentials *identity.Credentials) *Service {
 	return &Service{replica: r, peers: peers, credentials: credentials}
 }
 

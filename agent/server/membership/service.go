@@ -5,49 +5,20 @@ package membership
 import (
 	"net"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 
 	"cube/agent/server/audit"
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/images"
 	"cube/agent/server/keyring"
-	"cube/agent/server/loop"
 	"cube/agent/server/members"
 	"cube/agent/server/peers"
 	"cube/agent/server/raftnode"
 	"cube/agent/server/replica"
 	"cube/api"
-	"cube/fsm"
 	"cube/internal/lib/identity"
 )
-
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.Reader
-	replica.LeaderFinder
-	Address() string
-	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
-	Boot() uint64
-	CheckWrite(w api.WriteMeta) error
-	CurrentLeadership() (*replica.Leadership, error)
-	ID() string
-	InConfiguration(id string) bool
-	Leadership() *replica.Leadership
-	LoopState(name string) loop.State
-	Name() string
-	Now() int64
-	OtherVoters() int
-	Raft() *raftnode.Node
-	ServerName(id string) string
-	Servers() []raft.Server
-	Snapshot() *fsm.Snapshot
-	Time() time.Time
-	TransferLeadership()
-	Watch(k fsm.WatchKey) <-chan struct{}
-}
 
 // Config says how other machines reach this server.
 type Config struct {
@@ -60,7 +31,7 @@ type Config struct {
 
 // Service guards the server's port, and implements api.Admissions and api.RestartLocker. It is safe for concurrent use.
 type Service struct {
-	replica     Replica
+	replica     *replica.Replica
 	roster      *members.Roster
 	credentials *identity.Credentials
 	peers       *peers.Service
@@ -85,7 +56,7 @@ type Service struct {
 }
 
 // New returns the service. The caller must run AcceptConnections and WatchMembers, and then call Wait.
-func New(r Replica, roster *members.Roster, credentials *identity.Credentials, peers *peers.Service,
+func New(r *replica.Replica, roster *members.Roster, credentials *identity.Credentials, peers *peers.Service,
 	keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service, images *images.Service, cfg Config,
 	logger hclog.Logger) *Service {
 	return &Service{replica: r, roster: roster, credentials: credentials, peers: peers, keyring: keyring,

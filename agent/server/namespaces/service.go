@@ -11,21 +11,13 @@ import (
 	"cube/fsm"
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.Reader
-	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
-	CheckWrite(w api.WriteMeta) error
-	Snapshot() *fsm.Snapshot
-}
-
 // Service implements api.Namespaces. It is safe for concurrent use.
 type Service struct {
-	replica Replica
+	replica *replica.Replica
 }
 
 // New returns the service.
-func New(r Replica) *Service {
+func New(r *replica.Replica) *Service {
 	return &Service{replica: r}
 }
 

@@ -3,28 +3,15 @@ package nodes
 
 import (
 	"cube/agent/server/dispatcher"
-	"cube/agent/server/loop"
 	"cube/agent/server/members"
 	"cube/agent/server/membership"
 	"cube/agent/server/replica"
 	"cube/api"
-	"cube/fsm"
 )
-
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.Reader
-	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
-	CheckWrite(w api.WriteMeta) error
-	CurrentLeadership() (*replica.Leadership, error)
-	Leadership() *replica.Leadership
-	LoopState(name string) loop.State
-	Snapshot() *fsm.Snapshot
-}
 
 // Service implements api.Drains and the requests about nodes. It is safe for concurrent use.
 type Service struct {
-	replica    Replica
+	replica    *replica.Replica
 	roster     *members.Roster
 	dispatcher *dispatcher.Service
 	membership *membership.Service
@@ -32,7 +19,7 @@ type Service struct {
 }
 
 // New returns the service.
-func New(r Replica, roster *members.Roster, dispatcher *dispatcher.Service,
+func New(r *replica.Replica, roster *members.Roster, dispatcher *dispatcher.Service,
 	membership *membership.Service, grace GracePeriods) *Service {
 	return &Service{replica: r, roster: roster, dispatcher: dispatcher, membership: membership,
 		grace: grace}

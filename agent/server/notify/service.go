@@ -8,23 +8,13 @@ import (
 
 	"cube/agent/server/audit"
 	"cube/agent/server/events"
-	"cube/agent/server/loop"
 	"cube/agent/server/replica"
 	"cube/api"
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	CheckWrite(w api.WriteMeta) error
-	CurrentLeadership() (*replica.Leadership, error)
-	Leadership() *replica.Leadership
-	LoopState(name string) loop.State
-	Name() string
-}
-
 // Service implements api.Notifier, and runs a Notifier while this server leads. It is safe for concurrent use.
 type Service struct {
-	replica Replica
+	replica *replica.Replica
 	audit   *audit.Service
 	events  *events.Service
 	dial    DialFunc
@@ -35,7 +25,7 @@ type Service struct {
 }
 
 // NewService returns a service without receivers; see SetNotify.
-func NewService(r Replica, audit *audit.Service, events *events.Service, dial DialFunc, version string) *Service {
+func NewService(r *replica.Replica, audit *audit.Service, events *events.Service, dial DialFunc, version string) *Service {
 	return &Service{replica: r, audit: audit, events: events, dial: dial, version: version}
 }
 

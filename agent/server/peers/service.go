@@ -7,29 +7,12 @@ import (
 	"net"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 
 	"cube/agent/server/members"
-	"cube/agent/server/raftnode"
 	"cube/agent/server/replica"
 	"cube/api"
-	"cube/fsm"
 	"cube/internal/lib/identity"
 )
-
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	Address() string
-	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
-	FSMVersion() uint16
-	ID() string
-	Name() string
-	Raft() *raftnode.Node
-	ServerName(id string) string
-	Servers() []raft.Server
-	Snapshot() *fsm.Snapshot
-	Watch(k fsm.WatchKey) <-chan struct{}
-}
 
 // Config says how to reach other servers, and when to form a cluster with them.
 type Config struct {
@@ -41,7 +24,7 @@ type Config struct {
 
 // Service holds the sessions with other servers. It is safe for concurrent use.
 type Service struct {
-	replica     Replica
+	replica     *replica.Replica
 	roster      *members.Roster
 	credentials *identity.Credentials
 	cfg         Config
@@ -53,7 +36,7 @@ type Service struct {
 }
 
 // New returns the service. The caller must close it.
-func New(r Replica, roster *members.Roster, credentials *identity.Credentials, cfg Config,
+func New(r *replica.Replica, roster *members.Roster, credentials *identity.Credentials, cfg Config,
 	logger hclog.Logger) *Service {
 	s := &Service{replica: r, roster: roster, credentials: credentials, cfg: cfg, logger: logger}
 	s.pool = newPool(s.dialServer)

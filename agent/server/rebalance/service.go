@@ -5,9 +5,7 @@ package rebalance
 import (
 	"context"
 	"fmt"
-	"time"
 
-	"cube/agent/server/loop"
 	"cube/agent/server/replica"
 	"cube/agent/server/scheduling"
 	"cube/api"
@@ -16,19 +14,9 @@ import (
 	"cube/scheduler"
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.Reader
-	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
-	CheckWrite(w api.WriteMeta) error
-	LoopState(name string) loop.State
-	Snapshot() *fsm.Snapshot
-	Time() time.Time
-}
-
 // Service implements api.Rebalances. It is safe for concurrent use.
 type Service struct {
-	replica    Replica
+	replica    *replica.Replica
 	scheduling *scheduling.Service
 	auto       *api.RebalanceBudget
 
@@ -36,7 +24,7 @@ type Service struct {
 }
 
 // New returns the service. If auto is nil, it only rebalances on request.
-func New(r Replica, scheduling *scheduling.Service, auto *api.RebalanceBudget) *Service {
+func New(r *replica.Replica, scheduling *scheduling.Service, auto *api.RebalanceBudget) *Service {
 	return &Service{replica: r, scheduling: scheduling, auto: auto}
 }
 

@@ -24,17 +24,9 @@ const (
 	noticeDelay = 5 * time.Second
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.LeaderFinder
-	CurrentLeadership() (*replica.Leadership, error)
-	Snapshot() *fsm.Snapshot
-	Time() time.Time
-}
-
 // Service takes the nodes' reports. It is safe for concurrent use.
 type Service struct {
-	replica    Replica
+	replica    *replica.Replica
 	peers      *peers.Service
 	dispatcher *dispatcher.Service
 	store      replica.LeaderLocal[*store]
@@ -42,7 +34,7 @@ type Service struct {
 }
 
 // New returns the service.
-func New(r Replica, peers *peers.Service, dispatcher *dispatcher.Service) *Service {
+func New(r *replica.Replica, peers *peers.Service, dispatcher *dispatcher.Service) *Service {
 	return &Service{replica: r, peers: peers, dispatcher: dispatcher}
 }
 

@@ -9,12 +9,6 @@ import (
 	"cube/internal/lib/signal"
 )
 
-// LeaderFinder is the part of a Replica that CallLeader needs.
-type LeaderFinder interface {
-	LeaderInfo() (leader api.Leader, self, known bool)
-	LeaderChanged() <-chan struct{}
-}
-
 // LeaderWait is how long a request waits for a leader to be elected. Most elections finish within this time.
 const LeaderWait = 5 * time.Second
 
@@ -25,7 +19,7 @@ func NotWritten(err error) bool {
 
 // CallLeader calls the local function if this server is the leader, and the remote function otherwise. It repeats the
 // call after retryable errors and gives up if no leader responds within LeaderWait.
-func CallLeader[T any](ctx context.Context, r LeaderFinder, retryable func(error) bool, local func() (T, error),
+func CallLeader[T any](ctx context.Context, r *Replica, retryable func(error) bool, local func() (T, error),
 	remote func(leader string) (T, error)) (out T, err error) {
 	answered := signal.Retry(ctx, LeaderWait, r.LeaderChanged, func() (done, attempted bool) {
 		leader, self, known := r.LeaderInfo()

@@ -24,17 +24,13 @@ type Lookup[T any] struct {
 // Read executes a query. Unless q.Stale is set, reads are linearizable: the result reflects every write acknowledged
 // before the query arrived. To guarantee this, the leader reads first and then verifies its leadership. If the order
 // were reversed, a new leader could acknowledge a write between the two steps.
-func Read[T any](ctx context.Context, r Reader, q api.Query, l Lookup[T]) (result T, meta api.ReadMeta, err error) {
+func Read[T any](ctx context.Context, r *Replica, q api.Query,
+	l Lookup[T]) (result T, meta api.ReadMeta, err error) {
 	meta, err = r.read(ctx, q, l.Keys, func(s *fsm.Snapshot) (err error) {
 		result, err = l.Get(s)
 		return err
 	})
 	return result, meta, err
-}
-
-// Reader is the part of a Replica that Read needs.
-type Reader interface {
-	read(context.Context, api.Query, keysFunc, func(*fsm.Snapshot) error) (api.ReadMeta, error)
 }
 
 type keysFunc = func(*fsm.Snapshot) ([]fsm.WatchKey, error)

@@ -6,31 +6,21 @@ import (
 	"context"
 
 	"cube/agent/server/dispatcher"
-	"cube/agent/server/loop"
 	"cube/agent/server/peers"
 	"cube/agent/server/replica"
-	"cube/fsm"
 	"cube/internal/lib/rpc"
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.LeaderFinder
-	CurrentLeadership() (*replica.Leadership, error)
-	LoopState(name string) loop.State
-	Snapshot() *fsm.Snapshot
-}
-
 // Service takes the edges' reports. It is safe for concurrent use.
 type Service struct {
-	replica    Replica
+	replica    *replica.Replica
 	peers      *peers.Service
 	dispatcher *dispatcher.Service
 	tracker    replica.LeaderLocal[*tracker]
 }
 
 // New returns the service.
-func New(r Replica, peers *peers.Service, dispatcher *dispatcher.Service) *Service {
+func New(r *replica.Replica, peers *peers.Service, dispatcher *dispatcher.Service) *Service {
 	return &Service{replica: r, peers: peers, dispatcher: dispatcher}
 }
 

@@ -8,22 +8,11 @@ import (
 	"time"
 
 	"cube/agent/server/dispatcher"
-	"cube/agent/server/loop"
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
 	"cube/scheduler"
 )
-
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	Begin(body fsm.Body, o replica.Origin) replica.Proposal
-	CurrentLeadership() (*replica.Leadership, error)
-	LoopState(name string) loop.State
-	Now() int64
-	Snapshot() *fsm.Snapshot
-	VerifyLeadership(ctx context.Context, l *replica.Leadership) error
-}
 
 // Policy holds the operator's settings for the scheduler.
 type Policy struct {
@@ -33,7 +22,7 @@ type Policy struct {
 
 // Service gives the scheduler its options, and limits how often requests run it. It is safe for concurrent use.
 type Service struct {
-	replica    Replica
+	replica    *replica.Replica
 	dispatcher *dispatcher.Service
 	policy     Policy
 
@@ -44,7 +33,7 @@ type Service struct {
 }
 
 // New returns the service.
-func New(r Replica, dispatcher *dispatcher.Service, policy Policy) *Service {
+func New(r *replica.Replica, dispatcher *dispatcher.Service, policy Policy) *Service {
 	return &Service{replica: r, dispatcher: dispatcher, policy: policy, limiter: newLimiter(),
 		admission: newAdmission(r.Snapshot)}
 }

@@ -4,9 +4,6 @@ package status
 
 import (
 	"context"
-	"time"
-
-	"github.com/hashicorp/raft"
 
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/images"
@@ -15,27 +12,10 @@ import (
 	"cube/agent/server/members"
 	"cube/agent/server/membership"
 	"cube/agent/server/peers"
-	"cube/agent/server/raftnode"
 	"cube/agent/server/replica"
 	"cube/agent/server/scheduling"
 	"cube/api"
-	"cube/fsm"
 )
-
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.Reader
-	CurrentLeadership() (*replica.Leadership, error)
-	ID() string
-	LeaderInfo() (leader api.Leader, self, known bool)
-	Leadership() *replica.Leadership
-	Raft() *raftnode.Node
-	ServerName(id string) string
-	Servers() []raft.Server
-	Snapshot() *fsm.Snapshot
-	Time() time.Time
-	Stats() replica.Stats
-}
 
 // Reporter is a subsystem that has a part in the cluster's status.
 type Reporter interface {
@@ -62,7 +42,7 @@ type Config struct {
 
 // Service implements api.Searcher, api.Doctor and the cluster's status. It is safe for concurrent use.
 type Service struct {
-	replica    Replica
+	replica    *replica.Replica
 	roster     *members.Roster
 	peers      *peers.Service
 	keyring    *keyring.Service
@@ -78,7 +58,7 @@ type Service struct {
 }
 
 // New returns the service. The caller must run RefreshNodeLoss.
-func New(r Replica, roster *members.Roster, peers *peers.Service, keyring *keyring.Service,
+func New(r *replica.Replica, roster *members.Roster, peers *peers.Service, keyring *keyring.Service,
 	dispatcher *dispatcher.Service, scheduling *scheduling.Service, images *images.Service, ingress *ingress.Service,
 	membership *membership.Service, cfg Config) *Service {
 	return &Service{replica: r, roster: roster, peers: peers, keyring: keyring, dispatcher: dispatcher,

@@ -23,10 +23,8 @@ import (
 	"cube/agent/server/backup"
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/keyring"
-	"cube/agent/server/loop"
 	"cube/agent/server/replica"
 	"cube/api"
-	"cube/fsm"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/share"
 )
@@ -40,23 +38,11 @@ const (
 	maxDuration = 24 * time.Hour
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
-	CheckWrite(w api.WriteMeta) error
-	CurrentLeadership() (*replica.Leadership, error)
-	LoopState(name string) loop.State
-	Name() string
-	Snapshot() *fsm.Snapshot
-	Time() time.Time
-	VerifyLeadership(ctx context.Context, l *replica.Leadership) error
-}
-
 // Service implements api.VolumeBackups. It is safe for concurrent use.
 type Service struct {
 	Restic restic.Twin // nil except in tests; set before the first use
 
-	replica    Replica
+	replica    *replica.Replica
 	keyring    *keyring.Service
 	audit      *audit.Service
 	dispatcher *dispatcher.Service
@@ -71,7 +57,7 @@ type Service struct {
 }
 
 // New returns the service.
-func New(r Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,
+func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,
 	backups *backup.Service, logger hclog.Logger) *Service {
 	return &Service{replica: r, keyring: keyring, audit: audit, dispatcher: dispatcher, backups: backups,
 		logger: logger.Named("backup"), suspects: make(chan *manifest, maxSuspects)}

@@ -5,33 +5,19 @@ package volumes
 import (
 	"context"
 	"net"
-	"time"
 
 	"cube/agent/server/audit"
 	"cube/agent/server/dispatcher"
-	"cube/agent/server/loop"
 	"cube/agent/server/members"
 	"cube/agent/server/replica"
 	"cube/agent/server/scheduling"
 	"cube/api"
-	"cube/fsm"
 	"cube/internal/lib/rpc"
 )
 
-// Replica is what this package needs from a replica.Replica.
-type Replica interface {
-	replica.Reader
-	Apply(body fsm.Body, o replica.Origin) (fsm.Result, error)
-	CheckWrite(w api.WriteMeta) error
-	LoopState(name string) loop.State
-	Snapshot() *fsm.Snapshot
-	Time() time.Time
-	Watch(k fsm.WatchKey) <-chan struct{}
-}
-
 // Service implements api.Volumes. It is safe for concurrent use.
 type Service struct {
-	replica    Replica
+	replica    *replica.Replica
 	roster     *members.Roster
 	audit      *audit.Service
 	dispatcher *dispatcher.Service
@@ -40,7 +26,7 @@ type Service struct {
 }
 
 // New returns the service.
-func New(r Replica, roster *members.Roster, audit *audit.Service, dispatcher *dispatcher.Service,
+func New(r *replica.Replica, roster *members.Roster, audit *audit.Service, dispatcher *dispatcher.Service,
 	scheduling *scheduling.Service, dial func(context.Context, string) (net.Conn, error)) *Service {
 	return &Service{replica: r, roster: roster, audit: audit, dispatcher: dispatcher, scheduling: scheduling,
 		dial: dial}
