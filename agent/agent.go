@@ -149,7 +149,7 @@ func (a *Agent) open() error {
 	if !a.cfg.Server.Enabled {
 		return nil
 	}
-	a.server, err = server.New(server.Config{
+	cfg := server.Config{
 		Credentials: a.serverCredentials, Name: a.cfg.Name, Version: version.Number, DataDir: serverDir,
 		Listener: a.rpc, Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr, ACME: a.cfg.Server.ACME,
 		Joining: len(a.cfg.Join) > 0, BootstrapExpect: a.cfg.Server.BootstrapExpect, Dev: a.cfg.Dev,
@@ -161,6 +161,13 @@ func (a *Agent) open() error {
 		RaftMultiplier: a.cfg.Server.RaftMultiplier,
 		GracePeriods:   a.cfg.Server.GracePeriods, AfterApply: a.cfg.Server.AfterApply, Faults: a.cfg.Server.Faults,
 		Logger: a.logger.Named("server"),
-	})
+	}
+	if customize := a.cfg.Server.Customize; customize != nil {
+		customize(&cfg)
+	}
+	a.server, err = server.New(cfg)
 	return err
 }
+
+// Server returns the agent's server, or nil if it has none.
+func (a *Agent) Server() *server.Server { return a.server }

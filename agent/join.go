@@ -45,7 +45,7 @@ func (a *Agent) joinAsServer(ctx context.Context) error {
 	// A server that restarts with a new address can only be found through gossip, but its gossip key may be outdated.
 	for err == nil && signal.Pause(ctx, rejoinInterval) {
 		a.checkClock()
-		if _, _, known := a.server.LeaderInfo(); known || len(a.pool.Servers()) > 1 {
+		if _, _, known := a.server.Replica.LeaderInfo(); known || len(a.pool.Servers()) > 1 {
 			continue
 		}
 		if err := j.Renew(ctx, a.pool.DiscoverServers(ctx, a.joinAddresses())); err != nil {
@@ -211,9 +211,9 @@ func (a *Agent) localInvitation(ctx context.Context, addr string, role api.Role)
 
 func (a *Agent) joinOwnServer(ctx context.Context) error {
 	for {
-		changed := a.server.LeaderChanged()
-		if _, _, known := a.server.LeaderInfo(); known {
-			return a.server.JoinOwnClient(ctx, a.cfg.Name, a.connector.Credentials)
+		changed := a.server.Replica.LeaderChanged()
+		if _, _, known := a.server.Replica.LeaderInfo(); known {
+			return a.server.Membership.JoinOwnClient(ctx, a.cfg.Name, a.connector.Credentials)
 		}
 		if !signal.Wait(ctx, changed, time.Time{}) {
 			return ctx.Err()
@@ -226,7 +226,7 @@ func (a *Agent) restoredCluster() string {
 	if a.server == nil {
 		return ""
 	}
-	return a.server.RestoredCluster()
+	return a.server.Replica.RestoredCluster()
 }
 
 // joinRestoredCluster replaces the client's certificate if it was issued before the agent's own server was restored
@@ -235,7 +235,7 @@ func (a *Agent) joinRestoredCluster(ctx context.Context) error {
 	if restored := a.restoredCluster(); restored == "" || restored == a.connector.Credentials.Self().Cluster {
 		return nil
 	}
-	return a.server.JoinOwnClient(ctx, a.cfg.Name, a.connector.Credentials)
+	return a.server.Membership.JoinOwnClient(ctx, a.cfg.Name, a.connector.Credentials)
 }
 
 // gossipKeys returns the cluster's gossip keys, or the bootstrap key while this server is bootstrapping a cluster.

@@ -60,7 +60,7 @@ func (a *Agent) auditReload(ctx context.Context, caller api.Caller, result rest.
 	}
 	ctx, cancel := context.WithTimeout(ctx, reloadAuditTimeout)
 	defer cancel()
-	err := a.server.RecordAccess(ctx, entry)
+	err := a.server.Audit.RecordAccess(ctx, entry)
 	if err != nil && caller.Owner {
 		a.logger.Warn("failed to record the reload in the audit log", "error", err)
 		return nil
@@ -71,7 +71,7 @@ func (a *Agent) auditReload(ctx context.Context, caller api.Caller, result rest.
 // reloadTarget implements config.Target.
 type reloadTarget struct{ *Agent }
 
-func (a reloadTarget) ApplyBackups(c *config.Config) { a.server.SetBackups(c.Server.Backups) }
+func (a reloadTarget) ApplyBackups(c *config.Config) { a.server.Backups.SetBackups(c.Server.Backups) }
 
 func (a reloadTarget) ApplyLogShipping(c *config.Config) { a.client.SetLogShipping(c.Client.Logs) }
 
@@ -79,10 +79,10 @@ func (a reloadTarget) ApplyLogLevel(c *config.Config) {
 	a.logger.SetLevel(hclog.LevelFromString(c.LogLevel))
 }
 
-func (a reloadTarget) ApplyNotify(c *config.Config) { a.server.SetNotify(c.Server.Notify) }
+func (a reloadTarget) ApplyNotify(c *config.Config) { a.server.Notify.SetNotify(c.Server.Notify) }
 
 func (a reloadTarget) ApplyQuietHours(c *config.Config) {
-	_ = a.server.SetQuietHours(c.Server.QuietHours) // LoadConfig has already checked the value.
+	_ = a.server.Rebalance.SetQuietHours(c.Server.QuietHours) // LoadConfig has already checked the value.
 }
 
 // ApplyNodeSettings updates all of the node's registered settings at once, so that the servers see a single change.

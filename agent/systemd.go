@@ -29,7 +29,7 @@ func (a *Agent) reportToSystemd(ctx context.Context) error {
 	for {
 		var leader, connection <-chan struct{}
 		if a.server != nil {
-			leader = a.server.LeaderChanged()
+			leader = a.server.Replica.LeaderChanged()
 		}
 		if a.client != nil {
 			connection = a.client.CurrentChanged()
@@ -63,7 +63,7 @@ func (a *Agent) statusLine() string {
 		}
 		return "Waiting for a server"
 	}
-	switch _, self, known := a.server.LeaderInfo(); {
+	switch _, self, known := a.server.Replica.LeaderInfo(); {
 	case self:
 		return "Running as the leader"
 	case known:

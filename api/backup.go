@@ -14,7 +14,7 @@ type Backups interface {
 	ListBackups(ctx context.Context) (*BackupList, error)
 	// BackUp writes a backup to every store and verifies it. A failure in one store doesn't affect the others.
 	BackUp(ctx context.Context, w WriteMeta) (*BackupList, error)
-	// RestoreBackup is like Operator.RestoreSnapshot, but reads the named backup from the first store that has an
+	// RestoreBackup is like Snapshots.RestoreSnapshot, but reads the named backup from the first store that has an
 	// intact copy.
 	RestoreBackup(ctx context.Context, name string, o RestoreOptions, w WriteMeta) error
 }

@@ -19,8 +19,6 @@ type Certificates interface {
 	DeleteCertificate(ctx context.Context, name string, w WriteMeta) error
 	// RenewCertificate requests a new automatic certificate for a host. It doesn't wait for the result.
 	RenewCertificate(ctx context.Context, host string, w WriteMeta) error
-	// SetEdgePermission sets whether a node may receive private keys. See MemberKey.Edge.
-	SetEdgePermission(ctx context.Context, node string, r EdgePermission, w WriteMeta) (*NodeView, error)
 }
 
 // EdgePermission is the body of POST /v1/nodes/ID/edge.

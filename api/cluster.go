@@ -6,10 +6,10 @@ import (
 	"io"
 )
 
-// Cluster is the user-facing API. The server implements it directly, and rest.Client implements it over HTTP. Both
-// implementations return the same *Error values. Job names must match exactly, but nodes, allocations and evaluations
-// can be identified by a unique ID prefix. An ambiguous prefix results in CodeAmbiguous. All methods are safe for
-// concurrent use.
+// Cluster is the user-facing API, which rest.Client implements over HTTP. On a server, each part is implemented by one
+// subsystem. Both sides return the same *Error values. Job names must match exactly, but nodes, allocations and
+// evaluations can be identified by a unique ID prefix. An ambiguous prefix results in CodeAmbiguous. All methods are
+// safe for concurrent use.
 type Cluster interface {
 	Jobs
 	TaskFiles
@@ -19,13 +19,10 @@ type Cluster interface {
 	Dispatches
 	Namespaces
 	Routing
-	UIHosts
-	Networks
 	Backups
 	Notifier
 	Nodes
 	Admissions
-	Drains
 	Volumes
 	VolumeBackups
 	Secrets
@@ -41,10 +38,9 @@ type Cluster interface {
 	AuditLog
 	Tokens
 	Deployments
-	Operator
-	RestartLocker
-	Searcher
-	Doctor
+	Servers
+	Snapshots
+	StatusReader
 }
 
 // Submission is the body of a `task run` request: either HCL source with its variables, or a job. Exactly one of Source
@@ -158,6 +154,18 @@ type Nodes interface {
 	// RefusedClients lists clients that tried to connect within the last minute but belong to a different cluster. It
 	// never blocks.
 	RefusedClients(ctx context.Context, q Query) ([]RefusedClient, ReadMeta, error)
+	// SetEdgePermission sets whether a node may receive private keys. See MemberKey.Edge.
+	SetEdgePermission(ctx context.Context, node string, r EdgePermission, w WriteMeta) (*NodeView, error)
+	// DrainNode starts a drain or changes the current one. It returns CodeConflict if the node is down.
+	DrainNode(ctx context.Context, id string, r DrainRequest, w WriteMeta) (*NodeView, error)
+	// CancelDrain cancels the node's drain. It returns CodeConflict if the node is not draining.
+	CancelDrain(ctx context.Context, id string, r CancelDrainRequest, w WriteMeta) (*NodeView, error)
+	// NodeDrain returns the node's drain status. A blocking query returns as soon as anything on the node changes.
+	NodeDrain(ctx context.Context, id string, q Query) (*DrainStatus, ReadMeta, error)
+	// Network returns the settings, with the range filled in.
+	Network(ctx context.Context, q Query) (*Network, ReadMeta, error)
+	// SetNetwork replaces the settings. A change fails with CodeConflict while any instance is placed on a node.
+	SetNetwork(ctx context.Context, n Network, w WriteMeta) (*Network, error)
 }
 
 // Allocations is the API for querying and managing allocations.
@@ -180,24 +188,43 @@ type Evaluations interface {
 	Evaluation(ctx context.Context, id string, q Query) (*EvaluationView, ReadMeta, error)
 }
 
-// Operator contains the methods for cluster operators.
-type Operator interface {
+// Servers is the API for querying and managing servers.
+type Servers interface {
 	Health(ctx context.Context) (*Health, error)
 	Leader(ctx context.Context) (*Leader, error)
 	Members(ctx context.Context) ([]Member, error)
 	RaftPeers(ctx context.Context) ([]RaftPeer, error)
-	// ClusterStatus returns a summary of the cluster's health. A blocking query returns within a few seconds, because
-	// load and connections change without advancing the index. In a large cluster, job problems and the node-loss check
-	// can lag behind the other fields.
-	ClusterStatus(ctx context.Context, q Query) (*ClusterStatus, ReadMeta, error)
 	RemovePeer(ctx context.Context, id string, w WriteMeta) error
 	// Leave tells the receiving server to transfer leadership, leave the Raft configuration and shut down.
 	Leave(ctx context.Context) error
+	// AcquireRestartLock acquires the restart lock for the server that receives the request. The lock is released when
+	// that server has restarted and caught up, and expires after RestartLockTimeout. The method doesn't wait: if the
+	// lock can't be granted now, it returns CodeConflict with the reason. It is safe to retry.
+	AcquireRestartLock(ctx context.Context, w WriteMeta) (*RestartLock, error)
+}
+
+// Snapshots is the API for saving and restoring the state.
+type Snapshots interface {
 	// SaveSnapshot streams a consistent snapshot and its checksum. RestoreSnapshot replaces the entire state with a
 	// snapshot and starts a new epoch. If the snapshot is corrupt or uses a newer format, it is rejected and the state
 	// is left unchanged. RestoreSnapshot returns CodeConflict if it needs a recovery key.
 	SaveSnapshot(ctx context.Context) (io.ReadCloser, error)
 	RestoreSnapshot(ctx context.Context, r io.Reader, o RestoreOptions, w WriteMeta) error
+}
+
+// StatusReader is the API for questions about the whole cluster.
+type StatusReader interface {
+	// ClusterStatus returns a summary of the cluster's health. A blocking query returns within a few seconds, because
+	// load and connections change without advancing the index. In a large cluster, job problems and the node-loss check
+	// can lag behind the other fields.
+	ClusterStatus(ctx context.Context, q Query) (*ClusterStatus, ReadMeta, error)
+	// Diagnose collects facts from all servers and nodes and runs checks against them. It is read-only, works without a
+	// leader, and can take up to a minute. It returns CodeInvalid if the request names an unknown check.
+	Diagnose(ctx context.Context, r DoctorRequest) (*DoctorReport, error)
+	// Search finds jobs, nodes and routes whose name contains the text, ignoring case. If the text includes "[", it
+	// also matches instances by name prefix. Nodes and instances can be found by an ID prefix of at least four digits.
+	// Results are grouped by kind, best match first. Search ignores all query options except Stale.
+	Search(ctx context.Context, text string, q Query) ([]SearchResult, ReadMeta, error)
 }
 
 // DryRuns is the API for predicting and explaining scheduling decisions. Its methods run the real scheduler on a copy

@@ -1,20 +1,11 @@
 package api
 
-import "context"
-
-// Doctor is the API for finding problems before they cause an outage.
-type Doctor interface {
-	// Diagnose collects facts from all servers and nodes and runs checks against them. It is read-only, works without a
-	// leader, and can take up to a minute. It returns CodeInvalid if the request names an unknown check.
-	Diagnose(ctx context.Context, r DoctorRequest) (*DoctorReport, error)
-}
-
-// DoctorRequest contains the options for Doctor.Diagnose.
+// DoctorRequest contains the options for StatusReader.Diagnose.
 type DoctorRequest struct {
 	Ignore []string // names of checks to skip
 }
 
-// DoctorReport is the result of Doctor.Diagnose.
+// DoctorReport is the result of StatusReader.Diagnose.
 type DoctorReport struct {
 	Findings       []Problem // errors first; empty if the cluster is healthy
 	Checks         int       // number of checks that ran

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -135,16 +134,6 @@ func (s *DrainStatus) Lines() []string {
 		lines = append(lines, "volume "+m.Volume.Name+" is moving to "+m.ToName)
 	}
 	return lines
-}
-
-// Drains is the API for starting, canceling and monitoring node drains.
-type Drains interface {
-	// DrainNode starts a drain or changes the current one. It returns CodeConflict if the node is down.
-	DrainNode(ctx context.Context, id string, r DrainRequest, w WriteMeta) (*NodeView, error)
-	// CancelDrain cancels the node's drain. It returns CodeConflict if the node is not draining.
-	CancelDrain(ctx context.Context, id string, r CancelDrainRequest, w WriteMeta) (*NodeView, error)
-	// NodeDrain returns the node's drain status. A blocking query returns as soon as anything on the node changes.
-	NodeDrain(ctx context.Context, id string, q Query) (*DrainStatus, ReadMeta, error)
 }
 
 // Evicts reports whether jobs of type t must be evicted from the node now. Services are evicted first. Batch instances

@@ -1,19 +1,10 @@
 package api
 
 import (
-	"context"
 	"encoding/binary"
 	"net/netip"
 	"slices"
 )
-
-// Networks is the API for the settings of the private network.
-type Networks interface {
-	// Network returns the settings, with the range filled in.
-	Network(ctx context.Context, q Query) (*Network, ReadMeta, error)
-	// SetNetwork replaces the settings. A change fails with CodeConflict while any instance is placed on a node.
-	SetNetwork(ctx context.Context, n Network, w WriteMeta) (*Network, error)
-}
 
 // DefaultNetworkRange is reserved for benchmarks (RFC 2544), so neither the Internet nor a typical LAN uses it.
 const DefaultNetworkRange = "198.18.0.0/15"

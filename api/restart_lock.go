@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"time"
 )
 
@@ -9,14 +8,6 @@ import (
 // for a server to shut down slowly and load a large state, but short enough that an abandoned lock doesn't delay an
 // upgrade for long.
 const RestartLockTimeout = 2 * time.Minute
-
-// RestartLocker lets servers restart one at a time.
-type RestartLocker interface {
-	// AcquireRestartLock acquires the restart lock for the server that receives the request. The lock is released when
-	// that server has restarted and caught up, and expires after RestartLockTimeout. The method doesn't wait: if the
-	// lock can't be granted now, it returns CodeConflict with the reason. It is safe to retry.
-	AcquireRestartLock(ctx context.Context, w WriteMeta) (*RestartLock, error)
-}
 
 // RestartLock allows a server to restart.
 type RestartLock struct {

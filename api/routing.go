@@ -18,6 +18,9 @@ type Routing interface {
 	SetMaintenance(ctx context.Context, job string, r MaintenanceRequest, w WriteMeta) ([]Maintenance, error)
 	// AccessLog collects requests from the edges. They only record those of routes with Route.AccessLog.
 	AccessLog(ctx context.Context, job string, q AccessLogQuery) (*AccessLog, error)
+	// SetUIHost sets the web UI's host name, which ListRoutes then includes. It returns CodeConflict if a job has a
+	// route for the host. If the call replaces or removes a host, all browsers are signed out.
+	SetUIHost(ctx context.Context, u UIHost, w WriteMeta) (*UIHost, error)
 }
 
 // RouteView is the status of a route or an exposed port. Exactly one of Route and Expose is set.

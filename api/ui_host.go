@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // UIHost is the host name under which edge nodes serve the web UI. The zero value means that no host name is set.
 type UIHost struct {
 	Host        string
@@ -32,11 +30,4 @@ type UIBackend struct {
 	Pin     string   // identifies the root CA that signed the servers' certificates
 	// Key proves to a server that a request comes from this edge. It grants no access to the API.
 	Key string
-}
-
-// UIHosts is the API for setting the web UI's host name. The host is included in Routing.ListRoutes.
-type UIHosts interface {
-	// SetUIHost returns CodeConflict if a job has a route for the host. If the call replaces or removes a host, all
-	// browsers are signed out.
-	SetUIHost(ctx context.Context, u UIHost, w WriteMeta) (*UIHost, error)
 }

@@ -86,6 +86,9 @@ type Server struct {
 	ACME    certificates.Authority
 	Backups []backup.Target
 	Notify  notify.Config
+
+	// Customize, if set, lets tests adjust the configuration that the agent has built for its server.
+	Customize func(*server.Config)
 }
 
 // Client holds the client-specific configuration.

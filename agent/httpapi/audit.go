@@ -11,24 +11,24 @@ import (
 	"cube/internal/lib/httpio"
 )
 
-func (h *handler) auditRoutes() []Route {
+func (h *handler) auditRoutes(service api.AuditLog) []Route {
 	return []Route{{
 		Pattern: "GET /v1/audit", summary: "Read the audit log",
 		Capability: api.CapAudit, Scope: ScopeCluster, Action: "audit.read",
-		signature: api.Cluster.AuditEntries, query: "who action object result since until after:integer limit:integer",
+		signature: service.AuditEntries, query: "who action object result since until after:integer limit:integer",
 		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			q, err := parseAuditQuery(r.URL.Query())
 			if err != nil {
 				httpio.WriteError(w, err)
 				return
 			}
-			h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.AuditEntries(ctx, q) })(w, r)
+			h.unindexedRead(func(ctx context.Context) (any, error) { return service.AuditEntries(ctx, q) })(w, r)
 		}),
 	}, {
 		Pattern: "GET /v1/audit/verify", summary: "Verify the audit files",
 		Capability: api.CapAudit, Scope: ScopeCluster, Action: "audit.verify",
-		signature: api.Cluster.VerifyAudit,
-		handler:   h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.VerifyAudit(ctx) }),
+		signature: service.VerifyAudit,
+		handler:   h.unindexedRead(func(ctx context.Context) (any, error) { return service.VerifyAudit(ctx) }),
 	}}
 }
 

@@ -8,27 +8,27 @@ import (
 	"cube/internal/lib/httpio"
 )
 
-func (h *handler) backupRoutes() []Route {
+func (h *handler) backupRoutes(service api.Backups) []Route {
 	return []Route{{
 		Pattern: "GET /v1/operator/backups", summary: "List backups",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "backup.list", safeForBrowsers: true,
-		signature: api.Cluster.ListBackups,
+		signature: service.ListBackups,
 		handler: h.unindexedRead(func(ctx context.Context) (any, error) {
-			return h.cluster.ListBackups(ctx)
+			return service.ListBackups(ctx)
 		}),
 	}, {
 		Pattern: "POST /v1/operator/backups", summary: "Write a backup to every store",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "backup.now",
-		signature: api.Cluster.BackUp,
+		signature: service.BackUp,
 		handler: write(func(ctx context.Context, _ *http.Request, m api.WriteMeta) (*api.BackupList, error) {
-			return h.cluster.BackUp(ctx, m)
+			return service.BackUp(ctx, m)
 		}),
 	}, {
 		Pattern: "POST /v1/operator/backups/{name}/restore", summary: "Restore a backup",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "backup.restore",
-		signature: api.Cluster.RestoreBackup,
+		signature: service.RestoreBackup,
 		handler: write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
-			return struct{}{}, h.cluster.RestoreBackup(ctx, httpio.Param(r, "name"), restoreOptions(r), m)
+			return struct{}{}, service.RestoreBackup(ctx, httpio.Param(r, "name"), restoreOptions(r), m)
 		}),
 	}}
 }

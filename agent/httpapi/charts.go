@@ -10,15 +10,15 @@ import (
 	"cube/internal/lib/httpio"
 )
 
-func (h *handler) chartRoutes() []Route {
+func (h *handler) chartRoutes(service api.ChartReader) []Route {
 	return []Route{{
 		Pattern: "GET /v1/jobs/{name}/charts", summary: "Get a job's usage and traffic over time",
 		Capability: api.CapRead, Scope: ScopeName, Action: "job.read", query: "last",
-		handler: readCharts("name", h.cluster.JobCharts),
+		handler: readCharts("name", service.JobCharts),
 	}, {
 		Pattern: "GET /v1/nodes/{id}/charts", summary: "Get a node's usage over time",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "node.read", query: "last",
-		handler: readCharts("id", h.cluster.NodeCharts),
+		handler: readCharts("id", service.NodeCharts),
 	}}
 }
 

@@ -15,54 +15,56 @@ import (
 // eventWriteTimeout is how long to wait for a slow client to read events before disconnecting it.
 const eventWriteTimeout = 30 * time.Second
 
-func (h *handler) eventRoutes() []Route {
+func (h *handler) eventRoutes(service api.Events) []Route {
 	return []Route{{
 		Pattern: "GET /v1/events", summary: "Stream events",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.events", forwarding: neverForward,
 		signature: returns[rest.EventLine], media: mediaLines,
 		query:   "follow:boolean topic:array job namespace node tail:integer index:integer",
-		handler: http.HandlerFunc(h.events),
+		handler: events(service),
 	}, {
 		Pattern: "GET /v1/jobs/{name}/timeline", summary: "Get a job's timeline",
 		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
-		handler: list(h, "name", h.cluster.JobTimeline),
+		handler: list(h, "name", service.JobTimeline),
 	}}
 }
 
 // events streams events as one JSON object per line.
-func (h *handler) events(w http.ResponseWriter, r *http.Request) {
-	req, err := parseEventRequest(r.URL.Query())
-	if err != nil {
-		httpio.WriteError(w, err)
-		return
-	}
-	control := http.NewResponseController(w)
-	lines := json.NewEncoder(w)
-	started := false
-	err = h.cluster.Events(r.Context(), req, func(b api.EventBatch) error {
-		if !started {
-			w.Header().Set("Content-Type", "application/x-ndjson")
-			started = true
+func events(service api.Events) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		req, err := parseEventRequest(r.URL.Query())
+		if err != nil {
+			httpio.WriteError(w, err)
+			return
 		}
-		// Setting the deadline can only fail in tests, where there is no real connection.
-		_ = control.SetWriteDeadline(time.Now().Add(eventWriteTimeout))
-		for _, e := range b.Events {
-			if err := lines.Encode(rest.EventLine{EventView: e}); err != nil {
+		control := http.NewResponseController(w)
+		lines := json.NewEncoder(w)
+		started := false
+		err = service.Events(r.Context(), req, func(b api.EventBatch) error {
+			if !started {
+				w.Header().Set("Content-Type", "application/x-ndjson")
+				started = true
+			}
+			// Setting the deadline can only fail in tests, where there is no real connection.
+			_ = control.SetWriteDeadline(time.Now().Add(eventWriteTimeout))
+			for _, e := range b.Events {
+				if err := lines.Encode(rest.EventLine{EventView: e}); err != nil {
+					return err
+				}
+			}
+			if err := lines.Encode(rest.EventLine{EventView: &api.EventView{Index: b.Index}}); err != nil {
 				return err
 			}
+			return control.Flush()
+		})
+		switch {
+		case err == nil || r.Context().Err() != nil:
+		case !started:
+			httpio.WriteError(w, err)
+		default:
+			lines.Encode(rest.EventLine{Error: &api.Error{Code: api.CodeOf(err),
+				Message: err.Error()}}) // an error only means that the client has disconnected
 		}
-		if err := lines.Encode(rest.EventLine{EventView: &api.EventView{Index: b.Index}}); err != nil {
-			return err
-		}
-		return control.Flush()
-	})
-	switch {
-	case err == nil || r.Context().Err() != nil:
-	case !started:
-		httpio.WriteError(w, err)
-	default:
-		lines.Encode(rest.EventLine{Error: &api.Error{Code: api.CodeOf(err),
-			Message: err.Error()}}) // an error only means that the client has disconnected
 	}
 }
 

@@ -7,33 +7,33 @@ import (
 	"cube/api"
 )
 
-func (h *handler) grantRoutes() []Route {
+func (h *handler) grantRoutes(service api.Access) []Route {
 	return []Route{{
 		Pattern: "GET /v1/access/grants", summary: "List grants",
 		Capability: api.CapAccess, Scope: ScopeCluster, Action: "access.list", safeForBrowsers: true,
-		handler: listAll(h, h.cluster.ListGrants),
+		handler: listAll(h, service.ListGrants),
 	}, {
 		Pattern: "POST /v1/access/grants", summary: "Grant a role",
 		Capability: api.CapAccess, Scope: ScopeCluster, Action: "access.grant",
-		handler: writeBody("", withoutID(h.cluster.GrantRole)),
+		handler: writeBody("", withoutID(service.GrantRole)),
 	}, {
 		Pattern: "POST /v1/access/grants/revoke", summary: "Revoke roles",
 		Capability: api.CapAccess, Scope: ScopeCluster, Action: "access.revoke",
-		handler: writeBody("", withoutID(h.cluster.RevokeRoles)),
+		handler: writeBody("", withoutID(service.RevokeRoles)),
 	}, {
 		Pattern: "GET /v1/access/whoami", summary: "Get your name and grants",
 		Scope: ScopeCaller, Action: "access.whoami",
-		signature: api.Cluster.WhoAmI,
-		handler:   h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.WhoAmI(ctx) }),
+		signature: service.WhoAmI,
+		handler:   h.unindexedRead(func(ctx context.Context) (any, error) { return service.WhoAmI(ctx) }),
 	}, {
 		Pattern: "GET /v1/access/why", summary: "Check whether a user has a capability",
 		Scope: ScopeCaller, Action: "access.why",
-		signature: api.Cluster.ExplainAccess, query: "who capability namespace",
+		signature: service.ExplainAccess, query: "who capability namespace",
 		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			v := r.URL.Query()
 			q := api.AccessQuery{Who: v.Get("who"), Capability: api.Capability(v.Get("capability")),
 				Namespace: v.Get("namespace")}
-			h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.ExplainAccess(ctx, q) })(w, r)
+			h.unindexedRead(func(ctx context.Context) (any, error) { return service.ExplainAccess(ctx, q) })(w, r)
 		}),
 	}}
 }

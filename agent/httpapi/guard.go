@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cube/agent/server"
+	"cube/agent/server/access"
 	"cube/api"
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/signal"
@@ -19,10 +21,22 @@ type Authority interface {
 	Permissions(api.Caller) *api.Permissions
 	// GrantsChanged returns a channel that is closed when any grant changes.
 	GrantsChanged() <-chan struct{}
+	recorder
+}
+
+type recorder interface {
 	// RecordAccess writes an audit entry. It returns nil once the entry has been committed and persisted to disk.
 	RecordAccess(context.Context, api.AuditEntry) error
 	// RecordRefusal records a denied request. It does not block.
 	RecordRefusal(api.AuditEntry)
+}
+
+// AuthorityOf returns the Authority of a server.
+func AuthorityOf(s *server.Server) Authority {
+	return struct {
+		*access.Service
+		recorder
+	}{s.Access, s.Audit}
 }
 
 // Guard passes a request to next only if the caller has the capability that the route requires. If the caller loses any

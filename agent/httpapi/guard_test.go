@@ -26,9 +26,24 @@ func (noGrants) GrantsChanged() <-chan struct{}                     { return nil
 func (noGrants) RecordAccess(context.Context, api.AuditEntry) error { return nil }
 func (noGrants) RecordRefusal(api.AuditEntry)                       {}
 
+// handlerOf lets c stand in for all subsystems.
+func handlerOf(c api.Cluster, a Authority) http.Handler {
+	h := &handler{health: c.Health, logger: hclog.NewNullLogger()}
+	return h.serve(slices.Concat(
+		h.allocationRoutes(c, c), h.auditRoutes(c), h.backupRoutes(c), h.browserRoutes(c),
+		h.certificateRoutes(c), h.chartRoutes(c), h.deploymentRoutes(c), h.dispatchRoutes(c),
+		h.evaluationRoutes(c), h.eventRoutes(c), h.grantRoutes(c), h.historyRoutes(c),
+		h.imageRoutes(c), h.jobBrowsingRoutes(c), h.jobRoutes(c), h.namespaceRoutes(c),
+		h.nodeRoutes(c), h.notifyRoutes(c), h.planRoutes(c), h.rebalanceRoutes(c),
+		h.routingRoutes(c), h.secretRoutes(c), h.serverRoutes(c), h.snapshotRoutes(c),
+		h.statusRoutes(c), h.taskFileRoutes(c), h.tokenRoutes(c), h.trustRoutes(c),
+		h.usageRoutes(c), h.volumeBackupRoutes(c), h.volumeRoutes(c),
+	), a)
+}
+
 // ownerHandler serves all requests as if they came from root.
 func ownerHandler(c api.Cluster) http.Handler {
-	h := NewHandler(c, noGrants{}, hclog.NewNullLogger())
+	h := handlerOf(c, noGrants{})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h.ServeHTTP(w, r.WithContext(api.WithCaller(r.Context(), api.Caller{Name: "me", Owner: true})))
 	})
@@ -38,7 +53,7 @@ func ownerHandler(c api.Cluster) http.Handler {
 // router's mux directly.
 func TestAttackUnguardedRoute(t *testing.T) {
 	r := &router{mux: chi.NewRouter(), authority: noGrants{}}
-	routes := (&handler{cluster: &echo{}}).routes()
+	routes := clusterRoutes()
 	r.register(routes)
 	err := chi.Walk(r.mux, func(method, path string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
 		i := slices.IndexFunc(routes, func(r Route) bool { return r.Pattern == method+" "+path })
@@ -95,7 +110,7 @@ func TestAttackRevocationDuringRequest(t *testing.T) {
 				return copy(p, "state"), io.EOF
 			})
 			w, ctx := httptest.NewRecorder(), api.WithCaller(t.Context(), api.Caller{Name: "eve"})
-			NewHandler(&echo{}, a, hclog.NewNullLogger()).ServeHTTP(w,
+			handlerOf(&echo{}, a).ServeHTTP(w,
 				httptest.NewRequestWithContext(ctx, method, "/v1/operator/snapshot", body))
 			if w.Code != want {
 				t.Errorf("%s: got %d %s, want %d", method, w.Code, w.Body, want)

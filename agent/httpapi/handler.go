@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"runtime/debug"
@@ -9,25 +10,30 @@ import (
 	"github.com/go-chi/chi/v5"
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/server"
 	"cube/api"
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/share"
 )
 
-// handler serves an api.Cluster.
+// handler holds what all routes share.
 type handler struct {
-	cluster api.Cluster
-	logger  hclog.Logger
-	reads   sharedReads
+	health func(context.Context) (*api.Health, error) // see unindexedRead
+	logger hclog.Logger
+	reads  sharedReads
 
 	encoders   share.Pool // see encode
 	logStreams logStreamCounter
 }
 
-// NewHandler returns a handler that serves the HTTP API for c. It covers all routes under /v1 except the metrics and
+// NewHandler returns a handler that serves the HTTP API for s. It covers all routes under /v1 except the metrics and
 // the WebSockets, which the agent serves itself. Requests must carry an api.Caller in their context.
-func NewHandler(c api.Cluster, a Authority, logger hclog.Logger) http.Handler {
-	h := &handler{cluster: c, logger: logger}
+func NewHandler(s *server.Server, logger hclog.Logger) http.Handler {
+	h := &handler{health: s.Membership.Health, logger: logger}
+	return h.serve(h.routes(s), AuthorityOf(s))
+}
+
+func (h *handler) serve(routes []Route, a Authority) http.Handler {
 	r := chi.NewRouter()
 	r.Use(h.recoverPanics)
 	r.NotFound(func(w http.ResponseWriter, r *http.Request) {
@@ -37,41 +43,44 @@ func NewHandler(c api.Cluster, a Authority, logger hclog.Logger) http.Handler {
 		httpio.WriteStatus(w, http.StatusMethodNotAllowed,
 			api.Errorf(api.CodeInvalid, "%s does not support the method %s", r.URL.Path, r.Method))
 	})
-	(&router{mux: r, authority: a}).register(h.routes())
+	(&router{mux: r, authority: a}).register(routes)
 	return httpio.ResetRouteContext(r)
 }
 
-// routes returns the routes of all subjects.
-func (h *handler) routes() []Route {
+// routes gives each group of routes its subsystem. The compiler keeps a group away from the others' subsystems.
+func (h *handler) routes(s *server.Server) []Route {
 	return slices.Concat(
-		h.jobRoutes(),
-		h.taskFileRoutes(),
-		h.jobBrowsingRoutes(),
-		h.historyRoutes(),
-		h.planRoutes(),
-		h.nodeRoutes(),
-		h.trustRoutes(),
-		h.volumeRoutes(),
-		h.volumeBackupRoutes(),
-		h.chartRoutes(),
-		h.namespaceRoutes(),
-		h.routingRoutes(),
-		h.secretRoutes(),
-		h.certificateRoutes(),
-		h.imageRoutes(),
-		h.rebalanceRoutes(),
-		h.allocationRoutes(),
-		h.evaluationRoutes(),
-		h.eventRoutes(),
-		h.deploymentRoutes(),
-		h.operatorRoutes(),
-		h.backupRoutes(),
-		h.notifyRoutes(),
-		h.restartLockRoutes(),
-		h.grantRoutes(),
-		h.tokenRoutes(),
-		h.browserRoutes(),
-		h.auditRoutes(),
+		h.jobRoutes(s.Jobs),
+		h.taskFileRoutes(s.Jobs),
+		h.jobBrowsingRoutes(s.Jobs),
+		h.historyRoutes(s.Jobs),
+		h.dispatchRoutes(s.Jobs),
+		h.planRoutes(s.Jobs),
+		h.nodeRoutes(s.Nodes),
+		h.usageRoutes(s.Dispatcher),
+		h.trustRoutes(s.Membership),
+		h.volumeRoutes(s.Volumes),
+		h.volumeBackupRoutes(s.VolumeBackups),
+		h.chartRoutes(s.Charts),
+		h.namespaceRoutes(s.Namespaces),
+		h.routingRoutes(s.Ingress),
+		h.secretRoutes(s.Secrets),
+		h.certificateRoutes(s.Ingress),
+		h.imageRoutes(s.Images),
+		h.rebalanceRoutes(s.Rebalance),
+		h.allocationRoutes(s.Jobs, s.Jobs),
+		h.evaluationRoutes(s.Jobs),
+		h.eventRoutes(s.Events),
+		h.deploymentRoutes(s.Deployments),
+		h.serverRoutes(s.Membership),
+		h.statusRoutes(s.Status),
+		h.snapshotRoutes(s.Snapshots),
+		h.backupRoutes(s.Backups),
+		h.notifyRoutes(s.Notify),
+		h.grantRoutes(s.Access),
+		h.tokenRoutes(s.Access),
+		h.browserRoutes(s.Access),
+		h.auditRoutes(s.Audit),
 		h.openAPIRoutes(),
 	)
 }

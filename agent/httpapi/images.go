@@ -12,61 +12,65 @@ import (
 	"cube/internal/lib/httpio"
 )
 
-func (h *handler) imageRoutes() []Route {
+func (h *handler) imageRoutes(service api.Images) []Route {
 	return []Route{{
 		Pattern: "GET /v1/images", summary: "List images",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "image.list",
-		handler: listAll(h, h.cluster.ListImages),
+		handler: listAll(h, service.ListImages),
 	}, {
 		Pattern: "POST /v1/images/uploads", summary: "Begin an image push",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "image.upload",
-		signature: api.Cluster.BeginImagePush,
-		handler:   writeBody("", withoutMeta(h.beginImagePush)),
+		signature: service.BeginImagePush,
+		handler:   writeBody("", withoutMeta(beginImagePush(service))),
 	}, {
 		Pattern: "PUT /v1/images/uploads/{digest}", summary: "Upload part of a blob",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "image.upload",
-		signature: api.Cluster.UploadBlob, body: rawBody, query: "namespace size:integer offset:integer",
-		handler: write(h.uploadBlob),
+		signature: service.UploadBlob, body: rawBody, query: "namespace size:integer offset:integer",
+		handler: write(uploadBlob(service)),
 	}, {
 		Pattern: "POST /v1/images", summary: "Complete an image push",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "image.push",
-		handler: writeBody("", withoutID(h.cluster.CommitImage)),
+		handler: writeBody("", withoutID(service.CommitImage)),
 	}, {
 		Pattern: "POST /v1/images/delete", summary: "Delete an image",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "image.delete",
-		signature: api.Cluster.DeleteImage,
+		signature: service.DeleteImage,
 		handler: writeBody("",
 			func(ctx context.Context, _ string, in api.ImageRemoval, m api.WriteMeta) (struct{}, error) {
-				return struct{}{}, h.cluster.DeleteImage(ctx, in, m)
+				return struct{}{}, service.DeleteImage(ctx, in, m)
 			}),
 	}}
 }
 
-func (h *handler) beginImagePush(ctx context.Context, p api.ImagePush) ([]api.BlobUpload, error) {
-	missing, err := h.cluster.BeginImagePush(ctx, p)
-	return append([]api.BlobUpload{}, missing...), err // An empty list is encoded as [] rather than null.
+func beginImagePush(service api.Images) func(context.Context, api.ImagePush) ([]api.BlobUpload, error) {
+	return func(ctx context.Context, p api.ImagePush) ([]api.BlobUpload, error) {
+		missing, err := service.BeginImagePush(ctx, p)
+		return append([]api.BlobUpload{}, missing...), err // An empty list is encoded as [] rather than null.
+	}
 }
 
 // uploadBlob reads a chunk from the raw request body, which may be compressed with gzip.
-func (h *handler) uploadBlob(ctx context.Context, r *http.Request, _ api.WriteMeta) (*api.BlobUpload, error) {
-	query := r.URL.Query()
-	size, sizeErr := strconv.ParseInt(query.Get("size"), 10, 64)
-	offset, offsetErr := strconv.ParseInt(cmp.Or(query.Get("offset"), "0"), 10, 64)
-	if sizeErr != nil || offsetErr != nil {
-		return nil, api.Errorf(api.CodeInvalid, "size and offset must be integers (in bytes)")
-	}
-	// Limit the compressed size too, because a gzip stream can be arbitrarily long without producing any output.
-	chunk := io.LimitReader(r.Body, 2*api.MaxBlobChunk)
-	switch encoding := r.Header.Get("Content-Encoding"); encoding {
-	case "":
-	case "gzip":
-		var err error
-		if chunk, err = gzip.NewReader(chunk); err != nil {
-			return nil, api.Errorf(api.CodeInvalid, "the request body is not valid gzip: %w", err)
+func uploadBlob(service api.Images) requestFunc[*api.BlobUpload] {
+	return func(ctx context.Context, r *http.Request, _ api.WriteMeta) (*api.BlobUpload, error) {
+		query := r.URL.Query()
+		size, sizeErr := strconv.ParseInt(query.Get("size"), 10, 64)
+		offset, offsetErr := strconv.ParseInt(cmp.Or(query.Get("offset"), "0"), 10, 64)
+		if sizeErr != nil || offsetErr != nil {
+			return nil, api.Errorf(api.CodeInvalid, "size and offset must be integers (in bytes)")
 		}
-	default:
-		return nil, api.Errorf(api.CodeInvalid, "unsupported Content-Encoding %.20q: use gzip or none", encoding)
+		// Limit the compressed size too, because a gzip stream can be arbitrarily long without producing any output.
+		chunk := io.LimitReader(r.Body, 2*api.MaxBlobChunk)
+		switch encoding := r.Header.Get("Content-Encoding"); encoding {
+		case "":
+		case "gzip":
+			var err error
+			if chunk, err = gzip.NewReader(chunk); err != nil {
+				return nil, api.Errorf(api.CodeInvalid, "the request body is not valid gzip: %w", err)
+			}
+		default:
+			return nil, api.Errorf(api.CodeInvalid, "unsupported Content-Encoding %.20q: use gzip or none", encoding)
+		}
+		at := api.BlobUpload{Blob: api.Blob{Digest: httpio.Param(r, "digest"), Size: size}, Offset: offset}
+		return service.UploadBlob(ctx, query.Get("namespace"), at, chunk)
 	}
-	at := api.BlobUpload{Blob: api.Blob{Digest: httpio.Param(r, "digest"), Size: size}, Offset: offset}
-	return h.cluster.UploadBlob(ctx, query.Get("namespace"), at, chunk)
 }

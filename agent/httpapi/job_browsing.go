@@ -7,39 +7,39 @@ import (
 	"cube/api"
 )
 
-func (h *handler) jobBrowsingRoutes() []Route {
+func (h *handler) jobBrowsingRoutes(service api.JobBrowser) []Route {
 	return []Route{{
 		Pattern: "GET /v1/job-summaries", summary: "List job summaries",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "job.list",
-		signature: api.Cluster.JobSummaries, query: pagingParameters + " namespace status search parent sort",
+		signature: service.JobSummaries, query: pagingParameters + " namespace status search parent sort",
 		handler: readFiltered(h, "", parseJobFilter,
 			func(ctx context.Context, _ string, f api.JobFilter, q api.Query) (*api.JobPage, api.ReadMeta, error) {
-				return h.cluster.JobSummaries(ctx, f, q)
+				return service.JobSummaries(ctx, f, q)
 			}),
 	}, {
 		Pattern: "GET /v1/jobs/{name}/overview", summary: "Get a summary of a job",
 		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
-		handler: read(h, "name", h.cluster.JobOverview),
+		handler: read(h, "name", service.JobOverview),
 	}, {
 		Pattern: "GET /v1/jobs/{name}/instances", summary: "List a job's current instances",
 		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
-		signature: api.Cluster.JobInstances, query: instanceFilterParameters,
-		handler: readFiltered(h, "name", parseInstanceFilter, h.cluster.JobInstances),
+		signature: service.JobInstances, query: instanceFilterParameters,
+		handler: readFiltered(h, "name", parseInstanceFilter, service.JobInstances),
 	}, {
 		Pattern: "GET /v1/jobs/{name}/lanes", summary: "Get a job's placement history",
 		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
-		signature: api.Cluster.JobLanes, query: instanceFilterParameters,
-		handler: readFiltered(h, "name", parseInstanceFilter, h.cluster.JobLanes),
+		signature: service.JobLanes, query: instanceFilterParameters,
+		handler: readFiltered(h, "name", parseInstanceFilter, service.JobLanes),
 	}, {
 		Pattern: "GET /v1/jobs/{name}/placement", summary: "Explain where one task can run",
 		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
-		signature: api.Cluster.JobPlacement, query: "task node instance:integer",
-		handler: readFiltered(h, "name", parseInstanceFilter, h.cluster.JobPlacement),
+		signature: service.JobPlacement, query: "task node instance:integer",
+		handler: readFiltered(h, "name", parseInstanceFilter, service.JobPlacement),
 	}, {
 		Pattern: "GET /v1/jobs/{name}/changes", summary: "List the changes to a job",
 		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
 		query:   pagingParameters,
-		handler: read(h, "name", h.cluster.JobChanges),
+		handler: read(h, "name", service.JobChanges),
 	}}
 }
 

@@ -27,32 +27,34 @@ type JobLogLine struct {
 }
 
 // jobLogs streams the logs of a job's instances in timestamp order, as one JSON object per line.
-func (h *handler) jobLogs(w http.ResponseWriter, r *http.Request) {
-	request, err := parseJobLogRequest(r)
-	if err != nil {
-		httpio.WriteError(w, err)
-		return
-	}
-	var until time.Time
-	if s := r.URL.Query().Get("until"); s != "" && until.UnmarshalText([]byte(s)) != nil {
-		httpio.WriteError(w, api.Errorf(api.CodeInvalid,
-			"until must be a timestamp such as 2026-11-23T10:00:00Z, got %.40q", s))
-		return
-	}
-	reader, err := logmerge.Open(r.Context(), &limitedLogSource{Source: h.cluster, open: &h.logStreams}, request)
-	if err != nil {
-		httpio.WriteError(w, err)
-		return
-	}
-	w.Header().Set("Content-Type", "application/x-ndjson")
-	out := &jobLogWriter{lines: json.NewEncoder(w), control: http.NewResponseController(w), until: until}
-	out.lines.SetEscapeHTML(false)
-	if err := reader.Run(r.Context(), out); err != nil && !errors.Is(err, logmerge.ErrIncomplete) {
-		code := api.CodeOf(err)
-		if code == api.CodeInternal && r.Context().Err() != nil {
-			code = api.CodeUnavailable // the server is shutting down
+func (h *handler) jobLogs(service logmerge.Source) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		request, err := parseJobLogRequest(r)
+		if err != nil {
+			httpio.WriteError(w, err)
+			return
 		}
-		_ = out.write(JobLogLine{Error: &api.Error{Code: code, Message: err.Error()}}) // fails if the client is gone
+		var until time.Time
+		if s := r.URL.Query().Get("until"); s != "" && until.UnmarshalText([]byte(s)) != nil {
+			httpio.WriteError(w, api.Errorf(api.CodeInvalid,
+				"until must be a timestamp such as 2026-11-23T10:00:00Z, got %.40q", s))
+			return
+		}
+		reader, err := logmerge.Open(r.Context(), &limitedLogSource{Source: service, open: &h.logStreams}, request)
+		if err != nil {
+			httpio.WriteError(w, err)
+			return
+		}
+		w.Header().Set("Content-Type", "application/x-ndjson")
+		out := &jobLogWriter{lines: json.NewEncoder(w), control: http.NewResponseController(w), until: until}
+		out.lines.SetEscapeHTML(false)
+		if err := reader.Run(r.Context(), out); err != nil && !errors.Is(err, logmerge.ErrIncomplete) {
+			code := api.CodeOf(err)
+			if code == api.CodeInternal && r.Context().Err() != nil {
+				code = api.CodeUnavailable // the server is shutting down
+			}
+			_ = out.write(JobLogLine{Error: &api.Error{Code: code, Message: err.Error()}}) // fails if the client is gone
+		}
 	}
 }
 

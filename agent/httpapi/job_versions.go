@@ -6,35 +6,27 @@ import (
 	"cube/api"
 )
 
-func (h *handler) historyRoutes() []Route {
+func (h *handler) historyRoutes(service api.History) []Route {
 	return []Route{{
 		Pattern: "GET /v1/jobs/{name}/history", summary: "List a job's versions with their changes",
 		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
-		handler: list(h, "name", h.cluster.JobHistory),
+		handler: list(h, "name", service.JobHistory),
 	}, {
 		Pattern: "POST /v1/jobs/{name}/tag", summary: "Tag a version of a job",
 		Capability: api.CapRun, Scope: ScopeName, Action: "job.tag",
-		handler: writeBody("name", h.cluster.TagVersion),
+		handler: writeBody("name", service.TagVersion),
 	}, {
 		Pattern: "POST /v1/jobs/{name}/revert", summary: "Revert a job to an earlier version",
 		Capability: api.CapRun, Scope: ScopeName, Action: "job.revert",
-		handler: writeBody("name", h.cluster.RevertJob),
+		handler: writeBody("name", service.RevertJob),
 	}, {
 		Pattern: "POST /v1/jobs/{name}/scale", summary: "Change a task's instance count",
 		Capability: api.CapRun, Scope: ScopeName, Action: "job.scale",
-		handler: writeBody("name", h.scaleJob),
+		handler: writeBody("name", scaleJob(service)),
 	}, {
 		Pattern: "POST /v1/jobs/{name}/restart", summary: "Replace a job's instances",
 		Capability: api.CapRun, Scope: ScopeName, Action: "job.restart",
-		handler: writeBody("name", h.cluster.RestartJob),
-	}, {
-		Pattern: "POST /v1/jobs/{name}/console", summary: "Prepare a fresh container of a task",
-		Capability: api.CapExec, Scope: ScopeName, Action: "job.console",
-		handler: writeBody("name", h.cluster.OpenConsole),
-	}, {
-		Pattern: "POST /v1/jobs/{name}/dispatch", summary: "Launch a parameterized or periodic job",
-		Capability: api.CapRun, Scope: ScopeName, Action: "job.dispatch",
-		handler: writeBody("name", h.cluster.DispatchJob),
+		handler: writeBody("name", service.RestartJob),
 	}}
 }
 
@@ -46,10 +38,24 @@ type scaleBody struct {
 	CheckIndex *uint64 `json:",omitempty"`
 }
 
-func (h *handler) scaleJob(ctx context.Context, name string, in scaleBody, m api.WriteMeta) (*api.Registered, error) {
-	if in.Count == nil {
-		return nil, api.Errorf(api.CodeInvalid, `Count is required, for example {"Count": 3}`)
+func scaleJob(service api.History) writeFunc[scaleBody, *api.Registered] {
+	return func(ctx context.Context, name string, in scaleBody, m api.WriteMeta) (*api.Registered, error) {
+		if in.Count == nil {
+			return nil, api.Errorf(api.CodeInvalid, `Count is required, for example {"Count": 3}`)
+		}
+		return service.ScaleJob(ctx, name, api.ScaleRequest{Task: in.Task, Count: *in.Count, CheckIndex: in.CheckIndex},
+			m)
 	}
-	return h.cluster.ScaleJob(ctx, name, api.ScaleRequest{Task: in.Task, Count: *in.Count, CheckIndex: in.CheckIndex},
-		m)
+}
+
+func (h *handler) dispatchRoutes(service api.Dispatches) []Route {
+	return []Route{{
+		Pattern: "POST /v1/jobs/{name}/console", summary: "Prepare a fresh container of a task",
+		Capability: api.CapExec, Scope: ScopeName, Action: "job.console",
+		handler: writeBody("name", service.OpenConsole),
+	}, {
+		Pattern: "POST /v1/jobs/{name}/dispatch", summary: "Launch a parameterized or periodic job",
+		Capability: api.CapRun, Scope: ScopeName, Action: "job.dispatch",
+		handler: writeBody("name", service.DispatchJob),
+	}}
 }

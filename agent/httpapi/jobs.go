@@ -8,70 +8,74 @@ import (
 	"cube/internal/lib/httpio"
 )
 
-func (h *handler) jobRoutes() []Route {
+func (h *handler) jobRoutes(service api.Jobs) []Route {
 	return []Route{{
 		Pattern: "GET /v1/jobs", summary: "List jobs",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "job.list",
-		handler: listAll(h, h.cluster.ListJobs),
+		handler: listAll(h, service.ListJobs),
 	}, {
 		Pattern: "POST /v1/jobs", summary: "Submit a task file or a job",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "job.submit",
-		signature: api.Cluster.RegisterJobs, body: requiredBody,
-		handler: http.HandlerFunc(h.registerJobs),
+		signature: service.RegisterJobs, body: requiredBody,
+		handler: registerJobs(service),
 	}, {
 		Pattern: "POST /v1/validate", summary: "Validate jobs and fill in their defaults",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "job.validate", forwarding: neverForward,
-		signature: api.Cluster.ValidateJobs, body: requiredBody,
-		handler: http.HandlerFunc(h.validateJobs),
+		signature: service.ValidateJobs, body: requiredBody,
+		handler: validateJobs(service),
 	}, {
 		Pattern: "GET /v1/jobs/{name}", summary: "Get a job",
 		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
-		handler: read(h, "name", h.cluster.Job),
+		handler: read(h, "name", service.Job),
 	}, {
 		Pattern: "GET /v1/jobs/{name}/versions", summary: "List a job's versions",
 		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
 		query:   pagingParameters,
-		handler: list(h, "name", h.cluster.JobVersions),
+		handler: list(h, "name", service.JobVersions),
 	}, {
 		Pattern: "GET /v1/jobs/{name}/allocations", summary: "List a job's instances",
 		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
-		handler: list(h, "name", h.cluster.JobAllocations),
+		handler: list(h, "name", service.JobAllocations),
 	}, {
 		Pattern: "GET /v1/jobs/{name}/evaluations", summary: "List a job's evaluations",
 		Capability: api.CapRead, Scope: ScopeName, Action: "job.read",
-		handler: list(h, "name", h.cluster.JobEvaluations),
+		handler: list(h, "name", service.JobEvaluations),
 	}, {
 		Pattern: "POST /v1/jobs/{name}/stop", summary: "Stop a job",
 		Capability: api.CapRun, Scope: ScopeName, Action: "job.stop",
-		handler: writeOptions("name", h.cluster.StopJob),
+		handler: writeOptions("name", service.StopJob),
 	}, {
 		Pattern: "POST /v1/jobs/{name}/purge", summary: "Delete a stopped job",
 		Capability: api.CapRun, Scope: ScopeName, Action: "job.purge",
-		signature: api.Cluster.PurgeJob,
+		signature: service.PurgeJob,
 		handler: write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
-			return struct{}{}, h.cluster.PurgeJob(ctx, httpio.Param(r, "name"), m)
+			return struct{}{}, service.PurgeJob(ctx, httpio.Param(r, "name"), m)
 		}),
 	}}
 }
 
-func (h *handler) registerJobs(w http.ResponseWriter, r *http.Request) {
-	write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (*api.Registered, error) {
-		s, err := readSubmission(w, r)
-		if err != nil {
-			return nil, err
-		}
-		return h.cluster.RegisterJobs(ctx, s, m)
-	})(w, r)
+func registerJobs(service api.Jobs) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (*api.Registered, error) {
+			s, err := readSubmission(w, r)
+			if err != nil {
+				return nil, err
+			}
+			return service.RegisterJobs(ctx, s, m)
+		})(w, r)
+	}
 }
 
-func (h *handler) validateJobs(w http.ResponseWriter, r *http.Request) {
-	write(func(ctx context.Context, r *http.Request, _ api.WriteMeta) (*api.Validation, error) {
-		s, err := readSubmission(w, r)
-		if err != nil {
-			return nil, err
-		}
-		return h.cluster.ValidateJobs(ctx, s)
-	})(w, r)
+func validateJobs(service api.Jobs) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		write(func(ctx context.Context, r *http.Request, _ api.WriteMeta) (*api.Validation, error) {
+			s, err := readSubmission(w, r)
+			if err != nil {
+				return nil, err
+			}
+			return service.ValidateJobs(ctx, s)
+		})(w, r)
+	}
 }
 
 func readSubmission(w http.ResponseWriter, r *http.Request) (api.Submission, error) {
@@ -92,16 +96,16 @@ func readSubmission(w http.ResponseWriter, r *http.Request) (api.Submission, err
 	return s, nil
 }
 
-func (h *handler) taskFileRoutes() []Route {
+func (h *handler) taskFileRoutes(service api.TaskFiles) []Route {
 	return []Route{{
 		Pattern: "POST /v1/fmt", summary: "Format a task file",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "job.format", forwarding: neverForward,
-		signature: api.Cluster.FormatFile,
-		handler:   writeBody("", withoutMeta(h.cluster.FormatFile)),
+		signature: service.FormatFile,
+		handler:   writeBody("", withoutMeta(service.FormatFile)),
 	}, {
 		Pattern: "POST /v1/variables", summary: "List the variables of a task file",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "job.variables", forwarding: neverForward,
-		signature: api.Cluster.FileVariables,
-		handler:   writeBody("", withoutMeta(h.cluster.FileVariables)),
+		signature: service.FileVariables,
+		handler:   writeBody("", withoutMeta(service.FileVariables)),
 	}}
 }

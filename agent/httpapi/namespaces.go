@@ -2,19 +2,19 @@ package httpapi
 
 import "cube/api"
 
-func (h *handler) namespaceRoutes() []Route {
+func (h *handler) namespaceRoutes(service api.Namespaces) []Route {
 	return []Route{{
 		Pattern: "GET /v1/namespaces", summary: "List namespaces",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "namespace.list",
-		handler: listAll(h, h.cluster.ListNamespaces),
+		handler: listAll(h, service.ListNamespaces),
 	}, {
 		Pattern: "GET /v1/namespaces/{name}", summary: "Get a namespace",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "namespace.read",
-		handler: read(h, "name", h.cluster.Namespace),
+		handler: read(h, "name", service.Namespace),
 	}, {
 		Pattern: "POST /v1/namespaces/{name}/quota", summary: "Set a namespace's quota",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "namespace.quota",
 		body:    requiredBody,
-		handler: writeOptions("name", h.cluster.SetQuota),
+		handler: writeOptions("name", service.SetQuota),
 	}}
 }

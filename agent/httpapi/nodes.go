@@ -13,83 +13,85 @@ type eligibilityBody struct {
 	Reason   string `json:",omitempty"`
 }
 
-func (h *handler) nodeRoutes() []Route {
+func (h *handler) nodeRoutes(service api.Nodes) []Route {
 	return []Route{{
 		Pattern: "GET /v1/nodes", summary: "List nodes",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "node.list",
-		handler: listAll(h, h.cluster.ListNodes),
+		handler: listAll(h, service.ListNodes),
 	}, {
 		Pattern: "GET /v1/operator/network", summary: "Get the settings of the private network",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "network.read",
 		handler: read(h, "", func(ctx context.Context, _ string, q api.Query) (*api.Network, api.ReadMeta, error) {
-			return h.cluster.Network(ctx, q)
+			return service.Network(ctx, q)
 		}),
 	}, {
 		Pattern: "POST /v1/operator/network", summary: "Change the settings of the private network",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "network.set",
-		handler: writeBody("", withoutID(h.cluster.SetNetwork)),
+		handler: writeBody("", withoutID(service.SetNetwork)),
 	}, {
 		Pattern: "GET /v1/map", summary: "Get a compact summary of all nodes",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "node.list",
-		signature: api.Cluster.NodeMap, query: "job",
-		handler: http.HandlerFunc(h.nodeMap),
+		signature: service.NodeMap, query: "job",
+		handler: h.nodeMap(service),
 	}, {
 		Pattern: "GET /v1/nodes/{id}", summary: "Get a node",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "node.read",
-		handler: read(h, "id", h.cluster.Node),
+		handler: read(h, "id", service.Node),
 	}, {
 		Pattern: "GET /v1/nodes/{id}/allocations", summary: "List the instances on a node",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "node.read",
 		query:   pagingParameters,
-		handler: list(h, "id", h.cluster.NodeAllocations),
+		handler: list(h, "id", service.NodeAllocations),
 	}, {
 		Pattern: "POST /v1/nodes/{id}/eligibility", summary: "Set whether a node accepts new instances",
 		Capability: api.CapNode, Scope: ScopeCluster, Action: "node.eligibility",
-		handler: writeBody("id", h.setEligibility),
+		handler: writeBody("id", setEligibility(service)),
 	}, {
 		Pattern: "POST /v1/nodes/{id}/rename", summary: "Rename a node",
 		Capability: api.CapNode, Scope: ScopeCluster, Action: "node.rename",
-		handler: writeBody("id", h.cluster.RenameNode),
+		handler: writeBody("id", service.RenameNode),
 	}, {
 		Pattern: "POST /v1/nodes/{id}/remove", summary: "Remove a node",
 		Capability: api.CapNode, Scope: ScopeCluster, Action: "node.remove",
-		handler: writeOptions("id", h.cluster.RemoveNode),
+		handler: writeOptions("id", service.RemoveNode),
 	}, {
 		Pattern: "GET /v1/nodes/{id}/drain", summary: "Show the progress of a drain",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "node.read",
-		handler: read(h, "id", h.cluster.NodeDrain),
+		handler: read(h, "id", service.NodeDrain),
 	}, {
 		Pattern: "POST /v1/nodes/{id}/drain", summary: "Drain a node",
 		Capability: api.CapNode, Scope: ScopeCluster, Action: "node.drain",
-		handler: writeOptions("id", h.cluster.DrainNode),
+		handler: writeOptions("id", service.DrainNode),
 	}, {
 		Pattern: "POST /v1/nodes/{id}/drain/cancel", summary: "Cancel a drain",
 		Capability: api.CapNode, Scope: ScopeCluster, Action: "node.drain.cancel",
-		handler: writeOptions("id", h.cluster.CancelDrain),
+		handler: writeOptions("id", service.CancelDrain),
 	}, {
 		Pattern: "GET /v1/refused-clients", summary: "List rejected clients from other clusters",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "node.list",
 		query: "stale:boolean", neverBlocks: true,
-		handler: listAll(h, h.cluster.RefusedClients),
+		handler: listAll(h, service.RefusedClients),
 	}, {
-		Pattern: "GET /v1/usage", summary: "Get the resource usage of instances",
-		Capability: api.CapRead, Scope: ScopeFiltered, Action: "instance.usage",
-		signature: api.Cluster.Usage, query: "job:array node:array allocation:array stale:boolean",
-		handler: http.HandlerFunc(h.usage),
+		Pattern: "POST /v1/nodes/{id}/edge", summary: "Set whether a node receives HTTPS keys",
+		Capability: api.CapNode, Scope: ScopeCluster, Action: "node.edge", extendsAccess: true,
+		handler: writeBody("id", service.SetEdgePermission),
 	}}
 }
 
-func (h *handler) nodeMap(w http.ResponseWriter, r *http.Request) {
-	job := api.CanonicalName(r.URL.Query().Get("job"))
-	readAll(h, func(ctx context.Context, q api.Query) (*api.NodeMap, api.ReadMeta, error) {
-		return h.cluster.NodeMap(ctx, job, q)
-	}).ServeHTTP(w, r)
+func (h *handler) nodeMap(service api.Nodes) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		job := api.CanonicalName(r.URL.Query().Get("job"))
+		readAll(h, func(ctx context.Context, q api.Query) (*api.NodeMap, api.ReadMeta, error) {
+			return service.NodeMap(ctx, job, q)
+		}).ServeHTTP(w, r)
+	}
 }
 
-func (h *handler) setEligibility(ctx context.Context, id string, in eligibilityBody,
-	m api.WriteMeta) (*api.NodeView, error) {
-	if in.Eligible == nil {
-		return nil, api.Errorf(api.CodeInvalid, `Eligible is required: send {"Eligible": true} or {"Eligible": false}`)
+func setEligibility(service api.Nodes) writeFunc[eligibilityBody, *api.NodeView] {
+	return func(ctx context.Context, id string, in eligibilityBody, m api.WriteMeta) (*api.NodeView, error) {
+		if in.Eligible == nil {
+			return nil, api.Errorf(api.CodeInvalid, `Eligible is required: send {"Eligible": true} or {"Eligible": false}`)
+		}
+		return service.SetNodeEligibility(ctx, id, api.EligibilityRequest{Eligible: *in.Eligible, Reason: in.Reason}, m)
 	}
-	return h.cluster.SetNodeEligibility(ctx, id, api.EligibilityRequest{Eligible: *in.Eligible, Reason: in.Reason}, m)
 }

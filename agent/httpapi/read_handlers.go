@@ -116,7 +116,7 @@ func (h *handler) unindexedRead(f func(ctx context.Context) (any, error)) http.H
 			httpio.WriteError(w, err)
 			return
 		}
-		if health, err := h.cluster.Health(r.Context()); err == nil {
+		if health, err := h.health(r.Context()); err == nil {
 			w.Header().Set(rest.HeaderIndex, strconv.FormatUint(health.Index, 10))
 		}
 		httpio.WriteJSON(w, http.StatusOK, v)

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"cube/agent/server"
 	"cube/api"
 	"cube/api/rest"
 )
@@ -50,7 +51,7 @@ const (
 	rawBody
 )
 
-// returns provides a signature for a route that doesn't correspond to a method of api.Cluster.
+// returns provides a signature for a route that doesn't correspond to a method of a subsystem.
 func returns[T any]() (response T) { return response }
 
 // Scope specifies the namespace in which a caller must have a route's capability.
@@ -120,8 +121,8 @@ func Routes() []Route {
 	return append(clusterRoutes(), RouteMetrics, RouteMetricsTargets, RouteWatch, RouteExecWebSocket, RouteReload)
 }
 
-// clusterRoutes describes the routes that NewHandler serves. They have no cluster, so they can't serve requests.
-func clusterRoutes() []Route { return (&handler{cluster: struct{ api.Cluster }{}}).routes() }
+// clusterRoutes describes the routes that NewHandler serves. They have no server, so they can't serve requests.
+func clusterRoutes() []Route { return new(handler).routes(&server.Server{}) }
 
 // parameter returns the name of the route's first parameter, or "" if it has none.
 func (r Route) parameter() string {

@@ -14,28 +14,46 @@ import (
 // disk.
 const maxSnapshotBody = 4 << 30
 
-func (h *handler) saveSnapshot(w http.ResponseWriter, r *http.Request) {
-	body, err := h.cluster.SaveSnapshot(r.Context())
-	if err != nil {
-		httpio.WriteError(w, err)
-		return
-	}
-	defer body.Close()
-	w.Header().Set("Content-Type", "application/octet-stream")
-	if _, err := io.Copy(w, body); err != nil {
-		panic(http.ErrAbortHandler) // Abort the response so that the client knows the snapshot is incomplete.
+func (h *handler) snapshotRoutes(service api.Snapshots) []Route {
+	return []Route{{
+		Pattern: "GET /v1/operator/snapshot", summary: "Download a snapshot",
+		Capability: api.CapOperator, Scope: ScopeCluster, Action: "snapshot.save", sensitive: true,
+		signature: service.SaveSnapshot, media: mediaBinary,
+		handler: saveSnapshot(service),
+	}, {
+		Pattern: "PUT /v1/operator/snapshot", summary: "Restore a snapshot",
+		Capability: api.CapOperator, Scope: ScopeCluster, Action: "snapshot.restore",
+		signature: service.RestoreSnapshot, body: rawBody,
+		handler: restoreSnapshot(service),
+	}}
+}
+
+func saveSnapshot(service api.Snapshots) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		body, err := service.SaveSnapshot(r.Context())
+		if err != nil {
+			httpio.WriteError(w, err)
+			return
+		}
+		defer body.Close()
+		w.Header().Set("Content-Type", "application/octet-stream")
+		if _, err := io.Copy(w, body); err != nil {
+			panic(http.ErrAbortHandler) // Abort the response so that the client knows the snapshot is incomplete.
+		}
 	}
 }
 
-func (h *handler) restoreSnapshot(w http.ResponseWriter, r *http.Request) {
-	write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
-		if r.ContentLength > maxSnapshotBody {
-			return struct{}{}, api.Errorf(api.CodeTooLarge, "the snapshot is %d bytes; the limit is %d",
-				r.ContentLength, int64(maxSnapshotBody))
-		}
-		body := http.MaxBytesReader(w, r.Body, maxSnapshotBody)
-		return struct{}{}, h.cluster.RestoreSnapshot(ctx, body, restoreOptions(r), m)
-	})(w, r)
+func restoreSnapshot(service api.Snapshots) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
+			if r.ContentLength > maxSnapshotBody {
+				return struct{}{}, api.Errorf(api.CodeTooLarge, "the snapshot is %d bytes; the limit is %d",
+					r.ContentLength, int64(maxSnapshotBody))
+			}
+			body := http.MaxBytesReader(w, r.Body, maxSnapshotBody)
+			return struct{}{}, service.RestoreSnapshot(ctx, body, restoreOptions(r), m)
+		})(w, r)
+	}
 }
 
 // restoreOptions is the inverse of restoreHeader.

@@ -13,39 +13,39 @@ const (
 	patternLogout = "POST /v1/access/logout"
 )
 
-func (h *handler) tokenRoutes() []Route {
+func (h *handler) tokenRoutes(service api.Tokens) []Route {
 	return []Route{{
 		Pattern: "GET /v1/access/tokens", summary: "List tokens",
 		Capability: api.CapAccess, Scope: ScopeCluster, Action: "token.list", safeForBrowsers: true,
-		handler: listAll(h, h.cluster.ListTokens),
+		handler: listAll(h, service.ListTokens),
 	}, {
 		Pattern: "POST /v1/access/tokens", summary: "Create a service token",
 		Capability: api.CapAccess, Scope: ScopeCluster, Action: "token.create",
-		handler: writeBody("", withoutID(h.cluster.CreateToken)),
+		handler: writeBody("", withoutID(service.CreateToken)),
 	}, {
 		Pattern: "POST /v1/access/tokens/{id}/revoke", summary: "Revoke tokens by ID or name",
 		Capability: api.CapAccess, Scope: ScopeCluster, Action: "token.revoke", safeForBrowsers: true,
-		signature: api.Cluster.RevokeTokens,
+		signature: service.RevokeTokens,
 		handler: write(func(ctx context.Context, r *http.Request, m api.WriteMeta) ([]api.Token, error) {
-			return h.cluster.RevokeTokens(ctx, httpio.Param(r, "id"), m)
+			return service.RevokeTokens(ctx, httpio.Param(r, "id"), m)
 		}),
 	}, {
 		Pattern: "POST /v1/access/invitations", summary: "Create a login invitation",
 		Capability: api.CapAccess, Scope: ScopeCluster, Action: "access.invite",
-		handler: writeBody("", withoutID(h.cluster.InviteUser)),
+		handler: writeBody("", withoutID(service.InviteUser)),
 	}, {
 		Pattern: patternLogin, summary: "Exchange an invitation for a token",
 		Scope: ScopeCaller, Action: "access.login",
-		signature: api.Cluster.Login,
+		signature: service.Login,
 		handler: write(func(ctx context.Context, _ *http.Request, m api.WriteMeta) (*api.IssuedToken, error) {
-			return h.cluster.Login(ctx, m)
+			return service.Login(ctx, m)
 		}),
 	}, {
 		Pattern: patternLogout, summary: "Revoke the current token",
 		Scope: ScopeCaller, Action: "access.logout",
-		signature: api.Cluster.Logout,
+		signature: service.Logout,
 		handler: write(func(ctx context.Context, _ *http.Request, m api.WriteMeta) (struct{}, error) {
-			return struct{}{}, h.cluster.Logout(ctx, m)
+			return struct{}{}, service.Logout(ctx, m)
 		}),
 	}}
 }
@@ -58,22 +58,18 @@ func IsLogout(r *http.Request) bool { return r.Method+" "+r.URL.EscapedPath() ==
 
 const patternSignIn = "POST /v1/access/sign-in"
 
-func (h *handler) browserRoutes() []Route {
+func (h *handler) browserRoutes(service api.Tokens) []Route {
 	return []Route{{
 		Pattern: "POST /v1/access/codes", summary: "Create a sign-in code for a browser",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "access.code", extendsAccess: true,
-		handler: writeOptions("", withoutID(h.cluster.CreateCode)),
+		handler: writeOptions("", withoutID(service.CreateCode)),
 	}, {
 		Pattern: patternSignIn, summary: "Exchange a code for a browser token",
 		Scope: ScopeCaller, Action: "access.sign-in",
-		signature: api.Cluster.SignIn,
+		signature: service.SignIn,
 		handler: write(func(ctx context.Context, _ *http.Request, m api.WriteMeta) (*api.IssuedToken, error) {
-			return h.cluster.SignIn(ctx, m)
+			return service.SignIn(ctx, m)
 		}),
-	}, {
-		Pattern: "POST /v1/operator/ui-host", summary: "Set the web UI's host name",
-		Capability: api.CapOperator, Scope: ScopeCluster, Action: "ui.host",
-		handler: writeBody("", withoutID(h.cluster.SetUIHost)),
 	}}
 }
 

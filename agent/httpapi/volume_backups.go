@@ -21,7 +21,7 @@ const (
 	downloadStall = 30 * time.Minute
 )
 
-func (h *handler) volumeBackupRoutes() []Route {
+func (h *handler) volumeBackupRoutes(service api.VolumeBackups) []Route {
 	updates := func(context.Context, string, api.VolumeBackupSelector) (u rest.BackupUpdate) { return u }
 	expiry := func(context.Context, string, api.VolumeBackupExpiry) (u rest.BackupUpdate) { return u }
 	download := func(context.Context, string, rest.BackupDownload) (data string) { return data }
@@ -31,14 +31,14 @@ func (h *handler) volumeBackupRoutes() []Route {
 		signature: returns[*api.VolumeBackupList], query: "volume instance backup",
 		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			h.unindexedRead(func(ctx context.Context) (any, error) {
-				return h.cluster.ListVolumeBackups(ctx, r.URL.Query().Get("volume"), backupSelector(r))
+				return service.ListVolumeBackups(ctx, r.URL.Query().Get("volume"), backupSelector(r))
 			})(w, r)
 		}),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/backups", summary: "Back up a volume to every store",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.backup.now",
 		signature: updates, body: requiredBody, media: mediaLines,
-		handler: backupCall[api.VolumeBackupSelector](h.cluster.BackUpVolume),
+		handler: backupCall[api.VolumeBackupSelector](service.BackUpVolume),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/backups/verify", summary: "Read back a volume's backups",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.backup.verify",
@@ -46,7 +46,7 @@ func (h *handler) volumeBackupRoutes() []Route {
 		handler: backupCall[api.VolumeBackupSelector](func(ctx context.Context, name string,
 			of api.VolumeBackupSelector, _ func(api.VolumeBackupProgress),
 			m api.WriteMeta) ([]api.VolumeBackup, error) {
-			return nil, h.cluster.VerifyVolumeBackups(ctx, name, of, m)
+			return nil, service.VerifyVolumeBackups(ctx, name, of, m)
 		}),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/backups/expire", summary: "Let a volume's backups expire early",
@@ -54,13 +54,13 @@ func (h *handler) volumeBackupRoutes() []Route {
 		signature: expiry, body: requiredBody, media: mediaLines,
 		handler: backupCall[api.VolumeBackupExpiry](func(ctx context.Context, name string, r api.VolumeBackupExpiry,
 			_ func(api.VolumeBackupProgress), m api.WriteMeta) ([]api.VolumeBackup, error) {
-			return h.cluster.ExpireVolumeBackups(ctx, name, r, m)
+			return service.ExpireVolumeBackups(ctx, name, r, m)
 		}),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/backups/data", summary: "Download files from a volume's backup",
 		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.backup.get",
 		signature: download, body: requiredBody, media: mediaBinary,
-		handler: http.HandlerFunc(h.readVolumeBackup),
+		handler: h.readVolumeBackup(service),
 	}, {
 		Pattern: "GET /v1/volumes/{name}/backups/password", summary: "Get a volume's restic repositories",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "volume.backup.password", sensitive: true,
@@ -68,13 +68,13 @@ func (h *handler) volumeBackupRoutes() []Route {
 		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Cache-Control", "no-store")
 			h.unindexedRead(func(ctx context.Context) (any, error) {
-				return h.cluster.VolumeRepositories(ctx, httpio.Param(r, "name"), backupSelector(r))
+				return service.VolumeRepositories(ctx, httpio.Param(r, "name"), backupSelector(r))
 			})(w, r)
 		}),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/restore", summary: "Restore a volume from a backup",
 		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.restore",
-		handler: writeBody("name", h.cluster.RestoreVolume),
+		handler: writeBody("name", service.RestoreVolume),
 	}}
 }
 
@@ -161,33 +161,35 @@ func (s *backupStream) send(u rest.BackupUpdate) {
 }
 
 // readVolumeBackup uses POST so that the endpoint gets an audit entry, to which it adds the backup and the path.
-func (h *handler) readVolumeBackup(w http.ResponseWriter, r *http.Request) {
-	var in rest.BackupDownload
-	if err := httpio.ReadJSON(w, r, &in); err != nil {
-		httpio.WriteError(w, err)
-		return
-	}
-	body, err := h.cluster.ReadVolumeBackup(r.Context(), httpio.Param(r, "name"), in.VolumeBackupSelector, in.Path)
-	if err != nil {
-		httpio.WriteError(w, err)
-		return
-	}
-	defer body.Close()
-	data := bufio.NewReader(body)
-	if _, err := data.Peek(1); err != nil && err != io.EOF { // Once the response has begun, it can't say what failed.
-		httpio.WriteError(w, err)
-		return
-	}
-	w.Header().Set("Content-Type", mediaBinary)
-	w.Header().Set("Cache-Control", "no-store")
-	control := http.NewResponseController(w)
-	_ = control.Flush() // Without the header, a follower would take an abort for a lost leader.
-	for err == nil {
-		_ = control.SetWriteDeadline(time.Now().Add(downloadStall))
-		_, err = io.CopyN(w, data, 1<<20)
-	}
-	if err != io.EOF {
-		h.logger.Warn("download of a volume backup was cut off", "volume", httpio.Param(r, "name"), "error", err)
-		panic(http.ErrAbortHandler) // Abort the response so that the client knows that the data is incomplete.
+func (h *handler) readVolumeBackup(service api.VolumeBackups) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var in rest.BackupDownload
+		if err := httpio.ReadJSON(w, r, &in); err != nil {
+			httpio.WriteError(w, err)
+			return
+		}
+		body, err := service.ReadVolumeBackup(r.Context(), httpio.Param(r, "name"), in.VolumeBackupSelector, in.Path)
+		if err != nil {
+			httpio.WriteError(w, err)
+			return
+		}
+		defer body.Close()
+		data := bufio.NewReader(body)
+		if _, err := data.Peek(1); err != nil && err != io.EOF { // Once the response has begun, it can't say what failed.
+			httpio.WriteError(w, err)
+			return
+		}
+		w.Header().Set("Content-Type", mediaBinary)
+		w.Header().Set("Cache-Control", "no-store")
+		control := http.NewResponseController(w)
+		_ = control.Flush() // Without the header, a follower would take an abort for a lost leader.
+		for err == nil {
+			_ = control.SetWriteDeadline(time.Now().Add(downloadStall))
+			_, err = io.CopyN(w, data, 1<<20)
+		}
+		if err != io.EOF {
+			h.logger.Warn("download of a volume backup was cut off", "volume", httpio.Param(r, "name"), "error", err)
+			panic(http.ErrAbortHandler) // Abort the response so that the client knows that the data is incomplete.
+		}
 	}
 }

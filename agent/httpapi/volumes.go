@@ -2,40 +2,40 @@ package httpapi
 
 import "cube/api"
 
-func (h *handler) volumeRoutes() []Route {
+func (h *handler) volumeRoutes(service api.Volumes) []Route {
 	return []Route{{
 		Pattern: "GET /v1/volumes", summary: "List volumes",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "volume.list",
-		handler: listAll(h, h.cluster.ListVolumes),
+		handler: listAll(h, service.ListVolumes),
 	}, {
 		Pattern: "POST /v1/volumes", summary: "Create a volume",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.create",
 		body:    requiredBody,
-		handler: writeOptions("", withoutID(h.cluster.CreateVolume)),
+		handler: writeOptions("", withoutID(service.CreateVolume)),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/delete", summary: "Delete a volume",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.delete",
-		handler: writeOptions("name", h.cluster.DeleteVolume),
+		handler: writeOptions("name", service.DeleteVolume),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/release", summary: "Release a volume's bindings",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.release",
-		handler: writeOptions("name", h.cluster.ReleaseVolume),
+		handler: writeOptions("name", service.ReleaseVolume),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/recover", summary: "Bring back data that was deleted or replaced",
 		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.recover",
-		handler: writeOptions("name", h.cluster.RecoverVolume),
+		handler: writeOptions("name", service.RecoverVolume),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/move", summary: "Move a volume to another node",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.move",
 		body:    requiredBody,
-		handler: writeOptions("name", h.cluster.MoveVolume),
+		handler: writeOptions("name", service.MoveVolume),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/move/cancel", summary: "Cancel a volume move",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.move.cancel",
-		handler: writeOptions("name", h.cluster.CancelVolumeMove),
+		handler: writeOptions("name", service.CancelVolumeMove),
 	}, {
 		Pattern: "GET /v1/volume-moves", summary: "List volume moves",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "volume.list",
-		handler: listAll(h, h.cluster.ListVolumeMoves),
+		handler: listAll(h, service.ListVolumeMoves),
 	}}
 }

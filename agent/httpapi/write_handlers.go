@@ -12,8 +12,11 @@ import (
 
 const maxRequestID = 64
 
+// requestFunc performs a write, and reads what it needs from the request itself.
+type requestFunc[T any] func(ctx context.Context, r *http.Request, m api.WriteMeta) (T, error)
+
 // write returns a handler for a write endpoint.
-func write[T any](f func(ctx context.Context, r *http.Request, m api.WriteMeta) (T, error)) http.HandlerFunc {
+func write[T any](f requestFunc[T]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		m, err := writeMeta(r)
 		if err != nil {

@@ -27,16 +27,16 @@ const (
 	electionWait = 2 * time.Second
 )
 
-// leadership lets the forwarder find and reach the current leader.
+// leadership lets the forwarder find the current leader.
 type leadership interface {
 	LeaderInfo() (leader api.Leader, self, known bool)
 	LeaderChanged() <-chan struct{} // closed when the leader changes
-	Transport(serverID string) http.RoundTripper
 }
 
 // forwarder is middleware that forwards leader-only requests to the leader and passes all others to the next handler. A
 // request is retried only if the failed attempt can't have had any effect.
 type forwarder struct {
+	transport  func(serverID string) http.RoundTripper
 	leadership leadership
 	local      func(*http.Request) bool
 	next       http.Handler
@@ -73,7 +73,7 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		case self:
 			done = f.serve(w, r, body)
 		case known:
-			done, unreachable = f.forward(w, r, f.leadership.Transport(leader.ID), hops+1, body)
+			done, unreachable = f.forward(w, r, f.transport(leader.ID), hops+1, body)
 		}
 		return done, known
 	})

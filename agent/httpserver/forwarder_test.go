@@ -67,7 +67,7 @@ func answering(h http.HandlerFunc) roundTrip {
 }
 
 func forwarding(s *servers) *forwarder {
-	return &forwarder{leadership: s, local: httpapi.Local,
+	return &forwarder{leadership: s, transport: s.Transport, local: httpapi.Local,
 		next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			b, _ := io.ReadAll(r.Body)
 			w.Write([]byte("here " + string(b)))
@@ -211,7 +211,8 @@ func TestLongPollSurvivesElectionBubble(t *testing.T) {
 				b, _ := io.ReadAll(r.Body)
 				w.Write([]byte("c " + string(b)))
 			})
-			h := &forwarder{leadership: s, local: httpapi.Local, next: http.HandlerFunc(poll)}
+			h := &forwarder{leadership: s, transport: s.Transport, local: httpapi.Local,
+				next: http.HandlerFunc(poll)}
 			start := time.Now()
 			for method, body := range map[string]string{"GET": "", "POST": "x"} {
 				s.lead(first)

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"cube/agent/httpapi"
-	"cube/agent/server/status"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/httpio"
@@ -25,13 +24,6 @@ const (
 	maxNodeMetrics    = 4 << 20 // in bytes; twice the largest response expected from a node
 	metricsHopTimeout = 10 * time.Second
 )
-
-// metricsRouter finds the agents that a scraper can ask for.
-type metricsRouter interface {
-	MetricsTargets() []status.MetricsTarget
-	FindServer(nameOrID string) (id string, err error)
-	RouteToNode(nameOrID string) (http.RoundTripper, error)
-}
 
 // clusterMetrics serves the agent's own metrics or, with ?server=NAME or ?node=NAME, those of any server or node.
 // Scraping through a server means that other agents need no open port and never see the scraper's token.
@@ -54,7 +46,7 @@ func (s *Server) clusterMetrics() http.Handler {
 	}
 	// Only the leader knows which server a node is connected to.
 	local := func(r *http.Request) bool { return !r.URL.Query().Has("node") }
-	return &forwarder{leadership: s.backend, local: local, next: recheckToken(s.backend, http.HandlerFunc(serve))}
+	return s.forward(local, http.HandlerFunc(serve))
 }
 
 // serveServerMetrics doesn't involve the leader, because server metrics matter most when the cluster has no leader.
@@ -62,7 +54,7 @@ func (s *Server) serveServerMetrics(w http.ResponseWriter, r *http.Request, name
 	id := nameOrID
 	if id != s.serverID { // A server that is still joining is not in its own Raft configuration.
 		var err error
-		if id, err = s.backend.FindServer(nameOrID); err != nil {
+		if id, err = s.backend.Replica.FindServer(nameOrID); err != nil {
 			return err
 		}
 	}
@@ -76,7 +68,7 @@ func (s *Server) serveServerMetrics(w http.ResponseWriter, r *http.Request, name
 	out.ContentLength = 0
 	out.URL.RawQuery = url.Values{"server": {id}}.Encode() // A server always handles requests for its own ID locally.
 	setCallerHeader(out)
-	resp, err := s.backend.Transport(id).RoundTrip(out)
+	resp, err := s.backend.Peers.Transport(id).RoundTrip(out)
 	if err != nil {
 		return api.Errorf(api.CodeUnavailable, "failed to get metrics from server %s: %v", nameOrID, err)
 	}
@@ -87,7 +79,7 @@ func (s *Server) serveServerMetrics(w http.ResponseWriter, r *http.Request, name
 
 // serveNodeMetrics lets the node encode and compress the response, because the leader relays the scrapes of all nodes.
 func (s *Server) serveNodeMetrics(w http.ResponseWriter, r *http.Request, nameOrID string) error {
-	rt, err := s.backend.RouteToNode(nameOrID)
+	rt, err := s.backend.Dispatcher.RouteToNode(nameOrID)
 	if err != nil {
 		return err
 	}
@@ -175,7 +167,7 @@ func withMetrics(metrics, next http.Handler) http.Handler {
 // only address we know Prometheus can reach. The address may belong to a load balancer or a tunnel.
 func (s *Server) metricsTargets(w http.ResponseWriter, r *http.Request) {
 	groups := []httpapi.TargetGroup{}
-	for _, t := range s.backend.MetricsTargets() {
+	for _, t := range s.backend.Status.MetricsTargets() {
 		labels := map[string]string{"__metrics_path__": "/v1/metrics", "instance": t.Name, "cube_role": string(t.Role)}
 		if t.Role == api.RoleServer {
 			labels["__param_server"] = t.ID

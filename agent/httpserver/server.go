@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"cube/agent/httpapi"
+	"cube/agent/server"
+	"cube/agent/server/access"
 	"cube/agent/server/events"
 	"cube/agent/watch"
 	"cube/api"
@@ -16,39 +18,27 @@ import (
 	"cube/internal/lib/session"
 )
 
-// Backend is the Cube server behind the API.
-type Backend interface {
-	api.Cluster
-	httpapi.Authority
-	leadership
-	tokenVerifier
-	sessionBackend
-	metricsRouter
-	APIListener() net.Listener // yields the API connections that arrive on the RPC port
-	APITLS() *tls.Config
-	UIHostFor(edgeKey string) string
-}
-
 // Server is the HTTP layer of an agent that runs a server.
 type Server struct {
-	cfg      Config
-	serverID string
-	backend  Backend
+	cfg       Config
+	serverID  string
+	backend   *server.Server
+	authority httpapi.Authority
 }
 
 // NewServer returns the HTTP layer for the server with the given ID.
-func NewServer(cfg Config, serverID string, b Backend) *Server {
-	return &Server{cfg: cfg, serverID: serverID, backend: b}
+func NewServer(cfg Config, serverID string, b *server.Server) *Server {
+	return &Server{cfg: cfg, serverID: serverID, backend: b, authority: httpapi.AuthorityOf(b)}
 }
 
 // Run serves the API on the HTTP address, the Unix sockets and the RPC port until ctx is done.
 func (s *Server) Run(ctx context.Context) error {
 	h := s.cfg.publish(s.cfg.Metrics.CountRequests(s.newAuthenticator()))
-	config := s.backend.APITLS()
+	config := s.backend.Membership.APITLS()
 	startTLS := func(_ context.Context, conn net.Conn) net.Conn { return tls.Server(conn, config) }
-	listeners := append(slices.Clone(s.cfg.Sockets), s.backend.APIListener(),
+	listeners := append(slices.Clone(s.cfg.Sockets), s.backend.Membership.APIListener(),
 		newSplitListener(s.cfg.Listener, startTLS))
-	return serveHTTP(ctx, listeners, acceptEdges(s.backend.UIHostFor, h), s.cfg.Logger)
+	return serveHTTP(ctx, listeners, acceptEdges(s.backend.Ingress.UIHostFor, h), s.cfg.Logger)
 }
 
 // SessionHandler returns the handler for the server's sessions with other agents.
@@ -59,8 +49,8 @@ func (s *Server) newAuthenticator() *authenticator {
 	if s.cfg.IsLoopback() && !s.cfg.DisableUI {
 		self.UI = s.cfg.Listener.Addr().String()
 	}
-	return &authenticator{serverID: s.serverID, self: self, server: s.backend, tokens: s.backend,
-		next: s.withWatch(httpapi.WithExecWebSocket(s.backend, s.routes()))}
+	return &authenticator{serverID: s.serverID, self: self, server: s.backend.Replica, tokens: s.tokens(),
+		next: s.withWatch(httpapi.WithExecWebSocket(s.authority, s.routes()))}
 }
 
 // withWatch serves /v1/watch on top of routes.
@@ -68,7 +58,7 @@ func (s *Server) withWatch(routes http.Handler) http.Handler {
 	paced := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		routes.ServeHTTP(w, r.WithContext(events.WithPacedEvents(r.Context())))
 	})
-	hub := httpapi.Guard(s.backend, httpapi.RouteWatch, watch.New(paced, s.backend))
+	hub := httpapi.Guard(s.authority, httpapi.RouteWatch, watch.New(paced, s.backend.Replica))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method+" "+r.URL.Path == httpapi.RouteWatch.Pattern {
 			hub.ServeHTTP(w, r)
@@ -80,12 +70,12 @@ func (s *Server) withWatch(routes http.Handler) http.Handler {
 
 // routes returns a server's handler for authenticated requests. It serves them locally or forwards them to the leader.
 func (s *Server) routes() http.Handler {
-	cluster := httpapi.NewHandler(s.backend, s.backend, s.cfg.Logger)
-	forwarding := &forwarder{leadership: s.backend, local: httpapi.Local, next: recheckToken(s.backend, cluster)}
-	routes := withMetrics(httpapi.Guard(s.backend, httpapi.RouteMetrics, s.clusterMetrics()), forwarding)
-	profiles := httpapi.Guard(s.backend, httpapi.RouteProfiles, withProfiles(s.cfg.Debug, routes))
-	targets := httpapi.Guard(s.backend, httpapi.RouteMetricsTargets, http.HandlerFunc(s.metricsTargets))
-	reload := httpapi.Guard(s.backend, httpapi.RouteReload, http.HandlerFunc(s.cfg.serveReload))
+	cluster := httpapi.NewHandler(s.backend, s.cfg.Logger)
+	forwarding := s.forward(httpapi.Local, cluster)
+	routes := withMetrics(httpapi.Guard(s.authority, httpapi.RouteMetrics, s.clusterMetrics()), forwarding)
+	profiles := httpapi.Guard(s.authority, httpapi.RouteProfiles, withProfiles(s.cfg.Debug, routes))
+	targets := httpapi.Guard(s.authority, httpapi.RouteMetricsTargets, http.HandlerFunc(s.metricsTargets))
+	reload := httpapi.Guard(s.authority, httpapi.RouteReload, http.HandlerFunc(s.cfg.serveReload))
 	all := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasPrefix(r.URL.Path, "/debug/"):
@@ -98,5 +88,22 @@ func (s *Server) routes() http.Handler {
 			routes.ServeHTTP(w, r)
 		}
 	})
-	return &callerLimits{permissions: s.backend.Permissions, next: all}
+	return &callerLimits{permissions: s.authority.Permissions, next: all}
 }
+
+// forward sends requests to the leader unless they are local. The server that answers one passes it to next.
+func (s *Server) forward(local func(*http.Request) bool, next http.Handler) http.Handler {
+	return &forwarder{leadership: s.backend.Replica, transport: s.backend.Peers.Transport, local: local,
+		next: recheckToken(s.tokens(), next)}
+}
+
+func (s *Server) tokens() tokenVerifier { return serverTokens{s.backend.Access, s.backend} }
+
+// serverTokens implements tokenVerifier.
+type serverTokens struct {
+	*access.Service
+	server *server.Server
+}
+
+func (t serverTokens) ClusterID() string              { return t.server.Replica.ClusterID() }
+func (t serverTokens) RecordRefusal(e api.AuditEntry) { t.server.Audit.RecordRefusal(e) }

@@ -7,35 +7,27 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"cube/agent/metrics"
+	"cube/agent/server"
+	"cube/agent/server/dispatcher"
 	"cube/api"
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 )
 
-// sessionBackend is the part of the server that other agents call.
-type sessionBackend interface {
-	rpc.Dispatcher
-	rpc.Peer
-	rpc.DataMigrator
-	rpc.ImageSource
-	rpc.ImagePeer
-	RecordRefusal(api.AuditEntry)
-	NodeTransport(nodeID string) (http.RoundTripper, bool)
-}
-
 // sessionHandler returns a server's handler for sessions with other agents. In addition to the API routes, it serves
 // internal RPCs and relays requests to nodes.
-func sessionHandler(s sessionBackend, routes http.Handler) session.Handler {
+func sessionHandler(s *server.Server, routes http.Handler) session.Handler {
+	record := s.Audit.RecordRefusal
 	internal := chi.NewRouter()
-	internal.Handle("/v1/relay/{node}/*", auditNodeRequests(s.RecordRefusal, "relay", relay(s)))
+	internal.Handle("/v1/relay/{node}/*", auditNodeRequests(record, "relay", relay(s.Dispatcher)))
 	internal.Handle("/v1/dispatch/ephemeral-disk/*",
-		auditNodeRequests(s.RecordRefusal, "ephemeral-disk", rpc.NewMigrationHandler(s, sender)))
+		auditNodeRequests(record, "ephemeral-disk", rpc.NewMigrationHandler(s.Dispatcher, sender)))
 	internal.Handle(rpc.PathImageSource+"*",
-		auditNodeRequests(s.RecordRefusal, "images", rpc.NewImageSourceHandler(s, sender)))
+		auditNodeRequests(record, "images", rpc.NewImageSourceHandler(s.Images, sender)))
 	internal.Handle(rpc.PathImagePeer+"*",
-		auditNodeRequests(s.RecordRefusal, "images", rpc.NewImagePeerHandler(s, sender)))
-	routes = authenticateSession(sender, s.RecordRefusal, routes)
+		auditNodeRequests(record, "images", rpc.NewImagePeerHandler(s.Images, sender)))
+	routes = authenticateSession(sender, record, routes)
 	internal.Mount("/", routes)
 	// If chi doesn't recognize the HTTP method, let the main handler reject the request.
 	internal.MethodNotAllowed(routes.ServeHTTP)
@@ -46,7 +38,7 @@ func sessionHandler(s sessionBackend, routes http.Handler) session.Handler {
 		}
 		internal.ServeHTTP(w, r)
 	}
-	calls := auditNodeCalls(s.RecordRefusal, rpc.NewHandler(s, s, sender))
+	calls := auditNodeCalls(record, rpc.NewHandler(s.NodeCalls(), s.PeerCalls(), sender))
 	return session.Handler{HTTP: http.HandlerFunc(dispatch), Call: calls}
 }
 
@@ -62,7 +54,7 @@ func sender(ctx context.Context) (api.Role, string) {
 
 // relay forwards requests from other servers to a node that has a session with this server. The path is
 // /v1/relay/NODE/PATH.
-func relay(s sessionBackend) http.HandlerFunc {
+func relay(s *dispatcher.Service) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if role, _ := sender(r.Context()); role != api.RoleServer {
 			httpio.WriteError(w, api.Errorf(api.CodeForbidden, "only servers can relay requests"))

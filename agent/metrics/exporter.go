@@ -4,19 +4,9 @@ import (
 	"context"
 	"net/http"
 
-	"cube/agent/server/ingress"
-	"cube/agent/server/status"
-	"cube/api"
+	"cube/agent/server"
 	"cube/client"
 )
-
-// Server provides the numbers of a server and, on the leader, of the cluster.
-type Server interface {
-	Metrics() status.Metrics
-	ClusterMetrics(context.Context) (*status.ClusterMetrics, error)
-	CertificateMetrics() ingress.CertificateMetrics
-	BackupStatus(context.Context) []api.BackupTarget
-}
 
 // Client provides the numbers of a node.
 type Client interface {
@@ -27,13 +17,13 @@ type Client interface {
 // Exporter answers scrapes with the series that the caller can see. It is safe for concurrent use.
 type Exporter struct {
 	timings  Timings
-	server   Server
+	server   *server.Server
 	client   Client
 	requests *requestMetrics // nil without a server
 }
 
 // NewExporter returns the exporter of an agent. s or c is nil if the agent doesn't have that role.
-func NewExporter(t Timings, s Server, c Client) *Exporter {
+func NewExporter(t Timings, s *server.Server, c Client) *Exporter {
 	e := &Exporter{timings: t, server: s, client: c}
 	if s != nil {
 		e.requests = newRequestMetrics()

@@ -13,14 +13,14 @@ import (
 // serverMetrics adds this server's metrics. On the leader, it also adds the cluster's metrics. It omits anything
 // that the caller in ctx can't see.
 func (e *Exporter) serverMetrics(ctx context.Context, s *scrape) error {
-	ownServerMetrics(s, e.server.Metrics())
+	ownServerMetrics(s, e.server.Status.Metrics())
 	s.include(e.timings.raft...)
-	certificateMetrics(s, e.server.CertificateMetrics())
-	backupMetrics(s, e.server.BackupStatus(ctx))
+	certificateMetrics(s, e.server.Ingress.CertificateMetrics())
+	backupMetrics(s, e.server.Backups.BackupStatus(ctx))
 	if api.PermissionsFrom(ctx).SeesAll() { // Request metrics reveal activity in other namespaces.
 		s.include(e.requests.total, e.requests.duration)
 	}
-	cluster, err := e.server.ClusterMetrics(ctx)
+	cluster, err := e.server.Status.ClusterMetrics(ctx)
 	if cluster != nil {
 		capacityMetrics(s, cluster)
 		taskMetrics(s, cluster)

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"fmt"
@@ -11,16 +11,19 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/memnet"
 )
 
-func (m *member) auditFile() string { return filepath.Join(m.dir, "audit", "audit-000000000001.jsonl") }
+func auditFile(m *cubetest.Server) string {
+	return filepath.Join(m.Config.DataDir, "audit", "audit-000000000001.jsonl")
+}
 
 // wantAudit verifies the audit log on all servers and checks that the reported problems match want.
-func (m *member) wantAudit(want string) {
-	t := m.cluster.t
+func wantAudit(m *cubetest.Server, want string) {
+	t := m.T
 	t.Helper()
-	v, err := m.VerifyAudit(asOwner())
+	v, err := m.Audit.VerifyAudit(cubetest.AsOwner())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,25 +38,13 @@ func (m *member) wantAudit(want string) {
 	}
 }
 
-// refusalCount returns the number of refusals in the server's audit log.
-func (m *member) refusalCount() (n int) {
-	page, err := m.Refusals(asOwner(), &api.AuditQuery{Limit: api.MaxAuditLimit})
-	if err != nil {
-		m.cluster.t.Fatal(err)
-	}
-	for _, e := range page.Entries {
-		n += e.Count
-	}
-	return n
-}
-
 // fillAudit commits n entries.
-func (m *member) fillAudit(n int) {
+func fillAudit(m *cubetest.Server, n int) {
 	for i := range n {
-		p := m.Begin(&fsm.RecordAccess{}, replica.Origin{Audit: &api.AuditEntry{Who: "eve", Action: "test"}})
+		p := m.Replica.Begin(&fsm.RecordAccess{}, replica.Origin{Audit: &api.AuditEntry{Who: "eve", Action: "test"}})
 		if i%1000 == 0 || i == n-1 {
 			if _, err := p.Wait(); err != nil {
-				m.cluster.t.Fatal(err)
+				m.T.Fatal(err)
 			}
 			time.Sleep(time.Second)
 		}
@@ -62,10 +53,10 @@ func (m *member) fillAudit(n int) {
 
 func TestAttackAuditFiles(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		all := newCluster(t).three()
-		leader := leaderOf(all...)
-		leader.fillAudit(4)
-		leader.wantAudit("")
+		all := cubetest.Empty(t).StartThree()
+		leader := cubetest.LeaderOf(all...)
+		fillAudit(leader, 4)
+		wantAudit(leader, "")
 		lines := leader.Snapshot().AuditTail().Lines
 		forge := func(from, to int) []string { // rewrites the entries after from, with valid hashes
 			e, _ := api.ParseAuditLine(lines[from-1])
@@ -79,7 +70,7 @@ func TestAttackAuditFiles(t *testing.T) {
 		}
 		for _, m := range all {
 			store := func(lines []string) {
-				if err := os.WriteFile(m.auditFile(), []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
+				if err := os.WriteFile(auditFile(m), []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -92,7 +83,7 @@ func TestAttackAuditFiles(t *testing.T) {
 				{lines[:3], 4}, {lines[1:], 1}, {nil, 1}, {forge(2, 4), 3}, {forge(4, 5), 5},
 			} {
 				store(c.lines)
-				leader.wantAudit(fmt.Sprintf("%s damaged at %d", m.cfg.Name, c.seq))
+				wantAudit(leader, fmt.Sprintf("%s damaged at %d", m.Name, c.seq))
 			}
 			store(lines)
 		}
@@ -103,48 +94,48 @@ func TestAttackAuditFiles(t *testing.T) {
 // snapshot, which no longer contains the oldest entries that it has missed.
 func TestAuditAfterCatchingUp(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		all := c.three()
-		leader := leaderOf(all...)
-		leader.fillAudit(3)
+		c := cubetest.Empty(t)
+		all := c.StartThree()
+		leader := cubetest.LeaderOf(all...)
+		fillAudit(leader, 3)
 		n := 0
 		if all[n] == leader {
 			n++
 		}
 		follower := all[n]
 		for _, missed := range []int{2, fsm.AuditWindow + 3000} {
-			if err := follower.halt(); err != nil {
+			if err := follower.Stop(); err != nil {
 				t.Fatal(err)
 			}
-			leader.fillAudit(missed)
-			leader.wantAudit(follower.cfg.Name + " unchecked at 0")
-			if err := leader.Raft().Raft.Snapshot().Error(); err != nil {
+			fillAudit(leader, missed)
+			wantAudit(leader, follower.Name+" unchecked at 0")
+			if err := leader.Replica.Raft().Raft.Snapshot().Error(); err != nil {
 				t.Fatal(err)
 			}
-			follower = c.start(n+1, follower.cfg.ID, follower.dir, func(cfg *Config) { cfg.Joining = true })
+			follower.Start()
 			head := leader.Snapshot().AuditTail().Head
-			follower.until("caught up", func(s *fsm.Snapshot) bool { return s.AuditTail().Head == head })
+			follower.Until("caught up", func(s *fsm.Snapshot) bool { return s.AuditTail().Head == head })
 			time.Sleep(20 * time.Second)
-			leader.wantAudit("")
+			wantAudit(leader, "")
 		}
-		if follower.Raft().RestoredAt() == 0 {
+		if follower.Replica.Raft().RestoredAt() == 0 {
 			t.Error("the follower did not need a snapshot")
 		}
 	})
 }
 
 func TestAttackRestoringRevokedGrant(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		root, eve := w.as("root"), w.granted("eve", api.RoleAdmin, api.AllNamespaces)
-		snapshot := eve.expect(200, "", "GET /v1/operator/snapshot", "")
-		root.expect(200, "", "POST /v1/access/grants/revoke", api.RevokeRequest{Who: "eve"})
-		w.wantAudit("")
-		first := w.Leadership()
-		root.expect(200, "", "PUT /v1/operator/snapshot", snapshot)
-		w.leadsAfter(first)
-		eve.expect(403, "has no role", "GET /v1/jobs", "")
-		w.wantAudit("")
-		page, err := w.AuditEntries(asOwner(), api.AuditQuery{After: new(uint64)})
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		root, eve := w.As("root"), w.Granted("eve", api.RoleAdmin, api.AllNamespaces)
+		snapshot := eve.Expect(200, "", "GET /v1/operator/snapshot", "")
+		root.Expect(200, "", "POST /v1/access/grants/revoke", api.RevokeRequest{Who: "eve"})
+		wantAudit(w.Server, "")
+		first := w.Replica.Leadership()
+		root.Expect(200, "", "PUT /v1/operator/snapshot", snapshot)
+		w.LeadsAfter(first)
+		eve.Expect(403, "has no role", "GET /v1/jobs", "")
+		wantAudit(w.Server, "")
+		page, err := w.Audit.AuditEntries(cubetest.AsOwner(), api.AuditQuery{After: new(uint64)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -160,80 +151,80 @@ func TestAttackRestoringRevokedGrant(t *testing.T) {
 }
 
 func TestAttackUnwritableAuditLog(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		root := w.as("root")
-		exec := "POST /v1/allocations/" + w.instanceOf("shop:web").ID + "/exec"
-		root.expect(409, "fake node", exec, execBody)
-		saved := filepath.Join(w.dir, "saved")
-		if os.Rename(w.auditFile(), saved) != nil || os.Mkdir(w.auditFile(), 0o700) != nil {
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		root := w.As("root")
+		exec := "POST /v1/allocations/" + w.InstanceOf("shop:web").ID + "/exec"
+		root.Expect(409, "fake node", exec, execBody)
+		saved := filepath.Join(w.Config.DataDir, "saved")
+		if os.Rename(auditFile(w.Server), saved) != nil || os.Mkdir(auditFile(w.Server), 0o700) != nil {
 			t.Fatal("cannot block the audit file")
 		}
 		for _, request := range []string{exec, "GET /v1/operator/snapshot", "GET /v1/trust/recovery-key",
 			"GET /v1/secrets/db/value"} {
-			root.expect(503, "cannot write its audit log", request, execBody)
+			root.Expect(503, "cannot write its audit log", request, execBody)
 		}
-		root.expect(503, "audit log", "POST /v1/access/tokens", api.TokenRequest{Name: "ci", Role: api.RoleCI})
-		root.expect(200, "", "POST /v1/jobs/shop:web/scale", `{"Count": 4}`)
+		root.Expect(503, "audit log", "POST /v1/access/tokens", api.TokenRequest{Name: "ci", Role: api.RoleCI})
+		root.Expect(200, "", "POST /v1/jobs/shop:web/scale", `{"Count": 4}`)
 
-		if os.Remove(w.auditFile()) != nil || os.Rename(saved, w.auditFile()) != nil {
+		if os.Remove(auditFile(w.Server)) != nil || os.Rename(saved, auditFile(w.Server)) != nil {
 			t.Fatal("cannot put the audit file back")
 		}
-		root.expect(409, "fake node", exec, execBody)
-		root.expect(200, "count=4", "GET /v1/audit?action=job", "")
-		w.wantAudit("")
+		root.Expect(409, "fake node", exec, execBody)
+		root.Expect(200, "count=4", "GET /v1/audit?action=job", "")
+		wantAudit(w.Server, "")
 	})
 }
 
 func TestAttackSecretsInAuditLog(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
 		const planted = "planted0123456789abcdefghij"
-		root, j := w.as("root"), tenantJob("shop:db", 1)
+		root, j := w.As("root"), cubetest.TenantJob("shop:db", 1)
 		j.Tasks[0].Env = map[string]string{"A": planted}
-		root.expect(200, "", "POST /v1/jobs", api.Submission{Job: j})
-		root.send("POST /v1/allocations/"+w.instanceOf("shop:web").ID+"/exec",
+		root.Expect(200, "", "POST /v1/jobs", api.Submission{Job: j})
+		root.Send("POST /v1/allocations/"+w.InstanceOf("shop:web").ID+"/exec",
 			api.ExecRequest{Command: []string{"psql " + planted, planted}, Env: j.Tasks[0].Env})
-		root.expect(200, "", "PUT /v1/secrets/db", planted)
-		root.expect(200, "", "GET /v1/secrets/db/value", "")
-		root.expect(200, `"Object":"db"`, "GET /v1/audit?action=secret.get", "")
-		root.send("POST /v1/jobs/cube_"+planted+"/stop", "")
-		w.as("eve").send("GET /v1/jobs/cube_"+planted+"?token="+planted, "")
-		if text := root.expect(200, "program=psql", "GET /v1/audit", ""); strings.Contains(text, "planted") {
+		root.Expect(200, "", "PUT /v1/secrets/db", planted)
+		root.Expect(200, "", "GET /v1/secrets/db/value", "")
+		root.Expect(200, `"Object":"db"`, "GET /v1/audit?action=secret.get", "")
+		root.Send("POST /v1/jobs/cube_"+planted+"/stop", "")
+		w.As("eve").Send("GET /v1/jobs/cube_"+planted+"?token="+planted, "")
+		if text := root.Expect(200, "program=psql", "GET /v1/audit", ""); strings.Contains(text, "planted") {
 			t.Error(text)
 		}
 	})
 }
 
 func TestAttackRefusalFlood(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		root, eve := w.as("root"), w.as("eve")
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		root, eve := w.As("root"), w.As("eve")
 		head := w.Snapshot().AuditTail().Head
 		for i := range 10_000 {
-			w.RecordRefusal(api.AuditEntry{Action: "join", From: fmt.Sprint(i)})
+			w.Audit.RecordRefusal(api.AuditEntry{Action: "join", From: fmt.Sprint(i)})
 		}
 		for range 50 {
-			eve.send("POST /v1/jobs/shop:web/stop", "")
+			eve.Send("POST /v1/jobs/shop:web/stop", "")
 		}
-		root.expect(200, `"Count":50,`, "GET /v1/audit?who=eve&object=shop:&action=job.stop", "")
-		text := root.expect(200, `"Count":9900,`, "GET /v1/audit?result=denied&limit=1000", "")
+		root.Expect(200, `"Count":50,`, "GET /v1/audit?who=eve&object=shop:&action=job.stop", "")
+		text := root.Expect(200, `"Count":9900,`, "GET /v1/audit?result=denied&limit=1000", "")
 		if n := strings.Count(text, `"Seq"`); n != 102 || w.Snapshot().AuditTail().Head != head {
 			t.Errorf("got %d entries, or refusals were replicated", n)
 		}
-		w.wantAudit("")
+		wantAudit(w.Server, "")
 	})
 }
 
 func TestAuditOfUnsuccessfulRequests(t *testing.T) {
 	var foreign string
-	withTenants(t, func(_ *testing.T, w tenants) {
-		w.setSecret("db", "x")
-		foreign = string(w.saved())
+	cubetest.WithTenants(t, func(_ *testing.T, w cubetest.Tenants) {
+		w.SetSecret("db", "x")
+		foreign = string(w.SaveSnapshot())
 	})
-	withTenants(t, func(t *testing.T, w tenants) {
-		root, eve := w.as("root"), w.granted("eve", api.RoleDeveloper, "shop")
-		eve.expect(403, "CUBE_NAMESPACE=shop", "POST /v1/jobs", api.Submission{Job: tenantJob("web", 1)})
-		root.expect(200, `"Object":"web"`, "GET /v1/audit?result=denied", "")
-		root.expect(409, "recovery key", "PUT /v1/operator/snapshot", foreign)
-		root.expect(200, "snapshot.restore", "GET /v1/audit?result=failed", "")
-		w.wantAudit("")
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		root, eve := w.As("root"), w.Granted("eve", api.RoleDeveloper, "shop")
+		eve.Expect(403, "CUBE_NAMESPACE=shop", "POST /v1/jobs", api.Submission{Job: cubetest.TenantJob("web", 1)})
+		root.Expect(200, `"Object":"web"`, "GET /v1/audit?result=denied", "")
+		root.Expect(409, "recovery key", "PUT /v1/operator/snapshot", foreign)
+		root.Expect(200, "snapshot.restore", "GET /v1/audit?result=failed", "")
+		wantAudit(w.Server, "")
 	})
 }

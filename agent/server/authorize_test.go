@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"context"
@@ -16,15 +16,16 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/fsm/deployment"
+	"cube/internal/cubetest"
 )
 
 var execBody = api.ExecRequest{Command: []string{"sh"}}
 
 // requestFor returns a request for the given route. If the route takes an object, the request uses one from the given
 // namespace.
-func (w tenants) requestFor(r httpapi.Route, namespace string) (request string, body any, namespaced bool) {
+func requestFor(w cubetest.Tenants, r httpapi.Route, namespace string) (request string, body any, namespaced bool) {
 	name := namespace + ":web"
-	a := w.instanceOf(name)
+	a := w.InstanceOf(name)
 	request = strings.NewReplacer("allocations/{id}", "allocations/"+a.ID, "deployments/{id}", "deployments/"+name,
 		"evaluations/{id}", "evaluations/"+a.Evaluation, "volumes/{name}", "volumes/"+namespace+"-data",
 		"namespaces/{name}", "namespaces/"+namespace, "{name}/renew", namespace+".test/renew", "{name}", name,
@@ -33,7 +34,7 @@ func (w tenants) requestFor(r httpapi.Route, namespace string) (request string, 
 	body = "{}"
 	switch r.Action {
 	case "job.submit", "job.plan":
-		return request, api.Submission{Job: tenantJob(namespace+":new", 0)}, true
+		return request, api.Submission{Job: cubetest.TenantJob(namespace+":new", 0)}, true
 	case "volume.create":
 		return request, api.VolumeOrder{Name: "new", Namespace: namespace}, true
 	case "volume.backup.now", "volume.backup.verify", "volume.backup.get", "volume.restore":
@@ -51,10 +52,10 @@ func (w tenants) requestFor(r httpapi.Route, namespace string) (request string, 
 func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 	for _, role := range append(api.AccessRoles(), "") {
 		for _, scope := range []string{"shop", api.AllNamespaces} {
-			withTenants(t, func(t *testing.T, w tenants) {
-				u := w.as("eve")
+			cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+				u := w.As("eve")
 				if role != "" {
-					w.granted("eve", role, scope)
+					w.Granted("eve", role, scope)
 				}
 				denied := 0
 				for _, r := range httpapi.Routes() {
@@ -64,12 +65,12 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 						continue // served by the agent
 					}
 					for _, namespace := range []string{"hidden", "shop"} {
-						request, body, namespaced := w.requestFor(r, namespace)
+						request, body, namespaced := requestFor(w, r, namespace)
 						foreign := scope == "shop" &&
 							(r.Scope == httpapi.ScopeCluster || namespaced && namespace != scope)
 						allowed := r.Scope == httpapi.ScopeCaller || role.Has(r.Capability) && !foreign
 						before := w.Snapshot().AuditTail().Head
-						status, text := u.send(request, body)
+						status, text := u.Send(request, body)
 						if status == 403 {
 							denied++
 						}
@@ -85,7 +86,7 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 						}
 					}
 				}
-				if got := w.refusalCount(); got != denied {
+				if got := w.RefusalCount(); got != denied {
 					t.Errorf("%s in %q: %d of %d refusals were audited", role, scope, got, denied)
 				}
 			})
@@ -95,19 +96,19 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 
 // TestAttackReadingOtherNamespaces searches all responses for the names and IDs of another namespace.
 func TestAttackReadingOtherNamespaces(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		u := w.granted("eve", api.RoleAdmin, "shop")
-		w.start(tenantJob("hidden:host", 1, "etc"))
-		w.as("root").expect(200, "", "PUT /v1/secrets/hidden:db", "password")
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		u := w.Granted("eve", api.RoleAdmin, "shop")
+		w.Deploy(cubetest.TenantJob("hidden:host", 1, "etc"))
+		w.As("root").Expect(200, "", "PUT /v1/secrets/hidden:db", "password")
 		big := func(name string, priority int, cpu int64) *api.Job {
-			j := tenantJob(name, 1)
+			j := cubetest.TenantJob(name, 1)
 			j.Priority, j.Tasks[0].Resources.CPU = priority, cpu
 			return j
 		}
-		w.register(big("hidden:blocked", 50, 64_000))
+		w.Register(big("hidden:blocked", 50, 64_000))
 		search := func(request string, body any) string {
 			t.Helper()
-			_, text := u.send(request, body)
+			_, text := u.Send(request, body)
 			secrets := []string{"hidden"}
 			for _, a := range view.AllocationsOfJob(w.Snapshot(), "hidden:web") {
 				secrets = append(secrets, a.ID, a.Evaluation)
@@ -123,7 +124,7 @@ func TestAttackReadingOtherNamespaces(t *testing.T) {
 			t.Helper()
 			time.Sleep(time.Second)
 			for _, r := range httpapi.Routes() {
-				if request, body, _ := w.requestFor(r, "shop"); strings.HasPrefix(request, "GET") {
+				if request, body, _ := requestFor(w, r, "shop"); strings.HasPrefix(request, "GET") {
 					search(request, body)
 				}
 			}
@@ -140,27 +141,27 @@ func TestAttackReadingOtherNamespaces(t *testing.T) {
 		if plan := search("POST /v1/plan", api.Submission{Job: urgent}); !strings.Contains(plan, api.HiddenName) {
 			t.Errorf("the plan preempts nothing in the other namespace: %s", plan)
 		}
-		w.register(big("hidden:urgent", 90, 4000))
+		w.Register(big("hidden:urgent", 90, 4000))
 		searchAll()
-		u.expect(200, "preempted by job "+api.HiddenName, "GET /v1/jobs/shop:web", "")
-		w.as("root").expect(200, "", "POST /v1/nodes/node-1/drain", "{}")
+		u.Expect(200, "preempted by job "+api.HiddenName, "GET /v1/jobs/shop:web", "")
+		w.As("root").Expect(200, "", "POST /v1/nodes/node-1/drain", "{}")
 		searchAll()
-		u.expect(200, "other namespaces", "GET /v1/nodes/node-1/drain", "")
-		u.expect(403, "", "GET /v1/events?job=hidden:web", "")
-		u.expect(403, "", "GET /v1/jobs/hidden:nothing", "")
+		u.Expect(200, "other namespaces", "GET /v1/nodes/node-1/drain", "")
+		u.Expect(403, "", "GET /v1/events?job=hidden:web", "")
+		u.Expect(403, "", "GET /v1/jobs/hidden:nothing", "")
 	})
 }
 
 func TestAttackSharedRead(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		w.granted("eve", api.RoleViewer, "shop")
-		w.granted("bob", api.RoleViewer, "hidden")
-		h := httpapi.NewHandler(w.Server, w.Server, hclog.NewNullLogger())
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		w.Granted("eve", api.RoleViewer, "shop")
+		w.Granted("bob", api.RoleViewer, "hidden")
+		h := httpapi.NewHandler(w.Server.Server, hclog.NewNullLogger())
 		request := fmt.Sprint("GET /v1/jobs?index=", w.Snapshot().Index())
 		done := make(chan bool)
 		for _, name := range []string{"root", "eve", "bob"} {
 			go func() {
-				_, text := apiUser{t, withCaller(callerNamed(name), h)}.send(request, "")
+				_, text := cubetest.User{t, cubetest.WithCaller(cubetest.CallerNamed(name), h)}.Send(request, "")
 				if strings.Contains(text, "hidden:") == (name == "eve") ||
 					strings.Contains(text, "shop:") == (name == "bob") {
 					t.Errorf("%s got %s", name, text)
@@ -169,7 +170,7 @@ func TestAttackSharedRead(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
-		w.register(job("new", 0))
+		w.Register(cubetest.Job("new", 0))
 		for range 3 {
 			<-done
 		}
@@ -177,135 +178,134 @@ func TestAttackSharedRead(t *testing.T) {
 }
 
 func TestAttackNamespacePrefix(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		u := w.granted("eve", api.RoleDeveloper, "sho")
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		u := w.Granted("eve", api.RoleDeveloper, "sho")
 		for name, status := range map[string]int{"shop:web": 403, "web": 403, "default:web": 403, "sho": 403,
 			"sho:": 400, ":web": 400, "sho:shop:web": 400} {
-			u.expect(status, "", "POST /v1/jobs/"+name+"/stop", "")
-			u.expect(status, "", "POST /v1/jobs", api.Submission{Job: tenantJob(name, 1)})
+			u.Expect(status, "", "POST /v1/jobs/"+name+"/stop", "")
+			u.Expect(status, "", "POST /v1/jobs", api.Submission{Job: cubetest.TenantJob(name, 1)})
 		}
 		for _, name := range []string{"shop%3Aweb", "shop%253Aweb"} {
-			u.expect(403, "", "GET /v1/jobs/"+name, "")
+			u.Expect(403, "", "GET /v1/jobs/"+name, "")
 		}
 		both := "task \"a\" {\n image = \"x\"\n}\ntask \"b\" {\n image = \"x\"\n namespace = \"shop\"\n}\n"
-		u.expect(403, "shop:b", "POST /v1/jobs", api.Submission{Source: both, Namespace: "sho"})
-		u.expect(200, "[]", "GET /v1/jobs", "")
+		u.Expect(403, "shop:b", "POST /v1/jobs", api.Submission{Source: both, Namespace: "sho"})
+		u.Expect(200, "[]", "GET /v1/jobs", "")
 
 		// The capabilities of one grant must not combine with the namespace of another.
-		w.granted("eve", api.RoleViewer, "shop")
-		if err := w.submitTLSRoute("shop", "shop.test", "auto"); err != nil {
-			t.Fatal(err)
-		}
+		w.Granted("eve", api.RoleViewer, "shop")
+		site := "task \"site\" {\nimage = \"web\"\nport \"http\" {}\nroute \"shop.test\" {\ntls = \"auto\"\n}\n}\n"
+		w.As("root").Expect(200, "", "POST /v1/jobs", api.Submission{Source: site, Namespace: "shop"})
 		for _, r := range httpapi.Routes() {
-			request, body, namespaced := w.requestFor(r, "shop")
+			request, body, namespaced := requestFor(w, r, "shop")
 			if namespaced && !api.RoleViewer.Has(r.Capability) && r.Action != "volume.move.cancel" &&
 				r.Pattern != httpapi.RouteExecWebSocket.Pattern {
-				u.expect(403, "", request, body)
+				u.Expect(403, "", request, body)
 			}
 		}
 	})
 }
 
 func TestAttackHostAccess(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		developer, operator := w.granted("eve", api.RoleDeveloper, "shop"), w.granted("bob", api.RoleOperator, "shop")
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		developer, operator := w.Granted("eve", api.RoleDeveloper, "shop"), w.Granted("bob", api.RoleOperator, "shop")
 		const needsHost = "cube access grant eve operator -namespace shop"
-		raw := tenantJob("shop:raw", 1)
+		raw := cubetest.TenantJob("shop:raw", 1)
 		raw.Tasks[0].Driver, raw.Tasks[0].Image, raw.Tasks[0].Command = "raw_exec", "", "sh"
-		for _, j := range []*api.Job{raw, tenantJob("shop:etc", 1, "etc")} {
-			developer.expect(403, needsHost, "POST /v1/jobs", api.Submission{Job: j})
-			w.start(j)
-			exec, path := "POST /v1/allocations/"+w.instanceOf(j.Name).ID+"/exec", "POST /v1/jobs/"+j.Name
-			developer.expect(403, needsHost, exec, execBody)
-			developer.expect(403, needsHost, path+"/dispatch", "{}")
-			operator.expect(409, "fake node", exec, execBody)
+		for _, j := range []*api.Job{raw, cubetest.TenantJob("shop:etc", 1, "etc")} {
+			developer.Expect(403, needsHost, "POST /v1/jobs", api.Submission{Job: j})
+			w.Deploy(j)
+			exec, path := "POST /v1/allocations/"+w.InstanceOf(j.Name).ID+"/exec", "POST /v1/jobs/"+j.Name
+			developer.Expect(403, needsHost, exec, execBody)
+			developer.Expect(403, needsHost, path+"/dispatch", "{}")
+			operator.Expect(409, "fake node", exec, execBody)
 
-			harmless := api.Submission{Job: tenantJob(j.Name, 1)}
-			developer.expect(403, needsHost, "POST /v1/jobs", harmless)
-			operator.expect(200, "", "POST /v1/jobs", harmless)
-			developer.expect(403, needsHost, exec, execBody) // the old instance is still running
-			developer.expect(403, needsHost, path+"/revert", api.RevertRequest{To: "1"})
-			developer.expect(403, needsHost, path+"/revert", api.RevertRequest{To: "previous"})
-			developer.expect(200, "", path+"/revert", api.RevertRequest{To: "2"})
-			operator.expect(200, "", path+"/revert", api.RevertRequest{To: "1"})
+			harmless := api.Submission{Job: cubetest.TenantJob(j.Name, 1)}
+			developer.Expect(403, needsHost, "POST /v1/jobs", harmless)
+			operator.Expect(200, "", "POST /v1/jobs", harmless)
+			developer.Expect(403, needsHost, exec, execBody) // the old instance is still running
+			developer.Expect(403, needsHost, path+"/revert", api.RevertRequest{To: "1"})
+			developer.Expect(403, needsHost, path+"/revert", api.RevertRequest{To: "previous"})
+			developer.Expect(200, "", path+"/revert", api.RevertRequest{To: "2"})
+			operator.Expect(200, "", path+"/revert", api.RevertRequest{To: "1"})
 		}
 		for volume, status := range map[string]int{"shop-data_web": 200, "hidden-data": 403, "not-yet": 403} {
-			reader := tenantJob("shop:db", 1, "data")
+			reader := cubetest.TenantJob("shop:db", 1, "data")
 			reader.Tasks[0].Volumes[0].Source = volume
 			reader.Tasks[0].Volumes[0].Access = api.AccessMultiReader
-			developer.expect(status, "", "POST /v1/jobs", api.Submission{Job: reader})
+			developer.Expect(status, "", "POST /v1/jobs", api.Submission{Job: reader})
 		}
-		developer.expect(400, "has no volume", "POST /v1/jobs", api.Submission{Job: usingVolume("hidden-data_web")})
-		developer.expect(200, "hidden-data_db_shop", "POST /v1/jobs", api.Submission{Job: usingVolume("hidden-data")})
-		developer.expect(403, "host volume", "POST /v1/volumes/etc/release", "{}")
+		developer.Expect(400, "has no volume", "POST /v1/jobs", api.Submission{Job: usingVolume("hidden-data_web")})
+		developer.Expect(200, "hidden-data_db_shop", "POST /v1/jobs", api.Submission{Job: usingVolume("hidden-data")})
+		developer.Expect(403, "host volume", "POST /v1/volumes/etc/release", "{}")
 	})
 }
 
 func usingVolume(source string) *api.Job {
-	j := tenantJob("shop:db", 1, "data")
+	j := cubetest.TenantJob("shop:db", 1, "data")
 	j.Tasks[0].Volumes[0].Source = source
 	return j
 }
 
 func TestAttackRaisingOwnRole(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
 		const grant = "POST /v1/access/grants"
 		admin := func(who string,
 			d time.Duration) any {
 			return api.GrantRequest{Who: who, Role: api.RoleAdmin, For: d}
 		}
-		w.granted("eve", api.RoleOperator, api.AllNamespaces)
-		eve := w.granted("eve", api.RoleAdmin, "shop")
-		eve.expect(403, "", grant, admin("eve", 0))
-		eve.expect(403, "", "POST /v1/trust/accept", api.AcceptRequest{Role: api.RoleServer})
-		eve.expect(403, "", "POST /v1/trust/invitations", api.NodeInvitationRequest{Role: api.RoleServer})
-		eve.expect(200, "", "POST /v1/trust/invitations", "{}")
-		eve.expect(403, "", "GET /v1/access/why?who=bob&capability=read", "")
-		eve.expect(200, `"Allowed":false`, "GET /v1/access/why?who=eve&capability=access&namespace=shop", "")
+		w.Granted("eve", api.RoleOperator, api.AllNamespaces)
+		eve := w.Granted("eve", api.RoleAdmin, "shop")
+		eve.Expect(403, "", grant, admin("eve", 0))
+		eve.Expect(403, "", "POST /v1/trust/accept", api.AcceptRequest{Role: api.RoleServer})
+		eve.Expect(403, "", "POST /v1/trust/invitations", api.NodeInvitationRequest{Role: api.RoleServer})
+		eve.Expect(200, "", "POST /v1/trust/invitations", "{}")
+		eve.Expect(403, "", "GET /v1/access/why?who=bob&capability=read", "")
+		eve.Expect(200, `"Allowed":false`, "GET /v1/access/why?who=eve&capability=access&namespace=shop", "")
 
-		w.as("root").expect(200, "", grant, admin("eve", time.Hour))
-		eve.expect(403, "shorter -for", grant, admin("eve", 0))
-		eve.expect(403, "shorter -for", grant, admin("bob", 2*time.Hour))
-		eve.expect(200, "", grant, admin("bob", time.Minute))
+		w.As("root").Expect(200, "", grant, admin("eve", time.Hour))
+		eve.Expect(403, "shorter -for", grant, admin("eve", 0))
+		eve.Expect(403, "shorter -for", grant, admin("bob", 2*time.Hour))
+		eve.Expect(200, "", grant, admin("bob", time.Minute))
 		time.Sleep(time.Minute)
-		w.as("bob").expect(403, "has no role", "GET /v1/jobs", "")
+		w.As("bob").Expect(403, "has no role", "GET /v1/jobs", "")
 	})
 }
 
 func TestAttackOldHostVersion(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		developer, operator := w.granted("eve", api.RoleDeveloper, "shop"), w.granted("bob", api.RoleOperator, "shop")
-		developer.expect(200, "", "PUT /v1/secrets/shop:script", "true")
-		developer.expect(200, "", "PUT /v1/secrets/shop:other", "true")
-		old := tenantJob("shop:app", 1, "etc")
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		developer, operator := w.Granted("eve", api.RoleDeveloper, "shop"), w.Granted("bob", api.RoleOperator, "shop")
+		developer.Expect(200, "", "PUT /v1/secrets/shop:script", "true")
+		developer.Expect(200, "", "PUT /v1/secrets/shop:other", "true")
+		old := cubetest.TenantJob("shop:app", 1, "etc")
 		old.Tasks[0].Env = map[string]string{"A": api.SecretPlaceholder("script")}
-		w.start(old)
+		w.Deploy(old)
 		d := w.Snapshot().Deployment(old.Name)
 		succeed := deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: api.StepSucceed, Healthy: 1, Tasks: d.Tasks}
-		_, err := w.Apply(&fsm.AdvanceDeployments{Moves: []deployment.Step{succeed}}, replica.Origin{})
+		_, err := w.Replica.Apply(&fsm.AdvanceDeployments{Moves: []deployment.Step{succeed}}, replica.Origin{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		submit := func(u apiUser, image string) {
-			j := tenantJob(old.Name, 1)
+		submit := func(u cubetest.User, image string) {
+			j := cubetest.TenantJob(old.Name, 1)
 			j.Tasks[0].Image = image
 			j.Tasks[0].Env = map[string]string{"A": api.SecretPlaceholder("other")}
 			j.Tasks[0].Update.AutoRevert = true
-			u.expect(200, "", "POST /v1/jobs", api.Submission{Job: j})
+			u.Expect(200, "", "POST /v1/jobs", api.Submission{Job: j})
 		}
 		fail := func(want string) {
 			t.Helper()
-			developer.expect(200, want, "POST /v1/deployments/shop:app",
+			developer.Expect(200, want, "POST /v1/deployments/shop:app",
 				api.DeploymentAction{Action: api.DeploymentFail})
 		}
 		submit(operator, "v2")
 		for _, request := range []string{"PUT /v1/secrets/shop:script", "DELETE /v1/secrets/shop:script",
 			"PUT /v1/secrets/shop:other"} {
-			developer.expect(403, "version 1 of job", request, "evil")
+			developer.Expect(403, "version 1 of job", request, "evil")
 		}
 		submit(developer, "v3")
 		fail("the submitter is not allowed")
-		developer.expect(200, "", "POST /v1/jobs/shop:app/revert", api.RevertRequest{To: "2"})
+		developer.Expect(200, "", "POST /v1/jobs/shop:app/revert", api.RevertRequest{To: "2"})
 		fail("the submitter is not allowed")
 		submit(operator, "v5")
 		fail(`"Status":"reverted"`)
@@ -313,37 +313,37 @@ func TestAttackOldHostVersion(t *testing.T) {
 }
 
 func TestAttackHoldingAllEventStreams(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		eve, bob := w.granted("eve", api.RoleViewer, "shop"), w.granted("bob", api.RoleViewer, "shop")
-		ctx, cancel := context.WithCancel(api.WithPermissions(t.Context(), w.Permissions(callerNamed("eve"))))
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		eve, bob := w.Granted("eve", api.RoleViewer, "shop"), w.Granted("bob", api.RoleViewer, "shop")
+		ctx, cancel := context.WithCancel(api.WithPermissions(t.Context(), w.Access.Permissions(cubetest.CallerNamed("eve"))))
 		for range 100 { // more than a server admits
-			go w.Events(ctx, api.EventRequest{Follow: true}, func(api.EventBatch) error { return nil })
+			go w.Events.Events(ctx, api.EventRequest{Follow: true}, func(api.EventBatch) error { return nil })
 		}
 		synctest.Wait()
-		eve.expect(429, "eve already has 16 event streams", "GET /v1/events", "")
-		bob.expect(200, "", "GET /v1/events", "")
+		eve.Expect(429, "eve already has 16 event streams", "GET /v1/events", "")
+		bob.Expect(200, "", "GET /v1/events", "")
 		cancel()
 		synctest.Wait()
-		eve.expect(200, "", "GET /v1/events", "")
+		eve.Expect(200, "", "GET /v1/events", "")
 	})
 }
 
 // TestAttackHostVolumeWithSameName submits jobs that wait for a node that has a host volume with the same name as
 // theirs.
 func TestAttackHostVolumeWithSameName(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
 		for name, role := range map[string]api.AccessRole{"eve": api.RoleDeveloper, "bob": api.RoleOperator} {
-			j := tenantJob("shop:"+name, 1, "shop-data")
+			j := cubetest.TenantJob("shop:"+name, 1, "shop-data")
 			j.Tasks[0].Volumes[0].Source = "shop-data_web"
 			j.Datacenters = []string{"later"}
-			w.granted(name, role, "shop").expect(200, "", "POST /v1/jobs", api.Submission{Job: j})
+			w.Granted(name, role, "shop").Expect(200, "", "POST /v1/jobs", api.Submission{Job: j})
 		}
-		n := w.cluster.node(2)
-		n.row.Datacenter = "later"
-		n.row.Volumes = []api.NodeVolume{{Name: "shop-data", Path: "/root", Namespaces: api.NamespaceList{"shop"}}}
-		n.connect(w.member)
-		n.register(w.member)
-		w.as("eve").send("POST /v1/jobs/shop:eve/restart", "{}")
+		n := w.Cluster.FakeNode(2)
+		n.Row.Datacenter = "later"
+		n.Row.Volumes = []api.NodeVolume{{Name: "shop-data", Path: "/root", Namespaces: api.NamespaceList{"shop"}}}
+		n.Connect(w.Server)
+		n.Register(w.Server)
+		w.As("eve").Send("POST /v1/jobs/shop:eve/restart", "{}")
 		time.Sleep(10 * time.Second)
 		for job, want := range map[string]int{"shop:eve": 0, "shop:bob": 1} {
 			if got := len(view.AllocationsOfJob(w.Snapshot(), job)); got != want {
@@ -354,32 +354,32 @@ func TestAttackHostVolumeWithSameName(t *testing.T) {
 }
 
 func TestAttackPreemptingOtherNamespaces(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		developer, operator := w.granted("eve", api.RoleDeveloper, "shop"), w.granted("bob", api.RoleOperator, "shop")
-		submit := func(u apiUser, priority, status int) {
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		developer, operator := w.Granted("eve", api.RoleDeveloper, "shop"), w.Granted("bob", api.RoleOperator, "shop")
+		submit := func(u cubetest.User, priority, status int) {
 			t.Helper()
-			j := tenantJob("shop:api", 1)
+			j := cubetest.TenantJob("shop:api", 1)
 			j.Priority = priority
-			u.expect(status, "", "POST /v1/jobs", api.Submission{Job: j})
+			u.Expect(status, "", "POST /v1/jobs", api.Submission{Job: j})
 		}
-		batch := tenantJob("shop:report", 1) // It can't preempt, but it would skip its turn.
+		batch := cubetest.TenantJob("shop:report", 1) // It can't preempt, but it would skip its turn.
 		batch.Type = api.JobBatch
 		batch.Priority = 100
-		developer.expect(403, "priority above 50", "POST /v1/jobs", api.Submission{Job: batch})
+		developer.Expect(403, "priority above 50", "POST /v1/jobs", api.Submission{Job: batch})
 		submit(developer, 60, 403)
 		submit(operator, 70, 200)
 		submit(developer, 70, 200)
 		submit(developer, 71, 403)
 		submit(operator, 50, 200)
-		developer.expect(403, "priority above 50", "POST /v1/jobs/shop:api/revert", api.RevertRequest{To: "1"})
-		submit(w.granted("carol", api.RoleDeveloper, api.AllNamespaces), 100, 200)
+		developer.Expect(403, "priority above 50", "POST /v1/jobs/shop:api/revert", api.RevertRequest{To: "1"})
+		submit(w.Granted("carol", api.RoleDeveloper, api.AllNamespaces), 100, 200)
 	})
 }
 
 func TestAttackReservedLabel(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
 		source := "task \"a\" {\nimage = \"a:1\"\nconfig {\nlabels = { \"cube.job\" = \"b\" }\n}\n}\n"
-		text := w.as("root").expect(400, "reserved prefix", "POST /v1/jobs",
+		text := w.As("root").Expect(400, "reserved prefix", "POST /v1/jobs",
 			api.Submission{FileName: "a.hcl", Source: source})
 		if !strings.Contains(text, "a.hcl:4") {
 			t.Errorf("the error doesn't name the line: %s", text)
@@ -388,12 +388,12 @@ func TestAttackReservedLabel(t *testing.T) {
 }
 
 func TestRequestWithoutCallerHasNoPermissions(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		w.register(job("seen", 1))
-		if jobs, _, err := w.ListJobs(t.Context(), api.Query{}); err != nil || len(jobs) > 0 {
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		w.Register(cubetest.Job("seen", 1))
+		if jobs, _, err := w.Jobs.ListJobs(t.Context(), api.Query{}); err != nil || len(jobs) > 0 {
 			t.Errorf("got %d jobs and error %v", len(jobs), err)
 		}
-		_, err := w.RegisterJobs(t.Context(), api.Submission{Job: job("web", 1)}, api.WriteMeta{})
-		wantCode(t, err, api.CodeForbidden)
+		_, err := w.Jobs.RegisterJobs(t.Context(), api.Submission{Job: cubetest.Job("web", 1)}, api.WriteMeta{})
+		cubetest.WantCode(t, err, api.CodeForbidden)
 	})
 }

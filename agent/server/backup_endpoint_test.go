@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"bytes"
@@ -19,10 +19,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/server"
 	"cube/agent/server/backup"
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/memnet"
 )
 
@@ -31,39 +33,39 @@ func directoryTarget(dir string, every time.Duration, keep int) backup.Target {
 }
 
 // startWithBackups starts a new cluster with a single server and waits until it has tried to write its first backups.
-func startWithBackups(t *testing.T, log hclog.Logger, targets ...backup.Target) *member {
-	m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), func(cfg *Config) {
+func startWithBackups(t *testing.T, log hclog.Logger, targets ...backup.Target) *cubetest.Server {
+	m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1", cubetest.With(func(cfg *server.Config) {
 		cfg.Backups = targets
 		cfg.Logger = log
-	}))
+	})))
 	time.Sleep(time.Second)
 	return m
 }
 
-func (m *member) backups() *api.BackupList {
-	m.cluster.t.Helper()
-	list, err := m.ListBackups(asOwner())
+func backups(m *cubetest.Server) *api.BackupList {
+	m.T.Helper()
+	list, err := m.Backups.ListBackups(cubetest.AsOwner())
 	if err != nil {
-		m.cluster.t.Fatal(err)
+		m.T.Fatal(err)
 	}
 	return list
 }
 
-func (m *member) backUp() api.Backup {
-	m.cluster.t.Helper()
-	list, err := m.BackUp(asOwner(), api.WriteMeta{})
+func backUp(m *cubetest.Server) api.Backup {
+	m.T.Helper()
+	list, err := m.Backups.BackUp(cubetest.AsOwner(), api.WriteMeta{})
 	if err != nil || len(list.Errors) > 0 {
-		m.cluster.t.Fatal(list, err)
+		m.T.Fatal(list, err)
 	}
 	return list.Backups[0]
 }
 
 // wantBackupProblem checks the cluster's backup problem. An empty severity means that there must be none.
-func (m *member) wantBackupProblem(severity api.Severity, reason string) {
-	m.cluster.t.Helper()
-	status, _, err := m.ClusterStatus(api.WithPermissions(context.Background(), owner), api.Query{})
+func wantBackupProblem(m *cubetest.Server, severity api.Severity, reason string) {
+	m.T.Helper()
+	status, _, err := m.Status.ClusterStatus(api.WithPermissions(context.Background(), &api.Permissions{Owner: true}), api.Query{})
 	if err != nil {
-		m.cluster.t.Fatal(err)
+		m.T.Fatal(err)
 	}
 	found := slices.DeleteFunc(status.Problems,
 		func(p api.Problem) bool { return !strings.Contains(p.Summary, "Backup") })
@@ -71,7 +73,7 @@ func (m *member) wantBackupProblem(severity api.Severity, reason string) {
 		return
 	}
 	if len(found) != 1 || found[0].Severity != severity || !strings.Contains(found[0].Reason, reason) {
-		m.cluster.t.Errorf("got %+v, want %q with %q", found, severity, reason)
+		m.T.Errorf("got %+v, want %q with %q", found, severity, reason)
 	}
 }
 
@@ -91,7 +93,7 @@ func TestBackupsSurviveStoreOutage(t *testing.T) {
 		steady, flaky, log := t.TempDir(), t.TempDir(), &sharedLog{}
 		m := startWithBackups(t, hclog.New(&hclog.LoggerOptions{Output: log, Mutex: log}),
 			directoryTarget(steady, time.Minute, 5), directoryTarget(flaky, time.Minute, 3))
-		m.register(job("web", 0))
+		m.Register(cubetest.Job("web", 0))
 		wantFiles := func(dir string, backups int) {
 			t.Helper()
 			if files, err := filepath.Glob(filepath.Join(dir, "cube-*")); err != nil || len(files) != 2*backups {
@@ -99,24 +101,24 @@ func TestBackupsSurviveStoreOutage(t *testing.T) {
 			}
 		}
 		time.Sleep(20 * time.Minute)
-		m.wantBackupProblem("", "")
+		wantBackupProblem(m, "", "")
 
 		if err := os.Rename(flaky, flaky+"-away"); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		m.wantBackupProblem(api.SeverityWarning, "the directory does not exist")
+		wantBackupProblem(m, api.SeverityWarning, "the directory does not exist")
 		time.Sleep(9 * time.Minute)
-		m.wantBackupProblem(api.SeverityError, "The last verified backup is from 2000-01-01 00:20 UTC.")
+		wantBackupProblem(m, api.SeverityError, "The last verified backup is from 2000-01-01 00:20 UTC.")
 		wantFiles(flaky+"-away", 3)
-		_, err := m.backups().Latest()
-		wantWords(t, err, "failed to find the latest backup")
+		_, err := backups(m).Latest()
+		cubetest.WantWords(t, err, "failed to find the latest backup")
 
 		if err := os.Rename(flaky+"-away", flaky); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		m.wantBackupProblem("", "")
+		wantBackupProblem(m, "", "")
 		time.Sleep(29 * time.Minute)
 		wantFiles(steady, 5)
 		wantFiles(flaky, 3)
@@ -131,23 +133,19 @@ func TestBackupsSurviveStoreOutage(t *testing.T) {
 
 func TestBackupScheduleSurvivesLeaderChanges(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c, dir := newCluster(t), t.TempDir()
-		var servers []*member
-		for n := 1; n <= 3; n++ {
-			servers = append(servers, c.start(n, fmt.Sprint("s", n), t.TempDir(), func(cfg *Config) {
-				cfg.BootstrapExpect, cfg.Joining = 3, n > 1
-				cfg.Backups = []backup.Target{directoryTarget(dir, 3*time.Minute, 10)}
-			}))
-		}
-		first := leaderOf(servers...)
+		c, dir := cubetest.Empty(t), t.TempDir()
+		servers := c.StartThree(cubetest.With(func(cfg *server.Config) {
+			cfg.Backups = []backup.Target{directoryTarget(dir, 3*time.Minute, 10)}
+		}))
+		first := cubetest.LeaderOf(servers...)
 		time.Sleep(time.Minute)
-		first.kill()
-		second := leaderOf(slices.DeleteFunc(servers, func(m *member) bool { return m == first })...)
+		first.Crash()
+		second := cubetest.LeaderOf(slices.DeleteFunc(servers, func(m *cubetest.Server) bool { return m == first })...)
 		for range 6 { // Restarts that are more frequent than backups must neither postpone nor add any.
 			time.Sleep(time.Minute)
-			second.renew()
+			second.RestartLeadership()
 		}
-		list := second.backups().Backups
+		list := backups(second).Backups
 		if len(list) != 3 {
 			t.Fatalf("got %+v, want 3 backups", list)
 		}
@@ -175,7 +173,7 @@ func (s *faultyStore) Get(ctx context.Context, name string, limit int64) ([]byte
 
 func TestBadBackupsAreNeitherVerifiedNorRestored(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		foreign, dir := startWithBackups(t, nil).saved(), t.TempDir()
+		foreign, dir := startWithBackups(t, nil).SaveSnapshot(), t.TempDir()
 		target := directoryTarget(dir, time.Minute, 1)
 		store := &faultyStore{Store: target.Store}
 		target.Store = store
@@ -186,22 +184,22 @@ func TestBadBackupsAreNeitherVerifiedNorRestored(t *testing.T) {
 			"the file belongs to another cluster": func([]byte) []byte { return foreign },
 			"the file has changed":                func(b []byte) []byte { b[len(b)/2]++; return b },
 		} {
-			good, epoch := m.backUp(), m.Snapshot().Epoch()
+			good, epoch := backUp(m), m.Snapshot().Epoch()
 			store.fault.Store(&fault)
 			time.Sleep(2*time.Minute + time.Second)
-			m.wantBackupProblem(api.SeverityError, want)
+			wantBackupProblem(m, api.SeverityError, want)
 			files, _ := filepath.Glob(filepath.Join(dir, "cube-*"))
-			if list := m.backups().Backups; len(files) != 2 || !reflect.DeepEqual(list, []api.Backup{good}) {
+			if list := backups(m).Backups; len(files) != 2 || !reflect.DeepEqual(list, []api.Backup{good}) {
 				t.Errorf("%s: the store has %q and lists %+v, want only %+v", want, files, list, good)
 			}
-			m.as("root").expect(400, want, "POST /v1/operator/backups/"+good.Name+"/restore", "")
+			m.As("root").Expect(400, want, "POST /v1/operator/backups/"+good.Name+"/restore", "")
 			if m.Snapshot().Epoch() != epoch {
 				t.Errorf("%s, but it was restored", want)
 			}
 			store.fault.Store(nil)
 		}
 		for _, name := range []string{"cube-20270101-000000-aaaaaaaa-0", "..%2Fraft", "latest"} {
-			m.as("root").expect(404, "not found", "POST /v1/operator/backups/"+name+"/restore", "")
+			m.As("root").Expect(404, "not found", "POST /v1/operator/backups/"+name+"/restore", "")
 		}
 	})
 }
@@ -219,9 +217,9 @@ func TestHangingStoreIsOverdue(t *testing.T) {
 		target := directoryTarget(t.TempDir(), time.Minute, 1)
 		target.Store = hangingStore{target.Store}
 		m := startWithBackups(t, nil, target)
-		m.wantBackupProblem("", "")
+		wantBackupProblem(m, "", "")
 		time.Sleep(2 * time.Minute)
-		m.wantBackupProblem(api.SeverityError, "has not finished")
+		wantBackupProblem(m, api.SeverityError, "has not finished")
 	})
 }
 
@@ -229,30 +227,30 @@ func TestNewClusterNeitherHidesNorDeletesOldBackups(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		dir := t.TempDir()
 		old := startWithBackups(t, nil, directoryTarget(dir, time.Minute, 1))
-		old.register(job("web", 0))
-		last := old.backUp()
-		key, err := old.ClusterKey()
+		old.Register(cubetest.Job("web", 0))
+		last := backUp(old)
+		key, err := old.Keyring.ClusterKey()
 		if err != nil {
 			t.Fatal(err)
 		}
-		old.kill()
+		old.Crash()
 
 		m := startWithBackups(t, nil, directoryTarget(dir, time.Minute, 1))
 		time.Sleep(3 * time.Minute)
-		list := m.backups()
+		list := backups(m)
 		if latest, err := list.Latest(); err != nil || latest.Name != last.Name ||
-			list.Backups[0].Cluster != m.ClusterID() {
+			list.Backups[0].Cluster != m.Replica.ClusterID() {
 			t.Fatalf("the latest of %+v is %+v, %v", list, latest, err)
 		}
-		m.as("root").expect(409, "recovery key", "POST /v1/operator/backups/"+last.Name+"/restore", "")
+		m.As("root").Expect(409, "recovery key", "POST /v1/operator/backups/"+last.Name+"/restore", "")
 		withKey := api.RestoreOptions{RecoveryKey: key.RecoveryKey()}
-		err = m.RestoreBackup(asOwner(), last.Name, withKey, api.WriteMeta{})
+		err = m.Backups.RestoreBackup(cubetest.AsOwner(), last.Name, withKey, api.WriteMeta{})
 		if err != nil || m.Snapshot().Job("web") == nil {
 			t.Fatalf("the job was not restored: %v", err)
 		}
 
 		time.Sleep(3*time.Minute + time.Second)
-		list = m.backups()
+		list = backups(m)
 		latest, err := list.Latest()
 		if err != nil || latest.Cluster != last.Cluster || latest.Name == last.Name ||
 			!slices.ContainsFunc(list.Backups, func(b api.Backup) bool { return b.Name == last.Name }) {
@@ -290,35 +288,35 @@ func TestForgedBackupIsNotRestored(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		dir, second := t.TempDir(), t.TempDir()
 		m := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 5), directoryTarget(second, time.Hour, 5))
-		b := m.backUp()
-		key, err := m.ClusterKey()
+		b := backUp(m)
+		key, err := m.Keyring.ClusterKey()
 		if err != nil {
 			t.Fatal(err)
 		}
 		// The forgery has the cluster's encrypted keys, another cluster ID so that its grants apply, and a new grant.
-		m.granted("mallory", api.RoleAdmin, api.AllNamespaces)
-		forged := bytes.ReplaceAll(m.saved(), []byte(b.Cluster), bytes.Repeat([]byte("f"), len(b.Cluster)))
+		m.Granted("mallory", api.RoleAdmin, api.AllNamespaces)
+		forged := bytes.ReplaceAll(m.SaveSnapshot(), []byte(b.Cluster), bytes.Repeat([]byte("f"), len(b.Cluster)))
 		sum := sha256.Sum256(forged[:len(forged)-sha256.Size])
 		copy(forged[len(forged)-sha256.Size:], sum[:])
 		plant(t, dir, b.Name, b.Name, forged)
 
 		withKey := api.RestoreOptions{RecoveryKey: key.RecoveryKey()}
 		fresh := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 5))
-		wantWords(t, fresh.RestoreBackup(asOwner(), b.Name, withKey, api.WriteMeta{}), "has an invalid signature")
-		fresh.as("mallory").expect(403, "", "GET /v1/operator/backups", "")
+		cubetest.WantWords(t, fresh.Backups.RestoreBackup(cubetest.AsOwner(), b.Name, withKey, api.WriteMeta{}), "has an invalid signature")
+		fresh.As("mallory").Expect(403, "", "GET /v1/operator/backups", "")
 
-		err = m.RestoreBackup(asOwner(), b.Name, api.RestoreOptions{}, api.WriteMeta{})
-		if err != nil || m.ClusterID() != b.Cluster {
+		err = m.Backups.RestoreBackup(cubetest.AsOwner(), b.Name, api.RestoreOptions{}, api.WriteMeta{})
+		if err != nil || m.Replica.ClusterID() != b.Cluster {
 			t.Fatalf("the copy in the second store was not restored: %v", err)
 		}
 		time.Sleep(time.Second)
 		plant(t, second, b.Name, b.Name, forged)
 		for _, o := range []api.RestoreOptions{{}, withKey, {WithoutKey: true}} {
-			wantWords(t, m.RestoreBackup(asOwner(), b.Name, o, api.WriteMeta{}), "has an invalid signature")
+			cubetest.WantWords(t, m.Backups.RestoreBackup(cubetest.AsOwner(), b.Name, o, api.WriteMeta{}), "has an invalid signature")
 		}
 
 		// Without the key, a real backup can't be checked, but it can still be restored.
-		if err := fresh.RestoreBackup(asOwner(), m.backUp().Name, api.RestoreOptions{WithoutKey: true},
+		if err := fresh.Backups.RestoreBackup(cubetest.AsOwner(), backUp(m).Name, api.RestoreOptions{WithoutKey: true},
 			api.WriteMeta{}); err != nil {
 			t.Error(err)
 		}
@@ -329,14 +327,14 @@ func TestPlantedBackupsAffectNeitherNamesNorRetention(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		dir := t.TempDir()
 		m := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 3))
-		written := []api.Backup{m.backUp()}
+		written := []api.Backup{backUp(m)}
 		for _, at := range []string{"20500101-000000", "20600101-000000", "99991231-235959"} {
 			series := written[0].Name[len("cube-"+at):]
 			plant(t, dir, written[0].Name, "cube-"+at+series, []byte("x"))
 		}
-		written = append(written, m.backUp(), m.backUp())
+		written = append(written, backUp(m), backUp(m))
 		slices.Reverse(written)
-		if list := m.backups().Backups; len(list) != 6 || !reflect.DeepEqual(list[3:], written) {
+		if list := backups(m).Backups; len(list) != 6 || !reflect.DeepEqual(list[3:], written) {
 			t.Errorf("got %+v, want the 3 planted backups and %+v", list, written)
 		}
 	})
@@ -347,7 +345,7 @@ func TestBackupStoresAreHiddenFromNamespaceReaders(t *testing.T) {
 		m := startWithBackups(t, nil, directoryTarget(filepath.Join(t.TempDir(), "private"), time.Hour, 1))
 		for namespace, visible := range map[string]bool{api.AllNamespaces: true, "shop": false} {
 			reader := &api.Permissions{Grants: []api.Grant{{Role: api.RoleViewer, Namespace: namespace}}}
-			status, _, err := m.ClusterStatus(api.WithPermissions(t.Context(), reader), api.Query{})
+			status, _, err := m.Status.ClusterStatus(api.WithPermissions(t.Context(), reader), api.Query{})
 			text := fmt.Sprintf("%+v", status)
 			if err != nil || !strings.Contains(text, "The latest attempt failed") ||
 				strings.Contains(text, "private") != visible || strings.Contains(text, "not exist") != visible {
@@ -359,21 +357,17 @@ func TestBackupStoresAreHiddenFromNamespaceReaders(t *testing.T) {
 
 func TestFollowersKnowTheirBackupDisk(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c, dir := newCluster(t), t.TempDir()
-		var servers []*member
-		for n := 1; n <= 3; n++ {
-			servers = append(servers, c.start(n, fmt.Sprint("s", n), t.TempDir(), func(cfg *Config) {
-				cfg.BootstrapExpect, cfg.Joining = 3, n > 1
-				cfg.Backups = []backup.Target{directoryTarget(dir, time.Hour, 1)}
-			}))
-		}
-		first := leaderOf(servers...)
+		c, dir := cubetest.Empty(t), t.TempDir()
+		servers := c.StartThree(cubetest.With(func(cfg *server.Config) {
+			cfg.Backups = []backup.Target{directoryTarget(dir, time.Hour, 1)}
+		}))
+		first := cubetest.LeaderOf(servers...)
 		time.Sleep(time.Second)
-		wantCode(t, errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)), "")
-		first.kill()
-		second := leaderOf(slices.DeleteFunc(servers, func(m *member) bool { return m == first })...)
+		cubetest.WantCode(t, errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)), "")
+		first.Crash()
+		second := cubetest.LeaderOf(slices.DeleteFunc(servers, func(m *cubetest.Server) bool { return m == first })...)
 		time.Sleep(time.Minute)
-		second.wantBackupProblem(api.SeverityError, "disk is not mounted")
+		wantBackupProblem(second, api.SeverityError, "disk is not mounted")
 	})
 }
 
@@ -381,25 +375,25 @@ func TestRehearsalNeverBecomesLatest(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		target := directoryTarget(t.TempDir(), time.Hour, 1)
 		production := startWithBackups(t, hclog.NewNullLogger(), target)
-		if _, err := production.core.Apply(&fsm.RegisterJobs{Jobs: []*api.Job{idleJob()}},
+		if _, err := production.Replica.Apply(&fsm.RegisterJobs{Jobs: []*api.Job{idleJob()}},
 			replica.LoopOrigin("test")); err != nil {
 			t.Fatal(err)
 		}
-		want := production.backUp()
-		key, err := production.RecoveryKey(asOwner())
+		want := backUp(production)
+		key, err := production.Membership.RecoveryKey(cubetest.AsOwner())
 		if err != nil {
 			t.Fatal(err)
 		}
-		restore := func(m *member, name string) api.Backup {
-			err := m.RestoreBackup(asOwner(), name, api.RestoreOptions{RecoveryKey: key.Key}, api.WriteMeta{})
+		restore := func(m *cubetest.Server, name string) api.Backup {
+			err := m.Backups.RestoreBackup(cubetest.AsOwner(), name, api.RestoreOptions{RecoveryKey: key.Key}, api.WriteMeta{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Minute)
-			return m.backUp()
+			return backUp(m)
 		}
 		test := restore(startWithBackups(t, hclog.NewNullLogger(), target), want.Name)
-		list := production.backups()
+		list := backups(production)
 		if got, err := list.Latest(); got.Name != want.Name || !list.Backups[0].Foreign {
 			t.Errorf("got %q, %v, want %q from %+v", got.Name, err, want.Name, list.Backups)
 		}

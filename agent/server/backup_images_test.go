@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"bytes"
@@ -11,24 +11,25 @@ import (
 
 	"cube/agent/server/images"
 	"cube/api"
+	"cube/internal/cubetest"
 	"cube/internal/lib/ociarchive/archivetest"
 	"cube/internal/memnet"
 )
 
 // deployImage pushes an image and makes it the current one of a job.
-func (m *member) deployImage(t *testing.T, name string, layers ...string) api.ImageManifest {
+func deployImage(m *cubetest.Server, t *testing.T, name string, layers ...string) api.ImageManifest {
 	t.Helper()
 	image := archivetest.NewFor(t, "amd64", layers...)
 	for _, b := range image.Blobs() {
-		_, err := m.UploadBlob(asOwner(), "default", api.BlobUpload{Blob: b}, bytes.NewReader(image.Content[b.Digest]))
-		wantCode(t, err, "")
+		_, err := m.Images.UploadBlob(cubetest.AsOwner(), "default", api.BlobUpload{Blob: b}, bytes.NewReader(image.Content[b.Digest]))
+		cubetest.WantCode(t, err, "")
 	}
 	push := api.ImagePush{Namespace: "default", Name: name, Tag: "1", ImageManifest: image.ImageManifest}
-	_, err := m.CommitImage(asOwner(), push, api.WriteMeta{})
-	wantCode(t, err, "")
-	j := job(name, 0)
+	_, err := m.Images.CommitImage(cubetest.AsOwner(), push, api.WriteMeta{})
+	cubetest.WantCode(t, err, "")
+	j := cubetest.Job(name, 0)
 	j.Tasks[0].Image = "cube.internal/" + name + ":1"
-	m.register(j)
+	m.Register(j)
 	return image.ImageManifest
 }
 
@@ -43,9 +44,9 @@ func layerFiles(t *testing.T, dir string, want int) []string {
 
 func flipLastByte(t *testing.T, file string) {
 	content, err := os.ReadFile(file)
-	wantCode(t, err, "")
+	cubetest.WantCode(t, err, "")
 	content[len(content)-1]++
-	wantCode(t, os.WriteFile(file, content, 0o600), "")
+	cubetest.WantCode(t, os.WriteFile(file, content, 0o600), "")
 }
 
 func TestBackupsIncludeImages(t *testing.T) {
@@ -56,20 +57,20 @@ func TestBackupsIncludeImages(t *testing.T) {
 		var versions []api.ImageManifest
 		// The base is stored once, and each kept backup adds a layer and a configuration.
 		for i, files := range []int{4, 6, 6} {
-			versions = append(versions, old.deployImage(t, "web", base, strings.Repeat("app", i+1)))
-			old.backUp()
+			versions = append(versions, deployImage(old, t, "web", base, strings.Repeat("app", i+1)))
+			backUp(old)
 			layerFiles(t, dir, files)
 		}
-		last := old.backups().Backups[0]
-		key, err := old.ClusterKey()
-		wantCode(t, err, "")
-		old.kill()
+		last := backups(old).Backups[0]
+		key, err := old.Keyring.ClusterKey()
+		cubetest.WantCode(t, err, "")
+		old.Crash()
 
 		withKey := api.RestoreOptions{RecoveryKey: key.RecoveryKey()}
 		m := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 1))
-		wantCode(t, m.RestoreBackup(asOwner(), last.Name, withKey, api.WriteMeta{}), "")
+		cubetest.WantCode(t, m.Backups.RestoreBackup(cubetest.AsOwner(), last.Name, withKey, api.WriteMeta{}), "")
 		time.Sleep(time.Minute)
-		list, _, err := m.ListImages(asOwner(), api.Query{})
+		list, _, err := m.Images.ListImages(cubetest.AsOwner(), api.Query{})
 		if len(list) != 3 {
 			t.Fatal(list, err)
 		}
@@ -78,8 +79,8 @@ func TestBackupsIncludeImages(t *testing.T) {
 				t.Errorf("only the first image should be incomplete: %+v", image)
 			}
 		}
-		m.backUp()
-		m.kill()
+		backUp(m)
+		m.Crash()
 
 		for _, file := range layerFiles(t, dir, 6) { // The backups from before the restore keep their layers.
 			if content, _ := os.ReadFile(file); bytes.Contains(content, []byte("plaintext")) {
@@ -88,7 +89,7 @@ func TestBackupsIncludeImages(t *testing.T) {
 			flipLastByte(t, file)
 		}
 		m = startWithBackups(t, nil, directoryTarget(dir, time.Hour, 1))
-		wantWords(t, m.RestoreBackup(asOwner(), last.Name, withKey, api.WriteMeta{}),
+		cubetest.WantWords(t, m.Backups.RestoreBackup(cubetest.AsOwner(), last.Name, withKey, api.WriteMeta{}),
 			"the state is restored, but not the images of web: "+dir+": the layer is damaged")
 		if m.Snapshot().Job("web") == nil {
 			t.Error("the job was not restored")
@@ -101,38 +102,38 @@ func TestLostLayers(t *testing.T) {
 		dir := t.TempDir()
 		m := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 1))
 		lose := func(b api.Blob) {
-			file := filepath.Join(m.cfg.DataDir, "images/default", strings.TrimPrefix(b.Digest, "sha256:"))
-			wantCode(t, os.Remove(file), "")
+			file := filepath.Join(m.Config.DataDir, "images/default", strings.TrimPrefix(b.Digest, "sha256:"))
+			cubetest.WantCode(t, os.Remove(file), "")
 		}
-		lose(m.deployImage(t, "api", "one").Layers[0])
-		web := m.deployImage(t, "web", "two")
-		list, err := m.BackUp(asOwner(), api.WriteMeta{})
+		lose(deployImage(m, t, "api", "one").Layers[0])
+		web := deployImage(m, t, "web", "two")
+		list, err := m.Backups.BackUp(cubetest.AsOwner(), api.WriteMeta{})
 		if err != nil || len(list.Backups) != 1 || len(list.Errors) != 1 {
 			t.Fatalf("want a backup and an error, got %+v, %v", list, err)
 		}
 		layerFiles(t, dir, 3)
-		m.renew()
+		m.RestartLeadership()
 		time.Sleep(11 * time.Minute)
-		m.wantBackupProblem(api.SeverityError, `not the image of job "api"`)
-		if got := m.backups().Backups; len(got) != 2 {
+		wantBackupProblem(m, api.SeverityError, `not the image of job "api"`)
+		if got := backups(m).Backups; len(got) != 2 {
 			t.Errorf("retries must neither add nor delete backups: %+v", got)
 		}
-		m.deployImage(t, "api", "one")
+		deployImage(m, t, "api", "one")
 		time.Sleep(6 * time.Minute)
-		m.wantBackupProblem("", "")
+		wantBackupProblem(m, "", "")
 
 		// The server and the store repair each other.
 		for _, file := range layerFiles(t, dir, 4) {
 			flipLastByte(t, file)
 		}
-		m.backUp()
+		backUp(m)
 		lose(web.Layers[0])
-		content, err := m.OpenLayer(t.Context(), images.Layer{Namespace: "default", Blob: web.Layers[0]})
+		content, err := m.Images.OpenLayer(t.Context(), images.Layer{Namespace: "default", Blob: web.Layers[0]})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer content.Close()
 		_, err = io.Copy(io.Discard, content)
-		wantCode(t, err, "")
+		cubetest.WantCode(t, err, "")
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"bytes"
@@ -8,40 +8,42 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cube/agent/server"
 	"cube/agent/server/certificates"
 	"cube/agent/server/certificates/certtest"
 	"cube/agent/server/ingress"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
 
 const certificateMonth = 30 * 24 * time.Hour
 
-func (m *member) submitTLSRoute(namespace, host, certificate string) error {
+func submitTLSRoute(m *cubetest.Server, namespace, host, certificate string) error {
 	source := fmt.Sprintf("task \"site\" {\nimage = \"web\"\nport \"http\" {}\nroute %q {\ntls = %q\n}\n}\n", host,
 		certificate)
-	_, err := m.RegisterJobs(asOwner(),
+	_, err := m.Jobs.RegisterJobs(cubetest.AsOwner(),
 		api.Submission{Source: source, FileName: "site.hcl", Namespace: namespace}, api.WriteMeta{})
 	return err
 }
 
 // serveCustom stores the certificate "site" and uses it for a.test.
-func (m *member) serveCustom(r api.CertificateRequest) {
-	m.cluster.t.Helper()
-	m.as("root").expect(200, "", "POST /v1/certificates/site", r)
-	if err := m.submitTLSRoute("", "a.test", "site"); err != nil {
-		m.cluster.t.Fatal(err)
+func serveCustom(m *cubetest.Server, r api.CertificateRequest) {
+	m.T.Helper()
+	m.As("root").Expect(200, "", "POST /v1/certificates/site", r)
+	if err := submitTLSRoute(m, "", "a.test", "site"); err != nil {
+		m.T.Fatal(err)
 	}
 }
 
 // wantServed checks the certificate that edges get. If want is empty, no certificate is expected.
-func (m *member) wantServed(want api.CertificateRequest) {
-	m.cluster.t.Helper()
-	key, err := m.ClusterKey()
+func wantServed(m *cubetest.Server, want api.CertificateRequest) {
+	m.T.Helper()
+	key, err := m.Keyring.ClusterKey()
 	if err != nil {
-		m.cluster.t.Fatal(err)
+		m.T.Fatal(err)
 	}
 	var got api.CertificateRequest
 	for _, c := range new(certificates.EdgeSets).Get(m.Snapshot(), key, true).Certificates {
@@ -49,15 +51,15 @@ func (m *member) wantServed(want api.CertificateRequest) {
 		got.Key += string(c.Key)
 	}
 	if got != want {
-		m.cluster.t.Errorf("edges get %+v, want %+v", got, want)
+		m.T.Errorf("edges get %+v, want %+v", got, want)
 	}
 }
 
 func TestCustomCertificateRefusals(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), nil))
+		m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1"))
 		good, other := certtest.SelfSigned(t, time.Minute, "a.test"), certtest.SelfSigned(t, time.Hour, "*.a.test")
-		m.serveCustom(api.CertificateRequest{Chain: good.Key + good.Chain, Key: good.Chain + good.Key})
+		serveCustom(m, api.CertificateRequest{Chain: good.Key + good.Chain, Key: good.Chain + good.Key})
 		for want, r := range map[string]api.CertificateRequest{
 			"does not match":       {Chain: good.Chain, Key: other.Key},
 			"no certificate found": {Chain: good.Key, Key: good.Key},
@@ -70,20 +72,20 @@ func TestCustomCertificateRefusals(t *testing.T) {
 			"not in the certificate's namespace": {
 				CertificateSecrets: api.CertificateSecrets{ChainSecret: "hidden:crt", KeySecret: "hidden:key"}},
 		} {
-			_, err := m.SetCertificate(asOwner(), "site", r, api.WriteMeta{})
-			wantWords(t, err, want)
+			_, err := m.Ingress.SetCertificate(cubetest.AsOwner(), "site", r, api.WriteMeta{})
+			cubetest.WantWords(t, err, want)
 		}
-		m.wantServed(good)
-		wantWords(t, m.DeleteCertificate(asOwner(), "site", api.WriteMeta{}), "in use by routes for a.test")
-		wantWords(t, m.submitTLSRoute("", "b.test", "site"), "site.hcl:5:")
-		wantWords(t, m.submitTLSRoute("", "b.test", "site"), "does not cover b.test")
-		wantWords(t, m.submitTLSRoute("shop", "b.test", "site"), "certificate shop:site does not exist")
-		wantWords(t, m.submitTLSRoute("", "b.test", "letsencrypt"), "remove the tls setting")
-		m.granted("eve", api.RoleAdmin, "shop").expect(200, "[]", "GET /v1/certificates", "")
+		wantServed(m, good)
+		cubetest.WantWords(t, m.Ingress.DeleteCertificate(cubetest.AsOwner(), "site", api.WriteMeta{}), "in use by routes for a.test")
+		cubetest.WantWords(t, submitTLSRoute(m, "", "b.test", "site"), "site.hcl:5:")
+		cubetest.WantWords(t, submitTLSRoute(m, "", "b.test", "site"), "does not cover b.test")
+		cubetest.WantWords(t, submitTLSRoute(m, "shop", "b.test", "site"), "certificate shop:site does not exist")
+		cubetest.WantWords(t, submitTLSRoute(m, "", "b.test", "letsencrypt"), "remove the tls setting")
+		m.Granted("eve", api.RoleAdmin, "shop").Expect(200, "[]", "GET /v1/certificates", "")
 
 		time.Sleep(5 * time.Minute)
-		wantWords(t, m.submitTLSRoute("", "a.test", "site"), "expired on")
-		events := m.as("root").expect(200, "", "GET /v1/jobs/site/timeline", "")
+		cubetest.WantWords(t, submitTLSRoute(m, "", "a.test", "site"), "expired on")
+		events := m.As("root").Expect(200, "", "GET /v1/jobs/site/timeline", "")
 		if n := strings.Count(events, `"certificate"`); n != 1 {
 			t.Errorf("got %d warnings about the expiry: %s", n, events)
 		}
@@ -92,115 +94,115 @@ func TestCustomCertificateRefusals(t *testing.T) {
 
 func TestCertificateFollowsSecrets(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), nil))
+		m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1"))
 		set := func(name, value string) {
-			m.as("root").expect(200, "", "PUT /v1/secrets/"+name, value)
+			m.As("root").Expect(200, "", "PUT /v1/secrets/"+name, value)
 			time.Sleep(time.Second)
 		}
 		first := certtest.SelfSigned(t, certificateMonth, "a.test")
 		set("crt", first.Chain)
 		set("key", first.Key)
-		m.serveCustom(api.CertificateRequest{
+		serveCustom(m, api.CertificateRequest{
 			CertificateSecrets: api.CertificateSecrets{ChainSecret: "crt", KeySecret: "key"}})
 
 		second := certtest.SelfSigned(t, certificateMonth, "a.test")
 		set("crt", second.Chain)
-		m.wantServed(first)
-		m.as("root").expect(200, "does not match", "GET /v1/certificates", "")
+		wantServed(m, first)
+		m.As("root").Expect(200, "does not match", "GET /v1/certificates", "")
 		set("key", second.Key)
-		m.wantServed(second)
+		wantServed(m, second)
 
 		wrong := certtest.SelfSigned(t, certificateMonth, "b.test")
 		set("crt", wrong.Chain)
 		set("key", wrong.Key)
-		m.wantServed(second)
-		m.as("root").expect(200, "does not cover a.test", "GET /v1/certificates", "")
+		wantServed(m, second)
+		m.As("root").Expect(200, "does not cover a.test", "GET /v1/certificates", "")
 	})
 }
 
 func TestCertificatesAfterRestore(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		old := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), nil))
+		old := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1"))
 		pair := certtest.SelfSigned(t, certificateMonth, "a.test")
-		old.serveCustom(pair)
-		key, err := old.ClusterKey()
+		serveCustom(old, pair)
+		key, err := old.Keyring.ClusterKey()
 		if err != nil {
 			t.Fatal(err)
 		}
-		restore := func(o api.RestoreOptions) *member {
-			m := leaderOf(newCluster(t).start(1, "s2", t.TempDir(), nil))
-			first := m.Leadership()
-			err := m.RestoreSnapshot(asOwner(), bytes.NewReader(old.saved()), api.RestoreOptions{}, api.WriteMeta{})
-			wantWords(t, err, "its custom certificates (site)")
-			if err := m.RestoreSnapshot(asOwner(), bytes.NewReader(old.saved()), o, api.WriteMeta{}); err != nil {
+		restore := func(o api.RestoreOptions) *cubetest.Server {
+			m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s2"))
+			first := m.Replica.Leadership()
+			err := m.Snapshots.RestoreSnapshot(cubetest.AsOwner(), bytes.NewReader(old.SaveSnapshot()), api.RestoreOptions{}, api.WriteMeta{})
+			cubetest.WantWords(t, err, "its custom certificates (site)")
+			if err := m.Snapshots.RestoreSnapshot(cubetest.AsOwner(), bytes.NewReader(old.SaveSnapshot()), o, api.WriteMeta{}); err != nil {
 				t.Fatal(err)
 			}
-			m.leadsAfter(first)
+			m.LeadsAfter(first)
 			return m
 		}
-		restore(api.RestoreOptions{RecoveryKey: key.RecoveryKey()}).wantServed(pair)
+		wantServed(restore(api.RestoreOptions{RecoveryKey: key.RecoveryKey()}), pair)
 		m := restore(api.RestoreOptions{WithoutKey: true})
-		m.wantServed(api.CertificateRequest{})
-		m.as("root").expect(200, "lost in a restore", "GET /v1/certificates", "")
-		m.serveCustom(pair)
-		m.wantServed(pair)
+		wantServed(m, api.CertificateRequest{})
+		m.As("root").Expect(200, "lost in a restore", "GET /v1/certificates", "")
+		serveCustom(m, pair)
+		wantServed(m, pair)
 	})
 }
 
 func TestNoOrderWithoutEdge(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), func(c *Config) {
+		m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1", cubetest.With(func(c *server.Config) {
 			c.ACME.Directory = "https://127.0.0.1:1/dir"
 			c.ACME.SkipHostCheck = true
-		}))
+		})))
 		expiry := time.Now().Add(certificateMonth).Truncate(time.Second)
-		m.serveCustom(certtest.SelfSigned(t, certificateMonth, "a.test"))
-		wantCode(t, m.submitTLSRoute("shop", "b.test", "auto"), "")
+		serveCustom(m, certtest.SelfSigned(t, certificateMonth, "a.test"))
+		cubetest.WantCode(t, submitTLSRoute(m, "shop", "b.test", "auto"), "")
 		time.Sleep(time.Minute)
 		if p := m.Snapshot().ACMEHost("b.test").Progress; !p.Since.IsZero() {
 			t.Errorf("the leader made an attempt: %+v", p)
 		}
-		m.as("root").expect(200, string(api.ReasonWaitingForEdge), "GET /v1/routes", "")
-		if got := m.CertificateMetrics(); got.Pending != 1 || !got.FirstExpiry.Equal(expiry) {
+		m.As("root").Expect(200, string(api.ReasonWaitingForEdge), "GET /v1/routes", "")
+		if got := m.Ingress.CertificateMetrics(); got.Pending != 1 || !got.FirstExpiry.Equal(expiry) {
 			t.Errorf("got the metrics %+v, want one pending host and an expiry at %s", got, expiry)
 		}
-		m.granted("eve", api.RoleAdmin, "other").expect(404, "", "POST /v1/certificates/b.test/renew", "{}")
+		m.Granted("eve", api.RoleAdmin, "other").Expect(404, "", "POST /v1/certificates/b.test/renew", "{}")
 	})
 }
 
 func TestChallengeWaitsForEdges(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		m := leaderOf(c.start(1, "s1", t.TempDir(), nil))
-		n := c.node(1)
-		n.row.Edge = &api.EdgeInfo{HTTPPort: 80, HTTPSPort: 443}
-		n.connect(m)
-		n.register(m)
-		m.until("ready", func(s *fsm.Snapshot) bool { return s.Node(n.row.ID).Ready() })
+		c := cubetest.Empty(t)
+		m := cubetest.LeaderOf(c.StartServer(1, "s1"))
+		n := c.FakeNode(1)
+		n.Row.Edge = &api.EdgeInfo{HTTPPort: 80, HTTPSPort: 443}
+		n.Connect(m)
+		n.Register(m)
+		m.Until("ready", func(s *fsm.Snapshot) bool { return s.Node(n.Row.ID).Ready() })
 		waits := func(want time.Duration) {
 			t.Helper()
 			start := time.Now()
-			if m.AwaitEdges(asOwner()); time.Since(start).Truncate(time.Second) != want {
+			if m.Ingress.AwaitEdges(cubetest.AsOwner()); time.Since(start).Truncate(time.Second) != want {
 				t.Errorf("waited for %s, want %s", time.Since(start), want)
 			}
 		}
 		time.AfterFunc(3*time.Second, func() {
-			m.Follow(t.Context(), &rpc.FollowRequest{Node: n.row.ID, Incarnation: n.row.Incarnation,
-				Subscription: rpc.Subscription{Epoch: n.epoch, Edge: true,
-					Certificates: m.CertificatesFor(m.Snapshot(), n.row.ID).Version}})
+			m.Ingress.Follow(t.Context(), &rpc.FollowRequest{Node: n.Row.ID, Incarnation: n.Row.Incarnation,
+				Subscription: rpc.Subscription{Epoch: n.Epoch, Edge: true,
+					Certificates: m.Ingress.CertificatesFor(m.Snapshot(), n.Row.ID).Version}})
 		})
 		waits(3 * time.Second)
 		synctest.Wait()
-		m.serveCustom(certtest.SelfSigned(t, certificateMonth, "a.test")) // the edge never acknowledges this
+		serveCustom(m, certtest.SelfSigned(t, certificateMonth, "a.test")) // the edge never acknowledges this
 		waits(ingress.ChallengeWait)
 	})
 }
 
 func TestPasswordWaitsForTheCertificate(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), nil))
-		m.as("root").expect(200, "", "PUT /v1/secrets/site", "right")
-		key, err := m.ClusterKey()
+		m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1"))
+		m.As("root").Expect(200, "", "PUT /v1/secrets/site", "right")
+		key, err := m.Keyring.ClusterKey()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -209,7 +211,7 @@ func TestPasswordWaitsForTheCertificate(t *testing.T) {
 		for host, waits := range map[string]bool{"shop.org": true, "shop.test": false} {
 			file := routedFile("site", `route "`+host+`"`)
 			file.Source = strings.Replace(file.Source, "{}", `{ password = secret("site") }`, 1)
-			m.as("root").expect(200, "", "POST /v1/jobs", file)
+			m.As("root").Expect(200, "", "POST /v1/jobs", file)
 			set := sets.Get(m.Snapshot(), key, true)
 			if set.HTTPSOnly[host] != waits || versions[set.Version] {
 				t.Errorf("%s: edges get %v in version %d, after %v", host, set.HTTPSOnly, set.Version, versions)

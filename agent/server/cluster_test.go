@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"errors"
@@ -12,11 +12,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"go.uber.org/goleak"
 
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
@@ -27,42 +29,42 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // polled, reported and read.
 func TestOneServer(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		ctx := asOwner()
-		c := newCluster(t)
-		m := c.start(1, "s1", t.TempDir(), func(cfg *Config) { cfg.Dev = true })
-		leaderOf(m)
-		n := c.node(1)
-		n.connect(m)
-		resp := n.register(m)
+		ctx := cubetest.AsOwner()
+		c := cubetest.Empty(t)
+		m := c.StartServer(1, "s1", cubetest.Dev)
+		cubetest.LeaderOf(m)
+		n := c.FakeNode(1)
+		n.Connect(m)
+		resp := n.Register(m)
 		if !resp.Ready || resp.ClusterID == "" || len(resp.Servers) != 1 {
 			t.Errorf("registration returned %+v", resp)
 		}
-		registered := m.register(job("web", 3))
+		registered := m.Register(cubetest.Job("web", 3))
 		if len(registered.Jobs) != 1 || !registered.Jobs[0].Changed || registered.Jobs[0].Evaluation == "" {
 			t.Errorf("submission returned %+v", registered)
 		}
-		poll := n.poll()
+		poll := n.Poll()
 		if len(poll.Assignments) != 3 || len(poll.Specs) != 1 || poll.Register {
 			t.Fatalf("poll returned %+v", poll)
 		}
 		// The node's own reports do not end a poll, which blocks until something else changes.
 		polled := make(chan *rpc.PollAnswer, 1)
-		go func() { polled <- n.poll() }()
+		go func() { polled <- n.Poll() }()
 		synctest.Wait()
-		report := n.run(m, poll.Assignments)
+		report := n.Run(m, poll.Assignments)
 		if len(report.Unknown) > 0 || report.Spacing != 0 {
 			t.Errorf("report returned %+v", report)
 		}
-		status, meta, err := m.Job(ctx, "web", api.Query{})
+		status, meta, err := m.Jobs.Job(ctx, "web", api.Query{})
 		if err != nil || status.Summary.Status != api.JobStarting || len(status.Allocations) != 3 || meta.Index == 0 {
 			t.Errorf("job status: %+v, %+v, %v", status, meta, err)
 		}
-		nodes, _, err := m.ListNodes(ctx, api.Query{})
+		nodes, _, err := m.Nodes.ListNodes(ctx, api.Query{})
 		if err != nil || len(nodes) != 1 || nodes[0].Running != 3 || !nodes[0].Connected ||
 			nodes[0].LastContact.IsZero() {
 			t.Errorf("nodes: %+v, %v", nodes, err)
 		}
-		logs, err := m.Logs(ctx, status.Allocations[0].ID[:8], api.LogRequest{})
+		logs, err := m.Jobs.Logs(ctx, status.Allocations[0].ID[:8], api.LogRequest{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -70,17 +72,17 @@ func TestOneServer(t *testing.T) {
 			t.Errorf("logs: %q, %v", b, err)
 		}
 		logs.Close()
-		wantCode(t, m.PurgeJob(ctx, "web", api.WriteMeta{}), api.CodeConflict) // it is running
-		if _, err := m.StopJob(ctx, "web", api.StopRequest{}, api.WriteMeta{}); err != nil {
+		cubetest.WantCode(t, m.Jobs.PurgeJob(ctx, "web", api.WriteMeta{}), api.CodeConflict) // it is running
+		if _, err := m.Jobs.StopJob(ctx, "web", api.StopRequest{}, api.WriteMeta{}); err != nil {
 			t.Fatal(err)
 		}
-		wantCode(t, m.PurgeJob(ctx, "web", api.WriteMeta{}), api.CodeConflict) // it is still stopping
+		cubetest.WantCode(t, m.Jobs.PurgeJob(ctx, "web", api.WriteMeta{}), api.CodeConflict) // it is still stopping
 		stops := <-polled
 		if len(stops.Assignments) != 3 || len(stops.Specs) != 0 || stops.Assignments[0].Desired != api.DesiredStop {
 			t.Errorf("poll after the stop returned %+v", stops)
 		}
-		health, err := m.Health(ctx)
-		if err != nil || !health.Leading || health.Leader != "server-1" {
+		health, err := m.Membership.Health(ctx)
+		if err != nil || !health.Leading || health.Leader != "s1" {
 			t.Errorf("health: %+v, %v", health, err)
 		}
 	})
@@ -88,45 +90,42 @@ func TestOneServer(t *testing.T) {
 
 func TestLeaderFails(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		servers := c.three()
-		leader := leaderOf(servers...)
+		c := cubetest.Empty(t)
+		servers := c.StartThree()
+		leader := cubetest.LeaderOf(servers...)
 		for i := range 10 {
-			leader.register(job(fmt.Sprintf("job-%d", i), 1))
+			leader.Register(cubetest.Job(fmt.Sprintf("job-%d", i), 1))
 		}
-		var others []*member
+		var others []*cubetest.Server
 		for _, m := range servers {
 			if m != leader {
 				others = append(others, m)
 			}
 		}
-		_, err := others[0].RegisterJobs(asOwner(), api.Submission{Job: job("x", 1)}, api.WriteMeta{})
-		wantCode(t, err, api.CodeNotLeader)
-		_, _, err = others[0].ListJobs(asOwner(), api.Query{})
-		wantCode(t, err, api.CodeNotLeader)
+		_, err := others[0].Jobs.RegisterJobs(cubetest.AsOwner(), api.Submission{Job: cubetest.Job("x", 1)}, api.WriteMeta{})
+		cubetest.WantCode(t, err, api.CodeNotLeader)
+		_, _, err = others[0].Jobs.ListJobs(cubetest.AsOwner(), api.Query{})
+		cubetest.WantCode(t, err, api.CodeNotLeader)
 
 		start := time.Now()
-		leader.kill()
-		next := leaderOf(others...)
-		next.register(job("after", 1))
+		leader.Crash()
+		next := cubetest.LeaderOf(others...)
+		next.Register(cubetest.Job("after", 1))
 		if took := time.Since(start); took > 3*time.Second {
 			t.Errorf("the first write after the failure took %s", took)
 		}
-		jobs, _, err := next.ListJobs(asOwner(), api.Query{})
+		jobs, _, err := next.Jobs.ListJobs(cubetest.AsOwner(), api.Query{})
 		if err != nil || len(jobs) != 11 {
 			t.Errorf("%d of 11 confirmed jobs are left (%v)", len(jobs), err)
 		}
-		others[0].until("up to date", func(s *fsm.Snapshot) bool { return s.Job("after") != nil })
-		stale, meta, err := others[0].ListJobs(asOwner(), api.Query{Stale: true})
+		others[0].Until("up to date", func(s *fsm.Snapshot) bool { return s.Job("after") != nil })
+		stale, meta, err := others[0].Jobs.ListJobs(cubetest.AsOwner(), api.Query{Stale: true})
 		if err != nil || !meta.Stale || len(stale) != 11 {
 			t.Errorf("stale read: %d jobs, %+v, %v", len(stale), meta, err)
 		}
 		// Restart the killed server with its data directory.
-		c.net.Restart(leader.ip)
-		back := c.start(1+slices.Index(servers, leader), leader.cfg.ID, leader.dir, func(cfg *Config) {
-			cfg.Joining = true
-		})
-		back.until("up to date", func(s *fsm.Snapshot) bool { return s.Job("after") != nil })
+		leader.Return()
+		leader.Until("up to date", func(s *fsm.Snapshot) bool { return s.Job("after") != nil })
 	})
 }
 
@@ -135,34 +134,34 @@ func TestLeaderFails(t *testing.T) {
 func TestPartitions(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		const rounds = 10
-		ctx := asOwner()
-		c := newCluster(t)
-		servers := c.three()
+		ctx := cubetest.AsOwner()
+		c := cubetest.Empty(t)
+		servers := c.StartThree()
 		var acknowledged []string
 		for round := range rounds {
-			leader := leaderOf(servers...)
-			c.net.Partition([]string{leader.ip})
-			_, err := leader.RegisterJobs(ctx, api.Submission{Job: job(fmt.Sprintf("lost-%d", round), 1)},
+			leader := cubetest.LeaderOf(servers...)
+			c.Net.Partition([]string{leader.IP})
+			_, err := leader.Jobs.RegisterJobs(ctx, api.Submission{Job: cubetest.Job(fmt.Sprintf("lost-%d", round), 1)},
 				api.WriteMeta{})
 			if err == nil {
 				t.Errorf("round %d: a leader without a majority confirmed a write", round)
 			}
-			if _, _, err := leader.ListJobs(ctx, api.Query{}); err == nil {
+			if _, _, err := leader.Jobs.ListJobs(ctx, api.Query{}); err == nil {
 				t.Errorf("round %d: a leader without a majority answered a read", round)
 			}
-			var others []*member
+			var others []*cubetest.Server
 			for _, m := range servers {
 				if m != leader {
 					others = append(others, m)
 				}
 			}
 			name := fmt.Sprintf("kept-%d", round)
-			leaderOf(others...).register(job(name, 1))
+			cubetest.LeaderOf(others...).Register(cubetest.Job(name, 1))
 			acknowledged = append(acknowledged, name)
-			c.net.Heal()
+			c.Net.Heal()
 		}
-		last := leaderOf(servers...)
-		last.register(job("last", 1))
+		last := cubetest.LeaderOf(servers...)
+		last.Register(cubetest.Job("last", 1))
 		synctest.Wait()
 		time.Sleep(5 * time.Second) // virtual time, so that all servers catch up
 		want := last.Snapshot()
@@ -173,7 +172,7 @@ func TestPartitions(t *testing.T) {
 		}
 		for _, m := range servers {
 			if s := m.Snapshot(); s.Fingerprint() != want.Fingerprint() {
-				t.Errorf("the state of server %s at index %d differs from the leader's at %d", m.cfg.ID, s.Index(),
+				t.Errorf("the state of server %s at index %d differs from the leader's at %d", m.ID(), s.Index(),
 					want.Index())
 			}
 		}
@@ -184,22 +183,22 @@ func TestPartitions(t *testing.T) {
 // failed server.
 func TestReplaceServer(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		first := c.start(1, "a", t.TempDir(), nil)
-		if err := errors.Join(leaderOf(first).invite("b"), first.invite("c"), first.invite("d")); err != nil {
+		c := cubetest.Empty(t)
+		first := c.StartServer(1, "a")
+		if err := errors.Join(cubetest.LeaderOf(first).Invite("b"), first.Invite("c"), first.Invite("d")); err != nil {
 			t.Fatal(err)
 		}
-		second := c.start(2, "b", t.TempDir(), func(cfg *Config) { cfg.Joining = true })
-		third := c.start(3, "c", t.TempDir(), func(cfg *Config) { cfg.Joining = true })
-		voters := func(m *member) string {
-			peers, err := m.RaftPeers(asOwner())
+		second := c.StartServer(2, "b", cubetest.Joining)
+		third := c.StartServer(3, "c", cubetest.Joining)
+		voters := func(m *cubetest.Server) string {
+			peers, err := m.Membership.RaftPeers(cubetest.AsOwner())
 			if err != nil {
 				t.Fatal(err)
 			}
 			var out []string
 			for _, p := range peers {
 				for _, label := range []string{"a", "b", "c", "d"} {
-					if p.Voter && p.ID == c.credentials(label).Self().ID {
+					if p.Voter && p.ID == c.Credentials(label).Self().ID {
 						out = append(out, label)
 					}
 				}
@@ -207,7 +206,7 @@ func TestReplaceServer(t *testing.T) {
 			slices.Sort(out)
 			return strings.Join(out, " ")
 		}
-		waitVoters := func(m *member, want string) {
+		waitVoters := func(m *cubetest.Server, want string) {
 			t.Helper()
 			for end := time.Now().Add(time.Minute); voters(m) != want; time.Sleep(100 * time.Millisecond) {
 				if time.Now().After(end) {
@@ -220,72 +219,72 @@ func TestReplaceServer(t *testing.T) {
 		if took := time.Since(start); took < 10*time.Second {
 			t.Errorf("new servers became voters after %s, want at least 10s", took)
 		}
-		third.kill()
-		c.net.Restart(third.ip)
-		c.start(3, "d", t.TempDir(), func(cfg *Config) { cfg.Joining = true })
+		third.Crash()
+		c.Net.Restart(third.IP)
+		c.StartServer(3, "d", cubetest.Joining)
 		waitVoters(first, "a b d")
 		waitVoters(second, "a b d")
-		wantCode(t, first.invite("c"), api.CodeForbidden)
+		cubetest.WantCode(t, first.Invite("c"), api.CodeForbidden)
 	})
 }
 
 func TestLeaveKeepsMajority(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		ctx := asOwner()
-		c := newCluster(t)
-		servers := c.three()
-		leader := leaderOf(servers...)
-		var others []*member
+		ctx := cubetest.AsOwner()
+		c := cubetest.Empty(t)
+		servers := c.StartThree()
+		leader := cubetest.LeaderOf(servers...)
+		var others []*cubetest.Server
 		for _, m := range servers {
 			if m != leader {
 				others = append(others, m)
 			}
 		}
 		lost, other := others[0], others[1]
-		other.until("up to date", func(s *fsm.Snapshot) bool { return s.ClusterID() != "" })
-		lost.kill()
-		for leader.alive(lost.cfg.ID) || other.alive(lost.cfg.ID) {
+		other.Until("up to date", func(s *fsm.Snapshot) bool { return s.ClusterID() != "" })
+		lost.Crash()
+		for alive(leader, lost.ID()) || alive(other, lost.ID()) {
 			time.Sleep(time.Second)
 		}
-		wantCode(t, leader.Leave(ctx), api.CodeForbidden)
-		wantCode(t, other.Leave(ctx), api.CodeForbidden)
-		wantCode(t, leader.RemovePeer(ctx, other.cfg.ID, api.WriteMeta{}), api.CodeForbidden)
-		if _, self, _ := leader.LeaderInfo(); !self {
+		cubetest.WantCode(t, leader.Membership.Leave(ctx), api.CodeForbidden)
+		cubetest.WantCode(t, other.Membership.Leave(ctx), api.CodeForbidden)
+		cubetest.WantCode(t, leader.Membership.RemovePeer(ctx, other.ID(), api.WriteMeta{}), api.CodeForbidden)
+		if _, self, _ := leader.Replica.LeaderInfo(); !self {
 			t.Error("the leader transferred leadership although it could not leave")
 		}
-		if err := leader.RemovePeer(ctx, lost.cfg.ID, api.WriteMeta{}); err != nil {
+		if err := leader.Membership.RemovePeer(ctx, lost.ID(), api.WriteMeta{}); err != nil {
 			t.Errorf("failed to remove a dead server: %v", err)
 		}
-		if err := other.Leave(ctx); err != nil {
+		if err := other.Membership.Leave(ctx); err != nil {
 			t.Errorf("failed to leave: %v", err)
 		}
-		leader.register(job("without", 1))
+		leader.Register(cubetest.Job("without", 1))
 	})
 }
 
 // alive reports whether this server sees another one as alive.
-func (m *member) alive(id string) bool {
-	o, ok := m.roster.Server(id)
+func alive(m *cubetest.Server, id string) bool {
+	o, ok := m.Roster.Server(id)
 	return ok && o.Status == api.MemberAlive
 }
 
 func TestEmptyLogIsRejected(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		dir := t.TempDir()
-		m := c.start(1, "s1", dir, nil)
-		leaderOf(m).register(job("web", 1))
-		if err := m.halt(); err != nil {
+		c := cubetest.Empty(t)
+		m := c.StartServer(1, "s1")
+		dir := m.Config.DataDir
+		cubetest.LeaderOf(m).Register(cubetest.Job("web", 1))
+		if err := m.Stop(); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.Truncate(filepath.Join(dir, "raft.db"), 0); err != nil {
 			t.Fatal(err)
 		}
-		_, err := c.open(1, "s1", dir, nil)
+		err := m.TryStart()
 		if err == nil || !strings.Contains(err.Error(), "is empty") {
 			t.Errorf("empty raft.db: got error %v", err)
 		}
-		if _, err := replica.Recover(dir, c.log); err == nil {
+		if _, err := replica.Recover(dir, hclog.NewNullLogger()); err == nil {
 			t.Error("Recover accepted an empty raft.db")
 		}
 	})
@@ -294,19 +293,19 @@ func TestEmptyLogIsRejected(t *testing.T) {
 // TestDevServerIsAlone checks that a -dev server rejects other servers.
 func TestDevServerIsAlone(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		m := c.start(1, "s1", t.TempDir(), func(cfg *Config) { cfg.Dev = true })
-		leaderOf(m)
-		other := c.start(2, "s2", t.TempDir(), func(cfg *Config) { cfg.Joining = true })
-		err := m.invite("s2")
+		c := cubetest.Empty(t)
+		m := c.StartServer(1, "s1", cubetest.Dev)
+		cubetest.LeaderOf(m)
+		other := c.StartServer(2, "s2", cubetest.Joining)
+		err := m.Invite("s2")
 		if err == nil || !strings.Contains(err.Error(), "-dev") {
 			t.Errorf("a -dev server accepted another server: %v", err)
 		}
 		time.Sleep(time.Minute)
-		if peers, err := m.RaftPeers(asOwner()); err != nil || len(peers) != 1 {
+		if peers, err := m.Membership.RaftPeers(cubetest.AsOwner()); err != nil || len(peers) != 1 {
 			t.Errorf("servers are %+v, %v", peers, err)
 		}
-		_, err = other.Health(asOwner())
-		wantCode(t, err, api.CodeNoLeader)
+		_, err = other.Membership.Health(cubetest.AsOwner())
+		cubetest.WantCode(t, err, api.CodeNoLeader)
 	})
 }

@@ -38,14 +38,14 @@ type Config struct {
 	// Dev runs a single throwaway server. It uses relaxed Raft timers, skips fsync, and rejects other servers.
 	Dev bool
 
-	// MeasureHost is optional. It collects host facts for Server.Diagnose.
+	// MeasureHost is optional. It collects host facts for status.Service.Diagnose.
 	MeasureHost func(context.Context, api.HostQuery) api.HostFacts
 
 	Membership Membership
 
 	ACME    certificates.Authority // optional
 	Backups []backup.Target        // optional
-	Notify  notify.Config          // optional; see Server.SetNotify
+	Notify  notify.Config          // optional; see notify.Service.SetNotify
 	// ImageStoreSize is optional. It limits the size of all image blobs in bytes; see imagestore.Open.
 	ImageStoreSize int64
 
@@ -71,7 +71,7 @@ type Policy struct {
 	Preempt   []api.JobType // job types that can preempt lower-priority instances
 	// Rebalance limits automatic rebalancing. If nil, automatic rebalancing is disabled.
 	Rebalance *api.RebalanceBudget
-	// QuietHours is the initial value for Server.SetQuietHours.
+	// QuietHours is the initial value for rebalance.Service.SetQuietHours.
 	QuietHours string
 }
 

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"strings"
@@ -17,10 +17,14 @@ func TestResolve(t *testing.T) {
 		t.Errorf("exact ID that is also a prefix: got %q, %v", got, err)
 	}
 	_, err := view.Resolve("node", "a", []string{"ab", "ac"}, same)
-	wantCode(t, err, api.CodeAmbiguous)
+	if api.CodeOf(err) != api.CodeAmbiguous {
+		t.Fatalf("got %v", err)
+	}
 	if !strings.Contains(err.Error(), "ab, ac") {
 		t.Errorf("the error does not list the matches: %v", err)
 	}
 	_, err = view.Resolve("node", "x", nil, same)
-	wantCode(t, err, api.CodeNotFound)
+	if api.CodeOf(err) != api.CodeNotFound {
+		t.Fatalf("got %v", err)
+	}
 }

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"testing"
@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/memnet"
 )
 
@@ -13,9 +14,9 @@ import (
 
 func TestIncompatibleHello(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		servers := newCluster(t).three()
-		leader := leaderOf(servers...)
-		if got := leader.FSMVersion(); got != fsm.LatestVersion {
+		servers := cubetest.Empty(t).StartThree()
+		leader := cubetest.LeaderOf(servers...)
+		if got := leader.Replica.FSMVersion(); got != fsm.LatestVersion {
 			t.Errorf("a new cluster has FSM version %d", got)
 		}
 		for _, c := range []struct {
@@ -29,9 +30,9 @@ func TestIncompatibleHello(t *testing.T) {
 			{"1.1.1-abc", 1, false},
 			{"", 0, false},
 		} {
-			h := successors(servers, leader)[0].Hello(leader.cfg.ID)
+			h := cubetest.Successors(servers, leader)[0].Peers.Hello(leader.ID())
 			h.StateVersions, h.FSMVersion = c.versions, c.fsmVersion
-			if err := leader.CheckHello(h); (err == nil) != c.accepted {
+			if err := leader.Membership.CheckHello(h); (err == nil) != c.accepted {
 				t.Errorf("%+v: got error %v", c, err)
 			}
 		}
@@ -40,15 +41,15 @@ func TestIncompatibleHello(t *testing.T) {
 
 func TestNoBootstrapWithIncompatibleServer(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		c.board.say(api.Member{ID: c.credentials("s2").Self().ID, Role: api.RoleServer, Status: api.MemberAlive,
-			RPCAddr: ip(2) + ":5556", Expect: 2, StateVersions: "1.1.1-abc"})
-		expectTwo := func(cfg *Config) { cfg.BootstrapExpect = 2 }
-		first := c.start(1, "s1", t.TempDir(), expectTwo)
+		c := cubetest.Empty(t)
+		expectTwo := cubetest.Expect(2)
+		first := c.StartServer(1, "s1", expectTwo)
+		c.Gossip(api.Member{ID: c.Credentials("s2").Self().ID, Role: api.RoleServer, Status: api.MemberAlive,
+			RPCAddr: cubetest.IP(2) + ":5556", Expect: 2, StateVersions: "1.1.1-abc"})
 		time.Sleep(time.Minute)
-		if peers := first.Servers(); len(peers) != 0 {
+		if peers := first.Replica.Servers(); len(peers) != 0 {
 			t.Fatalf("bootstrapped a cluster of %v", peers)
 		}
-		leaderOf(first, c.start(2, "s2", t.TempDir(), expectTwo))
+		cubetest.LeaderOf(first, c.StartServer(2, "s2", expectTwo))
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"encoding/json"
@@ -14,25 +14,26 @@ import (
 	"cube/agent/server/jobs"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/lib/rpc"
 )
 
 // getAs reads a route over HTTP and decodes the response.
-func getAs[T any](u apiUser, path string) (v T) {
-	u.t.Helper()
-	if err := json.Unmarshal([]byte(u.expect(200, "", "GET "+path, "")), &v); err != nil {
-		u.t.Fatal(err)
+func getAs[T any](u cubetest.User, path string) (v T) {
+	u.T.Helper()
+	if err := json.Unmarshal([]byte(u.Expect(200, "", "GET "+path, "")), &v); err != nil {
+		u.T.Fatal(err)
 	}
 	return v
 }
 
 // startHealthy submits a job and reports the instances that fit as healthy, except for those with the given slots,
 // which run out of memory.
-func (w tenants) startHealthy(j *api.Job, crashing ...uint32) {
-	w.cluster.t.Helper()
-	w.register(j)
+func startHealthy(w cubetest.Tenants, j *api.Job, crashing ...uint32) {
+	w.T.Helper()
+	w.Register(j)
 	time.Sleep(time.Second)
-	r := &rpc.Report{Node: w.worker.row.ID, Incarnation: w.worker.row.Incarnation}
+	r := &rpc.Report{Node: w.Node.Row.ID, Incarnation: w.Node.Row.Incarnation}
 	for row := range w.Snapshot().JobRows(j.Name) {
 		s := api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhaseRunning, Health: api.HealthHealthy}
 		if slices.Contains(crashing, row.Slot) {
@@ -41,26 +42,26 @@ func (w tenants) startHealthy(j *api.Job, crashing ...uint32) {
 		}
 		r.Statuses = append(r.Statuses, s)
 	}
-	if _, err := w.Report(w.cluster.t.Context(), r); err != nil {
-		w.cluster.t.Fatal(err)
+	if _, err := w.Dispatcher.Report(w.T.Context(), r); err != nil {
+		w.T.Fatal(err)
 	}
 	time.Sleep(time.Second)
 }
 
 func TestJobSummaries(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		w.startHealthy(tenantJob("shop:web", 3, "shop-data"))
-		w.startHealthy(tenantJob("shop:api", 1))
-		w.startHealthy(tenantJob("shop:worker", 2), 1)
-		nightly := tenantJob("shop:nightly", 0)
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		startHealthy(w, cubetest.TenantJob("shop:web", 3, "shop-data"))
+		startHealthy(w, cubetest.TenantJob("shop:api", 1))
+		startHealthy(w, cubetest.TenantJob("shop:worker", 2), 1)
+		nightly := cubetest.TenantJob("shop:nightly", 0)
 		nightly.Type, nightly.Periodic = api.JobBatch, &api.Periodic{Crons: []string{"0 3 * * *"}}
-		w.register(nightly)
+		w.Register(nightly)
 		for range 3 {
 			time.Sleep(time.Minute)
-			w.as("root").expect(200, "", "POST /v1/jobs/shop:nightly/dispatch", "{}")
+			w.As("root").Expect(200, "", "POST /v1/jobs/shop:nightly/dispatch", "{}")
 		}
 		time.Sleep(time.Second)
-		u := w.granted("eve", api.RoleViewer, "shop")
+		u := w.Granted("eve", api.RoleViewer, "shop")
 		for query, want := range map[string]string{
 			"":                  "4: worker api web nightly",
 			"sort=name":         "4: api nightly web worker",
@@ -98,17 +99,17 @@ func TestJobSummaries(t *testing.T) {
 			t.Errorf("got %+v with the runs %+v", j, runs)
 		}
 		for _, query := range []string{"status=fine", "sort=size", "limit=-1", "limit=10001", "offset=x"} {
-			u.expect(400, strings.Split(query, "=")[0]+" must be", "GET /v1/job-summaries?"+query, "")
+			u.Expect(400, strings.Split(query, "=")[0]+" must be", "GET /v1/job-summaries?"+query, "")
 		}
 	})
 }
 
 func TestJobInstances(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		j := job("web", 5)
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		j := cubetest.Job("web", 5)
 		j.Tasks[0].Resources.Memory = 1000 // The node has room for three.
-		w.startHealthy(j, 1)
-		u := w.as("root")
+		startHealthy(w, j, 1)
+		u := w.As("root")
 		for query, want := range map[string]string{
 			"":                 "5: 1 failing, 3 unplaced, 4 unplaced, 0 running, 2 running,",
 			"sort=name":        "5: 0 running, 1 failing, 2 running, 3 unplaced, 4 unplaced,",
@@ -128,9 +129,9 @@ func TestJobInstances(t *testing.T) {
 				t.Errorf("?%s: got %q, want %q", query, got, want)
 			}
 		}
-		u.expect(400, "state must be one of", "GET /v1/jobs/web/instances?state=fine", "")
-		u.expect(400, "instance must be", "GET /v1/jobs/web/instances?instance=-1", "")
-		u.expect(404, "not found", "GET /v1/jobs/nothing/overview", "")
+		u.Expect(400, "state must be one of", "GET /v1/jobs/web/instances?state=fine", "")
+		u.Expect(400, "instance must be", "GET /v1/jobs/web/instances?instance=-1", "")
+		u.Expect(404, "not found", "GET /v1/jobs/nothing/overview", "")
 
 		task := getAs[api.JobOverview](u, "/v1/jobs/web/overview").Tasks[0]
 		want := map[api.InstanceState]int{api.StateRunning: 2, api.StateFailing: 1, api.StateUnplaced: 2}
@@ -139,7 +140,7 @@ func TestJobInstances(t *testing.T) {
 		}
 
 		old := getAs[api.InstancePage](u, "/v1/jobs/shop:web/instances?instance=2").Instances[0]
-		u.expect(200, "", "POST /v1/allocations/"+old.ID+"/stop", "{}")
+		u.Expect(200, "", "POST /v1/allocations/"+old.ID+"/stop", "{}")
 		time.Sleep(time.Second)
 		lanes := getAs[api.LanePage](u, "/v1/jobs/shop:web/lanes?sort=name")
 		if l := lanes.Lanes[2].Instances; lanes.Total != 3 || l[0].ID != old.ID || l[0].Node != "node-1" {
@@ -149,13 +150,13 @@ func TestJobInstances(t *testing.T) {
 }
 
 func TestResponsesStaySmallForLargeJobs(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		j := job("web", api.MaxTaskInstances)
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		j := cubetest.Job("web", api.MaxTaskInstances)
 		j.Tasks[0].Resources = api.Resources{CPU: 10, Memory: 8}
-		w.startHealthy(j)
-		u := w.as("root")
+		startHealthy(w, j)
+		u := w.As("root")
 		for _, route := range []string{"overview", "instances", "lanes", "placement", "changes", "timeline"} {
-			if n := len(u.expect(200, "", "GET /v1/jobs/web/"+route, "")); n > 20_000 {
+			if n := len(u.Expect(200, "", "GET /v1/jobs/web/"+route, "")); n > 20_000 {
 				t.Errorf("%s has %d bytes", route, n)
 			}
 		}
@@ -167,43 +168,43 @@ func TestResponsesStaySmallForLargeJobs(t *testing.T) {
 }
 
 func TestListAllocationsNeedsALimit(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		large := w.cluster.node(2)
-		large.row.Resources = api.Resources{CPU: 1 << 20, Memory: 1 << 20}
-		large.connect(w.member)
-		large.register(w.member)
-		j := job("web", api.MaxPageSize)
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		large := w.Cluster.FakeNode(2)
+		large.Row.Resources = api.Resources{CPU: 1 << 20, Memory: 1 << 20}
+		large.Connect(w.Server)
+		large.Register(w.Server)
+		j := cubetest.Job("web", api.MaxPageSize)
 		j.Tasks[0].Resources = api.Resources{CPU: 10, Memory: 8}
-		w.register(j)
-		w.until("placed", func(s *fsm.Snapshot) bool { return s.Summary("web").Counts.Queued == 0 })
-		u := w.as("root")
-		u.expect(400, "?limit=", "GET /v1/allocations", "")
+		w.Register(j)
+		w.Until("placed", func(s *fsm.Snapshot) bool { return s.Summary("web").Counts.Queued == 0 })
+		u := w.As("root")
+		u.Expect(400, "?limit=", "GET /v1/allocations", "")
 		for query, want := range map[string]int{"limit=7": 7, "limit=7&offset=10004": 2} {
 			if got := len(getAs[[]api.Allocation](u, "/v1/allocations?"+query)); got != want {
 				t.Errorf("?%s returns %d instances, want %d", query, got, want)
 			}
 		}
-		if got := len(getAs[[]api.Allocation](w.granted("eve", api.RoleViewer, "shop"), "/v1/allocations")); got != 3 {
+		if got := len(getAs[[]api.Allocation](w.Granted("eve", api.RoleViewer, "shop"), "/v1/allocations")); got != 3 {
 			t.Errorf("a user of another namespace gets %d instances", got)
 		}
 	})
 }
 
 func TestJobPlacement(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
 		for i := 2; i <= 5; i++ {
-			n := w.cluster.node(i)
-			n.row.Resources.Memory = int64(i) * 1000
+			n := w.Cluster.FakeNode(i)
+			n.Row.Resources.Memory = int64(i) * 1000
 			if i == 5 {
-				n.row.Resources.CPU = 50
+				n.Row.Resources.CPU = 50
 			}
-			n.connect(w.member)
-			n.register(w.member)
+			n.Connect(w.Server)
+			n.Register(w.Server)
 		}
-		j := job("big", 1)
+		j := cubetest.Job("big", 1)
 		j.Tasks[0].Resources.Memory = 6000
-		w.startHealthy(j)
-		u := w.as("root")
+		startHealthy(w, j)
+		u := w.As("root")
 		p := getAs[api.PlacementReport](u, "/v1/jobs/big/placement")
 		groups := []api.NodeGroup{
 			{Nodes: 4, Examples: []string{"node-4", "node-1", "node-3"},
@@ -222,7 +223,7 @@ func TestJobPlacement(t *testing.T) {
 		if one := getAs[api.PlacementReport](u, "/v1/jobs/big/placement?node=node-2"); len(one.Candidates) != 1 {
 			t.Errorf("got candidates %+v", one.Candidates)
 		}
-		u.expect(404, "has no task", "GET /v1/jobs/big/placement?task=small", "")
+		u.Expect(404, "has no task", "GET /v1/jobs/big/placement?task=small", "")
 
 		// The suggested fix must work, and it must wake every blocking query.
 		done := make(chan bool)
@@ -231,7 +232,7 @@ func TestJobPlacement(t *testing.T) {
 		start := time.Now()
 		for _, route := range routes {
 			go func() {
-				u.expect(200, "", fmt.Sprintf("GET /v1/%s?index=%d", route, w.Snapshot().Index()), "")
+				u.Expect(200, "", fmt.Sprintf("GET /v1/%s?index=%d", route, w.Snapshot().Index()), "")
 				done <- true
 			}()
 		}
@@ -241,9 +242,9 @@ func TestJobPlacement(t *testing.T) {
 			t.Fatal("a query returned although nothing changed")
 		default:
 		}
-		j = job("big", 1)
+		j = cubetest.Job("big", 1)
 		j.Tasks[0].Resources.Memory = 4000
-		w.startHealthy(j)
+		startHealthy(w, j)
 		for range routes {
 			<-done
 		}

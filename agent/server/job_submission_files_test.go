@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"encoding/json"
@@ -10,37 +10,38 @@ import (
 
 	"cube/agent/server/keyring"
 	"cube/api"
+	"cube/internal/cubetest"
 	"cube/internal/memnet"
 )
 
 // A server only knows the files that come with a task file, and only keeps their values encrypted.
 func TestSubmittedFiles(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), func(cfg *Config) { cfg.Dev = true }))
+		m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1", cubetest.Dev))
 		path := filepath.Join(t.TempDir(), ".env")
 		if err := os.WriteFile(path, []byte("KEY=the server's own"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		sub := api.Submission{Source: fmt.Sprintf("task \"web\" {\nimage = \"web\"\nenv_file = %q\n}", path)}
-		_, err := m.RegisterJobs(asOwner(), sub, api.WriteMeta{})
-		if wantCode(t, err, api.CodeInvalid); !strings.Contains(err.Error(), "has no values from it yet") {
+		_, err := m.Jobs.RegisterJobs(cubetest.AsOwner(), sub, api.WriteMeta{})
+		if cubetest.WantCode(t, err, api.CodeInvalid); !strings.Contains(err.Error(), "has no values from it yet") {
 			t.Errorf("without the file: %v", err)
 		}
 
 		for _, value := range []string{"hunter-1", "hunter-2"} {
 			sub.Files = map[string]string{path: "KEY=" + value}
-			if _, err := m.RegisterJobs(asOwner(), sub, api.WriteMeta{}); err != nil {
+			if _, err := m.Jobs.RegisterJobs(cubetest.AsOwner(), sub, api.WriteMeta{}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if _, err := m.RevertJob(asOwner(), "web", api.RevertRequest{To: "1"}, api.WriteMeta{}); err != nil {
+		if _, err := m.Jobs.RevertJob(cubetest.AsOwner(), "web", api.RevertRequest{To: "1"}, api.WriteMeta{}); err != nil {
 			t.Fatal(err)
 		}
 		j := m.Snapshot().Job("web")
 		if stored, _ := json.Marshal(j); j.Version != 3 || strings.Contains(string(stored), "hunter-") {
 			t.Errorf("the state holds %s", stored)
 		}
-		key, err := m.ClusterKey()
+		key, err := m.Keyring.ClusterKey()
 		if err != nil {
 			t.Fatal(err)
 		}

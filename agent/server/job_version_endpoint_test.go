@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"encoding/json"
@@ -8,44 +8,45 @@ import (
 	"cube/agent/server/keyring"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/memnet"
 )
 
 func TestJobHistory(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		ctx := asOwner()
-		c := newCluster(t)
-		m := leaderOf(c.start(1, "s1", t.TempDir(), func(cfg *Config) { cfg.Dev = true }))
+		ctx := cubetest.AsOwner()
+		c := cubetest.Empty(t)
+		m := cubetest.LeaderOf(c.StartServer(1, "s1", cubetest.Dev))
 		ada := api.WriteMeta{Who: "ada@host"}
 		for _, key := range []string{"hush", "other"} {
-			if _, err := m.RegisterJobs(ctx, api.Submission{Source: secretFile,
+			if _, err := m.Jobs.RegisterJobs(ctx, api.Submission{Source: secretFile,
 				Variables: map[string]string{"key": key}}, ada); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if v, err := m.TagVersion(ctx, "web", api.TagRequest{Version: api.VersionPrevious, Tag: "good"},
+		if v, err := m.Jobs.TagVersion(ctx, "web", api.TagRequest{Version: api.VersionPrevious, Tag: "good"},
 			ada); err != nil || v.Version != 1 || len(v.Tags) != 1 {
 			t.Fatalf("TagVersion returned %+v, %v", v, err)
 		}
 		once := api.WriteMeta{RequestID: "once", Who: "bob@host"}
-		reverted, err := m.RevertJob(ctx, "web", api.RevertRequest{To: "good"}, once)
+		reverted, err := m.Jobs.RevertJob(ctx, "web", api.RevertRequest{To: "good"}, once)
 		if err != nil || reverted.Jobs[0].Version != 3 || reverted.Jobs[0].Evaluation == "" {
 			t.Fatalf("RevertJob returned %+v, %v", reverted, err)
 		}
-		if again, err := m.RevertJob(ctx, "web", api.RevertRequest{To: "good"}, once); err != nil ||
+		if again, err := m.Jobs.RevertJob(ctx, "web", api.RevertRequest{To: "good"}, once); err != nil ||
 			again.Jobs[0] != reverted.Jobs[0] {
 			t.Errorf("repeated request: got %+v, %v", again, err)
 		}
-		key, _ := m.ClusterKey()
+		key, _ := m.Keyring.ClusterKey()
 		web := m.Snapshot().Job("web")
 		if got, err := keyring.OpenTask(key, web, web.Tasks[0]); got.Env["KEY"] != "hush" {
 			t.Errorf("the reverted job has KEY=%q: %v", got.Env["KEY"], err)
 		}
-		if r, err := m.ScaleJob(ctx, "web", api.ScaleRequest{Count: 4}, ada); err != nil || r.Jobs[0].Version != 3 ||
+		if r, err := m.Jobs.ScaleJob(ctx, "web", api.ScaleRequest{Count: 4}, ada); err != nil || r.Jobs[0].Version != 3 ||
 			!r.Jobs[0].Changed {
 			t.Errorf("ScaleJob returned %+v, %v", r, err)
 		}
-		history, _, err := m.JobHistory(ctx, "web", api.Query{})
+		history, _, err := m.Jobs.JobHistory(ctx, "web", api.Query{})
 		if err != nil || len(history) != 3 {
 			t.Fatalf("got %d versions, %v", len(history), err)
 		}
@@ -62,19 +63,19 @@ func TestJobHistory(t *testing.T) {
 		index := m.Snapshot().Index()
 		stale := uint64(1)
 		for what, err := range map[string]error{
-			"unknown version": second(m.RevertJob(ctx, "web", api.RevertRequest{To: "9"}, ada)),
-			"unknown job":     second(m.ScaleJob(ctx, "nobody", api.ScaleRequest{Count: 1}, ada)),
-			"unknown tag":     second(m.TagVersion(ctx, "web", api.TagRequest{Tag: "x", Remove: true}, ada)),
+			"unknown version": second(m.Jobs.RevertJob(ctx, "web", api.RevertRequest{To: "9"}, ada)),
+			"unknown job":     second(m.Jobs.ScaleJob(ctx, "nobody", api.ScaleRequest{Count: 1}, ada)),
+			"unknown tag":     second(m.Jobs.TagVersion(ctx, "web", api.TagRequest{Tag: "x", Remove: true}, ada)),
 		} {
 			if api.CodeOf(err) != api.CodeNotFound {
 				t.Errorf("%s: got error %v", what, err)
 			}
 		}
-		wantCode(t, second(m.RevertJob(ctx, "web", api.RevertRequest{}, ada)), api.CodeNotFound) // none is stable
-		wantCode(t, second(m.TagVersion(ctx, "web", api.TagRequest{Tag: "x"}, ada)), api.CodeInvalid)
-		wantCode(t, second(m.ScaleJob(ctx, "web", api.ScaleRequest{Count: 1, CheckIndex: &stale}, ada)),
+		cubetest.WantCode(t, second(m.Jobs.RevertJob(ctx, "web", api.RevertRequest{}, ada)), api.CodeNotFound) // none is stable
+		cubetest.WantCode(t, second(m.Jobs.TagVersion(ctx, "web", api.TagRequest{Tag: "x"}, ada)), api.CodeInvalid)
+		cubetest.WantCode(t, second(m.Jobs.ScaleJob(ctx, "web", api.ScaleRequest{Count: 1, CheckIndex: &stale}, ada)),
 			api.CodeConflict)
-		m.until("evaluated", func(s *fsm.Snapshot) bool { return s.Index() > index })
+		m.Until("evaluated", func(s *fsm.Snapshot) bool { return s.Index() > index })
 		if j := m.Snapshot().Job("web"); j.Version != 3 || j.Tasks[0].Count != 4 {
 			t.Errorf("a rejected request changed the job: %+v", j)
 		}

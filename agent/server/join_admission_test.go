@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"context"
@@ -13,36 +13,37 @@ import (
 
 	"cube/agent/join"
 	"cube/api"
+	"cube/internal/cubetest"
 	"cube/internal/lib/identity"
 	"cube/internal/memnet"
 )
 
 // applicant returns a machine that is not a member. The codes that it shows are stored in code.
-func (c *cluster) applicant(n int, role api.Role, code *string) *join.Joiner {
+func applicant(t *testing.T, c *cubetest.Cluster, n int, role api.Role, code *string) *join.Joiner {
 	credentials, err := identity.New(role, fmt.Sprintf("%032x", n))
 	if err != nil {
-		c.t.Fatal(err)
+		t.Fatal(err)
 	}
-	return &join.Joiner{Credentials: credentials, Name: "new", Dial: c.net.Host(ip(200)).Dial,
+	return &join.Joiner{Credentials: credentials, Name: "new", Dial: c.Net.Host(cubetest.IP(200)).Dial,
 		LocalInvitation: func(context.Context, string, api.Role) (*identity.Invitation, error) { return nil, nil },
 		ShowCode:        func(text string) { *code = text }}
 }
 
 func TestAttackInvitations(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		servers := c.three()
-		leader := leaderOf(servers...)
+		c := cubetest.Empty(t)
+		servers := c.StartThree()
+		leader := cubetest.LeaderOf(servers...)
 		time.Sleep(time.Second) // the followers get their certificates
 		invite := func() identity.Invitation {
-			created, err := leader.InviteMachines(asOwner(), api.NodeInvitationRequest{For: time.Minute},
+			created, err := leader.Membership.InviteMachines(cubetest.AsOwner(), api.NodeInvitationRequest{For: time.Minute},
 				api.WriteMeta{})
-			wantCode(t, err, "")
+			cubetest.WantCode(t, err, "")
 			i, _ := identity.ParseInvitation(created.Invitation)
 			return i
 		}
 		use := func(n int, role api.Role, i identity.Invitation) error {
-			return c.applicant(n, role, nil).WithInvitation(t.Context(), []string{servers[n%3].cfg.Advertise}, i)
+			return applicant(t, c, n, role, nil).WithInvitation(t.Context(), []string{servers[n%3].Config.Advertise}, i)
 		}
 		once, results := invite(), make(chan api.Code)
 		for n := range 2 {
@@ -52,32 +53,32 @@ func TestAttackInvitations(t *testing.T) {
 			t.Errorf("two machines used one invitation: got the errors %q, want exactly one refusal", got)
 		}
 
-		wantCode(t, use(3, api.RoleClient, invite()), "")
-		wantCode(t, use(3, api.RoleClient, invite()), api.CodeConflict) // the same ID with another key
-		wantCode(t, use(4, api.RoleServer, invite()), api.CodeForbidden)
+		cubetest.WantCode(t, use(3, api.RoleClient, invite()), "")
+		cubetest.WantCode(t, use(3, api.RoleClient, invite()), api.CodeConflict) // the same ID with another key
+		cubetest.WantCode(t, use(4, api.RoleServer, invite()), api.CodeForbidden)
 
 		revoked, expired, wrongPin := invite(), invite(), invite()
-		_, err := leader.RevokeNodeInvitation(asOwner(), revoked.Hash()[:8], api.WriteMeta{})
-		wantCode(t, err, "")
-		wantCode(t, use(5, api.RoleClient, revoked), api.CodeForbidden)
+		_, err := leader.Membership.RevokeNodeInvitation(cubetest.AsOwner(), revoked.Hash()[:8], api.WriteMeta{})
+		cubetest.WantCode(t, err, "")
+		cubetest.WantCode(t, use(5, api.RoleClient, revoked), api.CodeForbidden)
 		wrongPin.Pin = wrongPin.Secret
-		wantCode(t, use(5, api.RoleClient, wrongPin), api.CodeForbidden)
+		cubetest.WantCode(t, use(5, api.RoleClient, wrongPin), api.CodeForbidden)
 		if leader.Snapshot().NodeInvitation(wrongPin.Hash()) == nil {
 			t.Error("the secret was sent to a server with the wrong root")
 		}
 		time.Sleep(2 * time.Minute)
-		wantCode(t, use(5, api.RoleClient, expired), api.CodeForbidden)
+		cubetest.WantCode(t, use(5, api.RoleClient, expired), api.CodeForbidden)
 
 		index, start := leader.Snapshot().Index(), time.Now()
 		for range identity.FreeFailures + 5 {
-			wantCode(t, use(6, api.RoleClient, identity.NewInvitation(once.Pin)), api.CodeForbidden)
+			cubetest.WantCode(t, use(6, api.RoleClient, identity.NewInvitation(once.Pin)), api.CodeForbidden)
 		}
 		if took := time.Since(start); took < 5*identity.FailureDelay || leader.Snapshot().Index() != index {
 			t.Errorf("guesses took only %s, or were written to the log", took)
 		}
-		page, err := servers[0].Refusals(asOwner(), &api.AuditQuery{Action: "machine.join", Limit: 100})
+		page, err := servers[0].Audit.Refusals(cubetest.AsOwner(), &api.AuditQuery{Action: "machine.join", Limit: 100})
 		if err != nil || !slices.ContainsFunc(page.Entries, func(e api.AuditEntry) bool {
-			return e.From == ip(200) && e.Count >= identity.FreeFailures
+			return e.From == cubetest.IP(200) && e.Count >= identity.FreeFailures
 		}) {
 			t.Errorf("the audit log doesn't count the guesses: %+v, %v", page, err)
 		}
@@ -86,50 +87,50 @@ func TestAttackInvitations(t *testing.T) {
 
 func TestAttackCodes(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		m := leaderOf(c.start(1, "s1", t.TempDir(), nil))
+		c := cubetest.Empty(t)
+		m := cubetest.LeaderOf(c.StartServer(1, "s1"))
 		var code string
-		j := c.applicant(1, api.RoleServer, &code)
+		j := applicant(t, c, 1, api.RoleServer, &code)
 		ask := func(want error) {
 			t.Helper()
-			if err := j.Join(t.Context(), []string{m.cfg.Advertise}); !errors.Is(err, want) {
+			if err := j.Join(t.Context(), []string{m.Config.Advertise}); !errors.Is(err, want) {
 				t.Fatalf("got %v, want %v", err, want)
 			}
 		}
 		accept := func(code string, role api.Role) error {
-			_, err := m.AcceptMachine(asOwner(), api.AcceptRequest{Code: code, Role: role}, api.WriteMeta{})
+			_, err := m.Membership.AcceptMachine(cubetest.AsOwner(), api.AcceptRequest{Code: code, Role: role}, api.WriteMeta{})
 			return err
 		}
 		ask(join.ErrWaiting)
 		old := code
 		time.Sleep(11 * time.Minute)
 		ask(join.ErrWaiting)
-		wantCode(t, accept(old, api.RoleServer), api.CodeNotFound)
-		wantCode(t, accept("k7fd-29qa-xtmw", api.RoleServer), api.CodeNotFound)
-		wantCode(t, accept("new", api.RoleServer), api.CodeInvalid)
-		wantCode(t, accept(code, api.RoleClient), api.CodeConflict)
-		_, err := m.RotateRoot(asOwner(), api.WriteMeta{})
-		wantCode(t, err, "")
+		cubetest.WantCode(t, accept(old, api.RoleServer), api.CodeNotFound)
+		cubetest.WantCode(t, accept("k7fd-29qa-xtmw", api.RoleServer), api.CodeNotFound)
+		cubetest.WantCode(t, accept("new", api.RoleServer), api.CodeInvalid)
+		cubetest.WantCode(t, accept(code, api.RoleClient), api.CodeConflict)
+		_, err := m.Membership.RotateRoot(cubetest.AsOwner(), api.WriteMeta{})
+		cubetest.WantCode(t, err, "")
 		ask(join.ErrWaiting) // notices the new root
 		ask(join.ErrWaiting) // shows a code for it
-		wantCode(t, accept(strings.ToUpper(code), api.RoleServer), "")
+		cubetest.WantCode(t, accept(strings.ToUpper(code), api.RoleServer), "")
 		ask(nil)
-		wantCode(t, j.Credentials.VerifyServer(m.cfg.Credentials.Self()), "")
+		cubetest.WantCode(t, j.Credentials.VerifyServer(m.Config.Credentials.Self()), "")
 	})
 }
 
 // answersJoin lets j ask to join at a port that has m's certificate, but gives any answer that the test likes. It
 // returns the last request, and the result that j got.
-func (m *member) answersJoin(j *join.Joiner, answer *api.JoinAnswer) (a *api.Applicant, err error) {
-	t := m.cluster.t
-	listener, err := m.cluster.net.Host(m.ip).Listen(m.ip + ":6666")
+func answersJoin(m *cubetest.Server, j *join.Joiner, answer *api.JoinAnswer) (a *api.Applicant, err error) {
+	t := m.T
+	listener, err := m.Cluster.Net.Host(m.IP).Listen(m.IP + ":6666")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		for raw, err := listener.Accept(); err == nil; raw, err = listener.Accept() {
-			if conn, err := identity.NewAcceptor(m.cfg.Credentials).Accept(t.Context(), raw); err == nil {
+			if conn, err := identity.NewAcceptor(m.Config.Credentials).Accept(t.Context(), raw); err == nil {
 				a = &api.Applicant{PublicKey: conn.Peer.PublicKey}
 				json.NewDecoder(conn).Decode(&a.JoinRequest)
 				json.NewEncoder(conn).Encode(answer)
@@ -149,54 +150,54 @@ func (m *member) answersJoin(j *join.Joiner, answer *api.JoinAnswer) (a *api.App
 // TestAttackImpostor lets a new machine talk to an attacker's server instead of the real one.
 func TestAttackImpostor(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		real := leaderOf(c.start(1, "real", t.TempDir(), nil))
-		fake := leaderOf(c.start(2, "fake", t.TempDir(), nil))
+		c := cubetest.Empty(t)
+		real := cubetest.LeaderOf(c.StartServer(1, "real"))
+		fake := cubetest.LeaderOf(c.StartServer(2, "fake"))
 		var code string
-		j := c.applicant(1, api.RoleClient, &code)
-		stolen, _ := fake.answersJoin(j, &api.JoinAnswer{})
+		j := applicant(t, c, 1, api.RoleClient, &code)
+		stolen, _ := answersJoin(fake, j, &api.JoinAnswer{})
 
 		// The attacker passes the request on, and the user enters the code on the real server.
-		_, err := real.Admit(t.Context(), stolen)
-		wantCode(t, err, "")
-		_, err = real.AcceptMachine(asOwner(), api.AcceptRequest{Code: code}, api.WriteMeta{})
-		wantCode(t, err, api.CodeNotFound)
+		_, err := real.Membership.Admit(t.Context(), stolen)
+		cubetest.WantCode(t, err, "")
+		_, err = real.Membership.AcceptMachine(cubetest.AsOwner(), api.AcceptRequest{Code: code}, api.WriteMeta{})
+		cubetest.WantCode(t, err, api.CodeNotFound)
 
 		// The attacker accepts the machine without knowing its code.
 		sponsored := *stolen
 		sponsored.Sponsor = "fake"
-		forged, err := fake.Admit(t.Context(), &sponsored)
+		forged, err := fake.Membership.Admit(t.Context(), &sponsored)
 		if err != nil {
 			t.Fatal(err)
 		}
 		forged.Receipt = stolen.Ticket
-		_, err = fake.answersJoin(j, forged)
-		wantCode(t, err, api.CodeForbidden)
+		_, err = answersJoin(fake, j, forged)
+		cubetest.WantCode(t, err, api.CodeForbidden)
 		if j.Credentials.Joined() {
 			t.Error("the machine joined the impostor")
 		}
 
-		j = c.applicant(2, api.RoleClient, &code)
-		for _, m := range []*member{real, fake, fake, real, real, fake} {
-			err = j.Join(t.Context(), []string{m.cfg.Advertise})
+		j = applicant(t, c, 2, api.RoleClient, &code)
+		for _, m := range []*cubetest.Server{real, fake, fake, real, real, fake} {
+			err = j.Join(t.Context(), []string{m.Config.Advertise})
 		}
-		wantCode(t, err, api.CodeForbidden)
+		cubetest.WantCode(t, err, api.CodeForbidden)
 	})
 }
 
 func TestEdgePermissionIsGrantedOnAccept(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		m := leaderOf(c.start(1, "s1", t.TempDir(), nil))
+		c := cubetest.Empty(t)
+		m := cubetest.LeaderOf(c.StartServer(1, "s1"))
 		time.Sleep(time.Second) // the server gets its certificate
 		for n, asks := range []bool{true, false} {
 			var code string
-			j, servers := c.applicant(n, api.RoleClient, &code), []string{m.cfg.Advertise}
+			j, servers := applicant(t, c, n, api.RoleClient, &code), []string{m.Config.Advertise}
 			j.Edge = asks
 			if err := j.Join(t.Context(), servers); !errors.Is(err, join.ErrWaiting) {
 				t.Fatal(err)
 			}
-			shown, err := m.AcceptMachine(asOwner(), api.AcceptRequest{Code: code}, api.WriteMeta{})
+			shown, err := m.Membership.AcceptMachine(cubetest.AsOwner(), api.AcceptRequest{Code: code}, api.WriteMeta{})
 			j.Edge = true // asking afterward must have no effect
 			if err := errors.Join(err, j.Join(t.Context(), servers)); err != nil {
 				t.Fatal(err)

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
@@ -15,27 +16,27 @@ import (
 // in ten minutes still does so.
 func TestClockAhead(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		m := c.start(1, "s1", t.TempDir(), nil)
-		leaderOf(m)
+		c := cubetest.Empty(t)
+		m := c.StartServer(1, "s1")
+		cubetest.LeaderOf(m)
 		ahead, err := (&fsm.Command{At: time.Now().AddDate(1, 0, 0).UnixNano(), Body: &fsm.Reap{}}).Encode()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := m.Raft().Apply(ahead, 0).Error(); err != nil {
+		if err := m.Replica.Raft().Apply(ahead, 0).Error(); err != nil {
 			t.Fatal(err)
 		}
-		m.renew()
+		m.RestartLeadership()
 
-		n := c.node(1)
-		n.connect(m)
-		n.register(m)
-		m.register(job("web", 1))
-		a := n.poll().Assignments[0]
+		n := c.FakeNode(1)
+		n.Connect(m)
+		n.Register(m)
+		m.Register(cubetest.Job("web", 1))
+		a := n.Poll().Assignments[0]
 		taken := api.AllocationStatus{ID: a.ID, Seq: a.Seq + 1, Phase: api.PhaseFailed, Failure: api.FailurePortTaken,
 			Port: 8080}
-		if _, err := m.Report(context.Background(),
-			&rpc.Report{Node: n.row.ID, Incarnation: n.row.Incarnation,
+		if _, err := m.Dispatcher.Report(context.Background(),
+			&rpc.Report{Node: n.Row.ID, Incarnation: n.Row.Incarnation,
 				Statuses: []api.AllocationStatus{taken}}); err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"cube/agent/server/nodes"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
@@ -17,72 +18,72 @@ import (
 // back, it must stop its old instances.
 func TestNodeFails(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		servers := c.three()
-		leader := leaderOf(servers...)
-		var follower *member
+		c := cubetest.Empty(t)
+		servers := c.StartThree()
+		leader := cubetest.LeaderOf(servers...)
+		var follower *cubetest.Server
 		for _, m := range servers {
 			if m != leader {
 				follower = m
 			}
 		}
-		one, two := c.node(1), c.node(2)
-		one.connect(follower) // so the leader learns of this session from the follower
-		one.register(leader)
-		leader.register(job("web", 2))
-		before := one.poll()
-		one.run(leader, before.Assignments)
-		two.connect(leader)
-		two.register(leader)
+		one, two := c.FakeNode(1), c.FakeNode(2)
+		one.Connect(follower) // so the leader learns of this session from the follower
+		one.Register(leader)
+		leader.Register(cubetest.Job("web", 2))
+		before := one.Poll()
+		one.Run(leader, before.Assignments)
+		two.Connect(leader)
+		two.Register(leader)
 
-		for _, ok := leader.SessionServer(one.row.ID); !ok; _, ok = leader.SessionServer(one.row.ID) {
-			<-leader.Directory(leader.Leadership()).Changed.Wait()
+		for _, ok := leader.Dispatcher.SessionServer(one.Row.ID); !ok; _, ok = leader.Dispatcher.SessionServer(one.Row.ID) {
+			<-leader.Dispatcher.Directory(leader.Replica.Leadership()).Changed.Wait()
 		}
-		logs, err := leader.Logs(asOwner(),
+		logs, err := leader.Jobs.Logs(cubetest.AsOwner(),
 			leader.Snapshot().Text().Format(before.Assignments[0].ID), api.LogRequest{})
 		if err != nil {
 			t.Fatalf("logs through the follower: %v", err)
 		}
 		logs.Close()
-		used, err := leader.Usage(asOwner(),
-			api.UsageQuery{Jobs: []string{"web"}, Nodes: []string{one.row.ID}})
+		used, err := leader.Dispatcher.Usage(cubetest.AsOwner(),
+			api.UsageQuery{Jobs: []string{"web"}, Nodes: []string{one.Row.ID}})
 		if err != nil || len(used.Instances) != 2 || used.Instances[1].Memory != 20 ||
 			used.Instances[1].Reserved.CPU == 0 || len(used.Silent) > 0 {
 			t.Fatalf("usage through the follower: %+v, %v", used, err)
 		}
 
 		start := time.Now()
-		one.disconnect()
-		c.board.setStatus(one.row.ID, api.MemberFailed)
-		after := two.poll()
+		one.Disconnect()
+		one.Gossip(api.MemberFailed)
+		after := two.Poll()
 		if took := time.Since(start); len(after.Assignments) != 2 || took < nodes.DefaultNodeGrace ||
 			took > nodes.DefaultNodeGrace+2*time.Second {
 			t.Errorf("%d instances moved after %s, want 2 after the grace period", len(after.Assignments), took)
 		}
-		_, err = leader.Logs(asOwner(), leader.Snapshot().Text().Format(before.Assignments[0].ID),
+		_, err = leader.Jobs.Logs(cubetest.AsOwner(), leader.Snapshot().Text().Format(before.Assignments[0].ID),
 			api.LogRequest{})
-		wantCode(t, err, api.CodeUnavailable)
-		_, err = leader.Usage(asOwner(), api.UsageQuery{Jobs: []string{"nothing"}})
-		wantCode(t, err, api.CodeNotFound)
+		cubetest.WantCode(t, err, api.CodeUnavailable)
+		_, err = leader.Dispatcher.Usage(cubetest.AsOwner(), api.UsageQuery{Jobs: []string{"nothing"}})
+		cubetest.WantCode(t, err, api.CodeNotFound)
 
-		c.board.setStatus(one.row.ID, api.MemberAlive)
-		one.connect(follower)
-		for polls := 0; !one.poll().Register; polls++ { // the follower may be a moment behind
+		one.Gossip(api.MemberAlive)
+		one.Connect(follower)
+		for polls := 0; !one.Poll().Register; polls++ { // the follower may be a moment behind
 			if polls == 3 {
 				t.Fatal("a node that was declared down is not told to register")
 			}
 		}
-		resp := one.register(leader,
+		resp := one.Register(leader,
 			rpc.InventoryItem{ID: before.Assignments[0].ID, Phase: api.PhaseRunning},
 			rpc.InventoryItem{ID: api.MakeID(9, 9), Phase: api.PhaseRunning})
 		if resp.Ready || resp.Directives[0] != api.DirectiveStop || resp.Directives[1] != api.DirectiveUnknown {
 			t.Errorf("registration returned %+v", resp)
 		}
-		if _, err := leader.Report(context.Background(),
-			&rpc.Report{Node: one.row.ID, Incarnation: 1, Ready: true}); err != nil {
+		if _, err := leader.Dispatcher.Report(context.Background(),
+			&rpc.Report{Node: one.Row.ID, Incarnation: 1, Ready: true}); err != nil {
 			t.Fatal(err)
 		}
-		if got := leader.Snapshot().Node(one.row.ID).Status; got != api.NodeReady {
+		if got := leader.Snapshot().Node(one.Row.ID).Status; got != api.NodeReady {
 			t.Errorf("the node is %s, want ready", got)
 		}
 	})
@@ -92,19 +93,19 @@ func TestNodeFails(t *testing.T) {
 // nodes.DefaultDisconnectAfter.
 func TestDisconnectedNode(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		m := c.start(1, "s1", t.TempDir(), nil)
-		leaderOf(m)
-		n := c.node(1)
-		n.connect(m)
-		n.register(m)
-		m.until("connected", func(*fsm.Snapshot) bool {
-			_, ok := m.SessionServer(n.row.ID)
+		c := cubetest.Empty(t)
+		m := c.StartServer(1, "s1")
+		cubetest.LeaderOf(m)
+		n := c.FakeNode(1)
+		n.Connect(m)
+		n.Register(m)
+		m.Until("connected", func(*fsm.Snapshot) bool {
+			_, ok := m.Dispatcher.SessionServer(n.Row.ID)
 			return ok
 		})
 		start := time.Now()
-		n.disconnect()
-		m.until("down", func(s *fsm.Snapshot) bool { return s.Node(n.row.ID).Status == api.NodeDown })
+		n.Disconnect()
+		m.Until("down", func(s *fsm.Snapshot) bool { return s.Node(n.Row.ID).Status == api.NodeDown })
 		if took := time.Since(start); took < nodes.DefaultDisconnectAfter ||
 			took > nodes.DefaultDisconnectAfter+2*time.Second {
 			t.Errorf("the node went down after %s", took)
@@ -125,23 +126,23 @@ func TestNodeFailsWithItsServer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			memnet.Bubble(t, func(t *testing.T) {
-				c := newCluster(t)
-				servers := c.three()
-				leader := leaderOf(servers...)
+				c := cubetest.Empty(t)
+				servers := c.StartThree()
+				leader := cubetest.LeaderOf(servers...)
 				i := slices.Index(servers, leader) + test.afterLeader
 				lost, survivor := servers[i%3], servers[(i+1)%3]
-				n := c.node(1)
-				n.connect(lost)
-				n.register(leader)
+				n := c.FakeNode(1)
+				n.Connect(lost)
+				n.Register(leader)
 				time.Sleep(time.Minute)
 				if test.sameAgent {
-					lost.cfg.Membership.Update(func(m *api.Member) { m.NodeID = n.row.ID })
+					lost.Config.Membership.Update(func(m *api.Member) { m.NodeID = n.Row.ID })
 				} else {
-					c.board.setStatus(n.row.ID, api.MemberFailed)
+					n.Gossip(api.MemberFailed)
 				}
 				start := time.Now()
-				lost.kill()
-				survivor.until("down", func(s *fsm.Snapshot) bool { return s.Node(n.row.ID).Status == api.NodeDown })
+				lost.Crash()
+				survivor.Until("down", func(s *fsm.Snapshot) bool { return s.Node(n.Row.ID).Status == api.NodeDown })
 				if took := time.Since(start); took < test.want-3*time.Second || took > test.want+8*time.Second {
 					t.Errorf("the node went down after %s, want about %s", took, test.want)
 				}

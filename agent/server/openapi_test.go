@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"encoding/json"
@@ -13,6 +13,7 @@ import (
 
 	"cube/agent/httpapi"
 	"cube/api"
+	"cube/internal/cubetest"
 )
 
 // openAPISchema compiles the OpenAPI Initiative's schema for version 3.1.
@@ -40,9 +41,9 @@ func parseJSON(t *testing.T, text string) any {
 // TestOpenAPI validates the document, and then checks a cluster's requests and responses against it.
 func TestOpenAPI(t *testing.T) {
 	standard := openAPISchema(t)
-	withTenants(t, func(t *testing.T, w tenants) {
-		root := w.as("root")
-		document := parseJSON(t, root.expect(200, "", "GET /v1/openapi.json", "")).(map[string]any)
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		root := w.As("root")
+		document := parseJSON(t, root.Expect(200, "", "GET /v1/openapi.json", "")).(map[string]any)
 		if err := standard.Validate(document); err != nil {
 			t.Fatal(err)
 		}
@@ -65,13 +66,13 @@ func TestOpenAPI(t *testing.T) {
 			}
 		}
 		const asJSON = "/content/application~1json"
-		root.expect(200, "", "PUT /v1/secrets/shop:web", "password")
+		root.Expect(200, "", "PUT /v1/secrets/shop:web", "password")
 		routes := httpapi.Routes()
 		slices.SortStableFunc(routes, func(a, b httpapi.Route) int { return openAPIOrder(a) - openAPIOrder(b) })
 		succeeded := 0
 		requests, bodies := make([]string, len(routes)), make([]any, len(routes))
 		for i, r := range routes { // Look up the instance before the requests stop it.
-			requests[i], bodies[i] = w.exampleFor(r)
+			requests[i], bodies[i] = exampleFor(w, r)
 		}
 		for i, r := range routes {
 			if openAPIOrder(r) < 0 {
@@ -84,7 +85,7 @@ func TestOpenAPI(t *testing.T) {
 				encoded, _ := json.Marshal(body)
 				validate(request, operation+"/requestBody"+asJSON, string(encoded))
 			}
-			status, text := root.send(request, body)
+			status, text := root.Send(request, body)
 			switch {
 			case status != 200:
 				validate(request, "/components/responses/Error"+asJSON, text)
@@ -117,13 +118,13 @@ func (op describedOperation) has(parameter string) bool {
 
 // TestOpenAPIPromises checks that the routes support the optional features that the document lists for them.
 func TestOpenAPIPromises(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		root := w.as("root")
-		root.expect(200, "", "PUT /v1/secrets/shop:web", "password")
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		root := w.As("root")
+		root.Expect(200, "", "PUT /v1/secrets/shop:web", "password")
 		var document struct {
 			Paths map[string]map[string]describedOperation
 		}
-		if err := json.Unmarshal([]byte(root.expect(200, "", "GET /v1/openapi.json", "")), &document); err != nil {
+		if err := json.Unmarshal([]byte(root.Expect(200, "", "GET /v1/openapi.json", "")), &document); err != nil {
 			t.Fatal(err)
 		}
 		blocking := 0
@@ -131,16 +132,16 @@ func TestOpenAPIPromises(t *testing.T) {
 		for _, r := range httpapi.Routes() {
 			method, path, _ := strings.Cut(r.Pattern, " ")
 			op := document.Paths[path][strings.ToLower(method)]
-			request, _ := w.exampleFor(r)
+			request, _ := exampleFor(w, r)
 			if op.has("prefix") {
-				if got := root.expect(200, "", request+"?prefix=zzz", ""); strings.TrimSpace(got) != "[]" {
+				if got := root.Expect(200, "", request+"?prefix=zzz", ""); strings.TrimSpace(got) != "[]" {
 					t.Errorf("%s ignores the prefix: %.100s", request, got)
 				}
 			}
 			if op.has("wait") {
 				blocking++
 				start := time.Now()
-				status, text := root.send(request+"?index=999999&wait=100ms", "")
+				status, text := root.Send(request+"?index=999999&wait=100ms", "")
 				if time.Since(start) < 100*time.Millisecond {
 					t.Errorf("%s doesn't block: %d %.100s", request, status, text)
 				}
@@ -153,7 +154,7 @@ func TestOpenAPIPromises(t *testing.T) {
 			t.Errorf("the document has %d blocking queries and %d optional bodies", blocking, len(withoutBody))
 		}
 		for _, request := range withoutBody { // These come last, because they stop the example job.
-			if status, text := root.send(request, ""); status == 400 {
+			if status, text := root.Send(request, ""); status == 400 {
 				t.Errorf("%s requires a body: %s", request, text)
 			}
 		}
@@ -175,11 +176,11 @@ func openAPIOrder(r httpapi.Route) int {
 }
 
 // exampleFor is like requestFor, but has valid requests for more routes.
-func (w tenants) exampleFor(r httpapi.Route) (request string, body any) {
-	request, body, _ = w.requestFor(r, "shop")
+func exampleFor(w cubetest.Tenants, r httpapi.Route) (request string, body any) {
+	request, body, _ = requestFor(w, r, "shop")
 	switch r.Action {
 	case "job.validate":
-		body = api.Submission{Job: tenantJob("shop:new", 1)}
+		body = api.Submission{Job: cubetest.TenantJob("shop:new", 1)}
 	case "job.format", "job.variables":
 		body = map[string]any{"Source": `variable "tag" {}`}
 	case "job.scale":

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"encoding/json"
@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/memnet"
 )
 
@@ -23,15 +24,15 @@ task "web" {
 
 func TestPlanExplainAndSimulate(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		ctx := asOwner()
-		c := newCluster(t)
-		m := leaderOf(c.start(1, "s1", t.TempDir(), func(cfg *Config) { cfg.Dev = true }))
-		n := c.node(1)
-		n.connect(m)
-		n.register(m)
+		ctx := cubetest.AsOwner()
+		c := cubetest.Empty(t)
+		m := cubetest.LeaderOf(c.StartServer(1, "s1", cubetest.Dev))
+		n := c.FakeNode(1)
+		n.Connect(m)
+		n.Register(m)
 
 		before := m.Snapshot().Index()
-		f, err := m.PlanJobs(ctx, api.Submission{Source: secretFile, Variables: map[string]string{"key": "hush"}})
+		f, err := m.Jobs.PlanJobs(ctx, api.Submission{Source: secretFile, Variables: map[string]string{"key": "hush"}})
 		if err != nil || len(f.Jobs) != 1 || f.CheckIndex != 0 || f.Jobs[0].Tasks[0].Place != 1 ||
 			f.Jobs[0].Tasks[0].Nodes[0].Node != "node-1" {
 			t.Fatalf("got plan %+v, %v", f, err)
@@ -40,19 +41,19 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 			t.Errorf("planning changed the state: index %d, was %d", after.Index(), before)
 		}
 		none := f.CheckIndex
-		if _, err := m.RegisterJobs(ctx, api.Submission{Source: secretFile, Variables: map[string]string{"key": "hush"},
+		if _, err := m.Jobs.RegisterJobs(ctx, api.Submission{Source: secretFile, Variables: map[string]string{"key": "hush"},
 			CheckIndex: &none}, api.WriteMeta{Who: "ada@host"}); err != nil {
 			t.Fatal(err)
 		}
-		again, err := m.RegisterJobs(ctx, api.Submission{Source: secretFile,
+		again, err := m.Jobs.RegisterJobs(ctx, api.Submission{Source: secretFile,
 			Variables: map[string]string{"key": "other"}, CheckIndex: &none}, api.WriteMeta{})
-		wantCode(t, err, api.CodeConflict)
+		cubetest.WantCode(t, err, api.CodeConflict)
 		if again != nil || m.Snapshot().Job("web").Version != 1 {
 			t.Errorf("a rejected submission changed the job: %+v", again)
 		}
 
-		m.until("placed", func(s *fsm.Snapshot) bool { return s.Open("web") == nil })
-		f, err = m.PlanJobs(ctx, api.Submission{Source: secretFile, Variables: map[string]string{"key": "other"}})
+		m.Until("placed", func(s *fsm.Snapshot) bool { return s.Open("web") == nil })
+		f, err = m.Jobs.PlanJobs(ctx, api.Submission{Source: secretFile, Variables: map[string]string{"key": "other"}})
 		if err != nil || !f.Changes() || f.Jobs[0].Tasks[0].Replace != 1 ||
 			f.CheckIndex != m.Snapshot().Job("web").ModifyIndex {
 			t.Fatalf("got plan %+v, %v", f, err)
@@ -62,7 +63,7 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 			!strings.Contains(string(text), "KEY") {
 			t.Errorf("the plan contains a secret, or does not show its change: %s", text)
 		}
-		reason, err := m.ExplainJob(ctx, "web")
+		reason, err := m.Jobs.ExplainJob(ctx, "web")
 		if err != nil || len(reason.Tasks) != 1 || reason.Tasks[0].Nearest != -1 ||
 			reason.Tasks[0].Nodes[0].Score == nil {
 			t.Fatalf("got explanation %+v, %v", reason, err)
@@ -71,10 +72,10 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 			r[0].Evaluation == "" {
 			t.Errorf("got instances %+v", r)
 		}
-		wantCode(t, second(m.ExplainJob(ctx, "nobody")), api.CodeNotFound)
+		cubetest.WantCode(t, second(m.Jobs.ExplainJob(ctx, "nobody")), api.CodeNotFound)
 
 		for _, q := range []api.Query{{}, {Stale: true}} {
-			status, meta, err := m.ClusterStatus(ctx, q)
+			status, meta, err := m.Status.ClusterStatus(ctx, q)
 			if err != nil || status.Voters != 1 || status.Healthy != 1 || status.Spare != 0 || status.Leader == "" ||
 				status.Nodes.Ready != 1 || meta.Stale != q.Stale ||
 				len(status.Servers) != 1 || status.Servers[0].Behind != 0 ||
@@ -86,7 +87,7 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 		before = m.Snapshot().Index()
 		file := api.Submission{Source: secretFile, Variables: map[string]string{"key": "other"}}
 		for _, q := range []api.Query{{}, {Stale: true}} {
-			sim, meta, err := m.Simulate(ctx, api.SimulationRequest{Changes: []api.Assumption{{NodeDown: "node-1"},
+			sim, meta, err := m.Jobs.Simulate(ctx, api.SimulationRequest{Changes: []api.Assumption{{NodeDown: "node-1"},
 				{Run: &file}}}, q)
 			if err != nil || sim.Missing != 1 || sim.Fits() || len(sim.Jobs) != 1 || meta.Stale != q.Stale ||
 				m.Snapshot().Index() != before {
@@ -110,10 +111,10 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 			{api.CodeInvalid, []api.Assumption{{Scale: &api.ScaleAssumption{Job: "web", Count: -1}}}},
 			{api.CodeInvalid, []api.Assumption{{Run: &api.Submission{}}}},
 		} {
-			_, _, err := m.Simulate(ctx, api.SimulationRequest{Changes: of.suppose}, api.Query{})
-			wantCode(t, err, of.code)
+			_, _, err := m.Jobs.Simulate(ctx, api.SimulationRequest{Changes: of.suppose}, api.Query{})
+			cubetest.WantCode(t, err, of.code)
 		}
-		_, err = m.PlanJobs(ctx, api.Submission{Source: `task "web" { imag = "x" }`})
-		wantCode(t, err, api.CodeInvalid)
+		_, err = m.Jobs.PlanJobs(ctx, api.Submission{Source: `task "web" { imag = "x" }`})
+		cubetest.WantCode(t, err, api.CodeInvalid)
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"testing"
@@ -7,6 +7,7 @@ import (
 
 	"cube/agent/server/replica"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/memnet"
 )
 
@@ -14,30 +15,30 @@ import (
 // IDs that it does not know.
 func TestRecoveredServerStartsEpoch(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		servers := c.three()
-		leader := leaderOf(servers...)
-		leader.register(job("web", 1))
+		c := cubetest.Empty(t)
+		servers := c.StartThree()
+		leader := cubetest.LeaderOf(servers...)
+		leader.Register(cubetest.Job("web", 1))
 		for _, m := range servers {
-			m.until("registered", func(s *fsm.Snapshot) bool { return s.Job("web") != nil })
+			m.Until("registered", func(s *fsm.Snapshot) bool { return s.Job("web") != nil })
 		}
 		for _, m := range servers {
-			m.kill()
+			m.Crash()
 		}
 		left := servers[1]
-		if _, err := replica.Recover(left.dir, hclog.NewNullLogger()); err != nil {
+		if _, err := replica.Recover(left.Config.DataDir, hclog.NewNullLogger()); err != nil {
 			t.Fatal(err)
 		}
-		c.net.Restart(left.ip)
-		left = c.start(2, left.cfg.ID, left.dir, nil)
-		leaderOf(left).until("in a new epoch", func(s *fsm.Snapshot) bool {
+		cubetest.Alone(left)
+		left.Return()
+		cubetest.LeaderOf(left).Until("in a new epoch", func(s *fsm.Snapshot) bool {
 			return s.Job("web") != nil && s.Epoch() == 1
 		})
-		if err := left.halt(); err != nil {
+		if err := left.Stop(); err != nil {
 			t.Fatal(err)
 		}
-		left = c.start(2, left.cfg.ID, left.dir, nil)
-		leaderOf(left).register(job("later", 1))
+		left.Start()
+		cubetest.LeaderOf(left).Register(cubetest.Job("later", 1))
 		if epoch := left.Snapshot().Epoch(); epoch != 1 {
 			t.Errorf("after a restart the epoch is %d, want 1", epoch)
 		}

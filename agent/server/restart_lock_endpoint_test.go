@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"fmt"
@@ -10,57 +10,52 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/memnet"
 )
 
 // acquiresLock waits until m acquires the restart lock, which must happen long before the previous lock would expire.
-func (m *member) acquiresLock() *api.RestartLock {
-	t := m.cluster.t
+func acquiresLock(m *cubetest.Server) *api.RestartLock {
+	t := m.T
 	t.Helper()
 	for start := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		lock, err := m.AcquireRestartLock(asOwner(), api.WriteMeta{})
+		lock, err := m.Membership.AcquireRestartLock(cubetest.AsOwner(), api.WriteMeta{})
 		if err == nil {
 			return lock
 		}
 		if time.Since(start) > 20*time.Second {
-			t.Fatalf("%s did not acquire the lock: %v", m.cfg.Name, err)
+			t.Fatalf("%s did not acquire the lock: %v", m.Name, err)
 		}
 	}
 }
 
-func (m *member) isDeniedLock(reason string) {
-	t := m.cluster.t
+func isDeniedLock(m *cubetest.Server, reason string) {
+	t := m.T
 	t.Helper()
-	_, err := m.AcquireRestartLock(asOwner(), api.WriteMeta{})
+	_, err := m.Membership.AcquireRestartLock(cubetest.AsOwner(), api.WriteMeta{})
 	if api.CodeOf(err) != api.CodeConflict || !strings.Contains(err.Error(), reason) {
-		t.Errorf("%s: got %v, want a conflict with %q", m.cfg.Name, err, reason)
+		t.Errorf("%s: got %v, want a conflict with %q", m.Name, err, reason)
 	}
-}
-
-// startAgain starts a stopped server with the same key, address and data.
-func (m *member) startAgain() *member {
-	n := int(m.ip[len(m.ip)-1] - '0')
-	return m.cluster.start(n, m.cfg.ID, m.dir, func(cfg *Config) { cfg.Joining = true })
 }
 
 // settled returns the leader and the followers once all of them have applied a write.
-func settled(servers ...*member) (leader *member, followers []*member) {
-	leader = leaderOf(servers...)
-	index := leader.register(job("settled", 0)).Index
+func settled(servers ...*cubetest.Server) (leader *cubetest.Server, followers []*cubetest.Server) {
+	leader = cubetest.LeaderOf(servers...)
+	index := leader.Register(cubetest.Job("settled", 0)).Index
 	for _, m := range servers {
-		m.until("caught up", func(s *fsm.Snapshot) bool { return s.Index() >= index })
+		m.Until("caught up", func(s *fsm.Snapshot) bool { return s.Index() >= index })
 	}
-	return leader, successors(servers, leader)
+	return leader, cubetest.Successors(servers, leader)
 }
 
 func TestServersThatAskTogetherRestartOneAtATime(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		servers := newCluster(t).three()
+		servers := cubetest.Empty(t).StartThree()
 		settled(servers...)
 		errs := make([]error, len(servers))
 		var asking sync.WaitGroup
 		for i, m := range servers {
-			asking.Go(func() { _, errs[i] = m.AcquireRestartLock(asOwner(), api.WriteMeta{}) })
+			asking.Go(func() { _, errs[i] = m.Membership.AcquireRestartLock(cubetest.AsOwner(), api.WriteMeta{}) })
 		}
 		asking.Wait()
 		first := slices.Index(errs, nil)
@@ -69,60 +64,60 @@ func TestServersThatAskTogetherRestartOneAtATime(t *testing.T) {
 		}
 		for i := range 3 {
 			holder, next := (first+i)%3, servers[(first+i+1)%3]
-			servers[holder].acquiresLock()
-			reason := servers[holder].cfg.Name + " holds the restart lock"
-			next.isDeniedLock(reason)
-			if err := servers[holder].halt(); err != nil {
+			acquiresLock(servers[holder])
+			reason := servers[holder].Name + " holds the restart lock"
+			isDeniedLock(next, reason)
+			if err := servers[holder].Stop(); err != nil {
 				t.Fatal(err)
 			}
 			settled(next, servers[(first+i+2)%3]) // one of the three rounds changes the leader
-			next.isDeniedLock(reason)
-			servers[holder] = servers[holder].startAgain()
+			isDeniedLock(next, reason)
+			servers[holder].Start()
 		}
 	})
 }
 
 func TestRestartLockExpires(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		leader, followers := settled(newCluster(t).three()...)
-		lock := followers[0].acquiresLock()
+		leader, followers := settled(cubetest.Empty(t).StartThree()...)
+		lock := acquiresLock(followers[0])
 		time.Sleep(time.Until(lock.Expires) - time.Second)
-		leader.isDeniedLock("holds the restart lock")
+		isDeniedLock(leader, "holds the restart lock")
 		time.Sleep(2 * time.Second)
-		leader.acquiresLock()
+		acquiresLock(leader)
 
 		// An expired lock doesn't make it safe to restart while its holder is still away.
-		leader.halt()
+		leader.Stop()
 		settled(followers...)
 		time.Sleep(api.RestartLockTimeout)
-		followers[0].isDeniedLock(fmt.Sprintf("majority, because server %s is not responding", leader.cfg.Name))
+		isDeniedLock(followers[0], fmt.Sprintf("majority, because server %s is not responding", leader.Name))
 	})
 }
 
 func TestNoRestartLockWhileAServerLags(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		leader, followers := settled(newCluster(t).three()...)
-		release := followers[0].hold()
-		leader.register(job("one", 0))
-		leader.register(job("two", 0))
-		followers[1].isDeniedLock(followers[0].cfg.Name + " has not caught up")
-		followers[0].acquiresLock() // the others can spare the slow server itself
+		leader, followers := settled(cubetest.Empty(t).StartThree()...)
+		release := followers[0].Hold()
+		leader.Register(cubetest.Job("one", 0))
+		leader.Register(cubetest.Job("two", 0))
+		isDeniedLock(followers[1], followers[0].Name+" has not caught up")
+		acquiresLock(followers[0]) // the others can spare the slow server itself
 		release()
 	})
 }
 
 func TestRestartLockInSmallClusters(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		expectTwo := func(cfg *Config) { cfg.BootstrapExpect = 2 }
-		first := c.start(1, "s1", t.TempDir(), expectTwo)
-		if lock := first.acquiresLock(); !lock.Expires.IsZero() {
+		c := cubetest.Empty(t)
+		expectTwo := cubetest.Expect(2)
+		first := c.StartServer(1, "s1", expectTwo)
+		if lock := acquiresLock(first); !lock.Expires.IsZero() {
 			t.Errorf("a server without a cluster got %+v", lock)
 		}
-		leader, followers := settled(first, c.start(2, "s2", t.TempDir(), expectTwo))
-		if lock := followers[0].acquiresLock(); !lock.PausesWrites {
+		leader, followers := settled(first, c.StartServer(2, "s2", expectTwo))
+		if lock := acquiresLock(followers[0]); !lock.PausesWrites {
 			t.Errorf("one of two servers got %+v", lock)
 		}
-		leader.isDeniedLock("holds the restart lock")
+		isDeniedLock(leader, "holds the restart lock")
 	})
 }

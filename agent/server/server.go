@@ -1,9 +1,9 @@
 // Package server builds a Cube server from its subsystems, runs them, and tells them when to lead. Each subsystem is a
 // package below this one that owns its state, its endpoints and its leader loops. All of them build on package replica.
 //
-// Server implements three interfaces from package api: Cluster (for users), Dispatcher (for nodes) and Peer (for other
-// servers). It does not expose them over HTTP itself; session requests are served by the handler passed to Run.
-// Leader-only methods return CodeNotLeader on followers so that the handler can forward the request.
+// The server does not serve HTTP itself: package httpapi hands each subsystem to its routes, and sessions are served by
+// the handler passed to Run. Leader-only methods return CodeNotLeader on followers, so that the handler can forward the
+// request.
 //
 // DESIGN.md explains the decisions behind this package and lists all long-lived goroutines.
 package server
@@ -49,7 +49,6 @@ import (
 	"cube/agent/server/volumebackup"
 	"cube/agent/server/volumes"
 	"cube/api"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 )
 
@@ -57,84 +56,42 @@ import (
 // may be blocked on I/O forever.
 const shutdownTimeout = 10 * time.Second
 
-// Server is a Cube server. It gets the methods of api.Cluster, rpc.Dispatcher and rpc.Peer from its subsystems. All
-// methods are safe for concurrent use.
+// Server is a Cube server. Its fields never change after New, and all subsystems are safe for concurrent use.
 type Server struct {
 	cfg    Config
-	roster *members.Roster
 	stream *raftnode.Stream
 
 	// A subsystem only uses those that are listed before it.
-	*core
-	*peerService
-	*clockService
-	*keyService
-	*auditService
-	*dispatchService
-	*eventService
-	*schedulingService
-	*imageService
-	*ingressService
-	*accessService
-	*volumeService
-	*secretService
-	*memberService
-	*snapshotService
-	*notifyService
-	*backupService
-	*volumeBackupService
-	*nodeService
-	*rebalanceService
-	*autoscaleService
-	*deploymentService
-	*namespaceService
-	*refusalService
-	*routeHealthService
-	*chartService
-	*jobService
-	*statusService
+	Roster        *members.Roster
+	Replica       *replica.Replica
+	Peers         *peers.Service
+	Clock         *clock.Service
+	Keyring       *keyring.Service
+	Audit         *audit.Service
+	Dispatcher    *dispatcher.Service
+	Events        *events.Service
+	Scheduling    *scheduling.Service
+	Images        *images.Service
+	Ingress       *ingress.Service
+	Access        *access.Service
+	Volumes       *volumes.Service
+	Secrets       *secrets.Service
+	Membership    *membership.Service
+	Snapshots     *snapshots.Service
+	Notify        *notify.Service
+	Backups       *backup.Service
+	VolumeBackups *volumebackup.Service
+	Nodes         *nodes.Service
+	Rebalance     *rebalance.Service
+	Autoscale     *autoscale.Service
+	Deployments   *deployments.Service
+	Namespaces    *namespaces.Service
+	Refusals      *refusals.Service
+	RouteHealth   *routehealth.Service
+	Charts        *charts.Service
+	Jobs          *jobs.Service
+	Status        *status.Service
 }
-
-// Embedded fields are named after their types, so each needs an alias.
-type (
-	core                = replica.Replica
-	peerService         = peers.Service
-	clockService        = clock.Service
-	keyService          = keyring.Service
-	auditService        = audit.Service
-	dispatchService     = dispatcher.Service
-	eventService        = events.Service
-	schedulingService   = scheduling.Service
-	imageService        = images.Service
-	ingressService      = ingress.Service
-	accessService       = access.Service
-	volumeService       = volumes.Service
-	secretService       = secrets.Service
-	memberService       = membership.Service
-	snapshotService     = snapshots.Service
-	notifyService       = notify.Service
-	backupService       = backup.Service
-	volumeBackupService = volumebackup.Service
-	nodeService         = nodes.Service
-	rebalanceService    = rebalance.Service
-	autoscaleService    = autoscale.Service
-	deploymentService   = deployments.Service
-	namespaceService    = namespaces.Service
-	refusalService      = refusals.Service
-	routeHealthService  = routehealth.Service
-	chartService        = charts.Service
-	jobService          = jobs.Service
-	statusService       = status.Service
-)
-
-var (
-	_ api.Cluster      = (*Server)(nil)
-	_ rpc.Dispatcher   = (*Server)(nil)
-	_ rpc.Peer         = (*Server)(nil)
-	_ rpc.DataMigrator = (*Server)(nil)
-	_ rpc.ImageSource  = (*Server)(nil)
-	_ rpc.ImagePeer    = (*Server)(nil)
-)
 
 // New opens the data directory and starts Raft. It fails if the directory has lost data or belongs to another server.
 // The caller must call Run exactly once; Run releases all resources when it returns.
@@ -144,10 +101,10 @@ func New(cfg Config) (*Server, error) {
 	}
 	s := &Server{cfg: cfg}
 	s.buildBeforeRaft()
-	if err := s.SetQuietHours(cfg.Policy.QuietHours); err != nil {
+	if err := s.Rebalance.SetQuietHours(cfg.Policy.QuietHours); err != nil {
 		return nil, err
 	}
-	err := s.core.Open(raftnode.Config{Dir: cfg.DataDir, Stream: s.stream, Timing: cfg.timing(), NoSync: cfg.Dev,
+	err := s.Replica.Open(raftnode.Config{Dir: cfg.DataDir, Stream: s.stream, Timing: cfg.timing(), NoSync: cfg.Dev,
 		AfterApply: cfg.AfterApply, BeforeWrite: cfg.Faults.BeforeWrite})
 	if err != nil {
 		return nil, err
@@ -165,56 +122,56 @@ func New(cfg Config) (*Server, error) {
 func (s *Server) buildBeforeRaft() {
 	c := &s.cfg
 	registry := sessions.NewRegistry()
-	s.roster = members.NewRoster(c.Membership.Members(), registry.Probe)
-	s.core = replica.New(replica.Self{ID: c.ID, Name: c.Name, Address: c.Advertise}, s.roster, c.Logger)
-	s.peerService = peers.New(s.core, s.roster, c.Credentials, peers.Config{Dial: c.Dial, Gossip: c.Membership,
+	s.Roster = members.NewRoster(c.Membership.Members(), registry.Probe)
+	s.Replica = replica.New(replica.Self{ID: c.ID, Name: c.Name, Address: c.Advertise}, s.Roster, c.Logger)
+	s.Peers = peers.New(s.Replica, s.Roster, c.Credentials, peers.Config{Dial: c.Dial, Gossip: c.Membership,
 		Joining: c.Joining, BootstrapExpect: c.BootstrapExpect}, c.Logger)
-	s.stream = raftnode.NewStream(c.Advertise, s.peerService.DialRaft)
-	s.clockService = clock.New(s.core, s.peerService, c.Faults.ClockSkew, c.Logger)
-	s.keyService = keyring.New(s.core, s.peerService, c.Credentials)
-	s.dispatchService = dispatcher.New(s.core, s.peerService, registry, c.Logger)
-	s.eventService = events.New(s.core, s.dispatchService)
-	s.ingressService = ingress.New(s.core, s.keyService, s.dispatchService, c.ACME, c.Logger)
-	s.schedulingService = scheduling.New(s.core, s.dispatchService,
+	s.stream = raftnode.NewStream(c.Advertise, s.Peers.DialRaft)
+	s.Clock = clock.New(s.Replica, s.Peers, c.Faults.ClockSkew, c.Logger)
+	s.Keyring = keyring.New(s.Replica, s.Peers, c.Credentials)
+	s.Dispatcher = dispatcher.New(s.Replica, s.Peers, registry, c.Logger)
+	s.Events = events.New(s.Replica, s.Dispatcher)
+	s.Ingress = ingress.New(s.Replica, s.Keyring, s.Dispatcher, c.ACME, c.Logger)
+	s.Scheduling = scheduling.New(s.Replica, s.Dispatcher,
 		scheduling.Policy{Algorithm: c.Policy.Algorithm, Preempt: c.Policy.Preempt})
-	s.rebalanceService = rebalance.New(s.core, s.schedulingService, c.Policy.Rebalance)
+	s.Rebalance = rebalance.New(s.Replica, s.Scheduling, c.Policy.Rebalance)
 }
 
 // buildAfterRaft creates all other subsystems.
 func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	c := &s.cfg
-	s.auditService = audit.New(s.core, s.peerService, c.DataDir, c.Dev, c.Logger)
-	s.imageService = images.New(s.core, s.peerService, s.dispatchService, s.roster, blobs, c.Logger)
-	s.accessService = access.New(s.core, s.peerService, s.keyService, s.auditService, s.ingressService)
-	s.volumeService = volumes.New(s.core, s.roster, s.auditService, s.dispatchService, s.schedulingService, c.Dial)
-	s.core.InspectWith(s.volumeService)
-	s.secretService = secrets.New(s.core, s.keyService, s.auditService, s.accessService)
-	s.memberService = membership.New(s.core, s.roster, c.Credentials, s.peerService, s.keyService, s.auditService,
-		s.dispatchService, s.imageService, membership.Config{Listener: c.Listener, Stream: s.stream,
+	s.Audit = audit.New(s.Replica, s.Peers, c.DataDir, c.Dev, c.Logger)
+	s.Images = images.New(s.Replica, s.Peers, s.Dispatcher, s.Roster, blobs, c.Logger)
+	s.Access = access.New(s.Replica, s.Peers, s.Keyring, s.Audit, s.Ingress)
+	s.Volumes = volumes.New(s.Replica, s.Roster, s.Audit, s.Dispatcher, s.Scheduling, c.Dial)
+	s.Replica.InspectWith(s.Volumes)
+	s.Secrets = secrets.New(s.Replica, s.Keyring, s.Audit, s.Access)
+	s.Membership = membership.New(s.Replica, s.Roster, c.Credentials, s.Peers, s.Keyring, s.Audit,
+		s.Dispatcher, s.Images, membership.Config{Listener: c.Listener, Stream: s.stream,
 			Gossip: c.Membership, Version: c.Version, Dev: c.Dev}, c.Logger)
-	s.snapshotService = snapshots.New(s.core, s.peerService, s.keyService, s.auditService, c.DataDir, c.Logger)
-	s.notifyService = notify.NewService(s.core, s.auditService, s.eventService, c.Dial, c.Version)
-	s.notifyService.SetNotify(c.Notify)
-	s.backupService = backup.New(s.core, s.keyService, s.auditService, s.snapshotService, s.imageService, c.Backups,
+	s.Snapshots = snapshots.New(s.Replica, s.Peers, s.Keyring, s.Audit, c.DataDir, c.Logger)
+	s.Notify = notify.NewService(s.Replica, s.Audit, s.Events, c.Dial, c.Version)
+	s.Notify.SetNotify(c.Notify)
+	s.Backups = backup.New(s.Replica, s.Keyring, s.Audit, s.Snapshots, s.Images, c.Backups,
 		c.DataDir, c.Logger)
-	s.imageService.FallBackTo(s.backupService.FindLayer)
-	s.volumeBackupService = volumebackup.New(s.core, s.keyService, s.auditService, s.dispatchService, s.backupService,
+	s.Images.FallBackTo(s.Backups.FindLayer)
+	s.VolumeBackups = volumebackup.New(s.Replica, s.Keyring, s.Audit, s.Dispatcher, s.Backups,
 		c.Logger)
-	s.volumeBackupService.Restic = c.Faults.Restic
-	s.nodeService = nodes.New(s.core, s.roster, s.dispatchService, s.memberService, c.GracePeriods)
-	s.autoscaleService = autoscale.New(s.core, s.dispatchService, c.Logger)
-	s.deploymentService = deployments.New(s.core, s.ingressService.ReadRequestSamples)
-	s.namespaceService = namespaces.New(s.core)
-	s.refusalService = refusals.New(s.core, s.peerService, s.dispatchService)
-	s.routeHealthService = routehealth.New(s.core, s.peerService, s.dispatchService)
-	s.chartService = charts.New(s.core, s.dispatchService)
-	s.jobService = jobs.New(s.core, s.keyService, s.auditService, s.dispatchService, s.schedulingService,
-		s.ingressService, s.accessService, s.volumeService, s.secretService, s.autoscaleService, s.refusalService,
-		s.volumeBackupService, s.imageService)
-	s.statusService = status.New(s.core, s.roster, s.peerService, s.keyService, s.dispatchService, s.schedulingService,
-		s.imageService, s.ingressService, s.memberService, status.Config{
-			Reporters:   []status.Reporter{s.backupService, s.notifyService, s.refusalService, s.imageService},
-			Configured:  []status.Configured{s.backupService, s.notifyService, s.nodeService, s.rebalanceService},
+	s.VolumeBackups.Restic = c.Faults.Restic
+	s.Nodes = nodes.New(s.Replica, s.Roster, s.Dispatcher, s.Membership, c.GracePeriods)
+	s.Autoscale = autoscale.New(s.Replica, s.Dispatcher, c.Logger)
+	s.Deployments = deployments.New(s.Replica, s.Ingress.ReadRequestSamples)
+	s.Namespaces = namespaces.New(s.Replica)
+	s.Refusals = refusals.New(s.Replica, s.Peers, s.Dispatcher)
+	s.RouteHealth = routehealth.New(s.Replica, s.Peers, s.Dispatcher)
+	s.Charts = charts.New(s.Replica, s.Dispatcher)
+	s.Jobs = jobs.New(s.Replica, s.Keyring, s.Audit, s.Dispatcher, s.Scheduling,
+		s.Ingress, s.Access, s.Volumes, s.Secrets, s.Autoscale, s.Refusals,
+		s.VolumeBackups, s.Images)
+	s.Status = status.New(s.Replica, s.Roster, s.Peers, s.Keyring, s.Dispatcher, s.Scheduling,
+		s.Images, s.Ingress, s.Membership, status.Config{
+			Reporters:   []status.Reporter{s.Backups, s.Notify, s.Refusals, s.Images},
+			Configured:  []status.Configured{s.Backups, s.Notify, s.Nodes, s.Rebalance},
 			MeasureHost: c.MeasureHost, DataDir: c.DataDir, RaftMultiplier: c.RaftMultiplier, Dev: c.Dev})
 }
 
@@ -229,45 +186,45 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 	defer stop()
 	g, run := errgroup.WithContext(run)
 	for _, work := range []func(context.Context) error{
-		s.core.RunRaft,
-		s.core.Raft().AwaitFailure,
-		s.core.WatchLeader,
-		func(ctx context.Context) error { return s.core.ServeLeadership(ctx, leader{s}) },
-		func(ctx context.Context) error { return s.roster.Run(ctx, s.cfg.Membership.Events()) },
-		s.peerService.MaybeBootstrap,
-		s.peerService.AdvertiseClusterID,
-		func(ctx context.Context) error { return s.clockService.FollowTime(ctx, s.RenewOwnCertificate) },
-		s.auditService.WriteFiles,
-		s.auditService.WriteRefusals,
-		s.dispatchService.ReportSessions,
-		s.dispatchService.ForwardReports,
-		s.dispatchService.TrackTunnelPeers,
-		s.ingressService.TrackEndpoints,
-		s.imageService.Maintain,
-		s.chartService.CopyHistory,
-		s.backupService.MarkDisks,
-		s.statusService.RefreshNodeLoss,
-		s.memberService.WatchMembers,
-		func(ctx context.Context) error { return s.memberService.AcceptConnections(ctx, handler) },
+		s.Replica.RunRaft,
+		s.Replica.Raft().AwaitFailure,
+		s.Replica.WatchLeader,
+		func(ctx context.Context) error { return s.Replica.ServeLeadership(ctx, leader{s}) },
+		func(ctx context.Context) error { return s.Roster.Run(ctx, s.cfg.Membership.Events()) },
+		s.Peers.MaybeBootstrap,
+		s.Peers.AdvertiseClusterID,
+		func(ctx context.Context) error { return s.Clock.FollowTime(ctx, s.Membership.RenewOwnCertificate) },
+		s.Audit.WriteFiles,
+		s.Audit.WriteRefusals,
+		s.Dispatcher.ReportSessions,
+		s.Dispatcher.ForwardReports,
+		s.Dispatcher.TrackTunnelPeers,
+		s.Ingress.TrackEndpoints,
+		s.Images.Maintain,
+		s.Charts.CopyHistory,
+		s.Backups.MarkDisks,
+		s.Status.RefreshNodeLoss,
+		s.Membership.WatchMembers,
+		func(ctx context.Context) error { return s.Membership.AcceptConnections(ctx, handler) },
 	} {
 		g.Go(func() error { return work(run) })
 	}
 	g.Go(func() error {
 		select {
 		case <-ctx.Done():
-		case <-s.memberService.Left():
+		case <-s.Membership.Left():
 		case <-run.Done():
 			return nil
 		}
-		s.core.TransferLeadership()
+		s.Replica.TransferLeadership()
 		stop()
 		return nil
 	})
 	ended := make(chan error, 1)
 	go func() {
 		err := g.Wait()
-		s.memberService.Wait()
-		s.peerService.Close()
+		s.Membership.Wait()
+		s.Peers.Close()
 		ended <- errors.Join(err, s.close())
 	}()
 	<-run.Done()
@@ -283,4 +240,4 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 }
 
 // close shuts down Raft. It blocks for as long as the disk does.
-func (s *Server) close() error { return errors.Join(s.core.Raft().Close(), s.stream.Close()) }
+func (s *Server) close() error { return errors.Join(s.Replica.Raft().Close(), s.stream.Close()) }

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"bytes"
@@ -12,44 +12,30 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/lib/session"
 	"cube/internal/memnet"
 )
 
-// saved returns a snapshot of the leader's state.
-func (m *member) saved() []byte {
-	m.cluster.t.Helper()
-	r, err := m.SaveSnapshot(asOwner())
-	if err != nil {
-		m.cluster.t.Fatal(err)
-	}
-	defer r.Close()
-	b, err := io.ReadAll(r)
-	if err != nil {
-		m.cluster.t.Fatal(err)
-	}
-	return b
-}
-
-func (m *member) restore(snapshot []byte) {
-	m.cluster.t.Helper()
-	first := m.Leadership()
-	err := m.RestoreSnapshot(asOwner(), bytes.NewReader(snapshot), api.RestoreOptions{WithoutKey: true},
+func restoreWithoutKey(m *cubetest.Server, snapshot []byte) {
+	m.T.Helper()
+	first := m.Replica.Leadership()
+	err := m.Snapshots.RestoreSnapshot(cubetest.AsOwner(), bytes.NewReader(snapshot), api.RestoreOptions{WithoutKey: true},
 		api.WriteMeta{})
 	if err != nil {
-		m.cluster.t.Fatal(err)
+		m.T.Fatal(err)
 	}
-	m.leadsAfter(first)
+	m.LeadsAfter(first)
 }
 
 func TestSnapshotSaveAndRestore(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		ctx := asOwner()
-		c := newCluster(t)
-		servers := c.three()
-		leader := leaderOf(servers...)
-		leader.register(job("kept", 1))
-		r, err := leader.SaveSnapshot(ctx)
+		ctx := cubetest.AsOwner()
+		c := cubetest.Empty(t)
+		servers := c.StartThree()
+		leader := cubetest.LeaderOf(servers...)
+		leader.Register(cubetest.Job("kept", 1))
+		r, err := leader.Snapshots.SaveSnapshot(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -60,9 +46,9 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		leader.register(job("forgotten", 1))
+		leader.Register(cubetest.Job("forgotten", 1))
 		restore := func(r io.Reader) error {
-			return leader.RestoreSnapshot(ctx, r, api.RestoreOptions{}, api.WriteMeta{})
+			return leader.Snapshots.RestoreSnapshot(ctx, r, api.RestoreOptions{}, api.WriteMeta{})
 		}
 		for _, at := range []int{0, len(saved) / 2, len(saved) - 1} {
 			bad := bytes.Clone(saved)
@@ -88,11 +74,11 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, m := range servers {
-			m.until("restored", func(s *fsm.Snapshot) bool {
+			m.Until("restored", func(s *fsm.Snapshot) bool {
 				return s.Job("kept") != nil && s.Job("forgotten") == nil && s.Epoch() == epoch+1
 			})
 		}
-		leaderOf(servers...).register(job("later", 1)) // works only if the leader's loops have restarted
+		cubetest.LeaderOf(servers...).Register(cubetest.Job("later", 1)) // works only if the leader's loops have restarted
 	})
 }
 
@@ -115,21 +101,21 @@ func (endless) Read(p []byte) (int, error) { return len(p), nil }
 // TestRestoreTwice checks that each restore starts a new epoch, so that no ID is assigned twice.
 func TestRestoreTwice(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		m := c.start(1, "s1", t.TempDir(), nil)
-		leaderOf(m).register(job("web", 1))
-		saved := m.saved()
+		c := cubetest.Empty(t)
+		m := c.StartServer(1, "s1")
+		cubetest.LeaderOf(m).Register(cubetest.Job("web", 1))
+		saved := m.SaveSnapshot()
 		seen := map[string]bool{}
 		for epoch := range uint32(3) {
 			if got := m.Snapshot().Epoch(); got != epoch {
 				t.Errorf("got epoch %d after %d restores", got, epoch)
 			}
-			id := m.register(job("later", 1)).Jobs[0].Evaluation
+			id := m.Register(cubetest.Job("later", 1)).Jobs[0].Evaluation
 			if seen[id] {
 				t.Errorf("evaluation ID %s was assigned twice", id)
 			}
 			seen[id] = true
-			m.restore(saved)
+			restoreWithoutKey(m, saved)
 		}
 	})
 }
@@ -138,25 +124,25 @@ func TestRestoreTwice(t *testing.T) {
 // older.
 func TestRestoreWakesBlockingQueries(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		m := c.start(1, "s1", t.TempDir(), nil)
-		leaderOf(m).register(job("web", 1))
-		saved := m.saved()
-		m.register(job("web", 2))
-		_, before, err := m.JobVersions(asOwner(), "web", api.Query{})
+		c := cubetest.Empty(t)
+		m := c.StartServer(1, "s1")
+		cubetest.LeaderOf(m).Register(cubetest.Job("web", 1))
+		saved := m.SaveSnapshot()
+		m.Register(cubetest.Job("web", 2))
+		_, before, err := m.Jobs.JobVersions(cubetest.AsOwner(), "web", api.Query{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		m.restore(saved)
+		restoreWithoutKey(m, saved)
 		start := time.Now()
-		versions, after, err := m.JobVersions(asOwner(), "web",
+		versions, after, err := m.Jobs.JobVersions(cubetest.AsOwner(), "web",
 			api.Query{Index: before.Index, Wait: time.Minute})
 		if err != nil || len(versions) != 1 || after.Index <= before.Index || time.Since(start) > time.Second {
 			t.Errorf("after %s: got %d versions at index %d, %v; the index was %d", time.Since(start), len(versions),
 				after.Index, err, before.Index)
 		}
 		start = time.Now()
-		if _, _, err := m.JobVersions(asOwner(), "web",
+		if _, _, err := m.Jobs.JobVersions(cubetest.AsOwner(), "web",
 			api.Query{Index: after.Index, Wait: time.Minute}); err != nil || time.Since(start) != time.Minute {
 			t.Errorf("without a change: returned after %s, %v", time.Since(start), err)
 		}
@@ -166,54 +152,54 @@ func TestRestoreWakesBlockingQueries(t *testing.T) {
 // TestRestoreInNewCluster checks that new servers take over the state and the ID of a lost cluster.
 func TestRestoreInNewCluster(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		gone := newCluster(t)
-		old := gone.start(9, "old", t.TempDir(), nil)
-		leaderOf(old).register(job("web", 1))
-		name, saved := old.Snapshot().ClusterID(), old.saved()
+		gone := cubetest.Empty(t)
+		old := gone.StartServer(9, "old")
+		cubetest.LeaderOf(old).Register(cubetest.Job("web", 1))
+		name, saved := old.Snapshot().ClusterID(), old.SaveSnapshot()
 
-		c := newCluster(t)
-		servers := c.three()
-		leader := leaderOf(servers...)
-		away := servers[slices.IndexFunc(servers, func(m *member) bool { return m != leader })]
-		away.until("up to date", func(s *fsm.Snapshot) bool { return s.ClusterID() != "" })
-		c.net.Partition([]string{away.ip}) // it will come back with the old state and cluster ID
-		leader.restore(saved)
-		hello := leader.Hello(away.cfg.ID)
-		wantCode(t, away.CheckHello(session.Hello{Protocol: session.Raft, ClusterID: name, Role: api.RoleServer,
+		c := cubetest.Empty(t)
+		servers := c.StartThree()
+		leader := cubetest.LeaderOf(servers...)
+		away := servers[slices.IndexFunc(servers, func(m *cubetest.Server) bool { return m != leader })]
+		away.Until("up to date", func(s *fsm.Snapshot) bool { return s.ClusterID() != "" })
+		c.Net.Partition([]string{away.IP}) // it will come back with the old state and cluster ID
+		restoreWithoutKey(leader, saved)
+		hello := leader.Peers.Hello(away.ID())
+		cubetest.WantCode(t, away.Membership.CheckHello(session.Hello{Protocol: session.Raft, ClusterID: name, Role: api.RoleServer,
 			Sender: "stranger"}), api.CodeForbidden)
-		if err := away.CheckHello(hello); hello.ClusterID != name || err != nil {
+		if err := away.Membership.CheckHello(hello); hello.ClusterID != name || err != nil {
 			t.Errorf("a server rejected the leader, which now has cluster ID %s: %v", hello.ClusterID, err)
 		}
-		c.net.Heal()
+		c.Net.Heal()
 		for _, m := range servers {
-			m.until("restored", func(s *fsm.Snapshot) bool { return s.ClusterID() == name && s.Job("web") != nil })
+			m.Until("restored", func(s *fsm.Snapshot) bool { return s.ClusterID() == name && s.Job("web") != nil })
 		}
-		leaderOf(servers...).register(job("later", 1))
+		cubetest.LeaderOf(servers...).Register(cubetest.Job("later", 1))
 	})
 }
 
 // TestRestoreNewerSnapshot restores an old snapshot on a new server, and then a newer one.
 func TestRestoreNewerSnapshot(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		gone := newCluster(t)
-		old := leaderOf(gone.start(1, "old", t.TempDir(), nil))
-		revoked := gone.node(1).join(old)
-		monday := old.saved()
-		_, err := old.RotateRoot(asOwner(), api.WriteMeta{})
-		wantCode(t, errors.Join(err, old.RevokeMember(revoked.Self().ID, api.WriteMeta{})), "")
-		added := gone.node(2).join(old)
-		key, _ := old.ClusterKey()
+		gone := cubetest.Empty(t)
+		old := cubetest.LeaderOf(gone.StartServer(1, "old"))
+		revoked := gone.FakeNode(1).Join(old)
+		monday := old.SaveSnapshot()
+		_, err := old.Membership.RotateRoot(cubetest.AsOwner(), api.WriteMeta{})
+		cubetest.WantCode(t, errors.Join(err, old.Membership.RevokeMember(revoked.Self().ID, api.WriteMeta{})), "")
+		added := gone.FakeNode(2).Join(old)
+		key, _ := old.Keyring.ClusterKey()
 
-		m := leaderOf(newCluster(t).start(1, "new", t.TempDir(), nil))
-		first := m.Leadership()
-		wantCode(t, m.RestoreSnapshot(asOwner(), bytes.NewReader(monday),
+		m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "new"))
+		first := m.Replica.Leadership()
+		cubetest.WantCode(t, m.Snapshots.RestoreSnapshot(cubetest.AsOwner(), bytes.NewReader(monday),
 			api.RestoreOptions{RecoveryKey: key.RecoveryKey()}, api.WriteMeta{}), "")
-		m.leadsAfter(first)
-		for _, snapshot := range [][]byte{old.saved(), monday} {
-			m.restore(snapshot)
-			wantCode(t, m.sayHello(revoked, session.Hello{}), api.CodeNodeRemoved)
-			wantCode(t, m.sayHello(added, session.Hello{}), "")
-			wantCode(t, added.VerifyServer(m.cfg.Credentials.Self()), "")
+		m.LeadsAfter(first)
+		for _, snapshot := range [][]byte{old.SaveSnapshot(), monday} {
+			restoreWithoutKey(m, snapshot)
+			cubetest.WantCode(t, m.SayHello(revoked, session.Hello{}), api.CodeNodeRemoved)
+			cubetest.WantCode(t, m.SayHello(added, session.Hello{}), "")
+			cubetest.WantCode(t, added.VerifyServer(m.Config.Credentials.Self()), "")
 		}
 	})
 }
@@ -222,11 +208,11 @@ func TestRestoreNewerSnapshot(t *testing.T) {
 // restores apart.
 func TestRestoreInTwoNewClusters(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		start := func() *member { return leaderOf(newCluster(t).start(1, "s1", t.TempDir(), nil)) }
-		saved, first, second := start().saved(), start(), start()
-		first.restore(saved)
+		start := func() *cubetest.Server { return cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1")) }
+		saved, first, second := start().SaveSnapshot(), start(), start()
+		restoreWithoutKey(first, saved)
 		time.Sleep(time.Minute)
-		second.restore(saved)
+		restoreWithoutKey(second, saved)
 		a, b := first.Snapshot(), second.Snapshot()
 		if a.Epoch() == b.Epoch() || a.Trust().Version >= b.Trust().Version {
 			t.Errorf("got epochs %d and %d, and trust versions %d and %d", a.Epoch(), b.Epoch(), a.Trust().Version,

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"testing"
@@ -7,12 +7,13 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/memnet"
 )
 
 func TestUseTokenRenewsLogin(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), func(cfg *Config) { cfg.Dev = true }))
+		m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1", cubetest.Dev))
 		token := func(kind api.TokenKind, id string) fsm.StoredToken {
 			return fsm.StoredToken{Hash: id, Token: api.Token{ID: id, Kind: kind, Name: "alice", CreatedAt: time.Now(),
 				Expires: time.Now().Add(time.Hour)}}
@@ -20,12 +21,12 @@ func TestUseTokenRenewsLogin(t *testing.T) {
 		invitation := token(api.TokenInvitation, "a")
 		login := token(api.TokenLogin, "b")
 		for _, command := range []*fsm.IssueToken{{Token: invitation}, {Token: login, Invitation: invitation.ID}} {
-			if _, err := m.Apply(command, replica.Origin{}); err != nil {
+			if _, err := m.Replica.Apply(command, replica.Origin{}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		use := func() uint64 {
-			if err := m.UseToken(login.ID); err != nil {
+			if err := m.Access.UseToken(login.ID); err != nil {
 				t.Fatal(err)
 			}
 			return m.Snapshot().TableIndex(fsm.WatchKey{Table: fsm.TableTokens})

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"context"
@@ -14,25 +14,26 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/cubetest"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
 
 func TestTunnelPeers(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := newCluster(t)
-		m := leaderOf(c.start(1, "s1", t.TempDir(), nil))
+		c := cubetest.Empty(t)
+		m := cubetest.LeaderOf(c.StartServer(1, "s1"))
 		key := func(i int) string { return base64.StdEncoding.EncodeToString([]byte{byte(i), 31: 0}) }
-		follower := c.node(1)
-		follower.connect(m)
-		defer follower.disconnect()
-		request := &rpc.PeersRequest{Node: follower.row.ID}
+		follower := c.FakeNode(1)
+		follower.Connect(m)
+		defer follower.Disconnect()
+		request := &rpc.PeersRequest{Node: follower.Row.ID}
 		register := func(i int, key string) error {
-			n := c.node(i)
-			n.row.Tunnel = api.NodeTunnel{PublicKey: key, Port: api.DefaultTunnelPort}
-			n.connect(m)
-			defer n.disconnect()
-			answer, err := n.dispatcher().Register(t.Context(), &rpc.Registration{Node: &n.row})
+			n := c.FakeNode(i)
+			n.Row.Tunnel = api.NodeTunnel{PublicKey: key, Port: api.DefaultTunnelPort}
+			n.Connect(m)
+			defer n.Disconnect()
+			answer, err := n.Dispatcher().Register(t.Context(), &rpc.Registration{Node: &n.Row})
 			if err == nil {
 				request.Epoch, request.Index = answer.Epoch, answer.Index
 			}
@@ -44,7 +45,7 @@ func TestTunnelPeers(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			got := "nothing"
-			if u, err := follower.dispatcher().TunnelPeers(ctx, request); err == nil {
+			if u, err := follower.Dispatcher().TunnelPeers(ctx, request); err == nil {
 				sent := map[netip.Addr]rpc.TunnelPeer{}
 				u.Peers.ApplyTo(sent)
 				u.Peers.ApplyTo(peers)
@@ -65,41 +66,41 @@ func TestTunnelPeers(t *testing.T) {
 				t.Errorf("key %s: got %v", bad, err)
 			}
 		}
-		_, err := m.Apply(&fsm.RevokeMember{ID: c.node(3).row.ID}, replica.Origin{})
+		_, err := m.Replica.Apply(&fsm.RevokeMember{ID: c.FakeNode(3).Row.ID}, replica.Origin{})
 		expect(err, "0 of 2, full: false")
 	})
 }
 
 func TestBlockedTunnelShowsInTheJobList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
-		m := leaderOf(c.start(1, "s1", t.TempDir(), nil))
-		join := func(i int, silent string) (*node, netip.Addr) {
-			n := c.node(i)
-			n.row.Tunnel = api.NodeTunnel{PublicKey: base64.StdEncoding.EncodeToString([]byte{byte(i), 31: 0}), Port: 1}
-			n.row.Attributes[api.AttributeSilentPeers] = silent
-			n.connect(m)
-			return n, n.register(m).Network.Address
+		c := cubetest.Empty(t)
+		m := cubetest.LeaderOf(c.StartServer(1, "s1"))
+		join := func(i int, silent string) (*cubetest.FakeNode, netip.Addr) {
+			n := c.FakeNode(i)
+			n.Row.Tunnel = api.NodeTunnel{PublicKey: base64.StdEncoding.EncodeToString([]byte{byte(i), 31: 0}), Port: 1}
+			n.Row.Attributes[api.AttributeSilentPeers] = silent
+			n.Connect(m)
+			return n, n.Register(m).Network.Address
 		}
 		expect := func(want string) {
 			t.Helper()
 			time.Sleep(2 * time.Second)
-			jobs, _, err := m.ListJobs(asOwner(), api.Query{})
+			jobs, _, err := m.Jobs.ListJobs(cubetest.AsOwner(), api.Query{})
 			if err != nil || !strings.Contains(fmt.Sprint(jobs[0].Refusal), want) {
 				t.Fatalf("got %v, %v, want %q", jobs, err, want)
 			}
 		}
 		callee, address := join(1, "")
-		_, err := m.RegisterJobs(asOwner(), taskWith("web", "x", `port "p" { to = 80 }`), api.WriteMeta{})
+		_, err := m.Jobs.RegisterJobs(cubetest.AsOwner(), taskWith("web", "x", `port "p" { to = 80 }`), api.WriteMeta{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		expect("<nil>")
-		callee.run(m, callee.poll().Assignments)
+		callee.Run(m, callee.Poll().Assignments)
 		caller, _ := join(2, address.String())
-		defer caller.disconnect()
+		defer caller.Disconnect()
 		expect("web runs on node-1, but node-2 can't reach node-1")
-		callee.disconnect()
+		callee.Disconnect()
 		expect("<nil>")
 	})
 }

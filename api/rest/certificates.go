@@ -29,7 +29,7 @@ func (c *Client) RenewCertificate(ctx context.Context, host string, w api.WriteM
 	return err
 }
 
-// SetEdgePermission implements api.Certificates.
+// SetEdgePermission implements api.Nodes.
 func (c *Client) SetEdgePermission(ctx context.Context, node string, r api.EdgePermission,
 	w api.WriteMeta) (*api.NodeView, error) {
 	return post[*api.NodeView](ctx, c, expand("/v1/nodes/{id}/edge", node), r, w)

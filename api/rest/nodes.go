@@ -44,18 +44,18 @@ func (c *Client) RefusedClients(ctx context.Context, q api.Query) ([]api.Refused
 	return get[[]api.RefusedClient](ctx, c, "/v1/refused-clients", q)
 }
 
-// DrainNode implements api.Drains.
+// DrainNode implements api.Nodes.
 func (c *Client) DrainNode(ctx context.Context, id string, r api.DrainRequest, w api.WriteMeta) (*api.NodeView, error) {
 	return post[*api.NodeView](ctx, c, expand("/v1/nodes/{id}/drain", id), r, w)
 }
 
-// CancelDrain implements api.Drains.
+// CancelDrain implements api.Nodes.
 func (c *Client) CancelDrain(ctx context.Context, id string, r api.CancelDrainRequest,
 	w api.WriteMeta) (*api.NodeView, error) {
 	return post[*api.NodeView](ctx, c, expand("/v1/nodes/{id}/drain/cancel", id), r, w)
 }
 
-// NodeDrain implements api.Drains.
+// NodeDrain implements api.Nodes.
 func (c *Client) NodeDrain(ctx context.Context, id string, q api.Query) (*api.DrainStatus, api.ReadMeta, error) {
 	return get[*api.DrainStatus](ctx, c, expand("/v1/nodes/{id}/drain", id), q)
 }

@@ -10,42 +10,42 @@ import (
 	"cube/api"
 )
 
-// Leader implements api.Operator.
+// Leader implements api.Servers.
 func (c *Client) Leader(ctx context.Context) (*api.Leader, error) {
 	v, _, err := get[*api.Leader](ctx, c, "/v1/leader", api.Query{})
 	return v, err
 }
 
-// Members implements api.Operator.
+// Members implements api.Servers.
 func (c *Client) Members(ctx context.Context) ([]api.Member, error) {
 	v, _, err := get[[]api.Member](ctx, c, "/v1/members", api.Query{})
 	return v, err
 }
 
-// ClusterStatus implements api.Operator.
+// ClusterStatus implements api.StatusReader.
 func (c *Client) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
 	return get[*api.ClusterStatus](ctx, c, "/v1/status", q)
 }
 
-// RaftPeers implements api.Operator.
+// RaftPeers implements api.Servers.
 func (c *Client) RaftPeers(ctx context.Context) ([]api.RaftPeer, error) {
 	v, _, err := get[[]api.RaftPeer](ctx, c, "/v1/operator/raft/peers", api.Query{})
 	return v, err
 }
 
-// RemovePeer implements api.Operator.
+// RemovePeer implements api.Servers.
 func (c *Client) RemovePeer(ctx context.Context, id string, w api.WriteMeta) error {
 	_, err := post[struct{}](ctx, c, expand("/v1/operator/raft/peers/{id}/remove", id), struct{}{}, w)
 	return err
 }
 
-// Leave implements api.Operator.
+// Leave implements api.Servers.
 func (c *Client) Leave(ctx context.Context) error {
 	_, err := post[struct{}](ctx, c, "/v1/operator/leave", struct{}{}, api.WriteMeta{})
 	return err
 }
 
-// Health implements api.Operator. Leader is empty if the agent has no known leader.
+// Health implements api.Servers. Leader is empty if the agent has no known leader.
 func (c *Client) Health(ctx context.Context) (*api.Health, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+"/v1/health", nil)
 	if err != nil {
@@ -63,21 +63,21 @@ func (c *Client) Health(ctx context.Context) (*api.Health, error) {
 	return health, err
 }
 
-// Diagnose implements api.Doctor.
+// Diagnose implements api.StatusReader.
 func (c *Client) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.DoctorReport, error) {
 	query := url.Values{"ignore": r.Ignore}.Encode()
 	report, _, err := get[*api.DoctorReport](ctx, c, "/v1/operator/doctor?"+query, api.Query{})
 	return report, err
 }
 
-// Search implements api.Searcher.
+// Search implements api.StatusReader.
 func (c *Client) Search(ctx context.Context, text string, q api.Query) ([]api.SearchResult, api.ReadMeta, error) {
 	v := queryValues(api.Query{Stale: q.Stale})
 	v.Set("q", text)
 	return get[[]api.SearchResult](ctx, c, "/v1/search?"+v.Encode(), api.Query{})
 }
 
-// AcquireRestartLock implements api.RestartLocker.
+// AcquireRestartLock implements api.Servers.
 func (c *Client) AcquireRestartLock(ctx context.Context, w api.WriteMeta) (*api.RestartLock, error) {
 	return post[*api.RestartLock](ctx, c, "/v1/operator/restart-lock", struct{}{}, w)
 }

@@ -19,7 +19,7 @@ func restoreHeader(o api.RestoreOptions, w api.WriteMeta) http.Header {
 	return header
 }
 
-// SaveSnapshot implements api.Operator.
+// SaveSnapshot implements api.Snapshots.
 func (c *Client) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
 	resp, err := c.send(ctx, http.MethodGet, "/v1/operator/snapshot", nil, nil)
 	if err != nil {
@@ -28,7 +28,7 @@ func (c *Client) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
 	return resp.Body, nil
 }
 
-// RestoreSnapshot implements api.Operator.
+// RestoreSnapshot implements api.Snapshots.
 func (c *Client) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
 	header := restoreHeader(o, w)
 	header.Set("Content-Type", "application/octet-stream")

@@ -47,7 +47,7 @@ func (c *Client) SignIn(ctx context.Context, w api.WriteMeta) (*api.IssuedToken,
 	return post[*api.IssuedToken](ctx, c, "/v1/access/sign-in", struct{}{}, w)
 }
 
-// SetUIHost implements api.UIHosts.
+// SetUIHost implements api.Routing.
 func (c *Client) SetUIHost(ctx context.Context, u api.UIHost, w api.WriteMeta) (*api.UIHost, error) {
 	return post[*api.UIHost](ctx, c, "/v1/operator/ui-host", u, w)
 }

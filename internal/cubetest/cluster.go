@@ -35,6 +35,10 @@ type Cluster struct {
 	stateChecker *stateChecker
 	bootstrapKey string // path of the key file
 	quiet        bool   // a failure doesn't print the agents' logs
+
+	dir      string                           // holds the data directories of added
+	added    []*Server                        // from StartServer
+	nodeKeys map[string]*identity.Credentials // of FakeNodes, by ID
 }
 
 // Agent is a cluster member, which may be running or stopped.
@@ -52,6 +56,7 @@ type Agent struct {
 	boots  int // how often the machine has crashed
 
 	machine machine
+	started func(*agent.Agent) // optional; called before each run
 }
 
 // New starts a cluster that is stopped automatically when the test ends. It must be called inside a synctest bubble and
@@ -102,12 +107,13 @@ func (c *Cluster) AddRemoteClient() *Agent {
 }
 
 func newCluster(t *testing.T) *Cluster {
-	key := filepath.Join(t.TempDir(), "bootstrap-key")
+	dir := t.TempDir()
+	key := filepath.Join(dir, "bootstrap-key")
 	if err := os.WriteFile(key, []byte("a bootstrap key for tests"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return &Cluster{Net: memnet.New(1), t: t, stateChecker: &stateChecker{states: map[uint64][32]byte{}},
-		bootstrapKey: key}
+	return &Cluster{Net: memnet.New(1), t: t, stateChecker: newStateChecker(), bootstrapKey: key, dir: dir,
+		nodeKeys: map[string]*identity.Credentials{}}
 }
 
 // agent returns an agent that has no role enabled yet.
@@ -159,13 +165,7 @@ func (c *Cluster) close() {
 	all := c.agents()
 	slices.Reverse(all) // clients first
 	for _, a := range all {
-		a.ResumeDisk()
-		if err := a.Stop(); err != nil {
-			c.t.Errorf("%s: %v", a.Name, err)
-		}
-		if c.t.Failed() && !c.quiet {
-			c.t.Logf("log of %s:\n%s", a.Name, a.log)
-		}
+		c.finish(a)
 	}
 	violations, compared := c.stateChecker.report()
 	for _, f := range violations {
@@ -175,6 +175,17 @@ func (c *Cluster) close() {
 		c.t.Error("server states were never compared")
 	}
 	c.Net.Close()
+}
+
+// finish stops an agent at the end of the test.
+func (c *Cluster) finish(a *Agent) {
+	a.ResumeDisk()
+	if err := a.Stop(); err != nil {
+		c.t.Errorf("%s: %v", a.Name, err)
+	}
+	if c.t.Failed() && !c.quiet {
+		c.t.Logf("log of %s:\n%s", a.Name, a.log)
+	}
 }
 
 func (a *Agent) drivers(owner driver.Owner) ([]driver.Driver, error) {
@@ -190,13 +201,24 @@ func (a *Agent) Instances() int {
 // Start starts the agent with its existing data directory.
 func (a *Agent) Start() {
 	a.t.Helper()
+	if err := a.TryStart(); err != nil {
+		a.t.Fatalf("start %s: %v", a.Name, err)
+	}
+}
+
+// TryStart is like Start, but returns the error.
+func (a *Agent) TryStart() error {
 	running, err := agent.New(a.cfg, a.log)
 	if err != nil {
-		a.t.Fatalf("start %s: %v", a.Name, err)
+		return err
+	}
+	if a.started != nil {
+		a.started(running)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	a.cancel, a.ended = cancel, make(chan error, 1)
 	go func() { a.ended <- running.Run(ctx) }() // Agent.Stop waits for this goroutine to exit.
+	return nil
 }
 
 // Stop stops the agent gracefully. It is a no-op if the agent is already stopped.

@@ -23,6 +23,8 @@ type stateChecker struct {
 	compared   int                 // compared counts the state comparisons made so far. It is guarded by mu.
 }
 
+func newStateChecker() *stateChecker { return &stateChecker{states: map[uint64][32]byte{}} }
+
 // forServer returns the AfterApply hook for one server.
 func (c *stateChecker) forServer(server string) func(*fsm.Snapshot) {
 	return func(s *fsm.Snapshot) {

@@ -2,16 +2,13 @@ package dispatcher
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"net"
 	"slices"
 	"sync"
 	"time"
 
-	"cube/agent/server/replica"
 	"cube/api"
-	"cube/fsm"
 	"cube/internal/lib/session"
 )
 
@@ -113,16 +110,6 @@ func (s *Service) CheckClientCluster(h session.Hello, from net.Addr) error {
 			"cluster", h.ClusterID)
 	}
 	return api.Errorf(api.CodeForbidden, "%w. If -join is correct, %s", err, HowToJoin)
-}
-
-// RefusedClients implements api.Nodes.
-func (s *Service) RefusedClients(ctx context.Context, q api.Query) ([]api.RefusedClient, api.ReadMeta, error) {
-	return replica.Read(ctx, s.replica, api.Query{Stale: q.Stale}, replica.Lookup[[]api.RefusedClient]{
-		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableNodes}),
-		Get: func(snapshot *fsm.Snapshot) ([]api.RefusedClient, error) {
-			return s.refused.list(snapshot.ClusterID(), time.Now()), nil
-		},
-	})
 }
 
 // HostOf returns the address without its port.

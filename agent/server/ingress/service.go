@@ -15,7 +15,7 @@ import (
 	"cube/agent/server/sessions"
 )
 
-// Service implements api.Routing, api.UIHosts and the requests for certificates. It is safe for concurrent use.
+// Service implements api.Routing and api.Certificates. It is safe for concurrent use.
 type Service struct {
 	replica    *replica.Replica
 	keyring    *keyring.Service

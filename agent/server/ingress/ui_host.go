@@ -21,7 +21,7 @@ import (
 // edgeKeyLabel is the label used to seal an edge's node ID, which produces api.UIBackend.Key.
 const edgeKeyLabel = "edge key"
 
-// SetUIHost implements api.UIHosts.
+// SetUIHost implements api.Routing.
 func (s *Service) SetUIHost(_ context.Context, u api.UIHost, w api.WriteMeta) (*api.UIHost, error) {
 	if err := cmp.Or(u.Complete(), s.replica.CheckWrite(w)); err != nil {
 		return nil, err

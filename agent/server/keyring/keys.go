@@ -118,12 +118,3 @@ func (s *Service) NewTrust(ctx context.Context) (*fsm.TrustState, error) {
 
 // RootPin returns the pin of the cluster's root CA, or "" if this server has not joined a cluster yet.
 func (s *Service) RootPin() string { return s.credentials.Self().RootPin() }
-
-// RecoveryKey implements api.Admissions.
-func (s *Service) RecoveryKey(context.Context) (*api.RecoveryKey, error) {
-	clusterKey, err := s.ClusterKey()
-	if err != nil {
-		return nil, err
-	}
-	return &api.RecoveryKey{Key: clusterKey.RecoveryKey()}, nil
-}

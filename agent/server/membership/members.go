@@ -12,7 +12,7 @@ import (
 	"cube/fsm"
 )
 
-// Health implements api.Operator. Each server reports its own health. A server with no known leader is considered
+// Health implements api.Servers. Each server reports its own health. A server with no known leader is considered
 // unhealthy.
 func (s *Service) Health(context.Context) (*api.Health, error) {
 	leader, self, known := s.replica.LeaderInfo()
@@ -26,7 +26,7 @@ func (s *Service) Health(context.Context) (*api.Health, error) {
 	}, nil
 }
 
-// Leader implements api.Operator.
+// Leader implements api.Servers.
 func (s *Service) Leader(context.Context) (*api.Leader, error) {
 	leader, _, known := s.replica.LeaderInfo()
 	if !known {
@@ -35,7 +35,7 @@ func (s *Service) Leader(context.Context) (*api.Leader, error) {
 	return &leader, nil
 }
 
-// Members implements api.Operator. Each server returns its own view.
+// Members implements api.Servers. Each server returns its own view.
 func (s *Service) Members(context.Context) ([]api.Member, error) {
 	leader, _, _ := s.replica.LeaderInfo()
 	voters := make(map[string]bool)
@@ -67,7 +67,7 @@ func (s *Service) Members(context.Context) ([]api.Member, error) {
 	return out, nil
 }
 
-// RaftPeers implements api.Operator. Each server returns its latest configuration.
+// RaftPeers implements api.Servers. Each server returns its latest configuration.
 func (s *Service) RaftPeers(context.Context) ([]api.RaftPeer, error) {
 	leader, _, _ := s.replica.LeaderInfo()
 	out := []api.RaftPeer{}

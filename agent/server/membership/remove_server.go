@@ -22,7 +22,7 @@ import (
 // change.
 const leaveTimeout = 15 * time.Second
 
-// RemovePeer implements api.Operator. id may be a server ID, a unique ID prefix or an address.
+// RemovePeer implements api.Servers. id may be a server ID, a unique ID prefix or an address.
 func (s *Service) RemovePeer(ctx context.Context, id string, w api.WriteMeta) error {
 	if _, err := s.replica.CurrentLeadership(); err != nil {
 		return err
@@ -67,7 +67,7 @@ func (s *Service) RemovePeer(ctx context.Context, id string, w api.WriteMeta) er
 	return err
 }
 
-// Leave implements api.Operator. The server transfers leadership and is removed from the cluster by the new leader,
+// Leave implements api.Servers. The server transfers leadership and is removed from the cluster by the new leader,
 // after which Run returns.
 func (s *Service) Leave(ctx context.Context) error {
 	if s.replica.OtherVoters() == 0 {

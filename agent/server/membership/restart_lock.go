@@ -22,7 +22,7 @@ import (
 // cluster, followers are always a few entries behind.
 const progressWait = time.Second
 
-// AcquireRestartLock implements api.RestartLocker.
+// AcquireRestartLock implements api.Servers.
 func (s *Service) AcquireRestartLock(ctx context.Context, w api.WriteMeta) (*api.RestartLock, error) {
 	if s.replica.OtherVoters() == 0 || !s.replica.InConfiguration(s.replica.ID()) {
 		return &api.RestartLock{Server: s.replica.Name()}, nil

@@ -29,7 +29,7 @@ type Config struct {
 	Dev      bool // rejects other servers
 }
 
-// Service guards the server's port, and implements api.Admissions and api.RestartLocker. It is safe for concurrent use.
+// Service guards the server's port, and implements api.Admissions and api.Servers. It is safe for concurrent use.
 type Service struct {
 	replica     *replica.Replica
 	roster      *members.Roster

@@ -87,3 +87,12 @@ func (s *Service) RotateRoot(_ context.Context, w api.WriteMeta) (*api.TrustStat
 	s.RenewOwnCertificate()
 	return s.trustStatus(s.replica.Snapshot())
 }
+
+// RecoveryKey implements api.Admissions.
+func (s *Service) RecoveryKey(context.Context) (*api.RecoveryKey, error) {
+	clusterKey, err := s.keyring.ClusterKey()
+	if err != nil {
+		return nil, err
+	}
+	return &api.RecoveryKey{Key: clusterKey.RecoveryKey()}, nil
+}

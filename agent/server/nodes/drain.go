@@ -11,7 +11,7 @@ import (
 	"cube/fsm"
 )
 
-// DrainNode implements api.Drains.
+// DrainNode implements api.Nodes.
 func (s *Service) DrainNode(_ context.Context, id string, r api.DrainRequest,
 	w api.WriteMeta) (*api.NodeView, error) {
 	if err := r.Check(); err != nil {
@@ -20,13 +20,13 @@ func (s *Service) DrainNode(_ context.Context, id string, r api.DrainRequest,
 	return s.writeNode(id, w, func(node string) fsm.Body { return &fsm.DrainNode{Node: node, Begin: &r} })
 }
 
-// CancelDrain implements api.Drains.
+// CancelDrain implements api.Nodes.
 func (s *Service) CancelDrain(_ context.Context, id string, r api.CancelDrainRequest,
 	w api.WriteMeta) (*api.NodeView, error) {
 	return s.writeNode(id, w, func(node string) fsm.Body { return &fsm.DrainNode{Node: node, Cancel: &r} })
 }
 
-// NodeDrain implements api.Drains.
+// NodeDrain implements api.Nodes.
 func (s *Service) NodeDrain(ctx context.Context, id string, q api.Query) (*api.DrainStatus, api.ReadMeta, error) {
 	return replica.Read(ctx, s.replica, q, replica.Lookup[*api.DrainStatus]{
 		Keys: func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {

@@ -13,7 +13,7 @@ import (
 // edgeModeTimeout leaves a busy node time to start a process and to register again.
 const edgeModeTimeout = 20 * time.Second
 
-// SetEdgePermission implements api.Certificates.
+// SetEdgePermission implements api.Nodes.
 func (s *Service) SetEdgePermission(ctx context.Context, id string, r api.EdgePermission,
 	w api.WriteMeta) (*api.NodeView, error) {
 	// A caller must not be able to avoid the audit entry by hanging up.

@@ -11,7 +11,7 @@ import (
 	"cube/fsm"
 )
 
-// Network implements api.Networks.
+// Network implements api.Nodes.
 func (s *Service) Network(ctx context.Context, q api.Query) (*api.Network, api.ReadMeta, error) {
 	return replica.Read(ctx, s.replica, q, replica.Lookup[*api.Network]{
 		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableNodes}),
@@ -19,7 +19,7 @@ func (s *Service) Network(ctx context.Context, q api.Query) (*api.Network, api.R
 	})
 }
 
-// SetNetwork implements api.Networks.
+// SetNetwork implements api.Nodes.
 func (s *Service) SetNetwork(_ context.Context, n api.Network, w api.WriteMeta) (*api.Network, error) {
 	if err := cmp.Or(n.Complete(), s.replica.CheckWrite(w)); err != nil {
 		return nil, err

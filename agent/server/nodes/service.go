@@ -2,14 +2,17 @@
 package nodes
 
 import (
+	"context"
+
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/members"
 	"cube/agent/server/membership"
 	"cube/agent/server/replica"
 	"cube/api"
+	"cube/fsm"
 )
 
-// Service implements api.Drains and the requests about nodes. It is safe for concurrent use.
+// Service implements api.Nodes. It is safe for concurrent use.
 type Service struct {
 	replica    *replica.Replica
 	roster     *members.Roster
@@ -38,4 +41,14 @@ func (s *Service) Lead(l *replica.Leadership) {
 func (s *Service) AddSettings(settings map[string]string, _ func(string) string) {
 	settings["node_grace"] = api.Brief(s.grace.Node)
 	settings["disconnect_after"] = api.Brief(s.grace.Disconnect)
+}
+
+// RefusedClients implements api.Nodes.
+func (s *Service) RefusedClients(ctx context.Context, q api.Query) ([]api.RefusedClient, api.ReadMeta, error) {
+	return replica.Read(ctx, s.replica, api.Query{Stale: q.Stale}, replica.Lookup[[]api.RefusedClient]{
+		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableNodes}),
+		Get: func(snapshot *fsm.Snapshot) ([]api.RefusedClient, error) {
+			return s.dispatcher.ForeignClients(snapshot.ClusterID()), nil
+		},
+	})
 }

@@ -31,7 +31,7 @@ const (
 	restoreTimeout = time.Minute
 )
 
-// RestoreSnapshot implements api.Operator.
+// RestoreSnapshot implements api.Snapshots.
 func (s *Service) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
 	return s.Restore(ctx, Origin{}, r, o, w)
 }

@@ -8,7 +8,7 @@ import (
 	"os"
 )
 
-// SaveSnapshot implements api.Operator.
+// SaveSnapshot implements api.Snapshots.
 func (s *Service) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
 	t, err := s.replica.CurrentLeadership()
 	if err != nil {

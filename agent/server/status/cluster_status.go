@@ -21,10 +21,10 @@ import (
 // interactive, and a server that slow is unhealthy anyway.
 const statusTimeout = time.Second
 
-// statusRefresh is the maximum time that a cluster status query can block. See api.Operator.
+// statusRefresh is the maximum time that a cluster status query can block. See api.StatusReader.
 const statusRefresh = 2 * time.Second
 
-// ClusterStatus implements api.Operator. It queries the health of every server.
+// ClusterStatus implements api.StatusReader. It queries the health of every server.
 func (s *Service) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
 	out, meta, err := s.statusWithAllProblems(ctx, q)
 	if err == nil {

@@ -14,7 +14,7 @@ import (
 	"cube/internal/lib/rpc"
 )
 
-// Diagnose implements api.Doctor. Without a leader, it only checks the nodes that are connected to this server.
+// Diagnose implements api.StatusReader. Without a leader, it only checks the nodes that are connected to this server.
 func (s *Service) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.DoctorReport, error) {
 	if err := doctor.CheckNames(r.Ignore); err != nil {
 		return nil, err

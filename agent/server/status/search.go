@@ -15,7 +15,7 @@ import (
 // minSearchPrefix is the shortest ID prefix to search for. Shorter prefixes match too many IDs to be useful.
 const minSearchPrefix = 4
 
-// Search implements api.Searcher.
+// Search implements api.StatusReader.
 func (s *Service) Search(ctx context.Context, text string, q api.Query) ([]api.SearchResult, api.ReadMeta, error) {
 	text = strings.ToLower(strings.TrimSpace(text))
 	if len(text) > api.MaxSearchText {

@@ -40,7 +40,7 @@ type Config struct {
 	Dev            bool
 }
 
-// Service implements api.Searcher, api.Doctor and the cluster's status. It is safe for concurrent use.
+// Service implements api.StatusReader. It is safe for concurrent use.
 type Service struct {
 	replica    *replica.Replica
 	roster     *members.Roster

@@ -24,7 +24,7 @@ type Peer interface {
 	DeliverRefusals(ctx context.Context, r *RefusalReport) (*struct{}, error)
 	// DeliverRoutes forwards an edge's failing routes.
 	DeliverRoutes(ctx context.Context, r *RouteReport) (*struct{}, error)
-	// ServerFacts collects the server's machine facts for Doctor.Diagnose. Any server can handle this call.
+	// ServerFacts collects the server's machine facts for StatusReader.Diagnose. Any server can handle this call.
 	ServerFacts(ctx context.Context, _ *struct{}) (*api.MachineFacts, error)
 	// Clocks reads the server's clocks. Any server can handle this call.
 	Clocks(ctx context.Context, _ *struct{}) (*Clocks, error)
@@ -93,7 +93,7 @@ type SessionAnswer struct {
 
 // RestartPeer contains the server-to-server RPCs for the restart lock.
 type RestartPeer interface {
-	// GrantRestartLock forwards a RestartLocker.AcquireRestartLock call to the leader.
+	// GrantRestartLock forwards a Servers.AcquireRestartLock call to the leader.
 	GrantRestartLock(ctx context.Context, r *RestartLockRequest) (*api.RestartLock, error)
 	// Progress waits briefly for the server to apply the log up to the given index, then returns the last applied
 	// index. Any server can handle this call.

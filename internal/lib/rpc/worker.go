@@ -18,7 +18,7 @@ type Worker interface {
 	Exec(ctx context.Context, allocation api.ID, r api.ExecRequest) (io.ReadWriteCloser, error)
 	// Stats returns the machine's current load.
 	Stats(ctx context.Context) (*api.NodeLoad, error)
-	// Facts collects machine facts for Doctor.Diagnose.
+	// Facts collects machine facts for StatusReader.Diagnose.
 	Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFacts, error)
 	// Usage returns resource usage and health check status for the given allocations. Allocations that are not running
 	// or have nothing to report are omitted.
