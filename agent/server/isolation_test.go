@@ -66,18 +66,14 @@ func TestNodeAddresses(t *testing.T) {
 	})
 }
 
-func taskWith(name, image, body string) api.Submission {
-	return api.Submission{Source: fmt.Sprintf("task %q {\n image = %q\n%s\n}\n", name, image, body)}
-}
-
 func TestStaticPortsOfTenants(t *testing.T) {
 	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
 		root, eve := w.As("root"), w.Granted("eve", api.RoleCI, "blog")
 		static := func(port int) api.Submission {
-			return taskWith("blog:a", "x", fmt.Sprintf(`port "p" { static = %d }`, port))
+			return cubetest.TaskWith("blog:a", "x", fmt.Sprintf(`port "p" { static = %d }`, port))
 		}
 		expose := func(port int) api.Submission {
-			return taskWith("shop:db", "x", fmt.Sprintf("port \"p\" { to = 1 }\nexpose \"%d\" {}", port))
+			return cubetest.TaskWith("shop:db", "x", fmt.Sprintf("port \"p\" { to = 1 }\nexpose \"%d\" {}", port))
 		}
 		eve.Expect(403, "privileged port 22", "POST /v1/jobs", static(22))
 		eve.Expect(403, "privileged port 5556", "POST /v1/jobs", static(5556))
@@ -96,10 +92,10 @@ func TestPublicPortsAndMetadataNeedHost(t *testing.T) {
 	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
 		const public, metadata = `port "p" { public = true }`, "metadata = true"
 		eve, bob := w.Granted("eve", api.RoleCI, "blog"), w.Granted("bob", api.RoleCI, "default")
-		eve.Expect(403, "a public port", "POST /v1/jobs", taskWith("blog:a", "x", public))
-		bob.Expect(200, "", "POST /v1/jobs", taskWith("a", "x", public))
-		bob.Expect(403, "the metadata service", "POST /v1/jobs", taskWith("a", "x", metadata))
-		w.As("root").Expect(200, "", "POST /v1/jobs", taskWith("blog:a", "x", public+"\n"+metadata))
+		eve.Expect(403, "a public port", "POST /v1/jobs", cubetest.TaskWith("blog:a", "x", public))
+		bob.Expect(200, "", "POST /v1/jobs", cubetest.TaskWith("a", "x", public))
+		bob.Expect(403, "the metadata service", "POST /v1/jobs", cubetest.TaskWith("a", "x", metadata))
+		w.As("root").Expect(200, "", "POST /v1/jobs", cubetest.TaskWith("blog:a", "x", public+"\n"+metadata))
 	})
 }
 
@@ -111,20 +107,20 @@ func TestRegistriesOfTenants(t *testing.T) {
 		for image, status := range map[string]int{"redis": 200, "acme/app.v2:1": 200, "ghcr.io/a/b": 200,
 			"ours.test/a": 200, "evil.test/a": 403, "10.0.0.2/a": 403, "localhost/a": 403, "ghcr.io:8500/a": 403,
 			"docker.io/evil.test/a": 403, "docker.io/localhost/a": 403, "ghcr.io.evil.test/a": 403} {
-			eve.Expect(status, "", "POST /v1/jobs", taskWith("blog:a", image, ""))
+			eve.Expect(status, "", "POST /v1/jobs", cubetest.TaskWith("blog:a", image, ""))
 		}
 		eve.Expect(403, "registry block", "POST /v1/jobs",
-			taskWith("blog:a", "x", `sidecar "s" { image = "e.test/a" }`))
-		w.As("root").Expect(200, "", "POST /v1/jobs", taskWith("blog:a", "evil.test/a", ""))
+			cubetest.TaskWith("blog:a", "x", `sidecar "s" { image = "e.test/a" }`))
+		w.As("root").Expect(200, "", "POST /v1/jobs", cubetest.TaskWith("blog:a", "evil.test/a", ""))
 		w.Granted("bob", api.RoleCI, "default").Expect(403, "registry block", "POST /v1/jobs",
-			taskWith("a", "evil.test/a", ""))
+			cubetest.TaskWith("a", "evil.test/a", ""))
 	})
 }
 
 func TestFileOfSeveralNamespacesIsNotStored(t *testing.T) {
 	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
 		for other, stored := range map[string]bool{"shop:b": false, "blog:b": true} {
-			source := taskWith("blog:a", other, "").Source + taskWith(other, "x", "").Source
+			source := cubetest.TaskWith("blog:a", other, "").Source + cubetest.TaskWith(other, "x", "").Source
 			w.As("root").Expect(200, "", "POST /v1/jobs", api.Submission{Source: source})
 			if got := w.Snapshot().Job("blog:a").Source; (got != nil) != stored {
 				t.Errorf("with %s, the source is %v", other, got)

@@ -1,6 +1,7 @@
 package cubetest
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -323,4 +324,16 @@ func WantWords(t *testing.T, err error, words string) {
 	if err == nil || !strings.Contains(err.Error(), words) {
 		t.Errorf("got %v, want an error with %q", err, words)
 	}
+}
+
+// RestoreSnapshot restores a snapshot without its recovery key, and waits until s leads again.
+func (s *Server) RestoreSnapshot(snapshot []byte) {
+	s.T.Helper()
+	first := s.Replica.Leadership()
+	err := s.Snapshots.RestoreSnapshot(AsOwner(), bytes.NewReader(snapshot), api.RestoreOptions{WithoutKey: true},
+		api.WriteMeta{})
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	s.LeadsAfter(first)
 }

@@ -3,6 +3,7 @@ package cubetest
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -133,3 +134,8 @@ func (w Tenants) InstanceOf(job string) *api.Allocation {
 
 // AsOwner returns the context of a request by root on a server.
 func AsOwner() context.Context { return api.WithCaller(context.Background(), api.Caller{Owner: true}) }
+
+// TaskWith returns a file with one task, whose block also contains body.
+func TaskWith(name, image, body string) api.Submission {
+	return api.Submission{Source: fmt.Sprintf("task %q {\n image = %q\n%s\n}\n", name, image, body)}
+}
