@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"github.com/tidwall/btree"
-
 	"cube/api"
 	"cube/fsm/rowtree"
 	"cube/internal/lib/wire"
@@ -90,20 +88,20 @@ type messages struct {
 
 type allocationTables struct {
 	rows     keyedTree[api.ID, allocation]
-	bySlot   *btree.BTreeG[slotKey]
-	byNode   *btree.BTreeG[nodeKey]
+	bySlot   rowtree.Dense[slotKey]
+	byNode   rowtree.Dense[nodeKey]
 	messages rowtree.Dense[messages]
 	trackers rowtree.Dense[tracker] // see tracker.go
 	// surplus lists the slots that have too many terminal allocations. The id field in each key is 0.
-	surplus *btree.BTreeG[slotKey]
+	surplus rowtree.Dense[slotKey]
 }
 
 func newAllocationTables() allocationTables {
 	return allocationTables{
 		rows:   newKeyedTree[api.ID, allocation](),
-		bySlot: rowtree.NewBTree(slotLess), byNode: rowtree.NewBTree(nodeLess),
+		bySlot: rowtree.NewDense(slotLess), byNode: rowtree.NewDense(nodeLess),
 		messages: rowtree.NewDense(func(a, b messages) bool { return a.id < b.id }),
-		trackers: newTrackers(), surplus: rowtree.NewBTree(slotLess),
+		trackers: newTrackers(), surplus: rowtree.NewDense(slotLess),
 	}
 }
 
@@ -122,7 +120,7 @@ func (t *allocationTables) get(id api.ID) (allocation, bool) {
 
 // eachOfNode visits the node's allocations that were modified after the given index, in order of modification.
 func (t *tables) eachOfNode(node uint32, since uint64, visit func(allocation) bool) {
-	t.allocations.byNode.Ascend(nodeKey{node, since, ^api.ID(0)}, func(k nodeKey) bool {
+	rowtree.Direct(t.allocations.byNode).Ascend(nodeKey{node, since, ^api.ID(0)}, func(k nodeKey) bool {
 		if k.node != node {
 			return false
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 func (t *tables) row(a *allocation) api.AllocationRow {
@@ -83,7 +84,7 @@ func (t *tables) eachByTask(name string, visit func(allocation) bool) {
 	var tasks []uint32
 	for next := (slotKey{job: j.handle}); ; {
 		found := false
-		t.allocations.bySlot.Ascend(next, func(k slotKey) bool {
+		rowtree.Direct(t.allocations.bySlot).Ascend(next, func(k slotKey) bool {
 			if found = k.job == j.handle; found {
 				tasks = append(tasks, k.task)
 				next.task = k.task + 1
@@ -97,7 +98,7 @@ func (t *tables) eachByTask(name string, visit func(allocation) bool) {
 	slices.SortFunc(tasks, func(a, b uint32) int { return strings.Compare(t.names[a], t.names[b]) })
 	more := true
 	for _, task := range tasks {
-		t.allocations.bySlot.Ascend(slotKey{job: j.handle, task: task}, func(k slotKey) bool {
+		rowtree.Direct(t.allocations.bySlot).Ascend(slotKey{job: j.handle, task: task}, func(k slotKey) bool {
 			if k.job != j.handle || k.task != task {
 				return false
 			}

@@ -4,21 +4,19 @@ import (
 	"cmp"
 
 	"cube/fsm/rowtree"
-
-	"github.com/tidwall/btree"
 )
 
 // counterTree is a copy-on-write table for rows that change with every allocation, such as a job's counters. One log
 // entry can write the same row thousands of times. Only the first write after a Copy goes to the tree, and later ones
 // overwrite the row in place.
 type counterTree[K cmp.Ordered, T interface{ key() K }] struct {
-	rows *btree.Map[K, *T]
+	rows rowtree.Map[K, *T]
 	// unshared holds the rows that were written after the last Copy, which no snapshot can see. It may be nil.
 	unshared map[K]*T
 }
 
 func newCounterTree[K cmp.Ordered, T interface{ key() K }]() counterTree[K, T] {
-	return counterTree[K, T]{rows: btree.NewMap[K, *T](rowtree.Degree), unshared: map[K]*T{}}
+	return counterTree[K, T]{rows: rowtree.NewMap[K, *T](), unshared: map[K]*T{}}
 }
 
 // Copy returns a copy of t.

@@ -4,16 +4,14 @@ import (
 	"cmp"
 
 	"cube/fsm/rowtree"
-
-	"github.com/tidwall/btree"
 )
 
 // keyedTree is a copy-on-write table whose rows have a single key. The most frequently read tables use keyedTree
 // because it compares keys directly, whereas a rowtree.Dense copies two whole rows for every comparison.
-type keyedTree[K cmp.Ordered, T interface{ key() K }] struct{ rows *btree.Map[K, T] }
+type keyedTree[K cmp.Ordered, T interface{ key() K }] struct{ rows rowtree.Map[K, T] }
 
 func newKeyedTree[K cmp.Ordered, T interface{ key() K }]() keyedTree[K, T] {
-	return keyedTree[K, T]{btree.NewMap[K, T](rowtree.Degree)}
+	return keyedTree[K, T]{rowtree.NewMap[K, T]()}
 }
 
 func (t keyedTree[K, T]) Copy() keyedTree[K, T] { return keyedTree[K, T]{t.rows.Copy()} }

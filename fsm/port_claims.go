@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"github.com/tidwall/btree"
-
 	"cube/api"
 	"cube/fsm/rowtree"
 )
@@ -26,7 +24,7 @@ type binding struct {
 
 type portTables struct {
 	held       rowtree.Dense[heldPort]
-	bindings   *btree.BTreeG[binding]
+	bindings   rowtree.Dense[binding]
 	quarantine rowtree.Dense[quarantine]
 	expiry     rowtree.Dense[quarantine] // the quarantine rows, ordered by expiration time
 }
@@ -34,7 +32,7 @@ type portTables struct {
 func newPortTables() portTables {
 	return portTables{
 		held: rowtree.NewDense(heldLess),
-		bindings: rowtree.NewBTree(func(a, b binding) bool {
+		bindings: rowtree.NewDense(func(a, b binding) bool {
 			return a.owner < b.owner || a.owner == b.owner && a.index < b.index
 		}),
 		quarantine: rowtree.NewDense(quarantineLess),
@@ -58,7 +56,7 @@ func (t *portTables) isHeld(node uint32, port uint16) bool {
 
 func (t *portTables) of(owner api.ID) []binding {
 	var out []binding
-	t.bindings.Ascend(binding{owner: owner}, func(b binding) bool {
+	rowtree.Direct(t.bindings).Ascend(binding{owner: owner}, func(b binding) bool {
 		if b.owner != owner {
 			return false
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // AllSlots is the ServiceTarget.Slot value that selects all of a task's instances.
@@ -159,7 +160,7 @@ func (s *Snapshot) SkipsDrain(row *api.AllocationRow) bool {
 	}
 	a, _ := s.allocations.get(row.ID)
 	last := true
-	s.allocations.bySlot.Ascend(slotKey{job: a.job, task: a.task}, func(k slotKey) bool {
+	rowtree.Direct(s.allocations.bySlot).Ascend(slotKey{job: a.job, task: a.task}, func(k slotKey) bool {
 		if k.job != a.job || k.task != a.task {
 			return false
 		}

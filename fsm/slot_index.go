@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"cube/api"
+	"cube/fsm/rowtree"
 )
 
 // slotKey orders allocations by slot, oldest first. Jobs and tasks are sorted by handle, and handles differ between
@@ -29,7 +30,7 @@ func slotLess(a, b slotKey) bool {
 
 // newest returns the ID of the newest allocation in the given slot, or 0 if there is none.
 func (t *allocationTables) newest(job, task, slot uint32) (id api.ID) {
-	t.bySlot.Descend(slotKey{job, task, slot, ^api.ID(0)}, func(k slotKey) bool {
+	rowtree.Direct(t.bySlot).Descend(slotKey{job, task, slot, ^api.ID(0)}, func(k slotKey) bool {
 		if k.job == job && k.task == task && k.slot == slot {
 			id = k.id
 		}
@@ -47,7 +48,7 @@ func (t *allocationTables) markFollowed(a allocation) {
 // ofSlot returns a slot's allocations, oldest first.
 func (t *allocationTables) ofSlot(job, task, slot uint32) []allocation {
 	var out []allocation
-	t.bySlot.Ascend(slotKey{job, task, slot, 0}, func(k slotKey) bool {
+	rowtree.Direct(t.bySlot).Ascend(slotKey{job, task, slot, 0}, func(k slotKey) bool {
 		if k.job != job || k.task != task || k.slot != slot {
 			return false
 		}
@@ -60,7 +61,7 @@ func (t *allocationTables) ofSlot(job, task, slot uint32) []allocation {
 
 // eachOfJob visits the job's allocations slot by slot, oldest first. Tasks are visited in unspecified order.
 func (t *tables) eachOfJob(job uint32, visit func(allocation) bool) {
-	t.allocations.bySlot.Ascend(slotKey{job: job}, func(k slotKey) bool {
+	rowtree.Direct(t.allocations.bySlot).Ascend(slotKey{job: job}, func(k slotKey) bool {
 		if k.job != job {
 			return false
 		}

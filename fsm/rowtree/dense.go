@@ -19,6 +19,9 @@ type Dense[T any] interface {
 	// Load is like Set, but faster if the row has the highest key.
 	Load(row T) (T, bool)
 	Delete(key T) (T, bool)
+	// A hint speeds up changes that are close to the previous one.
+	SetHint(row T, hint *btree.PathHint) (T, bool)
+	DeleteHint(key T, hint *btree.PathHint) (T, bool)
 	Scan(visit func(T) bool)
 	Reverse(visit func(T) bool)
 	Ascend(first T, visit func(T) bool)
@@ -31,13 +34,13 @@ type Dense[T any] interface {
 const Degree = 32
 
 // NewDense returns an empty tree. Two rows are equal if neither is less than the other.
-func NewDense[T any](less func(a, b T) bool) Dense[T] { return dense[T]{NewBTree(less)} }
-
-// NewBTree returns the underlying kind of tree, without a lock. It is for the few tables that are used for every
-// instance: it takes path hints, and a scan allocates no closure.
-func NewBTree[T any](less func(a, b T) bool) *btree.BTreeG[T] {
-	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: Degree})
+func NewDense[T any](less func(a, b T) bool) Dense[T] {
+	return dense[T]{btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: Degree})}
 }
+
+// Direct returns the tree behind t. It is for the scans that run for every instance: through the interface, each of
+// them would allocate its closure. Never store the result in a field; see Dense.
+func Direct[T any](t Dense[T]) *btree.BTreeG[T] { return t.(dense[T]).BTreeG }
 
 type dense[T any] struct{ *btree.BTreeG[T] }
 

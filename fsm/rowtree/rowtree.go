@@ -5,17 +5,15 @@
 // each lookup. It suits tables that have large rows or are rarely used. The others should use Dense.
 package rowtree
 
-import "github.com/tidwall/btree"
-
 // Tree is an ordered set of rows. Rows are passed and returned by value. A Tree has no lock: any number of goroutines
 // may read it, as long as none calls Set, Delete or Copy.
 type Tree[T any] struct {
-	rows *btree.BTreeG[any] // holds *T; rows are shared between copies and must not be modified
+	rows Dense[any] // holds *T; rows are shared between copies and must not be modified
 }
 
 // New returns an empty tree. Two rows are equal if neither is less than the other. less must not modify its arguments.
 func New[T any](less func(a, b *T) bool) Tree[T] {
-	return Tree[T]{NewBTree(func(a, b any) bool { return less(a.(*T), b.(*T)) })}
+	return Tree[T]{NewDense(func(a, b any) bool { return less(a.(*T), b.(*T)) })}
 }
 
 // Copy returns an independent copy in constant time.
@@ -52,20 +50,20 @@ func rowOf[T any](item any, ok bool) (row T, _ bool) {
 
 // Scan visits all rows in ascending order, until visit returns false.
 func (t Tree[T]) Scan(visit func(T) bool) {
-	t.rows.Scan(func(item any) bool { return visit(*item.(*T)) })
+	scan(t.rows, func(item any) bool { return visit(*item.(*T)) })
 }
 
 // Ascend visits the rows >= first in ascending order until visit returns false.
 func (t Tree[T]) Ascend(first T, visit func(T) bool) {
 	if t.Len() > 0 {
-		t.rows.Ascend(new(first), func(item any) bool { return visit(*item.(*T)) })
+		ascend(t.rows, new(first), func(item any) bool { return visit(*item.(*T)) })
 	}
 }
 
 // Descend visits the rows <= last in descending order until visit returns false.
 func (t Tree[T]) Descend(last T, visit func(T) bool) {
 	if t.Len() > 0 {
-		t.rows.Descend(new(last), func(item any) bool { return visit(*item.(*T)) })
+		descend(t.rows, new(last), func(item any) bool { return visit(*item.(*T)) })
 	}
 }
 
@@ -78,3 +76,15 @@ func (t Tree[T]) Items() []T {
 	})
 	return all
 }
+
+// These functions keep closures on the stack. They are neither generic nor inlined, so that the B-tree is only compiled
+// here.
+
+//go:noinline
+func scan(rows Dense[any], visit func(any) bool) { Direct(rows).Scan(visit) }
+
+//go:noinline
+func ascend(rows Dense[any], first any, visit func(any) bool) { Direct(rows).Ascend(first, visit) }
+
+//go:noinline
+func descend(rows Dense[any], last any, visit func(any) bool) { Direct(rows).Descend(last, visit) }
