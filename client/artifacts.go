@@ -62,10 +62,10 @@ func (c *Client) fetchArtifacts(ctx context.Context, r *startRequest, t *api.Tas
 
 // releaseArtifacts removes the links of an ended allocation, whose directory may be kept for months.
 func (r *runner) releaseArtifacts(a *instance.Allocation) {
-	if t := r.spec(a).task(a.Task); r.c.dir == nil || t != nil && len(t.Artifacts) == 0 {
+	if t := r.spec(a).task(a.Task()); r.c.dir == nil || t != nil && len(t.Artifacts) == 0 {
 		return
 	}
-	links := artifactLinks(r.c.dir.allocation(r.text.Format(a.ID)))
+	links := artifactLinks(r.c.dir.allocation(r.text.Format(a.ID())))
 	r.ops.Go(func() { _ = dirtree.Remove(links) }) // Otherwise, they go with the directory.
 }
 

@@ -114,21 +114,21 @@ func (r *runner) applyAssignments(assignments []api.Assignment, specs []rpc.JobS
 		r.addSpec(&specs[i])
 		arrived[specs[i].Job] = true
 	}
-	for _, c := range instance.Diff(assignments, func(id api.ID) *instance.Allocation { return r.allocs[id] }) {
+	for _, c := range instance.Diff(assignments, r.allocs) {
 		r.apply(c)
 	}
 	if len(specs) == 0 {
 		return
 	}
 	for _, a := range r.allocs {
-		if !arrived[a.Job] {
+		if !arrived[a.Job()] {
 			continue
 		}
-		switch a.Stage {
+		switch a.Stage() {
 		case instance.StageExited, instance.StagePending, instance.StageCleanup:
 			r.handle(a, instance.JobArrived{})
 		case instance.StageRunning:
-			if len(a.Hooks) > 0 {
+			if len(a.Hooks()) > 0 {
 				r.handle(a, instance.JobArrived{})
 			}
 			r.markDirty(a) // start the new version's checks
@@ -141,19 +141,19 @@ func (r *runner) apply(c instance.Change) {
 	w := c.Assignment
 	a := r.allocs[w.ID]
 	if a == nil {
-		added := instance.NewAllocation(w)
-		a = &added
+		a = instance.NewAllocation(w)
 		r.allocs[w.ID] = a
 	}
 	r.fillFromSpec(a)
-	seq := a.Status.Seq
+	seq := a.Status().Seq
 	now := time.Now()
-	if resend := a.Apply(c, r.policy(a), now); resend {
+	instance.Step(a, c, r.policy(a), now)
+	if c.Resend() {
 		r.out.put(a.Report(), now)
 	}
 	r.fillFromSpec(a) // the job version may have changed
-	if a.Stage == instance.StageUnknown && r.driverListed(a) {
-		a.Reattach(a.Driver, nil, r.policy, time.Now())
+	if a.Stage() == instance.StageUnknown && r.driverListed(a) {
+		r.reattach(a, a.Driver(), nil)
 	}
 	r.changed(a, seq)
 }
@@ -162,9 +162,7 @@ func (r *runner) apply(c instance.Change) {
 // nodes with many instances.
 func (r *runner) fillFromSpec(a *instance.Allocation) {
 	sp := r.spec(a)
-	if t := sp.task(a.Task); t != nil {
-		a.Job = sp.job.Name
-		a.Task = t.Name
-		a.Driver = t.Driver
+	if t := sp.task(a.Task()); t != nil {
+		note(a, instance.TaskFound{Job: sp.job.Name, Task: t.Name, Driver: t.Driver})
 	}
 }

@@ -220,7 +220,7 @@ func (c *Client) HasContainers() bool {
 		return true
 	}
 	for _, a := range c.runner.allocs {
-		if (a.Driver == api.DefaultDriver || len(a.Ports) > 0 || api.TraitsOf(a.Driver).Sandboxed) && !a.Ended() {
+		if (a.Driver() == api.DefaultDriver || len(a.Ports()) > 0 || api.TraitsOf(a.Driver()).Sandboxed) && !a.Ended() {
 			return true
 		}
 	}

@@ -39,24 +39,24 @@ func (r *runner) advanceConsole(a *instance.Allocation, now time.Time) {
 	if !r.isConsole(a) {
 		return
 	}
-	c := r.consoles[a.ID]
+	c := r.consoles[a.ID()]
 	if a.Ended() {
 		if c != nil {
-			c.ended <- consoleExit{a.Status, a.StopReason != "", r.policy(a).Memory}
-			delete(r.consoles, a.ID)
+			c.ended <- consoleExit{a.Status(), a.StopReason() != "", r.policy(a).Memory}
+			delete(r.consoles, a.ID())
 		}
 		return
 	}
 	if c == nil {
 		c = &console{deadline: now, ended: make(chan consoleExit, 1)}
-		if a.Status.Phase == api.PhasePending { // Otherwise, it is from before the agent restarted.
+		if a.Status().Phase == api.PhasePending { // Otherwise, it is from before the agent restarted.
 			c.deadline = now.Add(attachTimeout)
 		}
-		r.consoles[a.ID] = c
-		r.notifyWatchers(a.ID)
+		r.consoles[a.ID()] = c
+		r.notifyWatchers(a.ID())
 	}
 	switch {
-	case c.session != nil || a.StopReason != "":
+	case c.session != nil || a.StopReason() != "":
 	case now.Before(c.deadline):
 		r.wakeAt(a, c.deadline)
 	default:
@@ -86,7 +86,7 @@ func (r *runner) attach(ctx context.Context, id api.ID, session *driver.Console)
 		var changed chan struct{}
 		failure := r.postAndWait(ctx, func() {
 			switch a, c := r.allocs[id], r.consoles[id]; {
-			case a != nil && (a.Ended() || a.StopReason != ""), c != nil && c.session != nil:
+			case a != nil && (a.Ended() || a.StopReason() != ""), c != nil && c.session != nil:
 				err = api.Errorf(api.CodeConflict, "the container has already been used or stopped")
 			case c != nil:
 				c.session, ended = session, c.ended

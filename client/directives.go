@@ -22,8 +22,8 @@ func (r *runner) inventory() []rpc.InventoryItem {
 	var out []rpc.InventoryItem
 	for _, a := range r.allocs {
 		if !a.Ended() {
-			out = append(out, rpc.InventoryItem{ID: a.ID, Version: a.Version, Restarts: a.Status.Restarts,
-				Phase: a.Status.Phase})
+			out = append(out, rpc.InventoryItem{ID: a.ID(), Version: a.Version(), Restarts: a.Status().Restarts,
+				Phase: a.Status().Phase})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b rpc.InventoryItem) int { return cmp.Compare(a.ID, b.ID) })
@@ -41,21 +41,23 @@ func (r *runner) applyDirectives(items []rpc.InventoryItem, directives []api.Dir
 		if a == nil {
 			continue
 		}
-		seq := a.Status.Seq
-		*a = instance.ApplyDirective(*a, directives[i], r.policy(a), restored, time.Now(), r.c.cfg.Tuning.OrphanAfter)
+		seq := a.Status().Seq
+		directed := instance.Directed{Directive: directives[i], Restored: restored,
+			OrphanAfter: r.c.cfg.Tuning.OrphanAfter}
+		instance.Step(a, directed, r.policy(a), time.Now())
 		if a.IsOrphan() && slices.ContainsFunc(r.volumesOf(a), writesAlone) {
 			// The servers take its volume for idle, so they could start a second writer on another copy.
-			a.OrphanDeadline = time.Now()
-			r.pending.allocs[a.ID] = struct{}{}
+			instance.Step(a, instance.OrphanExpired{}, nil, time.Now())
+			r.pending.allocs[a.ID()] = struct{}{}
 		}
-		if a.StopReason != "" && !a.Ended() {
+		if a.StopReason() != "" && !a.Ended() {
 			if directives[i] != api.DirectiveShutdown {
 				// The node is not ready until this instance has stopped. Graceful shutdowns are exempt because their
 				// resources are still reserved.
-				r.pending.allocs[a.ID] = struct{}{}
+				r.pending.allocs[a.ID()] = struct{}{}
 			}
-			r.log.Info("stopping instance", "instance", api.InstanceName(a.Job, a.Task, a.Slot), "allocation",
-				r.text.Format(a.ID), "reason", wording.Reason(a.StopReason))
+			r.log.Info("stopping instance", "instance", api.InstanceName(a.Job(), a.Task(), a.Slot()), "allocation",
+				r.text.Format(a.ID()), "reason", wording.Reason(a.StopReason()))
 		}
 		r.changed(a, seq)
 	}

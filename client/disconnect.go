@@ -49,7 +49,7 @@ func (l *link) reconnected() {
 
 func (r *runner) disconnected(since time.Time) {
 	for _, a := range r.allocs {
-		a.Disconnected = since
+		note(a, instance.Disconnected{Since: since})
 		r.markDirty(a)
 	}
 }
@@ -61,6 +61,6 @@ func (r *runner) reconnected() {
 		if at := a.DisconnectDeadline(r.policy(a)); !at.IsZero() && !time.Now().Before(at) {
 			r.handle(a, instance.Tick{})
 		}
-		a.Disconnected = time.Time{}
+		note(a, instance.Disconnected{})
 	}
 }

@@ -75,20 +75,20 @@ func (r *runner) diskAreas(use driver.DiskUse) (areas []diskArea) {
 		if !known || area.path == "" {
 			i = len(areas)
 			positions[area.path] = i
-			area.namespace = api.NamespaceOf(a.Job)
+			area.namespace = api.NamespaceOf(a.Job())
 			areas = append(areas, area)
 		}
 		if !a.Ended() {
-			areas[i].writers = append(areas[i].writers, a.ID)
+			areas[i].writers = append(areas[i].writers, a.ID())
 		}
 	}
 	for _, a := range r.allocs {
-		add(a, diskArea{scratch: true, bytes: use.Layers[a.ID]})
+		add(a, diskArea{scratch: true, bytes: use.Layers[a.ID()]})
 		for _, path := range use.ImageVolumes[a.ImageVolumeOwner()] {
 			add(a, diskArea{path: path})
 		}
-		if t := r.spec(a).task(a.Task); t != nil && t.EphemeralDisk != nil {
-			add(a, diskArea{path: migrate.DataDir(r.c.dir.allocation(r.text.Format(a.ID))), scratch: !t.Sticky()})
+		if t := r.spec(a).task(a.Task()); t != nil && t.EphemeralDisk != nil {
+			add(a, diskArea{path: migrate.DataDir(r.c.dir.allocation(r.text.Format(a.ID()))), scratch: !t.Sticky()})
 		}
 	}
 	for _, v := range r.c.describe().Volumes {
@@ -111,14 +111,14 @@ func (r *runner) volumeArea(v api.NodeVolume) diskArea {
 	}
 	writes := func(w api.VolumeRequest) bool { return w.Source == v.Name && !w.Reads() }
 	for _, a := range r.allocs {
-		if t := r.spec(a).task(a.Task); t == nil || a.Ended() || !slices.ContainsFunc(t.Volumes, writes) {
+		if t := r.spec(a).task(a.Task()); t == nil || a.Ended() || !slices.ContainsFunc(t.Volumes, writes) {
 			continue
 		}
-		if len(area.writers) > 0 && area.namespace != api.NamespaceOf(a.Job) {
+		if len(area.writers) > 0 && area.namespace != api.NamespaceOf(a.Job()) {
 			return diskArea{}
 		}
-		area.namespace = api.NamespaceOf(a.Job)
-		area.writers = append(area.writers, a.ID)
+		area.namespace = api.NamespaceOf(a.Job())
+		area.writers = append(area.writers, a.ID())
 	}
 	return area
 }

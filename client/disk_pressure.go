@@ -168,22 +168,22 @@ func (c *Client) relieveDisk(ctx context.Context, p *diskPressure, d diskSpace, 
 // evict stops all of an allocation's containers, including those that are already taking their time to stop.
 func (r *runner) evict(id api.ID, event instance.Evicted) {
 	a := r.allocs[id]
-	if a == nil || r.drivers[a.Driver] == nil {
+	if a == nil || r.drivers[a.Driver()] == nil {
 		return
 	}
-	if a.Stage == instance.StageRunning {
-		r.log.Warn("stopping instance", "instance", api.InstanceName(a.Job, a.Task, a.Slot),
+	if a.Stage() == instance.StageRunning {
+		r.log.Warn("stopping instance", "instance", api.InstanceName(a.Job(), a.Task(), a.Slot()),
 			"reason", wording.Reason(event.Reason))
 	}
 	var handles []driver.Handle
-	for _, m := range append([]instance.Allocation{*a}, a.Hooks...) {
-		handles = append(handles, m.Old...)
+	for _, m := range a.Containers() {
+		handles = append(handles, m.Old()...)
 		if m.HasInstance() {
-			handles = append(handles, m.Instance)
+			handles = append(handles, m.Instance())
 		}
 	}
 	r.handle(a, event)
-	d := r.drivers[a.Driver]
+	d := r.drivers[a.Driver()]
 	killSignal, _ := r.killSettings(a)
 	for _, h := range handles {
 		// The regular stop, which runs at the same time, reports errors and retries.

@@ -14,7 +14,7 @@ import (
 )
 
 // markDirty queues the allocation for the next call to advanceAll.
-func (r *runner) markDirty(a *instance.Allocation) { r.dirty = append(r.dirty, a.ID) }
+func (r *runner) markDirty(a *instance.Allocation) { r.dirty = append(r.dirty, a.ID()) }
 
 // advanceAll issues pending driver calls for all dirty allocations. It loops until none are dirty, since a call may
 // dirty its allocation again. The run loop calls advanceAll after each posted function.
@@ -34,18 +34,18 @@ func (r *runner) advanceAll() {
 func (r *runner) advance(a *instance.Allocation) {
 	now := time.Now()
 	p := r.policy(a)
-	due, wake := a.DueChecks(p, now)
-	for _, check := range due {
+	probes := instance.Step(a, instance.ScheduleChecks{}, p, now)
+	for _, check := range probes.Due {
 		r.probe(a, check)
 	}
-	r.wakeAt(a, wake)
+	r.wakeAt(a, probes.Next)
 	r.wakeAt(a, a.Deadline(p))
 	r.advanceInputs(a, p, now)
 	r.advanceDrain(a, now)
 	r.advanceConsole(a, now)
 	r.advanceOutage(a, now)
 	r.advanceOffline(a, p, now)
-	mayStart := r.mayStart(a) && (!r.isConsole(a) || r.sessionOf(a.ID) != nil)
+	mayStart := r.mayStart(a) && (!r.isConsole(a) || r.sessionOf(a.ID()) != nil)
 	if mayStart && a.OnOldAddress(p, r.c.describe().PortAddress()) {
 		r.handle(a, instance.AddressChanged{To: r.c.describe().PortAddress()})
 		return
@@ -53,9 +53,8 @@ func (r *runner) advance(a *instance.Allocation) {
 	if r.call(a, a, p, now, mayStart) {
 		return
 	}
-	for i := range a.Hooks {
-		h := &a.Hooks[i]
-		r.wakeAt(a, h.Deadline(p.Hook(h.Part)))
+	for _, h := range a.Hooks() {
+		r.wakeAt(a, h.Deadline(p.Hook(h.Part())))
 		if r.call(a, h, p, now, mayStart) {
 			return
 		}
@@ -63,8 +62,8 @@ func (r *runner) advance(a *instance.Allocation) {
 }
 
 // call starts the next driver call for m, which is either the allocation itself or one of its hooks. It returns true if
-// the allocation may have changed. In that case, the allocation has been marked dirty, and any pointers to its hooks
-// are no longer valid.
+// the allocation may have changed. In that case, the allocation has been marked dirty, and any copies of its hooks
+// are out of date.
 func (r *runner) call(a, m *instance.Allocation, p *instance.Policy, now time.Time, mayStart bool) (changed bool) {
 	do, wake := a.NextCall(m, p, now, mayStart)
 	if do == instance.OpNone {
@@ -91,22 +90,23 @@ func (r *runner) call(a, m *instance.Allocation, p *instance.Policy, now time.Ti
 			return true
 		}
 	}
-	d := r.drivers[a.Driver]
+	d := r.drivers[a.Driver()]
 	if d == nil {
 		r.failWithoutDriver(m, do)
 		return true
 	}
-	if _, keeps := d.Driver.(driver.ImageVolumes); keeps && do == instance.OpStart && a.ImageVolumesOf == 0 {
-		if a.ImageVolumesOf = r.imageVolumesFor(a); a.ImageVolumesOf == 0 {
+	if _, keeps := d.Driver.(driver.ImageVolumes); keeps && do == instance.OpStart && a.ImageVolumesOf() == 0 {
+		note(a, instance.ImageVolumesChosen{Owner: r.imageVolumesFor(a)})
+		if a.ImageVolumesOf() == 0 {
 			r.wakeAt(a, now.Add(predecessorPoll))
 			return false
 		}
-		if use := r.inheritedUse(a); use > a.Status.ImageVolumes {
-			r.setImageVolumes(a.ID, use)
+		if use := r.inheritedUse(a); use > a.Status().ImageVolumes {
+			r.setImageVolumes(a.ID(), use)
 			return true
 		}
 	}
-	if !enter(d.gate(do), m) {
+	if !enter(d.gate(do), a, m) {
 		return false // the gate is full, so m has been queued
 	}
 	switch do {
@@ -123,7 +123,7 @@ func (r *runner) call(a, m *instance.Allocation, p *instance.Policy, now time.Ti
 
 // failWithoutDriver fails a call for an allocation whose driver is not enabled.
 func (r *runner) failWithoutDriver(a *instance.Allocation, do instance.Op) {
-	err := fmt.Errorf("driver %q is not enabled on this node", a.Driver)
+	err := fmt.Errorf("driver %q is not enabled on this node", a.Driver())
 	ref := a.Ref()
 	switch do {
 	case instance.OpStart:
@@ -132,22 +132,21 @@ func (r *runner) failWithoutDriver(a *instance.Allocation, do instance.Op) {
 	case instance.OpStop:
 		r.send(ref, instance.Stopped{Err: err})
 	case instance.OpRemove:
-		r.send(ref, instance.Removed{Handle: a.Old[0], Err: err})
+		r.send(ref, instance.Removed{Handle: a.Old()[0], Err: err})
 	}
 }
 
 // inBackground runs f, which calls a driver, in a separate goroutine. f returns the resulting event.
 func (r *runner) inBackground(ref instance.Ref, d *managedDriver, do instance.Op, f func() (event instance.Event)) {
-	subject := r.find(ref)
-	subject.Busy = do
-	job := subject.Job
+	note(r.allocs[ref.ID], instance.Calling{Ref: ref, Op: do})
+	job := r.find(ref).Job()
 	r.ops.Go(func() {
 		background.GrowStack()
 		event := f()
 		r.post(func() {
 			delete(r.cancels, ref)
-			if a := r.find(ref); a != nil {
-				a.Busy = instance.OpNone
+			if a := r.allocs[ref.ID]; a != nil {
+				note(a, instance.Calling{Ref: ref, Op: instance.OpNone})
 			}
 			r.send(ref, event)
 			d.gate(do).leave(job)
@@ -162,15 +161,16 @@ func (r *runner) start(a *instance.Allocation, d *managedDriver) {
 	ctx, cancel := context.WithCancel(r.calls)
 	r.cancels[ref] = cancel
 	// Pass copies to the background call, because the runner may modify the originals while the call is in progress.
-	main := *r.allocs[ref.ID]
+	a = r.allocs[ref.ID]
+	main := a.State()
 	subject := &main
 	if ref.Part != "" {
-		subject = new(*r.find(ref))
+		subject = new(r.find(ref).State())
 	}
 	request := startRequest{
-		main: &main, instance: subject, spec: r.spec(&main), driver: d.Driver,
+		main: &main, instance: subject, spec: r.spec(a), driver: d.Driver,
 		id: r.text.Format(ref.ID), inputs: r.inputs[ref.ID], progress: r.progress(ref),
-		predecessors: r.predecessors(&main),
+		predecessors: r.predecessors(a),
 		console:      r.sessionOf(ref.ID),
 	}
 	if request.inputs != nil {
@@ -207,8 +207,8 @@ func (r *runner) cancelObsolete(a *instance.Allocation) {
 	if cancel == nil {
 		return
 	}
-	if a.Stage == instance.StageStopping && a.Busy == instance.OpStart ||
-		a.Stage != instance.StagePending && a.Data == instance.DataFetching {
+	if a.Stage() == instance.StageStopping && a.Busy() == instance.OpStart ||
+		a.Stage() != instance.StagePending && a.Data() == instance.DataFetching {
 		cancel()
 	}
 }
@@ -226,7 +226,7 @@ func (r *runner) progress(ref instance.Ref) driver.Progress {
 			return
 		}
 		r.post(func() {
-			if a := r.find(ref); a != nil && (a.Busy == instance.OpStart || a.Data == instance.DataFetching) {
+			if a := r.find(ref); a != nil && (a.Busy() == instance.OpStart || a.Data() == instance.DataFetching) {
 				r.send(ref, instance.Progress{Message: instance.TextReason(api.ReasonProgress, message)})
 			}
 		})

@@ -81,9 +81,9 @@ func (r *runner) beginOutage(d *managedDriver, cause error) {
 	wake(d.failed)
 	used := d.listed
 	for _, a := range r.allocs {
-		if a.Driver == d.Name() {
+		if a.Driver() == d.Name() {
 			used = true
-			r.changed(a, a.Status.Seq)
+			r.changed(a, a.Status().Seq)
 		}
 	}
 	if used { // Otherwise, the machine may be meant to run without this engine.
@@ -103,7 +103,7 @@ func (r *runner) endOutage(d *managedDriver, found []driver.Instance, at time.Ti
 	r.log.Info("the driver is back", "driver", d.Name())
 	instances := byAllocation(found)
 	for id, a := range r.allocs {
-		if a.Driver == d.Name() {
+		if a.Driver() == d.Name() {
 			r.handle(a, instance.EngineBack{Found: instances[id], At: at})
 		}
 	}
@@ -112,12 +112,12 @@ func (r *runner) endOutage(d *managedDriver, found []driver.Instance, at time.Ti
 
 // advanceOutage looks for an instance whose engine is down. Its checks go on as well, except for commands.
 func (r *runner) advanceOutage(a *instance.Allocation, now time.Time) {
-	if a.Outage == instance.OutageNone || !a.HasInstance() {
+	if a.Outage() == instance.OutageNone || !a.HasInstance() {
 		return
 	}
-	if d := r.drivers[a.Driver]; d != nil && d.engine != nil && !now.Before(a.SightAt) {
-		a.SightAt = now.Add(outageInterval)
-		handle, ports := a.Instance, a.Ports
+	if d := r.drivers[a.Driver()]; d != nil && d.engine != nil && !now.Before(a.SightAt()) {
+		note(a, instance.Sighting{Next: now.Add(outageInterval)})
+		handle, ports := a.Instance(), a.Ports()
 		r.ops.Go(func() {
 			// The agent can't see the processes of an engine on another machine, or from inside a container.
 			alive := d.engine.Alive(handle)
@@ -131,8 +131,8 @@ func (r *runner) advanceOutage(a *instance.Allocation, now time.Time) {
 			})
 		})
 	}
-	if a.SightAt.After(now) {
-		r.wakeAt(a, a.SightAt)
+	if a.SightAt().After(now) {
+		r.wakeAt(a, a.SightAt())
 	}
 }
 

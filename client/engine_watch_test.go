@@ -95,18 +95,6 @@ func TestTimersIgnoreTheWallClock(t *testing.T) {
 	}
 }
 
-func TestStartTimeFollowsClockBack(t *testing.T) {
-	now := time.Now()
-	a := instance.Allocation{Stage: instance.StageRunning,
-		Status: api.AllocationStatus{Phase: api.PhaseRunning, StartedAt: now.Add(5 * time.Hour).UnixMilli()}}
-	j := job(nil)
-	p := instance.NewPolicy(j, j.Tasks[0], false)
-	a = instance.Step(a, instance.Tick{}, p, now)
-	if a = instance.Step(a, instance.Tick{}, p, now.Add(time.Minute)); a.Status.Health != api.HealthHealthy {
-		t.Errorf("a minute after the clock was set back: %+v", a.Status)
-	}
-}
-
 func TestClientSaysWhatWaitsForAServer(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.up()

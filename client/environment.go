@@ -29,7 +29,7 @@ func nodeAddress(n *api.Node, driver string) string {
 }
 
 // environment returns the allocation's CUBE_* environment variables. id is the user-facing allocation ID.
-func environment(a *instance.Allocation, t *api.Task, n *api.Node, id string) map[string]string {
+func environment(a *instance.State, t *api.Task, n *api.Node, id string) map[string]string {
 	env := map[string]string{
 		"CUBE_ALLOC_ID":    id,
 		"CUBE_ALLOC_NAME":  api.InstanceName(a.Job, a.Task, a.Slot),
@@ -78,7 +78,7 @@ func environment(a *instance.Allocation, t *api.Task, n *api.Node, id string) ma
 
 // runtimeEnv returns all variables that Cube sets for a container, and the mounts from its allocation directory.
 func runtimeEnv(
-	j *api.Job, a *instance.Allocation, t *api.Task, p placement,
+	j *api.Job, a *instance.State, t *api.Task, p placement,
 ) (env map[string]string, dirs []driver.Volume) {
 	env = environment(a, t, p.node, p.id)
 	maps.Copy(env, j.DispatchEnv())

@@ -90,14 +90,14 @@ func (d *managedDriver) gate(do instance.Op) *gate[api.ID] {
 	return &d.stops
 }
 
-// enter is like g.take, but queues the allocation if there is no room.
-func enter(g *gate[api.ID], a *instance.Allocation) bool {
-	if g.take(a.Job) {
+// enter is like g.take, but queues the allocation if there is no room for m, which is a or one of its hooks.
+func enter(g *gate[api.ID], a, m *instance.Allocation) bool {
+	if g.take(a.Job()) {
 		return true
 	}
-	if !a.Queued {
-		a.Queued = true
-		g.enqueue(a.Job, a.ID)
+	if !m.Queued() {
+		note(a, instance.Queued{Ref: m.Ref()})
+		g.enqueue(a.Job(), a.ID())
 	}
 	return false
 }
@@ -120,10 +120,7 @@ func (r *runner) wakeNext(g *gate[api.ID]) (woken bool) {
 		return false
 	}
 	if a := r.allocs[id]; a != nil {
-		a.Queued = false
-		for i := range a.Hooks {
-			a.Hooks[i].Queued = false
-		}
+		note(a, instance.Dequeued{})
 		r.markDirty(a)
 	}
 	return true

@@ -35,11 +35,11 @@ func (c *Client) findImageVolumes(ctx context.Context) {
 
 func (r *runner) foundImageVolumes(owners []api.ID) {
 	for _, a := range r.allocs {
-		if a.Ended() || a.Status.ImageVolumes != api.ImageVolumesNone {
+		if a.Ended() || a.Status().ImageVolumes != api.ImageVolumesNone {
 			continue
 		}
 		if p := r.policy(a); p != nil && !p.Batch && slices.Contains(owners, a.ImageVolumeOwner()) {
-			r.setImageVolumes(a.ID, api.ImageVolumesUnchecked)
+			r.setImageVolumes(a.ID(), api.ImageVolumesUnchecked)
 		}
 	}
 }
@@ -71,10 +71,10 @@ func (c *Client) checkImageVolumes(ctx context.Context) {
 
 func (r *runner) imageVolumesToCheck(writtenToo bool) (ids []api.ID) {
 	for _, a := range r.allocs {
-		use := a.Status.ImageVolumes
-		if !a.Ended() && a.Outage == instance.OutageNone && use != api.ImageVolumesNone &&
+		use := a.Status().ImageVolumes
+		if !a.Ended() && a.Outage() == instance.OutageNone && use != api.ImageVolumesNone &&
 			(writtenToo || use != api.ImageVolumesWritten) {
-			ids = append(ids, a.ID)
+			ids = append(ids, a.ID())
 		}
 	}
 	return ids
@@ -83,16 +83,16 @@ func (r *runner) imageVolumesToCheck(writtenToo bool) (ids []api.ID) {
 // inheritedUse returns what is known about the image volumes that a has just taken over, if any. It may fail before
 // the next check.
 func (r *runner) inheritedUse(a *instance.Allocation) api.ImageVolumeUse {
-	if a.ImageVolumesOf == a.ID {
+	if a.ImageVolumesOf() == a.ID() {
 		return api.ImageVolumesNone
 	}
-	return r.endedInSlot(a)[0].Status.ImageVolumes
+	return r.endedInSlot(a)[0].Status().ImageVolumes
 }
 
 func (r *runner) setImageVolumes(id api.ID, use api.ImageVolumeUse) {
 	if a := r.allocs[id]; a != nil {
-		seq := a.Status.Seq
-		if a.SetImageVolumes(use); a.Status.Seq != seq {
+		seq := a.Status().Seq
+		if note(a, instance.ImageVolumesSeen{Use: use}); a.Status().Seq != seq {
 			r.changed(a, seq)
 		}
 	}

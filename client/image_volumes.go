@@ -71,42 +71,42 @@ func (c *Client) ImageData(ctx context.Context, allocations []api.ID) ([]api.Ima
 func (r *runner) imageVolumesFor(a *instance.Allocation) api.ID {
 	j := r.spec(a).job
 	if j == nil || j.Type.Completes() || a.EverStarted() {
-		return a.ID
+		return a.ID()
 	}
 	continues := func(o *instance.Allocation) bool {
-		return o.Version == a.Version || j.RenewsWithData(a.Task, a.Slot, o.Version)
+		return o.Version() == a.Version() || j.RenewsWithData(a.Task(), a.Slot(), o.Version())
 	}
 	for _, o := range r.allocs {
 		switch {
-		case o.ID >= a.ID || !o.SameSlot(a) || o.Ended():
-		case o.StopReason != "" && continues(o):
+		case o.ID() >= a.ID() || !o.SameSlot(a) || o.Ended():
+		case o.StopReason() != "" && continues(o):
 			return 0
 		default: // The two run side by side.
-			return a.ID
+			return a.ID()
 		}
 	}
 	if ended := r.endedInSlot(a); len(ended) > 0 && continues(ended[0]) {
 		return ended[0].ImageVolumeOwner()
 	}
-	return a.ID
+	return a.ID()
 }
 
 // endedInSlot returns the slot's ended allocations that may have left data on this node, the last one to end first.
 func (r *runner) endedInSlot(a *instance.Allocation) (ended []*instance.Allocation) {
 	for _, o := range r.allocs {
-		if o.Ended() && o.SameSlot(a) && (o.Status.StartedAt > 0 || o.ImageVolumeOwner() != o.ID) {
+		if o.Ended() && o.SameSlot(a) && (o.Status().StartedAt > 0 || o.ImageVolumeOwner() != o.ID()) {
 			ended = append(ended, o)
 		}
 	}
 	slices.SortFunc(ended, func(x, y *instance.Allocation) int {
-		return cmp.Or(cmp.Compare(y.Status.FinishedAt, x.Status.FinishedAt), cmp.Compare(y.ID, x.ID))
+		return cmp.Or(cmp.Compare(y.Status().FinishedAt, x.Status().FinishedAt), cmp.Compare(y.ID(), x.ID()))
 	})
 	return ended
 }
 
 // predecessors returns the value for driver.Config.Previous.
 func (r *runner) predecessors(a *instance.Allocation) (ids []api.ID) {
-	if t := r.spec(a).task(a.Task); t == nil || len(t.Volumes) == 0 {
+	if t := r.spec(a).task(a.Task()); t == nil || len(t.Volumes) == 0 {
 		return nil // only volumes take over data
 	}
 	for _, o := range r.endedInSlot(a) {
@@ -146,8 +146,8 @@ func (r *runner) expiredVolumes(owners []api.ID, before map[api.ID]time.Time,
 	unused = map[api.ID]time.Time{}
 	used := map[api.ID]bool{}
 	for _, a := range r.allocs {
-		awaitsRetry := a.Status.Phase == api.PhaseFailed && a.Status.ImageVolumes == api.ImageVolumesWritten &&
-			now.Sub(time.UnixMilli(a.Status.FinishedAt)) < failedDataRetention
+		awaitsRetry := a.Status().Phase == api.PhaseFailed && a.Status().ImageVolumes == api.ImageVolumesWritten &&
+			now.Sub(time.UnixMilli(a.Status().FinishedAt)) < failedDataRetention
 		if !a.Ended() || awaitsRetry {
 			used[a.ImageVolumeOwner()] = true
 		}

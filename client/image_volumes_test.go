@@ -12,9 +12,9 @@ import (
 func TestImageVolumesExpire(t *testing.T) {
 	const waiting, ended, forgotten, inherited, heir = 1, 2, 3, 4, 5
 	r := &runner{allocs: map[api.ID]*instance.Allocation{
-		waiting: {ID: waiting, Stage: instance.StagePending},
-		ended:   {ID: ended, Stage: instance.StageTerminal},
-		heir:    {ID: heir, Stage: instance.StageRunning, ImageVolumesOf: inherited},
+		waiting: instance.Restore(instance.State{ID: waiting, Stage: instance.StagePending}),
+		ended:   instance.Restore(instance.State{ID: ended, Stage: instance.StageTerminal}),
+		heir:    instance.Restore(instance.State{ID: heir, Stage: instance.StageRunning, ImageVolumesOf: inherited}),
 	}}
 	owners := []api.ID{waiting, ended, forgotten, inherited}
 	expired, unused := r.expiredVolumes(owners, nil, at(0))
@@ -49,14 +49,16 @@ func TestReplacementGetsImageVolumes(t *testing.T) {
 	} {
 		j := &api.Job{Type: api.JobService,
 			Restarted: &api.Restarted{Renewals: []api.Renewal{{Before: 2, KeepData: c.keepData}}}}
-		r := &runner{specs: map[specKey]*spec{{Version: 2}: {job: j}}, allocs: map[api.ID]*instance.Allocation{
-			old: {ID: old, Stage: c.stage, ImageVolumesOf: first,
-				Assigned: instance.Assigned{Version: c.version, Slot: c.slot}},
-			next: {ID: next, Stage: instance.StagePending, Assigned: instance.Assigned{Version: 2}},
-		}}
+		before := instance.State{ID: old, Stage: c.stage, ImageVolumesOf: first,
+			Assigned: instance.Assigned{Version: c.version, Slot: c.slot}}
 		if c.stage == instance.StageStopping {
-			r.allocs[old].StopReason = api.NewReason(api.ReasonStopped)
+			before.StopReason = api.NewReason(api.ReasonStopped)
 		}
+		r := &runner{specs: map[specKey]*spec{{Version: 2}: {job: j}}, allocs: map[api.ID]*instance.Allocation{
+			old:  instance.Restore(before),
+			next: instance.Restore(instance.State{ID: next, Assigned: instance.Assigned{Version: 2}}),
+		}}
+
 		if got := r.imageVolumesFor(r.allocs[next]); got != c.want {
 			t.Errorf("%s: got the volumes of %d, want %d", name, got, c.want)
 		}

@@ -30,26 +30,26 @@ const refreshRetry = 10 * time.Second
 
 // advanceInputs keeps the files of a running allocation up to date and deletes them once it has ended.
 func (r *runner) advanceInputs(a *instance.Allocation, p *instance.Policy, now time.Time) {
-	s, needed := r.inputs[a.ID], p != nil && p.HasInputs
+	s, needed := r.inputs[a.ID()], p != nil && p.HasInputs
 	if s == nil {
 		if !needed || a.Ended() {
 			return
 		}
 		s = &inputState{}
-		r.inputs[a.ID] = s
+		r.inputs[a.ID()] = s
 	}
 	switch {
 	case a.Ended() && s.cancel != nil:
 		s.cancel()
 	case a.Ended():
-		r.removeFiles(a.ID)
+		r.removeFiles(a.ID())
 	case !needed || s.cancel != nil:
 	case !r.registered:
-		if a.Stage == instance.StagePending && !s.waiting && r.spec(a).task(a.Task).Confidential() {
+		if a.Stage() == instance.StagePending && !s.waiting && r.spec(a).task(a.Task()).Confidential() {
 			s.waiting = true
-			r.c.logWaitingForSecrets(a, errNotConnected)
+			r.c.logWaitingForSecrets(new(a.State()), errNotConnected)
 		}
-	case !a.Settled() || s.version == a.Version && s.node == r.c.describe():
+	case !a.Settled() || s.version == a.Version() && s.node == r.c.describe():
 	case now.Before(s.retryAt):
 		r.wakeAt(a, s.retryAt)
 	default:
@@ -67,17 +67,17 @@ func (r *runner) checkTemplates() {
 
 // refresh re-renders the files for the allocation's running containers and applies each file's change mode.
 func (r *runner) refresh(a *instance.Allocation, s *inputState) {
-	d := r.drivers[a.Driver]
+	d := r.drivers[a.Driver()]
 	if d == nil {
 		return
 	}
 	ctx, cancel := context.WithCancel(r.calls)
 	s.cancel = cancel
-	s.version = a.Version
+	s.version = a.Version()
 	s.node = r.c.describe()
-	main := *a
-	containers := append([]instance.Allocation{main}, a.Hooks...)
-	request := startRequest{main: &main, spec: r.spec(a), driver: d.Driver, id: r.text.Format(a.ID), inputs: s,
+	main := a.State()
+	containers := append([]instance.State{main}, main.Hooks...)
+	request := startRequest{main: &main, spec: r.spec(a), driver: d.Driver, id: r.text.Format(a.ID()), inputs: s,
 		progress: func(string) {}}
 	r.ops.Go(func() {
 		defer cancel()
@@ -110,7 +110,7 @@ func (r *runner) refresh(a *instance.Allocation, s *inputState) {
 
 // refreshFiles updates the files of the running containers. If a file can only be changed by restarting the instance,
 // refreshFiles returns its path.
-func (c *Client) refreshFiles(ctx context.Context, r startRequest, containers []instance.Allocation) (string, error) {
+func (c *Client) refreshFiles(ctx context.Context, r startRequest, containers []instance.State) (string, error) {
 	t, dir := r.spec.task(r.main.Task), ""
 	if c.dir != nil {
 		dir = c.dir.allocation(r.id)

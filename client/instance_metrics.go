@@ -81,9 +81,9 @@ type meteredInstance struct {
 func (r *runner) meteredInstances() (out []meteredInstance) {
 	for _, a := range r.allocs {
 		spec := r.spec(a)
-		if task := spec.task(a.Task); task != nil && !a.Ended() {
-			out = append(out, meteredInstance{id: a.ID, name: SlotName{cmp.Or(spec.job.Parent, a.Job), a.Task, a.Slot},
-				restarts: a.Status.Restarts, reserved: task.Reserved(), targets: r.meterTargets(a)})
+		if task := spec.task(a.Task()); task != nil && !a.Ended() {
+			out = append(out, meteredInstance{id: a.ID(), name: SlotName{cmp.Or(spec.job.Parent, a.Job()), a.Task(), a.Slot()},
+				restarts: a.Status().Restarts, reserved: task.Reserved(), targets: r.meterTargets(a)})
 		}
 	}
 	return out

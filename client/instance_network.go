@@ -17,7 +17,7 @@ import (
 )
 
 // instanceNetwork describes how an allocation's instances are connected.
-func instanceNetwork(j *api.Job, a *instance.Allocation, t *api.Task, n *api.Node) driver.Network {
+func instanceNetwork(j *api.Job, a *instance.State, t *api.Task, n *api.Node) driver.Network {
 	job := a.Job
 	if j != nil {
 		job = cmp.Or(j.Parent, job)
@@ -150,14 +150,14 @@ func (c *Client) syncPrograms(ctx context.Context) {
 func (r *runner) programs() (programs []program) {
 	for _, a := range r.allocs {
 		switch {
-		case !needsRules(a.Driver, a.Ports) || a.Ended():
-		case a.Busy == instance.OpStart: // This keeps an attached member, but closes no port that Attach has refused.
+		case !needsRules(a.Driver(), a.Ports()) || a.Ended():
+		case a.Busy() == instance.OpStart: // This keeps an attached member, but closes no port that Attach has refused.
 			programs = append(programs, program{member: driver.Member{Key: a.Key()}})
 		case a.HasInstance():
 			s := cmp.Or(r.spec(a), &spec{})
-			network := instanceNetwork(s.job, a, cmp.Or(s.task(a.Task), &api.Task{}), r.c.describe())
-			p := program{member: network.Member(a.Instance.Key), handle: a.Instance}
-			if d := r.drivers[a.Driver]; d != nil {
+			network := instanceNetwork(s.job, new(a.State()), cmp.Or(s.task(a.Task()), &api.Task{}), r.c.describe())
+			p := program{member: network.Member(a.Instance().Key), handle: a.Instance()}
+			if d := r.drivers[a.Driver()]; d != nil {
 				p.sandbox, _ = d.Driver.(driver.Sandboxer)
 			}
 			programs = append(programs, p)

@@ -11,7 +11,7 @@ import (
 func TestInstanceNetwork(t *testing.T) {
 	node := &api.Node{Address: "45.0.0.1", Network: api.NodeNetwork{Address: netip.MustParseAddr("198.18.128.7")}}
 	task := &api.Task{Name: "db", Ports: []api.Port{{Label: "open", Public: new(true)}, {Label: "sql"}}}
-	var a instance.Allocation
+	var a instance.State
 	a.Job = "shop:web-run-1"
 	a.Task = task.Name
 	a.Ports = []api.PortBinding{{Label: "open", Host: 80}, {Label: "sql", Host: 20000}}

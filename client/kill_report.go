@@ -61,7 +61,7 @@ func (r *runner) survivedOOM(ref instance.Ref) {
 func (r *runner) exited(key driver.Key, x driver.Exit) {
 	ref := instance.RefOf(key)
 	if a := r.find(ref); x.OOM && a != nil && a.Key() == key &&
-		(a.Stage == instance.StageStarting || a.Stage == instance.StageRunning) {
+		(a.Stage() == instance.StageStarting || a.Stage() == instance.StageRunning) {
 		r.recordKill(ref)
 	}
 	r.send(ref, instance.Exited{Key: key, Exit: x})

@@ -72,30 +72,26 @@ func (c *Client) updateShipper() {
 
 // shipLogs notifies the shipper of each run that has started, for both the allocation and its hooks.
 func (r *runner) shipLogs(a *instance.Allocation) {
-	shipper, d := r.c.shipping.shipper.Load(), r.drivers[a.Driver]
+	shipper, d := r.c.shipping.shipper.Load(), r.drivers[a.Driver()]
 	if shipper == nil || d == nil || r.isConsole(a) {
 		return
 	}
-	job := a.Job
+	job := a.Job()
 	if s := r.spec(a); s != nil && s.job != nil {
 		job = cmp.Or(s.job.Parent, job) // Use the parent's name to keep label cardinality low.
 	}
-	labels := logship.Labels{Namespace: api.NamespaceOf(a.Job), Job: api.ShortName(job), Task: a.Task,
-		Node: r.c.cfg.Name, Slot: a.Slot, Instance: r.text.Format(a.ID)}
-	track := func(m *instance.Allocation) {
+	labels := logship.Labels{Namespace: api.NamespaceOf(a.Job()), Job: api.ShortName(job), Task: a.Task(),
+		Node: r.c.cfg.Name, Slot: a.Slot(), Instance: r.text.Format(a.ID())}
+	for _, m := range a.Containers() {
 		if started := m.StartedRuns(); started > 0 {
-			labels.Part = m.Part
-			shipper.Track(a.ID, started, d.Driver, labels)
+			labels.Part = m.Part()
+			shipper.Track(a.ID(), started, d.Driver, labels)
 		}
-	}
-	track(a)
-	for i := range a.Hooks {
-		track(&a.Hooks[i])
 	}
 }
 
 // removalCanWaitForLogs reports whether removing the allocation's previous instance can be postponed without delaying a
 // start or a shutdown.
 func (r *runner) removalCanWaitForLogs(a *instance.Allocation) bool {
-	return len(a.Old) == 1 && !a.Replacing && !r.closing && a.Failures < maxRemovalsForLogs
+	return len(a.Old()) == 1 && !a.Replacing() && !r.closing && a.Failures() < maxRemovalsForLogs
 }

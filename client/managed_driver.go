@@ -132,15 +132,15 @@ func (r *runner) useDrivers(list []driver.Driver, clusterID string, listed func(
 	}
 	all := slices.Collect(maps.Values(r.allocs))
 	slices.SortFunc(all, func(a, b *instance.Allocation) int {
-		return cmp.Compare(a.Status.FinishedAt, b.Status.FinishedAt)
+		return cmp.Compare(a.Status().FinishedAt, b.Status().FinishedAt)
 	})
 	for _, a := range all {
-		if a.Driver != "" && r.drivers[a.Driver] == nil && a.AwaitsDriver() {
-			seq := a.Status.Seq
-			a.Abandon(api.NewReason(api.ReasonDriverDisabled, a.Driver))
+		if a.Driver() != "" && r.drivers[a.Driver()] == nil && a.AwaitsDriver() {
+			seq := a.Status().Seq
+			note(a, instance.Abandoned{Reason: api.NewReason(api.ReasonDriverDisabled, a.Driver())})
 			r.log.Error(
 				"marked instance as failed because its driver is no longer enabled; the instance may still be running",
-				"allocation", r.text.Format(a.ID), "driver", a.Driver)
+				"allocation", r.text.Format(a.ID()), "driver", a.Driver())
 			r.changed(a, seq)
 			continue
 		}

@@ -21,15 +21,15 @@ func (r *runner) mayStartOffline(a *instance.Allocation) bool {
 
 // advanceOffline revisits a waiting allocation when the wait for a server is over, and logs what becomes of it.
 func (r *runner) advanceOffline(a *instance.Allocation, p *instance.Policy, now time.Time) {
-	if a.Announced || !r.awaitsRegistration(a) {
+	if a.Announced() || !r.awaitsRegistration(a) {
 		return
 	}
 	if now.Before(r.offlineAt) {
 		r.wakeAt(a, r.offlineAt)
 		return
 	}
-	a.Announced = true
-	name := api.InstanceName(a.Job, a.Task, a.Slot)
+	note(a, instance.Announced{})
+	name := api.InstanceName(a.Job(), a.Task(), a.Slot())
 	if why := a.NeedsServer(p); why != "" {
 		r.log.Warn("instance is waiting for a server", "instance", name, "reason", wording.Reason(api.NewReason(why)))
 	} else {
@@ -44,7 +44,7 @@ func (c *Client) Waiting(ctx context.Context) []string {
 	err := r.postAndWait(ctx, func() {
 		for _, a := range r.allocs {
 			if why := a.NeedsServer(r.policy(a)); why != "" && r.awaitsRegistration(a) {
-				name := api.InstanceName(a.Job, a.Task, a.Slot)
+				name := api.InstanceName(a.Job(), a.Task(), a.Slot())
 				waiting = append(waiting, name+" ("+wording.Reason(api.NewReason(why))+")")
 			}
 		}
@@ -57,5 +57,5 @@ func (c *Client) Waiting(ctx context.Context) []string {
 }
 
 func (r *runner) awaitsRegistration(a *instance.Allocation) bool {
-	return !r.registered && !r.refused && (a.Stage == instance.StagePending || a.Stage == instance.StageExited)
+	return !r.registered && !r.refused && (a.Stage() == instance.StagePending || a.Stage() == instance.StageExited)
 }

@@ -14,12 +14,12 @@ import (
 // to.
 func (r *runner) orphansBlocking(a *instance.Allocation) (orphans []*instance.Allocation) {
 	volumes := r.volumesOf(a)
-	if a.IsOrphan() || len(a.Ports)+len(a.Devices)+len(volumes) == 0 {
+	if a.IsOrphan() || len(a.Ports())+len(a.Devices())+len(volumes) == 0 {
 		return nil
 	}
 	for _, other := range r.allocs {
-		if other.IsOrphan() && (anyPair(r.fixedPorts(a), other.Ports, samePort) ||
-			anyPair(a.Devices, other.Devices, sameDevice) || anyPair(volumes, r.volumesOf(other), rivalWriters)) {
+		if other.IsOrphan() && (anyPair(r.fixedPorts(a), other.Ports(), samePort) ||
+			anyPair(a.Devices(), other.Devices(), sameDevice) || anyPair(volumes, r.volumesOf(other), rivalWriters)) {
 			orphans = append(orphans, other)
 		}
 	}
@@ -28,23 +28,23 @@ func (r *runner) orphansBlocking(a *instance.Allocation) (orphans []*instance.Al
 
 // fixedPorts returns the ports that a replacement of a would need too, or all of them if a should not be replaced.
 func (r *runner) fixedPorts(a *instance.Allocation) []api.PortBinding {
-	t, p := r.spec(a).task(a.Task), r.policy(a)
-	if t == nil || p == nil || p.RunsOnce || a.EverStarted() || a.Stage != instance.StagePending {
-		return a.Ports
+	t, p := r.spec(a).task(a.Task()), r.policy(a)
+	if t == nil || p == nil || p.RunsOnce || a.EverStarted() || a.Stage() != instance.StagePending {
+		return a.Ports()
 	}
-	return slices.DeleteFunc(slices.Clone(a.Ports), func(b api.PortBinding) bool {
+	return slices.DeleteFunc(slices.Clone(a.Ports()), func(b api.PortBinding) bool {
 		return !slices.ContainsFunc(t.Ports, func(p api.Port) bool { return p.Static == b.Host })
 	})
 }
 
 // portOfOrphan returns one of a's host ports that an orphan uses, or 0.
 func (r *runner) portOfOrphan(a *instance.Allocation) int {
-	if a.IsOrphan() || len(a.Ports) == 0 {
+	if a.IsOrphan() || len(a.Ports()) == 0 {
 		return 0
 	}
 	for _, other := range r.allocs {
-		for _, b := range other.Ports {
-			if other.IsOrphan() && anyPair(a.Ports, []api.PortBinding{b}, samePort) {
+		for _, b := range other.Ports() {
+			if other.IsOrphan() && anyPair(a.Ports(), []api.PortBinding{b}, samePort) {
 				return b.Host
 			}
 		}
@@ -61,16 +61,16 @@ func (r *runner) yieldPort(a *instance.Allocation, port int) {
 // stopOrphans ends the grace period of the orphans.
 func (r *runner) stopOrphans(orphans []*instance.Allocation) {
 	for _, a := range orphans {
-		if a.StopReason == "" {
+		if a.StopReason() == "" {
 			r.log.Info("stopping an instance that is not in the restored snapshot, to make way for one that is",
-				"instance", api.InstanceName(a.Job, a.Task, a.Slot))
+				"instance", api.InstanceName(a.Job(), a.Task(), a.Slot()))
 			r.handle(a, instance.Stop{Reason: api.NewReason(api.ReasonOrphan)})
 		}
 	}
 }
 
 func (r *runner) volumesOf(a *instance.Allocation) []api.VolumeRequest {
-	if t := r.spec(a).task(a.Task); t != nil {
+	if t := r.spec(a).task(a.Task()); t != nil {
 		return t.Volumes
 	}
 	return nil

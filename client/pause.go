@@ -86,19 +86,19 @@ func (r *runner) findWriters(p *volumePause) error {
 			continue
 		}
 		var handles []driver.Handle
-		for _, m := range append([]instance.Allocation{*a}, a.Hooks...) {
-			if m.Busy != instance.OpNone || m.Stage == instance.StageUnknown || r.pauseOf(a) != nil {
+		for _, m := range a.Containers() {
+			if m.Busy() != instance.OpNone || m.Stage() == instance.StageUnknown || r.pauseOf(a) != nil {
 				return unsettled
 			}
-			if handles = append(handles, m.Old...); m.Instance != (driver.Handle{}) {
-				handles = append(handles, m.Instance)
+			if handles = append(handles, m.Old()...); m.Instance() != (driver.Handle{}) {
+				handles = append(handles, m.Instance())
 			}
 		}
-		if d := r.drivers[a.Driver]; d != nil {
+		if d := r.drivers[a.Driver()]; d != nil {
 			// If a driver can't pause, the backup still notices when files change.
 			if pauser, ok := d.Driver.(driver.Pauser); ok {
-				p.drivers[a.Driver] = pauser
-				p.Instances[a.Driver] = append(p.Instances[a.Driver], handles...)
+				p.drivers[a.Driver()] = pauser
+				p.Instances[a.Driver()] = append(p.Instances[a.Driver()], handles...)
 			}
 		}
 	}
@@ -161,7 +161,7 @@ func (r *runner) endPause(p *volumePause) {
 	maps.DeleteFunc(r.resumedAt, func(id api.ID, _ time.Time) bool { return r.allocs[id] == nil })
 	for _, a := range r.allocs {
 		if r.holds(p, a) {
-			r.resumedAt[a.ID] = time.Now()
+			r.resumedAt[a.ID()] = time.Now()
 			r.markDirty(a)
 		}
 	}
@@ -182,7 +182,7 @@ func (r *runner) pauseOf(a *instance.Allocation) *volumePause {
 
 func (r *runner) holds(p *volumePause, a *instance.Allocation) bool {
 	return r.writesTo(a, p.volume) ||
-		slices.ContainsFunc(p.Instances[a.Driver], func(h driver.Handle) bool { return h.Key.Allocation == a.ID })
+		slices.ContainsFunc(p.Instances[a.Driver()], func(h driver.Handle) bool { return h.Key.Allocation == a.ID() })
 }
 
 // resumeListed resumes the instances that an earlier agent has left paused.

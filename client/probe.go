@@ -30,8 +30,8 @@ type probeRequest struct {
 
 // probe starts a probe for one of the allocation's checks. If too many probes are in flight, the probe is queued.
 func (r *runner) probe(a *instance.Allocation, check int) {
-	q := probeRequest{key: a.Key(), version: a.Version, check: check}
-	task := r.spec(a).task(a.Task)
+	q := probeRequest{key: a.Key(), version: a.Version(), check: check}
+	task := r.spec(a).task(a.Task())
 	p := r.policy(a)
 	if task == nil || p == nil || q.check >= len(p.Checks) {
 		return
@@ -40,7 +40,7 @@ func (r *runner) probe(a *instance.Allocation, check int) {
 		pause.probes = append(pause.probes, q)
 		return
 	}
-	job := a.Job
+	job := a.Job()
 	if !r.probes.take(job) {
 		r.probes.enqueue(job, q)
 		return
@@ -49,9 +49,9 @@ func (r *runner) probe(a *instance.Allocation, check int) {
 	diagnose := r.portDiagnosis(a, c)
 	target := r.probeTarget(a, c)
 	if task.Confidential() {
-		target.Redact = r.inputs[a.ID].redactOutput
+		target.Redact = r.inputs[a.ID()].redactOutput
 	}
-	d := r.drivers[a.Driver]
+	d := r.drivers[a.Driver()]
 	r.ops.Go(func() {
 		start := time.Now()
 		failure := runProbe(p.DefaultChecks, diagnose, func() string {
@@ -66,7 +66,7 @@ func (r *runner) probe(a *instance.Allocation, check int) {
 			r.probes.leave(job)
 			switch a := r.allocs[q.key.Allocation]; {
 			case a == nil:
-			case failure != "" && (r.pauseOf(a) != nil || r.resumedAt[a.ID].After(start)):
+			case failure != "" && (r.pauseOf(a) != nil || r.resumedAt[a.ID()].After(start)):
 				r.retryProbe(q)
 			default:
 				r.handleIfChanged(a, instance.Probed{Key: q.key, Version: q.version, Check: q.check, Began: start,
@@ -86,18 +86,18 @@ func (r *runner) startQueuedProbes() {
 }
 
 func (r *runner) retryProbe(q probeRequest) {
-	if a := r.allocs[q.key.Allocation]; a != nil && a.Stage == instance.StageRunning && a.Key() == q.key &&
-		a.Version == q.version {
+	if a := r.allocs[q.key.Allocation]; a != nil && a.Stage() == instance.StageRunning && a.Key() == q.key &&
+		a.Version() == q.version {
 		r.probe(a, q.check)
 	}
 }
 
 // probeTarget returns the target to probe for check c.
 func (r *runner) probeTarget(a *instance.Allocation, c *api.Check) (t check.Target) {
-	if d := r.drivers[a.Driver]; d != nil && !d.down.Load() && c.Type == api.CheckExec {
-		t.Exec = execIn(d.Driver, a.Instance)
+	if d := r.drivers[a.Driver()]; d != nil && !d.down.Load() && c.Type == api.CheckExec {
+		t.Exec = execIn(d.Driver, a.Instance())
 	}
-	for _, b := range a.Ports {
+	for _, b := range a.Ports() {
 		if b.Label == c.Port {
 			t.Address = net.JoinHostPort(r.c.describe().PortAddress(), strconv.Itoa(b.Host))
 		}
@@ -143,10 +143,10 @@ func runProbe(isDefault bool, diagnose portDiagnosis, connect func() string) (fa
 // portDiagnosis returns the diagnosis for the port of check c. Unlike this method, it may be called on any goroutine.
 func (r *runner) portDiagnosis(a *instance.Allocation, c *api.Check) portDiagnosis {
 	var lister driver.SocketLister
-	if d := r.drivers[a.Driver]; d != nil && !d.down.Load() {
+	if d := r.drivers[a.Driver()]; d != nil && !d.down.Load() {
 		lister, _ = d.Driver.(driver.SocketLister)
 	}
-	handle, ports := a.Instance, a.Ports
+	handle, ports := a.Instance(), a.Ports()
 	i := slices.IndexFunc(ports, func(b api.PortBinding) bool { return b.Label == c.Port })
 	return func() (api.Reason, bool) {
 		if lister == nil || i < 0 {

@@ -20,10 +20,9 @@ func (r *runner) restore(s *savedState, decode func([]byte) (*api.Job, error)) {
 		r.specs[key] = &spec{job: job, err: err, saved: true}
 	}
 	for i := range s.Allocations {
-		a := &s.Allocations[i]
-		a.MarkUnknown()
-		r.allocs[a.ID] = a
-		if a.Status.Seq > a.Acked {
+		a := instance.Restore(s.Allocations[i])
+		r.allocs[a.ID()] = a
+		if a.Status().Seq > a.Acked() {
 			r.out.put(a.Report(), time.Now())
 		}
 	}
@@ -34,12 +33,12 @@ func (r *runner) adoptListed(d *managedDriver, found []driver.Instance) {
 	d.listed = true
 	listed := byAllocation(found)
 	for id, instances := range listed {
-		if a := r.allocs[id]; a == nil || a.Driver == "" || a.Driver == d.Name() {
+		if a := r.allocs[id]; a == nil || a.Driver() == "" || a.Driver() == d.Name() {
 			r.adopt(id, d, instances)
 		}
 	}
 	for id, a := range r.allocs {
-		if a.Driver == d.Name() && listed[id] == nil {
+		if a.Driver() == d.Name() && listed[id] == nil {
 			r.adopt(id, d, nil)
 		}
 	}
@@ -73,9 +72,14 @@ func (r *runner) adopt(id api.ID, d *managedDriver, found []driver.Instance) {
 		a = &instance.Allocation{}
 		r.allocs[id] = a
 	}
-	seq := a.Status.Seq
-	a.Reattach(d.Name(), found, r.policy, time.Now())
+	seq := a.Status().Seq
+	r.reattach(a, d.Name(), found)
 	r.changed(a, seq)
+}
+
+func (r *runner) reattach(a *instance.Allocation, driverName string, found []driver.Instance) {
+	policy := func() *instance.Policy { return r.policy(a) }
+	instance.Step(a, instance.Listed{Driver: driverName, Found: found, Policy: policy}, nil, time.Now())
 }
 
 // allListed is called once every driver has listed its instances. Any instance that was not listed is considered gone.
@@ -84,8 +88,8 @@ func (r *runner) allListed() {
 	keep := map[string]bool{}
 	for id, a := range r.allocs {
 		if a.AwaitsDriver() {
-			seq := a.Status.Seq
-			a.Reattach(a.Driver, nil, r.policy, time.Now())
+			seq := a.Status().Seq
+			r.reattach(a, a.Driver(), nil)
 			r.changed(a, seq)
 		}
 		keep[r.text.Format(id)] = true
@@ -123,10 +127,10 @@ func (r *runner) allDriversListed() bool {
 
 // driverListed reports whether every driver that could be running the allocation has listed its instances.
 func (r *runner) driverListed(a *instance.Allocation) bool {
-	if a.Driver == "" {
+	if a.Driver() == "" {
 		return r.allDriversListed()
 	}
-	d := r.drivers[a.Driver]
+	d := r.drivers[a.Driver()]
 	return d == nil || d.listed
 }
 
@@ -136,6 +140,6 @@ func (r *runner) mayStart(a *instance.Allocation) bool {
 	if r.closing || r.spec(a) == nil || !r.registered && !r.mayStartOffline(a) {
 		return false
 	}
-	d := r.drivers[a.Driver]
+	d := r.drivers[a.Driver()]
 	return d == nil || d.listed && !d.down.Load()
 }

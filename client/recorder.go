@@ -169,11 +169,11 @@ func (r *runner) recordedContainer(ref instance.Ref) (c recordedContainer, ok bo
 		return c, false
 	}
 	spec := r.spec(a)
-	task := spec.task(a.Task)
+	task := spec.task(a.Task())
 	if task == nil || spec.job.OneOff != nil {
 		return c, false
 	}
-	c.key = rpc.SeriesKey{Service: api.ServiceName(cmp.Or(spec.job.Parent, a.Job), a.Task), Part: ref.Part}
+	c.key = rpc.SeriesKey{Service: api.ServiceName(cmp.Or(spec.job.Parent, a.Job()), a.Task()), Part: ref.Part}
 	c.resources = task.Resources
 	for i := range task.Parts {
 		if task.Parts[i].Name == ref.Part {

@@ -193,7 +193,7 @@ func (r *runner) leaveClusterIfIdle() bool {
 		return false
 	}
 	for _, a := range r.allocs {
-		if !a.Ended() || !a.IsCleanedUp() || r.isSticky(a) && !a.DataTaken {
+		if !a.Ended() || !a.IsCleanedUp() || r.isSticky(a) && !a.DataTaken() {
 			return false
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/instance"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
@@ -76,14 +77,14 @@ func (r *runner) acknowledged(statuses []api.AllocationStatus, unknown []api.ID)
 	for i := range statuses {
 		s := &statuses[i]
 		a := r.allocs[s.ID]
-		if a == nil || a.Acked >= s.Seq {
+		if a == nil || a.Acked() >= s.Seq {
 			continue
 		}
-		a.Acked = s.Seq
+		note(a, instance.Acknowledged{Seq: s.Seq})
 		if slices.Contains(unknown, s.ID) && !a.Ended() {
 			register = true
 		}
-		if a.Status.HasDisk && !a.EverStarted() {
+		if a.Status().HasDisk && !a.EverStarted() {
 			r.markDirty(a) // See dataReady.
 		}
 		r.saveAllocation(a)
@@ -98,8 +99,8 @@ func (r *runner) acknowledged(statuses []api.AllocationStatus, unknown []api.ID)
 // date.
 func (r *runner) reportAll() {
 	for _, a := range r.allocs {
-		if !a.Ended() && a.Status.Seq > 0 {
-			a.Acked = 0
+		if !a.Ended() && a.Status().Seq > 0 {
+			note(a, instance.Acknowledged{})
 			r.out.put(a.Report(), time.Now())
 		}
 	}

@@ -20,10 +20,10 @@ const (
 // retain adds a terminal allocation to the retention list once it has been cleaned up, and garbage collects older
 // allocations that exceed the limits. It ignores non-terminal allocations.
 func (r *runner) retain(a *instance.Allocation) {
-	if !a.Ended() || a.Acked < a.Status.Seq || !a.IsCleanedUp() || slices.Contains(r.ended, a.ID) {
+	if !a.Ended() || a.Acked() < a.Status().Seq || !a.IsCleanedUp() || slices.Contains(r.ended, a.ID()) {
 		return
 	}
-	r.ended = append(r.ended, a.ID)
+	r.ended = append(r.ended, a.ID())
 	r.releaseArtifacts(a)
 	same := 0
 	for i := len(r.ended) - 1; i >= 0; i-- {
@@ -51,12 +51,12 @@ func (r *runner) retain(a *instance.Allocation) {
 func (r *runner) leastNeeded() int {
 	counts := map[string]int{}
 	for _, id := range r.ended {
-		counts[api.NamespaceOf(r.allocs[id].Job)]++
+		counts[api.NamespaceOf(r.allocs[id].Job())]++
 	}
 	best, most := -1, 0
 	for i, id := range r.ended {
 		a := r.allocs[id]
-		if n := counts[api.NamespaceOf(a.Job)]; n > most && !r.mustKeepData(a) {
+		if n := counts[api.NamespaceOf(a.Job())]; n > most && !r.mustKeepData(a) {
 			best, most = i, n
 		}
 	}
@@ -65,20 +65,20 @@ func (r *runner) leastNeeded() int {
 
 // mustKeepData reports whether a successor may still ask for the terminal allocation's data.
 func (r *runner) mustKeepData(a *instance.Allocation) bool {
-	if !a.Status.HasDisk {
+	if !a.Status().HasDisk {
 		return false
 	}
 	if r.stickyDisks == nil {
-		return !a.DataTaken
+		return !a.DataTaken()
 	}
 	listed := slices.ContainsFunc(*r.stickyDisks, func(id api.ID) bool {
-		return id == a.ID || id < a.ID && !a.DataTaken && r.allocs[id] != nil && r.allocs[id].SameSlot(a)
+		return id == a.ID() || id < a.ID() && !a.DataTaken() && r.allocs[id] != nil && r.allocs[id].SameSlot(a)
 	})
 	retention := stickyDataRetention
-	if sp := r.spec(a); sp.task(a.Task) != nil && sp.task(a.Task).MovesData() && !sp.job.Type.Completes() {
+	if sp := r.spec(a); sp.task(a.Task()) != nil && sp.task(a.Task()).MovesData() && !sp.job.Type.Completes() {
 		retention = api.TrashRetention // The servers may never have heard that the disk has come here.
 	}
-	return listed || !a.DataTaken && time.Since(time.UnixMilli(a.Status.FinishedAt)) < retention
+	return listed || !a.DataTaken() && time.Since(time.UnixMilli(a.Status().FinishedAt)) < retention
 }
 
 // forget deletes the terminal allocation at index i, along with its directory.
@@ -109,7 +109,7 @@ func (r *runner) forget(i int) {
 func (r *runner) forgetSpecs() {
 	used := map[specKey]bool{}
 	for _, a := range r.allocs {
-		used[specKey{a.Job, a.Version}] = true
+		used[specKey{a.Job(), a.Version()}] = true
 	}
 	for key := range r.specs {
 		if used[key] {

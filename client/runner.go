@@ -139,23 +139,26 @@ func (r *runner) run(ctx context.Context) {
 
 // handle applies an event to an allocation.
 func (r *runner) handle(a *instance.Allocation, event instance.Event) {
-	seq, p, now := a.Status.Seq, r.policy(a), time.Now()
-	*a = instance.Step(*a, event, p, now)
+	seq, p, now := a.Status().Seq, r.policy(a), time.Now()
+	instance.Step(a, event, p, now)
 	r.changedAt(a, seq, p, now)
 }
 
 // handleIfChanged is like handle, but only saves and reports the allocation if it changed. It is meant for frequent
 // events that are usually no-ops.
 func (r *runner) handleIfChanged(a *instance.Allocation, event instance.Event) {
-	seq, stage, reason, hooks := a.Status.Seq, a.Stage, a.StopReason, a.Hooks
+	before := a.State()
 	p, now := r.policy(a), time.Now()
-	*a = instance.Step(*a, event, p, now)
-	if a.Status.Seq == seq && a.Stage == stage && a.StopReason == reason && instance.SameHooks(a.Hooks, hooks) {
+	instance.Step(a, event, p, now)
+	if !a.ChangedSince(&before) {
 		r.markDirty(a)
 		return
 	}
-	r.changedAt(a, seq, p, now)
+	r.changedAt(a, before.Status.Seq, p, now)
 }
+
+// note applies a record that needs neither the policy nor the time. It doesn't save or report the allocation.
+func note(a *instance.Allocation, record instance.Event) { instance.Step(a, record, nil, time.Time{}) }
 
 // send applies an event to an allocation or to one of its hooks. Events for removed allocations are ignored.
 func (r *runner) send(to instance.Ref, event instance.Event) {
@@ -169,8 +172,8 @@ func (r *runner) send(to instance.Ref, event instance.Event) {
 	}
 }
 
-// find returns the allocation or hook identified by ref, or nil if it no longer exists. Hook pointers are only valid
-// until the next event.
+// find returns the allocation or hook identified by ref, or nil if it no longer exists. A hook is a copy, which is
+// only current until the next event.
 func (r *runner) find(ref instance.Ref) *instance.Allocation {
 	a := r.allocs[ref.ID]
 	if a == nil || ref.Part == "" {
@@ -187,22 +190,22 @@ func (r *runner) changed(a *instance.Allocation, seq uint64) {
 
 // changedAt is like changed, for callers that already have the policy and the time.
 func (r *runner) changedAt(a *instance.Allocation, seq uint64, p *instance.Policy, now time.Time) {
-	a.SyncHooks(p, now, !r.closing)
-	if d := r.drivers[a.Driver]; d == nil || d.listed || d.down.Load() || a.Ended() { // otherwise not known yet
-		a.SetEngineDown(d != nil && d.down.Load())
-		a.DiskStalled = a.Outage != instance.OutageNone && d.diskStalled
+	instance.Step(a, instance.SyncHooks{MayStart: !r.closing}, p, now)
+	if d := r.drivers[a.Driver()]; d == nil || d.listed || d.down.Load() || a.Ended() { // otherwise not known yet
+		down := d != nil && d.down.Load()
+		note(a, instance.EngineSeen{Down: down, DiskStalled: down && d.diskStalled})
 	}
-	if a.Status.Seq != seq {
+	if a.Status().Seq != seq {
 		r.out.put(a.Report(), now)
 	}
 	r.cancelObsolete(a)
-	for i := range a.Hooks {
-		r.cancelObsolete(&a.Hooks[i])
+	for _, h := range a.Hooks() {
+		r.cancelObsolete(h)
 	}
-	r.notifyWatchers(a.ID)
+	r.notifyWatchers(a.ID())
 	r.shipLogs(a)
 	if a.Ended() {
-		delete(r.pending.allocs, a.ID)
+		delete(r.pending.allocs, a.ID())
 		r.reportReady()
 	}
 	r.saveAllocation(a)
@@ -228,7 +231,7 @@ func (r *runner) close() time.Duration {
 	longest := time.Duration(0)
 	for _, a := range r.allocs {
 		_, timeout := r.killSettings(a)
-		if len(a.Hooks) > 0 {
+		if len(a.Hooks()) > 0 {
 			timeout *= 2 // Sidecars only begin stopping after the main instance has exited, so allow twice as long.
 		}
 		longest = max(longest, timeout)
@@ -306,8 +309,8 @@ func (r *runner) fireTimers() {
 	now := time.Now()
 	for len(r.timers) > 0 && !r.timers[0].at.After(now) {
 		id := heap.Pop(&r.timers).(allocTimer).id
-		if a := r.allocs[id]; a != nil && !a.Wake.After(now) {
-			a.Wake = time.Time{}
+		if a := r.allocs[id]; a != nil && !a.Wake().After(now) {
+			note(a, instance.TimerSet{})
 			r.handleIfChanged(a, instance.Tick{})
 		}
 	}
@@ -321,9 +324,9 @@ func (r *runner) wakeAt(a *instance.Allocation, at time.Time) {
 	// Give every timer a monotonic reading. A jump of the wall clock would otherwise break the order of the heap.
 	now := time.Now()
 	at = now.Add(at.Sub(now))
-	if !a.Wake.IsZero() && !at.Before(a.Wake) {
+	if !a.Wake().IsZero() && !at.Before(a.Wake()) {
 		return
 	}
-	a.Wake = at
-	heap.Push(&r.timers, allocTimer{at, a.ID})
+	note(a, instance.TimerSet{At: at})
+	heap.Push(&r.timers, allocTimer{at, a.ID()})
 }

@@ -173,7 +173,7 @@ type clusterState struct {
 type savedState struct {
 	Node        string // node ID; "" if the file is new
 	Cluster     clusterState
-	Allocations []instance.Allocation
+	Allocations []instance.State
 	Specs       map[specKey][]byte // Specs holds the encoded job specifications, exactly as the servers sent them.
 }
 
@@ -220,12 +220,12 @@ func (r *runner) saveAllocation(a *instance.Allocation) {
 	if r.save == nil {
 		return
 	}
-	v, err := encode(a)
+	v, err := encode(new(a.State()))
 	if err != nil {
-		r.log.Error("failed to save allocation state", "allocation", r.text.Format(a.ID), "error", err)
+		r.log.Error("failed to save allocation state", "allocation", r.text.Format(a.ID()), "error", err)
 		return
 	}
-	r.unsaved.setAllocation(a.ID, v)
+	r.unsaved.setAllocation(a.ID(), v)
 }
 
 // flush passes all unsaved changes to the saver.

@@ -57,7 +57,7 @@ func (c *Client) awaitSecrets(ctx context.Context, r *startRequest) (*rpc.Secret
 
 var errNotConnected = errors.New("not connected to a server")
 
-func (c *Client) logWaitingForSecrets(a *instance.Allocation, cause error) {
+func (c *Client) logWaitingForSecrets(a *instance.State, cause error) {
 	c.log.Warn("waiting for a server to provide secrets", "instance", api.InstanceName(a.Job, a.Task, a.Slot),
 		"reason", cause)
 }

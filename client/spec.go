@@ -36,9 +36,9 @@ func (s *spec) task(name string) *api.Task {
 
 // spec returns the allocation's job version, or nil if it has not been received yet.
 func (r *runner) spec(a *instance.Allocation) *spec {
-	sp := r.specs[specKey{a.Job, a.Version}]
-	if sp != nil && sp.ofOrphans[a.ID] != nil {
-		return sp.ofOrphans[a.ID]
+	sp := r.specs[specKey{a.Job(), a.Version()}]
+	if sp != nil && sp.ofOrphans[a.ID()] != nil {
+		return sp.ofOrphans[a.ID()]
 	}
 	return sp
 }
@@ -69,8 +69,8 @@ func (r *runner) stopOrphansOf(key specKey) map[api.ID]*spec {
 	}
 	specs := map[api.ID]*spec{}
 	for _, a := range r.allocs {
-		if a.IsOrphan() && key == (specKey{a.Job, a.Version}) {
-			specs[a.ID] = r.spec(a)
+		if a.IsOrphan() && key == (specKey{a.Job(), a.Version()}) {
+			specs[a.ID()] = r.spec(a)
 			r.stopOrphans([]*instance.Allocation{a})
 		}
 	}
@@ -103,11 +103,11 @@ func (s *spec) policy(task string, moved bool) *instance.Policy {
 }
 
 func (r *runner) policy(a *instance.Allocation) *instance.Policy {
-	p := r.spec(a).policy(a.Task, a.Moved)
+	p := r.spec(a).policy(a.Task(), a.Moved())
 	if p == nil || p.WithDefaultChecks == nil {
 		return p
 	}
-	if d := r.drivers[a.Driver]; d != nil {
+	if d := r.drivers[a.Driver()]; d != nil {
 		if _, ok := d.Driver.(driver.SocketLister); !ok {
 			return p
 		}

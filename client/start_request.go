@@ -16,8 +16,8 @@ import (
 
 // startRequest describes an instance to start.
 type startRequest struct {
-	main     *instance.Allocation // the main allocation
-	instance *instance.Allocation // the main allocation or the hook being started
+	main     *instance.State // the main allocation
+	instance *instance.State // the main allocation or the hook being started
 	spec     *spec
 	driver   driver.Driver
 	id       string      // the user-facing allocation ID
@@ -124,7 +124,7 @@ func (r *startRequest) task() (*api.Task, error) {
 
 // configure returns the driver configuration for the next instance of an allocation. It returns an error if the task
 // uses an unknown ${name}, or if a device or volume no longer exists.
-func configure(j *api.Job, a *instance.Allocation, t *api.Task, p placement) (*driver.Config, error) {
+func configure(j *api.Job, a *instance.State, t *api.Task, p placement) (*driver.Config, error) {
 	n := p.node
 	env, dirs := runtimeEnv(j, a, t, p)
 	// Images are pulled by the host, so their names must be interpolated with the host's address. Do this before
@@ -179,7 +179,7 @@ func imagesOf(t *api.Task, main bool, i *interpolator) []driver.ImageUse {
 // configureHook returns the driver configuration for hook h in allocation a. The main instance's ports are passed to
 // the hook as environment variables, but the hook does not publish them.
 func configureHook(
-	j *api.Job, a, h *instance.Allocation, t *api.Task, hook *api.TaskPart, p placement,
+	j *api.Job, a, h *instance.State, t *api.Task, hook *api.TaskPart, p placement,
 ) (*driver.Config, error) {
 	withPorts := *h
 	withPorts.Ports = a.Ports
@@ -196,7 +196,7 @@ func configureHook(
 
 // driverDevices returns the devices assigned to the allocation. It returns an error if any of them is no longer present
 // on the node.
-func driverDevices(a *instance.Allocation, n *api.Node) ([]driver.Device, error) {
+func driverDevices(a *instance.State, n *api.Node) ([]driver.Device, error) {
 	var out []driver.Device
 	for _, claim := range a.Devices {
 		i := slices.IndexFunc(n.Devices, func(g api.DeviceGroup) bool {

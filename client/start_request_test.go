@@ -17,8 +17,8 @@ import (
 	"cube/client/instance"
 )
 
-func specWorld(change func(*api.Task)) (*instance.Allocation, *api.Task, *api.Node) {
-	a := &instance.Allocation{ID: 7, Assigned: instance.Assigned{Job: "shop", Task: "web", Slot: 3, Version: 2,
+func specWorld(change func(*api.Task)) (*instance.State, *api.Task, *api.Node) {
+	a := &instance.State{ID: 7, Assigned: instance.Assigned{Job: "shop", Task: "web", Slot: 3, Version: 2,
 		Ports: []api.PortBinding{{Label: "http-main", Host: 20001, To: 80}, {Label: "raw", Host: 20002}}}}
 	task := api.DefaultTask("web")
 	task.Resources = api.Resources{CPU: 250, Memory: 64, Disk: 10}
@@ -30,7 +30,7 @@ func specWorld(change func(*api.Task)) (*instance.Allocation, *api.Task, *api.No
 
 func TestEnvironment(t *testing.T) {
 	a, task, n := specWorld(func(*api.Task) {})
-	a.SlotAddress = instance.NewAllocation(&api.Assignment{Address: "198.19.0.7"}).SlotAddress
+	a.SlotAddress = instance.NewAllocation(&api.Assignment{Address: "198.19.0.7"}).State().SlotAddress
 	task.StableAddress = true
 	want := map[string]string{
 		"CUBE_IP":       "198.19.0.7",
@@ -210,7 +210,7 @@ func TestConfigureHook(t *testing.T) {
 		Volumes: []api.NodeVolume{{Name: "data", Path: "/srv/data"}, {Name: "logs", Path: "/srv/logs"}}}
 	a := run(2)
 	a.Ports = []api.PortBinding{{Label: "http", Host: 20001, To: 8080}}
-	m := instance.Allocation{ID: 7, Assigned: instance.Assigned{
+	m := instance.State{ID: 7, Assigned: instance.Assigned{
 		Job: a.Job, Task: a.Task, Version: a.Version, Driver: a.Driver, Part: "proxy", Of: 2, Kind: api.KindSidecar,
 	}}
 	m.Status.Restarts = 1
@@ -263,7 +263,7 @@ func TestAttackForbiddenAssignment(t *testing.T) {
 		if err := new(Client).enforceAccess("raw_exec", &driver.Config{Job: job}); (err == nil) != allowed {
 			t.Errorf("raw_exec for %s: %v", job, err)
 		}
-		a := &instance.Allocation{}
+		a := &instance.State{}
 		a.Job = job
 		if _, err := configure(&api.Job{Name: job}, a, task, placement{node: node}); (err == nil) != allowed {
 			t.Errorf("volume for %s: %v", job, err)

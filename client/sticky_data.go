@@ -27,7 +27,7 @@ const maxTransfers = 4
 
 // isSticky reports whether the allocation's data is carried over to the next allocation in the slot.
 func (r *runner) isSticky(a *instance.Allocation) bool {
-	t := r.spec(a).task(a.Task)
+	t := r.spec(a).task(a.Task())
 	return t != nil && t.Sticky()
 }
 
@@ -35,11 +35,11 @@ func (r *runner) isSticky(a *instance.Allocation) bool {
 // started, because they may have taken the disk. If a restored state has brought a back, that can be a later one too.
 func (r *runner) earlierInSlot(a *instance.Allocation) (ended []*instance.Allocation) {
 	for _, o := range r.allocs {
-		if o.Ended() && (o.ID < a.ID || o.ID > a.ID && !a.Ended()) && o.SameSlot(a) {
+		if o.Ended() && (o.ID() < a.ID() || o.ID() > a.ID() && !a.Ended()) && o.SameSlot(a) {
 			ended = append(ended, o)
 		}
 	}
-	slices.SortFunc(ended, func(x, y *instance.Allocation) int { return cmp.Compare(y.ID, x.ID) })
+	slices.SortFunc(ended, func(x, y *instance.Allocation) int { return cmp.Compare(y.ID(), x.ID()) })
 	return ended
 }
 
@@ -47,8 +47,8 @@ func (r *runner) earlierInSlot(a *instance.Allocation) (ended []*instance.Alloca
 // later ones whose disk was not sticky, unless the slot has never had a sticky disk.
 func (r *runner) dirsFrom(first api.ID, slot *instance.Allocation) (dirs []string) {
 	for _, o := range r.earlierInSlot(slot) {
-		if first == 0 || o.ID >= first && r.isSticky(o) {
-			dirs = append(dirs, r.c.dir.allocation(r.text.Format(o.ID)))
+		if first == 0 || o.ID() >= first && r.isSticky(o) {
+			dirs = append(dirs, r.c.dir.allocation(r.text.Format(o.ID())))
 		}
 	}
 	return dirs
@@ -60,9 +60,9 @@ func (r *runner) dataReady(a *instance.Allocation) bool {
 	if r.c.dir == nil || !r.isSticky(a) {
 		return true
 	}
-	if a.Data == instance.DataReady {
+	if a.Data() == instance.DataReady {
 		// Nothing may write to a disk that the servers don't know, or a replacement could start without it.
-		return a.EverStarted() || a.Acked >= a.Status.Seq
+		return a.EverStarted() || a.Acked() >= a.Status().Seq
 	}
 	for _, o := range r.allocs {
 		if o != a && o.IsOrphan() && o.SameSlot(a) { // It has the disk, though the restored servers don't know.
@@ -71,11 +71,12 @@ func (r *runner) dataReady(a *instance.Allocation) bool {
 			return false
 		}
 	}
-	if a.Status.HasDisk { // The agent has restarted, and only checks that the disk is still there.
-		a.Previous = api.PreviousAllocation{Allocation: a.ID, Node: r.c.id, NodeName: r.c.cfg.Name}
+	if a.Status().HasDisk { // The agent has restarted, and only checks that the disk is still there.
+		here := api.PreviousAllocation{Allocation: a.ID(), Node: r.c.id, NodeName: r.c.cfg.Name}
+		note(a, instance.DataLocated{At: here})
 	}
-	remote := a.Previous.Allocation != 0 && a.Previous.Node != r.c.id
-	if a.Data == instance.DataUnknown && (!remote || enter(&r.migrations, a)) {
+	remote := a.Previous().Allocation != 0 && a.Previous().Node != r.c.id
+	if a.Data() == instance.DataUnknown && (!remote || enter(&r.migrations, a, a)) {
 		r.migrateData(a, remote)
 	}
 	return false
@@ -83,15 +84,15 @@ func (r *runner) dataReady(a *instance.Allocation) bool {
 
 // migrateData gets the allocation's data in a separate goroutine and sends Migrated when done.
 func (r *runner) migrateData(a *instance.Allocation, remote bool) {
-	ref, t, id := a.Ref(), r.spec(a).task(a.Task), r.text.Format(a.ID)
-	job := a.Job
-	mark := t.MovesData() && !a.Status.HasDisk
-	a.Data = instance.DataFetching
+	ref, t, id := a.Ref(), r.spec(a).task(a.Task()), r.text.Format(a.ID())
+	job := a.Job()
+	mark := t.MovesData() && !a.Status().HasDisk
+	note(a, instance.DataChanged{To: instance.DataFetching})
 	ctx, cancel := context.WithCancel(r.calls)
 	r.cancels[ref] = cancel
 	progress := r.progress(ref)
 	migration := &migrate.Migration{
-		Dir: r.c.dir.allocation(id), Previous: a.Previous, Remote: remote, Local: r.dirsFrom(a.Previous.Allocation, a),
+		Dir: r.c.dir.allocation(id), Previous: a.Previous(), Remote: remote, Local: r.dirsFrom(a.Previous().Allocation, a),
 		MountPath: t.EphemeralDisk.Destination, Never: !t.MovesData(),
 		Fetch: func(ctx context.Context, previous api.ID, taken bool) (io.ReadCloser, error) {
 			return r.c.link.fetch(ctx, rpc.FetchRequest{Allocation: ref.ID, Previous: previous, Copied: taken})
@@ -123,11 +124,11 @@ func (r *runner) migrateData(a *instance.Allocation, remote bool) {
 }
 
 func (r *runner) migrated(a *instance.Allocation, e instance.Migrated) {
-	a.Data = instance.DataUnknown
+	note(a, instance.DataChanged{To: instance.DataUnknown})
 	if e.Err == nil {
-		a.Data = instance.DataReady
+		note(a, instance.DataChanged{To: instance.DataReady})
 		for _, o := range r.earlierInSlot(a) {
-			o.DataTaken = true
+			note(o, instance.DataTaken{})
 			r.saveAllocation(o)
 		}
 	}
@@ -188,7 +189,7 @@ func (r *runner) endedData(ctx context.Context, allocation api.ID, taken bool) (
 			return
 		}
 		for _, o := range r.allocs { // A successor may have taken the disk without getting to report that.
-			if o.ID > a.ID && o.SameSlot(a) && o.Status.HasDisk && !o.DataTaken {
+			if o.ID() > a.ID() && o.SameSlot(a) && o.Status().HasDisk && !o.DataTaken() {
 				a = o
 			}
 		}
@@ -200,10 +201,10 @@ func (r *runner) endedData(ctx context.Context, allocation api.ID, taken bool) (
 			return
 		}
 		if taken {
-			a.DataTaken = true
+			note(a, instance.DataTaken{})
 			r.saveAllocation(a)
 		}
-		path = migrate.DataDir(r.c.dir.allocation(r.text.Format(a.ID)))
+		path = migrate.DataDir(r.c.dir.allocation(r.text.Format(a.ID())))
 	})
 	return path, id, errors.Join(err, failure)
 }

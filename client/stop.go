@@ -10,7 +10,7 @@ import (
 )
 
 func (r *runner) stop(a *instance.Allocation, d *managedDriver) {
-	h := a.Instance
+	h := a.Instance()
 	signal, timeout := r.killSettings(a)
 	written := r.writtenVolumes(a)
 	r.inBackground(a.Ref(), d, instance.OpStop, func() instance.Event {
@@ -22,9 +22,9 @@ func (r *runner) stop(a *instance.Allocation, d *managedDriver) {
 
 // remove stops and removes the oldest of the allocation's previous instances.
 func (r *runner) remove(a *instance.Allocation, d *managedDriver) {
-	h := a.Old[0]
+	h := a.Old()[0]
 	signal, timeout := r.killSettings(a)
-	name, id := api.InstanceName(a.Job, a.Task, a.Slot), r.text.Format(a.ID)
+	name, id := api.InstanceName(a.Job(), a.Task(), a.Slot()), r.text.Format(a.ID())
 	shipper := r.c.shipping.shipper.Load()
 	canWait := shipper != nil && r.removalCanWaitForLogs(a)
 	r.inBackground(a.Ref(), d, instance.OpRemove, func() instance.Event {
@@ -44,7 +44,7 @@ func (r *runner) remove(a *instance.Allocation, d *managedDriver) {
 
 // killSettings returns the task's kill signal and kill timeout. An empty signal selects the driver's default.
 func (r *runner) killSettings(a *instance.Allocation) (signal string, timeout time.Duration) {
-	if t := r.spec(a).task(a.Task); t != nil {
+	if t := r.spec(a).task(a.Task()); t != nil {
 		return t.KillSignal, t.KillTimeout
 	}
 	return "", api.DefaultKillTimeout
@@ -53,16 +53,16 @@ func (r *runner) killSettings(a *instance.Allocation) (signal string, timeout ti
 // advanceDrain counts a draining instance's connections when the next count is due. Unlike other driver calls, this
 // call doesn't prevent the instance from being stopped if it hangs.
 func (r *runner) advanceDrain(a *instance.Allocation, now time.Time) {
-	if !a.Draining(now) || a.Counting || r.drivers[a.Driver] == nil {
+	if !a.Draining(now) || a.Counting() || r.drivers[a.Driver()] == nil {
 		return
 	}
-	if now.Before(a.CountAt) {
-		r.wakeAt(a, a.CountAt)
+	if now.Before(a.CountAt()) {
+		r.wakeAt(a, a.CountAt())
 		return
 	}
-	a.Counting = true
-	d, ref, handle, ports := r.drivers[a.Driver], a.Ref(), a.Instance, a.Ports
-	ctx, cancel := context.WithDeadline(r.calls, a.StopAt)
+	note(a, instance.Counting{})
+	d, ref, handle, ports := r.drivers[a.Driver()], a.Ref(), a.Instance(), a.Ports()
+	ctx, cancel := context.WithDeadline(r.calls, a.StopAt())
 	r.ops.Go(func() {
 		defer cancel()
 		open, err := d.Connections(ctx, handle, ports)

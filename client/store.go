@@ -154,7 +154,7 @@ func loadAllocations(b *bbolt.Bucket, saved *savedState) error {
 		return fmt.Errorf("%w: the allocations bucket is missing", errCorrupt)
 	}
 	return b.ForEach(func(_, v []byte) error {
-		var a instance.Allocation
+		var a instance.State
 		if err := decode(v, &a); err != nil {
 			return err
 		}

@@ -161,7 +161,7 @@ func TestInvalidDataDirectory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := st.setFormat(stateFormat + 1); err != nil {
+	if err := setFormat(st, stateFormat+1); err != nil {
 		t.Fatal(err)
 	}
 	if err := st.Close(); err != nil {
@@ -172,7 +172,7 @@ func TestInvalidDataDirectory(t *testing.T) {
 	}
 }
 
-func (s *boltStore) setFormat(n int) error {
+func setFormat(s *boltStore, n int) error {
 	return s.update(func(tx *bbolt.Tx) error {
 		return tx.Bucket(bucketMeta).Put(keyFormat, addChecksum(strconv.AppendInt(nil, int64(n), 10)))
 	})

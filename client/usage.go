@@ -60,16 +60,16 @@ func (c *Client) Usage(ctx context.Context, allocations []api.ID) ([]api.Allocat
 
 // meterTargets returns the allocation's running instances, including hooks.
 func (r *runner) meterTargets(a *instance.Allocation) (out []meterTarget) {
-	d := r.drivers[a.Driver]
+	d := r.drivers[a.Driver()]
 	if d == nil {
 		return nil
 	}
-	if a.Stage == instance.StageRunning {
-		out = append(out, meterTarget{Driver: d.Driver, Handle: a.Instance})
+	if a.Stage() == instance.StageRunning {
+		out = append(out, meterTarget{Driver: d.Driver, Handle: a.Instance()})
 	}
-	for i := range a.Hooks {
-		if h := &a.Hooks[i]; h.Stage == instance.StageRunning {
-			out = append(out, meterTarget{Driver: d.Driver, Handle: h.Instance})
+	for _, h := range a.Hooks() {
+		if h.Stage() == instance.StageRunning {
+			out = append(out, meterTarget{Driver: d.Driver, Handle: h.Instance()})
 		}
 	}
 	return out

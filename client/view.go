@@ -32,10 +32,10 @@ func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err 
 			return
 		}
 		found = true
-		v.namespace = api.NamespaceOf(a.Job)
+		v.namespace = api.NamespaceOf(a.Job())
 		v.terminal = a.Ended()
 		v.pause = r.pauseOf(a)
-		subject := a
+		subject := a.State()
 		if hook != "" {
 			subject, known = r.latestHook(a, hook)
 		}
@@ -49,7 +49,7 @@ func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err 
 		if subject.Stage == instance.StageRunning {
 			v.instance = subject.Instance
 		}
-		if d := r.drivers[a.Driver]; d != nil {
+		if d := r.drivers[a.Driver()]; d != nil {
 			v.driver = d.Driver
 		}
 		if r.watchers[id] == nil {
@@ -74,14 +74,14 @@ func (c *Client) holderOf(ctx context.Context, id api.ID) string {
 	return cmp.Or(v.namespace, v.id)
 }
 
-// latestHook returns the latest run of the named hook, or an empty allocation if the hook has not run yet. The second
+// latestHook returns the latest run of the named hook, or an empty state if the hook has not run yet. The second
 // result is false if the task has no such hook.
-func (r *runner) latestHook(a *instance.Allocation, name string) (latest *instance.Allocation, known bool) {
-	latest, known = &instance.Allocation{}, r.policy(a).HookKind(name) != ""
-	latest.Of = a.Status.Restarts
-	for i := range a.Hooks {
-		if h := &a.Hooks[i]; h.Part == name && (latest.ID == 0 || h.Of > latest.Of) {
-			latest, known = h, true
+func (r *runner) latestHook(a *instance.Allocation, name string) (latest instance.State, known bool) {
+	known = r.policy(a).HookKind(name) != ""
+	latest.Of = a.Status().Restarts
+	for _, h := range a.Hooks() {
+		if h.Part() == name && (latest.ID == 0 || h.Of() > latest.Of) {
+			latest, known = h.State(), true
 		}
 	}
 	return latest, known

@@ -55,7 +55,7 @@ func (c *Client) backUpDump(ctx context.Context, b volume.Backup) (*rpc.BackupRe
 	redact := func(text string) string { return text }
 	err := c.runner.postAndWait(ctx, func() {
 		if a := c.runner.allocs[id]; a != nil {
-			if t := c.runner.spec(a).task(a.Task); t == nil || t.Confidential() {
+			if t := c.runner.spec(a).task(a.Task()); t == nil || t.Confidential() {
 				redact = c.runner.inputs[id].redactOutput
 			}
 		}

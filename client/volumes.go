@@ -82,7 +82,7 @@ func (c *Client) registerVolumes() {
 
 // createVolumes creates the task's own volumes if the node doesn't have them yet. It fails instead if such a volume has
 // disappeared, because a program that finds an empty directory starts over and looks healthy.
-func (c *Client) createVolumes(j *api.Job, t *api.Task, a *instance.Allocation) error {
+func (c *Client) createVolumes(j *api.Job, t *api.Task, a *instance.State) error {
 	for _, v := range t.Volumes {
 		if !v.Creates() || c.cfg.Volumes == nil || c.describe().Volume(v.Source) != nil {
 			continue
@@ -135,7 +135,7 @@ func (c *Client) checkVolumeData(r *startRequest, t *api.Task) error {
 
 // writtenVolumes returns the node's volumes that an allocation may write to.
 func (r *runner) writtenVolumes(a *instance.Allocation) (volumes []api.NodeVolume) {
-	if t := r.spec(a).task(a.Task); t != nil {
+	if t := r.spec(a).task(a.Task()); t != nil {
 		for _, request := range t.Volumes {
 			if v := r.c.describe().Volume(request.Source); v != nil && !request.Reads() {
 				volumes = append(volumes, *v)
@@ -164,7 +164,7 @@ func (c *Client) watchWriters(ctx context.Context) {
 	err := c.runner.postAndWait(ctx, func() {
 		for _, a := range c.runner.allocs {
 			for _, v := range c.runner.writtenVolumes(a) {
-				if a.Stage == instance.StageRunning {
+				if a.Stage() == instance.StageRunning {
 					names = append(names, v.Name)
 				}
 			}
@@ -182,13 +182,13 @@ func (c *Client) checkNameUnmounted(ctx context.Context, name string) error {
 	if c.describe().Volume(name) != nil {
 		return nil // Let the store decide whether this is a retry or a name conflict.
 	}
-	started := func(a instance.Allocation) bool {
-		return a.Stage != instance.StagePending && !a.Ended()
+	started := func(a *instance.Allocation) bool {
+		return a.Stage() != instance.StagePending && !a.Ended()
 	}
 	mounted := false
 	err := c.runner.postAndWait(ctx, func() {
 		for _, a := range c.runner.allocs {
-			mounted = mounted || c.runner.usesVolume(a, name) && (started(*a) || slices.ContainsFunc(a.Hooks, started))
+			mounted = mounted || c.runner.usesVolume(a, name) && slices.ContainsFunc(a.Containers(), started)
 		}
 	})
 	if err != nil || !mounted {
@@ -232,14 +232,14 @@ func (c *Client) checkVolumeUnused(ctx context.Context, name string) error {
 func (r *runner) volumeUser(volume string) string {
 	for _, a := range r.allocs {
 		if r.usesVolume(a, volume) {
-			return api.InstanceName(a.Job, a.Task, a.Slot)
+			return api.InstanceName(a.Job(), a.Task(), a.Slot())
 		}
 	}
 	return ""
 }
 
 func (r *runner) usesVolume(a *instance.Allocation, volume string) bool {
-	t := r.spec(a).task(a.Task)
+	t := r.spec(a).task(a.Task())
 	return !a.Ended() && t != nil &&
 		slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume })
 }
@@ -276,6 +276,6 @@ func (r *runner) mayWriteTo(volume string) bool {
 // writesTo reports whether the allocation, with its sidecars and hooks, may have write access to the volume.
 func (r *runner) writesTo(a *instance.Allocation, volume string) bool {
 	writes := func(v api.VolumeRequest) bool { return v.Source == volume && !v.Reads() }
-	t := r.spec(a).task(a.Task)
+	t := r.spec(a).task(a.Task())
 	return !a.Ended() && (t == nil || slices.ContainsFunc(t.Volumes, writes))
 }

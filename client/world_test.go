@@ -216,8 +216,8 @@ func readAll(t *testing.T, r io.Reader) string {
 func at(n int) time.Time { return time.Unix(1_700_000_000+int64(n), 0) }
 
 // run returns an allocation with a running instance after n restarts.
-func run(n uint32) instance.Allocation {
-	a := instance.Allocation{ID: 7, Stage: instance.StageRunning, StartedVersion: 1,
+func run(n uint32) instance.State {
+	a := instance.State{ID: 7, Stage: instance.StageRunning, StartedVersion: 1,
 		Assigned: instance.Assigned{Job: "web", Task: "web", Version: 1, Driver: "fake"}}
 	a.Status = api.AllocationStatus{ID: 7, Seq: 5, Restarts: n, Phase: api.PhaseRunning, StartedAt: at(0).UnixMilli()}
 	a.Instance = driver.Handle{Key: a.Key(), Data: fmt.Sprint("i", n)}

@@ -1,7 +1,6 @@
 package instance
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -9,245 +8,137 @@ import (
 	"cube/client/driver"
 )
 
-// Stage is the state of an allocation on this node. It is more detailed than api.Phase, which is reported to the
-// servers.
-type Stage uint8
+// Allocation holds the current State of an allocation or hook. Its methods only read, so Step is the only way to change
+// it. Callers must not modify the slices that they get. It is not safe for concurrent use.
+type Allocation struct{ s State }
 
-const (
-	StagePending  Stage = iota // No instance is running. The next one starts at the time in Allocation.Due.
-	StageStarting              // the driver is starting an instance
-	StageRunning               // an instance is running, as far as the client knows
-	// The instance has exited, but the client needs the job spec to decide whether to restart it.
-	StageExited
-	StageStopping // the instance is stopping or needs to be stopped
-	StageTerminal // The allocation has finished, although old instances may still need to be removed.
-	// The allocation was restored after an agent restart, and the driver has not confirmed its state yet.
-	StageUnknown
-	StageCleanup // The main instance has exited, but its sidecars and poststop hooks have not finished.
-)
-
-// Op is a call to a driver. Each allocation and each hook has at most one call in flight.
-type Op uint8
-
-const (
-	OpNone   Op = iota
-	OpStart     // start the instance identified by (ID, Status.Restarts)
-	OpStop      // stop Instance
-	OpRemove    // remove Old[0], stopping it first if necessary
-)
-
-// Allocation is the client-side state of an allocation. It has value semantics: the Step function takes the current
-// state and returns an updated copy. The current state is owned by the runner goroutine.
-type Allocation struct {
-	ID api.ID
-	Assigned
-
-	Stage  Stage
-	Status api.AllocationStatus // the latest status, which may not have been reported yet
-	// Instance is the current instance, or the zero value if there is none. The instance may have exited without the
-	// client having noticed.
-	Instance       driver.Handle
-	StartedVersion uint64          // the job version of the current or latest instance
-	Old            []driver.Handle // previous instances that have not been removed yet
-	Exit           *driver.Exit    // set if the instance exited before the driver's Start returned
-
-	Address     string `json:",omitempty"` // the node's address at the latest start; "" if unknown
-	Outage      Outage `json:",omitempty"`
-	DiskStalled bool   `json:"-"` // the disk has caused the outage
-
-	// ImageVolumesOf is the allocation after which this one's image volumes are named. It is set at the first start.
-	ImageVolumesOf api.ID `json:",omitempty"`
-
-	Tracker    restartTracker
-	Kills      killReport `json:",omitzero"`
-	StopReason api.Reason // why the allocation is being stopped; "" if it should keep running
-	// Outcome holds the failure that triggered the stop (in StageStopping) or the final result (in StageCleanup).
-	Outcome *outcome
-	// Replacing is true while a running instance is being restarted. The new instance does not start until all old
-	// instances have been removed.
-	Replacing bool
-	// WasHealthy is set if the current instance has ever been healthy, and may therefore be receiving traffic.
-	WasHealthy bool `json:",omitempty"`
-
-	Due      time.Time // when to start (StagePending) or stop (StageStopping)
-	StopAt   time.Time `json:",omitzero"` // end of the shutdown delay or connection drain; zero if there is none
-	CountAt  time.Time `json:",omitzero"` // time of the next connection count; zero if not draining
-	RemoveAt time.Time // when to retry removing Old[0]
-	// OrphanDeadline is when the instance will be stopped. It is only set if the servers have no record of the
-	// allocation.
-	OrphanDeadline time.Time
-	Failures       int // number of consecutive failed stop or remove calls
-
-	Acked     uint64       // the latest Status.Seq that the servers have acknowledged
-	Hooks     []Allocation `json:",omitempty"` // sidecars, prestarts and poststops; see hooks.go
-	transient `json:"-"`
+// Restore returns an allocation that was saved before the agent restarted. Its instances don't count as running until
+// their driver has listed them.
+func Restore(saved State) *Allocation {
+	a := &Allocation{saved}
+	a.s.Hooks = slices.Clone(saved.Hooks)
+	a.s.markUnknown()
+	return a
 }
 
-// Assigned holds the fields that are set by the servers. Hooks inherit most of them from the main
-// allocation.
-type Assigned struct {
-	Job     string
-	Task    string
-	Slot    uint32
-	Version uint64 // the latest assigned job version
-	Driver  string // "" until the job specification arrives
-	Ports   []api.PortBinding
-	Devices []api.DeviceClaim `json:",omitempty"`
-	// Moved is set if the allocation replaces an instance that is migrating off another node.
-	Moved bool `json:",omitempty"`
-	// HadVolumes lists the volumes that existed when the allocation was assigned; see api.Assignment.
-	HadVolumes  []string `json:",omitempty"`
-	SlotAddress string   `json:",omitempty"` // the address of the slot, if it has one
+// ScheduleChecks is the event that asks for the checks that are due. They count as in flight until Probed.
+type ScheduleChecks struct{}
 
-	Previous  api.PreviousAllocation `json:",omitzero"`  // see api.Assignment
-	DataNote  api.Reason             `json:",omitempty"` // result of the data migration, shown in the status
-	DataTaken bool                   `json:",omitempty"` // a successor has taken this allocation's data
-
-	HasHooks bool   `json:",omitempty"` // true if the task is known to have hooks
-	Part     string `json:",omitempty"` // name of the hook; "" for the allocation itself
-	// Of is the restart count (Status.Restarts) of the main instance that this hook belongs to. It is set only for
-	// hooks.
-	Of   uint32       `json:",omitempty"`
-	Kind api.PartKind `json:",omitempty"` // only set for hooks; "" if unknown
+// Probes is the answer to ScheduleChecks.
+type Probes struct {
+	Due  []int     // indexes of Policy.Checks
+	Next time.Time // when to ask again; zero if nothing can become due until the next event
 }
 
-// outcome describes how an allocation ends.
-type outcome struct {
-	Phase   api.Phase
-	Failure api.Failure // StageStopping only
-	Message api.Reason
+// Step applies an event to the allocation. The policy p is nil until the job spec arrives. The result is zero unless
+// the event is ScheduleChecks.
+func Step(a *Allocation, event Event, p *Policy, now time.Time) (probes Probes) {
+	switch e := event.(type) {
+	case ScheduleChecks:
+		probes.Due, probes.Next = a.s.dueChecks(p, now)
+	case record:
+		e.record(&a.s, p, now)
+	default:
+		a.s = step(a.s, event, p, now)
+	}
+	return probes
 }
 
-// transient contains the fields that are not preserved when the agent restarts. The caller uses the exported ones to
-// record what it is doing for the allocation.
-type transient struct {
-	Busy      Op        // the driver call in flight
-	Queued    bool      // Queued is true while a driver call is held back by the concurrency limit.
-	Counting  bool      // a connection count is in flight
-	Announced bool      // the log says whether the allocation starts without a server
-	SightAt   time.Time // when to look for the instance again during an outage
-	// health tracks the current instance's health checks. It is nil if there are none. A healthTracker is never
-	// modified in place.
-	health       *healthTracker
-	Wake         time.Time // when the runner's timer for this allocation fires; zero if not set
-	Disconnected time.Time // when the node lost its connection to the servers; zero while it is connected
-	Data         DataState
-	reload       reloadState
+// State returns a copy of the current state, which later events don't affect.
+func (a *Allocation) State() State {
+	s := a.s
+	s.Hooks = slices.Clone(s.Hooks)
+	return s
 }
 
-// NextCall returns the next driver call to make for m, which is either a itself or one of its hooks. If no call is due,
-// it returns the time at which to ask again. A zero time means that the caller should wait for an event.
+// ChangedSince reports whether the allocation differs from an earlier state in a way that is worth saving.
+func (a *Allocation) ChangedSince(before *State) bool {
+	return a.s.Status.Seq != before.Status.Seq || a.s.Stage != before.Stage || a.s.StopReason != before.StopReason ||
+		!sameHooks(a.s.Hooks, before.Hooks)
+}
+
+// Hooks returns copies of the allocation's sidecars and hooks.
+func (a *Allocation) Hooks() (hooks []*Allocation) {
+	for i := range a.s.Hooks {
+		hooks = append(hooks, &Allocation{a.s.Hooks[i]})
+	}
+	return hooks
+}
+
+// Containers returns the allocation itself, followed by its Hooks.
+func (a *Allocation) Containers() []*Allocation { return append([]*Allocation{a}, a.Hooks()...) }
+
+// Hook returns a copy of the hook with the given name and run, or nil if there is none.
+func (a *Allocation) Hook(name string, run uint32) *Allocation {
+	if h := a.s.Hook(name, run); h != nil {
+		return &Allocation{*h}
+	}
+	return nil
+}
+
+// The methods below return the State's field of the same name.
+
+func (a *Allocation) ID() api.ID                       { return a.s.ID }
+func (a *Allocation) Job() string                      { return a.s.Job }
+func (a *Allocation) Task() string                     { return a.s.Task }
+func (a *Allocation) Slot() uint32                     { return a.s.Slot }
+func (a *Allocation) Version() uint64                  { return a.s.Version }
+func (a *Allocation) Driver() string                   { return a.s.Driver }
+func (a *Allocation) Ports() []api.PortBinding         { return a.s.Ports }
+func (a *Allocation) Devices() []api.DeviceClaim       { return a.s.Devices }
+func (a *Allocation) Moved() bool                      { return a.s.Moved }
+func (a *Allocation) Previous() api.PreviousAllocation { return a.s.Previous }
+func (a *Allocation) DataTaken() bool                  { return a.s.DataTaken }
+func (a *Allocation) Part() string                     { return a.s.Part }
+func (a *Allocation) Of() uint32                       { return a.s.Of }
+func (a *Allocation) Stage() Stage                     { return a.s.Stage }
+func (a *Allocation) Status() api.AllocationStatus     { return a.s.Status }
+func (a *Allocation) Instance() driver.Handle          { return a.s.Instance }
+func (a *Allocation) Old() []driver.Handle             { return a.s.Old }
+func (a *Allocation) Outage() Outage                   { return a.s.Outage }
+func (a *Allocation) ImageVolumesOf() api.ID           { return a.s.ImageVolumesOf }
+func (a *Allocation) StopReason() api.Reason           { return a.s.StopReason }
+func (a *Allocation) Replacing() bool                  { return a.s.Replacing }
+func (a *Allocation) StopAt() time.Time                { return a.s.StopAt }
+func (a *Allocation) CountAt() time.Time               { return a.s.CountAt }
+func (a *Allocation) Failures() int                    { return a.s.Failures }
+func (a *Allocation) Acked() uint64                    { return a.s.Acked }
+func (a *Allocation) Busy() Op                         { return a.s.Busy }
+func (a *Allocation) Queued() bool                     { return a.s.Queued }
+func (a *Allocation) Counting() bool                   { return a.s.Counting }
+func (a *Allocation) Announced() bool                  { return a.s.Announced }
+func (a *Allocation) SightAt() time.Time               { return a.s.SightAt }
+func (a *Allocation) Wake() time.Time                  { return a.s.Wake }
+func (a *Allocation) Data() DataState                  { return a.s.Data }
+
+// The methods below call the State's method of the same name.
+
+func (a *Allocation) AwaitsDriver() bool                        { return a.s.AwaitsDriver() }
+func (a *Allocation) CheckStatuses(p *Policy) []api.CheckStatus { return a.s.CheckStatuses(p) }
+func (a *Allocation) Deadline(p *Policy) time.Time              { return a.s.Deadline(p) }
+func (a *Allocation) DisconnectDeadline(p *Policy) time.Time    { return a.s.DisconnectDeadline(p) }
+func (a *Allocation) Draining(now time.Time) bool               { return a.s.Draining(now) }
+func (a *Allocation) Ended() bool                               { return a.s.Ended() }
+func (a *Allocation) EverStarted() bool                         { return a.s.EverStarted() }
+func (a *Allocation) HasInstance() bool                         { return a.s.HasInstance() }
+func (a *Allocation) HookReason(r api.Reason) api.Reason        { return a.s.HookReason(r) }
+func (a *Allocation) HookStatuses(p *Policy) []api.PartStatus   { return a.s.HookStatuses(p) }
+func (a *Allocation) ImageVolumeOwner() api.ID                  { return a.s.ImageVolumeOwner() }
+func (a *Allocation) IsCleanedUp() bool                         { return a.s.IsCleanedUp() }
+func (a *Allocation) IsOrphan() bool                            { return a.s.IsOrphan() }
+func (a *Allocation) Key() driver.Key                           { return a.s.Key() }
+func (a *Allocation) NeedsServer(p *Policy) api.ReasonCode      { return a.s.NeedsServer(p) }
+func (a *Allocation) Ref() Ref                                  { return a.s.Ref() }
+func (a *Allocation) ReloadedVersion() uint64                   { return a.s.ReloadedVersion() }
+func (a *Allocation) Report() api.AllocationStatus              { return a.s.Report() }
+func (a *Allocation) SameSlot(o *Allocation) bool               { return a.s.SameSlot(&o.s) }
+func (a *Allocation) Settled() bool                             { return a.s.Settled() }
+func (a *Allocation) StartedRuns() uint64                       { return a.s.StartedRuns() }
+
 func (a *Allocation) NextCall(m *Allocation, p *Policy, now time.Time, mayStart bool) (do Op, wake time.Time) {
-	if m == a {
-		return a.next(now, mayStart && !a.waitsForHooks(p), true)
-	}
-	return m.next(now, mayStart, !a.mustKeepHook(m))
+	return a.s.NextCall(&m.s, p, now, mayStart)
 }
 
-// next is NextCall for a single container. The mayStart and mayRemove flags restrict which calls it can return.
-func (a *Allocation) next(now time.Time, mayStart, mayRemove bool) (do Op, wake time.Time) {
-	if a.Busy != OpNone || a.Stage == StageUnknown {
-		return OpNone, a.OrphanDeadline
-	}
-	wake = a.OrphanDeadline
-	if a.Stage == StageStopping && a.HasInstance() {
-		if !now.Before(a.Due) {
-			return OpStop, time.Time{}
-		}
-		wake = api.Earliest(wake, a.Due)
-	}
-	if len(a.Old) > 0 && mayRemove {
-		if !now.Before(a.RemoveAt) {
-			return OpRemove, time.Time{}
-		}
-		wake = api.Earliest(wake, a.RemoveAt)
-	}
-	if a.Stage == StagePending && mayStart && !a.waitsForOld() {
-		if !now.Before(a.Due) {
-			return OpStart, time.Time{}
-		}
-		wake = api.Earliest(wake, a.Due)
-	}
-	return OpNone, wake
-}
-
-// HasInstance reports whether there is an instance that may be running.
-func (a *Allocation) HasInstance() bool { return a.Instance.Key.Allocation != 0 }
-
-// waitsForOld reports whether the next instance has to wait until the previous one has stopped.
-func (a *Allocation) waitsForOld() bool { return a.Replacing && len(a.Old) > 0 }
-
-// Key returns the driver key for the current run.
-func (a *Allocation) Key() driver.Key {
-	return driver.Key{Allocation: a.ID, Restarts: a.Status.Restarts, Part: a.Part, Of: a.Of}
-}
-
-// retire moves the current instance, if any, to the list of old instances.
-func (a *Allocation) retire() {
-	if a.HasInstance() {
-		a.Old = append(slices.Clip(a.Old), a.Instance)
-		a.Instance = driver.Handle{}
-	}
-	a.Failures = 0
-}
-
-// setStatus applies a change to the status and, if anything changed, increments Seq so that the runner reports it. All
-// status updates must go through this method.
-func (a *Allocation) setStatus(change func(*api.AllocationStatus)) {
-	s := a.Status
-	change(&s)
-	s.Message = a.Kills.appendTo(s.Message)
-	s.Health = api.HealthOf(s.Phase, s.Health)
-	s.Routing = api.RoutingOf(s.Phase, s.Routing)
-	sameRun := s.Phase == api.PhaseRunning && s.Restarts == a.Status.Restarts
-	a.WasHealthy = s.Health == api.HealthHealthy || a.WasHealthy && sameRun
-	if s != a.Status {
-		s.Seq++
-		a.Status = s
-	}
-}
-
-// ImageVolumeOwner returns the ID under which the driver knows the allocation's image volumes.
-func (a *Allocation) ImageVolumeOwner() api.ID { return cmp.Or(a.ImageVolumesOf, a.ID) }
-
-// SetImageVolumes records what the node knows about the allocation's image volumes.
-func (a *Allocation) SetImageVolumes(use api.ImageVolumeUse) {
-	if !a.Ended() && a.Status.ImageVolumes != use {
-		a.setStatus(func(s *api.AllocationStatus) { s.ImageVolumes = use })
-	}
-}
-
-// SameSlot reports whether both allocations belong to the same slot of the same task.
-func (a *Allocation) SameSlot(o *Allocation) bool {
-	return o.Job == a.Job && o.Task == a.Task && o.Slot == a.Slot
-}
-
-// StartedRuns returns an exclusive upper bound on the run numbers that have started, or 0 if the bound is not known
-// yet. See driver.Key.Run.
-func (a *Allocation) StartedRuns() uint64 {
-	switch {
-	case a.Stage == StageUnknown:
-		return 0
-	case a.HasInstance(), a.Ended(), a.Stage == StageCleanup:
-		return a.Key().Run() + 1
-	}
-	return a.Key().Run()
-}
-
-// EverStarted reports whether the instance or one of its hooks has run, and may therefore have written data.
-func (a *Allocation) EverStarted() bool {
-	return a.Status.StartedAt != 0 || slices.ContainsFunc(a.Hooks, func(h Allocation) bool {
-		return h.Status.StartedAt != 0
-	})
-}
-
-// NeedsServer returns why the allocation must not start before the node has reached a server, or "" if it may.
-func (a *Allocation) NeedsServer(p *Policy) api.ReasonCode {
-	switch {
-	case p == nil:
-		return api.ReasonAwaitingJob
-	case p.needsServer == "" && a.Status.StartedAt == 0:
-		return api.ReasonOfflineNew
-	}
-	return p.needsServer
+func (a *Allocation) OnOldAddress(p *Policy, address string) bool {
+	return a.s.OnOldAddress(p, address)
 }

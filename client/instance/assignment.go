@@ -18,7 +18,7 @@ const (
 	actionReport                // resend the latest status because the servers don't have it
 )
 
-// Change is a single difference between the servers' assignments and the client's allocations.
+// Change is a single difference between the servers' assignments and the client's allocations. It is an Event.
 type Change struct {
 	do         action
 	Assignment *api.Assignment
@@ -27,7 +27,16 @@ type Change struct {
 
 // Diff compares the servers' assignments with the client's allocations. It ignores allocations that have no matching
 // assignment, so an instance is never stopped just because its assignment is missing.
-func Diff(assigned []api.Assignment, known func(api.ID) *Allocation) []Change {
+func Diff(assigned []api.Assignment, known map[api.ID]*Allocation) []Change {
+	return changesFor(assigned, func(id api.ID) *State {
+		if a := known[id]; a != nil {
+			return &a.s
+		}
+		return nil
+	})
+}
+
+func changesFor(assigned []api.Assignment, known func(api.ID) *State) []Change {
 	var changes []Change
 	for i := range assigned {
 		w := &assigned[i]
@@ -70,7 +79,7 @@ func Diff(assigned []api.Assignment, known func(api.ID) *Allocation) []Change {
 // serversMissStatus reports whether the servers' copy of the status is out of sync, in which case the status must be
 // resent. This can happen after a snapshot restore. It can also happen if the agent crashes between reporting a status
 // and persisting it, because the agent then reuses the sequence number.
-func serversMissStatus(w *api.Assignment, a *Allocation) bool {
+func serversMissStatus(w *api.Assignment, a *State) bool {
 	if w.Seq == a.Status.Seq {
 		return w.Restarts != a.Status.Restarts || w.Phase != a.Status.Phase
 	}
@@ -79,20 +88,21 @@ func serversMissStatus(w *api.Assignment, a *Allocation) bool {
 
 // NewAllocation creates the allocation for a new assignment, starting from the status that the servers last saw. It
 // begins in StageUnknown because the driver may already have an instance for it.
-func NewAllocation(w *api.Assignment) Allocation {
-	return Allocation{
+func NewAllocation(w *api.Assignment) *Allocation {
+	return &Allocation{State{
 		ID: w.ID, Stage: StageUnknown,
 		Assigned: Assigned{
 			Job: w.Job, Task: w.Task, Slot: w.Slot, Version: w.Version, Ports: w.Ports, Devices: w.Devices,
 			Moved: w.Moved, Previous: w.Previous, HadVolumes: w.HadVolumes, SlotAddress: w.Address,
 		},
 		Status: api.AllocationStatus{ID: w.ID, Seq: w.Seq, Restarts: w.Restarts, Phase: w.Phase},
-	}
+	}}
 }
 
-// Apply makes a change that Diff has found. If it returns true, the caller must report the status even if it is the
-// same as before.
-func (a *Allocation) Apply(c Change, p *Policy, now time.Time) (resend bool) {
+// Resend reports whether the caller must report the status after this change, even if it is the same as before.
+func (c Change) Resend() bool { return c.do == actionReport }
+
+func (c Change) record(a *State, p *Policy, now time.Time) {
 	w := c.Assignment
 	switch c.do {
 	case actionRefuse:
@@ -118,12 +128,11 @@ func (a *Allocation) Apply(c Change, p *Policy, now time.Time) (resend bool) {
 	case actionReport:
 		*a = renumber(*a, w.Seq)
 	}
-	return c.do == actionReport
 }
 
 // newerRun retires the current instance and schedules a new one, bumping the restart count past the value recorded by
 // the servers.
-func newerRun(a Allocation, w *api.Assignment) Allocation {
+func newerRun(a State, w *api.Assignment) State {
 	a.retire()
 	a.Stage = StagePending
 	a.Exit = nil
@@ -137,7 +146,7 @@ func newerRun(a Allocation, w *api.Assignment) Allocation {
 }
 
 // update applies assignment w to the allocation, copying only the fields that can be updated in place.
-func update(a Allocation, w *api.Assignment) Allocation {
+func update(a State, w *api.Assignment) State {
 	a.Job = w.Job
 	a.Task = w.Task
 	a.Slot = w.Slot
@@ -148,7 +157,7 @@ func update(a Allocation, w *api.Assignment) Allocation {
 
 // renumber advances the status's sequence number past seq, the last number that the servers have seen. Otherwise, the
 // servers would reject the status.
-func renumber(a Allocation, seq uint64) Allocation {
+func renumber(a State, seq uint64) State {
 	if a.Status.Seq <= seq {
 		a.Status.Seq = seq + 1
 	}
@@ -156,11 +165,11 @@ func renumber(a Allocation, seq uint64) Allocation {
 	return a
 }
 
-// ApplyDirective applies the servers' decision to keep or stop an allocation. If the servers' state was restored
+// applyDirective applies the servers' decision to keep or stop an allocation. If the servers' state was restored
 // from an old snapshot, it may not contain allocations that should be running. Unknown allocations therefore keep
 // running for orphanAfter, which gives operators time to restore a newer snapshot.
-func ApplyDirective(a Allocation, v api.Directive, p *Policy, restored bool, now time.Time,
-	orphanAfter time.Duration) Allocation {
+func applyDirective(a State, v api.Directive, p *Policy, restored bool, now time.Time,
+	orphanAfter time.Duration) State {
 	if a.Stage == StageTerminal {
 		return a
 	}
@@ -185,7 +194,7 @@ func ApplyDirective(a Allocation, v api.Directive, p *Policy, restored bool, now
 }
 
 // IsOrphan reports whether the allocation has not ended yet, although a restored state doesn't know it.
-func (a *Allocation) IsOrphan() bool {
+func (a *State) IsOrphan() bool {
 	return !a.Ended() &&
 		(!a.OrphanDeadline.IsZero() || a.StopReason != "" && a.StopReason == api.NewReason(api.ReasonOrphan))
 }

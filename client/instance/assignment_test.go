@@ -19,11 +19,11 @@ func TestDiff(t *testing.T) {
 	stop := func(w *api.Assignment) { w.Desired = api.DesiredStop }
 	lost := func(w *api.Assignment) { w.Phase = api.PhaseLost }
 	running := run(0)
-	reported := with(running, func(a *Allocation) { a.Acked = 5 })
-	done := with(running, func(a *Allocation) { a.finish(api.PhaseComplete, "stopped") })
+	reported := with(running, func(a *State) { a.Acked = 5 })
+	done := with(running, func(a *State) { a.finish(api.PhaseComplete, "stopped") })
 	for _, c := range []struct {
 		name   string
-		known  *Allocation
+		known  *State
 		change func(*api.Assignment)
 		want   []action
 	}{
@@ -48,7 +48,7 @@ func TestDiff(t *testing.T) {
 		{"ended on both sides", &done, lost, nil},
 	} {
 		var got []action
-		for _, ch := range Diff(assigned(c.change), func(api.ID) *Allocation { return c.known }) {
+		for _, ch := range changesFor(assigned(c.change), func(api.ID) *State { return c.known }) {
 			got = append(got, ch.do)
 		}
 		if !cmp.Equal(got, c.want) {
@@ -60,7 +60,7 @@ func TestDiff(t *testing.T) {
 // BenchmarkDiff compares the assignments from one poll: 200 known allocations and a new one.
 func BenchmarkDiff(b *testing.B) {
 	const instances = 200
-	known := make(map[api.ID]*Allocation, instances)
+	known := make(map[api.ID]*State, instances)
 	var assigned []api.Assignment
 	for id := api.ID(1); id <= instances; id++ {
 		a := run(0)
@@ -72,7 +72,7 @@ func BenchmarkDiff(b *testing.B) {
 	assigned = append(assigned, api.Assignment{ID: instances + 1, Job: "web", Task: "web", Version: 1})
 	b.ReportAllocs()
 	for b.Loop() {
-		if got := Diff(assigned, func(id api.ID) *Allocation { return known[id] }); len(got) != 1 ||
+		if got := changesFor(assigned, func(id api.ID) *State { return known[id] }); len(got) != 1 ||
 			got[0].do != actionCreate {
 			b.Fatalf("%v", got)
 		}
@@ -81,10 +81,10 @@ func BenchmarkDiff(b *testing.B) {
 }
 
 func TestApplyDirective(t *testing.T) {
-	orphan := with(run(0), func(a *Allocation) { a.OrphanDeadline = at(100) })
+	orphan := with(run(0), func(a *State) { a.OrphanDeadline = at(100) })
 	for _, c := range []struct {
 		name      string
-		a         Allocation
+		a         State
 		directive api.Directive
 		strange   bool
 		stage     Stage
@@ -98,7 +98,7 @@ func TestApplyDirective(t *testing.T) {
 		{"unknown to a restored state", run(0), api.DirectiveUnknown, true, StageRunning, at(610)},
 		{"unknown still", orphan, api.DirectiveUnknown, false, StageRunning, at(100)},
 	} {
-		if a := ApplyDirective(c.a, c.directive, nil, c.strange, at(10), 10*time.Minute); a.Stage != c.stage ||
+		if a := applyDirective(c.a, c.directive, nil, c.strange, at(10), 10*time.Minute); a.Stage != c.stage ||
 			!a.OrphanDeadline.Equal(c.orphan) {
 			t.Errorf("%s: stage %d, orphan %v; want stage %d, %v", c.name, a.Stage, a.OrphanDeadline, c.stage, c.orphan)
 		}

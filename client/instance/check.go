@@ -32,7 +32,7 @@ type Probed struct {
 
 // trackHealth keeps the health tracker in sync with the current instance and its checks. After an update, new checks
 // inherit the instance's current health status.
-func (a *Allocation) trackHealth(p *Policy, now time.Time) {
+func (a *State) trackHealth(p *Policy, now time.Time) {
 	if len(p.Checks) == 0 {
 		a.health = nil
 		return
@@ -60,7 +60,7 @@ func (a *Allocation) trackHealth(p *Policy, now time.Time) {
 
 // probed records a probe result and schedules the next probe. It restarts the instance if the check has failed too many
 // times.
-func (a *Allocation) probed(e Probed, p *Policy, now time.Time) {
+func (a *State) probed(e Probed, p *Policy, now time.Time) {
 	if a.Stage != StageRunning || p == nil || a.health == nil || e.Key != a.Key() || e.Check >= len(p.Checks) {
 		return // the result is for a previous instance
 	}
@@ -118,7 +118,7 @@ func (c *checkState) record(check *api.Check, failure string, starting bool) {
 }
 
 // CheckStatuses returns the status of the current instance's checks, as shown to users.
-func (a *Allocation) CheckStatuses(p *Policy) []api.CheckStatus {
+func (a *State) CheckStatuses(p *Policy) []api.CheckStatus {
 	if a.health == nil || p == nil || len(a.health.checks) != len(p.Checks) {
 		return nil
 	}
@@ -142,9 +142,9 @@ const (
 	startSpread = 500 * time.Millisecond
 )
 
-// DueChecks returns the checks that are due and marks them as in flight. It also returns the time at which it should be
+// dueChecks returns the checks that are due and marks them as in flight. It also returns the time at which it should be
 // called again, or zero if nothing can become due until the next event.
-func (a *Allocation) DueChecks(p *Policy, now time.Time) (due []int, wake time.Time) {
+func (a *State) dueChecks(p *Policy, now time.Time) (due []int, wake time.Time) {
 	if a.Stage != StageRunning || p == nil {
 		a.health = nil
 		return nil, time.Time{}
@@ -189,7 +189,7 @@ func probeJitter(id api.ID, check int, limit time.Duration) time.Duration {
 
 // nextProbe returns the time at which the check should run next. If the instance needs only one more passing result to
 // become healthy, the probe may be scheduled before the check's interval has elapsed.
-func (a *Allocation) nextProbe(
+func (a *State) nextProbe(
 	p *Policy, check *api.Check, c *checkState, start time.Time, starting bool, now time.Time,
 ) time.Time {
 	soon := start.Add(min(check.Interval, startInterval))
@@ -215,7 +215,7 @@ const elsewhereGrace = 40 * time.Second
 
 // isOrdinaryStart reports whether a default check only fails because the program has just started, which is not worth
 // a status update.
-func (a *Allocation) isOrdinaryStart(p *Policy, failure api.Reason, now time.Time) bool {
+func (a *State) isOrdinaryStart(p *Policy, failure api.Reason, now time.Time) bool {
 	return p.DefaultChecks && !api.ListensElsewhere(failure) &&
 		now.Before(time.UnixMilli(a.Status.StartedAt).Add(api.DefaultCheckStartPeriod))
 }

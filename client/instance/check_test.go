@@ -18,8 +18,8 @@ func TestReplacementWaitsForOldInstance(t *testing.T) {
 	p := &Policy{Restart: api.DefaultRestart(),
 		Checks: []api.Check{webCheck(func(c *api.Check) { c.RestartAfter = 1 })}}
 	a := run(0)
-	a.DueChecks(p, at(0))
-	a = Step(a, Probed{Key: a.Key(), Version: 1, Failure: "EOF", Began: at(1)}, p, at(1))
+	a.dueChecks(p, at(0))
+	a = step(a, Probed{Key: a.Key(), Version: 1, Failure: "EOF", Began: at(1)}, p, at(1))
 	if wording.Reason(a.Status.Message) != "check web failed once: EOF; restart 1 in 1s" ||
 		a.Status.Failure != api.FailureCheck || a.Status.Restarts != 1 {
 		t.Fatalf("%+v", a.Status)
@@ -27,19 +27,19 @@ func TestReplacementWaitsForOldInstance(t *testing.T) {
 	if next, _ := a.next(at(1), true, true); next != OpRemove {
 		t.Fatalf("next is %d", next)
 	}
-	stuck := Step(a, Removed{Handle: a.Old[0], Err: context.DeadlineExceeded}, p, at(5))
+	stuck := step(a, Removed{Handle: a.Old[0], Err: context.DeadlineExceeded}, p, at(5))
 	if next, wake := stuck.next(at(5), true, true); next != OpNone || !wake.Equal(at(6)) {
 		t.Errorf("while removal fails: next %d at %v", next, wake)
 	}
-	stopping := Step(stuck, Stop{Reason: "stopped"}, p, at(5))
+	stopping := step(stuck, Stop{Reason: "stopped"}, p, at(5))
 	if stopping.Status.Phase.Terminal() {
 		t.Errorf("terminal while its instance is running: %+v", stopping.Status)
 	}
-	stopping = Step(stopping, Removed{Handle: a.Old[0]}, p, at(7))
+	stopping = step(stopping, Removed{Handle: a.Old[0]}, p, at(7))
 	if s := stopping.Status; s.Phase != api.PhaseComplete || wording.Reason(s.Message) != "stopped" {
 		t.Errorf("%+v", s)
 	}
-	gone := Step(stuck, Removed{Handle: a.Old[0]}, p, at(7))
+	gone := step(stuck, Removed{Handle: a.Old[0]}, p, at(7))
 	if next, _ := gone.next(at(7), true, true); next != OpStart {
 		t.Errorf("after removal: next %d", next)
 	}
@@ -50,28 +50,28 @@ func TestStaleProbesAreIgnored(t *testing.T) {
 	p := &Policy{Restart: api.DefaultRestart(),
 		Checks: []api.Check{webCheck(func(c *api.Check) { c.FailuresBeforeCritical = 1 })}}
 	a := run(1)
-	a.DueChecks(p, at(0))
+	a.dueChecks(p, at(0))
 	for _, stale := range []Probed{{Key: driver.Key{Allocation: 7}, Version: 1}, {Key: a.Key(), Version: 2},
 		{Key: a.Key(), Version: 1, Check: 1}} {
 		stale.Failure = "EOF"
-		if b := Step(a, stale, p, at(1)); b.Status != a.Status || b.health != a.health {
+		if b := step(a, stale, p, at(1)); b.Status != a.Status || b.health != a.health {
 			t.Errorf("%+v counts", stale)
 		}
 	}
-	a = Step(a, Probed{Key: a.Key(), Version: 1, Began: at(1)}, p, at(1))
+	a = step(a, Probed{Key: a.Key(), Version: 1, Began: at(1)}, p, at(1))
 	a.Version = 2
-	if probe, wake := a.DueChecks(p, at(2)); probe != nil || wake.Before(at(2)) || wake.After(at(12)) ||
+	if probe, wake := a.dueChecks(p, at(2)); probe != nil || wake.Before(at(2)) || wake.After(at(12)) ||
 		a.Status.Health != api.HealthHealthy {
 		t.Errorf("after an update: probes %v, wakes at %v, %v", probe, wake, a.Status.Health)
 	}
-	a = Step(a, Probed{Key: a.Key(), Version: 2, Began: at(3), Failure: "EOF"}, p, at(3))
+	a = step(a, Probed{Key: a.Key(), Version: 2, Began: at(3), Failure: "EOF"}, p, at(3))
 	if a.Status.Health != api.HealthUnhealthy {
 		t.Error("the new checks were ignored")
 	}
 	none := &Policy{Restart: api.DefaultRestart()}
 	a.Version = 3
-	a.DueChecks(none, at(4))
-	if a = Step(a, Tick{}, none, at(4)); a.Status.Health != api.HealthHealthy || a.health != nil {
+	a.dueChecks(none, at(4))
+	if a = step(a, Tick{}, none, at(4)); a.Status.Health != api.HealthHealthy || a.health != nil {
 		t.Error("an instance without checks is not healthy")
 	}
 }
@@ -95,7 +95,7 @@ func TestProbeIntervals(t *testing.T) {
 		asked, last := map[int]time.Time{}, map[int]time.Time{}
 		changes, seq := 0, a.Status.Seq
 		for range 200 {
-			probe, wake := a.DueChecks(p, now)
+			probe, wake := a.dueChecks(p, now)
 			for _, i := range probe {
 				if _, twice := asked[i]; twice {
 					t.Fatalf("check %d is probed twice at once", i)
@@ -112,11 +112,11 @@ func TestProbeIntervals(t *testing.T) {
 				if rapid.Bool().Draw(t, "answers") {
 					delete(asked, i)
 					failure := rapid.SampledFrom([]string{"", "", "refused", "EOF"}).Draw(t, "fault")
-					a = Step(a, Probed{Key: a.Key(), Version: 1, Check: i, Began: start, Failure: failure}, p, now)
+					a = step(a, Probed{Key: a.Key(), Version: 1, Check: i, Began: start, Failure: failure}, p, now)
 				}
 			}
 			now = now.Add(time.Duration(rapid.IntRange(1, 3000).Draw(t, "ms")) * time.Millisecond)
-			a = Step(a, Tick{}, p, now)
+			a = step(a, Tick{}, p, now)
 			if a.Status.Seq > seq {
 				changes, seq = changes+1, a.Status.Seq
 			}

@@ -7,12 +7,12 @@ import (
 )
 
 // Deadline returns when the allocation needs a Tick to enforce a time limit, or zero if it has none.
-func (a *Allocation) Deadline(p *Policy) time.Time {
+func (a *State) Deadline(p *Policy) time.Time {
 	return api.Earliest(a.maxRunDeadline(p), api.Earliest(a.DisconnectDeadline(p), a.killExpiry()))
 }
 
 // checkDeadlines stops the allocation if any of its deadlines have passed.
-func (a *Allocation) checkDeadlines(p *Policy, now time.Time) {
+func (a *State) checkDeadlines(p *Policy, now time.Time) {
 	passed := func(deadline time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 	if passed(a.OrphanDeadline) {
 		a.OrphanDeadline = time.Time{}
@@ -31,7 +31,7 @@ func (a *Allocation) checkDeadlines(p *Policy, now time.Time) {
 
 // maxRunDeadline returns when the instance's max_run_duration (or a hook's timeout) expires, or zero if there is no
 // limit.
-func (a *Allocation) maxRunDeadline(p *Policy) time.Time {
+func (a *State) maxRunDeadline(p *Policy) time.Time {
 	if a.Stage != StageRunning || p == nil || p.MaxRun <= 0 || a.Status.StartedAt == 0 {
 		return time.Time{}
 	}
@@ -40,7 +40,7 @@ func (a *Allocation) maxRunDeadline(p *Policy) time.Time {
 
 // stopOverdue stops an instance that has exceeded its maximum run time. The next run is likely to time out as well, so
 // the instance is restarted only if the task has a restart policy of its own that limits the number of attempts.
-func (a *Allocation) stopOverdue(p *Policy, now time.Time) {
+func (a *State) stopOverdue(p *Policy, now time.Time) {
 	reason := api.NewReason(api.ReasonMaxRun, formatDuration(p.MaxRun))
 	if p.RunsOnce {
 		reason = api.NewReason(api.ReasonHookTimeout, formatDuration(p.MaxRun))
@@ -55,7 +55,7 @@ func (a *Allocation) stopOverdue(p *Policy, now time.Time) {
 
 // DisconnectDeadline returns when the allocation has to stop if the node stays disconnected. It returns zero if the
 // allocation may keep running.
-func (a *Allocation) DisconnectDeadline(p *Policy) time.Time {
+func (a *State) DisconnectDeadline(p *Policy) time.Time {
 	if p == nil || p.StopDisconnected <= 0 || a.Disconnected.IsZero() {
 		return time.Time{}
 	}
@@ -67,7 +67,7 @@ func (a *Allocation) DisconnectDeadline(p *Policy) time.Time {
 }
 
 // stopDisconnected fails an allocation whose node has been disconnected for too long.
-func (a *Allocation) stopDisconnected(p *Policy, now time.Time) {
+func (a *State) stopDisconnected(p *Policy, now time.Time) {
 	elapsed := now.Sub(a.Disconnected).Round(time.Second)
 	reason := api.NewReason(api.ReasonDisconnected, formatDuration(elapsed), formatDuration(p.StopDisconnected))
 	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureDisconnect })

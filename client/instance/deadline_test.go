@@ -33,11 +33,11 @@ func TestMaxRunDuration(t *testing.T) {
 			t.Errorf("%s: unexpected deadline %v", c.name, at)
 		}
 		over := a.maxRunDeadline(p)
-		a = Step(a, Tick{}, p, over.Add(-time.Millisecond))
+		a = step(a, Tick{}, p, over.Add(-time.Millisecond))
 		if a.Stage != StageRunning {
 			t.Errorf("%s: stopped before the deadline", c.name)
 		}
-		a = Step(a, Tick{}, p, over)
+		a = step(a, Tick{}, p, over)
 		if a.Stage != c.stage || wording.Reason(a.Status.Message) != c.message ||
 			a.Status.Failure != api.FailureTimeout ||
 			a.Status.Phase.Terminal() {
@@ -50,9 +50,9 @@ func TestMaxRunDuration(t *testing.T) {
 			continue
 		}
 		// If the program exits with code 0 while it is being stopped, the allocation still fails.
-		a = Step(a, Exited{Key: a.Key(), Exit: driver.Exit{FinishedAt: over.Add(time.Second)}}, p,
+		a = step(a, Exited{Key: a.Key(), Exit: driver.Exit{FinishedAt: over.Add(time.Second)}}, p,
 			over.Add(time.Second))
-		a = Step(a, Stopped{}, p, over.Add(time.Second))
+		a = step(a, Stopped{}, p, over.Add(time.Second))
 		if s := a.Status; s.Phase != api.PhaseFailed || s.Failure != api.FailureTimeout ||
 			wording.Reason(s.Message) != c.message {
 			t.Errorf("%s: unexpected final status: %+v", c.name, s)
@@ -87,19 +87,19 @@ func TestStopDisconnected(t *testing.T) {
 		if c.stage == StageStopping {
 			a.StopReason = "stopped"
 		}
-		a = Step(a, Tick{}, p, start.Add(2*time.Minute-time.Millisecond))
+		a = step(a, Tick{}, p, start.Add(2*time.Minute-time.Millisecond))
 		if a.Stage != c.stage {
 			t.Errorf("%s: stopped before the deadline", c.name)
 		}
-		a = Step(a, Tick{}, p, start.Add(2*time.Minute))
+		a = step(a, Tick{}, p, start.Add(2*time.Minute))
 		if a.Stage != c.want || a.Status.Phase != c.phase {
 			t.Errorf("%s: stage %d, %+v", c.name, a.Stage, a.Status)
 		}
 		switch c.name {
 		case "it runs":
-			a = Step(a, Stopped{}, p, start.Add(3*time.Minute))
+			a = step(a, Stopped{}, p, start.Add(3*time.Minute))
 		case "starting":
-			a = Step(a, StartFailed{Err: context.Canceled}, p, start.Add(3*time.Minute))
+			a = step(a, StartFailed{Err: context.Canceled}, p, start.Add(3*time.Minute))
 		default:
 			continue
 		}

@@ -2,14 +2,13 @@
 // whether they are healthy, and in which order sidecars and hooks run. It performs no I/O and reads no clock, so tests
 // can replay events in any order.
 //
-// The caller owns each [Allocation], and drives it in three steps:
+// The runner owns each [Allocation], and drives it in three steps:
 //
-//  1. Tell it what has happened. [Step] takes an [Event]. [Diff], [Allocation.Apply] and [ApplyDirective] take the
-//     servers' decisions. [Allocation.Reattach] takes the instances that a driver has found after an agent restart.
-//  2. Call [Allocation.SyncHooks] and save the allocation. If Status.Seq has changed, report the status.
-//  3. Ask what to do: [Allocation.NextCall], [Allocation.DueChecks] and [Allocation.Deadline]. The results come back as
+//  1. Tell it what has happened, by passing an [Event] to [Step].
+//  2. Send [SyncHooks] and save the allocation. If Status.Seq has changed, report the status.
+//  3. Ask what to do: [Allocation.NextCall], [ScheduleChecks] and [Allocation.Deadline]. The results come back as
 //     events.
 //
-// Only this package changes an allocation's stage and status. The client stores allocations in state.db as JSON, so the
-// names of their fields and the numbers of the stages are part of that file's format.
+// The client stores each [State] in state.db as JSON, so the names of its fields and the numbers of the stages are part
+// of that file's format.
 package instance

@@ -15,7 +15,7 @@ type Evicted struct {
 	Final  bool // the allocation must end, because a restart would keep its files
 }
 
-func (e Evicted) apply(a *Allocation, p *Policy, now time.Time) {
+func (e Evicted) apply(a *State, p *Policy, now time.Time) {
 	if a.Stage != StageRunning {
 		return
 	}

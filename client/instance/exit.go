@@ -13,7 +13,7 @@ import (
 const shortRun = time.Minute
 
 // afterExit completes, restarts or fails the allocation after its current instance has exited.
-func (a *Allocation) afterExit(x driver.Exit, p *Policy, now time.Time) {
+func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 	if p == nil {
 		a.Stage, a.Exit = StageExited, &x
 		a.setStatus(func(s *api.AllocationStatus) {

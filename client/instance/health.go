@@ -27,7 +27,7 @@ const outputInterval = 10 * time.Second
 // healthyAt returns the time at which the instance will become healthy, assuming no failures. If the task has checks,
 // one of them must also pass at or after that time. healthyAt returns the zero time while waiting for a check or
 // sidecar to succeed.
-func (a *Allocation) healthyAt(p *Policy) time.Time {
+func (a *State) healthyAt(p *Policy) time.Time {
 	since, ok := a.sidecarsRunningSince(p)
 	if !ok {
 		return time.Time{}
@@ -50,7 +50,7 @@ func (a *Allocation) healthyAt(p *Policy) time.Time {
 
 // sidecarsRunningSince returns the most recent sidecar start time in the current run. ok is false if any sidecar is not
 // running. In batch jobs, completed sidecars count as running.
-func (a *Allocation) sidecarsRunningSince(p *Policy) (since time.Time, ok bool) {
+func (a *State) sidecarsRunningSince(p *Policy) (since time.Time, ok bool) {
 	for i := range p.Hooks {
 		if p.Hooks[i].Kind != api.KindSidecar {
 			continue
@@ -68,7 +68,7 @@ func (a *Allocation) sidecarsRunningSince(p *Policy) (since time.Time, ok bool) 
 
 // updateHealth recomputes the instance's health status. An instance with checks only becomes healthy on a passing
 // probe, never on a timer alone, because it may have exited since the last probe.
-func (a *Allocation) updateHealth(event Event, p *Policy, now time.Time) {
+func (a *State) updateHealth(event Event, p *Policy, now time.Time) {
 	if a.Stage != StageRunning || p == nil {
 		return
 	}
@@ -97,7 +97,7 @@ func (a *Allocation) updateHealth(event Event, p *Policy, now time.Time) {
 }
 
 // reportCheckOutput copies a check's failure to the status, at most once per outputInterval.
-func (a *Allocation) reportCheckOutput(failure api.Reason, now time.Time) {
+func (a *State) reportCheckOutput(failure api.Reason, now time.Time) {
 	if a.health != nil && failure != a.Status.Message && now.Sub(a.health.reported) >= outputInterval {
 		t := *a.health
 		t.reported = now
@@ -109,7 +109,7 @@ func (a *Allocation) reportCheckOutput(failure api.Reason, now time.Time) {
 // findFailure reports whether the instance has a critical failure, meaning a crashed sidecar or an unhealthy check, and
 // returns the reason. If there is no critical failure, it returns the output of the first check that has not passed
 // yet.
-func (a *Allocation) findFailure(p *Policy) (critical bool, failure api.Reason) {
+func (a *State) findFailure(p *Policy) (critical bool, failure api.Reason) {
 	if failure := a.sidecarFailure(); failure != "" {
 		return true, failure
 	}
@@ -131,7 +131,7 @@ func (a *Allocation) findFailure(p *Policy) (critical bool, failure api.Reason) 
 
 // sidecarFailure returns the failure reason of a sidecar that has crashed and not yet restarted, or "" if there is
 // none.
-func (a *Allocation) sidecarFailure() api.Reason {
+func (a *State) sidecarFailure() api.Reason {
 	for i := range a.Hooks {
 		h := &a.Hooks[i]
 		down := h.Stage != StageRunning && h.Status.Restarts > 0 && h.Status.Phase != api.PhaseComplete
@@ -160,7 +160,7 @@ func (t *healthTracker) recoveryDelay() time.Duration {
 }
 
 // recordUnhealthy records that the instance became unhealthy.
-func (a *Allocation) recordUnhealthy(now time.Time) {
+func (a *State) recordUnhealthy(now time.Time) {
 	if a.health == nil {
 		return // flapping is only tracked for instances with checks
 	}
@@ -174,7 +174,7 @@ func (a *Allocation) recordUnhealthy(now time.Time) {
 }
 
 // routing returns how traffic to a running instance should differ from what its health implies.
-func (a *Allocation) routing(p *Policy, health api.HealthStatus) api.RoutingState {
+func (a *State) routing(p *Policy, health api.HealthStatus) api.RoutingState {
 	if len(p.Checks) == 0 {
 		return api.RoutingByHealth
 	}
@@ -195,7 +195,7 @@ func (a *Allocation) routing(p *Policy, health api.HealthStatus) api.RoutingStat
 }
 
 // setHealth changes the health and the routing in one update, so that a standby is never reported as just healthy.
-func (a *Allocation) setHealth(p *Policy, health api.HealthStatus, message api.Reason) {
+func (a *State) setHealth(p *Policy, health api.HealthStatus, message api.Reason) {
 	routing := a.routing(p, health)
 	a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Routing, s.Message = health, routing, message })
 }

@@ -60,14 +60,14 @@ func TestHealth(t *testing.T) {
 			c.check(&p.Checks[0])
 		}
 		a, got := run(0), ""
-		a.DueChecks(p, at(0))
+		a.dueChecks(p, at(0))
 		for i, result := range c.results {
 			failure := ""
 			if result == '-' {
 				failure = "connection refused"
 			}
 			before := a
-			a = Step(a, Probed{Key: before.Key(), Version: 1, Began: at(i + 1), Failure: failure}, p, at(i+1))
+			a = step(a, Probed{Key: before.Key(), Version: 1, Began: at(i + 1), Failure: failure}, p, at(i+1))
 			if before.health == a.health || before.health.checks[0] == a.health.checks[0] && i == 0 {
 				t.Errorf("%s: step modified its input", c.name)
 			}
@@ -75,7 +75,7 @@ func TestHealth(t *testing.T) {
 				got += "r"
 				break
 			}
-			a = Step(a, Tick{}, p, at(i+1))
+			a = step(a, Tick{}, p, at(i+1))
 			got += map[api.HealthStatus]string{api.HealthUnknown: "u", api.HealthHealthy: "h",
 				api.HealthUnhealthy: "x"}[a.Status.Health]
 		}
@@ -93,14 +93,14 @@ func TestHealthMessages(t *testing.T) {
 	a := run(0)
 	probed := func(sec, check int, failure, message string, seq uint64) {
 		t.Helper()
-		a = Step(a, Probed{Key: driver.Key{Allocation: 7}, Version: 1, Check: check, Began: at(sec),
+		a = step(a, Probed{Key: driver.Key{Allocation: 7}, Version: 1, Check: check, Began: at(sec),
 			Failure: failure},
 			p, at(sec))
 		if wording.Reason(a.Status.Message) != message || a.Status.Seq != seq {
 			t.Errorf("after %d s: %q, status %d; want %q, status %d", sec, a.Status.Message, a.Status.Seq, message, seq)
 		}
 	}
-	a.DueChecks(p, at(0))
+	a.dueChecks(p, at(0))
 	probed(1, 0, "503", "check web: 503", 6)
 	// Frequent changes are not reported immediately.
 	probed(2, 0, "connection refused", "check web: 503", 6)
@@ -120,8 +120,8 @@ func TestHealthMessages(t *testing.T) {
 		a.Status.Phase != api.PhaseRunning {
 		t.Fatalf("a failing instance must be stopped first: %+v", a)
 	}
-	a = Step(a, Exited{Key: a.Key(), Exit: driver.Exit{Code: 143, Signal: 15, FinishedAt: at(11)}}, p, at(11))
-	a = Step(a, Stopped{}, p, at(11))
+	a = step(a, Exited{Key: a.Key(), Exit: driver.Exit{Code: 143, Signal: 15, FinishedAt: at(11)}}, p, at(11))
+	a = step(a, Stopped{}, p, at(11))
 	if s := a.Status; s.Phase != api.PhaseFailed || wording.Reason(s.Message) != doom ||
 		s.Failure != api.FailureCheck ||
 		s.Health != api.HealthUnknown || s.ExitCode != 143 {
@@ -132,26 +132,26 @@ func TestHealthMessages(t *testing.T) {
 func TestHealthWithoutChecks(t *testing.T) {
 	p := &Policy{Restart: api.DefaultRestart(), MinHealthy: 5 * time.Second}
 	a := run(0)
-	probe, wake := a.DueChecks(p, at(1))
+	probe, wake := a.dueChecks(p, at(1))
 	if probe != nil || !wake.Equal(at(5)) || a.health != nil {
 		t.Errorf("probes %v, wakes at %v", probe, wake)
 	}
-	if a = Step(a, Tick{}, p, at(4)); a.Status.Health != api.HealthUnknown {
+	if a = step(a, Tick{}, p, at(4)); a.Status.Health != api.HealthUnknown {
 		t.Error("healthy after four seconds")
 	}
-	if a = Step(a, Tick{}, p, at(5)); a.Status.Health != api.HealthHealthy || a.Status.Seq != 6 {
+	if a = step(a, Tick{}, p, at(5)); a.Status.Health != api.HealthHealthy || a.Status.Seq != 6 {
 		t.Errorf("%+v", a.Status)
 	}
-	if _, wake = a.DueChecks(p, at(5)); !wake.IsZero() {
+	if _, wake = a.dueChecks(p, at(5)); !wake.IsZero() {
 		t.Errorf("unexpected wakeup at %v for a healthy instance without checks", wake)
 	}
-	a = Step(a, Exited{Key: a.Key(), Exit: driver.Exit{Code: 1, FinishedAt: at(9)}}, p, at(9))
+	a = step(a, Exited{Key: a.Key(), Exit: driver.Exit{Code: 1, FinishedAt: at(9)}}, p, at(9))
 	if a.Status.Health != api.HealthUnknown {
 		t.Errorf("a stopped instance has health %v", a.Status.Health)
 	}
 	now := &Policy{Restart: api.DefaultRestart()}
-	b := with(run(0), func(a *Allocation) { a.Stage, a.Status.Phase = StageStarting, api.PhasePreparing })
-	if b = Step(b, Started{Handle: run(0).Instance, At: at(1)}, now, at(1)); b.Status.Health != api.HealthHealthy {
+	b := with(run(0), func(a *State) { a.Stage, a.Status.Phase = StageStarting, api.PhasePreparing })
+	if b = step(b, Started{Handle: run(0).Instance, At: at(1)}, now, at(1)); b.Status.Health != api.HealthHealthy {
 		t.Error("min_healthy_time = 0 is healthy at once")
 	}
 }
@@ -173,10 +173,10 @@ func TestRouting(t *testing.T) {
 		p := &Policy{Restart: api.DefaultRestart(), MinHealthy: 3500 * time.Millisecond, RoutesEarly: true,
 			Checks: []api.Check{webCheck(func(k *api.Check) { k.RoutingOnly = c.routingOnly })}}
 		a, got := run(0), ""
-		a.DueChecks(p, at(0))
+		a.dueChecks(p, at(0))
 		for i, result := range c.results {
 			failure := map[rune]string{'-': "503"}[result]
-			a = Step(a, Probed{Key: a.Key(), Version: 1, Began: at(i + 1), Failure: failure}, p, at(i+1))
+			a = step(a, Probed{Key: a.Key(), Version: 1, Began: at(i + 1), Failure: failure}, p, at(i+1))
 			got += [...]string{"ue?", "h?s", "xxx"}[a.Status.Health][a.Status.Routing:][:1]
 		}
 		if got != c.want {
@@ -184,10 +184,21 @@ func TestRouting(t *testing.T) {
 		}
 		if before := a.Status; before.Health == api.HealthHealthy {
 			a.health = nil // as after a restart of the agent
-			a.DueChecks(p, at(20))
-			if a = Step(a, Tick{}, p, at(20)); a.Status != before {
+			a.dueChecks(p, at(20))
+			if a = step(a, Tick{}, p, at(20)); a.Status != before {
 				t.Errorf("%s: a restart of the agent changed %+v to %+v", c.name, before, a.Status)
 			}
 		}
+	}
+}
+
+func TestStartTimeFollowsClockBack(t *testing.T) {
+	now := time.Now()
+	a := State{Stage: StageRunning,
+		Status: api.AllocationStatus{Phase: api.PhaseRunning, StartedAt: now.Add(5 * time.Hour).UnixMilli()}}
+	p := NewPolicy(&api.Job{Type: api.JobService}, api.DefaultTask("web"), false)
+	a = step(a, Tick{}, p, now)
+	if a = step(a, Tick{}, p, now.Add(time.Minute)); a.Status.Health != api.HealthHealthy {
+		t.Errorf("a minute after the clock was set back: %+v", a.Status)
 	}
 }

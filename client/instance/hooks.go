@@ -11,7 +11,7 @@ import (
 )
 
 // In this package, "hook" covers sidecars as well as prestart and poststop hooks. Hooks have the same lifecycle as main
-// instances, so each one is modeled as a nested allocation in Allocation.Hooks. The servers only see the main
+// instances, so each one is modeled as a nested allocation in State.Hooks. The servers only see the main
 // allocation.
 
 // Ref identifies an allocation or one of its hooks.
@@ -22,7 +22,7 @@ type Ref struct {
 }
 
 // Ref returns the reference to this allocation or hook.
-func (a *Allocation) Ref() Ref { return Ref{a.ID, a.Part, a.Of} }
+func (a *State) Ref() Ref { return Ref{a.ID, a.Part, a.Of} }
 
 // RefOf returns the reference to the allocation or hook that an instance belongs to.
 func RefOf(k driver.Key) Ref { return Ref{k.Allocation, k.Part, k.Of} }
@@ -34,23 +34,23 @@ type HookEvent struct {
 }
 
 // stepHook delivers e to the target hook. Events for removed hooks are ignored.
-func (a *Allocation) stepHook(e HookEvent, p *Policy, now time.Time) {
+func (a *State) stepHook(e HookEvent, p *Policy, now time.Time) {
 	a.Hooks = slices.Clone(a.Hooks)
 	if h := a.Hook(e.Ref.Part, e.Ref.Of); h != nil {
-		*h = Step(*h, e.Event, p.Hook(h.Part), now)
+		*h = step(*h, e.Event, p.Hook(h.Part), now)
 	}
 }
 
 // stepHooks passes an event to all hooks.
-func (a *Allocation) stepHooks(event Event, p *Policy, now time.Time) {
+func (a *State) stepHooks(event Event, p *Policy, now time.Time) {
 	a.Hooks = slices.Clone(a.Hooks)
 	for i := range a.Hooks {
-		a.Hooks[i] = Step(a.Hooks[i], event, p.Hook(a.Hooks[i].Part), now)
+		a.Hooks[i] = step(a.Hooks[i], event, p.Hook(a.Hooks[i].Part), now)
 	}
 }
 
 // Hook returns the hook with the given name and run, or nil if there is none.
-func (a *Allocation) Hook(name string, run uint32) *Allocation {
+func (a *State) Hook(name string, run uint32) *State {
 	for i := range a.Hooks {
 		if h := &a.Hooks[i]; h.Part == name && h.Of == run {
 			return h
@@ -60,29 +60,29 @@ func (a *Allocation) Hook(name string, run uint32) *Allocation {
 }
 
 // hookAssigned derives a hook's assignment fields from the main allocation.
-func (a *Allocation) hookAssigned(name string, run uint32, kind api.PartKind) Assigned {
+func (a *State) hookAssigned(name string, run uint32, kind api.PartKind) Assigned {
 	return Assigned{Job: a.Job, Task: a.Task, Slot: a.Slot, Version: a.Version, Driver: a.Driver, Part: name, Of: run,
 		Kind: kind}
 }
 
 // currentHook reports whether h belongs to the current run. Hooks from previous runs must be stopped.
-func (a *Allocation) currentHook(h *Allocation) bool { return h.Of == a.Status.Restarts }
+func (a *State) currentHook(h *State) bool { return h.Of == a.Status.Restarts }
 
 // Ended reports whether the allocation or hook has terminated and will not be restarted.
-func (a *Allocation) Ended() bool { return a.Stage == StageTerminal }
+func (a *State) Ended() bool { return a.Stage == StageTerminal }
 
 // isRemoved reports whether the hook is terminal and all of its instances have been removed.
-func (a *Allocation) isRemoved() bool { return a.Ended() && len(a.Old) == 0 && a.Busy == OpNone }
+func (a *State) isRemoved() bool { return a.Ended() && len(a.Old) == 0 && a.Busy == OpNone }
 
 // IsCleanedUp reports whether everything that belongs to a terminal allocation has been removed.
-func (a *Allocation) IsCleanedUp() bool {
+func (a *State) IsCleanedUp() bool {
 	return len(a.Old) == 0 && a.Busy == OpNone && a.Data != DataFetching &&
-		!slices.ContainsFunc(a.Hooks, func(h Allocation) bool { return !h.isRemoved() })
+		!slices.ContainsFunc(a.Hooks, func(h State) bool { return !h.isRemoved() })
 }
 
-// SyncHooks determines which hooks to start or stop and propagates hook failures to the allocation. It performs no I/O.
-// The runner calls it after every change to the allocation. New poststop hooks are only started if mayStart is true.
-func (a *Allocation) SyncHooks(p *Policy, now time.Time, mayStart bool) {
+// syncHooks determines which hooks to start or stop and propagates hook failures to the allocation. It performs no I/O.
+// It runs after every change to the allocation. New poststop hooks are only started if mayStart is true.
+func (a *State) syncHooks(p *Policy, now time.Time, mayStart bool) {
 	if a.Part != "" || !a.HasHooks && len(a.Hooks) == 0 && !p.hasHooks() {
 		return
 	}
@@ -95,8 +95,8 @@ func (a *Allocation) SyncHooks(p *Policy, now time.Time, mayStart bool) {
 	a.applyHookFailures(p, now)
 	a.stopHooks(now, mayStart)
 	a.addHooks(p, mayStart)
-	a.Hooks = slices.DeleteFunc(a.Hooks, func(h Allocation) bool { return !a.currentHook(&h) && h.isRemoved() })
-	if a.Stage == StageCleanup && !slices.ContainsFunc(a.Hooks, func(h Allocation) bool { return !h.Ended() }) {
+	a.Hooks = slices.DeleteFunc(a.Hooks, func(h State) bool { return !a.currentHook(&h) && h.isRemoved() })
+	if a.Stage == StageCleanup && !slices.ContainsFunc(a.Hooks, func(h State) bool { return !h.Ended() }) {
 		a.finishCleanup()
 	}
 	a.reportHookProgress()
@@ -105,12 +105,12 @@ func (a *Allocation) SyncHooks(p *Policy, now time.Time, mayStart bool) {
 
 // mustKeepHook reports whether a finished hook's container must be kept. A prestart container is kept until the main
 // instance starts, so that a restarted agent can tell that the hook has already run.
-func (a *Allocation) mustKeepHook(h *Allocation) bool {
+func (a *State) mustKeepHook(h *State) bool {
 	return h.Kind == api.KindPrestart && a.currentHook(h) && (a.Stage == StagePending || a.Stage == StageStarting)
 }
 
 // reportHookProgress updates the status to show which hook the allocation is waiting for.
-func (a *Allocation) reportHookProgress() {
+func (a *State) reportHookProgress() {
 	for i := range a.Hooks {
 		h := &a.Hooks[i]
 		progress := h.Status.Message
@@ -134,29 +134,29 @@ func (a *Allocation) reportHookProgress() {
 }
 
 // HookReason annotates r with the hook's name.
-func (a *Allocation) HookReason(r api.Reason) api.Reason {
+func (a *State) HookReason(r api.Reason) api.Reason {
 	return api.NewReason(api.ReasonHook, a.Kind, a.Part, r)
 }
 
-// SameHooks reports whether two lists of hooks would be stored identically in state.db.
-func SameHooks(a, b []Allocation) bool {
-	return slices.EqualFunc(a, b, func(x, y Allocation) bool {
+// sameHooks reports whether two lists of hooks would be stored identically in state.db.
+func sameHooks(a, b []State) bool {
+	return slices.EqualFunc(a, b, func(x, y State) bool {
 		return x.Stage == y.Stage && x.Status == y.Status && x.StopReason == y.StopReason
 	})
 }
 
 // stopHooks stops the hooks that should no longer run.
-func (a *Allocation) stopHooks(now time.Time, mayStart bool) {
+func (a *State) stopHooks(now time.Time, mayStart bool) {
 	for i := range a.Hooks {
 		if h := &a.Hooks[i]; !h.Ended() && h.StopReason == "" && !a.mayRunHook(h, mayStart) {
-			*h = Step(*h, Stop{Reason: api.NewReason(api.ReasonHookStopped)}, nil, now)
+			*h = step(*h, Stop{Reason: api.NewReason(api.ReasonHookStopped)}, nil, now)
 		}
 	}
 }
 
 // mayRunHook reports whether h may run in the allocation's current stage. It returns true if there isn't enough
 // information to decide yet.
-func (a *Allocation) mayRunHook(h *Allocation, mayStart bool) bool {
+func (a *State) mayRunHook(h *State, mayStart bool) bool {
 	if a.Stage == StageUnknown || a.Stage == StageExited || h.Stage == StageUnknown {
 		return true
 	}
@@ -173,7 +173,7 @@ func (a *Allocation) mayRunHook(h *Allocation, mayStart bool) bool {
 }
 
 // addHooks adds the hooks that are due to start: the next prestart hook, all sidecars, or the next poststop hook.
-func (a *Allocation) addHooks(p *Policy, mayStart bool) {
+func (a *State) addHooks(p *Policy, mayStart bool) {
 	kind := a.hooksToStart(mayStart)
 	if p == nil || kind == "" {
 		return
@@ -185,7 +185,7 @@ func (a *Allocation) addHooks(p *Policy, mayStart bool) {
 		}
 		h := a.Hook(hook.Name, a.Status.Restarts)
 		if h == nil {
-			added := Allocation{
+			added := State{
 				ID: a.ID, Stage: StagePending, Status: api.AllocationStatus{ID: a.ID},
 				Assigned: a.hookAssigned(hook.Name, a.Status.Restarts, kind),
 			}
@@ -209,7 +209,7 @@ func (a *Allocation) addHooks(p *Policy, mayStart bool) {
 }
 
 // hooksToStart returns the kind of hook that may start in the current stage, or "" if there is none.
-func (a *Allocation) hooksToStart(mayStart bool) api.PartKind {
+func (a *State) hooksToStart(mayStart bool) api.PartKind {
 	switch a.Stage {
 	case StagePending:
 		if a.previousRunEnded() {
@@ -218,7 +218,7 @@ func (a *Allocation) hooksToStart(mayStart bool) api.PartKind {
 	case StageRunning:
 		return api.KindSidecar
 	case StageCleanup:
-		othersRun := slices.ContainsFunc(a.Hooks, func(h Allocation) bool {
+		othersRun := slices.ContainsFunc(a.Hooks, func(h State) bool {
 			return h.Kind != api.KindPoststop && !h.Ended()
 		})
 		if mayStart && a.Status.StartedAt != 0 && !othersRun {
@@ -230,13 +230,13 @@ func (a *Allocation) hooksToStart(mayStart bool) api.PartKind {
 
 // previousRunEnded reports whether all instances and hooks from previous runs have terminated, allowing the next run to
 // start.
-func (a *Allocation) previousRunEnded() bool {
+func (a *State) previousRunEnded() bool {
 	return !a.waitsForOld() &&
-		!slices.ContainsFunc(a.Hooks, func(h Allocation) bool { return !a.currentHook(&h) && !h.Ended() })
+		!slices.ContainsFunc(a.Hooks, func(h State) bool { return !a.currentHook(&h) && !h.Ended() })
 }
 
 // waitsForHooks reports whether the main instance is blocked on prestart hooks or on hooks from previous runs.
-func (a *Allocation) waitsForHooks(p *Policy) bool {
+func (a *State) waitsForHooks(p *Policy) bool {
 	if !a.HasHooks && len(a.Hooks) == 0 && !p.hasHooks() {
 		return false
 	}
@@ -256,7 +256,7 @@ func (a *Allocation) waitsForHooks(p *Policy) bool {
 }
 
 // applyHookFailures restarts or stops the allocation if any hook in the current run has failed permanently.
-func (a *Allocation) applyHookFailures(p *Policy, now time.Time) {
+func (a *State) applyHookFailures(p *Policy, now time.Time) {
 	if p == nil {
 		return
 	}
@@ -280,7 +280,7 @@ func (a *Allocation) applyHookFailures(p *Policy, now time.Time) {
 }
 
 // recordHookFailure copies the result of a failed hook to the allocation's status.
-func (a *Allocation) recordHookFailure(h *Allocation) {
+func (a *State) recordHookFailure(h *State) {
 	a.setStatus(func(s *api.AllocationStatus) {
 		s.Failure = cmp.Or(h.Status.Failure, api.FailureExit)
 		s.ExitCode = h.Status.ExitCode
@@ -291,11 +291,11 @@ func (a *Allocation) recordHookFailure(h *Allocation) {
 
 // reportMissingImage notifies the servers when a sidecar can't pull its image, so that deployments don't wait for the
 // allocation. If the sidecar sets force_pull, this can happen even after the main instance has started.
-func (a *Allocation) reportMissingImage() {
+func (a *State) reportMissingImage() {
 	if a.Stage != StageRunning {
 		return
 	}
-	missing := slices.ContainsFunc(a.Hooks, func(h Allocation) bool {
+	missing := slices.ContainsFunc(a.Hooks, func(h State) bool {
 		return a.currentHook(&h) && h.Status.Failure == api.FailureImage
 	})
 	a.setStatus(func(s *api.AllocationStatus) {
@@ -308,7 +308,7 @@ func (a *Allocation) reportMissingImage() {
 }
 
 // finishCleanup marks the allocation as terminal once its last hook has finished.
-func (a *Allocation) finishCleanup() {
+func (a *State) finishCleanup() {
 	phase, message := a.Outcome.Phase, a.Outcome.Message
 	for i := range a.Hooks {
 		if h := &a.Hooks[i]; h.Kind == api.KindPoststop && h.Status.Phase == api.PhaseFailed {
@@ -320,7 +320,7 @@ func (a *Allocation) finishCleanup() {
 }
 
 // HookStatuses returns the state of the current run's hooks, in the order they appear in the task file.
-func (a *Allocation) HookStatuses(p *Policy) []api.PartStatus {
+func (a *State) HookStatuses(p *Policy) []api.PartStatus {
 	if p == nil {
 		return nil
 	}

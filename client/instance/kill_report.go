@@ -32,7 +32,7 @@ func (k killReport) appendTo(message api.Reason) api.Reason {
 	return api.JoinReasons(api.LimitReason(message, api.MaxStatusMessage-len(report)), report)
 }
 
-func (a *Allocation) recordKill(cause api.Reason, now time.Time) {
+func (a *State) recordKill(cause api.Reason, now time.Time) {
 	if a.Stage == StageTerminal {
 		return // the servers accept no further status
 	}
@@ -45,14 +45,14 @@ func (a *Allocation) recordKill(cause api.Reason, now time.Time) {
 }
 
 // killExpiry returns when to remove the kill report from the status, or the zero time if it stays.
-func (a *Allocation) killExpiry() time.Time {
+func (a *State) killExpiry() time.Time {
 	if a.Stage == StageTerminal {
 		return time.Time{}
 	}
 	return a.Kills.Until
 }
 
-func (a *Allocation) forgetKills() {
+func (a *State) forgetKills() {
 	a.Kills = killReport{}
 	a.setStatus(func(*api.AllocationStatus) {})
 }

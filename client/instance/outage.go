@@ -19,7 +19,7 @@ const (
 
 // machineEvent is an event about the machine. Only Evicted counts against the restart policy.
 type machineEvent interface {
-	apply(a *Allocation, p *Policy, now time.Time)
+	apply(a *State, p *Policy, now time.Time)
 }
 
 // Events about the machine.
@@ -47,8 +47,8 @@ const (
 	clockSlack = 10 * time.Second
 )
 
-// SetEngineDown records whether the allocation's engine is down. Call it after every change.
-func (a *Allocation) SetEngineDown(down bool) {
+// setEngineDown records whether the allocation's engine is down. Call it after every change.
+func (a *State) setEngineDown(down bool) {
 	switch {
 	case !down || a.Ended():
 		a.setOutage(OutageNone)
@@ -62,11 +62,11 @@ func (a *Allocation) SetEngineDown(down bool) {
 	}
 }
 
-func (a *Allocation) mayAnswer() bool {
+func (a *State) mayAnswer() bool {
 	return a.HasInstance() && a.StopReason == "" && (a.Stage == StageRunning || a.Stage == StageUnknown)
 }
 
-func (a *Allocation) setOutage(o Outage) {
+func (a *State) setOutage(o Outage) {
 	if a.Outage != o {
 		a.Outage = o
 		a.Status.Seq++
@@ -74,7 +74,7 @@ func (a *Allocation) setOutage(o Outage) {
 }
 
 // Report returns the status to send to the servers. During an outage, Status itself keeps what was last known.
-func (a *Allocation) Report() api.AllocationStatus {
+func (a *State) Report() api.AllocationStatus {
 	s := a.Status
 	if a.Outage == OutageNone {
 		return s
@@ -103,7 +103,7 @@ func (a *Allocation) Report() api.AllocationStatus {
 	return s
 }
 
-func (e Sighted) apply(a *Allocation, _ *Policy, _ time.Time) {
+func (e Sighted) apply(a *State, _ *Policy, _ time.Time) {
 	switch {
 	case a.Outage == OutageNone || e.Handle != a.Instance || !a.mayAnswer():
 	case e.Alive:
@@ -114,7 +114,7 @@ func (e Sighted) apply(a *Allocation, _ *Policy, _ time.Time) {
 }
 
 // apply catches up with what has happened during an outage, and makes every call that waits for a retry due.
-func (e EngineBack) apply(a *Allocation, p *Policy, now time.Time) {
+func (e EngineBack) apply(a *State, p *Policy, now time.Time) {
 	a.stepHooks(e, p, now)
 	i := slices.IndexFunc(e.Found, func(in driver.Instance) bool { return in.Handle.Key == a.Key() })
 	switch {
@@ -132,7 +132,7 @@ func (e EngineBack) apply(a *Allocation, p *Policy, now time.Time) {
 }
 
 // restartExcused schedules the next instance without consulting the restart policy.
-func (a *Allocation) restartExcused(reason api.Reason, due time.Time) {
+func (a *State) restartExcused(reason api.Reason, due time.Time) {
 	a.retire()
 	a.Stage = StagePending
 	a.Due = due
@@ -146,25 +146,25 @@ func (a *Allocation) restartExcused(reason api.Reason, due time.Time) {
 
 // retryStart repeats a start that the machine has made fail. The key stays the same, so the driver adopts a container
 // that the engine has started after all.
-func (a *Allocation) retryStart(err error, now time.Time) {
+func (a *State) retryStart(err error, now time.Time) {
 	a.Stage = StagePending
 	a.Due = now.Add(machineRetry)
 	a.setStatus(func(s *api.AllocationStatus) { s.Message = api.NewReason(api.ReasonStartFailed, err) })
 }
 
 // mayStartElsewhere reports whether the allocation has never run, so that nothing is lost if another node takes it.
-func (a *Allocation) mayStartElsewhere(p *Policy) bool {
+func (a *State) mayStartElsewhere(p *Policy) bool {
 	return a.Outage == OutageNone && a.Part == "" && a.Status.StartedAt == 0 && p != nil && !p.RunsOnce
 }
 
 // OnOldAddress reports whether the instance must restart to be reachable at the node's address. A one-off job is left
 // alone, because it must not run twice.
-func (a *Allocation) OnOldAddress(p *Policy, address string) bool {
+func (a *State) OnOldAddress(p *Policy, address string) bool {
 	return len(a.Ports) > 0 && a.Address != "" && a.Address != address && p != nil && !p.RunsOnce &&
 		(a.Stage == StageRunning || a.Stage == StagePending)
 }
 
-func (e AddressChanged) apply(a *Allocation, _ *Policy, _ time.Time) {
+func (e AddressChanged) apply(a *State, _ *Policy, _ time.Time) {
 	a.restartRunning(api.NewReason(api.ReasonAddressChanged, e.To))
 	a.Address = ""
 	a.Due = time.Time{} // Earlier starts may have failed because the old address was gone.
@@ -172,7 +172,7 @@ func (e AddressChanged) apply(a *Allocation, _ *Policy, _ time.Time) {
 
 // followClock corrects a start time that is in the future because the machine's clock has been set back. The instance
 // could not become healthy before that time.
-func (a *Allocation) followClock(now time.Time) {
+func (a *State) followClock(now time.Time) {
 	if a.Stage == StageRunning && a.Status.StartedAt > now.Add(clockSlack).UnixMilli() {
 		a.setStatus(func(s *api.AllocationStatus) { s.StartedAt = now.UnixMilli() })
 	}

@@ -25,7 +25,7 @@ type Policy struct {
 	StopDisconnected time.Duration  // how long an instance may keep running on a disconnected node; 0 means forever
 	Hooks            []api.TaskPart // Hooks are listed in the order they appear in the task file.
 
-	needsServer       api.ReasonCode // see Allocation.NeedsServer
+	needsServer       api.ReasonCode // see State.NeedsServer
 	WithDefaultChecks *Policy        // the variant for instances with real sockets; nil if it would be the same
 }
 

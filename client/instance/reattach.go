@@ -9,31 +9,29 @@ import (
 	"cube/client/driver"
 )
 
-// MarkUnknown moves the allocation and its hooks to StageUnknown, skipping any that are terminal.
-func (a *Allocation) MarkUnknown() {
+// markUnknown moves the allocation and its hooks to StageUnknown, skipping any that are terminal.
+func (a *State) markUnknown() {
 	if a.Stage != StageTerminal && a.Stage != StageCleanup {
 		a.Stage = StageUnknown
 	}
 	for i := range a.Hooks {
-		a.Hooks[i].MarkUnknown()
+		a.Hooks[i].markUnknown()
 	}
 }
 
 // AwaitsDriver reports whether the allocation or any of its hooks is still waiting for the driver's instance list.
-func (a *Allocation) AwaitsDriver() bool {
+func (a *State) AwaitsDriver() bool {
 	return a.Stage == StageUnknown ||
-		slices.ContainsFunc(a.Hooks, func(h Allocation) bool { return h.Stage == StageUnknown })
+		slices.ContainsFunc(a.Hooks, func(h State) bool { return h.Stage == StageUnknown })
 }
 
-// Reattach reconciles the allocation and its hooks with the instances that the named driver has listed. A zero
+// reattach reconciles the allocation and its hooks with the instances that the named driver has listed. A zero
 // allocation is rebuilt from the instances' labels, in which case found must not be empty. The job is only known after
 // that, so the policy is passed as a function.
-func (a *Allocation) Reattach(
-	driverName string, found []driver.Instance, policyOf func(*Allocation) *Policy, now time.Time,
-) {
+func (a *State) reattach(driverName string, found []driver.Instance, policy func() *Policy, now time.Time) {
 	mains, hooks := splitHooks(found)
 	if a.ID != 0 {
-		*a = adopt(a, a.ID, mains, policyOf(a), now)
+		*a = adopt(a, a.ID, mains, policy(), now)
 	} else {
 		last := found[len(found)-1]
 		*a = adopt(nil, last.Handle.Key.Allocation, mains, nil, now)
@@ -45,13 +43,13 @@ func (a *Allocation) Reattach(
 		}
 	}
 	a.Driver = driverName
-	a.adoptHooks(hooks, policyOf(a), now)
+	a.adoptHooks(hooks, policy(), now)
 }
 
 // adopt returns a copy of the allocation, reconciled with the instances listed by its driver. The first argument is nil
 // if the allocation is not in state.db. The latest instance is adopted if its labels match. All others will be removed.
-func adopt(known *Allocation, id api.ID, found []driver.Instance, p *Policy, now time.Time) Allocation {
-	a := Allocation{ID: id, Stage: StageUnknown, Status: api.AllocationStatus{ID: id}}
+func adopt(known *State, id api.ID, found []driver.Instance, p *Policy, now time.Time) State {
+	a := State{ID: id, Stage: StageUnknown, Status: api.AllocationStatus{ID: id}}
 	if known != nil {
 		a = *known
 	}
@@ -85,7 +83,7 @@ func adopt(known *Allocation, id api.ID, found []driver.Instance, p *Policy, now
 
 // matches reports whether an instance belongs to the current run or a later one. A later run exists if the agent
 // crashed before it saved its state.
-func (a *Allocation) matches(in *driver.Instance) bool {
+func (a *State) matches(in *driver.Instance) bool {
 	if a.Stage != StageUnknown || in.Handle.Key.Restarts < a.Status.Restarts {
 		return false
 	}
@@ -93,7 +91,7 @@ func (a *Allocation) matches(in *driver.Instance) bool {
 }
 
 // adoptInstance makes an existing instance the current one.
-func (a *Allocation) adoptInstance(in *driver.Instance, p *Policy, now time.Time) {
+func (a *State) adoptInstance(in *driver.Instance, p *Policy, now time.Time) {
 	if a.Job == "" {
 		a.Job = in.Job
 		a.Task = in.Task
@@ -125,7 +123,7 @@ func (a *Allocation) adoptInstance(in *driver.Instance, p *Policy, now time.Time
 }
 
 // adoptMissing updates an allocation that has no instance.
-func (a *Allocation) adoptMissing(p *Policy, now time.Time) {
+func (a *State) adoptMissing(p *Policy, now time.Time) {
 	if a.Status.Phase != api.PhaseRunning {
 		a.Stage = StagePending
 		return
@@ -156,7 +154,7 @@ func splitHooks(found []driver.Instance) (mains, hooks []driver.Instance) {
 
 // adoptHooks reconciles the allocation's hooks with the instances listed by the driver. The main instance must be
 // adopted first.
-func (a *Allocation) adoptHooks(found []driver.Instance, p *Policy, now time.Time) {
+func (a *State) adoptHooks(found []driver.Instance, p *Policy, now time.Time) {
 	byHook := map[Ref][]driver.Instance{}
 	for _, in := range found {
 		ref := RefOf(in.Handle.Key)
@@ -170,14 +168,14 @@ func (a *Allocation) adoptHooks(found []driver.Instance, p *Policy, now time.Tim
 	}
 	for ref, instances := range byHook {
 		first := &instances[0]
-		h := Allocation{
+		h := State{
 			ID: ref.ID, Stage: StageUnknown, StartedVersion: first.Version, Status: api.AllocationStatus{ID: ref.ID},
 			Assigned: Assigned{Job: first.Job, Task: first.Task, Version: first.Version, Part: ref.Part, Of: ref.Of,
 				Kind: p.HookKind(ref.Part)},
 		}
 		a.Hooks = append(a.Hooks, adopt(&h, ref.ID, instances, p.Hook(ref.Part), now))
 	}
-	slices.SortFunc(a.Hooks, func(x, y Allocation) int {
+	slices.SortFunc(a.Hooks, func(x, y State) int {
 		return cmp.Or(cmp.Compare(x.Of, y.Of), cmp.Compare(x.Part, y.Part))
 	})
 }

@@ -11,7 +11,7 @@ import (
 
 func TestAdopt(t *testing.T) {
 	p := &Policy{Restart: api.DefaultRestart(), MinHealthy: time.Hour}
-	look := with(run(2), func(a *Allocation) { a.Stage = StageUnknown })
+	look := with(run(2), func(a *State) { a.Stage = StageUnknown })
 	in := func(restarts uint32, running bool, change ...func(*driver.Instance)) driver.Instance {
 		i := driver.Instance{Handle: driver.Handle{Key: driver.Key{Allocation: 7, Restarts: restarts},
 			Data: fmt.Sprint("i", restarts)},
@@ -27,7 +27,7 @@ func TestAdopt(t *testing.T) {
 	other := func(i *driver.Instance) { i.Version = 9 }
 	for _, c := range []struct {
 		name     string
-		known    *Allocation
+		known    *State
 		found    []driver.Instance
 		stage    Stage
 		restarts uint32
@@ -44,11 +44,11 @@ func TestAdopt(t *testing.T) {
 			StagePending, 3, "", 1},
 		{"the state file is lost", nil, []driver.Instance{in(4, false), in(5, true)}, StageRunning, 5, "i5", 1},
 		{"the state file is lost, and it has ended", nil, []driver.Instance{in(5, false)}, StagePending, 6, "", 1},
-		{"wanted gone", ptr(with(look, func(a *Allocation) { a.StopReason = "stopped" })),
+		{"wanted gone", ptr(with(look, func(a *State) { a.StopReason = "stopped" })),
 			[]driver.Instance{in(2, true)}, StageStopping, 2, "i2", 0},
-		{"stopped and missing", ptr(with(look, func(a *Allocation) { a.StopReason = "stopped" })), nil,
+		{"stopped and missing", ptr(with(look, func(a *State) { a.StopReason = "stopped" })), nil,
 			StageTerminal, 3, "", 0},
-		{"already terminal", ptr(with(run(2), func(a *Allocation) { a.finish(api.PhaseFailed, ""); a.Old = nil })),
+		{"already terminal", ptr(with(run(2), func(a *State) { a.finish(api.PhaseFailed, ""); a.Old = nil })),
 			[]driver.Instance{in(2, true)}, StageTerminal, 2, "", 1},
 	} {
 		a := adopt(c.known, 7, c.found, p, at(10))

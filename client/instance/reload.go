@@ -15,17 +15,17 @@ type reloadState struct {
 }
 
 // ReloadedVersion returns the job version whose files were last written and reloaded, or 0 if there is none.
-func (a *Allocation) ReloadedVersion() uint64 { return a.reload.version }
+func (a *State) ReloadedVersion() uint64 { return a.reload.version }
 
 // reloading reports whether the instance's files have been updated to its job version, but the instance hasn't yet been
 // healthy for long enough.
-func (a *Allocation) reloading() bool {
+func (a *State) reloading() bool {
 	return a.reload.version == a.Version && a.Status.ProvenVersion != a.Version
 }
 
 // reloadEnd returns when the instance will have run with its new files for min_healthy_time. It returns the zero time
 // if the instance is failing or isn't reloading.
-func (a *Allocation) reloadEnd(p *Policy) time.Time {
+func (a *State) reloadEnd(p *Policy) time.Time {
 	if !a.reloading() || a.reload.since.IsZero() {
 		return time.Time{}
 	}
@@ -34,7 +34,7 @@ func (a *Allocation) reloadEnd(p *Policy) time.Time {
 
 // updateReload sets Status.ProvenVersion once min_healthy_time has elapsed and every check has passed since then. A
 // single failed probe restarts the wait, since the instance may only be marked unhealthy after several failures.
-func (a *Allocation) updateReload(p *Policy, now time.Time) {
+func (a *State) updateReload(p *Policy, now time.Time) {
 	if !a.reloading() || p == nil {
 		return
 	}
@@ -60,13 +60,13 @@ func (a *Allocation) updateReload(p *Policy, now time.Time) {
 
 // Settled reports whether the allocation is running and none of its sidecars is starting. A container that is starting
 // can't be signaled yet.
-func (a *Allocation) Settled() bool {
+func (a *State) Settled() bool {
 	return a.Stage == StageRunning &&
-		!slices.ContainsFunc(a.Hooks, func(h Allocation) bool { return h.Stage == StageStarting })
+		!slices.ContainsFunc(a.Hooks, func(h State) bool { return h.Stage == StageStarting })
 }
 
 // restartRunning restarts a running instance. This is not a failure, so the restart policy doesn't apply.
-func (a *Allocation) restartRunning(reason api.Reason) {
+func (a *State) restartRunning(reason api.Reason) {
 	if a.Stage == StageRunning {
 		a.restartExcused(reason, time.Time{})
 		a.Replacing = true

@@ -24,7 +24,7 @@ type restartRequest struct {
 
 // scheduleRestart schedules the next instance. If the restart policy allows no more restarts, it returns the final
 // failure reason and false.
-func (a *Allocation) scheduleRestart(p *Policy, r restartRequest, now time.Time) (reason api.Reason, ok bool) {
+func (a *State) scheduleRestart(p *Policy, r restartRequest, now time.Time) (reason api.Reason, ok bool) {
 	// Fall back to the default restart policy if the job specification could not be decoded.
 	restart := api.DefaultRestart()
 	if p != nil {
@@ -50,7 +50,7 @@ func (a *Allocation) scheduleRestart(p *Policy, r restartRequest, now time.Time)
 }
 
 // restartOrFail restarts a terminated instance, or fails the allocation if the restart policy allows no more restarts.
-func (a *Allocation) restartOrFail(p *Policy, r restartRequest, now time.Time) {
+func (a *State) restartOrFail(p *Policy, r restartRequest, now time.Time) {
 	if reason, ok := a.scheduleRestart(p, r, now); !ok {
 		a.finish(api.PhaseFailed, reason)
 	}
@@ -58,7 +58,7 @@ func (a *Allocation) restartOrFail(p *Policy, r restartRequest, now time.Time) {
 
 // replace stops the running instance and schedules a replacement to start after it exits. If the restart policy does
 // not allow a restart, the allocation fails.
-func (a *Allocation) replace(p *Policy, reason api.Reason, now time.Time) {
+func (a *State) replace(p *Policy, reason api.Reason, now time.Time) {
 	uptime := now.Sub(time.UnixMilli(a.Status.StartedAt))
 	reason, ok := a.scheduleRestart(p, restartRequest{reason: reason, uptime: uptime}, now)
 	if !ok {

@@ -10,7 +10,7 @@ import (
 )
 
 // Event is something that has happened to an allocation: one of the types below, or Probed, Counted, Killed,
-// HookEvent or a machineEvent.
+// HookEvent, ScheduleChecks, a machineEvent or a record.
 type Event any
 
 // Events that drive an allocation's state machine.
@@ -42,9 +42,8 @@ type (
 	Tick        struct{}                 // a timer has fired
 )
 
-// Step is a pure function that applies an event and returns the allocation's new state. The policy p is nil until the
-// job spec arrives. Call SyncHooks afterward, and then NextCall to get the next driver call.
-func Step(a Allocation, event Event, p *Policy, now time.Time) Allocation {
+// step is a pure function that applies an event other than a record, and returns the new state.
+func step(a State, event Event, p *Policy, now time.Time) State {
 	switch e := event.(type) {
 	case Stop:
 		a.stopNow(e.Reason)
@@ -96,7 +95,7 @@ func Step(a Allocation, event Event, p *Policy, now time.Time) Allocation {
 	return a
 }
 
-func (a *Allocation) progressed(message api.Reason) {
+func (a *State) progressed(message api.Reason) {
 	switch a.Stage {
 	case StageStarting:
 		a.setStatus(func(s *api.AllocationStatus) { s.Message = message })
@@ -105,7 +104,7 @@ func (a *Allocation) progressed(message api.Reason) {
 	}
 }
 
-func (a *Allocation) started(e Started, p *Policy, now time.Time) {
+func (a *State) started(e Started, p *Policy, now time.Time) {
 	early := a.Exit
 	a.Instance, a.Exit = e.Handle, nil
 	if a.Stage == StageStopping {
@@ -127,7 +126,7 @@ func (a *Allocation) started(e Started, p *Policy, now time.Time) {
 	}
 }
 
-func (a *Allocation) exited(e Exited, p *Policy, now time.Time) {
+func (a *State) exited(e Exited, p *Policy, now time.Time) {
 	if e.Key != a.Key() {
 		return // the event is for a previous instance that is being removed
 	}
@@ -147,7 +146,7 @@ func (a *Allocation) exited(e Exited, p *Policy, now time.Time) {
 }
 
 // recordExit copies the instance's exit result to the status.
-func (a *Allocation) recordExit(x driver.Exit) {
+func (a *State) recordExit(x driver.Exit) {
 	a.setStatus(func(s *api.AllocationStatus) {
 		s.ExitCode, s.Signal, s.FinishedAt = int32(x.Code), uint8(x.Signal), x.FinishedAt.UnixMilli()
 		s.Failure = api.FailureExit
@@ -160,7 +159,7 @@ func (a *Allocation) recordExit(x driver.Exit) {
 	})
 }
 
-func (a *Allocation) startFailed(err error, p *Policy, now time.Time) {
+func (a *State) startFailed(err error, p *Policy, now time.Time) {
 	a.Exit = nil
 	if a.Stage == StageStopping {
 		a.finishStop()
@@ -204,7 +203,7 @@ const (
 )
 
 // migrated handles the result of a data migration. A failed migration counts as a failed start.
-func (a *Allocation) migrated(e Migrated, p *Policy, now time.Time) {
+func (a *State) migrated(e Migrated, p *Policy, now time.Time) {
 	switch {
 	case e.Err == nil && a.Ended():
 		a.Status.HasDisk = true // It is too late to tell the servers, but the node must keep the data.

@@ -18,15 +18,15 @@ import (
 func at(n int) time.Time { return time.Unix(1_700_000_000+int64(n), 0) }
 
 // run returns an allocation with a running instance after n restarts.
-func run(n uint32) Allocation {
-	a := Allocation{ID: 7, Stage: StageRunning, StartedVersion: 1,
+func run(n uint32) State {
+	a := State{ID: 7, Stage: StageRunning, StartedVersion: 1,
 		Assigned: Assigned{Job: "web", Task: "web", Version: 1, Driver: "fake"}}
 	a.Status = api.AllocationStatus{ID: 7, Seq: 5, Restarts: n, Phase: api.PhaseRunning, StartedAt: at(0).UnixMilli()}
 	a.Instance = driver.Handle{Key: a.Key(), Data: fmt.Sprint("i", n)}
 	return a
 }
 
-func with(a Allocation, change func(*Allocation)) Allocation {
+func with(a State, change func(*State)) State {
 	change(&a)
 	return a
 }
@@ -39,18 +39,18 @@ func TestStep(t *testing.T) {
 	exit := func(code int) Exited {
 		return Exited{Key: driver.Key{Allocation: 7}, Exit: driver.Exit{Code: code, FinishedAt: at(10)}}
 	}
-	starting := with(run(0), func(a *Allocation) {
+	starting := with(run(0), func(a *State) {
 		a.Stage = StageStarting
 		a.Instance = driver.Handle{}
 		a.Status.Phase = api.PhasePreparing
 	})
-	stopping := with(run(0), func(a *Allocation) { a.Stage, a.StopReason = StageStopping, "stopped" })
-	waiting := with(run(0), func(a *Allocation) {
+	stopping := with(run(0), func(a *State) { a.Stage, a.StopReason = StageStopping, "stopped" })
+	waiting := with(run(0), func(a *State) {
 		a.Stage, a.Instance, a.Due, a.Status.Phase = StagePending, driver.Handle{}, at(20), api.PhasePending
 	})
 	for _, c := range []struct {
 		name    string
-		a       Allocation
+		a       State
 		event   any
 		p       *Policy
 		stage   Stage
@@ -73,12 +73,12 @@ func TestStep(t *testing.T) {
 			6, "stopped", OpNone},
 		{"stop during a start", starting, Stop{Reason: "stopped"}, forever, StageStopping,
 			api.PhasePreparing, 5, "", OpNone},
-		{"start returns after a stop", with(starting, func(a *Allocation) {
+		{"start returns after a stop", with(starting, func(a *State) {
 			a.Stage, a.StopReason = StageStopping,
 				"stopped"
 		}),
 			Started{Handle: run(0).Instance, At: at(1)}, forever, StageStopping, api.PhasePreparing, 5, "", OpStop},
-		{"a start that was cancelled", with(starting, func(a *Allocation) {
+		{"a start that was cancelled", with(starting, func(a *State) {
 			a.Stage, a.StopReason = StageStopping,
 				"stopped"
 		}),
@@ -86,7 +86,7 @@ func TestStep(t *testing.T) {
 			OpNone},
 		{"an exit before its start returns", starting, exit(1), forever, StageStarting, api.PhasePreparing, 5, "",
 			OpNone},
-		{"a start after its exit", with(starting, func(a *Allocation) {
+		{"a start after its exit", with(starting, func(a *State) {
 			a.Exit = &driver.Exit{Code: 1,
 				FinishedAt: at(2)}
 		}),
@@ -117,13 +117,13 @@ func TestStep(t *testing.T) {
 		{"a stop that fails", stopping, Stopped{Err: errors.New("no answer")}, forever, StageStopping,
 			api.PhaseRunning, 6, "stop failed: no answer; retrying in 1s", OpNone},
 		{"time passes", waiting, Tick{}, forever, StagePending, api.PhasePending, 5, "", OpNone},
-		{"orphan deadline expired", with(run(0), func(a *Allocation) { a.OrphanDeadline = at(10) }), Tick{},
+		{"orphan deadline expired", with(run(0), func(a *State) { a.OrphanDeadline = at(10) }), Tick{},
 			forever, StageStopping, api.PhaseRunning, 5, "", OpStop},
-		{"orphan deadline pending", with(run(0), func(a *Allocation) { a.OrphanDeadline = at(11) }), Tick{}, forever,
+		{"orphan deadline pending", with(run(0), func(a *State) { a.OrphanDeadline = at(11) }), Tick{}, forever,
 			StageRunning, api.PhaseRunning, 5, "", OpNone},
 	} {
 		before := c.a
-		got := Step(c.a, c.event, c.p, at(10))
+		got := step(c.a, c.event, c.p, at(10))
 		next, _ := got.next(at(10), true, true)
 		if got.Stage != c.stage || got.Status.Phase != c.phase || got.Status.Seq != c.seq ||
 			wording.Reason(got.Status.Message) != c.message || next != c.next {
@@ -140,7 +140,7 @@ func TestStep(t *testing.T) {
 
 // nextEvent draws a random event: either the result of the allocation's pending driver call, or an event that can occur
 // at any time.
-func nextEvent(t *rapid.T, a *Allocation, exists map[driver.Handle]bool, now int) any {
+func nextEvent(t *rapid.T, a *State, exists map[driver.Handle]bool, now int) any {
 	switch rapid.IntRange(0, 9).Draw(t, "event") {
 	case 0:
 		return Stop{Reason: "stopped"}
@@ -182,7 +182,7 @@ func TestRandomEvents(t *testing.T) {
 			MaxDelay: 8 * time.Second, Mode: rapid.SampledFrom([]string{api.RestartDelay, api.RestartFail}).Draw(t,
 				"mode")},
 			Batch: rapid.Bool().Draw(t, "batch")}
-		a := NewAllocation(&api.Assignment{ID: 7, Job: "web", Task: "web", Version: 1})
+		a := NewAllocation(&api.Assignment{ID: 7, Job: "web", Task: "web", Version: 1}).State()
 		a = adopt(&a, 7, nil, p, at(0))
 		exists := map[driver.Handle]bool{}
 		now := 0
@@ -190,7 +190,7 @@ func TestRandomEvents(t *testing.T) {
 			now += rapid.IntRange(0, 5).Draw(t, "seconds")
 			before := a
 			ev := nextEvent(t, &a, exists, now)
-			a = Step(a, ev, p, at(now))
+			a = step(a, ev, p, at(now))
 			if a.Status.Seq < before.Status.Seq || a.Status != before.Status && a.Status.Seq == before.Status.Seq {
 				t.Fatalf("after %#v status %+v follows %+v", ev, a.Status, before.Status)
 			}

@@ -11,7 +11,7 @@ import (
 
 // requestStop begins stopping the allocation. If a shutdown delay is in progress, the instance keeps running until
 // StopAt.
-func (a *Allocation) requestStop(reason api.Reason) {
+func (a *State) requestStop(reason api.Reason) {
 	if a.Stage == StageTerminal || a.Stage == StageStopping || a.Stage == StageCleanup {
 		a.StopReason = cmp.Or(a.StopReason, reason)
 		return
@@ -36,7 +36,7 @@ func (a *Allocation) requestStop(reason api.Reason) {
 
 // stopFailed stops the current instance and then marks the allocation as failed with the given reason. The failure type
 // is taken from the current status.
-func (a *Allocation) stopFailed(reason api.Reason) {
+func (a *State) stopFailed(reason api.Reason) {
 	a.Stage = StageStopping
 	a.Failures = 0
 	a.Due = time.Time{}
@@ -51,7 +51,7 @@ const (
 	stopMaxRetryDelay = time.Minute
 )
 
-func (a *Allocation) stopped(err error, now time.Time) {
+func (a *State) stopped(err error, now time.Time) {
 	if err == nil {
 		if a.Status.FinishedAt < a.Status.StartedAt || a.Status.FinishedAt == 0 {
 			a.setStatus(func(s *api.AllocationStatus) { s.FinishedAt = now.UnixMilli() })
@@ -67,7 +67,7 @@ func (a *Allocation) stopped(err error, now time.Time) {
 	})
 }
 
-func (a *Allocation) removed(e Removed, now time.Time) {
+func (a *State) removed(e Removed, now time.Time) {
 	if e.Err != nil {
 		a.RemoveAt = now.Add(backoff.Delay(stopRetryDelay, stopMaxRetryDelay, a.Failures))
 		a.Failures++
@@ -91,14 +91,14 @@ func (a *Allocation) removed(e Removed, now time.Time) {
 	}
 }
 
-// Abandon fails the allocation without waiting for its instance or its hooks. Use it if no driver can reach them.
-func (a *Allocation) Abandon(reason api.Reason) {
+// abandon fails the allocation without waiting for its instance or its hooks. Use it if no driver can reach them.
+func (a *State) abandon(reason api.Reason) {
 	a.Hooks, a.HasHooks = nil, false
 	a.finish(api.PhaseFailed, reason)
 }
 
 // finishStop finalizes the allocation once its instance has stopped.
-func (a *Allocation) finishStop() {
+func (a *State) finishStop() {
 	o := a.Outcome
 	if o == nil {
 		a.finish(api.PhaseComplete, a.StopReason)
@@ -110,7 +110,7 @@ func (a *Allocation) finishStop() {
 
 // finish finalizes an allocation that has no running instance. The allocation becomes terminal as soon as its hooks, if
 // any, have finished.
-func (a *Allocation) finish(phase api.Phase, message api.Reason) {
+func (a *State) finish(phase api.Phase, message api.Reason) {
 	a.retire()
 	a.Exit = nil
 	a.Outcome = nil
@@ -128,7 +128,7 @@ func (a *Allocation) finish(phase api.Phase, message api.Reason) {
 // stopAfter stops the allocation after its shutdown delay. During the delay, the instance keeps running but is no
 // longer reported as healthy, so load balancers stop routing to it. The delay is skipped for instances that are
 // unhealthy or not running, since they receive no traffic anyway.
-func (a *Allocation) stopAfter(delay time.Duration, reason api.Reason, now time.Time) {
+func (a *State) stopAfter(delay time.Duration, reason api.Reason, now time.Time) {
 	if a.mayDelayStop() && delay > 0 && a.Status.Health != api.HealthUnhealthy {
 		a.StopAt = now.Add(delay)
 		a.setStatus(func(s *api.AllocationStatus) {
@@ -140,13 +140,13 @@ func (a *Allocation) stopAfter(delay time.Duration, reason api.Reason, now time.
 }
 
 // mayDelayStop reports whether the instance is running and has not been told to stop before.
-func (a *Allocation) mayDelayStop() bool {
+func (a *State) mayDelayStop() bool {
 	runs := a.Stage == StageRunning || a.Stage == StageUnknown && a.Status.Phase == api.PhaseRunning
 	return runs && a.StopReason == ""
 }
 
 // stopNow stops the allocation immediately, cutting short any shutdown delay or connection drain in progress.
-func (a *Allocation) stopNow(reason api.Reason) {
+func (a *State) stopNow(reason api.Reason) {
 	if a.Stage == StageStopping && a.Due.Equal(a.StopAt) {
 		a.Due = time.Time{}
 	}
@@ -171,7 +171,7 @@ type Counted struct {
 
 // stopGracefully stops the allocation once its shutdown delay has elapsed and its connections have drained. The servers
 // have already taken it out of rotation. The wait ends at StopAt, or earlier if no connections remain.
-func (a *Allocation) stopGracefully(p *Policy, reason api.Reason, now time.Time) {
+func (a *State) stopGracefully(p *Policy, reason api.Reason, now time.Time) {
 	delay := p.shutdownDelay()
 	if a.Status.Health == api.HealthUnhealthy {
 		delay = 0
@@ -191,13 +191,13 @@ func (a *Allocation) stopGracefully(p *Policy, reason api.Reason, now time.Time)
 }
 
 // Draining reports whether the instance is waiting for its connections to close.
-func (a *Allocation) Draining(now time.Time) bool {
+func (a *State) Draining(now time.Time) bool {
 	return a.Stage == StageStopping && !a.CountAt.IsZero() && a.Due.Equal(a.StopAt) && now.Before(a.StopAt)
 }
 
 // counted handles the result of a connection count. If the connections can't be counted, the instance waits until its
 // deadline.
-func (a *Allocation) counted(e Counted, now time.Time) {
+func (a *State) counted(e Counted, now time.Time) {
 	a.Counting = false
 	a.CountAt = now.Add(countInterval)
 	switch {

@@ -12,13 +12,13 @@ import (
 // TestStopStages stops allocations in each stage, with and without a shutdown delay.
 func TestStopStages(t *testing.T) {
 	const delay = 10 * time.Second
-	healthy := func(a *Allocation) { a.Status.Health = api.HealthHealthy }
-	waiting := with(run(1), func(a *Allocation) {
+	healthy := func(a *State) { a.Status.Health = api.HealthHealthy }
+	waiting := with(run(1), func(a *State) {
 		a.Stage, a.Instance, a.Due, a.Status.Phase = StagePending, driver.Handle{}, at(20), api.PhasePending
 	})
 	for _, c := range []struct {
 		name      string
-		a         Allocation
+		a         State
 		delay     time.Duration
 		skipDelay bool
 		stage     Stage
@@ -32,12 +32,12 @@ func TestStopStages(t *testing.T) {
 		{"no delay configured", with(run(0), healthy), 0, false, StageStopping, time.Time{}, ""},
 		{"delay skipped on request", with(run(0), healthy), delay, true, StageStopping, time.Time{}, ""},
 		{"unhealthy instance is not delayed", with(run(0),
-			func(a *Allocation) { a.Status.Health = api.HealthUnhealthy }), delay, false, StageStopping, time.Time{},
+			func(a *State) { a.Status.Health = api.HealthUnhealthy }), delay, false, StageStopping, time.Time{},
 			""},
 		{"waiting to restart", waiting, delay, false, StageTerminal, time.Time{}, "stopped"},
-		{"start in flight", with(waiting, func(a *Allocation) { a.Stage = StageStarting }),
+		{"start in flight", with(waiting, func(a *State) { a.Stage = StageStarting }),
 			delay, false, StageStopping, time.Time{}, ""},
-		{"not yet listed by the driver", with(run(0), func(a *Allocation) { a.Stage = StageUnknown }),
+		{"not yet listed by the driver", with(run(0), func(a *State) { a.Stage = StageUnknown }),
 			delay, false, StageUnknown, time.Time{}, "stopping after a shutdown delay of 10s"},
 	} {
 		a := c.a

@@ -111,6 +111,17 @@ func pure(pkg string) bool {
 		pkg != "api/rest" && pkg != "api/attach" && pkg != "api/logmerge"
 }
 
+// TestOnlyTheRunnerSteps finds changes to an allocation that would be neither saved nor reported.
+func TestOnlyTheRunnerSteps(t *testing.T) {
+	for _, s := range tree(t) {
+		for _, call := range selectors(s, "instance") {
+			if call.Sel.Name == "Step" && !s.test && s.pkg != "client" {
+				t.Errorf("%s:%d: pass the event to the runner, which also saves and reports", s.path, s.line(call))
+			}
+		}
+	}
+}
+
 // TestProjectFiles keeps the command line from opening a project's files without the checks of package project.
 func TestProjectFiles(t *testing.T) {
 	opens := regexp.MustCompile(`^(os\.(Open.*|ReadFile|WriteFile|Create|DirFS|CopyFS|Link)|filepath\.Walk.*|` +

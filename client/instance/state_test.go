@@ -9,11 +9,11 @@ import (
 )
 
 func TestNext(t *testing.T) {
-	waiting := with(run(0), func(a *Allocation) { a.Stage, a.Instance, a.Due = StagePending, driver.Handle{}, at(20) })
-	old := func(a *Allocation) { a.Old = []driver.Handle{{Data: "old"}} }
+	waiting := with(run(0), func(a *State) { a.Stage, a.Instance, a.Due = StagePending, driver.Handle{}, at(20) })
+	old := func(a *State) { a.Old = []driver.Handle{{Data: "old"}} }
 	for _, c := range []struct {
 		name  string
-		a     Allocation
+		a     State
 		now   int
 		start bool
 		do    Op
@@ -24,14 +24,14 @@ func TestNext(t *testing.T) {
 		{"in time", waiting, 20, true, OpStart, time.Time{}},
 		{"no start before registration", waiting, 30, false, OpNone, time.Time{}},
 		{"old instance is removed first", with(waiting, old), 20, true, OpRemove, time.Time{}},
-		{"removal is backing off", with(waiting, func(a *Allocation) { old(a); a.RemoveAt = at(25) }), 20, true,
+		{"removal is backing off", with(waiting, func(a *State) { old(a); a.RemoveAt = at(25) }), 20, true,
 			OpStart, time.Time{}},
-		{"one at a time", with(waiting, func(a *Allocation) { a.Busy = OpRemove }), 20, true, OpNone, time.Time{}},
-		{"earliest deadline wins", with(waiting, func(a *Allocation) { old(a); a.RemoveAt = at(15) }), 10, true, OpNone,
+		{"one at a time", with(waiting, func(a *State) { a.Busy = OpRemove }), 20, true, OpNone, time.Time{}},
+		{"earliest deadline wins", with(waiting, func(a *State) { old(a); a.RemoveAt = at(15) }), 10, true, OpNone,
 			at(15)},
-		{"waits for the driver", with(run(0), func(a *Allocation) { a.Stage = StageUnknown }), 10, true,
+		{"waits for the driver", with(run(0), func(a *State) { a.Stage = StageUnknown }), 10, true,
 			OpNone, time.Time{}},
-		{"wakes at the orphan deadline", with(run(0), func(a *Allocation) { a.OrphanDeadline = at(30) }), 10, true,
+		{"wakes at the orphan deadline", with(run(0), func(a *State) { a.OrphanDeadline = at(30) }), 10, true,
 			OpNone, at(30)},
 	} {
 		if do, wake := c.a.next(at(c.now), c.start, true); do != c.do || !wake.Equal(c.wake) {
