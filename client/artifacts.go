@@ -15,9 +15,6 @@ import (
 	"cube/internal/lib/dirtree"
 )
 
-// artifactLinks returns the directory that has a link to each of an allocation's artifacts.
-func artifactLinks(allocation string) string { return filepath.Join(allocation, "artifacts") }
-
 func (c *Client) openArtifacts() *artifact.Cache {
 	return artifact.Open(artifact.Config{
 		Dir:   filepath.Join(cmp.Or(c.dir.realPath(), c.dir.path), "artifacts"),
@@ -79,12 +76,4 @@ func (c *Client) artifactMounts(job string, t *api.Task) (mounts []driver.Volume
 			driver.Volume{Name: a.Name, Path: c.artifacts.Path(job, a), Destination: a.Path(), ReadOnly: true})
 	}
 	return mounts
-}
-
-// artifactsDir returns the directory in which the instance finds its artifacts.
-func artifactsDir(t *api.Task, allocation string) string {
-	if api.TraitsOf(t.Driver).HostFiles {
-		return artifactLinks(allocation)
-	}
-	return api.ArtifactsDirectory
 }

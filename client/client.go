@@ -226,3 +226,17 @@ func (c *Client) HasContainers() bool {
 	}
 	return false
 }
+
+// FingerprintSoon makes the client check the node's description, and register it if it has changed. It doesn't block.
+func (c *Client) FingerprintSoon() { wake(c.fingerprintNow) }
+
+// HasInstances is like HasContainers, but for all drivers that are installed.
+func (c *Client) HasInstances() bool {
+	for _, a := range c.runner.allocs {
+		if !a.Ended() {
+			return true
+		}
+	}
+	node := c.describe()
+	return node == nil || node.Drivers[api.DefaultDriver].Detected && c.HasContainers()
+}

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"io"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -111,42 +110,6 @@ type Finders struct {
 	Volumes Volumes
 }
 
-// Volumes manages the node's volumes; see package client/volume. Its methods must be safe for concurrent use.
-type Volumes interface {
-	// CreateOnce creates a volume unless it exists.
-	CreateOnce(api.VolumeChange) error
-	// Missing returns the names of the configured volumes that Find did not return.
-	Missing(found []api.NodeVolume) []string
-	Find() ([]api.NodeVolume, error) // sorted by name
-	// Change executes one step of creating, moving or deleting a volume; see api.VolumeStep.
-	Change(api.VolumeChange) (*api.VolumeDone, error)
-	// Receive creates a volume with data from another node; see rpc.Worker.ReceiveVolume.
-	Receive(api.VolumeChange, io.Reader) error
-	// Restore takes a volume's files from a backup; see rpc.Worker.RestoreVolume.
-	Restore(o rpc.RestoreOrder, fill func(dir string, progress func(int64)) error) error
-	// ExpectMounted returns an error if the volume's disk has been unmounted since the previous call.
-	ExpectMounted(api.NodeVolume) error
-	// CheckStart returns an error if the volume was emptied or replaced. To tell whether a program empties its own
-	// volume, it needs WatchWriters and WatchStop.
-	CheckStart(name string, backedUp bool) error
-	WatchWriters(running []string)
-	WatchStop(written []api.NodeVolume, stop func())
-	Trash() []api.TrashedCopy
-	// TidyTrash deletes what has expired.
-	TidyTrash(context.Context) error
-	// SpoolPath returns the name of a temporary file for a volume's backup.
-	SpoolPath(volume string) string
-}
-
-// HostPaths keeps configured volumes from exposing the rest of the host; see volume.Guard. Its methods must be safe for
-// concurrent use.
-type HostPaths interface {
-	// Mounts validates a volume's path and returns its mounts. The client calls it before each start.
-	Mounts(driver.Volume) ([]driver.Volume, error)
-	// Release lifts the restrictions for volumes that instances no longer write to. The client calls it periodically.
-	Release(inUse func(volume string) bool) error
-}
-
 // Edge is the node's routing table. The client only relays updates between the table and the servers.
 type Edge interface {
 	// Subscription returns the routing data to request from the servers, or nil if none is needed. The channel is
@@ -177,15 +140,6 @@ type Conn interface {
 	// Probe checks that the server is still responding and closes the session if not. It does not block.
 	Probe()
 	Close() error
-}
-
-// Machine reports the host's attributes, resources and load. Its methods must be safe for concurrent use.
-type Machine interface {
-	// Fingerprint returns the machine's attributes, such as kernel.name and cpu.arch, and its total resources. The
-	// client calls it once at startup.
-	Fingerprint(diskPath string) (attributes map[string]string, total api.Resources, err error)
-	// Load returns the current load.
-	Load(diskPath string) (*api.NodeLoad, error)
 }
 
 func (c *Config) check() error {
@@ -240,13 +194,6 @@ func (t Tuning) withDefaults() Tuning {
 // defaultOrphanAfter is the default for Tuning.OrphanAfter.
 const defaultOrphanAfter = 10 * time.Minute
 
-// NodeSettings are the fields of Config that can change while the client is running.
-type NodeSettings struct {
-	Meta     map[string]string
-	Reserved api.Resources
-	Access   api.NodeAccess
-}
-
 // SetNodeSettings replaces the node's settings. In the background, the client then detects its devices and volumes, and
 // registers again if anything has changed. Running instances are not stopped, but they are checked against the new
 // access lists the next time they start. SetNodeSettings is safe for concurrent use. The caller must not modify s
@@ -260,8 +207,13 @@ func (c *Client) SetNodeSettings(s NodeSettings) {
 	wake(c.fingerprintNow)
 }
 
-func (c *Client) nodeSettings() NodeSettings {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return NodeSettings{Meta: c.cfg.Meta, Reserved: c.cfg.Reserved, Access: c.cfg.Access}
+// EdgeProcess provides information about the node's edge process; see package client/edge. Its methods must be safe for
+// concurrent use.
+type EdgeProcess interface {
+	// Fingerprint records the edge's ports and any errors in the node's description.
+	Fingerprint(*api.Node)
+	// UsesPort reports whether the edge accepts traffic on the given IP address and port. An empty address means any.
+	UsesPort(address string, port int, udp bool) bool
+	// RequestTotals implements rpc.Worker.RequestTotals.
+	RequestTotals(ctx context.Context, services []string) (map[string]rpc.RequestTotal, error)
 }

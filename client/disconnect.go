@@ -1,10 +1,6 @@
 package client
 
-import (
-	"time"
-
-	"cube/client/instance"
-)
+import "time"
 
 // A node counts as disconnected while it can't reach a server that has a leader. If a task sets stop_on_client_after,
 // its instances are stopped once the node has been disconnected for that long, because the servers may have replaced
@@ -44,23 +40,5 @@ func (l *link) reconnected() {
 	if first {
 		l.updateClusterState(func(s *clusterState) { s.DisconnectedSince = time.Time{} })
 		l.runner.post(l.runner.reconnected)
-	}
-}
-
-func (r *runner) disconnected(since time.Time) {
-	for _, a := range r.allocs {
-		note(a, instance.Disconnected{Since: since})
-		r.markDirty(a)
-	}
-}
-
-// reconnected tells all allocations that the node is connected again. Timers don't fire while the machine is suspended,
-// so some instances may still be running past their disconnect deadline. Those are stopped first.
-func (r *runner) reconnected() {
-	for _, a := range r.allocs {
-		if at := a.DisconnectDeadline(r.policy(a)); !at.IsZero() && !time.Now().Before(at) {
-			r.handle(a, instance.Tick{})
-		}
-		note(a, instance.Disconnected{})
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/instance"
 )
 
 func withoutRestarts(j *api.Job) {
@@ -85,14 +84,6 @@ func TestStalledDiskIsAnOutage(t *testing.T) {
 		}
 		w.wantMessage(id, 0, api.PhaseRunning, "")
 	})
-}
-
-func TestTimersIgnoreTheWallClock(t *testing.T) {
-	var r runner
-	r.wakeAt(&instance.Allocation{}, time.Now().Add(time.Minute).Round(0))
-	if at := r.timers[0].at.String(); !strings.Contains(at, " m=") {
-		t.Errorf("the timer for %s has no monotonic reading", at)
-	}
 }
 
 func TestClientSaysWhatWaitsForAServer(t *testing.T) {

@@ -176,3 +176,22 @@ func (s *memVolumes) CreateOnce(c api.VolumeChange) error {
 }
 
 func (s *memVolumes) Missing([]api.NodeVolume) []string { return nil }
+
+func TestMachineCannotBeMeasured(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.tune = func(c *Config) { c.Machine = brokenMachine{} }
+		c, err := New(w.config())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Run(t.Context()); !errors.Is(err, errBrokenMachine) {
+			t.Errorf("run gives %v", err)
+		}
+	})
+}
+
+type brokenMachine struct{ fixedMachine }
+
+func (brokenMachine) Fingerprint(string) (map[string]string, api.Resources, error) {
+	return nil, api.Resources{}, errBrokenMachine
+}

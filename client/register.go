@@ -2,14 +2,11 @@ package client
 
 import (
 	"context"
-	"maps"
 	"reflect"
-	"slices"
 	"time"
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/client/instance"
 	"cube/internal/lib/rpc"
 )
 
@@ -184,38 +181,4 @@ func (l *link) switchToRestoredCluster(ctx context.Context) {
 	l.pollIndex, l.registered, l.tableCurrent = 0, false, false
 	l.mu.Unlock()
 	l.updateClusterState(func(c *clusterState) { *c = clusterState{Servers: c.Servers} })
-}
-
-// leaveClusterIfIdle deletes the ended allocations and releases the drivers. It returns false and changes nothing if an
-// instance may still be running, or if an allocation has the only copy of its sticky data.
-func (r *runner) leaveClusterIfIdle() bool {
-	if !r.allDriversListed() {
-		return false
-	}
-	for _, a := range r.allocs {
-		if !a.Ended() || !a.IsCleanedUp() || r.isSticky(a) && !a.DataTaken() {
-			return false
-		}
-	}
-	r.ended = slices.Collect(maps.Keys(r.allocs)) // Include those whose last status never reached a server.
-	for i := range slices.Backward(r.ended) {
-		r.forget(i)
-	}
-	r.forgetSpecs()
-	r.flush() // After a crash, the old allocations must not reappear in the new cluster.
-	for _, d := range r.drivers {
-		d.stopWatching()
-	}
-	clear(r.drivers)
-	return true
-}
-
-// nodeRemoved stops all instances after a server has confirmed that the node was removed. The instances have been
-// replaced on other nodes, and can no longer be stopped through the cluster.
-func (r *runner) nodeRemoved() {
-	for _, a := range r.allocs {
-		if !a.Ended() {
-			r.handle(a, instance.Stop{Reason: api.NewReason(api.ReasonNodeRemoved)})
-		}
-	}
 }

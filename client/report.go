@@ -2,11 +2,9 @@ package client
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"cube/api"
-	"cube/client/instance"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
@@ -70,38 +68,12 @@ func (s *session) reportOnce(ctx context.Context) (*rpc.ReportAnswer, error) {
 	return resp, nil
 }
 
-// acknowledged records which statuses the servers have accepted. If an allocation is unknown to them, the node
-// re-registers to find out whether to stop it.
-func (r *runner) acknowledged(statuses []api.AllocationStatus, unknown []api.ID) {
-	register := false
-	for i := range statuses {
-		s := &statuses[i]
-		a := r.allocs[s.ID]
-		if a == nil || a.Acked() >= s.Seq {
-			continue
-		}
-		note(a, instance.Acknowledged{Seq: s.Seq})
-		if slices.Contains(unknown, s.ID) && !a.Ended() {
-			register = true
-		}
-		if a.Status().HasDisk && !a.EverStarted() {
-			r.markDirty(a) // See dataReady.
-		}
-		r.saveAllocation(a)
-		r.retain(a)
+// load measures the node's load. It returns nil if the measurement fails.
+func (c *Client) load() *api.NodeLoad {
+	load, err := c.cfg.Machine.Load(c.cfg.DataDir)
+	if err != nil {
+		c.log.Debug("failed to measure node load", "error", err)
+		return nil
 	}
-	if register {
-		r.c.link.resync()
-	}
-}
-
-// reportAll resends the status of every non-terminal allocation. The servers request this when their copy may be out of
-// date.
-func (r *runner) reportAll() {
-	for _, a := range r.allocs {
-		if !a.Ended() && a.Status().Seq > 0 {
-			note(a, instance.Acknowledged{})
-			r.out.put(a.Report(), time.Now())
-		}
-	}
+	return load
 }

@@ -171,35 +171,6 @@ func TestTemplatesFollowTheNode(t *testing.T) {
 	}
 }
 
-func TestRenderSecrets(t *testing.T) {
-	r := &renderer{variables: func(string) (string, bool) { return "", false }, secrets: map[string][]byte{
-		"nested": []byte(`${secret("binary")}`), "binary": []byte("hunter2\x00"),
-	}}
-	for text, want := range map[string]string{
-		`a${secret("nested")}${HOME}`: `a${secret("binary")}${HOME}`,
-		`"${secret(\"nested\")}"`:     `"${secret(\"binary\")}"`,
-	} {
-		if got, err := r.renderEnv("A", text, false); got != want {
-			t.Errorf("%s became %s, want %s (%v)", text, got, want, err)
-		}
-	}
-	for _, text := range []string{`${secret("binary")}`, `${meta.hunter2}`} {
-		if _, err := r.renderEnv("A", text, true); err == nil || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("%s: %v", text, err)
-		}
-	}
-}
-
-func TestStartErrorsAreRedacted(t *testing.T) {
-	s := &inputState{}
-	s.secrets.Store(&cachedSecrets{SecretAnswer: &rpc.SecretAnswer{Values: map[string][]byte{"a": []byte("hunter2")}}})
-	var got *driver.StartError
-	if err := s.redactError(permanentFailure(errors.New("not in hunter2"))); !errors.As(err, &got) || !got.Permanent ||
-		err.Error() != "not in <sensitive>" {
-		t.Errorf("got %#v", err)
-	}
-}
-
 func TestFilesAreRefreshedAfterVolumeIsRemoved(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		j := job(nil)

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -201,24 +200,6 @@ func TestStickyDataIsKeptForOtherNodes(t *testing.T) {
 			t.Errorf("a stranger's: %v", err)
 		}
 	})
-}
-
-// A node that has lost its state or its identity knows none of its directories.
-func TestSweepSparesStickyData(t *testing.T) {
-	d := &dataDir{path: t.TempDir()}
-	for _, file := range []string{
-		migrate.OwnerFile("sticky"), migrate.DataDir("sticky") + "/said",
-		migrate.OwnerFile("moved"), migrate.DataDir("scratch") + "/said",
-	} {
-		path := d.allocation(file)
-		if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte("web"), 0o600)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	_, err := d.sweep(nil, time.Now().Add(time.Hour))
-	if left, _ := filepath.Glob(d.allocation("*")); err != nil || len(left) != 1 || left[0] != d.allocation("sticky") {
-		t.Errorf("the sweep has left %v, %v", left, err)
-	}
 }
 
 // If the node were lost now, the servers would take the slot for one that has never had data.

@@ -6,13 +6,10 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"go.etcd.io/bbolt"
 
 	"cube/api"
 	"cube/client/driver"
@@ -170,10 +167,4 @@ func TestInvalidDataDirectory(t *testing.T) {
 	if _, err := New(cfg()); !errors.As(err, new(*api.Error)) || api.CodeOf(err) != api.CodeIncompatible {
 		t.Errorf("a state.db of a newer format gives %v", err)
 	}
-}
-
-func setFormat(s *boltStore, n int) error {
-	return s.update(func(tx *bbolt.Tx) error {
-		return tx.Bucket(bucketMeta).Put(keyFormat, addChecksum(strconv.AppendInt(nil, int64(n), 10)))
-	})
 }

@@ -33,14 +33,3 @@ func (c *Client) LookUpTag(ctx context.Context, q api.TagQuery) (answer *api.Tag
 	}
 	return answer, nil
 }
-
-func (c *Client) tagResolver(name string) driver.TagResolver {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, d := range c.drivers {
-		if resolver, ok := d.(driver.TagResolver); ok && d.Name() == name {
-			return resolver
-		}
-	}
-	return nil
-}

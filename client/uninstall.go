@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"golang.org/x/sync/errgroup"
-
 	"cube/client/driver"
 	"cube/client/memfile"
 )
@@ -37,19 +35,4 @@ func StopInstances(ctx context.Context, path string, newDrivers func(driver.Owne
 		err = errors.Join(err, files.Remove(id))
 	}
 	return err
-}
-
-// removeInstances stops and removes instances whose tasks are no longer known.
-func removeInstances(ctx context.Context, d driver.Driver, nodeID string, found []driver.Instance) error {
-	var stops errgroup.Group
-	stops.SetLimit(maxStops)
-	for _, in := range found {
-		stops.Go(func() error {
-			if _, err := d.Stop(ctx, in.Handle, "", previousKillTimeout); err != nil {
-				return err
-			}
-			return errors.Join(memfile.New(nodeID).Remove(in.Handle.Key.Allocation), d.Remove(ctx, in.Handle))
-		})
-	}
-	return stops.Wait()
 }

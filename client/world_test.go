@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -18,7 +17,6 @@ import (
 	"cube/api/wording"
 	"cube/client/driver"
 	"cube/client/driver/fake"
-	"cube/client/instance"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -214,15 +212,6 @@ func readAll(t *testing.T, r io.Reader) string {
 
 // at returns a time n seconds after a fixed point in time.
 func at(n int) time.Time { return time.Unix(1_700_000_000+int64(n), 0) }
-
-// run returns an allocation with a running instance after n restarts.
-func run(n uint32) instance.State {
-	a := instance.State{ID: 7, Stage: instance.StageRunning, StartedVersion: 1,
-		Assigned: instance.Assigned{Job: "web", Task: "web", Version: 1, Driver: "fake"}}
-	a.Status = api.AllocationStatus{ID: 7, Seq: 5, Restarts: n, Phase: api.PhaseRunning, StartedAt: at(0).UnixMilli()}
-	a.Instance = driver.Handle{Key: a.Key(), Data: fmt.Sprint("i", n)}
-	return a
-}
 
 // webCheck is a check that is probed every ten seconds and has no start period.
 func webCheck(change ...func(*api.Check)) api.Check {

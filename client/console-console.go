@@ -1,0 +1,153 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/client/driver"
+	"cube/client/instance"
+)
+
+// The container of a console ('cube task exec -fresh') is an ordinary allocation with one more rule: it only runs while
+// a session is attached to it. The node enforces that rule itself, so that it holds whichever other party dies.
+
+// attachTimeout is how long an allocation and its session wait for each other.
+const attachTimeout = 30 * time.Second
+
+// console is the runner's record of an allocation for a console. It is not saved, because sessions end with the agent.
+type console struct {
+	session  *driver.Console // nil until a session has attached
+	deadline time.Time       // when to give up if none has
+	ended    chan consoleExit
+}
+
+// consoleExit says how a console's allocation has ended.
+type consoleExit struct {
+	status  api.AllocationStatus
+	stopped bool
+	memory  int64 // the limit, in MiB
+}
+
+// advanceConsole stops a console that has no session, and tells the session when its console has ended. It does
+// nothing for other allocations.
+func (r *runner) advanceConsole(a *instance.Allocation, now time.Time) {
+	if !r.isConsole(a) {
+		return
+	}
+	c := r.consoles[a.ID()]
+	if a.Ended() {
+		if c != nil {
+			c.ended <- consoleExit{a.Status(), a.StopReason() != "", r.policy(a).Memory}
+			delete(r.consoles, a.ID())
+		}
+		return
+	}
+	if c == nil {
+		c = &console{deadline: now, ended: make(chan consoleExit, 1)}
+		if a.Status().Phase == api.PhasePending { // Otherwise, it is from before the agent restarted.
+			c.deadline = now.Add(attachTimeout)
+		}
+		r.consoles[a.ID()] = c
+		r.notifyWatchers(a.ID())
+	}
+	switch {
+	case c.session != nil || a.StopReason() != "":
+	case now.Before(c.deadline):
+		r.wakeAt(a, c.deadline)
+	default:
+		r.handle(a, instance.Stop{Reason: api.NewReason(api.ReasonConsoleUnattended)})
+	}
+}
+
+func (r *runner) isConsole(a *instance.Allocation) bool {
+	s := r.spec(a)
+	return s != nil && s.job.IsConsole()
+}
+
+// sessionOf returns the session that is attached to an allocation, or nil.
+func (r *runner) sessionOf(id api.ID) *driver.Console {
+	if c := r.consoles[id]; c != nil {
+		return c.session
+	}
+	return nil
+}
+
+// attach attaches a session to a console, which lets it start. The user may be faster than the node's assignments, so
+// attach waits for the allocation to arrive.
+func (r *runner) attach(ctx context.Context, id api.ID, session *driver.Console) (ended <-chan consoleExit, err error) {
+	ctx, cancel := context.WithTimeout(ctx, attachTimeout)
+	defer cancel()
+	for {
+		var changed chan struct{}
+		failure := r.postAndWait(ctx, func() {
+			switch a, c := r.allocs[id], r.consoles[id]; {
+			case a != nil && (a.Ended() || a.StopReason() != ""), c != nil && c.session != nil:
+				err = api.Errorf(api.CodeConflict, "the container has already been used or stopped")
+			case c != nil:
+				c.session, ended = session, c.ended
+				r.markDirty(a)
+			default:
+				if r.watchers[id] == nil {
+					r.watchers[id] = make(chan struct{})
+				}
+				changed = r.watchers[id]
+			}
+		})
+		if failure != nil {
+			return nil, fmt.Errorf("node %s did not get the container's assignment: %w", r.c.cfg.Name, failure)
+		}
+		if changed == nil {
+			return ended, err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// runConsole runs a command as the program of a console, and returns its exit code.
+func (c *Client) runConsole(ctx context.Context, id api.ID, request *driver.ExecRequest) (int, error) {
+	session := &driver.Console{Request: request, Detached: ctx.Done(), Drained: make(chan struct{})}
+	ended, err := c.runner.attach(ctx, id, session)
+	if err != nil {
+		return -1, err
+	}
+	var exit consoleExit
+	select {
+	case exit = <-ended:
+	case <-ctx.Done():
+		c.runner.post(func() {
+			c.runner.send(instance.Ref{ID: id}, instance.Stop{Reason: api.NewReason(api.ReasonConsoleUnattended)})
+		})
+		select { // If the agent is shutting down, this is its chance to stop the container.
+		case <-ended:
+		case <-c.runner.done:
+		case <-time.After(api.ConsoleKillTimeout + time.Second):
+		}
+		return -1, ctx.Err()
+	}
+	switch {
+	case exit.stopped:
+		return -1, api.Errorf(api.CodeConflict, "the container was stopped: %s", wording.Reason(exit.status.Message))
+	case exit.status.StartedAt == 0 || exit.status.ExitCode < 0:
+		return -1, api.Errorf(api.CodeUnavailable, "%s", wording.Reason(exit.status.Message))
+	}
+	select {
+	case <-session.Drained:
+	case <-ctx.Done():
+		return -1, ctx.Err()
+	}
+	if exit.status.Failure == api.FailureOOM {
+		newline := "\n"
+		if request.TTY { // The user's terminal is in raw mode.
+			newline = "\r\n"
+		}
+		fmt.Fprintf(request.Stderr, "The command ran out of memory (limit %s). To raise the limit, add -memory %dMiB%s",
+			api.FormatMiB(exit.memory), 2*exit.memory, newline)
+	}
+	return int(exit.status.ExitCode), nil
+}

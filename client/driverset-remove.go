@@ -1,0 +1,83 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+
+	"cube/client/driver"
+	"cube/client/memfile"
+)
+
+// removePreviousInstances stops and removes any of the driver's instances that were started under a previous node
+// identity.
+func (c *Client) removePreviousInstances(ctx context.Context, driverName string) error {
+	for _, old := range c.previous {
+		if old.Owner == c.owner() {
+			continue // This identity is still current because the agent crashed before replacing it.
+		}
+		drivers, err := c.cfg.NewDrivers(old.Owner)
+		for _, d := range drivers {
+			if d.Name() == driverName {
+				err = errors.Join(err, c.removeInstancesOf(ctx, d, old))
+			}
+			err = errors.Join(err, d.Close())
+		}
+		if err != nil {
+			return fmt.Errorf("failed to remove instances started under the previous node ID: %w", err)
+		}
+	}
+	return nil
+}
+
+func (c *Client) removeInstancesOf(ctx context.Context, d driver.Driver, old previousIdentity) error {
+	found, err := d.List(ctx)
+	if err != nil || len(found) == 0 {
+		return err
+	}
+	log := c.log.With("driver", d.Name(), "cluster", old.ClusterID, "node", old.NodeID)
+	if old.Copied {
+		log.Warn("not stopping instances started under the previous node ID, because the data directory was copied "+
+			"or moved. If no other agent manages them, remove them manually", "instances", len(found))
+		return nil
+	}
+	for _, in := range found {
+		if in.Running {
+			log.Warn("stopping instance started under the previous node ID", "job", in.Job, "task", in.Task)
+		}
+	}
+	if err := removeInstances(ctx, d, old.NodeID, found); err != nil {
+		return err
+	}
+	return removeImageVolumes(ctx, d)
+}
+
+// removeInstances stops and removes instances whose tasks are no longer known.
+func removeInstances(ctx context.Context, d driver.Driver, nodeID string, found []driver.Instance) error {
+	var stops errgroup.Group
+	stops.SetLimit(maxStops)
+	for _, in := range found {
+		stops.Go(func() error {
+			if _, err := d.Stop(ctx, in.Handle, "", previousKillTimeout); err != nil {
+				return err
+			}
+			return errors.Join(memfile.New(nodeID).Remove(in.Handle.Key.Allocation), d.Remove(ctx, in.Handle))
+		})
+	}
+	return stops.Wait()
+}
+
+// removeImageVolumes removes all of a driver's image volumes, once its instances are gone for good.
+func removeImageVolumes(ctx context.Context, d any) error {
+	volumes, ok := d.(driver.ImageVolumes)
+	if !ok {
+		return nil
+	}
+	owners, err := volumes.ImageVolumeOwners(ctx)
+	if err != nil || len(owners) == 0 {
+		return err
+	}
+	return volumes.RemoveImageVolumes(ctx, owners)
+}

@@ -1,0 +1,134 @@
+package client
+
+import (
+	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/internal/lib/rpc"
+	"cube/internal/lib/signal"
+)
+
+const (
+	// imageScans is the number of times the client scans for unused images in each Tuning.ImageGC interval. Only one of
+	// these scans queries a server, unless the disk is almost full.
+	imageScans        = 10
+	imageQueryTimeout = 30 * time.Second
+	// imageDiskThreshold is the disk usage at which unneeded images are removed immediately. It is the kubelet's
+	// default, and leaves room to pull another image.
+	imageDiskThreshold = 0.85
+)
+
+// collectImages garbage collects images until ctx is done. An image is only removed once two consecutive server queries
+// confirm that no retained job version references it. This gives users time to resubmit a purged job. If the
+// disk is almost full, one query is enough, and the oldest versions give up their images too.
+func (c *Client) collectImages(ctx context.Context, currentStore func() driver.ImageStore) {
+	unneeded := map[string]bool{} // IDs of images that have been eligible for removal since the last query
+	// Start at a random offset to stagger queries from nodes that started at the same time.
+	for scan := rand.N(imageScans); signal.Pause(ctx, c.cfg.Tuning.ImageGC/imageScans); scan++ {
+		store := currentStore()
+		if store == nil {
+			continue
+		}
+		unused, err := store.UnusedImages(ctx)
+		maps.DeleteFunc(unneeded, func(id string, _ bool) bool {
+			return !slices.ContainsFunc(unused, func(i driver.Image) bool { return i.ID == id })
+		})
+		urgent := len(unused) > 0 && c.imageDiskAlmostFull(ctx, store)
+		if urgent || len(unused) > 0 && scan%imageScans == 0 {
+			var spare []driver.Image
+			unused, spare, err = c.withoutNeeded(ctx, unused)
+			unneeded = c.removeImages(ctx, store, unused, unneeded, urgent)
+			for ; urgent && len(spare) > 0 && c.imageDiskAlmostFull(ctx, store); spare = spare[1:] {
+				c.removeImages(ctx, store, spare[:1], nil, true)
+			}
+		}
+		if err != nil { // Log at debug level, since the client warns about unreachable servers and engines elsewhere.
+			c.log.Debug("failed to check for unused images", "error", err)
+		}
+	}
+}
+
+// imageDiskAlmostFull reports whether the disk has reached imageDiskThreshold. It returns false if the usage is
+// unknown.
+func (c *Client) imageDiskAlmostFull(ctx context.Context, store driver.ImageStore) bool {
+	usage, err := store.ImageDiskUsage(ctx)
+	if err != nil {
+		c.log.Debug("failed to get disk usage for the image file system", "error", err)
+	}
+	return err == nil && usage >= imageDiskThreshold
+}
+
+// withoutNeeded queries a server and filters out images that are still referenced by a retained job version. It also
+// returns those that only old versions use, oldest first.
+func (c *Client) withoutNeeded(ctx context.Context, images []driver.Image) (unneeded, spare []driver.Image, _ error) {
+	conn, ok := c.Current()
+	if !ok {
+		return nil, nil, api.Errorf(api.CodeUnavailable, "not connected to a server")
+	}
+	c.link.mu.Lock()
+	q := &rpc.ImageQuery{Node: c.id, Epoch: c.link.cluster.Epoch, Index: max(c.link.cluster.Index, c.link.pollIndex)}
+	c.link.mu.Unlock()
+	for _, i := range images {
+		q.Images = append(q.Images, i.Names...)
+	}
+	ctx, cancel := context.WithTimeout(ctx, imageQueryTimeout)
+	defer cancel()
+	answer, err := conn.NeededImages(ctx, q)
+	if err != nil {
+		return nil, nil, err
+	}
+	age := map[string]int{} // by ID: the last position in answer.Spare
+	for _, i := range images {
+		needed, essential := false, false
+		for _, name := range i.Names {
+			if at := slices.Index(answer.Spare, name); slices.Contains(answer.Needed, name) {
+				needed = true
+				essential = essential || at < 0
+				age[i.ID] = max(age[i.ID], at)
+			}
+		}
+		if !needed {
+			unneeded = append(unneeded, i)
+		} else if !essential {
+			spare = append(spare, i)
+		}
+	}
+	slices.SortStableFunc(spare, func(a, b driver.Image) int { return age[a.ID] - age[b.ID] })
+	return unneeded, spare, nil
+}
+
+// makeRoomAfter removes all images that the node can spare if a start has failed on a full disk, and reports whether
+// there were any. A large image may not fit although the disk is below imageDiskThreshold.
+func (c *Client) makeRoomAfter(ctx context.Context, d driver.Driver, failure error) bool {
+	store, ok := d.(driver.ImageStore)
+	if !ok || c.cfg.KeepImages || !strings.Contains(failure.Error(), syscall.ENOSPC.Error()) { // Engines send text.
+		return false
+	}
+	unused, _ := store.UnusedImages(ctx) // After an error, nothing is removed, and the caller reports the full disk.
+	unneeded, spare, _ := c.withoutNeeded(ctx, unused)
+	c.removeImages(ctx, store, slices.Concat(unneeded, spare), nil, true)
+	return len(unneeded)+len(spare) > 0
+}
+
+// removeImages removes images that were found to be unneeded in both this pass and the previous one, or all unneeded
+// images if urgent is set. It returns the IDs of the unneeded images that it left for the next pass.
+func (c *Client) removeImages(
+	ctx context.Context, store driver.ImageStore, unneeded []driver.Image, before map[string]bool, urgent bool,
+) map[string]bool {
+	next := map[string]bool{}
+	for _, i := range unneeded {
+		if !before[i.ID] && !urgent {
+			next[i.ID] = true
+		} else if err := store.RemoveImage(ctx, i.ID); err != nil && ctx.Err() == nil {
+			c.log.Warn("failed to remove unused image", "image", i.Names[0], "error", err)
+		}
+	}
+	return next
+}

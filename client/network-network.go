@@ -1,0 +1,149 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"time"
+
+	"cube/api"
+	"cube/client/artifact"
+	"cube/client/driver"
+	"cube/client/driver/netns"
+	"cube/client/instance"
+)
+
+// startInstance calls the driver. For a program, it first sets up the firewall. Drivers for containers do that
+// themselves.
+func (c *Client) startInstance(ctx context.Context, d driver.Driver, cfg *driver.Config, progress driver.Progress,
+) (driver.Handle, time.Time, error) {
+	if c.cfg.PrivateNetwork != nil {
+		settled, err := c.attach(ctx, d, cfg)
+		if err != nil {
+			return driver.Handle{}, time.Time{}, err
+		}
+		defer settled()
+	}
+	return d.Start(ctx, cfg, progress)
+}
+
+func (c *Client) attach(ctx context.Context, d driver.Driver, cfg *driver.Config) (settled func(), err error) {
+	sandboxed := api.TraitsOf(d.Name()).Sandboxed
+	// A node may only find out that its kernel rejects the rules when it starts its first instance.
+	if cfg.Restricted || sandboxed {
+		switch bridge, err := c.cfg.PrivateNetwork.Bridge(ctx); {
+		case bridge == nil && sandboxed:
+			return nil, cmp.Or(err, errors.New("the node can't set up a sandbox's firewall. See 'cube node status'"))
+		case bridge == nil:
+			return nil, cmp.Or(err, errors.New(`the node can't enforce a port's "allow". See 'cube node status'`))
+		}
+	}
+	if !needsRules(d.Name(), cfg.Ports) {
+		return func() {}, nil
+	}
+	m := cfg.Member(cfg.Key)
+	m.Sandbox = sandboxed
+	m.NamesOf = cmp.Or(cfg.NamesOf, cfg.Job)
+	cfg.Attachment, settled, err = c.cfg.PrivateNetwork.Attach(ctx, m, nil)
+	return settled, err
+}
+
+// borrowNetwork returns a function that connects with a task's rights: from a network like that of a sandbox, so that
+// the firewall judges it. The network lasts until release.
+func (c *Client) borrowNetwork(ctx context.Context, r *startRequest, t *api.Task,
+) (dial artifact.Dial, release func(), err error) {
+	direct := func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", to.String())
+	}
+	if c.cfg.PrivateNetwork == nil || api.TraitsOf(t.Driver).HostNetwork() {
+		return direct, func() {}, nil
+	}
+	key := r.instance.Key()
+	key.Part += "/download"
+	a, settled, err := c.cfg.PrivateNetwork.Attach(ctx, driver.Member{Key: key, Sandbox: true, Metadata: t.Metadata,
+		Caller: instanceNetwork(r.spec.job, r.main, t, c.describe()).Caller}, nil)
+	if err != nil || !a.Sandbox { // The node has no rules for the task either.
+		return direct, settled, err
+	}
+	namespace, err := netns.New()
+	release = func() {
+		_ = namespace.Close()
+		settled()
+	}
+	if err == nil {
+		err = netns.Connect(namespace, a)
+	}
+	if err != nil {
+		release()
+		return nil, nil, err
+	}
+	return func(ctx context.Context, to netip.AddrPort) (conn net.Conn, err error) {
+		err = netns.Do(namespace, func() (err error) {
+			conn, err = direct(ctx, to)
+			return err
+		})
+		return conn, err
+	}, release, nil
+}
+
+// needsRules reports whether an instance concerns the firewall, although it is no container.
+func needsRules(driver string, ports []api.PortBinding) bool {
+	traits := api.TraitsOf(driver)
+	return traits.Sandboxed || traits.HostNetwork() && len(ports) > 0
+}
+
+// program is an instance for which needsRules holds.
+type program struct {
+	member  driver.Member
+	sandbox driver.Sandboxer // knows the member instead, but uses the disk, so the runner must not ask it
+	handle  driver.Handle
+}
+
+// syncPrograms tells the private network which programs are running.
+func (c *Client) syncPrograms(ctx context.Context) {
+	if c.cfg.PrivateNetwork == nil {
+		return
+	}
+	err := c.cfg.PrivateNetwork.Sync(ctx, false, func() (members []driver.Member, _ error) {
+		var programs []program
+		if err := c.runner.postAndWait(ctx, func() { programs = c.runner.programs() }); err != nil {
+			return nil, err
+		}
+		for _, p := range programs {
+			var err error
+			if p.sandbox != nil {
+				p.member, err = p.sandbox.Member(p.handle)
+			}
+			if err == nil {
+				members = append(members, p.member)
+			} else if api.CodeOf(err) != api.CodeConflict {
+				return nil, err
+			}
+		}
+		return members, nil
+	})
+	if err != nil {
+		c.log.Debug("failed to update the private ports", "error", err)
+	}
+}
+
+func (r *runner) programs() (programs []program) {
+	for _, a := range r.allocs {
+		switch {
+		case !needsRules(a.Driver(), a.Ports()) || a.Ended():
+		case a.Busy() == instance.OpStart: // This keeps an attached member, but closes no port that Attach has refused.
+			programs = append(programs, program{member: driver.Member{Key: a.Key()}})
+		case a.HasInstance():
+			s := cmp.Or(r.spec(a), &spec{})
+			network := instanceNetwork(s.job, new(a.State()), cmp.Or(s.task(a.Task()), &api.Task{}), r.c.describe())
+			p := program{member: network.Member(a.Instance().Key), handle: a.Instance()}
+			if d := r.drivers[a.Driver()]; d != nil {
+				p.sandbox, _ = d.Driver.(driver.Sandboxer)
+			}
+			programs = append(programs, p)
+		}
+	}
+	return programs
+}

@@ -1,0 +1,41 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"cube/api"
+	"cube/internal/lib/rpc"
+)
+
+// fetch streams data from another node via the currently connected server. See rpc.DataMigrator.
+func (l *link) fetch(ctx context.Context, r rpc.FetchRequest) (io.ReadCloser, error) {
+	l.mu.Lock()
+	conn := l.conn
+	l.mu.Unlock()
+	if conn == nil {
+		return nil, api.Errorf(api.CodeUnavailable, "this node is not connected to a server")
+	}
+	return conn.Fetch(ctx, l.c.id, r)
+}
+
+var errNotConnected = errors.New("not connected to a server")
+
+// secretQueryTimeout is longer than the maximum time a server waits for its state to catch up.
+const secretQueryTimeout = 10 * time.Second
+
+func (c *Client) fetchSecrets(ctx context.Context, id api.ID) (*rpc.SecretAnswer, error) {
+	conn, ok := c.Current()
+	if !ok {
+		return nil, errNotConnected
+	}
+	c.link.mu.Lock()
+	q := &rpc.SecretQuery{Node: c.id, Allocation: id, Epoch: c.link.cluster.Epoch,
+		Index: max(c.link.cluster.Index, c.link.pollIndex)}
+	c.link.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, secretQueryTimeout)
+	defer cancel()
+	return conn.AllocationSecrets(ctx, q)
+}

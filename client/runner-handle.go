@@ -1,0 +1,64 @@
+package client
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"cube/api"
+)
+
+// post queues f to run on the runner goroutine and returns immediately. Functions run in the order they were posted.
+func (r *runner) post(f func()) { r.mail.put(f) }
+
+// postAndWait runs f on the runner goroutine and waits for it to return. If it returns an error, f has not run and
+// never will, so f may write to the caller's variables.
+func (r *runner) postAndWait(ctx context.Context, f func()) (err error) {
+	var decided atomic.Bool // set by whichever comes first: f starts, or the caller gives up
+	called := make(chan struct{})
+	r.post(func() {
+		if !decided.Swap(true) {
+			f()
+			close(called)
+		}
+	})
+	select {
+	case <-called:
+		return nil
+	case <-ctx.Done():
+		err = ctx.Err()
+	case <-r.done:
+		err = api.Errorf(api.CodeUnavailable, "the client has shut down")
+	}
+	if !decided.Swap(true) {
+		return err
+	}
+	<-called
+	return nil
+}
+
+// mailbox is an unbounded queue of functions for the runner to call. Adding a function never blocks.
+type mailbox struct {
+	wake chan struct{} // signals that the queue may be non-empty
+
+	mu    sync.Mutex // guards queue
+	queue []func()
+}
+
+func (m *mailbox) put(f func()) {
+	m.mu.Lock()
+	m.queue = append(m.queue, f)
+	m.mu.Unlock()
+	select {
+	case m.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (m *mailbox) take() []func() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	q := m.queue
+	m.queue = nil
+	return q
+}

@@ -1,0 +1,220 @@
+package client
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/api"
+	"cube/client/instance"
+)
+
+// runner owns all allocations on the node. A single goroutine (see run) applies events, decides what to do next and
+// issues driver calls. Each call runs in its own goroutine and posts the result back, so a hung call only blocks its
+// own allocation.
+//
+// Other goroutines access the runner by calling post or postAndWait. The runner goroutine never blocks on I/O.
+type runner struct {
+	c    *Client
+	log  hclog.Logger
+	out  *outbox
+	save *saver // nil if the client has no data directory
+	mail mailbox
+	done chan struct{}  // done is closed when the runner goroutine exits.
+	ops  sync.WaitGroup // tracks in-flight driver calls and file operations
+
+	instanceStarted chan struct{} // wakes findImageVolumes
+
+	// The fields below are only accessed from the runner goroutine.
+
+	allocs     map[api.ID]*instance.Allocation
+	specs      map[specKey]*spec
+	inputs     map[api.ID]*inputState
+	consoles   map[api.ID]*console
+	drivers    map[string]*managedDriver
+	text       api.IDText
+	dirty      []api.ID     // allocations that may need a driver call; see advanceAll
+	timers     timerHeap    // when to check allocations again
+	migrations gate[api.ID] // limits concurrent data migrations from other nodes
+	probes     gate[probeRequest]
+	pauses     []*volumePause
+	resumedAt  map[api.ID]time.Time // when each allocation's latest pause ended
+
+	calls   context.Context                     // parent context for driver calls and watches
+	cancels map[instance.Ref]context.CancelFunc // cancels in-flight starts and data migrations
+	// registered is set once the node has registered since agent startup. See mayStart.
+	registered  bool
+	refused     bool      // a server has rejected the node, which may be a clone of another
+	offlineAt   time.Time // when the wait for a server is over
+	closing     bool      // set during shutdown to prevent new instances from starting
+	pending     pendingStops
+	stickyDisks *[]api.ID                // see rpc.PollAnswer.StickyDisks; nil until the servers have sent it
+	ended       []api.ID                 // terminal allocations that are kept for their logs and data, oldest first
+	unsaved     stateChanges             // changes not yet handed to the saver
+	watchers    map[api.ID]chan struct{} // each channel is closed when its allocation changes
+}
+
+func newRunner(c *Client, out *outbox, save *saver) *runner {
+	return &runner{
+		c: c, log: c.log, out: out, save: save, mail: mailbox{wake: make(chan struct{}, 1)}, done: make(chan struct{}),
+		allocs: map[api.ID]*instance.Allocation{}, specs: map[specKey]*spec{}, drivers: map[string]*managedDriver{},
+		migrations: gate[api.ID]{limit: maxTransfers}, probes: gate[probeRequest]{limit: maxProbes},
+		cancels: map[instance.Ref]context.CancelFunc{},
+		pending: pendingStops{allocs: map[api.ID]struct{}{}}, watchers: map[api.ID]chan struct{}{},
+		inputs: map[api.ID]*inputState{}, consoles: map[api.ID]*console{},
+		instanceStarted: make(chan struct{}, 1), resumedAt: map[api.ID]time.Time{},
+	}
+}
+
+// run handles posted functions and timers until ctx is done. If Config.Dev is set, it then stops and removes all
+// instances. It waits for in-flight driver calls before returning.
+func (r *runner) run(ctx context.Context) {
+	defer close(r.done)
+	calls, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	r.calls = calls
+	r.offlineAt = time.Now().Add(serverWait)
+	defer r.ops.Wait()
+	defer cancel()
+	var giveUp <-chan time.Time
+	timer := time.NewTimer(time.Hour)
+	defer timer.Stop()
+	stop := ctx.Done()
+	for {
+		r.advanceAll()
+		r.flush()
+		if r.closing && (!r.c.cfg.Dev || r.idle()) {
+			return
+		}
+		timer.Reset(r.timers.wait(time.Now()))
+		select {
+		case <-r.mail.wake:
+			for _, f := range r.mail.take() {
+				f()
+				r.advanceAll()
+			}
+		case <-timer.C:
+			r.fireTimers()
+		case <-stop:
+			stop = nil
+			giveUp = time.After(r.close())
+		case <-giveUp:
+			r.log.Error("failed to stop all instances in time: some may still be running")
+			return
+		}
+	}
+}
+
+// handle applies an event to an allocation.
+func (r *runner) handle(a *instance.Allocation, event instance.Event) {
+	seq, p, now := a.Status().Seq, r.policy(a), time.Now()
+	instance.Step(a, event, p, now)
+	r.changedAt(a, seq, p, now)
+}
+
+// handleIfChanged is like handle, but only saves and reports the allocation if it changed. It is meant for frequent
+// events that are usually no-ops.
+func (r *runner) handleIfChanged(a *instance.Allocation, event instance.Event) {
+	before := a.State()
+	p, now := r.policy(a), time.Now()
+	instance.Step(a, event, p, now)
+	if !a.ChangedSince(&before) {
+		r.markDirty(a)
+		return
+	}
+	r.changedAt(a, before.Status.Seq, p, now)
+}
+
+// note applies a record that needs neither the policy nor the time. It doesn't save or report the allocation.
+func note(a *instance.Allocation, record instance.Event) { instance.Step(a, record, nil, time.Time{}) }
+
+// send applies an event to an allocation or to one of its hooks. Events for removed allocations are ignored.
+func (r *runner) send(to instance.Ref, event instance.Event) {
+	a := r.allocs[to.ID]
+	switch {
+	case a == nil:
+	case to.Part == "":
+		r.handle(a, event)
+	default:
+		r.handle(a, instance.HookEvent{Ref: to, Event: event})
+	}
+}
+
+// find returns the allocation or hook identified by ref, or nil if it no longer exists. A hook is a copy, which is
+// only current until the next event.
+func (r *runner) find(ref instance.Ref) *instance.Allocation {
+	a := r.allocs[ref.ID]
+	if a == nil || ref.Part == "" {
+		return a
+	}
+	return a.Hook(ref.Part, ref.Of)
+}
+
+// changed must be called after every change to an allocation. It updates the hooks, reports and saves the new state,
+// and notifies watchers. seq is the Status.Seq from before the change.
+func (r *runner) changed(a *instance.Allocation, seq uint64) {
+	r.changedAt(a, seq, r.policy(a), time.Now())
+}
+
+// changedAt is like changed, for callers that already have the policy and the time.
+func (r *runner) changedAt(a *instance.Allocation, seq uint64, p *instance.Policy, now time.Time) {
+	instance.Step(a, instance.SyncHooks{MayStart: !r.closing}, p, now)
+	if d := r.drivers[a.Driver()]; d == nil || d.listed || d.down.Load() || a.Ended() { // otherwise not known yet
+		down := d != nil && d.down.Load()
+		note(a, instance.EngineSeen{Down: down, DiskStalled: down && d.diskStalled})
+	}
+	if a.Status().Seq != seq {
+		r.out.put(a.Report(), now)
+	}
+	r.cancelObsolete(a)
+	for _, h := range a.Hooks() {
+		r.cancelObsolete(h)
+	}
+	r.notifyWatchers(a.ID())
+	r.shipLogs(a)
+	if a.Ended() {
+		delete(r.pending.allocs, a.ID())
+		r.reportReady()
+	}
+	r.saveAllocation(a)
+	r.markDirty(a)
+}
+
+// notifyWatchers wakes all goroutines that are waiting for a change to the allocation.
+func (r *runner) notifyWatchers(id api.ID) {
+	if w := r.watchers[id]; w != nil {
+		close(w)
+		delete(r.watchers, id)
+	}
+}
+
+// close initiates shutdown. If Config.Dev is set, it tells all instances to stop and returns the maximum time to wait
+// for them.
+func (r *runner) close() time.Duration {
+	r.closing = true
+	if !r.c.cfg.Dev {
+		return 0
+	}
+	const margin = 15 * time.Second // Give the drivers extra time to kill and remove instances on a busy machine.
+	longest := time.Duration(0)
+	for _, a := range r.allocs {
+		_, timeout := r.killSettings(a)
+		if len(a.Hooks()) > 0 {
+			timeout *= 2 // Sidecars only begin stopping after the main instance has exited, so allow twice as long.
+		}
+		longest = max(longest, timeout)
+		r.handle(a, instance.Stop{Reason: api.NewReason(api.ReasonAgentStopped)})
+	}
+	return longest + margin
+}
+
+// idle reports whether all instances have terminated and been removed.
+func (r *runner) idle() bool {
+	for _, a := range r.allocs {
+		if !a.Ended() || !a.IsCleanedUp() {
+			return false
+		}
+	}
+	return true
+}

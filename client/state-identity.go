@@ -1,0 +1,134 @@
+package client
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// nodeID reads the node's ID. It returns "" if the file does not exist yet.
+func (d *dataDir) nodeID() (string, error) {
+	name := filepath.Join(d.path, "node-id")
+	b, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("failed to read node ID: %w", err)
+	}
+	id := strings.TrimSpace(string(b))
+	if _, err := hex.DecodeString(id); err != nil || len(id) != 32 {
+		return "", api.Errorf(api.CodeInvalid,
+			"%s must contain 32 hexadecimal digits, got %.40q. Restore the file, or start with -new-identity", name, id)
+	}
+	return id, nil
+}
+
+func (d *dataDir) setNodeID(id string) error { return d.writeFile("node-id", id+"\n") }
+
+func newNodeID() string {
+	var b [16]byte
+	_, _ = rand.Read(b[:]) // crypto/rand.Read never fails
+	return hex.EncodeToString(b[:])
+}
+
+// resolveNodeID returns the node's ID. fromFile is the ID in the node-id file, and fromState is the ID in state.db.
+// Either can be empty.
+func resolveNodeID(dir *dataDir, fromFile, fromState string) (string, error) {
+	switch {
+	case fromFile == "" && fromState == "":
+		id := newNodeID()
+		return id, dir.setNodeID(id)
+	case fromFile == "":
+		return fromState, dir.setNodeID(fromState)
+	case fromState != "" && fromState != fromFile:
+		return "", api.Errorf(api.CodeConflict, "state.db in %s belongs to node %s, but node-id contains %s. "+
+			"Restore the correct file, or start with -new-identity", dir.path, fromState, fromFile)
+	}
+	return fromFile, nil
+}
+
+const (
+	previousFile = "previous"
+	// previousKillTimeout is the kill timeout for instances that were started under a previous node identity. It is
+	// generous because their configured timeouts are no longer known.
+	previousKillTimeout = 30 * time.Second
+)
+
+// previousIdentity is a node identity that was replaced using Config.NewIdentity. Instances started under that identity
+// are no longer managed by any server, but they still use ports and write to volumes. The client removes these
+// instances after joining a cluster and before their driver starts any new instances. The identity is kept on disk
+// until all of its instances are gone.
+type previousIdentity struct {
+	driver.Owner
+	// Copied is true if the data directory's path has changed, which suggests that it is a copy. Another agent on this
+	// machine may still be using the original, so the client reports the instances instead of removing them.
+	Copied bool
+}
+
+// replaceIdentity gives the node a new ID and sets the old state aside by renaming it.
+func (d *dataDir) replaceIdentity() (string, error) {
+	if err := d.recordIdentity(); err != nil {
+		return "", err
+	}
+	if err := d.setStateAside("replaced"); err != nil {
+		return "", err
+	}
+	id := newNodeID()
+	return id, d.setNodeID(id)
+}
+
+// recordIdentity adds the identity stored in state.db to the list of previous identities.
+func (d *dataDir) recordIdentity() error {
+	st, saved, err := openStore(d.statePath())
+	if errors.Is(err, errCorrupt) {
+		return nil // The old cluster ID can't be read, so there is nothing to record.
+	}
+	if err != nil {
+		return err
+	}
+	if err := st.Close(); err != nil || saved.Cluster.Cluster == "" {
+		return err
+	}
+	all, err := d.previousIdentities()
+	if err != nil {
+		return err
+	}
+	b, err := encode(append(all, previousIdentity{
+		Owner:  driver.Owner{ClusterID: saved.Cluster.Cluster, NodeID: saved.Node},
+		Copied: saved.Cluster.DataDir != d.realPath(),
+	}))
+	if err != nil {
+		return err
+	}
+	return d.writeFile(previousFile, string(b))
+}
+
+func (d *dataDir) previousIdentities() (all []previousIdentity, err error) {
+	name := filepath.Join(d.path, previousFile)
+	b, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(b, &all)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("failed to read %s: %w. Delete the file and check for leftover containers", name, err)
+	}
+	return all, nil
+}
+
+func (d *dataDir) forgetPreviousIdentities() error {
+	return os.RemoveAll(filepath.Join(d.path, previousFile))
+}

@@ -1,0 +1,43 @@
+package client
+
+import (
+	"context"
+	"io"
+	"os"
+
+	"cube/api"
+	"cube/client/migrate"
+	"cube/internal/lib/dirtree"
+	"cube/internal/lib/share"
+)
+
+// EphemeralDisk streams the sticky data left by a terminal allocation on this node. The "taken" flag means that another
+// node already has a copy, in which case the data is deleted instead. See rpc.Worker.
+func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken bool) (io.ReadCloser, error) {
+	data, id, err := c.runner.endedData(ctx, allocation, taken)
+	if err != nil {
+		return nil, err
+	}
+	if taken {
+		if err := dirtree.Remove(data); err != nil {
+			return nil, api.Errorf(api.CodeInternal, "failed to remove migrated data: %w", err)
+		}
+		return nil, nil
+	}
+	if _, err := os.Stat(data); err != nil {
+		return nil, api.Errorf(api.CodeNotFound, "node %s no longer has data for allocation %s", c.cfg.Name, id)
+	}
+	namespace := c.holderOf(ctx, allocation)
+	if !c.streams.sends.Take(namespace, 1, share.Soft(maxTransfers)) {
+		return nil, api.Errorf(api.CodeBusy, "node %s is already sending data for %d allocations", c.cfg.Name,
+			maxTransfers)
+	}
+	c.streams.transfers.Add(1)
+	in, out := io.Pipe()
+	c.streams.running.Go(func() {
+		defer c.streams.sends.Release(namespace, 1)
+		defer c.streams.transfers.Add(-1)
+		out.CloseWithError(migrate.Pack(ctx, out, data)) // never fails
+	})
+	return in, nil
+}
