@@ -17,19 +17,19 @@ import (
 
 func (c *Client) openArtifacts() *artifact.Cache {
 	return artifact.Open(artifact.Config{
-		Dir:   filepath.Join(cmp.Or(c.dir.realPath(), c.dir.path), "artifacts"),
-		Links: c.dir.allArtifactLinks,
+		Dir:   filepath.Join(cmp.Or(c.dir.realPath(), c.dir.location()), "artifacts"),
+		Links: c.allArtifactLinks,
 		Disk: func() (size, free int64, err error) {
-			d, err := diskSpaceOf(c.dir.path)
+			d, err := diskSpaceOf(c.dir.location())
 			return d.size, d.free, err
 		},
 	})
 }
 
-func (d *dataDir) allArtifactLinks() (links []string, err error) {
-	allocations, err := os.ReadDir(d.allocation(""))
+func (c *Client) allArtifactLinks() (links []string, err error) {
+	allocations, err := os.ReadDir(c.dir.allocation(""))
 	for _, a := range allocations {
-		dir := artifactLinks(d.allocation(a.Name()))
+		dir := artifactLinks(c.dir.allocation(a.Name()))
 		entries, err := os.ReadDir(dir)
 		if err != nil && a.IsDir() && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
@@ -49,7 +49,7 @@ func (c *Client) fetchArtifacts(ctx context.Context, r *startRequest, t *api.Tas
 	for _, a := range t.Artifacts {
 		request := artifact.Request{Artifact: a, Job: r.main.Job, Version: r.main.Version,
 			Images: imageSource{c, r.main.ID, r.progress}, Progress: r.progress,
-			Network: func() (artifact.Dial, func(), error) { return c.borrowNetwork(ctx, r, t) }}
+			Network: func() (artifact.Dial, func(), error) { return c.network.borrowNetwork(ctx, r, t) }}
 		if err := c.artifacts.Link(ctx, request, artifactLinks(dir)); err != nil {
 			return err
 		}
@@ -58,12 +58,12 @@ func (c *Client) fetchArtifacts(ctx context.Context, r *startRequest, t *api.Tas
 }
 
 // releaseArtifacts removes the links of an ended allocation, whose directory may be kept for months.
-func (r *runner) releaseArtifacts(a *instance.Allocation) {
-	if t := r.spec(a).task(a.Task()); r.c.dir == nil || t != nil && len(t.Artifacts) == 0 {
+func (c *Client) releaseArtifacts(r *runner, a *instance.Allocation) {
+	if t := r.task(a); c.dir == nil || t != nil && len(t.Artifacts) == 0 {
 		return
 	}
-	links := artifactLinks(r.c.dir.allocation(r.text.Format(a.ID())))
-	r.ops.Go(func() { _ = dirtree.Remove(links) }) // Otherwise, they go with the directory.
+	links := artifactLinks(c.dir.allocation(r.formatID(a.ID())))
+	r.spawn(func(r *runnerHandle) { _ = dirtree.Remove(links) }) // Otherwise, they go with the directory.
 }
 
 // artifactMounts returns a mount for each artifact. Programs that run on the host use the links instead.

@@ -91,10 +91,7 @@ func (s *session) applyPoll(resp *rpc.PollAnswer, from uint64) {
 	s.avoid = resp.Avoid
 	s.mu.Unlock()
 	if len(resp.Assignments) > 0 || len(resp.Specs) > 0 {
-		s.runner.post(func() {
-			s.runner.stickyDisks = new(resp.StickyDisks)
-			s.runner.applyAssignments(resp.Assignments, resp.Specs)
-		})
+		s.runner.post(func(r *runner) { r.applyAssignments(resp.Assignments, resp.Specs, resp.StickyDisks) })
 	}
 	if len(resp.Assignments) > 0 || len(resp.Servers) > 0 && !reflect.DeepEqual(resp.Servers, servers) {
 		s.updateClusterState(func(c *clusterState) {

@@ -6,8 +6,8 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -15,55 +15,33 @@ import (
 	"cube/client/artifact"
 	"cube/client/check"
 	"cube/client/driver"
+	"cube/client/instance"
 	"cube/client/memfile"
-	"cube/client/volume"
 	"cube/internal/lib/rpc"
 )
 
 // Client runs instances on a node. It implements rpc.Worker. Create it with New, then call Run once.
 type Client struct {
-	cfg         Config // The fields that are also in NodeSettings are guarded by mu.
+	cfg         Config // Meta, Reserved and Access are as of the start; node has the current ones.
 	log         hclog.Logger
-	id          string   // node ID
-	incarnation uint64   // random value that changes on every agent start
-	dir         *dataDir // nil if Config.Ephemeral is set
+	id          string        // node ID
+	incarnation uint64        // random value that changes on every agent start
+	started     chan struct{} // see Client.Started
+
+	dir       *dataDir // nil if Config.Ephemeral is set, as are the next two
+	save      *saver
+	artifacts *artifact.Cache
 	// saved is the state loaded from disk at startup. Client.Run restores this state and then sets the field to nil.
-	saved     *savedState
-	save      *saver             // nil if Config.Ephemeral is set
-	previous  []previousIdentity // The list of previous identities is never modified after the client is created.
-	files     *memfile.Store
-	artifacts *artifact.Cache // nil if Config.Ephemeral is set
-	runner    *runner
-	link      *link
-	probe     func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
-	meter     meter
-	totals    slotTotals
-	recorder  recorder
-	streams   streams
-	shipping  logShipping
-	started   chan struct{} // see Client.Started
+	saved *savedState
+	files *memfile.Store
+	probe func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
 
-	attributes map[string]string // machine attributes
-	total      api.Resources     // including the reserved resources
-	// node holds the current node description, which is replaced rather than modified in place.
-	node           atomic.Pointer[api.Node]
-	findingVolumes sync.Mutex // serializes volume fingerprinting
-	volumeSizes    volume.Sizes
-	updatingNode   sync.Mutex // updatingNode is held while a new node description is being built.
-
-	diskBlocked atomic.Pointer[map[string]api.Reason] // by namespace; written by watchDisks
-
-	fingerprintNow chan struct{} // wakes up watchNode
-
-	mu               sync.Mutex // guards the fields below
-	driverOwner      driver.Owner
-	drivers          []driver.Driver
-	driverGeneration int // incremented each time the drivers are recreated
-	driverInfos      map[string]api.DriverInfo
-	outages          map[string]api.DriverInfo // the drivers whose engine is down
-	devices          foundDevices
-	volumes          foundVolumes
-	orphans          foundOrphans
+	drivers *driverSet
+	node    *fingerprinter
+	link    *link
+	loop    *runnerOwner
+	runner  *runnerHandle
+	features
 }
 
 var _ rpc.Worker = (*Client)(nil)
@@ -77,46 +55,80 @@ func New(cfg Config) (*Client, error) {
 	}
 	cfg.Tuning = cfg.Tuning.withDefaults()
 	if cfg.Machine == nil {
-		cfg.Machine = &procMachine{root: "/"}
+		cfg.Machine = thisMachine()
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
-	c := &Client{cfg: cfg, log: cfg.Logger, incarnation: rand.Uint64(), saved: &savedState{}, probe: check.New().Probe}
-	c.fingerprintNow = make(chan struct{}, 1)
-	c.outages = map[string]api.DriverInfo{}
-	c.started = make(chan struct{})
-	c.shipping.target = cfg.Logs
-	if err := c.open(); err != nil {
+	opened, err := open(&cfg)
+	if err != nil {
 		return nil, err
 	}
-	c.files = memfile.New(c.id)
-	out := newOutbox()
-	c.runner = newRunner(c, out, c.save)
-	c.link = newLink(c, c.runner, out, c.save, c.saved.Cluster)
-	c.driverOwner = driver.Owner{ClusterID: c.saved.Cluster.Cluster, NodeID: c.id}
-	if c.save != nil {
-		c.save.rewrite = func() { c.runner.post(c.runner.rewriteState) }
+	c := &Client{cfg: cfg, log: cfg.Logger, id: opened.nodeID, incarnation: rand.Uint64(), started: make(chan struct{}),
+		dir: opened.dir, save: opened.saver, saved: opened.saved, files: memfile.New(opened.nodeID),
+		probe: check.New().Probe}
+	if c.dir != nil {
+		c.artifacts = c.openArtifacts()
 	}
+	c.drivers = newDriverset(driversetConfig{Log: c.log, NewDrivers: cfg.NewDrivers, Previous: opened.previous,
+		Owner: driver.Owner{ClusterID: c.saved.Cluster.Cluster, NodeID: c.id}})
+	c.node = newFingerprint(fingerprintConfig{
+		Drivers: c.drivers, Log: c.log, Saver: c.save, Machine: cfg.Machine, DataDir: cfg.DataDir,
+		Devices: cfg.Devices, Volumes: cfg.Volumes, Restic: cfg.Restic, Interval: cfg.Tuning.Fingerprint,
+		Settings: NodeSettings{Meta: cfg.Meta, Reserved: cfg.Reserved, Access: cfg.Access},
+		Complete: c.completeNode, Changed: c.nodeChanged,
+	})
+	out := newOutbox()
+	c.link = newLink(c, out, c.save, c.saved.Cluster)
+	c.loop = newRunner(runnerConfig{
+		NodeID: c.id, NodeName: cfg.Name, Node: c.node, Drivers: c.drivers, Outbox: out, Dir: c.dir, Saver: c.save,
+		Log: c.log, Dev: cfg.Dev, Starts: cfg.Tuning.Starts, OrphanAfter: cfg.Tuning.OrphanAfter,
+		DecodeJob: cfg.DecodeJob, Prepare: c.prepareStart, Start: c.startInstance, Probe: c.runCheck,
+		Fetch: c.link.fetch, Resync: c.link.resync,
+	})
+	c.runner = c.loop.getHandle()
+	c.link.runner = c.runner
+	c.buildFeatures()
 	return c, nil
 }
 
-func (c *Client) open() error {
-	if c.cfg.Ephemeral {
-		c.id = newNodeID()
-		return nil
+func open(cfg *Config) (openedState, error) {
+	if cfg.Ephemeral {
+		return openedState{nodeID: newNodeID(), saved: &savedState{}}, nil
 	}
-	dir, err := openDataDir(c.cfg.DataDir)
-	if err != nil {
-		return err
+	return openState(cfg.DataDir, stateOptions{NewIdentity: cfg.NewIdentity, Dev: cfg.Dev, Log: cfg.Logger})
+}
+
+// runCheck reads c.probe at each call, because tests replace it after New.
+func (c *Client) runCheck(ctx context.Context, spec *api.Check, target check.Target) string {
+	return c.probe(ctx, spec, target)
+}
+
+// completeNode adds to the node's description what is configured or known elsewhere.
+func (c *Client) completeNode(n *api.Node) {
+	n.ID = c.id
+	n.Name = c.cfg.Name
+	n.Datacenter = c.cfg.Datacenter
+	n.Address = c.cfg.Address
+	n.HTTPAddr = c.cfg.HTTPAddr
+	n.Version = c.cfg.Version
+	n.Incarnation = c.incarnation
+	n.BootID = c.cfg.BootID
+	n.Network = c.link.clusterState().Network
+	if c.cfg.EdgeProcess != nil {
+		c.cfg.EdgeProcess.Fingerprint(n)
 	}
-	if err := c.openState(dir); err != nil {
-		_ = dir.close()
-		return err
+	if c.cfg.Tunnel != nil {
+		c.cfg.Tunnel.Fingerprint(n)
 	}
-	c.dir = dir
-	c.artifacts = c.openArtifacts()
-	return nil
+}
+
+// rewriteState repopulates state.db after it has been recreated.
+func (c *Client) rewriteState() {
+	c.runner.post(func(r *runner) {
+		r.rewriteState()
+		c.link.rewrite()
+	})
 }
 
 // Run runs the client until ctx is done, then returns nil. It returns an error if fingerprinting or driver creation
@@ -129,14 +141,15 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	defer func() {
 		stopRunner()
 		running.Wait()
-		c.streams.running.Wait()
-		c.enableLogShipping(false)
+		c.consoles.wait()
+		c.storage.wait()
+		c.shipping.enable(false)
 		if c.cfg.Dev {
-			if err := removeImageVolumes(context.WithoutCancel(ctx), c.imageVolumes()); err != nil {
+			if err := removeImageVolumes(context.WithoutCancel(ctx), c.drivers.imageVolumes()); err != nil {
 				c.log.Debug("failed to remove image volumes", "error", err) // the engine may not be running
 			}
 		}
-		err = errors.Join(err, c.closeDrivers())
+		err = errors.Join(err, c.drivers.closeDrivers())
 		stopSaver()
 		saving.Wait()
 		if c.dir != nil {
@@ -148,46 +161,33 @@ func (c *Client) Run(ctx context.Context) (err error) {
 		saverCtx, cancel := context.WithCancel(base)
 		stopSaver = cancel
 		saving.Go(func() {
-			if err := c.save.run(saverCtx); err != nil {
+			if err := c.save.run(saverCtx, c.rewriteState); err != nil {
 				c.log.Error("failed to save client state at shutdown", "error", err)
 			}
 		})
 	}
-	if err := c.fingerprintMachine(); err != nil {
+	if err := c.node.fingerprintMachine(); err != nil {
 		return err
 	}
 	c.applyNetwork()
-	if err := c.makeDrivers(); err != nil {
+	if err := c.drivers.makeDrivers(); err != nil {
 		return err
 	}
 	close(c.started)
-	c.fingerprintDevices(true)
-	c.fingerprintVolumes()
-	c.fingerprintDrivers(ctx, func(api.DriverInfo) bool { return true })
-	c.runner.restore(c.saved, c.cfg.DecodeJob)
+	c.node.detect(ctx)
+	c.loop.Restore(c.saved)
 	c.saved = nil
-	c.enableLogShipping(true)
+	c.shipping.enable(true)
 	runnerCtx, cancel := context.WithCancel(base)
 	stopRunner = cancel
-	running.Go(func() { c.runner.run(runnerCtx) })
-	if c.owner().ClusterID != "" { // a new node starts its drivers after its first registration
+	running.Go(func() { c.loop.Run(runnerCtx, c.runnerFeatures()...) })
+	if c.drivers.owner().ClusterID != "" { // a new node starts its drivers after its first registration
 		c.waitForDrivers(ctx, c.startDrivers())
 	}
-	c.syncPrograms(ctx)
+	c.network.syncPrograms(ctx)
 	var watching sync.WaitGroup
-	watching.Go(func() { c.watchNode(ctx) })
-	if !c.cfg.KeepImages && !c.cfg.Ephemeral {
-		watching.Go(func() { c.collectImages(ctx, c.imageStore) })
-		watching.Go(func() { c.collectImages(ctx, func() driver.ImageStore { return c.artifacts }) })
-	}
-	if !c.cfg.Ephemeral {
-		watching.Go(func() { c.collectImageVolumes(ctx) })
-		watching.Go(func() { c.findImageVolumes(ctx) })
-		watching.Go(func() { c.checkImageVolumes(ctx) })
-		watching.Go(func() { c.watchDisks(ctx) })
-		watching.Go(func() { c.measureVolumes(ctx) })
-		watching.Go(func() { c.record(ctx) })
-	}
+	watching.Go(func() { c.node.watchNode(ctx, c.upkeep, c.link.registerIfChanged) })
+	c.startFeatures(ctx, &watching)
 	c.link.run(ctx)
 	watching.Wait()
 	return nil
@@ -216,27 +216,29 @@ func (c *Client) CurrentChanged() <-chan struct{} { return c.link.connChanged.Wa
 // HasContainers reports whether the client may have left containers running, sandboxes, or programs with ports.
 // Call it only after Run has returned.
 func (c *Client) HasContainers() bool {
-	if d := c.runner.drivers[api.DefaultDriver]; d == nil || !d.listed {
-		return true
-	}
-	for _, a := range c.runner.allocs {
-		if (a.Driver() == api.DefaultDriver || len(a.Ports()) > 0 || api.TraitsOf(a.Driver()).Sandboxed) && !a.Ended() {
-			return true
-		}
-	}
-	return false
+	return !c.loop.Listed(api.DefaultDriver) || slices.ContainsFunc(c.loop.Remaining(), func(a instance.State) bool {
+		return a.Driver == api.DefaultDriver || len(a.Ports) > 0 || api.TraitsOf(a.Driver).Sandboxed
+	})
 }
 
 // FingerprintSoon makes the client check the node's description, and register it if it has changed. It doesn't block.
-func (c *Client) FingerprintSoon() { wake(c.fingerprintNow) }
+func (c *Client) FingerprintSoon() { c.node.refreshSoon() }
 
 // HasInstances is like HasContainers, but for all drivers that are installed.
 func (c *Client) HasInstances() bool {
-	for _, a := range c.runner.allocs {
-		if !a.Ended() {
-			return true
-		}
+	if len(c.loop.Remaining()) > 0 {
+		return true
 	}
-	node := c.describe()
+	node := c.node.describe()
 	return node == nil || node.Drivers[api.DefaultDriver].Detected && c.HasContainers()
+}
+
+// InstanceMetrics measures all instances that have not ended; see metering.Service.InstanceMetrics.
+func (c *Client) InstanceMetrics(ctx context.Context) ([]InstanceMetrics, error) {
+	return c.metering.InstanceMetrics(ctx)
+}
+
+// Waiting returns the instances that can't start until the node has reached a server, each with its reason.
+func (c *Client) Waiting(ctx context.Context) []string {
+	return c.runner.Waiting(ctx)
 }

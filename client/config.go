@@ -198,14 +198,7 @@ const defaultOrphanAfter = 10 * time.Minute
 // registers again if anything has changed. Running instances are not stopped, but they are checked against the new
 // access lists the next time they start. SetNodeSettings is safe for concurrent use. The caller must not modify s
 // afterward.
-func (c *Client) SetNodeSettings(s NodeSettings) {
-	c.mu.Lock()
-	c.cfg.Meta = s.Meta
-	c.cfg.Reserved = s.Reserved
-	c.cfg.Access = s.Access
-	c.mu.Unlock()
-	wake(c.fingerprintNow)
-}
+func (c *Client) SetNodeSettings(s NodeSettings) { c.node.setSettings(s) }
 
 // EdgeProcess provides information about the node's edge process; see package client/edge. Its methods must be safe for
 // concurrent use.
@@ -217,3 +210,7 @@ type EdgeProcess interface {
 	// RequestTotals implements rpc.Worker.RequestTotals.
 	RequestTotals(ctx context.Context, services []string) (map[string]rpc.RequestTotal, error)
 }
+
+// SetLogShipping changes the receiver of instance logs; see logs.Shipping.SetTarget. It may be called before or after
+// Run.
+func (c *Client) SetLogShipping(target *logship.Target) { c.shipping.SetTarget(target) }

@@ -17,7 +17,7 @@ import (
 // attachTimeout is how long an allocation and its session wait for each other.
 const attachTimeout = 30 * time.Second
 
-// console is the runner's record of an allocation for a console. It is not saved, because sessions end with the agent.
+// console is the record of an allocation for a console. It is not saved, because sessions end with the agent.
 type console struct {
 	session  *driver.Console // nil until a session has attached
 	deadline time.Time       // when to give up if none has
@@ -33,15 +33,15 @@ type consoleExit struct {
 
 // advanceConsole stops a console that has no session, and tells the session when its console has ended. It does
 // nothing for other allocations.
-func (r *runner) advanceConsole(a *instance.Allocation, now time.Time) {
-	if !r.isConsole(a) {
+func (s *execService) advanceConsole(r *runner, a *instance.Allocation, _ *instance.Policy, now time.Time) {
+	if !r.job(a).IsConsole() {
 		return
 	}
-	c := r.consoles[a.ID()]
+	c := s.consoles[a.ID()]
 	if a.Ended() {
 		if c != nil {
 			c.ended <- consoleExit{a.Status(), a.StopReason() != "", r.policy(a).Memory}
-			delete(r.consoles, a.ID())
+			delete(s.consoles, a.ID())
 		}
 		return
 	}
@@ -50,7 +50,7 @@ func (r *runner) advanceConsole(a *instance.Allocation, now time.Time) {
 		if a.Status().Phase == api.PhasePending { // Otherwise, it is from before the agent restarted.
 			c.deadline = now.Add(attachTimeout)
 		}
-		r.consoles[a.ID()] = c
+		s.consoles[a.ID()] = c
 		r.notifyWatchers(a.ID())
 	}
 	switch {
@@ -62,14 +62,9 @@ func (r *runner) advanceConsole(a *instance.Allocation, now time.Time) {
 	}
 }
 
-func (r *runner) isConsole(a *instance.Allocation) bool {
-	s := r.spec(a)
-	return s != nil && s.job.IsConsole()
-}
-
 // sessionOf returns the session that is attached to an allocation, or nil.
-func (r *runner) sessionOf(id api.ID) *driver.Console {
-	if c := r.consoles[id]; c != nil {
+func (s *execService) sessionOf(_ *runner, id api.ID) *driver.Console {
+	if c := s.consoles[id]; c != nil {
 		return c.session
 	}
 	return nil
@@ -77,27 +72,25 @@ func (r *runner) sessionOf(id api.ID) *driver.Console {
 
 // attach attaches a session to a console, which lets it start. The user may be faster than the node's assignments, so
 // attach waits for the allocation to arrive.
-func (r *runner) attach(ctx context.Context, id api.ID, session *driver.Console) (ended <-chan consoleExit, err error) {
+func (s *execService) attach(ctx context.Context, id api.ID, session *driver.Console,
+) (ended <-chan consoleExit, err error) {
 	ctx, cancel := context.WithTimeout(ctx, attachTimeout)
 	defer cancel()
 	for {
-		var changed chan struct{}
-		failure := r.postAndWait(ctx, func() {
-			switch a, c := r.allocs[id], r.consoles[id]; {
+		var changed <-chan struct{}
+		failure := s.cfg.Runner.postAndWait(ctx, func(r *runner) {
+			switch a, c := r.allocation(id), s.consoles[id]; {
 			case a != nil && (a.Ended() || a.StopReason() != ""), c != nil && c.session != nil:
 				err = api.Errorf(api.CodeConflict, "the container has already been used or stopped")
 			case c != nil:
 				c.session, ended = session, c.ended
 				r.markDirty(a)
 			default:
-				if r.watchers[id] == nil {
-					r.watchers[id] = make(chan struct{})
-				}
-				changed = r.watchers[id]
+				changed = r.watch(id)
 			}
 		})
 		if failure != nil {
-			return nil, fmt.Errorf("node %s did not get the container's assignment: %w", r.c.cfg.Name, failure)
+			return nil, fmt.Errorf("node %s did not get the container's assignment: %w", s.cfg.NodeName, failure)
 		}
 		if changed == nil {
 			return ended, err
@@ -110,9 +103,9 @@ func (r *runner) attach(ctx context.Context, id api.ID, session *driver.Console)
 }
 
 // runConsole runs a command as the program of a console, and returns its exit code.
-func (c *Client) runConsole(ctx context.Context, id api.ID, request *driver.ExecRequest) (int, error) {
+func (s *execService) runConsole(ctx context.Context, id api.ID, request *driver.ExecRequest) (int, error) {
 	session := &driver.Console{Request: request, Detached: ctx.Done(), Drained: make(chan struct{})}
-	ended, err := c.runner.attach(ctx, id, session)
+	ended, err := s.attach(ctx, id, session)
 	if err != nil {
 		return -1, err
 	}
@@ -120,12 +113,12 @@ func (c *Client) runConsole(ctx context.Context, id api.ID, request *driver.Exec
 	select {
 	case exit = <-ended:
 	case <-ctx.Done():
-		c.runner.post(func() {
-			c.runner.send(instance.Ref{ID: id}, instance.Stop{Reason: api.NewReason(api.ReasonConsoleUnattended)})
+		s.cfg.Runner.post(func(r *runner) {
+			r.send(instance.Ref{ID: id}, instance.Stop{Reason: api.NewReason(api.ReasonConsoleUnattended)})
 		})
 		select { // If the agent is shutting down, this is its chance to stop the container.
 		case <-ended:
-		case <-c.runner.done:
+		case <-s.cfg.Runner.exitedChan():
 		case <-time.After(api.ConsoleKillTimeout + time.Second):
 		}
 		return -1, ctx.Err()

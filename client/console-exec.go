@@ -5,79 +5,102 @@ import (
 	"io"
 	"net"
 	"sync"
-	"sync/atomic"
 
 	"cube/api"
 	"cube/api/attach"
 	"cube/client/driver"
+	"cube/client/instance"
 	"cube/internal/lib/share"
 )
+
+// consoleConfig holds what a Service needs.
+type consoleConfig struct {
+	Runner   *runnerHandle
+	NodeName string
+}
+
+// execService serves the node's exec sessions.
+type execService struct {
+	cfg     consoleConfig
+	execs   share.Pool     // by namespace
+	running sync.WaitGroup // tracks the sessions' goroutines
+
+	consoles map[api.ID]*console // only used by methods that take the runner.Loop
+}
+
+// newConsole returns a Service.
+func newConsole(cfg consoleConfig) *execService {
+	return &execService{cfg: cfg, consoles: map[api.ID]*console{}}
+}
+
+// Feature ties the container of a console to its session.
+func (s *execService) Feature() *feature {
+	return &feature{
+		Advance: s.advanceConsole,
+		MayStart: func(r *runner, a *instance.Allocation) bool {
+			return !r.job(a).IsConsole() || s.sessionOf(r, a.ID()) != nil
+		},
+		Starting: func(r *runner, request *startRequest) { request.console = s.sessionOf(r, request.main.ID) },
+	}
+}
+
+// active reports whether any session is open.
+func (s *execService) active() bool { return s.execs.Total() > 0 }
+
+// wait blocks until all sessions have ended.
+func (s *execService) wait() { s.running.Wait() }
 
 // maxExecs limits the number of concurrent exec sessions on a node. Each one uses a few hundred KiB of memory and
 // several connections.
 const maxExecs = 64
 
-// streams tracks the exec commands and data transfers running over the current session. Closing the session would
-// interrupt them.
-type streams struct {
-	execs     share.Pool     // exec sessions, by namespace
-	sends     share.Pool     // outgoing transfers, by namespace
-	backups   share.Pool     // by volume
-	logBytes  share.Pool     // see transcript.WithBudget
-	transfers atomic.Int32   // data transfers in either direction
-	running   sync.WaitGroup // tracks the goroutines for exec sessions and outgoing transfers
-}
-
-// active reports whether any stream is open. The node won't switch servers voluntarily while this is the case.
-func (s *streams) active() bool { return s.execs.Total() > 0 || s.transfers.Load() > 0 }
-
 // Exec runs a command in an instance on this node; see api.Allocations.
-func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest) (io.ReadWriteCloser, error) {
+func (s *execService) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest) (io.ReadWriteCloser, error) {
 	if err := r.Check(); err != nil {
 		return nil, err
 	}
 	if r.Fresh {
-		return c.serveExec(ctx, c.holderOf(ctx, allocation), &r,
+		return s.serveExec(ctx, s.cfg.Runner.holderOf(ctx, allocation), &r,
 			func(ctx context.Context, request *driver.ExecRequest) (int, error) {
-				return c.runConsole(ctx, allocation, request)
+				return s.runConsole(ctx, allocation, request)
 			})
 	}
-	v, err := c.runner.view(ctx, allocation, r.Part)
+	v, err := s.cfg.Runner.view(ctx, allocation, r.Part)
 	switch {
 	case err != nil:
 		return nil, err
 	case v.driver == nil:
 		return nil, api.Errorf(api.CodeUnavailable, "the driver for allocation %s is not enabled on node %s", v.id,
-			c.cfg.Name)
+			s.cfg.NodeName)
 	case v.instance == driver.Handle{} && r.Part != "":
 		return nil, api.Errorf(api.CodeConflict, "%s in allocation %.8s is not running on node %s", r.Part, v.id,
-			c.cfg.Name)
+			s.cfg.NodeName)
 	case v.instance == driver.Handle{}:
-		return nil, api.Errorf(api.CodeConflict, "allocation %.8s is not running on node %s", v.id, c.cfg.Name)
+		return nil, api.Errorf(api.CodeConflict, "allocation %.8s is not running on node %s", v.id, s.cfg.NodeName)
 	}
-	return c.serveExec(ctx, v.namespace, &r, func(ctx context.Context, request *driver.ExecRequest) (int, error) {
+	return s.serveExec(ctx, v.namespace, &r, func(ctx context.Context, request *driver.ExecRequest) (int, error) {
 		v.awaitResume(ctx)
 		switch {
 		case r.Port != 0:
-			return 0, v.forwardPort(ctx, r.Port, request)
+			return 0, forwardPort(ctx, v, r.Port, request)
 		case r.Copy != nil:
-			return v.copyFiles(ctx, *r.Copy, request)
+			return copyFiles(ctx, v, *r.Copy, request)
 		}
 		return v.driver.Exec(ctx, v.instance, request)
 	})
 }
 
 // serveExec starts a session in which run executes the command, and returns the user's end of it.
-func (c *Client) serveExec(ctx context.Context, namespace string, r *api.ExecRequest,
+func (s *execService) serveExec(ctx context.Context, namespace string, r *api.ExecRequest,
 	run func(context.Context, *driver.ExecRequest) (int, error)) (io.ReadWriteCloser, error) {
-	if !c.streams.execs.Take(namespace, 1, share.Soft(maxExecs)) {
+	if !s.execs.Take(namespace, 1, share.Soft(maxExecs)) {
 		return nil, api.Errorf(api.CodeBusy,
 			"node %s has reached its limit of %d 'cube task exec' sessions: close one and try again",
-			c.cfg.Name, maxExecs)
+			s.cfg.NodeName, maxExecs)
 	}
 	remote, local := net.Pipe()
-	c.streams.running.Go(func() {
-		defer c.streams.execs.Release(namespace, 1)
+	s.running.Go(func() {
+		defer s.execs.Release(namespace, 1)
 		attach.Serve(ctx, local, func(ctx context.Context, command *attach.Command) (int, error) {
 			return run(ctx, execRequest(r, command))
 		})

@@ -16,7 +16,7 @@ import (
 const dialPortTimeout = 30 * time.Second
 
 // forwardPort connects a session to a port until the instance closes the connection or ctx is done.
-func (v *view) forwardPort(ctx context.Context, port uint16, session *driver.ExecRequest) error {
+func forwardPort(ctx context.Context, v view, port uint16, session *driver.ExecRequest) error {
 	dialer, ok := v.driver.(driver.PortDialer)
 	if !ok {
 		return api.Errorf(api.CodeNotSupported, "the %s driver can't forward ports", v.driver.Name())
@@ -53,7 +53,7 @@ mv "$t/in/$top" "$1"`
 )
 
 // copyFiles carries out a copy. If the driver can't reach the instance's files, it runs tar in the instance.
-func (v *view) copyFiles(ctx context.Context, r api.CopyRequest, session *driver.ExecRequest) (int, error) {
+func copyFiles(ctx context.Context, v view, r api.CopyRequest, session *driver.ExecRequest) (int, error) {
 	var why error
 	if copier, ok := v.driver.(driver.Copier); ok {
 		why = copier.Copy(ctx, v.instance, r, session.Stdin, session.Stdout)

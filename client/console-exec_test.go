@@ -9,15 +9,15 @@ import (
 )
 
 func TestExecSessionsAreShared(t *testing.T) {
-	var c Client
+	var s execService
 	t.Cleanup(func() {
-		if c.streams.running.Wait(); c.streams.active() {
+		if s.wait(); s.active() {
 			t.Error("closed sessions still count")
 		}
 	})
 	open := func(namespace string) (opened int) {
 		for range maxExecs + 1 {
-			session, err := c.serveExec(t.Context(), namespace, &api.ExecRequest{},
+			session, err := s.serveExec(t.Context(), namespace, &api.ExecRequest{},
 				func(ctx context.Context, _ *driver.ExecRequest) (int, error) {
 					<-ctx.Done()
 					return 0, nil

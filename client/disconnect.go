@@ -27,7 +27,7 @@ func (l *link) disconnected(since time.Time) {
 	l.mu.Unlock()
 	if first {
 		l.updateClusterState(func(s *clusterState) { s.DisconnectedSince = since.Round(0) })
-		l.runner.post(func() { l.runner.disconnected(since) })
+		l.runner.post(func(r *runner) { r.disconnected(since) })
 	}
 }
 
@@ -39,6 +39,6 @@ func (l *link) reconnected() {
 	l.mu.Unlock()
 	if first {
 		l.updateClusterState(func(s *clusterState) { s.DisconnectedSince = time.Time{} })
-		l.runner.post(l.runner.reconnected)
+		l.runner.post((*runner).reconnected)
 	}
 }

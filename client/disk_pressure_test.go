@@ -37,7 +37,11 @@ func TestEviction(t *testing.T) {
 		w.after(10 * time.Second)
 		layers[filler] = 900 << 20
 		layers[other] = 20 << 20
-		w.c.relieveDisk(t.Context(), &diskPressure{}, diskSpace{size: 1000 << 20, free: 80 << 20}, true)
+		onePoll, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
+		defer cancel()
+		almostFull := diskSpace{size: 1000 << 20, free: 80 << 20}
+		newDiskpressure(diskpressureConfig{Runner: w.c.runner, Node: w.c.node, Drivers: w.c.drivers, Dir: w.c.dir,
+			Log: w.c.log, SpaceOf: func(string) (diskSpace, error) { return almostFull, nil }}).watchDisks(onePoll)
 		w.after(5 * time.Second)
 		w.wantCount(1)
 		w.wantPhase(other, 0, api.PhaseRunning)

@@ -24,9 +24,9 @@ type diskArea struct {
 
 // measureDisk returns the node's areas with the space that they take on a disk. This can take long, so it returns nil
 // if only the default namespace uses the node.
-func (c *Client) measureDisk(ctx context.Context, d diskSpace, hasContainers bool) []diskArea {
+func (w *diskWatcher) measureDisk(ctx context.Context, d diskSpace, hasContainers bool) []diskArea {
 	list := func(use driver.DiskUse) (areas []diskArea) {
-		_ = c.runner.postAndWait(ctx, func() { areas = c.runner.diskAreas(use) }) // only fails at shutdown
+		_ = w.cfg.Runner.postAndWait(ctx, func(r *runner) { areas = w.diskAreas(r, use) }) // only fails at shutdown
 		return areas
 	}
 	areas := list(driver.DiskUse{})
@@ -34,9 +34,9 @@ func (c *Client) measureDisk(ctx context.Context, d diskSpace, hasContainers boo
 		return nil
 	}
 	if hasContainers {
-		use, err := c.diskUser().DiskUse(ctx)
+		use, err := w.cfg.Drivers.diskUser().DiskUse(ctx)
 		if err != nil {
-			c.log.Warn("failed to measure the containers on a disk that is almost full", "error", err)
+			w.cfg.Log.Warn("failed to measure the containers on a disk that is almost full", "error", err)
 		}
 		areas = list(use)
 	}
@@ -56,7 +56,7 @@ func (c *Client) measureDisk(ctx context.Context, d diskSpace, hasContainers boo
 }
 
 // diskAreas lists the node's areas. Only the writable layers have their size filled in.
-func (r *runner) diskAreas(use driver.DiskUse) (areas []diskArea) {
+func (w *diskWatcher) diskAreas(r *runner, use driver.DiskUse) (areas []diskArea) {
 	positions := map[string]int{} // by path
 	add := func(a *instance.Allocation, area diskArea) {
 		i, known := positions[area.path]
@@ -70,17 +70,17 @@ func (r *runner) diskAreas(use driver.DiskUse) (areas []diskArea) {
 			areas[i].writers = append(areas[i].writers, a.ID())
 		}
 	}
-	for _, a := range r.allocs {
+	for a := range r.allocations() {
 		add(a, diskArea{scratch: true, bytes: use.Layers[a.ID()]})
 		for _, path := range use.ImageVolumes[a.ImageVolumeOwner()] {
 			add(a, diskArea{path: path})
 		}
-		if t := r.spec(a).task(a.Task()); t != nil && t.EphemeralDisk != nil {
-			add(a, diskArea{path: migrate.DataDir(r.c.dir.allocation(r.text.Format(a.ID()))), scratch: !t.Sticky()})
+		if t := r.task(a); t != nil && t.EphemeralDisk != nil {
+			add(a, diskArea{path: migrate.DataDir(w.cfg.Dir.allocation(r.formatID(a.ID()))), scratch: !t.Sticky()})
 		}
 	}
-	for _, v := range r.c.describe().Volumes {
-		if area := r.volumeArea(v); area.namespace != "" {
+	for _, v := range w.cfg.Node.describe().Volumes {
+		if area := volumeArea(r, v); area.namespace != "" {
 			areas = append(areas, area)
 		}
 	}
@@ -89,7 +89,7 @@ func (r *runner) diskAreas(use driver.DiskUse) (areas []diskArea) {
 
 // volumeArea charges a volume to the namespace that writes to it, or else to the one that owns it. Nobody is charged
 // for a host directory, or for a volume that several namespaces write to.
-func (r *runner) volumeArea(v api.NodeVolume) diskArea {
+func volumeArea(r *runner, v api.NodeVolume) diskArea {
 	area := diskArea{path: v.Path}
 	if v.Made == nil {
 		return area
@@ -98,8 +98,8 @@ func (r *runner) volumeArea(v api.NodeVolume) diskArea {
 		area.namespace = v.Namespaces[0]
 	}
 	writes := func(w api.VolumeRequest) bool { return w.Source == v.Name && !w.Reads() }
-	for _, a := range r.allocs {
-		if t := r.spec(a).task(a.Task()); t == nil || a.Ended() || !slices.ContainsFunc(t.Volumes, writes) {
+	for a := range r.allocations() {
+		if t := r.task(a); t == nil || a.Ended() || !slices.ContainsFunc(t.Volumes, writes) {
 			continue
 		}
 		if len(area.writers) > 0 && area.namespace != api.NamespaceOf(a.Job()) {

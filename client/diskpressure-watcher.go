@@ -6,8 +6,10 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
 
 	"cube/api"
@@ -18,12 +20,31 @@ import (
 	"cube/internal/lib/signal"
 )
 
+// diskpressureConfig holds what a Watcher needs.
+type diskpressureConfig struct {
+	Runner  *runnerHandle
+	Node    *fingerprinter
+	Drivers *driverSet
+	Log     hclog.Logger
+	Dir     *dataDir
+	SpaceOf func(path string) (diskSpace, error) // diskSpaceOf, except in tests
+}
+
+// diskWatcher evicts the instances that fill a disk, and blocks their namespace.
+type diskWatcher struct {
+	cfg     diskpressureConfig
+	blocked atomic.Pointer[map[string]api.Reason] // by namespace; written by watchDisks
+}
+
+// newDiskpressure returns a Watcher.
+func newDiskpressure(cfg diskpressureConfig) *diskWatcher {
+	return &diskWatcher{cfg: cfg}
+}
+
 const (
 	diskPoll = time.Second // Reading the free space is cheap, and a disk can fill by a gigabyte a second.
 	// diskRemeasure is how often files are measured while a disk stays equally full.
 	diskRemeasure = 5 * time.Minute
-	// evictionGrace replaces the task's kill_timeout, during which the instance could keep writing.
-	evictionGrace = time.Second
 )
 
 // diskSpace describes a file system, in bytes. Like df, it leaves out the blocks that are reserved for root.
@@ -32,6 +53,7 @@ type diskSpace struct {
 	size, free int64
 }
 
+// diskSpaceOf describes the file system that has the path.
 func diskSpaceOf(path string) (diskSpace, error) {
 	var fs unix.Statfs_t
 	var stat unix.Stat_t
@@ -49,7 +71,7 @@ func (d diskSpace) overShare(namespace string, own, total int64) bool {
 	return own > d.size/20 && !share.Hard(total+d.free).UnlessSingleTeam(namespace)(own, total, 0)
 }
 
-// diskPressure keeps one namespace from filling a file system that is almost full. See DESIGN.md.
+// diskPressure keeps one namespace from filling a file system that is almost full. See the client's DESIGN.md.
 type diskPressure struct {
 	measuredAt time.Time
 	free       int64                 // at measuredAt
@@ -117,36 +139,36 @@ func (p *diskPressure) worstAreas(areas []diskArea, namespace string, excess int
 }
 
 // watchDisks watches the file systems of the data directory and of the container engine until ctx is done.
-func (c *Client) watchDisks(ctx context.Context) {
+func (w *diskWatcher) watchDisks(ctx context.Context) {
 	var engineDir string
 	var asked time.Time
 	var pressures map[uint64]*diskPressure // by device
-	for c.diskUser() != nil && signal.Pause(ctx, diskPoll) {
+	for w.cfg.Drivers.diskUser() != nil && signal.Pause(ctx, diskPoll) {
 		if engineDir == "" && time.Since(asked) > time.Minute {
-			engineDir, _ = c.diskUser().DataDir(ctx) // The engine may be down, or on another machine.
+			engineDir, _ = w.cfg.Drivers.diskUser().DataDir(ctx) // The engine may be down, or on another machine.
 			asked = time.Now()
 		}
 		next, blocked := map[uint64]*diskPressure{}, map[string]api.Reason{}
-		for _, dir := range []string{engineDir, c.dir.path} {
-			d, err := diskSpaceOf(dir)
+		for _, dir := range []string{engineDir, w.cfg.Dir.location()} {
+			d, err := w.cfg.SpaceOf(dir)
 			if err != nil || !d.almostFull() || next[d.device] != nil {
 				continue
 			}
 			p := cmp.Or(pressures[d.device], &diskPressure{})
 			if p.due(d, time.Now()) {
-				c.relieveDisk(ctx, p, d, dir == engineDir)
+				w.relieveDisk(ctx, p, d, dir == engineDir)
 			}
 			next[d.device] = p
 			maps.Copy(blocked, p.blocked)
 		}
 		pressures = next
-		c.diskBlocked.Store(&blocked)
+		w.blocked.Store(&blocked)
 	}
 }
 
 // relieveDisk measures a disk that is almost full, and evicts the instances that are filling it.
-func (c *Client) relieveDisk(ctx context.Context, p *diskPressure, d diskSpace, hasContainers bool) {
-	areas := c.measureDisk(ctx, d, hasContainers)
+func (w *diskWatcher) relieveDisk(ctx context.Context, p *diskPressure, d diskSpace, hasContainers bool) {
+	areas := w.measureDisk(ctx, d, hasContainers)
 	p.measuredAt = time.Now()
 	p.free = d.free
 	for _, area := range p.update(d, areas) {
@@ -154,19 +176,19 @@ func (c *Client) relieveDisk(ctx context.Context, p *diskPressure, d diskSpace, 
 		ephemeralDisk := area.scratch && area.path != ""
 		event := instance.Evicted{Reason: p.blocked[area.namespace], Final: ephemeralDisk}
 		for _, id := range area.writers {
-			c.runner.post(func() { c.runner.evict(id, event) })
+			w.cfg.Runner.post(func(r *runner) { r.evict(id, event) })
 		}
 		if ephemeralDisk && len(area.writers) == 0 {
 			if err := dirtree.Remove(area.path); err != nil {
-				c.log.Warn("failed to remove an ended instance's ephemeral disk", "directory", area.path, "error", err)
+				w.cfg.Log.Warn("failed to remove an ended instance's ephemeral disk", "directory", area.path, "error", err)
 			}
 		}
 	}
 }
 
 // checkDiskShare returns an error if the namespace was caught filling a disk, and still has too much of it.
-func (c *Client) checkDiskShare(namespace string) error {
-	if blocked := c.diskBlocked.Load(); blocked != nil && (*blocked)[namespace] != "" {
+func (w *diskWatcher) checkDiskShare(namespace string) error {
+	if blocked := w.blocked.Load(); blocked != nil && (*blocked)[namespace] != "" {
 		return errors.New(wording.Reason((*blocked)[namespace]))
 	}
 	return nil

@@ -13,15 +13,12 @@ const adoptTimeout = 5 * time.Second
 // joinCluster recreates the drivers after the first registration, once the cluster ID is known. The returned channel is
 // closed when every driver has tried to list its instances.
 func (c *Client) joinCluster(clusterID string) (<-chan struct{}, error) {
-	if err := c.closeDrivers(); err != nil {
+	if err := c.drivers.closeDrivers(); err != nil {
 		c.log.Warn("failed to close drivers after initial fingerprinting", "error", err)
 	}
-	c.mu.Lock()
-	c.driverOwner.ClusterID = clusterID
-	clear(c.outages)
-	c.orphans.searched = false // Containers from any other cluster are orphans now.
-	c.mu.Unlock()
-	if err := c.makeDrivers(); err != nil {
+	c.drivers.setCluster(clusterID)
+	c.node.clusterChanged()
+	if err := c.drivers.makeDrivers(); err != nil {
 		return nil, err
 	}
 	return c.startDrivers(), nil
@@ -30,16 +27,15 @@ func (c *Client) joinCluster(clusterID string) (<-chan struct{}, error) {
 // startDrivers passes the drivers to the runner, which adopts their instances. The returned channel is closed when
 // every driver has tried once to list its instances.
 func (c *Client) startDrivers() <-chan struct{} {
-	c.mu.Lock()
-	list, cluster := c.drivers, c.driverOwner.ClusterID
-	c.mu.Unlock()
+	list, _ := c.drivers.all()
+	cluster := c.drivers.owner().ClusterID
 	listed := make(chan struct{})
 	waiting := int64(len(list))
 	if waiting == 0 {
 		close(listed)
 	}
-	c.runner.post(func() {
-		c.runner.useDrivers(list, cluster, func() {
+	c.runner.post(func(r *runner) {
+		r.useDrivers(list, cluster, func() {
 			if atomic.AddInt64(&waiting, -1) == 0 {
 				close(listed)
 			}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -11,17 +13,25 @@ import (
 	"cube/client/memfile"
 )
 
+const (
+	// previousKillTimeout is the kill timeout for instances that were started under a previous node identity. It is
+	// generous because their configured timeouts are no longer known.
+	previousKillTimeout = 30 * time.Second
+	// maxRemovals is high so that a few slow instances don't block the rest.
+	maxRemovals = 64
+)
+
 // removePreviousInstances stops and removes any of the driver's instances that were started under a previous node
 // identity.
-func (c *Client) removePreviousInstances(ctx context.Context, driverName string) error {
-	for _, old := range c.previous {
-		if old.Owner == c.owner() {
+func (s *driverSet) removePreviousInstances(ctx context.Context, driverName string) error {
+	for _, old := range s.cfg.Previous {
+		if old.Owner == s.owner() {
 			continue // This identity is still current because the agent crashed before replacing it.
 		}
-		drivers, err := c.cfg.NewDrivers(old.Owner)
+		drivers, err := s.cfg.NewDrivers(old.Owner)
 		for _, d := range drivers {
 			if d.Name() == driverName {
-				err = errors.Join(err, c.removeInstancesOf(ctx, d, old))
+				err = errors.Join(err, s.removeInstancesOf(ctx, d, old))
 			}
 			err = errors.Join(err, d.Close())
 		}
@@ -32,12 +42,12 @@ func (c *Client) removePreviousInstances(ctx context.Context, driverName string)
 	return nil
 }
 
-func (c *Client) removeInstancesOf(ctx context.Context, d driver.Driver, old previousIdentity) error {
+func (s *driverSet) removeInstancesOf(ctx context.Context, d driver.Driver, old previousIdentity) error {
 	found, err := d.List(ctx)
 	if err != nil || len(found) == 0 {
 		return err
 	}
-	log := c.log.With("driver", d.Name(), "cluster", old.ClusterID, "node", old.NodeID)
+	log := s.cfg.Log.With("driver", d.Name(), "cluster", old.ClusterID, "node", old.NodeID)
 	if old.Copied {
 		log.Warn("not stopping instances started under the previous node ID, because the data directory was copied "+
 			"or moved. If no other agent manages them, remove them manually", "instances", len(found))
@@ -57,7 +67,7 @@ func (c *Client) removeInstancesOf(ctx context.Context, d driver.Driver, old pre
 // removeInstances stops and removes instances whose tasks are no longer known.
 func removeInstances(ctx context.Context, d driver.Driver, nodeID string, found []driver.Instance) error {
 	var stops errgroup.Group
-	stops.SetLimit(maxStops)
+	stops.SetLimit(maxRemovals)
 	for _, in := range found {
 		stops.Go(func() error {
 			if _, err := d.Stop(ctx, in.Handle, "", previousKillTimeout); err != nil {
@@ -80,4 +90,9 @@ func removeImageVolumes(ctx context.Context, d any) error {
 		return err
 	}
 	return volumes.RemoveImageVolumes(ctx, owners)
+}
+
+// wasNode reports whether the given node ID is one of this node's previous identities.
+func (s *driverSet) wasNode(id string) bool {
+	return slices.ContainsFunc(s.cfg.Previous, func(p previousIdentity) bool { return p.NodeID == id })
 }

@@ -70,16 +70,18 @@ func TestStalledDiskIsAnOutage(t *testing.T) {
 		w.after(time.Minute)
 		w.down()
 		resume := make(chan struct{})
-		w.alter = func(c *Client) { c.save.st = stalledDisk{c.save.st, resume} }
+		w.alter = func(c *Client) {
+			c.save.wrapStore(func(st store) store { return stalledDisk{st, resume} })
+		}
 		w.up()
 		w.after(30 * time.Second)
-		if !w.c.describe().EngineDown() {
+		if !w.c.node.describe().EngineDown() {
 			t.Error("the node doesn't report its stalled disk")
 		}
 		w.wantMessage(id, 0, api.PhaseRunning, "the node's disk is not responding")
 		close(resume)
 		w.after(3 * time.Second)
-		if w.c.describe().Unhealthy() {
+		if w.c.node.describe().Unhealthy() {
 			t.Error("the node is still unhealthy")
 		}
 		w.wantMessage(id, 0, api.PhaseRunning, "")

@@ -7,10 +7,85 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"cube/api"
+	"cube/client/volume"
+	"cube/internal/lib/restic"
 )
+
+// fingerprintConfig holds what a Node needs.
+type fingerprintConfig struct {
+	Drivers  *driverSet
+	Log      hclog.Logger
+	Saver    *saver // nil if the client has no data directory
+	Machine  Machine
+	DataDir  string
+	Devices  func() ([]api.DeviceGroup, error) // optional
+	Volumes  volumeFinder                      // optional
+	Restic   restic.Twin
+	Settings NodeSettings  // as of the start
+	Interval time.Duration // how often healthy drivers are checked
+
+	// Complete adds what others know to a new description, such as the node's name.
+	Complete func(*api.Node)
+	// Changed is called when a description has replaced another. It must not block.
+	Changed func()
+}
+
+// fingerprinter keeps the node's description. After DetectMachine, it is safe for concurrent use.
+type fingerprinter struct {
+	cfg        fingerprintConfig
+	attributes map[string]string // machine attributes
+	total      api.Resources     // including the reserved resources
+
+	// node holds the current description, which is replaced rather than modified in place.
+	node           atomic.Pointer[api.Node]
+	updatingNode   sync.Mutex // held while a new description is being built
+	findingVolumes sync.Mutex // serializes volume fingerprinting
+	volumeSizes    volume.Sizes
+	fingerprintNow chan struct{} // wakes up watchNode
+
+	mu          sync.Mutex // guards the fields below
+	settings    NodeSettings
+	driverInfos map[string]api.DriverInfo
+	outages     map[string]api.DriverInfo // the drivers whose engine is down
+	devices     foundDevices
+	volumes     foundVolumes
+	orphans     foundOrphans
+}
+
+// newFingerprint returns a Node.
+func newFingerprint(cfg fingerprintConfig) *fingerprinter {
+	return &fingerprinter{cfg: cfg, settings: cfg.Settings, outages: map[string]api.DriverInfo{},
+		fingerprintNow: make(chan struct{}, 1)}
+}
+
+// detect builds the first description. The drivers must be open.
+func (n *fingerprinter) detect(ctx context.Context) {
+	n.fingerprintDevices(true)
+	n.fingerprintVolumes()
+	n.fingerprintDrivers(ctx, func(api.DriverInfo) bool { return true })
+}
+
+// refreshSoon makes watchNode check everything at once. It doesn't block.
+func (n *fingerprinter) refreshSoon() {
+	select {
+	case n.fingerprintNow <- struct{}{}:
+	default:
+	}
+}
+
+// clusterChanged forgets what only held for the drivers of the previous cluster.
+func (n *fingerprinter) clusterChanged() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	clear(n.outages)
+	n.orphans.searched = false // Containers from any other cluster are orphans now.
+}
 
 // fingerprintTimeout is the timeout for fingerprinting a driver. It is shorter than adoptTimeout so that an
 // unresponsive engine can be reported in the first registration.
@@ -19,38 +94,38 @@ const fingerprintTimeout = 3 * time.Second
 // unhealthyFactor is how much more often unhealthy drivers are checked than healthy ones.
 const unhealthyFactor = 6
 
-// watchNode keeps the node's description up to date until ctx is done, re-registering the node after each change.
-func (c *Client) watchNode(ctx context.Context) {
-	tick := time.NewTicker(max(c.cfg.Tuning.Fingerprint/unhealthyFactor, time.Millisecond))
+// watchNode keeps the node's description up to date until ctx is done, and passes it to register after each round.
+// upkeep runs in each round, before the volumes are detected.
+func (n *fingerprinter) watchNode(ctx context.Context, upkeep func(context.Context), register func(*api.Node)) {
+	tick := time.NewTicker(max(n.cfg.Interval/unhealthyFactor, time.Millisecond))
 	defer tick.Stop()
-	for n := 1; ; n++ {
-		all := n%unhealthyFactor == 0
+	for round := 1; ; round++ {
+		all := round%unhealthyFactor == 0
 		select {
 		case <-tick.C:
-		case <-c.fingerprintNow:
+		case <-n.fingerprintNow:
 			all = true
 		case <-ctx.Done():
 			return
 		}
-		c.fingerprintDevices(all)
-		c.releaseHostPaths(ctx)
-		c.syncPrograms(ctx)
-		c.watchWriters(ctx)
-		c.fingerprintVolumes()
-		c.fingerprintOrphans(ctx)
-		c.fingerprintDrivers(ctx, func(i api.DriverInfo) bool { return all || !i.Healthy })
+		n.fingerprintDevices(all)
+		upkeep(ctx)
+		n.fingerprintVolumes()
+		n.fingerprintOrphans(ctx)
+		n.fingerprintDrivers(ctx, func(i api.DriverInfo) bool { return all || !i.Healthy })
 		if ctx.Err() == nil {
-			c.link.registerIfChanged(c.describe())
+			register(n.describe())
 		}
 	}
 }
 
 // fingerprintDrivers concurrently fingerprints the drivers selected by the given predicate, then updates the node's
 // description.
-func (c *Client) fingerprintDrivers(ctx context.Context, due func(latest api.DriverInfo) bool) {
-	c.mu.Lock()
-	list, generation, infos := c.drivers, c.driverGeneration, maps.Clone(c.driverInfos)
-	c.mu.Unlock()
+func (n *fingerprinter) fingerprintDrivers(ctx context.Context, due func(latest api.DriverInfo) bool) {
+	n.mu.Lock()
+	list, generation := n.cfg.Drivers.all()
+	infos := maps.Clone(n.driverInfos)
+	n.mu.Unlock()
 	if infos == nil {
 		infos = map[string]api.DriverInfo{}
 	}
@@ -73,24 +148,24 @@ func (c *Client) fingerprintDrivers(ctx context.Context, due func(latest api.Dri
 		})
 	}
 	checks.Wait()
-	c.mu.Lock()
-	if c.driverGeneration == generation {
+	n.mu.Lock()
+	if _, current := n.cfg.Drivers.all(); current == generation {
 		// Store the results only if the drivers were not replaced during fingerprinting.
-		c.driverInfos = infos
+		n.driverInfos = infos
 	}
-	c.mu.Unlock()
-	c.updateNode()
+	n.mu.Unlock()
+	n.updateNode()
 }
 
 // updateNode builds the node's description from the latest fingerprints.
-func (c *Client) updateNode() {
+func (n *fingerprinter) updateNode() {
 	// Hold the lock for the entire update so that a stale description cannot overwrite a newer one.
-	c.updatingNode.Lock()
-	defer c.updatingNode.Unlock()
-	c.mu.Lock()
-	infos, devices, volumes, orphans := c.driverStatuses(), c.devices, c.volumes, c.orphans
-	c.mu.Unlock()
-	attributes := maps.Clone(c.attributes)
+	n.updatingNode.Lock()
+	defer n.updatingNode.Unlock()
+	n.mu.Lock()
+	infos, devices, volumes, orphans := n.driverStatuses(), n.devices, n.volumes, n.orphans
+	n.mu.Unlock()
+	attributes := maps.Clone(n.attributes)
 	if attributes == nil {
 		attributes = map[string]string{}
 	}
@@ -106,8 +181,8 @@ func (c *Client) updateNode() {
 			attributes[key] = value
 		}
 	}
-	if c.save != nil {
-		if err := c.save.lastError(); err != nil {
+	if n.cfg.Saver != nil {
+		if err := n.cfg.Saver.lastError(); err != nil {
 			attributes["client.trouble"] = "failed to save client state: " + err.Error()
 		}
 	}
@@ -126,29 +201,22 @@ func (c *Client) updateNode() {
 	if orphans.problem != "" {
 		attributes["container.trouble"] = orphans.problem
 	}
-	settings := c.nodeSettings()
+	settings := n.nodeSettings()
 	node := &api.Node{
-		ID: c.id, Name: c.cfg.Name, Datacenter: c.cfg.Datacenter, Address: c.cfg.Address, HTTPAddr: c.cfg.HTTPAddr,
-		Version: c.cfg.Version, Attributes: attributes, Meta: settings.Meta, Resources: settings.available(c.total),
-		Drivers: infos, Devices: devices.groups, Volumes: volumes.list, Trash: volumes.trash, Access: settings.Access,
-		Incarnation: c.incarnation, BootID: c.cfg.BootID, Network: c.link.clusterState().Network,
+		Attributes: attributes, Meta: settings.Meta, Resources: settings.available(n.total), Access: settings.Access,
+		Drivers: infos, Devices: devices.groups, Volumes: volumes.list, Trash: volumes.trash,
 	}
-	if c.cfg.EdgeProcess != nil {
-		c.cfg.EdgeProcess.Fingerprint(node)
-	}
-	if c.cfg.Tunnel != nil {
-		c.cfg.Tunnel.Fingerprint(node)
-	}
-	if old := c.node.Load(); old == nil || !reflect.DeepEqual(old, node) {
-		c.node.Store(node)
+	n.cfg.Complete(node)
+	if old := n.node.Load(); old == nil || !reflect.DeepEqual(old, node) {
+		n.node.Store(node)
 		if old != nil {
-			c.runner.post(c.runner.checkTemplates)
+			n.cfg.Changed()
 		}
 	}
 }
 
-// describe returns the node's description. Callers must not modify it.
-func (c *Client) describe() *api.Node { return c.node.Load() }
+// describe returns the node's description, or nil before Detect. It doesn't block. Callers must not modify it.
+func (n *fingerprinter) describe() *api.Node { return n.node.Load() }
 
 // foundDevices is the result of the latest device fingerprint.
 type foundDevices struct {
@@ -158,48 +226,48 @@ type foundDevices struct {
 
 // fingerprintDevices detects the node's devices. The result is published by the next call to updateNode. Unless the
 // "all" flag is set, detection only runs if the previous attempt reported a problem.
-func (c *Client) fingerprintDevices(all bool) {
-	c.mu.Lock()
-	before := c.devices.problem
-	c.mu.Unlock()
-	if c.cfg.Devices == nil || !all && before == "" {
+func (n *fingerprinter) fingerprintDevices(all bool) {
+	n.mu.Lock()
+	before := n.devices.problem
+	n.mu.Unlock()
+	if n.cfg.Devices == nil || !all && before == "" {
 		return
 	}
 	var found foundDevices
 	var err error
-	if found.groups, err = c.cfg.Devices(); err != nil {
+	if found.groups, err = n.cfg.Devices(); err != nil {
 		found.problem = err.Error()
 	}
-	c.mu.Lock()
-	c.devices = found
-	c.mu.Unlock()
+	n.mu.Lock()
+	n.devices = found
+	n.mu.Unlock()
 	if found.problem != "" && found.problem != before {
-		c.log.Warn("some devices are not available to tasks", "reason", found.problem)
+		n.cfg.Log.Warn("some devices are not available to tasks", "reason", found.problem)
 	}
 }
 
 // setOutage tells the servers why a driver's engine is down, or that it is back if cause is nil.
-func (c *Client) setOutage(name string, cause error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.outages, name)
+func (n *fingerprinter) setOutage(name string, cause error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.outages, name)
 	if cause != nil {
 		fault := api.FaultEngine
 		if errors.Is(cause, errDiskStalled) {
 			fault = api.FaultDisk
 		}
-		c.outages[name] = api.DriverInfo{Detected: true, Fault: fault, Reason: cause.Error()}
+		n.outages[name] = api.DriverInfo{Detected: true, Fault: fault, Reason: cause.Error()}
 	}
-	wake(c.fingerprintNow)
+	n.refreshSoon()
 }
 
 // driverStatuses returns the drivers' fingerprints, except where an outage overrides them. The caller must hold mu.
-func (c *Client) driverStatuses() map[string]api.DriverInfo {
-	if len(c.outages) == 0 {
-		return c.driverInfos
+func (n *fingerprinter) driverStatuses() map[string]api.DriverInfo {
+	if len(n.outages) == 0 {
+		return n.driverInfos
 	}
 	infos := map[string]api.DriverInfo{}
-	maps.Copy(infos, c.driverInfos)
-	maps.Copy(infos, c.outages)
+	maps.Copy(infos, n.driverInfos)
+	maps.Copy(infos, n.outages)
 	return infos
 }

@@ -18,10 +18,11 @@ const maxNamedOrphans = 20
 // updateNode.
 //
 // New orphans cannot appear once the node has joined a cluster. If a search comes up empty, later searches are skipped.
-func (c *Client) fingerprintOrphans(ctx context.Context) {
-	c.mu.Lock()
-	drivers, before := c.drivers, c.orphans
-	c.mu.Unlock()
+func (n *fingerprinter) fingerprintOrphans(ctx context.Context) {
+	n.mu.Lock()
+	drivers, _ := n.cfg.Drivers.all()
+	before := n.orphans
+	n.mu.Unlock()
 	if before.searched && before.problem == "" || len(drivers) == 0 {
 		return
 	}
@@ -32,21 +33,21 @@ func (c *Client) fingerprintOrphans(ctx context.Context) {
 		if lister, ok := d.(driver.OrphanLister); ok {
 			found, err := lister.Orphans(ctx)
 			if err != nil {
-				c.log.Debug("failed to look for orphaned containers", "error", err)
+				n.cfg.Log.Debug("failed to look for orphaned containers", "error", err)
 				return
 			}
 			all = append(all, found...)
 		}
 	}
 	all = slices.DeleteFunc(all, func(o driver.Orphan) bool { // removePreviousInstances handles these
-		return slices.ContainsFunc(c.previous, func(p previousIdentity) bool { return p.NodeID == o.NodeID })
+		return n.cfg.Drivers.wasNode(o.NodeID)
 	})
 	problem := describeOrphans(all)
-	c.mu.Lock()
-	c.orphans = foundOrphans{searched: true, problem: problem}
-	c.mu.Unlock()
+	n.mu.Lock()
+	n.orphans = foundOrphans{searched: true, problem: problem}
+	n.mu.Unlock()
 	if problem != "" && problem != before.problem {
-		c.log.Warn(problem)
+		n.cfg.Log.Warn(problem)
 	}
 }
 

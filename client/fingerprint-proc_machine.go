@@ -17,6 +17,18 @@ import (
 	"cube/api"
 )
 
+// Machine reports the host's attributes, resources and load. Its methods must be safe for concurrent use.
+type Machine interface {
+	// Fingerprint returns the machine's attributes, such as kernel.name and cpu.arch, and its total resources. The
+	// client calls it once at startup.
+	Fingerprint(diskPath string) (attributes map[string]string, total api.Resources, err error)
+	// Load returns the current load.
+	Load(diskPath string) (*api.NodeLoad, error)
+}
+
+// thisMachine returns the Machine on which the agent runs.
+func thisMachine() Machine { return &procMachine{root: "/"} }
+
 const mib = 1 << 20
 
 var _ Machine = (*procMachine)(nil)
@@ -203,21 +215,12 @@ func cpuUsage(before, after linux.CPUStat, total int64) int64 {
 }
 
 // fingerprintMachine detects the attributes and resources that don't change while the agent is running.
-func (c *Client) fingerprintMachine() error {
-	attributes, total, err := c.cfg.Machine.Fingerprint(c.cfg.DataDir)
+func (n *fingerprinter) fingerprintMachine() error {
+	attributes, total, err := n.cfg.Machine.Fingerprint(n.cfg.DataDir)
 	if err != nil {
 		return fmt.Errorf("failed to detect this machine's resources: %w", err)
 	}
-	c.attributes = attributes
-	c.total = total
+	n.attributes = attributes
+	n.total = total
 	return nil
-}
-
-// Machine reports the host's attributes, resources and load. Its methods must be safe for concurrent use.
-type Machine interface {
-	// Fingerprint returns the machine's attributes, such as kernel.name and cpu.arch, and its total resources. The
-	// client calls it once at startup.
-	Fingerprint(diskPath string) (attributes map[string]string, total api.Resources, err error)
-	// Load returns the current load.
-	Load(diskPath string) (*api.NodeLoad, error)
 }

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,8 +12,6 @@ import (
 	"github.com/c9s/goprocinfo/linux"
 	"golang.org/x/sys/unix"
 )
-
-var errBrokenMachine = errors.New("no /proc here")
 
 func TestThisMachine(t *testing.T) {
 	m := &procMachine{root: "/"}

@@ -2,17 +2,18 @@ package client
 
 import "cube/api"
 
-// NodeSettings are the fields of Config that can change while the client is running.
+// NodeSettings are the parts of the node's configuration that can change while the client is running.
 type NodeSettings struct {
 	Meta     map[string]string
 	Reserved api.Resources
 	Access   api.NodeAccess
 }
 
-func (c *Client) nodeSettings() NodeSettings {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return NodeSettings{Meta: c.cfg.Meta, Reserved: c.cfg.Reserved, Access: c.cfg.Access}
+// nodeSettings returns the current settings.
+func (n *fingerprinter) nodeSettings() NodeSettings {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.settings
 }
 
 // available returns the part of the machine's resources that instances can use.
@@ -20,4 +21,12 @@ func (s NodeSettings) available(total api.Resources) api.Resources {
 	r := total.Sub(s.Reserved)
 	r.CPU, r.Memory, r.Disk = max(0, r.CPU), max(0, r.Memory), max(0, r.Disk)
 	return r
+}
+
+// setSettings replaces the settings, and refreshes the description in the background.
+func (n *fingerprinter) setSettings(s NodeSettings) {
+	n.mu.Lock()
+	n.settings = s
+	n.mu.Unlock()
+	n.refreshSoon()
 }

@@ -9,6 +9,16 @@ import (
 	"cube/internal/lib/signal"
 )
 
+// volumeFinder lists the node's volumes; see package client/volume. Its methods must be safe for concurrent use.
+type volumeFinder interface {
+	Find() ([]api.NodeVolume, error) // sorted by name
+	// Missing returns the names of the configured volumes that Find did not return.
+	Missing(found []api.NodeVolume) []string
+	Trash() []api.TrashedCopy
+	// TidyTrash deletes what has expired.
+	TidyTrash(context.Context) error
+}
+
 // foundVolumes is the result of the latest volume fingerprint.
 type foundVolumes struct {
 	list    []api.NodeVolume
@@ -19,28 +29,28 @@ type foundVolumes struct {
 }
 
 // fingerprintVolumes detects the node's volumes. The result is published by the next call to updateNode.
-func (c *Client) fingerprintVolumes() {
-	if c.cfg.Volumes == nil {
+func (n *fingerprinter) fingerprintVolumes() {
+	if n.cfg.Volumes == nil {
 		return
 	}
 	// Hold the lock for the whole scan so that an older result can't overwrite a newer one.
-	c.findingVolumes.Lock()
-	defer c.findingVolumes.Unlock()
+	n.findingVolumes.Lock()
+	defer n.findingVolumes.Unlock()
 	var found foundVolumes
 	var err error
-	if found.list, err = c.cfg.Volumes.Find(); err != nil {
+	if found.list, err = n.cfg.Volumes.Find(); err != nil {
 		found.problem = err.Error()
 	}
-	found.restic, _ = restic.Find(c.cfg.Restic)
-	found.trash = c.cfg.Volumes.Trash()
-	c.volumeSizes.Fill(found.list)
-	found.missing = c.cfg.Volumes.Missing(found.list)
-	c.mu.Lock()
-	before := c.volumes.problem
-	c.volumes = found
-	c.mu.Unlock()
+	found.restic, _ = restic.Find(n.cfg.Restic)
+	found.trash = n.cfg.Volumes.Trash()
+	n.volumeSizes.Fill(found.list)
+	found.missing = n.cfg.Volumes.Missing(found.list)
+	n.mu.Lock()
+	before := n.volumes.problem
+	n.volumes = found
+	n.mu.Unlock()
 	if found.problem != "" && found.problem != before {
-		c.log.Warn("some volumes are not available to tasks", "reason", found.problem)
+		n.cfg.Log.Warn("some volumes are not available to tasks", "reason", found.problem)
 	}
 }
 
@@ -49,14 +59,14 @@ const volumeSizeScan = 3 * time.Second
 
 // measureVolumes measures the volumes and tidies their trash until ctx is done. watchNode publishes the results, but
 // must not wait for them.
-func (c *Client) measureVolumes(ctx context.Context) {
+func (n *fingerprinter) measureVolumes(ctx context.Context) {
 	for signal.Pause(ctx, volumeSizeScan) {
-		c.volumeSizes.Measure(ctx, c.describe().Volumes)
-		if c.cfg.Volumes == nil {
+		n.volumeSizes.Measure(ctx, n.describe().Volumes)
+		if n.cfg.Volumes == nil {
 			continue
 		}
-		if err := c.cfg.Volumes.TidyTrash(ctx); err != nil {
-			c.log.Debug("failed to tidy the trash of volumes, will retry", "error", err)
+		if err := n.cfg.Volumes.TidyTrash(ctx); err != nil {
+			n.cfg.Log.Debug("failed to tidy the trash of volumes, will retry", "error", err)
 		}
 	}
 }

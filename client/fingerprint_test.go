@@ -195,3 +195,5 @@ type brokenMachine struct{ fixedMachine }
 func (brokenMachine) Fingerprint(string) (map[string]string, api.Resources, error) {
 	return nil, api.Resources{}, errBrokenMachine
 }
+
+var errBrokenMachine = errors.New("no /proc here")

@@ -9,14 +9,33 @@ import (
 	"syscall"
 	"time"
 
-	"cube/api"
+	"github.com/hashicorp/go-hclog"
+
 	"cube/client/driver"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
 
+// imagegcConfig holds what a Collector needs.
+type imagegcConfig struct {
+	Log      hclog.Logger
+	Interval time.Duration // how often to ask a server
+	// Needed asks the current server which of the images a job version still uses.
+	Needed func(ctx context.Context, images []string) (*rpc.ImageAnswer, error)
+}
+
+// imageCollector removes unused images. It is safe for concurrent use.
+type imageCollector struct {
+	cfg imagegcConfig
+}
+
+// newImagegc returns a Collector.
+func newImagegc(cfg imagegcConfig) *imageCollector {
+	return &imageCollector{cfg: cfg}
+}
+
 const (
-	// imageScans is the number of times the client scans for unused images in each Tuning.ImageGC interval. Only one of
+	// imageScans is the number of times the client scans for unused images in each Config.Interval. Only one of
 	// these scans queries a server, unless the disk is almost full.
 	imageScans        = 10
 	imageQueryTimeout = 30 * time.Second
@@ -28,10 +47,10 @@ const (
 // collectImages garbage collects images until ctx is done. An image is only removed once two consecutive server queries
 // confirm that no retained job version references it. This gives users time to resubmit a purged job. If the
 // disk is almost full, one query is enough, and the oldest versions give up their images too.
-func (c *Client) collectImages(ctx context.Context, currentStore func() driver.ImageStore) {
+func (c *imageCollector) collectImages(ctx context.Context, currentStore func() driver.ImageStore) {
 	unneeded := map[string]bool{} // IDs of images that have been eligible for removal since the last query
 	// Start at a random offset to stagger queries from nodes that started at the same time.
-	for scan := rand.N(imageScans); signal.Pause(ctx, c.cfg.Tuning.ImageGC/imageScans); scan++ {
+	for scan := rand.N(imageScans); signal.Pause(ctx, c.cfg.Interval/imageScans); scan++ {
 		store := currentStore()
 		if store == nil {
 			continue
@@ -50,37 +69,31 @@ func (c *Client) collectImages(ctx context.Context, currentStore func() driver.I
 			}
 		}
 		if err != nil { // Log at debug level, since the client warns about unreachable servers and engines elsewhere.
-			c.log.Debug("failed to check for unused images", "error", err)
+			c.cfg.Log.Debug("failed to check for unused images", "error", err)
 		}
 	}
 }
 
 // imageDiskAlmostFull reports whether the disk has reached imageDiskThreshold. It returns false if the usage is
 // unknown.
-func (c *Client) imageDiskAlmostFull(ctx context.Context, store driver.ImageStore) bool {
+func (c *imageCollector) imageDiskAlmostFull(ctx context.Context, store driver.ImageStore) bool {
 	usage, err := store.ImageDiskUsage(ctx)
 	if err != nil {
-		c.log.Debug("failed to get disk usage for the image file system", "error", err)
+		c.cfg.Log.Debug("failed to get disk usage for the image file system", "error", err)
 	}
 	return err == nil && usage >= imageDiskThreshold
 }
 
 // withoutNeeded queries a server and filters out images that are still referenced by a retained job version. It also
 // returns those that only old versions use, oldest first.
-func (c *Client) withoutNeeded(ctx context.Context, images []driver.Image) (unneeded, spare []driver.Image, _ error) {
-	conn, ok := c.Current()
-	if !ok {
-		return nil, nil, api.Errorf(api.CodeUnavailable, "not connected to a server")
-	}
-	c.link.mu.Lock()
-	q := &rpc.ImageQuery{Node: c.id, Epoch: c.link.cluster.Epoch, Index: max(c.link.cluster.Index, c.link.pollIndex)}
-	c.link.mu.Unlock()
+func (c *imageCollector) withoutNeeded(ctx context.Context, images []driver.Image) (unneeded, spare []driver.Image, _ error) {
+	var names []string
 	for _, i := range images {
-		q.Images = append(q.Images, i.Names...)
+		names = append(names, i.Names...)
 	}
 	ctx, cancel := context.WithTimeout(ctx, imageQueryTimeout)
 	defer cancel()
-	answer, err := conn.NeededImages(ctx, q)
+	answer, err := c.cfg.Needed(ctx, names)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -106,9 +119,9 @@ func (c *Client) withoutNeeded(ctx context.Context, images []driver.Image) (unne
 
 // makeRoomAfter removes all images that the node can spare if a start has failed on a full disk, and reports whether
 // there were any. A large image may not fit although the disk is below imageDiskThreshold.
-func (c *Client) makeRoomAfter(ctx context.Context, d driver.Driver, failure error) bool {
+func (c *imageCollector) makeRoomAfter(ctx context.Context, d driver.Driver, failure error) bool {
 	store, ok := d.(driver.ImageStore)
-	if !ok || c.cfg.KeepImages || !strings.Contains(failure.Error(), syscall.ENOSPC.Error()) { // Engines send text.
+	if !ok || !strings.Contains(failure.Error(), syscall.ENOSPC.Error()) { // Engines send text.
 		return false
 	}
 	unused, _ := store.UnusedImages(ctx) // After an error, nothing is removed, and the caller reports the full disk.
@@ -119,7 +132,7 @@ func (c *Client) makeRoomAfter(ctx context.Context, d driver.Driver, failure err
 
 // removeImages removes images that were found to be unneeded in both this pass and the previous one, or all unneeded
 // images if urgent is set. It returns the IDs of the unneeded images that it left for the next pass.
-func (c *Client) removeImages(
+func (c *imageCollector) removeImages(
 	ctx context.Context, store driver.ImageStore, unneeded []driver.Image, before map[string]bool, urgent bool,
 ) map[string]bool {
 	next := map[string]bool{}
@@ -127,7 +140,7 @@ func (c *Client) removeImages(
 		if !before[i.ID] && !urgent {
 			next[i.ID] = true
 		} else if err := store.RemoveImage(ctx, i.ID); err != nil && ctx.Err() == nil {
-			c.log.Warn("failed to remove unused image", "image", i.Names[0], "error", err)
+			c.cfg.Log.Warn("failed to remove unused image", "image", i.Names[0], "error", err)
 		}
 	}
 	return next

@@ -7,9 +7,39 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"cube/api"
 	"cube/internal/lib/signal"
 )
+
+// imagevolumeConfig holds what a Tracker needs.
+type imagevolumeConfig struct {
+	Runner  *runnerHandle
+	Drivers *driverSet
+	Log     hclog.Logger
+}
+
+// volumeTracker watches the image volumes. Find, Check and Collect each need a goroutine.
+type volumeTracker struct {
+	cfg             imagevolumeConfig
+	instanceStarted chan struct{} // wakes findImageVolumes
+}
+
+// newImagevolume returns a Tracker.
+func newImagevolume(cfg imagevolumeConfig) *volumeTracker {
+	return &volumeTracker{cfg: cfg, instanceStarted: make(chan struct{}, 1)}
+}
+
+// Feature makes Find look for new volumes after each start.
+func (t *volumeTracker) Feature() *feature {
+	return &feature{Started: func() {
+		select {
+		case t.instanceStarted <- struct{}{}:
+		default:
+		}
+	}}
+}
 
 const (
 	// imageVolumeRetention is how long image volumes outlive their allocation, so that a volume can take over their
@@ -21,22 +51,20 @@ const (
 	imageVolumeScan = 30 * time.Second
 	// imageDataTimeout is shorter than the servers' timeout, so that they learn about volumes that are slow to read.
 	imageDataTimeout = 8 * time.Second
-	// predecessorPoll is how often an allocation checks whether the one whose image volumes it gets has ended.
-	predecessorPoll = 250 * time.Millisecond
 )
 
 // ImageData implements rpc.Worker.
-func (c *Client) ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error) {
-	volumes := c.imageVolumes()
+func (t *volumeTracker) ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error) {
+	volumes := t.cfg.Drivers.imageVolumes()
 	if volumes == nil {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, imageDataTimeout)
 	defer cancel()
 	users := map[api.ID]api.ID{} // by owner
-	err := c.runner.postAndWait(ctx, func() {
+	err := t.cfg.Runner.postAndWait(ctx, func(r *runner) {
 		for _, id := range allocations {
-			if a := c.runner.allocs[id]; a != nil {
+			if a := r.allocation(id); a != nil {
 				users[a.ImageVolumeOwner()] = id
 			}
 		}
@@ -52,36 +80,36 @@ func (c *Client) ImageData(ctx context.Context, allocations []api.ID) ([]api.Ima
 }
 
 // collectImageVolumes removes the image volumes of ended allocations until ctx is done.
-func (c *Client) collectImageVolumes(ctx context.Context) {
+func (t *volumeTracker) collectImageVolumes(ctx context.Context) {
 	var unused map[api.ID]time.Time
 	for signal.Pause(ctx, imageVolumeScan) {
-		volumes := c.imageVolumes()
+		volumes := t.cfg.Drivers.imageVolumes()
 		if volumes == nil {
 			continue
 		}
 		owners, err := volumes.ImageVolumeOwners(ctx)
 		var expired []api.ID
 		if err == nil && len(owners) > 0 {
-			err = c.runner.postAndWait(ctx, func() {
-				expired, unused = c.runner.expiredVolumes(owners, unused, time.Now())
+			err = t.cfg.Runner.postAndWait(ctx, func(r *runner) {
+				expired, unused = expiredVolumes(r, owners, unused, time.Now())
 			})
 		}
 		if err == nil && len(expired) > 0 {
 			err = volumes.RemoveImageVolumes(ctx, expired)
 		}
 		if err != nil {
-			c.log.Debug("failed to remove unused image volumes", "error", err)
+			t.cfg.Log.Debug("failed to remove unused image volumes", "error", err)
 		}
 	}
 }
 
 // expiredVolumes returns the owners whose image volumes can be removed. It also returns since when each of the owners
 // has been unused, which the next call needs. Batch instances leave no data to take over.
-func (r *runner) expiredVolumes(owners []api.ID, before map[api.ID]time.Time,
+func expiredVolumes(r *runner, owners []api.ID, before map[api.ID]time.Time,
 	now time.Time) (expired []api.ID, unused map[api.ID]time.Time) {
 	unused = map[api.ID]time.Time{}
 	used := map[api.ID]bool{}
-	for _, a := range r.allocs {
+	for a := range r.allocations() {
 		awaitsRetry := a.Status().Phase == api.PhaseFailed && a.Status().ImageVolumes == api.ImageVolumesWritten &&
 			now.Sub(time.UnixMilli(a.Status().FinishedAt)) < failedDataRetention
 		if !a.Ended() || awaitsRetry {
@@ -92,7 +120,7 @@ func (r *runner) expiredVolumes(owners []api.ID, before map[api.ID]time.Time,
 		if used[id] {
 			continue
 		}
-		a := r.allocs[id]
+		a := r.allocation(id)
 		unused[id] = cmp.Or(before[id], now)
 		batch := a != nil && r.policy(a) != nil && r.policy(a).Batch
 		if batch || now.Sub(unused[id]) >= imageVolumeRetention {

@@ -11,22 +11,30 @@ import (
 
 func TestImageVolumesExpire(t *testing.T) {
 	const waiting, ended, forgotten, inherited, heir = 1, 2, 3, 4, 5
-	r := &runner{allocs: map[api.ID]*instance.Allocation{
-		waiting: instance.Restore(instance.State{ID: waiting, Stage: instance.StagePending}),
-		ended:   instance.Restore(instance.State{ID: ended, Stage: instance.StageTerminal}),
-		heir:    instance.Restore(instance.State{ID: heir, Stage: instance.StageRunning, ImageVolumesOf: inherited}),
-	}}
-	owners := []api.ID{waiting, ended, forgotten, inherited}
-	expired, unused := r.expiredVolumes(owners, nil, at(0))
-	if len(expired) > 0 {
-		t.Fatalf("expired at once: %v", expired)
-	}
-	expired, unused = r.expiredVolumes(owners, unused, at(0).Add(imageVolumeRetention-time.Second))
-	if len(expired) > 0 {
-		t.Fatalf("expired early: %v", expired)
-	}
-	expired, _ = r.expiredVolumes(owners, unused, at(0).Add(imageVolumeRetention))
-	if !slices.Equal(expired, []api.ID{ended, forgotten}) {
-		t.Errorf("expired: %v", expired)
+	owner := newRunner(runnerConfig{})
+	owner.Restore(&savedState{Allocations: []instance.State{
+		{ID: waiting, Stage: instance.StagePending},
+		{ID: ended, Stage: instance.StageTerminal},
+		{ID: heir, Stage: instance.StageRunning, ImageVolumesOf: inherited},
+	}})
+	go owner.Run(t.Context())
+	now := time.Now()
+	err := owner.getHandle().postAndWait(t.Context(), func(r *runner) {
+		owners := []api.ID{waiting, ended, forgotten, inherited}
+		expired, unused := expiredVolumes(r, owners, nil, now)
+		if len(expired) > 0 {
+			t.Errorf("expired at once: %v", expired)
+		}
+		expired, unused = expiredVolumes(r, owners, unused, now.Add(imageVolumeRetention-time.Second))
+		if len(expired) > 0 {
+			t.Errorf("expired early: %v", expired)
+		}
+		expired, _ = expiredVolumes(r, owners, unused, now.Add(imageVolumeRetention))
+		if !slices.Equal(expired, []api.ID{ended, forgotten}) {
+			t.Errorf("expired: %v", expired)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }

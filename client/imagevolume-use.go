@@ -20,21 +20,21 @@ const (
 )
 
 // findImageVolumes tells the servers which instances have image volumes, right after they start, until ctx is done.
-func (c *Client) findImageVolumes(ctx context.Context) {
-	for signal.Wait(ctx, c.runner.instanceStarted, time.Now().Add(imageVolumeScan)) {
-		volumes := c.imageVolumes()
+func (t *volumeTracker) findImageVolumes(ctx context.Context) {
+	for signal.Wait(ctx, t.instanceStarted, time.Now().Add(imageVolumeScan)) {
+		volumes := t.cfg.Drivers.imageVolumes()
 		if volumes == nil {
 			continue
 		}
 		if owners, err := volumes.ImageVolumeOwners(ctx); err == nil && len(owners) > 0 {
-			c.runner.post(func() { c.runner.foundImageVolumes(owners) })
+			t.cfg.Runner.post(func(r *runner) { foundImageVolumes(r, owners) })
 		}
 		signal.Pause(ctx, imageVolumeListing)
 	}
 }
 
-func (r *runner) foundImageVolumes(owners []api.ID) {
-	for _, a := range r.allocs {
+func foundImageVolumes(r *runner, owners []api.ID) {
+	for a := range r.allocations() {
 		if a.Ended() || a.Status().ImageVolumes != api.ImageVolumesNone {
 			continue
 		}
@@ -45,17 +45,17 @@ func (r *runner) foundImageVolumes(owners []api.ID) {
 }
 
 // checkImageVolumes tells the servers which image volumes hold data, until ctx is done.
-func (c *Client) checkImageVolumes(ctx context.Context) {
+func (t *volumeTracker) checkImageVolumes(ctx context.Context) {
 	pause := imageVolumeScan
 	for round := 1; signal.Pause(ctx, pause); round++ {
 		var due []api.ID
-		if c.imageVolumes() == nil ||
-			c.runner.postAndWait(ctx, func() { due = c.runner.imageVolumesToCheck(round%writtenRecheck == 0) }) != nil {
+		if t.cfg.Drivers.imageVolumes() == nil ||
+			t.cfg.Runner.postAndWait(ctx, func(r *runner) { due = imageVolumesToCheck(r, round%writtenRecheck == 0) }) != nil {
 			continue
 		}
 		start := time.Now()
 		for _, id := range due {
-			found, err := c.ImageData(ctx, []api.ID{id})
+			found, err := t.ImageData(ctx, []api.ID{id})
 			if err != nil || ctx.Err() != nil {
 				break
 			}
@@ -63,14 +63,14 @@ func (c *Client) checkImageVolumes(ctx context.Context) {
 			if len(found) > 0 {
 				use = api.ImageVolumesWritten
 			}
-			c.runner.post(func() { c.runner.setImageVolumes(id, use) })
+			t.cfg.Runner.post(func(r *runner) { r.setImageVolumes(id, use) })
 		}
 		pause = max(imageVolumeScan, checkRestFactor*time.Since(start))
 	}
 }
 
-func (r *runner) imageVolumesToCheck(writtenToo bool) (ids []api.ID) {
-	for _, a := range r.allocs {
+func imageVolumesToCheck(r *runner, writtenToo bool) (ids []api.ID) {
+	for a := range r.allocations() {
 		use := a.Status().ImageVolumes
 		if !a.Ended() && a.Outage() == instance.OutageNone && use != api.ImageVolumesNone &&
 			(writtenToo || use != api.ImageVolumesWritten) {

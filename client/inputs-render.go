@@ -13,6 +13,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/instance"
 	"cube/client/memfile"
 )
 
@@ -29,24 +30,23 @@ type rendered struct {
 	placement placement
 }
 
-// configureWithInputs returns the driver configuration for a task that has secrets, sensitive values or templates.
-// The files are rendered but not written.
-func (c *Client) configureWithInputs(ctx context.Context, r *startRequest, t *api.Task,
-	dir string) (*driver.Config, *rendered, error) {
-	out, err := c.renderFiles(ctx, r, t, dir)
+// Prepare implements launch.Inputs.
+func (s *source) Prepare(ctx context.Context, r *startRequest, t *api.Task, dir string,
+	configure func(placement) (*driver.Config, error)) (*driver.Config, error) {
+	out, err := s.renderFiles(ctx, r, t, dir)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	p := out.placement
 	p.env = make(map[string]string, len(out.inputs.Env))
 	for key, text := range out.inputs.Env {
 		if p.env[key], err = out.values.renderEnv(key, text, slices.Contains(out.inputs.Sensitive, key)); err != nil {
-			return nil, nil, permanentFailure(err)
+			return nil, permanentFailure(err)
 		}
 	}
-	cfg, err := c.configureStart(r, t, p)
+	cfg, err := configure(p)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	cfg.Volumes = append(cfg.Volumes, out.mounts...)
 	for _, f := range out.files {
@@ -55,19 +55,19 @@ func (c *Client) configureWithInputs(ctx context.Context, r *startRequest, t *ap
 				driver.File{Path: out.dir.Path(f.Destination), Destination: f.Destination, Owner: f.Owner})
 		}
 	}
-	return cfg, out, nil
+	return cfg, out.writeForStart()
 }
 
 // renderFiles renders a container's files without writing them. It doesn't check whether the container could start,
 // because a container that is already running needs new secrets even if the node no longer offers its volumes or
 // devices.
-func (c *Client) renderFiles(ctx context.Context, r *startRequest, t *api.Task, dir string) (_ *rendered, err error) {
+func (s *source) renderFiles(ctx context.Context, r *startRequest, t *api.Task, dir string) (_ *rendered, err error) {
 	if hook := t.Part(r.instance.Part); hook != nil {
 		t = hook.AsTask(t)
 	}
 	out := &rendered{inputs: t.Inputs()}
 	if out.inputs.Confidential() {
-		answer, err := c.awaitSecrets(ctx, r)
+		answer, err := s.awaitSecrets(ctx, r)
 		if err != nil {
 			return nil, err
 		}
@@ -75,9 +75,9 @@ func (c *Client) renderFiles(ctx context.Context, r *startRequest, t *api.Task, 
 		out.values.secrets = answer.Values
 		out.substituted = answer.Substituted
 	}
-	p := placement{node: c.describe(), owner: c.owner(), id: r.id, dir: dir}
+	p := placement{node: s.cfg.Node.describe(), owner: s.cfg.Drivers.owner(), id: r.id, dir: dir}
 	if len(out.inputs.Templates) > 0 {
-		if out.dir, err = c.openFiles(r, t, p); err != nil {
+		if out.dir, err = s.openFiles(r, t, p); err != nil {
 			return nil, err
 		}
 		out.mounts, p.secretsDir = mountFiles(out.dir, out.inputs.Templates, t.Driver)
@@ -85,7 +85,7 @@ func (c *Client) renderFiles(ctx context.Context, r *startRequest, t *api.Task, 
 	out.placement = p
 	container := *r.instance
 	container.Ports = r.main.Ports // see configureHook
-	env, _ := runtimeEnv(r.spec.job, &container, t, p)
+	env, _ := runtimeEnv(r.job, &container, t, p)
 	out.values.variables = variablesOf(env, p.node, nodeAddress(p.node, t.Driver))
 	for _, f := range out.inputs.Templates {
 		if f.Data, err = out.values.render("template "+f.Destination, f.Data, f.Sensitive); err != nil {
@@ -97,11 +97,11 @@ func (c *Client) renderFiles(ctx context.Context, r *startRequest, t *api.Task, 
 }
 
 // openFiles returns the directory for a container's files.
-func (c *Client) openFiles(r *startRequest, t *api.Task, p placement) (*memfile.Dir, error) {
+func (s *source) openFiles(r *startRequest, t *api.Task, p placement) (*memfile.Dir, error) {
 	reader := memfile.Mounted
 	if users, ok := r.driver.(driver.HostUsers); ok && api.TraitsOf(t.Driver).HostFiles {
 		env := environment(r.main, t, p.node, p.id)
-		maps.Copy(env, r.spec.job.DispatchEnv())
+		maps.Copy(env, r.job.DispatchEnv())
 		i := interpolator{lookup: variablesOf(env, p.node, p.node.Address)}
 		user := i.text(t.User) // unknown variables are reported by configure
 		if i.tooLarge() {
@@ -112,9 +112,9 @@ func (c *Client) openFiles(r *startRequest, t *api.Task, p placement) (*memfile.
 			return nil, permanentFailure(err)
 		}
 	}
-	owner := memfile.Owner{Allocation: r.main.ID, Namespace: r.spec.job.Namespace(),
-		Memory: r.spec.task(r.main.Task).Reserved().Memory}
-	return c.files.Open(owner, r.instance.Part, reader)
+	owner := memfile.Owner{Allocation: r.main.ID, Namespace: r.job.Namespace(),
+		Memory: r.job.Task(r.main.Task).Reserved().Memory}
+	return s.cfg.Files.Open(owner, r.instance.Part, reader)
 }
 
 // mountFiles returns the mounts for a container's files and the path of its secrets directory (if any) as seen from
@@ -196,4 +196,61 @@ func (r *renderer) renderEnv(key, text string, sensitive bool) (string, error) {
 		return "", fmt.Errorf("env %s contains binary data: use a secret block to provide it as a file", key)
 	}
 	return out, err
+}
+
+// refreshFiles updates the files of the running containers. If a file can only be changed by restarting the instance,
+// refreshFiles returns its path.
+func (s *source) refreshFiles(ctx context.Context, r startRequest, containers []instance.State) (string, error) {
+	t, dir := r.job.Task(r.main.Task), ""
+	if s.cfg.Dir != nil {
+		dir = s.cfg.Dir.allocation(r.id)
+	}
+	if t.Confidential() { // Prefetch the values for hooks too, in case the servers go down before a hook runs.
+		if _, err := s.awaitSecrets(ctx, &r); err != nil {
+			return "", err
+		}
+	}
+	for i := range containers {
+		if r.instance = &containers[i]; r.instance.Stage != instance.StageRunning {
+			continue
+		}
+		out, err := s.renderFiles(ctx, &r, t, dir)
+		if err != nil {
+			return "", err
+		}
+		restart, err := out.update(func(signal string) error {
+			s.cfg.Log.Info("signaling instance because a file has changed", "signal", signal, "instance",
+				api.InstanceName(r.main.Job, r.main.Task, r.main.Slot))
+			return r.driver.Signal(ctx, r.instance.Instance, signal)
+		})
+		if restart != "" || err != nil {
+			return restart, err
+		}
+	}
+	return "", nil
+}
+
+// update applies the change modes to the files of a running container. Each signal is sent once, after all files have
+// been written, so that a program sees a new certificate together with its key.
+func (out *rendered) update(signal func(string) error) (restart string, err error) {
+	if out.dir == nil {
+		return "", nil
+	}
+	for _, f := range out.files {
+		switch changed := out.dir.Differs(f.Destination, []byte(f.Data)); {
+		case changed && f.ChangeMode == api.ChangeRestart && out.substituted:
+			continue // A rolling update delivers the new value. Don't restart all instances at once.
+		case changed && f.ChangeMode == api.ChangeRestart:
+			// This must be due to a change to the node; after a job change, the scheduler replaces the instance.
+			return f.Destination, nil
+		case changed && f.ChangeMode == api.ChangeSignal:
+			if err := out.dir.QueueSignal(f.ChangeSignal); err != nil {
+				return "", err
+			}
+		}
+		if err := out.dir.Write(f.Destination, []byte(f.Data), os.FileMode(f.FileMode())); err != nil {
+			return "", err
+		}
+	}
+	return "", out.dir.FlushSignals(signal)
 }

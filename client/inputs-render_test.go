@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"cube/api"
 	"cube/client/driver"
 	"cube/internal/lib/rpc"
 )
@@ -29,11 +30,20 @@ func TestRenderSecrets(t *testing.T) {
 }
 
 func TestStartErrorsAreRedacted(t *testing.T) {
-	s := &inputState{}
+	s := &source{}
 	s.secrets.Store(&cachedSecrets{SecretAnswer: &rpc.SecretAnswer{Values: map[string][]byte{"a": []byte("hunter2")}}})
 	var got *driver.StartError
-	if err := s.redactError(permanentFailure(errors.New("not in hunter2"))); !errors.As(err, &got) || !got.Permanent ||
+	if err := s.RedactError(permanentFailure(errors.New("not in hunter2"))); !errors.As(err, &got) || !got.Permanent ||
 		err.Error() != "not in <sensitive>" {
 		t.Errorf("got %#v", err)
+	}
+}
+
+func TestAttackHugeTemplate(t *testing.T) {
+	n := &api.Node{Meta: map[string]string{"rack": strings.Repeat("x", 4096)}}
+	r := &renderer{variables: n.Attribute}
+	_, err := r.render("template", strings.Repeat("${meta.rack}", 10_000), false)
+	if !errors.Is(err, errRenderedTooLarge) || r.size > maxRendered+4096 {
+		t.Errorf("%v after %d bytes", err, r.size)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"cube/api"
 	"cube/client/driver"
@@ -12,6 +13,14 @@ import (
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
+
+// source fetches and renders the inputs of one allocation. It is safe for concurrent use.
+type source struct {
+	cfg *inputsConfig
+	// Secrets are cached so that the instance can restart while the servers are unreachable. They are only kept in
+	// memory.
+	secrets atomic.Pointer[cachedSecrets]
+}
 
 // cachedSecrets is a server's response, together with the job version for which it was requested.
 type cachedSecrets struct {
@@ -23,18 +32,18 @@ type cachedSecrets struct {
 
 // awaitSecrets returns the allocation's decrypted values. It blocks until a server can provide them, so that an outage
 // doesn't use up the instance's restart attempts.
-func (c *Client) awaitSecrets(ctx context.Context, r *startRequest) (*rpc.SecretAnswer, error) {
+func (s *source) awaitSecrets(ctx context.Context, r *startRequest) (*rpc.SecretAnswer, error) {
 	var previous *rpc.SecretAnswer
-	if cached := r.inputs.secrets.Load(); cached != nil {
+	if cached := s.secrets.Load(); cached != nil {
 		if cached.version == r.main.Version {
 			return cached.SecretAnswer, nil
 		}
 		previous = cached.SecretAnswer
 	}
 	for failures := 0; ; failures++ {
-		answer, err := c.fetchSecrets(ctx, r.main.ID)
+		answer, err := s.cfg.Fetch(ctx, r.main.ID)
 		if err == nil {
-			r.inputs.secrets.Store(&cachedSecrets{answer, r.main.Version, previous})
+			s.secrets.Store(&cachedSecrets{answer, r.main.Version, previous})
 			return answer, nil
 		}
 		switch api.CodeOf(err) {
@@ -42,17 +51,17 @@ func (c *Client) awaitSecrets(ctx context.Context, r *startRequest) (*rpc.Secret
 			return nil, err
 		}
 		if failures == 0 && ctx.Err() == nil {
-			c.logWaitingForSecrets(r.main, err)
+			s.logWaitingForSecrets(r.main, err)
 			r.progress(string(api.NewReason(api.ReasonAwaitSecrets)))
 		}
-		if !signal.Pause(ctx, retryDelay(failures)) {
+		if !signal.Pause(ctx, s.cfg.RetryDelay(failures)) {
 			return nil, ctx.Err()
 		}
 	}
 }
 
-func (c *Client) logWaitingForSecrets(a *instance.State, cause error) {
-	c.log.Warn("waiting for a server to provide secrets", "instance", api.InstanceName(a.Job, a.Task, a.Slot),
+func (s *source) logWaitingForSecrets(a *instance.State, cause error) {
+	s.cfg.Log.Warn("waiting for a server to provide secrets", "instance", api.InstanceName(a.Job, a.Task, a.Slot),
 		"reason", cause)
 }
 
@@ -109,16 +118,16 @@ func (c *cachedSecrets) redact(text string) string {
 }
 
 // redactOutput removes the allocation's secrets from a check's output, which ends up in the cluster state.
-func (s *inputState) redactOutput(text string) string {
-	if s == nil || s.secrets.Load() == nil { // The secrets are unknown after an agent restart.
+func (s *source) redactOutput(text string) string {
+	if s.secrets.Load() == nil { // The secrets are unknown after an agent restart.
 		return "output hidden until the node has fetched the instance's secrets"
 	}
 	return s.secrets.Load().redact(text)
 }
 
-// redactError removes the allocation's secrets from a driver's error, which ends up in the cluster state.
-func (s *inputState) redactError(err error) error {
-	if s == nil || s.secrets.Load() == nil {
+// RedactError removes the allocation's secrets from a driver's error, which ends up in the cluster state.
+func (s *source) RedactError(err error) error {
+	if s.secrets.Load() == nil {
 		return err
 	}
 	text := s.secrets.Load().redact(err.Error())

@@ -13,11 +13,11 @@ import (
 
 // prepareDir creates the allocation directory, including the ephemeral disk and payload. It returns "" if the client
 // has no data directory.
-func (c *Client) prepareDir(r *startRequest, t *api.Task) (string, error) {
-	if c.dir == nil {
+func (r *startRequest) prepareDir(data *dataDir, t *api.Task) (string, error) {
+	if data == nil {
 		return "", nil
 	}
-	dir := c.dir.allocation(r.id)
+	dir := data.allocation(r.id)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", fmt.Errorf("failed to create allocation directory: %w", err)
 	}
@@ -26,7 +26,7 @@ func (c *Client) prepareDir(r *startRequest, t *api.Task) (string, error) {
 			return "", fmt.Errorf("failed to create ephemeral disk: %w", err)
 		}
 	}
-	return dir, writePayload(dir, r.spec.job, t)
+	return dir, writePayload(dir, r.job, t)
 }
 
 // mountAllocationDir returns the mounts for the ephemeral disk and the payload. It also adds environment variables that

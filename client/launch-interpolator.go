@@ -9,6 +9,7 @@ import (
 // maxRendered limits the size of the text that an interpolator produces. The scheduler doesn't account for this memory.
 const maxRendered = 8 << 20
 
+// errRenderedTooLarge describes the condition that tooLarge reports.
 var errRenderedTooLarge = fmt.Errorf("the task's settings and templates exceed %d MiB after expanding variables",
 	maxRendered>>20)
 
@@ -22,6 +23,7 @@ type interpolator struct {
 // tooLarge reports whether the limit was exceeded, in which case the results are incomplete.
 func (i *interpolator) tooLarge() bool { return i.size > maxRendered }
 
+// text expands the references in s.
 func (i *interpolator) text(s string) string {
 	i.size += len(s)
 	out, unknown := api.Interpolate(s, func(name string) (string, bool) {

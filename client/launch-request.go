@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,16 +17,27 @@ import (
 type startRequest struct {
 	main     *instance.State // the main allocation
 	instance *instance.State // the main allocation or the hook being started
-	spec     *spec
+	job      *api.Job        // nil if decoding failed
+	jobErr   error
 	driver   driver.Driver
 	id       string      // the user-facing allocation ID
-	inputs   *inputState // nil unless the task has secrets, sensitive values or templates
+	inputs   startInputs // nil unless the task has secrets, sensitive values or templates
 	progress driver.Progress
 
 	predecessors []api.ID        // see driver.Config.Previous
 	console      *driver.Console // nil unless the allocation is a console
 }
 
+// startInputs provides an allocation's secrets and templates; see package inputs.
+type startInputs interface {
+	// Prepare renders them, and calls configure with the resulting placement. It then writes and mounts the files.
+	Prepare(ctx context.Context, r *startRequest, t *api.Task, dir string,
+		configure func(placement) (*driver.Config, error)) (*driver.Config, error)
+	// RedactError removes the secrets from a driver's error.
+	RedactError(error) error
+}
+
+// permanentFailure marks an error that a quick retry won't fix.
 func permanentFailure(err error) error {
 	return &driver.StartError{Failure: api.FailureStart, Permanent: true, Err: err}
 }
@@ -44,9 +56,12 @@ type placement struct {
 // task returns the allocation's task. It returns an error if the task or the requested hook doesn't exist.
 func (r *startRequest) task() (*api.Task, error) {
 	a, name := r.main, r.instance.Part
-	t := r.spec.task(a.Task)
-	if t == nil && r.spec.err != nil {
-		return nil, fmt.Errorf("failed to decode version %d of job %s: %w", a.Version, a.Job, r.spec.err)
+	var t *api.Task
+	if r.job != nil {
+		t = r.job.Task(a.Task)
+	}
+	if t == nil && r.jobErr != nil {
+		return nil, fmt.Errorf("failed to decode version %d of job %s: %w", a.Version, a.Job, r.jobErr)
 	}
 	if t == nil {
 		return nil, fmt.Errorf("version %d of job %s has no task %s", a.Version, a.Job, a.Task)

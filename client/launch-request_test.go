@@ -250,17 +250,13 @@ func TestAttackHugeExpansion(t *testing.T) {
 	if _, err := configure(&api.Job{}, a, task, placement{node: n}); !errors.Is(err, errRenderedTooLarge) {
 		t.Errorf("arguments: %v", err)
 	}
-	r := &renderer{variables: n.Attribute}
-	if _, err := r.render("template", text, false); !errors.Is(err, errRenderedTooLarge) || r.size > maxRendered+4096 {
-		t.Errorf("template: %v after %d bytes", err, r.size)
-	}
 }
 
 // run returns an allocation with a running instance after n restarts.
 func run(n uint32) instance.State {
 	a := instance.State{ID: 7, Stage: instance.StageRunning, StartedVersion: 1,
 		Assigned: instance.Assigned{Job: "web", Task: "web", Version: 1, Driver: "fake"}}
-	a.Status = api.AllocationStatus{ID: 7, Seq: 5, Restarts: n, Phase: api.PhaseRunning, StartedAt: at(0).UnixMilli()}
+	a.Status = api.AllocationStatus{ID: 7, Seq: 5, Restarts: n, Phase: api.PhaseRunning, StartedAt: 1}
 	a.Instance = driver.Handle{Key: a.Key(), Data: fmt.Sprint("i", n)}
 	return a
 }

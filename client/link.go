@@ -29,7 +29,7 @@ const (
 type link struct {
 	c      *Client
 	log    hclog.Logger
-	runner *runner
+	runner *runnerHandle
 	out    *outbox
 	save   *saver // nil if the client has no data directory
 
@@ -55,8 +55,8 @@ type link struct {
 	loggedErrors      map[string]string // last error logged for each server, to suppress repeats
 }
 
-func newLink(c *Client, r *runner, out *outbox, save *saver, cluster clusterState) *link {
-	return &link{c: c, log: c.log, runner: r, out: out, save: save, cluster: cluster,
+func newLink(c *Client, out *outbox, save *saver, cluster clusterState) *link {
+	return &link{c: c, log: c.log, out: out, save: save, cluster: cluster,
 		registerSoon: make(chan struct{}, 1), loggedErrors: map[string]string{}}
 }
 
@@ -104,7 +104,7 @@ func (l *link) serve(ctx context.Context, addr string) (time.Duration, error) {
 		ClusterID: l.clusterState().Cluster})
 	cancel()
 	if api.CodeOf(err) == api.CodeNodeRemoved {
-		l.runner.post(l.runner.nodeRemoved)
+		l.runner.post((*runner).nodeRemoved)
 	}
 	if err != nil {
 		return 0, err
@@ -253,7 +253,7 @@ func newStayUntil() time.Time { return time.Now().Add(minSession + rand.N(minSes
 // shouldRebalance randomly decides whether to leave a server that has too many nodes. excess is the fraction of nodes
 // that should leave and is used as the probability of leaving.
 func (s *session) shouldRebalance(excess float64) bool {
-	if excess == 0 || s.c.streams.active() || time.Now().Before(s.stayUntil) {
+	if excess == 0 || s.c.streaming() || time.Now().Before(s.stayUntil) {
 		return false
 	}
 	s.stayUntil = newStayUntil()
@@ -263,7 +263,7 @@ func (s *session) shouldRebalance(excess float64) bool {
 // shouldLeaveLeader decides whether to follow the leader's request to switch servers. A node that ends up back on the
 // leader probably can't reach the other servers, so it switches at most once per minSession.
 func (s *session) shouldLeaveLeader(asked bool) bool {
-	if !asked || s.c.streams.active() || s.isOnlyServer(s.addr) {
+	if !asked || s.c.streaming() || s.isOnlyServer(s.addr) {
 		return false
 	}
 	s.mu.Lock()

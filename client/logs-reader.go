@@ -5,29 +5,49 @@ import (
 	"io"
 	"sync"
 
+	"github.com/hashicorp/go-hclog"
+
 	"cube/api"
 	"cube/client/driver/transcript"
+	"cube/internal/lib/share"
 )
+
+// logsConfig holds what a Reader and a Shipping need.
+type logsConfig struct {
+	Runner   *runnerHandle
+	NodeName string
+	Dir      *dataDir // nil if the client has no data directory
+	Log      hclog.Logger
+}
+
+// logReader serves users' requests for logs. It is safe for concurrent use.
+type logReader struct {
+	cfg      logsConfig
+	logBytes share.Pool // see transcript.WithBudget
+}
+
+// newLogReader returns a Reader.
+func newLogReader(cfg logsConfig) *logReader { return &logReader{cfg: cfg} }
 
 // Logs streams the output of an allocation on this node, whether it is running or has finished. If r.Follow is set, the
 // stream continues across restarts until the allocation is terminal. The caller must close the stream. Logs returns
 // CodeNotFound if the allocation is not on this node.
-func (c *Client) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {
-	v, err := c.runner.view(ctx, allocation, r.Part)
+func (l *logReader) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {
+	v, err := l.cfg.Runner.view(ctx, allocation, r.Part)
 	if err != nil {
 		return nil, err
 	}
 	if v.driver == nil {
 		return nil, api.Errorf(api.CodeUnavailable, "the driver for allocation %s is not enabled on node %s", v.id,
-			c.cfg.Name)
+			l.cfg.NodeName)
 	}
-	ctx = transcript.WithBudget(ctx, &c.streams.logBytes, v.namespace)
+	ctx = transcript.WithBudget(ctx, &l.logBytes, v.namespace)
 	if !r.Follow {
 		return v.driver.Logs(ctx, allocation, r)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	r.Runs = &api.LogRuns{Before: v.nextRun}
-	f := &logFollower{c: c, ctx: ctx, cancel: cancel, id: allocation, request: r}
+	f := &logFollower{runner: l.cfg.Runner, ctx: ctx, cancel: cancel, id: allocation, request: r}
 	if err := f.open(v); err != nil {
 		cancel()
 		return nil, err
@@ -38,7 +58,7 @@ func (c *Client) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 // logFollower follows an allocation's output across restarts. The driver's stream ends when the instance exits, at
 // which point the follower opens a new stream for any subsequent runs.
 type logFollower struct {
-	c       *Client
+	runner  *runnerHandle
 	ctx     context.Context // ctx is canceled when the follower is closed or the caller's context is done.
 	cancel  context.CancelFunc
 	id      api.ID
@@ -84,7 +104,7 @@ func (f *logFollower) Read(p []byte) (int, error) {
 // next waits for the next instance and opens its output. It returns io.EOF if there will not be another instance.
 func (f *logFollower) next() error {
 	for {
-		v, err := f.c.runner.view(f.ctx, f.id, f.request.Part)
+		v, err := f.runner.view(f.ctx, f.id, f.request.Part)
 		switch {
 		case api.CodeOf(err) == api.CodeNotFound:
 			return io.EOF

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"cube/api"
+	"cube/client/driver"
 	"cube/client/instance"
 	"cube/client/logship"
 )
@@ -22,6 +23,7 @@ var errShippingLogs = errors.New("the instance's logs are still being shipped")
 
 // logShipping starts and stops the log shipper.
 type logShipping struct {
+	cfg     logsConfig
 	shipper atomic.Pointer[logship.Shipper] // nil unless logs are being shipped
 
 	mu      sync.Mutex // guards the fields below and serializes changes to shipper
@@ -29,39 +31,57 @@ type logShipping struct {
 	enabled bool // the drivers are open and the data directory is locked
 }
 
-// SetLogShipping changes the receiver that instance logs are shipped to. Lines that have not been delivered yet go to
-// the new receiver. A nil target stops shipping, which can take up to two seconds. SetLogShipping is safe for
-// concurrent use, and may be called before or after Run.
-func (c *Client) SetLogShipping(target *logship.Target) {
-	c.shipping.mu.Lock()
-	defer c.shipping.mu.Unlock()
-	c.shipping.target = target
-	c.updateShipper()
+// newLogShipping returns a Shipping that waits for Enable. The target may be nil.
+func newLogShipping(cfg logsConfig, target *logship.Target) *logShipping {
+	return &logShipping{cfg: cfg, target: target}
 }
 
-func (c *Client) enableLogShipping(enabled bool) {
-	c.shipping.mu.Lock()
-	defer c.shipping.mu.Unlock()
-	c.shipping.enabled = enabled
-	c.updateShipper()
+// Feature tells the shipper about the instances.
+func (s *logShipping) Feature() *feature {
+	return &feature{Changed: s.shipLogs, Removing: s.delayRemoval, Forgotten: s.forget}
 }
 
-// updateShipper applies the settings in c.shipping. The caller must hold its lock.
-func (c *Client) updateShipper() {
-	s := &c.shipping
+// facts returns the shipper's status, or nil if no logs are shipped.
+func (s *logShipping) facts() *api.LogShippingFacts {
+	if shipper := s.shipper.Load(); shipper != nil {
+		return shipper.Facts()
+	}
+	return nil
+}
+
+// SetTarget changes the receiver that instance logs are shipped to. Lines that have not been delivered yet go to
+// the new receiver. A nil target stops shipping, which can take up to two seconds. SetTarget is safe for
+// concurrent use.
+func (s *logShipping) SetTarget(target *logship.Target) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.target = target
+	s.updateShipper()
+}
+
+// enable says whether the drivers are open and the data directory is locked. Logs are only shipped while they are.
+func (s *logShipping) enable(enabled bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.enabled = enabled
+	s.updateShipper()
+}
+
+// updateShipper applies the settings in s. The caller must hold mu.
+func (s *logShipping) updateShipper() {
 	current, wanted := s.shipper.Load(), s.enabled && s.target != nil
 	switch {
 	case wanted && current != nil:
 		current.SetTarget(s.target)
 	case wanted:
 		positions := ""
-		if c.dir != nil {
-			positions = filepath.Join(c.dir.path, "log-positions.json")
+		if s.cfg.Dir != nil {
+			positions = filepath.Join(s.cfg.Dir.location(), "log-positions.json")
 		}
-		s.shipper.Store(logship.Start(s.target, positions, c.log))
-		c.runner.post(func() {
-			for _, a := range c.runner.allocs {
-				c.runner.shipLogs(a)
+		s.shipper.Store(logship.Start(s.target, positions, s.cfg.Log))
+		s.cfg.Runner.post(func(r *runner) {
+			for a := range r.allocations() {
+				s.shipLogs(r, a)
 			}
 		})
 	case current != nil:
@@ -71,27 +91,46 @@ func (c *Client) updateShipper() {
 }
 
 // shipLogs notifies the shipper of each run that has started, for both the allocation and its hooks.
-func (r *runner) shipLogs(a *instance.Allocation) {
-	shipper, d := r.c.shipping.shipper.Load(), r.drivers[a.Driver()]
-	if shipper == nil || d == nil || r.isConsole(a) {
+func (s *logShipping) shipLogs(r *runner, a *instance.Allocation) {
+	shipper, d := s.shipper.Load(), r.driverOf(a)
+	if shipper == nil || d == nil || r.job(a).IsConsole() {
 		return
 	}
 	job := a.Job()
-	if s := r.spec(a); s != nil && s.job != nil {
-		job = cmp.Or(s.job.Parent, job) // Use the parent's name to keep label cardinality low.
+	if j := r.job(a); j != nil {
+		job = cmp.Or(j.Parent, job) // Use the parent's name to keep label cardinality low.
 	}
 	labels := logship.Labels{Namespace: api.NamespaceOf(a.Job()), Job: api.ShortName(job), Task: a.Task(),
-		Node: r.c.cfg.Name, Slot: a.Slot(), Instance: r.text.Format(a.ID())}
+		Node: s.cfg.NodeName, Slot: a.Slot(), Instance: r.formatID(a.ID())}
 	for _, m := range a.Containers() {
 		if started := m.StartedRuns(); started > 0 {
 			labels.Part = m.Part()
-			shipper.Track(a.ID(), started, d.Driver, labels)
+			shipper.Track(a.ID(), started, d, labels)
 		}
+	}
+}
+
+func (s *logShipping) forget(_ *runner, id api.ID) {
+	if shipper := s.shipper.Load(); shipper != nil {
+		shipper.Forget(id)
+	}
+}
+
+func (s *logShipping) delayRemoval(r *runner, a *instance.Allocation) func(driver.Handle) error {
+	shipper := s.shipper.Load()
+	if shipper == nil || !removalCanWaitForLogs(r, a) {
+		return nil
+	}
+	return func(h driver.Handle) error {
+		if shipper.Reading(h.Key.Allocation, h.Key.Part, h.Key.Run()) {
+			return errShippingLogs
+		}
+		return nil
 	}
 }
 
 // removalCanWaitForLogs reports whether removing the allocation's previous instance can be postponed without delaying a
 // start or a shutdown.
-func (r *runner) removalCanWaitForLogs(a *instance.Allocation) bool {
-	return len(a.Old()) == 1 && !a.Replacing() && !r.closing && a.Failures() < maxRemovalsForLogs
+func removalCanWaitForLogs(r *runner, a *instance.Allocation) bool {
+	return len(a.Old()) == 1 && !a.Replacing() && !r.isClosing() && a.Failures() < maxRemovalsForLogs
 }

@@ -45,8 +45,8 @@ type InstanceMetrics struct {
 
 // InstanceMetrics measures all instances that have not ended. The result is sorted by name, and may be up to a second
 // old. It is shared and must not be modified. InstanceMetrics is safe for concurrent use.
-func (c *Client) InstanceMetrics(ctx context.Context) ([]InstanceMetrics, error) {
-	t := &c.totals
+func (s *meterService) InstanceMetrics(ctx context.Context) ([]InstanceMetrics, error) {
+	t := &s.totals
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if time.Since(t.at) < metricsLifetime {
@@ -56,7 +56,7 @@ func (c *Client) InstanceMetrics(ctx context.Context) ([]InstanceMetrics, error)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), metricsTimeout)
 	defer cancel()
 	var instances []meteredInstance
-	if err := c.runner.postAndWait(ctx, func() { instances = c.runner.meteredInstances() }); err != nil {
+	if err := s.cfg.Runner.postAndWait(ctx, func(r *runner) { instances = meteredInstances(r) }); err != nil {
 		return nil, err
 	}
 	var targets []meterTarget
@@ -78,12 +78,12 @@ type meteredInstance struct {
 }
 
 // meteredInstances skips allocations whose job spec has not arrived, because their parent job is unknown.
-func (r *runner) meteredInstances() (out []meteredInstance) {
-	for _, a := range r.allocs {
-		spec := r.spec(a)
-		if task := spec.task(a.Task()); task != nil && !a.Ended() {
-			out = append(out, meteredInstance{id: a.ID(), name: SlotName{cmp.Or(spec.job.Parent, a.Job()), a.Task(), a.Slot()},
-				restarts: a.Status().Restarts, reserved: task.Reserved(), targets: r.meterTargets(a)})
+func meteredInstances(r *runner) (out []meteredInstance) {
+	for a := range r.allocations() {
+		job := r.job(a)
+		if task := r.task(a); task != nil && !a.Ended() {
+			out = append(out, meteredInstance{id: a.ID(), name: SlotName{cmp.Or(job.Parent, a.Job()), a.Task(), a.Slot()},
+				restarts: a.Status().Restarts, reserved: task.Reserved(), targets: meterTargets(r, a)})
 		}
 	}
 	return out

@@ -18,7 +18,7 @@ import (
 // recorder measures the machine, its containers and its routes for the charts.
 type recorder struct {
 	file history.File
-	last map[driver.Key]driver.Usage // only used by Client.record
+	last map[driver.Key]driver.Usage // only used by Service.Record
 
 	mu      sync.Mutex
 	pending map[rpc.SeriesKey]rpc.Point // the current interval
@@ -32,14 +32,14 @@ type recordedContainer struct {
 }
 
 // History implements rpc.Worker.
-func (c *Client) History(_ context.Context, q rpc.HistoryQuery) (*rpc.History, error) {
-	return c.recorder.file.Read(time.Now().Unix(), q), nil
+func (s *meterService) History(_ context.Context, q rpc.HistoryQuery) (*rpc.History, error) {
+	return s.recorder.file.Read(time.Now().Unix(), q), nil
 }
 
 // record adds a point to each series at the end of every interval, until ctx is done.
-func (c *Client) record(ctx context.Context) {
-	r := &c.recorder
-	r.file.Path = filepath.Join(c.cfg.DataDir, "history.jsonl")
+func (s *meterService) record(ctx context.Context) {
+	r := &s.recorder
+	r.file.Path = filepath.Join(s.cfg.DataDir, "history.jsonl")
 	r.file.Load()
 	var growing []recordedContainer
 	for {
@@ -51,9 +51,9 @@ func (c *Client) record(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		growing = c.measureInterval(ctx)
+		growing = s.measureInterval(ctx)
 		if err := r.file.Append(start.Unix(), r.take(start.Unix())); err != nil {
-			c.log.Debug("failed to save the history for charts", "error", err) // watchDisks warns about the disk
+			s.cfg.Log.Debug("failed to save the history for charts", "error", err) // diskpressure warns about the disk
 		}
 	}
 }
@@ -71,24 +71,24 @@ func (r *recorder) watchPeaks(ctx context.Context, containers []recordedContaine
 }
 
 // measureInterval returns the containers that are new, or whose memory has grown by a fiftieth of its limit.
-func (c *Client) measureInterval(ctx context.Context) (growing []recordedContainer) {
-	r := &c.recorder
-	if load, err := c.cfg.Machine.Load(c.cfg.DataDir); err == nil {
+func (s *meterService) measureInterval(ctx context.Context) (growing []recordedContainer) {
+	r := &s.recorder
+	if load, err := s.cfg.Machine.Load(s.cfg.DataDir); err == nil {
 		cpu, memory := float32(load.CPU), float32(load.Memory)
 		r.add(rpc.SeriesKey{}, rpc.Point{Samples: 1, CPU: cpu, CPUPeak: cpu, Memory: memory, MemoryPeak: memory,
 			CPUReserved: float32(load.CPUTotal), MemoryLimit: float32(load.MemoryTotal)})
 	}
 	ctx, cancel := context.WithTimeout(ctx, metricsTimeout)
 	defer cancel()
-	if c.cfg.TakeTraffic != nil {
-		for _, s := range c.cfg.TakeTraffic(ctx) {
-			for _, p := range s.Points {
-				r.add(s.SeriesKey, p)
+	if s.cfg.TakeTraffic != nil {
+		for _, series := range s.cfg.TakeTraffic(ctx) {
+			for _, p := range series.Points {
+				r.add(series.SeriesKey, p)
 			}
 		}
 	}
 	var containers []recordedContainer
-	if c.runner.postAndWait(ctx, func() { containers = c.runner.recordedContainers() }) != nil {
+	if s.cfg.Runner.postAndWait(ctx, func(r *runner) { containers = recordedContainers(r) }) != nil {
 		return nil
 	}
 	usage := readContainers(ctx, containers)
@@ -150,10 +150,10 @@ func (r *recorder) take(at int64) (batch []rpc.Series) {
 	return batch
 }
 
-func (r *runner) recordedContainers() (out []recordedContainer) {
-	for _, a := range r.allocs {
-		for _, target := range r.meterTargets(a) {
-			if c, ok := r.recordedContainer(instance.RefOf(target.Handle.Key)); ok {
+func recordedContainers(r *runner) (out []recordedContainer) {
+	for a := range r.allocations() {
+		for _, target := range meterTargets(r, a) {
+			if c, ok := containerOf(r, instance.RefOf(target.Handle.Key)); ok {
 				c.meterTarget = target
 				out = append(out, c)
 			}
@@ -162,18 +162,18 @@ func (r *runner) recordedContainers() (out []recordedContainer) {
 	return out
 }
 
-// recordedContainer returns false for consoles and release steps, which would distort the charts of their task.
-func (r *runner) recordedContainer(ref instance.Ref) (c recordedContainer, ok bool) {
-	a := r.allocs[ref.ID]
+// containerOf returns false for consoles and release steps, which would distort the charts of their task.
+func containerOf(r *runner, ref instance.Ref) (c recordedContainer, ok bool) {
+	a := r.allocation(ref.ID)
 	if a == nil {
 		return c, false
 	}
-	spec := r.spec(a)
-	task := spec.task(a.Task())
-	if task == nil || spec.job.OneOff != nil {
+	job := r.job(a)
+	task := r.task(a)
+	if task == nil || job.OneOff != nil {
 		return c, false
 	}
-	c.key = rpc.SeriesKey{Service: api.ServiceName(cmp.Or(spec.job.Parent, a.Job()), a.Task()), Part: ref.Part}
+	c.key = rpc.SeriesKey{Service: api.ServiceName(cmp.Or(job.Parent, a.Job()), a.Task()), Part: ref.Part}
 	c.resources = task.Resources
 	for i := range task.Parts {
 		if task.Parts[i].Name == ref.Part {
@@ -184,9 +184,9 @@ func (r *runner) recordedContainer(ref instance.Ref) (c recordedContainer, ok bo
 }
 
 // recordKill notes an out-of-memory kill. The job's timeline won't serve, because it merges repeated kills.
-func (r *runner) recordKill(ref instance.Ref) {
-	if c, ok := r.recordedContainer(ref); ok {
-		r.c.recorder.add(c.key, rpc.Point{Kills: 1, MemoryLimit: float32(c.resources.MemoryLimit())})
-		r.c.recorder.add(rpc.SeriesKey{}, rpc.Point{Kills: 1})
+func (s *meterService) recordKill(r *runner, ref instance.Ref) {
+	if c, ok := containerOf(r, ref); ok {
+		s.recorder.add(c.key, rpc.Point{Kills: 1, MemoryLimit: float32(c.resources.MemoryLimit())})
+		s.recorder.add(rpc.SeriesKey{}, rpc.Point{Kills: 1})
 	}
 }

@@ -3,28 +3,59 @@ package client
 import (
 	"context"
 
+	"github.com/hashicorp/go-hclog"
+
 	"cube/api"
 	"cube/client/instance"
+	"cube/internal/lib/rpc"
 )
+
+// meteringConfig holds what a Service needs.
+type meteringConfig struct {
+	Runner  *runnerHandle
+	Log     hclog.Logger
+	Machine Machine
+	DataDir string
+	// TakeTraffic returns what the edge has counted since the previous call. It is optional.
+	TakeTraffic func(context.Context) []rpc.Series
+}
+
+// meterService measures instances. It is safe for concurrent use.
+type meterService struct {
+	cfg      meteringConfig
+	meter    meter
+	totals   slotTotals
+	recorder recorder
+}
+
+// newMetering returns a Service.
+func newMetering(cfg meteringConfig) *meterService {
+	return &meterService{cfg: cfg}
+}
+
+// Feature records out-of-memory kills for the charts.
+func (s *meterService) Feature() *feature {
+	return &feature{OutOfMemory: s.recordKill}
+}
 
 // Usage returns the resource usage, check results and hook statuses of the given allocations. Usage includes sidecars
 // and hooks. Allocations with nothing to report are omitted.
-func (c *Client) Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error) {
+func (s *meterService) Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error) {
 	var targets []meterTarget
 	found := map[api.ID]*api.AllocationUsage{}
-	err := c.runner.postAndWait(ctx, func() {
+	err := s.cfg.Runner.postAndWait(ctx, func(r *runner) {
 		for _, id := range allocations {
-			if a := c.runner.allocs[id]; a != nil && !a.Ended() {
-				p := c.runner.policy(a)
+			if a := r.allocation(id); a != nil && !a.Ended() {
+				p := r.policy(a)
 				found[id] = &api.AllocationUsage{ID: id, Checks: a.CheckStatuses(p), Parts: a.HookStatuses(p)}
-				targets = append(targets, c.runner.meterTargets(a)...)
+				targets = append(targets, meterTargets(r, a)...)
 			}
 		}
 	})
 	if err != nil {
 		return nil, err
 	}
-	for _, u := range c.meter.measure(ctx, targets) {
+	for _, u := range s.meter.measure(ctx, targets) {
 		sum := found[u.ID]
 		sum.CPU += u.CPU
 		sum.Memory += u.Memory
@@ -43,17 +74,17 @@ func (c *Client) Usage(ctx context.Context, allocations []api.ID) ([]api.Allocat
 }
 
 // meterTargets returns the allocation's running instances, including hooks.
-func (r *runner) meterTargets(a *instance.Allocation) (out []meterTarget) {
-	d := r.drivers[a.Driver()]
+func meterTargets(r *runner, a *instance.Allocation) (out []meterTarget) {
+	d := r.driverOf(a)
 	if d == nil {
 		return nil
 	}
 	if a.Stage() == instance.StageRunning {
-		out = append(out, meterTarget{Driver: d.Driver, Handle: a.Instance()})
+		out = append(out, meterTarget{Driver: d, Handle: a.Instance()})
 	}
 	for _, h := range a.Hooks() {
 		if h.Stage() == instance.StageRunning {
-			out = append(out, meterTarget{Driver: d.Driver, Handle: h.Instance()})
+			out = append(out, meterTarget{Driver: d, Handle: h.Instance()})
 		}
 	}
 	return out

@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"cube/api"
 	"cube/client/artifact"
 	"cube/client/driver"
@@ -15,9 +17,27 @@ import (
 	"cube/client/instance"
 )
 
+// networkConfig holds what a Connector needs.
+type networkConfig struct {
+	Runner         *runnerHandle
+	Node           *fingerprinter
+	Log            hclog.Logger
+	PrivateNetwork driver.PrivateNetwork // optional
+}
+
+// connector attaches programs and sandboxes to the private network. It is safe for concurrent use.
+type connector struct {
+	cfg networkConfig
+}
+
+// newNetwork returns a Connector.
+func newNetwork(cfg networkConfig) *connector {
+	return &connector{cfg: cfg}
+}
+
 // startInstance calls the driver. For a program, it first sets up the firewall. Drivers for containers do that
 // themselves.
-func (c *Client) startInstance(ctx context.Context, d driver.Driver, cfg *driver.Config, progress driver.Progress,
+func (c *connector) startInstance(ctx context.Context, d driver.Driver, cfg *driver.Config, progress driver.Progress,
 ) (driver.Handle, time.Time, error) {
 	if c.cfg.PrivateNetwork != nil {
 		settled, err := c.attach(ctx, d, cfg)
@@ -29,7 +49,7 @@ func (c *Client) startInstance(ctx context.Context, d driver.Driver, cfg *driver
 	return d.Start(ctx, cfg, progress)
 }
 
-func (c *Client) attach(ctx context.Context, d driver.Driver, cfg *driver.Config) (settled func(), err error) {
+func (c *connector) attach(ctx context.Context, d driver.Driver, cfg *driver.Config) (settled func(), err error) {
 	sandboxed := api.TraitsOf(d.Name()).Sandboxed
 	// A node may only find out that its kernel rejects the rules when it starts its first instance.
 	if cfg.Restricted || sandboxed {
@@ -52,7 +72,7 @@ func (c *Client) attach(ctx context.Context, d driver.Driver, cfg *driver.Config
 
 // borrowNetwork returns a function that connects with a task's rights: from a network like that of a sandbox, so that
 // the firewall judges it. The network lasts until release.
-func (c *Client) borrowNetwork(ctx context.Context, r *startRequest, t *api.Task,
+func (c *connector) borrowNetwork(ctx context.Context, r *startRequest, t *api.Task,
 ) (dial artifact.Dial, release func(), err error) {
 	direct := func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", to.String())
@@ -63,7 +83,7 @@ func (c *Client) borrowNetwork(ctx context.Context, r *startRequest, t *api.Task
 	key := r.instance.Key()
 	key.Part += "/download"
 	a, settled, err := c.cfg.PrivateNetwork.Attach(ctx, driver.Member{Key: key, Sandbox: true, Metadata: t.Metadata,
-		Caller: instanceNetwork(r.spec.job, r.main, t, c.describe()).Caller}, nil)
+		Caller: instanceNetwork(r.job, r.main, t, c.cfg.Node.describe()).Caller}, nil)
 	if err != nil || !a.Sandbox { // The node has no rules for the task either.
 		return direct, settled, err
 	}
@@ -102,13 +122,13 @@ type program struct {
 }
 
 // syncPrograms tells the private network which programs are running.
-func (c *Client) syncPrograms(ctx context.Context) {
+func (c *connector) syncPrograms(ctx context.Context) {
 	if c.cfg.PrivateNetwork == nil {
 		return
 	}
 	err := c.cfg.PrivateNetwork.Sync(ctx, false, func() (members []driver.Member, _ error) {
 		var programs []program
-		if err := c.runner.postAndWait(ctx, func() { programs = c.runner.programs() }); err != nil {
+		if err := c.cfg.Runner.postAndWait(ctx, func(r *runner) { programs = c.programs(r) }); err != nil {
 			return nil, err
 		}
 		for _, p := range programs {
@@ -125,22 +145,22 @@ func (c *Client) syncPrograms(ctx context.Context) {
 		return members, nil
 	})
 	if err != nil {
-		c.log.Debug("failed to update the private ports", "error", err)
+		c.cfg.Log.Debug("failed to update the private ports", "error", err)
 	}
 }
 
-func (r *runner) programs() (programs []program) {
-	for _, a := range r.allocs {
+func (c *connector) programs(r *runner) (programs []program) {
+	for a := range r.allocations() {
 		switch {
 		case !needsRules(a.Driver(), a.Ports()) || a.Ended():
 		case a.Busy() == instance.OpStart: // This keeps an attached member, but closes no port that Attach has refused.
 			programs = append(programs, program{member: driver.Member{Key: a.Key()}})
 		case a.HasInstance():
-			s := cmp.Or(r.spec(a), &spec{})
-			network := instanceNetwork(s.job, new(a.State()), cmp.Or(s.task(a.Task()), &api.Task{}), r.c.describe())
+			task := cmp.Or(r.task(a), &api.Task{})
+			network := instanceNetwork(r.job(a), new(a.State()), task, c.cfg.Node.describe())
 			p := program{member: network.Member(a.Instance().Key), handle: a.Instance()}
-			if d := r.drivers[a.Driver()]; d != nil {
-				p.sandbox, _ = d.Driver.(driver.Sandboxer)
+			if d := r.driverOf(a); d != nil {
+				p.sandbox, _ = d.(driver.Sandboxer)
 			}
 			programs = append(programs, p)
 		}

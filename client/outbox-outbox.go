@@ -39,6 +39,7 @@ type outbox struct {
 	registration uint64
 }
 
+// newOutbox returns an empty Outbox.
 func newOutbox() *outbox {
 	return &outbox{wake: make(chan struct{}, 1), pending: map[api.ID]api.AllocationStatus{}}
 }
@@ -165,3 +166,6 @@ func (o *outbox) drop(id api.ID) {
 	defer o.mu.Unlock()
 	delete(o.pending, id)
 }
+
+// woken returns a channel that signals that the next report may be due earlier.
+func (o *outbox) woken() <-chan struct{} { return o.wake }

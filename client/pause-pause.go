@@ -9,16 +9,52 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/internal/lib/signal"
 )
 
+// pauseConfig holds what a Manager needs.
+type pauseConfig struct {
+	Runner  *runnerHandle
+	Drivers *driverSet
+	Log     hclog.Logger
+	// Guard, if set, starts something that resumes the instances if the agent dies or hangs before dismiss is called.
+	Guard func(Pause) (dismiss func(), err error)
+}
+
+// pauseManager keeps track of the pauses.
+type pauseManager struct {
+	cfg pauseConfig
+
+	// Only methods that take the runner.Loop use the fields below.
+	pauses    []*volumePause
+	resumedAt map[api.ID]time.Time // when each allocation's latest pause ended
+}
+
+// newPause returns a Manager.
+func newPause(cfg pauseConfig) *pauseManager {
+	return &pauseManager{cfg: cfg, resumedAt: map[api.ID]time.Time{}}
+}
+
+// Feature makes the runner leave paused allocations alone.
+func (m *pauseManager) Feature() *feature {
+	return &feature{
+		Hold:     m.pauseOf,
+		Released: func(_ *runner, id api.ID) time.Time { return m.resumedAt[id] },
+		Listed:   m.resumeListed,
+	}
+}
+
 const (
 	// settleTimeout is how long a pause waits for writers that are starting or stopping, or paused for another volume.
 	settleTimeout = 2 * time.Minute
 	settlePoll    = 50 * time.Millisecond
+	// resumeRetry is the delay after a failed attempt to resume. The engine may be restarting.
+	resumeRetry = time.Second
 )
 
 // Pause describes the instances that a backup pauses.
@@ -31,27 +67,41 @@ type Pause struct {
 // volumePause keeps the writers of a volume still. While it lasts, the runner starts none of them and probes none.
 type volumePause struct {
 	Pause
-	volume  string
-	drivers map[string]driver.Pauser
-	abort   context.CancelCauseFunc
-	resumed chan struct{}
-	probes  []probeRequest // put off until the end; only the runner goroutine uses it
+	volume   string
+	drivers  map[string]driver.Pauser
+	abort    context.CancelCauseFunc
+	resumed  chan struct{}
+	deferred []func(*runner) // put off until the end
+}
+
+// Interrupt implements runner.Hold.
+func (p *volumePause) Interrupt() {
+	p.abort(errors.New("an instance that writes to the volume was stopped during the backup"))
+}
+
+// Defer implements runner.Hold.
+func (p *volumePause) Defer(_ *runner, f func(*runner)) { p.deferred = append(p.deferred, f) }
+
+// Wait implements runner.Hold.
+func (p *volumePause) Wait(ctx context.Context) {
+	signal.Wait(ctx, p.resumed, time.Now().Add(p.Limit+resumeRetry))
 }
 
 // pauseWriters pauses everything on the node that can write to a volume, until resume is called or ctx is done. If the
 // limit passes or a writer has to stop, it calls abort, which must cancel ctx. resume waits for the writers, and
 // returns an error unless they were paused all the time.
-func (c *Client) pauseWriters(ctx context.Context, abort context.CancelCauseFunc, volume string,
+func (m *pauseManager) pauseWriters(ctx context.Context, abort context.CancelCauseFunc, volume string,
 	limit time.Duration) (resume func() error, err error) {
-	p := &volumePause{Pause: Pause{Owner: c.owner(), Limit: limit}, volume: volume, abort: abort,
+	p := &volumePause{Pause: Pause{Owner: m.cfg.Drivers.owner(), Limit: limit}, volume: volume, abort: abort,
 		resumed: make(chan struct{})}
 	paused, release := make(chan struct{}), make(chan struct{})
 	for deadline := time.Now().Add(settleTimeout); ; {
 		var unsettled error
-		err := c.runner.postAndWait(ctx, func() {
-			if unsettled = c.runner.findWriters(p); unsettled == nil {
-				c.runner.pauses = append(c.runner.pauses, p)
-				c.runner.ops.Go(func() { c.runner.runPause(ctx, p, paused, release) })
+		err := m.cfg.Runner.postAndWait(ctx, func(r *runner) {
+			if unsettled = m.findWriters(r, p); unsettled == nil {
+				m.pauses = append(m.pauses, p)
+				running := r.context()
+				r.spawn(func(r *runnerHandle) { m.runPause(ctx, running, p, paused, release) })
 			}
 		})
 		if err != nil {
@@ -77,26 +127,26 @@ func (c *Client) pauseWriters(ctx context.Context, abort context.CancelCauseFunc
 }
 
 // findWriters fills in the instances to pause. It returns an error if they can't be paused now.
-func (r *runner) findWriters(p *volumePause) error {
+func (m *pauseManager) findWriters(r *runner, p *volumePause) error {
 	p.Instances = map[string][]driver.Handle{}
 	p.drivers = map[string]driver.Pauser{}
 	unsettled := errors.New("failed to pause the volume's writers: one of them is still starting or stopping")
-	for _, a := range r.allocs {
+	for a := range r.allocations() {
 		if !r.writesTo(a, p.volume) {
 			continue
 		}
 		var handles []driver.Handle
-		for _, m := range a.Containers() {
-			if m.Busy() != instance.OpNone || m.Stage() == instance.StageUnknown || r.pauseOf(a) != nil {
+		for _, c := range a.Containers() {
+			if c.Busy() != instance.OpNone || c.Stage() == instance.StageUnknown || m.pauseOf(r, a) != nil {
 				return unsettled
 			}
-			if handles = append(handles, m.Old()...); m.Instance() != (driver.Handle{}) {
-				handles = append(handles, m.Instance())
+			if handles = append(handles, c.Old()...); c.Instance() != (driver.Handle{}) {
+				handles = append(handles, c.Instance())
 			}
 		}
-		if d := r.drivers[a.Driver()]; d != nil {
+		if d := r.driverOf(a); d != nil {
 			// If a driver can't pause, the backup still notices when files change.
-			if pauser, ok := d.Driver.(driver.Pauser); ok {
+			if pauser, ok := d.(driver.Pauser); ok {
 				p.drivers[a.Driver()] = pauser
 				p.Instances[a.Driver()] = append(p.Instances[a.Driver()], handles...)
 			}
@@ -106,11 +156,13 @@ func (r *runner) findWriters(p *volumePause) error {
 }
 
 // runPause runs on its own goroutine. The runner waits for it, so the agent never exits with paused instances.
-func (r *runner) runPause(ctx context.Context, p *volumePause, paused chan<- struct{}, release <-chan struct{}) {
+// running is done when the runner stops.
+func (m *pauseManager) runPause(ctx, running context.Context, p *volumePause,
+	paused chan<- struct{}, release <-chan struct{}) {
 	defer close(p.resumed)
-	defer r.post(func() { r.endPause(p) })
-	defer context.AfterFunc(r.calls, func() { p.abort(errors.New("the agent is stopping")) })()
-	if guard := r.c.cfg.GuardPause; guard != nil && len(p.Instances) > 0 {
+	defer m.cfg.Runner.post(func(r *runner) { m.endPause(r, p) })
+	defer context.AfterFunc(running, func() { p.abort(errors.New("the agent is stopping")) })()
+	if guard := m.cfg.Guard; guard != nil && len(p.Instances) > 0 {
 		dismiss, err := guard(p.Pause)
 		if err != nil {
 			p.abort(fmt.Errorf("failed to start the process that guards the pause: %w", err))
@@ -135,12 +187,12 @@ func (r *runner) runPause(ctx context.Context, p *volumePause, paused chan<- str
 	case <-ctx.Done():
 	}
 	limit.Stop()
-	for again := true; again; again = signal.Pause(r.calls, driverRetryDelay) {
+	for again := true; again; again = signal.Pause(running, resumeRetry) {
 		err := p.each(context.WithoutCancel(ctx), driver.Pauser.Resume)
 		if err == nil {
 			return
 		}
-		r.log.Error("failed to resume instances after a backup, retrying", "volume", p.volume, "error", err)
+		m.cfg.Log.Error("failed to resume instances after a backup, retrying", "volume", p.volume, "error", err)
 	}
 }
 
@@ -156,41 +208,41 @@ func (p *volumePause) each(ctx context.Context, f func(driver.Pauser, context.Co
 }
 
 // endPause catches up on what the pause has held back.
-func (r *runner) endPause(p *volumePause) {
-	r.pauses = slices.DeleteFunc(r.pauses, func(other *volumePause) bool { return other == p })
-	maps.DeleteFunc(r.resumedAt, func(id api.ID, _ time.Time) bool { return r.allocs[id] == nil })
-	for _, a := range r.allocs {
-		if r.holds(p, a) {
-			r.resumedAt[a.ID()] = time.Now()
+func (m *pauseManager) endPause(r *runner, p *volumePause) {
+	m.pauses = slices.DeleteFunc(m.pauses, func(other *volumePause) bool { return other == p })
+	maps.DeleteFunc(m.resumedAt, func(id api.ID, _ time.Time) bool { return r.allocation(id) == nil })
+	for a := range r.allocations() {
+		if p.holds(r, a) {
+			m.resumedAt[a.ID()] = time.Now()
 			r.markDirty(a)
 		}
 	}
-	for _, q := range p.probes {
-		r.retryProbe(q)
+	for _, f := range p.deferred {
+		f(r)
 	}
 }
 
 // pauseOf returns the pause that holds the allocation, or nil.
-func (r *runner) pauseOf(a *instance.Allocation) *volumePause {
-	for _, p := range r.pauses {
-		if r.holds(p, a) {
+func (m *pauseManager) pauseOf(r *runner, a *instance.Allocation) hold {
+	for _, p := range m.pauses {
+		if p.holds(r, a) {
 			return p
 		}
 	}
 	return nil
 }
 
-func (r *runner) holds(p *volumePause, a *instance.Allocation) bool {
+func (p *volumePause) holds(r *runner, a *instance.Allocation) bool {
 	return r.writesTo(a, p.volume) ||
 		slices.ContainsFunc(p.Instances[a.Driver()], func(h driver.Handle) bool { return h.Key.Allocation == a.ID() })
 }
 
 // resumeListed resumes the instances that an earlier agent has left paused.
-func (r *runner) resumeListed(ctx context.Context, d driver.Driver, found []driver.Instance) {
+func (m *pauseManager) resumeListed(ctx context.Context, d driver.Driver, found []driver.Instance) {
 	for _, i := range found {
 		if pauser, ok := d.(driver.Pauser); ok && i.Paused {
 			if err := pauser.Resume(ctx, i.Handle); err != nil {
-				r.log.Error("failed to resume a paused instance", "job", i.Job, "task", i.Task, "error", err)
+				m.cfg.Log.Error("failed to resume a paused instance", "job", i.Job, "task", i.Task, "error", err)
 			}
 		}
 	}

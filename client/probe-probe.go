@@ -17,6 +17,30 @@ import (
 	"cube/client/instance"
 )
 
+// probeConfig holds what a Prober needs.
+type probeConfig struct {
+	Node  *fingerprinter
+	Probe func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
+	// Redactor returns a function that removes an allocation's secrets from its output.
+	Redactor func(*runner, api.ID) func(string) string
+}
+
+// prober runs the checks that are due, and queues those that exceed maxProbes.
+type prober struct {
+	cfg    probeConfig
+	probes gate[probeRequest] // only used by methods that take the runner.Loop
+}
+
+// newProbe returns a Prober.
+func newProbe(cfg probeConfig) *prober {
+	return &prober{cfg: cfg, probes: gate[probeRequest]{limit: maxProbes}}
+}
+
+// Feature makes the runner pass on the checks that are due.
+func (p *prober) Feature() *feature {
+	return &feature{CheckDue: p.probe}
+}
+
 // maxProbes limits the number of concurrent probes on a node. It is high enough for hundreds of instances, even if all
 // their checks time out, but keeps a node with thousands of instances from spending all its time probing.
 const maxProbes = 64
@@ -29,77 +53,77 @@ type probeRequest struct {
 }
 
 // probe starts a probe for one of the allocation's checks. If too many probes are in flight, the probe is queued.
-func (r *runner) probe(a *instance.Allocation, check int) {
+func (p *prober) probe(r *runner, a *instance.Allocation, check int) {
 	q := probeRequest{key: a.Key(), version: a.Version(), check: check}
-	task := r.spec(a).task(a.Task())
-	p := r.policy(a)
-	if task == nil || p == nil || q.check >= len(p.Checks) {
+	task := r.task(a)
+	policy := r.policy(a)
+	if task == nil || policy == nil || q.check >= len(policy.Checks) {
 		return
 	}
-	if pause := r.pauseOf(a); pause != nil {
-		pause.probes = append(pause.probes, q)
+	if held := r.holdOf(a); held != nil {
+		held.Defer(r, func(r *runner) { p.retryProbe(r, q) })
 		return
 	}
 	job := a.Job()
-	if !r.probes.take(job) {
-		r.probes.enqueue(job, q)
+	if !p.probes.take(job) {
+		p.probes.enqueue(job, q)
 		return
 	}
-	c := &p.Checks[q.check]
-	diagnose := r.portDiagnosis(a, c)
-	target := r.probeTarget(a, c)
+	c := &policy.Checks[q.check]
+	diagnose := p.portDiagnosis(r, a, c)
+	target := p.probeTarget(r, a, c)
 	if task.Confidential() {
-		target.Redact = r.inputs[a.ID()].redactOutput
+		target.Redact = p.cfg.Redactor(r, a.ID())
 	}
-	d := r.drivers[a.Driver()]
-	r.ops.Go(func() {
+	running, pingEngine := r.context(), r.enginePing(a)
+	r.spawn(func(r *runnerHandle) {
 		start := time.Now()
-		failure := runProbe(p.DefaultChecks, diagnose, func() string {
-			ctx, cancel := context.WithTimeout(r.calls, c.Timeout)
+		failure := runProbe(policy.DefaultChecks, diagnose, func() string {
+			ctx, cancel := context.WithTimeout(running, c.Timeout)
 			defer cancel()
-			return r.c.probe(ctx, c, target)
+			return p.cfg.Probe(ctx, c, target)
 		})
 		if failure != "" && (c.Type == api.CheckExec || c.RestartAfter > 0) {
-			r.pingEngine(r.calls, d)
+			pingEngine(r)
 		}
-		r.post(func() {
-			r.probes.leave(job)
-			switch a := r.allocs[q.key.Allocation]; {
+		r.post(func(r *runner) {
+			p.probes.leave(job)
+			switch a := r.allocation(q.key.Allocation); {
 			case a == nil:
-			case failure != "" && (r.pauseOf(a) != nil || r.resumedAt[a.ID()].After(start)):
-				r.retryProbe(q)
+			case failure != "" && r.heldSince(a, start):
+				p.retryProbe(r, q)
 			default:
 				r.handleIfChanged(a, instance.Probed{Key: q.key, Version: q.version, Check: q.check, Began: start,
 					Failure: failure})
 			}
-			r.startQueuedProbes()
+			p.startQueuedProbes(r)
 		})
 	})
 }
 
 // startQueuedProbes starts queued probes up to the concurrency limit. It drops probes for instances that are no longer
 // running.
-func (r *runner) startQueuedProbes() {
-	for q, ok := r.probes.dequeue(); ok; q, ok = r.probes.dequeue() {
-		r.retryProbe(q)
+func (p *prober) startQueuedProbes(r *runner) {
+	for q, ok := p.probes.dequeue(); ok; q, ok = p.probes.dequeue() {
+		p.retryProbe(r, q)
 	}
 }
 
-func (r *runner) retryProbe(q probeRequest) {
-	if a := r.allocs[q.key.Allocation]; a != nil && a.Stage() == instance.StageRunning && a.Key() == q.key &&
+func (p *prober) retryProbe(r *runner, q probeRequest) {
+	if a := r.allocation(q.key.Allocation); a != nil && a.Stage() == instance.StageRunning && a.Key() == q.key &&
 		a.Version() == q.version {
-		r.probe(a, q.check)
+		p.probe(r, a, q.check)
 	}
 }
 
 // probeTarget returns the target to probe for check c.
-func (r *runner) probeTarget(a *instance.Allocation, c *api.Check) (t check.Target) {
-	if d := r.drivers[a.Driver()]; d != nil && !d.down.Load() && c.Type == api.CheckExec {
-		t.Exec = execIn(d.Driver, a.Instance())
+func (p *prober) probeTarget(r *runner, a *instance.Allocation, c *api.Check) (t check.Target) {
+	if d := r.driverOf(a); d != nil && !r.engineDown(a) && c.Type == api.CheckExec {
+		t.Exec = execIn(d, a.Instance())
 	}
 	for _, b := range a.Ports() {
 		if b.Label == c.Port {
-			t.Address = net.JoinHostPort(r.c.describe().PortAddress(), strconv.Itoa(b.Host))
+			t.Address = net.JoinHostPort(p.cfg.Node.describe().PortAddress(), strconv.Itoa(b.Host))
 		}
 	}
 	return t
@@ -141,24 +165,25 @@ func runProbe(isDefault bool, diagnose portDiagnosis, connect func() string) (fa
 }
 
 // portDiagnosis returns the diagnosis for the port of check c. Unlike this method, it may be called on any goroutine.
-func (r *runner) portDiagnosis(a *instance.Allocation, c *api.Check) portDiagnosis {
+func (p *prober) portDiagnosis(r *runner, a *instance.Allocation, c *api.Check) portDiagnosis {
 	var lister driver.SocketLister
-	if d := r.drivers[a.Driver()]; d != nil && !d.down.Load() {
-		lister, _ = d.Driver.(driver.SocketLister)
+	if d := r.driverOf(a); d != nil && !r.engineDown(a) {
+		lister, _ = d.(driver.SocketLister)
 	}
+	running := r.context()
 	handle, ports := a.Instance(), a.Ports()
 	i := slices.IndexFunc(ports, func(b api.PortBinding) bool { return b.Label == c.Port })
 	return func() (api.Reason, bool) {
 		if lister == nil || i < 0 {
 			return "", false
 		}
-		ctx, cancel := context.WithTimeout(r.calls, listingTimeout)
+		ctx, cancel := context.WithTimeout(running, listingTimeout)
 		defer cancel()
 		sockets, err := lister.Listening(ctx, handle, ports)
 		if err != nil {
 			return "", false
 		}
-		return portProblem(sockets, ports[i], ports, r.c.describe().PortAddress()), true
+		return portProblem(sockets, ports[i], ports, p.cfg.Node.describe().PortAddress()), true
 	}
 }
 

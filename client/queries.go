@@ -26,16 +26,27 @@ var errNotConnected = errors.New("not connected to a server")
 // secretQueryTimeout is longer than the maximum time a server waits for its state to catch up.
 const secretQueryTimeout = 10 * time.Second
 
-func (c *Client) fetchSecrets(ctx context.Context, id api.ID) (*rpc.SecretAnswer, error) {
-	conn, ok := c.Current()
+func (l *link) fetchSecrets(ctx context.Context, id api.ID) (*rpc.SecretAnswer, error) {
+	conn, ok := l.c.Current()
 	if !ok {
 		return nil, errNotConnected
 	}
-	c.link.mu.Lock()
-	q := &rpc.SecretQuery{Node: c.id, Allocation: id, Epoch: c.link.cluster.Epoch,
-		Index: max(c.link.cluster.Index, c.link.pollIndex)}
-	c.link.mu.Unlock()
+	l.mu.Lock()
+	q := &rpc.SecretQuery{Node: l.c.id, Allocation: id, Epoch: l.cluster.Epoch,
+		Index: max(l.cluster.Index, l.pollIndex)}
+	l.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, secretQueryTimeout)
 	defer cancel()
 	return conn.AllocationSecrets(ctx, q)
+}
+
+func (l *link) neededImages(ctx context.Context, images []string) (*rpc.ImageAnswer, error) {
+	conn, ok := l.c.Current()
+	if !ok {
+		return nil, api.Errorf(api.CodeUnavailable, "not connected to a server")
+	}
+	l.mu.Lock()
+	q := &rpc.ImageQuery{Node: l.c.id, Epoch: l.cluster.Epoch, Index: max(l.cluster.Index, l.pollIndex), Images: images}
+	l.mu.Unlock()
+	return conn.NeededImages(ctx, q)
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/driver"
 	"cube/internal/lib/rpc"
 )
 
@@ -21,7 +20,7 @@ func (s *session) registerWithRetry(ctx context.Context) error {
 			return nil
 		}
 		if api.CodeOf(err) == api.CodeConflict {
-			s.runner.post(func() { s.runner.refused = true })
+			s.runner.post((*runner).registrationRefused)
 		}
 		if err := r.wait(ctx, s, err); err != nil {
 			return err
@@ -42,7 +41,7 @@ func (s *session) register(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cluster, node := s.clusterState(), s.c.describe()
+	cluster, node := s.clusterState(), s.c.node.describe()
 	s.out.setReady(false)
 	resp, err := s.sendRegistration(ctx, cluster, node, items)
 	if err != nil {
@@ -73,7 +72,7 @@ func (s *session) register(ctx context.Context) error {
 	s.avoid = resp.Avoid
 	s.mu.Unlock()
 	s.reconnected()
-	if s.c.owner().ClusterID == "" {
+	if s.c.drivers.owner().ClusterID == "" {
 		if items, err = s.joinCluster(ctx, resp.ClusterID); err != nil {
 			return err
 		}
@@ -86,11 +85,11 @@ func (s *session) register(ctx context.Context) error {
 	}
 	// Apply the response even if the session has ended. The new epoch is already saved, so the next session
 	// wouldn't notice a restore.
-	if err := s.runner.postAndWait(context.WithoutCancel(ctx), func() {
+	if err := s.runner.postAndWait(context.WithoutCancel(ctx), func(r *runner) {
 		if resp.Resend {
-			s.runner.reportAll()
+			r.reportAll()
 		}
-		s.runner.applyDirectives(items, resp.Directives, restored, resp.Ready)
+		r.applyDirectives(items, resp.Directives, restored, resp.Ready)
 	}); err != nil {
 		return err
 	}
@@ -138,7 +137,7 @@ func (s *session) joinCluster(ctx context.Context, clusterID string) ([]rpc.Inve
 }
 
 func (s *session) inventory(ctx context.Context) (items []rpc.InventoryItem, err error) {
-	err = s.runner.postAndWait(ctx, func() { items = s.runner.inventory() })
+	err = s.runner.postAndWait(ctx, func(r *runner) { items = r.inventory() })
 	return items, err
 }
 
@@ -170,13 +169,11 @@ func (l *link) switchToRestoredCluster(ctx context.Context) {
 		return
 	}
 	left := false
-	if err := l.runner.postAndWait(ctx, func() { left = l.runner.leaveClusterIfIdle() }); err != nil || !left {
+	if err := l.runner.postAndWait(ctx, func(r *runner) { left = r.leaveClusterIfIdle() }); err != nil || !left {
 		return
 	}
 	l.log.Info("joining the restored cluster of this agent's server", "from", old, "to", restored)
-	l.c.mu.Lock()
-	l.c.driverOwner = driver.Owner{NodeID: l.c.id}
-	l.c.mu.Unlock()
+	l.c.drivers.setCluster("")
 	l.mu.Lock()
 	l.pollIndex, l.registered, l.tableCurrent = 0, false, false
 	l.mu.Unlock()

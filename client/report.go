@@ -28,7 +28,7 @@ func (s *session) report(ctx context.Context) error {
 			at = now.Add(time.Hour)
 		}
 		if at.After(now) {
-			if !signal.Wait(ctx, s.out.wake, at) {
+			if !signal.Wait(ctx, s.out.woken(), at) {
 				return ctx.Err()
 			}
 			continue
@@ -63,7 +63,7 @@ func (s *session) reportOnce(ctx context.Context) (*rpc.ReportAnswer, error) {
 	if len(c.statuses) > 0 || c.ready {
 		// Only the leader accepts status updates, so success proves that the cluster has a leader.
 		s.reconnected()
-		s.runner.post(func() { s.runner.acknowledged(c.statuses, resp.Unknown) })
+		s.runner.post(func(r *runner) { r.acknowledged(c.statuses, resp.Unknown) })
 	}
 	return resp, nil
 }

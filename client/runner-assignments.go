@@ -9,7 +9,8 @@ import (
 )
 
 // applyAssignments applies the assignments and job specs returned by a poll.
-func (r *runner) applyAssignments(assignments []api.Assignment, specs []rpc.JobSpec) {
+func (r *runner) applyAssignments(assignments []api.Assignment, specs []rpc.JobSpec, stickyDisks []api.ID) {
+	r.stickyDisks = &stickyDisks
 	arrived := make(map[string]bool, len(specs))
 	for i := range specs {
 		r.addSpec(&specs[i])
@@ -50,7 +51,7 @@ func (r *runner) apply(c instance.Change) {
 	now := time.Now()
 	instance.Step(a, c, r.policy(a), now)
 	if c.Resend() {
-		r.out.put(a.Report(), now)
+		r.cfg.Outbox.put(a.Report(), now)
 	}
 	r.fillFromSpec(a) // the job version may have changed
 	if a.Stage() == instance.StageUnknown && r.driverListed(a) {

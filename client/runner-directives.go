@@ -44,7 +44,7 @@ func (r *runner) applyDirectives(items []rpc.InventoryItem, directives []api.Dir
 		}
 		seq := a.Status().Seq
 		directed := instance.Directed{Directive: directives[i], Restored: restored,
-			OrphanAfter: r.c.cfg.Tuning.OrphanAfter}
+			OrphanAfter: r.cfg.OrphanAfter}
 		instance.Step(a, directed, r.policy(a), time.Now())
 		if a.IsOrphan() && slices.ContainsFunc(r.volumesOf(a), writesAlone) {
 			// The servers take its volume for idle, so they could start a second writer on another copy.
@@ -57,7 +57,7 @@ func (r *runner) applyDirectives(items []rpc.InventoryItem, directives []api.Dir
 				// resources are still reserved.
 				r.pending.allocs[a.ID()] = struct{}{}
 			}
-			r.log.Info("stopping instance", "instance", api.InstanceName(a.Job(), a.Task(), a.Slot()), "allocation",
+			r.cfg.Log.Info("stopping instance", "instance", api.InstanceName(a.Job(), a.Task(), a.Slot()), "allocation",
 				r.text.Format(a.ID()), "reason", wording.Reason(a.StopReason()))
 		}
 		r.changed(a, seq)
@@ -76,7 +76,7 @@ func writesAlone(v api.VolumeRequest) bool { return v.Access == api.AccessSingle
 func (r *runner) reportReady() {
 	if r.pending.unready && len(r.pending.allocs) == 0 {
 		r.pending.unready = false
-		r.out.setReady(true)
+		r.cfg.Outbox.setReady(true)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"cube/client/instance"
 )
 
+// disconnected tells all allocations since when the node has been without servers.
 func (r *runner) disconnected(since time.Time) {
 	for _, a := range r.allocs {
 		note(a, instance.Disconnected{Since: since})

@@ -13,7 +13,7 @@ import (
 	"cube/internal/lib/background"
 )
 
-// markDirty queues the allocation for the next call to advanceAll.
+// markDirty makes the runner advance the allocation once the current function has returned.
 func (r *runner) markDirty(a *instance.Allocation) { r.dirty = append(r.dirty, a.ID()) }
 
 // advanceAll issues pending driver calls for all dirty allocations. It loops until none are dirty, since a call may
@@ -36,18 +36,25 @@ func (r *runner) advance(a *instance.Allocation) {
 	p := r.policy(a)
 	probes := instance.Step(a, instance.ScheduleChecks{}, p, now)
 	for _, check := range probes.Due {
-		r.probe(a, check)
+		for _, f := range r.features {
+			if f.CheckDue != nil {
+				f.CheckDue(r, a, check)
+			}
+		}
 	}
 	r.wakeAt(a, probes.Next)
 	r.wakeAt(a, a.Deadline(p))
-	r.advanceInputs(a, p, now)
 	r.advanceDrain(a, now)
-	r.advanceConsole(a, now)
+	for _, f := range r.features {
+		if f.Advance != nil {
+			f.Advance(r, a, p, now)
+		}
+	}
 	r.advanceOutage(a, now)
 	r.advanceOffline(a, p, now)
-	mayStart := r.mayStart(a) && (!r.isConsole(a) || r.sessionOf(a.ID()) != nil)
-	if mayStart && a.OnOldAddress(p, r.c.describe().PortAddress()) {
-		r.handle(a, instance.AddressChanged{To: r.c.describe().PortAddress()})
+	mayStart := r.mayStart(a) && r.featuresAllowStart(a)
+	if mayStart && a.OnOldAddress(p, r.cfg.Node.describe().PortAddress()) {
+		r.handle(a, instance.AddressChanged{To: r.cfg.Node.describe().PortAddress()})
 		return
 	}
 	if r.call(a, a, p, now, mayStart) {
@@ -70,9 +77,9 @@ func (r *runner) call(a, m *instance.Allocation, p *instance.Policy, now time.Ti
 		r.wakeAt(a, wake)
 		return false
 	}
-	if pause := r.pauseOf(a); pause != nil {
+	if held := r.holdOf(a); held != nil {
 		if do == instance.OpStop {
-			pause.abort(errors.New("an instance that writes to the volume was stopped during the backup"))
+			held.Interrupt()
 		}
 		return false
 	}
@@ -137,13 +144,13 @@ func (r *runner) failWithoutDriver(a *instance.Allocation, do instance.Op) {
 }
 
 // inBackground runs f, which calls a driver, in a separate goroutine. f returns the resulting event.
-func (r *runner) inBackground(ref instance.Ref, d *managedDriver, do instance.Op, f func() (event instance.Event)) {
+func (r *runner) inBackground(ref instance.Ref, d *managedDriver, do instance.Op, f func(*runnerHandle) instance.Event) {
 	note(r.allocs[ref.ID], instance.Calling{Ref: ref, Op: do})
 	job := r.find(ref).Job()
-	r.ops.Go(func() {
+	r.spawn(func(r *runnerHandle) {
 		background.GrowStack()
-		event := f()
-		r.post(func() {
+		event := f(r)
+		r.post(func(r *runner) {
 			delete(r.cancels, ref)
 			if a := r.allocs[ref.ID]; a != nil {
 				note(a, instance.Calling{Ref: ref, Op: instance.OpNone})
@@ -157,48 +164,59 @@ func (r *runner) inBackground(ref instance.Ref, d *managedDriver, do instance.Op
 // start starts the next instance of the given allocation or hook.
 func (r *runner) start(a *instance.Allocation, d *managedDriver) {
 	ref := a.Ref()
-	r.send(ref, instance.Starting{Address: r.c.describe().PortAddress()})
+	r.send(ref, instance.Starting{Address: r.cfg.Node.describe().PortAddress()})
 	ctx, cancel := context.WithCancel(r.calls)
 	r.cancels[ref] = cancel
-	// Pass copies to the background call, because the runner may modify the originals while the call is in progress.
-	a = r.allocs[ref.ID]
-	main := a.State()
-	subject := &main
+	request := r.request(r.allocs[ref.ID])
 	if ref.Part != "" {
-		subject = new(r.find(ref).State())
+		request.instance = new(r.find(ref).State())
 	}
-	request := startRequest{
-		main: &main, instance: subject, spec: r.spec(a), driver: d.Driver,
-		id: r.text.Format(ref.ID), inputs: r.inputs[ref.ID], progress: r.progress(ref),
-		predecessors: r.predecessors(a),
-		console:      r.sessionOf(ref.ID),
+	request.predecessors = r.predecessors(r.allocs[ref.ID])
+	for _, f := range r.features {
+		if f.Starting != nil {
+			f.Starting(r, request)
+		}
 	}
-	if request.inputs != nil {
-		request.inputs.version = 0 // Recheck the files after the start, in case a concurrent refresh overwrites them.
-	}
-	r.inBackground(ref, d, instance.OpStart, func() instance.Event {
+	r.inBackground(ref, d, instance.OpStart, func(r *runnerHandle) instance.Event {
 		defer cancel()
-		c, err := r.c.prepareStart(ctx, &request)
-		if err != nil {
-			return instance.StartFailed{Err: err}
-		}
-		h, at, err := r.c.startInstance(ctx, d.Driver, c, request.progress)
-		if err != nil && r.c.makeRoomAfter(ctx, d.Driver, err) {
-			h, at, err = r.c.startInstance(ctx, d.Driver, c, request.progress)
-		}
-		if err != nil {
-			r.pingEngine(ctx, d)
-			if failed, ok := errors.AsType[*driver.StartError](err); ok && failed.Failure == api.FailureEngine {
-				// Until the node is unhealthy, a replacement could be placed here again.
-				reported := r.c.describe().Drivers[d.Name()].Fault != ""
-				err = &driver.StartError{Failure: failed.Failure, Permanent: reported, Err: failed.Err}
-				wake(r.c.fingerprintNow)
-			}
-			return instance.StartFailed{Err: request.inputs.redactError(err)}
-		}
-		wake(r.instanceStarted)
-		return instance.Started{Handle: h, At: at}
+		request.progress = r.progress(ref)
+		return r.startInstance(ctx, d, request)
 	})
+}
+
+// request describes the allocation's main instance for work in the background. It holds a copy of the state, because
+// the original may change in the meantime. The allocation's job version must have arrived.
+func (r *runner) request(a *instance.Allocation) *startRequest {
+	main, sp := new(a.State()), r.spec(a)
+	return &startRequest{main: main, instance: main, job: sp.job, jobErr: sp.err, driver: r.driverOf(a),
+		id: r.text.Format(a.ID()), progress: func(string) {}}
+}
+
+func (r *runnerHandle) startInstance(ctx context.Context, d *managedDriver, request *startRequest) instance.Event {
+	c, err := r.cfg.Prepare(ctx, request)
+	if err != nil {
+		return instance.StartFailed{Err: err}
+	}
+	h, at, err := r.cfg.Start(ctx, request, c)
+	if err != nil {
+		r.pingEngine(ctx, d)
+		if failed, ok := errors.AsType[*driver.StartError](err); ok && failed.Failure == api.FailureEngine {
+			// Until the node is unhealthy, a replacement could be placed here again.
+			reported := r.cfg.Node.describe().Drivers[d.Name()].Fault != ""
+			err = &driver.StartError{Failure: failed.Failure, Permanent: reported, Err: failed.Err}
+			r.cfg.Node.refreshSoon()
+		}
+		if request.inputs != nil {
+			err = request.inputs.RedactError(err)
+		}
+		return instance.StartFailed{Err: err}
+	}
+	for _, f := range r.features {
+		if f.Started != nil {
+			f.Started()
+		}
+	}
+	return instance.Started{Handle: h, At: at}
 }
 
 // cancelObsolete cancels a start or data migration that is no longer needed.
@@ -218,14 +236,14 @@ const progressInterval = time.Second
 
 // progress returns the callback through which a driver reports startup progress. Updates that arrive within
 // progressInterval of the previous one are dropped.
-func (r *runner) progress(ref instance.Ref) driver.Progress {
+func (r *runnerHandle) progress(ref instance.Ref) driver.Progress {
 	var last atomic.Int64 // Unix nanoseconds
 	return func(message string) {
 		now, before := time.Now().UnixNano(), last.Load()
 		if now-before < int64(progressInterval) || !last.CompareAndSwap(before, now) {
 			return
 		}
-		r.post(func() {
+		r.post(func(r *runner) {
 			if a := r.find(ref); a != nil && (a.Busy() == instance.OpStart || a.Data() == instance.DataFetching) {
 				r.send(ref, instance.Progress{Message: instance.TextReason(api.ReasonProgress, message)})
 			}

@@ -25,7 +25,7 @@ const (
 )
 
 // watchEngine notices when a driver's engine fails and recovers, until ctx is done.
-func (r *runner) watchEngine(ctx context.Context, d *managedDriver) {
+func (r *runnerHandle) watchEngine(ctx context.Context, d *managedDriver) {
 	for ctx.Err() == nil {
 		r.pingEngine(ctx, d)
 		interval := pingInterval
@@ -38,19 +38,32 @@ func (r *runner) watchEngine(ctx context.Context, d *managedDriver) {
 }
 
 // pingEngine begins an outage if the driver's engine or the disk doesn't respond. Call it before posting a failure
-// that the engine may have caused, so that the task is not blamed. It must not be called on the runner goroutine.
-func (r *runner) pingEngine(ctx context.Context, d *managedDriver) {
+// that the engine may have caused, so that the task is not blamed.
+func (r *runnerHandle) pingEngine(ctx context.Context, d *managedDriver) {
 	if d == nil || d.down.Load() {
 		return
 	}
 	if err := r.ping(ctx, d); err != nil && ctx.Err() == nil {
-		_ = r.postAndWait(ctx, func() { r.beginOutage(d, err) }) // only fails at shutdown
+		_ = r.postAndWait(ctx, func(r *runner) { r.beginOutage(d, err) }) // only fails at shutdown
 	}
 }
 
+// enginePing returns a function that begins an outage if the allocation's engine or the disk doesn't respond. Call it
+// before posting a failure that the engine may have caused.
+func (r *runner) enginePing(a *instance.Allocation) func(*runnerHandle) {
+	d := r.drivers[a.Driver()]
+	return func(r *runnerHandle) { r.pingEngine(r.calls, d) }
+}
+
+// engineDown reports whether the allocation's driver has an outage.
+func (r *runner) engineDown(a *instance.Allocation) bool {
+	d := r.drivers[a.Driver()]
+	return d != nil && d.down.Load()
+}
+
 // ping returns why the driver can't work. No driver can start an instance without the disk.
-func (r *runner) ping(ctx context.Context, d *managedDriver) error {
-	if r.save != nil && r.save.stalled() {
+func (r *runnerHandle) ping(ctx context.Context, d *managedDriver) error {
+	if r.cfg.Saver != nil && r.cfg.Saver.stalled() {
 		return errDiskStalled
 	}
 	if d.engine == nil {
@@ -62,13 +75,13 @@ func (r *runner) ping(ctx context.Context, d *managedDriver) error {
 }
 
 // tryRecovery ends the outage if the engine can list its containers again.
-func (r *runner) tryRecovery(ctx context.Context, d *managedDriver) {
+func (r *runnerHandle) tryRecovery(ctx context.Context, d *managedDriver) {
 	if r.ping(ctx, d) != nil {
 		return
 	}
 	at := time.Now()
 	if found, err := d.List(ctx); err == nil {
-		_ = r.postAndWait(ctx, func() { r.endOutage(d, found, at) }) // only fails at shutdown
+		_ = r.postAndWait(ctx, func(r *runner) { r.endOutage(d, found, at) }) // only fails at shutdown
 	}
 }
 
@@ -86,8 +99,8 @@ func (r *runner) beginOutage(d *managedDriver, cause error) {
 		}
 	}
 	if used { // Otherwise, the machine may be meant to run without this engine.
-		r.log.Error("the driver is down; its instances wait for it", "driver", d.Name(), "error", cause)
-		r.c.setOutage(d.Name(), cause)
+		r.cfg.Log.Error("the driver is down; its instances wait for it", "driver", d.Name(), "error", cause)
+		r.cfg.Node.setOutage(d.Name(), cause)
 	}
 }
 
@@ -99,14 +112,14 @@ func (r *runner) endOutage(d *managedDriver, found []driver.Instance, at time.Ti
 	if !d.down.Swap(false) {
 		return
 	}
-	r.log.Info("the driver is back", "driver", d.Name())
+	r.cfg.Log.Info("the driver is back", "driver", d.Name())
 	instances := byAllocation(found)
 	for id, a := range r.allocs {
 		if a.Driver() == d.Name() {
 			r.handle(a, instance.EngineBack{Found: instances[id], At: at})
 		}
 	}
-	r.c.setOutage(d.Name(), nil)
+	r.cfg.Node.setOutage(d.Name(), nil)
 }
 
 // advanceOutage looks for an instance whose engine is down. Its checks go on as well, except for commands.
@@ -117,13 +130,13 @@ func (r *runner) advanceOutage(a *instance.Allocation, now time.Time) {
 	if d := r.drivers[a.Driver()]; d != nil && d.engine != nil && !now.Before(a.SightAt()) {
 		note(a, instance.Sighting{Next: now.Add(outageInterval)})
 		handle, ports := a.Instance(), a.Ports()
-		r.ops.Go(func() {
+		r.spawn(func(r *runnerHandle) {
 			// The agent can't see the processes of an engine on another machine, or from inside a container.
 			alive := d.engine.Alive(handle)
 			if _, hasSockets := d.Driver.(driver.SocketLister); hasSockets && !alive {
 				alive = r.acceptsConnections(ports)
 			}
-			r.post(func() {
+			r.post(func(r *runner) {
 				if a := r.allocs[handle.Key.Allocation]; a != nil {
 					r.handleIfChanged(a, instance.Sighted{Handle: handle, Alive: alive})
 				}
@@ -135,12 +148,12 @@ func (r *runner) advanceOutage(a *instance.Allocation, now time.Time) {
 	}
 }
 
-func (r *runner) acceptsConnections(ports []api.PortBinding) bool {
+func (r *runnerHandle) acceptsConnections(ports []api.PortBinding) bool {
 	ctx, cancel := context.WithTimeout(r.calls, outageInterval/2)
 	defer cancel()
 	return slices.ContainsFunc(ports, func(p api.PortBinding) bool {
-		target := check.Target{Address: net.JoinHostPort(r.c.describe().PortAddress(), strconv.Itoa(p.Host))}
-		return r.c.probe(ctx, &api.Check{Type: api.CheckTCP}, target) == "" && ctx.Err() == nil
+		target := check.Target{Address: net.JoinHostPort(r.cfg.Node.describe().PortAddress(), strconv.Itoa(p.Host))}
+		return r.cfg.Probe(ctx, &api.Check{Type: api.CheckTCP}, target) == "" && ctx.Err() == nil
 	})
 }
 

@@ -56,11 +56,13 @@ func (g *gate[T]) take(job string) bool {
 	return true
 }
 
+// leave ends an operation that Take has begun.
 func (g *gate[T]) leave(job string) {
 	g.shareOf(job).inFlight--
 	g.inFlight--
 }
 
+// enqueue queues a request for which Take had no room.
 func (g *gate[T]) enqueue(job string, request T) {
 	s := g.shareOf(job)
 	s.queue = append(s.queue, request)

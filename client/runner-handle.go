@@ -8,17 +8,27 @@ import (
 	"cube/api"
 )
 
+// runnerHandle is all that other goroutines get of the runner. It reaches the allocations only by posting functions. It is
+// safe for concurrent use, but its methods that wait would deadlock on the runner goroutine.
+type runnerHandle struct{ *shared }
+
+// exitedChan returns a channel that is closed when the runner has stopped.
+func (r *runnerHandle) exitedChan() <-chan struct{} { return r.done }
+
+// migrating reports whether an allocation is fetching its sticky data.
+func (r *runnerHandle) migrating() bool { return r.transfers.Load() > 0 }
+
 // post queues f to run on the runner goroutine and returns immediately. Functions run in the order they were posted.
-func (r *runner) post(f func()) { r.mail.put(f) }
+func (r *runnerHandle) post(f func(*runner)) { r.mail.put(f) }
 
 // postAndWait runs f on the runner goroutine and waits for it to return. If it returns an error, f has not run and
 // never will, so f may write to the caller's variables.
-func (r *runner) postAndWait(ctx context.Context, f func()) (err error) {
+func (r *runnerHandle) postAndWait(ctx context.Context, f func(*runner)) (err error) {
 	var decided atomic.Bool // set by whichever comes first: f starts, or the caller gives up
 	called := make(chan struct{})
-	r.post(func() {
+	r.post(func(r *runner) {
 		if !decided.Swap(true) {
-			f()
+			f(r)
 			close(called)
 		}
 	})
@@ -42,10 +52,10 @@ type mailbox struct {
 	wake chan struct{} // signals that the queue may be non-empty
 
 	mu    sync.Mutex // guards queue
-	queue []func()
+	queue []func(*runner)
 }
 
-func (m *mailbox) put(f func()) {
+func (m *mailbox) put(f func(*runner)) {
 	m.mu.Lock()
 	m.queue = append(m.queue, f)
 	m.mu.Unlock()
@@ -55,7 +65,7 @@ func (m *mailbox) put(f func()) {
 	}
 }
 
-func (m *mailbox) take() []func() {
+func (m *mailbox) take() []func(*runner) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	q := m.queue

@@ -8,11 +8,13 @@ import (
 
 // Callers of postAndWait read what the function has written, so it must never run after postAndWait has returned.
 func TestPostAndWaitCanceled(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.up()
+	synctest.Test(t, func(t *testing.T) {
+		owner := newRunner(runnerConfig{})
+		go owner.Run(t.Context())
+		r := owner.getHandle()
 		ctx, cancel := context.WithCancel(t.Context())
 		finished := false
-		err := w.c.runner.postAndWait(ctx, func() {
+		err := r.postAndWait(ctx, func(r *runner) {
 			cancel()
 			synctest.Wait() // until the caller has seen the cancellation
 			finished = true
@@ -22,8 +24,8 @@ func TestPostAndWaitCanceled(t *testing.T) {
 		}
 
 		busy := make(chan struct{})
-		w.c.runner.post(func() { <-busy })
-		if w.c.runner.postAndWait(ctx, func() { t.Error("the function ran after it was canceled") }) == nil {
+		r.post(func(r *runner) { <-busy })
+		if r.postAndWait(ctx, func(r *runner) { t.Error("the function ran after it was canceled") }) == nil {
 			t.Error("canceled while the function was queued: no error")
 		}
 		close(busy)

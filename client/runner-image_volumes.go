@@ -48,7 +48,7 @@ func (r *runner) endedInSlot(a *instance.Allocation) (ended []*instance.Allocati
 
 // predecessors returns the value for driver.Config.Previous.
 func (r *runner) predecessors(a *instance.Allocation) (ids []api.ID) {
-	if t := r.spec(a).task(a.Task()); t == nil || len(t.Volumes) == 0 {
+	if t := r.task(a); t == nil || len(t.Volumes) == 0 {
 		return nil // only volumes take over data
 	}
 	for _, o := range r.endedInSlot(a) {
@@ -66,6 +66,7 @@ func (r *runner) inheritedUse(a *instance.Allocation) api.ImageVolumeUse {
 	return r.endedInSlot(a)[0].Status().ImageVolumes
 }
 
+// setImageVolumes reports what the node knows about an allocation's image volumes.
 func (r *runner) setImageVolumes(id api.ID, use api.ImageVolumeUse) {
 	if a := r.allocs[id]; a != nil {
 		seq := a.Status().Seq

@@ -22,20 +22,20 @@ func (r *runner) reportKill(ref instance.Ref, cause api.Reason) {
 	r.send(instance.Ref{ID: ref.ID}, instance.Killed{Cause: cause})
 }
 
-// stopInstance stops an instance and reports if it had to be killed. It must not be called on the runner goroutine.
-func (r *runner) stopInstance(d driver.Driver, h driver.Handle, signal string, timeout time.Duration) error {
+// stopInstance stops an instance and reports if it had to be killed.
+func (r *runnerHandle) stopInstance(d driver.Driver, h driver.Handle, signal string, timeout time.Duration) error {
 	killed, err := d.Stop(r.calls, h, signal, timeout)
 	if killed {
-		r.post(func() { r.reportKill(instance.RefOf(h.Key), api.NewReason(api.ReasonKillTimeout, timeout)) })
+		r.post(func(r *runner) { r.reportKill(instance.RefOf(h.Key), api.NewReason(api.ReasonKillTimeout, timeout)) })
 	}
 	return err
 }
 
 // watchOOM reports the out-of-memory kills that instances survive, until ctx is done.
-func (r *runner) watchOOM(ctx context.Context, d driver.OOMWatcher) {
+func (r *runnerHandle) watchOOM(ctx context.Context, d driver.OOMWatcher) {
 	for ctx.Err() == nil {
-		err := d.WatchOOM(ctx, func(h driver.Handle) { r.post(func() { r.survivedOOM(instance.RefOf(h.Key)) }) })
-		r.log.Debug("stopped watching for out-of-memory kills", "error", err) // watchDriver warns about the driver
+		err := d.WatchOOM(ctx, func(h driver.Handle) { r.post(func(r *runner) { r.survivedOOM(instance.RefOf(h.Key)) }) })
+		r.cfg.Log.Debug("stopped watching for out-of-memory kills", "error", err) // watchDriver warns about the driver
 		signal.Pause(ctx, driverRetryDelay)
 	}
 }
@@ -53,7 +53,7 @@ func (r *runner) survivedOOM(ref instance.Ref) {
 	if p != nil {
 		limit = p.Memory
 	}
-	r.recordKill(ref)
+	r.outOfMemory(ref)
 	r.reportKill(ref, api.NewReason(api.ReasonChildMemory, limit))
 }
 
@@ -62,7 +62,15 @@ func (r *runner) exited(key driver.Key, x driver.Exit) {
 	ref := instance.RefOf(key)
 	if a := r.find(ref); x.OOM && a != nil && a.Key() == key &&
 		(a.Stage() == instance.StageStarting || a.Stage() == instance.StageRunning) {
-		r.recordKill(ref)
+		r.outOfMemory(ref)
 	}
 	r.send(ref, instance.Exited{Key: key, Exit: x})
+}
+
+func (r *runner) outOfMemory(ref instance.Ref) {
+	for _, f := range r.features {
+		if f.OutOfMemory != nil {
+			f.OutOfMemory(r, ref)
+		}
+	}
 }

@@ -2,48 +2,31 @@ package client
 
 import (
 	"context"
+	"iter"
+	"maps"
 	"sync"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
 	"cube/client/instance"
 )
 
-// runner owns all allocations on the node. A single goroutine (see run) applies events, decides what to do next and
-// issues driver calls. Each call runs in its own goroutine and posts the result back, so a hung call only blocks its
-// own allocation.
-//
-// Other goroutines access the runner by calling post or postAndWait. The runner goroutine never blocks on I/O.
+// runner is the state of the goroutine that owns all allocations. Code only gets it as an argument, on that goroutine,
+// and must neither keep it nor block. A function that takes it can therefore use its own state without locks.
 type runner struct {
-	c    *Client
-	log  hclog.Logger
-	out  *outbox
-	save *saver // nil if the client has no data directory
-	mail mailbox
-	done chan struct{}  // done is closed when the runner goroutine exits.
-	ops  sync.WaitGroup // tracks in-flight driver calls and file operations
-
-	instanceStarted chan struct{} // wakes findImageVolumes
-
-	// The fields below are only accessed from the runner goroutine.
+	*shared
+	ops sync.WaitGroup // tracks the goroutines of Go
 
 	allocs     map[api.ID]*instance.Allocation
 	specs      map[specKey]*spec
-	inputs     map[api.ID]*inputState
-	consoles   map[api.ID]*console
 	drivers    map[string]*managedDriver
 	text       api.IDText
 	dirty      []api.ID     // allocations that may need a driver call; see advanceAll
 	timers     timerHeap    // when to check allocations again
 	migrations gate[api.ID] // limits concurrent data migrations from other nodes
-	probes     gate[probeRequest]
-	pauses     []*volumePause
-	resumedAt  map[api.ID]time.Time // when each allocation's latest pause ended
 
-	calls   context.Context                     // parent context for driver calls and watches
 	cancels map[instance.Ref]context.CancelFunc // cancels in-flight starts and data migrations
+
 	// registered is set once the node has registered since agent startup. See mayStart.
 	registered  bool
 	refused     bool      // a server has rejected the node, which may be a clone of another
@@ -56,17 +39,27 @@ type runner struct {
 	watchers    map[api.ID]chan struct{} // each channel is closed when its allocation changes
 }
 
-func newRunner(c *Client, out *outbox, save *saver) *runner {
-	return &runner{
-		c: c, log: c.log, out: out, save: save, mail: mailbox{wake: make(chan struct{}, 1)}, done: make(chan struct{}),
-		allocs: map[api.ID]*instance.Allocation{}, specs: map[specKey]*spec{}, drivers: map[string]*managedDriver{},
-		migrations: gate[api.ID]{limit: maxTransfers}, probes: gate[probeRequest]{limit: maxProbes},
-		cancels: map[instance.Ref]context.CancelFunc{},
-		pending: pendingStops{allocs: map[api.ID]struct{}{}}, watchers: map[api.ID]chan struct{}{},
-		inputs: map[api.ID]*inputState{}, consoles: map[api.ID]*console{},
-		instanceStarted: make(chan struct{}, 1), resumedAt: map[api.ID]time.Time{},
-	}
-}
+// spawn runs f in a goroutine that the runner waits for before it exits. Give f's parameter the name of the Loop, so that
+// f can't reach the Loop by accident. Pass it values or an instance.State, never an instance.Allocation.
+func (r *runner) spawn(f func(*runnerHandle)) { r.ops.Go(func() { f(&runnerHandle{r.shared}) }) }
+
+// context returns the context for work that Go starts. It is canceled when the runner stops.
+func (r *runner) context() context.Context { return r.calls }
+
+// allocation returns the allocation with the given ID, or nil.
+func (r *runner) allocation(id api.ID) *instance.Allocation { return r.allocs[id] }
+
+// allocations returns all allocations in no particular order, including the ended ones that are still kept.
+func (r *runner) allocations() iter.Seq[*instance.Allocation] { return maps.Values(r.allocs) }
+
+// formatID returns an allocation's ID as users see it.
+func (r *runner) formatID(id api.ID) string { return r.text.Format(id) }
+
+// isRegistered reports whether the node has registered since the agent started.
+func (r *runner) isRegistered() bool { return r.registered }
+
+// isClosing reports whether the agent is shutting down.
+func (r *runner) isClosing() bool { return r.closing }
 
 // run handles posted functions and timers until ctx is done. If Config.Dev is set, it then stops and removes all
 // instances. It waits for in-flight driver calls before returning.
@@ -84,14 +77,14 @@ func (r *runner) run(ctx context.Context) {
 	for {
 		r.advanceAll()
 		r.flush()
-		if r.closing && (!r.c.cfg.Dev || r.idle()) {
+		if r.closing && (!r.cfg.Dev || r.idle()) {
 			return
 		}
 		timer.Reset(r.timers.wait(time.Now()))
 		select {
 		case <-r.mail.wake:
 			for _, f := range r.mail.take() {
-				f()
+				f(r)
 				r.advanceAll()
 			}
 		case <-timer.C:
@@ -100,20 +93,20 @@ func (r *runner) run(ctx context.Context) {
 			stop = nil
 			giveUp = time.After(r.close())
 		case <-giveUp:
-			r.log.Error("failed to stop all instances in time: some may still be running")
+			r.cfg.Log.Error("failed to stop all instances in time: some may still be running")
 			return
 		}
 	}
 }
 
-// handle applies an event to an allocation.
+// handle applies an event to an allocation, and saves and reports the result.
 func (r *runner) handle(a *instance.Allocation, event instance.Event) {
 	seq, p, now := a.Status().Seq, r.policy(a), time.Now()
 	instance.Step(a, event, p, now)
 	r.changedAt(a, seq, p, now)
 }
 
-// handleIfChanged is like handle, but only saves and reports the allocation if it changed. It is meant for frequent
+// handleIfChanged is like Step, but only saves and reports the allocation if it changed. It is meant for frequent
 // events that are usually no-ops.
 func (r *runner) handleIfChanged(a *instance.Allocation, event instance.Event) {
 	before := a.State()
@@ -165,20 +158,32 @@ func (r *runner) changedAt(a *instance.Allocation, seq uint64, p *instance.Polic
 		note(a, instance.EngineSeen{Down: down, DiskStalled: down && d.diskStalled})
 	}
 	if a.Status().Seq != seq {
-		r.out.put(a.Report(), now)
+		r.cfg.Outbox.put(a.Report(), now)
 	}
 	r.cancelObsolete(a)
 	for _, h := range a.Hooks() {
 		r.cancelObsolete(h)
 	}
 	r.notifyWatchers(a.ID())
-	r.shipLogs(a)
+	for _, f := range r.features {
+		if f.Changed != nil {
+			f.Changed(r, a)
+		}
+	}
 	if a.Ended() {
 		delete(r.pending.allocs, a.ID())
 		r.reportReady()
 	}
 	r.saveAllocation(a)
 	r.markDirty(a)
+}
+
+// watch returns a channel that is closed at the next change to an allocation, which need not exist yet.
+func (r *runner) watch(id api.ID) <-chan struct{} {
+	if r.watchers[id] == nil {
+		r.watchers[id] = make(chan struct{})
+	}
+	return r.watchers[id]
 }
 
 // notifyWatchers wakes all goroutines that are waiting for a change to the allocation.
@@ -193,7 +198,7 @@ func (r *runner) notifyWatchers(id api.ID) {
 // for them.
 func (r *runner) close() time.Duration {
 	r.closing = true
-	if !r.c.cfg.Dev {
+	if !r.cfg.Dev {
 		return 0
 	}
 	const margin = 15 * time.Second // Give the drivers extra time to kill and remove instances on a busy machine.

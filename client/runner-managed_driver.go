@@ -33,6 +33,14 @@ type managedDriver struct {
 	stopWatching context.CancelFunc // ends the goroutine of watchDriver
 }
 
+// driverOf returns the allocation's driver, or nil if it is unknown or not enabled.
+func (r *runner) driverOf(a *instance.Allocation) driver.Driver {
+	if d := r.drivers[a.Driver()]; d != nil {
+		return d.Driver
+	}
+	return nil
+}
+
 // useDrivers starts adopting and watching the drivers' instances. The callback is invoked once per driver, after the
 // first attempt to list its instances. Allocations fail if their driver is no longer enabled, because the client can
 // neither watch nor stop them.
@@ -40,7 +48,7 @@ func (r *runner) useDrivers(list []driver.Driver, clusterID string, listed func(
 	r.text = api.NewIDText(clusterID)
 	for _, d := range list {
 		engine, _ := d.(driver.Engine)
-		r.drivers[d.Name()] = &managedDriver{Driver: d, starts: gate[api.ID]{limit: r.c.cfg.Tuning.Starts},
+		r.drivers[d.Name()] = &managedDriver{Driver: d, starts: gate[api.ID]{limit: r.cfg.Starts},
 			stops: gate[api.ID]{limit: maxStops}, engine: engine,
 			failed: make(chan struct{}, 1), listAgain: make(chan struct{}, 1)}
 	}
@@ -52,7 +60,7 @@ func (r *runner) useDrivers(list []driver.Driver, clusterID string, listed func(
 		if a.Driver() != "" && r.drivers[a.Driver()] == nil && a.AwaitsDriver() {
 			seq := a.Status().Seq
 			note(a, instance.Abandoned{Reason: api.NewReason(api.ReasonDriverDisabled, a.Driver())})
-			r.log.Error(
+			r.cfg.Log.Error(
 				"marked instance as failed because its driver is no longer enabled; the instance may still be running",
 				"allocation", r.text.Format(a.ID()), "driver", a.Driver())
 			r.changed(a, seq)
@@ -81,23 +89,27 @@ func (r *runner) watchDriver(d *managedDriver, listed func()) {
 	ctx, d.stopWatching = context.WithCancel(r.calls)
 	name := d.Name()
 	listed = sync.OnceFunc(listed)
-	r.ops.Go(func() { r.watchEngine(ctx, d) })
-	r.ops.Go(func() {
+	r.spawn(func(r *runnerHandle) { r.watchEngine(ctx, d) })
+	r.spawn(func(r *runnerHandle) {
 		defer listed()
 		for failures := 0; ctx.Err() == nil; failures++ {
 			var found []driver.Instance
-			err := r.c.removePreviousInstances(ctx, name)
+			err := r.cfg.Drivers.removePreviousInstances(ctx, name)
 			if err == nil {
 				found, err = d.List(ctx)
 			}
 			if err == nil {
-				r.resumeListed(ctx, d.Driver, found)
-				_ = r.postAndWait(ctx, func() { r.adoptListed(d, found) })
+				for _, f := range r.features {
+					if f.Listed != nil {
+						f.Listed(ctx, d.Driver, found)
+					}
+				}
+				_ = r.postAndWait(ctx, func(r *runner) { r.adoptListed(d, found) })
 				break
 			}
 			listed()
 			if failures == 0 && ctx.Err() == nil {
-				r.log.Warn("failed to list instances, retrying; new instances will wait for the driver",
+				r.cfg.Log.Warn("failed to list instances, retrying; new instances will wait for the driver",
 					"driver", name, "error", err)
 			}
 			delay := backoff.Delay(driverRetryDelay, driverMaxRetryDelay, failures)
@@ -105,18 +117,20 @@ func (r *runner) watchDriver(d *managedDriver, listed func()) {
 		}
 		listed()
 		if watcher, ok := d.Driver.(driver.OOMWatcher); ok {
-			r.ops.Go(func() { r.watchOOM(ctx, watcher) })
+			var watching sync.WaitGroup
+			defer watching.Wait()
+			watching.Go(func() { r.watchOOM(ctx, watcher) })
 		}
 		for failures := 0; ctx.Err() == nil; failures++ {
 			start := time.Now()
 			err := d.Watch(ctx, func(h driver.Handle, x driver.Exit) {
-				r.post(func() { r.exited(h.Key, x) })
+				r.post(func(r *runner) { r.exited(h.Key, x) })
 			})
 			if time.Since(start) > driverMaxRetryDelay {
 				failures = 0
 			}
 			if ctx.Err() == nil {
-				r.log.Warn("failed to watch instances, retrying", "driver", name, "error", err)
+				r.cfg.Log.Warn("failed to watch instances, retrying", "driver", name, "error", err)
 				signal.Pause(ctx, backoff.Delay(driverRetryDelay, driverMaxRetryDelay, failures))
 			}
 		}

@@ -31,17 +31,16 @@ func (r *runner) advanceOffline(a *instance.Allocation, p *instance.Policy, now 
 	note(a, instance.Announced{})
 	name := api.InstanceName(a.Job(), a.Task(), a.Slot())
 	if why := a.NeedsServer(p); why != "" {
-		r.log.Warn("instance is waiting for a server", "instance", name, "reason", wording.Reason(api.NewReason(why)))
+		r.cfg.Log.Warn("instance is waiting for a server", "instance", name, "reason", wording.Reason(api.NewReason(why)))
 	} else {
-		r.log.Warn("starting instance without a server, because it ran here before", "instance", name)
+		r.cfg.Log.Warn("starting instance without a server, because it ran here before", "instance", name)
 	}
 }
 
 // Waiting returns the instances that can't start until the node has reached a server, each with its reason.
-func (c *Client) Waiting(ctx context.Context) []string {
-	r := c.runner
+func (r *runnerHandle) Waiting(ctx context.Context) []string {
 	var waiting []string
-	err := r.postAndWait(ctx, func() {
+	err := r.postAndWait(ctx, func(r *runner) {
 		for _, a := range r.allocs {
 			if why := a.NeedsServer(r.policy(a)); why != "" && r.awaitsRegistration(a) {
 				name := api.InstanceName(a.Job(), a.Task(), a.Slot())
@@ -59,3 +58,6 @@ func (c *Client) Waiting(ctx context.Context) []string {
 func (r *runner) awaitsRegistration(a *instance.Allocation) bool {
 	return !r.registered && !r.refused && (a.Stage() == instance.StagePending || a.Stage() == instance.StageExited)
 }
+
+// registrationRefused records that a server has rejected the node, so nothing starts without one.
+func (r *runner) registrationRefused() { r.refused = true }

@@ -3,11 +3,15 @@ package client
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/instance"
 )
+
+// predecessorPoll is how often an allocation checks whether the one that is in its way has ended.
+const predecessorPoll = 250 * time.Millisecond
 
 // orphansBlocking returns the instances that a restored state doesn't know, and that use something which the servers
 // have therefore given to a: a port that it can't do without, a device, or a volume that only one of the two may write
@@ -28,7 +32,7 @@ func (r *runner) orphansBlocking(a *instance.Allocation) (orphans []*instance.Al
 
 // fixedPorts returns the ports that a replacement of a would need too, or all of them if a should not be replaced.
 func (r *runner) fixedPorts(a *instance.Allocation) []api.PortBinding {
-	t, p := r.spec(a).task(a.Task()), r.policy(a)
+	t, p := r.task(a), r.policy(a)
 	if t == nil || p == nil || p.RunsOnce || a.EverStarted() || a.Stage() != instance.StagePending {
 		return a.Ports()
 	}
@@ -62,7 +66,7 @@ func (r *runner) yieldPort(a *instance.Allocation, port int) {
 func (r *runner) stopOrphans(orphans []*instance.Allocation) {
 	for _, a := range orphans {
 		if a.StopReason() == "" {
-			r.log.Info("stopping an instance that is not in the restored snapshot, to make way for one that is",
+			r.cfg.Log.Info("stopping an instance that is not in the restored snapshot, to make way for one that is",
 				"instance", api.InstanceName(a.Job(), a.Task(), a.Slot()))
 			r.handle(a, instance.Stop{Reason: api.NewReason(api.ReasonOrphan)})
 		}
@@ -70,7 +74,7 @@ func (r *runner) stopOrphans(orphans []*instance.Allocation) {
 }
 
 func (r *runner) volumesOf(a *instance.Allocation) []api.VolumeRequest {
-	if t := r.spec(a).task(a.Task()); t != nil {
+	if t := r.task(a); t != nil {
 		return t.Volumes
 	}
 	return nil

@@ -12,18 +12,18 @@ import (
 // state.db only adds data that is not in the container labels: counters, and statuses that the servers have not
 // acknowledged yet. The client can therefore recover even if state.db is lost or outdated.
 
-// restore loads the allocations from state.db. It must be called before runner.run. An instance is not considered
+// restore loads the allocations from state.db. It must be called before run. An instance is not considered
 // running until its driver has listed it.
-func (r *runner) restore(s *savedState, decode func([]byte) (*api.Job, error)) {
+func (r *runner) restore(s *savedState) {
 	for key, body := range s.Specs {
-		job, err := decode(body)
+		job, err := r.cfg.DecodeJob(body)
 		r.specs[key] = &spec{job: job, err: err, saved: true}
 	}
 	for i := range s.Allocations {
 		a := instance.Restore(s.Allocations[i])
 		r.allocs[a.ID()] = a
 		if a.Status().Seq > a.Acked() {
-			r.out.put(a.Report(), time.Now())
+			r.cfg.Outbox.put(a.Report(), time.Now())
 		}
 	}
 }
@@ -44,14 +44,14 @@ func (r *runner) adoptListed(d *managedDriver, found []driver.Instance) {
 	}
 	r.endOutage(d, found, time.Now())
 	if len(found) > 0 {
-		r.log.Info("found instances", "driver", d.Name(), "instances", len(found))
+		r.cfg.Log.Info("found instances", "driver", d.Name(), "instances", len(found))
 	}
 	if r.allDriversListed() {
 		r.allListed()
 	}
 	if r.registered {
 		// Register again, because the last registration didn't include these instances.
-		r.c.link.resync()
+		r.cfg.Resync()
 	}
 }
 
@@ -94,27 +94,32 @@ func (r *runner) allListed() {
 		}
 		keep[r.text.Format(id)] = true
 	}
-	dir := r.c.dir
+	dir := r.cfg.Dir
 	if dir == nil {
 		return
 	}
 	now := time.Now()
-	r.ops.Go(func() {
-		if ids := r.c.files.Allocations(); len(ids) > 0 {
-			r.post(func() { r.adoptFiles(ids) })
+	r.spawn(func(r *runnerHandle) {
+		for _, f := range r.features {
+			if f.Recovered != nil {
+				f.Recovered()
+			}
 		}
 		if err := dir.forgetPreviousIdentities(); err != nil {
-			r.log.Warn("failed to delete the list of previous node IDs", "error", err)
+			r.cfg.Log.Warn("failed to delete the list of previous node IDs", "error", err)
 		}
 		n, err := dir.sweep(keep, now)
 		if err != nil {
-			r.log.Warn("failed to remove some old allocation directories", "error", err)
+			r.cfg.Log.Warn("failed to remove some old allocation directories", "error", err)
 		}
 		if n > 0 {
-			r.log.Info("removed old allocation directories", "directories", n)
+			r.cfg.Log.Info("removed old allocation directories", "directories", n)
 		}
 	})
 }
+
+// knowsAllInstances reports whether the runner has its drivers, and has adopted their instances.
+func (r *runner) knowsAllInstances() bool { return len(r.drivers) > 0 && r.allDriversListed() }
 
 func (r *runner) allDriversListed() bool {
 	for _, d := range r.drivers {

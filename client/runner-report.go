@@ -29,7 +29,7 @@ func (r *runner) acknowledged(statuses []api.AllocationStatus, unknown []api.ID)
 		r.retain(a)
 	}
 	if register {
-		r.c.link.resync()
+		r.cfg.Resync()
 	}
 }
 
@@ -39,7 +39,7 @@ func (r *runner) reportAll() {
 	for _, a := range r.allocs {
 		if !a.Ended() && a.Status().Seq > 0 {
 			note(a, instance.Acknowledged{})
-			r.out.put(a.Report(), time.Now())
+			r.cfg.Outbox.put(a.Report(), time.Now())
 		}
 	}
 }

@@ -24,7 +24,11 @@ func (r *runner) retain(a *instance.Allocation) {
 		return
 	}
 	r.ended = append(r.ended, a.ID())
-	r.releaseArtifacts(a)
+	for _, f := range r.features {
+		if f.Retained != nil {
+			f.Retained(r, a)
+		}
+	}
 	same := 0
 	for i := len(r.ended) - 1; i >= 0; i-- {
 		if r.allocs[r.ended[i]].SameSlot(a) {
@@ -86,19 +90,21 @@ func (r *runner) forget(i int) {
 	id := r.ended[i]
 	r.ended = slices.Delete(r.ended, i, i+1)
 	delete(r.allocs, id)
-	r.out.drop(id)
+	r.cfg.Outbox.drop(id)
 	r.notifyWatchers(id)
-	if shipper := r.c.shipping.shipper.Load(); shipper != nil {
-		shipper.Forget(id)
+	for _, f := range r.features {
+		if f.Forgotten != nil {
+			f.Forgotten(r, id)
+		}
 	}
-	if r.save != nil {
+	if r.cfg.Saver != nil {
 		r.unsaved.setAllocation(id, nil)
 	}
-	if dir := r.c.dir; dir != nil {
+	if dir := r.cfg.Dir; dir != nil {
 		path := dir.allocation(r.text.Format(id))
-		r.ops.Go(func() {
+		r.spawn(func(r *runnerHandle) {
 			if err := dirtree.Remove(path); err != nil {
-				r.log.Warn("failed to remove old allocation directory", "directory", path, "error", err)
+				r.cfg.Log.Warn("failed to remove old allocation directory", "directory", path, "error", err)
 			}
 		})
 	}
@@ -109,14 +115,14 @@ func (r *runner) forget(i int) {
 func (r *runner) forgetSpecs() {
 	used := map[specKey]bool{}
 	for _, a := range r.allocs {
-		used[specKey{a.Job(), a.Version()}] = true
+		used[specKey{Job: a.Job(), Version: a.Version()}] = true
 	}
 	for key := range r.specs {
 		if used[key] {
 			continue
 		}
 		delete(r.specs, key)
-		if r.save != nil {
+		if r.cfg.Saver != nil {
 			r.unsaved.setSpec(key, nil)
 		}
 	}

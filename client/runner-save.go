@@ -4,12 +4,12 @@ import "cube/client/instance"
 
 // saveAllocation queues the allocation's state for the next flush.
 func (r *runner) saveAllocation(a *instance.Allocation) {
-	if r.save == nil {
+	if r.cfg.Saver == nil {
 		return
 	}
 	v, err := encode(new(a.State()))
 	if err != nil {
-		r.log.Error("failed to save allocation state", "allocation", r.text.Format(a.ID()), "error", err)
+		r.cfg.Log.Error("failed to save allocation state", "allocation", r.text.Format(a.ID()), "error", err)
 		return
 	}
 	r.unsaved.setAllocation(a.ID(), v)
@@ -17,14 +17,14 @@ func (r *runner) saveAllocation(a *instance.Allocation) {
 
 // flush passes all unsaved changes to the saver.
 func (r *runner) flush() {
-	if r.save != nil && !r.unsaved.empty() {
-		r.save.put(&r.unsaved)
+	if r.cfg.Saver != nil && !r.unsaved.empty() {
+		r.cfg.Saver.put(&r.unsaved)
 		r.unsaved = stateChanges{}
 	}
 }
 
-// rewriteState repopulates state.db after it has been recreated. It requests all job versions from the servers again,
-// because the client does not keep their encoded form.
+// rewriteState repopulates state.db after it has been recreated. The caller must request all job versions again,
+// because the runner does not keep their encoded form.
 func (r *runner) rewriteState() {
 	for _, a := range r.allocs {
 		r.saveAllocation(a)
@@ -32,5 +32,4 @@ func (r *runner) rewriteState() {
 	for _, sp := range r.specs {
 		sp.saved = false
 	}
-	r.c.link.rewrite()
 }

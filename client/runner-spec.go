@@ -9,12 +9,6 @@ import (
 	"cube/internal/lib/rpc"
 )
 
-// specKey identifies a job version.
-type specKey struct {
-	Job     string
-	Version uint64
-}
-
 // spec is a job version. It is shared by all allocations of that version.
 type spec struct {
 	job   *api.Job // nil if decoding failed
@@ -38,27 +32,38 @@ func (s *spec) task(name string) *api.Task {
 
 // spec returns the allocation's job version, or nil if it has not been received yet.
 func (r *runner) spec(a *instance.Allocation) *spec {
-	sp := r.specs[specKey{a.Job(), a.Version()}]
+	sp := r.specs[specKey{Job: a.Job(), Version: a.Version()}]
 	if sp != nil && sp.ofOrphans[a.ID()] != nil {
 		return sp.ofOrphans[a.ID()]
 	}
 	return sp
 }
 
+// job returns the allocation's job version, or nil if it has not arrived or can't be decoded. Don't modify it.
+func (r *runner) job(a *instance.Allocation) *api.Job {
+	if sp := r.spec(a); sp != nil {
+		return sp.job
+	}
+	return nil
+}
+
+// task returns the allocation's task, or nil if it is unknown. Don't modify it.
+func (r *runner) task(a *instance.Allocation) *api.Task { return r.spec(a).task(a.Task()) }
+
 // addSpec stores a job version received from a server. After a snapshot restore, the servers use the later version
 // numbers again, so it may take the place of another one.
 func (r *runner) addSpec(s *rpc.JobSpec) {
-	key := specKey{s.Job, s.Version}
+	key := specKey{Job: s.Job, Version: s.Version}
 	sp := r.specs[key]
-	job, err := r.c.cfg.DecodeJob(s.Body)
+	job, err := r.cfg.DecodeJob(s.Body)
 	if sp == nil || sp.err != nil || err == nil && !job.SubmittedAt.Equal(sp.job.SubmittedAt) {
 		if err != nil {
-			r.log.Error("failed to decode job", "job", s.Job, "version", s.Version, "error", err)
+			r.cfg.Log.Error("failed to decode job", "job", s.Job, "version", s.Version, "error", err)
 		}
 		sp = &spec{job: job, err: err, ofOrphans: r.stopOrphansOf(key)}
 		r.specs[key] = sp
 	}
-	if r.save != nil && !sp.saved {
+	if r.cfg.Saver != nil && !sp.saved {
 		sp.saved = true
 		r.unsaved.setSpec(key, s.Body)
 	}
@@ -71,7 +76,7 @@ func (r *runner) stopOrphansOf(key specKey) map[api.ID]*spec {
 	}
 	specs := map[api.ID]*spec{}
 	for _, a := range r.allocs {
-		if a.IsOrphan() && key == (specKey{a.Job(), a.Version()}) {
+		if a.IsOrphan() && key == (specKey{Job: a.Job(), Version: a.Version()}) {
 			specs[a.ID()] = r.spec(a)
 			r.stopOrphans([]*instance.Allocation{a})
 		}
@@ -80,7 +85,7 @@ func (r *runner) stopOrphansOf(key specKey) map[api.ID]*spec {
 }
 
 // policy returns the policy for the named task, or nil if the task is unknown. The "moved" flag means that the instance
-// is replacing one on another node. Only the runner may call this method.
+// is replacing one on another node.
 func (s *spec) policy(task string, moved bool) *instance.Policy {
 	if s == nil || s.job == nil {
 		return nil
@@ -104,6 +109,7 @@ func (s *spec) policy(task string, moved bool) *instance.Policy {
 	return nil
 }
 
+// policy returns the settings of the allocation's lifecycle, or nil if its task is unknown.
 func (r *runner) policy(a *instance.Allocation) *instance.Policy {
 	p := r.spec(a).policy(a.Task(), a.Moved())
 	if p == nil || p.WithDefaultChecks == nil {
@@ -120,6 +126,6 @@ func (r *runner) policy(a *instance.Allocation) *instance.Policy {
 // writesTo reports whether the allocation, with its sidecars and hooks, may have write access to the volume.
 func (r *runner) writesTo(a *instance.Allocation, volume string) bool {
 	writes := func(v api.VolumeRequest) bool { return v.Source == volume && !v.Reads() }
-	t := r.spec(a).task(a.Task())
+	t := r.task(a)
 	return !a.Ended() && (t == nil || slices.ContainsFunc(t.Volumes, writes))
 }

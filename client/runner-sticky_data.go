@@ -25,7 +25,7 @@ const maxTransfers = 4
 
 // isSticky reports whether the allocation's data is carried over to the next allocation in the slot.
 func (r *runner) isSticky(a *instance.Allocation) bool {
-	t := r.spec(a).task(a.Task())
+	t := r.task(a)
 	return t != nil && t.Sticky()
 }
 
@@ -46,7 +46,7 @@ func (r *runner) earlierInSlot(a *instance.Allocation) (ended []*instance.Alloca
 func (r *runner) dirsFrom(first api.ID, slot *instance.Allocation) (dirs []string) {
 	for _, o := range r.earlierInSlot(slot) {
 		if first == 0 || o.ID() >= first && r.isSticky(o) {
-			dirs = append(dirs, r.c.dir.allocation(r.text.Format(o.ID())))
+			dirs = append(dirs, r.cfg.Dir.allocation(r.text.Format(o.ID())))
 		}
 	}
 	return dirs
@@ -55,7 +55,7 @@ func (r *runner) dirsFrom(first api.ID, slot *instance.Allocation) (dirs []strin
 // dataReady reports whether the data that the allocation needs to start is in place. If not, it starts or queues a
 // migration.
 func (r *runner) dataReady(a *instance.Allocation) bool {
-	if r.c.dir == nil || !r.isSticky(a) {
+	if r.cfg.Dir == nil || !r.isSticky(a) {
 		return true
 	}
 	if a.Data() == instance.DataReady {
@@ -70,10 +70,10 @@ func (r *runner) dataReady(a *instance.Allocation) bool {
 		}
 	}
 	if a.Status().HasDisk { // The agent has restarted, and only checks that the disk is still there.
-		here := api.PreviousAllocation{Allocation: a.ID(), Node: r.c.id, NodeName: r.c.cfg.Name}
+		here := api.PreviousAllocation{Allocation: a.ID(), Node: r.cfg.NodeID, NodeName: r.cfg.NodeName}
 		note(a, instance.DataLocated{At: here})
 	}
-	remote := a.Previous().Allocation != 0 && a.Previous().Node != r.c.id
+	remote := a.Previous().Allocation != 0 && a.Previous().Node != r.cfg.NodeID
 	if a.Data() == instance.DataUnknown && (!remote || enter(&r.migrations, a, a)) {
 		r.migrateData(a, remote)
 	}
@@ -82,24 +82,24 @@ func (r *runner) dataReady(a *instance.Allocation) bool {
 
 // migrateData gets the allocation's data in a separate goroutine and sends Migrated when done.
 func (r *runner) migrateData(a *instance.Allocation, remote bool) {
-	ref, t, id := a.Ref(), r.spec(a).task(a.Task()), r.text.Format(a.ID())
+	ref, t, id := a.Ref(), r.task(a), r.text.Format(a.ID())
 	job := a.Job()
 	mark := t.MovesData() && !a.Status().HasDisk
 	note(a, instance.DataChanged{To: instance.DataFetching})
 	ctx, cancel := context.WithCancel(r.calls)
 	r.cancels[ref] = cancel
-	progress := r.progress(ref)
 	migration := &migrate.Migration{
-		Dir: r.c.dir.allocation(id), Previous: a.Previous(), Remote: remote, Local: r.dirsFrom(a.Previous().Allocation, a),
+		Dir: r.cfg.Dir.allocation(id), Previous: a.Previous(), Remote: remote, Local: r.dirsFrom(a.Previous().Allocation, a),
 		MountPath: t.EphemeralDisk.Destination, Never: !t.MovesData(),
-		Fetch: func(ctx context.Context, previous api.ID, taken bool) (io.ReadCloser, error) {
-			return r.c.link.fetch(ctx, rpc.FetchRequest{Allocation: ref.ID, Previous: previous, Copied: taken})
-		},
-		Progress: func(why api.Reason) { progress(string(why)) },
 	}
-	r.c.streams.transfers.Add(1)
-	r.ops.Go(func() {
+	r.transfers.Add(1)
+	r.spawn(func(r *runnerHandle) {
 		defer cancel()
+		progress := r.progress(ref)
+		migration.Progress = func(why api.Reason) { progress(string(why)) }
+		migration.Fetch = func(ctx context.Context, previous api.ID, taken bool) (io.ReadCloser, error) {
+			return r.cfg.Fetch(ctx, rpc.FetchRequest{Allocation: ref.ID, Previous: previous, Copied: taken})
+		}
 		err := os.MkdirAll(migration.Dir, 0o700)
 		if err == nil && mark {
 			err = os.WriteFile(migrate.OwnerFile(migration.Dir), []byte(job), 0o600)
@@ -108,8 +108,8 @@ func (r *runner) migrateData(a *instance.Allocation, remote bool) {
 		if err == nil {
 			note, err = migration.Run(ctx)
 		}
-		r.c.streams.transfers.Add(-1)
-		r.post(func() {
+		r.transfers.Add(-1)
+		r.post(func(r *runner) {
 			delete(r.cancels, ref)
 			if a := r.allocs[ref.ID]; a != nil {
 				r.migrated(a, instance.Migrated{Note: note, Err: err})
@@ -135,13 +135,13 @@ func (r *runner) migrated(a *instance.Allocation, e instance.Migrated) {
 
 // endedData returns the path to a terminal allocation's sticky data. If the "taken" flag is set, it also marks the data
 // as migrated so that it can be garbage collected.
-func (r *runner) endedData(ctx context.Context, allocation api.ID, taken bool) (path, id string, err error) {
+func (r *runnerHandle) endedData(ctx context.Context, allocation api.ID, taken bool) (path, id string, err error) {
 	var failure error
-	err = r.postAndWait(ctx, func() {
+	err = r.postAndWait(ctx, func(r *runner) {
 		a := r.allocs[allocation]
 		id = r.text.Format(allocation)
-		if a == nil || r.c.dir == nil || !r.isSticky(a) {
-			failure = api.Errorf(api.CodeNotFound, "node %s has no data for allocation %s", r.c.cfg.Name, id)
+		if a == nil || r.cfg.Dir == nil || !r.isSticky(a) {
+			failure = api.Errorf(api.CodeNotFound, "node %s has no data for allocation %s", r.cfg.NodeName, id)
 			return
 		}
 		for _, o := range r.allocs { // A successor may have taken the disk without getting to report that.
@@ -153,14 +153,14 @@ func (r *runner) endedData(ctx context.Context, allocation api.ID, taken bool) (
 			r.stopOrphans([]*instance.Allocation{a})
 		}
 		if !a.Ended() {
-			failure = api.Errorf(api.CodeBusy, "allocation %s is still running on node %s", id, r.c.cfg.Name)
+			failure = api.Errorf(api.CodeBusy, "allocation %s is still running on node %s", id, r.cfg.NodeName)
 			return
 		}
 		if taken {
 			note(a, instance.DataTaken{})
 			r.saveAllocation(a)
 		}
-		path = migrate.DataDir(r.c.dir.allocation(r.text.Format(a.ID())))
+		path = migrate.DataDir(r.cfg.Dir.allocation(r.text.Format(a.ID())))
 	})
 	return path, id, errors.Join(err, failure)
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"cube/api"
@@ -14,10 +15,22 @@ import (
 func (r *runner) stop(a *instance.Allocation, d *managedDriver) {
 	h := a.Instance()
 	signal, timeout := r.killSettings(a)
-	written := r.writtenVolumes(a)
-	r.inBackground(a.Ref(), d, instance.OpStop, func() instance.Event {
+	var wrappers []func(stop func())
+	for _, f := range r.features {
+		if f.Stopping != nil {
+			if wrap := f.Stopping(r, a); wrap != nil {
+				wrappers = append(wrappers, wrap)
+			}
+		}
+	}
+	r.inBackground(a.Ref(), d, instance.OpStop, func(r *runnerHandle) instance.Event {
 		var err error
-		r.c.stopWriter(written, func() { err = r.stopInstance(d.Driver, h, signal, timeout) })
+		stop := func() { err = r.stopInstance(d.Driver, h, signal, timeout) }
+		for _, wrap := range slices.Backward(wrappers) {
+			inner := stop
+			stop = func() { wrap(inner) }
+		}
+		stop()
 		return instance.Stopped{Err: err}
 	})
 }
@@ -27,18 +40,26 @@ func (r *runner) remove(a *instance.Allocation, d *managedDriver) {
 	h := a.Old()[0]
 	signal, timeout := r.killSettings(a)
 	name, id := api.InstanceName(a.Job(), a.Task(), a.Slot()), r.text.Format(a.ID())
-	shipper := r.c.shipping.shipper.Load()
-	canWait := shipper != nil && r.removalCanWaitForLogs(a)
-	r.inBackground(a.Ref(), d, instance.OpRemove, func() instance.Event {
-		err := r.stopInstance(d.Driver, h, signal, timeout)
-		if err == nil && canWait && shipper.Reading(h.Key.Allocation, h.Key.Part, h.Key.Run()) {
-			return instance.Removed{Handle: h, Err: errShippingLogs}
+	var checks []func(driver.Handle) error
+	for _, f := range r.features {
+		if f.Removing != nil {
+			if check := f.Removing(r, a); check != nil {
+				checks = append(checks, check)
+			}
 		}
+	}
+	r.inBackground(a.Ref(), d, instance.OpRemove, func(r *runnerHandle) instance.Event {
+		err := r.stopInstance(d.Driver, h, signal, timeout)
 		if err == nil {
+			for _, check := range checks {
+				if err := check(h); err != nil {
+					return instance.Removed{Handle: h, Err: err}
+				}
+			}
 			err = d.Remove(r.calls, h)
 		}
 		if err != nil && !errors.Is(err, context.Canceled) {
-			r.log.Warn("failed to remove old instance, retrying", "instance", name, "allocation", id, "error", err)
+			r.cfg.Log.Warn("failed to remove old instance, retrying", "instance", name, "allocation", id, "error", err)
 		}
 		return instance.Removed{Handle: h, Err: err}
 	})
@@ -46,7 +67,7 @@ func (r *runner) remove(a *instance.Allocation, d *managedDriver) {
 
 // killSettings returns the task's kill signal and kill timeout. An empty signal selects the driver's default.
 func (r *runner) killSettings(a *instance.Allocation) (signal string, timeout time.Duration) {
-	if t := r.spec(a).task(a.Task()); t != nil {
+	if t := r.task(a); t != nil {
 		return t.KillSignal, t.KillTimeout
 	}
 	return "", api.DefaultKillTimeout
@@ -65,15 +86,18 @@ func (r *runner) advanceDrain(a *instance.Allocation, now time.Time) {
 	note(a, instance.Counting{})
 	d, ref, handle, ports := r.drivers[a.Driver()], a.Ref(), a.Instance(), a.Ports()
 	ctx, cancel := context.WithDeadline(r.calls, a.StopAt())
-	r.ops.Go(func() {
+	r.spawn(func(r *runnerHandle) {
 		defer cancel()
 		open, err := d.Connections(ctx, handle, ports)
 		if err != nil {
-			r.log.Debug("failed to count connections for draining instance", "error", err)
+			r.cfg.Log.Debug("failed to count connections for draining instance", "error", err)
 		}
-		r.post(func() { r.send(ref, instance.Counted{Open: open, Err: err}) })
+		r.post(func(r *runner) { r.send(ref, instance.Counted{Open: open, Err: err}) })
 	})
 }
+
+// evictionGrace replaces the task's kill_timeout, during which the instance could keep writing.
+const evictionGrace = time.Second
 
 // evict stops all of an allocation's containers, including those that are already taking their time to stop.
 func (r *runner) evict(id api.ID, event instance.Evicted) {
@@ -82,7 +106,7 @@ func (r *runner) evict(id api.ID, event instance.Evicted) {
 		return
 	}
 	if a.Stage() == instance.StageRunning {
-		r.log.Warn("stopping instance", "instance", api.InstanceName(a.Job(), a.Task(), a.Slot()),
+		r.cfg.Log.Warn("stopping instance", "instance", api.InstanceName(a.Job(), a.Task(), a.Slot()),
 			"reason", wording.Reason(event.Reason))
 	}
 	var handles []driver.Handle
@@ -97,6 +121,6 @@ func (r *runner) evict(id api.ID, event instance.Evicted) {
 	killSignal, _ := r.killSettings(a)
 	for _, h := range handles {
 		// The regular stop, which runs at the same time, reports errors and retries.
-		r.ops.Go(func() { _, _ = d.Stop(r.calls, h, killSignal, evictionGrace) })
+		r.spawn(func(r *runnerHandle) { _, _ = d.Stop(r.calls, h, killSignal, evictionGrace) })
 	}
 }

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"time"
 
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/instance"
-	"cube/internal/lib/signal"
 )
 
 // view is a copy of an allocation's or hook's state for use outside the runner's goroutine.
@@ -20,14 +18,14 @@ type view struct {
 	instance  driver.Handle // zero if no instance is running
 	nextRun   uint64        // nextRun identifies the next run to start; see driver.Key.Run.
 	terminal  bool
-	pause     *volumePause  // nil unless a backup has paused the allocation
-	changed   chan struct{} // closed when the allocation changes
+	hold      hold            // nil unless a feature keeps the allocation still
+	changed   <-chan struct{} // closed when the allocation changes
 }
 
 // view returns the current state of an allocation or of one of its hooks.
-func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err error) {
+func (r *runnerHandle) view(ctx context.Context, id api.ID, hook string) (v view, err error) {
 	found, known := false, true
-	err = r.postAndWait(ctx, func() {
+	err = r.postAndWait(ctx, func(r *runner) {
 		v.id = r.text.Format(id)
 		a := r.allocs[id]
 		if a == nil {
@@ -36,7 +34,7 @@ func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err 
 		found = true
 		v.namespace = api.NamespaceOf(a.Job())
 		v.terminal = a.Ended()
-		v.pause = r.pauseOf(a)
+		v.hold = r.holdOf(a)
 		subject := a.State()
 		if hook != "" {
 			subject, known = r.latestHook(a, hook)
@@ -51,28 +49,23 @@ func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err 
 		if subject.Stage == instance.StageRunning {
 			v.instance = subject.Instance
 		}
-		if d := r.drivers[a.Driver()]; d != nil {
-			v.driver = d.Driver
-		}
-		if r.watchers[id] == nil {
-			r.watchers[id] = make(chan struct{})
-		}
-		v.changed = r.watchers[id]
+		v.driver = r.driverOf(a)
+		v.changed = r.watch(id)
 	})
 	if err == nil && !known {
 		err = api.Errorf(api.CodeNotFound, "allocation %.8s has no sidecar or hook named %.80q",
 			v.id, hook)
 	}
 	if err == nil && !found {
-		err = api.Errorf(api.CodeNotFound, "allocation %s not found on node %s", v.id, r.c.cfg.Name)
+		err = api.Errorf(api.CodeNotFound, "allocation %s not found on node %s", v.id, r.cfg.NodeName)
 	}
 	return v, err
 }
 
 // holderOf returns whose share an allocation's streams count toward. That is its namespace, except for a console whose
 // session arrives before its assignment. Such a console gets a share of its own.
-func (c *Client) holderOf(ctx context.Context, id api.ID) string {
-	v, _ := c.runner.view(ctx, id, "")
+func (r *runnerHandle) holderOf(ctx context.Context, id api.ID) string {
+	v, _ := r.view(ctx, id, "")
 	return cmp.Or(v.namespace, v.id)
 }
 
@@ -89,9 +82,9 @@ func (r *runner) latestHook(a *instance.Allocation, name string) (latest instanc
 	return latest, known
 }
 
-// awaitResume waits for the end of the pause that the view has seen, if any.
+// awaitResume waits for the end of the hold that the view has seen, if any.
 func (v view) awaitResume(ctx context.Context) {
-	if v.pause != nil {
-		signal.Wait(ctx, v.pause.resumed, time.Now().Add(v.pause.Limit+driverRetryDelay))
+	if v.hold != nil {
+		v.hold.Wait(ctx)
 	}
 }

@@ -28,7 +28,9 @@ func (f fullDisk) Save(b *stateChanges) error {
 func TestFullDisk(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var full atomic.Bool
-		w.alter = func(c *Client) { c.save.st = fullDisk{c.save.st, &full} }
+		w.alter = func(c *Client) {
+			c.save.wrapStore(func(st store) store { return fullDisk{st, &full} })
+		}
 		w.up()
 		first := w.s.place(w.c.NodeID(), job(nil), 0)
 		w.after(time.Second)

@@ -86,7 +86,7 @@ func (s *servers) placeWith(node string, job *api.Job, slot uint32, devices []ap
 // placeAs assigns an instance with the given fields.
 func (s *servers) placeAs(node string, job *api.Job, a api.Assignment) api.ID {
 	s.change(func(index uint64) {
-		s.jobs[specKey{job.Name, job.Version}] = job
+		s.jobs[specKey{Job: job.Name, Version: job.Version}] = job
 		a.ID, a.Job, a.Version, a.Task = api.MakeID(s.epoch, uint32(index)), job.Name, job.Version, job.Tasks[0].Name
 		s.rows[a.ID] = &row{node: node, index: index, Assignment: a}
 	})
@@ -335,7 +335,7 @@ func (s *servers) news(r *rpc.PollRequest) *rpc.PollAnswer {
 		x.Phase = w.status.Phase
 		x.Seq = w.status.Seq
 		a.Assignments = append(a.Assignments, x)
-		key := specKey{w.Job, w.Version}
+		key := specKey{Job: w.Job, Version: w.Version}
 		if x.Desired == api.DesiredRun && !sent[key] {
 			sent[key] = true
 			body, _ := json.Marshal(s.jobs[key])

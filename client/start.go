@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"cube/api"
 	"cube/client/driver"
@@ -19,16 +20,16 @@ func (c *Client) prepareStart(ctx context.Context, r *startRequest) (*driver.Con
 	if err := c.checkEdgePorts(t, r.instance.Ports); err != nil {
 		return nil, err
 	}
-	if err := c.checkDiskShare(r.spec.job.Namespace()); err != nil {
+	if err := c.disks.checkDiskShare(r.job.Namespace()); err != nil {
 		return nil, err
 	}
-	if err := c.createVolumes(r.spec.job, t, r.main); err != nil {
+	if err := c.storage.createVolumes(r.job, t, r.main); err != nil {
 		return nil, err
 	}
-	if err := c.checkVolumeData(r, t); err != nil {
+	if err := c.storage.checkVolumeData(r, t); err != nil {
 		return nil, err
 	}
-	dir, err := c.prepareDir(r, t)
+	dir, err := r.prepareDir(c.dir, t)
 	if err != nil {
 		return nil, err
 	}
@@ -36,21 +37,29 @@ func (c *Client) prepareStart(ctx context.Context, r *startRequest) (*driver.Con
 		return nil, err
 	}
 	if r.inputs == nil {
-		return c.configureStart(r, t, placement{node: c.describe(), owner: c.owner(), id: r.id, dir: dir})
+		return c.configureStart(r, t, placement{node: c.node.describe(), owner: c.drivers.owner(), id: r.id, dir: dir})
 	}
-	cfg, files, err := c.configureWithInputs(ctx, r, t, dir)
-	if err != nil {
-		return nil, err
+	return r.inputs.Prepare(ctx, r, t, dir, func(p placement) (*driver.Config, error) {
+		return c.configureStart(r, t, p)
+	})
+}
+
+// startInstance calls the driver, and once more if it could make room on a full disk.
+func (c *Client) startInstance(ctx context.Context, r *startRequest, cfg *driver.Config,
+) (driver.Handle, time.Time, error) {
+	h, at, err := c.network.startInstance(ctx, r.driver, cfg, r.progress)
+	if err != nil && !c.cfg.KeepImages && c.images.makeRoomAfter(ctx, r.driver, err) {
+		return c.network.startInstance(ctx, r.driver, cfg, r.progress)
 	}
-	return cfg, files.writeForStart()
+	return h, at, err
 }
 
 // configureStart returns the driver configuration for the main instance or hook.
 func (c *Client) configureStart(r *startRequest, t *api.Task, p placement) (cfg *driver.Config, err error) {
 	if hook := t.Part(r.instance.Part); hook != nil {
-		cfg, err = configureHook(r.spec.job, r.main, r.instance, t, hook, p)
+		cfg, err = configureHook(r.job, r.main, r.instance, t, hook, p)
 	} else {
-		cfg, err = configure(r.spec.job, r.main, t, p)
+		cfg, err = configure(r.job, r.main, t, p)
 	}
 	if err == nil {
 		err = c.enforceAccess(r.driver.Name(), cfg)
@@ -66,7 +75,7 @@ func (c *Client) configureStart(r *startRequest, t *api.Task, p placement) (cfg 
 	}
 	cfg.Volumes = append(cfg.Volumes, c.artifactMounts(cfg.Job, t)...)
 	cfg.Previous = r.predecessors
-	configureOneOff(cfg, r.spec.job, r.console)
+	configureOneOff(cfg, r.job, r.console)
 	cfg.ImageSource = imageSource{c, r.main.ID, r.progress}
 	return cfg, nil
 }
@@ -76,7 +85,7 @@ func (c *Client) configureStart(r *startRequest, t *api.Task, p placement) (cfg 
 // since, and image names can contain variables.
 func (c *Client) enforceAccess(driverName string, cfg *driver.Config) error {
 	namespace := api.NamespaceOf(cfg.Job)
-	cfg.Access = c.nodeSettings().Access
+	cfg.Access = c.node.nodeSettings().Access
 	if !cfg.Access.AllowsDriver(namespace, driverName) {
 		return fmt.Errorf("namespace %s may not use driver %s on node %s", namespace, driverName, c.cfg.Name)
 	}
@@ -105,7 +114,7 @@ func (c *Client) enforceAccess(driverName string, cfg *driver.Config) error {
 // this, for example while the edge restarts, and its NAT rules would then divert the edge's traffic to the container.
 func (c *Client) checkEdgePorts(t *api.Task, ports []api.PortBinding) error {
 	for _, p := range ports {
-		address := c.describe().PortAddress()
+		address := c.node.describe().PortAddress()
 		if slices.Contains(t.PublicPorts(), p.Label) ||
 			api.TraitsOf(t.Driver).HostNetwork() && address != c.cfg.Address {
 			address = ""

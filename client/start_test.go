@@ -12,8 +12,9 @@ import (
 func TestAttackForbiddenAssignment(t *testing.T) {
 	node := &api.Node{Volumes: []api.NodeVolume{{Name: "db"}}}
 	task := &api.Task{Volumes: []api.VolumeRequest{{Source: "db"}}}
+	c := &Client{node: newFingerprint(fingerprintConfig{})}
 	for job, allowed := range map[string]bool{"web": true, "shop:web": false} {
-		if err := new(Client).enforceAccess("raw_exec", &driver.Config{Job: job}); (err == nil) != allowed {
+		if err := c.enforceAccess("raw_exec", &driver.Config{Job: job}); (err == nil) != allowed {
 			t.Errorf("raw_exec for %s: %v", job, err)
 		}
 		a := &instance.State{}

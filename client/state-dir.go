@@ -51,6 +51,9 @@ func openDataDir(path string) (*dataDir, error) {
 	return &dataDir{path: path, lock: lock}, nil
 }
 
+// location returns the directory's path.
+func (d *dataDir) location() string { return d.path }
+
 // close releases the lock.
 func (d *dataDir) close() error { return d.lock.Close() }
 

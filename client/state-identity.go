@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"cube/api"
 	"cube/client/driver"
@@ -36,6 +35,7 @@ func (d *dataDir) nodeID() (string, error) {
 
 func (d *dataDir) setNodeID(id string) error { return d.writeFile("node-id", id+"\n") }
 
+// newNodeID returns a random node ID.
 func newNodeID() string {
 	var b [16]byte
 	_, _ = rand.Read(b[:]) // crypto/rand.Read never fails
@@ -58,14 +58,9 @@ func resolveNodeID(dir *dataDir, fromFile, fromState string) (string, error) {
 	return fromFile, nil
 }
 
-const (
-	previousFile = "previous"
-	// previousKillTimeout is the kill timeout for instances that were started under a previous node identity. It is
-	// generous because their configured timeouts are no longer known.
-	previousKillTimeout = 30 * time.Second
-)
+const previousFile = "previous"
 
-// previousIdentity is a node identity that was replaced using Config.NewIdentity. Instances started under that identity
+// previousIdentity is a node identity that was replaced using Options.NewIdentity. Instances started under that identity
 // are no longer managed by any server, but they still use ports and write to volumes. The client removes these
 // instances after joining a cluster and before their driver starts any new instances. The identity is kept on disk
 // until all of its instances are gone.
@@ -88,32 +83,41 @@ func (d *dataDir) replaceIdentity() (string, error) {
 	return id, d.setNodeID(id)
 }
 
+// lastIdentity reads the identity in a data directory's state.db. Its ClusterID is empty if the node has never joined.
+// The caller must hold the directory's lock.
+func lastIdentity(path string) (previousIdentity, error) {
+	d := &dataDir{path: path}
+	st, saved, err := openStore(d.statePath())
+	if err != nil {
+		return previousIdentity{}, err
+	}
+	return previousIdentity{
+		Owner:  driver.Owner{ClusterID: saved.Cluster.Cluster, NodeID: saved.Node},
+		Copied: saved.Cluster.DataDir != d.realPath(),
+	}, st.Close()
+}
+
 // recordIdentity adds the identity stored in state.db to the list of previous identities.
 func (d *dataDir) recordIdentity() error {
-	st, saved, err := openStore(d.statePath())
+	last, err := lastIdentity(d.path)
 	if errors.Is(err, errCorrupt) {
 		return nil // The old cluster ID can't be read, so there is nothing to record.
 	}
-	if err != nil {
-		return err
-	}
-	if err := st.Close(); err != nil || saved.Cluster.Cluster == "" {
+	if err != nil || last.ClusterID == "" {
 		return err
 	}
 	all, err := d.previousIdentities()
 	if err != nil {
 		return err
 	}
-	b, err := encode(append(all, previousIdentity{
-		Owner:  driver.Owner{ClusterID: saved.Cluster.Cluster, NodeID: saved.Node},
-		Copied: saved.Cluster.DataDir != d.realPath(),
-	}))
+	b, err := encode(append(all, last))
 	if err != nil {
 		return err
 	}
 	return d.writeFile(previousFile, string(b))
 }
 
+// previousIdentities returns the identities that may still have instances.
 func (d *dataDir) previousIdentities() (all []previousIdentity, err error) {
 	name := filepath.Join(d.path, previousFile)
 	b, err := os.ReadFile(name)
@@ -129,6 +133,7 @@ func (d *dataDir) previousIdentities() (all []previousIdentity, err error) {
 	return all, nil
 }
 
+// forgetPreviousIdentities deletes that list, once the instances are gone.
 func (d *dataDir) forgetPreviousIdentities() error {
 	return os.RemoveAll(filepath.Join(d.path, previousFile))
 }

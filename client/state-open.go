@@ -3,26 +3,60 @@ package client
 import (
 	"errors"
 	"syscall"
+
+	"github.com/hashicorp/go-hclog"
 )
 
-// openState determines the node's ID, loads state.db and creates the saver. If state.db is corrupt, it is moved aside
+// stateOptions says how to open a data directory.
+type stateOptions struct {
+	NewIdentity bool // give the node a new ID; see previousIdentity
+	Dev         bool // don't wait for the disk
+	Log         hclog.Logger
+}
+
+// openedState is a locked data directory and its contents.
+type openedState struct {
+	dir      *dataDir
+	nodeID   string
+	previous []previousIdentity
+	saved    *savedState
+	saver    *saver
+
+	options stateOptions
+}
+
+// openState locks and loads a data directory. The caller must run the saver, and close the directory after that.
+func openState(path string, options stateOptions) (openedState, error) {
+	dir, err := openDataDir(path)
+	if err != nil {
+		return openedState{}, err
+	}
+	o := openedState{dir: dir, options: options}
+	if err := o.load(dir); err != nil {
+		_ = dir.close()
+		return openedState{}, err
+	}
+	return o, nil
+}
+
+// load determines the node's ID, loads state.db and creates the saver. If state.db is corrupt, it is moved aside
 // and replaced with a new file, and instances are recovered from their container labels. A full disk does not prevent
 // the client from starting.
-func (c *Client) openState(dir *dataDir) error {
+func (o *openedState) load(dir *dataDir) error {
 	identity := dir.nodeID
-	if c.cfg.NewIdentity {
+	if o.options.NewIdentity {
 		identity = dir.replaceIdentity
 	}
 	id, err := identity()
 	if err != nil {
 		return err
 	}
-	if c.previous, err = dir.previousIdentities(); err != nil {
+	if o.previous, err = dir.previousIdentities(); err != nil {
 		return err
 	}
 	st, saved, err := openStore(dir.statePath())
 	if errors.Is(err, errCorrupt) {
-		c.log.Error("state.db is corrupt and was renamed to state.db.damaged; rebuilding client state", "error", err)
+		o.options.Log.Error("state.db is corrupt and was renamed to state.db.damaged; rebuilding client state", "error", err)
 		if err := dir.setStateAside("damaged"); err != nil {
 			return err
 		}
@@ -40,16 +74,17 @@ func (c *Client) openState(dir *dataDir) error {
 		}
 		return err
 	}
-	c.id, c.saved = id, saved
-	c.save = newSaver(c.log, func(damaged bool) (store, error) { return c.createStore(dir, damaged) })
+	o.nodeID, o.saved = id, saved
+	options := o.options // The saver must not keep the loaded state in memory.
+	o.saver = newSaver(options.Log, func(damaged bool) (store, error) { return options.createStore(dir, id, damaged) })
 	if st != nil {
-		c.save.st = c.ownStore(st)
+		o.saver.st = options.ownStore(st, id)
 	}
 	return nil
 }
 
 // createStore opens state.db while the client is running. If the current file is corrupt, it is renamed first.
-func (c *Client) createStore(dir *dataDir, damaged bool) (store, error) {
+func (o stateOptions) createStore(dir *dataDir, nodeID string, damaged bool) (store, error) {
 	if damaged {
 		if err := dir.setStateAside("damaged"); err != nil {
 			return nil, err
@@ -59,15 +94,16 @@ func (c *Client) createStore(dir *dataDir, damaged bool) (store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.ownStore(st), nil
+	return o.ownStore(st, nodeID), nil
 }
 
-func (c *Client) ownStore(st *boltStore) *boltStore {
-	st.node = c.id
-	st.db.NoSync = c.cfg.Dev // In dev mode, the state doesn't need to survive a crash.
+func (o stateOptions) ownStore(st *boltStore, nodeID string) *boltStore {
+	st.node = nodeID
+	st.db.NoSync = o.Dev // In dev mode, the state doesn't need to survive a crash.
 	return st
 }
 
+// isDiskFull reports whether err means that there is no space left.
 func isDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }

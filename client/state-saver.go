@@ -37,6 +37,9 @@ func newSaver(log hclog.Logger, create func(damaged bool) (store, error)) *saver
 	return &saver{log: log, create: create, wake: make(chan struct{}, 1)}
 }
 
+// wrapStore lets tests inject faults. Call it before Run.
+func (s *saver) wrapStore(wrap func(store) store) { s.st = wrap(s.st) }
+
 // put queues changes for the next write. It does not block.
 func (s *saver) put(changes *stateChanges) {
 	if changes.empty() {
@@ -58,8 +61,10 @@ const (
 	saveMaxRetryDelay = 30 * time.Second
 )
 
-// run writes changes until ctx is done. It then writes the remaining changes and closes the store.
-func (s *saver) run(ctx context.Context) error {
+// run writes changes until ctx is done. It then writes the remaining changes and closes the store. After it has
+// replaced a corrupt store, it calls rewrite, which must have the whole state put again.
+func (s *saver) run(ctx context.Context, rewrite func()) error {
+	s.rewrite = rewrite
 	failures := 0
 	for {
 		wake, retry := s.wake, (<-chan time.Time)(nil)
@@ -146,6 +151,7 @@ func (s *saver) lastError() error {
 // stallTimeout tells a stalled disk from one that is busy unpacking images.
 const stallTimeout = 20 * time.Second
 
+// errDiskStalled describes the condition that Stalled reports.
 var errDiskStalled = errors.New("the disk with the agent's data directory is not responding")
 
 // stalled reports whether the current write has taken longer than stallTimeout.
@@ -165,7 +171,7 @@ type clusterState struct {
 	// DataDir is the data directory's path as of the last registration. It is used to detect that the directory has
 	// been copied.
 	DataDir string
-	// DisconnectedSince is zero while the node is connected; see disconnect.go.
+	// DisconnectedSince is zero while the node is connected.
 	DisconnectedSince time.Time `json:",omitzero"`
 }
 
@@ -184,10 +190,12 @@ type stateChanges struct {
 	Specs       map[specKey][]byte
 }
 
+// empty reports whether there is nothing to write.
 func (s *stateChanges) empty() bool {
 	return s.Cluster == nil && len(s.Allocations) == 0 && len(s.Specs) == 0
 }
 
+// setAllocation stores an encoded instance.State.
 func (s *stateChanges) setAllocation(id api.ID, v []byte) {
 	if s.Allocations == nil {
 		s.Allocations = map[api.ID][]byte{}
@@ -195,6 +203,7 @@ func (s *stateChanges) setAllocation(id api.ID, v []byte) {
 	s.Allocations[id] = v
 }
 
+// setSpec stores an encoded job version.
 func (s *stateChanges) setSpec(key specKey, v []byte) {
 	if s.Specs == nil {
 		s.Specs = map[specKey][]byte{}
@@ -213,4 +222,10 @@ func (s *stateChanges) merge(newer *stateChanges) {
 	for key, v := range newer.Specs {
 		s.setSpec(key, v)
 	}
+}
+
+// specKey identifies a job version.
+type specKey struct {
+	Job     string
+	Version uint64
 }

@@ -1,10 +1,32 @@
 package client
 
 import (
+	"errors"
+	"path/filepath"
 	"strconv"
+	"testing"
 
 	"go.etcd.io/bbolt"
+
+	"cube/api"
 )
+
+func TestNewerFormatIsRefused(t *testing.T) {
+	path := t.TempDir()
+	st, _, err := openStore(filepath.Join(path, "state.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(st.Save(&stateChanges{}), setFormat(st, stateFormat+1)); err != nil {
+		t.Fatal(err)
+	}
+	if err := st.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := openState(path, stateOptions{}); !errors.As(err, new(*api.Error)) || api.CodeOf(err) != api.CodeIncompatible {
+		t.Errorf("a state.db of a newer format gives %v", err)
+	}
+}
 
 func setFormat(s *boltStore, n int) error {
 	return s.update(func(tx *bbolt.Tx) error {

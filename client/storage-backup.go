@@ -16,47 +16,47 @@ import (
 )
 
 // BackUpVolume implements rpc.Worker.
-func (c *Client) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repository http.Handler,
+func (s *storageService) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repository http.Handler,
 	progress func(api.VolumeBackupProgress)) (*rpc.BackupResult, error) {
-	c.streams.transfers.Add(1)
-	defer c.streams.transfers.Add(-1)
+	s.transfers.Add(1)
+	defer s.transfers.Add(-1)
 	// Two backups of a volume would take each other for writers. The leader limits the total.
-	if err := c.streams.backups.Wait(ctx, o.Volume, share.Each(1)); err != nil {
+	if err := s.backups.Wait(ctx, o.Volume, share.Each(1)); err != nil {
 		return nil, err
 	}
-	defer c.streams.backups.Release(o.Volume, 1)
-	c.registerVolumes() // Check the path again before reading from it.
-	v := c.describe().Volume(o.Volume)
+	defer s.backups.Release(o.Volume, 1)
+	s.registerVolumes() // Check the path again before reading from it.
+	v := s.cfg.Node.describe().Volume(o.Volume)
 	if v == nil || v.System || !v.Shared && v.ID != o.Copy {
 		return nil, api.Errorf(api.CodeNotFound,
-			"volume %.80s is not available on node %s: see 'cube node status %[2]s'", o.Volume, c.cfg.Name)
+			"volume %.80s is not available on node %s: see 'cube node status %[2]s'", o.Volume, s.cfg.NodeName)
 	}
-	if err := c.cfg.Volumes.ExpectMounted(*v); err != nil {
+	if err := s.cfg.Volumes.ExpectMounted(*v); err != nil {
 		return nil, err
 	}
-	b := volume.Backup{Order: o, Repository: c.repository(repository, o.Password),
-		Progress: progress, Spool: c.cfg.Volumes.SpoolPath(o.Volume)}
+	b := volume.Backup{Order: o, Repository: s.repository(repository, o.Password),
+		Progress: progress, Spool: s.cfg.Volumes.SpoolPath(o.Volume)}
 	if len(o.Policy.Command) > 0 {
-		return c.backUpDump(ctx, b)
+		return s.backUpDump(ctx, b)
 	}
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	return b.Files(ctx, v.Path, func() (func() error, error) {
-		return c.pauseWriters(ctx, abort, o.Volume, o.Policy.MaxPause)
+		return s.cfg.HoldWriters(ctx, abort, o.Volume, o.Policy.MaxPause)
 	})
 }
 
-func (c *Client) repository(h http.Handler, password string) restic.Repository {
-	return restic.Repository{Handler: h, Password: password, Twin: c.cfg.Restic}
+func (s *storageService) repository(h http.Handler, password string) restic.Repository {
+	return restic.Repository{Handler: h, Password: password, Twin: s.cfg.Restic}
 }
 
-func (c *Client) backUpDump(ctx context.Context, b volume.Backup) (*rpc.BackupResult, error) {
+func (s *storageService) backUpDump(ctx context.Context, b volume.Backup) (*rpc.BackupResult, error) {
 	id := b.Order.Allocation
 	redact := func(text string) string { return text }
-	err := c.runner.postAndWait(ctx, func() {
-		if a := c.runner.allocs[id]; a != nil {
-			if t := c.runner.spec(a).task(a.Task()); t == nil || t.Confidential() {
-				redact = c.runner.inputs[id].redactOutput
+	err := s.cfg.Runner.postAndWait(ctx, func(r *runner) {
+		if a := r.allocation(id); a != nil {
+			if t := r.task(a); t == nil || t.Confidential() {
+				redact = s.cfg.Redactor(r, id)
 			}
 		}
 	})
@@ -64,7 +64,7 @@ func (c *Client) backUpDump(ctx context.Context, b volume.Backup) (*rpc.BackupRe
 		return nil, err
 	}
 	return b.Dump(ctx, redact, func(ctx context.Context, stdout, stderr io.Writer) (int, error) {
-		v, err := c.runner.view(ctx, id, "")
+		v, err := s.cfg.Runner.view(ctx, id, "")
 		if err != nil || v.driver == nil || v.instance == (driver.Handle{}) {
 			return -1, cmp.Or(err, errors.New("the instance is not running"))
 		}
@@ -75,21 +75,21 @@ func (c *Client) backUpDump(ctx context.Context, b volume.Backup) (*rpc.BackupRe
 }
 
 // RestoreVolume implements rpc.Worker.
-func (c *Client) RestoreVolume(ctx context.Context, o rpc.RestoreOrder, repository http.Handler) error {
+func (s *storageService) RestoreVolume(ctx context.Context, o rpc.RestoreOrder, repository http.Handler) error {
 	query := o.Change
 	query.Step = api.VolumeProgress
-	done, err := c.Volume(ctx, query)
-	if err = cmp.Or(err, c.checkNameUnmounted(ctx, query.Name)); err != nil {
+	done, err := s.Volume(ctx, query)
+	if err = cmp.Or(err, s.checkNameUnmounted(ctx, query.Name)); err != nil {
 		return err
 	}
 	if done.NeedsStop {
-		return api.Errorf(api.CodeBusy, "volume %s is still in use on node %s", query.Name, c.cfg.Name)
+		return api.Errorf(api.CodeBusy, "volume %s is still in use on node %s", query.Name, s.cfg.NodeName)
 	}
-	c.streams.transfers.Add(1)
-	defer c.streams.transfers.Add(-1)
-	defer c.registerVolumes()
-	return c.cfg.Volumes.Restore(o, func(dir string, progress func(int64)) error {
-		err := c.repository(repository, o.Password).Restore(ctx, o.Snapshot, dir, progress)
+	s.transfers.Add(1)
+	defer s.transfers.Add(-1)
+	defer s.registerVolumes()
+	return s.cfg.Volumes.Restore(o, func(dir string, progress func(int64)) error {
+		err := s.repository(repository, o.Password).Restore(ctx, o.Snapshot, dir, progress)
 		if ctx.Err() != nil {
 			return io.ErrUnexpectedEOF
 		}

@@ -13,8 +13,8 @@ import (
 
 // EphemeralDisk streams the sticky data left by a terminal allocation on this node. The "taken" flag means that another
 // node already has a copy, in which case the data is deleted instead. See rpc.Worker.
-func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken bool) (io.ReadCloser, error) {
-	data, id, err := c.runner.endedData(ctx, allocation, taken)
+func (s *storageService) EphemeralDisk(ctx context.Context, allocation api.ID, taken bool) (io.ReadCloser, error) {
+	data, id, err := s.cfg.Runner.endedData(ctx, allocation, taken)
 	if err != nil {
 		return nil, err
 	}
@@ -25,18 +25,18 @@ func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken boo
 		return nil, nil
 	}
 	if _, err := os.Stat(data); err != nil {
-		return nil, api.Errorf(api.CodeNotFound, "node %s no longer has data for allocation %s", c.cfg.Name, id)
+		return nil, api.Errorf(api.CodeNotFound, "node %s no longer has data for allocation %s", s.cfg.NodeName, id)
 	}
-	namespace := c.holderOf(ctx, allocation)
-	if !c.streams.sends.Take(namespace, 1, share.Soft(maxTransfers)) {
-		return nil, api.Errorf(api.CodeBusy, "node %s is already sending data for %d allocations", c.cfg.Name,
+	namespace := s.cfg.Runner.holderOf(ctx, allocation)
+	if !s.sends.Take(namespace, 1, share.Soft(maxTransfers)) {
+		return nil, api.Errorf(api.CodeBusy, "node %s is already sending data for %d allocations", s.cfg.NodeName,
 			maxTransfers)
 	}
-	c.streams.transfers.Add(1)
+	s.transfers.Add(1)
 	in, out := io.Pipe()
-	c.streams.running.Go(func() {
-		defer c.streams.sends.Release(namespace, 1)
-		defer c.streams.transfers.Add(-1)
+	s.running.Go(func() {
+		defer s.sends.Release(namespace, 1)
+		defer s.transfers.Add(-1)
 		out.CloseWithError(migrate.Pack(ctx, out, data)) // never fails
 	})
 	return in, nil

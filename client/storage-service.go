@@ -3,19 +3,68 @@ package client
 import (
 	"context"
 	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
+	"cube/internal/lib/share"
 )
+
+// storageConfig holds what a Service needs.
+type storageConfig struct {
+	Runner    *runnerHandle
+	Node      *fingerprinter
+	NodeName  string
+	Log       hclog.Logger
+	Volumes   Volumes   // optional
+	HostPaths HostPaths // optional
+	Restic    restic.Twin
+
+	// Register sends the node's description to the servers if it has changed.
+	Register func(*api.Node)
+	// HoldWriters keeps a volume's writers still until resume, for at most limit. If it can't go on, it calls abort.
+	HoldWriters func(ctx context.Context, abort context.CancelCauseFunc, volume string,
+		limit time.Duration) (resume func() error, err error)
+	// Redactor returns a function that removes an allocation's secrets from its output.
+	Redactor func(*runner, api.ID) func(string) string
+}
+
+// storageService carries out the servers' orders for volumes and sticky disks. It is safe for concurrent use.
+type storageService struct {
+	cfg       storageConfig
+	sends     share.Pool     // outgoing transfers, by namespace
+	backups   share.Pool     // by volume
+	transfers atomic.Int32   // data transfers in either direction
+	running   sync.WaitGroup // tracks the goroutines of outgoing transfers
+}
+
+// newStorage returns a Service.
+func newStorage(cfg storageConfig) *storageService {
+	return &storageService{cfg: cfg}
+}
+
+// Feature watches what a stopping instance does to its volumes.
+func (s *storageService) Feature() *feature {
+	return &feature{Stopping: s.watchStop}
+}
+
+// active reports whether any transfer is in progress.
+func (s *storageService) active() bool { return s.transfers.Load() > 0 }
+
+// wait blocks until all outgoing transfers have ended.
+func (s *storageService) wait() { s.running.Wait() }
 
 // Volumes manages the node's volumes; see package client/volume. Its methods must be safe for concurrent use.
 type Volumes interface {
+	volumeFinder
 	// CreateOnce creates a volume unless it exists.
 	CreateOnce(api.VolumeChange) error
-	// Missing returns the names of the configured volumes that Find did not return.
-	Missing(found []api.NodeVolume) []string
-	Find() ([]api.NodeVolume, error) // sorted by name
 	// Change executes one step of creating, moving or deleting a volume; see api.VolumeStep.
 	Change(api.VolumeChange) (*api.VolumeDone, error)
 	// Receive creates a volume with data from another node; see rpc.Worker.ReceiveVolume.
@@ -29,9 +78,6 @@ type Volumes interface {
 	CheckStart(name string, backedUp bool) error
 	WatchWriters(running []string)
 	WatchStop(written []api.NodeVolume, stop func())
-	Trash() []api.TrashedCopy
-	// TidyTrash deletes what has expired.
-	TidyTrash(context.Context) error
 	// SpoolPath returns the name of a temporary file for a volume's backup.
 	SpoolPath(volume string) string
 }

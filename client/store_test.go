@@ -3,7 +3,6 @@ package client
 import (
 	"bytes"
 	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -73,7 +72,9 @@ func TestDamagedStateIsRebuilt(t *testing.T) {
 func TestStateDamagedWhileRunning(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var once atomic.Bool
-		w.alter = func(c *Client) { c.save.st = damagedOnce{c.save.st, &once} }
+		w.alter = func(c *Client) {
+			c.save.wrapStore(func(st store) store { return damagedOnce{st, &once} })
+		}
 		w.up()
 		id := w.s.place(w.c.NodeID(), job(nil), 0)
 		w.after(time.Minute)
@@ -153,18 +154,4 @@ func TestInvalidDataDirectory(t *testing.T) {
 		t.Fatalf("with a new identity the node is %v (%v)", other, err)
 	}
 	end(other)
-
-	st, _, err := openStore(filepath.Join(path, "state.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := setFormat(st, stateFormat+1); err != nil {
-		t.Fatal(err)
-	}
-	if err := st.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := New(cfg()); !errors.As(err, new(*api.Error)) || api.CodeOf(err) != api.CodeIncompatible {
-		t.Errorf("a state.db of a newer format gives %v", err)
-	}
 }

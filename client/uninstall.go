@@ -14,23 +14,19 @@ var ErrCopied = errors.New("the data directory was copied or moved")
 // StopInstances gracefully stops and removes the instances that a client has left running, and their secret files.
 // Volumes stay. The caller must hold the directory's lock.
 func StopInstances(ctx context.Context, path string, newDrivers func(driver.Owner) ([]driver.Driver, error)) error {
-	dir := &dataDir{path: path}
-	st, saved, err := openStore(dir.statePath())
-	if err != nil {
+	last, err := lastIdentity(path)
+	if err != nil || last.ClusterID == "" {
 		return err
 	}
-	if err := st.Close(); err != nil || saved.Cluster.Cluster == "" {
-		return err
-	}
-	if saved.Cluster.DataDir != dir.realPath() {
+	if last.Copied {
 		return ErrCopied
 	}
-	drivers, err := newDrivers(driver.Owner{ClusterID: saved.Cluster.Cluster, NodeID: saved.Node})
+	drivers, err := newDrivers(last.Owner)
 	for _, d := range drivers {
 		found, listErr := d.List(ctx)
-		err = errors.Join(err, listErr, removeInstances(ctx, d, saved.Node, found), d.Close())
+		err = errors.Join(err, listErr, removeInstances(ctx, d, last.NodeID, found), d.Close())
 	}
-	files := memfile.New(saved.Node)
+	files := memfile.New(last.NodeID)
 	for _, id := range files.Allocations() {
 		err = errors.Join(err, files.Remove(id))
 	}

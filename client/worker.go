@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"io"
+	"net/http"
 
 	"cube/api"
 	"cube/internal/lib/rpc"
@@ -36,4 +38,60 @@ func (c *Client) RequestTotals(ctx context.Context, services []string) (map[stri
 		return nil, api.Errorf(api.CodeNotSupported, "this node has no edge process")
 	}
 	return c.cfg.EdgeProcess.RequestTotals(ctx, services)
+}
+
+// Exec implements rpc.Worker.
+func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest) (io.ReadWriteCloser, error) {
+	return c.consoles.Exec(ctx, allocation, r)
+}
+
+// Logs implements rpc.Worker.
+func (c *Client) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {
+	return c.logs.Logs(ctx, allocation, r)
+}
+
+// Usage implements rpc.Worker.
+func (c *Client) Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error) {
+	return c.metering.Usage(ctx, allocations)
+}
+
+// History implements rpc.Worker.
+func (c *Client) History(ctx context.Context, q rpc.HistoryQuery) (*rpc.History, error) {
+	return c.metering.History(ctx, q)
+}
+
+// ImageData implements rpc.Worker.
+func (c *Client) ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error) {
+	return c.imageVolumes.ImageData(ctx, allocations)
+}
+
+// Volume implements rpc.Worker.
+func (c *Client) Volume(ctx context.Context, change api.VolumeChange) (*api.VolumeDone, error) {
+	return c.storage.Volume(ctx, change)
+}
+
+// SendVolume implements rpc.Worker.
+func (c *Client) SendVolume(ctx context.Context, name string) (io.ReadCloser, error) {
+	return c.storage.SendVolume(ctx, name)
+}
+
+// ReceiveVolume implements rpc.Worker.
+func (c *Client) ReceiveVolume(ctx context.Context, change api.VolumeChange, data io.Reader) error {
+	return c.storage.ReceiveVolume(ctx, change, data)
+}
+
+// BackUpVolume implements rpc.Worker.
+func (c *Client) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repository http.Handler,
+	progress func(api.VolumeBackupProgress)) (*rpc.BackupResult, error) {
+	return c.storage.BackUpVolume(ctx, o, repository, progress)
+}
+
+// RestoreVolume implements rpc.Worker.
+func (c *Client) RestoreVolume(ctx context.Context, o rpc.RestoreOrder, repository http.Handler) error {
+	return c.storage.RestoreVolume(ctx, o, repository)
+}
+
+// EphemeralDisk implements rpc.Worker.
+func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken bool) (io.ReadCloser, error) {
+	return c.storage.EphemeralDisk(ctx, allocation, taken)
 }
