@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"cube/client"
 	"cube/client/driver"
+	"cube/client/pause"
 )
 
 // guardFlag makes the hidden supervise command guard a pause.
@@ -21,12 +21,12 @@ const guardFlag = "-guard-pause"
 // pauseGuard is a process that resumes paused instances if the agent dies or hangs.
 type pauseGuard struct {
 	DataDir string
-	client.Pause
+	pause.Writers
 }
 
 // start starts the process. See client.Config.GuardPause.
-func (g pauseGuard) start(p client.Pause) (dismiss func(), err error) {
-	g.Pause = p
+func (g pauseGuard) start(p pause.Writers) (dismiss func(), err error) {
+	g.Writers = p
 	cmd := exec.Command("/proc/self/exe", "supervise", guardFlag)
 	cmd.Args[0] = os.Args[0]
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

@@ -11,8 +11,8 @@ import (
 	"cube/agent/httpapi"
 	"cube/api"
 	"cube/api/rest"
-	"cube/client"
 	"cube/client/device"
+	"cube/client/fingerprint"
 	"cube/client/volume"
 )
 
@@ -92,6 +92,6 @@ func (a reloadTarget) ApplyNodeSettings(c *config.Config) {
 	volumes, _ := volume.Static(c.Client.Volumes)
 	a.devices.Store(&device.Finder{Root: "/", Static: devices})
 	a.volumes.SetStatic(volumes)
-	a.client.SetNodeSettings(client.NodeSettings{Meta: c.Client.Meta, Reserved: c.Client.Reserved,
+	a.client.SetNodeSettings(fingerprint.Settings{Meta: c.Client.Meta, Reserved: c.Client.Reserved,
 		Access: c.Client.Access})
 }

@@ -10,26 +10,29 @@ import (
 
 	"cube/api"
 	"cube/client/artifact"
+	"cube/client/diskpressure"
 	"cube/client/driver"
 	"cube/client/instance"
+	"cube/client/launch"
+	"cube/client/runner"
 	"cube/internal/lib/dirtree"
 )
 
 func (c *Client) openArtifacts() *artifact.Cache {
 	return artifact.Open(artifact.Config{
-		Dir:   filepath.Join(cmp.Or(c.dir.realPath(), c.dir.location()), "artifacts"),
+		Dir:   filepath.Join(cmp.Or(c.dir.RealPath(), c.dir.Path()), "artifacts"),
 		Links: c.allArtifactLinks,
 		Disk: func() (size, free int64, err error) {
-			d, err := diskSpaceOf(c.dir.location())
-			return d.size, d.free, err
+			d, err := diskpressure.SpaceOf(c.dir.Path())
+			return d.Size, d.Free, err
 		},
 	})
 }
 
 func (c *Client) allArtifactLinks() (links []string, err error) {
-	allocations, err := os.ReadDir(c.dir.allocation(""))
+	allocations, err := os.ReadDir(c.dir.Allocation(""))
 	for _, a := range allocations {
-		dir := artifactLinks(c.dir.allocation(a.Name()))
+		dir := launch.ArtifactLinks(c.dir.Allocation(a.Name()))
 		entries, err := os.ReadDir(dir)
 		if err != nil && a.IsDir() && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
@@ -42,15 +45,15 @@ func (c *Client) allArtifactLinks() (links []string, err error) {
 }
 
 // fetchArtifacts makes sure that the node has the task's artifacts, and keeps them until releaseArtifacts.
-func (c *Client) fetchArtifacts(ctx context.Context, r *startRequest, t *api.Task, dir string) error {
+func (c *Client) fetchArtifacts(ctx context.Context, r *launch.Request, t *api.Task, dir string) error {
 	if c.artifacts == nil {
 		return nil
 	}
 	for _, a := range t.Artifacts {
-		request := artifact.Request{Artifact: a, Job: r.main.Job, Version: r.main.Version,
-			Images: imageSource{c, r.main.ID, r.progress}, Progress: r.progress,
-			Network: func() (artifact.Dial, func(), error) { return c.network.borrowNetwork(ctx, r, t) }}
-		if err := c.artifacts.Link(ctx, request, artifactLinks(dir)); err != nil {
+		request := artifact.Request{Artifact: a, Job: r.Main.Job, Version: r.Main.Version,
+			Images: imageSource{c, r.Main.ID, r.Progress}, Progress: r.Progress,
+			Network: func() (artifact.Dial, func(), error) { return c.network.Borrow(ctx, r, t) }}
+		if err := c.artifacts.Link(ctx, request, launch.ArtifactLinks(dir)); err != nil {
 			return err
 		}
 	}
@@ -58,12 +61,12 @@ func (c *Client) fetchArtifacts(ctx context.Context, r *startRequest, t *api.Tas
 }
 
 // releaseArtifacts removes the links of an ended allocation, whose directory may be kept for months.
-func (c *Client) releaseArtifacts(r *runner, a *instance.Allocation) {
-	if t := r.task(a); c.dir == nil || t != nil && len(t.Artifacts) == 0 {
+func (c *Client) releaseArtifacts(r *runner.Loop, a *instance.Allocation) {
+	if t := r.Task(a); c.dir == nil || t != nil && len(t.Artifacts) == 0 {
 		return
 	}
-	links := artifactLinks(c.dir.allocation(r.formatID(a.ID())))
-	r.spawn(func(r *runnerHandle) { _ = dirtree.Remove(links) }) // Otherwise, they go with the directory.
+	links := launch.ArtifactLinks(c.dir.Allocation(r.FormatID(a.ID())))
+	r.Go(func(r *runner.Handle) { _ = dirtree.Remove(links) }) // Otherwise, they go with the directory.
 }
 
 // artifactMounts returns a mount for each artifact. Programs that run on the host use the links instead.

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/runner"
+	"cube/client/state"
 	"cube/internal/lib/rpc"
 )
 
@@ -91,10 +93,10 @@ func (s *session) applyPoll(resp *rpc.PollAnswer, from uint64) {
 	s.avoid = resp.Avoid
 	s.mu.Unlock()
 	if len(resp.Assignments) > 0 || len(resp.Specs) > 0 {
-		s.runner.post(func(r *runner) { r.applyAssignments(resp.Assignments, resp.Specs, resp.StickyDisks) })
+		s.runner.Post(func(r *runner.Loop) { r.ApplyAssignments(resp.Assignments, resp.Specs, resp.StickyDisks) })
 	}
 	if len(resp.Assignments) > 0 || len(resp.Servers) > 0 && !reflect.DeepEqual(resp.Servers, servers) {
-		s.updateClusterState(func(c *clusterState) {
+		s.updateClusterState(func(c *state.Cluster) {
 			c.Index = max(c.Index, resp.Index)
 			if len(resp.Servers) > 0 {
 				c.Servers = resp.Servers

@@ -7,6 +7,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/driver"
+	"cube/client/state"
 )
 
 func TestStartAndStop(t *testing.T) {
@@ -53,7 +54,7 @@ func TestUpdateInPlace(t *testing.T) {
 		before := w.only()
 		next := job(nil, func(j *api.Job) { j.Version, j.Tasks[0].Restart.Delay = 2, time.Minute })
 		w.s.change(func(index uint64) {
-			w.s.jobs[specKey{Job: next.Name, Version: 2}] = next
+			w.s.jobs[state.SpecKey{Job: next.Name, Version: 2}] = next
 			w.s.rows[id].Version, w.s.rows[id].index = 2, index
 		})
 		w.after(time.Second)

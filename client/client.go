@@ -15,8 +15,14 @@ import (
 	"cube/client/artifact"
 	"cube/client/check"
 	"cube/client/driver"
+	"cube/client/driverset"
+	"cube/client/fingerprint"
 	"cube/client/instance"
 	"cube/client/memfile"
+	"cube/client/metering"
+	"cube/client/outbox"
+	"cube/client/runner"
+	"cube/client/state"
 	"cube/internal/lib/rpc"
 )
 
@@ -28,19 +34,19 @@ type Client struct {
 	incarnation uint64        // random value that changes on every agent start
 	started     chan struct{} // see Client.Started
 
-	dir       *dataDir // nil if Config.Ephemeral is set, as are the next two
-	save      *saver
+	dir       *state.Dir // nil if Config.Ephemeral is set, as are the next two
+	save      *state.Saver
 	artifacts *artifact.Cache
 	// saved is the state loaded from disk at startup. Client.Run restores this state and then sets the field to nil.
-	saved *savedState
+	saved *state.Saved
 	files *memfile.Store
 	probe func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
 
-	drivers *driverSet
-	node    *fingerprinter
+	drivers *driverset.Set
+	node    *fingerprint.Node
 	link    *link
-	loop    *runnerOwner
-	runner  *runnerHandle
+	loop    *runner.Runner
+	runner  *runner.Handle
 	features
 }
 
@@ -55,7 +61,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	cfg.Tuning = cfg.Tuning.withDefaults()
 	if cfg.Machine == nil {
-		cfg.Machine = thisMachine()
+		cfg.Machine = fingerprint.ThisMachine()
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
@@ -64,39 +70,39 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{cfg: cfg, log: cfg.Logger, id: opened.nodeID, incarnation: rand.Uint64(), started: make(chan struct{}),
-		dir: opened.dir, save: opened.saver, saved: opened.saved, files: memfile.New(opened.nodeID),
+	c := &Client{cfg: cfg, log: cfg.Logger, id: opened.NodeID, incarnation: rand.Uint64(), started: make(chan struct{}),
+		dir: opened.Dir, save: opened.Saver, saved: opened.Saved, files: memfile.New(opened.NodeID),
 		probe: check.New().Probe}
 	if c.dir != nil {
 		c.artifacts = c.openArtifacts()
 	}
-	c.drivers = newDriverset(driversetConfig{Log: c.log, NewDrivers: cfg.NewDrivers, Previous: opened.previous,
+	c.drivers = driverset.New(driverset.Config{Log: c.log, NewDrivers: cfg.NewDrivers, Previous: opened.Previous,
 		Owner: driver.Owner{ClusterID: c.saved.Cluster.Cluster, NodeID: c.id}})
-	c.node = newFingerprint(fingerprintConfig{
+	c.node = fingerprint.New(fingerprint.Config{
 		Drivers: c.drivers, Log: c.log, Saver: c.save, Machine: cfg.Machine, DataDir: cfg.DataDir,
 		Devices: cfg.Devices, Volumes: cfg.Volumes, Restic: cfg.Restic, Interval: cfg.Tuning.Fingerprint,
-		Settings: NodeSettings{Meta: cfg.Meta, Reserved: cfg.Reserved, Access: cfg.Access},
+		Settings: fingerprint.Settings{Meta: cfg.Meta, Reserved: cfg.Reserved, Access: cfg.Access},
 		Complete: c.completeNode, Changed: c.nodeChanged,
 	})
-	out := newOutbox()
+	out := outbox.New()
 	c.link = newLink(c, out, c.save, c.saved.Cluster)
-	c.loop = newRunner(runnerConfig{
+	c.loop = runner.New(runner.Config{
 		NodeID: c.id, NodeName: cfg.Name, Node: c.node, Drivers: c.drivers, Outbox: out, Dir: c.dir, Saver: c.save,
 		Log: c.log, Dev: cfg.Dev, Starts: cfg.Tuning.Starts, OrphanAfter: cfg.Tuning.OrphanAfter,
 		DecodeJob: cfg.DecodeJob, Prepare: c.prepareStart, Start: c.startInstance, Probe: c.runCheck,
 		Fetch: c.link.fetch, Resync: c.link.resync,
 	})
-	c.runner = c.loop.getHandle()
+	c.runner = c.loop.Handle()
 	c.link.runner = c.runner
 	c.buildFeatures()
 	return c, nil
 }
 
-func open(cfg *Config) (openedState, error) {
+func open(cfg *Config) (state.Opened, error) {
 	if cfg.Ephemeral {
-		return openedState{nodeID: newNodeID(), saved: &savedState{}}, nil
+		return state.Opened{NodeID: state.NewNodeID(), Saved: &state.Saved{}}, nil
 	}
-	return openState(cfg.DataDir, stateOptions{NewIdentity: cfg.NewIdentity, Dev: cfg.Dev, Log: cfg.Logger})
+	return state.Open(cfg.DataDir, state.Options{NewIdentity: cfg.NewIdentity, Dev: cfg.Dev, Log: cfg.Logger})
 }
 
 // runCheck reads c.probe at each call, because tests replace it after New.
@@ -123,10 +129,10 @@ func (c *Client) completeNode(n *api.Node) {
 	}
 }
 
-// rewriteState repopulates state.db after it has been recreated.
+// RewriteState repopulates state.db after it has been recreated.
 func (c *Client) rewriteState() {
-	c.runner.post(func(r *runner) {
-		r.rewriteState()
+	c.runner.Post(func(r *runner.Loop) {
+		r.RewriteState()
 		c.link.rewrite()
 	})
 }
@@ -141,19 +147,19 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	defer func() {
 		stopRunner()
 		running.Wait()
-		c.consoles.wait()
-		c.storage.wait()
-		c.shipping.enable(false)
+		c.consoles.Wait()
+		c.storage.Wait()
+		c.shipping.Enable(false)
 		if c.cfg.Dev {
-			if err := removeImageVolumes(context.WithoutCancel(ctx), c.drivers.imageVolumes()); err != nil {
+			if err := driverset.RemoveImageVolumes(context.WithoutCancel(ctx), c.drivers.ImageVolumes()); err != nil {
 				c.log.Debug("failed to remove image volumes", "error", err) // the engine may not be running
 			}
 		}
-		err = errors.Join(err, c.drivers.closeDrivers())
+		err = errors.Join(err, c.drivers.Close())
 		stopSaver()
 		saving.Wait()
 		if c.dir != nil {
-			err = errors.Join(err, c.dir.close())
+			err = errors.Join(err, c.dir.Close())
 		}
 	}()
 	base := context.WithoutCancel(ctx)
@@ -161,32 +167,32 @@ func (c *Client) Run(ctx context.Context) (err error) {
 		saverCtx, cancel := context.WithCancel(base)
 		stopSaver = cancel
 		saving.Go(func() {
-			if err := c.save.run(saverCtx, c.rewriteState); err != nil {
+			if err := c.save.Run(saverCtx, c.rewriteState); err != nil {
 				c.log.Error("failed to save client state at shutdown", "error", err)
 			}
 		})
 	}
-	if err := c.node.fingerprintMachine(); err != nil {
+	if err := c.node.DetectMachine(); err != nil {
 		return err
 	}
 	c.applyNetwork()
-	if err := c.drivers.makeDrivers(); err != nil {
+	if err := c.drivers.Open(); err != nil {
 		return err
 	}
 	close(c.started)
-	c.node.detect(ctx)
+	c.node.Detect(ctx)
 	c.loop.Restore(c.saved)
 	c.saved = nil
-	c.shipping.enable(true)
+	c.shipping.Enable(true)
 	runnerCtx, cancel := context.WithCancel(base)
 	stopRunner = cancel
 	running.Go(func() { c.loop.Run(runnerCtx, c.runnerFeatures()...) })
-	if c.drivers.owner().ClusterID != "" { // a new node starts its drivers after its first registration
+	if c.drivers.Owner().ClusterID != "" { // a new node starts its drivers after its first registration
 		c.waitForDrivers(ctx, c.startDrivers())
 	}
-	c.network.syncPrograms(ctx)
+	c.network.SyncPrograms(ctx)
 	var watching sync.WaitGroup
-	watching.Go(func() { c.node.watchNode(ctx, c.upkeep, c.link.registerIfChanged) })
+	watching.Go(func() { c.node.Watch(ctx, c.upkeep, c.link.registerIfChanged) })
 	c.startFeatures(ctx, &watching)
 	c.link.run(ctx)
 	watching.Wait()
@@ -222,19 +228,19 @@ func (c *Client) HasContainers() bool {
 }
 
 // FingerprintSoon makes the client check the node's description, and register it if it has changed. It doesn't block.
-func (c *Client) FingerprintSoon() { c.node.refreshSoon() }
+func (c *Client) FingerprintSoon() { c.node.RefreshSoon() }
 
 // HasInstances is like HasContainers, but for all drivers that are installed.
 func (c *Client) HasInstances() bool {
 	if len(c.loop.Remaining()) > 0 {
 		return true
 	}
-	node := c.node.describe()
+	node := c.node.Describe()
 	return node == nil || node.Drivers[api.DefaultDriver].Detected && c.HasContainers()
 }
 
 // InstanceMetrics measures all instances that have not ended; see metering.Service.InstanceMetrics.
-func (c *Client) InstanceMetrics(ctx context.Context) ([]InstanceMetrics, error) {
+func (c *Client) InstanceMetrics(ctx context.Context) ([]metering.InstanceMetrics, error) {
 	return c.metering.InstanceMetrics(ctx)
 }
 

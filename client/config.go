@@ -8,7 +8,10 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/fingerprint"
 	"cube/client/logship"
+	"cube/client/pause"
+	"cube/client/storage"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
 )
@@ -45,9 +48,9 @@ type Config struct {
 	// Access specifies which namespaces may use raw_exec and the registry logins.
 	Access api.NodeAccess
 	// HostPaths checks the paths of configured volumes. If it is nil, paths are mounted unchanged.
-	HostPaths HostPaths
+	HostPaths storage.HostPaths
 
-	// NewIdentity gives the node a new ID and lets it join any cluster; see previousIdentity.
+	// NewIdentity gives the node a new ID and lets it join any cluster; see state.PreviousIdentity.
 	NewIdentity bool
 	// Dev makes the client stop and remove all instances when it shuts down. If Dev is false, instances keep running
 	// and are adopted the next time the client starts.
@@ -66,7 +69,7 @@ type Config struct {
 	NewDrivers func(driver.Owner) ([]driver.Driver, error)
 	// GuardPause, if set, starts something that outlives the agent, and resumes the instances if the agent dies or the
 	// limit passes before dismiss is called.
-	GuardPause func(Pause) (dismiss func(), err error)
+	GuardPause func(pause.Writers) (dismiss func(), err error)
 	Restic     restic.Twin // nil except in tests
 	// Connect opens a session with the server at addr. It must return when ctx is done.
 	Connect func(ctx context.Context, addr string, h Hello) (Conn, error)
@@ -97,7 +100,7 @@ type Config struct {
 	// MeasureHost is optional. It collects the host information returned by Client.Facts.
 	MeasureHost func(context.Context, api.HostQuery) api.HostFacts
 	// Machine reports the host's resources and load. The default implementation reads /proc.
-	Machine Machine
+	Machine fingerprint.Machine
 	Tuning  Tuning
 	Logger  hclog.Logger
 }
@@ -107,7 +110,7 @@ type Config struct {
 // a one-line error.
 type Finders struct {
 	Devices func() ([]api.DeviceGroup, error) // sorted by api.SortDevices
-	Volumes Volumes
+	Volumes storage.Volumes
 }
 
 // Edge is the node's routing table. The client only relays updates between the table and the servers.
@@ -198,7 +201,7 @@ const defaultOrphanAfter = 10 * time.Minute
 // registers again if anything has changed. Running instances are not stopped, but they are checked against the new
 // access lists the next time they start. SetNodeSettings is safe for concurrent use. The caller must not modify s
 // afterward.
-func (c *Client) SetNodeSettings(s NodeSettings) { c.node.setSettings(s) }
+func (c *Client) SetNodeSettings(s fingerprint.Settings) { c.node.SetSettings(s) }
 
 // EdgeProcess provides information about the node's edge process; see package client/edge. Its methods must be safe for
 // concurrent use.

@@ -1,6 +1,11 @@
 package client
 
-import "time"
+import (
+	"time"
+
+	"cube/client/runner"
+	"cube/client/state"
+)
 
 // A node counts as disconnected while it can't reach a server that has a leader. If a task sets stop_on_client_after,
 // its instances are stopped once the node has been disconnected for that long, because the servers may have replaced
@@ -26,8 +31,8 @@ func (l *link) disconnected(since time.Time) {
 	}
 	l.mu.Unlock()
 	if first {
-		l.updateClusterState(func(s *clusterState) { s.DisconnectedSince = since.Round(0) })
-		l.runner.post(func(r *runner) { r.disconnected(since) })
+		l.updateClusterState(func(s *state.Cluster) { s.DisconnectedSince = since.Round(0) })
+		l.runner.Post(func(r *runner.Loop) { r.Disconnected(since) })
 	}
 }
 
@@ -38,7 +43,7 @@ func (l *link) reconnected() {
 	l.disconnectedSince = time.Time{}
 	l.mu.Unlock()
 	if first {
-		l.updateClusterState(func(s *clusterState) { s.DisconnectedSince = time.Time{} })
-		l.runner.post((*runner).reconnected)
+		l.updateClusterState(func(s *state.Cluster) { s.DisconnectedSince = time.Time{} })
+		l.runner.Post((*runner.Loop).Reconnected)
 	}
 }

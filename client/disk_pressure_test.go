@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/client/diskpressure"
 	"cube/client/driver"
 )
 
@@ -39,9 +40,9 @@ func TestEviction(t *testing.T) {
 		layers[other] = 20 << 20
 		onePoll, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 		defer cancel()
-		almostFull := diskSpace{size: 1000 << 20, free: 80 << 20}
-		newDiskpressure(diskpressureConfig{Runner: w.c.runner, Node: w.c.node, Drivers: w.c.drivers, Dir: w.c.dir,
-			Log: w.c.log, SpaceOf: func(string) (diskSpace, error) { return almostFull, nil }}).watchDisks(onePoll)
+		almostFull := diskpressure.Space{Size: 1000 << 20, Free: 80 << 20}
+		diskpressure.New(diskpressure.Config{Runner: w.c.runner, Node: w.c.node, Drivers: w.c.drivers, Dir: w.c.dir,
+			Log: w.c.log, SpaceOf: func(string) (diskpressure.Space, error) { return almostFull, nil }}).Run(onePoll)
 		w.after(5 * time.Second)
 		w.wantCount(1)
 		w.wantPhase(other, 0, api.PhaseRunning)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"cube/client/runner"
 )
 
 // adoptTimeout limits how long the first registration waits for the drivers to list their instances. On timeout, the
@@ -13,12 +15,12 @@ const adoptTimeout = 5 * time.Second
 // joinCluster recreates the drivers after the first registration, once the cluster ID is known. The returned channel is
 // closed when every driver has tried to list its instances.
 func (c *Client) joinCluster(clusterID string) (<-chan struct{}, error) {
-	if err := c.drivers.closeDrivers(); err != nil {
+	if err := c.drivers.Close(); err != nil {
 		c.log.Warn("failed to close drivers after initial fingerprinting", "error", err)
 	}
-	c.drivers.setCluster(clusterID)
-	c.node.clusterChanged()
-	if err := c.drivers.makeDrivers(); err != nil {
+	c.drivers.SetCluster(clusterID)
+	c.node.ClusterChanged()
+	if err := c.drivers.Open(); err != nil {
 		return nil, err
 	}
 	return c.startDrivers(), nil
@@ -27,15 +29,15 @@ func (c *Client) joinCluster(clusterID string) (<-chan struct{}, error) {
 // startDrivers passes the drivers to the runner, which adopts their instances. The returned channel is closed when
 // every driver has tried once to list its instances.
 func (c *Client) startDrivers() <-chan struct{} {
-	list, _ := c.drivers.all()
-	cluster := c.drivers.owner().ClusterID
+	list, _ := c.drivers.All()
+	cluster := c.drivers.Owner().ClusterID
 	listed := make(chan struct{})
 	waiting := int64(len(list))
 	if waiting == 0 {
 		close(listed)
 	}
-	c.runner.post(func(r *runner) {
-		r.useDrivers(list, cluster, func() {
+	c.runner.Post(func(r *runner.Loop) {
+		r.UseDrivers(list, cluster, func() {
 			if atomic.AddInt64(&waiting, -1) == 0 {
 				close(listed)
 			}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/state"
 )
 
 func withoutRestarts(j *api.Job) {
@@ -54,13 +55,13 @@ func TestHungEngineFailsNoCommandCheck(t *testing.T) {
 
 // stalledDisk is a store whose writes wait until resume is closed.
 type stalledDisk struct {
-	store
+	state.Store
 	resume chan struct{}
 }
 
-func (d stalledDisk) Save(b *stateChanges) error {
+func (d stalledDisk) Save(b *state.Changes) error {
 	<-d.resume
-	return d.store.Save(b)
+	return d.Store.Save(b)
 }
 
 func TestStalledDiskIsAnOutage(t *testing.T) {
@@ -71,17 +72,17 @@ func TestStalledDiskIsAnOutage(t *testing.T) {
 		w.down()
 		resume := make(chan struct{})
 		w.alter = func(c *Client) {
-			c.save.wrapStore(func(st store) store { return stalledDisk{st, resume} })
+			c.save.WrapStore(func(st state.Store) state.Store { return stalledDisk{st, resume} })
 		}
 		w.up()
 		w.after(30 * time.Second)
-		if !w.c.node.describe().EngineDown() {
+		if !w.c.node.Describe().EngineDown() {
 			t.Error("the node doesn't report its stalled disk")
 		}
 		w.wantMessage(id, 0, api.PhaseRunning, "the node's disk is not responding")
 		close(resume)
 		w.after(3 * time.Second)
-		if w.c.node.describe().Unhealthy() {
+		if w.c.node.Describe().Unhealthy() {
 			t.Error("the node is still unhealthy")
 		}
 		w.wantMessage(id, 0, api.PhaseRunning, "")

@@ -19,7 +19,7 @@ func (c *Client) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFa
 	facts := &api.MachineFacts{Engine: c.engineFacts(ctx, r.Images[:min(len(r.Images), api.MaxImageChecks)])}
 	facts.ImageCopies = c.imageCopies(ctx, r.Unpinned[:min(len(r.Unpinned), api.MaxImageChecks)])
 	facts.SilentPeers = <-silent
-	facts.LogShipping = c.shipping.facts()
+	facts.LogShipping = c.shipping.Facts()
 	if c.cfg.MeasureHost == nil {
 		return facts, nil
 	}
@@ -27,7 +27,7 @@ func (c *Client) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFa
 	if facts.Engine != nil && facts.Engine.Dir != "" {
 		q.Dirs = append(q.Dirs, facts.Engine.Dir)
 	}
-	for _, v := range c.node.describe().Volumes {
+	for _, v := range c.node.Describe().Volumes {
 		if !v.ReadOnly && !v.System && !v.Shared { // A network file system can block forever.
 			q.Dirs = append(q.Dirs, v.Path)
 		}
@@ -42,12 +42,12 @@ func (c *Client) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFa
 // engineFacts inspects the container engine. It returns nil if there is no engine or the engine doesn't respond. The
 // driver's fingerprint reports the reason.
 func (c *Client) engineFacts(ctx context.Context, images []api.JobImage) *api.EngineFacts {
-	drivers, _ := c.drivers.all()
+	drivers, _ := c.drivers.All()
 	ctx, cancel := context.WithTimeout(ctx, engineFactsTimeout)
 	defer cancel()
 	for _, d := range drivers {
 		if inspector, ok := d.(driver.EngineInspector); ok {
-			facts, err := inspector.EngineFacts(ctx, c.node.nodeSettings().Access, images)
+			facts, err := inspector.EngineFacts(ctx, c.node.Settings().Access, images)
 			if err != nil {
 				c.log.Debug("failed to inspect the container engine", "error", err)
 			}
@@ -61,7 +61,7 @@ func (c *Client) engineFacts(ctx context.Context, images []api.JobImage) *api.En
 func (c *Client) imageCopies(ctx context.Context, images []api.JobImage) (all []api.ImageCopy) {
 	ctx, cancel := context.WithTimeout(ctx, engineFactsTimeout/2)
 	defer cancel()
-	if resolver := c.drivers.tagResolver(api.DefaultDriver); resolver != nil {
+	if resolver := c.drivers.TagResolver(api.DefaultDriver); resolver != nil {
 		for _, use := range images {
 			copies, _ := resolver.ImageCopies(ctx, use)
 			all = append(all, copies...)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/storage"
 )
 
 // The node reports changes to its devices. An instance starts as soon as its devices are available.
@@ -60,7 +61,7 @@ func TestDevicesChange(t *testing.T) {
 }
 
 type memVolumes struct {
-	Volumes
+	storage.Volumes
 
 	mu   sync.Mutex
 	list []api.NodeVolume

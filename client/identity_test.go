@@ -40,7 +40,7 @@ func TestNewIdentityRemovesOldInstances(t *testing.T) {
 		if left := w.engine.Instances(old); len(left) != 0 {
 			t.Errorf("old instances are left: %+v", left)
 		}
-		if left, err := w.c.dir.previousIdentities(); len(left) != 0 || err != nil {
+		if left, err := w.c.dir.PreviousIdentities(); len(left) != 0 || err != nil {
 			t.Errorf("previous identities are left: %v, %v", left, err)
 		}
 	})

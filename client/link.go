@@ -11,6 +11,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
+	"cube/client/outbox"
+	"cube/client/runner"
+	"cube/client/state"
 	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
 )
@@ -29,16 +32,16 @@ const (
 type link struct {
 	c      *Client
 	log    hclog.Logger
-	runner *runnerHandle
-	out    *outbox
-	save   *saver // nil if the client has no data directory
+	runner *runner.Handle
+	out    *outbox.Outbox
+	save   *state.Saver // nil if the client has no data directory
 
 	registerSoon chan struct{} // signals that the node needs to re-register
 
 	registering sync.Mutex // held while registering
 
 	mu             sync.Mutex // guards the fields below
-	cluster        clusterState
+	cluster        state.Cluster
 	pollIndex      uint64    // index for the next poll
 	pollNext       api.ID    // see rpc.PollAnswer.Next
 	registered     bool      // true if the node has registered since the agent started
@@ -55,7 +58,7 @@ type link struct {
 	loggedErrors      map[string]string // last error logged for each server, to suppress repeats
 }
 
-func newLink(c *Client, out *outbox, save *saver, cluster clusterState) *link {
+func newLink(c *Client, out *outbox.Outbox, save *state.Saver, cluster state.Cluster) *link {
 	return &link{c: c, log: c.log, out: out, save: save, cluster: cluster,
 		registerSoon: make(chan struct{}, 1), loggedErrors: map[string]string{}}
 }
@@ -104,7 +107,7 @@ func (l *link) serve(ctx context.Context, addr string) (time.Duration, error) {
 		ClusterID: l.clusterState().Cluster})
 	cancel()
 	if api.CodeOf(err) == api.CodeNodeRemoved {
-		l.runner.post((*runner).nodeRemoved)
+		l.runner.Post((*runner.Loop).NodeRemoved)
 	}
 	if err != nil {
 		return 0, err
@@ -171,27 +174,27 @@ func (l *link) registerAgain() {
 	}
 }
 
-func (l *link) clusterState() clusterState {
+func (l *link) clusterState() state.Cluster {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.cluster
 }
 
 // updateClusterState applies change to the client's cluster state and persists the result.
-func (l *link) updateClusterState(change func(*clusterState)) {
+func (l *link) updateClusterState(change func(*state.Cluster)) {
 	l.mu.Lock()
 	change(&l.cluster)
-	v, err := encode(l.cluster)
+	v, err := state.Encode(l.cluster)
 	l.mu.Unlock()
 	if err == nil && l.save != nil {
-		l.save.put(&stateChanges{Cluster: v})
+		l.save.Put(&state.Changes{Cluster: v})
 	}
 }
 
 // rewrite saves the cluster state again and refetches all job versions. It is used to recover from the loss of
 // state.db.
 func (l *link) rewrite() {
-	l.updateClusterState(func(*clusterState) {})
+	l.updateClusterState(func(*state.Cluster) {})
 	l.resync()
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/state"
 )
 
 func TestReconnect(t *testing.T) {
@@ -45,16 +46,16 @@ func TestKnownServersAreSaved(t *testing.T) {
 		w.after(time.Second)
 		w.down()
 		w.s.set(func() { w.s.enrolled = nil })
-		st, left, err := openStore(w.dir + "/client/state.db")
+		st, left, err := state.OpenStore(w.dir + "/client/state.db")
 		if err != nil {
 			t.Fatal(err)
 		}
 		left.Cluster.Servers = []string{"s9"}
-		v, err := encode(left.Cluster)
+		v, err := state.Encode(left.Cluster)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := st.Save(&stateChanges{Cluster: v}); err != nil {
+		if err := st.Save(&state.Changes{Cluster: v}); err != nil {
 			t.Fatal(err)
 		}
 		if err := st.Close(); err != nil {

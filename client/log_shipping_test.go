@@ -15,6 +15,7 @@ import (
 
 	"cube/api"
 	"cube/client/logship"
+	"cube/client/runner"
 )
 
 // logServer accepts requests for Loki's push API. Create it outside the test's bubble.
@@ -104,7 +105,7 @@ func TestShipLogsOfManyShortLaunches(t *testing.T) {
 		w.tune = func(c *Config) { c.Logs = server.target }
 		w.up()
 		want := map[string]string{}
-		for i := range uint32(3 * keepTotal) {
+		for i := range uint32(3 * runner.KeepTotal) {
 			want[fmt.Sprintf("shop:report[%d]", i)] = oneLine
 			w.s.place(w.c.NodeID(), job(map[string]any{"lines": 1, "run_for": "1ms"}, batchJob,
 				named(fmt.Sprint("shop:report-", i)), func(j *api.Job) { j.Parent = "shop:report" }), i)

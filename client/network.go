@@ -15,8 +15,8 @@ func (c *Client) applyNetwork() {
 	if c.cfg.SetNetwork != nil {
 		c.cfg.SetNetwork(cluster.Network)
 	}
-	if node := c.node.describe(); node != nil && node.Network != cluster.Network {
-		c.node.updateNode()
+	if node := c.node.Describe(); node != nil && node.Network != cluster.Network {
+		c.node.Update()
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/check"
+	"cube/client/probe"
+	"cube/client/state"
 	"cube/internal/lib/signal"
 )
 
@@ -168,8 +170,8 @@ func TestProbesAreLimited(t *testing.T) {
 		for _, id := range ids {
 			w.wantHealth(id, api.HealthHealthy)
 		}
-		if p.most != maxProbes {
-			t.Errorf("%d probes at once, want %d", p.most, maxProbes)
+		if p.most != probe.MaxProbes {
+			t.Errorf("%d probes at once, want %d", p.most, probe.MaxProbes)
 		}
 	})
 }
@@ -265,7 +267,7 @@ func TestNewChecksRestartNothing(t *testing.T) {
 		before := w.only()
 		w.s.change(func(index uint64) {
 			next := job(nil, func(j *api.Job) { j.Version = 2 })
-			w.s.jobs[specKey{"web", 2}] = next
+			w.s.jobs[state.SpecKey{"web", 2}] = next
 			w.s.rows[id].Version = 2
 			w.s.rows[id].index = index
 		})
@@ -286,13 +288,13 @@ func TestHungProbesDoNotBlockOtherNamespaces(t *testing.T) {
 	withProbes(t, func(t *testing.T, w *world, p *probeResults) {
 		p.takes = time.Hour
 		patient := checked(func(c *api.Check) { c.Interval, c.Timeout = time.Hour, time.Hour })
-		for n := range uint32(maxProbes + 10) {
+		for n := range uint32(probe.MaxProbes + 10) {
 			w.s.place(w.c.NodeID(), job(nil, named("blog:slow"), patient), n,
 				api.PortBinding{Label: "http", Host: 20000 + int(n), To: 80})
 		}
 		w.after(15 * time.Second)
-		if n := p.count(); n != maxProbes {
-			t.Fatalf("%d probes hang, want %d", n, maxProbes)
+		if n := p.count(); n != probe.MaxProbes {
+			t.Fatalf("%d probes hang, want %d", n, probe.MaxProbes)
 		}
 		p.mu.Lock()
 		p.takes = 0

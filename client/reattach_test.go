@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/runner"
 )
 
 func TestAgentRestartAdoptsInstances(t *testing.T) {
@@ -71,7 +72,7 @@ func TestStartsWaitForServers(t *testing.T) {
 		w.s.shut("s1")
 		w.s.shut("s2")
 		w.up()
-		w.after(serverWait - time.Second)
+		w.after(runner.ServerWait - time.Second)
 		if all, running := w.engine.Count(); all != 1 || running != 1 {
 			t.Errorf("%d instances, %d running; want the adopted one alone", all, running)
 		}

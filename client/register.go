@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/runner"
+	"cube/client/state"
 	"cube/internal/lib/rpc"
 )
 
@@ -20,7 +22,7 @@ func (s *session) registerWithRetry(ctx context.Context) error {
 			return nil
 		}
 		if api.CodeOf(err) == api.CodeConflict {
-			s.runner.post((*runner).registrationRefused)
+			s.runner.Post((*runner.Loop).RegistrationRefused)
 		}
 		if err := r.wait(ctx, s, err); err != nil {
 			return err
@@ -41,16 +43,16 @@ func (s *session) register(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cluster, node := s.clusterState(), s.c.node.describe()
-	s.out.setReady(false)
+	cluster, node := s.clusterState(), s.c.node.Describe()
+	s.out.SetReady(false)
 	resp, err := s.sendRegistration(ctx, cluster, node, items)
 	if err != nil {
 		return err
 	}
 	restored := cluster.Cluster != "" && resp.Epoch != cluster.Epoch
-	s.updateClusterState(func(c *clusterState) {
+	s.updateClusterState(func(c *state.Cluster) {
 		c.Cluster = resp.ClusterID
-		c.DataDir = s.c.dir.realPath()
+		c.DataDir = s.c.dir.RealPath()
 		c.Epoch = resp.Epoch
 		c.Index = resp.Index
 		c.Network = resp.Network
@@ -72,7 +74,7 @@ func (s *session) register(ctx context.Context) error {
 	s.avoid = resp.Avoid
 	s.mu.Unlock()
 	s.reconnected()
-	if s.c.drivers.owner().ClusterID == "" {
+	if s.c.drivers.Owner().ClusterID == "" {
 		if items, err = s.joinCluster(ctx, resp.ClusterID); err != nil {
 			return err
 		}
@@ -85,11 +87,11 @@ func (s *session) register(ctx context.Context) error {
 	}
 	// Apply the response even if the session has ended. The new epoch is already saved, so the next session
 	// wouldn't notice a restore.
-	if err := s.runner.postAndWait(context.WithoutCancel(ctx), func(r *runner) {
+	if err := s.runner.PostAndWait(context.WithoutCancel(ctx), func(r *runner.Loop) {
 		if resp.Resend {
-			r.reportAll()
+			r.ReportAll()
 		}
-		r.applyDirectives(items, resp.Directives, restored, resp.Ready)
+		r.ApplyDirectives(items, resp.Directives, restored, resp.Ready)
 	}); err != nil {
 		return err
 	}
@@ -101,7 +103,7 @@ func (s *session) register(ctx context.Context) error {
 
 // sendRegistration registers the node and checks the response.
 func (s *session) sendRegistration(
-	ctx context.Context, cluster clusterState, node *api.Node, items []rpc.InventoryItem,
+	ctx context.Context, cluster state.Cluster, node *api.Node, items []rpc.InventoryItem,
 ) (*rpc.RegistrationAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
@@ -137,7 +139,7 @@ func (s *session) joinCluster(ctx context.Context, clusterID string) ([]rpc.Inve
 }
 
 func (s *session) inventory(ctx context.Context) (items []rpc.InventoryItem, err error) {
-	err = s.runner.postAndWait(ctx, func(r *runner) { items = r.inventory() })
+	err = s.runner.PostAndWait(ctx, func(r *runner.Loop) { items = r.Inventory() })
 	return items, err
 }
 
@@ -169,13 +171,13 @@ func (l *link) switchToRestoredCluster(ctx context.Context) {
 		return
 	}
 	left := false
-	if err := l.runner.postAndWait(ctx, func(r *runner) { left = r.leaveClusterIfIdle() }); err != nil || !left {
+	if err := l.runner.PostAndWait(ctx, func(r *runner.Loop) { left = r.LeaveClusterIfIdle() }); err != nil || !left {
 		return
 	}
 	l.log.Info("joining the restored cluster of this agent's server", "from", old, "to", restored)
-	l.c.drivers.setCluster("")
+	l.c.drivers.SetCluster("")
 	l.mu.Lock()
 	l.pollIndex, l.registered, l.tableCurrent = 0, false, false
 	l.mu.Unlock()
-	l.updateClusterState(func(c *clusterState) { *c = clusterState{Servers: c.Servers} })
+	l.updateClusterState(func(c *state.Cluster) { *c = state.Cluster{Servers: c.Servers} })
 }

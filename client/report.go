@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/runner"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
@@ -19,7 +20,7 @@ func (s *session) report(ctx context.Context) error {
 	last, loadInterval := time.Now(), s.c.cfg.Tuning.LoadInterval
 	for {
 		now := time.Now()
-		at := s.out.due(now)
+		at := s.out.Due(now)
 		switch {
 		case !at.IsZero():
 		case loadInterval > 0:
@@ -28,7 +29,7 @@ func (s *session) report(ctx context.Context) error {
 			at = now.Add(time.Hour)
 		}
 		if at.After(now) {
-			if !signal.Wait(ctx, s.out.woken(), at) {
+			if !signal.Wait(ctx, s.out.Woken(), at) {
 				return ctx.Err()
 			}
 			continue
@@ -42,7 +43,7 @@ func (s *session) report(ctx context.Context) error {
 			continue
 		}
 		r = retrier{}
-		s.out.space(now, resp.Spacing)
+		s.out.Space(now, resp.Spacing)
 		if loadInterval > 0 {
 			loadInterval = max(s.c.cfg.Tuning.LoadInterval, resp.LoadEvery)
 		}
@@ -50,20 +51,20 @@ func (s *session) report(ctx context.Context) error {
 }
 
 func (s *session) reportOnce(ctx context.Context) (*rpc.ReportAnswer, error) {
-	c := s.out.take()
+	c := s.out.Take()
 	call, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	defer s.probeIfSlow()()
 	resp, err := s.conn.Report(call, &rpc.Report{
-		Node: s.c.id, Incarnation: s.c.incarnation, Ready: c.ready, Statuses: c.statuses, Load: s.c.load()})
+		Node: s.c.id, Incarnation: s.c.incarnation, Ready: c.Ready, Statuses: c.Statuses, Load: s.c.load()})
 	if err != nil {
-		s.out.putBack(c)
+		s.out.PutBack(c)
 		return nil, err
 	}
-	if len(c.statuses) > 0 || c.ready {
+	if len(c.Statuses) > 0 || c.Ready {
 		// Only the leader accepts status updates, so success proves that the cluster has a leader.
 		s.reconnected()
-		s.runner.post(func(r *runner) { r.acknowledged(c.statuses, resp.Unknown) })
+		s.runner.Post(func(r *runner.Loop) { r.Acknowledged(c.Statuses, resp.Unknown) })
 	}
 	return resp, nil
 }

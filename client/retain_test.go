@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/runner"
 )
 
 func TestEndedAllocationsAreForgotten(t *testing.T) {
@@ -32,9 +33,9 @@ func TestEndedAllocationsAreForgotten(t *testing.T) {
 				t.Errorf("logs of an old allocation: %v", err)
 			}
 		}
-		if len(found) != keepTotal || found[0] < 11 || found[len(found)-1] != 44 || slices.Contains(found, 40) ||
+		if len(found) != runner.KeepTotal || found[0] < 11 || found[len(found)-1] != 44 || slices.Contains(found, 40) ||
 			slices.Contains(found, 41) {
-			t.Errorf("retained %v of 45; want the latest %d, with %d from the last slot", found, keepTotal, keepPerSlot)
+			t.Errorf("retained %v of 45; want the latest %d, with %d from the last slot", found, runner.KeepTotal, runner.KeepPerSlot)
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/client/state"
 )
 
 // TestRealFullDisk fills a small file system while the client uses it. It needs permission to mount one.
@@ -28,7 +29,7 @@ func TestRealFullDisk(t *testing.T) {
 	filler := filepath.Join(dir, "filler")
 	fill := func(t *testing.T) {
 		err := os.WriteFile(filler, make([]byte, 1<<20), 0o600)
-		if !isDiskFull(err) {
+		if !state.IsDiskFull(err) {
 			t.Fatalf("the disk is not full: %v", err)
 		}
 	}

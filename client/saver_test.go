@@ -10,26 +10,27 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/state"
 )
 
 // fullDisk is a store whose writes fail while full is set.
 type fullDisk struct {
-	store
+	state.Store
 	full *atomic.Bool
 }
 
-func (f fullDisk) Save(b *stateChanges) error {
+func (f fullDisk) Save(b *state.Changes) error {
 	if f.full.Load() {
 		return &os.PathError{Op: "write", Path: "state.db", Err: syscall.ENOSPC}
 	}
-	return f.store.Save(b)
+	return f.Store.Save(b)
 }
 
 func TestFullDisk(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var full atomic.Bool
 		w.alter = func(c *Client) {
-			c.save.wrapStore(func(st store) store { return fullDisk{st, &full} })
+			c.save.WrapStore(func(st state.Store) state.Store { return fullDisk{st, &full} })
 		}
 		w.up()
 		first := w.s.place(w.c.NodeID(), job(nil), 0)
@@ -56,8 +57,8 @@ func TestFullDisk(t *testing.T) {
 	})
 }
 
-func openAndClose(path string) (*boltStore, *savedState, error) {
-	st, left, err := openStore(path)
+func openAndClose(path string) (*state.BoltStore, *state.Saved, error) {
+	st, left, err := state.OpenStore(path)
 	if err == nil {
 		err = st.Close()
 	}

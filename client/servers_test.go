@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/state"
 	"cube/internal/lib/rpc"
 )
 
@@ -21,7 +22,7 @@ type servers struct {
 	cluster    string
 	epoch      uint32
 	index      uint64
-	jobs       map[specKey]*api.Job
+	jobs       map[state.SpecKey]*api.Job
 	rows       map[api.ID]*row
 	nodes      map[string]*api.Node
 	down       map[string]bool // addresses that refuse connections
@@ -51,7 +52,7 @@ type row struct {
 }
 
 func newServers() *servers {
-	return &servers{cluster: "c0ffee", epoch: 1, index: 1, jobs: map[specKey]*api.Job{}, rows: map[api.ID]*row{},
+	return &servers{cluster: "c0ffee", epoch: 1, index: 1, jobs: map[state.SpecKey]*api.Job{}, rows: map[api.ID]*row{},
 		nodes: map[string]*api.Node{},
 		down:  map[string]bool{}, silent: map[string]bool{}, leading: map[string]bool{}, conns: map[*memConn]bool{},
 		changed: make(chan struct{})}
@@ -86,7 +87,7 @@ func (s *servers) placeWith(node string, job *api.Job, slot uint32, devices []ap
 // placeAs assigns an instance with the given fields.
 func (s *servers) placeAs(node string, job *api.Job, a api.Assignment) api.ID {
 	s.change(func(index uint64) {
-		s.jobs[specKey{Job: job.Name, Version: job.Version}] = job
+		s.jobs[state.SpecKey{Job: job.Name, Version: job.Version}] = job
 		a.ID, a.Job, a.Version, a.Task = api.MakeID(s.epoch, uint32(index)), job.Name, job.Version, job.Tasks[0].Name
 		s.rows[a.ID] = &row{node: node, index: index, Assignment: a}
 	})
@@ -325,7 +326,7 @@ func (c *memConn) Poll(ctx context.Context, r *rpc.PollRequest) (*rpc.PollAnswer
 // news returns the changes for the node since the index in the request. The caller must hold mu.
 func (s *servers) news(r *rpc.PollRequest) *rpc.PollAnswer {
 	a := &rpc.PollAnswer{Epoch: s.epoch, Index: s.index}
-	sent := map[specKey]bool{}
+	sent := map[state.SpecKey]bool{}
 	for _, w := range s.rows {
 		if w.node != r.Node || w.index <= r.Index || r.Index == 0 && w.status.Phase.Terminal() {
 			continue
@@ -335,7 +336,7 @@ func (s *servers) news(r *rpc.PollRequest) *rpc.PollAnswer {
 		x.Phase = w.status.Phase
 		x.Seq = w.status.Seq
 		a.Assignments = append(a.Assignments, x)
-		key := specKey{Job: w.Job, Version: w.Version}
+		key := state.SpecKey{Job: w.Job, Version: w.Version}
 		if x.Desired == api.DesiredRun && !sent[key] {
 			sent[key] = true
 			body, _ := json.Marshal(s.jobs[key])

@@ -64,7 +64,7 @@ func (s *session) work(ctx context.Context) error {
 		g.Go(func() error { return s.reportRoutes(ctx) })
 	}
 	g.Go(func() error { return s.monitor(ctx) })
-	if s.c.node.describe().Tunnel != (api.NodeTunnel{}) {
+	if s.c.node.Describe().Tunnel != (api.NodeTunnel{}) {
 		g.Go(func() error { return s.followPeers(ctx) })
 	}
 	return g.Wait()

@@ -8,75 +8,76 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/launch"
 )
 
 // prepareStart creates and populates the allocation directory and returns the driver configuration. Non-retryable
 // failures are returned as a permanent driver.StartError.
-func (c *Client) prepareStart(ctx context.Context, r *startRequest) (*driver.Config, error) {
-	t, err := r.task()
+func (c *Client) prepareStart(ctx context.Context, r *launch.Request) (*driver.Config, error) {
+	t, err := r.Task()
 	if err != nil {
-		return nil, permanentFailure(err)
+		return nil, launch.PermanentFailure(err)
 	}
-	if err := c.checkEdgePorts(t, r.instance.Ports); err != nil {
+	if err := c.checkEdgePorts(t, r.Instance.Ports); err != nil {
 		return nil, err
 	}
-	if err := c.disks.checkDiskShare(r.job.Namespace()); err != nil {
+	if err := c.disks.CheckShare(r.Job.Namespace()); err != nil {
 		return nil, err
 	}
-	if err := c.storage.createVolumes(r.job, t, r.main); err != nil {
+	if err := c.storage.CreateVolumes(r.Job, t, r.Main); err != nil {
 		return nil, err
 	}
-	if err := c.storage.checkVolumeData(r, t); err != nil {
+	if err := c.storage.CheckVolumeData(r, t); err != nil {
 		return nil, err
 	}
-	dir, err := r.prepareDir(c.dir, t)
+	dir, err := r.PrepareDir(c.dir, t)
 	if err != nil {
 		return nil, err
 	}
 	if err := c.fetchArtifacts(ctx, r, t, dir); err != nil {
 		return nil, err
 	}
-	if r.inputs == nil {
-		return c.configureStart(r, t, placement{node: c.node.describe(), owner: c.drivers.owner(), id: r.id, dir: dir})
+	if r.Inputs == nil {
+		return c.configureStart(r, t, launch.Placement{Node: c.node.Describe(), Owner: c.drivers.Owner(), ID: r.ID, Dir: dir})
 	}
-	return r.inputs.Prepare(ctx, r, t, dir, func(p placement) (*driver.Config, error) {
+	return r.Inputs.Prepare(ctx, r, t, dir, func(p launch.Placement) (*driver.Config, error) {
 		return c.configureStart(r, t, p)
 	})
 }
 
-// startInstance calls the driver, and once more if it could make room on a full disk.
-func (c *Client) startInstance(ctx context.Context, r *startRequest, cfg *driver.Config,
+// StartInstance calls the driver, and once more if it could make room on a full disk.
+func (c *Client) startInstance(ctx context.Context, r *launch.Request, cfg *driver.Config,
 ) (driver.Handle, time.Time, error) {
-	h, at, err := c.network.startInstance(ctx, r.driver, cfg, r.progress)
-	if err != nil && !c.cfg.KeepImages && c.images.makeRoomAfter(ctx, r.driver, err) {
-		return c.network.startInstance(ctx, r.driver, cfg, r.progress)
+	h, at, err := c.network.StartInstance(ctx, r.Driver, cfg, r.Progress)
+	if err != nil && !c.cfg.KeepImages && c.images.MakeRoomAfter(ctx, r.Driver, err) {
+		return c.network.StartInstance(ctx, r.Driver, cfg, r.Progress)
 	}
 	return h, at, err
 }
 
 // configureStart returns the driver configuration for the main instance or hook.
-func (c *Client) configureStart(r *startRequest, t *api.Task, p placement) (cfg *driver.Config, err error) {
-	if hook := t.Part(r.instance.Part); hook != nil {
-		cfg, err = configureHook(r.job, r.main, r.instance, t, hook, p)
+func (c *Client) configureStart(r *launch.Request, t *api.Task, p launch.Placement) (cfg *driver.Config, err error) {
+	if hook := t.Part(r.Instance.Part); hook != nil {
+		cfg, err = launch.ConfigureHook(r.Job, r.Main, r.Instance, t, hook, p)
 	} else {
-		cfg, err = configure(r.job, r.main, t, p)
+		cfg, err = launch.Configure(r.Job, r.Main, t, p)
 	}
 	if err == nil {
-		err = c.enforceAccess(r.driver.Name(), cfg)
+		err = c.enforceAccess(r.Driver.Name(), cfg)
 	}
 	if err == nil {
-		err = r.driver.CheckOptions(cfg.Options)
+		err = r.Driver.CheckOptions(cfg.Options)
 	}
 	if err != nil {
-		return nil, permanentFailure(err)
+		return nil, launch.PermanentFailure(err)
 	}
-	if r.instance.Part == "" || r.instance.Kind == api.KindSidecar {
-		cfg.ImageVolumesOf = r.main.ImageVolumeOwner()
+	if r.Instance.Part == "" || r.Instance.Kind == api.KindSidecar {
+		cfg.ImageVolumesOf = r.Main.ImageVolumeOwner()
 	}
 	cfg.Volumes = append(cfg.Volumes, c.artifactMounts(cfg.Job, t)...)
-	cfg.Previous = r.predecessors
-	configureOneOff(cfg, r.job, r.console)
-	cfg.ImageSource = imageSource{c, r.main.ID, r.progress}
+	cfg.Previous = r.Predecessors
+	launch.ConfigureOneOff(cfg, r.Job, r.Console)
+	cfg.ImageSource = imageSource{c, r.Main.ID, r.Progress}
 	return cfg, nil
 }
 
@@ -85,7 +86,7 @@ func (c *Client) configureStart(r *startRequest, t *api.Task, p placement) (cfg 
 // since, and image names can contain variables.
 func (c *Client) enforceAccess(driverName string, cfg *driver.Config) error {
 	namespace := api.NamespaceOf(cfg.Job)
-	cfg.Access = c.node.nodeSettings().Access
+	cfg.Access = c.node.Settings().Access
 	if !cfg.Access.AllowsDriver(namespace, driverName) {
 		return fmt.Errorf("namespace %s may not use driver %s on node %s", namespace, driverName, c.cfg.Name)
 	}
@@ -114,7 +115,7 @@ func (c *Client) enforceAccess(driverName string, cfg *driver.Config) error {
 // this, for example while the edge restarts, and its NAT rules would then divert the edge's traffic to the container.
 func (c *Client) checkEdgePorts(t *api.Task, ports []api.PortBinding) error {
 	for _, p := range ports {
-		address := c.node.describe().PortAddress()
+		address := c.node.Describe().PortAddress()
 		if slices.Contains(t.PublicPorts(), p.Label) ||
 			api.TraitsOf(t.Driver).HostNetwork() && address != c.cfg.Address {
 			address = ""

@@ -14,6 +14,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/migrate"
+	"cube/client/runner"
 	"cube/internal/lib/rpc"
 )
 
@@ -169,8 +170,8 @@ func TestStickyDataIsKeptForOtherNodes(t *testing.T) {
 		}
 		w.s.stop(id)
 		w.after(time.Minute)
-		w.after(stickyDataRetention) // Only disks that may be lost end this soon.
-		for n := range 2 * keepTotal {
+		w.after(runner.StickyDataRetention) // Only disks that may be lost end this soon.
+		for n := range 2 * runner.KeepTotal {
 			w.s.stop(w.s.place(w.c.NodeID(), job(nil, named(fmt.Sprint("other", n))), 0))
 			w.after(time.Second)
 		}

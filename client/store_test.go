@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/fake"
+	"cube/client/state"
 )
 
 // TestDamagedStateIsRebuilt damages state.db in several ways. Instances keep running, and the restart counts are
@@ -73,7 +74,7 @@ func TestStateDamagedWhileRunning(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var once atomic.Bool
 		w.alter = func(c *Client) {
-			c.save.wrapStore(func(st store) store { return damagedOnce{st, &once} })
+			c.save.WrapStore(func(st state.Store) state.Store { return damagedOnce{st, &once} })
 		}
 		w.up()
 		id := w.s.place(w.c.NodeID(), job(nil), 0)
@@ -87,18 +88,18 @@ func TestStateDamagedWhileRunning(t *testing.T) {
 	})
 }
 
-// damagedOnce is a store whose first write of an allocation fails with errCorrupt.
+// damagedOnce is a store whose first write of an allocation fails with state.ErrCorrupt.
 type damagedOnce struct {
-	store
+	state.Store
 	did *atomic.Bool
 }
 
-func (d damagedOnce) Save(b *stateChanges) error {
+func (d damagedOnce) Save(b *state.Changes) error {
 	if len(b.Allocations) > 0 && d.did.CompareAndSwap(false, true) {
-		_ = d.store.Close()
-		return errCorrupt
+		_ = d.Store.Close()
+		return state.ErrCorrupt
 	}
-	return d.store.Save(b)
+	return d.Store.Save(b)
 }
 
 func TestInvalidDataDirectory(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 
 // LookUpTag implements rpc.Worker. It applies the rules for a pull, so that a plan reaches no further than a job.
 func (c *Client) LookUpTag(ctx context.Context, q api.TagQuery) (answer *api.TagAnswer, err error) {
-	access, namespace := c.node.nodeSettings().Access, api.NamespaceOf(q.Job)
+	access, namespace := c.node.Settings().Access, api.NamespaceOf(q.Job)
 	if !access.AllowsImage(namespace, q.NoHost, q.Image) {
 		return nil, api.Errorf(api.CodeInvalid, "namespace %s may not use image %s", namespace, q.Image)
 	}
-	resolver := c.drivers.tagResolver(q.Driver)
+	resolver := c.drivers.TagResolver(q.Driver)
 	if resolver == nil {
 		return nil, api.Errorf(api.CodeNotSupported, "driver %s uses no registries", q.Driver)
 	}

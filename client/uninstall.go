@@ -5,7 +5,9 @@ import (
 	"errors"
 
 	"cube/client/driver"
+	"cube/client/driverset"
 	"cube/client/memfile"
+	"cube/client/state"
 )
 
 // ErrCopied means that the instances of a data directory's node may belong to an agent that uses another directory.
@@ -14,7 +16,7 @@ var ErrCopied = errors.New("the data directory was copied or moved")
 // StopInstances gracefully stops and removes the instances that a client has left running, and their secret files.
 // Volumes stay. The caller must hold the directory's lock.
 func StopInstances(ctx context.Context, path string, newDrivers func(driver.Owner) ([]driver.Driver, error)) error {
-	last, err := lastIdentity(path)
+	last, err := state.LastIdentity(path)
 	if err != nil || last.ClusterID == "" {
 		return err
 	}
@@ -24,7 +26,7 @@ func StopInstances(ctx context.Context, path string, newDrivers func(driver.Owne
 	drivers, err := newDrivers(last.Owner)
 	for _, d := range drivers {
 		found, listErr := d.List(ctx)
-		err = errors.Join(err, listErr, removeInstances(ctx, d, last.NodeID, found), d.Close())
+		err = errors.Join(err, listErr, driverset.RemoveInstances(ctx, d, last.NodeID, found), d.Close())
 	}
 	files := memfile.New(last.NodeID)
 	for _, id := range files.Allocations() {

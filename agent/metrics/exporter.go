@@ -6,12 +6,13 @@ import (
 
 	"cube/agent/server"
 	"cube/client"
+	"cube/client/metering"
 )
 
 // Client provides the numbers of a node.
 type Client interface {
 	Current() (client.Conn, bool)
-	InstanceMetrics(context.Context) ([]client.InstanceMetrics, error)
+	InstanceMetrics(context.Context) ([]metering.InstanceMetrics, error)
 }
 
 // Exporter answers scrapes with the series that the caller can see. It is safe for concurrent use.

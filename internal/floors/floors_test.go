@@ -115,7 +115,7 @@ func pure(pkg string) bool {
 func TestOnlyTheRunnerSteps(t *testing.T) {
 	for _, s := range tree(t) {
 		for _, call := range selectors(s, "instance") {
-			if call.Sel.Name == "Step" && !s.test && s.pkg != "client" {
+			if call.Sel.Name == "Step" && !s.test && s.pkg != "client/runner" {
 				t.Errorf("%s:%d: pass the event to the runner, which also saves and reports", s.path, s.line(call))
 			}
 		}

@@ -22,6 +22,7 @@ import (
 	"cube/client"
 	"cube/client/driver"
 	"cube/client/driver/fake"
+	"cube/client/fingerprint"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
@@ -31,7 +32,7 @@ import (
 // machine is the hardware of a simulated node. It has the configured resources and no load.
 type machine struct{ node api.Resources }
 
-var _ client.Machine = machine{}
+var _ fingerprint.Machine = machine{}
 
 func (m machine) Fingerprint(string) (map[string]string, api.Resources, error) {
 	return map[string]string{"kernel.name": "linux", "kernel.version": "6.12.0", "cpu.arch": "amd64",

@@ -1,0 +1,199 @@
+package diskpressure
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/client/driverset"
+	"cube/client/fingerprint"
+	"cube/client/instance"
+	"cube/client/runner"
+	"cube/client/state"
+	"cube/internal/lib/dirtree"
+	"cube/internal/lib/share"
+	"cube/internal/lib/signal"
+)
+
+// Config holds what a Watcher needs.
+type Config struct {
+	Runner  *runner.Handle
+	Node    *fingerprint.Node
+	Drivers *driverset.Set
+	Log     hclog.Logger
+	Dir     *state.Dir
+	SpaceOf func(path string) (Space, error) // SpaceOf, except in tests
+}
+
+// Watcher evicts the instances that fill a disk, and blocks their namespace.
+type Watcher struct {
+	cfg     Config
+	blocked atomic.Pointer[map[string]api.Reason] // by namespace; written by Run
+}
+
+// New returns a Watcher.
+func New(cfg Config) *Watcher {
+	return &Watcher{cfg: cfg}
+}
+
+const (
+	diskPoll = time.Second // Reading the free space is cheap, and a disk can fill by a gigabyte a second.
+	// diskRemeasure is how often files are measured while a disk stays equally full.
+	diskRemeasure = 5 * time.Minute
+)
+
+// Space describes a file system, in bytes. Like df, it leaves out the blocks that are reserved for root.
+type Space struct {
+	device     uint64
+	Size, Free int64
+}
+
+// SpaceOf describes the file system that has the path.
+func SpaceOf(path string) (Space, error) {
+	var fs unix.Statfs_t
+	var stat unix.Stat_t
+	err := errors.Join(unix.Statfs(path, &fs), unix.Stat(path, &stat))
+	block := int64(fs.Bsize)
+	return Space{uint64(stat.Dev), int64(fs.Blocks-fs.Bfree+fs.Bavail) * block, int64(fs.Bavail) * block}, err
+}
+
+// almostFull uses the kubelet's threshold for evictions. Unused images are removed earlier.
+func (d Space) almostFull() bool { return d.Free < d.Size/10 }
+
+// overShare reports whether a namespace has too much of the disk, while all namespaces together have total. A twentieth
+// is always allowed, or else everyone would have too much of a full disk.
+func (d Space) overShare(namespace string, own, total int64) bool {
+	return own > d.Size/20 && !share.Hard(total+d.Free).UnlessSingleTeam(namespace)(own, total, 0)
+}
+
+// diskPressure keeps one namespace from filling a file system that is almost full. See the client's DESIGN.md.
+type diskPressure struct {
+	measuredAt time.Time
+	free       int64                 // at measuredAt
+	baseline   map[string]int64      // by path: the size from which an area's growth is counted
+	blocked    map[string]api.Reason // the namespaces that may not start anything
+}
+
+func (p *diskPressure) due(d Space, now time.Time) bool {
+	return now.Sub(p.measuredAt) >= diskRemeasure || max(d.Free-p.free, p.free-d.Free) > d.Size/400
+}
+
+// excess returns the bytes for which an area is to blame: all of its scratch files, or the growth of its data.
+func (p *diskPressure) excess(a diskArea) int64 {
+	if a.scratch {
+		return a.bytes
+	}
+	return a.bytes - p.baseline[a.path]
+}
+
+// update records a measurement. It returns the areas whose writers must stop, and blocks their namespace.
+func (p *diskPressure) update(d Space, areas []diskArea) []diskArea {
+	before := p.baseline
+	p.baseline = map[string]int64{}
+	own, excess, total := map[string]int64{}, map[string]int64{}, int64(0)
+	for _, a := range areas {
+		p.baseline[a.path] = a.bytes
+		if n, ok := before[a.path]; ok {
+			p.baseline[a.path] = min(n, a.bytes)
+		}
+		excess[a.namespace] += p.excess(a)
+		own[a.namespace] += a.bytes + 1 // A namespace without files still shares the node.
+		total += a.bytes + 1
+	}
+	worst, most := "", d.Size/100 // Stopping instances for less would not help.
+	for namespace, n := range excess {
+		if n > most && d.overShare(namespace, own[namespace], total) {
+			worst, most = namespace, n
+		}
+	}
+	blocked := map[string]api.Reason{}
+	for namespace, n := range own {
+		if namespace == worst || p.blocked[namespace] != "" && d.overShare(namespace, n, total) {
+			blocked[namespace] = api.NewReason(api.ReasonDiskShare, namespace, n>>20)
+		}
+	}
+	p.blocked = blocked
+	stop := p.worstAreas(areas, worst, most)
+	for _, a := range stop {
+		p.baseline[a.path] = a.bytes
+	}
+	return stop
+}
+
+// worstAreas returns the fewest areas that make up three quarters of a namespace's excess.
+func (p *diskPressure) worstAreas(areas []diskArea, namespace string, excess int64) (worst []diskArea) {
+	left := excess / 4 * 3
+	byExcess := func(a, b diskArea) int { return cmp.Compare(p.excess(b), p.excess(a)) }
+	for _, a := range slices.SortedFunc(slices.Values(areas), byExcess) {
+		if a.namespace == namespace && left > 0 {
+			worst = append(worst, a)
+			left -= p.excess(a)
+		}
+	}
+	return worst
+}
+
+// Run watches the file systems of the data directory and of the container engine until ctx is done.
+func (w *Watcher) Run(ctx context.Context) {
+	var engineDir string
+	var asked time.Time
+	var pressures map[uint64]*diskPressure // by device
+	for w.cfg.Drivers.DiskUser() != nil && signal.Pause(ctx, diskPoll) {
+		if engineDir == "" && time.Since(asked) > time.Minute {
+			engineDir, _ = w.cfg.Drivers.DiskUser().DataDir(ctx) // The engine may be down, or on another machine.
+			asked = time.Now()
+		}
+		next, blocked := map[uint64]*diskPressure{}, map[string]api.Reason{}
+		for _, dir := range []string{engineDir, w.cfg.Dir.Path()} {
+			d, err := w.cfg.SpaceOf(dir)
+			if err != nil || !d.almostFull() || next[d.device] != nil {
+				continue
+			}
+			p := cmp.Or(pressures[d.device], &diskPressure{})
+			if p.due(d, time.Now()) {
+				w.relieveDisk(ctx, p, d, dir == engineDir)
+			}
+			next[d.device] = p
+			maps.Copy(blocked, p.blocked)
+		}
+		pressures = next
+		w.blocked.Store(&blocked)
+	}
+}
+
+// relieveDisk measures a disk that is almost full, and evicts the instances that are filling it.
+func (w *Watcher) relieveDisk(ctx context.Context, p *diskPressure, d Space, hasContainers bool) {
+	areas := w.measureDisk(ctx, d, hasContainers)
+	p.measuredAt = time.Now()
+	p.free = d.Free
+	for _, area := range p.update(d, areas) {
+		p.measuredAt = time.Time{} // Look again soon, to see whether this was enough.
+		ephemeralDisk := area.scratch && area.path != ""
+		event := instance.Evicted{Reason: p.blocked[area.namespace], Final: ephemeralDisk}
+		for _, id := range area.writers {
+			w.cfg.Runner.Post(func(r *runner.Loop) { r.Evict(id, event) })
+		}
+		if ephemeralDisk && len(area.writers) == 0 {
+			if err := dirtree.Remove(area.path); err != nil {
+				w.cfg.Log.Warn("failed to remove an ended instance's ephemeral disk", "directory", area.path, "error", err)
+			}
+		}
+	}
+}
+
+// CheckShare returns an error if the namespace was caught filling a disk, and still has too much of it.
+func (w *Watcher) CheckShare(namespace string) error {
+	if blocked := w.blocked.Load(); blocked != nil && (*blocked)[namespace] != "" {
+		return errors.New(wording.Reason((*blocked)[namespace]))
+	}
+	return nil
+}

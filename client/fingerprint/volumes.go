@@ -1,0 +1,72 @@
+package fingerprint
+
+import (
+	"context"
+	"time"
+
+	"cube/api"
+	"cube/internal/lib/restic"
+	"cube/internal/lib/signal"
+)
+
+// VolumeFinder lists the node's volumes; see package client/volume. Its methods must be safe for concurrent use.
+type VolumeFinder interface {
+	Find() ([]api.NodeVolume, error) // sorted by name
+	// Missing returns the names of the configured volumes that Find did not return.
+	Missing(found []api.NodeVolume) []string
+	Trash() []api.TrashedCopy
+	// TidyTrash deletes what has expired.
+	TidyTrash(context.Context) error
+}
+
+// foundVolumes is the result of the latest volume fingerprint.
+type foundVolumes struct {
+	list    []api.NodeVolume
+	trash   []api.TrashedCopy
+	restic  string   // the path of the program, if it is installed
+	missing []string // configured volumes that are unavailable
+	problem string   // which volumes are unavailable, and why
+}
+
+// FingerprintVolumes detects the node's volumes. The result is published by the next call to Update.
+func (n *Node) FingerprintVolumes() {
+	if n.cfg.Volumes == nil {
+		return
+	}
+	// Hold the lock for the whole scan so that an older result can't overwrite a newer one.
+	n.findingVolumes.Lock()
+	defer n.findingVolumes.Unlock()
+	var found foundVolumes
+	var err error
+	if found.list, err = n.cfg.Volumes.Find(); err != nil {
+		found.problem = err.Error()
+	}
+	found.restic, _ = restic.Find(n.cfg.Restic)
+	found.trash = n.cfg.Volumes.Trash()
+	n.volumeSizes.Fill(found.list)
+	found.missing = n.cfg.Volumes.Missing(found.list)
+	n.mu.Lock()
+	before := n.volumes.problem
+	n.volumes = found
+	n.mu.Unlock()
+	if found.problem != "" && found.problem != before {
+		n.cfg.Log.Warn("some volumes are not available to tasks", "reason", found.problem)
+	}
+}
+
+// volumeSizeScan is the least time between two measurements of a volume.
+const volumeSizeScan = 3 * time.Second
+
+// MeasureVolumes measures the volumes and tidies their trash until ctx is done. Watch publishes the results, but
+// must not wait for them.
+func (n *Node) MeasureVolumes(ctx context.Context) {
+	for signal.Pause(ctx, volumeSizeScan) {
+		n.volumeSizes.Measure(ctx, n.Describe().Volumes)
+		if n.cfg.Volumes == nil {
+			continue
+		}
+		if err := n.cfg.Volumes.TidyTrash(ctx); err != nil {
+			n.cfg.Log.Debug("failed to tidy the trash of volumes, will retry", "error", err)
+		}
+	}
+}

@@ -1,0 +1,186 @@
+package inputs
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/api"
+	"cube/client/driverset"
+	"cube/client/fingerprint"
+	"cube/client/instance"
+	"cube/client/launch"
+	"cube/client/memfile"
+	"cube/client/runner"
+	"cube/client/state"
+	"cube/internal/lib/rpc"
+)
+
+// Config holds what a Manager needs.
+type Config struct {
+	Runner  *runner.Handle
+	Node    *fingerprint.Node
+	Drivers *driverset.Set
+	Dir     *state.Dir // nil if the client has no data directory
+	Log     hclog.Logger
+	Files   *memfile.Store
+
+	// Fetch asks the current server for an allocation's secrets, once.
+	Fetch      func(context.Context, api.ID) (*rpc.SecretAnswer, error)
+	RetryDelay func(failures int) time.Duration
+}
+
+// Manager keeps the secrets and files of all allocations.
+type Manager struct {
+	cfg    Config
+	states map[api.ID]*inputState // only used by methods that take the runner.Loop
+}
+
+// New returns a Manager.
+func New(cfg Config) *Manager {
+	return &Manager{cfg: cfg, states: map[api.ID]*inputState{}}
+}
+
+// Feature gives instances their inputs, and keeps those up to date.
+func (m *Manager) Feature() *runner.Feature {
+	return &runner.Feature{Advance: m.advanceInputs, Starting: m.starting, Recovered: m.findFiles}
+}
+
+// Redactor returns a function that removes an allocation's secrets from its output. Any goroutine may call that.
+func (m *Manager) Redactor(_ *runner.Loop, id api.ID) func(string) string {
+	if s := m.states[id]; s != nil {
+		return s.source.redactOutput
+	}
+	return new(source).redactOutput
+}
+
+func (m *Manager) starting(_ *runner.Loop, request *launch.Request) {
+	if s := m.states[request.Main.ID]; s != nil {
+		s.version = 0 // Recheck the files after the start, in case a concurrent refresh overwrites them.
+		request.Inputs = s.source
+	}
+}
+
+// inputState tracks an allocation's secrets and files. Most allocations have neither and don't need an inputState.
+type inputState struct {
+	source *source
+
+	version uint64    // job version of the latest refresh; 0 if a refresh is needed
+	node    *api.Node // node description used by the latest refresh
+	retryAt time.Time
+	cancel  context.CancelFunc // set while a refresh is in flight
+	waiting bool               // the client has logged that the instance is waiting for a server
+}
+
+// refreshRetry is the delay before a failed refresh is retried.
+const refreshRetry = 10 * time.Second
+
+// advanceInputs keeps the files of a running allocation up to date and deletes them once it has ended.
+func (m *Manager) advanceInputs(r *runner.Loop, a *instance.Allocation, p *instance.Policy, now time.Time) {
+	s, needed := m.states[a.ID()], p != nil && p.HasInputs
+	if s == nil {
+		if !needed || a.Ended() {
+			return
+		}
+		s = &inputState{source: &source{cfg: &m.cfg}}
+		m.states[a.ID()] = s
+	}
+	switch {
+	case a.Ended() && s.cancel != nil:
+		s.cancel()
+	case a.Ended():
+		m.removeFiles(r, a.ID())
+	case !needed || s.cancel != nil:
+	case !r.Registered():
+		if a.Stage() == instance.StagePending && !s.waiting && r.Task(a).Confidential() {
+			s.waiting = true
+			s.source.logWaitingForSecrets(new(a.State()), errors.New("not connected to a server"))
+		}
+	case !a.Settled() || s.version == a.Version() && s.node == m.cfg.Node.Describe():
+	case now.Before(s.retryAt):
+		r.WakeAt(a, s.retryAt)
+	default:
+		m.refresh(r, a, s)
+	}
+}
+
+// CheckTemplates marks all allocations that have secrets or templates as dirty, so that they pick up changes to the
+// node's description.
+func (m *Manager) CheckTemplates(r *runner.Loop) {
+	for id := range m.states {
+		if a := r.Allocation(id); a != nil {
+			r.MarkDirty(a)
+		}
+	}
+}
+
+// refresh re-renders the files for the allocation's running containers and applies each file's change mode.
+func (m *Manager) refresh(r *runner.Loop, a *instance.Allocation, s *inputState) {
+	if r.Driver(a) == nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	s.cancel = cancel
+	s.version = a.Version()
+	s.node = m.cfg.Node.Describe()
+	request := r.Request(a)
+	main := request.Main
+	containers := append([]instance.State{*main}, main.Hooks...)
+	r.Go(func(r *runner.Handle) {
+		defer cancel()
+		restart, err := s.source.refreshFiles(ctx, *request, containers)
+		if err != nil && ctx.Err() == nil {
+			m.cfg.Log.Warn("failed to update secrets and templates, retrying", "instance",
+				api.InstanceName(main.Job, main.Task, main.Slot), "error", err)
+		}
+		r.Post(func(r *runner.Loop) {
+			s.cancel = nil
+			if err != nil {
+				s.version = 0
+				s.retryAt = time.Now().Add(refreshRetry)
+			}
+			a := r.Allocation(main.ID)
+			if a == nil {
+				m.removeFiles(r, main.ID)
+				return
+			}
+			if restart != "" && a.Key() == main.Key() {
+				r.Step(a, instance.FileChanged{File: restart})
+			}
+			if err == nil && a.ReloadedVersion() != main.Version && request.Job.Task(main.Task).Reloadable() {
+				r.StepIfChanged(a, instance.Reloaded{Version: main.Version})
+			}
+			r.MarkDirty(a)
+		})
+	})
+}
+
+// removeFiles discards an allocation's secrets and deletes its files.
+func (m *Manager) removeFiles(r *runner.Loop, id api.ID) {
+	delete(m.states, id)
+	r.Go(func(r *runner.Handle) {
+		if err := m.cfg.Files.Remove(id); err != nil {
+			m.cfg.Log.Warn("failed to remove secret files", "error", err)
+		}
+	})
+}
+
+func (m *Manager) findFiles() {
+	if ids := m.cfg.Files.Allocations(); len(ids) > 0 {
+		m.cfg.Runner.Post(func(r *runner.Loop) { m.adoptFiles(r, ids) })
+	}
+}
+
+// adoptFiles takes over the files that were written before the agent restarted.
+func (m *Manager) adoptFiles(r *runner.Loop, ids []api.ID) {
+	for _, id := range ids {
+		if a := r.Allocation(id); a == nil {
+			m.removeFiles(r, id)
+		} else if m.states[id] == nil {
+			m.states[id] = &inputState{source: &source{cfg: &m.cfg}}
+			r.MarkDirty(a)
+		}
+	}
+}

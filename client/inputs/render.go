@@ -1,0 +1,257 @@
+package inputs
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/instance"
+	"cube/client/launch"
+	"cube/client/memfile"
+)
+
+// rendered holds a container's rendered files and the data needed to render its environment.
+type rendered struct {
+	files  []api.Template // the Data field holds the rendered content
+	dir    *memfile.Dir   // nil if there are no files
+	mounts []driver.Volume
+	// substituted is set if the files may contain secret versions other than those that the job specifies.
+	substituted bool
+
+	inputs    api.Inputs
+	values    renderer
+	placement launch.Placement
+}
+
+// Prepare implements launch.Inputs.
+func (s *source) Prepare(ctx context.Context, r *launch.Request, t *api.Task, dir string,
+	configure func(launch.Placement) (*driver.Config, error)) (*driver.Config, error) {
+	out, err := s.renderFiles(ctx, r, t, dir)
+	if err != nil {
+		return nil, err
+	}
+	p := out.placement
+	p.Env = make(map[string]string, len(out.inputs.Env))
+	for key, text := range out.inputs.Env {
+		if p.Env[key], err = out.values.renderEnv(key, text, slices.Contains(out.inputs.Sensitive, key)); err != nil {
+			return nil, launch.PermanentFailure(err)
+		}
+	}
+	cfg, err := configure(p)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Volumes = append(cfg.Volumes, out.mounts...)
+	for _, f := range out.files {
+		if f.Mode != "" || f.Owner != "" {
+			cfg.Files = append(cfg.Files,
+				driver.File{Path: out.dir.Path(f.Destination), Destination: f.Destination, Owner: f.Owner})
+		}
+	}
+	return cfg, out.writeForStart()
+}
+
+// renderFiles renders a container's files without writing them. It doesn't check whether the container could start,
+// because a container that is already running needs new secrets even if the node no longer offers its volumes or
+// devices.
+func (s *source) renderFiles(ctx context.Context, r *launch.Request, t *api.Task, dir string) (_ *rendered, err error) {
+	if hook := t.Part(r.Instance.Part); hook != nil {
+		t = hook.AsTask(t)
+	}
+	out := &rendered{inputs: t.Inputs()}
+	if out.inputs.Confidential() {
+		answer, err := s.awaitSecrets(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		out.inputs = answer.Inputs[r.Instance.Part]
+		out.values.secrets = answer.Values
+		out.substituted = answer.Substituted
+	}
+	p := launch.Placement{Node: s.cfg.Node.Describe(), Owner: s.cfg.Drivers.Owner(), ID: r.ID, Dir: dir}
+	if len(out.inputs.Templates) > 0 {
+		if out.dir, err = s.openFiles(r, t, p); err != nil {
+			return nil, err
+		}
+		out.mounts, p.SecretsDir = mountFiles(out.dir, out.inputs.Templates, t.Driver)
+	}
+	out.placement = p
+	container := *r.Instance
+	container.Ports = r.Main.Ports // see launch.ConfigureHook
+	env, _ := launch.RuntimeEnv(r.Job, &container, t, p)
+	out.values.variables = launch.VariablesOf(env, p.Node, launch.NodeAddress(p.Node, t.Driver))
+	for _, f := range out.inputs.Templates {
+		if f.Data, err = out.values.render("template "+f.Destination, f.Data, f.Sensitive); err != nil {
+			return nil, launch.PermanentFailure(err)
+		}
+		out.files = append(out.files, f)
+	}
+	return out, nil
+}
+
+// openFiles returns the directory for a container's files.
+func (s *source) openFiles(r *launch.Request, t *api.Task, p launch.Placement) (*memfile.Dir, error) {
+	reader := memfile.Mounted
+	if users, ok := r.Driver.(driver.HostUsers); ok && api.TraitsOf(t.Driver).HostFiles {
+		env := launch.Environment(r.Main, t, p.Node, p.ID)
+		maps.Copy(env, r.Job.DispatchEnv())
+		i := launch.Interpolator{Lookup: launch.VariablesOf(env, p.Node, p.Node.Address)}
+		user := i.Text(t.User) // unknown variables are reported by configure
+		if i.TooLarge() {
+			return nil, launch.PermanentFailure(launch.ErrRenderedTooLarge)
+		}
+		var err error
+		if reader, err = users.UserID(user); err != nil {
+			return nil, launch.PermanentFailure(err)
+		}
+	}
+	owner := memfile.Owner{Allocation: r.Main.ID, Namespace: r.Job.Namespace(),
+		Memory: r.Job.Task(r.Main.Task).Reserved().Memory}
+	return s.cfg.Files.Open(owner, r.Instance.Part, reader)
+}
+
+// mountFiles returns the mounts for a container's files and the path of its secrets directory (if any) as seen from
+// inside the container.
+func mountFiles(dir *memfile.Dir, files []api.Template, driverName string) (mounts []driver.Volume, secrets string) {
+	if api.TraitsOf(driverName).HostFiles {
+		return nil, dir.Path(api.SecretsDirectory)
+	}
+	mount := func(path string) {
+		mounts = append(mounts, driver.Volume{Name: path, Path: dir.Path(path), Destination: path, ReadOnly: true})
+	}
+	for _, f := range files {
+		if !f.InSecretsDirectory() {
+			mount(f.Destination)
+		} else if secrets == "" {
+			secrets = api.SecretsDirectory
+			mount(secrets)
+		}
+	}
+	return mounts, secrets
+}
+
+// writeForStart writes all files for an instance that is about to start.
+func (out *rendered) writeForStart() error {
+	if out.dir == nil {
+		return nil
+	}
+	for _, f := range out.files {
+		err := out.dir.Write(f.Destination, []byte(f.Data), os.FileMode(f.FileMode()))
+		if errors.Is(err, memfile.ErrTooLarge) {
+			return launch.PermanentFailure(err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return out.dir.FlushSignals(func(string) error { return nil }) // drop signals for the previous instance
+}
+
+// renderer expands the secrets and runtime variables in a container's environment and templates. It does so in a
+// single pass, so a value that looks like a placeholder is left alone. Its errors never contain secret values.
+type renderer struct {
+	variables func(string) (string, bool)
+	secrets   map[string][]byte
+	size      int
+}
+
+func (r *renderer) lookup(name string) (string, bool) {
+	ref, ok := api.ParseSecretReference(name)
+	if !ok {
+		return r.variables(name)
+	}
+	value, ok := r.secrets[ref.Name]
+	if ref.JSON {
+		quoted, _ := json.Marshal(string(value)) // cannot fail for a string
+		value = quoted[1 : len(quoted)-1]
+	}
+	return string(value), ok
+}
+
+func (r *renderer) render(what, text string, sensitive bool) (string, error) {
+	i := launch.Interpolator{Lookup: r.lookup, Size: r.size}
+	out := i.Text(text)
+	r.size = i.Size
+	switch {
+	case len(i.Unknown) > 0 && sensitive:
+		return "", fmt.Errorf("%s uses a variable that is not defined on this node", what)
+	case len(i.Unknown) > 0:
+		return "", fmt.Errorf("%s uses ${%s}, which is not defined on this node", what, i.Unknown[0])
+	case i.TooLarge():
+		return "", launch.ErrRenderedTooLarge
+	}
+	return out, nil
+}
+
+// renderEnv renders an environment variable. It rejects binary data, which Docker would alter or quote in an error.
+func (r *renderer) renderEnv(key, text string, sensitive bool) (string, error) {
+	out, err := r.render("env "+key, text, sensitive)
+	if strings.ContainsRune(out, 0) || !utf8.ValidString(out) {
+		return "", fmt.Errorf("env %s contains binary data: use a secret block to provide it as a file", key)
+	}
+	return out, err
+}
+
+// refreshFiles updates the files of the running containers. If a file can only be changed by restarting the instance,
+// refreshFiles returns its path.
+func (s *source) refreshFiles(ctx context.Context, r launch.Request, containers []instance.State) (string, error) {
+	t, dir := r.Job.Task(r.Main.Task), ""
+	if s.cfg.Dir != nil {
+		dir = s.cfg.Dir.Allocation(r.ID)
+	}
+	if t.Confidential() { // Prefetch the values for hooks too, in case the servers go down before a hook runs.
+		if _, err := s.awaitSecrets(ctx, &r); err != nil {
+			return "", err
+		}
+	}
+	for i := range containers {
+		if r.Instance = &containers[i]; r.Instance.Stage != instance.StageRunning {
+			continue
+		}
+		out, err := s.renderFiles(ctx, &r, t, dir)
+		if err != nil {
+			return "", err
+		}
+		restart, err := out.update(func(signal string) error {
+			s.cfg.Log.Info("signaling instance because a file has changed", "signal", signal, "instance",
+				api.InstanceName(r.Main.Job, r.Main.Task, r.Main.Slot))
+			return r.Driver.Signal(ctx, r.Instance.Instance, signal)
+		})
+		if restart != "" || err != nil {
+			return restart, err
+		}
+	}
+	return "", nil
+}
+
+// update applies the change modes to the files of a running container. Each signal is sent once, after all files have
+// been written, so that a program sees a new certificate together with its key.
+func (out *rendered) update(signal func(string) error) (restart string, err error) {
+	if out.dir == nil {
+		return "", nil
+	}
+	for _, f := range out.files {
+		switch changed := out.dir.Differs(f.Destination, []byte(f.Data)); {
+		case changed && f.ChangeMode == api.ChangeRestart && out.substituted:
+			continue // A rolling update delivers the new value. Don't restart all instances at once.
+		case changed && f.ChangeMode == api.ChangeRestart:
+			// This must be due to a change to the node; after a job change, the scheduler replaces the instance.
+			return f.Destination, nil
+		case changed && f.ChangeMode == api.ChangeSignal:
+			if err := out.dir.QueueSignal(f.ChangeSignal); err != nil {
+				return "", err
+			}
+		}
+		if err := out.dir.Write(f.Destination, []byte(f.Data), os.FileMode(f.FileMode())); err != nil {
+			return "", err
+		}
+	}
+	return "", out.dir.FlushSignals(signal)
+}

@@ -1,0 +1,55 @@
+package launch
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/migrate"
+	"cube/client/state"
+)
+
+// PrepareDir creates the allocation directory, including the ephemeral disk and payload. It returns "" if the client
+// has no data directory.
+func (r *Request) PrepareDir(data *state.Dir, t *api.Task) (string, error) {
+	if data == nil {
+		return "", nil
+	}
+	dir := data.Allocation(r.ID)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", fmt.Errorf("failed to create allocation directory: %w", err)
+	}
+	if t.EphemeralDisk != nil {
+		if err := migrate.EnsureDataDir(dir); err != nil {
+			return "", fmt.Errorf("failed to create ephemeral disk: %w", err)
+		}
+	}
+	return dir, writePayload(dir, r.Job, t)
+}
+
+// mountAllocationDir returns the mounts for the ephemeral disk and the payload. It also adds environment variables that
+// contain their paths.
+func mountAllocationDir(j *api.Job, t *api.Task, dir string, env map[string]string) (volumes []driver.Volume) {
+	if d := t.EphemeralDisk; d != nil {
+		data := migrate.DataDir(dir)
+		env["CUBE_ALLOC_DIR"] = cmp.Or(d.Destination, data)
+		if d.Destination != "" {
+			volumes = append(volumes, driver.Volume{Name: "ephemeral_disk", Path: data, Destination: d.Destination})
+		}
+	}
+	return append(volumes, mountPayload(j, t, dir, env)...)
+}
+
+// ArtifactLinks returns the directory that has a link to each of an allocation's artifacts.
+func ArtifactLinks(allocation string) string { return filepath.Join(allocation, "artifacts") }
+
+// artifactsDir returns the directory in which the instance finds its artifacts.
+func artifactsDir(t *api.Task, allocation string) string {
+	if api.TraitsOf(t.Driver).HostFiles {
+		return ArtifactLinks(allocation)
+	}
+	return api.ArtifactsDirectory
+}

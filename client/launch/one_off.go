@@ -1,0 +1,34 @@
+package launch
+
+import (
+	"maps"
+	"strconv"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// ConfigureOneOff makes the container of a one-off job look like an instance of its parent. The session is nil unless
+// the job is a console.
+func ConfigureOneOff(c *driver.Config, j *api.Job, session *driver.Console) {
+	if j.OneOff == nil {
+		return
+	}
+	c.NamesOf = j.Parent
+	if session != nil {
+		c.Console = session
+		maps.Copy(c.Env, session.Request.Env)
+		if dir := session.Request.WorkDir; dir != "" {
+			c.WorkDir = dir
+		}
+	}
+}
+
+// oneOffEnv returns the variables that a one-off job takes from its parent, since the task's settings may use them.
+func oneOffEnv(j *api.Job) map[string]string {
+	if j == nil || j.OneOff == nil {
+		return nil
+	}
+	return map[string]string{"CUBE_JOB_NAME": api.ShortName(j.Parent),
+		"CUBE_ALLOC_INDEX": strconv.FormatUint(uint64(j.OneOff.Slot), 10)}
+}

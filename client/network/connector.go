@@ -1,0 +1,172 @@
+package network
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/api"
+	"cube/client/artifact"
+	"cube/client/driver"
+	"cube/client/driver/netns"
+	"cube/client/fingerprint"
+	"cube/client/instance"
+	"cube/client/launch"
+	"cube/client/runner"
+)
+
+// Config holds what a Connector needs.
+type Config struct {
+	Runner         *runner.Handle
+	Node           *fingerprint.Node
+	Log            hclog.Logger
+	PrivateNetwork driver.PrivateNetwork // optional
+}
+
+// Connector attaches programs and sandboxes to the private network. It is safe for concurrent use.
+type Connector struct {
+	cfg Config
+}
+
+// New returns a Connector.
+func New(cfg Config) *Connector {
+	return &Connector{cfg: cfg}
+}
+
+// StartInstance calls the driver. For a program, it first sets up the firewall. Drivers for containers do that
+// themselves.
+func (c *Connector) StartInstance(ctx context.Context, d driver.Driver, cfg *driver.Config, progress driver.Progress,
+) (driver.Handle, time.Time, error) {
+	if c.cfg.PrivateNetwork != nil {
+		settled, err := c.attach(ctx, d, cfg)
+		if err != nil {
+			return driver.Handle{}, time.Time{}, err
+		}
+		defer settled()
+	}
+	return d.Start(ctx, cfg, progress)
+}
+
+func (c *Connector) attach(ctx context.Context, d driver.Driver, cfg *driver.Config) (settled func(), err error) {
+	sandboxed := api.TraitsOf(d.Name()).Sandboxed
+	// A node may only find out that its kernel rejects the rules when it starts its first instance.
+	if cfg.Restricted || sandboxed {
+		switch bridge, err := c.cfg.PrivateNetwork.Bridge(ctx); {
+		case bridge == nil && sandboxed:
+			return nil, cmp.Or(err, errors.New("the node can't set up a sandbox's firewall. See 'cube node status'"))
+		case bridge == nil:
+			return nil, cmp.Or(err, errors.New(`the node can't enforce a port's "allow". See 'cube node status'`))
+		}
+	}
+	if !needsRules(d.Name(), cfg.Ports) {
+		return func() {}, nil
+	}
+	m := cfg.Member(cfg.Key)
+	m.Sandbox = sandboxed
+	m.NamesOf = cmp.Or(cfg.NamesOf, cfg.Job)
+	cfg.Attachment, settled, err = c.cfg.PrivateNetwork.Attach(ctx, m, nil)
+	return settled, err
+}
+
+// Borrow returns a function that connects with a task's rights: from a network like that of a sandbox, so that
+// the firewall judges it. The network lasts until release.
+func (c *Connector) Borrow(ctx context.Context, r *launch.Request, t *api.Task,
+) (dial artifact.Dial, release func(), err error) {
+	direct := func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", to.String())
+	}
+	if c.cfg.PrivateNetwork == nil || api.TraitsOf(t.Driver).HostNetwork() {
+		return direct, func() {}, nil
+	}
+	key := r.Instance.Key()
+	key.Part += "/download"
+	a, settled, err := c.cfg.PrivateNetwork.Attach(ctx, driver.Member{Key: key, Sandbox: true, Metadata: t.Metadata,
+		Caller: launch.Network(r.Job, r.Main, t, c.cfg.Node.Describe()).Caller}, nil)
+	if err != nil || !a.Sandbox { // The node has no rules for the task either.
+		return direct, settled, err
+	}
+	namespace, err := netns.New()
+	release = func() {
+		_ = namespace.Close()
+		settled()
+	}
+	if err == nil {
+		err = netns.Connect(namespace, a)
+	}
+	if err != nil {
+		release()
+		return nil, nil, err
+	}
+	return func(ctx context.Context, to netip.AddrPort) (conn net.Conn, err error) {
+		err = netns.Do(namespace, func() (err error) {
+			conn, err = direct(ctx, to)
+			return err
+		})
+		return conn, err
+	}, release, nil
+}
+
+// needsRules reports whether an instance concerns the firewall, although it is no container.
+func needsRules(driver string, ports []api.PortBinding) bool {
+	traits := api.TraitsOf(driver)
+	return traits.Sandboxed || traits.HostNetwork() && len(ports) > 0
+}
+
+// program is an instance for which needsRules holds.
+type program struct {
+	member  driver.Member
+	sandbox driver.Sandboxer // knows the member instead, but uses the disk, so the runner must not ask it
+	handle  driver.Handle
+}
+
+// SyncPrograms tells the private network which programs are running.
+func (c *Connector) SyncPrograms(ctx context.Context) {
+	if c.cfg.PrivateNetwork == nil {
+		return
+	}
+	err := c.cfg.PrivateNetwork.Sync(ctx, false, func() (members []driver.Member, _ error) {
+		var programs []program
+		if err := c.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { programs = c.programs(r) }); err != nil {
+			return nil, err
+		}
+		for _, p := range programs {
+			var err error
+			if p.sandbox != nil {
+				p.member, err = p.sandbox.Member(p.handle)
+			}
+			if err == nil {
+				members = append(members, p.member)
+			} else if api.CodeOf(err) != api.CodeConflict {
+				return nil, err
+			}
+		}
+		return members, nil
+	})
+	if err != nil {
+		c.cfg.Log.Debug("failed to update the private ports", "error", err)
+	}
+}
+
+func (c *Connector) programs(r *runner.Loop) (programs []program) {
+	for a := range r.Allocations() {
+		switch {
+		case !needsRules(a.Driver(), a.Ports()) || a.Ended():
+		case a.Busy() == instance.OpStart: // This keeps an attached member, but closes no port that Attach has refused.
+			programs = append(programs, program{member: driver.Member{Key: a.Key()}})
+		case a.HasInstance():
+			task := cmp.Or(r.Task(a), &api.Task{})
+			network := launch.Network(r.Job(a), new(a.State()), task, c.cfg.Node.Describe())
+			p := program{member: network.Member(a.Instance().Key), handle: a.Instance()}
+			if d := r.Driver(a); d != nil {
+				p.sandbox, _ = d.(driver.Sandboxer)
+			}
+			programs = append(programs, p)
+		}
+	}
+	return programs
+}

@@ -1,0 +1,48 @@
+package outbox
+
+import (
+	"testing"
+	"time"
+
+	"cube/api"
+)
+
+// If "ready" could not be sent, it must not be sent again after the next registration.
+func TestReadyBelongsToRegistration(t *testing.T) {
+	o := New()
+	o.SetReady(true)
+	p := o.Take()
+	o.PutBack(p)
+	if p = o.Take(); !p.Ready {
+		t.Error("the unsent ready flag was lost")
+	}
+	o.SetReady(false) // the node registers again while the report is in flight
+	o.PutBack(p)
+	if o.Take().Ready {
+		t.Error("the ready flag of an earlier registration was resent")
+	}
+}
+
+func TestWhenStatusesAreDue(t *testing.T) {
+	leaving := api.AllocationStatus{Phase: api.PhaseRunning, Message: api.NewReason(api.ReasonLeavingRotation)}
+	for _, c := range []struct {
+		status        api.AllocationStatus
+		spacing, want time.Duration
+	}{
+		{leaving, 0, 0},
+		{leaving, time.Second, leavingDelay},
+		{api.AllocationStatus{Phase: api.PhasePreparing}, 0, startingDelay},
+		{api.AllocationStatus{Phase: api.PhaseRunning}, time.Second, time.Second},
+		{api.AllocationStatus{Phase: api.PhaseRunning, Health: api.HealthUnhealthy}, time.Second, 0},
+		{api.AllocationStatus{Phase: api.PhaseRunning, FinishedAt: 1}, time.Second, 0},
+		{api.AllocationStatus{Phase: api.PhaseFailed}, time.Second, 0},
+		{api.AllocationStatus{Phase: api.PhasePreparing, Restarts: 1, Message: "exited"}, time.Second, 0},
+	} {
+		o, now := New(), time.Now()
+		o.Space(now, c.spacing)
+		o.Put(c.status, now)
+		if got := o.Due(now).Sub(now); got != c.want {
+			t.Errorf("%+v is due after %s", c, got)
+		}
+	}
+}

@@ -1,0 +1,226 @@
+package probe
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/client/check"
+	"cube/client/driver"
+	"cube/client/fingerprint"
+	"cube/client/instance"
+	"cube/client/runner"
+)
+
+// Config holds what a Prober needs.
+type Config struct {
+	Node  *fingerprint.Node
+	Probe func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
+	// Redactor returns a function that removes an allocation's secrets from its output.
+	Redactor func(*runner.Loop, api.ID) func(string) string
+}
+
+// Prober runs the checks that are due, and queues those that exceed MaxProbes.
+type Prober struct {
+	cfg    Config
+	probes runner.Gate[probeRequest] // only used by methods that take the runner.Loop
+}
+
+// New returns a Prober.
+func New(cfg Config) *Prober {
+	return &Prober{cfg: cfg, probes: runner.Gate[probeRequest]{Limit: MaxProbes}}
+}
+
+// Feature makes the runner pass on the checks that are due.
+func (p *Prober) Feature() *runner.Feature {
+	return &runner.Feature{CheckDue: p.probe}
+}
+
+// MaxProbes limits the number of concurrent probes on a node. It is high enough for hundreds of instances, even if all
+// their checks time out, but keeps a node with thousands of instances from spending all its time probing.
+const MaxProbes = 64
+
+// probeRequest describes a probe that is due.
+type probeRequest struct {
+	key     driver.Key
+	version uint64 // job version that defines the check
+	check   int    // index of the check in the task
+}
+
+// probe starts a probe for one of the allocation's checks. If too many probes are in flight, the probe is queued.
+func (p *Prober) probe(r *runner.Loop, a *instance.Allocation, check int) {
+	q := probeRequest{key: a.Key(), version: a.Version(), check: check}
+	task := r.Task(a)
+	policy := r.Policy(a)
+	if task == nil || policy == nil || q.check >= len(policy.Checks) {
+		return
+	}
+	if held := r.HoldOf(a); held != nil {
+		held.Defer(r, func(r *runner.Loop) { p.retryProbe(r, q) })
+		return
+	}
+	job := a.Job()
+	if !p.probes.Take(job) {
+		p.probes.Enqueue(job, q)
+		return
+	}
+	c := &policy.Checks[q.check]
+	diagnose := p.portDiagnosis(r, a, c)
+	target := p.probeTarget(r, a, c)
+	if task.Confidential() {
+		target.Redact = p.cfg.Redactor(r, a.ID())
+	}
+	running, pingEngine := r.Context(), r.EnginePing(a)
+	r.Go(func(r *runner.Handle) {
+		start := time.Now()
+		failure := runProbe(policy.DefaultChecks, diagnose, func() string {
+			ctx, cancel := context.WithTimeout(running, c.Timeout)
+			defer cancel()
+			return p.cfg.Probe(ctx, c, target)
+		})
+		if failure != "" && (c.Type == api.CheckExec || c.RestartAfter > 0) {
+			pingEngine(r)
+		}
+		r.Post(func(r *runner.Loop) {
+			p.probes.Leave(job)
+			switch a := r.Allocation(q.key.Allocation); {
+			case a == nil:
+			case failure != "" && r.HeldSince(a, start):
+				p.retryProbe(r, q)
+			default:
+				r.StepIfChanged(a, instance.Probed{Key: q.key, Version: q.version, Check: q.check, Began: start,
+					Failure: failure})
+			}
+			p.startQueuedProbes(r)
+		})
+	})
+}
+
+// startQueuedProbes starts queued probes up to the concurrency limit. It drops probes for instances that are no longer
+// running.
+func (p *Prober) startQueuedProbes(r *runner.Loop) {
+	for q, ok := p.probes.Dequeue(); ok; q, ok = p.probes.Dequeue() {
+		p.retryProbe(r, q)
+	}
+}
+
+func (p *Prober) retryProbe(r *runner.Loop, q probeRequest) {
+	if a := r.Allocation(q.key.Allocation); a != nil && a.Stage() == instance.StageRunning && a.Key() == q.key &&
+		a.Version() == q.version {
+		p.probe(r, a, q.check)
+	}
+}
+
+// probeTarget returns the target to probe for check c.
+func (p *Prober) probeTarget(r *runner.Loop, a *instance.Allocation, c *api.Check) (t check.Target) {
+	if d := r.Driver(a); d != nil && !r.EngineDown(a) && c.Type == api.CheckExec {
+		t.Exec = execIn(d, a.Instance())
+	}
+	for _, b := range a.Ports() {
+		if b.Label == c.Port {
+			t.Address = net.JoinHostPort(p.cfg.Node.Describe().PortAddress(), strconv.Itoa(b.Host))
+		}
+	}
+	return t
+}
+
+// execIn returns a function that runs commands in the given instance.
+func execIn(d driver.Driver, h driver.Handle) check.Exec {
+	return func(ctx context.Context, command []string, out io.Writer) (int, error) {
+		return d.Exec(ctx, h, &driver.ExecRequest{Command: command, Stdout: out, Stderr: out})
+	}
+}
+
+const (
+	// listingTimeout keeps a hung engine from delaying a probe for long.
+	listingTimeout = time.Second
+	// maxListedSockets keeps a message on one line.
+	maxListedSockets = 3
+)
+
+// portDiagnosis looks at an instance's sockets. It returns why a port can't be reached, or "" if the instance listens
+// on it. known is false if the sockets can't be seen.
+type portDiagnosis func() (problem api.Reason, known bool)
+
+// runProbe returns the result of connect, explained by the instance's sockets where possible.
+//
+// A default check only connects if it sees no suitable socket. The program never asked for these connections: it may
+// log each one, close it at once, or block the node after a hundred of them, as MySQL does.
+func runProbe(isDefault bool, diagnose portDiagnosis, connect func() string) (failure string) {
+	if isDefault {
+		if problem, known := diagnose(); known && problem == "" {
+			return ""
+		}
+	}
+	if failure = connect(); failure == "" {
+		return ""
+	}
+	problem, _ := diagnose()
+	return cmp.Or(string(problem), failure)
+}
+
+// portDiagnosis returns the diagnosis for the port of check c. Unlike this method, it may be called on any goroutine.
+func (p *Prober) portDiagnosis(r *runner.Loop, a *instance.Allocation, c *api.Check) portDiagnosis {
+	var lister driver.SocketLister
+	if d := r.Driver(a); d != nil && !r.EngineDown(a) {
+		lister, _ = d.(driver.SocketLister)
+	}
+	running := r.Context()
+	handle, ports := a.Instance(), a.Ports()
+	i := slices.IndexFunc(ports, func(b api.PortBinding) bool { return b.Label == c.Port })
+	return func() (api.Reason, bool) {
+		if lister == nil || i < 0 {
+			return "", false
+		}
+		ctx, cancel := context.WithTimeout(running, listingTimeout)
+		defer cancel()
+		sockets, err := lister.Listening(ctx, handle, ports)
+		if err != nil {
+			return "", false
+		}
+		return portProblem(sockets, ports[i], ports, p.cfg.Node.Describe().PortAddress()), true
+	}
+}
+
+// portProblem returns why the wanted port can't be reached at the node's address, or "" if it can.
+func portProblem(s driver.Sockets, wanted api.PortBinding, all []api.PortBinding, node string) api.Reason {
+	number := func(b api.PortBinding) int {
+		if s.OnHost {
+			return b.Host
+		}
+		return cmp.Or(b.To, b.Host)
+	}
+	var loopback netip.AddrPort
+	var others []string
+	for _, local := range slices.SortedFunc(slices.Values(s.Addresses), netip.AddrPort.Compare) {
+		port := int(local.Port())
+		switch {
+		case !s.OnHost && local.Addr().String() == "127.0.0.11": // Docker's resolver, not the program
+		case port != number(wanted):
+			// Another of the task's ports is no sign of a mistake.
+			if !slices.ContainsFunc(all, func(b api.PortBinding) bool { return number(b) == port }) {
+				others = append(others, local.String())
+			}
+		case !local.Addr().IsLoopback(), s.OnHost && local.Addr().String() == node:
+			return ""
+		default:
+			loopback = cmp.Or(loopback, local)
+		}
+	}
+	others = slices.Compact(others)
+	switch {
+	case loopback.IsValid():
+		return api.NewReason(api.ReasonLoopbackOnly, loopback, number(wanted))
+	case len(others) > 0:
+		others = others[:min(len(others), maxListedSockets)]
+		return api.NewReason(api.ReasonOtherPort, strings.Join(others, " and "), number(wanted))
+	}
+	return api.NewReason(api.ReasonNotListening, number(wanted))
+}

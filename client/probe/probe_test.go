@@ -1,0 +1,64 @@
+package probe
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/client/driver"
+)
+
+func TestPortProblem(t *testing.T) {
+	ports := []api.PortBinding{{Label: "http", Host: 20001, To: 8080}, {Label: "peers", Host: 20002, To: 4369}}
+	for _, c := range []struct {
+		sockets   string
+		onHost    bool
+		want      string
+		elsewhere bool
+	}{
+		{sockets: "0.0.0.0:8080"},
+		{sockets: "127.0.0.1:8080 [::]:8080"},
+		{sockets: "127.0.0.1:20001", onHost: true},
+		{want: "nothing listens on port 8080"},
+		{sockets: "0.0.0.0:4369", want: "nothing listens on port 8080"},
+		{sockets: "127.0.0.1:3000", want: "listens on 127.0.0.1:3000, but the port block says 8080", elsewhere: true},
+		{sockets: "0.0.0.0:3000 127.0.0.1:8080", elsewhere: true,
+			want: "listens on 127.0.0.1:8080, which can't be reached from outside. Make it listen on 0.0.0.0:8080"},
+	} {
+		s := driver.Sockets{OnHost: c.onHost}
+		for text := range strings.FieldsSeq(c.sockets) {
+			s.Addresses = append(s.Addresses, netip.MustParseAddrPort(text))
+		}
+		problem := portProblem(s, ports[0], ports, "127.0.0.1")
+		if got := wording.Reason(problem); got != c.want {
+			t.Errorf("%q: got %q, want %q", c.sockets, got, c.want)
+		}
+		if got := api.ListensElsewhere(api.NewReason(api.ReasonCheck, "http", problem)); got != c.elsewhere {
+			t.Errorf("%q: listens elsewhere is %v", c.sockets, got)
+		}
+	}
+}
+
+func TestRunProbe(t *testing.T) {
+	listens := func() (api.Reason, bool) { return "", true }
+	unknown := func() (api.Reason, bool) { return "", false }
+	silent := func() (api.Reason, bool) { return "nothing listens", true }
+	for name, c := range map[string]struct {
+		isDefault     bool
+		diagnose      portDiagnosis
+		connect, want string
+	}{
+		"a program that closes at once": {true, listens, "closed", ""},
+		"only the engine's proxy":       {true, silent, "closed", "nothing listens"},
+		"sockets that can't be seen":    {true, unknown, "refused", "refused"},
+		"a sandbox with its own stack":  {true, silent, "", ""},
+		"a check of its own":            {false, listens, "status 500", "status 500"},
+		"its own check, wrong port":     {false, silent, "refused", "nothing listens"},
+	} {
+		if got := runProbe(c.isDefault, c.diagnose, func() string { return c.connect }); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

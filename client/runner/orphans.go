@@ -1,0 +1,96 @@
+package runner
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/instance"
+)
+
+// predecessorPoll is how often an allocation checks whether the one that is in its way has ended.
+const predecessorPoll = 250 * time.Millisecond
+
+// orphansBlocking returns the instances that a restored state doesn't know, and that use something which the servers
+// have therefore given to a: a port that it can't do without, a device, or a volume that only one of the two may write
+// to.
+func (r *Loop) orphansBlocking(a *instance.Allocation) (orphans []*instance.Allocation) {
+	volumes := r.volumesOf(a)
+	if a.IsOrphan() || len(a.Ports())+len(a.Devices())+len(volumes) == 0 {
+		return nil
+	}
+	for _, other := range r.allocs {
+		if other.IsOrphan() && (anyPair(r.fixedPorts(a), other.Ports(), samePort) ||
+			anyPair(a.Devices(), other.Devices(), sameDevice) || anyPair(volumes, r.volumesOf(other), rivalWriters)) {
+			orphans = append(orphans, other)
+		}
+	}
+	return orphans
+}
+
+// fixedPorts returns the ports that a replacement of a would need too, or all of them if a should not be replaced.
+func (r *Loop) fixedPorts(a *instance.Allocation) []api.PortBinding {
+	t, p := r.Task(a), r.Policy(a)
+	if t == nil || p == nil || p.RunsOnce || a.EverStarted() || a.Stage() != instance.StagePending {
+		return a.Ports()
+	}
+	return slices.DeleteFunc(slices.Clone(a.Ports()), func(b api.PortBinding) bool {
+		return !slices.ContainsFunc(t.Ports, func(p api.Port) bool { return p.Static == b.Host })
+	})
+}
+
+// portOfOrphan returns one of a's host ports that an orphan uses, or 0.
+func (r *Loop) portOfOrphan(a *instance.Allocation) int {
+	if a.IsOrphan() || len(a.Ports()) == 0 {
+		return 0
+	}
+	for _, other := range r.allocs {
+		for _, b := range other.Ports() {
+			if other.IsOrphan() && anyPair(a.Ports(), []api.PortBinding{b}, samePort) {
+				return b.Host
+			}
+		}
+	}
+	return 0
+}
+
+// yieldPort fails a, so that the servers replace it at once with an instance that has another port.
+func (r *Loop) yieldPort(a *instance.Allocation, port int) {
+	r.Step(a, instance.StartFailed{Err: &driver.StartError{Failure: api.FailurePortTaken, Port: port,
+		Err: fmt.Errorf("port %d is in use by an instance that is not in the restored snapshot", port)}})
+}
+
+// StopOrphans ends the grace period of the orphans.
+func (r *Loop) StopOrphans(orphans []*instance.Allocation) {
+	for _, a := range orphans {
+		if a.StopReason() == "" {
+			r.cfg.Log.Info("stopping an instance that is not in the restored snapshot, to make way for one that is",
+				"instance", api.InstanceName(a.Job(), a.Task(), a.Slot()))
+			r.Step(a, instance.Stop{Reason: api.NewReason(api.ReasonOrphan)})
+		}
+	}
+}
+
+func (r *Loop) volumesOf(a *instance.Allocation) []api.VolumeRequest {
+	if t := r.Task(a); t != nil {
+		return t.Volumes
+	}
+	return nil
+}
+
+func samePort(a, b api.PortBinding) bool { return a.Host == b.Host }
+
+func sameDevice(a, b api.DeviceClaim) bool { return a.Type == b.Type && a.ID == b.ID }
+
+func rivalWriters(a, b api.VolumeRequest) bool {
+	return a.Source == b.Source && !a.Reads() && !b.Reads() &&
+		(a.Access != api.AccessMultiWriter || b.Access != api.AccessMultiWriter)
+}
+
+func anyPair[T any](as, bs []T, match func(a, b T) bool) bool {
+	return slices.ContainsFunc(as, func(a T) bool {
+		return slices.ContainsFunc(bs, func(b T) bool { return match(a, b) })
+	})
+}

@@ -1,0 +1,130 @@
+package runner
+
+import (
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/client/instance"
+	"cube/client/state"
+	"cube/internal/lib/dirtree"
+)
+
+// Terminal allocations are kept for their logs and sticky data.
+const (
+	KeepPerSlot = 3 // KeepPerSlot matches the retention limit on the servers.
+	KeepTotal   = 32
+	// StickyDataRetention is how long sticky data stays although the servers don't list it. Their list may be stale.
+	StickyDataRetention = time.Hour
+)
+
+// retain adds a terminal allocation to the retention list once it has been cleaned up, and garbage collects older
+// allocations that exceed the limits. It ignores non-terminal allocations.
+func (r *Loop) retain(a *instance.Allocation) {
+	if !a.Ended() || a.Acked() < a.Status().Seq || !a.IsCleanedUp() || slices.Contains(r.ended, a.ID()) {
+		return
+	}
+	r.ended = append(r.ended, a.ID())
+	for _, f := range r.features {
+		if f.Retained != nil {
+			f.Retained(r, a)
+		}
+	}
+	same := 0
+	for i := len(r.ended) - 1; i >= 0; i-- {
+		if r.allocs[r.ended[i]].SameSlot(a) {
+			same++
+			if same > KeepPerSlot && !r.mustKeepData(r.allocs[r.ended[i]]) {
+				r.forget(i)
+			}
+		}
+	}
+	if len(r.ended) <= KeepTotal {
+		return
+	}
+	// Sticky disks don't count, or they would push out all logs.
+	spare := slices.DeleteFunc(slices.Clone(r.ended), func(id api.ID) bool { return r.mustKeepData(r.allocs[id]) })
+	for range len(spare) - KeepTotal {
+		if i := r.leastNeeded(); i >= 0 {
+			r.forget(i)
+		}
+	}
+}
+
+// leastNeeded returns the position of the oldest terminal allocation of the namespace that has the most, or -1. This
+// way, a busy namespace doesn't push out the logs of the others.
+func (r *Loop) leastNeeded() int {
+	counts := map[string]int{}
+	for _, id := range r.ended {
+		counts[api.NamespaceOf(r.allocs[id].Job())]++
+	}
+	best, most := -1, 0
+	for i, id := range r.ended {
+		a := r.allocs[id]
+		if n := counts[api.NamespaceOf(a.Job())]; n > most && !r.mustKeepData(a) {
+			best, most = i, n
+		}
+	}
+	return best
+}
+
+// mustKeepData reports whether a successor may still ask for the terminal allocation's data.
+func (r *Loop) mustKeepData(a *instance.Allocation) bool {
+	if !a.Status().HasDisk {
+		return false
+	}
+	if r.stickyDisks == nil {
+		return !a.DataTaken()
+	}
+	listed := slices.ContainsFunc(*r.stickyDisks, func(id api.ID) bool {
+		return id == a.ID() || id < a.ID() && !a.DataTaken() && r.allocs[id] != nil && r.allocs[id].SameSlot(a)
+	})
+	retention := StickyDataRetention
+	if sp := r.spec(a); sp.task(a.Task()) != nil && sp.task(a.Task()).MovesData() && !sp.job.Type.Completes() {
+		retention = api.TrashRetention // The servers may never have heard that the disk has come here.
+	}
+	return listed || !a.DataTaken() && time.Since(time.UnixMilli(a.Status().FinishedAt)) < retention
+}
+
+// forget deletes the terminal allocation at index i, along with its directory.
+func (r *Loop) forget(i int) {
+	id := r.ended[i]
+	r.ended = slices.Delete(r.ended, i, i+1)
+	delete(r.allocs, id)
+	r.cfg.Outbox.Drop(id)
+	r.NotifyWatchers(id)
+	for _, f := range r.features {
+		if f.Forgotten != nil {
+			f.Forgotten(r, id)
+		}
+	}
+	if r.cfg.Saver != nil {
+		r.unsaved.SetAllocation(id, nil)
+	}
+	if dir := r.cfg.Dir; dir != nil {
+		path := dir.Allocation(r.text.Format(id))
+		r.Go(func(r *Handle) {
+			if err := dirtree.Remove(path); err != nil {
+				r.cfg.Log.Warn("failed to remove old allocation directory", "directory", path, "error", err)
+			}
+		})
+	}
+	r.forgetSpecs()
+}
+
+// forgetSpecs deletes the job versions that are no longer used by any allocation.
+func (r *Loop) forgetSpecs() {
+	used := map[state.SpecKey]bool{}
+	for _, a := range r.allocs {
+		used[state.SpecKey{Job: a.Job(), Version: a.Version()}] = true
+	}
+	for key := range r.specs {
+		if used[key] {
+			continue
+		}
+		delete(r.specs, key)
+		if r.cfg.Saver != nil {
+			r.unsaved.SetSpec(key, nil)
+		}
+	}
+}

@@ -1,0 +1,99 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/runner"
+	"cube/client/volume"
+	"cube/internal/lib/restic"
+	"cube/internal/lib/rpc"
+	"cube/internal/lib/share"
+)
+
+// BackUpVolume implements rpc.Worker.
+func (s *Service) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repository http.Handler,
+	progress func(api.VolumeBackupProgress)) (*rpc.BackupResult, error) {
+	s.transfers.Add(1)
+	defer s.transfers.Add(-1)
+	// Two backups of a volume would take each other for writers. The leader limits the total.
+	if err := s.backups.Wait(ctx, o.Volume, share.Each(1)); err != nil {
+		return nil, err
+	}
+	defer s.backups.Release(o.Volume, 1)
+	s.registerVolumes() // Check the path again before reading from it.
+	v := s.cfg.Node.Describe().Volume(o.Volume)
+	if v == nil || v.System || !v.Shared && v.ID != o.Copy {
+		return nil, api.Errorf(api.CodeNotFound,
+			"volume %.80s is not available on node %s: see 'cube node status %[2]s'", o.Volume, s.cfg.NodeName)
+	}
+	if err := s.cfg.Volumes.ExpectMounted(*v); err != nil {
+		return nil, err
+	}
+	b := volume.Backup{Order: o, Repository: s.repository(repository, o.Password),
+		Progress: progress, Spool: s.cfg.Volumes.SpoolPath(o.Volume)}
+	if len(o.Policy.Command) > 0 {
+		return s.backUpDump(ctx, b)
+	}
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	return b.Files(ctx, v.Path, func() (func() error, error) {
+		return s.cfg.HoldWriters(ctx, abort, o.Volume, o.Policy.MaxPause)
+	})
+}
+
+func (s *Service) repository(h http.Handler, password string) restic.Repository {
+	return restic.Repository{Handler: h, Password: password, Twin: s.cfg.Restic}
+}
+
+func (s *Service) backUpDump(ctx context.Context, b volume.Backup) (*rpc.BackupResult, error) {
+	id := b.Order.Allocation
+	redact := func(text string) string { return text }
+	err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
+		if a := r.Allocation(id); a != nil {
+			if t := r.Task(a); t == nil || t.Confidential() {
+				redact = s.cfg.Redactor(r, id)
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return b.Dump(ctx, redact, func(ctx context.Context, stdout, stderr io.Writer) (int, error) {
+		v, err := s.cfg.Runner.View(ctx, id, "")
+		if err != nil || v.Driver == nil || v.Instance == (driver.Handle{}) {
+			return -1, cmp.Or(err, errors.New("the instance is not running"))
+		}
+		v.AwaitResume(ctx)
+		return v.Driver.Exec(ctx, v.Instance,
+			&driver.ExecRequest{Command: b.Order.Policy.Command, Stdout: stdout, Stderr: stderr})
+	})
+}
+
+// RestoreVolume implements rpc.Worker.
+func (s *Service) RestoreVolume(ctx context.Context, o rpc.RestoreOrder, repository http.Handler) error {
+	query := o.Change
+	query.Step = api.VolumeProgress
+	done, err := s.Volume(ctx, query)
+	if err = cmp.Or(err, s.checkNameUnmounted(ctx, query.Name)); err != nil {
+		return err
+	}
+	if done.NeedsStop {
+		return api.Errorf(api.CodeBusy, "volume %s is still in use on node %s", query.Name, s.cfg.NodeName)
+	}
+	s.transfers.Add(1)
+	defer s.transfers.Add(-1)
+	defer s.registerVolumes()
+	return s.cfg.Volumes.Restore(o, func(dir string, progress func(int64)) error {
+		err := s.repository(repository, o.Password).Restore(ctx, o.Snapshot, dir, progress)
+		if ctx.Err() != nil {
+			return io.ErrUnexpectedEOF
+		}
+		return err
+	})
+}

@@ -1,0 +1,94 @@
+package storage
+
+import (
+	"context"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/fingerprint"
+	"cube/client/runner"
+	"cube/internal/lib/restic"
+	"cube/internal/lib/rpc"
+	"cube/internal/lib/share"
+)
+
+// Config holds what a Service needs.
+type Config struct {
+	Runner    *runner.Handle
+	Node      *fingerprint.Node
+	NodeName  string
+	Log       hclog.Logger
+	Volumes   Volumes   // optional
+	HostPaths HostPaths // optional
+	Restic    restic.Twin
+
+	// Register sends the node's description to the servers if it has changed.
+	Register func(*api.Node)
+	// HoldWriters keeps a volume's writers still until resume, for at most limit. If it can't go on, it calls abort.
+	HoldWriters func(ctx context.Context, abort context.CancelCauseFunc, volume string,
+		limit time.Duration) (resume func() error, err error)
+	// Redactor returns a function that removes an allocation's secrets from its output.
+	Redactor func(*runner.Loop, api.ID) func(string) string
+}
+
+// Service carries out the servers' orders for volumes and sticky disks. It is safe for concurrent use.
+type Service struct {
+	cfg       Config
+	sends     share.Pool     // outgoing transfers, by namespace
+	backups   share.Pool     // by volume
+	transfers atomic.Int32   // data transfers in either direction
+	running   sync.WaitGroup // tracks the goroutines of outgoing transfers
+}
+
+// New returns a Service.
+func New(cfg Config) *Service {
+	return &Service{cfg: cfg}
+}
+
+// Feature watches what a stopping instance does to its volumes.
+func (s *Service) Feature() *runner.Feature {
+	return &runner.Feature{Stopping: s.watchStop}
+}
+
+// Active reports whether any transfer is in progress.
+func (s *Service) Active() bool { return s.transfers.Load() > 0 }
+
+// Wait blocks until all outgoing transfers have ended.
+func (s *Service) Wait() { s.running.Wait() }
+
+// Volumes manages the node's volumes; see package client/volume. Its methods must be safe for concurrent use.
+type Volumes interface {
+	fingerprint.VolumeFinder
+	// CreateOnce creates a volume unless it exists.
+	CreateOnce(api.VolumeChange) error
+	// Change executes one step of creating, moving or deleting a volume; see api.VolumeStep.
+	Change(api.VolumeChange) (*api.VolumeDone, error)
+	// Receive creates a volume with data from another node; see rpc.Worker.ReceiveVolume.
+	Receive(api.VolumeChange, io.Reader) error
+	// Restore takes a volume's files from a backup; see rpc.Worker.RestoreVolume.
+	Restore(o rpc.RestoreOrder, fill func(dir string, progress func(int64)) error) error
+	// ExpectMounted returns an error if the volume's disk has been unmounted since the previous call.
+	ExpectMounted(api.NodeVolume) error
+	// CheckStart returns an error if the volume was emptied or replaced. To tell whether a program empties its own
+	// volume, it needs WatchWriters and WatchStop.
+	CheckStart(name string, backedUp bool) error
+	WatchWriters(running []string)
+	WatchStop(written []api.NodeVolume, stop func())
+	// SpoolPath returns the name of a temporary file for a volume's backup.
+	SpoolPath(volume string) string
+}
+
+// HostPaths keeps configured volumes from exposing the rest of the host; see volume.Guard. Its methods must be safe for
+// concurrent use.
+type HostPaths interface {
+	// Mounts validates a volume's path and returns its mounts. The client calls it before each start.
+	Mounts(driver.Volume) ([]driver.Volume, error)
+	// Release lifts the restrictions for volumes that instances no longer write to. The client calls it periodically.
+	Release(inUse func(volume string) bool) error
+}

@@ -1,0 +1,282 @@
+package storage
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/client/instance"
+	"cube/client/launch"
+	"cube/client/migrate"
+	"cube/client/runner"
+	"cube/internal/lib/signal"
+)
+
+// Volume performs one step of a volume create, move or delete operation on this node; see rpc.Worker. Before returning,
+// it triggers a re-registration to publish the updated volumes.
+func (s *Service) Volume(ctx context.Context, change api.VolumeChange) (*api.VolumeDone, error) {
+	if s.cfg.Volumes == nil {
+		return nil, api.Errorf(api.CodeNotSupported, "node %s does not support creating volumes", s.cfg.NodeName)
+	}
+	switch change.Step {
+	case api.VolumeMake, api.VolumeAccept:
+		if err := s.checkNameUnmounted(ctx, change.Name); err != nil {
+			return nil, err
+		}
+	case api.VolumeWithdraw, api.VolumeRemove, api.VolumeRetire, api.VolumeInstall, api.VolumeMarkReplaced:
+		s.stopOrphansUsing(ctx, change.Name)
+		if err := s.checkVolumeUnused(ctx, change.Name); err != nil {
+			return nil, err
+		}
+	case api.VolumeRenew: // An orphan that waits for the volume would start on it.
+		s.stopOrphansUsing(ctx, change.Name)
+	}
+	defer s.registerVolumes() // Re-register even on error, because the change may have been partly applied.
+	done, err := s.cfg.Volumes.Change(change)
+	if done != nil && done.NeedsStop {
+		done.NeedsStop = s.checkVolumeUnused(ctx, change.Name) != nil
+	}
+	return done, err
+}
+
+// SendVolume implements rpc.Worker.
+func (s *Service) SendVolume(ctx context.Context, name string) (io.ReadCloser, error) {
+	s.stopOrphansUsing(ctx, name)
+	if err := s.checkVolumeUnused(ctx, name); err != nil {
+		return nil, err
+	}
+	s.registerVolumes() // Check the path again before reading from it.
+	v := s.cfg.Node.Describe().Volume(name)
+	if v == nil || v.System {
+		return nil, api.Errorf(api.CodeNotFound, "volume %.80q does not exist on node %s or cannot be moved", name,
+			s.cfg.NodeName)
+	}
+	s.transfers.Add(1)
+	in, out := io.Pipe()
+	s.running.Go(func() {
+		defer s.transfers.Add(-1)
+		out.CloseWithError(migrate.PackExact(ctx, out, v.Path)) // never fails
+	})
+	return in, nil
+}
+
+// ReceiveVolume implements rpc.Worker.
+func (s *Service) ReceiveVolume(ctx context.Context, change api.VolumeChange, data io.Reader) error {
+	if s.cfg.Volumes == nil {
+		return api.Errorf(api.CodeNotSupported, "node %s does not support creating volumes", s.cfg.NodeName)
+	}
+	if err := s.checkNameUnmounted(ctx, change.Name); err != nil {
+		return err
+	}
+	s.transfers.Add(1)
+	defer s.transfers.Add(-1)
+	defer s.registerVolumes()
+	return s.cfg.Volumes.Receive(change, data)
+}
+
+func (s *Service) registerVolumes() {
+	s.cfg.Node.FingerprintVolumes()
+	s.cfg.Node.Update()
+	s.cfg.Register(s.cfg.Node.Describe())
+}
+
+// CreateVolumes creates the task's own volumes if the node doesn't have them yet. It fails instead if such a volume has
+// disappeared, because a program that finds an empty directory starts over and looks healthy.
+func (s *Service) CreateVolumes(j *api.Job, t *api.Task, a *instance.State) error {
+	for _, v := range t.Volumes {
+		if !v.Creates() || s.cfg.Volumes == nil || s.cfg.Node.Describe().Volume(v.Source) != nil {
+			continue
+		}
+		if !a.EverStarted() && !slices.Contains(a.HadVolumes, v.Source) {
+			err := s.cfg.Volumes.CreateOnce(api.VolumeChange{Name: v.Source, By: "Cube",
+				Namespaces: api.NamespaceList{j.Namespace()}})
+			if err != nil {
+				return fmt.Errorf("volume %s: %w", v.Source, err)
+			}
+		}
+		s.registerVolumes()
+		if n := s.cfg.Node.Describe(); n.Volume(v.Source) == nil {
+			advice := "stop the job and run 'cube volume release"
+			if v.Backup != nil {
+				restore := "restore"
+				if len(v.Backup.Command) > 0 {
+					restore = "backup get"
+				}
+				advice = fmt.Sprintf("run 'cube volume %s %s latest'. To start empty, %s", restore, v.Source, advice)
+			}
+			if j.Type.EveryNode() {
+				advice = "run 'cube volume create"
+			}
+			return fmt.Errorf("volume %s has disappeared from the node. If its data is permanently lost, "+
+				"%s -node %s %s'", v.Source, advice, n.Name, api.QualifiedName(j.Namespace(), v.Source))
+		}
+	}
+	return nil
+}
+
+// CheckVolumeData refuses to start a program on a volume that was emptied or replaced. A hook may well empty a volume
+// for the program that follows it, and so may a batch job for its next run, unless the volume has backups.
+func (s *Service) CheckVolumeData(r *launch.Request, t *api.Task) error {
+	j := r.Job
+	first := !r.Main.EverStarted()
+	restart := r.Instance.Ref() == r.Main.Ref() && r.Main.Status.StartedAt != 0
+	for _, v := range t.Volumes {
+		if s.cfg.Volumes == nil || v.Reads() || j.Type.EveryNode() || !first && !restart ||
+			j.Type.Completes() && j.OneOff == nil && v.Backup == nil {
+			continue
+		}
+		if err := s.cfg.Volumes.CheckStart(v.Source, v.Backup != nil); err != nil {
+			s.registerVolumes()
+			return err
+		}
+	}
+	return nil
+}
+
+// writtenVolumes returns the node's volumes that an allocation may write to.
+func (s *Service) writtenVolumes(r *runner.Loop, a *instance.Allocation) (volumes []api.NodeVolume) {
+	if t := r.Task(a); t != nil {
+		for _, request := range t.Volumes {
+			if v := s.cfg.Node.Describe().Volume(request.Source); v != nil && !request.Reads() {
+				volumes = append(volumes, *v)
+			}
+		}
+	}
+	return volumes
+}
+
+// watchStop reports the volumes after a writer has stopped, so that the servers know at once whether they have data.
+func (s *Service) watchStop(r *runner.Loop, a *instance.Allocation) func(stop func()) {
+	written := s.writtenVolumes(r, a)
+	if len(written) == 0 {
+		return nil
+	}
+	return func(stop func()) {
+		s.cfg.Volumes.WatchStop(written, stop)
+		s.registerVolumes()
+	}
+}
+
+// WatchWriters tells Config.Volumes which volumes have a running writer.
+func (s *Service) WatchWriters(ctx context.Context) {
+	if len(s.cfg.Node.Describe().Volumes) == 0 {
+		return
+	}
+	var names []string
+	err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
+		for a := range r.Allocations() {
+			for _, v := range s.writtenVolumes(r, a) {
+				if a.Stage() == instance.StageRunning {
+					names = append(names, v.Name)
+				}
+			}
+		}
+	})
+	if err == nil {
+		s.cfg.Volumes.WatchWriters(names)
+	}
+}
+
+// checkNameUnmounted prevents a new volume from reusing the name of a removed volume that is still mounted. Otherwise,
+// the servers would mistake the mounted host directory for the new volume and let users without api.CapHost run
+// commands in the instance.
+func (s *Service) checkNameUnmounted(ctx context.Context, name string) error {
+	if s.cfg.Node.Describe().Volume(name) != nil {
+		return nil // Let the store decide whether this is a retry or a name conflict.
+	}
+	started := func(a *instance.Allocation) bool {
+		return a.Stage() != instance.StagePending && !a.Ended()
+	}
+	mounted := false
+	err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
+		for a := range r.Allocations() {
+			mounted = mounted || usesVolume(r, a, name) && slices.ContainsFunc(a.Containers(), started)
+		}
+	})
+	if err != nil || !mounted {
+		return err
+	}
+	// Don't name the instance, which may belong to another namespace.
+	return api.Errorf(api.CodeConflict,
+		"an instance is still using a previous volume named %s: stop the instance or choose another name", name)
+}
+
+// orphanPoll is how often stopOrphansUsing checks whether they have ended.
+const orphanPoll = 250 * time.Millisecond
+
+// stopOrphansUsing stops the users of a volume that a restored state doesn't know, and waits for them until ctx is
+// done. No command could stop those.
+func (s *Service) stopOrphansUsing(ctx context.Context, name string) {
+	for {
+		var orphans []*instance.Allocation
+		err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
+			for a := range r.Allocations() {
+				if a.IsOrphan() && usesVolume(r, a, name) {
+					orphans = append(orphans, a)
+				}
+			}
+			r.StopOrphans(orphans)
+		})
+		if err != nil || len(orphans) == 0 || !signal.Pause(ctx, orphanPoll) {
+			return
+		}
+	}
+}
+
+func (s *Service) checkVolumeUnused(ctx context.Context, name string) error {
+	user := ""
+	if err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { user = volumeUser(r, name) }); err != nil || user == "" {
+		return err
+	}
+	return api.Errorf(api.CodeConflict, "volume %s is in use by %s, which is still running on node %s", name, user,
+		s.cfg.NodeName)
+}
+
+// volumeUser returns the name of a local instance that is using the volume, or "" if there is none. An instance can
+// still be running even though the servers consider it lost.
+func volumeUser(r *runner.Loop, volume string) string {
+	for a := range r.Allocations() {
+		if usesVolume(r, a, volume) {
+			return api.InstanceName(a.Job(), a.Task(), a.Slot())
+		}
+	}
+	return ""
+}
+
+func usesVolume(r *runner.Loop, a *instance.Allocation, volume string) bool {
+	t := r.Task(a)
+	return !a.Ended() && t != nil &&
+		slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume })
+}
+
+// ReleaseHostPaths tells Config.HostPaths which volumes are no longer being written to.
+func (s *Service) ReleaseHostPaths(ctx context.Context) {
+	if s.cfg.HostPaths == nil {
+		return
+	}
+	err := s.cfg.HostPaths.Release(func(volume string) bool {
+		inUse := false
+		err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { inUse = mayWriteTo(r, volume) })
+		return err != nil || inUse
+	})
+	if err != nil {
+		s.cfg.Log.Debug("failed to release volume paths, will retry", "error", err)
+	}
+}
+
+// mayWriteTo reports whether a local instance may have write access to the volume. After an agent restart, it returns
+// true until the client knows all instances and their tasks.
+func mayWriteTo(r *runner.Loop, volume string) bool {
+	if !r.KnowsAllInstances() {
+		return true
+	}
+	for a := range r.Allocations() {
+		if r.WritesTo(a, volume) {
+			return true
+		}
+	}
+	return false
+}
