@@ -1,5 +1,5 @@
 // Package client implements the part of the agent that runs tasks on the local machine. It maintains a session with one
-// server, starts and stops instances through drivers, and reports instance status. See DESIGN.md for the rationale.
+// server, and connects it to the runner and to the features in features.go. See DESIGN.md for the rationale.
 package client
 
 import (

@@ -165,7 +165,7 @@ type Tuning struct {
 	// other reports.
 	LoadInterval time.Duration
 	// Starts is the maximum number of instances that each driver may start concurrently. The default is 64. A higher
-	// limit would only make each instance take longer to start. See the gate type for how namespaces share this limit.
+	// limit would only make each instance take longer to start. See runner.Gate for how namespaces share this limit.
 	Starts int
 	// Fingerprint is how often healthy drivers are checked. The default is 30 seconds. Unhealthy drivers are checked
 	// six times as often.

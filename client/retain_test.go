@@ -35,7 +35,8 @@ func TestEndedAllocationsAreForgotten(t *testing.T) {
 		}
 		if len(found) != runner.KeepTotal || found[0] < 11 || found[len(found)-1] != 44 || slices.Contains(found, 40) ||
 			slices.Contains(found, 41) {
-			t.Errorf("retained %v of 45; want the latest %d, with %d from the last slot", found, runner.KeepTotal, runner.KeepPerSlot)
+			t.Errorf("retained %v of 45; want the latest %d, with %d from the last slot", found, runner.KeepTotal,
+				runner.KeepPerSlot)
 		}
 	})
 }

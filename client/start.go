@@ -38,7 +38,8 @@ func (c *Client) prepareStart(ctx context.Context, r *launch.Request) (*driver.C
 		return nil, err
 	}
 	if r.Inputs == nil {
-		return c.configureStart(r, t, launch.Placement{Node: c.node.Describe(), Owner: c.drivers.Owner(), ID: r.ID, Dir: dir})
+		p := launch.Placement{Node: c.node.Describe(), Owner: c.drivers.Owner(), ID: r.ID, Dir: dir}
+		return c.configureStart(r, t, p)
 	}
 	return r.Inputs.Prepare(ctx, r, t, dir, func(p launch.Placement) (*driver.Config, error) {
 		return c.configureStart(r, t, p)

@@ -21,7 +21,8 @@ func TestAttackForbiddenAssignment(t *testing.T) {
 		}
 		a := &instance.State{}
 		a.Job = job
-		if _, err := launch.Configure(&api.Job{Name: job}, a, task, launch.Placement{Node: node}); (err == nil) != allowed {
+		_, err := launch.Configure(&api.Job{Name: job}, a, task, launch.Placement{Node: node})
+		if (err == nil) != allowed {
 			t.Errorf("volume for %s: %v", job, err)
 		}
 	}

@@ -1,3 +1,5 @@
+// Package console serves exec sessions: commands, copies and forwarded ports in a running instance, and consoles, which
+// have a container of their own.
 package console
 
 import (

@@ -27,7 +27,8 @@ type diskArea struct {
 // if only the default namespace uses the node.
 func (w *Watcher) measureDisk(ctx context.Context, d Space, hasContainers bool) []diskArea {
 	list := func(use driver.DiskUse) (areas []diskArea) {
-		_ = w.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { areas = w.diskAreas(r, use) }) // only fails at shutdown
+		// This only fails at shutdown.
+		_ = w.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { areas = w.diskAreas(r, use) })
 		return areas
 	}
 	areas := list(driver.DiskUse{})

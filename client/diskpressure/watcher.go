@@ -1,3 +1,4 @@
+// Package diskpressure keeps one namespace from filling the node's disk.
 package diskpressure
 
 import (
@@ -184,7 +185,8 @@ func (w *Watcher) relieveDisk(ctx context.Context, p *diskPressure, d Space, has
 		}
 		if ephemeralDisk && len(area.writers) == 0 {
 			if err := dirtree.Remove(area.path); err != nil {
-				w.cfg.Log.Warn("failed to remove an ended instance's ephemeral disk", "directory", area.path, "error", err)
+				w.cfg.Log.Warn("failed to remove an ended instance's ephemeral disk", "directory", area.path,
+					"error", err)
 			}
 		}
 	}

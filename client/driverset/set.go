@@ -1,3 +1,5 @@
+// Package driverset holds the node's drivers, which are recreated when it joins a cluster. It also removes what they
+// have started under a previous identity.
 package driverset
 
 import (

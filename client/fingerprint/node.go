@@ -1,3 +1,4 @@
+// Package fingerprint describes the node: its resources, attributes, drivers, devices and volumes.
 package fingerprint
 
 import (

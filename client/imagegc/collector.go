@@ -1,3 +1,4 @@
+// Package imagegc removes the images and artifacts that no job version needs.
 package imagegc
 
 import (
@@ -86,7 +87,8 @@ func (c *Collector) imageDiskAlmostFull(ctx context.Context, store driver.ImageS
 
 // withoutNeeded queries a server and filters out images that are still referenced by a retained job version. It also
 // returns those that only old versions use, oldest first.
-func (c *Collector) withoutNeeded(ctx context.Context, images []driver.Image) (unneeded, spare []driver.Image, _ error) {
+func (c *Collector) withoutNeeded(ctx context.Context, images []driver.Image,
+) (unneeded, spare []driver.Image, _ error) {
 	var names []string
 	for _, i := range images {
 		names = append(names, i.Names...)

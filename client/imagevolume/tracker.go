@@ -1,3 +1,4 @@
+// Package imagevolume reports which of the volumes that images declare hold data, and removes the unused ones.
 package imagevolume
 
 import (

@@ -50,8 +50,8 @@ func (t *Tracker) Check(ctx context.Context) {
 	pause := imageVolumeScan
 	for round := 1; signal.Pause(ctx, pause); round++ {
 		var due []api.ID
-		if t.cfg.Drivers.ImageVolumes() == nil ||
-			t.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { due = imageVolumesToCheck(r, round%writtenRecheck == 0) }) != nil {
+		findDue := func(r *runner.Loop) { due = imageVolumesToCheck(r, round%writtenRecheck == 0) }
+		if t.cfg.Drivers.ImageVolumes() == nil || t.cfg.Runner.PostAndWait(ctx, findDue) != nil {
 			continue
 		}
 		start := time.Now()

@@ -1,3 +1,4 @@
+// Package inputs fetches an instance's secrets, renders its templates, and keeps the files up to date.
 package inputs
 
 import (

@@ -104,7 +104,7 @@ func (s *source) openFiles(r *launch.Request, t *api.Task, p launch.Placement) (
 		env := launch.Environment(r.Main, t, p.Node, p.ID)
 		maps.Copy(env, r.Job.DispatchEnv())
 		i := launch.Interpolator{Lookup: launch.VariablesOf(env, p.Node, p.Node.Address)}
-		user := i.Text(t.User) // unknown variables are reported by configure
+		user := i.Text(t.User) // unknown variables are reported by launch.Configure
 		if i.TooLarge() {
 			return nil, launch.PermanentFailure(launch.ErrRenderedTooLarge)
 		}

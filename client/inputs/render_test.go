@@ -34,7 +34,8 @@ func TestStartErrorsAreRedacted(t *testing.T) {
 	s := &source{}
 	s.secrets.Store(&cachedSecrets{SecretAnswer: &rpc.SecretAnswer{Values: map[string][]byte{"a": []byte("hunter2")}}})
 	var got *driver.StartError
-	if err := s.RedactError(launch.PermanentFailure(errors.New("not in hunter2"))); !errors.As(err, &got) || !got.Permanent ||
+	if err := s.RedactError(launch.PermanentFailure(errors.New("not in hunter2"))); !errors.As(err, &got) ||
+		!got.Permanent ||
 		err.Error() != "not in <sensitive>" {
 		t.Errorf("got %#v", err)
 	}

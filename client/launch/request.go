@@ -1,3 +1,4 @@
+// Package launch turns a task into a driver's configuration: its environment, mounts, network and directory.
 package launch
 
 import (

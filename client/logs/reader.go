@@ -1,3 +1,4 @@
+// Package logs streams the output of instances to users, and tells package logship what to ship.
 package logs
 
 import (

@@ -83,7 +83,8 @@ func meteredInstances(r *runner.Loop) (out []meteredInstance) {
 	for a := range r.Allocations() {
 		job := r.Job(a)
 		if task := r.Task(a); task != nil && !a.Ended() {
-			out = append(out, meteredInstance{id: a.ID(), name: SlotName{cmp.Or(job.Parent, a.Job()), a.Task(), a.Slot()},
+			out = append(out, meteredInstance{id: a.ID(),
+				name:     SlotName{cmp.Or(job.Parent, a.Job()), a.Task(), a.Slot()},
 				restarts: a.Status().Restarts, reserved: task.Reserved(), targets: meterTargets(r, a)})
 		}
 	}

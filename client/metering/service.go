@@ -1,3 +1,4 @@
+// Package metering measures what instances use: on demand, for Prometheus, and for the charts.
 package metering
 
 import (

@@ -1,3 +1,4 @@
+// Package network sets up the firewall for instances that are not containers.
 package network
 
 import (

@@ -1,3 +1,4 @@
+// Package outbox passes statuses from the runner to the session, and decides when they are due.
 package outbox
 
 import (

@@ -1,3 +1,4 @@
+// Package pause pauses the instances that write to a volume while it is backed up.
 package pause
 
 import (

@@ -1,3 +1,5 @@
+// Package probe runs the health checks that are due, and explains why a port can't be reached. Package check speaks the
+// protocols.
 package probe
 
 import (

@@ -45,7 +45,7 @@ func (g *Gate[T]) hasRoom(s *gateShare[T]) bool {
 	return share.Soft(int64(g.Limit))(int64(s.inFlight), int64(g.inFlight), 1)
 }
 
-// Take begins an operation if the job's namespace has room, in which case the caller must call leave when it is done.
+// Take begins an operation if the job's namespace has room, in which case the caller must call Leave when it is done.
 func (g *Gate[T]) Take(job string) bool {
 	s := g.shareOf(job)
 	if !g.hasRoom(s) {
@@ -92,7 +92,7 @@ func (d *managedDriver) gate(do instance.Op) *Gate[api.ID] {
 	return &d.stops
 }
 
-// enter is like g.take, but queues the allocation if there is no room for m, which is a or one of its hooks.
+// enter is like g.Take, but queues the allocation if there is no room for m, which is a or one of its hooks.
 func enter(g *Gate[api.ID], a, m *instance.Allocation) bool {
 	if g.Take(a.Job()) {
 		return true

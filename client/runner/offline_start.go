@@ -31,7 +31,8 @@ func (r *Loop) advanceOffline(a *instance.Allocation, p *instance.Policy, now ti
 	note(a, instance.Announced{})
 	name := api.InstanceName(a.Job(), a.Task(), a.Slot())
 	if why := a.NeedsServer(p); why != "" {
-		r.cfg.Log.Warn("instance is waiting for a server", "instance", name, "reason", wording.Reason(api.NewReason(why)))
+		r.cfg.Log.Warn("instance is waiting for a server", "instance", name,
+			"reason", wording.Reason(api.NewReason(why)))
 	} else {
 		r.cfg.Log.Warn("starting instance without a server, because it ran here before", "instance", name)
 	}

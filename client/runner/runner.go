@@ -1,3 +1,9 @@
+// Package runner owns the node's allocations. A single goroutine applies events, decides what to do next and issues
+// driver calls. Each call runs in its own goroutine and posts the result back, so a hung call only blocks its own
+// allocation.
+//
+// Code on that goroutine has the [Loop]. All other code has a [Handle], with which it posts functions. A [Feature]
+// tells the runner when to call another package.
 package runner
 
 import (

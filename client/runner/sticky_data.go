@@ -89,7 +89,8 @@ func (r *Loop) migrateData(a *instance.Allocation, remote bool) {
 	ctx, cancel := context.WithCancel(r.calls)
 	r.cancels[ref] = cancel
 	migration := &migrate.Migration{
-		Dir: r.cfg.Dir.Allocation(id), Previous: a.Previous(), Remote: remote, Local: r.dirsFrom(a.Previous().Allocation, a),
+		Dir: r.cfg.Dir.Allocation(id), Previous: a.Previous(), Remote: remote,
+		Local:     r.dirsFrom(a.Previous().Allocation, a),
 		MountPath: t.EphemeralDisk.Destination, Never: !t.MovesData(),
 	}
 	r.transfers.Add(1)

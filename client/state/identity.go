@@ -60,8 +60,8 @@ func resolveNodeID(dir *Dir, fromFile, fromState string) (string, error) {
 
 const previousFile = "previous"
 
-// PreviousIdentity is a node identity that was replaced using Options.NewIdentity. Instances started under that identity
-// are no longer managed by any server, but they still use ports and write to volumes. The client removes these
+// PreviousIdentity is a node identity that was replaced using Options.NewIdentity. Instances started under that
+// identity are no longer managed by any server, but they still use ports and write to volumes. The client removes these
 // instances after joining a cluster and before their driver starts any new instances. The identity is kept on disk
 // until all of its instances are gone.
 type PreviousIdentity struct {

@@ -1,3 +1,4 @@
+// Package state owns the client's data directory: its lock, the node's identity, and state.db.
 package state
 
 import (
@@ -56,7 +57,8 @@ func (o *Opened) load(dir *Dir) error {
 	}
 	st, saved, err := OpenStore(dir.statePath())
 	if errors.Is(err, ErrCorrupt) {
-		o.options.Log.Error("state.db is corrupt and was renamed to state.db.damaged; rebuilding client state", "error", err)
+		o.options.Log.Error("state.db is corrupt and was renamed to state.db.damaged; rebuilding client state",
+			"error", err)
 		if err := dir.setStateAside("damaged"); err != nil {
 			return err
 		}

@@ -230,6 +230,7 @@ func (s *BoltStore) update(f func(tx *bbolt.Tx) error) (err error) {
 	return s.db.Update(f)
 }
 
+// Close closes the file.
 func (s *BoltStore) Close() error { return s.db.Close() }
 
 func put(b *bbolt.Bucket, key, value []byte) error {

@@ -1,3 +1,5 @@
+// Package storage creates, moves, backs up and restores volumes, and sends sticky disks to other nodes. It checks each
+// step against the running instances. Packages volume and migrate do the work on the disk.
 package storage
 
 import (

@@ -228,7 +228,8 @@ func (s *Service) stopOrphansUsing(ctx context.Context, name string) {
 
 func (s *Service) checkVolumeUnused(ctx context.Context, name string) error {
 	user := ""
-	if err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { user = volumeUser(r, name) }); err != nil || user == "" {
+	err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { user = volumeUser(r, name) })
+	if err != nil || user == "" {
 		return err
 	}
 	return api.Errorf(api.CodeConflict, "volume %s is in use by %s, which is still running on node %s", name, user,
