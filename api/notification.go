@@ -41,8 +41,7 @@ func (e NotifyEvent) Routine() bool {
 	return e == NotifyDeploymentStarted || e == NotifyDeploymentSucceeded || e == NotifyDeploymentCancelled
 }
 
-// Notification is an event that is waiting to be sent to webhooks and the trace collector. Stored notifications are
-// immutable.
+// Notification is an event that is waiting to be sent to webhooks. Stored notifications are immutable.
 type Notification struct {
 	Seq   uint64 // consecutive, starting at 1
 	Event NotifyEvent

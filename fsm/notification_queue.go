@@ -14,8 +14,8 @@ const MaxNotifications = 1000
 // maxBackupError is the maximum size of a backup error in the queue, in bytes.
 const maxBackupError = 512
 
-// notificationQueue holds the notifications that at least one receiver (a webhook or the trace collector) has not
-// processed yet. It is always empty if there are no receivers.
+// notificationQueue holds the notifications that at least one receiver (a webhook) has not processed yet.
+// It is always empty if there are no receivers.
 //
 // Snapshots share both slices with the state. Cursors is replaced on every change, and Pending is only appended to,
 // trimmed from the front or replaced.

@@ -154,7 +154,7 @@ func otherTablesStory(t failer) *cluster {
 	c := newCluster(t)
 	c.ok(&RaiseFSMVersion{Version: 1})
 	c.ok(&SetNetwork{api.Network{NoTunnel: true}})
-	c.ok(&SetNotifyReceivers{Receivers: []string{"traces"}})
+	c.ok(&SetNotifyReceivers{Receivers: []string{"notify/ops"}})
 	c.ok(&SetUIHost{api.UIHost{Host: "cube.test"}})
 	c.ok(&GrantRestartLock{Server: "s1", Boot: 7})
 	c.ok(&SetQuota{Namespace: "shop", Change: api.Quota{CPU: new(int64(1000))}})

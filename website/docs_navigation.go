@@ -46,7 +46,7 @@ func navigation() []group {
 			{"operating", "Operating a cluster", "Start and stop the agents."},
 			{"monitor", "Monitor a cluster", "Set up Prometheus, alerts and a Grafana dashboard."},
 			{"log-shipping", "Ship logs", "Send the logs of all instances to Loki, syslog or OpenTelemetry."},
-			{"notifications", "Notifications and traces", "Get notified when something fails, and trace deployments."},
+			{"notifications", "Notifications", "Get notified when something fails."},
 			{"upgrade", "Upgrade Cube", "Upgrade or downgrade Cube without downtime."},
 			{"ui", "Web UI", "View and manage the cluster in a browser."},
 			{"nodes", "Nodes", "Drain, replace and remove machines."},

@@ -26,7 +26,6 @@ func reloadableKeys() []reloadableKey {
 		{"server.backup", sameBackups, Target.ApplyBackups},
 		{"server.quiet_hours", same(func(c *Config) any { return c.Server.QuietHours }), Target.ApplyQuietHours},
 		{"server.notify", same(func(c *Config) any { return c.Server.Notify.Webhooks }), Target.ApplyNotify},
-		{"server.traces", same(func(c *Config) any { return c.Server.Notify.Traces }), Target.ApplyNotify},
 		{"client.logs", sameLogs, Target.ApplyLogShipping},
 		{"client.meta", same(func(c *Config) any { return c.Client.Meta }), Target.ApplyNodeSettings},
 		{"client.reserved", same(func(c *Config) any { return c.Client.Reserved }), Target.ApplyNodeSettings},

@@ -11,7 +11,6 @@ import (
 
 	"cube/agent/server/notify"
 	"cube/api"
-	"cube/internal/lib/otlp"
 )
 
 const allNotifyEvents = "all"
@@ -26,14 +25,7 @@ type notifyFile struct {
 	Namespaces *[]string      `hcl:"namespaces"`
 }
 
-// tracesFile is the HCL form of notify.Traces.
-type tracesFile struct {
-	To          string `hcl:"to"`
-	HeadersFile string `hcl:"headers_file,optional"`
-	CAFile      string `hcl:"ca_file,optional"`
-}
-
-func (f *serverFile) applyNotify(c *notify.Config) (err error) {
+func (f *serverFile) applyNotify(c *notify.Config) error {
 	if f == nil {
 		return nil
 	}
@@ -50,11 +42,6 @@ func (f *serverFile) applyNotify(c *notify.Config) (err error) {
 			return fmt.Errorf("server.notify %q is already defined: each block must have a unique name", w.Name)
 		}
 		c.Webhooks = append(c.Webhooks, w)
-	}
-	if f.Traces != nil {
-		if c.Traces, err = f.Traces.traces(); err != nil {
-			return fmt.Errorf("server.traces: %w", err)
-		}
 	}
 	return nil
 }
@@ -110,18 +97,4 @@ func unknownNotifyEvent(name string, known []string) error {
 		return fmt.Errorf("unknown event %q; did you mean %q?", name, closest)
 	}
 	return fmt.Errorf("unknown event %q: must be one of %s", name, strings.Join(known, ", "))
-}
-
-func (f *tracesFile) traces() (*notify.Traces, error) {
-	u, ok := notify.ParseURL(f.To)
-	switch {
-	case !ok:
-		return nil, errors.New(`the "to" address must be an OTLP/HTTP collector URL, such as "https://collector:4318"`)
-	case u.User != nil || u.RawQuery != "":
-		return nil, errors.New(`the "to" address must not contain credentials or a query string: use headers_file`)
-	}
-	if u.Path = strings.TrimRight(u.Path, "/"); !strings.HasSuffix(u.Path, otlp.TracesPath) {
-		u.Path += otlp.TracesPath
-	}
-	return &notify.Traces{URL: u.String(), HeadersFile: f.HeadersFile, CAFile: f.CAFile}, nil
 }

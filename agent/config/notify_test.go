@@ -23,18 +23,15 @@ func loadServerBlock(t *testing.T, body string) (Config, error) {
 func TestInvalidNotifyBlock(t *testing.T) {
 	const ops, all = `notify "ops" {; url_file = "/hook"; `, `on = ["all"]; `
 	for body, want := range map[string]string{
-		ops + `on = ["deployment failed"]`:                    `"deployment failed"; did you mean "deployment-failed"?`,
-		ops + `on = ["all", "fire"]`:                          `unknown event "fire": must be one of deployment-`,
-		ops + `on = []`:                                       `server.notify "ops": "on" must list at least one event`,
-		ops + all + `namespaces = []`:                         "namespaces must not be empty",
-		ops + all + `namespaces = ["Shop"]`:                   `namespace "Shop" must contain only lowercase`,
-		ops + all + "}; " + ops + all:                         `server.notify "ops" is already defined`,
-		`notify "ops" {; url = "https://h/hunter2"`:           "url is not supported",
-		`notify "ops" {; url_file = "https://h/hunter2"`:      "url_file must be the path of a file",
-		`notify "https://h/hunter2" {; url_file = "/hook"`:    "the name must consist of lowercase letters",
-		`traces {; to = "collector:4318"`:                     `server.traces: the "to" address must be an OTLP`,
-		`traces {; to = "https://me:hunter2@collector"`:       "address must not contain credentials",
-		`traces {; to = "https://collector:4318?key=hunter2"`: "address must not contain credentials",
+		ops + `on = ["deployment failed"]`:                 `"deployment failed"; did you mean "deployment-failed"?`,
+		ops + `on = ["all", "fire"]`:                       `unknown event "fire": must be one of deployment-`,
+		ops + `on = []`:                                    `server.notify "ops": "on" must list at least one event`,
+		ops + all + `namespaces = []`:                      "namespaces must not be empty",
+		ops + all + `namespaces = ["Shop"]`:                `namespace "Shop" must contain only lowercase`,
+		ops + all + "}; " + ops + all:                      `server.notify "ops" is already defined`,
+		`notify "ops" {; url = "https://h/hunter2"`:        "url is not supported",
+		`notify "ops" {; url_file = "https://h/hunter2"`:   "url_file must be the path of a file",
+		`notify "https://h/hunter2" {; url_file = "/hook"`: "the name must consist of lowercase letters",
 	} {
 		_, err := loadServerBlock(t, body+"; }")
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
@@ -54,14 +51,5 @@ func TestAllEventsOfANamespace(t *testing.T) {
 	})
 	if got := c.Server.Notify.Webhooks[0].On; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
-func TestTracesURL(t *testing.T) {
-	for _, to := range []string{"https://c/otlp", "https://c/otlp/", "https://c/otlp/v1/traces"} {
-		c, err := loadServerBlock(t, `traces { to = "`+to+`" }`)
-		if err != nil || c.Server.Notify.Traces.URL != "https://c/otlp/v1/traces" {
-			t.Errorf("%s: got %+v, %v", to, c.Server.Notify.Traces, err)
-		}
 	}
 }

@@ -51,7 +51,6 @@ type serverFile struct {
 	ACME      *acmeFile      `hcl:"acme,block"`
 	Backups   []backupFile   `hcl:"backup,block"`
 	Notify    []notifyFile   `hcl:"notify,block"`
-	Traces    *tracesFile    `hcl:"traces,block"`
 }
 
 // rebalanceFile is the HCL form of api.RebalanceBudget.

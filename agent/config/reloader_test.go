@@ -112,8 +112,8 @@ func TestReloadFindsChangedKeys(t *testing.T) {
 			"server.scheduler server.node_grace server.rebalance"},
 		{"", `client {; meta = { a = "b" }; reserved { cpu = 1 }; device "kvm" { count = 1 }; ` +
 			`volume "v" { path = "/srv/v" }; }`, "client.meta client.reserved client.device client.volume", ""},
-		{"", `server {; quiet_hours = "mon-fri 08:00-20:00 UTC"; traces { to = "http://c:4318" }; }; ` +
-			`client {; logs { to = "loki+https://l" }; }`, "server.quiet_hours server.traces client.logs", ""},
+		{"", `server {; quiet_hours = "mon-fri 08:00-20:00 UTC"; }; ` +
+			`client {; logs { to = "loki+https://l" }; }`, "server.quiet_hours client.logs", ""},
 		{"", `server {; notify "a" {; on = ["all"]; url_file = "` + url + `"; }; }`, "server.notify", ""},
 		{restricted, `client { raw_exec = ["web"] }`, "client.raw_exec client.registry", ""},
 		// The driver and the client keep running, so their restrictions must stay.

@@ -150,7 +150,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 		s.Dispatcher, s.Images, membership.Config{Listener: c.Listener, Stream: s.stream,
 			Gossip: c.Membership, Version: c.Version, Dev: c.Dev}, c.Logger)
 	s.Snapshots = snapshots.New(s.Replica, s.Peers, s.Keyring, s.Audit, c.DataDir, c.Logger)
-	s.Notify = notify.NewService(s.Replica, s.Audit, s.Events, c.Dial, c.Version)
+	s.Notify = notify.NewService(s.Replica, s.Audit, c.Dial)
 	s.Notify.SetNotify(c.Notify)
 	s.Backups = backup.New(s.Replica, s.Keyring, s.Audit, s.Snapshots, s.Images, c.Backups,
 		c.DataDir, c.Logger)

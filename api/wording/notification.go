@@ -119,10 +119,3 @@ func WebhookProblem(server, webhook, failure string) api.Problem {
 		Hint: "Check the webhook and the server's notify block. To try again right away, run " +
 			"'cube operator notify test " + webhook + "'."}
 }
-
-// TraceExportProblem describes a trace collector that didn't accept the latest trace.
-func TraceExportProblem(server, failure string) api.Problem {
-	return api.Problem{Kind: api.ProblemServer, Name: server, Severity: api.SeverityWarning,
-		Summary: "Trace export is failing", Reason: "The latest attempt failed: " + failure + ".",
-		Hint: "Check the collector and the server's traces block. The collector must accept OTLP/HTTP with JSON."}
-}

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/notify"
 	"cube/api"
 	"cube/internal/memnet"
 )
@@ -145,7 +144,6 @@ func TestDoctorComparesNotifySettings(t *testing.T) {
 			}
 			a.addWebhook(deploymentsStarted("ops")) // Each server has its own path for the URL.
 			a.addWebhook(deploymentsStarted("dev"))
-			a.cfg.Server.Notify.Traces = &notify.Traces{URL: "http://10.0.9.1/collector"}
 			if a.Name == "s2" {
 				slices.Reverse(a.cfg.Server.Notify.Webhooks)
 			}
@@ -169,11 +167,10 @@ func TestDoctorComparesNotifySettings(t *testing.T) {
 		s2.check(os.WriteFile(s2.cfg.Server.Notify.Webhooks[1].URLFile, []byte("http://10.0.9.1/2"+webhookSecret), 0))
 		s3.check(s3.Stop())
 		s3.cfg.Server.Notify.Webhooks[1].Namespaces = []string{"shop"}
-		s3.cfg.Server.Notify.Traces = nil
 		s3.Start()
 		time.Sleep(time.Minute)
 		got := differences() // The servers are compared with the leader, which can be any of them.
-		for _, want := range []string{"url_file is missing", `fingerprint of notify "ops" is `, "traces is ",
+		for _, want := range []string{"url_file is missing", `fingerprint of notify "ops" is `,
 			`"dev" (deployment-started in namespaces shop)`} {
 			if !strings.Contains(got, want) {
 				t.Errorf("got %q, want %q", got, want)

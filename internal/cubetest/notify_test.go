@@ -8,16 +8,11 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
-
-	collectorpb "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
-	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
 
 	"cube/agent/server/backup"
 	"cube/agent/server/notify"
@@ -81,10 +76,6 @@ func (a *Agent) addWebhook(w notify.Webhook) {
 func (s *chatServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := strings.Split(r.URL.Path, "/")[1]
 	body, _ := io.ReadAll(r.Body) // A request that is cut off leaves an empty message.
-	if trace := new(collectorpb.ExportTraceServiceRequest); r.Header.Get("Content-Type") == "application/x-protobuf" {
-		_ = proto.Unmarshal(body, trace) // An invalid trace fails the checks on its content.
-		body, _ = protojson.Marshal(trace)
-	}
 	m := chatMessage{at: time.Now(), body: string(body)}
 	_ = json.Unmarshal(body, &m)
 	s.mu.Lock()
@@ -159,28 +150,14 @@ func TestNotifyEvents(t *testing.T) {
 	})
 }
 
-func TestFailedDeploymentIsReportedAndTraced(t *testing.T) {
+func TestFailedDeploymentIsReported(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
 			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyDeploymentFailed}})
-			a.cfg.Server.Notify.Traces = &notify.Traces{URL: "http://10.0.9.1/collector"}
 		})
-		chat.setFault("collector", respondWith(http.StatusServiceUnavailable))
 		c.Submit(fakeTask("web", `config { start_error = "no such file" }`))
 		time.Sleep(15 * time.Minute)
 		chat.accepts("ops", time.Minute, "Job web: deployment of version 1 failed: ")
-		c.hasProblem(c.Leader(), "Trace export is failing", "HTTP 503")
-
-		chat.setFault("collector", nil)
-		time.Sleep(5 * time.Minute)
-		trace := chat.accepts("collector", time.Minute, "")[0].body
-		if first := chat.received("collector")[0].body; trace != first {
-			t.Errorf("the trace changed between attempts:\n%s\n%s", first, trace)
-		}
-		if !regexp.MustCompile(`"deploy web".*CODE_ERROR.*"web\[0\]".*"message":"[^"]*no such file[^}]*CODE_ERROR`).
-			MatchString(trace) {
-			t.Errorf("the trace doesn't explain the failure: %s", trace)
-		}
 	})
 }
 
@@ -306,29 +283,22 @@ func TestNotifyRateLimit(t *testing.T) {
 	})
 }
 
-// TestWrongURLLosesNothing uses receivers that reject every request, as Mattermost does if a webhook doesn't exist.
+// TestWrongURLLosesNothing uses a receiver that rejects every request, as Mattermost does if a webhook doesn't exist.
 func TestWrongURLLosesNothing(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
 			a.addWebhook(deploymentsStarted("ops"))
-			a.cfg.Server.Notify.Traces = &notify.Traces{URL: "http://10.0.9.1/collector"}
 		})
 		chat.setFault("ops", respondWith(http.StatusBadRequest))
-		chat.setFault("collector", respondWith(http.StatusBadRequest))
 		c.Submit(fakeTask("web"))
 		time.Sleep(time.Minute)
 		s := c.Servers[0]
 		s.check(s.Stop())
 		s.Start()
 		c.hasProblem(c.Leader(), `Webhook "ops" is failing`, "HTTP 400", "the URL may be wrong")
-		c.hasProblem(s, "Trace export is failing", "HTTP 400", "the URL may be wrong")
 
 		chat.setFault("ops", nil)
-		chat.setFault("collector", nil)
 		chat.accepts("ops", 5*time.Minute, "Job web:")
-		if trace := chat.accepts("collector", 5*time.Minute, "")[0].body; !strings.Contains(trace, "deploy web") {
-			t.Errorf("got %s", trace)
-		}
 	})
 }
 
@@ -336,24 +306,16 @@ func TestRejectedMessageIsReplaced(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
 			a.addWebhook(deploymentsStarted("ops"))
-			a.cfg.Server.Notify.Traces = &notify.Traces{URL: "http://10.0.9.1/collector"}
 		})
-		for _, name := range []string{"ops", "collector"} {
-			chat.setFault(name, func(w http.ResponseWriter, _ *http.Request) {
-				chat.setFault(name, nil)
-				w.WriteHeader(http.StatusBadRequest)
-			})
-		}
+		chat.setFault("ops", func(w http.ResponseWriter, _ *http.Request) {
+			chat.setFault("ops", nil)
+			w.WriteHeader(http.StatusBadRequest)
+		})
 		c.Submit(fakeTask("bad"))
 		time.Sleep(time.Minute)
 		c.hasProblem(c.Leader(), `Webhook "ops" is failing`, "will not be retried")
-		c.hasProblem(c.Leader(), "Trace export is failing", "will not be retried")
 		c.Submit(fakeTask("good"))
 		chat.accepts("ops", time.Minute, "Cube discarded a message (deployment-started)", "Job good:")
-		if got := chat.accepts("collector", time.Minute, "", ""); strings.Contains(got[0].body, `"spans"`) ||
-			!strings.Contains(got[1].body, "deploy good") {
-			t.Errorf("got %+v", got)
-		}
 	})
 }
 

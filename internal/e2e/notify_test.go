@@ -12,14 +12,10 @@ import (
 	"testing"
 	"time"
 
-	collectorpb "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
-	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
-
 	"cube/internal/hello/helloimage"
 )
 
-const tracedTask = `
+const notifiedTask = `
 task "web" {
   image = %q
   port "http" {}
@@ -37,20 +33,15 @@ task "web" {
   }
 }`
 
-// TestWebhookAndTrace deploys a container and expects a message and a trace.
-func TestWebhookAndTrace(t *testing.T) {
+// TestWebhook deploys a container and expects a message.
+func TestWebhook(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
 	requests := &lockedBuffer{}
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // A partial body fails the checks below.
-		if r.Header.Get("Content-Type") == "application/x-protobuf" {
-			trace := new(collectorpb.ExportTraceServiceRequest)
-			_ = proto.Unmarshal(body, trace) // An invalid trace fails the checks on its content.
-			body, _ = protojson.Marshal(trace)
-		}
-		fmt.Fprintf(requests, "%s %s %s %s\n", r.URL.Path, r.Header.Get("Content-Type"), r.Header.Get("X-Key"), body)
+		fmt.Fprintf(requests, "%s %s %s\n", r.URL.Path, r.Header.Get("Content-Type"), body)
 	}))
 	t.Cleanup(receiver.Close)
 	f := newAlone(t, "127.0.193.1", "-config", write(t, "notify.hcl", fmt.Sprintf(`
@@ -63,11 +54,7 @@ server {
     url_file = "/no/such/file"
     on       = ["node-down"]
   }
-  traces {
-    to           = %q
-    headers_file = %q
-  }
-}`, write(t, "url", receiver.URL+"/hunter2\n"), receiver.URL, write(t, "headers", "X-Key: hunter2\n"))))
+}`, write(t, "url", receiver.URL+"/hunter2\n"))))
 	receives := func(pattern string) {
 		t.Helper()
 		f.eventually(pattern, time.Minute, func() error {
@@ -83,10 +70,8 @@ server {
 	f.says(1, "/no/such/file: no such file", "operator", "notify", "test")
 	f.says(1, `notify block "opps" not found`, "operator", "notify", "test", "opps")
 
-	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(tracedTask, helloimage.Tag)))
-	receives(`/hunter2 application/json  {"text":"Job web: deployment of version 1 succeeded.*"deployment-succeeded"`)
-	receives(`/v1/traces application/x-protobuf hunter2 .*"deploy web".*"schedule".*"web\[0\]".*` +
-		`"start".*"health check"`)
+	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(notifiedTask, helloimage.Tag)))
+	receives(`/hunter2 application/json {"text":"Job web: deployment of version 1 succeeded.*"deployment-succeeded"`)
 	t.Log(requests)
 	if log := f.servers[0].log.String(); strings.Contains(log, "hunter2") {
 		t.Errorf("the log contains a secret:\n%s", log)

@@ -125,19 +125,6 @@ func (j *journal) read(after uint64, match func(*api.Event) bool) (out []api.Eve
 	return out, max(after, j.latest), nil
 }
 
-// jobEvents returns the job's events in an inclusive range of indexes. complete is false if some of them may have been
-// evicted.
-func (j *journal) jobEvents(job string, from, to uint64) (events []api.Event, complete bool) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	for i := sort.Search(j.n, func(i int) bool { return j.at(i).Index >= from }); i < j.n && j.at(i).Index <= to; i++ {
-		if e := j.at(i); e.Job == job {
-			events = append(events, *e)
-		}
-	}
-	return events, from > j.evictedIndex
-}
-
 // tailIndex returns the starting index for reading the last n matching events. If n is negative or there aren't enough
 // events, the result covers the whole buffer.
 func (j *journal) tailIndex(n int, match func(*api.Event) bool) uint64 {

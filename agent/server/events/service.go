@@ -26,11 +26,6 @@ func New(r *replica.Replica, dispatcher *dispatcher.Service) *Service {
 	return s
 }
 
-// JobEvents returns a job's events between two log indexes, inclusive. complete is false if some may have been evicted.
-func (s *Service) JobEvents(job string, from, to uint64) (events []api.Event, complete bool) {
-	return s.journal.jobEvents(job, from, to)
-}
-
 // JobTimeline implements api.Events.
 func (s *Service) JobTimeline(ctx context.Context, name string, q api.Query) ([]*api.EventView, api.ReadMeta, error) {
 	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.EventView]{

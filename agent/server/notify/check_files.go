@@ -10,10 +10,5 @@ func (c Config) CheckFiles() error {
 			return fmt.Errorf("notify %q: %w", w.Name, err)
 		}
 	}
-	if t := c.Traces; t != nil {
-		if _, err := (&endpoint{headersFile: t.HeadersFile, caFile: t.CAFile}).load(); err != nil {
-			return fmt.Errorf("traces: %w", err)
-		}
-	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 // omits the URLs. Describe reads the webhooks' URL files.
 func (s *Settings) Describe(fingerprint func(url string) string) map[string]string {
 	config, _ := s.get()
-	settings := map[string]string{"traces": ""}
+	settings := map[string]string{}
 	var webhooks []string
 	for _, w := range config.Webhooks {
 		webhooks = append(webhooks, w.describe())
@@ -26,12 +26,6 @@ func (s *Settings) Describe(fingerprint func(url string) string) map[string]stri
 	}
 	slices.Sort(webhooks)
 	settings["notify"] = strings.Join(webhooks, " and ")
-	if t := config.Traces; t != nil {
-		settings["traces"] = "configured"
-		if fingerprint != nil {
-			settings["the URL fingerprint of traces"] = fingerprint(t.URL)
-		}
-	}
 	return settings
 }
 

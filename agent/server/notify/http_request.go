@@ -14,9 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
-	"cube/internal/lib/otlp"
 	"cube/internal/lib/outbound"
 )
 
@@ -45,40 +42,29 @@ type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
 // A webhook's URL is a secret, and some services put the secret in the host name. Errors therefore never include the
 // URL, the contents of a file, the response body or the text of a network error.
 type endpoint struct {
-	url         string // used if urlFile is empty
-	urlFile     string
-	headersFile string
-	caFile      string
+	urlFile string
+	caFile  string
 }
 
 // connection holds the contents of an endpoint's files.
 type connection struct {
-	url    string
-	header http.Header
-	roots  *x509.CertPool // nil selects the system's certificate authorities
+	url   string
+	roots *x509.CertPool // nil selects the system's certificate authorities
 }
 
-// ParseURL parses an http:// or https:// URL. ok is false for any other text.
-func ParseURL(text string) (_ *url.URL, ok bool) {
+func isHTTPURL(text string) bool {
 	u, err := url.Parse(text)
-	return u, err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" &&
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" &&
 		!strings.Contains(text, " ")
 }
 
 func (e *endpoint) load() (c connection, err error) {
-	c = connection{url: e.url}
-	if e.urlFile != "" {
-		text, err := outbound.ReadFile("url_file", e.urlFile)
-		if err != nil {
-			return c, err
-		}
-		c.url = strings.TrimSpace(string(text))
-		if _, ok := ParseURL(c.url); !ok {
-			return c, fmt.Errorf("url_file: %s must contain one http:// or https:// URL", e.urlFile)
-		}
-	}
-	if c.header, err = outbound.ReadHeaders("headers_file", e.headersFile); err != nil {
+	text, err := outbound.ReadFile("url_file", e.urlFile)
+	if err != nil {
 		return c, err
+	}
+	if c.url = strings.TrimSpace(string(text)); !isHTTPURL(c.url) {
+		return c, fmt.Errorf("url_file: %s must contain one http:// or https:// URL", e.urlFile)
 	}
 	if e.caFile != "" {
 		pem, err := outbound.ReadFile("ca_file", e.caFile)
@@ -92,23 +78,13 @@ func (e *endpoint) load() (c connection, err error) {
 	return c, nil
 }
 
-// encode returns a trace as protobuf, and a webhook's message as JSON.
-func encode(body any) (encoded []byte, contentType string, err error) {
-	if trace, ok := body.(proto.Message); ok {
-		encoded, err = proto.Marshal(trace)
-		return encoded, otlp.ContentType, err
-	}
-	encoded, err = json.Marshal(body)
-	return encoded, "application/json", err
-}
-
 // post sends body and gives up after requestTimeout.
-func (e *endpoint) post(ctx context.Context, dial DialFunc, body any) error {
+func (e *endpoint) post(ctx context.Context, dial DialFunc, body *message) error {
 	c, err := e.load()
 	if err != nil {
 		return fileError{err}
 	}
-	encoded, contentType, err := encode(body)
+	encoded, err := json.Marshal(body)
 	if err != nil {
 		return rejectedError(err.Error())
 	}
@@ -119,7 +95,7 @@ func (e *endpoint) post(ctx context.Context, dial DialFunc, body any) error {
 		DialContext:         func(_ context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
 		TLSClientConfig:     &tls.Config{RootCAs: c.roots},
 		TLSHandshakeTimeout: 2 * requestTimeout} // The handshake isn't canceled along with the request.
-	response, err := outbound.Post(ctx, transport, c.url, c.header, contentType, encoded)
+	response, err := outbound.Post(ctx, transport, c.url, http.Header{}, "application/json", encoded)
 	if err != nil {
 		return networkError(err)
 	}

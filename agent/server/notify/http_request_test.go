@@ -28,7 +28,7 @@ func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 
 func TestErrorsDoNotRevealSecrets(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Authorization") != "Bearer hunter2" {
+		if r.URL.Path != "/hunter2" {
 			http.Error(w, r.URL.Path, http.StatusUnauthorized)
 		}
 	}))
@@ -38,21 +38,20 @@ func TestErrorsDoNotRevealSecrets(t *testing.T) {
 	url := writeFile(t, server.URL+"/hunter2\n")
 	ca := writeFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
 
-	good := endpoint{urlFile: url, caFile: ca, headersFile: writeFile(t, "A: b\r\n\nAuthorization: Bearer hunter2\n")}
-	if err := good.post(t.Context(), dialTCP, "hello"); err != nil {
+	good := endpoint{urlFile: url, caFile: ca}
+	if err := good.post(t.Context(), dialTCP, &message{Text: "hello"}); err != nil {
 		t.Error(err)
 	}
 	for want, e := range map[string]endpoint{
-		"HTTP 401 Unauthorized":        {urlFile: url, caFile: ca},
+		"HTTP 401 Unauthorized":        {urlFile: writeFile(t, server.URL+"/hunter2/old"), caFile: ca},
 		"could not be verified":        {urlFile: url},
 		"contains no PEM certificates": {urlFile: url, caFile: url},
 		"connection refused":           {urlFile: writeFile(t, "http://127.0.0.1:1/hunter2")},
 		"must contain one http://":     {urlFile: writeFile(t, "https://a/hunter2\nhttps://b/hunter2")},
 		"no such file":                 {urlFile: url + ".missing"},
 		"not a regular file":           {urlFile: t.TempDir()},
-		"must be an HTTP header":       {urlFile: url, headersFile: writeFile(t, "hunter2")},
 	} {
-		err := e.post(t.Context(), dialTCP, "hello")
+		err := e.post(t.Context(), dialTCP, &message{Text: "hello"})
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") ||
 			strings.Contains(err.Error(), "127.0.0.1") {
 			t.Errorf("got %v, want %q", err, want)

@@ -18,12 +18,8 @@ import (
 type Leader struct {
 	loop.State
 	Name     string // the server's name
-	Version  string // Cube version
 	Settings *Settings
 	Dial     DialFunc
-	// JobEvents returns the job's events in the given inclusive range of log indexes. complete is false if the server
-	// no longer has all of them.
-	JobEvents func(job string, from, to uint64) (events []api.Event, complete bool)
 }
 
 // Notifier delivers notifications during one term of leadership. Its methods are safe for concurrent use.
@@ -50,9 +46,6 @@ func (n *Notifier) register() error {
 	set := &receiverSet{outdated: changed}
 	for _, w := range config.Webhooks {
 		set.all = append(set.all, w.receiver(&n.leader))
-	}
-	if config.Traces != nil {
-		set.all = append(set.all, config.Traces.receiver(&n.leader))
 	}
 	var names []string
 	for _, r := range set.all {
@@ -102,12 +95,8 @@ func (s *receiverSet) run(ctx context.Context) error {
 // since been fixed.
 func (n *Notifier) Problems() (problems []api.Problem) {
 	for _, r := range n.current.Load().all {
-		switch err := r.problem(); {
-		case err == nil:
-		case r.webhook == "":
-			problems = append(problems, wording.TraceExportProblem(n.leader.Name, err.Error()))
-		default:
-			problems = append(problems, wording.WebhookProblem(n.leader.Name, r.webhook, err.Error()))
+		if err := r.problem(); err != nil {
+			problems = append(problems, wording.WebhookProblem(n.leader.Name, r.webhook.Name, err.Error()))
 		}
 	}
 	return problems
@@ -118,11 +107,8 @@ func (n *Notifier) SendTest(ctx context.Context, name string) ([]api.NotifyTestR
 	var names []string
 	var selected []*receiver
 	for _, r := range n.current.Load().all {
-		if r.webhook == "" {
-			continue
-		}
-		names = append(names, r.webhook)
-		if name == "" || name == r.webhook {
+		names = append(names, r.webhook.Name)
+		if name == "" || name == r.webhook.Name {
 			selected = append(selected, r)
 		}
 	}
@@ -137,9 +123,9 @@ func (n *Notifier) SendTest(ctx context.Context, name string) ([]api.NotifyTestR
 	results := make([]api.NotifyTestResult, len(selected))
 	var all sync.WaitGroup
 	for i, r := range selected {
-		results[i].Name = r.webhook
+		results[i].Name = r.webhook.Name
 		all.Go(func() {
-			m := testMessage(n.leader.Machine.Snapshot(), r.webhook, n.leader.Name, n.leader.Now())
+			m := testMessage(n.leader.Machine.Snapshot(), r.webhook.Name, n.leader.Name, n.leader.Now())
 			if err := r.send(ctx, m); err != nil {
 				results[i].Error = err.Error()
 				return

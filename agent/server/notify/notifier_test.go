@@ -122,16 +122,16 @@ func TestRetryAfterDelaysTheNextAttempt(t *testing.T) {
 
 func TestProblemEndsWhenFileIsFixed(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		headers, url := filepath.Join(t.TempDir(), "headers"), writeFile(t, "typo")
-		l := startLeader(t, Config{Traces: &Traces{URL: "http://10.0.0.2/v1/traces", HeadersFile: headers},
-			Webhooks: []Webhook{{Name: "ops", URLFile: url, On: api.NotifyEvents()}}})
+		missing, url := filepath.Join(t.TempDir(), "url"), writeFile(t, "typo")
+		l := startLeader(t, Config{Webhooks: []Webhook{{Name: "ops", URLFile: url, On: api.NotifyEvents()},
+			{Name: "idle", URLFile: missing, On: []api.NotifyEvent{api.NotifyNodeDown}}}})
 		l.failBackup(t, "first")
 		time.Sleep(time.Hour)
 		if problems := l.notifier.Problems(); len(problems) != 2 {
 			t.Errorf("got %v, want a problem for each file", problems)
 		}
 
-		for path, text := range map[string]string{headers: "X-Tenant: 7", url: "http://10.0.0.2/ops"} {
+		for path, text := range map[string]string{missing: "http://10.0.0.2/idle", url: "http://10.0.0.2/ops"} {
 			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}

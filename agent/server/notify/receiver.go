@@ -28,21 +28,18 @@ var errDiscarded = errors.New("the message was rejected and will not be retried"
 
 // step is what a receiver should do next.
 type step struct {
-	body   any              // the message to send; nil if there is none
+	body   *message         // the message to send; nil if there is none
 	cursor fsm.NotifyCursor // the cursor after the message has been sent
 	wait   time.Duration    // if body is nil, how long to wait for a notification; 0 means indefinitely
 }
 
-// receiver delivers messages to one webhook or collector, in order.
+// receiver delivers messages to one webhook, in order.
 type receiver struct {
 	name     string // identifies the cursor
-	webhook  string // name of the notify block; empty for the collector
+	webhook  Webhook
 	endpoint endpoint
-	next     func(c fsm.NotifyCursor, s *fsm.Snapshot, now time.Time) step
-	// probe returns a minimal message that any working receiver accepts. It is sent after a message has been rejected.
-	probe  func(rejected any) any
-	leader *Leader
-	logger hclog.Logger
+	leader   *Leader
+	logger   hclog.Logger
 
 	recovered signal.Broadcast // ends the backoff after a successful test message
 
@@ -66,7 +63,7 @@ func (r *receiver) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		queued := r.leader.Machine.Watch(fsm.WatchKey{Table: fsm.TableNotifications})
 		recovered := r.recovered.Wait()
-		next := r.next(cursor, r.leader.Machine.Snapshot(), r.leader.Now())
+		next := r.webhook.next(cursor, r.leader.Machine.Snapshot(), r.leader.Now())
 		if next.body != nil {
 			if err := r.deliver(ctx, next.body); err != nil && !errors.Is(err, errDiscarded) {
 				throttled, _ := errors.AsType[throttledError](err)
@@ -95,11 +92,11 @@ func (r *receiver) run(ctx context.Context) error {
 }
 
 // deliver makes one attempt to send a queued message and records the outcome. A rejection can mean that either the
-// message or the URL is wrong, so deliver only gives up on the message if the receiver accepts a probe.
-func (r *receiver) deliver(ctx context.Context, body any) error {
+// message or the URL is wrong, so deliver only gives up on the message if the receiver accepts a minimal one.
+func (r *receiver) deliver(ctx context.Context, body *message) error {
 	err := r.endpoint.post(ctx, r.leader.Dial, body)
 	if _, rejected := errors.AsType[rejectedError](err); rejected {
-		if r.endpoint.post(ctx, r.leader.Dial, r.probe(body)) == nil {
+		if r.endpoint.post(ctx, r.leader.Dial, rejectedMessage(body)) == nil {
 			err = fmt.Errorf("%w: %w", err, errDiscarded)
 		} else {
 			err = fmt.Errorf("%w: the receiver also refused a minimal message, so the URL may be wrong", err)
@@ -109,7 +106,7 @@ func (r *receiver) deliver(ctx context.Context, body any) error {
 }
 
 // send makes one attempt to send a test message and records the outcome.
-func (r *receiver) send(ctx context.Context, body any) error {
+func (r *receiver) send(ctx context.Context, body *message) error {
 	return r.finish(ctx, r.endpoint.post(ctx, r.leader.Dial, body))
 }
 

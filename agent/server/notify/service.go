@@ -7,7 +7,6 @@ import (
 	"maps"
 
 	"cube/agent/server/audit"
-	"cube/agent/server/events"
 	"cube/agent/server/replica"
 	"cube/api"
 )
@@ -16,23 +15,21 @@ import (
 type Service struct {
 	replica *replica.Replica
 	audit   *audit.Service
-	events  *events.Service
 	dial    DialFunc
-	version string
 
 	settings Settings
 	notifier replica.LeaderLocal[*Notifier]
 }
 
 // NewService returns a service without receivers; see SetNotify.
-func NewService(r *replica.Replica, audit *audit.Service, events *events.Service, dial DialFunc, version string) *Service {
-	return &Service{replica: r, audit: audit, events: events, dial: dial, version: version}
+func NewService(r *replica.Replica, audit *audit.Service, dial DialFunc) *Service {
+	return &Service{replica: r, audit: audit, dial: dial}
 }
 
 // Lead registers the receivers in the state, so that events are queued for them from now on, and delivers the events.
 func (s *Service) Lead(l *replica.Leadership) error {
-	n, err := New(Leader{State: s.replica.LoopState("notify"), Name: s.replica.Name(), Version: s.version,
-		Settings: &s.settings, Dial: s.dial, JobEvents: s.events.JobEvents})
+	n, err := New(Leader{State: s.replica.LoopState("notify"), Name: s.replica.Name(),
+		Settings: &s.settings, Dial: s.dial})
 	if err != nil {
 		return fmt.Errorf("failed to register the webhooks: %w", err)
 	}
@@ -46,8 +43,8 @@ func (s *Service) AddSettings(settings map[string]string, fingerprint func(strin
 	maps.Copy(settings, s.settings.Describe(fingerprint))
 }
 
-// SetNotify replaces the webhooks and the trace collector of a running server. A webhook that keeps its name also keeps
-// its undelivered messages and its rate limit. SetNotify doesn't block and is safe for concurrent use.
+// SetNotify replaces the webhooks of a running server. A webhook that keeps its name also keeps its undelivered
+// messages and its rate limit. SetNotify doesn't block and is safe for concurrent use.
 func (s *Service) SetNotify(c Config) { s.settings.Set(c) }
 
 // SendTestNotification implements api.Notifier.
@@ -65,8 +62,8 @@ func (s *Service) SendTestNotification(ctx context.Context, r api.NotifyTestRequ
 	return results, err
 }
 
-// AddStatus adds failing webhooks and trace collectors to the cluster status. They belong to the operator's
-// infrastructure, so they are hidden unless the caller can read all namespaces.
+// AddStatus adds failing webhooks to the cluster status. They belong to the operator's infrastructure, so they are
+// hidden unless the caller can read all namespaces.
 func (s *Service) AddStatus(ctx context.Context, out *api.ClusterStatus) {
 	if l := s.replica.Leadership(); l != nil && api.PermissionsFrom(ctx).SeesAll() {
 		out.Problems = append(out.Problems, s.notifier.Get(l).Problems()...)

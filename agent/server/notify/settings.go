@@ -1,4 +1,4 @@
-// Package notify posts cluster events to webhooks and sends a trace of each deployment to an OpenTelemetry collector.
+// Package notify posts cluster events to webhooks.
 //
 // The state machine queues the events and stores a cursor for each receiver. The leader runs one goroutine per
 // receiver, which sends the next message and then commits the cursor. Delivery is therefore at least once.
@@ -11,10 +11,9 @@ import (
 	"cube/internal/lib/signal"
 )
 
-// Config holds a server's notify and traces blocks. It must not be modified once it is in use.
+// Config holds a server's notify blocks. It must not be modified once it is in use.
 type Config struct {
 	Webhooks []Webhook // names must be unique
-	Traces   *Traces   // nil if traces are turned off
 }
 
 // Webhook is a notify block.
@@ -24,13 +23,6 @@ type Webhook struct {
 	CAFile     string // optional; replaces the system's certificate authorities
 	On         []api.NotifyEvent
 	Namespaces []string // limits job events to these namespaces; empty means all
-}
-
-// Traces is a traces block.
-type Traces struct {
-	URL         string // including the path
-	HeadersFile string // optional; contains one "Name: value" per line and is read before each request
-	CAFile      string // optional; replaces the system's certificate authorities
 }
 
 // Settings holds the current Config. The zero value has no receivers. It is safe for concurrent use.

@@ -106,9 +106,8 @@ func summaryMessage(s *fsm.Snapshot, c fsm.NotifyCursor, now time.Time) *message
 		Cluster: s.ClusterID(), Suppressed: c.Suppressed, Dropped: c.Dropped}
 }
 
-// rejectedMessage returns the notice that replaces a rejected *message. It contains no text from tasks or users.
-func rejectedMessage(rejected any) any {
-	m := rejected.(*message)
+// rejectedMessage returns the notice that replaces a rejected message. It contains no text from tasks or users.
+func rejectedMessage(m *message) *message {
 	return &message{Text: wording.NotifyRejected(m.Event), ID: "rejected-" + m.ID, Event: "rejected", Time: m.Time,
 		Cluster: m.Cluster}
 }

@@ -19,7 +19,7 @@ const (
 )
 
 func (w Webhook) receiver(l *Leader) *receiver {
-	return &receiver{name: "notify/" + w.Name, webhook: w.Name, next: w.next, probe: rejectedMessage, leader: l,
+	return &receiver{name: "notify/" + w.Name, webhook: w, leader: l,
 		endpoint: endpoint{urlFile: w.URLFile, caFile: w.CAFile}, logger: l.Logger.With("webhook", w.Name)}
 }
 

@@ -17,18 +17,18 @@ func TestFullQueueIsReported(t *testing.T) {
 	}
 	w, s, now := Webhook{On: api.NotifyEvents()}, m.Snapshot(), time.Unix(1e9, 0)
 	next := w.next(s.NotifyCursors()[0], s, now)
-	if got := next.body.(*message); got.Dropped != 7 || !strings.Contains(got.Text, "dropped up to 7 events") {
+	if got := next.body; got.Dropped != 7 || !strings.Contains(got.Text, "dropped up to 7 events") {
 		t.Errorf("first message: %+v", got)
 	}
 	for range rateLimit {
-		if next = w.next(next.cursor, s, now); next.body.(*message).Event != "backup-failed" {
+		if next = w.next(next.cursor, s, now); next.body.Event != "backup-failed" {
 			t.Fatalf("got %+v", next.body)
 		}
 	}
 	if next = w.next(next.cursor, s, now); next.body != nil || next.wait != rateWindow {
 		t.Fatalf("over the limit: %+v", next)
 	}
-	summary := w.next(next.cursor, s, now.Add(rateWindow)).body.(*message)
+	summary := w.next(next.cursor, s, now.Add(rateWindow)).body
 	if summary.Dropped != 0 || summary.Suppressed[api.NotifyBackupFailed] != fsm.MaxNotifications-rateLimit {
 		t.Errorf("summary: %+v", summary)
 	}

@@ -1,4 +1,4 @@
-// Package otlp holds what Cube's logs and traces share of the OpenTelemetry protocol (OTLP/HTTP with protobuf). Cube
+// Package otlp holds the parts of the OpenTelemetry protocol (OTLP/HTTP with protobuf) that log shipping needs. Cube
 // sends the messages itself, because the queue in the official SDK would hide whether a message was delivered.
 //
 // See https://opentelemetry.io/docs/specs/otlp/#otlphttp.
@@ -15,11 +15,8 @@ import (
 // ContentType is the media type of requests.
 const ContentType = "application/x-protobuf"
 
-// The paths at which a collector accepts requests.
-const (
-	LogsPath   = "/v1/logs"
-	TracesPath = "/v1/traces"
-)
+// LogsPath is the path at which a collector accepts logs.
+const LogsPath = "/v1/logs"
 
 // Text replaces each run of invalid UTF-8 with U+FFFD. Protobuf refuses to encode a whole message if one of its strings
 // is invalid, so all text from tasks and users must pass through Text.
@@ -35,7 +32,7 @@ func String(key, value string) *commonpb.KeyValue {
 	return &commonpb.KeyValue{Key: key, Value: Value(value)}
 }
 
-// Scope identifies Cube as the program that exports logs or spans.
+// Scope identifies Cube as the program that exports logs.
 func Scope(version string) *commonpb.InstrumentationScope {
 	return &commonpb.InstrumentationScope{Name: "cube", Version: version}
 }

@@ -1,4 +1,4 @@
-// Package outbound posts to services outside the cluster, such as webhooks and collectors of logs and traces, and reads
+// Package outbound posts to services outside the cluster, such as webhooks and log collectors, and reads
 // the files that hold their credentials. What a response means, and which errors may be shown, is up to the caller.
 package outbound
 
